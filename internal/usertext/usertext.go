@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"os"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -18,24 +17,13 @@ import (
 // Read returns the decoded text of a file; "-" means stdin. It refuses files larger than
 // limit bytes. Its errors never contain parts of the text.
 func Read(path string, stdin io.Reader, limit int64) ([]byte, error) {
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		stdin = f
-	}
-	b, err := io.ReadAll(io.LimitReader(stdin, limit+1))
+	b, err := ReadBytes(path, stdin, limit)
 	if err != nil {
 		return nil, err
 	}
-	if int64(len(b)) > limit {
-		return nil, fmt.Errorf("%s is larger than %d bytes", path, limit)
-	}
 	text, err := Decode(b)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", NameFile(path), err)
 	}
 	return text, nil
 }
