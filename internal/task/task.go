@@ -61,7 +61,7 @@ func (g *Group) Go(name string, fn func(ctx context.Context) error) {
 		// This runs in a defer, because nothing else runs after Goexit.
 		err := errGoexit
 		defer func() { g.finish(name, err) }()
-		err = call(g.ctx, fn)
+		err = CatchPanic(func() error { return fn(g.ctx) })
 	})
 }
 
@@ -94,11 +94,13 @@ func (g *Group) asked(err error) bool {
 	return errors.Is(err, g.ctx.Err()) || errors.Is(err, context.Cause(g.ctx))
 }
 
-func call(ctx context.Context, fn func(context.Context) error) (err error) {
+// CatchPanic calls fn, and returns its panic as a PanicError. It keeps a fault in the work on one
+// item from ending the daemon.
+func CatchPanic(fn func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = &PanicError{Value: v, Stack: debug.Stack()}
 		}
 	}()
-	return fn(ctx)
+	return fn()
 }
