@@ -77,5 +77,6 @@ func inMemory(dir string) bool {
 	if err := unix.Statfs(dir, &fs); err != nil {
 		return false
 	}
-	return fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.RAMFS_MAGIC
+	kind := uint32(fs.Type) // the field is signed on 32-bit machines
+	return kind == unix.TMPFS_MAGIC || kind == unix.RAMFS_MAGIC
 }
