@@ -19,4 +19,5 @@ package cluster
 //	5  grants: certificates, secrets and files for services
 //	6  who may move the master role, in the map; voters follow only a leader that
 //	   a majority supports
-const FeatureLevel = 6
+//	7  comments of people's SSH keys; files that are granted without templates
+const FeatureLevel = 7

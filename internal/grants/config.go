@@ -17,10 +17,11 @@ type Grant struct {
 	Name        string       `json:"name"`
 	To          []string     `json:"to"` // selectors: see Facts.Selects
 	Certificate *Certificate `json:"certificate,omitempty"`
-	Secret      string       `json:"secret,omitempty"` // name of a secret
-	File        string       `json:"file,omitempty"`   // name of a text, in which {name} and {addresses} are replaced
-	Group       string       `json:"group,omitempty"`  // may read the files, beside root
-	Reload      string       `json:"reload,omitempty"` // systemd unit that is reloaded after a change
+	Secret      string       `json:"secret,omitempty"`   // name of a secret
+	File        string       `json:"file,omitempty"`     // name of a text, in which {name} and {addresses} are replaced
+	Verbatim    bool         `json:"verbatim,omitempty"` // nothing is replaced in File
+	Group       string       `json:"group,omitempty"`    // may read the files, beside root
+	Reload      string       `json:"reload,omitempty"`   // systemd unit that is reloaded after a change
 }
 
 // Certificate describes the certificates of a grant.

@@ -17,6 +17,7 @@ type Item struct {
 	Issuer      cluster.Digest `json:"issuer,omitzero"` // of the certificate of the authority that issues
 	Secret      string         `json:"secret,omitempty"`
 	File        string         `json:"file,omitempty"`
+	Verbatim    bool           `json:"verbatim,omitempty"`
 	Value       cluster.Digest `json:"value,omitzero"` // Commitment of the secret or file; zero: it has no value yet
 
 	digest cluster.Digest

@@ -47,6 +47,13 @@ func revealRoots(roots []NewRoot) (out []newRootWire) {
 
 func (c GrantsChange) wire() any { return grantsWire{c.Text, c.Config, revealRoots(c.New), c.Was} }
 
+func (c *grantsWire) level() int {
+	if slices.ContainsFunc(c.Config.Grants, func(g grants.Grant) bool { return g.Verbatim }) {
+		return LevelVerbatim
+	}
+	return LevelGrants
+}
+
 // GrantsText returns the description of the grants as root wrote it.
 func (s *State) GrantsText() string {
 	if s.Grants == nil {

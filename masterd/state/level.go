@@ -39,6 +39,10 @@ const LevelGrants = 5
 // from which voters follow only a leader that a majority supports.
 const LevelLeaders = 6
 
+// LevelVerbatim is the level from which the state keeps the comments of people's SSH keys, and
+// from which a grant can deliver a file without replacing its templates.
+const LevelVerbatim = 7
+
 // LevelHookTags is the level from which hooks receive the tags.
 const LevelHookTags = 4
 
@@ -131,8 +135,6 @@ func (c *rapiCertWire) level() int { return LevelRAPI }
 func (c *AdminChange) level() int { return LevelPeople }
 
 func (c *LockChange) level() int { return LevelPeople }
-
-func (c *grantsWire) level() int { return LevelGrants }
 
 func (c *grantValueWire) level() int { return LevelGrants }
 

@@ -17,10 +17,13 @@ const (
 	snapshotFormat3 = 3 // from feature level 3 on
 	snapshotFormat4 = 4 // from feature level 4 on
 	snapshotFormat5 = 5 // from feature level 5 on
+	snapshotFormat6 = 6 // from feature level 7 on
 )
 
 func (s *State) snapshotFormat() byte {
 	switch {
+	case s.FeatureLevel >= LevelVerbatim:
+		return snapshotFormat6
 	case s.FeatureLevel >= LevelGrants:
 		return snapshotFormat5
 	case s.FeatureLevel >= LevelAnswers:
@@ -79,7 +82,7 @@ func DecodeSnapshot(b []byte) (*State, error) {
 	if len(b) == 0 || len(b) > MaxSnapshot {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "decode snapshot: %d bytes, want 1 to %d", len(b), MaxSnapshot)
 	}
-	if b[0] < snapshotFormat || b[0] > snapshotFormat5 {
+	if b[0] < snapshotFormat || b[0] > snapshotFormat6 {
 		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "decode snapshot: format %d; upgrade this node", b[0])
 	}
 	var w snapshotWire
