@@ -172,5 +172,5 @@ func (l *Masterd) socket() (fileID, bool) {
 	if err := syscall.Lstat(l.at.MasterdSock(), &st); err != nil {
 		return fileID{}, false
 	}
-	return fileID{uint64(st.Dev), st.Ino, st.Ctim.Sec, st.Ctim.Nsec}, true
+	return fileID{uint64(st.Dev), st.Ino, int64(st.Ctim.Sec), int64(st.Ctim.Nsec)}, true
 }
