@@ -1,6 +1,8 @@
 package machines
 
 import (
+	"crypto/sha256"
+	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -11,7 +13,10 @@ import (
 	"testing"
 )
 
-// packages are those of the base system, beyond the essential ones: what a Debian server has.
+//go:embed bootstrap.sh
+var bootstrapScript string
+
+// packages are those of every base system, beyond the essential ones: what a Debian server has.
 const packages = "ca-certificates,dbus,iproute2,iputils-ping,libpam-systemd,logrotate,openssh-server,procps,systemd,systemd-sysv"
 
 // checkout returns the folder of this module.
@@ -31,65 +36,67 @@ func checkout(t testing.TB) string {
 	return ""
 }
 
-// base returns the folder of the base system, and makes it if it is missing.
-func base(t testing.TB) string {
+// Base returns the folder with the system's files, and installs them if it is missing. Nobody may
+// change them. The folder is in the user's cache, so that all checkouts share it.
+func (system System) Base(t testing.TB) string {
 	t.Helper()
-	cache := filepath.Join(checkout(t), ".cache", "machines")
-	if err := os.MkdirAll(cache, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	lock, err := os.Create(filepath.Join(cache, "lock"))
+	include := strings.Join(append([]string{packages}, system.extra...), ",")
+	return cached(t, fmt.Sprintf("%s-%.6x", system.Suite, sha256.Sum256([]byte(include))), func(dir, mirror string) *exec.Cmd {
+		return exec.Command("bash", "-c", bootstrapScript, "bootstrap", dir, system.Suite, mirror, include)
+	})
+}
+
+// cached returns a folder in the user's cache. If it is missing, the command makes it from Debian's
+// mirror. A failure ends the test.
+func cached(t testing.TB, name string, command func(dir, mirror string) *exec.Cmd) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+	dir := filepath.Join(cache, "rolekey", "machines", name)
+	defer lockFolder(t, dir).Close()
+	if _, err := os.Stat(dir); err == nil {
+		return dir
+	}
+	mirror, err := findMirror()
+	if err != nil {
 		t.Fatal(err)
 	}
-	dir := filepath.Join(cache, strings.ReplaceAll(packages, ",", "+")) // overlays allow no commas
-	if _, err := os.Stat(dir); errors.Is(err, os.ErrNotExist) {
-		err = debootstrap(dir)
-		if err != nil {
-			t.Skipf("SKIP: no Debian system can be installed: %v", err)
-		}
+	if out, err := command(dir, mirror).CombinedOutput(); err != nil {
+		t.Fatalf("make %s: %v\n%s", dir, err, out[max(0, len(out)-2000):])
 	}
 	return dir
 }
 
-// debootstrap installs a system at dir, from the mirror that this machine uses.
-func debootstrap(dir string) error {
-	mirror, suite, err := mirror()
+// lockFolder keeps other tests from making dir until the result is closed.
+func lockFolder(t testing.TB, dir string) *os.File {
+	t.Helper()
+	// The systems have set-user-ID programs that get no updates, so other users stay out.
+	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	lock, err := os.Create(dir + ".lock")
 	if err != nil {
-		return err
+		t.Fatal(err)
 	}
-	made := filepath.Join(filepath.Dir(dir), "new")
-	if err := os.RemoveAll(made); err != nil {
-		return err
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		t.Fatal(err)
 	}
-	out, err := exec.Command("debootstrap", "--variant=minbase", "--include="+packages, suite, made, mirror).CombinedOutput()
-	if err != nil {
-		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
-		return fmt.Errorf("debootstrap: %w: %s", err, strings.Join(lines[max(0, len(lines)-3):], "; "))
-	}
-	// Each machine has its own identity, and none has a way to the mirror.
-	out, err = exec.Command("sh", "-c", `cd "$1" && rm -f etc/ssh/ssh_host_* etc/machine-id var/lib/dbus/machine-id etc/apt/sources.list var/cache/apt/archives/*.deb`, "sh", made).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	return os.Rename(made, dir)
+	return lock
 }
 
-// mirror reads Debian's mirror and release from this machine's settings.
-func mirror() (uri, suite string, err error) {
-	out, err := exec.Command("apt-get", "indextargets", "--format", "$(REPO_URI) $(RELEASE) $(COMPONENT)", "Identifier: Packages").Output()
+// findMirror reads Debian's mirror from this machine's settings.
+func findMirror() (string, error) {
+	out, err := exec.Command("apt-get", "indextargets", "--format", "$(REPO_URI) $(COMPONENT)", "Identifier: Packages").Output()
 	if err != nil {
-		return "", "", fmt.Errorf("ask apt for its mirror: %w", err)
+		return "", fmt.Errorf("ask apt for its mirror: %w", err)
 	}
 	for line := range strings.Lines(string(out)) {
 		f := strings.Fields(line)
-		if len(f) == 3 && f[2] == "main" && strings.HasSuffix(strings.TrimSuffix(f[0], "/"), "/debian") {
-			return f[0], f[1], nil
+		if len(f) == 2 && f[1] == "main" && strings.HasSuffix(strings.TrimSuffix(f[0], "/"), "/debian") {
+			return f[0], nil
 		}
 	}
-	return "", "", errors.New("apt has no mirror of Debian")
+	return "", errors.New("apt knows no mirror of Debian; run apt-get update")
 }

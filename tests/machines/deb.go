@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"rolekey/tests/systems"
 )
 
 // Deb returns the Debian package that `make deb` built last.
@@ -21,7 +23,7 @@ func Deb(t testing.TB) string {
 		}
 	}
 	if newest == nil {
-		t.Skip("SKIP: make deb has not run")
+		systems.Missing(t, "make deb has not run")
 	}
 	return path
 }

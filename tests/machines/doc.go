@@ -4,6 +4,7 @@
 // The machines are node1.example.com, node2.example.com and so on, at 192.0.2.11 and the addresses
 // after it. They know each other by /etc/hosts, and nothing else reaches them.
 //
-// They share one base system, which debootstrap installs once into .cache. What a machine writes
-// stays in memory, and is gone when the test ends.
+// They share one base system of the chosen release, whatever this machine runs. mmdebstrap installs
+// it once into rolekey/machines in the user's cache folder; delete that to get newer packages. What
+// a machine writes stays in memory, and is gone when the test ends.
 package machines

@@ -5,8 +5,13 @@ import "testing"
 // TestMachines: each machine has its own identity. They reach each other by name, and come back
 // after a reboot with what was written.
 func TestMachines(t *testing.T) {
-	s := Start(t, "node1", "node2")
+	OnSupported(t, testMachines)
+}
+
+func testMachines(t *testing.T, system System) {
+	s := system.Start(t, "node1", "node2")
 	one, two := s.Machines[0], s.Machines[1]
+	one.Must(t, "grep -x VERSION_CODENAME="+system.Suite+" /etc/os-release")
 	for _, file := range []string{"/etc/machine-id", "/etc/ssh/ssh_host_ed25519_key.pub", "/proc/sys/kernel/hostname"} {
 		if a, b := one.Must(t, "cat "+file), two.Must(t, "cat "+file); a == b || a == "" {
 			t.Errorf("both machines have %q in %s", a, file)

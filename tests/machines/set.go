@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"rolekey/tests/systems"
 )
 
 //go:embed host.sh
@@ -18,12 +20,18 @@ type Set struct {
 	Machines []*Machine
 }
 
-// Start boots machines with these short names. They are switched off when the test ends. If it
-// failed, it shows what Rolekey's daemons logged.
+// Start boots machines with Debian's stable release, as System.Start does.
 func Start(t testing.TB, names ...string) *Set {
 	t.Helper()
+	return Debian13.Start(t, names...)
+}
+
+// Start boots machines with these short names. They are switched off when the test ends. If it
+// failed, it shows what Rolekey's daemons logged.
+func (system System) Start(t testing.TB, names ...string) *Set {
+	t.Helper()
 	need(t)
-	system := base(t)
+	base := system.Base(t)
 	dir, err := os.MkdirTemp("", "machines-")
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +43,7 @@ func Start(t testing.TB, names ...string) *Set {
 	for _, name := range names {
 		s.Machines = append(s.Machines, newMachine(t, dir, name))
 	}
-	host := s.host(t, append([]string{dir, system}, names...))
+	host := s.host(t, append([]string{dir, base}, names...))
 	for _, m := range s.Machines {
 		m.host = host
 		m.started(t)
@@ -43,24 +51,24 @@ func Start(t testing.TB, names ...string) *Set {
 	return s
 }
 
-// need skips the test if this machine cannot run others.
+// need ends the test if this machine cannot run others.
 func need(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("needs whole machines, which -short leaves out")
 	}
 	if os.Geteuid() != 0 {
-		t.Skip("SKIP: only root can start machines")
+		systems.Missing(t, "only root can start machines")
 	}
-	for program, pkg := range map[string]string{"debootstrap": "debootstrap", "systemd-nspawn": "systemd-container", "nsenter": "util-linux", "ip": "iproute2"} {
+	for program, pkg := range map[string]string{"mmdebstrap": "mmdebstrap", "systemd-nspawn": "systemd-container", "nsenter": "util-linux", "ip": "iproute2"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("SKIP: %s is missing; it is in Debian's package %s", program, pkg)
+			systems.Missing(t, "%s is missing; it is in Debian's package %s", program, pkg)
 		}
 	}
 	probe := exec.Command("true")
 	probe.SysProcAttr = &syscall.SysProcAttr{Cloneflags: spaces}
 	if err := probe.Run(); err != nil {
-		t.Skipf("SKIP: the kernel allows no namespaces: %v", err)
+		systems.Missing(t, "the kernel allows no namespaces: %v", err)
 	}
 }
 

@@ -1,0 +1,39 @@
+package machines
+
+import (
+	"slices"
+	"testing"
+)
+
+// System is a release of Debian with a choice of packages.
+type System struct {
+	Name  string // debian13
+	Suite string // trixie
+
+	extra []string
+}
+
+// The releases that machines can run.
+var (
+	Debian11 = System{Name: "debian11", Suite: "bullseye"} // systemd 247, OpenSSH 8.4
+	Debian12 = System{Name: "debian12", Suite: "bookworm"} // systemd 252, OpenSSH 9.2
+	Debian13 = System{Name: "debian13", Suite: "trixie"}   // systemd 257, OpenSSH 10.0
+)
+
+// With returns the system with more of Debian's packages. Each choice is installed once, which
+// takes a minute.
+func (system System) With(packages ...string) System {
+	system.extra = slices.Compact(slices.Sorted(slices.Values(slices.Concat(system.extra, packages))))
+	return system
+}
+
+// OnSupported runs a test on each release that CI covers, as parallel subtests.
+func OnSupported(t *testing.T, test func(*testing.T, System)) {
+	t.Helper()
+	for _, system := range []System{Debian12, Debian13} {
+		t.Run(system.Name, func(t *testing.T) {
+			t.Parallel()
+			test(t, system)
+		})
+	}
+}
