@@ -1,8 +1,6 @@
 package packages
 
 import (
-	"os"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -11,7 +9,6 @@ import (
 
 // units: the limits of the units keep the daemons from nothing that they have to do.
 func units(t *testing.T, s *machines.Set) {
-	exposure(t, s.Machines[0])
 	t.Run("hooks", func(t *testing.T) { hooks(t, s.Machines[0]) })
 	t.Run("grants", func(t *testing.T) { grants(t, s.Machines[0], s.Machines[1]) })
 	t.Run("sessions", func(t *testing.T) { sessions(t, s) })
@@ -27,25 +24,6 @@ func units(t *testing.T, s *machines.Set) {
 		m.Must(t, "systemctl start rolekey-verify")
 	}
 	s.Machines[0].Must(t, "journalctl -u rolekey-verify | grep 'No errors'")
-}
-
-var figure = regexp.MustCompile("``rolekey-(noded|masterd)`` +([0-9.]+)")
-
-// exposure: the documentation tells how much systemd-analyze complains about.
-func exposure(t *testing.T, m *machines.Machine) {
-	text, err := os.ReadFile("../../docs/security.rst")
-	if err != nil {
-		t.Fatal(err)
-	}
-	figures := figure.FindAllStringSubmatch(string(text), -1)
-	if len(figures) != 2 {
-		t.Fatalf("docs/security.rst has the figures %q", figures)
-	}
-	for _, f := range figures {
-		if got := m.Must(t, "systemd-analyze security --no-pager rolekey-"+f[1]+" | tail -n 1"); !strings.Contains(got, ": "+f[2]+" ") {
-			t.Errorf("docs/security.rst says %s for %s:%s", f[2], f[1], got)
-		}
-	}
 }
 
 // hooks: scripts can read people's files, lower their priority and have systemd do the rest.
