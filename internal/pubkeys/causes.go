@@ -1,0 +1,168 @@
+package pubkeys
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// The causes of a refusal, for [errors.Is].
+var (
+	ErrEmpty       = errors.New("it contains no SSH key")
+	ErrNoKey       = errors.New("this is no public SSH key")
+	ErrPrivate     = errors.New("this is a private key, which must stay with its owner")
+	ErrSeveral     = errors.New("several keys")
+	ErrFolded      = errors.New("the key is folded: line breaks or blanks interrupt it. Join its parts to one line, or ask for the .pub file itself")
+	ErrCertificate = errors.New("this is a certificate; give the plain public key")
+	ErrUnsupported = errors.New("unsupported type")
+)
+
+var (
+	errSeveralInLine = fmt.Errorf("one line holds %w: put each key on a line of its own", ErrSeveral)
+	errDamaged       = fmt.Errorf("%w: it is cut off or damaged", ErrNoKey)
+)
+
+var (
+	// privateKey matches the private keys of OpenSSH (also without their first line), OpenSSL,
+	// ssh.com, PuTTY, OpenPGP and age.
+	privateKey = regexp.MustCompile(`PRIVATE KEY( BLOCK)? ?----|SSH2 ENCRYPTED PRIVATE KEY|SSH PRIVATE KEY FILE|b3BlbnNzaC1rZXktdjE|(?i:PuTTY-User-Key-File|AGE-SECRET-KEY-|AGE-PLUGIN-[A-Z0-9-]+-1[A-Z0-9]{8})`)
+	// otherKey matches the beginning of a key that is not in OpenSSH's format.
+	otherKey = regexp.MustCompile(`(?i:age1[a-z0-9]{50})|openpgp:[A-Za-z0-9+/]{20}|---- ?BEGIN `)
+	// rsaAlgorithm matches the names that sshd also accepts for the type ssh-rsa.
+	rsaAlgorithm = regexp.MustCompile(`(^|[ \t])rsa-sha2-(?:256|512)([ \t]+AAAA)`)
+	// blobStart matches base64 that begins with the length of a type's name.
+	blobStart = regexp.MustCompile(`AAAA[A-P][A-Za-z0-9+/]{11,}`)
+	typeName  = regexp.MustCompile(`^[a-z][a-z0-9]*-[a-zA-Z0-9@.-]+$`)
+)
+
+var supportedTypes = []string{
+	ssh.KeyAlgoED25519, ssh.KeyAlgoRSA, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
+	ssh.KeyAlgoSKED25519, ssh.KeyAlgoSKECDSA256, "ssh-dss",
+}
+
+// otherFormats lists what people give instead of an SSH key.
+var otherFormats = []struct{ mark, cause string }{
+	{"BEGIN PGP", "it is an OpenPGP key; gpg --export-ssh-key NAME prints its SSH key, if it has one"},
+	{"BEGIN PUBLIC KEY", "it is in OpenSSL's format; ssh-keygen -i -m PKCS8 -f FILE converts RSA and ECDSA keys"},
+	{"BEGIN RSA PUBLIC KEY", "it is in OpenSSL's format; ssh-keygen -i -m PEM -f FILE converts it"},
+	{"CERTIFICATE REQUEST", "it is a request for an X.509 certificate"},
+	{"BEGIN CERTIFICATE", "it is an X.509 certificate"},
+	{"BEGIN SSH2 PUBLIC KEY", rfc4716Begin + " must be a line of its own"},
+	{"SHA256:", "it is only a fingerprint"},
+	{"MD5:", "it is only a fingerprint"},
+	{"age1", "it is an age key"},
+}
+
+// IsPrivate reports whether a text holds a private key.
+func IsPrivate(text []byte) bool { return privateKey.Match(text) }
+
+// containsKey reports whether a public key of any kind begins anywhere in a text.
+func containsKey(text string) bool { return otherKey.MatchString(text) || len(findTypes(text)) > 0 }
+
+// findTypes returns the types of the SSH keys whose base64 begins in a text, whole or not.
+func findTypes(text string) (types []string) {
+	for _, word := range blobStart.FindAllString(text, -1) {
+		for ; len(word) >= 16; word = word[1:] {
+			if !strings.HasPrefix(word, "AAAA") {
+				continue
+			}
+			head, _ := base64.StdEncoding.DecodeString(word[:min(len(word), 96)&^3]) // it consists of whole groups
+			if name := readType(head); name != "" {
+				types = append(types, name)
+				break
+			}
+		}
+	}
+	return types
+}
+
+// readType returns the type with which a key in wire format begins, or "".
+func readType(blob []byte) string {
+	if len(blob) < 4 {
+		return ""
+	}
+	n := binary.BigEndian.Uint32(blob)
+	if n > 64 || int(n) > len(blob)-4 || !typeName.Match(blob[4:4+n]) {
+		return ""
+	}
+	return string(blob[4 : 4+n])
+}
+
+func checkType(name string) error {
+	switch {
+	case name == "":
+		return errDamaged
+	case strings.Contains(name, "-cert-v0"), strings.HasSuffix(name, "-cert"):
+		return ErrCertificate
+	case !slices.Contains(supportedTypes, name):
+		return fmt.Errorf("the key has the %w %s; ssh-keygen -t ed25519 makes a key that is supported", ErrUnsupported, name)
+	}
+	return nil
+}
+
+// explainLine returns why a line is no key.
+func explainLine(text string) error {
+	types := findTypes(text)
+	switch {
+	case len(types) > 1, len(types) == 1 && otherKey.MatchString(text):
+		return errSeveralInLine
+	case len(types) == 1:
+		return explainKey(text, types[0])
+	}
+	for _, f := range otherFormats {
+		if strings.Contains(text, f.mark) {
+			return fmt.Errorf("%w: %s", ErrNoKey, f.cause)
+		}
+	}
+	return fmt.Errorf("%w; want a line such as: ssh-ed25519 AAAA... alice@laptop", ErrNoKey)
+}
+
+// explainKey returns why a line is refused in which one key of this type begins.
+func explainKey(text, name string) error {
+	if err := checkType(name); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(strings.Fields(text), isWholeKey) {
+		return fmt.Errorf("%w: the line must begin with the key's type, %s, and a blank", ErrNoKey, name)
+	}
+	return errDamaged
+}
+
+func isWholeKey(word string) bool {
+	blob, err := base64.StdEncoding.DecodeString(word)
+	if err != nil {
+		return false
+	}
+	_, err = ssh.ParsePublicKey(blob)
+	return err == nil
+}
+
+// maxFolded limits the search for the end of a folded key, in characters. RSA keys of 16384
+// bits have fewer than 2800.
+const maxFolded = 4096
+
+// isFolded reports whether the first line begins a key that line breaks or blanks interrupt.
+func isFolded(lines []line) bool {
+	joined, parts := "", 0
+	for i, l := range lines {
+		for word := range strings.FieldsSeq(l.text) {
+			if joined == "" && (!strings.HasPrefix(word, "AAAA") || i > 1) {
+				continue
+			}
+			joined, parts = joined+strings.TrimSuffix(word, `\`), parts+1
+			if len(joined) > maxFolded {
+				return false
+			}
+			if isWholeKey(joined) {
+				return parts > 1 || i > 0 && slices.Contains(supportedTypes, lines[0].text)
+			}
+		}
+	}
+	return false
+}

@@ -1,0 +1,58 @@
+package pubkeys
+
+import (
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	rfc4716Begin = "---- BEGIN SSH2 PUBLIC KEY ----"
+	rfc4716End   = "---- END SSH2 PUBLIC KEY ----"
+)
+
+// parseRFC4716 reads the block that begins in the first line, and returns how many lines it has.
+func parseRFC4716(lines []line) (key Key, used int, err error) {
+	end := slices.IndexFunc(lines, func(l line) bool { return strings.Contains(l.text, rfc4716End) })
+	switch {
+	case end < 0:
+		return Key{}, 0, fmt.Errorf("%w: the line %s is missing", ErrNoKey, rfc4716End)
+	case lines[end].text != rfc4716End && containsKey(strings.Replace(lines[end].text, rfc4716End, "", 1)):
+		return Key{}, 0, errSeveralInLine
+	case lines[end].text != rfc4716End:
+		return Key{}, 0, fmt.Errorf("%w: %s must be a line of its own", ErrNoKey, rfc4716End)
+	}
+	headers, body := splitHeaders(lines[1:end])
+	for _, header := range headers {
+		if containsKey(header) {
+			return Key{}, 0, errSeveralInLine
+		}
+		if tag, value, _ := strings.Cut(header, ":"); strings.EqualFold(tag, "Comment") {
+			key.Comment = strings.Trim(strings.TrimSpace(value), `"`)
+		}
+	}
+	blob, err := base64.StdEncoding.DecodeString(body)
+	if err != nil {
+		return Key{}, 0, errDamaged
+	}
+	key.Public, err = parseBlob(blob)
+	return key, end + 1, err
+}
+
+// splitHeaders returns the headers of a block, each in one line, and its base64 text.
+func splitHeaders(lines []line) (headers []string, body string) {
+	var text strings.Builder
+	for ; len(lines) > 0 && (text.Len() > 0 || strings.Contains(lines[0].text, ":")); lines = lines[1:] {
+		part, continues := strings.CutSuffix(lines[0].text, `\`)
+		text.WriteString(part)
+		if !continues {
+			headers = append(headers, text.String())
+			text.Reset()
+		}
+	}
+	for _, l := range lines {
+		text.WriteString(strings.Join(strings.Fields(l.text), ""))
+	}
+	return headers, text.String()
+}
