@@ -11,19 +11,16 @@ import (
 )
 
 // abbreviate lets users shorten the options of the command in args, if the shortened name
-// is unique, as in Ganeti.
+// is unique, as in Ganeti, or was unique in a release.
 func abbreviate(program *cobra.Command, args []string) {
 	cmd, _, err := program.Find(args)
 	if err != nil || cmd.HasSubCommands() {
 		return
 	}
 	cmd.InitDefaultHelpFlag() // and all that it inherits
-	names := optionNames(cmd.Flags())
+	names, released := optionNames(cmd.Flags()), parseReleasedOptions(cmd.CommandPath())
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
-		if found := begun(names, name); len(found) == 1 {
-			name = found[0]
-		}
-		return pflag.NormalizedName(name)
+		return pflag.NormalizedName(expandOption(name, names, released))
 	})
 }
 
