@@ -42,21 +42,24 @@ func parseAge(word string) (Recipient, error) {
 // AgeKeys returns the keys as age uses them. It refuses OpenPGP keys.
 func AgeKeys(to []Recipient) (keys []age.Recipient, err error) {
 	for _, r := range to {
-		var key age.Recipient
-		switch r.Kind {
-		case Age:
-			key, err = ageRecipient(r.Text)
-		case SSH:
-			key, err = agessh.ParseRecipient(r.Text)
-		default:
-			err = errors.New("this file needs an age or ssh key")
-		}
+		key, err := r.parseAgeKey()
 		if err != nil {
 			return nil, fmt.Errorf("%s key %s: %w", r.Kind, r, err)
 		}
 		keys = append(keys, key)
 	}
 	return keys, nil
+}
+
+// parseAgeKey returns an age or ssh key as age uses it.
+func (r Recipient) parseAgeKey() (age.Recipient, error) {
+	switch r.Kind {
+	case Age:
+		return ageRecipient(r.Text)
+	case SSH:
+		return agessh.ParseRecipient(r.Text)
+	}
+	return nil, errors.New("this file needs an age or ssh key")
 }
 
 // ageRecipient parses an age key.

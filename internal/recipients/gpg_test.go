@@ -1,53 +1,23 @@
 package recipients
 
 import (
-	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/recipients/keytest"
 )
 
-// gpg is a home folder of GnuPG.
-type gpg struct{ home string }
+type gpg struct{ keytest.GPG }
 
-func newGPG(t *testing.T) gpg {
-	t.Helper()
-	if _, err := exec.LookPath("gpg"); err != nil {
-		t.Skip("gpg is not installed")
-	}
-	home, err := os.MkdirTemp("", "gpg") // t.TempDir is too long for the agent's socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	g := gpg{home}
-	t.Cleanup(func() {
-		out, err := exec.Command("gpgconf", "--homedir", home, "--kill", "all").CombinedOutput()
-		if err != nil {
-			t.Errorf("stop the agent: %v\n%s", err, out)
-		}
-		if err := os.RemoveAll(home); err != nil {
-			t.Error(err)
-		}
-	})
-	return g
-}
+func newGPG(t *testing.T) gpg { return gpg{keytest.NewGPG(t)} }
 
 func (g gpg) run(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
-	cmd := exec.Command("gpg", append([]string{"--homedir", g.home, "--batch", "--quiet", "--no-tty", "--yes", "--passphrase", "", "--pinentry-mode", "loopback"}, args...)...)
-	cmd.Stdin = strings.NewReader(stdin)
-	var errs bytes.Buffer
-	cmd.Stderr = &errs
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("gpg %s: %v\n%s", strings.Join(args, " "), err, errs.String())
-	}
-	return string(out)
+	return string(g.Run([]byte(stdin), args...))
 }
 
 func (g gpg) fingerprint(t *testing.T, name string) string {
@@ -105,7 +75,7 @@ func TestGPGRefused(t *testing.T) {
 		g.run(t, "", "--quick-generate-key", name, "future-default", usage, "never")
 	}
 	revoked := g.fingerprint(t, "revoked")
-	certificate := string(must(os.ReadFile(filepath.Join(g.home, "openpgp-revocs.d", revoked+".rev")))(t))
+	certificate := string(must(os.ReadFile(filepath.Join(g.Home, "openpgp-revocs.d", revoked+".rev")))(t))
 	g.run(t, strings.Replace(certificate, ":-----BEGIN", "-----BEGIN", 1), "--import")
 	for want, args := range map[string][]string{
 		"nothing can be encrypted": {"--export", "signs"},

@@ -22,6 +22,11 @@ import (
 const (
 	pgpHeader = "-----BEGIN PGP "
 	pgpPrefix = "openpgp:" // of Recipient.Text; base64 of the packets follows
+
+	// seipd2Mark follows the prefix if the key announces version 2 of encrypted data. Release
+	// 0.2.0 panics when it encrypts to such a key, and may run on another candidate or after a
+	// rollback. With the mark it cannot read the key, and leaves out only this recipient.
+	seipd2Mark = "seipd2:"
 )
 
 // isBinaryPGP reports whether the text is the output of gpg --export without --armor. It
@@ -49,64 +54,85 @@ func parseArmored(text string) (Recipient, error) {
 }
 
 func parseLine(word string) (Recipient, error) {
-	// Word has removed the padding.
-	packets, err := base64.RawStdEncoding.DecodeString(strings.TrimPrefix(word, pgpPrefix))
-	if err != nil {
-		return Recipient{}, errors.New("the OpenPGP key is damaged or not complete")
-	}
-	return parsePGP(packets)
-}
-
-func parsePGP(packets []byte) (Recipient, error) {
-	e, err := readEntity(packets)
+	key, err := readLine(word)
 	if err != nil {
 		return Recipient{}, err
 	}
+	return key.makeRecipient()
+}
+
+// readLine reads the Text of a Recipient.
+func readLine(word string) (pgpKey, error) {
+	// Word has removed the padding.
+	packets, err := base64.RawStdEncoding.DecodeString(strings.TrimPrefix(strings.TrimPrefix(word, pgpPrefix), seipd2Mark))
+	if err != nil {
+		return pgpKey{}, errors.New("the OpenPGP key is damaged or not complete")
+	}
+	return readPGP(packets)
+}
+
+func parsePGP(packets []byte) (Recipient, error) {
+	key, err := readPGP(packets)
+	if err != nil {
+		return Recipient{}, err
+	}
+	return key.makeRecipient()
+}
+
+// pgpKey is an OpenPGP key with what is needed to encrypt to it.
+type pgpKey struct {
+	entity  *openpgp.Entity
+	name    *openpgp.Identity // may be nil
+	subkeys []subkey          // at least one; the preferred one is first
+}
+
+// readPGP reads the only key in the packets.
+func readPGP(packets []byte) (pgpKey, error) {
+	in := packet.NewReader(bytes.NewReader(packets))
+	e, err := openpgp.ReadEntity(in)
+	if err != nil {
+		return pgpKey{}, fmt.Errorf("the OpenPGP key is damaged or not supported: %w", err)
+	}
+	if e.PrivateKey != nil {
+		return pgpKey{}, errPrivate
+	}
+	if _, err := in.Next(); !errors.Is(err, io.EOF) {
+		return pgpKey{}, errSeveral
+	}
+	return checkEntity(e)
+}
+
+// checkEntity refuses a key that is revoked, or that nothing can be encrypted to.
+func checkEntity(e *openpgp.Entity) (pgpKey, error) {
 	name := fmt.Sprintf("OpenPGP key %X", e.PrimaryKey.Fingerprint)
 	for _, r := range e.Revocations {
 		if at := r.Packet.CreationTime; e.Revoked(at) {
-			return Recipient{}, fmt.Errorf("%s was revoked on %s", name, at.UTC().Format(time.DateOnly))
+			return pgpKey{}, fmt.Errorf("%s was revoked on %s", name, at.UTC().Format(time.DateOnly))
 		}
 	}
 	id := oneName(e)
-	key, err := e.EncryptionKeyWithError(time.Time{}, nil)
-	if err != nil {
-		return Recipient{}, fmt.Errorf("nothing can be encrypted to the %s: %w", name, reason(err))
+	if _, err := e.EncryptionKeyWithError(time.Time{}, nil); err != nil {
+		return pgpKey{}, fmt.Errorf("nothing can be encrypted to the %s: %w", name, reason(err))
 	}
-	short := shorten(e, id, key)
-	var b bytes.Buffer
-	if err := short.Serialize(&b); err != nil {
-		return Recipient{}, fmt.Errorf("%s: %w", name, err)
-	}
-	r := Recipient{
-		Kind: OpenPGP, Fingerprint: fmt.Sprintf("%X", e.PrimaryKey.Fingerprint),
-		Text: pgpPrefix + base64.RawStdEncoding.EncodeToString(b.Bytes()), Expires: expiry(short, key),
-	}
-	if id != nil {
-		r.Comment = id.Name
-	}
-	return r, nil
+	return pgpKey{e, id, listSubkeys(e)}, nil
 }
 
-// readEntity reads the only key in the packets. It turns a panic of the library into an
-// error, because people give any file.
-func readEntity(packets []byte) (e *openpgp.Entity, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			e, err = nil, errors.New("the OpenPGP key is damaged")
-		}
-	}()
-	in := packet.NewReader(bytes.NewReader(packets))
-	if e, err = openpgp.ReadEntity(in); err != nil {
-		return nil, fmt.Errorf("the OpenPGP key is damaged or not supported: %w", err)
+// makeRecipient returns the key in one line.
+func (k pgpKey) makeRecipient() (Recipient, error) {
+	r := Recipient{Kind: OpenPGP, Fingerprint: fmt.Sprintf("%X", k.entity.PrimaryKey.Fingerprint), Text: pgpPrefix}
+	var b bytes.Buffer
+	if err := k.shorten().Serialize(&b); err != nil {
+		return Recipient{}, fmt.Errorf("OpenPGP key %s: %w", r.Fingerprint, err)
 	}
-	if e.PrivateKey != nil {
-		return nil, errPrivate
+	if k.subkeys[0].PrimarySelfSignature.SEIPDv2 {
+		r.Text += seipd2Mark
 	}
-	if _, err := in.Next(); !errors.Is(err, io.EOF) {
-		return nil, errSeveral
+	r.Text += base64.RawStdEncoding.EncodeToString(b.Bytes())
+	r.Expires = findLongest(k.subkeys).end
+	if k.name != nil {
+		r.Comment = k.name.Name
 	}
-	return e, nil
+	return r, nil
 }
 
 // oneName removes all names of a key except the one that its owner prefers, or made last.
@@ -139,47 +165,25 @@ func reason(err error) error {
 	return cmp.Or(failed.PrimaryKeyErr, failed.EncSelectionErr)
 }
 
-// shorten returns the entity with only what is needed to encrypt to it: one name, the key
+// shorten returns the entity with only what is needed to encrypt to it: one name, the keys
 // for encryption, and their newest signatures.
-func shorten(e *openpgp.Entity, id *openpgp.Identity, key openpgp.Key) *openpgp.Entity {
-	short := &openpgp.Entity{PrimaryKey: e.PrimaryKey, Identities: map[string]*openpgp.Identity{}}
-	if direct, err := e.LatestValidDirectSignature(time.Time{}, nil); err == nil {
-		short.DirectSignatures = []*packet.VerifiableSignature{packet.NewVerifiableSig(direct)}
+func (k pgpKey) shorten() *openpgp.Entity {
+	only := func(sig *packet.Signature) []*packet.VerifiableSignature {
+		return []*packet.VerifiableSignature{packet.NewVerifiableSig(sig)}
 	}
-	if id != nil {
-		short.Identities[id.Name] = &openpgp.Identity{
-			Primary: short, Name: id.Name, UserId: id.UserId,
-			SelfCertifications: []*packet.VerifiableSignature{packet.NewVerifiableSig(key.PrimarySelfSignature)},
+	short := &openpgp.Entity{PrimaryKey: k.entity.PrimaryKey, Identities: map[string]*openpgp.Identity{}}
+	if direct, err := k.entity.LatestValidDirectSignature(time.Time{}, nil); err == nil {
+		short.DirectSignatures = only(direct)
+	}
+	if id := k.name; id != nil {
+		if sig, err := id.Verify(time.Time{}, nil); err == nil {
+			short.Identities[id.Name] = &openpgp.Identity{Primary: short, Name: id.Name, UserId: id.UserId, SelfCertifications: only(sig)}
 		}
 	}
-	if !key.IsPrimary() {
-		short.Subkeys = []openpgp.Subkey{{
-			Primary: short, PublicKey: key.PublicKey,
-			Bindings: []*packet.VerifiableSignature{packet.NewVerifiableSig(key.SelfSignature)},
-		}}
+	for _, s := range k.subkeys {
+		if !s.IsPrimary() {
+			short.Subkeys = append(short.Subkeys, openpgp.Subkey{Primary: short, PublicKey: s.PublicKey, Bindings: only(s.SelfSignature)})
+		}
 	}
 	return short
-}
-
-// expiry returns when the first of the signatures or keys expires that encryption needs.
-func expiry(e *openpgp.Entity, key openpgp.Key) (end time.Time) {
-	limit := func(from time.Time, seconds *uint32) {
-		if seconds == nil || *seconds == 0 {
-			return
-		}
-		if at := from.Add(time.Duration(*seconds) * time.Second); end.IsZero() || at.Before(end) {
-			end = at
-		}
-	}
-	signatures := []*packet.Signature{key.PrimarySelfSignature}
-	for _, direct := range e.DirectSignatures {
-		signatures = append(signatures, direct.Packet)
-	}
-	for _, sig := range signatures {
-		limit(e.PrimaryKey.CreationTime, sig.KeyLifetimeSecs)
-		limit(sig.CreationTime, sig.SigLifetimeSecs)
-	}
-	limit(key.PublicKey.CreationTime, key.SelfSignature.KeyLifetimeSecs)
-	limit(key.SelfSignature.CreationTime, key.SelfSignature.SigLifetimeSecs)
-	return end
 }

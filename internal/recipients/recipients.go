@@ -1,8 +1,9 @@
 // Package recipients encrypts small secrets to the public keys that people have: age, ssh
 // and OpenPGP. What it encrypts, the usual programs decrypt: age -d or gpg -d.
 //
-// It reads no clock. So the same text always gives the same Recipient, on every node. Call
-// [Recipient.Usable] before you encrypt to a key that may have expired.
+// It reads no clock. So the same text always gives the same Recipient, on every node. [Accept]
+// checks a key before it is stored, and [Load] prepares a stored one for use. A panic of a
+// library becomes an error, because people give any file.
 //
 // All functions may be called concurrently.
 package recipients
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/usertext"
 )
 
@@ -63,11 +65,64 @@ var (
 // Parse reads one public key, in the forms in which people save it. Its errors quote the
 // text only where it is part of a public key, because somebody may give a private one.
 func Parse(text string) (Recipient, error) {
-	r, err := parse(text)
+	r, err := guard(func() (Recipient, error) { return parse(text) })
 	if err != nil {
 		return Recipient{}, fmt.Errorf("read recipient key: %w", err)
 	}
 	return r, nil
+}
+
+// Load reads a stored key, and returns it as it is used at this time. With the error that it has
+// expired or that a trial encryption fails, it still returns the key.
+func Load(text string, now time.Time) (Recipient, error) {
+	r, err := Parse(text)
+	if err != nil {
+		return r, err
+	}
+	if err := r.Usable(now); err != nil {
+		return r, err
+	}
+	r = r.At(now)
+	return r, r.try()
+}
+
+// Accept reads a key that somebody gives, and returns it as it is stored. It refuses a key that
+// has expired, and encrypts on trial to every part of it that will be used.
+func Accept(text string, now time.Time) (Recipient, error) {
+	r, err := Parse(text)
+	if err != nil {
+		return Recipient{}, err
+	}
+	return r.accept(now)
+}
+
+func (r Recipient) accept(now time.Time) (Recipient, error) {
+	if err := r.Usable(now); err != nil {
+		return Recipient{}, err
+	}
+	if r.Kind == OpenPGP {
+		return guard(func() (Recipient, error) { return acceptSubkeys(r, now) })
+	}
+	return r, r.try()
+}
+
+// try encrypts to the key once. Some keys can be parsed and still be of no use.
+func (r Recipient) try() error {
+	if _, err := Encrypt([]Recipient{r}, cluster.NewSecret([]byte("trial"))); err != nil {
+		return fmt.Errorf("nothing can be encrypted to the key %s: %w", r, errors.Unwrap(err))
+	}
+	return nil
+}
+
+// guard returns the result of fn, or an error if it panics. The error does not have the value of
+// the panic, which might contain parts of a private key.
+func guard[T any](fn func() (T, error)) (result T, err error) {
+	defer func() {
+		if recover() != nil {
+			err = errors.New("the key is damaged, or of a kind that is not supported")
+		}
+	}()
+	return fn()
 }
 
 func parse(text string) (Recipient, error) {

@@ -121,8 +121,8 @@ func TestSeveralRecipients(t *testing.T) {
 	if _, err := Encrypt(nil, cluster.Secret{}); err == nil {
 		t.Error("encrypted to nobody")
 	}
-	if _, err := Encrypt(append(to, Recipient{Kind: OpenPGP, Fingerprint: "ABCD"}), cluster.Secret{}); err == nil || !strings.Contains(err.Error(), "file of its own") {
-		t.Errorf("age and OpenPGP in one file: got %v", err)
+	if _, err := Encrypt(append(to, Recipient{Kind: OpenPGP, Fingerprint: "ABCD"}), cluster.Secret{}); err == nil || !strings.Contains(err.Error(), "ABCD") {
+		t.Errorf("a recipient without a key: got %v", err)
 	}
 }
 
@@ -229,7 +229,7 @@ func FuzzParse(f *testing.F) {
 	f.Add("-----BEGIN PGP PUBLIC KEY BLOCK-----\n\nmDMEAAAA\n-----END PGP PUBLIC KEY BLOCK-----\n")
 	f.Add(pgpPrefix + "mDME")
 	f.Fuzz(func(t *testing.T, text string) {
-		r, err := Parse(text)
+		r, err := Accept(text, time.Now())
 		if err != nil {
 			return
 		}

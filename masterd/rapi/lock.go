@@ -98,11 +98,8 @@ func (a *api) lockProof(r *http.Request) (any, error) {
 	plain := cluster.NewSecret([]byte(a.proof.code(s.Recipients(), now.Unix()/60) + "\n"))
 	for _, to := range s.Recipients() {
 		m := wire.LockMessage{Name: to.Name, Shared: to.Name == state.SharedRecipient}
-		key, err := recipients.Parse(to.Key)
-		if err == nil {
-			m.Key = key.Fingerprint
-			err = key.Usable(now)
-		}
+		key, err := recipients.Load(to.Key, now)
+		m.Key = key.Fingerprint
 		var sealed []byte
 		if err == nil {
 			sealed, err = recipients.Encrypt([]recipients.Recipient{key}, plain)
@@ -133,7 +130,7 @@ func (a *api) setLock(r *http.Request) (any, error) {
 	case (body.On == nil) == (body.Shared == ""):
 		return nil, badRequest("Please say whether to lock, or give an unlock key")
 	case body.On == nil:
-		key, err := recipients.Parse(body.Shared)
+		key, err := recipients.Accept(body.Shared, a.now())
 		if err != nil {
 			return nil, badRequest(fmt.Sprintf("The unlock key cannot be used: %v", err))
 		}
