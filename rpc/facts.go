@@ -39,6 +39,10 @@ type NodeFacts struct {
 	Plain []string  `json:"plain,omitempty"` // for people: what keeps ssh(1), without options, from reaching other nodes
 
 	NoHooks bool `json:"no_hooks,omitempty"` // it has no scripts for HookClusterVerify
+
+	// Machine has the findings of noded check that no other member covers. They have no
+	// remedies, because nobody should run on the master what a node has written.
+	Machine []CheckFinding `json:"machine,omitempty"`
 }
 
 // ShutKey is a candidate's key that authorized_keys does not accept from one of the

@@ -250,6 +250,8 @@ type NodeState struct {
 	HostKeys   []cluster.SSHKey `json:"host_keys,omitempty"`   // that its sshd is configured with; absent: not known
 	GossipKeys []cluster.Digest `json:"gossip_keys,omitempty"` // of the keys that it understands; it sends with the first
 	Roots      []cluster.Digest `json:"roots,omitempty"`       // SHA-256 of the certificates of the authorities that it trusts
+
+	NoGaneti bool `json:"no_ganeti,omitempty"` // Ganeti is not installed; absent: it is, or that is not known
 }
 
 // SSHVerdict says what a node's sshd does, according to its configuration, when a

@@ -34,11 +34,10 @@ func (f File) why(err error) string {
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT):
 		return "the disk is full, or a quota is used up: make room in " + dir
 	case errors.Is(err, unix.EROFS):
-		return "the file system of " + dir + " is mounted read-only: mount it writable; or, if only noded sees it read-only, " +
-			"run `systemctl edit rolekey-noded`, add ReadWritePaths=" + dir + " to [Service], and restart noded"
+		return "the file system of " + dir + " is mounted read-only: mount it writable; if only noded sees it so, noded check prints the remedy"
 	case errors.Is(err, unix.EPERM), errors.Is(err, unix.EACCES):
 		for _, path := range []string{f.Path, dir} {
-			if flag := attribute(path); flag != "" {
+			if flag := BlockingAttribute(path); flag != "" {
 				return fmt.Sprintf("%s has the attribute %s: remove it with chattr -%s '%s'", path, attributeNames[flag], flag, path)
 			}
 		}
@@ -49,9 +48,9 @@ func (f File) why(err error) string {
 
 var attributeNames = map[string]string{"i": "immutable", "a": "append only"}
 
-// attribute returns the letter of the chattr(1) attribute that keeps root from
+// BlockingAttribute returns the letter of the chattr(1) attribute that keeps root from
 // changing a file or folder, or "" if it has none.
-func attribute(path string) string {
+func BlockingAttribute(path string) string {
 	var st unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &st); err != nil {
 		return ""
