@@ -1,0 +1,84 @@
+// Package selinux gives new files the labels that SELinux's policy wants, and finds wrong labels
+// that keep sshd or a service from Rolekey's files.
+//
+// It asks the policy through matchpathcon(8) and restorecon(8), so the administrator's rules
+// (semanage fcontext) count. Where SELinux is disabled, it does nothing and starts no program.
+// All functions may be called concurrently.
+package selinux
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	enforceFile = "/sys/fs/selinux/enforce"
+	attribute   = "security.selinux"
+	// toolTime limits one run of a tool, which reads all file contexts of the policy.
+	toolTime = 30 * time.Second
+)
+
+// Enabled reports whether SELinux is enforcing or permissive.
+func Enabled() bool {
+	_, err := os.Stat(enforceFile)
+	return err == nil
+}
+
+// Enforcing reports whether SELinux denies what its policy does not allow.
+func Enforcing() bool {
+	text, err := os.ReadFile(enforceFile)
+	return err == nil && strings.TrimSpace(string(text)) == "1"
+}
+
+// label is a security context: user, role, type, and perhaps a level.
+type label string
+
+// typeName returns the part of a label that decides who may use a file; "" if there is none.
+func (l label) typeName() string {
+	if parts := strings.SplitN(string(l), ":", 4); len(parts) >= 3 {
+		return parts[2]
+	}
+	return ""
+}
+
+// readLabel returns the label that a file has. It does not follow a symbolic link.
+func readLabel(path string) (label, error) {
+	buf := make([]byte, 4096)
+	n, err := unix.Lgetxattr(path, attribute, buf)
+	if err != nil {
+		return "", &os.PathError{Op: "read SELinux label of", Path: path, Err: err}
+	}
+	return label(strings.TrimRight(string(buf[:n]), "\x00")), nil
+}
+
+// lookUpLabel returns the label that the policy wants for a path, which need not exist. kind is
+// file, dir or sock_file. The label has no type if the policy has no rule.
+func lookUpLabel(ctx context.Context, path, kind string) (label, error) {
+	out, err := runTool(ctx, "matchpathcon", "-n", "-m", kind, "--", path)
+	return label(strings.TrimSpace(out)), err
+}
+
+// runTool runs a program of SELinux, which is in /usr/sbin or /sbin on all distributions.
+func runTool(ctx context.Context, name string, args ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, toolTime)
+	defer cancel()
+	path := filepath.Join("/usr/sbin", name)
+	if _, err := os.Stat(path); err != nil {
+		path = filepath.Join("/sbin", name)
+	}
+	cmd := exec.CommandContext(ctx, path, args...)
+	var complaint strings.Builder
+	cmd.Env, cmd.Stderr = []string{"LC_ALL=C"}, &complaint
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %.300s", name, err, strings.TrimSpace(complaint.String()))
+	}
+	return string(out), nil
+}
