@@ -1,5 +1,6 @@
-// Package usertext reads text files of users, in the forms in which editors, Windows,
-// spreadsheets and mail programs save them. Its functions may be used concurrently.
+// Package usertext reads what users supply: times, durations, and files in the forms in which
+// editors, Windows, spreadsheets and mail programs save them. It uses input whole, or refuses it.
+// Its functions may be used concurrently.
 package usertext
 
 import (
@@ -9,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -46,11 +48,15 @@ func Trim(text []byte) []byte {
 // Decode removes a byte order mark, converts line ends to "\n", and converts UTF-16 with
 // a byte order mark to UTF-8. It does not change other bytes.
 func Decode(b []byte) ([]byte, error) {
+	var err error
 	switch {
 	case bytes.HasPrefix(b, []byte{0xff, 0xfe}):
-		b = fromUTF16(b[2:], binary.LittleEndian)
+		b, err = fromUTF16(b[2:], binary.LittleEndian)
 	case bytes.HasPrefix(b, []byte{0xfe, 0xff}):
-		b = fromUTF16(b[2:], binary.BigEndian)
+		b, err = fromUTF16(b[2:], binary.BigEndian)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if bytes.IndexByte(b, 0) >= 0 {
 		return nil, errors.New("it contains zero bytes, so it is not UTF-8 text: save it as UTF-8")
@@ -60,12 +66,16 @@ func Decode(b []byte) ([]byte, error) {
 	return bytes.ReplaceAll(b, []byte("\r"), []byte("\n")), nil
 }
 
-func fromUTF16(b []byte, order binary.ByteOrder) []byte {
+func fromUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	units := make([]uint16, len(b)/2)
 	for i := range units {
 		units[i] = order.Uint16(b[2*i:])
 	}
-	return []byte(string(utf16.Decode(units)))
+	runes := utf16.Decode(units)
+	if len(b)%2 != 0 || !slices.Equal(utf16.Encode(runes), units) {
+		return nil, errors.New("it begins as UTF-16, but is incomplete or damaged: save it as UTF-8")
+	}
+	return []byte(string(runes)), nil
 }
 
 // Lines returns the lines of a decoded text with their numbers, without surrounding

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/usertext"
 )
 
 // Status tells whether a row has a value for a field. The numbers are Ganeti's.
@@ -114,7 +115,7 @@ func (f *Filter) mismatch(kind Kind) string {
 }
 
 func isTime(s string) bool {
-	_, err := time.Parse(time.RFC3339, s)
+	_, err := usertext.ParseTime(s, nil)
 	return err == nil
 }
 
@@ -226,7 +227,7 @@ func compareTime(have time.Time, want any) (order int, ok bool) {
 	case float64:
 		return cmp.Compare(float64(have.UnixMicro())/1e6, want), true
 	case string:
-		t, err := time.Parse(time.RFC3339, want)
+		t, err := usertext.ParseTime(want, nil)
 		return have.Compare(t), err == nil
 	}
 	return 0, false

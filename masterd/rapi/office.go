@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/usertext"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -47,7 +48,7 @@ func (a *api) audit(r *http.Request) (any, error) {
 	}
 	var since time.Time
 	if text := q.Get("since"); text != "" {
-		if since, err = time.Parse(time.RFC3339, text); err != nil {
+		if since, err = usertext.ParseTime(text, nil); err != nil {
 			return nil, badRequest("Invalid value for parameter 'since'")
 		}
 	}

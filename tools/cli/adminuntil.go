@@ -4,28 +4,23 @@ import (
 	"errors"
 	"fmt"
 	"time"
-)
 
-// untilForms are the forms of a local time.
-var untilForms = []string{time.DateOnly, "2006-01-02 15:04", time.DateTime, "2006-01-02T15:04", "2006-01-02T15:04:05"}
+	"rolekey/internal/usertext"
+)
 
 // parseUntil reads a time, or a duration from now on.
 func parseUntil(text string, now time.Time) (*time.Time, error) {
-	t, err := time.Parse(time.RFC3339, text)
-	for _, form := range untilForms {
-		if err != nil {
-			t, err = time.ParseInLocation(form, text, time.Local)
-		}
-	}
+	t, err := usertext.ParseTime(text, time.Local)
 	if err != nil {
 		var d time.Duration
-		if d, err = parseSpan(text); err == nil {
-			t = now.Add(d)
-		}
+		d, err = usertext.ParseDuration(text)
+		t = now.Add(d)
 	}
 	switch {
+	case errors.Is(err, usertext.ErrLongDuration), err == nil && t.UTC().Year() > lastYear:
+		return nil, usage("--until %.40q: want a time before the year %d, or never", text, lastYear+1)
 	case err != nil:
-		return nil, usage("--until %.40q: want a time such as 2027-03-01, \"2027-03-01 18:00\" or 2027-03-01T18:00:00Z, a duration such as 90d or 12h, or never", text)
+		return nil, usage("--until %.40q: %v, a duration such as 90d or 12h, or never", text, usertext.ErrTime)
 	case !t.After(now):
 		return nil, usage("--until %s: %s is in the past", text, when(t))
 	}
@@ -33,17 +28,10 @@ func parseUntil(text string, now time.Time) (*time.Time, error) {
 	return &t, nil
 }
 
-// parseSpan reads a duration, also in days and weeks.
-func parseSpan(text string) (time.Duration, error) {
-	if n := len(text); n > 1 && unitSeconds[text[n-1]] > 0 {
-		if seconds, err := parseAge(text); err == nil {
-			return time.Duration(seconds) * time.Second, nil
-		}
-	}
-	return time.ParseDuration(text)
-}
+// lastYear is the last year that the cluster's state can hold.
+const lastYear = 2199
 
-// spanValue is a flag for a duration, also in days and weeks.
+// spanValue is a flag for a duration, also in days, weeks and years.
 type spanValue struct{ to *time.Duration }
 
 // String implements pflag.Value.
@@ -56,10 +44,8 @@ func (v spanValue) String() string {
 
 // Set implements pflag.Value.
 func (v spanValue) Set(s string) (err error) {
-	if *v.to, err = parseSpan(s); err != nil {
-		return errors.New("want a number with a unit: s, m, h, d or w, such as 2m or 30d")
-	}
-	return nil
+	*v.to, err = usertext.ParseDuration(s)
+	return err
 }
 
 // Type implements pflag.Value.

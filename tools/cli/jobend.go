@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/usertext"
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
 )
@@ -146,23 +149,19 @@ has a unit: s, m, h, d or w. Rolekey itself keeps the last 1000 finished jobs.`,
 	})
 }
 
-// unitSeconds are Ganeti's units of time.
-var unitSeconds = map[byte]int64{'s': 1, 'm': 60, 'h': 3600, 'd': 24 * 3600, 'w': 7 * 24 * 3600}
-
-// parseAge parses a number of seconds, or a number with a unit.
+// parseAge returns the seconds of an age: all, a number of seconds, or a duration.
 func parseAge(s string) (int64, error) {
 	if s == "all" {
 		return 0, nil
 	}
-	number, unit := s, int64(1)
-	if n := len(s); n > 0 && unitSeconds[s[n-1]] > 0 {
-		number, unit = s[:n-1], unitSeconds[s[n-1]]
+	age, err := usertext.ParseDuration(s)
+	if strings.Trim(s, "0123456789") == "" {
+		age, err = usertext.ParseDuration(s + "s")
 	}
-	n, err := strconv.ParseUint(number, 10, 32)
-	if err != nil {
-		return 0, usage("Invalid age '%.20s': want all, or a number with s, m, h, d or w, such as 2w", s)
+	if err != nil || age < 0 || age%time.Second != 0 {
+		return 0, usage("Invalid age '%.20s': want all, or a number with s, m, h, d, w or y, such as 2w", s)
 	}
-	return int64(n) * unit, nil
+	return int64(age / time.Second), nil
 }
 
 func joinIDs(ids []int64) string {

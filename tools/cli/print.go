@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
+	"rolekey/internal/usertext"
 )
 
 // printJSON prints a value as indented JSON.
@@ -65,7 +66,7 @@ func (a *app) bytes() io.Writer {
 }
 
 // when formats a local time with its offset.
-func when(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05 -0700") }
+func when(t time.Time) string { return t.Local().Format(usertext.TimeLayout) }
 
 // bound formats the time at which a node's trust ends.
 func bound(t *time.Time) string {

@@ -1,0 +1,70 @@
+package usertext
+
+import (
+	"errors"
+	"math/big"
+	"regexp"
+	"strings"
+	"time"
+)
+
+const day = 24 * time.Hour
+
+// units are those of package time, and days, weeks and years of a fixed length.
+var units = map[string]time.Duration{
+	"ns": time.Nanosecond, "us": time.Microsecond, "µs": time.Microsecond, "μs": time.Microsecond, "ms": time.Millisecond,
+	"s": time.Second, "m": time.Minute, "h": time.Hour, "d": day, "w": 7 * day, "y": 365 * day,
+}
+
+// Errors of ParseDuration.
+var (
+	ErrDuration     = errors.New("want a number with a unit: s, m, h, d, w or y, such as 2m, 30d or 1d12h")
+	ErrLongDuration = errors.New("want less than 292 years")
+)
+
+// maxDuration is the length of the longest text that ParseDuration reads.
+const maxDuration = 100
+
+// durationPart matches the first number of a duration, and its unit.
+var durationPart = regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+)([^0-9.]+)`)
+
+// ParseDuration reads what time.ParseDuration reads, and also the units d (24 hours), w (7 days)
+// and y (365 days). It refuses a sum that a time.Duration cannot hold.
+func ParseDuration(text string) (time.Duration, error) {
+	rest, negative := strings.CutPrefix(text, "-")
+	if !negative {
+		rest = strings.TrimPrefix(rest, "+")
+	}
+	if rest == "0" {
+		return 0, nil
+	}
+	if rest == "" || len(rest) > maxDuration {
+		return 0, ErrDuration
+	}
+	sum, err := addParts(rest)
+	switch {
+	case err != nil:
+		return 0, err
+	case !sum.IsInt64():
+		return 0, ErrLongDuration
+	case negative:
+		sum.Neg(sum)
+	}
+	return time.Duration(sum.Int64()), nil
+}
+
+// addParts returns the nanoseconds of all parts of a duration.
+func addParts(text string) (*big.Int, error) {
+	sum := new(big.Int)
+	for text != "" {
+		part := durationPart.FindStringSubmatch(text)
+		if part == nil || units[part[2]] == 0 {
+			return nil, ErrDuration
+		}
+		n, _ := new(big.Rat).SetString(part[1]) // the pattern allows only decimal numbers
+		n.Mul(n, big.NewRat(int64(units[part[2]]), 1))
+		sum.Add(sum, new(big.Int).Quo(n.Num(), n.Denom()))
+		text = text[len(part[0]):]
+	}
+	return sum, nil
+}

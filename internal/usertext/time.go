@@ -1,0 +1,75 @@
+package usertext
+
+import (
+	"errors"
+	"strings"
+	"time"
+)
+
+// TimeLayout is the form in which the commands print times for people.
+const TimeLayout = "2006-01-02 15:04:05 -0700"
+
+// clockLayouts are the forms of a date with a time of day. The last two are those of sshd's
+// option expiry-time.
+var clockLayouts = []string{time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04:05", "2006-01-02T15:04", "20060102150405", "200601021504"}
+
+// dateLayouts are the forms of a date, which means the beginning of that day.
+var dateLayouts = []string{time.DateOnly, "20060102"}
+
+// zoneLayouts are the forms of an offset. Names of zones other than UTC are ambiguous.
+var zoneLayouts = []string{"Z07:00", " Z07:00", "Z0700", " Z0700", " UTC"}
+
+// Errors of ParseTime.
+var (
+	ErrTime   = errors.New(`want a time such as 2027-03-01, "2027-03-01 18:00" or 2027-03-01T18:00:00Z`)
+	ErrNoZone = errors.New(`want a time with its offset, such as "2027-03-01 18:00 +0100" or 2027-03-01T18:00:00Z`)
+)
+
+// ParseTime reads a time in every form that Rolekey prints or writes: RFC 3339, TimeLayout, and
+// those of sshd and of Ganeti's job logs. Seconds, the time of day and the offset may be missing.
+// A time without an offset is in the zone local, and is refused if local is nil.
+func ParseTime(text string, local *time.Location) (time.Time, error) {
+	text = strings.Join(strings.Fields(text), " ")
+	if t, ok := parseFirst(zonedLayouts(), text, time.UTC); ok {
+		return t, nil
+	}
+	if local == nil {
+		return time.Time{}, ErrNoZone
+	}
+	for _, layouts := range [][]string{clockLayouts, dateLayouts, {time.ANSIC}} {
+		if t, ok := parseFirst(layouts, text, local); ok {
+			return t, nil
+		}
+	}
+	return time.Time{}, ErrTime
+}
+
+// zonedLayouts returns all forms with an offset.
+func zonedLayouts() (layouts []string) {
+	for _, clock := range clockLayouts {
+		for _, zone := range zoneLayouts {
+			layouts = append(layouts, clock+zone)
+		}
+	}
+	for _, date := range dateLayouts {
+		layouts = append(layouts, date+"Z", date+" UTC")
+	}
+	return layouts
+}
+
+// parseFirst reads text in the first of the layouts that fits.
+func parseFirst(layouts []string, text string, zone *time.Location) (time.Time, bool) {
+	for _, layout := range layouts {
+		if t, err := time.ParseInLocation(layout, text, zone); err == nil && hasAllDigits(layout, text) {
+			return t, true
+		}
+	}
+	return time.Time{}, false
+}
+
+// hasAllDigits reports whether text begins with as many digits as layout. Package time accepts
+// an hour of one digit, which is ambiguous in the forms without separators.
+func hasAllDigits(layout, text string) bool {
+	count := func(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
+	return count(text) == count(layout)
+}
