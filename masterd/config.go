@@ -2,7 +2,9 @@ package masterd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/netip"
 	"os"
@@ -98,15 +100,12 @@ type file struct {
 // defaults; an unknown key is an error that names its line.
 func LoadConfig(at paths.Layout) (Config, error) {
 	cfg := Config{Paths: at, LogLevel: zapcore.InfoLevel, MetricsAddress: monitor.DefaultAddr(nil, monitor.MasterdPort)}
-	text, err := os.ReadFile(at.MasterdConfig())
-	if os.IsNotExist(err) {
+	var f file
+	err := strictoml.DecodeFile(at.MasterdConfig(), &f)
+	if errors.Is(err, fs.ErrNotExist) {
 		return cfg, nil
 	}
 	if err != nil {
-		return Config{}, fmt.Errorf("read configuration: %w", err)
-	}
-	var f file
-	if err := strictoml.Decode(at.MasterdConfig(), string(text), &f); err != nil {
 		return Config{}, err
 	}
 	for _, a := range f.Addresses {

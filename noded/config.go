@@ -92,15 +92,12 @@ type filePorts struct {
 func LoadConfig(at paths.Layout) (Config, error) {
 	cfg := Config{Paths: at, LogLevel: zapcore.InfoLevel, MetricsAddress: monitor.DefaultAddr(nil, monitor.NodedPort)}
 	path := at.NodedConfig()
-	text, err := os.ReadFile(path)
+	var f file
+	err := strictoml.DecodeFile(path, &f)
 	if errors.Is(err, fs.ErrNotExist) {
 		return cfg, cfg.complete()
 	}
 	if err != nil {
-		return Config{}, fmt.Errorf("read configuration: %w", err)
-	}
-	var f file
-	if err := strictoml.Decode(path, string(text), &f); err != nil {
 		return Config{}, err
 	}
 	cfg.Addresses, cfg.Ports, cfg.SSH = f.Addresses, cluster.Ports(f.Ports), f.SSH

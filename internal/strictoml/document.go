@@ -2,12 +2,9 @@ package strictoml
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/BurntSushi/toml"
-
-	"rolekey/internal/usertext"
 )
 
 // Document is a text whose keys are not known in advance. It is immutable.
@@ -20,11 +17,11 @@ type Document struct {
 
 // Parse parses text, the content of the file at path. It accepts the same forms as Decode.
 func Parse(path, text string) (*Document, error) {
-	decoded, err := usertext.Decode([]byte(text))
+	text, err := prepareText(path, text)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, err
 	}
-	d := &Document{text: string(decoded)}
+	d := &Document{text: text}
 	meta, err := toml.Decode(d.text, &d.root)
 	if err != nil {
 		return nil, syntaxError(path, err)

@@ -11,18 +11,16 @@ import (
 	"github.com/BurntSushi/toml"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/usertext"
 )
 
 // Decode decodes text, the content of the file at path, into a struct. The text may have
 // any form that package usertext accepts. Errors begin with the path and, if known, the
 // line.
 func Decode(path, text string, into any) error {
-	decoded, err := usertext.Decode([]byte(text))
+	text, err := prepareText(path, text)
 	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return err
 	}
-	text = string(decoded)
 	meta, err := toml.Decode(text, into)
 	if err != nil {
 		return syntaxError(path, err)
