@@ -18,13 +18,17 @@ type Reader struct {
 	done <-chan struct{}
 }
 
-// Of returns a Reader if in is a terminal, and in itself otherwise. done is closed when the
-// program is interrupted.
+// Of returns a Reader if in is a terminal. For other files, such as a pipe, it returns another
+// reader that can be interrupted. done is closed when the program is interrupted.
 func Of(in io.Reader, done <-chan struct{}) io.Reader {
-	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+	f, ok := in.(*os.File)
+	switch {
+	case !ok:
+		return in
+	case term.IsTerminal(int(f.Fd())):
 		return &Reader{f, done}
 	}
-	return in
+	return struct{ io.Reader }{&Reader{f, done}} // hides that it could ask for a password
 }
 
 // Read implements io.Reader.

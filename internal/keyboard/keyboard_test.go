@@ -82,3 +82,21 @@ func TestInterrupted(t *testing.T) {
 		t.Errorf("read: %v", err)
 	}
 }
+
+// TestInterruptedPipe: a signal also ends the wait for a program that writes nothing.
+func TestInterruptedPipe(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	done := make(chan struct{})
+	in := Of(r, done)
+	if _, isTerminal := in.(*Reader); isTerminal {
+		t.Error("a pipe counts as a terminal")
+	}
+	close(done)
+	if _, err := in.Read(make([]byte, 1)); !errors.Is(err, context.Canceled) {
+		t.Errorf("read: %v", err)
+	}
+}

@@ -29,31 +29,43 @@ var hashCost = bcrypt.DefaultCost
 
 // HashPassword returns the hash that the cluster stores for a password.
 func HashPassword(password []byte) (cluster.Secret, error) {
-	return hashOfAtLeast(minPassword, password)
-}
-
-func hashOfAtLeast(least int, password []byte) (cluster.Secret, error) {
-	switch {
-	case len(password) > maxPassword:
-		return cluster.Secret{}, fmt.Errorf("password of %d bytes: bcrypt takes at most %d", len(password), maxPassword)
-	case len(password) < least:
-		return cluster.Secret{}, fmt.Errorf("password of %d bytes: want at least %d", len(password), least)
-	case !utf8.Valid(password):
-		return cluster.Secret{}, errors.New("the password is not in UTF-8, as clients send it: save the file as UTF-8")
-	case bytes.ContainsAny(password, "\x00\r\n"):
-		return cluster.Secret{}, errors.New("password with a line end or a zero byte")
+	if err := checkPassword(minPassword, password); err != nil {
+		return cluster.Secret{}, err
 	}
 	return hash("", password)
+}
+
+// checkPassword checks that a password has at least so many bytes, and that clients can send it.
+func checkPassword(least int, password []byte) error {
+	switch {
+	case len(password) > maxPassword:
+		return fmt.Errorf("password of %d bytes: bcrypt takes at most %d", len(password), maxPassword)
+	case len(password) < least:
+		return fmt.Errorf("password of %d bytes: want at least %d", len(password), least)
+	case !utf8.Valid(password):
+		return errors.New("the password is not in UTF-8, as clients send it: save the file as UTF-8")
+	case bytes.ContainsAny(password, "\x00\r\n"):
+		return errors.New("password with a line end or a zero byte")
+	}
+	return nil
 }
 
 // HashHA1 returns the hash that the cluster stores for a user of Ganeti of whose
 // password only the HA1 hash (RFC 7616) is known.
 func HashHA1(ha1 string) (cluster.Secret, error) {
-	ha1 = strings.ToLower(ha1)
-	if b, err := hex.DecodeString(ha1); err != nil || len(b) != md5.Size {
-		return cluster.Secret{}, errors.New("HA1 hash: want 32 hexadecimal digits")
+	digits, err := parseHA1(ha1)
+	if err != nil {
+		return cluster.Secret{}, err
 	}
-	return hash(ha1Scheme, []byte(ha1))
+	return hash(ha1Scheme, digits)
+}
+
+// parseHA1 returns the digits of an HA1 hash in lower case.
+func parseHA1(ha1 string) ([]byte, error) {
+	if b, err := hex.DecodeString(ha1); err != nil || len(b) != md5.Size {
+		return nil, errors.New("HA1 hash: want 32 hexadecimal digits")
+	}
+	return []byte(strings.ToLower(ha1)), nil
 }
 
 func hash(scheme string, text []byte) (cluster.Secret, error) {

@@ -11,24 +11,50 @@ import (
 	"rolekey/masterd/state"
 )
 
-// maxUsersFile is the largest number of lines in a users file.
-const maxUsersFile = 10000
-
 // ParseUsers is ReadUsers without the warnings.
 func ParseUsers(text []byte) (users []state.RAPIUser, problems []string) {
 	users, _, problems = ReadUsers(text)
 	return users, problems
 }
 
-// ReadUsers reads Ganeti's file of users, as usertext.Read returns it. Its lines are
+// ReadUsers is ReadUserLines, and also hashes the passwords. That takes long for many users.
+func ReadUsers(text []byte) (users []state.RAPIUser, warnings, problems []string) {
+	lines, warnings, problems := ReadUserLines(text)
+	for _, l := range lines {
+		hash, err := l.HashPassword()
+		if err != nil {
+			problems = append(problems, fmt.Sprintf("user %s: %v", l.Name, err))
+			continue
+		}
+		users = append(users, state.RAPIUser{Name: l.Name, Permission: l.Permission, Hash: hash})
+	}
+	return users, warnings, problems
+}
+
+// UserLine is a checked line of Ganeti's file of users.
+type UserLine struct {
+	Name       string
+	Permission cluster.Permission
+
+	scheme   string         // ha1Scheme, or "" for clear text
+	password cluster.Secret // or its HA1 hash
+}
+
+// HashPassword returns the hash that the cluster stores for the user.
+func (l UserLine) HashPassword() (cluster.Secret, error) { return hash(l.scheme, l.password.Reveal()) }
+
+// ReadUserLines reads Ganeti's file of users, as usertext.Read returns it. Its lines are
 // "name password [options]". The password is clear text, {cleartext}… or {HA1}…, with
 // the scheme in upper or lower case. The options are read and write, separated by commas
 // and perhaps blanks. A line that cannot be used is reported as a problem, and one that
 // should be improved as a warning. Both name the line and never the password.
-func ReadUsers(text []byte) (users []state.RAPIUser, warnings, problems []string) {
+func ReadUserLines(text []byte) (users []UserLine, warnings, problems []string) {
 	seen := map[string]bool{}
 	for n, line := range usertext.Lines(text) {
-		u, short, err := parseUser(line)
+		if len(users)+len(problems) == state.MaxRAPIUsers {
+			return nil, nil, append(problems, fmt.Sprintf("more than %d users", state.MaxRAPIUsers))
+		}
+		u, err := parseUser(line)
 		if err == nil && seen[u.Name] {
 			err = fmt.Errorf("user %s is listed twice", u.Name)
 		}
@@ -36,37 +62,33 @@ func ReadUsers(text []byte) (users []state.RAPIUser, warnings, problems []string
 			problems = append(problems, fmt.Sprintf("line %d: %v", n, err))
 			continue
 		}
-		if short {
+		if len(u.password.Reveal()) < minPassword {
 			warnings = append(warnings, fmt.Sprintf("line %d: the password of %s has less than %d bytes", n, u.Name, minPassword))
 		}
 		seen[u.Name] = true
 		users = append(users, u)
-		if len(users) > state.MaxRAPIUsers || n > maxUsersFile {
-			return nil, nil, append(problems, fmt.Sprintf("more than %d users", state.MaxRAPIUsers))
-		}
 	}
 	return users, warnings, problems
 }
 
-// parseUser reads one line; short reports whether the password is shorter than new ones
-// may be.
-func parseUser(line string) (u state.RAPIUser, short bool, err error) {
+// parseUser reads one line.
+func parseUser(line string) (u UserLine, err error) {
 	name, rest := cutBlank(line)
 	password, options := cutBlank(rest)
-	u = state.RAPIUser{Name: name}
+	u = UserLine{Name: name}
 	if err := state.CheckRAPIName(name); err != nil {
-		return u, false, err
+		return u, err
 	}
 	if password == "" { // the only word may be a password
-		return u, false, errors.New("want name, password and perhaps options")
+		return u, errors.New("want name, password and perhaps options")
 	}
 	if u.Permission, err = permissionOf(options); err == nil {
-		u.Hash, short, err = importHash(password)
+		err = u.setPassword(password)
 	}
 	if err != nil {
 		err = fmt.Errorf("user %s: %w", name, err)
 	}
-	return u, short, err
+	return u, err
 }
 
 // cutBlank splits a text at its first blanks.
@@ -92,26 +114,28 @@ func permissionOf(options string) (cluster.Permission, error) {
 	return p, nil
 }
 
-func importHash(password string) (kept cluster.Secret, short bool, err error) {
+// setPassword reads a password, which may begin with a scheme.
+func (l *UserLine) setPassword(password string) error {
 	scheme, rest, found := strings.Cut(password, "}")
 	if !strings.HasPrefix(password, "{") || !found {
-		return importClear(password)
+		return l.setClearText(password)
 	}
 	switch strings.ToLower(scheme[1:]) {
 	case "cleartext":
-		return importClear(rest)
+		return l.setClearText(rest)
 	case "ha1":
-		kept, err = HashHA1(rest)
-		return kept, false, err
+		ha1, err := parseHA1(rest)
+		l.scheme, l.password = ha1Scheme, cluster.NewSecret(ha1)
+		return err
 	}
-	return kept, false, fmt.Errorf("the password scheme {%.20s} is not known", scheme[1:])
+	return fmt.Errorf("the password scheme {%.20s} is not known", scheme[1:])
 }
 
-// importClear also accepts short passwords, because clients use them already.
-func importClear(password string) (kept cluster.Secret, short bool, err error) {
+// setClearText also accepts short passwords, because clients use them already.
+func (l *UserLine) setClearText(password string) error {
 	if password == "" {
-		return kept, false, errors.New("the password is empty")
+		return errors.New("the password is empty")
 	}
-	kept, err = hashOfAtLeast(1, []byte(password))
-	return kept, len(password) < minPassword, err
+	l.password = cluster.NewSecret([]byte(password))
+	return checkPassword(1, l.password.Reveal())
 }

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -20,11 +19,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-// Limits of the files that are read here, in bytes.
-const (
-	maxPasswordFile = 64 << 10
-	maxUsersFile    = 4 << 20
-)
+// maxPasswordFile limits the size of a file with a password.
+const maxPasswordFile = 64 << 10
 
 func (a *app) rapiUserCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -241,47 +237,4 @@ func (a *app) rapiUserList() *cobra.Command {
 	})
 	t.flags(cmd)
 	return cmd
-}
-
-func (a *app) rapiUserImport() *cobra.Command {
-	return &cobra.Command{
-		Use:   "import FILE",
-		Short: "Import the users of Ganeti's users file",
-		Long: `Reads Ganeti's users file for the remote API, with name, password and options on each
-line. Cleartext passwords and {HA1} hashes become bcrypt hashes; the options read and
-write become permissions. The command checks all lines first. If it cannot import one,
-it changes nothing, and prints each reason. It accepts a password that is too short for
-a new user, with a warning. It replaces users who exist already.
-
-The command does not change the file. Cleartext passwords in it are still valid here.`,
-		Example: "  gnt-cluster rapi-user import /var/lib/ganeti/rapi/users",
-		Args:    exactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			text, err := usertext.Read(args[0], a.input(), maxUsersFile)
-			if err != nil {
-				return fmt.Errorf("read users: %w", err)
-			}
-			defer clear(text)
-			if isPrivate(string(text)) {
-				return usage("%s is a private key: want a file with a user on each line", args[0])
-			}
-			users, warnings, problems := rapi.ReadUsers(text)
-			if len(problems) > 0 {
-				return &exitError{ExitFailed, "Nothing was changed:\n  " + strings.Join(problems, "\n  ")}
-			}
-			for _, u := range users {
-				if err := a.client.call(cmd.Context(), http.MethodPut, userPath(u.Name), wire.UserSet{Permission: u.Permission, Hash: u.Hash.Reveal()}, nil); err != nil {
-					return fmt.Errorf("user %s: %w", u.Name, err)
-				}
-			}
-			for _, w := range warnings {
-				a.warn("%s: it is easy to guess; gnt-cluster rapi-user passwd sets a new one", w)
-			}
-			if len(users) == 0 {
-				a.warn("%s lists no users.", args[0])
-			}
-			a.note("Imported %d users.", len(users))
-			return nil
-		},
-	}
 }

@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/usertext"
+	"rolekey/masterd/rapi"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+// maxUsersFile limits the size of Ganeti's users file.
+const maxUsersFile = 4 << 20
+
+func (a *app) rapiUserImport() *cobra.Command {
+	return &cobra.Command{
+		Use:   "import FILE",
+		Short: "Import the users of Ganeti's users file",
+		Long: `Reads Ganeti's users file for the remote API, with name, password and options on each
+line. Cleartext passwords and {HA1} hashes become bcrypt hashes; the options read and
+write become permissions. The command checks all lines first. If it cannot import one,
+it changes nothing, and prints each reason. It accepts a password that is too short for
+a new user, with a warning. It replaces users who exist already.
+
+The command does not change the file. Cleartext passwords in it are still valid here.`,
+		Example: "  gnt-cluster rapi-user import /var/lib/ganeti/rapi/users",
+		Args:    exactArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return a.importUsers(cmd.Context(), args[0]) },
+	}
+}
+
+// importUsers hashes all passwords before it stores the first, so that an interruption during
+// that slow part changes nothing.
+func (a *app) importUsers(ctx context.Context, path string) error {
+	users, warnings, err := a.readUsers(path)
+	if err != nil {
+		return err
+	}
+	if err := a.checkRoomForUsers(ctx, users); err != nil {
+		return err
+	}
+	hashes, err := a.hashPasswords(ctx, users)
+	if err != nil {
+		return err
+	}
+	if err := a.storeUsers(ctx, users, hashes); err != nil {
+		return err
+	}
+	for _, w := range warnings {
+		a.warn("%s: it is easy to guess; gnt-cluster rapi-user passwd sets a new one", w)
+	}
+	if len(users) == 0 {
+		a.warn("%s lists no users.", path)
+	}
+	a.note("Imported %d users.", len(users))
+	return nil
+}
+
+func (a *app) readUsers(path string) (users []rapi.UserLine, warnings []string, err error) {
+	text, err := usertext.Read(path, a.input(), maxUsersFile)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read users: %w", err)
+	}
+	defer clear(text)
+	if isPrivate(string(text)) {
+		return nil, nil, usage("%s is a private key: want a file with a user on each line", path)
+	}
+	users, warnings, problems := rapi.ReadUserLines(text)
+	if len(problems) > 0 {
+		return nil, nil, &exitError{ExitFailed, "Nothing was changed:\n  " + strings.Join(problems, "\n  ")}
+	}
+	return users, warnings, nil
+}
+
+// checkRoomForUsers refuses users who, with those that exist, are more than the cluster can hold.
+func (a *app) checkRoomForUsers(ctx context.Context, users []rapi.UserLine) error {
+	var existing []wire.User
+	if err := a.client.get(ctx, "/2/users", &existing); err != nil {
+		return err
+	}
+	names := map[string]bool{}
+	for _, u := range existing {
+		names[u.Name] = true
+	}
+	for _, u := range users {
+		names[u.Name] = true
+	}
+	if len(names) > state.MaxRAPIUsers {
+		return usage("The cluster would have %d users, and the limit is %d; nothing was changed.", len(names), state.MaxRAPIUsers)
+	}
+	return nil
+}
+
+func (a *app) hashPasswords(ctx context.Context, users []rapi.UserLine) ([]cluster.Secret, error) {
+	progress := newScreen(a.notes)
+	defer progress.clear()
+	hashes := make([]cluster.Secret, len(users))
+	for i, u := range users {
+		if ctx.Err() != nil {
+			return nil, &exitError{ExitFailed, "Interrupted; nothing was changed."}
+		}
+		progress.now(fmt.Sprintf("Hashing passwords: %d of %d", i, len(users)))
+		var err error
+		if hashes[i], err = u.HashPassword(); err != nil {
+			return nil, fmt.Errorf("user %s: %w", u.Name, err)
+		}
+	}
+	return hashes, nil
+}
+
+func (a *app) storeUsers(ctx context.Context, users []rapi.UserLine, hashes []cluster.Secret) error {
+	progress := newScreen(a.notes)
+	for i, u := range users {
+		progress.now(fmt.Sprintf("Storing users: %d of %d", i, len(users)))
+		err := a.client.call(ctx, http.MethodPut, userPath(u.Name), wire.UserSet{Permission: u.Permission, Hash: hashes[i].Reveal()}, nil)
+		progress.clear()
+		if err != nil && i > 0 {
+			a.warn("Only the first %d of %d users were imported. Repeat the command to import all.", i, len(users))
+		}
+		if err != nil {
+			return fmt.Errorf("user %s: %w", u.Name, err)
+		}
+	}
+	return nil
+}
