@@ -112,6 +112,7 @@ func (p *Page) events(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("X-Accel-Buffering", "no") // or nginx as a proxy holds events back
 	s := stream{w: w, conn: http.NewResponseController(w), may: p.allow(r)}
 	_ = s.conn.SetReadDeadline(time.Time{}) // not supported: the server ends the stream, and the browser comes again
 	ticks, end := time.NewTicker(look), time.NewTimer(streamLife)
