@@ -19,5 +19,6 @@ package cluster
 //	5  grants: certificates, secrets and files for services
 //	6  who may move the master role, in the map; voters follow only a leader that
 //	   a majority supports
-//	7  comments of people's SSH keys; files that are granted without templates
+//	7  comments of people's SSH keys; files that are granted without templates;
+//	   numbers for the daily lists of revoked certificates
 const FeatureLevel = 7

@@ -15,7 +15,10 @@ import (
 // Clients outside the cluster need to know which certificates of services they can trust. So
 // anybody may read what an authority trusts and revokes.
 func (a *api) publicRoutes() map[string]http.Handler {
-	crl := func(g *state.GrantAuthority) (prepared, error) { return a.crls.get(g, a.now()) }
+	crl := func(s *state.State, g *state.GrantAuthority) (prepared, error) {
+		now := a.now()
+		return a.crls.get(s.DailyList(*g, now), now)
+	}
 	return map[string]http.Handler{
 		"/grants/{authority}/ca.pem":  a.public(caPEM),
 		"/grants/{authority}/crl.pem": a.public(crl),
@@ -30,8 +33,11 @@ const (
 	crlLife = 7 * day
 )
 
+// publicFile makes the content of a file about an authority.
+type publicFile func(*state.State, *state.GrantAuthority) (prepared, error)
+
 // public serves a path without a login.
-func (a *api) public(do func(*state.GrantAuthority) (prepared, error)) http.Handler {
+func (a *api) public(do publicFile) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		p, err := a.ofAuthority(mux.Vars(r)["authority"], do)
@@ -44,7 +50,7 @@ func (a *api) public(do func(*state.GrantAuthority) (prepared, error)) http.Hand
 	})
 }
 
-func (a *api) ofAuthority(name string, do func(*state.GrantAuthority) (prepared, error)) (prepared, error) {
+func (a *api) ofAuthority(name string, do publicFile) (prepared, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return prepared{}, err
@@ -56,11 +62,11 @@ func (a *api) ofAuthority(name string, do func(*state.GrantAuthority) (prepared,
 	case !s.Grants.Held.IsZero():
 		return prepared{}, cluster.Errorf(cluster.CodeUnavailable, "since a recovery it is not sure which certificates were revoked; the authority is being replaced")
 	}
-	return do(g)
+	return do(s, g)
 }
 
 // caPEM returns all certificates of an authority.
-func caPEM(g *state.GrantAuthority) (prepared, error) {
+func caPEM(_ *state.State, g *state.GrantAuthority) (prepared, error) {
 	var ders [][]byte
 	for _, r := range g.Roots {
 		ders = append(ders, r.Cert)

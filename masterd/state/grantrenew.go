@@ -42,7 +42,7 @@ func (c *authoritiesWire) apply(d *draft) error {
 	for i := range d.Grants.Authorities {
 		a := &d.Grants.Authorities[i]
 		a.Roots = slices.Clone(a.Roots)
-		if err := c.change(a, last, d.now); err != nil {
+		if err := c.change(a, d.FeatureLevel, last, d.now); err != nil {
 			return err
 		}
 	}
@@ -53,7 +53,7 @@ func (c *authoritiesWire) apply(d *draft) error {
 	return d.linkJob(c.Job)
 }
 
-func (c *authoritiesWire) change(a *GrantAuthority, last, now time.Time) error {
+func (c *authoritiesWire) change(a *GrantAuthority, level int, last, now time.Time) error {
 	switch c.Step {
 	case AuthoritiesPrepare, AuthoritiesReplace:
 		at := slices.IndexFunc(c.New, func(r newRootWire) bool { return r.Authority == a.Name })
@@ -95,7 +95,7 @@ func (c *authoritiesWire) change(a *GrantAuthority, last, now time.Time) error {
 	default:
 		return badFormat("authorities: unknown step %.40q", c.Step)
 	}
-	a.bump(now)
+	a.bump(level, now)
 	return nil
 }
 

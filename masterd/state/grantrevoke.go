@@ -108,11 +108,14 @@ func (d *draft) revoke(authority string, serials []Revoked) {
 		return cmp.Or(slices.Compare(x.Serial[:], y.Serial[:]), y.Until.Compare(x.Until))
 	})
 	a.Revoked = slices.CompactFunc(all, func(x, y Revoked) bool { return x.Serial == y.Serial })
-	a.bump(d.now)
+	a.bump(d.FeatureLevel, d.now)
 }
 
 // bump marks a new list of revoked certificates.
-func (a *GrantAuthority) bump(now time.Time) {
+func (a *GrantAuthority) bump(level int, now time.Time) {
+	if level >= LevelVerbatim {
+		a.Number += dailyLists
+	}
 	a.Number++
 	a.Updated = now.Truncate(time.Second)
 }

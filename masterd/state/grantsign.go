@@ -38,3 +38,23 @@ func (a *GrantAuthority) SignLists(until time.Time) ([][]byte, error) {
 	}
 	return lists, nil
 }
+
+// dailyLists is how many numbers lie between two lists for the nodes. That is enough for one on
+// each day that a root is valid.
+const dailyLists = 9999
+
+// DailyList returns a copy of the authority with the number and the date of the list that clients
+// outside the cluster get on the day of now. Programs that hold two lists use the one with the
+// higher number (RFC 5280, 5.2.3), so it lies between those of the nodes' current and next list.
+func (s *State) DailyList(a GrantAuthority, now time.Time) *GrantAuthority {
+	const day = 24 * time.Hour
+	today := now.UTC().Truncate(day)
+	if s.FeatureLevel >= LevelVerbatim {
+		days := max(0, today.Sub(a.Updated.UTC().Truncate(day))/day)
+		a.Number += min(uint64(days)+1, dailyLists)
+	}
+	if today.After(a.Updated) {
+		a.Updated = today
+	}
+	return &a
+}

@@ -39,8 +39,9 @@ const LevelGrants = 5
 // from which voters follow only a leader that a majority supports.
 const LevelLeaders = 6
 
-// LevelVerbatim is the level from which the state keeps the comments of people's SSH keys, and
-// from which a grant can deliver a file without replacing its templates.
+// LevelVerbatim is the level from which the state keeps the comments of people's SSH keys, a grant
+// can deliver a file without replacing its templates, and daily revocation lists have numbers of
+// their own.
 const LevelVerbatim = 7
 
 // LevelHookTags is the level from which hooks receive the tags.
