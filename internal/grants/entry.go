@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/usertext"
 )
 
 // Tables and keys of the administrator's file.
@@ -20,6 +20,7 @@ const (
 	keyCertificate = "certificate"
 	keySecret      = "secret"
 	keyFile        = "file"
+	keyTemplates   = "templates"
 	keyGroup       = "group"
 	keyReload      = "reload"
 	keyUse         = "use"
@@ -32,7 +33,7 @@ const (
 type entry struct {
 	to, use, names                                     []string
 	certificate, secret, file, group, reload, lifetime string
-	pkcs12                                             bool
+	pkcs12, templates                                  bool
 
 	keys []string // that are set
 }
@@ -43,9 +44,12 @@ var certificateKeys = []string{keyUse, keyNames, keyLifetime, keyPKCS12}
 func (e *entry) fields() map[string]any {
 	return map[string]any{
 		keyTo: &e.to, keyCertificate: &e.certificate, keySecret: &e.secret, keyFile: &e.file, keyGroup: &e.group, keyReload: &e.reload,
-		keyUse: &e.use, keyNames: &e.names, keyLifetime: &e.lifetime, keyPKCS12: &e.pkcs12,
+		keyUse: &e.use, keyNames: &e.names, keyLifetime: &e.lifetime, keyPKCS12: &e.pkcs12, keyTemplates: &e.templates,
 	}
 }
+
+// isKey reports whether a grant can have this key.
+func isKey(key string) bool { return new(entry).fields()[key] != nil }
 
 func (e *entry) set(key string, value any) error {
 	fields, ok := e.fields(), false
@@ -86,6 +90,12 @@ func texts(value any) (out []string) {
 func (e *entry) grant(name string) (*Grant, error) {
 	at := func(key string) []string { return []string{keyGrant, name, key} }
 	g := &Grant{Name: name, To: unique(e.to, canonicalSelector), Secret: e.secret, File: e.file, Group: e.group, Reload: e.reload}
+	if slices.Contains(e.keys, keyTemplates) {
+		if e.file == "" {
+			return nil, wrong(at(keyTemplates), "this key needs a file")
+		}
+		g.Verbatim = !e.templates
+	}
 	if e.certificate == "" {
 		i := slices.IndexFunc(e.keys, func(key string) bool { return slices.Contains(certificateKeys, key) })
 		if i >= 0 {
@@ -142,12 +152,11 @@ func canonicalName(s string) string {
 	return strings.TrimSuffix(s, host) + string(name)
 }
 
-// parseLifetime reads a number of days or hours, such as 30d or 12h.
+// parseLifetime returns the seconds of a duration such as 30d or 12h.
 func parseLifetime(s string) (seconds int64, err error) {
-	unit := map[byte]int64{'d': 24 * 3600, 'h': 3600}[s[len(s)-1]]
-	n, err := strconv.ParseUint(s[:len(s)-1], 10, 16)
-	if err != nil || unit == 0 {
-		return 0, fmt.Errorf("%.40q: want days or hours, such as 30d or 12h", s)
+	d, err := usertext.ParseDuration(s)
+	if err != nil || d%time.Second != 0 {
+		return 0, fmt.Errorf("%.40q: want a duration such as 12h, 30d or 4w", s)
 	}
-	return int64(n) * unit, nil
+	return int64(d / time.Second), nil
 }

@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"bytes"
 	"net/netip"
 	"slices"
 	"strings"
@@ -58,6 +59,20 @@ func distinct[T comparable](list []T) (out []T) {
 	return out
 }
 
+// HasTemplates reports whether the item is a file in which nodes replace the templates.
+func (i *Item) HasTemplates() bool { return i.File != "" && !i.Verbatim }
+
+// FindVariable returns the first template in text that is written like a variable of a shell,
+// such as ${name}, or "". Render would replace it, and leave the dollar sign.
+func FindVariable(text []byte) string {
+	for _, template := range []string{TemplateName, TemplateAddresses} {
+		if bytes.Contains(text, []byte("$"+template)) {
+			return "$" + template
+		}
+	}
+	return ""
+}
+
 // Render replaces the templates in the text of a file.
 func Render(text string, l *List) string {
 	addresses := make([]string, len(l.Addresses))
@@ -102,7 +117,7 @@ func (i *Item) named(l *List) string {
 	switch {
 	case i.Certificate != nil:
 		return Render(strings.Join(i.Certificate.Names, " "), l)
-	case i.File != "":
+	case i.HasTemplates():
 		return Render(TemplateName+" "+TemplateAddresses, l)
 	}
 	return ""

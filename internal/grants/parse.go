@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"rolekey/internal/strictoml"
 )
@@ -82,6 +83,9 @@ func (f *file) add(doc *strictoml.Document, key []string) error {
 		return nil
 	}
 	name := key[1]
+	if _, nested := doc.Value(key...).(map[string]any); nested && len(key) > 2 && !isKey(key[2]) {
+		return wrong(key, "a name with dots needs quotes: [%s.%.80q]", table, strings.Join(key[1:], "."))
+	}
 	if table == keyAuthority {
 		if f.authorities[name] = true; len(key) > 2 {
 			return wrong(key, "an authority has no settings")

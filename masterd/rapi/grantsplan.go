@@ -57,9 +57,25 @@ func doubts(s *state.State, now time.Time) []string {
 			}
 		}
 	}
+	out = append(out, findVariables(s)...)
 	for _, p := range unconfirmed(s, now).Nodes {
 		out = append(out, fmt.Sprintf("%s was changed over the remote API, and does not get this yet: %s. To give it, run gnt-cluster grants confirm %s",
 			p.Node, strings.Join(slices.Concat(p.Added, p.Changed), ", "), p.Node))
+	}
+	return out
+}
+
+// findVariables returns a warning for each grant that replaces what looks like a variable.
+func findVariables(s *state.State) (out []string) {
+	for _, g := range s.Grants.Config.Grants {
+		v := s.Grants.Value(state.ValueFile, g.File)
+		if v == nil || g.Verbatim {
+			continue
+		}
+		if found := grants.FindVariable(v.Content.Reveal()[grants.SaltSize:]); found != "" {
+			out = append(out, fmt.Sprintf("grant %s: the file %s contains %s, and each node replaces %s by its own. To keep it, add templates = false to the grant",
+				g.Name, g.File, found, found[1:]))
+		}
 	}
 	return out
 }

@@ -36,7 +36,7 @@ func (s *State) rosterGrants(n *Node) cluster.Digest {
 
 // item returns a grant as nodes receive it.
 func (g *Grants) item(c *grants.Grant) *grants.Item {
-	item := &grants.Item{Name: c.Name, Group: c.Group, Reload: c.Reload, Certificate: c.Certificate, Secret: c.Secret, File: c.File}
+	item := &grants.Item{Name: c.Name, Group: c.Group, Reload: c.Reload, Certificate: c.Certificate, Secret: c.Secret, File: c.File, Verbatim: c.Verbatim}
 	if c.Certificate != nil {
 		if a := g.Authority(c.Certificate.Authority); a != nil {
 			item.Issuer = cluster.DigestOf(a.Roots[0].Cert)

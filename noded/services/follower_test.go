@@ -376,3 +376,22 @@ func TestOneBadGrant(t *testing.T) {
 		}
 	})
 }
+
+// TestFileWithoutTemplates: the file follows the grant's setting in both directions.
+func TestFileWithoutTemplates(t *testing.T) {
+	inTime(t, func(t *testing.T, w *world, n *node) {
+		for _, step := range []struct {
+			verbatim bool
+			want     string
+		}{{false, "echo $db1.example"}, {true, "echo ${name}"}, {false, "echo $db1.example"}} {
+			w.change(func() {
+				w.values["script"] = "echo ${name}"
+				w.grants = []grants.Grant{{Name: "tool", File: "script", Verbatim: step.verbatim}}
+			})
+			n.settled(t)
+			if got := n.d.file("tool", "script"); got != step.want {
+				t.Errorf("verbatim %t: %q, want %q", step.verbatim, got, step.want)
+			}
+		}
+	})
+}

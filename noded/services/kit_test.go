@@ -100,7 +100,7 @@ func (w *world) list() *grants.List {
 	l := &grants.List{Node: self.Node, Incarnation: self.Incarnation, Name: w.name, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, Items: []*grants.Item{}}
 	slices.SortFunc(w.grants, func(a, b grants.Grant) int { return strings.Compare(a.Name, b.Name) })
 	for _, g := range w.grants {
-		i := &grants.Item{Name: g.Name, Group: g.Group, Reload: g.Reload, Certificate: g.Certificate, Secret: g.Secret, File: g.File}
+		i := &grants.Item{Name: g.Name, Group: g.Group, Reload: g.Reload, Certificate: g.Certificate, Secret: g.Secret, File: g.File, Verbatim: g.Verbatim}
 		if g.Certificate != nil {
 			i.Issuer = cluster.DigestOf(w.roots[g.Certificate.Authority][0].Cert.Raw)
 		} else if v, ok := w.values[g.Secret+g.File]; ok {

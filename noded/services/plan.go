@@ -186,7 +186,7 @@ func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Dig
 			p.absent, p.urgent = append(p.absent, i.Value), true
 			return
 		}
-		if i.File != "" {
+		if i.HasTemplates() {
 			text = []byte(grants.Render(string(text), &k.List))
 		}
 		made.Sum = cluster.DigestOf(text)
@@ -219,7 +219,7 @@ func valueFile(i *grants.Item) string {
 
 func (k *known) madeOf(i *grants.Item) made {
 	m := made{Reload: i.Reload, Value: i.Value}
-	if i.File != "" {
+	if i.HasTemplates() {
 		m.Name, m.Addresses = k.List.Name, k.List.Addresses
 	}
 	return m

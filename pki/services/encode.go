@@ -18,8 +18,8 @@ const (
 )
 
 // PKCS12Password is the password of every PKCS#12 file. It protects nothing: the file's group
-// and mode do, as with the key in PEM. Java refuses files without a password, and takes this
-// one if none is set.
+// and mode do, as with the key in PEM. Java refuses files without a password, and must be
+// given this one to read the key.
 const PKCS12Password = pkcs12.DefaultPassword
 
 // PEM returns the PEM text of one or more blocks of a kind.

@@ -49,6 +49,7 @@ const exampleGrants = `# What the nodes of this cluster get for their services. 
 # [grant.allowed-hosts]
 # to = ["all"]
 # file = "allowed-hosts"
+# templates = true                # false: nothing is replaced
 `
 
 func (a *app) grantsEdit() *cobra.Command {

@@ -1,22 +1,16 @@
 package cli
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/keyboard"
-	"rolekey/internal/usertext"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -34,16 +28,18 @@ stored encrypted, and only the nodes that get it can read it. No command shows i
 	set: `Reads the secret from standard input, or asks for it at a terminal. It is never an argument,
 because other users of this machine could read it there.
 
-One line break at the end is removed: editors and echo add it, and most services would take
-it for a part of the secret. --exact keeps every byte.`,
+If the secret is one line of text, the line break at its end is removed: editors and echo add
+it, and most services would take it for a part of the secret. --exact keeps that, too. All other
+secrets, such as private keys and binary keys, are stored as they are.`,
 	example: "  gnt-cluster secret set app-token <token.txt\n  openssl rand -hex 32 | gnt-cluster secret set app-token",
 }
 
 var fileValue = valueKind{
 	word: "file", short: "Manage the files that grants give to nodes",
 	about: `A file is a text that a grant gives to some nodes, such as a list of hosts. On each node,
-{name} and {addresses} in it are replaced by the node's own. Whoever may read the remote API
-can read files, so use gnt-cluster secret for secrets.`,
+{name} and {addresses} in it are replaced by the node's own, unless the grant says
+templates = false. Whoever may read the remote API can read files, so use gnt-cluster secret
+for secrets.`,
 	set: `Reads the text from FILE or from standard input. It is stored as UTF-8, with line ends as on
 Unix. --exact keeps every byte.`,
 	example: "  gnt-cluster file set allowed-hosts hosts.txt\n  gnt-cluster file set allowed-hosts <hosts.txt",
@@ -116,77 +112,6 @@ func (a *app) changeValue(ctx context.Context, s submission, t *table[wire.Grant
 		return err
 	}
 	return a.followGrants(ctx, s, t, plan)
-}
-
-// readValue reads the content of a secret or file. Its errors contain nothing of it.
-func (a *app) readValue(k valueKind, args []string, exact bool) ([]byte, error) {
-	path := "-"
-	if len(args) > 1 {
-		path = args[1]
-	}
-	in := a.input()
-	if f, ok := in.(*keyboard.Reader); ok && path == "-" && k.word == secretValue.word {
-		return a.typedSecret(f, args[0])
-	}
-	if path != "-" {
-		f, err := os.Open(path)
-		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", k.word, err)
-		}
-		defer f.Close()
-		in = f
-	}
-	value, err := io.ReadAll(io.LimitReader(in, grants.MaxValue+3)) // with a line end that is removed
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", k.word, err)
-	}
-	if !exact {
-		if value, err = k.tidy(value); err != nil {
-			return nil, err
-		}
-	}
-	switch {
-	case len(value) == 0:
-		return nil, usage("The %s is empty; nothing was changed.", k.word)
-	case len(value) > grants.MaxValue:
-		return nil, usage("The %s has more than %d bytes.", k.word, grants.MaxValue)
-	}
-	return value, nil
-}
-
-// tidy removes what editors add.
-func (k valueKind) tidy(value []byte) ([]byte, error) {
-	if k.word == fileValue.word {
-		text, err := usertext.Decode(value)
-		if err != nil {
-			return nil, usage("The file cannot be read as a text: %v; or keep its bytes with --exact", err)
-		}
-		return text, nil
-	}
-	for _, mark := range []string{"\xff\xfe", "\xfe\xff", "\ufeff"} {
-		if bytes.HasPrefix(value, []byte(mark)) {
-			return nil, usage("The secret begins with a byte order mark, which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
-		}
-	}
-	value = bytes.TrimSuffix(value, []byte("\n"))
-	return bytes.TrimSuffix(value, []byte("\r")), nil
-}
-
-// maxTyped is the length from which a terminal cuts a line (termios(3)).
-const maxTyped = 4095
-
-func (a *app) typedSecret(in *keyboard.Reader, name string) ([]byte, error) {
-	value, err := a.prompt(in, "Secret "+name+": ")
-	switch {
-	case err != nil:
-		return nil, err
-	case len(value) == 0:
-		return nil, usage("The secret is empty; nothing was changed.")
-	case len(value) >= maxTyped:
-		clear(value)
-		return nil, usage("The terminal cuts such long lines. Use: gnt-cluster secret set %s <FILE", name)
-	}
-	return value, nil
 }
 
 // values returns the secrets or files of the cluster.
