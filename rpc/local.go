@@ -144,6 +144,7 @@ type LocalStatusReply struct {
 	Problem string          `json:"problem"` // for people: why all is not well; "" if it is
 
 	MasterdLocked bool `json:"masterd_locked,omitempty"` // somebody must unlock this candidate
+	NeedsUpgrade  bool `json:"needs_upgrade,omitempty"`  // a daemon has met state of a newer release; Problem names it
 }
 
 // LocalViewReply is what masterd needs to know about the cluster. noded, which runs
@@ -216,6 +217,8 @@ type LocalKeysReply struct {
 	Locked   bool             `json:"locked,omitempty"`   // masterd waits for somebody to unlock them
 	Starting bool             `json:"starting,omitempty"` // masterd does not know yet whether they are locked
 	Client   []cluster.Digest `json:"client"`
+
+	NeedsUpgrade string `json:"needs_upgrade,omitempty"` // for people: the state of a newer release that masterd has met
 }
 
 // FailoverRequest moves the master role while the cluster works. Sent to a voter

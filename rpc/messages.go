@@ -16,6 +16,12 @@ type VersionReply struct {
 	Software string `json:"software"`
 	Features int    `json:"features"` // highest feature_level the daemon knows
 	Daemon   string `json:"daemon"`
+	// HoldsLevel is true while the node has the file hold-feature-level. Masters of earlier
+	// releases do not read it, so Features may then be lower than what noded knows.
+	HoldsLevel bool `json:"holds_level,omitempty"`
+	Knows      int  `json:"knows,omitempty"` // the highest feature level that noded knows; 0: Features
+	// NeedsUpgrade is true if noded has met a map or a roster of a newer release.
+	NeedsUpgrade bool `json:"needs_upgrade,omitempty"`
 }
 
 // HealthReply answers MethodHealth. It has nothing that helps a stranger.
@@ -84,6 +90,8 @@ type MapAck struct {
 	// PeopleUntil is when sshd stops accepting the keys of people if the node hears
 	// nothing more. It is zero if the map lists nobody.
 	PeopleUntil time.Time `json:"people_until,omitzero"`
+	// HoldsLevel is as in VersionReply.
+	HoldsLevel bool `json:"holds_level,omitempty"`
 }
 
 // Resources describe a machine. Memory and disk are in MiB; 0 means unknown.
@@ -240,6 +248,8 @@ type NodeState struct {
 	SSHCommand    bool             `json:"ssh_command,omitempty"`    // sshd asks noded at each login
 	MasterAddress *AddressState    `json:"master_address,omitempty"` // absent: the cluster has none
 	Refusals      map[string]int64 `json:"refusals"`                 // by reason, since start
+
+	MasterdNeedsUpgrade string `json:"masterd_needs_upgrade,omitempty"` // LocalKeysReply.NeedsUpgrade
 
 	SSHVerdicts []SSHVerdict `json:"ssh_verdicts,omitempty"` // one for each candidate whose key is to open this node; absent: not known
 
