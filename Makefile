@@ -57,7 +57,7 @@ LINTERS := .cache/bin/gofumpt-$(GOFUMPT_VERSION) .cache/bin/staticcheck-$(STATIC
 # It builds the packages.
 NFPM := .cache/bin/nfpm-$(NFPM_VERSION)
 
-UNITS := rolekey-noded.service rolekey-masterd.service rolekey-verify.service rolekey-verify.timer
+UNITS := rolekey-noded.service rolekey-masterd.service rolekey-verify.service rolekey-verify.timer rolekey-tpm.socket rolekey-tpm@.service
 EXAMPLES := tools/monitoring/rolekey.rules.yml tools/monitoring/rolekey.dashboard.json $(wildcard tools/install/firewall/*)
 
 PREFIX ?= /usr
