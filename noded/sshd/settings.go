@@ -32,6 +32,13 @@ func (s *Settings) PidFile() string { return s.conf.Source.PidFile }
 // Told reports whether sshd has told its configuration. If not, noded.toml has what is needed.
 func (s *Settings) Told() bool { return s.conf.Answered() }
 
+// ReadOrder returns the account's key files in the order in which sshd reads them, or nil if
+// that is not known.
+func (s *Settings) ReadOrder() []string {
+	paths, _ := s.conf.AllAuthorizedKeys(s.Account) // the error is reported with the logins
+	return paths
+}
+
 // File returns an authorized_keys file of the account.
 func (s *Settings) File(path string) sshkeys.File {
 	return sshkeys.File{Path: path, Account: s.Account, Lax: s.lax}
