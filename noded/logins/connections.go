@@ -41,7 +41,7 @@ func (s *Sessions) logins(d SSHD) (found []*login, err error) {
 	for _, p := range serve {
 		served := incoming(s.proc.Sockets(p.PID), open)
 		ours := choose(served, s.here)
-		if len(served) > 0 && len(ours) == 0 || !s.sameRoot(p) {
+		if len(served) > 0 && len(ours) == 0 || !s.proc.SharesRoot(p) {
 			s.others[p.PID] = p.Inode // it belongs to another node or a container until it ends
 			continue
 		}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/noded/processes"
@@ -75,7 +74,5 @@ func (s *Sessions) writtenDuring(l *login, taken map[string]bool, uid int) (foun
 
 // passed reports whether the login has certainly passed sshd's checks.
 func (l *login) passed() bool {
-	return slices.ContainsFunc(l.serves, func(p processes.Process) bool {
-		return letIn(p.Title) && !strings.HasSuffix(p.Title, " [priv]")
-	})
+	return slices.ContainsFunc(l.serves, processes.Process.ServesChannels)
 }

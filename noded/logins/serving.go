@@ -2,22 +2,22 @@ package logins
 
 import (
 	"os/user"
-	"strings"
 	"time"
 
 	"rolekey/noded/processes"
 )
 
-// serves reports whether the process of sshd with this title serves the account, also
-// before it is let in. The account may have several names.
-func (d SSHD) serves(title string) bool {
-	state, ok := processes.ServedBy(title)
-	if !ok {
+// serves reports whether a process of sshd serves the account, also before it is let in.
+// The account may have several names. If the title names none, the user of the process decides.
+func (d SSHD) serves(p processes.Process, proc processes.Dir) bool {
+	if name := p.TitledAccount(); name != "" {
+		return name == d.Account || sameAccount(name, d.Account)
+	}
+	if !p.ServesChannels() {
 		return false
 	}
-	name, _, _ := strings.Cut(state, "@")
-	name, _, _ = strings.Cut(name, " ")
-	return name == d.Account || !strings.HasPrefix(name, "[") && sameAccount(name, d.Account)
+	uid, ok := proc.User(p.PID)
+	return ok && uid == d.UID
 }
 
 // sameAccount reports whether two names have the same user ID and home.
@@ -30,8 +30,8 @@ func sameAccount(a, b string) bool {
 	return err == nil && one.Uid == other.Uid && one.HomeDir == other.HomeDir
 }
 
-// oldEnough is the age from which a process keeps its title. One that sshd has just
-// forked for a connection still has to get its own.
+// oldEnough is the age from which a process does not become one of sshd. One that systemd
+// has just forked for a connection still has to execute it.
 const oldEnough = 10 * time.Second
 
 // serving lists the processes of sshd that serve the account. Each new map waits for
@@ -48,12 +48,9 @@ func (s *Sessions) serving(d SSHD) (list []processes.Process, err error) {
 			others[n.PID] = n.Inode
 			continue
 		}
-		title := s.proc.Title(n.PID)
-		_, undecided := processes.ServedBy(title)
-		parent, began := s.proc.Stat(n.PID)
-		if d.serves(title) {
-			list = append(list, processes.Process{ID: n, Parent: parent, Began: began, Title: title})
-		} else if !undecided && began > 0 && processes.SinceBoot()-began > oldEnough {
+		if p := s.proc.Describe(n); d.serves(p, s.proc) {
+			list = append(list, p)
+		} else if !p.BelongsToSSHD() && p.Began > 0 && processes.SinceBoot()-p.Began > oldEnough {
 			others[n.PID] = n.Inode
 		}
 	}

@@ -164,39 +164,6 @@ func TestUndecidedElsewhere(t *testing.T) {
 	}
 }
 
-func TestDecided(t *testing.T) {
-	for titles, want := range map[string][2]bool{
-		"":                                   {false, false},
-		"sshd: [accepted]":                   {false, false},
-		"sshd: [net]":                        {false, false},
-		"sshd: root [priv]|sshd: root [net]": {false, false},
-		"sshd: unknown [priv]|sshd: unknown [net]":                 {false, false},
-		"sshd: root [pam]":                                         {false, false},
-		"sshd: root [priv]":                                        {true, false},
-		"sshd: root":                                               {true, false},
-		"sshd: root@pts/0":                                         {true, true},
-		"sshd: root@notty":                                         {true, true},
-		"sshd: bob [priv]|sshd: bob@pts/1":                         {true, true},
-		"sshd-session: root@notty":                                 {true, true},
-		"sshd-session: root [priv]|sshd-session: root [net]":       {false, false},
-		"sshd-session: root [priv]|sshd-auth: root [net]":          {false, false},
-		"sshd-session: [accepted]|sshd-auth: [session-auth early]": {false, false},
-		"sshd-session: root [priv]|sshd-auth: root":                {false, false},
-		"sshd: /usr/sbin/sshd -D [listener] 0 of 10-100 startups":  {false, false},
-		"sshd: something [else]":                                   {false, false},
-	} {
-		var serve []processes.Process
-		for _, title := range strings.Split(titles, "|") {
-			if title != "" {
-				serve = append(serve, processes.Process{Title: title})
-			}
-		}
-		if got, sure := decided(serve); got != want[0] || got && sure != want[1] {
-			t.Errorf("%q: %v, %v", titles, got, sure)
-		}
-	}
-}
-
 // TestSSHConnects: an ssh process is under way until it has connected to an sshd.
 // Those of other accounts, and other programs, are never.
 func TestSSHConnects(t *testing.T) {

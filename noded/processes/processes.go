@@ -1,5 +1,5 @@
-// Package processes lists the processes of this machine and their TCP connections.
-// It reads proc(5) and asks sock_diag(7).
+// Package processes lists the processes of this machine and their TCP connections, and
+// tells what those of sshd do. It reads proc(5) and asks sock_diag(7).
 package processes
 
 import (
@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -40,7 +41,12 @@ type Process struct {
 	Parent int
 	Began  time.Duration // when it started, counted from the start of the machine
 	Title  string        // its command line, which sshd replaces
+
+	program string // the kernel's name for it
+	caught  uint64 // the signals for which it has a handler, one bit for each
 }
+
+func (p Process) catches(s syscall.Signal) bool { return p.caught&(1<<(s-1)) != 0 }
 
 // List returns the processes that run a program, or all of them if program is "".
 func (d Dir) List(program string) ([]Process, error) {
@@ -54,10 +60,26 @@ func (d Dir) List(program string) ([]Process, error) {
 		if len(stat) == 0 || program != "" && programOf(stat) != program {
 			continue
 		}
-		parent, began := parseStat(stat)
-		list = append(list, Process{n, parent, began, d.Title(n.PID)})
+		list = append(list, d.describe(n, stat))
 	}
 	return list, nil
+}
+
+// Describe returns one process. If it has ended, only the ID is set.
+func (d Dir) Describe(n ID) Process { return d.describe(n, d.read(n.PID, "stat")) }
+
+func (d Dir) describe(n ID, stat []byte) Process {
+	p := parseStat(stat)
+	p.ID, p.Title = n, d.Title(n.PID)
+	return p
+}
+
+// User returns the real user ID of a process; ok is false if it has ended.
+func (d Dir) User(pid int) (uid int, ok bool) {
+	_, line, _ := bytes.Cut(d.read(pid, "status"), []byte("\nUid:\t"))
+	first, _, _ := bytes.Cut(line, []byte("\t"))
+	uid, err := strconv.Atoi(string(first))
+	return uid, err == nil
 }
 
 // IDs lists all processes. It reads the folder with system calls, since package os
@@ -126,19 +148,22 @@ func (d Dir) read(pid int, name string) []byte {
 // Stat returns the parent of a process, and when the process started, counted from
 // the start of the machine. Both are 0 if the process has ended.
 func (d Dir) Stat(pid int) (parent int, began time.Duration) {
-	return parseStat(d.read(pid, "stat"))
+	p := parseStat(d.read(pid, "stat"))
+	return p.Parent, p.Began
 }
 
 // parseStat reads the file stat of proc(5). It looks for the last parenthesis,
 // since the name before it may contain anything.
-func parseStat(stat []byte) (parent int, began time.Duration) {
+func parseStat(stat []byte) (p Process) {
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
-	if len(fields) < 20 {
-		return 0, 0
+	if len(fields) < 32 {
+		return p
 	}
-	parent, _ = strconv.Atoi(fields[1])
+	p.Parent, _ = strconv.Atoi(fields[1])
 	ticks, _ := strconv.ParseUint(fields[19], 10, 64)
-	return parent, time.Duration(ticks) * (time.Second / userHZ)
+	p.caught, _ = strconv.ParseUint(fields[31], 10, 64)
+	p.Began, p.program = time.Duration(ticks)*(time.Second/userHZ), programOf(stat)
+	return p
 }
 
 // programOf returns the name of the program from the file stat of proc(5).
@@ -194,4 +219,19 @@ func (d Dir) Sockets(pid int) []string {
 		}
 	}
 	return found
+}
+
+// ListeningSockets lists those of a process's sockets at which it accepts TCP connections.
+func (d Dir) ListeningSockets(pid int) (links []string) {
+	own := d.Sockets(pid)
+	open, err := d.ConnectionsOf(pid, Filter{All: true})
+	if err != nil {
+		return nil
+	}
+	for _, c := range open {
+		if c.Listens && slices.Contains(own, c.Link()) {
+			links = append(links, c.Link())
+		}
+	}
+	return links
 }

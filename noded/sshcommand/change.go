@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -17,7 +18,7 @@ var errForeignCommand = errors.New("sshd_config has an AuthorizedKeysCommand of 
 
 // enable makes sshd ask noded and tests that it does. An sshd that asked before counts as
 // asking until a test proves the contrary.
-func (c *Command) enable(ctx context.Context, set *sshd.Settings, at netip.AddrPort, asked bool) {
+func (c *Command) enable(ctx context.Context, set *sshd.Settings, at netip.AddrPort, logins processes.LoginFilter, asked bool) {
 	if !asked {
 		if err := c.install(ctx, set); err != nil {
 			c.settle(false, false, errors.Join(fmt.Errorf("authorized_keys stays in use: %w", err), c.Withdraw(ctx)))
@@ -28,7 +29,7 @@ func (c *Command) enable(ctx context.Context, set *sshd.Settings, at netip.AddrP
 	switch {
 	case err == nil:
 		if !asked {
-			drainLogins(ctx, c.parents(), set.Account.Name)
+			drainLogins(ctx, logins)
 		}
 		err = c.unmark()
 		c.settle(err == nil, err == nil, err)
@@ -83,8 +84,7 @@ func (c *Command) install(ctx context.Context, set *sshd.Settings) error {
 	if err := c.checkIncluded(ctx, set, path); err != nil {
 		return err
 	}
-	c.pidFile = set.PidFile()
-	return c.reload(ctx, c.pidFile)
+	return c.reload(ctx, set.PidFile())
 }
 
 // checkIncluded asks sshd again about each kind of login, and reports one for which the
@@ -188,22 +188,10 @@ func (c *Command) reload(ctx context.Context, pidFile string) error {
 	if err := c.cfg.Step("sshd reload"); err != nil {
 		return err
 	}
-	c.lenders = nil
-	for _, pid := range sshd.Listeners(pidFile, c.ownMachine()) {
-		if lender, ok := lenderOf(pid); ok {
-			c.lenders = append(c.lenders, lender)
-		}
-	}
 	if err := c.cfg.Reload(ctx, pidFile); err != nil {
 		return fmt.Errorf("reload sshd: %w", err)
 	}
 	return c.cfg.Step("sshd reloaded")
-}
-
-// parents returns the processes whose children serve logins: the sshd that accept
-// connections, and the processes that inherited the children of one that ended.
-func (c *Command) parents() []int {
-	return append(sshd.Listeners(c.pidFile, c.ownMachine()), c.lenders...)
 }
 
 // ownMachine reports whether every sshd of the machine is this node's. In a development

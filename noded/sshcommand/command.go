@@ -46,9 +46,6 @@ type Command struct {
 	cfg   Config
 	baits baits
 
-	pidFile string // of the sshd that was told to ask
-	lenders []int  // the processes that lent it its sockets, see lenderOf
-
 	mu      sync.Mutex
 	loaded  bool
 	answer  int       // Settings.Answer at the last look
@@ -144,7 +141,7 @@ func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.Node
 		return false
 	}
 	if set, err := c.cfg.SSHD.Settings(ctx); err == nil {
-		c.enable(ctx, set, addressOf(v, node, set), asks)
+		c.enable(ctx, set, addressOf(v, node, set), c.selectLogins(v, node), asks)
 	}
 	now, _ := c.State()
 	return now != asks

@@ -2,49 +2,47 @@ package sshcommand
 
 import (
 	"context"
-	"slices"
-	"strings"
+	"maps"
 	"time"
 
+	"rolekey/candmap"
+	"rolekey/cluster"
 	"rolekey/internal/wake"
 	"rolekey/noded/processes"
+	"rolekey/noded/sshd"
 )
 
 const (
 	drainTime  = 3 * time.Second
-	drainPause = 10 * time.Millisecond // between two looks
+	drainPause = 20 * time.Millisecond // between two looks
 )
+
+// selectLogins returns a filter for the logins to this node that the cluster's keys can open.
+func (c *Command) selectLogins(v *candmap.View, node cluster.NodeID) (f processes.LoginFilter) {
+	for _, a := range sshd.Authorized(v.Map.Map) {
+		f.From = append(f.From, a.From...)
+	}
+	if v.Roster == nil {
+		return f
+	}
+	if n := v.Roster.Node(node); n != nil {
+		if f.Port = n.Ports.SSH; !c.ownMachine() {
+			f.Local = n.Addresses
+		}
+	}
+	return f
+}
 
 // drainLogins waits for logins that began before sshd read its new configuration. They
 // follow the old one, and so need the keys in authorized_keys. It waits for drainTime at
 // most.
-func drainLogins(ctx context.Context, listeners []int, account string) {
+func drainLogins(ctx context.Context, f processes.LoginFilter) {
 	ctx, cancel := context.WithTimeout(ctx, drainTime)
 	defer cancel()
-	var waiting map[int]bool // nil at the first look: every login counts
-	for {
-		now := map[int]bool{}
-		list, err := processes.System.List("")
-		if err != nil {
-			return
-		}
-		for _, p := range list {
-			if slices.Contains(listeners, p.Parent) && isLogin(p.Title, account) && (waiting == nil || waiting[p.PID]) {
-				now[p.PID] = true
-			}
-		}
-		if waiting = now; len(now) == 0 || wake.Pause(ctx, drainPause, nil) != nil {
-			return
+	waiting, _ := processes.System.UndecidedLogins(f) // without a list there is nothing to wait for
+	for len(waiting) > 0 && wake.Pause(ctx, drainPause, nil) == nil {
+		if now, err := processes.System.UndecidedLogins(f); err == nil {
+			maps.DeleteFunc(waiting, func(name string, _ bool) bool { return !now[name] })
 		}
 	}
-}
-
-// isLogin reports whether a process of sshd serves a login that is not decided yet, and that
-// may be one to the account.
-func isLogin(title, account string) bool {
-	rest, serves := processes.ServedBy(title)
-	if !serves { // the process has just been started
-		return strings.HasSuffix(title, " -R") || strings.Contains(title, "[listener]")
-	}
-	return strings.HasPrefix(rest, "[") || rest == account+" [priv]" || rest == account
 }

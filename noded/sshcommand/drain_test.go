@@ -1,17 +1,45 @@
 package sshcommand
 
 import (
+	"net"
+	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"rolekey/noded/processes"
+	"rolekey/noded/sshdtest"
 )
 
-func TestIsLogin(t *testing.T) {
-	for title, want := range map[string]bool{
-		"sshd: [accepted]": true, "sshd-session: [rexeced]": true, "sshd: root [priv]": true, "sshd-session: root [priv]": true, "/usr/sbin/sshd -D -R": true,
-		"sshd: /usr/sbin/sshd -D [listener] 0 of 10-100 startups": true, // a child of it that is not yet another program
-		"sshd: root@pts/0": false, "sshd: root@notty": false, "sshd: alice [priv]": false, "bash": false,
-	} {
-		if isLogin(title, "root") != want {
-			t.Errorf("%q: %v", title, !want)
+// TestDrainWaitsOnlyForLoginsUnderWay: open sessions, connections without a session and
+// strangers delay no switch.
+func TestDrainWaitsOnlyForLoginsUnderWay(t *testing.T) {
+	const candidate, stranger = "127.77.0.31", "127.77.0.32"
+	d := sshdtest.Start(t, sshdtest.OwnAddress(), "", "key")
+	f := processes.LoginFilter{From: []netip.Prefix{netip.MustParsePrefix(candidate + "/32")}, Local: []netip.Addr{d.Addr.Addr()}}
+	drain := func() (took time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			drainLogins(t.Context(), f)
+			took = time.Since(began)
+		})
+		return took
+	}
+	dial := func(from string) {
+		c, err := (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}}).Dial("tcp", d.Addr.String())
+		if err != nil {
+			t.Fatal(err)
 		}
+		t.Cleanup(func() { c.Close() })
+	}
+	d.Login(candidate, "key").Runs("echo; exec cat")
+	d.Login(candidate, "key").Forwards()
+	dial(stranger)
+	if took := drain(); took != 0 {
+		t.Errorf("no login is under way, and it waits for %s", took)
+	}
+	dial(candidate)
+	if took := drain(); took != drainTime {
+		t.Errorf("a login is under way, and it waits for %s", took)
 	}
 }

@@ -25,15 +25,16 @@ import (
 // Reload waits a moment until sshd listens again, and has said so: until then it refuses
 // connections, and another Reload would not find it.
 func Reload(pidFile string, all bool) error {
+	all = all && len(sshd.Listeners(pidFile, false)) == 0
 	for _, pid := range sshd.Listeners(pidFile, all) {
-		signal, before := syscall.SIGHUP, listening(pid)
+		signal, before := syscall.SIGHUP, processes.System.ListeningSockets(pid)
 		if _, ok := lenderOf(pid); ok {
 			signal, before = syscall.SIGTERM, nil
 		}
 		if err := syscall.Kill(pid, signal); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return fmt.Errorf("signal process %d: %w", pid, err)
 		}
-		awaitAnew(pid, pidFile, before)
+		awaitAnew(pid, pidFile, all, before)
 	}
 	return nil
 }
@@ -43,38 +44,23 @@ const (
 	reloadPause = 2 * time.Millisecond // between two looks
 )
 
-// awaitAnew waits until a process listens at other sockets than before, and Listeners finds it.
-// sshd heeds signals by then.
-func awaitAnew(pid int, pidFile string, before []string) {
+// awaitAnew waits until a process listens at other sockets than before, and Listeners finds it
+// in the same way as before. sshd heeds signals by then.
+func awaitAnew(pid int, pidFile string, all bool, before []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), reloadTime)
 	defer cancel()
 	for len(before) > 0 && syscall.Kill(pid, 0) == nil {
-		now := listening(pid)
+		now := processes.System.ListeningSockets(pid)
 		anew := len(now) > 0 && !slices.ContainsFunc(now, func(link string) bool { return slices.Contains(before, link) })
-		if anew && slices.Contains(sshd.Listeners(pidFile, true), pid) || wake.Pause(ctx, reloadPause, nil) != nil {
+		if anew && slices.Contains(sshd.Listeners(pidFile, all), pid) || wake.Pause(ctx, reloadPause, nil) != nil {
 			return
 		}
 	}
-}
-
-// listening returns the sockets at which a process accepts connections.
-func listening(pid int) (links []string) {
-	own := processes.System.Sockets(pid)
-	open, err := processes.System.ConnectionsOf(pid, processes.Filter{All: true})
-	if err != nil {
-		return nil
-	}
-	for _, c := range open {
-		if c.Listens && slices.Contains(own, c.Link()) {
-			links = append(links, c.Link())
-		}
-	}
-	return links
 }
 
 // lenderOf returns the parent of a process if both listen on the same socket.
 func lenderOf(pid int) (parent int, ok bool) {
 	parent, _ = processes.System.Stat(pid)
 	theirs := processes.System.Sockets(parent)
-	return parent, slices.ContainsFunc(listening(pid), func(link string) bool { return slices.Contains(theirs, link) })
+	return parent, slices.ContainsFunc(processes.System.ListeningSockets(pid), func(link string) bool { return slices.Contains(theirs, link) })
 }

@@ -1,8 +1,6 @@
 package sshd
 
 import (
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -17,7 +15,7 @@ func Listeners(pidFile string, all bool) []int {
 		return []int{pid}
 	}
 	if all {
-		return allListeners()
+		return processes.System.SSHDListeners()
 	}
 	return nil
 }
@@ -31,30 +29,5 @@ func listener(pidFile string) (pid int, ok bool) {
 		return 0, false
 	}
 	pid, err = strconv.Atoi(strings.TrimSpace(string(text)))
-	return pid, err == nil && pid > 1 && runsSSHD(pid)
-}
-
-func allListeners() (pids []int) {
-	list, err := processes.System.List("")
-	if err != nil {
-		return nil
-	}
-	own, err := os.Readlink("/proc/self/ns/pid")
-	if err != nil {
-		return nil
-	}
-	for _, p := range list { // those of containers are not this machine's
-		theirs, err := os.Readlink(filepath.Join("/proc", strconv.Itoa(p.PID), "ns/pid"))
-		if err == nil && theirs == own && strings.Contains(p.Title, "[listener]") && runsSSHD(p.PID) {
-			pids = append(pids, p.PID)
-		}
-	}
-	return pids
-}
-
-// runsSSHD looks at the program of a process, because a process can choose its title. An
-// upgrade may have deleted the program's file.
-func runsSSHD(pid int) bool {
-	exe, err := os.Readlink(filepath.Join("/proc", strconv.Itoa(pid), "exe"))
-	return err == nil && strings.TrimSuffix(filepath.Base(exe), " (deleted)") == "sshd"
+	return pid, err == nil && pid > 1 && processes.System.RunsSSHD(pid)
 }

@@ -33,10 +33,11 @@ import (
 // An sshd that root runs needs an account "sshd" and /run/sshd, and here root needs
 // a password. A mount namespace provides that, and a separate /tmp, since the /tmp
 // of noded's unit is not that of sshd either. It changes nothing outside. An sshd
-// that was unpacked below /tmp stays visible.
+// that was unpacked below /tmp stays visible. Upstream's builds have /var/empty for /run/sshd.
 const (
 	asRoot = `mount --make-rprivate / && mount --bind "$1/passwd" /etc/passwd && mount --bind "$1/shadow" /etc/shadow && ` +
 		`mount -t tmpfs tmpfs /run && mkdir -m 0755 /run/sshd /run/test /run/own && mount --bind "$1" /run/test && mount --bind "$2" /run/own && ` +
+		`if grep -qs /var/empty "$3"; then mount -t tmpfs -o mode=0755 tmpfs /var && mkdir -m 0755 /var/empty; fi && ` +
 		`mount --bind /run/test/tmp /tmp && { [ -d "$2" ] || mkdir -p "$2" && mount --bind /run/own "$2"; } && shift 2 && exec "$@"`
 
 	password   = "secret" // its hash:

@@ -1,0 +1,79 @@
+package processes
+
+import (
+	"os"
+	"syscall"
+	"testing"
+)
+
+func catching(signals ...syscall.Signal) (mask uint64) {
+	for _, s := range signals {
+		mask |= 1 << (s - 1)
+	}
+	return mask
+}
+
+func describeRole(p Process) string {
+	switch {
+	case p.ServesChannels():
+		return "channels"
+	case p.ServesConnection():
+		return "connection"
+	case p.BelongsToSSHD():
+		return "listener"
+	}
+	return "other"
+}
+
+// TestRolesWhateverTheTitle: the signals tell what a process of sshd does.
+func TestRolesWhateverTheTitle(t *testing.T) {
+	for caught, want := range map[uint64]string{
+		0:                         "connection",
+		catching(syscall.SIGALRM): "connection",
+		catching(syscall.SIGALRM, syscall.SIGCHLD):                 "connection",
+		catching(syscall.SIGHUP, syscall.SIGINT, syscall.SIGTERM):  "connection",
+		catching(syscall.SIGCHLD):                                  "channels",
+		catching(syscall.SIGCHLD, syscall.SIGINT, syscall.SIGTERM): "channels",
+		catching(syscall.SIGHUP, syscall.SIGCHLD, syscall.SIGTERM): "listener",
+	} {
+		for _, title := range []string{"sshd: root [priv]", "sshd-session: root [postauth]", "sshd-next: root [unknown]", "/usr/sbin/sshd -D -R"} {
+			if got := describeRole(Process{Title: title, program: "sshd", caught: caught}); got != want {
+				t.Errorf("%q, catching %#x: %s, want %s", title, caught, got, want)
+			}
+		}
+		for _, p := range []Process{{Title: "bash", program: "bash", caught: caught}, {program: "sshd", caught: caught}} {
+			if p.BelongsToSSHD() || p.ServesChannels() {
+				t.Errorf("%+v is %s", p, describeRole(p))
+			}
+		}
+	}
+}
+
+// TestRolesByTitle: if the signals tell nothing, only the bare account proves a login.
+func TestRolesByTitle(t *testing.T) {
+	for want, titles := range map[string][]string{
+		"channels": {"sshd: root", "sshd: root@pts/0", "sshd: root@notty", "sshd-session: root@pts/0,pts/1"},
+		"connection": {
+			"sshd: [accepted]", "sshd: [net]", "sshd: root [priv]", "sshd: root [net]", "sshd: unknown [priv]", "sshd: root [pam]",
+			"sshd-session: root [postauth]", "sshd-auth: [session-auth early]", "sshd-auth: root", "sshd: something [else]",
+		},
+		"listener": {"sshd: /usr/sbin/sshd -D [listener] 0 of 10-100 startups"},
+		"other":    {"", "bash", "rsync: root@pts/0"},
+	} {
+		for _, title := range titles {
+			if got := describeRole(Process{Title: title}); got != want {
+				t.Errorf("%q: %s, want %s", title, got, want)
+			}
+		}
+	}
+}
+
+func TestDescribeThisProcess(t *testing.T) {
+	p := System.Describe(ID{PID: os.Getpid()})
+	if p.Parent != os.Getppid() || p.Began == 0 || !p.catches(syscall.SIGSEGV) || p.catches(syscall.SIGKILL) {
+		t.Errorf("%+v", p)
+	}
+	if uid, ok := System.User(p.PID); !ok || uid != os.Getuid() {
+		t.Errorf("user %d, %v", uid, ok)
+	}
+}
