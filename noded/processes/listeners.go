@@ -1,0 +1,46 @@
+package processes
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// Listener is a TCP socket that listens, or a UDP socket.
+type Listener struct {
+	Connection
+	Network string // tcp or udp
+	UID     uint32 // of the process that made it
+}
+
+// Listeners lists those of the network namespace of this program.
+func (d Dir) Listeners() (list []Listener, err error) {
+	for _, name := range []string{"tcp", "tcp6", "udp", "udp6"} {
+		some, err := readListeners(filepath.Join(string(d), "net", name), name[:3])
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a machine without IPv6
+			return nil, fmt.Errorf("list sockets: %w", err)
+		}
+		list = append(list, some...)
+	}
+	return list, nil
+}
+
+func readListeners(file, network string) (list []Listener, err error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	scan := bufio.NewScanner(f)
+	for scan.Scan() {
+		if c, _, ok := parseConnection(scan.Text()); ok && (c.Listens || network == "udp") {
+			uid, _ := strconv.ParseUint(strings.Fields(scan.Text())[7], 10, 32)
+			list = append(list, Listener{c, network, uint32(uid)})
+		}
+	}
+	return list, errors.Join(scan.Err(), f.Close())
+}
