@@ -14,6 +14,7 @@ for script in "$here/$format"/*; do
 	parts=("$here/functions.sh")
 	# These run before the new files are there.
 	[[ $script != */pre?(inst) ]] || parts+=("$here/../common.sh" "$here/existing.sh")
+	[[ $script != */post?(inst) ]] || parts+=("$here/../ports.sh")
 	cat "${parts[@]}" "$script" >"$out/scripts/${script##*/}"
 done
 
