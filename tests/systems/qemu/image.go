@@ -21,7 +21,7 @@ var imageScript string
 type Options struct {
 	Debian   int      // 12 or 13
 	TPM      bool     // a TPM 2.0 by swtpm, and the libraries that systemd needs for it
-	SELinux  bool     // Debian's default policy, enforcing; auditd logs the denials
+	SELinux  bool     // Debian's policy, with the modules that image.sh lists, enforcing; auditd logs denials
 	AppArmor bool     // the profiles of the installed packages, enforced
 	Packages []string // more of Debian's packages
 }

@@ -32,9 +32,12 @@ printf 'Defaults:tester !use_pty, !pam_session, !log_allowed, !fqdn\ntester ALL=
 ln -s /dev/null etc/systemd/system/user@1000.service
 cp etc/ssh/ssh_host_ed25519_key.pub "$dir/host.pub"
 
-policy=$root/etc/selinux/default
-if [ -d "$policy" ]; then
-	setfiles -m -r "$root" -c "$policy"/policy/policy.* "$policy/contexts/files/file_contexts" "$root"
+policy=/etc/selinux/default
+if [ -d ".$policy" ]; then
+	# With the modules of some 300 programs that are not installed, each semodule takes minutes.
+	needed='apt|base|clock|getty|hostname|iptables|logrotate|lvm|netutils|postgresql|shutdown|ssh|staff|su|sudo|unconfined|unprivuser|xdg|xserver'
+	chroot . semodule -n -d $(ls var/lib/selinux/default/active/modules/100 | grep -Evx "$needed")
+	unshare --mount chroot . sh -c "mount -t proc proc /proc && setfiles -m -e /proc -c $policy/policy/policy.* $policy/contexts/files/file_contexts /"
 	rm -f .autorelabel
 fi
 

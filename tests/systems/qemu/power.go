@@ -60,9 +60,6 @@ func checkHost(t testing.TB, o Options) {
 	if o.TPM {
 		needed["swtpm"] = "swtpm"
 	}
-	if o.SELinux {
-		needed["setfiles"] = "policycoreutils"
-	}
 	for program, pkg := range needed {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Fatalf("%s is missing; it is in Debian's package %s", program, pkg)
