@@ -5,6 +5,7 @@
 set -euo pipefail
 stage=$1 dest=$2 prefix=$3 etc=$4
 . "$(dirname "$0")/common.sh"
+. "$(dirname "$0")/ports.sh"
 
 if [ -e "$dest/usr/share/rolekey/gnt-node.bash" ]; then # only a package has it
 	echo "The package rolekey is installed. Upgrade that, or remove it first. Nothing was installed." >&2
@@ -27,6 +28,9 @@ for name in gnt-cluster gnt-node gnt-job; do
 		fi
 	done
 done
+
+upgrade=
+if [ -e "$dest$prefix/sbin/noded" ]; then upgrade=yes; fi
 
 placed=()
 # place FILE PATH: PATH is where it belongs.
@@ -59,6 +63,8 @@ if [ -e "$list" ]; then
 fi
 install -d "$(dirname "$list")"
 echo "$new" >"$list"
+
+[ -n "$upgrade" ] || avoid_ganeti_ports "$dest" "$dest$etc/rolekey"
 
 if [ ${#others[@]} -gt 0 ]; then
 	printf '\nThese files are not Rolekey'\''s, and stay as they are:\n'
