@@ -256,6 +256,8 @@ type NodeState struct {
 	People      []cluster.SSHKey `json:"people,omitempty"`      // keys of people in the managed block; Authorized has those of nodes
 	PeopleUntil time.Time        `json:"people_until,omitzero"` // as in MapAck
 
+	RefusedKeys []RefusedKey `json:"refused_keys,omitempty"` // keys of people that sshd's configuration refuses
+
 	HeldKeys   []HeldSSHKey     `json:"held_keys,omitempty"`   // SSH keys whose private halves are on this node
 	HostKeys   []cluster.SSHKey `json:"host_keys,omitempty"`   // that its sshd is configured with; absent: not known
 	GossipKeys []cluster.Digest `json:"gossip_keys,omitempty"` // of the keys that it understands; it sends with the first
@@ -272,6 +274,15 @@ type SSHVerdict struct {
 	Refused []string       `json:"refused,omitempty"` // why it does not let it in, with setting, file and line; empty: it does
 	Forced  string         `json:"forced,omitempty"`  // the ForceCommand that runs instead of what is asked, with file and line
 }
+
+// RefusedKey is a key that sshd refuses although it is authorized.
+type RefusedKey struct {
+	Key cluster.SSHKey `json:"key"`
+	Why []string       `json:"why"` // with setting, file and line
+}
+
+// RemedyMark stands between one of a node's BlockProblems and its remedy.
+const RemedyMark = ". Remedy: "
 
 // HeldSSHKey is an SSH key of root whose private half is on a node, and where it
 // is.
