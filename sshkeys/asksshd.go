@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"rolekey/internal/selinux"
 )
 
 // Login is a login about which sshd is asked. The conditions of Match blocks in its
@@ -89,6 +91,7 @@ func makeRunDir(path string) error {
 	if err := os.Mkdir(filepath.Clean(path), 0o755); err != nil {
 		return err
 	}
+	selinux.LabelNew(path)
 	return os.Chmod(path, 0o755) // whatever the umask says
 }
 

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/selinux"
 )
 
 // Account is the account whose SSH files are managed: root, or the daemon's own
@@ -222,8 +223,11 @@ func (f File) write(old state, data []byte, kind fileKind) error {
 	o.Sync = kind == authorizedKeys
 	watch := f.watchWriters(old)
 	defer watch.end()
-	// Only a few microseconds remain between the check and the rename.
-	o.Check = func() error { return errors.Join(watch.begin(), f.same(old), watch.check()) }
+	o.Check = func() error {
+		selinux.LabelReplacement(atomicfile.TempName(f.Path), f.Path)
+		// Only a few microseconds remain between the check and the rename.
+		return errors.Join(watch.begin(), f.same(old), watch.check())
+	}
 	return atomicfile.Write(f.Path, data, o)
 }
 
@@ -256,6 +260,7 @@ func (f File) makeFolders() error {
 			err = f.on().Lchown(dir, f.Account.UID, f.Account.GID)
 		}
 		if err == nil {
+			selinux.LabelNew(dir)
 			err = atomicfile.SyncDirOn(f.on(), filepath.Dir(dir))
 		}
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/selinux"
 )
 
 // ClientConfig is the content of the drop-in for ssh(1), except the hosts.
@@ -202,13 +203,25 @@ func WriteClientConfig(path string, text []byte) (changed bool, err error) {
 			return false, nil
 		}
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return false, fmt.Errorf("write ssh configuration: %w", err)
+	if dir := filepath.Dir(path); atomicfile.Missing(dir) {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			return false, fmt.Errorf("write ssh configuration: %w", err)
+		}
+		selinux.LabelNew(dir)
 	}
-	if err := atomicfile.Write(path, text, atomicfile.Derived(0o644)); err != nil {
+	if err := writeLabeled(path, text, atomicfile.Derived(0o644)); err != nil {
 		return false, fmt.Errorf("write ssh configuration: %w", err)
 	}
 	return true, nil
+}
+
+// writeLabeled replaces a file by one that has its SELinux label from the start.
+func writeLabeled(path string, text []byte, o atomicfile.Options) error {
+	o.Check = func() error {
+		selinux.LabelReplacement(atomicfile.TempName(path), path)
+		return nil
+	}
+	return atomicfile.Write(path, text, o)
 }
 
 // RemoveClientConfig removes the drop-in.

@@ -73,7 +73,7 @@ func (c KeyCommand) Render() ([]byte, error) {
 // WriteDropIn writes sshd's drop-in durably. Its folder must exist, because it
 // belongs to sshd.
 func WriteDropIn(path string, text []byte) error {
-	if err := atomicfile.Write(path, text, atomicfile.Durable(0o644)); err != nil {
+	if err := writeLabeled(path, text, atomicfile.Durable(0o644)); err != nil {
 		return fmt.Errorf("write sshd configuration: %w", err)
 	}
 	return nil

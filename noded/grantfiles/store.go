@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/selinux"
 )
 
 // Config is what a Store needs.
@@ -145,6 +146,9 @@ func (t tree) put(grant string, gid int, files map[string][]byte) (changed bool,
 	}
 	defer f.close()
 	fresh := f.live() == ""
+	if fresh {
+		selinux.LabelNew(f.root.Name()) // the files inherit it
+	}
 	changed, err = f.publish(files, gid)
 	if err == nil && fresh {
 		err = t.sync(".")
