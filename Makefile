@@ -185,6 +185,7 @@ stage: build
 	install -m 644 tools/install/sysusers.conf "$(STAGE)$(PREFIX)/lib/sysusers.d/rolekey.conf"
 	install -m 644 tools/install/tmpfiles.conf "$(STAGE)$(PREFIX)/lib/tmpfiles.d/rolekey.conf"
 	install -m 644 $(DAEMONS:%=tools/install/%.toml) "$(STAGE)$(SYSCONFDIR)/rolekey/"
+	install -D -m 644 tools/install/rolekey.cil "$(STAGE)$(PREFIX)/share/selinux/packages/rolekey.cil"
 	install -m 644 tools/install/logrotate.conf "$(STAGE)$(SYSCONFDIR)/logrotate.d/rolekey"
 	install -m 644 README.rst CHANGELOG.rst LICENSE docs/*.rst docs/openapi.yaml $(EXAMPLES) "$(STAGE)$(DOCDIR)/"
 	tools/install/manpages.sh man "$(STAGE)$(PREFIX)/share/man" "$(STAGE)$(DOCDIR)/man"

@@ -6,6 +6,7 @@ set -euo pipefail
 stage=$1 dest=$2 prefix=$3 etc=$4
 . "$(dirname "$0")/common.sh"
 . "$(dirname "$0")/ports.sh"
+. "$(dirname "$0")/selinux.sh"
 
 if [ -e "$dest/usr/share/rolekey/gnt-node.bash" ]; then # only a package has it
 	echo "The package rolekey is installed. Upgrade that, or remove it first. Nothing was installed." >&2
@@ -65,6 +66,10 @@ install -d "$(dirname "$list")"
 echo "$new" >"$list"
 
 [ -n "$upgrade" ] || avoid_ganeti_ports "$dest" "$dest$etc/rolekey"
+if [ -z "$dest" ] && uses_selinux; then
+	restorecon "${placed[@]}"
+	load_selinux_module "$prefix"
+fi
 
 if [ ${#others[@]} -gt 0 ]; then
 	printf '\nThese files are not Rolekey'\''s, and stay as they are:\n'
