@@ -1,0 +1,65 @@
+package pubkeys
+
+import (
+	"crypto/md5"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"regexp"
+	"strings"
+)
+
+// Fingerprint names a key as ssh-keygen -l does: "SHA256:" and base64, or "MD5:" and pairs of
+// hexadecimal digits.
+type Fingerprint string
+
+var (
+	sha256Form = regexp.MustCompile(`^(?i:SHA256:)?([A-Za-z0-9+/]{43})=?$`)
+	md5Form    = regexp.MustCompile(`^(?i)(?:MD5:)?((?:[0-9a-f]{2}:){15}[0-9a-f]{2}|[0-9a-f]{32})$`)
+)
+
+// ParseFingerprint reads a SHA256 or MD5 fingerprint with or without its prefix. One with a
+// prefix or colons may stand among other words, as ssh-keygen -l, sshd's log and Rolekey print
+// it. ok is false unless the text names exactly one key.
+func ParseFingerprint(text string) (f Fingerprint, ok bool) {
+	if containsKey(text) {
+		return "", false
+	}
+	words := strings.Fields(strings.Map(normalizeRune, text))
+	for _, word := range words {
+		found := parseFingerprintWord(strings.Trim(word, `"',()`))
+		switch {
+		case found == "", len(words) > 1 && !strings.Contains(word, ":"):
+		case f != "":
+			return "", false
+		default:
+			f = found
+		}
+	}
+	return f, f != ""
+}
+
+func parseFingerprintWord(word string) Fingerprint {
+	if m := sha256Form.FindStringSubmatch(word); m != nil {
+		return Fingerprint("SHA256:" + m[1])
+	}
+	if m := md5Form.FindStringSubmatch(word); m != nil {
+		sum, _ := hex.DecodeString(strings.ReplaceAll(m[1], ":", "")) // the pattern has checked it
+		return formatMD5(sum)
+	}
+	return ""
+}
+
+// Matches reports whether f is a fingerprint of a key in wire format.
+func (f Fingerprint) Matches(blob []byte) bool {
+	sha, md := sha256.Sum256(blob), md5.Sum(blob)
+	return string(f) == "SHA256:"+base64.RawStdEncoding.EncodeToString(sha[:]) || f == formatMD5(md[:])
+}
+
+func formatMD5(sum []byte) Fingerprint {
+	text := "MD5"
+	for i := range sum {
+		text += ":" + hex.EncodeToString(sum[i:i+1])
+	}
+	return Fingerprint(text)
+}
