@@ -1,6 +1,10 @@
 package rpc
 
-import "rolekey/cluster"
+import (
+	"slices"
+
+	"rolekey/cluster"
+)
 
 // MaxRootKeys is the largest number of keys in a RootKeysReply.
 const MaxRootKeys = 500
@@ -22,4 +26,15 @@ type RootKey struct {
 	Line    int            `json:"line"` // from 1
 	Comment string         `json:"comment,omitempty"`
 	Options []string       `json:"options,omitempty"` // names of the options before the key, such as command
+	// Refuses says that the options give the key no access, as in the line that cloud-init
+	// writes for disable_root.
+	Refuses bool `json:"refuses,omitempty"`
+	First   bool `json:"first,omitempty"` // sshd reads the line before those of the cluster
 }
+
+// ForcesCommand reports whether the line runs a command of its own instead of a shell.
+func (k RootKey) ForcesCommand() bool { return slices.Contains(k.Options, "command") }
+
+// HidesShell reports whether sshd uses this line instead of the cluster's line with the same
+// key, so that the key opens no shell.
+func (k RootKey) HidesShell() bool { return k.First && k.ForcesCommand() }

@@ -3,6 +3,7 @@ package sshkeys
 import (
 	"bytes"
 	"encoding/base64"
+	"slices"
 	"strings"
 
 	"rolekey/cluster"
@@ -10,10 +11,12 @@ import (
 
 // ForeignKey is a key in a line that Rolekey did not write.
 type ForeignKey struct {
-	Line    int // from 1
-	Key     cluster.SSHKey
-	Comment string
-	Options []string // names of the options before the key, in lower case
+	Line       int // from 1
+	Key        cluster.SSHKey
+	Comment    string
+	Options    []string // names of the options before the key, in lower case
+	Refuses    bool     // the options give the key no access, as those of cloud-init's disable_root
+	AboveBlock bool     // the block of the cluster follows in the file
 }
 
 // ForeignKeys returns the keys in an authorized_keys file that do not stand in the block
@@ -21,13 +24,14 @@ type ForeignKey struct {
 func ForeignKeys(content []byte, id cluster.UUID) []ForeignKey {
 	lines := parseFile(content, id, authorizedKeys)
 	mine, _ := claim(lines)
+	block := slices.Index(mine, true)
 	var found []ForeignKey
 	for i, l := range lines {
 		if mine[i] {
 			continue
 		}
 		if k, ok := readEntry(l.bytes); ok {
-			k.Line = i + 1
+			k.Line, k.AboveBlock = i+1, i < block
 			found = append(found, k)
 		}
 	}
@@ -50,6 +54,7 @@ func readEntry(raw []byte) (k ForeignKey, ok bool) {
 		name, _, _ := strings.Cut(strings.ToLower(o), "=")
 		k.Options = append(k.Options, name)
 	}
+	k.Refuses = refusesLogin(options)
 	k.Key, k.Comment, ok = readKey(strings.TrimLeft(rest, blanks))
 	return k, ok
 }

@@ -3,8 +3,10 @@ package sshfiles
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
+	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -29,7 +31,10 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 		}
 		for _, k := range sshkeys.ForeignKeys(text, f.cfg.Cluster) {
 			if all++; all <= rpc.MaxRootKeys {
-				out.Keys = append(out.Keys, rpc.RootKey{Key: k.Key, File: path, Line: k.Line, Comment: clip(k.Comment), Options: k.Options})
+				out.Keys = append(out.Keys, rpc.RootKey{
+					Key: k.Key, File: path, Line: k.Line, Comment: clip(k.Comment), Options: k.Options,
+					Refuses: k.Refuses, First: k.AboveBlock || isReadFirst(set, path),
+				})
 			}
 		}
 	}
@@ -37,6 +42,13 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 		out.Problems = append(out.Problems, fmt.Sprintf("there are %d keys, of which the first %d are listed", all, len(out.Keys)))
 	}
 	return out
+}
+
+// isReadFirst reports whether sshd reads a file before the one with the lines of the cluster.
+func isReadFirst(set *sshd.Settings, path string) bool {
+	order := set.ReadOrder()
+	own := slices.IndexFunc(order, func(p string) bool { return sshd.HasPath(set.Targets, p) })
+	return slices.Contains(order[:max(own, 0)], path)
 }
 
 func clip(comment string) string {
