@@ -237,6 +237,9 @@ func (r *run) checkAddresses(ctx context.Context, n *state.Node, addrs []netip.A
 // relocate commits a node's new addresses, ports or name.
 func (r *run) relocate(ctx context.Context, n *state.Node, change state.NodeAddress, results [][2]string) (json.RawMessage, error) {
 	if r.dry {
+		if err := r.checkCommand(state.KindNodeAddress, change); err != nil {
+			return nil, asPrereq(err)
+		}
 		for _, res := range results {
 			r.wouldDo(fmt.Sprintf("set %s of node %s to %s", res[0], n.Name, res[1]))
 		}

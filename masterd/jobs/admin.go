@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"rolekey/cluster"
@@ -43,15 +45,18 @@ func clusterAdmin(ctx context.Context, r *run, raw json.RawMessage) (json.RawMes
 	if err != nil {
 		return nil, err
 	}
-	r.person = former(p)
+	r.person = former(op.Name, p)
 	change := state.AdminChange{Name: op.Name, Set: p.Next}
 	if p.Next != nil { // a removal takes everything
 		change.Was = s.AdminChanged(op.Name)
 	}
-	if op.Cert != nil && p.Next != nil && !r.dry {
+	if op.Cert != nil && p.Next != nil {
 		if change.Cert, err = op.Cert.issue(s, &p, r.c.Now()); err != nil {
 			return nil, err
 		}
+	}
+	if r.dry { // nobody gets the certificate of a dry run
+		p.Results = slices.DeleteFunc(p.Results, func(c [2]string) bool { return strings.HasPrefix(c[1], "-----BEGIN ") })
 	}
 	for _, m := range p.Messages {
 		r.say(m.String())
@@ -59,22 +64,33 @@ func clusterAdmin(ctx context.Context, r *run, raw json.RawMessage) (json.RawMes
 	if !p.Done.IsZero() {
 		r.say(fmt.Sprintf(" - INFO: Administrator %s was removed at %s", op.Name, p.Done.Format(time.RFC3339)))
 	}
+	if op.touchesSSH() && (p.NoOp() || r.dry) {
+		r.warnOfOtherLines(ctx, p.Next)
+	}
 	if p.NoOp() {
 		return json.Marshal(p.Results)
 	}
+	return r.commitCluster(ctx, state.KindAdmin, r.planAdminSteps(&op, &p), func(u *state.JobUpdate) any {
+		change.Job = u
+		return change
+	})
+}
+
+// planAdminSteps returns what is left to do when the change of a person is committed.
+func (r *run) planAdminSteps(op *opAdmin, p *roles.AdminPlan) *resume {
 	left := &resume{Op: r.op, Results: p.Results, Admin: r.person}
 	if len(p.Lost) > 0 {
 		left.Steps = append(left.Steps, roles.Step{Kind: stepFarewell})
 	}
 	if p.LostRecipient() {
 		left.Steps, left.Person = append(left.Steps, roles.Step{Kind: stepRelock}), op.Name
-	} else if p.GotRecipient() && s.Lock.On && !r.dry {
+	} else if p.GotRecipient() && r.c.State().Lock.On && !r.dry {
 		left.Steps = append(left.Steps, roles.Step{Kind: stepRelock}) // others may lose their keys next
 	}
-	return r.commitCluster(ctx, state.KindAdmin, left, func(u *state.JobUpdate) any {
-		change.Job = u
-		return change
-	})
+	if op.touchesSSH() {
+		left.Steps = append(left.Steps, roles.Step{Kind: stepOtherLines})
+	}
+	return left
 }
 
 // issue makes the certificate of a person, which ends with the person's access. It adds
@@ -98,7 +114,7 @@ func (c *opAdminCert) issue(s *state.State, p *roles.AdminPlan, now time.Time) (
 	if err != nil {
 		return nil, err
 	}
-	life := time.Duration(c.Days) * 24 * time.Hour
+	life := pki.ConvertAdminDays(c.Days)
 	if until := p.Next.Until; !until.IsZero() {
 		life = min(life, until.Sub(now))
 	}
@@ -125,8 +141,8 @@ type formerAccess struct {
 	Lost []string  `json:"lost,omitempty"` // fingerprints of the SSH keys that were removed
 }
 
-func former(p roles.AdminPlan) *formerAccess {
-	f := &formerAccess{Name: p.Old.Name, Ends: p.Old.Until}
+func former(name string, p roles.AdminPlan) *formerAccess {
+	f := &formerAccess{Name: name, Ends: p.Old.Until}
 	for _, k := range p.Lost {
 		f.Lost = append(f.Lost, sshkeys.Fingerprint(k))
 	}

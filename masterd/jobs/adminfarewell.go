@@ -34,18 +34,40 @@ func (r *run) farewell(ctx context.Context, f *formerAccess) {
 	for _, line := range found {
 		r.say(" - WARNING: " + line)
 	}
+	r.saySilent(silent)
+}
+
+// saySilent names the nodes whose lines are not all known.
+func (r *run) saySilent(silent []string) {
 	if len(silent) > 0 {
 		r.say(" - INFO: These nodes did not say whether the keys also stand in lines that Rolekey did not write: " +
 			strings.Join(silent, ", ") + ". When they answer, gnt-cluster verify finds such lines")
 	}
 }
 
-// foreignKeys asks all nodes that are not offline and have answered the change. unsure counts
-// those that follow it, and cannot recognise the sessions of a person.
+// foreignKeys returns the warnings about the removed keys. unsure counts the nodes that follow
+// the change, and cannot recognise the sessions of a person.
 func (r *run) foreignKeys(ctx context.Context, f *formerAccess) (found, silent []string, unsure int) {
+	replies, silent := r.fetchRootKeys(ctx)
+	for node, reply := range replies {
+		if reply.Sessions != "" {
+			if !r.reached.lacks(node) {
+				unsure++
+			}
+			found = append(found, fmt.Sprintf("Sessions of %s on node %s may continue, because sshd there does not tell whose they are: %.400q", f.Name, node, reply.Sessions))
+		}
+		found = append(found, f.stillIn(node, reply)...)
+	}
+	slices.Sort(found)
+	return found, silent, unsure
+}
+
+// fetchRootKeys asks all nodes that are not offline and have answered the change for the lines
+// that Rolekey did not write. silent lists those whose lines are not all known.
+func (r *run) fetchRootKeys(ctx context.Context) (replies map[cluster.Name]rpc.RootKeysReply, silent []string) {
 	finder, ok := r.c.(verify.KeyFinder)
 	if !ok {
-		return nil, nil, 0
+		return nil, nil
 	}
 	var asked []*state.Node
 	for _, n := range r.c.State().SortedNodes() {
@@ -59,6 +81,7 @@ func (r *run) foreignKeys(ctx context.Context, f *formerAccess) (found, silent [
 	}
 	ctx, cancel := context.WithTimeout(ctx, farewellLimit)
 	defer cancel()
+	replies = map[cluster.Name]rpc.RootKeysReply{}
 	slots := make(chan struct{}, settlesAtOnce)
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -69,22 +92,14 @@ func (r *run) foreignKeys(ctx context.Context, f *formerAccess) (found, silent [
 			reply, err := finder.RootKeys(ctx, n.UUID)
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil || len(reply.Problems) > 0 {
+			if replies[n.Name] = reply; err != nil || len(reply.Problems) > 0 {
 				silent = append(silent, string(n.Name))
 			}
-			if reply.Sessions != "" {
-				if !r.reached.lacks(n.Name) {
-					unsure++
-				}
-				found = append(found, fmt.Sprintf("Sessions of %s on node %s may continue, because sshd there does not tell whose they are: %.400q", f.Name, n.Name, reply.Sessions))
-			}
-			found = append(found, f.stillIn(n.Name, reply)...)
 		})
 	}
 	all.Wait()
-	slices.Sort(found)
 	slices.Sort(silent)
-	return found, silent, unsure
+	return replies, silent
 }
 
 // silent reports whether a node did not answer.
@@ -97,12 +112,12 @@ func (s Spread) lacks(node cluster.Name) bool {
 	return slices.ContainsFunc(s.Unreachable, func(u state.Unreachable) bool { return u.Node == string(node) })
 }
 
-// stillIn lists the lines of a node in which a removed key stands.
+// stillIn lists the lines of a node in which a removed key still gives access.
 func (f *formerAccess) stillIn(node cluster.Name, reply rpc.RootKeysReply) (lines []string) {
 	for _, k := range reply.Keys {
-		if fp := sshkeys.Fingerprint(k.Key); slices.Contains(f.Lost, fp) {
-			lines = append(lines, fmt.Sprintf("The key %s of %s still opens node %s: it stands in line %d of %.200q, which Rolekey did not write. Remove that line",
-				fp, f.Name, node, k.Line, k.File))
+		if fp := sshkeys.Fingerprint(k.Key); slices.Contains(f.Lost, fp) && !k.Refuses {
+			lines = append(lines, fmt.Sprintf("The key %s of %s still opens node %s%s: it stands in line %d of %.200q, which Rolekey did not write. Remove that line",
+				fp, f.Name, node, describeForced(k), k.Line, k.File))
 		}
 	}
 	return lines

@@ -61,7 +61,7 @@ func (r *run) carryOut(ctx context.Context, p roles.Plan) (json.RawMessage, erro
 		left.voters = roles.VotersAfterLoss(v.MapVoters, p.Node, v.Leader, v.Reachable)
 	}
 	if r.dry {
-		return r.rehearse(ctx, p, left.Results)
+		return r.rehearseCommand(ctx, p, &left)
 	}
 	var keys *state.CandidateKeys
 	for i, step := range p.Steps {
@@ -86,6 +86,17 @@ func (r *run) carryOut(ctx context.Context, p roles.Plan) (json.RawMessage, erro
 		}
 	}
 	return nil, errors.New("the plan commits nothing")
+}
+
+// rehearseCommand checks the command of a plan, and says what the plan would do. The command of
+// a promotion cannot be checked, because the node has made no keys.
+func (r *run) rehearseCommand(ctx context.Context, p roles.Plan, left *resume) (json.RawMessage, error) {
+	if !p.Has(roles.StepKeysCreate) {
+		if err := r.checkCommand(commandOf(p, nil, left)(nil)); err != nil {
+			return nil, err
+		}
+	}
+	return r.rehearse(ctx, p, left.Results)
 }
 
 // tidy destroys the keys that an interrupted promotion left on a node. Its failure needs
@@ -218,6 +229,8 @@ func (r *run) after(ctx context.Context, left *resume) (json.RawMessage, error) 
 			r.postHooks(ctx, &left.Node)
 		case stepFarewell:
 			r.farewell(ctx, left.Admin)
+		case stepOtherLines:
+			r.warnOfOtherLines(ctx, r.c.State().Admin(left.Admin.Name))
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()

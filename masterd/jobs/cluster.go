@@ -113,9 +113,15 @@ func (r *run) commitCluster(ctx context.Context, kind string, left *resume, body
 	return result, nil
 }
 
+// checkCommand returns the error with which the state would refuse a command, for a dry run.
+func (r *run) checkCommand(kind string, body any) error {
+	_, err := state.Propose(r.c.State(), kind, body, state.Meta{Time: r.c.Now()})
+	return err
+}
+
 // rehearseCluster checks a change, and says what it would do.
 func (r *run) rehearseCluster(kind string, left *resume, body any) (json.RawMessage, error) {
-	if _, err := state.Propose(r.c.State(), kind, body, state.Meta{Time: r.c.Now()}); err != nil {
+	if err := r.checkCommand(kind, body); err != nil {
 		return nil, asPrereq(err)
 	}
 	r.wouldDo("change the cluster, and publish a new map if that says something else")

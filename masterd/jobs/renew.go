@@ -172,6 +172,11 @@ func (r *run) renew(ctx context.Context, op opRenew, left *resume) (json.RawMess
 	if patch.SSHKey != nil {
 		kind, body = state.KindParamsChange, func(u *state.JobUpdate) any { return state.ParamsChange{Params: patch, Job: u} }
 	}
+	if r.dry && patch.SSHKey != nil {
+		if err := r.checkCommand(kind, body(nil)); err != nil {
+			return nil, asPrereq(err)
+		}
+	}
 	if r.dry {
 		for _, step := range left.Steps {
 			r.wouldDo("replace " + partOf(step.Kind).what + r.ofNode(left))

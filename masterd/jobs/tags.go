@@ -90,14 +90,20 @@ func (r *run) tags(n *state.Node) []string {
 // changeTags commits the change together with the end of the operation.
 func (r *run) changeTags(ctx context.Context, op opTags, n *state.Node, add, del []string) (json.RawMessage, error) {
 	result := json.RawMessage("null")
+	command := func(u *state.JobUpdate) (string, any) {
+		if n != nil {
+			return state.KindNodeChange, state.NodeChange{Node: n.UUID, AddTags: add, DelTags: del, Job: u}
+		}
+		return state.KindClusterChange, state.ClusterChange{AddTags: add, DelTags: del, Job: u}
+	}
 	if r.dry {
+		if err := r.checkCommand(command(nil)); err != nil {
+			return nil, err
+		}
 		r.wouldDo(fmt.Sprintf("change the tags of %s: add [%s], remove [%s]", object(n), strings.Join(add, " "), strings.Join(del, " ")))
 		return result, nil
 	}
-	kind, body := state.KindClusterChange, any(state.ClusterChange{AddTags: add, DelTags: del, Job: r.done(result)})
-	if n != nil {
-		kind, body = state.KindNodeChange, state.NodeChange{Node: n.UUID, AddTags: add, DelTags: del, Job: r.done(result)}
-	}
+	kind, body := command(r.done(result))
 	spread, err := r.c.Change(ctx, kind, body, r.job.Actor, r.job.RequestID)
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/gorilla/mux"
 
@@ -40,7 +39,8 @@ func (a *api) administrators(*http.Request) (any, error) {
 // addAccess adds what the record of a person says.
 func addAccess(s *state.State, p *state.Admin, d *wire.Person) {
 	for _, k := range p.SSH {
-		d.SSH = append(d.SSH, wire.PersonKey{SSHKey: k, Fingerprint: sshkeys.Fingerprint(k)})
+		fingerprint := sshkeys.Fingerprint(k)
+		d.SSH = append(d.SSH, wire.PersonKey{SSHKey: k, Fingerprint: fingerprint, Comment: p.Comments[fingerprint]})
 	}
 	d.From, d.Recipient = s.Origins(p), p.Recipient
 	if !p.Until.IsZero() {
@@ -62,6 +62,10 @@ func (a *api) setAdministrator(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	name, now := mux.Vars(r)["name"], a.now()
+	if err := s.CheckNewAdminName(name); err != nil {
+		return nil, err
+	}
 	csr, err := pki.ParseCSR(body.CSR)
 	if err != nil {
 		return nil, badRequest(fmt.Sprintf("The certificate request cannot be used: %v", err))
@@ -70,8 +74,7 @@ func (a *api) setAdministrator(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	name, now := mux.Vars(r)["name"], a.now()
-	life := time.Duration(body.Days) * 24 * time.Hour
+	life := pki.ConvertAdminDays(body.Days)
 	if p := s.Admin(name); p != nil && !p.Until.IsZero() {
 		life = min(life, p.Until.Sub(now))
 	}
@@ -86,6 +89,9 @@ func (a *api) setAdministrator(r *http.Request) (any, error) {
 	change := state.RAPIAdminChange{Name: name, Permission: body.Permission, Digest: cluster.DigestOf(der), NotAfter: cert.NotAfter.UTC()}
 	if err := a.change(r, state.KindRAPIAdmin, change); err != nil {
 		return nil, err
+	}
+	if flag(r, flagDryRun) {
+		der = nil
 	}
 	issued := state.RAPIAdmin{Name: name, Permission: change.Permission, Digest: change.Digest, NotAfter: change.NotAfter, Changed: now.UTC()}
 	return wire.AdministratorCert{Administrator: wire.Administrator(issued), Certificate: der, CA: s.CA.Cert}, nil

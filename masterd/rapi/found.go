@@ -28,7 +28,7 @@ func (a *api) rootKeys(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := finding{s: s, out: wire.FoundKeys{Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{}, Administrators: adminNames(s)}}
+	f := finding{s: s, out: wire.FoundKeys{Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{}, Administrators: s.AdminNames()}}
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for _, n := range s.SortedNodes() {
@@ -45,18 +45,6 @@ func (a *api) rootKeys(r *http.Request) (any, error) {
 	}
 	all.Wait()
 	return f.sorted(), nil
-}
-
-func adminNames(s *state.State) []string {
-	names := []string{}
-	for _, p := range s.Admins {
-		names = append(names, p.Name)
-	}
-	for _, p := range s.RAPI.Admins {
-		names = append(names, p.Name)
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
 }
 
 // finding collects the answers of the nodes.
@@ -83,7 +71,7 @@ func (f *finding) add(node cluster.Name, reply rpc.RootKeysReply, err error) {
 			i = len(f.out.Keys)
 			f.out.Keys = append(f.out.Keys, f.describe(k.Key))
 		}
-		line := wire.FoundLine{Node: node, File: k.File, Line: k.Line, Comment: k.Comment, Options: append([]string{}, k.Options...)}
+		line := wire.FoundLine{Node: node, File: k.File, Line: k.Line, Comment: k.Comment, Options: append([]string{}, k.Options...), Refuses: k.Refuses, First: k.First}
 		f.out.Keys[i].Lines = append(f.out.Keys[i].Lines, line)
 	}
 }

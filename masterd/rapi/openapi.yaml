@@ -1086,7 +1086,8 @@ components:
         new: {type: boolean, description: "refused if another person has this name"}
         ssh: {type: array, nullable: true, items: {$ref: "#/components/schemas/SSHKey"}, description: "instead of the present keys"}
         add_ssh: {type: array, nullable: true, items: {$ref: "#/components/schemas/SSHKey"}}
-        remove_ssh: {type: array, nullable: true, items: {type: string}, description: "fingerprints, or all"}
+        remove_ssh: {type: array, nullable: true, items: {type: string}, description: "SHA256 or MD5 fingerprints, or all"}
+        comments: {type: object, additionalProperties: {type: string}, description: "of SSH keys, by their SHA256 fingerprints; kept from feature level 7 on"}
         from: {type: array, nullable: true, items: {type: string}, description: "networks, addresses and node:NAME; empty: anywhere"}
         until: {type: string, format: date-time, nullable: true}
         no_end: {type: boolean, description: "the access does not end by itself"}
@@ -1435,6 +1436,8 @@ components:
         line: {type: integer, minimum: 1}
         comment: {type: string}
         options: {type: array, items: {type: string}, description: "names of the options before the key"}
+        refuses: {type: boolean, description: "the options give the key no access"}
+        first: {type: boolean, description: "sshd reads the line before Rolekey's"}
     KeysProblem:
       description: "KeysProblem says why the keys of a node are missing or incomplete."
       type: object
@@ -1649,6 +1652,7 @@ components:
         type: {type: string}
         blob: {type: string, format: byte}
         fingerprint: {type: string, description: "as ssh-keygen -l prints it"}
+        comment: {type: string, description: "from the key's file; nobody has checked it"}
     Ports:
       description: "Ports are the TCP ports of one node (gossip also UDP)."
       type: object

@@ -20,7 +20,7 @@ func onlyLocal(r *http.Request) error {
 		WithHint("on the master, as root: gnt-cluster rapi-user, gnt-cluster admin, gnt-cluster renew-crypto --rapi-certificate")
 }
 
-// change commits a change without a job.
+// change commits a change without a job. A dry run only checks it.
 func (a *api) change(r *http.Request, kind string, body any) error {
 	if err := onlyLocal(r); err != nil {
 		return err
@@ -31,7 +31,14 @@ func (a *api) change(r *http.Request, kind string, body any) error {
 	if err := a.needs(state.LevelRAPI); err != nil {
 		return err
 	}
-	return a.outOfOffice(a.b.Change(r.Context(), kind, body, actor(r), requestID(r)))
+	if !flag(r, flagDryRun) {
+		return a.outOfOffice(a.b.Change(r.Context(), kind, body, actor(r), requestID(r)))
+	}
+	s, err := a.b.State()
+	if err == nil {
+		_, err = afterChange(s, kind, body, a.now())
+	}
+	return err
 }
 
 func (a *api) users(*http.Request) (any, error) {

@@ -24,8 +24,9 @@ type AdminRequest struct {
 
 	SSH       *[]cluster.SSHKey `json:"ssh"` // instead of the present keys
 	AddSSH    []cluster.SSHKey  `json:"add_ssh"`
-	RemoveSSH []string          `json:"remove_ssh"` // fingerprints, or "all"
-	From      *[]string         `json:"from"`       // networks and node:NAME; empty: anywhere
+	RemoveSSH []string          `json:"remove_ssh"`         // fingerprints, or "all"
+	Comments  map[string]string `json:"comments,omitempty"` // of SSH keys, by their SHA256 fingerprints
+	From      *[]string         `json:"from"`               // networks and node:NAME; empty: anywhere
 	Until     *time.Time        `json:"until"`
 	NoEnd     bool              `json:"no_end"`
 	Recipient *string           `json:"recipient"` // empty: none
@@ -68,6 +69,9 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	} else if !r.New && s.RAPI.AdminNamed(r.Name) == nil {
 		return p, unknownAdmin(r.Name)
 	}
+	if err := s.CheckNewAdminName(r.Name); err != nil {
+		return p, refuse(WrongInput, "%v", err).withHint("%s", cluster.HintOf(err))
+	}
 	next := p.Old
 	next.Name = r.Name
 	if err := r.into(s, &next, now); err != nil {
@@ -76,6 +80,9 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	if old != nil && r.New && !samePerson(old, &next) {
 		return p, refuse(WrongState, "There is already an administrator %s, with other keys", r.Name).
 			withHint("If it is the same person: gnt-cluster admin modify %s --add-ssh-key FILE. Otherwise choose another name", r.Name)
+	}
+	if err := checkRoom(s, &next); err != nil {
+		return p, err
 	}
 	p.Next, p.Lost = &next, WithoutSSHKeys(p.Old.SSH, next.SSH)
 	if next.Expired(now) {
@@ -154,7 +161,7 @@ func removedAdmin(s *state.State, name string) (at time.Time, ok bool) {
 // order once more, or the person gets something else, too.
 func samePerson(old, next *state.Admin) bool {
 	sameSSH := len(old.SSH) == 0 || len(WithoutSSHKeys(old.SSH, next.SSH))+len(WithoutSSHKeys(next.SSH, old.SSH)) == 0
-	return sameSSH && (old.Recipient == "" || old.Recipient == next.Recipient)
+	return sameSSH && (old.Recipient == "" || fingerprintOf(old.Recipient) == fingerprintOf(next.Recipient))
 }
 
 // into changes the record of a person as requested.
@@ -165,6 +172,7 @@ func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error 
 	if err := r.keys(a); err != nil {
 		return err
 	}
+	a.Comments = r.mergeComments(s, a)
 	if len(a.SSH) > 0 && !s.Params.SSHSetup {
 		return refuse(WrongState, "This cluster does not manage root's SSH keys, so people cannot have any here").
 			withHint("gnt-cluster modify --ssh-setup=yes changes that")
@@ -192,48 +200,13 @@ func (r AdminRequest) recipient(a *state.Admin, now time.Time) error {
 	if *r.Recipient == "" {
 		return nil
 	}
-	key, err := recipients.Parse(*r.Recipient)
-	if err == nil {
-		err = key.Usable(now)
-	}
+	key, err := recipients.Accept(*r.Recipient, now)
 	if err != nil {
 		return refuse(WrongInput, "The recipient key of %s cannot be used: %v", r.Name, err)
 	}
 	if a.Recipient = key.Text; len(key.Text) > state.MaxRecipient {
 		return refuse(WrongInput, "The recipient key of %s has %d bytes, the limit is %d", r.Name, len(key.Text), state.MaxRecipient).
 			withHint("gpg --export --export-options export-minimal --armor NAME leaves out the signatures of others")
-	}
-	return nil
-}
-
-// keys changes the SSH keys of a person.
-func (r AdminRequest) keys(a *state.Admin) error {
-	if r.SSH != nil {
-		a.SSH = *r.SSH
-	}
-	a.SSH = slices.Clone(a.SSH)
-	for _, ref := range r.RemoveSSH {
-		left := slices.DeleteFunc(slices.Clone(a.SSH), func(k cluster.SSHKey) bool { return ref == "all" || sshkeys.Fingerprint(k) == ref })
-		if len(left) == len(a.SSH) && ref != "all" {
-			return refuse(WrongInput, "%s has no SSH key %.80s", r.Name, ref).withHint("gnt-cluster admin show %s lists the keys", r.Name)
-		}
-		a.SSH = left
-	}
-	for _, k := range r.AddSSH {
-		if !HasSSHKey(a.SSH, k) {
-			a.SSH = append(a.SSH, k)
-		}
-	}
-	if len(a.SSH) > candmap.MaxPersonKeys {
-		return refuse(WrongInput, "%s would have %d SSH keys; a person can have %d", r.Name, len(a.SSH), candmap.MaxPersonKeys)
-	}
-	for _, k := range a.SSH {
-		if _, err := sshkeys.ParsePersonKey(k); err != nil {
-			return refuse(WrongInput, "An SSH key of %s cannot be used: %v", r.Name, err)
-		}
-	}
-	if len(a.SSH) == 0 {
-		a.SSH = nil
 	}
 	return nil
 }
@@ -262,6 +235,11 @@ func (p *AdminPlan) compare(s *state.State) {
 	}
 	for _, k := range WithoutSSHKeys(next.SSH, p.Old.SSH) {
 		add("ssh_key_added", sshkeys.Fingerprint(k))
+	}
+	for _, k := range next.SSH {
+		if f := sshkeys.Fingerprint(k); HasSSHKey(p.Old.SSH, k) && next.Comments[f] != p.Old.Comments[f] {
+			add("ssh_key_comment", f+" "+next.Comments[f])
+		}
 	}
 	isNew := p.Old.Name == ""
 	if was, is := s.Origins(&p.Old), s.Origins(&next); len(next.SSH) > 0 && (len(p.Old.SSH) == 0 || !slices.Equal(was, is)) {

@@ -18,6 +18,8 @@ import (
 type Admin struct {
 	Name string           `json:"name"`
 	SSH  []cluster.SSHKey `json:"ssh,omitempty"` // log in to every node as root
+	// Comments tell the SSH keys apart, by their SHA256 fingerprints. No map lists them.
+	Comments map[string]string `json:"comments,omitempty"`
 	// From and FromNodes say where the SSH keys may be used from. If both are empty, they
 	// may be used from anywhere.
 	From      []netip.Prefix   `json:"from,omitempty"`
@@ -29,6 +31,9 @@ type Admin struct {
 
 // Expired reports whether all access of the person has ended by itself.
 func (a *Admin) Expired(now time.Time) bool { return !a.Until.IsZero() && !now.Before(a.Until) }
+
+// IsLimited reports whether the access of the person ends by itself, or is bound to places.
+func (a *Admin) IsLimited() bool { return !a.Until.IsZero() || len(a.From)+len(a.FromNodes) > 0 }
 
 // AdminChange replaces the record of a person, or removes all access of the person: SSH
 // keys, recipient key and certificate.
@@ -48,6 +53,35 @@ func (s *State) Admin(name string) *Admin {
 		return nil
 	}
 	return &s.Admins[i]
+}
+
+// CheckNewAdminName refuses a name that nobody has and that differs from a person's only in
+// case: the removal of one would leave the other. Apply does not check this, because earlier
+// releases stored such names.
+func (s *State) CheckNewAdminName(name string) error {
+	if s.Admin(name) != nil || s.RAPI.AdminNamed(name) != nil {
+		return nil
+	}
+	for _, other := range s.AdminNames() {
+		if strings.EqualFold(other, name) {
+			return conflict("there is an administrator %s, and the name %s differs only in case", other, name).
+				WithHint("if it is the same person: gnt-cluster admin modify %s; otherwise choose another name", other)
+		}
+	}
+	return nil
+}
+
+// AdminNames returns the sorted names of all who have a record or a certificate.
+func (s *State) AdminNames() []string {
+	names := []string{}
+	for _, p := range s.Admins {
+		names = append(names, p.Name)
+	}
+	for _, p := range s.RAPI.Admins {
+		names = append(names, p.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // AdminChanged returns when the record or the certificate of a person last changed. It is
@@ -151,6 +185,9 @@ func (a *Admin) check() error {
 	}
 	if len(a.Recipient) > MaxRecipient {
 		return fmt.Errorf("administrator %s: recipient key of %d bytes, the limit is %d", a.Name, len(a.Recipient), MaxRecipient)
+	}
+	if err := a.checkComments(); err != nil {
+		return err
 	}
 	if len(a.SSH) > 0 {
 		p := candmap.Person{Name: a.Name, Until: a.Until, SSH: a.SSH, From: a.From}

@@ -133,7 +133,12 @@ func (c *RAPIAdminChange) level() int { return LevelRAPI }
 
 func (c *rapiCertWire) level() int { return LevelRAPI }
 
-func (c *AdminChange) level() int { return LevelPeople }
+func (c *AdminChange) level() int {
+	if c.Set != nil && len(c.Set.Comments) > 0 {
+		return LevelVerbatim
+	}
+	return LevelPeople
+}
 
 func (c *LockChange) level() int { return LevelPeople }
 

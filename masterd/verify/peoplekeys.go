@@ -43,6 +43,7 @@ type personKey struct {
 type strayLine struct {
 	personKey
 	node, place string
+	line        rpc.RootKey
 }
 
 // findKeys asks all nodes that answered, if there are keys to look for.
@@ -107,7 +108,7 @@ func (k *strayKeys) take(node string, reply rpc.RootKeysReply, err error) {
 	}
 	for _, r := range reply.Keys {
 		if p, ok := k.people[string(r.Key.Blob)]; ok {
-			k.lines = append(k.lines, strayLine{p, node, fmt.Sprintf("line %d of %s", r.Line, r.File)})
+			k.lines = append(k.lines, strayLine{p, node, fmt.Sprintf("line %d of %s", r.Line, r.File), r})
 		}
 	}
 }
@@ -128,23 +129,48 @@ func (c *check) strayLines(lines []strayLine) {
 		keys[id] = append(keys[id], l)
 	}
 	for _, id := range slices.Sorted(maps.Keys(keys)) {
-		c.strayKey(keys[id])
+		c.reportHiddenShell(slices.DeleteFunc(slices.Clone(keys[id]), func(l strayLine) bool { return !l.line.HidesShell() }))
+		c.strayKey(slices.DeleteFunc(keys[id], func(l strayLine) bool { return l.line.Refuses }))
 	}
 }
 
-func (c *check) strayKey(lines []strayLine) {
-	l := lines[0]
+// describeLines says where the lines with one key are.
+func describeLines(lines []strayLine) string {
 	var places []string
 	for _, l := range lines {
 		places = append(places, l.place+" on "+l.node)
 	}
-	where := sshkeys.Fingerprint(l.key) + " is in lines that Rolekey did not write: " + some(places)
+	return sshkeys.Fingerprint(lines[0].key) + " is in lines that Rolekey did not write: " + some(places)
+}
+
+// reportHiddenShell reports the lines because of which the key of a person opens no shell.
+func (c *check) reportHiddenShell(lines []strayLine) {
+	if len(lines) == 0 || lines[0].removed {
+		return
+	}
+	if p := c.s.Admin(lines[0].name); p != nil && !p.Expired(c.clock()) {
+		c.person("ERROR", p.Name, "an SSH key opens no shell, because sshd first finds a line that forces a command. "+describeLines(lines)).
+			cure(RepairNone, "remove these lines on the nodes, or move them below the line END ROLEKEY")
+	}
+}
+
+// strayKey reports the lines that give one key access.
+func (c *check) strayKey(lines []strayLine) {
+	if len(lines) == 0 {
+		return
+	}
+	l, where, does := lines[0], describeLines(lines), "still opens root's account. "
+	if !slices.ContainsFunc(lines, func(l strayLine) bool { return !l.line.ForcesCommand() }) {
+		does = "still opens root's account, for a forced command. "
+	}
 	var f *Finding
 	switch p := c.s.Admin(l.name); {
 	case l.removed:
-		f = c.person("ERROR", l.name, "an SSH key that was removed still opens root's account. "+where)
+		f = c.person("ERROR", l.name, "an SSH key that was removed "+does+where)
 	case p != nil && p.Expired(c.clock()):
-		f = c.person("ERROR", l.name, "access ended "+p.Until.UTC().Format(time.RFC3339)+", but an SSH key still opens root's account. "+where)
+		f = c.person("ERROR", l.name, "access ended "+p.Until.UTC().Format(time.RFC3339)+", but an SSH key "+does+where)
+	case p != nil && p.IsLimited():
+		f = c.person("WARNING", l.name, "an SSH key would outlast a removal of the person, and is not limited by --from and --until. "+where)
 	default:
 		f = c.person("WARNING", l.name, "an SSH key would outlast a removal of the person. "+where)
 	}

@@ -34,6 +34,7 @@ type Person struct {
 type PersonKey struct {
 	cluster.SSHKey
 	Fingerprint string `json:"fingerprint"`
+	Comment     string `json:"comment,omitempty"` // from the key's file; nobody has checked it
 }
 
 // AdministratorSet is the body of a request for an administrator's certificate.
@@ -61,6 +62,8 @@ type AdministratorAccess struct {
 	Until     *time.Time        `json:"until,omitempty"`
 	NoEnd     bool              `json:"no_end,omitempty"`    // the access does not end by itself
 	Recipient *string           `json:"recipient,omitempty"` // empty: none
+	// Comments of SSH keys, by their SHA256 fingerprints. They are kept from feature level 7 on.
+	Comments map[string]string `json:"comments,omitempty"`
 	// Certificate without a request changes only the permission of the present one.
 	Certificate *AdministratorSet `json:"certificate,omitempty"`
 }

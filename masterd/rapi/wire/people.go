@@ -46,7 +46,9 @@ type FoundLine struct {
 	File    string       `json:"file"`
 	Line    int          `json:"line"` // from 1
 	Comment string       `json:"comment"`
-	Options []string     `json:"options"` // names of the options before the key
+	Options []string     `json:"options"`           // names of the options before the key
+	Refuses bool         `json:"refuses,omitempty"` // the options give the key no access
+	First   bool         `json:"first,omitempty"`   // sshd reads the line before Rolekey's
 }
 
 // KeysProblem says why the keys of a node are missing or incomplete.
