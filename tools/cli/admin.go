@@ -9,12 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
-
-const maxCSR = 64 << 10
 
 func (a *app) adminCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -52,10 +49,10 @@ func (a *app) adminAdd() *cobra.Command {
 secrets (--recipient), and waits until all nodes that answer have the new candidate map.
 Exit code 3 means that some did not answer; the command names them.
 
---ssh-key takes files with public keys, as ssh-keygen makes them, and authorized_keys
-files. The private key stays with its owner.
+--ssh-key takes a public key, or a file with some: as ssh-keygen or PuTTY saves them, or
+an authorized_keys file without options. The private key stays with its owner.
 
---csr signs the key of a certificate request (PEM, PKCS#10). The command prints the
+--csr signs the key of a certificate request (PKCS#10, PEM or DER). The command prints the
 certificate, and then the CA certificate that verifies the cluster's own servers. An
 earlier certificate of the same person is refused from then on.`,
 		Example: `  gnt-cluster admin add alice --ssh-key alice.pub
@@ -72,7 +69,7 @@ earlier certificate of the same person is refused from then on.`,
 			if !given("ssh-key") && !given("recipient") && !given("from") && !given("until") && f.s == (submission{}) {
 				return a.certify(cmd.Context(), args[0], &f)
 			}
-			body, err := f.request(a, given)
+			body, err := f.request(cmd.Context(), a, given)
 			if err != nil {
 				return err
 			}
@@ -81,7 +78,7 @@ earlier certificate of the same person is refused from then on.`,
 		},
 	})
 	f.add(cmd)
-	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil, "file with public SSH keys, which open root's account on all nodes (repeatable; -: standard input)")
+	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or file with some; they open root's account on all nodes (repeatable; -: standard input)")
 	return cmd
 }
 
@@ -109,18 +106,6 @@ func (a *app) certify(ctx context.Context, name string, f *accessFlags) error {
 
 func adminPath(name string) string { return "/2/administrators/" + url.PathEscape(name) }
 
-func (a *app) readCSR(file string) ([]byte, error) {
-	text, err := usertext.ReadPEM(file, a.input(), maxCSR)
-	if err != nil {
-		return nil, fmt.Errorf("read certificate request: %w", err)
-	}
-	block, _ := pem.Decode(text)
-	if block == nil || block.Type != "CERTIFICATE REQUEST" && block.Type != "NEW CERTIFICATE REQUEST" {
-		return nil, usage("%s contains no certificate request: want a PEM block CERTIFICATE REQUEST", file)
-	}
-	return block.Bytes, nil
-}
-
 func (a *app) adminModify() *cobra.Command {
 	var f accessFlags
 	cmd := a.jsonFlag(&cobra.Command{
@@ -130,30 +115,43 @@ func (a *app) adminModify() *cobra.Command {
 When it has ended, a removed SSH key is refused by all nodes that answered, and its
 sessions have ended.`,
 		Example: `  gnt-cluster admin modify alice --add-ssh-key laptop.pub
+  gnt-cluster admin modify alice --remove-ssh-key laptop.pub
   gnt-cluster admin modify alice --remove-ssh-key SHA256:uNiVztksCsDhcc0u9e8BgrJXVGDQyGoS7MRTHeBbVEM
   gnt-cluster admin modify bob --until never --from anywhere`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body, err := f.request(a, cmd.Flags().Changed)
+			body, err := f.request(cmd.Context(), a, cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
 			if body.Empty() {
-				if cmd.Flags().Changed("days") {
-					return usage("--days is for a new certificate: give --csr, too")
-				}
 				return usage("Please give at least one of the parameters.")
+			}
+			if body.Certificate != nil && !cmd.Flags().Changed("permission") {
+				if err := a.keepPermission(cmd.Context(), args[0], body.Certificate); err != nil {
+					return err
+				}
 			}
 			return a.changeAccess(cmd.Context(), &f, args[0], "Modified", body)
 		},
 	})
 	f.add(cmd)
 	s := cmd.Flags()
-	s.StringArrayVar(&f.keys, "ssh-key", nil, "file with the person's public SSH keys, instead of the present ones (repeatable; -: standard input)")
-	s.StringArrayVar(&f.addKeys, "add-ssh-key", nil, "file with more public SSH keys (repeatable; -: standard input)")
-	s.StringArrayVar(&f.removeKeys, "remove-ssh-key", nil, "fingerprint of an SSH key to remove, or all (repeatable)")
+	s.StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or file with some, instead of the present ones (repeatable; -: standard input)")
+	s.StringArrayVar(&f.addKeys, "add-ssh-key", nil, "one more public SSH key, or file with some (repeatable; -: standard input)")
+	s.StringArrayVar(&f.removeKeys, "remove-ssh-key", nil, "SSH key to remove: its SHA256 or MD5 fingerprint, the public key, its file, or all (repeatable)")
 	f.forceFlag(cmd)
 	return cmd
+}
+
+// keepPermission gives a new certificate the permission of the person's present one, if there
+// is one.
+func (a *app) keepPermission(ctx context.Context, name string, set *wire.AdministratorSet) error {
+	p, err := a.fetchPerson(ctx, name)
+	if err == nil && p.Permission != nil {
+		set.Permission = *p.Permission
+	}
+	return err
 }
 
 func (a *app) adminRemove() *cobra.Command {
@@ -174,12 +172,12 @@ with new keys. Exit code 3 also means that one of them has not done so yet.`,
 		Example: "  gnt-cluster admin remove alice",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var i wire.Info
-			if err := a.client.get(cmd.Context(), "/2/info", &i); err != nil {
+			level, err := a.fetchFeatureLevel(cmd.Context())
+			if err != nil {
 				return err
 			}
-			if i.Rolekey.FeatureLevel < state.LevelPeople {
-				return a.client.call(cmd.Context(), http.MethodDelete, adminPath(args[0]), nil, nil)
+			if level < state.LevelPeople {
+				return a.removeCertificate(cmd.Context(), args[0], f.s)
 			}
 			return a.changeAccess(cmd.Context(), &f, args[0], "Removed", nil)
 		},
@@ -187,4 +185,17 @@ with new keys. Exit code 3 also means that one of them has not done so yet.`,
 	f.s.flags(cmd)
 	f.forceFlag(cmd)
 	return cmd
+}
+
+// removeCertificate removes a person at the feature levels at which people have only
+// certificates. The masters of these levels ignore a dry run, so it sends none.
+func (a *app) removeCertificate(ctx context.Context, name string, s submission) error {
+	if !s.dryRun {
+		return a.client.call(ctx, http.MethodDelete, adminPath(name), nil, nil)
+	}
+	_, err := a.fetchPerson(ctx, name)
+	if err == nil {
+		a.note("Dry run: would remove administrator %s", name)
+	}
+	return err
 }

@@ -14,6 +14,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/recipients"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/sshkeys"
 )
 
 // accessFlags are the flags of the commands that change the access of a person.
@@ -47,18 +49,10 @@ func (f *accessFlags) forceFlag(cmd *cobra.Command) {
 }
 
 // request converts the flags that were set.
-func (f *accessFlags) request(a *app, given func(string) bool) (body wire.AdministratorAccess, err error) {
-	if given("ssh-key") {
-		keys, err := a.readSSHKeys(f.keys)
-		if err != nil {
-			return body, err
-		}
-		body.SSH = &keys
-	}
-	if body.AddSSH, err = a.readSSHKeys(f.addKeys); err != nil {
+func (f *accessFlags) request(ctx context.Context, a *app, given func(string) bool) (body wire.AdministratorAccess, err error) {
+	if err := f.readKeys(a, &body); err != nil {
 		return body, err
 	}
-	body.RemoveSSH = f.removeKeys
 	if given("from") {
 		if body.From, err = f.origins(); err != nil {
 			return body, err
@@ -77,9 +71,60 @@ func (f *accessFlags) request(a *app, given func(string) bool) (body wire.Admini
 		}
 	}
 	if given("csr") || given("permission") {
-		body.Certificate, err = f.certificate(a)
+		if body.Certificate, err = f.certificate(a); err != nil {
+			return body, err
+		}
 	}
-	return body, err
+	return body, a.fitComments(ctx, &body)
+}
+
+// readKeys puts the SSH keys that the flags give into a request.
+func (f *accessFlags) readKeys(a *app, body *wire.AdministratorAccess) error {
+	keys, err := a.readSSHKeys(f.keys)
+	if err != nil {
+		return err
+	}
+	added, err := a.readSSHKeys(f.addKeys)
+	if err != nil {
+		return err
+	}
+	body.Comments = map[string]string{}
+	if len(keys) > 0 {
+		body.SSH = new(splitComments(keys, body.Comments))
+	}
+	body.AddSSH = splitComments(added, body.Comments)
+	body.RemoveSSH, err = a.readKeyNames(f.removeKeys)
+	return err
+}
+
+// splitComments returns the keys, and adds their comments to a map by fingerprint.
+func splitComments(list []personKey, comments map[string]string) (keys []cluster.SSHKey) {
+	for _, k := range list {
+		keys = append(keys, k.SSHKey)
+		if text := state.CleanKeyComment(k.comment); text != "" {
+			comments[sshkeys.Fingerprint(k.SSHKey)] = text
+		}
+	}
+	return keys
+}
+
+// fitComments leaves the comments of keys out of a request if the master may not know them.
+func (a *app) fitComments(ctx context.Context, body *wire.AdministratorAccess) error {
+	if len(body.Comments) == 0 {
+		return nil
+	}
+	level, err := a.fetchFeatureLevel(ctx)
+	if err == nil && level < state.LevelVerbatim {
+		body.Comments = nil
+		a.note("The comments of the keys are not kept: that needs feature level %d.", state.LevelVerbatim)
+	}
+	return err
+}
+
+func (a *app) fetchFeatureLevel(ctx context.Context) (int, error) {
+	var i wire.Info
+	err := a.client.get(ctx, "/2/info", &i)
+	return i.Rolekey.FeatureLevel, err
 }
 
 // certificate returns the request for a certificate. Without --csr it changes only the
@@ -193,7 +238,7 @@ func (a *app) changeAccess(ctx context.Context, f *accessFlags, name, done strin
 var accessWords = map[string]string{
 	"ssh_key_added": "SSH key added", "ssh_key_removed": "SSH key removed", "from": "may log in from", "until": "access ends",
 	"recipient": "recipient key", "permission": "permission in the remote API", "access": "access",
-	"not_locked": "disk that does not follow yet",
+	"ssh_key_comment": "comment of SSH key", "not_locked": "disk that does not follow yet",
 }
 
 // sayAccess prints what has changed. Certificates go to standard output, alone.

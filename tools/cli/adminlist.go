@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/recipients"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -104,27 +106,38 @@ func (a *app) adminShow() *cobra.Command {
 		Example: "  gnt-cluster admin show alice",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var list []wire.Person
-			if err := a.client.get(cmd.Context(), "/2/administrators", &list); err != nil {
+			p, err := a.fetchPerson(cmd.Context(), args[0])
+			if err != nil {
 				return err
 			}
-			i := slices.IndexFunc(list, func(d wire.Person) bool { return d.Name == args[0] })
-			if i < 0 {
-				return cluster.Errorf(cluster.CodeNotFound, "There is no administrator %s", args[0]).WithHint("gnt-cluster admin list shows all")
-			}
 			if a.asJSON {
-				return a.printJSON(list[i])
+				return a.printJSON(p)
 			}
-			printItems(a.out, adminItems(list[i], a.now()), "")
+			printItems(a.out, adminItems(p, a.now()), "")
 			return nil
 		},
 	})
 }
 
+func (a *app) fetchPerson(ctx context.Context, name string) (wire.Person, error) {
+	if err := checkPath(adminPath(name)); err != nil {
+		return wire.Person{}, err
+	}
+	var list []wire.Person
+	if err := a.client.get(ctx, "/2/administrators", &list); err != nil {
+		return wire.Person{}, err
+	}
+	i := slices.IndexFunc(list, func(d wire.Person) bool { return d.Name == name })
+	if i < 0 {
+		return wire.Person{}, cluster.Errorf(cluster.CodeNotFound, "There is no administrator %s", name).WithHint("gnt-cluster admin list shows all")
+	}
+	return list[i], nil
+}
+
 func adminItems(d wire.Person, now time.Time) []item {
 	keys := []string{}
 	for _, k := range d.SSH {
-		keys = append(keys, k.Fingerprint+" ("+k.Type+")")
+		keys = append(keys, strings.TrimSpace(k.Fingerprint+" ("+k.Type+") "+safetext.Line(k.Comment)))
 	}
 	out := []item{{"Administrator", d.Name}, {"Access ends", accessEnd(d, now)}, {"SSH keys", keys}}
 	if len(keys) > 0 {

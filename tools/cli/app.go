@@ -21,6 +21,7 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
+	"rolekey/tools/internal/optionrules"
 )
 
 // app is one run of a command.
@@ -31,6 +32,7 @@ type app struct {
 	notes    io.Writer       // for people: err, or held
 	held     bytes.Buffer
 	now      func() time.Time
+	args     []string // the command line, without the program's name
 	root     string
 	far      remoteFlags
 	asJSON   bool
@@ -76,6 +78,7 @@ func Run(ctx context.Context, program Program, args []string, stdout, stderr io.
 	args, err := withDefaults(cmd, args)
 	if err == nil {
 		abbreviate(cmd, args)
+		a.args = args
 		cmd.SetArgs(args)
 		err = cmd.ExecuteContext(ctx)
 	}
@@ -108,6 +111,9 @@ func (a *app) prepare(cmd *cobra.Command) {
 		}
 		if err := checkWords(c); err != nil {
 			return err
+		}
+		if err := optionrules.Check(c, a.args); err != nil {
+			return usage("%v", err)
 		}
 		return a.connect()
 	}

@@ -68,6 +68,9 @@ type request struct {
 // call makes a call. in and out are encoded as JSON, and may be nil. A refusal is a
 // *cluster.Error. If this node is not the master, the error names the master.
 func (c *client) call(ctx context.Context, verb, path string, in, out any) error {
+	if err := checkPath(path); err != nil {
+		return err
+	}
 	r := request{verb: verb, path: path, in: in, out: out, id: rpc.NewRequestID(), marked: verb == http.MethodGet && !c.remote}
 	if r.submits() {
 		c.learn(ctx)

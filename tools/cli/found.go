@@ -85,15 +85,29 @@ func (a *app) printFound(r foundReport) {
 // whose says who in the cluster has a key, and why a key cannot be an administrator's.
 func whose(k wire.FoundKey) string {
 	switch why := unfit(k); {
+	case k.Administrator != "" && slices.ContainsFunc(k.Lines, hidesShell):
+		return k.Administrator + ", an administrator, who gets no shell where sshd reads a line with a command before Rolekey's"
+	case k.Administrator != "" && refusesAll(k):
+		return k.Administrator + ", an administrator; the lines give no access"
 	case k.Administrator != "":
 		return k.Administrator + ", an administrator; the lines outlast a removal from the list"
 	case k.Node != "":
 		return "master candidate " + k.Node
 	case why != "":
 		return "nobody's in the list of administrators, and cannot be: " + why
+	case refusesAll(k):
+		return "nobody's in the list of administrators; the lines give no access"
 	}
 	return "nobody's in the list of administrators"
 }
+
+// refusesAll reports whether all lines with a key only refuse the login.
+func refusesAll(k wire.FoundKey) bool {
+	return !slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return !l.Refuses })
+}
+
+// hidesShell reports whether sshd runs the command of this line instead of a person's shell.
+func hidesShell(l wire.FoundLine) bool { return l.First && slices.Contains(l.Options, "command") }
 
 func unfit(k wire.FoundKey) string {
 	has := func(option string) func(wire.FoundLine) bool {
@@ -102,7 +116,7 @@ func unfit(k wire.FoundKey) string {
 	switch {
 	case slices.ContainsFunc(k.Lines, has("cert-authority")):
 		return "it signs the certificates of others"
-	case !slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return !has("command")(l) }):
+	case !refusesAll(k) && !slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return !has("command")(l) }):
 		return "it may only run one command, and an administrator's key opens a shell"
 	}
 	return k.Unfit
@@ -116,6 +130,12 @@ func linesOf(k wire.FoundKey) []string {
 		at := fmt.Sprintf("%s:%d", safetext.Line(l.File), l.Line)
 		if len(l.Options) > 0 {
 			at += " (" + strings.Join(l.Options, ", ") + ")"
+		}
+		if l.Refuses {
+			at += ", refuses the login,"
+		}
+		if hidesShell(l) {
+			at = strings.TrimSuffix(at, ",") + ", read before Rolekey's lines,"
 		}
 		if nodes[at] == nil {
 			places = append(places, at)

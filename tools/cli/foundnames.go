@@ -17,7 +17,7 @@ func addCommands(keys []wire.FoundKey, administrators []string) []string {
 		if k.Administrator != "" || k.Node != "" || unfit(k) != "" {
 			continue
 		}
-		name := guessName(commentOf(k), k.Fingerprint)
+		name := matchCase(guessName(commentOf(k), k.Fingerprint), slices.Concat(administrators, names))
 		if of[name] == nil {
 			names = append(names, name)
 		}
@@ -32,6 +32,14 @@ func addCommands(keys []wire.FoundKey, administrators []string) []string {
 		commands = append(commands, `printf '%s\n' `+strings.Join(of[name], " ")+" | gnt-cluster admin "+do)
 	}
 	return commands
+}
+
+// matchCase returns the known name that differs from name at most in case, or else name.
+func matchCase(name string, known []string) string {
+	if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) }); i >= 0 && !slices.Contains(known, name) {
+		return known[i]
+	}
+	return name
 }
 
 // guessName makes a valid name from a comment such as alice@laptop, or from the fingerprint

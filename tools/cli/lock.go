@@ -53,7 +53,7 @@ type lockChanged struct {
 // changeLock has the candidates lock or unlock their disks.
 func (a *app) changeLock(ctx context.Context, s submission, f lockFlags) error {
 	body := wire.LockSet{On: f.on}
-	if *f.on && !s.dryRun {
+	if *f.on && (!s.dryRun || f.identity != "" || f.proof != "") { // a dry run asks for no proof, but checks a given one
 		var i wire.Info
 		if err := a.client.get(ctx, "/2/info", &i); err != nil {
 			return err

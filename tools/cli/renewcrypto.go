@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
 )
 
 // renewFlags are the flags of gnt-cluster renew-crypto.
@@ -162,6 +163,9 @@ func (a *app) renewNow(ctx context.Context, f *renewFlags, own *wire.RAPICertifi
 	out := renewed{Own: own != nil && !f.dryRun, Unreachable: []wire.Unreachable{}}
 	switch {
 	case own != nil && f.dryRun:
+		if err := a.checkOwnCertificate(ctx, own); err != nil {
+			return err
+		}
 		a.note("Dry run: would install the certificate of %s for the remote API", f.certFile)
 	case own != nil:
 		if err := a.client.call(ctx, http.MethodPut, "/2/rapi-certificate", own, nil); err != nil {
@@ -185,6 +189,16 @@ func (a *app) renewNow(ctx context.Context, f *renewFlags, own *wire.RAPICertifi
 		a.note("All requested certificates and keys have been replaced.")
 	}
 	return a.pending(out.Unreachable)
+}
+
+// checkOwnCertificate asks the master whether it would install a certificate. Below
+// state.LevelVerbatim the master may be of a release that would install it in a dry run, too.
+func (a *app) checkOwnCertificate(ctx context.Context, own *wire.RAPICertificate) error {
+	level, err := a.fetchFeatureLevel(ctx)
+	if err != nil || level < state.LevelVerbatim {
+		return err
+	}
+	return a.client.call(ctx, http.MethodPut, "/2/rapi-certificate?dry-run=1", own, nil)
 }
 
 // parts returns the names of what will be replaced.
