@@ -56,6 +56,7 @@ type Config struct {
 	Unwatched     bool // do not ask the kernel about changes of files
 
 	askSSHPort bool                         // sshd may know better than the default
+	simulated  bool                         // the network is not this machine's, so its checks say nothing
 	machine    func() ([]netip.Addr, error) // the addresses that this machine has
 }
 
@@ -155,7 +156,7 @@ func (c *Config) sshd() sshd.Config {
 
 // world fills in this machine.
 func (c *Config) world() {
-	if c.Listen == nil {
+	if c.simulated = c.Listen != nil; !c.simulated {
 		c.Listen = rpc.Listen
 	}
 	if c.ListenLocal == nil {

@@ -17,7 +17,7 @@ func (d *Daemon) newInstaller() *entry.Installer {
 		World: entry.World{
 			Listen: d.cfg.Listen, Dial: d.cfg.Dial, Addresses: d.cfg.machine, Source: entry.Source, SSHD: d.sshd.Shown, RootKey: d.firstKey,
 		},
-		Start: d.startUp, Member: d.insteadOfAnew, Step: d.step,
+		Start: d.startUp, Member: d.insteadOfAnew, Check: d.checkEntry, Step: d.step,
 	})
 }
 

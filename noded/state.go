@@ -8,6 +8,7 @@ import (
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
+	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/report"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
@@ -35,6 +36,7 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	m.ssh.State(ctx, v, &s)
 	m.stateOfAsking(v, &s)
 	s.HostKeys = m.hosts.Seen()
+	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)
 	s.GossipKeys = m.feed.GossipKeys()
 	s.Roots = m.certs.RootDigests()
 	return s, nil
@@ -81,6 +83,7 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	f.Copies, f.Unsearched = m.keyCopies(req.Keys)
 	f.Derived = m.ssh.Differences(ctx, m.keeper.View())
 	f.Shut, f.Plain = m.shutKeys(ctx), m.reach.Problems(ctx)
+	f.Machine = m.checkForVerify(ctx)
 	f.NoHooks = !m.hooks.Has(rpc.HookClusterVerify, rpc.HooksPost)
 	for _, o := range m.feed.Members() {
 		if o.State == gossip.StateAlive {

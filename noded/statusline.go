@@ -23,7 +23,7 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 		if m := d.current(); m != nil {
 			news = m.news.Wait()
 		}
-		if reply, err := d.serveStatus(ctx, nil); err != nil {
+		if reply, err := d.serveCheckedStatus(ctx, nil); err != nil {
 			d.log.Warn("cannot find out where this node stands", zap.Error(err))
 		} else if line := statusLine(reply.(rpc.LocalStatusReply)); line != shown {
 			shown = line

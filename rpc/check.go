@@ -16,6 +16,7 @@ type CheckName string
 // The checks.
 const (
 	CheckFiles    CheckName = "files"    // noded can write its files
+	CheckModes    CheckName = "modes"    // other users cannot reach the node's keys
 	CheckPorts    CheckName = "ports"    // no other program has the ports of the daemons
 	CheckSSHD     CheckName = "sshd"     // sshd reads the key file and accepts the keys
 	CheckSessions CheckName = "sessions" // sshd reports the keys of sessions

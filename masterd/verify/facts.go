@@ -52,6 +52,7 @@ func (c *check) facts(ctx context.Context) {
 			f.cure(RepairNode, "gnt-cluster verify --repair")
 			c.explains(f, refused, n.UUID, k.Node)
 		}
+		c.reportMachine(n, a, f)
 		c.copies(n, f)
 		if len(f.Unsearched) > 0 {
 			c.tell(fmt.Sprintf("  - NOTICE: node %s: too many files to search all of them for private keys: %s.", n.Name, plain(strings.Join(f.Unsearched, ", "))))

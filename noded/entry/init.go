@@ -48,6 +48,9 @@ func (i *Installer) Init(ctx context.Context, r *rpc.InitRequest) (reply rpc.Ini
 	if err := i.cfg.Masterd.Running(ctx); err != nil {
 		return reply, err
 	}
+	if err := i.checkMachine(ctx); err != nil {
+		return reply, err
+	}
 	f, completed, err := i.beginInit(*r)
 	if err != nil {
 		return reply, err

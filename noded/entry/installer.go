@@ -34,6 +34,9 @@ type Config struct {
 	Start func(context.Context, News) error
 	// Member says what to do instead on a machine that is a node already.
 	Member func(*identity.Identity) string
+	// Check fails if this machine cannot work as a node. It is called before anything is
+	// changed. nil: the machine is not checked.
+	Check func(context.Context) error
 	// Step fails where a test makes a crash.
 	Step func(name string) error
 }
@@ -112,6 +115,13 @@ func (i *Installer) mayEnter() error {
 			WithHint("%s", i.cfg.Member(id))
 	}
 	return nil
+}
+
+func (i *Installer) checkMachine(ctx context.Context) error {
+	if i.cfg.Check == nil {
+		return nil
+	}
+	return i.cfg.Check(ctx)
 }
 
 // goesOn fails if an entry of another kind was interrupted. Its folder is not dir.

@@ -40,6 +40,9 @@ func (i *Installer) Join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply
 	if r.Addresses, err = i.ownAddresses(r.Addresses, fields.Candidates...); err != nil {
 		return rpc.JoinReply{}, err
 	}
+	if err := i.checkMachine(ctx); err != nil {
+		return rpc.JoinReply{}, err
+	}
 	if err := i.beginJoin(fields); err != nil {
 		return rpc.JoinReply{}, err
 	}

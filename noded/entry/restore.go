@@ -38,6 +38,9 @@ func (i *Installer) Restore(ctx context.Context, r *rpc.RestoreRequest) (reply r
 	if err := i.cfg.Masterd.Running(ctx); err != nil {
 		return reply, err
 	}
+	if err := i.checkMachine(ctx); err != nil {
+		return reply, err
+	}
 	as, err := i.beginRestore(r)
 	if err != nil {
 		return reply, err

@@ -70,6 +70,7 @@ func (m *machine) serveNoded(status rpc.LocalStatusReply) {
 		}
 		return rpc.InitReply{Version: cluster.Version{Epoch: 1, Version: 1}, RecoveryFile: "/root/recovery"}, nil
 	})
+	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalCheck, func(context.Context, *rpc.CheckRequest) (any, error) { return rpc.CheckReply{OK: true}, nil })
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalLeave, func(context.Context, *rpc.LeaveRequest) (any, error) {
 		m.left++
 		return struct{}{}, nil

@@ -60,6 +60,9 @@ half is written once, encrypted to the recipients: age or ssh public keys, or fi
 one on each line. Without a recovery key, such a cluster is lost. So you must choose
 between --recovery-recipient and --no-recovery-key.
 
+The command refuses, and changes nothing, if the machine cannot work as a node, as when
+a port is taken. It warns of all else that noded check finds.
+
 If the command was interrupted, run it again: it finishes what it began.`,
 		Example: `  gnt-cluster init cluster.example.org --recovery-recipient alice.pub
   gnt-cluster init lab.test --node-name node1.lab.test --address 192.0.2.1 --no-recovery-key --map-lease 3s`,
@@ -170,6 +173,7 @@ func (a *app) init(ctx context.Context, req rpc.InitRequest) error {
 	if reply.RecoveryFile != "" {
 		a.warn("The encrypted recovery key is in %s. Keep a copy outside the cluster.", reply.RecoveryFile)
 	}
+	a.warnOfMachine(ctx)
 	if err := a.awaitReady(ctx); err != nil {
 		return err
 	}

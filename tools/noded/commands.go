@@ -63,6 +63,9 @@ the command line, because every local user can see that. If join was interrupted
 run it again with the same string. join waits up to 15 s for what the node's services
 get by grants, and lists what is missing.
 
+join refuses, and the string stays good, if the machine cannot work as a node, as when
+a port is taken. It warns of all else that noded check finds.
+
 If the string is for a node of another name than this machine's, join asks, or fails
 without a terminal. --node-name says that this is right.`,
 		Example: `  noded join --token-file /root/token
@@ -88,12 +91,14 @@ without a terminal. --node-name says that this is right.`,
 			if f, ok := safetext.Raw(std.err).(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 				fmt.Fprintln(std.err, "Joining the cluster; that takes a few seconds.")
 			}
+			before, _ := fetchCheck(cmd.Context(), *root, rpc.CheckRequest{}) // the calls that follow report an error
 			var reply rpc.JoinReply
 			if err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalJoin, req, &reply); err != nil {
 				return fmt.Errorf("join: %w", err)
 			}
 			fmt.Fprintf(std.out, "%s is now a node of cluster %s (map version %s)\n", reply.Name, reply.Cluster, reply.Version)
 			printLacks(std.err, reply.Lacks)
+			warnAfterJoin(cmd.Context(), *root, before, std.err)
 			return nil
 		},
 	}

@@ -1,6 +1,6 @@
 // Package noded is the program noded: Rolekey's node daemon. Its subcommands are for root
-// of the same machine: they join and leave a cluster, accept a map, and show the node's
-// state. The package noded at the top of the module does the work.
+// of the same machine: they join and leave a cluster, accept a map, check the machine, and show
+// the node's state. The package noded at the top of the module does the work.
 //
 // Exit codes: 0 done; 1 failed; 5 this machine is in no cluster; 13 not confirmed.
 package noded
@@ -92,6 +92,7 @@ func rootCommand(std streams) *cobra.Command {
 it runs until SIGTERM and logs to standard error. The commands talk to the daemon
 on this machine.`,
 		Example: `  noded --check-config
+  noded check
   noded join --token-file /root/token
   noded join -    # then paste the string that gnt-node add printed
   noded status
@@ -119,7 +120,7 @@ on this machine.`,
 	cmd.Flags().BoolVar(&check, "check-config", false, "check noded.toml and exit")
 	cmd.Flags().BoolVarP(&version, "version", "v", false, "version for noded") // cobra's makes the program larger
 	cmd.SetFlagErrorFunc(flagError)
-	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), statusCommand(&root, std), authorizedKeysCommand(&root, std))
+	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), statusCommand(&root, std), checkCommand(&root, std), authorizedKeysCommand(&root, std))
 	return cmd
 }
 

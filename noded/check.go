@@ -1,0 +1,146 @@
+package noded
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/noded/identity"
+	"rolekey/noded/internal/machinecheck"
+	"rolekey/noded/sshd"
+	"rolekey/rpc"
+)
+
+// checkTime bounds the checks of the machine, which run other programs.
+const checkTime = time.Minute
+
+// detachCheck returns the context of a check. A caller who leaves must not interrupt a
+// question to sshd, because the rest of noded uses its answer.
+func detachCheck(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), checkTime)
+}
+
+// serveCheck answers noded check.
+func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, error) {
+	ctx, cancel := detachCheck(ctx)
+	defer cancel()
+	spec, err := cluster.ParseSSHKeySpec(cmp.Or(r.SSHKeyType, cluster.DefaultSSHKey.Type), 0)
+	if err != nil {
+		return nil, cluster.Errorf(cluster.CodeBadFormat, "%v", err)
+	}
+	if m := d.current(); m != nil && m.view().Map != nil {
+		return machinecheck.Run(ctx, m.describeNode(ctx, m.view())), nil
+	}
+	id, err := identity.Read(d.cfg.Paths.NodeDir())
+	if err != nil {
+		return nil, err
+	}
+	subject := d.describeMachine()
+	if id != nil { // a node that cannot start, for example because its port is taken
+		subject.Cluster, subject.Ports = id.Cluster, id.Ports
+	}
+	if !r.NoSSHSetup {
+		subject.SSH = d.describeSSH(d.guessAddress())
+		subject.SSH.Keys = []cluster.SSHKey{machinecheck.DescribeKey(spec)}
+	}
+	return machinecheck.Run(ctx, &subject), nil
+}
+
+func (m *machine) describeMachine() machinecheck.Machine {
+	return machinecheck.Machine{Paths: m.cfg.Paths, Addresses: m.cfg.Addresses, Ports: m.cfg.Ports, Metrics: m.cfg.MetricsAddress}
+}
+
+func (m *machine) describeSSH(address netip.Addr) *machinecheck.SSH {
+	return &machinecheck.SSH{
+		Server: m.sshd, ConfigFile: cmp.Or(m.cfg.SSH.SSHDConfig, m.cfg.Paths.SSHDConfig()), NamedKeyFile: m.cfg.SSH.AuthorizedKeys != "",
+		Address: address, CheckSessions: m.command.CheckAuthInfo,
+	}
+}
+
+// guessAddress returns an address by which other nodes may know this machine, or zero.
+func (m *machine) guessAddress() netip.Addr {
+	found, _ := m.cfg.machine()
+	if i := slices.IndexFunc(found, netip.Addr.IsGlobalUnicast); i >= 0 {
+		return cmp.Or(m.cfg.bindAddress(), found[i])
+	}
+	return m.cfg.bindAddress()
+}
+
+// describeNode describes this machine by the settings of its cluster.
+func (m *member) describeNode(ctx context.Context, v *candmap.View) *machinecheck.Machine {
+	subject := m.describeMachine()
+	subject.Cluster, subject.Ports = m.id.Cluster, m.id.Ports
+	if sshd.Managed(v) {
+		_, _ = m.sshd.CurrentFor(ctx, v, m.id.Node) // the checks report an error
+		subject.SSH = m.describeSSH(m.id.Addresses[0])
+		subject.SSH.People = sshd.People(v.Map.Map, m.cfg.now())
+		subject.SSH.AsksNoded, _ = m.command.State()
+	}
+	return &subject
+}
+
+// checkEntry fails if this machine cannot work as a node at all.
+func (m *machine) checkEntry(ctx context.Context) error {
+	if m.cfg.simulated {
+		return nil
+	}
+	return machinecheck.RefuseEntry(ctx, m.describeMachine())
+}
+
+// checkForVerify returns the findings that verify does not get in another way.
+func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
+	if m.cfg.simulated {
+		return nil
+	}
+	ctx, cancel := detachCheck(ctx)
+	defer cancel()
+	reply := machinecheck.Run(ctx, m.describeNode(ctx, m.view()), rpc.CheckFiles, rpc.CheckPorts, rpc.CheckSELinux, rpc.CheckSharing)
+	for i := range reply.Findings {
+		reply.Findings[i].Remedy = ""
+	}
+	for _, u := range reply.Unchecked {
+		if u.Reason != machinecheck.UnknownKeyFiles { // the node's state reports that
+			reply.Findings = append(reply.Findings, rpc.CheckFinding{Check: u.Check, Severity: rpc.CheckWarning, Text: "the check " + string(u.Check) + " is incomplete: " + u.Reason})
+		}
+	}
+	return reply.Findings
+}
+
+// serveCheckedStatus is serveStatus with a key file that noded cannot write among the problems.
+func (d *Daemon) serveCheckedStatus(ctx context.Context, req *struct{}) (any, error) {
+	reply, err := d.serveStatus(ctx, req)
+	s, _ := reply.(rpc.LocalStatusReply)
+	m := d.current()
+	if err != nil || m == nil || s.State != "member" || d.cfg.simulated {
+		return reply, err
+	}
+	if err := m.probeKeyFiles(ctx); err != nil {
+		if s.Problem != "" {
+			s.Problem += "; also, "
+		}
+		s.Problem += err.Error() + "; noded check prints the remedy"
+	}
+	return s, nil
+}
+
+func (m *member) probeKeyFiles(ctx context.Context) error {
+	if !sshd.Managed(m.view()) {
+		return nil
+	}
+	ctx, cancel := detachCheck(ctx)
+	defer cancel()
+	set, err := m.sshd.Settings(ctx)
+	if err != nil {
+		return err
+	}
+	for _, f := range set.Targets {
+		if err := machinecheck.ProbeKeyFile(f); err != nil {
+			return err
+		}
+	}
+	return nil
+}

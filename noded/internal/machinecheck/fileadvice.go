@@ -1,0 +1,133 @@
+package machinecheck
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"rolekey/sshkeys"
+)
+
+// adviseOnKeyFile returns the remedy for an error of ProbeKeyFile.
+func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) string {
+	dir := filepath.Dir(f.Path)
+	if !errors.Is(err, sshkeys.ErrUnsafe) {
+		if errors.Is(err, fs.ErrNotExist) {
+			return "install -d -m 755 " + quoteWord(dir)
+		}
+		return m.adviseOnWrite(dir, err)
+	}
+	for _, path := range []string{dir, f.Path} {
+		if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+			link, copied := quoteWord(path), quoteWord(path+".copy")
+			return joinCommands("cp -RL "+link+" "+copied, "chmod go-rwx "+copied, "rm "+link, "mv "+copied+" "+link) + "  # replaces the link by a copy"
+		}
+	}
+	if folders := listUnsafeFolders(f); len(folders) > 0 {
+		words := strings.Join(folders, " ")
+		return joinCommands("chown "+quoteWord(f.Account.Name)+" "+words, "chmod go-w "+words)
+	}
+	return "Make " + f.Path + " a regular file."
+}
+
+// listUnsafeFolders returns, quoted, the folders above a key file that sshd refuses.
+func listUnsafeFolders(f sshkeys.File) (words []string) {
+	for dir := filepath.Dir(f.Path); ; dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err == nil {
+			st, _ := info.Sys().(*syscall.Stat_t)
+			if info.Mode().Perm()&0o022 != 0 || st != nil && st.Uid != 0 && int(st.Uid) != f.Account.UID {
+				words = append(words, quoteWord(dir))
+			}
+		}
+		if dir == f.Account.Home || dir == filepath.Dir(dir) {
+			return words
+		}
+	}
+}
+
+// adviseOnWrite returns the remedy for an error of a write in a folder.
+func (m *Machine) adviseOnWrite(dir string, err error) string {
+	var attribute *attributeError
+	var at *fs.PathError
+	switch {
+	case errors.As(err, &attribute):
+		return "chattr -" + attribute.flag + " " + quoteWord(attribute.path)
+	case errors.Is(err, errMountPoint) && errors.As(err, &at):
+		file, copied := quoteWord(at.Path), quoteWord(at.Path+".copy")
+		return joinCommands("cp -p "+file+" "+copied, "umount "+file, "mv -b "+copied+" "+file, restartNoded) + "  # and do not mount it again"
+	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+		return "Free space or inodes on the file system of " + findExisting(dir) + "; df and df -i show which."
+	case errors.Is(err, syscall.EROFS):
+		return m.adviseOnReadOnly(dir)
+	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
+		return "Let noded change " + dir + ". If SELinux or AppArmor denies it, journalctl -g denied names the rule."
+	}
+	return "Correct what the error says about " + dir + "."
+}
+
+// adviseOnReadOnly tells a read-only file system from a sandbox that makes it look so.
+func (m *Machine) adviseOnReadOnly(dir string) string {
+	outside, _ := readMounts(systemMounts) // if it cannot be read, the sandbox is the likely cause
+	if holder, ok := outside.findHolder(resolvePath(dir)); ok && holder.isReadOnly() {
+		return joinCommands("mount -o remount,rw "+quoteWord(holder.point), restartNoded)
+	}
+	return m.openSandbox(dir)
+}
+
+const dropIns = "/systemd/system/rolekey-noded.service.d"
+
+// openSandbox returns commands that let the unit write a folder. The drop-in has a name that
+// makes it the last one.
+func (m *Machine) openSandbox(dir string) string {
+	var commands []string
+	if findExisting(dir) != dir {
+		commands = append(commands, "mkdir -p -m 700 "+quoteWord(dir))
+	}
+	commands = append(commands, m.disableRestrictions(dir)...)
+	lines := []string{"[Service]", "ReadWritePaths=-" + dir}
+	if strings.ContainsAny(dir, " \t") {
+		lines[1] = `ReadWritePaths="-` + dir + `"`
+	}
+	if isWithin(dir, "/root") || isWithin(dir, "/home") {
+		lines = append(lines, "ProtectHome=no")
+	}
+	folder := m.Paths.In("/etc" + dropIns)
+	return joinCommands(append(commands, "mkdir -p "+quoteWord(folder), appendLines(filepath.Join(folder, "zz-writable.conf"), lines...),
+		"systemctl daemon-reload", restartNoded)...)
+}
+
+// disableRestrictions returns commands that comment out the lines of drop-ins which would win
+// against ReadWritePaths for the folder.
+func (m *Machine) disableRestrictions(dir string) (commands []string) {
+	for _, top := range []string{"/etc", "/run"} {
+		files, _ := filepath.Glob(filepath.Join(m.Paths.In(top+dropIns), "*.conf"))
+		for _, file := range files {
+			text, _ := os.ReadFile(file)
+			for i, line := range strings.Split(string(text), "\n") {
+				if restrictsFolder(line, dir) {
+					commands = append(commands, fmt.Sprintf("sed -i '%ds/^/#/' %s", i+1, quoteWord(file)))
+				}
+			}
+		}
+	}
+	return commands
+}
+
+func restrictsFolder(line, dir string) bool {
+	key, value, _ := strings.Cut(line, "=")
+	return slices.ContainsFunc(strings.Fields(value), func(word string) bool {
+		path, _, _ := strings.Cut(strings.TrimLeft(word, "-+"), ":")
+		switch path = filepath.Clean(path); strings.TrimSpace(key) {
+		case "ReadOnlyPaths", "BindReadOnlyPaths":
+			return path == dir
+		case "InaccessiblePaths", "TemporaryFileSystem":
+			return isWithin(dir, path)
+		}
+		return false
+	})
+}

@@ -1,0 +1,140 @@
+package machinecheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"rolekey/internal/atomicfile"
+	"rolekey/noded/report"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// checkFiles checks that noded can write its own folders and the files of SSH.
+func checkFiles(ctx context.Context, m *Machine, r *result) {
+	checkOwnFolders(m, r)
+	if m.SSH == nil {
+		return
+	}
+	set, err := m.SSH.Server.Current(ctx)
+	if err != nil {
+		r.addUnchecked(UnknownKeyFiles)
+		return
+	}
+	for _, f := range set.Targets {
+		if err := ProbeKeyFile(f); err != nil {
+			r.addFinding(rpc.CheckError, err.Error(), m.adviseOnKeyFile(f, err))
+		}
+	}
+	files := []string{set.KnownHosts.Path, m.Paths.SSHDropIn()}
+	if !atomicfile.Missing(filepath.Dir(m.Paths.SSHDAuthInfo())) {
+		files = append(files, m.Paths.SSHDAuthInfo())
+	}
+	for _, path := range files {
+		if err := probeFile(path); err != nil {
+			r.addFinding(rpc.CheckError, fmt.Sprintf("noded cannot write %s: %v", path, err), m.adviseOnWrite(filepath.Dir(path), err))
+		}
+	}
+}
+
+func checkOwnFolders(m *Machine, r *result) {
+	at := m.Paths
+	var failed []string
+	for _, dir := range []string{at.StateDir(), at.NodeDir(), at.MapDir(), at.SSHDir(), at.GrantsDir(), at.RunDir(), at.LogDir()} {
+		err := probeFolder(dir)
+		if err == nil || slices.Contains(failed, filepath.Dir(dir)) {
+			continue
+		}
+		failed = append(failed, dir)
+		severity := rpc.CheckError
+		if !m.isMember() && isWithin(dir, at.StateDir()) && dir != at.GrantsDir() {
+			severity = rpc.CheckFatal
+		}
+		r.addFinding(severity, fmt.Sprintf("noded cannot write in %s: %v", dir, err), m.adviseOnWrite(dir, err))
+	}
+}
+
+// checkModes checks that other users cannot reach the node's keys.
+func checkModes(_ context.Context, m *Machine, r *result) {
+	remedy := "systemd-tmpfiles --create rolekey.conf"
+	if m.isMember() {
+		remedy = "gnt-cluster verify --repair  # on the master"
+	}
+	for _, fault := range report.WrongModes(m.Paths) {
+		r.addFinding(rpc.CheckError, fault, remedy)
+	}
+}
+
+// ProbeKeyFile returns an error if noded cannot replace a file of authorized keys, or if sshd
+// would ignore it.
+func ProbeKeyFile(f sshkeys.File) error {
+	if err := probeFile(f.Path); err != nil {
+		return fmt.Errorf("noded cannot write %s, so it can neither add nor revoke SSH keys: %w", f.Path, err)
+	}
+	if err := f.Fit(); err != nil {
+		return fmt.Errorf("the cluster's SSH keys do not work in %s: %w", f.Path, err)
+	}
+	return nil
+}
+
+// attributeError means that an attribute of chattr(1) forbids changes.
+type attributeError struct{ path, flag string }
+
+func (e *attributeError) Error() string { return e.path + " has the attribute " + e.flag }
+
+func probeAttribute(path string) error {
+	if flag := sshkeys.BlockingAttribute(path); flag != "" {
+		return &attributeError{path, flag}
+	}
+	return nil
+}
+
+var errMountPoint = errors.New("it is a mount point, which cannot be replaced")
+
+// probeFile returns an error if a rename cannot replace the file.
+func probeFile(path string) error {
+	if err := probeFolder(filepath.Dir(path)); err != nil {
+		return err
+	}
+	var st unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &st) == nil && st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 {
+		return &fs.PathError{Op: "rename", Path: path, Err: errMountPoint}
+	}
+	return probeAttribute(path)
+}
+
+// probeFolder writes a file without a name in the folder, or in the nearest one above it if
+// it is missing. Other programs do not see that file, and a crash leaves nothing behind.
+func probeFolder(dir string) error {
+	dir = findExisting(dir)
+	if err := probeAttribute(dir); err != nil {
+		return err
+	}
+	fd, err := unix.Open(dir, unix.O_TMPFILE|unix.O_WRONLY|unix.O_CLOEXEC, 0o600)
+	if errors.Is(err, unix.EOPNOTSUPP) || errors.Is(err, unix.EISDIR) { // the file system has no such files
+		return unix.Access(dir, unix.W_OK)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = unix.Write(fd, []byte{'\n'})
+	return errors.Join(err, unix.Close(fd))
+}
+
+// findExisting returns the path, or the nearest folder above it that exists.
+func findExisting(path string) string {
+	for path != filepath.Dir(path) {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		path = filepath.Dir(path)
+	}
+	return path
+}

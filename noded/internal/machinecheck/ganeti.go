@@ -1,0 +1,45 @@
+package machinecheck
+
+import (
+	"bytes"
+	"io"
+	"os"
+
+	"rolekey/internal/paths"
+)
+
+// ganetiPorts are the ports of Ganeti's daemons. They count as taken while Ganeti is
+// installed, because a daemon that is stopped needs its port at its next start.
+var ganetiPorts = map[port]string{
+	{"tcp", 1811}: "ganeti-noded",
+	{"udp", 1814}: "ganeti-confd",
+	{"tcp", 1815}: "ganeti-mond",
+	{"tcp", 5080}: "ganeti-rapi",
+}
+
+// HasGaneti reports whether Ganeti's programs are installed. tools/install/ports.sh looks for
+// the same files.
+func HasGaneti(at paths.Layout) bool {
+	for _, prefix := range []string{"/usr", "/usr/local"} {
+		for _, file := range []string{"/sbin/ganeti-noded", "/sbin/gnt-instance", "/lib/ganeti/daemon-util"} {
+			if _, err := os.Stat(at.In(prefix + file)); err == nil {
+				return true
+			}
+		}
+		if isGanetiScript(at.In(prefix + "/sbin/gnt-cluster")) {
+			return true
+		}
+	}
+	return false
+}
+
+// isGanetiScript tells Ganeti's command from Rolekey's of the same name, which is no script.
+func isGanetiScript(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	text, _ := io.ReadAll(io.LimitReader(f, 4096))
+	return bytes.HasPrefix(text, []byte("#!")) && bytes.Contains(bytes.ToLower(text), []byte("ganeti"))
+}

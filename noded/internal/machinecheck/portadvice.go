@@ -1,0 +1,107 @@
+package machinecheck
+
+import (
+	"fmt"
+	"net/netip"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// move gives a setting another port.
+type move struct {
+	endpoint
+	to uint16
+}
+
+// otherPorts are tried first, by daemon and setting. They are those of a new installation
+// beside Ganeti, where it needs others.
+var otherPorts = map[[2]string]uint16{
+	{"noded", "noded"}: 1821, {"masterd", "masterd"}: 1822, {"noded", "gossip"}: 1823,
+	{"noded", metricsKey}: 1824, {"masterd", metricsKey}: 1825, {"masterd", "rapi"}: 5081,
+}
+
+// planMoves chooses a free port for each setting with a conflict.
+func planMoves(conflicts []conflict, all []endpoint, table *socketTable) (moves []move) {
+	used := map[uint16]bool{}
+	for _, e := range all {
+		used[e.number] = true
+	}
+	for _, s := range table.sockets {
+		used[s.Local.Port()] = true
+	}
+	for _, c := range conflicts {
+		if slices.ContainsFunc(moves, func(m move) bool { return m.hasSetting(c.endpoint) }) {
+			continue
+		}
+		to := otherPorts[[2]string{c.daemon, c.key}]
+		for used[to] {
+			to += 10
+		}
+		used[to], moves = true, append(moves, move{c.endpoint, to})
+	}
+	return moves
+}
+
+func (e endpoint) hasSetting(o endpoint) bool { return e.daemon == o.daemon && e.key == o.key }
+
+// adviseOnPort returns the remedy for a conflict. The ports in [ports] count only when the
+// machine becomes a node; one command moves all of them.
+func (m *Machine) adviseOnPort(c conflict, moves []move) string {
+	switch {
+	case c.key == metricsKey:
+		return m.moveMetrics(moves[slices.IndexFunc(moves, func(to move) bool { return to.hasSetting(c.endpoint) })])
+	case !m.isMember():
+		return m.movePorts(slices.DeleteFunc(slices.Clone(moves), func(to move) bool { return to.key == metricsKey }))
+	case c.ganeti || c.holder.pid <= 1:
+		return "Free the port, or give this node others: gnt-node remove on the master, noded leave --yes and the remedy of noded check here, then add it again."
+	}
+	return fmt.Sprintf("kill %d  # and give that program another port: a node keeps those with which it joined", c.holder.pid)
+}
+
+// moveMetrics puts the setting into the first line, which is before every table.
+func (m *Machine) moveMetrics(to move) string {
+	file, restart := m.findConfig(to.daemon)
+	setting := fmt.Sprintf("%s = %q", metricsKey, netip.AddrPortFrom(to.addresses[0], to.to))
+	commands := []string{fmt.Sprintf("sed -i -e '1i %s' -e '/^ *%s *=/d' %s", setting, metricsKey, quoteWord(file)), restart}
+	if info, err := os.Stat(file); err != nil || info.Size() == 0 {
+		commands = append([]string{"echo >>" + quoteWord(file), "chmod a+r " + quoteWord(file)}, commands...)
+	}
+	return joinCommands(commands...)
+}
+
+// otherTableForm matches the forms of the table ports that movePorts cannot edit.
+var otherTableForm = regexp.MustCompile(`(?m)^\s*("?ports"?\s*[.=]|\[\s+ports|\[ports\s|\["ports)|^[ \t]+\[ports`)
+
+// movePorts returns commands that may be repeated.
+func (m *Machine) movePorts(moves []move) string {
+	file := m.Paths.NodedConfig()
+	var settings, edits []string
+	for _, to := range moves {
+		settings = append(settings, fmt.Sprintf("%s = %d", to.key, to.to))
+		edits = append(edits, fmt.Sprintf(`-e '/^\s*%s\s*=/d' -e '/^\[ports]/a %s = %d'`, to.key, to.key, to.to))
+	}
+	if text, _ := os.ReadFile(file); otherTableForm.Match(text) {
+		return fmt.Sprintf("Set %s in the table ports of %s, then: %s", strings.Join(settings, " and "), file, restartNoded)
+	}
+	return fmt.Sprintf(`f=%s; grep -qs '^\[ports]' "$f" || printf '\n[ports]\n' >>"$f"; sed -i %s "$f" && %s`, quoteWord(file), strings.Join(edits, " "), restartNoded)
+}
+
+// adviseOnAddress returns the remedy for an address that the machine does not have.
+func (m *Machine) adviseOnAddress(e endpoint) string {
+	file, restart := m.findConfig(e.daemon)
+	key := "addresses"
+	if e.key == metricsKey {
+		key = metricsKey
+	}
+	return fmt.Sprintf("Set %s in %s to what this machine has (see ip address), then: %s", key, file, restart)
+}
+
+// findConfig returns the configuration file of a daemon, and the command that makes it read it.
+func (m *Machine) findConfig(daemon string) (file, restart string) {
+	if daemon == "masterd" {
+		return m.Paths.MasterdConfig(), restartMasterd
+	}
+	return m.Paths.NodedConfig(), restartNoded
+}

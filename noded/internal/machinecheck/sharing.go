@@ -1,0 +1,122 @@
+package machinecheck
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/noded/sshfiles"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// sharingHarm says why two nodes must not have the same key file.
+const sharingHarm = "if another node has the same file, it can write revoked keys back"
+
+// checkSharing looks for signs that another node writes the same key file.
+func checkSharing(ctx context.Context, m *Machine, r *result) {
+	set, err := m.SSH.Server.Current(ctx)
+	if err != nil {
+		r.addUnchecked(UnknownKeyFiles)
+		return
+	}
+	table, err := readMounts(ownMounts)
+	if err != nil {
+		r.addUnchecked("%v", err)
+	}
+	texts, err := sshfiles.Texts(set)
+	if err != nil {
+		r.addUnchecked("%v", err)
+		texts = make([][]byte, len(set.Reads()))
+	}
+	for i, path := range set.Reads() {
+		f := set.File(path)
+		// noded writes only the targets, but sshd would accept what another node writes to any file.
+		if why := table.explainSharing(resolvePath(path), resolvePath(f.Account.Home), resolvePath(m.Paths.StateDir())); why != "" {
+			r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s %s: %s", path, why, sharingHarm), m.adviseOnSharing(f))
+		}
+		for _, id := range listBlocks(texts[i]) {
+			if id != m.Cluster {
+				r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s has keys of cluster %s, of which this machine is no node: they are left over, or another node has the same file", path, id), removeBlock(path, id))
+			}
+		}
+	}
+}
+
+// sharedKinds are the types of file systems that several machines can mount.
+var sharedKinds = []string{
+	"9p", "afs", "beegfs", "ceph", "cifs", "gfs2", "glusterfs", "gpfs", "lustre", "nfs", "nfs4", "ocfs2", "smb3", "vboxsf", "virtiofs",
+	"fuse", "fuse.ceph-fuse", "fuse.glusterfs", "fuse.juicefs", "fuse.mfs", "fuse.rclone", "fuse.s3fs", "fuse.sshfs", "fuse.vmhgfs-fuse",
+}
+
+// explainSharing returns why other machines may see a file, or "". The folder state holds
+// the node's identity, so what comes from the same tree as it does is this node's own.
+func (l mounts) explainSharing(path, home, state string) string {
+	chain := l.findChain(path)
+	// A sandbox mounts folders onto themselves.
+	for n := len(chain); n > 1 && chain[n-1].showsSame(chain[n-2], path); n-- {
+		chain = chain[:n-1]
+	}
+	if len(chain) == 0 {
+		return ""
+	}
+	holder := chain[len(chain)-1]
+	if slices.ContainsFunc(append(l.findChain(state), chain[0]), func(own mount) bool { return holder.sharesTree(path, own, state) }) {
+		return ""
+	}
+	whole := holder.root == "/" || slices.Contains(holder.options, "subvol="+holder.root)
+	switch {
+	case slices.Contains(sharedKinds, holder.kind):
+		return fmt.Sprintf("is on a file system that machines can share (%s from %s)", holder.kind, holder.source)
+	case !isWithin(holder.point, home) && holder.point != filepath.Dir(path) && holder.point != path, whole && holder.point == home:
+		return ""
+	}
+	return fmt.Sprintf("comes from a mount on %s (%s of %s)", holder.point, holder.root, holder.source)
+}
+
+// showsSame reports whether two mounts lead a path to the same file.
+func (m mount) showsSame(o mount, path string) bool {
+	return m.device == o.device && m.locatePath(path) == o.locatePath(path)
+}
+
+// sharesTree reports whether two paths lie in their file system as they do in this machine's
+// tree, relative to each other.
+func (m mount) sharesTree(path string, o mount, other string) bool {
+	top, ok := strings.CutSuffix(m.locatePath(path), path)
+	return ok && m.device == o.device && o.locatePath(other) == top+other
+}
+
+// adviseOnSharing has sshd read a copy of the file that is this machine's own. That works for
+// every kind of mount, and nobody loses access.
+func (m *Machine) adviseOnSharing(f sshkeys.File) string {
+	own := m.Paths.In("/etc/ssh/" + f.Account.Name + "_authorized_keys")
+	if f.Path == own || m.SSH.NamedKeyFile {
+		return "Put " + f.Path + " on a file system of this machine alone."
+	}
+	return joinCommands(
+		fmt.Sprintf("{ cat %s || true; } | install -m 600 /dev/stdin %s", quoteWord(f.Path), quoteWord(own)),
+		m.setForAccount(f.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
+	) + "  # sshd then reads that copy alone"
+}
+
+var blockBegin = regexp.MustCompile(`(?m)^[ \t]*# BEGIN ROLEKEY (\S+)`)
+
+// listBlocks returns the clusters that have a block in a key file.
+func listBlocks(text []byte) (list []cluster.UUID) {
+	for _, match := range blockBegin.FindAllSubmatch(text, -1) {
+		if id, err := cluster.ParseUUID(string(match[1])); err == nil && !slices.Contains(list, id) {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// removeBlock keeps the lines of people, because one of them may be root's last key.
+func removeBlock(path string, id cluster.UUID) string {
+	return fmt.Sprintf(`sed -i '/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{/ROLEKEY %[1]s/d;/ rolekey:[^:]*$/d}' %s`, id, quoteWord(path)) +
+		"  # keys of people stay; if the lines come back, the file is shared"
+}

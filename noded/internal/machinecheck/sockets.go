@@ -1,0 +1,114 @@
+package machinecheck
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"rolekey/internal/paths"
+	"rolekey/noded/processes"
+)
+
+// socket is a socket that listens.
+type socket = processes.Listener
+
+// socketTable has the sockets of this machine that listen, and knows the daemons' processes.
+type socketTable struct {
+	sockets []socket
+	masterd *unix.Ucred // nil: it does not run
+}
+
+func readSocketTable(ctx context.Context, at paths.Layout) (*socketTable, error) {
+	sockets, err := processes.System.Listeners()
+	return &socketTable{sockets, identifyServer(ctx, at.MasterdSock())}, err
+}
+
+// identifyServer returns the process that serves a unix socket, or nil.
+func identifyServer(ctx context.Context, path string) (cred *unix.Ucred) {
+	conn, err := paths.DialUnix(ctx, path)
+	if err != nil {
+		return nil
+	}
+	defer func() { _ = conn.Close() }()
+	if c, ok := conn.(syscall.Conn); ok {
+		if raw, err := c.SyscallConn(); err == nil {
+			_ = raw.Control(func(fd uintptr) { cred, _ = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+		}
+	}
+	return cred
+}
+
+// findOverlapping returns the sockets that may keep a daemon from opening the endpoint.
+func (t *socketTable) findOverlapping(e endpoint) (list []socket) {
+	for _, s := range t.sockets {
+		overlaps := func(a netip.Addr) bool {
+			return a.IsUnspecified() || s.Local.Addr().IsUnspecified() || a == s.Local.Addr()
+		}
+		if s.Network == e.network && s.Local.Port() == e.number && (len(e.addresses) == 0 || slices.ContainsFunc(e.addresses, overlaps)) {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// belongsTo reports whether a daemon has the socket. Only root may see the files of masterd,
+// so for others the user decides.
+func (t *socketTable) belongsTo(s socket, daemon string) bool {
+	if daemon == "noded" {
+		has, _ := hasSocket(os.Getpid(), s)
+		return has
+	}
+	if t.masterd == nil {
+		return false
+	}
+	has, err := hasSocket(int(t.masterd.Pid), s)
+	return has || err != nil && s.UID == t.masterd.Uid
+}
+
+func hasSocket(pid int, s socket) (bool, error) {
+	dir := processes.System.File(pid, "fd")
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		link, linkErr := os.Readlink(dir + "/" + e.Name())
+		if link == s.Link() {
+			return true, nil
+		}
+		if os.IsPermission(linkErr) {
+			return false, linkErr
+		}
+	}
+	return false, err
+}
+
+// holder is the process that has a socket. It is zero if that is not known.
+type holder struct {
+	pid  int
+	name string
+}
+
+func (h holder) String() string {
+	if h.pid == 0 {
+		return "another program"
+	}
+	return fmt.Sprintf("%s (process %d)", h.name, h.pid)
+}
+
+// findHolder returns a process that has one of the sockets.
+func findHolder(sockets []socket) holder {
+	ids, _ := processes.System.IDs()
+	for _, s := range sockets {
+		for _, id := range ids {
+			if has, _ := hasSocket(id.PID, s); has {
+				name, _ := os.ReadFile(processes.System.File(id.PID, "comm"))
+				return holder{id.PID, strings.TrimSpace(string(name))}
+			}
+		}
+	}
+	return holder{}
+}

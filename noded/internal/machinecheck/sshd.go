@@ -1,0 +1,111 @@
+package machinecheck
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/crypto/ssh"
+
+	"rolekey/cluster"
+	"rolekey/noded/sshd"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// SSH is what the checks know of sshd, and of the keys that it must accept.
+type SSH struct {
+	Server       *sshd.Server
+	ConfigFile   string           // sshd_config
+	NamedKeyFile bool             // noded.toml names the key file
+	Address      netip.Addr       // of this machine; zero: not known
+	Keys         []cluster.SSHKey // stand for those of the candidates if there is no map; they need only a type
+	People       []sshkeys.Person
+	AsksNoded    bool // sshd needs no key file
+	// CheckSessions returns why sshd will not report the keys of sessions.
+	CheckSessions func(context.Context) error
+}
+
+// DescribeKey returns a key of a kind that has only its type.
+func DescribeKey(spec cluster.SSHKeySpec) cluster.SSHKey {
+	switch spec.Type {
+	case "ecdsa":
+		return cluster.SSHKey{Type: fmt.Sprintf("ecdsa-sha2-nistp%d", spec.Bits)}
+	case "rsa":
+		return cluster.SSHKey{Type: ssh.KeyAlgoRSA}
+	}
+	return cluster.SSHKey{Type: ssh.KeyAlgoED25519}
+}
+
+// checkSSHD checks that sshd reads the key file, and accepts the keys of nodes and people.
+func checkSSHD(ctx context.Context, m *Machine, r *result) {
+	set, err := m.SSH.Server.Current(ctx)
+	if err != nil {
+		r.addFinding(rpc.CheckError, err.Error(), adviseOnSilence)
+		return
+	}
+	if problem := m.SSH.Server.Problem(); problem != "" {
+		r.addFinding(rpc.CheckError, problem, adviseOnSilence)
+		return
+	}
+	if !set.Told() {
+		r.addUnchecked("sshd does not tell its configuration, so noded goes by [ssh] in noded.toml")
+		return
+	}
+	if len(set.HostKeys) == 0 {
+		r.addFinding(rpc.CheckError, "sshd has no host key that Rolekey can use", joinCommands("ssh-keygen -A", m.restartSSHD()))
+	}
+	refusals := set.Refusals(m.SSH.AsksNoded)
+	if len(m.SSH.Keys) > 0 { // no candidates are known, so this machine stands for them
+		own, err := m.SSH.Server.JudgeLogin(ctx, m.SSH.Address, m.SSH.Keys)
+		if err != nil {
+			r.addUnchecked("%v", err)
+		}
+		refusals = append(refusals, own...)
+	}
+	for _, why := range refusals {
+		r.addFinding(rpc.CheckError, why, m.adviseOnRefusal(ctx, set.Account, why))
+	}
+	checkPeople(ctx, m, r)
+}
+
+const adviseOnSilence = "Install openssh-server, and correct what sshd -t reports. If sshd is not /usr/sbin/sshd, set sshd in [ssh] of noded.toml."
+
+// checkPeople checks the keys of the administrators.
+func checkPeople(ctx context.Context, m *Machine, r *result) {
+	for _, p := range m.SSH.People {
+		refusals, err := m.judgeKeys(ctx, p.Keys)
+		if err != nil {
+			r.addUnchecked("the keys of administrators: %v", err)
+			return
+		}
+		for _, why := range refusals {
+			r.addFinding(rpc.CheckError, fmt.Sprintf("a key of administrator %s does not work: %s", p.Name, why),
+				fmt.Sprintf("On the master, replace the key by one that this sshd accepts: gnt-cluster admin modify %s --add-ssh-key FILE --remove-ssh-key FINGERPRINT", p.Name))
+		}
+	}
+}
+
+// judgeKeys returns the reasons for which sshd refuses these keys and not every key.
+func (m *Machine) judgeKeys(ctx context.Context, keys []cluster.SSHKey) ([]string, error) {
+	always, err := m.SSH.Server.JudgeLogin(ctx, m.SSH.Address, nil)
+	if err != nil {
+		return nil, err
+	}
+	refusals, err := m.SSH.Server.JudgeLogin(ctx, m.SSH.Address, keys)
+	return slices.DeleteFunc(refusals, func(why string) bool { return slices.Contains(always, why) }), err
+}
+
+// checkSessions checks that sshd tells by which key a session was made. Otherwise noded
+// cannot end the sessions of a person who loses access.
+func checkSessions(ctx context.Context, m *Machine, r *result) {
+	set, err := m.SSH.Server.Current(ctx)
+	if err != nil || !set.Told() || m.SSH.Server.Problem() != "" {
+		r.addUnchecked("sshd does not tell its configuration")
+		return
+	}
+	if err := m.SSH.CheckSessions(ctx); err != nil {
+		r.addFinding(rpc.CheckError, "noded cannot end the sessions of people who lose their access: "+err.Error(), m.adviseOnRefusal(ctx, set.Account, err.Error()))
+	}
+}

@@ -1,0 +1,93 @@
+package noded
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/safetext"
+	"rolekey/rpc"
+	"rolekey/tools/internal/checkreport"
+)
+
+func checkCommand(root *string, std streams) *cobra.Command {
+	var req rpc.CheckRequest
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "check",
+		Short: "Check that this machine can work as a node",
+		Long: `check has the running daemon test this machine from within its sandbox: it can write
+its files, the ports are free, sshd reads the key file, accepts the keys and reports
+the keys of sessions, SELinux labels are right, and no other node has the same key
+file. It changes nothing, and works before the machine is in a cluster.
+
+Each finding has a remedy. The exit code is 0 only if every check that applies ran
+and found nothing. A node goes by its cluster's settings, not by the options for SSH.`,
+		Example: `  noded check
+  noded check --json
+  noded check --no-ssh-setup    # before gnt-cluster init with that option`,
+		Args: arguments(0, 0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			reply, err := fetchCheck(cmd.Context(), *root, req)
+			if err != nil {
+				reply = checkreport.DescribeFailure(err)
+			}
+			if asJSON {
+				enc := json.NewEncoder(std.out)
+				enc.SetIndent("", "  ")
+				enc.SetEscapeHTML(false)
+				err = errors.Join(err, enc.Encode(reply))
+			} else if err == nil {
+				printCheck(std.out, reply)
+			}
+			if err != nil || reply.OK {
+				return err
+			}
+			return fmt.Errorf("check: %d found, %d not checked", len(reply.Findings), len(reply.Unchecked))
+		},
+	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&req.NoSSHSetup, "no-ssh-setup", false, "check for a cluster that does not manage SSH")
+	cmd.Flags().StringVar(&req.SSHKeyType, "ssh-key-type", "", "check for a cluster with these keys: ed25519 (the default), ecdsa or rsa")
+	return cmd
+}
+
+func fetchCheck(ctx context.Context, root string, req rpc.CheckRequest) (rpc.CheckReply, error) {
+	return checkreport.Fetch(req, func(verb, path string, req, resp any) error { return call(ctx, root, verb, path, req, resp) })
+}
+
+func printCheck(w io.Writer, r rpc.CheckReply) {
+	for _, name := range r.Passed {
+		fmt.Fprintf(w, "ok: %s\n", safetext.Line(string(name)))
+	}
+	for _, s := range r.Skipped {
+		fmt.Fprintf(w, "skipped: %s: %s\n", safetext.Line(string(s.Check)), safetext.Line(s.Reason))
+	}
+	checkreport.PrintFaults(w, r)
+	if r.OK {
+		fmt.Fprintln(w, "No problems found.")
+	}
+}
+
+// warnAfterJoin prints what is wrong with a new node. Only the check before the join can have
+// seen the keys that another node of this cluster wrote to the same file.
+func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io.Writer) {
+	after, err := fetchCheck(ctx, root, rpc.CheckRequest{})
+	if err != nil {
+		after = checkreport.DescribeFailure(err)
+	}
+	if slices.Contains(after.Passed, rpc.CheckSharing) && !before.Member {
+		for _, f := range before.Findings {
+			if f.Check == rpc.CheckSharing {
+				f.Text, f.Remedy = "before the join, "+f.Text, "If this machine was a node of this cluster before, nothing is wrong. Otherwise give it a key file of its own."
+				after.Findings = append(after.Findings, f)
+			}
+		}
+	}
+	checkreport.Warn(w, after)
+}
