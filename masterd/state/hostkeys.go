@@ -129,7 +129,7 @@ func (s *State) foreignHostKey(n *Node, keys []cluster.SSHKey) error {
 		for _, k := range keys {
 			if slices.ContainsFunc(theirs, k.Equal) && !slices.ContainsFunc(n.HostKeys, k.Equal) {
 				return cluster.Errorf(cluster.CodeAlreadyExists, "node %s claims a host key of node %s", n.Name, other.Name).
-					WithHint("a machine that was copied from another needs host keys of its own: ssh-keygen -A makes them")
+					WithHint("a machine that was copied from another needs host keys of its own: gnt-cluster verify -v on the master prints the commands")
 			}
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/crypto/ssh"
+
 	"rolekey/cluster"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -30,7 +32,7 @@ func (c *check) hostKeys() {
 		}
 		if k, owner := c.clonedKey(n, a.HostKeys); owner != nil {
 			f := c.node(n, CodeNodeSSH, "its sshd has the host key %s of node %s: each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name)
-			f.cure(RepairNone, newHostKeys, n.Name)
+			c.cureSharedKeys(f, n, a.HostKeys)
 			c.explains(f, strangeHost, n.UUID, cluster.NodeID{})
 			return
 		}
@@ -56,9 +58,33 @@ func (c *check) pendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 	}
 }
 
-// newHostKeys is the advice for a machine that was made from a copy of another one's
-// disk.
-const newHostKeys = "on %s: rm /etc/ssh/ssh_host_* && ssh-keygen -A && systemctl restart ssh"
+// Commands that give a machine host keys of its own. ssh-keygen -A makes only those that are
+// missing. Ganeti shares the keys of all types but Ed25519 among its nodes and depends on them,
+// so beside it they stay, and Rolekey uses the Ed25519 key alone.
+const (
+	restartSSHD    = "{ systemctl restart ssh || systemctl restart sshd; }"
+	replaceAllKeys = "rm -f /etc/ssh/ssh_host_* && ssh-keygen -A && " + restartSSHD
+	replaceEd25519 = "rm -f /etc/ssh/ssh_host_ed25519_key /etc/ssh/ssh_host_ed25519_key.pub && " + makeEd25519
+	makeEd25519    = "ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key && " + restartSSHD
+	useEd25519     = `f=/etc/rolekey/noded.toml && { grep -qs '^\[ssh]' "$f" || printf '\n[ssh]\n' >>"$f"; } && ` +
+		`sed -i -e '/^host_keys *=/d' -e '/^\[ssh]/a host_keys = ["/etc/ssh/ssh_host_ed25519_key.pub"]' "$f" && systemctl restart rolekey-noded`
+)
+
+// cureSharedKeys sets the remedy for a node whose host keys other nodes have, too. A node that
+// does not say that it has no Ganeti may have it.
+func (c *check) cureSharedKeys(f *Finding, n *state.Node, keys []cluster.SSHKey) {
+	ed25519 := slices.DeleteFunc(slices.Clone(keys), func(k cluster.SSHKey) bool { return k.Type != ssh.KeyAlgoED25519 })
+	command := useEd25519
+	switch _, owner := c.clonedKey(n, ed25519); {
+	case c.answers[n.UUID].NoGaneti:
+		command = replaceAllKeys
+	case owner != nil:
+		command = replaceEd25519 + " && " + useEd25519
+	case len(ed25519) == 0:
+		command = makeEd25519 + " && " + useEd25519
+	}
+	f.cure(RepairNone, "on %s: %s", n.Name, command)
+}
 
 // clonedKey returns a key that the roster lists for another node, and that node.
 func (c *check) clonedKey(n *state.Node, keys []cluster.SSHKey) (cluster.SSHKey, *state.Node) {
@@ -78,8 +104,8 @@ func (c *check) clones() {
 	for _, n := range c.s.SortedNodes() {
 		for _, k := range n.HostKeys {
 			if other, ok := holder[string(k.Blob)]; ok {
-				c.line("WARNING", CodeNodeSSH, "node", string(n.Name), "has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+", too: make new ones on one of them with ssh-keygen -A, and restart its sshd").
-					cure(RepairNone, newHostKeys, n.Name)
+				f := c.line("WARNING", CodeNodeSSH, "node", string(n.Name), "has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+", too: each could impersonate the other; verify -v prints the remedy")
+				c.cureSharedKeys(f, n, n.HostKeys)
 				continue
 			}
 			holder[string(k.Blob)] = n.Name
