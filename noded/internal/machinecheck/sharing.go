@@ -9,13 +9,14 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
+	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
-	"rolekey/sshkeys"
 )
 
 // sharingHarm says why two nodes must not have the same key file.
-const sharingHarm = "if another node has the same file, it can write revoked keys back"
+const sharingHarm = "if it is shared with another node, that node can write revoked keys back"
 
 // checkSharing looks for signs that another node writes the same key file.
 func checkSharing(ctx context.Context, m *Machine, r *result) {
@@ -24,25 +25,32 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 		r.addUnchecked(UnknownKeyFiles)
 		return
 	}
+	checkMounts(m, set, r)
+	texts, err := sshfiles.Texts(set)
+	if err != nil {
+		r.addUnchecked("%v", err)
+	}
+	for i, text := range texts {
+		path := set.Reads()[i]
+		for _, id := range listBlocks(text) {
+			if id != m.Cluster {
+				r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s has keys of cluster %s, of which this machine is no node: they are left over, or the file is shared with another node", path, id), removeBlock(path, id))
+			}
+		}
+	}
+}
+
+// checkMounts reports the first key file that other machines may see. noded writes only the
+// targets, but sshd accepts what another node writes to any of its files.
+func checkMounts(m *Machine, set *sshd.Settings, r *result) {
 	table, err := readMounts(ownMounts)
 	if err != nil {
 		r.addUnchecked("%v", err)
 	}
-	texts, err := sshfiles.Texts(set)
-	if err != nil {
-		r.addUnchecked("%v", err)
-		texts = make([][]byte, len(set.Reads()))
-	}
-	for i, path := range set.Reads() {
-		f := set.File(path)
-		// noded writes only the targets, but sshd would accept what another node writes to any file.
-		if why := table.explainSharing(resolvePath(path), resolvePath(f.Account.Home), resolvePath(m.Paths.StateDir())); why != "" {
-			r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s %s: %s", path, why, sharingHarm), m.adviseOnSharing(f))
-		}
-		for _, id := range listBlocks(texts[i]) {
-			if id != m.Cluster {
-				r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s has keys of cluster %s, of which this machine is no node: they are left over, or another node has the same file", path, id), removeBlock(path, id))
-			}
+	for _, path := range set.Reads() {
+		if why := table.explainSharing(resolvePath(path), resolvePath(set.Account.Home), resolvePath(m.Paths.StateDir())); why != "" {
+			r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s %s: %s", path, why, sharingHarm), m.adviseOnSharing(set, path))
+			return
 		}
 	}
 }
@@ -90,16 +98,19 @@ func (m mount) sharesTree(path string, o mount, other string) bool {
 	return ok && m.device == o.device && o.locatePath(other) == top+other
 }
 
-// adviseOnSharing has sshd read a copy of the file that is this machine's own. That works for
-// every kind of mount, and nobody loses access.
-func (m *Machine) adviseOnSharing(f sshkeys.File) string {
-	own := m.Paths.In("/etc/ssh/" + f.Account.Name + "_authorized_keys")
-	if f.Path == own || m.SSH.NamedKeyFile {
-		return "Put " + f.Path + " on a file system of this machine alone."
+// adviseOnSharing has sshd read a copy of the key files that is this machine's own. That works
+// for every kind of mount, and nobody loses access.
+func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) string {
+	own := m.Paths.In("/etc/ssh/" + set.Account.Name + "_authorized_keys")
+	if slices.Contains(set.Reads(), own) || m.SSH.NamedKeyFile {
+		return "Put " + shared + " on a file system of this machine alone."
+	}
+	read := "awk 1 /dev/null"
+	for _, path := range slices.DeleteFunc(set.Reads(), atomicfile.Missing) {
+		read += " " + quoteWord(path)
 	}
 	return joinCommands(
-		fmt.Sprintf("{ cat %s || true; } | install -m 600 /dev/stdin %s", quoteWord(f.Path), quoteWord(own)),
-		m.setForAccount(f.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
+		read+" >"+quoteWord(own), "chmod 600 "+quoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
 	) + "  # sshd then reads that copy alone"
 }
 
