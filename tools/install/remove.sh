@@ -3,6 +3,7 @@
 set -euo pipefail
 dest=$1 prefix=$2
 . "$(dirname "$0")/common.sh"
+. "$(dirname "$0")/selinux.sh"
 
 if [ ! -e "$list" ]; then
 	echo "$list is missing. It says what to remove: run make install first, with the same PREFIX" >&2
@@ -18,6 +19,7 @@ done <"$list"
 sed -n 's|/[^/]*$||; /rolekey/p' "$list" | sort -ru | while IFS= read -r dir; do
 	[ ! -d "$dest$dir" ] || rmdir --ignore-fail-on-non-empty "$dest$dir"
 done
+[ -n "$dest" ] || remove_selinux_module
 rm "$list"
 rmdir --ignore-fail-on-non-empty "$(dirname "$list")"
 

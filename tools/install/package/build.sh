@@ -11,7 +11,7 @@ export ARCH VERSION SOURCE_DATE_EPOCH
 
 mkdir -p $out/scripts
 for script in "$here/$format"/*; do
-	parts=("$here/functions.sh")
+	parts=("$here/functions.sh" "$here/../selinux.sh")
 	# These run before the new files are there.
 	[[ $script != */pre?(inst) ]] || parts+=("$here/../common.sh" "$here/existing.sh")
 	[[ $script != */post?(inst) ]] || parts+=("$here/../ports.sh")
