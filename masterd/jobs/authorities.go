@@ -12,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -183,7 +184,7 @@ func heldNodes(s *state.State) (names []string) {
 func (g *servicesRoll) lines(nodes []*state.Node) (out []string) {
 	for _, n := range nodes {
 		if why, open := g.missed[n.UUID]; open {
-			out = append(out, string(n.Name)+" "+cmp.Or(clip(strings.Join(why, "; "), maxWhy), "unreachable"))
+			out = append(out, string(n.Name)+" "+cmp.Or(safetext.Shorten(strings.Join(why, "; "), state.MaxAnswer), "unreachable"))
 		}
 	}
 	return out

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -163,13 +164,10 @@ func withServices(list []state.Unreachable, n *state.Node, why string, until *ti
 	}
 	list[at].GrantsUntil = until
 	if list[at].Answer == "" {
-		list[at].Answer = clip(why, maxWhy)
+		list[at].Answer = safetext.Shorten(why, state.MaxAnswer)
 	}
 	return list
 }
-
-// maxWhy limits what a node says about its services.
-const maxWhy = 300
 
 // certificatesEnd returns when the last certificate ends that a node got for its services; nil
 // if it has none that is valid.

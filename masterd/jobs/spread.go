@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -64,7 +65,7 @@ func (r *run) report(s Spread) {
 		}
 		text += fmt.Sprintf("; %s %s, RPC lease ends %s, sshd expiry %s", u.Node, how, bound(u.RPCUntil), bound(u.SSHUntil))
 	}
-	r.update.Progress = append(r.update.Progress, clip(text, state.MaxLogText))
+	r.update.Progress = append(r.update.Progress, safetext.Shorten(text, state.MaxLogText))
 	r.open(s)
 }
 
@@ -72,6 +73,9 @@ func (r *run) report(s Spread) {
 func (r *run) open(s Spread) {
 	// Not nil even when empty: null would not be the canonical encoding.
 	list := append([]state.Unreachable{}, s.Unreachable...)
+	for i := range list { // the state would cut within a word; the job's progress has the whole text
+		list[i].Answer = safetext.Shorten(list[i].Answer, state.MaxAnswer)
+	}
 	r.update.Unreachable, r.counted = &list, true
 	for _, text := range s.Unsaved {
 		r.once(" - WARNING: " + text)

@@ -156,3 +156,15 @@ func TestAnswersAreInTheJob(t *testing.T) {
 		t.Errorf("log %q", logOf(j))
 	}
 }
+
+// TestLongAnswerOfANode: the job's progress has all of it. The list of nodes has less room, and
+// ends before a hint that does not fit.
+func TestLongAnswerOfANode(t *testing.T) {
+	w := newWorld(t, 4, 3)
+	problem := strings.Repeat("cannot write ", 29) + "it;"
+	w.at(4).up, w.at(4).says = false, problem+" run `systemctl edit rolekey-noded`"
+	j := w.finish(w.submit(remove(3)))
+	if len(j.Unreachable) != 1 || j.Unreachable[0].Answer != problem+" …" || !strings.Contains(j.Progress[0].Text, w.at(4).says) {
+		t.Errorf("%+v, %+v", j.Unreachable, j.Progress)
+	}
+}

@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -9,6 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -93,9 +93,12 @@ func (r *reach) failed(id cluster.NodeID, err error, now time.Time) {
 	r.nodes[id] = c
 }
 
+// maxSaid bounds what a node says of its problems. It has room for several, each with its hint.
+const maxSaid = 1500
+
 // said makes one line of limited length from a text that may come from a node.
 func said(text string) string {
-	return fmt.Sprintf("%.300s", strings.ReplaceAll(text, "\n", "; "))
+	return safetext.Shorten(strings.ReplaceAll(text, "\n", "; "), maxSaid)
 }
 
 // answer returns why a node does not follow a map, in its own words, and the code if it

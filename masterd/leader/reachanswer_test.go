@@ -2,6 +2,7 @@ package leader
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -61,5 +62,14 @@ func TestAnswerOfANode(t *testing.T) {
 		if got := unsaved(contact.Ack); got != c.unsaved && name != "cannot apply it" {
 			t.Errorf("%s: unsaved: %q, want %q", name, got, c.unsaved)
 		}
+	}
+}
+
+// TestHintsArriveWhole: the hint at the end of a long problem is not cut.
+func TestHintsArriveWhole(t *testing.T) {
+	problem := strings.Repeat("write /root/.ssh/authorized_keys: read-only file system: ", 8) + "run `systemctl edit rolekey-noded`"
+	contact := Contact{At: time.Now(), Ack: rpc.MapAck{Problems: []string{problem}}}
+	if _, text := contact.answer(cluster.Version{}); text != problem || unsaved(contact.Ack) != problem {
+		t.Errorf("the answer is %q", text)
 	}
 }
