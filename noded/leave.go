@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	"go.uber.org/zap"
+
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/noded/identity"
@@ -23,22 +25,59 @@ func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, er
 		return nil, err
 	}
 	if interrupted, _ := d.entry.Interrupted(); id == nil && interrupted == "" {
-		return nil, cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster")
+		return d.leaveAgain(ctx, r)
 	}
 	if id != nil && !r.Certain {
 		if err := d.mayLeave(ctx, id); err != nil {
 			return nil, err
 		}
 	}
-	if err := d.leave(context.WithoutCancel(ctx), id); err != nil {
+	reply, err := d.leave(context.WithoutCancel(ctx), id, r.DeleteAdminKeys)
+	if err != nil {
 		return nil, fmt.Errorf("leave cluster: %w", err)
 	}
 	d.log.Warn("this node has left its cluster by order of local root")
-	return nil, nil
+	for _, k := range reply.Kept {
+		d.log.Warn("an administrator's SSH key stays, because root has no other one",
+			zap.String("name", k.Name), zap.String("key", k.Fingerprint), zap.Time("until", k.Until))
+	}
+	return reply, nil
 }
 
-func (d *Daemon) leave(ctx context.Context, id *identity.Identity) error {
+// leaveAgain serves a machine that is in no cluster. It may still have keys of administrators.
+func (d *Daemon) leaveAgain(ctx context.Context, r *rpc.LeaveRequest) (rpc.LeaveReply, error) {
+	if r.DeleteAdminKeys {
+		if reply, found, err := d.sshFiles(identity.Identity{}, d.audit).DeleteKept(ctx); found || err != nil {
+			return reply, err
+		}
+	}
+	return rpc.LeaveReply{}, cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster")
+}
+
+func (d *Daemon) leave(ctx context.Context, id *identity.Identity, deleteAdminKeys bool) (reply rpc.LeaveReply, err error) {
 	defer d.shutDown()()
+	if err := d.destroyKeys(ctx); err != nil {
+		return reply, err
+	}
+	if id != nil {
+		reply, err = d.sshFiles(*id, d.audit).Leave(ctx, deleteAdminKeys)
+	} else if deleteAdminKeys {
+		reply, _, err = d.sshFiles(identity.Identity{}, d.audit).DeleteKept(ctx)
+	}
+	if err != nil {
+		return reply, fmt.Errorf("take the cluster out of SSH's files: %w", err)
+	}
+	if err := masterip.Release(d.cfg.Kernel, d.file(addressNote)); err != nil {
+		return reply, err
+	}
+	if err := (ssconf.Dir{Path: d.cfg.Paths.SSConf}).Remove(); err != nil {
+		return reply, err
+	}
+	return reply, d.entry.Erase()
+}
+
+// destroyKeys destroys the keys of this node's role, and what its services got by grants.
+func (d *Daemon) destroyKeys(ctx context.Context) error {
 	if err := d.masterd.Forget(ctx); err != nil {
 		return err
 	}
@@ -49,22 +88,7 @@ func (d *Daemon) leave(ctx context.Context, id *identity.Identity) error {
 	if err != nil {
 		return err
 	}
-	if err := d.dropGrants(); err != nil {
-		return err
-	}
-	if id != nil {
-		ssh := d.sshFiles(*id, d.audit)
-		if err := ssh.Remove(ctx); err != nil {
-			return fmt.Errorf("take the cluster out of SSH's files: %w", err)
-		}
-	}
-	if err := masterip.Release(d.cfg.Kernel, d.file(addressNote)); err != nil {
-		return err
-	}
-	if err := (ssconf.Dir{Path: d.cfg.Paths.SSConf}).Remove(); err != nil {
-		return err
-	}
-	return d.entry.Erase()
+	return d.dropGrants()
 }
 
 // serveStatus tells where this node stands.

@@ -194,7 +194,7 @@ func TestLeaveTakesPeopleAway(t *testing.T) {
 	w, h, d := administered(t, included, "alice")
 	w.admins(admin(d, "alice"))
 	w.mustPush(h.member().id.Node)
-	if err := h.post(rpc.LocalLeave, rpc.LeaveRequest{Certain: true}, nil); err != nil {
+	if err := h.post(rpc.LocalLeave, rpc.LeaveRequest{Certain: true, DeleteAdminKeys: true}, nil); err != nil {
 		t.Fatal(err)
 	}
 	if exists(h.cfg.Paths.SSHDAuthInfo()) || h.authorizedKeys() != "" || !refused(d, "alice") {

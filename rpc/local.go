@@ -14,7 +14,7 @@ import (
 const (
 	LocalInit   = "/local/v1/init"   // noded, POST InitRequest -> InitReply
 	LocalJoin   = "/local/v1/join"   // noded, POST JoinRequest -> JoinReply
-	LocalLeave  = "/local/v1/leave"  // noded, POST LeaveRequest -> {}
+	LocalLeave  = "/local/v1/leave"  // noded, POST LeaveRequest -> LeaveReply
 	LocalTrust  = "/local/v1/trust"  // noded, POST TrustRequest -> TrustReply
 	LocalStatus = "/local/v1/status" // noded, GET -> LocalStatusReply
 	LocalEvict  = "/local/v1/evict"  // noded, POST EvictRequest -> EvictReply; GET -> EvictReply
@@ -33,6 +33,9 @@ const (
 // as a master candidate, the request is refused unless Certain is set.
 type LeaveRequest struct {
 	Certain bool `json:"certain,omitempty"`
+	// DeleteAdminKeys deletes the SSH keys of the administrators even if root has no other key,
+	// also those that stayed when the machine left a cluster earlier.
+	DeleteAdminKeys bool `json:"delete_admin_keys,omitempty"`
 }
 
 // InitRequest makes this node the first of a new cluster.

@@ -78,7 +78,9 @@ func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 		}
 		return l
 	}
-	if key, ok := parseOwn(text, kind); ok {
+	if text == keptMark {
+		l.kind = keyLine // it goes with its block, as a disabled line does
+	} else if key, ok := parseOwn(text, kind); ok {
 		l.kind, l.key = keyLine, key
 	} else if key, ok := parseCut(raw); ok && kind == authorizedKeys {
 		l.kind, l.key = cutLine, key

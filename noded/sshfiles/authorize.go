@@ -97,6 +97,9 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	if err == nil || lease.After(f.keys.lease) {
 		f.keys.lease = lease
 	}
+	if err == nil {
+		err = f.replaceKept(set, people)
+	}
 	return errors.Join(blockErr, peopleErr, err)
 }
 

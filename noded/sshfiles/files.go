@@ -1,8 +1,6 @@
 package sshfiles
 
 import (
-	"context"
-	"errors"
 	"net/netip"
 	"slices"
 	"sync"
@@ -16,7 +14,6 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
-	"rolekey/sshkeys"
 )
 
 // Config says for which node of which cluster the files are kept.
@@ -63,24 +60,6 @@ func New(cfg Config) *Files {
 func (f *Files) Hold() (release func()) {
 	f.mu.Lock()
 	return f.mu.Unlock
-}
-
-// Remove takes everything of the cluster out of the files.
-func (f *Files) Remove(ctx context.Context) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	set, err := f.cfg.SSHD.Settings(ctx)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(f.cfg.Command.Withdraw(ctx), f.cfg.Command.Conceal(ctx)); err != nil {
-		return err
-	}
-	empty, err := sshkeys.AuthorizedBlock(f.cfg.Cluster, nil, time.Time{}, set.Options)
-	if err == nil {
-		_, err = f.put(set, empty)
-	}
-	return errors.Join(err, f.removeClient(set, f.cfg.Cluster))
 }
 
 // Repairs returns how many changes by others this run has undone.

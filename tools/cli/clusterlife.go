@@ -8,6 +8,7 @@ import (
 
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tools/internal/leavetext"
 )
 
 func (a *app) queueCommand() *cobra.Command {
@@ -74,13 +75,15 @@ address that the master holds, use gnt-cluster modify --master-ip.`,
 }
 
 func (a *app) destroyCommand() *cobra.Command {
-	var yes bool
+	var yes, deleteKeys bool
 	cmd := &cobra.Command{
 		Use:   "destroy --yes-do-it",
 		Short: "Destroy a cluster that has only the master left",
 		Long: `Removes the last node, the master, and so ends the cluster. This destroys all of its
 keys and its whole state; only a backup can bring them back. Remove the other nodes
-first.`,
+first.
+
+` + leavetext.Help,
 		Example: "  gnt-cluster destroy --yes-do-it",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -98,14 +101,17 @@ first.`,
 			}
 			node := a.client.noded()
 			defer node.Close()
-			if err := node.Do(cmd.Context(), http.MethodPost, rpc.LocalLeave, rpc.LeaveRequest{Certain: true}, nil); err != nil {
+			var left rpc.LeaveReply
+			if err := node.Do(cmd.Context(), http.MethodPost, rpc.LocalLeave, rpc.LeaveRequest{Certain: true, DeleteAdminKeys: deleteKeys}, &left); err != nil {
 				return fmt.Errorf("destroy cluster: %w", err)
 			}
 			a.note("Cluster %s is destroyed.", i.Name)
+			fmt.Fprint(a.err, leavetext.Warning(left))
 			return nil
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "confirm the destruction")
 	cmd.Flags().BoolVar(&yes, "ya-rly", false, "the same, as in Ganeti")
+	cmd.Flags().BoolVar(&deleteKeys, leavetext.Option, false, leavetext.OptionHelp)
 	return cmd
 }

@@ -1,0 +1,129 @@
+package sshfiles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/noded/sshd"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// Remove takes everything of the cluster out of the files, also root's last key.
+func (f *Files) Remove(ctx context.Context) error {
+	_, err := f.Leave(ctx, true)
+	return err
+}
+
+// Leave takes the cluster out of the files. If root has no unrestricted key of its own, the lines
+// of the administrators stay until they expire, unless deleteAdminKeys is set.
+func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	set, err := f.cfg.SSHD.Settings(ctx)
+	if err != nil {
+		return rpc.LeaveReply{}, err
+	}
+	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(set)}
+	var kept []sshkeys.PersonLine
+	if deleteAdminKeys {
+		err = f.dropKept(set, func(sshkeys.PersonLine) bool { return true })
+	} else if reply.NoOwnKey {
+		kept, err = f.currentPeople(set)
+	}
+	if err != nil {
+		return rpc.LeaveReply{}, err
+	}
+	if err := errors.Join(f.cfg.Command.Withdraw(ctx), f.cfg.Command.Conceal(ctx)); err != nil {
+		return rpc.LeaveReply{}, err
+	}
+	for _, p := range kept {
+		reply.Kept = append(reply.Kept, rpc.KeptKey{Name: p.Name, Fingerprint: sshkeys.Fingerprint(p.Key), From: p.From, Until: p.Until})
+	}
+	if len(set.Targets) > 0 {
+		reply.File = set.Targets[0].Path
+	}
+	_, err = f.put(set, sshkeys.KeptBlock(f.cfg.Cluster, kept))
+	return reply, errors.Join(err, f.removeClient(set, f.cfg.Cluster))
+}
+
+// DeleteKept deletes the lines that clusters have left behind. The machine need not be in one.
+func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	set, err := f.cfg.SSHD.Settings(ctx)
+	if err != nil {
+		return reply, false, err
+	}
+	err = f.dropKept(set, func(sshkeys.PersonLine) bool {
+		found = true
+		return true
+	})
+	return rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(set)}, found, err
+}
+
+// hasOwnKey reports whether a line that Rolekey did not write surely opens the account.
+func (f *Files) hasOwnKey(set *sshd.Settings) bool {
+	return slices.ContainsFunc(slices.Concat(set.Targets, set.Others), func(file sshkeys.File) bool {
+		text, err := readKeys(file.Path)
+		return err == nil && file.Fit() == nil && slices.ContainsFunc(sshkeys.UnrestrictedKeys(text), f.isAccepted)
+	})
+}
+
+// isAccepted reports whether sshd accepts a key, whichever of its Match lines apply.
+func (f *Files) isAccepted(k cluster.SSHKey) bool {
+	return !slices.ContainsFunc(f.cfg.SSHD.Questions(), func(q sshd.Question) bool { return !q.Answer.AcceptsKey(k) })
+}
+
+// currentPeople returns the lines of the cluster's administrators that have not expired. A line without
+// an expiry time is left out, because nothing would ever end its access.
+func (f *Files) currentPeople(set *sshd.Settings) (lines []sshkeys.PersonLine, err error) {
+	for _, file := range set.Targets {
+		text, err := readKeys(file.Path)
+		if err != nil {
+			return nil, fmt.Errorf("read the keys of the administrators: %w", err)
+		}
+		for _, p := range sshkeys.PersonLines(text, f.cfg.Cluster, f.cfg.SSHD.Zone()) {
+			known := slices.ContainsFunc(lines, func(l sshkeys.PersonLine) bool { return l.Key.Equal(p.Key) })
+			if !known && p.Until.After(f.cfg.Now()) {
+				lines = append(lines, p)
+			}
+		}
+	}
+	return lines, nil
+}
+
+// replaceKept deletes the lines that other clusters have left behind for people whom this cluster
+// lists, by name or by key. Otherwise these lines would outlast a person's removal.
+func (f *Files) replaceKept(set *sshd.Settings, people []sshkeys.Person) error {
+	if len(people) == 0 {
+		return nil
+	}
+	return f.dropKept(set, func(l sshkeys.PersonLine) bool {
+		return slices.ContainsFunc(people, func(p sshkeys.Person) bool {
+			return p.Name == l.Name || slices.ContainsFunc(p.Keys, l.Key.Equal)
+		})
+	})
+}
+
+// dropKept deletes some of the lines that other clusters have left behind.
+func (f *Files) dropKept(set *sshd.Settings, drop func(sshkeys.PersonLine) bool) error {
+	var errs []error
+	for _, file := range slices.Concat(set.Targets, set.Others) {
+		text, err := readKeys(file.Path)
+		if err != nil {
+			continue // verify reports a file that cannot be read
+		}
+		for _, id := range sshkeys.KeptClusters(text) {
+			lines := sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())
+			if rest := slices.DeleteFunc(slices.Clone(lines), drop); id != f.cfg.Cluster && len(rest) < len(lines) {
+				_, err := file.Apply(sshkeys.KeptBlock(id, rest))
+				errs = append(errs, err)
+			}
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,20 @@
+package rpc
+
+import "time"
+
+// LeaveReply tells how root can log in to a machine that has left its cluster.
+type LeaveReply struct {
+	// NoOwnKey is set if no line that others wrote in authorized_keys surely opens the account.
+	NoOwnKey bool `json:"no_own_key,omitempty"`
+	// Kept are the keys of administrators that stay in File for this reason.
+	Kept []KeptKey `json:"kept,omitempty"`
+	File string    `json:"file,omitempty"`
+}
+
+// KeptKey is an administrator's SSH key that opens a machine after it has left its cluster.
+type KeptKey struct {
+	Name        string    `json:"name"`
+	Fingerprint string    `json:"fingerprint"`
+	From        string    `json:"from,omitempty"` // "": anywhere
+	Until       time.Time `json:"until"`
+}
