@@ -38,8 +38,9 @@ CLUSTERS := internal/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos
 # same very often, so test-all runs them without the race detector.
 SLOW := ^(TestRealSSHKeys|TestG7.*SurvivesItsMaster|TestTrust(NobodyAnswers|WithNothingLeft|RenewedCertificates)|TestG7.*MasterDiesAtAnyPoint|TestRollWaitsForNobody|TestG4RevocationFitsEveryState|TestImportedUsers|TestMinorityCannotMislead|TestG3NoForgeryIsAccepted)$$
 SLOWIN := ./candmap ./masterd/jobs ./noded ./sshkeys ./tools/cli
-# Function of such lists: the packages, or with -v all others.
-packages = $(shell $(GO) list ./... | grep $(2) $(1:%=-e /%$$))
+# Function of such lists: the packages, or with -v all others. tests/systems is for test-systems alone.
+unexport ROLEKEY_SYSTEMS
+packages = $(shell $(GO) list ./... | grep -v /tests/systems | grep $(2) $(1:%=-e /%$$))
 TESTS ?= $(call packages,$(CLUSTERS),-v)
 # What make test runs with a cluster: one is founded, nodes join and change their
 # roles, and those without a role try every way in.
@@ -97,13 +98,30 @@ test-all: build .cache/bin/testsum ## Run all tests, most with the race detector
 	$(NICE) $(PLAIN) -run '$(SLOW)' $(SLOWIN) || true; $(NICE) $(PLAIN) $(call packages,$(filter-out tests/vcluster,$(UNRACED)))) \
 	<($(LAST) -run '$(HALF)' ./tests/vcluster) <($(LAST) -skip '$(HALF)' ./tests/vcluster)
 
+# Each program that test-systems needs, with Debian's package.
+SYSTEM_TOOLS := mmdebstrap:mmdebstrap systemd-nspawn:systemd-container ip:iproute2 nsenter:util-linux ssh:openssh-client \
+	rst2man:python3-docutils qemu-system-x86_64:qemu-system-x86 swtpm:swtpm setfiles:policycoreutils mke2fs:e2fsprogs
+SYSTEMS = ROLEKEY_SYSTEMS=1 $(PLAIN) -timeout 3h -p 1
+
+.PHONY: test-systems
+test-systems: .cache/bin/testsum ## As root, run the tests on older, upgraded and emulated systems, which CI leaves out.
+	@$(SSHD); { \
+	[ "$$(id -u)" = 0 ] || { echo "only root can start the systems"; exit 1; }; \
+	tools/install/need.sh $(SYSTEM_TOOLS); "$(MAKE_COMMAND)" -s deb; .cache/bin/testsum \
+	<($(SYSTEMS) -run /debian11 ./tests/firststeps ./tests/packages || true; $(SYSTEMS) ./tests/systems/...); \
+	} | tools/install/noskips.sh
+
+.PHONY: cross
+cross: ## Check that the program builds for 32-bit ARM.
+	GOARCH=arm $(BUILD) -o /dev/null ./tools/rolekey
+
 .PHONY: demo
 demo: build ## Start a cluster on this machine and show what Rolekey promises.
 	@$(SSHD); $(ALIKE) $(GO) run ./tests/demo
 
 .PHONY: e2e
 e2e: build .cache/bin/testsum ## Run the end-to-end tests alone.
-	@$(GANETI); $(SSHD); set -x; $(GO) test -json -buildvcs=false -count=1 -timeout 25m $(TESTFLAGS) ./tests/... | .cache/bin/testsum
+	@$(GANETI); $(SSHD); set -x; $(GO) test -json -buildvcs=false -count=1 -timeout 25m $(TESTFLAGS) $(filter rolekey/tests/%,$(call packages,none,-v)) | .cache/bin/testsum
 
 .PHONY: bench
 bench: build ## Measure how fast roles spread, and what the gate costs.
@@ -144,7 +162,7 @@ lint: $(LINTERS) ## Check vet, staticcheck, formatting and shell scripts.
 	$(ALIKE) .cache/bin/staticcheck ./...
 	@bad="$$(git ls-files -co --exclude-standard '*.go' | xargs -d '\n' .cache/bin/gofumpt -l)"; \
 	if [ -n "$$bad" ]; then echo "run .cache/bin/gofumpt -w on:"; echo "$$bad"; exit 1; fi
-	@for f in tools/install/*.sh .ci/run; do bash -n "$$f"; done
+	@for f in tools/install/*.sh tests/machines/*.sh .ci/run; do bash -n "$$f"; done
 
 .cache/bin/gofumpt-$(GOFUMPT_VERSION):
 	$(ALIKE) GOBIN=$(CURDIR)/.cache/bin $(GO) install mvdan.cc/gofumpt@$(GOFUMPT_VERSION)
