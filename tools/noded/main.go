@@ -28,6 +28,7 @@ import (
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/task"
 	"rolekey/noded"
+	"rolekey/tools/internal/optionrules"
 )
 
 // Exit codes.
@@ -57,6 +58,7 @@ type streams struct {
 // run executes one command line and returns the exit code.
 func run(ctx context.Context, args []string, std streams) int {
 	cmd := rootCommand(std)
+	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return optionrules.Check(c, args) }
 	cmd.SetArgs(args)
 	cmd.SetIn(std.in)
 	cmd.SetOut(std.out)
