@@ -135,7 +135,7 @@ func (a *api) setLock(r *http.Request) (any, error) {
 			return nil, badRequest(fmt.Sprintf("The unlock key cannot be used: %v", err))
 		}
 		return a.submit(r, state.LevelPeople, opcode.ClusterLock, "unlock key", map[string]string{"shared": key.Text})
-	case *body.On && !s.Lock.On && !flag(r, flagDryRun) && !a.proof.valid(body.Proof, s.Recipients(), a.now()):
+	case *body.On && !s.Lock.On && (body.Proof != "" || !flag(r, flagDryRun)) && !a.proof.valid(body.Proof, s.Recipients(), a.now()):
 		return nil, cluster.Errorf(cluster.CodeConflict, "the code proves no recipient key: it is wrong, older than %d minutes, from another master, or a recipient key was changed since", proofLife).
 			WithHint("run the command again without --proof, for another message")
 	}
