@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/pubkeys"
 	"rolekey/internal/usertext"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
@@ -68,7 +69,7 @@ func (a *app) readUsers(path string) (users []rapi.UserLine, warnings []string, 
 		return nil, nil, fmt.Errorf("read users: %w", err)
 	}
 	defer clear(text)
-	if isPrivate(string(text)) {
+	if pubkeys.IsPrivate(text) {
 		return nil, nil, usage("%s is a private key: want a file with a user on each line", path)
 	}
 	users, warnings, problems := rapi.ReadUserLines(text)
