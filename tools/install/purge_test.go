@@ -1,20 +1,27 @@
 package install
 
 import (
+	"crypto/rand"
+	"crypto/rsa"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"rolekey/cluster"
+	"rolekey/noded/sshdtest"
+	"rolekey/sshkeys"
 )
 
 const (
-	nodeKey  = `from="192.0.2.1",expiry-time="20261225014400Z" ssh-ed25519 AAAA1 rolekey:ebdf2352-27da-4181-9dbe-ae09b129648d` + "\n"
-	alice    = `expiry-time="20970123014400Z" ssh-ed25519 AAAA2 rolekey:person:alice` + "\n"
-	expired  = `expiry-time="20260123014400Z" ssh-ed25519 AAAA5 rolekey:person:carol` + "\n"
-	forever  = `ssh-ed25519 AAAA3 rolekey:person:bob` + "\n"
-	ownKey   = "ssh-rsa AAAA4 me@home\n"
-	blockOf  = " ROLEKEY 5733b0bf-33b4-44a2-b01f-bb7e0f44240e\n"
-	blockEnd = "# END" + blockOf
+	clusterID  = "5733b0bf-33b4-44a2-b01f-bb7e0f44240e"
+	blockBegin = "# BEGIN ROLEKEY " + clusterID + "\n"
+	blockEnd   = "# END ROLEKEY " + clusterID + "\n"
+	keptBegin  = blockBegin + "# ROLEKEY KEPT: this machine has left the cluster; these lines stay until they expire\n"
 )
 
 // purge runs what a purge of the Debian package does, on empty folders that only it sees. It
@@ -41,23 +48,96 @@ cat /root/.ssh/* 2>/dev/null || true
 	return string(out)
 }
 
+// leave returns what noded leave makes of authorized_keys.
+func leave(t *testing.T, keys string) string {
+	t.Helper()
+	id, err := cluster.ParseUUID(clusterID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kept := slices.DeleteFunc(sshkeys.PersonLines([]byte(keys), id, time.Local), func(l sshkeys.PersonLine) bool {
+		return !l.Until.After(time.Now()) || len(sshkeys.UnrestrictedKeys([]byte(keys))) > 0
+	})
+	left, _, err := sshkeys.Splice([]byte(keys), sshkeys.KeptBlock(id, kept))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(left)
+}
+
+func keyText(key ssh.PublicKey) string {
+	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
+}
+
+func newRSAKey(t *testing.T, bits int) string {
+	t.Helper()
+	private, err := rsa.GenerateKey(rand.Reader, bits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := ssh.NewPublicKey(&private.PublicKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return keyText(key)
+}
+
+// purgeCase is authorized_keys before and after a purge.
+type purgeCase struct{ keys, left string }
+
+func purgeCases(t *testing.T) map[string]purgeCase {
+	key := func() string { return keyText(sshdtest.NewKey(t).PublicKey()) }
+	node := `from="192.0.2.1",expiry-time="20971225014400Z" ` + key() + " rolekey:ebdf2352-27da-4181-9dbe-ae09b129648d\n"
+	alice := `from="192.0.2.0/24",expiry-time="20970123014400Z" ` + key() + " rolekey:person:alice\n"
+	expired := `expiry-time="20260123014400Z" ` + key() + " rolekey:person:carol\n"
+	forever := key() + " rolekey:person:bob\n"
+	own := key() + " me@home\n"
+	block, kept := blockBegin+node+alice+expired+forever+blockEnd, keptBegin+alice+blockEnd
+	cases := map[string]purgeCase{
+		"inside":          {blockBegin + own + alice + blockEnd, own},
+		"nodes":           {blockBegin + node + expired + blockEnd, ""},
+		"no block":        {own, own},
+		"no end":          {blockBegin + node + alice, kept},
+		"after leave":     {kept, kept},
+		"key after leave": {kept + own, own},
+	}
+	for _, usable := range []string{own, key(), " " + own, "no-pty,no-X11-forwarding " + own, "junk\n" + own, newRSAKey(t, 2048) + "\n"} {
+		cases[usable] = purgeCase{block + usable, usable}
+	}
+	for _, other := range []string{
+		"", "# mine", "#" + own, "junk\n", "ssh-rsa AAAA cut@off\n", newRSAKey(t, 1024) + "\n", forever, "cert-authority " + own,
+		`command="rrsync /srv" ` + own, `no-pty,from="10.0.0.1" ` + own, `expiry-time="20200101" ` + own, `expiry-time="20990101" ` + own,
+	} {
+		cases[other] = purgeCase{block + other, kept + other}
+	}
+	return cases
+}
+
+// TestLeaveKeepsWhatPurgeKeeps: the package's script, which runs without the program, and the
+// program follow one rule.
+func TestLeaveKeepsWhatPurgeKeeps(t *testing.T) {
+	for name, c := range purgeCases(t) {
+		if left := leave(t, c.keys); left != c.left {
+			t.Errorf("%q: left %q, want %q", name, left, c.left)
+		}
+	}
+}
+
 // TestPurgeLocksNobodyOut: of the keys that open root's account, those of the cluster go, unless
 // root has no others: then people can log in until their access expires.
 func TestPurgeLocksNobodyOut(t *testing.T) {
 	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", "/etc/systemd").Run() != nil {
 		t.Skip("SKIP: needs root, and folders of its own")
 	}
-	const recovery, file = "/var/lib/rolekey/recovery-1.age\n", "/root/.ssh/authorized_keys\n"
-	for name, c := range map[string]struct{ keys, left, said string }{
-		"others": {"# BEGIN" + blockOf + nodeKey + alice + blockEnd + ownKey, file + recovery + ownKey, ""},
-		"inside": {"# BEGIN" + blockOf + ownKey + alice + blockEnd, file + recovery + ownKey, ""},
-		"people": {"# mine\n# BEGIN" + blockOf + nodeKey + alice + expired + forever + blockEnd, file + recovery + "# mine\n" + alice, "\n  2097-01-23 alice\n"},
-		"nodes":  {"# BEGIN" + blockOf + nodeKey + expired + blockEnd, recovery, ""},
-		"none":   {ownKey, file + recovery + ownKey, ""},
-	} {
+	for name, c := range purgeCases(t) {
+		want := "/var/lib/rolekey/recovery-1.age\n" + c.left
+		if c.left != "" {
+			want = "/root/.ssh/authorized_keys\n" + want
+		}
 		said, left, _ := strings.Cut(purge(t, c.keys), "---\n")
-		if left != c.left || !strings.Contains(said, c.said) || c.said == "" && strings.Contains(said, "Root has no") {
-			t.Errorf("%s: left %q, want %q; said %q", name, left, c.left, said)
+		kept := strings.HasPrefix(c.left, keptBegin)
+		if left != want || strings.Contains(said, "\n  2097-01-23 alice SHA256:") != kept || strings.Contains(said, "Root has no") != kept {
+			t.Errorf("%q: left %q, want %q; said %q", name, left, want, said)
 		}
 	}
 }

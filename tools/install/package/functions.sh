@@ -113,12 +113,19 @@ foreign_lines() {
 	sed '/^# BEGIN ROLEKEY /,/^# END ROLEKEY /{
 		/^# BEGIN ROLEKEY /d
 		/^# END ROLEKEY /d
+		/^# ROLEKEY KEPT: /d
 		/ rolekey:[^ ]*$/d
 	}' "$1"
 }
 
-# own_keys FILE: whether authorized_keys has a key that Rolekey did not write.
-own_keys() { foreign_lines "$1" 2>/dev/null | grep -Eqv '^[[:space:]]*(#|$)'; }
+# own_keys FILE: whether authorized_keys has a key that surely lets its owner in without Rolekey.
+# The rule is that of sshkeys.UnrestrictedKeys.
+own_keys() {
+	foreign_lines "$1" 2>/dev/null | grep -v ' rolekey:[^ ]*$' |
+		grep -Ei '^[[:space:]]*((restrict|(no-)?(pty|user-rc|(agent|port|x11)-forwarding))[,[:space:]]+)*(ssh|ecdsa|sk)-' |
+		ssh-keygen -l -f - 2>/dev/null |
+		awk '$NF ~ /^\((ED25519|ECDSA)(-SK)?\)$/ || $NF == "(RSA)" && $1 >= 2048 { some = 1 } END { exit !some }'
+}
 
 say_how_to_leave() {
 	name=$(node_name)
@@ -131,6 +138,6 @@ say_how_to_leave() {
 	echo "Without Rolekey, nobody can revoke access to this machine: the cluster's keys open root's"
 	echo "account until they expire."
 	if ! own_keys /root/.ssh/authorized_keys; then
-		echo "Root has no other key here. Add one of yours to /root/.ssh/authorized_keys."
+		echo "Root has no other unrestricted key here. Add one of yours to /root/.ssh/authorized_keys."
 	fi
 }
