@@ -21,6 +21,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/internal/usertext"
 	"rolekey/rpc"
+	"rolekey/tools/internal/leavetext"
 )
 
 // maxToken limits the size of an input with an admission string.
@@ -151,7 +152,7 @@ func parseAddresses(texts []string) ([]netip.Addr, error) {
 }
 
 func leaveCommand(root *string, std streams) *cobra.Command {
-	var yes, certain bool
+	var yes, certain, deleteKeys bool
 	cmd := &cobra.Command{
 		Use:   "leave --yes",
 		Short: "Take this machine out of its cluster",
@@ -162,25 +163,30 @@ first. leave also gives up an interrupted init or join.
 
 A master candidate has a copy of the cluster's state. If the newest map that this
 node can get lists it as a candidate, leave says what would be lost and does nothing.
---yes-do-it destroys it all the same.`,
+--yes-do-it destroys it all the same.
+
+` + leavetext.Help,
 		Example: `  noded leave --yes    # after gnt-node remove on the master`,
 		Args:    arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes && !certain {
 				return fmt.Errorf("leave destroys this node's keys: %w; give --yes", errDeclined)
 			}
-			err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalLeave, rpc.LeaveRequest{Certain: certain}, nil)
+			var left rpc.LeaveReply
+			err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalLeave, rpc.LeaveRequest{Certain: certain, DeleteAdminKeys: deleteKeys}, &left)
 			if cluster.CodeOf(err) == cluster.CodeConflict {
 				return fmt.Errorf("%w: %w", errDeclined, err)
 			}
 			if err == nil {
 				fmt.Fprintln(std.out, "This machine has left its cluster.")
+				fmt.Fprint(std.err, leavetext.Warning(left))
 			}
 			return err
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm")
 	cmd.Flags().BoolVar(&certain, "yes-do-it", false, "confirm, also if this node is a master candidate and its copy of the cluster's state is lost")
+	cmd.Flags().BoolVar(&deleteKeys, leavetext.Option, false, leavetext.OptionHelp)
 	return cmd
 }
 
