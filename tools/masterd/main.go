@@ -46,7 +46,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 
 func command(stdout, stderr io.Writer) *cobra.Command {
 	var root string
-	var check, version bool
+	var check, version, helper bool
 	cmd := &cobra.Command{
 		Use:           "masterd",
 		Short:         "Run Rolekey's master daemon",
@@ -59,7 +59,14 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 				_, err := fmt.Fprintln(stdout, "masterd (Rolekey)", buildinfo.Version())
 				return err
 			}
-			cfg, err := configure(root)
+			at, err := findRoot(root)
+			if err != nil {
+				return err
+			}
+			if helper && !check {
+				return serveTPM(cmd.Context(), at)
+			}
+			cfg, err := configure(at)
 			if err != nil || check {
 				return err
 			}
@@ -71,18 +78,22 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	cmd.Flags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "work below this folder instead of / (ROLEKEY_ROOT)")
 	cmd.Flags().BoolVarP(&version, "version", "v", false, "version for masterd") // cobra's makes the program larger
 	cmd.Flags().BoolVar(&check, "check-config", false, "read the configuration, report errors, and exit")
+	cmd.Flags().BoolVar(&helper, "tpm-helper", false, "seal or unseal the lock key once for the daemon; rolekey-tpm.socket runs this")
 	return cmd
 }
 
-func configure(root string) (masterd.Config, error) {
-	at := paths.Layout{}
-	if root != "" {
-		abs, err := filepath.Abs(root)
-		if err != nil {
-			return masterd.Config{}, fmt.Errorf("find root folder: %w", err)
-		}
-		at.Root = abs
+func findRoot(root string) (paths.Layout, error) {
+	if root == "" {
+		return paths.Layout{}, nil
 	}
+	abs, err := filepath.Abs(root)
+	if err != nil {
+		return paths.Layout{}, fmt.Errorf("find root folder: %w", err)
+	}
+	return paths.Layout{Root: abs}, nil
+}
+
+func configure(at paths.Layout) (masterd.Config, error) {
 	cfg, err := masterd.LoadConfig(at)
 	cfg.Credentials = os.Getenv("CREDENTIALS_DIRECTORY") // systemd sets it
 	return cfg, err
