@@ -18,6 +18,8 @@ import (
 var (
 	ErrLockTypo    = errors.New("this is not a complete lock key: a character is wrong, missing or too many")
 	ErrLockForeign = errors.New("this lock key is for another node")
+	// ErrLockShort comes with ErrLockTypo if the text may be the beginning of a lock key.
+	ErrLockShort = errors.New("it is too short")
 )
 
 // A lock key as text is the title, the beginning of the node's UUID, and key and
@@ -51,22 +53,49 @@ func ParseLockKey(text []byte, ctx Context) (LockKey, error) {
 		text = decoded
 	}
 	body, ok := strings.CutPrefix(lockLetters(usertext.Word(text)), lockLetters(lockTitle))
-	if !ok || len(body) < 2*lockNode {
-		return LockKey{}, fmt.Errorf("%w; it begins with %q", ErrLockTypo, lockTitle)
+	if !ok {
+		return LockKey{}, fmt.Errorf("%w; %s", ErrLockTypo, describeOther(text))
+	}
+	if err := checkLockLetters(body); err != nil {
+		return LockKey{}, fmt.Errorf("%w; %w", ErrLockTypo, err)
 	}
 	node, err := hex.DecodeString(body[:2*lockNode])
 	if err != nil {
 		return LockKey{}, ErrLockTypo
 	}
-	body = body[2*lockNode:]
-	b, err := lockBase32.DecodeString(body) // ignores one more letter at the end
-	if err != nil || len(body) != lockBase32.EncodedLen(keySize+lockSum) || !bytes.Equal(b[keySize:], lockChecksum(node, b[:keySize])) {
-		return LockKey{}, ErrLockTypo
+	b, err := lockBase32.DecodeString(body[2*lockNode:])
+	if err != nil || !bytes.Equal(b[keySize:], lockChecksum(node, b[:keySize])) {
+		return LockKey{}, fmt.Errorf("%w; the length is right, but the checksum is not", ErrLockTypo)
 	}
 	if !bytes.Equal(node, ctx.Node[:lockNode]) {
 		return LockKey{}, fmt.Errorf("%w: the UUID of that node begins with %x, and that of this node with %x", ErrLockForeign, node, ctx.Node[:lockNode])
 	}
 	return LockKey{cluster.NewSecret(b[:keySize])}, nil
+}
+
+// describeOther says what a text is that people mistake for a lock key. It quotes none of it.
+func describeOther(text []byte) string {
+	switch upper := bytes.ToUpper(text); {
+	case bytes.Contains(upper, []byte("AGE-SECRET-KEY-")), bytes.Contains(upper, []byte("PRIVATE KEY")):
+		return "it is a private key, which decrypts the lock key: gnt-cluster unlock NODE --identity FILE"
+	case bytes.Contains(upper, []byte("-----BEGIN ")):
+		return "it is still encrypted: decrypt it with age -d or gpg -d"
+	}
+	return fmt.Sprintf("a lock key begins with %q", lockTitle)
+}
+
+// checkLockLetters checks the alphabet and the length of what follows the title.
+func checkLockLetters(body string) error {
+	want := 2*lockNode + lockBase32.EncodedLen(keySize+lockSum)
+	switch at := strings.IndexFunc(body, func(r rune) bool { return !strings.ContainsRune(lockAlphabet, r) }); {
+	case at >= 0:
+		return fmt.Errorf("character %d after %q, not counting hyphens, occurs in no lock key", at+1, lockTitle)
+	case len(body) < want:
+		return fmt.Errorf("%w by %d character(s)", ErrLockShort, want-len(body))
+	case len(body) > want:
+		return fmt.Errorf("it is too long by %d character(s)", len(body)-want)
+	}
+	return nil
 }
 
 func lockChecksum(node, key []byte) []byte {
