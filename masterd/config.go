@@ -19,6 +19,7 @@ import (
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
 	"rolekey/internal/strictoml"
+	"rolekey/internal/tpm"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/lock"
 	"rolekey/masterd/rapiserver"
@@ -55,13 +56,10 @@ type Config struct {
 func (c *Config) lock() lock.Config {
 	l := lock.Config{Paths: c.Paths, InMemory: c.InMemory, Step: c.Crash, Log: c.Log.Named("lock")}
 	if c.Credentials != "" {
-		l.Credential = filepath.Join(c.Credentials, lockCredential)
+		l.Credential = filepath.Join(c.Credentials, tpm.CredentialName)
 	}
 	return l
 }
-
-// lockCredential is the name of the lock key among the credentials of masterd's unit.
-const lockCredential = "rolekey-lock"
 
 // withDefaults replaces empty fields by what this machine offers.
 func (c Config) withDefaults() Config {

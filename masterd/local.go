@@ -29,6 +29,8 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEvictions, d.evictions)
 	rpc.HandleLocal(top, http.MethodGet, rpc.LocalUnlock, d.sealedKeys)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalUnlock, d.unlock)
+	rpc.HandleLocal(top, http.MethodGet, rpc.LocalEnrollTPM, d.checkEnrollable)
+	rpc.HandleLocal(top, http.MethodPost, rpc.LocalEnrollTPM, d.enrollTPM)
 	top.Handle("/", d.rootAPI())
 	return top
 }

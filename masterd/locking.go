@@ -22,16 +22,20 @@ const lockRound = 5 * time.Second
 // have taken access away, and the nodes enforce that first.
 const lockRest = 500 * time.Millisecond
 
+// trialLimit is how long an answer waits for the TPM. It is below the time that verify waits.
+const trialLimit = 3 * time.Second
+
 // followLock keeps the keyring locked as the replicated state says. While nobody leads, it
 // finds out which voters are locked.
 func (m *candidate) followLock(ctx context.Context) error {
 	var done *rpc.LockOrder
+	var doneTPM rpc.TPMStatus // the end of an enrollment changes the lock key, too
 	for {
-		changed := m.node.Watch()
-		if s, err := m.known(); err == nil && (done == nil || !reflect.DeepEqual(jobs.LockOrder(s), *done)) {
+		changed, credential := m.node.Watch(), m.d.tpm.State().Status
+		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(jobs.LockOrder(s), *done)) {
 			_ = task.Pause(ctx, lockRest) // lock says if ctx has ended
 			if o, err := m.lock(ctx); err == nil {
-				done = &o
+				done, doneTPM = &o, credential
 			} else if ctx.Err() == nil {
 				m.log.Error("the keyring is not locked as the cluster wants; trying again", zap.Error(err))
 			}
@@ -85,10 +89,21 @@ func (m *candidate) awaitLock(ctx context.Context, r rpc.LockRequest) (rpc.LockR
 		s, err := m.known()
 		if err == nil && s.Lock.Generation >= r.Generation {
 			o, err := m.lock(ctx)
-			return rpc.LockReply{Generation: o.Generation, On: o.On, Recipients: m.d.vault.Unlockers()}, err
+			reply := rpc.LockReply{Generation: o.Generation, On: o.On, Recipients: m.d.vault.Unlockers()}
+			if err == nil && o.On {
+				reply.TPM = m.tryCredential(ctx)
+			}
+			return reply, err
 		}
 		if awaitChange(ctx, changed) != nil {
 			return rpc.LockReply{}, cluster.Errorf(cluster.CodeUnavailable, "this candidate has not heard yet how to lock its keyring").WithHint("try again in a moment")
 		}
 	}
+}
+
+// tryCredential finds out whether the TPM would unlock this candidate.
+func (m *candidate) tryCredential(ctx context.Context) rpc.TPMState {
+	ctx, cancel := context.WithTimeout(ctx, trialLimit)
+	defer cancel()
+	return m.d.tpm.Report(ctx)
 }

@@ -17,6 +17,7 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/task"
+	"rolekey/masterd/lock"
 	"rolekey/masterd/peers"
 	"rolekey/masterd/recovery"
 	"rolekey/masterd/standing"
@@ -34,6 +35,7 @@ type Daemon struct {
 	log      *zap.Logger
 	audit    *audit.Log
 	vault    *vault.Vault
+	tpm      *lock.Enrollment
 	recovery *recovery.Recovery
 	noded    *standing.Follower // what noded says about this node
 
@@ -53,9 +55,13 @@ type Daemon struct {
 func New(cfg Config) *Daemon {
 	cfg = cfg.withDefaults()
 	d := &Daemon{
-		cfg: cfg, log: cfg.Log, vault: vault.NewWith(cfg.lock()),
+		cfg: cfg, log: cfg.Log,
 		changed: make(chan struct{}, 1), using: make(chan struct{}, 1), fatalErr: make(chan error, 1),
 	}
+	locks := cfg.lock()
+	d.tpm = lock.NewEnrollment(locks, d.noteUnsealed)
+	locks.Enrollment = d.tpm
+	d.vault = vault.NewWith(locks)
 	d.recovery = recovery.New(recovery.Config{
 		Paths: cfg.Paths, Vault: d.vault, Now: cfg.Now, Crash: cfg.Crash, Log: d.log, LocalAddr: cfg.bindAddress(), Dial: cfg.Dial,
 	})
@@ -85,6 +91,7 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 		return rpc.ServeLocal(ctx, l, d.localRoutes())
 	})
 	g.Go("role", d.follow)
+	g.Go("tpm", d.tpm.Run)
 	g.Go("fatal", func(ctx context.Context) error {
 		select {
 		case err := <-d.fatalErr:

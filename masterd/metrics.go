@@ -8,13 +8,16 @@ import (
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/pki"
+	"rolekey/rpc"
 )
 
-// The metrics that only masterd has. Except for the first two, they exist only while the
+// The metrics that only masterd has. Except for the first four, they exist only while the
 // node is a candidate.
 var (
 	metricCandidate = monitor.Gauge("rolekey_candidate", "Whether masterd takes part as a candidate.")
 	metricLocked    = monitor.Gauge("rolekey_locked", "Whether this candidate waits for somebody to unlock its keys.")
+	metricEnrolled  = monitor.Gauge("rolekey_tpm_enrolled", "Whether this candidate is meant to unlock itself with its TPM.")
+	metricStale     = monitor.Gauge("rolekey_tpm_stale", "Whether this candidate is enrolled, but its TPM would not unlock it.")
 	metricMaster    = monitor.Gauge("rolekey_master", "Whether this node is the master in office.")
 	metricRaftState = monitor.Gauge("rolekey_raft_state", "1 for the state that raft is in.", "state")
 	metricTerm      = monitor.Gauge("rolekey_raft_term", "Raft's term.")
@@ -31,7 +34,7 @@ var (
 )
 
 var metricDescs = []monitor.Desc{
-	metricCandidate, metricLocked, metricMaster, metricRaftState, metricTerm, metricLast, metricCommit, metricApplied, metricVoters, metricLeader, metricConfirmed,
+	metricCandidate, metricLocked, metricEnrolled, metricStale, metricMaster, metricRaftState, metricTerm, metricLast, metricCommit, metricApplied, metricVoters, metricLeader, metricConfirmed,
 	metricLevel, metricNodes, metricUnacked, metricJobs,
 }
 
@@ -64,6 +67,9 @@ func (d *Daemon) collect(add monitor.Add) {
 	m, err := d.running()
 	add(metricCandidate, monitor.Bool(err == nil))
 	add(metricLocked, monitor.Bool(d.locked()))
+	credential := d.tpm.State()
+	add(metricEnrolled, monitor.Bool(credential.Status == rpc.TPMUnlocks || credential.Broken()))
+	add(metricStale, monitor.Bool(credential.Broken()))
 	if err != nil {
 		return
 	}

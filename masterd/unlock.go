@@ -2,6 +2,7 @@ package masterd
 
 import (
 	"context"
+	"errors"
 
 	"go.uber.org/zap"
 
@@ -25,7 +26,7 @@ func (d *Daemon) unopened(self *standing.Node, err error) {
 	d.problem = err
 	d.mu.Unlock()
 	switch {
-	case known:
+	case known, errors.Is(err, lock.ErrUnsealing):
 	case locked:
 		d.log.Warn(err.Error(), zap.String("hint", cluster.HintOf(err)))
 	default:
@@ -73,4 +74,51 @@ func (d *Daemon) unlock(ctx context.Context, r *rpc.UnlockRequest) (any, error) 
 	}
 	d.poke() // the candidate may be about to note that it is locked
 	return reply, nil
+}
+
+// noteUnsealed starts the candidate if the TPM has yielded its key, or has it note that it is locked.
+func (d *Daemon) noteUnsealed(fits bool) {
+	if fits {
+		d.log.Info("unlocked by the TPM")
+		d.setProblem(nil)
+	}
+	d.poke()
+}
+
+// checkEnrollable returns why this node has no lock key to seal.
+func (d *Daemon) checkEnrollable(context.Context, *struct{}) (any, error) {
+	self := d.noded.Node()
+	if self == nil {
+		_, err := d.running() // says why
+		return nil, err
+	}
+	if !self.Listed() {
+		return nil, cluster.Errorf(cluster.CodeConflict, "this node is no master candidate, so it has no lock key").
+			WithHint("on the master: gnt-node modify --master-candidate=yes %s", self.Name())
+	}
+	err := d.vault.Open(seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation})
+	if cluster.CodeOf(err) == cluster.CodeLocked {
+		return nil, lock.Locked(self.Name())
+	}
+	if err != nil {
+		return nil, err
+	}
+	ring := d.vault.Keyring()
+	if ring == nil {
+		return nil, errStarting
+	}
+	if _, locked := ring.Locked(); !locked {
+		return nil, lock.ErrNoLockKey
+	}
+	return nil, nil
+}
+
+// enrollTPM seals the lock key with the TPM.
+func (d *Daemon) enrollTPM(ctx context.Context, _ *struct{}) (any, error) {
+	_, err := d.checkEnrollable(ctx, nil)
+	if err == nil {
+		err = d.tpm.Enroll(ctx)
+	}
+	d.audit.Write(audit.Event{Act: audit.EnrollTPM, Caller: audit.CallerOf(ctx), Target: string(d.nodeName())}.Of(err))
+	return nil, err
 }

@@ -12,7 +12,29 @@ type LockReply struct {
 	Generation uint64   `json:"generation"`
 	On         bool     `json:"on"`
 	Recipients []string `json:"recipients"` // names of those who can unlock it
+	TPM        TPMState `json:"tpm,omitzero"`
 }
+
+// TPMState says whether a candidate unlocks itself after a reboot. It is zero for one that is not
+// enrolled.
+type TPMState struct {
+	Status  TPMStatus `json:"status"`
+	Problem string    `json:"problem,omitempty"`
+}
+
+// TPMStatus is the result of a trial decryption of a candidate's credential.
+type TPMStatus string
+
+// The results of a trial decryption.
+const (
+	TPMUnlocks  TPMStatus = "unlocks"
+	TPMStale    TPMStatus = "stale"     // the credential does not yield the lock key
+	TPMNoHelper TPMStatus = "no_helper" // there is a credential, but nothing decrypts it
+	TPMUnknown  TPMStatus = "unknown"   // without a Problem: the TPM is still working
+)
+
+// Broken reports whether the candidate is enrolled, but would stay locked after a reboot.
+func (s TPMState) Broken() bool { return s.Status == TPMStale || s.Status == TPMNoHelper }
 
 // LockOrder says how a candidate locks its keyring.
 type LockOrder struct {
@@ -30,6 +52,10 @@ type LockRecipient struct {
 // LocalUnlock is the path at which masterd is unlocked: GET ?name=NAME -> SealedLockKeys,
 // POST UnlockRequest -> UnlockReply.
 const LocalUnlock = "/local/v1/unlock"
+
+// LocalEnrollTPM is the path at which masterd seals its lock key with the TPM: POST. GET only
+// checks that it has a lock key. Neither has a body.
+const LocalEnrollTPM = "/local/v1/enroll-tpm"
 
 // SealedLockKeys are encrypted copies of the key that unlocks a candidate.
 type SealedLockKeys struct {

@@ -64,6 +64,7 @@ const (
 	Backup           Act = "backup"
 	Restore          Act = "restore"
 	Unlock           Act = "unlock" // somebody brings the key of a locked candidate
+	EnrollTPM        Act = "enroll_tpm"
 )
 
 // Outcome is the result of an act.

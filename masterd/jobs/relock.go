@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
@@ -77,10 +78,11 @@ func (r *run) lockedAll(ctx context.Context) map[cluster.NodeID]error {
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	var names []string
-	for _, n := range s.Candidates() {
+	credentials := make([]rpc.TPMState, len(s.Candidates()))
+	for i, n := range s.Candidates() {
 		all.Go(func() {
-			err := r.locked(ctx, n, rpc.LockRequest{Generation: s.Lock.Generation, On: s.Lock.On})
-			if err == nil {
+			reply, err := r.locked(ctx, n, rpc.LockRequest{Generation: s.Lock.Generation, On: s.Lock.On})
+			if credentials[i] = reply.TPM; err == nil {
 				return
 			}
 			mu.Lock()
@@ -95,14 +97,25 @@ func (r *run) lockedAll(ctx context.Context) map[cluster.NodeID]error {
 		what = "data keys: unlocked"
 	}
 	r.toldOf(what, len(s.Candidates()), names)
+	r.warnOfCredentials(s.Candidates(), credentials)
 	return missed
 }
 
+// warnOfCredentials names the candidates whose TPM has not followed a change of the lock key.
+func (r *run) warnOfCredentials(nodes []*state.Node, credentials []rpc.TPMState) {
+	for i, n := range nodes {
+		if credentials[i].Broken() {
+			r.say(fmt.Sprintf(" - WARNING: The TPM of node %s does not unlock it, so it stays locked after the next reboot: %.300s. "+
+				"On that node: gnt-cluster unlock --enroll-tpm", n.Name, safetext.Line(credentials[i].Problem)))
+		}
+	}
+}
+
 // locked waits until the keyring of one candidate follows the state.
-func (r *run) locked(ctx context.Context, n *state.Node, req rpc.LockRequest) error {
+func (r *run) locked(ctx context.Context, n *state.Node, req rpc.LockRequest) (rpc.LockReply, error) {
 	c, ok := r.c.(verify.Locker)
 	if !ok {
-		return errors.New("this master cannot ask candidates for their locks")
+		return rpc.LockReply{}, errors.New("this master cannot ask candidates for their locks")
 	}
 	for end := time.Now().Add(keyPatience); ; {
 		reply, err := c.Lock(ctx, n.UUID, req)
@@ -114,12 +127,12 @@ func (r *run) locked(ctx context.Context, n *state.Node, req rpc.LockRequest) er
 			err = shutOut(r.c.State(), reply)
 		}
 		if err == nil || !mayPass(err) || !time.Now().Before(end) {
-			return r.orLocked(ctx, n, err)
+			return reply, r.orLocked(ctx, n, err)
 		}
 		select {
 		case <-time.After(keyPause):
 		case <-ctx.Done():
-			return err
+			return reply, err
 		}
 	}
 }

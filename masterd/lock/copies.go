@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -99,7 +100,7 @@ func encrypt(r rpc.LockRecipient, key cluster.Secret) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return recipients.Encrypt([]recipients.Recipient{to}, key)
+	return recipients.Encrypt([]recipients.Recipient{to.At(time.Now())}, key)
 }
 
 // isName reports whether a name can be that of a copy.

@@ -3,6 +3,7 @@ package lock
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"rolekey/internal/atomicfile"
 	"rolekey/rpc"
@@ -42,17 +43,21 @@ func (l *Lock) lock(ring *seal.Keyring, o rpc.LockOrder) error {
 	id, locked := ring.Locked()
 	dir := l.cfg.Paths.UnlockDir()
 	ix := readIndex(dir)
-	if !locked || ix.Lock != id.String() || ix.Generation != o.Generation || ix.excludes(o) {
+	if !locked || ix.Lock != id.String() || ix.Generation != o.Generation || ix.excludes(o) || l.hasLeftTPM() {
 		return l.renew(ring, o)
 	}
 	if err := l.addCopies(dir, l.key, ring.Context(), ix, o); err != nil {
+		return err
+	}
+	l.cfg.Enrollment.track(ring.Context(), id, l.key)
+	if err := l.markSealed(dir); err != nil {
 		return err
 	}
 	return l.keep(ring.Context(), l.key)
 }
 
 // renew makes a lock key. Its copies are on disk before the keyring is locked with it, and
-// those of the key before it remain until then.
+// those of the key before it remain until then. The same holds for the TPM's credential.
 func (l *Lock) renew(ring *seal.Keyring, o rpc.LockOrder) error {
 	dir := l.cfg.Paths.NextUnlockDir()
 	if err := l.cfg.Step("make folder"); err != nil {
@@ -71,8 +76,32 @@ func (l *Lock) renew(ring *seal.Keyring, o rpc.LockOrder) error {
 	if err := l.keep(ring.Context(), l.key, next); err != nil {
 		return err
 	}
+	if err := l.cfg.Enrollment.addNext(ring.Context(), l.key, next); err != nil {
+		return err
+	}
+	if err := l.markSealed(dir); err != nil {
+		return err
+	}
 	l.next = next
 	return l.relock(ring)
+}
+
+// sealedName is an empty file in a folder of copies, if the TPM may have sealed their lock key.
+const sealedName = ".tpm"
+
+func (l *Lock) markSealed(dir string) error {
+	path := filepath.Join(dir, sealedName)
+	if enrolled, _ := l.cfg.Enrollment.isEnrolled(); !enrolled || atomicfile.Exists(path) {
+		return nil
+	}
+	return l.write(path, nil)
+}
+
+// hasLeftTPM reports whether the lock key must change because the enrollment has ended. The removed
+// credential may remain in free blocks of the disk, and the TPM would decrypt it.
+func (l *Lock) hasLeftTPM() bool {
+	enrolled, known := l.cfg.Enrollment.isEnrolled()
+	return known && !enrolled && atomicfile.Exists(filepath.Join(l.cfg.Paths.UnlockDir(), sealedName))
 }
 
 // relock locks the keyring with the next key, whose copies then replace those before.
@@ -84,6 +113,7 @@ func (l *Lock) relock(ring *seal.Keyring) error {
 		return err
 	}
 	l.key = l.next
+	l.cfg.Enrollment.track(ring.Context(), l.key.ID(), l.key)
 	if err := l.adopt(l.key.ID()); err != nil || l.key.IsZero() {
 		return err
 	}

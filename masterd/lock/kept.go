@@ -27,12 +27,7 @@ func (l *Lock) keep(ctx seal.Context, keys ...seal.LockKey) error {
 		}
 		return nil
 	}
-	var text []byte
-	for _, key := range keys {
-		if !key.IsZero() {
-			text = append(append(text, key.Text(ctx).Reveal()...), '\n')
-		}
-	}
+	text := formatKeys(ctx, keys)
 	defer clear(text)
 	if old, err := atomicfile.ReadPlain(path, maxKept); err == nil && bytes.Equal(old, text) {
 		return nil
@@ -43,30 +38,40 @@ func (l *Lock) keep(ctx seal.Context, keys ...seal.LockKey) error {
 	return atomicfile.Write(path, text, atomicfile.Derived(0o600))
 }
 
-// kept returns the lock keys that this machine has in memory. A key that is not for this node
-// is left out.
-func (l *Lock) kept(ctx seal.Context) (keys []seal.LockKey) {
-	for _, path := range []string{l.cfg.Credential, l.cfg.Paths.LockKey()} {
-		if path == "" {
-			continue
+// formatKeys returns lock keys as text, one on each line.
+func formatKeys(ctx seal.Context, keys []seal.LockKey) (text []byte) {
+	for _, key := range keys {
+		if !key.IsZero() {
+			text = append(append(text, key.Text(ctx).Reveal()...), '\n')
 		}
-		text, err := atomicfile.ReadPlain(path, maxKept)
-		if err != nil {
-			continue // there is none, or somebody must unlock this node
+	}
+	return text
+}
+
+// parseKeys returns the lock keys in the lines of a text. It leaves out those of other nodes.
+func parseKeys(ctx seal.Context, text []byte) (keys []seal.LockKey) {
+	for line := range bytes.Lines(text) {
+		if key, err := seal.ParseLockKey(line, ctx); err == nil {
+			keys = append(keys, key)
 		}
-		for line := range bytes.Lines(text) {
-			if key, err := seal.ParseLockKey(line, ctx); err == nil {
-				keys = append(keys, key)
-			}
-		}
-		clear(text)
 	}
 	return keys
+}
+
+// readKeys returns the lock keys in a file in memory.
+func readKeys(ctx seal.Context, path string) []seal.LockKey {
+	text, err := atomicfile.ReadPlain(path, maxKept)
+	if err != nil {
+		return nil // there is none, or somebody must unlock this node
+	}
+	defer clear(text)
+	return parseKeys(ctx, text)
 }
 
 // Forget removes the open lock key.
 func (l *Lock) Forget() error {
 	l.key, l.next = seal.LockKey{}, seal.LockKey{}
+	l.cfg.Enrollment.track(seal.Context{}, seal.KeyID{}, l.key)
 	path := l.cfg.Paths.LockKey()
 	return errors.Join(atomicfile.Remove(atomicfile.TempName(path)), atomicfile.Remove(path))
 }

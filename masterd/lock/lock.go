@@ -3,7 +3,7 @@
 // The lock key is random, and other on each candidate. The folder beside the keyring has a
 // copy of it for each person who may unlock the candidate, encrypted to that person's public
 // key. The open key is also kept in a file in memory. So masterd can be restarted without a
-// person, but after a reboot somebody must unlock it.
+// person, but after a reboot somebody must unlock it, unless its TPM does; see Enrollment.
 //
 // A change of the lock can be interrupted at any moment. Then the keyring opens with the key
 // whose copies are there, and Follow completes the change.
@@ -12,6 +12,7 @@ package lock
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.uber.org/zap"
 
@@ -28,6 +29,7 @@ type Config struct {
 	InMemory   func(dir string) bool // whether a folder is lost with a reboot; nil: as the kernel says
 	Step       func(step string) error
 	Log        *zap.Logger
+	Enrollment *Enrollment // nil: the TPM is not used
 }
 
 // Lock opens and locks one keyring. Its methods must not be called concurrently.
@@ -40,7 +42,9 @@ type Lock struct {
 }
 
 // New returns the lock of the keyring in cfg.Paths. It reads no file.
-func New(cfg Config) *Lock {
+func New(cfg Config) *Lock { return &Lock{cfg: cfg.withDefaults()} }
+
+func (cfg Config) withDefaults() Config {
 	if cfg.InMemory == nil {
 		cfg.InMemory = inMemory
 	}
@@ -50,7 +54,7 @@ func New(cfg Config) *Lock {
 	if cfg.Log == nil {
 		cfg.Log = zap.NewNop()
 	}
-	return &Lock{cfg: cfg}
+	return cfg
 }
 
 // Locked returns the error for a candidate that waits for somebody to unlock it.
@@ -63,8 +67,12 @@ func Locked(node cluster.Name) *cluster.Error {
 		WithHint("on your workstation: gnt-cluster unlock %s --identity FILE", name)
 }
 
+// ErrUnsealing means that it is not yet known whether the TPM unlocks this node. Open returns
+// no other error with its code.
+var ErrUnsealing = cluster.Errorf(cluster.CodeUnavailable, "it is asking the TPM for its lock key").WithHint("try again in a moment")
+
 // Open opens the keyring. If it is locked and this machine has no key for it, the code of
-// the error is CodeLocked.
+// the error is CodeLocked, or the error is ErrUnsealing.
 func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 	path := l.cfg.Paths.Keyring()
 	id, _, err := seal.LockID(path)
@@ -72,20 +80,31 @@ func (l *Lock) Open(ctx seal.Context) (*seal.Keyring, error) {
 		return nil, err
 	}
 	var fits seal.LockKey
-	for _, key := range append(l.kept(ctx), l.key) {
+	unsealed, pending := l.cfg.Enrollment.listUnsealed()
+	for _, key := range slices.Concat(unsealed, readKeys(ctx, l.cfg.Credential), readKeys(ctx, l.cfg.Paths.LockKey()), []seal.LockKey{l.key}) {
 		if key.ID() == id {
 			fits = key
 		}
 	}
 	ring, err := seal.OpenLocked(path, ctx, fits)
 	if errors.Is(err, seal.ErrLocked) {
+		l.cfg.Enrollment.track(ctx, id, fits)
+		if pending {
+			return nil, ErrUnsealing
+		}
 		l.warnOfCredential()
 		return nil, Locked("")
 	}
-	if err == nil {
-		l.key = fits
+	if err != nil {
+		return nil, err
 	}
-	return ring, err
+	l.key = fits
+	// masterd may have ended in the middle of a change. The credential keeps the key before this
+	// one until no power cut can bring back the keyring before this one.
+	if fits.IsZero() || atomicfile.SyncDir(l.cfg.Paths.MasterdDir()) == nil {
+		l.cfg.Enrollment.track(ctx, id, fits)
+	}
+	return ring, nil
 }
 
 // warnOfCredential logs, once, that the service manager has a key of an earlier lock.

@@ -43,6 +43,7 @@ type field struct {
 	report  Report
 
 	lockErrs  map[cluster.NodeID]error // of Lock
+	tpm       map[cluster.NodeID]rpc.TPMState
 	strangers func(from cluster.NodeID, r *rpc.ProbeReply) error
 	loginsAt  func(from cluster.NodeID, to rpc.SSHTarget) string // used instead of logins, if set
 	gullible  map[cluster.NodeID]bool                            // accept all calls

@@ -38,6 +38,7 @@ func (c *check) locks(ctx context.Context) {
 		return
 	}
 	replies := c.askLocks(ctx)
+	c.tellEnrolled(replies)
 	for _, n := range c.s.Candidates() {
 		a, answers := c.answers[n.UUID]
 		switch reply, err := replies[n.UUID].LockReply, replies[n.UUID].err; {
@@ -57,6 +58,7 @@ func (c *check) locks(ctx context.Context) {
 		default:
 			c.unreached(n, usable, reply)
 		}
+		c.checkEnrollment(n, replies[n.UUID].TPM)
 	}
 }
 
@@ -80,10 +82,7 @@ func (c *check) unreached(n *state.Node, usable []string, reply rpc.LockReply) {
 // the names of those that can be used.
 func (c *check) recipients() (usable []string) {
 	for _, r := range c.s.Recipients() {
-		key, err := recipients.Parse(r.Key)
-		if err == nil {
-			err = key.Usable(c.now)
-		}
+		key, err := recipients.Load(r.Key, c.now)
 		a := c.s.Admin(r.Name)
 		another := fmt.Sprintf("gnt-cluster admin modify %s --recipient KEY", r.Name)
 		if a == nil {

@@ -21,7 +21,7 @@ func (f *field) Lock(_ context.Context, node cluster.NodeID, r rpc.LockRequest) 
 	if err := f.lockErrs[node]; err != nil {
 		return rpc.LockReply{}, err
 	}
-	reply := rpc.LockReply{Generation: r.Generation, On: r.On}
+	reply := rpc.LockReply{Generation: r.Generation, On: r.On, TPM: f.tpm[node]}
 	for _, to := range f.lab.S.Recipients() {
 		reply.Recipients = append(reply.Recipients, to.Name)
 	}

@@ -4,22 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
 	"rolekey/internal/keyboard"
+	"rolekey/internal/usertext"
 	"rolekey/rpc"
+	"rolekey/seal"
 )
 
 func (a *app) unlockCommand() *cobra.Command {
 	var sealed string
+	var enroll bool
 	var u unlocker
 	cmd := &cobra.Command{
-		Use:   "unlock {NODE... [--identity FILE] [--as NAME] | --sealed NAME | -}",
+		Use:   "unlock {NODE... [--identity FILE] [--as NAME] | --sealed NAME | - | --enroll-tpm [NODE...]}",
 		Short: "Unlock master candidates after a reboot",
 		Long: `Unlocks the master candidates NODE, one after another. Run it on your workstation: it
 needs no daemon, but ssh, and root's access to the nodes. It fetches each node's lock
@@ -27,16 +30,28 @@ key, which is encrypted to the cluster's administrators, decrypts it here with y
 private key, and sends it back. --identity is your age identity or ssh private key.
 Without it, gpg decrypts.
 
-The other two forms run on the locked node itself, as root. --sealed prints the
+The next two forms run on the locked node itself, as root. --sealed prints the
 encrypted lock key, and - reads the decrypted one from standard input. So any program
 can decrypt it.
 
-Exit codes: 0 all nodes are unlocked; 1 at least one is not.`,
+--enroll-tpm makes candidates unlock themselves with their TPM: the nodes NODE through
+ssh, or this node. They must be unlocked. Each one seals its lock key, decrypts it on
+trial, and does the same with every later key. To end that, remove the file
+/etc/credstore.encrypted/rolekey-lock on the node.
+
+Exit codes: 0 all nodes are unlocked, or enrolled; 1 at least one is not.`,
 		Example: `  gnt-cluster unlock node1.example.com node2.example.com --identity ~/.ssh/id_ed25519
-  ssh root@node1 gnt-cluster unlock --sealed alice | gpg -d | ssh root@node1 gnt-cluster unlock -`,
+  ssh root@node1 gnt-cluster unlock --sealed alice | gpg -d | ssh root@node1 gnt-cluster unlock -
+  gnt-cluster unlock --enroll-tpm node1.example.com node2.example.com`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			alone := u == unlocker{}
 			switch {
+			case enroll && (!alone || cmd.Flags().Changed("sealed") || slices.Contains(args, "-")):
+				return misused(cmd, args, "--enroll-tpm takes only the names of nodes. Unlock them first, with a command of its own")
+			case enroll && len(args) == 0:
+				return a.enrollTPM(cmd.Context())
+			case enroll:
+				return a.enrollNodes(cmd.Context(), args)
 			case cmd.Flags().Changed("sealed") && alone && len(args) == 0:
 				return a.printSealed(cmd.Context(), sealed)
 			case sealed == "" && alone && len(args) == 1 && args[0] == "-":
@@ -52,6 +67,7 @@ Exit codes: 0 all nodes are unlocked; 1 at least one is not.`,
 	f.StringVar(&u.identity, "identity", "", "your age identity or ssh private key (-: standard input; default: gpg decrypts)")
 	f.StringVar(&u.as, "as", "", "your name among the administrators (default: try the keys of all)")
 	f.StringVar(&sealed, "sealed", "", "on the locked node: print its lock key, encrypted to this administrator ('*': to each)")
+	f.BoolVar(&enroll, "enroll-tpm", false, "make these nodes, or this one, unlock themselves with their TPM")
 	return cmd
 }
 
@@ -93,9 +109,9 @@ func (a *app) takeLockKey(ctx context.Context) error {
 
 func (a *app) readLockKey() ([]byte, error) {
 	if in, ok := a.input().(*keyboard.Reader); ok {
-		return a.prompt(in, "Lock key of this node: ")
+		return promptLockKey(func(text string) ([]byte, error) { return a.prompt(in, text) })
 	}
-	key, err := io.ReadAll(io.LimitReader(a.input(), maxLockKey))
+	key, err := usertext.ReadBytes("-", a.input(), maxLockKey)
 	if err != nil {
 		return nil, fmt.Errorf("read lock key: %w", err)
 	}
@@ -103,6 +119,23 @@ func (a *app) readLockKey() ([]byte, error) {
 		return nil, &exitError{ExitFailed, "Standard input holds no lock key: the program that decrypts it has failed."}
 	}
 	return key, nil
+}
+
+// promptLockKey asks for more lines while the key is too short. An empty line ends it.
+func promptLockKey(prompt func(text string) ([]byte, error)) ([]byte, error) {
+	key := make([]byte, 0, maxLockKey)
+	for text := "Lock key of this node: "; ; text = "The rest of the key: " {
+		line, err := prompt(text)
+		if err != nil {
+			clear(key)
+			return nil, err
+		}
+		key = append(append(key, line...), '\n')
+		clear(line)
+		if _, err := seal.ParseLockKey(key, seal.Context{}); len(line) == 0 || !errors.Is(err, seal.ErrLockShort) {
+			return key, nil
+		}
+	}
 }
 
 // askUnlock makes a call to masterd. After a reboot masterd needs a moment to learn from

@@ -38,9 +38,14 @@ func (a *app) unlockNodes(ctx context.Context, nodes []string, u unlocker) error
 	if name == "" {
 		name = "*"
 	}
+	return a.visitNodes(nodes, "unlocked", func(node string) (string, error) { return unlockNode(ctx, node, name, open) })
+}
+
+// visitNodes does something for each node and prints the results. A node that fails stops no other.
+func (a *app) visitNodes(nodes []string, done string, visit func(node string) (said string, err error)) error {
 	failed := 0
 	for _, node := range nodes {
-		said, err := unlockNode(ctx, node, name, open)
+		said, err := visit(node)
 		if err != nil {
 			failed++
 			fmt.Fprintf(a.err, "%s: %s\n", safetext.Line(node), printable(err.Error()))
@@ -49,7 +54,7 @@ func (a *app) unlockNodes(ctx context.Context, nodes []string, u unlocker) error
 		a.say("%s: %s", node, said)
 	}
 	if failed > 0 {
-		return &exitError{ExitFailed, fmt.Sprintf("%d of %d node(s) could not be unlocked", failed, len(nodes))}
+		return &exitError{ExitFailed, fmt.Sprintf("%d of %d node(s) could not be %s", failed, len(nodes), done)}
 	}
 	return nil
 }
@@ -73,8 +78,13 @@ func unlockNode(ctx context.Context, node, name string, open func(context.Contex
 		return "", errors.New("it sent something encrypted that is no lock key. You have decrypted it, and it was not sent back. Find out who is root on that machine")
 	}
 	text, err = rootShell(ctx, node, "rolekey cluster unlock -", key.Reveal())
-	lines := strings.Split(strings.TrimSpace(text), "\n")
-	return lines[len(lines)-1], err // other lines are of the login
+	return lastLine(text), err
+}
+
+// lastLine returns the answer of a remote command. Other lines are of the login.
+func lastLine(text string) string {
+	text = strings.TrimSpace(text)
+	return text[strings.LastIndexByte(text, '\n')+1:]
 }
 
 // isLockKey reports whether a text is the lock key of any node. Root on a node could send

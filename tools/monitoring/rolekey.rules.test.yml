@@ -14,6 +14,13 @@ tests:
   - {series: 'rolekey_rpc_refusals_total{instance="n",reason="not_master"}', values: "0x30 5x90"}
   promql_expr_test:
   - {expr: 'count_over_time(ALERTS{alertstate="firing"}[2h])', eval_time: 2h}
+- name: a stale credential causes an alert, unless the TPM seals the key at the next attempt
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_tpm_stale{instance="n"}', values: "0x10 1 1 0x17 1x30"}
+  promql_expr_test:
+  - {expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m}
+  - {expr: 'count(ALERTS{alertname="RolekeyTPMStale",alertstate="firing"})', eval_time: 40m, exp_samples: [{labels: '{}', value: 1}]}
 - name: renewals, a master that is away, and a node that was off for an hour cause no alert
   interval: 5m # a certificate of 24 hours is renewed after 16, or when the node is back
   input_series:

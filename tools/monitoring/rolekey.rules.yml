@@ -25,6 +25,13 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} was restarted, and is no master candidate until somebody unlocks it"
       action: "On a workstation: gnt-cluster unlock NODE --identity FILE"
+  - alert: RolekeyTPMStale
+    expr: rolekey_tpm_stale == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: "The TPM of {{ $labels.instance }} would not unlock it after a reboot"
+      action: "On that node: gnt-cluster unlock --enroll-tpm"
   - alert: RolekeyElections
     expr: changes(rolekey_raft_term[1h]) > 5
     labels: {severity: warning}

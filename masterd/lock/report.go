@@ -1,0 +1,63 @@
+package lock
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"rolekey/internal/atomicfile"
+	"rolekey/internal/tpm"
+	"rolekey/rpc"
+)
+
+// recent is how long a good result counts if the TPM is too slow for a new one.
+const recent = 2 * time.Minute
+
+// Report has the credential decrypted on trial, and returns the result. If ctx ends first, an
+// earlier result counts if it is bad or recent.
+func (e *Enrollment) Report(ctx context.Context) rpc.TPMState {
+	late := e.awaitCheck(ctx) != nil
+	s := e.State()
+	if g, r := e.snapshot(); late && g.hasLock() && s.Problem == "" && time.Since(r.at) > recent && !e.lacksCredential() {
+		return rpc.TPMState{Status: rpc.TPMUnknown}
+	}
+	return s
+}
+
+// State says whether the TPM unlocks this node, as of the last check.
+func (e *Enrollment) State() rpc.TPMState {
+	g, r := e.snapshot()
+	switch {
+	case !g.hasLock():
+		return rpc.TPMState{}
+	case r.holds(g.id):
+		return rpc.TPMState{Status: rpc.TPMUnlocks}
+	case errors.Is(r.err, tpm.ErrNoHelper) && r.enrolled:
+		return rpc.TPMState{Status: rpc.TPMNoHelper, Problem: r.err.Error()}
+	case r.enrolled:
+		return rpc.TPMState{Status: rpc.TPMStale, Problem: r.explainMismatch()}
+	case r.err != nil:
+		return rpc.TPMState{Status: rpc.TPMUnknown, Problem: r.err.Error()}
+	}
+	return e.judgeLoaded(g)
+}
+
+func (r reading) explainMismatch() string {
+	switch {
+	case r.sealErr != nil:
+		return r.sealErr.Error()
+	case r.err != nil:
+		return r.err.Error()
+	case len(r.keys) == 0:
+		return "the credential holds no lock key of this node"
+	}
+	return "the credential holds an earlier lock key"
+}
+
+// judgeLoaded reports a credential that an administrator's own unit loads, and that has gone stale.
+func (e *Enrollment) judgeLoaded(g goal) rpc.TPMState {
+	if e.cfg.Credential == "" || atomicfile.Missing(e.cfg.Credential) || (reading{keys: readKeys(g.ctx, e.cfg.Credential)}).holds(g.id) {
+		return rpc.TPMState{}
+	}
+	return rpc.TPMState{Status: rpc.TPMStale, Problem: "the credential that the service manager gave to masterd does not hold the lock key"}
+}

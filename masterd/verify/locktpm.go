@@ -1,0 +1,46 @@
+package verify
+
+import (
+	"fmt"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/paths"
+	"rolekey/internal/tpm"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// checkEnrollment reports a candidate whose TPM would not unlock it after a reboot.
+func (c *check) checkEnrollment(n *state.Node, s rpc.TPMState) {
+	const stale = "Its TPM does not unlock it, so it stays locked after the next reboot: %s"
+	switch s.Status {
+	case "", rpc.TPMUnlocks:
+	case rpc.TPMStale:
+		c.node(n, CodeNodeKey, stale, s.Problem).
+			cure(RepairNone, "on %s: gnt-cluster unlock --enroll-tpm; or, to do without the TPM: rm %s", n.Name, tpm.CredentialPath(paths.Layout{}))
+	case rpc.TPMNoHelper:
+		c.node(n, CodeNodeKey, stale, s.Problem).cure(RepairNone, "on %s: systemctl restart %s", n.Name, tpm.SocketUnit)
+	default:
+		f := c.line("WARNING", CodeNodeKey, "node", string(n.Name), strings.TrimSuffix("it is unknown whether a TPM unlocks it: "+s.Problem, ": "))
+		if s.Problem == "" {
+			f.cure(RepairNone, "its TPM is slow: verify again in a minute")
+		} else {
+			f.cure(RepairNone, "on %s: systemctl restart %s", n.Name, tpm.SocketUnit)
+		}
+	}
+}
+
+// tellEnrolled names the candidates that need nobody after a reboot, and so open for a thief of the
+// whole machine.
+func (c *check) tellEnrolled(replies map[cluster.NodeID]lockAnswer) {
+	var names []string
+	for _, n := range c.s.Candidates() {
+		if replies[n.UUID].TPM.Status == rpc.TPMUnlocks {
+			names = append(names, string(n.Name))
+		}
+	}
+	if len(names) > 0 {
+		c.tell(fmt.Sprintf("  - NOTICE: these master candidates unlock themselves with their TPM: %s.", strings.Join(names, ", ")))
+	}
+}
