@@ -1,6 +1,10 @@
 package pki
 
-import "time"
+import (
+	"time"
+
+	"rolekey/internal/recipients"
+)
 
 // Limits of what others send.
 const (
@@ -12,7 +16,7 @@ const (
 	maxTokenText   = 600
 	maxRecords     = 256
 	maxActor       = 256
-	maxRecipients  = 16
+	maxRecipients  = recipients.MaxKeys
 	maxCandidates  = 3 // addresses in an admission string
 	maxCommonName  = 64
 	rootCertsBytes = maxRoots * maxPEMFile

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/recipients"
@@ -17,7 +18,7 @@ import (
 // half, encrypted to the administrators.
 type Recovery struct {
 	Public     ed25519.PublicKey
-	Ciphertext []byte // age, ASCII armor
+	Ciphertext []byte // ASCII armor: an OpenPGP message if all recipients have OpenPGP keys, else age
 }
 
 // NewRecovery makes a recovery key for the cluster. It returns the private half
@@ -40,6 +41,9 @@ func NewRecovery(id cluster.UUID, to []string) (Recovery, error) {
 	ciphertext, err := recipients.Encrypt(keys, cluster.NewSecret(text))
 	if err != nil {
 		return Recovery{}, fmt.Errorf("encrypt recovery key: %w", err)
+	}
+	if len(ciphertext) > maxRecoveryFile {
+		return Recovery{}, fmt.Errorf("encrypt recovery key: the file would be larger than %d bytes: give fewer recipients", maxRecoveryFile)
 	}
 	return Recovery{Public: pub, Ciphertext: ciphertext}, nil
 }
@@ -73,27 +77,28 @@ func ParseRecovery(text cluster.Secret) (ed25519.PrivateKey, error) {
 
 // CheckRecipients returns an error that names the first bad recipient.
 func CheckRecipients(to []string) error {
-	// age refuses kinds of recipients that cannot be combined.
 	_, err := EncryptTo(io.Discard, to)
 	return err
 }
 
-// parseRecipients reads age and ssh public keys.
+// parseRecipients reads public keys, and returns them as they are used today.
 func parseRecipients(texts []string) (to []recipients.Recipient, err error) {
 	if len(texts) == 0 || len(texts) > maxRecipients {
 		return nil, fmt.Errorf("%d recipients given, want 1 to %d", len(texts), maxRecipients)
 	}
+	now := time.Now()
 	for i, text := range texts {
-		r, err := recipients.Parse(text)
-		if err == nil {
-			_, err = recipients.AgeKeys([]recipients.Recipient{r})
-		}
+		r, err := recipients.Accept(text, now)
 		if err != nil {
 			return nil, fmt.Errorf("recipient %d: %w", i+1, err)
 		}
+		r = r.At(now)
 		same := func(other recipients.Recipient) bool { return other.Text == r.Text }
 		if first := slices.IndexFunc(to, same); first >= 0 {
 			return nil, fmt.Errorf("recipient %d: the same as recipient %d", i+1, first+1)
+		}
+		if i > 0 && r.IsPostQuantum() != to[0].IsPostQuantum() {
+			return nil, fmt.Errorf("recipient %d: post-quantum keys cannot be mixed with others, which would undo their protection", i+1)
 		}
 		to = append(to, r)
 	}

@@ -12,18 +12,14 @@ import (
 	"rolekey/internal/recipients"
 )
 
-// EncryptTo encrypts what is written to age or ssh public keys. Close completes the
+// EncryptTo encrypts what is written to age, ssh or OpenPGP public keys. Close completes the
 // message; without it, DecryptWith reports that the message is cut off.
 func EncryptTo(w io.Writer, to []string) (io.WriteCloser, error) {
 	parsed, err := parseRecipients(to)
 	if err != nil {
 		return nil, err
 	}
-	keys, err := recipients.AgeKeys(parsed)
-	if err != nil {
-		return nil, err
-	}
-	out, err := age.Encrypt(w, keys...)
+	out, err := recipients.NewWriter(w, parsed)
 	if err != nil {
 		return nil, fmt.Errorf("encrypt: %w", err)
 	}

@@ -32,6 +32,8 @@ func openRecovery(file []byte, ids []age.Identity) ([]byte, error) {
 	switch {
 	case len(file) > maxRecoveryFile:
 		return nil, fmt.Errorf("it is larger than %d bytes", maxRecoveryFile)
+	case recipients.IsPGPMessage(file):
+		return nil, errors.New("it is encrypted to an OpenPGP key: decrypt it with gpg -d")
 	case !recipients.IsAge(file):
 		text, err := usertext.Decode(file)
 		return usertext.Trim(text), err

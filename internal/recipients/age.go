@@ -39,27 +39,17 @@ func parseAge(word string) (Recipient, error) {
 	return r, nil
 }
 
-// AgeKeys returns the keys as age uses them. It refuses OpenPGP keys.
-func AgeKeys(to []Recipient) (keys []age.Recipient, err error) {
-	for _, r := range to {
-		key, err := r.parseAgeKey()
-		if err != nil {
-			return nil, fmt.Errorf("%s key %s: %w", r.Kind, r, err)
-		}
-		keys = append(keys, key)
-	}
-	return keys, nil
+// IsPostQuantum reports whether this is an age key that is safe against quantum computers.
+func (r Recipient) IsPostQuantum() bool {
+	return strings.HasPrefix(r.Text, agePrefix+"pq1") || strings.HasPrefix(r.Text, agePrefix+"tagpq1")
 }
 
 // parseAgeKey returns an age or ssh key as age uses it.
 func (r Recipient) parseAgeKey() (age.Recipient, error) {
-	switch r.Kind {
-	case Age:
-		return ageRecipient(r.Text)
-	case SSH:
+	if r.Kind == SSH {
 		return agessh.ParseRecipient(r.Text)
 	}
-	return nil, errors.New("this file needs an age or ssh key")
+	return ageRecipient(r.Text)
 }
 
 // ageRecipient parses an age key.
@@ -105,6 +95,10 @@ func parseSSH(text string) (Recipient, error) {
 	if len(lines) > 1 {
 		return Recipient{}, errSeveral
 	}
+	return makeSSHRecipient(key, comment)
+}
+
+func makeSSHRecipient(key ssh.PublicKey, comment string) (Recipient, error) {
 	if err := canDecrypt(key); err != nil {
 		return Recipient{}, err
 	}

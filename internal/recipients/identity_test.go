@@ -61,8 +61,8 @@ func TestG6IdentityErrorsTellNothing(t *testing.T) {
 	}{
 		"other file":         {"SECRET-" + strings.Repeat("x", 40), "neither", nil},
 		"empty":              {"", "neither", nil},
-		"cut":                {"AGE-SECRET-KEY-1SECRET", "neither", nil},
-		"large":              {strings.Repeat("x", maxIdentity+1), "larger", nil},
+		"cut":                {"AGE-SECRET-KEY-1SECRET", "line 1: the key has a typo", nil},
+		"large":              {strings.Repeat("x", MaxIdentity+1), "larger", nil},
 		"OpenPGP":            {"-----BEGIN PGP PRIVATE KEY BLOCK-----\nSECRET", "gpg -d", nil},
 		"nobody to ask":      {locked, "has a passphrase", nil},
 		"wrong passphrase":   {locked, "passphrase of the ssh key is wrong", typing("SECRET")},

@@ -23,10 +23,10 @@ const (
 	pgpHeader = "-----BEGIN PGP "
 	pgpPrefix = "openpgp:" // of Recipient.Text; base64 of the packets follows
 
-	// seipd2Mark follows the prefix if the key announces version 2 of encrypted data. Release
+	// seipd2Mark ends the text if the key announces version 2 of encrypted data. Release
 	// 0.2.0 panics when it encrypts to such a key, and may run on another candidate or after a
 	// rollback. With the mark it cannot read the key, and leaves out only this recipient.
-	seipd2Mark = "seipd2:"
+	seipd2Mark = ":seipd2"
 )
 
 // isBinaryPGP reports whether the text is the output of gpg --export without --armor. It
@@ -39,18 +39,27 @@ func parseArmored(text string) (Recipient, error) {
 	if strings.Count(text, pgpHeader) > 1 {
 		return Recipient{}, errSeveral
 	}
+	packets, err := decodeArmor(text)
+	if err != nil {
+		return Recipient{}, err
+	}
+	return parsePGP(packets)
+}
+
+// decodeArmor returns the packets in the first block of a text, which must be a public key.
+func decodeArmor(text string) ([]byte, error) {
 	block, err := armor.Decode(strings.NewReader(text))
 	if err != nil {
-		return Recipient{}, fmt.Errorf("the OpenPGP key is damaged or not complete: %w", err)
+		return nil, fmt.Errorf("the OpenPGP key is damaged or not complete: %w", err)
 	}
 	if block.Type != openpgp.PublicKeyType {
-		return Recipient{}, fmt.Errorf("this is a %.40q and not a public key", block.Type)
+		return nil, fmt.Errorf("this is a %.40q and not a public key", block.Type)
 	}
 	packets, err := io.ReadAll(block.Body)
 	if err != nil {
-		return Recipient{}, fmt.Errorf("the OpenPGP key is damaged or not complete: %w", err)
+		return nil, fmt.Errorf("the OpenPGP key is damaged or not complete: %w", err)
 	}
-	return parsePGP(packets)
+	return packets, nil
 }
 
 func parseLine(word string) (Recipient, error) {
@@ -64,7 +73,7 @@ func parseLine(word string) (Recipient, error) {
 // readLine reads the Text of a Recipient.
 func readLine(word string) (pgpKey, error) {
 	// Word has removed the padding.
-	packets, err := base64.RawStdEncoding.DecodeString(strings.TrimPrefix(strings.TrimPrefix(word, pgpPrefix), seipd2Mark))
+	packets, err := base64.RawStdEncoding.DecodeString(strings.TrimSuffix(strings.TrimPrefix(word, pgpPrefix), seipd2Mark))
 	if err != nil {
 		return pgpKey{}, errors.New("the OpenPGP key is damaged or not complete")
 	}
@@ -89,17 +98,26 @@ type pgpKey struct {
 // readPGP reads the only key in the packets.
 func readPGP(packets []byte) (pgpKey, error) {
 	in := packet.NewReader(bytes.NewReader(packets))
-	e, err := openpgp.ReadEntity(in)
+	e, err := readEntity(in)
 	if err != nil {
-		return pgpKey{}, fmt.Errorf("the OpenPGP key is damaged or not supported: %w", err)
-	}
-	if e.PrivateKey != nil {
-		return pgpKey{}, errPrivate
+		return pgpKey{}, err
 	}
 	if _, err := in.Next(); !errors.Is(err, io.EOF) {
 		return pgpKey{}, errSeveral
 	}
 	return checkEntity(e)
+}
+
+// readEntity reads the next public key.
+func readEntity(in *packet.Reader) (*openpgp.Entity, error) {
+	e, err := openpgp.ReadEntity(in)
+	if err != nil {
+		return nil, fmt.Errorf("the OpenPGP key is damaged or not supported: %w", err)
+	}
+	if e.PrivateKey != nil {
+		return nil, errPrivate
+	}
+	return e, nil
 }
 
 // checkEntity refuses a key that is revoked, or that nothing can be encrypted to.
@@ -124,10 +142,10 @@ func (k pgpKey) makeRecipient() (Recipient, error) {
 	if err := k.shorten().Serialize(&b); err != nil {
 		return Recipient{}, fmt.Errorf("OpenPGP key %s: %w", r.Fingerprint, err)
 	}
+	r.Text += base64.RawStdEncoding.EncodeToString(b.Bytes())
 	if k.subkeys[0].PrimarySelfSignature.SEIPDv2 {
 		r.Text += seipd2Mark
 	}
-	r.Text += base64.RawStdEncoding.EncodeToString(b.Bytes())
 	r.Expires = findLongest(k.subkeys).end
 	if k.name != nil {
 		r.Comment = k.name.Name

@@ -98,7 +98,7 @@ func TestSEIPD2IsHiddenFromOldRelease(t *testing.T) {
 	if _, err := base64.RawStdEncoding.DecodeString(strings.TrimPrefix(r.Text, "openpgp:")); err == nil {
 		t.Errorf("release 0.2.0 can read %s", r.Text)
 	}
-	stored, err := recipients.Load(strings.Replace(r.Text, "seipd2:", "", 1), now)
+	stored, err := recipients.Load(strings.TrimSuffix(r.Text, ":seipd2"), now)
 	if err != nil || stored != r {
 		t.Errorf("got %+v, %v; want %+v", stored, err, r)
 	}

@@ -37,8 +37,8 @@ type Recipient struct {
 	Expires     time.Time // zero: never
 }
 
-// maxText limits a public key. An OpenPGP key may have many signatures of other people.
-const maxText = 1 << 20
+// MaxText limits a text with public keys, in bytes. An OpenPGP key may have many signatures of other people.
+const MaxText = 1 << 20
 
 // String returns the fingerprint, and the comment if there is one.
 func (r Recipient) String() string {
@@ -62,8 +62,8 @@ var (
 	errNoKey   = errors.New("this is no public key: want an age key (age1...), an ssh-ed25519 or ssh-rsa public key, or an OpenPGP public key (gpg --export --armor NAME)")
 )
 
-// Parse reads one public key, in the forms in which people save it. Its errors quote the
-// text only where it is part of a public key, because somebody may give a private one.
+// Parse reads one public key that is stored; new input goes through [Accept]. The errors of both
+// quote the text only where it is part of a public key, because somebody may give a private one.
 func Parse(text string) (Recipient, error) {
 	r, err := guard(func() (Recipient, error) { return parse(text) })
 	if err != nil {
@@ -86,24 +86,13 @@ func Load(text string, now time.Time) (Recipient, error) {
 	return r, r.try()
 }
 
-// Accept reads a key that somebody gives, and returns it as it is stored. It refuses a key that
-// has expired, and encrypts on trial to every part of it that will be used.
-func Accept(text string, now time.Time) (Recipient, error) {
+// Try returns why nothing can be encrypted to a stored key, or nil. Its dates do not matter.
+func Try(text string) error {
 	r, err := Parse(text)
 	if err != nil {
-		return Recipient{}, err
+		return err
 	}
-	return r.accept(now)
-}
-
-func (r Recipient) accept(now time.Time) (Recipient, error) {
-	if err := r.Usable(now); err != nil {
-		return Recipient{}, err
-	}
-	if r.Kind == OpenPGP {
-		return guard(func() (Recipient, error) { return acceptSubkeys(r, now) })
-	}
-	return r, r.try()
+	return r.try()
 }
 
 // try encrypts to the key once. Some keys can be parsed and still be of no use.
@@ -126,8 +115,8 @@ func guard[T any](fn func() (T, error)) (result T, err error) {
 }
 
 func parse(text string) (Recipient, error) {
-	if len(text) > maxText {
-		return Recipient{}, fmt.Errorf("it is larger than %d bytes", maxText)
+	if len(text) > MaxText {
+		return Recipient{}, fmt.Errorf("it is larger than %d bytes", MaxText)
 	}
 	if isBinaryPGP(text) {
 		return parsePGP([]byte(text))
@@ -144,13 +133,20 @@ func parse(text string) (Recipient, error) {
 	case strings.Contains(text, pgpHeader):
 		return parseArmored(text)
 	}
-	word := usertext.Word([]byte(text))
-	switch {
-	case strings.HasPrefix(word, pgpPrefix):
-		return parseLine(word)
-	case strings.HasPrefix(strings.ToLower(word), agePrefix):
-		return parseAge(word)
-	default:
-		return parseSSH(text)
+	if word := usertext.Word([]byte(text)); isKeyWord(word) {
+		return parseWord(word)
 	}
+	return parseSSH(text)
+}
+
+// isKeyWord reports whether a word is meant as an age key, or as an OpenPGP key in one line.
+func isKeyWord(word string) bool {
+	return strings.HasPrefix(word, pgpPrefix) || strings.HasPrefix(strings.ToLower(word), agePrefix)
+}
+
+func parseWord(word string) (Recipient, error) {
+	if strings.HasPrefix(word, pgpPrefix) {
+		return parseLine(word)
+	}
+	return parseAge(word)
 }

@@ -193,7 +193,7 @@ func TestParseRefuses(t *testing.T) {
 		"cut OpenPGP":         {"-----BEGIN PGP PUBLIC KEY BLOCK-----\n\nmDMEAAAA\n", "damaged"},
 		"damaged stored form": {pgpPrefix + "AAAA", "damaged"},
 		"terminal codes":      {"age1\x1b[31m1qwerty", `\x1b[31m`},
-		"large":               {strings.Repeat("x", maxText+1), "larger"},
+		"large":               {strings.Repeat("x", MaxText+1), "larger"},
 	} {
 		_, err := Parse(tt.text)
 		if err == nil || !strings.Contains(err.Error(), tt.want) {

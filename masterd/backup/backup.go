@@ -6,6 +6,7 @@
 package backup
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
@@ -133,6 +134,12 @@ func read(r io.Reader) (*Backup, error) {
 		return nil, err
 	}
 	return b, b.check()
+}
+
+// IsPlain reports whether the next bytes begin the clear text of a backup.
+func IsPlain(r *bufio.Reader) bool {
+	start, _ := r.Peek(len(magic)) // the next read has the error again
+	return string(start) == magic
 }
 
 // ReadHeader reads what stands first; the rest is not looked at.

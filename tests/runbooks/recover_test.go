@@ -44,8 +44,11 @@ func TestLostDiskOfAVoter(t *testing.T) {
 
 // bringKeys does what the runbook asks the administrator to bring: the file that
 // init wrote on one node, and the identity that opens it, in root's home on another.
+// That stands for the workstation.
 func (w *world) bringKeys(from, to string, id *age.X25519Identity) {
 	w.t.Helper()
+	needPrograms(w.t, "age")
+	w.desk = to
 	source, err := w.Node(w.ctx, from)
 	w.must(err)
 	target, err := w.Node(w.ctx, to)

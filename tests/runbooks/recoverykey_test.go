@@ -33,6 +33,7 @@ func TestNewRecoveryKey(t *testing.T) {
 	w.must(err)
 	w.must(os.WriteFile(filepath.Join(survivor.Root, "root/recovery.age"), made, 0o600))
 	w.must(os.WriteFile(filepath.Join(survivor.Root, "root/age.key"), []byte(next.String()+"\n"), 0o600))
+	w.desk = "node2"
 	for _, n := range []string{"node1", "node3"} {
 		w.must(w.Kill(w.ctx, n, lab.All))
 		w.wipe(n)

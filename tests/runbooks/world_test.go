@@ -126,9 +126,13 @@ func read(t *testing.T, name string) string {
 // bridge matches a command of the administrator that connects two nodes.
 var bridge = regexp.MustCompile(`^ssh (\S+) (.+) \| ssh (\S+) (.+)$`)
 
-// do carries out one step. The page's nodes are in example.com, these in example.
+// decrypting matches a command of the administrator that sends a decrypted file to a node.
+var decrypting = regexp.MustCompile(`^(age -d .+) \| ssh (\S+) (.+)$`)
+
+// do carries out one step. The page's nodes are in example.com, these in example. These
+// nodes may share /run with the host.
 func (w *world) do(s kit.Step) error {
-	command := strings.NewReplacer(append(w.moved, ".example.com", ".example")...).Replace(s.Command)
+	command := strings.NewReplacer(append(w.moved, ".example.com", ".example", "/run/recovery", "$HOME/recovery")...).Replace(s.Command)
 	if s.Where != "admin" {
 		return w.run(s, s.Where, command, "", nil)
 	}
@@ -138,6 +142,13 @@ func (w *world) do(s kit.Step) error {
 			return err
 		}
 		return w.run(s, m[3], unquote(m[4]), between, nil)
+	}
+	if m := decrypting.FindStringSubmatch(command); m != nil {
+		var plain string
+		if err := w.run(s, w.desk, m[1], "", &plain); err != nil {
+			return err
+		}
+		return w.run(s, m[2], unquote(m[3]), plain, nil)
 	}
 	if !strings.HasPrefix(command, "ssh ") && w.desk != "" {
 		return w.run(s, w.desk, command, "", nil)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -9,14 +10,12 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 
-	"filippo.io/age"
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/usertext"
 	"rolekey/masterd/backup"
-	"rolekey/pki"
 	"rolekey/rpc"
 )
 
@@ -28,20 +27,25 @@ func (a *app) backupCommand() *cobra.Command {
 		Use:   "backup {FILE|-} [--recipient KEY]",
 		Short: "Write the state of the cluster into one encrypted file",
 		Long: `Writes the whole replicated state into one file, encrypted to all administrators who
-have a recipient key. The command lists them. Or name the recipients: age or ssh public
-keys, or files with one on each line. The file has mode 0600, and appears when it is
-complete. It contains the CA's private key. So keep it, and the keys that open it, away
-from the cluster and from the recovery key.
+have a recipient key. The command lists them. Or name the recipients: age, ssh or OpenPGP
+public keys, or files with some. The file has mode 0600, and appears when it is complete.
+It contains the CA's private key. So keep it, and the keys that open it, away from the
+cluster and from the recovery key.
 
 Every candidate that is up to date can write a backup, also when the voters have no
-majority. With --verify the command reads a backup to its end, and describes it.
+majority.
 
-If your recipient key is an OpenPGP key, --sealed-key and gpg give you the identity that
-opens a backup.`,
+With --verify the command reads a backup to its end, and describes it. That needs no
+cluster. It asks for the passphrase of the identity; for an OpenPGP key, gpg decrypts. It
+also reads what age -d has made of a backup.
+
+If your OpenPGP key is on another machine, --sealed-key prints a message, which gpg -d
+turns into an identity for this one backup or recovery key.`,
 		Example: `  gnt-cluster backup /mnt/cluster.backup
   gnt-cluster backup /mnt/cluster.backup --recipient age1qqlongkeyofyours
   gnt-cluster backup - --recipient @/root/recovery.pub | ssh vault 'cat > cluster.backup'
   gnt-cluster backup --verify /mnt/cluster.backup --identity /mnt/age.key
+  age -d -i ~/.ssh/id_ed25519 cluster.backup | ssh root@node1 gnt-cluster backup --verify -
   gnt-cluster backup --sealed-key /mnt/cluster.backup | gpg -d >/mnt/age.key`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,23 +58,23 @@ opens a backup.`,
 			case verify && sealedKey:
 				return usage("Give either --verify or --sealed-key")
 			case verify:
-				return a.verifyBackup(args[0], f, cmd.InOrStdin())
+				return a.verifyBackup(cmd.Context(), args[0], f, cmd.InOrStdin())
 			case sealedKey:
-				return a.sealedKey(args[0])
+				return a.printSealedKey(args[0], cmd.InOrStdin())
 			}
-			return a.backup(cmd.Context(), args[0], recipients)
+			return a.backup(cmd.Context(), args[0], recipients, cmd.InOrStdin())
 		},
 	})
 	s := cmd.Flags()
-	s.StringArrayVar(&recipients, "recipient", nil, "age or ssh public key, or a file with some, to encrypt to (repeatable; default: all administrators)")
-	s.BoolVar(&sealedKey, "sealed-key", false, "print what gpg -d turns into the identity that opens this backup")
+	s.StringArrayVar(&recipients, "recipient", nil, "age, ssh or OpenPGP public key, or a file with some, to encrypt to (repeatable; default: all administrators)")
+	s.BoolVar(&sealedKey, "sealed-key", false, "print what gpg -d turns into the identity that opens this backup or recovery key")
 	s.BoolVar(&verify, "verify", false, "read and check a backup instead of writing one")
-	s.StringArrayVar(&f.identities, "identity", nil, "with --verify: file with the age identity or ssh private key that opens it; - for standard input (repeatable)")
+	s.StringArrayVar(&f.identities, "identity", nil, "with --verify: file with the age identity or ssh private key that opens it; - for standard input (repeatable; default: gpg decrypts)")
 	return cmd
 }
 
-func (a *app) backup(ctx context.Context, path string, recipients []string) error {
-	to, err := readRecipients("recipient", recipients)
+func (a *app) backup(ctx context.Context, path string, recipients []string, in io.Reader) error {
+	to, err := readRecipientKeys("recipient", recipients, in, a.now())
 	if err != nil {
 		return err
 	}
@@ -81,7 +85,7 @@ func (a *app) backup(ctx context.Context, path string, recipients []string) erro
 		})
 		defer c.Close()
 		defer a.working("the master daemon")()
-		return c.Stream(ctx, http.MethodPost, rpc.LocalBackup, rpc.BackupRequest{Recipients: to}, &about, w)
+		return c.Stream(ctx, http.MethodPost, rpc.LocalBackup, rpc.BackupRequest{Recipients: to.listTexts()}, &about, w)
 	}
 	if path == "-" {
 		err = receive(a.bytes())
@@ -96,6 +100,9 @@ func (a *app) backup(ctx context.Context, path string, recipients []string) erro
 	}
 	if err != nil {
 		return err
+	}
+	if about.Readers == nil {
+		about.Readers = &rpc.BackupReaders{Names: to.listNames(), Left: []string{}}
 	}
 	return a.printBackup(about, path == "-")
 }
@@ -125,17 +132,18 @@ func (a *app) printBackup(about rpc.BackupReply, piped bool) error {
 	return nil
 }
 
-// sealedKey prints the OpenPGP message that opens a backup.
-func (a *app) sealedKey(path string) error {
-	if path == "-" {
-		path = stdin
-	}
-	file, err := os.Open(path)
+// printSealedKey prints the OpenPGP message that opens a backup or a recovery key.
+func (a *app) printSealedKey(path string, stdin io.Reader) error {
+	file, err := openInput(path, stdin)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	message, err := backup.OpenPGPMessage(file)
+	in := bufio.NewReader(file)
+	if start, _ := in.Peek(in.Size()); isPGP(string(start)) {
+		return usage("%s is an OpenPGP message itself: decrypt it with gpg -d", usertext.NameFile(path))
+	}
+	message, err := backup.OpenPGPMessage(in)
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -173,21 +181,13 @@ func writeWhole(path string, write func(io.Writer) error) (err error) {
 	return atomicfile.SyncDir(filepath.Dir(path))
 }
 
-// stdin is where the kernel shows standard input.
-const stdin = "/dev/stdin"
-
-func (a *app) verifyBackup(path string, f keyFlags, in io.Reader) error {
-	if path == "-" && f.usesStdin() {
-		return usage("Standard input can contain only one file")
-	}
-	ids, err := f.readIdentities(in)
+func (a *app) verifyBackup(ctx context.Context, path string, f keyFlags, in io.Reader) error {
+	d, err := a.newDecrypter(ctx, f, in, path)
 	if err != nil {
 		return err
 	}
-	if path == "-" {
-		path = stdin
-	}
-	b, err := openBackup(path, ids)
+	defer d.forget()
+	b, err := d.openBackup(path)
 	if err != nil {
 		return err
 	}
@@ -208,28 +208,4 @@ func backupItems(h backup.Header) []item {
 		{"Nodes", h.Nodes},
 		{"Feature level", h.FeatureLevel},
 	}
-}
-
-// openBackup reads a whole backup.
-func openBackup(path string, ids []age.Identity) (*backup.Backup, error) {
-	if len(ids) == 0 {
-		return nil, usage("Give --identity: the file with the key that opens the backup. With an OpenPGP key, make it with gnt-cluster backup --sealed-key FILE")
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	plain, err := pki.DecryptWith(file, ids)
-	if err != nil && strings.Contains(err.Error(), "parsing age header") {
-		return nil, usage("%s is no backup that gnt-cluster backup wrote", path)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	b, err := backup.Read(plain)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return b, nil
 }

@@ -1,35 +1,86 @@
 package cli
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"os"
+
+	"filippo.io/age"
 
 	"rolekey/cluster"
 	"rolekey/internal/keyboard"
+	"rolekey/internal/pubkeys"
 	"rolekey/internal/recipients"
+	"rolekey/internal/usertext"
 )
 
-// identity is the private key of a person: an age identity, or an ssh key.
+// identity is a file with private keys of a person: age identities, or an ssh key. If it has a
+// passphrase, that is asked for once, when the keys are first needed.
 type identity struct {
-	a          *app
-	file       string
-	text       []byte
-	passphrase []byte // nil: it was not needed yet
+	a    *app
+	file string
+	text []byte
+	keys []age.Identity // nil: the passphrase was not needed yet
 }
 
 // readIdentity reads the file of an identity. The caller calls forget.
 func (a *app) readIdentity(file string) (*identity, error) {
-	text, err := readKeyFile(file, a.input())
+	return a.readIdentityFrom(file, a.input())
+}
+
+var errHasPassphrase = errors.New("it has a passphrase")
+
+func (a *app) readIdentityFrom(file string, stdin io.Reader) (*identity, error) {
+	text, err := readKeyFile(file, stdin)
 	if err != nil {
 		return nil, err
 	}
-	return &identity{a: a, file: file, text: text}, nil
+	keys, err := recipients.Identities(text, func() ([]byte, error) { return nil, errHasPassphrase })
+	if err != nil && !errors.Is(err, errHasPassphrase) {
+		clear(text)
+		return nil, fmt.Errorf("%s: %w", usertext.NameFile(file), err)
+	}
+	return &identity{a: a, file: file, text: text, keys: keys}, nil
+}
+
+// readKeyFile reads a file with a private key; "-" is standard input.
+func readKeyFile(path string, stdin io.Reader) ([]byte, error) {
+	if path != "-" && pubkeys.IsPrivate([]byte(path)) {
+		return nil, usage("A private key is given where the name of its file is wanted. Other users can see arguments: put the key into a file, or give - and send it to standard input")
+	}
+	text, err := usertext.ReadBytes(path, stdin, recipients.MaxIdentity)
+	if err == nil && len(text) == 0 {
+		err = explainEmpty(path)
+	}
+	return text, err
+}
+
+// explainEmpty returns the error for an empty file that may come from age -d or gpg -d.
+func explainEmpty(path string) error {
+	return fmt.Errorf("%s is empty: if a program was to decrypt it, that has failed", usertext.NameFile(path))
 }
 
 func (i *identity) forget() {
 	clear(i.text)
-	clear(i.passphrase)
+	i.keys = nil
+}
+
+// Unwrap implements age.Identity.
+func (i *identity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+	if i.keys == nil {
+		keys, err := recipients.Identities(i.text, i.askPassphrase)
+		if err != nil {
+			return nil, err
+		}
+		i.keys = keys
+	}
+	for _, key := range i.keys {
+		if fileKey, err := key.Unwrap(stanzas); !errors.Is(err, age.ErrIncorrectIdentity) {
+			return fileKey, err
+		}
+	}
+	return nil, age.ErrIncorrectIdentity
 }
 
 // open decrypts the one of these armored files that is for the identity. If there is none,
@@ -39,25 +90,26 @@ func (i *identity) open(files []string) (cluster.Secret, error) {
 		if isPGP(file) {
 			continue
 		}
-		plain, err := recipients.Decrypt([]byte(file), i.text, i.ask)
+		plain, err := recipients.Open([]byte(file), i)
 		if !errors.Is(err, recipients.ErrOtherIdentity) {
-			return plain, err
+			return cluster.NewSecret(plain), err
 		}
 	}
 	return cluster.Secret{}, recipients.ErrOtherIdentity
 }
 
-// ask asks for the passphrase, once. It returns a copy, which the caller clears.
-func (i *identity) ask() ([]byte, error) {
-	if i.passphrase == nil {
-		in, ok := i.a.input().(*keyboard.Reader)
-		if !ok || i.file == "-" {
-			return nil, errors.New("it has a passphrase, and there is no terminal to ask for it")
-		}
-		var err error
-		if i.passphrase, err = i.a.prompt(in, fmt.Sprintf("Passphrase of %s: ", i.file)); err != nil {
-			return nil, err
+// askPassphrase asks at the terminal, also if standard input is a pipe.
+func (i *identity) askPassphrase() ([]byte, error) {
+	in := i.a.input()
+	if _, typed := in.(*keyboard.Reader); !typed && findTerminal() != "" {
+		if tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0); err == nil {
+			defer tty.Close()
+			in = keyboard.Of(tty, i.a.done)
 		}
 	}
-	return bytes.Clone(i.passphrase), nil
+	terminal, ok := in.(*keyboard.Reader)
+	if !ok {
+		return nil, fmt.Errorf("%s has a passphrase, and there is no terminal to ask for it: use ssh -t, or decrypt with age -d and give the result", usertext.NameFile(i.file))
+	}
+	return i.a.prompt(terminal, fmt.Sprintf("Passphrase of %s: ", usertext.NameFile(i.file)))
 }

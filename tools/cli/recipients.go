@@ -3,88 +3,115 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"rolekey/internal/pubkeys"
 	"rolekey/internal/recipients"
-	"rolekey/internal/usertext"
 )
 
-// maxRecipients limits the size of a file with recipients.
-const maxRecipients = 64 << 10
+// recipientKeys are the public keys that a file is encrypted to.
+type recipientKeys []recipients.Recipient
 
-// keyFile returns the path of a file if the text names one: @FILE, a file that exists, or what
-// ends like alice.pub. What looks like a key is one, whatever files others put into this folder.
-func keyFile(text string) (string, bool) {
-	if path, ok := strings.CutPrefix(text, "@"); ok {
-		return path, true
-	}
-	if strings.HasPrefix(text, "age1") || strings.HasPrefix(text, "ssh-") {
-		return "", false
-	}
-	info, err := os.Stat(text)
-	if err != nil {
-		end := len(filepath.Ext(text)) // neither keys nor secrets end with a dot and a few letters
-		return text, 1 < end && end <= 5 && !strings.ContainsAny(text, " \n")
-	}
-	return text, !info.IsDir()
-}
-
-// readRecipients returns the keys that an option gives, each once. It replaces files by the
-// keys in them.
-func readRecipients(option string, list []string) ([]string, error) {
-	keys := []string{}
-	for _, given := range list {
-		name := "--" + option
-		more, err := []string{""}, error(nil)
-		if path, ok := keyFile(given); ok {
-			name += " " + path
-			more, err = keysIn(path)
-		} else {
-			more[0], err = fileKey(given)
-		}
+// readRecipientKeys returns the keys that the values of an option give, each once. A value is a
+// key, or a file with some.
+func readRecipientKeys(option string, values []string, stdin io.Reader, now time.Time) (recipientKeys, error) {
+	var all recipientKeys
+	for _, given := range values {
+		keys, err := readRecipientValue(option, given, stdin, now)
 		if err != nil {
-			return nil, usage("%s: %v", name, err)
+			return nil, err
 		}
-		for _, key := range more {
-			if !slices.Contains(keys, key) {
-				keys = append(keys, key)
+		for _, key := range keys {
+			if !slices.Contains(all.listTexts(), key.Text) {
+				all = append(all, key)
 			}
 		}
-	}
-	return keys, nil
-}
-
-// keysIn returns the keys in a file.
-func keysIn(path string) (keys []string, err error) {
-	text, err := usertext.Read(path, os.Stdin, maxRecipients)
-	if failed := (*os.PathError)(nil); errors.As(err, &failed) {
-		return nil, failed.Err // the caller names the file
-	}
-	if err != nil {
-		return nil, err
-	}
-	for n, line := range usertext.Lines(text) {
-		key, err := fileKey(line)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", n, err)
+		if len(all) > recipients.MaxKeys {
+			return nil, usage("--%s: more than %d keys are given", option, recipients.MaxKeys)
 		}
-		keys = append(keys, key)
 	}
-	if len(keys) == 0 {
-		return nil, errors.New("it contains no key")
-	}
-	return keys, nil
+	return all, nil
 }
 
-// fileKey reads a key that whole files can be encrypted to, and returns it in one line.
-func fileKey(text string) (string, error) {
-	key, err := recipients.Parse(text)
+// readOneRecipient returns the only key that a value gives, in one line.
+func (a *app) readOneRecipient(option, given string) (string, error) {
+	keys, err := readRecipientValue(option, given, a.input(), a.now())
 	if err != nil {
-		return "", errors.Unwrap(err) // the option says already that this is a recipient's key
+		return "", err
 	}
-	_, err = recipients.AgeKeys([]recipients.Recipient{key})
-	return key.Text, err
+	if len(keys) > 1 {
+		return "", usage("--%s: several keys are given, and a person has one: %s", option, strings.Join(keys.listNames(), ", "))
+	}
+	return keys[0].Text, nil
 }
+
+func readRecipientValue(option, given string, stdin io.Reader, now time.Time) (keys recipientKeys, err error) {
+	in, err := pubkeys.Load(given, stdin, recipients.MaxText)
+	if err == nil {
+		keys, err = recipients.AcceptAll(in.Data, now)
+	}
+	if err == nil {
+		return keys, nil
+	}
+	if failed := (*os.PathError)(nil); errors.As(err, &failed) {
+		err = failed.Err // the message names the file already
+	}
+	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && in.Path == "" && !strings.Contains(given, "\n") {
+		err = at.Err
+	}
+	return nil, usage("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
+}
+
+// namesStdin reports whether a value stands for standard input.
+func namesStdin(given string) bool {
+	path, _ := pubkeys.FindFile(given)
+	return path == "-"
+}
+
+// listTexts returns the keys as the daemons take them.
+func (keys recipientKeys) listTexts() []string {
+	texts := []string{}
+	for _, key := range keys {
+		texts = append(texts, key.Text)
+	}
+	return texts
+}
+
+// listNames returns the keys as people know them.
+func (keys recipientKeys) listNames() []string {
+	names := []string{}
+	for _, key := range keys {
+		names = append(names, fmt.Sprintf("%s key %s", key.Kind, key))
+	}
+	return names
+}
+
+// noteRecoveryReaders says who can open the file with a recovery key, and how if age -d cannot.
+func (a *app) noteRecoveryReaders(keys recipientKeys, path string) {
+	pgp := 0
+	for i, name := range keys.listNames() {
+		a.warn("The recovery key is encrypted to the %s", name)
+		if keys[i].Kind == recipients.OpenPGP {
+			pgp++
+		}
+	}
+	switch pgp {
+	case 0:
+	case len(keys):
+		a.warn("The file is an OpenPGP message: gpg -d opens it.")
+	default:
+		a.warn("With an OpenPGP key, this prints the identity that opens it: gnt-cluster backup --sealed-key %s | gpg -d", quoted(path))
+	}
+}
+
+// readRecipients is readRecipientKeys for standard input and the present time.
+func readRecipients(option string, values []string) ([]string, error) {
+	keys, err := readRecipientKeys(option, values, os.Stdin, time.Now())
+	return keys.listTexts(), err
+}
+
+func keyFile(text string) (string, bool) { return pubkeys.FindFile(text) }

@@ -4,18 +4,15 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"slices"
 
-	"filippo.io/age"
 	"github.com/spf13/cobra"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/pki"
 	"rolekey/rpc"
 )
 
@@ -25,21 +22,10 @@ type recoverFlags struct {
 	dryRun, yes bool
 }
 
-// keyFlags name the files with recovery keys and with the identities that open them.
-type keyFlags struct {
-	keys, identities []string
-}
-
-func (f *keyFlags) add(cmd *cobra.Command) {
-	s := cmd.Flags()
-	s.StringArrayVar(&f.keys, "recovery-key", nil, "file with a recovery key, as gnt-cluster init wrote it or decrypted with age -d; - for standard input (repeatable)")
-	s.StringArrayVar(&f.identities, "identity", nil, "file with the age identity or ssh private key that opens encrypted files; - for standard input (repeatable)")
-}
-
 func (a *app) recoverCommand() *cobra.Command {
 	var f recoverFlags
 	cmd := a.jsonFlag(&cobra.Command{
-		Use:   "recover --recovery-key FILE --identity FILE",
+		Use:   "recover --recovery-key FILE [--identity FILE]",
 		Short: "Continue with this candidate alone after a majority of the voters is lost",
 		Long: `Makes the cluster work again after a majority of its voters is lost for good. This
 master candidate becomes the only candidate and the master, in the next epoch of the
@@ -52,9 +38,10 @@ what this node's state lacks. It says what will happen, and asks. Old candidates
 return become regular nodes. Ordinary jobs then promote them again, with new keys. Jobs
 that had not ended end with an error.
 
-The recovery keys stay in this process: the daemons get only their signatures. If the
-identity needs a passphrase or a plugin, decrypt the key with age:
-  age -d -i IDENTITY FILE | gnt-cluster recover --recovery-key - --yes-do-it
+The recovery keys stay in this process: the daemons get only their signatures. The
+command asks for the passphrase of the identity; for an OpenPGP key, gpg decrypts. To
+keep your private key on your workstation, decrypt there with age -d or gpg -d:
+  age -d -i KEY FILE | ssh root@NODE gnt-cluster recover --recovery-key - --yes-do-it
 
 A node that hears of the recovery only after 30 days needs noded trust HASH.
 
@@ -81,7 +68,7 @@ func (a *app) recover(ctx context.Context, f recoverFlags, in io.Reader) error {
 	if f.usesStdin() && !f.yes {
 		return usage("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
-	keys, err := f.open(in)
+	keys, err := a.readRecoveryKeys(ctx, f.keyFlags, in)
 	if err != nil {
 		return err
 	}
@@ -145,79 +132,6 @@ func (a *app) askNoded(ctx context.Context, path string, req, reply any) error {
 		return errNodedSilent
 	}
 	return err
-}
-
-func (f *keyFlags) usesStdin() bool {
-	return slices.Contains(f.keys, "-") || slices.Contains(f.identities, "-")
-}
-
-// maxKeyFile limits the size of a file with a key.
-const maxKeyFile = 64 << 10
-
-// open reads the recovery keys. The caller wipes them.
-func (f *keyFlags) open(in io.Reader) ([]ed25519.PrivateKey, error) {
-	if n := len(slices.DeleteFunc(slices.Concat(f.keys, f.identities), func(s string) bool { return s != "-" })); n > 1 {
-		return nil, usage("Standard input can contain only one file")
-	}
-	ids, err := f.readIdentities(in)
-	if err != nil {
-		return nil, err
-	}
-	return f.openWith(ids, in)
-}
-
-func (f *keyFlags) openWith(ids []age.Identity, in io.Reader) ([]ed25519.PrivateKey, error) {
-	var keys []ed25519.PrivateKey
-	for _, path := range f.keys {
-		text, err := readKeyFile(path, in)
-		if err != nil {
-			return keys, err
-		}
-		key, err := pki.OpenRecovery(text, ids)
-		clear(text)
-		if err != nil {
-			wipe(keys)
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-		keys = append(keys, key)
-	}
-	return keys, nil
-}
-
-func (f *keyFlags) readIdentities(in io.Reader) ([]age.Identity, error) {
-	var ids []age.Identity
-	for _, path := range f.identities {
-		text, err := readKeyFile(path, in)
-		if err != nil {
-			return nil, err
-		}
-		more, err := pki.ParseIdentities(text)
-		clear(text)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-		ids = append(ids, more...)
-	}
-	return ids, nil
-}
-
-func readKeyFile(path string, in io.Reader) ([]byte, error) {
-	if path != "-" {
-		file, err := os.Open(path)
-		if err != nil {
-			return nil, err
-		}
-		defer file.Close()
-		in = file
-	}
-	text, err := io.ReadAll(io.LimitReader(in, maxKeyFile+1))
-	if err == nil && len(text) > maxKeyFile {
-		err = fmt.Errorf("it is larger than %d bytes", maxKeyFile)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", path, err)
-	}
-	return text, nil
 }
 
 func wipe(keys []ed25519.PrivateKey) {

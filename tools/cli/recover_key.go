@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -42,7 +43,7 @@ func (a *app) recoveryKeyCommand() *cobra.Command {
 func (a *app) newRecoveryKeyCommand() *cobra.Command {
 	var f newKeyFlags
 	cmd := a.jsonFlag(&cobra.Command{
-		Use:   "new --recovery-recipient KEY --recovery-key FILE --identity FILE",
+		Use:   "new --recovery-recipient KEY --recovery-key FILE [--identity FILE]",
 		Short: "Make a new recovery key, for other people or because others may know the old one",
 		Long: `Makes a new recovery key, which replaces all recovery keys of the cluster. Its private
 half is written only once, encrypted to the recipients. The command asks whether a copy
@@ -66,7 +67,7 @@ confirmed, and nothing was changed.`,
 	})
 	f.add(cmd)
 	s := cmd.Flags()
-	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age or ssh public key, or a file with some, to encrypt the new key to (repeatable)")
+	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, ssh or OpenPGP public key, or a file with some, to encrypt the new key to (repeatable)")
 	s.StringVar(&f.output, "output", "", "file for the encrypted new key (default: in /var/lib/rolekey)")
 	s.BoolVar(&f.yes, "yes-do-it", false, "do not ask whether a copy of the new key is stored elsewhere")
 	return cmd
@@ -76,14 +77,14 @@ func (a *app) newRecoveryKey(ctx context.Context, f newKeyFlags, in io.Reader) e
 	if len(f.recipients) == 0 {
 		return usage("Give --recovery-recipient: the public key of someone who can recover the cluster")
 	}
-	if f.usesStdin() && !f.yes {
+	if !f.yes && (f.usesStdin() || slices.ContainsFunc(f.recipients, namesStdin)) {
 		return usage("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
-	recipients, err := readRecipients("recovery-recipient", f.recipients)
+	to, err := readRecipientKeys("recovery-recipient", f.recipients, in, a.now())
 	if err != nil {
 		return err
 	}
-	old, err := f.open(in)
+	old, err := a.readRecoveryKeys(ctx, f.keyFlags, in)
 	if err != nil {
 		return err
 	}
@@ -92,7 +93,7 @@ func (a *app) newRecoveryKey(ctx context.Context, f newKeyFlags, in io.Reader) e
 	if err != nil {
 		return err
 	}
-	made, err := pki.NewRecovery(status.Cluster, recipients)
+	made, err := pki.NewRecovery(status.Cluster, to.listTexts())
 	if err != nil {
 		return usage("%v", err)
 	}
@@ -107,6 +108,7 @@ func (a *app) newRecoveryKey(ctx context.Context, f newKeyFlags, in io.Reader) e
 	if err := storeKey(path, made.Ciphertext); err != nil {
 		return err
 	}
+	a.noteRecoveryReaders(to, path)
 	a.warn("The new recovery key is in %s\nStore a copy of that file outside this cluster now: without it you cannot recover the cluster.", path)
 	if !f.yes && !a.confirmed(in, "Is a copy stored elsewhere?") {
 		if err := os.Remove(path); err != nil {

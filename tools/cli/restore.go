@@ -32,7 +32,7 @@ type restoreFlags struct {
 func (a *app) restoreCommand() *cobra.Command {
 	var f restoreFlags
 	cmd := a.jsonFlag(&cobra.Command{
-		Use:   "restore FILE --identity FILE --recovery-key FILE",
+		Use:   "restore {FILE|-} --recovery-key FILE [--identity FILE]",
 		Short: "Make this machine the first node of the cluster in a backup",
 		Long: `Makes this machine the first node and the master of the cluster in a backup. The machine
 must be in no cluster. The cluster keeps its CA, name, parameters, tags and nodes, and
@@ -48,6 +48,10 @@ All changes after the backup are undone, so a node that was removed since then w
 return. Therefore the command asks all nodes which map they have. If one has a newer map
 than the backup, copy /var/lib/rolekey/map from it and give that folder with --maps:
 nodes that were removed or demoted by then stay so.
+
+The command asks for the passphrase of the identity; for an OpenPGP key, gpg decrypts. To
+keep your private key on your workstation, decrypt the backup and the recovery key there
+with age -d or gpg -d, and give the results.
 
 If the cluster has no recovery key, --no-recovery-key restores it all the same. Then no
 node follows by itself: add each one again, or run noded trust HASH on it.
@@ -76,20 +80,19 @@ func (a *app) restore(ctx context.Context, path string, f restoreFlags, in io.Re
 	switch {
 	case f.noRecovery == (len(f.keys) > 0):
 		return usage("Give either --recovery-key, or --no-recovery-key if the cluster has none")
-	case path == "-" || f.usesStdin() && !f.yes:
-		return usage("Standard input can contain only one key, and then the command cannot ask a question: give --yes-do-it")
-	case f.usesStdin() && slices.Contains(f.keys, "-") && slices.Contains(f.identities, "-"):
-		return usage("Standard input can contain only one file")
+	case !f.yes && (path == "-" || f.usesStdin()):
+		return usage("The command reads a file from standard input, so it cannot ask a question: give --yes-do-it")
 	}
-	ids, err := f.readIdentities(in)
+	d, err := a.newDecrypter(ctx, f.keyFlags, in, path)
 	if err != nil {
 		return err
 	}
-	b, err := openBackup(path, ids)
+	defer d.forget()
+	b, err := d.openBackup(path)
 	if err != nil {
 		return err
 	}
-	keys, err := f.openWith(ids, in)
+	keys, err := d.openRecoveryKeys(f.keys)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,224 @@
+package recipients
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
+
+	"rolekey/internal/pubkeys"
+	"rolekey/internal/usertext"
+)
+
+// MaxKeys is the number of keys that one text, and one file that names its recipients, can have.
+const MaxKeys = 16
+
+var (
+	errNoKeys        = errors.New("it contains no key")
+	errTooMany       = fmt.Errorf("it holds more than %d keys", MaxKeys)
+	errSeveralInLine = errors.New("one line holds several keys: put each key on a line of its own")
+)
+
+var (
+	// pgpBlock matches an armored block, also if a line break before or after it is missing.
+	pgpBlock = regexp.MustCompile(`(?s)-----BEGIN PGP .*?(-----END PGP [A-Z ]+-----|\z)`)
+	// keyStart matches the beginning of an age key, or of an OpenPGP key in one line.
+	keyStart = regexp.MustCompile(`(?i:age1[a-z0-9]{16})|` + pgpPrefix)
+	// otherStart matches the beginning of an ssh key, or of any block.
+	otherStart = regexp.MustCompile(`(ssh-|ecdsa-|sk-)\S+\s+AAAA|^AAAA|---- ?(BEGIN|END) `)
+)
+
+// Accept is [AcceptAll] for a text that must hold exactly one key.
+func Accept(text string, now time.Time) (Recipient, error) {
+	list, err := AcceptAll([]byte(text), now)
+	if err != nil {
+		return Recipient{}, err
+	}
+	if len(list) > 1 {
+		return Recipient{}, errSeveral
+	}
+	return list[0], nil
+}
+
+// AcceptAll reads the keys that somebody gives, of any kinds and in the forms in which people save
+// them, and returns each once, as it is stored. It uses all keys or none. It refuses a key that
+// has expired, and encrypts on trial to every part of a key that will be used.
+func AcceptAll(text []byte, now time.Time) ([]Recipient, error) {
+	if len(text) > MaxText {
+		return nil, fmt.Errorf("it is larger than %d bytes", MaxText)
+	}
+	return guard(func() ([]Recipient, error) {
+		var found keyList
+		if err := found.read(text); err != nil {
+			return nil, err
+		}
+		if len(found) == 0 {
+			return nil, errNoKeys
+		}
+		for i, r := range found {
+			var err error
+			if found[i], err = r.accept(now); err != nil {
+				return nil, err
+			}
+		}
+		return found, nil
+	})
+}
+
+func (r Recipient) accept(now time.Time) (Recipient, error) {
+	if err := r.Usable(now); err != nil {
+		return Recipient{}, err
+	}
+	if r.Kind == OpenPGP {
+		return acceptSubkeys(r, now)
+	}
+	return r, r.try()
+}
+
+// keyList collects the different keys in a text.
+type keyList []Recipient
+
+// add takes the result of a parser.
+func (l *keyList) add(r Recipient, err error) error {
+	switch {
+	case err != nil:
+		return err
+	case slices.ContainsFunc(*l, func(known Recipient) bool { return known.Text == r.Text }):
+		return nil
+	case len(*l) == MaxKeys:
+		return errTooMany
+	}
+	*l = append(*l, r)
+	return nil
+}
+
+func (l *keyList) read(data []byte) error {
+	if isBinaryPGP(string(data)) {
+		return l.readPackets(data)
+	}
+	decoded, err := usertext.Decode(data)
+	if err != nil {
+		return err
+	}
+	if pubkeys.IsPrivate(decoded) {
+		return errPrivate
+	}
+	text := string(usertext.Trim(bytes.ReplaceAll(decoded, []byte("\u00a0"), []byte(" ")))) // from web pages
+	blocks := pgpBlock.FindAllString(text, -1)
+	for _, block := range blocks {
+		if err := l.readBlock(block); err != nil {
+			return err
+		}
+	}
+	// Empty lines take the place of the blocks, so that errors have the right numbers.
+	rest := pgpBlock.ReplaceAllStringFunc(text, func(block string) string { return strings.Repeat("\n", strings.Count(block, "\n")) })
+	if len(blocks) > 0 && !holdsKey(rest) {
+		return nil // a mail around the key, or what gpg --fingerprint prints
+	}
+	return l.readLines(rest)
+}
+
+func holdsKey(text string) bool {
+	for _, line := range usertext.Lines([]byte(text)) {
+		if keyStart.MatchString(line) || otherStart.MatchString(line) {
+			return true
+		}
+	}
+	return false
+}
+
+func (l *keyList) readBlock(block string) error {
+	if strings.Count(block, pgpHeader) > 1 {
+		return errors.New("an OpenPGP key is not complete: its last line is missing")
+	}
+	packets, err := decodeArmor(block + "\n")
+	if err != nil {
+		return err
+	}
+	return l.readPackets(packets)
+}
+
+// readPackets reads one OpenPGP key after another, as gpg --export writes them.
+func (l *keyList) readPackets(packets []byte) error {
+	for in := packet.NewReader(bytes.NewReader(packets)); ; {
+		e, err := readEntity(in)
+		if err != nil {
+			return err
+		}
+		key, err := checkEntity(e)
+		if err == nil {
+			err = l.add(key.makeRecipient())
+		}
+		if err != nil {
+			return err
+		}
+		next, err := in.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("an OpenPGP key is damaged or not supported: %w", err)
+		}
+		in.Unread(next)
+	}
+}
+
+// readLines reads keys that are one word, and leaves the other lines to the reader of ssh keys.
+func (l *keyList) readLines(text string) error {
+	if r, ok := joinFolded(text); ok {
+		return l.add(r, nil)
+	}
+	lines := strings.Split(text, "\n")
+	for n, line := range usertext.Lines([]byte(text)) {
+		word := usertext.Word([]byte(line))
+		if !isKeyWord(word) {
+			continue
+		}
+		if err := l.readWord(line, word); err != nil {
+			return &pubkeys.LineError{Line: n, Err: err}
+		}
+		lines[n-1] = ""
+	}
+	return l.readSSH(lines)
+}
+
+// joinFolded reads a text that is one word which a mail program has folded.
+func joinFolded(text string) (Recipient, bool) {
+	word := usertext.Word([]byte(text))
+	if !isKeyWord(word) || len(keyStart.FindAllString(word, 2)) > 1 || otherStart.MatchString(text) {
+		return Recipient{}, false
+	}
+	r, err := parseWord(word)
+	return r, err == nil
+}
+
+func (l *keyList) readWord(line, word string) error {
+	if len(keyStart.FindAllString(word, 2)) > 1 || otherStart.MatchString(line) {
+		return errSeveralInLine
+	}
+	return l.add(parseWord(word))
+}
+
+func (l *keyList) readSSH(lines []string) error {
+	keys, err := pubkeys.Parse([]byte(strings.Join(lines, "\n")))
+	if errors.Is(err, pubkeys.ErrEmpty) {
+		return nil
+	}
+	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && errors.Is(err, pubkeys.ErrNoKey) && !otherStart.MatchString(lines[at.Line-1]) {
+		at.Err = errNoKey // it need not be an ssh key
+	}
+	for _, key := range keys {
+		if bad := l.add(makeSSHRecipient(key.Public, key.Comment)); bad != nil {
+			err = cmp.Or[error](err, &pubkeys.LineError{Line: key.Line, Err: bad})
+			break
+		}
+	}
+	return err
+}
