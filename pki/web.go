@@ -3,6 +3,7 @@ package pki
 import (
 	"crypto"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -96,5 +97,29 @@ func WebPair(chain []byte, key cluster.Secret, now time.Time) (tls.Certificate, 
 	case len(leaf.ExtKeyUsage) > 0 && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageServerAuth) && !slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny):
 		return tls.Certificate{}, errors.New("the certificate's extended key usage does not include server authentication")
 	}
+	if err := tryPair(&pair); err != nil {
+		return tls.Certificate{}, err
+	}
 	return pair, nil
+}
+
+// tryPair does with a certificate what a handshake does. A key can belong to its certificate and
+// still serve nobody.
+func tryPair(pair *tls.Certificate) error {
+	for i, der := range pair.Certificate {
+		if _, err := x509.ParseCertificate(der); err != nil {
+			return fmt.Errorf("certificate %d of the chain is damaged: %w", i+1, err)
+		}
+	}
+	hello := tls.ClientHelloInfo{SupportedVersions: []uint16{tls.VersionTLS13}, SignatureSchemes: []tls.SignatureScheme{
+		tls.PSSWithSHA256, tls.ECDSAWithP256AndSHA256, tls.ECDSAWithP384AndSHA384, tls.ECDSAWithP521AndSHA512, tls.Ed25519,
+	}}
+	err := hello.SupportsCertificate(pair)
+	if key, ok := pair.PrivateKey.(*rsa.PrivateKey); ok && err == nil {
+		_, err = rsa.SignPSS(rand.Reader, key, crypto.SHA256, make([]byte, crypto.SHA256.Size()), nil)
+	}
+	if err != nil {
+		return fmt.Errorf("TLS cannot use this key: take RSA with 2048 bits or more, P-256, P-384 or Ed25519 (%w)", err)
+	}
+	return nil
 }
