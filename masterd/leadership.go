@@ -93,7 +93,7 @@ func (m *candidate) lead(term context.Context) <-chan error {
 	})
 	m.office.enter(l)
 	done := make(chan error, 1)
-	go func() { done <- l.Run(term) }()
+	go func() { done <- task.CatchPanic(func() error { return l.Run(term) }) }()
 	return done
 }
 

@@ -3,12 +3,12 @@ package noded
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/internal/task"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -41,19 +41,19 @@ func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 	m.evicted.Follow(next)
 	rootsErr := m.followRoots(next) // masterd is told of them, too
-	var wg sync.WaitGroup
+	var wg task.Fanout
 	var keysErr, sessionsErr, masterdErr, grantsErr error
-	wg.Go(func() { grantsErr = m.grants.Lose() })
+	wg.Go(func() { grantsErr = task.Contain(m.grants.Lose) })
 	wg.Go(func() {
 		// In this order: a login that comes between the two fails, or is found.
-		keysErr = m.upkeep.Authorize(ctx)
+		keysErr = task.Contain(func() error { return m.upkeep.Authorize(ctx) })
 		sessionsErr = m.logins.Settle(ctx)
 	})
 	if m.candidate(next) || !m.masterd.Idle() {
 		wg.Go(func() { masterdErr = m.tellMasterd(ctx, next) })
 	} // else followMasterd tells it
 	wg.Wait()
-	if err := m.ssh.Derive(ctx, next, false); err != nil {
+	if err := task.Contain(func() error { return m.ssh.Derive(ctx, next, false) }); err != nil {
 		m.log.Warn("SSH's client files do not follow the roster", zap.Error(err))
 	}
 	return errors.Join(m.finishRevoke(next), rootsErr, keysErr, sessionsErr, masterdErr, grantsErr)

@@ -16,6 +16,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/pki"
 )
 
@@ -181,6 +182,11 @@ func (c *Client) peer(key peerKey) *peer {
 // the code is CodeUnavailable. If the connection turns out to be dead, Call repeats
 // the call once; all methods can be repeated.
 func (c *Client) Call(ctx context.Context, to Target, m Method, arg string, req, resp any) error {
+	// Whatever a node answers, only the call to that node fails.
+	return task.Contain(func() error { return c.call(ctx, to, m, arg, req, resp) })
+}
+
+func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req, resp any) error {
 	if m.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, m.Timeout)

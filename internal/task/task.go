@@ -23,6 +23,7 @@ var errGoexit = errors.New("task called runtime.Goexit")
 type PanicError struct {
 	Value any    // what was given to panic
 	Stack []byte // the stack of the task at the panic
+	place string // its innermost calls
 }
 
 // Error implements error. The text contains the stack, because a panic is a bug, and
@@ -94,12 +95,16 @@ func (g *Group) asked(err error) bool {
 	return errors.Is(err, g.ctx.Err()) || errors.Is(err, context.Cause(g.ctx))
 }
 
-// CatchPanic calls fn, and returns its panic as a PanicError. It keeps a fault in the work on one
-// item from ending the daemon.
+// CatchPanic calls fn, and returns its panic as a PanicError. [Contain] gives an error that can
+// be shown to people.
 func CatchPanic(fn func() error) (err error) {
 	defer func() {
-		if v := recover(); v != nil {
-			err = &PanicError{Value: v, Stack: debug.Stack()}
+		switch v := recover().(type) {
+		case nil:
+		case *PanicError: // from a Fanout
+			err = v
+		default:
+			err = &PanicError{Value: v, Stack: debug.Stack(), place: findPanic()}
 		}
 	}()
 	return fn()

@@ -143,7 +143,7 @@ func (r *Runner) one(ctx context.Context, j *state.Job) error {
 	ctx = rpc.WithRequestID(ctx, j.RequestID)
 	run := &run{c: r.c, job: j, update: state.JobUpdate{ID: j.ID}, began: beganWith(r.c.State(), j)}
 	wanted, stop := r.whileWanted(ctx, j.ID)
-	err := run.all(wanted)
+	err := task.Contain(func() error { return run.all(wanted) }) // or every master would resume the job, and fail
 	stop()
 	if ctx.Err() != nil {
 		return context.Cause(ctx) // the next master resumes the job
@@ -158,7 +158,9 @@ func (r *Runner) one(ctx context.Context, j *state.Job) error {
 	if err != nil && run.canceling() && !run.committed() {
 		err = errCanceled
 	}
-	run.settleGrants(ctx, err)
+	if bug := task.ContainFunc(func() { run.settleGrants(ctx, err) }); bug != nil {
+		err = errors.Join(err, bug)
+	}
 	r.log.Info("job ended", zap.Int64("job", j.ID), zap.Strings("summary", j.Summary), zap.Error(err))
 	if err := run.finish(ctx, err); ctx.Err() == nil {
 		return err

@@ -1,6 +1,7 @@
 package keyserver
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/pki/services"
@@ -167,23 +169,32 @@ func (s *Server) sign(node cluster.NodeID, o *order) ([][]byte, Issued, error) {
 	if !revocable(n.Issued, o.longest) {
 		return nil, nil, errClock
 	}
-	roots, issued, ders := map[string]*services.Root{}, Issued{}, [][]byte{}
-	for _, l := range o.lines {
-		name := l.item.Certificate.Authority
-		if roots[name] == nil {
-			root, err := st.Grants.Authority(name).Issuer()
-			if err != nil {
-				return nil, nil, err
+	return o.signLines(st, n)
+}
+
+// signLines signs what it can. The certificate of a grant that fails is empty, so the node's other
+// services get theirs. If all fail, it returns the first error.
+func (o *order) signLines(st *state.State, n *state.Node) ([][]byte, Issued, error) {
+	roots, issued, ders := map[string]*services.Root{}, Issued{}, make([][]byte, len(o.lines))
+	var failed error
+	for at, l := range o.lines {
+		failed = cmp.Or(failed, task.Contain(func() (err error) {
+			name := l.item.Certificate.Authority
+			if roots[name] == nil {
+				if roots[name], err = st.Grants.Authority(name).Issuer(); err != nil {
+					return err
+				}
 			}
-			roots[name] = root
-		}
-		q := services.RequestFor(o.list, l.item)
-		q.Serial, q.PublicKey = grants.SerialOf(node, n.Incarnation, n.Issued.Number, l.item.Name), l.key.PublicKey
-		der, err := roots[name].Issue(q, n.Issued.Time)
-		if err != nil {
-			return nil, nil, err
-		}
-		ders, issued[l.item.Name] = append(ders, der), q.Serial
+			q := services.RequestFor(o.list, l.item)
+			q.Serial, q.PublicKey = grants.SerialOf(n.UUID, n.Incarnation, n.Issued.Number, l.item.Name), l.key.PublicKey
+			if ders[at], err = roots[name].Issue(q, n.Issued.Time); err == nil {
+				issued[l.item.Name] = q.Serial
+			}
+			return err
+		}))
+	}
+	if len(issued) == 0 {
+		return nil, nil, failed
 	}
 	return ders, issued, nil
 }

@@ -8,8 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.uber.org/zap"
+
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -36,6 +39,7 @@ type pusher struct {
 	call  Nodes
 	reach *reach
 	now   func() time.Time
+	log   *zap.Logger
 	// chain returns the maps that prove the newest one to a node that holds this version.
 	chain func(from cluster.Version) []candmap.Envelope
 	// docs returns the missing documents if the newest roster has them.
@@ -59,7 +63,11 @@ func (p *pusher) start(f func()) bool {
 	if p.closed {
 		return false
 	}
-	p.pending.Go(f)
+	p.pending.Go(func() {
+		if err := task.ContainFunc(f); err != nil {
+			p.log.Error("a delivery to a node has failed", zap.Error(err))
+		}
+	})
 	return true
 }
 
@@ -83,7 +91,7 @@ type delivery struct {
 // newPusher makes the pusher of a term.
 func newPusher(cfg *Config) *pusher {
 	return &pusher{
-		call: cfg.Nodes, reach: newReach(), now: cfg.Now, chain: cfg.Keeper.Since, turns: make(chan struct{}, rosterTurns),
+		call: cfg.Nodes, reach: newReach(), now: cfg.Now, log: cfg.Log, chain: cfg.Keeper.Since, turns: make(chan struct{}, rosterTurns),
 		docs: func(missing []cluster.Digest) [][]byte { return cfg.Raft.State().Roster().Select(missing) },
 		size: func() int { return len(cfg.Raft.State().Nodes) },
 	}
@@ -220,7 +228,11 @@ type answer struct {
 // instead.
 func (p *pusher) begin(ctx context.Context, n cluster.NodeID, at cluster.Version, what rpc.MapDelivery, answers chan<- answer) bool {
 	return p.start(func() {
-		ack, err := p.toOne(ctx, n, what)
+		var ack rpc.MapAck
+		err := task.Contain(func() (err error) {
+			ack, err = p.toOne(ctx, n, what)
+			return err
+		})
 		answers <- answer{n, ack, err == nil && !at.Newer(ack.Version) && enforces(ack)}
 	})
 }
@@ -307,7 +319,7 @@ func portion(docs [][]byte) [][]byte {
 func (p *pusher) beacon(parent context.Context, nodes []cluster.NodeID, env candmap.Envelope) {
 	ctx, cancel := context.WithTimeout(parent, p.patience(beaconTimeout))
 	defer cancel()
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range nodes {
 		all.Go(func() {
 			began := time.Now()

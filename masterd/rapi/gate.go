@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -39,7 +40,10 @@ func (g *gate) of(needed cluster.Permission, h handler) http.Handler {
 		var out any
 		if err == nil {
 			r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r))
-			out, err = h(r)
+			err = task.Contain(func() (err error) {
+				out, err = h(r)
+				return err
+			})
 		}
 		g.note(r, id, err)
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -16,27 +17,26 @@ type attempts struct {
 	logins    []*login
 	strangers []*strange
 	own       offers
-	done      chan struct{} // closed when the attempts of other nodes have ended
+	running   task.Fanout // the attempts of other nodes
 }
 
 // begin starts the attempts of other nodes. Call end afterwards. Until end returns, do
 // not use these attempts, and do not change the fields of c that they read.
 func (c *check) begin(ctx context.Context) *attempts {
-	a := &attempts{strangers: c.strangers(), done: make(chan struct{})}
+	a := &attempts{strangers: c.strangers()}
 	if c.s.Params.SSHSetup {
 		turn := int(turns.Add(1))
 		a.logins = c.plan(turn)
 		c.chooseStrangers(a, turn)
 	}
 	list := append(c.loginAttempts(ctx, a.logins), c.strangeAttempts(rpc.WithRequestID(ctx, c.id), a.strangers)...)
-	go func() { // end waits for it
-		defer close(a.done)
+	a.running.Go(func() { // end waits for it
 		schedule(list)
 		for next := c.more(a.logins); len(next) > 0; next = c.more(a.logins) {
 			schedule(c.loginAttempts(ctx, next))
 			a.logins = append(a.logins, next...)
 		}
-	}()
+	})
 	return a
 }
 
@@ -61,8 +61,8 @@ const nodesPerLogin = 8
 
 // end makes this node's own attempts, and waits for those of the others.
 func (c *check) end(ctx context.Context, a *attempts) {
+	defer a.running.Wait()
 	a.own = c.fromHere(rpc.WithRequestID(ctx, c.id))
-	<-a.done
 }
 
 // muted records nodes whose sshd does not answer, while the attempts are still running.

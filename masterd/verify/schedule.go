@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 )
 
 // Bounds of attempts at once. A sshd drops connections at random beyond its
@@ -60,6 +61,7 @@ func schedule(list []attempt) {
 		s.resume(from)
 		s.resume(to)
 	}
+	s.work.Wait()
 }
 
 type scheduler struct {
@@ -67,6 +69,7 @@ type scheduler struct {
 	next     int // the first attempt that was never tried to start
 	waiting  int // attempts that must succeed and wait for a place
 	running  int
+	work     task.Fanout
 	from, to map[cluster.NodeID]*place
 	done     chan ended
 }
@@ -127,7 +130,11 @@ func (s *scheduler) try(i int) {
 	from.room--
 	to.room--
 	s.running++
-	go func() { s.done <- ended{i, a.run()} }()
+	s.work.Go(func() {
+		e := ended{index: i}
+		defer func() { s.done <- e }() // also after a panic, which schedule passes on
+		e.verdict = a.run()
+	})
 }
 
 type ended struct {

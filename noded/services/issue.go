@@ -13,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/internal/task"
 	"rolekey/pki"
 	"rolekey/pki/services"
 	"rolekey/rpc"
@@ -78,7 +79,7 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 		return fmt.Errorf("ask the master for certificates: %w", err)
 	}
 	changes, err := f.receive(k, due, reply.Certificates)
-	useless := errors.Is(err, errRevoked) || err != nil && f.cfg.Now().Sub(f.pending.made).Abs() > pendingTime
+	useless := errors.Is(err, errRevoked) || errors.Is(err, errNotIssued) || err != nil && f.cfg.Now().Sub(f.pending.made).Abs() > pendingTime
 	if err = errors.Join(err, f.write(ctx, want, changes, f.renewed)); err == nil || useless {
 		f.pending = nil
 	}
@@ -97,7 +98,11 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 	}
 	var errs []error
 	for _, i := range due {
-		files, err := p.accept(k, i, issued[i.Name], f.cfg.Now())
+		var files map[string][]byte
+		err := task.Contain(func() (err error) {
+			files, err = p.accept(k, i, issued[i.Name], f.cfg.Now())
+			return err
+		})
 		if err != nil {
 			err = fmt.Errorf("the new certificate is not used: %w", err)
 			f.status.fail(i.Name, err)
@@ -109,7 +114,14 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 	return out, errors.Join(errs...)
 }
 
+// errNotIssued is for a grant that the master has left out. It tells why when the next request has
+// no other grant.
+var errNotIssued = errors.New("the master could not issue it")
+
 func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time) (map[string][]byte, error) {
+	if len(der) == 0 {
+		return nil, errNotIssued
+	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return nil, err

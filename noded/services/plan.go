@@ -2,6 +2,7 @@ package services
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/task"
 	"rolekey/pki/services"
 	"rolekey/rpc"
 )
@@ -56,10 +58,13 @@ func (k *known) cut(disk map[string]held) (c cut, err error) {
 		case have.barred != nil:
 			c.blind = true
 		case i.Certificate != nil:
-			next, reviseErr := k.revise(i, have)
-			if err = errors.Join(err, reviseErr); next != nil && next.differs(have) {
-				c.revise = append(c.revise, *next)
-			}
+			err = errors.Join(err, task.Contain(func() error {
+				next, err := k.revise(i, have)
+				if next != nil && next.differs(have) {
+					c.revise = append(c.revise, *next)
+				}
+				return err
+			}))
 		}
 	}
 	return c, err
@@ -117,13 +122,15 @@ func (k *known) plan(disk map[string]held, values map[cluster.Digest][]byte, now
 		if have.barred != nil {
 			to = newPlan() // of which only the report counts
 		}
-		if i.Certificate != nil {
-			to.certificate(k, i, have, now)
-		} else {
-			to.value(k, i, have, values)
-		}
-		if have.barred != nil {
-			p.bar(to.reports[i.Name], have.barred)
+		bug := task.ContainFunc(func() {
+			if i.Certificate != nil {
+				to.certificate(k, i, have, now)
+			} else {
+				to.value(k, i, have, values)
+			}
+		})
+		if why := cmp.Or(have.barred, bug); why != nil {
+			p.bar(to.reports[i.Name], why)
 		}
 	}
 	if len(p.due) > 0 {

@@ -14,6 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -29,7 +30,7 @@ func (f *Follower) turn(ctx context.Context, want Want) error {
 	defer f.status.end()
 	ctx, stop := f.whileWanted(ctx, want)
 	defer stop()
-	err := f.follow(ctx, want)
+	err := task.Contain(func() error { return f.follow(ctx, want) })
 	f.writeNote()
 	if errors.Is(context.Cause(ctx), errChanged) {
 		return errChanged
@@ -128,8 +129,11 @@ func (f *Follower) read(k *known) (map[string]held, error) {
 		h := &found[n]
 		h.made = made[name]
 		if i := k.List.Item(name); i != nil {
-			h.faults = len(f.cfg.Files.Problems(name, i.Group)) > 0
-			h.files, h.barred = f.cfg.Files.Files(name)
+			h.barred = task.Contain(func() (err error) {
+				h.faults = len(f.cfg.Files.Problems(name, i.Group)) > 0
+				h.files, err = f.cfg.Files.Files(name)
+				return err
+			})
 		}
 		return nil
 	})
@@ -146,7 +150,7 @@ func (f *Follower) bar(k *known, disk map[string]held) {
 		if valueless(i) {
 			continue
 		}
-		if err := f.cfg.Files.Ready(i.Name, i.Group); err != nil {
+		if err := task.Contain(func() error { return f.cfg.Files.Ready(i.Name, i.Group) }); err != nil {
 			have := disk[i.Name]
 			have.barred = err
 			disk[i.Name] = have
@@ -261,7 +265,10 @@ func (f *Follower) put(want Want, c change) (changed bool, err error) {
 	if now := f.cfg.Want(); !now.same(&want) {
 		return false, errChanged
 	}
-	changed, err = f.cfg.Files.Put(c.item.Name, c.item.Group, c.files)
+	err = task.Contain(func() (err error) {
+		changed, err = f.cfg.Files.Put(c.item.Name, c.item.Group, c.files)
+		return err
+	})
 	if err == nil {
 		f.status.put(c.item.Name, &c.made)
 	}
@@ -301,7 +308,7 @@ func inParallel[T any](list []T, do func(n int, e T) error) error {
 		slots <- struct{}{}
 		all.Go(func() {
 			defer func() { <-slots }()
-			errs[n] = do(n, e)
+			errs[n] = task.Contain(func() error { return do(n, e) })
 		})
 	}
 	all.Wait()

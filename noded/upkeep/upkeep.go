@@ -168,11 +168,11 @@ func (u *Upkeep) maintain(ctx context.Context) error {
 // only what has not been written for this view.
 func (u *Upkeep) follow(ctx context.Context, v *candmap.View, check bool) {
 	if f := u.followed.Load(); check || f == nil || *f != (followed{v, u.cfg.Trust().Fresh}) {
-		if err := u.Authorize(ctx); err != nil && ctx.Err() == nil {
+		if err := task.Contain(func() error { return u.Authorize(ctx) }); err != nil && ctx.Err() == nil {
 			u.cfg.Log.Warn("SSH's files are not up to date", zap.Error(err))
 		}
 	}
-	if err := u.cfg.Files.Derive(ctx, v, check); err != nil && ctx.Err() == nil {
+	if err := task.Contain(func() error { return u.cfg.Files.Derive(ctx, v, check) }); err != nil && ctx.Err() == nil {
 		u.cfg.Log.Warn("SSH's client files do not follow the roster", zap.Error(err))
 	}
 	u.endExpired(v)
