@@ -2,7 +2,6 @@ package recipients
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -176,17 +175,32 @@ func (l *keyList) readLines(text string) error {
 		return l.add(r, nil)
 	}
 	lines := strings.Split(text, "\n")
+	var found []lineKey
 	for n, line := range usertext.Lines([]byte(text)) {
-		word := usertext.Word([]byte(line))
-		if !isKeyWord(word) {
-			continue
+		if word := usertext.Word([]byte(line)); isKeyWord(word) {
+			found, lines[n-1] = append(found, lineKey{n, func() (Recipient, error) { return parseLoneWord(line, word) }}), ""
 		}
-		if err := l.readWord(line, word); err != nil {
-			return &pubkeys.LineError{Line: n, Err: err}
-		}
-		lines[n-1] = ""
 	}
-	return l.readSSH(lines)
+	keys, err := parseSSHLines(lines)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		found = append(found, lineKey{key.Line, func() (Recipient, error) { return makeSSHRecipient(key.Public, key.Comment) }})
+	}
+	slices.SortFunc(found, func(a, b lineKey) int { return a.line - b.line })
+	for _, key := range found {
+		if err := l.add(key.parse()); err != nil {
+			return &pubkeys.LineError{Line: key.line, Err: err}
+		}
+	}
+	return nil
+}
+
+// lineKey is a key that begins in a line.
+type lineKey struct {
+	line  int
+	parse func() (Recipient, error)
 }
 
 // joinFolded reads a text that is one word which a mail program has folded.
@@ -199,26 +213,22 @@ func joinFolded(text string) (Recipient, bool) {
 	return r, err == nil
 }
 
-func (l *keyList) readWord(line, word string) error {
+// parseLoneWord reads the word that a line consists of, unless the line has a second key.
+func parseLoneWord(line, word string) (Recipient, error) {
 	if len(keyStart.FindAllString(word, 2)) > 1 || otherStart.MatchString(line) {
-		return errSeveralInLine
+		return Recipient{}, errSeveralInLine
 	}
-	return l.add(parseWord(word))
+	return parseWord(word)
 }
 
-func (l *keyList) readSSH(lines []string) error {
+// parseSSHLines returns the ssh keys in the lines, which may be none.
+func parseSSHLines(lines []string) ([]pubkeys.Key, error) {
 	keys, err := pubkeys.Parse([]byte(strings.Join(lines, "\n")))
 	if errors.Is(err, pubkeys.ErrEmpty) {
-		return nil
+		return nil, nil
 	}
 	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && errors.Is(err, pubkeys.ErrNoKey) && !otherStart.MatchString(lines[at.Line-1]) {
 		at.Err = errNoKey // it need not be an ssh key
 	}
-	for _, key := range keys {
-		if bad := l.add(makeSSHRecipient(key.Public, key.Comment)); bad != nil {
-			err = cmp.Or[error](err, &pubkeys.LineError{Line: key.Line, Err: bad})
-			break
-		}
-	}
-	return err
+	return keys, err
 }

@@ -14,7 +14,7 @@ import (
 // An authority that cannot issue keeps only its own grants from their certificates.
 func TestOneGrantFailsAlone(t *testing.T) {
 	g := newGrantee(t)
-	early, err := services.NewRoot("unborn", "lab.test", g.lab.Now.Add(48*time.Hour)) // by a wrong clock
+	early, err := services.NewRoot("unborn", "lab.test", g.o.lab.Now.Add(48*time.Hour)) // by a wrong clock
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,10 +22,10 @@ func TestOneGrantFailsAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := grants.Config{Authorities: []string{"services", "unborn"}, Grants: slices.Clone(g.lab.S.Grants.Config.Grants)}
+	config := grants.Config{Authorities: []string{"services", "unborn"}, Grants: slices.Clone(g.o.lab.S.Grants.Config.Grants)}
 	moved := *config.Grants[0].Certificate
 	moved.Authority, config.Grants[0].Certificate = "unborn", &moved
-	g.lab.Do(state.KindGrants, state.GrantsChange{
+	g.o.lab.Do(state.KindGrants, state.GrantsChange{
 		Text: "2", Was: cluster.DigestOf([]byte("1")), Config: config, New: []state.NewRoot{{Authority: "unborn", Cert: early.Cert.Raw, Key: key}},
 	})
 	both, _ := g.request("db", "web")

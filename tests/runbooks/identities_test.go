@@ -31,7 +31,7 @@ type keyring struct {
 
 func newKeyring(t *testing.T, nodes int) keyring {
 	t.Helper()
-	needPrograms(t, "age", "gpg", "script", "ssh-keygen")
+	needPrograms(t, "age", "gpg", "openssl", "script", "ssh-keygen")
 	born := time.Now().Add(-time.Hour)
 	carol, dave := keytest.NewPGP(t, "carol", 4, born), keytest.NewPGP(t, "dave", 6, born)
 	w := up(t, lab.Config{Nodes: nodes, CandidatePoolSize: 3, InitArgs: []string{"--recovery-recipient", carol.Public()}})
@@ -108,6 +108,7 @@ func TestRecoverWithOpenPGP(t *testing.T) {
 		_, err := k.Must(k.ctx, 0, "node1", "gnt-cluster", "recover", "--dry-run")
 		return err
 	})
+	k.want(1, "does not belong", "openssl genpkey -algorithm ed25519 | gnt-cluster recover --dry-run --recovery-key -")
 	k.want(0, "", "gnt-cluster recover --recovery-key first.age --yes-do-it")
 	k.epoch(2)
 }

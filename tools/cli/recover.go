@@ -56,7 +56,7 @@ this machine is in no cluster; 13 not confirmed.`,
 		},
 	})
 	f.add(cmd)
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only say what would happen; needs no key")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only say what would happen; needs no key, and checks those that are given")
 	cmd.Flags().BoolVar(&f.yes, "yes-do-it", false, "do not ask")
 	return cmd
 }
@@ -65,7 +65,7 @@ func (a *app) recover(ctx context.Context, f recoverFlags, in io.Reader) error {
 	if !f.dryRun && len(f.keys) == 0 {
 		return usage("Give --recovery-key, the file that gnt-cluster init wrote, or --dry-run")
 	}
-	if f.usesStdin() && !f.yes {
+	if f.usesStdin() && !f.yes && !f.dryRun {
 		return usage("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 	keys, err := a.readRecoveryKeys(ctx, f.keyFlags, in)
@@ -84,10 +84,7 @@ func (a *app) recover(ctx context.Context, f recoverFlags, in io.Reader) error {
 	}
 	a.printRecovery(plan)
 	if f.dryRun {
-		if a.asJSON {
-			return a.printJSON(plan)
-		}
-		return nil
+		return a.finishDryRecovery(plan, keys)
 	}
 	sigs, err := signRecovery(plan.Payload, plan.Recovery, keys)
 	if err != nil {
@@ -101,6 +98,19 @@ func (a *app) recover(ctx context.Context, f recoverFlags, in io.Reader) error {
 		return err
 	}
 	return a.recovered(ctx, done)
+}
+
+// finishDryRecovery checks the keys, if any are given, as the real command does.
+func (a *app) finishDryRecovery(plan rpc.RecoverReply, keys []ed25519.PrivateKey) error {
+	if len(keys) > 0 {
+		if _, err := signRecovery(plan.Payload, plan.Recovery, keys); err != nil {
+			return err
+		}
+	}
+	if a.asJSON {
+		return a.printJSON(plan)
+	}
+	return nil
 }
 
 // recovered waits until this node is master.
