@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/newer"
 )
 
 // Deliver accepts maps, oldest first, and documents of their roster. It enforces every
@@ -75,6 +76,9 @@ func (k *Keeper) enforceNewer(ctx context.Context, seen *View, taken []*Verified
 	}
 	k.completeRoster(next, d.docs)
 	k.enforce(ctx, old, next, taken)
+	if newer.Is(err) {
+		k.noteNewerMaps(next.Map, d.maps)
+	}
 	return old.Map, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/newer"
 )
 
 // Signature is one signature of an envelope. KeyID is the SHA-256 of the 32-byte public
@@ -115,8 +116,7 @@ func (e Envelope) decodeMap() (*Map, error) {
 // error code of its own.
 func wrongType(got, want string) error {
 	if strings.HasPrefix(got, typePrefix) && !IsMapType(got) && got != BeaconType {
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "unknown format %.64q, want %s", got, want).
-			WithHint("upgrade rolekey on this node")
+		return newer.Errorf("the format %.64q", got)
 	}
 	return bad("document of type %.64q, want %s", got, want)
 }

@@ -74,6 +74,9 @@ func (k *Keeper) pinned(env Envelope, pin cluster.Digest) (*Verified, error) {
 // start puts the maps that choose returns in force. choose runs while start holds the
 // turn. The first of these maps is trusted by its hash.
 func (k *Keeper) start(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) (Ack, error) {
+	if err := k.NeedsUpgrade(); err != nil && k.View().Map == nil {
+		return k.ack(), err
+	}
 	if err := k.take(ctx, k.turn); err != nil {
 		return k.ack(), err
 	}

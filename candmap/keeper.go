@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/newer"
 )
 
 // Keeper holds the current map and roster of one node. Reading them is atomic and never
@@ -27,6 +28,8 @@ type Keeper struct {
 	reported pairs // forks that this process reported
 
 	damage error // why the saved map could not be loaded; set once
+
+	unreadable atomic.Pointer[unreadable] // see NeedsUpgrade
 
 	// turn is a lock for deliveries. It is a channel, not a mutex, so that a caller can
 	// stop waiting, and so that the wait counts as idle in virtual time.
@@ -59,7 +62,8 @@ type heard struct {
 
 // NewKeeper loads the stored data. If the saved map is damaged, the node starts without a
 // map, never with an older one. Damage then returns the reason, and deliveries are
-// refused until local root provides a map with Trust.
+// refused until local root provides a map with Trust. Nothing replaces a saved map of a newer
+// release; see NeedsUpgrade.
 func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	if cfg.Store == nil || cfg.Clocks == nil {
 		return nil, errors.New("make keeper: a store and clocks are required")
@@ -100,6 +104,10 @@ func (k *Keeper) load() error {
 		return nil
 	}
 	m, err := k.reverify(saved.Current)
+	if err != nil && isFromNewerRelease(saved.Current) {
+		k.noteNewer(nil, newer.Errorf("the map on disk"))
+		return nil
+	}
 	if err != nil {
 		k.damage = fmt.Errorf("the map on disk is damaged: %w", err)
 		k.cfg.Log.Error("map on disk is damaged", zap.Error(err))
@@ -110,9 +118,9 @@ func (k *Keeper) load() error {
 		k.lease.Store(&lease)
 	}
 	m.by = k.chain.basisOf(m.At())
-	view := &View{Map: m, Roster: k.loadRoster(m.Roster)}
+	view := &View{Map: m, Roster: k.loadRoster(m, m.Roster)}
 	if view.Roster == nil && saved.Roster != m.Roster && !saved.Roster.IsZero() {
-		view.Roster = k.loadRoster(saved.Roster)
+		view.Roster = k.loadRoster(m, saved.Roster)
 	}
 	k.completeRoster(view, nil) // records the missing documents
 	k.view.Store(view)
@@ -142,7 +150,7 @@ func (k *Keeper) checkCluster(m *Verified) error {
 	return nil
 }
 
-func (k *Keeper) loadRoster(index cluster.Digest) *Roster {
+func (k *Keeper) loadRoster(held *Verified, index cluster.Digest) *Roster {
 	r, err := AssembleRoster(index, func(d cluster.Digest) []byte {
 		b, err := k.cfg.Store.Doc(d)
 		if err != nil {
@@ -151,11 +159,13 @@ func (k *Keeper) loadRoster(index cluster.Digest) *Roster {
 		}
 		return b
 	})
-	if err != nil {
-		k.cfg.Log.Warn("roster on disk is not complete", zap.Error(err))
-		return nil
+	if err == nil {
+		return r
 	}
-	return r
+	if !k.noteNewer(held, err) {
+		k.cfg.Log.Warn("roster on disk is not complete", zap.Error(err))
+	}
+	return nil
 }
 
 // View returns the map and roster in force. It never blocks, does not allocate, and never
@@ -219,6 +229,9 @@ func (k *Keeper) renew(l Lease) {
 
 // noMap returns the error of a node that holds no map.
 func (k *Keeper) noMap() error {
+	if err := k.NeedsUpgrade(); err != nil {
+		return err
+	}
 	e := cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map")
 	if k.damage != nil {
 		return cluster.Errorf(cluster.CodeNoMap, "%v", k.damage).

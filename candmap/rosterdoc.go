@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/newer"
 )
 
 // The types of the roster's documents. They are not signed: the map names the
@@ -307,8 +308,7 @@ func checkDocType(b []byte, docType string) error {
 	}
 	stem := docType[:strings.LastIndex(docType, ".v")+2]
 	if bytes.HasPrefix(b, []byte(`{"type":"`+stem)) {
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "unknown format, want %s", docType).
-			WithHint("upgrade rolekey on this node")
+		return newer.Errorf("it")
 	}
 	return bad("not a document of type %s", docType)
 }

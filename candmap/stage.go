@@ -41,7 +41,8 @@ func (k *Keeper) assemble(next *View, docs [][]byte) (missing []cluster.Digest) 
 		k.staged = nil
 		return nil
 	}
-	if missing = k.stage(want, find); len(missing) == 0 {
+	later := k.noteNewer(next.Map, err)
+	if missing = k.stage(want, find); len(missing) == 0 && !later {
 		k.cfg.Log.Error("roster named by the map is not valid", zap.Error(err))
 	}
 	return missing

@@ -233,6 +233,11 @@ func (d *Daemon) shutDown() (resume func()) {
 
 // begin takes the turn to change what this node belongs to.
 func (d *Daemon) begin(phase string) (end func(), err error) {
+	if phase != "" { // this machine is to become a node
+		if err := d.needsUpgrade(context.Background()); err != nil {
+			return nil, err
+		}
+	}
 	select {
 	case d.turn <- struct{}{}:
 	default:

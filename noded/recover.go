@@ -1,6 +1,7 @@
 package noded
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -24,7 +25,7 @@ func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, 
 	if err != nil {
 		return nil, err
 	}
-	if err := d.masterd.Running(ctx); err != nil {
+	if err := cmp.Or(m.needsUpgrade(ctx), d.masterd.Running(ctx)); err != nil {
 		return nil, err
 	}
 	before := m.keeper.View()

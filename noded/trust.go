@@ -1,9 +1,11 @@
 package noded
 
 import (
+	"cmp"
 	"context"
 
 	"rolekey/cluster"
+	"rolekey/internal/newer"
 	"rolekey/noded/entry"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
@@ -24,10 +26,11 @@ func (d *Daemon) serveTrust(ctx context.Context, r *rpc.TrustRequest) (any, erro
 		return nil, err
 	}
 	reply, err := m.feed.Trust(ctx, r.Hash)
-	if err == nil {
-		m.overruled.Accept(r.Hash)
+	if err != nil {
+		return reply, cmp.Or(m.keeper.NeedsUpgrade(), err)
 	}
-	return reply, err
+	m.overruled.Accept(r.Hash)
+	return reply, nil
 }
 
 // servePeers takes from local root where other nodes are.
@@ -86,8 +89,14 @@ func (d *Daemon) serving() (*member, error) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.member == nil && newer.Is(d.problem) {
+		return nil, d.problem
+	}
 	if d.member == nil {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "this node does not take part in its cluster: %v", d.problem)
+	}
+	if err := d.member.keeper.NeedsUpgrade(); err != nil && d.member.view().Map == nil {
+		return nil, err
 	}
 	return d.member.member, nil
 }

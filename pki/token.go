@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/newer"
 )
 
 const (
@@ -164,8 +165,7 @@ func checkTokenText(s string) error {
 		return badToken("it is too long")
 	case !strings.HasPrefix(s, tokenPrefix):
 		if otherFormat(s) {
-			return cluster.Errorf(cluster.CodeUnsupportedFormat, "admission string: unknown format, want rk1").
-				WithHint("Copy the whole line again. If the error stays, upgrade Rolekey on this machine: it is older than the cluster.")
+			return fmt.Errorf("admission string: %w", newer.Errorf("it"))
 		}
 		return badToken("it must begin with rk1.")
 	case len(s) < len(tokenPrefix)+tokenSumChars:

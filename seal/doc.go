@@ -29,11 +29,15 @@
 // Online Authenticated-Encryption and its Nonce-Reuse Misuse-Resistance, 2015).
 package seal
 
-import "errors"
+import (
+	"errors"
+
+	"rolekey/internal/newer"
+)
 
 // The reasons why something does not open.
 var (
-	ErrUnknownFormat  = errors.New("unknown format, written by a newer version or damaged")
+	ErrUnknownFormat  = errors.New("unknown format, as of a newer release of Rolekey: " + newer.Advice)
 	ErrWrongKey       = errors.New("sealed with a key that is not in this keyring")
 	ErrTruncated      = errors.New("the end is missing")
 	ErrTampered       = errors.New("damaged, tampered with, or copied from another place")

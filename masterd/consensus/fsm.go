@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/internal/newer"
 	"rolekey/masterd/state"
 )
 
@@ -61,7 +62,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	cmd, err := state.DecodeCommand(l.Data)
 	if err != nil {
 		f.stopped.Store(true)
-		f.fatal(fmt.Errorf("apply raft entry %d: %w; this release is too old for the cluster's log, or the log is damaged", l.Index, err))
+		f.fatal(fmt.Errorf("apply raft entry %d: %w", l.Index, err))
 		return state.Result{Err: errStopped}
 	}
 	next, result := f.current.Load().Apply(cmd, l.Index, l.Term)
@@ -85,7 +86,14 @@ func (f *fsm) Restore(r io.ReadCloser) (err error) {
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
+	if f.stopped.Load() { // raft would go on with an older snapshot
+		return fmt.Errorf("restore snapshot: %w", errStopped)
+	}
 	s, err := state.DecodeSnapshot(b)
+	if newer.Is(err) {
+		f.stopped.Store(true)
+		f.fatal(fmt.Errorf("restore snapshot: %w", err))
+	}
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}

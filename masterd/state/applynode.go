@@ -120,10 +120,10 @@ func (c *NodeCerts) apply(d *draft) error {
 	switch c.Kind {
 	case CertServer:
 		err = renewPins(&n.Server, c.Pins)
-		n.Certs.Server = newer(n.Certs.Server, c.Cert)
+		n.Certs.Server = keepNewer(n.Certs.Server, c.Cert)
 	case CertIdentity:
 		err = renewPins(&n.Identity, c.Pins)
-		n.Certs.Identity = newer(n.Certs.Identity, c.Cert)
+		n.Certs.Identity = keepNewer(n.Certs.Identity, c.Cert)
 	default:
 		err = c.renewKeys(n)
 	}
@@ -145,7 +145,7 @@ func (c *NodeCerts) renewKeys(n *Node) error {
 		if err := renewPins(&keys.Client, c.Pins); err != nil {
 			return err
 		}
-		n.Certs.Candidate = newer(n.Certs.Candidate, c.Cert)
+		n.Certs.Candidate = keepNewer(n.Certs.Candidate, c.Cert)
 		if len(c.Cert) == 0 && !slices.Contains(keys.Client, cluster.DigestOf(n.Certs.Candidate)) {
 			n.Certs.Candidate = nil // it was the retired certificate
 		}
@@ -180,7 +180,7 @@ func renewPins(pins *[]cluster.Digest, to []cluster.Digest) error {
 	return nil
 }
 
-func newer(old, cert []byte) []byte {
+func keepNewer(old, cert []byte) []byte {
 	if len(cert) == 0 {
 		return old
 	}

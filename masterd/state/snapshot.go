@@ -1,12 +1,15 @@
 package state
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/newer"
 )
 
 // The first byte of a snapshot. A release of level 1 reads none of a cluster
@@ -76,21 +79,38 @@ func EncodeSnapshot(s *State) ([]byte, error) {
 	return append([]byte{s.snapshotFormat()}, b...), nil
 }
 
+// decodeSnapshotWire decodes the members of a snapshot, unless a newer release wrote it.
+func decodeSnapshotWire(b []byte) (w snapshotWire, err error) {
+	if b[0] < snapshotFormat || b[0] > snapshotFormat6 {
+		return w, newer.Errorf("format %d", b[0])
+	}
+	if err := unmarshal(b[1:], &w); err != nil {
+		var head struct { // a higher level may add members without a new format
+			State struct {
+				FeatureLevel int `json:"feature_level"`
+			} `json:"state"`
+		}
+		_ = json.Unmarshal(b[1:], &head) // what it cannot read stays zero
+		return w, cmp.Or[error](newer.CheckFormat(b[1:], Format), newer.CheckLevel(head.State.FeatureLevel), cluster.Errorf(cluster.CodeBadFormat, "%v", err))
+	}
+	if w.Format != Format {
+		return w, newer.Errorf("state format %d", w.Format)
+	}
+	if w.State == nil {
+		return w, nil
+	}
+	return w, newer.CheckLevel(w.State.FeatureLevel)
+}
+
 // DecodeSnapshot decodes a snapshot and checks its consistency. The head of its chain
 // must be the map that follows from the state.
 func DecodeSnapshot(b []byte) (*State, error) {
 	if len(b) == 0 || len(b) > MaxSnapshot {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "decode snapshot: %d bytes, want 1 to %d", len(b), MaxSnapshot)
 	}
-	if b[0] < snapshotFormat || b[0] > snapshotFormat6 {
-		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "decode snapshot: format %d; upgrade this node", b[0])
-	}
-	var w snapshotWire
-	if err := unmarshal(b[1:], &w); err != nil {
-		return nil, cluster.Errorf(cluster.CodeBadFormat, "decode snapshot: %v", err)
-	}
-	if w.Format != Format {
-		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "decode snapshot: state format %d; upgrade this node", w.Format)
+	w, err := decodeSnapshotWire(b)
+	if err != nil {
+		return nil, fmt.Errorf("decode snapshot: %w", err)
 	}
 	s := w.State
 	if s == nil {
@@ -105,10 +125,6 @@ func DecodeSnapshot(b []byte) (*State, error) {
 	}
 	if s.snapshotFormat() != b[0] {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "decode snapshot: format %d, and feature level %d", b[0], s.FeatureLevel)
-	}
-	if s.FeatureLevel > cluster.FeatureLevel {
-		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "decode snapshot: feature level %d, and this build knows %d; upgrade this node",
-			s.FeatureLevel, cluster.FeatureLevel)
 	}
 	s.CA.Key, s.Gossip = cluster.NewSecret(w.CAKey), cluster.NewSecret(w.GossipKey)
 	if err := errors.Join(s.takeShared(w.SharedKeys), s.RAPI.take(w.RAPI), s.takeRenewal(w.Renewal), s.takeGrants(w.Grants), s.restore()); err != nil {

@@ -32,14 +32,14 @@ func Open(cfg Config) (*Evictions, error) {
 	e := &Evictions{cfg: cfg, path: filepath.Join(cfg.Dir, File), saved: true}
 	e.held.Store(new([]rpc.Eviction))
 	var f content
-	ok, err := atomicfile.ReadJSON(e.path, &f)
+	ok, err := atomicfile.ReadFormat(e.path, format, &f)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("read evictions: %w", err)
 	case !ok:
 		return e, nil
 	case f.Format != format:
-		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "read evictions: %s has format %d, which this release does not know", e.path, f.Format)
+		return nil, fmt.Errorf("read evictions: %s has format %d, want %d", e.path, f.Format, format)
 	case f.Cluster != cfg.Self.Cluster: // left by a life in another one
 		return e, nil
 	}

@@ -34,7 +34,7 @@ type Identity struct {
 // Read returns the identity in the node folder, and nil if there is none.
 func Read(dir string) (*Identity, error) {
 	var id Identity
-	ok, err := atomicfile.ReadJSON(filepath.Join(dir, File), &id)
+	ok, err := atomicfile.ReadFormat(filepath.Join(dir, File), format, &id)
 	if err != nil {
 		return nil, fmt.Errorf("read identity: %w", err)
 	}
@@ -50,7 +50,7 @@ func Read(dir string) (*Identity, error) {
 func (id *Identity) check() error {
 	switch {
 	case id.Format != format:
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "format %d, this noded knows %d", id.Format, format)
+		return fmt.Errorf("format %d, want %d", id.Format, format)
 	case id.Cluster.IsZero() || id.Node.IsZero() || id.Incarnation == 0:
 		return errors.New("it names no cluster, node or incarnation")
 	case len(id.Addresses) == 0 || !id.Ports.Valid():

@@ -118,7 +118,7 @@ func (a *app) mayTakeOver(ctx context.Context) error {
 	}
 	s, err := a.client.nodeStatus(ctx)
 	switch {
-	case err != nil:
+	case err != nil || s.NeedsUpgrade:
 		return a.client.unanswered(ctx, err)
 	case s.State == "none" || s.State == "removed":
 		return noCluster()

@@ -1,0 +1,23 @@
+package state_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/internal/newer"
+	"rolekey/masterd/state"
+)
+
+func TestSnapshotOfNewerRelease(t *testing.T) {
+	for _, text := range []string{
+		"\x63{}",
+		"\x06" + `{"format":99,"colour":"red"}`,
+		"\x06" + fmt.Sprintf(`{"format":%d,"state":{"feature_level":%d,"colour":"red"}}`, state.Format, cluster.FeatureLevel+1),
+	} {
+		if _, err := state.DecodeSnapshot([]byte(text)); !newer.Is(err) || !strings.HasSuffix(err.Error(), newer.Advice) {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
