@@ -4,15 +4,9 @@ import (
 	"context"
 
 	"rolekey/candmap"
-	"rolekey/cluster"
-	"rolekey/internal/buildinfo"
 	"rolekey/noded/report"
 	"rolekey/rpc"
 )
-
-func (m *member) serveVersion(context.Context, *rpc.Request) (any, error) {
-	return rpc.VersionReply{Software: buildinfo.Version(), Features: cluster.FeatureLevel, Daemon: "noded"}, nil
-}
 
 func (m *member) serveHealth(_ context.Context, q *rpc.Request) (any, error) {
 	v := m.keeper.View()
@@ -69,7 +63,7 @@ func (m *member) ack(a candmap.Ack) rpc.MapAck {
 	r := rpc.MapAck{
 		Node: m.id.Node, Version: a.Version, Hash: a.Hash, Durable: a.Durable, Fresh: a.Fresh,
 		SSHUntil: m.sshUntil(), SSHMissing: m.role.SSHMissing(), Overruled: m.overruled.Get(), Missing: a.Missing, Problems: a.Problems,
-		PeopleUntil: m.ssh.PeopleUntil(),
+		PeopleUntil: m.ssh.PeopleUntil(), HoldsLevel: m.holdsLevel(),
 	}
 	var problems []string
 	r.SSHCommand, problems = m.asked()

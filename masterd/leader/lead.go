@@ -81,7 +81,6 @@ type chores struct {
 	rolled        time.Time                         // when a job was last queued to replace SSH keys
 	rollWait      time.Duration                     // how long the next one waits
 	archived      time.Time                         // when old jobs were last looked for
-	levelAsked    time.Time                         // when the nodes' feature levels were last read
 	again         map[cluster.NodeID]time.Time      // when a job was last queued to promote a node again
 	overruledTold map[cluster.NodeID]cluster.Digest // overruled maps that are in the audit log
 	believed      map[cluster.NodeID]bool           // nodes that heard a time in the future
@@ -121,6 +120,7 @@ func (l *Leader) Run(ctx context.Context) error {
 	g.Go("beacons", l.beacons)
 	g.Go("reconcile", l.reconcile)
 	g.Go("voters", l.moveVoters)
+	g.Go("level", l.followLevel)
 	if !l.former.IsZero() {
 		g.Go("hooks", func(ctx context.Context) error { l.failoverHooks(ctx, l.former); return nil })
 	}

@@ -51,6 +51,8 @@ type reign struct {
 	levels func(cluster.NodeID, rpc.Daemon) int // newest feature level that a daemon knows; nil: 1
 	began  time.Time
 
+	versions func(rpc.Target) (rpc.VersionReply, error) // replaces levels
+
 	silent, outdated []cluster.NodeID // nodes whose services do not answer, or have old certificates
 	meanwhile        func()           // happens when three nodes have said what their services have
 	answers          atomic.Int32
@@ -70,6 +72,9 @@ func (w twins) Sign(ctx context.Context, voter cluster.NodeID, req rpc.SignReque
 func (twins) Alive(context.Context, cluster.NodeID) error { return nil }
 
 func (w twins) VersionAt(_ context.Context, to rpc.Target) (rpc.VersionReply, error) {
+	if w.r.versions != nil {
+		return w.r.versions(to)
+	}
 	level := 1
 	if w.r.levels != nil {
 		level = w.r.levels(to.Node, to.Daemon)

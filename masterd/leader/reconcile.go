@@ -31,7 +31,6 @@ func (l *Leader) reconcile(ctx context.Context) error {
 			l.ensureLocks(ctx)
 			l.ensureAuthorities(ctx)
 		}
-		l.raiseLevel(ctx)
 		l.promoteAgain(ctx)
 		l.archiveJobs(ctx)
 		timer := time.NewTimer(reconcilePause)

@@ -114,7 +114,7 @@ func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
 	if err != nil {
 		return err
 	}
-	if level := w.State().FeatureLevel; v.Features < level {
+	if level := w.State().FeatureLevel; max(v.Features, v.Knows) < level {
 		return cluster.Errorf(cluster.CodeUnsupportedFormat, "its noded, %.60s, knows feature level %d, and the cluster is at level %d", v.Software, v.Features, level).
 			WithHint("upgrade rolekey on that node first")
 	}

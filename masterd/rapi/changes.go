@@ -75,7 +75,7 @@ func (a *api) needs(level int) error {
 		return err
 	}
 	return cluster.Errorf(cluster.CodeConflict, "it needs feature level %d, and the cluster is at level %d", level, s.FeatureLevel).
-		WithHint("upgrade rolekey on all nodes; gnt-cluster info shows the level")
+		WithHint("%s", s.LevelHint())
 }
 
 // outOfOffice explains the error of a change during which this node stopped being the

@@ -48,6 +48,6 @@ func checkCodes(codes []string) error {
 
 // worst lists the codes by severity.
 var worst = []string{
-	CodeNodeGate, CodeNodeKey, CodeClientCert, CodeNodeSSH, CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeNodeGrant, CodeClusterGrant, CodeClusterCert,
-	CodeNodeTime, CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks, CodeNodeVersion,
+	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeSSH, CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeNodeGrant, CodeClusterGrant, CodeClusterCert,
+	CodeNodeTime, CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks,
 }

@@ -81,9 +81,10 @@ type check struct {
 	reported
 	faults
 
-	answers map[cluster.NodeID]rpc.NodeState
-	asked   map[cluster.NodeID]span
-	idle    hooks.Idle // nodes without scripts for verify
+	answers  map[cluster.NodeID]rpc.NodeState
+	versions map[cluster.NodeID]rpc.VersionReply
+	asked    map[cluster.NodeID]span
+	idle     hooks.Idle // nodes without scripts for verify
 
 	nodes   []*state.Node // what online returns
 	nodesOf *state.State  // for this state
@@ -104,6 +105,7 @@ type faults struct {
 	estranged map[cluster.NodeID]bool // others refuse calls of its masterd
 	keyless   map[cluster.NodeID]bool // it has no SSH key to log in with
 	gullible  map[cluster.NodeID]bool // its sshd takes any key
+	outdated  map[cluster.NodeID]bool // its release is too old for the cluster's state
 }
 
 // span holds the times of a question and its answer.
@@ -123,7 +125,7 @@ const (
 // findings.
 func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func() time.Time, tell func(line string)) (Report, error) {
 	c := &check{ask: ask, view: view, clock: now, out: tell, id: rpc.NewRequestID(), reported: reported{told: map[string]int{}}}
-	for _, m := range []*map[cluster.NodeID]bool{&c.closed, &c.estranged, &c.keyless, &c.gullible} {
+	for _, m := range []*map[cluster.NodeID]bool{&c.closed, &c.estranged, &c.keyless, &c.gullible, &c.outdated} {
 		*m = map[cluster.NodeID]bool{}
 	}
 	c.look()
@@ -245,8 +247,9 @@ func (c *check) gather(ctx context.Context) {
 			return
 		}
 	}
+	c.askVersions(ctx, failed)
 	for _, n := range c.online() {
-		if err := failed[n.UUID]; err != nil {
+		if err := failed[n.UUID]; !c.reportOutdated(n) && err != nil {
 			c.silent(ctx, n, err)
 		}
 	}
@@ -386,6 +389,7 @@ func (c *check) notes() {
 		c.tell(fmt.Sprintf("  - NOTICE: %d drained node(s) found.", drained))
 	}
 	c.open()
+	c.reportHolds()
 	if c.s.Params.SSHReach == cluster.ReachCandidates && c.s.Params.SSHSetup {
 		c.tell("  - NOTICE: the SSH key of every master candidate opens every node (ssh_reach=candidates).")
 	}
