@@ -102,7 +102,7 @@ func (m *candidate) openRaft(ctx context.Context) error {
 	d := m.d
 	m.node, err = consensus.Open(ctx, consensus.Config{
 		ID: consensus.ServerID(m.self.UUID, m.self.Incarnation), Logs: m.store, Stable: m.store, Snapshots: m.snaps,
-		Sender: m.peers, Hooks: m.peers.Hooks(), Logger: d.logger("raft"), Fatal: d.fatal, Timing: d.cfg.Timing,
+		Sender: m.peers, Hooks: m.peers.Hooks(), Logger: d.logger("raft"), Fatal: d.stopRaft, Timing: d.cfg.Timing,
 		Held: m.keeper.View().Map.Hash,
 	})
 	if err != nil {

@@ -87,6 +87,7 @@ func (d *Daemon) destroyKeys(ctx context.Context, _ *struct{}) (any, error) {
 	}
 	defer d.unuse()
 	defer d.recovery.Forget()
+	defer d.outdated.Store(nil)
 	defer d.setProblem(nil) // it was about these keys, such as that they are locked
 	return d.vault.Destroy(), nil
 }
@@ -109,7 +110,7 @@ func (d *Daemon) endCandidate(ctx context.Context) error {
 }
 
 func (d *Daemon) keysState(context.Context, *struct{}) (any, error) {
-	reply := rpc.LocalKeysReply{Present: d.vault.Present(), Locked: d.locked(), Starting: d.starting()}
+	reply := rpc.LocalKeysReply{Present: d.vault.Present(), Locked: d.locked(), Starting: d.starting(), NeedsUpgrade: d.needsUpgrade()}
 	if c := d.vault.Certificate(); c != nil {
 		reply.Client = append(reply.Client, cluster.DigestOf(c.Certificate[0]))
 	}

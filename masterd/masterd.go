@@ -15,6 +15,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/newer"
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/task"
 	"rolekey/masterd/lock"
@@ -49,6 +50,8 @@ type Daemon struct {
 	using     chan struct{} // held by whoever uses the candidate's files, or destroys them
 	suspended atomic.Bool   // a recovery is replacing the state: start no candidate
 	fatalErr  chan error
+
+	outdated atomic.Pointer[error] // raft has met state of a newer release; see stopRaft
 }
 
 // New makes a daemon; Run runs it once.
@@ -125,7 +128,7 @@ func (d *Daemon) fatal(err error) {
 // follow runs this node as a candidate for as long as the map lists it as one.
 func (d *Daemon) follow(ctx context.Context) error {
 	for {
-		if err := d.live(ctx); err != nil && ctx.Err() == nil {
+		if err := d.live(ctx); err != nil && ctx.Err() == nil && d.outdated.Load() == nil {
 			if errors.Is(err, peers.ErrRestored) {
 				d.setProblem(err)
 				d.log.Error("not serving as a candidate", zap.Error(err))
@@ -206,7 +209,7 @@ var errNotCandidate = errors.New("this node is no longer a candidate")
 // that the vault holds.
 func (d *Daemon) mayStart() bool {
 	self := d.noded.Node()
-	if self == nil || d.suspended.Load() {
+	if self == nil || d.suspended.Load() || d.outdated.Load() != nil {
 		return false
 	}
 	ctx := seal.Context{Cluster: self.Cluster, Node: self.UUID, Incarnation: self.Incarnation}
@@ -259,7 +262,9 @@ func (d *Daemon) running() (*candidate, error) {
 	m, problem := d.candidate, d.problem
 	d.mu.Unlock()
 	self := d.noded.Node()
-	switch {
+	switch outdated := d.needsUpgrade(); {
+	case outdated != "":
+		return nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", outdated).WithHint(newer.Hint)
 	case m != nil:
 		return m, nil
 	case cluster.CodeOf(problem) == cluster.CodeLocked:

@@ -92,7 +92,7 @@ func (d *Daemon) destroyKeys(ctx context.Context) error {
 }
 
 // serveStatus tells where this node stands.
-func (d *Daemon) serveStatus(context.Context, *struct{}) (any, error) {
+func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 	d.mu.Lock()
 	m, problem, phase := d.member, d.problem, d.phase
 	d.mu.Unlock()
@@ -114,6 +114,9 @@ func (d *Daemon) serveStatus(context.Context, *struct{}) (any, error) {
 	}
 	if m != nil && id != nil {
 		m.status(&s)
+	}
+	if err := d.needsUpgrade(ctx); err != nil && id != nil {
+		s.State, s.NeedsUpgrade, s.Problem = "member", true, err.Error()
 	}
 	return s, nil
 }

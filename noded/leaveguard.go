@@ -21,6 +21,9 @@ const leaveAsk = 3 * time.Second
 // holds the cluster's state, and may hold the last copy of it. A node that was
 // removed or demoted a moment ago hears it here.
 func (d *Daemon) mayLeave(ctx context.Context, id *identity.Identity) error {
+	if err := d.needsUpgrade(ctx); err != nil { // this release cannot tell what would be lost
+		return err
+	}
 	m := d.current()
 	if m == nil {
 		if !atomicfile.Exists(d.cfg.Paths.CandidateCert()) {

@@ -64,6 +64,7 @@ func (m *member) stateOfKeys(ctx context.Context, s *rpc.NodeState) {
 		held.Present = len(files) > 0 || lookErr != nil
 	}
 	s.MasterKeys, s.Client, s.MasterdLocked = held.Present, held.Client, held.Locked
+	s.MasterdNeedsUpgrade = held.NeedsUpgrade
 	candidate := m.candidate(m.keeper.View())
 	if !candidate {
 		s.KeyFiles = append(m.role.Files(), m.keys.Strays()...)

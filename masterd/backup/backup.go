@@ -18,6 +18,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/newer"
 	"rolekey/masterd/state"
 )
 
@@ -153,11 +154,14 @@ func ReadHeader(r io.Reader) (Header, error) {
 		return h, errors.New("this is no backup of a Rolekey cluster")
 	}
 	if head[len(magic)] != format {
-		return h, cluster.Errorf(cluster.CodeUnsupportedFormat, "backup format %d, this build knows %d", head[len(magic)], format).
-			WithHint("use the release that wrote it, or a later one")
+		return h, newer.Errorf("backup format %d", head[len(magic)])
 	}
 	text, err := readField(r, maxHeader)
 	if err != nil {
+		return h, err
+	}
+	_ = json.Unmarshal(text, &h) // for the level alone: a higher one may add members
+	if err := newer.CheckLevel(h.FeatureLevel); err != nil {
 		return h, err
 	}
 	return h, strict(text, &h)

@@ -63,7 +63,7 @@ func (a *api) rolekeyInfo(s *state.State) wire.RolekeyInfo {
 		PeopleLease: uint32(p.PeopleLease() / time.Second), FailoverBy: p.MovesMaster(),
 		SSHKeyMode: string(p.SSHKeyMode), SSHKeyStorage: string(p.SSH().Storage), SSHAuthorize: string(p.SSH().Authorize),
 		RAPIMayPromote: p.RAPIMayPromote, RAPIMayCapable: p.MasterCapabilityRAPIModifiable,
-		FeatureLevel: s.FeatureLevel, RecoveryKeys: len(s.Recovery.Keys), Nodes: len(s.Nodes),
+		FeatureLevel: s.FeatureLevel, LevelHeldBy: s.LevelHolders(), RecoveryKeys: len(s.Recovery.Keys), Nodes: len(s.Nodes),
 		Candidates: names(s, candidates), Voters: names(s, s.Voters()),
 		QueueDrained: s.QueueDrained, Autolock: s.Lock.On, Locked: names(s, a.locked()),
 	}

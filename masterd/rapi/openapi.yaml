@@ -1877,7 +1877,7 @@ components:
       description: "RolekeyInfo is what Ganeti does not know."
       type: object
       additionalProperties: false
-      required: [self, ready, map_epoch, map_version, map_hash, lease_seconds, ssh_lease_seconds, people_lease_seconds, policy, ssh_reach, failover_by, ssh_key_mode, ssh_authorize, ssh_key_storage, rapi_may_promote, master_capability_rapi_modifiable, feature_level, recovery_keys, nodes, candidates, voters, queue_drained, master_ip, autolock, locked]
+      required: [self, ready, map_epoch, map_version, map_hash, lease_seconds, ssh_lease_seconds, people_lease_seconds, policy, ssh_reach, failover_by, ssh_key_mode, ssh_authorize, ssh_key_storage, rapi_may_promote, master_capability_rapi_modifiable, feature_level, feature_level_held_by, recovery_keys, nodes, candidates, voters, queue_drained, master_ip, autolock, locked]
       properties:
         self: {allOf: [{$ref: "#/components/schemas/Name"}], description: "the node that answers"}
         ready: {type: boolean, description: "it is the master in office"}
@@ -1896,6 +1896,7 @@ components:
         rapi_may_promote: {type: boolean}
         master_capability_rapi_modifiable: {type: boolean}
         feature_level: {type: integer}
+        feature_level_held_by: {type: array, items: {$ref: "#/components/schemas/Name"}, description: "nodes that have the file hold-feature-level"}
         recovery_keys: {type: integer}
         nodes: {type: integer}
         candidates: {type: array, items: {$ref: "#/components/schemas/Name"}}

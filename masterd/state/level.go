@@ -66,7 +66,7 @@ func (s *State) mayEmit(b body) error {
 		return nil
 	}
 	return cluster.Errorf(cluster.CodeConflict, "it needs feature level %d, and the cluster is at level %d", l.level(), s.FeatureLevel).
-		WithHint("upgrade rolekey on all nodes; gnt-cluster info shows the level")
+		WithHint("%s", s.LevelHint())
 }
 
 // MaxTags returns the current limit of tags for an object.

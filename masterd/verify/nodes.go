@@ -19,6 +19,8 @@ import (
 func (c *check) maps() {
 	c.answered(func(n *state.Node, a rpc.NodeState) {
 		switch {
+		case c.outdated[n.UUID]: // already reported
+			return
 		case a.Version != c.held.At():
 			c.node(n, CodeNodeMap, "enforces candidate map %s instead of %s", a.Version, c.held.At()).cure(RepairPush, "gnt-cluster redist-conf")
 		case a.Hash != c.held.Hash:
@@ -149,7 +151,7 @@ func (c *check) clientCertificate(n *state.Node, a rpc.NodeState) {
 	case !isCandidate && entry != nil:
 		c.node(n, CodeClientCert, "Node '%s' is not a master candidate, but still listed in the map of master candidate certificates.", n.Name).cure(RepairPush, "gnt-cluster redist-conf")
 	case entry == nil || foreign || slices.ContainsFunc(a.Client, func(d cluster.Digest) bool { return slices.Contains(entry.Client, d) }):
-	case a.MasterdLocked: // locks reports it
+	case a.MasterdLocked, c.outdated[n.UUID]: // reported elsewhere
 		c.estranged[n.UUID] = true
 	case len(a.Client) == 0 && a.MasterKeys: // its files exist, but masterd does not report them
 		c.estranged[n.UUID] = true

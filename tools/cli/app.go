@@ -80,7 +80,7 @@ func Run(ctx context.Context, program Program, args []string, stdout, stderr io.
 		abbreviate(cmd, args)
 		a.args = args
 		cmd.SetArgs(args)
-		err = cmd.ExecuteContext(ctx)
+		err = a.preferUpgrade(ctx, cmd.ExecuteContext(ctx))
 	}
 	if err == nil {
 		err = safetext.Lost(a.out)

@@ -118,6 +118,11 @@ func (c *client) refused(ctx context.Context, status int, text []byte) error {
 	if e.Reason == "" {
 		e.Reason = cluster.CodeInternal
 	}
+	if e.Reason == cluster.CodeUnavailable || e.Reason == cluster.CodeNoMap || e.Reason == cluster.CodeNoQuorum {
+		if err := c.needsUpgrade(ctx); err != nil {
+			return err
+		}
+	}
 	err := c.elsewhere(ctx, &cluster.Error{Code: e.Reason, Message: html.UnescapeString(e.Message), Hint: e.Hint, Node: e.Node})
 	switch {
 	case e.Reason != cluster.CodeUnavailable:
@@ -172,6 +177,9 @@ func (c *client) unanswered(ctx context.Context, cause error) error {
 	}
 	if errors.Is(cause, os.ErrPermission) {
 		return mustBeRoot()
+	}
+	if err := c.needsUpgrade(ctx); err != nil {
+		return err
 	}
 	s, err := c.statusNow(ctx)
 	switch {

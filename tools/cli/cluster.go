@@ -103,6 +103,7 @@ func infoItems(i wire.Info) []item {
 			{"autolock", yesNo(r.Autolock)},
 			{"locked master candidates", toStrings(r.Locked)},
 			{"feature level", r.FeatureLevel},
+			{"feature level held by", toStrings(r.LevelHeldBy)},
 			{"job queue drained", yesNo(r.QueueDrained)},
 		}},
 	}
@@ -123,6 +124,9 @@ func (a *app) getMasterCommand() *cobra.Command {
 		Example: "  ssh \"$(gnt-cluster getmaster)\"",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := a.client.needsUpgrade(cmd.Context()); err != nil {
+				return err
+			}
 			s, err := a.client.nodeStatus(cmd.Context())
 			name := string(s.Master)
 			if err != nil {

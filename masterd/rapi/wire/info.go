@@ -85,6 +85,7 @@ type RolekeyInfo struct {
 	RAPIMayPromote  bool               `json:"rapi_may_promote"`
 	RAPIMayCapable  bool               `json:"master_capability_rapi_modifiable"`
 	FeatureLevel    int                `json:"feature_level"`
+	LevelHeldBy     []cluster.Name     `json:"feature_level_held_by"` // nodes that have the file hold-feature-level
 	RecoveryKeys    int                `json:"recovery_keys"`
 	Nodes           int                `json:"nodes"`
 	Candidates      []cluster.Name     `json:"candidates"`
