@@ -70,7 +70,9 @@ func (m *candidate) lock(ctx context.Context) (o rpc.LockOrder, err error) {
 		}
 		return o, err
 	}
-	err = m.d.vault.Follow(newest, func() error { return consensus.Reseal(ctx, m.store, m.snaps) })
+	err = task.Contain(func() error {
+		return m.d.vault.Follow(newest, func() error { return consensus.Reseal(ctx, m.store, m.snaps) })
+	})
 	return o, err
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/recipients"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -141,7 +142,7 @@ func (r *run) locked(ctx context.Context, n *state.Node, req rpc.LockRequest) (r
 // entry that adds a person has no generation of its own.
 func shutOut(s *state.State, reply rpc.LockReply) error {
 	for _, p := range s.Recipients() {
-		if !slices.Contains(reply.Recipients, p.Name) {
+		if !slices.Contains(reply.Recipients, p.Name) && recipients.Try(p.Key) == nil { // verify reports a key that is of no use
 			return cluster.Errorf(cluster.CodeBusy, "its lock key is not encrypted to %s", p.Name)
 		}
 	}

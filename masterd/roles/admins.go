@@ -214,7 +214,7 @@ func (r AdminRequest) recipient(a *state.Admin, now time.Time) error {
 // checkLast refuses to remove the last key of the cluster, unless that is forced. next is
 // nil if the person is removed.
 func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time) error {
-	last := s.LastKeys(r.Name, next, now)
+	last := lastKeys(s, r.Name, next, now)
 	if len(last) == 0 || r.Force {
 		return nil
 	}
