@@ -156,7 +156,8 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, er
 	}
 	path := filepath.Join(i.initDir(), requestFile)
 	if ok, err := atomicfile.ReadJSON(path, &f); err != nil || ok {
-		if err == nil && (f.Init.Cluster != r.Cluster || f.Init.Node != r.Node) {
+		otherKeys := len(r.RecoveryRecipient) > 0 && !slices.Equal(f.Init.RecoveryRecipient, r.RecoveryRecipient) // they would be dropped
+		if err == nil && (f.Init.Cluster != r.Cluster || f.Init.Node != r.Node || otherKeys) {
 			err = cluster.Errorf(cluster.CodeConflict, "an interrupted init of cluster %s with node %s is under way on this node", f.Init.Cluster, f.Init.Node).
 				WithHint("run it again to complete it: %s; or give it up with noded leave --yes", initLine(f.Init))
 		}

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"
@@ -40,7 +37,7 @@ func (f *accessFlags) add(cmd *cobra.Command) {
 	s.IntVar(&f.days, "days", 365, "how many days the certificate is valid, at most 1825")
 	s.StringArrayVar(&f.from, "from", nil, "where the SSH keys may be used from: a network, an address, or node:NAME for a node's addresses (repeatable; default: anywhere)")
 	s.StringVar(&f.until, "until", "", "when all access ends by itself: a time such as 2027-03-01 or \"2027-03-01 18:00\" (local), a duration such as 90d or 12h, or never")
-	s.StringVar(&f.recipient, "recipient", "", "public key to which secrets are encrypted for this person: an age or ssh key, or a file, which may also hold an OpenPGP key; none removes it")
+	s.StringVar(&f.recipient, "recipient", "", "public key to which secrets are encrypted for this person: an age, ssh or OpenPGP key, or a file with one; none removes it")
 	f.s.flags(cmd)
 }
 
@@ -154,38 +151,13 @@ func (f *accessFlags) origins() (*[]string, error) {
 	return &list, nil
 }
 
-// maxRecipientFile limits the size of a file with a recipient key.
-const maxRecipientFile = 1 << 20
-
 // readRecipient returns a recipient key in one line. A file stands for the key in it.
 func (a *app) readRecipient(text string) (*string, error) {
 	if text == "none" {
 		return new(string), nil
 	}
-	if path, ok := keyFile(text); ok {
-		in := a.input()
-		if path != "-" {
-			f, err := os.Open(path)
-			if err != nil {
-				return nil, fmt.Errorf("read recipient key: %w", err)
-			}
-			defer f.Close()
-			in = f
-		}
-		b, err := io.ReadAll(io.LimitReader(in, maxRecipientFile+1))
-		if err != nil {
-			return nil, fmt.Errorf("read recipient key: %w", err)
-		}
-		text = string(b)
-	}
-	key, err := recipients.Parse(text)
-	if err == nil {
-		err = key.Usable(a.now())
-	}
-	if err != nil {
-		return nil, usage("--recipient: %v", err)
-	}
-	return &key.Text, nil
+	key, err := a.readOneRecipient("recipient", text)
+	return &key, err
 }
 
 // accessChanged is the JSON of a change of a person's access.

@@ -56,8 +56,8 @@ func (a *app) initCommand() *cobra.Command {
 must be running.
 
 The recovery key saves the cluster when a majority of its voters is lost. Its private
-half is written once, encrypted to the recipients: age or ssh public keys, or files with
-one on each line. Without a recovery key, such a cluster is lost. So you must choose
+half is written once, encrypted to the recipients: age, ssh or OpenPGP public keys, or
+files with some. Without a recovery key, such a cluster is lost. So you must choose
 between --recovery-recipient and --no-recovery-key.
 
 The command refuses, and changes nothing, if the machine cannot work as a node, as when
@@ -72,7 +72,12 @@ If the command was interrupted, run it again: it finishes what it began.`,
 			if err != nil {
 				return err
 			}
-			return a.init(cmd.Context(), req)
+			to, err := readRecipientKeys("recovery-recipient", f.recipients, cmd.InOrStdin(), a.now())
+			if err != nil {
+				return err
+			}
+			req.RecoveryRecipient = to.listTexts()
+			return a.init(cmd.Context(), req, to)
 		},
 	})
 	f.add(cmd)
@@ -83,7 +88,7 @@ func (f *initFlags) add(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.StringVar(&f.node, "node-name", "", "this node's name (default: the machine's full name, by its host name and /etc/hosts)")
 	s.StringArrayVar(&f.addresses, "address", nil, "this node's address (repeatable; default: from noded.toml, or the machine's only address)")
-	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age or ssh public key, or a file with some, to encrypt the recovery key to (repeatable)")
+	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, ssh or OpenPGP public key, or a file with some, to encrypt the recovery key to (repeatable)")
 	s.BoolVar(&f.noRecovery, "no-recovery-key", false, "make no recovery key: the loss of a majority of the voters is then final")
 	s.IntVarP(&f.pool, "candidate-pool-size", "C", defaultPool, "wanted number of master candidates")
 	f.lease, f.sshLease, f.peopleLease = defaultLease, defaultSSHLease, defaultPeopleLease
@@ -151,11 +156,10 @@ func (f *initFlags) request(name string) (req rpc.InitRequest, err error) {
 	if req.MasterAddress, err = f.master.read(); err != nil {
 		return req, err
 	}
-	req.RecoveryRecipient, err = readRecipients("recovery-recipient", f.recipients)
-	return req, err
+	return req, nil
 }
 
-func (a *app) init(ctx context.Context, req rpc.InitRequest) error {
+func (a *app) init(ctx context.Context, req rpc.InitRequest, to recipientKeys) error {
 	node := a.client.noded()
 	defer node.Close()
 	var reply rpc.InitReply
@@ -171,6 +175,7 @@ func (a *app) init(ctx context.Context, req rpc.InitRequest) error {
 		return err
 	}
 	if reply.RecoveryFile != "" {
+		a.noteRecoveryReaders(to, reply.RecoveryFile)
 		a.warn("The encrypted recovery key is in %s. Keep a copy outside the cluster.", reply.RecoveryFile)
 	}
 	a.warnOfMachine(ctx)

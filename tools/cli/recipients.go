@@ -107,11 +107,3 @@ func (a *app) noteRecoveryReaders(keys recipientKeys, path string) {
 		a.warn("With an OpenPGP key, this prints the identity that opens it: gnt-cluster backup --sealed-key %s | gpg -d", quoted(path))
 	}
 }
-
-// readRecipients is readRecipientKeys for standard input and the present time.
-func readRecipients(option string, values []string) ([]string, error) {
-	keys, err := readRecipientKeys(option, values, os.Stdin, time.Now())
-	return keys.listTexts(), err
-}
-
-func keyFile(text string) (string, bool) { return pubkeys.FindFile(text) }

@@ -136,17 +136,11 @@ func (a *app) openWithGPG(ctx context.Context, files []string) (cluster.Secret, 
 		if !isPGP(file) {
 			continue
 		}
-		var out, problem bytes.Buffer
-		cmd := exec.CommandContext(ctx, "gpg", "--quiet", "--decrypt")
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(file), &out, &problem
-		err := cmd.Run()
+		plain, err := decryptWithGPG(ctx, []byte(file))
 		if err == nil {
-			return cluster.NewSecret(out.Bytes()), nil
+			return cluster.NewSecret(plain), nil
 		}
-		clear(out.Bytes())
-		if said = strings.TrimSpace(problem.String()); said == "" {
-			said = "gpg: " + err.Error()
-		}
+		said = err.Error()
 	}
 	return cluster.Secret{}, errors.New(said)
 }
