@@ -30,6 +30,7 @@ var refusedCommands = []string{
 	"gnt-cluster modify --candidate-pool-size 1000",
 	"gnt-cluster modify --map-lease 1000h",
 	"gnt-cluster modify --ssh-setup=no",
+	"gnt-cluster modify --autolock=yes --proof wrong",
 	"gnt-cluster modify --autolock=yes --identity $F/text",
 	"gnt-cluster rename -f not_a_name",
 	"gnt-cluster add-tags a;b",

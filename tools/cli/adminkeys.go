@@ -139,6 +139,3 @@ func (a *app) readKeyNames(args []string) (names []string, err error) {
 	}
 	return names, nil
 }
-
-// isPrivate reports whether a text holds a private key.
-func isPrivate(text string) bool { return pubkeys.IsPrivate([]byte(text)) }
