@@ -22,9 +22,6 @@ const lockRound = 5 * time.Second
 // have taken access away, and the nodes enforce that first.
 const lockRest = 500 * time.Millisecond
 
-// trialLimit is how long an answer waits for the TPM. It is below the time that verify waits.
-const trialLimit = 3 * time.Second
-
 // followLock keeps the keyring locked as the replicated state says. While nobody leads, it
 // finds out which voters are locked.
 func (m *candidate) followLock(ctx context.Context) error {
@@ -93,7 +90,7 @@ func (m *candidate) awaitLock(ctx context.Context, r rpc.LockRequest) (rpc.LockR
 			o, err := m.lock(ctx)
 			reply := rpc.LockReply{Generation: o.Generation, On: o.On, Recipients: m.d.vault.Unlockers()}
 			if err == nil && o.On {
-				reply.TPM = m.tryCredential(ctx)
+				reply.TPM = m.d.tpm.Report(ctx)
 			}
 			return reply, err
 		}
@@ -101,11 +98,4 @@ func (m *candidate) awaitLock(ctx context.Context, r rpc.LockRequest) (rpc.LockR
 			return rpc.LockReply{}, cluster.Errorf(cluster.CodeUnavailable, "this candidate has not heard yet how to lock its keyring").WithHint("try again in a moment")
 		}
 	}
-}
-
-// tryCredential finds out whether the TPM would unlock this candidate.
-func (m *candidate) tryCredential(ctx context.Context) rpc.TPMState {
-	ctx, cancel := context.WithTimeout(ctx, trialLimit)
-	defer cancel()
-	return m.d.tpm.Report(ctx)
 }

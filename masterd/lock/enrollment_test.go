@@ -343,7 +343,6 @@ func TestReportTriesTheCredential(t *testing.T) {
 	m := newEnrolled(t)
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
-	m.enrollment.last.at = time.Now().Add(-2 * recent)
 	if s := m.enrollment.Report(over); s.Status != rpc.TPMUnknown {
 		t.Errorf("without a trial: %+v", s)
 	}

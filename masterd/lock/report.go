@@ -10,15 +10,24 @@ import (
 	"rolekey/rpc"
 )
 
-// recent is how long a good result counts if the TPM is too slow for a new one.
-const recent = 2 * time.Minute
+// How long Report waits for the TPM. One that is known to fail delays no job for long.
+const (
+	trialLimit  = 20 * time.Second
+	brokenLimit = 3 * time.Second
+)
 
-// Report has the credential decrypted on trial, and returns the result. If ctx ends first, an
-// earlier result counts if it is bad or recent.
+// Report has the credential decrypted on trial, and returns the result. If the TPM takes too long,
+// an earlier result counts only if it is bad.
 func (e *Enrollment) Report(ctx context.Context) rpc.TPMState {
+	limit := trialLimit
+	if e.State().Problem != "" {
+		limit = brokenLimit
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
 	late := e.awaitCheck(ctx) != nil
 	s := e.State()
-	if g, r := e.snapshot(); late && g.hasLock() && s.Problem == "" && time.Since(r.at) > recent && !e.lacksCredential() {
+	if late && s.Problem == "" && !e.lacksCredential() {
 		return rpc.TPMState{Status: rpc.TPMUnknown}
 	}
 	return s

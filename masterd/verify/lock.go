@@ -24,6 +24,9 @@ type Locker interface {
 // recipientWarning is how long before its end a recipient key is reported.
 const recipientWarning = 14 * 24 * time.Hour
 
+// lockTimeout allows for the 20 seconds that a candidate waits for its TPM.
+const lockTimeout = askTimeout + 20*time.Second
+
 // locks checks who can read the data of the candidates.
 func (c *check) locks(ctx context.Context) {
 	c.answered(func(n *state.Node, a rpc.NodeState) {
@@ -118,7 +121,7 @@ func (c *check) askLocks(ctx context.Context) map[cluster.NodeID]lockAnswer {
 	if !ok {
 		return out
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var all sync.WaitGroup

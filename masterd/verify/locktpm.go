@@ -24,7 +24,7 @@ func (c *check) checkEnrollment(n *state.Node, s rpc.TPMState) {
 	default:
 		f := c.line("WARNING", CodeNodeKey, "node", string(n.Name), strings.TrimSuffix("it is unknown whether a TPM unlocks it: "+s.Problem, ": "))
 		if s.Problem == "" {
-			f.cure(RepairNone, "its TPM is slow: verify again in a minute")
+			f.cure(RepairNone, "its TPM has not answered in time: verify again; if it stays, journalctl -u 'rolekey-tpm@*' on %s says why", n.Name)
 		} else {
 			f.cure(RepairNone, "on %s: systemctl restart %s", n.Name, tpm.SocketUnit)
 		}
