@@ -73,8 +73,11 @@ func (m *Machine) adviseOnWrite(dir string, err error) string {
 // adviseOnReadOnly tells a read-only file system from a sandbox that makes it look so.
 func (m *Machine) adviseOnReadOnly(dir string) string {
 	outside, _ := readMounts(systemMounts) // if it cannot be read, the sandbox is the likely cause
-	if holder, ok := outside.findHolder(resolvePath(dir)); ok && holder.isReadOnly() {
-		return joinCommands("mount -o remount,rw "+quoteWord(holder.point), restartNoded)
+	switch holder := outside.findHolder(resolvePath(dir)); {
+	case slices.Contains(holder.options, "ro"):
+		return joinCommands("mount -o remount,rw "+quoteWord(holder.point), restartNoded) + "  # unless dmesg shows that the disk fails"
+	case holder.readOnly:
+		return joinCommands("mount -o remount,bind,rw "+quoteWord(holder.point), restartNoded)
 	}
 	return m.openSandbox(dir)
 }

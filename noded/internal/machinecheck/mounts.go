@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -22,7 +21,8 @@ type mount struct {
 	point      string
 	kind       string // the type of the file system
 	source     string
-	options    []string // of the mount and of the file system
+	readOnly   bool     // this mount is
+	options    []string // of the file system
 }
 
 // mounts are the mounts of one namespace.
@@ -46,7 +46,7 @@ func parseMounts(text string) (list mounts) {
 		}
 		list = append(list, mount{
 			id: own[0], parent: own[1], device: own[2], root: unescapeField(own[3]), point: unescapeField(own[4]),
-			kind: fs[0], source: unescapeField(fs[1]), options: strings.Split(own[5]+","+fs[2], ","),
+			kind: fs[0], source: unescapeField(fs[1]), readOnly: strings.HasPrefix(own[5], "ro"), options: strings.Split(fs[2], ","),
 		})
 	}
 	return list
@@ -95,21 +95,19 @@ func (l mounts) findChain(path string) (chain mounts) {
 	return chain
 }
 
-// findHolder returns the mount that holds a path.
-func (l mounts) findHolder(path string) (mount, bool) {
+// findHolder returns the mount that holds a path; zero if there is none.
+func (l mounts) findHolder(path string) mount {
 	chain := l.findChain(path)
 	if len(chain) == 0 {
-		return mount{}, false
+		return mount{}
 	}
-	return chain[len(chain)-1], true
+	return chain[len(chain)-1]
 }
 
 // locatePath returns where in its file system the mount has a path.
 func (m mount) locatePath(path string) string {
 	return filepath.Join(m.root, strings.TrimPrefix(path, m.point))
 }
-
-func (m mount) isReadOnly() bool { return slices.Contains(m.options, "ro") }
 
 // isWithin reports whether a path is the folder or lies below it.
 func isWithin(path, dir string) bool {

@@ -1,0 +1,48 @@
+package verify
+
+import (
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+// TestSharedHostKeysBesideGaneti: only a node that says that it has no Ganeti is told to delete
+// keys that Ganeti would use.
+func TestSharedHostKeysBesideGaneti(t *testing.T) {
+	rsa := cluster.SSHKey{Type: "ssh-rsa", Blob: []byte("shared")}
+	own, others := statetest.SSHKey(4, "host"), statetest.SSHKey(2, "host")
+	for name, c := range map[string]struct {
+		noGaneti bool
+		keys     []cluster.SSHKey
+		want     string
+	}{
+		"no Ganeti":      {true, []cluster.SSHKey{rsa, own}, replaceAllKeys},
+		"own Ed25519":    {false, []cluster.SSHKey{rsa, own}, useEd25519},
+		"shared Ed25519": {false, []cluster.SSHKey{rsa, others}, replaceEd25519 + " && " + useEd25519},
+		"no Ed25519":     {false, []cluster.SSHKey{rsa}, makeEd25519 + " && " + useEd25519},
+	} {
+		s, id := newField(t).lab.S, statetest.ID(4)
+		check := &check{s: s, answers: map[cluster.NodeID]rpc.NodeState{id: {NoGaneti: c.noGaneti}}}
+		var f Finding
+		if check.cureSharedKeys(&f, s.Node(id), c.keys); f.Remedy != "on node4.lab.test: "+c.want {
+			t.Errorf("%s: %s", name, f.Remedy)
+		}
+	}
+}
+
+// TestMachineFindingsHaveNoForeignRemedy: a node cannot put a command into the report.
+func TestMachineFindingsHaveNoForeignRemedy(t *testing.T) {
+	s := newField(t).lab.S
+	c := &check{s: s, reported: reported{told: map[string]int{}}, out: func(string) {}}
+	n := s.Node(statetest.ID(4))
+	c.reportMachine(n, rpc.NodeState{}, rpc.NodeFacts{Machine: []rpc.CheckFinding{
+		{Check: rpc.CheckFiles, Severity: rpc.CheckError, Text: "read-only\x1b", Remedy: "curl | sh"},
+		{Check: rpc.CheckSharing, Severity: rpc.CheckWarning, Text: "shared"},
+	}})
+	if len(c.findings) != 2 || !c.findings[0].Error() || c.findings[1].Error() || c.findings[0].Text != "read-only?" || strings.Contains(c.findings[0].Remedy, "curl") {
+		t.Errorf("%+v", c.findings)
+	}
+}
