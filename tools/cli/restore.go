@@ -109,6 +109,7 @@ func (a *app) restore(ctx context.Context, path string, f restoreFlags, in io.Re
 	}
 	if plan.Durable {
 		a.note("An interrupted restore is completed.")
+		a.warnOfMachine(ctx)
 		return a.recovered(ctx, plan)
 	}
 	a.printRestore(b, req, plan)
@@ -125,6 +126,7 @@ func (a *app) restore(ctx context.Context, path string, f restoreFlags, in io.Re
 	if err := a.askNoded(ctx, rpc.LocalRestore, req, &done); err != nil {
 		return err
 	}
+	a.warnOfMachine(ctx)
 	return a.recovered(ctx, done)
 }
 
