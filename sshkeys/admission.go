@@ -90,21 +90,26 @@ func (c Config) methodRefusals() (list []string) {
 
 // keyRefusals returns the reasons that depend on the keys.
 func (c Config) keyRefusals(keys []cluster.SSHKey) (list []string) {
-	algorithms := strings.Split(c.one("PubkeyAcceptedAlgorithms"), ",")
-	least, _ := strconv.Atoi(c.one("RequiredRSASize"))
 	for _, k := range keys {
-		if algorithms[0] != "" && !anyGlob(algorithms, algorithmsOf(k)) {
-			list = append(list, fmt.Sprintf("sshd accepts no keys of type %s: %s", k.Type, c.says("PubkeyAcceptedAlgorithms", shorten(c.one("PubkeyAcceptedAlgorithms")))))
-		}
-		if bits := rsaBits(k); bits > 0 && bits < least {
-			list = append(list, fmt.Sprintf("sshd accepts no RSA keys of %d bits: %s", bits, c.says("RequiredRSASize", strconv.Itoa(least))))
-		}
+		list = append(list, c.KindRefusals(k)...)
 	}
 	if path := c.one("RevokedKeys"); path != "" && path != "none" {
 		list = append(list, c.revocations(path, keys)...)
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
+}
+
+// KindRefusals returns the reasons that depend on the type and size of a key.
+func (c Config) KindRefusals(k cluster.SSHKey) (list []string) {
+	if !c.allowsType("PubkeyAcceptedAlgorithms", k.Type) {
+		list = append(list, fmt.Sprintf("sshd accepts no keys of type %s: %s", k.Type, c.says("PubkeyAcceptedAlgorithms", shorten(c.one("PubkeyAcceptedAlgorithms")))))
+	}
+	least, _ := strconv.Atoi(c.one("RequiredRSASize"))
+	if bits := rsaBits(k); bits > 0 && bits < least {
+		list = append(list, fmt.Sprintf("sshd accepts no RSA keys of %d bits: %s", bits, c.says("RequiredRSASize", strconv.Itoa(least))))
+	}
+	return list
 }
 
 func (c Config) revocations(path string, keys []cluster.SSHKey) (list []string) {

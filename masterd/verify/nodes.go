@@ -264,6 +264,7 @@ func (c *check) authorized(n *state.Node, a rpc.NodeState) {
 			cure(RepairNone, "on %s, as root: ssh-keygen -lf ~/.ssh/authorized_keys shows the fingerprints line by line; remove the line with %s outside of the ROLEKEY block", n.Name, f)
 	}
 	for _, p := range a.BlockProblems {
-		c.explains(c.node(n, CodeNodeSSH, "%s", p), obstacleBy(p), n.UUID, cluster.NodeID{})
+		c.reportBlockProblem(n, p)
 	}
+	c.reportRefusedPeople(n, a)
 }

@@ -71,6 +71,7 @@ func (w *Watch) heard(n *candmap.RosterNode, verdict string, keys []cluster.SSHK
 // shows returns nil if the sshd that runs at one of the node's addresses has the keys that
 // the roster lacks, or the first key if the roster lacks none.
 func (w *Watch) shows(ctx context.Context, n *candmap.RosterNode, keys []cluster.SSHKey, port uint16) error {
+	keys = w.selectOffered(ctx, keys)
 	ask := newKeys(keys, n.HostKeys)
 	if len(ask) == 0 {
 		ask = keys[:1]
@@ -84,6 +85,15 @@ func (w *Watch) shows(ctx context.Context, n *candmap.RosterNode, keys []cluster
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
+}
+
+// selectOffered leaves out the keys that HostKeyAlgorithms excludes, unless that is all of them.
+func (w *Watch) selectOffered(ctx context.Context, keys []cluster.SSHKey) []cluster.SSHKey {
+	set, err := w.cfg.SSHD.Settings(ctx)
+	if err != nil || !slices.ContainsFunc(keys, set.OffersHostKey) {
+		return keys
+	}
+	return slices.DeleteFunc(slices.Clone(keys), func(k cluster.SSHKey) bool { return !set.OffersHostKey(k) })
 }
 
 func (w *Watch) showsAt(ctx context.Context, at netip.AddrPort, keys []cluster.SSHKey) error {

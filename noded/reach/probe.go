@@ -103,7 +103,8 @@ func (r *Reach) probeCall(ctx context.Context, stranger *rpc.Client, id cluster.
 
 func (r *Reach) probeLogin(ctx context.Context, id cluster.NodeID) rpc.ProbedLogin {
 	var entry *candmap.RosterNode
-	if roster := r.cfg.View().Roster; roster != nil {
+	roster := r.cfg.View().Roster
+	if roster != nil {
 		entry = roster.Node(id)
 	}
 	if entry == nil {
@@ -115,6 +116,6 @@ func (r *Reach) probeLogin(ctx context.Context, id cluster.NodeID) rpc.ProbedLog
 	}
 	return r.strangers.Attempt(id, r.cfg.Now(), func() (rpc.LoginOutcome, error) {
 		t := rpc.SSHTarget{Node: id, Name: entry.Name, Address: entry.Addresses[0], Port: entry.Ports.SSH, Keys: entry.HostKeys}
-		return sshprobe.TryStranger(ctx, t, set.Account.Name, r.cfg.From)
+		return sshprobe.TryStrangerWith(ctx, roster.SSH().KeySpec(), t, set.Account.Name, r.cfg.From)
 	})
 }

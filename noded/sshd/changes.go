@@ -12,15 +12,15 @@ import (
 	"rolekey/sshkeys"
 )
 
-// configFile returns sshd_config.
-func (s *Server) configFile() string {
+// ConfigFile returns sshd_config.
+func (s *Server) ConfigFile() string {
 	return cmp.Or(s.cfg.Overrides.SSHDConfig, s.cfg.Paths.SSHDConfig())
 }
 
 // configFiles returns patterns of the files that configure sshd. set is nil until sshd has
 // answered.
 func (s *Server) configFiles(set *Settings) []string {
-	main := s.configFile()
+	main := s.ConfigFile()
 	patterns := []string{main, main + ".d/*"} // most systems have this folder of drop-ins
 	if set != nil {
 		patterns = append(patterns, set.conf.Files()...)
@@ -37,6 +37,9 @@ func (s *Server) Files(set *Settings) []string {
 	}
 	return files
 }
+
+// optionsMark separates the files in a stamp from the options of the sshd that runs.
+const optionsMark = "\x00"
 
 // newStamp returns a text that changes with sshd, its configuration and its host keys. The
 // drop-ins that noded itself writes do not count.
@@ -55,13 +58,12 @@ func (s *Server) newStamp() string {
 	own := []string{s.cfg.Paths.SSHDDropIn(), s.cfg.Paths.SSHDAuthInfo()}
 	slices.Sort(files)
 	var b strings.Builder
-	fmt.Fprintln(&b, s.runningOptions())
 	for _, path := range slices.Compact(files) {
 		if info, err := os.Stat(path); err == nil && !slices.Contains(own, path) {
 			fmt.Fprintf(&b, "%s %d %d\n", path, info.Size(), info.ModTime().UnixNano())
 		}
 	}
-	return b.String()
+	return fmt.Sprint(b.String(), optionsMark, s.runningOptions())
 }
 
 // runningOptions returns the options on the command line of the sshd that runs. They are

@@ -48,7 +48,7 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 		return l, nil
 	}
 	ends := s.peers.ends(set.conf, s.cfg.Addresses)
-	who := sshkeys.Visitor{Groups: groupsOf(set.Account), Locked: s.locked(set.Account)}
+	who := s.describeVisitor(set.Account)
 	for _, p := range s.peers.list {
 		v, err := s.judgePeer(ctx, set, l, p, who, ends)
 		if err != nil {

@@ -25,6 +25,8 @@ func (s *Server) JudgeLogin(ctx context.Context, from netip.Addr, keys []cluster
 		return nil, err
 	}
 	var v verdict
-	v.judge(conf, set.Account, sshkeys.Visitor{From: from, Groups: groupsOf(set.Account), Locked: s.locked(set.Account), Keys: keys})
+	who := s.describeVisitor(set.Account)
+	who.From, who.Keys = from, keys
+	v.judge(conf, set.Account, who)
 	return v.reasons(false), nil
 }

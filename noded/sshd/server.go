@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"strings"
 	"sync"
 
 	"rolekey/candmap"
@@ -27,6 +28,8 @@ type Server struct {
 	asked   map[string]Question
 	version *sshkeys.Version
 	answers int
+
+	askedForPeople map[string]sshkeys.Config
 }
 
 // New returns the sshd that cfg describes. It asks sshd nothing yet.
@@ -121,7 +124,7 @@ func (s *Server) update(ctx context.Context) error {
 func (s *Server) read(ctx context.Context) error {
 	for range 3 {
 		stamp := s.newStamp() // before the answer, so that a later change is seen
-		s.version, s.asked = nil, map[string]Question{}
+		s.version, s.asked, s.askedForPeople = nil, map[string]Question{}, map[string]sshkeys.Config{}
 		next, err := s.ask(ctx)
 		if err != nil {
 			return err
@@ -131,6 +134,7 @@ func (s *Server) read(ctx context.Context) error {
 		}
 		s.answers++
 		next.Answer = s.answers
+		next.Stamp, _, _ = strings.Cut(stamp, optionsMark)
 		s.found, s.stamp, s.judged = next, stamp, false
 		if s.newStamp() == stamp { // the answer named no further files to watch
 			break

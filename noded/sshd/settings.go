@@ -22,12 +22,21 @@ type Settings struct {
 	HostKeys   []cluster.SSHKey
 	Port       uint16 // 0: unknown
 	Answer     int    // a number that grows each time that sshd is asked again
+	Stamp      string // changes only with the files of sshd, its configuration and its host keys
 
 	conf sshkeys.Config // for a login from this machine
 }
 
 // PidFile returns the file in which sshd notes its process, or "".
 func (s *Settings) PidFile() string { return s.conf.Source.PidFile }
+
+// AcceptedKeySpec returns a kind of key that sshd accepts from this machine.
+func (s *Settings) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
+	return s.conf.AcceptedKeySpec()
+}
+
+// OffersHostKey reports whether sshd's configuration lets it use a host key.
+func (s *Settings) OffersHostKey(k cluster.SSHKey) bool { return s.conf.OffersHostKey(k) }
 
 // Told reports whether sshd has told its configuration. If not, noded.toml has what is needed.
 func (s *Settings) Told() bool { return s.conf.Answered() }

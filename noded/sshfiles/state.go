@@ -40,6 +40,9 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	block.Former = f.keys.former
 	out.PeopleUntil = f.keys.lease
 	out.SSHVerdicts = set.Verdicts(f.said.asks)
+	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.People(v.Map.Map, f.cfg.Now())); err != nil {
+		out.BlockProblems = append(out.BlockProblems, err.Error())
+	}
 	for _, file := range set.Targets {
 		f.stateOfFile(file.Path, block, out)
 	}

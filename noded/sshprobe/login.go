@@ -22,11 +22,12 @@ import (
 // The same connection first offers a key that nobody has authorized.
 func TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, from netip.Addr) rpc.SSHProbeResult {
 	r := rpc.SSHProbeResult{Node: t.Node}
-	bait, err := NewBait()
+	bait, err := newBaitLike(own)
 	if err != nil {
 		r.Error = err.Error()
 		return r
 	}
+	own = preferSHA512(own)
 	err = probeWith(ctx, t, user, from, ssh.PublicKeys(append([]ssh.Signer{bait}, own...)...), func(c *ssh.Client) error {
 		if bait.taken.Load() || !bait.Offered.Load() { // the own keys were not needed
 			r.Stranger = rpc.LoginAdmitted
@@ -34,6 +35,9 @@ func TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 		}
 		return answers(c)
 	})
+	if bait.taken.Load() { // a bait that cannot sign ends the connection
+		r.Stranger, err = rpc.LoginAdmitted, nil
+	}
 	if tooMany(err) { // sshd accepts only one key per connection
 		err = probeWith(ctx, t, user, from, ssh.PublicKeys(own...), answers)
 	} else if bait.Offered.Load() && r.Stranger == "" {
@@ -43,6 +47,20 @@ func TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 		r.Error = err.Error()
 	}
 	return r
+}
+
+// preferSHA512 offers each RSA key with SHA-512 first, as ssh(1) does. The library would try
+// SHA-256 alone, which sshd announces even if it does not accept it.
+func preferSHA512(keys []ssh.Signer) (list []ssh.Signer) {
+	for _, k := range keys {
+		if a, ok := k.(ssh.AlgorithmSigner); ok {
+			if first, err := ssh.NewSignerWithAlgorithms(a, []string{ssh.KeyAlgoRSASHA512}); err == nil { // else it is no RSA key
+				list = append(list, first)
+			}
+		}
+		list = append(list, k)
+	}
+	return list
 }
 
 // tooMany reports whether sshd ended the connection after MaxAuthTries keys.
@@ -57,7 +75,7 @@ type Bait struct {
 	taken   atomic.Bool // sshd wanted a signature
 }
 
-// NewBait returns a new random key.
+// NewBait returns a new random Ed25519 key.
 func NewBait() (*Bait, error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {

@@ -18,9 +18,14 @@ import (
 // newer versions of sshd block an address after a few failures.
 const loginPause = 15 * time.Second
 
-// TryStranger offers a new key to an sshd, which must refuse it.
+// TryStranger offers a new Ed25519 key to an sshd, which must refuse it.
 func TryStranger(ctx context.Context, t rpc.SSHTarget, user string, from netip.Addr) (rpc.LoginOutcome, error) {
-	signer, err := NewBait()
+	return TryStrangerWith(ctx, cluster.DefaultSSHKey, t, user, from)
+}
+
+// TryStrangerWith offers a new key of a kind to an sshd, which must refuse it.
+func TryStrangerWith(ctx context.Context, kind cluster.SSHKeySpec, t rpc.SSHTarget, user string, from netip.Addr) (rpc.LoginOutcome, error) {
+	signer, err := NewBaitOf(kind)
 	if err != nil {
 		return rpc.LoginUndecided, err
 	}
@@ -30,7 +35,7 @@ func TryStranger(ctx context.Context, t rpc.SSHTarget, user string, from netip.A
 		return []ssh.Signer{signer}, nil
 	}), nil)
 	switch {
-	case err == nil:
+	case err == nil || signer.taken.Load():
 		return rpc.LoginAdmitted, nil
 	case asked && strings.Contains(err.Error(), "unable to authenticate"):
 		return rpc.LoginRefused, nil

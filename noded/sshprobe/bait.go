@@ -1,0 +1,77 @@
+package sshprobe
+
+import (
+	"crypto/rand"
+	"crypto/rsa"
+	"errors"
+	"io"
+	"math/big"
+
+	"golang.org/x/crypto/ssh"
+
+	"rolekey/cluster"
+	"rolekey/sshkeys"
+)
+
+// NewBaitOf returns a new random key of a kind. sshd refuses a type that it does not accept
+// without looking the key up, and such a refusal would prove nothing.
+func NewBaitOf(spec cluster.SSHKeySpec) (*Bait, error) {
+	if spec.Type == "rsa" {
+		return newRSABait(spec.Bits)
+	}
+	private, _, err := sshkeys.Generate(spec, "")
+	if err != nil {
+		return nil, err
+	}
+	signer, err := sshkeys.ParsePrivate(private)
+	if err != nil {
+		return nil, err
+	}
+	return &Bait{Signer: signer}, nil
+}
+
+// newBaitLike returns a new key of the same kind as the first of these.
+func newBaitLike(keys []ssh.Signer) (*Bait, error) {
+	if len(keys) > 0 {
+		if spec, err := sshkeys.SpecOf(sshkeys.KeyOf(keys[0].PublicKey())); err == nil {
+			return NewBaitOf(spec)
+		}
+	}
+	return NewBait()
+}
+
+// newRSABait takes a random odd number for the modulus, because a real key takes up to a
+// minute. sshd decides about a key before it wants a signature.
+func newRSABait(bits int) (*Bait, error) {
+	n, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), uint(bits)))
+	if err != nil {
+		return nil, err
+	}
+	key, err := ssh.NewPublicKey(&rsa.PublicKey{N: n.SetBit(n, bits-1, 1).SetBit(n, 0, 1), E: 65537})
+	if err != nil {
+		return nil, err
+	}
+	return &Bait{Signer: publicHalf{key}}, nil
+}
+
+// publicHalf is a key without a private half.
+type publicHalf struct{ key ssh.PublicKey }
+
+func (p publicHalf) PublicKey() ssh.PublicKey { return p.key }
+
+func (publicHalf) Sign(io.Reader, []byte) (*ssh.Signature, error) {
+	return nil, errors.New("sshd accepts a key that nobody has")
+}
+
+// Algorithms implements ssh.MultiAlgorithmSigner. An RSA key is offered with SHA-512, as by ssh(1).
+func (b *Bait) Algorithms() []string {
+	if keyType := b.Signer.PublicKey().Type(); keyType != ssh.KeyAlgoRSA {
+		return []string{keyType}
+	}
+	return []string{ssh.KeyAlgoRSASHA512}
+}
+
+// SignWithAlgorithm implements ssh.AlgorithmSigner.
+func (b *Bait) SignWithAlgorithm(random io.Reader, data []byte, _ string) (*ssh.Signature, error) {
+	return b.Sign(random, data) // the types that can sign have one algorithm
+}
