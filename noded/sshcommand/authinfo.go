@@ -16,14 +16,15 @@ import (
 	"rolekey/sshkeys"
 )
 
-// noteAuthInfo marks a change of the drop-in for ExposeAuthInfo that sshd may not have read
-// yet, in the folder of the node's identity.
+// noteAuthInfo marks that the sshd that runs may not have ExposeAuthInfo in force, in the folder
+// of the node's identity.
 const noteAuthInfo = "sshd-authinfo"
 
 // authInfo is the setting ExposeAuthInfo of this machine's sshd. With it sshd tells each
 // session by which key it was made. noded sets it in a drop-in of its own, whether sshd asks
-// noded for keys or not.
+// noded for keys or not. The administrator may set it instead.
 type authInfo struct {
+	dropIn  bool      // the drop-in was right after the last look
 	answer  int       // Settings.Answer at the last look
 	problem error     // why sshd does not tell
 	retry   time.Time // the earliest time of the next attempt
@@ -42,22 +43,17 @@ func (c *Command) Expose(ctx context.Context, v *candmap.View, node cluster.Node
 	if err != nil || !set.Told() {
 		return // the files of keys report an error
 	}
-	right, last := c.hasAuthInfo(set), c.authInfo()
-	if right && last.answer == set.Answer || c.cfg.Now().Before(last.retry) {
+	last := c.authInfo()
+	if last.answer == set.Answer && last.dropIn == c.hasAuthInfo(set) && (last.retry.IsZero() || c.cfg.Now().Before(last.retry)) || c.postponeReload() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTime)
 	defer cancel()
 	next := authInfo{answer: set.Answer}
-	if !right {
-		err = c.writeAuthInfo(ctx, set)
+	if next.problem, err = c.applyAuthInfo(ctx, set); err != nil {
+		next.problem, next.retry = err, c.cfg.Now().Add(retryAfter)
 	}
-	if err == nil {
-		next.problem, err = c.checkAuthInfo(ctx)
-	}
-	if err != nil {
-		next = authInfo{problem: err, retry: c.cfg.Now().Add(retryAfter)}
-	}
+	next.dropIn = c.hasAuthInfo(set)
 	c.settleAuthInfo(next)
 }
 
@@ -71,10 +67,10 @@ func (c *Command) settleAuthInfo(next authInfo) {
 	c.info = next
 }
 
-// hasAuthInfo reports whether the drop-in is right, and sshd has read it.
+// hasAuthInfo reports whether the drop-in is right.
 func (c *Command) hasAuthInfo(set *sshd.Settings) bool {
 	text, err := sshkeys.AuthInfoDropIn(set.Account.Name)
-	return err == nil && sshkeys.HasDropIn(c.cfg.Paths.SSHDAuthInfo(), text) && !atomicfile.Exists(c.noteAuthInfo())
+	return err == nil && sshkeys.HasDropIn(c.cfg.Paths.SSHDAuthInfo(), text)
 }
 
 func (c *Command) authInfo() authInfo {
@@ -91,63 +87,58 @@ func (c *Command) Tells() (tells bool, problem error) {
 
 func (c *Command) noteAuthInfo() string { return filepath.Join(c.cfg.Paths.NodeDir(), noteAuthInfo) }
 
-// checkAuthInfo asks sshd about every kind of login. problem says for which of them a setting
-// of the administrator goes before the drop-in.
-func (c *Command) checkAuthInfo(ctx context.Context) (problem, err error) {
-	for _, q := range c.cfg.SSHD.Questions() {
-		conf, err := c.cfg.SSHD.Program(ctx).Ask(ctx, q.Login)
-		if err != nil {
-			return nil, err
-		}
-		switch why := conf.HidesKeys(); {
-		case why == "":
-		case conf.At("ExposeAuthInfo") == "":
-			return notIncluded(c.cfg.Paths.SSHDAuthInfo()), nil
-		default:
-			return errors.New(why), nil
-		}
+// applyAuthInfo writes the drop-in where it can, and has sshd read its configuration when that
+// has come to say ExposeAuthInfo yes, by whatever means. problem says why it does not.
+func (c *Command) applyAuthInfo(ctx context.Context, set *sshd.Settings) (problem, err error) {
+	wrote, err := c.writeAuthInfo(set)
+	if err == nil {
+		problem, err = c.findHiding(ctx)
 	}
-	return nil, nil
+	if err == nil && (wrote || problem == nil && atomicfile.Exists(c.noteAuthInfo())) {
+		err = c.reload(ctx, set.PidFile())
+	}
+	switch {
+	case err != nil && wrote:
+		return nil, errors.Join(err, atomicfile.Remove(c.cfg.Paths.SSHDAuthInfo())) // it must not keep sshd from starting
+	case err != nil:
+		return nil, err
+	case problem != nil:
+		return problem, mark(c.noteAuthInfo(), c.cfg.Paths.NodeDir())
+	}
+	return nil, atomicfile.Remove(c.noteAuthInfo())
 }
 
-// writeAuthInfo writes the drop-in and has sshd read it. An sshd that does not know the
-// setting would refuse to start.
-func (c *Command) writeAuthInfo(ctx context.Context, set *sshd.Settings) error {
+// writeAuthInfo writes the drop-in, unless it is right or has no folder. An sshd that does not
+// know the setting would refuse to start.
+func (c *Command) writeAuthInfo(set *sshd.Settings) (wrote bool, err error) {
 	path := c.cfg.Paths.SSHDAuthInfo()
 	text, err := sshkeys.AuthInfoDropIn(set.Account.Name)
-	if err != nil {
-		return err
+	if err != nil || sshkeys.HasDropIn(path, text) {
+		return false, err
 	}
 	for _, q := range c.cfg.SSHD.Questions() {
 		if !q.Answer.KnowsAuthInfo() {
-			return errors.New("sshd does not say that it has the setting ExposeAuthInfo, which came with OpenSSH 7.6")
+			return false, errNoAuthInfo
 		}
 	}
-	if sshkeys.MissingDir(path) {
-		return notIncluded(path)
+	if exists, err := c.makeFolder(path); err != nil || !exists {
+		return false, err
 	}
 	if err := mark(c.noteAuthInfo(), c.cfg.Paths.NodeDir()); err != nil {
-		return err
+		return false, err
 	}
 	if err := c.cfg.Step("authinfo drop-in"); err != nil {
-		return err
+		return false, err
 	}
-	err = sshkeys.WriteDropIn(path, text)
-	if err == nil {
-		err = c.reload(ctx, set.PidFile())
-	}
-	if err != nil {
-		return errors.Join(err, atomicfile.Remove(path)) // it must not keep sshd from starting
-	}
-	return atomicfile.Remove(c.noteAuthInfo())
+	return true, sshkeys.WriteDropIn(path, text)
 }
 
 // Conceal takes the drop-in for ExposeAuthInfo away. An sshd that has not heard of that
 // yet tells more than it must, and does no harm.
 func (c *Command) Conceal(ctx context.Context) error {
 	path := c.cfg.Paths.SSHDAuthInfo()
-	if !atomicfile.Exists(path) && !atomicfile.Exists(c.noteAuthInfo()) {
-		return nil
+	if !atomicfile.Exists(path) {
+		return atomicfile.Remove(c.noteAuthInfo())
 	}
 	if err := atomicfile.Remove(path); err != nil {
 		return err

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"slices"
-	"strings"
 
 	"rolekey/sshkeys"
 )
+
+var errNoAuthInfo = errors.New("sshd does not say that it has the setting ExposeAuthInfo, which came with OpenSSH 7.6")
 
 // CheckAuthInfo returns why sshd does not tell the keys of sessions. It returns nil if sshd
 // does, or will when Expose has written the drop-in. It changes nothing and needs no cluster.
@@ -19,41 +17,43 @@ func (c *Command) CheckAuthInfo(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, failed := c.Tells()
-	for _, q := range c.cfg.SSHD.Questions() {
-		conf, err := c.cfg.SSHD.Program(ctx).Ask(ctx, q.Login)
-		switch {
-		case err != nil:
-			return err
-		case !conf.KnowsAuthInfo():
-			return errors.New("sshd does not say that it has the setting ExposeAuthInfo, which came with OpenSSH 7.6")
-		case conf.HidesKeys() == "":
-		case !c.includesAuthInfo(conf, c.cfg.SSHD.Files(set)[0]):
-			return fmt.Errorf("sshd does not read %s, and %s", c.cfg.Paths.SSHDAuthInfo(), conf.HidesKeys())
-		case c.hasAuthInfo(set):
-			return errors.New(conf.HidesKeys())
-		case failed != nil:
-			return failed
-		}
+	problem, err := c.findHiding(ctx)
+	if err != nil || problem == nil {
+		return err
+	}
+	if errors.Is(problem, errNoAuthInfo) || c.hasAuthInfo(set) || !c.includes(c.cfg.Paths.SSHDAuthInfo()) {
+		return problem
+	}
+	if last := c.authInfo(); !last.retry.IsZero() {
+		return last.problem // the drop-in could not be written
 	}
 	return nil
 }
 
-// includesAuthInfo reports whether sshd would read the drop-in. Some versions do not log their
-// Include lines, so those of the main file count as well.
-func (c *Command) includesAuthInfo(conf sshkeys.Config, mainFile string) bool {
-	path, patterns := c.cfg.Paths.SSHDAuthInfo(), conf.Files()
-	text, _ := os.ReadFile(mainFile)
-	for line := range strings.Lines(string(text)) {
-		if words := strings.Fields(line); len(words) > 1 && strings.EqualFold(words[0], "Include") {
-			patterns = append(patterns, words[1:]...)
+// findHiding asks sshd about every kind of login. problem says why it hides the keys of one.
+func (c *Command) findHiding(ctx context.Context) (problem, err error) {
+	for _, q := range c.cfg.SSHD.Questions() {
+		conf, err := c.cfg.SSHD.Program(ctx).Ask(ctx, q.Login)
+		if err != nil {
+			return nil, err
+		}
+		if conf.HidesKeys() != "" {
+			return c.explainHiding(ctx, conf), nil
 		}
 	}
-	return !sshkeys.MissingDir(path) && slices.ContainsFunc(patterns, func(p string) bool {
-		if p = strings.Trim(p, `"`); !filepath.IsAbs(p) {
-			p = filepath.Join("/etc/ssh", p)
-		}
-		matches, _ := filepath.Match(p, path)
-		return matches
-	})
+	return nil, nil
+}
+
+// explainHiding says why sshd hides keys under a configuration, and what cures that.
+func (c *Command) explainHiding(ctx context.Context, conf sshkeys.Config) error {
+	path := c.cfg.Paths.SSHDAuthInfo()
+	switch {
+	case !conf.KnowsAuthInfo():
+		return errNoAuthInfo
+	case conf.At("ExposeAuthInfo") != "":
+		return fmt.Errorf("%s: change that to yes", conf.HidesKeys())
+	case c.lacksInclude(ctx) || c.includes(path):
+		return fmt.Errorf("%s: put this line at the beginning of sshd_config: ExposeAuthInfo yes", conf.HidesKeys())
+	}
+	return fmt.Errorf("%s, and %w", conf.HidesKeys(), c.explainUnread(ctx, path))
 }

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
-	"path/filepath"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -16,47 +13,33 @@ import (
 // errForeignCommand says that the administrator uses AuthorizedKeysCommand.
 var errForeignCommand = errors.New("sshd_config has an AuthorizedKeysCommand of its own")
 
-// enable makes sshd ask noded and tests that it does. An sshd that asked before counts as
-// asking until a test proves the contrary.
-func (c *Command) enable(ctx context.Context, set *sshd.Settings, at netip.AddrPort, logins processes.LoginFilter, asked bool) {
-	if !asked {
-		if err := c.install(ctx, set); err != nil {
-			c.settle(false, false, errors.Join(fmt.Errorf("authorized_keys stays in use: %w", err), c.Withdraw(ctx)))
-			return
-		}
-	}
-	conclusive, err := c.test(ctx, set, at, asked)
-	switch {
-	case err == nil:
-		if !asked {
-			drainLogins(ctx, logins)
-		}
-		err = c.unmark()
-		c.settle(err == nil, err == nil, err)
-	case !conclusive:
-		c.settle(asked, false, fmt.Errorf("cannot find out whether sshd asks noded: %w", err))
-	case asked: // first the keys return to authorized_keys; then the next attempt starts anew
-		c.settle(false, false, fmt.Errorf("the keys return to authorized_keys: %w", err))
-		c.Recheck()
-	default:
-		c.settle(false, false, errors.Join(fmt.Errorf("authorized_keys stays in use: %w", err), c.Withdraw(ctx)))
-	}
-}
-
-// test finds out whether sshd asks noded, and no other program. conclusive says that
-// another attempt would end in the same way.
-func (c *Command) test(ctx context.Context, set *sshd.Settings, at netip.AddrPort, asked bool) (conclusive bool, err error) {
-	if asked {
-		if err := c.checkForeign(ctx, set); err != nil {
-			return errors.Is(err, errForeignCommand), err
-		}
-	}
-	return c.prove(ctx, set, at)
-}
-
 // install writes the drop-in and makes sshd read it, unless the administrator has
-// configured something else.
+// configured something else. After a failure the drop-in is gone, and sshd is reloaded only if
+// it may have read one.
 func (c *Command) install(ctx context.Context, set *sshd.Settings) error {
+	known := c.leftover()
+	err := c.writeDropIn(ctx, set)
+	if err != nil && !known {
+		return errors.Join(err, atomicfile.Remove(c.cfg.Paths.SSHDDropIn()), c.unmark())
+	}
+	if err == nil {
+		err = c.reload(ctx, set.PidFile())
+	}
+	if err != nil {
+		return errors.Join(err, c.Withdraw(ctx))
+	}
+	c.setInstalled(true)
+	return nil
+}
+
+func (c *Command) setInstalled(installed bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.installed = installed
+}
+
+// writeDropIn writes the drop-in, and checks that it will have effect.
+func (c *Command) writeDropIn(ctx context.Context, set *sshd.Settings) error {
 	kc := c.keyCommand(set)
 	text, err := kc.Render()
 	if err == nil {
@@ -65,12 +48,17 @@ func (c *Command) install(ctx context.Context, set *sshd.Settings) error {
 	if err != nil {
 		return err
 	}
+	if _, ok := set.AcceptedKeySpec(); !ok {
+		return errNoKeyType
+	}
 	if err := c.checkForeign(ctx, set); err != nil {
 		return err
 	}
 	path := c.cfg.Paths.SSHDDropIn()
-	if sshkeys.MissingDir(path) {
-		return notIncluded(path)
+	if exists, err := c.makeFolder(path); err != nil {
+		return err
+	} else if !exists {
+		return c.explainUnread(ctx, path)
 	}
 	if err := c.mark(); err != nil {
 		return err
@@ -81,10 +69,7 @@ func (c *Command) install(ctx context.Context, set *sshd.Settings) error {
 	if err := sshkeys.WriteDropIn(path, text); err != nil {
 		return err
 	}
-	if err := c.checkIncluded(ctx, set, path); err != nil {
-		return err
-	}
-	return c.reload(ctx, set.PidFile())
+	return c.checkIncluded(ctx, set, path)
 }
 
 // checkIncluded asks sshd again about each kind of login, and reports one for which the
@@ -101,14 +86,10 @@ func (c *Command) checkIncluded(ctx context.Context, set *sshd.Settings, path st
 			return err
 		}
 		if conf.Source.Command != line {
-			return notIncluded(path)
+			return c.explainUnread(ctx, path)
 		}
 	}
 	return nil
-}
-
-func notIncluded(path string) error {
-	return fmt.Errorf("sshd_config does not include %s: put this line at its beginning: Include %s", path, filepath.Join(filepath.Dir(path), "*.conf"))
 }
 
 // checkForeign reports an AuthorizedKeysCommand of the administrator's, for any kind of
@@ -140,6 +121,8 @@ func (c *Command) checkForeign(ctx context.Context, set *sshd.Settings) error {
 
 // Withdraw makes sshd stop asking noded. The keys must be in authorized_keys before.
 func (c *Command) Withdraw(ctx context.Context) error {
+	c.endTrial()
+	c.setInstalled(false)
 	if !c.leftover() {
 		return nil
 	}
@@ -188,6 +171,7 @@ func (c *Command) reload(ctx context.Context, pidFile string) error {
 	if err := c.cfg.Step("sshd reload"); err != nil {
 		return err
 	}
+	c.countEnd(pidFile)
 	if err := c.cfg.Reload(ctx, pidFile); err != nil {
 		return fmt.Errorf("reload sshd: %w", err)
 	}

@@ -17,14 +17,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-const (
-	// NoteFile is the name of the note that marks an unfinished change, in the folder of
-	// the node's identity.
-	NoteFile = "sshd-reload"
-
-	changeTime = 10 * time.Second // for a whole change
-	retryAfter = 25 * time.Second // after a failure
-)
+// NoteFile is the name of the note that marks an unfinished change, in the folder of the node's
+// identity.
+const NoteFile = "sshd-reload"
 
 // Config says how sshd is told to ask noded.
 type Config struct {
@@ -45,19 +40,27 @@ type Config struct {
 type Command struct {
 	cfg   Config
 	baits baits
+	news  chan struct{} // for Watch
+	ends  []time.Time   // when noded has lately ended an sshd that systemd has to start again
 
-	mu      sync.Mutex
-	loaded  bool
-	answer  int       // Settings.Answer at the last look
-	asks    bool      // sshd follows the drop-in
-	proven  bool      // this run has tested that
-	problem error     // why sshd does not follow the cluster's setting
-	retry   time.Time // the earliest time of the next attempt
-	info    authInfo
+	mu        sync.Mutex
+	loaded    bool
+	want      bool          // the cluster's setting at the last look
+	answer    int           // Settings.Answer at the last look
+	stamp     string        // Settings.Stamp at the last look
+	installed bool          // this run has had sshd read the drop-in
+	asks      bool          // sshd follows the drop-in
+	proven    bool          // this run has tested that
+	round     int           // grows whenever earlier trials cease to count
+	trial     *trial        // nil: none runs or waits for Follow
+	problem   error         // why sshd does not follow the cluster's setting
+	retry     time.Time     // the earliest time of the next attempt; zero: it is the first
+	pause     time.Duration // of the last back-off
+	info      authInfo
 }
 
 // New returns the setting. It changes nothing yet.
-func New(cfg Config) *Command { return &Command{cfg: cfg} }
+func New(cfg Config) *Command { return &Command{cfg: cfg, news: make(chan struct{}, 1)} }
 
 // State reports whether sshd asks noded for keys. problem says why that is not as the
 // cluster wants it.
@@ -71,7 +74,7 @@ func (c *Command) State() (asks bool, problem error) {
 func (c *Command) Recheck() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.proven, c.retry = false, time.Time{}
+	c.startOver()
 	c.info = authInfo{}
 }
 
@@ -95,14 +98,19 @@ func (c *Command) Replaces(v *candmap.View, set *sshd.Settings) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	right := err == nil && sshkeys.HasDropIn(c.cfg.Paths.SSHDDropIn(), text)
-	if set.Answer != c.answer {
-		c.answer, c.proven, c.retry = set.Answer, false, time.Time{}
+	if set.Stamp != c.stamp {
+		c.stamp = set.Stamp
+		c.startOver()
+	}
+	if set.Answer != c.answer { // a new sshd may have other options; noded's own reloads cause that, too
+		c.answer, c.proven = set.Answer, false
 	}
 	if !c.loaded {
 		c.loaded, c.asks = true, right && !atomicfile.Exists(c.note())
 	}
-	if c.asks && !right {
-		c.asks, c.proven, c.retry = false, false, time.Time{}
+	if (c.asks || c.installed) && !right {
+		c.asks = false
+		c.startOver()
 		c.cfg.Log.Warn("somebody has changed the drop-in that makes sshd ask noded; it is written again")
 	}
 	return c.asks
@@ -117,34 +125,6 @@ func (c *Command) keyCommand(set *sshd.Settings) sshkeys.KeyCommand {
 	}
 	k.Args = append(k.Args, "authorized-keys", "--")
 	return k
-}
-
-// Follow makes sshd ask noded or not, as the roster says. The caller must have written
-// authorized_keys by the last answer of Replaces. It must do so again if Follow returns
-// true: then that answer has changed.
-func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.NodeID) (changed bool) {
-	want := c.wanted(v)
-	c.mu.Lock()
-	due, asks, proven := !c.cfg.Now().Before(c.retry), c.asks, c.proven
-	c.mu.Unlock()
-	if !due || want && asks && proven {
-		return false
-	}
-	if !want && !c.leftover() {
-		c.settle(false, false, nil)
-		return false
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTime)
-	defer cancel()
-	if !want {
-		c.settle(false, false, c.Withdraw(ctx))
-		return false
-	}
-	if set, err := c.cfg.SSHD.Settings(ctx); err == nil {
-		c.enable(ctx, set, addressOf(v, node, set), c.selectLogins(v, node), asks)
-	}
-	now, _ := c.State()
-	return now != asks
 }
 
 // settle notes the result of an attempt. After a problem the next attempt waits.

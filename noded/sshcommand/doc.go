@@ -8,6 +8,8 @@
 // and they are back in it before sshd is told not to ask. So at each moment the keys of the
 // current map open the node, and no others do.
 //
+// The test runs in the background, so that a slow or failing one delays no map.
+//
 // A note beside the node's identity marks a change of the drop-in that sshd may not have
 // read yet. If noded ends in between, its next run completes the change.
 package sshcommand

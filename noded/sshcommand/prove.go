@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/cluster"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshprobe"
@@ -18,9 +19,12 @@ import (
 )
 
 const (
-	proveTries = 4                      // sshd 9.8 and later block a client that fails often
-	provePause = 100 * time.Millisecond // before the second try; it triples each time
+	proveTries    = 4
+	proveRefusals = 2                      // sshd 9.8 and later block a client that fails often
+	provePause    = 100 * time.Millisecond // before the second try; it triples each time
 )
+
+var errNoKeyType = errors.New("sshd accepts no type of key that a cluster can use")
 
 // baits are the keys that noded offers to sshd only to see whether sshd asks about them.
 type baits struct {
@@ -64,25 +68,27 @@ func (c *Command) Tried(key []byte) bool {
 // moment to reload, so one refusal without a question proves nothing. Several do: then
 // conclusive is true.
 func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPort) (conclusive bool, err error) {
-	wait := provePause
-	for range proveTries {
-		var offered bool
-		offered, err = c.tryProof(ctx, set, at)
-		if err == nil {
-			return true, nil
-		}
-		conclusive = offered
-		if perr := wake.Pause(ctx, wait, nil); perr != nil {
-			return false, perr
-		}
-		wait *= 3
+	kind, ok := set.AcceptedKeySpec()
+	if !ok {
+		return true, errNoKeyType
 	}
-	return conclusive, err
+	for try, refusals, wait := 1, 0, provePause; ; try, wait = try+1, 3*wait {
+		offered, err := c.tryProof(ctx, kind, set, at)
+		if offered {
+			refusals++
+		}
+		if conclusive = err == nil || refusals == proveRefusals; conclusive || try == proveTries {
+			return conclusive, err
+		}
+		if wake.Pause(ctx, wait, nil) != nil {
+			return false, err
+		}
+	}
 }
 
 // tryProof offers one key. offered says that sshd has seen it.
-func (c *Command) tryProof(ctx context.Context, set *sshd.Settings, at netip.AddrPort) (offered bool, err error) {
-	bait, err := sshprobe.NewBait()
+func (c *Command) tryProof(ctx context.Context, kind cluster.SSHKeySpec, set *sshd.Settings, at netip.AddrPort) (offered bool, err error) {
+	bait, err := sshprobe.NewBaitOf(kind)
 	if err != nil {
 		return false, err
 	}

@@ -28,13 +28,17 @@ func Reload(pidFile string, all bool) error {
 	all = all && len(sshd.Listeners(pidFile, false)) == 0
 	for _, pid := range sshd.Listeners(pidFile, all) {
 		signal, before := syscall.SIGHUP, processes.System.ListeningSockets(pid)
-		if _, ok := lenderOf(pid); ok {
-			signal, before = syscall.SIGTERM, nil
+		if borrowsSocket(pid) {
+			signal = syscall.SIGTERM
 		}
 		if err := syscall.Kill(pid, signal); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return fmt.Errorf("signal process %d: %w", pid, err)
 		}
-		awaitAnew(pid, pidFile, all, before)
+		if signal == syscall.SIGTERM {
+			awaitClosed(pid)
+		} else {
+			awaitAnew(pid, pidFile, all, before)
+		}
 	}
 	return nil
 }
@@ -63,4 +67,44 @@ func lenderOf(pid int) (parent int, ok bool) {
 	parent, _ = processes.System.Stat(pid)
 	theirs := processes.System.Sockets(parent)
 	return parent, slices.ContainsFunc(processes.System.ListeningSockets(pid), func(link string) bool { return slices.Contains(theirs, link) })
+}
+
+func borrowsSocket(pid int) bool {
+	_, ok := lenderOf(pid)
+	return ok
+}
+
+// awaitClosed waits until a process accepts no more connections.
+func awaitClosed(pid int) {
+	ctx, cancel := context.WithTimeout(context.Background(), reloadTime)
+	defer cancel()
+	for len(processes.System.ListeningSockets(pid)) > 0 {
+		if wake.Pause(ctx, reloadPause, nil) != nil {
+			return
+		}
+	}
+}
+
+// By default systemd starts a service at most five times in ten seconds. After that it closes
+// the socket, and nobody can log in until an administrator starts it again.
+const (
+	maxEnds   = 3
+	endWindow = 12 * time.Second
+)
+
+// countEnd notes the time if Reload is about to end an sshd.
+func (c *Command) countEnd(pidFile string) {
+	if slices.ContainsFunc(sshd.Listeners(pidFile, c.ownMachine()), borrowsSocket) {
+		c.ends = append(c.ends[max(0, len(c.ends)-maxEnds+1):], time.Now())
+	}
+}
+
+// postponeReload reports whether sshd was ended too often lately. Then Watch tells when that
+// is over.
+func (c *Command) postponeReload() bool {
+	if len(c.ends) < maxEnds || time.Since(c.ends[0]) >= endWindow {
+		return false
+	}
+	time.AfterFunc(endWindow-time.Since(c.ends[0]), func() { wake.Poke(c.news) })
+	return true
 }
