@@ -24,7 +24,7 @@ set_port() {
 # avoid_ganeti_ports ROOT CONFDIR configures ports that Ganeti does not use, whether its daemons
 # run or not. It does nothing on a machine where Rolekey's daemons have run.
 avoid_ganeti_ports() {
-	if [ -e "$1/var/lib/rolekey/node" ] || ! has_ganeti "$1"; then return 0; fi
+	if [ -e "$1/var/lib/rolekey/node/identity.json" ] || [ -e "$1/var/log/rolekey/noded-audit.log" ] || ! has_ganeti "$1"; then return 0; fi
 	# If the table is written in another form, init and join name what is left to do.
 	if ! grep -vs '^\[ports]' "$2/noded.toml" | grep -Eq '^[[:space:][]*"?ports'; then
 		set_port "$2/noded.toml" rapi 5081
