@@ -80,16 +80,16 @@ func (m *Machine) adviseOnKeyType(ctx context.Context) string {
 		if refusals, err := m.judgeKeys(ctx, []cluster.SSHKey{DescribeKey(spec)}); err != nil || len(refusals) > 0 {
 			continue
 		}
-		options := "--ssh-key-type=" + spec.Type
+		kind := spec.Type
 		if spec.Type == "rsa" {
-			options += " --ssh-key-bits=4096"
+			kind += " --ssh-key-bits=4096"
 		} else if spec.Bits > 256 {
-			options += fmt.Sprintf(" --ssh-key-bits=%d", spec.Bits)
+			kind += fmt.Sprintf(" --ssh-key-bits=%d", spec.Bits)
 		}
 		if m.isMember() {
-			return "gnt-cluster modify " + options + "  # on the master"
+			return fmt.Sprintf("gnt-cluster modify --ssh-key-type=%s  # on the master", kind)
 		}
-		return "Give " + options + " to gnt-cluster init; for a cluster that exists, to gnt-cluster modify."
+		return fmt.Sprintf("Create the cluster with the option --ssh-key-type=%s. If it exists, run on its master: gnt-cluster modify --ssh-key-type=%s", kind, kind)
 	}
 	return "Add ssh-ed25519 or ecdsa-sha2-nistp256 to PubkeyAcceptedAlgorithms, then: " + m.restartSSHD()
 }
