@@ -12,6 +12,11 @@ func (n *newcomer) check(command, out string) {
 	switch command {
 	case "gnt-cluster verify":
 		n.want(out, "No errors. 3 nodes answered")
+		if strings.Contains(out, "WARNING") {
+			n.Errorf("verify warns:\n%s", out)
+		}
+	case "gnt-cluster backup cluster.backup --recipient alice.pub":
+		n.at["admin"].Must(n.T, "ssh -o BatchMode=yes root@node2.example.com true") // by the cluster's line alone
 	case "gnt-cluster rapi-user add alice":
 		n.opensStatusPage()
 	case "gnt-node demote node3":
@@ -51,13 +56,14 @@ func (n *newcomer) opensStatusPage() {
 	n.want(got, "<title>Rolekey</title>")
 }
 
-// nothingIsLeft checks that the machines are as before, except for the keys that Alice had and
+// nothingIsLeft checks that the machines are as before, except for the emergency key and
 // the recovery key.
 func (n *newcomer) nothingIsLeft() {
 	n.Helper()
 	for _, name := range []string{"node1", "node2", "node3"} {
 		m := n.at[name]
-		if got := m.Must(n.T, "grep -v alice@laptop .ssh/authorized_keys; "+
+		n.at["admin"].Must(n.T, withAskpass+"ssh -i .ssh/emergency root@"+name+".example.com true")
+		if got := m.Must(n.T, "grep -v ' emergency$' .ssh/authorized_keys; "+
 			"find /etc /usr /var /run/rolekey* -name '*rolekey*' ! -path /var/lib/rolekey 2>/dev/null; find /var/lib/rolekey -type f ! -name 'recovery-*.age' 2>/dev/null || true"); got != "" {
 			n.Errorf("%s: there is still\n%s", name, got)
 		}

@@ -17,10 +17,19 @@ import (
 // chapters are the sections of the guide that have commands, in their order.
 var chapters = []string{
 	"1. Install", "2. Create the cluster", "3. Add the other machines", "4. See that all is well",
-	"5. Promote and demote a node", "6. Add and remove a person", "7. Keep two files elsewhere", "Get rid of it",
+	"5. Promote and demote a node", "6. Set up an emergency key", "7. Add and remove a person",
+	"8. Keep two files elsewhere", "Get rid of it",
 }
 
 const password = "a long enough password"
+
+// OpenSSH and apt discard what is typed before they ask. So a program gives the passphrase of the
+// emergency key, and the answer to apt waits for the question.
+const (
+	askpass     = "/usr/local/bin/askpass"
+	withAskpass = "SSH_ASKPASS_REQUIRE=force SSH_ASKPASS=" + askpass + " "
+	confirmApt  = ": >/run/screen; { until grep -qF '[Y/n]' /run/screen; do sleep 0.1; done; echo y; } | "
+)
 
 // newcomer is Alice, who follows the guide.
 type newcomer struct {
@@ -30,11 +39,15 @@ type newcomer struct {
 }
 
 func TestGettingStarted(t *testing.T) {
+	machines.OnSupported(t, testGettingStarted)
+}
+
+func testGettingStarted(t *testing.T, system machines.System) {
 	page, err := os.ReadFile("../../docs/getting-started.rst")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := begin(t)
+	n := begin(t, system)
 	for _, title := range chapters {
 		steps, err := kit.Commands(string(page), title)
 		if err != nil {
@@ -93,13 +106,14 @@ func TestNoChapterIsLeftOut(t *testing.T) {
 
 // begin gives Alice what the guide expects: machines to which she can log in, a package on each,
 // and the public keys of hers and of Bob's.
-func begin(t *testing.T) *newcomer {
+func begin(t *testing.T, system machines.System) *newcomer {
 	pkg := machines.Deb(t)
-	s := machines.Start(t, "node1", "node2", "node3", "laptop")
+	s := system.Start(t, "node1", "node2", "node3", "laptop")
 	n := &newcomer{T: t, at: map[string]*machines.Machine{"admin": s.Machines[3]}}
 	laptop := s.Machines[3]
 	laptop.Must(t, `ssh-keygen -q -t ed25519 -N "" -C alice@laptop -f .ssh/id_ed25519`)
 	laptop.Write(t, "/root/.ssh/config", "StrictHostKeyChecking accept-new\n", 0o600)
+	laptop.Write(t, askpass, "#!/bin/sh\necho "+password+"\n", 0o755)
 	alice := laptop.Must(t, "cat .ssh/id_ed25519.pub")
 	for _, m := range s.Machines[:3] {
 		n.at[m.Name] = m
@@ -124,7 +138,6 @@ var (
 	answers   = map[string]func(*newcomer) string{
 		"noded join -":          func(n *newcomer) string { return n.string + "\n" }, // and Ctrl-D
 		"gnt-cluster rapi-user": func(*newcomer) string { return password + "\n" + password + "\n" },
-		"apt purge":             func(*newcomer) string { return "y\n" },
 	}
 )
 
@@ -137,7 +150,14 @@ func (n *newcomer) types(where, command string) string {
 			answer = a(n)
 		}
 	}
-	out := n.at[where].Must(n.T, fmt.Sprintf("TERM=vt100 script -qec %s /dev/null", quoted(command)), answer)
+	line := fmt.Sprintf("TERM=vt100 script -qefc %s /run/screen", quoted(command))
+	switch {
+	case strings.Contains(command, "emergency"):
+		line = withAskpass + line
+	case strings.HasPrefix(command, "apt purge"):
+		line = confirmApt + line
+	}
+	out := n.at[where].Must(n.T, line, answer)
 	if s := admission.FindString(out); s != "" {
 		n.string = s
 	}

@@ -23,11 +23,14 @@ type Machine struct {
 	host   int // the process that holds all machines
 	leader int // the machine's first process, as seen there
 	news   *net.UnixConn
+	boots  chan int
 }
 
 func newMachine(t testing.TB, dir, name string) *Machine {
 	t.Helper()
-	return &Machine{Name: name, news: listen(t, dir, name)}
+	m := &Machine{Name: name, news: listen(t, dir, name), boots: make(chan int, 1)}
+	go readBoots(m.news, m.boots)
+	return m
 }
 
 // Run runs a shell command as root, with input as its standard input. An exit code other than 0

@@ -22,6 +22,7 @@ func testMachines(t *testing.T, system System) {
 	}
 	one.Must(t, "ping -c 1 node2.example.com")
 	one.Write(t, "/root/a/note", "it's here\n", 0o640)
+	one.Must(t, "for i in {1..20}; do systemctl daemon-reload; done") // each is reported to the host
 	boot := one.Must(t, "cat /proc/sys/kernel/random/boot_id")
 	one.Reboot(t)
 	if got := one.Must(t, "stat -c %a /root/a/note; cat /root/a/note"); got != "640\nit's here\n" {

@@ -22,26 +22,37 @@ func listen(t testing.TB, dir, name string) *net.UnixConn {
 	return c
 }
 
+// readBoots sends the machine's first process each time that it has started all its services. It
+// reads until the socket is closed, because a full socket would block the machine's systemd.
+func readBoots(news *net.UnixConn, boots chan<- int) {
+	defer close(boots)
+	buf, leader := make([]byte, 4096), 0
+	for {
+		n, err := news.Read(buf)
+		if err != nil {
+			return
+		}
+		for line := range strings.Lines(string(buf[:n])) {
+			switch key, value, _ := strings.Cut(strings.TrimSpace(line), "="); {
+			case key == "X_NSPAWN_LEADER_PID":
+				leader, _ = strconv.Atoi(value)
+			case key == "READY" && leader != 0: // systemd 257 repeats it after each reload
+				boots <- leader
+				leader = 0
+			}
+		}
+	}
+}
+
 // started waits until the machine has started all its services.
 func (m *Machine) started(t testing.TB) {
 	t.Helper()
-	if err := m.news.SetReadDeadline(time.Now().Add(limit)); err != nil {
-		t.Fatal(err)
+	select {
+	case m.leader = <-m.boots:
+	case <-time.After(limit):
+		m.leader = 0
 	}
-	buf := make([]byte, 4096)
-	for {
-		n, err := m.news.Read(buf)
-		if err != nil {
-			t.Fatalf("%s does not start: %v", m.Name, err)
-		}
-		for line := range strings.Lines(string(buf[:n])) {
-			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-			switch key {
-			case "X_NSPAWN_LEADER_PID":
-				m.leader, _ = strconv.Atoi(value)
-			case "READY":
-				return
-			}
-		}
+	if m.leader == 0 {
+		t.Fatalf("%s does not start", m.Name)
 	}
 }

@@ -3,6 +3,8 @@ package machines
 import (
 	"slices"
 	"testing"
+
+	"rolekey/tests/systems"
 )
 
 // System is a release of Debian with a choice of packages.
@@ -27,10 +29,15 @@ func (system System) With(packages ...string) System {
 	return system
 }
 
-// OnSupported runs a test on each release that CI covers, as parallel subtests.
+// OnSupported runs a test on Debian 12 and 13, as parallel subtests. `make test-systems` adds
+// Debian 11.
 func OnSupported(t *testing.T, test func(*testing.T, System)) {
 	t.Helper()
-	for _, system := range []System{Debian12, Debian13} {
+	list := []System{Debian12, Debian13}
+	if systems.Requested() {
+		list = append(list, Debian11)
+	}
+	for _, system := range list {
 		t.Run(system.Name, func(t *testing.T) {
 			t.Parallel()
 			test(t, system)

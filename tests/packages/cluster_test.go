@@ -6,25 +6,31 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/internal/scenario"
 	"rolekey/tests/machines"
 )
 
 // TestPackage: three machines get the package and become a cluster, which then lives through
-// upgrades, a reboot, and the removal of the package. The parts build on each other.
+// upgrades, a reboot, and the removal of the package, and ends. The parts build on each other.
 func TestPackage(t *testing.T) {
 	t.Parallel()
+	machines.OnSupported(t, testPackage)
+}
+
+func testPackage(t *testing.T, system machines.System) {
 	deb := machines.Deb(t)
-	set := machines.Start(t, "node1", "node2", "node3")
+	set := system.Start(t, "node1", "node2", "node3")
 	for _, part := range []struct {
 		name string
 		run  func(*testing.T, *machines.Set)
 	}{
 		{"install", func(t *testing.T, s *machines.Set) { install(t, s, deb) }},
-		{"found", found},
+		{"found", scenario.FoundCluster},
 		{"units", units},
 		{"upgrade", upgradeNodes},
 		{"reboot", reboot},
 		{"remove", func(t *testing.T, s *machines.Set) { remove(t, s, deb) }},
+		{"leave", leave},
 	} {
 		if !t.Run(part.name, func(t *testing.T) { part.run(t, set) }) {
 			return
@@ -70,29 +76,6 @@ rolekey
 	}
 }
 
-// found creates the cluster by the commands that the package printed.
-func found(t *testing.T, s *machines.Set) {
-	master := s.Machines[0]
-	master.Must(t, "rolekey cluster init cluster.example.com --no-recovery-key --master-netdev=eth0 --master-ip=192.0.2.9/24")
-	for _, m := range s.Machines[1:] {
-		m.Must(t, "noded join -", master.Must(t, "rolekey node add "+m.Name+".example.com"))
-	}
-	if got := settled(t, master); got != "node1 master Y\nnode2 master-candidate Y\nnode3 master-candidate Y\n" {
-		t.Fatalf("the cluster is\n%s", got)
-	}
-}
-
-// settled waits until verify finds nothing wrong and all three nodes vote. It returns names,
-// roles and votes.
-func settled(t *testing.T, m *machines.Machine) string {
-	t.Helper()
-	list := `gnt-node list --no-headers --separator=' ' -o name,role,voter | sed 's/\.example\.com//'`
-	m.Await(t, "[ $("+list+" | grep -c 'Y$') = 3 ]")
-	m.Await(t, "gnt-cluster verify")
-	lines := slices.Sorted(strings.Lines(m.Must(t, list)))
-	return strings.Join(lines, "")
-}
-
 // master returns the master, and the other machines.
 func master(t *testing.T, s *machines.Set) (*machines.Machine, []*machines.Machine) {
 	t.Helper()
@@ -115,9 +98,9 @@ func daemons(t *testing.T, m *machines.Machine) string {
 // reboot: a node comes back by itself, in its role.
 func reboot(t *testing.T, s *machines.Set) {
 	first, others := master(t, s)
-	before := settled(t, first)
+	before := scenario.AwaitHealth(t, first)
 	others[0].Reboot(t)
-	if after := settled(t, first); after != before {
+	if after := scenario.AwaitHealth(t, first); after != before {
 		t.Errorf("the reboot of %s changed\n%sinto\n%s", others[0].Name, before, after)
 	}
 	if got := others[0].Must(t, "noded status"); !strings.Contains(got, fmt.Sprintf("role:     %s", "master-candidate")) {

@@ -20,8 +20,12 @@ const installOld = `set -eu; mkdir "$4.src"; git -C "$1" archive "$2" | tar -x -
 // package, get the package one by one. They stay what they were.
 func TestPackageAfterMakeInstall(t *testing.T) {
 	t.Parallel()
+	machines.OnSupported(t, testPackageAfterMakeInstall)
+}
+
+func testPackageAfterMakeInstall(t *testing.T, system machines.System) {
 	deb := machines.Deb(t)
-	s := machines.Start(t, "node1", "node2")
+	s := system.Start(t, "node1", "node2")
 	first, second := s.Machines[0], s.Machines[1]
 	old := oldRelease(t)
 	for _, m := range s.Machines {
@@ -85,8 +89,12 @@ const ganeti = `mkdir -p g/DEBIAN g/usr/sbin g/usr/share/man/man8 g/usr/share/ba
 // packages come and go.
 func TestPackageNextToGaneti(t *testing.T) {
 	t.Parallel()
+	machines.OnSupported(t, testPackageNextToGaneti)
+}
+
+func testPackageNextToGaneti(t *testing.T, system machines.System) {
 	deb := machines.Deb(t)
-	m := machines.Start(t, "node1").Machines[0]
+	m := system.Start(t, "node1").Machines[0]
 	m.Must(t, ganeti)
 	untouched := func(when string) {
 		t.Helper()

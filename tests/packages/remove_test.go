@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/internal/scenario"
 	"rolekey/tests/machines"
 )
 
@@ -12,7 +13,7 @@ import (
 func remove(t *testing.T, s *machines.Set, deb string) {
 	first, others := master(t, s)
 	node, outside := others[0], others[1]
-	before := settled(t, first)
+	before := scenario.AwaitHealth(t, first)
 	outside.Must(t, "[ -e own ] || ssh-keygen -q -t ed25519 -N '' -f own")
 	node.Must(t, "cat >>.ssh/authorized_keys", outside.Must(t, "cat own.pub"))
 	node.Write(t, "/etc/rolekey/hooks/node-add-post.d/mine", "#!/bin/sh\n", 0o755)
@@ -26,7 +27,7 @@ func remove(t *testing.T, s *machines.Set, deb string) {
 	node.Must(t, "! pidof noded masterd")
 
 	node.Install(t, deb)
-	if after := settled(t, first); after != before {
+	if after := scenario.AwaitHealth(t, first); after != before {
 		t.Errorf("removing and installing again changed\n%sinto\n%s", before, after)
 	}
 

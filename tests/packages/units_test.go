@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/internal/scenario"
 	"rolekey/tests/machines"
 )
 
@@ -11,7 +12,8 @@ import (
 func units(t *testing.T, s *machines.Set) {
 	t.Run("hooks", func(t *testing.T) { hooks(t, s.Machines[0]) })
 	t.Run("grants", func(t *testing.T) { grants(t, s.Machines[0], s.Machines[1]) })
-	t.Run("sessions", func(t *testing.T) { sessions(t, s) })
+	t.Run("revoke a person", func(t *testing.T) { scenario.RevokePerson(t, s) })
+	t.Run("revoke a node", func(t *testing.T) { scenario.RevokeNode(t, s) })
 	t.Run("logins by noded", func(t *testing.T) {
 		s.Machines[0].Must(t, "gnt-cluster modify --ssh-authorize=command")
 		s.Machines[0].Must(t, "ssh node2.example.com true")
@@ -61,30 +63,4 @@ reload = "app.service"
 	if got := node.Must(t, "stat -Lc '%a %U %G' /var/lib/rolekey/grants/app/key.pem"); got != "640 root app\n" {
 		t.Errorf("the service's key is %s", got)
 	}
-}
-
-// sessions: when a person loses access, the running session ends. That of a key that the
-// administrator put there goes on, as does the login of another user.
-func sessions(t *testing.T, s *machines.Set) {
-	master, node, outside := s.Machines[0], s.Machines[1], s.Machines[2]
-	for _, who := range []string{"alice", "own", "bob"} {
-		outside.Must(t, "ssh-keygen -q -t ed25519 -N '' -f "+who)
-	}
-	master.Must(t, "gnt-cluster admin add alice --ssh-key -", outside.Must(t, "cat alice.pub"))
-	node.Must(t, "cat >>.ssh/authorized_keys", outside.Must(t, "cat own.pub"))
-	node.Must(t, "useradd -m bob && install -D -o bob /dev/stdin ~bob/.ssh/authorized_keys", outside.Must(t, "cat bob.pub"))
-	for who, user := range map[string]string{"alice": "root", "own": "root", "bob": "bob"} {
-		open(t, outside, who, "-i "+who+" "+user+"@"+node.Name+".example.com")
-	}
-	master.Must(t, "gnt-cluster admin remove --yes-do-it alice")
-	outside.Await(t, "! systemctl is-active alice")
-	outside.Must(t, "systemctl is-active own bob && systemctl stop own bob")
-}
-
-// open starts a session by ssh, as a unit with this name.
-func open(t *testing.T, from *machines.Machine, name, to string) {
-	t.Helper()
-	from.Must(t, "systemd-run --quiet --collect --unit="+name+" --setenv=HOME=/root -p WorkingDirectory=/root -p StandardOutput=file:/run/"+name+
-		" ssh -o BatchMode=yes -o IdentitiesOnly=yes "+to+" 'echo open; exec sleep infinity'")
-	from.Await(t, "grep open /run/"+name)
 }

@@ -3,6 +3,7 @@ package packages
 import (
 	"testing"
 
+	"rolekey/tests/internal/scenario"
 	"rolekey/tests/machines"
 )
 
@@ -19,10 +20,10 @@ func upgradeNodes(t *testing.T, s *machines.Set) {
 		m.Must(t, higher)
 	}
 	node.Must(t, "echo 'log_level = \"debug\"' >>/etc/rolekey/noded.toml")
-	before, running := settled(t, first), daemons(t, first)+daemons(t, other)
+	before, running := scenario.AwaitHealth(t, first), daemons(t, first)+daemons(t, other)
 	old := daemons(t, node)
 
-	open(t, first, "session", node.Name+".example.com")
+	scenario.OpenSession(t, first, "session", node.Name+".example.com")
 	name := other.Name + ".example.com"
 	// Code 3 means that a change is made, but that a node did not answer.
 	repeat(t, first, "ssh "+name+" true; gnt-node add-tags "+name+" busy || [ $? = 3 ]; gnt-node remove-tags "+name+" busy || [ $? = 3 ]")
@@ -33,7 +34,7 @@ func upgradeNodes(t *testing.T, s *machines.Set) {
 	if daemons(t, node) == old {
 		t.Error("the daemons were not started again")
 	}
-	if after := settled(t, first); after != before || daemons(t, first)+daemons(t, other) != running {
+	if after := scenario.AwaitHealth(t, first); after != before || daemons(t, first)+daemons(t, other) != running {
 		t.Errorf("the upgrade of %s changed other nodes:\n%s", node.Name, after)
 	}
 	if got := node.Must(t, "tail -n 1 /etc/rolekey/noded.toml"); got != "log_level = \"debug\"\n" {
@@ -43,7 +44,7 @@ func upgradeNodes(t *testing.T, s *machines.Set) {
 	repeat(t, other, "ssh "+node.Name+".example.com true")
 	first.Must(t, "apt-get install -qq ./higher.deb")
 	next, _ := master(t, s)
-	settled(t, next)
+	scenario.AwaitHealth(t, next)
 	repeated(t, other)
 	other.Must(t, "ping -c 1 192.0.2.9") // the cluster address is where the master is
 }

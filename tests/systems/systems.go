@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-// requested reports whether `make test-systems` runs the test.
-func requested() bool { return os.Getenv("ROLEKEY_SYSTEMS") == "1" }
+// Requested reports whether `make test-systems` runs the test.
+func Requested() bool { return os.Getenv("ROLEKEY_SYSTEMS") == "1" }
 
 // Require skips the test unless `make test-systems` runs it.
 func Require(t testing.TB) {
 	t.Helper()
-	if !requested() {
+	if !Requested() {
 		t.Skip("make test-systems runs this")
 	}
 }
@@ -22,7 +22,7 @@ func Require(t testing.TB) {
 // `make test-systems`, and a skip elsewhere.
 func Missing(t testing.TB, format string, args ...any) {
 	t.Helper()
-	if requested() {
+	if Requested() {
 		t.Fatalf(format, args...)
 	}
 	t.Skipf("SKIP: "+format, args...)
