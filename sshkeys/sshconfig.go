@@ -204,7 +204,7 @@ func WriteClientConfig(path string, text []byte) (changed bool, err error) {
 		}
 	}
 	if dir := filepath.Dir(path); atomicfile.Missing(dir) {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		if err := errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil { // whatever the umask says
 			return false, fmt.Errorf("write ssh configuration: %w", err)
 		}
 		selinux.LabelNew(dir)

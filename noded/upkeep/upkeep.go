@@ -128,6 +128,9 @@ const round = 25 * time.Second
 func (u *Upkeep) Run(ctx context.Context) error {
 	g := task.New(ctx)
 	g.Go("files", u.maintain)
+	g.Go("sshd", func(ctx context.Context) error {
+		return u.cfg.Files.WatchSSHD(ctx, func() { u.Recheck(); u.cfg.News.Ring() })
+	})
 	if u.watch != nil {
 		g.Go("file watch", u.watch.Run)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"golang.org/x/crypto/ssh"
 
@@ -65,6 +66,7 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 		refusals = append(refusals, own...)
 	}
 	for _, why := range refusals {
+		why, _, _ = strings.Cut(why, rpc.RemedyMark)
 		r.addFinding(rpc.CheckError, why, m.adviseOnRefusal(ctx, set.Account, why))
 	}
 	checkPeople(ctx, m, r)
