@@ -80,6 +80,7 @@ func (r *run) open(s Spread) {
 	for _, text := range s.Unsaved {
 		r.once(" - WARNING: " + text)
 	}
+	r.warnNotAsking(s)
 	for _, note := range s.Notes {
 		r.once(note)
 	}

@@ -82,7 +82,7 @@ func (w worker) Redistribute(ctx context.Context) (jobs.Spread, error) {
 }
 
 func (w worker) spread(o Outcome) jobs.Spread {
-	return jobs.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.unreachable(o), Unsaved: w.l.unsaved(o), Notes: overruledNotes(w.State(), o.acks), PeopleUntil: w.l.peopleUntil(o)}
+	return jobs.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.unreachable(o), Unsaved: w.l.unsaved(o), Notes: overruledNotes(w.State(), o.acks), NotAsking: listNotAsking(w.State(), o.acks), PeopleUntil: w.l.peopleUntil(o)}
 }
 
 // Dismiss implements jobs.Cluster. The roster does not list the node any more, so its address
