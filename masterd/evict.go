@@ -3,8 +3,8 @@ package masterd
 import (
 	"context"
 	"slices"
-	"sync"
 
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -22,7 +22,7 @@ func (d *Daemon) evictions(ctx context.Context, _ *struct{}) (any, error) {
 		}
 	}
 	slices.SortFunc(reply.Voters, func(a, b rpc.VoterEvictions) int { return state.CompareID(a.Node, b.Node) })
-	var all sync.WaitGroup
+	var all task.Fanout
 	for i := range reply.Voters {
 		all.Go(func() { m.askEvictions(ctx, &reply.Voters[i]) })
 	}

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -25,7 +26,7 @@ func (m *candidate) findLocked(ctx context.Context) (names []string) {
 	ctx, cancel := context.WithTimeout(ctx, lockedLimit)
 	defer cancel()
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, c := range held.Candidates {
 		if c.Voter && c.UUID != m.self.UUID {
 			all.Go(func() {

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -98,7 +99,7 @@ func Run(ctx context.Context, ask Asker, s *state.State, c Call, away func(clust
 	defer cancel()
 	req := request(s, c).Shared()
 	parts := make([]Report, len(c.Nodes))
-	var all sync.WaitGroup
+	var all task.Fanout
 	for i, id := range c.Nodes {
 		n := s.Node(id)
 		switch {
@@ -143,7 +144,7 @@ func request(s *state.State, c Call) rpc.HooksRequest {
 // watched makes the call of one node, and gives it up when the node is dead.
 func watched(ctx context.Context, ask Asker, node cluster.NodeID, req rpc.HooksRequest) (reply rpc.HooksReply, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	var watch sync.WaitGroup
+	var watch task.Fanout
 	defer watch.Wait()
 	defer cancel(nil)
 	watch.Go(func() {

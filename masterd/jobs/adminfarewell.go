@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
@@ -84,7 +85,7 @@ func (r *run) fetchRootKeys(ctx context.Context) (replies map[cluster.Name]rpc.R
 	replies = map[cluster.Name]rpc.RootKeysReply{}
 	slots := make(chan struct{}, settlesAtOnce)
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range asked {
 		slots <- struct{}{}
 		all.Go(func() {

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
 	"rolekey/rpc"
@@ -51,7 +52,7 @@ func (r *run) services(full bool, limit time.Duration) *servicesRoll {
 // all waits for many nodes at once, except for those that did not answer when they got the map.
 func (g *servicesRoll) all(ctx context.Context, nodes []*state.Node) {
 	slots := make(chan struct{}, settlesAtOnce)
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range nodes {
 		if g.away(n) {
 			g.miss(n, nil)

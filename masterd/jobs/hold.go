@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -96,7 +97,7 @@ func (g *roll) unsettled(ctx context.Context, at cluster.Version, nodes []cluste
 	req := rpc.SSHSettleRequest{Version: at, Clients: clients, WaitMS: time.Until(end).Milliseconds()}
 	slots := make(chan struct{}, settlesAtOnce)
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, id := range nodes {
 		slots <- struct{}{}
 		all.Go(func() {

@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/recipients"
 	"rolekey/internal/safetext"
+	"rolekey/internal/task"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
@@ -77,7 +78,7 @@ func (r *run) lockedAll(ctx context.Context) map[cluster.NodeID]error {
 	defer cancel()
 	s, missed := r.c.State(), map[cluster.NodeID]error{}
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	var names []string
 	credentials := make([]rpc.TPMState, len(s.Candidates()))
 	for i, n := range s.Candidates() {

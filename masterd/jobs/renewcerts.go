@@ -12,6 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -112,7 +113,7 @@ func (g *certRoll) each(ctx context.Context, nodes []*state.Node, do func(ctx co
 	ctx, cancel := context.WithTimeout(ctx, certLimit)
 	defer cancel()
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range nodes {
 		all.Go(func() {
 			err := errOffline

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -103,7 +104,7 @@ func (r *run) follow(ctx context.Context, phase string, has func(rpc.NodeState) 
 	defer cancel()
 	var mu sync.Mutex
 	var missed []string
-	var all sync.WaitGroup
+	var all task.Fanout
 	asked := 0
 	for _, n := range r.c.State().SortedNodes() {
 		if n.Flags.Offline {

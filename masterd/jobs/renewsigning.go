@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -82,7 +83,7 @@ func (r *run) prepareSigning(ctx context.Context, left *resume) (fresh map[clust
 	s := r.c.State()
 	fresh, missed = map[cluster.NodeID]candmap.SigningKey{}, map[cluster.NodeID]error{}
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range r.unsigned(left) {
 		all.Go(func() {
 			key, err := r.nextSigning(ctx, s, n)
@@ -172,7 +173,7 @@ func (r *run) retireSigning(ctx context.Context, left *resume) error {
 	s := r.c.State()
 	var missed []string
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	asked := 0
 	for _, n := range s.Candidates() {
 		if !left.Renew.about(n.UUID) || slices.Contains(left.Renew.Signing, cluster.DigestOf(n.Keys.Signing)) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"
@@ -76,7 +77,7 @@ func (g *roll) prepare(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range s.Candidates() {
 		all.Go(func() {
 			key, err := g.ask(bounded, s, n)

@@ -3,12 +3,12 @@ package leader
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/jobs"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -97,7 +97,7 @@ func (l *Leader) needsFormerRoots(ctx context.Context, st *state.State) bool {
 	ctx, cancel := context.WithTimeout(ctx, formerLimit)
 	defer cancel()
 	needs := make([]bool, len(st.Nodes))
-	var all sync.WaitGroup
+	var all task.Fanout
 	for i, n := range st.SortedNodes() {
 		if !n.Flags.Offline {
 			all.Go(func() { needs[i] = l.nodeNeedsFormerRoots(ctx, st, n.UUID) })

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -101,7 +100,7 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 	}
 	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
 	defer cancel()
-	var all sync.WaitGroup
+	var all task.Fanout
 	for i := range answers {
 		a := &answers[i]
 		all.Go(func() { a.knows, a.holds = l.askLevel(ctx, rpc.Target{Node: a.node.UUID, Daemon: a.daemon}) })

@@ -2,13 +2,13 @@ package leader
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -20,19 +20,7 @@ const reconcilePause = time.Second
 // older one, and certificates to candidates that lack them.
 func (l *Leader) reconcile(ctx context.Context) error {
 	for {
-		l.replaceMisdated(ctx)
-		l.replaceForNodes(ctx)
-		l.publishHead(ctx)
-		l.catchUp(ctx)
-		if l.renewOwn(ctx) {
-			l.ensureKeys(ctx)
-			l.ensureSSHKeys(ctx)
-			l.ensureCertificates(ctx)
-			l.ensureLocks(ctx)
-			l.ensureAuthorities(ctx)
-		}
-		l.promoteAgain(ctx)
-		l.archiveJobs(ctx)
+		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.catchUp, l.ensureAll, l.promoteAgain, l.archiveJobs)
 		timer := time.NewTimer(reconcilePause)
 		select {
 		case <-l.wake:
@@ -41,6 +29,13 @@ func (l *Leader) reconcile(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 		timer.Stop()
+	}
+}
+
+// ensureAll looks after keys and certificates, once those of this master are right.
+func (l *Leader) ensureAll(ctx context.Context) {
+	if l.renewOwn(ctx) {
+		l.runEach(ctx, l.ensureKeys, l.ensureSSHKeys, l.ensureCertificates, l.ensureLocks, l.ensureAuthorities)
 	}
 }
 
@@ -65,7 +60,7 @@ func (l *Leader) publishHead(ctx context.Context) {
 func (l *Leader) catchUp(ctx context.Context) {
 	st, held := l.cfg.Raft.State(), l.held()
 	what := rpc.MapDelivery{Maps: []candmap.Envelope{held.Envelope}}.Shared() // a node says which documents it lacks
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range st.SortedNodes() {
 		c := l.push.reach.of(n.UUID)
 		behind := held.At().Newer(c.Ack.Version) || len(c.Ack.Missing) > 0 || !c.enforces()

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -129,7 +130,7 @@ func (l *Leader) asking(ctx context.Context, ids []cluster.NodeID) map[cluster.N
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	answers := map[cluster.NodeID]error{l.cfg.Self: nil}
 	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(ids), state.CompareID)) {
 		if id == l.cfg.Self {

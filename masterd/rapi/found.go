@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -30,7 +31,7 @@ func (a *api) rootKeys(r *http.Request) (any, error) {
 	}
 	f := finding{s: s, out: wire.FoundKeys{Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{}, Administrators: s.AdminNames()}}
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range s.SortedNodes() {
 		if n.Flags.Offline {
 			f.out.Offline = append(f.out.Offline, n.Name)

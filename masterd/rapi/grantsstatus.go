@@ -7,11 +7,11 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -53,7 +53,7 @@ func (a *api) grantsStatus(r *http.Request) (any, error) {
 
 // eachNode calls do for all nodes, for several at once.
 func eachNode(nodes []*state.Node, do func(int, *state.Node)) {
-	var all sync.WaitGroup
+	var all task.Fanout
 	slots := make(chan struct{}, maxAsked)
 	for i, n := range nodes {
 		slots <- struct{}{}

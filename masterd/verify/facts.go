@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -134,7 +135,7 @@ func (c *check) askFacts(ctx context.Context) (map[cluster.NodeID]rpc.NodeFacts,
 		}
 	}
 	var mu sync.Mutex
-	var wg sync.WaitGroup
+	var wg task.Fanout
 	found, failed := map[cluster.NodeID]rpc.NodeFacts{}, map[cluster.NodeID]error{}
 	c.answered(func(n *state.Node, _ rpc.NodeState) {
 		wg.Go(func() {

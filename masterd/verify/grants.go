@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -23,7 +24,7 @@ const grantsWait = 2 * time.Second
 // grantReports are what the nodes say about the files of their services. The nodes are asked
 // in the background during the other checks.
 type grantReports struct {
-	all   sync.WaitGroup
+	all   task.Fanout
 	asked map[cluster.NodeID]rpc.GrantsSettleRequest
 
 	mu      sync.Mutex

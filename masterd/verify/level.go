@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/newer"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -26,7 +27,7 @@ func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error
 	ctx, cancel := context.WithTimeout(ctx, c.patience())
 	defer cancel()
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range c.online() {
 		if _, silent := failed[n.UUID].(silence); silent { //nolint:errorlint // never wrapped
 			continue

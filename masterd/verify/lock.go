@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/recipients"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -124,7 +125,7 @@ func (c *check) askLocks(ctx context.Context) map[cluster.NodeID]lockAnswer {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	var mu sync.Mutex
-	var all sync.WaitGroup
+	var all task.Fanout
 	for _, n := range c.s.Candidates() {
 		if a, answers := c.answers[n.UUID]; !answers || a.MasterdLocked {
 			continue

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -26,7 +27,7 @@ type KeyFinder interface {
 // asked in the background during the other checks.
 type strayKeys struct {
 	people map[string]personKey // by the blob
-	all    sync.WaitGroup
+	all    task.Fanout
 
 	mu     sync.Mutex
 	lines  []strayLine

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -263,7 +264,7 @@ func (c *check) fromHere(ctx context.Context) (all offers) {
 	}
 	old, replay := c.ask.OldMap()
 	var mu sync.Mutex
-	var wg sync.WaitGroup
+	var wg task.Fanout
 	all.found = map[cluster.NodeID][]refusal{}
 	c.answered(func(n *state.Node, a rpc.NodeState) {
 		wg.Go(func() {

@@ -19,6 +19,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -135,24 +136,22 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 	if err := checkCodes(c.opts.IgnoreErrors); err != nil {
 		return Report{}, err
 	}
-	c.config(ctx)
-	c.authority()
-	c.gather(ctx)
+	c.runEach(func() { c.config(ctx) }, c.authority, func() { c.gather(ctx) })
 	trying, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	a := c.begin(trying)
 	keys, services := c.findKeys(trying), c.askGrants(trying)
 	c.consistency(ctx)
-	c.voting(ctx)
-	c.status()
-	c.end(trying, a)
-	c.logins(a)
-	c.refusals(a)
-	c.people(keys)
-	c.grants(services)
-	c.address()
-	c.notes()
-	c.hooks(ctx)
+	c.runEach(
+		func() { c.voting(ctx) },
+		c.status,
+		func() { c.end(trying, a); c.logins(a); c.refusals(a) },
+		func() { c.people(keys) },
+		func() { c.grants(services) },
+		c.address,
+		c.notes,
+		func() { c.hooks(ctx) },
+	)
 	c.leftOut()
 	c.summary()
 	return Report{Findings: c.findings, codes: c.opts.ErrorCodes}, ctx.Err()
@@ -161,12 +160,7 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 // consistency compares the nodes with the replicated state.
 func (c *check) consistency(ctx context.Context) {
 	c.section("Verifying configuration file consistency")
-	c.maps()
-	c.certificates()
-	c.keys()
-	c.locks(ctx)
-	c.facts(ctx)
-	c.hostKeys()
+	c.runEach(c.maps, c.certificates, c.keys, func() { c.locks(ctx) }, func() { c.facts(ctx) }, c.hostKeys)
 }
 
 func (c *check) section(format string, args ...any) { c.tell("* " + fmt.Sprintf(format, args...)) }
@@ -319,7 +313,7 @@ func (c *check) askAll(ctx context.Context, before map[cluster.NodeID]error) map
 	ctx, cancel := context.WithTimeout(ctx, c.patience())
 	defer cancel()
 	var mu sync.Mutex
-	var wg sync.WaitGroup
+	var wg task.Fanout
 	c.answers, c.asked = map[cluster.NodeID]rpc.NodeState{}, map[cluster.NodeID]span{}
 	failed := map[cluster.NodeID]error{}
 	for _, n := range c.online() {
