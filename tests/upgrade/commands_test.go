@@ -8,9 +8,13 @@ import (
 	"testing"
 )
 
+var programs = []string{"noded", "masterd", "gnt-cluster", "gnt-node", "gnt-job"}
+
 // TestReleasedCommands: every old command still exists with its flags, and the flags
 // accept the same kinds of values. Each line of the list is run with --help at its end.
-func TestReleasedCommands(t *testing.T) {
+func TestReleasedCommands(t *testing.T) { forReleases(t, checkCommands) }
+
+func checkCommands(t *testing.T, r Release) {
 	bin, err := filepath.Abs("../../bin")
 	if err != nil {
 		t.Fatal(err)
@@ -20,9 +24,9 @@ func TestReleasedCommands(t *testing.T) {
 		for _, p := range append(programs, "devcluster") {
 			have = append(have, commands(t, bin, p)...)
 		}
-		released(t, "commands", have)
+		r.compare(t, "commands", have)
 	}
-	for _, line := range lines(t, "commands") {
+	for _, line := range r.lines(t, "commands") {
 		words := strings.Fields(line)
 		path, _, _ := strings.Cut(line, " -")
 		out, err := help(bin, words)

@@ -1,9 +1,10 @@
-// Package upgrade checks that everything that was released keeps working. Its testdata
-// lists what the previous release had; the file previous names the commit of that
-// release.
+// Package upgrade checks that everything that was released keeps working. The file releases
+// names the commit of each release, and testdata/VERSION lists what that release had.
 //
-// It also runs a cluster with two releases. Real daemons are upgraded node by node while
-// roles change. Then one is downgraded, and must refuse to work. The previous release is
-// built once from the history of this repository, below .cache. Without the history that
-// test is skipped.
+// It also runs clusters of real daemons that are upgraded from each release and rolled back to
+// it, and nodes that meet the state of a later release. Each release is built once from the
+// history of this repository, below .cache. Without the history those tests are skipped.
+//
+// After a release, add it to releases, write its noded.toml and masterd.toml with all keys to
+// testdata/VERSION, and run released.sh VERSION.
 package upgrade

@@ -16,6 +16,12 @@ var printers = []string{
 	"gnt-node tokens list --json", "gnt-node modify --json -D no node4", "gnt-job list --json", "gnt-job info --json 1", "noded status --json",
 }
 
+// laterPrinters are those of the releases with people and grants.
+var laterPrinters = []string{
+	"gnt-cluster admin list --json", "gnt-cluster admin show --json bob", "gnt-cluster admin found --json", "gnt-cluster grants status --json",
+	"gnt-cluster secret list --json", "gnt-cluster file list --json",
+}
+
 // document finds the JSON behind what is said on standard error.
 var document = regexp.MustCompile(`(?ms)^[[{].*`)
 
@@ -23,7 +29,11 @@ var document = regexp.MustCompile(`(?ms)^[[{].*`)
 func (c *lab) printed() []string {
 	c.t.Helper()
 	var out []string
-	for _, command := range printers {
+	commands := printers
+	if c.hasPeople() {
+		commands = slices.Concat(printers, laterPrinters)
+	}
+	for _, command := range commands {
 		c.await(command, func() error {
 			text, err := c.onMaster(strings.Fields(command)...)
 			if err != nil {

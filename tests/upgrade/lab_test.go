@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,32 +16,31 @@ import (
 // limit bounds every wait, on a machine that has other things to do.
 const limit = 90 * time.Second
 
-var programs = []string{"noded", "masterd", "gnt-cluster", "gnt-node", "gnt-job"}
-
-// lab is a cluster that the previous release's devcluster holds, and whose
+// lab is a cluster that a release's devcluster holds, and whose
 // nodes run the build that a file in their folder names.
 type lab struct {
 	t              *testing.T
 	dir, wrap      string
 	oldBin, newBin string
 	nodes          int
+	from           Release // whose programs are in oldBin
+	person         *person // who can open backups and unlock candidates
 }
 
-// up brings a cluster of the previous release up.
-func up(t *testing.T, nodes int) *lab {
+// up brings a cluster of a release up; the zero Release stands for this checkout.
+func up(t *testing.T, from Release, nodes int) *lab {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("needs a whole cluster, which -short leaves out")
 	}
-	top, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &lab{t: t, newBin: filepath.Join(top, "bin"), nodes: nodes}
+	t.Parallel()
+	c := &lab{t: t, newBin: filepath.Join(top(t), "bin"), nodes: nodes, from: from}
 	if _, err := os.Stat(filepath.Join(c.newBin, "noded")); err != nil {
 		t.Fatalf("build first: %v", err)
 	}
-	c.oldBin = Previous(t, top)
+	if c.oldBin = c.newBin; from.Version != "" {
+		c.oldBin = Programs(t, top(t), from.Version)
+	}
 	base, err := os.MkdirTemp("", "upgrade-")
 	if err != nil {
 		t.Fatal(err)
@@ -50,13 +50,24 @@ func up(t *testing.T, nodes int) *lab {
 		t.Fatal(err)
 	}
 	c.dir, c.wrap = filepath.Join(base, "c"), filepath.Join(base, "bin")
+	c.person = c.newPerson()
 	c.writeWrappers()
 	c.bringUp()
 	return c
 }
 
+// top returns the folder of this checkout.
+func top(t *testing.T) string {
+	t.Helper()
+	dir, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
 // writeWrappers writes programs that run the build that the node's folder
-// names; without such a file the previous one.
+// names; without such a file the one in oldBin.
 func (c *lab) writeWrappers() {
 	c.t.Helper()
 	if err := os.MkdirAll(c.wrap, 0o755); err != nil {
@@ -74,9 +85,12 @@ func (c *lab) bringUp() {
 	c.t.Helper()
 	out, err := c.run("up", "--nodes", fmt.Sprint(c.nodes), "--candidate-pool-size", "3", "--map-lease", "10s", "--bin", c.wrap, "--dir", c.dir)
 	if err != nil {
-		c.t.Fatalf("bring the previous release up: %v\n%s", err, out)
+		c.t.Fatalf("bring the cluster up: %v\n%s", err, out)
 	}
 	c.t.Cleanup(func() {
+		if c.t.Failed() {
+			c.showLogs()
+		}
 		if out, err := exec.Command(filepath.Join(c.oldBin, "devcluster"), "down", "--purge", "--dir", c.dir).CombinedOutput(); err != nil {
 			c.t.Errorf("take the cluster down: %v\n%s", err, out)
 		}
@@ -84,10 +98,15 @@ func (c *lab) bringUp() {
 }
 
 // run runs devcluster.
-func (c *lab) run(args ...string) (string, error) {
+func (c *lab) run(args ...string) (string, error) { return c.runWith("", args...) }
+
+// runWith runs devcluster with a standard input.
+func (c *lab) runWith(input string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*limit)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, filepath.Join(c.oldBin, "devcluster"), args...).CombinedOutput()
+	cmd := exec.CommandContext(ctx, filepath.Join(c.oldBin, "devcluster"), args...)
+	cmd.Stdin = strings.NewReader(input)
+	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
 
@@ -128,9 +147,12 @@ func (c *lab) root(node string) string {
 }
 
 // on runs a command on a node.
-func (c *lab) on(node string, args ...string) (string, error) {
+func (c *lab) on(node string, args ...string) (string, error) { return c.pipe("", node, args...) }
+
+// pipe runs a command on a node, with a standard input.
+func (c *lab) pipe(input, node string, args ...string) (string, error) {
 	cmd := append([]string{"exec", "--dir", c.dir, node, "--"}, args...)
-	out, err := c.run(cmd...)
+	out, err := c.runWith(input, cmd...)
 	if err != nil {
 		return out, fmt.Errorf("on %s: %s: %w: %s", node, strings.Join(args, " "), err, strings.TrimSpace(out))
 	}
@@ -166,4 +188,68 @@ func (c *lab) try(args ...string) error {
 func (c *lab) wants(args ...string) {
 	c.t.Helper()
 	c.await(strings.Join(args, " "), func() error { return c.try(args...) })
+}
+
+// shows runs a command on the master until it succeeds and prints all of want.
+func (c *lab) shows(command string, want ...string) {
+	c.t.Helper()
+	c.await(command, func() error {
+		out, err := c.onMaster(strings.Fields(command)...)
+		return cmp.Or(err, lacks(out, want...))
+	})
+}
+
+// lacks returns an error unless text contains all of want.
+func lacks(text string, want ...string) error {
+	for _, w := range want {
+		if !strings.Contains(text, w) {
+			return fmt.Errorf("%q is not in:\n%s", w, text)
+		}
+	}
+	return nil
+}
+
+// read returns a file of a node; "" if it is missing.
+func (c *lab) read(node, path string) string {
+	text, _ := os.ReadFile(filepath.Join(c.root(node), path))
+	return string(text)
+}
+
+// write writes a file of a node.
+func (c *lab) write(node, path, text string) {
+	c.t.Helper()
+	if err := os.WriteFile(filepath.Join(c.root(node), path), []byte(text), 0o600); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// remove removes a file or a folder of a node.
+func (c *lab) remove(node, path string) {
+	c.t.Helper()
+	if err := os.RemoveAll(filepath.Join(c.root(node), path)); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// The logs of a node.
+const (
+	nodedLog   = "var/log/rolekey/noded.log"
+	masterdLog = "var/log/rolekey/masterd.log"
+)
+
+// names returns the names of all nodes.
+func (c *lab) names() (all []string) {
+	for i := 1; i <= c.nodes; i++ {
+		all = append(all, fmt.Sprintf("node%d", i))
+	}
+	return all
+}
+
+func (c *lab) showLogs() {
+	for _, node := range c.names() {
+		for _, log := range []string{nodedLog, masterdLog} {
+			text := c.read(node, log)
+			c.t.Logf("the end of %s on %s:\n%s", log, node, text[max(len(text)-1500, 0):])
+		}
+	}
 }

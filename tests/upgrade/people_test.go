@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"crypto/ecdsa"
-	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
@@ -11,11 +10,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-
-	"golang.org/x/crypto/ssh"
 )
 
-// hire makes somebody an administrator, in the way of the previous release, and returns the
+// hire makes somebody an administrator, in the way of 0.1.0, and returns the
 // digest of the certificate.
 func (c *lab) hire(name string) string {
 	c.t.Helper()
@@ -62,19 +59,11 @@ func (c *lab) certificateOf(name string) (string, error) {
 	return "", fmt.Errorf("%s has no certificate: %s", name, text)
 }
 
-// keepsAdmin checks that an administrator of the previous release still has the certificate,
+// keepsAdmin checks that an administrator of an earlier release still has the certificate,
 // and can get an SSH key beside it.
 func (c *lab) keepsAdmin(name, digest string) {
 	c.t.Helper()
-	public, _, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	key, err := ssh.NewPublicKey(public)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	c.wants("gnt-cluster", "admin", "modify", name, "--ssh-key", c.file(name+".pub", ssh.MarshalAuthorizedKey(key)))
+	c.wants("gnt-cluster", "admin", "modify", name, "--ssh-key", c.file(name+".pub", []byte(c.newSSHKey())))
 	if got, err := c.certificateOf(name); err != nil || got != digest {
 		c.t.Errorf("the certificate of %s is %s, it was %s: %v", name, got, digest, err)
 	}

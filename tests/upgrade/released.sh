@@ -1,18 +1,30 @@
 #!/bin/bash
-# Writes the lists in testdata anew: what the release has that the file previous
-# names. The tests that compare with them run in that release's own source.
+# released.sh VERSION writes the lists in testdata/VERSION: what that release has. The tests that
+# compare with them run in the release's own source. For the latest release it also writes
+# tools/cli/optionsreleased.txt.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
+version=${1:?usage: released.sh VERSION}
+commit=$(awk -v version="$version" '$1 == version { print $2 }' releases)
+export CGO_ENABLED=0 GOFLAGS='-buildvcs=false -trimpath' # as the Makefile builds
 src=$(mktemp -d)
 trap 'rm -rf "$src"' EXIT
-git -C ../.. archive "$(<previous)" | tar -x -C "$src"
+git -C ../.. archive "${commit:?$version is not in releases}" | tar -x -C "$src"
+lists=$src/tests/upgrade/testdata/$version
 rm -rf "$src/tests/upgrade"
-mkdir -p "$src/tests/upgrade/testdata"
-cp ./*.go "$src/tests/upgrade/"
-cp testdata/*.toml "$src/tests/upgrade/testdata/"
+mkdir -p "$lists"
+cp releases release.go {released,commands,exits,rapi}_test.go "$src/tests/upgrade/"
+cp "testdata/$version"/*.toml "$lists/"
 make -C "$src" build
-(cd "$src" && ROLEKEY_RELEASED=write go test -buildvcs=false -count=1 -run TestReleased ./tests/upgrade)
-cp "$src"/tests/upgrade/testdata/* testdata/
+ROLEKEY_RELEASED=$version go -C "$src" test -vet=off -count=1 -run TestReleased ./tests/upgrade
+cp "$lists"/* "testdata/$version/"
+
+if [ "$(tail -n 1 releases)" = "$version $commit" ]; then
+	cp ../../tools/cli/optionsrecord_test.go "$src/tools/cli/"
+	ROLEKEY_RECORD_OPTIONS=$src/options go -C "$src" test -vet=off -count=1 -run TestRecordOptions ./tools/cli
+	echo "# Release $version. Written by tests/upgrade/released.sh." | cat - "$src/options" >../../tools/cli/optionsreleased.txt
+fi
+
 # What commands print is taken from a cluster of that release.
 make -C ../.. build
-ROLEKEY_RELEASED=write go test -buildvcs=false -count=1 -run TestRollingUpgrade .
+ROLEKEY_RELEASED=$version go test -vet=off -count=1 -run TestRollingUpgrade .

@@ -14,33 +14,47 @@ import (
 	"rolekey/rpc"
 )
 
-// released compares the current state with the list of what the previous release had.
-// Every line of the list must still exist. With ROLEKEY_RELEASED=write it writes the
-// list; released.sh runs the tests in that way in the source of the previous release.
-func released(t *testing.T, name string, have []string) {
+// forReleases runs a test for each release. While released.sh writes the lists of the release that
+// ROLEKEY_RELEASED names, it runs for that one alone.
+func forReleases(t *testing.T, test func(t *testing.T, r Release)) {
 	t.Helper()
-	slices.Sort(have)
-	have = slices.Compact(have)
-	path := filepath.Join("testdata", name)
-	if writing() {
-		if err := os.WriteFile(path, []byte(strings.Join(have, "\n")+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	for _, line := range lines(t, name) {
-		if _, ok := slices.BinarySearch(have, line); !ok {
-			t.Errorf("released, and not there any more: %s", line)
+	for _, r := range Releases() {
+		if !writing() || os.Getenv("ROLEKEY_RELEASED") == r.Version {
+			t.Run(r.Version, func(t *testing.T) { test(t, r) })
 		}
 	}
 }
 
-func writing() bool { return os.Getenv("ROLEKEY_RELEASED") == "write" }
+func writing() bool { return os.Getenv("ROLEKEY_RELEASED") != "" }
+
+// compare compares the current state with a list of what the release had. Every line of the list
+// must still exist. For released.sh it writes the list.
+func (r Release) compare(t *testing.T, name string, have []string) {
+	t.Helper()
+	have = slices.Compact(slices.Sorted(slices.Values(have)))
+	if writing() {
+		if err := os.WriteFile(filepath.Join("testdata", r.Version, name), []byte(strings.Join(have, "\n")+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		return
+	}
+	for _, line := range r.lines(t, name) {
+		if _, ok := slices.BinarySearch(have, line); !ok {
+			t.Errorf("released in %s, and not there any more: %s", r.Version, line)
+		}
+	}
+}
+
+// released compares the current state with a list of each release.
+func released(t *testing.T, name string, have []string) {
+	t.Helper()
+	forReleases(t, func(t *testing.T, r Release) { r.compare(t, name, have) })
+}
 
 // lines reads a list.
-func lines(t *testing.T, name string) []string {
+func (r Release) lines(t *testing.T, name string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("testdata", name))
+	text, err := os.ReadFile(filepath.Join("testdata", r.Version, name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,13 +75,15 @@ func TestReleasedCalls(t *testing.T) {
 
 // TestReleasedConfiguration: configuration files with all old keys are accepted and have
 // the same meaning.
-func TestReleasedConfiguration(t *testing.T) {
+func TestReleasedConfiguration(t *testing.T) { forReleases(t, checkConfiguration) }
+
+func checkConfiguration(t *testing.T, r Release) {
 	at := paths.Layout{Root: t.TempDir()}
 	for path, name := range map[string]string{at.NodedConfig(): "noded.toml", at.MasterdConfig(): "masterd.toml"} {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(path, []byte(strings.Join(lines(t, name), "\n")), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(strings.Join(r.lines(t, name), "\n")), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -80,7 +96,7 @@ func TestReleasedConfiguration(t *testing.T) {
 		t.Fatal(err)
 	}
 	p, ssh := n.Ports, n.SSH
-	released(t, "configuration", []string{
+	r.compare(t, "configuration", []string{
 		fmt.Sprint("masterd: ", m.Addresses, m.LogLevel, m.MetricsAddress),
 		fmt.Sprint("noded: ", n.Addresses, n.LogLevel, n.MetricsAddress),
 		fmt.Sprint("ports: ", p.Noded, p.Masterd, p.Gossip, p.RAPI, p.SSH),

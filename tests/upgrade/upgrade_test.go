@@ -1,9 +1,9 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -15,85 +15,99 @@ import (
 	"rolekey/cluster"
 )
 
-// previousLevel is the newest feature level that the previous release knows.
-const previousLevel = 3
+// levels are the newest feature levels that the releases know.
+var levels = map[string]int{"0.1.0": 3, "0.2.0": 6}
 
-// TestRollingUpgrade upgrades the nodes of a running cluster one by one, the master last,
-// while roles change. Features of the new release stay off until all nodes are upgraded.
-// A candidate that is then downgraded refuses to take part, and returns when it is
-// upgraded again.
-func TestRollingUpgrade(t *testing.T) {
-	c := up(t, 4)
-	c.wants("gnt-cluster", "info") // the old commands still talk to the old master
-	// The first three to join are candidates; on a slow machine node4 is among them.
+// TestRollingUpgrade upgrades the nodes of a running cluster one by one while roles change.
+// Features of the new release stay off until all nodes are upgraded. A candidate that is then
+// downgraded refuses to take part, and returns when it is upgraded again. At last the new release
+// restores a backup of the old one.
+func TestRollingUpgrade(t *testing.T) { forReleases(t, rollUpgrade) }
+
+func rollUpgrade(t *testing.T, from Release) {
+	c := up(t, from, 4)
+	c.settleRoles()
+	digest := c.hire("alice")
+	c.furnish()
+	if writing() {
+		from.compare(t, "json", c.printed())
+		return
+	}
+	backup := c.backUp("old.backup")
+	load := c.load("node4")
+	for _, n := range []string{"node4", "node3", "node2", "node1"} {
+		c.levelIs(levels[from.Version])
+		c.install(n, c.newBin)
+	}
+	load.stop()
+	c.levelIs(cluster.FeatureLevel)
+	c.checkFurniture(c.names()...)
+	c.downgrade("node3")
+	c.wants("gnt-cluster", "verify")
+	from.compare(t, "json", c.printed())
+	c.useNewFeatures(digest)
+	c.restore(backup, digest)
+}
+
+// settleRoles makes the first three nodes the candidates. On a slow machine node4 was among the
+// first to join.
+func (c *lab) settleRoles() {
+	c.t.Helper()
 	for _, change := range [][]string{{"yes", "node2"}, {"yes", "node3"}, {"no", "node4"}} {
 		c.wants("gnt-node", "modify", "-C", change[0], change[1])
 	}
-	if writing() {
-		released(t, "json", c.printed())
-		return
-	}
-	digest := c.hire("alice")
-	load := c.load("node4")
-	for _, n := range []string{"node4", "node3", "node2", "node1"} {
-		if n == c.master() { // hand over first, as an administrator would not have to
-			t.Logf("upgrading the master %s", n)
-		}
-		c.upgrade(n)
-		if n != "node1" {
-			c.levelIs(previousLevel)
-		}
-	}
-	load.stop()
-	c.await("the newest feature level", func() error { return c.level(cluster.FeatureLevel) })
-	c.wants("gnt-cluster", "modify", "--ssh-key-type", "ecdsa") // needs the newest level, and noded of every candidate
+}
+
+// useNewFeatures uses what needs a higher feature level than 0.1.0 has.
+func (c *lab) useNewFeatures(digest string) {
+	c.t.Helper()
+	c.wants("gnt-cluster", "modify", "--ssh-key-type", "ecdsa") // needs noded of every candidate
 	c.wants("gnt-cluster", "modify", "--candidate-pool-size", "4", "--failover-by", "master")
 	c.wants("gnt-cluster", "add-tags", "upgraded")
 	c.keepsAdmin("alice", digest)
 	c.await("the cluster's name on every node", c.settingsEverywhere)
 	c.wants("gnt-cluster", "grants", "apply", c.file("grants.toml", []byte(grants)))
 	c.await("all metrics that alerts and dashboard need", c.isWatched)
-	c.downgrade("node3")
-	c.await("a clean verify", func() error { return c.try("gnt-cluster", "verify") })
-	released(t, "json", c.printed())
 }
 
-// upgrade stops a node, as a package manager does, and starts the new release.
-func (c *lab) upgrade(node string) {
+// install stops a node, as a package manager does, and starts the programs in bin.
+func (c *lab) install(node, bin string) {
 	c.t.Helper()
 	c.must("stop", node)
-	c.release(node, c.newBin)
+	c.release(node, bin)
 	c.must("start", node)
-	c.await(node+" is fresh and up to date", func() error { return c.fresh(node) })
+	c.await(node+" is fresh and up to date", func() error { return cmp.Or(c.unlock(node), c.fresh(node)) })
 }
 
-// downgrade starts the previous release on a candidate although the cluster uses newer
-// features. It must report that and do nothing.
+// downgrade starts the earlier release on a candidate although the cluster has a higher level.
+// Verify must advise an upgrade and nothing else, and the other nodes must go on.
 func (c *lab) downgrade(node string) {
 	c.t.Helper()
+	c.await(node+" has the newest level in its log", func() error { return c.levelOn(node, cluster.FeatureLevel) })
 	c.must("stop", node)
 	c.release(node, c.oldBin)
 	_ = c.cluster("start", node) // its daemons may end before they are ready
-	c.await("the old noded refuses the newest map", func() error {
-		text, err := os.ReadFile(filepath.Join(c.root(node), "var/log/rolekey/noded.log"))
-		if err != nil {
-			return err
-		}
-		if !strings.Contains(string(text), "is unknown here") { // without a map, masterd has no role
-			return errors.New("its log does not say that the format of the map is unknown")
-		}
-		return nil
-	})
-	for _, drained := range []string{"yes", "no"} {
-		c.await("the others go on", func() error {
-			err := c.try("gnt-node", "modify", "-D", drained, "node4")
-			if err != nil && strings.Contains(err.Error(), "is committed") { // and in force on all other nodes
-				return nil
-			}
-			return err
-		})
+	log, says := masterdLog, "upgrade this node"
+	if !c.hasPeople() {
+		log, says = nodedLog, "is unknown here" // without a map, masterd has no role
 	}
-	c.upgrade(node)
+	c.await("the old release refuses the state", func() error {
+		_ = c.unlock(node) // masterd ends when it has read its log
+		return lacks(c.read(node, log), says)
+	})
+	c.await("verify advises an upgrade", func() error { return c.advisesUpgrade(node) })
+	for _, drained := range []string{"yes", "no"} {
+		c.await("the others go on", func() error { return committed(c.try("gnt-node", "modify", "-D", drained, "node4")) })
+	}
+	c.install(node, c.newBin)
+}
+
+// committed returns nil for a change that is in force on all nodes that can follow it.
+func committed(err error) error {
+	if err != nil && strings.Contains(err.Error(), "is committed") {
+		return nil
+	}
+	return err
 }
 
 // load changes the role of a node repeatedly. Some changes may fail while the master is
@@ -107,8 +121,7 @@ func (c *lab) load(node string) *load {
 				return
 			default:
 			}
-			err := c.try("gnt-node", "modify", "-D", []string{"yes", "no"}[i%2], node)
-			if err != nil && !strings.Contains(err.Error(), "is committed") { // else it is done, but for a node that is being upgraded
+			if err := committed(c.try("gnt-node", "modify", "-D", []string{"yes", "no"}[i%2], node)); err != nil {
 				l.failed++
 				l.last = err
 				continue
@@ -139,8 +152,11 @@ func (l *load) stop() {
 }
 
 // level checks the cluster's feature level, as the master tells it.
-func (c *lab) level(want int) error {
-	out, err := c.onMaster("gnt-cluster", "info", "--json")
+func (c *lab) level(want int) error { return c.levelOn(c.master(), want) }
+
+// levelOn checks the feature level in the state of a candidate.
+func (c *lab) levelOn(node string, want int) error {
+	out, err := c.on(node, "gnt-cluster", "info", "--json")
 	if err != nil {
 		return err
 	}

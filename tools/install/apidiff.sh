@@ -1,47 +1,52 @@
 #!/bin/bash
-# Compares the exported Go API with that of the release that tests/upgrade/previous
-# names, and fails if code that uses it would no longer compile.
+# Compares the exported Go API of every importable package with that of each release in
+# tests/upgrade/releases, and fails if code that uses it would no longer compile.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 apidiff=${1:?usage: apidiff.sh PROGRAM}
 apidiff=$(realpath "$apidiff")
-commit=$(<tests/upgrade/previous)
-api=$PWD/.cache/previous/$commit/api
-packages='candmap|cluster|pki|rpc|seal|sshkeys|noded|masterd|tools/cli'
 export CGO_ENABLED=0 GOFLAGS='-buildvcs=false -trimpath' # as the Makefile builds
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 
 # compare runs apidiff without its remarks on what is not exported.
 compare() { "$apidiff" -m "$@" 2> >(grep -v '^Ignoring internal package' >&2 || true); }
 
-# unmoved leaves out types that moved to another package and left an alias behind:
-# code that uses the old name still compiles. apidiff does not compare their fields.
-unmoved() {
-	local line form='changed from ([A-Za-z]+) to rolekey/[a-z/]+\.([A-Za-z]+)$'
+# record_api COMMIT FILE writes the API of a commit to a file, unless it is there.
+record_api() {
+	[ ! -s "$2" ] || return 0
+	mkdir -p "$work/$1" "${2%/*}"
+	git archive "$1" | tar -x -C "$work/$1"
+	(cd "$work/$1" && compare -w "$2.$$" rolekey)
+	mv "$2.$$" "$2"
+}
+
+# drop_accepted VERSION leaves out a feature level that has risen, and the lines in that release's
+# file api-changes.
+drop_accepted() {
+	local line accepted=tests/upgrade/testdata/$1/api-changes
+	local level='^- \./cluster\.FeatureLevel: value changed from ([0-9]+) to ([0-9]+)$'
 	while IFS= read -r line; do
-		[[ $line =~ $form ]] && git grep -qE "^type ${BASH_REMATCH[1]} = [a-z]+\.${BASH_REMATCH[2]}\$" -- '*.go' || printf '%s\n' "$line"
+		if [[ $line =~ $level ]] && ((BASH_REMATCH[2] > BASH_REMATCH[1])); then continue; fi
+		grep -sqxF -e "$line" "$accepted" || printf '%s\n' "$line"
 	done
 }
 
-if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
-	echo "the API is not compared: the previous release, commit $commit, is not in this checkout's history"
-	exit 0
-fi
-if [ ! -s "$api" ]; then
-	src=$(mktemp -d)
-	trap 'rm -rf "$src"' EXIT
-	git archive "$commit" | tar -x -C "$src"
-	mkdir -p "${api%/*}"
-	(cd "$src" && compare -w "$api.new" rolekey)
-	mv "$api.new" "$api"
-fi
 go build ./... # apidiff says nothing of packages that do not compile
-found=$(compare -incompatible "$api" rolekey)
-# The feature level and limits are numbers that rise, and Readd is a text for people.
-broken=$(grep -E "^- \./($packages)[./]" <<<"$found" | grep -vF -e './cluster.FeatureLevel: value changed' -e './rpc.Readd: value changed' \
-	-e './candmap.MaxRosterIndex: value changed' | unmoved || true)
-if [ -n "$broken" ]; then
-	echo "not compatible with the previous release:"
-	echo "$broken"
-	exit 1
-fi
+compare -w "$work/api" rolekey
+code=0
+while read -r version commit; do
+	if ! git cat-file -e "$commit^{commit}" 2>/dev/null; then
+		echo "the API is not compared with $version: commit $commit is not in this checkout's history"
+		continue
+	fi
+	api=$PWD/.cache/previous/$commit/api
+	record_api "$commit" "$api"
+	broken=$(compare -incompatible "$api" "$work/api" | drop_accepted "$version")
+	if [ -n "$broken" ]; then
+		printf 'not compatible with %s:\n%s\n' "$version" "$broken"
+		code=1
+	fi
+done <tests/upgrade/releases
+exit "$code"

@@ -1,0 +1,133 @@
+package upgrade
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+)
+
+const holdFile = "etc/rolekey/hold-feature-level"
+
+// TestRollback: a regular node has the file from before its upgrade. The level stays when all nodes
+// are upgraded, also when that node is dead and offline and the master changes. The earlier release
+// then takes over all that the new one has written.
+func TestRollback(t *testing.T) { forReleases(t, rollBack) }
+
+func rollBack(t *testing.T, from Release) {
+	c := up(t, from, 4)
+	c.settleRoles()
+	c.furnish()
+	c.write("node4", holdFile, "")
+	c.install("node4", c.newBin)
+	if from.Version == "0.1.0" {
+		c.holdAgainst("0.2.0")
+	}
+	c.installAll(c.newBin, "node3", "node2", "node1")
+	c.shows("gnt-cluster info", "feature level held by:\n    - node4.example")
+	c.shows("gnt-cluster verify", fmt.Sprintf("the feature level is held at %d by /%s on node4.example", levels[from.Version], holdFile))
+	c.holdWhileDead("node4")
+	carol := c.changeAll()
+	backup := c.backUp("new.backup")
+
+	c.installAll(c.oldBin, "node4", "node3", "node2", "node1")
+	c.levelIs(levels[from.Version])
+	c.wants("gnt-cluster", "verify")
+	c.wants("gnt-cluster", "backup", "--verify", backup, "--identity", c.person.identityFile)
+	if c.checkFurniture(c.names()...); c.hasPeople() {
+		c.await("carol's key", func() error { return lacks(c.read("node2", "root/.ssh/authorized_keys"), carol) })
+		c.wants("gnt-cluster", "admin", "remove", "carol", "--yes-do-it")
+	}
+
+	c.installAll(c.newBin, "node4", "node3", "node2", "node1")
+	c.remove("node4", holdFile)
+	c.levelIs(cluster.FeatureLevel)
+	c.shows("gnt-cluster info --json", `"feature_level_held_by": []`)
+}
+
+// TestHoldBeforeTheNextUpgrade: at the newest level the file changes nothing, but info and verify
+// confirm it, without a restart.
+func TestHoldBeforeTheNextUpgrade(t *testing.T) {
+	c := up(t, Release{}, 2)
+	c.write("node2", holdFile, "")
+	c.shows("gnt-cluster verify", "NOTICE: /"+holdFile+" on node2.example")
+	c.shows("gnt-cluster info", "feature level held by:\n    - node2.example")
+	c.levelIs(cluster.FeatureLevel)
+	c.remove("node2", holdFile)
+	c.shows("gnt-cluster info", "feature level held by: []")
+}
+
+func (c *lab) installAll(bin string, nodes ...string) {
+	c.t.Helper()
+	for _, node := range nodes {
+		c.install(node, bin)
+	}
+}
+
+// holdAgainst gives the candidates a release that knows a higher level than the cluster has, and
+// nothing of the file.
+func (c *lab) holdAgainst(version string) {
+	c.t.Helper()
+	c.installAll(Programs(c.t, top(c.t), version), "node3", "node2", "node1")
+	c.failOverAndHold("node4")
+}
+
+// holdWhileDead checks that a new master knows of the hold of a node that it has never heard.
+func (c *lab) holdWhileDead(node string) {
+	c.t.Helper()
+	c.must("stop", node)
+	c.await("set it offline", func() error { return committed(c.try("gnt-node", "modify", "-O", "yes", node)) })
+	c.failOverAndHold(node)
+	c.shows("gnt-cluster verify --json", "gnt-node remove-tags "+node)
+	c.must("start", node)
+	c.wants("gnt-node", "modify", "-O", "no", node)
+}
+
+// failOverAndHold makes another node the master, and waits until it has decided that holder keeps
+// the level from rising.
+func (c *lab) failOverAndHold(holder string) {
+	c.t.Helper()
+	c.wants("gnt-cluster", "info")
+	next := slices.DeleteFunc([]string{"node1", "node2"}, func(n string) bool { return n == c.master() })[0]
+	before := len(c.read(next, masterdLog))
+	c.await("a failover to "+next, func() error {
+		if c.master() == next {
+			return nil
+		}
+		return committed(c.try("gnt-cluster", "master-failover", "--to", next))
+	})
+	c.await("the decision of "+next, func() error {
+		for line := range strings.Lines(c.read(next, masterdLog)[before:]) {
+			if lacks(line, "the feature level stays", holder) == nil {
+				return nil
+			}
+		}
+		return fmt.Errorf("its log does not say that %s holds the level", holder)
+	})
+	c.levelIs(levels[c.from.Version])
+}
+
+// changeAll has the new release write each kind of state that the cluster has. It returns the SSH
+// key of the person that it adds.
+func (c *lab) changeAll() (carol string) {
+	c.t.Helper()
+	c.hire("alice")
+	c.wants("gnt-node", "add", "spare.example")
+	c.wants("gnt-node", "modify", "-C", "yes", "node4")
+	c.wants("gnt-node", "modify", "-C", "no", "node4")
+	c.wants("gnt-cluster", "renew-crypto", "--new-node-certificates", "--new-ssh-keys", "--force")
+	if !c.hasPeople() {
+		return ""
+	}
+	carol = c.newSSHKey()
+	key := c.file("carol.pub", []byte(carol+" carol@desk\n"))
+	c.wants("gnt-cluster", "admin", "add", "carol", "--ssh-key", key, "--until", "30d")
+	c.wants("gnt-cluster", "admin", "add", "dave", "--ssh-key", c.file("dave.pub", []byte(c.newSSHKey())))
+	c.wants("gnt-cluster", "admin", "remove", "dave", "--yes-do-it") // changes the lock key
+	c.store("secret", "token", "another s3cret")
+	c.store("file", "motd", "you are welcome\n")
+	c.wants("gnt-cluster", "grants", "apply", c.file("more.toml", []byte(allGrants+"[grant.web]\nto = ['all']\ncertificate = 'services'\nuse = ['client']\n")))
+	return carol
+}
