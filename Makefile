@@ -173,7 +173,7 @@ lint: $(LINTERS) ## Check vet, staticcheck, formatting and shell scripts.
 	@touch $@
 
 .PHONY: api
-api: $(APIDIFF) ## Check that code written for the previous release's Go API still compiles.
+api: $(APIDIFF) ## Check that code written for the Go API of any release still compiles.
 	@tools/install/apidiff.sh $(APIDIFF)
 
 $(APIDIFF):
