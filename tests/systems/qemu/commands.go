@@ -153,9 +153,19 @@ func Deb(t testing.TB) string {
 
 // Journal returns the newest lines of Rolekey's daemons, and the units that failed.
 func (m *Machine) Journal() string {
+	return m.readLog("systemctl --failed --no-legend; journalctl --no-pager -o short-precise -n 60 -u 'rolekey-*'")
+}
+
+// ReadDenials returns the newest denials of SELinux and AppArmor.
+func (m *Machine) ReadDenials() string {
+	return m.readLog("{ dmesg; cat /var/log/audit/audit.log; } | grep -i denied | tail -n 40")
+}
+
+// readLog also works while a test is being cleaned up.
+func (m *Machine) readLog(command string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	r, err := m.Run(ctx, "systemctl --failed --no-legend; journalctl --no-pager -o short-precise -n 60 -u 'rolekey-*'")
+	r, err := m.Run(ctx, command)
 	if err != nil {
 		return err.Error()
 	}

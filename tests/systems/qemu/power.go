@@ -91,8 +91,11 @@ func (m *Machine) PowerOn(t testing.TB) {
 
 func (m *Machine) listArguments(address string) []string {
 	kernel := "root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off panic=-1"
-	if m.options.SELinux {
-		kernel += " security=selinux enforcing=0"
+	switch {
+	case m.options.SELinux && m.options.Debian == 13:
+		kernel += " security=selinux enforcing=0" // systemd-networkd fails otherwise; PowerOn enforces afterwards
+	case m.options.SELinux:
+		kernel += " security=selinux enforcing=1"
 	}
 	return []string{
 		"-accel", "tcg", "-M", "q35", "-m", "1500", "-display", "none", "-vga", "none", "-no-reboot", "-serial", "file:console.log",
