@@ -1,0 +1,22 @@
+package entry
+
+import (
+	"testing"
+
+	"rolekey/cluster"
+)
+
+// An interrupted init goes on with its own recovery key, which other recipients could not open.
+func TestInterruptedInitKeepsRecipients(t *testing.T) {
+	i, r := newInstaller(t, noMasterd{}), request()
+	r.NoRecoveryKey, r.RecoveryRecipient = false, []string{"alice"}
+	for range 2 {
+		if _, _, err := i.beginInit(r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.RecoveryRecipient = []string{"alice", "bob"}
+	if _, _, err := i.beginInit(r); cluster.CodeOf(err) != cluster.CodeConflict {
+		t.Errorf("bob is dropped: %v", err)
+	}
+}
