@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/atomicfile"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
@@ -48,6 +47,10 @@ func checkMounts(m *Machine, set *sshd.Settings, r *result) {
 		r.addUnchecked("%v", err)
 	}
 	for _, path := range set.Reads() {
+		if holder := table.findHolder(resolvePath(path)); holder.kind == "tmpfs" && holder.readOnly {
+			r.addUnchecked("the sandbox of noded hides %s", holder.point)
+			return
+		}
 		if why := table.explainSharing(resolvePath(path), resolvePath(set.Account.Home), resolvePath(m.Paths.StateDir())); why != "" {
 			r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s %s: %s", path, why, sharingHarm), m.adviseOnSharing(set, path))
 			return
@@ -105,12 +108,12 @@ func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) string {
 	if slices.Contains(set.Reads(), own) || m.SSH.NamedKeyFile {
 		return "Put " + shared + " on a file system of this machine alone."
 	}
-	read := "awk 1 /dev/null"
-	for _, path := range slices.DeleteFunc(set.Reads(), atomicfile.Missing) {
+	read := "grep -hs ''"
+	for _, path := range set.Reads() {
 		read += " " + quoteWord(path)
 	}
 	return joinCommands(
-		read+" >"+quoteWord(own), "chmod 600 "+quoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
+		"{ "+read+" || true; } >"+quoteWord(own), "chmod 600 "+quoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
 	) + "  # sshd then reads that copy alone"
 }
 
