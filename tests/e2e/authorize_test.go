@@ -56,7 +56,15 @@ func asks(t *testing.T) *asking {
 		}
 		w.clean()
 	})
-	w.admin(0, "gnt-cluster", "modify", "--ssh-authorize=command")
+	if r := w.admin(0, "gnt-cluster", "modify", "--ssh-authorize=command"); strings.Contains(r.Stdout+r.Stderr, "until noded has tested") {
+		w.until("the nodes of a busy machine have tested their sshd", func(context.Context) error {
+			r, err := w.tryAdmin("gnt-cluster", "verify")
+			if err == nil && strings.Contains(r.Stdout, "until noded has tested") {
+				err = errors.New(r.Stdout)
+			}
+			return err
+		})
+	}
 	return a
 }
 
@@ -188,6 +196,8 @@ func TestCommandLeavesForeignSettings(t *testing.T) {
 		}
 		a.opens(a.master, name)
 	}
+	again := a.admin(0, "gnt-cluster", "modify", "--ssh-authorize=command")
+	says(t, again.Stdout+again.Stderr, "sshd on node4.example does not ask noded", "sshd on node5.example does not ask noded")
 	r := a.admin(1, "gnt-cluster", "verify")
 	says(t, r.Stdout, "sshd_config has an AuthorizedKeysCommand of its own (/bin/false)", "sshd_config does not include", "authorized_keys stays in use")
 	if b, err := os.ReadFile(foreign); err != nil || string(b) != text {
