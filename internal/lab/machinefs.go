@@ -243,11 +243,14 @@ func (s *machineSpec) installPrograms() error {
 	if s.Tools.SSHD == systemSSHD {
 		return nil
 	}
+	if err := os.MkdirAll("/var/empty", 0o755); err != nil { // upstream's builds have it for /run/sshd
+		return fmt.Errorf("create sshd's privilege separation folder: %w", err)
+	}
 	lib := ""
 	if s.Tools.SSHDLib != "" {
 		lib = "LD_LIBRARY_PATH=" + shellQuote(s.Tools.SSHDLib) + " "
 	}
-	script := fmt.Sprintf("#!/bin/sh\n%sexec %s \"$@\"\n", lib, shellQuote(s.Tools.SSHD))
+	script := fmt.Sprintf("#!/bin/sh\n%sexec %s -f /etc/ssh/sshd_config \"$@\"\n", lib, shellQuote(s.Tools.SSHD)) // a build may have another default
 	return replace(systemSSHD, func(path string) error { return os.WriteFile(path, []byte(script), 0o755) })
 }
 

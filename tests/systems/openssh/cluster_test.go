@@ -1,0 +1,135 @@
+package openssh
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"rolekey/internal/lab"
+	"rolekey/tests/kit"
+	"rolekey/tests/systems"
+)
+
+// limit bounds every wait. It is long enough for a busy machine.
+const limit = time.Minute
+
+func TestMain(m *testing.M) {
+	lab.Main(nil)
+	os.Exit(m.Run())
+}
+
+// world is a cluster of three machines in one test. node1 is the master.
+type world struct {
+	*kit.Cluster
+	t *testing.T
+}
+
+// startCluster returns the folder of a cluster whose nodes run this sshd.
+func startCluster(t *testing.T, sshd string) string {
+	t.Helper()
+	t.Setenv("ROLEKEY_SSHD", sshd)
+	c, err := lab.Up(context.Background(), lab.Config{Nodes: 3, Isolation: lab.IsolationNetns, CandidatePoolSize: 1})
+	if errors.Is(err, lab.ErrNeedsRoot) || errors.Is(err, lab.ErrNoNamespaces) {
+		systems.Missing(t, "nodes need namespaces of their own: %v", err)
+	}
+	must(t, err)
+	t.Cleanup(func() { must(t, c.Down(context.Background())) })
+	return c.Dir()
+}
+
+func openCluster(t *testing.T, dir string) *world {
+	t.Helper()
+	c, err := kit.Open(t.Context(), dir)
+	must(t, err)
+	c.TellOnFailure(t)
+	return &world{c, t}
+}
+
+func (w *world) findNode(name string) lab.Node {
+	w.t.Helper()
+	n, err := w.Node(w.t.Context(), name)
+	must(w.t, err)
+	return n
+}
+
+// runShell runs a command that must end with 0, and returns all that it printed.
+func (w *world) runShell(node, command string) string {
+	w.t.Helper()
+	r, err := w.Must(w.t.Context(), 0, node, "sh", "-c", command)
+	must(w.t, err)
+	return r.Stdout + r.Stderr
+}
+
+// awaitShell repeats a command until it ends with 0.
+func (w *world) awaitShell(node, command string) {
+	w.t.Helper()
+	_, err := kit.Until(w.t.Context(), limit, func(ctx context.Context) error {
+		r, err := w.Must(ctx, 0, node, "sh", "-c", command)
+		if err != nil {
+			return fmt.Errorf("%w\n%s", err, r.Stdout)
+		}
+		return nil
+	})
+	must(w.t, err)
+}
+
+// openSession starts ssh on a node, with a session that echoes its input.
+func (w *world) openSession(from string, args ...string) *lab.Process {
+	w.t.Helper()
+	p := w.startSSH(from, append(args, "cat")...)
+	w.checkEcho(p)
+	return p
+}
+
+// openIdle starts `ssh -N` on a node, and returns when sshd has let it in.
+func (w *world) openIdle(from string, args ...string) *lab.Process {
+	w.t.Helper()
+	p := w.startSSH(from, append([]string{"-N", "-o", "PermitLocalCommand=yes", "-o", "LocalCommand=echo in"}, args...)...)
+	if line, err := bufio.NewReader(p.Stdout).ReadString('\n'); line != "in\n" {
+		w.t.Fatalf("ssh -N %s: %q, %v", args, line, err)
+	}
+	return p
+}
+
+func (w *world) startSSH(from string, args ...string) *lab.Process {
+	w.t.Helper()
+	p, err := w.Spawn(w.t.Context(), lab.Cmd{Node: from, Args: append([]string{"ssh", "-o", "BatchMode=yes"}, args...)})
+	must(w.t, err)
+	w.t.Cleanup(func() { _ = p.Kill() }) // it may have ended
+	return p
+}
+
+// checkEcho fails unless a session works.
+func (w *world) checkEcho(p *lab.Process) {
+	w.t.Helper()
+	_, err := io.WriteString(p.Stdin, "alive\n")
+	must(w.t, err)
+	if line, err := bufio.NewReader(p.Stdout).ReadString('\n'); line != "alive\n" {
+		w.t.Fatalf("the session answers %q, %v", line, err)
+	}
+}
+
+// checkEnded fails unless the server has ended these connections.
+func (w *world) checkEnded(all ...*lab.Process) {
+	w.t.Helper()
+	for i, p := range all {
+		giveUp := time.AfterFunc(limit, func() { _ = p.Kill() })
+		if code, err := p.Wait(); !giveUp.Stop() || code != 255 || err != nil {
+			w.t.Errorf("connection %d: exit code %d, %v", i+1, code, err)
+		}
+	}
+}
+
+// hasNodeKeys reports whether a node's authorized_keys has the keys of candidates.
+func (w *world) hasNodeKeys(node string) bool {
+	w.t.Helper()
+	text, err := os.ReadFile(w.findNode(node).File("/root/.ssh/authorized_keys"))
+	must(w.t, err)
+	return strings.Contains(string(text), `from="`+w.findNode("node1").Addresses[0])
+}
