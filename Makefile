@@ -31,7 +31,7 @@ GANETI = tools/install/fetch-ganeti-client.sh >/dev/null || true
 # ("ThreadSanitizer: CHECK failed").
 UNRACED := internal/recipients masterd/state masterd/roles candmap/gossip tests/chaos tests/scale tests/vcluster
 # These run clusters of real daemons, which are built without the race detector and mostly wait.
-REAL := tests/e2e tests/faults tests/firststeps tests/machines tests/packages tests/runbooks tests/services tests/statuspage tests/upgrade tools/devcluster tools/rolekey
+REAL := tests/check tests/e2e tests/faults tests/firststeps tests/machines tests/packages tests/runbooks tests/services tests/statuspage tests/upgrade tools/devcluster tools/rolekey
 # make test leaves out what runs clusters, real or in virtual time.
 CLUSTERS := internal/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster
 # It leaves out these slow tests, too; the list at the end of a run shows candidates. They do the
