@@ -100,7 +100,7 @@ test-all: build .cache/bin/testsum ## Run all tests, most with the race detector
 
 # Each program that test-systems needs, with Debian's package.
 SYSTEM_TOOLS := mmdebstrap:mmdebstrap systemd-nspawn:systemd-container ip:iproute2 nsenter:util-linux ssh:openssh-client \
-	rst2man:python3-docutils qemu-system-x86_64:qemu-system-x86 swtpm:swtpm setfiles:policycoreutils mke2fs:e2fsprogs
+	rst2man:python3-docutils qemu-system-x86_64:qemu-system-x86 swtpm:swtpm mke2fs:e2fsprogs
 SYSTEMS = ROLEKEY_SYSTEMS=1 $(PLAIN) -timeout 3h -p 1
 
 .PHONY: test-systems

@@ -10,6 +10,9 @@ import (
 
 // units: the limits of the units keep the daemons from nothing that they have to do.
 func units(t *testing.T, s *machines.Set) {
+	if said := s.Machines[0].Must(t, "cd /usr/lib/systemd/system && systemd-analyze verify --man=no rolekey-* 2>&1"); strings.Contains(said, "rolekey") {
+		t.Errorf("this systemd does not understand the units:\n%s", said)
+	}
 	t.Run("hooks", func(t *testing.T) { hooks(t, s.Machines[0]) })
 	t.Run("grants", func(t *testing.T) { grants(t, s.Machines[0], s.Machines[1]) })
 	t.Run("revoke a person", func(t *testing.T) { scenario.RevokePerson(t, s) })
@@ -28,11 +31,14 @@ func units(t *testing.T, s *machines.Set) {
 	s.Machines[0].Must(t, "journalctl -u rolekey-verify | grep 'No errors'")
 }
 
-// hooks: scripts can read people's files, lower their priority and have systemd do the rest.
+// hooks: scripts can read people's files but not change them, lower their priority and have systemd
+// do the rest.
 func hooks(t *testing.T, master *machines.Machine) {
+	master.Write(t, "/run/user/1234/note", "", 0o600)
 	master.Write(t, "/home/alice/note", "from home", 0o600)
 	master.Write(t, "/etc/rolekey/hooks/node-modify-post.d/note", `#!/bin/sh
 set -e
+if touch /home/alice/note || ls /run/user/*; then exit 1; fi
 note=$(nice ionice -c 3 cat /home/alice/note)
 systemd-run --wait --quiet sh -c "echo $note >/var/tmp/note"
 `, 0o755)
