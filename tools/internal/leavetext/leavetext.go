@@ -38,7 +38,7 @@ func Warning(r rpc.LeaveReply) string {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(describeKey(k)))
 	}
 	b.WriteString("The cluster cannot revoke them. Add a key of your own before they expire, then delete them:\n")
-	b.WriteString("  noded leave --yes --" + Option + "\n")
+	b.WriteString("  noded leave --yes --delete-admin-keys\n")
 	return b.String()
 }
 
