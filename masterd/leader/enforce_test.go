@@ -131,8 +131,8 @@ func TestProblemOfANode(t *testing.T) {
 		"answered": func(r *reach) { r.answered(id, rpc.MapAck{}, now, false) },
 	} {
 		r := newReach()
-		r.failed(id, errors.New("refused\nnode3.example: all is well"+strings.Repeat("x", 1000)), now)
-		if got := r.of(id).Err; strings.Contains(got, "\n") || len(got) > 300 || !strings.HasPrefix(got, "refused; ") {
+		r.failed(id, errors.New("refused\nnode3.example: all is well"+strings.Repeat("x", 2*maxSaid)), now)
+		if got := r.of(id).Err; strings.Contains(got, "\n") || len(got) > maxSaid || !strings.HasPrefix(got, "refused; ") {
 			t.Errorf("%q", got)
 		}
 		if answers(r); r.of(id).Err != "" {
