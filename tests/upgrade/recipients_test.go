@@ -18,6 +18,7 @@ func TestStoredKeyThatCrashes(t *testing.T) {
 	c := up(t, all[slices.IndexFunc(all, func(r Release) bool { return r.Version == "0.2.0" })], 3)
 	carol := keytest.NewPGP(t, "carol", 4, time.Now().Add(-time.Hour))
 	c.furnish()
+	c.write("node3", holdFile, "") // it is rolled back at the end
 	c.wants("gnt-cluster", "admin", "add", "dave", "--recipient", keytest.UselessAge, "--submit")
 	_ = c.try("gnt-cluster", "admin", "add", "carol", "--recipient", c.file("carol.asc", []byte(carol.Public())), "--submit") // the panic may take the answer
 	c.await("the panic", func() error { return lacks(c.readLogs(), "nil pointer dereference") })
