@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/BurntSushi/toml"
+
 	"rolekey/internal/usertext"
 )
 
@@ -17,11 +19,31 @@ const maxDepth = 16
 
 // DecodeFile is Decode for the file at path.
 func DecodeFile(path string, into any) error {
+	text, err := readFile(path)
+	if err != nil {
+		return err
+	}
+	return Decode(path, text, into)
+}
+
+// DecodeKnownKeys is DecodeFile for the file of another program, which judges the other keys.
+func DecodeKnownKeys(path string, into any) error {
+	text, err := readFile(path)
+	if err != nil {
+		return err
+	}
+	if _, err := toml.Decode(text, into); err != nil {
+		return syntaxError(path, err)
+	}
+	return nil
+}
+
+func readFile(path string) (string, error) {
 	text, err := usertext.ReadBytes(path, nil, MaxFile)
 	if err != nil {
-		return fmt.Errorf("read configuration: %w", err)
+		return "", fmt.Errorf("read configuration: %w", err)
 	}
-	return Decode(path, string(text), into)
+	return prepareText(path, string(text))
 }
 
 // prepareText returns the text for the parser, or refuses it.

@@ -10,9 +10,8 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/BurntSushi/toml"
-
 	"rolekey/internal/monitor"
+	"rolekey/internal/strictoml"
 	"rolekey/rpc"
 )
 
@@ -179,12 +178,12 @@ func (m *Machine) readMasterdConfig() (addresses []netip.Addr, metrics netip.Add
 		Addresses []netip.Addr `toml:"addresses"`
 		Metrics   *string      `toml:"metrics_address"`
 	}
-	_, err = toml.DecodeFile(m.Paths.MasterdConfig(), &f)
+	err = strictoml.DecodeKnownKeys(m.Paths.MasterdConfig(), &f)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && m.Paths.Root != "": // other nodes have the machine's other addresses
 		return m.Addresses, metrics, nil
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return m.Addresses, metrics, fmt.Errorf("%s: %w", m.Paths.MasterdConfig(), err)
+		return m.Addresses, metrics, err
 	}
 	metrics, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.MasterdPort)
 	return f.Addresses, metrics, err
