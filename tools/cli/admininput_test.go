@@ -163,13 +163,13 @@ func TestNamesInPaths(t *testing.T) {
 	file, _ := keyPair(t)
 	csr, _ := makeCSR(t)
 	const rule = "letters, digits and . _ @ + -"
-	for _, name := range []string{"", "a/b", "alice/access"} {
+	for _, name := range []string{"", ".", "..", "a/b", "alice/access"} {
 		m.fail(ExitFailed, rule, Cluster, "admin", "add", name, "--ssh-key", file+".pub")
 		m.fail(ExitFailed, rule, Cluster, "admin", "add", name, "--csr", m.file("csr", string(csr)))
 		m.fail(ExitFailed, rule, Cluster, "admin", "remove", name)
-		m.fail(ExitFailed, "and no /", Cluster, "rapi-user", "remove", name)
+		m.fail(ExitFailed, "without /", Cluster, "rapi-user", "remove", name)
 	}
-	for _, name := range []string{"", "node2/tags"} {
+	for _, name := range []string{"", "..", "node2/tags"} {
 		m.fail(ExitFailed, "name", Node, "remove", name)
 		m.fail(ExitFailed, "name", Node, "list-tags", name)
 	}

@@ -15,7 +15,7 @@ func checkPath(path string) error {
 	segments := strings.Split(path, "/")
 	for i := 2; i < len(segments); i++ {
 		name, err := url.PathUnescape(segments[i])
-		if err != nil || name == "" || strings.Contains(name, "/") {
+		if err != nil || name == "" || name == "." || name == ".." || strings.Contains(name, "/") {
 			return explainName(segments[i-1], name)
 		}
 	}
@@ -31,5 +31,5 @@ func explainName(collection, name string) error {
 		_, err := cluster.ParseName(name)
 		return usage("%v", err)
 	}
-	return usage("name %.80q: want at least one character, and no /", name)
+	return usage("name %.80q: want a name without /, other than . and ..", name)
 }
