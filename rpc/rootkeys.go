@@ -36,5 +36,7 @@ type RootKey struct {
 func (k RootKey) ForcesCommand() bool { return slices.Contains(k.Options, "command") }
 
 // HidesShell reports whether sshd uses this line instead of the cluster's line with the same
-// key, so that the key opens no shell.
-func (k RootKey) HidesShell() bool { return k.First && k.ForcesCommand() }
+// key, so that the key opens no shell. sshd skips a line with from= for other places.
+func (k RootKey) HidesShell() bool {
+	return k.First && k.ForcesCommand() && !slices.Contains(k.Options, "from") && !slices.Contains(k.Options, "cert-authority")
+}

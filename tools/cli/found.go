@@ -12,6 +12,7 @@ import (
 
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
 )
 
 // foundReport is the JSON of gnt-cluster admin found.
@@ -107,7 +108,9 @@ func refusesAll(k wire.FoundKey) bool {
 }
 
 // hidesShell reports whether sshd runs the command of this line instead of a person's shell.
-func hidesShell(l wire.FoundLine) bool { return l.First && slices.Contains(l.Options, "command") }
+func hidesShell(l wire.FoundLine) bool {
+	return rpc.RootKey{Options: l.Options, First: l.First}.HidesShell()
+}
 
 func unfit(k wire.FoundKey) string {
 	has := func(option string) func(wire.FoundLine) bool {
