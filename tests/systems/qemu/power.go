@@ -99,6 +99,7 @@ func (m *Machine) listArguments(address string) []string {
 	}
 	return []string{
 		"-accel", "tcg", "-M", "q35", "-m", "1500", "-display", "none", "-vga", "none", "-no-reboot", "-serial", "file:console.log",
+		"-icount", "shift=2", // while it computes, its clock counts instructions, so a busy host causes no time-outs
 		"-kernel", filepath.Join(m.image, "kernel"), "-append", kernel,
 		"-drive", "file=disk,format=raw,if=none,id=d,cache=unsafe", "-device", "nvme,drive=d,serial=1",
 		"-nic", "user,model=virtio-net-pci,restrict=on,hostfwd=tcp:" + address + "-:22",
