@@ -111,7 +111,7 @@ func begin(t *testing.T, system machines.System) *newcomer {
 	s := system.Start(t, "node1", "node2", "node3", "laptop")
 	n := &newcomer{T: t, at: map[string]*machines.Machine{"admin": s.Machines[3]}}
 	laptop := s.Machines[3]
-	laptop.Must(t, `ssh-keygen -q -t ed25519 -N "" -C alice@laptop -f .ssh/id_ed25519`)
+	laptop.Must(t, `mkdir -p -m 700 .ssh && ssh-keygen -q -t ed25519 -N "" -C alice@laptop -f .ssh/id_ed25519`)
 	laptop.Write(t, "/root/.ssh/config", "StrictHostKeyChecking accept-new\n", 0o600)
 	laptop.Write(t, askpass, "#!/bin/sh\necho "+password+"\n", 0o755)
 	alice := laptop.Must(t, "cat .ssh/id_ed25519.pub")

@@ -48,25 +48,22 @@ const readOnlyRoot = "[Service]\nProtectHome=tmpfs\nBindPaths=-/root\n"
 // whole hint, and the hint works.
 func TestReadOnlyRoot(t *testing.T) {
 	systems.Require(t)
-	const dropIn, setting = "/etc/systemd/system/rolekey-noded.service.d/override.conf", "ReadWritePaths=/root/.ssh"
-	const hint = "run `systemctl edit rolekey-noded`, add " + setting + " to [Service], and restart noded"
+	const dropIn = "/etc/systemd/system/rolekey-noded.service.d/override.conf"
+	const hint = "mount it writable; if only noded sees it so, noded check prints the remedy"
 	deb := machines.Deb(t)
 	m := machines.Debian13.Start(t, "node1").Machines[0]
 	m.Install(t, deb)
 	m.Must(t, "gnt-cluster init cluster.example.com --no-recovery-key && ssh-keygen -q -t ed25519 -N '' -f alice")
-	restartWith := func(settings string) {
-		m.Write(t, dropIn, settings, 0o644)
-		m.Must(t, "systemctl daemon-reload && systemctl restart rolekey-noded")
-		m.Await(t, "gnt-node list --no-headers -o fresh | grep Y")
-	}
+	m.Write(t, dropIn, readOnlyRoot, 0o644)
+	m.Must(t, "systemctl daemon-reload && systemctl restart rolekey-noded")
+	m.Await(t, "gnt-node list --no-headers -o fresh | grep Y")
 
-	restartWith(readOnlyRoot)
 	for _, command := range []string{"gnt-cluster admin add alice --ssh-key alice.pub", "gnt-cluster verify"} {
 		if said := m.Must(t, "! "+command+" 2>&1"); !strings.Contains(said, hint) {
 			t.Errorf("%s does not give the whole hint:\n%s", command, said)
 		}
 	}
-	restartWith(readOnlyRoot + setting + "\n")
+	m.Must(t, m.Must(t, "noded check | sed -n 's/^ *remedy: //p' | grep -m 1 ReadWritePaths"))
 	m.Await(t, "gnt-cluster verify")
 	m.Must(t, "ssh -F /dev/null -o BatchMode=yes -i alice node1.example.com true")
 }
