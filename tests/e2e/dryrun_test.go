@@ -72,6 +72,8 @@ func TestDryRunRefusesTheSame(t *testing.T) {
 			t.Errorf("%s:\n%s\nbut a dry run ends with %d:\n%s", line, real.Stderr, dry.Code, dry.Stderr)
 		}
 	}
+	// The real command gives a certificate to somebody who exists.
+	w.admin(0, "gnt-cluster", "admin", "add", "alice", "--csr", filepath.Join(folder, "good.csr"), "--dry-run")
 }
 
 // findCause returns the last line of a command's errors.

@@ -66,7 +66,8 @@ earlier certificate of the same person is refused from then on.`,
 			if !given("csr") && !given("ssh-key") && !given("recipient") {
 				return usage("Give what the person gets: --ssh-key FILE, --csr FILE or --recipient KEY")
 			}
-			if !given("ssh-key") && !given("recipient") && !given("from") && !given("until") && f.s == (submission{}) {
+			onlyCSR := !given("ssh-key") && !given("recipient") && !given("from") && !given("until")
+			if onlyCSR && f.s == (submission{}) {
 				return a.certify(cmd.Context(), args[0], &f)
 			}
 			body, err := f.request(cmd.Context(), a, given)
@@ -74,6 +75,10 @@ earlier certificate of the same person is refused from then on.`,
 				return err
 			}
 			body.New = true
+			if onlyCSR && f.s == (submission{dryRun: true}) { // certify replaces a certificate, so its dry run must allow that
+				_, missing := a.fetchPerson(cmd.Context(), args[0])
+				body.New = missing != nil
+			}
 			return a.changeAccess(cmd.Context(), &f, args[0], "Added", body)
 		},
 	})
