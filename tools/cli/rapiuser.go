@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -67,13 +68,36 @@ func (a *app) rapiUserAdd() *cobra.Command {
 						WithHint("gnt-cluster rapi-user passwd changes the password")
 				}
 			}
-			return a.setUser(cmd, args[0], cluster.Permission(permission), file)
+			if err := a.setUser(cmd, args[0], cluster.Permission(permission), file); err != nil {
+				return err
+			}
+			a.warnOfSimilarUsers(append(listUserNames(users), args[0]))
+			return nil
 		},
 	}
 	permission = string(cluster.PermissionRead)
 	cmd.Flags().Var(wordValue{to: &permission, words: permissionWords}, "permission", "what the user may do")
 	passwordFlag(cmd, &file)
 	return cmd
+}
+
+func listUserNames(users []wire.User) (names []string) {
+	for _, u := range users {
+		names = append(names, u.Name)
+	}
+	return names
+}
+
+// warnOfSimilarUsers names users who differ only in case. Ganeti allows them, so they are not refused.
+func (a *app) warnOfSimilarUsers(names []string) {
+	seen := map[string]string{}
+	for _, name := range names {
+		key := strings.ToLower(name)
+		if other, ok := seen[key]; ok && other != name {
+			a.warn("%s and %s are two users: removing one leaves the other.", other, name)
+		}
+		seen[key] = name
+	}
 }
 
 func passwordFlag(cmd *cobra.Command, file *string) {

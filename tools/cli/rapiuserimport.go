@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -43,7 +44,8 @@ func (a *app) importUsers(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	if err := a.checkRoomForUsers(ctx, users); err != nil {
+	all, err := a.checkRoomForUsers(ctx, users)
+	if err != nil {
 		return err
 	}
 	hashes, err := a.hashPasswords(ctx, users)
@@ -53,6 +55,7 @@ func (a *app) importUsers(ctx context.Context, path string) error {
 	if err := a.storeUsers(ctx, users, hashes); err != nil {
 		return err
 	}
+	a.warnOfSimilarUsers(all)
 	for _, w := range warnings {
 		a.warn("%s: it is easy to guess; gnt-cluster rapi-user passwd sets a new one", w)
 	}
@@ -79,23 +82,22 @@ func (a *app) readUsers(path string) (users []rapi.UserLine, warnings []string, 
 	return users, warnings, nil
 }
 
-// checkRoomForUsers refuses users who, with those that exist, are more than the cluster can hold.
-func (a *app) checkRoomForUsers(ctx context.Context, users []rapi.UserLine) error {
+// checkRoomForUsers returns the names of these users and of those who exist. It refuses more than
+// the cluster can hold.
+func (a *app) checkRoomForUsers(ctx context.Context, users []rapi.UserLine) ([]string, error) {
 	var existing []wire.User
 	if err := a.client.get(ctx, "/2/users", &existing); err != nil {
-		return err
+		return nil, err
 	}
-	names := map[string]bool{}
-	for _, u := range existing {
-		names[u.Name] = true
-	}
+	names := listUserNames(existing)
 	for _, u := range users {
-		names[u.Name] = true
+		names = append(names, u.Name)
 	}
-	if len(names) > state.MaxRAPIUsers {
-		return usage("The cluster would have %d users, and the limit is %d; nothing was changed.", len(names), state.MaxRAPIUsers)
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) > state.MaxRAPIUsers {
+		return nil, usage("The cluster would have %d users, and the limit is %d; nothing was changed.", len(names), state.MaxRAPIUsers)
 	}
-	return nil
+	return names, nil
 }
 
 func (a *app) hashPasswords(ctx context.Context, users []rapi.UserLine) ([]cluster.Secret, error) {

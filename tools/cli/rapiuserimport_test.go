@@ -41,3 +41,13 @@ func TestImportIsInterrupted(t *testing.T) {
 		t.Errorf("%d hashes for %d users: %v", len(hashes), len(users), err)
 	}
 }
+
+func TestUsersThatDifferInCase(t *testing.T) {
+	m := rapiMaster(t, 1)
+	m.want(Cluster, "rapi-user", "import", m.file("users", "bob long-enough"))
+	for _, args := range [][]string{{"add", "Bob", "--password-file", m.file("password", "long-enough")}, {"import", m.file("users", "Bob long-enough")}} {
+		if r := m.script(Cluster, append([]string{"rapi-user"}, args...)...); r.code != ExitOK || strings.Count(r.err, "are two users") != 1 {
+			t.Errorf("%s: %+v", args[0], r)
+		}
+	}
+}
