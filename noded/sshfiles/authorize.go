@@ -32,6 +32,7 @@ type keyFiles struct {
 	wrote   []string         // the files that hold the block
 	text    string           // the block
 	keys    string           // what the block authorizes, without the expiry time
+	tried   string           // the same for the last attempt, which may have failed
 	report  sshkeys.Report   // says why sshd may refuse the files
 	problem error            // of the last attempt to write them
 	former  []cluster.SSHKey // keys that maps of this run have revoked
@@ -83,7 +84,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	list, people = f.unheard(set, t, list, people)
 	f.hear(set)
 	keys := fmt.Sprintf("%v", list)
-	until, options := f.expiry(v, set, t, keys != f.keys.keys)
+	until, options := f.expiry(v, set, t, keys != f.keys.tried)
 	if len(list) == 0 {
 		until = time.Time{}
 	}
@@ -139,6 +140,7 @@ func (f *Files) expiry(v *candmap.View, set *sshd.Settings, t Trust, changed boo
 // write puts the block into the files, and remembers what they hold then.
 func (f *Files) write(set *sshd.Settings, block sshkeys.Block, until time.Time, keys string) error {
 	reports, err := f.put(set, block)
+	f.keys.tried = keys
 	text := string(block.Bytes())
 	f.note(reports, text == f.keys.text)
 	if err == nil {

@@ -1,6 +1,7 @@
 package sshfiles
 
 import (
+	"os"
 	"testing"
 	"time"
 
@@ -55,5 +56,24 @@ func TestG4Expiry(t *testing.T) {
 		if got := expiry(m, c.until, now, c.trust, c.changed); !got.Equal(c.want) {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
+	}
+}
+
+// TestG4RetriesKeepTheExpiry: a write that fails may still change lines in place. Its retries
+// must not move their expiry beyond the time that the cluster was told.
+func TestG4RetriesKeepTheExpiry(t *testing.T) {
+	m, v, now := newMachine(t), view(time.Hour), time.Now()
+	m.cfg.Now = func() time.Time { return now }
+	m.Files = New(m.cfg)
+	if err := os.MkdirAll(m.keys, 0o700); err != nil { // no file can take its place
+		t.Fatal(err)
+	}
+	if m.Authorize(t.Context(), v, fresh()) == nil {
+		t.Fatal("the keys were written")
+	}
+	told := m.Expires()
+	now = now.Add(time.Minute)
+	if m.Authorize(t.Context(), v, fresh()) == nil || told.IsZero() || !m.Expires().Equal(told) {
+		t.Errorf("the cluster was told %v, and a retry moves that to %v", told, m.Expires())
 	}
 }
