@@ -134,7 +134,8 @@ func (f *fakeSSHD) ask(key ssh.PublicKey) string {
 		return ""
 	}
 	req := rpc.AuthorizedKeysRequest{User: set.Name, Blob: key.Marshal()}
-	if f.h.local.Do(ctx, http.MethodPost, rpc.LocalAuthorizedKeys, req, &reply) != nil {
+	if err := f.h.local.Do(ctx, http.MethodPost, rpc.LocalAuthorizedKeys, req, &reply); err != nil {
+		f.h.t.Logf("sshd asks noded in vain: %v", err)
 		return ""
 	}
 	return reply.Lines
