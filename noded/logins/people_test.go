@@ -4,7 +4,9 @@ import (
 	"context"
 	"net/netip"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -146,6 +148,12 @@ func TestLoginUnderWayIsDecided(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := sshdtest.Start(t, sshdtest.OwnAddress(), "ExposeAuthInfo yes", "lost", "carol")
 			held := heldSigner{d.Keys[c.key], make(chan struct{}), make(chan struct{})}
+			sign := sync.OnceFunc(func() { close(held.signs) })
+			defer sign()
+			if !c.idle { // on a slow machine the login would be too old for the sweeps to wait
+				defer func(usual grace) { withNodes = usual }(withNodes)
+				withNodes.age = time.Hour
+			}
 			logins := make(chan *sshdtest.Client, 1)
 			go func() {
 				one, err := d.Connect(lostAddr, ssh.PublicKeys(held))
@@ -167,7 +175,7 @@ func TestLoginUnderWayIsDecided(t *testing.T) {
 			}
 			s.cfg.Step = func(string) error {
 				if sweeps++; sweeps == 3 && !c.idle { // two have seen it
-					close(held.signs)
+					sign()
 				}
 				return nil
 			}
@@ -175,9 +183,7 @@ func TestLoginUnderWayIsDecided(t *testing.T) {
 			if err := s.Settle(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if c.idle {
-				close(held.signs)
-			}
+			sign()
 			switch one := <-logins; {
 			case c.stays && (one == nil || !one.Alive()):
 				t.Error("the login was cut")
