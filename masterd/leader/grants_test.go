@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -93,19 +94,19 @@ func TestFormerAuthorityEndsNotTooSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReign(t, formerLab(t))
 		r.world.up(members(1, 3)...)
-		renewed := false
+		var renewed atomic.Bool
 		r.meanwhile = func() {
 			for _, c := range []state.AuthoritiesChange{{Step: state.AuthoritiesPrepare, New: rootNamed("third")}, {Step: state.AuthoritiesSwitch}} {
 				if _, _, err := r.l.Change(t.Context(), state.KindAuthorities, c, state.Meta{Actor: "test"}); err != nil {
 					t.Error(err)
 				}
 			}
-			renewed = true
+			renewed.Store(true)
 		}
 		r.lead()
 		time.Sleep(30 * time.Second)
-		if !renewed || r.roots() != 3 {
-			t.Errorf("renewed %t, and the nodes trust %d certificates of the authority", renewed, r.roots())
+		if !renewed.Load() || r.roots() != 3 {
+			t.Errorf("renewed %t, and the nodes trust %d certificates of the authority", renewed.Load(), r.roots())
 		}
 	})
 }
