@@ -12,6 +12,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -58,6 +59,8 @@ type Signer struct {
 
 	mu   sync.Mutex
 	last mark
+
+	newest atomic.Pointer[cluster.Version] // of last; readers must not wait while mu is held for the disk
 }
 
 // New makes a signer that knows what was signed before, according to the store.
@@ -66,15 +69,13 @@ func New(cfg Config) (*Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Signer{cfg: cfg, last: last}, nil
+	s := &Signer{cfg: cfg, last: last}
+	s.newest.Store(&last.Version)
+	return s, nil
 }
 
 // Newest returns the newest map version that this voter signed.
-func (s *Signer) Newest() cluster.Version {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.last.Version
-}
+func (s *Signer) Newest() cluster.Version { return *s.newest.Load() }
 
 // Sign answers a request of the named peer. While the signing key is being
 // replaced it returns two signatures of a map. The first one is made with the key
@@ -226,6 +227,7 @@ func (s *Signer) remember(e state.ChainEntry) error {
 		return err
 	}
 	s.last = next
+	s.newest.Store(&next.Version)
 	return nil
 }
 
