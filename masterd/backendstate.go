@@ -44,7 +44,8 @@ func (m *candidate) known() (*state.State, error) {
 	if !m.node.Resumed() {
 		return nil, m.unsure("it has not learned since its start what was decided meanwhile")
 	}
-	if err := m.behind(m.following(m.newestMap())); err != nil {
+	at := m.newestMap() // once: a map that arrives after the state was read does not make that old
+	if err := m.behind(m.following(at), at); err != nil {
 		return nil, err
 	}
 	if time.Since(m.node.Heard()) > silence {
@@ -60,7 +61,7 @@ func (m *candidate) latest() (*state.State, error) {
 	if !m.node.Resumed() {
 		s = m.replayed()
 	}
-	return s, m.behind(s)
+	return s, m.behind(s, m.newestMap())
 }
 
 // newestMap is the newest map that this node has verified or signed.
@@ -113,10 +114,10 @@ func (m *candidate) lag(at cluster.Version) time.Duration {
 	return time.Until(m.memory.until)
 }
 
-// behind returns an error if a state is older than the newest map, or empty. Nobody may
+// behind returns an error if a state is older than the map at, or empty. Nobody may
 // see such a state.
-func (m *candidate) behind(s *state.State) error {
-	switch at := m.newestMap(); {
+func (m *candidate) behind(s *state.State, at cluster.Version) error {
+	switch {
 	case s == nil || !s.Founded():
 		return cluster.Errorf(cluster.CodeUnavailable, "this candidate has not received the cluster's state yet").WithHint("try again in a moment")
 	case at.Newer(s.Head().Version):
