@@ -31,16 +31,17 @@ GANETI = tools/install/fetch-ganeti-client.sh >/dev/null || true
 # ("ThreadSanitizer: CHECK failed").
 UNRACED := internal/recipients masterd/state masterd/roles candmap/gossip tests/chaos tests/scale tests/vcluster
 # These run clusters of real daemons, which are built without the race detector and mostly wait.
-REAL := tests/check tests/e2e tests/faults tests/firststeps tests/machines tests/packages tests/runbooks tests/services tests/statuspage tests/upgrade tools/devcluster tools/rolekey
+REAL := tests/ansible tests/check tests/e2e tests/faults tests/firststeps tests/machines tests/packages tests/runbooks tests/services tests/statuspage tests/upgrade tools/devcluster tools/rolekey
 # make test leaves out what runs clusters, real or in virtual time.
 CLUSTERS := internal/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster
 # It leaves out these slow tests, too; the list at the end of a run shows candidates. They do the
 # same very often, so test-all runs them without the race detector.
 SLOW := ^(TestRealSSHKeys|TestG7.*SurvivesItsMaster|TestTrust(NobodyAnswers|WithNothingLeft|RenewedCertificates)|TestG7.*MasterDiesAtAnyPoint|TestRollWaitsForNobody|TestG4RevocationFitsEveryState|TestImportedUsers|TestMinorityCannotMislead|TestG3NoForgeryIsAccepted)$$
 SLOWIN := ./candmap ./masterd/jobs ./noded ./sshkeys ./tools/cli
-# Function of such lists: the packages, or with -v all others. tests/systems is for test-systems alone.
+# Function of such lists: the packages, or with -v all others. tests/systems and tests/kubernetes have
+# targets of their own.
 unexport ROLEKEY_SYSTEMS
-packages = $(shell $(GO) list ./... | grep -v /tests/systems | grep $(2) $(1:%=-e /%$$))
+packages = $(shell $(GO) list ./... | grep -v -e /tests/systems -e /tests/kubernetes | grep $(2) $(1:%=-e /%$$))
 TESTS ?= $(call packages,$(CLUSTERS),-v)
 # What make test runs with a cluster: one is founded, nodes join and change their
 # roles, and those without a role try every way in.
@@ -98,6 +99,13 @@ test-all: build .cache/bin/testsum ## Run all tests, most with the race detector
 	$(NICE) $(PLAIN) -run '$(SLOW)' $(SLOWIN) || true; $(NICE) $(PLAIN) $(call packages,$(filter-out tests/vcluster,$(UNRACED)))) \
 	<($(LAST) -run '$(HALF)' ./tests/vcluster) <($(LAST) -skip '$(HALF)' ./tests/vcluster)
 
+# It runs alone: beside other tests, its clusters would take many times as long.
+.PHONY: test-kubernetes
+test-kubernetes: .cache/bin/testsum ## As root, follow docs/kubernetes.rst with real etcd and Kubernetes; CI does.
+	@[ "$$(id -u)" = 0 ] || { echo "only root can start the machines"; exit 1; }
+	@$(MAKE) -s deb
+	$(PLAIN) ./tests/kubernetes | tee >(sed -un 's/.*: figure: \(.*\)\\n".*/\1/p' >&2) | .cache/bin/testsum
+
 # Each program that test-systems needs, with Debian's package.
 SYSTEM_TOOLS := mmdebstrap:mmdebstrap systemd-nspawn:systemd-container ip:iproute2 nsenter:util-linux ssh:openssh-client \
 	rst2man:python3-docutils qemu-system-x86_64:qemu-system-x86 swtpm:swtpm mke2fs:e2fsprogs
@@ -107,7 +115,7 @@ SYSTEMS = ROLEKEY_SYSTEMS=1 $(PLAIN) -timeout 3h -p 1
 test-systems: .cache/bin/testsum ## As root, run the tests on older, upgraded and emulated systems, which CI leaves out.
 	@$(SSHD); { \
 	[ "$$(id -u)" = 0 ] || { echo "only root can start the systems"; exit 1; }; \
-	tools/install/need.sh $(SYSTEM_TOOLS); "$(MAKE_COMMAND)" -s deb; .cache/bin/testsum \
+	tools/install/need.sh $(SYSTEM_TOOLS); "$(MAKE_COMMAND)" -s deb deb-client; .cache/bin/testsum \
 	<($(SYSTEMS) -run /debian11 ./tests/firststeps ./tests/packages || true; $(SYSTEMS) ./tests/systems/...); \
 	} | tools/install/noskips.sh
 
@@ -124,11 +132,11 @@ e2e: build .cache/bin/testsum ## Run the end-to-end tests alone.
 	@$(GANETI); $(SSHD); set -x; $(GO) test -json -buildvcs=false -count=1 -timeout 25m $(TESTFLAGS) $(filter rolekey/tests/%,$(call packages,none,-v)) | .cache/bin/testsum
 
 .PHONY: bench
-bench: build ## Measure how fast roles spread, and what the gate costs.
-	@$(SSHD); $(GO) run -buildvcs=false ./tests/bench
+bench: build ## Measure how fast roles spread, and what the gate costs; PARTS=removal,roles selects parts.
+	@$(SSHD); $(GO) run -buildvcs=false ./tests/bench -only '$(PARTS)'
 
 SIZES ?= 100 200 1000 2000 4000
-RUNNERS := TestVirtual TestMachines
+RUNNERS := TestVirtual TestMachines TestRemovalsVirtual TestRemovalsMachines
 # A wrong value for one of the next three targets ends make before it builds anything.
 ifneq ($(filter chaos scale soak,$(MAKECMDGOALS)),)
 nodigits = $(subst 0,,$(subst 1,,$(subst 2,,$(subst 3,,$(subst 4,,$(subst 5,,$(subst 6,,$(subst 7,,$(subst 8,,$(subst 9,,$1))))))))))
@@ -137,11 +145,15 @@ $(call number,SECONDS,$(SECONDS))$(call number,SEED,$(SEED))$(foreach size,$(SIZ
 $(if $(filter-out $(RUNNERS),$(ONLY))$(word 2,$(ONLY)),$(error ONLY=$(ONLY): want one of $(RUNNERS)))
 endif
 
-# Without ONLY, each runner runs for half the time.
+# Without ONLY, each runner runs for a quarter of the time.
 .PHONY: chaos
 chaos: build ## Run random commands and faults for SECONDS, or those of one SEED.
-	@$(SSHD); export ROLEKEY_CHAOS_SECONDS=$$(($(or $(SECONDS),600)$(if $(ONLY),,/2))) ROLEKEY_CHAOS_SEED=$(SEED); \
-	$(GO) test -buildvcs=false -count=1 -timeout 0 -v -run '$(or $(ONLY),.)' ./tests/chaos
+	@$(SSHD); export ROLEKEY_CHAOS_SECONDS=$$(($(or $(SECONDS),600)$(if $(ONLY),,/6))) ROLEKEY_CHAOS_SEED=$(SEED); \
+	$(GO) test -buildvcs=false -count=1 -timeout 0 -v -run '$(or $(ONLY),^Test(Removals|Scopes)?(Virtual|Machines))' ./tests/chaos
+
+.PHONY: chaos-release
+chaos-release: ## As root, check that the judge of make chaos catches the known faults of release 0.2.0.
+	@$(SSHD); ROLEKEY_CHAOS_RELEASE=0.2.0 $(GO) test -buildvcs=false -count=1 -timeout 30m -v -run TestReleaseIsCaught ./tests/chaos
 
 .PHONY: scale
 scale: ## Measure clusters of SIZES in virtual time, and draw the curves of docs/scale.rst.
@@ -205,7 +217,9 @@ stage: build
 	install -m 644 $(DAEMONS:%=tools/install/%.toml) "$(STAGE)$(SYSCONFDIR)/rolekey/"
 	install -D -m 644 tools/install/rolekey.cil "$(STAGE)$(PREFIX)/share/selinux/packages/rolekey.cil"
 	install -m 644 tools/install/logrotate.conf "$(STAGE)$(SYSCONFDIR)/logrotate.d/rolekey"
-	install -m 644 README.rst CHANGELOG.rst LICENSE docs/*.rst docs/openapi.yaml $(EXAMPLES) "$(STAGE)$(DOCDIR)/"
+	install -m 644 *.rst LICENSE docs/* $(EXAMPLES) "$(STAGE)$(DOCDIR)/"
+	sed -i -E 's,(<|image:: )(\.\./|docs/),\1,g; s,`([^`<]+) <tests/README.rst>`__,\1 (in the source: tests/README.rst),g' "$(STAGE)$(DOCDIR)"/*.rst
+	cd tools/ansible && find rolekey -type f -exec install -D -m 644 {} "$(abspath $(STAGE))$(PREFIX)/share/ansible/roles/{}" \;
 	tools/install/manpages.sh man "$(STAGE)$(PREFIX)/share/man" "$(STAGE)$(DOCDIR)/man"
 	tools/install/completions.sh bin "$(STAGE)$(PREFIX)/share" rolekey $(COMMANDS)
 
@@ -215,13 +229,15 @@ install: stage ## Install below DESTDIR; PREFIX is /usr. Files of other programs
 	@rm -rf $(STAGE)
 
 # The stage is made with programs for this machine, because they print their completions.
-.PHONY: deb rpm
+.PHONY: deb rpm deb-client rpm-client
 deb: $(NFPM) ## Build the Debian package in bin/packages, for GOARCH.
 rpm: $(NFPM) ## Build the RPM package there.
-deb rpm:
+deb-client: $(NFPM) ## Build the Debian package for workstations there.
+rpm-client: $(NFPM) ## Build the RPM package for workstations there.
+deb rpm deb-client rpm-client:
 	@$(MAKE) -s stage STAGE=bin/packages/stage GOARCH= PREFIX=/usr SYSCONFDIR=/etc UNITDIR=/usr/lib/systemd/system DOCDIR=/usr/share/doc/rolekey >&2
 	@$(BUILD) -ldflags '$(LDFLAGS)' -o bin/packages/stage/usr/sbin/rolekey ./tools/rolekey
-	@tools/install/package/build.sh $@ bin/packages/stage "$$($(GO) env GOARCH)" $(NFPM)
+	@tools/install/package/build.sh rolekey$(findstring -client,$@) $(@:-client=) bin/packages/stage "$$($(GO) env GOARCH)" $(NFPM)
 
 .PHONY: uninstall
 uninstall: ## Remove what make install installed; configuration, keys and logs stay.
@@ -233,4 +249,4 @@ clean: ## Remove what was built and fetched.
 
 .PHONY: help
 help: ## Show this list.
-	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 12
+	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 17

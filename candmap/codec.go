@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -17,7 +16,7 @@ const timeLayout = "2006-01-02T15:04:05.000Z"
 
 // maxMapItems bounds the values in a map's JSON, so that an array of empty
 // values cannot make the decoder allocate many times the payload.
-const maxMapItems = 32 + 3*MaxRecoveryKeys + MaxCandidates*(48+MaxAddresses+MaxFrom) + MaxPeople*(16+3*MaxPersonKeys+MaxFrom)
+const maxMapItems = 48 + 3*MaxRecoveryKeys + MaxCandidates*(48+MaxAddresses+MaxFrom) + MaxAllPeople*(16+8*MaxPersonKeys+MaxFrom)
 
 const maxBeaconItems = 16
 
@@ -67,44 +66,11 @@ type wireMap struct {
 	People             []wirePerson `json:"people,omitzero"`
 
 	FailoverBy cluster.FailoverBy `json:"failover_by,omitzero"`
-}
 
-// wirePerson is Person in the form that is encoded.
-type wirePerson struct {
-	Name  string           `json:"name"`
-	Until *stamp           `json:"until"`
-	SSH   []cluster.SSHKey `json:"ssh"`
-	From  []netip.Prefix   `json:"from"`
-}
-
-func wirePeople(people []Person) []wirePerson {
-	if people == nil {
-		return nil
-	}
-	out := make([]wirePerson, 0, len(people))
-	for _, p := range people {
-		w := wirePerson{Name: p.Name, SSH: notNil(p.SSH), From: notNil(p.From)}
-		if !p.Until.IsZero() {
-			w.Until = new(stamp(p.Until))
-		}
-		out = append(out, w)
-	}
-	return out
-}
-
-func readPeople(wire []wirePerson) []Person {
-	if wire == nil {
-		return nil
-	}
-	out := make([]Person, 0, len(wire))
-	for _, w := range wire {
-		p := Person{Name: w.Name, SSH: w.SSH, From: w.From}
-		if w.Until != nil {
-			p.Until = time.Time(*w.Until)
-		}
-		out = append(out, p)
-	}
-	return out
+	MinRSABits   int                `json:"min_rsa_bits,omitzero"`
+	ScopeNodes   []byte             `json:"scope_nodes,omitempty"`
+	Scopes       []NodeSet          `json:"scopes,omitempty"`
+	ScopedPeople []wireScopedPerson `json:"scoped_people,omitempty"`
 }
 
 // Encode checks the map and returns its canonical JSON, the bytes to sign.
@@ -115,7 +81,8 @@ func (m *Map) Encode() ([]byte, error) {
 	w := wireMap{
 		m.Cluster, m.Epoch, m.Version, m.Previous, stamp(m.Issued), m.LeaseSeconds, m.SSHLeaseSeconds,
 		m.Policy, m.SSHReach, m.Master, slices.Clone(notNil(m.Candidates)), m.Roster, m.Recovery,
-		m.PeopleLeaseSeconds, wirePeople(m.People), m.FailoverBy,
+		m.PeopleLeaseSeconds, convertList(m.People, encodePerson), m.FailoverBy,
+		m.MinRSABits, joinNodeIDs(m.ScopeNodes), convertList(m.Scopes, notNil), convertList(m.ScopedPeople, encodeScopedPerson),
 	}
 	for i := range w.Candidates {
 		c := &w.Candidates[i]
@@ -134,7 +101,8 @@ func DecodeMap(payload []byte) (*Map, error) {
 		m = &Map{
 			w.Cluster, w.Epoch, w.Version, w.Previous, time.Time(w.Issued), w.LeaseSeconds, w.SSHLeaseSeconds,
 			w.Policy, w.SSHReach, w.Master, w.Candidates, w.Roster, w.Recovery,
-			w.PeopleLeaseSeconds, readPeople(w.People), w.FailoverBy,
+			w.PeopleLeaseSeconds, convertList(w.People, decodePerson), w.FailoverBy,
+			w.MinRSABits, splitNodeIDs(w.ScopeNodes), w.Scopes, convertList(w.ScopedPeople, decodeScopedPerson),
 		}
 		return m.Encode()
 	})

@@ -93,7 +93,7 @@ func TestDecodeMapIsStrict(t *testing.T) {
 	}
 	for name, in := range map[string]string{
 		"too large":        good + strings.Repeat(" ", candmap.MaxMapPayload),
-		"very many values": change(`"candidates":[`, `"candidates":[`+strings.Repeat("{},", 20_000)),
+		"very many values": change(`"candidates":[`, `"candidates":[`+strings.Repeat("{},", 40_000)),
 	} {
 		if _, err := candmap.DecodeMap([]byte(in)); cluster.CodeOf(err) != cluster.CodeTooLarge {
 			t.Errorf("%s: %v, want too_large", name, err)

@@ -56,7 +56,7 @@ func (k *Keeper) settled(ctx context.Context) Ack {
 	for {
 		k.settle(ctx, false)
 		a := k.ack()
-		if !slices.Contains(a.Problems, unfinished) || ctx.Err() != nil {
+		if !slices.Contains(a.Problems, Unfinished) || ctx.Err() != nil {
 			return a
 		}
 	}

@@ -30,6 +30,19 @@ func (k *Keeper) Since(from cluster.Version) []Envelope {
 	return append(page, view.Map.Envelope)
 }
 
+// FindMap returns the current map or an earlier one that this node keeps, by the hash of its payload.
+func (k *Keeper) FindMap(hash cluster.Digest) (Envelope, bool) {
+	if m := k.View().Map; m != nil && m.Hash == hash {
+		return m.Envelope, true
+	}
+	for _, l := range k.chain.snapshot() {
+		if l.Hash == hash {
+			return k.chain.read(l)
+		}
+	}
+	return Envelope{}, false
+}
+
 // Chain returns the newest maps before the current one that changed the authority, oldest
 // first, for Fill. One answer is enough: a node that missed more changes has lost its
 // trust long before.

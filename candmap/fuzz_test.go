@@ -26,7 +26,7 @@ func FuzzParseEnvelope(f *testing.F) {
 func FuzzDecodeMap(f *testing.F) {
 	m := ct.Map(1, 2, 3)
 	ct.SetRecovery(m, 1, 8, 9)
-	for _, m := range []*candmap.Map{m, ct.Map(1), ct.Next(m)} {
+	for _, m := range []*candmap.Map{m, ct.Map(1), ct.Next(m), makeScopedMap()} {
 		f.Add(ct.Seal(m).Payload)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -36,6 +36,14 @@ func FuzzDecodeMap(f *testing.F) {
 		}
 		if again, err := m.Encode(); err != nil || !bytes.Equal(again, b) {
 			t.Errorf("%q encodes as %q, %v", b, again, err)
+		}
+		if candmap.TypeOfMap(b) != m.Type() {
+			t.Errorf("%q is of type %s", b, m.Type())
+		}
+		for _, c := range m.Candidates {
+			if len(m.ListPeopleOn(c.UUID)) != len(m.People) {
+				t.Errorf("%q admits a scoped person to a candidate", b)
+			}
 		}
 	})
 }

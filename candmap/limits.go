@@ -17,7 +17,9 @@ const (
 	MaxAddresses     = 8
 	MaxFrom          = 16
 	MaxSSHBlob       = 2048 // bytes of one public key blob
-	MaxPeople        = 64
+	MaxPeople        = 64   // in formats 2 and 3
+	MaxAllPeople     = 256  // in format 4, with the scoped ones
+	MaxScopeNodes    = 4096
 	MaxPersonKeys    = 8
 	MaxPersonName    = 64
 	MaxRecoveryKeys  = 16

@@ -11,11 +11,13 @@ import (
 )
 
 // The payloadTypes of a candidate map: format 1; format 2, which lists people as well;
-// and format 3, which also says who may move the master role. See Map.Type.
+// format 3, which also says who may move the master role; and format 4, which adds scopes and
+// options of keys. See Map.Type.
 const (
 	MapType  = "application/vnd.rolekey.map.v1+json"
 	MapType2 = "application/vnd.rolekey.map.v2+json"
 	MapType3 = "application/vnd.rolekey.map.v3+json"
+	MapType4 = "application/vnd.rolekey.map.v4+json"
 )
 
 // Map is one version of the candidate map: the nodes that may act. The fields are in the
@@ -39,6 +41,13 @@ type Map struct {
 	People             []Person `json:"people,omitzero"` // by name; nil: format 1
 	// FailoverBy is empty below format 3. Then every voter may take the master role.
 	FailoverBy cluster.FailoverBy `json:"failover_by,omitzero"`
+	// MinRSABits is the least size of people's RSA keys. It is zero below format 4, which means
+	// cluster.DefaultMinRSABits. Only format 4 has the members that follow.
+	MinRSABits int `json:"min_rsa_bits,omitzero"`
+	// ScopeNodes are the sorted nodes that are, or have been, in a scope.
+	ScopeNodes   []cluster.NodeID `json:"scope_nodes,omitempty"`
+	Scopes       []NodeSet        `json:"scopes,omitempty"`
+	ScopedPeople []ScopedPerson   `json:"scoped_people,omitempty"` // by name
 }
 
 // Candidate is one node that may act, sorted by UUID in the map.
@@ -62,13 +71,14 @@ type Recovery struct {
 	Keys      []SigningKey `json:"keys"`
 }
 
-// Person is an administrator who logs in to every node as root, sorted by name in
-// the map.
+// Person is an administrator who logs in as root: to every node, or as a ScopedPerson to some.
 type Person struct {
 	Name  string           `json:"name"`
 	Until time.Time        `json:"until"` // when the access ends; zero: it does not end by itself
 	SSH   []cluster.SSHKey `json:"ssh"`   // 1..MaxPersonKeys
 	From  []netip.Prefix   `json:"from"`  // where the keys may come from; none: anywhere
+	// Options are those of the keys that are security keys. Only format 4 has any.
+	Options cluster.OptionsByKey `json:"options,omitempty"`
 }
 
 // SigningKey is an Ed25519 public key (RFC 8032), base64 in JSON.
@@ -89,7 +99,7 @@ func (m *Map) SSHLease() time.Duration { return time.Duration(m.SSHLeaseSeconds)
 // ManagesSSH reports whether the cluster manages SSH. Then the map has a key of at least
 // one candidate or person.
 func (m *Map) ManagesSSH() bool {
-	return len(m.People) > 0 || slices.ContainsFunc(m.Candidates, func(c Candidate) bool { return len(c.SSH) > 0 })
+	return len(m.People)+len(m.ScopedPeople) > 0 || slices.ContainsFunc(m.Candidates, func(c Candidate) bool { return len(c.SSH) > 0 })
 }
 
 // PeopleLease returns how far ahead the expiry-time of people's keys is set.
@@ -98,6 +108,8 @@ func (m *Map) PeopleLease() time.Duration { return time.Duration(m.PeopleLeaseSe
 // Type returns the payloadType of the map.
 func (m *Map) Type() string {
 	switch {
+	case m.MinRSABits != 0:
+		return MapType4
 	case m.FailoverBy != "":
 		return MapType3
 	case m.People != nil:
@@ -110,6 +122,8 @@ func (m *Map) Type() string {
 func TypeOfMap(payload []byte) string {
 	// No text in a map has a quotation mark, so these are the members themselves.
 	switch {
+	case bytes.Contains(payload, []byte(`,"min_rsa_bits":`)):
+		return MapType4
 	case bytes.Contains(payload, []byte(`,"failover_by":"`)):
 		return MapType3
 	case bytes.Contains(payload, []byte(`,"people":[`)):
@@ -120,5 +134,5 @@ func TypeOfMap(payload []byte) string {
 
 // IsMapType reports whether documents of this payloadType are candidate maps.
 func IsMapType(payloadType string) bool {
-	return payloadType == MapType || payloadType == MapType2 || payloadType == MapType3
+	return payloadType == MapType || payloadType == MapType2 || payloadType == MapType3 || payloadType == MapType4
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+
+	"rolekey/cluster"
 )
 
 // personTypes are the key types with which people may log in: those of nodes, and
@@ -41,8 +43,9 @@ func (m *Map) validatePeople() error {
 	if d := m.PeopleLease(); d < MinPeopleLease || d > MaxPeopleLease {
 		return bad("people lease of %s, want %s to %s", d, MinPeopleLease, MaxPeopleLease)
 	}
-	if len(m.People) > MaxPeople {
-		return bad("%d people, the limit is %d", len(m.People), MaxPeople)
+	all := m.ListAllPeople()
+	if len(all) > MaxAllPeople {
+		return bad("%d people, the limit is %d", len(all), MaxAllPeople)
 	}
 	keys := newSeen()
 	for i := range m.Candidates {
@@ -50,12 +53,12 @@ func (m *Map) validatePeople() error {
 			keys.add("ssh", string(k.Blob))
 		}
 	}
-	for i := range m.People {
-		if i > 0 && m.People[i-1].Name >= m.People[i].Name {
+	for i, p := range all {
+		if i > 0 && i != len(m.People) && all[i-1].Name >= p.Name || !keys.add("person", p.Name) {
 			return bad("people are not sorted by name, each once")
 		}
-		if err := m.People[i].validate(keys); err != nil {
-			return wrapCode("person "+m.People[i].Name, err)
+		if err := p.validate(keys); err != nil {
+			return wrapCode("person "+p.Name, err)
 		}
 	}
 	return nil
@@ -85,6 +88,12 @@ func (p *Person) validate(keys seen) error {
 		if !keys.add("ssh", string(k.Blob)) {
 			return bad("an SSH key is listed twice")
 		}
+		if !k.IsSecurityKey() && p.Options.Find(k) != (cluster.KeyOptions{}) {
+			return bad("a key of type %s has the options of a security key", k.Type)
+		}
+	}
+	if len(p.Options.Select(p.SSH)) != len(p.Options) {
+		return bad("options that are empty, or of a key that is not listed")
 	}
 	return validFrom(p.From)
 }

@@ -10,9 +10,9 @@ import (
 	"rolekey/cluster"
 )
 
-// unfinished is the problem in an acknowledgement that was sent before the view was
+// Unfinished is the problem in an acknowledgement that was sent before the view was
 // applied.
-const unfinished = "apply: not finished yet"
+const Unfinished = "apply: not finished yet"
 
 // done records which parts of the view have reached the files. Whatever differs from the
 // view in force is still to be done, so nothing else must be remembered when an effect
@@ -172,7 +172,7 @@ func (k *Keeper) ack() Ack {
 		a.Problems = append(a.Problems, what+": "+problem)
 	}
 	if d.applied != v && d.problems["apply"] == "" {
-		a.Problems = append(a.Problems, unfinished)
+		a.Problems = append(a.Problems, Unfinished)
 	}
 	slices.Sort(a.Problems)
 	return a

@@ -46,6 +46,9 @@ func (m *Map) validate() error {
 	if err := m.validateShared(); err != nil {
 		return err
 	}
+	if err := m.validateFormat4(); err != nil {
+		return err
+	}
 	if err := m.validatePeople(); err != nil {
 		return err
 	}

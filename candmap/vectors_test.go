@@ -8,6 +8,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,6 +31,8 @@ type vectors struct {
 	Beacon  []verifyVector `json:"beacon"`
 	Roster  rosterVector   `json:"roster"`
 	Roster2 rosterVector   `json:"roster2"` // format 2
+	// Roster2Full has format 2 with every optional member.
+	Roster2Full rosterVector `json:"roster2_full"`
 }
 
 type keyVector struct {
@@ -84,7 +87,21 @@ func makeVectors(t *testing.T) vectors {
 		v.Keys = append(v.Keys, keyVector{hex.EncodeToString(k.Seed()), hex.EncodeToString(ct.Public(n)), candmap.KeyIDOf(ct.Public(n).Public())})
 	}
 	v.Roster, v.Roster2 = makeRosterVector(t, ct.Roster(1, 2, 3)), makeRosterVector(t, settled(t, 1, 2, 3))
+	v.Roster2Full = makeRosterVector(t, makeFullRoster(t))
 	return v
+}
+
+func makeFullRoster(t *testing.T) *candmap.Roster {
+	nodes := slices.Clone(ct.Roster(1, 2, 3).Nodes())
+	nodes[0].Grants = cluster.Digest{3}
+	r, err := candmap.NewRoster(nodes, &candmap.Settings{
+		Name: "lab.test", Address: &someAddress, SSH: new(cluster.DefaultSSHSettings), CA: [][]byte{{1}}, Gossip: []cluster.Digest{{1}},
+		Access: make([]byte, candmap.MarkSize), Lock: &candmap.Lock{On: true, Generation: 1}, Grants: cluster.Digest{2},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
 }
 
 func makeRosterVector(t *testing.T, r *candmap.Roster) rosterVector {
@@ -135,7 +152,7 @@ func mapVectors(t *testing.T) []docVector {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []docVector{
+	return append(listFormat4Vectors(t), []docVector{
 		doc("format 3: only the master hands over", string(three), "ok"),
 		doc("format 3: anybody hands over", strings.Replace(string(three), `"failover_by":"master"`, `"failover_by":"all"`, 1), "bad_format"),
 		doc("format 2: one person", string(two), "ok"),
@@ -157,7 +174,7 @@ func mapVectors(t *testing.T) []docVector {
 		change("version 2 without previous", `"version":1`, `"version":2`),
 		doc("trailing byte", good+"\n", "bad_format"),
 		doc("nothing", "", "bad_format"),
-	}
+	}...)
 }
 
 func beaconVectors(t *testing.T) []docVector {
@@ -329,6 +346,7 @@ func TestVectors(t *testing.T) {
 	}
 	v.Roster.check(t)
 	v.Roster2.check(t)
+	v.Roster2Full.check(t)
 }
 
 func (c verifyVector) parse(t *testing.T) (*candmap.Verified, candmap.Envelope) {

@@ -20,5 +20,6 @@ package cluster
 //	6  who may move the master role, in the map; voters follow only a leader that
 //	   a majority supports
 //	7  comments of people's SSH keys; files that are granted without templates;
-//	   numbers for the daily lists of revoked certificates
+//	   numbers for the daily lists of revoked certificates; records of
+//	   revocations; restarts, rotations, subjects and people in grants
 const FeatureLevel = 7

@@ -17,10 +17,12 @@ const (
 type SSHReach string
 
 // The reaches. With ReachCandidates the key of every candidate opens all nodes, as
-// in Ganeti. With ReachMaster only the current master's key does.
+// in Ganeti. With ReachMaster only the current master's key does. With ReachNone no node
+// has SSH access to another, and root's ssh client is left alone.
 const (
 	ReachCandidates SSHReach = "candidates"
 	ReachMaster     SSHReach = "master"
+	ReachNone       SSHReach = "none"
 )
 
 // FailoverBy says who may move the master role while the master works.
@@ -43,10 +45,10 @@ func ParsePolicy(s string) (Policy, error) {
 
 // ParseSSHReach reads a reach.
 func ParseSSHReach(s string) (SSHReach, error) {
-	if r := SSHReach(s); r == ReachCandidates || r == ReachMaster {
+	if r := SSHReach(s); r == ReachCandidates || r == ReachMaster || r == ReachNone {
 		return r, nil
 	}
-	return "", fmt.Errorf("parse ssh reach %q: want candidates or master", clip(s))
+	return "", fmt.Errorf("parse ssh reach %q: want candidates, master or none", clip(s))
 }
 
 // ParseFailoverBy reads who may move the master role.

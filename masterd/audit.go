@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 )
@@ -35,4 +36,12 @@ func (d *Daemon) heldVersion() cluster.Version {
 		return s.Keeper.View().At()
 	}
 	return cluster.Version{}
+}
+
+// heldMap returns the map that noded has verified, or nil.
+func (d *Daemon) heldMap() *candmap.Verified {
+	if s := d.noded.Node(); s != nil {
+		return s.Keeper.View().Map
+	}
+	return nil
 }

@@ -69,17 +69,6 @@ func (d *Daemon) Change(ctx context.Context, kind string, body any, actor, reque
 	return err
 }
 
-// DrainQueue implements rapi.Backend. It commits at once instead of submitting a job,
-// because a drained queue takes no jobs. Jobs of the cluster itself still run.
-func (d *Daemon) DrainQueue(ctx context.Context, drained bool, actor, request string) error {
-	m, err := d.running()
-	if err != nil {
-		return err
-	}
-	_, err = m.Change(ctx, state.KindClusterChange, state.ClusterChange{QueueDrained: &drained}, actor, request)
-	return err
-}
-
 // Cancel implements rapi.Backend.
 func (d *Daemon) Cancel(ctx context.Context, id int64, actor, request string) error {
 	m, err := d.running()

@@ -4,11 +4,15 @@ import (
 	"context"
 
 	"rolekey/cluster"
+	"rolekey/internal/grants"
 	"rolekey/masterd/rapi"
 	"rolekey/rpc"
 )
 
-var _ rapi.GrantsReporter = (*Daemon)(nil)
+var (
+	_ rapi.GrantsReporter = (*Daemon)(nil)
+	_ rapi.RotationLister = (*Daemon)(nil)
+)
 
 // GrantsReport implements rapi.GrantsReporter. The node answers at once.
 func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error) {
@@ -19,4 +23,13 @@ func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.Gra
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	return calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{})
+}
+
+// RefreshRotations implements rapi.RotationLister.
+func (d *Daemon) RefreshRotations(ctx context.Context) ([]grants.Rotation, error) {
+	l, err := d.findLeader()
+	if err != nil {
+		return nil, err
+	}
+	return l.RefreshRotations(ctx), nil
 }

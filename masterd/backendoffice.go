@@ -8,7 +8,6 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/jobs"
 	"rolekey/masterd/state"
 )
 
@@ -41,9 +40,8 @@ func (d *Daemon) Submit(ctx context.Context, ops []json.RawMessage, summary []st
 	if err != nil {
 		return 0, err
 	}
-	if m.node.State().QueueDrained && !jobs.PassesDrain(ops) {
-		return 0, cluster.Errorf(cluster.CodeQueueDrained, "Job queue is drained, cannot submit").
-			WithHint("gnt-cluster queue undrain makes it take jobs again")
+	if err := m.checkQueue(ops, actor); err != nil {
+		return 0, err
 	}
 	key := requestKey(actor, request)
 	end, err := d.submits.begin(ctx, key)

@@ -6,6 +6,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/required"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -13,6 +15,8 @@ import (
 
 // calls implements leader.Nodes: it calls the daemons of nodes by RPC, as this candidate.
 type calls struct{ *candidate }
+
+var _ required.ByLeader = calls{}
 
 // PutMap implements Nodes.
 func (c calls) PutMap(ctx context.Context, node cluster.NodeID, d rpc.MapDelivery) (rpc.MapAck, error) {
@@ -179,6 +183,13 @@ func (c calls) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.Gran
 	return reply, err
 }
 
+// FetchAccess asks a node for the ways into root's account that the map does not control.
+func (c calls) FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error) {
+	var reply rpc.AccessReport
+	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, "", nil, &reply)
+	return reply, err
+}
+
 // RootKeys asks a node for the keys that open root's account without the map.
 func (c calls) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {
 	var reply rpc.RootKeysReply
@@ -222,7 +233,7 @@ func (m *candidate) Change(ctx context.Context, kind string, body any, actor, re
 
 // Added implements keyserver.Master.
 func (m *candidate) Added(ctx context.Context, name cluster.Name, request string) error {
-	op, err := opcode.New(opcode.NodeAdd, string(name), opcode.Node{Name: string(name)})
+	op, err := ops.NodeAdd.Encode(ops.NodeRequest{Node: string(name)}, opcode.Options{})
 	if err != nil {
 		return err
 	}

@@ -37,6 +37,7 @@ type candidate struct {
 	keys   *keyserver.Server
 	log    *zap.Logger
 	office office
+	drain  rootDrain
 
 	lockedVoters atomic.Pointer[[]string]       // names; see findLocked
 	replicated   atomic.Pointer[consensus.Node] // node, once it is open

@@ -22,11 +22,7 @@ func (d *Daemon) evictions(ctx context.Context, _ *struct{}) (any, error) {
 		}
 	}
 	slices.SortFunc(reply.Voters, func(a, b rpc.VoterEvictions) int { return state.CompareID(a.Node, b.Node) })
-	var all task.Fanout
-	for i := range reply.Voters {
-		all.Go(func() { m.askEvictions(ctx, &reply.Voters[i]) })
-	}
-	all.Wait()
+	task.ForEach(reply.Voters, task.Unlimited, func(i int, _ rpc.VoterEvictions) { m.askEvictions(ctx, &reply.Voters[i]) })
 	return reply, nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
+	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -59,7 +60,7 @@ func (d *Daemon) moveMaster(ctx context.Context, to string) (rpc.FailoverReply, 
 	m.log.Info("master failover", zap.String("to", string(f.reply.Master)), zap.String("from", string(f.reply.Previous)),
 		zap.Stringer("version", f.reply.Version), zap.Strings("steps", f.reply.Steps), zap.Duration("took", time.Since(began)), zap.Error(err))
 	d.audit.Write(audit.Event{
-		Act: audit.Failover, Caller: audit.CallerOf(ctx), Target: string(f.reply.Master),
+		Act: ops.MasterFailover.Act, Caller: audit.CallerOf(ctx), Target: string(f.reply.Master),
 		Before: audit.Values{"master": string(f.reply.Previous)}, Version: f.reply.Version,
 	}.Of(err))
 	if errors.Is(err, context.DeadlineExceeded) && cluster.CodeOf(err) == cluster.CodeInternal {
@@ -207,7 +208,7 @@ func (f *failover) awaitOffice(ctx context.Context) error {
 		return false, nil
 	})
 	if err == nil {
-		f.did("elected, and in office")
+		f.did("elected, and working as master")
 	}
 	return err
 }

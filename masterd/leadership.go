@@ -71,7 +71,7 @@ func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 			<-done
 			return
 		case err := <-done:
-			m.log.Warn("leading has ended", zap.Error(err))
+			m.log.Warn("this node no longer leads", zap.Error(err))
 			if ctx.Err() != nil || !m.node.Leads() {
 				return
 			}
@@ -88,7 +88,7 @@ func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 // lead starts the leader's work. The caller must wait for its end, which the channel tells.
 func (m *candidate) lead(term context.Context) <-chan error {
 	l := leader.New(leader.Config{
-		Raft: m.node, Self: m.self.UUID, Keeper: m.keeper, Nodes: calls{m}, Own: ownCert{m}, Evicted: m.d.noded.Evicts,
+		Raft: m.node, Self: m.self.UUID, Keeper: m.keeper, Nodes: calls{m}, Access: calls{m}, Own: ownCert{m}, Evicted: m.d.noded.Evicts,
 		Now: m.d.cfg.Now, Audit: m.d.audit, Log: m.log.Named("leader"),
 	})
 	m.office.enter(l)

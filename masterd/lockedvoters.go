@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"rolekey/candmap"
@@ -18,27 +17,29 @@ const lockedLimit = 2 * time.Second
 
 // findLocked asks the voters whether they wait for somebody to unlock them. It asks only if
 // they have no leader. Their noded answers, since a locked masterd has no key to serve with.
-func (m *candidate) findLocked(ctx context.Context) (names []string) {
+func (m *candidate) findLocked(ctx context.Context) []string {
+	if m.settling() {
+		return nil
+	}
+	return m.askLocked(ctx)
+}
+
+// askLocked returns the names of the other voters that are locked.
+func (m *candidate) askLocked(ctx context.Context) (names []string) {
 	held := m.keeper.View().Map
-	if held == nil || m.settling() {
+	if held == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lockedLimit)
 	defer cancel()
-	var mu sync.Mutex
-	var all task.Fanout
-	for _, c := range held.Candidates {
-		if c.Voter && c.UUID != m.self.UUID {
-			all.Go(func() {
-				if m.isLocked(ctx, &c) {
-					mu.Lock()
-					defer mu.Unlock()
-					names = append(names, string(c.Name))
-				}
-			})
+	locked := task.Map(held.Candidates, task.Unlimited, func(c candmap.Candidate) bool {
+		return c.Voter && c.UUID != m.self.UUID && m.isLocked(ctx, &c)
+	})
+	for i, c := range held.Candidates {
+		if locked[i] {
+			names = append(names, string(c.Name))
 		}
 	}
-	all.Wait()
 	slices.Sort(names)
 	return names
 }

@@ -91,7 +91,7 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	g := task.New(ctx)
 	g.Go("monitor", watched.Run)
 	g.Go("socket", func(ctx context.Context) error {
-		return rpc.ServeLocal(ctx, l, d.localRoutes())
+		return rpc.ServeLocal(ctx, l, rpc.NamePerson(d.localRoutes(), d.heldMap))
 	})
 	g.Go("role", d.follow)
 	g.Go("tpm", d.tpm.Run)

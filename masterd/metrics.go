@@ -1,6 +1,7 @@
 package masterd
 
 import (
+	"net/http"
 	"time"
 
 	"rolekey/cluster"
@@ -18,7 +19,7 @@ var (
 	metricLocked    = monitor.Gauge("rolekey_locked", "Whether this candidate waits for somebody to unlock its keys.")
 	metricEnrolled  = monitor.Gauge("rolekey_tpm_enrolled", "Whether this candidate is meant to unlock itself with its TPM.")
 	metricStale     = monitor.Gauge("rolekey_tpm_stale", "Whether this candidate is enrolled, but its TPM would not unlock it.")
-	metricMaster    = monitor.Gauge("rolekey_master", "Whether this node is the master in office.")
+	metricMaster    = monitor.Gauge("rolekey_master", "Whether this node is the active master.")
 	metricRaftState = monitor.Gauge("rolekey_raft_state", "1 for the state that raft is in.", "state")
 	metricTerm      = monitor.Gauge("rolekey_raft_term", "Raft's term.")
 	metricLast      = monitor.Gauge("rolekey_raft_last_index", "Newest entry of the log.")
@@ -33,9 +34,21 @@ var (
 	metricJobs      = monitor.Gauge("rolekey_jobs", "Jobs that are kept, by status.", "status")
 )
 
+// The metrics of the assessment of health, which only the master has.
+var (
+	metricHealth     = monitor.Gauge("rolekey_health", "1 for the level of the cluster's health.", "level")
+	metricConditions = monitor.Gauge("rolekey_nodes_in_condition", "Nodes, by condition.", "condition")
+	metricUnhealthy  = monitor.Gauge("rolekey_node_unhealthy", "1 for each condition of a node that is not healthy.", "node", "condition", "level")
+	metricVoterDown  = monitor.Gauge("rolekey_voter_down", "Whether the masterd of a voter is silent, and is not known to be locked.", "node")
+	metricRemaining  = monitor.Gauge("rolekey_remaining_access", "Revoked credentials that may still work.", "severity", "reason")
+	metricReturned   = monitor.Gauge("rolekey_returned_access", "Access that a recovery gave back, and on which root has not decided.")
+	metricRotation   = monitor.Gauge("rolekey_rotation_wait_seconds", "How long the rotation of an authority for services has lasted; 0: there is none.", "authority")
+)
+
 var metricDescs = []monitor.Desc{
 	metricCandidate, metricLocked, metricEnrolled, metricStale, metricMaster, metricRaftState, metricTerm, metricLast, metricCommit, metricApplied, metricVoters, metricLeader, metricConfirmed,
-	metricLevel, metricNodes, metricUnacked, metricJobs,
+	metricLevel, metricNodes, metricUnacked, metricJobs, metricHealth, metricConditions, metricUnhealthy, metricVoterDown, metricRemaining, metricReturned,
+	metricRotation,
 }
 
 // newMonitor makes the server of metrics and health pages.
@@ -43,6 +56,16 @@ func (d *Daemon) newMonitor() (*monitor.Server, error) {
 	return monitor.New(monitor.Config{
 		Addr: d.cfg.MetricsAddress, Common: d.common, Descs: metricDescs, Collect: d.collect, Ready: d.ready, Log: d.log.Named("monitor"),
 	})
+}
+
+// MonitorHandler returns the handler of /metrics, /healthz and /readyz, for a program that runs
+// the daemon without a metrics address.
+func (d *Daemon) MonitorHandler() (http.Handler, error) {
+	s, err := d.newMonitor()
+	if err != nil {
+		return nil, err
+	}
+	return s.Handler(), nil
 }
 
 func (d *Daemon) common() monitor.Common {
@@ -92,6 +115,7 @@ func (d *Daemon) collect(add monitor.Add) {
 	collectState(add, st)
 	if l != nil {
 		add(metricUnacked, float64(l.Unacknowledged(st)))
+		collectHealth(add, l.AssessHealth(st))
 	}
 }
 

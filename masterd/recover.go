@@ -55,7 +55,11 @@ func (d *Daemon) revive(ctx context.Context, r *rpc.ReviveRequest) (any, error) 
 			return nil, err
 		}
 		defer end()
-		return d.recovery.Plan(r, read)
+		plan, err := d.recovery.Plan(r, read)
+		if m := d.current(); m != nil && err == nil {
+			plan.Locked = m.askLocked(ctx) // nodes tell that only to candidates, so noded cannot ask
+		}
+		return plan, err
 	}
 	resume, err := d.suspend(ctx)
 	if err != nil {

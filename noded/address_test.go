@@ -47,6 +47,12 @@ func (w *wires) Delete(dev string, p netip.Prefix) error {
 
 func (w *wires) Announce(string, netip.Addr) error { return nil }
 
+func (w *wires) lastLife() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.life
+}
+
 func (w *wires) holds() bool {
 	places, _ := w.Places()
 	return len(places) > 0
@@ -74,14 +80,15 @@ func TestClusterAddressFollowsTheMap(t *testing.T) {
 	if s := state(); s != nil || k.holds() {
 		t.Errorf("a cluster without address: %+v", s)
 	}
+	began := time.Now()
 	w.settle(candmap.Settings{Name: "dev.example", Address: &address}, func(*candmap.Map) {})
 	w.mustPush(id)
 	h.poll("the master holds the address", func() bool { return h.member().address.Status().Held })
 	if s := state(); s == nil || !s.Held || s.Address != "192.0.2.9/24" || s.Netdev != "eth0" || s.Problem != "" || !k.holds() {
 		t.Errorf("state %+v", s)
 	}
-	if left := h.member().keeper.Left(); k.life < time.Second || k.life > left+time.Second {
-		t.Errorf("it has %s, and the lease %s", k.life, left)
+	if life, left := k.lastLife(), h.member().keeper.Left(); life < time.Second || life > left+time.Since(began)+time.Second {
+		t.Errorf("it has %s, and the lease %s", life, left)
 	}
 	h.stop()
 	if !k.holds() {
@@ -116,9 +123,11 @@ func TestStaleMasterHoldsNoClusterAddress(t *testing.T) {
 	w := foundedOn(t, h)
 	id := h.member().id.Node
 	address := &cluster.MasterAddress{Address: netip.MustParsePrefix("2001:db8::9/64"), Netdev: "eth0"}
-	w.settle(candmap.Settings{Name: "dev.example", Address: address}, func(m *candmap.Map) { m.LeaseSeconds, m.Policy = 2, cluster.PolicyBestEffort })
+	w.settle(candmap.Settings{Name: "dev.example", Address: address}, func(m *candmap.Map) { m.Policy = cluster.PolicyBestEffort })
 	w.mustPush(id)
 	h.poll("it holds the address", k.holds)
+	w.next(func(m *candmap.Map) { m.LeaseSeconds = 2 })
+	w.mustPush(id)
 	h.poll("it is stale, and gives it up", func() bool { return !k.holds() })
 	if h.member().keeper.Fresh() {
 		t.Error("it gave the address up while its map was fresh")

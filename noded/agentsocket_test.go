@@ -74,18 +74,18 @@ func TestAgentRefusesOtherUsers(t *testing.T) {
 	h.masterd.start()
 	h.up()
 	path := h.cfg.Paths.SSHAgentSock()
-	short := filepath.Join("/tmp", fmt.Sprintf("rk%d.sock", os.Getpid()))
-	if err := os.Symlink(path, short); err != nil {
+	// The other user reaches the socket through an open folder, so the folders above keep their modes.
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
 		t.Fatal(err)
 	}
-	defer os.Remove(short)
+	defer dir.Close()
+	short := fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path))
 	if err := connectAs(0, short); err != nil {
 		t.Fatalf("root: %v", err)
 	}
-	for dir := filepath.Dir(path); dir != "/tmp" && dir != "/"; dir = filepath.Dir(dir) {
-		if err := os.Chmod(dir, 0o755); err != nil {
-			t.Fatal(err)
-		}
+	if err := dir.Chmod(0o755); err != nil {
+		t.Fatal(err)
 	}
 	if err := connectAs(65534, short); !errors.Is(err, unix.EACCES) {
 		t.Errorf("by the mode: %v", err)

@@ -18,7 +18,7 @@ import (
 // nodeName is what the audit calls this machine: the node's name, or the
 // machine's own when it is in no cluster.
 func (d *Daemon) nodeName() string {
-	if m := d.current(); m != nil {
+	if m := d.runningMember(); m != nil {
 		return string(m.name())
 	}
 	name, err := os.Hostname()
@@ -29,7 +29,7 @@ func (d *Daemon) nodeName() string {
 }
 
 func (d *Daemon) heldVersion() cluster.Version {
-	if m := d.current(); m != nil {
+	if m := d.runningMember(); m != nil {
 		return m.keeper.View().At()
 	}
 	return cluster.Version{}
@@ -56,6 +56,8 @@ func ordered(req, reply any) (e audit.Event) {
 		e.Target = q.Hash.String()
 	case *rpc.EvictRequest:
 		e.Target, e.After = q.Node, audit.Values{"evicted": strconv.FormatBool(!q.Undo)}
+	case *rpc.DenyRequest:
+		e.Target, e.After = q.Name, audit.Values{"denied": strconv.FormatBool(!q.Undo)}
 	}
 	switch r := reply.(type) {
 	case rpc.InitReply:
@@ -113,6 +115,7 @@ func (m *member) auditView(ctx context.Context, old, next *candmap.View) {
 			}
 		}
 		m.audit.Write(e)
+		m.auditPeople(ctx, old, next)
 	}
 	if old.Roster == nil || next.Roster == nil || old.Roster == next.Roster {
 		return

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/waittest"
 	"rolekey/rpc"
 )
 
@@ -41,15 +42,7 @@ func readAudit(t *testing.T, path string) (list []auditLine) {
 // poll waits until something is so of which nobody tells.
 func (h *host) poll(what string, ok func() bool) {
 	h.t.Helper()
-	tick, limit := time.NewTicker(time.Millisecond), time.After(patience)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-limit:
-			h.t.Fatalf("%s: did not happen", what)
-		}
-	}
+	waittest.Wait{Limit: patience, Every: time.Millisecond}.UntilTrue(h.t, what, ok)
 }
 
 // linesOf returns the lines of an act.
@@ -71,14 +64,13 @@ func TestAuditOfALife(t *testing.T) {
 	if _, err := h.join(w.token(h.name)); cluster.CodeOf(err) != cluster.CodeConflict {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(h.cfg.SSH.AuthorizedKeys, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
 	path := h.cfg.Paths.NodedAudit()
 	if err := os.Rename(path, path+".1"); err != nil {
 		t.Fatal(err)
 	}
-	h.d.Reload() // opens the log anew, and looks after authorized_keys
+	h.d.Reload() // opens the log anew
+	h.editFiles(func() { write(t, h.cfg.SSH.AuthorizedKeys, nil) })
+	h.d.Reload() // looks after authorized_keys
 	h.poll("authorized_keys is put right", func() bool { return h.authorizedKeys() != "" })
 	if err := h.post(rpc.LocalLeave, struct{}{}, nil); err != nil {
 		t.Fatal(err)

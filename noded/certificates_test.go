@@ -123,6 +123,7 @@ func TestCertificatesRenewed(t *testing.T) {
 	r.pin([]cluster.Digest{pinOf(t, server)}, []cluster.Digest{pinOf(t, identity)})
 	w.client.Recheck()
 	r.prepare() // over a new connection
+	h.stop()    // so that no temporary file vanishes during the search
 	for _, old := range oldKeys {
 		searchNot(t, dir, old)
 	}

@@ -32,7 +32,7 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 	if err != nil {
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "%v", err)
 	}
-	if m := d.current(); m != nil && m.view().Map != nil {
+	if m := d.runningMember(); m != nil && m.view().Map != nil {
 		return machinecheck.Run(ctx, m.describeNode(ctx, m.view())), nil
 	}
 	id, err := identity.Read(d.cfg.Paths.NodeDir())
@@ -41,7 +41,7 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 	}
 	subject := d.describeMachine()
 	if id != nil { // a node that cannot start, for example because its port is taken
-		subject.Cluster, subject.Ports = id.Cluster, id.Ports
+		subject.Cluster, subject.Node, subject.Ports = id.Cluster, id.Node, id.Ports
 	}
 	if !r.NoSSHSetup {
 		subject.SSH = d.describeSSH(d.guessAddress())
@@ -73,11 +73,12 @@ func (m *machine) guessAddress() netip.Addr {
 // describeNode describes this machine by the settings of its cluster.
 func (m *member) describeNode(ctx context.Context, v *candmap.View) *machinecheck.Machine {
 	subject := m.describeMachine()
-	subject.Cluster, subject.Ports = m.id.Cluster, m.id.Ports
+	subject.Cluster, subject.Node, subject.Ports = m.id.Cluster, m.id.Node, m.id.Ports
 	if sshd.Managed(v) {
 		_, _ = m.sshd.CurrentFor(ctx, v, m.id.Node) // the checks report an error
 		subject.SSH = m.describeSSH(m.id.Addresses[0])
-		subject.SSH.People = sshd.People(v.Map.Map, m.cfg.now())
+		subject.SSH.People = sshd.ListPeopleOn(v.Map.Map, m.id.Node, m.cfg.now())
+		subject.SSH.NoReach = sshd.ForbidsReach(v)
 		subject.SSH.AsksNoded, _ = m.command.State()
 	}
 	return &subject
@@ -110,15 +111,14 @@ func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 	return reply.Findings
 }
 
-// serveCheckedStatus is serveStatus with a key file that noded cannot write among the problems.
-func (d *Daemon) serveCheckedStatus(ctx context.Context, req *struct{}) (any, error) {
-	reply, err := d.serveStatus(ctx, req)
-	s, _ := reply.(rpc.LocalStatusReply)
-	m := d.current()
-	if err != nil || m == nil || s.State != "member" || d.cfg.simulated {
-		return reply, err
+// readCheckedStatus is readStatus with a key file that noded cannot write among the problems.
+func (d *Daemon) readCheckedStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
+	s, err := d.readStatus(ctx)
+	m := d.runningMember()
+	if err != nil || m == nil || s.State != "member" {
+		return s, err
 	}
-	if err := m.probeKeyFiles(ctx); err != nil {
+	if err := m.checkKeyFiles(ctx); err != nil {
 		if s.Problem != "" {
 			s.Problem += "; also, "
 		}
@@ -127,7 +127,9 @@ func (d *Daemon) serveCheckedStatus(ctx context.Context, req *struct{}) (any, er
 	return s, nil
 }
 
-func (m *member) probeKeyFiles(ctx context.Context) error {
+// checkKeyFiles returns an error if noded cannot write root's authorized keys, or if its last
+// attempt failed.
+func (m *member) checkKeyFiles(ctx context.Context) error {
 	if !sshd.Managed(m.view()) {
 		return nil
 	}
@@ -142,5 +144,5 @@ func (m *member) probeKeyFiles(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return m.ssh.LastError()
 }

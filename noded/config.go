@@ -19,6 +19,7 @@ import (
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
 	"rolekey/internal/strictoml"
+	"rolekey/internal/unitctl"
 	"rolekey/noded/entry"
 	"rolekey/noded/masterip"
 	"rolekey/noded/sshcommand"
@@ -43,6 +44,7 @@ type Config struct {
 	// The outside world; nil means this machine's own.
 	Listen      func(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
 	Dial        func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
+	DialSSH     func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error) // for test logins
 	ListenLocal func(path string, mode os.FileMode) (net.Listener, error)
 	DialLocal   func(ctx context.Context, path string) (net.Conn, error)
 	Gossip      gossip.Network
@@ -50,7 +52,8 @@ type Config struct {
 	Kernel      masterip.Kernel                      // puts the cluster address onto a device
 	Program     string                               // that sshd asks with; empty: this one
 	ReloadSSHD  func(ctx context.Context, pidFile string) error
-	ReloadUnit  func(ctx context.Context, unit string) error // of systemd
+	ReloadUnit  func(ctx context.Context, unit string) error // nil: that of Units
+	Units       unitctl.Manager                              // systemd; nil: that of the machine, or none if ReloadUnit is set
 	// ShowsHostKeys returns nil if the sshd at an address shows these host keys.
 	ShowsHostKeys func(ctx context.Context, at netip.AddrPort, keys []cluster.SSHKey) error
 	Unwatched     bool // do not ask the kernel about changes of files
@@ -124,7 +127,7 @@ func (c *Config) complete() error {
 		}
 		for _, b := range c.Addresses[:i] {
 			if a == b {
-				return fmt.Errorf("addresses: %s stands there twice", a)
+				return fmt.Errorf("addresses: %s is listed twice", a)
 			}
 		}
 	}
@@ -172,8 +175,8 @@ func (c *Config) world() {
 		own := c.Paths.Root == "" // otherwise other nodes' sshd runs here too
 		c.ReloadSSHD = func(_ context.Context, pidFile string) error { return sshcommand.Reload(pidFile, own) }
 	}
-	if c.ReloadUnit == nil {
-		c.ReloadUnit = units.In(c.Paths)
+	if c.ReloadUnit == nil && c.Units == nil {
+		c.Units = units.NewManager(c.Paths)
 	}
 	if c.machine == nil {
 		c.machine = entry.MachineAddresses

@@ -24,7 +24,7 @@ func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 	if old.Map != nil {
 		now := m.cfg.now()
 		m.logins.Revoke(sshd.Authorized(old.Map.Map), sshd.Authorized(next.Map.Map))
-		m.logins.RevokePeople(sshd.People(old.Map.Map, now), sshd.People(next.Map.Map, now))
+		m.logins.RevokePeople(sshd.ListPeopleOn(old.Map.Map, m.id.Node, now), m.denied.Filter(sshd.ListPeopleOn(next.Map.Map, m.id.Node, now)))
 	}
 	m.overruled.Follow(old, next)
 	if m.candidate(old) && !m.candidate(next) {
@@ -53,6 +53,7 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 		wg.Go(func() { masterdErr = m.tellMasterd(ctx, next) })
 	} // else followMasterd tells it
 	wg.Wait()
+	m.overruled.SaveProof()
 	if err := task.Contain(func() error { return m.ssh.Derive(ctx, next, false) }); err != nil {
 		m.log.Warn("SSH's client files do not follow the roster", zap.Error(err))
 	}

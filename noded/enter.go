@@ -43,7 +43,7 @@ const contactLimit = 5 * time.Second
 // member already.
 func (d *Daemon) join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply, error) {
 	reply, err := d.entry.Join(ctx, r)
-	m := d.current()
+	m := d.runningMember()
 	if err != nil || m == nil {
 		return reply, err
 	}

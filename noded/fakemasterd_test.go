@@ -60,8 +60,9 @@ func (f *fakeMasterd) start() {
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalKeysState, f.state)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalView, func(ctx context.Context, v *rpc.LocalViewReply) (any, error) {
 		f.views <- *v
+		late := f.isLate() // a view that came before does not end it
 		err := f.failing(rpc.LocalView)
-		if err == nil {
+		if err == nil && late {
 			f.setLate(false)
 		}
 		return nil, err
@@ -94,6 +95,12 @@ func (f *fakeMasterd) awaitView(what string, ok func(rpc.LocalViewReply) bool) {
 			f.h.t.Fatalf("masterd was not told: %s", what)
 		}
 	}
+}
+
+func (f *fakeMasterd) isLate() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.late
 }
 
 func (f *fakeMasterd) setLate(late bool) {

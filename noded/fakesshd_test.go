@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/cluster"
 	"rolekey/noded/sshd"
+	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 )
 
@@ -72,9 +72,7 @@ func newFakeSSHD(t *testing.T, h *host) *fakeSSHD {
 		t.Fatal(err)
 	}
 	script := fmt.Sprintf(fakeScript, f.dir, h.cfg.Paths.SSHDDropIn())
-	if err := os.WriteFile(h.cfg.SSH.SSHD, []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	sshdtest.WriteScript(t, h.cfg.SSH.SSHD, script)
 	h.cfg.Ports.SSH = uint16(l.Addr().(*net.TCPAddr).Port)
 	h.cfg.Program = "/bin/sh" // root's, whoever runs the test
 	h.cfg.ReloadSSHD = func(context.Context, string) error { f.reload(); return nil }
@@ -179,10 +177,3 @@ func (h *host) ownKey() ssh.Signer {
 }
 
 func (h *host) inFile() bool { return strings.Contains(h.authorizedKeys(), "rolekey:") }
-
-// pushBeacon makes a node fresh. A noded that was started anew may reset a connection to the
-// one before. The master tries again, too.
-func (w *world) pushBeacon(to cluster.NodeID) {
-	w.t.Helper()
-	awaitAnswer(w.t, func() error { return w.call(to, rpc.MethodBeaconPut, "", w.beacon(), nil) })
-}

@@ -135,9 +135,11 @@ func TestG4BlockProblemIsTold(t *testing.T) {
 	w, first := founded(t)
 	// At once: noded puts back a file that is gone.
 	link := filepath.Join(t.TempDir(), "link")
-	if err := errors.Join(os.Symlink("/dev/null", link), os.Rename(link, first.cfg.SSH.AuthorizedKeys)); err != nil {
-		t.Fatal(err)
-	}
+	first.editFiles(func() {
+		if err := errors.Join(os.Symlink("/dev/null", link), os.Rename(link, first.cfg.SSH.AuthorizedKeys)); err != nil {
+			t.Fatal(err)
+		}
+	})
 	w.next(func(*candmap.Map) {})
 	ack := w.mustPush(first.member().id.Node)
 	if ack.Version != w.at() || !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.Contains(p, "authorized_keys") }) {
@@ -185,13 +187,13 @@ func TestG5MasterdHearsFirst(t *testing.T) {
 	w.promote(second, false)
 	id := second.member().id.Node
 	w.mustPush(id)
-	second.masterd.setLate(true)
 	second.masterd.setFail(func(path string) error {
 		if path == rpc.LocalView {
 			return errLost
 		}
 		return nil
 	})
+	second.masterd.setLate(true)
 	w.demote(id)
 	w.mustPush(id)
 	var reply rpc.KeyDestroyReply
@@ -212,6 +214,7 @@ func TestG10OnlyTheMapAuthorizes(t *testing.T) {
 	w, first := founded(t)
 	h := joined(t, w)
 	id := h.member().id.Node
+	w.check(h.member().upkeep.Authorize(t.Context())) // no renewal of the expiry is due
 	before := h.authorizedKeys()
 	evil := sshkeys.KeyOf(newSSHKey(t).PublicKey())
 	body := map[string]any{"incarnation": 1, "ssh": []cluster.SSHKey{evil}, "keys": []cluster.SSHKey{evil}}
@@ -322,7 +325,7 @@ func TestState(t *testing.T) {
 	mine := "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl me\n"
 	own, _ := first.d.keys.Newest(nil)
 	copied := fmt.Sprintf("ssh-ed25519 %s copied\n", strings.Fields(first.authorizedKeys()[strings.Index(first.authorizedKeys(), " ssh-ed25519"):])[1])
-	write(t, first.cfg.SSH.AuthorizedKeys, []byte(mine+first.authorizedKeys()+copied))
+	first.editFiles(func() { write(t, first.cfg.SSH.AuthorizedKeys, []byte(mine+first.authorizedKeys()+copied)) })
 	var s rpc.NodeState
 	if err := w.call(id, rpc.MethodState, "", nil, &s); err != nil {
 		t.Fatal(err)

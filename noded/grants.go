@@ -3,10 +3,12 @@ package noded
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/noded/grantfiles"
 	"rolekey/noded/services"
@@ -37,13 +39,16 @@ func (m *member) prepareGrants() {
 	if err != nil {
 		m.log.Warn("the files of services are not in order", zap.Error(err))
 	}
-	m.reloads, err = units.Open(units.Config{File: m.file(unitsFile), Reload: m.cfg.ReloadUnit, Log: m.log, Now: m.cfg.now})
+	m.reloads, err = units.Open(units.Config{
+		File: m.file(unitsFile), Reload: m.cfg.ReloadUnit, Log: m.log, Now: m.cfg.now,
+		Manager: m.cfg.Units, AskTurn: m.askRestartTurn, Place: m.findPlace,
+	})
 	if err != nil {
 		m.log.Warn("the units to reload are not noted", zap.Error(err))
 	}
 	m.grants = services.New(services.Config{
 		Self: services.Self{Node: m.id.Node, Incarnation: m.id.Incarnation}, Files: files, Units: m.reloads, Master: grantMaster{m},
-		Note: m.file(grantsFile), Want: m.wantGrants, News: &m.news, Now: m.cfg.now, Log: m.log, Audit: m.audit,
+		Note: m.file(grantsFile), Want: m.wantGrants, News: &m.news, Now: m.cfg.now, Log: m.log, Audit: m.audit, Tracker: m.reloads,
 	})
 }
 
@@ -65,6 +70,27 @@ func (m *member) wantGrants() services.Want {
 		w.Caller = id.Digest
 	}
 	return w
+}
+
+// askRestartTurn asks the master whether this node may restart a unit.
+func (m *member) askRestartTurn(ctx context.Context, r rpc.RestartTurnRequest) (reply rpc.RestartTurnReply, err error) {
+	master := m.wantGrants().Master
+	if master.IsZero() {
+		return reply, cluster.Errorf(cluster.CodeNotMaster, "no master is known")
+	}
+	err = m.client.Call(ctx, masterdOf(master), rpc.MethodRestartTurn, "", r, &reply)
+	return reply, err
+}
+
+// findPlace returns the position of this node in the roster, from 0 to 1.
+func (m *member) findPlace() float64 {
+	v := m.keeper.View()
+	if !v.Complete() {
+		return 1
+	}
+	nodes := v.Roster.Nodes()
+	n := slices.IndexFunc(nodes, func(n candmap.RosterNode) bool { return n.UUID == m.id.Node })
+	return float64(max(n, 0)) / float64(max(len(nodes)-1, 1))
 }
 
 // grantMaster asks the master's masterd.
@@ -104,7 +130,11 @@ func (m *member) settleGrants(ctx context.Context, q *rpc.Request) (any, error) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	return m.grants.Settle(ctx, req), nil
+	report := m.grants.Settle(ctx, req)
+	if req.SendTrust {
+		report.Authorities = m.grants.FindTrust(req.Trust)
+	}
+	return report, nil
 }
 
 // dropGrants removes the files of all services, because this machine leaves its cluster.

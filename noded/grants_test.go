@@ -152,6 +152,7 @@ func TestGrants(t *testing.T) {
 	w, first := founded(t)
 	g := w.grant()
 	h := newHost(t)
+	h.world = w
 	units := reloading(h)
 	h.masterd.start()
 	h.up()

@@ -4,7 +4,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
+
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
 
 	"rolekey/candmap"
 	"rolekey/noded/hookstest"
@@ -16,7 +19,14 @@ import (
 func TestG4NoMapWaitsForAHook(t *testing.T) {
 	t.Parallel()
 	w, _ := founded(t)
-	second := joined(t, w)
+	second := newHost(t)
+	core, logs := observer.New(zap.ErrorLevel)
+	second.cfg.Log = zap.New(zapcore.NewTee(second.cfg.Log.Core(), core))
+	second.masterd.start()
+	second.up()
+	if _, err := second.join(w.token(second.name)); err != nil {
+		t.Fatal(err)
+	}
 	w.promote(second, false)
 	to := second.member().id.Node
 	w.mustPush(to)
@@ -27,10 +37,9 @@ func TestG4NoMapWaitsForAHook(t *testing.T) {
 	go func() { ended <- w.call(to, rpc.MethodHooks, "", hookstest.PreModify, new(rpc.HooksReply)) }()
 	alive.Begun()
 	w.next(func(m *candmap.Map) { m.Master = to })
-	started := time.Now()
 	ack := w.mustPush(to)
-	if took := time.Since(started); took > rpc.DefaultLimits.Drain {
-		t.Errorf("the acknowledgement took %s", took)
+	if logs.FilterMessage(logCallsOutlive).Len() > 0 {
+		t.Error("the acknowledgement waited for the script as long as it may")
 	}
 	if ack.Version != w.at() || len(ack.Problems) > 0 {
 		t.Errorf("ack %+v", ack)

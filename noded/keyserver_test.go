@@ -15,9 +15,13 @@ import (
 // serve starts what the master's masterd serves on the network.
 func (w *world) serve() {
 	w.t.Helper()
-	w.client = w.caller(w.first.certificate)
+	w.reconnect()
 	w.serveAs(w.first)
 }
+
+// reconnect makes the master's next calls use new connections. The client may not have noticed
+// yet that a noded which was stopped has closed its old ones.
+func (w *world) reconnect() { w.client = w.caller(w.first.certificate) }
 
 // serveAs serves admissions as the masterd of one candidate.
 func (w *world) serveAs(f *fakeMasterd) {

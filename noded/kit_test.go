@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -22,6 +23,8 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
+	"rolekey/internal/waittest"
+	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 )
 
@@ -36,6 +39,8 @@ type host struct {
 	cfg     Config
 	masterd *fakeMasterd
 	local   *rpc.LocalClient
+	world   *world      // nil: its master does not call it after a restart
+	mayCall atomic.Bool // see isolate
 
 	d    *Daemon
 	stop func() // ends the daemon and waits; harmless twice
@@ -66,14 +71,13 @@ func newHost(t *testing.T) *host {
 	}
 	write(t, h.cfg.SSH.HostKeys[0], ssh.MarshalAuthorizedKey(newSSHKey(t).PublicKey()))
 	script := "#!/bin/sh\necho 'OpenSSH_9.2p1 Debian-2, OpenSSL 3.0.9' >&2\nexit 1\n"
-	if err := os.WriteFile(h.cfg.SSH.SSHD, []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	sshdtest.WriteScript(t, h.cfg.SSH.SSHD, script)
 	h.local = rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) {
 		return paths.DialUnix(ctx, h.cfg.Paths.NodedSock())
 	})
 	t.Cleanup(h.local.Close)
 	h.masterd = newFakeMasterd(h)
+	h.isolate()
 	return h
 }
 
@@ -100,6 +104,9 @@ func (h *host) up() {
 func (h *host) upWith(crash func(step string) error) {
 	h.t.Helper()
 	h.stop()
+	if h.world != nil {
+		h.world.reconnect()
+	}
 	d, err := New(h.cfg)
 	if err != nil {
 		h.t.Fatal(err)
@@ -129,7 +136,7 @@ func (h *host) addr() netip.Addr { return h.cfg.Addresses[0] }
 // member is the running member, which must be there.
 func (h *host) member() *running {
 	h.t.Helper()
-	m := h.d.current()
+	m := h.d.runningMember()
 	if m == nil {
 		h.t.Fatalf("%s serves no cluster: %v", h.name, h.d.problem)
 	}
@@ -200,6 +207,7 @@ func foundedOn(t *testing.T, h *host) *world {
 	}
 	w := h.masterd.world
 	w.serve()
+	h.world = w
 	return w
 }
 
@@ -207,6 +215,7 @@ func foundedOn(t *testing.T, h *host) *world {
 func joined(t *testing.T, w *world) *host {
 	t.Helper()
 	h := newHost(t)
+	h.world = w
 	h.masterd.start()
 	h.up()
 	if _, err := h.join(w.token(h.name)); err != nil {
@@ -215,9 +224,10 @@ func joined(t *testing.T, w *world) *host {
 	return h
 }
 
+// write replaces a file atomically, because noded may read it at any time.
 func write(t *testing.T, path string, b []byte) {
 	t.Helper()
-	if err := os.WriteFile(path, b, 0o600); err != nil {
+	if err := errors.Join(os.WriteFile(path+".test", b, 0o600), os.Rename(path+".test", path)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -232,17 +242,7 @@ func wantCode(t *testing.T, what string, err error, want cluster.Code) {
 // await waits until news of a member make a condition true.
 func await(t *testing.T, m *running, what string, ok func() bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	for {
-		news := m.news.Wait()
-		if ok() {
-			return
-		}
-		if err := pause(ctx, patience, news); err != nil {
-			t.Fatalf("%s: did not happen", what)
-		}
-	}
+	waittest.Wait{Limit: patience, Changed: m.news.Wait}.UntilTrue(t, what, ok)
 }
 
 func mustVerify(t *testing.T, env candmap.Envelope) *candmap.Verified {

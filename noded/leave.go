@@ -91,8 +91,8 @@ func (d *Daemon) destroyKeys(ctx context.Context) error {
 	return d.dropGrants()
 }
 
-// serveStatus tells where this node stands.
-func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
+// readStatus returns the membership of this node, and its problems.
+func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
 	d.mu.Lock()
 	m, problem, phase := d.member, d.problem, d.phase
 	d.mu.Unlock()
@@ -103,7 +103,7 @@ func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 	id, err := identity.Read(d.cfg.Paths.NodeDir())
 	switch {
 	case err != nil:
-		return nil, err
+		return s, err
 	case id != nil:
 		s.State, s.Cluster, s.Node, s.Name = "member", id.Cluster, id.Node, id.Name
 	case phase != "":
@@ -157,6 +157,14 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	if s.State == "member" && !s.Fresh && !s.MasterdLocked && locks(v) {
 		s.Problem += "; if the master candidates were rebooted, somebody must unlock them first: gnt-cluster unlock"
 	}
+}
+
+// readClusterName returns the name in the roster, or "" if there is none.
+func readClusterName(v *candmap.View) cluster.Name {
+	if v.Roster == nil || v.Roster.Settings() == nil {
+		return ""
+	}
+	return v.Roster.Settings().Name
 }
 
 // locks reports whether the master candidates lock their data.

@@ -20,7 +20,7 @@ func TestG8LeaveKeepsForeignLines(t *testing.T) {
 	id := h.member().id.Node
 	w.mustPush(id)
 	const mine = "# mine\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl me"
-	write(t, h.cfg.SSH.AuthorizedKeys, []byte(h.authorizedKeys()+mine))
+	h.appendKeys(mine)
 	if !exists(h.cfg.Paths.SSHDropIn()) {
 		t.Error("there is no drop-in for ssh")
 	}
@@ -101,6 +101,7 @@ func TestRemovedWhileAway(t *testing.T) {
 	h.stop()
 	w.next(func(*candmap.Map) { w.nodes = w.nodes[:1] })
 	w.mustPush(first.member().id.Node)
+	h.allowCalls()
 	h.up()
 	m := h.member()
 	await(t, m, "the node learns that it is removed", m.feed.Removed)

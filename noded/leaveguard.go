@@ -2,15 +2,16 @@ package noded
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/task"
 	"rolekey/noded/identity"
-	"rolekey/rpc"
+	"rolekey/noded/news"
 )
 
 // leaveAsk bounds the question to the other candidates whether this one is still
@@ -24,7 +25,7 @@ func (d *Daemon) mayLeave(ctx context.Context, id *identity.Identity) error {
 	if err := d.needsUpgrade(ctx); err != nil { // this release cannot tell what would be lost
 		return err
 	}
-	m := d.current()
+	m := d.runningMember()
 	if m == nil {
 		if !atomicfile.Exists(d.cfg.Paths.CandidateCert()) {
 			return nil
@@ -51,30 +52,13 @@ func notLeaving(format string, args ...any) *cluster.Error {
 func (m *member) askCandidates(ctx context.Context) (answered int, dropped bool) {
 	ctx, cancel := context.WithTimeout(ctx, leaveAsk)
 	defer cancel()
-	var mu sync.Mutex
-	var all sync.WaitGroup
-	for _, c := range m.feed.Sources() {
-		all.Go(func() {
-			err := m.feed.Ask(ctx, c)
-			gone := cluster.CodeOf(err) == cluster.CodeNotInRoster && m.isAhead(ctx, c)
-			mu.Lock()
-			defer mu.Unlock()
-			if err == nil {
-				answered++
-			}
-			dropped = dropped || gone
-		})
+	for _, err := range task.Map(m.feed.Sources(), task.Unlimited, func(c cluster.NodeID) error { return m.feed.Ask(ctx, c) }) {
+		if err == nil {
+			answered++
+		}
+		dropped = dropped || errors.Is(err, news.ErrRemoved)
 	}
-	all.Wait()
 	return answered, dropped
-}
-
-// isAhead reports whether a node holds a newer map than this one. One that is
-// behind may not have heard of this node yet.
-func (m *member) isAhead(ctx context.Context, node cluster.NodeID) bool {
-	var h rpc.HealthReply
-	err := m.client.Call(ctx, nodedOf(node), rpc.MethodHealth, "", nil, &h)
-	return err == nil && h.Version.Newer(m.keeper.View().At())
 }
 
 // explainNeed says what would be lost, and what to do instead.
@@ -110,7 +94,7 @@ func (m *member) howToGoOn() string {
 // insteadOfAnew says what to do on a machine that is to become a node, and is one
 // already. It never leads to the loss of one that is well.
 func (d *Daemon) insteadOfAnew(id *identity.Identity) string {
-	m := d.current()
+	m := d.runningMember()
 	switch {
 	case m == nil:
 		return "noded status says where this machine stands"

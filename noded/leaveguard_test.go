@@ -40,6 +40,7 @@ func TestG7LeaveKeepsACandidate(t *testing.T) {
 	w, first := founded(t)
 	staysWhole(t, first, "lost for good", "--yes-do-it")
 	h := joined(t, w)
+	h.allowCalls()
 	w.promote(h, false)
 	w.mustPush(h.member().id.Node)
 	staysWhole(t, h, "no other one answers", "bring the other candidates back") // the other one does not know this node yet
@@ -72,6 +73,7 @@ func TestLeaveHearsOfTheRemoval(t *testing.T) {
 			}
 			end(w, h.member().id.Node)
 			w.mustPush(first.member().id.Node)
+			h.allowCalls()
 			if err := h.post(rpc.LocalLeave, struct{}{}, nil); err != nil {
 				t.Errorf("%v; hint: %s", err, cluster.HintOf(err))
 			}

@@ -51,7 +51,7 @@ func TestLeaveWithAKeyOfRoot(t *testing.T) {
 	w.admins(admin(d, "alice"))
 	w.mustPush(h.member().id.Node)
 	own := string(ssh.MarshalAuthorizedKey(d.Keys["own"].PublicKey()))
-	write(t, h.cfg.SSH.AuthorizedKeys, []byte(h.authorizedKeys()+own))
+	h.appendKeys(own)
 	if left := h.mustLeave(t, rpc.LeaveRequest{Certain: true}); left.NoOwnKey || h.authorizedKeys() != own || refused(d, "own") {
 		t.Errorf("%+v, and the file has\n%s", left, h.authorizedKeys())
 	}

@@ -13,6 +13,9 @@ import (
 	"rolekey/rpc"
 )
 
+// logCallsOutlive is logged when a revocation has stopped waiting for calls.
+const logCallsOutlive = "calls of a revoked peer still run"
+
 // links are the connections with other nodes, in both directions, and what decides
 // about them.
 type links struct {
@@ -34,7 +37,7 @@ func (l *links) revoke(old, next *candmap.View, log *zap.Logger) {
 	err := l.server.Revoke(old, next)
 	l.undone.Store(err != nil)
 	if err != nil {
-		log.Error("calls of a revoked peer still run", zap.Error(err))
+		log.Error(logCallsOutlive, zap.Error(err))
 	}
 	l.client.Recheck()
 }

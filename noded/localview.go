@@ -81,7 +81,7 @@ func (d *Daemon) absent() error {
 // serveView answers local root on noded's socket. With ?serial=N it waits until
 // something differs from what had that number.
 func (d *Daemon) serveView(ctx context.Context, _ *struct{}) (any, error) {
-	m := d.current()
+	m := d.runningMember()
 	if m == nil {
 		return rpc.LocalViewReply{}, d.absent()
 	}

@@ -2,19 +2,26 @@ package noded
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 	"slices"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/noded/internal/systemd"
 	"rolekey/noded/logins"
 	"rolekey/rpc"
+	"rolekey/sshkeys"
 )
+
+// loginsFile is in the node folder. It has what noded remembers about open SSH connections.
+const loginsFile = "logins.json"
 
 func (m *member) newSessions() *logins.Sessions {
 	cfg := logins.Config{
 		SSHD: m.watched, File: m.file(sweepFile), Step: m.step, Log: m.log, Audit: m.audit,
+		Record: m.file(loginsFile), FindOwner: func(key string) logins.Owner { return findKeyOwner(m.view(), key) },
 		Admits: func(ctx context.Context) logins.Access {
 			v := m.keeper.View()
 			ours, foreign := m.ssh.Admitted(ctx, v)
@@ -23,6 +30,9 @@ func (m *member) newSessions() *logins.Sessions {
 	}
 	if m.cfg.Paths.Root != "" {
 		cfg.Local = m.cfg.Addresses // other nodes share this machine
+	}
+	if host := systemd.Open(m.cfg.Paths); host != nil {
+		cfg.Journal, cfg.Logind = host, host
 	}
 	return logins.New(cfg)
 }
@@ -91,14 +101,78 @@ func portsOfSSH(r *candmap.Roster) []uint16 {
 	return slices.Compact(ports)
 }
 
-// rootKeys serves the master's question which keys open root's account apart from the map.
-func (m *member) rootKeys(ctx context.Context, _ *rpc.Request) (any, error) {
-	out := m.ssh.RootKeys(ctx)
-	switch tells, err := m.command.Tells(); {
-	case err != nil:
-		out.Sessions = err.Error()
-	case !tells:
-		out.Sessions = "noded cannot ask sshd for its configuration"
+// reportLogins lists root's SSH connections.
+func (m *member) reportLogins(ctx context.Context) rpc.LoginsReport { return m.logins.Report(ctx) }
+
+// endConnectionsOfLines ends the connections that disabled lines have let in since the removal.
+// It spares the keys of which a line was skipped, because sshd still accepts them.
+func (m *member) endConnectionsOfLines(ctx context.Context, lines []rpc.DisabledLine) (problems []string) {
+	var refused sshkeys.Person
+	for _, l := range lines {
+		if !slices.ContainsFunc(lines, func(o rpc.DisabledLine) bool { return o.Skipped != "" && o.Key.Equal(l.Key) }) {
+			refused.Keys = append(refused.Keys, l.Key)
+		}
 	}
-	return out, nil
+	if len(refused.Keys) == 0 {
+		return nil
+	}
+	m.logins.RevokePeople([]sshkeys.Person{refused}, nil)
+	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.Settle(ctx)); err != nil {
+		return []string{"connections with these keys may remain: " + err.Error()}
+	}
+	return nil
+}
+
+// findKeyOwner returns to whom the map gives the key with a fingerprint, on whichever nodes.
+func findKeyOwner(v *candmap.View, fingerprint string) logins.Owner {
+	if v.Map == nil {
+		return logins.Owner{}
+	}
+	return findOwnerAmong(v.Map.ListAllPeople(), v.Map.Candidates, fingerprint)
+}
+
+// isListedFor reports whether the map lists the key for a candidate, or for a person on this node.
+func isListedFor(v *candmap.View, node cluster.NodeID, fingerprint string) bool {
+	return v.Map != nil && findOwnerAmong(v.Map.ListPeopleOn(node), v.Map.Candidates, fingerprint) != logins.Owner{}
+}
+
+// findOwnerAmong names the first of the candidates if they share the key.
+func findOwnerAmong(people []candmap.Person, candidates []candmap.Candidate, fingerprint string) logins.Owner {
+	matches := func(k cluster.SSHKey) bool { return sshkeys.Fingerprint(k) == fingerprint }
+	for _, p := range people {
+		if slices.ContainsFunc(p.SSH, matches) {
+			return logins.Owner{Person: p.Name}
+		}
+	}
+	for _, c := range candidates {
+		if slices.ContainsFunc(c.SSH, matches) {
+			return logins.Owner{Node: c.Name}
+		}
+	}
+	return logins.Owner{}
+}
+
+// serveKillLeftovers ends what the sessions of revoked keys left running. It leaves out the keys
+// that the map lists for this node, except in a dry run, which may come before the removal.
+func (m *member) serveKillLeftovers(ctx context.Context, q *rpc.Request) (any, error) {
+	var req rpc.KillLeftoversRequest
+	if err := q.Decode(&req); err != nil {
+		return nil, err
+	}
+	v := m.view()
+	var refused []string
+	req.Keys = slices.DeleteFunc(req.Keys, func(key string) bool {
+		listed := !req.DryRun && isListedFor(v, m.id.Node, key)
+		if listed {
+			refused = append(refused, "map "+v.At().String()+" lists the key "+key+", so its processes stay")
+		}
+		return listed
+	})
+	var reply rpc.KillLeftoversReply
+	err := rpc.Effect(ctx, func() error {
+		reply = m.logins.KillLeftovers(ctx, req)
+		return nil
+	})
+	reply.Problems = append(refused, reply.Problems...)
+	return reply, err
 }

@@ -134,9 +134,7 @@ func TestG4WhoMayLogIn(t *testing.T) {
 	lost, _ := second.d.keys.Newest(nil)
 	own, _ := first.d.keys.Newest(nil)
 	admin := sshkeys.KeyOf(newSSHKey(t).PublicKey())
-	file := first.cfg.SSH.AuthorizedKeys
-	text := first.authorizedKeys() + "# a comment\nfrom=\"192.0.2.0/24\",restrict " + keyLine(admin) + "\n" + keyLine(*lost) + "\n"
-	write(t, file, []byte(text))
+	first.appendKeys("# a comment\nfrom=\"192.0.2.0/24\",restrict " + keyLine(admin) + "\n" + keyLine(*lost) + "\n")
 	check := func(when string, want map[string]bool) {
 		t.Helper()
 		ours, foreign := m.ssh.Admitted(t.Context(), m.keeper.View())

@@ -30,7 +30,8 @@ type machine struct {
 func newMachine(cfg *Config) *machine {
 	m := &machine{cfg: cfg, log: cfg.Log, sshd: sshd.New(cfg.sshd()), masterd: localmasterd.New(cfg.Paths, cfg.DialLocal)}
 	m.command = sshcommand.New(sshcommand.Config{
-		SSHD: m.sshd, Paths: cfg.Paths, Program: cfg.Program, From: cfg.bindAddress(), Reload: cfg.ReloadSSHD, Now: cfg.now, Log: m.log, Step: m.step,
+		SSHD: m.sshd, Paths: cfg.Paths, Program: cfg.Program, From: cfg.bindAddress(), DialSSH: cfg.DialSSH,
+		Reload: cfg.ReloadSSHD, Now: cfg.now, Log: m.log, Step: m.step,
 	})
 	m.keys = rootkey.New(rootkey.Config{Dir: cfg.Paths.SSHDir(), Now: cfg.now, FileTime: cfg.FileTime, Step: m.step})
 	return m

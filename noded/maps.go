@@ -21,13 +21,16 @@ func (m *member) putMap(ctx context.Context, q *rpc.Request) (any, error) {
 	if err := q.Decode(&d); err != nil {
 		return nil, err
 	}
+	if err := d.ExpandDelta(q.Grant.Tier, m.keeper.FindMap); err != nil {
+		return nil, err
+	}
 	before := m.keeper.View()
 	ack, err := m.feed.Deliver(ctx, &d)
 	if err != nil {
 		return nil, err
 	}
 	r := m.ack(ack)
-	m.inform(q, &r)
+	m.inform(ctx, q, &r, m.keeper.View() == before || len(ack.Problems) > 0)
 	if v := m.keeper.View(); v == before && q.Grant.Tier == rpc.TierMaster {
 		r.Problems = append(r.Problems, m.rederive(ctx, v)...)
 	}
@@ -44,7 +47,7 @@ func (m *member) rederive(ctx context.Context, v *candmap.View) []string {
 }
 
 // putBeacon takes a beacon from anybody.
-func (m *member) putBeacon(_ context.Context, q *rpc.Request) (any, error) {
+func (m *member) putBeacon(ctx context.Context, q *rpc.Request) (any, error) {
 	var env candmap.Envelope
 	if err := q.Decode(&env); err != nil {
 		return nil, err
@@ -54,7 +57,7 @@ func (m *member) putBeacon(_ context.Context, q *rpc.Request) (any, error) {
 		return nil, err
 	}
 	r := m.ack(ack)
-	m.inform(q, &r)
+	m.inform(ctx, q, &r, true)
 	return r, nil
 }
 
@@ -77,10 +80,18 @@ func (m *member) ack(a candmap.Ack) rpc.MapAck {
 	return r
 }
 
-// inform adds what only candidates are told, because strangers need not know it.
-func (m *member) inform(q *rpc.Request, r *rpc.MapAck) {
-	if q.Grant.Tier >= rpc.TierCandidate {
-		r.Resources, r.MasterdLocked = report.Resources(m.cfg.Paths.StateDir()), m.masterdLocked()
+// inform adds what only candidates are told, because strangers need not know it. Without probe it
+// does not look at the key files again, so that a new map is acknowledged at once.
+func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, probe bool) {
+	if q.Grant.Tier < rpc.TierCandidate {
+		return
+	}
+	r.Resources, r.MasterdLocked = report.Resources(m.cfg.Paths.StateDir()), m.masterdLocked()
+	for _, d := range m.denied.List() {
+		r.Denied = append(r.Denied, d.Name)
+	}
+	if r.KeysProblem = m.keyHealth.recallProblem(); probe {
+		r.KeysProblem = m.findKeyProblem(ctx)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -20,6 +21,7 @@ import (
 	"rolekey/noded/hooks"
 	"rolekey/noded/hostkeys"
 	"rolekey/noded/identity"
+	"rolekey/noded/internal/deny"
 	"rolekey/noded/logins"
 	"rolekey/noded/masterip"
 	"rolekey/noded/news"
@@ -64,6 +66,9 @@ type member struct {
 	reach     *reach.Reach
 	grants    *services.Follower
 	reloads   *units.Reloader
+	keyHealth keyHealth
+	denied    *deny.Denials
+	denying   sync.Mutex // held while a denial changes
 }
 
 // newMember opens what the node folder holds, and listens. Its end is close, or that of
@@ -71,6 +76,9 @@ type member struct {
 func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, error) {
 	m := &member{machine: d.machine, standing: standing{id: id, began: d.cfg.now()}}
 	m.audit = d.audit.With(func() string { return string(m.name()) }, func() cluster.Version { return m.view().At() })
+	if err := m.openDenials(); err != nil {
+		return nil, err
+	}
 	m.prepare()
 	if err := d.keys.Recover(id.Node); err != nil {
 		d.log.Warn("the files of this node's SSH keys are not in order", zap.Error(err))
@@ -90,7 +98,9 @@ func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, 
 func (m *member) prepare() {
 	m.hooks = hooks.New(m.cfg.Paths, m.audit)
 	m.ssh = m.sshFiles(m.id, m.audit)
+	m.ssh.FilterPeople(m.denied.Filter)
 	m.facts = ssconf.NewFiles(ssconf.Dir{Path: m.cfg.Paths.SSConf}, m.view)
+	m.keyHealth.wanted = make(chan struct{}, 1)
 	m.role = m.newRoleKeys()
 	m.prepareGrants()
 	m.logins = m.newSessions()
@@ -189,7 +199,7 @@ func (m *member) newFeed(hints *news.Hints) (*news.Feed, error) {
 func (m *member) newReach(hints *news.Hints) *reach.Reach {
 	return reach.New(reach.Config{
 		Paths: m.cfg.Paths, Self: m.id, Addresses: m.cfg.Addresses, From: m.cfg.bindAddress(), View: m.view, SSHD: m.sshd, Keys: m.keys,
-		Listed: m.role.Listed, Client: m.client, Now: m.cfg.now,
+		Listed: m.role.Listed, Client: m.client, DialSSH: m.cfg.DialSSH, Now: m.cfg.now,
 		Stranger: func() (*rpc.Client, error) {
 			return rpc.NewClient(rpc.ClientConfig{
 				Roots: m.certs.Roots, View: m.view, Hints: hints.Of, LocalAddr: m.cfg.bindAddress(), Dial: m.cfg.Dial, Log: m.log,
@@ -222,6 +232,7 @@ func (m *member) run(ctx context.Context) error {
 	g.Go("map", m.keeper.Run)
 	g.Go("news", m.feed.Run)
 	g.Go("ssh", m.upkeep.Run)
+	g.Go("key probes", m.answerKeyProbes)
 	g.Go("ssconf", func(ctx context.Context) error { return m.facts.Follow(ctx, &m.news, m.log) })
 	g.Go("sessions", m.logins.Run)
 	g.Go("masterd", m.followMasterd)

@@ -1,7 +1,7 @@
 package noded
 
 import (
-	"slices"
+	"net/http"
 	"time"
 
 	"rolekey/candmap/gossip"
@@ -18,32 +18,44 @@ var (
 	metricMaster    = monitor.Gauge("rolekey_node_master", "Whether the map names the node as the master.")
 	metricAddress   = monitor.Gauge("rolekey_node_holds_cluster_address", "Whether the node holds the cluster address.")
 	metricAddressNo = monitor.Gauge("rolekey_node_cluster_address_problem", "Whether the cluster address is not as it should be on this node.")
+	metricKeyFiles  = monitor.Gauge("rolekey_node_keys_unwritable", "Whether noded cannot write root's authorized keys.")
 	metricLease     = monitor.Gauge("rolekey_map_lease_seconds", "Lease of the map in force.")
 	metricSkew      = monitor.Gauge("rolekey_clock_skew_seconds", "How far the clock is ahead of the signers'.")
 	metricSSH       = monitor.Gauge("rolekey_ssh_expiry_timestamp_seconds", "Until when sshd honours the authorized keys; 0: none.")
-	metricGrantEnd  = monitor.Gauge("rolekey_grant_expiry_timestamp_seconds", "When the certificate of a grant ends; 0: there is none.", "grant")
+	metricGrantEnd  = monitor.Gauge("rolekey_grant_expiry_timestamp_seconds", "When the certificate of a grant expires; 0: there is none.", "grant")
 	metricGrantDue  = monitor.Gauge("rolekey_grant_renewal_timestamp_seconds", "When the certificate of a grant is renewed; 0: there is none.", "grant")
 	metricGrantFail = monitor.Counter("rolekey_grant_failures_total", "Attempts to give services what the map says that failed.")
-	metricReloads   = monitor.Gauge("rolekey_units_not_reloaded", "Units that do not use their new files yet.")
+	metricReloads   = monitor.Gauge("rolekey_units_not_reloaded", "Units that do not use their new files yet, or have died of a reload or restart.")
 	metricReceived  = monitor.Counter("rolekey_gossip_received_total", "Announcements received.")
-	metricNews      = monitor.Counter("rolekey_gossip_news_total", "Announcements that were news, and passed on.")
+	metricNews      = monitor.Counter("rolekey_gossip_news_total", "Announcements that were new to this node, and passed on.")
 	metricDropped   = monitor.Counter("rolekey_gossip_dropped_total", "What gossip did not take, by reason.", "reason")
 )
 
 var metricDescs = []monitor.Desc{
-	metricMember, metricCandidate, metricMaster, metricAddress, metricAddressNo, metricLease, metricSkew, metricSSH, metricGrantEnd, metricGrantDue, metricGrantFail, metricReloads, metricReceived, metricNews, metricDropped,
+	metricMember, metricCandidate, metricMaster, metricAddress, metricAddressNo, metricKeyFiles, metricLease, metricSkew, metricSSH, metricGrantEnd, metricGrantDue, metricGrantFail, metricReloads, metricReceived, metricNews, metricDropped,
 }
 
 // newMonitor makes the endpoint for those who watch this daemon.
 func (d *Daemon) newMonitor() (*monitor.Server, error) {
 	return monitor.New(monitor.Config{
-		Addr: d.cfg.MetricsAddress, Common: d.common, Descs: metricDescs, Collect: d.collect, Ready: d.ready, Log: d.log.Named("monitor"),
+		Addr: d.cfg.MetricsAddress, Common: d.common, Descs: metricDescs, Collect: d.collect, Ready: d.ready, Fault: d.findKeyProblem,
+		Log: d.log.Named("monitor"),
 	})
+}
+
+// MonitorHandler returns the handler of /metrics, /healthz and /readyz, for a program that runs
+// the daemon without a metrics address.
+func (d *Daemon) MonitorHandler() (http.Handler, error) {
+	s, err := d.newMonitor()
+	if err != nil {
+		return nil, err
+	}
+	return s.Handler(), nil
 }
 
 func (d *Daemon) common() monitor.Common {
 	c := monitor.Common{AuditLost: d.audit.Lost()}
-	m := d.current()
+	m := d.runningMember()
 	if m == nil {
 		return c
 	}
@@ -59,7 +71,7 @@ func (d *Daemon) common() monitor.Common {
 }
 
 func (d *Daemon) collect(add monitor.Add) {
-	m := d.current()
+	m := d.runningMember()
 	add(metricMember, monitor.Bool(m != nil))
 	if m == nil {
 		return
@@ -70,6 +82,7 @@ func (d *Daemon) collect(add monitor.Add) {
 	address := m.address.Status()
 	add(metricAddress, monitor.Bool(address.Held))
 	add(metricAddressNo, monitor.Bool(address.Problem != ""))
+	add(metricKeyFiles, monitor.Bool(d.findKeyProblem() != ""))
 	add(metricSkew, m.keeper.Lease().Skew(m.cfg.clocks()()).Seconds())
 	if v.Map != nil {
 		add(metricLease, v.Map.Lease().Seconds())
@@ -80,8 +93,7 @@ func (d *Daemon) collect(add monitor.Add) {
 		add(metricGrantDue, unixOrZero(g.Renews), g.Name)
 	}
 	add(metricGrantFail, float64(m.grants.Failures()))
-	late := slices.DeleteFunc(m.reloads.State(), func(u rpc.UnitReport) bool { return u.Manual })
-	add(metricReloads, float64(len(late)))
+	add(metricReloads, float64(m.reloads.CountBehind()))
 	collectGossip(add, m.feed.GossipStats())
 }
 

@@ -96,7 +96,9 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	g.Go("member", func(ctx context.Context) error { return d.follow(ctx, ready) })
 	g.Go("ssh agent", d.keys.ServeAgent(agents))
 	g.Go("status line", d.showStatus)
-	g.Go("socket", func(ctx context.Context) error { return rpc.ServeLocal(ctx, l, d.localRoutes()) })
+	g.Go("socket", func(ctx context.Context) error {
+		return rpc.ServeLocal(ctx, l, rpc.NamePerson(d.localRoutes(), d.heldMap))
+	})
 	return g.Wait()
 }
 
@@ -106,7 +108,7 @@ func (d *Daemon) Reload() {
 	d.audit.Reopen()
 	d.sshd.Forget()
 	d.command.Recheck()
-	if m := d.current(); m != nil {
+	if m := d.runningMember(); m != nil {
 		m.upkeep.Recheck()
 		m.news.Ring()
 		poke(m.hosts.Wake)
@@ -186,8 +188,8 @@ func (d *Daemon) set(r *running, problem error) {
 	d.changed.Ring()
 }
 
-// current returns the member that runs, or nil.
-func (d *Daemon) current() *running {
+// runningMember returns the parts that run while the node is in a cluster, or nil.
+func (d *Daemon) runningMember() *running {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.member
@@ -219,7 +221,7 @@ func (d *Daemon) startUp(ctx context.Context, n entry.News) error {
 func (d *Daemon) shutDown() (resume func()) {
 	d.leaving.Store(true)
 	d.starting <- struct{}{} // whoever starts one now does not see the order
-	m := d.current()
+	m := d.runningMember()
 	<-d.starting
 	if m != nil {
 		m.stop()

@@ -1,10 +1,12 @@
 package noded
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,7 +30,12 @@ const (
 // administered is a cluster of one node with a real sshd, which noded configures.
 func administered(t *testing.T, options string, people ...string) (*world, *host, *sshdtest.Server) {
 	t.Helper()
-	h := newHost(t)
+	return administer(t, newHost(t), options, people...)
+}
+
+// administer makes such a cluster of a host that does not run yet.
+func administer(t *testing.T, h *host, options string, people ...string) (*world, *host, *sshdtest.Server) {
+	t.Helper()
 	d := sshdtest.Start(t, h.addr().String(), options, people...)
 	d.Manage(h.cfg.SSH.SSHD, filepath.Dir(h.cfg.Paths.SSHDAuthInfo()))
 	h.cfg.SSH.AuthorizedKeys, h.cfg.Ports.SSH = filepath.Join(d.Dir, "authorized_keys"), d.Addr.Port()
@@ -83,16 +90,25 @@ func TestG4PeopleOfTheMap(t *testing.T) {
 func TestG4PeopleEndByThemselves(t *testing.T) {
 	t.Parallel()
 	for _, restart := range []bool{false, true} {
-		w, h, d := administered(t, included, "alice", "bob")
+		h := newHost(t)
+		var held atomic.Pointer[time.Time] // what noded's clock shows; nil: it runs
+		h.cfg.Now = func() time.Time { return *cmp.Or(held.Load(), new(time.Now())) }
+		w, _, d := administer(t, h, included, "alice", "bob")
 		bob := admin(d, "bob")
-		bob.Until = candmap.Stamp(time.Now().Add(until))
 		w.admins(admin(d, "alice"), bob)
 		w.mustPush(h.member().id.Node)
 		one, other := d.Login(office, "alice"), d.Login(office, "bob")
 		one.Runs(stays)
 		other.Runs(stays)
 		if restart {
+			held.Store(new(time.Now())) // this run does not see bob's end
+		}
+		bob.Until = candmap.Stamp(time.Now().Add(until))
+		w.admins(admin(d, "alice"), bob)
+		w.mustPush(h.member().id.Node)
+		if restart {
 			h.stop()
+			held.Store(nil)
 			time.Sleep(time.Until(bob.Until)) // why-sleep: noded must not run at that moment
 			if !other.Alive() {
 				t.Error("the session ended without noded")
@@ -158,7 +174,7 @@ func TestAuthInfoDropIn(t *testing.T) {
 		if ack := w.mustPush(id); strings.Contains(text(ack), "recognised") != (problem != "") || !strings.Contains(text(ack), problem) {
 			t.Errorf("%q: %s", options, text(ack))
 		}
-		reply, err := h.member().rootKeys(t.Context(), nil)
+		reply, err := h.member().serveRootKeys(t.Context(), nil)
 		if keys := reply.(rpc.RootKeysReply); err != nil || !strings.Contains(keys.Sessions, problem) || (keys.Sessions != "") != (problem != "") {
 			t.Errorf("%q: %+v, %v", options, reply, err)
 		}
@@ -184,7 +200,7 @@ func TestSSHDThatCannotBeAsked(t *testing.T) {
 	w := foundedOn(t, h)
 	w.next(func(*candmap.Map) {})
 	w.mustPush(h.member().id.Node)
-	if reply, err := h.member().rootKeys(t.Context(), nil); err != nil || reply.(rpc.RootKeysReply).Sessions == "" {
+	if reply, err := h.member().serveRootKeys(t.Context(), nil); err != nil || reply.(rpc.RootKeysReply).Sessions == "" {
 		t.Errorf("%+v, %v", reply, err)
 	}
 }

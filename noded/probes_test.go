@@ -17,6 +17,7 @@ func TestG1ProbeIsRefused(t *testing.T) {
 	to, from := first.member().id.Node, second.member().id.Node
 	w.mustPush(to)
 	w.mustPush(from)
+	second.allowCalls()
 	var reply rpc.ProbeReply
 	if err := w.call(from, rpc.MethodProbe, "", rpc.ProbeRequest{Calls: []cluster.NodeID{to, {9}}, Logins: []cluster.NodeID{{9}}}, &reply); err != nil {
 		t.Fatal(err)

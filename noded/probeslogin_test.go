@@ -57,7 +57,7 @@ func TestSSHProbe(t *testing.T) {
 		{"connect", ""},
 		{`no command runs: instead of its answer came "x"`, rpc.LoginRefused},
 		{`no command runs: instead of its answer came "echo`, rpc.LoginRefused},
-		{"no command runs: nothing came back", rpc.LoginRefused},
+		{"no command runs: the login printed nothing", rpc.LoginRefused},
 		{"", rpc.LoginAdmitted},
 	} {
 		if got := reply.Results[i]; (want.err == "") != (got.Error == "") || !strings.Contains(got.Error, want.err) || got.Stranger != want.stranger {

@@ -25,6 +25,7 @@ func TestPullAtStart(t *testing.T) {
 	if err := w.call(first.member().id.Node, rpc.MethodBeaconPut, "", w.beacon(), nil); err != nil {
 		t.Fatal(err)
 	}
+	h.allowCalls()
 	h.up()
 	m := h.member()
 	await(t, m, "the newest map arrives", func() bool { v := m.keeper.View(); return v.At() == w.at() && v.Complete() && m.keeper.Fresh() })
@@ -38,6 +39,7 @@ func TestPullAfterBeacon(t *testing.T) {
 	w.mustPush(first.member().id.Node)
 	w.next(func(*candmap.Map) { w.nodes[0].HostKeys = nil })
 	w.mustPush(first.member().id.Node)
+	h.allowCalls()
 	m := h.member()
 	if err := w.call(m.id.Node, rpc.MethodBeaconPut, "", w.beacon(), nil); err != nil {
 		t.Fatal(err)
@@ -57,6 +59,7 @@ func TestCandidateFillsChain(t *testing.T) {
 	w.mustPush(first.member().id.Node)
 	w.promote(late, false)
 	w.mustPush(first.member().id.Node)
+	late.allowCalls()
 	w.mustPush(late.member().id.Node)
 	m := late.member()
 	await(t, m, "the chain is complete", func() bool { return len(m.keeper.Chain()) == len(first.member().keeper.Chain()) })
@@ -91,13 +94,14 @@ func TestRenewal(t *testing.T) {
 	h.up()
 	w.issueAt = time.Now().AddDate(-3, 0, 0)
 	token := w.token(h.name)
-	w.refuse = func() error { return nil }
+	w.tamper = func(r *rpc.AdmitReply) {
+		if len(r.Docs) > 0 { // admitted: the renewals get certificates of today
+			w.issueAt = time.Time{}
+		}
+	}
 	if _, err := h.join(token); err != nil {
 		t.Fatal(err)
 	}
-	w.mu.Lock()
-	w.issueAt = time.Time{}
-	w.mu.Unlock()
 	m := h.member()
 	kinds := map[string]bool{}
 	for !kinds["server"] || !kinds["identity"] {
@@ -134,6 +138,7 @@ func TestFreshAfterARestart(t *testing.T) {
 		w.mustPush(n.member().id.Node)
 	}
 	h.stop()
+	h.allowCalls()
 	h.up()
 	await(t, h.member(), "the node is fresh", h.member().keeper.Fresh)
 }

@@ -11,10 +11,10 @@ import (
 	"rolekey/rpc"
 )
 
-// serveRecover makes the cluster go on with this node alone, in two calls. The
-// first one finds the newest map, and has masterd say which map would follow.
-// The second one brings the signatures of the recovery keys on that map: then
-// masterd commits it, and it is put in force. The commit is masterd's.
+// serveRecover recovers the cluster with this node as its only candidate. It is called twice.
+// The first call finds the newest map and returns the next one, which masterd proposes. The
+// second call has the recovery keys' signatures of that map: masterd commits the map, and
+// noded enforces it.
 func (d *Daemon) serveRecover(ctx context.Context, r *rpc.RecoverRequest) (any, error) {
 	end, err := d.begin("")
 	if err != nil {

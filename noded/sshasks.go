@@ -33,7 +33,7 @@ func (d *Daemon) serveAuthorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysR
 func (d *Daemon) awaitMember(ctx context.Context) (*running, error) {
 	for {
 		changed := d.changed.Wait()
-		if m := d.current(); m != nil {
+		if m := d.runningMember(); m != nil {
 			return m, nil
 		}
 		if pause(ctx, askWait, changed) != nil {
@@ -61,7 +61,7 @@ func (m *member) authorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysReques
 		return rpc.AuthorizedKeysReply{}, nil
 	}
 	if !m.trusts(v) {
-		return nil, cluster.Errorf(cluster.CodeMapStale, "the map is stale: the cluster's keys open nothing here until news of the master arrives")
+		return nil, cluster.Errorf(cluster.CodeMapStale, "the map is stale: the cluster's keys open nothing here until this node hears from the master")
 	}
 	lines, err := sshcommand.Lines(v.Map.Cluster, entry)
 	if err != nil {
@@ -89,7 +89,7 @@ func (m *member) asked() (asks bool, problems []string) {
 	if err != nil {
 		problems = append(problems, err.Error())
 	}
-	if v := m.keeper.View(); v.Map != nil && len(v.Map.People) > 0 {
+	if v := m.keeper.View(); v.Map != nil && len(v.Map.ListPeopleOn(m.id.Node)) > 0 {
 		if _, err := m.command.Tells(); err != nil {
 			problems = append(problems, "the sessions of people who lose their access cannot be recognised: "+err.Error())
 		}

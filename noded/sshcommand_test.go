@@ -2,7 +2,6 @@ package noded
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -16,6 +15,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 	"rolekey/noded/sshcommand"
 	"rolekey/rpc"
 )
@@ -45,13 +45,35 @@ func (f *fakeSSHD) follows(way cluster.SSHAuthorize) error {
 	return f.opens(f.h.ownKey())
 }
 
+// switchWait is how long an acknowledgement waits for a switch; see package sshcommand.
+const switchWait = 2 * time.Second
+
+// pushSwitch delivers a map that begins a switch, and returns the acknowledgement that has its
+// result. That is the first one, unless it waited as long as it may. Then the switch goes on
+// in the background until ended holds.
+func (w *world) pushSwitch(h *host, ended func() bool) rpc.MapAck {
+	w.t.Helper()
+	id, began := h.member().id.Node, time.Now()
+	if ack := w.mustPush(id); time.Since(began) < switchWait {
+		return ack
+	}
+	eventually(w.t, "the switch ends", ended)
+	return w.mustPush(id)
+}
+
+// switchTo has the roster say how sshd learns the keys, and delivers that.
+func (f *fakeSSHD) switchTo(w *world, way cluster.SSHAuthorize) rpc.MapAck {
+	w.t.Helper()
+	w.authorizeBy(way)
+	return w.pushSwitch(f.h, func() bool { return f.follows(way) == nil })
+}
+
 func TestAuthorizeByCommand(t *testing.T) {
 	t.Parallel()
 	w, h, f := foundedWithSSHD(t)
 	id := h.member().id.Node
 	for _, way := range []cluster.SSHAuthorize{cluster.AuthorizeCommand, cluster.AuthorizeFile, cluster.AuthorizeCommand} {
-		w.authorizeBy(way)
-		ack := w.mustPush(id)
+		ack := f.switchTo(w, way)
 		if len(ack.Problems) > 0 || ack.SSHCommand != (way == cluster.AuthorizeCommand) || ack.SSHUntil.Equal(ack.LeaseUntil) != ack.SSHCommand {
 			t.Errorf("%s: acknowledged with %+v", way, ack)
 		}
@@ -69,7 +91,7 @@ func TestAuthorizeByCommand(t *testing.T) {
 	}
 	h.up()
 	w.mustPush(id)
-	w.pushBeacon(id)
+	w.hears(h)
 	if err := f.follows(cluster.AuthorizeCommand); err != nil || f.reloads != before {
 		t.Errorf("after a restart: %v, sshd was told to reload %d times", err, f.reloads-before)
 	}
@@ -85,8 +107,7 @@ func TestAuthorizeByCommand(t *testing.T) {
 func TestLeaveTakesTheDropInAway(t *testing.T) {
 	t.Parallel()
 	w, h, f := foundedWithSSHD(t)
-	w.authorizeBy(cluster.AuthorizeCommand)
-	w.mustPush(h.member().id.Node)
+	f.switchTo(w, cluster.AuthorizeCommand)
 	if err := h.post(rpc.LocalLeave, rpc.LeaveRequest{Certain: true}, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +122,7 @@ func TestG4AnswersFollowTheLease(t *testing.T) {
 	t.Parallel()
 	w, h, f := foundedWithSSHD(t)
 	id, key := h.member().id.Node, h.ownKey()
-	w.authorizeBy(cluster.AuthorizeCommand)
+	f.switchTo(w, cluster.AuthorizeCommand)
 	w.next(func(m *candmap.Map) { m.LeaseSeconds = 1 })
 	w.mustPush(id)
 	await(t, h.member(), "the map becomes stale", func() bool { return !h.member().keeper.Fresh() })
@@ -179,7 +200,10 @@ func TestForeignSettingsStay(t *testing.T) {
 		w.authorizeBy(cluster.AuthorizeCommand)
 		h.d.sshd.Forget()
 		h.d.command.Recheck()
-		ack := w.mustPush(id)
+		ack := w.pushSwitch(h, func() bool {
+			_, problems := h.member().asked()
+			return strings.Contains(fmt.Sprint(problems), c.says)
+		})
 		if ack.SSHCommand || len(ack.Problems) != 1 || !strings.Contains(ack.Problems[0], c.says) || strings.HasPrefix(ack.Problems[0], "apply") {
 			t.Errorf("%s: acknowledged with %+v", c.file, ack)
 		}
@@ -209,17 +233,7 @@ func TestForeignSettingsStay(t *testing.T) {
 // awaitAnswer asks until the answer is good.
 func awaitAnswer(t *testing.T, question func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	for {
-		err := question()
-		if err == nil {
-			return
-		}
-		if pause(ctx, 20*time.Millisecond, nil) != nil {
-			t.Fatal(err)
-		}
-	}
+	waittest.Wait{Limit: patience}.Until(t, "a good answer", question)
 }
 
 // TestG7SwitchCrashes: noded dies at each step of a switch, and at each step
@@ -242,10 +256,9 @@ func TestG7SwitchCrashes(t *testing.T) {
 func crashSwitch(t *testing.T, way cluster.SSHAuthorize, n int) (crashed bool) {
 	t.Helper()
 	w, h, f := foundedWithSSHD(t)
-	id, key, stranger := h.member().id.Node, h.ownKey(), newSSHKey(t)
+	key, stranger := h.ownKey(), newSSHKey(t)
 	if way == cluster.AuthorizeFile {
-		w.authorizeBy(cluster.AuthorizeCommand)
-		w.mustPush(id)
+		f.switchTo(w, cluster.AuthorizeCommand)
 	}
 	var mu sync.Mutex
 	seen, name := 0, ""
@@ -267,9 +280,13 @@ func crashSwitch(t *testing.T, way cluster.SSHAuthorize, n int) (crashed bool) {
 		}
 		return nil
 	})
-	w.pushBeacon(id)
+	w.hears(h)
 	w.authorizeBy(way)
-	w.mustPush(id)
+	w.pushSwitch(h, func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return name != "" || f.follows(way) == nil
+	})
 	h.stop()
 	if !f.asking() {
 		if err := f.opens(key); err != nil {
@@ -277,7 +294,7 @@ func crashSwitch(t *testing.T, way cluster.SSHAuthorize, n int) (crashed bool) {
 		}
 	}
 	h.up()
-	w.pushBeacon(id)
+	w.hears(h)
 	awaitAnswer(t, func() error { return f.follows(way) })
 	h.stop()
 	return name != ""

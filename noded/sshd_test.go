@@ -34,11 +34,15 @@ func TestG4KeysWhereTheyAreRead(t *testing.T) {
 	if len(p) != 0 || !h.hasBlock(h.inHome(".ssh/ck")) || !h.hasBlock(h.inHome(".ssh/a")) {
 		t.Errorf("problems %q", p)
 	}
-	runs := strings.Count(h.read(asked), "\n")
+	// noded may have noticed the other configuration before the map came, and asked for each.
+	earlier := strings.Count(h.read(asked), "\n")
+	h.member().sshd.Forget()
+	h.push(w)
+	runs := strings.Count(h.read(asked), "\n") - earlier
 	for range 5 {
 		h.push(w)
 	}
-	if now := strings.Count(h.read(asked), "\n"); now != runs || runs != 2 {
+	if now := strings.Count(h.read(asked), "\n") - earlier; now != runs || runs != 2 {
 		t.Errorf("sshd ran %d times, and %d times for maps that change nothing", runs, now-runs)
 	}
 	w.demote(other.member().id.Node)

@@ -1,11 +1,14 @@
 package noded
 
 import (
+	"errors"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"rolekey/noded/sshdtest"
 )
 
 // TestG4ZoneChanges: a sshd before 9.1 reads expiry times in local time. When that
@@ -15,16 +18,13 @@ func TestG4ZoneChanges(t *testing.T) {
 	h := newHost(t)
 	h.asks("authorizedkeysfile .ssh/a\n")
 	script := strings.Replace(h.read(h.cfg.SSH.SSHD), "OpenSSH_9.2p1", "OpenSSH_8.4p1", 1)
-	if err := os.WriteFile(h.cfg.SSH.SSHD, []byte(script), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	sshdtest.WriteScript(t, h.cfg.SSH.SSHD, script)
 	local := h.cfg.Paths.In("/etc/localtime")
 	set := func(name string) {
-		_ = os.Remove(local)
 		if _, err := os.Stat("/usr/share/zoneinfo/" + name); err != nil {
 			t.Skip("SKIP: no time zones here:", err)
 		}
-		if err := os.Symlink("/usr/share/zoneinfo/"+name, local); err != nil {
+		if err := errors.Join(os.Symlink("/usr/share/zoneinfo/"+name, local+".new"), os.Rename(local+".new", local)); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -34,6 +34,7 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	m.stateOfKeys(ctx, &s)
 	m.stateOfAddress(&s)
 	m.ssh.State(ctx, v, &s)
+	s.Denied = m.denied.List()
 	m.stateOfAsking(v, &s)
 	s.HostKeys = m.hosts.Seen()
 	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)

@@ -20,12 +20,12 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 	for shown := ""; ; {
 		changed := d.changed.Wait()
 		var news <-chan struct{}
-		if m := d.current(); m != nil {
+		if m := d.runningMember(); m != nil {
 			news = m.news.Wait()
 		}
-		if reply, err := d.serveCheckedStatus(ctx, nil); err != nil {
+		if reply, err := d.readCheckedStatus(ctx); err != nil {
 			d.log.Warn("cannot find out where this node stands", zap.Error(err))
-		} else if line := statusLine(reply.(rpc.LocalStatusReply)); line != shown {
+		} else if line := statusLine(reply); line != shown {
 			shown = line
 			_ = sdnotify.Status("%s", line) // it only informs people
 		}

@@ -17,6 +17,7 @@ const longSleep = candmap.TrustPeriod + 24*time.Hour
 
 func (h *host) trust(hash cluster.Digest) (rpc.TrustReply, error) {
 	h.t.Helper()
+	h.allowCalls()
 	var reply rpc.TrustReply
 	err := h.post(rpc.LocalTrust, rpc.TrustRequest{Hash: hash}, &reply)
 	return reply, err
@@ -53,6 +54,7 @@ func newSleeper(t *testing.T) *sleeper {
 // wake starts the sleeper, and proves that it does not follow by itself.
 func (s *sleeper) wake() *running {
 	s.t.Helper()
+	s.allowCalls()
 	s.up()
 	m := s.member()
 	_, err := m.keeper.Deliver(s.t.Context(), s.w.chain, s.w.docs())

@@ -5,41 +5,22 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"rolekey/internal/audit"
+	"rolekey/internal/waittest"
 	"rolekey/rpc"
 )
 
 // eventually looks at files until something is so.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(3 * patience); !ok(); { // events may be answered late
-		if time.Now().After(end) {
-			t.Fatalf("%s: did not happen", what)
-		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-t.Context().Done():
-			t.Fatal(t.Context().Err())
-		}
-	}
+	waittest.Wait{Limit: 3 * patience, Every: 20 * time.Millisecond}.UntilTrue(t, what, ok) // events may be answered late
 }
 
 func (h *host) hasBlock(path string) bool {
 	return strings.Contains(h.read(path), "# END ROLEKEY "+h.member().id.Cluster.String())
-}
-
-// removeAll removes a folder that noded may be writing into.
-func removeAll(dir string) (err error) {
-	for range 100 {
-		if err = os.RemoveAll(dir); !errors.Is(err, syscall.ENOTEMPTY) {
-			break
-		}
-	}
-	return err
 }
 
 // TestG8ManagerRewrites: what a configuration manager does to the files is put
@@ -59,13 +40,15 @@ func TestG8ManagerRewrites(t *testing.T) {
 		},
 		"another folder": func() error {
 			dir := filepath.Dir(keys)
-			return errors.Join(os.Rename(dir, dir+".old"), os.Mkdir(dir, 0o700), os.WriteFile(keys, []byte(foreign), 0o600), removeAll(dir+".old"))
+			return errors.Join(os.Rename(dir, dir+".old"), os.Mkdir(dir, 0o700), os.WriteFile(keys, []byte(foreign), 0o600), os.RemoveAll(dir+".old"))
 		},
-		"no folder": func() error { return removeAll(filepath.Dir(keys)) },
+		"no folder": func() error { return os.RemoveAll(filepath.Dir(keys)) },
 	} {
-		if err := change(); err != nil {
-			t.Fatal(err)
-		}
+		h.editFiles(func() {
+			if err := change(); err != nil {
+				t.Fatal(err)
+			}
+		})
 		eventually(t, what, func() bool {
 			return h.hasBlock(keys) && h.hasBlock(known) && strings.Contains(h.read(dropIn), "Match localuser")
 		})

@@ -40,6 +40,8 @@ type Record struct {
 	Wishes // from feature level 2 on
 
 	Remote bool `json:"remote,omitempty"` // somebody asked for it over the remote API; from feature level 5 on
+
+	Tags []string `json:"tags,omitempty"` // that the node gets, sorted; from feature level 7 on
 }
 
 // Wishes are settings that the administrator chose for the new node, besides its
@@ -73,6 +75,7 @@ type RecordSpec struct {
 	Node      cluster.NodeID // of a node that is added again; zero: a new UUID
 	TTL       time.Duration  // zero: DefaultTTL
 	Actor     string
+	Tags      []string // sorted
 	Wishes
 }
 
@@ -90,7 +93,7 @@ func NewRecord(spec RecordSpec, now time.Time) (Record, cluster.Secret, error) {
 	r := Record{
 		ID: cluster.NewUUID(), Name: spec.Name, Addresses: slices.Clone(spec.Addresses), PublicKey: pub,
 		Created: created, Expires: created.Add(ttl), State: RecordOpen, Node: spec.Node, Actor: spec.Actor,
-		Wishes: spec.Wishes,
+		Wishes: spec.Wishes, Tags: slices.Clone(spec.Tags),
 	}
 	if r.Node.IsZero() {
 		r.Node = cluster.NewUUID()

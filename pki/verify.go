@@ -86,7 +86,7 @@ func VerifyChain(roots *Roots, certs []*x509.Certificate, kind Kind, now time.Ti
 func VerifyAny(roots *Roots, certs []*x509.Certificate, now time.Time, allowed ...Kind) (Identity, error) {
 	id, err := VerifyPast(roots, certs, now, allowed...)
 	if err == nil && id.Ended(now) {
-		err = x509.CertificateInvalidError{Cert: certs[0], Reason: x509.Expired, Detail: "it ended " + id.NotAfter.UTC().Format(time.RFC3339)}
+		err = x509.CertificateInvalidError{Cert: certs[0], Reason: x509.Expired, Detail: "it expired " + id.NotAfter.UTC().Format(time.RFC3339)}
 		return Identity{}, fmt.Errorf("%w: %w", cluster.Errorf(cluster.CodeNoCertificate, "verify certificate of node %s", id.Node), err)
 	}
 	return id, err

@@ -99,7 +99,8 @@ func (q *Request) Caller() audit.Caller {
 
 // LocalCaller returns who made a local call, for the audit log.
 func LocalCaller(r *http.Request, request string) audit.Caller {
-	c := audit.Caller{RequestID: request}
+	named := audit.CallerOf(r.Context())
+	c := audit.Caller{Person: named.Person, Remote: named.Remote, RequestID: request}
 	if uid, ok := LocalUID(r.Context()); ok {
 		c.UID, c.Actor = &uid, LocalActor(uid)
 	}

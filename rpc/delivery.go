@@ -48,6 +48,9 @@ func readDelivery(body io.Reader, d *MapDelivery) error {
 		switch name {
 		case "maps":
 			return readMaps(dec, in, &d.Maps, true)
+		case "delta":
+			in.left, d.Delta = maxPiece, new(MapDelta)
+			return readDelta(dec, d.Delta)
 		case "docs":
 			return readList(dec, in, maxDocs, func() error {
 				var doc []byte
@@ -62,6 +65,23 @@ func readDelivery(body io.Reader, d *MapDelivery) error {
 		return bodyError(broke)
 	}
 	return err
+}
+
+func readDelta(dec *json.Decoder, d *MapDelta) error {
+	return readMembers(dec, func(name string) error {
+		switch name {
+		case "base":
+			return dec.Decode(&d.Base)
+		case "envelope":
+			var one []candmap.Envelope
+			err := readMap(dec, &one, true)
+			if err == nil {
+				d.Envelope = one[0]
+			}
+			return err
+		}
+		return cluster.Errorf(cluster.CodeBadFormat, "unknown field %.40q", name)
+	})
 }
 
 // readPull decodes the answer of another node in the same way. That node may have a

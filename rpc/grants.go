@@ -61,16 +61,30 @@ type GrantsSettleRequest struct {
 	List   cluster.Digest `json:"list"`
 	Full   bool           `json:"full"`    // wait for new certificates, too, not only for revocations and removals
 	WaitMS int64          `json:"wait_ms"` // 0: answer at once
+	// Units names further units for GrantsReport.Services, separated by spaces, at most
+	// MaxAskedUnits. Releases before 0.3.0 refuse a request that has it.
+	Units string `json:"units,omitempty"`
+	// SendTrust asks for GrantsReport.Authorities. Releases before 0.3.0 refuse a request that has it.
+	SendTrust bool `json:"send_trust,omitempty"`
 }
+
+// MaxAskedUnits is how many units GrantsSettleRequest.Units may name.
+const MaxAskedUnits = 64
 
 // GrantsReport says what the services of a node have.
 type GrantsReport struct {
 	Trust  cluster.Digest `json:"trust"` // that the files follow
 	List   cluster.Digest `json:"list"`  // that the files follow, but for what Grants says
 	Grants []GrantReport  `json:"grants"`
-	Units  []UnitReport   `json:"units"` // whose last reload failed, or is due
+	Units  []UnitReport   `json:"units"` // that have not loaded their files: see UnitReport
 	// Problem says why the files do not follow what the map says; "" if they do.
 	Problem string `json:"problem,omitempty"`
+	// Services has every unit that the node's grants name. Releases before 0.3.0 send none.
+	Services []ServiceReport `json:"services,omitempty"`
+	// Roots has every grant with a ca.pem on the disk. Releases before 0.3.0 send none.
+	Roots []RootsReport `json:"roots,omitempty"`
+	// Authorities is what the node trusts, if it was asked and that has the digest in the request.
+	Authorities *grants.Trust `json:"authorities,omitempty"`
 }
 
 // GrantReport says how one grant is on the node's disk. There is also one for each grant whose
@@ -84,6 +98,8 @@ type GrantReport struct {
 	Serial   string    `json:"serial,omitempty"`
 	Problem  string    `json:"problem,omitempty"` // why something is not as it should be
 	Cause    string    `json:"cause,omitempty"`   // what Problem is about; empty: something else
+	// Value is the grants.Commitment of the secret or file that the node has.
+	Value cluster.Digest `json:"value,omitzero"`
 }
 
 // What GrantReport.Problem is about.
@@ -92,10 +108,60 @@ const (
 	GrantCauseGroup = "group" // the node has no such group
 )
 
-// UnitReport says why a unit is not reloaded yet.
+// RootsReport says which roots the files of one grant have. The grant's service uses them if its
+// unit is not in GrantsReport.Units of the same report.
+type RootsReport struct {
+	Grant   string           `json:"grant"`
+	Trusted []cluster.Digest `json:"trusted"`         // of the certificates in ca.pem, in DER
+	Issuer  cluster.Digest   `json:"issuer,omitzero"` // of the root that signed cert.pem; zero: there is none, or it is not trusted
+}
+
+// ServiceState says whether a unit runs.
+type ServiceState string
+
+// The states of a unit.
+const (
+	ServiceActive   ServiceState = "active"
+	ServiceStarting ServiceState = "starting" // or stopping, on the way to a restart
+	ServiceStopped  ServiceState = "stopped"  // or failed
+	ServiceAbsent   ServiceState = "absent"   // the machine has no such unit
+	ServiceUnknown  ServiceState = "unknown"  // systemd does not run, or does not answer
+)
+
+// ServiceReport is the state of a unit that a grant names.
+type ServiceReport struct {
+	Unit         string       `json:"unit"`
+	State        ServiceState `json:"state"`
+	CannotReload bool         `json:"cannot_reload,omitempty"` // it has no ExecReload
+	Died         bool         `json:"died,omitempty"`          // it ended at its last reload or restart, and has not run since
+	// StaleCRL names the grants whose revocation lists changed after the unit started. A changed
+	// list alone restarts nothing.
+	StaleCRL []string `json:"stale_crl,omitempty"`
+}
+
+// RestartTurnRequest asks the master whether this node may restart a unit. The turn lasts until
+// the node reports the unit as active and no longer lists it in GrantsReport.Units.
+type RestartTurnRequest struct {
+	Unit   string `json:"unit"`
+	Urgent bool   `json:"urgent,omitempty"` // the certificate that the service has loaded is about to expire
+}
+
+// RestartTurnReply gives the turn, or says what the restart waits for.
+type RestartTurnReply struct {
+	Granted bool   `json:"granted"`
+	Reason  string `json:"reason,omitempty"`
+	Blocked bool   `json:"blocked,omitempty"` // the unit is down or unknown on another node; otherwise another node has the turn
+}
+
+// UnitReport says why a unit has not loaded its files yet. A unit is listed from before the first
+// file changes until it was reloaded, restarted or started after the last one.
 type UnitReport struct {
 	Unit    string    `json:"unit"`
 	Since   time.Time `json:"since"`
 	Problem string    `json:"problem"`
 	Manual  bool      `json:"manual,omitempty"` // the node does not run systemd: root reloads the service
+	// Pending is set if nothing has failed: the reload or restart is due, runs, or waits for its turn.
+	Pending bool `json:"pending,omitempty"`
+	Restart bool `json:"restart,omitempty"` // the unit is restarted, not reloaded
+	Blocked bool `json:"blocked,omitempty"` // as the last RestartTurnReply said; Problem has its reason
 }

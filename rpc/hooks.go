@@ -80,8 +80,9 @@ const (
 	HookNodeTags    = "NODE_TAGS_"
 )
 
-// tagsForm returns what matches the values of such a variable, or nil if it is another one.
-func tagsForm(hook, name string) func(string) bool {
+// findTagsValidator returns the function that validates a hook's variable with tags. It returns
+// nil if the hook has no such variable of this name.
+func findTagsValidator(hook, name string) func(string) bool {
 	node, ofNode := strings.CutPrefix(name, HookNodeTags)
 	if hook == HookClusterVerify && (name == HookClusterTags || ofNode && formName(node)) {
 		return formTags
@@ -128,7 +129,7 @@ func (r *HooksRequest) Check() error {
 			fits = own[name]
 		}
 		if fits == nil {
-			fits = tagsForm(r.Hook, name)
+			fits = findTagsValidator(r.Hook, name)
 		}
 		if fits == nil || !fits(value) {
 			return cluster.Errorf(cluster.CodeBadFormat, "hook variable %.32q is unknown or cannot have the value %.64q", name, value)

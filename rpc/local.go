@@ -62,6 +62,8 @@ type InitRequest struct {
 
 	FailoverBy cluster.FailoverBy `json:"failover_by,omitempty"` // empty: the default
 
+	MinRSABits int `json:"min_rsa_bits,omitempty"` // 0: the default
+
 	MasterAddress *cluster.MasterAddress `json:"master_address,omitempty"` // nil: the cluster has none
 }
 

@@ -276,6 +276,7 @@ func (c *LocalClient) Do(ctx context.Context, verb, path string, req, resp any) 
 		return fmt.Errorf("make local call: %w", err)
 	}
 	r.Header["Content-Type"] = contentJSON
+	AddSessionKey(r)
 	answer, err := c.http.Do(r)
 	if err != nil {
 		return unanswered(err)

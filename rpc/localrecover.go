@@ -32,9 +32,10 @@ type RestoreRequest struct {
 	Name        cluster.Name       `json:"name"`
 	Addresses   []netip.Addr       `json:"addresses"` // empty: from noded.toml
 	SSHSetup    bool               `json:"ssh_setup"`
-	Backup      []byte             `json:"backup"` // in clear: it goes over this socket only
-	Maps        []candmap.Envelope `json:"maps"`   // newer ones, from the disk of a node, oldest first
-	Docs        [][]byte           `json:"docs"`   // of the newest one's roster
+	NoSSHReach  bool               `json:"no_ssh_reach,omitempty"` // the backup says ssh_reach=none
+	Backup      []byte             `json:"backup"`                 // in clear: it goes over this socket only
+	Maps        []candmap.Envelope `json:"maps"`                   // newer ones, from the disk of a node, oldest first
+	Docs        [][]byte           `json:"docs"`                   // of the newest one's roster
 	IgnoreNewer bool               `json:"ignore_newer,omitempty"`
 	NoRecovery  bool               `json:"no_recovery_key,omitempty"` // the cluster has no recovery key, and all nodes will be added again
 	RecoverRequest
@@ -137,6 +138,16 @@ type Revived struct {
 	// Lost lists by name which access of people and users of the state is not certain to
 	// have lasted, so that they lose it.
 	Lost map[string][]string `json:"lost,omitempty"`
+	// Scopes has warnings about scoped people, and about nodes on which they were root.
+	Scopes []string `json:"scopes,omitempty"`
+	// Locked names the other voters that are not lost, but wait for somebody to unlock them.
+	Locked []string `json:"locked,omitempty"`
+	// Weakened names the settings that allow more than before, or may do so.
+	Weakened []string `json:"weakened,omitempty"`
+	// Settings are all that concern security, as the cluster continues with them.
+	Settings []string `json:"settings,omitempty"`
+	// Suspends is set if the master will suspend what a newer map of a returning node had revoked.
+	Suspends bool `json:"suspends,omitempty"`
 }
 
 // ReviveRequest is RecoverRequest with the newest map that noded knows.

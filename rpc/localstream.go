@@ -52,6 +52,7 @@ func (c *LocalClient) Stream(ctx context.Context, verb, path string, req, about 
 		return fmt.Errorf("make local call: %w", err)
 	}
 	r.Header["Content-Type"] = contentJSON
+	AddSessionKey(r)
 	answer, err := c.http.Do(r)
 	if err != nil {
 		return unanswered(err)

@@ -40,6 +40,8 @@ type HealthReply struct {
 type MapDelivery struct {
 	Maps []candmap.Envelope `json:"maps"`
 	Docs [][]byte           `json:"docs"`
+	// Delta stands for one more map. Releases before 0.3.0 refuse it.
+	Delta *MapDelta `json:"delta,omitempty"`
 
 	text func() ([]byte, error)
 }
@@ -61,6 +63,9 @@ func (d MapDelivery) encode() ([]byte, error) {
 // SSHDProblem is the prefix of problems that do not weaken the map: sshd lets in
 // fewer keys than it should.
 const SSHDProblem = "sshd: "
+
+// SSHTrialProblem is the problem of a node that is still testing whether its sshd asks noded.
+const SSHTrialProblem = "authorized_keys stays in use until noded has tested that sshd asks it"
 
 // MapAck says what the node enforces after it got a map or a beacon.
 type MapAck struct {
@@ -92,6 +97,11 @@ type MapAck struct {
 	PeopleUntil time.Time `json:"people_until,omitzero"`
 	// HoldsLevel is as in VersionReply.
 	HoldsLevel bool `json:"holds_level,omitempty"`
+	// KeysProblem says why the node cannot write root's authorized keys, even if it has nothing
+	// to write at present. It is sent only to candidates.
+	KeysProblem string `json:"keys_problem,omitempty"`
+	// Denied names the people whom local root denies. It is sent only to candidates.
+	Denied []string `json:"denied,omitempty"`
 }
 
 // Resources describe a machine. Memory and disk are in MiB; 0 means unknown.
@@ -187,6 +197,9 @@ func Destroyed(removed []string, remains []error) KeyDestroyReply {
 	return reply
 }
 
+// MaxSSHProbeTime is the longest time that a node spends on a login to an sshd that answers.
+const MaxSSHProbeTime = 30 * time.Second
+
 // SSHProbeRequest asks a candidate to log in to the targets by SSH.
 type SSHProbeRequest struct {
 	Targets []SSHTarget `json:"targets"`
@@ -213,6 +226,15 @@ type SSHProbeResult struct {
 	// Stranger is what sshd did with a key that nobody has authorized. The same
 	// connection offers that key first. Empty: it was not offered.
 	Stranger LoginOutcome `json:"stranger,omitempty"`
+	// Forbidden is what sshd did with the node's own keys if the map says ssh_reach=none. Then
+	// the node opens no session.
+	Forbidden LoginOutcome `json:"forbidden,omitempty"`
+}
+
+// SecurityKeyLine is a line with a person's security key in the managed block.
+type SecurityKeyLine struct {
+	Fingerprint string `json:"fingerprint"`
+	cluster.KeyOptions
 }
 
 // NodeState is what a node reports about itself for verify and for gnt-node info.
@@ -255,6 +277,9 @@ type NodeState struct {
 
 	People      []cluster.SSHKey `json:"people,omitempty"`      // keys of people in the managed block; Authorized has those of nodes
 	PeopleUntil time.Time        `json:"people_until,omitzero"` // as in MapAck
+	Denied      []Denial         `json:"denied,omitempty"`      // why keys of the map are not in People
+
+	SecurityKeys []SecurityKeyLine `json:"security_keys,omitempty"` // the options of those in People
 
 	RefusedKeys []RefusedKey `json:"refused_keys,omitempty"` // keys of people that sshd's configuration refuses
 

@@ -90,6 +90,13 @@ var (
 	MethodCertInstall = Method{Name: "certificate-install", Verb: http.MethodPost, Path: "/v1/certificate/install", Tier: TierMaster, Mutating: true, MaxBody: smallBody, Timeout: slowCall}
 )
 
+// The methods of noded that find and close remaining access.
+var (
+	MethodAccess        = Method{Name: "access", Verb: http.MethodGet, Path: "/v1/access", Tier: TierMaster, MaxReply: 8 << 20, Timeout: slowCall}
+	MethodDisableLines  = Method{Name: "disable-lines", Verb: http.MethodPost, Path: "/v1/access/disable-lines", Tier: TierMaster, Mutating: true, MaxBody: deliveryBody, MaxReply: 4 << 20, Timeout: slowCall}
+	MethodKillLeftovers = Method{Name: "kill-leftovers", Verb: http.MethodPost, Path: "/v1/access/kill-leftovers", Tier: TierMaster, Mutating: true, MaxBody: smallBody, MaxReply: 4 << 20, Timeout: slowCall}
+)
+
 // MethodGrantsSettle asks noded whether its services have what the map says.
 var MethodGrantsSettle = Method{Name: "grants-settle", Verb: http.MethodPost, Path: "/v1/grants/settle", Tier: TierMaster, MaxBody: smallBody, MaxReply: 4 << 20, Timeout: slowCall}
 
@@ -102,6 +109,7 @@ var (
 	MethodHostKeys    = Method{Name: "host-keys", Verb: http.MethodPost, Path: "/v1/hostkeys", Tier: TierMember, MaxBody: smallBody, Timeout: slowCall}
 	MethodLock        = Method{Name: "lock", Verb: http.MethodPost, Path: "/v1/lock", Tier: TierMaster, MaxBody: smallBody, Timeout: slowCall}
 	MethodGrants      = Method{Name: "grants", Verb: http.MethodPost, Path: "/v1/grants", Tier: TierMember, MaxBody: 1 << 20, MaxReply: 64 << 20, Timeout: slowCall}
+	MethodRestartTurn = Method{Name: "restart-turn", Verb: http.MethodPost, Path: "/v1/grants/restart-turn", Tier: TierMember, MaxBody: smallBody, MaxReply: smallBody, Timeout: slowCall}
 	MethodGrantCerts  = Method{Name: "grant-certificates", Verb: http.MethodPost, Path: "/v1/grants/certificates", Tier: TierMember, MaxBody: 4 << 20, MaxReply: 16 << 20, Timeout: slowCall}
 	MethodSeen        = Method{Name: "seen", Verb: http.MethodGet, Path: "/v1/seen", Query: "node", Tier: TierCandidate, Stale: true, Timeout: quickCall}
 )
@@ -111,12 +119,14 @@ func NodedMethods() []Method {
 	return []Method{
 		MethodVersion, MethodHealth, MethodMapPut, MethodBeaconPut, MethodMapGet,
 		MethodRosterGet, MethodState, MethodFacts, MethodKeyCreate, MethodKeyDestroy, MethodCertPrepare, MethodCertInstall, MethodRepair, MethodHooks, MethodSSHProbe, MethodSSHSettle, MethodRootKeys, MethodProbe, MethodGrantsSettle,
+		MethodOverruled, MethodOverruledProof,
+		MethodAccess, MethodDisableLines, MethodKillLeftovers,
 	}
 }
 
 // MasterdMethods are all methods of masterd.
 func MasterdMethods() []Method {
-	return []Method{MethodAdmit, MethodCertificate, MethodHostKeys, MethodGrants, MethodGrantCerts, MethodSign, MethodRaft, MethodSeen, MethodLock, MethodVersion}
+	return []Method{MethodAdmit, MethodCertificate, MethodHostKeys, MethodGrants, MethodGrantCerts, MethodRestartTurn, MethodSign, MethodRaft, MethodSeen, MethodLock, MethodVersion}
 }
 
 // variable returns the name of the variable in Path, or "".

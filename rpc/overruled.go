@@ -2,8 +2,10 @@ package rpc
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 )
 
@@ -51,3 +53,23 @@ func refs(nodes []NodeRef) string {
 	}
 	return text
 }
+
+// OverruledClaim names the map that a node held when a recovery that did not know it came into
+// force. Unlike Overruled, it stays when local root trusts the map in force.
+type OverruledClaim struct {
+	Epoch   uint64          `json:"epoch"`            // of the map in force on the node
+	Version cluster.Version `json:"version,omitzero"` // zero: no map was overruled
+	Hash    cluster.Digest  `json:"hash,omitzero"`
+}
+
+// OverruledProof lets the master verify an OverruledClaim.
+type OverruledProof struct {
+	Maps []candmap.Envelope `json:"maps"` // those that changed the authority, and then the overruled one
+	Docs [][]byte           `json:"docs"` // of its roster; none if the node did not have all
+}
+
+// The methods of noded that tell the master what a recovery overruled.
+var (
+	MethodOverruled      = Method{Name: "overruled", Verb: http.MethodGet, Path: "/v1/overruled", Tier: TierMaster, Timeout: quickCall}
+	MethodOverruledProof = Method{Name: "overruled-proof", Verb: http.MethodGet, Path: "/v1/overruled/proof", Tier: TierMaster, MaxReply: deliveryBody, Timeout: slowCall}
+)

@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 )
 
 // Why nothing that an old map allowed goes on after Revoke
@@ -58,11 +58,7 @@ func (s *Server) Revoke(_, next *candmap.View) error {
 	}
 	// Close all sockets before waiting, so that the first one does not delay the
 	// last.
-	var wg sync.WaitGroup
-	for _, c := range hit {
-		wg.Go(c.cut)
-	}
-	wg.Wait()
+	task.ForEach(hit, task.Unlimited, func(_ int, c *conn) { c.cut() })
 	return s.drain(hit)
 }
 

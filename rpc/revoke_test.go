@@ -19,6 +19,7 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 	"rolekey/pki"
 )
 
@@ -192,13 +193,7 @@ func TestRevokeSaysWhatItDidNotSee(t *testing.T) {
 	}
 	close(release)
 	<-failed
-	deadline := time.Now().Add(testDeadline)
-	for srv.Revoke(old, next) != nil && time.Now().Before(deadline) {
-		continue // each Revoke waits for 20 ms
-	}
-	if err := srv.Revoke(old, next); err != nil {
-		t.Errorf("Revoke at last: %v", err)
-	}
+	waittest.Wait{Limit: testDeadline}.Until(t, "the end of the call", func() error { return srv.Revoke(old, next) })
 }
 
 // TestRevokeWaitsForCallsWithoutSocket: Revoke waits for a change also if its

@@ -190,7 +190,7 @@ func (s *Server) grant(view *candmap.View, peer *Peer) Grant {
 }
 
 var errManyCalls = cluster.Errorf(cluster.CodeBusy, "too many large calls are running, from this peer or from all peers of its kind").
-	WithHint("try again when other calls have ended")
+	WithHint("try again when other calls have finished")
 
 // admit sets the limits of the call and runs its handler.
 func (s *Server) admit(q *Request, h Handler, w http.ResponseWriter) (out any, err error) {

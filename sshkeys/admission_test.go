@@ -34,7 +34,7 @@ func askable(t *testing.T) (s SSHD, dir string) {
 	s.Args = []string{"-f", filepath.Join(dir, "config")}
 	writeFile(t, filepath.Join(dir, "config"), "HostKey "+filepath.Join(dir, "host", "id")+"\n")
 	if _, err := s.Ask(t.Context(), Login{User: "root"}); err != nil {
-		t.Skip("SKIP: sshd does not answer here:", err)
+		t.Fatal("sshd does not answer:", err)
 	}
 	return s, dir
 }

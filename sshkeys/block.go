@@ -34,6 +34,9 @@ type Block struct {
 	// Former are keys of former candidates. Splice reports foreign lines that
 	// hold one of them, as it does for the keys of the block itself.
 	Former []cluster.SSHKey
+	// Listed is Owner.Listed. With it, Splice also replaces the cluster's lines outside
+	// the markers.
+	Listed func(cluster.SSHKey) bool
 
 	cluster cluster.UUID
 	file    fileKind
@@ -210,7 +213,7 @@ func (b Block) Cluster() cluster.UUID { return b.cluster }
 func (b Block) Without() Block {
 	b.Former = slices.Clone(b.Former)
 	for _, l := range b.lines {
-		b.Former = append(b.Former, cluster.SSHKey{Type: blobType([]byte(l.key)), Blob: []byte(l.key)})
+		b.Former = append(b.Former, keyOfBlob(l.key))
 	}
 	b.lines = nil
 	return b

@@ -8,7 +8,8 @@
 //     from the verified candidate map, is ever authorized (G10). An entry that
 //     does not check out is left out and reported; the others still count.
 //   - A line that Rolekey did not write is never changed, reordered or lost
-//     (G8). The rule is below; [Splice] implements it as a pure function.
+//     (G8). The rule is below; [Splice] implements it as a pure function. The one
+//     exception is [File.CommentOut], which the administrator has to ask for.
 //   - A full disk does not keep a revoked key valid: when the file cannot be
 //     replaced, [File.Apply] turns its revoked lines into comments in place.
 //   - Rolekey locks nobody out: no operation on files, and no crash before or
@@ -52,6 +53,16 @@
 //
 // except the lines between the markers of another cluster. If two blocks overlap and
 // neither contains the other, the lines that both could claim are not claimed either.
+//
+// Programs such as sort move lines away from their markers. So in authorized_keys the
+// keys that maps have listed count as well, if the caller knows them ([Owner.Listed]):
+//
+//   - Outside those places, a line is Rolekey's if it has exactly the form shown above, with
+//     its comment and expiry, holds a listed key, and does not stand between a BEGIN of
+//     another cluster and its END.
+//   - If this cluster's markers are not one BEGIN and one END in that order, only lines with
+//     listed keys are claimed.
+//
 // Everything else is foreign and kept byte for byte. Foreign lines between our markers
 // are moved behind the block. Duplicate blocks become one, at the first marker. The
 // [Report] lists all of this.

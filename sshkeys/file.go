@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/selinux"
 )
@@ -29,6 +30,9 @@ type File struct {
 	Path    string
 	Account Account
 	Lax     bool // sshd's StrictModes is off: owners and modes do not matter
+	// Writer is the node that writes the file. It is part of the temporary name, because
+	// nodes may share the folder. It may be zero.
+	Writer cluster.NodeID
 
 	fs atomicfile.FS // nil: this machine's own; tests of failing disks have another
 }
@@ -112,10 +116,18 @@ func (f File) apply(b Block) (Report, error) {
 	return report, errors.Join(err, f.makeshift(old.content, b, &report))
 }
 
+// tempName returns the name of the temporary file.
+func (f File) tempName() string {
+	if f.Writer.IsZero() {
+		return atomicfile.TempName(f.Path)
+	}
+	return atomicfile.TempName(f.Path + "." + f.Writer.String())
+}
+
 // discardTemp removes the temporary file of an interrupted write. The next write
 // would do that as well, so an error does not matter.
 func (f File) discardTemp() {
-	temp := atomicfile.TempName(f.Path)
+	temp := f.tempName()
 	if _, err := f.on().Lstat(temp); err == nil {
 		_ = f.on().Remove(temp)
 	}
@@ -224,7 +236,7 @@ func (f File) write(old state, data []byte, kind fileKind) error {
 	watch := f.watchWriters(old)
 	defer watch.end()
 	o.Check = func() error {
-		selinux.LabelReplacement(atomicfile.TempName(f.Path), f.Path)
+		selinux.LabelReplacement(o.Temp, f.Path)
 		// Only a few microseconds remain between the check and the rename.
 		return errors.Join(watch.begin(), f.same(old), watch.check())
 	}
@@ -236,7 +248,7 @@ func (f File) write(old state, data []byte, kind fileKind) error {
 // the kernel decides.
 func (f File) options(old state) atomicfile.Options {
 	o := atomicfile.Durable(0o600)
-	o.FS = f.on()
+	o.FS, o.Temp = f.on(), f.tempName()
 	if old.info != nil {
 		o.Mode = old.info.Mode().Perm()
 	}

@@ -26,9 +26,8 @@ func findForeign(content []byte, b Block, taken []string) []Foreign {
 	for _, key := range taken {
 		s.former[key] = true
 	}
-	lines := parseFile(content, b.cluster, b.file)
-	// The second call of claim finds only the block that was just written.
-	mine, _ := claim(lines)
+	// This finds only the block that was just written.
+	lines, mine, _ := b.owner().claimFile(content, b.file)
 	var found []Foreign
 	inOther := false
 	for i, l := range lines {
@@ -59,13 +58,13 @@ func (s searcher) search(raw []byte, byComment bool) (cluster.SSHKey, bool) {
 		return cluster.SSHKey{}, false
 	}
 	ours := byComment && isComment(words[len(words)-1], authorizedKeys)
-	for _, w := range words {
+	for _, w := range strings.Fields(ignoredInBase64.Replace(string(text))) {
 		blob, err := base64.StdEncoding.DecodeString(w)
 		if err != nil || blobType(blob) == "" {
 			continue
 		}
-		if ours || s.current[string(blob)] || s.former[string(blob)] {
-			return cluster.SSHKey{Type: blobType(blob), Blob: blob}, true
+		if k := canonicalizeKey(blob); ours || s.current[string(k.Blob)] || s.former[string(k.Blob)] {
+			return k, true
 		}
 	}
 	return cluster.SSHKey{}, false

@@ -1,78 +1,56 @@
 package sshkeys
 
 import (
-	"bytes"
-	"encoding/base64"
+	"cmp"
 	"slices"
-	"strings"
+	"time"
 
 	"rolekey/cluster"
 )
 
 // ForeignKey is a key in a line that Rolekey did not write.
 type ForeignKey struct {
-	Line       int // from 1
-	Key        cluster.SSHKey
+	Line       int            // from 1
+	Key        cluster.SSHKey // in its canonical encoding, however the line spells it
 	Comment    string
-	Options    []string // names of the options before the key, in lower case
-	Refuses    bool     // the options give the key no access, as those of cloud-init's disable_root
-	AboveBlock bool     // the block of the cluster follows in the file
+	Options    []string  // names of the options before the key, in lower case
+	Refuses    bool      // the options give the key no access, as those of cloud-init's disable_root
+	AboveBlock bool      // the block of the cluster follows in the file
+	InBlock    bool      // the line stands between the markers of the cluster
+	Expires    time.Time // sshd refuses the line after this time; zero: never, or not known
+	// Unrestricted says that the line is one of those that UnrestrictedKeys counts.
+	Unrestricted bool
+}
+
+// HasExpired reports whether sshd refuses the line because of its expiry-time.
+func (k ForeignKey) HasExpired(now time.Time) bool {
+	return !k.Expires.IsZero() && now.Unix() > k.Expires.Unix()
 }
 
 // ForeignKeys returns the keys in an authorized_keys file that do not stand in the block
 // of this cluster. They open the account whatever the candidate map says.
 func ForeignKeys(content []byte, id cluster.UUID) []ForeignKey {
-	lines := parseFile(content, id, authorizedKeys)
-	mine, _ := claim(lines)
+	return Owner{Cluster: id}.ListForeignKeys(content, nil)
+}
+
+// ListForeignKeys returns the keys in the lines of an authorized_keys file that are not the
+// owner's. zone is that of sshd; nil means that of this process.
+func (o Owner) ListForeignKeys(content []byte, zone *time.Location) (found []ForeignKey) {
+	lines, mine, _ := o.claimFile(content, authorizedKeys)
 	block := slices.Index(mine, true)
-	var found []ForeignKey
+	begin := slices.IndexFunc(lines, func(l line) bool { return l.kind == beginOurs })
+	end := slices.IndexFunc(lines, func(l line) bool { return l.kind == endOurs })
 	for i, l := range lines {
 		if mine[i] {
 			continue
 		}
-		if k, ok := readEntry(l.bytes); ok {
-			k.Line, k.AboveBlock = i+1, i < block
-			found = append(found, k)
+		if e, ok := readEntry(l.bytes); ok {
+			found = append(found, ForeignKey{
+				Line: i + 1, Key: e.key, Comment: e.comment, Options: e.listOptionNames(), Refuses: refusesLogin(e.options),
+				AboveBlock: i < block, InBlock: 0 <= begin && begin < i && i < end,
+				Expires: e.findExpiry(cmp.Or(zone, time.Local)), Unrestricted: e.isUnrestricted(),
+			})
 		}
 	}
 	return found
-}
-
-// readEntry reads a line of authorized_keys as sshd does: a key, or options and a key. It
-// does not check the key, and knows every type, also those that Rolekey does not write.
-func readEntry(raw []byte) (k ForeignKey, ok bool) {
-	raw, _, _ = bytes.Cut(raw, []byte{0}) // sshd's lines end at a NUL
-	text := strings.Trim(string(raw), blanks)
-	if k.Key, k.Comment, ok = readKey(text); ok || strings.HasPrefix(text, "#") {
-		return k, ok
-	}
-	options, rest, found := cutOptions(text)
-	if !found {
-		return k, false
-	}
-	for _, o := range options {
-		name, _, _ := strings.Cut(strings.ToLower(o), "=")
-		k.Options = append(k.Options, name)
-	}
-	k.Refuses = refusesLogin(options)
-	k.Key, k.Comment, ok = readKey(strings.TrimLeft(rest, blanks))
-	return k, ok
-}
-
-// readKey reads "type base64 comment". The comment may be missing, or have blanks.
-func readKey(text string) (key cluster.SSHKey, comment string, ok bool) {
-	kind, rest := cutWord(text)
-	encoded, comment := cutWord(rest)
-	blob, err := base64.StdEncoding.DecodeString(encoded)
-	if err != nil || len(blob) > maxBlob || kind == "" || blobType(blob) != kind {
-		return key, "", false
-	}
-	return cluster.SSHKey{Type: kind, Blob: blob}, comment, true
-}
-
-func cutWord(text string) (word, rest string) {
-	if i := strings.IndexFunc(text, isBlank); i >= 0 {
-		return text[:i], strings.TrimLeft(text[i:], blanks)
-	}
-	return text, ""
 }

@@ -57,7 +57,7 @@ func TestForeignKeysOwnBlock(t *testing.T) {
 	line := theirs.Type + " " + base64.StdEncoding.EncodeToString(theirs.Blob) + " me\n"
 	text := strings.Replace(string(block.Bytes()), "# END", line+"# END", 1)
 	found := ForeignKeys([]byte(text), id)
-	if len(found) != 1 || !found[0].Key.Equal(theirs) || found[0].Line != 3 {
+	if len(found) != 1 || !found[0].Key.Equal(theirs) || found[0].Line != 3 || !found[0].InBlock {
 		t.Errorf("%+v", found)
 	}
 	found = ForeignKeys([]byte(text), cluster.NewUUID())

@@ -28,37 +28,23 @@ type PersonLine struct {
 // PersonLines returns the lines of people in a cluster's block of authorized_keys. zone is that of
 // sshd, for expiry times without Z. A line whose time sshd cannot read is left out.
 func PersonLines(content []byte, id cluster.UUID, zone *time.Location) []PersonLine {
-	lines := parseFile(content, id, authorizedKeys)
-	mine, _ := claim(lines)
-	var found []PersonLine
-	for i, l := range lines {
-		if !mine[i] {
-			continue
+	return Owner{Cluster: id}.ListPersonLines(content, zone)
+}
+
+// ListPersonLines does what PersonLines does, for all lines of the owner.
+func (o Owner) ListPersonLines(content []byte, zone *time.Location) (found []PersonLine) {
+	for _, e := range o.readOwnEntries(content) {
+		p := PersonLine{Name: PersonOf(e.comment), Key: e.key, From: e.findValue("from"), text: e.text}
+		ok := p.Name != ""
+		for _, value := range e.listValues("expiry-time") {
+			until, valid := parseExpiry(value, zone)
+			p.Until, ok = until, ok && valid
 		}
-		if p, ok := parsePersonLine(l.bytes, zone); ok {
+		if ok {
 			found = append(found, p)
 		}
 	}
 	return found
-}
-
-func parsePersonLine(raw []byte, zone *time.Location) (PersonLine, bool) {
-	entry, ok := readEntry(raw)
-	p := PersonLine{Name: PersonOf(entry.Comment), Key: entry.Key, text: string(bytes.Trim(raw, blanks))}
-	if !ok || p.Name == "" {
-		return p, false
-	}
-	options, _, _ := cutOptions(p.text)
-	for _, o := range options {
-		name, value, _ := strings.Cut(o, "=")
-		switch value = strings.Trim(value, `"`); strings.ToLower(name) {
-		case "from":
-			p.From = value
-		case "expiry-time":
-			p.Until, ok = parseExpiry(value, zone)
-		}
-	}
-	return p, ok
 }
 
 // parseExpiry reads what expiryOption writes.
@@ -108,20 +94,25 @@ const commonRSABits = 2048
 
 // UnrestrictedKeys returns the keys in authorized_keys that surely let their owner in when all
 // clusters have gone. A key does not count if it is weak or Rolekey's, or if an option limits its
-// origin, its time or its command, because nobody can tell whether it is of use then.
+// origin, its time or its command, or if it is spelled in an unusual way, because nobody can tell
+// whether it is of use then.
 func UnrestrictedKeys(content []byte) []cluster.SSHKey {
 	var found []cluster.SSHKey
 	for raw := range bytes.Lines(content) {
-		entry, ok := readEntry(raw)
-		limited := slices.ContainsFunc(entry.Options, func(name string) bool { return !plainOptions[name] })
-		if !ok || limited || isComment(entry.Comment, authorizedKeys) {
-			continue
-		}
-		if _, err := ParsePersonKey(entry.Key); err == nil || rsaBits(entry.Key) >= commonRSABits {
-			found = append(found, entry.Key)
+		if e, ok := readEntry(raw); ok && e.isUnrestricted() {
+			found = append(found, e.key)
 		}
 	}
 	return found
+}
+
+func (e keyEntry) isUnrestricted() bool {
+	limited := slices.ContainsFunc(e.listOptionNames(), func(name string) bool { return !plainOptions[name] })
+	if limited || !e.usual || isComment(e.comment, authorizedKeys) {
+		return false
+	}
+	_, err := ParsePersonKey(e.key)
+	return err == nil || rsaBits(e.key) >= commonRSABits
 }
 
 // AcceptsKey reports whether sshd accepts the type and size of a key, and has not revoked it.

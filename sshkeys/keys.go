@@ -2,8 +2,10 @@ package sshkeys
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rsa"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -20,6 +22,9 @@ const (
 	maxRSABits = 16384
 )
 
+// ErrNoHostKeys says that sshd works, but has no host key that ParseKey accepts.
+var ErrNoHostKeys = errors.New("sshd has no host keys that can be used")
+
 // commentPrefix starts the comment of every key that Rolekey writes.
 const commentPrefix = "rolekey:"
 
@@ -27,16 +32,32 @@ const commentPrefix = "rolekey:"
 // ECDSA on P-256, P-384 or P-521, and RSA of at least 3072 bits. The stated type
 // must be that of the blob, and the blob must be the canonical encoding of the key.
 // It refuses DSA, certificates and hardware-bound keys.
-func ParseKey(k cluster.SSHKey) (ssh.PublicKey, error) { return parseKey(k, checkStrength) }
+func ParseKey(k cluster.SSHKey) (ssh.PublicKey, error) {
+	return parseKey(k, func(pub ssh.PublicKey) error { return checkStrength(pub, minRSABits) })
+}
 
 // ParsePersonKey does what ParseKey does, and also accepts keys on a security token.
 // People touch it at each login, which no node could do.
 func ParsePersonKey(k cluster.SSHKey) (ssh.PublicKey, error) {
+	return parsePersonKey(k, cluster.DefaultMinRSABits)
+}
+
+// CheckPersonKey checks a key as ParsePersonKey does, with another least size of RSA keys. Zero
+// means cluster.DefaultMinRSABits, and no size below cluster.LeastRSABits is accepted.
+func CheckPersonKey(k cluster.SSHKey, leastRSABits int) error {
+	_, err := parsePersonKey(k, max(cmp.Or(leastRSABits, cluster.DefaultMinRSABits), cluster.LeastRSABits))
+	return err
+}
+
+// CountRSABits returns the size of an RSA key, and zero for other keys.
+func CountRSABits(k cluster.SSHKey) int { return rsaBits(k) }
+
+func parsePersonKey(k cluster.SSHKey, leastRSABits int) (ssh.PublicKey, error) {
 	return parseKey(k, func(pub ssh.PublicKey) error {
 		if t := pub.Type(); t == ssh.KeyAlgoSKED25519 || t == ssh.KeyAlgoSKECDSA256 {
 			return nil
 		}
-		return checkStrength(pub)
+		return checkStrength(pub, leastRSABits)
 	})
 }
 
@@ -60,18 +81,18 @@ func parseKey(k cluster.SSHKey, check func(ssh.PublicKey) error) (ssh.PublicKey,
 	return pub, nil
 }
 
-func checkStrength(pub ssh.PublicKey) error {
+func checkStrength(pub ssh.PublicKey, leastRSABits int) error {
 	switch pub.Type() {
 	case ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521:
 		return nil
 	case ssh.KeyAlgoRSA:
-		return checkRSA(pub)
+		return checkRSA(pub, leastRSABits)
 	default:
-		return fmt.Errorf("type %q is not allowed: use ssh-ed25519, ecdsa-sha2-nistp256/384/521, or ssh-rsa of %d bits or more", pub.Type(), minRSABits)
+		return fmt.Errorf("type %q is not allowed: use ssh-ed25519, ecdsa-sha2-nistp256/384/521, or ssh-rsa of %d bits or more", pub.Type(), leastRSABits)
 	}
 }
 
-func checkRSA(pub ssh.PublicKey) error {
+func checkRSA(pub ssh.PublicKey, leastBits int) error {
 	c, ok := pub.(ssh.CryptoPublicKey)
 	if !ok {
 		return fmt.Errorf("ssh-rsa key without modulus and exponent")
@@ -80,8 +101,11 @@ func checkRSA(pub ssh.PublicKey) error {
 	if !ok {
 		return fmt.Errorf("ssh-rsa key without modulus and exponent")
 	}
-	if n := k.N.BitLen(); n < minRSABits || n > maxRSABits {
-		return fmt.Errorf("ssh-rsa key of %d bits: want %d to %d", n, minRSABits, maxRSABits)
+	switch n := k.N.BitLen(); {
+	case n < leastBits:
+		return fmt.Errorf("ssh-rsa key of %d bits: want %d or more", n, leastBits)
+	case n > maxRSABits:
+		return fmt.Errorf("ssh-rsa key of %d bits: too large for OpenSSH", n)
 	}
 	return nil
 }
@@ -113,10 +137,7 @@ func ParsePublicLine(line []byte) (cluster.SSHKey, error) {
 
 // Fingerprint returns the fingerprint as ssh-keygen -l and the log of sshd print
 // it.
-func Fingerprint(k cluster.SSHKey) string {
-	sum := cluster.DigestOf(k.Blob)
-	return "SHA256:" + base64.RawStdEncoding.EncodeToString(sum[:])
-}
+func Fingerprint(k cluster.SSHKey) string { return k.Fingerprint() }
 
 // Comment returns the comment of a node's key.
 func Comment(node cluster.NodeID) string { return commentPrefix + node.String() }

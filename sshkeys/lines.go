@@ -104,6 +104,7 @@ func parseCut(raw []byte) (key string, ok bool) {
 	}
 	// A line with one option is a person's, or one that somebody else wrote. Only Rolekey
 	// gives the second at which a key expires.
+	options = slices.DeleteFunc(options, isSecurityKeyOption)
 	node := len(options) == 2 && strings.HasPrefix(text, `from="`)
 	if !node && (len(options) != 1 || !exactExpiry.MatchString(options[0])) {
 		return "", false
@@ -166,7 +167,7 @@ func isOff(text string) bool {
 }
 
 // starts are the first characters of the lines that Rolekey writes, all equally many.
-var starts = []string{`from="`, "expiry", "ssh-ed", "ssh-rs", "ecdsa-", "sk-ssh", "sk-ecd"}
+var starts = []string{`from="`, "expiry", "ssh-ed", "ssh-rs", "ecdsa-", "sk-ssh", "sk-ecd", "verify", "no-tou"}
 
 func parseOwnAuthorized(text string) (key string, ok bool) {
 	if key, ok := parseKeyText(text); ok {
@@ -236,11 +237,16 @@ var plainOptions = map[string]bool{
 	"no-agent-forwarding": true, "no-port-forwarding": true, "no-x11-forwarding": true,
 }
 
+// isSecurityKeyOption reports whether an option is one of cluster.KeyOptions.
+func isSecurityKeyOption(name string) bool {
+	return name == "verify-required" || name == "no-touch-required"
+}
+
 func ownOptions(options []string) bool {
 	for _, o := range options {
 		name, value, valued := strings.Cut(strings.ToLower(o), "=")
 		switch {
-		case !valued && plainOptions[name]:
+		case !valued && (plainOptions[name] || isSecurityKeyOption(name)):
 		case valued && (name == "from" || name == "expiry-time") && isQuoted(value):
 		default:
 			return false

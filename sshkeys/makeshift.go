@@ -18,6 +18,7 @@ import (
 //     beginning of that line, and makes it a comment.
 //   - If the key stays but the line changes, for example its expiry, the line is
 //     updated, unless it would grow.
+//   - A line that lacks verify-required, and has no room for it, becomes a comment.
 //   - A missing key gets the place of a revoked line that is long enough. So the key of
 //     a new master is added where that of the old one is removed.
 //
@@ -49,8 +50,10 @@ type patch struct {
 // number of lines that are comments already.
 func planPatches(old []byte, b Block) (patches []patch, off int) {
 	p := planner{wanted: map[string]bool{}, current: map[string]bool{}}
+	needsPIN := map[string]bool{}
 	for _, l := range b.lines {
 		p.wanted[l.text], p.current[l.key] = true, true
+		needsPIN[l.key] = requiresPIN(l.text)
 	}
 	p.collect(old, b)
 	for _, l := range b.lines {
@@ -63,12 +66,17 @@ func planPatches(old []byte, b Block) (patches []patch, off int) {
 		case s.taken:
 		case s.key == "":
 			off++
-		case !p.current[s.key]:
+		case !p.current[s.key], needsPIN[s.key] && !requiresPIN(s.text):
 			// Revoked keys are disabled before anything is added.
 			patches = append(patches, patch{at: s.at, was: s.text, revoked: true})
 		}
 	}
 	return append(patches, p.placed...), off
+}
+
+func requiresPIN(line string) bool {
+	e, _ := readEntry([]byte(line))
+	return e.readKeyOptions().VerifyRequired
 }
 
 // slot is the place of a line of ours that may be overwritten.
@@ -88,8 +96,7 @@ type planner struct {
 
 func (p *planner) collect(old []byte, b Block) {
 	p.there = map[string]bool{}
-	lines := parseFile(old, b.cluster, b.file)
-	drop, _ := claim(lines)
+	lines, drop, _ := b.owner().claimFile(old, b.file)
 	at := int64(0)
 	for i, l := range lines {
 		if drop[i] && (l.kind == keyLine || l.kind == cutLine) {

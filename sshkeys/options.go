@@ -3,6 +3,8 @@ package sshkeys
 import (
 	"fmt"
 	"time"
+
+	"rolekey/cluster"
 )
 
 // Options say which form of the expiry the sshd of this node understands. If sshd
@@ -18,12 +20,27 @@ type Options struct {
 	// this process. When clocks are set back, an hour repeats. sshd may read an
 	// expiry in it up to an hour early or late; Unrepeated finds a time outside it.
 	Location *time.Location
+	// MinRSABits is the least size of people's RSA keys; see CheckPersonKey.
+	MinRSABits int
 }
 
 // OptionsFor returns the options that an sshd of version v understands. For an
 // unknown version they are the ones that every version understands.
 func OptionsFor(v Version) Options {
 	return Options{ExpiryZ: v.AtLeast(9, 1), NoExpiry: !v.AtLeast(7, 7)}
+}
+
+// ExplainUnknown returns why an sshd of this version refuses a line with these options, or "".
+// An sshd whose version is not known may know them.
+func (v Version) ExplainUnknown(o cluster.KeyOptions) string {
+	switch {
+	case v == Version{}:
+	case o.VerifyRequired && !v.AtLeast(8, 4):
+		return fmt.Sprintf("sshd %s does not know verify-required, and refuses the line: that needs OpenSSH 8.4", v)
+	case o.NoTouchRequired && !v.AtLeast(8, 2):
+		return fmt.Sprintf("sshd %s does not know no-touch-required, and refuses the line: that needs OpenSSH 8.2", v)
+	}
+	return ""
 }
 
 // lastYear is the last year with four digits.

@@ -19,6 +19,8 @@ type Person struct {
 	Keys  []cluster.SSHKey
 	From  []netip.Prefix // where the keys may come from; none: anywhere
 	Until time.Time      // when sshd stops accepting the keys
+	// Options are those of the keys that are security keys.
+	Options cluster.OptionsByKey
 }
 
 // personPrefix starts the comment of a person's key. The name follows.
@@ -41,8 +43,9 @@ func PersonOf(comment string) string {
 //
 //	from="<prefixes>",expiry-time="<YYYYMMDDHHMMSSZ>" <type> <blob> rolekey:person:<name>
 //
-// A person who may come from anywhere has no from=. Invalid entries are left out, and the
-// error names them; the returned block is valid even so.
+// A person who may come from anywhere has no from=. The options of a security key follow
+// expiry-time=, whatever the version of sshd: one that does not know them refuses the line.
+// Invalid entries are left out, and the error names them; the returned block is valid even so.
 func (b Block) WithPeople(list []Person, o Options) (Block, error) {
 	b.lines = slices.Clone(b.lines)
 	var errs []error
@@ -68,16 +71,16 @@ func (p Person) lines(o Options) ([]blockLine, error) {
 	var lines []blockLine
 	var errs []error
 	for _, k := range p.Keys {
-		if _, err := ParsePersonKey(k); err != nil {
+		if err := CheckPersonKey(k, o.MinRSABits); err != nil {
 			errs = append(errs, err)
 			continue
 		}
-		lines = append(lines, blockLine{options + textOf(k, personPrefix+p.Name), string(k.Blob)})
+		lines = append(lines, blockLine{joinOptions(options, p.Options.Find(k)) + textOf(k, personPrefix+p.Name), string(k.Blob)})
 	}
 	return lines, errors.Join(errs...)
 }
 
-// options returns the options of the person's lines and a blank, or nothing.
+// options returns the options that all lines of the person have.
 func (p Person) options(o Options) (string, error) {
 	until, err := o.expiryOption(p.Until)
 	if err != nil {
@@ -89,8 +92,13 @@ func (p Person) options(o Options) (string, error) {
 			return "", err
 		}
 	}
-	if text := strings.TrimPrefix(from+until, ","); text != "" {
-		return text + " ", nil
+	return from + until, nil
+}
+
+// joinOptions returns the options of a line and a blank, or nothing.
+func joinOptions(common string, own cluster.KeyOptions) string {
+	if text := strings.Trim(common+","+own.String(), ","); text != "" {
+		return text + " "
 	}
-	return "", nil
+	return ""
 }

@@ -183,11 +183,18 @@ func TestG4PeopleRealSSHD(t *testing.T) {
 	}
 }
 
-// softToken signs like a security token that somebody touches at once.
+// softToken signs like a security token. By default somebody touches it at once.
 type softToken struct {
-	key ed25519.PrivateKey
-	pub ssh.PublicKey
+	key   ed25519.PrivateKey
+	pub   ssh.PublicKey
+	flags byte
 }
+
+// The flags of a signature.
+const (
+	flagTouched  = 0x01
+	flagVerified = 0x04
+)
 
 const application = "ssh:"
 
@@ -205,7 +212,7 @@ func token(t *testing.T) softToken {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return softToken{key, parsed}
+	return softToken{key, parsed, flagTouched}
 }
 
 func (s softToken) PublicKey() ssh.PublicKey { return s.pub }
@@ -213,7 +220,7 @@ func (s softToken) PublicKey() ssh.PublicKey { return s.pub }
 // Sign makes a signature as PROTOCOL.u2f of OpenSSH describes it.
 func (s softToken) Sign(_ io.Reader, data []byte) (*ssh.Signature, error) {
 	about, digest := sha256.Sum256([]byte(application)), sha256.Sum256(data)
-	end := []byte{1, 0, 0, 0, 7} // touched; counter
+	end := []byte{s.flags, 0, 0, 0, 7} // with a counter
 	text := append(append(about[:], end...), digest[:]...)
 	return &ssh.Signature{Format: s.pub.Type(), Blob: ed25519.Sign(s.key, text), Rest: end}, nil
 }

@@ -48,8 +48,7 @@ func Splice(old []byte, b Block) ([]byte, Report, error) {
 	if len(old) > MaxFile {
 		return nil, Report{}, fmt.Errorf("splice key block: the file has more than %d bytes", MaxFile)
 	}
-	lines := parseFile(old, b.cluster, b.file)
-	drop, report := claim(lines)
+	lines, drop, report := b.owner().claimFile(old, b.file)
 	var taken []string
 	for i, l := range lines {
 		if drop[i] && l.key != "" {

@@ -19,7 +19,7 @@ import (
 	"rolekey/cluster"
 )
 
-// findSSHD returns the sshd to test against, or skips.
+// findSSHD returns the sshd to test against, or skips if none is installed.
 func findSSHD(t *testing.T) string {
 	t.Helper()
 	cached, err := filepath.Abs("../.cache/openssh/usr/sbin/sshd")
@@ -27,18 +27,18 @@ func findSSHD(t *testing.T) string {
 		t.Fatal(err)
 	}
 	for _, path := range []string{os.Getenv("ROLEKEY_SSHD"), "/usr/sbin/sshd", cached} {
-		if path == "" {
+		if _, err := os.Stat(path); path == "" || err != nil && path != os.Getenv("ROLEKEY_SSHD") {
 			continue
 		}
 		if _, err := ProbeSSHD(t.Context(), path); err != nil {
-			continue
+			t.Fatal("sshd does not start:", err)
 		}
 		if _, err := exec.LookPath("ssh"); err != nil {
 			t.Skip("SKIP: no ssh program for the test against a real sshd")
 		}
 		return path
 	}
-	t.Skip("SKIP: no sshd that runs; set ROLEKEY_SSHD, or unpack openssh-server and libwrap0 into .cache/openssh")
+	t.Skip("SKIP: no sshd is installed; set ROLEKEY_SSHD, or unpack openssh-server and libwrap0 into .cache/openssh")
 	return ""
 }
 
@@ -109,7 +109,7 @@ func freePort(t *testing.T) netip.AddrPort {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.77.0.5:0")
 	if err != nil {
-		t.Skip("SKIP: cannot listen on 127.77.0.5:", err)
+		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
 	return l.Addr().(*net.TCPAddr).AddrPort()
@@ -146,7 +146,7 @@ func (n *node) keyPath() string {
 	cmd := n.command("-T", "-f", n.config())
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		n.t.Skipf("SKIP: cannot run sshd as root in a mount namespace: %v: %s", err, out)
+		n.t.Fatalf("cannot run sshd as root in a mount namespace: %v: %s", err, out)
 	}
 	path, err := Path(string(out), n.account)
 	if err != nil {
@@ -394,19 +394,21 @@ func TestG4ExpiryInAnyZone(t *testing.T) {
 func TestG4ExpiresByItself(t *testing.T) {
 	n := startNode(t)
 	signer, key := newSigner(t)
-	until := time.Now().Add(3 * time.Second).Truncate(time.Second)
-	n.set(until, Authorized{Node: nodeB, Keys: []cluster.SSHKey{key}, From: from("127.77.0.9/32")})
-	logins := 0
-	for end := time.Now().Add(time.Minute); ; logins++ {
-		if err := tryKey(t, n, signer, "127.77.0.9"); err != nil {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("sshd lets it in for ever")
+	a := Authorized{Node: nodeB, Keys: []cluster.SSHKey{key}, From: from("127.77.0.9/32")}
+	n.set(time.Now().Add(time.Hour), a)
+	if err := tryKey(t, n, signer, "127.77.0.9"); err != nil {
+		t.Fatalf("an hour before the expiry: %v", err)
+	}
+	// Each login is judged by the times around it, so it does not matter how many there are.
+	until := time.Now().Add(2 * time.Second).Truncate(time.Second)
+	n.set(until, a)
+	for began := time.Now(); tryKey(t, n, signer, "127.77.0.9") == nil; began = time.Now() {
+		if began.After(until.Add(2 * time.Second)) { // sshd reads a coarse clock, in whole seconds
+			t.Fatalf("let in at %s, the expiry is %s", began, until)
 		}
 	}
-	if time.Now().Before(until) || logins == 0 {
-		t.Errorf("refused at %s after %d logins, the expiry is %s", time.Now(), logins, until)
+	if now := time.Now(); now.Before(until) {
+		t.Errorf("refused at %s, the expiry is %s", now, until)
 	}
 }
 

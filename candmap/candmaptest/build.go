@@ -9,6 +9,7 @@ package candmaptest
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"encoding/binary"
 	"fmt"
@@ -124,6 +125,14 @@ func SetFailoverBy(m *candmap.Map, by cluster.FailoverBy) {
 		SetPeople(m)
 	}
 	m.FailoverBy = by
+}
+
+// SetScopeNodes makes the map one of format 4 without scoped people, in which these nodes are or
+// have been in a scope.
+func SetScopeNodes(m *candmap.Map, nodes ...cluster.NodeID) {
+	SetFailoverBy(m, cmp.Or(m.FailoverBy, cluster.FailoverByVoters))
+	m.MinRSABits, m.Scopes, m.ScopedPeople = cmp.Or(m.MinRSABits, cluster.DefaultMinRSABits), nil, nil
+	m.ScopeNodes = slices.SortedFunc(slices.Values(nodes), func(a, b cluster.NodeID) int { return bytes.Compare(a[:], b[:]) })
 }
 
 // Next returns the version after prev, issued one minute later and otherwise unchanged.

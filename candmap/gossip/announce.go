@@ -35,8 +35,8 @@ func (a *announcement) newerThan(o *announcement) bool {
 	return a.beacon.Time.After(o.beacon.Time)
 }
 
-// prepare checks a beacon and turns it into an announcement. It removes all signatures
-// that the map does not need as proof, and refuses a beacon that is still too large.
+// prepare checks a beacon and turns it into an announcement. From a beacon of m it removes
+// all signatures that m does not need as proof. It refuses a beacon that is still too large.
 func prepare(env candmap.Envelope, m *candmap.Verified) (announcement, error) {
 	if m == nil {
 		return announcement{}, errors.New("prepare announcement: this node holds no candidate map")
@@ -53,20 +53,30 @@ func prepare(env candmap.Envelope, m *candmap.Verified) (announcement, error) {
 	if err != nil {
 		return announcement{}, fmt.Errorf("prepare announcement: %w", err)
 	}
+	if b.At() != m.At() { // its own map may have other voters
+		msg = addSignatures(bare, env.Signatures).Encode()
+	}
 	return announcement{*b, bare.Hash(), msg}, nil
+}
+
+// isOutdated reports whether env is a beacon of a map before m.
+func isOutdated(env candmap.Envelope, m *candmap.Verified) bool {
+	b, err := candmap.DecodeBeacon(env.Payload)
+	return err == nil && m != nil && m.At().Newer(b.At())
 }
 
 // Announce spreads a beacon that this node did not learn by gossip, for example from a
 // push by the master. It ignores a beacon that is not newer than the last one. It
-// refuses, logs and counts a beacon that proves nothing or is too large.
+// refuses, logs and counts a beacon that proves nothing or is too large, unless a newer
+// map has come into force since the caller verified it.
 func (g *Gossip) Announce(env candmap.Envelope) {
-	a, err := prepare(env, g.cfg.Holder.View().Map)
-	if err != nil {
+	m := g.cfg.Holder.View().Map
+	switch a, err := prepare(env, m); {
+	case err != nil && isOutdated(env, m):
+	case err != nil:
 		g.count.refused.Add(1)
 		g.log.Warn("announcement refused", zap.Error(err))
-		return
-	}
-	if g.out.offer(a) {
+	case g.out.offer(a):
 		g.count.queued.Add(1)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
 	"rolekey/internal/memnet"
+	"rolekey/internal/waittest"
 )
 
 const latency = time.Millisecond
@@ -172,14 +173,7 @@ func all(peers []*peer, ok func(*peer) bool) bool {
 // to become true.
 func (fl *fleet) until(what string, limit time.Duration, ok func() bool) time.Duration {
 	fl.t.Helper()
-	start := time.Now()
-	for !ok() {
-		if time.Since(start) > limit {
-			fl.t.Fatalf("after %v still not: %s", limit, what)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-	return time.Since(start)
+	return waittest.Wait{Limit: limit, Every: 10 * time.Millisecond}.UntilTrue(fl.t, what, ok)
 }
 
 // beacon returns a beacon for the fleet's map, made this long after the map was issued.

@@ -99,7 +99,7 @@ func (g *Gossip) keepMember(ctx context.Context) error {
 		if !sleep(ctx, wait) {
 			return nil
 		}
-		wait = min(2*wait, maxBackoff)
+		wait = task.Backoff{First: minBackoff, Max: maxBackoff}.Next(wait)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 )
 
 // joins records when each missing node may be tried again. memberlist forgets a dead node
@@ -28,7 +29,7 @@ func (j joins) due(id cluster.NodeID, now time.Time) bool {
 	if tried && now.Before(a.next) {
 		return false
 	}
-	a.wait = min(max(2*a.wait, minBackoff), maxBackoff)
+	a.wait = task.Backoff{First: minBackoff, Max: maxBackoff}.Next(a.wait)
 	a.next = now.Add(a.wait + jitter(a.wait/2))
 	j[id] = a
 	return true

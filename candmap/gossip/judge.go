@@ -72,28 +72,35 @@ func (g *Gossip) judge(msg []byte) (checked bool) {
 	case !couldProve(env, m):
 		g.wonder(env, m)
 	default:
-		g.deliver(env)
+		g.deliver(env, m)
 		return true
 	}
 	return false
 }
 
 // wonder handles an announcement without the signatures of a majority of the voters. It
-// changes nothing and is not passed on.
+// changes nothing and is not passed on. Other voters may have signed it if it is of another
+// map, so it is suspicious only if it names the version of m.
 func (g *Gossip) wonder(env candmap.Envelope, m *candmap.Verified) {
 	b, err := candmap.DecodeBeacon(env.Payload)
-	if err != nil || b.Cluster != m.Cluster || !b.At().Newer(m.At()) {
+	switch {
+	case err != nil || b.Cluster != m.Cluster || b.At() == m.At():
 		g.count.unproven.Add(1)
-		return
+	case m.At().Newer(b.At()):
+		g.count.old.Add(1)
+	default:
+		g.count.rumours.Add(1)
+		g.cfg.OnRumour(b.At())
 	}
-	g.count.rumours.Add(1)
-	g.cfg.OnRumour(b.At())
 }
 
-// deliver passes a beacon to the holder for verification, and spreads it if it is new.
-func (g *Gossip) deliver(env candmap.Envelope) {
+// deliver passes a beacon to the holder for verification, and spreads it if it is new. It
+// names enough voters of m, which the holder may have replaced since.
+func (g *Gossip) deliver(env candmap.Envelope, m *candmap.Verified) {
 	news, err := g.cfg.Holder.DeliverBeacon(env)
-	switch {
+	switch now := g.cfg.Holder.View().Map; {
+	case cluster.CodeOf(err) == cluster.CodeBadSignature && now != nil && now != m:
+		g.wonder(env, now)
 	case err != nil:
 		g.refused(err)
 	case !news:

@@ -51,3 +51,16 @@ func trim(env candmap.Envelope, m *candmap.Verified) (candmap.Envelope, error) {
 	}
 	return bare, nil
 }
+
+// addSignatures adds the signatures of further keys, as many as fit into a message. It does
+// not verify them.
+func addSignatures(env candmap.Envelope, more []candmap.Signature) candmap.Envelope {
+	for _, s := range more {
+		larger := candmap.Merge(env, s)
+		if len(larger.Encode()) > MaxMessage {
+			break
+		}
+		env = larger
+	}
+	return env
+}

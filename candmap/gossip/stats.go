@@ -7,7 +7,7 @@ type Stats struct {
 	Received   uint64 // messages, by packet or by push/pull
 	News       uint64 // verified, newer than before, passed on
 	Duplicates uint64 // already known; no signature was checked
-	Old        uint64 // older than the newest beacon: replays, or peers that are behind
+	Old        uint64 // older than the newest beacon or the map: replays, or peers that are behind
 	Malformed  uint64 // not a beacon in canonical form, or of an unknown format
 	Unproven   uint64 // without the signatures of a majority of the voters
 	Rumours    uint64 // of a newer map, signed by others than the voters that this node knows

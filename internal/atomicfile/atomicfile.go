@@ -10,10 +10,11 @@
 // All operations use an [FS], so that tests can make each of them fail.
 //
 // Different targets may be written concurrently. Concurrent writes of one target are not
-// allowed: one daemon owns each file.
+// allowed, unless each writer has a temporary name of its own.
 package atomicfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -41,6 +42,8 @@ type Options struct {
 	Check func() error
 	// FS executes the operations; nil means OS.
 	FS FS
+	// Temp, if set, replaces the usual temporary name. It must be in the folder of the target.
+	Temp string
 }
 
 func (o Options) fs() FS {
@@ -68,7 +71,7 @@ func Write(path string, data []byte, opts Options) error {
 }
 
 func write(path string, data []byte, opts Options) error {
-	temp := TempName(path)
+	temp := cmp.Or(opts.Temp, TempName(path))
 	if err := discard(opts.fs(), temp); err != nil {
 		return fmt.Errorf("remove leftover: %w", err)
 	}

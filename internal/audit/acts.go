@@ -20,11 +20,17 @@ const (
 	MapStale           Act = "map_stale"
 	MapFresh           Act = "map_fresh"
 	MapTrusted         Act = "map_trusted"
-	MapOverruled       Act = "map_overruled" // a recovery did not know a map that this node held
+	MapOverruled       Act = "map_overruled"    // a recovery did not know a map that this node held
+	AccessSuspended    Act = "access_suspended" // an overruled map had revoked it
+	AccessReturned     Act = "access_returned"  // likewise, and it is in force
 	KeysCreated        Act = "keys_created"
 	KeysDestroyed      Act = "keys_destroyed"
 	KeysRepaired       Act = "authorized_keys_repaired"
+	KeyLineDisabled    Act = "key_line_disabled"
 	SessionsEnded      Act = "sessions_ended"
+	SSHLogin           Act = "ssh_login"
+	ProcessesEnded     Act = "processes_ended" // that a session of a revoked key left running
+	PersonChanged      Act = "person_changed"  // by a new map
 	HostKeysChanged    Act = "host_keys_changed"
 	CertificateRenewed Act = "certificate_renewed"
 	ClusterInit        Act = "cluster_init"
@@ -58,6 +64,8 @@ const (
 	GrantsIssued     Act = "grants_issued"   // a node got certificates for its services
 	GrantsRefused    Act = "grants_refused"  // a node asked for something for its services that it does not get
 	ExpiredRenewed   Act = "expired_renewed" // a node that was away asks for certificates
+	Deny             Act = "deny"
+	AccessClosed     Act = "access_closed" // admin remove --unmanaged-too or --kill-processes
 	Evict            Act = "evict"
 	Recover          Act = "recover"
 	Failover         Act = "failover"

@@ -26,6 +26,7 @@ type Values map[string]string
 // Caller tells who requested an act.
 type Caller struct {
 	Actor      string         // a person or program, such as "root (local socket)"
+	Person     string         // the administrator whose SSH session it was; empty: not known
 	UID        *uint32        // of a process on this machine
 	PeerNode   cluster.NodeID // zero: not a node of the cluster
 	PeerDigest cluster.Digest // of its certificate; zero: none
@@ -84,6 +85,7 @@ type line struct {
 	Outcome    Outcome      `json:"outcome"`
 	Code       cluster.Code `json:"code,omitempty"`
 	Actor      string       `json:"actor,omitempty"`
+	Person     string       `json:"person,omitempty"`
 	UID        *uint32      `json:"uid,omitempty"`
 	PeerNode   string       `json:"peer_node,omitempty"`
 	PeerDigest string       `json:"peer_digest,omitempty"`
@@ -129,7 +131,7 @@ func (l *line) of(e Event) {
 	for _, t := range []struct {
 		to   *string
 		from string
-	}{{&l.Actor, e.Actor}, {&l.Remote, e.Remote}, {&l.Op, e.Op}, {&l.Target, e.Target}, {&l.RequestID, e.RequestID}} {
+	}{{&l.Actor, e.Actor}, {&l.Person, e.Person}, {&l.Remote, e.Remote}, {&l.Op, e.Op}, {&l.Target, e.Target}, {&l.RequestID, e.RequestID}} {
 		*t.to = l.clip(t.from)
 	}
 	l.Before, l.After = l.clipAll(e.Before), l.clipAll(e.After)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/fsnotify/fsnotify"
 	"go.uber.org/zap/zaptest"
+
+	"rolekey/internal/waittest"
 )
 
 // patience is the time limit for events that must happen.
@@ -59,17 +61,17 @@ func TestLimits(t *testing.T) {
 // until repeats a change until it is reported, because the watcher may not be ready yet.
 func until(t *testing.T, w *Watcher, what string, change func() error) {
 	t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	waittest.Wait{Limit: patience, Every: time.Millisecond}.UntilTrue(t, "news of "+what, func() bool {
 		if err := change(); err != nil {
 			t.Fatal(err)
 		}
 		select {
 		case <-w.News():
-			return
+			return true
 		case <-time.After(50 * time.Millisecond):
+			return false
 		}
-	}
-	t.Fatalf("%s: nothing was told", what)
+	})
 }
 
 func drain(w *Watcher) {

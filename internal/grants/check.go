@@ -3,6 +3,7 @@ package grants
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +33,13 @@ func wrong(key []string, format string, args ...any) error {
 	return &mistake{key, fmt.Sprintf(format, args...)}
 }
 
+// keyPath returns the path of a key of one table.
+type keyPath func(key ...string) []string
+
+func locateGrant(name string) keyPath {
+	return func(key ...string) []string { return append([]string{keyGrant, name}, key...) }
+}
+
 // Check checks everything that does not depend on the nodes and values of the cluster.
 func (c *Config) Check() error {
 	if len(c.Grants) > MaxGrants || len(c.Authorities) > MaxAuthorities {
@@ -45,6 +53,9 @@ func (c *Config) Check() error {
 			return errors.New("the authorities are not sorted")
 		}
 	}
+	if err := c.checkRenew(); err != nil {
+		return err
+	}
 	for i := range c.Grants {
 		if i > 0 && c.Grants[i-1].Name >= c.Grants[i].Name {
 			return errors.New("the grants are not sorted")
@@ -56,9 +67,22 @@ func (c *Config) Check() error {
 	return nil
 }
 
+func (c *Config) checkRenew() error {
+	for _, name := range slices.Sorted(maps.Keys(c.Renew)) {
+		at, mode := []string{keyAuthority, name, keyRenew}, c.Renew[name]
+		if !slices.Contains(c.Authorities, name) {
+			return wrong(at, "there is no such authority")
+		}
+		if mode != RenewAutomatic && mode != RenewManual {
+			return wrong(at, "unknown value %.80q; %s", mode, hint(string(mode), string(RenewAutomatic), string(RenewManual)))
+		}
+	}
+	return nil
+}
+
 // check checks one grant. Its errors are those of the first wrong key.
 func (g *Grant) check(authorities []string) error {
-	at := func(key ...string) []string { return append([]string{keyGrant, g.Name}, key...) }
+	at := locateGrant(g.Name)
 	if err := CheckName(g.Name); err != nil {
 		return wrong(at(), "%v", err)
 	}
@@ -70,37 +94,62 @@ func (g *Grant) check(authorities []string) error {
 			return wrong(at(keyTo), "%v", err)
 		}
 	}
+	checkKeys := g.checkNodeKeys
+	if g.IsForPeople() {
+		checkKeys = g.checkPersonKeys
+	}
+	if err := checkKeys(at); err != nil {
+		return err
+	}
+	return g.checkContent(authorities, at)
+}
+
+// checkNodeKeys checks who reads the files, and what follows a change.
+func (g *Grant) checkNodeKeys(at keyPath) error {
 	if g.Group != "" {
 		if err := CheckGroup(g.Group); err != nil {
 			return wrong(at(keyGroup), "%v", err)
 		}
 	}
-	if g.Reload != "" {
-		if err := CheckUnit(g.Reload); err != nil {
-			return wrong(at(keyReload), "%v", err)
-		}
+	key := keyReload
+	switch {
+	case g.Unit() == "":
+		return nil
+	case g.Reload != "" && g.Restart != "":
+		return wrong(at(keyRestart), "the grant has reload already: keep reload if the program can reload its files, and restart if not")
+	case g.Restart != "":
+		key = keyRestart
 	}
-	return g.checkContent(authorities, at)
+	if err := CheckUnit(g.Unit()); err != nil {
+		return wrong(at(key), "%v", err)
+	}
+	return nil
 }
 
-func (g *Grant) checkContent(authorities []string, at func(...string) []string) error {
-	var kinds []string
-	if g.Certificate != nil {
-		kinds = append(kinds, keyCertificate)
+// listKinds returns the keys that say what the grant gives.
+func (g *Grant) listKinds() (kinds []string) {
+	keys := []string{keyCertificate, keyTrust, keySecret, keyFile}
+	for i, isSet := range []bool{g.Certificate != nil, g.Trust != "", g.Secret != "", g.File != ""} {
+		if isSet {
+			kinds = append(kinds, keys[i])
+		}
 	}
-	if g.Secret != "" {
-		kinds = append(kinds, keySecret)
-	}
-	if g.File != "" {
-		kinds = append(kinds, keyFile)
-	}
+	return kinds
+}
+
+func (g *Grant) checkContent(authorities []string, at keyPath) error {
+	kinds := g.listKinds()
 	switch {
 	case len(kinds) == 0:
-		return wrong(at(), "say what the nodes get: certificate, secret or file")
+		return wrong(at(), "say what the nodes get: certificate, trust, secret or file")
+	case len(kinds) > 1 && kinds[1] == keyTrust:
+		return wrong(at(keyTrust), "a certificate comes with the roots of its authority: make another grant to trust another one")
 	case len(kinds) > 1:
 		return wrong(at(kinds[1]), "the grant has a %s already: make another grant for the %s", kinds[0], kinds[1])
 	case g.Certificate != nil:
-		return g.Certificate.check(authorities, at)
+		return g.checkCertificate(authorities, at)
+	case g.Trust != "":
+		return checkAuthority(g.Trust, authorities, at(keyTrust))
 	}
 	if err := CheckName(g.Secret + g.File); err != nil {
 		return wrong(at(kinds[0]), "%v", err)
@@ -108,12 +157,21 @@ func (g *Grant) checkContent(authorities []string, at func(...string) []string) 
 	return nil
 }
 
-func (c *Certificate) check(authorities []string, at func(...string) []string) error {
-	if !slices.Contains(authorities, c.Authority) {
-		if len(authorities) == 0 {
-			return wrong(at(keyCertificate), "there is no authority %.80q: add the line [%s]", c.Authority, written(keyAuthority, c.Authority))
-		}
-		return wrong(at(keyCertificate), "there is no authority %.80q; %s", c.Authority, hint(c.Authority, authorities...))
+// checkAuthority checks that the authority exists that a key names.
+func checkAuthority(name string, authorities, key []string) error {
+	switch {
+	case slices.Contains(authorities, name):
+		return nil
+	case len(authorities) == 0:
+		return wrong(key, "there is no authority %.80q: add the line [%s]", name, written(keyAuthority, name))
+	}
+	return wrong(key, "there is no authority %.80q; %s", name, hint(name, authorities...))
+}
+
+func (g *Grant) checkCertificate(authorities []string, at keyPath) error {
+	c := g.Certificate
+	if err := checkAuthority(c.Authority, authorities, at(keyCertificate)); err != nil {
+		return err
 	}
 	if len(c.Use) == 0 || len(c.Use) > 2 {
 		return wrong(at(keyUse), "want server, client, or both")
@@ -123,6 +181,13 @@ func (c *Certificate) check(authorities []string, at func(...string) []string) e
 			return wrong(at(keyUse), "unknown use %.80q; %s", u, hint(u, UseServer, UseClient))
 		}
 	}
+	if g.IsForPeople() {
+		return c.checkForPeople(at, g.ListPeople())
+	}
+	return c.checkForNodes(at)
+}
+
+func (c *Certificate) checkForNodes(at keyPath) error {
 	if len(c.Names) == 0 || len(c.Names) > MaxNames {
 		return wrong(at(keyNames), "want 1 to %d names", MaxNames)
 	}
@@ -131,8 +196,13 @@ func (c *Certificate) check(authorities []string, at func(...string) []string) e
 			return wrong(at(keyNames), "%v", err)
 		}
 	}
-	if l := c.Seconds; l < int64(MinLifetime/time.Second) || l > int64(MaxLifetime/time.Second) {
+	if !c.lastsAtLeast(MinLifetime) {
 		return wrong(at(keyLifetime), "want 1h to 366d")
 	}
-	return nil
+	return c.checkSubject(at, TemplateName, TemplateShortName)
+}
+
+// lastsAtLeast reports whether the lifetime is between least and MaxLifetime.
+func (c *Certificate) lastsAtLeast(least time.Duration) bool {
+	return c.Seconds >= int64(least/time.Second) && c.Seconds <= int64(MaxLifetime/time.Second)
 }

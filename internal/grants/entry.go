@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,44 +15,51 @@ import (
 
 // Tables and keys of the administrator's file.
 const (
-	keyAuthority   = "authority"
-	keyGrant       = "grant"
-	keyTo          = "to"
-	keyCertificate = "certificate"
-	keySecret      = "secret"
-	keyFile        = "file"
-	keyTemplates   = "templates"
-	keyGroup       = "group"
-	keyReload      = "reload"
-	keyUse         = "use"
-	keyNames       = "names"
-	keyLifetime    = "lifetime"
-	keyPKCS12      = "pkcs12"
+	keyAuthority     = "authority"
+	keyGrant         = "grant"
+	keyTo            = "to"
+	keyCertificate   = "certificate"
+	keySecret        = "secret"
+	keyFile          = "file"
+	keyTemplates     = "templates"
+	keyGroup         = "group"
+	keyReload        = "reload"
+	keyUse           = "use"
+	keyNames         = "names"
+	keyLifetime      = "lifetime"
+	keyPKCS12        = "pkcs12"
+	keyRenew         = "renew"
+	keyRestart       = "restart"
+	keyTrust         = "trust"
+	keyCommonName    = "common_name"
+	keyOrganizations = "organizations"
 )
 
-// entry is the table of a grant, as written.
-type entry struct {
-	to, use, names                                     []string
+// grantTable is the TOML table of a grant, before it is validated.
+type grantTable struct {
+	to, use, names, organizations                      []string
 	certificate, secret, file, group, reload, lifetime string
+	restart, trust, commonName                         string
 	pkcs12, templates                                  bool
 
 	keys []string // that are set
 }
 
 // certificateKeys are the keys that only grants with certificates have.
-var certificateKeys = []string{keyUse, keyNames, keyLifetime, keyPKCS12}
+var certificateKeys = []string{keyUse, keyNames, keyLifetime, keyPKCS12, keyCommonName, keyOrganizations}
 
-func (e *entry) fields() map[string]any {
+func (e *grantTable) fields() map[string]any {
 	return map[string]any{
 		keyTo: &e.to, keyCertificate: &e.certificate, keySecret: &e.secret, keyFile: &e.file, keyGroup: &e.group, keyReload: &e.reload,
 		keyUse: &e.use, keyNames: &e.names, keyLifetime: &e.lifetime, keyPKCS12: &e.pkcs12, keyTemplates: &e.templates,
+		keyRestart: &e.restart, keyTrust: &e.trust, keyCommonName: &e.commonName, keyOrganizations: &e.organizations,
 	}
 }
 
 // isKey reports whether a grant can have this key.
-func isKey(key string) bool { return new(entry).fields()[key] != nil }
+func isKey(key string) bool { return new(grantTable).fields()[key] != nil }
 
-func (e *entry) set(key string, value any) error {
+func (e *grantTable) set(key string, value any) error {
 	fields, ok := e.fields(), false
 	e.keys = append(e.keys, key)
 	switch to := fields[key].(type) {
@@ -87,14 +95,15 @@ func texts(value any) (out []string) {
 }
 
 // grant returns the grant that the table describes.
-func (e *entry) grant(name string) (*Grant, error) {
-	at := func(key string) []string { return []string{keyGrant, name, key} }
+func (e *grantTable) grant(name string) (*Grant, error) {
+	at := locateGrant(name)
 	g := &Grant{Name: name, To: unique(e.to, canonicalSelector), Secret: e.secret, File: e.file, Group: e.group, Reload: e.reload}
+	g.Restart, g.Trust = e.restart, e.trust
 	if slices.Contains(e.keys, keyTemplates) {
 		if e.file == "" {
 			return nil, wrong(at(keyTemplates), "this key needs a file")
 		}
-		g.Verbatim = !e.templates
+		g.Verbatim, g.ShortName = !e.templates, e.templates
 	}
 	if e.certificate == "" {
 		i := slices.IndexFunc(e.keys, func(key string) bool { return slices.Contains(certificateKeys, key) })
@@ -103,24 +112,35 @@ func (e *entry) grant(name string) (*Grant, error) {
 		}
 		return g, nil
 	}
-	c := &Certificate{Authority: e.certificate, Use: unique(e.use, nil), PKCS12: e.pkcs12, Seconds: int64(DefaultLifetime / time.Second)}
-	if len(c.Use) == 0 {
-		c.Use = []string{UseClient, UseServer}
-	}
-	for _, n := range e.names {
-		c.Names = append(c.Names, canonicalName(n))
-	}
-	if len(c.Names) == 0 {
-		c.Names = []string{TemplateName, TemplateAddresses}
-	}
+	g.Certificate = e.describeCertificate(g.IsForPeople())
 	if e.lifetime != "" {
 		var err error
-		if c.Seconds, err = parseLifetime(e.lifetime); err != nil {
+		if g.Certificate.Seconds, err = parseLifetime(e.lifetime); err != nil {
 			return nil, wrong(at(keyLifetime), "%v", err)
 		}
 	}
-	g.Certificate = c
 	return g, nil
+}
+
+// describeCertificate returns the certificate of the table, with the default lifetime.
+func (e *grantTable) describeCertificate(forPeople bool) *Certificate {
+	c := &Certificate{Authority: e.certificate, PKCS12: e.pkcs12, CommonName: e.commonName, Organizations: unique(e.organizations, nil)}
+	use, names, lifetime := []string{UseClient, UseServer}, []string{TemplateName, TemplateAddresses}, DefaultLifetime
+	if forPeople {
+		use, names, lifetime = []string{UseClient}, nil, DefaultPersonLifetime
+		c.CommonName = cmp.Or(c.CommonName, TemplateName)
+	}
+	if len(e.use) > 0 {
+		use = e.use
+	}
+	if len(e.names) > 0 {
+		names = e.names
+	}
+	for _, n := range names {
+		c.Names = append(c.Names, canonicalName(n))
+	}
+	c.Use, c.Seconds = unique(use, nil), int64(lifetime/time.Second)
+	return c
 }
 
 // unique returns the sorted list without duplicates, in its canonical spelling.
@@ -144,12 +164,27 @@ func canonicalSelector(s string) string {
 
 // canonicalName returns the cluster's spelling of a host name. Check reports what is not one.
 func canonicalName(s string) string {
+	if hasTemplate(s) {
+		return lowerOutsideTemplates(strings.TrimSuffix(s, "."))
+	}
 	host := strings.TrimPrefix(s, wildcard)
 	name, err := cluster.ParseName(host)
 	if err != nil {
 		return s
 	}
 	return strings.TrimSuffix(s, host) + string(name)
+}
+
+// lowerOutsideTemplates changes A to Z to lower case, but not between braces.
+func lowerOutsideTemplates(s string) string {
+	inside := false
+	return strings.Map(func(r rune) rune {
+		inside = r == '{' || inside && r != '}'
+		if !inside && 'A' <= r && r <= 'Z' {
+			return r + 'a' - 'A'
+		}
+		return r
+	}, s)
 }
 
 // parseLifetime returns the seconds of a duration such as 30d or 12h.

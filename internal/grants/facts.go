@@ -21,6 +21,7 @@ const (
 	ToRegular    = "role:regular"
 	ToTag        = "tag:"
 	ToNode       = "node:"
+	ToAdmin      = "admin:" // a person, not a node
 )
 
 // online is among the selectors of every node that is not offline. No grant can name it.

@@ -15,6 +15,7 @@ import (
 // plain text that begins with the path.
 func FuzzParse(f *testing.F) {
 	f.Add(example)
+	f.Add(extendedExample)
 	f.Add("[authority.a]\ngrant.x = {to = [\"node:A.\"], certificate = \"a\", names = [\"*.B.example\"], lifetime = \"1h\"}")
 	f.Add("[grant.\"../x\"]\nto = [\"all\"]\nfile = \"a\\nb\"")
 	f.Add("[[grant]]\n[grant.x.y]")
@@ -32,8 +33,11 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("accepted, and not valid: %v", err)
 		}
 		for _, g := range c.Grants {
-			if strings.ContainsAny(g.Name+g.Secret+g.File+g.Group, "/\x00\n ") || strings.Contains(g.Name, "..") || strings.HasPrefix(g.Reload, "-") || strings.ContainsAny(g.Reload, "/ \n*") {
+			if strings.ContainsAny(g.Name+g.Secret+g.File+g.Group, "/\x00\n ") || strings.Contains(g.Name, "..") || strings.HasPrefix(g.Unit(), "-") || strings.ContainsAny(g.Unit(), "/ \n*") {
 				t.Fatalf("dangerous: %+v", g)
+			}
+			if g.IsForPeople() && (len(g.ListPeople()) != len(g.To) || !reflect.DeepEqual(g.Certificate.Use, []string{grants.UseClient}) || len(g.Certificate.Names) > 0) {
+				t.Fatalf("people get more than a client's certificate: %+v", g)
 			}
 		}
 		b, err := json.Marshal(c)
@@ -61,7 +65,7 @@ func FuzzRender(f *testing.F) {
 		for i, p := range parts {
 			parts[i] = strings.Join(strings.Split(p, grants.TemplateAddresses), "10.0.0.1 fd00::1")
 		}
-		if got, want := grants.Render(text, l), strings.Join(parts, string(parsed)); got != want {
+		if got, want := new(grants.Item).Render(text, l), strings.Join(parts, string(parsed)); got != want {
 			t.Fatalf("%q: got %q, want %q", text, got, want)
 		}
 	})

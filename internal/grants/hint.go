@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"slices"
 	"strings"
 
 	"rolekey/cluster"
@@ -14,15 +15,21 @@ func hint(wrong string, right ...string) string {
 	return "want one of " + strings.Join(right, ", ")
 }
 
+// personWords are what somebody may write in front of the name of a person.
+var personWords = []string{"admin", "admins", "administrator", "person", "people", "user"}
+
 // likelySelector proposes a selector for a wrong one.
 func likelySelector(wrong string) string {
 	kind, name, found := strings.Cut(wrong, ":")
 	if !found {
 		kind, name = "", wrong
 	}
-	isTag := cluster.CheckTag(name) == nil
+	word, isTag := kind, cluster.CheckTag(name) == nil
 	if kind = nearest(kind, "tag", "node", "role"); isTag && (kind == "tag" || kind == "node") {
 		return "did you mean " + kind + ":" + name + "?"
+	}
+	if slices.Contains(personWords, strings.ToLower(word)) && checkPerson(name) == nil {
+		return "did you mean " + ToAdmin + name + "?"
 	}
 	switch nearest(name, "all", "candidate", "master", "regular") {
 	case "all":
@@ -35,7 +42,7 @@ func likelySelector(wrong string) string {
 	if !found && isTag {
 		return "did you mean " + ToTag + name + "?"
 	}
-	return "want " + strings.Join([]string{ToAll, ToCandidates, ToRegular, ToTag + "…", ToNode + "…"}, ", ")
+	return "want " + strings.Join([]string{ToAll, ToCandidates, ToRegular, ToTag + "…", ToNode + "…", ToAdmin + "…"}, ", ")
 }
 
 // nearest returns the word that is most similar to a wrong one; "" if none is similar.

@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/netip"
 	"slices"
@@ -19,9 +20,26 @@ type Item struct {
 	File        string         `json:"file,omitempty"`
 	Verbatim    bool           `json:"verbatim,omitempty"`
 	Value       cluster.Digest `json:"value,omitzero"` // Commitment of the secret or file; zero: it has no value yet
+	Restart     string         `json:"restart,omitempty"`
+	Trust       string         `json:"trust,omitempty"`
+	ShortName   bool           `json:"short_name,omitempty"`
 
 	digest cluster.Digest
 }
+
+// Unit returns the systemd unit that the item reloads or restarts, or "".
+func (i *Item) Unit() string { return cmp.Or(i.Reload, i.Restart) }
+
+// Authority returns the authority whose roots are among the item's files, or "".
+func (i *Item) Authority() string {
+	if i.Certificate != nil {
+		return i.Certificate.Authority
+	}
+	return i.Trust
+}
+
+// LacksValue reports whether the item is a secret or a file that nobody has set yet.
+func (i *Item) LacksValue() bool { return i.Authority() == "" && i.Value.IsZero() }
 
 // Sealed computes the item's hash. It must be called once the item is complete, and before
 // others use it.

@@ -48,7 +48,7 @@ func CheckGroup(name string) error {
 	return nil
 }
 
-// CheckUnit checks the name of a systemd unit that can be reloaded.
+// CheckUnit checks the name of a systemd unit that can be reloaded or restarted.
 func CheckUnit(name string) error {
 	base, isService := strings.CutSuffix(name, unitService)
 	switch i := strange(name, letters+digits+":-_.\\@"); {
@@ -59,7 +59,7 @@ func CheckUnit(name string) error {
 	case !strings.Contains(letters+digits+"_", name[:1]):
 		return fmt.Errorf("unit %.80q: begin with a letter, a digit or _", name)
 	case !isService:
-		return fmt.Errorf("unit %.80q: only services can be reloaded; did you mean %.80s%s?", name, name, unitService)
+		return fmt.Errorf("unit %.80q: only services can be reloaded or restarted; did you mean %.80s%s?", name, name, unitService)
 	case strings.HasSuffix(base, "@"):
 		return fmt.Errorf("unit %.80q is a template: write which instance, as in %.80smain%s", name, base, unitService)
 	}
@@ -86,6 +86,8 @@ func checkSelector(s string) error {
 		return cluster.CheckTag(name)
 	case found && kind == ToNode:
 		return cluster.Name(name).Check()
+	case found && kind == ToAdmin:
+		return checkPerson(name)
 	}
 	return fmt.Errorf("unknown selector %.80q; %s", s, likelySelector(s))
 }
@@ -95,14 +97,19 @@ const wildcard = "*."
 
 // checkCertName checks one element of Certificate.Names.
 func checkCertName(s string) error {
-	if s == TemplateName || s == TemplateAddresses {
+	if _, err := cluster.ParseAddr(s); err == nil || s == TemplateAddresses {
 		return nil
 	}
-	if strings.ContainsAny(s, "{}") {
-		return fmt.Errorf("unknown template %.80q; %s", s, hint(s, TemplateName, TemplateAddresses))
+	templates := []string{TemplateName, TemplateShortName}
+	if braces.FindString(s) == s {
+		templates = append(templates, TemplateAddresses)
 	}
-	if _, err := cluster.ParseAddr(s); err == nil {
-		return nil
+	if err := checkTemplates(s, templates...); err != nil {
+		return err
 	}
-	return cluster.Name(strings.TrimPrefix(s, wildcard)).Check()
+	err := cluster.Name(strings.TrimPrefix(expandName(s, shortestName), wildcard)).Check()
+	if err != nil && hasTemplate(s) {
+		return fmt.Errorf("%.80q, for a node named %s: %w", s, shortestName, err)
+	}
+	return err
 }

@@ -1,7 +1,7 @@
 package grants
 
 import (
-	"bytes"
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -38,12 +38,10 @@ func (c *Certificate) Resolve(l *List) (dns []string, ips []netip.Addr) {
 		switch {
 		case n == TemplateAddresses:
 			ips = append(ips, l.Addresses...)
-		case n == TemplateName:
-			dns = append(dns, string(l.Name))
 		case err == nil:
 			ips = append(ips, addr)
 		default:
-			dns = append(dns, n)
+			dns = append(dns, expandName(n, string(l.Name)))
 		}
 	}
 	return distinct(dns), distinct(ips)
@@ -57,29 +55,6 @@ func distinct[T comparable](list []T) (out []T) {
 		}
 	}
 	return out
-}
-
-// HasTemplates reports whether the item is a file in which nodes replace the templates.
-func (i *Item) HasTemplates() bool { return i.File != "" && !i.Verbatim }
-
-// FindVariable returns the first template in text that is written like a variable of a shell,
-// such as ${name}, or "". Render would replace it, and leave the dollar sign.
-func FindVariable(text []byte) string {
-	for _, template := range []string{TemplateName, TemplateAddresses} {
-		if bytes.Contains(text, []byte("$"+template)) {
-			return "$" + template
-		}
-	}
-	return ""
-}
-
-// Render replaces the templates in the text of a file.
-func Render(text string, l *List) string {
-	addresses := make([]string, len(l.Addresses))
-	for i, a := range l.Addresses {
-		addresses[i] = a.String()
-	}
-	return strings.NewReplacer(TemplateName, string(l.Name), TemplateAddresses, strings.Join(addresses, " ")).Replace(text)
 }
 
 // Diff compares what a node gets before and after a change, by the names of the grants.
@@ -116,9 +91,14 @@ func Diff(before, after *List) (added, changed, removed []string) {
 func (i *Item) named(l *List) string {
 	switch {
 	case i.Certificate != nil:
-		return Render(strings.Join(i.Certificate.Names, " "), l)
+		dns, ips := i.Certificate.Resolve(l)
+		subject := i.Certificate.ResolveSubject(string(l.Name))
+		if subject.CommonName == "" {
+			subject.CommonName = append(dns, string(l.Name))[0]
+		}
+		return fmt.Sprintf("%q %v %q", dns, ips, subject)
 	case i.HasTemplates():
-		return Render(TemplateName+" "+TemplateAddresses, l)
+		return i.Render(TemplateName+" "+TemplateAddresses, l)
 	}
 	return ""
 }

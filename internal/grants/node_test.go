@@ -37,7 +37,7 @@ func TestResolve(t *testing.T) {
 func TestRender(t *testing.T) {
 	const text = "server {name} {\n  listen {addresses};\n  {nmae} {{name}}\n}"
 	const want = "server node1.lab {\n  listen 10.0.0.1 fd00::1;\n  {nmae} {node1.lab}\n}"
-	if got := grants.Render(text, listOf("node1.lab")); got != want {
+	if got := new(grants.Item).Render(text, listOf("node1.lab")); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -26,10 +26,23 @@ func Parse(path, text string) (*Config, error) {
 	if err == nil {
 		return c, nil
 	}
+	return nil, addLine(path, doc, err)
+}
+
+// Locate adds path and line to an error of this package about a key in the text.
+func Locate(path, text string, err error) error {
+	doc, unreadable := strictoml.Parse(path, text)
+	if unreadable != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return addLine(path, doc, err)
+}
+
+func addLine(path string, doc *strictoml.Document, err error) error {
 	if m := (*mistake)(nil); errors.As(err, &m) {
 		path = fmt.Sprintf("%s:%d", path, lineOf(doc, m.key))
 	}
-	return nil, fmt.Errorf("%s: %w", path, err)
+	return fmt.Errorf("%s: %w", path, err)
 }
 
 // lineOf returns the line of a key. For a key that is missing, it is the line of the table.
@@ -45,18 +58,19 @@ func lineOf(doc *strictoml.Document, key []string) int {
 // file is the content of the administrator's file, as written.
 type file struct {
 	authorities map[string]bool
-	grants      map[string]*entry
+	grants      map[string]*grantTable
+	renew       map[string]RenewMode // nil if no authority has the key
 }
 
 // read converts the text without judging its content.
 func read(doc *strictoml.Document) (*Config, error) {
-	f := file{map[string]bool{}, map[string]*entry{}}
+	f := file{authorities: map[string]bool{}, grants: map[string]*grantTable{}}
 	for _, key := range doc.Keys {
 		if err := f.add(doc, key); err != nil {
 			return nil, err
 		}
 	}
-	c := &Config{Authorities: slices.Sorted(maps.Keys(f.authorities))}
+	c := &Config{Authorities: slices.Sorted(maps.Keys(f.authorities)), Renew: f.renew}
 	for _, name := range slices.Sorted(maps.Keys(f.grants)) {
 		g, err := f.grants[name].grant(name)
 		if err != nil {
@@ -83,17 +97,17 @@ func (f *file) add(doc *strictoml.Document, key []string) error {
 		return nil
 	}
 	name := key[1]
-	if _, nested := doc.Value(key...).(map[string]any); nested && len(key) > 2 && !isKey(key[2]) {
+	if _, nested := doc.Value(key...).(map[string]any); nested && len(key) > 2 && !isKey(key[2]) && key[2] != keyRenew {
 		return wrong(key, "a name with dots needs quotes: [%s.%.80q]", table, strings.Join(key[1:], "."))
 	}
 	if table == keyAuthority {
 		if f.authorities[name] = true; len(key) > 2 {
-			return wrong(key, "an authority has no settings")
+			return f.setRenew(key[:3], doc.Value(key[:3]...))
 		}
 		return nil
 	}
 	if f.grants[name] == nil {
-		f.grants[name] = new(entry)
+		f.grants[name] = new(grantTable)
 	}
 	if len(key) == 2 {
 		return nil
@@ -101,5 +115,20 @@ func (f *file) add(doc *strictoml.Document, key []string) error {
 	if err := f.grants[name].set(key[2], doc.Value(key[:3]...)); err != nil {
 		return wrong(key[:3], "%v", err)
 	}
+	return nil
+}
+
+// setRenew takes a key of an authority's table.
+func (f *file) setRenew(key []string, value any) error {
+	mode, ok := value.(string)
+	switch {
+	case key[2] != keyRenew:
+		return wrong(key, "unknown key; an authority has only the key %s", keyRenew)
+	case !ok:
+		return wrong(key, "want %q or %q", RenewAutomatic, RenewManual)
+	case f.renew == nil:
+		f.renew = map[string]RenewMode{}
+	}
+	f.renew[key[1]] = RenewMode(mode)
 	return nil
 }

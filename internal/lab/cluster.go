@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 )
 
 // MaxNodes is the size of the largest cluster, which one byte of the address limits.
@@ -220,18 +221,15 @@ func (c *Cluster) awaitGone(ctx context.Context) error {
 			return fmt.Errorf("wait for holder: %w", ctx.Err())
 		}
 	}
-	for wait := 5 * time.Millisecond; ; wait = min(2*wait, 200*time.Millisecond) {
+	err := task.Retry(ctx, task.Backoff{First: 5 * time.Millisecond, Max: 200 * time.Millisecond}, func() (bool, error) {
 		f, err := lockDir(c.dir)
-		if err == nil || errors.Is(err, os.ErrNotExist) {
-			if f != nil {
-				f.Close()
-			}
-			return nil
+		if f != nil {
+			f.Close()
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return fmt.Errorf("wait for holder: %w", ctx.Err())
-		}
+		return err == nil || errors.Is(err, os.ErrNotExist), nil
+	})
+	if err != nil {
+		return fmt.Errorf("wait for holder: %w", ctx.Err())
 	}
+	return nil
 }

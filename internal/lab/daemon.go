@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"rolekey/internal/task"
 )
 
 // stopLimit is how long a daemon may take to end after SIGTERM.
@@ -186,15 +188,9 @@ func (s *notifySocket) read() {
 func greeting(ctx context.Context, address string, port int) <-chan struct{} {
 	up := make(chan struct{})
 	go func() {
-		for wait := 5 * time.Millisecond; ctx.Err() == nil; wait = min(2*wait, 500*time.Millisecond) {
-			if greets(ctx, net.JoinHostPort(address, itoa(port))) {
-				close(up)
-				return
-			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(wait):
-			}
+		backoff := task.Backoff{First: 5 * time.Millisecond, Max: 500 * time.Millisecond}
+		if task.Retry(ctx, backoff, func() (bool, error) { return greets(ctx, net.JoinHostPort(address, itoa(port))), nil }) == nil {
+			close(up)
 		}
 	}()
 	return up

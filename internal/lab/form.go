@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"rolekey/internal/task"
 )
 
 // defaultPool is the default candidate pool size of Ganeti and Rolekey.
@@ -146,23 +148,23 @@ func (c *Cluster) AwaitMap(ctx context.Context, node string, nodes, candidates i
 // the nodes' UUIDs.
 func (c *Cluster) converge(ctx context.Context, on Node, nodes, candidates int) (map[string]string, error) {
 	var last error
-	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	var uuids map[string]string
+	err := task.Retry(ctx, task.Backoff{First: 20 * time.Millisecond, Max: time.Second}, func() (bool, error) {
 		m, err := c.readMap(ctx, on)
 		if err == nil {
 			err = m.settled(nodes, candidates)
 		}
 		if err == nil {
-			return m.uuids(), nil
-		}
-		if ctx.Err() == nil {
+			uuids = m.uuids()
+		} else if ctx.Err() == nil {
 			last = err
 		}
-		select {
-		case <-ctx.Done():
-			return nil, fmt.Errorf("wait for one map on all nodes: %w: last answer: %v", ctx.Err(), last)
-		case <-time.After(wait):
-		}
+		return err == nil, nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("wait for one map on all nodes: %w: last answer: %v", ctx.Err(), last)
 	}
+	return uuids, nil
 }
 
 func (c *Cluster) readMap(ctx context.Context, on Node) (*clusterMap, error) {

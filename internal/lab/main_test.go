@@ -18,6 +18,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/sdnotify"
+	"rolekey/internal/waittest"
 )
 
 // limit is the time limit for events that must happen.
@@ -243,11 +244,7 @@ func needNamespaces(t *testing.T, c *Cluster) {
 // eventually waits until a condition is true.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(limit); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", limit, what)
-		}
-	}
+	waittest.Wait{Limit: limit}.UntilTrue(t, what, ok)
 }
 
 func must(t *testing.T, err error) {

@@ -18,7 +18,7 @@ var (
 	mapAge      = Gauge("rolekey_map_age_seconds", "Age of the newest signed word that the map is current.")
 	mapForks    = Gauge("rolekey_map_forks", "Proofs of an attack that are kept.")
 	refusals    = Counter("rolekey_rpc_refusals_total", "Calls refused, by the code of the reason.", "reason")
-	certificate = Gauge("rolekey_certificate_expiry_timestamp_seconds", "When a certificate in use ends.", "kind")
+	certificate = Gauge("rolekey_certificate_expiry_timestamp_seconds", "When a certificate in use expires.", "kind")
 	goroutines  = Gauge("rolekey_goroutines", "Goroutines that run in the program.")
 	auditLost   = Counter("rolekey_audit_lines_lost_total", "Lines of the audit log that could not be written.")
 )

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,7 @@ type Config struct {
 	Descs   []Desc // the metrics that Collect may add
 	Collect func(Add)
 	Ready   func() error                                                 // nil: the daemon can do its work
+	Fault   func() string                                                // what keeps the daemon from its work, and a restart does not mend; nil or "": nothing
 	Listen  func(ctx context.Context, addr string) (net.Listener, error) // nil: TCP
 	Log     *zap.Logger
 }
@@ -162,9 +164,9 @@ func (s *Server) Handler() http.Handler {
 		}
 		s.public.ServeHTTP(w, r)
 	})
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { say(w, http.StatusOK, "ok") })
+	mux.HandleFunc("GET /healthz", s.serveHealth)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
-		switch err := s.cfg.Ready(); {
+		switch err := cmp.Or(s.cfg.Ready(), s.findFault()); {
 		case err == nil:
 			say(w, http.StatusOK, "ok")
 		case fromHere(r):
@@ -174,6 +176,28 @@ func (s *Server) Handler() http.Handler {
 		}
 	})
 	return mux
+}
+
+// serveHealth answers 200 also with a fault, because a supervisor would restart the daemon in vain.
+func (s *Server) serveHealth(w http.ResponseWriter, r *http.Request) {
+	switch err := s.findFault(); {
+	case err == nil:
+		say(w, http.StatusOK, "ok")
+	case fromHere(r):
+		say(w, http.StatusOK, "degraded: "+err.Error())
+	default:
+		say(w, http.StatusOK, "degraded")
+	}
+}
+
+func (s *Server) findFault() error {
+	if s.cfg.Fault == nil {
+		return nil
+	}
+	if text := s.cfg.Fault(); text != "" {
+		return errors.New(text)
+	}
+	return nil
 }
 
 func say(w http.ResponseWriter, status int, text string) {

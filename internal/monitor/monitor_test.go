@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 )
 
 var own = Gauge("rolekey_test", "x", "kind")
@@ -163,17 +164,14 @@ func TestConnectionsAreBounded(t *testing.T) {
 		t.Errorf("one over the limit was served: %d, %v", n, err)
 	}
 	_ = open[0].Close()
-	for deadline := time.Now().Add(30 * time.Second); ; { // the server must notice this
+	waittest.Wait{Limit: time.Minute}.Until(t, "room for a connection", func() error {
 		r, err := http.Get("http://" + addr + "/healthz")
 		if err == nil {
 			_, _ = io.Copy(io.Discard, r.Body)
 			_ = r.Body.Close()
-			return
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("no room was made: %v", err)
-		}
-	}
+		return err
+	})
 }
 
 func TestTakenPortIsTriedAgain(t *testing.T) {

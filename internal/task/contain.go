@@ -5,7 +5,6 @@ import (
 	"path"
 	"runtime"
 	"strings"
-	"sync"
 )
 
 // Contain calls fn, which works on one item, such as a job, a node or a grant. If fn panics, only
@@ -34,30 +33,4 @@ func findPanic() string {
 		}
 	}
 	return strings.Join(places, " < ")
-}
-
-// Fanout runs work on several items at once, like a sync.WaitGroup. But a panic does not end the
-// process: the other items go on, and then Wait panics in the goroutine that owns the work. So a
-// [Contain] or a [Group] around the owner sees it, and nobody takes the item for done. The zero
-// value is ready for use.
-type Fanout struct {
-	wg     sync.WaitGroup
-	once   sync.Once
-	failed error
-}
-
-// Go starts fn.
-func (f *Fanout) Go(fn func()) {
-	f.wg.Go(func() {
-		if err := CatchPanic(func() error { fn(); return nil }); err != nil {
-			f.once.Do(func() { f.failed = err })
-		}
-	})
-}
-
-// Wait waits for all work, and then repeats the first panic.
-func (f *Fanout) Wait() {
-	if f.wg.Wait(); f.failed != nil {
-		panic(f.failed)
-	}
 }

@@ -29,7 +29,7 @@ func Administrators(s *state.State, now time.Time) (Readers, error) {
 		}
 		key, err := recipients.Load(r.Key, now)
 		if a := s.Admin(r.Name); a != nil && a.Expired(now) {
-			err = errors.New("all access of this administrator has ended")
+			err = errors.New("all access of this administrator has expired")
 		}
 		if err != nil {
 			out.Left = append(out.Left, fmt.Sprintf("%s: %v", name, err))

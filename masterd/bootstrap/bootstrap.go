@@ -37,7 +37,7 @@ func Found(at paths.Layout, v *vault.Vault, r *rpc.BootstrapRequest) (rpc.Bootst
 		first, err = found(at, v, r)
 	}
 	if err != nil {
-		return rpc.BootstrapReply{}, fmt.Errorf("found cluster: %w", err)
+		return rpc.BootstrapReply{}, fmt.Errorf("create cluster: %w", err)
 	}
 	return replyOf(v, first)
 }

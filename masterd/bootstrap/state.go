@@ -5,6 +5,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/settings"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -46,6 +47,16 @@ func FirstNode(ca *pki.CA, r *rpc.BootstrapRequest, keys rpc.CandidateKeys) (sta
 	return n, nil
 }
 
+// makeParams returns the settings of the new cluster.
+func makeParams(r rpc.InitRequest) state.Params {
+	p, ssh := state.DefaultParams, r.SSHSettings()
+	for _, s := range settings.ListIn(settings.InInit) {
+		settings.WriteSparse(s, &p, settings.ReadOrDefault(s, &r))
+	}
+	p.SSHKeyType, p.SSHKeyStorage, p.MasterAddress = ssh.KeyType, ssh.Storage, r.MasterAddress
+	return p
+}
+
 func firstState(ca *pki.CA, r *rpc.BootstrapRequest, node state.Node) (*state.State, error) {
 	caKey, err := ca.MarshalKey()
 	if err != nil {
@@ -53,18 +64,8 @@ func firstState(ca *pki.CA, r *rpc.BootstrapRequest, node state.Node) (*state.St
 	}
 	gossip := make([]byte, gossipKeySize)
 	_, _ = rand.Read(gossip) // never fails since Go 1.24
-	p := state.DefaultParams
-	p.CandidatePoolSize, p.LeaseSeconds, p.SSHLeaseSeconds = r.Init.CandidatePoolSize, r.Init.LeaseSeconds, r.Init.SSHLeaseSeconds
-	p.Policy, p.SSHReach, p.SSHSetup = r.Init.Policy, r.Init.SSHReach, r.Init.SSHSetup
-	ssh := r.Init.SSHSettings()
-	p.SSHKeyMode, p.SSHKeyType, p.SSHKeyBits, p.SSHKeyStorage = ssh.KeyMode, ssh.KeyType, ssh.KeyBits, ssh.Storage
-	if a := r.Init.SSHAuthorize; a != cluster.DefaultSSHSettings.Authorize {
-		p.SSHAuthorize = a // empty: the default
-	}
-	p.PeopleLeaseSeconds, p.MasterAddress = r.Init.PeopleLeaseSeconds, r.Init.MasterAddress
-	p.FailoverBy = r.Init.FailoverBy
 	body := state.Genesis{
-		Cluster: state.Cluster{UUID: r.Cluster, Name: r.Init.Cluster}, Params: p,
+		Cluster: state.Cluster{UUID: r.Cluster, Name: r.Init.Cluster}, Params: makeParams(r.Init),
 		CA: state.CA{Cert: ca.Cert.Raw, Key: caKey}, Gossip: cluster.NewSecret(gossip), Recovery: r.Recovery, Node: node,
 		FeatureLevel: cluster.FeatureLevel,
 	}

@@ -15,7 +15,7 @@ import (
 // errNoVote is returned by a node without a vote, which cannot be elected.
 var errNoVote = errors.New("ask for leadership: this node has no vote")
 
-// AskLeader asks the leader to hand its office over to this node. It sends a vote request
+// AskLeader asks the leader to transfer its leadership to this node. It sends a vote request
 // with the mark that raft uses for a leadership transfer. The leader then accepts no more
 // commands, sends the rest of the log, and lets this node be elected. This gives a voter
 // no additional power: it could also campaign, but then the cluster would have no leader
@@ -26,11 +26,11 @@ func (n *Node) AskLeader(ctx context.Context, leader raft.ServerID) error {
 	}
 	last, term := n.lastEntry()
 	ask := raft.RequestVoteRequest{
-		RPCHeader: n.header(), Term: n.Term() + 1, LastLogIndex: last, LastLogTerm: term, LeadershipTransfer: true,
+		RPCHeader: n.buildHeader(), Term: n.Term() + 1, LastLogIndex: last, LastLogTerm: term, LeadershipTransfer: true,
 	}
 	ended := make(chan error, 1)
 	go func() { // ends with the call, which has a time limit
-		ended <- n.transport.call(leader, MessageRequestVote, messageTimeout, wire{Message: &ask}, new(raft.RequestVoteResponse))
+		ended <- n.transport.callPeer(leader, MessageRequestVote, messageTimeout, wire{Message: &ask}, new(raft.RequestVoteResponse))
 	}()
 	select {
 	case err := <-ended:
@@ -51,19 +51,19 @@ func (n *Node) Campaign(ctx context.Context) error {
 	if !n.Votes(n.cfg.ID) {
 		return errNoVote
 	}
-	_, err := n.transport.Handle(ctx, &Message{from: n.cfg.ID, name: MessageTimeoutNow, cmd: &raft.TimeoutNowRequest{RPCHeader: n.header()}})
+	_, err := n.transport.Handle(ctx, &Message{from: n.cfg.ID, name: MessageTimeoutNow, cmd: &raft.TimeoutNowRequest{RPCHeader: n.buildHeader()}})
 	return err
 }
 
 // Campaigns reports whether this node is asking for votes.
 func (n *Node) Campaigns() bool { return n.raft.State() == raft.Candidate }
 
-// yield starts a leadership transfer to a voter that requested it with AskLeader, and
+// yieldLeadership starts a leadership transfer to a voter that requested it with AskLeader, and
 // returns the answer. ok is false if raft itself must answer the request. That is so for
 // all other vote requests, and for those of the successor during a transfer.
-func (n *Node) yield(v *raft.RequestVoteRequest) (answer []byte, ok bool, err error) {
-	to, rules := raft.ServerID(v.ID), n.rules()
-	if !v.LeadershipTransfer || !n.Leads() || *n.heir.Load() == (Office{v.Term - 1, to}) {
+func (n *Node) yieldLeadership(v *raft.RequestVoteRequest) (answer []byte, ok bool, err error) {
+	to, rules := raft.ServerID(v.ID), n.readRules()
+	if !v.LeadershipTransfer || !n.Leads() || *n.transferTarget.Load() == (Office{v.Term - 1, to}) {
 		return nil, false, nil
 	}
 	if !n.Votes(to) || !n.handing.CompareAndSwap(0, 1) {
@@ -74,11 +74,11 @@ func (n *Node) yield(v *raft.RequestVoteRequest) (answer []byte, ok bool, err er
 	}
 	n.watchdog.Go(func() {
 		defer n.handing.Add(-1)
-		if err := n.transfer(n.raft.LeadershipTransferToServer(to, raft.ServerAddress(to))).Error(); err != nil {
+		if err := n.watchTransfer(n.raft.LeadershipTransferToServer(to, raft.ServerAddress(to))).Error(); err != nil {
 			n.cfg.Logger.Info("raft: leadership was not handed over", "to", to, "error", err)
 		}
 	})
-	answer, err = json.Marshal(raft.RequestVoteResponse{RPCHeader: n.header(), Term: n.Term()})
+	answer, err = json.Marshal(raft.RequestVoteResponse{RPCHeader: n.buildHeader(), Term: n.Term()})
 	return answer, true, err
 }
 
@@ -86,34 +86,34 @@ func (n *Node) yield(v *raft.RequestVoteRequest) (answer []byte, ok bool, err er
 func (n *Node) Transfer(ctx context.Context, to raft.ServerID) error {
 	n.handing.Add(1)
 	defer n.handing.Add(-1)
-	return noQuorum("transfer leadership", n.wait(ctx, n.transfer(n.raft.LeadershipTransferToServer(to, raft.ServerAddress(to)))))
+	return noQuorum("transfer leadership", n.awaitFuture(ctx, n.watchTransfer(n.raft.LeadershipTransferToServer(to, raft.ServerAddress(to)))))
 }
 
 // Resign hands leadership to the voter with the longest log.
 func (n *Node) Resign(ctx context.Context) error {
 	n.handing.Add(1)
 	defer n.handing.Add(-1)
-	return noQuorum("transfer leadership", n.wait(ctx, n.transfer(n.raft.LeadershipTransfer())))
+	return noQuorum("transfer leadership", n.awaitFuture(ctx, n.watchTransfer(n.raft.LeadershipTransfer())))
 }
 
 // transfer is a leadership transfer. If it fails, this leader hands over to nobody.
 type transfer struct {
 	raft.Future
-	heir *atomic.Pointer[Office]
+	target *atomic.Pointer[Office]
 }
 
-func (n *Node) transfer(f raft.Future) raft.Future { return transfer{f, &n.heir} }
+func (n *Node) watchTransfer(f raft.Future) raft.Future { return transfer{f, &n.transferTarget} }
 
 // Error implements raft.Future.
 func (t transfer) Error() error {
 	err := t.Future.Error()
 	if err != nil {
-		t.heir.Store(new(Office))
+		t.target.Store(new(Office))
 	}
 	return err
 }
 
-func (n *Node) header() raft.RPCHeader {
+func (n *Node) buildHeader() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.ID), Addr: []byte(n.cfg.ID)}
 }
 

@@ -40,14 +40,14 @@ func encodeEntry(l *raft.Log) []byte {
 // decodeEntry decodes an entry into l, which keeps references to b.
 func decodeEntry(b []byte, index uint64, l *raft.Log) error {
 	d := decoder{b: b}
-	d.format(entryFormat)
-	entry := raft.Log{Index: index, Term: d.u64(), Type: raft.LogType(d.u8())}
-	seconds, nanos := int64(d.u64()), d.u32()
-	entry.Data, entry.Extensions = d.field(), d.field()
+	d.expectFormat(entryFormat)
+	entry := raft.Log{Index: index, Term: d.readUint64(), Type: raft.LogType(d.readUint8())}
+	seconds, nanos := int64(d.readUint64()), d.readUint32()
+	entry.Data, entry.Extensions = d.readField(), d.readField()
 	if nanos >= uint32(time.Second) {
-		d.fail()
+		d.markFailed()
 	}
-	if err := d.end(); err != nil {
+	if err := d.expectEnd(); err != nil {
 		return err
 	}
 	entry.AppendedAt = time.Unix(seconds, int64(nanos)).UTC()
@@ -74,26 +74,26 @@ func encodeMeta(m *raft.SnapshotMeta) []byte {
 
 func decodeMeta(b []byte, id string) (*raft.SnapshotMeta, error) {
 	d := decoder{b: b}
-	d.format(metaFormat)
+	d.expectFormat(metaFormat)
 	m := &raft.SnapshotMeta{
 		Version: raft.SnapshotVersionMax, ID: id,
-		Index: d.u64(), Term: d.u64(), ConfigurationIndex: d.u64(), Size: int64(d.u64()),
+		Index: d.readUint64(), Term: d.readUint64(), ConfigurationIndex: d.readUint64(), Size: int64(d.readUint64()),
 	}
-	n := d.u32()
+	n := d.readUint32()
 	if n > maxServers || m.Size < 0 {
-		d.fail()
+		d.markFailed()
 	}
 	for i := uint32(0); i < n && d.err == nil; i++ {
 		s := raft.Server{
-			Suffrage: raft.ServerSuffrage(d.u8()),
-			ID:       raft.ServerID(d.field()), Address: raft.ServerAddress(d.field()),
+			Suffrage: raft.ServerSuffrage(d.readUint8()),
+			ID:       raft.ServerID(d.readField()), Address: raft.ServerAddress(d.readField()),
 		}
 		if s.Suffrage > raft.Staging {
-			d.fail()
+			d.markFailed()
 		}
 		m.Configuration.Servers = append(m.Configuration.Servers, s)
 	}
-	return m, d.end()
+	return m, d.expectEnd()
 }
 
 // decoder reads these encodings. After the first error it returns only zeros.
@@ -102,16 +102,16 @@ type decoder struct {
 	err error
 }
 
-func (d *decoder) fail() {
+func (d *decoder) markFailed() {
 	if d.err == nil {
 		d.err = errMalformed
 	}
 	d.b = nil
 }
 
-func (d *decoder) take(n int) []byte {
+func (d *decoder) readBytes(n int) []byte {
 	if n > len(d.b) {
-		d.fail()
+		d.markFailed()
 		return nil
 	}
 	taken := d.b[:n:n]
@@ -119,49 +119,49 @@ func (d *decoder) take(n int) []byte {
 	return taken
 }
 
-func (d *decoder) format(want byte) {
-	if got := d.u8(); d.err == nil && got != want {
+func (d *decoder) expectFormat(want byte) {
+	if got := d.readUint8(); d.err == nil && got != want {
 		d.err = fmt.Errorf("content format %d: %w", got, seal.ErrUnknownFormat)
 		d.b = nil
 	}
 }
 
-func (d *decoder) u8() byte {
-	if b := d.take(1); b != nil {
+func (d *decoder) readUint8() byte {
+	if b := d.readBytes(1); b != nil {
 		return b[0]
 	}
 	return 0
 }
 
-func (d *decoder) u32() uint32 {
-	if b := d.take(4); b != nil {
+func (d *decoder) readUint32() uint32 {
+	if b := d.readBytes(4); b != nil {
 		return binary.BigEndian.Uint32(b)
 	}
 	return 0
 }
 
-func (d *decoder) u64() uint64 {
-	if b := d.take(8); b != nil {
+func (d *decoder) readUint64() uint64 {
+	if b := d.readBytes(8); b != nil {
 		return binary.BigEndian.Uint64(b)
 	}
 	return 0
 }
 
-// field returns nil for an empty field, because raft does not distinguish nil from empty.
-func (d *decoder) field() []byte {
-	n := d.u32()
+// readField returns nil for an empty field, because raft does not distinguish nil from empty.
+func (d *decoder) readField() []byte {
+	n := d.readUint32()
 	if n == 0 || uint64(n) > uint64(len(d.b)) {
 		if n != 0 {
-			d.fail()
+			d.markFailed()
 		}
 		return nil
 	}
-	return d.take(int(n))
+	return d.readBytes(int(n))
 }
 
-func (d *decoder) end() error {
+func (d *decoder) expectEnd() error {
 	if len(d.b) > 0 {
-		d.fail()
+		d.markFailed()
 	}
 	return d.err
 }

@@ -29,8 +29,8 @@ const maxIndexJump = 1 << 40
 // errContradicts is in the error for a leader that would change what is committed.
 var errContradicts = errors.New("it contradicts what this voter has committed")
 
-// committed returns the index up to which the log is known to be committed.
-func (n *Node) committed() uint64 { return max(n.raft.CommitIndex(), n.floor) }
+// findCommitIndex returns the index up to which the log is known to be committed.
+func (n *Node) findCommitIndex() uint64 { return max(n.raft.CommitIndex(), n.floor) }
 
 // upTo returns the index of the entry after floor that yields the map with this hash, or floor if
 // there is none.
@@ -50,8 +50,8 @@ func (h *history) upTo(held cluster.Digest, floor uint64) uint64 {
 	return floor
 }
 
-// newest returns the newest snapshot, or a zero one.
-func (n *Node) newest() (*raft.SnapshotMeta, error) {
+// findNewestSnapshot returns the newest snapshot, or a zero one.
+func (n *Node) findNewestSnapshot() (*raft.SnapshotMeta, error) {
 	metas, err := n.cfg.Snapshots.List()
 	if err != nil || len(metas) == 0 {
 		return &raft.SnapshotMeta{}, err
@@ -59,51 +59,51 @@ func (n *Node) newest() (*raft.SnapshotMeta, error) {
 	return metas[0], nil
 }
 
-// believes refuses everything from who would have changed what is committed lately.
-func (n *Node) believes(from raft.ServerID) error {
-	if n.liars.running(from, time.Now()) {
+// checkTrusted refuses everything from who would have changed what is committed lately.
+func (n *Node) checkTrusted(from raft.ServerID) error {
+	if n.liars.isPaused(from, time.Now()) {
 		return cluster.Errorf(cluster.CodeConflict, "refused for a while: this server's log contradicted what this voter has committed")
 	}
 	return nil
 }
 
-// honest refuses a server for a while if a message contradicts what is committed.
-func (n *Node) honest(from raft.ServerID, err error) error {
+// distrustIfContradicting refuses a server for a while if a message contradicts what is committed.
+func (n *Node) distrustIfContradicting(from raft.ServerID, err error) error {
 	if errors.Is(err, errContradicts) {
-		n.distrust(from, err)
+		n.distrustServer(from, err)
 	}
 	return err
 }
 
-// distrust refuses the messages of a server for a while.
-func (n *Node) distrust(id raft.ServerID, why error) {
-	if !n.liars.begin(id, time.Now()) {
+// distrustServer refuses the messages of a server for a while.
+func (n *Node) distrustServer(id raft.ServerID, why error) {
+	if !n.liars.beginPause(id, time.Now()) {
 		return
 	}
-	n.office.Store(new(Office))
+	n.followed.Store(new(Office))
 	n.cfg.Logger.Error("raft: a server is refused for a while", "server", id, "why", why)
 	if say := n.cfg.Hooks.Contradicted; say != nil {
 		say(id, why)
 	}
 }
 
-// fit compares entries with the committed ones. It also makes the message start after the
+// alignEntries compares entries with the committed ones. It also makes the message start after the
 // newest snapshot if it starts earlier: before raft stores entries, it looks for the previous
 // one in its log only, which may have a gap or entries of a deposed leader there. Without
 // this, raft would refuse the first entries after a snapshot if their answer was lost once,
 // and the leader would send the snapshot again and again.
-func (n *Node) fit(a *raft.AppendEntriesRequest) error {
+func (n *Node) alignEntries(a *raft.AppendEntriesRequest) error {
 	end := a.PrevLogEntry + uint64(len(a.Entries))
 	a.LeaderCommitIndex = min(a.LeaderCommitIndex, end) // raft would count later entries that this leader may not have
-	done := n.committed()
-	if end == 0 || a.PrevLogEntry > done || n.history.term(a.PrevLogEntry) == a.PrevLogTerm && (len(a.Entries) == 0 || a.PrevLogEntry == done) {
+	done := n.findCommitIndex()
+	if end == 0 || a.PrevLogEntry > done || n.history.findTerm(a.PrevLogEntry) == a.PrevLogTerm && (len(a.Entries) == 0 || a.PrevLogEntry == done) {
 		return nil // a heartbeat, or entries after the committed ones
 	}
-	snap, err := n.newest()
+	snap, err := n.findNewestSnapshot()
 	if err != nil {
 		return fmt.Errorf("read the newest snapshot: %w", err)
 	}
-	if err := n.differ(a, snap, done); err != nil {
+	if err := n.compareEntries(a, snap, done); err != nil {
 		return err
 	}
 	if a.PrevLogEntry <= snap.Index {
@@ -113,15 +113,15 @@ func (n *Node) fit(a *raft.AppendEntriesRequest) error {
 	return nil
 }
 
-// differ returns an error if an entry, or the one before them, differs from a committed one.
+// compareEntries returns an error if an entry, or the one before them, differs from a committed one.
 // What the log holds up to the newest snapshot may be older than that, and does not count.
-func (n *Node) differ(a *raft.AppendEntriesRequest, snap *raft.SnapshotMeta, done uint64) error {
+func (n *Node) compareEntries(a *raft.AppendEntriesRequest, snap *raft.SnapshotMeta, done uint64) error {
 	if a.PrevLogEntry > snap.Index {
-		if t := n.history.term(a.PrevLogEntry); t != 0 && t != a.PrevLogTerm {
-			return contradiction(a.PrevLogEntry, t, a.PrevLogTerm)
+		if t := n.history.findTerm(a.PrevLogEntry); t != 0 && t != a.PrevLogTerm {
+			return newContradictionError(a.PrevLogEntry, t, a.PrevLogTerm)
 		}
 	} else if a.PrevLogEntry == snap.Index && snap.Term != a.PrevLogTerm {
-		return contradiction(snap.Index, snap.Term, a.PrevLogTerm)
+		return newContradictionError(snap.Index, snap.Term, a.PrevLogTerm)
 	}
 	for _, e := range a.Entries {
 		var own raft.Log
@@ -129,10 +129,10 @@ func (n *Node) differ(a *raft.AppendEntriesRequest, snap *raft.SnapshotMeta, don
 		case e.Index > done:
 			return nil
 		case e.Index == snap.Index && e.Term != snap.Term:
-			return contradiction(e.Index, snap.Term, e.Term)
+			return newContradictionError(e.Index, snap.Term, e.Term)
 		case e.Index <= snap.Index || n.history.logs.GetLog(e.Index, &own) != nil:
 		case e.Term != own.Term:
-			return contradiction(e.Index, own.Term, e.Term)
+			return newContradictionError(e.Index, own.Term, e.Term)
 		case e.Type != own.Type || !bytes.Equal(e.Data, own.Data):
 			return fmt.Errorf("%w: entry %d of term %d has another content", errContradicts, e.Index, e.Term)
 		}
@@ -140,13 +140,13 @@ func (n *Node) differ(a *raft.AppendEntriesRequest, snap *raft.SnapshotMeta, don
 	return nil
 }
 
-func contradiction(index, own, got uint64) error {
+func newContradictionError(index, own, got uint64) error {
 	return fmt.Errorf("%w: entry %d is of term %d, not %d", errContradicts, index, own, got)
 }
 
-// fits checks a snapshot before raft writes it to disk. If raft could not read it, this node
+// checkSnapshot checks a snapshot before raft writes it to disk. If raft could not read it, this node
 // would not start again.
-func (n *Node) fits(r *raft.InstallSnapshotRequest, snapshot []byte) error {
+func (n *Node) checkSnapshot(r *raft.InstallSnapshotRequest, snapshot []byte) error {
 	if last := n.LastIndex(); r.LastLogIndex > last && r.LastLogIndex-last > maxIndexJump {
 		return cluster.Errorf(cluster.CodeConflict, "a snapshot up to entry %d, and this log ends at %d", r.LastLogIndex, last)
 	}
@@ -154,20 +154,20 @@ func (n *Node) fits(r *raft.InstallSnapshotRequest, snapshot []byte) error {
 	if err != nil {
 		return err
 	}
-	snap, err := n.newest()
+	snap, err := n.findNewestSnapshot()
 	if err != nil {
 		return fmt.Errorf("read the newest snapshot: %w", err)
 	}
 	// The entry at the snapshot's end is compared like the one before a message's entries.
 	end := &raft.AppendEntriesRequest{PrevLogEntry: r.LastLogIndex, PrevLogTerm: r.LastLogTerm}
 	own := n.State()
-	done := n.committed()
+	done := n.findCommitIndex()
 	if r.LastLogIndex <= done {
-		if err := n.differ(end, snap, done); err != nil {
+		if err := n.compareEntries(end, snap, done); err != nil {
 			return err
 		}
 	}
-	if err := continues(own, next, r.LastLogIndex >= done); err != nil {
+	if err := checkMapChain(own, next, r.LastLogIndex >= done); err != nil {
 		return err
 	}
 	if known := n.cfg.Hooks.Map; known != nil {
@@ -179,9 +179,9 @@ func (n *Node) fits(r *raft.InstallSnapshotRequest, snapshot []byte) error {
 	return nil
 }
 
-// continues returns an error if a state does not contain the chain of maps of this node's
+// checkMapChain returns an error if a state does not contain the chain of maps of this node's
 // state. later says that it includes all entries that this node has committed.
-func continues(own, next *state.State, later bool) error {
+func checkMapChain(own, next *state.State, later bool) error {
 	if !own.Founded() {
 		return nil
 	}

@@ -43,8 +43,8 @@ func TestG3CommittedStays(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		until(t, 10*time.Second, "the follower has committed all", func() bool { return b.node.committed() == lead.node.LastIndex() })
-		done := b.node.committed()
+		until(t, 10*time.Second, "the follower has committed all", func() bool { return b.node.findCommitIndex() == lead.node.LastIndex() })
+		done := b.node.findCommitIndex()
 		was, before := b.entry(done), b.entry(done-1)
 		for name, forge := range map[string]func() *raft.AppendEntriesRequest{
 			"another term": func() *raft.AppendEntriesRequest {
@@ -73,7 +73,7 @@ func TestG3CommittedStays(t *testing.T) {
 				if err := b.tells(liar, MessageRequestVote, &raft.RequestVoteRequest{RPCHeader: head(liar), Term: b.node.Term() + 1}, nil); cluster.CodeOf(err) != cluster.CodeConflict {
 					t.Errorf("%s: afterwards it may ask for votes: %v", name, err)
 				}
-				b.node.liars.forget(liar)
+				b.node.liars.resetPause(liar)
 			}
 		}
 		until(t, 10*time.Second, "the follower follows its leader", func() bool { return b.node.Leader() == leaderOf(t, boxes...).id })
@@ -152,7 +152,7 @@ func TestG3SnapshotsContinue(t *testing.T) {
 			{"no second map", older, 1000, nil, errContradicts.Error()},
 			{"another map than the signed one", same, 1000, func() (cluster.Version, cluster.Digest) { return signed.Version, signed.Hash }, errContradicts.Error()},
 			{"the last index", same, 1 << 60, nil, "this log ends at"},
-			{"another term at its end", same, b.node.committed(), nil, errContradicts.Error()},
+			{"another term at its end", same, b.node.findCommitIndex(), nil, errContradicts.Error()},
 		} {
 			b.node.cfg.Hooks.Map = c.known
 			r := &raft.InstallSnapshotRequest{
@@ -162,7 +162,7 @@ func TestG3SnapshotsContinue(t *testing.T) {
 			if err := b.tells(liar, MessageInstallSnapshot, r, c.snapshot); err == nil || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s: %v", c.name, err)
 			}
-			b.node.liars.forget(liar)
+			b.node.liars.resetPause(liar)
 		}
 		if now, err := b.snaps.List(); err != nil || !slices.EqualFunc(now, kept, func(a, b *raft.SnapshotMeta) bool { return a.ID == b.ID }) {
 			t.Errorf("there are other snapshots: %v", err)
@@ -179,7 +179,7 @@ func TestContradictionsAreTold(t *testing.T) {
 		l.hooks.Contradicted = func(raft.ServerID, error) { told++ }
 		b := founded(t, l)
 		liar := ServerID(statetest.ID(9), 1)
-		forged := &raft.AppendEntriesRequest{RPCHeader: head(liar), Term: 9, PrevLogEntry: b.node.committed(), PrevLogTerm: 9}
+		forged := &raft.AppendEntriesRequest{RPCHeader: head(liar), Term: 9, PrevLogEntry: b.node.findCommitIndex(), PrevLogTerm: 9}
 		for range 3 {
 			if err := b.tells(liar, MessageAppendEntries, forged, nil); err == nil {
 				t.Fatal("it is taken")
@@ -189,7 +189,7 @@ func TestContradictionsAreTold(t *testing.T) {
 			t.Errorf("it was told %d times", told)
 		}
 		time.Sleep(10 * DefaultTiming.Election) // why-sleep: virtual time
-		if b.node.liars.running(liar, time.Now()) {
+		if b.node.liars.isPaused(liar, time.Now()) {
 			t.Error("it is refused for ever")
 		}
 	})
@@ -209,12 +209,12 @@ func TestG7ShapeOfLogs(t *testing.T) {
 		"an older term":      entries(3, 2, &raft.Log{Index: 4, Term: 1}),
 		"older at the end":   entries(3, 2, &raft.Log{Index: 4, Term: 4}, &raft.Log{Index: 5, Term: 3}),
 	} {
-		if err := check(MessageAppendEntries, a, wire{Message: a}); err == nil {
+		if err := checkWire(MessageAppendEntries, a, wire{Message: a}); err == nil {
 			t.Errorf("%s: it is taken", name)
 		}
 	}
 	r := &raft.InstallSnapshotRequest{Term: 5, LastLogTerm: 5, LastLogIndex: 7, ConfigurationIndex: 8, SnapshotVersion: 1, Configuration: someConfiguration()}
-	if err := check(MessageInstallSnapshot, r, wire{Message: r, Snapshot: []byte{}}); err == nil {
+	if err := checkWire(MessageInstallSnapshot, r, wire{Message: r, Snapshot: []byte{}}); err == nil {
 		t.Error("a configuration from the future is taken")
 	}
 }

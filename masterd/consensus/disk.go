@@ -15,10 +15,10 @@ const keyTerm = "CurrentTerm"
 // retryTerm is the pause between two attempts to store the term.
 const retryTerm = 500 * time.Millisecond
 
-// patientStore is a stable store that keeps trying to store the current term, where raft
+// retryingStore is a stable store that keeps trying to store the current term, where raft
 // would panic after an error. Until it succeeds, this node does not answer the others.
 // When the disk has room again, the node continues by itself.
-type patientStore struct {
+type retryingStore struct {
 	raft.StableStore
 	end context.Context // ends with the node
 	say func(error)
@@ -27,7 +27,7 @@ type patientStore struct {
 // SetUint64 implements raft.StableStore. If the node is shutting down, it returns without
 // storing the term. That is safe because the node sends nothing more, and a vote is
 // stored separately.
-func (s patientStore) SetUint64(key []byte, v uint64) error {
+func (s retryingStore) SetUint64(key []byte, v uint64) error {
 	for {
 		err := s.StableStore.SetUint64(key, v)
 		if err == nil || string(key) != keyTerm {
@@ -42,9 +42,14 @@ func (s patientStore) SetUint64(key []byte, v uint64) error {
 	}
 }
 
+// failingStore is a store that can fail. One in memory cannot.
+type failingStore interface{ Problem() string }
+
+var _ failingStore = (*Store)(nil)
+
 // Disk returns why this node cannot store raft's log, or "".
 func (n *Node) Disk() string {
-	if s, ok := n.cfg.Stable.(interface{ Problem() string }); ok {
+	if s, ok := n.cfg.Stable.(failingStore); ok {
 		return s.Problem()
 	}
 	return ""
@@ -56,15 +61,15 @@ func (n *Node) mayRaise(ctx context.Context, term uint64) error {
 	if term <= n.Term() || n.Disk() == "" {
 		return nil
 	}
-	return n.write(ctx)
+	return n.storeCommitIndex(ctx)
 }
 
-// write stores how far the log is committed, and so tests whether the stable store accepts a
+// storeCommitIndex stores how far the log is committed, and so tests whether the stable store accepts a
 // write within the time limit. It does not wait for the goroutine that writes, which may hang
 // for ever.
-func (n *Node) write(ctx context.Context) error {
+func (n *Node) storeCommitIndex(ctx context.Context) error {
 	done := make(chan error, 1)
-	go func() { done <- n.cfg.Stable.SetUint64(keyCommitted, n.committed()) }()
+	go func() { done <- n.cfg.Stable.SetUint64(keyCommitted, n.findCommitIndex()) }()
 	limit := time.NewTimer(n.cfg.Timing.Hung)
 	defer limit.Stop()
 	select {
@@ -79,6 +84,6 @@ func (n *Node) write(ctx context.Context) error {
 
 var errHangs = errors.New("the disk has taken no write")
 
-func (n *Node) patient(end context.Context) raft.StableStore {
-	return patientStore{n.cfg.Stable, end, func(err error) { n.cfg.Logger.Error("raft waits for its disk", "error", err) }}
+func (n *Node) newRetryingStore(end context.Context) raft.StableStore {
+	return retryingStore{n.cfg.Stable, end, func(err error) { n.cfg.Logger.Error("raft waits for its disk", "error", err) }}
 }

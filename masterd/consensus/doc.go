@@ -51,6 +51,6 @@ func (e *DamageError) Error() string { return fmt.Sprintf("raft state: %s: %v", 
 // Unwrap returns the cause.
 func (e *DamageError) Unwrap() error { return e.Err }
 
-func damaged(err error, format string, args ...any) error {
+func newDamageError(err error, format string, args ...any) error {
 	return &DamageError{Part: fmt.Sprintf(format, args...), Err: err}
 }

@@ -10,14 +10,14 @@ import (
 )
 
 // Raft lets every voter begin an election at any time: with the mark of a leadership
-// transfer also while there is a leader. Each request with a higher term ends the office of
+// transfer also while there is a leader. Each request with a higher term ends the leadership of
 // a leader, or an election that others are about to win. So a voter may do that once, and
 // then only after pauses that grow, until it becomes master.
 
-// limit sets the pauses of servers that disturb this node.
-func (n *Node) limit(election time.Duration) {
-	n.office.Store(new(Office))
-	n.heir.Store(new(Office))
+// setPauses sets the pauses of servers that disturb this node.
+func (n *Node) setPauses(election time.Duration) {
+	n.followed.Store(new(Office))
+	n.transferTarget.Store(new(Office))
 	n.claims = newPauses(4*election, 300*election) // an election must end before the next disturbance
 	n.unsupported = newPauses(election/8, election/8)
 	n.absent = newPauses(election, election)
@@ -30,10 +30,10 @@ func (n *Node) limit(election time.Duration) {
 const masterWait = 300
 
 // TookOffice tells that a server has become master.
-func (n *Node) TookOffice(id raft.ServerID) { n.claims.forget(id) }
+func (n *Node) TookOffice(id raft.ServerID) { n.claims.resetPause(id) }
 
 // handsOver notes to whom this leader hands over. The other voters ask for that.
-func (n *Node) handsOver(to raft.ServerID) { n.heir.Store(&Office{n.Term(), to}) }
+func (n *Node) handsOver(to raft.ServerID) { n.transferTarget.Store(&Office{n.Term(), to}) }
 
 // ballot describes a request for a vote.
 type ballot struct {
@@ -43,58 +43,58 @@ type ballot struct {
 	real     bool   // it is no pre-vote, which changes nothing
 }
 
-// inherits reports whether a leader in this stance hands over to the server that asks.
-func (b ballot) inherits(heir Office) bool { return heir == Office{b.term - 1, b.from} }
+// isTransferTarget reports whether a leader in this stance hands over to the server that asks.
+func (b ballot) isTransferTarget(target Office) bool { return target == Office{b.term - 1, b.from} }
 
 // mayElect refuses a vote request that this node does not pass to raft.
 func (n *Node) mayElect(ctx context.Context, b ballot) error {
-	rules, leader := n.rules(), n.Leader()
+	rules, leader := n.readRules(), n.Leader()
 	switch {
-	case !rules.Majority, b.term < n.Term(), b.from == leader, b.inherits(*n.heir.Load()):
+	case !rules.Majority, b.term < n.Term(), b.from == leader, b.isTransferTarget(*n.transferTarget.Load()):
 		return nil
-	case b.term == n.Term() && n.voted(b.term): // it changes nothing
+	case b.term == n.Term() && n.hasVoted(b.term): // it changes nothing
 		return nil
 	case leader != "" && !b.transfer: // raft refuses it
 		return nil
 	case rules.Master && n.masterStays(ctx, b):
 		return cluster.Errorf(cluster.CodeConflict, "the master is there, and does not hand over to this server (failover-by=master)")
-	case !b.real || n.claims.begin(b.from, time.Now()):
+	case !b.real || n.claims.beginPause(b.from, time.Now()):
 		return nil
-	case leader != "" && leader != n.cfg.ID && n.leaves(ctx, leader, b):
+	case leader != "" && leader != n.cfg.ID && n.isLeaderLeaving(ctx, leader, b):
 		return nil
 	}
 	return cluster.Errorf(cluster.CodeConflict, "this server has asked for votes too often, and did not become master")
 }
 
-// leaves reports whether a leader is gone, or hands over to the server that asks.
-func (n *Node) leaves(ctx context.Context, leader raft.ServerID, b ballot) bool {
-	s, err := n.ask(ctx, leader)
-	return err == nil && b.inherits(s.Heir) || n.resigned(leader, s, err)
+// isLeaderLeaving reports whether a leader is gone, or hands over to the server that asks.
+func (n *Node) isLeaderLeaving(ctx context.Context, leader raft.ServerID, b ballot) bool {
+	s, err := n.askStance(ctx, leader)
+	return err == nil && b.isTransferTarget(s.Heir) || n.hasResigned(leader, s, err)
 }
 
 // masterStays reports whether the master is there, and does not hand over to the server that
 // asks.
 func (n *Node) masterStays(ctx context.Context, b ballot) bool {
-	master := n.master()
-	if master == b.from || !n.Votes(master) || n.leaderless() > masterWait*n.cfg.Timing.Election || n.absent.running(master, time.Now()) {
+	master := n.findMaster()
+	if master == b.from || !n.Votes(master) || n.measureLeaderless() > masterWait*n.cfg.Timing.Election || n.absent.isPaused(master, time.Now()) {
 		return false
 	}
 	if master == n.cfg.ID {
 		return n.Disk() == ""
 	}
-	s, err := n.ask(ctx, master)
+	s, err := n.askStance(ctx, master)
 	if err != nil || s.Stuck {
-		n.absent.begin(master, time.Now())
+		n.absent.beginPause(master, time.Now())
 		return false
 	}
-	return !b.inherits(s.Heir)
+	return !b.isTransferTarget(s.Heir)
 }
 
-// leaderless returns how long this node has had no contact with a leader since it started.
-func (n *Node) leaderless() time.Duration { return min(n.silent(), time.Since(n.began)) }
+// measureLeaderless returns how long this node has had no contact with a leader since it started.
+func (n *Node) measureLeaderless() time.Duration { return min(n.measureSilence(), time.Since(n.began)) }
 
-// master returns the master by the map, or "".
-func (n *Node) master() raft.ServerID {
+// findMaster returns the master by the map, or "".
+func (n *Node) findMaster() raft.ServerID {
 	if ask := n.cfg.Hooks.Master; ask != nil {
 		return ask()
 	}

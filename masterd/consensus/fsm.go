@@ -32,14 +32,14 @@ func newFSM(fatal func(error)) *fsm {
 	return f
 }
 
-// watch returns a channel that closes at the next change.
-func (f *fsm) watch() <-chan struct{} {
+// watchState returns a channel that closes at the next change.
+func (f *fsm) watchState() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.changed
 }
 
-func (f *fsm) set(s *state.State) {
+func (f *fsm) setState(s *state.State) {
 	f.current.Store(s)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -66,7 +66,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 		return state.Result{Err: errStopped}
 	}
 	next, result := f.current.Load().Apply(cmd, l.Index, l.Term)
-	f.set(next)
+	f.setState(next)
 	f.applied.Store(l.Index)
 	return result
 }
@@ -97,7 +97,7 @@ func (f *fsm) Restore(r io.ReadCloser) (err error) {
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	f.set(s)
+	f.setState(s)
 	return nil
 }
 

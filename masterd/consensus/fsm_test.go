@@ -45,7 +45,7 @@ func TestUnknownCommandStops(t *testing.T) {
 	} {
 		var fatal []error
 		f := newFSM(func(err error) { fatal = append(fatal, err) })
-		f.set(first)
+		f.setState(first)
 		result, _ := f.Apply(&raft.Log{Index: 2, Term: 1, Data: bad}).(state.Result)
 		if len(fatal) != 1 || !strings.Contains(fatal[0].Error(), "entry 2") {
 			t.Fatalf("%s: fatal was called with %v", name, fatal)
@@ -117,8 +117,8 @@ func (m *mem) Cancel() error { m.canceled = true; return nil }
 func TestStateSurvivesASnapshot(t *testing.T) {
 	first, log, want := commands(t)
 	f := newFSM(func(err error) { t.Error(err) })
-	f.set(first)
-	changed := f.watch()
+	f.setState(first)
+	changed := f.watchState()
 	if r, ok := applyAll(f, log).(state.Result); !ok || r.Err != nil {
 		t.Fatalf("apply: %v", r.Err)
 	}
@@ -160,7 +160,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 		"empty": nil, "later format": append([]byte{9}, good[1:]...), "cut off": good[:len(good)-7], "longer": append(bytes.Clone(good), '\n'),
 	} {
 		f := newFSM(func(error) {})
-		f.set(first)
+		f.setState(first)
 		if err := f.Restore(io.NopCloser(bytes.NewReader(b))); err == nil {
 			t.Errorf("%s: restored", name)
 		}
@@ -174,7 +174,7 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 func TestRefusedCommandIsNoChange(t *testing.T) {
 	first, log, _ := commands(t)
 	f := newFSM(func(err error) { t.Error(err) })
-	f.set(first)
+	f.setState(first)
 	r, _ := f.Apply(&raft.Log{Index: 2, Term: 1, Data: log[len(log)-1]}).(state.Result)
 	if r.Err == nil || f.current.Load() != first {
 		t.Errorf("a command for another state: %v", r.Err)

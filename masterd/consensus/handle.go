@@ -10,7 +10,7 @@ import (
 
 // Handle passes a message to raft and returns the encoded answer.
 func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
-	if err := n.admit(ctx, m); err != nil {
+	if err := n.admitMessage(ctx, m); err != nil {
 		return nil, err
 	}
 	if term, index, ok := m.Position(); ok && n.transport.hooks.Confirmed != nil {
@@ -23,21 +23,21 @@ func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
 		defer n.elections.Release(1)
 	}
 	if v, ok := m.cmd.(*raft.RequestVoteRequest); ok {
-		if answer, ok, err := n.yield(v); ok {
+		if answer, ok, err := n.yieldLeadership(v); ok {
 			return answer, err
 		}
 	}
 	return n.transport.Handle(ctx, m)
 }
 
-// admit refuses a message that raft must not see. Raft itself believes every server.
-func (n *Node) admit(ctx context.Context, m *Message) error {
-	if err := n.transport.terms.check(m.from, n.Term(), termOf(m)); err != nil {
+// admitMessage refuses a message that raft must not see. Raft itself believes every server.
+func (n *Node) admitMessage(ctx context.Context, m *Message) error {
+	if err := n.transport.terms.checkTerm(m.from, n.Term(), termOf(m)); err != nil {
 		return cluster.Errorf(cluster.CodeConflict, "%s: %v", m.name, err)
 	}
-	err := n.believes(m.from)
+	err := n.checkTrusted(m.from)
 	if err == nil {
-		err = n.judge(ctx, m)
+		err = n.checkMessage(ctx, m)
 	}
 	if err != nil {
 		return err
@@ -48,24 +48,24 @@ func (n *Node) admit(ctx context.Context, m *Message) error {
 	return nil
 }
 
-func (n *Node) judge(ctx context.Context, m *Message) error {
+func (n *Node) checkMessage(ctx context.Context, m *Message) error {
 	switch c := m.cmd.(type) {
 	case *raft.AppendEntriesRequest:
-		if err := n.follows(ctx, Office{c.Term, m.from}); err != nil || c.Term < n.Term() {
+		if err := n.checkLeaderSupport(ctx, Office{c.Term, m.from}); err != nil || c.Term < n.Term() {
 			return err
 		}
-		return n.honest(m.from, n.fit(c))
+		return n.distrustIfContradicting(m.from, n.alignEntries(c))
 	case *raft.InstallSnapshotRequest:
-		if err := n.follows(ctx, Office{c.Term, m.from}); err != nil || c.Term < n.Term() {
+		if err := n.checkLeaderSupport(ctx, Office{c.Term, m.from}); err != nil || c.Term < n.Term() {
 			return err
 		}
-		return n.honest(m.from, n.fits(c, m.snapshot))
+		return n.distrustIfContradicting(m.from, n.checkSnapshot(c, m.snapshot))
 	case *raft.RequestVoteRequest:
 		return n.mayElect(ctx, ballot{m.from, c.Term, c.LeadershipTransfer, true})
 	case *raft.RequestPreVoteRequest:
 		return n.mayElect(ctx, ballot{m.from, c.Term, false, false})
 	case *raft.TimeoutNowRequest:
-		if n.rules().Majority && n.Leader() != m.from {
+		if n.readRules().Majority && n.Leader() != m.from {
 			return cluster.Errorf(cluster.CodeConflict, "%s: only the leader that this voter follows hands over", m.name)
 		}
 	}

@@ -23,7 +23,7 @@ type health struct {
 	failed  error     // the result of the last write
 }
 
-func (h *health) begin() {
+func (h *health) beginWrite() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.waiting++; h.waiting == 1 {
@@ -31,15 +31,15 @@ func (h *health) begin() {
 	}
 }
 
-func (h *health) end(err error) {
+func (h *health) endWrite(err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.waiting--
 	h.since, h.failed = time.Now(), err
 }
 
-// problem returns why writes do not work, or nil.
-func (h *health) problem() error {
+// checkWrites returns why writes do not work, or nil.
+func (h *health) checkWrites() error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if took := time.Since(h.since); h.waiting > 0 && took > slowWrite {
@@ -48,10 +48,10 @@ func (h *health) problem() error {
 	return h.failed
 }
 
-// update runs a write transaction.
-func (s *Store) update(change func(*bolt.Tx) error) (err error) {
-	s.health.begin()
-	defer func() { s.health.end(err) }()
+// runUpdate runs a write transaction.
+func (s *Store) runUpdate(change func(*bolt.Tx) error) (err error) {
+	s.health.beginWrite()
+	defer func() { s.health.endWrite(err) }()
 	if s.fault != nil {
 		if err := (*s.fault)(); err != nil {
 			return err
@@ -67,7 +67,7 @@ const minRoom = 1 << 20
 
 // Problem returns why the file cannot be written, or soon will not be, or "".
 func (s *Store) Problem() string {
-	err := s.health.problem()
+	err := s.health.checkWrites()
 	if room, ok := roomAt(s.path); err == nil && ok && room < minRoom {
 		err = fmt.Errorf("%w: %d KiB are free", syscall.ENOSPC, room>>10)
 	} else if err == nil {

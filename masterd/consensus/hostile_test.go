@@ -168,7 +168,7 @@ func TestSupported(t *testing.T) {
 		{[][]raft.ServerID{three, others}, by("a", "d"), false},
 		{[][]raft.ServerID{three, others}, by("d", "e"), true},
 	} {
-		if got := supported(c.groups, c.by); got != c.want {
+		if got := hasMajority(c.groups, c.by); got != c.want {
 			t.Errorf("voters %v, supporters %v: %v", c.groups, c.by, got)
 		}
 	}

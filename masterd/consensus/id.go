@@ -22,7 +22,7 @@ func ParseServerID(id raft.ServerID) (cluster.NodeID, uint64, error) {
 	node, err1 := cluster.ParseUUID(text)
 	incarnation, err2 := strconv.ParseUint(number, 10, 64)
 	if !ok || err1 != nil || err2 != nil || ServerID(node, incarnation) != id {
-		return cluster.NodeID{}, 0, fmt.Errorf("parse raft server id %q: want UUID/INCARNATION", clip([]byte(id)))
+		return cluster.NodeID{}, 0, fmt.Errorf("parse raft server id %q: want UUID/INCARNATION", truncateBody([]byte(id)))
 	}
 	return node, incarnation, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -77,7 +78,7 @@ func (l *lan) voters() (ids []raft.ServerID) {
 	last := uint64(0)
 	for _, n := range nodes {
 		if n != nil && n.LastIndex() > last {
-			ids, last = n.voters(), n.LastIndex()
+			ids, last = n.listVoters(), n.LastIndex()
 		}
 	}
 	return ids
@@ -240,11 +241,7 @@ func (b *box) kill() {
 // until waits for a condition in virtual time.
 func until(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
-	for start := time.Now(); !ok(); time.Sleep(time.Millisecond) {
-		if time.Since(start) > limit {
-			t.Fatalf("after %s still not: %s", limit, what)
-		}
-	}
+	waittest.Wait{Limit: limit, Every: time.Millisecond}.UntilTrue(t, what, ok)
 }
 
 // founded starts a cluster whose only voter is the first box.

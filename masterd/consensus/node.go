@@ -18,7 +18,7 @@ import (
 )
 
 // Timing holds raft's time limits. They determine how soon a dead master is replaced, and
-// how long a healthy one may pause without losing its office.
+// how long a healthy one may pause without losing its leadership.
 type Timing struct {
 	Heartbeat   time.Duration // how long a follower hears nothing before it starts an election
 	Election    time.Duration
@@ -27,7 +27,7 @@ type Timing struct {
 	Hung        time.Duration // a leader whose disk hangs for so long is replaced
 }
 
-// DefaultTiming keeps a master in office that is silent for up to two seconds because its
+// DefaultTiming keeps a master that is silent for up to two seconds because its
 // machine is busy. A killed master is replaced within one second (see watchLeader), and
 // one that lost power or network within two to four.
 var DefaultTiming = Timing{
@@ -78,15 +78,15 @@ type Node struct {
 	floor     uint64              // how far the log was committed when this node started
 	began     time.Time
 
-	votes       *voteStore
-	office      atomic.Pointer[Office] // the newest leader that this node has followed
-	before      Office                 // the same, before this node started
-	heir        atomic.Pointer[Office] // to whom this leader hands over, and the term that ends
-	asking      singleflight.Group     // questions about leaders
-	liars       *pauses                // servers that contradicted what is committed
-	claims      *pauses                // servers that ended a term
-	unsupported *pauses                // leaders without a majority
-	absent      *pauses                // masters that do not answer
+	votes          *voteStore
+	followed       atomic.Pointer[Office] // the newest leader that this node has followed
+	before         Office                 // the same, before this node started
+	transferTarget atomic.Pointer[Office] // to whom this leader hands over, and the term that ends
+	asking         singleflight.Group     // questions about leaders
+	liars          *pauses                // servers that contradicted what is committed
+	claims         *pauses                // servers that ended a term
+	unsupported    *pauses                // leaders without a majority
+	absent         *pauses                // masters that do not answer
 
 	proposing *semaphore.Weighted // limits concurrent proposals, see Propose
 	closing   atomic.Bool         // no more proposals are accepted
@@ -107,11 +107,11 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		cfg: cfg, transport: NewTransport(cfg.ID, cfg.Sender), fsm: newFSM(cfg.Fatal),
 		stop: stop, proposing: semaphore.NewWeighted(outstanding), left: make(chan cluster.NodeID, 8),
 		elections: semaphore.NewWeighted(allElections),
-		began:     time.Now(), before: followed(cfg.Stable),
+		began:     time.Now(), before: loadLeader(cfg.Stable),
 	}
-	n.votes = newVoteStore(n.patient(life))
-	n.limit(cfg.Timing.Election)
-	n.transport.hooks, n.transport.terms.refused, n.transport.heed, n.transport.handing = cfg.Hooks, cfg.Hooks.TermRefused, n.heed, n.handsOver
+	n.votes = newVoteStore(n.newRetryingStore(life))
+	n.setPauses(cfg.Timing.Election)
+	n.transport.hooks, n.transport.terms.refused, n.transport.checkHigherTerm, n.transport.handing = cfg.Hooks, cfg.Hooks.TermRefused, n.checkHigherTerm, n.handsOver
 	logs, err := raft.NewLogCache(logCache, cfg.Logs)
 	if err != nil {
 		stop()
@@ -122,7 +122,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		n.floor = min(done, n.history.start.Index)
 	}
 	n.floor = n.history.upTo(cfg.Held, n.floor)
-	if n.raft, err = n.start(ctx, logs); err != nil {
+	if n.raft, err = n.startRaft(ctx, logs); err != nil {
 		stop()
 		return nil, fmt.Errorf("start raft: %w", err)
 	}
@@ -131,8 +131,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// start starts raft. If ctx ends before, raft goes on without its disk, so it must send nothing.
-func (n *Node) start(ctx context.Context, logs raft.LogStore) (*raft.Raft, error) {
+// startRaft starts raft. If ctx ends before, raft goes on without its disk, so it must send nothing.
+func (n *Node) startRaft(ctx context.Context, logs raft.LogStore) (*raft.Raft, error) {
 	started := context.AfterFunc(ctx, func() {
 		_ = n.transport.Close() // only cancels
 		n.stop()
@@ -166,9 +166,9 @@ func raftConfig(cfg Config) *raft.Config {
 // leader when it replicates, which happens several times in that time.
 const calmness = 2
 
-// pace makes raft send fewer heartbeats while this node leads. The time that it waits for
+// paceHeartbeats makes raft send fewer heartbeats while this node leads. The time that it waits for
 // another leader is unchanged.
-func (n *Node) pace() {
+func (n *Node) paceHeartbeats() {
 	times := time.Duration(1)
 	if n.Leads() {
 		times = calmness
@@ -188,14 +188,14 @@ func (n *Node) Close() error {
 	n.stop()
 	_ = n.transport.Close() // only cancels
 	end := time.Now().Add(settleLimit)
-	n.quiesce(end)
-	n.settle(end)
-	err := n.wait(context.Background(), n.raft.Shutdown())
+	n.drainProposals(end)
+	n.awaitApplied(end)
+	err := n.awaitFuture(context.Background(), n.raft.Shutdown())
 	n.watchdog.Wait()
 	ctx, cancel := context.WithTimeout(context.Background(), settleLimit)
 	defer cancel()
-	if n.committed() != n.floor {
-		_ = n.write(ctx) // without it, the next run knows less of what is committed
+	if n.findCommitIndex() != n.floor {
+		_ = n.storeCommitIndex(ctx) // without it, the next run knows less of what is committed
 	}
 	return err
 }
@@ -206,8 +206,8 @@ const (
 	settlePause = time.Millisecond
 )
 
-// quiesce refuses new proposals, and waits for the results of the running ones.
-func (n *Node) quiesce(end time.Time) {
+// drainProposals refuses new proposals, and waits for the results of the running ones.
+func (n *Node) drainProposals(end time.Time) {
 	n.closing.Store(true)
 	ctx, cancel := context.WithDeadline(context.Background(), end)
 	defer cancel()
@@ -216,11 +216,11 @@ func (n *Node) quiesce(end time.Time) {
 	}
 }
 
-// settle waits until all committed entries are applied. Otherwise raft would never answer
+// awaitApplied waits until all committed entries are applied. Otherwise raft would never answer
 // callers that wait for these entries when it shuts down. It does not wait for commits on
 // a follower, which learns of none after its transport has closed; the wait would only
 // delay the destruction of its keys.
-func (n *Node) settle(end time.Time) {
+func (n *Node) awaitApplied(end time.Time) {
 	// why-sleep: raft has no event for an applied entry.
 	for ; time.Now().Before(end); time.Sleep(settlePause) {
 		s := n.raft.Stats()
@@ -238,7 +238,7 @@ func (n *Node) ID() raft.ServerID { return n.cfg.ID }
 func (n *Node) State() *state.State { return n.fsm.current.Load() }
 
 // Watch returns a channel that closes at the next change of State.
-func (n *Node) Watch() <-chan struct{} { return n.fsm.watch() }
+func (n *Node) Watch() <-chan struct{} { return n.fsm.watchState() }
 
 // Term returns raft's current term.
 func (n *Node) Term() uint64 { return n.raft.CurrentTerm() }
@@ -272,16 +272,16 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 	if state.AboutJobs(kind) {
 		share = 1
 	}
-	if err := n.acquire(ctx, share); err != nil {
+	if err := n.acquireSlot(ctx, share); err != nil {
 		return state.Result{}, noQuorum("commit "+kind, err)
 	}
 	defer n.proposing.Release(share)
-	data, err := n.encode(kind, body, meta)
+	data, err := n.encodeCommand(kind, body, meta)
 	if err != nil {
 		return state.Result{}, err
 	}
 	f := n.raft.Apply(data, n.cfg.Timing.Hung)
-	if err := n.wait(ctx, f); err != nil {
+	if err := n.awaitFuture(ctx, f); err != nil {
 		return state.Result{}, noQuorum("commit "+kind, err)
 	}
 	result, ok := f.Response().(state.Result)
@@ -294,9 +294,9 @@ func (n *Node) Propose(ctx context.Context, kind string, body any, meta state.Me
 	return result, nil
 }
 
-// encode returns a command as an entry of the log. It fails if the newest state refuses the
+// encodeCommand returns a command as an entry of the log. It fails if the newest state refuses the
 // command, and while this node closes.
-func (n *Node) encode(kind string, body any, meta state.Meta) ([]byte, error) {
+func (n *Node) encodeCommand(kind string, body any, meta state.Meta) ([]byte, error) {
 	if n.closing.Load() {
 		return nil, noQuorum("commit "+kind, raft.ErrRaftShutdown)
 	}
@@ -314,7 +314,7 @@ func (n *Node) encode(kind string, body any, meta state.Meta) ([]byte, error) {
 // Barrier returns when this node has applied every committed entry. It also tells the
 // followers at once which entries are committed.
 func (n *Node) Barrier(ctx context.Context) error {
-	return noQuorum("raft barrier", n.wait(ctx, n.raft.Barrier(n.cfg.Timing.Hung)))
+	return noQuorum("raft barrier", n.awaitFuture(ctx, n.raft.Barrier(n.cfg.Timing.Hung)))
 }
 
 // Kick tells the followers of the newest commit at once instead of with the next
@@ -323,5 +323,5 @@ func (n *Node) Kick() { n.raft.Barrier(n.cfg.Timing.Hung) }
 
 // VerifyLeader asks a majority whether this node still leads.
 func (n *Node) VerifyLeader(ctx context.Context) error {
-	return noQuorum("verify leadership", n.wait(ctx, n.raft.VerifyLeader()))
+	return noQuorum("verify leadership", n.awaitFuture(ctx, n.raft.VerifyLeader()))
 }

@@ -25,16 +25,16 @@ func newPauses(first, most time.Duration) *pauses {
 	return &pauses{first: first, most: most, last: map[raft.ServerID]pause{}}
 }
 
-// running reports whether a pause of the server has not ended yet.
-func (p *pauses) running(id raft.ServerID, now time.Time) bool {
+// isPaused reports whether a pause of the server has not ended yet.
+func (p *pauses) isPaused(id raft.ServerID, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return now.Before(p.last[id].end)
 }
 
-// begin starts a pause, unless one is running, and reports whether it did. A server that
+// beginPause starts a pause, unless one is running, and reports whether it did. A server that
 // had none for the longest pause starts again with the shortest.
-func (p *pauses) begin(id raft.ServerID, now time.Time) bool {
+func (p *pauses) beginPause(id raft.ServerID, now time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := p.last[id]
@@ -49,8 +49,8 @@ func (p *pauses) begin(id raft.ServerID, now time.Time) bool {
 	return true
 }
 
-// forget ends the pause of a server, and the next one is the shortest again.
-func (p *pauses) forget(id raft.ServerID) {
+// resetPause ends the pause of a server, and the next one is the shortest again.
+func (p *pauses) resetPause(id raft.ServerID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.last, id)

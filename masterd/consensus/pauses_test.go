@@ -26,18 +26,18 @@ func TestPauses(t *testing.T) {
 		{24 * time.Second, true, false},
 	} {
 		now := start.Add(c.at)
-		if got := p.running("a", now); got != c.running {
+		if got := p.isPaused("a", now); got != c.running {
 			t.Errorf("at %v a pause runs: %v", c.at, got)
 		}
-		if got := p.begin("a", now); got != c.begins {
+		if got := p.beginPause("a", now); got != c.begins {
 			t.Errorf("at %v a pause begins: %v", c.at, got)
 		}
 	}
-	if p.running("b", start) {
+	if p.isPaused("b", start) {
 		t.Error("another server has a pause")
 	}
-	p.forget("a")
-	if p.running("a", start.Add(24*time.Second)) {
+	p.resetPause("a")
+	if p.isPaused("a", start.Add(24*time.Second)) {
 		t.Error("a pause runs that was forgotten")
 	}
 }

@@ -27,18 +27,18 @@ type Position struct {
 // silently uses an older snapshot if the newest is damaged.
 func Probe(store *Store, snapshots *Snapshots) (Position, error) {
 	var p Position
-	err := guard(func() (err error) {
-		p, err = probe(store, snapshots)
+	err := containDamage(func() (err error) {
+		p, err = readPosition(store, snapshots)
 		return err
 	})
 	var d *DamageError
 	if err != nil && !errors.As(err, &d) {
-		err = damaged(err, "probe")
+		err = newDamageError(err, "probe")
 	}
 	return p, err
 }
 
-func probe(store *Store, snapshots *Snapshots) (p Position, err error) {
+func readPosition(store *Store, snapshots *Snapshots) (p Position, err error) {
 	if p.Term, err = store.probeStable(); err != nil {
 		return p, err
 	}
@@ -48,7 +48,7 @@ func probe(store *Store, snapshots *Snapshots) (p Position, err error) {
 	}
 	if len(metas) > 0 {
 		p.SnapshotIndex, p.SnapshotTerm = metas[0].Index, metas[0].Term
-		if err := snapshots.drain(metas[0].ID); err != nil {
+		if err := snapshots.verifySnapshot(metas[0].ID); err != nil {
 			return p, err
 		}
 	}
@@ -84,7 +84,7 @@ func (s *Store) probeLog(p *Position) (err error) {
 	var l raft.Log
 	for i := min(p.SnapshotIndex+1, p.LastIndex); i <= p.LastIndex; i++ {
 		if err := s.GetLog(i, &l); errors.Is(err, raft.ErrLogNotFound) {
-			return damaged(err, "log entry %d", i)
+			return newDamageError(err, "log entry %d", i)
 		} else if err != nil {
 			return err
 		}
@@ -93,8 +93,8 @@ func (s *Store) probeLog(p *Position) (err error) {
 	return nil
 }
 
-// drain reads a whole snapshot, which verifies all of it.
-func (s *Snapshots) drain(id string) error {
+// verifySnapshot reads a whole snapshot, which verifies all of it.
+func (s *Snapshots) verifySnapshot(id string) error {
 	_, r, err := s.Open(id)
 	if err != nil {
 		return err
@@ -107,9 +107,9 @@ func (s *Snapshots) drain(id string) error {
 // them. An old key that is not in the result is no longer needed.
 func Audit(store *Store, snapshots *Snapshots) (map[seal.KeyID]int, error) {
 	counts := make(map[seal.KeyID]int)
-	err := guard(func() error { return store.audit(counts) })
+	err := containDamage(func() error { return store.countKeyUses(counts) })
 	if err == nil {
-		err = snapshots.audit(counts)
+		err = snapshots.countKeyUses(counts)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("audit raft state: %w", err)
@@ -117,11 +117,11 @@ func Audit(store *Store, snapshots *Snapshots) (map[seal.KeyID]int, error) {
 	return counts, nil
 }
 
-func (s *Store) audit(counts map[seal.KeyID]int) error {
+func (s *Store) countKeyUses(counts map[seal.KeyID]int) error {
 	return s.db.View(func(tx *bolt.Tx) error {
 		err := tx.Bucket(bucketStable).ForEach(func(key, record []byte) error {
 			_, err := s.openStable(key, record)
-			return count(counts, record, err)
+			return countKeyUse(counts, record, err)
 		})
 		if err != nil {
 			return err
@@ -131,31 +131,31 @@ func (s *Store) audit(counts map[seal.KeyID]int) error {
 			if err == nil {
 				err = s.openEntry(index, record, new(raft.Log))
 			}
-			return count(counts, record, err)
+			return countKeyUse(counts, record, err)
 		})
 	})
 }
 
-func (s *Snapshots) audit(counts map[seal.KeyID]int) error {
-	names, err := s.names()
+func (s *Snapshots) countKeyUses(counts map[seal.KeyID]int) error {
+	names, err := s.listNames()
 	if err != nil {
 		return err
 	}
 	for _, n := range names {
-		if err := s.drain(n.id()); err != nil {
+		if err := s.verifySnapshot(n.formatID()); err != nil {
 			return err
 		}
-		head, err := s.head(n.id())
-		if err := count(counts, head, err); err != nil {
+		head, err := s.readHead(n.formatID())
+		if err := countKeyUse(counts, head, err); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// head returns the first bytes of a snapshot's encrypted stream.
-func (s *Snapshots) head(id string) (head []byte, err error) {
-	f, err := os.Open(s.path(id))
+// readHead returns the first bytes of a snapshot's encrypted stream.
+func (s *Snapshots) readHead(id string) (head []byte, err error) {
+	f, err := os.Open(s.buildPath(id))
 	if err != nil {
 		return nil, err
 	}
@@ -168,9 +168,9 @@ func (s *Snapshots) head(id string) (head []byte, err error) {
 	return head[:n], err
 }
 
-// count adds one for the key that sealed a record. err is the error from decrypting the
+// countKeyUse adds one for the key that sealed a record. err is the error from decrypting the
 // record, which count returns.
-func count(counts map[seal.KeyID]int, sealed []byte, err error) error {
+func countKeyUse(counts map[seal.KeyID]int, sealed []byte, err error) error {
 	if err != nil {
 		return err
 	}

@@ -25,14 +25,14 @@ var errKeyChanged = errors.New("the data key has changed in the meantime")
 // dropped, the keyring must not get another active key.
 func Reseal(ctx context.Context, store *Store, snapshots *Snapshots) error {
 	key := snapshots.activeKey()
-	err := snapshots.reseal(key)
+	err := snapshots.resealNewest(key)
 	for _, name := range [][]byte{bucketStable, bucketLog} {
 		if err == nil {
-			err = store.reseal(ctx, name, key)
+			err = store.resealBucket(ctx, name, key)
 		}
 	}
 	if err == nil {
-		err = store.wipe(ctx)
+		err = store.wipeFreePages(ctx)
 	}
 	if err == nil && snapshots.activeKey() != key {
 		err = errKeyChanged
@@ -43,19 +43,19 @@ func Reseal(ctx context.Context, store *Store, snapshots *Snapshots) error {
 	return nil
 }
 
-// reseal seals the records of one bucket, in several transactions.
-func (s *Store) reseal(ctx context.Context, name []byte, key seal.KeyID) error {
+// resealBucket seals the records of one bucket, in several transactions.
+func (s *Store) resealBucket(ctx context.Context, name []byte, key seal.KeyID) error {
 	for from := []byte{}; from != nil; {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		err := s.update(func(tx *bolt.Tx) error {
-			old, next, err := stale(tx.Bucket(name), from, key)
+		err := s.runUpdate(func(tx *bolt.Tx) error {
+			old, next, err := listStaleRecords(tx.Bucket(name), from, key)
 			if err != nil {
 				return err
 			}
 			from = next
-			return s.renew(tx.Bucket(name), name, old)
+			return s.resealRecords(tx.Bucket(name), name, old)
 		})
 		if err != nil {
 			return err
@@ -64,9 +64,9 @@ func (s *Store) reseal(ctx context.Context, name []byte, key seal.KeyID) error {
 	return nil
 }
 
-// stale returns the keys of records that are sealed with another data key, up to
+// listStaleRecords returns the keys of records that are sealed with another data key, up to
 // resealBytes. next is where to continue, or nil at the end.
-func stale(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]byte, next []byte, err error) {
+func listStaleRecords(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]byte, next []byte, err error) {
 	size := 0
 	c := b.Cursor()
 	for key, record := c.Seek(from); key != nil; key, record = c.Next() {
@@ -75,7 +75,7 @@ func stale(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]byte, next [
 		}
 		id, err := seal.KeyOf(record)
 		if err != nil {
-			return nil, nil, damaged(err, "record %x", key)
+			return nil, nil, newDamageError(err, "record %x", key)
 		}
 		if id != active {
 			old = append(old, bytes.Clone(key))
@@ -85,8 +85,8 @@ func stale(b *bolt.Bucket, from []byte, active seal.KeyID) (old [][]byte, next [
 	return old, nil, nil
 }
 
-// renew seals records with the active key.
-func (s *Store) renew(b *bolt.Bucket, name []byte, keys [][]byte) error {
+// resealRecords seals records with the active key.
+func (s *Store) resealRecords(b *bolt.Bucket, name []byte, keys [][]byte) error {
 	for _, key := range keys {
 		purpose, index, err := sealedFor(name, key)
 		if err != nil {
@@ -94,7 +94,7 @@ func (s *Store) renew(b *bolt.Bucket, name []byte, keys [][]byte) error {
 		}
 		plaintext, err := s.sealer.Open(purpose, index, b.Get(key))
 		if err != nil {
-			return damaged(err, "%s %d", purpose, index)
+			return newDamageError(err, "%s %d", purpose, index)
 		}
 		if err := b.Put(key, s.sealer.Seal(purpose, index, plaintext)); err != nil {
 			return err
@@ -114,29 +114,29 @@ func sealedFor(bucket, key []byte) (purpose string, index uint64, err error) {
 
 func (s *Snapshots) activeKey() seal.KeyID { return s.keyring.Keys()[0].ID }
 
-// reseal copies the newest snapshot if it is sealed with another key, and removes all older
+// resealNewest copies the newest snapshot if it is sealed with another key, and removes all older
 // ones that are. It copies because raft refuses to take a snapshot after some changes of
 // its configuration.
-func (s *Snapshots) reseal(key seal.KeyID) error {
+func (s *Snapshots) resealNewest(key seal.KeyID) error {
 	s.mu.Lock()
-	names, err := s.names()
+	names, err := s.listNames()
 	s.mu.Unlock()
 	if err != nil {
 		return err
 	}
 	for i, n := range names {
-		keep, err := s.sealedWith(n.id(), key)
+		keep, err := s.sealedWith(n.formatID(), key)
 		if keep {
 			continue
 		}
 		if i == 0 && err == nil {
-			err = s.copy(n.id())
+			err = s.copySnapshot(n.formatID())
 		}
 		if i == 0 && err != nil {
 			return err
 		}
 		// Nothing needs an older snapshot, so it goes even if it is damaged.
-		if err := atomicfile.Remove(s.path(n.id())); err != nil {
+		if err := atomicfile.Remove(s.buildPath(n.formatID())); err != nil {
 			return err
 		}
 	}
@@ -145,16 +145,16 @@ func (s *Snapshots) reseal(key seal.KeyID) error {
 
 // sealedWith reports whether a snapshot and its metadata are sealed with the key.
 func (s *Snapshots) sealedWith(id string, key seal.KeyID) (bool, error) {
-	f, err := os.Open(s.path(id))
+	f, err := os.Open(s.buildPath(id))
 	if err != nil {
 		return false, err
 	}
 	defer f.Close()
 	meta, _, err := readFrame(f)
 	if err != nil {
-		return false, damaged(err, "snapshot %s", id)
+		return false, newDamageError(err, "snapshot %s", id)
 	}
-	content, err := s.head(id)
+	content, err := s.readHead(id)
 	if err != nil {
 		return false, err
 	}
@@ -166,8 +166,8 @@ func (s *Snapshots) sealedWith(id string, key seal.KeyID) (bool, error) {
 	return true, nil
 }
 
-// copy writes the same snapshot once more, with the active key. The copy is the newer one.
-func (s *Snapshots) copy(id string) (err error) {
+// copySnapshot writes the same snapshot once more, with the active key. The copy is the newer one.
+func (s *Snapshots) copySnapshot(id string) (err error) {
 	meta, content, err := s.Open(id)
 	if err != nil {
 		return err

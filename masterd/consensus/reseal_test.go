@@ -187,11 +187,11 @@ func TestG7ResealMissesNothing(t *testing.T) {
 func TestResealDamaged(t *testing.T) {
 	d := newDisk(t)
 	store, snaps := written(t, d)
-	names, err := snaps.names()
+	names, err := snaps.listNames()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(snaps.path(names[1].id()), []byte("damaged"), 0o600); err != nil {
+	if err := os.WriteFile(snaps.buildPath(names[1].formatID()), []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	rotate(t, d)
@@ -200,7 +200,7 @@ func TestResealDamaged(t *testing.T) {
 	}
 	checkWhole(t, store, snaps)
 	rotate(t, d)
-	if err := os.WriteFile(snaps.path(snapsNewest(t, snaps)), []byte("damaged"), 0o600); err != nil {
+	if err := os.WriteFile(snaps.buildPath(snapsNewest(t, snaps)), []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	err = Reseal(t.Context(), store, snaps)
@@ -209,11 +209,11 @@ func TestResealDamaged(t *testing.T) {
 
 func snapsNewest(t *testing.T, s *Snapshots) string {
 	t.Helper()
-	names, err := s.names()
+	names, err := s.listNames()
 	if err != nil || len(names) == 0 {
 		t.Fatalf("got %v, %v", names, err)
 	}
-	return names[0].id()
+	return names[0].formatID()
 }
 
 // TestG7ResealBesideRaft changes the key again and again while raft commits commands and

@@ -22,22 +22,22 @@ type history struct {
 
 func newHistory(logs raft.LogStore, snapshots raft.SnapshotStore) *history {
 	h := &history{logs: logs, snapshots: snapshots}
-	h.start = h.end()
+	h.start = h.findEnd()
 	return h
 }
 
-// end returns the position of the newest entry in the log or the newest snapshot.
-func (h *history) end() (end Mark) {
+// findEnd returns the position of the newest entry in the log or the newest snapshot.
+func (h *history) findEnd() (end Mark) {
 	if metas, err := h.snapshots.List(); err == nil && len(metas) > 0 {
 		end = Mark{metas[0].Index, metas[0].Term}
 	}
 	if last, err := h.logs.LastIndex(); err == nil && last > end.Index {
-		end = Mark{last, h.term(last)}
+		end = Mark{last, h.findTerm(last)}
 	}
 	return end
 }
 
-func (h *history) term(index uint64) uint64 {
+func (h *history) findTerm(index uint64) uint64 {
 	var l raft.Log
 	if h.logs.GetLog(index, &l) != nil {
 		return 0
@@ -56,19 +56,19 @@ func (n *Node) Resumed() bool {
 }
 
 // End returns the position of the newest entry in the log, which may never be committed.
-func (n *Node) End() Mark { return n.history.end() }
+func (n *Node) End() Mark { return n.history.findEnd() }
 
 // Passed reports whether State contains all committed entries up to a position. An
 // applied entry of a later term proves that entries missing before it were never
 // committed.
 func (n *Node) Passed(m Mark) bool {
 	at := n.raft.AppliedIndex()
-	return (at >= m.Index || n.history.term(at) > m.Term) && n.taken(at)
+	return (at >= m.Index || n.history.findTerm(at) > m.Term) && n.hasApplied(at)
 }
 
-// taken reports whether the state machine has applied all commands up to an entry. Raft
+// hasApplied reports whether the state machine has applied all commands up to an entry. Raft
 // counts an entry as applied as soon as it is in the queue.
-func (n *Node) taken(at uint64) bool {
+func (n *Node) hasApplied(at uint64) bool {
 	from := n.fsm.applied.Load()
 	if metas, err := n.history.snapshots.List(); err == nil && len(metas) > 0 && metas[0].Index <= at {
 		from = max(from, metas[0].Index)

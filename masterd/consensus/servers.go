@@ -28,27 +28,27 @@ func (n *Node) Votes(id raft.ServerID) bool {
 // Its vote then delays no commit.
 func (n *Node) CaughtUp(id raft.ServerID) bool {
 	const nearly = 4
-	index, ok := n.transport.matched(id, n.Term())
+	index, ok := n.transport.findMatchIndex(id, n.Term())
 	return ok && index+nearly >= n.LastIndex()
 }
 
 // AddNonvoter adds a server that receives the log but has no vote.
 func (n *Node) AddNonvoter(ctx context.Context, id raft.ServerID) error {
-	n.transport.forget(id)
-	return noQuorum("add raft non-voter", n.wait(ctx, n.raft.AddNonvoter(id, raft.ServerAddress(id), 0, n.cfg.Timing.Hung)))
+	n.transport.dropConfirmations(id)
+	return noQuorum("add raft non-voter", n.awaitFuture(ctx, n.raft.AddNonvoter(id, raft.ServerAddress(id), 0, n.cfg.Timing.Hung)))
 }
 
 // AddVoter gives a server a vote at once. The server must have caught up.
 func (n *Node) AddVoter(ctx context.Context, id raft.ServerID) error {
-	return noQuorum("add raft voter", n.wait(ctx, n.raft.AddVoter(id, raft.ServerAddress(id), 0, n.cfg.Timing.Hung)))
+	return noQuorum("add raft voter", n.awaitFuture(ctx, n.raft.AddVoter(id, raft.ServerAddress(id), 0, n.cfg.Timing.Hung)))
 }
 
 // DemoteVoter removes the vote of a server.
 func (n *Node) DemoteVoter(ctx context.Context, id raft.ServerID) error {
-	return noQuorum("demote raft voter", n.wait(ctx, n.raft.DemoteVoter(id, 0, n.cfg.Timing.Hung)))
+	return noQuorum("demote raft voter", n.awaitFuture(ctx, n.raft.DemoteVoter(id, 0, n.cfg.Timing.Hung)))
 }
 
 // RemoveServer removes a server from raft's configuration.
 func (n *Node) RemoveServer(ctx context.Context, id raft.ServerID) error {
-	return noQuorum("remove raft server", n.wait(ctx, n.raft.RemoveServer(id, 0, n.cfg.Timing.Hung)))
+	return noQuorum("remove raft server", n.awaitFuture(ctx, n.raft.RemoveServer(id, 0, n.cfg.Timing.Hung)))
 }

@@ -30,12 +30,12 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64,
 	if version != raft.SnapshotVersionMax {
 		return nil, fmt.Errorf("create snapshot: version %d is not supported", version)
 	}
-	id := snapshotName{term, index, s.nextMillis()}.id()
-	k := &sink{store: s, temp: atomicfile.TempName(s.path(id)), meta: raft.SnapshotMeta{
+	id := snapshotName{term, index, s.nextMillis()}.formatID()
+	k := &sink{store: s, temp: atomicfile.TempName(s.buildPath(id)), meta: raft.SnapshotMeta{
 		Version: version, ID: id, Index: index, Term: term,
 		Configuration: configuration.Clone(), ConfigurationIndex: configurationIndex,
 	}, key: s.activeKey()}
-	if err := k.begin(); err != nil {
+	if err := k.beginFile(); err != nil {
 		return nil, fmt.Errorf("create snapshot %s: %w", id, err)
 	}
 	return k, nil
@@ -50,7 +50,7 @@ func (s *Snapshots) nextMillis() int64 {
 	return s.last
 }
 
-func (k *sink) begin() (err error) {
+func (k *sink) beginFile() (err error) {
 	if k.file, err = os.OpenFile(k.temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 		return err
 	}
@@ -80,21 +80,21 @@ func (k *sink) Close() error {
 	if k.done {
 		return nil
 	}
-	if err := k.publish(); err != nil {
+	if err := k.publishFile(); err != nil {
 		return fmt.Errorf("write snapshot %s: %w", k.meta.ID, errors.Join(err, k.Cancel()))
 	}
 	k.done = true
 	if err := atomicfile.SyncDir(k.store.dir); err != nil {
 		return fmt.Errorf("write snapshot %s: %w", k.meta.ID, err)
 	}
-	if err := k.store.reap(); err != nil {
+	if err := k.store.removeOld(); err != nil {
 		return fmt.Errorf("remove old snapshots: %w", err)
 	}
 	return nil
 }
 
-// publish completes the file and renames it.
-func (k *sink) publish() error {
+// publishFile completes the file and renames it.
+func (k *sink) publishFile() error {
 	if err := k.stream.Close(); err != nil {
 		return err
 	}
@@ -108,19 +108,19 @@ func (k *sink) publish() error {
 	if err := errors.Join(k.file.Sync(), k.file.Close()); err != nil {
 		return err
 	}
-	return k.rename()
+	return k.renameFile()
 }
 
-// rename gives the snapshot its name, unless the data key has changed while it was written.
+// renameFile gives the snapshot its name, unless the data key has changed while it was written.
 // Reseal takes the same lock. So it sees the snapshot, or the snapshot fails here, and raft
 // takes another one.
-func (k *sink) rename() error {
+func (k *sink) renameFile() error {
 	k.store.mu.Lock()
 	defer k.store.mu.Unlock()
 	if k.store.activeKey() != k.key {
 		return errKeyChanged
 	}
-	return os.Rename(k.temp, k.store.path(k.meta.ID))
+	return os.Rename(k.temp, k.store.buildPath(k.meta.ID))
 }
 
 // Cancel implements raft.SnapshotSink. It removes the file. After Close it does nothing.

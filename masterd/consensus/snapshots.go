@@ -62,13 +62,13 @@ func OpenSnapshots(cfg SnapshotsConfig) (*Snapshots, error) {
 		cfg.Now = time.Now
 	}
 	s := &Snapshots{dir: cfg.Dir, keyring: cfg.Keyring, now: cfg.Now}
-	if err := s.prepare(); err != nil {
+	if err := s.prepareFolder(); err != nil {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
 	return s, nil
 }
 
-func (s *Snapshots) prepare() error {
+func (s *Snapshots) prepareFolder() error {
 	switch err := os.Mkdir(s.dir, 0o700); {
 	case err == nil:
 		if err := atomicfile.SyncDir(filepath.Dir(s.dir)); err != nil {
@@ -80,7 +80,7 @@ func (s *Snapshots) prepare() error {
 	if err := atomicfile.RemoveTemp(s.dir); err != nil {
 		return err
 	}
-	names, err := s.names()
+	names, err := s.listNames()
 	for _, n := range names {
 		s.last = max(s.last, n.millis)
 	}
@@ -94,23 +94,23 @@ type snapshotName struct {
 	millis      int64
 }
 
-func (n snapshotName) id() string { return fmt.Sprintf("%d-%d-%d", n.term, n.index, n.millis) }
+func (n snapshotName) formatID() string { return fmt.Sprintf("%d-%d-%d", n.term, n.index, n.millis) }
 
 func parseSnapshotName(id string) (n snapshotName, ok bool) {
 	_, err := fmt.Sscanf(id, "%d-%d-%d", &n.term, &n.index, &n.millis)
-	return n, err == nil && n.millis >= 0 && n.id() == id
+	return n, err == nil && n.millis >= 0 && n.formatID() == id
 }
 
-// newest compares two names; the newer one comes first.
-func newest(a, b snapshotName) int {
+// compareNewestFirst compares two names; the newer one comes first.
+func compareNewestFirst(a, b snapshotName) int {
 	return cmp.Or(cmp.Compare(b.index, a.index), cmp.Compare(b.term, a.term), cmp.Compare(b.millis, a.millis))
 }
 
-func (s *Snapshots) path(id string) string { return filepath.Join(s.dir, id+snapshotSuffix) }
+func (s *Snapshots) buildPath(id string) string { return filepath.Join(s.dir, id+snapshotSuffix) }
 
-// names returns the existing snapshots, the newest first. It ignores other files in the
+// listNames returns the existing snapshots, the newest first. It ignores other files in the
 // folder.
-func (s *Snapshots) names() ([]snapshotName, error) {
+func (s *Snapshots) listNames() ([]snapshotName, error) {
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (s *Snapshots) names() ([]snapshotName, error) {
 			names = append(names, n)
 		}
 	}
-	slices.SortFunc(names, newest)
+	slices.SortFunc(names, compareNewestFirst)
 	return names, nil
 }
 
@@ -130,13 +130,13 @@ func (s *Snapshots) names() ([]snapshotName, error) {
 // cannot be decrypted. If it skipped that snapshot, the node would silently return to an
 // older state.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
-	names, err := s.names()
+	names, err := s.listNames()
 	if err != nil {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
 	var metas []*raft.SnapshotMeta
 	for _, n := range names[:min(len(names), retained)] {
-		meta, r, err := s.Open(n.id())
+		meta, r, err := s.Open(n.formatID())
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // removed just now, because there is a newer one
 		}
@@ -158,28 +158,28 @@ func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if !ok {
 		return nil, nil, fmt.Errorf("open snapshot %q: not an ID of this store", id)
 	}
-	f, err := os.Open(s.path(id))
+	f, err := os.Open(s.buildPath(id))
 	if err != nil {
 		return nil, nil, fmt.Errorf("open snapshot: %w", err)
 	}
-	meta, r, err := s.read(f, name)
+	meta, r, err := s.readSnapshot(f, name)
 	if err != nil {
-		return nil, nil, errors.Join(damaged(err, "snapshot %s", id), f.Close())
+		return nil, nil, errors.Join(newDamageError(err, "snapshot %s", id), f.Close())
 	}
 	return meta, &openSnapshot{Reader: r, Closer: f, id: id}, nil
 }
 
-// read checks the structure of a snapshot file and decrypts its metadata.
-func (s *Snapshots) read(f *os.File, name snapshotName) (*raft.SnapshotMeta, io.Reader, error) {
+// readSnapshot checks the structure of a snapshot file and decrypts its metadata.
+func (s *Snapshots) readSnapshot(f *os.File, name snapshotName) (*raft.SnapshotMeta, io.Reader, error) {
 	record, streamSize, err := readFrame(f)
 	if err != nil {
 		return nil, nil, err
 	}
-	plaintext, err := s.keyring.Open(purposeMeta+name.id(), name.index, record)
+	plaintext, err := s.keyring.Open(purposeMeta+name.formatID(), name.index, record)
 	if err != nil {
 		return nil, nil, err
 	}
-	meta, err := decodeMeta(plaintext, name.id())
+	meta, err := decodeMeta(plaintext, name.formatID())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -190,7 +190,7 @@ func (s *Snapshots) read(f *os.File, name snapshotName) (*raft.SnapshotMeta, io.
 		return nil, nil, fmt.Errorf("%d bytes of content, want %d: %w", streamSize, want, seal.ErrTampered)
 	}
 	section := io.NewSectionReader(f, int64(len(snapshotMagic)), streamSize)
-	r, err := s.keyring.NewStreamReader(section, purposeSnapshot+name.id(), name.index)
+	r, err := s.keyring.NewStreamReader(section, purposeSnapshot+name.formatID(), name.index)
 	return meta, r, err
 }
 
@@ -238,21 +238,21 @@ type openSnapshot struct {
 func (o *openSnapshot) Read(p []byte) (int, error) {
 	n, err := o.Reader.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
-		err = damaged(err, "snapshot %s", o.id)
+		err = newDamageError(err, "snapshot %s", o.id)
 	}
 	return n, err
 }
 
-// reap removes all snapshots except the newest ones. It looks only at the names, so it
+// removeOld removes all snapshots except the newest ones. It looks only at the names, so it
 // also removes old snapshots that are damaged.
-func (s *Snapshots) reap() error {
-	names, err := s.names()
+func (s *Snapshots) removeOld() error {
+	names, err := s.listNames()
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, n := range names[min(len(names), retained):] {
-		errs = append(errs, os.Remove(s.path(n.id())))
+		errs = append(errs, os.Remove(s.buildPath(n.formatID())))
 	}
 	return errors.Join(errs...)
 }

@@ -215,17 +215,17 @@ func TestG7SnapshotLeftovers(t *testing.T) {
 	if _, err := sink.Write(make([]byte, 100_000)); err != nil {
 		t.Fatal(err)
 	}
-	whole, err := os.ReadFile(s.path(id))
+	whole, err := os.ReadFile(s.buildPath(id))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, content := range map[string][]byte{
-		atomicfile.TempName(s.path("1-9-9")): whole[:len(whole)/2],
-		atomicfile.TempName(s.path("1-9-8")): nil,
-		filepath.Join(s.dir, "README"):       []byte("of the administrator"),
-		filepath.Join(s.dir, "01-9-8.snap"):  []byte("not our spelling"),
-		filepath.Join(s.dir, "-1-9-8.snap"):  nil,
-		filepath.Join(s.dir, "1-9-8.snap.x"): nil,
+		atomicfile.TempName(s.buildPath("1-9-9")): whole[:len(whole)/2],
+		atomicfile.TempName(s.buildPath("1-9-8")): nil,
+		filepath.Join(s.dir, "README"):            []byte("of the administrator"),
+		filepath.Join(s.dir, "01-9-8.snap"):       []byte("not our spelling"),
+		filepath.Join(s.dir, "-1-9-8.snap"):       nil,
+		filepath.Join(s.dir, "1-9-8.snap.x"):      nil,
 	} {
 		if err := os.WriteFile(name, content, 0o600); err != nil {
 			t.Fatal(err)
@@ -245,14 +245,14 @@ func TestG7SnapshotLeftovers(t *testing.T) {
 func TestG9SnapshotShowsNothing(t *testing.T) {
 	s := newDisk(t).snapshots(t)
 	id := takeSnapshot(t, s, 7, 1, bytes.Repeat([]byte("secret-state"), 10_000))
-	raw, err := os.ReadFile(s.path(id))
+	raw, err := os.ReadFile(s.buildPath(id))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if bytes.Contains(raw, []byte("secret")) {
 		t.Fatal("plaintext is on disk")
 	}
-	info, err := os.Stat(s.path(id))
+	info, err := os.Stat(s.buildPath(id))
 	if err != nil || info.Mode() != 0o600 {
 		t.Errorf("mode %v, %v", info.Mode(), err)
 	}
@@ -290,9 +290,9 @@ func TestG9SnapshotTampered(t *testing.T) {
 			s := d.snapshots(t)
 			older := takeSnapshot(t, s, 7, 1, content)
 			newest := takeSnapshot(t, s, 7, 1, content)
-			a, err1 := os.ReadFile(s.path(newest))
-			b, err2 := os.ReadFile(s.path(older))
-			if err := errors.Join(err1, err2, os.WriteFile(s.path(newest), tt.change(a, b), 0o600)); err != nil {
+			a, err1 := os.ReadFile(s.buildPath(newest))
+			b, err2 := os.ReadFile(s.buildPath(older))
+			if err := errors.Join(err1, err2, os.WriteFile(s.buildPath(newest), tt.change(a, b), 0o600)); err != nil {
 				t.Fatal(err)
 			}
 			_, err := Probe(d.store(t), s)
@@ -322,7 +322,7 @@ func TestG9SnapshotOfAnotherNode(t *testing.T) {
 	theirs, ours := newDisk(t), newDisk(t)
 	from, to := theirs.snapshots(t), ours.snapshots(t)
 	id := takeSnapshot(t, from, 7, 1, []byte("state"))
-	if err := os.Rename(from.path(id), to.path(id)); err != nil {
+	if err := os.Rename(from.buildPath(id), to.buildPath(id)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := to.List(); !errors.Is(err, seal.ErrWrongKey) {

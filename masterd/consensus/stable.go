@@ -13,7 +13,7 @@ var errNotFound = errors.New("not found")
 
 // Set implements raft.StableStore. The value is on disk when it returns.
 func (s *Store) Set(key, value []byte) error {
-	err := s.update(func(tx *bolt.Tx) error {
+	err := s.runUpdate(func(tx *bolt.Tx) error {
 		// Sealed inside the transaction; see StoreLogs.
 		return tx.Bucket(bucketStable).Put(key, s.sealer.Seal(purposeStable+string(key), 0, value))
 	})
@@ -40,7 +40,7 @@ func (s *Store) Get(key []byte) (value []byte, err error) {
 func (s *Store) openStable(key, record []byte) ([]byte, error) {
 	value, err := s.sealer.Open(purposeStable+string(key), 0, record)
 	if err != nil {
-		return nil, damaged(err, "stable value %s", key)
+		return nil, newDamageError(err, "stable value %s", key)
 	}
 	return value, nil
 }
@@ -57,7 +57,7 @@ func (s *Store) GetUint64(key []byte) (uint64, error) {
 		return 0, err
 	}
 	if len(value) != 8 {
-		return 0, damaged(errMalformed, "stable value %s", key)
+		return 0, newDamageError(errMalformed, "stable value %s", key)
 	}
 	return binary.BigEndian.Uint64(value), nil
 }

@@ -118,7 +118,7 @@ func openOrMake(cfg StoreConfig) (*bolt.DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := guard(func() error { return db.View(checkFormat) }); err != nil {
+	if err := containDamage(func() error { return db.View(checkFormat) }); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
@@ -130,27 +130,37 @@ func openOrMake(cfg StoreConfig) (*bolt.DB, error) {
 // second fails.
 func makeDB(cfg StoreConfig) (*bolt.DB, error) {
 	temp := atomicfile.TempName(cfg.Path)
-	db, err := openDB(temp, cfg.LockTimeout)
+	db, err := initialiseDB(temp, cfg.LockTimeout)
 	if err != nil && !errors.Is(err, ErrInUse) {
 		// An earlier attempt left an incomplete file.
 		if err := atomicfile.Remove(temp); err != nil {
 			return nil, err
 		}
-		db, err = openDB(temp, cfg.LockTimeout)
+		db, err = initialiseDB(temp, cfg.LockTimeout)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if err := publish(db, temp, cfg.Path); err != nil {
+	if err := publishStore(db, temp, cfg.Path); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return db, nil
 }
 
-func publish(db *bolt.DB, temp, path string) error {
-	if err := db.Update(initialise); err != nil {
-		return err
+// initialiseDB opens a file and makes the buckets. bbolt opens a file that lacks the last of its
+// first pages, and fails only when it reads that page.
+func initialiseDB(path string, timeout time.Duration) (*bolt.DB, error) {
+	db, err := openDB(path, timeout)
+	if err != nil {
+		return nil, err
 	}
+	if err := containDamage(func() error { return db.Update(createBuckets) }); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
+}
+
+func publishStore(db *bolt.DB, temp, path string) error {
 	if err := os.Link(temp, path); err != nil {
 		if errors.Is(err, fs.ErrExist) {
 			return ErrInUse
@@ -164,7 +174,7 @@ func publish(db *bolt.DB, temp, path string) error {
 }
 
 func openDB(path string, timeout time.Duration) (db *bolt.DB, err error) {
-	err = guard(func() (err error) {
+	err = containDamage(func() (err error) {
 		db, err = bolt.Open(path, 0o600, &bolt.Options{
 			Timeout: timeout, FreelistType: bolt.FreelistMapType, InitialMmapSize: mapSize, NoStatistics: true,
 		})
@@ -182,11 +192,11 @@ func openDB(path string, timeout time.Duration) (db *bolt.DB, err error) {
 	case errors.As(err, &sys), errors.As(err, &damage):
 		return nil, err
 	default:
-		return nil, damaged(err, "raft.db")
+		return nil, newDamageError(err, "raft.db")
 	}
 }
 
-func initialise(tx *bolt.Tx) error {
+func createBuckets(tx *bolt.Tx) error {
 	for _, name := range [][]byte{bucketMeta, bucketLog, bucketStable} {
 		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 			return err
@@ -198,36 +208,36 @@ func initialise(tx *bolt.Tx) error {
 func checkFormat(tx *bolt.Tx) error {
 	meta := tx.Bucket(bucketMeta)
 	if meta == nil {
-		return damaged(errMalformed, "raft.db")
+		return newDamageError(errMalformed, "raft.db")
 	}
 	if got := meta.Get(keyFormat); string(got) != string(storeFormat) {
 		return fmt.Errorf("raft.db: %w", seal.ErrUnknownFormat)
 	}
 	if tx.Bucket(bucketLog) == nil || tx.Bucket(bucketStable) == nil {
-		return damaged(errMalformed, "raft.db")
+		return newDamageError(errMalformed, "raft.db")
 	}
 	return nil
 }
 
-// guard turns bbolt's reactions to a damaged file into errors. bbolt panics, or reads
+// containDamage turns bbolt's reactions to a damaged file into errors. bbolt panics, or reads
 // mapped pages beyond the end of the file.
-func guard(f func() error) (err error) {
+func containDamage(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
-			err = damaged(fmt.Errorf("page: %v", p), "raft.db")
+			err = newDamageError(fmt.Errorf("page: %v", p), "raft.db")
 		}
 	}()
 	return f()
 }
 
 // FirstIndex implements raft.LogStore. It returns 0 for an empty log.
-func (s *Store) FirstIndex() (uint64, error) { return s.edge((*bolt.Cursor).First) }
+func (s *Store) FirstIndex() (uint64, error) { return s.seekIndex((*bolt.Cursor).First) }
 
 // LastIndex implements raft.LogStore. It returns 0 for an empty log.
-func (s *Store) LastIndex() (uint64, error) { return s.edge((*bolt.Cursor).Last) }
+func (s *Store) LastIndex() (uint64, error) { return s.seekIndex((*bolt.Cursor).Last) }
 
-func (s *Store) edge(seek func(*bolt.Cursor) (key, value []byte)) (index uint64, err error) {
+func (s *Store) seekIndex(seek func(*bolt.Cursor) (key, value []byte)) (index uint64, err error) {
 	err = s.db.View(func(tx *bolt.Tx) error {
 		if key, _ := seek(tx.Bucket(bucketLog).Cursor()); key != nil {
 			index, err = parseIndex(key)
@@ -255,7 +265,7 @@ func (s *Store) openEntry(index uint64, record []byte, l *raft.Log) error {
 		err = decodeEntry(plaintext, index, l)
 	}
 	if err != nil {
-		return damaged(err, "log entry %d", index)
+		return newDamageError(err, "log entry %d", index)
 	}
 	return nil
 }
@@ -266,7 +276,7 @@ func (s *Store) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l})
 // StoreLogs implements raft.LogStore. It stores all entries in one transaction, and
 // replaces existing ones.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
-	err := s.update(func(tx *bolt.Tx) error {
+	err := s.runUpdate(func(tx *bolt.Tx) error {
 		b := tx.Bucket(bucketLog)
 		b.FillPercent = fill
 		for _, l := range logs {
@@ -288,7 +298,7 @@ func (s *Store) StoreLogs(logs []*raft.Log) error {
 // DeleteRange implements raft.LogStore. It deletes both ends, too. It visits only
 // existing entries, so a large gap costs nothing.
 func (s *Store) DeleteRange(first, last uint64) error {
-	err := s.update(func(tx *bolt.Tx) error {
+	err := s.runUpdate(func(tx *bolt.Tx) error {
 		b := tx.Bucket(bucketLog)
 		keys, err := keysIn(b, first, last)
 		if err != nil {
@@ -327,7 +337,7 @@ func indexKey(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, i
 
 func parseIndex(key []byte) (uint64, error) {
 	if len(key) != 8 {
-		return 0, damaged(errMalformed, "a key of the log")
+		return 0, newDamageError(errMalformed, "a key of the log")
 	}
 	return binary.BigEndian.Uint64(key), nil
 }

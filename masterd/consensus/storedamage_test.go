@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	bolt "go.etcd.io/bbolt"
@@ -60,6 +61,15 @@ func mustOpen(t *testing.T, d *disk) *Store {
 	return s
 }
 
+// writeFirstPages leaves what bbolt leaves if the disk fills up while it creates a file.
+func writeFirstPages(path string, pages int) error {
+	db, err := openDB(path, time.Second)
+	if err != nil {
+		return err
+	}
+	return errors.Join(db.Close(), os.Truncate(path, int64(pages*os.Getpagesize())))
+}
+
 // TestG7OpenStoreAfterCrash starts after a crash during the creation of the file.
 func TestG7OpenStoreAfterCrash(t *testing.T) {
 	tests := []struct {
@@ -69,6 +79,8 @@ func TestG7OpenStoreAfterCrash(t *testing.T) {
 		{"empty temporary file", func(_ *disk, temp string) error { return os.WriteFile(temp, nil, 0o600) }},
 		{"half a temporary file", func(_ *disk, temp string) error { return os.WriteFile(temp, make([]byte, 5000), 0o600) }},
 		{"garbage", func(_ *disk, temp string) error { return os.WriteFile(temp, bytes.Repeat([]byte("x"), 40000), 0o600) }},
+		{"two of the four first pages", func(_ *disk, temp string) error { return writeFirstPages(temp, 2) }},
+		{"three of the four first pages", func(_ *disk, temp string) error { return writeFirstPages(temp, 3) }},
 		{"whole temporary file", func(d *disk, temp string) error {
 			s, err := d.open()
 			if err != nil {

@@ -11,8 +11,8 @@ import (
 // ErrNotStored is why a voter that answers is not counted on.
 var ErrNotStored = errors.New("it cannot store raft's log")
 
-// stores records whether a server has stored the last entries that it was sent.
-func (t *Transport) stores(id raft.ServerID, ok bool) {
+// noteStored records whether a server has stored the last entries that it was sent.
+func (t *Transport) noteStored(id raft.ServerID, ok bool) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
 	if _, known := t.failing[id]; ok {
@@ -43,7 +43,7 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 		news := n.transport.news
 		n.transport.matchMu.Unlock()
 		for _, id := range ids {
-			if index, ok := n.transport.matched(id, n.Term()); ok && index >= next || id == n.cfg.ID {
+			if index, ok := n.transport.findMatchIndex(id, n.Term()); ok && index >= next || id == n.cfg.ID {
 				stored[id] = true
 			}
 		}
@@ -58,14 +58,14 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 	}
 }
 
-// lagging returns the voters that have not stored the newest entry.
-func (n *Node) lagging() (ids []raft.ServerID) {
+// listLagging returns the voters that have not stored the newest entry.
+func (n *Node) listLagging() (ids []raft.ServerID) {
 	servers, err := n.Servers()
 	if err != nil {
 		return nil
 	}
 	for _, s := range servers {
-		if index, ok := n.transport.matched(s.ID, n.Term()); s.Suffrage == raft.Voter && s.ID != n.cfg.ID && (!ok || index < n.LastIndex()) {
+		if index, ok := n.transport.findMatchIndex(s.ID, n.Term()); s.Suffrage == raft.Voter && s.ID != n.cfg.ID && (!ok || index < n.LastIndex()) {
 			ids = append(ids, s.ID)
 		}
 	}

@@ -10,10 +10,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 )
 
 // Raft replaces a leader that has been silent for Timing.Heartbeat. This time must be
-// long, so that a busy master keeps its office. To replace a killed master sooner, a voter
+// long, so that a busy master keeps its leadership. To replace a killed master sooner, a voter
 // checks the leader when a connection from it ends, and after a short silence. If nothing
 // listens at the leader's address, or the leader says that it no longer leads, the voters
 // elect another one at once.
@@ -38,10 +39,10 @@ func (n *Node) Left(node cluster.NodeID) {
 	}
 }
 
-// turn is how long each voter waits for the voter before it. Voters notice a missing
+// computeElectionDelay is how long each voter waits for the voter before it. Voters notice a missing
 // leader up to half a second apart, and if two ask for votes at the same time, neither
 // may be elected.
-func (n *Node) turn() time.Duration { return n.cfg.Timing.Heartbeat * 3 / 10 }
+func (n *Node) computeElectionDelay() time.Duration { return n.cfg.Timing.Heartbeat * 3 / 10 }
 
 // Stance is what a server says about the leadership. The voters ask each other for it
 // before an early election.
@@ -58,11 +59,11 @@ type Stance struct {
 
 // Stance returns this node's stance.
 func (n *Node) Stance() Stance {
-	s := Stance{Term: n.Term(), Leads: n.Leads(), Stuck: n.Disk() != "", Voted: *n.votes.last.Load(), Heir: *n.heir.Load()}
+	s := Stance{Term: n.Term(), Leads: n.Leads(), Stuck: n.Disk() != "", Voted: *n.votes.last.Load(), Heir: *n.transferTarget.Load()}
 	lost, _ := n.lost.Load().(raft.ServerID)
 	leader := n.Leader()
 	s.Led = s.Leads || leader != "" && leader != lost
-	if at := *n.office.Load(); s.Leads {
+	if at := *n.followed.Load(); s.Leads {
 		s.Follows = Office{s.Term, n.cfg.ID}
 	} else if at.Term == s.Term && at.Leader == leader {
 		s.Follows = at
@@ -73,7 +74,7 @@ func (n *Node) Stance() Stance {
 // watchLeader checks whether the leader is still there, and starts an election if it is
 // gone. It runs until ctx ends. The only voter waits for nobody.
 func (n *Node) watchLeader(ctx context.Context) {
-	if slices.Equal(n.voters(), []raft.ServerID{n.cfg.ID}) {
+	if slices.Equal(n.listVoters(), []raft.ServerID{n.cfg.ID}) {
 		_ = n.Campaign(ctx) // raft campaigns later in any case
 	}
 	if n.cfg.Hooks.Ask == nil {
@@ -82,7 +83,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 	silence := n.cfg.Timing.Heartbeat / quiet
 	var leader, replaced raft.ServerID
 	for asks := 0; ; asks = max(0, asks-1) { // repeats the check so many times, whatever happens
-		wait := max(silence/4, silence-n.silent())
+		wait := max(silence/4, silence-n.measureSilence())
 		if asks > 0 {
 			wait = askPause
 		}
@@ -104,56 +105,56 @@ func (n *Node) watchLeader(ctx context.Context) {
 		if leader == "" || leader == n.cfg.ID || leader == replaced {
 			continue
 		}
-		if asks == 0 && n.silent() < silence || !n.gone(ctx, leader) {
+		if asks == 0 && n.measureSilence() < silence || !n.isLeaderGone(ctx, leader) {
 			n.lost.Store(raft.ServerID(""))
 			continue
 		}
 		n.lost.Store(leader)
-		if n.succeed(ctx, leader) {
+		if n.replaceLeader(ctx, leader) {
 			replaced = leader
 		}
 	}
 }
 
-// silent returns how long this node has had no contact with a leader or with a candidate
+// measureSilence returns how long this node has had no contact with a leader or with a candidate
 // for which it voted.
-func (n *Node) silent() time.Duration { return time.Since(n.raft.LastContact()) }
+func (n *Node) measureSilence() time.Duration { return time.Since(n.raft.LastContact()) }
 
-// ask asks a server for its stance. Like messages, it is not believed if its term is too far
+// askStance asks a server for its stance. Like messages, it is not believed if its term is too far
 // ahead.
-func (n *Node) ask(ctx context.Context, id raft.ServerID) (Stance, error) {
+func (n *Node) askStance(ctx context.Context, id raft.ServerID) (Stance, error) {
 	s, err := n.cfg.Hooks.Ask(ctx, id)
 	if err == nil {
-		err = n.transport.terms.check(id, n.Term(), s.Term)
+		err = n.transport.terms.checkTerm(id, n.Term(), s.Term)
 	}
 	return s, err
 }
 
-// gone asks a leader, and reports whether nothing listens at its address or it no longer
+// isLeaderGone asks a leader, and reports whether nothing listens at its address or it no longer
 // leads. It also counts as gone while this node refuses its messages. If it is in a later term than this node, it has made way for another server, whose
 // first message is about to arrive.
-func (n *Node) gone(ctx context.Context, leader raft.ServerID) bool {
-	if n.liars.running(leader, time.Now()) {
+func (n *Node) isLeaderGone(ctx context.Context, leader raft.ServerID) bool {
+	if n.liars.isPaused(leader, time.Now()) {
 		return true
 	}
-	s, err := n.ask(ctx, leader)
-	return n.resigned(leader, s, err)
+	s, err := n.askStance(ctx, leader)
+	return n.hasResigned(leader, s, err)
 }
 
-// resigned judges the answer of a leader that may be gone. If only the master may hand over, and it is there, it is
+// hasResigned judges the answer of a leader that may be gone. If only the master may hand over, and it is there, it is
 // elected again.
-func (n *Node) resigned(leader raft.ServerID, s Stance, err error) bool {
+func (n *Node) hasResigned(leader raft.ServerID, s Stance, err error) bool {
 	if err != nil {
 		return errors.Is(err, syscall.ECONNREFUSED)
 	}
-	return !s.Leads && s.Term <= n.Term() && !(n.rules().Master && leader == n.master())
+	return !s.Leads && s.Term <= n.Term() && !(n.readRules().Master && leader == n.findMaster())
 }
 
-// succeed asks for votes, unless another voter has done so. It reports whether this leader
+// replaceLeader asks for votes, unless another voter has done so. It reports whether this leader
 // needs no further attempt.
-func (n *Node) succeed(ctx context.Context, leader raft.ServerID) bool {
+func (n *Node) replaceLeader(ctx context.Context, leader raft.ServerID) bool {
 	select {
-	case <-time.After(time.Duration(n.place(leader)) * n.turn()):
+	case <-time.After(time.Duration(n.findRank(leader)) * n.computeElectionDelay()):
 	case node := <-n.left: // perhaps the next leader is gone, too
 		n.Left(node)
 		return false
@@ -161,39 +162,32 @@ func (n *Node) succeed(ctx context.Context, leader raft.ServerID) bool {
 		return true
 	}
 	term := n.Term()
-	if now := n.Leader(); now != leader && (now != "" || n.voted(term)) || !n.Votes(n.cfg.ID) || !n.backed(ctx, term) {
+	if now := n.Leader(); now != leader && (now != "" || n.hasVoted(term)) || !n.Votes(n.cfg.ID) || !n.canWinElection(ctx, term) {
 		return false
 	}
 	return n.campaignAfter(ctx, term)
 }
 
-// voted reports whether this node gave its vote in a term. If it has no leader then, the
+// hasVoted reports whether this node gave its vote in a term. If it has no leader then, the
 // elected server may need a moment for its first message. If none comes, raft starts the
 // next election.
-func (n *Node) voted(term uint64) bool { return n.votes.last.Load().Term == term }
+func (n *Node) hasVoted(term uint64) bool { return n.votes.last.Load().Term == term }
 
-// backed reports whether a majority of the voters answers, has no leader either, and knows
+// canWinElection reports whether a majority of the voters answers, has no leader either, and knows
 // of no election after term. Without a majority, the election would fail, and the next one
 // would wait for Timing.Election. Raft itself does not protect a leader that is in office
 // from an early election.
-func (n *Node) backed(ctx context.Context, term uint64) bool {
-	voters := n.voters()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	answers := make(chan bool, len(voters))
-	for _, id := range voters {
-		go func() {
-			if id == n.cfg.ID {
-				answers <- true
-				return
-			}
-			s, err := n.ask(ctx, id)
-			answers <- err == nil && !s.Led && s.Term <= term
-		}()
-	}
+func (n *Node) canWinElection(ctx context.Context, term uint64) bool {
+	voters := n.listVoters()
 	agree := 0
-	for range voters {
-		if <-answers {
+	for r := range task.Stream(ctx, voters, func(ctx context.Context, id raft.ServerID) (bool, error) {
+		if id == n.cfg.ID {
+			return true, nil
+		}
+		s, err := n.askStance(ctx, id)
+		return !s.Led && s.Term <= term, err
+	}) {
+		if r.Err == nil && r.Value {
 			agree++
 		}
 		if agree > len(voters)/2 {
@@ -218,19 +212,19 @@ func (n *Node) campaignAfter(ctx context.Context, term uint64) bool {
 		return false
 	}
 	n.cfg.Logger.Info("raft: the leader is gone, and this node asks for the votes", "term", term+1)
-	ctx, cancel := context.WithTimeout(ctx, n.turn())
+	ctx, cancel := context.WithTimeout(ctx, n.computeElectionDelay())
 	defer cancel()
 	return n.Campaign(ctx) == nil
 }
 
-// place returns how many voters come before this one when a leader is gone.
-func (n *Node) place(leader raft.ServerID) int {
-	line := slices.DeleteFunc(n.voters(), func(id raft.ServerID) bool { return id == leader })
+// findRank returns how many voters come before this one when a leader is gone.
+func (n *Node) findRank(leader raft.ServerID) int {
+	line := slices.DeleteFunc(n.listVoters(), func(id raft.ServerID) bool { return id == leader })
 	slices.Sort(line)
 	return max(slices.Index(line, n.cfg.ID), 0)
 }
 
-func (n *Node) voters() (ids []raft.ServerID) {
+func (n *Node) listVoters() (ids []raft.ServerID) {
 	servers, err := n.Servers()
 	if err != nil {
 		return nil

@@ -69,11 +69,11 @@ func TestBusyLeaderStays(t *testing.T) {
 		term := lead.node.Term()
 		for range 5 {
 			l.slow.Store(int64(late))
-			until(t, 10*time.Second, "the strain shows", func() bool { return lead.node.strain() > time.Second })
+			until(t, 10*time.Second, "the strain shows", func() bool { return lead.node.measureQuorumAge() > time.Second })
 			time.Sleep(10 * time.Second) // why-sleep: virtual time
 			l.slow.Store(0)
 			lead.node.Calm(t.Context())
-			if s := lead.node.strain(); s > DefaultTiming.LeaderLease/3 {
+			if s := lead.node.measureQuorumAge(); s > DefaultTiming.LeaderLease/3 {
 				t.Errorf("calm with a strain of %v", s)
 			}
 			time.Sleep(5 * time.Second) // why-sleep: virtual time

@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 )
 
 // Raft believes every server that claims to lead. So before the first message of a leader in
@@ -20,9 +22,9 @@ import (
 //
 // Signed votes would not do: a term can last longer than the keys that signed its votes.
 
-// supported reports whether a majority of one of the groups of voters is among the
+// hasMajority reports whether a majority of one of the groups of voters is among the
 // supporters.
-func supported(groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
+func hasMajority(groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	return slices.ContainsFunc(groups, func(voters []raft.ServerID) bool {
 		yes := 0
 		for _, id := range voters {
@@ -34,11 +36,11 @@ func supported(groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
 	})
 }
 
-// electorates returns the voters by raft's newest configuration, and by the map. The voters
+// listVoterGroups returns the voters by raft's newest configuration, and by the map. The voters
 // of a node that was away may all have been replaced. Then it gets to know the new ones by the
 // map, which the old ones have signed.
-func (n *Node) electorates() (groups [][]raft.ServerID) {
-	if voters := n.voters(); len(voters) > 0 {
+func (n *Node) listVoterGroups() (groups [][]raft.ServerID) {
+	if voters := n.listVoters(); len(voters) > 0 {
 		groups = append(groups, voters)
 	}
 	if ask := n.cfg.Hooks.Voters; ask != nil {
@@ -47,28 +49,28 @@ func (n *Node) electorates() (groups [][]raft.ServerID) {
 	return groups
 }
 
-// follows refuses a message of a leader that no majority supports.
-func (n *Node) follows(ctx context.Context, o Office) error {
-	if o.Term < n.Term() || *n.office.Load() == o {
+// checkLeaderSupport refuses a message of a leader that no majority supports.
+func (n *Node) checkLeaderSupport(ctx context.Context, o Office) error {
+	if o.Term < n.Term() || *n.followed.Load() == o {
 		return nil // raft answers to an old term with its own
 	}
-	if n.rules().Majority && (o.Term != n.Term() || n.Leader() != o.Leader) && o != n.before {
+	if n.readRules().Majority && (o.Term != n.Term() || n.Leader() != o.Leader) && o != n.before {
 		if err := n.majorityFor(ctx, o); err != nil {
 			return err
 		}
 	}
-	n.office.Store(&o)
+	n.followed.Store(&o)
 	if *n.votes.last.Load() != o && o != n.before {
-		n.keep(o)
+		n.storeLeader(o)
 	}
 	return nil
 }
 
 // majorityFor returns an error if no majority supports a leader.
 func (n *Node) majorityFor(ctx context.Context, o Office) error {
-	groups, by := n.electorates(), map[raft.ServerID]bool{o.Leader: true}
+	groups, by := n.listVoterGroups(), map[raft.ServerID]bool{o.Leader: true}
 	by[n.cfg.ID] = *n.votes.last.Load() == o
-	if !supported(groups, by) && !n.askSupport(ctx, o, groups, by) {
+	if !hasMajority(groups, by) && !n.askSupport(ctx, o, groups, by) {
 		return cluster.Errorf(cluster.CodeConflict, "no majority of the voters says that it elected this leader in term %d", o.Term)
 	}
 	return nil
@@ -77,9 +79,9 @@ func (n *Node) majorityFor(ctx context.Context, o Office) error {
 // keyFollowed is the key of the newest leader that this node followed without having voted for it.
 const keyFollowed = "Followed"
 
-// keep stores whom this node follows. After a restart the voters that could tell may be away, and
-// the leader would lose its office for that.
-func (n *Node) keep(o Office) {
+// storeLeader stores whom this node follows. After a restart the voters that could tell may be away, and
+// the leader would lose its leadership for that.
+func (n *Node) storeLeader(o Office) {
 	text, err := json.Marshal(o)
 	if err == nil {
 		err = n.cfg.Stable.Set([]byte(keyFollowed), text)
@@ -89,8 +91,8 @@ func (n *Node) keep(o Office) {
 	}
 }
 
-// followed returns whom this node followed before it started. Without it, this node asks others.
-func followed(s raft.StableStore) (o Office) {
+// loadLeader returns whom this node followed before it started. Without it, this node asks others.
+func loadLeader(s raft.StableStore) (o Office) {
 	if text, err := s.Get([]byte(keyFollowed)); err == nil {
 		_ = json.Unmarshal(text, &o)
 	}
@@ -100,7 +102,7 @@ func followed(s raft.StableStore) (o Office) {
 // askSupport asks the other voters whether they support a leader. All messages of this leader
 // wait for the same answers.
 func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerID, by map[raft.ServerID]bool) bool {
-	if n.cfg.Hooks.Ask == nil || n.unsupported.running(o.Leader, time.Now()) {
+	if n.cfg.Hooks.Ask == nil || n.unsupported.isPaused(o.Leader, time.Now()) {
 		return false
 	}
 	answer := n.asking.DoChan(fmt.Sprint(o), func() (any, error) {
@@ -108,7 +110,7 @@ func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerI
 		defer cancel()
 		found := n.findSupport(ctx, o, groups, by)
 		if !found {
-			n.unsupported.begin(o.Leader, time.Now())
+			n.unsupported.beginPause(o.Leader, time.Now())
 			n.cfg.Logger.Warn("raft: a server that no majority supports is not followed", "server", o.Leader, "term", o.Term)
 		}
 		return found, nil
@@ -123,12 +125,6 @@ func (n *Node) askSupport(ctx context.Context, o Office, groups [][]raft.ServerI
 
 // findSupport asks the other voters at once, and returns true as soon as there is a majority.
 func (n *Node) findSupport(ctx context.Context, o Office, groups [][]raft.ServerID, by map[raft.ServerID]bool, without ...raft.ServerID) bool {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	type answer struct {
-		from raft.ServerID
-		yes  bool
-	}
 	others := map[raft.ServerID]bool{}
 	for _, id := range slices.Concat(groups...) {
 		others[id] = true
@@ -136,18 +132,11 @@ func (n *Node) findSupport(ctx context.Context, o Office, groups [][]raft.Server
 	for _, id := range append(without, o.Leader, n.cfg.ID) {
 		delete(others, id)
 	}
-	answers := make(chan answer, len(others))
-	for id := range others {
-		go func() {
-			s, err := n.ask(ctx, id)
-			answers <- answer{id, err == nil && s.Term == o.Term && (s.Voted == o || s.Follows == o)}
-		}()
-	}
-	for range others {
-		if a := <-answers; a.yes {
-			by[a.from] = true
+	for r := range task.Stream(ctx, slices.Collect(maps.Keys(others)), n.askStance) {
+		if s := r.Value; r.Err == nil && s.Term == o.Term && (s.Voted == o || s.Follows == o) {
+			by[r.Item] = true
 		}
-		if supported(groups, by) {
+		if hasMajority(groups, by) {
 			return true
 		}
 	}

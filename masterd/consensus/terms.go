@@ -31,15 +31,15 @@ type termLimit struct {
 	known uint64 // the highest confirmed term
 }
 
-// vouch confirms a term, so that terms near it are accepted.
-func (l *termLimit) vouch(term uint64) {
+// confirmTerm confirms a term, so that terms near it are accepted.
+func (l *termLimit) confirmTerm(term uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.known = max(l.known, term)
 }
 
-// top returns the highest term that a node in term own accepts.
-func (l *termLimit) top(own uint64) uint64 {
+// findHighestTerm returns the highest term that a node in term own accepts.
+func (l *termLimit) findHighestTerm(own uint64) uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	base := max(own, l.known)
@@ -49,9 +49,9 @@ func (l *termLimit) top(own uint64) uint64 {
 	return base + MaxTermJump
 }
 
-// check refuses a term that is too far ahead.
-func (l *termLimit) check(from raft.ServerID, own, term uint64) error {
-	if term <= l.top(own) {
+// checkTerm refuses a term that is too far ahead.
+func (l *termLimit) checkTerm(from raft.ServerID, own, term uint64) error {
+	if term <= l.findHighestTerm(own) {
 		return nil
 	}
 	if l.refused != nil {
@@ -66,9 +66,9 @@ func (l *termLimit) check(from raft.ServerID, own, term uint64) error {
 // while a false claim still needs thousands of years to reach the last term.
 func (n *Node) VouchTerm(term uint64) {
 	if term == 0 {
-		term = n.transport.terms.top(n.Term())
+		term = n.transport.terms.findHighestTerm(n.Term())
 	}
-	n.transport.terms.vouch(term)
+	n.transport.terms.confirmTerm(term)
 }
 
 // termOf returns the term of a message that can raise raft's own term, or 0.

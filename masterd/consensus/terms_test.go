@@ -57,7 +57,7 @@ func TestG7TermsOfEntries(t *testing.T) {
 		MessageAppendEntries:   &raft.AppendEntriesRequest{Term: 5, PrevLogTerm: 5, Entries: []*raft.Log{{Type: raft.LogNoop, Term: 6}}},
 		MessageInstallSnapshot: &raft.InstallSnapshotRequest{Term: 5, LastLogTerm: 6, SnapshotVersion: 1},
 	} {
-		if err := check(name, m, wire{Message: m, Snapshot: map[bool][]byte{true: {}}[name == MessageInstallSnapshot]}); err == nil {
+		if err := checkWire(name, m, wire{Message: m, Snapshot: map[bool][]byte{true: {}}[name == MessageInstallSnapshot]}); err == nil {
 			t.Errorf("%s: an entry of a later term is taken", name)
 		}
 	}

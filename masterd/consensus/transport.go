@@ -70,16 +70,16 @@ type Transport struct {
 	terms  termLimit
 	inbox  chan raft.RPC
 
-	// These are set before raft starts, too. heed decides whether raft may see a higher term
+	// These are set before raft starts, too. checkHigherTerm decides whether raft may see a higher term
 	// in an answer, and handing is told when this leader hands over. They may be nil.
-	heed    func(id raft.ServerID, own, said uint64) error
-	handing func(to raft.ServerID)
+	checkHigherTerm func(id raft.ServerID, own, said uint64) error
+	handing         func(to raft.ServerID)
 
 	heartbeatMu sync.RWMutex
 	heartbeat   func(raft.RPC)
 
 	matchMu  sync.Mutex
-	match    map[raft.ServerID]confirmed
+	match    map[raft.ServerID]confirmation
 	news     chan struct{}               // closed and replaced when match changes
 	failing  map[raft.ServerID]time.Time // since when a server has stored nothing
 	answered map[raft.ServerID]time.Time // when a server answered last
@@ -88,10 +88,10 @@ type Transport struct {
 	close context.CancelFunc
 }
 
-// confirmed is the newest entry that a peer claims to hold, and in which term it said so.
+// confirmation is the newest entry that a peer claims to hold, and in which term it said so.
 // life changes when the peer starts again with an empty log. Answers to requests from an
 // earlier life do not count.
-type confirmed struct{ life, term, index uint64 }
+type confirmation struct{ life, term, index uint64 }
 
 var (
 	_ raft.Transport   = (*Transport)(nil)
@@ -102,7 +102,7 @@ var (
 // NewTransport returns a transport for the server named local.
 func NewTransport(local raft.ServerID, sender Sender) *Transport {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Transport{local: local, sender: sender, inbox: make(chan raft.RPC), match: map[raft.ServerID]confirmed{}, news: make(chan struct{}), failing: map[raft.ServerID]time.Time{}, answered: map[raft.ServerID]time.Time{}, ctx: ctx, close: cancel}
+	return &Transport{local: local, sender: sender, inbox: make(chan raft.RPC), match: map[raft.ServerID]confirmation{}, news: make(chan struct{}), failing: map[raft.ServerID]time.Time{}, answered: map[raft.ServerID]time.Time{}, ctx: ctx, close: cancel}
 }
 
 // Close ends all running calls and refuses new ones. It does not use the disk, so it also
@@ -140,7 +140,7 @@ func (t *Transport) SetHeartbeatHandler(cb func(raft.RPC)) {
 // AppendEntries implements raft.Transport.
 func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	before := t.confirmedBy(id)
-	err := t.call(id, MessageAppendEntries, messageTimeout, wire{Message: args}, resp)
+	err := t.callPeer(id, MessageAppendEntries, messageTimeout, wire{Message: args}, resp)
 	if err == nil {
 		err = t.checkTerm(id, args.Term, resp.Term)
 	}
@@ -148,16 +148,16 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 		err = fmt.Errorf("%s refuses a heartbeat", id) // raft would take any reason for another leader
 	}
 	if err == nil {
-		t.heard(id)
+		t.noteAnswer(id)
 	}
 	if isHeartbeat(args) {
 		return err
 	}
 	if cluster.CodeOf(err) != cluster.CodeEvicted { // this error says nothing about its disk
-		t.stores(id, err == nil && resp.Success)
+		t.noteStored(id, err == nil && resp.Success)
 	}
 	if err == nil && resp.Success {
-		t.confirm(id, confirmed{before.life, args.Term, args.PrevLogEntry + uint64(len(args.Entries))})
+		t.noteConfirmation(id, confirmation{before.life, args.Term, args.PrevLogEntry + uint64(len(args.Entries))})
 	}
 	return err
 }
@@ -170,38 +170,38 @@ func (t *Transport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, args *
 // know these terms, too. It can be ahead only if it lost its vote during an election that
 // failed; then it follows after the next one.
 func (t *Transport) checkTerm(id raft.ServerID, own, said uint64) error {
-	if err := t.terms.check(id, own, said); err != nil {
+	if err := t.terms.checkTerm(id, own, said); err != nil {
 		return err
 	}
 	if said > own && t.hooks.MayDepose != nil && !t.hooks.MayDepose(id) {
 		return fmt.Errorf("%s, which does not vote, claims term %d, this is %d", id, said, own)
 	}
-	return t.mayTell(id, own, said)
+	return t.checkAnswerTerm(id, own, said)
 }
 
-// mayTell asks heed about the term of an answer.
-func (t *Transport) mayTell(id raft.ServerID, own, said uint64) error {
-	if t.heed == nil {
+// checkAnswerTerm asks checkHigherTerm about the term of an answer.
+func (t *Transport) checkAnswerTerm(id raft.ServerID, own, said uint64) error {
+	if t.checkHigherTerm == nil {
 		return nil
 	}
-	return t.heed(id, own, said)
+	return t.checkHigherTerm(id, own, said)
 }
 
 // checkVote checks the term of an answer to a vote request. Raft sends these only to voters.
 func (t *Transport) checkVote(id raft.ServerID, own, said uint64) error {
-	if err := t.terms.check(id, own, said); err != nil {
+	if err := t.terms.checkTerm(id, own, said); err != nil {
 		return err
 	}
-	return t.mayTell(id, own, said)
+	return t.checkAnswerTerm(id, own, said)
 }
 
-func (t *Transport) confirmedBy(id raft.ServerID) confirmed {
+func (t *Transport) confirmedBy(id raft.ServerID) confirmation {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
 	return t.match[id]
 }
 
-func (t *Transport) confirm(id raft.ServerID, c confirmed) {
+func (t *Transport) noteConfirmation(id raft.ServerID, c confirmation) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
 	if t.match[id].life != c.life {
@@ -215,25 +215,25 @@ func (t *Transport) confirm(id raft.ServerID, c confirmed) {
 	}
 }
 
-// matched returns the newest entry that a peer has confirmed to this node in the given
+// findMatchIndex returns the newest entry that a peer has confirmed to this node in the given
 // term. Confirmations from earlier terms do not count, because the peer may have lost
 // these entries.
-func (t *Transport) matched(id raft.ServerID, term uint64) (index uint64, ok bool) {
+func (t *Transport) findMatchIndex(id raft.ServerID, term uint64) (index uint64, ok bool) {
 	c := t.confirmedBy(id)
 	return c.index, c.term == term
 }
 
-// forget drops the confirmations of a peer that starts again with an empty log.
-func (t *Transport) forget(id raft.ServerID) {
+// dropConfirmations drops the confirmations of a peer that starts again with an empty log.
+func (t *Transport) dropConfirmations(id raft.ServerID) {
 	t.matchMu.Lock()
 	defer t.matchMu.Unlock()
-	t.match[id] = confirmed{life: t.match[id].life + 1}
+	t.match[id] = confirmation{life: t.match[id].life + 1}
 	delete(t.failing, id)
 }
 
 // RequestVote implements raft.Transport.
 func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if err := t.call(id, MessageRequestVote, messageTimeout, wire{Message: args}, resp); err != nil {
+	if err := t.callPeer(id, MessageRequestVote, messageTimeout, wire{Message: args}, resp); err != nil {
 		return err
 	}
 	return t.checkVote(id, args.Term, resp.Term)
@@ -241,7 +241,7 @@ func (t *Transport) RequestVote(id raft.ServerID, _ raft.ServerAddress, args *ra
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *Transport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.call(id, MessageRequestPreVote, messageTimeout, wire{Message: args}, resp); err != nil {
+	if err := t.callPeer(id, MessageRequestPreVote, messageTimeout, wire{Message: args}, resp); err != nil {
 		return err
 	}
 	return t.checkVote(id, args.Term, resp.Term)
@@ -252,7 +252,7 @@ func (t *Transport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, args *raf
 	if t.handing != nil {
 		t.handing(id)
 	}
-	return t.call(id, MessageTimeoutNow, messageTimeout, wire{Message: args}, resp)
+	return t.callPeer(id, MessageTimeoutNow, messageTimeout, wire{Message: args}, resp)
 }
 
 // InstallSnapshot implements raft.Transport. It sends the snapshot in one message,
@@ -265,13 +265,13 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 	if err != nil {
 		return fmt.Errorf("read snapshot: %w", err)
 	}
-	if err := t.call(id, MessageInstallSnapshot, snapshotTimeout, wire{Message: args, Snapshot: b}, resp); err != nil {
+	if err := t.callPeer(id, MessageInstallSnapshot, snapshotTimeout, wire{Message: args, Snapshot: b}, resp); err != nil {
 		return err
 	}
 	return t.checkTerm(id, args.Term, resp.Term)
 }
 
-func (t *Transport) call(to raft.ServerID, message string, limit time.Duration, w wire, resp any) error {
+func (t *Transport) callPeer(to raft.ServerID, message string, limit time.Duration, w wire, resp any) error {
 	if t.ctx.Err() != nil {
 		return errClosed
 	}
@@ -298,7 +298,7 @@ func (t *Transport) Handle(ctx context.Context, m *Message) ([]byte, error) {
 	if m.snapshot != nil {
 		rpc.Reader = bytes.NewReader(m.snapshot)
 	}
-	if err := t.deliver(ctx, rpc); err != nil {
+	if err := t.deliverRPC(ctx, rpc); err != nil {
 		return nil, err
 	}
 	select {
@@ -314,9 +314,9 @@ func (t *Transport) Handle(ctx context.Context, m *Message) ([]byte, error) {
 	}
 }
 
-// deliver passes heartbeats to raft's fast path, which does not wait for the disk, and
+// deliverRPC passes heartbeats to raft's fast path, which does not wait for the disk, and
 // all other messages to the inbox.
-func (t *Transport) deliver(ctx context.Context, rpc raft.RPC) error {
+func (t *Transport) deliverRPC(ctx context.Context, rpc raft.RPC) error {
 	if t.ctx.Err() != nil {
 		return errClosed
 	}
@@ -343,7 +343,7 @@ func isHeartbeat(a *raft.AppendEntriesRequest) bool {
 	return a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0
 }
 
-func clip(b []byte) []byte {
+func truncateBody(b []byte) []byte {
 	if len(b) > 80 {
 		return b[:80]
 	}

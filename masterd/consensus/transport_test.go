@@ -316,7 +316,7 @@ func TestSnapshotOverTheTransport(t *testing.T) {
 func TestWireKeepsNumbersExact(t *testing.T) {
 	const big = 1<<63 + 12345
 	b := encodeMessage(t, &raft.AppendEntriesRequest{RPCHeader: head("p"), Term: big, PrevLogEntry: big, Entries: []*raft.Log{{Index: big + 1}}}, nil)
-	cmd, _, err := decode(MessageAppendEntries, b)
+	cmd, _, err := decodeMessage(MessageAppendEntries, b)
 	if err != nil {
 		t.Fatal(err)
 	}

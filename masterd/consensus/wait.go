@@ -15,9 +15,9 @@ import (
 // wait for ever if the voters answer but do not store the log.
 const patience = 3
 
-// wait waits for a raft future until ctx ends or the time limit is reached. The entry may
+// awaitFuture waits for a raft future until ctx ends or the time limit is reached. The entry may
 // still be committed later.
-func (n *Node) wait(ctx context.Context, f raft.Future) error {
+func (n *Node) awaitFuture(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }() // ends when raft answers, at the latest at shutdown
 	limit := time.NewTimer(patience * n.cfg.Timing.Hung)
@@ -28,26 +28,26 @@ func (n *Node) wait(ctx context.Context, f raft.Future) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-limit.C:
-		return n.late()
+		return n.newLaggingError()
 	}
 }
 
-// acquire waits for permission to propose, with the same time limit.
-func (n *Node) acquire(ctx context.Context, share int64) error {
+// acquireSlot waits for permission to propose, with the same time limit.
+func (n *Node) acquireSlot(ctx context.Context, share int64) error {
 	limited, cancel := context.WithTimeout(ctx, patience*n.cfg.Timing.Hung)
 	defer cancel()
 	err := n.proposing.Acquire(limited, share)
 	if err != nil && ctx.Err() == nil {
-		return n.late()
+		return n.newLaggingError()
 	}
 	return err
 }
 
-// late returns an error that names the voters which have not stored the log.
-func (n *Node) late() error {
+// newLaggingError returns an error that names the voters which have not stored the log.
+func (n *Node) newLaggingError() error {
 	why := "the reason is unknown"
 	if say := n.transport.hooks.Late; say != nil {
-		why = say(n.lagging())
+		why = say(n.listLagging())
 	}
 	return cluster.Errorf(cluster.CodeNoQuorum, "no majority of the voters has stored the entry within %s: %s", patience*n.cfg.Timing.Hung, why)
 }

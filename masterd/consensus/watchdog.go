@@ -8,7 +8,7 @@ import (
 )
 
 // watchDisk stops a leader whose disk hangs. Raft's heartbeats do not use the disk, so
-// without this check such a leader would stay in office for ever. The store has a single
+// without this check such a leader would lead for ever. The store has a single
 // writer, so a hanging write to the log blocks this one, too. Unlike a no-op entry of raft
 // it leaves nothing in the log. This goroutine does not use the disk itself. A follower
 // writes only if more is committed.
@@ -21,13 +21,13 @@ func (n *Node) watchDisk(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		n.pace()
-		if n.Leads() && errors.Is(n.write(ctx), errHangs) && n.Leads() { // raft notices other errors by itself
+		n.paceHeartbeats()
+		if n.Leads() && errors.Is(n.storeCommitIndex(ctx), errHangs) && n.Leads() { // raft notices other errors by itself
 			_ = n.transport.Close() // only cancels
 			n.cfg.Fatal(fmt.Errorf("raft: this node leads but its disk has taken no write for %s; another candidate takes over", n.cfg.Timing.Hung))
 			return
 		}
-		if done := n.committed(); done != kept && !n.Leads() && n.Disk() == "" && n.write(ctx) == nil {
+		if done := n.findCommitIndex(); done != kept && !n.Leads() && n.Disk() == "" && n.storeCommitIndex(ctx) == nil {
 			kept = done
 		}
 	}

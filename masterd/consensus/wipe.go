@@ -13,15 +13,15 @@ var bucketWipe = []byte("wipe")
 // wait for it.
 const wipePages = 64
 
-// wipe overwrites the free pages of the file, which still hold old records. bbolt uses
+// wipeFreePages overwrites the free pages of the file, which still hold old records. bbolt uses
 // free pages first, so it fills them with zeros, and then frees them again.
-func (s *Store) wipe(ctx context.Context) error {
+func (s *Store) wipeFreePages(ctx context.Context) error {
 	free := 0
 	for done := 0; done == 0 || done < free; done += wipePages {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		err := s.update(func(tx *bolt.Tx) error {
+		err := s.runUpdate(func(tx *bolt.Tx) error {
 			if done == 0 {
 				var err error
 				if free, err = freePages(tx); err != nil {
@@ -34,7 +34,7 @@ func (s *Store) wipe(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.update(func(tx *bolt.Tx) error { return tx.DeleteBucket(bucketWipe) })
+	return s.runUpdate(func(tx *bolt.Tx) error { return tx.DeleteBucket(bucketWipe) })
 }
 
 // freePages counts the free pages. Only a write transaction may do that.

@@ -51,12 +51,12 @@ type Message struct {
 // Decode decodes a message from the server named from. It refuses a header that names
 // another server, because raft trusts headers.
 func Decode(from raft.ServerID, name string, body []byte) (*Message, error) {
-	cmd, snapshot, err := decode(name, body)
+	cmd, snapshot, err := decodeMessage(name, body)
 	if err != nil {
 		return nil, err
 	}
 	if id := cmd.GetRPCHeader().ID; !bytes.Equal(id, []byte(from)) {
-		return nil, cluster.Errorf(cluster.CodeIdentityMismatch, "%s: header names %q, the peer is %q", name, clip(id), from)
+		return nil, cluster.Errorf(cluster.CodeIdentityMismatch, "%s: header names %q, the peer is %q", name, truncateBody(id), from)
 	}
 	return &Message{from, name, cmd, snapshot}, nil
 }
@@ -75,8 +75,8 @@ func (m *Message) Position() (term, index uint64, ok bool) {
 	return 0, 0, false
 }
 
-// decode decodes a message. It refuses messages that would make raft panic.
-func decode(message string, body []byte) (cmd raft.WithRPCHeader, snapshot []byte, err error) {
+// decodeMessage decodes a message. It refuses messages that would make raft panic.
+func decodeMessage(message string, body []byte) (cmd raft.WithRPCHeader, snapshot []byte, err error) {
 	switch message {
 	case MessageAppendEntries:
 		cmd = new(raft.AppendEntriesRequest)
@@ -89,12 +89,12 @@ func decode(message string, body []byte) (cmd raft.WithRPCHeader, snapshot []byt
 	case MessageTimeoutNow:
 		cmd = new(raft.TimeoutNowRequest)
 	default:
-		return nil, nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "raft message %q is unknown", clip([]byte(message)))
+		return nil, nil, cluster.Errorf(cluster.CodeUnsupportedFormat, "raft message %q is unknown", truncateBody([]byte(message)))
 	}
 	w := wire{Message: cmd}
 	err = json.Unmarshal(body, &w)
 	if err == nil {
-		err = check(message, cmd, w)
+		err = checkWire(message, cmd, w)
 	}
 	if err != nil {
 		return nil, nil, cluster.Errorf(cluster.CodeBadFormat, "decode %s: %v", message, err)
@@ -102,7 +102,7 @@ func decode(message string, body []byte) (cmd raft.WithRPCHeader, snapshot []byt
 	return cmd, w.Snapshot, nil
 }
 
-func check(message string, cmd raft.WithRPCHeader, w wire) error {
+func checkWire(message string, cmd raft.WithRPCHeader, w wire) error {
 	if w.Message != any(cmd) { // JSON null replaces the pointer
 		return errors.New("no message")
 	}

@@ -99,23 +99,16 @@ func Run(ctx context.Context, ask Asker, s *state.State, c Call, away func(clust
 	defer cancel()
 	req := request(s, c).Shared()
 	parts := make([]Report, len(c.Nodes))
-	var all task.Fanout
-	for i, id := range c.Nodes {
-		n := s.Node(id)
-		switch {
+	task.ForEach(c.Nodes, task.Unlimited, func(i int, id cluster.NodeID) {
+		switch n := s.Node(id); {
 		case n == nil || n.Flags.Offline || slices.Contains(c.Nodes[:i], id):
 		case c.Phase == rpc.HooksPost && c.Idle.Has(id):
+		case away != nil && away(id) && !back(ctx, ask, id):
+			parts[i] = Report{{Node: n.Name, Unasked: "it does not answer"}}
 		default:
-			all.Go(func() {
-				if away != nil && away(id) && !back(ctx, ask, id) {
-					parts[i] = Report{{Node: n.Name, Unasked: "it does not answer"}}
-					return
-				}
-				parts[i] = one(ctx, ask, n, req, c.Idle)
-			})
+			parts[i] = one(ctx, ask, n, req, c.Idle)
 		}
-	}
-	all.Wait()
+	})
 	return slices.Concat(parts...)
 }
 

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
@@ -27,7 +29,7 @@ func (w *world) RootKeys(ctx context.Context, node cluster.NodeID) (reply rpc.Ro
 		if !m.up {
 			return errors.New("no route to host")
 		}
-		reply.Keys, reply.Sessions = m.foreign, m.hides
+		reply.Keys = m.foreign
 		return nil
 	})
 	return reply, err
@@ -57,8 +59,7 @@ func personalKey(t *testing.T) cluster.SSHKey {
 	return key
 }
 
-// TestG4RemovedPersonIsInNoMap: a person comes with one map and goes with one, and the job
-// names the lines in which the key still stands.
+// TestG4RemovedPersonIsInNoMap: a person comes with one map and goes with one.
 func TestG4RemovedPersonIsInNoMap(t *testing.T) {
 	w := newWorld(t, 3, 1)
 	key, other := personalKey(t), personalKey(t)
@@ -70,38 +71,14 @@ func TestG4RemovedPersonIsInNoMap(t *testing.T) {
 	if p == nil || !p.SSH[0].Equal(key) || len(p.From) != 2 || w.State().Head().Version.Version != at.Version+1 {
 		t.Fatalf("in the map: %+v", p)
 	}
-	w.at(2).foreign = []rpc.RootKey{{Key: key, File: "/root/.ssh/authorized_keys2", Line: 7}}
 	w.at(3).up = false
 	j = w.finish(w.submit(admin("alice", `"remove":true`)))
 	wantSuccess(t, j, `[["ssh_key_removed","`+sshkeys.Fingerprint(key)+`"]]`)
 	if w.State().HeadMap().Person("alice") != nil || w.State().Admin("alice") != nil {
 		t.Error("alice is still there")
 	}
-	for _, want := range []string{
-		"their sessions have ended, on 2 of 3 nodes",
-		`still opens node node2.lab.test: it stands in line 7 of "/root/.ssh/authorized_keys2"`,
-		"did not say whether the keys also stand in lines that Rolekey did not write: node3.lab.test",
-	} {
-		if !strings.Contains(logOf(j), want) {
-			t.Errorf("log %q lacks %q", logOf(j), want)
-		}
-	}
 	if len(j.Unreachable) != 1 {
 		t.Errorf("unreachable: %+v", j.Unreachable)
-	}
-}
-
-// TestG4SessionsOfUnknownKeys: the job does not claim that sessions have ended where sshd does
-// not tell whose they are.
-func TestG4SessionsOfUnknownKeys(t *testing.T) {
-	w := newWorld(t, 3, 1)
-	w.finish(w.submit(admin("alice", `"new":true,"ssh":`+keyJSON(t, personalKey(t)))))
-	w.at(2).hides = "its configuration says ExposeAuthInfo no"
-	j := w.finish(w.submit(admin("alice", `"remove":true,"force":true`)))
-	for _, want := range []string{"their sessions have ended, on 2 of 3 nodes", "Sessions of alice on node node2.lab.test may continue", w.at(2).hides} {
-		if !strings.Contains(logOf(j), want) {
-			t.Errorf("log %q lacks %q", logOf(j), want)
-		}
 	}
 }
 
@@ -176,19 +153,19 @@ func TestG4PeopleHaveTheirOwnBounds(t *testing.T) {
 }
 
 // TestG7AdminCrash: if the master dies at any moment of a removal, the next one finishes it
-// and still names the foreign lines.
+// and records what remains.
 func TestG7AdminCrash(t *testing.T) {
 	for i, over := 0, false; !over; i++ {
 		w := newWorld(t, 3, 1)
 		key := personalKey(t)
 		w.finish(w.submit(admin("alice", `"new":true,"ssh":`+keyJSON(t, key))))
-		w.at(3).foreign = []rpc.RootKey{{Key: key, File: "/root/.ssh/authorized_keys", Line: 1}}
+		w.remaining = remaining.List{makeEntry(accessops.MakePersonHolder("alice"), 3, remaining.UnmanagedLine, remaining.Open)}
 		w.calls, w.dieAt, w.after = nil, i/2, i%2 == 1
 		id := w.submit(admin("alice", `"remove":true,"force":true`))
 		over = w.reign(id) == nil
 		w.dieAt = -1
 		j := w.finish(id)
-		if j.Status != state.JobSuccess || w.State().HeadMap().Person("alice") != nil || !strings.Contains(logOf(j), "still opens node node3.lab.test") {
+		if j.Status != state.JobSuccess || w.State().HeadMap().Person("alice") != nil || len(j.ListRemaining()) != 1 || !strings.Contains(string(j.OpResult[0]), "incomplete") {
 			t.Errorf("death %d: job is %s (%s), log %q", i, j.Status, j.Error, logOf(j))
 		}
 		if i > 40 {

@@ -59,8 +59,11 @@ func TestAdminIsWarnedOfOtherLines(t *testing.T) {
 			t.Errorf("%s: %s", fields, log)
 		}
 	}
-	if log := w.runAdmin(t, "alice", `"remove":true,"force":true`); !strings.Contains(log, "still opens node node2") || strings.Contains(log, "node3") {
-		t.Errorf("removal: %s", log)
+	w.finish(w.submit(`{"OP_ID":"OP_NODE_SET_PARAMS","node_name":"node3","offline":true}`))
+	for fields, want := range map[string]int{from: 2, `"no_end":true`: 0} {
+		if j := w.finish(w.submit(admin("alice", fields))); len(selectResults(t, j, "incomplete")) != want {
+			t.Errorf("%s beside a line and an offline node: %s", fields, j.OpResult[0])
+		}
 	}
 }
 
@@ -111,8 +114,10 @@ func TestAdminLimits(t *testing.T) {
 	w.refuseAdmin(t, "p15", `"add_ssh":`+keyJSON(t, makeRSAKey(t, 4096, 122)), "would have 65805 bytes, the limit is 65536")
 	w.refuseAdmin(t, "p0", `"add_ssh":`+keyJSON(t, personalKey(t)), "a person can have 8")
 	w = newWorld(t, 2, 1)
-	for n := range candmap.MaxPeople {
-		w.runAdmin(t, fmt.Sprint("p", n), `"new":true,"ssh":`+keyJSON(t, personalKey(t)))
+	for n := range candmap.MaxAllPeople - 1 { // without SSH keys, so that the maps stay small
+		a := state.Admin{Name: fmt.Sprint("p", n)}
+		w.do(state.KindAdmin, state.AdminChange{Name: a.Name, Set: &a})
 	}
-	w.refuseAdmin(t, "late", `"new":true,"ssh":`+keyJSON(t, personalKey(t)), "65 administrators, the limit is 64")
+	w.runAdmin(t, "last", `"new":true,"ssh":`+keyJSON(t, personalKey(t)))
+	w.refuseAdmin(t, "late", `"new":true,"ssh":`+keyJSON(t, personalKey(t)), "257 administrators, the limit is 256")
 }

@@ -1,8 +1,8 @@
 package jobs
 
 import (
+	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -10,12 +10,19 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
 
-const newAuthorities = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true}`
+const (
+	newAuthorities     = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true}`
+	stepAuthorities    = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true,"step":true}`
+	replaceAuthorities = `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true,"now":true}`
+)
 
 // rootsOf returns the certificates of all authorities that nodes trust.
 func rootsOf(s *state.State) (out []cluster.Digest) {
@@ -48,7 +55,7 @@ func (w *world) newRoots(before []cluster.Digest) error {
 func (w *world) finishAll() {
 	w.t.Helper()
 	for {
-		j := next(w.State())
+		j := engine.NextJob(w.State())
 		if j == nil {
 			return
 		}
@@ -95,9 +102,25 @@ func TestCancelNewAuthorities(t *testing.T) {
 	}
 }
 
-// TestG5LostCandidateLosesAuthorities: whoever was a candidate knows the keys of all
-// authorities. The next job replaces them, whatever took the role away.
+// listWaiting returns the rotations that a job has left unfinished.
+func listWaiting(j *state.Job) (lines string) {
+	var results [][2]string
+	_ = json.Unmarshal(j.OpResult[0], &results) // a job that has failed has no pairs
+	for _, r := range results {
+		if r[0] == opcode.ResultRotationWaits {
+			lines += r[1] + "\n"
+		}
+	}
+	return lines
+}
+
+// TestG5LostCandidateLosesAuthorities: whoever was a candidate knows the keys of all authorities,
+// whatever took the role away. No grant names a unit, so root takes the steps.
 func TestG5LostCandidateLosesAuthorities(t *testing.T) {
+	due, err := RenewAuthorities()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for name, op := range map[string]string{
 		"demote": modify(3, `"master_candidate":false,"auto_promote":true`), "drain": modify(3, `"drained":true,"auto_promote":true`),
 		"offline": modify(3, `"offline":true,"auto_promote":true`), "remove": remove(3), "readd": readd(3),
@@ -105,81 +128,51 @@ func TestG5LostCandidateLosesAuthorities(t *testing.T) {
 		w := newWorld(t, 5, 3)
 		w.grant()
 		before := rootsOf(w.State())
-		j := w.finish(w.submit(op))
-		if !strings.Contains(logOf(j), "The next job replaces them") {
-			t.Errorf("%s: log %q", name, logOf(j))
-		}
+		w.finish(w.submit(op))
 		w.finishAll()
+		for _, next := range []string{string(due.Body), stepAuthorities} {
+			if waiting := listWaiting(w.finish(w.submit(next))); strings.Count(waiting, "--step") != 2 {
+				t.Errorf("%s: waiting: %s", name, waiting)
+			}
+		}
+		wantSuccess(t, w.finish(w.submit(stepAuthorities)), `[]`)
 		if err := w.newRoots(before); err != nil || AuthoritiesDue(w.State(), w.Now()) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-// TestG7AuthoritiesMasterDiesAtAnyPoint kills the master before and after each call of a
-// demotion and of the renewal that follows.
+// TestG7AuthoritiesMasterDiesAtAnyPoint kills the master before and after each commit of a renewal.
+// The next one ends where the first would have: it makes no second root, and takes no second step.
 func TestG7AuthoritiesMasterDiesAtAnyPoint(t *testing.T) {
-	whole := newWorld(t, 4, 3)
-	whole.grant()
-	demote := modify(3, `"master_candidate":false,"auto_promote":true`)
-	whole.finish(whole.submit(demote))
-	whole.finishAll()
-	for i := range 2 * len(whole.calls) {
-		w := newWorld(t, 4, 3)
-		w.grant()
-		before := rootsOf(w.State())
-		w.dieAt, w.after = i/2, i%2 == 1
-		id := w.submit(demote)
-		for w.dieAt >= 0 {
+	for op, roots := range map[string]int{newAuthorities: 1, replaceAuthorities: 1, stepAuthorities: 2} {
+		prepare := func() *world {
+			w := newWorld(t, 3, 3)
+			w.grant()
+			w.serving = op != replaceAuthorities
+			w.do(state.KindAuthorities, state.AuthoritiesChange{Step: state.AuthoritiesPrepare, New: []state.NewRoot{newRootFor(t, "other", w.Now())}})
+			return w
+		}
+		whole := prepare()
+		whole.finish(whole.submit(op))
+		for i := range 2 * len(whole.calls) {
+			if !strings.HasPrefix(whole.calls[i/2], "change") {
+				continue
+			}
+			w := prepare()
+			w.dieAt, w.after = i/2, i%2 == 1
+			id := w.submit(op)
 			if err := w.reign(id); err != nil && !errors.Is(err, errDead) {
-				t.Fatalf("crash %d: the master stopped: %v", i, err)
-			} else if j := next(w.State()); err != nil || j == nil {
-				w.dieAt = -1
-			} else {
-				id = j.ID
+				t.Fatalf("%s, crash %d: the master stopped: %v", op, i, err)
 			}
-		}
-		w.finishAll()
-		if AuthoritiesDue(w.State(), w.Now()) { // the leader sees to it
-			op, err := RenewAuthorities()
-			if err != nil {
-				t.Fatal(err)
+			w.dieAt = -1
+			w.finishAll()
+			a, want := w.State().Grants.Authority("other"), whole.State().Grants.Authority("other")
+			if j := w.job(id); j.Status != state.JobSuccess || len(a.Roots) != roots || a.Number != want.Number {
+				t.Errorf("%s, crash %d: job is %s, %d roots, list %d, want %d", op, i, j.Status, len(a.Roots), a.Number, want.Number)
 			}
-			w.finish(w.submit(string(op.Body)))
-		}
-		if err := w.newRoots(before); err != nil {
-			t.Errorf("crash %d: %v (%s)", i, err, strings.Join(w.calls, ", "))
 		}
 	}
-}
-
-// TestSeveralLossesInARow never leave more certificates of an authority than the limit, and
-// never a renewal that cannot go on, even if a node keeps its old certificates.
-func TestSeveralLossesInARow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, 9, 7)
-		w.do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{CandidatePoolSize: new(1)}})
-		w.grant()
-		w.serving = false // a node that never follows cannot be served for ever
-		w.at(9).services.older = true
-		for i := range 6 {
-			id := w.submit(modify(i+2, `"master_candidate":false`))
-			w.finishAll()
-			if j := w.job(id); j.Status != state.JobSuccess {
-				t.Fatal(j.Error)
-			}
-			for _, a := range w.State().Grants.Authorities {
-				if len(a.Roots) > 4 || len(a.Roots) < 2 || a.Next || a.Known {
-					t.Fatalf("after loss %d, authority %s has %d roots, next %t, known %t", i+1, a.Name, len(a.Roots), a.Next, a.Known)
-				}
-			}
-		}
-		w.at(9).services.older = false
-		w.finish(w.submit(newAuthorities))
-		if roots := rootsOf(w.State()); len(roots) != 2 {
-			t.Errorf("%d roots", len(roots))
-		}
-	})
 }
 
 // TestSlowNodeDelaysNoOtherJob: a node that never gets new certificates may be one whose role the
@@ -188,41 +181,38 @@ func TestSlowNodeDelaysNoOtherJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4, 3)
 		w.grant()
-		w.at(2).services.spoil = func(r *rpc.GrantsReport) { // it also wants to hide what others lack
-			r.Grants = []rpc.GrantReport{{Name: "all", Outdated: true, Problem: strings.Repeat("x", state.MaxLogText)}}
-		}
 		w.at(4).services.spoil = func(r *rpc.GrantsReport) { r.Grants = []rpc.GrantReport{{Name: "all", Outdated: true}} }
 		id := w.submit(newAuthorities)
 		w.submit(modify(4, `"offline":true`))
 		began := time.Now()
 		j := w.finish(id)
-		if took := time.Since(began); j.Status != state.JobSuccess || !HasFormerRoots(w.State()) || took > 5*time.Second {
+		if took := time.Since(began); j.Status != state.JobSuccess || !HasFormerRoots(w.State()) || took > 3*time.Second {
 			t.Errorf("job is %s after %s, with former authorities %t", j.Status, took, HasFormerRoots(w.State()))
 		}
-		if !slices.ContainsFunc(j.Progress, func(p state.Progress) bool {
-			return strings.Contains(p.Text, "node4.lab.test its files of grant all are outdated")
-		}) {
-			t.Errorf("progress %v", j.Progress)
+		if waiting := listWaiting(j); !strings.Contains(waiting, "grant all on node4.lab.test") {
+			t.Errorf("waiting: %s", waiting)
+		}
+		if s := w.State(); !FormerRootsEnd(s).After(w.Now()) || !NeedsFormerRoots(s, statetest.ID(1), nil) {
+			t.Error("the released functions do not see the former root")
 		}
 	})
 }
 
-// TestFormerAuthorityWaitsForNodes: the job says until when, and for whom.
-func TestFormerAuthorityWaitsForNodes(t *testing.T) {
-	w := newWorld(t, 4, 3)
+// TestOneAuthority leaves the others alone, and is checked before anything changes.
+func TestOneAuthority(t *testing.T) {
+	w := newWorld(t, 3, 3)
 	w.grant()
-	w.at(4).up = false
-	j := w.finish(w.submit(newAuthorities))
-	ends := FormerRootsEnd(w.State())
-	if want := "but not after " + bound(&ends) + ": node4.lab.test"; !strings.Contains(logOf(j), want) || !HasFormerRoots(w.State()) {
-		t.Errorf("log %q, want %q", logOf(j), want)
+	before := rootsOf(w.State())
+	for members, want := range map[string]string{
+		`"new_service_authorities":true,"authority":"none"`: `no authority "none"`, `"new_gossip_key":true,"now":true`: "go with --new-service-authorities",
+	} {
+		if j := w.finish(w.submit(`{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO",` + members + `}`)); !strings.Contains(j.Error, want) {
+			t.Errorf("%s: %q", members, j.Error)
+		}
 	}
-	w.mu.Lock()
-	w.lab.Now = ends
-	w.mu.Unlock()
-	w.finish(w.submit(`{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","due_service_authorities":true,"after_removal":true}`))
-	if HasFormerRoots(w.State()) {
-		t.Error("the former authorities are trusted after the end of their last certificate")
+	wantSuccess(t, w.finish(w.submit(`{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_service_authorities":true,"authority":"other"}`)), `[]`)
+	if now := rootsOf(w.State()); len(now) != 2 || now[0] == before[0] || now[1] != before[1] {
+		t.Errorf("roots %v, before %v", now, before)
 	}
 }
 
@@ -237,42 +227,34 @@ func TestAuthoritiesDue(t *testing.T) {
 	}
 }
 
-// TestG5OlderStateReplacesAuthorities: a master that may not know the newest revocations trusts
-// none of the certificates that were issued before.
-func TestG5OlderStateReplacesAuthorities(t *testing.T) {
-	w := newWorld(t, 4, 3)
-	w.grant()
-	w.serving = false // services refuse each other until all have new certificates
-	before := rootsOf(w.State())
-	held := *w.lab.S
-	g := *held.Grants
-	g.Held = cluster.DigestOf([]byte("newer revocations"))
-	kept := *held.Node(statetest.ID(4))
-	kept.HeldGrants = cluster.DigestOf([]byte("what it had"))
-	held.Nodes = maps.Clone(held.Nodes)
-	held.Nodes[kept.UUID] = &kept
-	held.Grants, w.lab.S = &g, &held
-	if !AuthoritiesDue(w.State(), w.Now()) {
-		t.Fatal("the authorities are not due")
-	}
-	op, err := RenewAuthorities()
-	if err != nil {
-		t.Fatal(err)
-	}
-	j := w.finish(w.submit(string(op.Body)))
-	if err := w.newRoots(before); err != nil || !w.State().Grants.Held.IsZero() {
-		t.Errorf("%v, held %s", err, w.State().Grants.Held)
-	}
-	for _, text := range []string{"continues from an older state", "gnt-cluster grants confirm node4.lab.test"} {
-		if !strings.Contains(logOf(j), text) {
-			t.Errorf("%q is not in the log %q", text, logOf(j))
+// TestG5OlderStateWaitsForRoot: a master that cannot learn the newest revocations publishes no list.
+// A revocation says so, and only --now replaces the authorities.
+func TestG5OlderStateWaitsForRoot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 4, 3)
+		w.grant()
+		w.serving = false // services refuse each other until all have new certificates
+		before := rootsOf(w.State())
+		held := *w.lab.S
+		g := *held.Grants
+		g.Held = cluster.DigestOf([]byte("newer revocations"))
+		held.Grants, w.lab.S = &g, &held
+		if waiting := listWaiting(w.finish(w.submit(newAuthorities))); !strings.Contains(waiting, "--now") || !slices.Equal(before, rootsOf(w.State())) {
+			t.Errorf("waiting: %s", waiting)
 		}
-	}
+		if j := w.finish(w.submit(modify(4, `"offline":true`))); len(j.Unreachable) != 3 || !strings.Contains(logOf(j), "no revocation reaches") {
+			t.Errorf("a revocation: unreachable %v, log %q", j.Unreachable, logOf(j))
+		}
+		j := w.finish(w.submit(replaceAuthorities))
+		if err := w.newRoots(before); err != nil || !w.State().Grants.Held.IsZero() || !strings.Contains(logOf(j), "grant all on node1.lab.test") {
+			t.Errorf("%v, held %s, log %q", err, w.State().Grants.Held, logOf(j))
+		}
+	})
 }
 
 // TestLockedClusterRenewsAuthorities: their keys were readable on the disks.
 func TestLockedClusterRenewsAuthorities(t *testing.T) {
-	if !slices.Contains(lockRenews, stepRenewAuthorities) {
+	if !slices.Contains(rotateops.LockRenews, rotateops.StepRenewAuthorities) {
 		t.Error("the keys of authorities stay")
 	}
 }

@@ -1,12 +1,15 @@
 package jobs
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
+	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -14,18 +17,9 @@ import (
 // until waits for something about the state.
 func (w *world) until(what string, ok func(*state.State) bool) {
 	w.t.Helper()
-	limit := time.After(time.Minute)
-	for {
-		changed := w.Watch()
-		if ok(w.State()) {
-			return
-		}
-		select {
-		case <-changed:
-		case <-limit:
-			w.t.Error("waited in vain until " + what)
-			return
-		}
+	wait := waittest.Wait{Limit: time.Minute, Changed: w.Watch}
+	if _, err := wait.Poll(context.Background(), waittest.Check(func() bool { return ok(w.State()) })); err != nil {
+		w.t.Error("waited in vain until " + what) // not Fatal: other goroutines call it
 	}
 }
 
@@ -80,7 +74,7 @@ func TestCancelAtAnyMoment(t *testing.T) {
 func TestCancelBehindALongJob(t *testing.T) {
 	w := newWorld(t, 3, 1)
 	long := w.submit(verifyOp)
-	queued := w.submit(modify(3, `"offline":true`))
+	queued := w.submit(modify(3, `"offline":true,"rapi":true`))
 	w.waits = true
 	w.onCall = func(what string) {
 		if what == "verify" {
@@ -168,7 +162,7 @@ func TestCancelable(t *testing.T) {
 	if err := Cancelable(w.State(), id); err != nil {
 		t.Error(err)
 	}
-	w.do(state.KindJobUpdate, state.JobUpdate{ID: id, Step: new(stepCommitted)})
+	w.do(state.KindJobUpdate, state.JobUpdate{ID: id, Step: new(engine.StepCommitted)})
 	if err := Cancelable(w.State(), id); cluster.CodeOf(err) != cluster.CodeConflict || !strings.Contains(err.Error(), "Job 1 is no longer waiting in the queue") {
 		t.Error(err)
 	}
@@ -195,7 +189,7 @@ func TestCancelOfOneCommit(t *testing.T) {
 				t.Errorf("at call %d: %v", at, err)
 			}
 			w.do(state.KindJobUpdate, CancelingUpdate(id))
-			if at == 1 && doomed(w.job(id)) {
+			if at == 1 && engine.IsCancelPending(w.job(id)) {
 				t.Error("a job that has changed something is doomed")
 			}
 		}

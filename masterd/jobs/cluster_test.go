@@ -57,20 +57,20 @@ func TestClusterDryRun(t *testing.T) {
 func TestClusterErrors(t *testing.T) {
 	for _, c := range []struct{ name, op, result string }{
 		{"nothing", setCluster(`"rapi":false`), `["OpPrereqError",["Please pass at least one modification","wrong_input"]]`},
-		{"pool of none", setCluster(`"candidate_pool_size":0`), `["OpPrereqError",["Candidate pool size 0 is not valid: want 1 to 64","wrong_input"]]`},
+		{"pool of none", setCluster(`"candidate_pool_size":0`), `["OpPrereqError",["candidate pool size 0: want 1 to 64","wrong_input"]]`},
 		{"lease", setCluster(`"lease_seconds":1`), `["OpPrereqError",["map lease 1s: want 2s to 24h0m0s","wrong_input"]]`},
 		{"policy", setCluster(`"policy":"lax"`), `["OpPrereqError",["The opcode is not readable","wrong_input"]]`},
 		{
 			"over RAPI", setCluster(`"rapi_may_promote":true,"rapi":true`),
-			`["OpPrereqError",["rapi_may_promote, master_capability_rapi_modifiable, failover_by, ssh_reach and the other settings of SSH, policy and the cluster address cannot be changed over RAPI","wrong_state"]]`,
+			`["OpPrereqError",["rapi_may_promote cannot be changed over RAPI","wrong_state"]]`,
 		},
 		{
 			"address over RAPI", setCluster(`"no_master_address":true,"rapi":true`),
-			`["OpPrereqError",["rapi_may_promote, master_capability_rapi_modifiable, failover_by, ssh_reach and the other settings of SSH, policy and the cluster address cannot be changed over RAPI","wrong_state"]]`,
+			`["OpPrereqError",["master_netdev, master_ip cannot be changed over RAPI","wrong_state"]]`,
 		},
 		{
 			"way of authorizing over RAPI", setCluster(`"ssh_authorize":"command","rapi":true`),
-			`["OpPrereqError",["rapi_may_promote, master_capability_rapi_modifiable, failover_by, ssh_reach and the other settings of SSH, policy and the cluster address cannot be changed over RAPI","wrong_state"]]`,
+			`["OpPrereqError",["ssh_authorize cannot be changed over RAPI","wrong_state"]]`,
 		},
 		{"way of authorizing", setCluster(`"ssh_authorize":"both"`), `["OpPrereqError",["The opcode is not readable","wrong_input"]]`},
 		{"same name", `{"OP_ID":"OP_CLUSTER_RENAME","name":"lab.test"}`, `["OpPrereqError",["Neither the name nor the IP address of the cluster has changed","wrong_input"]]`},

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
 )
@@ -23,10 +24,10 @@ func (buggy) Verify(context.Context, json.RawMessage, func(string)) (verify.Repo
 func TestPanicEndsOnlyItsJob(t *testing.T) {
 	w := newWorld(t, 3, 3)
 	id := w.submit(`{"OP_ID":"OP_CLUSTER_VERIFY"}`)
-	if err := New(buggy{w}, zap.NewNop()).one(t.Context(), w.job(id)); err != nil {
+	if err := New(buggy{w}, zap.NewNop()).engine.RunJob(t.Context(), w.job(id)); err != nil {
 		t.Fatal(err)
 	}
-	if j := w.job(id); j.Status != state.JobError || !strings.Contains(j.Error, "internal error in jobs/contain_test.go") || next(w.State()) != nil {
+	if j := w.job(id); j.Status != state.JobError || !strings.Contains(j.Error, "internal error in jobs/contain_test.go") || engine.NextJob(w.State()) != nil {
 		t.Errorf("the job is %s: %s", j.Status, j.Error)
 	}
 }

@@ -78,21 +78,3 @@ func (w *world) burden(r *rapid.T, i int) cluster.Name {
 	}
 	return name
 }
-
-// TestUnreachableNodesFitOneEntry: those that are not named are counted, with the
-// latest of their times.
-func TestUnreachableNodesFitOneEntry(t *testing.T) {
-	var list []state.Unreachable
-	for i := range state.MaxNodes {
-		until := statetest.Epoch.AddDate(0, 0, i)
-		list = append(list, state.Unreachable{Node: fmt.Sprintf("%0253d", i), RPCUntil: &until})
-	}
-	short := shortened(list)
-	last := short[len(short)-1]
-	if size := encodedSize(short); size > maxUnreachable+2000 || !strings.HasSuffix(last.Node, " more nodes") || last.RPCUntil != list[len(list)-1].RPCUntil || last.SSHUntil != nil {
-		t.Errorf("%d bytes, the last one: %+v", size, last)
-	}
-	if got := shortened(list[:3]); len(got) != 3 || got[2].Node != list[2].Node {
-		t.Errorf("a short list is changed: %v", got)
-	}
-}

@@ -2,13 +2,17 @@ package jobs
 
 import (
 	"encoding/binary"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"rolekey/internal/grants"
+	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -141,7 +145,7 @@ func TestServicesThatDoNotFollow(t *testing.T) {
 				if last := j.Progress[len(j.Progress)-1].Text; last != "services: 3 of 4 nodes; node2.lab.test" {
 					t.Errorf("progress %q", last)
 				}
-				if !strings.Contains(logOf(j), "services on these nodes accept the revoked certificates, which end at 20") {
+				if !strings.Contains(logOf(j), "services on these nodes accept the revoked certificates, which expire at 20") {
 					t.Errorf("log %q", logOf(j))
 				}
 			})
@@ -167,7 +171,7 @@ func TestServicesWithoutSystemd(t *testing.T) {
 		} {
 			began := time.Now()
 			j := w.finish(w.submit(op))
-			if j.Status != state.JobSuccess || len(j.Unreachable) > 0 || time.Since(began) >= servicesFailed || !strings.Contains(logOf(j), told) || told == "" && strings.Contains(logOf(j), why) {
+			if j.Status != state.JobSuccess || len(j.Unreachable) > 0 || time.Since(began) >= grantops.ServicesFailed || !strings.Contains(logOf(j), told) || told == "" && strings.Contains(logOf(j), why) {
 				t.Errorf("%s: job is %s after %s, unreachable %v, log %q", op, j.Status, time.Since(began), j.Unreachable, logOf(j))
 			}
 		}
@@ -190,18 +194,30 @@ func TestLongListsDelayNoJob(t *testing.T) {
 		ends := statetest.Epoch.Add(time.Hour)
 		before, after := list(n, ends), list(n+1, ends)
 		after.Grants.Authorities[0].Revoked[n].Until = statetest.Epoch
-		began := time.Now()
-		if got := revokedUntil(before, after); !got.Equal(statetest.Epoch) {
+		began := readThreadTime(t)
+		if got := grantops.FindRevokedExpiry(before, after); !got.Equal(statetest.Epoch) {
 			t.Errorf("until %s, want %s", got, statetest.Epoch)
 		}
-		return time.Since(began)
+		return readThreadTime(t) - began
 	}
-	for range 20 { // a busy machine may disturb one attempt
-		if few, many := takes(state.MaxRevoked/16), takes(state.MaxRevoked); many < 64*few {
-			return
-		}
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var parts time.Duration
+	for range 16 {
+		parts += takes(state.MaxRevoked / 16)
 	}
-	t.Error("the time grows with the square of the number")
+	if whole := takes(state.MaxRevoked); whole >= 4*parts {
+		t.Errorf("the time grows with the square of the number: %v for one list, %v for its 16 parts", whole, parts)
+	}
+}
+
+// readThreadTime returns the processor time of the calling thread, to which other programs add nothing.
+func readThreadTime(t *testing.T) time.Duration {
+	var now unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &now); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(now.Nano())
 }
 
 // TestG10RAPIGivesNoGrant: the job says what root must confirm.

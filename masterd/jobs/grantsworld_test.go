@@ -9,6 +9,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/masterd/internal/ops/grantops"
+	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki/services"
@@ -35,9 +38,9 @@ func (w *world) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.Gra
 		}
 		m.services.asked++
 		if !m.services.older {
-			m.services.follow(w.lab.S, node, r.Full)
+			m.services.follow(w.lab.S, node, r.Full || r.WaitMS == 0) // who does not wait asks again
 		}
-		report = rpc.GrantsReport{Trust: m.services.trust, List: m.services.list}
+		report = rpc.GrantsReport{Trust: m.services.trust, List: m.services.list, Grants: m.services.report(w.lab.S, node)}
 		if m.services.spoil != nil {
 			m.services.spoil(&report)
 		}
@@ -47,7 +50,7 @@ func (w *world) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.Gra
 }
 
 func (s *serviceSide) follow(now *state.State, node cluster.NodeID, full bool) {
-	want := servicesWanted(now, node)
+	want := grantops.MakeSettleRequest(now, node)
 	s.trust, s.list, s.roots = want.Trust, want.List, nil
 	for _, a := range now.Grants.Trust().Authorities {
 		for _, der := range a.Roots {
@@ -57,6 +60,14 @@ func (s *serviceSide) follow(now *state.State, node cluster.NodeID, full bool) {
 	if full {
 		s.issuers = issuersOf(now, node)
 	}
+}
+
+// report says how the grants of a node are.
+func (s *serviceSide) report(now *state.State, node cluster.NodeID) (out []rpc.GrantReport) {
+	for _, i := range now.GrantsOf(node).Items {
+		out = append(out, rpc.GrantReport{Name: i.Name, Outdated: i.Certificate != nil && !slices.Contains(s.issuers, i.Issuer)})
+	}
+	return out
 }
 
 // issuersOf returns the roots that issue the certificates of a node.
@@ -105,12 +116,25 @@ func (w *world) handshakes() {
 			}
 			now.follow(w.lab.S, to, false)
 			for _, issuer := range slices.Concat(a.services.issuers, issuersOf(w.lab.S, from)) {
+				if !needsRoot(w.lab.S, to, issuer) {
+					continue
+				}
 				if !slices.Contains(b.services.roots, issuer) || !slices.Contains(now.roots, issuer) {
 					w.t.Errorf("%s refuses %s after %s", w.lab.S.NameOf(to), w.lab.S.NameOf(from), w.calls[len(w.calls)-1])
 				}
 			}
 		}
 	}
+}
+
+// needsRoot is false for the roots of an authority that no grant of the node names.
+func needsRoot(s *state.State, node cluster.NodeID, root cluster.Digest) bool {
+	for _, a := range s.Grants.Authorities {
+		if slices.ContainsFunc(a.Roots, func(r state.GrantRoot) bool { return cluster.DigestOf(r.Cert) == root }) {
+			return slices.ContainsFunc(s.GrantsOf(node).Items, func(i *grants.Item) bool { return i.Authority() == a.Name })
+		}
+	}
+	return true
 }
 
 func (m *machine) serves(s *state.State, id cluster.NodeID) bool {
@@ -157,4 +181,13 @@ func (w *world) asked() (times []int) {
 		w.at(i).services.asked = 0
 	}
 	return times
+}
+
+// The lists of rotations ask no node, so that the tests count only the calls that wait for services.
+func (w *world) Rotations() []grants.Rotation { return rotator.New(w).Rotations() }
+
+func (w *world) RefreshRotations(context.Context) []grants.Rotation { return w.Rotations() }
+
+func (w *world) PreviewRotations(_ context.Context, next *state.State) []grants.Rotation {
+	return rotation.MakePlan(rotation.Input{State: next, Now: w.Now()}).Rotations
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -226,7 +227,7 @@ func TestDeadNodeIsNoObstacle(t *testing.T) {
 		if len(j.Unreachable) != 1 || j.Unreachable[0].Node != "node3.lab.test" || j.Unreachable[0].RPCUntil == nil {
 			t.Errorf("%s: unreachable %v", name, j.Unreachable)
 		}
-		want := "effective on 3 of 4 nodes; node3.lab.test unreachable, RPC lease ends 2026-11-22T13:00:00Z, sshd expiry no bound"
+		want := "effective on 3 of 4 nodes; node3.lab.test unreachable, RPC lease expires 2026-11-22T13:00:00Z, sshd expiry no bound"
 		if j.Progress[0].Text != want {
 			t.Errorf("%s: progress %q, want %q", name, j.Progress[0].Text, want)
 		}
@@ -360,7 +361,7 @@ func TestPromotionWaitsForRaft(t *testing.T) {
 			w.raft = []cluster.NodeID{statetest.ID(4)}
 			start := time.Now()
 			w.finish(w.submit(op))
-			if took := time.Since(start); took < outLimit || took > outLimit+time.Second {
+			if took := time.Since(start); took < engine.RaftLimit || took > engine.RaftLimit+time.Second {
 				t.Errorf("%s: it waited %s", name, took)
 			}
 			if w.node(4).Flags.MasterCandidate {

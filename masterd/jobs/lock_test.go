@@ -26,7 +26,7 @@ type lockSide struct {
 	avoided string // the signing key that it replaced last
 }
 
-// nextSigning makes the machine's next signing key, once for each that it must avoid.
+// askSigningKey makes the machine's next signing key, once for each that it must avoid.
 func (m *machine) nextSigning(t *testing.T, o *rpc.SigningOrder) {
 	t.Helper()
 	if o == nil || len(o.Avoid) == 0 || m.lock.avoided == string(o.Avoid[0]) {
@@ -225,7 +225,7 @@ func TestRelockNamesWhoCanStillBeRead(t *testing.T) {
 		j := w.finish(w.submit(`{"OP_ID":"OP_CLUSTER_LOCK","shared":"age1other"}`))
 		wantSuccess(t, j, `[["not_locked","node2.lab.test"]]`)
 		log := logOf(j)
-		for _, says := range []string{"the disk of node node2.lab.test can still be decrypted: it waits for somebody to unlock it", "gnt-cluster renew-crypto", "Repeat that when the nodes above are back"} {
+		for _, says := range []string{"node2.lab.test has not encrypted its data with new keys yet: it waits for somebody to unlock it", "gnt-cluster renew-crypto", "Repeat that when all candidates have new data keys"} {
 			if !strings.Contains(log, says) {
 				t.Errorf("%q is not in %s", says, log)
 			}

@@ -1,6 +1,9 @@
 package jobs
 
-import "rolekey/masterd/opcode"
+import (
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/opcode"
+)
 
 // The names that this package gave the operations before package opcode.
 const (
@@ -20,4 +23,10 @@ const (
 	OpClusterRedist      = opcode.ClusterRedistConf
 	OpClusterRenewDue    = opcode.ClusterRenewDue
 	OpClusterRenew       = opcode.ClusterRenewCrypto
+)
+
+// Kinds of objects that have tags.
+const (
+	TagsOfCluster = ops.TagsOfCluster
+	TagsOfNode    = ops.TagsOfNode
 )

@@ -101,18 +101,6 @@ func TestRenewedTwice(t *testing.T) {
 	}
 }
 
-// TestReplaced: what was issued by a clock that was far ahead is replaced as well.
-func TestReplaced(t *testing.T) {
-	now := time.Date(2026, 11, 26, 12, 0, 0, 500e6, time.UTC)
-	for issued, want := range map[time.Duration]bool{
-		-time.Second: true, 0: true, time.Second: false, 3 * time.Second: false, time.Minute: true, 9000 * time.Hour: true,
-	} {
-		if got := replaced(now.Truncate(time.Second).Add(issued), now, now); got != want {
-			t.Errorf("issued %s from now: %v", issued, got)
-		}
-	}
-}
-
 // TestNodeAwayDuringRenewal: whoever does not answer in any phase is marked, its
 // pins stay, and it is finished when it is back; the former authority is trusted
 // until then, or until the limit has passed.
@@ -261,9 +249,9 @@ func TestRenewalWithLiars(t *testing.T) {
 				r.Requests[0].Used[0] ^= 1
 			}
 		}
-		wantSuccess(t, w.finish(w.submit(renewCerts)), `[]`)
-		if marked := !w.node(4).RenewBefore.IsZero(); marked != (spoil != nil) {
-			t.Errorf("%s: marked: %v", what, marked)
+		incomplete := selectResults(t, w.finish(w.submit(renewCerts)), "incomplete")
+		if marked := !w.node(4).RenewBefore.IsZero(); marked != (spoil != nil) || marked != (len(incomplete) == 1) {
+			t.Errorf("%s: marked: %v, incomplete: %v", what, marked, incomplete)
 		}
 		w.at(4).up = false
 		if err := w.renewed(); err != nil {
@@ -285,7 +273,10 @@ func TestNodeJoinsDuringRenewal(t *testing.T) {
 				w.mu.Unlock()
 			}
 		}
-		wantSuccess(t, w.finish(w.submit(renewCA)), `[]`)
+		incomplete := selectResults(t, w.finish(w.submit(renewCA)), "incomplete")
+		if marked := !w.node(1).RenewBefore.IsZero(); marked != slices.Contains(incomplete, "node1.lab.test") {
+			t.Errorf("joined at call %d: node1 marked: %t, incomplete: %v", at, marked, incomplete)
+		}
 		w.onCall = nil
 		wantSuccess(t, w.finish(w.submit(renewDue)), `[]`)
 		if err := w.renewed(); err != nil || len(w.State().CA.Old) > 0 {

@@ -108,8 +108,8 @@ func TestRepairSaysWhatItComesTo(t *testing.T) {
 	rest := fault(2, "ERROR", verify.RepairNode)
 	rest.Rest = "replace the key"
 	for want, findings := range map[string][]*verify.Finding{
-		"Put right: all of 1.":        {fault(2, "ERROR", verify.RepairNode)},
-		"Put right: 1 of 2.":          {fault(2, "ERROR", verify.RepairNode), fault(3, "ERROR", verify.RepairNone)},
+		"Repaired: all of 1.":         {fault(2, "ERROR", verify.RepairNode)},
+		"Repaired: 1 of 2.":           {fault(2, "ERROR", verify.RepairNode), fault(3, "ERROR", verify.RepairNone)},
 		"left to do by hand: replace": {rest},
 	} {
 		w := newWorld(t, 4, 3)

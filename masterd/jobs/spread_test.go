@@ -6,13 +6,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/masterd/internal/ops/nodeops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
 )
 
 func (w *world) Confirm(ctx context.Context) (Spread, error) {
@@ -24,6 +27,10 @@ func (w *world) spread() Spread {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s := Spread{PeopleUntil: w.people}
+	if w.trialAnswers > 0 {
+		w.trialAnswers--
+		s.NotAsking, s.NotAskingNodes = []string{rpc.SSHTrialProblem}, []cluster.Name{"slow.test"}
+	}
 	for _, n := range w.lab.S.SortedNodes() {
 		if n.Flags.Offline {
 			continue
@@ -135,7 +142,7 @@ func TestRemovedNodeIsFoundByAnyName(t *testing.T) {
 	w := newWorld(t, 3, 1)
 	w.finish(w.submit(remove(3)))
 	for ref, want := range map[string]bool{"node3.lab.test": true, "node3": true, "node2": false, "node": false, "node9": false, "": false} {
-		if got, ok := removedBefore(w.State(), ref); ok != want || ok && got.Name != cluster.Name("node3.lab.test") {
+		if got, ok := nodeops.FindRemoved(w.State(), ref); ok != want || ok && got.Name != cluster.Name("node3.lab.test") {
 			t.Errorf("%q: %v, %t", ref, got.Name, ok)
 		}
 	}
@@ -148,7 +155,7 @@ func TestAnswersAreInTheJob(t *testing.T) {
 	w.at(4).up, w.at(4).says = false, "apply: no space left on device"
 	w.at(2).unsaved = "Node node2.lab.test follows the change, and cannot store it: no space left on device"
 	j := w.finish(w.submit(remove(3), setCluster(`"lease_seconds":77`)))
-	want := "effective on 2 of 3 nodes; node4.lab.test answers: apply: no space left on device, RPC lease ends"
+	want := "effective on 2 of 3 nodes; node4.lab.test answers: apply: no space left on device, RPC lease expires"
 	if len(j.Unreachable) != 1 || j.Unreachable[0].Answer != w.at(4).says || !strings.HasPrefix(j.Progress[0].Text, want) {
 		t.Errorf("%+v, %+v", j.Unreachable, j.Progress)
 	}
@@ -166,5 +173,29 @@ func TestLongAnswerOfANode(t *testing.T) {
 	j := w.finish(w.submit(remove(3)))
 	if len(j.Unreachable) != 1 || j.Unreachable[0].Answer != problem+" …" || !strings.Contains(j.Progress[0].Text, w.at(4).says) {
 		t.Errorf("%+v, %+v", j.Unreachable, j.Progress)
+	}
+}
+
+// TestSwitchWaitsForTrials: a slow trial is no failure, and delays no other job.
+func TestSwitchWaitsForTrials(t *testing.T) {
+	for name, c := range map[string]struct {
+		answers    int
+		anotherJob bool
+		incomplete bool
+	}{"slow": {3, false, false}, "endless": {1000, false, true}, "another job waits": {3, true, true}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 3, 3)
+				w.trialAnswers = c.answers
+				id := w.submit(setCluster(`"ssh_authorize":"command"`))
+				if c.anotherJob {
+					w.submit(setCluster(`"lease_seconds":77`))
+				}
+				j := w.finish(id)
+				if strings.Contains(string(j.OpResult[0]), "slow.test") != c.incomplete || strings.Contains(logOf(j), rpc.SSHTrialProblem) != c.incomplete {
+					t.Errorf("result %s, log %q", j.OpResult[0], logOf(j))
+				}
+			})
+		})
 	}
 }

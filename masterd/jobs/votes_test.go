@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -28,7 +29,7 @@ func TestG7LossOfRoleWaitsForRaft(t *testing.T) {
 				w.votes = []cluster.NodeID{statetest.ID(3)}
 				start := time.Now()
 				j := w.finish(w.submit(c.op))
-				if took := time.Since(start); took < votesLimit || took > 2*votesLimit {
+				if took := time.Since(start); took < engine.VotesLimit || took > 2*engine.VotesLimit {
 					t.Errorf("it waited %s", took)
 				}
 				if failed := j.Status == state.JobError; failed != (c.err != "") || !strings.Contains(j.Error, c.err) || !strings.Contains(logOf(j), c.log) {

@@ -16,6 +16,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
@@ -54,7 +56,8 @@ type machine struct {
 	services   serviceSide
 	seals      *sshkeys.Recipient
 	foreign    []rpc.RootKey // that open root's account without the map
-	hides      string        // why its sshd does not tell whose sessions are
+	leftovers  []rpc.Leftover
+	unproven   bool // it never held a map with the keys of its foreign lines
 }
 
 // world is a Cluster over a replicated state that needs no raft, with one
@@ -66,18 +69,22 @@ type world struct {
 	serving bool // services of the machines connect to each other
 	waits   bool // the hook does, for another call
 
-	lab      *statetest.Lab
-	changed  chan struct{}
-	machines map[cluster.NodeID]*machine
-	raft     []cluster.NodeID // servers that raft has and the map has no more
-	votes    []cluster.NodeID // former voters that raft still counts
-	calls    []string
-	report   []string                        // of verify
-	findings []*verify.Finding               // of verify
-	people   map[string]time.Time            // when their keys expire on unreachable nodes
-	verdict  error                           // of verify
-	untilEnd bool                            // a verification takes until it is ended
-	scripts  func(c hooks.Call) hooks.Report // nil: no node has hooks
+	lab          *statetest.Lab
+	changed      chan struct{}
+	machines     map[cluster.NodeID]*machine
+	raft         []cluster.NodeID // servers that raft has and the map has no more
+	votes        []cluster.NodeID // former voters that raft still counts
+	calls        []string
+	report       []string                        // of verify
+	findings     []*verify.Finding               // of verify
+	people       map[string]time.Time            // when their keys expire on unreachable nodes
+	verdict      error                           // of verify
+	untilEnd     bool                            // a verification takes until it is ended
+	scripts      func(c hooks.Call) hooks.Report // nil: no node has hooks
+	remaining    remaining.List
+	keySources   []cluster.Name
+	trialAnswers int // how often a node still reports a trial
+	audited      []audit.Event
 
 	// The master dies at the call with this number, before its effect or after.
 	dieAt  int

@@ -39,6 +39,9 @@ func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 	case n.Flags.Offline:
 		return nil, nil, cluster.Errorf(cluster.CodeConflict, "node %s is offline, and gets nothing for its services", n.Name).
 			WithHint("set it online: gnt-node modify --offline=no %s", n.Name)
+	case st.IsUnheard(n.UUID):
+		return nil, nil, cluster.Errorf(cluster.CodeUnavailable, "node %s has not told the master yet which map it held before the recovery", n.Name).
+			WithHint("the master asks it by itself; the node asks again")
 	case !n.HeldGrants.IsZero():
 		return nil, nil, cluster.Errorf(cluster.CodeConflict, "since a recovery it is not sure what node %s gets for its services", n.Name).
 			WithHint("check it with gnt-cluster grants status, then run gnt-cluster grants confirm %s", n.Name)
@@ -49,7 +52,7 @@ func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 	return st, n, nil
 }
 
-func certified(i *grants.Item) bool { return i.Certificate != nil }
+func certified(i *grants.Item) bool { return i.Authority() != "" }
 
 // lacking returns the secrets and files of a list, but for those that the node has.
 func lacking(g *state.Grants, l *grants.List, have []cluster.Digest) []rpc.GrantValue {

@@ -34,8 +34,10 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 	}
 	var o *order
 	if err := s.busy(ctx, func() (err error) {
-		o, err = newOrder(n, st.GrantsOf(n.UUID), req)
-		return err
+		if o, err = newOrder(n, st.GrantsOf(n.UUID), req); err != nil {
+			return err
+		}
+		return o.checkAnyIssuable(st)
 	}); err != nil {
 		return rpc.GrantCertsReply{}, nil, err
 	}
@@ -125,6 +127,24 @@ func newOrder(n *state.Node, list *grants.List, req rpc.GrantCertsRequest) (*ord
 	return o, nil
 }
 
+// checkAnyIssuable refuses an order of which no certificate can be issued, so that nothing is
+// committed for it.
+func (o *order) checkAnyIssuable(st *state.State) (err error) {
+	for _, l := range o.lines {
+		if err = checkIssuable(st, o.list, l.item); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+func checkIssuable(st *state.State, list *grants.List, i *grants.Item) error {
+	if err := st.CheckIssuable(list, i); err != nil {
+		return cluster.Errorf(cluster.CodeConflict, "%v", err).WithHint("on the master: gnt-cluster grants edit")
+	}
+	return nil
+}
+
 func (o *order) add(l orderLine) {
 	life := l.item.Certificate.Lifetime()
 	if len(o.lines) == 0 || life < o.shortest {
@@ -179,6 +199,9 @@ func (o *order) signLines(st *state.State, n *state.Node) ([][]byte, Issued, err
 	var failed error
 	for at, l := range o.lines {
 		failed = cmp.Or(failed, task.Contain(func() (err error) {
+			if err := checkIssuable(st, o.list, l.item); err != nil {
+				return err
+			}
 			name := l.item.Certificate.Authority
 			if roots[name] == nil {
 				if roots[name], err = st.Grants.Authority(name).Issuer(); err != nil {

@@ -2,12 +2,15 @@ package leader
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/grants"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -20,6 +23,9 @@ func TestCommittedEvents(t *testing.T) {
 	before := &state.State{Nodes: map[cluster.NodeID]*state.Node{n.UUID: n}, Jobs: map[int64]*state.Job{7: {ID: 7, Summary: []string{"NODE_REMOVE(x)"}}}}
 	after := &state.State{Nodes: map[cluster.NodeID]*state.Node{n.UUID: &demoted}}
 	none := &state.State{}
+	scoped := func(tags ...string) *state.State {
+		return &state.State{Admins: []state.Admin{{Name: "dana", Scope: &state.Scope{Tags: tags}}}}
+	}
 	for name, c := range map[string]struct {
 		in      committed
 		want    audit.Event
@@ -36,6 +42,11 @@ func TestCommittedEvents(t *testing.T) {
 			in:   committed{before: before, after: none, kind: state.KindNodeRemove, body: state.NodeRemove{Node: n.UUID}},
 			want: audit.Event{Act: audit.ChangeCommitted, Op: "node-remove", Target: "node2.example.com"},
 			was:  audit.Values{"role": "master-candidate", "name": "node2.example.com"},
+		},
+		"scope": {
+			in:   committed{before: scoped("db"), after: scoped("db", "web"), kind: state.KindAdmin, body: state.AdminChange{Name: "dana"}},
+			want: audit.Event{Act: audit.ChangeCommitted, Op: "admin", Target: "dana"},
+			was:  audit.Values{"on": "tag:db"}, is: audit.Values{"on": "tag:db,tag:web"},
 		},
 		"voters": {
 			in:   committed{before: before, after: after, kind: state.KindSetVoters, body: state.SetVoters{}},
@@ -56,7 +67,7 @@ func TestCommittedEvents(t *testing.T) {
 		},
 		"progress": {in: committed{before: before, after: after, body: state.JobUpdate{ID: 7}}, silent: true},
 	} {
-		e, ok := c.in.event()
+		e, ok := c.in.buildEvent()
 		if ok == c.silent {
 			t.Errorf("%s: written %v", name, ok)
 		}
@@ -79,7 +90,7 @@ func TestCommittedEvents(t *testing.T) {
 // The commands that hold secrets show none of them.
 func TestCommittedEventsHoldNoSecrets(t *testing.T) {
 	l := statetest.New(t)
-	e, _ := committed{before: l.S, after: l.S, kind: state.KindGossipChange, body: state.GossipChange{Key: cluster.NewSecret([]byte("gossip secret"))}}.event()
+	e, _ := committed{before: l.S, after: l.S, kind: state.KindGossipChange, body: state.GossipChange{Key: cluster.NewSecret([]byte("gossip secret"))}}.buildEvent()
 	if len(e.Before)+len(e.After) != 0 || e.Target != "" {
 		t.Errorf("a change of the gossip key shows %+v", e)
 	}
@@ -93,7 +104,7 @@ func TestGrantsInAudit(t *testing.T) {
 		t.Helper()
 		before := l.S
 		l.Do(kind, body)
-		e, _ := committed{before: before, after: l.S, kind: kind, body: body}.event()
+		e, _ := committed{before: before, after: l.S, kind: kind, body: body}.buildEvent()
 		if text, err := json.Marshal(e); err != nil || strings.Contains(string(text), "hunter2") || strings.Contains(string(text), "aHVudGVyM") {
 			t.Errorf("%v: %s", err, text)
 		}
@@ -110,5 +121,32 @@ func TestGrantsInAudit(t *testing.T) {
 	}
 	if e = event(state.KindGrantsConfirm, state.GrantsConfirm{Nodes: []cluster.NodeID{statetest.ID(1)}}); e.Target != "node1.lab.test" {
 		t.Errorf("%+v", e)
+	}
+}
+
+// TestEveryOperationIsAudited walks the table: the command of each operation gets the line that
+// it declares.
+func TestEveryOperationIsAudited(t *testing.T) {
+	s := statetest.New(t).S
+	var withoutCommand []string
+	for _, op := range ops.ListAll() {
+		c, wantOp := committed{before: s, after: s, kind: op.Kind}, op.Kind
+		switch op.Kind {
+		case "":
+			withoutCommand = append(withoutCommand, op.ID+":"+string(op.Act))
+			continue
+		case state.KindJobSubmit:
+			wantOp = opcode.Summary(op.ID, "")
+			c.body = state.JobSubmit{Summary: []string{wantOp}}
+		case state.KindJobUpdate:
+			c.body, wantOp = state.JobUpdate{ID: 1, Status: state.JobCanceled}, ""
+		}
+		if e, ok := c.buildEvent(); !ok || e.Act == "" || e.Act != op.Act || e.Op != wantOp {
+			t.Errorf("%s declares %s, and its line is %+v, written: %v", op.ID, op.Act, e, ok)
+		}
+	}
+	// The daemon writes the line of a failover itself.
+	if want := []string{"LOCK_PROOF:", "MASTER_FAILOVER:failover"}; !slices.Equal(withoutCommand, want) {
+		t.Errorf("these operations commit no command, so the leader does not audit them: %v, want %v", withoutCommand, want)
 	}
 }

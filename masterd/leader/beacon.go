@@ -8,43 +8,36 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/internal/wake"
 	"rolekey/masterd/signer"
 	"rolekey/rpc"
 )
 
-// beacons delivers three beacons in each lease, which tell all nodes that the newest map is
-// still current, and another one when beaconSoon asks for it.
-func (l *Leader) beacons(ctx context.Context) error {
+// sendBeacons delivers three beacons in each lease, which tell all nodes that the newest map is
+// still current, and another one when requestBeacon asks for it.
+func (l *Leader) sendBeacons(ctx context.Context) error {
 	for {
 		began := time.Now()
-		every := l.held().Lease() / 3
-		if err := l.beacon(ctx, every); err != nil && ctx.Err() == nil {
+		every := l.getPublishedMap().Lease() / 3
+		if err := l.sendBeacon(ctx, every); err != nil && ctx.Err() == nil {
 			l.cfg.Log.Warn("beacon was not signed by a majority", zap.Error(err))
 			every = min(every, time.Second)
 		}
-		l.poke() // the answers say which nodes are behind
-		select {
-		case <-time.After(every - time.Since(began)):
-		case <-l.sooner:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		l.wakeReconciler() // the answers say which nodes are behind
+		if err := wake.Pause(ctx, every-time.Since(began), l.sooner); err != nil {
+			return err
 		}
 	}
 }
 
-// beaconSoon asks for a beacon at once: the lease became shorter, or nodes missed a map.
-func (l *Leader) beaconSoon() {
-	select {
-	case l.sooner <- struct{}{}:
-	default:
-	}
-}
+// requestBeacon asks for a beacon at once: the lease became shorter, or nodes missed a map.
+func (l *Leader) requestBeacon() { wake.Poke(l.sooner) }
 
 // Beacon delivers a beacon to all nodes now.
-func (l *Leader) Beacon(ctx context.Context) error { return l.beacon(ctx, beaconTimeout) }
+func (l *Leader) Beacon(ctx context.Context) error { return l.sendBeacon(ctx, beaconTimeout) }
 
-// beacon makes one beacon and delivers it. Each of the two takes at most limit.
-func (l *Leader) beacon(ctx context.Context, limit time.Duration) error {
+// sendBeacon makes one beacon and delivers it. Each of the two takes at most limit.
+func (l *Leader) sendBeacon(ctx context.Context, limit time.Duration) error {
 	env, err := l.makeBeacon(ctx, limit)
 	if err != nil {
 		return err
@@ -58,7 +51,7 @@ func (l *Leader) beacon(ctx context.Context, limit time.Duration) error {
 // voters have evicted the master, or signed a newer map that is not published yet. If
 // the wall clock has jumped, the voters decide which time is right.
 func (l *Leader) makeBeacon(ctx context.Context, limit time.Duration) (env candmap.Envelope, err error) {
-	for _, now := range l.clock.times() {
+	for _, now := range l.clock.listTimes() {
 		env, err = l.makeBeaconAt(ctx, limit, now)
 		if err == nil || errors.Is(err, signer.ErrClockOnly) {
 			break
@@ -68,19 +61,19 @@ func (l *Leader) makeBeacon(ctx context.Context, limit time.Duration) (env candm
 }
 
 func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time.Time) (candmap.Envelope, error) {
-	held := l.held()
+	held := l.getPublishedMap()
 	b := candmap.Beacon{Cluster: held.Cluster, Epoch: held.Epoch, Version: held.Version, Map: held.Hash, Time: candmap.Stamp(now)}
 	payload, err := b.Encode()
 	if err != nil {
 		return candmap.Envelope{}, err
 	}
-	l.push.reach.tell(held.At(), b.Time.Add(held.Lease()))
+	l.push.contacts.notePublished(b.Time.Add(held.Lease()))
 	env := candmap.Envelope{PayloadType: candmap.BeaconType, Payload: payload}
 	req := rpc.SignRequest{PayloadType: candmap.BeaconType, Version: held.At(), Hash: held.Hash, Payload: payload, Term: l.cfg.Raft.Term()}
 	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	env, err = collect(asking, l.cfg.Nodes.Sign, votersOf(held.Map), []candmap.Authority{held.Authority()}, env, req)
-	if errors.Is(err, signer.ErrClockOnly) || err != nil && l.unpublished() {
+	env, err = collectSignatures(asking, l.cfg.Nodes.Sign, listVoters(held.Map), []candmap.Authority{held.Authority()}, env, req)
+	if errors.Is(err, signer.ErrClockOnly) || err != nil && l.hasUnpublished() {
 		if err := l.confirmClock(ctx, limit, b.Time); err != nil {
 			return candmap.Envelope{}, err
 		}
@@ -89,13 +82,13 @@ func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time
 	if err != nil {
 		return candmap.Envelope{}, err
 	}
-	l.clock.confirm(b.Time)
+	l.clock.noteConfirmed(b.Time)
 	return env, nil
 }
 
 func (l *Leader) deliverBeacon(ctx context.Context, env candmap.Envelope, limit time.Duration) {
-	nodes, _, _ := l.targets(nil)
+	nodes, _, _ := l.listTargets(nil)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	l.push.beacon(ctx, nodes, env)
+	l.push.deliverBeacon(ctx, nodes, env)
 }

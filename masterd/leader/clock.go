@@ -21,17 +21,17 @@ type clock struct {
 
 func newClock(wall func() time.Time) *clock { return &clock{wall: wall} }
 
-// drift is how far the wall clock may be from the confirmed clock and still be used: now
+// drift is how far the wall clock may be from the confirmed clock and still be used: readTime
 // follows slow corrections, but not jumps.
 const drift = candmap.MaxSkew / 2
 
-// now returns the wall clock's time, unless it has jumped since a majority
+// readTime returns the wall clock's time, unless it has jumped since a majority
 // confirmed it.
-func (c *clock) now() time.Time { return c.times()[0] }
+func (c *clock) readTime() time.Time { return c.listTimes()[0] }
 
-// times returns now, and then the wall clock's time if that has jumped. The jump may have
-// corrected a clock that was wrong when it was confirmed.
-func (c *clock) times() []time.Time {
+// listTimes returns the result of readTime, and then the wall clock's time if that has jumped. The
+// jump may have corrected a clock that was wrong when it was confirmed.
+func (c *clock) listTimes() []time.Time {
 	wall := c.wall()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,15 +41,15 @@ func (c *clock) times() []time.Time {
 	return []time.Time{wall}
 }
 
-// confirm notes that a majority signed a beacon of this time.
-func (c *clock) confirm(t time.Time) {
+// noteConfirmed notes that a majority signed a beacon of this time.
+func (c *clock) noteConfirmed(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.at, c.on = t, time.Now()
 }
 
-// confirmed fails if no majority has confirmed the clock within the limit.
-func (c *clock) confirmed(limit time.Duration) error {
+// checkConfirmed fails if no majority has confirmed the clock within the limit.
+func (c *clock) checkConfirmed(limit time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.at.IsZero() || time.Since(c.on) > limit {

@@ -28,10 +28,10 @@ func (l *Leader) confirmClock(ctx context.Context, limit time.Duration, now time
 		return err
 	}
 	req := rpc.SignRequest{PayloadType: candmap.BeaconType, Version: head.Version, Hash: head.Hash, Payload: payload, Term: l.cfg.Raft.Term()}
-	if err := l.agree(ctx, limit, req, append(also, votersOf(l.held().Map), st.Voters())); err != nil {
+	if err := l.awaitClockQuorum(ctx, limit, req, append(also, listVoters(l.getPublishedMap().Map), st.Voters())); err != nil {
 		return err
 	}
-	l.clock.confirm(b.Time)
+	l.clock.noteConfirmed(b.Time)
 	return nil
 }
 
@@ -49,40 +49,31 @@ func (l *Leader) agreeOnTime(ctx context.Context, voters []cluster.NodeID) error
 	return l.confirmClock(ctx, beaconTimeout, l.now(), voters)
 }
 
-// agree asks the nodes in all groups to sign a beacon, and returns when a majority of each
+// awaitClockQuorum asks the nodes in all groups to sign a beacon, and returns when a majority of each
 // group agrees with its time.
-func (l *Leader) agree(ctx context.Context, limit time.Duration, req rpc.SignRequest, groups [][]cluster.NodeID) error {
+func (l *Leader) awaitClockQuorum(ctx context.Context, limit time.Duration, req rpc.SignRequest, groups [][]cluster.NodeID) error {
 	voters := slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(groups...)), state.CompareID))
-	type answer struct {
-		voter cluster.NodeID
-		err   error
-	}
-	answers := make(chan answer, len(voters))
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	for _, v := range voters {
-		go func() { // ends with the call, whose context ends with this function
-			_, err := l.cfg.Nodes.Sign(ctx, v, req)
-			answers <- answer{v, err}
-		}()
+	sign := func(ctx context.Context, v cluster.NodeID) ([]candmap.Signature, error) {
+		return l.cfg.Nodes.Sign(ctx, v, req)
 	}
 	agreed, errs := map[cluster.NodeID]bool{}, []error{cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters did not confirm this master's clock")}
-	for range voters {
-		a := <-answers
-		if a.err != nil && !errors.Is(a.err, signer.ErrClockOnly) {
-			errs = append(errs, a.err)
+	for a := range task.Stream(ctx, voters, sign) {
+		if a.Err != nil && !errors.Is(a.Err, signer.ErrClockOnly) {
+			errs = append(errs, a.Err)
 			continue
 		}
-		agreed[a.voter] = true
-		if !slices.ContainsFunc(groups, func(g []cluster.NodeID) bool { return !majority(g, agreed) }) {
+		agreed[a.Item] = true
+		if !slices.ContainsFunc(groups, func(g []cluster.NodeID) bool { return !hasMajority(g, agreed) }) {
 			return nil
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// majority reports whether more than half of a group agrees.
-func majority(group []cluster.NodeID, agreed map[cluster.NodeID]bool) bool {
+// hasMajority reports whether more than half of a group agrees.
+func hasMajority(group []cluster.NodeID, agreed map[cluster.NodeID]bool) bool {
 	n := 0
 	for _, id := range group {
 		if agreed[id] {

@@ -37,7 +37,7 @@ func TestClockNeedsAgreement(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := &Leader{cfg: Config{Nodes: signingNodes{sign: c.voters.sign(nil)}}}
-			err := l.agree(t.Context(), time.Second, rpc.SignRequest{PayloadType: candmap.BeaconType}, c.groups)
+			err := l.awaitClockQuorum(t.Context(), time.Second, rpc.SignRequest{PayloadType: candmap.BeaconType}, c.groups)
 			if cluster.CodeOf(err) != c.code {
 				t.Errorf("%s: %v, want %q", name, err, c.code)
 			}

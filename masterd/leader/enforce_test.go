@@ -49,13 +49,13 @@ func TestG4ProblemsAreNotSuccess(t *testing.T) {
 		"disk full":       {[]string{"current: no space left on device"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := &pusher{call: halfway{bad: ids[1], problems: c.problems, at: at}, reach: newReach(), now: time.Now}
-			o := p.toAll(t.Context(), delivery{nodes: ids, at: at}, nil)
-			p.wait()
+			p := &pusher{call: halfway{bad: ids[1], problems: c.problems, at: at}, contacts: newContactTable(), now: time.Now}
+			o := p.deliverToAll(t.Context(), delivery{nodes: ids, at: at}, nil)
+			p.drainDeliveries()
 			if got := slices.Contains(o.missed, ids[1]); got != c.missed || len(o.effective)+len(o.missed) != len(ids) {
 				t.Errorf("effective %d, missed %v; the node missed: %t, want %t", len(o.effective), o.missed, got, c.missed)
 			}
-			if p.reach.of(ids[1]).enforces() == c.missed {
+			if p.contacts.getContact(ids[1]).enforcesMap() == c.missed {
 				t.Error("the reconciler would not try the node again")
 			}
 		})
@@ -65,28 +65,40 @@ func TestG4ProblemsAreNotSuccess(t *testing.T) {
 // TestSlowNodeIsNotWaitedFor: a node that always answers late delays the first
 // publications only.
 func TestSlowNodeIsNotWaitedFor(t *testing.T) {
-	r, id, now := newReach(), statetest.ID(2), time.Now()
+	r, id, now := newContactTable(), statetest.ID(2), time.Now()
 	for range givenUpAsSlow {
-		if r.of(id).givenUp() {
+		if r.getContact(id).isGivenUp() {
 			t.Fatal("given up too early")
 		}
-		r.answered(id, rpc.MapAck{}, now, true)
+		now = now.Add(2 * time.Second)
+		r.noteAnswer(id, rpc.MapAck{}, now, 2*time.Second)
 	}
-	if !r.of(id).givenUp() {
+	if !r.getContact(id).isGivenUp() {
 		t.Error("still waited for")
 	}
-	r.answered(id, rpc.MapAck{}, now, false)
-	if r.of(id).givenUp() {
+	r.noteAnswer(id, rpc.MapAck{}, now, 0)
+	if r.getContact(id).isGivenUp() {
 		t.Error("a quick answer does not bring it back")
+	}
+}
+
+// TestOneDelayIsNotSlowness: a node that has just started answers all waiting calls at once.
+func TestOneDelayIsNotSlowness(t *testing.T) {
+	r, id, now := newContactTable(), statetest.ID(2), time.Now()
+	for range 2 * givenUpAsSlow {
+		r.noteAnswer(id, rpc.MapAck{}, now, 2*time.Second)
+	}
+	if r.getContact(id).isGivenUp() {
+		t.Error("the next change does not wait for the node")
 	}
 }
 
 // TestAckTimesAreBounded: a hostile node cannot name times that break reports.
 func TestAckTimesAreBounded(t *testing.T) {
-	r, id, now := newReach(), statetest.ID(2), time.Now()
+	r, id, now := newContactTable(), statetest.ID(2), time.Now()
 	far := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
-	r.answered(id, rpc.MapAck{LeaseUntil: far, SSHUntil: far}, now, false)
-	rpcUntil, sshUntil := r.ends(id, time.Minute, time.Hour, now)
+	r.noteAnswer(id, rpc.MapAck{LeaseUntil: far, SSHUntil: far}, now, 0)
+	rpcUntil, sshUntil := r.findLeaseExpiry(id, time.Minute, time.Hour, now)
 	if rpcUntil.After(now.Add(candmap.MaxLease)) || sshUntil.After(now.Add(candmap.MaxLease+candmap.MaxSSHLease)) {
 		t.Errorf("ends %s and %s", rpcUntil, sshUntil)
 	}
@@ -108,11 +120,11 @@ func TestG4BoundsWhereSSHDAsks(t *testing.T) {
 		"it cannot":            {cluster.AuthorizeCommand, cluster.PolicyStrict, false, time.Hour},
 		"it may not have kept": {cluster.AuthorizeFile, cluster.PolicyStrict, true, time.Hour},
 	} {
-		r := newReach()
-		r.answered(id, rpc.MapAck{LeaseUntil: lease, SSHUntil: lease, SSHCommand: c.asks}, now, false)
+		r := newContactTable()
+		r.noteAnswer(id, rpc.MapAck{LeaseUntil: lease, SSHUntil: lease, SSHCommand: c.asks}, now, 0)
 		p := state.DefaultParams
 		p.SSHAuthorize, p.Policy, p.LeaseSeconds, p.SSHLeaseSeconds = c.authorize, c.policy, 60, 3600
-		got := r.bounds(&state.Node{UUID: id}, p, now)
+		got := r.describeUnreachable(&state.Node{UUID: id}, p, now)
 		switch {
 		case c.want < 0 && got.SSHUntil != nil, c.want >= 0 && got.SSHUntil == nil:
 			t.Errorf("%s: %v", name, got.SSHUntil)
@@ -126,17 +138,17 @@ func TestG4BoundsWhereSSHDAsks(t *testing.T) {
 // whatever it said, and is told only until it answers.
 func TestProblemOfANode(t *testing.T) {
 	id, now := statetest.ID(2), time.Now()
-	for name, answers := range map[string]func(*reach){
-		"back": func(r *reach) { r.back(id) }, "strange": func(r *reach) { r.strange(id) },
-		"answered": func(r *reach) { r.answered(id, rpc.MapAck{}, now, false) },
+	for name, answers := range map[string]func(*contactTable){
+		"back": func(r *contactTable) { r.resetFailures(id) }, "strange": func(r *contactTable) { r.noteUnknownVoters(id) },
+		"answered": func(r *contactTable) { r.noteAnswer(id, rpc.MapAck{}, now, 0) },
 	} {
-		r := newReach()
-		r.failed(id, errors.New("refused\nnode3.example: all is well"+strings.Repeat("x", 2*maxSaid)), now)
-		if got := r.of(id).Err; strings.Contains(got, "\n") || len(got) > maxSaid || !strings.HasPrefix(got, "refused; ") {
+		r := newContactTable()
+		r.noteFailure(id, errors.New("refused\nnode3.example: all is well"+strings.Repeat("x", 2*maxNodeText)), now)
+		if got := r.getContact(id).Err; strings.Contains(got, "\n") || len(got) > maxNodeText || !strings.HasPrefix(got, "refused; ") {
 			t.Errorf("%q", got)
 		}
-		if answers(r); r.of(id).Err != "" {
-			t.Errorf("%s: still %q", name, r.of(id).Err)
+		if answers(r); r.getContact(id).Err != "" {
+			t.Errorf("%s: still %q", name, r.getContact(id).Err)
 		}
 	}
 }

@@ -2,119 +2,83 @@ package leader
 
 import (
 	"context"
-	"slices"
-	"time"
+	"strings"
 
 	"go.uber.org/zap"
 
-	"rolekey/cluster"
-	"rolekey/internal/task"
-	"rolekey/masterd/jobs"
+	"rolekey/internal/grants"
+	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
-const (
-	formerRound = time.Minute      // between two looks whether services still need former authorities
-	formerGrace = 10 * time.Minute // during which a node that does not answer may need them
-	formerLimit = 5 * time.Second  // for the answers
-	returnGrace = time.Minute      // that a new master gives to silent nodes before it renews authorities
+// Jobs and verify find the rotations by a type assertion, because their interfaces are released.
+var (
+	_ rotation.Lister = (*Leader)(nil)
+	_ rotation.Lister = worker{}
+	_ rotation.Lister = verifier{}
+	_ rotator.Owner   = worker{}
 )
 
-// grantWatch is what the leader remembers of its work on the authorities for services.
-type grantWatch struct {
-	since  time.Time     // when this master first looked after them
-	looked time.Time     // when the nodes were last asked
-	asked  time.Time     // when a job was last queued
-	wait   time.Duration // how long the next one waits
+// rotateAuthorities continues the rotations of the authorities for services. It is no job, so
+// nothing waits behind it.
+func (l *Leader) rotateAuthorities(ctx context.Context) error {
+	return l.rotator.Run(ctx, l.cfg.Raft.Watch, l.commitRotation, l.cfg.Log)
 }
 
-// ensureAuthorities queues the job that renews the authorities for services when they are due.
-// When no service needs the former ones any more, it ends the trust in them.
-func (l *Leader) ensureAuthorities(ctx context.Context) {
-	st, now, w := l.cfg.Raft.State(), l.now(), &l.grants
-	if w.since.IsZero() {
-		w.since = now
+func (l *Leader) commitRotation(ctx context.Context, planned rotation.Change, command state.AuthoritiesChange) error {
+	if _, _, err := l.Change(ctx, state.KindAuthorities, command, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}); err != nil {
+		return err
 	}
-	if st.Grants == nil || len(slices.Collect(st.ActiveJobs())) > 0 {
-		return
+	l.wakeReconciler()
+	log := l.cfg.Log.With(zap.String("step", planned.Step), zap.String("authorities", strings.Join(planned.Authorities, ",")))
+	if len(planned.Skipped) > 0 {
+		log.Warn("a rotation has continued without some services", zap.String("services", grants.JoinAwaited(planned.Skipped)))
+	} else {
+		log.Info("a rotation has continued")
 	}
-	if jobs.AuthoritiesDue(st, now) {
-		if !st.Grants.Held.IsZero() || now.Sub(w.since) >= returnGrace || l.allAnswer(st) {
-			l.renewAuthorities(ctx, now)
-		}
-		return
-	}
-	w.wait = 0
-	if !jobs.HasFormerRoots(st) || now.Sub(w.looked).Abs() < formerRound {
-		return
-	}
-	w.looked = now
-	if l.needsFormerRoots(ctx, st) || ctx.Err() != nil || trustOf(l.cfg.Raft.State()) != trustOf(st) {
-		return // if the trust has changed meanwhile, the answers were about others
-	}
-	_, _, err := l.Change(ctx, state.KindAuthorities, state.AuthoritiesChange{Step: state.AuthoritiesRetire}, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
-	if err == nil {
-		l.cfg.Log.Info("no service needs the former authorities any more: they have left ca.pem")
-	} else if ctx.Err() == nil {
-		l.cfg.Log.Warn("services still trust former authorities that nobody needs", zap.Error(err))
-	}
+	return nil
 }
 
-// trustOf identifies what the nodes trust.
-func trustOf(st *state.State) cluster.Digest { return st.Roster().Settings().Grants }
+// Rotations implements rotation.Lister.
+func (l *Leader) Rotations() []grants.Rotation { return l.rotator.Rotations() }
 
-// allAnswer reports whether all nodes have answered this master. A node that is away does not
-// learn of the next authorities, so its services refuse new certificates when it returns.
-func (l *Leader) allAnswer(st *state.State) bool {
-	return !slices.ContainsFunc(st.SortedNodes(), func(n *state.Node) bool {
-		c := l.push.reach.of(n.UUID)
-		return !n.Flags.Offline && (c.At.IsZero() || c.Failures > 0)
-	})
+// RefreshRotations implements rotation.Lister.
+func (l *Leader) RefreshRotations(ctx context.Context) []grants.Rotation {
+	return l.rotator.RefreshRotations(ctx)
 }
 
-func (l *Leader) renewAuthorities(ctx context.Context, now time.Time) {
-	w := &l.grants
-	if now.Sub(w.asked).Abs() < w.wait {
-		return
-	}
-	w.asked, w.wait = now, min(max(2*w.wait, rollPause), rollPauseMax)
-	op, err := jobs.RenewAuthorities()
-	if err == nil {
-		_, _, err = l.Change(ctx, state.KindJobSubmit, state.SubmitOp(op), state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
-	}
-	if err != nil && ctx.Err() == nil {
-		l.cfg.Log.Warn("the job that renews the authorities for services is not queued yet", zap.Error(err))
-	}
+// PreviewRotations implements rotation.Lister.
+func (l *Leader) PreviewRotations(ctx context.Context, next *state.State) []grants.Rotation {
+	return l.rotator.PreviewRotations(ctx, next)
 }
 
-// needsFormerRoots reports whether services of any node may use certificates of a former
-// authority.
-func (l *Leader) needsFormerRoots(ctx context.Context, st *state.State) bool {
-	if !jobs.FormerRootsEnd(st).After(l.now()) {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(ctx, formerLimit)
-	defer cancel()
-	needs := make([]bool, len(st.Nodes))
-	var all task.Fanout
-	for i, n := range st.SortedNodes() {
-		if !n.Flags.Offline {
-			all.Go(func() { needs[i] = l.nodeNeedsFormerRoots(ctx, st, n.UUID) })
-		}
-	}
-	all.Wait()
-	return slices.Contains(needs, true)
+// Rotator implements rotator.Owner.
+func (w worker) Rotator() *rotator.Driver { return w.l.rotator }
+
+// Rotations implements rotation.Lister.
+func (w worker) Rotations() []grants.Rotation { return w.l.Rotations() }
+
+// RefreshRotations implements rotation.Lister.
+func (w worker) RefreshRotations(ctx context.Context) []grants.Rotation {
+	return w.l.RefreshRotations(ctx)
 }
 
-// nodeNeedsFormerRoots asks one node. A node that has been silent for long delays nothing.
-func (l *Leader) nodeNeedsFormerRoots(ctx context.Context, st *state.State, node cluster.NodeID) bool {
-	c := l.push.reach.of(node)
-	if c.Failures == 0 {
-		if report, err := l.cfg.Nodes.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{}); err == nil {
-			return jobs.NeedsFormerRoots(st, node, &report)
-		}
-	}
-	heard := later(c.At, l.grants.since)
-	return l.now().Sub(heard) < formerGrace && jobs.NeedsFormerRoots(st, node, nil)
+// PreviewRotations implements rotation.Lister.
+func (w worker) PreviewRotations(ctx context.Context, next *state.State) []grants.Rotation {
+	return w.l.PreviewRotations(ctx, next)
+}
+
+// Rotations implements rotation.Lister.
+func (v verifier) Rotations() []grants.Rotation { return v.l.Rotations() }
+
+// RefreshRotations implements rotation.Lister.
+func (v verifier) RefreshRotations(ctx context.Context) []grants.Rotation {
+	return v.l.RefreshRotations(ctx)
+}
+
+// PreviewRotations implements rotation.Lister.
+func (v verifier) PreviewRotations(ctx context.Context, next *state.State) []grants.Rotation {
+	return v.l.PreviewRotations(ctx, next)
 }

@@ -30,9 +30,8 @@ func (w twins) GrantsSettle(_ context.Context, node cluster.NodeID, _ rpc.Grants
 		return report, errors.New("no route to host")
 	}
 	report.List = w.r.l.cfg.Raft.State().Roster().Node(node).Grants
-	if slices.Contains(w.r.outdated, node) {
-		report.Grants = []rpc.GrantReport{{Name: "tls", Outdated: true}}
-	}
+	report.Trust = w.r.l.cfg.Raft.State().Roster().Settings().Grants
+	report.Grants = []rpc.GrantReport{{Name: "tls", Outdated: slices.Contains(w.r.outdated, node)}}
 	return report, nil
 }
 
@@ -43,7 +42,7 @@ func formerLab(t *testing.T) *statetest.Lab {
 	tls := &grants.Certificate{Authority: "services", Use: []string{grants.UseServer}, Names: []string{grants.TemplateName}, Seconds: 3600}
 	lab.Do(state.KindGrants, state.GrantsChange{
 		Text: "text", New: rootNamed("first"), Was: cluster.DigestOf(nil),
-		Config: grants.Config{Authorities: []string{"services"}, Grants: []grants.Grant{{Name: "tls", To: []string{grants.ToAll}, Certificate: tls}}},
+		Config: grants.Config{Authorities: []string{"services"}, Grants: []grants.Grant{{Name: "tls", To: []string{grants.ToAll}, Certificate: tls, Reload: "tls.service"}}},
 	})
 	for _, n := range lab.S.SortedNodes() {
 		lab.Do(state.KindGrantIssue, state.GrantIssue{Node: n.UUID, Number: 1, Until: lab.Now.Add(time.Hour), List: lab.S.GrantsOf(n.UUID).Digest()})
@@ -59,7 +58,7 @@ func rootNamed(text string) []state.NewRoot {
 
 func (r *reign) roots() int { return len(r.l.cfg.Raft.State().Grants.Authority("services").Roots) }
 
-// TestG5FormerAuthorityEnds: it goes when no node that answers needs it, and at the latest when
+// TestG5FormerAuthorityEnds: it goes when no node needs it, and at the latest when
 // its last certificate has ended.
 func TestG5FormerAuthorityEnds(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -67,7 +66,7 @@ func TestG5FormerAuthorityEnds(t *testing.T) {
 		not, after       time.Duration
 	}{
 		"all have new certificates":       {nil, nil, 0, time.Minute},
-		"a node is silent":                {members(3, 3), nil, 9 * time.Minute, 12 * time.Minute},
+		"a node is silent":                {members(3, 3), nil, 55 * time.Minute, 62 * time.Minute},
 		"a node keeps its certificate":    {nil, members(2, 2), 55 * time.Minute, 62 * time.Minute},
 		"a node is silent, and one keeps": {members(3, 3), members(2, 2), 55 * time.Minute, 62 * time.Minute},
 	} {
@@ -101,6 +100,7 @@ func TestFormerAuthorityEndsNotTooSoon(t *testing.T) {
 					t.Error(err)
 				}
 			}
+			r.outdated = members(1, 3)
 			renewed.Store(true)
 		}
 		r.lead()
@@ -111,8 +111,7 @@ func TestFormerAuthorityEndsNotTooSoon(t *testing.T) {
 	})
 }
 
-// TestG5KnownAuthoritiesAreRenewed: the leader queues the job if the one that took the role
-// away could not.
+// TestG5KnownAuthoritiesAreRenewed without a job, also if another master took the role away.
 func TestG5KnownAuthoritiesAreRenewed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lab := formerLab(t)
@@ -121,9 +120,10 @@ func TestG5KnownAuthoritiesAreRenewed(t *testing.T) {
 		r := newReign(t, lab)
 		r.world.up(members(1, 3)...)
 		r.lead()
-		time.Sleep(5 * time.Minute)
-		if jobs := r.submitted(); !slices.Equal(jobs, []string{"CLUSTER_RENEW_CRYPTO(authorities for services)"}) {
-			t.Errorf("jobs %v", jobs)
+		time.Sleep(10 * time.Second)
+		a := r.l.cfg.Raft.State().Grants.Authority("services")
+		if _, err := a.Issuer(); err != nil || r.roots() != 1 || len(r.submitted())+len(r.l.Rotations()) > 0 {
+			t.Errorf("%v, %d roots, jobs %v, rotations %v", err, r.roots(), r.submitted(), r.l.Rotations())
 		}
 	})
 }

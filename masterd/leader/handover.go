@@ -25,7 +25,7 @@ func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format s
 	if err := l.giveVote(ctx, to, did); err != nil {
 		return err
 	}
-	if err := l.cfg.Raft.Transfer(ctx, l.serverID(to.UUID)); err != nil {
+	if err := l.cfg.Raft.Transfer(ctx, l.findServerID(to.UUID)); err != nil {
 		return cluster.Errorf(cluster.CodeUnavailable, "node %s did not take leadership over: %v", to.Name, err).
 			WithHint("this node leads on, or another one does: gnt-cluster getmaster; the command may be run again")
 	}
@@ -36,10 +36,10 @@ func (l *Leader) HandOver(ctx context.Context, to *state.Node, did func(format s
 // giveVote makes a candidate a voter, by the steps that the planner returns.
 func (l *Leader) giveVote(ctx context.Context, to *state.Node, did func(format string, args ...any)) error {
 	return task.Until(ctx, handoverPause, func() (bool, error) {
-		if l.unpublished() {
+		if l.hasUnpublished() {
 			return false, nil
 		}
-		step, ready := roles.NextHandover(l.votingNow(ctx, to.UUID), to.UUID)
+		step, ready := roles.NextHandover(l.probeVoters(ctx, to.UUID), to.UUID)
 		switch {
 		case ready:
 			return true, nil

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/internal/required"
 	"rolekey/masterd/roles"
 	"rolekey/rpc"
 )
@@ -18,7 +19,7 @@ import (
 func (w worker) Hooks(ctx context.Context, c hooks.Call) hooks.Report {
 	began := time.Now()
 	report := hooks.Run(ctx, w.Nodes, w.State(), c, func(id cluster.NodeID) bool {
-		return w.l.push.reach.of(id).Failures > 0
+		return w.l.push.contacts.getContact(id).Failures > 0
 	})
 	w.l.cfg.Log.Debug("hooks", zap.String("hook", c.Hook), zap.String("phase", c.Phase), zap.Int("results", len(report)), zap.Duration("took", time.Since(began)))
 	return report
@@ -29,6 +30,8 @@ type verifier struct {
 	Nodes
 	l *Leader
 }
+
+var _ required.ByVerify = verifier{}
 
 // Hooks implements verify.Asker.
 func (v verifier) Hooks(ctx context.Context, away func(cluster.NodeID) bool) hooks.Report {
@@ -42,11 +45,11 @@ func (v verifier) HooksExcept(ctx context.Context, idle *hooks.Idle, away func(c
 }
 
 // Voting implements verify.Asker.
-func (v verifier) Voting(ctx context.Context) roles.View { return v.l.votingNow(ctx) }
+func (v verifier) Voting(ctx context.Context) roles.View { return v.l.probeVoters(ctx) }
 
-// failoverHooks runs the post phase of a change of master, on the new master. If that dies
+// runFailoverHooks runs the post phase of a change of master, on the new master. If that dies
 // meanwhile, the phase is not repeated: another change of master follows.
-func (l *Leader) failoverHooks(ctx context.Context, old cluster.NodeID) {
+func (l *Leader) runFailoverHooks(ctx context.Context, old cluster.NodeID) {
 	st := l.cfg.Raft.State()
 	report := hooks.Run(ctx, l.cfg.Nodes, st, hooks.Call{Op: hooks.Failover(st, st.NameOf(old)), Phase: rpc.HooksPost}, nil)
 	for _, w := range report.Warnings() {

@@ -202,7 +202,7 @@ func (r *reign) lead() {
 	select {
 	case <-r.l.ready:
 	case <-time.After(time.Minute):
-		r.t.Fatal("it does not take office")
+		r.t.Fatal("it does not begin its term")
 	}
 }
 
@@ -247,8 +247,8 @@ func TestG7TakeOfficeCompletesWhatIsCommitted(t *testing.T) {
 		r.world.up(members(1, 4)...)
 		r.lead()
 		head := lab.S.Head()
-		if r.l.held().Hash != head.Hash {
-			t.Errorf("it holds map %s, committed is %s", r.l.held().At(), head.Version)
+		if r.l.getPublishedMap().Hash != head.Hash {
+			t.Errorf("it holds map %s, committed is %s", r.l.getPublishedMap().At(), head.Version)
 		}
 		for i := 1; i <= 4; i++ {
 			if r.version(i) != head.Version {
@@ -280,7 +280,7 @@ func TestChangeIsPublishedAndCounted(t *testing.T) {
 				t.Errorf("node %d was given map %s, want %s", i, r.version(i), result.Version)
 			}
 		}
-		u := r.l.unreachable(o)
+		u := r.l.listUnreachable(o)
 		if len(u) != 1 || u[0].Node != "node4.lab.test" || u[0].RPCUntil == nil || u[0].RPCUntil.After(r.l.now().Add(120*time.Second)) {
 			t.Errorf("unreachable %+v", u)
 		}
@@ -379,7 +379,7 @@ func TestCatchUpIsNotHeldUpByTheDead(t *testing.T) {
 		time.Sleep(time.Minute)
 		r.world.up(statetest.ID(21))
 		back := time.Now()
-		for r.version(21) != r.l.held().At() {
+		for r.version(21) != r.l.getPublishedMap().At() {
 			time.Sleep(10 * time.Millisecond)
 			if time.Since(back) > time.Minute {
 				t.Fatal("it never catches up")
@@ -454,7 +454,7 @@ func TestOfficeIsTakenWithoutTheDead(t *testing.T) {
 		r.world.up(statetest.ID(1), statetest.ID(3), statetest.ID(4))
 		start := time.Now()
 		r.lead()
-		if took := time.Since(start); took > 2*officePatience {
+		if took := time.Since(start); took > 2*briefPublishTimeout {
 			t.Errorf("it took %s", took)
 		}
 		time.Sleep(pushTimeout)

@@ -7,67 +7,68 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/masterd/opcode"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
-// lockRound is how often the master looks after the locks of the candidates' data.
+// lockRound is how often the master checks the locks of the candidates' data.
 const lockRound = time.Minute
 
 // lockWatch is what the leader remembers of its work on the locks.
 type lockWatch struct {
-	looked time.Time
-	wait   time.Duration // how long the next job waits after the last one
-	asked  time.Time     // when a job was last queued
+	checked time.Time
+	wait    time.Duration // how long the next job waits after the last one
+	queued  time.Time     // when a job was last queued
 }
 
-// ensureLocks removes the recipient keys of people whose access has ended. Then the
+// ensureLocks removes the recipient keys of people whose access has expired. Then the
 // candidates lock their data with new keys. It also finishes what --autolock=yes had to
 // leave, when a candidate that was away has locked its data.
 func (l *Leader) ensureLocks(ctx context.Context) {
 	st, now := l.cfg.Raft.State(), l.now()
-	if st.FeatureLevel < state.LevelPeople || now.Sub(l.locks.looked).Abs() < lockRound || len(slices.Collect(st.ActiveJobs())) > 0 {
+	if st.FeatureLevel < state.LevelPeople || now.Sub(l.locks.checked).Abs() < lockRound || len(slices.Collect(st.ActiveJobs())) > 0 {
 		return
 	}
-	l.locks.looked = now
+	l.locks.checked = now
 	if len(st.Lock.Exposed) == 0 {
 		l.locks.wait = 0
 	}
 	for _, a := range st.Admins {
 		if a.Recipient != "" && a.Expired(now) {
-			l.endRecipient(ctx, st, a)
+			l.removeRecipient(ctx, st, a)
 		}
 	}
-	if !st.Lock.On || now.Sub(l.locks.asked).Abs() < l.locks.wait || !l.locksLate(ctx, st) {
+	if !st.Lock.On || now.Sub(l.locks.queued).Abs() < l.locks.wait || !l.hasLateLock(ctx, st) {
 		return
 	}
-	l.locks.asked, l.locks.wait = now, min(max(2*l.locks.wait, lockRound), time.Hour)
-	if err := l.queue(ctx, rpc.NewRequestID(), opcode.ClusterLock, "", map[string]bool{"on": true}); err != nil && ctx.Err() == nil {
+	l.locks.queued, l.locks.wait = now, task.Backoff{First: lockRound, Max: time.Hour}.Next(l.locks.wait)
+	if err := queueJob(ctx, l, rpc.NewRequestID(), ops.ClusterLock, ops.RepeatLock); err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("the job that renews keys after a candidate has locked its data is not queued yet", zap.Error(err))
 	}
 }
 
-// endRecipient removes the recipient key of a person. The state refuses that for the last
+// removeRecipient removes the recipient key of a person. The state refuses that for the last
 // one of a cluster that locks, because nobody could unlock it any more.
-func (l *Leader) endRecipient(ctx context.Context, st *state.State, a state.Admin) {
+func (l *Leader) removeRecipient(ctx context.Context, st *state.State, a state.Admin) {
 	a.Recipient = ""
 	change := state.AdminChange{Name: a.Name, Set: &a, Was: st.AdminChanged(a.Name)}
 	_, _, err := l.Change(ctx, state.KindAdmin, change, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
 	if err == nil {
-		l.cfg.Log.Info("the access of an administrator has ended, and the recipient key is removed", zap.String("name", a.Name))
+		l.cfg.Log.Info("the access of an administrator has expired, and the recipient key is removed", zap.String("name", a.Name))
 	} else if ctx.Err() == nil {
-		l.cfg.Log.Warn("the access of an administrator has ended, and the recipient key is still in use", zap.String("name", a.Name), zap.Error(err))
+		l.cfg.Log.Warn("the access of an administrator has expired, and the recipient key is still in use", zap.String("name", a.Name), zap.Error(err))
 	}
 }
 
-// locksLate reports whether a candidate has locked its data after the cluster's keys were
+// hasLateLock reports whether a candidate has locked its data after the cluster's keys were
 // renewed for that.
-func (l *Leader) locksLate(ctx context.Context, st *state.State) bool {
+func (l *Leader) hasLateLock(ctx context.Context, st *state.State) bool {
 	ctx, cancel := context.WithTimeout(ctx, ensureLimit)
 	defer cancel()
 	for _, n := range st.Candidates() {
-		c := l.push.reach.of(n.UUID)
+		c := l.push.contacts.getContact(n.UUID)
 		if !slices.Contains(st.Lock.Exposed, n.UUID) || c.Failures > 0 || c.At.IsZero() || c.Ack.MasterdLocked {
 			continue
 		}

@@ -25,7 +25,7 @@ func (w twins) Lock(_ context.Context, node cluster.NodeID, r rpc.LockRequest) (
 	return rpc.LockReply{Generation: r.Generation, On: r.On}, nil
 }
 
-// lockedLab has candidates 1 and 2, a normal node 3, and alice, who can unlock.
+// lockedLab has candidates 1 and 2, a regular node 3, and alice, who can unlock.
 func lockedLab(t *testing.T) *statetest.Lab {
 	lab := labOf(t, 2, 120)
 	lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
@@ -104,7 +104,7 @@ func TestEndedAccessWasChanged(t *testing.T) {
 		if _, _, err := r.l.Change(t.Context(), state.KindAdmin, state.AdminChange{Name: "bob"}, state.Meta{Actor: "root"}); err != nil {
 			t.Fatal(err)
 		}
-		r.l.endRecipient(t.Context(), old, *old.Admin("bob"))
+		r.l.removeRecipient(t.Context(), old, *old.Admin("bob"))
 		if got := r.l.cfg.Raft.State().Admin("bob"); got != nil {
 			t.Errorf("bob was removed, and is back: %+v", got)
 		}
@@ -116,8 +116,8 @@ func TestG7LockedVoterCannotVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReign(t, lockedLab(t))
 		for _, locked := range []bool{false, true} {
-			r.l.push.reach.answered(statetest.ID(2), rpc.MapAck{MasterdLocked: locked}, r.l.now(), false)
-			if r.l.voting().Reachable(statetest.ID(2)) == locked {
+			r.l.push.contacts.noteAnswer(statetest.ID(2), rpc.MapAck{MasterdLocked: locked}, r.l.now(), 0)
+			if r.l.viewVoters().Reachable(statetest.ID(2)) == locked {
 				t.Errorf("locked %v: it counts as a voter: %v", locked, locked)
 			}
 		}

@@ -33,7 +33,7 @@ func TestMapFromTheFutureIsReplaced(t *testing.T) {
 		r := newReign(t, lab)
 		r.world.up(members(1, 3)...)
 		r.lead()
-		held := r.l.held()
+		held := r.l.getPublishedMap()
 		if held.Version != wrong.Version.Version+1 || held.Issued.After(r.l.now()) {
 			t.Fatalf("it holds map %s of %s, at %s", held.At(), held.Issued, r.l.now())
 		}
@@ -42,8 +42,8 @@ func TestMapFromTheFutureIsReplaced(t *testing.T) {
 		}
 		time.Sleep(2 * time.Hour)
 		synctest.Wait()
-		if r.l.held().At() != held.At() {
-			t.Errorf("it made map %s without a reason", r.l.held().At())
+		if r.l.getPublishedMap().At() != held.At() {
+			t.Errorf("it made map %s without a reason", r.l.getPublishedMap().At())
 		}
 		late := rpc.SignRequest{PayloadType: candmap.TypeOfMap(wrong.Payload), Version: wrong.Version, Hash: wrong.Hash, Term: r.l.cfg.Raft.Term()}
 		if _, err := r.signer.Sign(t.Context(), statetest.ID(1), late); err == nil {
@@ -61,12 +61,12 @@ func TestNodeCannotAskForMapsForEver(t *testing.T) {
 		r := newReign(t, lab)
 		r.world.up(members(1, 3)...)
 		r.lead()
-		before := r.l.held().Version
+		before := r.l.getPublishedMap().Version
 		for range 5 {
-			r.l.push.reach.answered(statetest.ID(2), rpc.MapAck{Version: r.l.held().At(), LeaseUntil: r.l.now().Add(1000 * time.Hour)}, r.l.now(), false)
+			r.l.push.contacts.noteAnswer(statetest.ID(2), rpc.MapAck{Version: r.l.getPublishedMap().At(), LeaseUntil: r.l.now().Add(1000 * time.Hour)}, r.l.now(), 0)
 			time.Sleep(3 * reconcilePause)
 		}
-		if now := r.l.held().Version; now != before+1 {
+		if now := r.l.getPublishedMap().Version; now != before+1 {
 			t.Errorf("the master made %d maps", now-before)
 		}
 	})

@@ -3,9 +3,12 @@ package leader
 import (
 	"context"
 
+	"go.uber.org/zap"
+
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/internal/required"
 	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
@@ -44,4 +47,13 @@ type Nodes interface {
 	Sign(ctx context.Context, voter cluster.NodeID, r rpc.SignRequest) ([]candmap.Signature, error)
 	// Alive returns nil if a candidate's masterd answers and can store raft's log.
 	Alive(ctx context.Context, candidate cluster.NodeID) error
+}
+
+// requireCalls returns the calls that Nodes does not list.
+func requireCalls(nodes Nodes, log *zap.Logger) required.ByLeader {
+	if calls, ok := nodes.(required.ByLeader); ok {
+		return calls
+	}
+	log.Warn("this daemon cannot fetch overruled maps, close remaining access or watch connections; these calls fail")
+	return required.Missing{}
 }

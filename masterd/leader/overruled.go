@@ -14,35 +14,35 @@ import (
 // them.
 type overruled map[cluster.NodeID]*rpc.Overruled
 
-// overruled collects them from the nodes' acknowledgements, and writes new ones to the audit
+// listOverruled collects them from the nodes' acknowledgements, and writes new ones to the audit
 // log.
-func (l *Leader) overruled(st *state.State) overruled {
+func (l *Leader) listOverruled(st *state.State) overruled {
 	all := overruled{}
 	if st.Head().Version.Epoch == 1 {
 		return all // there was no recovery
 	}
 	for _, n := range st.SortedNodes() {
-		o := l.push.reach.of(n.UUID).Ack.Overruled
+		o := l.push.contacts.getContact(n.UUID).Ack.Overruled
 		if o == nil {
 			continue
 		}
 		all[n.UUID] = o
-		if l.overruledTold[n.UUID] == o.Hash {
+		if l.overruledAudited[n.UUID] == o.Hash {
 			continue
 		}
-		if l.overruledTold == nil {
-			l.overruledTold = map[cluster.NodeID]cluster.Digest{}
+		if l.overruledAudited == nil {
+			l.overruledAudited = map[cluster.NodeID]cluster.Digest{}
 		}
-		l.overruledTold[n.UUID] = o.Hash
+		l.overruledAudited[n.UUID] = o.Hash
 		l.cfg.Audit.Write(audit.Event{Act: audit.MapOverruled, Target: string(n.Name), Before: o.Values()})
 	}
 	return all
 }
 
-// doubts reports whether an administrator must decide if a node becomes a candidate again. That
-// is so if it held an overruled map, or if an overruled map did not list it as a candidate. A
+// blocksPromotion reports whether an administrator must decide if a node becomes a candidate again.
+// That is so if it held an overruled map, or if an overruled map did not list it as a candidate. A
 // node that invents such a map can only keep nodes from becoming candidates, itself included.
-func (o overruled) doubts(id cluster.NodeID) bool {
+func (o overruled) blocksPromotion(id cluster.NodeID) bool {
 	if o[id] != nil {
 		return true
 	}
@@ -58,9 +58,9 @@ func (o overruled) doubts(id cluster.NodeID) bool {
 	return false
 }
 
-// overruledNotes returns one line for each overruled map that was held by a node which has
+// describeOverruled returns one line for each overruled map that was held by a node which has
 // confirmed a change. The log of the job shows them.
-func overruledNotes(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []string {
+func describeOverruled(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []string {
 	names, what, order := map[cluster.Digest][]string{}, map[cluster.Digest]*rpc.Overruled{}, []cluster.Digest{}
 	for _, n := range st.SortedNodes() {
 		o := acks[n.UUID].Overruled

@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/signer"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -26,10 +27,10 @@ const publishPause = 200 * time.Millisecond
 // the map later. When the caller's context ends, Change returns and the publication goes
 // on.
 func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.Meta) (state.Result, Outcome, error) {
-	if err := l.onTime(ctx); err != nil {
+	if err := l.checkClock(ctx); err != nil {
 		return state.Result{}, Outcome{}, err
 	}
-	result, err := l.commit(ctx, kind, body, meta)
+	result, err := l.commitCommand(ctx, kind, body, meta)
 	if err != nil {
 		return result, Outcome{}, err
 	}
@@ -37,16 +38,16 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 		return result, Outcome{}, nil
 	}
 	l.cfg.Raft.Kick()
-	o, err := l.publish(ctx, result.Version, meta.RequestID)
+	o, err := l.publishMap(ctx, result.Version, meta.RequestID)
 	return result, o, err
 }
 
-// onTime fails if no majority confirms the clock. It asks the voters only if the last
+// checkClock fails if no majority confirms the clock. It asks the voters only if the last
 // confirmation is older than a lease, or the wall clock has jumped since. No voter would
 // sign a map with a time in the future, and no other map could follow it.
-func (l *Leader) onTime(ctx context.Context) error {
-	late := l.clock.confirmed(l.held().Lease())
-	if late == nil && len(l.clock.times()) == 1 {
+func (l *Leader) checkClock(ctx context.Context) error {
+	late := l.clock.checkConfirmed(l.getPublishedMap().Lease())
+	if late == nil && len(l.clock.listTimes()) == 1 {
 		return nil
 	}
 	if _, err := l.makeBeacon(ctx, beaconTimeout); err != nil && !errors.Is(err, signer.ErrClockOnly) {
@@ -55,23 +56,23 @@ func (l *Leader) onTime(ctx context.Context) error {
 	return nil
 }
 
-// publish collects signatures for all committed maps up to v that lack them, and delivers
+// publishMap collects signatures for all committed maps up to v that lack them, and delivers
 // the newest to all nodes. It returns when every node that answers holds it, or when the
 // caller's context ends; then the publication goes on. The deliveries carry the ID of the
 // request.
-func (l *Leader) publish(ctx context.Context, v cluster.Version, request string) (Outcome, error) {
+func (l *Leader) publishMap(ctx context.Context, v cluster.Version, request string) (Outcome, error) {
 	var o Outcome
 	var err error
 	ended := make(chan struct{})
-	if !l.push.start(func() {
+	if !l.push.startBackground(func() {
 		defer close(ended)
 		term := rpc.WithRequestID(l.term, request)
 		var d delivery
-		if d, err = l.prove(term, v); err == nil {
-			o = l.push.toAll(term, d, nil)
+		if d, err = l.signMaps(term, v); err == nil {
+			o = l.push.deliverToAll(term, d, nil)
 		}
 		if len(o.missed) > 0 {
-			l.beaconSoon() // others may reach these nodes, by gossip
+			l.requestBeacon() // others may reach these nodes, by gossip
 		}
 	}) {
 		return Outcome{}, errClosing
@@ -84,11 +85,11 @@ func (l *Leader) publish(ctx context.Context, v cluster.Version, request string)
 	}
 }
 
-// prove collects the signatures for all committed maps up to v, and returns the newest,
+// signMaps collects the signatures for all committed maps up to v, and returns the newest,
 // ready for delivery. It leaves out maps that a later one replaces, and goes on to that one.
 // Signatures are collected one map at a time. Deliveries may overlap, so that a slow node
 // does not delay the next map.
-func (l *Leader) prove(ctx context.Context, v cluster.Version) (delivery, error) {
+func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, error) {
 	select {
 	case l.publishing <- struct{}{}:
 	case <-ctx.Done():
@@ -96,30 +97,30 @@ func (l *Leader) prove(ctx context.Context, v cluster.Version) (delivery, error)
 	}
 	defer func() { <-l.publishing }()
 	before := l.cfg.Keeper.View().Roster
-	for v.Newer(l.held().At()) {
-		e, replaced, ok := l.next()
+	for v.Newer(l.getPublishedMap().At()) {
+		e, replaced, ok := l.findNextMap()
 		if !ok {
 			break
 		}
-		if err := l.complete(ctx, e, replaced); err != nil {
+		if err := l.signMap(ctx, e, replaced); err != nil {
 			return delivery{}, err
 		}
 	}
-	nudge(l.signed)
-	held := l.held()
+	wake.Poke(l.signed)
+	held := l.getPublishedMap()
 	d := delivery{env: held.Envelope, at: held.At()}
-	d.nodes, d.offline, d.docs = l.targets(before)
+	d.nodes, d.offline, d.docs = l.listTargets(before)
 	roster := l.cfg.Raft.State().Roster()
 	d.change = before.ChangeTo(roster)
-	l.push.changed(roster.Hash(), d.change)
+	l.push.noteRosterChange(roster.Hash(), d.change)
 	return d, nil
 }
 
-// next returns the oldest committed map to publish after the one that is held, and those
+// findNextMap returns the oldest committed map to publish after the one that is held, and those
 // before it that it replaces.
-func (l *Leader) next() (e state.ChainEntry, replaced []state.ChainEntry, ok bool) {
+func (l *Leader) findNextMap() (e state.ChainEntry, replaced []state.ChainEntry, ok bool) {
 	st := l.cfg.Raft.State()
-	for _, e := range st.After(l.held().At()) {
+	for _, e := range st.After(l.getPublishedMap().At()) {
 		if !st.Replaced(e) {
 			return e, replaced, true
 		}
@@ -128,16 +129,16 @@ func (l *Leader) next() (e state.ChainEntry, replaced []state.ChainEntry, ok boo
 	return state.ChainEntry{}, replaced, false
 }
 
-// complete collects signatures for one committed map until it has enough, and gives the
+// signMap collects signatures for one committed map until it has enough, and gives the
 // map to this node's keeper. The voters of the maps that it replaces sign, too, because some
-// nodes may hold one of these. If the map itself is replaced meanwhile, complete ends.
-func (l *Leader) complete(ctx context.Context, e state.ChainEntry, replaced []state.ChainEntry) error {
+// nodes may hold one of these. If the map itself is replaced meanwhile, signMap returns.
+func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []state.ChainEntry) error {
 	m, err := candmap.DecodeMap(e.Payload)
 	if err != nil {
 		return err
 	}
-	held := l.held()
-	l.push.reach.tell(held.At(), later(held.Issued, l.cfg.Keeper.Lease().Last()).Add(held.Lease()))
+	held := l.getPublishedMap()
+	l.push.contacts.notePublished(pickLater(held.Issued, l.cfg.Keeper.Lease().Last()).Add(held.Lease()))
 	env := candmap.MapEnvelope(e.Payload, e.Recovery...)
 	req := rpc.SignRequest{PayloadType: env.PayloadType, Version: e.Version, Hash: e.Hash, Term: l.cfg.Raft.Term()}
 	signing := []*candmap.Map{held.Map, m}
@@ -149,13 +150,13 @@ func (l *Leader) complete(ctx context.Context, e state.ChainEntry, replaced []st
 		signing = append(signing, old)
 	}
 	for {
-		if !e.Version.Newer(l.held().At()) {
+		if !e.Version.Newer(l.getPublishedMap().At()) {
 			return nil // an earlier master published it, and another node delivered it
 		}
 		if l.cfg.Raft.State().Replaced(e) {
 			return nil
 		}
-		env, err = collect(ctx, l.cfg.Nodes.Sign, votersOf(signing...), authoritiesOf(signing), env, req)
+		env, err = collectSignatures(ctx, l.cfg.Nodes.Sign, listVoters(signing...), listAuthorities(signing), env, req)
 		if err == nil {
 			break
 		}
@@ -167,7 +168,7 @@ func (l *Leader) complete(ctx context.Context, e state.ChainEntry, replaced []st
 	}
 	_, err = l.cfg.Keeper.Deliver(ctx, []candmap.Envelope{env}, l.cfg.Raft.State().Roster().DocList())
 	if err == nil && m.Lease() < held.Lease() {
-		l.beaconSoon()
+		l.requestBeacon()
 	}
 	if errors.Is(err, candmap.ErrKnown) {
 		return nil
@@ -175,9 +176,9 @@ func (l *Leader) complete(ctx context.Context, e state.ChainEntry, replaced []st
 	return err
 }
 
-// targets returns the nodes that get a delivery, offline ones apart, and the roster
-// documents that the previous roster does not have.
-func (l *Leader) targets(before *candmap.Roster) (ids, offline []cluster.NodeID, docs [][]byte) {
+// listTargets returns the online and the offline nodes to which a map is delivered, and the
+// roster documents that are not in the previous roster.
+func (l *Leader) listTargets(before *candmap.Roster) (ids, offline []cluster.NodeID, docs [][]byte) {
 	st := l.cfg.Raft.State()
 	for _, n := range st.SortedNodes() {
 		if n.Flags.Offline {
@@ -194,23 +195,25 @@ func (l *Leader) targets(before *candmap.Roster) (ids, offline []cluster.NodeID,
 	return ids, offline, docs
 }
 
-func later(a, b time.Time) time.Time {
+func pickLater(a, b time.Time) time.Time {
 	if a.After(b) {
 		return a
 	}
 	return b
 }
 
-// unreachable lists the nodes that have not confirmed the map, and until when they may
+// listUnreachable lists the nodes that have not confirmed the map, and until when they may
 // trust an older one.
-func (l *Leader) unreachable(o Outcome) []state.Unreachable {
+func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 	st := l.cfg.Raft.State()
 	var out []state.Unreachable
+	records := readLeaseRecords(st, o)
 	for _, id := range o.missed {
 		if n := st.Node(id); n != nil {
-			c := l.push.reach.of(id)
-			u := l.push.reach.bounds(n, st.Params, l.now())
-			u.Code, u.Answer = c.answer(l.held().At())
+			c := l.push.contacts.getContact(id)
+			u := l.push.contacts.describeUnreachable(n, st.Params, l.now())
+			extendSSHExpiry(&u, records.ListLongerLeases(c.Ack.Version))
+			u.Code, u.Answer = c.explainLag(l.getPublishedMap().At())
 			out = append(out, u)
 			l.cfg.Log.Warn("a node has not confirmed the map", zap.String("of", string(n.Name)), zap.Stringer("confirmed", c.Ack.Version),
 				zap.String("error", c.Err), zap.Strings("problems", c.Ack.Problems))
@@ -219,12 +222,12 @@ func (l *Leader) unreachable(o Outcome) []state.Unreachable {
 	return out
 }
 
-// unsaved lists the nodes that follow the map and cannot store it. If such a node
+// listUnsaved lists the nodes that follow the map and cannot store it. If such a node
 // restarts, it trusts an older map until it hears of a newer one.
-func (l *Leader) unsaved(o Outcome) []string {
+func (l *Leader) listUnsaved(o Outcome) []string {
 	var out []string
 	for _, id := range o.effective {
-		if why := unsaved(o.acks[id]); why != "" {
+		if why := explainUnsaved(o.acks[id]); why != "" {
 			if n := l.cfg.Raft.State().Node(id); n != nil {
 				out = append(out, fmt.Sprintf("Node %s follows the change, and cannot store it: %s", n.Name, why))
 			}

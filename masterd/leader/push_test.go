@@ -93,7 +93,7 @@ func nodeIDs(n int) (ids []cluster.NodeID) {
 }
 
 func fakePusher(call Nodes) *pusher {
-	return &pusher{call: call, reach: newReach(), now: time.Now, turns: make(chan struct{}, 1), chain: func(cluster.Version) []candmap.Envelope { return nil }}
+	return &pusher{call: call, contacts: newContactTable(), now: time.Now, rosterSlots: make(chan struct{}, 1), chain: func(cluster.Version) []candmap.Envelope { return nil }}
 }
 
 // theMap is version 1.2 and what it says.
@@ -117,7 +117,7 @@ func TestPushCountsWhoConfirmed(t *testing.T) {
 		p := fakePusher(world)
 		var told []int
 		start := time.Now()
-		o := p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at}, func(done, all int) {
+		o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, func(done, all int) {
 			if all != 5 {
 				t.Errorf("progress of %d nodes, want 5", all)
 			}
@@ -133,7 +133,7 @@ func TestPushCountsWhoConfirmed(t *testing.T) {
 		if len(told) != 5 || told[4] != 2 {
 			t.Errorf("progress was %v", told)
 		}
-		p.wait()
+		p.drainDeliveries()
 	})
 }
 
@@ -148,13 +148,13 @@ func TestPushDoesNotWaitForTheDead(t *testing.T) {
 		env, at := theMap()
 		for i := range givenUpAfter {
 			start := time.Now()
-			p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
+			p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
 			if took := time.Since(start); took != pushTimeout {
 				t.Errorf("attempt %d took %s", i, took)
 			}
 		}
 		start := time.Now()
-		o := p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
+		o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
 		if took := time.Since(start); took > 0 {
 			t.Errorf("the push waited %s for a node that was given up", took)
 		}
@@ -163,12 +163,12 @@ func TestPushDoesNotWaitForTheDead(t *testing.T) {
 		}
 		p.pending.Wait()
 		world.up(ids[2])
-		p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
+		p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
 		p.pending.Wait()
-		if f := p.reach.of(ids[2]).Failures; f != 0 {
+		if f := p.contacts.getContact(ids[2]).Failures; f != 0 {
 			t.Errorf("a node that answered counts %d failures", f)
 		}
-		if o := p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil); len(o.missed) > 0 {
+		if o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil); len(o.missed) > 0 {
 			t.Errorf("missed %v", o.missed)
 		}
 	})
@@ -190,14 +190,14 @@ func TestPushSendsTheChain(t *testing.T) {
 			return rpc.MapAck{Version: at}, nil
 		}
 		p := fakePusher(world)
-		p.reach.answered(ids[0], rpc.MapAck{Version: cluster.Version{Epoch: 1, Version: 1}}, time.Now(), false)
+		p.contacts.noteAnswer(ids[0], rpc.MapAck{Version: cluster.Version{Epoch: 1, Version: 1}}, time.Now(), 0)
 		var asked []cluster.Version
 		p.chain = func(from cluster.Version) []candmap.Envelope {
 			asked = append(asked, from)
 			return []candmap.Envelope{older, env} // Since ends with the current map
 		}
 		docs := [][]byte{[]byte("doc")}
-		o := p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at, docs: docs}, nil)
+		o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at, docs: docs}, nil)
 		if len(o.effective) != 1 || len(twin.got) != 2 {
 			t.Fatalf("%s: effective on %v after %d deliveries", code, o.effective, len(twin.got))
 		}
@@ -231,8 +231,8 @@ func TestPushSendsAtMostOneAnswerOfTheChain(t *testing.T) {
 	p.chain = func(cluster.Version) []candmap.Envelope {
 		return append(slices.Repeat([]candmap.Envelope{candmaptest.Seal(candmaptest.Map(1), 1)}, candmap.MaxChain-1), env)
 	}
-	if o := p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil); len(o.missed) > 0 {
-		t.Errorf("not taken: %s", p.reach.of(ids[0]).Err)
+	if o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil); len(o.missed) > 0 {
+		t.Errorf("not taken: %s", p.contacts.getContact(ids[0]).Err)
 	}
 }
 
@@ -246,10 +246,10 @@ func TestPushKeepsOtherErrors(t *testing.T) {
 	}
 	p := fakePusher(world)
 	env, at := theMap()
-	if o := p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil); len(o.missed) != 1 || len(twin.got) != 1 {
+	if o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil); len(o.missed) != 1 || len(twin.got) != 1 {
 		t.Errorf("missed %v after %d deliveries", o.missed, len(twin.got))
 	}
-	if c := p.reach.of(ids[0]); c.Failures != 1 || c.Err == "" {
+	if c := p.contacts.getContact(ids[0]); c.Failures != 1 || c.Err == "" {
 		t.Errorf("noted %+v", c)
 	}
 }
@@ -261,12 +261,12 @@ func TestBeaconGoesToAllAtOnce(t *testing.T) {
 		world.up(ids[:3]...)
 		p := fakePusher(world)
 		start := time.Now()
-		p.beacon(t.Context(), ids, candmap.Envelope{})
+		p.deliverBeacon(t.Context(), ids, candmap.Envelope{})
 		if took := time.Since(start); took != beaconTimeout {
 			t.Errorf("it took %s", took)
 		}
 		for i, id := range ids {
-			if got, want := p.reach.of(id).Failures, i/3; got != want {
+			if got, want := p.contacts.getContact(id).Failures, i/3; got != want {
 				t.Errorf("node %d has %d failures, want %d", i, got, want)
 			}
 		}
@@ -295,30 +295,30 @@ func TestUnreachableBounds(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		ack    *rpc.MapAck
-		told   uint64        // the newest version before this one
 		beacon time.Duration // when the lease of its newest beacon ends
 		params state.Params
 		rpc    time.Duration // 0: no bound
 		ssh    time.Duration
 	}{
-		{"it never answered this master", nil, 4, 100 * time.Second, plain, lease, lease + ssh},
-		{"it answered, and heard no more", new(ack(50*time.Second, 20*time.Hour)), 4, 50 * time.Second, plain, 50 * time.Second, 20 * time.Hour},
-		{"its lease had ended when it answered", new(ack(-time.Hour, 20*time.Hour)), 4, -time.Hour, plain, -time.Minute, 20 * time.Hour},
-		{"gossip may have brought a later beacon", new(ack(50*time.Second, 20*time.Hour)), 4, 90 * time.Second, plain, 90 * time.Second, 20 * time.Hour},
-		{"it may renew the expiry before its lease ends", new(ack(50*time.Second, 12*time.Hour)), 4, 90 * time.Second, plain, 90 * time.Second, 90*time.Second + ssh},
-		{"gossip may have brought a map with other keys", new(ack(50*time.Second, 20*time.Hour)), 5, 90 * time.Second, plain, 90 * time.Second, 90*time.Second + ssh},
-		{"its sshd knows no expiry", new(ack(50*time.Second, 0)), 4, 50 * time.Second, plain, 50 * time.Second, 0},
-		{"best effort has no bound", new(ack(50*time.Second, 20*time.Hour)), 4, 0, with(func(p *state.Params) { p.Policy = cluster.PolicyBestEffort }), 0, 20 * time.Hour},
-		{"best effort, never answered", nil, 4, 0, with(func(p *state.Params) { p.Policy = cluster.PolicyBestEffort }), 0, lease + ssh},
-		{"without ssh", new(ack(50*time.Second, 20*time.Hour)), 4, 0, with(func(p *state.Params) { p.SSHSetup = false }), 50 * time.Second, 0},
+		{"it never answered this master", nil, 100 * time.Second, plain, lease, lease + ssh},
+		{"it answered, and heard no more", new(ack(50*time.Second, 20*time.Hour)), 50 * time.Second, plain, 50 * time.Second, 50*time.Second + ssh},
+		{"its lease had ended when it answered", new(ack(-time.Hour, 20*time.Hour)), -time.Hour, plain, -time.Minute, ssh - time.Minute},
+		{"gossip may have brought a later beacon", new(ack(50*time.Second, 20*time.Hour)), 90 * time.Second, plain, 90 * time.Second, 90*time.Second + ssh},
+		{"it may renew the expiry before its lease ends", new(ack(50*time.Second, 12*time.Hour)), 90 * time.Second, plain, 90 * time.Second, 90*time.Second + ssh},
+		{"gossip may have brought a map with other keys", new(ack(50*time.Second, 20*time.Hour)), 90 * time.Second, plain, 90 * time.Second, 90*time.Second + ssh},
+		{"the lease was longer", new(ack(50*time.Second, 48*time.Hour)), 50 * time.Second, plain, 50 * time.Second, 48 * time.Hour},
+		{"its sshd knows no expiry", new(ack(50*time.Second, 0)), 50 * time.Second, plain, 50 * time.Second, 0},
+		{"best effort has no bound", new(ack(50*time.Second, 20*time.Hour)), 0, with(func(p *state.Params) { p.Policy = cluster.PolicyBestEffort }), 0, 50*time.Second + ssh},
+		{"best effort, never answered", nil, 0, with(func(p *state.Params) { p.Policy = cluster.PolicyBestEffort }), 0, lease + ssh},
+		{"without ssh", new(ack(50*time.Second, 20*time.Hour)), 0, with(func(p *state.Params) { p.SSHSetup = false }), 50 * time.Second, 0},
 	} {
-		r := newReach()
+		r := newContactTable()
 		if c.ack != nil {
-			r.answered(n.UUID, *c.ack, now.Add(-time.Minute), false)
+			r.noteAnswer(n.UUID, *c.ack, now.Add(-time.Minute), 0)
 		}
-		r.tell(v(c.told), now.Add(c.beacon))
-		r.failed(n.UUID, errors.New("no route"), now)
-		u := r.bounds(n, c.params, now)
+		r.notePublished(now.Add(c.beacon))
+		r.noteFailure(n.UUID, errors.New("no route"), now)
+		u := r.describeUnreachable(n, c.params, now)
 		if u.Node != string(n.Name) {
 			t.Errorf("%s: node %s", c.name, u.Node)
 		}
@@ -348,22 +348,21 @@ func TestPeopleEnd(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		ack  *rpc.MapAck
-		told uint64
 		want time.Duration
 	}{
-		{"it never answered this master", nil, 4, lease + people},
-		{"nothing to extend yet", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(29 * day)}, 4, 29 * day},
-		{"it may extend it before its trust ends", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(27 * day)}, 4, lease + people},
-		{"its map had no people, a newer one may", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease)}, 5, lease + people},
-		{"the lease was longer", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(90 * day)}, 5, 90 * day},
+		{"it never answered this master", nil, lease + people},
+		{"a restart makes it count from the last beacon", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(29 * day)}, lease + people},
+		{"it may extend it before its trust ends", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(27 * day)}, lease + people},
+		{"its map had no people, a newer one may", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease)}, lease + people},
+		{"the lease was longer", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(90 * day)}, 90 * day},
 	} {
-		r := newReach()
+		r := newContactTable()
 		if c.ack != nil {
-			r.answered(id, *c.ack, now, false)
+			r.noteAnswer(id, *c.ack, now, 0)
 		}
-		r.tell(cluster.Version{Epoch: 1, Version: c.told}, now)
-		r.failed(id, errors.New("no route"), now)
-		if got := r.peopleEnd(id, p, now).Sub(now); got != c.want {
+		r.notePublished(now)
+		r.noteFailure(id, errors.New("no route"), now)
+		if got := r.findPeopleExpiry(id, p, now).Sub(now); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}
@@ -373,10 +372,10 @@ func TestPeopleEnd(t *testing.T) {
 func TestBoundsFitIntoAJob(t *testing.T) {
 	lab := statetest.New(t)
 	id := lab.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{json.RawMessage(`{}`)}, Summary: []string{"x"}}).JobID
-	r := newReach()
+	r := newContactTable()
 	n := lab.S.Node(statetest.ID(1))
-	r.answered(n.UUID, rpc.MapAck{}, lab.Now, false)
-	lab.Do(state.KindJobUpdate, state.JobUpdate{ID: id, Unreachable: &[]state.Unreachable{r.bounds(n, lab.S.Params, lab.Now)}})
+	r.noteAnswer(n.UUID, rpc.MapAck{}, lab.Now, 0)
+	lab.Do(state.KindJobUpdate, state.JobUpdate{ID: id, Unreachable: &[]state.Unreachable{r.describeUnreachable(n, lab.S.Params, lab.Now)}})
 }
 
 // TestPushCompletesTheRoster: a node that says that it lacks documents gets them at
@@ -418,7 +417,7 @@ func TestPushCompletesTheRoster(t *testing.T) {
 				}
 				return docs
 			}
-			o := p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
+			o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
 			if calls != c.calls || len(o.effective) != 1 {
 				t.Errorf("%s: %d calls, effective on %v", name, calls, o.effective)
 			}

@@ -27,7 +27,7 @@ func TestG4RosterDelaysNoRevocation(t *testing.T) {
 	}
 	p := fakePusher(world)
 	p.docs = func([]cluster.Digest) [][]byte { return [][]byte{doc} }
-	o := p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at, docs: [][]byte{doc}}, nil)
+	o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at, docs: [][]byte{doc}}, nil)
 	if len(o.effective) != len(ids) {
 		t.Errorf("effective on %v", o.effective)
 	}
@@ -38,7 +38,7 @@ func TestG4RosterDelaysNoRevocation(t *testing.T) {
 		}
 	}
 	few := delivery{nodes: ids[:2], env: env, docs: [][]byte{doc}}
-	if m := few.message(); len(m.Docs) != 1 || len(m.Maps) != 1 {
+	if m := few.buildMessage(); len(m.Docs) != 1 || len(m.Maps) != 1 {
 		t.Errorf("two nodes get %d maps and %d documents at once, want one each", len(m.Maps), len(m.Docs))
 	}
 }
@@ -47,7 +47,7 @@ func TestG4RosterDelaysNoRevocation(t *testing.T) {
 func TestG4LargeClustersGetTheChange(t *testing.T) {
 	doc, change := make([]byte, heavyDocs/3), make([]byte, 1000)
 	for nodes, want := range map[int][]byte{2: doc, 4: change, 10_000: nil} {
-		m := delivery{nodes: make([]cluster.NodeID, nodes), docs: [][]byte{doc}, change: change}.message()
+		m := delivery{nodes: make([]cluster.NodeID, nodes), docs: [][]byte{doc}, change: change}.buildMessage()
 		if len(m.Docs) != len(m.Docs[:min(1, len(want))]) || want != nil && &m.Docs[0][0] != &want[0] {
 			t.Errorf("%d nodes get %d documents", nodes, len(m.Docs))
 		}
@@ -72,9 +72,9 @@ func TestMissedRosterIsCompletedByItsChange(t *testing.T) {
 	}
 	p := fakePusher(world)
 	p.docs = func([]cluster.Digest) [][]byte { return [][]byte{index} }
-	p.changed(lacks[0], change)
-	p.changed(cluster.Digest{}, nil) // another publication of the same roster
-	p.toAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
+	p.noteRosterChange(lacks[0], change)
+	p.noteRosterChange(cluster.Digest{}, nil) // another publication of the same roster
+	p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
 	for i, want := range []string{"change", "change index"} {
 		var got []string
 		for _, d := range world.nodes[ids[i]].got[1:] {

@@ -3,13 +3,14 @@ package leader
 import (
 	"context"
 
+	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
 
-// queue submits a job of one operation, which opcode.New builds.
-func (l *Leader) queue(ctx context.Context, request, id, about string, objects ...any) error {
-	op, err := opcode.New(id, about, objects...)
+// queueJob submits a job of one operation, for the cluster itself.
+func queueJob[R any](ctx context.Context, l *Leader, request string, job *ops.Job[R], req R) error {
+	op, err := job.Encode(req, opcode.Options{})
 	if err != nil {
 		return err
 	}

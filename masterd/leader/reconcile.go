@@ -9,83 +9,78 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
-// reconcilePause is the pause between two rounds, unless poke ends it.
+// reconcilePause is the pause between two rounds, unless wakeReconciler ends it.
 const reconcilePause = time.Second
 
-// reconcile makes the cluster match the intent: it delivers the map to nodes that hold an
+// runReconciler makes the cluster match the intent: it delivers the map to nodes that hold an
 // older one, and certificates to candidates that lack them.
-func (l *Leader) reconcile(ctx context.Context) error {
+func (l *Leader) runReconciler(ctx context.Context) error {
 	for {
-		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.catchUp, l.ensureAll, l.promoteAgain, l.archiveJobs)
-		timer := time.NewTimer(reconcilePause)
-		select {
-		case <-l.wake:
-		case <-timer.C:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.ensureCredentials, l.promoteAgain, l.ensureIsolation, l.archiveJobs)
+		if err := wake.Pause(ctx, reconcilePause, l.wake); err != nil {
+			return err
 		}
-		timer.Stop()
 	}
 }
 
-// ensureAll looks after keys and certificates, once those of this master are right.
-func (l *Leader) ensureAll(ctx context.Context) {
-	if l.renewOwn(ctx) {
-		l.runEach(ctx, l.ensureKeys, l.ensureSSHKeys, l.ensureCertificates, l.ensureLocks, l.ensureAuthorities)
+// ensureCredentials maintains keys and certificates, once those of this master are right.
+func (l *Leader) ensureCredentials(ctx context.Context) {
+	if l.renewOwnCert(ctx) {
+		l.runEach(ctx, l.ensureKeys, l.ensureSSHKeys, l.ensureCertificates, l.ensureLocks)
 	}
 }
 
 // publishHead publishes the newest committed map if the call that committed it ended before
 // it could.
 func (l *Leader) publishHead(ctx context.Context) {
-	if !l.unpublished() {
+	if !l.hasUnpublished() {
 		return
 	}
 	head := l.cfg.Raft.State().Head().Version
-	d, err := l.prove(ctx, head)
+	d, err := l.signMaps(ctx, head)
 	if err == nil {
-		l.push.toAll(ctx, d, nil)
+		l.push.deliverToAll(ctx, d, nil)
 	} else if ctx.Err() == nil {
 		l.cfg.Log.Warn("a committed map is not published yet", zap.Stringer("version", head), zap.Error(err))
 	}
 }
 
-// catchUp delivers the newest map to the nodes that hold an older one, lack roster documents,
+// updateLagging delivers the newest map to the nodes that hold an older one, lack roster documents,
 // or do not enforce all of it. It does not wait for nodes that were given up, or are offline. One
 // that is back may know no address of any other node, if it has lost the roster.
-func (l *Leader) catchUp(ctx context.Context) {
-	st, held := l.cfg.Raft.State(), l.held()
+func (l *Leader) updateLagging(ctx context.Context) {
+	st, held := l.cfg.Raft.State(), l.getPublishedMap()
 	what := rpc.MapDelivery{Maps: []candmap.Envelope{held.Envelope}}.Shared() // a node says which documents it lacks
-	var all task.Fanout
+	var awaited []*state.Node
 	for _, n := range st.SortedNodes() {
-		c := l.push.reach.of(n.UUID)
-		behind := held.At().Newer(c.Ack.Version) || len(c.Ack.Missing) > 0 || !c.enforces()
+		c := l.push.contacts.getContact(n.UUID)
+		behind := held.At().Newer(c.Ack.Version) || len(c.Ack.Missing) > 0 || !c.enforcesMap()
 		waited := l.now().Sub(c.asked)
-		if !behind || waited < c.rest() || n.Flags.Offline && waited < pushTimeout {
+		if !behind || waited < c.choosePause() || n.Flags.Offline && waited < pushTimeout {
 			continue
 		}
-		l.push.reach.asking(n.UUID, l.now())
-		one := func() { l.catchUpOne(ctx, n, held.At(), what) }
-		if c.givenUp() || n.Flags.Offline {
-			l.push.start(one)
+		l.push.contacts.noteAttempt(n.UUID, l.now())
+		if c.isGivenUp() || n.Flags.Offline {
+			l.push.startBackground(func() { l.updateNode(ctx, n, held.At(), what) })
 		} else {
-			all.Go(one)
+			awaited = append(awaited, n)
 		}
 	}
-	all.Wait()
+	task.ForEach(awaited, task.Unlimited, func(_ int, n *state.Node) { l.updateNode(ctx, n, held.At(), what) })
 }
 
-func (l *Leader) catchUpOne(ctx context.Context, n *state.Node, at cluster.Version, what rpc.MapDelivery) {
-	ack, err := l.push.toOne(ctx, n.UUID, what)
+func (l *Leader) updateNode(ctx context.Context, n *state.Node, at cluster.Version, what rpc.MapDelivery) {
+	ack, err := l.push.deliverToNode(ctx, n.UUID, what)
 	switch {
 	case err != nil:
 		l.cfg.Log.Debug("node is behind and does not take the map", zap.String("node", string(n.Name)), zap.Error(err))
 		return
-	case !enforces(ack):
+	case !enforcesMap(ack):
 		l.cfg.Log.Warn("node holds the map and does not follow all of it", zap.String("node", string(n.Name)), zap.Strings("problems", ack.Problems))
 		return
 	}

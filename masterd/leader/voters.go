@@ -13,22 +13,23 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
-// voting returns what the leader knows about the voters, without asking them. If raft's
+// viewVoters returns what the leader knows about the voters, without asking them. If raft's
 // configuration cannot be read, the view has no raft voters, and the planner permits no step.
-func (l *Leader) voting() roles.View {
+func (l *Leader) viewVoters() roles.View {
 	st := l.cfg.Raft.State()
 	v := roles.View{
 		Leader: l.cfg.Self, MapVoters: st.Voters(),
-		CaughtUp: func(id cluster.NodeID) bool { return l.cfg.Raft.CaughtUp(l.serverID(id)) },
+		CaughtUp: func(id cluster.NodeID) bool { return l.cfg.Raft.CaughtUp(l.findServerID(id)) },
 		Reachable: func(id cluster.NodeID) bool {
-			c := l.push.reach.of(id)
-			return !l.evicted(id) && c.Failures < givenUpAfter && !c.Ack.MasterdLocked && !l.cfg.Raft.Stuck(l.serverID(id))
+			c := l.push.contacts.getContact(id)
+			return !l.isEvicted(id) && c.Failures < givenUpAfter && !c.Ack.MasterdLocked && !l.cfg.Raft.Stuck(l.findServerID(id))
 		},
 	}
 	for _, n := range st.Candidates() {
@@ -57,9 +58,9 @@ func (l *Leader) voting() roles.View {
 	return v
 }
 
-// serverID returns the name that a node's raft server has, or will have. Raft may still have the
+// findServerID returns the name that a node's raft server has, or will have. Raft may still have the
 // server of a node that was removed or added again.
-func (l *Leader) serverID(id cluster.NodeID) raft.ServerID {
+func (l *Leader) findServerID(id cluster.NodeID) raft.ServerID {
 	if servers, err := l.cfg.Raft.Servers(); err == nil {
 		for _, s := range servers {
 			if node, _, err := consensus.ParseServerID(s.ID); err == nil && node == id {
@@ -73,13 +74,13 @@ func (l *Leader) serverID(id cluster.NodeID) raft.ServerID {
 	return consensus.ServerID(id, 0)
 }
 
-// votingNow is voting with fresh answers of the voters, and of the nodes in also. A node that
+// probeVoters is viewVoters with fresh answers of the voters, and of the nodes in also. A node that
 // was reachable at the last beacon may have died since, or its disk may be full. They are asked
 // at the first call of Reachable or Trouble.
-func (l *Leader) votingNow(ctx context.Context, also ...cluster.NodeID) roles.View {
-	v := l.voting()
+func (l *Leader) probeVoters(ctx context.Context, also ...cluster.NodeID) roles.View {
+	v := l.viewVoters()
 	answers := sync.OnceValue(func() map[cluster.NodeID]error {
-		return l.answering(ctx, slices.Concat(v.RaftVoters, v.MapVoters, also), slices.Concat(v.RaftVoters, v.RaftNonvoters))
+		return l.checkVoters(ctx, slices.Concat(v.RaftVoters, v.MapVoters, also), slices.Concat(v.RaftVoters, v.RaftNonvoters))
 	})
 	before := v.Reachable
 	v.Reachable = func(id cluster.NodeID) bool {
@@ -101,22 +102,22 @@ func (l *Leader) votingNow(ctx context.Context, also ...cluster.NodeID) roles.Vi
 // store one more entry of the log.
 const answerLimit = time.Second
 
-// answering asks the masterds of nodes at once whether they work. Those in raft among
+// checkVoters asks the masterds of nodes at once whether they work. Those in raft among
 // them must also store an entry, because a voter whose disk fails cannot vote. Raft itself
 // watches the leader's disk.
-func (l *Leader) answering(ctx context.Context, ids, inRaft []cluster.NodeID) map[cluster.NodeID]error {
-	answers := l.asking(ctx, ids)
+func (l *Leader) checkVoters(ctx context.Context, ids, inRaft []cluster.NodeID) map[cluster.NodeID]error {
+	answers := l.pingCandidates(ctx, ids)
 	var up []raft.ServerID
 	for id, err := range answers {
 		if err == nil && slices.Contains(inRaft, id) {
-			up = append(up, l.serverID(id))
+			up = append(up, l.findServerID(id))
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	stored := l.cfg.Raft.Storing(ctx, up)
 	for id, err := range answers {
-		if server := l.serverID(id); err == nil && slices.Contains(up, server) && !stored[server] {
+		if server := l.findServerID(id); err == nil && slices.Contains(up, server) && !stored[server] {
 			answers[id] = fmt.Errorf("%w: its disk has taken no entry for %s", consensus.ErrNotStored, answerLimit)
 		}
 		if errors.Is(answers[id], consensus.ErrNotStored) {
@@ -126,30 +127,23 @@ func (l *Leader) answering(ctx context.Context, ids, inRaft []cluster.NodeID) ma
 	return answers
 }
 
-func (l *Leader) asking(ctx context.Context, ids []cluster.NodeID) map[cluster.NodeID]error {
+func (l *Leader) pingCandidates(ctx context.Context, ids []cluster.NodeID) map[cluster.NodeID]error {
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
-	var mu sync.Mutex
-	var all task.Fanout
+	others := slices.Compact(slices.SortedFunc(slices.Values(ids), state.CompareID))
+	others = slices.DeleteFunc(others, func(id cluster.NodeID) bool { return id == l.cfg.Self })
 	answers := map[cluster.NodeID]error{l.cfg.Self: nil}
-	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(ids), state.CompareID)) {
-		if id == l.cfg.Self {
-			continue
-		}
-		all.Go(func() {
-			err := l.cfg.Nodes.Alive(ctx, id)
-			mu.Lock()
-			defer mu.Unlock()
-			answers[id] = err
-		})
+	for i, err := range task.Map(others, task.Unlimited, func(id cluster.NodeID) error { return l.cfg.Nodes.Alive(ctx, id) }) {
+		answers[others[i]] = err
 	}
-	all.Wait()
 	return answers
 }
 
-// unpublished reports whether a committed map is not signed yet. Voters that the map removes
+// hasUnpublished reports whether a committed map is not signed yet. Voters that the map removes
 // must sign it, too, and they can do so only while they follow raft's log.
-func (l *Leader) unpublished() bool { return l.cfg.Raft.State().Head().Version.Newer(l.held().At()) }
+func (l *Leader) hasUnpublished() bool {
+	return l.cfg.Raft.State().Head().Version.Newer(l.getPublishedMap().At())
+}
 
 // moveVoters makes raft's voters follow the map. While a former voter still has its vote in raft,
 // the loss of one other machine may cost the majority. So this begins as soon as a map is signed,
@@ -163,14 +157,9 @@ func (l *Leader) moveVoters(ctx context.Context) error {
 		if moved && err == nil {
 			continue
 		}
-		timer := time.NewTimer(reconcilePause)
-		select {
-		case <-l.signed:
-		case <-timer.C:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := wake.Pause(ctx, reconcilePause, l.signed); err != nil {
+			return err
 		}
-		timer.Stop()
 	}
 }
 
@@ -180,17 +169,17 @@ func (l *Leader) stepVoters(ctx context.Context) (bool, error) {
 	select {
 	case l.moving <- struct{}{}:
 		defer func() { <-l.moving }()
-	default: // a handover is changing the voters
+	default: // a handover is changing the voters, or a node is losing its role
 		return false, nil
 	}
-	v := l.voting()
+	v := l.viewVoters()
 	if roles.NextVoters(v).Kind == roles.VoterNone {
 		return false, nil
 	}
 	// Non-voters are asked, too. If one of them became a voter and were dead, the voters
 	// that are left might be no majority, and nothing could undo that.
-	step := roles.NextVoters(l.votingNow(ctx, v.RaftNonvoters...))
-	if step.Kind == roles.VoterNone || l.unpublished() {
+	step := roles.NextVoters(l.probeVoters(ctx, v.RaftNonvoters...))
+	if step.Kind == roles.VoterNone || l.hasUnpublished() {
 		return false, nil
 	}
 	return true, l.takeStep(ctx, step)
@@ -199,7 +188,7 @@ func (l *Leader) stepVoters(ctx context.Context) (bool, error) {
 // takeStep makes one step. The caller must hold moving.
 func (l *Leader) takeStep(ctx context.Context, step roles.VoterStep) error {
 	l.cfg.Log.Info("changing voters", zap.String("step", string(step.Kind)), zap.Stringer("node", step.Node))
-	switch id := l.serverID(step.Node); step.Kind {
+	switch id := l.findServerID(step.Node); step.Kind {
 	case roles.AddNonvoter:
 		return l.cfg.Raft.AddNonvoter(ctx, id)
 	case roles.AddVoter:
@@ -215,13 +204,13 @@ func (l *Leader) takeStep(ctx context.Context, step roles.VoterStep) error {
 
 // setVoters publishes a map with other voters. It does not wait long for the nodes.
 func (l *Leader) setVoters(ctx context.Context, voters []cluster.NodeID) error {
-	if err := l.onTime(ctx); err != nil {
+	if err := l.checkClock(ctx); err != nil {
 		return err
 	}
 	if err := l.agreeOnTime(ctx, voters); err != nil {
 		return err
 	}
-	result, err := l.commit(ctx, state.KindSetVoters, state.SetVoters{Voters: voters}, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
+	result, err := l.commitCommand(ctx, state.KindSetVoters, state.SetVoters{Voters: voters}, state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()})
 	if err != nil {
 		return err
 	}

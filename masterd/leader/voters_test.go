@@ -1,11 +1,13 @@
 package leader
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"rolekey/masterd/consensus"
+	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
 
@@ -40,4 +42,35 @@ func TestG7FormerLifeLeavesRaft(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestLossWaitsForVoterStep: a loss of role is not committed during a step of the voters, nor with a
+// plan that was made for other voters in raft.
+func TestLossWaitsForVoterStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReign(t, labOf(t, 2, 120))
+		r.world.up(members(1, 3)...)
+		r.lead()
+		id := statetest.ID(3)
+		remove := func(raftVoters int) error {
+			p := r.l.cfg.Raft.State().MakePremise(id)
+			p.RaftVoters = members(1, raftVoters)
+			_, _, err := r.l.Change(t.Context(), state.KindNodeRemove, state.NodeRemove{Node: id, Premise: p}, state.Meta{Actor: "root"})
+			return err
+		}
+		if err := remove(2); !errors.Is(err, state.ErrOutdated) {
+			t.Fatalf("with other voters: %v", err)
+		}
+		r.l.moving <- struct{}{}
+		done := make(chan error)
+		go func() { done <- remove(1) }()
+		synctest.Wait()
+		if r.l.cfg.Raft.State().Node(id) == nil {
+			t.Error("the node was removed during a step")
+		}
+		<-r.l.moving
+		if err := <-done; err != nil || r.l.cfg.Raft.State().Node(id) != nil {
+			t.Errorf("after the step: %v", err)
+		}
+	})
 }

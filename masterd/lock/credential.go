@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/internal/task"
 	"rolekey/internal/tpm"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
@@ -24,15 +25,17 @@ const (
 // Run checks the credential until ctx ends: when the lock key or the file changes, when Report
 // asks, and at intervals. It also gets the key for a node that is locked.
 func (e *Enrollment) Run(ctx context.Context) error {
-	for retry := watchEvery; ; {
+	backoff := task.Backoff{First: watchEvery, Max: checkEvery}
+	for retry := time.Duration(0); ; {
 		stamp, pause := e.stampFile(), checkEvery
 		switch r, ok := e.checkCredential(ctx); {
 		case !ok || r.err != nil || r.sealErr != nil:
-			pause, retry = retry, min(2*retry, checkEvery)
+			retry = backoff.Next(retry)
+			pause = retry
 		case !r.enrolled:
-			pause, retry = math.MaxInt64, watchEvery // a new file changes the stamp
+			pause, retry = math.MaxInt64, 0 // a new file changes the stamp
 		default:
-			retry = watchEvery
+			retry = 0
 		}
 		if err := e.awaitChange(ctx, stamp, pause); err != nil {
 			return err
@@ -87,7 +90,7 @@ func (e *Enrollment) checkCredential(ctx context.Context) (_ reading, ok bool) {
 	number := e.begun
 	e.mu.Unlock()
 	before := e.State()
-	if e.useTurn(ctx, e.mendCredential) != nil {
+	if e.useTurn(ctx, e.repairCredential) != nil {
 		return reading{}, false
 	}
 	e.mu.Lock()
@@ -112,8 +115,8 @@ func (e *Enrollment) logChange(before, now rpc.TPMState) {
 	}
 }
 
-// mendCredential returns what the credential holds, after it has sealed the keys if that is due.
-func (e *Enrollment) mendCredential(ctx context.Context, g goal, last reading) reading {
+// repairCredential returns what the credential holds, after it has sealed the keys if that is due.
+func (e *Enrollment) repairCredential(ctx context.Context, g goal, last reading) reading {
 	if !g.hasLock() {
 		return reading{}
 	}

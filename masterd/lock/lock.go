@@ -138,7 +138,7 @@ func (l *Lock) Unlock(ctx seal.Context, text []byte) error {
 	}
 	l.key = key
 	if err := l.keep(ctx, key); err != nil {
-		l.cfg.Log.Warn("this node is unlocked until masterd ends: its lock key is not kept", zap.Error(err))
+		l.cfg.Log.Warn("this node is unlocked until masterd stops: its lock key is not kept", zap.Error(err))
 	}
 	return nil
 }

@@ -25,10 +25,11 @@ const (
 	ClusterRedistConf  = "OP_CLUSTER_REDIST_CONF"
 	ClusterSSHKeys     = "OP_CLUSTER_SSH_KEYS" // Rolekey's own: replaces the candidates' SSH keys where the parameters want others
 	ClusterRenewCrypto = "OP_CLUSTER_RENEW_CRYPTO"
-	ClusterAdmin       = "OP_CLUSTER_ADMIN"     // Rolekey's own: changes or removes the access of a person
-	ClusterRenewDue    = "OP_CLUSTER_RENEW_DUE" // Rolekey's own: renews certificates that are due or were missed
-	ClusterLock        = "OP_CLUSTER_LOCK"      // Rolekey's own: locks the data of the candidates, or unlocks it
-	ClusterGrants      = "OP_CLUSTER_GRANTS"    // Rolekey's own: waits until the nodes have what the grants say
+	ClusterAdmin       = "OP_CLUSTER_ADMIN"       // Rolekey's own: changes or removes the access of a person
+	ClusterAdminApply  = "OP_CLUSTER_ADMIN_APPLY" // Rolekey's own: replaces the list of administrators
+	ClusterRenewDue    = "OP_CLUSTER_RENEW_DUE"   // Rolekey's own: renews certificates that are due or were missed
+	ClusterLock        = "OP_CLUSTER_LOCK"        // Rolekey's own: locks the data of the candidates, or unlocks it
+	ClusterGrants      = "OP_CLUSTER_GRANTS"      // Rolekey's own: waits until the nodes have what the grants say
 )
 
 // Op is one operation of a job.

@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"slices"
 
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/rpc"
 )
@@ -82,24 +83,14 @@ func (p *Peers) newestSigned(first candmap.Envelope, more ...candmap.Envelope) c
 // askAll asks the other candidates at once, except evicted ones. It leaves out those
 // that do not answer.
 func (p *Peers) askAll(ctx context.Context) map[cluster.NodeID]rpc.SeenReply {
-	var mu sync.Mutex
-	var all sync.WaitGroup
+	others := slices.DeleteFunc(slices.Clone(p.Keeper.View().Map.Candidates), func(c candmap.Candidate) bool { return c.UUID == p.Self || p.evicts(c.UUID) })
 	answers := map[cluster.NodeID]rpc.SeenReply{}
-	for _, c := range p.Keeper.View().Map.Candidates {
-		if c.UUID == p.Self || p.evicts(c.UUID) {
+	for _, r := range task.Collect(others, task.Unlimited, func(c candmap.Candidate) (rpc.SeenReply, error) { return p.Ask(ctx, c.UUID) }) {
+		if r.Err != nil {
+			p.Log.Info("candidate does not tell what it saw of this node", zap.String("node", string(r.Item.Name)), zap.Error(r.Err))
 			continue
 		}
-		all.Go(func() {
-			seen, err := p.Ask(ctx, c.UUID)
-			if err != nil {
-				p.Log.Info("candidate does not tell what it saw of this node", zap.String("node", string(c.Name)), zap.Error(err))
-				return
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			answers[c.UUID] = seen
-		})
+		answers[r.Item.UUID] = r.Value
 	}
-	all.Wait()
 	return answers
 }

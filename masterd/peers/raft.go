@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"sync"
 
 	"github.com/hashicorp/raft"
 	"go.uber.org/zap"
@@ -15,6 +14,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/rpc"
 )
@@ -183,20 +183,15 @@ func (p *Peers) stance(ctx context.Context, id raft.ServerID) (consensus.Stance,
 func (p *Peers) late(servers []raft.ServerID) string {
 	ctx, cancel := context.WithTimeout(context.Background(), askLimit)
 	defer cancel()
-	why := make([]string, len(servers))
-	var all sync.WaitGroup
-	for i, id := range servers {
-		all.Go(func() {
-			node, _, err := consensus.ParseServerID(id)
-			if err == nil {
-				err = p.Alive(ctx, node)
-			}
-			if err == nil {
-				err = errors.New("it answers, and does not say why")
-			}
-			why[i] = fmt.Sprintf("%s: %v", p.raft.Load().State().NameOf(node), err)
-		})
-	}
-	all.Wait()
+	why := task.Map(servers, task.Unlimited, func(id raft.ServerID) string {
+		node, _, err := consensus.ParseServerID(id)
+		if err == nil {
+			err = p.Alive(ctx, node)
+		}
+		if err == nil {
+			err = errors.New("it answers, and does not say why")
+		}
+		return fmt.Sprintf("%s: %v", p.raft.Load().State().NameOf(node), err)
+	})
 	return strings.Join(why, "; ")
 }

@@ -17,10 +17,11 @@ var Jobs = newTable([]Field[job]{
 	{Name: "opstatus", Title: "OpStatus", Kind: KindList, Doc: "Status of each opcode", Cell: always(func(j job) any { return j.OpStatus })},
 	jobTime("received_ts", "Received", "When it was submitted", func(j job) *wire.Time { return j.ReceivedTS }),
 	jobTime("start_ts", "Start", "When it began", func(j job) *wire.Time { return j.StartTS }),
-	jobTime("end_ts", "End", "When it ended", func(j job) *wire.Time { return j.EndTS }),
+	jobTime("end_ts", "End", "When it finished", func(j job) *wire.Time { return j.EndTS }),
 	{Name: "actor", Title: "Actor", Doc: "Who submitted it", Cell: always(func(j job) any { return j.Actor })},
+	{Name: "person", Title: "Person", Doc: "Whose SSH session or certificate submitted it", Cell: func(j job) Cell { return optionalText(j.Person) }},
 	{Name: "request_id", Title: "RequestID", Doc: "Id of the request that submitted it, as in logs and audit", Cell: always(func(j job) any { return j.RequestID })},
-	{Name: "error", Title: "Error", Doc: "Why it failed", Cell: jobError},
+	{Name: "error", Title: "Error", Doc: "Why it failed", Cell: func(j job) Cell { return optionalText(j.Error) }},
 })
 
 type job = wire.JobHead
@@ -36,11 +37,11 @@ func opIDs(ops []json.RawMessage) []string {
 	return out
 }
 
-func jobError(j job) Cell {
-	if j.Error == nil {
+func optionalText(text *string) Cell {
+	if text == nil {
 		return Cell{Status: StatusUnavailable}
 	}
-	return Cell{Value: *j.Error}
+	return Cell{Value: *text}
 }
 
 // jobTime returns the field of a time that may not be set yet.

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -30,6 +31,8 @@ var nodeFields = []Field[node]{
 	{Name: "fresh", Title: "Fresh", Kind: KindBool, Doc: "Whether its map is fresh, as far as the master knows", Cell: heard(func(n node) any { return n.Fresh })},
 	{Name: "reachable", Title: "Reachable", Kind: KindBool, Doc: "Whether it answered the master's last call", Cell: heard(func(n node) any { return n.Reachable })},
 	{Name: "locked", Title: "Locked", Kind: KindBool, Doc: "Whether it is a master candidate that waits to be unlocked", Cell: heard(func(n node) any { return n.Locked })},
+	{Name: "health", Title: "Health", Doc: "Its worst condition in a word, such as unreachable or locked; ok if it has none", Cell: nodeHealth},
+	{Name: "isolation", Title: "Isolation", Doc: "none, confirmed, complete or ending; only complete allows scopes", Cell: always(func(n node) any { return cmp.Or(n.Isolation, "none") })},
 	{Name: "joined", Title: "Joined", Kind: KindBool, Doc: "Whether it has used its identity certificate", Cell: always(func(n node) any { return n.Joined })},
 	{Name: "incarnation", Title: "Incarnation", Kind: KindNumber, Doc: "How often it was admitted", Cell: always(func(n node) any { return n.Incarnation })},
 	{Name: "pip", Title: "PrimaryIP", Doc: "First address, by Ganeti's name", Cell: always(func(n node) any { return n.PIP })},
@@ -81,6 +84,14 @@ func nodeName(n node) Cell {
 }
 
 func nodeRole(n node) Cell { return Cell{Value: n.RoleName, Also: []string{n.Role}} }
+
+// nodeHealth has no value if the answer is from an earlier release.
+func nodeHealth(n node) Cell {
+	if n.Health == "" {
+		return Cell{Status: StatusNoData}
+	}
+	return Cell{Value: n.Health}
+}
 
 func nodeAddresses(n node) Cell {
 	list := make([]string, len(n.Addresses))

@@ -1,7 +1,6 @@
 package rapi
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -9,15 +8,16 @@ import (
 	"github.com/gorilla/mux"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/pki"
 	"rolekey/sshkeys"
 )
 
-// administrators lists everybody who has any access, by name.
-func (a *api) administrators(*http.Request) (any, error) {
+// listAdministrators lists everybody who has any access, by name.
+func (a *api) listAdministrators(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
@@ -26,13 +26,21 @@ func (a *api) administrators(*http.Request) (any, error) {
 	for _, d := range s.RAPI.Admins {
 		list = append(list, wire.Person{Name: d.Name, Permission: &d.Permission, Digest: &d.Digest, NotAfter: &d.NotAfter, Changed: d.Changed})
 	}
+	counts := s.CountNodes(a.now())
 	for i := range s.Admins {
 		at, found := slices.BinarySearchFunc(list, s.Admins[i].Name, func(d wire.Person, name string) int { return strings.Compare(d.Name, name) })
 		if !found {
 			list = slices.Insert(list, at, wire.Person{Name: s.Admins[i].Name})
 		}
 		addAccess(s, &s.Admins[i], &list[at])
+		if count := counts[s.Admins[i].Name]; len(s.Admins[i].SSH) > 0 {
+			list[at].NodeCount, list[at].ExcludedCount = &count.Open, count.Excluded
+		}
 	}
+	for i := range list {
+		list[i].Suspended = listSuspendedKinds(s, list[i].Name)
+	}
+	addPersonGrants(list, describePeople(s, a.now()))
 	return list, nil
 }
 
@@ -40,9 +48,9 @@ func (a *api) administrators(*http.Request) (any, error) {
 func addAccess(s *state.State, p *state.Admin, d *wire.Person) {
 	for _, k := range p.SSH {
 		fingerprint := sshkeys.Fingerprint(k)
-		d.SSH = append(d.SSH, wire.PersonKey{SSHKey: k, Fingerprint: fingerprint, Comment: p.Comments[fingerprint]})
+		d.SSH = append(d.SSH, wire.PersonKey{SSHKey: k, Fingerprint: fingerprint, Comment: p.Comments[fingerprint], KeyOptions: p.Options.Find(k)})
 	}
-	d.From, d.Recipient = s.Origins(p), p.Recipient
+	d.From, d.On, d.Recipient = s.Origins(p), s.ListSelectors(p.Scope), p.Recipient
 	if !p.Until.IsZero() {
 		d.Until = &p.Until
 	}
@@ -55,92 +63,67 @@ func addAccess(s *state.State, p *state.Admin, d *wire.Person) {
 // certificate of that administrator is refused from then on.
 func (a *api) setAdministrator(r *http.Request) (any, error) {
 	var body wire.AdministratorSet
-	if err := decode(r, &body); err != nil {
+	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
-	name, now := mux.Vars(r)["name"], a.now()
-	if err := s.CheckNewAdminName(name); err != nil {
-		return nil, err
-	}
-	csr, err := pki.ParseCSR(body.CSR)
-	if err != nil {
-		return nil, badRequest(fmt.Sprintf("The certificate request cannot be used: %v", err))
-	}
-	ca, err := pki.ParseCA(s.CA.Cert, s.CA.Key)
+	c, out, err := directops.PlanAdminCertificate(s, mux.Vars(r)["name"], body, a.now())
 	if err != nil {
 		return nil, err
 	}
-	life := pki.ConvertAdminDays(body.Days)
-	if p := s.Admin(name); p != nil && !p.Until.IsZero() {
-		life = min(life, p.Until.Sub(now))
-	}
-	der, err := ca.IssueAdmin(name, csr.PublicKey, now, life)
-	if err != nil {
-		return nil, badRequest(err.Error())
-	}
-	cert, err := pki.ParseCertDER(der)
-	if err != nil {
+	if _, err := a.changeLogin(r, state.FormatCertificateActor(out.Name), c); err != nil {
 		return nil, err
 	}
-	change := state.RAPIAdminChange{Name: name, Permission: body.Permission, Digest: cluster.DigestOf(der), NotAfter: cert.NotAfter.UTC()}
-	if err := a.change(r, state.KindRAPIAdmin, change); err != nil {
-		return nil, err
+	if hasFlag(r, flagDryRun) {
+		out.Certificate = nil
 	}
-	if flag(r, flagDryRun) {
-		der = nil
-	}
-	issued := state.RAPIAdmin{Name: name, Permission: change.Permission, Digest: change.Digest, NotAfter: change.NotAfter, Changed: now.UTC()}
-	return wire.AdministratorCert{Administrator: wire.Administrator(issued), Certificate: der, CA: s.CA.Cert}, nil
-}
-
-// removeAdministrator removes all access of a person. Below state.LevelPeople people have
-// only certificates.
-func (a *api) removeAdministrator(r *http.Request) (any, error) {
-	s, err := a.b.State()
-	if err != nil {
-		return nil, err
-	}
-	name := mux.Vars(r)["name"]
-	if s.FeatureLevel < state.LevelPeople {
-		return nil, a.change(r, state.KindRAPIAdmin, state.RAPIAdminChange{Name: name})
-	}
-	if last := s.LastKeys(name, nil, a.now()); len(last) > 0 && !flag(r, flagForce) {
-		return nil, cluster.Errorf(cluster.CodeConflict, "%.64s has the last %s of the cluster's administrators", name, strings.Join(last, " and the last ")).
-			WithHint("first give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY")
-	}
-	return nil, a.change(r, state.KindAdmin, state.AdminChange{Name: name})
-}
-
-// accessOf has the members of opcode.ClusterAdmin that are not in the body of a request.
-type accessOf struct {
-	Name   string `json:"name"`
-	Remove bool   `json:"remove,omitempty"`
-	Force  bool   `json:"force,omitempty"`
+	out.Revoked = a.followRevokedPeople(r, s)
+	return out, nil
 }
 
 // changeAccess submits a job that changes the access of a person.
 func (a *api) changeAccess(r *http.Request) (any, error) {
-	var body wire.AdministratorAccess
-	if err := decode(r, &body); err != nil {
+	var req ops.AdminRequest
+	if err := decodeBody(r, &req.AdministratorAccess); err != nil {
 		return nil, err
 	}
-	return a.submitAccess(r, false, body)
+	if err := a.checkAccessLevel(&req.AdministratorAccess); err != nil {
+		return nil, err
+	}
+	return a.submitAccess(r, req)
+}
+
+// checkAccessLevel keeps scopes and options out of the queue while a master of an earlier release
+// could run the job.
+func (a *api) checkAccessLevel(req *wire.AdministratorAccess) error {
+	s, err := a.b.State()
+	if err != nil || s.FeatureLevel >= state.LevelScopes {
+		return err
+	}
+	if req.On != nil && len(*req.On) == 0 { // nobody has a scope
+		req.On = nil
+	}
+	if req.On == nil && len(req.Options) == 0 {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeConflict, "scopes and the options of security keys need feature level %d, and the cluster is at level %d", state.LevelScopes, s.FeatureLevel).
+		WithHint("%s", s.LevelHint())
 }
 
 // removeAccess submits a job that removes all access of a person.
-func (a *api) removeAccess(r *http.Request) (any, error) { return a.submitAccess(r, true) }
+func (a *api) removeAccess(r *http.Request) (any, error) {
+	return a.submitAccess(r, ops.AdminRequest{Remove: true})
+}
 
-func (a *api) submitAccess(r *http.Request, remove bool, objects ...any) (any, error) {
-	if err := onlyLocal(r); err != nil {
-		return nil, err
-	}
-	of := accessOf{Name: mux.Vars(r)["name"], Remove: remove, Force: flag(r, flagForce)}
-	if err := state.CheckRAPIName(of.Name); err != nil {
+// submitAccess completes a request from the path and the query, and submits it.
+func (a *api) submitAccess(r *http.Request, req ops.AdminRequest) (any, error) {
+	req.Name, req.Force = mux.Vars(r)["name"], hasFlag(r, flagForce)
+	req.Closing = opcode.Closing{UnmanagedToo: hasFlag(r, flagUnmanagedToo), KillProcesses: hasFlag(r, flagKillProcesses)}
+	if err := state.CheckRAPIName(req.Name); err != nil {
 		return nil, badRequest(err.Error())
 	}
-	return a.submit(r, state.LevelPeople, opcode.ClusterAdmin, of.Name, append(objects, of)...)
+	return submitJob(a, r, ops.ClusterAdmin, req)
 }

@@ -15,6 +15,7 @@ import (
 // TestAdministrators lists everybody, and the released call removes all access of a person.
 func TestAdministrators(t *testing.T) {
 	b := newBench(t, 2)
+	b.runRemovals()
 	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 	cert := state.RAPIAdminChange{Name: "bob", Permission: cluster.PermissionRead, Digest: cluster.DigestOf([]byte("bob")), NotAfter: b.Now().AddDate(0, 0, 1)}
 	b.Do(state.KindRAPIAdmin, cert)

@@ -7,6 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
 )
 
 // TestRAPIAdmissionsPromoteNobody: where RAPI may not promote, no admission string
@@ -43,5 +44,31 @@ func TestRAPIAdmissionsPromoteNobody(t *testing.T) {
 		}
 		var any struct{}
 		r.want("POST", "/2/admissions", body, &any) // local root may
+	}
+}
+
+// TestRAPICannotAdmitAMarkedNodeAsCapable, whatever the settings allow.
+func TestRAPICannotAdmitAMarkedNodeAsCapable(t *testing.T) {
+	rapi.FastHashes(t)
+	r, id := newRemote(t, 2), statetest.ID(2)
+	r.user("root", "the password", cluster.PermissionAdmin)
+	r.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
+	r.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{RAPIMayPromote: new(true), MasterCapabilityRAPIModifiable: new(true)}})
+	r.Do(state.KindAdmin, state.AdminChange{Name: "dana", Set: &state.Admin{
+		Name: "dana", SSH: []cluster.SSHKey{statetest.SSHKey(1, "dana")}, Scope: &state.Scope{Nodes: []cluster.NodeID{id}},
+	}})
+	r.Do(state.KindNodeChange, state.NodeChange{Node: id, Flags: &state.FlagPatch{MasterCapable: new(false)}, Isolate: true})
+	s, _ := r.State()
+	r.Do(state.KindNodeIsolation, state.NodeIsolation{Node: id, Serial: s.Node(id).Serial})
+	for _, readd := range []bool{true, false} {
+		if !readd {
+			r.Do(state.KindNodeRemove, state.NodeRemove{Node: id})
+		}
+		for capable, status := range map[string]int{"true": 409, "null": 200} {
+			body := fmt.Sprintf(`{"name":"node2.lab.test","readd":%t,"master_capable":%s}`, readd, capable)
+			if w := r.call("POST", "/2/admissions", body, "root", "the password"); w.Code != status {
+				t.Errorf("%s: %d: %s", body, w.Code, w.Body)
+			}
+		}
 	}
 }

@@ -76,12 +76,13 @@ type AdmitSpec struct {
 	Actor     string
 	Remote    bool // somebody asked for it over the network
 	Request   string
+	Tags      []string // sorted
 	pki.Wishes
 }
 
 // Record returns the specification of the admission record.
 func (s AdmitSpec) Record() pki.RecordSpec {
-	return pki.RecordSpec{Name: s.Name, Addresses: s.Addresses, Node: s.Node, TTL: s.TTL, Actor: s.Actor, Wishes: s.Wishes}
+	return pki.RecordSpec{Name: s.Name, Addresses: s.Addresses, Node: s.Node, TTL: s.TTL, Actor: s.Actor, Tags: s.Tags, Wishes: s.Wishes}
 }
 
 // AdmitResult is an admission string and its record.

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -22,8 +23,8 @@ type prepared struct {
 	kind string // empty: JSON
 }
 
-func prepare(v any) (prepared, error) {
-	text, err := encode(v)
+func prepareAnswer(v any) (prepared, error) {
+	text, err := encodeJSON(v)
 	if err != nil {
 		return prepared{}, err
 	}
@@ -35,9 +36,9 @@ func prepareText(text []byte) prepared {
 	return prepared{text: text, etag: `"` + base64.RawURLEncoding.EncodeToString(sum[:15]) + `"`}
 }
 
-// write answers with the object, or with 304 to a client that has it already
+// writeAnswer answers with the object, or with 304 to a client that has it already
 // (RFC 9110 §13.1.2).
-func (p prepared) write(w http.ResponseWriter, r *http.Request) {
+func (p prepared) writeAnswer(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("ETag", p.etag)
 	w.Header().Set("Cache-Control", "no-cache")
 	for _, tag := range strings.Split(r.Header.Get("If-None-Match"), ",") {
@@ -65,25 +66,26 @@ type confirmed struct {
 	version                  cluster.Version
 	fresh, reachable, locked bool
 	has                      rpc.Resources
+	health                   health.Condition
 }
 
-func (l *nodeList) get(a *api, s *state.State) (prepared, error) {
-	all := a.b.Nodes()
-	seen := make([]confirmed, len(all))
-	for i, n := range all {
-		seen[i] = confirmed{n.Node, n.Version, n.Fresh, n.Reachable, n.Locked, machineOf(n)}
+func (l *nodeList) getAnswer(a *api, s *state.State) (prepared, error) {
+	known, h := a.mapNodeStatus(), a.findAssessor().AssessNodes(s)
+	seen := make([]confirmed, len(h.Nodes))
+	for i, n := range h.Nodes {
+		c := known[n.ID]
+		seen[i] = confirmed{n.ID, c.Version, c.Fresh, c.Reachable, c.Locked, machineOf(c), n.Condition()}
 	}
-	slices.SortFunc(seen, func(x, y confirmed) int { return state.CompareID(x.node, y.node) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.of == s && slices.Equal(l.seen, seen) {
 		return l.ready, nil
 	}
-	list, known := []wire.Node{}, a.confirmed()
+	list := []wire.Node{}
 	for _, n := range s.SortedNodes() {
-		list = append(list, nodeObject(s, n, known[n.UUID]))
+		list = append(list, nodeObject(s, n, known[n.UUID], h))
 	}
-	ready, err := prepare(list)
+	ready, err := prepareAnswer(list)
 	if err == nil {
 		l.of, l.seen, l.ready = s, seen, ready
 	}

@@ -14,22 +14,23 @@ import (
 	"rolekey/sshkeys"
 )
 
-func (a *api) details(r *http.Request) (any, error) {
-	s, n, err := a.named(r)
+func (a *api) getNodeDetails(r *http.Request) (any, error) {
+	s, n, err := a.findNode(r)
 	if err != nil {
 		return nil, err
 	}
-	c, head := a.confirmed()[n.UUID], s.Head().Version
+	c, head := a.mapNodeStatus()[n.UUID], s.Head().Version
 	d := wire.NodeDetails{
-		Certificates: certificates(n), Client: []cluster.Digest{}, HostKeys: fingerprints(n.HostKeys), SSHKeys: []string{},
-		HeadEpoch: head.Epoch, HeadVersion: head.Version, RPCUntil: known(c.LeaseUntil), SSHUntil: known(c.SSHUntil), Pending: []string{},
+		Certificates: describeCertificates(n), Client: []cluster.Digest{}, HostKeys: listFingerprints(n.HostKeys), SSHKeys: []string{},
+		HeadEpoch: head.Epoch, HeadVersion: head.Version, RPCUntil: omitZeroTime(c.LeaseUntil), SSHUntil: omitZeroTime(c.SSHUntil), Pending: []string{},
 	}
 	if n.Keys != nil {
-		d.Client, d.Signing, d.SSHKeys = n.Keys.Client, n.Keys.Signing, fingerprints(n.Keys.SSH)
+		d.Client, d.Signing, d.SSHKeys = n.Keys.Client, n.Keys.Signing, listFingerprints(n.Keys.SSH)
 	}
 	if !c.Version.IsZero() {
-		d.LastContact = known(a.now().Add(-c.Age))
+		d.LastContact = omitZeroTime(a.now().Add(-c.Age))
 	}
+	d.Isolation, d.WasScoped = string(n.Isolation), n.WasScoped
 	d.PendingHostKeys = pendingHostKeys(n.PendingHostKeys)
 	d.Pending = append(d.Pending, pendingOf(s, n, c, d.Certificates)...)
 	d.Pending = append(d.Pending, endedOf(n.Name, d.Certificates, a.now())...)
@@ -44,10 +45,10 @@ func pendingHostKeys(p *state.PendingHostKeys) *wire.PendingHostKeys {
 	if err != nil {
 		return nil // a value marshals
 	}
-	return &wire.PendingHostKeys{HostKeys: fingerprints(p.Keys), SSHPort: p.Port, Since: p.Since, Rejected: p.Rejected, Digest: digest}
+	return &wire.PendingHostKeys{HostKeys: listFingerprints(p.Keys), SSHPort: p.Port, Since: p.Since, Rejected: p.Rejected, Digest: digest}
 }
 
-func fingerprints(keys []cluster.SSHKey) []string {
+func listFingerprints(keys []cluster.SSHKey) []string {
 	out := []string{}
 	for _, k := range keys {
 		out = append(out, sshkeys.Fingerprint(k))
@@ -55,9 +56,9 @@ func fingerprints(keys []cluster.SSHKey) []string {
 	return out
 }
 
-// certificates describes the certificates that were issued to a node, except those that
+// describeCertificates describes the certificates that were issued to a node, except those that
 // cannot be parsed.
-func certificates(n *state.Node) []wire.NodeCertificate {
+func describeCertificates(n *state.Node) []wire.NodeCertificate {
 	out := []wire.NodeCertificate{}
 	for _, c := range []struct {
 		kind string

@@ -21,6 +21,12 @@ type statusError struct {
 // Error implements error.
 func (e *statusError) Error() string { return e.message }
 
+// unsureError is the refusal of a change that may have been carried out.
+type unsureError struct{ error }
+
+// Unwrap returns the cause for errors.As.
+func (e unsureError) Unwrap() error { return e.error }
+
 func badRequest(message string) error { return &statusError{http.StatusBadRequest, message} }
 
 var errNotFound = &statusError{http.StatusNotFound, "Not Found"}
@@ -61,6 +67,7 @@ func errorBody(err error) wire.Error {
 	case errors.As(err, &coded):
 		body.Code, body.Message, body.Reason = coded.Code.HTTPStatus(), coded.Message, coded.Code
 		body.Hint, body.Node = coded.Hint, coded.Node
+		body.Unsure = errors.As(err, new(unsureError))
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		body.Code, body.Message, body.Reason = http.StatusServiceUnavailable, "The master daemon is stopping, or did not answer in time", cluster.CodeUnavailable
 		body.Unsure = true
@@ -76,8 +83,8 @@ func writeError(w http.ResponseWriter, body wire.Error) {
 	writeJSON(w, body.Code, body)
 }
 
-// encode returns the object as JSON, with a newline at the end.
-func encode(v any) ([]byte, error) {
+// encodeJSON returns the object as JSON, with a newline at the end.
+func encodeJSON(v any) ([]byte, error) {
 	var text bytes.Buffer
 	enc := json.NewEncoder(&text)
 	enc.SetEscapeHTML(false)
@@ -87,7 +94,7 @@ func encode(v any) ([]byte, error) {
 
 // writeJSON answers with the object as JSON.
 func writeJSON(w http.ResponseWriter, status int, v any) {
-	text, err := encode(v)
+	text, err := encodeJSON(v)
 	if err != nil {
 		status = http.StatusInternalServerError
 		text = []byte(`{"code": 500, "message": "The answer cannot be encoded", "explain": null}` + "\n")

@@ -9,26 +9,29 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"rolekey/cluster"
+	"rolekey/internal/rapiusers"
+	"rolekey/masterd/internal/ops"
 )
 
 // FastHashes makes passwords cheap for a test, and weak.
 func FastHashes(t *testing.T) {
-	old := hashCost
-	hashCost = bcrypt.MinCost
-	t.Cleanup(func() { hashCost = old })
+	old := rapiusers.HashCost
+	rapiusers.HashCost = bcrypt.MinCost
+	t.Cleanup(func() { rapiusers.HashCost = old })
 }
 
 // Route is one path and what it needs.
 type Route struct {
 	Verb, Path string
 	Needs      cluster.Permission
+	Op         ops.Info
 }
 
 // Routes lists everything that is served.
 func Routes(b Backend) []Route {
 	var out []Route
-	for _, r := range (&api{b: b, now: time.Now}).routes() {
-		out = append(out, Route{r.verb, r.path, r.permission()})
+	for _, r := range (&api{b: b, now: time.Now}).listRoutes() {
+		out = append(out, Route{r.verb, r.path, r.op.Permission, r.op})
 	}
 	return out
 }

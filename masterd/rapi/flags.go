@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"rolekey/masterd/opcode"
 )
 
 // queryFlag is a parameter of the query that is on or off, as in ?bulk=1. Some have two
@@ -20,11 +22,14 @@ var (
 	flagAutoPromote   = queryFlag{"auto-promote", "auto_promote"}
 	flagDryRun        = queryFlag{"dry-run", "dry_run"}
 	flagNoRotate      = queryFlag{"no-rotate", "no_rotate"}
+	flagIgnoreHooks   = queryFlag{"ignore-hooks", "ignore_hooks"}
 	flagEvenIfDrained = queryFlag{"even-if-drained"}
+	flagUnmanagedToo  = queryFlag{opcode.UnmanagedToo}
+	flagKillProcesses = queryFlag{opcode.KillProcesses}
 
 	flagLock = queryFlag{"lock"} // Ganeti's, for reads that wait for locks; Rolekey's take none
 
-	queryFlags = slices.Concat(flagBulk, flagLock, flagForce, flagAutoPromote, flagDryRun, flagNoRotate, flagEvenIfDrained)
+	queryFlags = slices.Concat(flagBulk, flagLock, flagForce, flagAutoPromote, flagDryRun, flagNoRotate, flagIgnoreHooks, flagUnmanagedToo, flagKillProcesses, flagEvenIfDrained)
 )
 
 // integer matches what Python's int() reads, as Ganeti does.
@@ -63,8 +68,8 @@ func checkQuery(r *http.Request) error {
 	return nil
 }
 
-// flag reports whether a flag is on, in a query that checkQuery has accepted.
-func flag(r *http.Request, f queryFlag) bool {
+// hasFlag reports whether a flag is on, in a query that checkQuery has accepted.
+func hasFlag(r *http.Request, f queryFlag) bool {
 	return slices.ContainsFunc(f, func(name string) bool {
 		on, _ := isOn(r.URL.Query().Get(name))
 		return on

@@ -21,14 +21,14 @@ type gate struct {
 	origin   http.CrossOriginProtection
 }
 
-// of serves a path to callers who have the permission.
-func (g *gate) of(needed cluster.Permission, h handler) http.Handler {
+// protectHandler serves a path to callers who have the permission.
+func (g *gate) protectHandler(needed cluster.Permission, h handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := rpc.RequestID(r.Header)
 		w.Header().Set(rpc.RequestIDHeader, id)
 		r = r.WithContext(context.WithValue(r.Context(), requestKey{}, id))
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		r, err := admit(r, g.identify, needed)
+		r, err := authorizeRequest(r, g.identify, needed)
 		// A browser adds a stored password or certificate also to requests that another
 		// site's page makes.
 		if err == nil && g.origin.Check(r) != nil {
@@ -45,9 +45,9 @@ func (g *gate) of(needed cluster.Permission, h handler) http.Handler {
 				return err
 			})
 		}
-		g.note(r, id, err)
+		g.auditRequest(r, id, err)
 		if err != nil {
-			g.refuse(w, err)
+			g.writeRefusal(w, err)
 			return
 		}
 		if r.Method != http.MethodGet {
@@ -56,19 +56,19 @@ func (g *gate) of(needed cluster.Permission, h handler) http.Handler {
 		}
 		p, ready := out.(prepared)
 		if !ready {
-			p, err = prepare(out)
+			p, err = prepareAnswer(out)
 		}
 		if err != nil {
-			g.refuse(w, err)
+			g.writeRefusal(w, err)
 			return
 		}
-		p.write(w, r)
+		p.writeAnswer(w, r)
 	})
 }
 
-// refuse answers with an error. If this node is not the master, the answer names the
+// writeRefusal answers with an error. If this node is not the master, the answer names the
 // master's address.
-func (g *gate) refuse(w http.ResponseWriter, err error) {
+func (g *gate) writeRefusal(w http.ResponseWriter, err error) {
 	body := errorBody(err)
 	if body.Reason == cluster.CodeNotMaster {
 		body.MasterURL = masterURL(g.b, body.Node)
@@ -92,13 +92,13 @@ func requestID(r *http.Request) string {
 	return id
 }
 
-// note writes to the audit log requests that were refused or failed, and those that may
+// auditRequest writes to the audit log requests that were refused or failed, and those that may
 // have changed something. It leaves out requests for a path or an object that does not
 // exist.
-func (g *gate) note(r *http.Request, id string, err error) {
+func (g *gate) auditRequest(r *http.Request, id string, err error) {
 	e := audit.Event{
 		Act: audit.RAPICalled, Op: r.Method, Target: r.URL.Path,
-		Caller: audit.Caller{Actor: actor(r), Remote: r.RemoteAddr, RequestID: id},
+		Caller: describeCaller(r, id),
 	}.Of(err)
 	var plain *statusError
 	if errors.As(err, &plain) {

@@ -12,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -22,36 +23,14 @@ type GrantsReporter interface {
 	GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error)
 }
 
+var errNoGrantsReporter = cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their grants")
+
 // maxGrantsBody is the largest body of a request about grants: JSON may need six bytes for one
 // of the text.
 const maxGrantsBody = 6*grants.MaxText + 4<<10
 
-// grantRoutes lists the paths about what nodes get for their services.
-func (a *api) grantRoutes() []route {
-	const admin, value = cluster.PermissionAdmin, "/2/grants/values/{kind:secret|file}/{name}"
-	return []route{
-		{"GET", "/2/grants", a.grants, ""},
-		{"PUT", "/2/grants", a.putGrants, admin},
-		{"POST", "/2/grants/confirm", a.confirmGrants, admin},
-		{"GET", "/2/grants/status", a.grantsStatus, ""},
-		{"GET", value, a.grantFile, ""},
-		{"PUT", value, a.putGrantValue, admin},
-		{"DELETE", value, a.removeGrantValue, admin},
-	}
-}
-
-// mayGrant refuses all changes over the network. With them, a user of the API could get
-// secrets and certificates for any node.
-func mayGrant(r *http.Request) error {
-	if callerOf(r).Local {
-		return nil
-	}
-	return cluster.Errorf(cluster.CodeForbidden, "grants, secrets and files are not changed over the remote API").
-		WithHint("on the master, as root: gnt-cluster grants, gnt-cluster secret, gnt-cluster file")
-}
-
-// grants describes all of it, without the content of secrets and files.
-func (a *api) grants(*http.Request) (any, error) {
+// getGrants describes all of it, without the content of secrets and files.
+func (a *api) getGrants(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
@@ -68,7 +47,7 @@ func (a *api) grants(*http.Request) (any, error) {
 		out.Authorities = append(out.Authorities, d)
 	}
 	for _, v := range s.Grants.Values {
-		out.Values = append(out.Values, wire.GrantValue{Kind: v.Kind, Name: v.Name, Size: v.Size, Changed: v.Changed, UsedBy: usersOf(s, v.Kind, v.Name)})
+		out.Values = append(out.Values, wire.GrantValue{Kind: v.Kind, Name: v.Name, Size: v.Size, Changed: v.Changed, UsedBy: directops.ListValueUsers(s, v.Kind, v.Name)})
 	}
 	return out, nil
 }
@@ -91,30 +70,8 @@ func describeAuthority(g *state.GrantAuthority) (wire.GrantAuthority, error) {
 	return out, nil
 }
 
-// usersOf returns the grants that give a secret or file to nodes.
-func usersOf(s *state.State, kind, name string) []string {
-	users := []string{}
-	for _, g := range s.Grants.Config.Grants {
-		if k, n := valueOf(&g); k == kind && n == name {
-			users = append(users, g.Name)
-		}
-	}
-	return users
-}
-
-// valueOf returns which secret or file a grant consists of. A certificate is neither.
-func valueOf(g *grants.Grant) (kind, name string) {
-	switch {
-	case g.Secret != "":
-		return state.ValueSecret, g.Secret
-	case g.File != "":
-		return state.ValueFile, g.File
-	}
-	return "", ""
-}
-
-// grantFile returns the text of a file. Only nodes get secrets.
-func (a *api) grantFile(r *http.Request) (any, error) {
+// getGrantFile returns the text of a file. Only nodes get secrets.
+func (a *api) getGrantFile(r *http.Request) (any, error) {
 	kind, name := mux.Vars(r)["kind"], mux.Vars(r)["name"]
 	if kind != state.ValueFile {
 		return nil, cluster.Errorf(cluster.CodeForbidden, "the cluster shows secrets to nobody: only the nodes that need them get them")
@@ -125,11 +82,7 @@ func (a *api) grantFile(r *http.Request) (any, error) {
 	}
 	v := s.Grants.Value(kind, name)
 	if v == nil {
-		return nil, noValue(kind, name)
+		return nil, directops.RefuseUnknownValue(kind, name)
 	}
 	return wire.GrantFile{Value: slices.Clone(v.Content.Reveal()[grants.SaltSize:])}, nil
-}
-
-func noValue(kind, name string) error {
-	return cluster.Errorf(cluster.CodeNotFound, "there is no %s %.80q", kind, name).WithHint("gnt-cluster %s list shows all", kind)
 }

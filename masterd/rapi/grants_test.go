@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"software.sslmate.com/src/go-pkcs12"
+
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi"
@@ -60,6 +62,17 @@ func (b *bench) state() *state.State {
 		b.t.Fatal(err)
 	}
 	return s
+}
+
+func TestGrantsApplySaysWhetherItChanges(t *testing.T) {
+	b := newGrantsBench(t)
+	for _, text := range []string{described3, described3 + "# no node gets anything else\n"} {
+		for i, step := range []struct{ dry, changed bool }{{true, true}, {false, true}, {true, false}, {false, false}} {
+			if plan := b.put(wire.GrantsPut{Text: text, DryRun: step.dry}); plan.Changed != step.changed {
+				t.Errorf("step %d: %+v, want changed %t", i, plan, step.changed)
+			}
+		}
+	}
 }
 
 func TestGrantsApply(t *testing.T) {
@@ -254,6 +267,7 @@ func TestG10GrantsAreLocal(t *testing.T) {
 		{"PUT", "/2/grants/values/file/a", valueBody("a")},
 		{"DELETE", "/2/grants/values/file/a", ""},
 		{"POST", "/2/grants/confirm", `{}`},
+		{"POST", "/2/grants/allow-restart", `{"unit":"etcd"}`},
 	} {
 		if got := r.call(c[0], c[1], c[2], "amy", "a good password"); got.Code != http.StatusForbidden || !strings.Contains(got.Body.String(), "on the master, as root") {
 			t.Errorf("%v: %d %s", c, got.Code, got.Body)
@@ -333,6 +347,13 @@ func TestAuthoritiesArePublic(t *testing.T) {
 	}
 	if life := list.NextUpdate.Sub(r.Now()); life < 7*24*time.Hour || life > 8*24*time.Hour {
 		t.Errorf("it ends after %s", life)
+	}
+	if got := r.call("GET", "/grants/services/crl.der", "", "", ""); got.Body.String() != string(block.Bytes) || got.Header().Get("Content-Type") != "application/pkix-crl" {
+		t.Errorf("crl.der is not the list of crl.pem: %d %v", got.Code, got.Header())
+	}
+	store, err := pkcs12.DecodeTrustStore(r.call("GET", "/grants/services/trust.p12", "", "", "").Body.Bytes(), "")
+	if err != nil || len(store) != 1 || !store[0].Equal(ca) {
+		t.Errorf("trust.p12 has %d certificates: %v", len(store), err)
 	}
 	if got := r.call("GET", "/grants/nosuch/crl.pem", "", "", ""); got.Code != http.StatusNotFound {
 		t.Errorf("%d %s", got.Code, got.Body)

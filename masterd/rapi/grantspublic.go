@@ -15,14 +15,30 @@ import (
 // Clients outside the cluster need to know which certificates of services they can trust. So
 // anybody may read what an authority trusts and revokes.
 func (a *api) publicRoutes() map[string]http.Handler {
-	crl := func(s *state.State, g *state.GrantAuthority) (prepared, error) {
-		now := a.now()
-		return a.crls.get(s.DailyList(*g, now), now)
-	}
 	return map[string]http.Handler{
-		"/grants/{authority}/ca.pem":  a.public(caPEM),
-		"/grants/{authority}/crl.pem": a.public(crl),
+		"/grants/{authority}/ca.pem":    a.servePublicFile(typePEM, caPEM),
+		"/grants/{authority}/trust.p12": a.servePublicFile(typePKCS12, prepareTrustStore),
+		"/grants/{authority}/crl.pem": a.servePublicFile(typePEM, func(s *state.State, g *state.GrantAuthority) (prepared, error) {
+			list, err := a.signDailyList(s, g)
+			return list.text, err
+		}),
+		"/grants/{authority}/crl.der": a.servePublicFile(typeCRL, func(s *state.State, g *state.GrantAuthority) (prepared, error) {
+			list, err := a.signDailyList(s, g)
+			return list.der, err
+		}),
 	}
+}
+
+// Media types of the public files.
+const (
+	typePEM    = "application/x-pem-file"
+	typeCRL    = "application/pkix-crl"
+	typePKCS12 = "application/pkcs12"
+)
+
+func (a *api) signDailyList(s *state.State, g *state.GrantAuthority) (publicList, error) {
+	now := a.now()
+	return a.crls.getList(s.DailyList(*g, now), now)
 }
 
 // A list of revoked certificates for clients outside the cluster ends, unlike those on nodes:
@@ -36,8 +52,8 @@ const (
 // publicFile makes the content of a file about an authority.
 type publicFile func(*state.State, *state.GrantAuthority) (prepared, error)
 
-// public serves a path without a login.
-func (a *api) public(do publicFile) http.Handler {
+// servePublicFile serves a path without a login.
+func (a *api) servePublicFile(mediaType string, do publicFile) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		p, err := a.ofAuthority(mux.Vars(r)["authority"], do)
@@ -45,8 +61,8 @@ func (a *api) public(do publicFile) http.Handler {
 			writeError(w, errorBody(err))
 			return
 		}
-		p.kind = "application/x-pem-file"
-		p.write(w, r)
+		p.kind = mediaType
+		p.writeAnswer(w, r)
 	})
 }
 
@@ -67,11 +83,19 @@ func (a *api) ofAuthority(name string, do publicFile) (prepared, error) {
 
 // caPEM returns all certificates of an authority.
 func caPEM(_ *state.State, g *state.GrantAuthority) (prepared, error) {
-	var ders [][]byte
+	return prepareText(services.PEM(services.PEMCertificate, listRootCertificates(g)...)), nil
+}
+
+func prepareTrustStore(_ *state.State, g *state.GrantAuthority) (prepared, error) {
+	store, err := services.EncodeTrustStore(listRootCertificates(g))
+	return prepareText(store), err
+}
+
+func listRootCertificates(g *state.GrantAuthority) (ders [][]byte) {
 	for _, r := range g.Roots {
 		ders = append(ders, r.Cert)
 	}
-	return prepareText(services.PEM(services.PEMCertificate, ders...)), nil
+	return ders
 }
 
 // publicLists keeps the signed lists of revoked certificates, so that requests cost little.
@@ -82,7 +106,8 @@ type publicLists struct {
 
 type publicList struct {
 	of   issue
-	text prepared
+	text prepared // the lists of all roots, in PEM
+	der  prepared // the list of the root that issues
 }
 
 // issue identifies what a list says, and who signed it.
@@ -92,22 +117,22 @@ type issue struct {
 	until  time.Time
 }
 
-// get returns the list of an authority, signed by each of its certificates.
-func (l *publicLists) get(g *state.GrantAuthority, now time.Time) (prepared, error) {
+// getList returns the list of an authority, signed by each of its certificates.
+func (l *publicLists) getList(g *state.GrantAuthority, now time.Time) (publicList, error) {
 	of := issue{g.Number, cluster.DigestOf(g.Roots[0].Cert), now.UTC().Truncate(day).Add(day + crlLife)}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p := l.made[g.Name]; p.of == of {
-		return p.text, nil
+		return p, nil
 	}
 	ders, err := g.SignLists(of.until)
 	if err != nil {
-		return prepared{}, err
+		return publicList{}, err
 	}
 	if l.made == nil {
 		l.made = map[string]publicList{}
 	}
-	made := publicList{of, prepareText(services.PEM(services.PEMCRL, ders...))}
+	made := publicList{of, prepareText(services.PEM(services.PEMCRL, ders...)), prepareText(ders[0])}
 	l.made[g.Name] = made
-	return made.text, nil
+	return made, nil
 }

@@ -12,20 +12,19 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
-// maxAsked is how many nodes are asked at the same time.
-const maxAsked = 64
-
-// grantsStatus asks the nodes what their services have, and compares that with the state.
+// getGrantsStatus asks the nodes what their services have, and compares that with the state.
 // Only the master may ask them.
-func (a *api) grantsStatus(r *http.Request) (any, error) {
+func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	reporter, ok := a.b.(GrantsReporter)
 	if !ok {
-		return nil, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their grants")
+		return nil, errNoGrantsReporter
 	}
 	if err := a.b.Ready(); err != nil {
 		return nil, err
@@ -34,39 +33,35 @@ func (a *api) grantsStatus(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := findAll(s, r.URL.Query()["node"])
+	nodes, err := directops.FindNodes(s, r.URL.Query()["node"])
 	if err != nil {
 		return nil, err
 	}
+	scopes := directops.DescribeWithheldScopes(s, nodes)
 	nodes = slices.DeleteFunc(nodes, func(n *state.Node) bool { return n.Flags.Offline }) // they get nothing
 	withheld := map[string][]string{}
-	for _, p := range unconfirmed(s, a.now()).Nodes {
+	for _, p := range directops.PlanUnconfirmed(s, a.now()).Nodes {
 		withheld[p.Node] = slices.Concat(p.Added, p.Changed)
 	}
-	out := wire.GrantsStatus{Nodes: make([]wire.NodeGrants, len(nodes))}
-	eachNode(nodes, func(i int, n *state.Node) {
+	out := wire.GrantsStatus{Nodes: make([]wire.NodeGrants, len(nodes)), Warnings: s.DescribeMissingNodes(), WithheldScopes: scopes}
+	out.People = a.describePeopleFor(r, s)
+	var background task.Fanout
+	if lister, ok := a.b.(RotationLister); ok {
+		background.Go(func() { out.Authorities, err = a.describeAuthorities(r.Context(), lister, s) })
+	} else {
+		out.Warnings = append(out.Warnings, "this daemon cannot list the rotations of authorities")
+	}
+	task.ForEach(nodes, directops.MaxAsked, func(i int, n *state.Node) {
 		out.Nodes[i] = askGrants(r.Context(), reporter, s, n)
 		out.Nodes[i].Withheld = append([]string{}, withheld[string(n.Name)]...)
 	})
-	return out, nil
-}
-
-// eachNode calls do for all nodes, for several at once.
-func eachNode(nodes []*state.Node, do func(int, *state.Node)) {
-	var all task.Fanout
-	slots := make(chan struct{}, maxAsked)
-	for i, n := range nodes {
-		slots <- struct{}{}
-		all.Go(func() {
-			defer func() { <-slots }()
-			do(i, n)
-		})
-	}
-	all.Wait()
+	background.Wait()
+	return out, err
 }
 
 func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *state.Node) wire.NodeGrants {
-	out := wire.NodeGrants{Node: string(n.Name), Ends: known(lastEnd(n)), Held: !n.HeldGrants.IsZero(), Grants: []wire.GrantState{}, Reloads: []wire.GrantReload{}}
+	out := wire.NodeGrants{Node: string(n.Name), Ends: omitZeroTime(lastEnd(n)), Held: !n.HeldGrants.IsZero(), Grants: []wire.GrantState{}, Reloads: []wire.GrantReload{}}
+	out.Suspended = s.IsSuspended(state.ReturnedGrants, out.Node)
 	report, err := from.GrantsReport(ctx, n.UUID)
 	if err != nil {
 		out.Error = strings.TrimPrefix(err.Error(), out.Node+": ")
@@ -82,7 +77,9 @@ func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *stat
 		return out
 	}
 	for _, u := range report.Units {
-		out.Reloads = append(out.Reloads, wire.GrantReload(u))
+		out.Reloads = append(out.Reloads, wire.GrantReload{
+			Unit: u.Unit, Since: u.Since, Problem: u.Problem, Manual: u.Manual, Pending: restarts.IsPending(u), Restart: u.Restart, Blocked: u.Blocked,
+		})
 	}
 	out.Grants = append(out.Grants, compareGrants(s, n, &report)...)
 	return out
@@ -117,67 +114,53 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport) (out
 			g = left[i]
 			left = slices.Delete(left, i, i+1)
 		}
-		if g.Missing && item.Certificate == nil && item.Value.IsZero() {
-			g.Problem = "it has no value yet: " + setCommand(item.Secret, item.File)
+		if g.Missing && item.LacksValue() {
+			g.Problem = "it has no value yet: " + directops.FormatSetCommand(item.Secret, item.File)
 		}
-		out = append(out, stateOf(item, &g, follows, trusts))
+		g.Outdated = g.Outdated || !g.Value.IsZero() && g.Value != item.Value // a held node follows another list
+		out = append(out, addUnit(judgeGrant(item, &g, follows, trusts), item, report))
 	}
 	for i := range left { // the node still has what it should no longer have
 		if left[i].Missing || !n.HeldGrants.IsZero() {
 			continue
 		}
-		g := described(&left[i], wire.GrantOutdated)
+		g := describeGrant(&left[i], wire.GrantOutdated)
 		g.Problem = "the node should no longer have it"
 		out = append(out, g)
 	}
 	return out
 }
 
-// setCommand returns the command that stores a secret or else a file.
-func setCommand(secret, file string) string {
-	if secret != "" {
-		return "gnt-cluster secret set " + secret + " <FILE"
+// addUnit adds what is known of the service that uses a grant.
+func addUnit(g wire.GrantState, item *grants.Item, report *rpc.GrantsReport) wire.GrantState {
+	g.Unit, g.LoadedUnknown = item.Unit(), item.Unit() == ""
+	if restarts.HasDied(report, g.Unit) {
+		g.Problem = strings.TrimPrefix(g.Problem+"; "+restarts.DescribeDeath(g.Unit), "; ")
+		if g.Status == wire.GrantOK {
+			g.Status = wire.GrantProblem
+		}
 	}
-	return "gnt-cluster file set " + file + " <FILE"
+	return g
 }
 
-// stateOf compares one grant with what the node says of it. follows and trusts tell whether
-// the node's files belong to the present grants, and to the present lists of revoked
-// certificates.
-func stateOf(item *grants.Item, g *rpc.GrantReport, follows, trusts bool) wire.GrantState {
+// judgeGrant compares a grant with the node's report of it. follows is true if the node has
+// applied the current grants, and trusts if it has the current revocation lists.
+func judgeGrant(item *grants.Item, g *rpc.GrantReport, follows, trusts bool) wire.GrantState {
 	switch {
 	case g.Missing:
-		return described(g, wire.GrantMissing)
+		return describeGrant(g, wire.GrantMissing)
 	case g.Problem != "":
-		return described(g, wire.GrantProblem)
+		return describeGrant(g, wire.GrantProblem)
 	case g.Outdated || !follows:
-		return described(g, wire.GrantOutdated)
-	case item.Certificate != nil && !trusts:
-		out := described(g, wire.GrantOutdated)
+		return describeGrant(g, wire.GrantOutdated)
+	case item.Authority() != "" && !trusts:
+		out := describeGrant(g, wire.GrantOutdated)
 		out.Problem = "the node does not have the newest list of revoked certificates"
 		return out
 	}
-	return described(g, wire.GrantOK)
+	return describeGrant(g, wire.GrantOK)
 }
 
-func described(g *rpc.GrantReport, status string) wire.GrantState {
-	return wire.GrantState{Name: g.Name, Status: status, Ends: known(g.Ends), Renews: known(g.Renews), Serial: g.Serial, Problem: g.Problem}
-}
-
-// findAll returns the nodes with these names; none: all.
-func findAll(s *state.State, refs []string) ([]*state.Node, error) {
-	if len(refs) == 0 {
-		return s.SortedNodes(), nil
-	}
-	var out []*state.Node
-	for _, ref := range refs {
-		n := s.Find(ref)
-		if n == nil {
-			return nil, cluster.Errorf(cluster.CodeNotFound, "Node '%.253s' not known", ref)
-		}
-		if !slices.Contains(out, n) {
-			out = append(out, n)
-		}
-	}
-	return out, nil
+func describeGrant(g *rpc.GrantReport, status string) wire.GrantState {
+	return wire.GrantState{Name: g.Name, Status: status, Ends: omitZeroTime(g.Ends), Renews: omitZeroTime(g.Renews), Serial: g.Serial, Problem: g.Problem}
 }

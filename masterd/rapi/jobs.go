@@ -32,23 +32,19 @@ func jobID(r *http.Request) int64 {
 	return id
 }
 
-func (a *api) jobs(r *http.Request) (any, error) {
+func (a *api) listJobs(r *http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
-	if !flag(r, flagBulk) {
+	if !hasFlag(r, flagBulk) {
 		list := []link[int64]{}
 		for _, j := range s.SortedJobs() {
 			list = append(list, link[int64]{j.ID, "/2/jobs/" + strconv.FormatInt(j.ID, 10)})
 		}
 		return list, nil
 	}
-	list := []wire.JobHead{}
-	for _, j := range s.SortedJobs() {
-		list = append(list, jobHead(j))
-	}
-	return list, nil
+	return listJobHeads(r, s), nil
 }
 
 // unknownJob is Ganeti's answer for a job that does not exist.
@@ -65,13 +61,13 @@ type unknownJob struct {
 	OpResult *struct{} `json:"opresult"`
 }
 
-func (a *api) job(r *http.Request) (any, error) {
+func (a *api) getJob(r *http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
 	if j := s.Jobs[jobID(r)]; j != nil {
-		return jobObject(j), nil
+		return jobObject(showJob(r, s, j)), nil
 	}
 	return unknownJob{ID: jobID(r)}, nil
 }
@@ -86,6 +82,9 @@ func jobHead(j *state.Job) wire.JobHead {
 		ReceivedTS: wire.TimeOf(j.Received), StartTS: wire.TimeOf(j.Start), EndTS: wire.TimeOf(j.End),
 		Actor: j.Actor, RequestID: j.RequestID,
 	}
+	if j.Person != "" {
+		out.Person = &j.Person
+	}
 	if j.Error != "" {
 		out.Error = &j.Error
 	}
@@ -95,7 +94,7 @@ func jobHead(j *state.Job) wire.JobHead {
 func jobObject(j *state.Job) wire.Job {
 	out := wire.Job{
 		JobHead: jobHead(j), OpLog: [][]wire.LogEntry{}, OpResult: j.OpResult, Progress: []wire.Progress{},
-		Unreachable: []wire.Unreachable{},
+		Unreachable: []wire.Unreachable{}, Remaining: j.ListRemaining(),
 	}
 	for _, op := range j.Log {
 		out.OpLog = append(out.OpLog, logEntries(op, -1))
@@ -119,9 +118,9 @@ func logEntries(op []state.LogEntry, after int64) []wire.LogEntry {
 	return out
 }
 
-func (a *api) wait(r *http.Request) (any, error) {
+func (a *api) awaitJobChange(r *http.Request) (any, error) {
 	var req wire.WaitRequest
-	if err := decode(r, &req); err != nil {
+	if err := decodeBody(r, &req); err != nil {
 		return nil, err
 	}
 	limit, look := time.NewTimer(maxWait), time.NewTicker(checkQuorum)
@@ -139,7 +138,7 @@ func (a *api) wait(r *http.Request) (any, error) {
 			return nil, errNotFound
 		}
 		if j != seen { // else another job has changed
-			news, err := newsOf(j, req)
+			news, err := findJobChanges(showJob(r, s, j), req)
 			if news != nil || err != nil {
 				return news, err
 			}
@@ -159,9 +158,9 @@ func (a *api) wait(r *http.Request) (any, error) {
 	}
 }
 
-// newsOf returns what the caller does not know yet, or nil. An ended job always has
+// findJobChanges returns what the caller does not know yet, or nil. An ended job always has
 // news, so that nobody waits for it.
-func newsOf(j *state.Job, req wire.WaitRequest) (any, error) {
+func findJobChanges(j *state.Job, req wire.WaitRequest) (any, error) {
 	info, err := jobFields(j, req.Fields)
 	if err != nil {
 		return nil, err

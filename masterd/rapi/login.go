@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/rapiusers"
 	"rolekey/internal/webserver"
 	"rolekey/masterd/state"
 )
@@ -56,7 +57,7 @@ func NewLogins(state func() (*state.State, error), now func() time.Time) *Logins
 	}
 	_, _ = rand.Read(l.secret[:]) // never fails since Go 1.24
 	// It is made at the first login, to keep a promotion short.
-	l.nobody = sync.OnceValues(func() (cluster.Secret, error) { return hash("", l.secret[:]) })
+	l.nobody = sync.OnceValues(func() (cluster.Secret, error) { return rapiusers.HashBytes(l.secret[:]) })
 	return l
 }
 
@@ -74,11 +75,11 @@ func (l *Logins) Identify(r *http.Request) (Caller, error) {
 	if !ok {
 		return Caller{}, errUnauthorized
 	}
-	u, err := l.check(r.Context(), s, webserver.Network(r.RemoteAddr), name, password)
+	u, err := l.checkLogin(r.Context(), s, webserver.Network(r.RemoteAddr), name, password)
 	if err != nil {
 		return Caller{}, err
 	}
-	return Caller{Actor: "user " + u.Name + " (RAPI)", Permission: u.Permission}, nil
+	return Caller{Actor: state.FormatUserActor(u.Name), Permission: u.Permission}, nil
 }
 
 // byCertificate accepts a certificate whose digest the replicated state lists, while the
@@ -89,28 +90,31 @@ func (l *Logins) byCertificate(s *state.State, r *http.Request) (Caller, error) 
 	if a == nil || now.Before(cert.NotBefore) || now.After(cert.NotAfter) || now.After(a.NotAfter) {
 		return Caller{}, errUnauthorized
 	}
-	if p := s.Admin(a.Name); p != nil && p.Expired(now) {
+	if p := s.Admin(a.Name); p != nil && p.Expired(now) || s.IsCertificateSuspended(a.Name, now) {
 		return Caller{}, errUnauthorized
 	}
-	return Caller{Actor: "administrator " + a.Name + " (RAPI)", Permission: a.Permission}, nil
+	return Caller{Actor: state.FormatCertificateActor(a.Name), Person: a.Name, Permission: a.Permission}, nil
 }
 
-// check returns the user. Refusing an unknown name takes as long as refusing a wrong
+// checkLogin returns the user. Refusing an unknown name takes as long as refusing a wrong
 // password.
-func (l *Logins) check(ctx context.Context, s *state.State, peer netip.Prefix, name, password string) (*state.RAPIUser, error) {
+func (l *Logins) checkLogin(ctx context.Context, s *state.State, peer netip.Prefix, name, password string) (*state.RAPIUser, error) {
 	kept, err := l.nobody()
 	if err != nil {
 		return nil, err
 	}
 	u := s.RAPI.User(name)
+	if s.IsSuspended(state.ReturnedPassword, name) {
+		u = nil
+	}
 	if u != nil {
 		kept = u.Hash
 	}
-	key := l.key(kept, name, password)
-	if u != nil && l.recall(key) {
+	key := l.makeCacheKey(kept, name, password)
+	if u != nil && l.isCached(key) {
 		return u, nil
 	}
-	if wait := l.owes(peer); wait > 0 {
+	if wait := l.computeDelay(peer); wait > 0 {
 		return nil, tooMany(wait)
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkPatience)
@@ -123,14 +127,14 @@ func (l *Logins) check(ctx context.Context, s *state.State, peer netip.Prefix, n
 	}
 	// Other logins of this peer may have failed while this one waited: a thousand
 	// requests at once do not give it a thousand guesses.
-	if wait := l.owes(peer); wait > 0 {
+	if wait := l.computeDelay(peer); wait > 0 {
 		return nil, tooMany(wait)
 	}
-	if !fits(kept, name, password) || u == nil {
-		l.fail(peer)
+	if !rapiusers.MatchesPassword(kept, name, password) || u == nil {
+		l.recordFailure(peer)
 		return nil, errUnauthorized
 	}
-	l.remember(key)
+	l.cacheLogin(key)
 	return u, nil
 }
 
@@ -138,7 +142,7 @@ func tooMany(wait time.Duration) error {
 	return cluster.Errorf(cluster.CodeBusy, "too many failed logins from this address; try again in %s", wait.Round(time.Second))
 }
 
-func (l *Logins) key(kept cluster.Secret, name, password string) (out [32]byte) {
+func (l *Logins) makeCacheKey(kept cluster.Secret, name, password string) (out [32]byte) {
 	m := hmac.New(sha256.New, l.secret[:])
 	for _, part := range [][]byte{kept.Reveal(), []byte(name), []byte(password)} {
 		sum := sha256.Sum256(part)
@@ -148,13 +152,13 @@ func (l *Logins) key(kept cluster.Secret, name, password string) (out [32]byte) 
 	return out
 }
 
-func (l *Logins) recall(key [32]byte) bool {
+func (l *Logins) isCached(key [32]byte) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.now().Before(l.known[key])
 }
 
-func (l *Logins) remember(key [32]byte) {
+func (l *Logins) cacheLogin(key [32]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.now()
@@ -166,26 +170,26 @@ func (l *Logins) remember(key [32]byte) {
 	l.known[key] = now.Add(cacheLife)
 }
 
-// owes returns how long a peer has to wait before it may try again.
-func (l *Logins) owes(p netip.Prefix) time.Duration {
+// computeDelay returns how long a peer has to wait before it may try again.
+func (l *Logins) computeDelay(p netip.Prefix) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	d := l.failed[p]
 	if d == nil {
 		return 0
 	}
-	if over := d.left(l.now()) - freeFailures; over > 0 {
+	if over := d.computeRemainder(l.now()) - freeFailures; over > 0 {
 		return time.Duration(over * float64(failureEvery))
 	}
 	return 0
 }
 
-func (l *Logins) fail(p netip.Prefix) {
+func (l *Logins) recordFailure(p netip.Prefix) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.now()
 	for q, d := range l.failed {
-		if len(l.failed) >= throttledMax || d.left(now) <= 0 {
+		if len(l.failed) >= throttledMax || d.computeRemainder(now) <= 0 {
 			delete(l.failed, q)
 		}
 	}
@@ -194,9 +198,9 @@ func (l *Logins) fail(p netip.Prefix) {
 		d = &debt{}
 		l.failed[p] = d
 	}
-	d.count, d.at = d.left(now)+1, now
+	d.count, d.at = d.computeRemainder(now)+1, now
 }
 
-func (d *debt) left(now time.Time) float64 {
+func (d *debt) computeRemainder(now time.Time) float64 {
 	return max(0, d.count-now.Sub(d.at).Seconds()/failureEvery.Seconds())
 }

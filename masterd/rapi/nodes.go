@@ -9,6 +9,8 @@ import (
 	"github.com/gorilla/mux"
 
 	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -20,23 +22,23 @@ type link[T any] struct {
 	URI string `json:"uri"`
 }
 
-func (a *api) nodes(r *http.Request) (any, error) {
+func (a *api) listNodes(r *http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
-	if !flag(r, flagBulk) {
+	if !hasFlag(r, flagBulk) {
 		list := []link[cluster.Name]{}
 		for _, n := range s.SortedNodes() {
 			list = append(list, link[cluster.Name]{n.Name, "/2/nodes/" + string(n.Name)})
 		}
 		return list, nil
 	}
-	return a.list.get(a, s)
+	return a.list.getAnswer(a, s)
 }
 
-// confirmed returns what each node last confirmed.
-func (a *api) confirmed() map[cluster.NodeID]NodeStatus {
+// mapNodeStatus returns what each node last confirmed.
+func (a *api) mapNodeStatus() map[cluster.NodeID]NodeStatus {
 	out := map[cluster.NodeID]NodeStatus{}
 	for _, n := range a.b.Nodes() {
 		out[n.Node] = n
@@ -44,18 +46,18 @@ func (a *api) confirmed() map[cluster.NodeID]NodeStatus {
 	return out
 }
 
-func (a *api) node(r *http.Request) (any, error) {
-	s, n, err := a.named(r)
+func (a *api) getNode(r *http.Request) (any, error) {
+	s, n, err := a.findNode(r)
 	if err != nil {
 		return nil, err
 	}
-	o := nodeObject(s, n, a.confirmed()[n.UUID])
+	o := nodeObject(s, n, a.mapNodeStatus()[n.UUID], a.findAssessor().AssessNodes(s))
 	o.SecondaryIP = &o.SIP
 	return o, nil
 }
 
-// named returns the node that the path names.
-func (a *api) named(r *http.Request) (*state.State, *state.Node, error) {
+// findNode returns the node that the path names.
+func (a *api) findNode(r *http.Request) (*state.State, *state.Node, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, nil, err
@@ -70,22 +72,30 @@ func (a *api) named(r *http.Request) (*state.State, *state.Node, error) {
 // Find returns the node that ref means, or nil; see state.State.Find.
 func Find(s *state.State, ref string) *state.Node { return s.Find(ref) }
 
-func nodeObject(s *state.State, n *state.Node, c NodeStatus) wire.Node {
+func nodeObject(s *state.State, n *state.Node, c NodeStatus, h *health.Assessment) wire.Node {
 	role := s.Role(n.UUID)
 	o := wire.Node{
 		Name: n.Name, UUID: n.UUID, Role: role.Code(), RoleName: role,
 		Offline: n.Flags.Offline, MasterCandidate: n.Flags.MasterCandidate, Drained: n.Flags.Drained,
 		MasterCapable: n.Flags.MasterCapable, VMCapable: n.Flags.VMCapable,
-		PIP: n.Addresses[0], SIP: second(n.Addresses), Addresses: n.Addresses, Ports: n.Ports,
+		PIP: n.Addresses[0], SIP: chooseSecondaryAddress(n.Addresses), Addresses: n.Addresses, Ports: n.Ports,
 		PInstList: []string{}, SInstList: []string{}, NDParams: map[string]any{"ssh_port": n.Ports.SSH},
-		CTime: seconds(n.CTime), MTime: seconds(n.MTime), SerialNo: n.Serial, Tags: append([]string{}, n.Tags...),
+		CTime: convertToSeconds(n.CTime), MTime: convertToSeconds(n.MTime), SerialNo: n.Serial, Tags: append([]string{}, n.Tags...),
 		Voter: n.Voter, Joined: n.Joined, Incarnation: n.Incarnation,
 		MapEpoch: c.Version.Epoch, MapVersion: c.Version.Version, Fresh: c.Fresh, Reachable: c.Reachable, Locked: c.Locked,
+		Health: string(h.FindNode(n.UUID).Condition()), Isolation: string(n.Isolation), UnconfirmedTags: listUnconfirmedTags(n),
 	}
 	if !n.Flags.Offline {
-		measure(&o, machineOf(c))
+		fillResources(&o, machineOf(c))
 	}
 	return o
+}
+
+func listUnconfirmedTags(n *state.Node) []string {
+	if n.Confirmed == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(n.Tags), func(t string) bool { return slices.Contains(n.Confirmed.Selectors, grants.ToTag+t) })
 }
 
 func machineOf(c NodeStatus) rpc.Resources {
@@ -95,8 +105,8 @@ func machineOf(c NodeStatus) rpc.Resources {
 	return *c.Resources
 }
 
-// measure fills in what a node has reported about its machine. Other fields stay null.
-func measure(o *wire.Node, has rpc.Resources) {
+// fillResources fills in what a node has reported about its machine. Other fields stay null.
+func fillResources(o *wire.Node, has rpc.Resources) {
 	part := func(n, total int) *int {
 		if total <= 0 {
 			return nil
@@ -109,30 +119,30 @@ func measure(o *wire.Node, has rpc.Resources) {
 	o.CNodes, o.CSockets = part(has.NUMANodes, has.NUMANodes), part(has.Sockets, has.Sockets)
 }
 
-// second is Ganeti's secondary address: the primary one where there is no other.
-func second(addrs []netip.Addr) netip.Addr { return addrs[min(1, len(addrs)-1)] }
+// chooseSecondaryAddress is Ganeti's secondary address: the primary one where there is no other.
+func chooseSecondaryAddress(addrs []netip.Addr) netip.Addr { return addrs[min(1, len(addrs)-1)] }
 
-// seconds returns a time as Ganeti does outside of jobs: in seconds, as a fraction.
-func seconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
+// convertToSeconds returns a time as Ganeti does outside of jobs: in seconds, as a fraction.
+func convertToSeconds(t time.Time) float64 { return float64(t.UnixMilli()) / 1000 }
 
-func (a *api) role(r *http.Request) (any, error) {
-	s, n, err := a.named(r)
+func (a *api) getRole(r *http.Request) (any, error) {
+	s, n, err := a.findNode(r)
 	if err != nil {
 		return nil, err
 	}
 	return s.Role(n.UUID), nil
 }
 
-func (a *api) inspect(r *http.Request) (any, error) {
-	_, n, err := a.named(r)
+func (a *api) inspectNode(r *http.Request) (any, error) {
+	_, n, err := a.findNode(r)
 	if err != nil {
 		return nil, err
 	}
 	return a.b.Inspect(r.Context(), n.UUID)
 }
 
-// names returns the sorted names of nodes.
-func names(s *state.State, ids []cluster.NodeID) []cluster.Name {
+// listNodeNames returns the sorted names of nodes.
+func listNodeNames(s *state.State, ids []cluster.NodeID) []cluster.Name {
 	out := []cluster.Name{}
 	for _, id := range ids {
 		if n := s.Node(id); n != nil {

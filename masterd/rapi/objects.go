@@ -12,34 +12,29 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/settings"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )
 
-const maxTTL = pki.MaxTTL
-
-func (a *api) info(*http.Request) (any, error) {
+func (a *api) getInfo(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
 	info := wire.Info{
 		SoftwareVersion: buildinfo.Version(), VCSVersion: "(rolekey) version " + buildinfo.Version(),
-		Architecture: architecture(), Name: s.Cluster.Name, UUID: s.Cluster.UUID,
+		Architecture: describeArchitecture(), Name: s.Cluster.Name, UUID: s.Cluster.UUID,
 		EnabledHV: []string{}, NDParams: map[string]any{"ssh_port": cluster.DefaultPorts.SSH},
-		PoolSize: s.Params.CandidatePoolSize, Tags: append([]string{}, s.Cluster.Tags...), UIDPool: []int{}, ReservedLVs: []string{},
+		Tags: append([]string{}, s.Cluster.Tags...), UIDPool: []int{}, ReservedLVs: []string{},
 		HiddenOS: []string{}, BlacklistedOS: []string{}, DiskTemplates: []string{}, Compression: []string{},
-		CTime: seconds(s.Cluster.Created), IPVersion: 4,
-		ModifySSHSetup: s.Params.SSHSetup, SSHKeyType: s.Params.SSH().KeyType, SSHKeyBits: cmp.Or(s.Params.SSHKeyBits, 256),
+		CTime: convertToSeconds(s.Cluster.Created), IPVersion: 4,
 		Rolekey: a.rolekeyInfo(s),
 	}
-	if a := s.Params.MasterAddress; a != nil {
-		info.MasterNetdev, info.MasterNetmask = a.Netdev, a.Address.Bits()
-		info.Rolekey.MasterIP = a.Address.String()
-	}
+	writeSettings(&info, s.Params)
 	if m := s.HeadMap(); m != nil {
-		info.MTime = seconds(m.Issued)
+		info.MTime = convertToSeconds(m.Issued)
 	}
 	if n := s.Node(s.Master); n != nil {
 		info.Master = n.Name
@@ -51,7 +46,7 @@ func (a *api) info(*http.Request) (any, error) {
 }
 
 func (a *api) rolekeyInfo(s *state.State) wire.RolekeyInfo {
-	head, p := s.Head(), s.Params
+	head := s.Head()
 	var candidates []cluster.NodeID
 	for _, n := range s.Candidates() {
 		candidates = append(candidates, n.UUID)
@@ -59,18 +54,28 @@ func (a *api) rolekeyInfo(s *state.State) wire.RolekeyInfo {
 	return wire.RolekeyInfo{
 		Self: a.b.Self(), Ready: a.b.Ready() == nil,
 		MapEpoch: head.Version.Epoch, MapVersion: head.Version.Version, MapHash: head.Hash,
-		LeaseSeconds: p.LeaseSeconds, SSHLeaseSeconds: p.SSHLeaseSeconds, Policy: p.Policy, SSHReach: p.SSHReach,
-		PeopleLease: uint32(p.PeopleLease() / time.Second), FailoverBy: p.MovesMaster(),
-		SSHKeyMode: string(p.SSHKeyMode), SSHKeyStorage: string(p.SSH().Storage), SSHAuthorize: string(p.SSH().Authorize),
-		RAPIMayPromote: p.RAPIMayPromote, RAPIMayCapable: p.MasterCapabilityRAPIModifiable,
 		FeatureLevel: s.FeatureLevel, LevelHeldBy: s.LevelHolders(), RecoveryKeys: len(s.Recovery.Keys), Nodes: len(s.Nodes),
-		Candidates: names(s, candidates), Voters: names(s, s.Voters()),
-		QueueDrained: s.QueueDrained, Autolock: s.Lock.On, Locked: names(s, a.locked()),
+		Candidates: listNodeNames(s, candidates), Voters: listNodeNames(s, s.Voters()),
+		QueueDrained: s.QueueDrained, Autolock: s.Lock.On, Locked: listNodeNames(s, a.listLockedNodes()),
 	}
 }
 
-// architecture names the machine as Python's platform module does.
-func architecture() []string {
+// writeSettings fills in the settings: Ganeti's at the top, the others below "rolekey".
+func writeSettings(info *wire.Info, p state.Params) {
+	for _, s := range settings.ListIn(settings.InParams) {
+		v := settings.ReadOrDefault(s, &p)
+		settings.Write(s, info, v)
+		settings.Write(s, &info.Rolekey, v)
+	}
+	info.SSHKeyBits = cmp.Or(info.SSHKeyBits, 256)
+	if a := p.MasterAddress; a != nil {
+		info.MasterNetdev, info.MasterNetmask = a.Netdev, a.Address.Bits()
+		info.Rolekey.MasterIP = a.Address.String()
+	}
+}
+
+// describeArchitecture names the machine as Python's platform module does.
+func describeArchitecture() []string {
 	machine, ok := map[string]string{"amd64": "x86_64", "arm64": "aarch64", "386": "i686"}[runtime.GOARCH]
 	if !ok {
 		machine = runtime.GOARCH
@@ -81,7 +86,7 @@ func architecture() []string {
 	return []string{"64bits", machine}
 }
 
-func (a *api) clusterMap(*http.Request) (any, error) {
+func (a *api) getMap(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
@@ -95,7 +100,8 @@ func (a *api) clusterMap(*http.Request) (any, error) {
 		Previous: m.Previous, Roster: m.Roster, Issued: m.Issued,
 		LeaseSeconds: m.LeaseSeconds, SSHLease: m.SSHLeaseSeconds, Policy: m.Policy, SSHReach: m.SSHReach,
 		Candidates: []wire.MapCandidate{}, Nodes: []wire.MapNode{},
-		Recovery: wire.MapRecovery{Threshold: m.Recovery.Threshold, Keys: [][]byte{}},
+		Recovery:   wire.MapRecovery{Threshold: m.Recovery.Threshold, Keys: [][]byte{}},
+		MinRSABits: m.MinRSABits, Scopes: describeMapScopes(s, m),
 	}
 	if !m.Master.IsZero() {
 		out.Master = &m.Master
@@ -111,7 +117,7 @@ func (a *api) clusterMap(*http.Request) (any, error) {
 		}
 	}
 	slices.SortFunc(out.Candidates, func(a, b wire.MapCandidate) int { return compareNames(a.Name, b.Name) })
-	confirmed := a.confirmed()
+	confirmed := a.mapNodeStatus()
 	for _, n := range s.SortedNodes() {
 		out.Nodes = append(out.Nodes, mapNode(s, n, confirmed[n.UUID]))
 	}
@@ -141,7 +147,7 @@ func candidateObject(c *candmap.Candidate) wire.MapCandidate {
 func mapNode(s *state.State, n *state.Node, c NodeStatus) wire.MapNode {
 	out := wire.MapNode{
 		UUID: n.UUID, Name: n.Name, Role: s.Role(n.UUID), Epoch: c.Version.Epoch, Version: c.Version.Version,
-		Fresh: c.Fresh, Reachable: c.Reachable, RPCUntil: known(c.LeaseUntil), SSHUntil: known(c.SSHUntil),
+		Fresh: c.Fresh, Reachable: c.Reachable, RPCUntil: omitZeroTime(c.LeaseUntil), SSHUntil: omitZeroTime(c.SSHUntil),
 		Problem: c.Problem,
 	}
 	if !c.Version.IsZero() {
@@ -151,7 +157,7 @@ func mapNode(s *state.State, n *state.Node, c NodeStatus) wire.MapNode {
 	return out
 }
 
-func known(t time.Time) *time.Time {
+func omitZeroTime(t time.Time) *time.Time {
 	if t.IsZero() {
 		return nil
 	}
@@ -163,25 +169,25 @@ func admissionObject(r pki.Record) wire.Admission {
 	return wire.Admission{
 		ID: r.ID, Name: r.Name, Node: r.Node, Addresses: append([]netip.Addr{}, r.Addresses...), State: string(r.State),
 		Created: r.Created, Expires: r.Expires, Actor: r.Actor,
-		MasterCapable: r.MasterCapable, VMCapable: r.VMCapable, SecondaryIP: r.Secondary, SSHPort: r.SSHPort,
+		MasterCapable: r.MasterCapable, VMCapable: r.VMCapable, SecondaryIP: r.Secondary, SSHPort: r.SSHPort, Tags: r.Tags,
 	}
 }
 
-// outlook returns how many candidates there will be when the node has joined, and the
+// predictVoters returns how many candidates there will be when the node has joined, and the
 // present voters. The node becomes a candidate if it is master capable and the pool has
 // room.
-func outlook(s *state.State, joining wire.Admit) wire.VoterOutlook {
+func predictVoters(s *state.State, joining wire.Admit) wire.VoterOutlook {
 	n := len(s.Candidates())
 	capable := joining.MasterCapable
 	old := s.NodeByName(joining.Name)
 	if capable == nil && old != nil {
 		capable = &old.Flags.MasterCapable
 	}
-	if (old == nil || !old.Flags.MasterCandidate) && (capable == nil || *capable) && n < s.Params.CandidatePoolSize {
+	if (old == nil || !old.Flags.MasterCandidate) && (capable == nil || *capable) && !s.IsMarked(joining.Name) && n < s.Params.CandidatePoolSize {
 		n++
 	}
 	return wire.VoterOutlook{
-		Candidates: n, Voters: names(s, s.Voters()), Recovery: len(s.Recovery.Keys) > 0,
+		Candidates: n, Voters: listNodeNames(s, s.Voters()), Recovery: len(s.Recovery.Keys) > 0,
 		LeaseSeconds: s.Params.LeaseSeconds, Policy: s.Params.Policy,
 	}
 }

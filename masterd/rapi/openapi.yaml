@@ -96,6 +96,7 @@ paths:
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
         - {name: no-rotate, in: query, description: "On the master's socket only. 1: the shared SSH key stays.", schema: {type: integer}}
+        - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
       requestBody:
         required: true
         content:
@@ -187,6 +188,7 @@ paths:
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
         - {name: no-rotate, in: query, description: "On the master's socket only. 1: the shared SSH key stays.", schema: {type: integer}}
+        - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
       responses:
         "200":
           description: "The number of a job."
@@ -216,6 +218,7 @@ paths:
         - {name: auto-promote, in: query, description: "1: promote others to fill the pool.", schema: {type: integer}}
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
         - {name: no-rotate, in: query, description: "On the master's socket only. 1: the shared SSH key stays.", schema: {type: integer}}
+        - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
       requestBody:
         required: true
         content:
@@ -237,6 +240,7 @@ paths:
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
         - {name: no-rotate, in: query, description: "On the master's socket only. 1: the shared SSH key stays.", schema: {type: integer}}
+        - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
       requestBody:
         required: true
         content:
@@ -278,6 +282,7 @@ paths:
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
         - {name: no-rotate, in: query, description: "On the master's socket only. 1: the shared SSH key stays.", schema: {type: integer}}
+        - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
       responses:
         "200":
           description: "The number of a job."
@@ -381,6 +386,20 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/NodeDetails"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/nodes/{node}/root-access:
+    parameters:
+      - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
+    get:
+      summary: "Who is root on a node, and why"
+      x-permission: admin
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RootAccess"}
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
   /2/tags:
@@ -503,7 +522,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/jobs/archive:
     post:
-      summary: "Forget jobs that have ended"
+      summary: "Forget jobs that have finished"
       x-permission: write
       requestBody:
         required: true
@@ -588,6 +607,18 @@ paths:
               schema: {$ref: "#/components/schemas/SSHHosts"}
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
+  /2/sessions:
+    get:
+      summary: "Root's SSH connections on all nodes; only the master answers"
+      x-permission: admin
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Sessions"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
   /2/root-keys:
     get:
       summary: "SSH keys that open root's account although Rolekey did not write their lines; only the master answers"
@@ -599,6 +630,36 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/FoundKeys"}
         "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/remaining:
+    get:
+      summary: "Revoked credentials that may still work; only the master answers. It asks the nodes first for callers with permission admin, and hides people from all others"
+      x-permission: read
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Remaining"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/remaining/dismiss:
+    post:
+      summary: "Take entries of severity waiting or listed off the list; only root on the master may"
+      x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only say what would be dismissed.", schema: {type: integer}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/RemainingDismiss"}
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/RemainingDismissed"}
         default: {$ref: "#/components/responses/Refusal"}
   /2/verify:
     post:
@@ -618,7 +679,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/failover:
     post:
-      summary: "Make another candidate the master; answers when it is in office"
+      summary: "Make another candidate the master; answers when it works as master"
       x-permission: admin
       requestBody:
         required: true
@@ -806,6 +867,85 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/GrantsPlan"}
         default: {$ref: "#/components/responses/Refusal"}
+  /2/grants/allow-restart:
+    post:
+      summary: "Let the due restarts of a unit go on although it is down on other nodes; refused unless it came by the socket"
+      x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only say which restarts would go on.", schema: {type: integer}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/AllowRestart"}
+      responses:
+        "200":
+          description: "What the override covers."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AllowedRestarts"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/suspended:
+    get:
+      summary: "Access that a recovery gave back although a newer map had revoked it"
+      x-permission: admin
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Suspended"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/suspended/confirm:
+    post:
+      summary: "Keep what a recovery gave back to one holder; refused unless it came by the socket"
+      x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only say what would be confirmed.", schema: {type: integer}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/SuspendedConfirm"}
+      responses:
+        "200":
+          description: "What is confirmed."
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: "#/components/schemas/ReturnedAccess"}}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/grants/certificates/{grant}:
+    parameters:
+      - {name: grant, in: path, required: true, description: "A grant that names the caller as admin:NAME.", schema: {type: string}}
+    get:
+      summary: "Whether the caller should keep a certificate of a grant for people; refused without an administrator's certificate"
+      x-permission: read
+      parameters:
+        - {name: serial, in: query, description: "Of the certificate: 32 lower-case hex digits. Without it, the status is void.", schema: {type: string}}
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonCertificateCheck"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+    post:
+      summary: "Issue a certificate to the caller; refused without an administrator's certificate, and with 429 at a limit"
+      x-permission: read
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/PersonCertificateRequest"}
+      responses:
+        "200":
+          description: "The certificate."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/PersonCertificate"}
+        default: {$ref: "#/components/responses/Refusal"}
   /2/grants/status:
     get:
       summary: "What the services of the nodes have; only the master can ask them"
@@ -892,6 +1032,34 @@ paths:
             application/x-pem-file: {}
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
+  /grants/{authority}/crl.der:
+    parameters:
+      - {name: authority, in: path, required: true, description: "Name of the authority.", schema: {type: string}}
+    get:
+      summary: "The same revoked certificates as one list in DER, signed by the root that issues"
+      x-permission: none
+      security: []
+      responses:
+        "200":
+          description: "The file."
+          content:
+            application/pkix-crl: {}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /grants/{authority}/trust.p12:
+    parameters:
+      - {name: authority, in: path, required: true, description: "Name of the authority.", schema: {type: string}}
+    get:
+      summary: "The certificates of an authority for services, as a trust store for Java"
+      x-permission: none
+      security: []
+      responses:
+        "200":
+          description: "The file."
+          content:
+            application/pkcs12: {}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
   /2/users:
     get:
       summary: "Users of this API"
@@ -920,7 +1088,7 @@ paths:
           description: "Done."
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/Nothing"}
+              schema: {$ref: "#/components/schemas/CanceledJobs"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
       summary: "Remove a user; refused unless it came by the socket"
@@ -930,7 +1098,7 @@ paths:
           description: "Done."
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/Nothing"}
+              schema: {$ref: "#/components/schemas/CanceledJobs"}
         default: {$ref: "#/components/responses/Refusal"}
   /2/administrators:
     get:
@@ -963,16 +1131,31 @@ paths:
               schema: {$ref: "#/components/schemas/AdministratorCert"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "Remove all access of a person; refused unless it came by the socket"
+      summary: "Remove all access of a person, by a job, and answer after its commit; refused unless it came by the socket"
       x-permission: admin
       parameters:
+        - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
         - {name: force, in: query, description: "1: also remove the last SSH key or recipient key of the cluster.", schema: {type: integer}}
       responses:
         "200":
           description: "Done."
           content:
             application/json:
-              schema: {$ref: "#/components/schemas/Nothing"}
+              schema: {$ref: "#/components/schemas/CanceledJobs"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/administrators/{name}/scope:
+    parameters:
+      - {name: name, in: path, required: true, description: "Name of an administrator who has a scope.", schema: {type: string}}
+    get:
+      summary: "The nodes that a person's scope opens and excludes, and the grants on them"
+      x-permission: admin
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Scope"}
+        "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
   /2/administrators/{name}/access:
     parameters:
@@ -983,6 +1166,9 @@ paths:
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
         - {name: force, in: query, description: "1: also remove the last SSH key or recipient key of the cluster.", schema: {type: integer}}
+        - {name: unmanaged-too, in: query, description: "1: comment out the lines with the person's revoked SSH keys that Rolekey did not write.", schema: {type: integer}}
+        - {name: kill-processes, in: query, description: "1: end the processes that sessions of these keys left running.", schema: {type: integer}}
+        - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
       requestBody:
         required: true
         content:
@@ -1001,12 +1187,48 @@ paths:
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
         - {name: force, in: query, description: "1: also remove the last SSH key or recipient key of the cluster.", schema: {type: integer}}
+        - {name: unmanaged-too, in: query, description: "1: comment out the lines with the person's revoked SSH keys that Rolekey did not write.", schema: {type: integer}}
+        - {name: kill-processes, in: query, description: "1: end the processes that sessions of these keys left running.", schema: {type: integer}}
+        - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
       responses:
         "200":
           description: "The number of a job."
           content:
             application/json:
               schema: {$ref: "#/components/schemas/JobID"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/team:
+    get:
+      summary: "All administrators, in the form that PUT takes"
+      x-permission: admin
+      responses:
+        "200":
+          description: "The list."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Team"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+    put:
+      summary: "Replace the list of administrators, by a job if there is something to do; refused unless it came by the socket"
+      x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
+        - {name: force, in: query, description: "1: also remove the last SSH key or recipient key of the cluster.", schema: {type: integer}}
+        - {name: unmanaged-too, in: query, description: "1: comment out the lines with revoked SSH keys of people that Rolekey did not write.", schema: {type: integer}}
+        - {name: kill-processes, in: query, description: "1: end the processes that sessions of these keys left running.", schema: {type: integer}}
+        - {name: ignore-hooks, in: query, description: "For a list that takes access away. 1: no hooks run.", schema: {type: integer}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Team"}
+      responses:
+        "200":
+          description: "The plan. Its job changes exactly this, or fails."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/TeamPlan"}
         default: {$ref: "#/components/responses/Refusal"}
 components:
   securitySchemes:
@@ -1022,6 +1244,15 @@ components:
       description: "The answer is the one that If-None-Match names."
   schemas:
     Nothing: {nullable: true, enum: [null]}
+    CanceledJobs:
+      description: "The waiting jobs that were canceled because their submitter lost access. null: none."
+      type: object
+      nullable: true
+      additionalProperties: false
+      required: [canceled_jobs]
+      properties:
+        canceled_jobs: {type: array, items: {type: integer}}
+        revoked: {$ref: "#/components/schemas/PeopleRevoked"}
     JobID: {type: integer, minimum: 1, description: "Number of a job, never used again."}
     UUID: {type: string, pattern: "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$"}
     Digest: {type: string, pattern: "^[0-9a-f]{64}$", description: "SHA-256."}
@@ -1029,7 +1260,7 @@ components:
     Role: {type: string, enum: [master, master-candidate, regular, drained, offline]}
     Permission: {type: string, enum: [read, write, admin]}
     Policy: {type: string, enum: [strict, best_effort]}
-    SSHReach: {type: string, enum: [candidates, master]}
+    SSHReach: {type: string, enum: [candidates, master, none], description: "Whose SSH keys open the nodes. none needs feature level 7."}
     FailoverBy: {type: string, enum: [voters, master], description: "Who may move the master role while the master works."}
     SSHKeyMode: {type: string, enum: [per-candidate, shared]}
     SSHKeyStorage: {type: string, enum: [file, agent]}
@@ -1074,10 +1305,15 @@ components:
         digest: {nullable: true, allOf: [{$ref: "#/components/schemas/Digest"}], description: "SHA-256 of the DER certificate"}
         not_after: {type: string, format: date-time, nullable: true}
         changed: {type: string, format: date-time}
-        ssh: {type: array, items: {$ref: "#/components/schemas/PersonKey"}, description: "log in to all nodes as root"}
+        ssh: {type: array, items: {$ref: "#/components/schemas/PersonKey"}, description: "log in as root"}
+        "on": {type: array, items: {type: string}, description: "the scope: tag:TAG, node:NAME and removed-node:NAME, or none; absent: the SSH keys open all nodes"}
+        node_count: {type: integer, description: "how many nodes the SSH keys open"}
+        excluded_count: {type: integer, description: "how many more nodes the scope selects"}
         from: {type: array, items: {type: string}, description: "networks, addresses and node:NAME, or removed-node:NAME, which opens nothing; absent: anywhere"}
-        until: {type: string, format: date-time, description: "all access ends then"}
+        until: {type: string, format: date-time, description: "all access expires then"}
         recipient: {type: string, description: "secrets are encrypted to this public key"}
+        suspended: {type: array, items: {type: string}, description: "kinds of access that are not in force since a recovery"}
+        grants: {type: array, items: {$ref: "#/components/schemas/PersonGrant"}}
     AdministratorAccess:
       description: "AdministratorAccess is the body of a request to change the access of a person. What is absent stays as it is."
       type: object
@@ -1088,9 +1324,11 @@ components:
         add_ssh: {type: array, nullable: true, items: {$ref: "#/components/schemas/SSHKey"}}
         remove_ssh: {type: array, nullable: true, items: {type: string}, description: "SHA256 or MD5 fingerprints, or all"}
         comments: {type: object, additionalProperties: {type: string}, description: "of SSH keys, by their SHA256 fingerprints; kept from feature level 7 on"}
+        options: {type: object, additionalProperties: {$ref: "#/components/schemas/KeyOptions"}, description: "of the security keys in ssh and add_ssh, by their SHA256 fingerprints; a key without an entry has none. Needs feature level 7"}
         from: {type: array, nullable: true, items: {type: string}, description: "networks, addresses and node:NAME; empty: anywhere"}
         until: {type: string, format: date-time, nullable: true}
-        no_end: {type: boolean, description: "the access does not end by itself"}
+        "on": {type: array, nullable: true, items: {type: string}, description: "the scope: tag:TAG and node:NAME, or none; empty: all nodes. Needs feature level 7"}
+        no_end: {type: boolean, description: "the access does not expire"}
         recipient: {type: string, nullable: true, description: "empty: none"}
         certificate: {nullable: true, allOf: [{$ref: "#/components/schemas/AdministratorSet"}], description: "without a request (csr) it changes only the permission of the present one"}
     AdministratorCert:
@@ -1106,6 +1344,7 @@ components:
         changed: {type: string, format: date-time}
         certificate: {type: string, format: byte, nullable: true, description: "DER"}
         ca: {type: string, format: byte, nullable: true, description: "DER, by which RAPI's servers are verified"}
+        revoked: {$ref: "#/components/schemas/PeopleRevoked"}
     AdministratorSet:
       description: "AdministratorSet is the body of a request for an administrator's certificate."
       type: object
@@ -1129,10 +1368,12 @@ components:
         created: {type: string, format: date-time}
         expires: {type: string, format: date-time}
         actor: {type: string}
+        person: {type: string, nullable: true, description: Whose SSH session or certificate submitted it. Only for the permission admin.}
         master_capable: {type: boolean, nullable: true}
         vm_capable: {type: boolean, nullable: true}
         secondary_ip: {type: string}
         ssh_port: {type: integer, minimum: 0}
+        tags: {type: array, items: {type: string}}
     Admit:
       description: "Admit is the body of a request for an admission string."
       type: object
@@ -1147,6 +1388,7 @@ components:
         vm_capable: {type: boolean, nullable: true}
         secondary_ip: {type: string, nullable: true}
         ssh_port: {nullable: true, type: integer, minimum: 0}
+        tags: {type: array, items: {type: string}, description: "Tags that the node gets when it joins. Over the network they give no grant and no access until root confirms the node."}
     Admitted:
       description: "Admitted carries an admission string, which is shown once."
       type: object
@@ -1156,8 +1398,9 @@ components:
         token: {type: string}
         admission: {$ref: "#/components/schemas/Admission"}
         outlook: {$ref: "#/components/schemas/VoterOutlook"}
+        was_scoped: {type: boolean, description: "A node of this name is or was in a scope, so it will not be master capable."}
     Archive:
-      description: "Archive is the body of a request to forget jobs that have ended: those with these numbers, or else all that ended so long ago."
+      description: "Archive is the body of a request to forget jobs that have finished: those with these numbers, or else all that finished so long ago."
       type: object
       additionalProperties: false
       properties:
@@ -1170,7 +1413,7 @@ components:
       required: [archived, active, unknown]
       properties:
         archived: {type: array, items: {type: integer}}
-        active: {type: array, items: {type: integer}, description: "have not ended, and stay"}
+        active: {type: array, items: {type: integer}, description: "have not finished, and stay"}
         unknown: {type: array, items: {type: integer}, description: "do not exist"}
     Audit:
       description: "Audit is the end of a node's audit log, the oldest line first."
@@ -1192,6 +1435,7 @@ components:
         people_lease_seconds: {type: integer, minimum: 0, nullable: true}
         policy: {nullable: true, allOf: [{$ref: "#/components/schemas/Policy"}]}
         ssh_reach: {nullable: true, allOf: [{$ref: "#/components/schemas/SSHReach"}]}
+        min_rsa_bits: {type: integer, nullable: true, description: "least size of people's RSA keys, 2048 to 8192; needs feature level 7"}
         failover_by: {nullable: true, allOf: [{$ref: "#/components/schemas/FailoverBy"}]}
         rapi_may_promote: {type: boolean, nullable: true}
         master_capability_rapi_modifiable: {type: boolean, nullable: true}
@@ -1328,7 +1572,7 @@ components:
       description: "Job is a job with its logs and results."
       type: object
       additionalProperties: false
-      required: [id, ops, status, summary, opstatus, received_ts, start_ts, end_ts, error, actor, request_id, oplog, opresult, progress, unreachable]
+      required: [id, ops, status, summary, opstatus, received_ts, start_ts, end_ts, error, actor, person, request_id, oplog, opresult, progress, unreachable, remaining]
       properties:
         id: {type: integer}
         ops: {type: array, items: {nullable: true}}
@@ -1340,16 +1584,18 @@ components:
         end_ts: {nullable: true, allOf: [{$ref: "#/components/schemas/Time"}]}
         error: {type: string, nullable: true}
         actor: {type: string}
+        person: {type: string, nullable: true, description: Whose SSH session or certificate submitted it. Only for the permission admin.}
         request_id: {type: string}
         oplog: {type: array, items: {type: array, items: {$ref: "#/components/schemas/LogEntry"}}}
         opresult: {type: array, items: {nullable: true}}
         progress: {type: array, items: {$ref: "#/components/schemas/Progress"}}
         unreachable: {type: array, items: {$ref: "#/components/schemas/Unreachable"}}
+        remaining: {type: array, items: {$ref: "#/components/schemas/RemainingEntry"}, description: "what remained of the access that the job took away, when it finished"}
     JobHead:
       description: "JobHead is a job in a list."
       type: object
       additionalProperties: false
-      required: [id, ops, status, summary, opstatus, received_ts, start_ts, end_ts, error, actor, request_id]
+      required: [id, ops, status, summary, opstatus, received_ts, start_ts, end_ts, error, actor, person, request_id]
       properties:
         id: {type: integer}
         ops: {type: array, items: {nullable: true}}
@@ -1361,6 +1607,7 @@ components:
         end_ts: {nullable: true, allOf: [{$ref: "#/components/schemas/Time"}]}
         error: {type: string, nullable: true}
         actor: {type: string}
+        person: {type: string, nullable: true, description: Whose SSH session or certificate submitted it. Only for the permission admin.}
         request_id: {type: string}
     Map:
       description: "Map is the candidate map, and how far it has spread."
@@ -1385,6 +1632,73 @@ components:
         previous: {$ref: "#/components/schemas/Digest"}
         roster: {$ref: "#/components/schemas/Digest"}
         recovery: {$ref: "#/components/schemas/MapRecovery"}
+        min_rsa_bits: {type: integer, description: "the least size of people's RSA keys; only a map of format 4 has it"}
+        scopes: {$ref: "#/components/schemas/MapScopes"}
+    MapScopes:
+      description: "MapScopes describes the scopes in a map. It names no person."
+      type: object
+      additionalProperties: false
+      required: [nodes, sets]
+      properties:
+        nodes: {type: array, items: {$ref: "#/components/schemas/Name"}, description: "that are, or have been, in a scope"}
+        sets: {type: array, items: {$ref: "#/components/schemas/MapScope"}}
+    MapScope:
+      description: "MapScope counts the nodes of a scope, and the people who have it."
+      type: object
+      additionalProperties: false
+      required: [nodes, people]
+      properties:
+        nodes: {type: integer}
+        people: {type: integer}
+    Scope:
+      description: "Scope says what the scope of a person amounts to."
+      type: object
+      additionalProperties: false
+      required: [node_count, nodes, excluded_count, excluded, grant_count, grants]
+      properties:
+        node_count: {type: integer}
+        nodes: {type: array, items: {$ref: "#/components/schemas/Name"}, description: "that the person's SSH keys open"}
+        excluded_count: {type: integer}
+        excluded: {type: array, items: {$ref: "#/components/schemas/ExcludedNode"}}
+        grant_count: {type: integer}
+        grants: {type: array, items: {type: string}, description: "whose files root can read on the nodes"}
+    ExcludedNode:
+      description: "ExcludedNode is a node that a scope selects and gives no access to."
+      type: object
+      additionalProperties: false
+      required: [node, selector, reason, detail, remedy]
+      properties:
+        node: {$ref: "#/components/schemas/Name"}
+        selector: {type: string}
+        reason: {type: string, enum: [master-capable, flag-unconfirmed, candidate-state, unconfirmed]}
+        detail: {type: string, description: "for people"}
+        remedy: {type: string, description: "a command for the master"}
+    RootAccess:
+      description: "RootAccess says whose SSH keys the newest map admits as root on a node."
+      type: object
+      additionalProperties: false
+      required: [node, entries, current]
+      properties:
+        node: {$ref: "#/components/schemas/Name"}
+        entries: {type: array, items: {$ref: "#/components/schemas/RootEntry"}}
+        current: {type: boolean, description: "the node is known to enforce the newest map"}
+        problem: {type: string, description: "why that is not known"}
+        denied: {type: string, description: "the people whom root on the node refuses by noded deny"}
+    RootEntry:
+      description: "RootEntry is a person or a master candidate who is root on a node, or a person who is not although the record selects the node."
+      type: object
+      additionalProperties: false
+      required: [name, kind, root, reason, detail]
+      properties:
+        name: {type: string}
+        kind: {type: string, enum: [person, node]}
+        root: {type: boolean}
+        reason: {type: string, enum: [no-scope, scope, candidate, master, expired, unlisted, master-capable, flag-unconfirmed, candidate-state, unconfirmed]}
+        detail: {type: string, description: "for people"}
+        selector: {type: string, description: "of the person's scope"}
+        remedy: {type: string, description: "a command for the master that gives the access"}
+        from: {type: array, items: {type: string}, description: "of a person; absent: anywhere"}
+        until: {type: string, format: date-time}
     SSHHosts:
       description: "SSHHosts says how ssh reaches the nodes of a cluster."
       type: object
@@ -1403,6 +1717,77 @@ components:
         addresses: {type: array, items: {type: string}}
         port: {type: integer, minimum: 0, maximum: 65535}
         host_keys: {type: array, items: {type: string}, description: "as in a .pub file; none: the node has not joined yet"}
+    Sessions:
+      description: "Sessions lists root's SSH connections on all nodes."
+      type: object
+      additionalProperties: false
+      required: [sessions, problems]
+      properties:
+        sessions: {type: array, items: {$ref: "#/components/schemas/Session"}}
+        problems: {type: array, items: {$ref: "#/components/schemas/SessionsProblem"}, description: "none: the list is complete"}
+    Session:
+      description: "Session is an authenticated SSH connection to root's account, with or without a shell."
+      type: object
+      additionalProperties: false
+      required: [node, kind, name, revoked, key, method, possible, from, since, pid]
+      properties:
+        node: {$ref: "#/components/schemas/Name"}
+        kind: {type: string, enum: [person, node, unknown]}
+        name: {type: string, description: "of the person or node; empty if the kind is unknown"}
+        revoked: {type: boolean, description: "the key was taken from that person or node"}
+        key: {type: string, description: "SHA256 fingerprint; empty: not known, or there is none"}
+        method: {type: string, description: "such as publickey or password; empty: not known"}
+        possible: {type: array, items: {type: string}, description: "whose it may be if the key is not known: names, and fingerprints of other keys"}
+        from: {type: string, description: "address and port"}
+        since: {type: string, format: date-time}
+        pid: {type: integer, description: "of sshd's process on the node"}
+    SessionsProblem:
+      description: "SessionsProblem says why the connections of a node are missing or incomplete."
+      type: object
+      additionalProperties: false
+      required: [node, problem]
+      properties:
+        node: {$ref: "#/components/schemas/Name"}
+        problem: {type: string}
+    RemainingEntry:
+      type: object
+      additionalProperties: false
+      required: [id, holder, credential, reason, severity, detail, until, remedy]
+      properties:
+        id: {type: string, description: "stays the same while the cause does; empty if the person is hidden"}
+        holder:
+          type: object
+          additionalProperties: false
+          required: [kind, name]
+          properties:
+            kind: {type: string, description: "person, node, rapi-user, cluster or authority"}
+            name: {type: string}
+        credential: {type: string, description: "such as ssh-key, connection, process, recipient-key or certificate"}
+        keys: {type: array, items: {type: string}, description: "SHA256 fingerprints of SSH keys"}
+        node: {type: string, description: "absent if the credential works outside the cluster"}
+        reason: {type: string, description: "see docs/remaining-access.rst"}
+        severity: {type: string, enum: [open, waiting, listed]}
+        detail: {type: string}
+        until: {type: string, format: date-time, nullable: true, description: "when it expires"}
+        remedy: {type: string}
+    Remaining:
+      type: object
+      additionalProperties: false
+      required: [remaining]
+      properties:
+        remaining: {type: array, items: {$ref: "#/components/schemas/RemainingEntry"}}
+    RemainingDismiss:
+      type: object
+      additionalProperties: false
+      required: [ids]
+      properties:
+        ids: {type: array, items: {type: string}}
+    RemainingDismissed:
+      type: object
+      additionalProperties: false
+      required: [dismissed]
+      properties:
+        dismissed: {type: array, items: {$ref: "#/components/schemas/RemainingEntry"}}
     FoundKeys:
       description: "FoundKeys lists the SSH keys that open root's account although Rolekey did not write their lines. No map revokes them."
       type: object
@@ -1412,6 +1797,7 @@ components:
         keys: {type: array, items: {$ref: "#/components/schemas/FoundKey"}}
         problems: {type: array, items: {$ref: "#/components/schemas/KeysProblem"}}
         offline: {type: array, items: {$ref: "#/components/schemas/Name"}, description: "nodes that were not asked"}
+        sources: {type: array, items: {$ref: "#/components/schemas/KeysProblem"}, description: "settings by which sshd accepts further keys, such as AuthorizedKeysCommand"}
         administrators: {type: array, items: {type: string}, description: "names of all, whether or not they have SSH keys"}
     FoundKey:
       description: "FoundKey is one key, and all lines in which it stands."
@@ -1438,6 +1824,13 @@ components:
         options: {type: array, items: {type: string}, description: "names of the options before the key"}
         refuses: {type: boolean, description: "the options give the key no access"}
         first: {type: boolean, description: "sshd reads the line before Rolekey's"}
+    KeyOptions:
+      description: "KeyOptions are the options of a security key in authorized_keys; see sshd(8)."
+      type: object
+      additionalProperties: false
+      properties:
+        no_touch_required: {type: boolean}
+        verify_required: {type: boolean}
     KeysProblem:
       description: "KeysProblem says why the keys of a node are missing or incomplete."
       type: object
@@ -1474,7 +1867,7 @@ components:
         fresh: {type: boolean}
         reachable: {type: boolean}
         epoch: {type: integer, minimum: 0}
-        rpc_until: {type: string, format: date-time, nullable: true, description: "end of its trust in the map without news"}
+        rpc_until: {type: string, format: date-time, nullable: true, description: "when its trust in the map expires"}
         ssh_until: {type: string, format: date-time, nullable: true}
         problem: {type: string, description: "why the master's last call to it failed"}
     MapRecovery:
@@ -1541,7 +1934,10 @@ components:
         fresh: {type: boolean}
         reachable: {type: boolean}
         locked: {type: boolean, description: "a master candidate that waits to be unlocked"}
+        health: {type: string, description: "its worst condition, or ok; see monitoring.rst"}
+        isolation: {type: string, enum: [confirmed, complete, ending], description: "Only a node with complete can be in a scope."}
         secondary_ip: {type: string, nullable: true, description: "not in lists"}
+        unconfirmed_tags: {type: array, items: {type: string}, description: "tags that came over the remote API, and that root has not confirmed"}
     NodeCertificate:
       description: "NodeCertificate is the newest certificate of a kind that was issued to a node."
       type: object
@@ -1570,10 +1966,12 @@ components:
         head_epoch: {type: integer, minimum: 0}
         head_version: {type: integer, minimum: 0, description: "of the newest map"}
         last_contact: {type: string, format: date-time, nullable: true, description: "with this master; null: none yet"}
-        rpc_until: {type: string, format: date-time, nullable: true, description: "end of its trust in the map without news"}
+        rpc_until: {type: string, format: date-time, nullable: true, description: "when its trust in the map expires"}
         ssh_until: {type: string, format: date-time, nullable: true}
         pending: {type: array, items: {type: string}, description: "for people: what is not yet as it should be"}
         pending_host_keys: {nullable: true, allOf: [{$ref: "#/components/schemas/PendingHostKeys"}]}
+        isolation: {type: string, enum: [confirmed, complete, ending], description: "Only a node with complete can be in a scope."}
+        was_scoped: {type: boolean, description: "The node is or was in a scope. Only root on the master can make it master capable."}
     NodeModify:
       description: "NodeModify is the body of a request to modify a node: Ganeti's OpNodeSetParams. What is null stays."
       type: object
@@ -1653,6 +2051,8 @@ components:
         blob: {type: string, format: byte}
         fingerprint: {type: string, description: "as ssh-keygen -l prints it"}
         comment: {type: string, description: "from the key's file; nobody has checked it"}
+        no_touch_required: {type: boolean}
+        verify_required: {type: boolean}
     Ports:
       description: "Ports are the TCP ports of one node (gossip also UDP)."
       type: object
@@ -1762,11 +2162,13 @@ components:
       description: "GrantsPlan says what a change means for the nodes."
       type: object
       additionalProperties: false
-      required: [nodes, warnings, job]
+      required: [changed, nodes, warnings, job]
       properties:
+        changed: {type: boolean, description: "false if the cluster had it already"}
         nodes: {type: array, items: {$ref: "#/components/schemas/GrantsNodePlan"}, description: "only those whose grants change"}
         warnings: {type: array, items: {type: string}}
         job: {type: integer, description: "brings the change to the nodes; 0: none, or a dry run"}
+        losses: {type: array, items: {type: string}, description: "those of the warnings that name files which only a node has, and which it overwrites or deletes"}
     GrantsNodePlan:
       description: "GrantsNodePlan names the grants of one node that a change adds, changes and removes."
       type: object
@@ -1777,6 +2179,7 @@ components:
         added: {type: array, items: {type: string}}
         changed: {type: array, items: {type: string}}
         removed: {type: array, items: {type: string}}
+        people: {type: array, items: {type: string}, description: "Scoped people who become root on the node."}
     GrantValuePut:
       description: "GrantValuePut sets a secret or a file."
       type: object
@@ -1791,6 +2194,60 @@ components:
       properties:
         nodes: {type: array, nullable: true, items: {type: string}}
         dry_run: {type: boolean}
+    PersonCertificateRequest:
+      description: "PersonCertificateRequest asks for a certificate by a grant for people."
+      type: object
+      additionalProperties: false
+      required: [csr]
+      properties:
+        csr: {type: string, format: byte, description: "PKCS#10, DER; only its key counts"}
+    PersonCertificate:
+      description: "PersonCertificate is a certificate that the caller got by a grant."
+      type: object
+      additionalProperties: false
+      required: [person, grant, serial, not_after, certificate, roots]
+      properties:
+        person: {type: string}
+        grant: {type: string}
+        serial: {type: string}
+        not_after: {type: string, format: date-time}
+        certificate: {type: string, format: byte, description: "DER"}
+        roots: {type: array, items: {type: string, format: byte}, description: "DER; all that the authority's services trust"}
+    PersonCertificateCheck:
+      description: "PersonCertificateCheck is what the cluster says about a certificate of the caller."
+      type: object
+      additionalProperties: false
+      required: [status, roots]
+      properties:
+        status: {type: string, enum: [current, due, void], description: "due: it works, but should be replaced; void: it is unknown or revoked, or it or its root has expired"}
+        roots: {type: array, items: {type: string, format: byte}, description: "as in PersonCertificate"}
+    PersonGrant:
+      description: "PersonGrant says what a person holds of one grant."
+      type: object
+      additionalProperties: false
+      required: [person, grant, certificates]
+      properties:
+        person: {type: string}
+        grant: {type: string}
+        problem: {type: string, description: "why the person gets no certificate; absent: the person can fetch one"}
+        certificates: {type: array, items: {$ref: "#/components/schemas/HeldCertificate"}, description: "that have not expired, oldest first"}
+    HeldCertificate:
+      description: "HeldCertificate is a certificate of a person."
+      type: object
+      additionalProperties: false
+      required: [serial, not_after, revoked]
+      properties:
+        serial: {type: string, description: "empty: any that a recovered state may lack"}
+        not_after: {type: string, format: date-time}
+        revoked: {type: boolean}
+    PeopleRevoked:
+      description: "PeopleRevoked tells that a change of an administrator has revoked certificates of grants."
+      type: object
+      additionalProperties: false
+      required: [warnings, job]
+      properties:
+        warnings: {type: array, items: {type: string}, description: "they say when the last one expires"}
+        job: {type: integer, description: "brings the revocation lists to the nodes; 0: none"}
     GrantsStatus:
       description: "GrantsStatus says what the services of the nodes have."
       type: object
@@ -1798,6 +2255,44 @@ components:
       required: [nodes]
       properties:
         nodes: {type: array, items: {$ref: "#/components/schemas/NodeGrants"}}
+        people: {type: array, items: {$ref: "#/components/schemas/PersonGrant"}, description: "for callers with the permission admin who name no node"}
+        warnings: {type: array, items: {type: string}, description: "grants for nodes that do not exist"}
+        withheld_scopes: {type: array, items: {type: string}, description: "a line for each node that enters a scope when root confirms it"}
+        authorities: {type: array, items: {$ref: "#/components/schemas/AuthorityStatus"}, description: "all of them, also if nodes are named"}
+    AuthorityStatus:
+      description: "AuthorityStatus says how the root of an authority is replaced, and how far that is."
+      type: object
+      additionalProperties: false
+      required: [name, renew, rotation, overdue]
+      properties:
+        name: {type: string}
+        renew: {type: string, enum: [automatic, manual], description: "as set, or else the default"}
+        rotation: {nullable: true, allOf: [{$ref: "#/components/schemas/Rotation"}], description: "null: none is under way"}
+        overdue: {type: boolean, description: "the rotation has waited for a day"}
+    Rotation:
+      description: "Rotation is the unfinished replacement of an authority's root."
+      type: object
+      additionalProperties: false
+      required: [authority, phase, since, exposed, needs_step, awaited, command]
+      properties:
+        authority: {type: string}
+        phase: {type: string, enum: [trust, issue, drop]}
+        since: {type: string, format: date-time, description: "when the rotation began"}
+        exposed: {type: boolean, description: "somebody who is no master candidate may know the key of a root that services accept"}
+        needs_step: {type: boolean, description: "only root starts the next phase"}
+        awaited: {type: array, items: {$ref: "#/components/schemas/Awaited"}}
+        command: {type: string, description: "that lets it continue"}
+        recovered: {type: boolean, description: "the nodes keep roots or revocations that a recovered state lacks; nothing is issued or revoked"}
+    Awaited:
+      description: "Awaited is a service that has not confirmed a phase."
+      type: object
+      additionalProperties: false
+      required: [node, grant, reason]
+      properties:
+        node: {type: string}
+        grant: {type: string, description: "empty: the master does not know what the node gets"}
+        unit: {type: string}
+        reason: {type: string}
     NodeGrants:
       description: "NodeGrants says what the services of one node have."
       type: object
@@ -1806,11 +2301,12 @@ components:
       properties:
         node: {type: string}
         error: {type: string, description: "why the node does not say"}
-        ends: {type: string, format: date-time, nullable: true, description: "when the last certificate ends that it got"}
+        ends: {type: string, format: date-time, nullable: true, description: "when the last certificate that it got expires"}
         withheld: {type: array, items: {type: string}, description: "grants that root must confirm first"}
         held: {type: boolean, description: "after a recovery: the node keeps what it has until root confirms its grants"}
         grants: {type: array, items: {$ref: "#/components/schemas/GrantState"}}
         reloads: {type: array, items: {$ref: "#/components/schemas/GrantReload"}, description: "that failed, or are due"}
+        suspended: {type: boolean, description: "it is held because a map that the recovery did not know gave it other grants"}
     GrantState:
       description: "GrantState is one grant on one node."
       type: object
@@ -1823,8 +2319,35 @@ components:
         renews: {type: string, format: date-time, nullable: true}
         serial: {type: string}
         problem: {type: string}
+        unit: {type: string, description: "that is reloaded or restarted after a change"}
+        loaded_unknown: {type: boolean, description: "the grant names no unit, so the status says nothing of what the service has loaded"}
+    AllowRestart:
+      description: "AllowRestart asks that the due restarts of a unit go on although it is down or unknown on other nodes."
+      type: object
+      additionalProperties: false
+      required: [unit]
+      properties:
+        unit: {type: string}
+        dry_run: {type: boolean}
+    AllowedRestarts:
+      description: "AllowedRestarts says what root's override covers."
+      type: object
+      additionalProperties: false
+      required: [unit, nodes, ignored]
+      properties:
+        unit: {type: string}
+        nodes: {type: array, items: {type: string}, description: "that restart the unit, one at a time; none: no restart is blocked"}
+        ignored: {type: array, items: {$ref: "#/components/schemas/RestartObstacle"}, description: "for which they do not wait"}
+    RestartObstacle:
+      description: "RestartObstacle is a node on which a unit is down or unknown."
+      type: object
+      additionalProperties: false
+      required: [node, reason]
+      properties:
+        node: {type: string}
+        reason: {type: string}
     GrantReload:
-      description: "GrantReload is a unit that was not reloaded yet."
+      description: "GrantReload is a unit that was not reloaded or restarted yet."
       type: object
       additionalProperties: false
       required: [unit, since, problem]
@@ -1832,6 +2355,10 @@ components:
         unit: {type: string}
         since: {type: string, format: date-time}
         problem: {type: string}
+        manual: {type: boolean, description: "the node does not run systemd: root reloads the service"}
+        pending: {type: boolean, description: "nothing has failed: it is due, runs, or waits for its turn"}
+        restart: {type: boolean, description: "the unit is restarted, not reloaded"}
+        blocked: {type: boolean, description: "the restart waits because the unit is down or unknown on another node"}
     LockSet:
       description: "LockSet is the body of a request about the locks of the candidates' data: either on, or shared."
       type: object
@@ -1870,6 +2397,9 @@ components:
         new_ssh_keys: {nullable: true, type: boolean}
         new_rapi_certificate: {nullable: true, type: boolean}
         new_service_authorities: {nullable: true, type: boolean, description: "that issue certificates for services"}
+        step: {nullable: true, type: boolean, description: "with new_service_authorities: take the next phase of the rotations that wait, and begin none"}
+        now: {nullable: true, type: boolean, description: "with new_service_authorities: wait for no service"}
+        authority: {nullable: true, type: string, description: "with new_service_authorities: only this one"}
         node_name: {nullable: true, type: string, description: "\"\": all"}
         ssh_key_type: {type: string, nullable: true}
         ssh_key_bits: {type: integer, nullable: true}
@@ -1877,10 +2407,10 @@ components:
       description: "RolekeyInfo is what Ganeti does not know."
       type: object
       additionalProperties: false
-      required: [self, ready, map_epoch, map_version, map_hash, lease_seconds, ssh_lease_seconds, people_lease_seconds, policy, ssh_reach, failover_by, ssh_key_mode, ssh_authorize, ssh_key_storage, rapi_may_promote, master_capability_rapi_modifiable, feature_level, feature_level_held_by, recovery_keys, nodes, candidates, voters, queue_drained, master_ip, autolock, locked]
+      required: [self, ready, map_epoch, map_version, map_hash, lease_seconds, ssh_lease_seconds, people_lease_seconds, policy, ssh_reach, failover_by, min_rsa_bits, ssh_key_mode, ssh_authorize, ssh_key_storage, rapi_may_promote, master_capability_rapi_modifiable, feature_level, feature_level_held_by, recovery_keys, nodes, candidates, voters, queue_drained, master_ip, autolock, locked]
       properties:
         self: {allOf: [{$ref: "#/components/schemas/Name"}], description: "the node that answers"}
-        ready: {type: boolean, description: "it is the master in office"}
+        ready: {type: boolean, description: "it is the active master"}
         map_epoch: {type: integer, minimum: 0}
         map_version: {type: integer, minimum: 0}
         map_hash: {$ref: "#/components/schemas/Digest"}
@@ -1890,6 +2420,7 @@ components:
         policy: {$ref: "#/components/schemas/Policy"}
         ssh_reach: {$ref: "#/components/schemas/SSHReach"}
         failover_by: {$ref: "#/components/schemas/FailoverBy"}
+        min_rsa_bits: {type: integer, description: "least size of people's RSA keys"}
         ssh_key_mode: {type: string}
         ssh_authorize: {type: string}
         ssh_key_storage: {type: string}
@@ -1932,8 +2463,73 @@ components:
         node: {type: string}
         certificates_before: {type: string, format: date-time, nullable: true, description: "Certificates of before then are to be replaced; null: none."}
         signing_key: {type: boolean, description: "It is to be replaced."}
+    Team:
+      description: "The whole list of administrators; see docs/team-file.rst."
+      type: object
+      additionalProperties: false
+      required: [people]
+      properties:
+        people: {type: array, items: {$ref: "#/components/schemas/TeamPerson"}}
+        version: {type: string, description: "Of the cluster's list. If a request has one, the list must still be that one."}
+        readmit: {type: array, items: {type: string}, description: "In a request: who may get back access that has ended."}
+        assume_nodes: {type: array, items: {type: string}, description: "In a request with dry-run: nodes that have yet to join. If the list names one, the plan has no job."}
+    TeamPerson:
+      type: object
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: {type: string}
+        ssh_keys:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [type, blob]
+            properties:
+              type: {type: string}
+              blob: {type: string, format: byte}
+              comment: {type: string}
+              no_touch_required: {type: boolean}
+              verify_required: {type: boolean}
+        recipient: {type: string}
+        "on": {type: array, items: {type: string}, description: "absent: all nodes"}
+        from: {type: array, items: {type: string}, description: "absent: anywhere"}
+        until: {type: string, format: date-time}
+    TeamPlan:
+      type: object
+      additionalProperties: false
+      required: [changed, version, people, rekeys, warnings, notes, unreachable, remaining]
+      properties:
+        changed: {type: boolean}
+        version: {type: string, description: "of the list before the change"}
+        job: {$ref: "#/components/schemas/JobID"}
+        people: {type: array, items: {$ref: "#/components/schemas/TeamChange"}}
+        rekeys: {type: boolean, description: "the master candidates encrypt their data with new keys"}
+        warnings: {type: array, items: {type: string}}
+        notes: {type: array, items: {type: string}}
+        unreachable: {type: array, items: {$ref: "#/components/schemas/Unreachable"}, description: "empty if there is a job, which has the list"}
+        remaining: {type: array, items: {$ref: "#/components/schemas/RemainingEntry"}, description: "likewise"}
+    TeamChange:
+      type: object
+      additionalProperties: false
+      required: [name, action, changes, nodes]
+      properties:
+        name: {type: string}
+        action: {type: string, enum: [add, modify, rename, remove]}
+        renamed_from: {type: string}
+        changes: {type: array, items: {type: array, minItems: 2, maxItems: 2, items: {type: string}}}
+        nodes:
+          description: "On how many nodes the person is root."
+          type: object
+          additionalProperties: false
+          required: [before, after, gained, lost]
+          properties:
+            before: {type: integer}
+            after: {type: integer}
+            gained: {type: integer}
+            lost: {type: integer}
     Unreachable:
-      description: "Unreachable is a node that has not confirmed a change, with the ends of its old trust. Null means: no bound. Answer is what it says, if it does answer; Code is that of its refusal."
+      description: "Unreachable is a node that has not confirmed a change, with the times at which its old trust expires. Null means: no bound. Answer is what it says, if it does answer; Code is that of its refusal."
       type: object
       additionalProperties: false
       required: [node, rpc_until, ssh_until]
@@ -1943,7 +2539,38 @@ components:
         ssh_until: {type: string, format: date-time, nullable: true}
         code: {type: string}
         answer: {type: string}
-        grants_until: {type: string, format: date-time, nullable: true, description: "when its certificates for services end"}
+        grants_until: {type: string, format: date-time, nullable: true, description: "when its certificates for services expire"}
+    Suspended:
+      description: "Suspended says what a recovery gave back, as far as that is known."
+      type: object
+      additionalProperties: false
+      required: [entries, unheard, recorded]
+      properties:
+        entries: {type: array, items: {$ref: "#/components/schemas/ReturnedAccess"}}
+        unheard: {type: array, items: {type: string}, description: "nodes that may hold a map which the recovery did not know"}
+        unknown_files: {type: array, items: {type: string}, description: "nodes that may have files of grants which the recovered state does not know"}
+        recorded: {type: boolean, description: "false: the last recovery took place below feature level 7, and only verify and /2/remaining say what came back"}
+    ReturnedAccess:
+      description: "ReturnedAccess is access that a map had revoked which a recovery did not know."
+      type: object
+      additionalProperties: false
+      required: [holder, name, kind, suspended, map, detail, revoke, confirm]
+      properties:
+        holder: {type: string, enum: [person, rapi-user, node, cluster]}
+        name: {type: string}
+        kind: {type: string, enum: [ssh-key, from, until, scope, key-options, scope-mark, recipient-key, certificate, grant, password, grants, member, candidate, claim, unlock-key, recovery-key, setting]}
+        suspended: {type: boolean, description: "false: it is in force"}
+        map: {$ref: "#/components/schemas/Version"}
+        detail: {type: string}
+        revoke: {type: string, description: "the command that revokes it again"}
+        confirm: {type: string, description: "the command that keeps it"}
+    SuspendedConfirm:
+      description: "SuspendedConfirm is the body of a request that confirms what came back of one holder."
+      type: object
+      additionalProperties: false
+      required: [name]
+      properties:
+        name: {type: string, description: "NAME, or HOLDER:NAME"}
     User:
       description: "User is a user of the remote API."
       type: object
@@ -1953,6 +2580,7 @@ components:
         name: {type: string}
         permission: {$ref: "#/components/schemas/Permission"}
         changed: {type: string, format: date-time}
+        suspended: {type: boolean, description: "refused since a recovery, until root confirms the user"}
     UserSet:
       description: "UserSet is the body of a request to add or change a user. Hash is of the password, as rapi.HashPassword or rapi.HashHA1 makes it."
       type: object

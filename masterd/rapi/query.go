@@ -21,25 +21,19 @@ const maxFields = 256
 // resource is a kind of object that can be queried.
 type resource struct {
 	fields func(names []string) []wire.Field // of all, without names
-	query  func(a *api, s *state.State, q wire.Query, f *query.Filter) (wire.QueryAnswer, error)
+	query  func(a *api, r *http.Request, s *state.State, q wire.Query, f *query.Filter) (wire.QueryAnswer, error)
 }
 
 var resources = map[string]resource{
-	"node": resourceOf(query.Nodes, func(a *api, s *state.State) []wire.Node {
+	"node": resourceOf(query.Nodes, func(a *api, _ *http.Request, s *state.State) []wire.Node {
 		var list []wire.Node
-		confirmed := a.confirmed()
+		confirmed, h := a.mapNodeStatus(), a.findAssessor().AssessNodes(s)
 		for _, n := range s.SortedNodes() {
-			list = append(list, nodeObject(s, n, confirmed[n.UUID]))
+			list = append(list, nodeObject(s, n, confirmed[n.UUID], h))
 		}
 		return list
 	}),
-	"job": resourceOf(query.Jobs, func(_ *api, s *state.State) []wire.JobHead {
-		var list []wire.JobHead
-		for _, j := range s.SortedJobs() {
-			list = append(list, jobHead(j))
-		}
-		return list
-	}),
+	"job": resourceOf(query.Jobs, func(_ *api, r *http.Request, s *state.State) []wire.JobHead { return listJobHeads(r, s) }),
 }
 
 // foreign lists Ganeti's resources that Rolekey does not have.
@@ -47,7 +41,7 @@ var foreign = map[string]bool{
 	"cluster": true, "instance": true, "group": true, "os": true, "export": true, "network": true, "filter": true, "lock": true, "extstorage": true,
 }
 
-func resourceOf[T any](t *query.Table[T], rows func(*api, *state.State) []T) resource {
+func resourceOf[T any](t *query.Table[T], rows func(*api, *http.Request, *state.State) []T) resource {
 	fields := func(names []string) []wire.Field {
 		if len(names) == 0 {
 			names = t.Names()
@@ -63,20 +57,20 @@ func resourceOf[T any](t *query.Table[T], rows func(*api, *state.State) []T) res
 		}
 		return list
 	}
-	ask := func(a *api, s *state.State, q wire.Query, f *query.Filter) (wire.QueryAnswer, error) {
+	ask := func(a *api, r *http.Request, s *state.State, q wire.Query, f *query.Filter) (wire.QueryAnswer, error) {
 		out := wire.QueryAnswer{Fields: fields(q.Fields), Data: [][]wire.QueryCell{}}
 		if err := t.Check(f); err != nil {
 			return out, badRequest(err.Error())
 		}
-		for _, row := range t.Select(rows(a, s), f) {
-			out.Data = append(out.Data, cells(t, q.Fields, row))
+		for _, row := range t.Select(rows(a, r, s), f) {
+			out.Data = append(out.Data, makeCells(t, q.Fields, row))
 		}
 		return out, nil
 	}
 	return resource{fields, ask}
 }
 
-func cells[T any](t *query.Table[T], names []string, row T) []wire.QueryCell {
+func makeCells[T any](t *query.Table[T], names []string, row T) []wire.QueryCell {
 	list := make([]wire.QueryCell, 0, len(names))
 	for _, name := range names {
 		f, _ := t.Find(name)
@@ -106,14 +100,14 @@ func resourceNamed(r *http.Request) (string, resource, error) {
 	return "", found, badRequest(fmt.Sprintf("Invalid value for resource name: '%.64s'", what))
 }
 
-func (a *api) query(r *http.Request) (any, error) {
+func (a *api) runQuery(r *http.Request) (any, error) {
 	what, found, err := resourceNamed(r)
 	if err != nil {
 		return nil, err
 	}
 	q := wire.Query{What: what}
 	if r.Method == http.MethodPut {
-		if err := decode(r, &q); err != nil {
+		if err := decodeBody(r, &q); err != nil {
 			return nil, err
 		}
 		q.What = what
@@ -134,16 +128,16 @@ func (a *api) query(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return found.query(a, s, q, f)
+	return found.query(a, r, s, q, f)
 }
 
 // filterOf reads the filter. Ganeti's client sends it under two names.
 func filterOf(q wire.Query) (*query.Filter, error) {
 	text := q.QFilter
-	if absent(text) {
+	if isAbsent(text) {
 		text = q.Filter
 	}
-	if absent(text) {
+	if isAbsent(text) {
 		return nil, nil
 	}
 	f, err := query.ParseWire(text)
@@ -154,9 +148,9 @@ func filterOf(q wire.Query) (*query.Filter, error) {
 	return f, err
 }
 
-func absent(text json.RawMessage) bool { return len(text) == 0 || bytes.Equal(text, []byte("null")) }
+func isAbsent(text json.RawMessage) bool { return len(text) == 0 || bytes.Equal(text, []byte("null")) }
 
-func (a *api) queryFields(r *http.Request) (any, error) {
+func (a *api) listQueryFields(r *http.Request) (any, error) {
 	_, found, err := resourceNamed(r)
 	if err != nil {
 		return nil, err

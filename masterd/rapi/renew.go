@@ -1,31 +1,27 @@
 package rapi
 
 import (
-	"fmt"
 	"net/http"
 
-	"rolekey/cluster"
-	"rolekey/masterd/opcode"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
-	"rolekey/pki"
 )
 
-// renewCrypto queues the job that replaces keys and certificates. This raises nobody's
-// privileges, so an administrator may ask for it over the network, too.
+// renewCrypto queues the job that replaces keys and certificates.
 func (a *api) renewCrypto(r *http.Request) (any, error) {
 	var body wire.Renew
-	if err := decode(r, &body); err != nil {
+	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
 	if !body.Any() {
 		return nil, badRequest("Please say what to renew")
 	}
-	return a.submit(r, state.LevelSSH, opcode.ClusterRenewCrypto, body.Node[:min(len(body.Node), 200)], body)
+	return submitJob(a, r, ops.ClusterRenewCrypto, ops.RenewRequest{Renew: body})
 }
 
-// renewals returns what renewals still have to do.
-func (a *api) renewals(*http.Request) (any, error) {
+// listRenewals returns what renewals still have to do.
+func (a *api) listRenewals(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
@@ -47,12 +43,12 @@ func (a *api) renewals(*http.Request) (any, error) {
 // job, because the state keeps and shows jobs, and the certificate's key is secret.
 func (a *api) setRAPICertificate(r *http.Request) (any, error) {
 	var body wire.RAPICertificate
-	if err := decode(r, &body); err != nil {
+	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
-	key := cluster.NewSecret(body.Key)
-	if _, err := pki.WebPair(body.Certificate, key, a.now()); err != nil {
-		return nil, badRequest(fmt.Sprintf("The certificate cannot be used: %v", err))
+	c, err := directops.PlanRAPICertificate(body, a.now())
+	if err != nil {
+		return nil, err
 	}
-	return nil, a.change(r, state.KindRAPICert, state.RAPICertChange{Cert: body.Certificate, Key: key})
+	return nil, a.commitCommand(r, c)
 }

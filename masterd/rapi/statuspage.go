@@ -2,32 +2,70 @@ package rapi
 
 import (
 	"encoding/json"
+	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/state"
 	"rolekey/masterd/ui"
 	"rolekey/rpc"
 )
 
 // statusPage serves the status page to callers who may read.
 func (a *api) statusPage(g *gate) http.Handler {
-	page := ui.New(ui.NewFeed((&pageSource{api: a}).facts), func(r *http.Request) cluster.Permission { return callerOf(r).Permission })
+	page := ui.New(ui.NewFeed((&pageSource{api: a}).collectFacts), func(r *http.Request) cluster.Permission { return getCaller(r).Permission })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id := rpc.RequestID(r.Header)
 		w.Header().Set(rpc.RequestIDHeader, id)
 		ui.Protect(w.Header())
-		r, err := admit(r, g.identify, cluster.PermissionRead)
+		serve, needs := page.ServeHTTP, cluster.PermissionRead
+		if r.URL.Path == pageRootAccess && r.Method == http.MethodGet {
+			serve, needs = a.serveRootAccess, cluster.PermissionAdmin
+		}
+		r, err := authorizeRequest(r, g.identify, needs)
 		if err == nil && !ui.Wanted(r) {
 			err = errForbidden
 		}
-		if err != nil {
-			g.note(r, id, err)
+		switch {
+		case err == nil:
+			serve(w, r)
+		case !serveUnavailable(w, r, err):
+			if !isLoginPrompt(r, err) {
+				g.auditRequest(r, id, err)
+			}
 			g.refusePage(w, r, err)
-			return
 		}
-		page.ServeHTTP(w, r)
 	})
+}
+
+// pageRootAccess is below the page, because only there browsers send the page's login unasked.
+const pageRootAccess = ui.Prefix + "root-access"
+
+// serveRootAccess tells the page who is root on a node.
+func (a *api) serveRootAccess(w http.ResponseWriter, r *http.Request) {
+	out, err := a.describeRootAccess(r.URL.Query().Get("node"))
+	if err != nil {
+		body := errorBody(err)
+		writeJSON(w, body.Code, body)
+		return
+	}
+	writeJSON(w, http.StatusOK, out)
+}
+
+// serveUnavailable shows a browser that this candidate does not know the cluster's state. It
+// returns false if that is not the error, or if the request is for data.
+func serveUnavailable(w http.ResponseWriter, r *http.Request, err error) bool {
+	code := cluster.CodeOf(err)
+	unknown := code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeMapStale
+	return unknown && ui.Wanted(r) && ui.ServeUnavailable(w, r, ui.Trouble{Message: err.Error(), Hint: cluster.HintOf(err)})
+}
+
+// isLoginPrompt reports whether a request was refused because it has no login at all. Each
+// browser sends such a request before it asks for the password.
+func isLoginPrompt(r *http.Request, err error) bool {
+	return errors.Is(err, errUnauthorized) && r.Header.Get("Authorization") == "" && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0)
 }
 
 // refusePage answers with an error. Only the page itself asks for a login: its script says so, and
@@ -37,13 +75,15 @@ func (g *gate) refusePage(w http.ResponseWriter, r *http.Request, err error) {
 		writeJSON(w, body.Code, body)
 		return
 	}
-	g.refuse(w, err)
+	g.writeRefusal(w, err)
 }
 
-// The page gets this many lines of the audit log, which is read at most every auditEvery.
+// The page gets this many connections and lines of the audit log, which is read at most every
+// auditEvery.
 const (
-	pageEvents = 12
-	auditEvery = 2 * time.Second
+	pageConnections = 50
+	pageEvents      = 12
+	auditEvery      = 2 * time.Second
 )
 
 // pageSource collects what the page shows. It asks no node. Its feed calls it one at a time.
@@ -53,28 +93,41 @@ type pageSource struct {
 	read   time.Time
 }
 
-func (p *pageSource) facts() (*ui.Facts, error) {
+func (p *pageSource) collectFacts() (*ui.Facts, error) {
 	s, err := p.b.State()
 	if err != nil {
 		return nil, err
 	}
-	f := &ui.Facts{State: s, Self: p.b.Self(), Now: p.now(), Contacts: map[cluster.NodeID]ui.Contact{}, Audit: p.log()}
-	switch err := p.b.Ready(); {
-	case err == nil:
-		f.Leads, f.Master = true, f.Self
-	case cluster.CodeOf(err) == cluster.CodeNotMaster:
-		f.Master = cluster.Name(errorBody(err).Node)
+	h := p.findAssessor().AssessHealth(s)
+	f := &ui.Facts{
+		State: s, Self: p.b.Self(), Leads: h.Leads, Master: h.Master, Now: p.now(), Health: h, Contacts: map[cluster.NodeID]ui.Contact{}, Audit: p.readAuditTail(),
+		Connections: p.listConnections(s),
 	}
 	for _, n := range p.b.Nodes() {
-		f.Contacts[n.Node] = ui.Contact{
-			Version: n.Version, Fresh: n.Fresh, Reachable: n.Reachable, Locked: n.Locked, Problem: n.Problem, LeaseUntil: n.LeaseUntil,
-		}
+		f.Contacts[n.Node] = ui.Contact{LeaseUntil: n.LeaseUntil}
 	}
 	return f, nil
 }
 
-// log returns the end of the audit log; nothing if it cannot be read.
-func (p *pageSource) log() []json.RawMessage {
+// listConnections returns the first of root's SSH connections; nil if they are not known here.
+func (p *pageSource) listConnections(s *state.State) *ui.Connections {
+	all, oldest, ok := p.findAssessor().RecallSessions(s)
+	if !ok {
+		return nil
+	}
+	out := &ui.Connections{List: []ui.Connection{}, Unknown: []cluster.Name{}, More: max(0, len(all.Sessions)-pageConnections), AsOf: oldest.UTC()}
+	for _, c := range all.Sessions[:len(all.Sessions)-out.More] {
+		out.List = append(out.List, ui.Connection{Node: c.Node, Who: c.DescribeOwner(), From: c.From.Addr().String(), Since: c.Since})
+	}
+	for _, problem := range all.Problems {
+		out.Unknown = append(out.Unknown, problem.Node)
+	}
+	out.Unknown = slices.Compact(out.Unknown)
+	return out
+}
+
+// readAuditTail returns the end of the audit log; nothing if it cannot be read.
+func (p *pageSource) readAuditTail() []json.RawMessage {
 	if time.Since(p.read) < auditEvery {
 		return p.events
 	}

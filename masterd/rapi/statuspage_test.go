@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/audit"
 	"rolekey/masterd/rapi"
+	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/ui"
 )
 
@@ -74,6 +76,38 @@ func TestStatusPageIsGuarded(t *testing.T) {
 		}
 		if len(s.Nodes) != 3 || !s.Leads || (s.People != nil) != people || (s.Audit != nil) != people {
 			t.Errorf("%s gets %+v", user, s)
+		}
+	}
+}
+
+// TestStatusPageWithoutMaster: a browser gets a page that says why, and no data.
+func TestStatusPageWithoutMaster(t *testing.T) {
+	r := newRemote(t, 3)
+	r.Fail(cluster.Errorf(cluster.CodeNoQuorum, "no master for <10 s>").WithHint("start the other voters"), nil)
+	w := r.page("GET", "/ui/", "")
+	text := w.Body.String()
+	if w.Code != http.StatusServiceUnavailable || !strings.HasPrefix(w.Header().Get("Content-Type"), "text/html") ||
+		!strings.Contains(text, "no master for &lt;10 s&gt;") || !strings.Contains(text, "start the other voters") || strings.Contains(text, "high load") {
+		t.Errorf("%d: %s", w.Code, text)
+	}
+	for path, want := range map[string]int{"/ui/ui.css": http.StatusOK, "/ui/status": http.StatusServiceUnavailable, "/ui/events": http.StatusServiceUnavailable} {
+		if w := r.page("GET", path, ""); w.Code != want {
+			t.Errorf("%s: %d, want %d", path, w.Code, want)
+		}
+	}
+}
+
+// TestLoginPromptIsNoEvent: the audit log has a wrong password, but not the request after which
+// a browser asks for one.
+func TestLoginPromptIsNoEvent(t *testing.T) {
+	rapi.FastHashes(t)
+	b := rapitest.New(t, 1)
+	var events int
+	r := &remote{h: rapi.NewRemote(b, b.Now, rapi.NewLogins(b.State, b.Now).Identify, func(audit.Event) { events++ })}
+	for user, want := range map[string]int{"": 0, "stranger": 1} {
+		events = 0
+		if w := r.page("GET", "/ui/", user); w.Code != http.StatusUnauthorized || events != want {
+			t.Errorf("user %q: status %d and %d events", user, w.Code, events)
 		}
 	}
 }

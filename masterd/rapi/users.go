@@ -6,56 +6,27 @@ import (
 	"github.com/gorilla/mux"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
 
-// onlyLocal refuses, over the network, changes of who may use the API. With them, a user
-// of the API could keep access that was withdrawn.
-func onlyLocal(r *http.Request) error {
-	if callerOf(r).Local {
-		return nil
-	}
-	return cluster.Errorf(cluster.CodeForbidden, "users, administrators and the certificate of the remote API are not changed over the remote API").
-		WithHint("on the master, as root: gnt-cluster rapi-user, gnt-cluster admin, gnt-cluster renew-crypto --rapi-certificate")
-}
-
-// change commits a change without a job. A dry run only checks it.
-func (a *api) change(r *http.Request, kind string, body any) error {
-	if err := onlyLocal(r); err != nil {
-		return err
-	}
-	if err := a.b.Ready(); err != nil {
-		return err
-	}
-	if err := a.needs(state.LevelRAPI); err != nil {
-		return err
-	}
-	if !flag(r, flagDryRun) {
-		return a.outOfOffice(a.b.Change(r.Context(), kind, body, actor(r), requestID(r)))
-	}
-	s, err := a.b.State()
-	if err == nil {
-		_, err = afterChange(s, kind, body, a.now())
-	}
-	return err
-}
-
-func (a *api) users(*http.Request) (any, error) {
+func (a *api) listUsers(*http.Request) (any, error) {
 	s, err := a.b.State()
 	if err != nil {
 		return nil, err
 	}
 	list := []wire.User{}
 	for _, u := range s.RAPI.Users {
-		list = append(list, wire.User{Name: u.Name, Permission: u.Permission, Changed: u.Changed})
+		list = append(list, wire.User{Name: u.Name, Permission: u.Permission, Changed: u.Changed, Suspended: s.IsSuspended(state.ReturnedPassword, u.Name)})
 	}
 	return list, nil
 }
 
 func (a *api) setUser(r *http.Request) (any, error) {
 	var body wire.UserSet
-	if err := decode(r, &body); err != nil {
+	if err := decodeBody(r, &body); err != nil {
 		return nil, err
 	}
 	s, err := a.b.State()
@@ -63,19 +34,37 @@ func (a *api) setUser(r *http.Request) (any, error) {
 		return nil, err
 	}
 	name := mux.Vars(r)["name"]
-	hash := cluster.NewSecret(body.Hash)
-	if len(body.Hash) == 0 {
-		u := s.RAPI.User(name)
-		if u == nil {
-			return nil, cluster.Errorf(cluster.CodeNotFound, "there is no user %.64s of the remote API", name)
-		}
-		hash = u.Hash
-	} else if err := CheckHash(hash); err != nil {
+	if err := CheckHash(cluster.NewSecret(body.Hash)); err != nil && len(body.Hash) > 0 {
 		return nil, badRequest(err.Error())
 	}
-	return nil, a.change(r, state.KindRAPIUser, state.RAPIUserChange{Name: name, Permission: body.Permission, Hash: hash})
+	c, err := directops.PlanUser(s, name, body)
+	if err != nil {
+		return nil, err
+	}
+	return a.changeLogin(r, state.FormatUserActor(name), c)
 }
 
 func (a *api) removeUser(r *http.Request) (any, error) {
-	return nil, a.change(r, state.KindRAPIUser, state.RAPIUserChange{Name: mux.Vars(r)["name"]})
+	name := mux.Vars(r)["name"]
+	return a.changeLogin(r, state.FormatUserActor(name), ops.UserRemove.MakeCommand(state.RAPIUserChange{Name: name}))
+}
+
+// changeLogin commits a change of a user or a certificate without a job. If that lowers the
+// permission of the subject, an actor, it cancels the subject's waiting jobs and names them.
+func (a *api) changeLogin(r *http.Request, subject string, c ops.Command) (any, error) {
+	before, err := a.b.State()
+	if err != nil {
+		return nil, err
+	}
+	if err := a.commitCommand(r, c); err != nil {
+		return nil, err
+	}
+	after, err := a.b.State()
+	if had := before.LookUpPermission(subject); err != nil || had == "" || after.LookUpPermission(subject).Allows(had) {
+		return nil, nil //nolint:nilerr // the change is made, and the master checks the submitter of each job
+	}
+	if ids := a.cancelJobs(r, after.ListWaitingJobs(subject)); len(ids) > 0 {
+		return wire.CanceledJobs{IDs: ids}, nil
+	}
+	return nil, nil
 }

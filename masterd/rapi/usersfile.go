@@ -1,15 +1,25 @@
 package rapi
 
 import (
-	"errors"
 	"fmt"
-	"strings"
-	"unicode"
 
 	"rolekey/cluster"
-	"rolekey/internal/usertext"
+	"rolekey/internal/rapiusers"
 	"rolekey/masterd/state"
 )
+
+// Realm is the realm of Ganeti's API. The {HA1} hashes of its users file include it.
+const Realm = rapiusers.Realm
+
+// HashPassword returns the hash that the cluster stores for a password.
+func HashPassword(password []byte) (cluster.Secret, error) { return rapiusers.HashPassword(password) }
+
+// HashHA1 returns the hash that the cluster stores for a user of Ganeti of whose
+// password only the HA1 hash (RFC 7616) is known.
+func HashHA1(ha1 string) (cluster.Secret, error) { return rapiusers.HashHA1(ha1) }
+
+// CheckHash returns an error unless kept is a hash that this package can check.
+func CheckHash(kept cluster.Secret) error { return rapiusers.CheckHash(kept) }
 
 // ParseUsers is ReadUsers without the warnings.
 func ParseUsers(text []byte) (users []state.RAPIUser, problems []string) {
@@ -17,9 +27,10 @@ func ParseUsers(text []byte) (users []state.RAPIUser, problems []string) {
 	return users, problems
 }
 
-// ReadUsers is ReadUserLines, and also hashes the passwords. That takes long for many users.
+// ReadUsers reads Ganeti's file of users and hashes the passwords, which takes long for many
+// users. Warnings and problems name the line or the user, and never the password.
 func ReadUsers(text []byte) (users []state.RAPIUser, warnings, problems []string) {
-	lines, warnings, problems := ReadUserLines(text)
+	lines, warnings, problems := rapiusers.ReadLines(text)
 	for _, l := range lines {
 		hash, err := l.HashPassword()
 		if err != nil {
@@ -29,113 +40,4 @@ func ReadUsers(text []byte) (users []state.RAPIUser, warnings, problems []string
 		users = append(users, state.RAPIUser{Name: l.Name, Permission: l.Permission, Hash: hash})
 	}
 	return users, warnings, problems
-}
-
-// UserLine is a checked line of Ganeti's file of users.
-type UserLine struct {
-	Name       string
-	Permission cluster.Permission
-
-	scheme   string         // ha1Scheme, or "" for clear text
-	password cluster.Secret // or its HA1 hash
-}
-
-// HashPassword returns the hash that the cluster stores for the user.
-func (l UserLine) HashPassword() (cluster.Secret, error) { return hash(l.scheme, l.password.Reveal()) }
-
-// ReadUserLines reads Ganeti's file of users, as usertext.Read returns it. Its lines are
-// "name password [options]". The password is clear text, {cleartext}… or {HA1}…, with
-// the scheme in upper or lower case. The options are read and write, separated by commas
-// and perhaps blanks. A line that cannot be used is reported as a problem, and one that
-// should be improved as a warning. Both name the line and never the password.
-func ReadUserLines(text []byte) (users []UserLine, warnings, problems []string) {
-	seen := map[string]bool{}
-	for n, line := range usertext.Lines(text) {
-		if len(users)+len(problems) == state.MaxRAPIUsers {
-			return nil, nil, append(problems, fmt.Sprintf("more than %d users", state.MaxRAPIUsers))
-		}
-		u, err := parseUser(line)
-		if err == nil && seen[u.Name] {
-			err = fmt.Errorf("user %s is listed twice", u.Name)
-		}
-		if err != nil {
-			problems = append(problems, fmt.Sprintf("line %d: %v", n, err))
-			continue
-		}
-		if len(u.password.Reveal()) < minPassword {
-			warnings = append(warnings, fmt.Sprintf("line %d: the password of %s has less than %d bytes", n, u.Name, minPassword))
-		}
-		seen[u.Name] = true
-		users = append(users, u)
-	}
-	return users, warnings, problems
-}
-
-// parseUser reads one line.
-func parseUser(line string) (u UserLine, err error) {
-	name, rest := cutBlank(line)
-	password, options := cutBlank(rest)
-	u = UserLine{Name: name}
-	if err := state.CheckRAPIName(name); err != nil {
-		return u, err
-	}
-	if password == "" { // the only word may be a password
-		return u, errors.New("want name, password and perhaps options")
-	}
-	if u.Permission, err = permissionOf(options); err == nil {
-		err = u.setPassword(password)
-	}
-	if err != nil {
-		err = fmt.Errorf("user %s: %w", name, err)
-	}
-	return u, err
-}
-
-// cutBlank splits a text at its first blanks.
-func cutBlank(s string) (first, rest string) {
-	i := strings.IndexFunc(s, unicode.IsSpace)
-	if i < 0 {
-		return s, ""
-	}
-	return s[:i], strings.TrimSpace(s[i:])
-}
-
-func permissionOf(options string) (cluster.Permission, error) {
-	p := cluster.PermissionRead
-	for o := range strings.SplitSeq(options, ",") {
-		switch o = strings.TrimSpace(o); o {
-		case "", "read":
-		case "write":
-			p = cluster.PermissionWrite
-		default:
-			return "", errors.New("want only the options read and write after the password, which has no blanks")
-		}
-	}
-	return p, nil
-}
-
-// setPassword reads a password, which may begin with a scheme.
-func (l *UserLine) setPassword(password string) error {
-	scheme, rest, found := strings.Cut(password, "}")
-	if !strings.HasPrefix(password, "{") || !found {
-		return l.setClearText(password)
-	}
-	switch strings.ToLower(scheme[1:]) {
-	case "cleartext":
-		return l.setClearText(rest)
-	case "ha1":
-		ha1, err := parseHA1(rest)
-		l.scheme, l.password = ha1Scheme, cluster.NewSecret(ha1)
-		return err
-	}
-	return fmt.Errorf("the password scheme {%.20s} is not known", scheme[1:])
-}
-
-// setClearText also accepts short passwords, because clients use them already.
-func (l *UserLine) setClearText(password string) error {
-	if password == "" {
-		return errors.New("the password is empty")
-	}
-	l.password = cluster.NewSecret([]byte(password))
-	return checkPassword(1, l.password.Reveal())
 }

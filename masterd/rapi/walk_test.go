@@ -37,6 +37,7 @@ func TestOtherOperations(t *testing.T) {
 	b := newBench(t, 3)
 	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
 	realCA(t, b)
+	b.runRemovals()
 	hash, err := rapi.HashPassword([]byte("a password"))
 	if err != nil {
 		t.Fatal(err)
@@ -79,6 +80,7 @@ func TestOtherOperations(t *testing.T) {
 		{"PUT", "/2/query/node", `{"fields":["name","offline"],"qfilter":["=","role","R"]}`},
 		{"GET", "/2/ssh-hosts"},
 		{"GET", "/2/root-keys"},
+		{"GET", "/2/sessions"},
 		{"GET", "/2/query/node/fields"},
 		{"GET", "/2/query/job/fields?fields=id,nosuch"},
 		{"PUT", "/2/query/job", `{"fields":["id","status","opresult","received_ts"],"qfilter":null}`},

@@ -171,7 +171,7 @@ func (a *archive) authorized(env candmap.Envelope, without bool) error {
 
 func (a *archive) reply(next *state.State, done *rpc.MapDelivery) rpc.RefoundReply {
 	r := rpc.RefoundReply{
-		ReviveReply: rpc.ReviveReply{Payload: next.Head().Payload, Revived: changes(a.State, a.newest, next), Committed: done},
+		ReviveReply: rpc.ReviveReply{Payload: next.Head().Payload, Revived: changes(a.State, a.newest, a.roster, next), Committed: done},
 		From:        a.newest.At(), FromHash: a.newest.Hash, Recovery: a.newest.Recovery, Nodes: a.nodes,
 	}
 	if done == nil {

@@ -45,7 +45,7 @@ func (r *Recovery) Plan(req *rpc.ReviveRequest, read StateReader) (rpc.ReviveRep
 	if err != nil {
 		return rpc.ReviveReply{}, err
 	}
-	return rpc.ReviveReply{Payload: next.Head().Payload, Revived: changes(b.own, b.newest, next)}, nil
+	return rpc.ReviveReply{Payload: next.Head().Payload, Revived: changes(b.own, b.newest, b.roster, next)}, nil
 }
 
 // Commit adds the signature of this node, the only voter, to those of the recovery
@@ -72,7 +72,7 @@ func (r *Recovery) Commit(req *rpc.ReviveRequest) (rpc.ReviveReply, error) {
 		return rpc.ReviveReply{}, fmt.Errorf("commit recovered state: %w", err)
 	}
 	r.Log.Warn("the cluster goes on with this node alone, by order of the recovery keys", zap.Stringer("version", next.Head().Version))
-	return rpc.ReviveReply{Payload: req.Payload, Revived: changes(b.own, b.newest, next), Committed: &done}, nil
+	return rpc.ReviveReply{Payload: req.Payload, Revived: changes(b.own, b.newest, b.roster, next), Committed: &done}, nil
 }
 
 // sign adds this node's signature to those of the recovery keys.
@@ -187,7 +187,7 @@ func (b *basis) compute(issued time.Time, version uint64) (*state.State, error) 
 }
 
 // changes tells how the next state differs from the one that it is made of.
-func changes(own *state.State, newest *candmap.Verified, next *state.State) rpc.Revived {
+func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster, next *state.State) rpc.Revived {
 	r := rpc.Revived{Removed: []cluster.Name{}, Again: []cluster.Name{}}
 	e, contains := own.Entry(newest.At())
 	r.Behind = !contains || e.Hash != newest.Hash
@@ -211,6 +211,8 @@ func changes(own *state.State, newest *candmap.Verified, next *state.State) rpc.
 	}
 	r.Locks = next.Lock.On
 	r.Unlocks = !r.Locks && next.Lock.Generation > own.Lock.Generation && len(next.Recipients()) == 0
+	r.Weakened, r.Settings, r.Suspends = own.ListWeakened(next, newest.Map, roster), next.ListSafeguards(), next.HasRecoveryRecord()
+	r.Scopes = own.ListScopeWarnings(next, newest.Map)
 	r.Lost = own.Access().Without(next.Access())
 	return r
 }

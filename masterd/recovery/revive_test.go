@@ -26,7 +26,7 @@ func TestG9UnlockingIsTold(t *testing.T) {
 	} {
 		next := *l.S
 		next.Lock, next.Admins = c.lock, c.admins
-		if got := changes(l.S, ct.Verified(ct.Map(1), 1), &next); got.Unlocks != c.want || got.Locks != c.lock.On {
+		if got := changes(l.S, ct.Verified(ct.Map(1), 1), nil, &next); got.Unlocks != c.want || got.Locks != c.lock.On {
 			t.Errorf("%s: %+v", what, got)
 		}
 	}

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -27,23 +27,17 @@ func (r *Recovery) askVersions(ctx context.Context, a *archive) []rpc.RecoverNod
 		return nil
 	}
 	defer client.Close()
-	answers := make([]rpc.RecoverNode, len(nodes))
-	var all sync.WaitGroup
-	for i, n := range nodes {
-		all.Go(func() {
-			node := rpc.RecoverNode{Name: n.Name, UUID: n.UUID, Role: n.Flags.Role(a.newest.Master == n.UUID).String()}
-			if c := a.newest.Candidate(n.UUID); c != nil {
-				node.Voter = c.Voter
-			}
-			var err error
-			if node.Version, err = askVersion(ctx, client, n); err != nil {
-				node.Problem = err.Error()
-			}
-			answers[i] = node
-		})
-	}
-	all.Wait()
-	return answers
+	return task.Map(nodes, task.Unlimited, func(n candmap.RosterNode) rpc.RecoverNode {
+		node := rpc.RecoverNode{Name: n.Name, UUID: n.UUID, Role: n.Flags.Role(a.newest.Master == n.UUID).String()}
+		if c := a.newest.Candidate(n.UUID); c != nil {
+			node.Voter = c.Voter
+		}
+		var err error
+		if node.Version, err = askVersion(ctx, client, n); err != nil {
+			node.Problem = err.Error()
+		}
+		return node
+	})
 }
 
 // known lists the nodes of the newest roster at hand.

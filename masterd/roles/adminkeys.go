@@ -12,7 +12,7 @@ import (
 )
 
 // keys changes the SSH keys of a person.
-func (r AdminRequest) keys(a *state.Admin) error {
+func (r AdminRequest) keys(s *state.State, a *state.Admin) error {
 	if r.SSH != nil {
 		a.SSH = *r.SSH
 	}
@@ -32,7 +32,52 @@ func (r AdminRequest) keys(a *state.Admin) error {
 	if len(a.SSH) == 0 {
 		a.SSH = nil
 	}
-	return checkPersonKeys(a)
+	if err := r.changeOptions(s, a); err != nil {
+		return err
+	}
+	return checkPersonKeys(a, s.Params.LeastRSABits())
+}
+
+// changeOptions gives the keys in the request its options. The person's other keys keep theirs.
+func (r AdminRequest) changeOptions(s *state.State, a *state.Admin) error {
+	given := r.AddSSH
+	if r.SSH != nil {
+		given = slices.Concat(*r.SSH, given)
+	}
+	for fingerprint, o := range r.Options {
+		i := slices.IndexFunc(given, func(k cluster.SSHKey) bool { return k.Fingerprint() == fingerprint })
+		switch {
+		case i < 0:
+			return refuse(WrongInput, "The request has options for the SSH key %.80q, but not that key", fingerprint)
+		case o == cluster.KeyOptions{}:
+		case !given[i].IsSecurityKey():
+			return refuse(WrongInput, "%s is only for security keys, and the SSH key %s of %s is none", o, fingerprint, r.Name)
+		case s.FeatureLevel < state.LevelScopes:
+			return refuse(WrongState, "%s needs feature level %d, but the cluster has level %d", o, state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
+		}
+	}
+	for _, k := range given {
+		a.Options = a.Options.With(k, r.Options.Find(k))
+	}
+	a.Options = a.Options.Select(a.SSH)
+	return nil
+}
+
+// compareOptions lists the keys whose options change, and warns of those that then demand less.
+func (p *AdminPlan) compareOptions(next *state.Admin) {
+	for _, k := range next.SSH {
+		was, is := p.Old.Options.Find(k), next.Options.Find(k)
+		if was == is {
+			continue
+		}
+		p.Results = append(p.Results, [2]string{"ssh_key_options", k.Fingerprint() + " " + cmp.Or(is.String(), "none")})
+		if was.VerifyRequired && !is.VerifyRequired {
+			p.Messages = append(p.Messages, warning("The SSH key %s of %s loses verify-required, so it logs in without its PIN", k.Fingerprint(), next.Name))
+		}
+		if was.NoTouchRequired && !is.NoTouchRequired {
+			p.Messages = append(p.Messages, warning("The SSH key %s of %s loses no-touch-required, so it logs in only with a touch", k.Fingerprint(), next.Name))
+		}
+	}
 }
 
 // findRemoved returns those of a person's keys that the request removes.
@@ -55,12 +100,21 @@ func (r AdminRequest) findRemoved(keys []cluster.SSHKey) (removed []cluster.SSHK
 	return removed, nil
 }
 
-func checkPersonKeys(a *state.Admin) error {
+func isShortRSA(k cluster.SSHKey, leastBits int) bool {
+	bits := sshkeys.CountRSABits(k)
+	return 0 < bits && bits < leastBits
+}
+
+func checkPersonKeys(a *state.Admin, leastRSABits int) error {
 	if len(a.SSH) > candmap.MaxPersonKeys {
 		return refuse(WrongInput, "%s would have %d SSH keys; a person can have %d", a.Name, len(a.SSH), candmap.MaxPersonKeys)
 	}
 	for _, k := range a.SSH {
-		if _, err := sshkeys.ParsePersonKey(k); err != nil {
+		if bits := sshkeys.CountRSABits(k); bits >= cluster.LeastRSABits && bits < leastRSABits {
+			return refuse(WrongInput, "An SSH key of %s cannot be used: it is an RSA key of %d bits, and the cluster has --min-rsa-bits=%d", a.Name, bits, leastRSABits).
+				withHint("ssh-keygen -t ed25519 makes a good key. To accept this one: gnt-cluster modify --min-rsa-bits=%d", bits)
+		}
+		if err := sshkeys.CheckPersonKey(k, leastRSABits); err != nil {
 			return refuse(WrongInput, "An SSH key of %s cannot be used: %v", a.Name, err)
 		}
 		if len(k.Blob) > candmap.MaxSSHBlob {
@@ -95,9 +149,9 @@ func checkRoom(s *state.State, next *state.Admin) error {
 		}
 	}
 	switch {
-	case people > candmap.MaxPeople:
-		return refuse(WrongState, "There would be %d administrators, the limit is %d", people, candmap.MaxPeople).
-			withHint("gnt-cluster admin list shows them; those whose access has ended count until you remove them")
+	case people > s.MaxAdmins():
+		return refuse(WrongState, "There would be %d administrators, the limit is %d", people, s.MaxAdmins()).
+			withHint("gnt-cluster admin list shows them; those whose access has expired count until you remove them")
 	case size > state.MaxPeopleKeys:
 		return refuse(WrongState, "The SSH keys of all administrators would have %d bytes, the limit is %d", size, state.MaxPeopleKeys).
 			withHint("Use Ed25519 keys, or remove RSA keys: an Ed25519 key takes 51 bytes, an RSA key of 4096 bits takes 535")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -30,6 +31,12 @@ type AdminRequest struct {
 	Until     *time.Time        `json:"until"`
 	NoEnd     bool              `json:"no_end"`
 	Recipient *string           `json:"recipient"` // empty: none
+
+	On *[]string `json:"on,omitempty"` // tag:TAG and node:NAME; empty: all nodes
+	// Options replace those of the keys in SSH and AddSSH.
+	Options cluster.OptionsByKey `json:"options,omitempty"`
+	// Permission is the one that the person's certificate gets by the same change; empty: it stays.
+	Permission cluster.Permission `json:"permission,omitempty"`
 }
 
 // AdminPlan says how the access of a person changes.
@@ -40,6 +47,7 @@ type AdminPlan struct {
 	Done     time.Time        // of a removal: when an earlier job made it
 	Messages []Message
 	Results  [][2]string // what changes
+	Nodes    NodeAccess
 }
 
 // NoOp reports whether the record of the person stays as it is.
@@ -74,6 +82,11 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	}
 	next := p.Old
 	next.Name = r.Name
+	if old != nil && r.New {
+		if err := r.checkRepeatedScope(s, old); err != nil {
+			return p, err
+		}
+	}
 	if err := r.into(s, &next, now); err != nil {
 		return p, err
 	}
@@ -86,9 +99,11 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	}
 	p.Next, p.Lost = &next, WithoutSSHKeys(p.Old.SSH, next.SSH)
 	if next.Expired(now) {
-		p.Messages = append(p.Messages, warning("The access of %s ended at %s, so the keys open nothing. To give access again: gnt-cluster admin modify %s --until never",
+		p.Messages = append(p.Messages, warning("The access of %s expired at %s, so the keys open nothing. To give access again: gnt-cluster admin modify %s --until never",
 			r.Name, next.Until.Format(time.RFC3339), r.Name))
 	}
+	p.Nodes = CompareNodeAccess(s, old, &next, now)
+	p.Messages = append(p.Messages, p.Nodes.Messages...)
 	p.warnOfEnd(s)
 	p.compare(s)
 	if len(next.SSH) == 0 && next.Recipient == "" && !cert {
@@ -101,15 +116,15 @@ func unknownAdmin(name string) error {
 	return refuse(UnknownEntity, "There is no administrator %s", name).withHint("gnt-cluster admin list shows all")
 }
 
-// warnOfEnd warns if the access of all people ends by itself, and this change is the cause.
+// warnOfEnd warns if the access of all people without a scope ends by itself, and this change is the cause.
 func (p *AdminPlan) warnOfEnd(s *state.State) {
 	last := p.Next.Until
-	if len(p.Next.SSH) == 0 || last.IsZero() || last.Equal(p.Old.Until) {
+	if len(p.Next.SSH) == 0 || p.Next.Scope != nil || last.IsZero() || last.Equal(p.Old.Until) {
 		return
 	}
 	for _, a := range s.Admins {
 		switch {
-		case a.Name == p.Next.Name || len(a.SSH) == 0:
+		case a.Name == p.Next.Name || len(a.SSH) == 0 || a.Scope != nil:
 		case a.Until.IsZero():
 			return
 		case a.Until.After(last):
@@ -132,7 +147,7 @@ func planFarewell(s *state.State, r AdminRequest, now time.Time) (AdminPlan, err
 		return p, nil
 	}
 	if old != nil {
-		p.Old, p.Lost = *old, old.SSH
+		p.Old, p.Lost, p.Nodes = *old, old.SSH, CompareNodeAccess(s, old, nil, now)
 	}
 	p.compare(s)
 	if cert != nil {
@@ -144,8 +159,13 @@ func planFarewell(s *state.State, r AdminRequest, now time.Time) (AdminPlan, err
 	return p, r.checkLast(s, nil, now)
 }
 
-// removedAdmin returns when the newest job that the state still has removed a person.
+// removedAdmin returns when a person was removed. Of somebody who had only a certificate, the
+// state knows that as long as it has the job.
 func removedAdmin(s *state.State, name string) (at time.Time, ok bool) {
+	revocations := s.ListRevocations()
+	if at, ok = revocations.FindLastRevocation(name); ok {
+		return at, true
+	}
 	for _, j := range s.SortedJobs() {
 		for i, raw := range j.Ops {
 			var op AdminRequest
@@ -169,7 +189,7 @@ func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error 
 	if err := candmap.CheckPersonName(r.Name); err != nil {
 		return refuse(WrongInput, "%v", err)
 	}
-	if err := r.keys(a); err != nil {
+	if err := r.keys(s, a); err != nil {
 		return err
 	}
 	a.Comments = r.mergeComments(s, a)
@@ -180,15 +200,21 @@ func (r AdminRequest) into(s *state.State, a *state.Admin, now time.Time) error 
 	if err := r.from(s, a); err != nil {
 		return err
 	}
+	if err := r.changeScope(s, a); err != nil {
+		return err
+	}
 	switch {
 	case r.NoEnd:
 		a.Until = time.Time{}
 	case r.Until != nil && !r.Until.After(now):
-		return refuse(WrongInput, "The access of %s would have ended already, at %s", r.Name, r.Until.UTC().Format(time.RFC3339))
+		return refuse(WrongInput, "The access of %s would have expired already, at %s", r.Name, r.Until.UTC().Format(time.RFC3339))
 	case r.Until != nil:
 		a.Until = candmap.Stamp(*r.Until)
 	}
-	return r.recipient(a, now)
+	if err := r.recipient(a, now); err != nil {
+		return err
+	}
+	return r.checkScopedPowers(s, a)
 }
 
 // recipient changes the key to which secrets are encrypted for the person.
@@ -214,11 +240,20 @@ func (r AdminRequest) recipient(a *state.Admin, now time.Time) error {
 // checkLast refuses to remove the last key of the cluster, unless that is forced. next is
 // nil if the person is removed.
 func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time) error {
+	if locksOutEverybody(s, r.Name, next) {
+		return refuse(WrongState, "%s has the last recipient key, and without one nobody could unlock the master candidates", r.Name).
+			withHint("First make one for a safe: gnt-cluster unlock-key new. Or give one to another person: gnt-cluster admin modify NAME --recipient KEY")
+	}
 	last := lastKeys(s, r.Name, next, now)
 	if len(last) == 0 || r.Force {
 		return nil
 	}
-	return refuse(WrongState, "%s has the last %s of the cluster's administrators", r.Name, strings.Join(last, " and the last ")).
+	kinds := strings.Join(last, " and the last ")
+	if slices.ContainsFunc(s.Admins, func(a state.Admin) bool { return a.Scope != nil }) || next != nil && next.Scope != nil {
+		return refuse(WrongState, "%s has the last %s of the administrators without a scope", r.Name, kinds).
+			withHint("First give one to another person, without --on: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY. Or repeat the command with --yes-do-it")
+	}
+	return refuse(WrongState, "%s has the last %s of the cluster's administrators", r.Name, kinds).
 		withHint("First give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY. Or repeat the command with --yes-do-it")
 }
 
@@ -241,9 +276,16 @@ func (p *AdminPlan) compare(s *state.State) {
 			add("ssh_key_comment", f+" "+next.Comments[f])
 		}
 	}
+	p.compareOptions(&next)
 	isNew := p.Old.Name == ""
 	if was, is := s.Origins(&p.Old), s.Origins(&next); len(next.SSH) > 0 && (len(p.Old.SSH) == 0 || !slices.Equal(was, is)) {
 		add("from", cmp.Or(strings.Join(is, ", "), "anywhere"))
+	}
+	if p.Next != nil && !next.Scope.Equal(p.Old.Scope) {
+		add("on", FormatScope(s, next.Scope))
+	}
+	if next.Scope != nil || p.Old.Scope != nil {
+		p.countNodes()
 	}
 	if p.Next != nil && (isNew || !next.Until.Equal(p.Old.Until)) {
 		until := "never"
@@ -254,6 +296,16 @@ func (p *AdminPlan) compare(s *state.State) {
 	}
 	if next.Recipient != p.Old.Recipient {
 		add("recipient", fingerprintOf(next.Recipient))
+	}
+}
+
+// countNodes adds to the results how many nodes the person gains and loses.
+func (p *AdminPlan) countNodes() {
+	if n := len(p.Nodes.Gained); n > 0 {
+		p.Results = append(p.Results, [2]string{"nodes_gained", strconv.Itoa(n)})
+	}
+	if n := len(p.Nodes.Lost); n > 0 {
+		p.Results = append(p.Results, [2]string{"nodes_lost", strconv.Itoa(n)})
 	}
 }
 

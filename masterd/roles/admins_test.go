@@ -54,7 +54,7 @@ func TestPlanAdminRefuses(t *testing.T) {
 		"'home' is no network":                                     {Name: "alice", From: &[]string{"home"}},
 		"192.0.2.7/24 is no network: want 192.0.2.0/24":            {Name: "alice", From: &[]string{"192.0.2.7/24"}},
 		"0.0.0.0/0 is every address":                               {Name: "alice", From: &[]string{"0.0.0.0/0"}},
-		"would have ended already":                                 {Name: "alice", Until: &l.Now},
+		"would have expired already":                               {Name: "alice", Until: &l.Now},
 		"The recipient key of alice cannot be used":                {Name: "alice", Recipient: new("age1x")},
 		"alice has the last SSH key and the last recipient key":    {Name: "alice", Remove: true},
 		"alice has the last SSH key of":                            {Name: "alice", RemoveSSH: []string{"all"}},

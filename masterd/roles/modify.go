@@ -1,6 +1,8 @@
 package roles
 
 import (
+	"cmp"
+
 	"rolekey/cluster"
 	"rolekey/masterd/state"
 )
@@ -15,7 +17,7 @@ type Modify struct {
 	MasterCapable   *bool  `json:"master_capable"`
 	VMCapable       *bool  `json:"vm_capable"`
 	AutoPromote     bool   `json:"auto_promote"`
-	Force           bool   `json:"force"` // accepted as in Ganeti; it overrides no check of the planner
+	Force           bool   `json:"force"` // root accepts that a node which was in a scope becomes master capable
 	RAPI            bool   `json:"rapi"`  // the request came over RAPI, which may promote nodes only if the cluster allows it
 }
 
@@ -103,7 +105,7 @@ func (m *modification) checkPrereq() error {
 	if is(r.MasterCandidate, true) && (!n.Flags.MasterCapable || is(r.MasterCapable, false)) {
 		return refuse(WrongState, "Node %s is not master capable, cannot make it a master candidate", n.Name)
 	}
-	if err := m.checkRAPI(); err != nil {
+	if err := cmp.Or(m.checkMark(), m.checkRAPI()); err != nil {
 		return err
 	}
 	if n.Flags.MasterCandidate && r.mightDemote() && !r.adjustsPool() {
@@ -166,7 +168,7 @@ func (m *modification) promoteSelf() {
 		return
 	}
 	after := m.target()
-	if !after.MasterCapable || after.Drained || after.Offline {
+	if !after.MasterCapable || after.Drained || after.Offline || m.n.WasScoped || m.n.Isolation == state.IsolationEnding {
 		return
 	}
 	if m.n.StaysOut && !capable {
@@ -226,6 +228,7 @@ func (m *modification) plan() (Plan, error) {
 	}
 	p.Results = results(m.req, p.OldFlags, p.NewFlags)
 	m.keepOut(&p)
+	m.planIsolation(&p)
 	p.setSteps(m.req.adjustsPool())
 	return p, nil
 }

@@ -54,6 +54,8 @@ type Plan struct {
 	NewFlags cluster.Flags
 	Remove   bool  // the commit is a removal
 	StaysOut *bool // whether the node must not be promoted automatically; nil: unchanged
+	Isolate  bool  // root confirms master_capable=no
+	Unmark   bool  // root makes a node master capable that is or was in a scope
 	Steps    []Step
 	Messages []Message // for the job's log
 	Results  []Flag
@@ -81,7 +83,7 @@ func (p Plan) Has(kind StepKind) bool {
 // without the job. newVoters are the map's new voters if the node is a voter (see
 // VotersAfterLoss), and otherwise nil.
 func (p Plan) Change(newVoters []cluster.NodeID) state.NodeChange {
-	c := state.NodeChange{Node: p.Node, Flags: state.PatchTo(p.NewFlags), StaysOut: p.StaysOut}
+	c := state.NodeChange{Node: p.Node, Flags: state.PatchTo(p.NewFlags), StaysOut: p.StaysOut, Isolate: p.Isolate, Unmark: p.Unmark}
 	if newVoters != nil {
 		c.Voters = &newVoters
 	}
@@ -110,8 +112,11 @@ func (p *Plan) setSteps(adjustPool bool) {
 	case p.Demotes():
 		p.add(StepCommit)
 		p.add(StepKeysDestroy)
-	case p.NewFlags != p.OldFlags || p.StaysOut != nil:
+	case p.NewFlags != p.OldFlags || p.StaysOut != nil || p.Isolate:
 		p.add(StepCommit)
+	}
+	if p.Isolate || p.Unmark {
+		p.add(StepIsolation)
 	}
 	if adjustPool {
 		p.add(StepPool)

@@ -36,7 +36,7 @@ func Pool(s *state.State, except ...cluster.NodeID) PoolStats {
 
 // eligible reports whether the node may be promoted automatically.
 func eligible(n *state.Node) bool {
-	return n.Flags.MasterCapable && !n.Flags.Offline && !n.Flags.Drained && !n.StaysOut
+	return n.Flags.MasterCapable && !n.Flags.Offline && !n.Flags.Drained && !n.StaysOut && n.Isolation != state.IsolationEnding
 }
 
 // StayOutNotice names the nodes that stay out of the pool because an administrator

@@ -23,3 +23,10 @@ func lastKeys(s *state.State, name string, next *state.Admin, now time.Time) []s
 	}
 	return kinds
 }
+
+// locksOutEverybody reports whether a change takes the only recipient key from a cluster with
+// autolock. The state refuses that even if it is forced. next is nil if the person is removed.
+func locksOutEverybody(s *state.State, name string, next *state.Admin) bool {
+	all := s.Recipients()
+	return s.Lock.On && len(all) == 1 && all[0].Name == name && (next == nil || next.Recipient == "")
+}

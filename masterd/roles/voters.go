@@ -76,13 +76,13 @@ func NextVoters(v View) VoterStep {
 	}
 	want := v.wanted()
 	for _, next := range []func([]cluster.NodeID) (VoterStep, bool){
-		v.mendMap, v.removeStrangers, v.addStandby, v.demoteSurplus, v.addVoters, v.moveMap,
+		v.repairMap, v.removeStrangers, v.addStandby, v.demoteSurplus, v.addVoters, v.moveMap,
 	} {
 		if s, ok := next(want); ok {
 			return s
 		}
 	}
-	return v.blocked(want)
+	return v.explainBlockedStep(want)
 }
 
 func (v View) sorted() View {
@@ -167,9 +167,9 @@ func (v View) spare(voters []cluster.NodeID) int {
 // Spare returns how many more voters may fail before nothing can be decided.
 func (v View) Spare() int { return min(v.spare(v.MapVoters), v.spare(v.RaftVoters)) }
 
-// mendMap repairs a map with a voter that is not a voter in raft. Such a node may not
+// repairMap repairs a map with a voter that is not a voter in raft. Such a node may not
 // have the log entries that it would have to sign.
-func (v View) mendMap([]cluster.NodeID) (VoterStep, bool) {
+func (v View) repairMap([]cluster.NodeID) (VoterStep, bool) {
 	both := intersect(v.MapVoters, v.RaftVoters)
 	if len(both) == len(v.MapVoters) {
 		return VoterStep{}, false
@@ -256,8 +256,8 @@ func (v View) deadFirst(ids []cluster.NodeID) []cluster.NodeID {
 	})
 }
 
-// blocked returns the reason if a step is necessary but none can be done.
-func (v View) blocked(want []cluster.NodeID) VoterStep {
+// explainBlockedStep returns the reason if a step is necessary but none can be done.
+func (v View) explainBlockedStep(want []cluster.NodeID) VoterStep {
 	if slices.Equal(v.RaftVoters, want) && slices.Equal(v.MapVoters, want) {
 		return VoterStep{}
 	}

@@ -142,7 +142,7 @@ func (f *Follower) take(ctx context.Context, v *rpc.LocalViewReply) error {
 func (f *Follower) update(ctx context.Context, v *rpc.LocalViewReply) (*Node, error) {
 	self := f.Node()
 	if self.Same(v) {
-		changed, err := self.trust(v)
+		changed, err := self.updateRoots(v)
 		if err != nil {
 			return nil, err
 		}

@@ -34,17 +34,17 @@ func (f *Follower) newNode(ctx context.Context, v *rpc.LocalViewReply) (*Node, e
 	n := &Node{
 		Cluster: v.Cluster, UUID: v.Node, Incarnation: v.Incarnation, Addresses: v.Addresses, Ports: v.Ports, Roots: new(atomic.Pointer[pki.Roots]),
 	}
-	if _, err := n.trust(v); err != nil {
-		return nil, fmt.Errorf("take standing: %w", err)
+	if _, err := n.updateRoots(v); err != nil {
+		return nil, fmt.Errorf("read the node's membership: %w", err)
 	}
 	k, err := candmap.NewKeeper(candmap.KeeperConfig{
 		Cluster: v.Cluster, Store: candmap.NewMemStore(), Clocks: f.Clocks, Effects: f.Daemon, Log: f.Log.Named("map"),
 	})
 	if err != nil {
-		return nil, fmt.Errorf("take standing: %w", err)
+		return nil, fmt.Errorf("read the node's membership: %w", err)
 	}
 	if _, err := k.Join(ctx, v.Map, v.Map.Hash(), nil, v.Docs); err != nil {
-		return nil, fmt.Errorf("take standing: %w", err)
+		return nil, fmt.Errorf("read the node's membership: %w", err)
 	}
 	if err := k.Fill(ctx, v.Chain); err != nil {
 		f.Log.Info("older maps are not complete here", zap.Error(err))
@@ -58,8 +58,8 @@ func (n *Node) Same(v *rpc.LocalViewReply) bool {
 	return n != nil && n.Cluster == v.Cluster && n.UUID == v.Node && n.Incarnation == v.Incarnation && n.Ports == v.Ports
 }
 
-// trust takes the authorities that noded trusts, and reports whether they changed.
-func (n *Node) trust(v *rpc.LocalViewReply) (changed bool, err error) {
+// updateRoots stores the CA certificates that noded trusts, and reports whether they changed.
+func (n *Node) updateRoots(v *rpc.LocalViewReply) (changed bool, err error) {
 	ders := v.CAs
 	if len(ders) == 0 {
 		ders = [][]byte{v.CA}

@@ -1,58 +1,11 @@
 package state
 
 import (
-	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 
 	"rolekey/candmap"
-	"rolekey/cluster"
 )
-
-// The map lists the SSH keys of people. Of all other access the roster has only marks, so
-// that it stays small. An older state can thus find out which of its people and users still
-// have the same access, and which were removed or changed since.
-
-// grant is the access of one person or user, without secrets.
-type grant struct {
-	User   *RAPIUser  `json:"user,omitempty"`
-	Admin  *Admin     `json:"admin,omitempty"`
-	Cert   *RAPIAdmin `json:"cert,omitempty"`
-	Shared string     `json:"shared,omitempty"` // the public half of the unlock key
-}
-
-type mark [candmap.MarkSize]byte
-
-func (g grant) mark() mark {
-	text, _ := json.Marshal(g) // plain values marshal
-	sum := cluster.DigestOf(text)
-	return mark(sum[:candmap.MarkSize])
-}
-
-// grants returns the access of everybody: first of people, then of users of the remote API,
-// each by name, and then the unlock key.
-func (s *State) grants() []grant {
-	people := map[string]grant{}
-	for i := range s.Admins {
-		people[s.Admins[i].Name] = grant{Admin: &s.Admins[i]}
-	}
-	for i := range s.RAPI.Admins {
-		c := &s.RAPI.Admins[i]
-		people[c.Name] = grant{Admin: people[c.Name].Admin, Cert: c}
-	}
-	var out []grant
-	for _, name := range slices.Sorted(maps.Keys(people)) {
-		out = append(out, people[name])
-	}
-	for i := range s.RAPI.Users {
-		out = append(out, grant{User: &s.RAPI.Users[i]})
-	}
-	if s.Lock.Shared != "" {
-		out = append(out, grant{Shared: s.Lock.Shared})
-	}
-	return out
-}
 
 // Access lists kinds of access by the name of the person or user. The name of the unlock key
 // is empty.
@@ -95,10 +48,7 @@ func (a Access) Without(b Access) Access {
 
 // setAccess adds the marks of all access and the lock to the settings.
 func (s *State) setAccess(out *candmap.Settings) {
-	for _, g := range s.grants() {
-		m := g.mark()
-		out.Access = append(out.Access, m[:]...)
-	}
+	out.Access = append(joinMarks(s.listMarked()...), s.joinGrantMarks()...)
 	if s.Lock.Generation > 0 {
 		out.Lock = &candmap.Lock{On: s.Lock.On, Generation: s.Lock.Generation}
 	}
@@ -113,40 +63,55 @@ func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 		return
 	}
 	d.FeatureLevel = max(d.FeatureLevel, LevelPeople)
-	d.Params.PeopleLeaseSeconds = m.PeopleLeaseSeconds
-	known := map[mark]bool{}
-	for c := range slices.Chunk(set.Access, candmap.MarkSize) {
-		known[mark(c)] = true
+	old, known := *d.State, readMarks(set)
+	d.Admins, d.RAPI.Admins = nil, nil
+	for _, name := range old.AdminNames() {
+		d.adoptPerson(old.markPerson(name, findPerson(m, name) != nil), m, known)
 	}
-	grants := d.grants()
-	d.Admins, d.RAPI.Admins, d.RAPI.Users, d.Lock.Shared = nil, nil, nil, ""
-	for _, g := range grants {
-		if known[g.mark()] {
-			d.give(g)
-		}
-	}
-	for _, p := range m.People {
+	for _, p := range m.ListAllPeople() {
 		if d.Admin(p.Name) == nil {
-			d.Admins = append(d.Admins, Admin{Name: p.Name, SSH: p.SSH, From: notEmpty(p.From), Until: p.Until, Changed: d.now})
+			d.Admins = append(d.Admins, d.makeAdmin(&p, adoptScope(m, p.Name, nil, known)))
 		}
 	}
 	slices.SortFunc(d.Admins, func(a, b Admin) int { return strings.Compare(a.Name, b.Name) })
+	d.dropScopedPowers()
+	d.RAPI.Users = notEmpty(slices.DeleteFunc(slices.Clone(d.RAPI.Users), func(u RAPIUser) bool { return !known.has(marked{User: &u}) }))
+	if !known.has(marked{Shared: d.Lock.Shared}) {
+		d.Lock.Shared = ""
+	}
+	d.suspendUnmarkedGrants(m, known)
+	d.adoptSwitches(known)
 	d.adoptLock(set.Lock)
 }
 
-// give adds a grant to lists that belong to the draft.
-func (d *draft) give(g grant) {
-	if g.Admin != nil {
-		d.Admins = append(d.Admins, *g.Admin)
+func (d *draft) makeAdmin(p *candmap.Person, scope *Scope) Admin {
+	return Admin{Name: p.Name, SSH: p.SSH, From: notEmpty(p.From), Until: p.Until, Changed: d.now, Scope: scope, Options: p.Options}
+}
+
+// adoptPerson keeps those parts of a person's access that the marks of the newest map confirm.
+func (d *draft) adoptPerson(p personMarks, m *candmap.Map, known markSet) {
+	old, certified := p.whole.Admin, p.whole.Cert != nil && known.has(p.whole, p.cert)
+	if certified {
+		d.RAPI.Admins = append(d.RAPI.Admins, *p.whole.Cert)
 	}
-	if g.Cert != nil {
-		d.RAPI.Admins = append(d.RAPI.Admins, *g.Cert)
+	if old == nil {
+		return
 	}
-	if g.User != nil {
-		d.RAPI.Users = append(d.RAPI.Users, *g.User)
+	if known.has(p.whole, p.record) {
+		d.Admins = append(d.Admins, *old)
+		return
 	}
-	if g.Shared != "" {
-		d.Lock.Shared = g.Shared
+	a, listed := Admin{Name: old.Name, Until: old.Until, Changed: d.now}, findPerson(m, old.Name)
+	if listed != nil {
+		a = d.makeAdmin(listed, adoptScope(m, old.Name, old, known))
+	} else {
+		a.Scope = adoptUnlistedScope(old, known)
+	}
+	if known.has(p.recipient) {
+		a.Recipient = old.Recipient
+	}
+	if listed != nil || a.Recipient != "" || certified && (!a.Until.IsZero() || a.Scope != nil) {
+		d.Admins = append(d.Admins, a)
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"rolekey/cluster"
 )
 
 // OriginNode begins the name of a node in the list of places from which a person may log in.
@@ -23,15 +25,20 @@ func (s *State) Origins(a *Admin) []string {
 		out = append(out, originText(p))
 	}
 	for _, id := range a.FromNodes {
-		if n := s.Nodes[id]; n != nil {
-			out = append(out, OriginNode+string(n.Name))
-		} else if t, ok := s.WasRemoved(id); ok {
-			out = append(out, originGone+string(t.Name))
-		} else {
-			out = append(out, originGone+id.String())
-		}
+		out = append(out, s.describeNodeRef(id))
 	}
 	return out
+}
+
+// describeNodeRef returns node:NAME, or removed-node:NAME.
+func (s *State) describeNodeRef(id cluster.NodeID) string {
+	if n := s.Nodes[id]; n != nil {
+		return OriginNode + string(n.Name)
+	}
+	if t, ok := s.WasRemoved(id); ok {
+		return originGone + string(t.Name)
+	}
+	return originGone + id.String()
 }
 
 // originText leaves out the prefix length of a single address.
@@ -42,20 +49,23 @@ func originText(p netip.Prefix) string {
 	return p.String()
 }
 
-// LogsIn reports whether the SSH keys of a person open the nodes at that time.
-func (s *State) LogsIn(a *Admin, at time.Time) bool {
-	_, listed := s.person(a)
-	return listed && !a.Expired(at)
-}
+// LogsIn reports whether the SSH keys of a person open all nodes at that time.
+func (s *State) LogsIn(a *Admin, at time.Time) bool { return !s.isScoped(a) && s.HasLogin(a, at) }
 
 // LastKeys says which kinds of keys no administrator would have any more if the record of
 // this person became next. next is nil if the person is removed.
 func (s *State) LastKeys(name string, next *Admin, now time.Time) (kinds []string) {
-	after := *s
-	after.Admins = slices.DeleteFunc(slices.Clone(s.Admins), func(a Admin) bool { return a.Name == name })
+	admins := slices.DeleteFunc(slices.Clone(s.Admins), func(a Admin) bool { return a.Name == name })
 	if next != nil {
-		after.Admins = append(after.Admins, *next)
+		admins = append(admins, *next)
 	}
+	return s.ListLostKinds(admins, now)
+}
+
+// ListLostKinds says which kinds of keys no administrator would have any more with these records.
+func (s *State) ListLostKinds(admins []Admin, now time.Time) (kinds []string) {
+	after := *s
+	after.Admins = admins
 	logsIn := func(a Admin) bool { return s.LogsIn(&a, now) }
 	if slices.ContainsFunc(s.Admins, logsIn) && !slices.ContainsFunc(after.Admins, logsIn) {
 		kinds = append(kinds, "SSH key")

@@ -13,11 +13,11 @@ import (
 	"rolekey/cluster"
 )
 
-// Admin is a person with access to the whole cluster. The person's certificate for the
+// Admin is a person with access to the cluster. The person's certificate for the
 // remote API, if there is one, is in RAPI.Admins under the same name.
 type Admin struct {
 	Name string           `json:"name"`
-	SSH  []cluster.SSHKey `json:"ssh,omitempty"` // log in to every node as root
+	SSH  []cluster.SSHKey `json:"ssh,omitempty"` // log in as root
 	// Comments tell the SSH keys apart, by their SHA256 fingerprints. No map lists them.
 	Comments map[string]string `json:"comments,omitempty"`
 	// From and FromNodes say where the SSH keys may be used from. If both are empty, they
@@ -27,6 +27,10 @@ type Admin struct {
 	Until     time.Time        `json:"until,omitzero"`       // all access ends then; zero: it does not end by itself
 	Recipient string           `json:"recipient,omitempty"`  // public key to which secrets are encrypted
 	Changed   time.Time        `json:"changed"`
+	// Scope limits the nodes that the SSH keys open; nil: they open all.
+	Scope *Scope `json:"scope,omitempty"`
+	// Options are those of the SSH keys that are security keys.
+	Options cluster.OptionsByKey `json:"options,omitempty"`
 }
 
 // Expired reports whether all access of the person has ended by itself.
@@ -181,7 +185,7 @@ func (a *Admin) check() error {
 		return err
 	}
 	if !a.Until.IsZero() && !validTime(a.Until) {
-		return fmt.Errorf("administrator %s: the access ends at no valid time", a.Name)
+		return fmt.Errorf("administrator %s: the expiry of the access is not a valid time", a.Name)
 	}
 	if len(a.Recipient) > MaxRecipient {
 		return fmt.Errorf("administrator %s: recipient key of %d bytes, the limit is %d", a.Name, len(a.Recipient), MaxRecipient)
@@ -189,8 +193,11 @@ func (a *Admin) check() error {
 	if err := a.checkComments(); err != nil {
 		return err
 	}
+	if err := a.Scope.checkSelectors(); err != nil {
+		return fmt.Errorf("administrator %s: %w", a.Name, err)
+	}
 	if len(a.SSH) > 0 {
-		p := candmap.Person{Name: a.Name, Until: a.Until, SSH: a.SSH, From: a.From}
+		p := candmap.Person{Name: a.Name, Until: a.Until, SSH: a.SSH, From: a.From, Options: a.Options}
 		return p.Check()
 	}
 	if len(a.From)+len(a.FromNodes) > 0 {
@@ -199,15 +206,26 @@ func (a *Admin) check() error {
 	return nil
 }
 
+// MaxAdmins returns the current limit of administrators.
+func (s *State) MaxAdmins() int {
+	if s.FeatureLevel < LevelScopes {
+		return candmap.MaxPeople
+	}
+	return candmap.MaxAllPeople
+}
+
 // checkAdmins checks the list of a decoded state.
 func (s *State) checkAdmins() error {
-	if len(s.Admins) > candmap.MaxPeople {
-		return fmt.Errorf("%d administrators, the limit is %d", len(s.Admins), candmap.MaxPeople)
+	if len(s.Admins) > s.MaxAdmins() {
+		return fmt.Errorf("%d administrators, the limit is %d", len(s.Admins), s.MaxAdmins())
 	}
 	keys := 0
 	for i := range s.Admins {
 		a := &s.Admins[i]
 		if err := a.check(); err != nil {
+			return err
+		}
+		if err := a.CheckScopedPowers(s.FindPermission(a.Name)); err != nil {
 			return err
 		}
 		if i > 0 && s.Admins[i-1].Name >= a.Name {
@@ -241,9 +259,15 @@ func (s *State) people() []candmap.Person {
 	return out
 }
 
-// person returns the entry of an administrator; ok is false if there is nowhere to log in
-// from. An empty list of networks would mean "from anywhere".
+// person returns the entry of an administrator who logs in to all nodes; ok is false for others.
 func (s *State) person(a *Admin) (p candmap.Person, ok bool) {
+	p, ok = s.makeEntry(a)
+	return p, ok && !s.isScoped(a)
+}
+
+// makeEntry returns the entry of an administrator; ok is false if there is nowhere to log in
+// from. An empty list of networks would mean "from anywhere".
+func (s *State) makeEntry(a *Admin) (p candmap.Person, ok bool) {
 	from := slices.Clone(a.From)
 	for _, id := range a.FromNodes {
 		if n := s.Nodes[id]; n != nil {
@@ -252,5 +276,7 @@ func (s *State) person(a *Admin) (p candmap.Person, ok bool) {
 	}
 	slices.SortFunc(from, func(a, b netip.Prefix) int { return cmp.Or(a.Addr().Compare(b.Addr()), a.Bits()-b.Bits()) })
 	limited := len(a.From)+len(a.FromNodes) > 0
-	return candmap.Person{Name: a.Name, Until: a.Until, SSH: a.SSH, From: slices.Compact(from)}, len(a.SSH) > 0 && (len(from) > 0 || !limited)
+	p, ok = s.applySuspensions(candmap.Person{Name: a.Name, Until: a.Until, SSH: a.SSH, From: slices.Compact(from), Options: a.Options})
+	p.Options = p.Options.Select(p.SSH)
+	return p, ok && (len(from) > 0 || !limited)
 }

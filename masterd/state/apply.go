@@ -15,6 +15,7 @@ import (
 type Meta struct {
 	Time      time.Time // of the leader's clock
 	Actor     string
+	Person    string // who is behind the actor; empty: not known
 	RequestID string
 }
 
@@ -29,10 +30,13 @@ type Result struct {
 }
 
 // Propose makes a command for the state, including the map that results from it. The
-// error is the *cluster.Error that Apply would return.
+// error is the *cluster.Error that Apply would return, or ErrOutdated.
 func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
+	if err := FindPremise(body).checkState(s); err != nil {
+		return Command{}, err
+	}
 	if c, ok := body.(JobSubmit); ok {
-		body = c.fitted(s)
+		body = c.fitted(s, meta.Person)
 	}
 	raw, err := encodeBody(kind, body)
 	if err != nil {
@@ -72,6 +76,7 @@ func (s *State) Apply(c Command, index, term uint64) (*State, Result) {
 		d.State.headMap, d.State.roster = d.next, d.nextRoster
 		d.res.Version, d.res.Hash = e.Version, e.Hash
 	}
+	d.recordRevocations(s)
 	if c.Kind == KindSetMaster || c.Kind == KindGenesis {
 		d.State.MasterTerm = term
 	}
@@ -123,6 +128,7 @@ type draft struct {
 	mapped           bool // map or roster may have changed
 	anew             bool // there is a new map even if nothing has changed
 	res              Result
+	lostGrants       map[cluster.Name]LostGrant // by node
 
 	next       *candmap.Map
 	nextRoster *candmap.Roster
@@ -135,12 +141,24 @@ func (d *draft) deriveMap(before *State) error {
 	if !d.mapped {
 		return nil
 	}
+	d.followLostMarks()
+	d.releaseGrants(before)
 	d.followFacts(before)
+	d.followOverrides()
 	if err := d.followGrants(before); err != nil {
 		return err
 	}
+	d.followKeptFiles(before)
+	d.settleReturned()
+	if err := d.checkNamedNodes(before); err != nil {
+		return err
+	}
+	d.markScopeNodes()
 	if err := d.check(); err != nil {
 		return cluster.Errorf(cluster.CodeConflict, "%v", err)
+	}
+	if err := CheckRoomForAccess(before, d.State); err != nil {
+		return err
 	}
 	m, roster, err := Derive(d.State, d.now)
 	if err != nil {

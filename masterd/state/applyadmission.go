@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -20,6 +21,9 @@ func (c *AdmissionCreate) apply(d *draft) error {
 	if err := d.mayReadd(r.Node, r.Name); err != nil {
 		return err
 	}
+	if err := cmp.Or(d.checkCapableWish(r.Name, r.MasterCapable), d.checkAdmittedTags(r)); err != nil {
+		return err
+	}
 	table := maps.Clone(d.Admissions)
 	superseded, err := table.Add(r, d.now)
 	if cluster.CodeOf(err) == cluster.CodeBusy && dropOldestEnded(table) {
@@ -29,6 +33,21 @@ func (c *AdmissionCreate) apply(d *draft) error {
 		return err
 	}
 	d.Admissions, d.res.Superseded, d.res.Node = table, superseded, r.Node
+	return nil
+}
+
+// checkAdmittedTags refuses tags with which the node could not join.
+func (d *draft) checkAdmittedTags(r pki.Record) error {
+	if err := CheckTags(r.Tags); err != nil {
+		return badFormat("admission record: %v", err)
+	}
+	all := r.Tags
+	if n := d.Nodes[r.Node]; n != nil {
+		all = mergeTags(n.Tags, r.Tags, nil)
+	}
+	if len(all) > d.MaxTags() {
+		return conflict("node %s would have %d tags, and the limit is %d", r.Name, len(all), d.MaxTags())
+	}
 	return nil
 }
 
@@ -116,12 +135,12 @@ func (c *NodeAdmit) apply(d *draft) error {
 	old := d.Nodes[r.Node]
 	if before.State == pki.RecordBound {
 		if old == nil || !slices.Contains(old.Identity, c.Identity) {
-			return cluster.Errorf(cluster.CodeTokenUsed, "node %s was admitted with this string and is a member no more", r.Name).
+			return cluster.Errorf(cluster.CodeTokenUsed, "node %s was admitted with this string and is no longer a member", r.Name).
 				WithHint("Make a new one on the master: gnt-node add %s", r.Name)
 		}
 		return nil // the reply was lost, and the node repeats the request
 	}
-	return d.admit(c, old)
+	return d.admit(c, r, old)
 }
 
 // checkAddresses checks that the node uses the addresses that the administrator
@@ -141,7 +160,7 @@ func (c *NodeAdmit) checkAddresses(r pki.Record) error {
 }
 
 // admit adds the node. If the node is admitted again, it replaces the former incarnation.
-func (d *draft) admit(c *NodeAdmit, old *Node) error {
+func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 	n := &Node{
 		UUID: c.Node, Incarnation: c.Incarnation, Name: c.Name, Addresses: c.Addresses, Ports: c.Ports,
 		Flags:    cluster.Flags{MasterCapable: c.MasterCapable, VMCapable: c.VMCapable},
@@ -165,8 +184,13 @@ func (d *draft) admit(c *NodeAdmit, old *Node) error {
 		n.CTime, n.Serial, n.Tags, n.StaysOut = old.CTime, old.Serial+1, old.Tags, old.StaysOut
 		n.Confirmed, n.HeldGrants = old.Confirmed, old.HeldGrants
 	}
-	if err := d.checkUnique(n); err != nil {
+	if err := cmp.Or(d.checkUnique(n), d.checkCapableWish(r.Name, r.MasterCapable)); err != nil {
 		return err
+	}
+	n.Tags = mergeTags(n.Tags, r.Tags, nil)
+	if d.FeatureLevel >= LevelScopes {
+		d.confirmTags(n, r.Tags)
+		d.admitIsolation(n, old, !r.Remote && r.MasterCapable != nil)
 	}
 	d.putNode(n)
 	return nil

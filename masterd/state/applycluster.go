@@ -116,7 +116,7 @@ func (c *ClusterChange) apply(d *draft) error {
 	if err := CheckTags(d.Cluster.Tags); err != nil {
 		return err
 	}
-	set(&d.QueueDrained, c.QueueDrained)
+	d.setDrained(c.QueueDrained)
 	return d.linkJob(c.Job)
 }
 

@@ -48,8 +48,8 @@ func revealRoots(roots []NewRoot) (out []newRootWire) {
 func (c GrantsChange) wire() any { return grantsWire{c.Text, c.Config, revealRoots(c.New), c.Was} }
 
 func (c *grantsWire) level() int {
-	if slices.ContainsFunc(c.Config.Grants, func(g grants.Grant) bool { return g.Verbatim }) {
-		return LevelVerbatim
+	if c.Config.IsExtended() {
+		return LevelServices
 	}
 	return LevelGrants
 }
@@ -72,15 +72,20 @@ func (c *grantsWire) apply(d *draft) error {
 	if err := c.Config.Check(); err != nil {
 		return badFormat("%v", err)
 	}
+	before := *d.State
 	d.ownGrants()
 	g := d.Grants
 	g.move(&c.Config, d.lastEnd(), d.now)
 	g.Text, g.Config, g.catalog, d.mapped = c.Text, c.Config, nil, true
-	return g.followAuthorities(c.New, d.now)
+	if err := g.followAuthorities(c.New, d.now); err != nil {
+		return err
+	}
+	return d.checkSubjects(&before)
 }
 
-// lastEnd returns when the last certificate that was issued to any node ends.
-func (s *State) lastEnd() (last time.Time) {
+// lastEnd returns when the last certificate that was issued to any node or person ends.
+func (s *State) lastEnd() time.Time {
+	last := s.Grants.findPeopleEnd()
 	for _, n := range s.Nodes {
 		if n.Issued == nil {
 			continue
@@ -231,7 +236,7 @@ func (c *GrantIssue) apply(d *draft) error {
 		return conflict("the grants of node %s were changed meanwhile", old.Name)
 	}
 	if !validTime(c.Until) || !d.now.Before(c.Until) || c.Until.Sub(d.now) > grants.MaxLifetime+time.Hour {
-		return badFormat("the certificates end at %s", c.Until)
+		return badFormat("the certificates expire at %s", c.Until)
 	}
 	next := &Issued{Incarnation: old.Incarnation, Number: c.Number, Time: d.now, Request: c.Request, List: c.List}
 	if old.Issued != nil && old.Issued.Incarnation == old.Incarnation {
@@ -240,7 +245,7 @@ func (c *GrantIssue) apply(d *draft) error {
 	next.add(IssuedSpan{c.Number, c.Number, c.Until, c.Until})
 	if next.live() > maxLive {
 		return cluster.Errorf(cluster.CodeBusy, "node %s has asked for certificates %d times, and those are still valid", old.Name, maxLive).
-			WithHint("it gets more when some of them have ended; look for the reason in the log of its noded")
+			WithHint("it gets more when some of them have expired; look for the reason in the log of its noded")
 	}
 	n, mapped := *old, d.mapped
 	n.Issued = next
@@ -302,8 +307,9 @@ func (c *GrantsConfirm) apply(d *draft) error {
 			return cluster.Errorf(cluster.CodeNotFound, "node %s is not in the cluster", id)
 		}
 		next := *n
-		next.Confirmed, next.HeldGrants = nil, cluster.Digest{}
+		next.Confirmed, next.HeldGrants, next.KeepsRevoked = nil, cluster.Digest{}, false
 		d.putNode(&next)
 	}
+	d.confirmGrants(c.Nodes)
 	return nil
 }

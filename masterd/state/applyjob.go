@@ -19,20 +19,15 @@ func (c *JobSubmit) apply(d *draft) error {
 	if err := c.check(d.maxSummary()); err != nil {
 		return err
 	}
-	most := MaxActiveJobs
-	if c.Revokes {
-		most += MaxRevocations
-	}
-	if active := len(d.index.active); active >= most {
-		return cluster.Errorf(cluster.CodeBusy, "%d jobs are queued or running, the most there may be", active).
-			WithHint("Wait for some of them, or cancel some: gnt-job list")
+	if active := len(d.index.active); active >= c.limitActive(d.FeatureLevel) {
+		return queueFull(active)
 	}
 	j := &Job{
 		ID: d.NextJob, Status: JobQueued, Ops: c.Ops, Summary: c.Summary,
 		OpStatus: slices.Repeat([]JobStatus{JobQueued}, len(c.Ops)),
 		OpResult: slices.Repeat([]json.RawMessage{null}, len(c.Ops)),
 		Log:      slices.Repeat([][]LogEntry{{}}, len(c.Ops)),
-		Received: d.now, Actor: d.actor, RequestID: d.requestID, Step: c.Step, Data: c.Data,
+		Received: d.now, Actor: d.actor, Person: c.Person, RequestID: d.requestID, Step: c.Step, Data: c.Data,
 		Progress: []Progress{}, Unreachable: []Unreachable{},
 	}
 	d.NextJob++
@@ -45,9 +40,12 @@ func (c *JobSubmit) check(maxSummary int) error {
 	if len(c.Ops) == 0 || len(c.Ops) > MaxOps || len(c.Summary) != len(c.Ops) {
 		return badFormat("job: want 1 to %d opcodes with a summary each", MaxOps)
 	}
+	if len(c.Person) > MaxActor {
+		return badFormat("job: person over %d bytes", MaxActor)
+	}
 	for i, op := range c.Ops {
-		if len(op) > MaxOp || !bytes.HasPrefix(op, []byte("{")) {
-			return badFormat("job: opcode %d is not an object of at most %d bytes", i, MaxOp)
+		if len(op) > limitOp(op) || !bytes.HasPrefix(op, []byte("{")) {
+			return badFormat("job: opcode %d is not an object of at most %d bytes", i, limitOp(op))
 		}
 		if len(c.Summary[i]) > maxSummary {
 			return badFormat("job: summary over %d bytes", maxSummary)
@@ -81,7 +79,11 @@ func (d *draft) linkJob(u *JobUpdate) error {
 	}
 	d.remote = d.remote || old.remote()
 	j := *old
+	if err := u.storeRemaining(&j, d); err != nil {
+		return err
+	}
 	u.moveTo(&j, d)
+	j.dropPeople()
 	u.appendLog(&j, d)
 	for _, text := range u.Progress {
 		j.Progress = append(slices.Clip(j.Progress), Progress{d.now, clip(text, MaxLogText)})
@@ -104,7 +106,7 @@ func (d *draft) linkJob(u *JobUpdate) error {
 
 func (u *JobUpdate) check(j *Job) error {
 	if j.Status.Ended() {
-		return conflict("job %d has ended: %s", j.ID, j.Status)
+		return conflict("job %d has finished: %s", j.ID, j.Status)
 	}
 	if u.Status != "" && !j.Status.mayBecome(u.Status) {
 		return conflict("job %d cannot go from %s to %.20q", j.ID, j.Status, u.Status)

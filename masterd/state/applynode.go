@@ -38,7 +38,11 @@ func (c *NodeChange) apply(d *draft) error {
 	if err := d.setVoters(c.Voters); err != nil {
 		return err
 	}
-	return d.linkJob(c.Job)
+	if err := d.linkJob(c.Job); err != nil {
+		return err
+	}
+	d.confirmTags(n, c.AddTags)
+	return c.followIsolation(d, n)
 }
 
 // setFlags changes the flags, and records whether an offline node was a candidate. Older
@@ -77,6 +81,7 @@ func (c *NodeAddress) apply(d *draft) error {
 	if c.Name != nil && *c.Name != n.Name && d.FeatureLevel >= LevelSettings {
 		d.revokeAdmissions(n) // they would restore the old name
 	}
+	former := n.Name
 	set(&n.Name, c.Name)
 	set(&n.Ports, c.Ports)
 	set(&n.HostKeys, c.HostKeys)
@@ -86,7 +91,10 @@ func (c *NodeAddress) apply(d *draft) error {
 	if err := d.checkUnique(n); err != nil {
 		return err
 	}
-	return d.linkJob(c.Job)
+	if err := d.linkJob(c.Job); err != nil {
+		return err
+	}
+	return d.checkRename(n, former)
 }
 
 // checkUnique checks that name and addresses are unique. The roster would refuse
@@ -196,10 +204,7 @@ func (c *NodeRemove) apply(d *draft) error {
 		return conflict("Node is the master node, failover to another node is required")
 	}
 	delete(d.Nodes, n.UUID)
-	d.Removed = append(slices.Clip(d.Removed), Tombstone{n.UUID, n.Incarnation, n.Name, n.Identity, d.now})
-	if len(d.Removed) > MaxRemoved {
-		d.Removed = d.Removed[len(d.Removed)-MaxRemoved:]
-	}
+	d.addTombstone(n)
 	d.revokeAdmissions(n)
 	if err := d.setVoters(c.Voters); err != nil {
 		return err

@@ -6,88 +6,107 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/pki"
 )
 
 // The kinds of commands.
 const (
-	KindGenesis         = "genesis"
-	KindSetMaster       = "set-master"
-	KindSetVoters       = "set-voters"
-	KindParamsChange    = "params-change"
-	KindFeatureLevel    = "feature-raise" // releases of level 1 do not know it, so they stop instead of falling behind
-	KindGossipChange    = "gossip-change"
-	KindRecoveryChange  = "recovery-change"
-	KindClusterChange   = "cluster-change"
-	KindAdmissionCreate = "admission-create"
-	KindAdmissionRevoke = "admission-revoke"
-	KindAdmissionSpent  = "admission-spent"
-	KindNodeAdmit       = "node-admit"
-	KindNodeChange      = "node-change"
-	KindNodeAddress     = "node-address"
-	KindNodeCerts       = "node-certs"
-	KindNodeRemove      = "node-remove"
-	KindHostKeysClaim   = "host-keys-claim"
-	KindHostKeysDecide  = "host-keys-decide"
-	KindSSHKeys         = "ssh-keys"
-	KindSharedKeys      = "shared-keys"
-	KindCAChange        = "ca-change"
-	KindNodesCerts      = "nodes-certs"
-	KindGossipKeys      = "gossip-keys"
-	KindRAPIUser        = "rapi-user"
-	KindRAPIAdmin       = "rapi-admin"
-	KindRAPICert        = "rapi-cert"
-	KindAdmin           = "admin"
-	KindLock            = "lock"
-	KindGrants          = "grants"
-	KindGrantValue      = "grant-value"
-	KindGrantIssue      = "grant-issue"
-	KindGrantsConfirm   = "grants-confirm"
-	KindAuthorities     = "grant-authorities"
-	KindJobSubmit       = "job-submit"
-	KindJobUpdate       = "job-update"
-	KindJobArchive      = "job-archive"
+	KindGenesis            = "genesis"
+	KindSetMaster          = "set-master"
+	KindSetVoters          = "set-voters"
+	KindParamsChange       = "params-change"
+	KindFeatureLevel       = "feature-raise" // releases of level 1 do not know it, so they stop instead of falling behind
+	KindGossipChange       = "gossip-change"
+	KindRecoveryChange     = "recovery-change"
+	KindClusterChange      = "cluster-change"
+	KindAdmissionCreate    = "admission-create"
+	KindAdmissionRevoke    = "admission-revoke"
+	KindAdmissionSpent     = "admission-spent"
+	KindNodeAdmit          = "node-admit"
+	KindNodeChange         = "node-change"
+	KindNodeAddress        = "node-address"
+	KindNodeCerts          = "node-certs"
+	KindNodeIsolation      = "node-isolation"
+	KindNodeRemove         = "node-remove"
+	KindHostKeysClaim      = "host-keys-claim"
+	KindHostKeysDecide     = "host-keys-decide"
+	KindSSHKeys            = "ssh-keys"
+	KindSharedKeys         = "shared-keys"
+	KindCAChange           = "ca-change"
+	KindNodesCerts         = "nodes-certs"
+	KindGossipKeys         = "gossip-keys"
+	KindRAPIUser           = "rapi-user"
+	KindRAPIAdmin          = "rapi-admin"
+	KindRAPICert           = "rapi-cert"
+	KindAdmin              = "admin"
+	KindAdmins             = "admins"
+	KindLock               = "lock"
+	KindGrants             = "grants"
+	KindGrantValue         = "grant-value"
+	KindGrantIssue         = "grant-issue"
+	KindPersonIssue        = "person-issue"
+	KindGrantsConfirm      = "grants-confirm"
+	KindRestartTurn        = "restart-turn"
+	KindRestartOverride    = "restart-override"
+	KindAuthorities        = "grant-authorities"
+	KindRevocationsConfirm = "revocations-confirm"
+	KindRemainingDismiss   = "remaining-dismiss"
+	KindOverruled          = "overruled"
+	KindReturnedConfirm    = "returned-confirm"
+	KindJobSubmit          = "job-submit"
+	KindJobUpdate          = "job-update"
+	KindJobArchive         = "job-archive"
 )
 
 // kinds maps each kind to the decoder of its body.
 var kinds = map[string]func([]byte) (body, error){
-	KindGenesis:         reader[genesisWire](),
-	KindSetMaster:       reader[SetMaster](),
-	KindSetVoters:       reader[SetVoters](),
-	KindParamsChange:    reader[ParamsChange](),
-	KindFeatureLevel:    reader[FeatureLevel](),
-	KindGossipChange:    reader[gossipWire](),
-	KindRecoveryChange:  reader[RecoveryChange](),
-	KindClusterChange:   reader[ClusterChange](),
-	KindAdmissionCreate: reader[AdmissionCreate](),
-	KindAdmissionRevoke: reader[AdmissionRevoke](),
-	KindAdmissionSpent:  reader[AdmissionSpent](),
-	KindNodeAdmit:       reader[NodeAdmit](),
-	KindNodeChange:      reader[NodeChange](),
-	KindNodeAddress:     reader[NodeAddress](),
-	KindNodeCerts:       reader[NodeCerts](),
-	KindNodeRemove:      reader[NodeRemove](),
-	KindHostKeysClaim:   reader[HostKeysClaim](),
-	KindHostKeysDecide:  reader[HostKeysDecision](),
-	KindSSHKeys:         reader[SSHKeysChange](),
-	KindSharedKeys:      reader[sharedWire](),
-	KindCAChange:        reader[caWire](),
-	KindNodesCerts:      reader[NodesCerts](),
-	KindGossipKeys:      reader[gossipKeysWire](),
-	KindRAPIUser:        reader[rapiUserWire](),
-	KindRAPIAdmin:       reader[RAPIAdminChange](),
-	KindRAPICert:        reader[rapiCertWire](),
-	KindAdmin:           reader[AdminChange](),
-	KindLock:            reader[LockChange](),
-	KindGrants:          reader[grantsWire](),
-	KindGrantValue:      reader[grantValueWire](),
-	KindGrantIssue:      reader[GrantIssue](),
-	KindGrantsConfirm:   reader[GrantsConfirm](),
-	KindAuthorities:     reader[authoritiesWire](),
-	KindJobSubmit:       reader[JobSubmit](),
-	KindJobUpdate:       reader[JobUpdate](),
-	KindJobArchive:      reader[JobArchive](),
+	KindGenesis:            reader[genesisWire](),
+	KindSetMaster:          reader[SetMaster](),
+	KindSetVoters:          reader[SetVoters](),
+	KindParamsChange:       reader[ParamsChange](),
+	KindFeatureLevel:       reader[FeatureLevel](),
+	KindGossipChange:       reader[gossipWire](),
+	KindRecoveryChange:     reader[RecoveryChange](),
+	KindClusterChange:      reader[ClusterChange](),
+	KindAdmissionCreate:    reader[AdmissionCreate](),
+	KindAdmissionRevoke:    reader[AdmissionRevoke](),
+	KindAdmissionSpent:     reader[AdmissionSpent](),
+	KindNodeAdmit:          reader[NodeAdmit](),
+	KindNodeChange:         reader[NodeChange](),
+	KindNodeAddress:        reader[NodeAddress](),
+	KindNodeCerts:          reader[NodeCerts](),
+	KindNodeIsolation:      reader[NodeIsolation](),
+	KindNodeRemove:         reader[NodeRemove](),
+	KindHostKeysClaim:      reader[HostKeysClaim](),
+	KindHostKeysDecide:     reader[HostKeysDecision](),
+	KindSSHKeys:            reader[SSHKeysChange](),
+	KindSharedKeys:         reader[sharedWire](),
+	KindCAChange:           reader[caWire](),
+	KindNodesCerts:         reader[NodesCerts](),
+	KindGossipKeys:         reader[gossipKeysWire](),
+	KindRAPIUser:           reader[rapiUserWire](),
+	KindRAPIAdmin:          reader[RAPIAdminChange](),
+	KindRAPICert:           reader[rapiCertWire](),
+	KindAdmin:              reader[AdminChange](),
+	KindAdmins:             reader[AdminsChange](),
+	KindLock:               reader[LockChange](),
+	KindGrants:             reader[grantsWire](),
+	KindGrantValue:         reader[grantValueWire](),
+	KindGrantIssue:         reader[GrantIssue](),
+	KindPersonIssue:        reader[PersonIssue](),
+	KindGrantsConfirm:      reader[GrantsConfirm](),
+	KindRestartTurn:        reader[RestartTurnChange](),
+	KindRestartOverride:    reader[RestartOverrideChange](),
+	KindAuthorities:        reader[authoritiesWire](),
+	KindRevocationsConfirm: reader[RevocationsConfirm](),
+	KindRemainingDismiss:   reader[RemainingDismiss](),
+	KindOverruled:          reader[OverruledReport](),
+	KindReturnedConfirm:    reader[ReturnedConfirm](),
+	KindJobSubmit:          reader[JobSubmit](),
+	KindJobUpdate:          reader[JobUpdate](),
+	KindJobArchive:         reader[JobArchive](),
 }
 
 // AboutJobs reports whether commands of this kind only read and write jobs. Such commands
@@ -207,7 +226,11 @@ type NodeChange struct {
 	AddTags   []string          `json:"add_tags,omitempty"`
 	DelTags   []string          `json:"del_tags,omitempty"`
 	StaysOut  *bool             `json:"stays_out,omitempty"`
+	Isolate   bool              `json:"isolate,omitempty"` // root confirms master_capable=no
+	Unmark    bool              `json:"unmark,omitempty"`  // root accepts that a marked node becomes master capable
 	Job       *JobUpdate        `json:"job,omitempty"`
+
+	Premise *Premise `json:"-"` // nil: none
 }
 
 // NodeAddress changes the name, the addresses, the ports or the host keys of a node.
@@ -250,6 +273,8 @@ type NodeRemove struct {
 	Node   cluster.NodeID    `json:"node"`
 	Voters *[]cluster.NodeID `json:"voters,omitempty"`
 	Job    *JobUpdate        `json:"job,omitempty"`
+
+	Premise *Premise `json:"-"` // nil: none
 }
 
 // JobSubmit queues a job. Result.JobID is its number.
@@ -258,7 +283,8 @@ type JobSubmit struct {
 	Summary []string          `json:"summary"`
 	Step    string            `json:"step,omitempty"`
 	Data    json.RawMessage   `json:"data,omitempty"`
-	Revokes bool              `json:"revokes,omitempty"` // the job takes a role away; set by Propose
+	Revokes bool              `json:"revokes,omitempty"` // a full queue accepts the job; set by Propose
+	Person  string            `json:"person,omitempty"`  // set by Propose
 }
 
 // SubmitOp queues a job of one operation.
@@ -278,6 +304,7 @@ type JobUpdate struct {
 	Error       *string           `json:"error,omitempty"`
 	Step        *string           `json:"step,omitempty"`
 	Data        json.RawMessage   `json:"data,omitempty"`
+	Remaining   remaining.List    `json:"remaining,omitempty"` // see SetRemaining
 }
 
 // LogLine is a line to append to a job's log.

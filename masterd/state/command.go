@@ -144,7 +144,7 @@ func decodeBody(kind string, b []byte) (body, error) {
 		return nil, fmt.Errorf("%w: %w", err, ErrUnknownCommand)
 	}
 	if l, ok := v.(raiser); ok && l.raises() > cluster.FeatureLevel {
-		return nil, fmt.Errorf("feature level %d, and this build knows %d: %w", l.raises(), cluster.FeatureLevel, ErrUnknownCommand)
+		return nil, fmt.Errorf("the command needs feature level %d, but this release supports only %d: %w", l.raises(), cluster.FeatureLevel, ErrUnknownCommand)
 	}
 	return v, nil
 }

@@ -31,19 +31,15 @@ func Derive(s *State, issued time.Time) (*candmap.Map, *candmap.Roster, error) {
 	m := &candmap.Map{
 		Cluster: s.Cluster.UUID, Epoch: max(head.Version.Epoch, 1), Version: head.Version.Version + 1,
 		Previous: head.Hash, Issued: candmap.Stamp(issued),
-		LeaseSeconds: s.Params.LeaseSeconds, SSHLeaseSeconds: s.Params.SSHLeaseSeconds,
-		Policy: s.Params.Policy, SSHReach: s.Params.SSHReach,
 		Master: s.Master, Roster: roster.Hash(), Recovery: s.Recovery,
 	}
 	for _, n := range s.Candidates() {
 		m.Candidates = append(m.Candidates, n.candidate())
 	}
-	if m.People = s.people(); m.People != nil {
-		m.PeopleLeaseSeconds = uint32(s.Params.PeopleLease() / time.Second)
-	}
-	if s.FeatureLevel >= LevelLeaders {
-		m.FailoverBy = s.Params.MovesMaster()
-	}
+	m.People = s.people()
+	s.addScopes(m)
+	s.Params.writeToMap(m, s.FeatureLevel)
+	m.ChooseFormat()
 	return m, roster, nil
 }
 

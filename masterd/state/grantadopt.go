@@ -27,7 +27,11 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 		if d.Grants != nil && (n.Issued == nil || n.Issued.Incarnation != n.Incarnation) {
 			n.Issued = n.skipIssues(until).Issued
 		}
-		n.HeldGrants = cluster.Digest{}
+		wasHeld := !n.HeldGrants.IsZero()
+		n.HeldGrants, n.KeepsRevoked = cluster.Digest{}, !r.Grants.IsZero() && (n.KeepsRevoked || r.Flags.Offline)
+		if r.Grants == keepFiles && len(d.GrantsOf(n.UUID).Items) == 0 && d.FeatureLevel >= LevelVerbatim && !wasHeld {
+			continue // this recovery, too, has it keep its files until it is heard
+		}
 		if d.rosterGrants(n) == r.Grants && (d.Grants == nil || !r.Flags.Offline) {
 			continue // of an offline node, the roster does not tell what it may get
 		}
@@ -42,8 +46,8 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	d.FeatureLevel = max(d.FeatureLevel, LevelGrants)
 	d.ownGrants()
 	if d.Grants.Held = trust; trust.IsZero() { // the authorities were removed, and must not return
-		d.Grants.Config.Grants = slices.DeleteFunc(slices.Clone(d.Grants.Config.Grants), func(g grants.Grant) bool { return g.Certificate != nil })
-		d.Grants.Config.Authorities, d.Grants.Authorities, d.Grants.catalog = nil, nil, nil
+		d.Grants.Config.Grants = slices.DeleteFunc(slices.Clone(d.Grants.Config.Grants), func(g grants.Grant) bool { return g.Authority() != "" })
+		d.Grants.Config.Authorities, d.Grants.Config.Renew, d.Grants.Authorities, d.Grants.catalog = nil, nil, nil, nil
 	}
 }
 
@@ -59,6 +63,7 @@ func (s *State) skipIssues(now time.Time) *State {
 		return s
 	}
 	out, until := *s, s.Grants.longestEnd(now)
+	out.Grants = s.assumePersonIssues(now)
 	out.Nodes = make(map[cluster.NodeID]*Node, len(s.Nodes))
 	for id, n := range s.Nodes {
 		out.Nodes[id] = n.skipIssues(until)

@@ -36,7 +36,7 @@ func (s *State) checkGrants() error {
 			return fmt.Errorf("authority %s is not well formed", g.Authorities[i].Name)
 		}
 	}
-	return g.checkValues()
+	return errors.Join(g.checkValues(), s.checkPeople())
 }
 
 func (i *Issued) valid() bool {

@@ -23,13 +23,13 @@ func (d *draft) followFacts(before *State) {
 	}
 	for id, n := range d.Nodes {
 		if old := before.Nodes[id]; old != n { // so the draft owns n
-			n.followFacts(old, !d.remote)
+			n.followFacts(old, !d.remote, d.FeatureLevel)
 		}
 	}
 }
 
 // followFacts updates what root has confirmed of a node that was old before; nil: it is new.
-func (n *Node) followFacts(old *Node, byRoot bool) {
+func (n *Node) followFacts(old *Node, byRoot bool, level int) {
 	if old == nil {
 		if !byRoot {
 			n.distrust()
@@ -38,7 +38,7 @@ func (n *Node) followFacts(old *Node, byRoot bool) {
 	}
 	from, now := old.facts(), n.facts()
 	another := old.Incarnation != n.Incarnation
-	if another && !byRoot || !n.HeldGrants.IsZero() && (another || !from.Within(&now)) {
+	if another && !byRoot || !n.HeldGrants.IsZero() && (another || level < LevelVerbatim && !from.Within(&now)) {
 		n.distrust()
 		return
 	}
@@ -50,6 +50,20 @@ func (n *Node) followFacts(old *Node, byRoot bool) {
 	if n.Confirmed = &next; next.Equal(&now) {
 		n.Confirmed = nil
 	}
+}
+
+// confirmTags confirms the tags that root gives a node, also those that it has already. Of a node
+// that others added, root must confirm all at once. Call it after linkJob.
+func (d *draft) confirmTags(n *Node, tags []string) {
+	if d.FeatureLevel < LevelScopes || d.isRemote() || n.Confirmed == nil || !slices.Contains(n.Confirmed.Selectors, grants.ToAll) {
+		return
+	}
+	next, selectors := *n.Confirmed, make([]string, len(tags))
+	for i, t := range tags {
+		selectors[i] = grants.ToTag + t
+	}
+	next.Selectors = mergeTags(next.Selectors, selectors, nil)
+	n.Confirmed = &next
 }
 
 // certifies reports whether a node gets certificates with a former name or address of its own

@@ -25,11 +25,14 @@ func (s *State) GrantsOf(id cluster.NodeID) *grants.List {
 
 // rosterGrants returns the digest for the node's entry in the roster.
 func (s *State) rosterGrants(n *Node) cluster.Digest {
-	if !n.HeldGrants.IsZero() && !n.Flags.Offline {
+	if !n.HeldGrants.IsZero() && n.mayKeepFiles() {
 		return n.HeldGrants
 	}
-	if g := s.lists[n.UUID]; g != nil {
+	if g := s.lists[n.UUID]; g != nil && len(g.list.Items) > 0 {
 		return g.list.Digest()
+	}
+	if s.keepsUnknownFiles(n) {
+		return keepFiles
 	}
 	return cluster.Digest{}
 }
@@ -37,6 +40,7 @@ func (s *State) rosterGrants(n *Node) cluster.Digest {
 // item returns a grant as nodes receive it.
 func (g *Grants) item(c *grants.Grant) *grants.Item {
 	item := &grants.Item{Name: c.Name, Group: c.Group, Reload: c.Reload, Certificate: c.Certificate, Secret: c.Secret, File: c.File, Verbatim: c.Verbatim}
+	item.Restart, item.Trust, item.ShortName = c.Restart, c.Trust, c.ShortName
 	if c.Certificate != nil {
 		if a := g.Authority(c.Certificate.Authority); a != nil {
 			item.Issuer = cluster.DigestOf(a.Roots[0].Cert)

@@ -78,10 +78,19 @@ func anyGrants(t *rapid.T, l *statetest.Lab) state.GrantsChange {
 			continue
 		case 1:
 			g.Secret = "s"
+		case 2:
+			if l.S.FeatureLevel >= state.LevelServices {
+				g.Trust = c.Config.Authorities[0]
+				break
+			}
+			fallthrough
 		default:
 			g.Certificate = &grants.Certificate{
 				Authority: rapid.SampledFrom(c.Config.Authorities).Draw(t, "authority"), Use: []string{grants.UseServer},
 				Names: []string{grants.TemplateName, grants.TemplateAddresses}, Seconds: 3600,
+			}
+			if l.S.FeatureLevel >= state.LevelServices {
+				g.Certificate.CommonName = grants.TemplateName
 			}
 		}
 		c.Config.Grants = append(c.Config.Grants, g)
@@ -256,6 +265,9 @@ func (g *ledger) check(t *rapid.T, s *state.State, now time.Time) {
 				continue
 			}
 			dns, ips := i.Certificate.Resolve(list)
+			if name := i.Certificate.ResolveNodeSubject(list).CommonName; name != "" {
+				dns = append(dns, name)
+			}
 			for _, a := range ips {
 				dns = append(dns, a.String())
 			}
@@ -268,7 +280,11 @@ func (g *ledger) check(t *rapid.T, s *state.State, now time.Time) {
 		if !slices.Equal(got, want) {
 			t.Fatalf("%s gets %q, want %q; root gave %v", n.Name, got, want, g.sure[id])
 		}
-		if entry := s.Roster().Node(id); entry.Grants != list.Digest() {
+		named := list.Digest()
+		if s.IsUnheard(id) && (s.Recovered.Empty[id] && !n.Flags.Offline || n.KeepsRevoked) && len(list.Items) == 0 {
+			named = cluster.DigestOf([]byte(state.ReturnedGrants)) // of no list: it gets nothing, and keeps its files
+		}
+		if entry := s.Roster().Node(id); entry.Grants != named {
 			t.Fatalf("the roster names another list of %s", n.Name)
 		}
 	}
@@ -299,7 +315,7 @@ func TestG5GrantsFollowRootForEveryHistory(t *testing.T) {
 		l, ledger := statetest.New(t), newLedger()
 		l.Add(2)
 		l.Add(3)
-		l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelGrants})
+		l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: rapid.SampledFrom([]int{state.LevelGrants, state.LevelServices}).Draw(t, "level")})
 		for _, op := range []string{`{"OP_ID":"X"}`, `{"OP_ID":"X","rapi":true}`} {
 			l.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{json.RawMessage(op)}, Summary: []string{"X"}})
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/grants"
 )
 
 // Steps of AuthoritiesChange.
@@ -13,6 +14,11 @@ const (
 	AuthoritiesSwitch  = "switch"  // the next roots issue certificates; the former ones are still trusted
 	AuthoritiesRetire  = "retire"  // former roots are no longer trusted
 	AuthoritiesReplace = "replace" // the new roots replace all others at once
+
+	// These need LevelServices.
+	AuthoritiesRequest = "request" // the authority must get a next root
+	AuthoritiesFinish  = "finish"  // no service trusts a former root
+	AuthoritiesAdopt   = "adopt"   // a recovered state takes over what the nodes trust
 )
 
 // AuthoritiesChange is one phase of the renewal of the authorities for services.
@@ -20,40 +26,75 @@ type AuthoritiesChange struct {
 	Step string
 	New  []NewRoot // for AuthoritiesPrepare and AuthoritiesReplace: one for each authority
 	Job  *JobUpdate
+
+	// These need LevelServices.
+	Only   *OneAuthority // nil: the step concerns all authorities
+	Newest *grants.Trust // for AuthoritiesAdopt; New has a root for each authority that it lacks
 }
 
 type authoritiesWire struct {
-	Step string        `json:"step"`
-	New  []newRootWire `json:"new,omitempty"`
-	Job  *JobUpdate    `json:"job,omitempty"`
+	Step   string        `json:"step"`
+	New    []newRootWire `json:"new,omitempty"`
+	Job    *JobUpdate    `json:"job,omitempty"`
+	Only   *OneAuthority `json:"only,omitempty"`
+	Newest *grants.Trust `json:"newest,omitempty"`
 }
 
-func (c AuthoritiesChange) wire() any { return authoritiesWire{c.Step, revealRoots(c.New), c.Job} }
+func (c AuthoritiesChange) wire() any {
+	return authoritiesWire{c.Step, revealRoots(c.New), c.Job, c.Only, c.Newest}
+}
 
-// maxRoots is how many roots of one authority are trusted at once. The oldest one goes first.
+func (c *authoritiesWire) level() int {
+	if c.Only != nil || c.Newest != nil {
+		return LevelServices
+	}
+	return LevelGrants
+}
+
+// maxRoots is how many roots of one authority are trusted at once.
 const maxRoots = 4
+
+// HasRoom reports whether the authority can have one more root.
+func (a *GrantAuthority) HasRoom() bool { return len(a.Roots) < maxRoots }
 
 func (c *authoritiesWire) apply(d *draft) error {
 	if d.Grants == nil {
 		return conflict("there are no authorities for services")
 	}
 	d.ownGrants()
+	change := c.changeAll
+	switch {
+	case c.Only != nil:
+		change = c.changeOne
+	case c.Step == AuthoritiesAdopt && c.Newest != nil:
+		change = c.adoptTrust
+	}
+	if err := change(d); err != nil {
+		return err
+	}
+	if c.Step != AuthoritiesRequest && c.Step != AuthoritiesFinish {
+		d.Grants.catalog, d.mapped = nil, true
+	}
+	return d.linkJob(c.Job)
+}
+
+func (c *authoritiesWire) changeAll(d *draft) error {
 	last := d.lastEnd()
 	for i := range d.Grants.Authorities {
-		a := &d.Grants.Authorities[i]
-		a.Roots = slices.Clone(a.Roots)
-		if err := c.change(a, d.FeatureLevel, last, d.now); err != nil {
+		if err := c.change(&d.Grants.Authorities[i], d.FeatureLevel, last, d.now); err != nil {
 			return err
 		}
 	}
 	if c.Step == AuthoritiesReplace {
 		d.Grants.Held = cluster.Digest{}
 	}
-	d.Grants.catalog, d.mapped = nil, true
-	return d.linkJob(c.Job)
+	return nil
 }
 
+// change takes a step as LevelGrants defines it. Logs of that level are replayed, so a next root
+// displaces the oldest one if there is no room. The master does not ask for that.
 func (c *authoritiesWire) change(a *GrantAuthority, level int, last, now time.Time) error {
+	a.Roots = slices.Clone(a.Roots)
 	switch c.Step {
 	case AuthoritiesPrepare, AuthoritiesReplace:
 		at := slices.IndexFunc(c.New, func(r newRootWire) bool { return r.Authority == a.Name })
@@ -69,6 +110,7 @@ func (c *authoritiesWire) change(a *GrantAuthority, level int, last, now time.Ti
 		}
 		if c.Step == AuthoritiesReplace {
 			a.Roots, a.Next, a.Known, a.Revoked = []GrantRoot{root}, false, false, nil
+			a.clearRequest()
 			break
 		}
 		if a.Next {
@@ -76,6 +118,7 @@ func (c *authoritiesWire) change(a *GrantAuthority, level int, last, now time.Ti
 		}
 		a.Roots, a.Next = append(a.Roots[:min(len(a.Roots), maxRoots-1)], root), true
 		a.Known = false
+		a.clearRequest()
 	case AuthoritiesSwitch:
 		if !a.Next {
 			return nil
@@ -97,27 +140,4 @@ func (c *authoritiesWire) change(a *GrantAuthority, level int, last, now time.Ti
 	}
 	a.bump(level, now)
 	return nil
-}
-
-// lostCandidate reports whether a node has lost the role of a candidate, or its machine was
-// replaced.
-func (d *draft) lostCandidate(before *State) bool {
-	if d.Grants == nil || !d.ownNodes {
-		return false
-	}
-	return slices.ContainsFunc(before.Candidates(), func(n *Node) bool {
-		now := d.Nodes[n.UUID]
-		return now == nil || !now.listed() || now.Incarnation != n.Incarnation
-	})
-}
-
-// markKnown marks all authorities: somebody who is no candidate knows their keys.
-func (d *draft) markKnown() {
-	if d.Grants == nil || len(d.Grants.Authorities) == 0 {
-		return
-	}
-	d.ownGrants()
-	for i := range d.Grants.Authorities {
-		d.Grants.Authorities[i].Known = true
-	}
 }

@@ -15,11 +15,12 @@ func (d *draft) followGrants(before *State) error {
 	if d.Grants == nil {
 		return nil
 	}
-	if d.lostCandidate(before) {
-		d.markKnown()
-	}
+	d.followLostRoles(before)
 	if before.Grants != nil {
 		d.revokeLost(before)
+	}
+	if err := d.followPeople(); err != nil {
+		return err
 	}
 	if d.ownsGrants {
 		d.Grants.trust = d.Grants.Trust().Digest()
@@ -61,7 +62,9 @@ func (d *draft) revokeLost(before *State) {
 		}
 		for _, i := range items {
 			serials := node.Issued.serials(id, i.Name, d.now)
-			for _, name := range d.Grants.issuersOf(i) {
+			issuers := d.Grants.issuersOf(i)
+			d.noteLostGrant(node.Name, i.Name, serials, before.Grants.listIssuingRoots(issuers...))
+			for _, name := range issuers {
 				lost[name] = append(lost[name], serials...)
 			}
 		}

@@ -16,11 +16,13 @@ type Grants struct {
 	Config      grants.Config    `json:"config"`
 	Authorities []GrantAuthority `json:"authorities,omitempty"` // by name
 	Values      []GrantValue     `json:"values,omitempty"`      // by kind and name
+	// People has the certificates that people got, oldest first.
+	People []PersonCertificate `json:"people,omitempty"`
 	// Moved lists grants that got another authority while certificates of the one before are
 	// still valid.
 	Moved []MovedGrant `json:"moved,omitempty"`
 	// Held is set after a recovery that did not know the newest revocations: the nodes keep
-	// what they trust until the authorities are replaced.
+	// what they trust until the master has learned them, or has replaced the authorities.
 	Held cluster.Digest `json:"held,omitzero"`
 
 	// These are derived from the other fields.
@@ -39,6 +41,8 @@ type GrantAuthority struct {
 	// Known is set while a node that is no candidate any more knows the keys of all roots. Then
 	// the authority must be renewed.
 	Known bool `json:"known,omitempty"`
+	// Rotation is set, from LevelServices on, until no service trusts a root that is being replaced.
+	Rotation *GrantRotation `json:"rotation,omitempty"`
 }
 
 // GrantRoot is one certificate of an authority, with its key.

@@ -57,7 +57,7 @@ type HostKeysDecision struct {
 // HostKeysVerdict is the result of a claim.
 type HostKeysVerdict string
 
-// The verdicts. Current and Waits change nothing.
+// The verdicts. HostKeysCurrent and HostKeysWaits leave the state unchanged.
 const (
 	HostKeysCurrent  HostKeysVerdict = "current"   // the roster already contains these keys
 	HostKeysAccepted HostKeysVerdict = "accepted"  // the roster will contain them

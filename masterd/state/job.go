@@ -4,6 +4,9 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
+
+	"rolekey/internal/remaining"
+	"rolekey/masterd/opcode"
 )
 
 // JobStatus is Ganeti's status of a job or of one of its opcodes.
@@ -65,12 +68,14 @@ type Job struct {
 	Start       time.Time         `json:"start,omitzero"`
 	End         time.Time         `json:"end,omitzero"`
 	Actor       string            `json:"actor"`
+	Person      string            `json:"person,omitempty"` // whose session or certificate submitted it; from LevelVerbatim on
 	RequestID   string            `json:"request_id"`
 	Step        string            `json:"step"`
 	Data        json.RawMessage   `json:"data,omitempty"`
 	Progress    []Progress        `json:"progress"`
 	Unreachable []Unreachable     `json:"unreachable"`
 	Error       string            `json:"error"`
+	Remaining   remaining.List    `json:"remaining,omitempty"` // from LevelVerbatim on; read it with ListRemaining
 }
 
 // LogEntry is a line in an opcode's log. Serial numbers are unique in the job.
@@ -103,10 +108,5 @@ type Unreachable struct {
 
 // remote reports whether somebody asked for the job over the remote API.
 func (j *Job) remote() bool {
-	return slices.ContainsFunc(j.Ops, func(raw json.RawMessage) bool {
-		var op struct {
-			RAPI bool `json:"rapi"`
-		}
-		return json.Unmarshal(raw, &op) != nil || op.RAPI
-	})
+	return slices.ContainsFunc(j.Ops, func(raw json.RawMessage) bool { return opcode.ParseOptions(raw).RAPI })
 }

@@ -1,6 +1,9 @@
 package state
 
-import "rolekey/cluster"
+import (
+	"rolekey/cluster"
+	"rolekey/internal/settings"
+)
 
 // LevelSettings is the feature level from which the roster contains settings, and from
 // which commands and members of that level are written. At that level every node can read
@@ -41,8 +44,12 @@ const LevelLeaders = 6
 
 // LevelVerbatim is the level from which the state keeps the comments of people's SSH keys, a grant
 // can deliver a file without replacing its templates, and daily revocation lists have numbers of
-// their own.
+// their own. From this level on, the state also records revocations.
 const LevelVerbatim = 7
+
+// LevelServices is the level from which each authority for services is rotated by itself, the
+// master gives turns for restarts, and grants can have subjects and be for people.
+const LevelServices = 7
 
 // LevelHookTags is the level from which hooks receive the tags.
 const LevelHookTags = 4
@@ -87,6 +94,9 @@ func (c *SetMaster) level() int {
 func (c *ClusterChange) level() int { return LevelSettings }
 
 func (c *AdmissionCreate) level() int {
+	if len(c.Record.Tags) > 0 {
+		return LevelScopes
+	}
 	if c.Record.Remote {
 		return LevelGrants
 	}
@@ -96,22 +106,7 @@ func (c *AdmissionCreate) level() int {
 	return 1
 }
 
-func (c *ParamsChange) level() int {
-	p := c.Params
-	if p.FailoverBy != nil {
-		return LevelLeaders
-	}
-	if p.PeopleLeaseSeconds != nil {
-		return LevelPeople
-	}
-	if p.SSHKeyMode != nil || p.SSHKey != nil || p.SSHKeyStorage != nil || p.SSHAuthorize != nil {
-		return LevelSSH
-	}
-	if c.Params.MasterAddress != nil || c.Params.NoMasterAddress {
-		return LevelSettings
-	}
-	return 1
-}
+func (c *ParamsChange) level() int { return settings.FindLogLevel(&c.Params) }
 
 func (c *SSHKeysChange) level() int { return LevelSSH }
 
@@ -134,7 +129,7 @@ func (c *RAPIAdminChange) level() int { return LevelRAPI }
 func (c *rapiCertWire) level() int { return LevelRAPI }
 
 func (c *AdminChange) level() int {
-	if c.Set != nil && len(c.Set.Comments) > 0 {
+	if c.Set != nil && (len(c.Set.Comments)+len(c.Set.Options) > 0 || c.Set.Scope != nil) {
 		return LevelVerbatim
 	}
 	return LevelPeople
@@ -148,9 +143,10 @@ func (c *GrantIssue) level() int { return LevelGrants }
 
 func (c *GrantsConfirm) level() int { return LevelGrants }
 
-func (c *authoritiesWire) level() int { return LevelGrants }
-
 func (c *NodeChange) level() int {
+	if c.Isolate || c.Unmark {
+		return LevelScopes
+	}
 	if c.StaysOut != nil {
 		return LevelAnswers
 	}
@@ -158,6 +154,9 @@ func (c *NodeChange) level() int {
 }
 
 func (c *JobSubmit) level() int {
+	if c.Person != "" {
+		return LevelVerbatim
+	}
 	if c.Revokes {
 		return LevelAnswers
 	}

@@ -5,6 +5,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/rapiusers"
+	"rolekey/internal/settings"
 )
 
 // Bounds on what the state holds and on what is decoded. What comes from an
@@ -22,9 +24,9 @@ const (
 	MaxCertificate = 8 << 10
 	MaxSSHPrivate  = 16 << 10 // of a shared SSH key's private half
 	maxHostKeyBlob = candmap.MaxSSHBlob
-	MaxPool        = 64
-	MaxRAPIUsers   = 1000 // also of administrators
-	MaxRAPIName    = 128
+	MaxPool        = settings.MaxPool
+	MaxRAPIUsers   = rapiusers.MaxUsers // also of administrators
+	MaxRAPIName    = rapiusers.MaxName
 	MaxRAPIHash    = 256
 	MaxRAPICert    = 64 << 10 // bytes of a chain, or of a key
 	MaxRecipient   = 16 << 10 // bytes of a public key

@@ -49,6 +49,14 @@ type Node struct {
 	// HeldGrants is set after a recovery that did not know what the node gets: the node keeps
 	// what it has until root confirms its grants.
 	HeldGrants cluster.Digest `json:"held_grants,omitzero"`
+	// KeepsRevoked is set if the node lost grants while it was held, or unheard since a recovery.
+	// It keeps their files until root confirms its grants, or it is heard and not held.
+	KeepsRevoked bool `json:"keeps_revoked,omitempty"`
+	// Isolation is empty or IsolationEnding while the node is master capable.
+	Isolation Isolation `json:"isolation,omitempty"`
+	// WasScoped is set from the time when the node is first in a scope until root makes it master
+	// capable. A scoped person may have left anything on it.
+	WasScoped bool `json:"was_scoped,omitempty"`
 }
 
 // Certs holds the newest certificates of a node, in DER, so that a lost reply can be sent

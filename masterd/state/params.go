@@ -2,14 +2,14 @@ package state
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/settings"
 )
 
-// Params are the replicated settings of the cluster.
+// Params are the replicated settings of the cluster. Package internal/settings declares them.
 type Params struct {
 	CandidatePoolSize int                `json:"candidate_pool_size"`
 	LeaseSeconds      uint32             `json:"lease_seconds"`
@@ -30,6 +30,8 @@ type Params struct {
 
 	FailoverBy cluster.FailoverBy `json:"failover_by,omitempty"` // empty: FailoverByVoters
 
+	MinRSABits int `json:"min_rsa_bits,omitempty"` // of people's SSH keys; 0: cluster.DefaultMinRSABits
+
 	MasterAddress *cluster.MasterAddress `json:"master_address,omitempty"` // nil: the cluster has none
 
 	// These two protect privileges from RAPI users, so they can only be changed on the
@@ -39,59 +41,62 @@ type Params struct {
 }
 
 // DefaultParams are the settings of a new cluster.
-var DefaultParams = Params{
-	CandidatePoolSize: 5,
-	LeaseSeconds:      120,
-	SSHLeaseSeconds:   24 * 60 * 60,
-	Policy:            cluster.PolicyStrict,
-	SSHReach:          cluster.ReachCandidates,
-	SSHKeyMode:        cluster.KeyPerCandidate,
-	SSHSetup:          true,
-	RAPIMayPromote:    true,
+var DefaultParams = makeDefaultParams()
+
+func makeDefaultParams() (p Params) {
+	for _, s := range settings.ListIn(settings.InParams) {
+		settings.WriteSparse(s, &p, s.Default)
+	}
+	return p
 }
 
 func (p Params) check() error {
-	lease, sshLease := time.Duration(p.LeaseSeconds)*time.Second, time.Duration(p.SSHLeaseSeconds)*time.Second
-	switch {
-	case p.CandidatePoolSize < 1 || p.CandidatePoolSize > MaxPool:
-		return fmt.Errorf("candidate pool size %d: want 1 to %d", p.CandidatePoolSize, MaxPool)
-	case lease < candmap.MinLease || lease > candmap.MaxLease:
-		return fmt.Errorf("map lease %s: want %s to %s", lease, candmap.MinLease, candmap.MaxLease)
-	case sshLease < candmap.MinSSHLease || sshLease > candmap.MaxSSHLease:
-		return fmt.Errorf("ssh lease %s: want %s to %s", sshLease, candmap.MinSSHLease, candmap.MaxSSHLease)
-	case p.PeopleLease() < candmap.MinPeopleLease || p.PeopleLease() > candmap.MaxPeopleLease:
-		return fmt.Errorf("people lease %s: want %s to %s", p.PeopleLease(), candmap.MinPeopleLease, candmap.MaxPeopleLease)
-	}
-	if err := p.SSH().Check(); err != nil {
-		return err
-	}
-	if p.MasterAddress != nil {
-		if err := p.MasterAddress.Check(); err != nil {
+	for _, s := range settings.ListIn(settings.InParams) {
+		if err := s.CheckStored(settings.ReadOrDefault(s, &p)); err != nil {
 			return err
 		}
 	}
-	if _, err := cluster.ParsePolicy(string(p.Policy)); err != nil {
+	if err := p.SSH().Check(); err != nil || p.MasterAddress == nil {
 		return err
 	}
-	if _, err := cluster.ParseFailoverBy(string(p.MovesMaster())); err != nil {
-		return err
+	return p.MasterAddress.Check()
+}
+
+// writeToMap gives a map the settings that nodes of a feature level can read.
+func (p Params) writeToMap(m *candmap.Map, level int) {
+	for _, s := range settings.ListIn(settings.InMap) {
+		if s.Level <= max(level, 1) {
+			settings.Write(s, m, settings.ReadOrDefault(s, &p))
+		}
 	}
-	_, err := cluster.ParseSSHReach(string(p.SSHReach))
-	return err
+}
+
+// adoptParams takes the settings that a map has, and the feature level that they prove.
+func (d *draft) adoptParams(m *candmap.Map) {
+	d.Params.MinRSABits = 0 // a map without it means the default
+	for _, s := range settings.ListIn(settings.InMap) {
+		if v, ok := settings.Read(s, m); ok {
+			settings.Write(s, &d.Params, v)
+			d.FeatureLevel = max(d.FeatureLevel, s.FindValueLevel(v))
+		}
+	}
 }
 
 // DefaultPeopleLease is how long people can log in to a node that hears nothing of the
 // cluster.
-const DefaultPeopleLease = 30 * 24 * time.Hour
+const DefaultPeopleLease = settings.DefaultPeopleLease
 
 // PeopleLease returns how far ahead the expiry-time of people's SSH keys is set.
 func (p Params) PeopleLease() time.Duration {
 	return cmp.Or(time.Duration(p.PeopleLeaseSeconds)*time.Second, DefaultPeopleLease)
 }
 
+// LeastRSABits returns the least size of people's RSA keys.
+func (p Params) LeastRSABits() int { return cmp.Or(p.MinRSABits, cluster.DefaultMinRSABits) }
+
 // MovesMaster returns who may move the master role while the master works.
 func (p Params) MovesMaster() cluster.FailoverBy {
-	return cmp.Or(p.FailoverBy, cluster.FailoverByVoters)
+	return cmp.Or(p.FailoverBy, cluster.FailoverBy(settings.FailoverBy.Default.Word))
 }
 
 // SSH returns the settings for SSH keys.
@@ -113,6 +118,7 @@ type ParamsPatch struct {
 	SSHSetup           *bool             `json:"ssh_setup,omitempty"`
 
 	FailoverBy *cluster.FailoverBy `json:"failover_by,omitempty"`
+	MinRSABits *int                `json:"min_rsa_bits,omitempty"`
 
 	SSHKeyMode    *cluster.SSHKeyMode    `json:"ssh_key_mode,omitempty"`
 	SSHKey        *cluster.SSHKeySpec    `json:"ssh_key,omitempty"` // type and bits change together
@@ -136,6 +142,7 @@ func (p Params) Patch(c ParamsPatch) Params {
 	set(&p.SSHReach, c.SSHReach)
 	set(&p.SSHSetup, c.SSHSetup)
 	set(&p.FailoverBy, c.FailoverBy)
+	set(&p.MinRSABits, c.MinRSABits)
 	set(&p.SSHKeyMode, c.SSHKeyMode)
 	if c.SSHKey != nil {
 		p.SSHKeyType, p.SSHKeyBits = c.SSHKey.Type, c.SSHKey.Bits

@@ -2,12 +2,12 @@ package state
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/rapiusers"
 )
 
 // RAPI holds the users of the remote API and its certificate.
@@ -116,17 +116,7 @@ func (r *RAPI) AdminNamed(name string) *RAPIAdmin {
 
 // CheckRAPIName accepts names that are valid in HTTP basic authentication and in Ganeti's
 // users file.
-func CheckRAPIName(name string) error {
-	if name == "" || len(name) > MaxRAPIName {
-		return fmt.Errorf("name %.40q: want 1 to %d characters", name, MaxRAPIName)
-	}
-	for _, c := range []byte(name) {
-		if c <= ' ' || c >= 0x7f || c == ':' || c == '#' {
-			return fmt.Errorf("name %.40q: want printable ASCII without blanks, : and #", name)
-		}
-	}
-	return nil
-}
+func CheckRAPIName(name string) error { return rapiusers.CheckName(name) }
 
 func (c *rapiUserWire) apply(d *draft) error {
 	if err := CheckRAPIName(c.Name); err != nil {
@@ -195,7 +185,7 @@ func (r *RAPI) check() error {
 			return badFormat("administrator: %v", err)
 		}
 		if a.Digest.IsZero() || digests[a.Digest] || !validTime(a.NotAfter) || i > 0 && r.Admins[i-1].Name >= a.Name {
-			return badFormat("administrator %s: the digest is missing or another's, the end is no time, or the list is not sorted", a.Name)
+			return badFormat("administrator %s: the digest is missing or another's, the expiry is not a valid time, or the list is not sorted", a.Name)
 		}
 		digests[a.Digest] = true
 	}

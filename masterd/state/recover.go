@@ -59,6 +59,7 @@ func Recover(s *State, r Revival) (*State, error) {
 		return nil, fmt.Errorf("recover state: %w", err)
 	}
 	d.markKnown() // the other candidates lose their role, and copies of the state may be anywhere
+	d.recordRecovery(r, newest)
 	m, roster, err := Derive(d.State, r.Issued)
 	if err != nil {
 		return nil, fmt.Errorf("recover state: %w", err)
@@ -75,6 +76,7 @@ func Recover(s *State, r Revival) (*State, error) {
 	}
 	d.Chain = extend(d.Chain, newEntry(m, payload, newest, r.Term))
 	d.headMap, d.roster, d.MasterTerm = m, roster, r.Term
+	d.recordRevocations(s)
 	return d.State, nil
 }
 
@@ -108,8 +110,10 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	if !contained || r.Old {
 		d.revokeOpen()
 	}
+	d.dropPendingIsolation()
 	d.endJobs()
 	err = d.install(r, newest)
+	d.followLostMarks()
 	if err == nil && r.Replace != nil {
 		d.expose() // the new machine wrote the state to its disk before it could lock that
 	}
@@ -147,20 +151,21 @@ func (e ChainEntry) same(o ChainEntry) bool { return e.Version == o.Version && e
 
 // adopt replaces nodes and parameters with those of a map and its roster.
 func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
+	old, later := maps.Clone(d.Nodes), d.listLaterMaps()
 	for _, n := range d.SortedNodes() {
 		if roster.Node(n.UUID) == nil {
-			d.bury(n)
+			d.removeNode(markRemoved(n, later))
 		}
 	}
 	for _, n := range roster.Nodes() {
 		d.adoptNode(n, m)
 	}
-	d.Params.LeaseSeconds, d.Params.SSHLeaseSeconds = m.LeaseSeconds, m.SSHLeaseSeconds
-	d.Params.Policy, d.Params.SSHReach = m.Policy, m.SSHReach
-	d.Recovery, d.Master = m.Recovery, m.Master
-	if d.Params.FailoverBy = m.FailoverBy; m.FailoverBy != "" {
-		d.FeatureLevel = max(d.FeatureLevel, LevelLeaders)
+	d.adoptMarks(m, old)
+	d.adoptParams(m)
+	if m.MinRSABits != 0 {
+		d.FeatureLevel = max(d.FeatureLevel, LevelScopes)
 	}
+	d.Recovery, d.Master = m.Recovery, m.Master
 	if set := roster.Settings(); set != nil {
 		d.Cluster.Name, d.Params.MasterAddress = set.Name, set.Address
 		d.FeatureLevel = max(d.FeatureLevel, LevelSettings)
@@ -168,6 +173,7 @@ func (d *draft) adopt(m *candmap.Map, roster *candmap.Roster) {
 	}
 	d.adoptAccess(m, roster.Settings())
 	d.adoptGrants(roster)
+	d.pinScopes(m)
 }
 
 // adoptSSH takes the SSH settings from the roster. SSHSetup is not part of it, but
@@ -182,13 +188,10 @@ func (d *draft) adoptSSH(m *candmap.Map, set *cluster.SSHSettings) {
 	d.FeatureLevel = max(d.FeatureLevel, LevelSSH)
 }
 
-// bury removes a node in the same way as NodeRemove.
-func (d *draft) bury(n *Node) {
+// removeNode removes a node in the same way as NodeRemove.
+func (d *draft) removeNode(n *Node) {
 	delete(d.Nodes, n.UUID)
-	d.Removed = append(slices.Clip(d.Removed), Tombstone{n.UUID, n.Incarnation, n.Name, n.Identity, d.now})
-	if len(d.Removed) > MaxRemoved {
-		d.Removed = d.Removed[len(d.Removed)-MaxRemoved:]
-	}
+	d.addTombstone(n)
 	d.revokeAdmissions(n)
 }
 
@@ -245,6 +248,7 @@ func (d *draft) endJobs() {
 				j.OpStatus[i] = JobError
 			}
 		}
+		j.dropPeople()
 		d.putJob(&j)
 	}
 }
@@ -289,6 +293,10 @@ func (d *draft) install(r Revival, newest *candmap.Map) error {
 
 // replace replaces a node with a new machine, or adds the machine as a new node.
 func (d *draft) replace(n Node) error {
+	if old := d.Nodes[n.UUID]; d.IsMarked(n.Name) || old != nil && old.WasScoped {
+		return conflict("node %s is or was in a scope, so it cannot become the master", n.Name).
+			WithHint("restore the cluster on a machine on which no scoped person was root, under that machine's name")
+	}
 	want := d.nextIncarnation(n.UUID)
 	n.CTime, n.MTime, n.Serial, n.Tags = d.now, d.now, 1, []string{}
 	if old := d.Nodes[n.UUID]; old != nil {

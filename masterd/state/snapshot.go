@@ -138,7 +138,7 @@ func (s *State) restore() error {
 	if !s.Founded() || s.Nodes == nil || s.Jobs == nil || s.Admissions == nil {
 		return errors.New("the cluster or a table is missing")
 	}
-	if err := errors.Join(s.checkTables(), s.checkGrants()); err != nil {
+	if err := errors.Join(s.checkTables(), s.checkGrants(), s.checkRestarts()); err != nil {
 		return err
 	}
 	if err := s.check(); err != nil {
@@ -186,7 +186,7 @@ func (s *State) checkChain() (*candmap.Map, error) {
 }
 
 func (s *State) checkTables() error {
-	if len(s.Removed) > MaxRemoved || s.NextJob < 1 {
+	if len(s.Removed) > len(trimTombstones(s.Removed)) || s.NextJob < 1 {
 		return errors.New("too many tombstones, or a bad job counter")
 	}
 	for id, j := range s.Jobs {

@@ -33,6 +33,9 @@ type State struct {
 	NextJob      int64                    `json:"next_job"`
 	Admissions   pki.Table                `json:"admissions"`
 	QueueDrained bool                     `json:"queue_drained,omitempty"` // new jobs are refused
+	// DrainedByRoot is set, from LevelVerbatim on, if root on the master has drained the queue.
+	// Then it refuses root's revocations, too.
+	DrainedByRoot bool `json:"drained_by_root,omitempty"`
 	// Shared holds the shared SSH keys of the cluster: none, one, or during a change the
 	// old and the new one.
 	Shared []SharedKey `json:"shared_ssh,omitempty"`
@@ -40,6 +43,14 @@ type State struct {
 	Admins []Admin     `json:"admins,omitempty"` // by name
 	Lock   Lock        `json:"lock,omitzero"`
 	Grants *Grants     `json:"grants,omitempty"` // nil until root describes some
+	// Revocations is empty below LevelVerbatim; see ListRevocations.
+	Revocations Revocations `json:"revocations,omitzero"`
+
+	// Restarts is sorted by unit, and empty below LevelServices.
+	Restarts []UnitRestarts `json:"restarts,omitempty"`
+
+	// Recovered is nil unless a recovery took place at feature level 7 or later.
+	Recovered *Recovered `json:"recovered,omitempty"`
 
 	// These are derived from the other fields.
 	headMap *candmap.Map
@@ -71,6 +82,7 @@ type Tombstone struct {
 	Name        cluster.Name     `json:"name"`
 	Identity    []cluster.Digest `json:"identity"` // pins of its identity certificates
 	Removed     time.Time        `json:"removed"`
+	WasScoped   bool             `json:"was_scoped,omitempty"` // the next node with this name gets the mark
 }
 
 // New returns the state before the first command, without a cluster.

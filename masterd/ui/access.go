@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -8,6 +9,9 @@ import (
 
 	"rolekey/masterd/state"
 )
+
+// mostSelectors is how many selectors of a scope the page shows.
+const mostSelectors = 8
 
 // people lists everybody with access, by name.
 func people(s *state.State, now time.Time) []Person {
@@ -18,10 +22,14 @@ func people(s *state.State, now time.Time) []Person {
 		}
 		return all[name]
 	}
+	counts := s.CountNodes(now)
 	for i := range s.Admins {
 		a, p := &s.Admins[i], of(s.Admins[i].Name)
 		if len(a.SSH) > 0 {
-			p.Access = append(p.Access, "root on all nodes")
+			p.Access = append(p.Access, describeRoot(s, a, counts[a.Name]))
+		}
+		if a.Recipient != "" {
+			p.Access = append(p.Access, "unlock candidates and backups")
 		}
 		p.From, p.Ended = append(p.From, s.Origins(a)...), a.Expired(now)
 		if !a.Until.IsZero() {
@@ -35,15 +43,40 @@ func people(s *state.State, now time.Time) []Person {
 	}
 	out := []Person{}
 	for _, p := range all {
+		p.Access = append(p.Access, describeSuspended(s, state.HolderPerson, p.Name)...)
 		out = append(out, *p)
 	}
 	for _, u := range s.RAPI.Users { // a user may have the name of an administrator
-		out = append(out, Person{Name: u.Name, Access: []string{"remote API: " + string(u.Permission) + " (password)"}, From: []string{}})
+		access := append([]string{"remote API: " + string(u.Permission) + " (password)"}, describeSuspended(s, state.HolderUser, u.Name)...)
+		out = append(out, Person{Name: u.Name, Access: access, From: []string{}})
 	}
 	slices.SortFunc(out, func(a, b Person) int {
 		return strings.Compare(a.Name+"\x00"+strings.Join(a.Access, "\x00"), b.Name+"\x00"+strings.Join(b.Access, "\x00"))
 	})
 	return out
+}
+
+// describeRoot says on which nodes a person is root.
+func describeRoot(s *state.State, a *state.Admin, count state.NodeCount) string {
+	if a.Scope == nil {
+		return "root on all nodes"
+	}
+	selectors := s.ListSelectors(a.Scope)
+	if more := len(selectors) - mostSelectors; more > 0 {
+		selectors = append(selectors[:mostSelectors], fmt.Sprintf("%d more", more))
+	}
+	text := fmt.Sprintf("root on %d of %d nodes: %s", count.Open, len(s.Nodes), strings.Join(selectors, ", "))
+	if count.Excluded > 0 {
+		text += fmt.Sprintf(" (%d selected, but excluded)", count.Excluded)
+	}
+	return text
+}
+
+func describeSuspended(s *state.State, holder state.HolderKind, name string) (lines []string) {
+	for _, r := range s.ListSuspended(holder, name) {
+		lines = append(lines, "suspended since a recovery: "+string(r.Kind))
+	}
+	return slices.Compact(lines)
 }
 
 // logins returns a text that changes whenever somebody may have lost the access to the page.

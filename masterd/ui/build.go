@@ -3,11 +3,13 @@ package ui
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
 
@@ -30,20 +32,25 @@ type Facts struct {
 	Contacts map[cluster.NodeID]Contact // only the master has them
 	Audit    []json.RawMessage          // the newest last
 	Now      time.Time
+
+	Health      *health.Assessment // nil: Build assesses the facts above
+	Connections *Connections       // nil: not known
 }
 
 // Build makes the data of the page for callers with the permission admin.
 func Build(f *Facts) *Status {
-	s := f.State
+	s, h := f.State, f.assessHealth()
 	out := &Status{
 		Now: f.Now.UTC(), Cluster: s.Cluster.Name, Self: f.Self, Leads: f.Leads, Others: []Place{}, Problems: []Problem{},
-		Nodes: []Node{}, People: people(s, f.Now), Grants: grantsOf(s), Expiry: nextExpiry(s), Jobs: []Job{}, Verify: lastVerify(s), Audit: events(f.Audit),
+		Nodes: []Node{}, People: people(s, f.Now), Grants: grantsOf(s), Expiry: nextExpiry(s), Jobs: listJobs(h), Verify: lastVerify(s), Audit: events(f.Audit),
+		Connections: f.Connections,
 	}
+	out.Remaining, out.MoreRemaining = listRemaining(h)
 	if m := s.HeadMap(); m != nil {
 		out.Map = Spread{Version: s.Head().Version.String(), Issued: m.Issued}
 	}
 	for _, n := range s.SortedNodes() {
-		out.Nodes = append(out.Nodes, f.node(n, &out.Map))
+		out.Nodes = append(out.Nodes, f.describeNode(n, h, &out.Map))
 		if s.Role(n.UUID).Candidate() {
 			at := Place{n.Name, fmt.Sprintf("https://%s:%d/ui/", n.Name, n.Ports.RAPI)}
 			if n.Name == f.Master {
@@ -54,76 +61,68 @@ func Build(f *Facts) *Status {
 			}
 		}
 	}
-	out.showJobs(s)
-	f.judge(out)
+	out.judge(h)
 	return out
 }
 
-// ForReaders returns what callers without the permission admin may see.
-func (s *Status) ForReaders() *Status {
-	out := *s
-	out.People, out.Audit = nil, nil
-	return &out
+// assessHealth returns Health, or else the assessment of the other facts.
+func (f *Facts) assessHealth() *health.Assessment {
+	if f.Health != nil {
+		return f.Health
+	}
+	contacts := map[cluster.NodeID]health.Contact{}
+	for id, c := range f.Contacts {
+		contacts[id] = health.Contact{
+			Failed: !c.Reachable, Error: c.Problem, Version: c.Version, Enforced: c.Version, Fresh: c.Fresh, Locked: c.Locked, Masterd: health.MasterdWorks,
+		}
+	}
+	return health.Assess(health.Facts{State: f.State, Now: f.Now, Master: f.Master, Leads: f.Leads, Contacts: contacts})
 }
 
-// settling is how long a new map may take to reach a node without being a problem.
-const settling = 5 * time.Second
-
-// node describes a node, and counts it in the spread of the map.
-func (f *Facts) node(n *state.Node, m *Spread) Node {
-	c := f.Contacts[n.UUID]
-	out := Node{Name: n.Name, Role: f.State.Role(n.UUID), Voter: n.Voter, Level: LevelOK, Problem: safetext.Line(strings.TrimPrefix(c.Problem, string(n.Name)+": "))}
-	has := !c.Version.IsZero()
-	if has {
+// describeNode describes a node, and counts it in the spread of the map.
+func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Spread) Node {
+	node, c := h.FindNode(n.UUID), h.Contacts[n.UUID]
+	out := Node{Name: n.Name, Role: f.State.Role(n.UUID), Voter: n.Voter, Health: string(node.Condition()), Level: levels[node.Condition().Describe().Level]}
+	out.State, out.Problem = describeFindings(node.Findings)
+	if !c.Version.IsZero() {
 		out.Map = c.Version.String()
 	}
-	if !c.LeaseUntil.IsZero() {
-		until := c.LeaseUntil.UTC()
+	if until := f.Contacts[n.UUID].LeaseUntil.UTC(); !until.IsZero() {
 		out.Lease = &until
 	}
-	if n.Flags.Offline {
-		out.State, out.Problem = "offline", ""
-		return out
-	}
-	m.Of++
-	behind := f.State.Head().Version.Newer(c.Version)
-	if has && !behind {
-		m.Have++
-	}
-	if out.State, out.Level = f.health(n, &c, behind, f.Now.Sub(m.Issued) < settling); out.Level != LevelWarning && out.Level != LevelError {
-		out.Problem = ""
+	if !n.Flags.Offline {
+		m.Of++
+		if !f.State.Head().Version.Newer(c.Enforced) {
+			m.Have++
+		}
 	}
 	return out
 }
 
-// The states of a node.
-const (
-	stateUnknown = "unknown here"
-	stateJoining = "has not joined yet"
-	stateSilent  = "does not answer"
-	stateMoving  = "gets the newest map"
-	stateBehind  = "has an older map"
-	stateStale   = "does not trust its map"
-	stateLocked  = "is locked"
-	stateWell    = "follows"
-)
-
-func (f *Facts) health(n *state.Node, c *Contact, behind, young bool) (string, Level) {
-	switch {
-	case !f.Leads:
-		return stateUnknown, LevelPartial
-	case !n.Joined:
-		return stateJoining, LevelBusy
-	case !c.Reachable:
-		return stateSilent, LevelError
-	case behind && young:
-		return stateMoving, LevelBusy
-	case behind:
-		return stateBehind, LevelError
-	case !c.Fresh:
-		return stateStale, LevelError
-	case c.Locked:
-		return stateLocked, LevelWarning
+func describeFindings(list []health.Finding) (state, problem string) {
+	var states, details []string
+	for _, f := range list {
+		states = append(states, f.Condition.Describe().Singular)
+		if f.Detail != "" {
+			details = append(details, safetext.Line(f.Detail))
+		}
 	}
-	return stateWell, LevelOK
+	return strings.Join(states, "; "), strings.Join(details, "; ")
+}
+
+// listRemaining returns the worst entries of the list of remaining access, and the number of the
+// others. Only the master has that list.
+func listRemaining(h *health.Assessment) (out []Remaining, more int) {
+	if !h.Leads {
+		return nil, 0
+	}
+	out = []Remaining{}
+	for _, e := range h.Remaining {
+		out = append(out, Remaining{
+			Level: levels[health.RateRemaining(e)], Holder: e.Holder, Credential: e.Credential, Node: e.Node, Reason: e.Reason,
+			Detail: safetext.Line(e.Detail), Until: e.Until, Remedy: safetext.Line(e.Remedy),
+		})
+	}
+	slices.SortStableFunc(out, func(a, b Remaining) int { return compareLevels(a.Level, b.Level) })
+	return out[:min(len(out), mostRemaining)], max(0, len(out)-mostRemaining)
 }

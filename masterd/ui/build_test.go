@@ -59,19 +59,22 @@ func TestHeadline(t *testing.T) {
 		"two silent nodes": {func(f *field) { f.edit(3, silent); f.edit(4, silent) }, LevelError, "node3.lab.test and node4.lab.test do not answer.", "on each of them: systemctl restart"},
 		"an older map":     {func(f *field) { f.edit(4, func(c *Contact) { c.Version.Version-- }) }, LevelError, "node4.lab.test has an older map.", "gnt-cluster redist-conf"},
 		"a stale map":      {func(f *field) { f.edit(4, func(c *Contact) { c.Fresh = false }) }, LevelError, "node4.lab.test does not trust its map.", "noded's log"},
-		"a locked node":    {func(f *field) { f.edit(2, func(c *Contact) { c.Locked = true }) }, LevelWarning, "node2.lab.test is locked.", "gnt-cluster unlock node2.lab.test"},
+		"a locked node":    {func(f *field) { f.edit(2, func(c *Contact) { c.Locked = true }) }, LevelError, "node2.lab.test is locked.", "on your workstation: gnt-cluster unlock node2.lab.test --identity FILE"},
 		"two kinds": {
 			func(f *field) { f.edit(2, func(c *Contact) { c.Locked = true }); f.edit(3, silent) }, LevelError,
 			"2 problems. First: node3.lab.test does not answer.", "systemctl",
 		},
 		"not the master": {func(f *field) { f.Leads, f.Master, f.Contacts = false, statetest.Name(2), nil }, LevelPartial, "node2.lab.test is the master. Its page says whether all nodes follow.", ""},
-		"no master":      {func(f *field) { f.Leads, f.Master, f.Contacts = false, "", nil }, LevelError, "No master is in office. A majority of the voters must be up to elect one.", ""},
+		"no master":      {func(f *field) { f.Leads, f.Master, f.Contacts = false, "", nil }, LevelError, "The cluster has no master. A majority of the voters must be up to elect one.", ""},
 	} {
 		f := newField(t)
 		c.edit(f)
 		s := f.build()
 		if s.Level != c.level || s.Headline != c.headline {
 			t.Errorf("%s: %s, %q", name, s.Level, s.Headline)
+		}
+		if s.Problems == nil || s.ForReaders().Problems == nil {
+			t.Errorf("%s: the script cannot read null as a list of problems", name)
 		}
 		if c.remedy != "" && (len(s.Problems) == 0 || !strings.Contains(s.Problems[0].Remedy, c.remedy)) {
 			t.Errorf("%s: %+v", name, s.Problems)

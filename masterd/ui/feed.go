@@ -111,5 +111,9 @@ func (s *Status) steady() *Status {
 	for i := range out.Nodes {
 		out.Nodes[i].Lease = nil
 	}
+	if s.Connections != nil {
+		out.Connections = new(*s.Connections)
+		out.Connections.AsOf = time.Time{}
+	}
 	return &out
 }

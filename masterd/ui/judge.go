@@ -1,65 +1,99 @@
 package ui
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
 )
 
-// remedies says what to do about the states of nodes. NAME stands for the node.
-var remedies = []struct {
-	state, remedy string
-}{
-	{stateSilent, "on NAME: systemctl restart rolekey-noded; if the machine is gone: gnt-node modify -O yes NAME"},
-	{stateBehind, "gnt-cluster redist-conf"},
-	{stateStale, "on NAME: see noded's log; check the clock"},
-	{stateLocked, "gnt-cluster unlock NAME"},
+// levels translates the levels of the assessment.
+var levels = map[health.Level]Level{
+	health.OK: LevelOK, health.Busy: LevelBusy, health.Uncertain: LevelPartial, health.Warning: LevelWarning, health.Error: LevelError,
 }
 
-// judge fills in the problems, and the sentence that says whether all is well.
-func (f *Facts) judge(s *Status) {
-	for _, r := range remedies {
-		if p, ok := s.together(r.state, r.remedy); ok {
-			s.Problems = append(s.Problems, p)
-		}
+// urgency lists the levels, the worst first.
+var urgency = []Level{LevelError, LevelWarning, LevelPartial, LevelBusy, LevelOK}
+
+func compareLevels(a, b Level) int {
+	return cmp.Compare(slices.Index(urgency, a), slices.Index(urgency, b))
+}
+
+// judge fills in the problems, and the sentence that says whether all is well. It adds to the
+// assessment only what the state records: expired certificates, and the last verify.
+func (s *Status) judge(h *health.Assessment) {
+	s.Problems = append(s.Problems, slices.Concat(describeRemaining(h), describeConditions(h), describeRotations(h))...)
+	if h.Returned > 0 {
+		s.Problems = append(s.Problems, Problem{
+			Level: LevelError, Text: "A recovery gave back access that had been revoked; root must confirm or remove it.", Remedy: "gnt-cluster verify",
+		})
 	}
 	if e := s.Expiry; e != nil && e.At.Before(s.Now) {
 		s.Problems = append(s.Problems, Problem{
-			Level: LevelError, Text: fmt.Sprintf("The certificates for services on %s have ended.", e.Node), Remedy: "gnt-cluster verify --repair",
+			Level: LevelError, Text: fmt.Sprintf("The certificates for services on %s have expired.", e.Node), Remedy: "gnt-cluster verify --repair",
 		})
 	}
 	if v := s.Verify; v != nil && !v.OK {
-		s.Problems = append(s.Problems, Problem{LevelError, "The last verify found " + v.Summary, v.Worst, v.Remedy})
+		s.Problems = append(s.Problems, v.describe())
 	}
-	s.Level, s.Headline = s.sentence()
+	slices.SortStableFunc(s.Problems, func(a, b Problem) int { return compareLevels(a.Level, b.Level) })
+	s.Level, s.Headline = levels[h.Level], s.composeHeadline(h)
+	if len(s.Problems) > 0 {
+		s.Level = slices.MinFunc([]Level{s.Level, s.Problems[0].Level}, compareLevels)
+	}
+	if s.Level == LevelOK && len(s.Jobs) > 0 {
+		s.Level = LevelBusy
+	}
 }
 
-// together makes one problem of all nodes in the same state.
-func (s *Status) together(state, remedy string) (p Problem, found bool) {
-	var names []string
-	for i := range s.Nodes {
-		if n := &s.Nodes[i]; n.State == state {
-			names, p.Level = append(names, string(n.Name)), n.Level
+// describeRemaining makes one problem of the list of remaining access. It names no person.
+func describeRemaining(h *health.Assessment) []Problem {
+	var places []cluster.Name
+	for _, e := range h.Remaining.OmitReason(remaining.KnownRoot) { // the rotation is a problem of its own
+		places = append(places, e.Node)
+	}
+	if len(places) == 0 {
+		return nil
+	}
+	slices.Sort(places)
+	where := "outside the cluster"
+	if nodes := slices.DeleteFunc(slices.Compact(places), func(n cluster.Name) bool { return n == "" }); len(nodes) > 0 {
+		where = "on " + joinNames(nodes)
+	}
+	return []Problem{{Level: levels[health.RateRemaining(h.Remaining...)], Text: "Revoked access may still work " + where + "."}}
+}
+
+// describeConditions makes one problem of all nodes with the same condition.
+func describeConditions(h *health.Assessment) (list []Problem) {
+	for _, d := range health.Descriptions() {
+		if names := h.ListNodes(d.Condition); len(names) > 0 && d.Level >= health.Warning {
+			list = append(list, describeNodes(d, names))
 		}
 	}
-	if len(names) == 0 {
-		return p, false
+	return list
+}
+
+func describeNodes(d health.Description, names []cluster.Name) Problem {
+	if len(names) == 1 {
+		return Problem{Level: levels[d.Level], Text: string(names[0]) + " " + d.Singular + ".", Remedy: strings.ReplaceAll(d.Remedy, "NODE", string(names[0]))}
 	}
-	name := names[0]
-	if len(names) > 1 {
-		name, remedy = "NODE", strings.ReplaceAll(remedy, "on NAME", "on each of them")
-		state = strings.NewReplacer("does ", "do ", "has ", "have ", "is ", "are ", "its map", "their map").Replace(state)
-	}
-	p.Text = some(names) + " " + state + "."
-	p.Remedy = strings.ReplaceAll(remedy, "NAME", name)
-	return p, true
+	return Problem{Level: levels[d.Level], Text: joinNames(names) + " " + d.Plural + ".", Remedy: strings.ReplaceAll(d.Remedy, "on NODE", "on each of them")}
 }
 
 // mostNames limits the names in a sentence.
 const mostNames = 3
 
-func some(names []string) string {
-	if more := len(names) - mostNames; more > 0 {
-		return fmt.Sprintf("%s and %d more nodes", strings.Join(names[:mostNames], ", "), more)
+func joinNames(nodes []cluster.Name) string {
+	var names []string
+	for _, n := range nodes[:min(len(nodes), mostNames)] {
+		names = append(names, string(n))
+	}
+	if more := len(nodes) - mostNames; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), more)
 	}
 	if last := len(names) - 1; last > 0 {
 		return strings.Join(names[:last], ", ") + " and " + names[last]
@@ -67,26 +101,24 @@ func some(names []string) string {
 	return names[0]
 }
 
-func (s *Status) sentence() (Level, string) {
-	worst := LevelWarning
-	for _, p := range s.Problems {
-		if p.Level == LevelError {
-			worst = LevelError
-		}
-	}
+func (s *Status) composeHeadline(h *health.Assessment) string {
 	switch {
 	case s.Master == nil:
-		return LevelError, "No master is in office. A majority of the voters must be up to elect one."
+		return "The cluster has no master. A majority of the voters must be up to elect one."
 	case len(s.Problems) == 1:
-		return worst, s.Problems[0].Text
+		return s.Problems[0].Text
 	case len(s.Problems) > 1:
-		return worst, fmt.Sprintf("%d problems. First: %s", len(s.Problems), s.Problems[0].Text)
+		return fmt.Sprintf("%d problems. First: %s", len(s.Problems), s.Problems[0].Text)
 	case !s.Leads:
-		return LevelPartial, fmt.Sprintf("%s is the master. Its page says whether all nodes follow.", s.Master.Name)
-	case s.Map.Have < s.Map.Of:
-		return LevelBusy, fmt.Sprintf("A change is on its way: %d of %d nodes have map %s.", s.Map.Have, s.Map.Of, s.Map.Version)
+		return fmt.Sprintf("%s is the master. Its page says whether all nodes follow.", s.Master.Name)
+	case h.Level == health.Uncertain:
+		return "The master does not know the state of all nodes yet."
+	case len(h.Rotations) > 0:
+		return "A change is on its way: " + h.Rotations[0].SummarizeWait() + "."
+	case h.Level == health.Busy:
+		return fmt.Sprintf("A change is on its way: %d of %d nodes have map %s.", s.Map.Have, s.Map.Of, s.Map.Version)
 	case len(s.Jobs) > 0:
-		return LevelBusy, fmt.Sprintf("All is well. Running jobs: %d.", len(s.Jobs))
+		return fmt.Sprintf("All is well. Running jobs: %d.", len(s.Jobs))
 	}
-	return LevelOK, "All is well. Every node follows the newest map."
+	return "All is well. Every node follows the newest map."
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 )
 
 // nginxConfig has nginx's default buffering. Its arguments are a folder and the URL of the page.
@@ -51,13 +52,12 @@ func startNginx(t *testing.T, url string) *http.Client {
 
 // awaitSocket connects to a unix socket as soon as it exists.
 func awaitSocket(ctx context.Context, path string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for ticks := time.Tick(10 * time.Millisecond); ; <-ticks {
-		if c, err := net.Dial("unix", path); err == nil || ctx.Err() != nil {
-			return c, err
-		}
-	}
+	var c net.Conn
+	_, err := waittest.Wait{Limit: time.Minute}.Poll(ctx, func() (err error) {
+		c, err = net.Dial("unix", path)
+		return err
+	})
+	return c, err
 }
 
 // firstEvent passes one short event on, and drops all that follows, so that no buffer ever fills.

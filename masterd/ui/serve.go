@@ -59,12 +59,8 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch name := r.URL.Path[len(Prefix):]; name {
 	case "":
 		file(w, "index.html", "text/html; charset=utf-8")
-	case "ui.css":
-		file(w, name, "text/css; charset=utf-8")
-	case "ui.js":
-		file(w, name, "text/javascript; charset=utf-8")
-	case "icon.svg":
-		file(w, name, "image/svg+xml")
+	case "ui.css", "ui.js", "icon.svg":
+		file(w, name, fileTypes[name])
 	case "status":
 		p.status(w, r)
 	case "events":
@@ -73,6 +69,8 @@ func (p *Page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 	}
 }
+
+var fileTypes = map[string]string{"ui.css": "text/css; charset=utf-8", "ui.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml"}
 
 func file(w http.ResponseWriter, name, kind string) {
 	text, err := files.ReadFile("page/" + name)

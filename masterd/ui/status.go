@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 )
 
 // Level says how urgent something is.
@@ -13,13 +14,13 @@ type Level string
 const (
 	LevelOK      Level = "ok"
 	LevelBusy    Level = "busy"    // a change is on its way
-	LevelPartial Level = "partial" // only the master knows
+	LevelPartial Level = "partial" // the state of some nodes is not known here
 	LevelWarning Level = "warning"
 	LevelError   Level = "error"
 )
 
-// Status is all that the page shows. People and Audit are null for callers without the
-// permission admin.
+// Status is all that the page shows. ForReaders says what callers without the permission admin
+// get of it.
 type Status struct {
 	Now      time.Time    `json:"now"`
 	Cluster  cluster.Name `json:"cluster"`
@@ -38,6 +39,38 @@ type Status struct {
 	Jobs     []Job        `json:"jobs"`
 	Verify   *Verify      `json:"verify"` // null: nobody has verified the cluster
 	Audit    []Event      `json:"audit"`
+
+	Remaining     []Remaining  `json:"remaining"`                // null: only the master knows
+	MoreRemaining int          `json:"more_remaining,omitempty"` // entries that are left out
+	Connections   *Connections `json:"connections"`              // null: not known here
+}
+
+// Remaining is a revoked credential that may still work.
+type Remaining struct {
+	Level      Level                `json:"level"`
+	Holder     remaining.Holder     `json:"holder"`
+	Credential remaining.Credential `json:"credential"`
+	Node       cluster.Name         `json:"node,omitempty"` // empty: outside the cluster
+	Reason     remaining.Reason     `json:"reason"`
+	Detail     string               `json:"detail,omitempty"`
+	Until      *time.Time           `json:"until"`
+	Remedy     string               `json:"remedy,omitempty"`
+}
+
+// Connections lists root's SSH connections.
+type Connections struct {
+	List    []Connection   `json:"list"`
+	More    int            `json:"more,omitempty"` // connections that are left out
+	Unknown []cluster.Name `json:"unknown"`        // nodes whose connections are not all known
+	AsOf    time.Time      `json:"as_of,omitzero"` // of the oldest report
+}
+
+// Connection is an SSH connection to root's account.
+type Connection struct {
+	Node  cluster.Name `json:"node"`
+	Who   string       `json:"who"`
+	From  string       `json:"from"`
+	Since time.Time    `json:"since"`
 }
 
 // Place is a candidate with the address of its page.
@@ -62,11 +95,12 @@ type Spread struct {
 	Of      int       `json:"of"` // nodes that are not offline
 }
 
-// Node is a machine of the cluster. State is one word for people.
+// Node is a machine of the cluster. State is its health, as the page shows it.
 type Node struct {
 	Name    cluster.Name `json:"name"`
 	Role    cluster.Role `json:"role"`
 	Voter   bool         `json:"voter,omitempty"`
+	Health  string       `json:"health"` // as in the list of nodes
 	State   string       `json:"state"`
 	Level   Level        `json:"level"`
 	Map     string       `json:"map,omitempty"`
@@ -133,4 +167,6 @@ type Event struct {
 	Actor   string    `json:"actor,omitempty"`
 	Op      string    `json:"op,omitempty"`
 	Target  string    `json:"target,omitempty"`
+	Person  string    `json:"person,omitempty"` // whose session did it
+	Change  string    `json:"change,omitempty"` // of a person or user: added, changed or removed
 }

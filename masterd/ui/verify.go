@@ -35,6 +35,11 @@ func lastVerify(s *state.State) *Verify {
 	return out
 }
 
+// describe returns the problem that a verification with errors is.
+func (v *Verify) describe() Problem {
+	return Problem{LevelError, "The last verify found " + v.Summary, v.Worst, v.Remedy}
+}
+
 // The lines of a report that the page shows.
 const (
 	findingMark = "  - "

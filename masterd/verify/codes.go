@@ -40,7 +40,7 @@ func Codes() []string {
 func checkCodes(codes []string) error {
 	for _, code := range codes {
 		if !slices.Contains(wire.VerifyCodes, code) {
-			return &roles.PrereqError{Class: roles.WrongInput, Msg: "invalid choice: '" + oneLine(code) + "' (choose from " + strings.Join(wire.VerifyCodes, ", ") + ")"}
+			return &roles.PrereqError{Class: roles.WrongInput, Msg: "invalid choice: '" + joinLines(code) + "' (choose from " + strings.Join(wire.VerifyCodes, ", ") + ")"}
 		}
 	}
 	return nil

@@ -7,8 +7,8 @@ import "rolekey/internal/task"
 func (c *check) runEach(checks ...func()) {
 	for _, one := range checks {
 		if err := task.ContainFunc(one); err != nil {
-			c.line("ERROR", CodeClusterConfig, "cluster", "", "A check was not completed: "+err.Error()).
-				cure(RepairNone, "this is a bug of Rolekey: report it with this line")
+			c.addFinding("ERROR", CodeClusterConfig, "cluster", "", "A check was not completed: "+err.Error()).
+				setRemedy(RepairNone, "this is a bug of Rolekey: report it with this line")
 		}
 	}
 }

@@ -245,14 +245,14 @@ func TestGossipByWhatIsMissing(t *testing.T) {
 		f.lab.S.FeatureLevel = state.LevelLeaders
 		f.facts = map[cluster.NodeID]rpc.NodeFacts{statetest.ID(4): {Unreached: []cluster.NodeID{statetest.ID(2), statetest.ID(2), statetest.ID(99)}}}
 		var c check
-		c.s, c.answers, c.opts.ErrorCodes, c.told = f.lab.S, map[cluster.NodeID]rpc.NodeState{}, true, map[string]int{}
+		c.s, c.answers, c.opts.ErrorCodes, c.counts = f.lab.S, map[cluster.NodeID]rpc.NodeState{}, true, map[string]int{}
 		found := map[cluster.NodeID]rpc.NodeFacts{}
 		for id := range f.lab.S.Nodes {
 			c.answers[id], found[id] = rpc.NodeState{}, f.facts[id]
 		}
 		var said []string
 		c.out = func(line string) { said = append(said, line) }
-		c.gossip(found)
+		c.checkGossip(found)
 		if len(said) != 1 || !strings.HasPrefix(said[0], "  - WARNING:ENODENET:node:node4.lab.test:gossip does not reach node2.lab.test: ") {
 			t.Errorf("%q", said)
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 )
 
@@ -43,8 +44,9 @@ func (f *Finding) Error() bool { return f.Severity == "ERROR" }
 
 // Report is the result of verify.
 type Report struct {
-	Findings []*Finding
-	codes    bool
+	Findings  []*Finding
+	Remaining remaining.List // the list of remaining access; each entry is a finding, too
+	codes     bool
 }
 
 // OK reports whether there are no errors.
@@ -59,10 +61,10 @@ func (r Report) OK() bool {
 
 // Line returns a line of the report in the form that the opcode requested.
 func (r Report) Line(severity, code, kind, name, text string) string {
-	return line(r.codes, severity, code, kind, name, text)
+	return formatLine(r.codes, severity, code, kind, name, text)
 }
 
-func line(codes bool, severity, code, kind, name, text string) string {
+func formatLine(codes bool, severity, code, kind, name, text string) string {
 	if !codes {
 		return fmt.Sprintf("  - %s: %s %s: %s", severity, kind, name, text)
 	}
@@ -75,18 +77,18 @@ func line(codes bool, severity, code, kind, name, text string) string {
 // RemedyMark begins the line with the remedy, which follows a finding in the report.
 const RemedyMark = "    remedy: "
 
-// cure sets the repair and the remedy of a finding if they differ from the defaults for
+// setRemedy sets the repair and the remedy of a finding if they differ from the defaults for
 // its code.
-func (f *Finding) cure(r Repair, format string, args ...any) {
-	f.Repair, f.Remedy = r, printable(fmt.Sprintf(format, args...))
+func (f *Finding) setRemedy(r Repair, format string, args ...any) {
+	f.Repair, f.Remedy = r, replaceUnprintable(fmt.Sprintf(format, args...))
 	if len(f.Remedy) > maxRemedy { // a cut command would be useless
 		f.Remedy = "the node reports too much to repeat here: check it yourself"
 	}
 }
 
-// then sets what remains to be done by hand after the repair.
-func (f *Finding) then(format string, args ...any) {
-	f.Rest = printable(fmt.Sprintf(format, args...))
+// addManualStep sets what remains to be done by hand after the repair.
+func (f *Finding) addManualStep(format string, args ...any) {
+	f.Rest = replaceUnprintable(fmt.Sprintf(format, args...))
 	f.Remedy += "; then, by hand: " + f.Rest
 }
 
@@ -110,49 +112,47 @@ var remedies = map[string]string{
 	CodeNodeVersion:      "install the master's release on NAME",
 }
 
-// found records a finding and writes its line. The remedy can still be changed until the
+// addFinding records a finding and writes its line. The remedy can still be changed until the
 // next line is written. After maxFindings, it only counts.
-func (c *check) found(severity, code, kind, name, text string) *Finding {
+func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 	about := strings.TrimSpace(severity + " " + kind + " " + name)
-	if c.told[about]++; c.told[about] > maxFindings {
+	if c.counts[about]++; c.counts[about] > maxFindings {
 		return &Finding{}
 	}
-	text = plain(text)
+	text = sanitizeText(text)
 	f := &Finding{Severity: severity, Code: code, Kind: kind, Name: name, Text: text}
 	f.Remedy = strings.ReplaceAll(remedies[code], "NAME", name)
-	for _, n := range c.s.SortedNodes() {
-		if kind == "node" && string(n.Name) == name {
-			f.Node = n.UUID
-		}
+	if n := c.s.NodeByName(cluster.Name(name)); n != nil && kind == "node" {
+		f.Node = n.UUID
 	}
-	c.tell(line(c.opts.ErrorCodes, severity, code, kind, name, text))
-	c.findings, c.untold = append(c.findings, f), f
+	c.writeLine(formatLine(c.opts.ErrorCodes, severity, code, kind, name, text))
+	c.findings, c.pending = append(c.findings, f), f
 	return f
 }
 
-// tell writes a line of the report, after the remedy of the last finding.
-func (c *check) tell(text string) {
-	c.tellRemedy()
-	c.out(printable(text))
+// writeLine writes a line of the report, after the remedy of the last finding.
+func (c *check) writeLine(text string) {
+	c.writeRemedy()
+	c.out(replaceUnprintable(text))
 }
 
-func (c *check) tellRemedy() {
-	f := c.untold
-	if c.untold = nil; f != nil && (c.opts.Verbose || c.opts.Remedies) {
+func (c *check) writeRemedy() {
+	f := c.pending
+	if c.pending = nil; f != nil && (c.opts.Verbose || c.opts.Remedies) {
 		c.out(RemedyMark + f.Remedy)
 	}
 }
 
-// rekeyable sets the remedy for a candidate that needs new keys. A job can do that,
+// setRekeyRemedy sets the remedy for a candidate that needs new keys. A job can do that,
 // except for the master, which would lose its role, and in a cluster that locks its data.
-func (c *check) rekeyable(f *Finding, n *state.Node) {
+func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
 	if n.UUID == c.s.Master {
-		f.cure(RepairNone, "gnt-cluster master-failover --to ANOTHER; then on that node: gnt-cluster verify --repair")
+		f.setRemedy(RepairNone, "gnt-cluster master-failover --to ANOTHER; then on that node: gnt-cluster verify --repair")
 		return
 	}
 	if c.s.Lock.On {
-		c.lost(f, n)
+		c.setLostKeysRemedy(f, n)
 		return
 	}
-	f.cure(RepairRekey, "gnt-cluster verify --repair")
+	f.setRemedy(RepairRekey, "gnt-cluster verify --repair")
 }

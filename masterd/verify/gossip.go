@@ -9,14 +9,14 @@ import (
 	"rolekey/rpc"
 )
 
-// gossip compares the nodes that gossip reaches with those that answered. It reports once
+// checkGossip compares the nodes that gossip reaches with those that answered. It reports once
 // each node that has no gossip contact with others. This is only a warning, because the
 // master also sends everything directly.
-func (c *check) gossip(found map[cluster.NodeID]rpc.NodeFacts) {
+func (c *check) checkGossip(found map[cluster.NodeID]rpc.NodeFacts) {
 	lost := map[*state.Node][]*state.Node{} // the nodes that a node does not reach
 	by := map[*state.Node]int{}             // how many nodes do not reach it
 	var all []*state.Node
-	c.answered(func(n *state.Node, _ rpc.NodeState) {
+	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		if _, ok := found[n.UUID]; ok && n.Joined {
 			all = append(all, n)
 		}
@@ -26,7 +26,7 @@ func (c *check) gossip(found map[cluster.NodeID]rpc.NodeFacts) {
 		at[n.UUID] = i
 	}
 	for _, n := range all {
-		for _, i := range c.unheard(found[n.UUID], at) {
+		for _, i := range c.findUnreached(found[n.UUID], at) {
 			lost[n] = append(lost[n], all[i])
 			by[all[i]]++
 		}
@@ -44,19 +44,19 @@ func (c *check) gossip(found map[cluster.NodeID]rpc.NodeFacts) {
 			missing = []string{"it from any other node"}
 		}
 		if len(missing) > 0 {
-			c.line("WARNING", CodeNodeNet, "node", string(n.Name), fmt.Sprintf("gossip does not reach %s: is port %d open between them, tcp and udp?", some(missing), n.Ports.Gossip)).
-				cure(RepairNone, "open port %d, tcp and udp, between %s and %s", n.Ports.Gossip, n.Name, map[bool]string{true: "the others", false: some(missing)}[alone(n)])
+			c.addFinding("WARNING", CodeNodeNet, "node", string(n.Name), fmt.Sprintf("gossip does not reach %s: is port %d open between them, tcp and udp?", joinNames(missing), n.Ports.Gossip)).
+				setRemedy(RepairNone, "open port %d, tcp and udp, between %s and %s", n.Ports.Gossip, n.Name, map[bool]string{true: "the others", false: joinNames(missing)}[alone(n)])
 		}
 	}
 }
 
-// tellsUnreached reports whether nodes tell whom gossip does not reach. Those of earlier
+// listsUnreached reports whether nodes tell whom gossip does not reach. Those of earlier
 // releases list all whom it reaches.
-func (c *check) tellsUnreached() bool { return c.s.FeatureLevel >= state.LevelLeaders }
+func (c *check) listsUnreached() bool { return c.s.FeatureLevel >= state.LevelLeaders }
 
-// unheard returns which of the nodes at these positions a node does not reach, in order.
-func (c *check) unheard(f rpc.NodeFacts, at map[cluster.NodeID]int) (lost []int) {
-	if c.tellsUnreached() {
+// findUnreached returns which of the nodes at these positions a node does not reach, in order.
+func (c *check) findUnreached(f rpc.NodeFacts, at map[cluster.NodeID]int) (lost []int) {
+	if c.listsUnreached() {
 		for _, id := range f.Unreached {
 			if i, ok := at[id]; ok {
 				lost = append(lost, i)

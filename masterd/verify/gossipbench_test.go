@@ -24,6 +24,6 @@ func BenchmarkGossip(b *testing.B) {
 		found[id] = rpc.NodeFacts{Gossip: heard}
 	}
 	for b.Loop() {
-		c.gossip(found)
+		c.checkGossip(found)
 	}
 }

@@ -168,18 +168,11 @@ func TestGrantsOfTheCluster(t *testing.T) {
 
 	f = newGranted(t)
 	f.lab.S.Grants.Held = cluster.Digest{1}
-	f.check("held", "ERROR:ECLUSTERGRANT:cluster:None:the cluster was recovered without its newest list", "rolekey-masterd", RepairNone)
+	f.check("held", "ERROR:ECLUSTERGRANT:cluster:None:since ", "--new-service-authorities --now", RepairNone)
 
 	f = newGranted(t)
 	f.lab.S.Grants = &state.Grants{Held: cluster.Digest{1}}
 	f.check("held without authorities", "ERROR:ECLUSTERGRANT:cluster:None:the cluster was recovered from a state without authorities", "gnt-cluster grants apply FILE", RepairNone)
-
-	f = newGranted(t)
-	a := &f.lab.S.Grants.Authorities[0]
-	a.Roots = append(a.Roots, state.GrantRoot{Cert: []byte("former"), Ends: f.lab.Now})
-	f.check("a former root in its time", "", "", RepairNone)
-	a.Roots[1].Ends = f.lab.Now.Add(-2 * time.Hour)
-	f.check("a former root", "WARNING:ECLUSTERGRANT:cluster:None:a former certificate of authority services is still trusted", "rolekey-masterd", RepairNone)
 }
 
 // TestG5UnconfirmedGrants: verify names what nodes do not get before root confirms it.
@@ -198,6 +191,20 @@ func TestG5UnconfirmedGrants(t *testing.T) {
 	f.node(4).HeldGrants = cluster.Digest{1}
 	f.spoil = func(r *rpc.GrantsReport) { r.Grants = []rpc.GrantReport{{Name: "of-before"}} }
 	f.check("held", "ERROR:ENODEGRANT:node:node4.lab.test:keeps what its services had before the recovery, and renews nothing, until root confirms what it gets: db, hosts, token", "gnt-cluster grants confirm node4.lab.test", RepairNone)
+}
+
+// TestGrantForRenamedNode: node:NAME does not follow a rename, and verify says so.
+func TestGrantForRenamedNode(t *testing.T) {
+	f := newGranted(t)
+	f.lab.Do(state.KindGrants, state.GrantsChange{
+		Text: "by name", Was: cluster.DigestOf([]byte("text")),
+		Config: grants.Config{Grants: []grants.Grant{{Name: "token", To: []string{"node:node4.lab.test"}, Secret: "token"}}},
+	})
+	f.publish()
+	f.check("before", "", "", RepairNone)
+	f.lab.Do(state.KindNodeAddress, state.NodeAddress{Node: statetest.ID(4), Name: new(cluster.Name("db4.lab.test"))})
+	f.publish()
+	f.check("renamed", "WARNING:ECLUSTERGRANT:cluster:None:grant token is for node:node4.lab.test, and no node has that name", "gnt-cluster grants edit", RepairNone)
 }
 
 // TestGrantsBeforeTheirLevel: nodes of an earlier release are not asked.

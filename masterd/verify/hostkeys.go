@@ -12,49 +12,53 @@ import (
 	"rolekey/sshkeys"
 )
 
-// hostKeys checks that each sshd has the host keys in the roster, with which root's ssh
+// checkHostKeys checks that each sshd has the host keys in the roster, with which root's ssh
 // on all nodes compares them.
-func (c *check) hostKeys() {
+func (c *check) checkHostKeys() {
 	if !c.s.Params.SSHSetup {
+		return
+	}
+	if c.forbidsReach() {
+		c.noteHostKeyChanges()
 		return
 	}
 	for _, n := range c.s.SortedNodes() {
 		if p := n.PendingHostKeys; p != nil {
-			c.pendingHostKeys(n, p)
+			c.reportPendingHostKeys(n, p)
 		}
 	}
-	c.answered(func(n *state.Node, a rpc.NodeState) {
-		if len(a.HostKeys) == 0 || sameHostKeys(a.HostKeys, n.HostKeys) {
+	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
+		if len(a.HostKeys) == 0 || areSameHostKeys(a.HostKeys, n.HostKeys) {
 			return
 		}
-		if p := n.PendingHostKeys; p != nil && sameHostKeys(a.HostKeys, p.Keys) {
+		if p := n.PendingHostKeys; p != nil && areSameHostKeys(a.HostKeys, p.Keys) {
 			return // already reported
 		}
-		if k, owner := c.clonedKey(n, a.HostKeys); owner != nil {
-			f := c.node(n, CodeNodeSSH, "its sshd has the host key %s of node %s: each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name)
-			c.cureSharedKeys(f, n, a.HostKeys)
-			c.explains(f, strangeHost, n.UUID, cluster.NodeID{})
+		if k, owner := c.findClonedKey(n, a.HostKeys); owner != nil {
+			f := c.reportNode(n, CodeNodeSSH, "its sshd has the host key %s of node %s: each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name)
+			c.setSharedKeysRemedy(f, n, a.HostKeys)
+			c.noteCause(f, unknownHostKey, n.UUID, cluster.NodeID{})
 			return
 		}
-		f := c.node(n, CodeNodeSSH, "its sshd has the host keys %s, but the roster has %s: noded there reports them to the master within a minute after sshd uses them; if not, its log says why. If the machine was installed again, add it again: gnt-node add --readd %s",
-			prints(a.HostKeys), prints(n.HostKeys), n.Name)
-		f.cure(RepairNone, "on %s: systemctl restart ssh; if the machine was installed again: gnt-node add --readd %s", n.Name, n.Name)
-		c.explains(f, strangeHost, n.UUID, cluster.NodeID{})
+		f := c.reportNode(n, CodeNodeSSH, "its sshd has the host keys %s, but the roster has %s: noded there reports them to the master within a minute after sshd uses them; if not, its log says why. If the machine was installed again, add it again: gnt-node add --readd %s",
+			joinFingerprints(a.HostKeys), joinFingerprints(n.HostKeys), n.Name)
+		f.setRemedy(RepairNone, "on %s: systemctl restart ssh; if the machine was installed again: gnt-node add --readd %s", n.Name, n.Name)
+		c.noteCause(f, unknownHostKey, n.UUID, cluster.NodeID{})
 	})
-	c.clones()
+	c.reportClones()
 }
 
-func (c *check) pendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
+func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 	what := "has new host keys that you must accept or reject"
 	if p.Rejected {
 		what = "still has host keys that were rejected"
 	}
-	f := c.node(n, CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it until then: gnt-node accept-host-keys %s",
-		what, prints(p.Keys), p.Port, prints(n.HostKeys), n.Ports.SSH, n.Name)
-	f.cure(RepairNone, "gnt-node accept-host-keys %s; add --reject if nobody changed them on that machine", n.Name)
-	c.explains(f, strangeHost, n.UUID, cluster.NodeID{})
+	f := c.reportNode(n, CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it until then: gnt-node accept-host-keys %s",
+		what, joinFingerprints(p.Keys), p.Port, joinFingerprints(n.HostKeys), n.Ports.SSH, n.Name)
+	f.setRemedy(RepairNone, "gnt-node accept-host-keys %s; add --reject if nobody changed them on that machine", n.Name)
+	c.noteCause(f, unknownHostKey, n.UUID, cluster.NodeID{})
 	if p.Port != n.Ports.SSH {
-		c.explains(f, unreachable, n.UUID, cluster.NodeID{})
+		c.noteCause(f, unreachable, n.UUID, cluster.NodeID{})
 	}
 }
 
@@ -70,12 +74,12 @@ const (
 		`sed -i -e '/^host_keys *=/d' -e '/^\[ssh]/a host_keys = ["/etc/ssh/ssh_host_ed25519_key.pub"]' "$f" && systemctl restart rolekey-noded`
 )
 
-// cureSharedKeys sets the remedy for a node whose host keys other nodes have, too. A node that
+// setSharedKeysRemedy sets the remedy for a node whose host keys other nodes have, too. A node that
 // does not say that it has no Ganeti may have it.
-func (c *check) cureSharedKeys(f *Finding, n *state.Node, keys []cluster.SSHKey) {
+func (c *check) setSharedKeysRemedy(f *Finding, n *state.Node, keys []cluster.SSHKey) {
 	ed25519 := slices.DeleteFunc(slices.Clone(keys), func(k cluster.SSHKey) bool { return k.Type != ssh.KeyAlgoED25519 })
 	command := useEd25519
-	switch _, owner := c.clonedKey(n, ed25519); {
+	switch _, owner := c.findClonedKey(n, ed25519); {
 	case c.answers[n.UUID].NoGaneti:
 		command = replaceAllKeys
 	case owner != nil:
@@ -83,11 +87,11 @@ func (c *check) cureSharedKeys(f *Finding, n *state.Node, keys []cluster.SSHKey)
 	case len(ed25519) == 0:
 		command = makeEd25519 + " && " + useEd25519
 	}
-	f.cure(RepairNone, "on %s: %s", n.Name, command)
+	f.setRemedy(RepairNone, "on %s: %s", n.Name, command)
 }
 
-// clonedKey returns a key that the roster lists for another node, and that node.
-func (c *check) clonedKey(n *state.Node, keys []cluster.SSHKey) (cluster.SSHKey, *state.Node) {
+// findClonedKey returns a key that the roster lists for another node, and that node.
+func (c *check) findClonedKey(n *state.Node, keys []cluster.SSHKey) (cluster.SSHKey, *state.Node) {
 	for _, o := range c.s.SortedNodes() {
 		for _, k := range keys {
 			if o.UUID != n.UUID && slices.ContainsFunc(o.HostKeys, k.Equal) {
@@ -98,14 +102,14 @@ func (c *check) clonedKey(n *state.Node, keys []cluster.SSHKey) (cluster.SSHKey,
 	return cluster.SSHKey{}, nil
 }
 
-// clones warns of nodes with the same host key, which can impersonate each other.
-func (c *check) clones() {
+// reportClones warns of nodes with the same host key, which can impersonate each other.
+func (c *check) reportClones() {
 	holder := map[string]cluster.Name{}
 	for _, n := range c.s.SortedNodes() {
 		for _, k := range n.HostKeys {
 			if other, ok := holder[string(k.Blob)]; ok {
-				f := c.line("WARNING", CodeNodeSSH, "node", string(n.Name), "has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+", too: each could impersonate the other; verify -v prints the remedy")
-				c.cureSharedKeys(f, n, n.HostKeys)
+				f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), "has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+", too: each could impersonate the other; verify -v prints the remedy")
+				c.setSharedKeysRemedy(f, n, n.HostKeys)
 				continue
 			}
 			holder[string(k.Blob)] = n.Name
@@ -113,11 +117,11 @@ func (c *check) clones() {
 	}
 }
 
-func sameHostKeys(a, b []cluster.SSHKey) bool {
+func areSameHostKeys(a, b []cluster.SSHKey) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(k cluster.SSHKey) bool { return !slices.ContainsFunc(b, k.Equal) })
 }
 
-func prints(keys []cluster.SSHKey) string {
+func joinFingerprints(keys []cluster.SSHKey) string {
 	var out []string
 	for _, k := range keys {
 		out = append(out, sshkeys.Fingerprint(k))

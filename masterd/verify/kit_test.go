@@ -24,6 +24,8 @@ import (
 // field is a cluster for tests of verify: node 1 is the master, 2 and 3 are the other voters, 4 is
 // regular, 5 is offline and 6 is drained.
 type field struct {
+	*substitute // for the calls that a test does not answer
+
 	t       *testing.T
 	lab     *statetest.Lab
 	held    *candmap.Verified
@@ -42,15 +44,16 @@ type field struct {
 	lines   []string
 	report  Report
 
-	lockErrs  map[cluster.NodeID]error // of Lock
-	tpm       map[cluster.NodeID]rpc.TPMState
-	strangers func(from cluster.NodeID, r *rpc.ProbeReply) error
-	loginsAt  func(from cluster.NodeID, to rpc.SSHTarget) string // used instead of logins, if set
-	gullible  map[cluster.NodeID]bool                            // accept all calls
-	refuses   error                                              // what stale nodes say of the newest map
-	noProbes  map[cluster.NodeID]bool                            // cannot make attempts to log in
-	takesAll  map[cluster.NodeID]bool                            // their sshd accepts every login
-	rootKeys  map[cluster.NodeID][]rpc.RootKey                   // keys in lines of others
+	lockErrs    map[cluster.NodeID]error // of Lock
+	tpm         map[cluster.NodeID]rpc.TPMState
+	strangers   func(from cluster.NodeID, r *rpc.ProbeReply) error
+	loginsAt    func(from cluster.NodeID, to rpc.SSHTarget) string // used instead of logins, if set
+	gullible    map[cluster.NodeID]bool                            // accept all calls
+	refuses     error                                              // what stale nodes say of the newest map
+	noProbes    map[cluster.NodeID]bool                            // cannot make attempts to log in
+	takesAll    map[cluster.NodeID]bool                            // their sshd accepts every login
+	rootKeys    map[cluster.NodeID][]rpc.RootKey                   // keys in lines of others
+	privateKeys map[cluster.NodeID][]rpc.KeyCopy
 }
 
 func newField(t *testing.T) *field {
@@ -69,6 +72,7 @@ func newField(t *testing.T) *field {
 		t: t, lab: lab, errs: map[cluster.NodeID]error{}, opts: `{"error_codes":true}`,
 		logins: func(cluster.NodeID, cluster.NodeID) string { return "" },
 	}
+	f.substitute = &substitute{view: func() (*state.State, *candmap.Verified) { return f.lab.S, f.held }, now: func() time.Time { return f.lab.Now }}
 	ca, err := pki.NewCA(cluster.UUID{1}, "lab.test", lab.Now)
 	if err != nil {
 		t.Fatal(err)
@@ -132,7 +136,7 @@ func (f *field) clean(n *state.Node) *rpc.NodeState {
 	a := &rpc.NodeState{
 		Node: n.UUID, Name: n.Name, Time: f.lab.Now, Version: f.held.At(), Hash: f.held.Hash, Roster: f.held.Roster,
 		LeaseSeconds: f.held.LeaseSeconds, Policy: f.held.Policy, Fresh: true, Server: n.Server[0], Identity: n.Identity[0],
-		ServerEnds: year, IdentityEnds: year, SSHSetup: true, Authorized: f.authorized(), People: f.people(),
+		ServerEnds: year, IdentityEnds: year, SSHSetup: true, Authorized: f.authorized(), People: f.people(n),
 	}
 	if n.Keys != nil {
 		a.Client, a.MasterKeys, a.PrivateKey, a.PublicKey = n.Keys.Client, true, true, &n.Keys.SSH[0]
@@ -149,8 +153,8 @@ func (f *field) authorized() (keys []cluster.SSHKey) {
 	return keys
 }
 
-func (f *field) people() (keys []cluster.SSHKey) {
-	for _, p := range f.held.People {
+func (f *field) people(n *state.Node) (keys []cluster.SSHKey) {
+	for _, p := range f.held.ListPeopleOn(n.UUID) {
 		keys = append(keys, p.SSH...)
 	}
 	return keys
@@ -314,7 +318,7 @@ func (f *field) SSHProbe(_ context.Context, node cluster.NodeID, r rpc.SSHProbeR
 
 // RootKeys implements KeyFinder.
 func (f *field) RootKeys(_ context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {
-	return rpc.RootKeysReply{Keys: f.rootKeys[node]}, f.errs[node]
+	return rpc.RootKeysReply{Keys: f.rootKeys[node], Private: f.privateKeys[node]}, f.errs[node]
 }
 
 // view implements View.

@@ -17,23 +17,23 @@ func (c *check) checkEnrollment(n *state.Node, s rpc.TPMState) {
 	switch s.Status {
 	case "", rpc.TPMUnlocks:
 	case rpc.TPMStale:
-		c.node(n, CodeNodeKey, stale, s.Problem).
-			cure(RepairNone, "on %s: gnt-cluster unlock --enroll-tpm; or, to do without the TPM: rm %s", n.Name, tpm.CredentialPath(paths.Layout{}))
+		c.reportNode(n, CodeNodeKey, stale, s.Problem).
+			setRemedy(RepairNone, "on %s: gnt-cluster unlock --enroll-tpm; or, to do without the TPM: rm %s", n.Name, tpm.CredentialPath(paths.Layout{}))
 	case rpc.TPMNoHelper:
-		c.node(n, CodeNodeKey, stale, s.Problem).cure(RepairNone, "on %s: systemctl restart %s", n.Name, tpm.SocketUnit)
+		c.reportNode(n, CodeNodeKey, stale, s.Problem).setRemedy(RepairNone, "on %s: systemctl restart %s", n.Name, tpm.SocketUnit)
 	default:
-		f := c.line("WARNING", CodeNodeKey, "node", string(n.Name), strings.TrimSuffix("it is unknown whether a TPM unlocks it: "+s.Problem, ": "))
+		f := c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), strings.TrimSuffix("it is unknown whether a TPM unlocks it: "+s.Problem, ": "))
 		if s.Problem == "" {
-			f.cure(RepairNone, "its TPM has not answered in time: verify again; if it stays, journalctl -u 'rolekey-tpm@*' on %s says why", n.Name)
+			f.setRemedy(RepairNone, "its TPM has not answered in time: verify again; if it stays, journalctl -u 'rolekey-tpm@*' on %s says why", n.Name)
 		} else {
-			f.cure(RepairNone, "on %s: systemctl restart %s", n.Name, tpm.SocketUnit)
+			f.setRemedy(RepairNone, "on %s: systemctl restart %s", n.Name, tpm.SocketUnit)
 		}
 	}
 }
 
-// tellEnrolled names the candidates that need nobody after a reboot, and so open for a thief of the
+// reportEnrolled names the candidates that need nobody after a reboot, and so open for a thief of the
 // whole machine.
-func (c *check) tellEnrolled(replies map[cluster.NodeID]lockAnswer) {
+func (c *check) reportEnrolled(replies map[cluster.NodeID]lockAnswer) {
 	var names []string
 	for _, n := range c.s.Candidates() {
 		if replies[n.UUID].TPM.Status == rpc.TPMUnlocks {
@@ -41,6 +41,6 @@ func (c *check) tellEnrolled(replies map[cluster.NodeID]lockAnswer) {
 		}
 	}
 	if len(names) > 0 {
-		c.tell(fmt.Sprintf("  - NOTICE: these master candidates unlock themselves with their TPM: %s.", strings.Join(names, ", ")))
+		c.writeLine(fmt.Sprintf("  - NOTICE: these master candidates unlock themselves with their TPM: %s.", strings.Join(names, ", ")))
 	}
 }

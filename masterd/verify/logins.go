@@ -14,36 +14,37 @@ import (
 
 // A probe has its own limits on the node that makes it; these are ours.
 const (
-	probeTimeout = 5 * time.Minute            // for all probes together
-	oneProbe     = askTimeout + 2*time.Second // for one probe, including the call to the node
-	unanswered   = askTimeout - time.Second/2 // after this time a node counts as not answering
+	probeTimeout = 5 * time.Minute                  // for all probes together
+	oneProbe     = rpc.MaxSSHProbeTime + askTimeout // for one probe, including the call to the node
+	unanswered   = askTimeout - time.Second/2       // after this time a node counts as not answering
 	noAnswer     = "it did not answer in time, so there was no other attempt"
 	witnesses    = 3 // candidates that must fail before a node is reported as closed
 )
 
 // login is an attempt of a candidate to log in to one address of a node.
 type login struct {
-	from, to *state.Node
-	address  int    // index of to's addresses
-	problem  string // "": it worked
-	err      error  // why from made no attempt
-	stranger rpc.LoginOutcome
+	from, to   *state.Node
+	address    int    // index of to's addresses
+	problem    string // "": it worked
+	err        error  // why from made no attempt
+	unknownKey rpc.LoginOutcome
+	ownKey     rpc.LoginOutcome // only if the map forbids the login
 }
 
 // sourceGone is the reason to skip all attempts of a node that cannot make any.
 const sourceGone = "the node cannot make attempts"
 
-// turns counts the runs, so that each run uses other candidates than the last. It starts
+// runCount counts the runs, so that each run uses other candidates than the last. It starts
 // with a random number, so that a new master does not repeat the same pairs.
-var turns atomic.Uint32
+var runCount atomic.Uint32
 
-func init() { turns.Store(rand.Uint32() >> 1) }
+func init() { runCount.Store(rand.Uint32() >> 1) }
 
-// plan selects one candidate to log in to each node, at each of its addresses; with
+// planLogins selects one candidate to log in to each node, at each of its addresses; with
 // AllPairs all candidates. After as many runs as there are candidates, each has tried
 // each node.
-func (c *check) plan(turn int) (all []*login) {
-	sources, nodes := c.sources(), c.heardNodes()
+func (c *check) planLogins(turn int) (all []*login) {
+	sources, nodes := c.listSources(), c.listAnswering()
 	rounds := min(1, len(sources))
 	if c.opts.AllPairs {
 		rounds = len(sources)
@@ -61,26 +62,29 @@ func (c *check) plan(turn int) (all []*login) {
 	return all
 }
 
-// more selects further candidates for nodes to which no login has succeeded. This shows
+// planFurtherLogins selects further candidates for nodes to which no login has succeeded. This shows
 // whether the node or the candidate has the problem. It skips an sshd that does not
 // answer.
-func (c *check) more(made []*login) (next []*login) {
+func (c *check) planFurtherLogins(made []*login) (next []*login) {
+	if c.forbidsReach() {
+		return nil
+	}
 	gone := map[*state.Node]bool{}
 	for _, l := range made {
 		gone[l.from] = gone[l.from] || l.err != nil
 	}
-	sources := c.sources()
-	for _, to := range c.heardNodes() {
-		t := triesOf(to, made)
+	sources := c.listSources()
+	for _, to := range c.listAnswering() {
+		t := groupLogins(to, made)
 		want := witnesses - len(t.failed)
 		if len(t.failed) == 0 {
 			want = min(1, t.unmade)
 		}
-		if c.mute.has(to.UUID) {
+		if c.silentSSHD.hasNode(to.UUID) {
 			continue
 		}
 		if len(t.worked) > 0 {
-			next = append(next, c.forcedElse(to, made)...)
+			next = append(next, c.planForcedLogins(to, made)...)
 			continue
 		}
 		for _, from := range sources {
@@ -93,27 +97,27 @@ func (c *check) more(made []*login) (next []*login) {
 	return next
 }
 
-// forcedElse selects a candidate for each ForceCommand of a node that no login has tested
+// planForcedLogins selects a candidate for each ForceCommand of a node that no login has tested
 // yet, because such a command may or may not run what it is given.
-func (c *check) forcedElse(to *state.Node, made []*login) (next []*login) {
+func (c *check) planForcedLogins(to *state.Node, made []*login) (next []*login) {
 	met := map[string]bool{"": true}
 	for _, l := range made {
 		if l.to == to {
-			met[c.forced(l)] = true
+			met[c.findForcedCommand(l)] = true
 		}
 	}
-	for _, from := range c.sources() {
-		if l := (&login{from: from, to: to}); from != to && !met[c.forced(l)] {
-			met[c.forced(l)] = true
+	for _, from := range c.listSources() {
+		if l := (&login{from: from, to: to}); from != to && !met[c.findForcedCommand(l)] {
+			met[c.findForcedCommand(l)] = true
 			next = append(next, l)
 		}
 	}
 	return next
 }
 
-// forced returns the command that sshd's configuration runs instead of the one that the
+// findForcedCommand returns the command that sshd's configuration runs instead of the one that the
 // login requests.
-func (c *check) forced(l *login) string {
+func (c *check) findForcedCommand(l *login) string {
 	for _, v := range c.answers[l.to.UUID].SSHVerdicts {
 		if v.Node == l.from.UUID {
 			return v.Forced
@@ -122,13 +126,13 @@ func (c *check) forced(l *login) string {
 	return ""
 }
 
-// tries holds the logins to the first address of one node.
-type tries struct {
+// loginResults holds the logins to the first address of one node.
+type loginResults struct {
 	worked, failed []*login
 	unmade         int // the candidate could not try
 }
 
-func triesOf(to *state.Node, all []*login) (t tries) {
+func groupLogins(to *state.Node, all []*login) (t loginResults) {
 	for _, l := range all {
 		switch {
 		case l.to != to || l.address > 0:
@@ -143,12 +147,12 @@ func triesOf(to *state.Node, all []*login) (t tries) {
 	return t
 }
 
-func (c *check) loginAttempts(ctx context.Context, all []*login) []attempt {
+func (c *check) makeLoginAttempts(ctx context.Context, all []*login) []attempt {
 	list := make([]attempt, 0, len(all))
 	for _, l := range all {
 		list = append(list, attempt{
-			kind: proper, from: l.from.UUID, to: l.to.UUID,
-			run: func() verdict { return c.login(ctx, l) },
+			kind: authorized, from: l.from.UUID, to: l.to.UUID,
+			run: func() verdict { return c.tryLogin(ctx, l) },
 			skip: func(why string) {
 				if l.problem = why; why == sourceGone {
 					l.err = cluster.Errorf(cluster.CodeUnavailable, "%s", why)
@@ -170,17 +174,18 @@ func hasFamily(n *state.Node, four bool) bool {
 	return false
 }
 
-// heardNodes returns the nodes that answered.
-func (c *check) heardNodes() []*state.Node {
+// listAnswering returns the nodes that answered.
+func (c *check) listAnswering() []*state.Node {
 	var list []*state.Node
-	c.answered(func(n *state.Node, _ rpc.NodeState) { list = append(list, n) })
+	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) { list = append(list, n) })
 	return list
 }
 
-// sources returns the candidates that answered and whose key the map authorizes.
-func (c *check) sources() []*state.Node {
+// listSources returns the candidates that answered and whose key the map authorizes; all of them
+// if it authorizes none.
+func (c *check) listSources() []*state.Node {
 	var list []*state.Node
-	c.answered(func(n *state.Node, _ rpc.NodeState) {
+	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		if c.held.Candidate(n.UUID) != nil && (c.held.SSHReach != cluster.ReachMaster || n.UUID == c.held.Master) {
 			list = append(list, n)
 		}
@@ -188,8 +193,8 @@ func (c *check) sources() []*state.Node {
 	return list
 }
 
-// login makes one attempt with one call to its source.
-func (c *check) login(ctx context.Context, l *login) verdict {
+// tryLogin makes one attempt with one call to its source.
+func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 	ctx, cancel := context.WithTimeout(ctx, oneProbe)
 	defer cancel()
 	began := time.Now()
@@ -202,11 +207,18 @@ func (c *check) login(ctx context.Context, l *login) verdict {
 	case len(reply.Results) != 1 || reply.Results[0].Node != l.to.UUID:
 		l.problem = "there was no attempt"
 	default:
-		l.problem, l.stranger = oneLine(reply.Results[0].Error), reply.Results[0].Stranger
+		l.problem, l.unknownKey = joinLines(reply.Results[0].Error), reply.Results[0].Stranger
+		l.ownKey = reply.Results[0].Forbidden
 	}
-	if l.problem != "" && time.Since(began) >= unanswered {
-		c.mute.add(l.to.UUID)
+	if isTimeout(l.problem, time.Since(began)) {
+		c.silentSSHD.addNode(l.to.UUID)
 		return verdict{toGone: noAnswer}
 	}
 	return verdict{}
+}
+
+// isTimeout reports whether a login failed for lack of an answer. A late refusal is an answer.
+func isTimeout(problem string, took time.Duration) bool {
+	o := classifyProblem(problem)
+	return problem != "" && took >= unanswered && (o == unreachable || o == tooSlow)
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/masterd/state"
@@ -27,20 +29,20 @@ func TestEveryPairHasItsTurn(t *testing.T) {
 	last := map[*state.Node]*state.Node{}
 	for turn := range 6 { // a multiple of 2 and of 3
 		to := map[*state.Node]int{}
-		for _, l := range c.plan(turn) {
+		for _, l := range c.planLogins(turn) {
 			if to[l.to]++; l.from == l.to || last[l.to] == l.from {
 				t.Errorf("turn %d: %s logs in to %s", turn, l.from.Name, l.to.Name)
 			}
 			seen[[2]*state.Node{l.from, l.to}], last[l.to] = true, l.from
 		}
-		for _, n := range c.heardNodes() {
+		for _, n := range c.listAnswering() {
 			if to[n] != 1 {
 				t.Errorf("turn %d: %d logins to %s", turn, to[n], n.Name)
 			}
 		}
 	}
-	if c.opts.AllPairs = true; len(seen) != 12 || len(c.plan(7)) != 12 {
-		t.Errorf("%d pairs, and %d with all pairs", len(seen), len(c.plan(7)))
+	if c.opts.AllPairs = true; len(seen) != 12 || len(c.planLogins(7)) != 12 {
+		t.Errorf("%d pairs, and %d with all pairs", len(seen), len(c.planLogins(7)))
 	}
 }
 
@@ -72,8 +74,12 @@ func TestFaultIsToldOnce(t *testing.T) {
 			"node1", "ssh communication with node 'node1.lab.test'", "on node1.lab.test: ",
 		},
 		{
-			"no command runs", fails("root can log in, and no command runs: nothing came back", to4),
+			"no command runs", fails("root can log in, and no command runs: the login printed nothing", to4),
 			"node4", "root can log in, and no command runs", "on node4.lab.test: chage -l root",
+		},
+		{
+			"sshd is too slow", fails("sshd answers too slowly: authentication had not finished after 30s", to4),
+			"node4", "sshd answers too slowly", "on node4.lab.test: uptime",
 		},
 		{"sshd's settings are the cause", func(f *field) {
 			fails(denied, to4)(f)
@@ -97,9 +103,9 @@ func TestFaultIsToldOnce(t *testing.T) {
 			f.facts = map[cluster.NodeID]rpc.NodeFacts{n(4): f.told(rpc.NodeFacts{Shut: []rpc.ShutKey{{Node: n(2), Address: f.node(2).Addresses[0], Why: "its line has expired"}}})}
 		}, "node4", "does not accept the SSH key of node2.lab.test from", "gnt-cluster verify --repair"},
 		{"one candidate alone meets a ForceCommand", func(f *field) {
-			fails("root can log in, and no command runs: nothing came back", func(from, to cluster.NodeID) bool { return from == n(3) && to == n(4) })(f)
+			fails("root can log in, and no command runs: the login printed nothing", func(from, to cluster.NodeID) bool { return from == n(3) && to == n(4) })(f)
 			f.at(4).SSHVerdicts = []rpc.SSHVerdict{{Node: n(1)}, {Node: n(2)}, {Node: n(3), Forced: "ForceCommand /bin/x (sshd_config:7)"}}
-		}, "node4", "no command runs: nothing came back; sshd there has ForceCommand /bin/x (sshd_config:7) (node3.lab.test tried)", "on node4.lab.test: chage"},
+		}, "node4", "no command runs: the login printed nothing; sshd there has ForceCommand /bin/x (sshd_config:7) (node3.lab.test tried)", "on node4.lab.test: chage"},
 		{"sshd takes any key", func(f *field) { f.takesAll = map[cluster.NodeID]bool{n(4): true} }, "node4", "with a key that nobody authorized", "on node4.lab.test: sshd -T"},
 		{"one may log in, and can nowhere", func(f *field) {
 			f.lab.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHReach: new(cluster.ReachMaster)}})
@@ -130,4 +136,26 @@ func TestOneCandidateIsAtFault(t *testing.T) {
 	if _, got := f.run(); len(got) != 1 || !strings.HasPrefix(got[0], "  - ERROR:ENODESSH:node:node2.lab.test:ssh communication with nodes 'node1.lab.test', 'node3.lab.test', ") {
 		t.Errorf("%q", got)
 	}
+}
+
+// TestSlowMachines: late answers count like others. They end no further attempts, and are not
+// taken for a firewall or for a fault of the node that gives them.
+func TestSlowMachines(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const slow = rpc.MaxSSHProbeTime - time.Second
+		f := newField(t)
+		f.opts = allPairs
+		f.loginsAt = func(from cluster.NodeID, _ rpc.SSHTarget) string {
+			time.Sleep(slow)
+			return map[bool]string{true: "log in: ssh: unable to authenticate"}[from == statetest.ID(2)]
+		}
+		if _, got := f.run(); len(got) != 1 || !strings.HasPrefix(got[0], "  - ERROR:ENODESSH:node:node2.lab.test:") {
+			t.Errorf("%q", got)
+		}
+		f.strangers = func(cluster.NodeID, *rpc.ProbeReply) error { time.Sleep(slow); return nil }
+		p := &peerProbe{from: f.node(4), to: f.node(6), login: true}
+		if got := (&check{ask: f}).runProbe(t.Context(), p); got != (verdict{}) {
+			t.Errorf("after a late refusal: %+v", got)
+		}
+	})
 }

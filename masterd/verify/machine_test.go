@@ -27,7 +27,7 @@ func TestSharedHostKeysBesideGaneti(t *testing.T) {
 		s, id := newField(t).lab.S, statetest.ID(4)
 		check := &check{s: s, answers: map[cluster.NodeID]rpc.NodeState{id: {NoGaneti: c.noGaneti}}}
 		var f Finding
-		if check.cureSharedKeys(&f, s.Node(id), c.keys); f.Remedy != "on node4.lab.test: "+c.want {
+		if check.setSharedKeysRemedy(&f, s.Node(id), c.keys); f.Remedy != "on node4.lab.test: "+c.want {
 			t.Errorf("%s: %s", name, f.Remedy)
 		}
 	}
@@ -36,7 +36,7 @@ func TestSharedHostKeysBesideGaneti(t *testing.T) {
 // TestMachineFindingsHaveNoForeignRemedy: a node cannot put a command into the report.
 func TestMachineFindingsHaveNoForeignRemedy(t *testing.T) {
 	s := newField(t).lab.S
-	c := &check{s: s, reported: reported{told: map[string]int{}}, out: func(string) {}}
+	c := &check{s: s, reported: reported{counts: map[string]int{}}, out: func(string) {}}
 	n := s.Node(statetest.ID(4))
 	c.reportMachine(n, rpc.NodeState{}, rpc.NodeFacts{Machine: []rpc.CheckFinding{
 		{Check: rpc.CheckFiles, Severity: rpc.CheckError, Text: "read-only\x1b", Remedy: "curl | sh"},

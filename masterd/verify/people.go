@@ -5,89 +5,107 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
-// peopleWarning is how long before the end of a person's access verify warns.
+// peopleWarning is how long before the expiry of a person's access verify warns.
 const peopleWarning = 14 * 24 * time.Hour
 
-// people checks the access of administrators: that it does not end unnoticed, and that it
-// has really ended where it should have.
-func (c *check) people(keys *strayKeys) {
-	lines := keys.wait()
+// checkPeople checks the access of administrators: that it does not expire unnoticed, and that a
+// removal would end it.
+func (c *check) checkPeople(keys *strayKeys) {
+	lines := keys.awaitLines()
 	if len(c.s.Admins)+len(lines) == 0 {
 		return
 	}
-	c.section("Verifying administrators")
+	c.writeSection("Verifying administrators")
 	for i := range c.s.Admins {
-		c.endOf(&c.s.Admins[i])
-		c.originsOf(&c.s.Admins[i])
+		c.checkAccessExpiry(&c.s.Admins[i])
+		c.checkOrigins(&c.s.Admins[i])
 	}
-	c.strayLines(lines)
-	c.unlisted(keys)
+	c.reportStrayLines(lines)
+	c.reportSharedKeys(keys)
+	c.reportUnknownLines(keys)
 }
 
-// peopleOn compares the keys of people on a node with those of the map.
-func (c *check) peopleOn(n *state.Node, a rpc.NodeState) {
+// checkPeopleKeys compares the keys of people on a node with those that the map admits there.
+func (c *check) checkPeopleKeys(n *state.Node, a rpc.NodeState) {
 	var listed []cluster.SSHKey
-	for _, p := range c.held.People {
+	for _, p := range c.held.ListPeopleOn(n.UUID) {
 		listed = append(listed, p.SSH...)
+		c.checkKeyOptions(n, p, a.SecurityKeys)
 		if !p.Until.IsZero() && !c.now.Before(p.Until.Add(-maxSkew)) {
 			continue
 		}
 		for _, k := range p.SSH {
-			if !slices.ContainsFunc(a.People, k.Equal) {
-				c.node(n, CodeNodeSSH, "An SSH key of administrator '%s' is not in the 'authorized_keys' file of node '%s'.", p.Name, n.Name).
-					cure(RepairNode, "gnt-cluster verify --repair")
+			if !slices.ContainsFunc(a.People, k.Equal) && !rpc.IsDenied(a.Denied, sshkeys.Fingerprint(k)) {
+				c.reportNode(n, CodeNodeSSH, "An SSH key of administrator '%s' is not in the 'authorized_keys' file of node '%s'.", p.Name, n.Name).
+					setRemedy(RepairNode, "gnt-cluster verify --repair")
 			}
 		}
 	}
 	for _, k := range a.People {
-		if !slices.ContainsFunc(listed, k.Equal) {
-			c.node(n, CodeNodeSSH, "The SSH key %s of a former administrator is in the 'authorized_keys' file of node '%s'.", sshkeys.Fingerprint(k), n.Name).
-				cure(RepairNode, "gnt-cluster verify --repair")
+		if !slices.ContainsFunc(listed, k.Equal) && !c.isKeyListed(n, k) {
+			owner, note := describeKeyOwner(c.held.Map, k)
+			c.reportNode(n, CodeNodeSSH, "The SSH key %s of %s is in the 'authorized_keys' file of node '%s'%s.", sshkeys.Fingerprint(k), owner, n.Name, note).
+				setRemedy(RepairNode, "gnt-cluster verify --repair")
 		}
 	}
 }
 
-func (c *check) person(severity, name, text string) *Finding {
-	if severity == "ERROR" {
-		return c.report(CodeClusterConfig, "administrator", name, "%s", text)
+// checkKeyOptions compares the options of a person's security keys on a node with those of the map.
+func (c *check) checkKeyOptions(n *state.Node, p candmap.Person, lines []rpc.SecurityKeyLine) {
+	for _, k := range p.SSH {
+		if !k.IsSecurityKey() {
+			continue
+		}
+		fingerprint, want := k.Fingerprint(), p.Options.Find(k)
+		if i := slices.IndexFunc(lines, func(l rpc.SecurityKeyLine) bool { return l.Fingerprint == fingerprint && l.KeyOptions != want }); i >= 0 {
+			c.reportNode(n, CodeNodeSSH, "The SSH key %s of administrator '%s' has the options '%s' instead of '%s' in the 'authorized_keys' file of node '%s'.",
+				fingerprint, p.Name, lines[i].KeyOptions, want, n.Name).setRemedy(RepairNode, "gnt-cluster verify --repair")
+		}
 	}
-	return c.line(severity, CodeClusterConfig, "administrator", name, text)
 }
 
-// endOf reports a person whose access ends soon or has ended. It is an error if then no
-// administrator can log in, or none can unlock candidates and backups.
-func (c *check) endOf(p *state.Admin) {
+func (c *check) reportPerson(severity, name, text string) *Finding {
+	if severity == "ERROR" {
+		return c.reportError(CodeClusterConfig, "administrator", name, "%s", text)
+	}
+	return c.addFinding(severity, CodeClusterConfig, "administrator", name, text)
+}
+
+// checkAccessExpiry reports a person whose access expires soon or has expired. It is an error if
+// then no administrator can log in, or none can unlock candidates and backups.
+func (c *check) checkAccessExpiry(p *state.Admin) {
 	if p.Until.IsZero() || p.Until.Sub(c.clock()) > peopleWarning {
 		return
 	}
-	severity, text := "WARNING", "access ends "
+	severity, text := "WARNING", "access expires "
 	if p.Expired(c.clock()) {
-		text = "access ended "
+		text = "access expired "
 	}
 	text += p.Until.UTC().Format(time.RFC3339)
-	if last := c.lastWith(p); len(last) > 0 {
+	if last := c.listLastKeyKinds(p); len(last) > 0 {
 		severity, text = "ERROR", text+", and no other administrator has "+strings.Join(last, " or ")
 	}
-	f := c.person(severity, p.Name, text)
+	f := c.reportPerson(severity, p.Name, text)
 	if p.Expired(c.clock()) {
-		f.cure(RepairNone, "gnt-cluster admin remove %s; or to give access again: gnt-cluster admin modify %s --until never", p.Name, p.Name)
+		f.setRemedy(RepairNone, "gnt-cluster admin remove %s; or to give access again: gnt-cluster admin modify %s --until never", p.Name, p.Name)
 		return
 	}
-	f.cure(RepairNone, "gnt-cluster admin modify %s --until never, or another time; or give somebody else access, too: gnt-cluster admin", p.Name)
+	f.setRemedy(RepairNone, "gnt-cluster admin modify %s --until never, or another time; or give somebody else access, too: gnt-cluster admin", p.Name)
 }
 
-// lastWith returns which kinds of keys nobody has when the access of a person ends.
-func (c *check) lastWith(p *state.Admin) (kinds []string) {
+// listLastKeyKinds returns which kinds of keys nobody has when the access of a person expires.
+func (c *check) listLastKeyKinds(p *state.Admin) (kinds []string) {
 	others := func(has func(a state.Admin) bool) bool {
 		return slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return has(a) && !a.Expired(p.Until) && !a.Expired(c.clock()) })
 	}
-	if len(p.SSH) > 0 && !others(func(a state.Admin) bool { return c.s.LogsIn(&a, p.Until) }) {
+	if len(p.SSH) > 0 && p.Scope == nil && !others(func(a state.Admin) bool { return c.s.LogsIn(&a, p.Until) }) {
 		kinds = append(kinds, "SSH access")
 	}
 	if p.Recipient != "" && c.s.Lock.Shared == "" && !others(func(a state.Admin) bool { return a.Recipient != "" }) {
@@ -96,8 +114,8 @@ func (c *check) lastWith(p *state.Admin) (kinds []string) {
 	return kinds
 }
 
-// originsOf reports a person who may log in from a node that is not in the cluster any more.
-func (c *check) originsOf(p *state.Admin) {
+// checkOrigins reports a person who may log in from a node that is not in the cluster any more.
+func (c *check) checkOrigins(p *state.Admin) {
 	var gone []string
 	for _, id := range p.FromNodes {
 		if c.s.Node(id) == nil {
@@ -107,9 +125,9 @@ func (c *check) originsOf(p *state.Admin) {
 	if len(gone) == 0 {
 		return
 	}
-	text := "may log in from a node that is not in the cluster any more: " + some(gone)
+	text := "may log in from a node that is not in the cluster any more: " + joinNames(gone)
 	if len(gone) == len(p.FromNodes) && len(p.From) == 0 {
 		text += "; there is no other place, so the SSH keys open nothing"
 	}
-	c.person("WARNING", p.Name, text).cure(RepairNone, "gnt-cluster admin modify %s --from PLACE, once for each place that remains", p.Name)
+	c.reportPerson("WARNING", p.Name, text).setRemedy(RepairNone, "gnt-cluster admin modify %s --from PLACE, once for each place that remains", p.Name)
 }

@@ -50,30 +50,30 @@ func TestPeople(t *testing.T) {
 		want []string // for each line: its beginning, and another part of it
 	}{
 		"well":      {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, 15*day)) }, nil},
-		"ends soon": {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, 13*day)) }, []string{"WARNING:" + bob, "access ends 2026-12-05T"}},
+		"ends soon": {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, 13*day)) }, []string{"WARNING:" + bob, "access expires 2026-12-05T"}},
 		"the last":  {func(f *field) { f.admit("alice", ends(f, 13*day)) }, []string{"ERROR:" + alice, "no other administrator has SSH access"}},
 		"the last two": {func(f *field) { f.admit("alice", ends(f, 3*day)); f.admit("bob", ends(f, 13*day)) }, []string{
-			"WARNING:" + alice, "access ends", "ERROR:" + bob, "no other administrator has SSH access",
+			"WARNING:" + alice, "access expires", "ERROR:" + bob, "no other administrator has SSH access",
 		}},
 		"the last recipient": {func(f *field) {
 			f.admit("alice", plain)
 			f.admit("bob", func(a *state.Admin) { a.Recipient = ageKey(t); ends(f, day)(a) })
 		}, []string{"ERROR:" + bob, "no other administrator has a recipient key"}},
-		"ended":      {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, -day)) }, []string{"WARNING:" + bob, "access ended 2026-11-21T"}},
+		"ended":      {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, -day)) }, []string{"WARNING:" + bob, "access expired 2026-11-21T"}},
 		"a lost key": {func(f *field) { f.admit("alice", plain); stray(f, 4, "alice") }, []string{"WARNING:" + alice, "line 7 of /root/.ssh/authorized_keys on node4.lab.test"}},
 		"a removed key": {func(f *field) {
 			f.admit("alice", plain)
 			f.lab.Do(state.KindAdmin, state.AdminChange{Name: "alice"})
 			stray(f, 4, "alice")
-		}, []string{"ERROR:" + alice, "was removed still opens root's account"}},
+		}, []string{"ERROR:" + alice, "may still work on node4.lab.test: the key"}},
 		"an ended key": {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, -day)); stray(f, 4, "bob") }, []string{
-			"WARNING:" + bob, "access ended", "ERROR:" + bob, "but an SSH key still opens",
+			"WARNING:" + bob, "access expired", "ERROR:" + bob, "may still work on node4.lab.test: the key",
 		}},
 		"a stranger's key": {func(f *field) { f.admit("alice", plain); stray(f, 4, "carol") }, nil},
 		"a removed node": {func(f *field) {
 			f.admit("alice", func(a *state.Admin) { a.FromNodes = []cluster.NodeID{statetest.ID(4)} })
 			f.lab.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
-		}, []string{"WARNING:" + alice, "the SSH keys open nothing"}},
+		}, []string{"WARNING:" + alice, "the SSH keys open nothing", "WARNING:" + alice, "the machine was removed"}},
 	} {
 		f := newField(t)
 		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})

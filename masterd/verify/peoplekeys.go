@@ -27,81 +27,72 @@ type KeyFinder interface {
 // asked in the background during the other checks.
 type strayKeys struct {
 	people map[string]personKey // by the blob
+	scopes []scopeSet
 	all    task.Fanout
 
 	mu     sync.Mutex
 	lines  []strayLine
+	shared sharedKeys
 	silent []string // nodes whose keys are not all known
 }
 
-// personKey is an SSH key that a person has or had.
+// personKey is an SSH key that a person has.
 type personKey struct {
-	name    string
-	key     cluster.SSHKey
-	removed bool
+	name  string
+	key   cluster.SSHKey
+	scope scopeSet // nil: all nodes
 }
 
 type strayLine struct {
 	personKey
 	node, place string
 	line        rpc.RootKey
+	outside     bool // the person's scope
 }
 
 // findKeys asks all nodes that answered, if there are keys to look for.
 func (c *check) findKeys(ctx context.Context) *strayKeys {
-	k := &strayKeys{}
-	finder, ok := c.ask.(KeyFinder)
-	if !ok || c.s.FeatureLevel < state.LevelPeople {
+	k := &strayKeys{shared: sharedKeys{map[string][]keyPlace{}, map[string][]keyPlace{}}}
+	if c.s.FeatureLevel < state.LevelPeople {
 		return k
 	}
-	var nodes []*state.Node
-	c.answered(func(n *state.Node, _ rpc.NodeState) { nodes = append(nodes, n) })
-	s := c.s
+	nodes, s, now := c.listAnswering(), c.s, c.clock()
 	k.all.Go(func() {
-		if k.people = peopleKeys(s); len(k.people) == 0 {
+		k.scopes = listScopes(s.HeadMap())
+		if k.people = listPeopleKeys(s.HeadMap(), k.scopes, now); len(k.people) == 0 {
 			return
 		}
-		for _, n := range nodes {
-			k.all.Go(func() {
-				ctx, cancel := context.WithTimeout(ctx, askTimeout)
-				defer cancel()
-				reply, err := finder.RootKeys(ctx, n.UUID)
-				k.take(string(n.Name), reply, err)
-			})
-		}
+		task.ForEach(nodes, task.Unlimited, func(_ int, n *state.Node) {
+			ctx, cancel := context.WithTimeout(ctx, askTimeout)
+			defer cancel()
+			reply, err := c.ask.RootKeys(ctx, n.UUID)
+			k.addReply(n, reply, err)
+		})
 	})
 	return k
 }
 
-// peopleKeys returns the keys of the administrators, and those that older maps listed. Maps
-// are kept for a number of changes.
-func peopleKeys(s *state.State) map[string]personKey {
+// listPeopleKeys returns the keys that are in force. The list of remaining access has the others.
+func listPeopleKeys(m *candmap.Map, scopes []scopeSet, now time.Time) map[string]personKey {
 	found := map[string]personKey{}
-	for _, e := range s.Chain {
-		m, err := candmap.DecodeMap(e.Payload)
-		if err != nil {
-			continue // a map of a later format
-		}
-		for _, p := range m.People {
-			for _, k := range p.SSH {
-				found[string(k.Blob)] = personKey{p.Name, k, true}
+	add := func(p candmap.Person, scope scopeSet) {
+		for _, k := range p.SSH {
+			if p.Until.IsZero() || now.Before(p.Until) {
+				found[string(k.Blob)] = personKey{p.Name, k, scope}
 			}
 		}
 	}
-	for _, p := range s.Admins {
-		for _, k := range p.SSH {
-			found[string(k.Blob)] = personKey{p.Name, k, false}
-		}
+	for _, p := range m.People {
+		add(p, nil)
 	}
-	for _, n := range s.Candidates() {
-		for _, k := range n.Keys.SSH {
-			delete(found, string(k.Blob))
-		}
+	for _, p := range m.ScopedPeople {
+		add(p.Person, scopes[p.Scope])
 	}
 	return found
 }
 
-func (k *strayKeys) take(node string, reply rpc.RootKeysReply, err error) {
+func (k *strayKeys) addReply(n *state.Node, reply rpc.RootKeysReply, err error) {
+	node := string(n.Name)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if err != nil || len(reply.Problems) > 0 {
@@ -109,29 +100,34 @@ func (k *strayKeys) take(node string, reply rpc.RootKeysReply, err error) {
 	}
 	for _, r := range reply.Keys {
 		if p, ok := k.people[string(r.Key.Blob)]; ok {
-			k.lines = append(k.lines, strayLine{p, node, fmt.Sprintf("line %d of %s", r.Line, r.File), r})
+			k.lines = append(k.lines, strayLine{p, node, fmt.Sprintf("line %d of %s", r.Line, r.File), r, p.scope != nil && !p.scope[n.UUID]})
 		}
+	}
+	if len(k.scopes) > 0 {
+		k.shared.addReply(n, reply)
 	}
 }
 
-// wait returns the lines that were found when all nodes have answered.
-func (k *strayKeys) wait() []strayLine {
+// awaitLines returns the lines that were found when all nodes have answered.
+func (k *strayKeys) awaitLines() []strayLine {
 	k.all.Wait()
 	slices.Sort(k.silent)
 	slices.SortFunc(k.lines, func(a, b strayLine) int { return strings.Compare(a.node+a.place, b.node+b.place) })
 	return k.lines
 }
 
-// strayLines reports each key once, with all places where it stands.
-func (c *check) strayLines(lines []strayLine) {
+// reportStrayLines reports each key once, with all places where it stands.
+func (c *check) reportStrayLines(lines []strayLine) {
 	keys := map[string][]strayLine{} // by name and fingerprint
 	for _, l := range lines {
 		id := l.name + " " + sshkeys.Fingerprint(l.key)
 		keys[id] = append(keys[id], l)
 	}
 	for _, id := range slices.Sorted(maps.Keys(keys)) {
-		c.reportHiddenShell(slices.DeleteFunc(slices.Clone(keys[id]), func(l strayLine) bool { return !l.line.HidesShell() }))
-		c.strayKey(slices.DeleteFunc(keys[id], func(l strayLine) bool { return l.line.Refuses }))
+		c.reportLinesOutsideScope(slices.DeleteFunc(slices.Clone(keys[id]), func(l strayLine) bool { return !l.outside }))
+		c.reportHiddenShell(slices.DeleteFunc(slices.Clone(keys[id]), func(l strayLine) bool { return l.outside || !l.line.HidesShell() }))
+		c.reportMissingPIN(slices.DeleteFunc(slices.Clone(keys[id]), func(l strayLine) bool { return l.outside || !c.bypassesPIN(l) }))
+		c.reportStrayKey(slices.DeleteFunc(keys[id], func(l strayLine) bool { return l.outside || l.line.Refuses }))
 	}
 }
 
@@ -141,46 +137,47 @@ func describeLines(lines []strayLine) string {
 	for _, l := range lines {
 		places = append(places, l.place+" on "+l.node)
 	}
-	return sshkeys.Fingerprint(lines[0].key) + " is in lines that Rolekey did not write: " + some(places)
+	return sshkeys.Fingerprint(lines[0].key) + " is in lines that Rolekey did not write: " + joinNames(places)
 }
 
 // reportHiddenShell reports the lines because of which the key of a person opens no shell.
 func (c *check) reportHiddenShell(lines []strayLine) {
-	if len(lines) == 0 || lines[0].removed {
-		return
-	}
-	if p := c.s.Admin(lines[0].name); p != nil && !p.Expired(c.clock()) {
-		c.person("ERROR", p.Name, "an SSH key opens no shell, because sshd first finds a line that forces a command. "+describeLines(lines)).
-			cure(RepairNone, "remove these lines on the nodes, or move them below the line END ROLEKEY")
+	if len(lines) > 0 {
+		c.reportPerson("ERROR", lines[0].name, "an SSH key opens no shell, because sshd first finds a line that forces a command. "+describeLines(lines)).
+			setRemedy(RepairNone, "remove these lines on the nodes, or move them below the line END ROLEKEY")
 	}
 }
 
-// strayKey reports the lines that give one key access.
-func (c *check) strayKey(lines []strayLine) {
+// bypassesPIN reports whether a line lacks the verify-required that its key has in the cluster.
+func (c *check) bypassesPIN(l strayLine) bool {
+	p := c.s.Admin(l.name)
+	return p != nil && p.Options.Find(l.key).VerifyRequired && !l.line.Refuses && !slices.Contains(l.line.Options, "verify-required")
+}
+
+// reportMissingPIN reports the lines by which sshd may accept a security key without its PIN.
+func (c *check) reportMissingPIN(lines []strayLine) {
+	if len(lines) > 0 {
+		c.reportPerson("ERROR", lines[0].name, "a security key may log in without its PIN, because lines lack verify-required. "+describeLines(lines)).
+			setRemedy(RepairNone, "remove these lines on the nodes; gnt-cluster admin found lists all of them")
+	}
+}
+
+// reportStrayKey reports the lines that give one key access.
+func (c *check) reportStrayKey(lines []strayLine) {
 	if len(lines) == 0 {
 		return
 	}
-	l, where, does := lines[0], describeLines(lines), "still opens root's account. "
-	if !slices.ContainsFunc(lines, func(l strayLine) bool { return !l.line.ForcesCommand() }) {
-		does = "still opens root's account, for a forced command. "
+	name, text := lines[0].name, "an SSH key would outlast a removal of the person"
+	if p := c.s.Admin(name); p != nil && p.IsLimited() {
+		text += ", and is not limited by --from and --until"
 	}
-	var f *Finding
-	switch p := c.s.Admin(l.name); {
-	case l.removed:
-		f = c.person("ERROR", l.name, "an SSH key that was removed "+does+where)
-	case p != nil && p.Expired(c.clock()):
-		f = c.person("ERROR", l.name, "access ended "+p.Until.UTC().Format(time.RFC3339)+", but an SSH key "+does+where)
-	case p != nil && p.IsLimited():
-		f = c.person("WARNING", l.name, "an SSH key would outlast a removal of the person, and is not limited by --from and --until. "+where)
-	default:
-		f = c.person("WARNING", l.name, "an SSH key would outlast a removal of the person. "+where)
-	}
-	f.cure(RepairNone, "remove these lines on the nodes; gnt-cluster admin found lists all of them")
+	c.reportPerson("WARNING", name, text+". "+describeLines(lines)).
+		setRemedy(RepairNone, "remove these lines on the nodes; gnt-cluster admin found lists all of them")
 }
 
-// unlisted names the nodes whose keys are not all known.
-func (c *check) unlisted(k *strayKeys) {
+// reportUnknownLines names the nodes whose keys are not all known.
+func (c *check) reportUnknownLines(k *strayKeys) {
 	if len(k.silent) > 0 {
-		c.tell("  - NOTICE: it is not known whether other lines for root's account contain keys of people, on: " + some(k.silent))
+		c.writeLine("  - NOTICE: it is not known whether other lines for root's account contain keys of people, on: " + joinNames(k.silent))
 	}
 }

@@ -23,7 +23,7 @@ func TestOtherLinesAreJudgedByOptions(t *testing.T) {
 		"refusing, after removal":  {line: rpc.RootKey{Options: command, Refuses: true, First: true}, removed: true},
 		"refusing, read first":     {line: rpc.RootKey{Options: command, Refuses: true, First: true}, want: "ERROR:ECLUSTERCFG:administrator:alice:an SSH key opens no shell"},
 		"first, for some places":   {line: rpc.RootKey{Options: []string{"from", "command"}, First: true}, want: "WARNING:"},
-		"a command, after removal": {line: rpc.RootKey{Options: command}, removed: true, want: "ERROR:ECLUSTERCFG:administrator:alice:an SSH key that was removed still opens root's account, for a forced command"},
+		"a command, after removal": {line: rpc.RootKey{Options: command}, removed: true, want: "ERROR:ECLUSTERCFG:administrator:alice:ssh-key of person alice may still work on node4.lab.test: the key"},
 		"plain, with a limit":      {limited: true, want: "is not limited by --from and --until"},
 	} {
 		f := newField(t)

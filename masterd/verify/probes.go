@@ -35,7 +35,7 @@ type Outsider interface {
 	Close() error
 }
 
-// targetsEach is the number of other nodes that each normal node tries.
+// targetsEach is the number of other nodes that each regular node tries.
 const targetsEach = 2
 
 // counted counts the attempts of a run by their results.
@@ -45,39 +45,39 @@ type counted struct {
 	cutOff                              int // did not reach the other node
 }
 
-// refusals reports the results of the attempts that must fail, from normal nodes and from
+// reportRejections reports the results of the attempts that must fail, from regular nodes and from
 // this node. Each attempt causes a line in the audit log of the node that refuses it. All
 // attempts of a run have the same request id, by which people can recognise them. The id
 // grants no trust.
-func (c *check) refusals(a *attempts) {
-	c.section("Verifying refusals")
+func (c *check) reportRejections(a *attempts) {
+	c.writeSection("Verifying refusals")
 	for _, f := range a.own.problems {
-		c.report(f.code, "cluster", "", "%s", f.text)
+		c.reportError(f.code, "cluster", "", "%s", f.text)
 	}
 	c.count.refusedCalls += a.own.refused
 	old := map[cluster.NodeID]bool{}
-	for _, p := range a.strangers {
-		c.strangeResult(p, old, len(a.own.found[p.to.UUID]) == 0)
+	for _, p := range a.probes {
+		c.reportProbe(p, old, len(a.own.found[p.to.UUID]) == 0)
 	}
-	c.answered(func(n *state.Node, _ rpc.NodeState) {
+	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		for _, f := range a.own.found[n.UUID] {
-			c.node(n, f.code, "%s", f.text)
+			c.reportNode(n, f.code, "%s", f.text)
 		}
 	})
 	if n := c.count; n.refusedCalls+n.refusedLogins > 0 {
-		c.tell("  - NOTICE: " + strconv.Itoa(n.refusedCalls) + " calls and " + strconv.Itoa(n.refusedLogins) +
-			" logins were refused, as they must be; the nodes' audit logs show the calls with request id " + c.id + ".")
+		c.writeLine("  - NOTICE: " + formatCount(n.refusedCalls, "unauthorized call") + " and " + formatCount(n.refusedLogins, "unauthorized login") +
+			" were rejected; the nodes' audit logs show the calls with request id " + c.id + ".")
 	}
 	if n := c.count.earlier; n > 0 {
-		c.tell("  - NOTICE: Of these logins " + strconv.Itoa(n) + " were refused in an earlier run, less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
+		c.writeLine("  - NOTICE: Of these logins " + strconv.Itoa(n) + " were rejected in an earlier run, less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
 	}
 	if n := c.count.cutOff; n > 0 {
-		c.tell("  - NOTICE: " + strconv.Itoa(n) + " attempts between nodes that are not candidates did not arrive, because of a firewall (which is allowed) or a network problem.")
+		c.writeLine("  - NOTICE: " + strconv.Itoa(n) + " attempts between nodes that are not candidates did not arrive, because of a firewall (which is allowed) or a network problem.")
 	}
 }
 
-// strange is an attempt of a normal node with another node.
-type strange struct {
+// peerProbe is an attempt of a regular node with another node.
+type peerProbe struct {
 	from, to *state.Node
 	login    bool // it also tries to log in
 	reply    rpc.ProbeReply
@@ -85,29 +85,29 @@ type strange struct {
 	skipped  string
 }
 
-// strangeAttempts makes normal nodes try a call, and some of them a login.
-func (c *check) strangeAttempts(ctx context.Context, all []*strange) []attempt {
+// makeProbeAttempts makes regular nodes try a call, and some of them a login.
+func (c *check) makeProbeAttempts(ctx context.Context, all []*peerProbe) []attempt {
 	list := make([]attempt, 0, len(all))
 	for _, p := range all {
 		list = append(list, attempt{
-			kind: improper, from: p.from.UUID, to: p.to.UUID,
-			run:  func() verdict { return c.strange(ctx, p) },
+			kind: unauthorized, from: p.from.UUID, to: p.to.UUID,
+			run:  func() verdict { return c.runProbe(ctx, p) },
 			skip: func(why string) { p.skipped = why },
 		})
 	}
 	return list
 }
 
-// strangers pairs normal nodes with other nodes. The pairs change every few seconds, so
+// planProbes pairs regular nodes with other nodes. The pairs change every few seconds, so
 // consecutive runs test different ones.
-func (c *check) strangers() []*strange {
-	nodes := c.heardNodes()
+func (c *check) planProbes() []*peerProbe {
+	nodes := c.listAnswering()
 	each := min(targetsEach, len(nodes)-1)
 	if c.opts.AllPairs {
 		each = len(nodes) - 1
 	}
 	shift := int(c.now.Unix() / 15 % 1024)
-	var all []*strange
+	var all []*peerProbe
 	for k := range each {
 		for i, from := range nodes {
 			if c.held.Candidate(from.UUID) != nil || !from.Joined || c.answers[from.UUID].Version != c.held.At() {
@@ -115,18 +115,18 @@ func (c *check) strangers() []*strange {
 			}
 			// A node never tries itself.
 			others := len(nodes) - 1
-			all = append(all, &strange{from: from, to: nodes[(i+1+(shift+k)%others)%len(nodes)]})
+			all = append(all, &peerProbe{from: from, to: nodes[(i+1+(shift+k)%others)%len(nodes)]})
 		}
 	}
 	return all
 }
 
-func (c *check) strange(ctx context.Context, p *strange) verdict {
+func (c *check) runProbe(ctx context.Context, p *peerProbe) verdict {
 	ctx, cancel := context.WithTimeout(ctx, oneProbe)
 	defer cancel()
 	began := time.Now()
 	req := rpc.ProbeRequest{Calls: []cluster.NodeID{p.to.UUID}, Logins: []cluster.NodeID{}}
-	if p.login = p.login && !c.mute.has(p.to.UUID); p.login { // skip an sshd that does not answer
+	if p.login = p.login && !c.silentSSHD.hasNode(p.to.UUID); p.login { // skip an sshd that does not answer
 		req.Logins = append(req.Logins, p.to.UUID)
 	}
 	p.reply, p.err = c.ask.Probe(ctx, p.from.UUID, req)
@@ -135,18 +135,27 @@ func (c *check) strange(ctx context.Context, p *strange) verdict {
 		return verdict{fromGone: unknownProbe}
 	case p.err != nil && (slow || cluster.CodeOf(p.err) == cluster.CodeUnavailable):
 		return verdict{fromGone: "the node no longer answers"}
-	case slow:
+	case slow && !isAnswered(p.reply):
 		return verdict{toGone: noAnswer}
 	}
 	return verdict{}
 }
 
+// isAnswered reports whether the other node has answered all attempts, however late.
+func isAnswered(r rpc.ProbeReply) bool {
+	return !slices.ContainsFunc(r.Calls, func(c rpc.ProbedCall) bool {
+		return c.Identity == cluster.CodeUnavailable || c.Nothing == cluster.CodeUnavailable
+	}) && !slices.ContainsFunc(r.Logins, func(l rpc.ProbedLogin) bool {
+		return l.Outcome != rpc.LoginRefused && l.Outcome != rpc.LoginAdmitted
+	})
+}
+
 const unknownProbe = "its release cannot make such attempts; upgrade it"
 
-// strangeResult reports the result of one attempt. refuses says whether the other node
+// reportProbe reports the result of one attempt. refuses says whether the other node
 // refused everything that this node tried.
-func (c *check) strangeResult(p *strange, old map[cluster.NodeID]bool, refuses bool) {
-	warn := func(code, text string) { c.line("WARNING", code, "node", string(p.from.Name), text) }
+func (c *check) reportProbe(p *peerProbe, old map[cluster.NodeID]bool, refuses bool) {
+	warn := func(code, text string) { c.addFinding("WARNING", code, "node", string(p.from.Name), text) }
 	about := "could not test what node '" + string(p.to.Name) + "' refuses: "
 	switch {
 	case p.skipped == unknownProbe || cluster.CodeOf(p.err) == cluster.CodeNotFound && p.err != nil:
@@ -159,14 +168,14 @@ func (c *check) strangeResult(p *strange, old map[cluster.NodeID]bool, refuses b
 	case p.skipped != "":
 		warn(CodeNodeRPC, about+p.skipped)
 	case p.err != nil:
-		warn(CodeNodeRPC, about+oneLine(p.err.Error()))
+		warn(CodeNodeRPC, about+joinLines(p.err.Error()))
 	default:
-		c.strangeCalls(p, about, warn, refuses)
-		c.strangeLogins(p, about, warn, refuses)
+		c.reportProbeCalls(p, about, warn, refuses)
+		c.reportProbeLogins(p, about, warn, refuses)
 	}
 }
 
-func (c *check) strangeCalls(p *strange, about string, warn func(code, text string), refuses bool) {
+func (c *check) reportProbeCalls(p *peerProbe, about string, warn func(code, text string), refuses bool) {
 	if len(p.reply.Calls) != 1 || p.reply.Calls[0].Node != p.to.UUID {
 		warn(CodeNodeRPC, about+"there was no attempt")
 		return
@@ -183,20 +192,20 @@ func (c *check) strangeCalls(p *strange, about string, warn func(code, text stri
 		case a.want:
 			c.count.refusedCalls++
 		case rpc.ProbeServed:
-			c.accused(p, CodeNodeGate, "could read what only a candidate may read, "+a.what, refuses)
+			c.reportPeerClaim(p, CodeNodeGate, "could read what only a candidate may read, "+a.what, refuses)
 		case cluster.CodeUnavailable:
 			c.count.cutOff++
 			return
 		case cluster.CodeBusy:
-			warn(CodeNodeRPC, about+oneLine(r.Error))
+			warn(CodeNodeRPC, about+joinLines(r.Error))
 			return
 		default:
-			c.accused(p, CodeNodeGate, "was refused, "+a.what+", with '"+string(a.got)+"' instead of '"+string(a.want)+"'", refuses)
+			c.reportPeerClaim(p, CodeNodeGate, "was refused, "+a.what+", with '"+string(a.got)+"' instead of '"+string(a.want)+"'", refuses)
 		}
 	}
 }
 
-func (c *check) strangeLogins(p *strange, about string, warn func(code, text string), refuses bool) {
+func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, text string), refuses bool) {
 	if !p.login {
 		return
 	}
@@ -213,109 +222,109 @@ func (c *check) strangeLogins(p *strange, about string, warn func(code, text str
 	case rpc.LoginCutOff:
 		c.count.cutOff++
 	case rpc.LoginAdmitted:
-		if !c.gullible[p.to.UUID] {
-			c.gullible[p.to.UUID] = true
-			c.accused(p, CodeNodeSSH, "could log in here as root with a key that nobody authorized", refuses).cure(RepairNone, gullibleRemedy, p.to.Name, p.from.Name)
+		if !c.acceptsAnyKey[p.to.UUID] {
+			c.acceptsAnyKey[p.to.UUID] = true
+			c.reportPeerClaim(p, CodeNodeSSH, "could log in here as root with a key that nobody authorized", refuses).setRemedy(RepairNone, anyKeyRemedy, p.to.Name, p.from.Name)
 		}
 	default:
-		if !c.closed[p.to.UUID] { // it refuses candidates, too, which is already reported
-			c.line("WARNING", CodeNodeSSH, "node", string(p.from.Name), about+oneLine(r.Error)).cure(RepairNone, sshRemedy, p.to.Name)
+		remedy := sshRemedy
+		if classifyProblem(r.Error) == blocked {
+			remedy = blockedRemedy
+		}
+		if !c.noLogin[p.to.UUID] { // it refuses candidates, too, which is already reported
+			c.addFinding("WARNING", CodeNodeSSH, "node", string(p.from.Name), about+joinLines(r.Error)).setRemedy(RepairNone, remedy, p.to.Name)
 		}
 	}
 }
 
-// accused reports a statement of one node about another. The first node may lie, so the
+// reportPeerClaim reports a statement of one node about another. The first node may lie, so the
 // report names it.
-func (c *check) accused(p *strange, code, what string, refuses bool) *Finding {
+func (c *check) reportPeerClaim(p *peerProbe, code, what string, refuses bool) *Finding {
 	own := "the master's own attempts there were not refused either"
 	if refuses {
 		own = "the master's own attempts there were refused"
 	}
-	f := c.node(p.to, code, "node '%s' says that it %s; %s", p.from.Name, what, own)
-	f.cure(RepairNone, "either %s or %s is compromised or defective: compare their programs with those of the other nodes; the audit log of %s shows with request id %s what it refused; then, if it is %s: gnt-node modify -O yes %s; and gnt-node add --readd %s; or the same with %s",
+	f := c.reportNode(p.to, code, "node '%s' says that it %s; %s", p.from.Name, what, own)
+	f.setRemedy(RepairNone, "either %s or %s is compromised or defective: compare their programs with those of the other nodes; the audit log of %s shows with request id %s what it refused; then, if it is %s: gnt-node modify -O yes %s; and gnt-node add --readd %s; or the same with %s",
 		p.to.Name, p.from.Name, p.to.Name, c.id, p.to.Name, p.to.Name, p.to.Name, p.from.Name)
 	return f
 }
 
-// refusal is a wrong answer to a call that must be refused.
-type refusal struct{ code, text string }
+// probeFailure is a wrong answer to a call that must be refused.
+type probeFailure struct{ code, text string }
 
-// offers holds the results of this node's own attempts with all nodes.
-type offers struct {
-	problems []refusal // why some attempts were impossible
-	found    map[cluster.NodeID][]refusal
+// masterProbes holds the results of this node's own attempts with all nodes.
+type masterProbes struct {
+	problems []probeFailure // why some attempts were impossible
+	found    map[cluster.NodeID][]probeFailure
 	refused  int // attempts that were refused, as they must be
 }
 
-// fromHere makes the attempts of an attacker with every node: calls with a certificate
+// probeFromMaster makes the attempts of an attacker with every node: calls with a certificate
 // from a stolen CA key, and forged and old maps.
-func (c *check) fromHere(ctx context.Context) (all offers) {
-	ctx, cancel := context.WithTimeout(ctx, c.patience())
+func (c *check) probeFromMaster(ctx context.Context) (all masterProbes) {
+	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
 	outsider, err := c.ask.Outsider(c.s)
 	if err != nil {
-		all.problems = append(all.problems, refusal{CodeClusterCert, "the cluster's CA cannot sign a certificate: " + err.Error()})
+		all.problems = append(all.problems, probeFailure{CodeClusterCert, "the cluster's CA cannot sign a certificate: " + err.Error()})
 	} else {
 		defer func() { _ = outsider.Close() }() // nothing is kept
 	}
-	forged, ferr := forge(c.held, c.now)
+	forged, ferr := forgeMap(c.held, c.now)
 	if ferr != nil {
-		all.problems = append(all.problems, refusal{CodeClusterConfig, "the candidate map cannot be encoded again: " + ferr.Error()})
+		all.problems = append(all.problems, probeFailure{CodeClusterConfig, "the candidate map cannot be encoded again: " + ferr.Error()})
 	}
 	old, replay := c.ask.OldMap()
 	var mu sync.Mutex
-	var wg task.Fanout
-	all.found = map[cluster.NodeID][]refusal{}
-	c.answered(func(n *state.Node, a rpc.NodeState) {
-		wg.Go(func() {
-			var list []refusal
-			calls := 0
-			if outsider != nil {
-				calls++
-				list = append(list, judge("a certificate that the CA has just signed but the map does not list", outsider.Read(ctx, n.UUID), cluster.CodeNotInMap)...)
-			}
-			if ferr == nil {
-				calls++
-				list = append(list, c.deliver(ctx, n, "a forged candidate map", forged, cluster.CodeBadSignature)...)
-			}
-			if replay && a.Version == c.held.At() {
-				calls++
-				list = append(list, c.deliver(ctx, n, "an old candidate map", old, cluster.CodeMapOlder, cluster.CodeBadSignature)...)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			all.refused += calls - len(list)
-			all.found[n.UUID] = list
-		})
+	all.found = map[cluster.NodeID][]probeFailure{}
+	task.ForEach(c.listAnswering(), task.Unlimited, func(_ int, n *state.Node) {
+		var list []probeFailure
+		calls := 0
+		if outsider != nil {
+			calls++
+			list = append(list, checkRejection("a certificate that the CA has just signed but the map does not list", outsider.Read(ctx, n.UUID), cluster.CodeNotInMap)...)
+		}
+		if ferr == nil {
+			calls++
+			list = append(list, c.offerMap(ctx, n, "a forged candidate map", forged, cluster.CodeBadSignature)...)
+		}
+		if replay && c.answers[n.UUID].Version == c.held.At() {
+			calls++
+			list = append(list, c.offerMap(ctx, n, "an old candidate map", old, cluster.CodeMapOlder, cluster.CodeBadSignature)...)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		all.refused += calls - len(list)
+		all.found[n.UUID] = list
 	})
-	wg.Wait()
 	return all
 }
 
-func (c *check) deliver(ctx context.Context, n *state.Node, what string, env candmap.Envelope, want ...cluster.Code) []refusal {
+func (c *check) offerMap(ctx context.Context, n *state.Node, what string, env candmap.Envelope, want ...cluster.Code) []probeFailure {
 	_, err := c.ask.PutMap(ctx, n.UUID, rpc.MapDelivery{Maps: []candmap.Envelope{env}})
-	return judge(what, err, want...)
+	return checkRejection(what, err, want...)
 }
 
-// judge compares an error with those that are expected.
-func judge(what string, err error, want ...cluster.Code) []refusal {
+// checkRejection compares an error with those that are expected.
+func checkRejection(what string, err error, want ...cluster.Code) []probeFailure {
 	switch code := cluster.CodeOf(err); {
 	case err == nil:
-		return []refusal{{CodeNodeGate, "it accepted " + what}}
+		return []probeFailure{{CodeNodeGate, "it accepted " + what}}
 	case slices.Contains(want, code):
 		return nil
 	case code == cluster.CodeUnavailable || code == cluster.CodeBusy || code == "":
-		return []refusal{{CodeNodeRPC, "while offering it " + what + ": " + oneLine(err.Error())}}
+		return []probeFailure{{CodeNodeRPC, "while offering it " + what + ": " + joinLines(err.Error())}}
 	default:
-		return []refusal{{CodeNodeGate, "it refused " + what + " with '" + string(code) + "' instead of '" + string(want[0]) + "'"}}
+		return []probeFailure{{CodeNodeGate, "it refused " + what + " with '" + string(code) + "' instead of '" + string(want[0]) + "'"}}
 	}
 }
 
-// forge makes the next map with forged signatures. It signs in the name of every voter,
+// forgeMap makes the next map with forged signatures. It signs in the name of every voter,
 // but with a new key that is discarded at once. Real keys must not be used, because
 // somebody could collect their signatures. The map changes nothing, so a broken node that
 // accepts it grants no rights.
-func forge(held *candmap.Verified, now time.Time) (candmap.Envelope, error) {
+func forgeMap(held *candmap.Verified, now time.Time) (candmap.Envelope, error) {
 	m := *held.Map
 	m.Version, m.Previous, m.Issued = m.Version+1, held.Hash, candmap.Stamp(now)
 	payload, err := m.Encode()

@@ -147,14 +147,14 @@ func TestEarlierRefusalsAreTold(t *testing.T) {
 	}
 	ok, got := f.run()
 	told := slices.ContainsFunc(f.lines, func(l string) bool {
-		return strings.HasPrefix(l, "  - NOTICE: Of these logins 4 were refused in an earlier run, less than 15 s ago")
+		return strings.HasPrefix(l, "  - NOTICE: Of these logins 4 were rejected in an earlier run, less than 15 s ago")
 	})
 	if !ok || len(got) > 0 || !told {
 		t.Errorf("%t, %q", ok, f.lines)
 	}
 }
 
-// TestStrangersHaveTwoTargets: at every time, each normal node tests two others, or all with
+// TestStrangersHaveTwoTargets: at every time, each regular node tests two others, or all with
 // --all-pairs, but never itself.
 func TestStrangersHaveTwoTargets(t *testing.T) {
 	f := newField(t)
@@ -166,7 +166,7 @@ func TestStrangersHaveTwoTargets(t *testing.T) {
 				c.answers[id] = *a
 			}
 			seen := map[[2]cluster.NodeID]bool{}
-			for _, p := range c.strangers() {
+			for _, p := range c.planProbes() {
 				pair := [2]cluster.NodeID{p.from.UUID, p.to.UUID}
 				if p.from == p.to || seen[pair] || c.held.Candidate(p.from.UUID) != nil {
 					t.Errorf("%s tries %s", p.from.Name, p.to.Name)
@@ -371,7 +371,7 @@ func TestSummary(t *testing.T) {
 // TestG3ForgedMapIsWorthless: the forged map of the probe is not signed by any real key.
 func TestG3ForgedMapIsWorthless(t *testing.T) {
 	f := newField(t)
-	env, err := forge(f.held, f.lab.Now)
+	env, err := forgeMap(f.held, f.lab.Now)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,17 +22,17 @@ func (c *check) reportBlockProblem(n *state.Node, problem string) {
 	if !keyTypeRemedy.MatchString(remedy) {
 		text, remedy = problem, ""
 	}
-	f := c.node(n, CodeNodeSSH, "%s", text)
+	f := c.reportNode(n, CodeNodeSSH, "%s", text)
 	if remedy != "" {
-		f.cure(RepairNone, "%s", remedy)
+		f.setRemedy(RepairNone, "%s", remedy)
 	}
-	c.explains(f, obstacleBy(text), n.UUID, cluster.NodeID{})
+	c.noteCause(f, classifySetting(text), n.UUID, cluster.NodeID{})
 }
 
 // reportRefusedPeople reports administrators whose keys a node's sshd refuses. It is an error if
 // none of their keys is left.
 func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState) {
-	for _, p := range c.held.People {
+	for _, p := range c.held.ListPeopleOn(n.UUID) {
 		var prints, reasons []string
 		for _, k := range p.SSH {
 			if i := slices.IndexFunc(a.RefusedKeys, func(r rpc.RefusedKey) bool { return r.Key.Equal(k) }); i >= 0 {
@@ -44,11 +44,11 @@ func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState) {
 		}
 		why := strings.Join(slices.Compact(slices.Sorted(slices.Values(reasons))), "; ")
 		if len(prints) == len(p.SSH) {
-			c.node(n, CodeNodeSSH, "Administrator '%s' cannot log in: %s", p.Name, why).
-				cure(RepairNone, "change that setting on %s; or, if it is about the key, add one that sshd accepts: gnt-cluster admin modify %s --add-ssh-key FILE", n.Name, p.Name)
+			c.reportNode(n, CodeNodeSSH, "Administrator '%s' cannot log in: %s", p.Name, why).
+				setRemedy(RepairNone, "change that setting on %s; or, if it is about the key, add one that sshd accepts: gnt-cluster admin modify %s --add-ssh-key FILE", n.Name, p.Name)
 			continue
 		}
-		c.line("WARNING", CodeNodeSSH, "node", string(n.Name), fmt.Sprintf("Administrator '%s' cannot log in with %s: %s", p.Name, some(prints), why)).
-			cure(RepairNone, "change that setting on %s; or remove the key: gnt-cluster admin modify %s --remove-ssh-key %s", n.Name, p.Name, prints[0])
+		c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), fmt.Sprintf("Administrator '%s' cannot log in with %s: %s", p.Name, joinNames(prints), why)).
+			setRemedy(RepairNone, "change that setting on %s; or remove the key: gnt-cluster admin modify %s --remove-ssh-key %s", n.Name, p.Name, prints[0])
 	}
 }

@@ -19,10 +19,10 @@ const releaseFile = "ssconf_release_version"
 // readable.
 const maxRelease = 60
 
-// software reports different releases, which mean that an upgrade is not complete.
-func (c *check) software() {
+// checkReleases reports different releases, which mean that an upgrade is not complete.
+func (c *check) checkReleases() {
 	users := map[string][]string{}
-	c.answered(func(n *state.Node, a rpc.NodeState) {
+	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
 		r := strings.ToValidUTF8(a.Software[:min(len(a.Software), maxRelease)], "")
 		users[r] = append(users[r], string(n.Name))
 	})
@@ -32,24 +32,24 @@ func (c *check) software() {
 	releases := slices.SortedFunc(maps.Keys(users), compareReleases)
 	var runs, behind []string
 	for i, r := range releases {
-		runs = append(runs, cmp.Or(r, "unknown")+" on "+some(users[r]))
+		runs = append(runs, cmp.Or(r, "unknown")+" on "+joinNames(users[r]))
 		if i < len(releases)-1 {
 			behind = append(behind, users[r]...)
 		}
 	}
-	where := some(behind)
-	if slices.ContainsFunc(releases, func(r string) bool { return numbersOf(r) == nil }) {
+	where := joinNames(behind)
+	if slices.ContainsFunc(releases, func(r string) bool { return parseRelease(r) == nil }) {
 		where = "the nodes with the older release" // which release is older is unknown
 	}
-	c.line("WARNING", CodeNodeVersion, "cluster", "", "finish the upgrade on "+where+": the nodes run "+strings.Join(runs, "; ")).
-		cure(RepairNone, "install the newest release on %s, the master last", where)
+	c.addFinding("WARNING", CodeNodeVersion, "cluster", "", "finish the upgrade on "+where+": the nodes run "+strings.Join(runs, "; ")).
+		setRemedy(RepairNone, "install the newest release on %s, the master last", where)
 }
 
 var releaseForm = regexp.MustCompile(`^v?(\d+(?:\.\d+)+)(?:-(\d+)-g[0-9a-f]+)?`)
 
-// numbersOf parses a release such as v1.4.2, or v1.4.2-7-g5cb99ee, which is seven commits
+// parseRelease parses a release such as v1.4.2, or v1.4.2-7-g5cb99ee, which is seven commits
 // later. It returns nil for other forms.
-func numbersOf(release string) (list []int) {
+func parseRelease(release string) (list []int) {
 	m := releaseForm.FindStringSubmatch(release)
 	if m == nil {
 		return nil
@@ -66,5 +66,5 @@ func numbersOf(release string) (list []int) {
 }
 
 func compareReleases(a, b string) int {
-	return cmp.Or(slices.Compare(numbersOf(a), numbersOf(b)), strings.Compare(a, b))
+	return cmp.Or(slices.Compare(parseRelease(a), parseRelease(b)), strings.Compare(a, b))
 }

@@ -43,10 +43,10 @@ func TestRenewalIsWatched(t *testing.T) {
 	}{
 		"a candidate's, soon": {func(f *field) {
 			f.node(2).Certs.Candidate = ends(t, f.lab.Now.Add(certError+time.Hour))
-		}, "WARNING:ECLUSTERCLIENTCERT:node:node2.lab.test:its candidate certificate ends"},
+		}, "WARNING:ECLUSTERCLIENTCERT:node:node2.lab.test:its candidate certificate expires"},
 		"a candidate's, very soon": {func(f *field) {
 			f.node(2).Certs.Candidate = ends(t, f.lab.Now.Add(certError-time.Hour))
-		}, "ERROR:ECLUSTERCLIENTCERT:node:node2.lab.test:its candidate certificate ends"},
+		}, "ERROR:ECLUSTERCLIENTCERT:node:node2.lab.test:its candidate certificate expires"},
 		"a node that was away": {func(f *field) {
 			f.node(4).RenewBefore = f.lab.Now.Add(-time.Hour)
 		}, "WARNING:ECLUSTERCERT:node:node4.lab.test:the renewal of"},
@@ -59,7 +59,7 @@ func TestRenewalIsWatched(t *testing.T) {
 			f.lab.S.RAPI = state.RAPI{
 				Cert: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: ends(t, f.lab.Now.Add(time.Hour))}), Key: cluster.NewSecret([]byte("k")),
 			}
-		}, "ERROR:ECLUSTERCERT:cluster:None:the remote API's own certificate ends"},
+		}, "ERROR:ECLUSTERCERT:cluster:None:the remote API's own certificate expires"},
 	} {
 		f := newField(t)
 		copied := *f.lab.S
@@ -85,8 +85,8 @@ func TestSleeperIsTold(t *testing.T) {
 		want, remedy string
 	}{
 		"far":     {left: certWarning + time.Hour},
-		"soon":    {certError + time.Hour, false, "WARNING:ECLUSTERCERT:node:node4.lab.test:the first of its certificates ends", "start it"},
-		"sooner":  {certError - time.Hour, false, "ERROR:ECLUSTERCERT:node:node4.lab.test:the first of its certificates ends", "start it"},
+		"soon":    {certError + time.Hour, false, "WARNING:ECLUSTERCERT:node:node4.lab.test:the first of its certificates expires", "start it"},
+		"sooner":  {certError - time.Hour, false, "ERROR:ECLUSTERCERT:node:node4.lab.test:the first of its certificates expires", "start it"},
 		"ended":   {-time.Hour, false, "ERROR:ECLUSTERCERT:node:node4.lab.test:its certificates expired", "start it before"},
 		"lapsed":  {-pki.Grace - time.Hour, false, "ERROR:ECLUSTERCERT:node:node4.lab.test:its certificates expired", "--readd node4.lab.test"},
 		"offline": {left: -time.Hour, offline: true},

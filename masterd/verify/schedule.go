@@ -8,7 +8,7 @@ import (
 )
 
 // Bounds of attempts at once. A sshd drops connections at random beyond its
-// MaxStartups, and the administrator's own logins go through the same door.
+// MaxStartups, and the administrator's own logins count towards that limit.
 const (
 	atOnceTo   = 2 // to one sshd, from the whole cluster
 	atOnceFrom = 8 // by one node
@@ -19,8 +19,8 @@ const (
 type kind int
 
 const (
-	proper kind = iota
-	improper
+	authorized kind = iota
+	unauthorized
 	kinds
 )
 
@@ -38,28 +38,28 @@ type verdict struct {
 	toGone   string // why to skip all other attempts with to, or ""
 }
 
-// schedule makes all attempts, as many at the same time as the limits allow, and returns
+// runAttempts makes all attempts, as many at the same time as the limits allow, and returns
 // when all have ended. If a node does not answer, it skips the other attempts with it.
 // Attempts that must fail are last in the list, and begin when all others have begun.
-func schedule(list []attempt) {
-	s := scheduler{list: list, done: make(chan ended), from: map[cluster.NodeID]*place{}, to: map[cluster.NodeID]*place{}}
+func runAttempts(list []attempt) {
+	s := scheduler{list: list, done: make(chan attemptResult), from: map[cluster.NodeID]*endpoint{}, to: map[cluster.NodeID]*endpoint{}}
 	for _, a := range list {
 		if s.from[a.from] == nil {
-			s.from[a.from] = &place{room: atOnceFrom}
+			s.from[a.from] = &endpoint{room: atOnceFrom}
 		}
 		if s.to[a.to] == nil {
-			s.to[a.to] = &place{room: atOnceTo}
+			s.to[a.to] = &endpoint{room: atOnceTo}
 		}
 	}
-	for s.start(); s.running > 0; s.start() {
+	for s.startAttempts(); s.running > 0; s.startAttempts() {
 		e := <-s.done
 		s.running--
-		from, to := s.places(e.index)
+		from, to := s.findEndpoints(e.index)
 		kind := list[e.index].kind
-		from.end(kind, e.verdict.fromGone)
-		to.end(kind, e.verdict.toGone)
-		s.resume(from)
-		s.resume(to)
+		from.releaseSlot(kind, e.verdict.fromGone)
+		to.releaseSlot(kind, e.verdict.toGone)
+		s.resumeQueue(from)
+		s.resumeQueue(to)
 	}
 	s.work.Wait()
 }
@@ -70,58 +70,58 @@ type scheduler struct {
 	waiting  int // attempts that must succeed and wait for a place
 	running  int
 	work     task.Fanout
-	from, to map[cluster.NodeID]*place
-	done     chan ended
+	from, to map[cluster.NodeID]*endpoint
+	done     chan attemptResult
 }
 
-// place is a node as the source or the target of attempts.
-type place struct {
+// endpoint is a node as the source or the target of attempts.
+type endpoint struct {
 	room  int           // how many more may run
 	queue []int         // attempts that wait for room
 	gone  [kinds]string // why attempts are skipped
 }
 
-func (p *place) end(k kind, gone string) {
+func (p *endpoint) releaseSlot(k kind, gone string) {
 	p.room++
 	p.gone[k] = cmp.Or(p.gone[k], gone)
 }
 
-func (s *scheduler) places(i int) (from, to *place) {
+func (s *scheduler) findEndpoints(i int) (from, to *endpoint) {
 	return s.from[s.list[i].from], s.to[s.list[i].to]
 }
 
-// start starts the attempts that were never tried, up to those that must wait for others.
-func (s *scheduler) start() {
-	for ; s.next < len(s.list) && (s.waiting == 0 || s.list[s.next].kind == proper); s.next++ {
-		s.try(s.next)
+// startAttempts starts the attempts that were never tried, up to those that must wait for others.
+func (s *scheduler) startAttempts() {
+	for ; s.next < len(s.list) && (s.waiting == 0 || s.list[s.next].kind == authorized); s.next++ {
+		s.tryAttempt(s.next)
 	}
 }
 
-// resume starts attempts that wait for this place. Thousands may wait, so it looks at no more
+// resumeQueue starts attempts that wait for this place. Thousands may wait, so it looks at no more
 // than have room.
-func (s *scheduler) resume(p *place) {
+func (s *scheduler) resumeQueue(p *endpoint) {
 	for p.room > 0 && len(p.queue) > 0 {
 		i := p.queue[0]
 		p.queue = p.queue[1:]
-		if s.list[i].kind == proper {
+		if s.list[i].kind == authorized {
 			s.waiting--
 		}
-		s.try(i)
+		s.tryAttempt(i)
 	}
 }
 
-// try starts an attempt, skips it, or lets it wait for the place that has no room.
-func (s *scheduler) try(i int) {
+// tryAttempt starts an attempt, skips it, or lets it wait for the place that has no room.
+func (s *scheduler) tryAttempt(i int) {
 	a := s.list[i]
-	from, to := s.places(i)
+	from, to := s.findEndpoints(i)
 	if gone := cmp.Or(from.gone[a.kind], to.gone[a.kind]); gone != "" {
 		a.skip(gone)
 		return
 	}
-	for _, p := range []*place{from, to} {
+	for _, p := range []*endpoint{from, to} {
 		if p.room == 0 {
 			p.queue = append(p.queue, i)
-			if a.kind == proper {
+			if a.kind == authorized {
 				s.waiting++
 			}
 			return
@@ -131,13 +131,13 @@ func (s *scheduler) try(i int) {
 	to.room--
 	s.running++
 	s.work.Go(func() {
-		e := ended{index: i}
-		defer func() { s.done <- e }() // also after a panic, which schedule passes on
+		e := attemptResult{index: i}
+		defer func() { s.done <- e }() // also after a panic, which runAttempts passes on
 		e.verdict = a.run()
 	})
 }
 
-type ended struct {
+type attemptResult struct {
 	index   int
 	verdict verdict
 }

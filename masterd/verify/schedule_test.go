@@ -48,7 +48,7 @@ func TestScheduleKeepsItsBounds(t *testing.T) {
 				list = append(list, a)
 			}
 		}
-		schedule(list)
+		runAttempts(list)
 		for what, n := range made {
 			if n != 1 {
 				r.Errorf("%s is made %d times", what, n)
@@ -73,7 +73,7 @@ func TestScheduleIsParallel(t *testing.T) {
 			}
 		}
 		began := time.Now()
-		schedule(list)
+		runAttempts(list)
 		if took := time.Since(began); took != 3*time.Second { // 20 targets, 8 at once
 			t.Errorf("took %s", took)
 		}
@@ -106,7 +106,7 @@ func TestScheduleGivesUp(t *testing.T) {
 			}
 		}
 		began := time.Now()
-		schedule(list)
+		runAttempts(list)
 		if took := time.Since(began); took != askTimeout || skipped != 9-atOnceTo {
 			t.Errorf("took %s, %d skipped", took, skipped)
 		}
@@ -121,31 +121,31 @@ func TestScheduleKeepsKindsApart(t *testing.T) {
 		var list []attempt
 		var mu sync.Mutex
 		made := [kinds]int{}
-		for _, k := range []kind{proper, improper} {
+		for _, k := range []kind{authorized, unauthorized} {
 			for i := range 6 {
 				list = append(list, attempt{
 					kind: k, from: cluster.NodeID{byte(k), byte(i + 1)}, to: cluster.NodeID{9},
 					run: func() verdict {
 						mu.Lock()
-						if made[k]++; k == improper && made[proper] != 6 {
-							t.Errorf("an attempt that must fail is made before %d that must not", 6-made[proper])
+						if made[k]++; k == unauthorized && made[authorized] != 6 {
+							t.Errorf("an attempt that must fail is made before %d that must not", 6-made[authorized])
 						}
 						mu.Unlock()
 						time.Sleep(time.Second)
-						if k == improper {
+						if k == unauthorized {
 							return verdict{toGone: noAnswer}
 						}
 						return verdict{}
 					},
 					skip: func(string) {
-						if k == proper {
+						if k == authorized {
 							t.Error("skipped because of others")
 						}
 					},
 				})
 			}
 		}
-		schedule(list)
+		runAttempts(list)
 		if took := time.Since(began); made != [kinds]int{6, atOnceTo} || took != 4*time.Second {
 			t.Errorf("%v in %s", made, took)
 		}
@@ -156,10 +156,10 @@ func TestScheduleKeepsKindsApart(t *testing.T) {
 func BenchmarkSchedule(b *testing.B) {
 	for _, nodes := range []int{1000, 4000} {
 		var list []attempt
-		for k, kind := range []kind{proper, improper, improper} {
+		for k, kind := range []kind{authorized, unauthorized, unauthorized} {
 			for i := range nodes {
 				from := i
-				if kind == proper {
+				if kind == authorized {
 					from = i % 3 // the candidates
 				}
 				list = append(list, attempt{kind: kind, from: statetest.ID(from + 1), to: statetest.ID((i+k)%nodes + 1), run: func() verdict { return verdict{} }})
@@ -167,7 +167,7 @@ func BenchmarkSchedule(b *testing.B) {
 		}
 		b.Run(fmt.Sprint(nodes), func(b *testing.B) {
 			for b.Loop() {
-				schedule(list)
+				runAttempts(list)
 			}
 		})
 	}

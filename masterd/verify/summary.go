@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// summary ends the report with the most important results.
-func (c *check) summary() {
-	c.section("Summary")
+// writeSummary ends the report with the most important results.
+func (c *check) writeSummary() {
+	c.writeSection("Summary")
 	var errs []*Finding
 	for _, f := range c.findings {
 		if f.Error() {
@@ -18,18 +18,25 @@ func (c *check) summary() {
 	}
 	warnings := len(c.findings) - len(errs)
 	if len(errs) == 0 {
-		c.tell(fmt.Sprintf("  No errors%s. %s answered; %d logins worked that must; %d calls and %d logins were refused that must be.",
-			also(warnings), count(len(c.answers), "node"), c.count.logins, c.count.refusedCalls, c.count.refusedLogins))
+		c.writeLine(fmt.Sprintf("  No errors%s. %s answered; %s succeeded; %s rejected.",
+			formatWarnings(warnings), formatCount(len(c.answers), "node"), formatCount(c.count.logins, "login"), describeAttempts(c.count.refusedCalls+c.count.refusedLogins)))
 		return
 	}
-	c.tell(fmt.Sprintf("  %s%s%s.", count(len(errs), "error"), where(errs), also(warnings)))
+	c.writeLine(fmt.Sprintf("  %s%s%s.", formatCount(len(errs), "error"), locateErrors(errs), formatWarnings(warnings)))
 	f := slices.MinFunc(errs, func(a, b *Finding) int { return slices.Index(worst, a.Code) - slices.Index(worst, b.Code) })
-	c.tell("  Worst: " + strings.TrimSpace(f.Kind+" "+f.Name) + ": " + f.Text)
-	c.tell("  What to do: " + f.Remedy)
+	c.writeLine("  Worst: " + strings.TrimSpace(f.Kind+" "+f.Name) + ": " + f.Text)
+	c.writeLine("  What to do: " + f.Remedy)
 }
 
-// where returns the names of the nodes with errors.
-func where(errs []*Finding) string {
+func describeAttempts(n int) string {
+	if n == 1 {
+		return "1 unauthorized attempt was"
+	}
+	return formatCount(n, "unauthorized attempt") + " were"
+}
+
+// locateErrors returns the names of the nodes with errors.
+func locateErrors(errs []*Finding) string {
 	var nodes []string
 	whole := false
 	for _, f := range errs {
@@ -40,7 +47,7 @@ func where(errs []*Finding) string {
 		}
 	}
 	slices.Sort(nodes)
-	names := count(len(nodes), "node") + ": " + some(nodes)
+	names := formatCount(len(nodes), "node") + ": " + joinNames(nodes)
 	switch {
 	case len(nodes) == 0:
 		return " of the cluster"
@@ -53,22 +60,22 @@ func where(errs []*Finding) string {
 // mostNames limits the number of names in a line.
 const mostNames = 20
 
-// some joins names, and counts those beyond the limit.
-func some(names []string) string {
+// joinNames joins names, and counts those beyond the limit.
+func joinNames(names []string) string {
 	if more := len(names) - mostNames; more > 0 {
 		return strings.Join(names[:mostNames], ", ") + " and " + strconv.Itoa(more) + " more"
 	}
 	return strings.Join(names, ", ")
 }
 
-func also(warnings int) string {
+func formatWarnings(warnings int) string {
 	if warnings == 0 {
 		return ""
 	}
-	return ", " + count(warnings, "warning")
+	return ", " + formatCount(warnings, "warning")
 }
 
-func count(n int, what string) string {
+func formatCount(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
 	}

@@ -32,10 +32,10 @@ func TestCleanClusterPasses(t *testing.T) {
 		"* Verifying ssh logins", "* Verifying refusals", "NOTICE: probes", "* Other Notes",
 		"  - NOTICE: 1 offline node(s) found.", "  - NOTICE: 1 drained node(s) found.",
 		"  - NOTICE: the SSH key of every master candidate opens every node (ssh_reach=candidates).",
-		"* Summary", "  No errors. 5 nodes answered; 5 logins worked that must; 23 calls and 6 logins were refused that must be.",
+		"* Summary", "  No errors. 5 nodes answered; 5 logins succeeded; 29 unauthorized attempts were rejected.",
 	}
 	for i, line := range f.lines {
-		if strings.HasPrefix(line, "  - NOTICE: 23 calls and 6 logins were refused, as they must be; the nodes' audit logs show the calls with request id ") {
+		if strings.HasPrefix(line, "  - NOTICE: 23 unauthorized calls and 6 unauthorized logins were rejected; the nodes' audit logs show the calls with request id ") {
 			f.lines[i] = "NOTICE: probes"
 		}
 	}
@@ -109,11 +109,11 @@ func TestG5FaultsAreFound(t *testing.T) {
 		},
 		{
 			"certificate ends soon", func(f *field) { f.at(4).ServerEnds = f.lab.Now.Add(certError + time.Hour) },
-			[]string{"WARNING:ECLUSTERCERT:node:" + n4 + ":its server certificate ends ENDS8"},
+			[]string{"WARNING:ECLUSTERCERT:node:" + n4 + ":its server certificate expires ENDS8"},
 		},
 		{
 			"certificate ends very soon", func(f *field) { f.at(4).IdentityEnds = f.lab.Now.Add(certError - time.Hour) },
-			[]string{"ERROR:ECLUSTERCERT:node:" + n4 + ":its identity certificate ends ENDS6"},
+			[]string{"ERROR:ECLUSTERCERT:node:" + n4 + ":its identity certificate expires ENDS6"},
 		},
 		{
 			"client certificate not in the map", func(f *field) { f.at(2).Client = []cluster.Digest{{1}} },
@@ -217,7 +217,7 @@ func TestG5FaultsAreFound(t *testing.T) {
 		},
 		{
 			"a stranger's key is authorized", func(f *field) { f.at(4).Authorized = append(f.at(4).Authorized, stranger) },
-			[]string{"ERROR:ENODESSH:node:" + n4 + ":The SSH key " + sshkeys.Fingerprint(stranger) + " of a normal node is in the 'authorized_keys' file of node '" + n4 + "'."},
+			[]string{"ERROR:ENODESSH:node:" + n4 + ":The SSH key " + sshkeys.Fingerprint(stranger) + " of a regular node is in the 'authorized_keys' file of node '" + n4 + "'."},
 		},
 		{
 			"a foreign line", func(f *field) { f.at(4).Foreign = []string{"SHA256:abc"} },
@@ -327,7 +327,7 @@ func TestKeyThatIsDestroyed(t *testing.T) {
 	}
 }
 
-// TestFlagsAndMapDisagree: a candidate has no entry in the map, and a normal node has one.
+// TestFlagsAndMapDisagree: a candidate has no entry in the map, and a regular node has one.
 func TestFlagsAndMapDisagree(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for want, flag := range map[string]bool{

@@ -62,7 +62,7 @@ func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs [
 }
 
 // errNotYet says that asking again soon may help.
-var errNotYet = errors.New("the cluster has no master in office at present")
+var errNotYet = errors.New("the cluster has no master at present")
 
 // run finds the master and asks it. Whom it asks has proved before to be a
 // candidate of the map that the string pins, or of one that follows from it.
@@ -130,7 +130,7 @@ func (a *admission) ask(ctx context.Context, to netip.AddrPort) (*welcome, []net
 	if node != w.newest.Master {
 		return nil, masterAddresses(w.newest), nil
 	}
-	if a.needHostKeys != nil && w.newest.ManagesSSH() {
+	if w.newest.ManagesSSH() && preventsSetup(a.needHostKeys, w.newest.SSHReach == cluster.ReachNone) {
 		return nil, nil, cluster.Errorf(cluster.CodeUnavailable, "SSH cannot be set up on this node: %v", a.needHostKeys).
 			WithHint("install and configure sshd, or write [ssh] into noded.toml; the admission string is still good")
 	}

@@ -7,21 +7,14 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/settings"
 	"rolekey/noded/identity"
 	"rolekey/pki"
 	"rolekey/rpc"
-)
-
-// Defaults of a new cluster, for what the request leaves out.
-const (
-	defaultPool     = 5
-	defaultLease    = 120
-	defaultSSHLease = 24 * 60 * 60
 )
 
 // founding is what an init was asked for. It is written first, so that a
@@ -57,32 +50,17 @@ func (i *Installer) Init(ctx context.Context, r *rpc.InitRequest) (reply rpc.Ini
 	}
 	made, first, err := i.found(ctx, f, r)
 	if err != nil {
-		return reply, fmt.Errorf("found cluster %s: %w", f.Init.Cluster, err)
+		return reply, fmt.Errorf("create cluster %s: %w", f.Init.Cluster, err)
 	}
 	made.Completed = completed
 	if err := i.cfg.Start(ctx, News{Map: first}); err != nil {
-		return reply, fmt.Errorf("the cluster is founded, but this node does not serve it yet: %w", err)
+		return reply, fmt.Errorf("the cluster is created, but this node does not serve it yet: %w", err)
 	}
 	return made, nil
 }
 
 // completeInit fills in defaults and refuses what cannot be.
 func (i *Installer) completeInit(r *rpc.InitRequest) error {
-	if r.CandidatePoolSize == 0 {
-		r.CandidatePoolSize = defaultPool
-	}
-	if r.LeaseSeconds == 0 {
-		r.LeaseSeconds = defaultLease
-	}
-	if r.SSHLeaseSeconds == 0 {
-		r.SSHLeaseSeconds = defaultSSHLease
-	}
-	if r.Policy == "" {
-		r.Policy = cluster.PolicyStrict
-	}
-	if r.SSHReach == "" {
-		r.SSHReach = cluster.ReachCandidates
-	}
 	for _, n := range []cluster.Name{r.Cluster, r.Node} {
 		if _, err := cluster.ParseName(string(n)); err != nil {
 			return badRequest("%v", err)
@@ -103,16 +81,24 @@ func (i *Installer) completeInit(r *rpc.InitRequest) error {
 	if err := r.SSHSettings().Check(); err != nil {
 		return badRequest("%v", err)
 	}
-	if r.CandidatePoolSize < 1 {
-		return badRequest("candidate pool size %d: want at least 1", r.CandidatePoolSize)
-	}
-	if err := candmap.CheckLeases(time.Duration(r.LeaseSeconds)*time.Second, time.Duration(r.SSHLeaseSeconds)*time.Second); err != nil {
+	if err := completeSettings(r); err != nil {
 		return badRequest("%v", err)
 	}
-	if d := time.Duration(r.PeopleLeaseSeconds) * time.Second; d != 0 && (d < candmap.MinPeopleLease || d > candmap.MaxPeopleLease) {
-		return badRequest("people lease %s: want %d to %d days", d, candmap.MinPeopleLease/(24*time.Hour), candmap.MaxPeopleLease/(24*time.Hour))
-	}
 	return checkRecovery(r)
+}
+
+// completeSettings fills in the defaults that every release of masterd expects, and checks the
+// ranges.
+func completeSettings(r *rpc.InitRequest) error {
+	for _, s := range settings.ListIn(settings.InInit) {
+		if v, _ := settings.Read(s, r); v == (settings.Value{}) && s.Level == 1 {
+			settings.Write(s, r, s.Default)
+		}
+		if err := s.Check(settings.ReadOrDefault(s, r)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkRecovery wants a decision: a cluster that lost its majority is lost
@@ -217,7 +203,7 @@ func (i *Installer) bootstrapRequest(ctx context.Context, f founding) (rpc.Boots
 		return boot, err
 	}
 	boot.Server, boot.Identity = server.DER, caller.DER
-	boot.HostKeys, boot.Ports, err = i.hostKeys(ctx, f.Init.SSHSetup, "install and configure sshd, write [ssh] into noded.toml, or give --no-ssh-setup")
+	boot.HostKeys, boot.Ports, err = i.hostKeys(ctx, f.Init.SSHSetup, f.Init.SSHReach == cluster.ReachNone, "install and configure sshd, write [ssh] into noded.toml, or give --no-ssh-setup")
 	if err != nil || !f.Init.SSHSetup {
 		return boot, err
 	}

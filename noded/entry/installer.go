@@ -2,6 +2,7 @@ package entry
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/netip"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
+	"rolekey/sshkeys"
 )
 
 // Config is what an Installer needs from its daemon.
@@ -156,12 +158,18 @@ func (i *Installer) sshd(ctx context.Context) ([]cluster.SSHKey, cluster.Ports, 
 }
 
 // hostKeys is sshd. It fails only if SSH is to be set up, and then with a hint.
-func (i *Installer) hostKeys(ctx context.Context, setup bool, hint string) ([]cluster.SSHKey, cluster.Ports, error) {
+func (i *Installer) hostKeys(ctx context.Context, setup, noReach bool, hint string) ([]cluster.SSHKey, cluster.Ports, error) {
 	keys, ports, err := i.sshd(ctx)
-	if err == nil || !setup {
+	if !setup || !preventsSetup(err, noReach) {
 		return keys, ports, nil
 	}
 	return nil, ports, cluster.Errorf(cluster.CodeUnavailable, "SSH cannot be set up on this node: %v", err).WithHint("%s", hint)
+}
+
+// preventsSetup reports whether SSH cannot be set up because of an error of sshd. Host keys are
+// needed only if nodes log in to each other.
+func preventsSetup(err error, noReach bool) bool {
+	return err != nil && (!noReach || !errors.Is(err, sshkeys.ErrNoHostKeys))
 }
 
 func badRequest(format string, args ...any) error {

@@ -127,7 +127,7 @@ func (i *Installer) prepareRestore(ctx context.Context, req *rpc.RefoundRequest)
 		return err
 	}
 	req.ServerCSR, req.NodeCSR = server.DER, caller.DER
-	req.HostKeys, req.Ports, err = i.hostKeys(ctx, req.SSHSetup, "install and configure sshd, or write [ssh] into noded.toml")
+	req.HostKeys, req.Ports, err = i.hostKeys(ctx, req.SSHSetup, req.NoSSHReach, "install and configure sshd, or write [ssh] into noded.toml")
 	if err != nil || !req.SSHSetup {
 		return err
 	}

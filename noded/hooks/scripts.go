@@ -94,7 +94,7 @@ func notStarted(path string, err error) string {
 	case !errors.Is(err, syscall.ENOENT) && !errors.Is(err, syscall.ENOEXEC):
 		return err.Error()
 	case strings.HasSuffix(first, "\r"), strings.HasPrefix(first, "\ufeff"):
-		return "it was saved as Windows does, with a byte order mark or with \\r at the ends of lines: dos2unix mends it"
+		return "it was saved as Windows does, with a byte order mark or with \\r at the ends of lines: dos2unix converts it"
 	case strings.HasPrefix(first, "#!"):
 		return fmt.Sprintf("there is no program %q, which its first line names", strings.TrimSpace(first[2:]))
 	}

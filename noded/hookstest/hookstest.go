@@ -36,9 +36,12 @@ func Dir(t *testing.T, at paths.Layout) string {
 	return dir
 }
 
-// Script writes a shell script.
+// Script writes a shell script. No process starts meanwhile: it would inherit the open file,
+// and running the script would fail with ETXTBSY.
 func Script(t *testing.T, path, text string) {
 	t.Helper()
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o755); err != nil {
 		t.Fatal(err)
 	}

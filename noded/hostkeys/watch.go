@@ -14,6 +14,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/noded/sshd"
 	"rolekey/pki"
@@ -166,7 +167,7 @@ func (w *Watch) failed(err error) {
 	if refused(err) {
 		w.pause = askEvery
 	}
-	w.hold, w.pause = w.cfg.Now().Add(w.pause), min(2*w.pause, askEvery)
+	w.hold, w.pause = w.cfg.Now().Add(w.pause), task.Backoff{First: lookEvery, Max: askEvery}.Next(w.pause)
 }
 
 // refused reports whether the master has understood a statement and rejects it.

@@ -20,7 +20,7 @@ import (
 // of an unknown kind.
 func (c *Certificates) checkOrder(incarnation uint64, kinds []string) error {
 	if own := c.cfg.Identity.Incarnation; incarnation != own {
-		return cluster.Errorf(cluster.CodeConflict, "the order is for incarnation %d of this node, this is %d", incarnation, own)
+		return cluster.Errorf(cluster.CodeConflict, "the request is for incarnation %d of this node, but the node has incarnation %d", incarnation, own)
 	}
 	for i, k := range kinds {
 		if c.pair(k) == nil && k != rpc.CertCandidate || slices.Contains(kinds[:i], k) {

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -37,7 +38,7 @@ func (c *Certificates) Renew(ctx context.Context) error {
 				told = true
 				c.cfg.Log.Error(text)
 			}
-			next, wait, news = wait, min(2*wait, renewRetry), nil
+			next, wait, news = wait, task.Backoff{First: renewFirst, Max: renewRetry}.Next(wait), nil
 		} else {
 			wait = renewFirst
 		}
@@ -91,7 +92,7 @@ func (c *Certificates) reportContact(ctx context.Context) error {
 func (c *Certificates) Lapsed() string {
 	for _, p := range []*Pair{c.Server, c.Caller} {
 		if id, err := p.Identify(); err == nil && id.Lapsed(c.cfg.Now()) {
-			return fmt.Sprintf("the %s certificate of this node ended %s, more than %d days ago, so it cannot be renewed: check the clock of this node; if it is right, run noded leave --yes, and then noded join - with a new admission string (gnt-node add --readd %s on the master)",
+			return fmt.Sprintf("the %s certificate of this node expired %s, more than %d days ago, so it cannot be renewed: check the clock of this node; if it is right, run noded leave --yes, and then noded join - with a new admission string (gnt-node add --readd %s on the master)",
 				id.Kind, id.NotAfter.UTC().Format(time.RFC3339), pki.Grace/(24*time.Hour), c.name())
 		}
 	}

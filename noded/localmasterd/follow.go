@@ -54,7 +54,7 @@ func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *c
 	}
 	now := told{socket, v}
 	var answer rpc.LocalViewAnswer
-	err := l.client.Do(ctx, http.MethodPost, rpc.LocalView, reply(l.confirmed(socket)), &answer)
+	err := l.client.Do(ctx, http.MethodPost, rpc.LocalView, reply(l.lastConfirmedView(socket)), &answer)
 	if err == nil {
 		l.remember(now)
 		l.hear(answer.Locked, answer.Starting)
@@ -79,8 +79,9 @@ func (l *Masterd) remember(t told) {
 	l.told = t
 }
 
-// confirmed returns the view that a run of masterd confirmed last, or nil.
-func (l *Masterd) confirmed(socket fileID) *candmap.View {
+// lastConfirmedView returns the last view that the masterd process behind the socket has
+// confirmed, or nil.
+func (l *Masterd) lastConfirmedView(socket fileID) *candmap.View {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.told.socket != socket {

@@ -37,3 +37,20 @@ func (a Access) Includes(b Access) bool {
 	return !slices.ContainsFunc(b.Ours, func(o sshkeys.Authorized) bool { return !all(o.Keys, o.From) }) &&
 		!slices.ContainsFunc(b.People, func(p sshkeys.Person) bool { return !all(p.Keys, p.From) })
 }
+
+// findKey returns the key with a fingerprint, if anybody may log in with it.
+func (a Access) findKey(fingerprint string) (cluster.SSHKey, bool) {
+	keys := slices.Clone(a.Foreign)
+	for _, o := range a.Ours {
+		keys = append(keys, o.Keys...)
+	}
+	for _, p := range a.People {
+		keys = append(keys, p.Keys...)
+	}
+	for _, k := range keys {
+		if sshkeys.Fingerprint(k) == fingerprint {
+			return k, true
+		}
+	}
+	return cluster.SSHKey{}, false
+}

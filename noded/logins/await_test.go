@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"rolekey/noded/sshdtest"
 )
 
 // TestAwait: Await waits only for the logins that the first look finds, so a steady
@@ -38,4 +40,28 @@ func TestAwait(t *testing.T) {
 	if settled || !errors.Is(err, context.Canceled) {
 		t.Errorf("%v, %v", settled, err)
 	}
+}
+
+// TestAwaitIgnoresLaterLogins: with a real sshd, too, the wait ends with the last login that was
+// under way, although a later one from the same address is undecided.
+func TestAwaitIgnoresLaterLogins(t *testing.T) {
+	d := sshdtest.Start(t, sshdtest.OwnAddress(), "", "key")
+	s := sweeperOf(t, d)
+	earlier := tcp(t, candidateAt, d.Addr.String())
+	s.wants(t, "the earlier one", 1)
+	looks := 0
+	settled, err := await(t.Context(), patience, func() (map[string]bool, error) {
+		switch looks++; looks {
+		case 2:
+			tcp(t, candidateAt, d.Addr.String())
+			s.wants(t, "both", 2)
+		case 3:
+			earlier.Close()
+		}
+		return s.Undecided(t.Context(), candidates)
+	})
+	if !settled || err != nil || looks < 3 {
+		t.Errorf("%v, %v after %d looks", settled, err, looks)
+	}
+	s.wants(t, "the later one", 1)
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
 
@@ -18,12 +19,24 @@ type login struct {
 	conn   processes.Connection
 	serves []processes.Process // the processes of sshd that serve it
 	auth   authInfo
+	logged *systemd.Login // sshd's entry in the journal; nil: none
+	id     identity
 }
 
 // began returns when the first process that serves a login started, counted from
 // the start of the machine. sshd checks the key later.
-func (l *login) began() time.Duration {
-	return slices.MinFunc(l.serves, func(a, b processes.Process) int { return cmp.Compare(a.Began, b.Began) }).Began
+func (l *login) began() time.Duration { return l.first().Began }
+
+// first returns the oldest process that serves a login. It lasts as long as the connection.
+func (l *login) first() processes.Process {
+	return slices.MinFunc(l.serves, func(a, b processes.Process) int { return cmp.Or(cmp.Compare(a.Began, b.Began), a.PID-b.PID) })
+}
+
+// name returns a text that no other connection has during this boot.
+func (l *login) name() string { return l.first().Name() + " from " + l.conn.Remote.String() }
+
+func (l *login) isServedBy(pid int) bool {
+	return slices.ContainsFunc(l.serves, func(p processes.Process) bool { return p.PID == pid })
 }
 
 // logins finds the connections to the account that any sshd of this machine serves,

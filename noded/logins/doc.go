@@ -6,10 +6,15 @@
 // serves, with or without a channel on it, and also before sshd has decided
 // whether to let it in. A revocation ends
 //
-//   - logins by a revoked key, if sshd tells by which key they were (authinfo.go and
-//     idle.go);
+//   - logins by a revoked key, if sshd tells by which key they were: in the journal
+//     (journal.go), or by a file (authinfo.go);
+//   - logins that began while sshd accepted a revoked key, and one of whose possible files
+//     names it (idle.go);
 //   - logins from the addresses of the key's node, unless sshd tells that they were
 //     made with something that it still accepts.
+//
+// Other logins stay. Report lists them, and says which are unidentified. For those, record.go
+// keeps the keys that were revoked meanwhile, so that they end if their key is found later.
 //
 // # Sweeps
 //

@@ -2,7 +2,7 @@ package logins
 
 import (
 	"context"
-	"fmt"
+	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -12,31 +12,84 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/noded/processes"
 )
 
+// cause is what a login is ended for.
+type cause string
+
+const (
+	byKey     cause = "key"      // it has a revoked key
+	byDoubt   cause = "doubtful" // one of its possible files names a revoked key
+	byAddress cause = "address"  // it comes from a node that lost its authorization
+)
+
+// verdict says why a login ends. The zero verdict lets it stay.
+type verdict struct {
+	cause       cause
+	key, person string // the revoked key, and whose it was
+}
+
 // endRevoked ends those of the logins that are revoked, and returns their number. It also
 // counts those about which sshd is about to tell more.
-func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, d SSHD, logins []*login) (found int, err error) {
-	list, err := s.proc.List("")
-	if err != nil {
-		return 0, err
+func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey) (found int) {
+	defer s.record.save()
+	if len(v.logins) == 0 || revoked.empty() && !s.record.hasDoubts() {
+		return v.dying
 	}
 	now := s.cfg.Admits(ctx)
-	s.readAuthInfo(logins, list, d.UID)
-	for _, l := range logins {
-		why := revoked.hits(l, now)
-		wait := d.Tells && revoked.waits(l, why, processes.SinceBoot())
-		if why != "" || wait {
+	verdicts := map[*login]verdict{}
+	for _, l := range v.logins {
+		why := revoked.judgeLogin(l, s.listRevokedKeys(revoked, l, now), now)
+		wait := v.sshd.Tells && revoked.waits(l, why.cause, processes.SinceBoot())
+		if why.cause != "" || wait {
 			found++
 		}
-		if why != "" && !wait {
-			s.end(l, list, why)
+		if why.cause != "" && !wait {
+			verdicts[l] = why
+		} else if revoked.mayHaveAdmitted(l) && (l.id.certainty != exact || s.cfg.Journal != nil && l.logged == nil) {
+			s.record.addDoubts(l.name(), s.nameKeys(revoked.listKeys(l.conn.Remote.Addr())))
 		}
 	}
-	return found, nil
+	removeFiles(v, verdicts)
+	for l, why := range verdicts {
+		s.end(l, v.list, why)
+	}
+	return found + v.dying
 }
+
+// revokedKeys are the keys that a login must not have.
+type revokedKeys struct {
+	all      owners
+	accepted owners // those that sshd still accepted when the login began
+}
+
+// listRevokedKeys combines a revocation with the earlier ones that the login has outlived, except
+// for keys that the map has given back.
+func (s *Sessions) listRevokedKeys(r revocation, l *login, now Access) revokedKeys {
+	from := l.conn.Remote.Addr()
+	out := revokedKeys{all: s.nameKeys(r.listKeys(from)), accepted: owners{}}
+	if r.mayHaveAdmitted(l) {
+		maps.Copy(out.accepted, out.all)
+	}
+	for key, person := range s.record.findDoubts(l.name()) {
+		if k, ok := now.findKey(key); !ok || !now.lets(k, []netip.Prefix{netip.PrefixFrom(from, from.BitLen())}) {
+			out.all[key], out.accepted[key] = person, person
+		}
+	}
+	return out
+}
+
+func (s *Sessions) nameKeys(keys []string) owners {
+	names := owners{}
+	for _, key := range keys {
+		names[key] = s.findOwner(key).Person
+	}
+	return names
+}
+
+// mayHaveAdmitted reports whether a login began while sshd accepted something that is revoked.
+func (r revocation) mayHaveAdmitted(l *login) bool { return r.refused == 0 || l.began() <= r.refused }
 
 // grace says how long to wait for sshd to tell how a login was made.
 type grace struct {
@@ -51,56 +104,91 @@ var (
 	withPeople = grace{5 * time.Second, 500 * time.Millisecond}
 )
 
-// waits reports whether sshd may soon tell how a login was made: it tells that with the first
+// waits reports whether sshd may soon tell how a login was made: in the journal, or with the first
 // program that it starts. why is what the login would be ended for as it is. Logins that
 // began after the refusal do not matter.
-func (r revocation) waits(l *login, why string, now time.Duration) bool {
+func (r revocation) waits(l *login, why cause, now time.Duration) bool {
 	p := withNodes
-	if why == "" && r.people {
-		p = withPeople
-	} else if why != "address" {
+	switch {
+	case r.empty(), why == byKey, why == "" && (!r.people || l.id.certainty == exact):
 		return false
+	case why != byAddress && r.people:
+		p = withPeople
 	}
-	if len(l.auth.files) > 0 || now-l.began() > p.age {
+	if len(l.auth.files) > 0 || l.logged != nil && l.logged.Key != "" || now-l.began() > p.age {
 		return false
 	}
 	return r.refused == 0 || l.began() <= r.refused && now-r.refused < p.after
 }
 
-// hits returns what a login is ended for: "key", "address", or "" if it stays.
+// judgeLogin returns what a login is ended for.
 //
-// A login that names a revoked key ends, wherever it comes from. A login from a
-// revoked address stays in two cases: it began after sshd refused all that is
-// revoked, or trusted information says that sshd still accepts what it was made with.
-func (r revocation) hits(l *login, now Access) string {
+// A login that has a revoked key ends, wherever it comes from. So does one that may have it, if
+// it began while sshd accepted the key. A login from a revoked address stays in two cases: it
+// began after sshd refused all that is revoked, or trusted information says that sshd still
+// accepts what it was made with.
+func (r revocation) judgeLogin(l *login, revoked revokedKeys, now Access) verdict {
+	for _, key := range l.listCertainKeys() {
+		if person, ok := revoked.all[key]; ok {
+			return verdict{byKey, key, person}
+		}
+	}
+	for _, key := range l.id.keys {
+		if person, ok := revoked.accepted[key]; ok {
+			return verdict{byDoubt, key, person}
+		}
+	}
 	from := l.conn.Remote.Addr()
-	if slices.ContainsFunc(l.auth.keys, func(k cluster.SSHKey) bool { return r.names(keyText(k), from) }) {
-		return "key"
+	if r.mayHaveAdmitted(l) && slices.ContainsFunc(r.From, func(p netip.Prefix) bool { return p.Contains(from) }) && !l.isStillAccepted(now) {
+		return verdict{cause: byAddress}
 	}
-	if !slices.ContainsFunc(r.From, func(p netip.Prefix) bool { return p.Contains(from) }) || r.refused != 0 && l.began() > r.refused {
-		return ""
+	return verdict{}
+}
+
+// isStillAccepted reports whether trusted information says that sshd would accept the login again.
+func (l *login) isStillAccepted(now Access) bool {
+	refuses := func(k cluster.SSHKey) bool { return !now.Lets(k, l.conn.Remote.Addr()) }
+	if l.logged == nil || l.logged.Key == "" {
+		return l.auth.trusted && l.agreesWithJournal(l.auth.own) && !slices.ContainsFunc(l.auth.keys, refuses)
 	}
-	if l.auth.trusted && !slices.ContainsFunc(l.auth.keys, func(k cluster.SSHKey) bool { return !now.Lets(k, from) }) {
-		return ""
+	return l.id.certainty == exact && !slices.ContainsFunc(l.id.keys, func(key string) bool {
+		k, ok := now.findKey(key)
+		return !ok || refuses(k)
+	})
+}
+
+// removeFiles removes the files of logins that are about to be ended: sshd does that itself,
+// unless it is killed. A file that is left behind would make other connections doubtful.
+func removeFiles(v survey, ending map[*login]verdict) {
+	needed := map[*authFile]bool{}
+	for _, l := range slices.Concat(v.logins, v.others) {
+		if _, ends := ending[l]; !ends {
+			for _, f := range l.auth.possible {
+				needed[f] = true
+			}
+		}
 	}
-	return "address"
+	for l := range ending {
+		if l.auth.own != nil {
+			_ = os.Remove(l.auth.own.path)
+		}
+		interchangeable := l.auth.deriveIdentity().certainty == exact
+		for _, f := range l.auth.possible {
+			if !needed[f] || interchangeable && f == l.auth.assigned {
+				_ = os.Remove(f.path)
+			}
+		}
+	}
 }
 
 // end kills the processes of sshd that serve a login, and hangs up on what they
 // started, as if a terminal was closed.
-func (s *Sessions) end(l *login, list []processes.Process, why string) {
-	for _, p := range l.serves {
-		s.cfg.Log.Warn("ending an SSH session that lost its authorization",
-			zap.Int("pid", p.PID), zap.String("title", p.Title), zap.Stringer("from", l.conn.Remote), zap.String("told_by", why))
-		s.cfg.Audit.Write(audit.Event{Act: audit.SessionsEnded, Target: fmt.Sprintf("pid %d", p.PID), Before: audit.Values{"process": p.Title}})
-	}
-	own := l.auth.unnamed
-	if l.auth.trusted {
-		own = l.auth.files[0]
-	}
-	if own != "" { // sshd removes its file at the end of a login, unless it is killed
-		_ = os.Remove(s.seenBy(l.serves[0].PID, own))
-	}
+func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
+	s.cfg.Log.Warn("ending an SSH session that lost its authorization",
+		zap.Int("pid", l.first().PID), zap.String("title", l.first().Title), zap.Stringer("from", l.conn.Remote),
+		zap.String("told_by", string(why.cause)), zap.String("key", why.key))
+	s.auditEnd(l, why)
+	s.ended[l.name()], s.lastEnd = true, time.Now()
 	for _, p := range l.serves {
 		for _, child := range processes.Descendants(p.PID, list) {
 			sig := syscall.SIGHUP

@@ -1,9 +1,7 @@
 package logins
 
 import (
-	"bytes"
 	"cmp"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -13,63 +11,90 @@ import (
 // Connections without a session
 //
 // sshd writes the file of a login also if it starts no program that could name the file. The
-// client can start a session later, on the same connection. So if a login names no file, the
-// time tells which one is its own: it was written during the login, and nobody else has it.
-// If logins with different keys overlap, it remains unknown.
+// client can start a session later, on the same connection. So the time has to tell which files
+// are possible: a file is written during its login, and no two logins have the same one. Several
+// remain if logins overlap, or if an sshd process was killed and left its file behind.
 
-// startSlack is how much later than its file a login may seem to begin: the kernel counts
-// both in ticks.
-const startSlack = 20 * time.Millisecond
+const (
+	// startSlack is how much later than its file a login may seem to begin: the kernel counts
+	// both in ticks.
+	startSlack = 20 * time.Millisecond
+	// usualLogin is the time within which a login normally has its file. If all possible files
+	// are later, they may be left from other logins, and its own may have been deleted.
+	usualLogin = 10 * time.Second
+)
 
-// unnamedFile is a file that sshd has written at a login, and that no program names.
-type unnamedFile struct {
-	name    string
-	text    []byte
-	changed time.Time
-}
-
-// readUnnamed fills in the keys of logins that name no file. The latest login comes first:
-// it owns one of the files that were written since it began.
-func (s *Sessions) readUnnamed(logins []*login, uid int) {
-	taken := map[string]bool{}
+// findPossibleFiles fills in the possible files of the logins whose programs name none of their
+// own. It ignores files that are newer than the list of logins.
+func (s *Sessions) findPossibleFiles(logins []*login, uid int, listed time.Time) {
+	taken := map[fileID]bool{}
 	var idle []*login
 	for _, l := range logins {
-		for _, name := range l.auth.files {
-			taken[name] = true
-		}
-		if len(l.auth.files) == 0 && l.passed() {
+		if l.auth.own != nil {
+			taken[l.auth.own.id] = true
+		} else if l.passed() {
 			idle = append(idle, l)
 		}
 	}
-	slices.SortFunc(idle, func(a, b *login) int { return cmp.Compare(b.began(), a.began()) })
-	for _, l := range idle {
-		found := s.writtenDuring(l, taken, uid)
-		if len(found) == 0 || slices.ContainsFunc(found, func(f unnamedFile) bool { return !bytes.Equal(f.text, found[0].text) }) {
-			continue
+	slices.SortFunc(idle, func(a, b *login) int { return cmp.Compare(b.earliestFile(), a.earliestFile()) })
+	folders, candidates := authFolders{uid, map[fileID][]*authFile{}}, make([][]*authFile, len(idle))
+	for i, l := range idle {
+		candidates[i] = l.selectCandidates(folders.listFiles(s.seenBy(l.serves[0].PID, "/tmp")), taken, listed)
+	}
+	assignFiles(idle, candidates)
+}
+
+// selectCandidates returns the files that sshd may have written at this login, the oldest first.
+func (l *login) selectCandidates(files []*authFile, taken map[fileID]bool, listed time.Time) []*authFile {
+	began := clockTime(l.earliestFile())
+	files = slices.DeleteFunc(slices.Clone(files), func(f *authFile) bool {
+		return taken[f.id] || f.created.After(listed) || !l.agreesWithJournal(f) ||
+			f.created.Before(began.Add(-startSlack)) || f.created.After(began.Add(loginWindow))
+	})
+	slices.SortFunc(files, func(a, b *authFile) int { return a.created.Compare(b.created) })
+	return files
+}
+
+// assignFiles excludes the candidates of each login that other logins need.
+func assignFiles(idle []*login, candidates [][]*authFile) {
+	files, numbered := numberFiles(candidates)
+	m := matchFiles(numbered)
+	for i, l := range idle {
+		possible, certain := m.findPossible(i)
+		for _, f := range possible {
+			l.auth.possible = append(l.auth.possible, files[f])
 		}
-		own := slices.MaxFunc(found, func(a, b unnamedFile) int { return a.changed.Compare(b.changed) })
-		taken[own.name] = true
-		l.auth.unnamed = own.name
-		l.auth.keys, _ = parseAuthFile(own.text)
+		if f, ok := m.file[i]; ok {
+			l.auth.assigned = files[f]
+		}
+		l.auth.complete = certain && l.auth.possible[0].created.Before(clockTime(l.earliestFile()+usualLogin))
 	}
 }
 
-// writtenDuring returns the files that sshd may have written at a login, except those that
-// others have.
-func (s *Sessions) writtenDuring(l *login, taken map[string]bool, uid int) (found []unnamedFile) {
-	pid, began := l.serves[0].PID, clockTime(l.began())
-	paths, _ := filepath.Glob(s.seenBy(pid, "/tmp/sshauth.*")) // the pattern is valid
-	for _, path := range paths {
-		name := "/tmp/" + filepath.Base(path)
-		if taken[name] || !authFile.MatchString(name) {
-			continue
-		}
-		text, changed, err := s.readAuthFile(pid, name, uid)
-		if err == nil && changed.After(began.Add(-startSlack)) && changed.Before(began.Add(loginWindow)) {
-			found = append(found, unnamedFile{name, text, changed})
+func numberFiles(candidates [][]*authFile) (files []*authFile, numbered [][]int) {
+	numbers := map[*authFile]int{}
+	numbered = make([][]int, len(candidates))
+	for i, list := range candidates {
+		for _, f := range list {
+			if _, ok := numbers[f]; !ok {
+				numbers[f], files = len(files), append(files, f)
+			}
+			numbered[i] = append(numbered[i], numbers[f])
 		}
 	}
-	return found
+	return files, numbered
+}
+
+// earliestFile returns the earliest time at which sshd can have written the file of a login that
+// has passed, counted from the start of the machine. The server of the channels writes it.
+func (l *login) earliestFile() time.Duration {
+	first := time.Duration(0)
+	for _, p := range l.serves {
+		if p.ServesChannels() && (first == 0 || p.Began < first) {
+			first = p.Began
+		}
+	}
+	return first
 }
 
 // passed reports whether the login has certainly passed sshd's checks.

@@ -1,14 +1,16 @@
 package logins
 
 import (
+	"encoding/base64"
 	"net/netip"
 	"slices"
 
+	"rolekey/cluster"
 	"rolekey/sshkeys"
 )
 
 // People share addresses: an office, a bastion. So their sessions are known by key alone.
-// The session of a person whose key sshd does not tell goes on.
+// The session of a person whose key sshd does not tell goes on, and is reported.
 
 // RevokePeople makes the next sweeps end the sessions that were made with keys of old that
 // next does not have, or from where next does not let them in. It reports whether any of
@@ -18,7 +20,28 @@ func (s *Sessions) RevokePeople(old, next []sshkeys.Person) bool {
 		s.forgive(p.Keys)
 		s.widen(p)
 	}
-	return s.add(lostByPeople(old, next))
+	lost := lostByPeople(old, next)
+	s.rememberOwners(old, lost.Keys)
+	return s.add(lost)
+}
+
+// maxFormer limits the revoked keys whose owners are remembered.
+const maxFormer = 4096
+
+// rememberOwners records the owners of revoked keys, because the new map does not list them.
+func (s *Sessions) rememberOwners(people []sshkeys.Person, revoked []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.former) > maxFormer {
+		clear(s.former)
+	}
+	for _, p := range people {
+		for _, k := range p.Keys {
+			if p.Name != "" && slices.Contains(revoked, keyText(k)) {
+				s.former[sshkeys.Fingerprint(k)] = p.Name
+			}
+		}
+	}
 }
 
 // widen spares the sessions from addresses where a person's keys are good again.
@@ -83,8 +106,18 @@ func within(p netip.Prefix, list []netip.Prefix) bool {
 	return slices.ContainsFunc(list, func(o netip.Prefix) bool { return o.Bits() <= p.Bits() && o.Contains(p.Addr()) })
 }
 
-// names reports whether a key is revoked for logins from this address.
-func (r revocation) names(key string, from netip.Addr) bool {
-	limit, ok := r.Limits[key]
-	return slices.Contains(r.Keys, key) || ok && !within(netip.PrefixFrom(from, from.BitLen()), limit)
+// listKeys returns the fingerprints of the keys that are revoked for logins from an address.
+func (r revocation) listKeys(from netip.Addr) (list []string) {
+	texts := slices.Clone(r.Keys)
+	for text, limit := range r.Limits {
+		if !within(netip.PrefixFrom(from, from.BitLen()), limit) {
+			texts = append(texts, text)
+		}
+	}
+	for _, text := range texts {
+		if blob, err := base64.StdEncoding.DecodeString(text); err == nil {
+			list = append(list, sshkeys.Fingerprint(cluster.SSHKey{Blob: blob}))
+		}
+	}
+	return list
 }

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 )
@@ -244,14 +245,9 @@ func TestG4ControlMaster(t *testing.T) {
 		}
 	}
 	for _, socket := range []string{"idle", "busy"} {
-		gone := start(socket, "-O", "check", host)
-		for tick := time.NewTicker(20 * time.Millisecond); gone.Run() == nil; gone = start(socket, "-O", "check", host) {
-			select {
-			case <-tick.C:
-			case <-t.Context().Done():
-				t.Fatal("the master of " + socket + " goes on")
-			}
-		}
+		waittest.Wait{Limit: time.Minute}.UntilTrue(t, "the end of the master of "+socket, func() bool {
+			return start(socket, "-O", "check", host).Run() != nil
+		})
 	}
 }
 
@@ -266,3 +262,5 @@ func (h heldSigner) Sign(rand io.Reader, data []byte) (*ssh.Signature, error) {
 	<-h.signs
 	return h.Signer.Sign(rand, data)
 }
+
+func (h heldSigner) method() ssh.AuthMethod { return ssh.PublicKeys(h) }

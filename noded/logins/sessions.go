@@ -1,6 +1,7 @@
 package logins
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,9 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/audit"
+	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
 
@@ -40,6 +43,14 @@ type Config struct {
 	Step   func(name string) error // an error stops the work there; tests simulate crashes with it
 	Log    *zap.Logger
 	Audit  *audit.Log
+
+	// These are optional.
+	FindOwner func(fingerprint string) Owner // by the map in force
+	Record    string                         // the file for what is remembered about open connections
+	Journal   Journal
+	Logind    Logind
+
+	settleLimit time.Duration // replaces the constant, for tests on busy machines
 }
 
 // Sessions are the logins of one account. All methods may be called concurrently.
@@ -50,7 +61,19 @@ type Sessions struct {
 	wake chan struct{} // wakes Run
 
 	sweeping sync.Mutex
-	others   map[int]uint64 // inodes of the processes that do not serve the account, by PID; under sweeping
+	others   map[int]uint64      // inodes of the processes that do not serve the account, by PID; under sweeping
+	known    map[string]identity // the exact ones, by the login's name; under sweeping
+	ended    map[string]bool     // the names of logins that were killed; under sweeping
+	lastEnd  time.Time           // under sweeping
+
+	record      record
+	logged      loginTable
+	quotas      loginQuotas
+	backlog     chan struct{} // closed by backlogRead
+	backlogRead func()        // sweeps need not wait for the journal any more
+
+	identifying sync.Mutex
+	openers     map[sessionID]systemd.Login // the zero Login: the journal has none; under identifying
 
 	filing sync.Mutex
 	filed  revocation // what the file holds; under filing
@@ -60,6 +83,7 @@ type Sessions struct {
 	pending revocation // what the sweeps look for
 	clean   int        // how many sweeps in a row found nothing
 	last    time.Time  // when the last of them was
+	former  owners     // of the keys that were revoked during this run
 }
 
 // New returns the sessions of this machine. It loads what an earlier run left to
@@ -71,7 +95,15 @@ func New(cfg Config) *Sessions {
 }
 
 func newSessions(cfg Config) *Sessions {
-	return &Sessions{cfg: cfg, proc: processes.System, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	s := &Sessions{
+		cfg: cfg, proc: processes.System, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		known: map[string]identity{}, ended: map[string]bool{}, former: owners{}, quotas: loginQuotas{},
+		record: record{path: cfg.Record, log: cfg.Log}, logged: loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
+		backlog: make(chan struct{}), openers: map[sessionID]systemd.Login{},
+	}
+	s.backlogRead = sync.OnceFunc(func() { close(s.backlog) })
+	s.record.load()
+	return s
 }
 
 // Wake makes Run sweep at once if something is revoked.
@@ -93,7 +125,7 @@ func (s *Sessions) Settle(ctx context.Context) error {
 }
 
 func (s *Sessions) sweepUntilClean(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.cfg.settleLimit, settleLimit))
 	defer cancel()
 	for {
 		found, err := s.sweep(ctx)
@@ -106,8 +138,18 @@ func (s *Sessions) sweepUntilClean(ctx context.Context) error {
 	}
 }
 
-// Run sweeps as long as something is revoked and not known to be gone.
+// Run sweeps as long as something is revoked and not known to be gone, and follows the journal.
 func (s *Sessions) Run(ctx context.Context) error {
+	if s.cfg.Journal == nil {
+		return s.repeatSweeps(ctx)
+	}
+	g := task.New(ctx)
+	g.Go("sweeps", s.repeatSweeps)
+	g.Go("journal", s.followJournal)
+	return g.Wait()
+}
+
+func (s *Sessions) repeatSweeps(ctx context.Context) error {
 	s.learn(ctx)
 	for {
 		if err := wake.Pause(ctx, s.round(ctx), s.wake); err != nil {
@@ -137,6 +179,9 @@ func (s *Sessions) round(ctx context.Context) time.Duration {
 		if ctx.Err() == nil {
 			s.cfg.Log.Warn("revoked SSH sessions may still run", zap.Error(err))
 		}
+		if s.done() {
+			return fileRetry
+		}
 	case found > 0:
 		return sweepRetry
 	case s.done():
@@ -154,23 +199,18 @@ func (s *Sessions) sweep(ctx context.Context) (found int, err error) {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
 	revoked := s.revoked()
-	if revoked.empty() {
+	if revoked.empty() && !s.record.hasDoubts() {
 		return 0, nil
 	}
 	if err := s.cfg.Step("sweep"); err != nil {
 		return 0, err
 	}
-	d, err := s.cfg.SSHD(ctx)
+	v, err := s.takeSurvey(ctx)
 	if err != nil {
 		return 0, err
 	}
-	logins, err := s.logins(d)
-	if err == nil && len(logins) > 0 {
-		found, err = s.endRevoked(ctx, revoked, d, logins)
+	if found = s.endRevoked(ctx, revoked, v); !revoked.empty() {
+		s.count(found)
 	}
-	if err != nil {
-		return 0, err
-	}
-	s.count(found)
 	return found, nil
 }

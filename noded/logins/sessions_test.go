@@ -29,7 +29,7 @@ func newSweeper(t *testing.T, l net.Listener) *Sessions {
 	return New(Config{
 		SSHD: func(context.Context) (SSHD, error) { return SSHD{Account: "alice", UID: os.Getuid(), Port: port}, nil },
 		File: filepath.Join(t.TempDir(), "sweep.json"), Step: func(string) error { return nil }, Log: zap.NewNop(),
-		Admits: func(context.Context) Access { return Access{} },
+		Admits: func(context.Context) Access { return Access{} }, settleLimit: patience,
 	})
 }
 

@@ -29,31 +29,20 @@ func (s *Sessions) Undecided(ctx context.Context, from []netip.Prefix) (map[stri
 
 // Connecting returns the account's processes of ssh that have no connection to any of
 // the ports. It leaves out those that are older than a login can be: they wait for
-// another process of ssh, or for a host that does not answer.
+// another process of ssh, or for a host that does not answer. It also leaves out those
+// of containers, which do not read this machine's files.
 func (s *Sessions) Connecting(uid int, ports []uint16) (map[string]bool, error) {
 	list, err := s.proc.List("ssh")
 	if err != nil {
 		return nil, err
 	}
-	list = slices.DeleteFunc(list, func(p processes.Process) bool { return !s.justStarted(p, uid) })
-	if len(list) == 0 {
-		return nil, nil
-	}
-	connected := map[string]bool{}
-	for _, port := range ports {
-		open, err := s.proc.Connections(processes.Filter{Remote: port})
-		if err != nil {
-			return nil, err
-		}
-		for _, c := range open {
-			connected[c.Link()] = true
-		}
+	list = slices.DeleteFunc(list, func(p processes.Process) bool { return !s.justStarted(p, uid) || s.proc.HasOtherRoot(p.PID) })
+	if list, err = s.proc.ListUnconnected(list, ports); err != nil {
+		return nil, err
 	}
 	found := map[string]bool{}
 	for _, p := range list {
-		if !slices.ContainsFunc(s.proc.Sockets(p.PID), func(link string) bool { return connected[link] }) {
-			found[p.Name()] = true
-		}
+		found[p.Name()] = true
 	}
 	return found, nil
 }

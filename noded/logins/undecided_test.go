@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/waittest"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
 )
@@ -40,19 +40,16 @@ func tcp(t *testing.T, from netip.Addr, to string) net.Conn {
 // wants waits until the expected number of logins is undecided.
 func (s *Sessions) wants(t *testing.T, what string, want int) {
 	t.Helper()
-	for end := time.Now().Add(patience); ; {
+	waittest.Wait{Limit: patience, Every: time.Millisecond}.Until(t, what, func() error {
 		found, err := s.Undecided(t.Context(), candidates)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if len(found) == want {
-			return
+		if len(found) != want {
+			return fmt.Errorf("%d logins are not decided, want %d: %v", len(found), want, found)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("%s: %d logins are not decided, want %d: %v", what, len(found), want, found)
-		}
-		_ = wake.Pause(t.Context(), time.Millisecond, nil)
-	}
+		return nil
+	})
 }
 
 // TestUndecidedLogins: a login to a real sshd is undecided from its first packet

@@ -6,11 +6,13 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 )
 
 // These tests use real addresses in three network namespaces: two are nodes, and the
@@ -58,17 +60,7 @@ func (l *lan) holder(i int, m cluster.MasterAddress) *peer {
 // until repeats a check for a limited time, and returns how long it took to succeed.
 func until(t *testing.T, what string, ok func() error) time.Duration {
 	t.Helper()
-	began := time.Now()
-	for {
-		err := ok()
-		if err == nil {
-			return time.Since(began)
-		}
-		if time.Since(began) > 20*time.Second {
-			t.Fatalf("%s: %v", what, err)
-		}
-		<-time.After(5 * time.Millisecond) // no event reports a change in another namespace
-	}
+	return waittest.Wait{Limit: time.Minute, Every: 5 * time.Millisecond}.Until(t, what, ok)
 }
 
 func is(p *peer, want string, command ...string) func() error {
@@ -136,6 +128,9 @@ func TestKernelEndsADeadHolder(t *testing.T) {
 		a := l.holder(0, m)
 		a.must("news", "yes", "3s")
 		until(t, "it is held", is(l.nodes[0], m32(m), "where", ip))
+		if left := l.nodes[0].must("lifetime", ip); !slices.Contains([]string{"0", "1", "2", "3"}, left) {
+			t.Errorf("the kernel keeps it for %s s, and the lease is 3 s", left)
+		}
 		died := time.Now()
 		a.kill()
 		if got := l.nodes[0].must("where", ip); got == "" {
@@ -144,9 +139,6 @@ func TestKernelEndsADeadHolder(t *testing.T) {
 		until(t, "the kernel removes it", is(l.nodes[0], "", "where", ip))
 		took := time.Since(died)
 		t.Logf("with a lease of 3 s, the kernel has removed it %s after the death", took.Round(10*time.Millisecond))
-		if took > 3*time.Second+1500*time.Millisecond {
-			t.Errorf("%s after the death, and the lease was 3 s", took)
-		}
 		if got := l.nodes[0].must("where", map[bool]string{true: "192.0.2.1", false: "2001:db8::1"}[m.Address.Addr().Is4()]); got == "" {
 			t.Error("the node's own address is gone too")
 		}

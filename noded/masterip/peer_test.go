@@ -194,6 +194,8 @@ func namespaceCommand(args []string) (string, error) {
 		return l.HardwareAddr.String(), nil
 	case "where":
 		return where(netip.MustParseAddr(args[1]))
+	case "lifetime":
+		return readLifetime(net.ParseIP(args[1]))
 	case "neighbour":
 		return cached(net.ParseIP(args[1]))
 	case "serve":
@@ -264,6 +266,17 @@ func where(a netip.Addr) (string, error) {
 		}
 	}
 	return strings.Join(found, ","), err
+}
+
+// readLifetime returns the seconds after which the kernel removes an address.
+func readLifetime(ip net.IP) (string, error) {
+	list, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
+	for _, a := range list {
+		if a.IP.Equal(ip) {
+			return fmt.Sprint(a.ValidLft), nil
+		}
+	}
+	return "0", err
 }
 
 // cached returns the entry of an address in the ARP or neighbour cache.

@@ -25,15 +25,15 @@ type awaited struct {
 	took chan candmap.Ack // buffered, for one acknowledgement
 }
 
-// await accepts the map from deliveries until end is called.
-func (f *Feed) await(hash cluster.Digest) (a *awaited, end func()) {
+// expectMap accepts the map from deliveries until end is called.
+func (f *Feed) expectMap(hash cluster.Digest) (a *awaited, end func()) {
 	a = &awaited{hash: hash, took: make(chan candmap.Ack, 1)}
 	f.awaited.Store(a)
 	return a, func() { f.awaited.CompareAndSwap(a, nil) }
 }
 
-// wait waits for the delivery. ok is false if none arrived in time.
-func (a *awaited) wait(ctx context.Context) (candmap.Ack, bool) {
+// awaitDelivery waits for the delivery. ok is false if none arrived in time.
+func (a *awaited) awaitDelivery(ctx context.Context) (candmap.Ack, bool) {
 	limit := time.NewTimer(awaitedLimit)
 	defer limit.Stop()
 	select {
@@ -58,7 +58,7 @@ func (f *Feed) takeAwaited(ctx context.Context, d *rpc.MapDelivery, ack candmap.
 	}
 	if refused != nil {
 		var err error
-		if ack, err = f.takeTrusted(ctx, a.hash, &find{env: d.Maps[i], docs: d.Docs}); err != nil {
+		if ack, err = f.takeTrusted(ctx, a.hash, &foundMap{env: d.Maps[i], docs: d.Docs}); err != nil {
 			f.log.Warn("the map that local root confirmed was refused", zap.Error(err))
 			return ack, false
 		}

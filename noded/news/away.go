@@ -61,7 +61,7 @@ func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) bool
 		f.away.tried = time.Now()
 	}
 	if err != nil || sure {
-		f.away.note(err)
+		f.away.noteError(err)
 	}
 	f.cfg.Changed()
 	return err == nil || f.cfg.Keeper.View().Map != held.Map
@@ -69,7 +69,7 @@ func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) bool
 
 // askOthers asks other nodes once, and does what most of them say.
 func (f *Feed) askOthers(ctx context.Context, held *candmap.View, offered []candmap.Envelope) error {
-	answers := f.newPoll(held).run(ctx, offered)
+	answers := f.newPoll(held).askNodes(ctx, offered)
 	for _, maps := range answers.Answers {
 		// A recovery needs no majority, and what follows it is another question.
 		if lastVersion(maps).Epoch > held.Map.Epoch {
@@ -90,8 +90,8 @@ func (f *Feed) askOthers(ctx context.Context, held *candmap.View, offered []cand
 	return err
 }
 
-// note keeps the error for people.
-func (a *away) note(err error) {
+// noteError keeps the error for people.
+func (a *away) noteError(err error) {
 	if err == nil {
 		a.problem.Store(nil)
 		return
@@ -103,14 +103,14 @@ func (a *away) note(err error) {
 	a.problem.Store(e)
 }
 
-// deliver has the keeper accept maps. If this node was away, it asks others first.
-func (f *Feed) deliver(ctx context.Context, maps []candmap.Envelope, docs [][]byte) (candmap.Ack, error) {
+// deliverMaps has the keeper accept maps. If this node was away, it asks others first.
+func (f *Feed) deliverMaps(ctx context.Context, maps []candmap.Envelope, docs [][]byte) (candmap.Ack, error) {
 	ack, err := f.cfg.Keeper.Deliver(ctx, maps, docs)
 	if cluster.CodeOf(err) == cluster.CodeMapUnconfirmed && f.settleDoubt(ctx, maps) {
 		ack, err = f.cfg.Keeper.Deliver(ctx, maps, docs)
 	}
 	if cluster.CodeOf(err) == cluster.CodeMapUnconfirmed && f.Undecided() == nil {
-		f.away.note(err)
+		f.away.noteError(err)
 	}
 	return ack, err
 }
@@ -128,7 +128,7 @@ func (f *Feed) deliverBeacon(ctx context.Context, env candmap.Envelope) (news bo
 // for answers.
 func (f *Feed) heardByGossip() {
 	if at, behind := f.cfg.Keeper.Behind(); behind {
-		f.rumours.hear(at)
+		f.announcements.noteVersion(at)
 	}
 	if f.cfg.Keeper.Doubt() == candmap.DoubtAll {
 		wake.Poke(f.away.news)

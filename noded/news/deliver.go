@@ -14,7 +14,7 @@ import (
 // Deliver accepts maps from any sender, because their signatures prove them. Each newer
 // map comes into force, even if the call as a whole fails.
 func (f *Feed) Deliver(ctx context.Context, d *rpc.MapDelivery) (candmap.Ack, error) {
-	ack, err := f.deliver(ctx, d.Maps, d.Docs)
+	ack, err := f.deliverMaps(ctx, d.Maps, d.Docs)
 	if trusted, ok := f.takeAwaited(ctx, d, ack, err); ok {
 		return trusted, nil
 	}

@@ -51,19 +51,19 @@ type Feed struct {
 
 	nodeGone chan struct{} // signals that a removed node knows the gossip key
 
-	away    away
-	rumours rumours
+	away          away
+	announcements announcements
 
-	refused atomic.Bool             // candidates say that this node is not in the roster
-	told    atomic.Bool             // the removal of this node has been logged
-	awaited atomic.Pointer[awaited] // nil: no call of Trust is waiting
+	refused       atomic.Bool             // candidates say that this node is not in the roster
+	removalLogged atomic.Bool             // the removal of this node has been logged
+	awaited       atomic.Pointer[awaited] // nil: no call of Trust is waiting
 }
 
 // New reads the gossip keys. Run starts everything else.
 func New(cfg Config) (*Feed, error) {
 	f := &Feed{cfg: cfg, log: cfg.Log, nodeGone: make(chan struct{}, 1)}
 	f.away.turn, f.away.news = make(chan struct{}, 1), make(chan struct{}, 1)
-	f.rumours.news = make(chan struct{}, 1)
+	f.announcements.news = make(chan struct{}, 1)
 	return f, f.openGossip()
 }
 
@@ -72,17 +72,16 @@ func (f *Feed) Run(ctx context.Context) error {
 	g := task.New(ctx)
 	g.Go("gossip", f.gossip.Run)
 	g.Go("gossip key", f.followKeys)
-	g.Go("pull", f.pull)
-	g.Go("rumours", f.followRumours)
+	g.Go("pull", f.pullMissing)
+	g.Go("announcements", f.fetchAnnouncedMaps)
 	return g.Wait()
 }
 
 // Hints returns the addresses of other nodes that local root has entered.
 func (f *Feed) Hints() *Hints { return f.cfg.Hints }
 
-// Removed reports whether this node seems to be removed from the cluster. Candidates that
-// refuse a node may themselves have an old map. But then this node still gets beacons
-// from the master, so its own map is fresh.
+// Removed reports whether this node seems to be removed from the cluster. As long as its map
+// is fresh, the master still counts on it, whatever other candidates say.
 func (f *Feed) Removed() bool {
 	v := f.cfg.Keeper.View()
 	return v.Complete() && v.Roster.Node(f.cfg.Self) == nil || f.refused.Load() && !f.cfg.Keeper.Fresh()
@@ -90,14 +89,14 @@ func (f *Feed) Removed() bool {
 
 // warnRemoved logs once that the cluster has removed this node.
 func (f *Feed) warnRemoved() {
-	if f.Removed() && f.told.CompareAndSwap(false, true) {
+	if f.Removed() && f.removalLogged.CompareAndSwap(false, true) {
 		f.log.Error("this node is no longer in its cluster; run noded leave --yes, or noded join after that to come back",
 			zap.Stringer("cluster", f.cfg.Cluster), zap.Stringer("node", f.cfg.Self))
 	}
 }
 
-// candidate reports whether the map names this node as a candidate.
-func (f *Feed) candidate() bool {
+// isCandidate reports whether the map names this node as a candidate.
+func (f *Feed) isCandidate() bool {
 	v := f.cfg.Keeper.View()
 	return v.Map != nil && v.Map.Candidate(f.cfg.Self) != nil
 }

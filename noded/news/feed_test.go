@@ -32,7 +32,7 @@ func TestPullAfterABeacon(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- other.pull(ctx) }()
+	go func() { ended <- other.pullMissing(ctx) }()
 	for {
 		news := other.cfg.Changes.Wait()
 		if v := other.cfg.Keeper.View(); v.At() == m.At() && other.cfg.Keeper.Fresh() {
@@ -43,27 +43,6 @@ func TestPullAfterABeacon(t *testing.T) {
 	cancel()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Error(err)
-	}
-}
-
-// A node learns from the candidates that it was removed. It ignores them while it gets
-// beacons from the master.
-func TestRemoved(t *testing.T) {
-	f := newFleet(t)
-	n := f.add(4)
-	f.refuse = cluster.Errorf(cluster.CodeNotInRoster, "who are you?")
-	if err := n.Ask(t.Context(), ct.NodeID(1)); cluster.CodeOf(err) != cluster.CodeNotInRoster {
-		t.Error(err)
-	}
-	if n.Removed() == n.cfg.Keeper.Fresh() {
-		t.Errorf("removed: %v, and its map is fresh: %v", n.Removed(), n.cfg.Keeper.Fresh())
-	}
-	f.clock.Advance(time.Hour)
-	if !n.Removed() {
-		t.Error("it does not believe the candidates")
-	}
-	if _, err := n.DeliverBeacon(ct.Beacon(f.first, ct.Epoch0.Add(time.Hour), 1, 2)); err != nil || n.Removed() {
-		t.Errorf("the master counts on it, and it says that it is removed; %v", err)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
@@ -52,7 +53,7 @@ func (f *Feed) openGossip() error {
 		c.BindAddr = netip.IPv6Unspecified()
 	}
 	c.Self, c.Key, c.Holder, c.Log = f.cfg.Self, keys[0], f.cfg.Keeper, f.log.Named("gossip")
-	c.OnNews, c.OnRumour = func(candmap.Envelope) { f.heardByGossip() }, f.rumours.hear
+	c.OnNews, c.OnRumour = func(candmap.Envelope) { f.heardByGossip() }, f.announcements.noteVersion
 	if f.gossip, err = gossip.New(c); err != nil {
 		return err
 	}
@@ -71,12 +72,12 @@ func (f *Feed) Members() []gossip.Member { return f.gossip.Members() }
 func (f *Feed) GossipStats() gossip.Stats { return f.gossip.Stats() }
 
 // GossipKeys returns the digests of the gossip keys. This node sends with the first one.
-func (f *Feed) GossipKeys() []cluster.Digest { return f.ring.digests() }
+func (f *Feed) GossipKeys() []cluster.Digest { return f.ring.listDigests() }
 
 // KeepGossipKeys takes the gossip keys that come with every certificate, if the roster
 // lists them.
 func (f *Feed) KeepGossipKeys(r *rpc.CertificateReply) error {
-	return f.ring.keep(r.Gossip, r.GossipKeys)
+	return f.ring.selectKeys(r.Gossip, r.GossipKeys)
 }
 
 // wantedKeys returns the digests of the keys that the roster lists, or nil if it lists
@@ -89,21 +90,23 @@ func (f *Feed) wantedKeys() []cluster.Digest {
 	return v.Roster.Settings().Gossip
 }
 
+var rekeyBackoff = task.Backoff{First: rekeyFirst, Max: rekeyMax}
+
 // followKeys fetches and drops keys as the roster requires.
 func (f *Feed) followKeys(ctx context.Context) error {
 	wait := rekeyFirst
 	for {
 		news := f.cfg.Changes.Wait()
-		again, err := f.rekey(ctx)
+		again, err := f.updateGossipKeys(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case err != nil || again:
 			f.log.Debug("the gossip keys do not match the roster yet", zap.Error(err))
-			if err := wake.Pause(ctx, wait/2+rand.N(wait), news); err != nil {
+			if err := wake.Pause(ctx, task.Jitter(wait), news); err != nil {
 				return err
 			}
-			wait = min(2*wait, rekeyMax)
+			wait = rekeyBackoff.Next(wait)
 			continue
 		}
 		wait = rekeyFirst
@@ -122,16 +125,16 @@ func (f *Feed) followKeys(ctx context.Context) error {
 	}
 }
 
-// rekey makes the keys match the roster as far as possible. again reports whether a key
+// updateGossipKeys makes the keys match the roster as far as possible. again reports whether a key
 // is still missing.
-func (f *Feed) rekey(ctx context.Context) (again bool, err error) {
-	wanted, have := f.wantedKeys(), f.ring.digests()
+func (f *Feed) updateGossipKeys(ctx context.Context) (again bool, err error) {
+	wanted, have := f.wantedKeys(), f.ring.listDigests()
 	if wanted == nil || slices.Equal(wanted, have) {
 		return false, nil
 	}
 	lacks := slices.ContainsFunc(wanted, func(d cluster.Digest) bool { return !slices.Contains(have, d) })
 	if !lacks {
-		return false, f.ring.keep(nil, nil)
+		return false, f.ring.selectKeys(nil, nil)
 	}
 	spread := rekeySpread * time.Duration(max(1, len(f.cfg.Keeper.View().Roster.Nodes())))
 	if err := wake.Pause(ctx, rand.N(spread), nil); err != nil {
@@ -140,7 +143,7 @@ func (f *Feed) rekey(ctx context.Context) (again bool, err error) {
 	if err := f.askKeys(ctx); err != nil {
 		return false, err
 	}
-	return !slices.Equal(f.wantedKeys(), f.ring.digests()), nil
+	return !slices.Equal(f.wantedKeys(), f.ring.listDigests()), nil
 }
 
 // askKeys requests the gossip keys from the master. They come with every answer to a
@@ -179,16 +182,16 @@ func lostNode(old, next *candmap.Roster) bool {
 // node. If that fails, the key comes with the next certificate. This is no risk, because
 // the gossip key authorizes nobody.
 func (f *Feed) rekeyAfterRemoval(ctx context.Context) error {
-	before := f.ring.digests()[0]
-	for wait, tries := rekeyFirst, 0; tries < rekeyTries; wait, tries = 2*wait, tries+1 {
-		if err := wake.Pause(ctx, wait/2+rand.N(wait), nil); err != nil {
+	before := f.ring.listDigests()[0]
+	for wait, tries := rekeyFirst, 0; tries < rekeyTries; wait, tries = rekeyBackoff.Next(wait), tries+1 {
+		if err := wake.Pause(ctx, task.Jitter(wait), nil); err != nil {
 			return err
 		}
 		if err := f.askKeys(ctx); err != nil {
 			f.log.Debug("cannot fetch the gossip key", zap.Error(err))
 			continue
 		}
-		if f.ring.digests()[0] == before {
+		if f.ring.listDigests()[0] == before {
 			continue
 		}
 		if err := wake.Pause(ctx, rekeyOverlap, nil); err != nil {

@@ -52,8 +52,8 @@ func (h *Hints) All() map[cluster.NodeID][]netip.Addr {
 // Of returns the addresses that local root has entered for a node.
 func (h *Hints) Of(id cluster.NodeID) []netip.Addr { return h.All()[id] }
 
-// change applies edit to a copy of the hints and saves it.
-func (h *Hints) change(edit func(map[cluster.NodeID][]netip.Addr)) error {
+// editHints applies edit to a copy of the hints and saves it.
+func (h *Hints) editHints(edit func(map[cluster.NodeID][]netip.Addr)) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	next := maps.Clone(h.said)
@@ -76,7 +76,7 @@ func (h *Hints) Prune(r *candmap.Roster) error {
 	if r == nil || len(h.All()) == 0 {
 		return nil
 	}
-	return h.change(func(said map[cluster.NodeID][]netip.Addr) {
+	return h.editHints(func(said map[cluster.NodeID][]netip.Addr) {
 		maps.DeleteFunc(said, func(id cluster.NodeID, addrs []netip.Addr) bool {
 			n := r.Node(id)
 			return n == nil || !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(n.Addresses, a) })
@@ -102,7 +102,7 @@ func (f *Feed) TakeHints(r *rpc.PeersRequest) (rpc.PeersReply, error) {
 			said[n.UUID] = p.Addresses
 		}
 	}
-	err := f.cfg.Hints.change(func(all map[cluster.NodeID][]netip.Addr) {
+	err := f.cfg.Hints.editHints(func(all map[cluster.NodeID][]netip.Addr) {
 		if r.Clear {
 			clear(all)
 		}

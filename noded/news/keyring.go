@@ -50,7 +50,7 @@ func digestsOf(keys []cluster.Secret) (out []cluster.Digest) {
 	return out
 }
 
-func (r *keyring) digests() []cluster.Digest { return digestsOf(*r.held.Load()) }
+func (r *keyring) listDigests() []cluster.Digest { return digestsOf(*r.held.Load()) }
 
 // chooseKeys returns the wanted keys that are known.
 func chooseKeys(wanted []cluster.Digest, known []cluster.Secret) (keys []cluster.Secret) {
@@ -63,9 +63,9 @@ func chooseKeys(wanted []cluster.Digest, known []cluster.Secret) (keys []cluster
 	return keys
 }
 
-// keep selects the keys that the roster lists, from those that the master sent and those
+// selectKeys selects the keys that the roster lists, from those that the master sent and those
 // that this node has. A master below feature level 3 sends only one.
-func (r *keyring) keep(one []byte, all [][]byte) error {
+func (r *keyring) selectKeys(one []byte, all [][]byte) error {
 	r.turn.Lock()
 	defer r.turn.Unlock()
 	have := *r.held.Load()
@@ -84,12 +84,12 @@ func (r *keyring) keep(one []byte, all [][]byte) error {
 	if len(keys) == 0 || slices.Equal(digestsOf(keys), digestsOf(have)) {
 		return nil // without a new key, keep the old one
 	}
-	return r.use(keys)
+	return r.useKeys(keys)
 }
 
-// use switches to the keys and then saves them, so that even with a full disk a removed
+// useKeys switches to the keys and then saves them, so that even with a full disk a removed
 // key is no longer accepted.
-func (r *keyring) use(keys []cluster.Secret) error {
+func (r *keyring) useKeys(keys []cluster.Secret) error {
 	if err := r.gossip.Rekey(keys[0], keys[1:]...); err != nil {
 		return err
 	}
@@ -109,7 +109,7 @@ func (r *keyring) dropOld() error {
 	r.turn.Lock()
 	defer r.turn.Unlock()
 	if keys := *r.held.Load(); r.wanted() == nil && len(keys) > 1 {
-		return r.use(keys[:1])
+		return r.useKeys(keys[:1])
 	}
 	return nil
 }

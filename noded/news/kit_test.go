@@ -29,6 +29,7 @@ type fleet struct {
 	renewed bool // all nodes have other keys than their roster lists
 
 	calls  func(to cluster.NodeID) // is told of each call; may be nil
+	denies func() bool             // whether a node does not know the caller; may be nil
 	silent map[cluster.NodeID]bool // nodes that never answer
 }
 
@@ -91,6 +92,8 @@ func (f *fleet) Call(ctx context.Context, to rpc.Target, m rpc.Method, arg strin
 		return f.refuse
 	case f.renewed && !to.Node.IsZero():
 		return cluster.Errorf(cluster.CodeIdentityMismatch, "the server's key is not the one in the roster")
+	case m.Tier > rpc.TierOpen && f.denies != nil && f.denies():
+		return cluster.Errorf(cluster.CodeNotInRoster, "who are you?")
 	case node == nil:
 		return cluster.Errorf(cluster.CodeUnavailable, "nobody answers")
 	}

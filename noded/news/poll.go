@@ -7,11 +7,11 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -33,8 +33,8 @@ type poll struct {
 	newer          int           // answers that contain maps
 }
 
-// testimony is the answer of one node.
-type testimony struct {
+// pollResponse is the answer of one node.
+type pollResponse struct {
 	got    rpc.MapPull
 	pinned bool
 	err    error
@@ -54,49 +54,49 @@ func (f *Feed) newPoll(held *candmap.View) *poll {
 	return p
 }
 
-// run asks PollSize nodes at once, and one more for each that fails. Whoever is silent is
+// askNodes asks PollSize nodes at once, and one more for each that fails. Whoever is silent is
 // not waited for if others can be asked, or if enough have answered.
-func (p *poll) run(ctx context.Context, offered []candmap.Envelope) *candmap.Poll {
-	var all sync.WaitGroup
+func (p *poll) askNodes(ctx context.Context, offered []candmap.Envelope) *candmap.Poll {
+	var all task.Fanout
 	defer all.Wait()
 	ctx, cancel := context.WithTimeout(ctx, pollLimit)
 	defer cancel()
-	answers := make(chan testimony, len(p.nodes))
+	answers := make(chan pollResponse, len(p.nodes))
 	wanted := candmap.PollSize
 	for {
-		for p.running+p.answered() < wanted && p.asked < min(len(p.nodes), pollMost) {
+		for p.running+p.countAnswers() < wanted && p.asked < min(len(p.nodes), pollMost) {
 			n := p.nodes[p.asked]
 			p.asked, p.running = p.asked+1, p.running+1
-			all.Go(func() { answers <- p.ask(ctx, &n) })
+			all.Go(func() { answers <- p.askNode(ctx, &n) })
 		}
-		if p.running == 0 || p.answered() >= wanted {
-			return p.result(offered)
+		if p.running == 0 || p.countAnswers() >= wanted {
+			return p.buildResult(offered)
 		}
 		select {
 		case a := <-answers:
 			p.running--
-			p.take(&a)
+			p.addResponse(&a)
 			if p.newer > 0 && p.newer < pollVotes {
-				wanted = max(wanted, p.answered()+candmap.PollSize)
+				wanted = max(wanted, p.countAnswers()+candmap.PollSize)
 			}
 		case <-time.After(pullPatience):
-			if p.answered() >= candmap.PollQuorum(len(p.nodes)) {
-				return p.result(offered)
+			if p.countAnswers() >= candmap.PollQuorum(len(p.nodes)) {
+				return p.buildResult(offered)
 			}
 			wanted += p.running
 		case <-ctx.Done():
-			return p.result(offered)
+			return p.buildResult(offered)
 		}
 	}
 }
 
-func (p *poll) answered() int { return len(p.pinned) + len(p.other) }
+func (p *poll) countAnswers() int { return len(p.pinned) + len(p.other) }
 
-func (p *poll) take(a *testimony) {
+func (p *poll) addResponse(a *pollResponse) {
 	if a.err != nil {
 		return
 	}
-	p.share(&a.got)
+	p.shareMemory(&a.got)
 	switch {
 	case a.pinned:
 		p.pinned = append(p.pinned, a.got)
@@ -108,8 +108,8 @@ func (p *poll) take(a *testimony) {
 	}
 }
 
-// share has equal answers use the same memory: most nodes tell the same.
-func (p *poll) share(got *rpc.MapPull) {
+// shareMemory has equal answers use the same memory: most nodes tell the same.
+func (p *poll) shareMemory(got *rpc.MapPull) {
 	for _, o := range append(slices.Clip(p.pinned), p.other...) {
 		if slices.EqualFunc(got.Maps, o.Maps, func(a, b candmap.Envelope) bool { return bytes.Equal(a.Payload, b.Payload) }) {
 			got.Maps = o.Maps
@@ -118,8 +118,8 @@ func (p *poll) share(got *rpc.MapPull) {
 	}
 }
 
-// result counts nodes with another key than the roster's only if too few have that one.
-func (p *poll) result(offered []candmap.Envelope) *candmap.Poll {
+// buildResult counts nodes with another key than the roster's only if too few have that one.
+func (p *poll) buildResult(offered []candmap.Envelope) *candmap.Poll {
 	r := &candmap.Poll{Others: len(p.nodes), Offered: offered}
 	answers := p.pinned
 	if len(answers) < candmap.PollQuorum(len(p.nodes)) {
@@ -131,17 +131,17 @@ func (p *poll) result(offered []candmap.Envelope) *candmap.Poll {
 	return r
 }
 
-// ask asks one node. If its key was renewed while this node was away, nothing proves who
+// askNode asks one node. If its key was renewed while this node was away, nothing proves who
 // it is, except that it answers at the node's address.
-func (p *poll) ask(ctx context.Context, n *candmap.RosterNode) testimony {
-	a := testimony{pinned: true}
+func (p *poll) askNode(ctx context.Context, n *candmap.RosterNode) pollResponse {
+	a := pollResponse{pinned: true}
 	since := p.held.At().String()
 	a.err = p.feed.callNoded(ctx, n.UUID, rpc.MethodMapGet, since, &a.got)
 	if cluster.CodeOf(a.err) != cluster.CodeIdentityMismatch {
 		return a
 	}
 	at := rpc.Target{Addr: netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded), Expect: func(tls.ConnectionState) error { return nil }}
-	a = testimony{}
+	a = pollResponse{}
 	a.err = p.feed.cfg.Client.Call(ctx, at, rpc.MethodMapGet, since, nil, &a.got)
 	return a
 }

@@ -3,7 +3,6 @@ package news
 import (
 	"context"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -11,6 +10,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
@@ -32,35 +32,35 @@ const (
 	pullPatience = 250 * time.Millisecond
 )
 
-// pull fetches from the candidates what this node lacks: beacons while its map is stale,
+// pullMissing fetches from the candidates what this node lacks: beacons while its map is stale,
 // maps that a beacon proves to exist, documents of the roster, and the chain if this node
 // became a candidate. A node that starts is stale, so it pulls at once.
-func (f *Feed) pull(ctx context.Context) error {
+func (f *Feed) pullMissing(ctx context.Context) error {
 	wait, filled := pullFirst, false
 	for {
 		news := f.cfg.Changes.Wait()
 		f.warnRemoved()
-		if !f.wants() && (filled || !f.candidate()) {
+		if !f.lacksData() && (filled || !f.isCandidate()) {
 			wait = pullFirst
-			if err := wake.Pause(ctx, f.idle(ctx), news); err != nil {
+			if err := wake.Pause(ctx, f.chooseIdleTime(ctx), news); err != nil {
 				return err
 			}
 			continue
 		}
 		answered, whole := f.pullRound(ctx, filled)
 		filled = filled || whole
-		if f.wants() || !filled && f.candidate() {
-			if err := wake.Pause(ctx, wait/2+rand.N(wait), f.away.news); err != nil {
+		if f.lacksData() || !filled && f.isCandidate() {
+			if err := wake.Pause(ctx, task.Jitter(wait), f.away.news); err != nil {
 				return err
 			}
-			wait = min(2*wait, f.pullLimit(answered))
+			wait = task.Backoff{First: pullFirst, Max: f.pullLimit(answered)}.Next(wait)
 		}
 	}
 }
 
-// idle returns how long a node can wait that lacks nothing. If too few others answered after
+// chooseIdleTime returns how long a node can wait that lacks nothing. If too few others answered after
 // it was away, it asks again.
-func (f *Feed) idle(ctx context.Context) time.Duration {
+func (f *Feed) chooseIdleTime(ctx context.Context) time.Duration {
 	if f.settleDoubt(ctx, nil); f.cfg.Keeper.Doubt() != candmap.Sure {
 		return pullMost
 	}
@@ -76,8 +76,8 @@ func (f *Feed) pullLimit(answered bool) time.Duration {
 	return pullMost
 }
 
-// wants reports whether this node lacks something.
-func (f *Feed) wants() bool {
+// lacksData reports whether this node lacks something.
+func (f *Feed) lacksData() bool {
 	_, behind := f.cfg.Keeper.Behind()
 	v := f.cfg.Keeper.View()
 	return v.Map != nil && (behind || !f.cfg.Keeper.Fresh() || !v.Complete())
@@ -120,7 +120,7 @@ func (f *Feed) pullRound(ctx context.Context, filled bool) (answered, whole bool
 	}
 	askInTurn(ctx, sources, ask, func(a pulled) bool {
 		answered, whole = answered || a.err == nil, whole || a.filled
-		return !f.wants()
+		return !f.lacksData()
 	})
 	return answered, whole
 }
@@ -129,7 +129,7 @@ func (f *Feed) pullRound(ctx context.Context, filled bool) (answered, whole bool
 // have answered. It does not wait long for one before it also asks the next.
 func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(context.Context, cluster.NodeID) T, enough func(T) bool) {
 	answers := make(chan T, len(nodes))
-	var all sync.WaitGroup
+	var all task.Fanout
 	defer all.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -153,7 +153,8 @@ func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(cont
 	}
 }
 
-// Ask pulls from one candidate. It returns an error if the candidate did not answer.
+// Ask pulls from one candidate. It returns an error if the candidate did not answer, and
+// ErrRemoved if the cluster no longer lists this node.
 func (f *Feed) Ask(ctx context.Context, from cluster.NodeID) error {
 	_, err := f.pullFrom(ctx, from, true)
 	return err
@@ -162,11 +163,11 @@ func (f *Feed) Ask(ctx context.Context, from cluster.NodeID) error {
 // pullFrom pulls everything new from one candidate. It reports whether this node has the
 // whole chain of that candidate. It returns an error if the candidate did not answer.
 func (f *Feed) pullFrom(ctx context.Context, from cluster.NodeID, filled bool) (bool, error) {
-	fill := !filled && f.candidate()
+	fill := !filled && f.isCandidate()
 	var got rpc.MapPull
 	if err := f.callNoded(ctx, from, rpc.MethodMapGet, f.pullSince(fill).String(), &got); err != nil {
-		f.noteRefusal(from, err)
-		return filled, err
+		f.log.Debug("candidate did not send maps", zap.Stringer("from", from), zap.Error(err))
+		return filled, f.noteRefusal(ctx, from, err)
 	}
 	f.refused.Store(false)
 	ctx = audit.WithCaller(ctx, audit.Caller{PeerNode: from})
@@ -195,7 +196,7 @@ func (f *Feed) pullSince(fill bool) cluster.Version {
 
 // Take processes the answer of a candidate.
 func (f *Feed) Take(ctx context.Context, from cluster.NodeID, got *rpc.MapPull) {
-	ack, err := f.deliver(ctx, got.Maps, nil)
+	ack, err := f.deliverMaps(ctx, got.Maps, nil)
 	f.logRefusal(from, "map", err)
 	if got.Beacon != nil {
 		news, err := f.deliverBeacon(ctx, *got.Beacon)
@@ -228,13 +229,4 @@ func (f *Feed) pullDocs(ctx context.Context, from cluster.NodeID, ack candmap.Ac
 		}
 		missing = left
 	}
-}
-
-// noteRefusal records that candidates no longer know this node. This is the only way in
-// which a node that was removed while it was offline learns of it.
-func (f *Feed) noteRefusal(from cluster.NodeID, err error) {
-	if cluster.CodeOf(err) == cluster.CodeNotInRoster && !f.refused.Swap(true) {
-		f.cfg.Changes.Ring()
-	}
-	f.log.Debug("candidate did not send maps", zap.Stringer("from", from), zap.Error(err))
 }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/rpc"
 )
 
@@ -40,27 +40,19 @@ func (f *Feed) Survey(ctx context.Context) []rpc.RecoverNode {
 			asked[turn[i].UUID] = a
 		}
 	}
-	return f.report(asked)
+	return f.sortAnswers(asked)
 }
 
 func (f *Feed) askEach(ctx context.Context, nodes []candmap.RosterNode) []rpc.RecoverNode {
-	answers := make([]rpc.RecoverNode, len(nodes))
-	slots := make(chan struct{}, surveyAtOnce)
-	var all sync.WaitGroup
-	for i, n := range nodes {
-		all.Go(func() {
-			slots <- struct{}{}
-			defer func() { <-slots }()
-			ctx, cancel := context.WithTimeout(ctx, surveyEach)
-			defer cancel()
-			answers[i].Name = n.Name
-			if err := f.askMap(ctx, n.UUID, &answers[i]); err != nil {
-				answers[i].Problem = err.Error()
-			}
-		})
-	}
-	all.Wait()
-	return answers
+	return task.Map(nodes, surveyAtOnce, func(n candmap.RosterNode) rpc.RecoverNode {
+		ctx, cancel := context.WithTimeout(ctx, surveyEach)
+		defer cancel()
+		a := rpc.RecoverNode{Name: n.Name}
+		if err := f.askMap(ctx, n.UUID, &a); err != nil {
+			a.Problem = err.Error()
+		}
+		return a
+	})
 }
 
 // askMap asks one node for its version, and fetches its map if that is newer.
@@ -70,7 +62,7 @@ func (f *Feed) askMap(ctx context.Context, node cluster.NodeID, a *rpc.RecoverNo
 		return err
 	}
 	a.Version = h.Version
-	for range questPages {
+	for range searchPages {
 		since := f.cfg.Keeper.View().At()
 		if !h.Version.Newer(since) {
 			break
@@ -98,8 +90,8 @@ func (f *Feed) askMap(ctx context.Context, node cluster.NodeID, a *rpc.RecoverNo
 	return nil
 }
 
-// report sorts the answers by name, and adds the roles from the newest map.
-func (f *Feed) report(asked map[cluster.NodeID]rpc.RecoverNode) []rpc.RecoverNode {
+// sortAnswers sorts the answers by name, and adds the roles from the newest map.
+func (f *Feed) sortAnswers(asked map[cluster.NodeID]rpc.RecoverNode) []rpc.RecoverNode {
 	v := f.cfg.Keeper.View()
 	list := []rpc.RecoverNode{}
 	for id, a := range asked {

@@ -18,7 +18,7 @@ import (
 // map proves its roster, so any node may provide them.
 func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustReply, err error) {
 	reply.Previous = f.cfg.Keeper.View().At()
-	delivery, end := f.await(hash)
+	delivery, end := f.expectMap(hash)
 	defer end()
 	var ack candmap.Ack
 	switch got, ferr := f.findMap(ctx, hash); {
@@ -26,7 +26,7 @@ func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustR
 		return reply, ferr
 	case ferr != nil:
 		var ok bool
-		if ack, ok = delivery.wait(ctx); !ok {
+		if ack, ok = delivery.awaitDelivery(ctx); !ok {
 			return reply, ferr
 		}
 	case got == nil:
@@ -51,7 +51,7 @@ func mayExist(err error) bool {
 }
 
 // takeTrusted puts the map in force. Waiting pulls then continue from it.
-func (f *Feed) takeTrusted(ctx context.Context, hash cluster.Digest, got *find) (candmap.Ack, error) {
+func (f *Feed) takeTrusted(ctx context.Context, hash cluster.Digest, got *foundMap) (candmap.Ack, error) {
 	ack, err := f.cfg.Keeper.Trust(ctx, got.env, hash, got.docs)
 	if err != nil {
 		return ack, err
@@ -68,7 +68,7 @@ func (f *Feed) takeTrusted(ctx context.Context, hash cluster.Digest, got *find) 
 
 // findMap searches for the map with this hash. It returns nil if the map is already in
 // force.
-func (f *Feed) findMap(ctx context.Context, hash cluster.Digest) (*find, error) {
+func (f *Feed) findMap(ctx context.Context, hash cluster.Digest) (*foundMap, error) {
 	held := f.cfg.Keeper.View()
 	if held.Map != nil && held.Map.Hash == hash {
 		return nil, nil
@@ -90,22 +90,22 @@ func (f *Feed) findMap(ctx context.Context, hash cluster.Digest) (*find, error) 
 	}
 	known := held
 	if held.Map == nil {
-		known = f.remains(saved)
+		known = f.readRemainingView(saved)
 	}
 	if known.Map == nil || known.Roster == nil {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "the map or the roster on this disk is lost, so this node knows no other node to ask").WithHint(comeBack)
 	}
-	q, err := f.newQuest(hash, known, newest)
+	q, err := f.newMapSearch(hash, known, newest)
 	if err != nil {
 		return nil, err
 	}
 	defer q.client.Close()
-	return q.run(ctx)
+	return q.fetchByHash(ctx)
 }
 
-// remains returns the map and roster that can still be read if the current map is
+// readRemainingView returns the map and roster that can still be read if the current map is
 // damaged. They serve only to find other nodes, and authorize nobody.
-func (f *Feed) remains(saved candmap.Saved) *candmap.View {
+func (f *Feed) readRemainingView(saved candmap.Saved) *candmap.View {
 	v := &candmap.View{}
 	r, err := candmap.AssembleRoster(saved.Roster, func(d cluster.Digest) []byte {
 		b, err := f.cfg.Store.Doc(d)
@@ -140,12 +140,12 @@ func tooOld(at, newest cluster.Version) error {
 // comeBack is the advice that works in every case.
 const comeBack = "take this node out and back in: gnt-node remove NAME on the master, noded leave --yes here, and noded join - with a new admission string"
 
-// newQuest prepares a quest with the given view, which is the one in force or what
+// newMapSearch prepares a search with the given view, which is the one in force or what
 // remains of it.
-func (f *Feed) newQuest(hash cluster.Digest, known *candmap.View, newest cluster.Version) (*quest, error) {
+func (f *Feed) newMapSearch(hash cluster.Digest, known *candmap.View, newest cluster.Version) (*mapSearch, error) {
 	client, err := f.cfg.Connect(known)
 	if err != nil {
 		return nil, fmt.Errorf("ask for map: %w", err)
 	}
-	return &quest{hash: hash, known: known, newest: newest, self: f.cfg.Self, client: client, turn: make(chan struct{}, 1)}, nil
+	return &mapSearch{hash: hash, known: known, newest: newest, self: f.cfg.Self, client: client, turn: make(chan struct{}, 1)}, nil
 }

@@ -1,6 +1,6 @@
 // Package overruled finds out whether a recovery overruled what this node held: a newer
-// map, of which the recovery did not know. It remembers that until local root vouches
-// for the map in force.
+// map, of which the recovery did not know. It reports that until local root vouches
+// for the map in force, and keeps that map as proof for the master.
 package overruled
 
 import (
@@ -46,6 +46,8 @@ type Record struct {
 	read    bool           // the file was
 	told    *rpc.Overruled // nil: nothing was overruled
 	unsaved bool
+
+	proof proofKeeper
 }
 
 // New returns the record of a node.
@@ -55,6 +57,7 @@ func New(cfg Config) *Record { return &Record{cfg: cfg} }
 func (l *Record) Follow(old, next *candmap.View) {
 	if old.Map != nil && next.Map != nil && next.Map.Epoch > old.Map.Epoch {
 		l.before.Store(old)
+		l.proof.pending.Store(old)
 	}
 }
 
@@ -84,6 +87,7 @@ func (l *Record) Get() *rpc.Overruled {
 
 // Save writes down what was overruled since the last look.
 func (l *Record) Save() {
+	l.SaveProof()
 	found := l.Get()
 	l.mu.Lock()
 	is := l.unsaved

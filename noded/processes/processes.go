@@ -43,6 +43,7 @@ type Process struct {
 	Title  string        // its command line, which sshd replaces
 
 	program string // the kernel's name for it
+	running bool   // it exists, and is no zombie
 	caught  uint64 // the signals for which it has a handler, one bit for each
 }
 
@@ -159,6 +160,7 @@ func parseStat(stat []byte) (p Process) {
 	if len(fields) < 32 {
 		return p
 	}
+	p.running = fields[0] != "Z" && fields[0] != "X"
 	p.Parent, _ = strconv.Atoi(fields[1])
 	ticks, _ := strconv.ParseUint(fields[19], 10, 64)
 	p.caught, _ = strconv.ParseUint(fields[31], 10, 64)
@@ -174,6 +176,12 @@ func programOf(stat []byte) string {
 	}
 	return string(stat[from+1 : to])
 }
+
+// IsRunning reports whether the process had not ended when it was described.
+func (p Process) IsRunning() bool { return p.running }
+
+// ProgramName returns the kernel's name for the program, which has no arguments.
+func (p Process) ProgramName() string { return p.program }
 
 // Name returns a text that no other process has.
 func (p Process) Name() string {

@@ -1,6 +1,7 @@
 package processes
 
 import (
+	"fmt"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -12,7 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/wake"
+	"rolekey/internal/waittest"
 	"rolekey/noded/sshdtest"
 )
 
@@ -20,7 +21,7 @@ import (
 // titles that say nothing.
 func awaitRoles(t *testing.T, listener int, what string, wanted func(roles []string) bool) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); ; _ = wake.Pause(t.Context(), 5*time.Millisecond, nil) {
+	waittest.Wait{Limit: time.Minute, Every: 5 * time.Millisecond}.Until(t, what, func() error {
 		list, err := System.List("")
 		if err != nil {
 			t.Fatal(err)
@@ -30,13 +31,11 @@ func awaitRoles(t *testing.T, listener int, what string, wanted func(roles []str
 			p.Title = "no title"
 			roles = append(roles, describeRole(p))
 		}
-		if wanted(roles) {
-			return
+		if !wanted(roles) {
+			return fmt.Errorf("the roles are %v", roles)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("%s: %v", what, roles)
-		}
-	}
+		return nil
+	})
 }
 
 // TestRealSSHDWithoutTitles follows a login to a real sshd by the kernel's facts alone.

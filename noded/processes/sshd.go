@@ -62,7 +62,8 @@ func (p Process) ServesChannels() bool {
 	if !p.ServesConnection() || strings.HasPrefix(p.Title, "sshd-auth: ") {
 		return false
 	}
-	if p.catches(syscall.SIGCHLD) && !p.catches(syscall.SIGALRM) {
+	// A child that the listener has just forked still has its handlers, among them one for SIGHUP.
+	if p.catches(syscall.SIGCHLD) && !p.catches(syscall.SIGALRM) && !p.catches(syscall.SIGHUP) {
 		return true
 	}
 	state, ok := ServedBy(p.Title)

@@ -2,11 +2,13 @@ package reach
 
 import (
 	"context"
-	"sync"
+	"slices"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/noded/sshprobe"
 	"rolekey/rpc"
@@ -33,19 +35,17 @@ func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	reply := rpc.SSHProbeReply{Results: make([]rpc.SSHProbeResult, len(req.Targets))}
 	sources := sshfiles.SourcesOf(r.cfg.Addresses, r.cfg.View().Roster, r.cfg.Self.Node)
-	slots := make(chan struct{}, probesAtOnce)
-	var wg sync.WaitGroup
-	for i, t := range req.Targets {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			reply.Results[i] = sshprobe.TryLogin(ctx, t, set.Account.Name, signers, sources.To(t.Address))
-		})
-	}
-	wg.Wait()
-	return reply, nil
+	results := task.Map(req.Targets, probesAtOnce, func(t rpc.SSHTarget) rpc.SSHProbeResult {
+		if sshd.ForbidsReach(r.cfg.View()) {
+			p := r.forbidden.Attempt(t.Node, r.cfg.Now(), func() (rpc.LoginOutcome, error) {
+				return r.cfg.DialSSH.TryForbidden(ctx, t, set.Account.Name, signers, sources.To(t.Address))
+			})
+			return rpc.SSHProbeResult{Node: t.Node, Error: p.Error, Forbidden: p.Outcome}
+		}
+		return r.cfg.DialSSH.TryLogin(ctx, t, set.Account.Name, signers, sources.To(t.Address))
+	})
+	return rpc.SSHProbeReply{Results: results}, nil
 }
 
 // ServeForbidden attempts what other nodes must refuse to this one, and tells what
@@ -64,19 +64,13 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 	}
 	ctx = rpc.WithRequestID(ctx, q.ID)
 	reply := rpc.ProbeReply{Calls: make([]rpc.ProbedCall, len(req.Calls)), Logins: make([]rpc.ProbedLogin, len(req.Logins))}
-	slots := make(chan struct{}, probesAtOnce)
-	var wg sync.WaitGroup
-	turn := func(f func()) {
-		slots <- struct{}{}
-		wg.Go(func() { defer func() { <-slots }(); f() })
-	}
-	for i, id := range req.Calls {
-		turn(func() { reply.Calls[i] = r.probeCall(ctx, stranger, id) })
-	}
-	for i, id := range req.Logins {
-		turn(func() { reply.Logins[i] = r.probeLogin(ctx, id) })
-	}
-	wg.Wait()
+	task.ForEach(slices.Concat(req.Calls, req.Logins), probesAtOnce, func(i int, id cluster.NodeID) {
+		if i < len(req.Calls) {
+			reply.Calls[i] = r.probeCall(ctx, stranger, id)
+		} else {
+			reply.Logins[i-len(req.Calls)] = r.probeLogin(ctx, id)
+		}
+	})
 	return reply, stranger.Close()
 }
 
@@ -116,6 +110,6 @@ func (r *Reach) probeLogin(ctx context.Context, id cluster.NodeID) rpc.ProbedLog
 	}
 	return r.strangers.Attempt(id, r.cfg.Now(), func() (rpc.LoginOutcome, error) {
 		t := rpc.SSHTarget{Node: id, Name: entry.Name, Address: entry.Addresses[0], Port: entry.Ports.SSH, Keys: entry.HostKeys}
-		return sshprobe.TryStrangerWith(ctx, roster.SSH().KeySpec(), t, set.Account.Name, r.cfg.From)
+		return r.cfg.DialSSH.TryStranger(ctx, roster.SSH().KeySpec(), t, set.Account.Name, r.cfg.From)
 	})
 }

@@ -22,8 +22,9 @@ import (
 type Config struct {
 	Paths     paths.Layout
 	Self      identity.Identity
-	Addresses []netip.Addr // of noded.toml; empty: all
-	From      netip.Addr   // of strangers' logins
+	Addresses []netip.Addr     // of noded.toml; empty: all
+	From      netip.Addr       // of strangers' logins
+	DialSSH   sshprobe.Network // nil: this machine's
 	View      func() *candmap.View
 	SSHD      *sshd.Server
 	Keys      *rootkey.Set
@@ -37,6 +38,7 @@ type Config struct {
 type Reach struct {
 	cfg       Config
 	strangers sshprobe.Strangers
+	forbidden sshprobe.Strangers // attempts with this node's own keys that must fail
 	plainly   sshprobe.Client
 }
 

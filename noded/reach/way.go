@@ -67,6 +67,9 @@ func (r *Reach) mayLogIn(v *candmap.View) error {
 	switch {
 	case !v.Map.ManagesSSH():
 		return cluster.Errorf(cluster.CodeConflict, "the cluster does not manage SSH (ssh_setup=no): use ssh itself")
+	case sshd.ForbidsReach(v):
+		return cluster.Errorf(cluster.CodeForbidden, "no node has SSH access to another in this cluster (--ssh-reach=none)").
+			WithHint("log in from your workstation with your own key; gnt-cluster ssh-config prints the configuration")
 	case slices.ContainsFunc(sshd.Authorized(v.Map.Map), func(a sshkeys.Authorized) bool { return a.Node == r.cfg.Self.Node }):
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
@@ -52,6 +53,17 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 		}
 	}
 	return out, cut
+}
+
+// ListPrivateKeys returns the public halves of the private keys in the folder .ssh of an account.
+func ListPrivateKeys(home string) (out []rpc.KeyCopy) {
+	left := searchFiles
+	walk(filepath.Join(home, ".ssh"), searchDepth, &left, func(path string) {
+		if k, ok := privateKeyIn(path); ok && len(k.Blob) <= candmap.MaxSSHBlob && len(out) < rpc.MaxPrivateKeys {
+			out = append(out, rpc.KeyCopy{Path: path, Key: k})
+		}
+	})
+	return out
 }
 
 // keyPlaces lists the folders to search. Each has its own limit, so that nobody can hide

@@ -72,7 +72,7 @@ func WrongModes(at paths.Layout) []string {
 func MendModes(at paths.Layout, note func(fault string, err error)) {
 	for _, g := range guardedFiles(at) {
 		for _, what := range g.wrong() {
-			err := g.mend()
+			err := g.repairMode()
 			if left := g.wrong(); err == nil && len(left) > 0 {
 				err = errors.New(left[0])
 			}
@@ -81,9 +81,9 @@ func MendModes(at paths.Layout, note func(fault string, err error)) {
 	}
 }
 
-// mend removes the excess permissions, and gives the file back to its owner. It follows
+// repairMode removes the excess permissions, and gives the file back to its owner. It follows
 // no symbolic link, and refuses a file with more than one hard link.
-func (g guarded) mend() (err error) {
+func (g guarded) repairMode() (err error) {
 	f, err := os.OpenFile(g.path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/audit"
+	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/rootkey"
 	"rolekey/rpc"
@@ -93,7 +94,7 @@ func (k *Keys) Run(ctx context.Context) error {
 		if k.sweep(ctx) {
 			retry = sweepRetry
 		} else {
-			pause, retry = retry, min(2*retry, sweepRound)
+			pause, retry = retry, task.Backoff{First: sweepRetry, Max: sweepRound}.Next(retry)
 		}
 		if err := wake.Pause(ctx, pause, k.look); err != nil {
 			return err
@@ -101,7 +102,8 @@ func (k *Keys) Run(ctx context.Context) error {
 	}
 }
 
-// sweep destroys the keys that must not exist, and reports whether none is left.
+// sweep destroys the keys that must not exist, and completes the files of the others. It
+// reports whether it succeeded.
 func (k *Keys) sweep(ctx context.Context) bool {
 	if k.begin(ctx) != nil {
 		return false
@@ -109,7 +111,8 @@ func (k *Keys) sweep(ctx context.Context) bool {
 	defer k.end()
 	if v := k.cfg.View(); k.cfg.Identity.Candidate(v) {
 		k.lost.Store(false)
-		return k.retire(ctx, v)
+		retired := k.retire(ctx, v)
+		return k.completeFiles() && retired
 	}
 	if !k.hasStrays() {
 		return true
@@ -139,6 +142,18 @@ func (k *Keys) retire(ctx context.Context, v *candmap.View) bool {
 	k.cfg.Audit(ctx, audit.KeysDestroyed, removed, err)
 	k.cfg.Log.Info("an SSH key that was replaced is destroyed", zap.Strings("keys", removed), zap.Error(err))
 	k.cfg.Changed()
+	return err == nil
+}
+
+// completeFiles finishes the files of SSH keys that a failed write left incomplete.
+func (k *Keys) completeFiles() bool {
+	moved, err := k.cfg.SSH.CompleteFiles(k.cfg.Identity.Node)
+	if err != nil {
+		k.cfg.Log.Warn("the files of this node's SSH keys are not in order", zap.Error(err))
+	}
+	if moved {
+		k.cfg.Changed()
+	}
 	return err == nil
 }
 

@@ -112,8 +112,8 @@ func (k *Keys) ServeCreate(ctx context.Context, q *rpc.Request) (any, error) {
 		return nil, err
 	}
 	if r.Incarnation != k.cfg.Identity.Incarnation {
-		return nil, cluster.Errorf(cluster.CodeConflict, "the order is for incarnation %d of this node, this is %d", r.Incarnation, k.cfg.Identity.Incarnation).
-			WithHint("the node was removed and added again: the order is from before that")
+		return nil, cluster.Errorf(cluster.CodeConflict, "the request is for incarnation %d of this node, but the node has incarnation %d", r.Incarnation, k.cfg.Identity.Incarnation).
+			WithHint("the node was removed and added again: the request is older than that")
 	}
 	if err := checkOrder(r.SSHKey); err != nil {
 		return nil, err
@@ -158,6 +158,10 @@ func (k *Keys) create(ctx context.Context, r rpc.KeyCreateRequest, d *rootkey.Dr
 		return keys, err
 	}
 	defer k.end()
+	if v := k.cfg.View(); v.Map != nil && v.Map.IsScopeNode(k.cfg.Identity.Node) {
+		return keys, cluster.Errorf(cluster.CodeConflict, "this node's map says that it is or was in a scope, so it makes no candidate keys").
+			WithHint("root on the master can change that: gnt-node modify --master-capable=yes NODE")
+	}
 	if k.hasLost(k.cfg.View()) {
 		reply, err := k.destroy(ctx)
 		if err == nil && len(reply.Problems) > 0 {
@@ -208,6 +212,7 @@ func (k *Keys) createSSH(keys *rpc.CandidateKeys, o *rpc.SSHKeyOrder, d *rootkey
 	c := sshkeys.SealContext{Cluster: id.Cluster, Node: id.Node, Incarnation: id.Incarnation}
 	key, recipient, err := k.cfg.SSH.Order(*o, c, k.Listed(), d)
 	if err != nil {
+		k.Look() // a part of the files may have been written
 		return err
 	}
 	if keys.Recipient = recipient; key != nil {

@@ -162,3 +162,32 @@ func TestCheckOrder(t *testing.T) {
 		}
 	}
 }
+
+// TestSweepCompletesKeyFiles: a full disk left a key without its public half, or under the name
+// of the next key.
+func TestSweepCompletesKeyFiles(t *testing.T) {
+	for _, suffix := range []string{"", ".next"} {
+		w := newWorld(t, 1, 2)
+		path := w.ensure(t)
+		if err := errors.Join(os.Remove(path+".pub"), os.Rename(path, path+suffix)); err != nil {
+			t.Fatal(err)
+		}
+		if !w.sweep(t.Context()) || !atomicfile.Exists(path) || !atomicfile.Exists(path+".pub") {
+			t.Errorf("key in id%s: the files are %q", suffix, w.Files())
+		}
+	}
+}
+
+// TestScopeNodeMakesNoKeys: a scoped person may be logged in, and would read them.
+func TestScopeNodeMakesNoKeys(t *testing.T) {
+	w := newWorld(t, 1)
+	order := rpc.KeyCreateRequest{Incarnation: 1, SSHSetup: new(true)}
+	w.view.Map.ScopeNodes = []cluster.NodeID{ct.NodeID(2)}
+	if _, err := w.create(t.Context(), order, nil); cluster.CodeOf(err) != cluster.CodeConflict || len(w.Files()) > 0 {
+		t.Errorf("with the mark: %v, files %q", err, w.Files())
+	}
+	w.view.Map.ScopeNodes = []cluster.NodeID{ct.NodeID(3)}
+	if keys, err := w.create(t.Context(), order, nil); err != nil || len(keys.SSH) != 1 {
+		t.Errorf("without the mark: %v, %v", keys, err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/sshkeys"
 )
 
 var rsaSpec = cluster.SSHKeySpec{Type: "rsa", Bits: 3072}
@@ -108,5 +109,39 @@ func TestKeysInMemoryLeaveNothing(t *testing.T) {
 	}
 	if found, err := again.dir.Present(); err != nil || len(found) > 0 || len(again.Held()) > 0 {
 		t.Errorf("after a restart: %q, %v", found, err)
+	}
+}
+
+// TestHalfStoredKeyIsNotGivenAgain: the disk took the private half of a key, and not the public
+// one. An order that avoids this key gets another, also after the key is destroyed.
+func TestHalfStoredKeyIsNotGivenAgain(t *testing.T) {
+	node := cluster.NodeID{1}
+	for _, retired := range []bool{false, true} {
+		full := errors.New("no space left on device")
+		k := New(Config{Dir: t.TempDir(), Step: func(name string) error {
+			if name == "its public half is written" {
+				return full
+			}
+			return nil
+		}})
+		o := orderOf("ed25519", 0, cluster.StorageFile)
+		d, err := k.Prepare(t.Context(), &o, node)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := k.Order(o, sshkeys.SealContext{Node: node}, nil, d); !errors.Is(err, full) {
+			t.Fatalf("order on a full disk: %v", err)
+		}
+		full = nil
+		first := given(t, k, o)
+		if retired {
+			k.Retire([]cluster.SSHKey{first}, node, time.Time{})
+			k.Retire(nil, node, time.Time{})
+		} else {
+			o.Avoid = []cluster.SSHKey{first}
+		}
+		if given(t, k, o).Equal(first) {
+			t.Errorf("retired %v: the replaced key is given again", retired)
+		}
 	}
 }

@@ -61,11 +61,15 @@ func (s *Set) Order(o rpc.SSHKeyOrder, c sshkeys.SealContext, listed []cluster.S
 		return nil, nil, err
 	}
 	err = s.store(text, o.Storage, c.Node)
-	_, lookErr := s.look()
-	if err == nil {
+	list, lookErr := s.look()
+	if lookErr != nil || holdsKey(list, *key) { // also if only a part of its files was written
 		s.made.taken(d)
 	}
 	return key, nil, errors.Join(err, lookErr)
+}
+
+func holdsKey(list []Key, public cluster.SSHKey) bool {
+	return slices.ContainsFunc(list, func(k Key) bool { return k.Public.Equal(public) })
 }
 
 // ordered returns the private and the public half of the key that is to be stored.
@@ -74,7 +78,7 @@ func (s *Set) ordered(o rpc.SSHKeyOrder, c sshkeys.SealContext, list []Key, d *D
 		text, err := s.unseal(o, c)
 		return text, o.Shared, err
 	}
-	if d == nil || slices.ContainsFunc(list, func(k Key) bool { return k.Public.Equal(d.key) }) {
+	if d == nil || holdsKey(list, d.key) {
 		return cluster.Secret{}, nil, cluster.Errorf(cluster.CodeBusy, "this node's SSH keys were changed meanwhile: ask again")
 	}
 	return d.text, &d.key, nil

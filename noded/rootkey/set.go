@@ -81,6 +81,17 @@ func (s *Set) Recover(node cluster.NodeID) error {
 	return errors.Join(err, publishErr, lookErr)
 }
 
+// CompleteFiles finishes the files of keys that a failed write left incomplete, for example
+// on a full disk. moved reports whether a key has another path afterwards.
+func (s *Set) CompleteFiles(node cluster.NodeID) (moved bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.known
+	err = s.dir.Tidy(node)
+	after, lookErr := s.look()
+	return !slices.EqualFunc(before, after, func(a, b Key) bool { return a.Path == b.Path }), errors.Join(err, lookErr)
+}
+
 func (s *Set) publicInMemory() (list []cluster.SSHKey) {
 	for _, k := range s.memory {
 		list = append(list, k.Public)

@@ -13,5 +13,8 @@
 // ends before that, the next request has new keys. So no key lies outside of the folders of the
 // grants, at the price of one more issue after a crash.
 //
+// A report says which roots are on the disk, and which units have not loaded their files. A unit
+// that a grant restarts is not restarted for a changed list of revoked certificates alone.
+//
 // All methods of a Follower may be called concurrently.
 package services

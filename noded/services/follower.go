@@ -52,6 +52,8 @@ type Config struct {
 	Now    func() time.Time
 	Log    *zap.Logger
 	Audit  *audit.Log
+
+	Tracker Tracker // nil: units are only reloaded, and those that need a restart are reported as failed
 }
 
 // Follower makes the files of this node's grants follow the map.
@@ -69,8 +71,9 @@ type Follower struct {
 	known   *known   // nil: not known; only Run uses it
 	pending *pending // certificates that were requested; only Run uses it
 
-	status   status
-	failures atomic.Uint64
+	status     status
+	signatures signatures
+	failures   atomic.Uint64
 
 	noting sync.Mutex
 	noted  string // the content of Config.Note
@@ -78,8 +81,11 @@ type Follower struct {
 
 // New returns a follower that does not run yet.
 func New(cfg Config) *Follower {
+	if cfg.Tracker == nil {
+		cfg.Tracker = &reloadsOnly{Units: cfg.Units}
+	}
 	f := &Follower{cfg: cfg, mend: make(chan chan<- error)}
-	f.status.made = map[string]made{}
+	f.status.made, f.signatures.byGrant = map[string]made{}, map[string]signature{}
 	f.readNote()
 	return f
 }

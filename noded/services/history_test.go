@@ -24,6 +24,9 @@ var events = map[string]func(r *rand.Rand, w *world, n *node){
 	"another kind": func(_ *rand.Rand, w *world, _ *node) {
 		w.grants = []grants.Grant{{Name: "db", Secret: "token"}, certGrant("app"), {Name: "web", File: "hosts"}}
 	},
+	"trust and subjects": func(r *rand.Rand, w *world, _ *node) {
+		w.grants = []grants.Grant{trustGrant("db"), trustGrant("app"), subjectGrant("web", "n:{short_name}", fmt.Sprint(r.IntN(2)))}
+	},
 	"no grants":    func(_ *rand.Rand, w *world, _ *node) { w.grants = nil },
 	"a new value":  func(r *rand.Rand, w *world, _ *node) { w.values["token"] = fmt.Sprint(r.IntN(3)) },
 	"no value":     func(_ *rand.Rand, w *world, _ *node) { delete(w.values, "token") },
@@ -97,7 +100,7 @@ func (n *node) differs(t *testing.T) string {
 	names, _ := n.d.Names()
 	for _, i := range n.w.list().Items {
 		files, _ := n.d.Files(i.Name)
-		if i.Certificate == nil && i.Value.IsZero() {
+		if i.LacksValue() {
 			continue
 		}
 		names = slices.DeleteFunc(names, func(name string) bool { return name == i.Name })
@@ -106,7 +109,12 @@ func (n *node) differs(t *testing.T) string {
 			return "the secret of " + i.Name
 		case i.File != "" && string(files["hosts"]) != string(n.w.name):
 			return "the file of " + i.Name
+		case i.Trust != "":
+			if n.checkAuthorityFiles(t, i.Name); n.d.listFiles(i.Name) != trustFiles {
+				return "the files of " + i.Name
+			}
 		case i.Certificate != nil:
+			n.checkAuthorityFiles(t, i.Name)
 			root := n.w.roots["ca"][0]
 			p := readPair(files)
 			q := services.RequestFor(n.w.list(), i)

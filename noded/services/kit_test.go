@@ -100,7 +100,8 @@ func (w *world) list() *grants.List {
 	l := &grants.List{Node: self.Node, Incarnation: self.Incarnation, Name: w.name, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}, Items: []*grants.Item{}}
 	slices.SortFunc(w.grants, func(a, b grants.Grant) int { return strings.Compare(a.Name, b.Name) })
 	for _, g := range w.grants {
-		i := &grants.Item{Name: g.Name, Group: g.Group, Reload: g.Reload, Certificate: g.Certificate, Secret: g.Secret, File: g.File, Verbatim: g.Verbatim}
+		i := &grants.Item{Name: g.Name, Group: g.Group, Reload: g.Reload, Restart: g.Restart, Trust: g.Trust, Certificate: g.Certificate, Secret: g.Secret, File: g.File, Verbatim: g.Verbatim}
+		i.Trust, i.ShortName = g.Trust, g.ShortName
 		if g.Certificate != nil {
 			i.Issuer = cluster.DigestOf(w.roots[g.Certificate.Authority][0].Cert.Raw)
 		} else if v, ok := w.values[g.Secret+g.File]; ok {
@@ -190,12 +191,10 @@ func (w *world) issue(list *grants.List, q rpc.GrantCSR) []byte {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	c := list.Item(q.Grant).Certificate
-	dns, ips := c.Resolve(list)
-	der, err := w.roots[c.Authority][0].Issue(services.Request{
-		Serial: grants.SerialOf(self.Node, self.Incarnation, uint64(w.issues), q.Grant),
-		Name:   list.Name, DNS: dns, Addresses: ips, Use: c.Use, Lifetime: c.Lifetime(), PublicKey: csr.PublicKey,
-	}, time.Now().Add(w.ahead))
+	item := list.Item(q.Grant)
+	request := services.RequestFor(list, item)
+	request.Serial, request.PublicKey = grants.SerialOf(self.Node, self.Incarnation, uint64(w.issues), q.Grant), csr.PublicKey
+	der, err := w.roots[item.Authority()][0].Issue(request, time.Now().Add(w.ahead))
 	if err != nil {
 		w.t.Fatal(err)
 	}

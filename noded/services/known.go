@@ -40,15 +40,15 @@ type known struct {
 	list, trust cluster.Digest
 }
 
-// follows reports whether this is what the map says. Without certificates the authorities do
-// not matter.
+// follows reports whether this is what the map says. Without certificates or trust, the
+// authorities do not matter.
 func (k *known) follows(w *Want) bool {
 	return k != nil && k.list == w.List && (k.trust == w.Trust || !k.certified())
 }
 
-// certified reports whether the node gets certificates.
+// certified reports whether the node gets the files of an authority.
 func (k *known) certified() bool {
-	return slices.ContainsFunc(k.List.Items, func(i *grants.Item) bool { return i.Certificate != nil })
+	return slices.ContainsFunc(k.List.Items, func(i *grants.Item) bool { return i.Authority() != "" })
 }
 
 // units lists the units that the grants name.
@@ -100,7 +100,10 @@ func checkItems(items []*grants.Item) error {
 		if i.Reload != "" {
 			errs = append(errs, grants.CheckUnit(i.Reload))
 		}
-		if i.Certificate == nil && i.Secret == "" {
+		if i.Restart != "" {
+			errs = append(errs, grants.CheckUnit(i.Restart))
+		}
+		if i.Authority() == "" && i.Secret == "" {
 			errs = append(errs, grants.CheckName(i.File))
 		}
 		if n > 0 && items[n-1].Name >= i.Name {

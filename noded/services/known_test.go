@@ -65,6 +65,7 @@ func TestG10NamesAreNames(t *testing.T) {
 		"a path":         func(i *grants.Item) { i.Name = "../x" },
 		"a file outside": func(i *grants.Item) { i.File = "../../etc/passwd" },
 		"an option":      func(i *grants.Item) { i.Reload = "--root=x.service" },
+		"a target":       func(i *grants.Item) { i.Restart = "reboot.target" },
 		"nothing in it":  func(i *grants.Item) { i.File = "" },
 		"two lines":      func(i *grants.Item) { i.Group = "a\nb" },
 	} {

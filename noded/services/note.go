@@ -16,6 +16,8 @@ import (
 type note struct {
 	Known *known          `json:"known"`
 	Made  map[string]made `json:"made"`
+	// Tracked is lost when release 0.2.0 writes the note, which tells the Tracker nothing.
+	Tracked bool `json:"tracked"`
 }
 
 // maxNote limits the size of the note. The largest answer of a master is smaller.
@@ -29,6 +31,9 @@ func (f *Follower) readNote() {
 	}
 	if n == nil || n.Known == nil {
 		return
+	}
+	if !n.Tracked {
+		f.cfg.Tracker.DistrustRecords()
 	}
 	k := n.Known
 	if err := k.complete(f.cfg.Self, nil); err != nil {
@@ -62,7 +67,7 @@ func (f *Follower) writeNote() {
 	f.noting.Lock()
 	defer f.noting.Unlock()
 	f.status.mu.Lock()
-	n := note{Known: f.status.known, Made: f.status.made}
+	n := note{Known: f.status.known, Made: f.status.made, Tracked: true}
 	text, err := json.Marshal(n)
 	f.status.mu.Unlock()
 	if n.Known == nil {

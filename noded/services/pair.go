@@ -14,13 +14,11 @@ import (
 	"rolekey/rpc"
 )
 
-// The files of a certificate.
+// The files of a certificate, beside those of its authority.
 const (
 	certFile = "cert.pem"
 	keyFile  = "key.pem"
 	bothFile = "both.pem" // certificate and key, for programs that must never see two that do not match
-	rootFile = "ca.pem"
-	crlFile  = "crl.pem"
 	p12File  = "bundle.p12"
 )
 
@@ -69,11 +67,12 @@ func (p *pair) files(a *authority, pkcs12 bool) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	cert := services.PEM(services.PEMCertificate, p.cert.Raw)
-	files := map[string][]byte{
-		certFile: cert, keyFile: key, bothFile: slices.Concat(cert, key),
-		rootFile: services.PEM(services.PEMCertificate, a.Roots...), crlFile: services.PEM(services.PEMCRL, a.crls...),
+	files, err := a.encodeFiles()
+	if err != nil {
+		return nil, err
 	}
+	cert := services.PEM(services.PEMCertificate, p.cert.Raw)
+	files[certFile], files[keyFile], files[bothFile] = cert, key, slices.Concat(cert, key)
 	if pkcs12 {
 		if files[p12File], err = services.PKCS12(p.key, p.cert.Raw, a.Roots); err != nil {
 			return nil, err
@@ -103,7 +102,7 @@ var (
 	errRevoked  = errors.New("the certificate was revoked")
 )
 
-// check returns why the pair is not, or no longer, what the grant says.
+// check returns an error if the certificate and its key do not match the grant at the given time.
 func (p *pair) check(k *known, i *grants.Item, now time.Time) error {
 	a, root := k.issuer(i)
 	if a == nil {

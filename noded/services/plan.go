@@ -31,6 +31,7 @@ type made struct {
 	Value     cluster.Digest `json:"value,omitzero"` // of a secret or file
 	Name      cluster.Name   `json:"name,omitempty"` // replaces the template in a file
 	Addresses []netip.Addr   `json:"addresses,omitempty"`
+	ShortName bool           `json:"short_name,omitempty"`
 	Sum       cluster.Digest `json:"sum,omitzero"` // of the content that this makes
 }
 
@@ -57,7 +58,7 @@ func (k *known) cut(disk map[string]held) (c cut, err error) {
 			c.lost = append(c.lost, name)
 		case have.barred != nil:
 			c.blind = true
-		case i.Certificate != nil:
+		case i.Authority() != "":
 			err = errors.Join(err, task.Contain(func() error {
 				next, err := k.revise(i, have)
 				if next != nil && next.differs(have) {
@@ -70,19 +71,26 @@ func (k *known) cut(disk map[string]held) (c cut, err error) {
 	return c, err
 }
 
-// ofOtherKind reports whether the files are a certificate, and the grant is a secret or a file now,
-// or the other way round.
+// ofOtherKind reports whether the files are of a kind that the grant does not give any more: a
+// certificate, trust, or a value. Trust may stay when the grant becomes one of a certificate.
 func (h *held) ofOtherKind(i *grants.Item) bool {
-	if i.Certificate != nil {
+	switch {
+	case i.Certificate != nil:
 		return !h.made.Value.IsZero()
+	case i.Trust != "":
+		return !h.made.Value.IsZero() || readPair(h.files) != nil
 	}
-	return readPair(h.files) != nil
+	return readPair(h.files) != nil || h.hasTrustOnly()
 }
 
 // revise returns the files that belong to the pair on the disk, or nil if there is none. While a
 // grant moves to another authority, the pair keeps that of the one before. If that exists no
 // longer, nobody may trust it, so the pair gets the new one even before its own replacement.
+// Files of trust are revised, too, also while the grant waits for its first certificate.
 func (k *known) revise(i *grants.Item, have held) (*change, error) {
+	if have.hasTrustOnly() || i.Trust != "" && len(have.files) > 0 {
+		return k.makeTrustChange(i)
+	}
 	pair := readPair(have.files)
 	if pair == nil {
 		return nil, nil
@@ -103,7 +111,7 @@ func (k *known) revise(i *grants.Item, have held) (*change, error) {
 
 // plan is what the map adds.
 type plan struct {
-	values  []change                   // secrets and files
+	values  []change                   // secrets, files, and the first files of trust
 	absent  []cluster.Digest           // of values that the master must send
 	due     []*grants.Item             // certificates to request
 	soon    []*grants.Item             // those to request if there are others to request
@@ -123,9 +131,12 @@ func (k *known) plan(disk map[string]held, values map[cluster.Digest][]byte, now
 			to = newPlan() // of which only the report counts
 		}
 		bug := task.ContainFunc(func() {
-			if i.Certificate != nil {
+			switch {
+			case i.Certificate != nil:
 				to.certificate(k, i, have, now)
-			} else {
+			case i.Trust != "":
+				to.addTrust(k, i, have)
+			default:
 				to.value(k, i, have, values)
 			}
 		})
@@ -154,6 +165,13 @@ func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 	pair := readPair(have.files)
 	if a, _ := k.issuer(i); a == nil {
 		r.Problem = errNoIssuer.Error()
+		return
+	}
+	if err := i.CheckFit(&k.List); err != nil { // the master would refuse it
+		if pair != nil {
+			r, p.right[i.Name] = pair.report(i.Name), k.madeOf(i)
+		}
+		r.Outdated, r.Problem = pair != nil, "it can get no certificate: "+err.Error()
 		return
 	}
 	if pair == nil {
@@ -194,7 +212,7 @@ func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Dig
 			return
 		}
 		if i.HasTemplates() {
-			text = []byte(grants.Render(string(text), &k.List))
+			text = []byte(i.Render(string(text), &k.List))
 		}
 		made.Sum = cluster.DigestOf(text)
 	}
@@ -207,7 +225,7 @@ func (p *plan) value(k *known, i *grants.Item, have held, values map[cluster.Dig
 }
 
 // valueless reports whether nobody has set the secret or file yet.
-func valueless(i *grants.Item) bool { return i.Certificate == nil && i.Value.IsZero() }
+func valueless(i *grants.Item) bool { return i.LacksValue() }
 
 func noValue(i *grants.Item) string {
 	if i.Secret != "" {
@@ -227,14 +245,14 @@ func valueFile(i *grants.Item) string {
 func (k *known) madeOf(i *grants.Item) made {
 	m := made{Reload: i.Reload, Value: i.Value}
 	if i.HasTemplates() {
-		m.Name, m.Addresses = k.List.Name, k.List.Addresses
+		m.Name, m.Addresses, m.ShortName = k.List.Name, k.List.Addresses, i.ShortName
 	}
 	return m
 }
 
 // sameContent reports whether the same files come of both.
 func (m *made) sameContent(o *made) bool {
-	return m.Value == o.Value && m.Sum == o.Sum && m.Name == o.Name && slices.Equal(m.Addresses, o.Addresses)
+	return m.Value == o.Value && m.Sum == o.Sum && m.Name == o.Name && m.ShortName == o.ShortName && slices.Equal(m.Addresses, o.Addresses)
 }
 
 // differs reports whether the disk has other files.

@@ -6,30 +6,47 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"rolekey/rpc"
 )
 
+// reloadTime is how long the answer to a revocation waits for reloads. The master would ask again,
+// and each report runs systemctl.
+const reloadTime = 200 * time.Millisecond
+
 // Settle waits until the files follow what is asked for, but not after the end of ctx, and
 // reports how they are. With full, it also waits for new certificates, and until each reload
-// that is due was tried.
+// that is due was tried. It never waits for a restart.
 func (f *Follower) Settle(ctx context.Context, r rpc.GrantsSettleRequest) rpc.GrantsReport {
+	if f.awaitFiles(ctx, r) {
+		f.awaitReloads(ctx, r.Full)
+	}
+	further := strings.Fields(r.Units)
+	return f.buildReport(further[:min(len(further), rpc.MaxAskedUnits)])
+}
+
+func (f *Follower) awaitFiles(ctx context.Context, r rpc.GrantsSettleRequest) (follow bool) {
 	for {
 		changed := f.status.changed.Wait()
 		if f.status.follows(r.List, r.Trust, r.Full) {
-			break
+			return true
 		}
 		select {
 		case <-changed:
-			continue
 		case <-ctx.Done():
-			return f.Report()
+			return false
 		}
 	}
-	if r.Full {
-		_ = f.cfg.Units.Tried(ctx) // the report says what is due
+}
+
+func (f *Follower) awaitReloads(ctx context.Context, full bool) {
+	if !full {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, reloadTime)
+		defer cancel()
 	}
-	return f.Report()
+	_ = f.cfg.Units.Tried(ctx) // the report says what is due
 }
 
 // Await waits until the services of this node have all that the map says, or until ctx ends. It
@@ -60,21 +77,32 @@ func lacking(r rpc.GrantsReport) (lacks []string) {
 		lacks = append(lacks, r.Problem)
 	}
 	for _, u := range r.Units {
-		if u.Manual {
+		if u.Manual || u.Restart && u.Pending {
 			continue
 		}
 		lacks = append(lacks, u.Unit+" does not use its new files yet: "+u.Problem)
+	}
+	for _, s := range r.Services {
+		if s.Died {
+			lacks = append(lacks, s.Unit+" has ended after its reload or restart")
+		}
 	}
 	return lacks
 }
 
 // Report says what the services of this node have.
-func (f *Follower) Report() rpc.GrantsReport {
+func (f *Follower) Report() rpc.GrantsReport { return f.buildReport(nil) }
+
+// buildReport also reports the states of further units. It looks at the units last. A change is
+// announced before it is written, so a unit that is not listed has loaded the roots in the report.
+func (f *Follower) buildReport(further []string) rpc.GrantsReport {
 	s := &f.status
 	s.mu.Lock()
 	r := rpc.GrantsReport{Trust: s.trust, List: s.list, Problem: s.trouble, Grants: []rpc.GrantReport{}}
 	for _, name := range slices.Sorted(maps.Keys(s.reports)) {
-		r.Grants = append(r.Grants, s.reports[name])
+		g := s.reports[name]
+		g.Value = s.made[name].Value
+		r.Grants = append(r.Grants, g)
 	}
 	k, busy := s.known, s.busy
 	s.mu.Unlock()
@@ -87,7 +115,8 @@ func (f *Follower) Report() rpc.GrantsReport {
 		}
 	}
 	r.Grants = append(r.Grants, f.leftovers(k)...)
-	r.Units = f.cfg.Units.State()
+	r.Roots = f.readRoots(k)
+	r.Units, r.Services = f.cfg.Tracker.ReportUnits(further...)
 	return r
 }
 

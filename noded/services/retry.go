@@ -1,8 +1,9 @@
 package services
 
 import (
-	"math/rand/v2"
 	"time"
+
+	"rolekey/internal/task"
 )
 
 // Pauses after a failure.
@@ -21,8 +22,8 @@ func (r *retry) next(urgent bool) time.Duration {
 	if urgent {
 		last = retryUrgent
 	}
-	r.pause = min(max(2*r.pause, retryFirst), last)
-	return r.pause/2 + rand.N(r.pause) // no secret depends on it
+	r.pause = task.Backoff{First: retryFirst, Max: last}.Next(r.pause)
+	return task.Jitter(r.pause)
 }
 
 func (r *retry) reset() { r.pause = 0 }

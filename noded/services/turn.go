@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"go.uber.org/zap"
 
@@ -28,10 +27,12 @@ func (f *Follower) turn(ctx context.Context, want Want) error {
 	}
 	f.status.begin()
 	defer f.status.end()
+	defer f.cfg.Tracker.PauseRestarts()()
 	ctx, stop := f.whileWanted(ctx, want)
 	defer stop()
 	err := task.Contain(func() error { return f.follow(ctx, want) })
 	f.writeNote()
+	f.keepReserve()
 	if errors.Is(context.Cause(ctx), errChanged) {
 		return errChanged
 	}
@@ -50,7 +51,8 @@ func (f *Follower) follow(ctx context.Context, want Want) error {
 		return err
 	}
 	c, err := k.cut(disk)
-	err = errors.Join(err, f.remove(c.lost), f.write(ctx, want, c.revise, f.revised))
+	f.trackGrants(k, disk, c.lost)
+	err = errors.Join(err, f.remove(c.lost), f.writeRevocations(ctx, want, c.revise))
 	f.status.follow(k, want, err == nil && !c.blind)
 	err = errors.Join(err, f.add(ctx, want, k, disk, values))
 	f.cfg.Units.Only(k.units()...)
@@ -187,6 +189,7 @@ func (f *Follower) loseAll() error {
 	if want := f.cfg.Want(); !want.Known || !want.List.IsZero() {
 		return errChanged
 	}
+	f.cfg.Tracker.TrackGrants()
 	names, err := f.names(f.status.files())
 	if err == nil {
 		err = f.removeNow(names)
@@ -194,6 +197,7 @@ func (f *Follower) loseAll() error {
 	if err == nil {
 		f.status.lose(f.cfg.Want())
 		f.cfg.Units.Only()
+		f.releaseReserve()
 		f.writeNote()
 	}
 	return err
@@ -226,17 +230,18 @@ func (f *Follower) removeNow(names []string) error {
 	})
 }
 
-// write replaces the files of grants, and has their units reloaded, which is noted before. told
-// is called for each grant that has changed.
-func (f *Follower) write(ctx context.Context, want Want, changes []change, told func(change)) error {
+// write replaces the files of grants, and has their units reloaded or restarted, which is noted
+// before. told is called for each grant that has changed.
+func (f *Follower) write(ctx context.Context, want Want, changes []change, told func(change)) (err error) {
 	if len(changes) == 0 {
 		return nil
 	}
-	release, err := f.cfg.Units.Hold(unitsOf(changes)...)
+	finish, err := f.announceChanges(changes)
 	if err != nil {
 		return err
 	}
-	defer release(false)
+	var done []change
+	defer func() { err = errors.Join(err, finish(done)) }()
 	changed := make([]bool, len(changes))
 	err = inParallel(changes, func(n int, c change) (err error) {
 		if ctx.Err() != nil {
@@ -248,14 +253,15 @@ func (f *Follower) write(ctx context.Context, want Want, changes []change, told 
 		}
 		return err
 	})
-	var done []change
 	for n, c := range changes {
 		if changed[n] {
 			done = append(done, c)
-			told(c)
 		}
 	}
-	return errors.Join(err, f.cfg.Units.Need(unitsOf(done)...))
+	for _, c := range done {
+		told(c)
+	}
+	return err
 }
 
 // put writes the files of one grant, if the map still wants them.
@@ -273,15 +279,6 @@ func (f *Follower) put(want Want, c change) (changed bool, err error) {
 		f.status.put(c.item.Name, &c.made)
 	}
 	return changed, err
-}
-
-func unitsOf(changes []change) (units []string) {
-	for _, c := range changes {
-		if c.made.Reload != "" {
-			units = append(units, c.made.Reload)
-		}
-	}
-	return units
 }
 
 // revised logs that the authorities, or what they revoked, are new.
@@ -302,15 +299,7 @@ const writers = 16
 
 // inParallel calls do for every element, and returns all errors.
 func inParallel[T any](list []T, do func(n int, e T) error) error {
-	var all sync.WaitGroup
-	errs, slots := make([]error, len(list)), make(chan struct{}, writers)
-	for n, e := range list {
-		slots <- struct{}{}
-		all.Go(func() {
-			defer func() { <-slots }()
-			errs[n] = task.Contain(func() error { return do(n, e) })
-		})
-	}
-	all.Wait()
+	errs := make([]error, len(list))
+	task.ForEach(list, writers, func(n int, e T) { errs[n] = task.Contain(func() error { return do(n, e) }) })
 	return errors.Join(errs...)
 }

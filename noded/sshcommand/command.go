@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
 	"rolekey/noded/sshd"
+	"rolekey/noded/sshprobe"
 	"rolekey/sshkeys"
 )
 
@@ -25,8 +26,9 @@ const NoteFile = "sshd-reload"
 type Config struct {
 	SSHD    *sshd.Server
 	Paths   paths.Layout
-	Program string     // noded, as sshd starts it
-	From    netip.Addr // this node's address; zero: the system chooses one
+	Program string           // noded, as sshd starts it
+	From    netip.Addr       // this node's address; zero: the system chooses one
+	DialSSH sshprobe.Network // nil: this machine's
 	// Reload makes sshd read its configuration again.
 	Reload func(ctx context.Context, pidFile string) error
 	Now    func() time.Time

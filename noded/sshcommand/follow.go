@@ -8,6 +8,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/rpc"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 	longestBackOff = 6 * time.Hour
 )
 
-var errUnderWay = errors.New("authorized_keys stays in use until noded has tested that sshd asks it")
+var errUnderWay = errors.New(rpc.SSHTrialProblem)
 
 // Follow makes sshd ask noded or not, as the roster says. The caller must have written
 // authorized_keys by the last answer of Replaces. It must do so again if Follow returns
@@ -136,7 +138,7 @@ func (c *Command) conclude(ctx context.Context, t *trial) {
 func (c *Command) backOff() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.pause = min(max(firstBackOff, 2*c.pause), longestBackOff)
+	c.pause = task.Backoff{First: firstBackOff, Max: longestBackOff}.Next(c.pause)
 	c.retry = c.cfg.Now().Add(c.pause)
 }
 

@@ -95,7 +95,7 @@ func (c *Command) tryProof(ctx context.Context, kind cluster.SSHKeySpec, set *ss
 	asked, end := c.baits.expect(bait.Signer.PublicKey().Marshal())
 	defer end()
 	target := rpc.SSHTarget{Address: at.Addr(), Port: at.Port(), Keys: set.HostKeys}
-	err = sshprobe.Offer(ctx, target, set.Account.Name, []ssh.Signer{bait}, c.cfg.From)
+	err = c.cfg.DialSSH.Offer(ctx, target, set.Account.Name, []ssh.Signer{bait}, c.cfg.From)
 	select {
 	case <-asked:
 		return true, nil

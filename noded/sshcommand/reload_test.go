@@ -60,7 +60,7 @@ func TestReloadOfAnActivatedSSHD(t *testing.T) {
 	d := sshdtest.Start(t, "127.77.0.21", "")
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 77, 0, 22)})
 	if err != nil {
-		t.Skip("SKIP: cannot listen at 127.77.0.22:", err)
+		t.Fatal(err)
 	}
 	defer l.Close()
 	for range 2 {

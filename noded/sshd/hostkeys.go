@@ -12,8 +12,6 @@ import (
 	"rolekey/sshkeys"
 )
 
-var errNoHostKeys = errors.New("sshd has no host keys that can be used")
-
 // Shown returns what other nodes need to connect to this sshd: its port and its host keys.
 // The port is right even if an error says that there are no host keys.
 func (s *Server) Shown(ctx context.Context) (port uint16, keys []cluster.SSHKey, err error) {
@@ -25,7 +23,7 @@ func (s *Server) Shown(ctx context.Context) (port uint16, keys []cluster.SSHKey,
 		port = set.Port
 	}
 	if len(set.HostKeys) == 0 {
-		err = errNoHostKeys
+		err = sshkeys.ErrNoHostKeys
 	}
 	return port, slices.Clone(set.HostKeys), err
 }

@@ -50,7 +50,7 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 	ends := s.peers.ends(set.conf, s.cfg.Addresses)
 	who := s.describeVisitor(set.Account)
 	for _, p := range s.peers.list {
-		v, err := s.judgePeer(ctx, set, l, p, who, ends)
+		v, err := s.checkPeerLogin(ctx, set, l, p, who, ends)
 		if err != nil {
 			return nil, err
 		}
@@ -60,7 +60,9 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 	return l, nil
 }
 
-func (s *Server) judgePeer(ctx context.Context, set *Settings, l *Logins, p peer, who sshkeys.Visitor, ends []netip.AddrPort) (verdict, error) {
+// checkPeerLogin asks sshd for its configuration for each address of a peer, and returns whether
+// it would accept the peer's login.
+func (s *Server) checkPeerLogin(ctx context.Context, set *Settings, l *Logins, p peer, who sshkeys.Visitor, ends []netip.AddrPort) (verdict, error) {
 	v := verdict{peer: p}
 	for _, from := range likeFirst(p.from, ends) {
 		who.From, who.Host, who.Keys = from, "", p.keys

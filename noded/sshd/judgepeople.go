@@ -29,12 +29,22 @@ func (s *Server) JudgePeople(ctx context.Context, people []sshkeys.Person) (refu
 			if err != nil {
 				return refused, fmt.Errorf("ask sshd whether it accepts the keys of administrators: %w", err)
 			}
+			if unknown := s.program(ctx).Version.ExplainUnknown(p.Options.Find(k)); unknown != "" {
+				why = append(why, unknown)
+			}
 			if len(why) > 0 {
 				refused = append(refused, rpc.RefusedKey{Key: k, Why: why})
 			}
 		}
 	}
 	return refused, nil
+}
+
+// KnowsOptions reports whether sshd reads a line with these options, as far as that is known.
+func (s *Server) KnowsOptions(o cluster.KeyOptions) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.version == nil || s.version.ExplainUnknown(o) == ""
 }
 
 // judgePerson returns the reasons that hold for the first origin, or none if sshd lets the

@@ -14,7 +14,7 @@ func (d *Server) Manage(program, dropIns string) {
 	for i, w := range words {
 		words[i] = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
 	}
-	script(d.t, program, "#!/bin/sh\nexec "+strings.Join(words, " ")+" \"$@\"\n")
+	WriteScript(d.t, program, "#!/bin/sh\nexec "+strings.Join(words, " ")+" \"$@\"\n")
 	if err := os.Symlink(filepath.Join(d.Dir, "dropins"), dropIns); err != nil {
 		d.t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 )
 
@@ -12,7 +13,7 @@ import (
 // the content of the file config as its configuration.
 func Program(t *testing.T, path, version, config string) {
 	t.Helper()
-	script(t, path, fmt.Sprintf("#!/bin/sh\ncase \"$*\" in -V) echo '%s' >&2; exit 1;; esac\ncat '%s'\n", version, config))
+	WriteScript(t, path, fmt.Sprintf("#!/bin/sh\ncase \"$*\" in -V) echo '%s' >&2; exit 1;; esac\ncat '%s'\n", version, config))
 }
 
 // Matching makes path a program that answers like an sshd with a Match block: it gives one
@@ -24,7 +25,7 @@ func Matching(t *testing.T, path string, from netip.Addr, matched, others string
 	dir = t.TempDir()
 	write(t, filepath.Join(dir, "matched"), []byte(matched))
 	write(t, filepath.Join(dir, "others"), []byte(others))
-	script(t, path, fmt.Sprintf(`#!/bin/sh
+	WriteScript(t, path, fmt.Sprintf(`#!/bin/sh
 case "$*" in -V) echo 'OpenSSH_9.2p1' >&2; exit 1;; esac
 [ -e '%[1]s/broken' ] && { echo 'line 1: Bad configuration option: broken' >&2; exit 255; }
 echo "$*" >>'%[1]s/asked'
@@ -35,9 +36,17 @@ case "$*" in *,addr=%[2]s,*) cat '%[1]s/matched';; *) cat '%[1]s/others';; esac
 	return dir
 }
 
-func script(t *testing.T, path, text string) {
+// WriteScript makes path a program with this text, and replaces an earlier one atomically. No
+// process starts meanwhile: it would inherit the open file, and running that would fail with
+// ETXTBSY.
+func WriteScript(t *testing.T, path, text string) {
 	t.Helper()
-	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	if err := os.WriteFile(path+".new", []byte(text), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Rename(path+".new", path); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -1,7 +1,8 @@
 // Package sshdtest runs a real sshd for tests, and logs in to it.
 //
 // The program is the one that ROLEKEY_SSHD names, that of the machine, or the one
-// in the folder .cache of the source. A test is skipped if none of them runs here.
+// in the folder .cache of the source. A test is skipped if none of them exists, and
+// fails if sshd does not start.
 package sshdtest
 
 import (
@@ -27,6 +28,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 	"rolekey/sshkeys"
 )
 
@@ -58,6 +60,9 @@ type Server struct {
 // patience is how long Dies waits.
 const patience = 20 * time.Second
 
+// soon waits for what sshd does not announce.
+var soon = waittest.Wait{Limit: time.Minute, Every: time.Millisecond}
+
 // addresses counts those that OwnAddress has given.
 var addresses atomic.Uint32
 
@@ -80,7 +85,7 @@ func Start(t *testing.T, addr string, options string, keys ...string) *Server {
 	d := &Server{t: t, Dir: t.TempDir(), Account: me.Username, Keys: map[string]ssh.Signer{}}
 	l, err := net.Listen("tcp", netip.AddrPortFrom(netip.MustParseAddr(addr), 0).String())
 	if err != nil {
-		t.Skip("SKIP: cannot listen at "+addr+":", err)
+		t.Fatal(err)
 	}
 	d.Addr = l.Addr().(*net.TCPAddr).AddrPort()
 	l.Close()
@@ -157,22 +162,35 @@ func write(t *testing.T, path string, text []byte) {
 // Command returns the command that starts sshd, with more arguments.
 func (d *Server) Command(more ...string) *exec.Cmd {
 	d.t.Helper()
-	program := ""
-	for _, p := range []string{os.Getenv("ROLEKEY_SSHD"), "/usr/sbin/sshd", "../../.cache/openssh/bin/sshd", "../.cache/openssh/bin/sshd"} {
-		if _, err := sshkeys.ProbeSSHD(d.t.Context(), p); p != "" && err == nil {
-			program, _ = filepath.Abs(p)
-			break
-		}
-	}
-	if program == "" {
-		d.t.Skip("SKIP: no sshd that runs; set ROLEKEY_SSHD")
-	}
+	program := findProgram(d.t)
 	args := append([]string{program, "-e", "-f", filepath.Join(d.Dir, "config")}, more...)
 	if os.Geteuid() == 0 {
 		args[3] = "/run/test/config"
 		args = append([]string{"unshare", "--mount", "sh", "-c", asRoot, "sh", d.Dir, filepath.Dir(filepath.Dir(program))}, args...)
 	}
 	return exec.Command(args[0], args[1:]...)
+}
+
+// findProgram returns the first sshd that is installed. The one that ROLEKEY_SSHD names must exist.
+func findProgram(t *testing.T) string {
+	t.Helper()
+	path := os.Getenv("ROLEKEY_SSHD")
+	for _, p := range []string{"/usr/sbin/sshd", "../../.cache/openssh/bin/sshd", "../.cache/openssh/bin/sshd"} {
+		if _, err := os.Stat(p); path == "" && err == nil {
+			path = p
+		}
+	}
+	if path == "" {
+		t.Skip("SKIP: no sshd is installed; set ROLEKEY_SSHD")
+	}
+	path, err := filepath.Abs(path)
+	if err == nil {
+		_, err = sshkeys.ProbeSSHD(t.Context(), path)
+	}
+	if err != nil {
+		t.Fatal("sshd does not start:", err)
+	}
+	return path
 }
 
 func (d *Server) run() {
@@ -183,7 +201,7 @@ func (d *Server) run() {
 		d.t.Fatal(err)
 	}
 	if err := cmd.Start(); err != nil {
-		d.t.Skip("SKIP:", err)
+		d.t.Fatal("sshd does not start:", err)
 	}
 	ready, done := make(chan struct{}), make(chan struct{})
 	var log []string
@@ -198,9 +216,7 @@ func (d *Server) run() {
 	}()
 	d.Close = func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
-		for !refuses(d.Addr) {
-			time.Sleep(time.Millisecond) // why-sleep: nothing tells when it has ended
-		}
+		soon.UntilTrue(d.t, "the end of sshd", func() bool { return refuses(d.Addr) })
 	}
 	d.t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
@@ -214,11 +230,9 @@ func (d *Server) run() {
 	select {
 	case <-ready:
 	case <-done:
-		d.t.Skipf("SKIP: sshd does not run here: %s", strings.Join(log, "; "))
+		d.t.Fatalf("sshd does not start: %s", strings.Join(log, "; "))
 	}
-	for !d.hasPid() {
-		time.Sleep(time.Millisecond) // why-sleep: sshd writes its pid file a moment after it said so
-	}
+	soon.UntilTrue(d.t, "the pid file of sshd", d.hasPid) // it follows the message
 }
 
 // hasPid reports whether sshd has written its pid file. At first the file is empty.

@@ -38,6 +38,9 @@ type keyFiles struct {
 	former  []cluster.SSHKey // keys that maps of this run have revoked
 	waited  bool             // the last attempt found a file that another process is writing
 	heard   bool             // this run has heard from the cluster
+
+	recorded bool // the history has the keys that an earlier run has written
+	unsaved  bool // the last attempt to save the history failed
 }
 
 // Authorize makes authorized_keys follow the map. It writes only if something has to
@@ -45,6 +48,8 @@ type keyFiles struct {
 func (f *Files) Authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.recordMap(v)
+	defer f.saveHistory() // last, so that it delays no revocation
 	f.cfg.Command.Expose(ctx, v, f.cfg.Node)
 	for range 3 { // again if sshd begins to ask noded, or ceases to
 		if f.keys.problem = f.authorizePatiently(ctx, v, t); f.keys.problem != nil || !f.cfg.Command.Follow(ctx, v, f.cfg.Node) {
@@ -76,6 +81,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	if set == nil {
 		return err
 	}
+	f.recordBlock(set, v.At())
 	list := sshd.Authorized(v.Map.Map)
 	if f.said.asks = f.cfg.Command.Replaces(v, set); f.said.asks {
 		list = nil
@@ -85,7 +91,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	f.hear(set)
 	keys := fmt.Sprintf("%v", list)
 	until, options := f.expiry(v, set, t, keys != f.keys.tried)
-	if len(list) == 0 {
+	if len(list) == 0 && !sshd.ForbidsReach(v) { // without a time, the master would assume that no key expires here
 		until = time.Time{}
 	}
 	block, blockErr := sshkeys.AuthorizedBlock(v.Map.Cluster, list, until, options)
@@ -99,7 +105,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 		f.keys.lease = lease
 	}
 	if err == nil {
-		err = f.replaceKept(set, people)
+		err = f.replaceKept(set, v.Map.Map, people)
 	}
 	return errors.Join(blockErr, peopleErr, err)
 }
@@ -129,6 +135,7 @@ func (f *Files) hear(set *sshd.Settings) {
 // expiry returns the expiry time to write, and the options to write it with.
 func (f *Files) expiry(v *candmap.View, set *sshd.Settings, t Trust, changed bool) (time.Time, sshkeys.Options) {
 	now, options := f.cfg.Now(), set.Options
+	options.MinRSABits = v.Map.MinRSABits
 	until := expiry(v.Map.Map, f.keys.until, now, t, changed)
 	if !options.ExpiryZ {
 		options.Location = f.cfg.SSHD.Zone()
@@ -142,7 +149,7 @@ func (f *Files) write(set *sshd.Settings, block sshkeys.Block, until time.Time, 
 	reports, err := f.put(set, block)
 	f.keys.tried = keys
 	text := string(block.Bytes())
-	f.note(reports, text == f.keys.text)
+	f.recordRepairs(reports, text == f.keys.text)
 	if err == nil {
 		f.keys.wrote, f.keys.text = slices.Sorted(maps.Keys(reports)), text
 		f.keys.until, f.keys.keys = until, keys
@@ -158,9 +165,9 @@ func (f *Files) write(set *sshd.Settings, block sshkeys.Block, until time.Time, 
 	return err
 }
 
-// note logs and counts what had to be repaired. same says that each file should have held
-// the same block before.
-func (f *Files) note(reports map[string]sshkeys.Report, same bool) {
+// recordRepairs logs and counts the repairs of the key files. If same is true, the wanted block
+// has not changed since the last write, so a file that had to be changed counts as repaired.
+func (f *Files) recordRepairs(reports map[string]sshkeys.Report, same bool) {
 	f.keys.report = sshkeys.Report{}
 	for _, path := range slices.Sorted(maps.Keys(reports)) {
 		r := reports[path]
@@ -195,7 +202,7 @@ func (f *Files) Expires() time.Time {
 }
 
 // PeopleUntil returns the time at which the keys of people expire if the node hears nothing
-// more. It is zero if the map lists nobody.
+// more. It is zero if the map lists nobody for this node.
 func (f *Files) PeopleUntil() time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -1,6 +1,7 @@
 package sshfiles
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"net/netip"
@@ -8,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -41,7 +43,7 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 		}
 		return err
 	}
-	if !sshd.Managed(v) {
+	if !sshd.Managed(v) || sshd.ForbidsReach(v) {
 		return f.removeClient(set, v.Map.Cluster)
 	}
 	from, fromErr := f.clientFacts(set, v)
@@ -49,7 +51,7 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 		return nil
 	}
 	block, blockErr := sshkeys.KnownHostsBlock(v.Map.Cluster, from.hosts)
-	report, err := set.KnownHosts.Apply(block)
+	report, err := f.asWriter(set.KnownHosts).Apply(block)
 	f.noteClient(set.KnownHosts.Path, string(block.Bytes()), report.Changed, err)
 	err = errors.Join(fromErr, blockErr, err, f.writeDropIn(from))
 	if f.client.from = nil; err == nil {
@@ -111,11 +113,32 @@ func (f *Files) writeDropIn(from clientFacts) error {
 	return errors.Join(renderErr, err)
 }
 
+// listClientFiles returns those files of ssh that have something of the cluster.
+func (f *Files) listClientFiles(set *sshd.Settings, id cluster.UUID) (paths []string) {
+	if hasHostBlock(set, id) {
+		paths = append(paths, set.KnownHosts.Path)
+	}
+	if path := f.cfg.Paths.SSHDropIn(); atomicfile.Exists(path) {
+		paths = append(paths, path)
+	}
+	return paths
+}
+
+func hasHostBlock(set *sshd.Settings, id cluster.UUID) bool {
+	text, _ := readKeys(set.KnownHosts.Path) // noded has not written what it cannot read
+	return bytes.Contains(text, []byte(" ROLEKEY "+id.String()))
+}
+
+// removeClient touches the files only if they have something of the cluster. The site's own
+// tools may keep them, as links or read-only.
 func (f *Files) removeClient(set *sshd.Settings, id cluster.UUID) error {
 	f.client = clientFiles{}
 	empty, err := sshkeys.KnownHostsBlock(id, nil)
-	if err == nil {
-		_, err = set.KnownHosts.Apply(empty)
+	if err == nil && hasHostBlock(set, id) {
+		_, err = f.asWriter(set.KnownHosts).Apply(empty)
 	}
-	return errors.Join(err, sshkeys.RemoveClientConfig(f.cfg.Paths.SSHDropIn()))
+	if path := f.cfg.Paths.SSHDropIn(); !atomicfile.Missing(path) {
+		err = errors.Join(err, sshkeys.RemoveClientConfig(path))
+	}
+	return err
 }

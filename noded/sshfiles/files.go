@@ -12,8 +12,10 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/paths"
+	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
+	"rolekey/sshkeys"
 )
 
 // Config says for which node of which cluster the files are kept.
@@ -34,13 +36,16 @@ type Config struct {
 
 // Files are the SSH files of this machine. Nothing else in noded writes them.
 type Files struct {
-	cfg Config
+	cfg     Config
+	history func() *keyhistory.History // opens it at the first call
 
 	mu      sync.Mutex
+	marker  marker
 	repairs repairs
 	keys    keyFiles
 	client  clientFiles
 	said    said
+	filter  func([]sshkeys.Person) []sshkeys.Person // nil: all people of the map are admitted
 }
 
 // said is what sshd said when authorized_keys was written last.
@@ -52,7 +57,16 @@ type said struct {
 
 // New returns the files. It changes nothing yet.
 func New(cfg Config) *Files {
-	return &Files{cfg: cfg, repairs: repairs{now: cfg.Now, audit: cfg.Audit}}
+	f := &Files{cfg: cfg, repairs: repairs{now: cfg.Now, audit: cfg.Audit}}
+	f.history = sync.OnceValue(f.openHistory)
+	f.marker = marker{cfg: &f.cfg, renewed: map[string]time.Time{}, seen: map[mark]sighting{}}
+	return f
+}
+
+// asWriter returns the file for writes by this node.
+func (f *Files) asWriter(file sshkeys.File) sshkeys.File {
+	file.Writer = f.cfg.Node
+	return file
 }
 
 // Hold keeps everybody else from reading or writing the files until release is called. Tests
@@ -86,6 +100,8 @@ func (f *Files) Watched() []string {
 // Revoked remembers the keys that a newer map no longer has. If they stand in lines that
 // others wrote, the node's state reports them.
 func (f *Files) Revoked(old, next *candmap.View) {
+	f.recordMap(old)
+	f.recordMap(next)
 	if old.Map == nil {
 		return
 	}

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	ct "rolekey/candmap/candmaptest"
+	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
 
@@ -75,7 +77,9 @@ func TestG8WriterMeetsTheMap(t *testing.T) {
 
 // TestWriterThatNeverEnds: while a program keeps the file open each map reports it, and only
 // the first one waits for the program.
-func TestWriterThatNeverEnds(t *testing.T) {
+func TestWriterThatNeverEnds(t *testing.T) { synctest.Test(t, testWriterThatNeverEnds) }
+
+func testWriterThatNeverEnds(t *testing.T) {
 	m, v := newMachine(t), view(time.Hour)
 	if err := m.Authorize(t.Context(), v, fresh()); err != nil {
 		t.Fatal(err)
@@ -96,11 +100,27 @@ func TestWriterThatNeverEnds(t *testing.T) {
 			t.Fatalf("error %v", err)
 		}
 	}
-	if took, each := time.Since(began), writerTries*writerWait; took > maps/2*each {
+	if took, each := time.Since(began), writerTries*writerWait; took > each {
 		t.Errorf("%d maps took %s: each waited %s", maps, took, each)
 	}
 	_ = f.Close()
 	if err := m.Authorize(t.Context(), v, fresh()); err != nil || strings.Contains(m.read(m.keys), "# stray\n# END") {
 		t.Errorf("afterwards: %v, file is\n%s", err, m.read(m.keys))
+	}
+}
+
+// TestKeyFileNamedInTheConfiguration: noded.toml may choose a file that is not the first of sshd's list.
+func TestKeyFileNamedInTheConfiguration(t *testing.T) {
+	m := newMachine(t)
+	m.follow(alice)
+	own := filepath.Join(filepath.Dir(m.keys), "rolekey_keys")
+	m.write(m.conf, "authorizedkeysfile .ssh/a .ssh/rolekey_keys\nstrictmodes yes\n")
+	overrides := sshd.Overrides{SSHD: filepath.Join(m.cfg.Paths.Root, "sshd"), SSHDConfig: m.conf, AuthorizedKeys: own}
+	m.cfg.SSHD = sshd.New(sshd.Config{Paths: m.cfg.Paths, Overrides: overrides, Log: m.cfg.Log})
+	m.Files = New(m.cfg)
+	m.follow(alice)
+	marks, _ := filepath.Glob(filepath.Join(filepath.Dir(own), ".*"))
+	if m.read(m.keys) != "" || !strings.Contains(m.read(own), "person:alice") || len(marks) != 1 || !strings.Contains(marks[0], "rolekey_keys") {
+		t.Errorf("marks %q; the first file has\n%s\nand the second\n%s", marks, m.read(m.keys), m.read(own))
 	}
 }

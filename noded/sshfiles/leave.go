@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -27,6 +28,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	if err != nil {
 		return rpc.LeaveReply{}, err
 	}
+	f.recordBlock(set, cluster.Version{})
 	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(set)}
 	var kept []sshkeys.PersonLine
 	if deleteAdminKeys {
@@ -47,6 +49,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 		reply.File = set.Targets[0].Path
 	}
 	_, err = f.put(set, sshkeys.KeptBlock(f.cfg.Cluster, kept))
+	f.marker.deleteMarks(f.keys.places.list, nil)
 	return reply, errors.Join(err, f.removeClient(set, f.cfg.Cluster))
 }
 
@@ -86,7 +89,7 @@ func (f *Files) currentPeople(set *sshd.Settings) (lines []sshkeys.PersonLine, e
 		if err != nil {
 			return nil, fmt.Errorf("read the keys of the administrators: %w", err)
 		}
-		for _, p := range sshkeys.PersonLines(text, f.cfg.Cluster, f.cfg.SSHD.Zone()) {
+		for _, p := range f.owner().ListPersonLines(text, f.cfg.SSHD.Zone()) {
 			known := slices.ContainsFunc(lines, func(l sshkeys.PersonLine) bool { return l.Key.Equal(p.Key) })
 			if !known && p.Until.After(f.cfg.Now()) {
 				lines = append(lines, p)
@@ -97,10 +100,15 @@ func (f *Files) currentPeople(set *sshd.Settings) (lines []sshkeys.PersonLine, e
 }
 
 // replaceKept deletes the lines that other clusters have left behind for people whom this cluster
-// lists, by name or by key. Otherwise these lines would outlast a person's removal.
-func (f *Files) replaceKept(set *sshd.Settings, people []sshkeys.Person) error {
-	if len(people) == 0 {
+// lists, by name or by key. Otherwise these lines would outlast a person's removal, or reach
+// beyond a scope. They stay if the cluster admits nobody here.
+func (f *Files) replaceKept(set *sshd.Settings, m *candmap.Map, admitted []sshkeys.Person) error {
+	if len(admitted) == 0 {
 		return nil
+	}
+	people := slices.Clone(admitted)
+	for _, p := range m.ScopedPeople {
+		people = append(people, sshkeys.Person{Name: p.Name, Keys: p.SSH})
 	}
 	return f.dropKept(set, func(l sshkeys.PersonLine) bool {
 		return slices.ContainsFunc(people, func(p sshkeys.Person) bool {
@@ -120,7 +128,7 @@ func (f *Files) dropKept(set *sshd.Settings, drop func(sshkeys.PersonLine) bool)
 		for _, id := range sshkeys.KeptClusters(text) {
 			lines := sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())
 			if rest := slices.DeleteFunc(slices.Clone(lines), drop); id != f.cfg.Cluster && len(rest) < len(lines) {
-				_, err := file.Apply(sshkeys.KeptBlock(id, rest))
+				_, err := f.asWriter(file).Apply(sshkeys.KeptBlock(id, rest))
 				errs = append(errs, err)
 			}
 		}

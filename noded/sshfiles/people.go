@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/cluster"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -18,14 +19,50 @@ func (f *Files) People(v *candmap.View, t Trust) []sshkeys.Person {
 	return list
 }
 
+// FilterPeople makes the files admit only the keys of people that filter keeps.
+func (f *Files) FilterPeople(filter func([]sshkeys.Person) []sshkeys.Person) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.filter = filter
+}
+
+// ListPossiblePeople returns the people of the map whom an earlier run may have let in: also those
+// whose time is over, and those whose scope this node may have left.
+func (f *Files) ListPossiblePeople(m *candmap.Map) []sshkeys.Person {
+	if m.IsScopeNode(f.cfg.Node) {
+		return sshd.SelectUnexpired(m.ListAllPeople(), time.Time{})
+	}
+	return sshd.People(m, time.Time{})
+}
+
+// ListWorkingKeys returns the keys of People that sshd's configuration accepts.
+func (f *Files) ListWorkingKeys(v *candmap.View, t Trust) (keys []cluster.SSHKey) {
+	for _, p := range f.People(v, t) {
+		for _, k := range p.Keys {
+			if f.isAccepted(k) && f.cfg.SSHD.KnowsOptions(p.Options.Find(k)) {
+				keys = append(keys, k)
+			}
+		}
+	}
+	return keys
+}
+
 // people also returns until when their lease lasts.
 func (f *Files) people(v *candmap.View, t Trust) ([]sshkeys.Person, time.Time) {
-	if v.Map == nil || len(v.Map.People) == 0 {
+	if v.Map == nil {
+		return nil, time.Time{}
+	}
+	listed := v.Map.ListPeopleOn(f.cfg.Node)
+	if len(listed) == 0 {
 		return nil, time.Time{}
 	}
 	now := f.cfg.Now()
 	lease := peopleLease(v.Map.Map, f.keys.lease, now, t)
-	return admitted(v.Map.Map, lease, now, t.Last), lease
+	list := admitted(listed, lease, now, t.Last)
+	if f.filter != nil {
+		list = f.filter(list)
+	}
+	return list, lease
 }
 
 // peopleLease returns until when people's keys are accepted. They have to repair a cluster
@@ -38,12 +75,12 @@ func peopleLease(m *candmap.Map, until, now time.Time, t Trust) time.Time {
 // admitted lists the people whose access has not ended. last is the newest time that the
 // cluster confirmed: if somebody's access had ended by then, a clock that is set back does not
 // give it again.
-func admitted(m *candmap.Map, lease, now, last time.Time) []sshkeys.Person {
+func admitted(people []candmap.Person, lease, now, last time.Time) []sshkeys.Person {
 	ended := now
 	if last.After(now) {
 		ended = last
 	}
-	list := sshd.People(m, ended)
+	list := sshd.SelectUnexpired(people, ended)
 	for i := range list {
 		if p := &list[i]; p.Until.IsZero() || p.Until.After(lease) {
 			p.Until = lease

@@ -61,7 +61,7 @@ func TestG4AdmittedPeople(t *testing.T) {
 		if c.until != 0 {
 			p.Until = now.Add(c.until)
 		}
-		got := admitted(withAdmins(p).Map.Map, now.Add(c.lease), now, now)
+		got := admitted(withAdmins(p).Map.People, now.Add(c.lease), now, now)
 		if len(got) != map[bool]int{true: 1}[c.want > 0] || len(got) > 0 && !got[0].Until.Equal(now.Add(c.want)) {
 			t.Errorf("%+v: %+v", c, got)
 		}
@@ -142,7 +142,7 @@ func TestPeopleBy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := peopleBy(string(block.Bytes()), id)
+	got := selectPeople(sshkeys.Owner{Cluster: id}.ListOwnKeys(block.Bytes()))
 	if len(got) != 2 || got[0].Name != "alice" || got[0].From != nil || got[1].Name != "bob" || !slices.Equal(got[1].From, from) {
 		t.Errorf("%+v", got)
 	}

@@ -82,14 +82,25 @@ func (f *Files) openPlaces() *keyPlaces {
 func (f *Files) put(set *sshd.Settings, b sshkeys.Block) (reports map[string]sshkeys.Report, err error) {
 	places := f.openPlaces()
 	reports = map[string]sshkeys.Report{}
+	b.Listed = f.history().HasKey
+	before := slices.Clone(places.list)
+	var marked []string
 	for _, file := range set.Targets {
 		if b.Len() > 0 {
 			f.logUnsaved(places.add(file.Path))
 		}
-		report, applyErr := file.Apply(b)
+		report, applyErr := f.asWriter(file).Apply(b)
 		reports[file.Path], err = report, errors.Join(err, applyErr)
+		if b.Len() > 0 && !errors.Is(applyErr, sshkeys.ErrUnsafe) {
+			marked = append(marked, file.Path)
+		}
 	}
-	return reports, errors.Join(err, f.clear(set, b, err != nil || len(set.Targets) == 0))
+	err = errors.Join(err, f.clear(set, b, err != nil || len(set.Targets) == 0))
+	for _, path := range marked {
+		f.marker.keepMark(path, !slices.Contains(before, path))
+	}
+	f.marker.deleteMarks(before, marked)
+	return reports, err
 }
 
 // clear removes the block from the files that it does not belong in. failed says that it is
@@ -113,7 +124,7 @@ func (f *Files) clear(set *sshd.Settings, b sshkeys.Block, failed bool) error {
 		if failed || waiting {
 			left = b
 		}
-		if _, err := file.Apply(left); err != nil {
+		if _, err := f.asWriter(file).Apply(left); err != nil {
 			errs = append(errs, fmt.Errorf("old keys of the cluster may be left in %s: %w", file.Path, err))
 		}
 	}

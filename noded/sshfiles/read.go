@@ -3,15 +3,12 @@ package sshfiles
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
-	"iter"
-	"net/netip"
 	"os"
 	"slices"
-	"strings"
-
-	"golang.org/x/crypto/ssh"
+	"syscall"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
@@ -34,7 +31,7 @@ func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.A
 	}
 	var all []cluster.SSHKey
 	known := map[string]bool{}
-	for _, k := range f.keys.former {
+	for _, k := range f.listForbiddenKeys(v) {
 		known[string(k.Blob)] = true
 	}
 	for _, path := range set.Reads() {
@@ -42,16 +39,26 @@ func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.A
 		if err != nil {
 			return ours, nil
 		}
-		for _, k := range blockKeys(string(text), f.cfg.Cluster) {
-			known[string(k.Blob)] = true
+		for _, k := range f.owner().ListOwnKeys(text) {
+			known[string(k.Key.Blob)] = true
 		}
-		for l := range strings.Lines(string(text)) {
-			if k, ok := keyOfLine(strings.TrimSpace(l)); ok {
-				all = append(all, k)
-			}
+		for _, l := range f.listUnmanaged(keySource{owner: f.owner()}, text) {
+			all = append(all, l.Key)
 		}
 	}
 	return ours, slices.DeleteFunc(all, func(k cluster.SSHKey) bool { return known[string(k.Blob)] })
+}
+
+// listForbiddenKeys returns the keys of nodes that no line may have: those that this run has
+// revoked, and all others if no node may log in.
+func (f *Files) listForbiddenKeys(v *candmap.View) []cluster.SSHKey {
+	keys := slices.Clip(f.keys.former)
+	if sshd.ForbidsReach(v) {
+		for _, c := range v.Map.Candidates {
+			keys = append(keys, c.SSH...)
+		}
+	}
+	return keys
 }
 
 // Written returns the keys that the cluster's block in authorized_keys has. They may differ
@@ -73,8 +80,8 @@ func (f *Files) written(set *sshd.Settings) (nodes []sshkeys.Authorized, people 
 	for _, path := range slices.Compact(paths) {
 		text, readErr := readKeys(path)
 		err = errors.Join(err, readErr)
-		nodes = append(nodes, authorizedBy(string(text), f.cfg.Cluster)...)
-		people = append(people, peopleBy(string(text), f.cfg.Cluster)...)
+		own := f.owner().ListOwnKeys(text)
+		nodes, people = append(nodes, groupNodes(own)...), append(people, selectPeople(own)...)
 	}
 	return nodes, people, err
 }
@@ -91,25 +98,18 @@ func Texts(set *sshd.Settings) (texts [][]byte, err error) {
 	return texts, nil
 }
 
-// authorizedBy returns the keys of a cluster's block by node. Lines in it that the cluster
-// did not write are left out.
-func authorizedBy(text string, id cluster.UUID) (list []sshkeys.Authorized) {
-	for l := range blockLines(text, id) {
-		key, comment, options, _, err := ssh.ParseAuthorizedKey([]byte(l))
-		if err != nil {
+// groupNodes returns the keys of nodes, by node.
+func groupNodes(keys []sshkeys.OwnKey) (list []sshkeys.Authorized) {
+	for _, k := range keys {
+		if k.Node.IsZero() {
 			continue
 		}
-		owner, ours := strings.CutPrefix(comment, "rolekey:")
-		node, err := cluster.ParseUUID(owner)
-		if !ours || err != nil {
-			continue
-		}
-		i := slices.IndexFunc(list, func(a sshkeys.Authorized) bool { return a.Node == node })
+		i := slices.IndexFunc(list, func(a sshkeys.Authorized) bool { return a.Node == k.Node })
 		if i < 0 {
-			i, list = len(list), append(list, sshkeys.Authorized{Node: node})
+			i, list = len(list), append(list, sshkeys.Authorized{Node: k.Node})
 		}
-		list[i].Keys = append(list[i].Keys, sshkeys.KeyOf(key))
-		for _, p := range fromOf(options) {
+		list[i].Keys = append(list[i].Keys, k.Key)
+		for _, p := range k.From {
 			if !slices.Contains(list[i].From, p) {
 				list[i].From = append(list[i].From, p)
 			}
@@ -118,81 +118,33 @@ func authorizedBy(text string, id cluster.UUID) (list []sshkeys.Authorized) {
 	return list
 }
 
-// peopleBy returns the people's keys of a cluster's block, one in each entry.
-func peopleBy(text string, id cluster.UUID) (list []sshkeys.Person) {
-	for l := range blockLines(text, id) {
-		key, comment, options, _, err := ssh.ParseAuthorizedKey([]byte(l))
-		if name := sshkeys.PersonOf(comment); err == nil && name != "" {
-			list = append(list, sshkeys.Person{Name: name, Keys: []cluster.SSHKey{sshkeys.KeyOf(key)}, From: fromOf(options)})
+// selectPeople returns the keys of people, one in each entry.
+func selectPeople(keys []sshkeys.OwnKey) (list []sshkeys.Person) {
+	for _, k := range keys {
+		if k.Person != "" {
+			list = append(list, sshkeys.Person{Name: k.Person, Keys: []cluster.SSHKey{k.Key}, From: k.From})
 		}
 	}
 	return list
 }
 
-// fromOf returns the addresses and networks in a line's option from=.
-func fromOf(options []string) (list []netip.Prefix) {
-	for _, o := range options {
-		text, ok := strings.CutPrefix(o, "from=")
-		if !ok {
-			continue
-		}
-		for one := range strings.SplitSeq(strings.Trim(text, `"`), ",") {
-			if a, err := netip.ParseAddr(one); err == nil {
-				list = append(list, netip.PrefixFrom(a, a.BitLen()))
-			} else if p, err := netip.ParsePrefix(one); err == nil {
-				list = append(list, p)
-			}
-		}
-	}
-	return list
-}
-
-// blockLines yields the lines of a cluster's block.
-func blockLines(text string, id cluster.UUID) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		inside := false
-		for l := range strings.Lines(text) {
-			switch trimmed := strings.TrimSpace(l); {
-			case trimmed == "# BEGIN ROLEKEY "+id.String():
-				inside = true
-			case trimmed == "# END ROLEKEY "+id.String():
-				inside = false
-			case inside && !yield(trimmed):
-				return
-			}
-		}
-	}
-}
-
-// blockKeys returns the keys that sshd finds in a cluster's block.
-func blockKeys(text string, id cluster.UUID) []cluster.SSHKey {
-	var keys []cluster.SSHKey
-	for l := range blockLines(text, id) {
-		if k, ok := keyOfLine(l); ok {
-			keys = append(keys, k)
-		}
-	}
-	return keys
-}
-
-// keyOfLine returns the key of one line of authorized_keys.
-func keyOfLine(line string) (cluster.SSHKey, bool) {
-	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line))
-	if err != nil {
-		return cluster.SSHKey{}, false
-	}
-	return sshkeys.KeyOf(key), true
-}
-
-// readKeys reads authorized_keys or known_hosts. A missing file is an empty one.
+// readKeys reads authorized_keys or known_hosts. A missing file is an empty one, and so are
+// devices and pipes, which sshd does not read. With an error it may return a part of the text.
 func readKeys(path string) (_ []byte, err error) {
-	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if isMissing(err) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	return io.ReadAll(io.LimitReader(f, sshkeys.MaxFile))
+	if info, err := f.Stat(); err != nil || info.Mode()&(fs.ModeDevice|fs.ModeNamedPipe) != 0 {
+		return nil, err
+	}
+	text, err := io.ReadAll(io.LimitReader(f, sshkeys.MaxFile+1))
+	if len(text) > sshkeys.MaxFile {
+		err = fmt.Errorf("%s has more than %d MiB, and the rest was not read", path, sshkeys.MaxFile>>20)
+	}
+	return text, err
 }

@@ -16,9 +16,9 @@ import (
 	"rolekey/sshkeys"
 )
 
-// TestAuthorizedBy: what is read from a block is what made it, and no line of others
+// TestGroupNodes: what is read from a block is what made it, and no line of others
 // counts.
-func TestAuthorizedBy(t *testing.T) {
+func TestGroupNodes(t *testing.T) {
 	id, one, two := cluster.NewUUID(), ct.Candidate(1, true), ct.Candidate(2, true)
 	want := []sshkeys.Authorized{
 		{Node: one.UUID, Keys: one.SSH, From: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32"), netip.MustParsePrefix("192.0.2.11/32")}},
@@ -30,7 +30,7 @@ func TestAuthorizedBy(t *testing.T) {
 	}
 	person := sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())
 	text := keyLine(person) + "\n" + strings.Replace(string(block.Bytes()), "# END", keyLine(person)+" me@home\n# END", 1)
-	got := authorizedBy(text, id)
+	got := groupNodes(sshkeys.Owner{Cluster: id}.ListOwnKeys([]byte(text)))
 	slices.SortFunc(got, func(a, b sshkeys.Authorized) int { return slices.Compare(a.Node[:], b.Node[:]) })
 	for _, list := range [][]sshkeys.Authorized{got, want} {
 		for i := range list {
@@ -41,21 +41,11 @@ func TestAuthorizedBy(t *testing.T) {
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	if got := authorizedBy(text, cluster.NewUUID()); got != nil {
+	if got := (sshkeys.Owner{Cluster: cluster.NewUUID()}).ListOwnKeys([]byte(text)); got != nil {
 		t.Errorf("of another cluster: %v", got)
 	}
 }
 
 func keyLine(k cluster.SSHKey) string {
 	return k.Type + " " + base64.StdEncoding.EncodeToString(k.Blob)
-}
-
-func TestBlockKeys(t *testing.T) {
-	a, b := ct.SSHKey("ssh", 1), ct.SSHKey("ssh", 2)
-	line := func(k cluster.SSHKey) string { return keyLine(k) + "\n" }
-	text := line(b) + "# BEGIN ROLEKEY " + ct.Cluster.String() + "\nfrom=\"192.0.2.1\" " + line(a) + "# junk\n# END ROLEKEY " + ct.Cluster.String() + "\n" + line(b)
-	keys := blockKeys(text, ct.Cluster)
-	if len(keys) != 1 || string(keys[0].Blob) != string(a.Blob) {
-		t.Errorf("%d keys", len(keys))
-	}
 }

@@ -3,16 +3,37 @@ package sshfiles
 import (
 	"context"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
+	"rolekey/internal/safetext"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
-// longComment is how much of a key's comment is reported.
-const longComment = 200
+// Limits of what is reported of a line. sshd knows fewer options, with shorter names.
+const (
+	longComment = 200
+	longOption  = 24
+	manyOptions = 32
+)
+
+// keySource is a file from which sshd takes keys.
+type keySource struct {
+	file      sshkeys.File
+	owner     sshkeys.Owner // zero if noded does not keep the file, so that no line is its own
+	first     bool          // sshd reads it before the file with the cluster's lines
+	authority bool          // its keys sign certificates
+	fixed     string        // why noded disables no line in it
+}
+
+// unmanagedLine is a line that Rolekey did not write, and that has not expired.
+type unmanagedLine struct {
+	rpc.RootKey
+	unrestricted bool
+}
 
 // RootKeys lists the keys in all files that sshd reads for the account, except those in the
 // lines of the cluster.
@@ -21,27 +42,64 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	if err != nil {
 		return rpc.RootKeysReply{Problems: []string{err.Error()}}
 	}
-	var out rpc.RootKeysReply
-	all := 0
-	for _, path := range set.Reads() {
-		text, err := readKeys(path)
-		if err != nil {
-			out.Problems = append(out.Problems, err.Error())
-			continue
-		}
-		for _, k := range sshkeys.ForeignKeys(text, f.cfg.Cluster) {
-			if all++; all <= rpc.MaxRootKeys {
-				out.Keys = append(out.Keys, rpc.RootKey{
-					Key: k.Key, File: path, Line: k.Line, Comment: clip(k.Comment), Options: k.Options,
-					Refuses: k.Refuses, First: k.AboveBlock || isReadFirst(set, path),
-				})
-			}
+	found, err := f.cfg.SSHD.ListKeySources(ctx, set)
+	out := rpc.RootKeysReply{Sources: describeUnlisted(set, found), Problems: appendProblem(nil, err)}
+	out.OtherKeys = len(found.Commands)+len(found.Authorities) > 0
+	for _, s := range f.describeSources(set, found) {
+		text, err := readKeys(s.file.Path)
+		out.Problems = appendProblem(out.Problems, err)
+		for _, l := range f.listUnmanaged(s, text) {
+			out.Keys = append(out.Keys, l.RootKey)
 		}
 	}
-	if all > len(out.Keys) {
-		out.Problems = append(out.Problems, fmt.Sprintf("there are %d keys, of which the first %d are listed", all, len(out.Keys)))
-	}
+	out.Shared, err = ListSharedFiles(set, f.cfg.Cluster, f.cfg.Node)
+	out.Problems = appendProblem(out.Problems, err)
+	f.truncateKeys(&out)
 	return out
+}
+
+func appendProblem(list []string, err error) []string {
+	if err == nil {
+		return list
+	}
+	return append(list, err.Error())
+}
+
+// describeUnlisted names the ways by which sshd may accept keys that are in no known file.
+func describeUnlisted(set *sshd.Settings, found sshd.KeySources) (list []string) {
+	if !set.Told() {
+		list = append(list, "sshd does not tell its configuration, and may accept keys from other files than noded.toml names")
+	}
+	for _, command := range found.Commands {
+		program, _, _ := strings.Cut(command, " ") // its arguments may hold a password
+		list = append(list, "sshd also accepts the keys that "+safetext.Shorten(program, longComment)+" prints (AuthorizedKeysCommand)")
+	}
+	for _, path := range found.Authorities {
+		list = append(list, "sshd also accepts the certificates that the keys in "+path+" have signed (TrustedUserCAKeys)")
+	}
+	return list
+}
+
+func (f *Files) describeSources(set *sshd.Settings, found sshd.KeySources) (list []keySource) {
+	kept := set.Reads()
+	for _, path := range found.Files {
+		s := keySource{file: f.asWriter(set.File(path)), first: isReadFirst(set, path)}
+		if slices.ContainsFunc(kept, func(k string) bool { return isSameFile(k, path) }) {
+			s.owner = f.owner()
+		}
+		s.fixed = f.explainFixed(s.file)
+		list = append(list, s)
+	}
+	for _, path := range found.Authorities {
+		list = append(list, keySource{file: set.File(path), authority: true, fixed: "the file lists the site's certificate authorities (TrustedUserCAKeys)"})
+	}
+	return list
+}
+
+func isSameFile(a, b string) bool {
+	x, errA := os.Stat(a)
+	y, errB := os.Stat(b)
+	return a == b || errA == nil && errB == nil && os.SameFile(x, y)
 }
 
 // isReadFirst reports whether sshd reads a file before the one with the lines of the cluster.
@@ -51,6 +109,62 @@ func isReadFirst(set *sshd.Settings, path string) bool {
 	return slices.Contains(order[:max(own, 0)], path)
 }
 
-func clip(comment string) string {
-	return strings.ToValidUTF8(comment[:min(len(comment), longComment)], "")
+// listUnmanaged returns the lines of others in the text of a file.
+func (f *Files) listUnmanaged(s keySource, text []byte) (list []unmanagedLine) {
+	for _, k := range s.owner.ListForeignKeys(text, f.cfg.SSHD.Zone()) {
+		if !k.HasExpired(f.cfg.Now()) {
+			list = append(list, unmanagedLine{s.describeKey(k), k.Unrestricted && !s.authority})
+		}
+	}
+	return list
+}
+
+func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
+	out := rpc.RootKey{
+		Key: k.Key, File: s.file.Path, Line: k.Line, Comment: clip(k.Comment, longComment), Options: clipOptions(k.Options),
+		Refuses: k.Refuses, First: k.AboveBlock || s.first, Skipped: s.fixed,
+	}
+	if k.Expires.UTC().Year() < farFuture.Year() { // JSON has no form for some later times
+		out.Expires = k.Expires.UTC()
+	}
+	if s.authority {
+		out.Options = append(out.Options, "cert-authority")
+	}
+	if out.ForcesCommand() {
+		out.Skipped = "the line has command=, so a service may depend on it"
+	}
+	return out
+}
+
+func clip(text string, limit int) string {
+	return strings.ToValidUTF8(text[:min(len(text), limit)], "")
+}
+
+// clipOptions returns each name once, and no more than a line can have that sshd accepts.
+func clipOptions(names []string) (list []string) {
+	for _, name := range names {
+		if name = clip(name, longOption); len(list) < manyOptions && !slices.Contains(list, name) {
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+// truncateKeys cuts a list that is too long. The keys that maps have listed come first then,
+// because the revoked ones are among them.
+func (f *Files) truncateKeys(out *rpc.RootKeysReply) {
+	all := len(out.Keys)
+	if all <= rpc.MaxRootKeys {
+		return
+	}
+	var listed, others []rpc.RootKey
+	for _, k := range out.Keys {
+		if f.history().HasKey(k.Key) {
+			listed = append(listed, k)
+		} else {
+			others = append(others, k)
+		}
+	}
+	out.Keys, out.Truncated = append(listed, others...)[:rpc.MaxRootKeys], true
+	out.Problems = append(out.Problems, fmt.Sprintf("there are %d keys, of which the first %d are listed", all, rpc.MaxRootKeys))
 }

@@ -1,11 +1,17 @@
 package sshfiles
 
 import (
+	"fmt"
 	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -48,4 +54,73 @@ func TestRootKeys(t *testing.T) {
 	if got := m.RootKeys(t.Context()); len(got.Keys) != 1 || len(got.Problems) != 1 {
 		t.Errorf("a folder: %+v", got)
 	}
+}
+
+// TestRevokedKeysDoNotHide: a key that a map has listed comes first in a list that is cut, and
+// whatever is not read is a problem.
+func TestRevokedKeysDoNotHide(t *testing.T) {
+	m, line := newMachine(t), keyLine(bob.SSH[0])+"\n"
+	m.follow(bob)
+	m.write(m.keys, strings.Repeat(keyLine(alice.SSH[0])+"\n", rpc.MaxRootKeys)+line)
+	if got := m.RootKeys(t.Context()); !got.Truncated || len(got.Problems) != 1 || !got.Keys[0].Key.Equal(bob.SSH[0]) {
+		t.Errorf("first %+v, problems %q", got.Keys[0], got.Problems)
+	}
+	m.write(m.keys, strings.Repeat("#", sshkeys.MaxFile)+"\n"+line)
+	if got := m.RootKeys(t.Context()); len(got.Problems) != 1 {
+		t.Errorf("a huge file: %+v", got)
+	}
+	m.must(os.Remove(m.keys))
+	m.must(syscall.Mkfifo(m.keys, 0o600))
+	if got := m.RootKeys(t.Context()); len(got.Keys)+len(got.Problems) != 0 {
+		t.Errorf("a pipe: %+v", got)
+	}
+}
+
+// TestRootKeysOfAllSources asks a real sshd, whose Match blocks name files that no candidate uses.
+func TestRootKeysOfAllSources(t *testing.T) {
+	m := newMachine(t)
+	in := func(name string) string { return filepath.Join(m.cfg.Paths.RootHome(), name) }
+	m.askRealSSHD(fmt.Sprintf(`AuthorizedKeysFile .ssh/a "with blank"
+TrustedUserCAKeys %s
+Match Address 198.51.100.0/24
+	AuthorizedKeysFile network
+Match Address 10.*
+	AuthorizedKeysFile pattern
+Match Host *.example.net
+	AuthorizedKeysFile host
+	AuthorizedKeysCommand /usr/bin/ldap-keys -w secret
+	AuthorizedKeysCommandUser nobody
+Match User git
+	AuthorizedKeysFile git
+`, in("authorities")))
+	want := []string{"authorities", "host", "network", "pattern", "with blank"}
+	for _, name := range append([]string{"git"}, want...) {
+		m.write(in(name), keyLine(bob.SSH[0])+"\n")
+	}
+	got := m.RootKeys(t.Context())
+	var files []string
+	for _, k := range got.Keys {
+		files = append(files, filepath.Base(k.File))
+	}
+	if slices.Sort(files); !slices.Equal(files, want) || len(got.Problems) > 0 {
+		t.Errorf("files %q, problems %q", files, got.Problems)
+	}
+	if text := strings.Join(got.Sources, "\n"); len(got.Sources) != 2 || !got.OtherKeys || !strings.Contains(text, "ldap-keys") || strings.Contains(text, "secret") {
+		t.Errorf("sources %q", got.Sources)
+	}
+}
+
+// askRealSSHD replaces the machine's sshd by a real one with this configuration.
+func (m *machine) askRealSSHD(config string) {
+	server := sshdtest.Start(m.t, "127.0.0.1", "")
+	path := filepath.Join(server.Dir, "config")
+	m.write(path, regexp.MustCompile(`HostKey .*\n`).FindString(m.read(path))+config)
+	script := "#!/bin/sh\nexec"
+	for _, arg := range server.Command().Args {
+		script += " '" + arg + "'"
+	}
+	program := filepath.Join(m.cfg.Paths.Root, "real-sshd")
+	m.must(os.WriteFile(program, []byte(script+` "$@"`), 0o700))
+	m.cfg.SSHD = sshd.New(sshd.Config{Paths: m.cfg.Paths, Overrides: sshd.Overrides{SSHD: program}, Log: m.cfg.Log})
+	m.Files = New(m.cfg)
 }

@@ -37,10 +37,10 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	if block.Cluster().IsZero() || err != nil {
 		block = sshkeys.Block{}
 	}
-	block.Former = f.keys.former
+	block.Former, block.Listed = f.listForbiddenKeys(v), f.history().HasKey
 	out.PeopleUntil = f.keys.lease
 	out.SSHVerdicts = set.Verdicts(f.said.asks)
-	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.People(v.Map.Map, f.cfg.Now())); err != nil {
+	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.ListPeopleOn(v.Map.Map, f.cfg.Node, f.cfg.Now())); err != nil {
 		out.BlockProblems = append(out.BlockProblems, err.Error())
 	}
 	for _, file := range set.Targets {
@@ -62,14 +62,21 @@ func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState
 		out.BlockProblems = append(out.BlockProblems, err.Error())
 		return
 	}
-	var people []cluster.SSHKey
-	for _, p := range peopleBy(string(text), f.cfg.Cluster) {
-		people = append(people, p.Keys...)
+	for _, k := range f.owner().ListOwnKeys(text) {
+		if k.Person != "" {
+			out.People = append(out.People, k.Key)
+			if k.Key.IsSecurityKey() {
+				out.SecurityKeys = append(out.SecurityKeys, rpc.SecurityKeyLine{Fingerprint: k.Key.Fingerprint(), KeyOptions: k.Options})
+			}
+		} else {
+			out.Authorized = append(out.Authorized, k.Key)
+		}
 	}
-	out.People = append(out.People, people...)
-	out.Authorized = append(out.Authorized, slices.DeleteFunc(blockKeys(string(text), f.cfg.Cluster), func(k cluster.SSHKey) bool {
-		return slices.ContainsFunc(people, k.Equal)
-	})...)
+	for _, k := range f.owner().ListForeignKeys(text, nil) {
+		if k.InBlock { // noded has not been able to move it out
+			out.Authorized = append(out.Authorized, k.Key)
+		}
+	}
 	if block.Cluster().IsZero() {
 		return
 	}
@@ -92,11 +99,17 @@ func (f *Files) Differences(ctx context.Context, v *candmap.View) []string {
 	if err != nil || v.Roster == nil || !sshd.Managed(v) {
 		return nil
 	}
+	var out []string
+	if sshd.ForbidsReach(v) {
+		for _, path := range f.listClientFiles(set, v.Map.Cluster) {
+			out = append(out, path+" still has entries of the cluster, although ssh_reach is none")
+		}
+		return out
+	}
 	from, err := f.clientFacts(set, v)
 	if err != nil {
 		return nil
 	}
-	var out []string
 	if block, err := sshkeys.KnownHostsBlock(v.Map.Cluster, from.hosts); err == nil {
 		if text, err := readKeys(set.KnownHosts.Path); err != nil {
 			out = append(out, err.Error())

@@ -52,14 +52,18 @@ func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.stamp != stamp || now.Sub(p.at).Abs() > plainFor {
-		p.stamp, p.at, p.said = stamp, now, askSSH(ctx, program, at, home, want)
+		ctx, cancel := context.WithTimeout(ctx, plainWait)
+		defer cancel()
+		said := askSSH(ctx, program, at, home, want)
+		if len(said) > 0 && ctx.Err() != nil { // no answer that could be kept
+			return []string{"root's ssh did not print its configuration in time: the machine is busy, or a 'Match exec' hangs"}
+		}
+		p.stamp, p.at, p.said = stamp, now, said
 	}
 	return p.said
 }
 
 func askSSH(ctx context.Context, program string, at paths.Layout, home string, want rpc.SSHWay) []string {
-	ctx, cancel := context.WithTimeout(ctx, plainWait)
-	defer cancel()
 	config := at.In("/etc/ssh/ssh_config")
 	_, err := os.Stat(config)
 	missing := errors.Is(err, fs.ErrNotExist)

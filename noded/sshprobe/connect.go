@@ -12,7 +12,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -20,12 +19,20 @@ import (
 	"rolekey/rpc"
 )
 
-// callTime limits an attempt, from the connection to the answer.
-const callTime = 5 * time.Second
+// Network connects to an sshd from an address, which may be invalid. The nil Network is that
+// of this machine.
+type Network func(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error)
+
+// Offer is [Network.Offer] on this machine's network.
+func Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Signer, from netip.Addr) error {
+	return Network(nil).Offer(ctx, t, user, signers, from)
+}
 
 // Offer logs in with the keys, but opens no session.
-func Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Signer, from netip.Addr) error {
-	return probeWith(ctx, t, user, from, ssh.PublicKeys(signers...), nil)
+func (n Network) Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Signer, from netip.Addr) error {
+	ctx, cancel := context.WithTimeout(ctx, callTime)
+	defer cancel()
+	return probeWith(ctx, t, user, n.dialFrom(from), ssh.PublicKeys(signers...), nil)
 }
 
 func clientConfig(t rpc.SSHTarget, user string, auth ssh.AuthMethod) *ssh.ClientConfig {
@@ -57,39 +64,46 @@ func algorithms(keys []cluster.SSHKey) []string {
 	return slices.Compact(list)
 }
 
+// dialer connects to an sshd.
+type dialer func(ctx context.Context, to netip.AddrPort) (net.Conn, error)
+
+// dialFrom connects from an address, if that is of the target's family.
+func (n Network) dialFrom(from netip.Addr) dialer {
+	return func(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
+		if n != nil {
+			return n(ctx, from, to)
+		}
+		var d net.Dialer
+		if from.IsValid() && from.Is4() == to.Addr().Is4() {
+			d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
+		}
+		return d.DialContext(ctx, "tcp", to.String())
+	}
+}
+
 // probeWith logs in to an sshd, which must have one of the host keys in the roster. Then
-// it calls use, unless that is nil.
-func probeWith(ctx context.Context, t rpc.SSHTarget, user string, from netip.Addr, auth ssh.AuthMethod, use func(*ssh.Client) error) error {
+// it calls use, unless that is nil. An sshd that has answered has time until ctx ends.
+func probeWith(ctx context.Context, t rpc.SSHTarget, user string, dial dialer, auth ssh.AuthMethod, use func(*ssh.Client) error) error {
 	if len(t.Keys) == 0 {
 		return errors.New("the roster lists no host key for this node")
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTime)
-	defer cancel()
 	to := netip.AddrPortFrom(t.Address, t.Port)
-	var d net.Dialer
-	if from.IsValid() && from.Is4() == t.Address.Is4() {
-		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
-	}
-	raw, err := d.DialContext(ctx, "tcp", to.String())
+	raw, err := openConnection(ctx, dial, to)
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
 	defer raw.Close()
-	if end, ok := ctx.Deadline(); ok {
-		if err := raw.SetDeadline(end); err != nil {
-			return fmt.Errorf("connect: %w", err)
-		}
-	}
+	defer context.AfterFunc(ctx, func() { raw.Close() })()
 	conn, channels, requests, err := ssh.NewClientConn(raw, to.String(), clientConfig(t, user, auth))
 	if err != nil {
-		return fmt.Errorf("log in: %w", err)
+		return raw.explainFailure(ctx, "authentication", fmt.Errorf("log in: %w", err))
 	}
-	if use != nil {
-		client := ssh.NewClient(conn, channels, requests)
-		defer client.Close()
-		return use(client)
+	if use == nil {
+		return conn.Close()
 	}
-	return conn.Close()
+	client := ssh.NewClient(conn, channels, requests)
+	defer client.Close()
+	return raw.explainFailure(ctx, "the command of a login that was accepted", use(client))
 }
 
 // OneLine returns the text of an error without line breaks.

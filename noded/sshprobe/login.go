@@ -18,9 +18,20 @@ import (
 	"rolekey/rpc"
 )
 
+// TryLogin is [Network.TryLogin] on this machine's network.
+func TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, from netip.Addr) rpc.SSHProbeResult {
+	return Network(nil).TryLogin(ctx, t, user, own, from)
+}
+
 // TryLogin logs in to one sshd with this node's own keys and runs a command there.
 // The same connection first offers a key that nobody has authorized.
-func TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, from netip.Addr) rpc.SSHProbeResult {
+func (n Network) TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, from netip.Addr) rpc.SSHProbeResult {
+	return tryLogin(ctx, t, user, own, n.dialFrom(from))
+}
+
+func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, dial dialer) rpc.SSHProbeResult {
+	ctx, cancel := limitLogin(ctx)
+	defer cancel()
 	r := rpc.SSHProbeResult{Node: t.Node}
 	bait, err := newBaitLike(own)
 	if err != nil {
@@ -28,7 +39,9 @@ func TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 		return r
 	}
 	own = preferSHA512(own)
-	err = probeWith(ctx, t, user, from, ssh.PublicKeys(append([]ssh.Signer{bait}, own...)...), func(c *ssh.Client) error {
+	accepted := false
+	err = probeWith(ctx, t, user, dial, ssh.PublicKeys(append([]ssh.Signer{bait}, own...)...), func(c *ssh.Client) error {
+		accepted = true
 		if bait.taken.Load() || !bait.Offered.Load() { // the own keys were not needed
 			r.Stranger = rpc.LoginAdmitted
 			return nil
@@ -39,8 +52,8 @@ func TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 		r.Stranger, err = rpc.LoginAdmitted, nil
 	}
 	if tooMany(err) { // sshd accepts only one key per connection
-		err = probeWith(ctx, t, user, from, ssh.PublicKeys(own...), answers)
-	} else if bait.Offered.Load() && r.Stranger == "" {
+		err = probeWith(ctx, t, user, dial, ssh.PublicKeys(own...), answers)
+	} else if bait.Offered.Load() && r.Stranger == "" && (accepted || ctx.Err() == nil) { // else sshd may not have decided
 		r.Stranger = rpc.LoginRefused
 	}
 	if err != nil {
@@ -126,7 +139,7 @@ func answers(client *ssh.Client) error {
 	case err != nil:
 		return fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
-	return fmt.Errorf("%w: nothing came back", errNoAnswer)
+	return fmt.Errorf("%w: the login printed nothing", errNoAnswer)
 }
 
 // firstWords keeps the beginning of a command's output, from both streams.

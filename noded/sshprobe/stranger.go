@@ -23,19 +23,39 @@ func TryStranger(ctx context.Context, t rpc.SSHTarget, user string, from netip.A
 	return TryStrangerWith(ctx, cluster.DefaultSSHKey, t, user, from)
 }
 
-// TryStrangerWith offers a new key of a kind to an sshd, which must refuse it.
+// TryStrangerWith is [Network.TryStranger] on this machine's network.
 func TryStrangerWith(ctx context.Context, kind cluster.SSHKeySpec, t rpc.SSHTarget, user string, from netip.Addr) (rpc.LoginOutcome, error) {
+	return Network(nil).TryStranger(ctx, kind, t, user, from)
+}
+
+// TryStranger offers a new key of a kind to an sshd, which must refuse it.
+func (n Network) TryStranger(ctx context.Context, kind cluster.SSHKeySpec, t rpc.SSHTarget, user string, from netip.Addr) (rpc.LoginOutcome, error) {
 	signer, err := NewBaitOf(kind)
 	if err != nil {
 		return rpc.LoginUndecided, err
 	}
+	out, err := n.expectRefusal(ctx, t, user, []ssh.Signer{signer}, from)
+	if signer.taken.Load() {
+		return rpc.LoginAdmitted, nil
+	}
+	return out, err
+}
+
+// TryForbidden offers keys to an sshd, which must refuse them. It opens no session.
+func (n Network) TryForbidden(ctx context.Context, t rpc.SSHTarget, user string, keys []ssh.Signer, from netip.Addr) (rpc.LoginOutcome, error) {
+	return n.expectRefusal(ctx, t, user, preferSHA512(keys), from)
+}
+
+func (n Network) expectRefusal(ctx context.Context, t rpc.SSHTarget, user string, keys []ssh.Signer, from netip.Addr) (rpc.LoginOutcome, error) {
+	ctx, cancel := limitLogin(ctx)
+	defer cancel()
 	asked := false // sshd has shown its host key and wants a public key
-	err = probeWith(ctx, t, user, from, ssh.PublicKeysCallback(func() ([]ssh.Signer, error) {
+	err := probeWith(ctx, t, user, n.dialFrom(from), ssh.PublicKeysCallback(func() ([]ssh.Signer, error) {
 		asked = true
-		return []ssh.Signer{signer}, nil
+		return keys, nil
 	}), nil)
 	switch {
-	case err == nil || signer.taken.Load():
+	case err == nil:
 		return rpc.LoginAdmitted, nil
 	case asked && strings.Contains(err.Error(), "unable to authenticate"):
 		return rpc.LoginRefused, nil

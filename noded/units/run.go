@@ -9,108 +9,109 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/internal/wake"
 )
 
 const (
-	limit      = 30 * time.Second // of one reload
-	firstPause = time.Second      // after a failure; each further one doubles it
+	limit      = 5 * time.Minute // of one reload or restart; systemd's own limit is shorter by default
+	firstPause = time.Second     // after a failure; each further one doubles it
 	maxPause   = 5 * time.Minute
 )
 
-// Run reloads the units that are due, until ctx ends. It tries again after a failure.
+// activity is something that Run repeats for a unit as long as it is needed.
+type activity struct {
+	running  bool
+	next     time.Time // of the next attempt
+	pause    time.Duration
+	failures int    // in a row, after the last change
+	problem  string // of the last attempt, or ""
+	manual   bool   // because systemd does not run
+}
+
+func (a *activity) resetFailures() { a.failures, a.pause, a.next = 0, 0, time.Time{} }
+
+// reset forgets all attempts.
+func (a *activity) reset() { *a = activity{running: a.running} }
+
+// postpone counts a failure, and sets the time of the next attempt.
+func (a *activity) postpone(longest time.Duration) {
+	a.failures++
+	a.pause = task.Backoff{First: firstPause, Max: longest}.Next(a.pause)
+	a.next = time.Now().Add(a.pause)
+}
+
+// noteProblem notes why an attempt has failed. It logs each problem once.
+func (r *Reloader) noteProblem(u *unit, a *activity, err error) {
+	was := a.problem
+	a.problem, a.manual = err.Error(), errors.Is(err, ErrNoSystemd)
+	if hint := cluster.HintOf(err); hint != "" {
+		a.problem += "; " + hint
+	}
+	if a.problem != was {
+		r.cfg.Log.Warn("A unit does not use its new files yet", zap.String("unit", u.name), zap.String("problem", a.problem))
+	}
+}
+
+// Run reloads and restarts the units that are due, until ctx ends. It tries again after a failure.
 func (r *Reloader) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
-	for {
+	for ctx.Err() == nil {
 		news := r.news.Wait()
-		ready, pause := r.take()
-		for _, name := range ready {
-			running.Go(func() { r.reload(ctx, name) })
-		}
-		if err := wake.Pause(ctx, pause, news); err != nil {
-			return err
-		}
+		_ = wake.Pause(ctx, r.startAttempts(ctx, &running), news) // the loop looks at ctx
 	}
+	return context.Cause(ctx)
 }
 
-// take returns the units to reload, and when to look again.
-func (r *Reloader) take() (ready []string, pause time.Duration) {
+// startAttempts starts what is due, and returns when to look again.
+func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now, pause := r.cfg.Now(), maxPause
-	for name, u := range r.due {
-		switch wait := u.next.Sub(now); {
-		case !u.due || u.running || u.held > 0: // its end wakes Run
-		case wait > 0:
-			pause = min(pause, wait)
-		default:
-			u.running = true
-			ready = append(ready, name)
+	pause, started := maxPause, false
+	for _, u := range r.units {
+		start := func(a *activity, needed bool, attempt func(context.Context, *unit)) {
+			switch wait := time.Until(a.next); {
+			case !needed || a.running: // its end wakes Run
+			case wait > 0:
+				pause = min(pause, wait)
+			default:
+				a.running, started = true, true
+				running.Go(func() {
+					attempt(ctx, u)
+					r.update(func() { a.running = false })
+				})
+			}
 		}
+		start(&u.reload, u.held == 0 && u.needsReload(), r.attemptReload)
+		start(&u.restart, r.mayRestart(u), r.attemptRestart)
+		start(&u.watch, u.needsWatch(), r.watchUnit)
+		r.pruneUnit(u)
 	}
-	if r.outdated && len(ready) == 0 {
-		if err := r.save(); err != nil {
-			r.cfg.Log.Warn("The list of units to reload is not written: these are reloaded again after a restart", zap.Error(err))
-			r.outdated = false
-		}
+	if !started { // the disk must not delay an attempt
+		r.saveAll()
 	}
-	return ready, pause
+	return pause
 }
 
-// reload reloads a unit once.
-func (r *Reloader) reload(ctx context.Context, name string) {
-	r.mu.Lock()
-	u := r.due[name]
-	seen := u.changes
-	r.mu.Unlock()
-	one, cancel := context.WithTimeout(ctx, limit)
-	err := r.cfg.Reload(one, name)
-	cancel()
+// pruneUnit forgets a unit that no grant names, once nothing is left to do for it.
+func (r *Reloader) pruneUnit(u *unit) {
+	busy := u.reload.running || u.restart.running || u.watch.running || u.needsReload() || u.Touched != 0
+	if !busy && !r.hasGrant(u, func(*grant) bool { return true }) {
+		delete(r.units, u.name)
+	}
+}
+
+// update calls do under the lock, and wakes those who wait for a change.
+func (r *Reloader) update(do func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer r.news.Ring()
-	u.running = false
-	if err != nil && ctx.Err() != nil {
-		return // noded ends; the unit remains due
-	}
-	r.tell(name, u, err)
-	switch {
-	case u.changes != seen: // it may have missed the last change
-	case err == nil:
-		u.due = false
-		r.drop(name, u)
-	case u.again && r.named != nil && !r.named[name] && errors.As(err, new(*cluster.Error)): // not a failure that may pass
-		r.cfg.Log.Info("A unit that no grant names any more is forgotten", zap.String("unit", name))
-		u.due = false
-		r.drop(name, u)
-	default:
-		u.tried, u.again, u.pause = true, u.tried, min(max(2*u.pause, firstPause), maxPause)
-		u.next = r.cfg.Now().Add(u.pause)
-	}
+	do()
 }
 
-// tell notes the result of a reload. It logs each problem once.
-func (r *Reloader) tell(name string, u *unit, err error) {
-	was := u.problem
-	u.problem, u.manual = "", errors.Is(err, ErrNoSystemd)
-	if err != nil {
-		u.problem = err.Error()
-		if hint := cluster.HintOf(err); hint != "" {
-			u.problem += "; " + hint
-		}
-	}
-	switch {
-	case u.problem == was:
-	case err != nil:
-		r.cfg.Log.Warn("A unit does not use its new files yet", zap.String("unit", name), zap.String("problem", u.problem))
-	default:
-		r.cfg.Log.Info("A unit uses its new files", zap.String("unit", name))
-	}
-}
-
-// Tried waits until each unit that is due was reloaded, or until that failed once. Run must
-// be running.
+// Tried waits until each unit that is due was reloaded, or until that failed once. It does not
+// wait for restarts. Run must be running.
 func (r *Reloader) Tried(ctx context.Context) error {
 	for {
 		news := r.news.Wait()
@@ -128,8 +129,8 @@ func (r *Reloader) Tried(ctx context.Context) error {
 func (r *Reloader) allTried() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, u := range r.due {
-		if u.due && !u.tried {
+	for _, u := range r.units {
+		if u.Backlog.hasKind(kindReload) && u.reload.failures == 0 {
 			return false
 		}
 	}

@@ -1,24 +1,26 @@
 package units
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
-	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
+	"rolekey/internal/unitctl"
+	"rolekey/noded/internal/systemd"
 )
 
 // ErrNoSystemd says that this machine does not run systemd, such as in a container.
-var ErrNoSystemd = cluster.Errorf(cluster.CodeUnavailable, "this machine does not run systemd").
-	WithHint("reload the service yourself after each change, or remove \"reload\" from the grant")
+var ErrNoSystemd = unitctl.ErrNoSystemd
 
 // Systemctl has systemd reload a unit. A unit that does not run needs no reload, because it
 // reads its files when it starts.
@@ -27,25 +29,97 @@ func Systemctl(ctx context.Context, unit string) error { return In(paths.Layout{
 // In returns Systemctl for a machine whose files are below another root, such as a node of a
 // development cluster. It runs only a systemctl that is below that root.
 func In(at paths.Layout) func(ctx context.Context, unit string) error {
+	m := NewManager(at)
 	return func(ctx context.Context, unit string) error {
-		if err := grants.CheckUnit(unit); err != nil {
-			return err
+		show := func() unitctl.Status {
+			list, _ := showUnits(ctx, m, unit) // the reload tells why systemd does not answer
+			return list[0]
 		}
-		program := find(at)
-		if program == "" {
-			return ErrNoSystemd
-		}
-		return reload(ctx, program, unit)
+		return reloadIfRunning(ctx, unit, show, func() error { return m.ReloadUnit(ctx, unit) })
 	}
 }
 
-// find returns the path of systemctl, or "" if systemd does not run; see sd_booted(3).
-func find(at paths.Layout) string {
-	if _, err := os.Lstat(at.In("/run/systemd/system")); err != nil {
+// NewManager returns the systemd of the machine whose files are below a root.
+func NewManager(at paths.Layout) unitctl.Manager { return systemctl{at} }
+
+// showUnits returns a status for each unit, also after an error.
+func showUnits(ctx context.Context, m unitctl.Manager, units ...string) ([]unitctl.Status, error) {
+	list, err := m.ShowUnits(ctx, units...)
+	if err != nil {
+		return slices.Repeat([]unitctl.Status{{State: unitctl.Unknown}}, len(units)), err
+	}
+	return list, nil
+}
+
+// systemctl is a unitctl.Manager that runs the program of that name.
+type systemctl struct{ at paths.Layout }
+
+const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,InactiveExitTimestampMonotonic"
+
+func (systemctl) ReadBootID() string           { return systemd.ReadBootID() }
+func (systemctl) ReadMonotonic() time.Duration { return systemd.ReadMonotonic() }
+
+func (c systemctl) ReloadUnit(ctx context.Context, unit string) error {
+	_, err := c.runCommand(ctx, []string{"reload"}, unit)
+	return err
+}
+
+func (c systemctl) RestartUnit(ctx context.Context, unit string) error {
+	_, err := c.runCommand(ctx, []string{"try-restart"}, unit)
+	return err
+}
+
+func (c systemctl) ShowUnits(ctx context.Context, units ...string) (list []unitctl.Status, err error) {
+	out, err := c.runCommand(ctx, []string{"show", properties}, units...)
+	if err != nil {
+		return nil, err
+	}
+	for block := range strings.SplitSeq(out, "\n\n") {
+		list = append(list, parseStatus(block))
+	}
+	if len(list) != len(units) {
+		return nil, fmt.Errorf("systemctl show describes %d units instead of %d", len(list), len(units))
+	}
+	return list, nil
+}
+
+// parseStatus reads the properties of one unit.
+func parseStatus(block string) unitctl.Status {
+	p := map[string]string{}
+	for line := range strings.SplitSeq(block, "\n") {
+		key, value, _ := strings.Cut(line, "=")
+		p[key] = value
+	}
+	micros, _ := strconv.ParseUint(p["InactiveExitTimestampMonotonic"], 10, 53)
+	s := unitctl.Status{Started: time.Duration(micros) * time.Microsecond, CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
+	switch active := p["ActiveState"]; {
+	case active == "active":
+		s.State = unitctl.Active
+	case active == "reloading", active == "refreshing":
+		s.State, s.Busy = unitctl.Active, true
+	case p["LoadState"] == "not-found":
+		return unitctl.Status{State: unitctl.Absent}
+	case strings.Contains(p["SubState"], "auto-restart"):
+		s.State, s.Failed = unitctl.Stopped, true
+	case active == "activating", active == "deactivating":
+		s.State, s.Busy, s.Stopping = unitctl.Starting, true, active == "deactivating"
+	case active != "inactive" && active != "failed":
+		s.State = unitctl.Unknown
+	case s.Busy: // its start waits for other units
+		s.State, s.Stopping = unitctl.Starting, true
+	default:
+		s.State, s.Failed = unitctl.Stopped, active == "failed"
+	}
+	return s
+}
+
+// findProgram returns the path of systemctl, or "" if systemd does not run; see sd_booted(3).
+func (c systemctl) findProgram() string {
+	if _, err := os.Lstat(c.at.In("/run/systemd/system")); err != nil {
 		return ""
 	}
 	for _, dir := range []string{"/usr/sbin", "/usr/bin", "/sbin", "/bin"} {
-		path := at.In(dir + "/systemctl")
+		path := c.at.In(dir + "/systemctl")
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
 			return path
 		}
@@ -53,83 +127,40 @@ func find(at paths.Layout) string {
 	return ""
 }
 
-// attempts is how often a unit may be found busy.
-const attempts = 3
+// maxOutput is how much of systemctl's output is kept for each unit.
+const maxOutput = 1000
 
-// reload reloads a unit, and makes sure that it reads its files after this call began. systemd
-// merges a reload into a start or a reload that is running. So the unit may have read its files
-// earlier, and must be reloaded again.
-func reload(ctx context.Context, program, unit string) error {
-	for range attempts {
-		before := look(ctx, program, unit)
-		if done, err := before.settles(unit); done {
+// runCommand runs systemctl and returns the beginning of its output.
+func (c systemctl) runCommand(ctx context.Context, args []string, units ...string) (string, error) {
+	if err := checkUnits(units); err != nil {
+		return "", err
+	}
+	program := c.findProgram()
+	if program == "" {
+		return "", ErrNoSystemd
+	}
+	out, complaint := &head{left: maxOutput * len(units)}, &head{left: maxOutput}
+	cmd := exec.CommandContext(ctx, program, slices.Concat(args, units)...)
+	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "/", out, complaint, time.Second
+	switch err := cmd.Run(); {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it has ended; a process that it started has not
+		return out.String(), nil
+	case ctx.Err() != nil:
+		return "", fmt.Errorf("systemctl %s %s did not finish: %w", args[0], units[0], ctx.Err())
+	default:
+		said := safetext.Text(cmp.Or(complaint.String(), out.String()))
+		return "", fmt.Errorf("systemctl %s %s: %w: %s", args[0], units[0], err, strings.ReplaceAll(said, "\n", " "))
+	}
+}
+
+func checkUnits(units []string) error {
+	for _, name := range units {
+		if err := grants.CheckUnit(name); err != nil {
 			return err
 		}
-		out, err := run(ctx, program, "reload", unit)
-		switch {
-		case ctx.Err() != nil:
-			return fmt.Errorf("systemctl reload %s did not end: %w", unit, ctx.Err())
-		case err != nil && look(ctx, program, unit).idle(): // it has ended since
-			return nil
-		case err != nil:
-			return fmt.Errorf("systemctl reload %s: %w: %s", unit, err, strings.ReplaceAll(out, "\n", " "))
-		case !before.busy():
-			return nil
-		}
 	}
-	return fmt.Errorf("%s is being started or reloaded all the time", unit)
-}
-
-// state is what systemd says about a unit: properties such as ActiveState=active.
-type state []string
-
-// look asks for the state of a unit. It is empty if systemd does not answer; then the reload
-// tells why.
-func look(ctx context.Context, program, unit string) state {
-	out, err := run(ctx, program, "show", "--property=LoadState,ActiveState,SubState,CanReload", unit)
-	if err != nil {
-		return nil
-	}
-	return strings.Split(out, "\n")
-}
-
-func (s state) is(properties ...string) bool {
-	return slices.ContainsFunc(properties, func(p string) bool { return slices.Contains(s, p) })
-}
-
-// idle reports whether the unit does not run. It reads its files when it starts.
-func (s state) idle() bool {
-	return s.is("ActiveState=inactive", "ActiveState=failed", "ActiveState=deactivating", "SubState=auto-restart", "SubState=auto-restart-queued")
-}
-
-func (s state) busy() bool { return s.is("ActiveState=activating", "ActiveState=reloading") }
-
-// settles reports whether a reload is unnecessary, or impossible.
-func (s state) settles(unit string) (bool, error) {
-	switch {
-	case s.is("LoadState=not-found"):
-		return true, cluster.Errorf(cluster.CodeNotFound, "there is no unit %s on this machine", unit).
-			WithHint("install the service, or correct \"reload\" in the grant")
-	case s.idle():
-		return true, nil
-	case s.is("CanReload=no") && !s.busy(): // a unit that starts cannot be reloaded yet
-		return true, cluster.Errorf(cluster.CodeConflict, "%s cannot be reloaded, because it has no ExecReload", unit).
-			WithHint("add ExecReload with: systemctl edit %s", unit)
-	}
-	return false, nil
-}
-
-// run runs systemctl and returns the beginning of its output.
-func run(ctx context.Context, program string, args ...string) (string, error) {
-	out := &head{left: 1000}
-	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C"}
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = "/", out, out, time.Second
-	err := cmd.Run()
-	if errors.Is(err, exec.ErrWaitDelay) {
-		err = nil // it has ended; a process that it started has not
-	}
-	return safetext.Text(strings.TrimSpace(out.text.String())), err
+	return nil
 }
 
 // head keeps the beginning of what is written to it.
@@ -144,3 +175,5 @@ func (h *head) Write(b []byte) (int, error) {
 	h.left -= n
 	return len(b), nil
 }
+
+func (h *head) String() string { return strings.TrimSpace(h.text.String()) }

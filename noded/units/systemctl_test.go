@@ -8,9 +8,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/unitctl"
+	"rolekey/internal/unitctltest"
 )
 
 // machine makes a root with a systemctl. The script sees its own folder as $here.
@@ -103,7 +106,7 @@ func TestHangingReload(t *testing.T) {
 		defer cancel()
 		_, _ = os.ReadFile(pipe) // until it runs
 	}()
-	if err := In(at)(ctx, "a@1.service"); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "did not end") {
+	if err := In(at)(ctx, "a@1.service"); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "did not finish") {
 		t.Errorf("error: %v", err)
 	}
 }
@@ -139,5 +142,66 @@ func TestBadUnits(t *testing.T) {
 	}
 	if exists(at.In("/usr/bin/calls")) {
 		t.Error("systemctl was run")
+	}
+}
+
+// TestG10OnlyReloadAndTryRestart: a grant can reload or restart the running service that it names,
+// nothing else.
+func TestG10OnlyReloadAndTryRestart(t *testing.T) {
+	at := machine(t, "")
+	m := NewManager(at)
+	for _, unit := range []string{"a.service", "--force", "a.service b.service", "*.service", "reboot.target"} {
+		_, err := m.ShowUnits(t.Context(), unit)
+		for _, err := range []error{err, m.ReloadUnit(t.Context(), unit), m.RestartUnit(t.Context(), unit)} {
+			if (err == nil) != (unit == "a.service") {
+				t.Errorf("%q: %v", unit, err)
+			}
+		}
+	}
+	calls, err := os.ReadFile(at.In("/usr/bin/calls"))
+	if want := "show " + properties + " a.service\nreload a.service\ntry-restart a.service\n"; err != nil || string(calls) != want {
+		t.Errorf("%v: systemctl has run with\n%s", err, calls)
+	}
+}
+
+func TestParseStatus(t *testing.T) {
+	for text, want := range map[string]unitctl.Status{
+		"ActiveState=active Job= InactiveExitTimestampMonotonic=1500": {State: unitctl.Active, Started: 1500 * time.Microsecond},
+		"ActiveState=active Job=7 CanReload=no":                       {State: unitctl.Active, Busy: true, CannotReload: true},
+		"ActiveState=reloading":                                       {State: unitctl.Active, Busy: true},
+		"ActiveState=activating SubState=start":                       {State: unitctl.Starting, Busy: true},
+		"ActiveState=deactivating":                                    {State: unitctl.Starting, Busy: true, Stopping: true},
+		"ActiveState=inactive Job=7":                                  {State: unitctl.Starting, Busy: true, Stopping: true},
+		"ActiveState=activating SubState=auto-restart":                {State: unitctl.Stopped, Failed: true},
+		"ActiveState=failed":                                          {State: unitctl.Stopped, Failed: true},
+		"ActiveState=inactive LoadState=masked":                       {State: unitctl.Stopped},
+		"ActiveState=inactive LoadState=not-found CanReload=no":       {State: unitctl.Absent},
+		"ActiveState=maintenance InactiveExitTimestampMonotonic=-1":   {State: unitctl.Unknown},
+	} {
+		if got := parseStatus(strings.ReplaceAll(text, " ", "\n")); got != want {
+			t.Errorf("%s: %+v", text, got)
+		}
+	}
+}
+
+// TestShowSeveralUnits runs the commands against the systemctl of tests with real processes.
+func TestShowSeveralUnits(t *testing.T) {
+	s := unitctltest.Script{Root: t.TempDir()}
+	m, ctx := NewManager(paths.Layout{Root: s.Root}), t.Context()
+	if err := errors.Join(
+		s.Install("a.service", unitctltest.Unit{CannotReload: true}), s.Install("b.service", unitctltest.Unit{DiesOnReload: true}),
+		m.RestartUnit(ctx, "a.service"), m.ReloadUnit(ctx, "b.service"), m.RestartUnit(ctx, "b.service"),
+	); err != nil {
+		t.Fatal(err)
+	}
+	list, err := m.ShowUnits(ctx, "a.service", "c.service", "b.service")
+	if err != nil || list[0].State != unitctl.Active || !list[0].CannotReload || list[1].State != unitctl.Absent || list[2].State != unitctl.Stopped {
+		t.Fatalf("%+v, %v", list, err)
+	}
+	if list[0].Started <= list[2].Started || s.CountRestarts("a.service") != 1 || s.CountRestarts("b.service") != 0 || s.CountReloads("b.service") != 1 {
+		t.Errorf("the wrong units were touched: %+v", list)
+	}
+	if _, err := NewManager(machine(t, "echo ActiveState=failed")).ShowUnits(ctx, "a.service", "b.service"); err == nil {
+		t.Error("one answer is taken for two units")
 	}
 }

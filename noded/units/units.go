@@ -1,86 +1,139 @@
 package units
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"go.uber.org/zap"
 
-	"rolekey/internal/atomicfile"
-	"rolekey/internal/grants"
+	"rolekey/cluster"
+	"rolekey/internal/paths"
+	"rolekey/internal/unitctl"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
 
 // Config is what a Reloader needs.
 type Config struct {
-	File   string                                       // remembers the units that are due
-	Reload func(ctx context.Context, unit string) error // nil: Systemctl
+	File   string                                       // remembers the units that are due; a second file is beside it
+	Reload func(ctx context.Context, unit string) error // nil: that of Manager
 	Log    *zap.Logger                                  // nil: none
 	Now    func() time.Time                             // nil: the clock of the machine
+
+	// Manager is systemd. nil: that of this machine; or, if Reload is set, none.
+	Manager unitctl.Manager
+	// AskTurn asks the master for a turn. nil: there is no master.
+	AskTurn func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error)
+	// Place is from 0 to 1 and differs between nodes. It orders restarts without a master. nil: 0.
+	Place func() float64
 }
 
-// Reloader knows which units must be reloaded. Run reloads them.
+func (c *Config) setDefaults() {
+	switch {
+	case c.Manager != nil:
+	case c.Reload != nil:
+		c.Manager = noManager{}
+	default:
+		c.Manager = NewManager(paths.Layout{})
+	}
+	if c.Reload == nil {
+		c.Reload = c.Manager.ReloadUnit
+	}
+	if c.Log == nil {
+		c.Log = zap.NewNop()
+	}
+	if c.Now == nil {
+		c.Now = time.Now
+	}
+	if c.AskTurn == nil {
+		c.AskTurn = func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
+			return rpc.RestartTurnReply{}, cluster.Errorf(cluster.CodeNotMaster, "no master is known")
+		}
+	}
+	if c.Place == nil {
+		c.Place = func() float64 { return 0 }
+	}
+}
+
+// noManager has the clocks of this machine and runs no command.
+type noManager struct{ systemctl }
+
+func (noManager) ShowUnits(context.Context, ...string) ([]unitctl.Status, error) {
+	return nil, ErrNoSystemd
+}
+
+func (noManager) RestartUnit(context.Context, string) error { return ErrNoSystemd }
+
+// Reloader knows which units must be reloaded or restarted. Run does that.
 type Reloader struct {
 	cfg  Config
-	news wake.Bell // rings after each change of due
+	news wake.Bell // rings after each change of units
 
-	mu       sync.Mutex
-	due      map[string]*unit
-	outdated bool            // the file lists units that are not due any more
-	named    map[string]bool // the units of the present grants; nil: not known
+	mu     sync.Mutex
+	units  map[string]*unit
+	grants map[string]*grant
+	named  map[string]bool // the units that the present grants reload; nil: not known
+	paused int             // how many callers of PauseRestarts have not resumed
+	clock  time.Duration   // the last result of readClock
+	files  files
 }
 
-// unit is a unit that must be reloaded.
+// unit is a unit that a grant names, or that has not loaded a change.
 type unit struct {
-	since   time.Time // of the first change that it has not seen
-	held    int       // how many changes are not complete
-	changes int       // how many are complete
-	due     bool      // it has not seen all of these
-	running bool      // a reload is running
-	tried   bool      // a reload failed after the last change
-	again   bool      // more than one did
-	problem string    // of the last reload, or ""
-	manual  bool      // because systemd does not run
-	pause   time.Duration
-	next    time.Time // when to try again
-}
+	record
+	name   string
+	held   int // how many changes that need a reload are not complete
+	status unitctl.Status
+	seen   time.Duration // when status was asked for
 
-// note is a unit in the file.
-type note struct {
-	Unit  string    `json:"unit"`
-	Since time.Time `json:"since"`
+	reload, restart, watch activity
+
+	acting     int           // how many reloads and restarts run
+	restarting bool          // it uses a turn
+	loads      int           // how often it ceased to need a restart
+	survived   bool          // it has run for cleanExitTime after Touched
+	process    time.Duration // when the process started that was reloaded; 0: not known
+	turn       turnWait
 }
 
 // Open reads which units are due since an earlier run. If the file is damaged, it is
 // replaced, because it must not keep noded from its other work.
 func Open(cfg Config) (*Reloader, error) {
-	if cfg.Reload == nil {
-		cfg.Reload = Systemctl
+	cfg.setDefaults()
+	r := &Reloader{cfg: cfg, units: map[string]*unit{}, grants: map[string]*grant{}}
+	r.loadRecords()
+	return r, r.loadDueList()
+}
+
+// readClock returns the monotonic time, and never the same twice.
+func (r *Reloader) readClock() time.Duration {
+	r.clock = max(r.clock+1, r.cfg.Manager.ReadMonotonic())
+	return r.clock
+}
+
+func (r *Reloader) ensureUnit(name string) *unit {
+	if r.units[name] == nil {
+		r.units[name] = &unit{name: name, status: unitctl.Status{State: unitctl.Unknown}}
 	}
-	if cfg.Log == nil {
-		cfg.Log = zap.NewNop()
+	return r.units[name]
+}
+
+// markDue notes the time of the first change that a unit has not loaded.
+func (r *Reloader) markDue(u *unit) {
+	if u.Since.IsZero() || !u.needsReload() && !r.needsRestart(u) {
+		u.Since = r.cfg.Now().UTC()
 	}
-	if cfg.Now == nil {
-		cfg.Now = time.Now
-	}
-	r := &Reloader{cfg: cfg, due: map[string]*unit{}}
-	var notes []note
-	if _, err := atomicfile.ReadJSON(cfg.File, &notes); err != nil {
-		cfg.Log.Error("Services may have missed a change of their files: the list of units to reload is damaged", zap.Error(err))
-		return r, r.save()
-	}
-	for _, n := range notes {
-		if grants.CheckUnit(n.Unit) == nil {
-			r.due[n.Unit] = &unit{since: n.Since, due: true}
-		}
-	}
-	return r, nil
+}
+
+func (u *unit) needsReload() bool { return u.held > 0 || u.Backlog.hasKind(kindReload) }
+
+// addReload notes a complete change after which a unit is reloaded.
+func (u *unit) addReload(at time.Duration) {
+	u.Backlog.addChange(change{Kind: kindReload, At: at})
+	u.reload.resetFailures()
 }
 
 // Need has units reloaded whose files have changed. It returns when that is on disk.
@@ -96,75 +149,40 @@ func (r *Reloader) Need(units ...string) error {
 // Hold announces a change of the files of units. It returns when that is on disk. The caller
 // must call release, once, and say whether there was a change.
 func (r *Reloader) Hold(units ...string) (release func(changed bool), err error) {
-	for _, name := range units {
-		if err := grants.CheckUnit(name); err != nil {
-			return nil, err
-		}
+	if err := checkUnits(units); err != nil {
+		return nil, err
 	}
-	units = slices.Compact(slices.Sorted(slices.Values(units)))
+	units = sortUnique(units)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	fresh := false
 	for _, name := range units {
-		u := r.due[name]
-		if u == nil {
-			u, fresh = &unit{since: r.cfg.Now().UTC()}, true
-			r.due[name] = u
-		}
+		u := r.ensureUnit(name)
+		r.markDue(u)
 		u.held++
 	}
-	if fresh {
-		if err := r.save(); err != nil {
-			r.letGo(units, false)
-			return nil, fmt.Errorf("remember units to reload: %w", err)
-		}
+	if err := r.saveNewReloads(); err != nil {
+		r.releaseUnits(units, false)
+		return nil, fmt.Errorf("remember units to reload: %w", err)
 	}
-	return func(changed bool) { r.release(units, changed) }, nil
+	return func(changed bool) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.releaseUnits(units, changed)
+	}, nil
 }
 
-func (r *Reloader) release(units []string, changed bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.letGo(units, changed)
-}
-
-// letGo ends a change of units.
-func (r *Reloader) letGo(units []string, changed bool) {
+// releaseUnits ends a change of units.
+func (r *Reloader) releaseUnits(units []string, changed bool) {
 	for _, name := range units {
-		u := r.due[name]
-		u.held--
-		if changed {
-			u.changes++
-			u.due, u.tried, u.again, u.pause, u.next = true, false, false, 0, time.Time{}
+		u := r.units[name]
+		if u.held--; changed {
+			u.addReload(r.readClock())
 		}
-		r.drop(name, u)
 	}
 	r.news.Ring()
 }
 
-// drop forgets a unit that has nothing to wait for. Run writes that to disk later: if a crash
-// comes first, the unit is reloaded once more.
-func (r *Reloader) drop(name string, u *unit) {
-	if !u.due && u.held == 0 {
-		delete(r.due, name)
-		r.outdated = true
-	}
-}
-
-// save writes which units are due.
-func (r *Reloader) save() error {
-	notes := []note{}
-	for _, name := range slices.Sorted(maps.Keys(r.due)) {
-		notes = append(notes, note{name, r.due[name].since})
-	}
-	if err := atomicfile.WriteJSON(r.cfg.File, notes); err != nil {
-		return err
-	}
-	r.outdated = false
-	return nil
-}
-
-// Only says which units the present grants name. Others that are due are still reloaded, because
+// Only says which units the present grants reload. Others that are due are still reloaded, because
 // their services may have lost a grant. But if that is impossible, they are forgotten: root may
 // have corrected the name of a unit.
 func (r *Reloader) Only(units ...string) {
@@ -175,23 +193,13 @@ func (r *Reloader) Only(units ...string) {
 	for _, name := range units {
 		r.named[name] = true
 	}
-	for name, u := range r.due {
+	for name, u := range r.units {
 		if !r.named[name] && (before == nil || before[name]) {
-			u.next = time.Time{}
+			u.reload.next = time.Time{}
 		}
 	}
 	r.news.Ring()
 }
 
-// State lists the units that are not reloaded yet, and says why.
-func (r *Reloader) State() []rpc.UnitReport {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	list := []rpc.UnitReport{}
-	for _, name := range slices.Sorted(maps.Keys(r.due)) {
-		if u := r.due[name]; u.due {
-			list = append(list, rpc.UnitReport{Unit: name, Since: u.since, Problem: cmp.Or(u.problem, "it is due"), Manual: u.manual})
-		}
-	}
-	return list
-}
+// isPermanent reports whether a failure remains until root changes something.
+func isPermanent(err error) bool { return errors.As(err, new(*cluster.Error)) }

@@ -37,7 +37,8 @@ type Config struct {
 	Log       *zap.Logger
 }
 
-// Upkeep keeps SSH's files. All methods may be called concurrently; Run must run.
+// Upkeep reconciles root's SSH files with the map. Its methods are safe for concurrent use, and
+// need a goroutine that executes Run.
 type Upkeep struct {
 	cfg   Config
 	watch *filewatch.Watcher // nil: the files are not watched
@@ -99,7 +100,7 @@ func (u *Upkeep) Authorize(ctx context.Context) error {
 func (u *Upkeep) revokeWritten(ctx context.Context, v *candmap.View, admitted []sshkeys.Person) bool {
 	nodes, people, _ := u.cfg.Files.Written(ctx) // what cannot be read is reported when it is written
 	if !u.began {                                // an earlier run may have ended between the file and the sessions
-		u.began, people = true, append(people, sshd.People(v.Map.Map, time.Time{})...)
+		u.began, people = true, append(people, u.cfg.Files.ListPossiblePeople(v.Map.Map)...)
 	}
 	revoked := u.cfg.Sessions.Revoke(nodes, sshd.Authorized(v.Map.Map))
 	return u.cfg.Sessions.RevokePeople(people, admitted) || revoked

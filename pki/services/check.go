@@ -48,8 +48,10 @@ func (q *Request) matches(c, issuer *x509.Certificate) error {
 	case q.Serial != (grants.Serial{}) && c.SerialNumber.Cmp(q.Serial.Int()) != 0:
 		return errors.New("check certificate: it has another serial number")
 	case !slices.Equal(c.DNSNames, q.DNS), !slices.EqualFunc(c.IPAddresses, ipsOf(q.Addresses), net.IP.Equal),
-		len(c.EmailAddresses)+len(c.URIs) > 0, c.Subject.CommonName != q.commonName():
+		len(c.EmailAddresses)+len(c.URIs) > 0:
 		return errors.New("check certificate: it has other names")
+	case c.Subject.CommonName != q.commonName(), !slices.Equal(c.Subject.Organization, q.listOrganizations()):
+		return errors.New("check certificate: it has another subject")
 	case !slices.Equal(c.ExtKeyUsage, uses), len(c.UnknownExtKeyUsage) > 0:
 		return errors.New("check certificate: it is for another use")
 	}

@@ -44,7 +44,7 @@ func KeyPEM(key crypto.Signer) ([]byte, error) {
 // PKCS12 returns a PKCS#12 file with a private key, its certificate and the roots, encrypted
 // with PKCS12Password. It uses AES-256 and SHA-256, which OpenSSL reads from 1.1.1 on, and
 // Java from 12 on and in updates of 8 and 11. Java calls the entry "1", and does not take the
-// roots for trusted authorities: a trust store must be made of ca.pem.
+// roots for trusted authorities: see EncodeTrustStore.
 //
 // The same content gives the same bytes, so that a file changes only with its content.
 func PKCS12(key crypto.Signer, cert []byte, roots [][]byte) ([]byte, error) {
@@ -70,6 +70,26 @@ func PKCS12(key crypto.Signer, cert []byte, roots [][]byte) ([]byte, error) {
 	file, err := pkcs12.Modern2023.WithRand(salts).Encode(key, leaf, chain, PKCS12Password)
 	if err != nil {
 		return nil, fmt.Errorf("make PKCS#12 file: %w", err)
+	}
+	return file, nil
+}
+
+// EncodeTrustStore returns a PKCS#12 file in which Java takes every root for a trusted authority.
+// The same roots give the same bytes.
+//
+// The file is not encrypted and has no MAC, so Java reads it with any password or none. An
+// encrypted store would look empty to a program that is given no password.
+func EncodeTrustStore(roots [][]byte) ([]byte, error) {
+	certs := make([]*x509.Certificate, len(roots))
+	for i, root := range roots {
+		var err error
+		if certs[i], err = x509.ParseCertificate(root); err != nil {
+			return nil, fmt.Errorf("make trust store: %w", err)
+		}
+	}
+	file, err := pkcs12.Passwordless.EncodeTrustStore(certs, "") // the aliases are the subjects, which differ
+	if err != nil {
+		return nil, fmt.Errorf("make trust store: %w", err)
 	}
 	return file, nil
 }

@@ -4,6 +4,7 @@ import (
 	"crypto"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/asn1"
 	"errors"
 	"fmt"
 	"net"
@@ -24,19 +25,39 @@ type Request struct {
 	Use       []string // grants.UseServer, grants.UseClient
 	Lifetime  time.Duration
 	PublicKey crypto.PublicKey // of a request that pki.ParseCSR accepted
+	// CommonName and Organizations are the subject. Issue refuses a part that is too long. The
+	// defaults are the first DNS name or else Name, made to fit, and Rolekey.
+	CommonName    string
+	Organizations []string
 }
 
 // RequestFor returns what a node's certificate for a grant must be like. Master and node both
 // use it. The master adds serial number and key.
 func RequestFor(l *grants.List, i *grants.Item) Request {
 	dns, ips := i.Certificate.Resolve(l)
-	return Request{Name: l.Name, DNS: dns, Addresses: ips, Use: i.Certificate.Use, Lifetime: i.Certificate.Lifetime()}
+	q := newRequest(i.Certificate, i.Certificate.ResolveNodeSubject(l))
+	q.Name, q.DNS, q.Addresses = l.Name, dns, ips
+	return q
+}
+
+// RequestForPerson returns what a person's certificate for a grant must be like. It has a subject
+// and no other names. The master adds serial number and key, and may shorten the lifetime.
+func RequestForPerson(person string, c *grants.Certificate) Request {
+	return newRequest(c, c.ResolveSubject(person))
+}
+
+func newRequest(c *grants.Certificate, s grants.Subject) Request {
+	return Request{Use: c.Use, Lifetime: c.Lifetime(), CommonName: s.CommonName, Organizations: s.Organizations}
 }
 
 var usages = map[string]x509.ExtKeyUsage{
 	grants.UseServer: x509.ExtKeyUsageServerAuth,
 	grants.UseClient: x509.ExtKeyUsageClientAuth,
 }
+
+// signingUsage is the key usage "digital signature". Package x509 would mark it as critical, and
+// libvirt refuses a critical key usage without "key encipherment", which no ECDSA key can have.
+var signingUsage = pkix.Extension{Id: asn1.ObjectIdentifier{2, 5, 29, 15}, Value: []byte{asn1.TagBitString, 2, 7, 0x80}}
 
 func (q *Request) usages() (out []x509.ExtKeyUsage, err error) {
 	for _, u := range q.Use {
@@ -50,15 +71,6 @@ func (q *Request) usages() (out []x509.ExtKeyUsage, err error) {
 		return nil, errors.New("the certificate would have no use")
 	}
 	return out, nil
-}
-
-// commonName returns the subject of the certificate: its first DNS name, or that of the node.
-// PostgreSQL, for one, takes it for the name of a user.
-func (q *Request) commonName() string {
-	if len(q.DNS) > 0 {
-		return fit(q.DNS[0], maxNamePart)
-	}
-	return fit(string(q.Name), maxNamePart)
 }
 
 // Issue signs a certificate and returns it in DER. It ends at the latest with the root.
@@ -88,19 +100,23 @@ func (r *Root) template(q *Request, now time.Time) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
+	subject, err := q.buildSubject()
+	if err != nil {
+		return nil, err
+	}
 	id, err := keyID(q.PublicKey)
 	if err != nil {
 		return nil, err
 	}
 	return &x509.Certificate{
 		SerialNumber:          q.Serial.Int(),
-		Subject:               pkix.Name{Organization: []string{organization}, CommonName: q.commonName()},
+		Subject:               subject,
 		SubjectKeyId:          id,
 		DNSNames:              q.DNS,
 		IPAddresses:           ipsOf(q.Addresses),
 		NotBefore:             later(now.Add(-backdate), r.Cert.NotBefore),
 		NotAfter:              earlier(now.Add(q.Lifetime), r.Cert.NotAfter),
-		KeyUsage:              x509.KeyUsageDigitalSignature,
+		ExtraExtensions:       []pkix.Extension{signingUsage},
 		ExtKeyUsage:           uses,
 		BasicConstraintsValid: true,
 	}, nil

@@ -46,7 +46,12 @@ var layouts = []layout{
 		{"handover", (*bench).handover},
 		{"failover", (*bench).failover},
 	}},
-	{lab.Config{Nodes: 8, CandidatePoolSize: 3}, []part{{"people", (*bench).people}, {"renew", (*bench).renew}, {"grants", (*bench).grants}}},
+	{lab.Config{Nodes: 8, CandidatePoolSize: 3}, []part{
+		{"removal", (*bench).removal},
+		{"people", (*bench).people},
+		{"renew", (*bench).renew},
+		{"grants", (*bench).grants},
+	}},
 	{lab.Config{Nodes: 1}, []part{{"jobs", (*bench).jobs}, {"thousand", (*bench).thousand}}},
 }
 

@@ -20,26 +20,32 @@ import (
 // crowdOfPeople is the number of people in the map when their cost is measured.
 const crowdOfPeople = 10
 
-// people measures how soon a removed person is refused, and what people in the map cost role
-// changes and logins.
+// removal measures how soon a removed person is refused.
+func (b *bench) removal(ctx context.Context) error {
+	return withPeople(1, func(all []person) error { return b.removals(ctx, all[0]) })
+}
+
+// people measures what people in the map cost role changes and logins.
 func (b *bench) people(ctx context.Context) error {
+	return withPeople(crowdOfPeople, func(all []person) error { return b.costOfPeople(ctx, all) })
+}
+
+// withPeople makes the keys of some people, and deletes them after the measurement.
+func withPeople(count int, measure func([]person) error) error {
 	dir, err := os.MkdirTemp("", "rolekey-bench-")
 	if err != nil {
 		return fmt.Errorf("people: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	var all []person
-	for i := range crowdOfPeople {
+	for i := range count {
 		p, err := newPerson(dir, fmt.Sprint("person", i))
 		if err != nil {
 			return err
 		}
 		all = append(all, p)
 	}
-	if err := b.removals(ctx, all[0]); err != nil {
-		return err
-	}
-	return b.costOfPeople(ctx, all)
+	return measure(all)
 }
 
 // person has an SSH key. blob is its text in authorized_keys.

@@ -88,8 +88,8 @@ func (b *bench) fullPool(ctx context.Context) error {
 }
 
 var (
-	refusedLine = regexp.MustCompile(`NOTICE: \d+ calls and (\d+) logins were refused, as they must be`)
-	earlierLine = regexp.MustCompile(`NOTICE: Of these logins (\d+) met their refusal in an earlier run`)
+	refusedLine = regexp.MustCompile(`NOTICE: \d+ unauthorized calls? and (\d+) unauthorized logins? were rejected`)
+	earlierLine = regexp.MustCompile(`NOTICE: Of these logins (\d+) were rejected in an earlier run`)
 )
 
 // refusedLogins reads from a report how many logins of normal nodes were refused. Each login of a

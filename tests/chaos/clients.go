@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/internal/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"
@@ -34,6 +35,7 @@ func (c *client) work(ctx context.Context) {
 			c.readd(ctx, pick(c.dice, c.world.Nodes()))
 		default:
 			c.do(ctx, c.choose(c.dice))
+			_, _ = c.readList(ctx) // without a master there is none
 		}
 		c.world.Pause(time.Duration(c.dice.Int64N(int64(c.plan.Rest))))
 	}
@@ -41,8 +43,8 @@ func (c *client) work(ctx context.Context) {
 
 // do carries out a command, and records it.
 func (c *client) do(ctx context.Context, what command) judge.Answer {
-	op := judge.Op{Client: c.number, Key: what.key, Value: what.value, Begin: c.world.Now()}
-	q := request{verb: what.verb, path: what.path, id: rpc.NewRequestID(), in: what.body}
+	op := judge.Op{Client: c.number, Key: what.key, Value: what.value, Begin: c.world.Now(), Facts: what.facts, Remote: what.remote}
+	q := request{verb: what.verb, path: what.path, id: rpc.NewRequestID(), in: what.body, remote: what.remote}
 	var job int64
 	if !what.direct {
 		q.out = &job
@@ -65,39 +67,46 @@ func (c *client) do(ctx context.Context, what command) judge.Answer {
 
 // ask repeats a request until a node answers it, or patience ends. A direct request is not repeated
 // if it may have been carried out.
-func (c *client) ask(ctx context.Context, q *request) *refusal {
-	for end := c.world.Now() + patience; ; c.world.Pause(100 * time.Millisecond) {
-		no := call(ctx, c.world.Nodes()[c.master], *q)
-		if no == nil || !no.passes() {
+func (c *client) ask(ctx context.Context, q *request) (no *refusal) {
+	_, _ = waittest.Wait{Limit: patience, Every: 100 * time.Millisecond}.Poll(ctx, waittest.Check(func() bool {
+		if no != nil {
+			c.master = c.dice.IntN(c.plan.Nodes)
+		}
+		if no = call(ctx, c.world.Nodes()[c.master], *q); no == nil || !no.passes() {
 			q.again = q.again && no == nil // the master knows that there is no job
-			return no
+			return true
 		}
 		q.again = q.again || no.unsure
 		_, job := q.out.(*int64)
-		if c.world.Now() > end || ctx.Err() != nil || q.again && !job && q.verb != http.MethodGet {
-			return no
-		}
-		c.master = c.dice.IntN(c.plan.Nodes)
-	}
+		return q.again && !job && q.verb != http.MethodGet
+	}))
+	return no
 }
 
-// follow waits for the end of a job, and notes its outcome.
+// follow waits for the end of a job, and notes its outcome. That stays unknown if patience ends.
 func (c *client) follow(ctx context.Context, id int64, op *judge.Op) {
 	op.Answer, op.Text = judge.Unknown, fmt.Sprintf("job %d", id)
-	for end := c.world.Now() + patience; c.world.Now() < end && ctx.Err() == nil; c.world.Pause(50 * time.Millisecond) {
-		var j wire.Job
-		q := request{verb: http.MethodGet, path: fmt.Sprintf("/2/jobs/%d", id), id: rpc.NewRequestID(), out: &j}
-		if call(ctx, c.world.Nodes()[c.master], q) != nil {
-			c.master = c.dice.IntN(c.plan.Nodes)
-			continue
-		}
-		if op.Answer = answerOf(j.Status); op.Answer != judge.Unknown {
-			if op.Late = lateOf(j.Unreachable, c.start); j.Error != nil {
-				op.Text += ": " + *j.Error
-			}
-			return
-		}
+	_, _ = waittest.Wait{Limit: patience, Every: 50 * time.Millisecond}.Poll(ctx, waittest.Check(func() bool {
+		return c.noteOutcome(ctx, id, op)
+	}))
+}
+
+// noteOutcome asks once for a job, and reports whether it has ended.
+func (c *client) noteOutcome(ctx context.Context, id int64, op *judge.Op) bool {
+	var j jobReply
+	q := request{verb: http.MethodGet, path: fmt.Sprintf("/2/jobs/%d", id), id: rpc.NewRequestID(), out: &j}
+	if call(ctx, c.world.Nodes()[c.master], q) != nil {
+		c.master = c.dice.IntN(c.plan.Nodes)
+		return false
 	}
+	if op.Answer = answerOf(j.Status); op.Answer == judge.Unknown {
+		return false
+	}
+	op.Output = c.convertOutput(j.Remaining, op.Key)
+	if op.Late = lateOf(j.Unreachable, c.start); j.Error != nil {
+		op.Text += ": " + *j.Error
+	}
+	return true
 }
 
 // look reads registers from the master. Other candidates may answer from a state that is some

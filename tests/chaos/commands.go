@@ -16,6 +16,8 @@ type command struct {
 	verb, path string
 	body       any
 	direct     bool // it is carried out at once, and not by a job
+	remote     bool // it is sent over the network
+	facts      map[judge.Fact]bool
 }
 
 // people are the administrators whose keys the clients change.

@@ -5,4 +5,9 @@
 // A Plan describes a run: clients, faults and the seed of all choices. Two runners carry it out.
 // TestVirtual uses tests/vcluster: real daemons in virtual time, thousands of steps a minute.
 // TestMachines uses internal/lab: nodes that are like separate machines, with a real sshd.
+//
+// A Script is a sequence of events about the removal of people, such as an offline node or a recovery.
+// After each event, Play reads the list of remaining access and tries the revoked credentials.
+// TestRemovalsVirtual and TestRemovalsMachines play random scripts in the same two worlds.
+// TestScopesVirtual and TestScopesMachines do that with scripts about people who are root on some nodes only.
 package chaos

@@ -3,9 +3,12 @@ package chaos
 import (
 	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
 	"fmt"
 	"sync"
 
+	"filippo.io/age"
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
@@ -19,6 +22,8 @@ type Key struct {
 	Public  cluster.SSHKey
 	Private ed25519.PrivateKey // nil: only the public half is known
 	File    []byte             // or the private half as a file
+	// Recipient is the recipient key that a person gets together with it, or nil.
+	Recipient *age.X25519Identity
 }
 
 // keyring knows all SSH keys of a run by their public halves.
@@ -87,4 +92,15 @@ func (k *Key) signer() (ssh.Signer, error) {
 		return ssh.NewSignerFromKey(k.Private)
 	}
 	return ssh.ParsePrivateKey(k.File)
+}
+
+// formatPublic returns the type and the public half as they stand in authorized_keys.
+func (k *Key) formatPublic() string {
+	return k.Public.Type + " " + base64.StdEncoding.EncodeToString(k.Public.Blob)
+}
+
+// computeFingerprint returns the fingerprint as ssh-keygen prints it.
+func (k *Key) computeFingerprint() string {
+	sum := sha256.Sum256(k.Public.Blob)
+	return "SHA256:" + base64.RawStdEncoding.EncodeToString(sum[:])
 }

@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/crypto/ssh"
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/wake"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 )
@@ -55,12 +55,7 @@ func newMachines(ctx context.Context, c *lab.Cluster) (*machines, error) {
 func (m *machines) Now() time.Duration { return time.Since(m.start) }
 func (m *machines) Nodes() []Node      { return m.nodes }
 
-func (m *machines) Pause(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-m.ctx.Done():
-	}
-}
+func (m *machines) Pause(d time.Duration) { _ = wake.Pause(m.ctx, d, nil) }
 
 // sh runs a script on a node.
 func (m *machines) sh(node, script string) error {
@@ -88,6 +83,14 @@ func (m *machines) Inflict(f Fault) func() {
 	case Kill:
 		begin = func() error { return m.Kill(m.ctx, n, lab.All) }
 		end = func() error { return m.Start(m.ctx, n) }
+	case KillNoded:
+		begin = func() error { return m.Kill(m.ctx, n, lab.Noded) }
+		end = func() error { return m.Start(m.ctx, n) }
+	case Reboot:
+		begin = func() error { return m.offline(n, "rm -f /run/rolekey/lock.key") }
+	case KeysReadOnly:
+		begin = func() error { return m.sh(n, "mount --bind -o ro /root/.ssh /root/.ssh") }
+		end = func() error { return m.sh(n, "umount -l /root/.ssh") }
 	case Stop:
 		begin = func() error { return m.Signal(m.ctx, n, lab.All, syscall.SIGSTOP) }
 		end = func() error { return m.Signal(m.ctx, n, lab.All, syscall.SIGCONT) }
@@ -206,37 +209,39 @@ func (n machineNode) Dial(ctx context.Context, to netip.AddrPort) (net.Conn, err
 	return n.Node.Dial(ctx, new(net.Dialer), to.String())
 }
 
-// Login implements Node. A node's key works only from that node.
+// Login implements Node. A login counts even if noded ends it a moment later, because a command may
+// be faster.
 func (n machineNode) Login(ctx context.Context, at lab.Node, k *Key) bool {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, loginLimit)
 	defer cancel()
-	signer, err := k.signer()
-	if err != nil {
-		return false
+	c, err := n.m.dialSSH(ctx, at, k)
+	if err == nil {
+		c.Close()
 	}
-	from := at
-	for _, o := range n.m.nodes {
-		if k.Key == "role/"+o.Short() {
-			from = o.Machine()
+	return err == nil
+}
+
+// startMachines starts a cluster, which ends with the test.
+func startMachines(t *testing.T, cfg lab.Config) *machines {
+	cfg.Isolation, cfg.MapLease = lab.IsolationNetns, 6*time.Second
+	c, err := lab.Up(t.Context(), cfg)
+	if errors.Is(err, lab.ErrNeedsRoot) || errors.Is(err, lab.ErrNoNamespaces) {
+		t.Skipf("needs nodes with namespaces of their own: %v", err)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Down(context.WithoutCancel(t.Context())); err != nil {
+			t.Error(err)
 		}
-	}
-	to := net.JoinHostPort(at.Address, fmt.Sprint(at.SSHPort))
-	raw, err := from.Dial(ctx, new(net.Dialer), to)
-	if err != nil {
-		return false
-	}
-	defer context.AfterFunc(ctx, func() { raw.Close() })()
-	defer raw.Close()
-	conn, chans, requests, err := ssh.NewClientConn(raw, to, &ssh.ClientConfig{
-		User: "root", Auth: []ssh.AuthMethod{ssh.PublicKeys(signer)}, HostKeyCallback: ssh.InsecureIgnoreHostKey(),
 	})
+	m, err := newMachines(t.Context(), c)
 	if err != nil {
-		return false
+		t.Fatal(err)
 	}
-	c := ssh.NewClient(conn, chans, requests)
-	defer c.Close()
-	s, err := c.NewSession()
-	return err == nil && s.Run("true") == nil
+	t.Cleanup(func() { m.printLogs(t) })
+	return m
 }
 
 // TestMachines carries out plans on machines.
@@ -247,41 +252,21 @@ func TestMachines(t *testing.T) {
 	seeds(t, "TestMachines", 1, func(t *testing.T, seed uint64) (*Run, error) {
 		p := NewPlan(seed, 15*time.Second, machineFaults)
 		p.Nodes, p.Rest = 4, 300*time.Millisecond
-		c, err := lab.Up(t.Context(), lab.Config{Nodes: p.Nodes, Isolation: lab.IsolationNetns, CandidatePoolSize: p.Pool, MapLease: 6 * time.Second})
-		if errors.Is(err, lab.ErrNeedsRoot) || errors.Is(err, lab.ErrNoNamespaces) {
-			t.Skipf("needs nodes with namespaces of their own: %v", err)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() {
-			if err := c.Down(context.WithoutCancel(t.Context())); err != nil {
-				t.Error(err)
-			}
-		}()
-		w, err := newMachines(t.Context(), c)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer w.logs(t)
-		return Carry(t.Context(), p, w)
+		return Carry(t.Context(), p, startMachines(t, lab.Config{Nodes: p.Nodes, CandidatePoolSize: p.Pool}))
 	})
 }
 
-// logs keeps the ends of all logs, and shows them if the judge finds a fault.
-func (m *machines) logs(t *testing.T) {
-	var all strings.Builder
+// printLogs shows the ends of all logs if the test has failed.
+func (m *machines) printLogs(t *testing.T) {
+	if !t.Failed() {
+		return
+	}
 	for _, n := range m.nodes {
 		for _, d := range []string{lab.Noded, lab.Masterd} {
 			text, err := os.ReadFile(n.Machine().Log(d))
 			lines := strings.Split(string(text), "\n")
 			lines = slices.DeleteFunc(lines, func(l string) bool { return strings.Contains(l, `"level":"debug"`) })
-			fmt.Fprintf(&all, "%s %s %v\n%s\n", n.Short(), d, err, strings.Join(lines[max(0, len(lines)-150):], "\n"))
+			t.Logf("%s %s %v\n%s", n.Short(), d, err, strings.Join(lines[max(0, len(lines)-150):], "\n"))
 		}
 	}
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(all.String())
-		}
-	})
 }

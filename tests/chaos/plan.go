@@ -35,6 +35,9 @@ const (
 	Hung     FaultKind = "disk that does not write"
 	Restore  FaultKind = "restored disk"
 	Clock    FaultKind = "clock step"
+
+	KillNoded    FaultKind = "kill -9 of noded" // sshd and its connections go on
+	KeysReadOnly FaultKind = "read-only key files"
 )
 
 // Fault is one fault.

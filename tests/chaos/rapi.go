@@ -3,17 +3,21 @@ package chaos
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"os"
 	"syscall"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/paths"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 )
@@ -21,11 +25,15 @@ import (
 // callLimit bounds one call to masterd, which may be stopped.
 const callLimit = 15 * time.Second
 
-// request is a call of the remote API on masterd's socket.
+// The user of the remote API.
+const remoteUser, remotePassword = "portal", "a password for tests"
+
+// request is a call of the remote API.
 type request struct {
 	verb, path string
 	id         string
 	again      bool // an earlier attempt may have been carried out
+	remote     bool // by remoteUser over HTTPS, instead of by root on the socket
 	in, out    any
 }
 
@@ -68,9 +76,14 @@ func call(ctx context.Context, n Node, r request) *refusal {
 	if r.again {
 		q.Header.Set(wire.RepeatedHeader, "1")
 	}
+	dial := n.DialMasterd
+	if r.remote {
+		q.SetBasicAuth(remoteUser, remotePassword)
+		dial = func(ctx context.Context) (net.Conn, error) { return dialRemote(ctx, n) }
+	}
 	c := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return n.DialMasterd(ctx) },
+		DialContext:       func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 	}}
 	answer, err := c.Do(q)
 	if err != nil {
@@ -79,6 +92,22 @@ func call(ctx context.Context, n Node, r request) *refusal {
 	}
 	defer answer.Body.Close()
 	return read(answer, r.out)
+}
+
+// dialRemote connects to the HTTPS port of a node's remote API.
+func dialRemote(ctx context.Context, n Node) (net.Conn, error) {
+	at := n.Machine()
+	authority, err := os.ReadFile(paths.Layout{Root: at.Root}.CACert())
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(authority)
+	conn, err := n.Dial(ctx, netip.AddrPortFrom(netip.MustParseAddr(at.Address), cluster.DefaultPorts.RAPI))
+	if err != nil {
+		return nil, err
+	}
+	return tls.Client(conn, &tls.Config{RootCAs: roots, ServerName: at.Address}), nil
 }
 
 func read(answer *http.Response, out any) *refusal {

@@ -46,6 +46,13 @@ func (r *record) look(l judge.Look) {
 	r.steps["readings"]++
 }
 
+func (r *record) addListing(l judge.Listing) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.Listings = append(r.history.Listings, l)
+	r.steps["lists"]++
+}
+
 func (r *record) credential(c judge.Credential) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

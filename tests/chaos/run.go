@@ -2,18 +2,17 @@ package chaos
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"rolekey/internal/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"
@@ -21,6 +20,7 @@ import (
 
 // Run is one run of a plan.
 type Run struct {
+	ctx    context.Context // ends all waits
 	plan   *Plan
 	world  World
 	start  time.Time // of the cluster's clock
@@ -36,14 +36,19 @@ type Run struct {
 	restored []restored
 }
 
-// Carry carries out a plan, and returns the history. The error says why there is none.
-func Carry(ctx context.Context, p *Plan, w World) (*Run, error) {
+func newRun(ctx context.Context, p *Plan, w World) *Run {
 	r := &Run{
-		plan: p, world: w, start: time.Now().Add(-w.Now()),
+		ctx: ctx, plan: p, world: w, start: time.Now().Add(-w.Now()),
 		record: record{pending: map[int]string{}, steps: map[string]int{}}, keys: keyring{known: map[string]*Key{}},
 	}
 	r.record.history.Pool = p.Pool
 	r.thief.Run = r
+	return r
+}
+
+// Carry carries out a plan, and returns the history. The error says why there is none.
+func Carry(ctx context.Context, p *Plan, w World) (*Run, error) {
+	r := newRun(ctx, p, w)
 	root := r.client(0)
 	if err := root.prepare(ctx); err != nil {
 		return r, fmt.Errorf("prepare: %w", err)
@@ -63,6 +68,7 @@ func Carry(ctx context.Context, p *Plan, w World) (*Run, error) {
 const (
 	actorFaults = 1000 + iota
 	actorThief
+	actorEvents
 )
 
 func (r *Run) client(number int) *client {
@@ -83,9 +89,11 @@ func (r *Run) Steps() (total int, each map[string]int) {
 // Notes lists the faults, for people.
 func (r *Run) Notes() []string { return r.record.notes }
 
-// offered describes what the nodes' services get. All of them check certificates.
+// offered describes what the nodes' services get. All of them check certificates, and read their
+// files for each connection, so no rotation must wait for root.
 const offered = `
 [authority.services]
+` + renewSetting + `
 [grant.web]
 to = ["all"]
 certificate = "services"
@@ -96,9 +104,16 @@ certificate = "services"
 use = ["server", "client"]
 `
 
+// renewSetting is left out for a Release, which knows no other way.
+const renewSetting = `renew = "automatic"`
+
 // prepare describes the grants, and notes the values of all registers.
 func (c *client) prepare(ctx context.Context) error {
-	q := request{verb: http.MethodPut, path: "/2/grants", id: rpc.NewRequestID(), in: wire.GrantsPut{Text: offered}, out: &wire.GrantsPlan{}}
+	text := offered
+	if _, old := c.world.(Release); old {
+		text = strings.Replace(text, renewSetting, "", 1)
+	}
+	q := request{verb: http.MethodPut, path: "/2/grants", id: rpc.NewRequestID(), in: wire.GrantsPut{Text: text}, out: &wire.GrantsPlan{}}
 	if no := c.ask(ctx, &q); no != nil {
 		return no
 	}
@@ -110,13 +125,19 @@ func (c *client) prepare(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+	h := &c.record.history
+	h.Start, h.Looks = h.Looks[0].Values, nil
+	return c.readSettings(ctx)
+}
+
+// readSettings notes the leases, which bound what nodes accept without news.
+func (c *client) readSettings(ctx context.Context) error {
 	var info wire.Info
-	q = request{verb: http.MethodGet, path: "/2/info", id: rpc.NewRequestID(), out: &info}
+	q := request{verb: http.MethodGet, path: "/2/info", id: rpc.NewRequestID(), out: &info}
 	if no := c.ask(ctx, &q); no != nil {
 		return no
 	}
 	h := &c.record.history
-	h.Start, h.Looks = h.Looks[0].Values, nil
 	h.Lease = time.Duration(info.Rolekey.LeaseSeconds) * time.Second
 	h.SSHLease = time.Duration(info.Rolekey.PeopleLease) * time.Second // the longest
 	return nil
@@ -124,11 +145,8 @@ func (c *client) prepare(ctx context.Context) error {
 
 // within repeats something until it works.
 func (r *Run) within(limit time.Duration, try func() error) error {
-	for end := r.world.Now() + limit; ; r.world.Pause(100 * time.Millisecond) {
-		if err := try(); err == nil || r.world.Now() > end {
-			return err
-		}
-	}
+	_, err := waittest.Wait{Limit: limit, Every: 100 * time.Millisecond}.Poll(r.ctx, try)
+	return err
 }
 
 // disturb causes the faults, and copies and tries keys meanwhile.
@@ -179,13 +197,8 @@ func (r *Run) inflict(ctx context.Context, f Fault) (end func()) {
 // foreign writes a line of an administrator into a node's authorized_keys.
 func (r *Run) foreign(n Node) {
 	k := r.keys.make("foreign")
-	line := fmt.Sprintf("%s %s %s", k.Public.Type, base64.StdEncoding.EncodeToString(k.Public.Blob), k.ID)
-	f, err := os.OpenFile(n.Machine().AuthorizedKeys(), os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return // the node's disk refuses it
-	}
-	defer f.Close()
-	if _, err := fmt.Fprintln(f, line); err == nil {
+	line := k.formatPublic() + " " + k.ID
+	if appendKeyLine(n, line) == nil { // the node's disk may refuse it
 		r.record.history.Lines = append(r.record.history.Lines, judge.Line{Node: n.Short(), Text: line, At: r.world.Now()})
 	}
 }
@@ -222,6 +235,9 @@ func (c *client) finish(ctx context.Context) error {
 	}
 	if err := c.within(recovery, c.world.Check); err != nil {
 		return fmt.Errorf("the cluster has not recovered: %w", err)
+	}
+	if err := c.awaitEmptyList(ctx, func(judge.Entry) {}); err != nil {
+		return err
 	}
 	return c.end(ctx)
 }

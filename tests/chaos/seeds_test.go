@@ -26,7 +26,7 @@ func number(t *testing.T, name string) (n uint64, ok bool) {
 }
 
 // stuckAfter is longer than any run takes.
-const stuckAfter = 10 * time.Minute
+const stuckAfter = 20 * time.Minute
 
 // seeds runs plans with the seeds from 1 on, a few of them. make chaos says how long to go on, or
 // which seed to repeat. A failure names the command that repeats it.
@@ -69,11 +69,15 @@ func report(t *testing.T, test string, seed uint64, r *Run, took time.Duration) 
 		return
 	}
 	if t.Failed() {
-		t.Logf("faults:\n%s", strings.Join(r.Notes(), "\n"))
-		for _, o := range r.History().Ops {
-			t.Log(o)
-		}
+		printRecord(t, r)
 	}
 	fmt.Printf("%s %s seed %d, %d nodes, %d clients, pool %d, in %.0f s: %s: %s\n", time.Now().Format(time.TimeOnly), test, seed,
 		r.plan.Nodes, r.plan.Clients, r.plan.Pool, took.Seconds(), result, r.summary())
+}
+
+func printRecord(t *testing.T, r *Run) {
+	t.Logf("faults and events:\n%s", strings.Join(r.Notes(), "\n"))
+	for _, o := range r.History().Ops {
+		t.Log(&o)
+	}
 }

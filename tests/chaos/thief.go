@@ -65,7 +65,11 @@ func (t *thief) add(b booty, register, value string) {
 	if !t.seen[b.id] {
 		t.seen[b.id] = true
 		t.loot = append(t.loot, b)
-		t.record.credential(judge.Credential{ID: b.id, Key: register, Value: value, Taken: t.world.Now()})
+		c := judge.Credential{ID: b.id, Key: register, Value: value, Taken: t.world.Now()}
+		if b.ssh != nil {
+			c.Fingerprint = b.ssh.computeFingerprint()
+		}
+		t.record.credential(c)
 	}
 }
 
@@ -133,6 +137,7 @@ func (t *thief) try(ctx context.Context, b booty, n Node) {
 		} else {
 			c.Way, c.Accepted = judge.RPC, calls(ctx, n, at, b.client)
 		}
+		c.End = t.world.Now()
 		t.record.call(c)
 	})
 }

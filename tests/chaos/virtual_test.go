@@ -58,14 +58,14 @@ func (v *virtual) Inflict(f Fault) func() {
 		return func() {}
 	}
 	switch f.Kind {
-	case Kill:
+	case Kill, KillNoded:
 		n.Crash()
 		return func() { up(n) }
 	case Reboot:
 		n.Reboot()
 	case Full:
 		return n.Full()
-	case ReadOnly:
+	case ReadOnly, KeysReadOnly:
 		return n.ReadOnly()
 	case Hung:
 		return n.Hangs()
@@ -151,8 +151,8 @@ func (n virtualNode) Login(_ context.Context, at lab.Node, k *Key) bool {
 			return false
 		}
 		text = rest
-		if string(key.Marshal()) == string(k.Public.Blob) {
-			return !slices.ContainsFunc(options, expired)
+		if string(key.Marshal()) == string(k.Public.Blob) && !slices.ContainsFunc(options, expired) {
+			return true
 		}
 	}
 }

@@ -6,7 +6,10 @@ import (
 	"net/netip"
 	"time"
 
+	"filippo.io/age"
+
 	"rolekey/internal/lab"
+	"rolekey/tests/chaos/judge"
 )
 
 // World is a cluster that a Plan can be carried out on.
@@ -43,4 +46,39 @@ type Node interface {
 	// Login reports whether the sshd of the node, whose files are at this place, lets the holder of a
 	// key in.
 	Login(ctx context.Context, at lab.Node, k *Key) bool
+}
+
+// Site is a World with the commands that a Script needs beside the remote API.
+type Site interface {
+	World
+	// Owner is the recipient key that opens the recovery key and the backups.
+	Owner() *age.X25519Identity
+	// Autolock makes the candidates lock their disks.
+	Autolock(master Node) error
+	// Recover makes a candidate continue the cluster alone.
+	Recover(node int) error
+	// Backup makes a backup. It returns what erases a node and restores the backup there, perhaps with
+	// the maps that the node had.
+	Backup(master Node) (restore func(node int, withMaps bool) error, err error)
+}
+
+// Shell is a Site with processes: sshd, and the commands with their exit codes.
+type Shell interface {
+	// RunCommand runs a command as root on a node.
+	RunCommand(n Node, args ...string) (lab.Result, error)
+	// Connect logs in, and keeps the connection for a way of use: judge.Session or judge.Shared.
+	Connect(n Node, k *Key, way string) (Connection, error)
+}
+
+// Connection is an SSH connection that somebody keeps open.
+type Connection interface {
+	// Works reports whether it still runs a command as root.
+	Works() bool
+	Close()
+}
+
+// Release is a Site with the programs of a release that has no list of remaining access.
+type Release interface {
+	// CollectClaims returns what that release says instead.
+	CollectClaims(ctx context.Context, master Node, h *judge.History) ([]judge.Entry, error)
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -11,6 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/lab"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/kit"
 )
 
@@ -141,7 +144,7 @@ func (t *teller) demoteWithout(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for line := range strings.SplitSeq(r.Stderr, "\n") {
-		if strings.Contains(line, "node5") && strings.Contains(line, "RPC") && strings.Contains(line, "sshd") {
+		if strings.Contains(line, "node5") && strings.Contains(line, "RPC") && strings.Contains(line, "SSH") {
 			return fmt.Sprintf("exit 3 in %s: %q", ms(r.Took), strings.TrimSpace(line)), nil
 		}
 	}
@@ -215,6 +218,7 @@ func (a *assault) end() (tried, served int, codes map[string]int) {
 }
 
 func (t *teller) inspection(ctx context.Context) {
+	t.claim("only the revoked certificate remains, until it expires", func() (string, error) { return t.dismissCertificate(ctx) })
 	t.claim("gnt-cluster verify finds nothing wrong", func() (string, error) {
 		r, err := t.c.Must(ctx, 0, t.master, "gnt-cluster", "verify")
 		if err != nil {
@@ -227,4 +231,22 @@ func (t *teller) inspection(ctx context.Context) {
 		}
 		return "exit 0 in " + ms(r.Took), nil
 	})
+}
+
+// dismissCertificate checks that the list of remaining access has only the certificate that node5
+// has lost. It dismisses the entry, because the service of the demo reads the revocation list.
+func (t *teller) dismissCertificate(ctx context.Context) (string, error) {
+	r, err := t.c.Must(ctx, 0, t.master, "gnt-cluster", "remaining", "--json")
+	if err != nil {
+		return "", err
+	}
+	var list wire.Remaining
+	if err := json.Unmarshal([]byte(r.Stdout), &list); err != nil {
+		return "", err
+	}
+	if len(list.Remaining) != 1 || list.Remaining[0].Reason != remaining.OnlyExpires {
+		return "", fmt.Errorf("the list is %v", list.Remaining)
+	}
+	_, err = t.c.Must(ctx, 0, t.master, "gnt-cluster", "remaining", "dismiss", list.Remaining[0].ID)
+	return "listed, and dismissed by root", err
 }

@@ -72,7 +72,7 @@ func TestMetricsAreListed(t *testing.T) {
 	text, _, _ := strings.Cut(after(pages(t)["docs/monitoring.rst"].text, "\n.. list-table:: Metrics\n"), "\nAlerts\n==")
 	code := metrics(t)
 	page := map[string]bool{}
-	for _, m := range regexp.MustCompile("(?m)^   \\* - ``(\\w+)(?:\\{\\w+\\})?``").FindAllStringSubmatch(text, -1) {
+	for _, m := range regexp.MustCompile("(?m)^   \\* - ``(\\w+)(?:\\{[\\w,]+\\})?``").FindAllStringSubmatch(text, -1) {
 		page[m[1]] = true
 	}
 	compare(t, "metric", code, page)

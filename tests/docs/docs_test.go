@@ -62,12 +62,19 @@ var (
 	folders = regexp.MustCompile(`^(?:candmap|cluster|docs|internal|man|masterd|noded|pki|rpc|seal|sshkeys|tests|tools)/[\w./-]*$`)
 )
 
+// hasSection reports whether a page has the heading that a link names after its #.
+func hasSection(text, section string) bool {
+	return regexp.MustCompile(`(?mi)^` + strings.ReplaceAll(regexp.QuoteMeta(section), "-", `\W+`) + `\n[=-]{3,}$`).MatchString(text)
+}
+
 func TestLinksLeadSomewhere(t *testing.T) {
 	found := 0
 	for name, p := range pages(t) {
 		for _, m := range link.FindAllStringSubmatch(p.text, -1) {
 			found++
-			if !exists(filepath.Join(filepath.Dir(p.path), m[1])) {
+			file, section, _ := strings.Cut(m[1], "#")
+			target := filepath.Join(filepath.Dir(p.path), file)
+			if !exists(target) || section != "" && !hasSection(read(t, target), section) {
 				t.Errorf("%s links to %s, which does not exist", name, m[1])
 			}
 		}

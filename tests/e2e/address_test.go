@@ -22,6 +22,7 @@ func TestClusterAddress(t *testing.T) {
 		t.Skip("needs root: an ordinary user's noded may not change addresses")
 	}
 	const address = "10.99.99.9"
+	w.undo("gnt-cluster modify --no-master-ip")
 	w.admin(0, "gnt-cluster", "modify", "--master-netdev", "lo", "--master-ip", address)
 	holder := func(want string) func(context.Context) error {
 		return func(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,9 +24,32 @@ func auditLog(n lab.Node, daemon string) string {
 	return filepath.Join(n.Root, "var/log/rolekey", daemon+"-audit.log")
 }
 
+// noteEarlierAudit notes the complete lines of all audit logs, so that readAudit can leave them out.
+func (w *world) noteEarlierAudit() {
+	w.t.Helper()
+	w.earlierAudit = map[string][]byte{}
+	for _, n := range w.nodes() {
+		for _, path := range []string{auditLog(n, lab.Noded), auditLog(n, lab.Masterd)} {
+			text, err := os.ReadFile(path)
+			if !errors.Is(err, os.ErrNotExist) {
+				w.must(err)
+			}
+			w.earlierAudit[path] = text[:bytes.LastIndexByte(text, '\n')+1]
+		}
+	}
+}
+
+// readAudit returns what a daemon has written to its audit log during this test.
+func (w *world) readAudit(n lab.Node, daemon string) ([]byte, error) {
+	path := auditLog(n, daemon)
+	text, err := os.ReadFile(path)
+	return bytes.TrimPrefix(text, w.earlierAudit[path]), err
+}
+
 // auditLine is what the tests look at; docs/audit.rst has all of it.
 type auditLine struct {
 	Node, Daemon, Act, Outcome, Code, Actor, Op, Target string
+	Person, Remote                                      string
 	PeerNode                                            string `json:"peer_node"`
 	PeerDigest                                          string `json:"peer_digest"` // none if this node was the caller
 	MapVersion                                          string `json:"map_version"`
@@ -37,7 +61,7 @@ type auditLine struct {
 func (w *world) audited(n lab.Node, daemon, what string, fits func(auditLine) bool) (found auditLine) {
 	w.t.Helper()
 	w.until(what+" is in the audit log of "+daemon+" on "+n.Name, func(context.Context) error {
-		text, err := os.ReadFile(auditLog(n, daemon))
+		text, err := w.readAudit(n, daemon)
 		if err != nil {
 			return err
 		}

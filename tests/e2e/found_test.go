@@ -29,6 +29,7 @@ func TestAdminFound(t *testing.T) {
 	if command < 0 || !strings.Contains(out, " on node3.example\n") || !strings.Contains(out, " on node5.example\n") {
 		t.Fatal(out)
 	}
+	w.undo("gnt-cluster admin remove --yes-do-it alice")
 	if out := w.script(w.master(), lines[command]); !strings.Contains(out, "Added administrator alice") {
 		t.Error(out)
 	}
@@ -41,7 +42,7 @@ func TestAdminFound(t *testing.T) {
 		}
 	}
 	says("WARNING:ECLUSTERCFG:administrator:alice:an SSH key would outlast")
-	w.admin(0, "gnt-cluster", "admin", "remove", "alice", "--yes-do-it")
+	w.admin(3, "gnt-cluster", "admin", "remove", "alice", "--yes-do-it")
 	w.must(kit.ShutOut(w.LoginWith(w.ctx, key, w.node("node4"), w.node("node1"))))
-	says("ERROR:ECLUSTERCFG:administrator:alice:an SSH key that was removed still opens root's account")
+	says("ERROR:ECLUSTERCFG:administrator:alice:ssh-key of person alice may still work")
 }

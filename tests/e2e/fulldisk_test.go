@@ -28,6 +28,7 @@ func TestG7MachinesFullDiskOfVoter(t *testing.T) {
 			t.Errorf("the refusal does not name %s: %s", want, r.Stderr)
 		}
 	}
+	w.undo("gnt-cluster remove-tags full")
 	w.admin(0, "gnt-cluster", "add-tags", "full")
 	w.must(w.Kill(w.ctx, full.Name, "masterd"))
 	w.must(w.Start(w.ctx, full.Name))

@@ -21,9 +21,9 @@ func TestGanetiClient(t *testing.T) {
 	}
 	w := rested(t)
 	master := w.master()
-	w.script(master, `umask 077; mkdir -p "$ROLEKEY_ROOT"/tmp; printf 'ganeti password\n' >"$ROLEKEY_ROOT"/tmp/pw
-gnt-cluster rapi-user add ganeti --permission write --password-file "$ROLEKEY_ROOT"/tmp/pw`)
-	defer w.script(master, `gnt-cluster rapi-user remove ganeti; rm -r "$ROLEKEY_ROOT"/tmp`)
+	w.undo("gnt-cluster rapi-user remove ganeti")
+	w.script(master, `umask 077; cd `+t.TempDir()+`; printf 'ganeti password\n' >pw
+gnt-cluster rapi-user add ganeti --permission write --password-file pw`)
 	candidate := ""
 	for _, n := range w.nodes()[:3] {
 		if n.Name != master {

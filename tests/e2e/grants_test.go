@@ -17,14 +17,15 @@ import (
 func TestG10GrantsNeedRoot(t *testing.T) {
 	w := rested(t)
 	master := w.master()
-	w.script(master, `umask 077; mkdir -p "$ROLEKEY_ROOT"/tmp; cd "$ROLEKEY_ROOT"/tmp
+	home := t.TempDir()
+	w.undo("gnt-node remove-tags node5 web; echo '# none' | gnt-cluster grants apply -; gnt-cluster secret remove token; gnt-cluster admin remove --yes-do-it dora")
+	w.script(master, `umask 077; cd `+home+`
 openssl ecparam -name prime256v1 -genkey -noout -out dora.key
 openssl req -new -key dora.key -subj /CN=dora -out dora.csr
 gnt-cluster admin add dora --csr dora.csr >dora.pem
 printf '[grant.token]\nto = ["tag:web"]\nsecret = "token"\n' | gnt-cluster grants apply -
 echo hunter2 | gnt-cluster secret set token`)
-	defer w.script(master, `rm -r "$ROLEKEY_ROOT"/tmp`) // another test looks for private keys
-	far := fmt.Sprintf(`cd "$ROLEKEY_ROOT"/tmp; far="--rapi https://%s --cert dora.pem --key dora.key"; `, w.node(master).Address)
+	far := fmt.Sprintf(`cd %s; far="--rapi https://%s --cert dora.pem --key dora.key"; `, home, w.node(master).Address)
 	for _, command := range []string{
 		"echo '# none' | gnt-cluster grants apply $far --dry-run -", "echo x | gnt-cluster secret set token $far",
 		"gnt-cluster secret remove token $far", "gnt-cluster grants confirm $far",

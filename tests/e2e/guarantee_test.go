@@ -57,6 +57,7 @@ func TestG6NothingSecretLeaks(t *testing.T) {
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.settle()
 	token := w.token("node9.example")
+	t.Cleanup(func() { w.revokeTokens("node9.example") })
 	secrets := map[string][]byte{"an admission string": []byte(token), "a private key": []byte("PRIVATE KEY")}
 	for _, n := range w.nodes() {
 		l := w.rob(n.Name)

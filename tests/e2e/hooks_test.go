@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"rolekey/internal/lab"
 	"rolekey/internal/paths"
@@ -70,11 +69,14 @@ func TestHooksVeto(t *testing.T) {
 // TestG4HooksThatHang: scripts that hang are killed. They do not delay a demotion.
 func TestG4HooksThatHang(t *testing.T) {
 	w := rested(t)
-	w.hook("node4", "node-modify-pre.d", "hangs", "sleep 1000")
+	began := filepath.Join(t.TempDir(), "began")
+	w.hook("node4", "node-modify-pre.d", "hangs", "echo >"+began+"; sleep 1000")
 	r := w.admin(1, "gnt-node", "modify", "-C", "yes", "node4")
 	says(t, r.Stderr, "node: node4.example, script: hangs, output: killed after 20s")
-	if r = w.admin(0, "gnt-node", "modify", "-O", "yes", "node4"); r.Took > 10*time.Second {
-		t.Errorf("setting the node offline took %s", r.Took)
+	w.must(os.Remove(began))
+	w.admin(0, "gnt-node", "modify", "-O", "yes", "node4")
+	if exists(began) {
+		t.Error("setting the node offline waited for its script")
 	}
 	w.hook("node4", "node-modify-pre.d", "hangs", "")
 	w.admin(0, "gnt-node", "modify", "-O", "no", "node4")

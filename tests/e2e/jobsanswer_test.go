@@ -20,7 +20,7 @@ func TestFullDiskIsNotUnreachable(t *testing.T) {
 	}
 	w.fillSSH(filepath.Join(w.node("node5").Root, "root", ".ssh"))
 	r := w.admin(3, "gnt-node", "modify", "-C", "yes", "node4")
-	for _, want := range []string{"not yet in force on 1 node(s)", "node5", "it answers: ", "no space left on device"} {
+	for _, want := range []string{"not yet in force on node5", "it answers: ", "no space left on device"} {
 		if !strings.Contains(r.Stderr, want) {
 			t.Errorf("%q is missing in\n%s", want, r.Stderr)
 		}

@@ -17,12 +17,6 @@ import (
 	"rolekey/tests/kit"
 )
 
-// expiring is a string that was made early, for the test that runs last.
-var expiring struct {
-	token string
-	made  time.Time
-}
-
 // TestFoundAndJoin follows a small cluster from its first command. The path of its folder
 // has a space and 120 characters, to find paths that are cut, split, or too long for a
 // socket.
@@ -31,12 +25,14 @@ func TestFoundAndJoin(t *testing.T) {
 	if n := len(w.Dir()); n < 120 || !strings.Contains(w.Dir(), " ") {
 		t.Fatalf("the folder %q has %d characters", w.Dir(), n)
 	}
+	var short shortString
 	for _, step := range []struct {
 		name string
 		do   func(*world)
 	}{
 		{"BeforeInit", beforeInit},
 		{"Init", initOnce},
+		{"ShortString", short.issue},
 		{"JoinErrors", joinErrors},
 		{"JoinBindsTheString", joinBinds},
 		{"NobodyToAsk", nobodyToAsk},
@@ -44,11 +40,31 @@ func TestFoundAndJoin(t *testing.T) {
 		{"SSHReachOfMaster", reachOfMaster},
 		{"RemoveAndReturn", removeAndReturn},
 		{"InTheEnd", (*world).clean},
+		{"ExpiredString", short.joinTooLate},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.do(small(t)) }) {
 			t.Fatalf("%s failed, and what follows builds on it", step.name)
 		}
 	}
+}
+
+// shortString is an admission string with the shortest life, which passes during other steps.
+type shortString struct {
+	token   string
+	expired time.Time
+}
+
+func (s *shortString) issue(w *world) {
+	s.token = w.token("node9.example", "--ttl", "1m")
+	s.expired = time.Now().Add(62 * time.Second)
+}
+
+func (s *shortString) joinTooLate(w *world) {
+	time.Sleep(time.Until(s.expired))              // why-sleep: the string must be past its end
+	other := w.others("node1", w.master())[0].Name // the string knows node1 alone
+	w.admin(0, "gnt-node", "remove", other)
+	w.expect(0, "", other, "", "noded", "leave", "--yes")
+	w.expect(1, "expired", other, s.token, "noded", "join", "-")
 }
 
 // expect runs a command, and checks its exit code and that its output contains the words.
@@ -101,6 +117,21 @@ func (w *world) token(args ...string) string {
 	return token
 }
 
+// revokeTokens revokes the admission strings of a node.
+func (w *world) revokeTokens(name string) {
+	w.t.Helper()
+	var list []struct {
+		ID   cluster.UUID `json:"id"`
+		Name string       `json:"name"`
+	}
+	w.must(json.Unmarshal([]byte(w.admin(0, "gnt-node", "tokens", "list", "--json").Stdout), &list))
+	for _, r := range list {
+		if r.Name == name {
+			w.admin(0, "gnt-node", "tokens", "revoke", r.ID.String())
+		}
+	}
+}
+
 // altered returns the admission string with changed fields.
 func (w *world) altered(token string, alter func(*pki.TokenFields)) string {
 	w.t.Helper()
@@ -115,18 +146,8 @@ func (w *world) altered(token string, alter func(*pki.TokenFields)) string {
 
 func joinErrors(w *world) {
 	good := w.token("node2.example")
-	expiring.token, expiring.made = w.token("node9.example", "--ttl", "1m"), time.Now()
 	revoked := w.token("node8.example")
-	var list []struct {
-		ID   cluster.UUID `json:"id"`
-		Name string       `json:"name"`
-	}
-	w.must(json.Unmarshal([]byte(w.admin(0, "gnt-node", "tokens", "list", "--json").Stdout), &list))
-	for _, r := range list {
-		if r.Name == "node8.example" {
-			w.admin(0, "gnt-node", "tokens", "revoke", r.ID.String())
-		}
-	}
+	w.revokeTokens("node8.example")
 	typo := []byte(good)
 	if i := len(typo) / 2; typo[i] == 'A' {
 		typo[i] = 'B'

@@ -56,6 +56,8 @@ type world struct {
 	*kit.Cluster
 	t   *testing.T
 	ctx context.Context
+
+	earlierAudit map[string][]byte // what earlier tests left in each audit log
 }
 
 func open(t *testing.T, dir string) *world {
@@ -70,7 +72,9 @@ func open(t *testing.T, dir string) *world {
 		t.Fatal(err)
 	}
 	c.TellOnFailure(t)
-	return &world{c, t, ctx}
+	w := &world{Cluster: c, t: t, ctx: ctx}
+	w.noteEarlierAudit()
+	return w
 }
 
 // small returns the small cluster, in which at first only the daemons run.

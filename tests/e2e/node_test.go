@@ -45,6 +45,7 @@ func (w *world) prints(want string, args ...string) {
 
 func tagNode(w *world) {
 	n := w.node("node5")
+	w.undo("gnt-node remove-tags node5 rack:b7 dmz; gnt-cluster remove-tags rack:all")
 	w.prints("", "gnt-node", "add-tags", n.Name, "rack:b7", "dmz")
 	w.prints("", "gnt-node", "remove-tags", "--dry-run", n.Name, "dmz")
 	w.prints("dmz\nrack:b7\n", "gnt-node", "list-tags", n.Name)
@@ -62,6 +63,7 @@ func secondAddress(w *world) {
 	if r := w.admin(1, "gnt-node", "modify", "-s", second, n.Name); !strings.Contains(r.Stderr, "does not answer at "+second) {
 		w.t.Errorf("said %q", r.Stderr)
 	}
+	w.undo("gnt-node modify --address " + n.Address + " " + n.Name)
 	w.prints("Modified node "+n.Name+"\n - secondary_ip -> "+second+"\n", "gnt-node", "modify", "-f", "-s", second, n.Name)
 	w.until("its certificates are for both addresses", func(context.Context) error {
 		r, err := w.tryAdmin("gnt-node", "info", n.Name)
@@ -80,6 +82,7 @@ func secondAddress(w *world) {
 func renameNode(w *world) {
 	n := w.node("node5")
 	const name = "web.example"
+	w.undo("gnt-node rename " + name + " " + n.Name)
 	w.prints("Renamed node "+n.Name+" to "+name+"\n", "gnt-node", "rename", n.Name, name)
 	w.until("everybody calls it so", func(ctx context.Context) error {
 		r, err := w.Sh(ctx, n.Name, "noded", "status")
@@ -104,6 +107,7 @@ func renameNode(w *world) {
 func readdAfterDiskLoss(w *world) {
 	master := w.master()
 	n := w.others(master, "node4", "node5")[0]
+	w.undo("gnt-node remove-tags " + n.Name + " kept")
 	w.admin(0, "gnt-node", "add-tags", n.Name, "kept")
 	before := w.rob(n.Name)
 	key := filepath.Join(w.t.TempDir(), "stolen")

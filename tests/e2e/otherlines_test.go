@@ -1,12 +1,15 @@
 package e2e
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 
+	"rolekey/internal/lab"
 	"rolekey/tests/kit"
 )
 
@@ -54,7 +57,8 @@ func TestCloudInitLine(t *testing.T) {
 	}
 }
 
-// TestMachinesKeyFileOfItsOwn follows the recipe for programs that own authorized_keys.
+// TestMachinesKeyFileOfItsOwn follows the recipe for programs that own authorized_keys. They own
+// sshd_config, too, which then has no Include.
 func TestMachinesKeyFileOfItsOwn(t *testing.T) {
 	w := machines(t)
 	page, err := os.ReadFile("../../docs/administrators.rst")
@@ -64,6 +68,10 @@ func TestMachinesKeyFileOfItsOwn(t *testing.T) {
 	master, n := w.node("node1"), w.node("node3")
 	shared := n.File("/root/.ssh/authorized_keys")
 	w.configure(n, "", recipe)
+	config, err := os.ReadFile(n.File("/etc/ssh/sshd_config"))
+	w.must(err)
+	w.must(os.WriteFile(n.File("/etc/ssh/sshd_config"), bytes.Replace(config, []byte("Include "), []byte("#Include "), 1), 0o644))
+	w.must(w.Signal(w.ctx, n.Name, lab.SSHD, syscall.SIGHUP))
 	w.until("the keys have moved", func(context.Context) error {
 		own, _ := os.ReadFile(n.File("/root/.ssh/rolekey_keys")) // a missing file has no keys
 		old, _ := os.ReadFile(shared)
@@ -78,7 +86,14 @@ func TestMachinesKeyFileOfItsOwn(t *testing.T) {
 		w.must(os.WriteFile(shared, []byte(purged), 0o600))
 		w.must(w.Login(w.ctx, master, n))
 	}
+	w.hireOnMachines("alice")
+	bob := w.hireOnMachines("bob")
 	w.clean()
+	session := w.visit(keypair{private: "/tmp/bob"}, "node2", "node3")
+	w.admin(0, "gnt-cluster", "admin", "remove", "bob")
+	if w.staysOut(bob, "node2", "node3"); session.alive() {
+		t.Error("bob's session has outlived his removal")
+	}
 	if text, err := os.ReadFile(shared); err != nil || string(text) != purged {
 		t.Errorf("authorized_keys: %v\n%s", err, text)
 	}

@@ -18,7 +18,9 @@ func TestRAPI(t *testing.T) {
 			other = n.Name
 		}
 	}
-	w.script(master, `umask 077; cd "$ROLEKEY_ROOT"/tmp 2>/dev/null || { mkdir -p "$ROLEKEY_ROOT"/tmp && cd "$ROLEKEY_ROOT"/tmp; }
+	home := t.TempDir()
+	w.undo("gnt-cluster admin remove --yes-do-it alice; gnt-cluster rapi-user remove amy")
+	w.script(master, `umask 077; cd `+home+`
 printf 'a good password\n' >pw
 gnt-cluster rapi-user add amy --permission write --password-file pw
 openssl ecparam -name prime256v1 -genkey -noout -out alice.key
@@ -46,7 +48,7 @@ gnt-cluster admin add alice --csr alice.csr >alice.pem`)
 	w.refusesWhenCutOff(other, func() string {
 		return w.script(other, fmt.Sprintf(curl, "'a good password'", w.node(other).Address, "/2/nodes"))
 	})
-	far := fmt.Sprintf(`cd "$ROLEKEY_ROOT"/tmp && %%s --rapi https://%s --cert alice.pem --key alice.key `, w.node(master).Address)
+	far := fmt.Sprintf(`cd %s && %%s --rapi https://%s --cert alice.pem --key alice.key `, home, w.node(master).Address)
 	if out := w.script(master, fmt.Sprintf(far, "gnt-node")+"list --no-headers -o name"); !strings.Contains(out, "node4.example") {
 		t.Errorf("from afar: %q", out)
 	}
@@ -55,8 +57,10 @@ gnt-cluster admin add alice --csr alice.csr >alice.pem`)
 	}
 	w.script(master, fmt.Sprintf(far, "gnt-node")+"modify -C yes node4.example")
 	w.script(master, fmt.Sprintf(far, "gnt-node")+"modify -C no node4.example")
+	if jobs := w.script(master, "gnt-job list --no-headers --separator=, -o person,summary"); !strings.Contains(jobs, "alice,NODE_SET_PARAMS") {
+		t.Errorf("no job names the owner of the certificate:\n%s", jobs)
+	}
 	w.script(master, "gnt-cluster admin remove alice; gnt-cluster rapi-user remove amy")
-	defer w.script(master, `rm -r "$ROLEKEY_ROOT"/tmp`) // another test looks for private keys
 	if r, err := w.Sh(w.ctx, master, "sh", "-c", fmt.Sprintf(far, "gnt-node")+"list"); err == nil && r.Code == 0 {
 		t.Error("a removed administrator is served")
 	}

@@ -23,6 +23,7 @@ func TestMachinesSessionsEndAnywhere(t *testing.T) {
 	stays := w.session(master, n, "22")
 	ends := map[string]*lab.Process{"behind a gateway": w.session(lost, n, "22"), "of a second sshd": w.session(lost, n, "2222")}
 
+	w.undo("gnt-node modify --node-parameters ssh_port=22 " + n.Name)
 	w.admin(0, "gnt-node", "modify", "--node-parameters", "ssh_port=2022", n.Name)
 	w.admin(0, "gnt-node", "modify", "-C", "no", lost.Name)
 	w.ended(ends)

@@ -25,7 +25,7 @@ import (
 const shares = 3
 
 // ownCluster matches the tests of the first share. They use other clusters than the large one.
-var ownCluster = regexp.MustCompile(`Machines|^Test(FoundAndJoin|ZExpiredString)$`)
+var ownCluster = regexp.MustCompile(`Machines|^TestFoundAndJoin$`)
 
 // share is a part of the tests.
 type share struct {

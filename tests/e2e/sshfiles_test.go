@@ -6,17 +6,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"rolekey/internal/lab"
 )
 
-// restoredIn bounds how long a node may be without its block.
-const restoredIn = 30 * time.Second
-
 // TestG8OthersRewriteFiles: whatever others do to root's files on a node, the
-// master enters it again within seconds, by plain ssh, and so does the node the
-// others.
+// master enters it again by plain ssh, and so does the node the others.
+// TestG8FilesAreRestoredInTime of tests/vcluster bounds the time.
 func TestG8OthersRewriteFiles(t *testing.T) {
 	w := rested(t)
 	master, node5 := w.node(w.master()), w.node("node5")
@@ -43,11 +39,7 @@ func TestG8OthersRewriteFiles(t *testing.T) {
 		if c.gone && exists(keys) && login(t.Context()) == nil {
 			t.Log("put right before a login could fail: " + c.what)
 		}
-		if took := w.until("login after: "+c.what, login); took > restoredIn {
-			t.Errorf("%s: the master entered again after %s", c.what, took)
-		} else {
-			t.Logf("%s: %s until the next login", c.what, took)
-		}
+		t.Logf("%s: %s until the next login", c.what, w.until("login after: "+c.what, login))
 	}
 	w.must(errors.Join(os.Truncate(known, 0), os.Remove(dropIn)))
 	took := w.until("known_hosts and the drop-in are back", func(context.Context) error {
@@ -58,9 +50,6 @@ func TestG8OthersRewriteFiles(t *testing.T) {
 		}
 		return nil
 	})
-	if took > restoredIn {
-		t.Errorf("known_hosts and the drop-in were back after %s", took)
-	}
 	t.Logf("known_hosts and the drop-in: %s", took)
 }
 

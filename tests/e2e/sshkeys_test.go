@@ -17,6 +17,7 @@ import (
 
 	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/rpc"
 )
 
 // keyed is the large cluster, whose SSH keys are handled as by default again
@@ -101,39 +102,40 @@ func TestKeysChangeUnderLogins(t *testing.T) {
 }
 
 // TestRenewalsUnderLogins: SSH keys are renewed again and again while all
-// candidates log in without a pause, and one of them takes its time. No login
-// fails, and those that do not take long hold nothing up for long.
+// candidates log in without a pause. No login fails. A node makes the master wait for a
+// login that is under way, but not for later ones.
 func TestRenewalsUnderLogins(t *testing.T) {
 	w := keyed(t)
-	slow := w.halfOpen(w.node("node2"), w.node("node5"))
-	began := time.Now()
-	w.admin(0, "gnt-cluster", "renew-crypto", "--new-ssh-keys", "-f")
-	if took := time.Since(began); took < 5*time.Second {
-		t.Errorf("a login that is not decided from node2 to node5 is waited for %s", took)
-	}
-	slow.Close()
+	from, to := w.node("node2"), w.node("node5")
+	slow := w.halfOpen(from, to)
+	w.admin(0, "gnt-cluster", "renew-crypto", "--new-ssh-keys", "-f") // it does not wait for ever
+	w.until("node5 reports the login", func(ctx context.Context) error {
+		settled, err := w.askSettled(ctx, to, rpc.SSHSettleRequest{WaitMS: 100})
+		if settled {
+			t.Fatal("a login that is not decided is not waited for")
+		}
+		return err
+	})
+	stop := w.keepUndecided(slow, from, to)
+	w.awaitSettled(to, false)
+	stop()
 	w.loginsOf(w.node("node1"), w.node("node5"), func() {
 		w.loginsOf(w.node("node2"), w.node("node1"), func() {
-			w.loginsOf(w.node("node3"), w.node("node4"), w.renewals)
+			w.loginsOf(w.node("node3"), w.node("node4"), w.renewKeys)
 		})
 	})
 	w.clean()
 }
 
-// renewals renews SSH keys five times in a row. On a busy machine logins may take
-// long, and so may these, but not all of them.
-func (w *world) renewals() {
+// renewKeys renews SSH keys five times in a row. Then the nodes must report that the logins
+// to them are decided.
+func (w *world) renewKeys() {
 	w.t.Helper()
-	fastest := time.Hour
 	for range 5 {
-		began := time.Now()
 		w.admin(0, "gnt-cluster", "renew-crypto", "--new-ssh-keys", "-f")
-		took := time.Since(began)
-		w.t.Logf("renewed in %s", took.Round(time.Millisecond))
-		fastest = min(fastest, took)
 	}
-	if fastest >= 5*time.Second {
-		w.t.Errorf("each renewal waited as long as for nodes that cannot tell: %s", fastest)
+	for _, n := range w.nodes() {
+		w.awaitSettled(n, false)
 	}
 }
 
@@ -154,7 +156,11 @@ func TestMachinesRenewalsUnderLogins(t *testing.T) {
 	for _, storage := range []string{"file", "agent"} {
 		w.admin(0, "gnt-cluster", "modify", "--ssh-key-storage="+storage)
 		w.loginsOf(master, n, func() {
-			w.loginsOf(candidate, master, w.renewals)
+			w.loginsOf(candidate, master, func() {
+				w.renewKeys()
+				w.awaitSettled(master, true) // only here no node sees the ssh of other tests
+				w.awaitSettled(candidate, true)
+			})
 		})
 	}
 	if _, err := io.WriteString(session.Stdin, "goes on\n"); err != nil {
@@ -166,16 +172,6 @@ func TestMachinesRenewalsUnderLogins(t *testing.T) {
 		t.Errorf("the session: code %d, %v", code, err)
 	}
 	w.clean()
-}
-
-// halfOpen connects to a node's sshd from another one, and says nothing.
-func (w *world) halfOpen(from, to lab.Node) net.Conn {
-	w.t.Helper()
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from.Address)}}
-	conn, err := dialer.DialContext(w.ctx, "tcp", net.JoinHostPort(to.Address, fmt.Sprint(to.SSHPort)))
-	w.must(err)
-	w.t.Cleanup(func() { conn.Close() })
-	return conn
 }
 
 // refused returns nil if sshd refuses the key from one node's address, whatever

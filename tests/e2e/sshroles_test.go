@@ -144,10 +144,10 @@ func TestMachinesTwoAtOnce(t *testing.T) {
 	w.clean()
 }
 
-// TestZG4MachinesExpire: noded of a node is dead, and sshd itself refuses the
+// TestG4MachinesExpire: noded of a node is dead, and sshd itself refuses the
 // cluster's keys after the expiry, and not before. The administrator's own opens.
-// It comes late, because the shortest lease is a minute.
-func TestZG4MachinesExpire(t *testing.T) {
+// It takes a minute, which is the shortest lease.
+func TestG4MachinesExpire(t *testing.T) {
 	w := machines(t)
 	master, n := w.node("node1"), w.node("node3")
 	own := w.authorizeOwn(n)

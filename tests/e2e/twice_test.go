@@ -17,7 +17,7 @@ func TestG4OrderGivenTwice(t *testing.T) {
 	names := func(code int, args ...string) {
 		t.Helper()
 		r := w.admin(code, args...)
-		if strings.Contains(r.Stderr, "node5") != (code == 3) || code == 3 && strings.Count(r.Stderr, "trust ends: 20") != 2 {
+		if strings.Contains(r.Stderr, "node5") != (code == 3) || code == 3 && strings.Count(r.Stderr, "trust expires: 20") != 2 {
 			t.Errorf("%s: code %d\n%s", strings.Join(args, " "), r.Code, r.Stderr)
 		}
 	}
@@ -27,6 +27,7 @@ func TestG4OrderGivenTwice(t *testing.T) {
 	}
 	demote := []string{"gnt-node", "modify", "-C", "no", "--auto-promote", loser}
 	longer := []string{"gnt-cluster", "modify", "--map-lease", "7s"}
+	w.undo("gnt-cluster modify --map-lease " + lease.String())
 	w.must(w.Kill(w.ctx, "node5", lab.Noded))
 	for range 2 {
 		names(3, demote...)

@@ -13,6 +13,38 @@ import (
 // TestMachinesUnlock: masterd, which is not root, restarts without a person. After a reboot
 // somebody unlocks it from another machine.
 func TestMachinesUnlock(t *testing.T) {
+	w := startLockable(t, 2, 2)
+	master, n := w.node("node1"), w.node("node2")
+	w.script(master.Name, `ssh-keygen -q -t ed25519 -N "" -f /root/alice
+gnt-cluster admin add alice --recipient @/root/alice.pub
+gnt-cluster modify --autolock=yes --identity /root/alice`)
+	status := func(locked bool) func(context.Context) error {
+		return func(ctx context.Context) error {
+			r, err := w.Sh(ctx, n.Name, "noded", "status")
+			if err == nil && (r.Code != 0 || strings.Contains(r.Stdout, "is locked") != locked || !strings.Contains(r.Stdout, "fresh")) {
+				err = errors.New(r.Stdout + r.Stderr)
+			}
+			return err
+		}
+	}
+	w.must(w.Stop(w.ctx, n.Name))
+	w.must(w.Start(w.ctx, n.Name))
+	w.settle()
+	w.until("a restart needs nobody", status(false))
+	w.must(w.Stop(w.ctx, n.Name))
+	w.must(os.Remove(n.File("/run/rolekey/lock.key"))) // as a reboot does
+	w.must(w.Start(w.ctx, n.Name))
+	w.until("a reboot locks", status(true))
+	if out := w.script(master.Name, "gnt-cluster unlock node2 --identity /root/alice"); out != "node2: unlocked\n" {
+		t.Errorf("unlock says %q", out)
+	}
+	w.settle()
+	w.until("it is unlocked", status(false))
+}
+
+// startLockable starts machines of the test's own, whose candidates may lock their disks.
+func startLockable(t *testing.T, nodes, candidates int) *world {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("needs whole clusters, which -short leaves out")
 	}
@@ -27,38 +59,12 @@ func TestMachinesUnlock(t *testing.T) {
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), 3*limit)
 	t.Cleanup(cancel)
-	c, err := lab.Up(ctx, lab.Config{Nodes: 2, Isolation: lab.IsolationNetns, Dir: dir, CandidatePoolSize: 2, MapLease: lease})
+	c, err := lab.Up(ctx, lab.Config{Nodes: nodes, Isolation: lab.IsolationNetns, Dir: dir, CandidatePoolSize: candidates, MapLease: lease})
 	skipWithoutMachines(t, err)
 	t.Cleanup(func() {
 		if err := c.Down(context.Background()); err != nil {
 			t.Error(err)
 		}
 	})
-	w := open(t, c.Dir())
-	master, n := w.node("node1"), w.node("node2")
-	w.script(master.Name, `ssh-keygen -q -t ed25519 -N "" -f /root/alice
-gnt-cluster admin add alice --recipient @/root/alice.pub
-gnt-cluster modify --autolock=yes --identity /root/alice`)
-	status := func(locked bool) func(context.Context) error {
-		return func(ctx context.Context) error {
-			r, err := w.Sh(ctx, n.Name, "noded", "status")
-			if err == nil && (r.Code != 0 || strings.Contains(r.Stdout, "is locked") != locked || !strings.Contains(r.Stdout, "fresh")) {
-				err = errors.New(r.Stdout + r.Stderr)
-			}
-			return err
-		}
-	}
-	w.must(c.Stop(w.ctx, n.Name))
-	w.must(c.Start(w.ctx, n.Name))
-	w.settle()
-	w.until("a restart needs nobody", status(false))
-	w.must(c.Stop(w.ctx, n.Name))
-	w.must(os.Remove(n.File("/run/rolekey/lock.key"))) // as a reboot does
-	w.must(c.Start(w.ctx, n.Name))
-	w.until("a reboot locks", status(true))
-	if out := w.script(master.Name, "gnt-cluster unlock node2 --identity /root/alice"); out != "node2: unlocked\n" {
-		t.Errorf("unlock says %q", out)
-	}
-	w.settle()
-	w.until("it is unlocked", status(false))
+	return open(t, c.Dir())
 }

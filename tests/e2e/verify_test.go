@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"encoding/json"
-	"os"
 	"regexp"
 	"strings"
 	"syscall"
@@ -36,7 +35,7 @@ func TestVerifyProbes(t *testing.T) {
 	// 3 candidates to 4 others each; 3 calls of the master to 5 nodes, and 2 nodes
 	// that are none with 2 calls and a login to 4 others each. Each login of a candidate
 	// first offers a key that must be refused.
-	if want := "No errors. 5 nodes answered; 12 logins worked that must; 31 calls and 20 logins were refused that must be."; !v.OK || len(v.Summary) != 1 || v.Summary[0] != want {
+	if want := "No errors. 5 nodes answered; 12 logins succeeded; 51 unauthorized attempts were rejected."; !v.OK || len(v.Summary) != 1 || v.Summary[0] != want {
 		t.Errorf("%q\n%s", v.Summary, text)
 	}
 	id := regexp.MustCompile("with request id ([0-9a-f]{16})").FindStringSubmatch(text)
@@ -49,7 +48,7 @@ func TestVerifyProbes(t *testing.T) {
 				return a.Act == "rpc_refused" && a.Code == code && a.RequestID == id[1]
 			})
 		}
-		if log, err := os.ReadFile(auditLog(n, "noded")); err != nil || strings.Contains(string(log), "map_fork") {
+		if log, err := w.readAudit(n, "noded"); err != nil || strings.Contains(string(log), "map_fork") {
 			t.Errorf("%s: an attack is written down, %v", n.Name, err)
 		}
 	}

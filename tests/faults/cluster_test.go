@@ -266,7 +266,7 @@ func (w *world) ownCert(life time.Duration) (path string, err error) {
 func ends(name string, life time.Duration, warn bool) fault {
 	return fault{
 		name: name, cure: byRemedy, alone: rewritten,
-		says: []say{{code: "ECLUSTERCERT", text: "the remote API's own certificate ends", warn: warn}},
+		says: []say{{code: "ECLUSTERCERT", text: "the remote API's own certificate expires", warn: warn}},
 		inject: func(w *world) error {
 			path, err := w.ownCert(life)
 			if err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rolekey/internal/lab"
+	"rolekey/internal/remaining"
 	"rolekey/tests/kit"
 )
 
@@ -141,6 +142,7 @@ type report struct {
 	OK                         bool
 	Errors, Warnings, Repaired []finding
 	Lines                      []string
+	Remaining                  remaining.List
 }
 
 func (r *report) all() []finding { return append(append([]finding(nil), r.Errors...), r.Warnings...) }

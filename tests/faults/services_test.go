@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"rolekey/internal/remaining"
 )
 
 // served is what the nodes get for their services while a fault needs that.
@@ -26,12 +28,30 @@ secret = "token"
 func (w *world) grant(more string) error {
 	if !w.granting {
 		w.granting = true
-		w.t.Cleanup(func() { w.must(w.describe("# none\n")) })
+		w.t.Cleanup(func() { w.must(errors.Join(w.describe("# none\n"), w.dismissCertificates())) })
 		if err := errors.Join(w.describe(served), w.secret("token")); err != nil {
 			return err
 		}
 	}
 	return w.describe(served + more)
+}
+
+// dismissCertificates takes the revoked certificates off the list of remaining access.
+func (w *world) dismissCertificates() error {
+	r, err := w.verify()
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for _, e := range r.Remaining {
+		if e.Reason == remaining.OnlyExpires {
+			ids = append(ids, e.ID)
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return w.command(0, append([]string{"gnt-cluster", "remaining", "dismiss"}, ids...)...)
 }
 
 func (w *world) describe(text string) error {
@@ -112,7 +132,7 @@ func TestGrantsLeaveNothing(t *testing.T) {
 	w := open(t)
 	w.must(w.grant(""))
 	w.clean()
-	w.must(w.describe("# none\n"))
+	w.must(errors.Join(w.describe("# none\n"), w.dismissCertificates()))
 	w.clean()
 	for _, node := range []string{"node1", "node4"} {
 		if list, err := os.ReadDir(w.layout(node).GrantsDir()); err != nil || len(list) > 0 {

@@ -111,7 +111,7 @@ var ofSSH = []fault{
 	{
 		name: "a line of a stranger in the cluster's block, by an editor that still has it open", node: "node5", cure: byItself,
 		says: []say{
-			{code: "ENODESSH", node: "node5", text: "of a normal node is in the 'authorized_keys' file"},
+			{code: "ENODESSH", node: "node5", text: "of a regular node is in the 'authorized_keys' file"},
 			{code: "ENODESSH", node: "node5", text: "another process is writing", may: true},
 		},
 		inject: func(w *world) error {

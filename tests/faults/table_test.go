@@ -37,7 +37,7 @@ var elsewhere = []proved{
 	{"a service's certificate was not renewed in time", "ENODEGRANT", byItself, grantsTest, "very late"},
 	{"a node has an old list of revoked certificates", "ENODEGRANT", byRepair, grantsTest, "old CRL"},
 	{"root must confirm what services of a node get", "ENODEGRANT", byRemedy, grantsTest, "TestG5UnconfirmedGrants"},
-	{"a former authority is still trusted", "ECLUSTERGRANT", byItself, grantsTest, "a former root"},
+	{"the rotation of an authority waits", "ECLUSTERGRANT", byRemedy, "masterd/verify/rotations_test.go", "TestRotationFindings"},
 	{"an admission string is open", "none: a notice", "none needed", faultsTest, "TestOpenString"},
 }
 

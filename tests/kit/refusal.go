@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"rolekey/internal/waittest"
 )
 
 // probeGap is the time between two calls of a Siege on one connection. It does
@@ -162,31 +164,14 @@ func Last(falls map[netip.AddrPort]Fall) time.Time {
 	return last
 }
 
-// pause waits, or ends early with the context.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // Until asks until the question has no error, and returns how long that took. The pauses
 // grow with the wait: most questions need the processor. After limit it gives the last error.
 func Until(ctx context.Context, limit time.Duration, question func(context.Context) error) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	start := time.Now()
-	for {
-		err := question(ctx)
-		if err == nil {
-			return time.Since(start), nil
-		}
-		if pause(ctx, min(max(time.Since(start)/10, 20*time.Millisecond), 300*time.Millisecond)) != nil {
-			return time.Since(start), fmt.Errorf("after %v: %w", limit, err)
-		}
+	took, err := waittest.Wait{Limit: limit}.Poll(ctx, func() error { return question(ctx) })
+	if err != nil {
+		err = fmt.Errorf("after %v: %w", limit, err)
 	}
+	return took, err
 }

@@ -11,7 +11,18 @@ import (
 // Deb returns the Debian package that `make deb` built last.
 func Deb(t testing.TB) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(checkout(t), "bin", "packages", "*.deb"))
+	return findNewestDeb(t, "rolekey", "deb")
+}
+
+// ClientDeb returns the Debian package that `make deb-client` built last.
+func ClientDeb(t testing.TB) string {
+	t.Helper()
+	return findNewestDeb(t, "rolekey-client", "deb-client")
+}
+
+func findNewestDeb(t testing.TB, name, target string) string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(checkout(t), "bin", "packages", name+"_*.deb"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +34,7 @@ func Deb(t testing.TB) string {
 		}
 	}
 	if newest == nil {
-		systems.Missing(t, "make deb has not run")
+		systems.Missing(t, "make %s has not run", target)
 	}
 	return path
 }

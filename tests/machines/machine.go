@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rolekey/internal/lab"
+	"rolekey/internal/waittest"
 )
 
 // Machine is one Debian system.
@@ -69,22 +70,18 @@ func (m *Machine) Await(t testing.TB, command string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for said := "it has not ended once"; ; {
+	var out string
+	_, err := waittest.Wait{Limit: limit, Every: 100 * time.Millisecond}.Poll(ctx, func() error {
 		r, err := m.Run(ctx, command)
-		if err == nil && r.Code == 0 {
-			return r.Stdout
+		if out = r.Stdout; err == nil && r.Code != 0 {
+			err = fmt.Errorf("exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
 		}
-		if err == nil {
-			said = fmt.Sprintf("exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("%s# %s\nnever succeeds: %s", m.Name, command, said)
-		case <-tick.C:
-		}
+		return err
+	})
+	if err != nil {
+		t.Fatalf("%s# %s\nnever succeeds: %v", m.Name, command, err)
 	}
+	return out
 }
 
 // Write writes a file, and makes its folder if that is missing.

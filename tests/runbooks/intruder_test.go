@@ -19,6 +19,7 @@ import (
 func TestBrokenCandidate(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	w.moved = []string{"/var/lib/rolekey", "$ROLEKEY_ROOT/var/lib/rolekey"}
+	in := w.breakIn()
 	broken, err := w.Node(w.ctx, "node3")
 	w.must(err)
 	disk := filepath.Join(t.TempDir(), "disk")
@@ -30,8 +31,9 @@ func TestBrokenCandidate(t *testing.T) {
 	if err := w.LoginWith(w.ctx, key, broken, others[0]); err != nil {
 		t.Fatalf("the stolen key never opened anything: %v", err)
 	}
-	w.follow("candidate that was broken into")
+	w.follow("candidate that was broken into", pause{"noded leave", func() { in.shutOut("candidate that was broken into") }})
 	w.healthy(4)
+	in.check(false)
 	for _, n := range others {
 		if err := kit.ShutOut(w.LoginWith(w.ctx, key, broken, n)); err != nil {
 			t.Errorf("SSH to %s: %v", n.Name, err)

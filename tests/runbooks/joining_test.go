@@ -14,9 +14,9 @@ import (
 )
 
 // TestWaysToJoin adds machines to a new cluster in every way that docs/admission.rst
-// describes, with the text on that page.
+// describes, with the text on that page. tests/ansible has the way with Ansible.
 func TestWaysToJoin(t *testing.T) {
-	w := up(t, lab.Config{Nodes: 6, Bare: true})
+	w := up(t, lab.Config{Nodes: 5, Bare: true})
 	first, err := w.Node(w.ctx, "node1")
 	w.must(err)
 	_, err = w.Must(w.ctx, 0, "node1", "gnt-cluster", "init", "cluster.example", "--node-name", "node1.example", "--address", first.Address,
@@ -27,9 +27,7 @@ func TestWaysToJoin(t *testing.T) {
 	w.byUser(p)
 	w.inFile(p)
 	w.byCloudInit(p)
-	w.byAnsible(p, "node6.example")
-	w.byAnsible(p, "node6.example") // finds nothing to do
-	w.healthy(6)
+	w.healthy(5)
 }
 
 // steps returns the first n commands of a section.
@@ -108,38 +106,4 @@ func (w *world) code(page, heading, token string, into any) {
 	text, err := kit.Block(page, heading, "yaml")
 	w.must(err)
 	w.must(yaml.Unmarshal([]byte(strings.Replace(text, "STRING", strings.TrimSpace(token), 1)), into))
-}
-
-// byAnsible runs the tasks for one host. It supports only the parts of Ansible that the
-// page uses.
-func (w *world) byAnsible(page, host string) {
-	var plays []struct {
-		Tasks []struct {
-			Name, Register, When string
-			Delegate             string `yaml:"delegate_to"`
-			Tolerant             *bool  `yaml:"failed_when"`
-			Command              struct{ Cmd, Stdin string }
-		}
-	}
-	text, err := kit.Block(page, "With Ansible", "yaml")
-	w.must(err)
-	w.must(yaml.Unmarshal([]byte(strings.ReplaceAll(text, "ansible.builtin.command", "command")), &plays))
-	vars := []string{"{{ inventory_hostname }}", host}
-	member := false
-	for _, task := range plays[0].Tasks {
-		if task.When == "standing.rc != 0" && member {
-			continue
-		}
-		where, _, _ := strings.Cut(task.Delegate+host, ".")
-		fill := strings.NewReplacer(vars...)
-		r, err := w.Feed(w.ctx, where, fill.Replace(task.Command.Stdin), strings.Fields(fill.Replace(task.Command.Cmd))...)
-		w.must(err)
-		if r.Code != 0 && task.Tolerant == nil {
-			w.t.Fatalf("%s: exit code %d: %s", task.Name, r.Code, r.Stderr)
-		}
-		if task.Register == "standing" {
-			member = r.Code == 0
-		}
-		vars = append(vars, "{{ "+task.Register+".stdout }}", strings.TrimSpace(r.Stdout))
-	}
 }

@@ -69,7 +69,7 @@ func TestParse(t *testing.T) {
 
 // TestEveryRunbookIsCarriedOut: each runbook on the page has a test.
 func TestEveryRunbookIsCarriedOut(t *testing.T) {
-	followed := regexp.MustCompile(`follow\("(.+?)"\)`)
+	followed := regexp.MustCompile(`follow\("(.+?)"[,)]`)
 	files, err := filepath.Glob("*_test.go")
 	if err != nil {
 		t.Fatal(err)

@@ -31,7 +31,9 @@ func (w *world) keypair(name string) (private, public string) {
 func (w *world) hire(name string) (private string) {
 	w.t.Helper()
 	private, public := w.keypair(name)
-	w.must1(w.Must(w.ctx, 0, "node1", "gnt-cluster", "admin", "add", name, "--ssh-key", public, "--recipient", "@"+public))
+	master, err := w.place("master")
+	w.must(err)
+	w.must1(w.Must(w.ctx, 0, master, "gnt-cluster", "admin", "add", name, "--ssh-key", public, "--recipient", "@"+public))
 	return private
 }
 
@@ -61,13 +63,20 @@ func TestPeople(t *testing.T) {
 	w.follow("people join and leave")
 	w.opens(alice, true)
 	w.opens(bob, false)
+	w.healthy(4)
+}
 
-	bob = w.hire("bob")
+func TestStolenKey(t *testing.T) {
+	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
+	bob := w.hire("bob")
+	in := w.breakIn()
+	w.appendKey(w.findNode("node3"), "bob")
 	w.opens(bob, true)
 	w.follow("somebody left with a key")
+	in.shutOut("somebody left with a key")
 	w.opens(bob, false)
-	w.opens(alice, true)
 	w.healthy(4)
+	in.check(false)
 }
 
 // TestLockedDisks: after a power loss one administrator unlocks all candidates, with the SSH

@@ -64,8 +64,10 @@ func TestRestoredSnapshot(t *testing.T) {
 // TestHostileMaster deposes a healthy master that the administrator no longer trusts.
 func TestHostileMaster(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
-	w.follow("hostile master")
+	in := w.breakIn()
+	w.follow("hostile master", pause{"noded leave", func() { in.shutOut("hostile master") }})
 	w.healthy(4)
+	in.check(false)
 }
 
 // wipe removes all state of Rolekey from a node, as a new disk would.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rolekey/internal/lab"
+	"rolekey/internal/waittest"
 	"rolekey/tests/kit"
 )
 
@@ -100,15 +101,28 @@ func (w *world) must(err error) {
 	}
 }
 
+// pause is what a test does before the first command of a runbook that contains a text.
+type pause struct {
+	before string
+	do     func()
+}
+
 // follow runs the commands of a runbook one after another. Each must succeed. Exit code
 // 3, which reports nodes that are down, counts as success.
-func (w *world) follow(title string) {
+func (w *world) follow(title string, pauses ...pause) {
 	w.t.Helper()
 	steps, err := parse(page(w.t), title)
 	w.must(err)
 	for _, s := range steps {
+		for len(pauses) > 0 && strings.Contains(s.Command, pauses[0].before) {
+			pauses[0].do()
+			pauses = pauses[1:]
+		}
 		w.t.Logf("%s# %s", s.Where, s.Command)
 		w.await(s.Command, s.Repeat, func() error { return w.do(s) })
+	}
+	if len(pauses) > 0 {
+		w.t.Fatalf("the runbook %q has no command with %q", title, pauses[0].before)
 	}
 }
 
@@ -211,21 +225,10 @@ func (w *world) place(where string) (string, error) {
 // because the master may be changing.
 func (w *world) await(what string, again bool, do func() error) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.ctx, limit)
-	defer cancel()
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
-		err := do()
-		if err == nil {
-			return
-		}
-		if !again {
-			w.t.Fatal(err)
-		}
-		select {
-		case <-ctx.Done():
-			w.t.Fatalf("%s: %v", what, err)
-		case <-time.After(wait):
-		}
+	if again {
+		waittest.Wait{Limit: limit}.Until(w.t, what, do)
+	} else if err := do(); err != nil {
+		w.t.Fatal(err)
 	}
 }
 

@@ -26,6 +26,7 @@ type member struct {
 // crowd makes members, and adds them to a state.
 type crowd struct {
 	size    int
+	scoped  bool // see addScopedPeople
 	members []*member
 	roots   *pki.Roots
 	gossip  cluster.Secret
@@ -55,6 +56,9 @@ func (c *crowd) join(st *state.State) (*state.State, error) {
 			return nil, err
 		}
 		c.members, full.Nodes[n.UUID] = append(c.members, m), n
+	}
+	if c.scoped {
+		c.addScopedPeople(&full)
 	}
 	l := &statetest.Lab{TB: refused{}, S: &full, Term: st.MasterTerm, Now: time.Now().Add(-time.Second)}
 	l.Do(state.KindNodeChange, state.NodeChange{Node: c.members[0].id, Flags: &state.FlagPatch{VMCapable: new(false)}})

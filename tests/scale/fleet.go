@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
 	"rolekey/masterd/consensus"
@@ -27,6 +28,7 @@ const (
 )
 
 // whole is the number of nodes with both daemons. All but the last one vote, and that one is
+// promoted and demoted.
 const whole = 4
 
 // patience is the virtual time in which everything must happen.
@@ -44,24 +46,31 @@ type fleet struct {
 	out    *outside // for profiles
 }
 
-// newFleet makes a cluster of size nodes in a synctest bubble. The light nodes gossip if
-// gossips is true.
-func newFleet(t *testing.T, size int, gossips bool) *fleet {
+// fleetOptions describe a fleet.
+type fleetOptions struct {
+	size    int
+	gossips bool // the light nodes do
+	scoped  bool // it has as many people, keys and scopes as it may
+}
+
+// newFleet makes a cluster in a synctest bubble.
+func newFleet(t *testing.T, o fleetOptions) *fleet {
 	t.Helper()
 	f := &fleet{t: t, Cluster: vcluster.Machines(t, whole, vcluster.Options{Timing: consensus.DefaultTiming, Pool: whole - 1, Lease: 2 * time.Minute, Latency: latency})}
 	f.Net.SetRate(rate)
-	c := f.found(size - whole)
+	c := &crowd{size: o.size - whole, scoped: o.scoped}
+	f.found(c)
 	for _, n := range f.Nodes[1:] {
 		f.Join(n)
 	}
 	f.Pass(breath)
 	f.Settle()
-	f.start(c, gossips)
+	f.start(c, o.gossips)
 	return f
 }
 
 // found creates the cluster with one node, and puts the crowd into its state.
-func (f *fleet) found(size int) *crowd {
+func (f *fleet) found(c *crowd) {
 	f.t.Helper()
 	first := f.Nodes[0]
 	f.Init(first)
@@ -69,11 +78,9 @@ func (f *fleet) found(size int) *crowd {
 	v, err := first.View()
 	f.must(err)
 	first.Stop()
-	c := &crowd{size: size}
 	f.must(kit.EditState(first.Paths(), seal.Context{Cluster: v.Cluster, Node: v.Node, Incarnation: v.Incarnation}, c.join))
 	first.Start()
 	f.Settle()
-	return c
 }
 
 // start starts the light nodes with the map in force, and waits until the master has heard
@@ -169,23 +176,12 @@ func (f *fleet) demote() (served []time.Duration, job time.Duration) {
 	f.t.Helper()
 	stolen := f.last().Steal()
 	for _, n := range f.lights {
-		n.watch(f.last().ID)
+		n.watch(listsCandidate(f.last().ID))
 	}
 	began := time.Now()
 	id, err := f.SubmitTo(f.Master(), vcluster.Candidate(f.last(), false))
 	f.must(err)
-	f.Await(patience, func() error {
-		for _, n := range f.lights {
-			if n.refusedAt().IsZero() {
-				return fmt.Errorf("%s still serves the demoted node", n.name)
-			}
-		}
-		return nil
-	})
-	for _, n := range f.lights {
-		served = append(served, n.refusedAt().Sub(began))
-	}
-	slices.Sort(served)
+	served = f.awaitRefusals(began)
 	j := f.Job(id)
 	if j.Status != state.JobSuccess {
 		f.t.Errorf("demotion: %s: %s", j.Status, j.Error)
@@ -197,6 +193,31 @@ func (f *fleet) demote() (served []time.Duration, job time.Duration) {
 		}
 	}
 	return served, j.End.Sub(began)
+}
+
+// listsCandidate returns a function that reports whether a map lists a node.
+func listsCandidate(id cluster.NodeID) func(*candmap.Map) bool {
+	return func(m *candmap.Map) bool {
+		return slices.ContainsFunc(m.Candidates, func(c candmap.Candidate) bool { return c.UUID == id })
+	}
+}
+
+// awaitRefusals returns how long after a time each light node began to refuse, the shortest first.
+func (f *fleet) awaitRefusals(began time.Time) (served []time.Duration) {
+	f.t.Helper()
+	f.Await(patience, func() error {
+		for _, n := range f.lights {
+			if n.refusedAt().IsZero() {
+				return fmt.Errorf("%s does not refuse yet", n.name)
+			}
+		}
+		return nil
+	})
+	for _, n := range f.lights {
+		served = append(served, n.refusedAt().Sub(began))
+	}
+	slices.Sort(served)
+	return served
 }
 
 // ask makes a call that only candidates may make.

@@ -28,7 +28,7 @@ func TestG4FormerVoter(t *testing.T) {
 		times = 12
 	}
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, formerNodes, true)
+		f := newFleet(t, fleetOptions{size: formerNodes, gossips: true})
 		f.Must(vcluster.Candidate(f.last(), true))
 		var sum, worst time.Duration
 		for i := range times {
@@ -52,7 +52,7 @@ func (f *fleet) demoteUnheard(voter *vcluster.Node, cut []*light) (last time.Dur
 	for _, n := range cut {
 		f.Net.Block(master.Addr, n.addr)
 		f.Net.Block(n.addr, master.Addr)
-		n.watch(voter.ID)
+		n.watch(listsCandidate(voter.ID))
 	}
 	began := time.Now()
 	id, err := f.SubmitTo(master, vcluster.Candidate(voter, false))

@@ -36,8 +36,8 @@ type light struct {
 	changes wake.Bell
 	deaf    atomic.Bool // deliveries do not reach it
 
-	watched cluster.NodeID // of whom refusedAt tells
 	mu      sync.Mutex
+	admits  func(*candmap.Map) bool // whether a map admits the node or person of whom refusedAt tells
 	refused time.Time
 }
 
@@ -144,14 +144,14 @@ func (n *light) run(ctx context.Context, gossips bool) error {
 	return errors.Join(append(errs[:], n.client.Close())...)
 }
 
-// Revoke implements candmap.Effects as noded does. It notes when the gate begins to refuse
-// the watched node.
+// Revoke implements candmap.Effects as noded does. It notes when the node begins to refuse
+// the watched node or person.
 func (n *light) Revoke(_ context.Context, old, next *candmap.View) {
 	if n.server == nil {
 		return // the first map
 	}
 	n.mu.Lock()
-	if old.Map.Candidate(n.watched) != nil && next.Map.Candidate(n.watched) == nil {
+	if n.admits != nil && n.admits(old.Map.Map) && !n.admits(next.Map.Map) {
 		n.refused = time.Now()
 	}
 	n.mu.Unlock()
@@ -162,14 +162,14 @@ func (n *light) Revoke(_ context.Context, old, next *candmap.View) {
 // Apply implements candmap.Effects: a light node has no files.
 func (n *light) Apply(context.Context, *candmap.View) error { return nil }
 
-// watch has refusedAt tell about a candidate from now on.
-func (n *light) watch(id cluster.NodeID) {
+// watch has refusedAt tell about a candidate or a person.
+func (n *light) watch(admits func(*candmap.Map) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.watched, n.refused = id, time.Time{}
+	n.admits, n.refused = admits, time.Time{}
 }
 
-// refusedAt returns since when the gate refuses the watched node; zero: it does not.
+// refusedAt returns since when the node refuses whom it watches; zero: it does not.
 func (n *light) refusedAt() time.Time {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -186,6 +186,9 @@ func (n *light) putMap(ctx context.Context, q *rpc.Request) (any, error) {
 	}
 	var d rpc.MapDelivery
 	if err := q.Decode(&d); err != nil {
+		return nil, err
+	}
+	if err := d.ExpandDelta(q.Grant.Tier, n.keeper.FindMap); err != nil {
 		return nil, err
 	}
 	ack, err := n.feed.Deliver(ctx, &d)

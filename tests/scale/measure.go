@@ -16,6 +16,7 @@ import (
 type Results struct {
 	Revocations []Revocation `json:"revocations"`
 	Sizes       []Size       `json:"sizes"`
+	Removals    []Removal    `json:"removals"`
 }
 
 // Revocation tells how a demotion spread. Times are virtual, in seconds from the request on.

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"rolekey/masterd/state"
 )
 
 // seed decides which packets are lost.
@@ -22,6 +24,9 @@ var losses = []float64{0, 0.01, 0.1}
 // gossips is the largest cluster whose light nodes gossip. Each of them then talks to all
 // others, which one process cannot do for thousands.
 const gossips = 200
+
+// scopedNodes is the size of the cluster in which people are removed.
+const scopedNodes = 1000
 
 // TestScale revokes a role in a cluster of 100 nodes whose network loses packets. It checks what
 // does not depend on the machine. Larger clusters need a little more for each node.
@@ -67,7 +72,38 @@ func TestMeasure(t *testing.T) {
 		if size <= gossips {
 			all.measure(t, size, []string{byGossip, byBoth}, losses, false)
 		}
+		if size == scopedNodes {
+			all.measureRemovals(t, size, losses)
+		}
 	}
+}
+
+// TestScopedRemoval removes a person from a map at its limits, in a small cluster.
+func TestScopedRemoval(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it runs a cluster")
+	}
+	var r Results
+	r.measureRemovals(t, 40, []float64{0.01})
+	if got := r.Removals[0]; got.Last <= 0 || got.Last > 3 || got.Map < state.MaxPeopleKeys {
+		t.Errorf("%s; want a full map, and at most 3 s", got)
+	}
+}
+
+func (r *Results) measureRemovals(t *testing.T, size int, losses []float64) {
+	t.Helper()
+	out := newOutside()
+	defer out.close()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, fleetOptions{size: size, scoped: true})
+		f.out, r.Removals = out, nil
+		for i, loss := range losses {
+			got := f.measureRemoval(makePersonName(i*state.MaxScopes), loss, seed)
+			t.Log(got)
+			r.Removals = append(r.Removals, got)
+			r.write(t)
+		}
+	})
 }
 
 func (r *Results) measure(t *testing.T, size int, ways []string, losses []float64, costs bool) {
@@ -75,7 +111,7 @@ func (r *Results) measure(t *testing.T, size int, ways []string, losses []float6
 	out := newOutside()
 	defer out.close()
 	synctest.Test(t, func(t *testing.T) {
-		f := newFleet(t, size, ways[0] != byPush)
+		f := newFleet(t, fleetOptions{size: size, gossips: ways[0] != byPush})
 		f.out = out
 		for _, way := range ways {
 			for _, loss := range losses {

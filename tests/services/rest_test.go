@@ -16,6 +16,7 @@ import (
 // usual are the grants at the beginning of each test. LIFE is the lifetime of all
 // certificates: another one replaces them.
 const usual = `[authority.services]
+renew = "automatic"
 
 [grant.web]
 to = ["tag:server"]

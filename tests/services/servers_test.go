@@ -9,6 +9,11 @@ import (
 // the file /run/broken exists, it cannot reload.
 const systemctl = `#!/bin/sh
 echo "$*" >>/run/systemctl.log
+if [ "$1" = show ] && [ $# -gt 3 ]; then
+	shift 2
+	for unit; do "$0" show -- "$unit"; echo; done
+	exit
+fi
 for unit; do :; done
 unit=${unit%.service}
 case $unit in

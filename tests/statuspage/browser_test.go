@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 
 	"rolekey/tests/kit"
@@ -112,4 +114,21 @@ func (b *browser) dark(yes bool) {
 	if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, media); err != nil {
 		b.t.Fatal(err)
 	}
+}
+
+// readProcessorTime returns a counter of the time that the page's thread has run. Other programs
+// on the machine do not add to it.
+func (b *browser) readProcessorTime() time.Duration {
+	b.t.Helper()
+	if _, err := chromedp.Call(b.ctx, performance.Enable, performance.EnableParams{}); err != nil {
+		b.t.Fatal(err)
+	}
+	reply, err := chromedp.Call(b.ctx, performance.GetMetrics, cdp.Empty{})
+	for _, m := range reply.Metrics {
+		if m.Name == "ThreadTime" {
+			return time.Duration(m.Value * float64(time.Second))
+		}
+	}
+	b.t.Fatal("the browser reports no ThreadTime:", err)
+	return 0
 }

@@ -136,6 +136,7 @@ gnt-cluster admin add alice --ssh-key "$d/k.pub" --from 10.0.0.0/8 --until 2400h
 ssh-keygen -q -t ed25519 -N "" -f "$d/b"; gnt-cluster admin add bob --ssh-key "$d/b.pub"; rm -r "$d"
 gnt-cluster grants apply - <<'END'
 [authority.web]
+renew = "automatic"
 
 [grant.https]
 to = ["all"]
@@ -146,6 +147,7 @@ gnt-cluster verify`)
 	w.visit(w.master())
 	w.says("#people", "alice")
 	w.says("#people", "root on all nodes")
+	w.says("#connections", "As of")
 	w.says("#grants", "https")
 	w.says("#verify", "answered")
 	for _, look := range []struct {
@@ -169,9 +171,18 @@ gnt-cluster verify`)
 	}
 	w.says("#headline", "node5.example does not answer")
 	w.says("#problems", "systemctl restart rolekey-noded")
+	w.admin("sh", "-c", `gnt-node list --no-headers --separator : -o name,health | grep -x node5.example:unreachable`)
 	w.admin("gnt-node", "modify", "--submit", "-C", "no", "node4")
 	w.says("#jobs", "node5.example has not confirmed")
+	w.admin("gnt-cluster", "admin", "remove", "--submit", "bob")
+	w.says("#remaining", "ssh-key of person bob may still work on node5.example")
+	w.says("#audit", "bob: removed")
 	w.shot("problem")
+	w.do(chromedp.EmulateViewport(390, 2000))
+	if wide := ask[int](w.browser, `document.documentElement.scrollWidth - innerWidth`); wide > 0 {
+		t.Errorf("with problems, the page is %d pixels too wide for a phone", wide)
+	}
+	w.shot("problem-phone")
 	if err := w.c.Start(w.ctx, "node5"); err != nil {
 		t.Fatal(err)
 	}
@@ -186,6 +197,7 @@ func TestReadersSeeNoPeople(t *testing.T) {
 	w.visit(w.master())
 	w.says("#people", "permission admin")
 	w.says("#audit", "permission admin")
+	w.says("#connections", "permission admin")
 	w.admin("gnt-cluster", "rapi-user", "remove", "read")
 	w.says("#contact", "as of ")
 	w.says("#headline", "You may not see this page any more")

@@ -35,7 +35,8 @@ func serve(t *testing.T, nodes int) *site {
 	b := rapitest.New(t, nodes)
 	b.AuditLog = filepath.Join(t.TempDir(), "audit.log")
 	admin := func(*http.Request) (rapi.Caller, error) {
-		return rapi.Caller{Actor: "a test", Permission: cluster.PermissionAdmin}, nil
+		_, err := b.State() // as for real logins
+		return rapi.Caller{Actor: "a test", Permission: cluster.PermissionAdmin}, err
 	}
 	server := httptest.NewServer(rapi.NewRemote(b, b.Now, admin, func(audit.Event) {}))
 	t.Cleanup(server.Close)
@@ -86,12 +87,27 @@ func TestHostileTextsAreText(t *testing.T) {
 	}
 }
 
+// TestPageWithoutMaster: the page says why there is no data, and comes back by itself.
+func TestPageWithoutMaster(t *testing.T) {
+	s := serve(t, 3)
+	s.Fail(cluster.Errorf(cluster.CodeNoQuorum, "this candidate has heard from no master for 20s").WithHint("start the other voters"), nil)
+	b := open(t)
+	b.do(chromedp.Navigate(s.url))
+	b.until("the remedy is shown", `document.querySelector("#problems").innerText.includes("start the other voters")`)
+	b.shot("no-master")
+	s.Fail(nil, nil)
+	b.until("the nodes are shown", `document.querySelectorAll("#node-rows tr").length === 3`)
+}
+
 // crowd serves the page with the data of a thousand nodes, of which one is silent.
 func crowd(t *testing.T) string {
 	s := ui.Status{
 		Now: time.Now(), Cluster: "lab.test", Self: "node1.lab.test", Master: &ui.Place{Name: "node1.lab.test"}, Leads: true,
 		Level: ui.LevelError, Headline: "node501.lab.test does not answer.", Map: ui.Spread{Version: "1.1000", Have: 999, Of: 1000},
 		Problems: []ui.Problem{{Level: ui.LevelError, Text: "node501.lab.test does not answer."}}, Jobs: []ui.Job{}, Grants: []ui.Grant{},
+		People: []ui.Person{}, Connections: &ui.Connections{
+			List: []ui.Connection{{Node: "node2.lab.test", Who: "person alice", From: "192.0.2.7", Since: time.Now()}}, Unknown: []cluster.Name{"node501.lab.test"},
+		},
 	}
 	lease := time.Now().Add(time.Minute)
 	for i := range 1000 {
@@ -141,6 +157,9 @@ func TestThousandNodes(t *testing.T) {
 	if first := b.text("#node-rows tr"); !strings.HasPrefix(first, "node501.lab.test") {
 		t.Errorf("first is %q, and not the node with a problem", first)
 	}
+	if text := b.text("#connections"); !strings.Contains(text, "person alice") || !strings.Contains(text, "others on node501.lab.test") {
+		t.Errorf("the connections are: %s", text)
+	}
 	b.shot("thousand")
 	ask[bool](b, `document.getElementById("filter").focus() || true`)
 	b.do(chromedp.KeyEvent("node777"))
@@ -150,9 +169,11 @@ func TestThousandNodes(t *testing.T) {
 	ask[bool](b, `document.getElementById("all").click() || true`)
 	b.until("all nodes are shown", `document.querySelectorAll("#node-rows tr").length === 1000`)
 	b.until("the keyboard is at the nodes, and not nowhere", `document.activeElement.id === "nodes"`)
-	took := ask[float64](b, `(() => { const t = performance.now(); for (let i = 0; i < 10; i++) tick(); return (performance.now() - t) / 10; })()`)
-	t.Logf("an update of 1,000 rows takes %.1f ms", took)
-	if took > 500 {
-		t.Errorf("an update of 1,000 rows takes %.0f ms", took)
+	before := b.readProcessorTime()
+	ask[bool](b, `(() => { for (let i = 0; i < 10; i++) tick(); return true; })()`)
+	took := (b.readProcessorTime() - before) / 10
+	t.Logf("an update of 1,000 rows takes %v of processor time", took)
+	if took > 500*time.Millisecond {
+		t.Errorf("an update of 1,000 rows takes %v of processor time", took)
 	}
 }

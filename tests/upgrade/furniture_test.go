@@ -168,7 +168,7 @@ func (c *lab) restore(backup, digest string) {
 	c.must("start", "node1")
 	c.await("restore", func() error {
 		_, err := c.on("node1", "gnt-cluster", "restore", backup, "--identity", c.person.identityFile, "--no-recovery-key", "--node-name", "node1.example", "--yes-do-it")
-		return committed(err)
+		return c.failIfRefused(committed(err))
 	})
 	c.shows("gnt-cluster admin list --json", digest)
 	c.shows("gnt-node list", "node2", "node3", "node4")

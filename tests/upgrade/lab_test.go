@@ -8,9 +8,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"rolekey/tools/cli"
 )
 
 // limit bounds every wait, on a machine that has other things to do.
@@ -184,10 +187,33 @@ func (c *lab) try(args ...string) error {
 	return err
 }
 
-// wants runs a command that must succeed on the master, if not at once.
+// wants runs a command that must succeed on the master. It gives the command again only while there
+// is no master to decide, or while nodes have yet to follow the change.
 func (c *lab) wants(args ...string) {
 	c.t.Helper()
-	c.await(strings.Join(args, " "), func() error { return c.try(args...) })
+	c.await(strings.Join(args, " "), func() error { return c.failIfRefused(c.try(args...)) })
+}
+
+// commits is like wants, for a change that some node cannot follow.
+func (c *lab) commits(args ...string) {
+	c.t.Helper()
+	c.await(strings.Join(args, " "), func() error { return c.failIfRefused(committed(c.try(args...))) })
+}
+
+// failIfRefused ends the test at a refusal, and returns any other error.
+func (c *lab) failIfRefused(err error) error {
+	c.t.Helper()
+	if isRefusal(err) {
+		c.t.Fatal(err)
+	}
+	return err
+}
+
+// isRefusal reports whether a command failed for a reason that waiting does not end.
+func isRefusal(err error) bool {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	return ok && !slices.Contains([]int{cli.ExitPending, cli.ExitNoQuorum, cli.ExitNotMaster}, exit.ExitCode()) &&
+		!strings.Contains(err.Error(), "Cannot communicate") && !strings.Contains(err.Error(), "try again in a moment")
 }
 
 // shows runs a command on the master until it succeeds and prints all of want.

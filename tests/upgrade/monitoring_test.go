@@ -34,7 +34,8 @@ func (c *lab) isWatched() error {
 	}
 	for _, q := range queries {
 		for _, s := range q.Series() {
-			if s.Metric == "ALERTS" || s.Metric == "rolekey_rpc_refusals_total" { // Prometheus makes one, a refusal the other
+			// Prometheus makes the first, a refusal the second, and a fault the third.
+			if s.Metric == "ALERTS" || s.Metric == "rolekey_rpc_refusals_total" || s.Metric == "rolekey_node_unhealthy" {
 				continue
 			}
 			if missing := s.Missing(pages.String()); missing != "" {

@@ -65,7 +65,7 @@ func TestNewerState(t *testing.T) {
 	token := c.admit()
 	for _, s := range laterStates {
 		t.Log(s.name)
-		c.wants("gnt-cluster", "verify")
+		c.shows("gnt-cluster verify")
 		c.must("stop", "node3")
 		undo := c.setAside("node3")
 		path := filepath.Join("var/lib/rolekey", s.file)
@@ -85,7 +85,7 @@ func TestNewerState(t *testing.T) {
 		undo()
 		c.must("start", "node3")
 	}
-	c.wants("gnt-cluster", "verify")
+	c.shows("gnt-cluster verify")
 	c.checkLaterInput(token)
 }
 

@@ -50,7 +50,7 @@ func TestStoredKeyThatCrashes(t *testing.T) {
 	c.wants("gnt-cluster", "admin", "add", "carol", "--recipient", c.file("carol.asc", []byte(carol.Public())))
 	c.wants("gnt-cluster", "admin", "add", "erin", "--recipient", c.person.identity.Recipient().String())
 	c.install("node3", c.oldBin)
-	c.await("another lock key", func() error { return committed(c.try("gnt-cluster", "admin", "remove", "erin")) })
+	c.commits("gnt-cluster", "admin", "remove", "erin")
 	c.await("the old release leaves carol out", func() error { return lacks(c.read("node3", masterdLog), "damaged or not complete") })
 	if now := strings.Count(c.readLogs(), "nil pointer dereference"); now != panics {
 		t.Errorf("%d panics after the upgrade", now-panics)

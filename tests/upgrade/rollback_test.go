@@ -13,7 +13,8 @@ const holdFile = "etc/rolekey/hold-feature-level"
 
 // TestRollback: a regular node has the file from before its upgrade. The level stays when all nodes
 // are upgraded, also when that node is dead and offline and the master changes. The earlier release
-// then takes over all that the new one has written.
+// then takes over all that the new one has written. Meanwhile all that needs level 7 is refused. At
+// last the level rises, without a node of 0.2.0 that is offline.
 func TestRollback(t *testing.T) { forReleases(t, rollBack) }
 
 func rollBack(t *testing.T, from Release) {
@@ -24,25 +25,48 @@ func rollBack(t *testing.T, from Release) {
 	c.install("node4", c.newBin)
 	if from.Version == "0.1.0" {
 		c.holdAgainst("0.2.0")
+	} else {
+		c.checkLevel7IsRefused() // by a master of the old release
+		c.checkLaterPathsAreNamed()
 	}
 	c.installAll(c.newBin, "node3", "node2", "node1")
 	c.shows("gnt-cluster info", "feature level held by:\n    - node4.example")
 	c.shows("gnt-cluster verify", fmt.Sprintf("the feature level is held at %d by /%s on node4.example", levels[from.Version], holdFile))
+	if c.hasPeople() {
+		c.checkLevel7IsRefused()
+	}
 	c.holdWhileDead("node4")
 	carol := c.changeAll()
 	backup := c.backUp("new.backup")
 
 	c.installAll(c.oldBin, "node4", "node3", "node2", "node1")
 	c.levelIs(levels[from.Version])
-	c.wants("gnt-cluster", "verify")
+	c.shows("gnt-cluster verify")
 	c.wants("gnt-cluster", "backup", "--verify", backup, "--identity", c.person.identityFile)
 	if c.checkFurniture(c.names()...); c.hasPeople() {
 		c.await("carol's key", func() error { return lacks(c.read("node2", "root/.ssh/authorized_keys"), carol) })
 		c.wants("gnt-cluster", "admin", "remove", "carol", "--yes-do-it")
 	}
 
-	c.installAll(c.newBin, "node4", "node3", "node2", "node1")
-	c.remove("node4", holdFile)
+	if !c.hasPeople() {
+		c.installAll(c.newBin, "node4", "node3", "node2", "node1")
+		c.endHold("node4")
+		return
+	}
+	behind, other := "node3", "node2"
+	if c.master() == behind {
+		behind, other = other, behind
+	}
+	erin := c.leaveBehind(behind)
+	c.installAll(c.newBin, "node4", other, "node1")
+	c.endHold("node4")
+	c.catchUp(behind, erin, c.scopeWithout(behind, erin))
+}
+
+// endHold removes the file from a node, and waits until the level has risen.
+func (c *lab) endHold(node string) {
+	c.t.Helper()
+	c.remove(node, holdFile)
 	c.levelIs(cluster.FeatureLevel)
 	c.shows("gnt-cluster info --json", `"feature_level_held_by": []`)
 }
@@ -78,7 +102,7 @@ func (c *lab) holdAgainst(version string) {
 func (c *lab) holdWhileDead(node string) {
 	c.t.Helper()
 	c.must("stop", node)
-	c.await("set it offline", func() error { return committed(c.try("gnt-node", "modify", "-O", "yes", node)) })
+	c.commits("gnt-node", "modify", "-O", "yes", node)
 	c.failOverAndHold(node)
 	c.shows("gnt-cluster verify --json", "gnt-node remove-tags "+node)
 	c.must("start", node)
@@ -96,7 +120,7 @@ func (c *lab) failOverAndHold(holder string) {
 		if c.master() == next {
 			return nil
 		}
-		return committed(c.try("gnt-cluster", "master-failover", "--to", next))
+		return c.failIfRefused(committed(c.try("gnt-cluster", "master-failover", "--to", next)))
 	})
 	c.await("the decision of "+next, func() error {
 		for line := range strings.Lines(c.read(next, masterdLog)[before:]) {

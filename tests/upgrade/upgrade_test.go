@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -10,9 +9,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 )
 
 // levels are the newest feature levels that the releases know.
@@ -43,7 +42,7 @@ func rollUpgrade(t *testing.T, from Release) {
 	c.levelIs(cluster.FeatureLevel)
 	c.checkFurniture(c.names()...)
 	c.downgrade("node3")
-	c.wants("gnt-cluster", "verify")
+	c.shows("gnt-cluster verify")
 	from.compare(t, "json", c.printed())
 	c.useNewFeatures(digest)
 	c.restore(backup, digest)
@@ -97,7 +96,7 @@ func (c *lab) downgrade(node string) {
 	})
 	c.await("verify advises an upgrade", func() error { return c.advisesUpgrade(node) })
 	for _, drained := range []string{"yes", "no"} {
-		c.await("the others go on", func() error { return committed(c.try("gnt-node", "modify", "-D", drained, "node4")) })
+		c.commits("gnt-node", "modify", "-D", drained, "node4")
 	}
 	c.install(node, c.newBin)
 }
@@ -223,17 +222,5 @@ func (c *lab) settingsEverywhere() error {
 // await waits for something that must come.
 func (c *lab) await(what string, check func() error) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
-	defer cancel()
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
-		err := check()
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			c.t.Fatalf("%s: %v", what, err)
-		case <-time.After(wait):
-		}
-	}
+	waittest.Wait{Limit: limit}.Until(c.t, what, check)
 }

@@ -133,6 +133,29 @@ func TestG7EveryChange(t *testing.T) {
 	}
 }
 
+// TestChangeOfAnElectedNode repeats each change of a node after that node has become the master,
+// which elections in TestG7EveryChange cause only sometimes.
+func TestChangeOfAnElectedNode(t *testing.T) {
+	for _, s := range manySteps {
+		if s.prepare != nil { // its node is offline, and cannot be elected
+			continue
+		}
+		t.Run(s.name, func(t *testing.T) {
+			Run(t, 5, Options{}, func(_ *testing.T, c *Cluster) {
+				change, former := s.change(c), c.Master()
+				c.moveMaster(s.name) // to the node of the change
+				disturbances["crash"](c, former)
+				c.settled(s.name)
+				c.again(s.name, change)
+				c.settled(s.name)
+				st, err := c.State()
+				c.must(err)
+				c.must(s.reached(c, st))
+			})
+		})
+	}
+}
+
 // disturbMaster makes the change, and disturbs the master after the given time.
 func (c *Cluster) disturbMaster(s manyStep, after time.Duration, disturb func(*Cluster, *Node)) {
 	c.t.Helper()
@@ -166,16 +189,27 @@ func (c *Cluster) disturbMaster(s manyStep, after time.Duration, disturb func(*C
 	}
 }
 
-// again repeats a change that was refused or lost, unless its node has become the master,
-// which would need another change.
+// again repeats a change that was refused or lost. If the election chose its node, that node first
+// hands the role over, as an administrator would make it do.
 func (c *Cluster) again(what string, ch Change) {
 	c.t.Helper()
 	if m := c.Master(); string(m.Name) == ch.Node || m.ID.String() == ch.Node {
-		c.t.Skipf("%s: the node has become the master", what)
+		c.moveMaster(what)
 	}
 	if j := c.Do(ch); j.Status != state.JobSuccess {
 		text, err := json.Marshal(j.OpResult)
 		c.must(err)
 		c.t.Errorf("%s, and again: %s %s", what, j.Status, text)
 	}
+}
+
+// moveMaster gives the master's role to another candidate, as soon as that one follows the log.
+func (c *Cluster) moveMaster(what string) {
+	c.t.Helper()
+	next := c.other()
+	c.Await(Limit, func() error { _, err := next.Masterd().State(); return err })
+	if _, err := c.Master().failover(string(next.Name)); err != nil {
+		c.t.Fatalf("%s: the handover: %v", what, err)
+	}
+	c.settled(what + ", after the handover")
 }

@@ -12,6 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 	"rolekey/masterd/state"
 )
 
@@ -174,15 +175,37 @@ func (c *Cluster) recover(when string) {
 	for _, n := range c.Nodes {
 		st, err := c.State()
 		c.must(err)
-		// A node that was offline gets the news of the cluster step by step.
-		for tries := 10; tries > 0 && st.Role(n.ID) == cluster.RoleOffline; tries-- {
-			if c.Do(Offline(n, false)).Status == state.JobSuccess {
-				break
-			}
-			c.Pass(time.Second)
+		if st.Role(n.ID) == cluster.RoleOffline {
+			c.setOnline(n)
 		}
 	}
 	if err := c.within(Limit, c.Check); err != nil {
 		c.t.Fatalf("%s, with all nodes online: not settled: %v", when, err)
+	}
+}
+
+// setOnline sets a node online as soon as its noded serves. Start does not wait for that, and Check
+// leaves offline nodes out.
+func (c *Cluster) setOnline(n *Node) {
+	c.t.Helper()
+	c.Await(Limit, waittest.Check(n.run.ready.Load))
+	c.Must(Offline(n, false))
+}
+
+// TestOnlineAfterFault: an offline node misses a change of master, and has a fault. As soon as its noded
+// serves, the first command sets it online.
+func TestOnlineAfterFault(t *testing.T) {
+	for what, disturb := range disturbances {
+		t.Run(what, func(t *testing.T) {
+			Run(t, 4, Options{}, func(_ *testing.T, c *Cluster) {
+				away := c.other()
+				c.Must(Offline(away, true))
+				c.Settle()
+				c.moveMaster(what)
+				disturb(c, away)
+				c.setOnline(away)
+				c.Settle()
+			})
+		})
 	}
 }

@@ -210,14 +210,14 @@ func (n *Node) checkAuthorized(m *candmap.Map) error {
 	}
 	var want []string
 	for _, e := range m.Candidates {
-		if m.SSHReach == cluster.ReachMaster && e.UUID != m.Master {
+		if m.SSHReach == cluster.ReachNone || m.SSHReach == cluster.ReachMaster && e.UUID != m.Master {
 			continue
 		}
 		for _, k := range e.SSH {
 			want = append(want, string(k.Blob))
 		}
 	}
-	for _, p := range m.People {
+	for _, p := range m.ListPeopleOn(n.ID) {
 		if p.Until.IsZero() || n.now().Before(p.Until) {
 			for _, k := range p.SSH {
 				want = append(want, string(k.Blob))

@@ -1,6 +1,7 @@
 package vcluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -14,6 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/memnet"
+	"rolekey/internal/waittest"
 	"rolekey/masterd/consensus"
 )
 
@@ -194,14 +196,8 @@ func (c *Cluster) Await(limit time.Duration, cond func() error) {
 }
 
 func (c *Cluster) within(limit time.Duration, cond func() error) error {
-	end := time.Now().Add(limit)
-	for {
-		err := cond()
-		if err == nil || time.Now().After(end) {
-			return err
-		}
-		time.Sleep(poll) // why-sleep: virtual time; the condition depends on several daemons, which have no common event
-	}
+	_, err := waittest.Wait{Limit: limit, Every: poll}.Poll(context.Background(), cond)
+	return err
 }
 
 // Partition cuts the nodes off from all others, but not from each other. Data on its way

@@ -69,8 +69,9 @@ func (n *Node) Reboot() {
 	n.Start()
 }
 
-// loseMemory empties the folder that is in memory on a real machine.
+// loseMemory empties the folder that is in memory on a real machine, and starts the services again.
 func (n *Node) loseMemory() {
+	n.Systemd.Reboot()
 	n.c.must(n.small.prepared(func() error { return os.RemoveAll(n.at.In("/run")) }))
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 	"rolekey/masterd/jobs"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -256,14 +257,13 @@ func (l *life25) fresh() {
 	if left := time.Until(ca.NotAfter); left < pki.LifetimeCA/3 {
 		l.t.Errorf("the authority ends in %v", left)
 	}
-	text := l.found()
-	for try := 0; text != "" && try < 5; try++ { // gossip reaches the last nodes a little later
-		l.Pass(time.Minute)
-		text = l.found()
-	}
-	if text != "" {
-		l.t.Errorf("verify finds:\n%s", text)
-	}
+	wait := waittest.Wait{Limit: 5 * time.Minute, Every: time.Minute} // gossip reaches the last nodes a little later
+	wait.Until(l.t, "a clean verify", func() error {
+		if text := l.found(); text != "" {
+			return fmt.Errorf("verify finds:\n%s", text)
+		}
+		return nil
+	})
 	pins := map[cluster.Digest]bool{}
 	for _, p := range l.pins() {
 		if pins[p] {

@@ -71,3 +71,20 @@ func TestG7RosterLostOffline(t *testing.T) {
 		c.Settle()
 	})
 }
+
+// TestG7RosterLostAfterJoin: a node loses power before the roster of its join is on the disk. It
+// fetches the roster again, although no further map is made.
+func TestG7RosterLostAfterJoin(t *testing.T) {
+	Run(t, 1, Options{Pool: 1}, func(_ *testing.T, c *Cluster) {
+		n := c.Machine()
+		c.Join(n)
+		c.Settle()
+		n.Crash()
+		n.loseRoster()
+		n.Start()
+		c.Await(Limit, func() error {
+			_, err := os.Stat(filepath.Join(n.at.MapDir(), "roster", "index"))
+			return err
+		})
+	})
+}

@@ -23,6 +23,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/memnet"
 	"rolekey/internal/paths"
+	"rolekey/internal/unitctltest"
 	"rolekey/masterd"
 	"rolekey/noded"
 	"rolekey/rpc"
@@ -30,6 +31,9 @@ import (
 
 // restartPause is how long a daemon that failed stays down, as under systemd.
 const restartPause = time.Second
+
+// errNoSSHD ends each login.
+var errNoSSHD = errors.New("a virtual node has no sshd")
 
 // Node is one machine of the cluster.
 type Node struct {
@@ -42,6 +46,9 @@ type Node struct {
 	// node is down.
 	Skew    time.Duration
 	stepped atomic.Int64 // by StepClock
+
+	// Systemd has the node's services. The node has no systemd until the first one is installed.
+	Systemd unitctltest.Systemd
 
 	c      *Cluster
 	socks  *sockets
@@ -59,13 +66,17 @@ type Node struct {
 
 // life is one run of a node's daemons.
 type life struct {
+	ready atomic.Bool // noded has told its service manager that it serves
+
 	cancel context.CancelFunc
 	ended  sync.WaitGroup
 
-	mu      sync.Mutex
-	masterd *masterd.Daemon
-	kick    context.CancelFunc // ends only noded, which is then started again
-	exits   []error            // of daemons that ended by themselves
+	mu         sync.Mutex
+	masterd    *masterd.Daemon
+	noded      *noded.Daemon
+	endMasterd func() (start func()) // see StopMasterd
+	kick       context.CancelFunc    // ends only noded, which is then started again
+	exits      []error               // of daemons that ended by themselves
 }
 
 func (c *Cluster) newNode(i int) *Node {
@@ -174,12 +185,19 @@ func (n *Node) dial(ctx context.Context, _ netip.Addr, to netip.AddrPort) (net.C
 	return n.Host.Dial(ctx, to)
 }
 
+// refuseSSH is the network for logins. No node has an sshd, and the nodes' addresses may be those
+// of real machines.
+func refuseSSH(_ context.Context, _ netip.Addr, to netip.AddrPort) (net.Conn, error) {
+	return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: net.TCPAddrFromAddrPort(to), Err: errNoSSHD}
+}
+
 func (n *Node) nodedConfig() noded.Config {
 	return noded.Config{
 		Paths: n.at, Addresses: []netip.Addr{n.Addr}, Log: n.c.logs.of(n.Short() + " noded"), Now: n.now, Clocks: n.clocks,
-		Listen: n.listen, Dial: n.dial, ListenLocal: n.socks.listen, DialLocal: n.socks.dial, Gossip: n.Host, FileTime: n.fileTime(),
+		Listen: n.listen, Dial: n.dial, DialSSH: refuseSSH, ListenLocal: n.socks.listen, DialLocal: n.socks.dial, Gossip: n.Host, FileTime: n.fileTime(),
 		ShowsHostKeys: func(context.Context, netip.AddrPort, []cluster.SSHKey) error { return nil },
 		Unwatched:     true, // the kernel does not use virtual time
+		Units:         &n.Systemd,
 		SSH: noded.SSHConfig{
 			AuthorizedKeys: n.AuthorizedKeys(), KnownHosts: n.at.In("/root/.ssh/known_hosts"), Home: n.at.RootHome(),
 			HostKeys: []string{n.hostKeyFile()}, SSHD: n.c.sshd,
@@ -233,9 +251,23 @@ func (n *Node) Start() {
 		if err != nil {
 			return err
 		}
-		return d.Run(ctx, func() {})
+		l.mu.Lock()
+		l.noded = d
+		l.mu.Unlock()
+		defer l.ready.Store(false)
+		return d.Run(ctx, func() { l.ready.Store(true) })
 	})
-	l.supervise(ctx, log, "masterd", func(ctx context.Context) error {
+	n.startMasterd(ctx, l)
+}
+
+// startMasterd runs masterd until ctx ends, or until StopMasterd.
+func (n *Node) startMasterd(whole context.Context, l *life) {
+	ctx, cancel := context.WithCancel(whole)
+	l.endMasterd = func() func() {
+		cancel()
+		return func() { n.startMasterd(whole, l) }
+	}
+	l.supervise(ctx, n.c.logs.of(n.Short()), "masterd", func(ctx context.Context) error {
 		pprof.SetGoroutineLabels(pprof.WithLabels(ctx, pprof.Labels("masterd", n.Short()))) // for profiles
 		d := masterd.New(n.masterdConfig())
 		l.mu.Lock()
@@ -244,6 +276,9 @@ func (n *Node) Start() {
 		return d.Run(ctx, func() {})
 	})
 }
+
+// StopMasterd ends masterd alone. The returned function starts it again.
+func (n *Node) StopMasterd() (start func()) { return n.run.endMasterd() }
 
 // supervise runs a daemon until ctx ends, and restarts it when it fails.
 func (l *life) supervise(ctx context.Context, log *zap.Logger, name string, run func(context.Context) error) {

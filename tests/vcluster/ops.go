@@ -108,6 +108,8 @@ type Change struct {
 	Pool      int          `json:"candidate_pool_size,omitempty"`
 
 	FailoverBy cluster.FailoverBy `json:"failover_by,omitempty"`
+	Reach      cluster.SSHReach   `json:"ssh_reach,omitempty"`
+	MinRSABits int                `json:"min_rsa_bits,omitempty"`
 
 	Digest string `json:"digest,omitempty"` // digest of host keys
 

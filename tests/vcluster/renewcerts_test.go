@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -82,12 +83,7 @@ func moment(span time.Duration, k, of int) time.Duration {
 // eventually waits for a periodic task of the master. It checks the condition only once a
 // second.
 func (c *Cluster) eventually(cond func() error) (err error) {
-	for range 300 {
-		if err = cond(); err == nil {
-			return nil
-		}
-		c.Pass(time.Second)
-	}
+	_, err = waittest.Wait{Limit: 5 * time.Minute, Every: time.Second}.Poll(c.t.Context(), cond)
 	return err
 }
 

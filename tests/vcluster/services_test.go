@@ -25,6 +25,7 @@ import (
 // offered is what the nodes get in these tests.
 const offered = `
 [authority.services]
+renew = "automatic"
 [grant.web]
 to = ["all"]
 certificate = "services"
@@ -64,16 +65,7 @@ func (c *Cluster) offer(db ...*Node) {
 		}
 		return err
 	})
-	parsed, err := grants.Parse("grants", offered)
-	c.must(err)
-	root, err := services.NewRoot("services", "vc.test", time.Now())
-	c.must(err)
-	key, err := root.MarshalKey()
-	c.must(err)
-	c.change(state.KindGrants, state.GrantsChange{
-		Text: offered, Config: *parsed, Was: cluster.DigestOf(nil), New: []state.NewRoot{{Authority: "services", Cert: root.Cert.Raw, Key: key}},
-	})
-	c.setSecret("first")
+	c.describeOffer()
 	for _, n := range db {
 		c.change(state.KindNodeChange, state.NodeChange{Node: n.ID, AddTags: []string{"db"}})
 	}
@@ -88,6 +80,21 @@ func (c *Cluster) offer(db ...*Node) {
 		}
 		return c.inTouch()
 	})
+}
+
+// describeOffer commits the grants and their secret, and waits for no node.
+func (c *Cluster) describeOffer() {
+	c.t.Helper()
+	parsed, err := grants.Parse("grants", offered)
+	c.must(err)
+	root, err := services.NewRoot("services", "vc.test", time.Now())
+	c.must(err)
+	key, err := root.MarshalKey()
+	c.must(err)
+	c.change(state.KindGrants, state.GrantsChange{
+		Text: offered, Config: *parsed, Was: cluster.DigestOf(nil), New: []state.NewRoot{{Authority: "services", Cert: root.Cert.Raw, Key: key}},
+	})
+	c.setSecret("first")
 }
 
 func (c *Cluster) setSecret(text string) {

@@ -126,10 +126,11 @@ func (c *Cluster) disturbed(target *Node, on bool, after time.Duration, who stri
 	if s := <-done; s.err == nil {
 		c.agrees(what, s.id, target, on)
 	}
-	if c.Master() != target { // the node may have become the master
-		c.Must(Candidate(target, on))
-		c.settled(what + ", and again")
+	if c.Master() == target { // the election chose it
+		c.moveMaster(what)
 	}
+	c.Must(Candidate(target, on))
+	c.settled(what + ", and again")
 	return over
 }
 

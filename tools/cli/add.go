@@ -12,15 +12,18 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) addCommand() *cobra.Command {
+func (a *app) newAddCommand() *cobra.Command {
 	var req wire.Admit
-	var at place
+	var at addressOptions
 	var s submission
 	ttl := time.Hour
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "add NAME",
 		Short: "Print an admission string, with which a machine can join",
 		Long: `Prints an admission string, and nothing else, to standard output. The machine of that
@@ -32,39 +35,44 @@ because all users can see arguments.
 With --readd the node is in the cluster already, and its machine was installed again or
 lost its disk. A master candidate is set offline first, so that its old keys open
 nothing. When the node has joined, its old identity is refused, too. The node keeps its
-UUID and tags. The master cannot be added again.`,
+UUID and tags. The master cannot be added again.` + rotationHelp,
 		Example: `  gnt-node add node2.example.org    # then paste the string on node2: noded join -
   gnt-node add node3.example.org --address 192.0.2.3 --ttl 24h >node3.join
+  gnt-node add db1.example.org --master-capable=no --tags db,prod
   gnt-node add --readd node2.example.org`,
 		Args: exactArgs(1),
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			if !req.Readd || len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return a.known(a.nodeNames)(cmd, args, typed)
+			return a.completeFromCluster(a.fetchNodeNames)(cmd, args, typed)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := admitRequest(&req, at, args[0], ttl); err != nil {
+			if err := buildAdmitRequest(&req, at, args[0], ttl); err != nil {
 				return err
 			}
-			if s.noRotate && !req.Readd {
-				return usage("--no-rotate works only with --readd")
+			if s.ignoreHooks && !req.Readd {
+				return usageErrorf("--ignore-hooks works only with --readd")
 			}
-			return a.add(cmd.Context(), s, req)
+			if s.noRotate && !req.Readd {
+				return usageErrorf("--no-rotate works only with --readd")
+			}
+			return a.admitNode(cmd.Context(), s, req)
 		},
 	})
 	f := cmd.Flags()
-	at.flags(f, "accept the node only from this address, and only with it (repeatable)")
-	f.Var(spanValue{&ttl}, "ttl", "how long the string is valid, at most 7d")
+	at.addFlags(f, "accept the node only from this address, and only with it (repeatable)")
+	f.Var(durationValue{&ttl}, "ttl", "how long the string is valid, at most 7d")
 	f.BoolVar(&req.Readd, "readd", false, "the node is in the cluster, and its machine was installed again")
 	f.Var(switchValue{&req.MasterCapable}, "master-capable", "whether the node may become a master candidate")
 	f.Var(switchValue{&req.VMCapable}, "vm-capable", "whether the node may host instances")
-	s.rotateFlag(cmd)
+	f.StringSliceVar(&req.Tags, "tags", nil, "tags that the node gets when it joins, separated by commas (repeatable)")
+	s.addRotateFlag(cmd)
 	return cmd
 }
 
-// admitRequest copies the flags into a request.
-func admitRequest(req *wire.Admit, at place, node string, ttl time.Duration) error {
+// buildAdmitRequest copies the flags into a request.
+func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time.Duration) error {
 	name, err := parseName(node)
 	if err != nil {
 		return err
@@ -72,6 +80,11 @@ func admitRequest(req *wire.Admit, at place, node string, ttl time.Duration) err
 	life, err := wholeSeconds("ttl", ttl)
 	if err != nil {
 		return err
+	}
+	for _, tag := range req.Tags {
+		if err := cluster.CheckTag(tag); err != nil {
+			return usageErrorf("--tags: %v", err)
+		}
 	}
 	req.Name, req.TTLSeconds = name, int64(life)
 	if req.Addresses, err = parseAddresses(at.addresses); err != nil {
@@ -88,46 +101,56 @@ func admitRequest(req *wire.Admit, at place, node string, ttl time.Duration) err
 	return err
 }
 
-// added is the JSON of gnt-node add.
-type added struct {
+// addReport is the JSON of gnt-node add.
+type addReport struct {
 	Token string `json:"token"`
 	wire.Admission
 	Unreachable []wire.Unreachable `json:"unreachable,omitempty"` // nodes that did not confirm the node's loss of its former role
+	Remaining   remaining.List     `json:"remaining,omitempty"`   // of the access that this role gave it
 }
 
-func (a *app) add(ctx context.Context, s submission, req wire.Admit) error {
+func (a *app) admitNode(ctx context.Context, s submission, req wire.Admit) error {
 	if err := a.checkKnown(ctx, &req); err != nil {
 		return err
 	}
+	if len(req.Tags) > 0 { // before --readd takes the node's role away
+		if err := a.requireLevel(ctx, "--tags needs", state.LevelScopes); err != nil {
+			return err
+		}
+	}
 	var open []wire.Unreachable
+	var left remaining.List
 	if req.Readd {
-		_, state, _, err := a.change(ctx, s, http.MethodPost, nodePath(string(req.Name), "/readd"), struct{}{})
+		_, state, _, err := a.runJob(ctx, s, http.MethodPost, buildNodePath(string(req.Name), "/readd"), struct{}{})
 		if err != nil {
 			return err
 		}
-		open = state.unreachable
+		open, left = state.unreachable, state.remaining
 	}
 	var r wire.Admitted
-	if err := a.client.call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
+	if err := a.client.Call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
 		return err
 	}
 	if a.asJSON {
-		return errors.Join(a.printJSON(added{r.Token, r.Admission, open}), a.pending(open))
+		return errors.Join(a.printJSON(addReport{r.Token, r.Admission, open, left}), a.reportUnreachable(open))
 	}
 	fmt.Fprintln(a.out, r.Token)
-	a.note("Give this string to  noded join -  on %s, before %s.", req.Name, when(r.Admission.Expires))
+	a.printNote("Give this string to  noded join -  on %s, before %s.", req.Name, output.FormatTime(r.Admission.Expires))
 	if req.Readd {
-		a.note("If that machine still has its old identity, run  noded leave --yes  there first.")
+		a.printNote("If that machine still has its old identity, run  noded leave --yes  there first.")
+	}
+	if r.WasScoped {
+		a.printNote("%s is or was in a scope, so it joins with master_capable=no.", req.Name)
 	}
 	a.warnOfTwo(r.Outlook, req.Name)
-	return a.pending(open)
+	return a.reportUnreachable(open)
 }
 
 // checkKnown checks the request against the existing nodes, with Ganeti's error texts. It
 // completes the short name of a known node.
 func (a *app) checkKnown(ctx context.Context, req *wire.Admit) error {
 	var n wire.Node
-	err := a.client.get(ctx, nodePath(string(req.Name), ""), &n)
+	err := a.client.Get(ctx, buildNodePath(string(req.Name), ""), &n)
 	switch unknown := errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}); {
 	case unknown && req.Readd:
 		return &exitError{ExitFailed, fmt.Sprintf("Node %s not in the cluster - please retry without '--readd'", req.Name)}
@@ -150,7 +173,7 @@ func (a *app) checkStyle(ctx context.Context, name cluster.Name) error {
 	if strings.Contains(string(name), ".") {
 		return nil
 	}
-	nodes, err := a.nodes(ctx, nil)
+	nodes, err := a.fetchNodes(ctx, nil)
 	if err != nil || len(nodes) == 0 || slices.ContainsFunc(nodes, func(n wire.Node) bool { return !strings.Contains(string(n.Name), ".") }) {
 		return err
 	}
@@ -168,22 +191,22 @@ func (a *app) warnOfTwo(o wire.VoterOutlook, joining cluster.Name) {
 		return
 	}
 	voter := strings.Join(toStrings(o.Voters), ", ")
-	a.note("Warning: with two master candidates only one has a vote, at present %s.", voter)
-	a.note("  If the other one is lost or down, the cluster continues.")
+	a.printNote("Warning: with two master candidates only one has a vote, at present %s.", voter)
+	a.printNote("  If the other one is lost or down, the cluster continues.")
 	stale := "refuse all calls except repairs"
 	if o.Policy == cluster.PolicyBestEffort {
 		stale = "continue with the map that they have"
 	}
-	a.note("  If %s is down, nothing can be changed until it is back, and after %s the nodes %s.", voter, seconds(o.LeaseSeconds), stale)
+	a.printNote("  If %s is down, nothing can be changed until it is back, and after %s the nodes %s.", voter, formatSeconds(o.LeaseSeconds), stale)
 	if o.Recovery {
-		a.note("  If %s is lost for good, %s can take over only with the recovery key.", voter, joining)
+		a.printNote("  If %s is lost for good, %s can take over only with the recovery key.", voter, joining)
 	} else {
-		a.note("  If %s is lost for good, no node can take over, because this cluster has no recovery key.", voter)
+		a.printNote("  If %s is lost for good, no node can take over, because this cluster has no recovery key.", voter)
 	}
-	a.note("With three master candidates, the cluster survives the loss of any one.")
+	a.printNote("With three master candidates, the cluster survives the loss of any one.")
 }
 
-func (a *app) tokensCommand() *cobra.Command {
+func (a *app) newTokensCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "tokens",
 		Short:   "List and revoke admission strings",
@@ -191,58 +214,58 @@ func (a *app) tokensCommand() *cobra.Command {
 		RunE:    func(cmd *cobra.Command, args []string) error { return unknownCommand(cmd, args) },
 		Example: "  gnt-node tokens list\n  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
 	}
-	cmd.AddCommand(a.listTokensCommand(), &cobra.Command{
+	cmd.AddCommand(a.newListTokensCommand(), &cobra.Command{
 		Use:               "revoke ID",
 		Short:             "Revoke an admission string",
 		Example:           "  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
 		Args:              exactArgs(1),
-		ValidArgsFunction: a.known(a.openStrings),
+		ValidArgsFunction: a.completeFromCluster(a.openStrings),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := cluster.ParseUUID(args[0])
 			if err != nil {
-				return usage("%.64q is not the ID of an admission string: want a UUID, as gnt-node tokens list shows it", args[0])
+				return usageErrorf("%.64q is not the ID of an admission string: want a UUID, as gnt-node tokens list shows it", args[0])
 			}
-			if err := a.client.call(cmd.Context(), http.MethodDelete, "/2/admissions/"+id.String(), nil, nil); err != nil {
+			if err := a.client.Call(cmd.Context(), http.MethodDelete, "/2/admissions/"+id.String(), nil, nil); err != nil {
 				return err
 			}
-			a.note("Revoked %s", id)
+			a.printNote("Revoked %s", id)
 			return nil
 		},
 	})
 	return cmd
 }
 
-func (a *app) listTokensCommand() *cobra.Command {
+func (a *app) newListTokensCommand() *cobra.Command {
 	type r = wire.Admission
-	t := &table[r]{columns: []column[r]{
-		{"id", "ID", func(r r) any { return r.ID }, nil},
-		{"name", "Node", func(r r) any { return r.Name }, nil},
-		{"state", "State", func(r r) any { return r.State }, nil},
-		{"expires", "Expires", func(r r) any { return r.Expires }, nil},
-		{"addresses", "From", func(r r) any { return r.Addresses }, func(r r) string { return fromWhere(r) }},
-		{"created", "Created", func(r r) any { return r.Created }, nil},
-		{"node", "NodeUUID", func(r r) any { return r.Node }, nil},
-		{"actor", "By", func(r r) any { return r.Actor }, nil},
+	t := &output.Table[r]{Columns: []output.Column[r]{
+		{Name: "id", Title: "ID", Value: func(r r) any { return r.ID }},
+		{Name: "name", Title: "Node", Value: func(r r) any { return r.Name }},
+		{Name: "state", Title: "State", Value: func(r r) any { return r.State }},
+		{Name: "expires", Title: "Expires", Value: func(r r) any { return r.Expires }},
+		{Name: "addresses", Title: "From", Value: func(r r) any { return r.Addresses }, Text: func(r r) string { return formatAddresses(r) }},
+		{Name: "created", Title: "Created", Value: func(r r) any { return r.Created }},
+		{Name: "node", Title: "NodeUUID", Value: func(r r) any { return r.Node }},
+		{Name: "actor", Title: "By", Value: func(r r) any { return r.Actor }},
 	}}
-	t.object, t.defaults = t.names(), t.names()[:5]
-	cmd := a.jsonFlag(&cobra.Command{
+	t.JSONDefaults, t.Defaults = t.ListNames(), t.ListNames()[:5]
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List admission strings that can still be used",
 		Example: "  gnt-node tokens list\n  gnt-node tokens list --json",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			list := []r{}
-			if err := a.client.get(cmd.Context(), "/2/admissions", &list); err != nil {
+			if err := a.client.Get(cmd.Context(), "/2/admissions", &list); err != nil {
 				return err
 			}
-			return t.print(a, list)
+			return printTable(a, t, list)
 		},
 	})
-	t.flags(cmd)
+	t.AddFlags(cmd)
 	return cmd
 }
 
-func fromWhere(r wire.Admission) string {
+func formatAddresses(r wire.Admission) string {
 	if len(r.Addresses) == 0 {
 		return "anywhere"
 	}

@@ -9,18 +9,21 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) adminCommand() *cobra.Command {
+func (a *app) newAdminCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "admin",
 		Short: "Manage administrators: their SSH keys, certificates and recipient keys",
-		Long: `An administrator is a person with access to the whole cluster: by SSH as root to all
-nodes, and with a certificate to the remote API. Nobody distributes or removes keys by
-hand: the nodes take them from the candidate map, and a removed person is refused as soon
-as the command has ended.
+		Long: `An administrator is a person with access to the cluster: by SSH as root to all nodes or to
+those that --on selects, and with a certificate to the remote API. Nobody distributes or
+removes keys by hand: the nodes take them from the candidate map, and a removed person is
+refused as soon as the command has finished.
 
 For the remote API, administrators make a key and a certificate request on a workstation,
 and root on the master signs the request. Then the gnt commands work from that
@@ -32,31 +35,37 @@ Only root on the master can change administrators.`,
   gnt-cluster admin add carol --csr carol.csr >carol.pem
   gnt-cluster admin remove bob`,
 	}
-	for _, c := range []*cobra.Command{a.adminModify(), a.adminRemove(), a.adminShow()} {
-		c.ValidArgsFunction = a.known(a.adminNames)
+	for _, c := range []*cobra.Command{a.newAdminModifyCommand(), a.newAdminRemoveCommand(), a.newAdminShowCommand()} {
+		c.ValidArgsFunction = a.completeFromCluster(a.fetchAdminNames)
 		cmd.AddCommand(c)
 	}
-	cmd.AddCommand(a.adminAdd(), a.adminList(), a.adminFound())
+	cmd.AddCommand(a.newAdminAddCommand(), a.newAdminListCommand(), a.newAdminFoundCommand(), a.newAdminApplyCommand(), a.newAdminExportCommand())
 	return cmd
 }
 
-func (a *app) adminAdd() *cobra.Command {
+func (a *app) newAdminAddCommand() *cobra.Command {
 	var f accessFlags
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "add NAME",
 		Short: "Give a person access to the cluster",
 		Long: `Gives a person access by SSH (--ssh-key), to the remote API (--csr), or to encrypted
 secrets (--recipient), and waits until all nodes that answer have the new candidate map.
 Exit code 3 means that some did not answer; the command names them.
 
---ssh-key takes a public key, or a file with some: as ssh-keygen or PuTTY saves them, or
-an authorized_keys file without options. The private key stays with its owner.
+--ssh-key takes a public key, or a file of such keys: as ssh-keygen or PuTTY saves them, or
+an authorized_keys file. Of its options, only verify-required and no-touch-required are
+accepted. The private key stays with its owner.
+
+--on gives the person a scope: the keys open only the selected nodes, and of those only the
+ones that root has set to --master-capable=no. The command names the others. A person with
+a scope has no recipient key, and at most the permission read.
 
 --csr signs the key of a certificate request (PKCS#10, PEM or DER). The command prints the
 certificate, and then the CA certificate that verifies the cluster's own servers. An
 earlier certificate of the same person is refused from then on.`,
 		Example: `  gnt-cluster admin add alice --ssh-key alice.pub
   gnt-cluster admin add bob --ssh-key - --from node:bastion --until "2027-03-01 18:00" <bob.pub
+  gnt-cluster admin add dana --ssh-key dana.pub --on tag:db --on node:backup1
   openssl ecparam -name prime256v1 -genkey -noout -out carol.key
   openssl req -new -key carol.key -subj /CN=carol -out carol.csr
   gnt-cluster admin add carol --csr carol.csr --permission write >carol.pem`,
@@ -64,13 +73,16 @@ earlier certificate of the same person is refused from then on.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := cmd.Flags().Changed
 			if !given("csr") && !given("ssh-key") && !given("recipient") {
-				return usage("Give what the person gets: --ssh-key FILE, --csr FILE or --recipient KEY")
+				return usageErrorf("Give what the person gets: --ssh-key FILE, --csr FILE or --recipient KEY")
 			}
-			onlyCSR := !given("ssh-key") && !given("recipient") && !given("from") && !given("until")
+			onlyCSR := !given("ssh-key") && !given("recipient") && !given("from") && !given("until") && !given("on")
+			if f.isScope() && !given("permission") {
+				f.permission = string(cluster.PermissionRead)
+			}
 			if onlyCSR && f.s == (submission{}) {
-				return a.certify(cmd.Context(), args[0], &f)
+				return a.issueCertificate(cmd.Context(), args[0], &f)
 			}
-			body, err := f.request(cmd.Context(), a, given)
+			body, err := f.buildRequest(cmd.Context(), a, given)
 			if err != nil {
 				return err
 			}
@@ -82,21 +94,28 @@ earlier certificate of the same person is refused from then on.`,
 			return a.changeAccess(cmd.Context(), &f, args[0], "Added", body)
 		},
 	})
-	f.add(cmd)
-	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or file with some; they open root's account on all nodes (repeatable; -: standard input)")
+	f.addFlags(cmd)
+	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or a file of such keys; they open root's account on the nodes (repeatable; -: standard input)")
 	return cmd
 }
 
-// certify only issues a certificate. It needs no job, and works at every feature level.
-func (a *app) certify(ctx context.Context, name string, f *accessFlags) error {
-	set, err := f.certificate(a)
+// issueCertificate only issues a certificate. It needs no job, and works at every feature level.
+func (a *app) issueCertificate(ctx context.Context, name string, f *accessFlags) error {
+	set, err := f.buildCertificateRequest(a)
 	if err != nil {
 		return err
 	}
 	var got wire.AdministratorCert
-	if err := a.client.call(ctx, http.MethodPut, adminPath(name), set, &got); err != nil {
+	if err := a.client.Call(ctx, http.MethodPut, buildAdminPath(name), set, &got); err != nil {
 		return err
 	}
+	if err := a.printCertified(got); err != nil {
+		return err
+	}
+	return a.awaitRevoked(ctx, got.Revoked)
+}
+
+func (a *app) printCertified(got wire.AdministratorCert) error {
 	if a.asJSON {
 		return a.printJSON(got)
 	}
@@ -105,102 +124,121 @@ func (a *app) certify(ctx context.Context, name string, f *accessFlags) error {
 			return fmt.Errorf("print certificate: %w", err)
 		}
 	}
-	a.note("%s may %s until %s. The second certificate is the cluster's CA.", got.Name, got.Permission, when(got.NotAfter))
+	a.printNote("%s may %s until %s. The second certificate is the cluster's CA.", got.Name, got.Permission, output.FormatTime(got.NotAfter))
 	return nil
 }
 
-func adminPath(name string) string { return "/2/administrators/" + url.PathEscape(name) }
+func buildAdminPath(name string) string { return "/2/administrators/" + url.PathEscape(name) }
 
-func (a *app) adminModify() *cobra.Command {
+func (a *app) newAdminModifyCommand() *cobra.Command {
 	var f accessFlags
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "modify NAME",
 		Short: "Change the access of a person",
-		Long: `Changes what is given, and leaves the rest as it is. The command waits as admin add does.
-When it has ended, a removed SSH key is refused by all nodes that answered, and its
-sessions have ended.`,
+		Long: `Changes only what the options name; --on replaces the whole scope. The command waits as
+admin add does.
+If it takes a key away or limits the access, it lists what remains and exits with 3, as
+admin remove does. --unmanaged-too and --kill-processes act on the keys that the person
+has lost, by this command or earlier.`,
 		Example: `  gnt-cluster admin modify alice --add-ssh-key laptop.pub
   gnt-cluster admin modify alice --remove-ssh-key laptop.pub
   gnt-cluster admin modify alice --remove-ssh-key SHA256:uNiVztksCsDhcc0u9e8BgrJXVGDQyGoS7MRTHeBbVEM
-  gnt-cluster admin modify bob --until never --from anywhere`,
+  gnt-cluster admin modify bob --until never --from anywhere
+  gnt-cluster admin modify dana --on tag:db --on tag:web
+  gnt-cluster admin modify dana --on all`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			body, err := f.request(cmd.Context(), a, cmd.Flags().Changed)
+			body, err := f.buildRequest(cmd.Context(), a, cmd.Flags().Changed)
 			if err != nil {
 				return err
 			}
-			if body.Empty() {
-				return usage("Please give at least one of the parameters.")
+			if body.Empty() && len(f.listClosing()) == 0 {
+				return usageErrorf("Please give at least one of the parameters.")
 			}
 			if body.Certificate != nil && !cmd.Flags().Changed("permission") {
-				if err := a.keepPermission(cmd.Context(), args[0], body.Certificate); err != nil {
+				if err := a.keepPermission(cmd.Context(), args[0], &f, body.Certificate); err != nil {
 					return err
 				}
 			}
 			return a.changeAccess(cmd.Context(), &f, args[0], "Modified", body)
 		},
 	})
-	f.add(cmd)
+	f.addFlags(cmd)
 	s := cmd.Flags()
-	s.StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or file with some, instead of the present ones (repeatable; -: standard input)")
-	s.StringArrayVar(&f.addKeys, "add-ssh-key", nil, "one more public SSH key, or file with some (repeatable; -: standard input)")
+	s.StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or a file of such keys, instead of the present ones (repeatable; -: standard input)")
+	s.StringArrayVar(&f.addKeys, "add-ssh-key", nil, "one more public SSH key, or a file of such keys (repeatable; -: standard input)")
 	s.StringArrayVar(&f.removeKeys, "remove-ssh-key", nil, "SSH key to remove: its SHA256 or MD5 fingerprint, the public key, its file, or all (repeatable)")
-	f.forceFlag(cmd)
+	f.addForceFlag(cmd)
+	f.addClosingFlags(cmd)
 	return cmd
 }
 
 // keepPermission gives a new certificate the permission of the person's present one, if there
-// is one.
-func (a *app) keepPermission(ctx context.Context, name string, set *wire.AdministratorSet) error {
+// is one. The first certificate of a person with a scope gets read.
+func (a *app) keepPermission(ctx context.Context, name string, f *accessFlags, set *wire.AdministratorSet) error {
 	p, err := a.fetchPerson(ctx, name)
 	if err == nil && p.Permission != nil {
 		set.Permission = *p.Permission
+	} else if f.isScope() || len(f.on) == 0 && len(p.On) > 0 {
+		set.Permission = cluster.PermissionRead
 	}
 	return err
 }
 
-func (a *app) adminRemove() *cobra.Command {
+func (a *app) newAdminRemoveCommand() *cobra.Command {
 	var f accessFlags
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a person, who is refused everywhere from then on",
-		Long: `Removes all access of a person. When the command has ended, all nodes that answered
+		Long: `Removes all access of a person. When the command has finished, all nodes that answered
 refuse the person's SSH keys and have ended their sessions, and the remote API refuses the
-certificate. Exit code 3 means that some nodes did not answer; the command says until when
-the keys may still work there.
+certificate.
 
-The command also names lines in authorized_keys files in which the keys still stand
-although Rolekey did not write them. Remove these lines yourself.
+The command lists the access that remains: on which node, why, until when, and the command
+that closes it. The exit code is 3 while something remains on a node of the cluster, such
+as one that is offline, a line in authorized_keys that Rolekey did not write, or a locked
+disk that the person's recipient key opens. Repeat the command to see the present list.
 
-If the person has a recipient key, and master candidates lock their data, these encrypt it
-with new keys. Exit code 3 also means that one of them has not done so yet.`,
-		Example: "  gnt-cluster admin remove alice",
-		Args:    exactArgs(1),
+--unmanaged-too and --kill-processes also work after the removal. They act once: repeat
+them for nodes that the command names as not reached. Try them with --dry-run first,
+because a session may have started a service, or a tmux that others use.`,
+		Example: `  gnt-cluster admin remove alice
+  gnt-cluster admin remove alice --unmanaged-too --kill-processes --dry-run
+  gnt-cluster admin remove alice --json | jq '.remaining[]'`,
+		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			level, err := a.fetchFeatureLevel(cmd.Context())
 			if err != nil {
 				return err
 			}
 			if level < state.LevelPeople {
-				return a.removeCertificate(cmd.Context(), args[0], f.s)
+				return a.removeCertificate(cmd.Context(), args[0], &f)
 			}
 			return a.changeAccess(cmd.Context(), &f, args[0], "Removed", nil)
 		},
 	})
-	f.s.flags(cmd)
-	f.forceFlag(cmd)
+	f.s.addFlags(cmd)
+	f.addForceFlag(cmd)
+	f.addClosingFlags(cmd)
 	return cmd
 }
 
 // removeCertificate removes a person at the feature levels at which people have only
 // certificates. The masters of these levels ignore a dry run, so it sends none.
-func (a *app) removeCertificate(ctx context.Context, name string, s submission) error {
-	if !s.dryRun {
-		return a.client.call(ctx, http.MethodDelete, adminPath(name), nil, nil)
+func (a *app) removeCertificate(ctx context.Context, name string, f *accessFlags) (err error) {
+	switch {
+	case len(f.listClosing()) > 0:
+		return usageErrorf("--%s is for SSH keys, which people have from feature level %d on", f.listClosing()[0], state.LevelPeople)
+	case f.s.dryRun:
+		_, err = a.fetchPerson(ctx, name)
+	default:
+		err = a.changeLogin(ctx, http.MethodDelete, buildAdminPath(name), nil)
 	}
-	_, err := a.fetchPerson(ctx, name)
-	if err == nil {
-		a.note("Dry run: would remove administrator %s", name)
+	if err == nil && a.asJSON {
+		return a.printJSON(accessChanged{Name: name, Changes: [][2]string{{"certificate", "none"}}, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{}})
+	}
+	if err == nil && f.s.dryRun {
+		a.printResult("Dry run: would remove administrator %s", name)
 	}
 	return err
 }

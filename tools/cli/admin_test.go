@@ -54,7 +54,7 @@ func TestAdminAdd(t *testing.T) {
 		u.ID = id
 		m.b.Do(state.KindJobUpdate, u)
 	}
-	const want = "Added administrator alice\n - SSH key added: SHA256:x\n - may log in from: anywhere\n - access ends: 2027-03-01 18:00:00 +0100\n"
+	const want = "Added administrator alice\n - SSH key added: SHA256:x\n - may log in from: anywhere\n - access expires: 2027-03-01 18:00:00 +0100\n"
 	if out := m.want(Cluster, "admin", "add", "alice", "--ssh-key", file+".pub", "--until", "2199-03-01 18:00"); out != want {
 		t.Errorf("output:\n%s", out)
 	}
@@ -81,7 +81,7 @@ func TestReadSSHKeys(t *testing.T) {
 	token := ssh.Marshal(struct {
 		Type, Key, App string
 	}{"sk-ssh-ed25519@openssh.com", strings.Repeat("k", 32), "ssh:"})
-	weak, err := ssh.NewPublicKey(&rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(1), 2047, 1), E: 65537})
+	weak, err := ssh.NewPublicKey(&rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(1), 1023, 1), E: 65537})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +120,7 @@ func TestReadSSHKeys(t *testing.T) {
 		"with options":          {`from="192.0.2.1",no-pty ` + line(key), 0, "line 1: options before the key are not taken over"},
 		"cut off":               {line(other) + "\n" + line(key)[:40] + "\n", 0, "line 2: this is no public SSH key"},
 		"a certificate":         {string(ssh.MarshalAuthorizedKey(cert)), 0, "this is a certificate"},
-		"a weak key":            {string(ssh.MarshalAuthorizedKey(weak)), 0, "ssh-rsa key of 2048 bits: want 3072 to 16384. ssh-keygen -t ed25519"},
+		"a weak key":            {string(ssh.MarshalAuthorizedKey(weak)), 0, "ssh-rsa key of 1024 bits: want 2048 or more. ssh-keygen -t ed25519"},
 		"a DSA key":             {"ssh-dss " + base64.StdEncoding.EncodeToString(dsa), 0, `type "ssh-dss" is not allowed: use ssh-ed25519`},
 		"nothing":               {"# none yet\n", 0, "contains no SSH key"},
 		"a PuTTY file":          {"PuTTY-User-Key-File-3: ssh-ed25519\nPrivate-Lines: 1\nSECRET\n", 0, "is a private key"},
@@ -179,7 +179,7 @@ func TestAdminCommands(t *testing.T) {
 	shows(t, adminListed, m.want(Cluster, "admin", "list"))
 	shows(t, adminListedJSON, m.want(Cluster, "admin", "list", "--json"))
 	shows(t, adminShown, m.want(Cluster, "admin", "show", "alice")+m.want(Cluster, "admin", "show", "bob"))
-	if end := accessEnd(wire.Person{Until: &until}, until); end != "2199-03-01 18:00:00 +0100 (is over)" {
+	if end := formatAccessExpiry(wire.Person{Until: &until}, until); end != "2199-03-01 18:00:00 +0100 (expired)" {
 		t.Errorf("an end that has come: %s", end)
 	}
 	m.fail(ExitFailed, "There is no administrator eve", Cluster, "admin", "show", "eve")
@@ -195,7 +195,7 @@ func TestAdminCommands(t *testing.T) {
 	u.Unreachable = &[]state.Unreachable{{Node: "node2.lab.test", SSHUntil: &end}}
 	m.ends(u)
 	r := m.run(Cluster, "admin", "remove", "alice", "--yes-do-it")
-	if r.code != ExitPending || r.out != "" || !strings.Contains(r.err, "node2.lab.test: SSH access that was valid before ends there at the latest: ") {
+	if r.code != ExitPending || r.out != "" || !strings.Contains(r.err, "node2.lab.test: earlier SSH access expires at the latest: ") {
 		t.Errorf("remove: %+v", r)
 	}
 	s, err := m.b.State()
@@ -247,7 +247,11 @@ const adminListedJSON = `[
       "node:node2.lab.test"
     ],
     "until": "2199-03-01T17:00:00Z",
-    "recipient": "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
+    "recipient": "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p",
+    "suspended": [],
+    "on": [],
+    "node_count": 2,
+    "unlocks": true
   },
   {
     "name": "bob",
@@ -258,25 +262,31 @@ const adminListedJSON = `[
     "ssh": [],
     "from": [],
     "until": null,
-    "recipient": ""
+    "recipient": "",
+    "suspended": [],
+    "on": [],
+    "node_count": null,
+    "unlocks": false
   }
 ]
 `
 
 const adminShown = `Administrator: alice
-Access ends: 2199-03-01 18:00:00 +0100
+Access expires: 2199-03-01 18:00:00 +0100
 SSH keys:
   - SHA256:T09IlCPrEgJOzm0mw4116ao6FwUmx2l6z/9EINBMwyg (ssh-ed25519)
 May log in from: 192.0.2.0/24,node:node2.lab.test
+Scope: all
+Nodes: 2
 Certificate: none
 Recipient key: age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p
 Changed: 2026-11-22 13:00:07 +0100
 Administrator: bob
-Access ends: never
+Access expires: never
 SSH keys: []
 Certificate:
   permission: read
-  ends: 2026-11-22 14:00:00 +0100
+  expires: 2026-11-22 14:00:00 +0100
   digest: 81b637d8fcd2c6da6359e6963113a1170de795e4b725b84d1e0b4cfd9ec58ce9
 Recipient key: none
 Changed: 2026-11-22 13:00:06 +0100

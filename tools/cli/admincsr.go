@@ -16,13 +16,13 @@ const maxCSR = 64 << 10
 // readCSR returns the certificate request in a file, in DER. It returns no other part of the
 // file, so a private key is never sent to the master.
 func (a *app) readCSR(file string) ([]byte, error) {
-	data, err := usertext.ReadBytes(file, a.input(), maxCSR)
+	data, err := usertext.ReadBytes(file, a.openInput(), maxCSR)
 	if err != nil {
 		return nil, fmt.Errorf("read certificate request: %w", err)
 	}
 	der, err := parseCSRFile(data)
 	if err != nil {
-		return nil, usage("%s %v", usertext.NameFile(file), err)
+		return nil, usageErrorf("%s %v", usertext.NameFile(file), err)
 	}
 	return der, nil
 }

@@ -79,8 +79,8 @@ func TestSSHKeyArguments(t *testing.T) {
 		line + " a@desk" + line:         "several keys",
 		line[:70] + "\n" + line[70:]:    "folded",
 		`command="rrsync /srv" ` + line: "full root shell",
-		"verify-required " + line:       "without its PIN",
-		"no-touch-required " + line:     "would refuse a security key",
+		"verify-required " + line:       "only for security keys",
+		"no-touch-required " + line:     "only for security keys",
 	} {
 		if _, err := (&app{}).readSSHKeys([]string{text}); err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "Remove them") {
 			t.Errorf("%.40s: %v", text, err)

@@ -20,9 +20,10 @@ const maxPublicKeys = 256 << 10
 type personKey struct {
 	cluster.SSHKey
 	comment string
+	options cluster.KeyOptions
 }
 
-// readSSHKeys returns the keys that these arguments give, each once.
+// readSSHKeys returns the keys that these arguments give, each once with the same options.
 func (a *app) readSSHKeys(args []string) (keys []personKey, err error) {
 	for _, arg := range args {
 		list, source, err := a.loadSSHKeys(arg)
@@ -30,12 +31,12 @@ func (a *app) readSSHKeys(args []string) (keys []personKey, err error) {
 			return nil, err
 		}
 		for _, k := range list {
-			if err := checkPersonKey(k); err != nil {
-				return nil, usage("%s, line %d: %v", source, k.Line, err)
+			key, err := makePersonKey(k)
+			if err != nil {
+				return nil, usageErrorf("%s, line %d: %v", source, k.Line, err)
 			}
-			key := sshkeys.KeyOf(k.Public)
-			if !slices.ContainsFunc(keys, func(p personKey) bool { return p.Equal(key) }) {
-				keys = append(keys, personKey{key, k.Comment})
+			if !slices.ContainsFunc(keys, func(p personKey) bool { return p.Equal(key.SSHKey) && p.options == key.options }) {
+				keys = append(keys, key)
 			}
 		}
 	}
@@ -44,7 +45,7 @@ func (a *app) readSSHKeys(args []string) (keys []personKey, err error) {
 
 // loadSSHKeys returns the keys that an argument gives, and what messages call the argument.
 func (a *app) loadSSHKeys(arg string) (keys []pubkeys.Key, source string, err error) {
-	in, err := pubkeys.Load(arg, a.input(), maxPublicKeys)
+	in, err := pubkeys.Load(arg, a.openInput(), maxPublicKeys)
 	if err != nil {
 		return nil, "", fmt.Errorf("read SSH keys: %w", err)
 	}
@@ -55,11 +56,11 @@ func (a *app) loadSSHKeys(arg string) (keys []pubkeys.Key, source string, err er
 	keys, err = pubkeys.Parse(in.Data)
 	switch {
 	case errors.Is(err, pubkeys.ErrPrivate):
-		err = usage("%s is a private key, which must stay with its owner. Give the public one%s", source, publicBeside(in.Path))
+		err = usageErrorf("%s is a private key, which must stay with its owner. Give the public one%s", source, publicBeside(in.Path))
 	case errors.As(err, new(*pubkeys.LineError)):
-		err = usage("%s, %v", source, err)
+		err = usageErrorf("%s, %v", source, err)
 	case err != nil:
-		err = usage("%s: %v", source, err)
+		err = usageErrorf("%s: %v", source, err)
 	}
 	return keys, source, err
 }
@@ -75,47 +76,31 @@ func publicBeside(file string) string {
 	return "; ssh-keygen -y -f FILE prints it"
 }
 
-// checkPersonKey returns why a person cannot have a key as it is given, or nil.
-func checkPersonKey(k pubkeys.Key) error {
-	if len(k.Options) > 0 {
-		return explainKeyOptions(k.Options)
+// makePersonKey returns a key if a person can have it as it is given. The master compares the size
+// of an RSA key with --min-rsa-bits.
+func makePersonKey(k pubkeys.Key) (personKey, error) {
+	options, err := k.ParseOptions()
+	if err != nil {
+		return personKey{}, err
 	}
-	if _, err := sshkeys.ParsePersonKey(sshkeys.KeyOf(k.Public)); err != nil {
-		return fmt.Errorf("%w. ssh-keygen -t ed25519 makes a good key", err)
+	key := sshkeys.KeyOf(k.Public)
+	if err := sshkeys.CheckPersonKey(key, cluster.LeastRSABits); err != nil {
+		return personKey{}, fmt.Errorf("%w. ssh-keygen -t ed25519 makes a good key", err)
 	}
-	return nil
+	return personKey{key, k.Comment, options}, nil
 }
 
-// keyOptionEffects says what happens if a key is added without an option of its line.
-var keyOptionEffects = map[string]string{
-	"command":           "command= limits the key to one command; as an administrator's key it would open a full root shell on every node",
-	"cert-authority":    "cert-authority marks a key that signs certificates; as an administrator's key it would log in itself, and its certificates would not",
-	"verify-required":   "without verify-required, sshd would accept the security key without its PIN",
-	"no-touch-required": "without no-touch-required, sshd would refuse a security key that signs without a touch",
-	"from":              "--from replaces from=",
-	"expiry-time":       "--until replaces expiry-time=",
-}
-
-// explainKeyOptions says what the loss of each option before a key would mean.
-func explainKeyOptions(options []string) error {
-	var effects []string
-	advice := "Give the key without them only if that is what you want"
-	for _, option := range options {
-		name, _, _ := strings.Cut(strings.ToLower(option), "=")
-		effect, known := keyOptionEffects[name]
-		switch {
-		case name == "restrict" || !known && strings.HasPrefix(name, "no-") || strings.HasPrefix(name, "permit"):
-			effect = "limits on terminals and forwarding would not hold"
-		case !known:
-			effect = "other words before the key's type would have no effect"
-		case name != "from" && name != "expiry-time":
-			advice = "To keep that rule, leave the line in authorized_keys on the nodes, and do not add this key"
-		}
-		if !slices.Contains(effects, effect) {
-			effects = append(effects, effect)
+// collectKeyOptions returns the options of those keys that have any.
+func collectKeyOptions(keys []personKey) (all cluster.OptionsByKey, err error) {
+	for _, k := range keys {
+		all = all.With(k.SSHKey, k.options)
+	}
+	for _, k := range keys {
+		if all.Find(k.SSHKey) != k.options {
+			return nil, usageErrorf("The SSH key %s is given twice, with different options", k.Fingerprint())
 		}
 	}
-	return fmt.Errorf("options before the key are not taken over:\n  %s\n%s", strings.Join(effects, "\n  "), advice)
+	return all, nil
 }
 
 // readKeyNames returns the fingerprints of the keys that the values of --remove-ssh-key name.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -13,71 +14,101 @@ import (
 	"rolekey/internal/recipients"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) adminList() *cobra.Command {
-	t := a.adminTable()
-	cmd := a.jsonFlag(&cobra.Command{
-		Use:     "list",
-		Short:   "List the administrators",
-		Example: "  gnt-cluster admin list",
+func (a *app) newAdminListCommand() *cobra.Command {
+	t := a.newAdminTable()
+	var node string
+	cmd := a.addJSONFlag(&cobra.Command{
+		Use:   "list",
+		Short: "List the administrators, or who is root on a node",
+		Long: `Lists the administrators. If somebody has a scope, the list also has the scopes and the
+number of nodes that each person's keys open.
+
+With --node it lists who is root on that node and why: people, master candidates, and the
+people who are not root there although their scope selects it. Exit code 3 means that the
+node is not known to enforce the newest map. The fields are then name, kind, root, reason,
+selector, from, until and detail.`,
+		Example: "  gnt-cluster admin list\n  gnt-cluster admin list --node db1",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if cmd.Flags().Changed("node") {
+				return a.listRootAccess(cmd.Context(), node, t.Format)
+			}
 			var list []wire.Person
-			if err := a.client.get(cmd.Context(), "/2/administrators", &list); err != nil {
+			if err := a.client.Get(cmd.Context(), "/2/administrators", &list); err != nil {
 				return err
 			}
-			return t.print(a, list)
+			for _, p := range list {
+				a.warnOfSuspension(p.Name, p.Suspended...)
+			}
+			if slices.ContainsFunc(list, func(p wire.Person) bool { return len(p.On) > 0 }) {
+				t.Defaults = append(t.Defaults, "on", "node_count")
+			}
+			defer a.noteRecipients(list)
+			return printTable(a, t, list)
 		},
 	})
-	t.flags(cmd)
+	t.AddFlags(cmd)
+	cmd.Flags().StringVar(&node, "node", "", "list who is root on this node, and why")
 	return cmd
 }
 
-func (a *app) adminTable() *table[wire.Person] {
+// noteRecipients names those who can unlock. Scripts rely on the default columns, so it is not one.
+func (a *app) noteRecipients(list []wire.Person) {
+	var names []string
+	for _, p := range list {
+		if p.Recipient != "" {
+			names = append(names, p.Name)
+		}
+	}
+	if len(names) > 0 && !a.asJSON {
+		a.printNote("With autolock, these can unlock candidates: %s", strings.Join(names, ", "))
+	}
+}
+
+func (a *app) newAdminTable() *output.Table[wire.Person] {
 	type admin = wire.Person
-	t := &table[admin]{columns: []column[admin]{
-		{"name", "Name", func(d admin) any { return d.Name }, nil},
-		{"permission", "Permission", func(d admin) any { return d.Permission }, func(d admin) string {
+	t := &output.Table[admin]{Columns: []output.Column[admin]{
+		{Name: "name", Title: "Name", Value: func(d admin) any { return d.Name }},
+		{Name: "permission", Title: "Permission", Value: func(d admin) any { return d.Permission }, Text: func(d admin) string {
 			if d.Permission == nil {
 				return "-"
 			}
 			return string(*d.Permission)
 		}},
-		{"not_after", "CertEnds", func(d admin) any { return d.NotAfter }, nil},
-		{"digest", "Digest", func(d admin) any { return d.Digest }, func(d admin) string {
+		{Name: "not_after", Title: "CertEnds", Value: func(d admin) any { return d.NotAfter }},
+		{Name: "digest", Title: "Digest", Value: func(d admin) any { return d.Digest }, Text: func(d admin) string {
 			if d.Digest == nil {
 				return "-"
 			}
 			return d.Digest.Short()
 		}},
-		{"changed", "Changed", func(d admin) any { return d.Changed }, nil},
-		{"ssh", "SSHKeys", func(d admin) any { return append([]wire.PersonKey{}, d.SSH...) }, func(d admin) string { return strconv.Itoa(len(d.SSH)) }},
-		{"from", "From", func(d admin) any { return append([]string{}, d.From...) }, func(d admin) string { return loginFrom(d) }},
-		{"until", "Until", func(d admin) any { return d.Until }, func(d admin) string { return accessEnd(d, a.now()) }},
-		{"recipient", "Recipient", func(d admin) any { return d.Recipient }, func(d admin) string { return recipientName(d.Recipient) }},
+		{Name: "changed", Title: "Changed", Value: func(d admin) any { return d.Changed }},
+		{Name: "ssh", Title: "SSHKeys", Value: func(d admin) any { return append([]wire.PersonKey{}, d.SSH...) }, Text: func(d admin) string { return strconv.Itoa(len(d.SSH)) }},
+		{Name: "from", Title: "From", Value: func(d admin) any { return append([]string{}, d.From...) }, Text: func(d admin) string { return formatLoginOrigins(d) }},
+		{Name: "until", Title: "Until", Value: func(d admin) any { return d.Until }, Text: func(d admin) string { return formatAccessExpiry(d, a.now()) }},
+		{Name: "recipient", Title: "Recipient", Value: func(d admin) any { return d.Recipient }, Text: func(d admin) string { return formatRecipient(d.Recipient) }},
+		{Name: "suspended", Title: "Suspended", Value: func(d admin) any { return append([]string{}, d.Suspended...) }, Text: func(d admin) string { return cmp.Or(strings.Join(d.Suspended, ","), "-") }},
+		{Name: "on", Title: "On", Value: func(d admin) any { return append([]string{}, d.On...) }, Text: formatScope},
+		{Name: "node_count", Title: "Nodes", Value: func(d admin) any { return d.NodeCount }, Text: formatNodeCount},
+		{Name: "unlocks", Title: "Unlocks", Value: func(d admin) any { return d.Recipient != "" }},
 	}}
-	t.defaults, t.object = []string{"name", "permission", "not_after", "digest", "ssh", "from", "until"}, t.names()
+	t.Defaults, t.JSONDefaults = []string{"name", "permission", "not_after", "digest", "ssh", "from", "until"}, t.ListNames()
 	return t
 }
 
-// whenOr formats a time that may be missing.
-func whenOr(t *time.Time, missing string) string {
-	if t == nil {
-		return missing
-	}
-	return when(*t)
-}
-
-// accessEnd formats when the access of a person ends.
-func accessEnd(d wire.Person, now time.Time) string {
+// formatAccessExpiry formats when the access of a person ends.
+func formatAccessExpiry(d wire.Person, now time.Time) string {
 	if d.Until != nil && !now.Before(*d.Until) {
-		return when(*d.Until) + " (is over)"
+		return output.FormatTime(*d.Until) + " (expired)"
 	}
-	return whenOr(d.Until, "never")
+	return output.FormatTimeOr(d.Until, "never")
 }
 
-func loginFrom(d wire.Person) string {
+func formatLoginOrigins(d wire.Person) string {
 	switch {
 	case len(d.SSH) == 0:
 		return "-"
@@ -87,8 +118,8 @@ func loginFrom(d wire.Person) string {
 	return strings.Join(d.From, ",")
 }
 
-// recipientName returns the fingerprint of a recipient key.
-func recipientName(text string) string {
+// formatRecipient returns the fingerprint of a recipient key.
+func formatRecipient(text string) string {
 	if text == "" {
 		return "none"
 	}
@@ -99,8 +130,14 @@ func recipientName(text string) string {
 	return key.String()
 }
 
-func (a *app) adminShow() *cobra.Command {
-	return a.jsonFlag(&cobra.Command{
+// shownPerson is the JSON of admin show.
+type shownPerson struct {
+	wire.Person
+	Scope *wire.Scope `json:"scope,omitempty"`
+}
+
+func (a *app) newAdminShowCommand() *cobra.Command {
+	return a.addJSONFlag(&cobra.Command{
 		Use:     "show NAME",
 		Short:   "Show all access of a person",
 		Example: "  gnt-cluster admin show alice",
@@ -110,21 +147,25 @@ func (a *app) adminShow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if a.asJSON {
-				return a.printJSON(p)
+			scope, err := a.fetchScope(cmd.Context(), p)
+			if err != nil {
+				return err
 			}
-			printItems(a.out, adminItems(p, a.now()), "")
+			if a.asJSON {
+				return a.printJSON(shownPerson{p, scope})
+			}
+			output.WriteItems(a.out, listAdminItems(p, scope, a.now()))
 			return nil
 		},
 	})
 }
 
 func (a *app) fetchPerson(ctx context.Context, name string) (wire.Person, error) {
-	if err := checkPath(adminPath(name)); err != nil {
+	if err := apiclient.CheckPath(buildAdminPath(name)); err != nil {
 		return wire.Person{}, err
 	}
 	var list []wire.Person
-	if err := a.client.get(ctx, "/2/administrators", &list); err != nil {
+	if err := a.client.Get(ctx, "/2/administrators", &list); err != nil {
 		return wire.Person{}, err
 	}
 	i := slices.IndexFunc(list, func(d wire.Person) bool { return d.Name == name })
@@ -134,18 +175,23 @@ func (a *app) fetchPerson(ctx context.Context, name string) (wire.Person, error)
 	return list[i], nil
 }
 
-func adminItems(d wire.Person, now time.Time) []item {
+func listAdminItems(d wire.Person, scope *wire.Scope, now time.Time) []output.Item {
 	keys := []string{}
 	for _, k := range d.SSH {
-		keys = append(keys, strings.TrimSpace(k.Fingerprint+" ("+k.Type+") "+safetext.Line(k.Comment)))
+		keys = append(keys, strings.TrimSpace(k.Fingerprint+" ("+strings.TrimSuffix(k.Type+", "+k.KeyOptions.String(), ", ")+") "+safetext.Line(k.Comment)))
 	}
-	out := []item{{"Administrator", d.Name}, {"Access ends", accessEnd(d, now)}, {"SSH keys", keys}}
+	out := []output.Item{{Key: "Administrator", Value: d.Name}, {Key: "Access expires", Value: formatAccessExpiry(d, now)}, {Key: "SSH keys", Value: keys}}
 	if len(keys) > 0 {
-		out = append(out, item{"May log in from", loginFrom(d)})
+		out = append(out, output.Item{Key: "May log in from", Value: formatLoginOrigins(d)})
 	}
-	certificate := item{"Certificate", "none"}
+	out = append(out, listScopeItems(d, scope)...)
+	if len(d.Suspended) > 0 {
+		out = append(out, output.Item{Key: "Suspended", Value: d.Suspended})
+	}
+	certificate := output.Item{Key: "Certificate", Value: "none"}
 	if d.Digest != nil {
-		certificate.value = []item{{"permission", *d.Permission}, {"ends", whenOr(d.NotAfter, "-")}, {"digest", d.Digest}}
+		certificate.Value = []output.Item{{Key: "permission", Value: *d.Permission}, {Key: "expires", Value: output.FormatTimeOr(d.NotAfter, "-")}, {Key: "digest", Value: d.Digest}}
 	}
-	return append(out, certificate, item{"Recipient key", recipientName(d.Recipient)}, item{"Changed", when(d.Changed)})
+	out = append(append(out, certificate), listGrantItems(d.Grants)...)
+	return append(out, output.Item{Key: "Recipient key", Value: formatRecipient(d.Recipient)}, output.Item{Key: "Changed", Value: output.FormatTime(d.Changed)})
 }

@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
@@ -18,9 +17,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
+	"rolekey/internal/sessionkey"
+	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/onmaster"
 	"rolekey/tools/internal/optionrules"
 )
 
@@ -31,13 +34,15 @@ type app struct {
 	out, err io.Writer       // these escape control characters: see safetext
 	notes    io.Writer       // for people: err, or held
 	held     bytes.Buffer
+	spread   string // a line of progress that is held back: see deferSpread
 	now      func() time.Time
 	args     []string // the command line, without the program's name
 	root     string
-	far      remoteFlags
+	remote   remoteFlags
 	asJSON   bool
 	exec     func(path string, argv []string) error // nil: become another program
-	client   *client
+	client   *apiclient.Client
+	link     *onmaster.Link // nil: the client uses no SSH
 }
 
 // Program makes the commands of one program.
@@ -50,7 +55,7 @@ func Main(program Program) int { return Start(program, os.Args[1:]) }
 func Start(program Program, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	return Run(ctx, program, args, os.Stdout, os.Stderr)
+	return Run(rpc.WithSessionKey(ctx, sessionkey.FindOwn()), program, args, os.Stdout, os.Stderr)
 }
 
 // Renamed returns the same program with other names of commands in all texts that it prints.
@@ -69,42 +74,44 @@ func Renamed(program Program, names func(string) string) Program {
 func Run(ctx context.Context, program Program, args []string, stdout, stderr io.Writer) int {
 	a := &app{out: &safetext.Writer{Out: stdout}, err: &safetext.Writer{Out: stderr}, now: time.Now, done: ctx.Done()}
 	a.notes = &safetext.Writer{Out: &a.held}
-	if a.watched() {
+	if a.isInteractive() {
 		a.notes = a.err
 	}
 	cmd := program(a)
-	a.prepare(cmd)
-	cmd.SetIn(a.input())
-	args, err := withDefaults(cmd, args)
+	a.prepareProgram(cmd)
+	cmd.SetIn(a.openInput())
+	args, err := insertDefaults(cmd, args)
 	if err == nil {
-		abbreviate(cmd, args)
+		allowAbbreviations(cmd, args)
 		a.args = args
 		cmd.SetArgs(args)
-		err = a.preferUpgrade(ctx, cmd.ExecuteContext(ctx))
+		err = a.preferUpgrade(ctx, preferTunnelError(cmd.ExecuteContext(ctx)))
+		a.closeLink()
+		a.flushSpread()
 	}
 	if err == nil {
 		err = safetext.Lost(a.out)
 	}
 	if err == nil {
-		err = a.certain()
+		err = a.checkConfirmed()
 	}
 	if err != nil {
 		_, _ = a.held.WriteTo(stderr) // it is escaped already
-		explain(a.err, err)
+		printError(a.err, err)
 	}
-	return exitCode(err)
+	return findExitCode(err)
 }
 
-// prepare adds what all programs have: --root, --version, and no error output by cobra.
-func (a *app) prepare(cmd *cobra.Command) {
+// prepareProgram adds what all programs have: --root, --version, and no error output by cobra.
+func (a *app) prepareProgram(cmd *cobra.Command) {
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	// cobra's own flag would link text/template, which makes the program 3 MB larger.
 	version := cmd.Flags().BoolP("version", "v", false, "version for "+cmd.Name())
 	cmd.SetOut(a.out)
 	cmd.SetErr(a.err)
 	cmd.PersistentFlags().StringVar(&a.root, "root", "", "work below this folder instead of / (default: $ROLEKEY_ROOT)")
-	a.far.flags(cmd.PersistentFlags())
-	cmd.SetFlagErrorFunc(flagError)
+	a.remote.addFlags(cmd.PersistentFlags())
+	cmd.SetFlagErrorFunc(explainFlagError)
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if *version {
 			return nil
@@ -113,47 +120,27 @@ func (a *app) prepare(cmd *cobra.Command) {
 			return err
 		}
 		if err := optionrules.Check(c, a.args); err != nil {
-			return usage("%v", err)
+			return usageErrorf("%v", err)
 		}
-		return a.connect()
+		if err := a.createClient(); err != nil {
+			return err
+		}
+		return a.checkOnMaster(c)
 	}
 	cmd.RunE = func(c *cobra.Command, _ []string) error {
 		if *version {
-			a.say("%s (Rolekey) %s", cmd.Name(), buildinfo.Version())
+			a.printData("%s (Rolekey) %s", cmd.Name(), buildinfo.Version())
 			return nil
 		}
 		c.SetOut(a.err)
 		return errors.Join(c.Help(), &exitError{ExitFailed, ""})
 	}
-	a.furnish(cmd)
+	a.prepareCommands(cmd)
 	strictHelp(cmd)
 }
 
-func (a *app) connect() error {
-	at := paths.Layout{Root: cmp.Or(a.root, os.Getenv("ROLEKEY_ROOT"))}
-	if at.Root != "" {
-		root, err := filepath.Abs(at.Root)
-		if err != nil {
-			return fmt.Errorf("find root folder: %w", err)
-		}
-		at.Root = root
-	}
-	far, err := a.far.chosen()
-	if err != nil {
-		return err
-	}
-	a.client = newClient(at)
-	if far != nil {
-		if a.client, err = newRemoteClient(at, far); err != nil {
-			return err
-		}
-	}
-	a.client.working = a.working
-	return nil
-}
-
-// jsonFlag adds the flag --json to a command.
-func (a *app) jsonFlag(cmd *cobra.Command) *cobra.Command {
+// addJSONFlag adds the flag --json to a command.
+func (a *app) addJSONFlag(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().BoolVar(&a.asJSON, "json", false, "print JSON")
 	return cmd
 }
@@ -165,34 +152,34 @@ func argsBetween(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {
 		case len(args) < least:
-			return misused(cmd, args, "An argument is missing")
+			return explainMisuse(cmd, args, "An argument is missing")
 		case len(args) > most:
-			return misused(cmd, args, fmt.Sprintf("%q is one argument too many", args[most]))
+			return explainMisuse(cmd, args, fmt.Sprintf("%q is one argument too many", args[most]))
 		}
 		return nil
 	}
 }
 
-// misused returns an error about the arguments of a command.
-func misused(cmd *cobra.Command, args []string, fault string) error {
-	if i := slices.IndexFunc(args, longDash); i >= 0 {
-		return usage("%q begins with a dash of word processors: options begin with two hyphens, --", args[i])
+// explainMisuse returns an error about the arguments of a command.
+func explainMisuse(cmd *cobra.Command, args []string, fault string) error {
+	if i := slices.IndexFunc(args, hasLongDash); i >= 0 {
+		return usageErrorf("%q begins with a dash of word processors: options begin with two hyphens, --", args[i])
 	}
-	return usage("%s\nusage: %s\nSee '%s --help'", fault, cmd.UseLine(), cmd.CommandPath())
+	return usageErrorf("%s\nusage: %s\nSee '%s --help'", fault, cmd.UseLine(), cmd.CommandPath())
 }
 
 // nameOnly is exactArgs(1) for commands that also need a secret. It never prints the secret.
 func nameOnly(what, instead string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > 1 {
-			return usage("The %s is no argument, because other users could read it there. Use: %s", what, instead)
+			return usageErrorf("The %s is no argument, because other users could read it there. Use: %s", what, instead)
 		}
 		return exactArgs(1)(cmd, args)
 	}
 }
 
-// longDash reports whether an argument begins with a dash that is not a hyphen.
-func longDash(arg string) bool {
+// hasLongDash reports whether an argument begins with a dash that is not a hyphen.
+func hasLongDash(arg string) bool {
 	r, _ := utf8.DecodeRuneInString(arg)
 	return r != '-' && unicode.Is(unicode.Dash, r)
 }
@@ -202,4 +189,13 @@ func atLeastOne(cmd *cobra.Command, args []string) error {
 		return exactArgs(1)(cmd, args)
 	}
 	return nil
+}
+
+// preferUpgrade replaces the error of a daemon that cannot serve, if state of a newer release is
+// the cause.
+func (a *app) preferUpgrade(ctx context.Context, err error) error {
+	if code := cluster.CodeOf(err); a.client == nil || code != cluster.CodeUnavailable && code != cluster.CodeNoMap {
+		return err
+	}
+	return cmp.Or(a.client.CheckRelease(ctx), err)
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -17,18 +16,19 @@ import (
 	"rolekey/internal/usertext"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) backupCommand() *cobra.Command {
+func (a *app) newBackupCommand() *cobra.Command {
 	var recipients []string
 	var f keyFlags
 	var verify, sealedKey bool
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "backup {FILE|-} [--recipient KEY]",
 		Short: "Write the state of the cluster into one encrypted file",
 		Long: `Writes the whole replicated state into one file, encrypted to all administrators who
 have a recipient key. The command lists them. Or name the recipients: age, ssh or OpenPGP
-public keys, or files with some. The file has mode 0600, and appears when it is complete.
+public keys, or files of such keys. The file has mode 0600, and appears when it is complete.
 It contains the CA's private key. So keep it, and the keys that open it, away from the
 cluster and from the recovery key.
 
@@ -43,59 +43,57 @@ If your OpenPGP key is on another machine, --sealed-key prints a message, which 
 turns into an identity for this one backup or recovery key.`,
 		Example: `  gnt-cluster backup /mnt/cluster.backup
   gnt-cluster backup /mnt/cluster.backup --recipient age1qqlongkeyofyours
-  gnt-cluster backup - --recipient @/root/recovery.pub | ssh vault 'cat > cluster.backup'
+  gnt-cluster backup - --recipient /root/recovery.pub | ssh vault 'cat > cluster.backup'
   gnt-cluster backup --verify /mnt/cluster.backup --identity /mnt/age.key
   age -d -i ~/.ssh/id_ed25519 cluster.backup | ssh root@node1 gnt-cluster backup --verify -
   gnt-cluster backup --sealed-key /mnt/cluster.backup | gpg -d >/mnt/age.key`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if given := cmd.Flags().Changed; given("recipient") && (verify || sealedKey) || given("identity") && !verify {
-				a.note("Ignored: --recipient is for a new backup, and --identity for --verify.")
+				a.printWarning("Ignored: --recipient is for a new backup, and --identity for --verify.")
 			}
 			switch {
 			case args[0] == "":
-				return usage("The name of the file is empty")
+				return usageErrorf("The name of the file is empty")
 			case verify && sealedKey:
-				return usage("Give either --verify or --sealed-key")
+				return usageErrorf("Give either --verify or --sealed-key")
 			case verify:
 				return a.verifyBackup(cmd.Context(), args[0], f, cmd.InOrStdin())
 			case sealedKey:
 				return a.printSealedKey(args[0], cmd.InOrStdin())
 			}
-			return a.backup(cmd.Context(), args[0], recipients, cmd.InOrStdin())
+			return a.writeBackup(cmd.Context(), args[0], recipients, cmd.InOrStdin())
 		},
 	})
 	s := cmd.Flags()
-	s.StringArrayVar(&recipients, "recipient", nil, "age, ssh or OpenPGP public key, or a file with some, to encrypt to (repeatable; default: all administrators)")
+	s.StringArrayVar(&recipients, "recipient", nil, "age, ssh or OpenPGP public key, or a file of such keys, to encrypt to (repeatable; default: all administrators)")
 	s.BoolVar(&sealedKey, "sealed-key", false, "print what gpg -d turns into the identity that opens this backup or recovery key")
 	s.BoolVar(&verify, "verify", false, "read and check a backup instead of writing one")
 	s.StringArrayVar(&f.identities, "identity", nil, "with --verify: file with the age identity or ssh private key that opens it; - for standard input (repeatable; default: gpg decrypts)")
 	return cmd
 }
 
-func (a *app) backup(ctx context.Context, path string, recipients []string, in io.Reader) error {
+func (a *app) writeBackup(ctx context.Context, path string, recipients []string, in io.Reader) error {
 	to, err := readRecipientKeys("recipient", recipients, in, a.now())
 	if err != nil {
 		return err
 	}
 	var about rpc.BackupReply
 	receive := func(w io.Writer) error {
-		c := rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) {
-			return a.client.dialLocal(ctx, a.client.at.MasterdSock())
-		})
+		c := a.client.NewMasterdClient()
 		defer c.Close()
-		defer a.working("the master daemon")()
+		defer a.showWait("the master daemon")()
 		return c.Stream(ctx, http.MethodPost, rpc.LocalBackup, rpc.BackupRequest{Recipients: to.listTexts()}, &about, w)
 	}
 	if path == "-" {
-		err = receive(a.bytes())
+		err = receive(a.selectRawOutput())
 	} else {
 		err = writeWhole(path, receive)
 	}
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
 		var local *os.PathError
 		if !errors.As(err, &local) {
-			return a.client.unanswered(ctx, err)
+			return a.client.ExplainSilence(ctx, err)
 		}
 	}
 	if err != nil {
@@ -113,21 +111,21 @@ func (a *app) printBackup(about rpc.BackupReply, piped bool) error {
 	if a.asJSON && !piped {
 		return a.printJSON(about)
 	}
-	print := a.say
+	print := a.printData
 	if piped {
-		print = a.note
+		print = a.printWarning // who can read a backup concerns security
 	}
-	a.note("Backup of map %s (hash %s), raft index %d.", about.Version, about.Hash, about.Index)
+	a.printNote("Backup of map %s (hash %s), raft index %d.", about.Version, about.Hash, about.Index)
 	if to := about.Readers; to != nil {
 		for _, r := range to.Names {
 			print("Encrypted to %s", r)
 		}
 		for _, l := range to.Left {
-			a.warn("Not encrypted to %s", l)
+			a.printWarning("Not encrypted to %s", l)
 		}
 	}
 	if !about.Fresh {
-		a.warn("This candidate has not heard from a master within the lease. The cluster may have changed without it.")
+		a.printWarning("This candidate has not heard from a master within the lease. The cluster may have changed without it.")
 	}
 	return nil
 }
@@ -141,7 +139,7 @@ func (a *app) printSealedKey(path string, stdin io.Reader) error {
 	defer file.Close()
 	in := bufio.NewReader(file)
 	if start, _ := in.Peek(in.Size()); isPGP(string(start)) {
-		return usage("%s is an OpenPGP message itself: decrypt it with gpg -d", usertext.NameFile(path))
+		return usageErrorf("%s is an OpenPGP message itself: decrypt it with gpg -d", usertext.NameFile(path))
 	}
 	message, err := backup.OpenPGPMessage(in)
 	if err != nil {
@@ -154,7 +152,7 @@ func (a *app) printSealedKey(path string, stdin io.Reader) error {
 // writeWhole creates a file atomically: it is complete when its name appears.
 func writeWhole(path string, write func(io.Writer) error) (err error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return usage("%s exists, and is not a regular file; - is standard output", path)
+		return usageErrorf("%s exists, and is not a regular file; - is standard output", path)
 	}
 	temp := atomicfile.TempName(path)
 	if err := atomicfile.Remove(temp); err != nil {
@@ -186,7 +184,7 @@ func (a *app) verifyBackup(ctx context.Context, path string, f keyFlags, in io.R
 	if err != nil {
 		return err
 	}
-	defer d.forget()
+	defer d.clearKeys()
 	b, err := d.openBackup(path)
 	if err != nil {
 		return err
@@ -194,18 +192,18 @@ func (a *app) verifyBackup(ctx context.Context, path string, f keyFlags, in io.R
 	if a.asJSON {
 		return a.printJSON(b.Header)
 	}
-	printItems(a.out, backupItems(b.Header), "")
+	output.WriteItems(a.out, listBackupItems(b.Header))
 	return nil
 }
 
-func backupItems(h backup.Header) []item {
-	return []item{
-		{"Cluster", fmt.Sprintf("%s (%s)", h.Name, h.Cluster)},
-		{"Made", fmt.Sprintf("%s on %s, by release %s", when(h.Created), h.Node, h.Software)},
-		{"Map", fmt.Sprintf("version %s", h.Version)},
-		{"Hash", h.Hash.String()},
-		{"Raft", fmt.Sprintf("index %d, term %d", h.Index, h.Term)},
-		{"Nodes", h.Nodes},
-		{"Feature level", h.FeatureLevel},
+func listBackupItems(h backup.Header) []output.Item {
+	return []output.Item{
+		{Key: "Cluster", Value: fmt.Sprintf("%s (%s)", h.Name, h.Cluster)},
+		{Key: "Made", Value: fmt.Sprintf("%s on %s, by release %s", output.FormatTime(h.Created), h.Node, h.Software)},
+		{Key: "Map", Value: fmt.Sprintf("version %s", h.Version)},
+		{Key: "Hash", Value: h.Hash.String()},
+		{Key: "Raft", Value: fmt.Sprintf("index %d, term %d", h.Index, h.Term)},
+		{Key: "Nodes", Value: h.Nodes},
+		{Key: "Feature level", Value: h.FeatureLevel},
 	}
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -8,8 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/candmap"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/settings"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/output"
 )
 
 // Cluster makes the commands of gnt-cluster.
@@ -22,19 +27,20 @@ func Cluster(a *app) *cobra.Command {
   gnt-cluster verify`,
 	}
 	cmd.AddCommand(
-		a.initCommand(), a.mapCommand(), a.infoCommand(), a.verifyCommand(), a.getMasterCommand(), a.versionCommand(),
-		a.modifyClusterCommand(), a.queueCommand(), a.renameClusterCommand(), a.destroyCommand(), a.redistConfCommand(),
-		a.failoverCommand(), a.masterPingCommand(), a.evictCommand(),
-		a.recoverCommand(), a.recoveryKeyCommand(), a.backupCommand(), a.restoreCommand(), a.commandCommand(), a.copyfileCommand(), a.sshCommand(),
+		a.newInitCommand(), a.newMapCommand(), a.newInfoCommand(), a.newVerifyCommand(), a.newGetMasterCommand(), a.newVersionCommand(),
+		a.newModifyClusterCommand(), a.newQueueCommand(), a.newRenameClusterCommand(), a.newDestroyCommand(), a.newRedistConfCommand(),
+		a.newFailoverCommand(), a.newMasterPingCommand(), a.newEvictCommand(),
+		a.newRecoverCommand(), a.newRecoveryKeyCommand(), a.newBackupCommand(), a.newRestoreCommand(), a.newCommandCommand(), a.newCopyfileCommand(), a.newSSHCommand(),
 	)
-	cmd.AddCommand(a.rapiUserCommand(), a.adminCommand(), a.sshConfigCommand(), a.renewCommand(), a.unlockKeyCommand(), a.unlockCommand())
-	cmd.AddCommand(a.grantsCommand(), a.grantValueCommand(secretValue), a.grantValueCommand(fileValue))
-	cmd.AddCommand(a.clusterTagCommands()...)
+	cmd.AddCommand(a.newRAPIUserCommand(), a.newAdminCommand(), a.newSessionsCommand(), a.newSSHConfigCommand(), a.newRenewCommand(), a.newUnlockKeyCommand(), a.newUnlockCommand(), a.newRemainingCommand())
+	cmd.AddCommand(a.newGrantsCommand(), a.newGrantValueCommand(secretValue), a.newGrantValueCommand(fileValue))
+	cmd.AddCommand(a.newSuspendedCommand())
+	cmd.AddCommand(a.newClusterTagCommands()...)
 	return cmd
 }
 
-// seconds formats a duration without zero parts at its end.
-func seconds(n uint32) string {
+// formatSeconds formats a duration without zero parts at its end.
+func formatSeconds(n uint32) string {
 	s := (time.Duration(n) * time.Second).String()
 	if n >= 60 {
 		s = strings.TrimSuffix(s, "0s")
@@ -45,8 +51,8 @@ func seconds(n uint32) string {
 	return s
 }
 
-func (a *app) infoCommand() *cobra.Command {
-	return a.jsonFlag(&cobra.Command{
+func (a *app) newInfoCommand() *cobra.Command {
+	return a.addJSONFlag(&cobra.Command{
 		Use:     "info",
 		Aliases: []string{"show"},
 		Short:   "Show the cluster's settings",
@@ -54,58 +60,43 @@ func (a *app) infoCommand() *cobra.Command {
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var i wire.Info
-			if err := a.client.get(cmd.Context(), "/2/info", &i); err != nil {
+			if err := a.client.Get(cmd.Context(), "/2/info", &i); err != nil {
 				return err
 			}
 			if a.asJSON {
 				return a.printJSON(i)
 			}
-			printItems(a.out, infoItems(i), "")
+			output.WriteItems(a.out, listInfoItems(i))
 			return nil
 		},
 	})
 }
 
-func infoItems(i wire.Info) []item {
+func listInfoItems(i wire.Info) []output.Item {
 	r := i.Rolekey
-	return []item{
-		{"Cluster name", string(i.Name)},
-		{"Cluster UUID", i.UUID.String()},
-		{"Creation time", when(time.UnixMilli(int64(i.CTime * 1000)))},
-		{"Modification time", when(time.UnixMilli(int64(i.MTime * 1000)))},
-		{"Master node", string(i.Master)},
-		{"Nodes", r.Nodes},
-		{"Master candidates", toStrings(r.Candidates)},
-		{"Voters", toStrings(r.Voters)},
-		{"Candidate map", []item{
-			{"version", fmt.Sprintf("%d.%d", r.MapEpoch, r.MapVersion)},
-			{"hash", r.MapHash.String()},
-			{"lease", seconds(r.LeaseSeconds)},
-			{"policy when stale", string(r.Policy)},
+	return []output.Item{
+		{Key: "Cluster name", Value: string(i.Name)},
+		{Key: "Cluster UUID", Value: i.UUID.String()},
+		{Key: "Creation time", Value: output.FormatTime(time.UnixMilli(int64(i.CTime * 1000)))},
+		{Key: "Modification time", Value: output.FormatTime(time.UnixMilli(int64(i.MTime * 1000)))},
+		{Key: "Master node", Value: string(i.Master)},
+		{Key: "Nodes", Value: r.Nodes},
+		{Key: "Master candidates", Value: toStrings(r.Candidates)},
+		{Key: "Voters", Value: toStrings(r.Voters)},
+		{Key: "Candidate map", Value: []output.Item{
+			{Key: "version", Value: fmt.Sprintf("%d.%d", r.MapEpoch, r.MapVersion)},
+			{Key: "hash", Value: r.MapHash.String()},
+			describeSetting(settings.MapLease, &i),
+			describeSetting(settings.MapPolicy, &i),
 		}},
-		{"Cluster parameters", []item{
-			{"candidate pool size", i.PoolSize},
-			{"master netdev", orNone(i.MasterNetdev)},
-			{"master ip", orNone(r.MasterIP)},
-			{"modify ssh setup", yesNo(i.ModifySSHSetup)},
-			{"ssh_key_type", i.SSHKeyType},
-			{"ssh_key_bits", i.SSHKeyBits},
-			{"ssh key mode", r.SSHKeyMode},
-			{"ssh key storage", r.SSHKeyStorage},
-			{"failover by", string(r.FailoverBy)},
-			{"ssh reach", string(r.SSHReach)},
-			{"ssh authorize", r.SSHAuthorize},
-			{"ssh lease", seconds(r.SSHLeaseSeconds)},
-			{"people lease", span(time.Duration(r.PeopleLease) * time.Second)},
-			{"rapi may promote", yesNo(r.RAPIMayPromote)},
-			{"master capability rapi modifiable", yesNo(r.RAPIMayCapable)},
-			{"recovery keys", r.RecoveryKeys},
-			{"autolock", yesNo(r.Autolock)},
-			{"locked master candidates", toStrings(r.Locked)},
-			{"feature level", r.FeatureLevel},
-			{"feature level held by", toStrings(r.LevelHeldBy)},
-			{"job queue drained", yesNo(r.QueueDrained)},
-		}},
+		{Key: "Cluster parameters", Value: append(describeParams(&i), []output.Item{
+			{Key: "recovery keys", Value: r.RecoveryKeys},
+			describeSetting(settings.Autolock, &i),
+			{Key: "locked master candidates", Value: toStrings(r.Locked)},
+			{Key: "feature level", Value: r.FeatureLevel},
+			{Key: "feature level held by", Value: toStrings(r.LevelHeldBy)},
+			{Key: "job queue drained", Value: yesNo(r.QueueDrained)},
+		}...)},
 	}
 }
 
@@ -117,20 +108,23 @@ func orNone(v any) any {
 	return v
 }
 
-func (a *app) getMasterCommand() *cobra.Command {
-	return a.jsonFlag(&cobra.Command{
+func (a *app) newGetMasterCommand() *cobra.Command {
+	return a.addJSONFlag(&cobra.Command{
 		Use:     "getmaster",
 		Short:   "Print the master's name, on any node",
 		Example: "  ssh \"$(gnt-cluster getmaster)\"",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := a.client.needsUpgrade(cmd.Context()); err != nil {
+			if a.client.FollowsMaster() {
+				return a.printMasterInOffice(cmd.Context())
+			}
+			if err := a.client.CheckRelease(cmd.Context()); err != nil {
 				return err
 			}
-			s, err := a.client.nodeStatus(cmd.Context())
+			s, err := a.client.FetchNodeStatus(cmd.Context())
 			name := string(s.Master)
 			if err != nil {
-				name, err = a.masterOnDisk(err)
+				name, err = a.readMasterFromDisk(err)
 			}
 			switch {
 			case err != nil:
@@ -138,15 +132,9 @@ func (a *app) getMasterCommand() *cobra.Command {
 			case name == "" && s.State == "member":
 				return errNoMaster
 			case name == "":
-				return noCluster()
-			case a.asJSON:
-				err = a.printJSON(struct {
-					Master string `json:"master"`
-				}{name})
-			default:
-				a.say("%s", name)
+				return apiclient.NoClusterError()
 			}
-			switch {
+			switch err = a.printMaster(name); {
 			case err != nil || s.State != "member" || s.Fresh:
 			case s.MasterdLocked:
 				err = &exitError{ExitNoQuorum, fmt.Sprintf(oldMaster, fmt.Sprintf("this master candidate is locked; on your workstation: gnt-cluster unlock %s --identity FILE", s.Name))}
@@ -158,28 +146,47 @@ func (a *app) getMasterCommand() *cobra.Command {
 	})
 }
 
+// printMasterInOffice prints the name of the master that the client has reached.
+func (a *app) printMasterInOffice(ctx context.Context) error {
+	var i wire.Info
+	if err := a.client.Get(ctx, "/2/info", &i); err != nil {
+		return err
+	}
+	return a.printMaster(string(i.Master))
+}
+
+func (a *app) printMaster(name string) error {
+	if a.asJSON {
+		return a.printJSON(struct {
+			Master string `json:"master"`
+		}{name})
+	}
+	a.printData("%s", name)
+	return nil
+}
+
 // oldMaster tells scripts, too, that the printed name may be wrong by now.
 const oldMaster = "Not confirmed: this node has not heard from the cluster lately; another node may be the master by now\nhint: %s"
 
 var errNoMaster = &exitError{ExitFailed, "This node does not know the current master"}
 
-// masterOnDisk reads the master from the file that noded wrote for other programs,
+// readMasterFromDisk reads the master from the file that noded wrote for other programs,
 // because noded does not answer.
-func (a *app) masterOnDisk(cause error) (string, error) {
-	text, err := os.ReadFile(a.client.at.SSConf("master_node"))
+func (a *app) readMasterFromDisk(cause error) (string, error) {
+	text, err := os.ReadFile(a.client.Layout.SSConf("master_node"))
 	switch {
 	case err == nil && len(text) == 0:
 		return "", errNoMaster
 	case err == nil:
 		return strings.TrimSpace(string(text)), nil
-	case a.client.hasNoMap():
-		return "", noCluster()
+	case a.client.HasNoMap():
+		return "", apiclient.NoClusterError()
 	}
 	return "", cause
 }
 
-func (a *app) versionCommand() *cobra.Command {
-	return a.jsonFlag(&cobra.Command{
+func (a *app) newVersionCommand() *cobra.Command {
+	return a.addJSONFlag(&cobra.Command{
 		Use:   "version",
 		Short: "Print the versions of software and formats",
 		Args:  exactArgs(0),
@@ -189,17 +196,22 @@ func (a *app) versionCommand() *cobra.Command {
 				Map      string `json:"map_format"`
 				RPC      string `json:"rpc"`
 				RAPI     int    `json:"rapi"`
-			}{buildinfo.Version(), "v2", "v1", 2}
+			}{buildinfo.Version(), formatMapType(candmap.MapType4), "v1", 2}
 			if a.asJSON {
 				return a.printJSON(v)
 			}
-			printItems(a.out, []item{
-				{"Software version", v.Software},
-				{"Internode protocol", v.RPC},
-				{"Candidate map format", v.Map},
-				{"RAPI version", v.RAPI},
-			}, "")
+			output.WriteItems(a.out, []output.Item{
+				{Key: "Software version", Value: v.Software},
+				{Key: "Internode protocol", Value: v.RPC},
+				{Key: "Candidate map format", Value: v.Map},
+				{Key: "RAPI version", Value: v.RAPI},
+			})
 			return nil
 		},
 	})
+}
+
+// formatMapType returns the version in the payloadType of a map, such as v1.
+func formatMapType(payloadType string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(payloadType, "application/vnd.rolekey.map."), "+json")
 }

@@ -28,7 +28,7 @@ func TestMap(t *testing.T) {
 	s, _ := m.b.State()
 	out := m.want(Cluster, "map")
 	for _, want := range []string{
-		"Cluster: lab.test (", fmt.Sprintf("Map: version %d of epoch 1, issued 2026-11-22 13:", s.Head().Version.Version),
+		"Cluster: lab.test (", fmt.Sprintf("Map: version 1.%d, issued 2026-11-22 13:", s.Head().Version.Version),
 		"Hash: " + s.Head().Hash.String() + "\n", "Master: node1.lab.test\n", "Lease: 2m for RPC (strict afterwards), 24h for SSH keys\n",
 		"Recovery: with 1 of 1 keys\n",
 		"\nnode1.lab.test master           voter     1.", " 1.2s ago Y     Y\n",
@@ -142,6 +142,9 @@ func TestWhereCommandsDoNotWork(t *testing.T) {
 	const notMaster = "This is not the master node, please connect to node 'node7.lab.test' and rerun the command"
 	t.Run("no cluster, no daemons", func(t *testing.T) {
 		newMachine(t).fail(ExitNoCluster, "Cluster not initialized", Node, "list")
+	})
+	t.Run("workstation", func(t *testing.T) {
+		newMachine(t).fail(ExitNoCluster, "on a workstation, give --profile NAME", Cluster, "info")
 	})
 	t.Run("no cluster", func(t *testing.T) {
 		m := newMachine(t)
@@ -281,7 +284,7 @@ func TestInitRefusals(t *testing.T) {
 	m.fail(ExitFailed, "whole seconds", Cluster, init("--no-recovery-key", "--map-lease", "1500ms")...)
 	m.fail(ExitFailed, "policy", Cluster, init("--no-recovery-key", "--map-policy", "lax")...)
 	m.fail(ExitFailed, "together", Cluster, init("--no-recovery-key", "--master-ip", "10.77.0.9")...)
-	m.fail(ExitFailed, `--ssh-reach "all": want candidates or master`, Cluster, init("--no-recovery-key", "--ssh-reach", "all")...)
+	m.fail(ExitFailed, `--ssh-reach "all": want candidates, master or none`, Cluster, init("--no-recovery-key", "--ssh-reach", "all")...)
 	m.fail(ExitFailed, "--recovery-recipient /nosuch: no such file", Cluster, init("--recovery-recipient", "@/nosuch")...)
 	m.fail(ExitFailed, "An argument is missing\nusage: gnt-cluster init NAME", Cluster, "init")
 	if len(m.inits) != 0 {
@@ -309,7 +312,7 @@ func TestVerify(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r := m.run(Cluster, "verify", "--json")
-	var rep report
+	var rep verifyReport
 	if err := json.Unmarshal([]byte(r.out), &rep); err != nil || r.code != ExitFailed || rep.OK {
 		t.Fatalf("%v: %+v", err, r)
 	}
@@ -337,7 +340,7 @@ func TestVerifyQuiet(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r := m.run(Cluster, "verify", "--json")
-	var rep report
+	var rep verifyReport
 	if err := json.Unmarshal([]byte(r.out), &rep); err != nil || !slices.Equal(rep.Summary, []string{"1 error on 1 node: node2, 1 warning."}) {
 		t.Errorf("%v: %+v", err, r)
 	}
@@ -488,7 +491,7 @@ func TestExitCodes(t *testing.T) {
 		{&exitError{ExitUnknownField, "x"}, 14},
 		{errors.Join(nil, &exitError{ExitPending, ""}), 3},
 	} {
-		if got := exitCode(c.err); got != c.want {
+		if got := findExitCode(c.err); got != c.want {
 			t.Errorf("%v: %d, want %d", c.err, got, c.want)
 		}
 	}

@@ -65,7 +65,7 @@ func TestModifyClusterRefusesNonsense(t *testing.T) {
 		"--candidate-pool-size=x":               `--candidate-pool-size "x": want a whole number`,
 		"--failover-by=":                        `--failover-by "": want voters or master`,
 		"--map-policy=lax":                      "want strict or best_effort",
-		"--ssh-reach=all":                       "want candidates or master",
+		"--ssh-reach=all":                       "want candidates, master or none",
 		"--failover-by=root":                    "want voters or master",
 		"--ssh-authorize=both":                  "want file or command",
 		"--ssh-key-type=dsa":                    `--ssh-key-type "dsa": want ed25519, ecdsa or rsa`,

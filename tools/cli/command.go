@@ -12,6 +12,8 @@ type commandReport struct {
 	Command string          `json:"command"`
 	Results []commandResult `json:"results"` // the master's is the last
 	Offline []string        `json:"offline"` // nodes that were left out
+
+	Unconfirmed []string `json:"unconfirmed,omitempty"` // left out, because root has not confirmed their tag
 }
 
 type commandResult struct {
@@ -29,14 +31,14 @@ type commandPrinter struct {
 	printed  bool
 }
 
-func (a *app) commandCommand() *cobra.Command {
-	var refs []string
+func (a *app) newCommandCommand() *cobra.Command {
+	var targets sshTargets
 	p := &commandPrinter{a: a}
-	cmd := a.jsonFlag(&cobra.Command{
-		Use:   "command [-n NODE]... [-M] [--failure-only] COMMAND...",
+	cmd := a.addJSONFlag(&cobra.Command{
+		Use:   "command [-n NODE]... [--tag TAG]... [-M] [--failure-only] COMMAND...",
 		Short: "Run a command on all nodes, by ssh",
-		Long: `Runs a command as root on all nodes that are not offline, or on the named ones, by
-ssh(1) with this node's key, on up to 8 nodes at once. It prints the results in the
+		Long: `Runs a command as root on all nodes that are not offline, or on those that --node
+and --tag select, by ssh(1) with this node's key. It prints the results in the
 order of the names, the master's last. The words of the command are joined with
 spaces, and root's shell on each node interprets them once more. Output of sshd and
 of the login that comes before the command's own is left out. A node that runs
@@ -44,24 +46,25 @@ something else has failed. ssh does not read its own configuration. The exit cod
 if the command failed on any node. If ssh itself fails, the return code is 255.`,
 		Example: `  gnt-cluster command uptime
   gnt-cluster command -n node2 -n node3 systemctl is-active ntp
+  gnt-cluster command --tag db --parallel 1 systemctl restart postgresql
   gnt-cluster command -M 'dmesg | tail -3'`,
 		Args: atLeastOne,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			nodes, offline, err := a.online(cmd.Context(), refs)
+			selected, err := a.selectOnlineNodes(cmd.Context(), targets)
 			if err != nil {
 				return err
 			}
-			report := commandReport{Command: strings.Join(args, " "), Results: []commandResult{}, Offline: offline}
-			var work []remote
-			for _, n := range nodes {
-				work = append(work, remote{node: n, to: string(n.Name), command: report.Command, way: a.sshWay})
+			report := commandReport{Command: strings.Join(args, " "), Results: []commandResult{}, Offline: selected.offline, Unconfirmed: selected.unconfirmed}
+			var work []sshTask
+			for _, n := range selected.nodes {
+				work = append(work, sshTask{node: n, to: string(n.Name), command: report.Command, way: a.fetchSSHRoute})
 			}
 			failed := 0
-			err = a.overSSH(cmd.Context(), work, func(d done) {
-				if d.failed() {
+			err = a.runSSHTasks(cmd.Context(), work, targets.parallel, func(d sshResult) {
+				if d.hasFailed() {
 					failed++
 				}
-				report.Results = append(report.Results, p.take(d))
+				report.Results = append(report.Results, p.recordResult(d))
 			})
 			if err == nil && a.asJSON {
 				err = a.printJSON(report)
@@ -74,14 +77,14 @@ if the command failed on any node. If ssh itself fails, the return code is 255.`
 	})
 	f := cmd.Flags()
 	f.SetInterspersed(false) // later flags belong to the remote command
-	f.StringArrayVarP(&refs, "node", "n", nil, "run it on this node (repeatable; default: all)")
+	targets.addFlags(f, "run it on")
 	f.BoolVarP(&p.names, "show-machine-names", "M", false, "print the node's name before each line of output")
 	f.BoolVar(&p.failures, "failure-only", false, "print only failures")
 	return cmd
 }
 
-// take prints a result, except with --json.
-func (p *commandPrinter) take(d done) commandResult {
+// recordResult prints a result, except with --json.
+func (p *commandPrinter) recordResult(d sshResult) commandResult {
 	out := d.output
 	if d.err != nil {
 		out = strings.TrimRight(out, "\n") + "\n" + d.err.Error()
@@ -89,15 +92,15 @@ func (p *commandPrinter) take(d done) commandResult {
 	}
 	r := commandResult{Node: string(d.node.Name), ReturnCode: d.code, Output: out, Truncated: d.truncated}
 	if d.truncated {
-		p.a.warn("The output of node %s is longer than %d KiB; the rest is left out", r.Node, maxSSHOutput>>10)
+		p.a.printWarning("The output of node %s is longer than %d KiB; the rest is left out", r.Node, maxSSHOutput>>10)
 	}
-	if !p.a.asJSON && (d.failed() || !p.failures) {
-		p.print(r)
+	if !p.a.asJSON && (d.hasFailed() || !p.failures) {
+		p.printResult(r)
 	}
 	return r
 }
 
-func (p *commandPrinter) print(r commandResult) {
+func (p *commandPrinter) printResult(r commandResult) {
 	if p.printed {
 		fmt.Fprintln(p.a.out)
 	}
@@ -111,7 +114,7 @@ func (p *commandPrinter) print(r commandResult) {
 			if p.names {
 				line = r.Node + ": " + line
 			}
-			fmt.Fprintln(p.a.bytes(), line)
+			fmt.Fprintln(p.a.selectRawOutput(), line)
 		}
 	}
 	fmt.Fprintf(p.a.out, "return code = %d\n", r.ReturnCode)

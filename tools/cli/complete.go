@@ -14,10 +14,10 @@ import (
 // completeLimit limits how long a shell waits for completions.
 const completeLimit = 2 * time.Second
 
-// completer adds shell completion for the options and arguments of a command.
-func (a *app) completer(cmd *cobra.Command) {
+// addCompletion adds shell completion for the options and arguments of a command.
+func (a *app) addCompletion(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		words := a.known(a.nodeNames)
+		words := a.completeFromCluster(a.fetchNodeNames)
 		if kind := f.Value.Type(); strings.Contains(kind, "|") {
 			words = cobra.FixedCompletions(strings.Split(kind, "|"), cobra.ShellCompDirectiveNoFileComp)
 		} else if f.Name != "node" && f.Name != "to" && f.Name != "jump" {
@@ -37,20 +37,20 @@ func (a *app) completeArguments(cmd *cobra.Command) {
 	if cmd.ValidArgsFunction != nil || len(kinds) == 0 {
 		return
 	}
-	find := map[string]func(context.Context) []string{"NODE": a.nodeNames, "ID": a.jobNumbers, "TAG": a.knownTags}
+	find := map[string]func(context.Context) []string{"NODE": a.fetchNodeNames, "ID": a.fetchJobNumbers, "TAG": a.fetchTags}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		of := find[kinds[min(len(args), len(kinds)-1)]]
 		if of == nil || len(args) >= len(kinds) && !strings.HasSuffix(strings.TrimSuffix(cmd.Use, "]"), "...") {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		return a.known(of)(cmd, args, typed)
+		return a.completeFromCluster(of)(cmd, args, typed)
 	}
 }
 
-// known completes values from the cluster. Without an answer there are none.
-func (a *app) known(list func(context.Context) []string) cobra.CompletionFunc {
+// completeFromCluster completes values from the cluster. Without an answer there are none.
+func (a *app) completeFromCluster(list func(context.Context) []string) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		if a.connect() != nil {
+		if a.createClient() != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), completeLimit)
@@ -59,37 +59,37 @@ func (a *app) known(list func(context.Context) []string) cobra.CompletionFunc {
 	}
 }
 
-func (a *app) nodeNames(ctx context.Context) (names []string) {
-	nodes, _ := a.nodes(ctx, nil)
+func (a *app) fetchNodeNames(ctx context.Context) (names []string) {
+	nodes, _ := a.fetchNodes(ctx, nil)
 	for _, n := range nodes {
 		names = append(names, string(n.Name)+"\t"+n.RoleName.String())
 	}
 	return names
 }
 
-// adminNames returns the administrators.
-func (a *app) adminNames(ctx context.Context) (names []string) {
+// fetchAdminNames returns the administrators.
+func (a *app) fetchAdminNames(ctx context.Context) (names []string) {
 	var list []wire.Person
-	_ = a.client.get(ctx, "/2/administrators", &list) // no answer, no names
+	_ = a.client.Get(ctx, "/2/administrators", &list) // no answer, no names
 	for _, d := range list {
 		names = append(names, d.Name)
 	}
 	return names
 }
 
-// userNames returns the users of the remote API.
-func (a *app) userNames(ctx context.Context) (names []string) {
+// fetchUserNames returns the users of the remote API.
+func (a *app) fetchUserNames(ctx context.Context) (names []string) {
 	var list []wire.User
-	_ = a.client.get(ctx, "/2/users", &list) // no answer, no names
+	_ = a.client.Get(ctx, "/2/users", &list) // no answer, no names
 	for _, u := range list {
 		names = append(names, u.Name+"\t"+string(u.Permission))
 	}
 	return names
 }
 
-func (a *app) jobNumbers(ctx context.Context) (ids []string) {
+func (a *app) fetchJobNumbers(ctx context.Context) (ids []string) {
 	var jobs []wire.JobHead
-	_ = a.client.get(ctx, "/2/jobs?bulk=1", &jobs) // no answer, no jobs
+	_ = a.client.Get(ctx, "/2/jobs?bulk=1", &jobs) // no answer, no jobs
 	for _, j := range jobs {
 		ids = append(ids, joinIDs([]int64{j.ID})+"\t"+j.Status+" "+strings.Join(j.Summary, ", "))
 	}
@@ -99,16 +99,16 @@ func (a *app) jobNumbers(ctx context.Context) (ids []string) {
 // openStrings returns the ids of open admission strings with their nodes.
 func (a *app) openStrings(ctx context.Context) (ids []string) {
 	var list []wire.Admission
-	_ = a.client.get(ctx, "/2/admissions", &list) // no answer, no strings
+	_ = a.client.Get(ctx, "/2/admissions", &list) // no answer, no strings
 	for _, s := range list {
 		ids = append(ids, s.ID.String()+"\t"+string(s.Name))
 	}
 	return ids
 }
 
-func (a *app) knownTags(ctx context.Context) (tags []string) {
-	_ = a.client.get(ctx, "/2/tags", &tags) // no answer, no tags
-	nodes, _ := a.nodes(ctx, nil)
+func (a *app) fetchTags(ctx context.Context) (tags []string) {
+	_ = a.client.Get(ctx, "/2/tags", &tags) // no answer, no tags
+	nodes, _ := a.fetchNodes(ctx, nil)
 	for _, n := range nodes {
 		tags = append(tags, n.Tags...)
 	}

@@ -23,6 +23,8 @@ type copyReport struct {
 	File    string       `json:"file"`
 	Results []copyResult `json:"results"`
 	Offline []string     `json:"offline"` // nodes that were left out
+
+	Unconfirmed []string `json:"unconfirmed,omitempty"` // left out, because root has not confirmed their tag
 }
 
 type copyResult struct {
@@ -31,31 +33,32 @@ type copyResult struct {
 	Error string `json:"error"`
 }
 
-func (a *app) copyfileCommand() *cobra.Command {
-	var refs []string
+func (a *app) newCopyfileCommand() *cobra.Command {
+	var targets sshTargets
 	var second bool
-	cmd := a.jsonFlag(&cobra.Command{
-		Use:   "copyfile [-n NODE]... FILE",
+	cmd := a.addJSONFlag(&cobra.Command{
+		Use:   "copyfile [-n NODE]... [--tag TAG]... FILE",
 		Short: "Copy a file to the same place on all nodes, by ssh",
 		Long: `Copies a file of this node to the same absolute path on all other nodes that are not
-offline, or on the named ones, by ssh(1) with this node's key, to up to 8 nodes at
-once. Mode and owner (by number) stay. At any time each node has either the old file or
+offline, or on those that --node and --tag select, by ssh(1) with this node's key.
+Mode and owner (by number) stay. At any time each node has either the old file or
 the complete new one. Files of Rolekey's own state are refused, because they differ
 from node to node.`,
-		Example: "  gnt-cluster copyfile /etc/motd\n  gnt-cluster copyfile -n node2 -n node3 /etc/rolekey/hooks/node-add-post.d/tell",
+		Example: "  gnt-cluster copyfile /etc/motd\n  gnt-cluster copyfile -n node2 -n node3 /etc/rolekey/hooks/node-add-post.d/notify",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file, err := openCopy(a.client.at, args[0])
+			file, err := openCopy(a.client.Layout, args[0])
 			if err != nil {
 				return err
 			}
 			defer file.Close()
-			nodes, offline, err := a.online(cmd.Context(), refs)
+			selected, err := a.selectOnlineNodes(cmd.Context(), targets)
 			if err != nil {
 				return err
 			}
-			report := copyReport{File: file.path, Results: []copyResult{}, Offline: offline}
-			failed, err := a.copyTo(cmd.Context(), file, a.others(cmd.Context(), nodes), second, &report)
+			report := copyReport{File: file.path, Results: []copyResult{}, Offline: selected.offline, Unconfirmed: selected.unconfirmed}
+			work := a.planCopies(file, a.omitLocalNode(cmd.Context(), selected.nodes), second)
+			failed, err := a.runCopies(cmd.Context(), work, targets.parallel, &report)
 			if err == nil && a.asJSON {
 				err = a.printJSON(report)
 			}
@@ -65,14 +68,14 @@ from node to node.`,
 			return err
 		},
 	})
-	cmd.Flags().StringArrayVarP(&refs, "node", "n", nil, "copy it to this node (repeatable; default: all)")
+	targets.addFlags(cmd.Flags(), "copy it to")
 	cmd.Flags().BoolVar(&second, "use-replication-network", false, "connect to the nodes' secondary addresses")
 	return cmd
 }
 
-// others removes this node from the list, because it already has the file.
-func (a *app) others(ctx context.Context, nodes []wire.Node) []wire.Node {
-	status, err := a.client.nodeStatus(ctx)
+// omitLocalNode removes this node from the list, because it already has the file.
+func (a *app) omitLocalNode(ctx context.Context, nodes []wire.Node) []wire.Node {
+	status, err := a.client.FetchNodeStatus(ctx)
 	if err != nil {
 		return nodes // then it is copied onto itself
 	}
@@ -85,28 +88,31 @@ func (a *app) others(ctx context.Context, nodes []wire.Node) []wire.Node {
 	return out
 }
 
-func (a *app) copyTo(ctx context.Context, file *copyFile, nodes []wire.Node, second bool, report *copyReport) (failed int, err error) {
-	var work []remote
+func (a *app) planCopies(file *copyFile, nodes []wire.Node, second bool) (work []sshTask) {
 	for _, n := range nodes {
 		to := string(n.Name)
 		if second {
 			to = n.SIP.String()
 		}
-		work = append(work, remote{node: n, to: to, command: file.command(), stdin: file.reader(), way: a.sshWay})
+		work = append(work, sshTask{node: n, to: to, command: file.buildCommand(), stdin: file.newReader(), way: a.fetchSSHRoute})
 	}
-	err = a.overSSH(ctx, work, func(d done) {
-		r := copyResult{Node: string(d.node.Name), OK: !d.failed()}
+	return work
+}
+
+func (a *app) runCopies(ctx context.Context, work []sshTask, atOnce int, report *copyReport) (failed int, err error) {
+	err = a.runSSHTasks(ctx, work, atOnce, func(d sshResult) {
+		r := copyResult{Node: string(d.node.Name), OK: !d.hasFailed()}
 		if !r.OK {
 			failed++
 			r.Error = copyFailure(d)
-			a.note("Copy of %s to node %s failed: %s", file.path, r.Node, r.Error)
+			a.printNote("Copy of %s to node %s failed: %s", report.File, r.Node, r.Error)
 		}
 		report.Results = append(report.Results, r)
 	})
 	return failed, err
 }
 
-func copyFailure(d done) string {
+func copyFailure(d sshResult) string {
 	said := strings.TrimSpace(d.output)
 	switch {
 	case said != "" && errors.Is(d.err, errNotRun):
@@ -132,7 +138,7 @@ type copyFile struct {
 // openCopy opens a file, and refuses those that must not be copied.
 func openCopy(at paths.Layout, path string) (*copyFile, error) {
 	if !filepath.IsAbs(path) {
-		return nil, usage("%s: want an absolute path, because it must be the same on all nodes", path)
+		return nil, usageErrorf("%s: want an absolute path, because it must be the same on all nodes", path)
 	}
 	path = filepath.Clean(path)
 	real, err := filepath.EvalSymlinks(path)
@@ -140,7 +146,7 @@ func openCopy(at paths.Layout, path string) (*copyFile, error) {
 		return nil, &prereqError{class: "environment_error", text: fmt.Sprintf("File %s cannot be copied: %v", path, err)}
 	}
 	for _, own := range []string{paths.Layout{}.StateDir(), at.StateDir()} {
-		if inside(own, real) || inside(own, path) {
+		if isInside(own, real) || isInside(own, path) {
 			return nil, &prereqError{
 				class: "wrong_input", text: fmt.Sprintf("File %s is this node's own state: keys and certificates are never copied", path),
 				hint: "a node that lacks a key gets a new one by itself; see gnt-cluster verify",
@@ -151,21 +157,21 @@ func openCopy(at paths.Layout, path string) (*copyFile, error) {
 	if err != nil {
 		return nil, &prereqError{class: "environment_error", text: fmt.Sprintf("File %s cannot be copied: %v", path, err)}
 	}
-	c, err := describe(f, path)
+	c, err := statCopyFile(f, path)
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return c, nil
 }
 
-func inside(dir, path string) bool {
+func isInside(dir, path string) bool {
 	if real, err := filepath.EvalSymlinks(dir); err == nil && strings.HasPrefix(path, real+"/") {
 		return true
 	}
 	return strings.HasPrefix(path, dir+"/")
 }
 
-func describe(f *os.File, path string) (*copyFile, error) {
+func statCopyFile(f *os.File, path string) (*copyFile, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, fmt.Errorf("examine file: %w", err)
@@ -176,15 +182,15 @@ func describe(f *os.File, path string) (*copyFile, error) {
 	}
 	c := &copyFile{File: f, path: path, mode: st.Mode & 0o7777, owner: fmt.Sprintf("%d:%d", st.Uid, st.Gid), size: info.Size()}
 	sum := sha256.New()
-	if _, err := io.Copy(sum, c.reader()); err != nil {
+	if _, err := io.Copy(sum, c.newReader()); err != nil {
 		return nil, fmt.Errorf("read file: %w", err)
 	}
 	c.sum = hex.EncodeToString(sum.Sum(nil))
 	return c, nil
 }
 
-// reader returns a new reader of the whole file. Several may be used concurrently.
-func (c *copyFile) reader() io.Reader { return io.NewSectionReader(c.File, 0, c.size) }
+// newReader returns a new reader of the whole file. Several may be used concurrently.
+func (c *copyFile) newReader() io.Reader { return io.NewSectionReader(c.File, 0, c.size) }
 
 // copyScript receives a file on standard input. It compares size and checksum, because a
 // broken connection looks like the end of the file.
@@ -194,7 +200,7 @@ const copyScript = `umask 077; f=$1; test -d "$f" && { echo "$f is a folder ther
 	`if command -v sha256sum >/dev/null; then set -- "$@" $(sha256sum <"$t"); test "$6" = "$5" || { echo "the file has changed on its way"; exit 1; }; fi; ` +
 	`chown "$2" "$t" && chmod "$3" "$t" && mv -f "$t" "$f"`
 
-// command returns the command line for the node, which works in any shell.
-func (c *copyFile) command() string {
-	return fmt.Sprintf("exec sh -c %s copyfile %s %s %o %d %s", quoted(copyScript), quoted(c.path), c.owner, c.mode, c.size, c.sum)
+// buildCommand returns the command line for the node, which works in any shell.
+func (c *copyFile) buildCommand() string {
+	return fmt.Sprintf("exec sh -c %s copyfile %s %s %o %d %s", quoteWord(copyScript), quoteWord(c.path), c.owner, c.mode, c.size, c.sum)
 }

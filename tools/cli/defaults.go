@@ -12,8 +12,8 @@ import (
 // commands only read.
 var defaultsVar = map[string]string{"gnt-node list": "GNT_NODE_LIST"}
 
-// withDefaults inserts the default arguments of a command before its own arguments.
-func withDefaults(program *cobra.Command, args []string) ([]string, error) {
+// insertDefaults inserts the default arguments of a command before its own arguments.
+func insertDefaults(program *cobra.Command, args []string) ([]string, error) {
 	cmd, own, err := program.Find(args)
 	if err != nil {
 		return args, nil // the program itself reports the error
@@ -23,17 +23,17 @@ func withDefaults(program *cobra.Command, args []string) ([]string, error) {
 	if name == "" || text == "" {
 		return args, nil
 	}
-	words, ok := shellWords(text)
+	words, ok := splitShellWords(text)
 	if !ok {
-		return nil, usage("$%s: a quote is not closed", name)
+		return nil, usageErrorf("$%s: a quote is not closed", name)
 	}
 	return slices.Concat([]string{cmd.Name()}, words, own), nil
 }
 
-// shellWords splits a text at blanks like a shell. Quotes protect blanks, and a backslash
+// splitShellWords splits a text at blanks like a shell. Quotes protect blanks, and a backslash
 // protects the next character, except within single quotes. ok is false if a quote is not
 // closed.
-func shellWords(text string) (words []string, ok bool) {
+func splitShellWords(text string) (words []string, ok bool) {
 	var word strings.Builder
 	var quote rune
 	var begun, kept bool

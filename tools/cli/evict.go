@@ -11,13 +11,15 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) evictCommand() *cobra.Command {
+func (a *app) newEvictCommand() *cobra.Command {
 	var list, undo bool
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "evict {NODE [--undo] | --list}",
-		Short: "Make this voter refuse a candidate, to depose a master that you no longer trust",
+		Short: "Make this voter refuse a candidate, to replace a master that you no longer trust",
 		Long: `Makes this voter refuse the candidate NODE: it rejects NODE's raft messages and
 requests, votes for another candidate, and signs nothing for NODE. When a majority of
 the voters has done so, they elect another master within seconds, and NODE can no
@@ -25,7 +27,7 @@ longer change anything. So run the command as root on every voter except NODE. I
 how many voters there are, and what remains to be done. Then run on the new master:
 gnt-node modify --offline=yes --auto-promote NODE
 
-Less than a majority deposes nobody; these voters just do not work with NODE. An
+A minority cannot replace the master; it only stops working with NODE. An
 eviction survives restarts. It ends by itself when NODE is no longer a candidate.
 
 Exit codes: 0 done on this node; 1 failed; 5 this machine is in no cluster.`,
@@ -33,15 +35,15 @@ Exit codes: 0 done on this node; 1 failed; 5 this machine is in no cluster.`,
   gnt-cluster evict --list
   gnt-cluster evict --undo node1.example.com`,
 		Args:              argsBetween(0, 1),
-		ValidArgsFunction: a.known(a.nodeNames),
+		ValidArgsFunction: a.completeFromCluster(a.fetchNodeNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case list && !undo && len(args) == 0:
 				return a.listEvicted(cmd.Context())
 			case list || len(args) != 1:
-				return misused(cmd, args, "Want either the name of a candidate, or --list alone")
+				return explainMisuse(cmd, args, "Want either the name of a candidate, or --list alone")
 			}
-			return a.evict(cmd.Context(), args[0], undo)
+			return a.evictNode(cmd.Context(), args[0], undo)
 		},
 	})
 	cmd.Flags().BoolVar(&list, "list", false, "list the candidates that this node refuses")
@@ -68,80 +70,80 @@ type evictedBy struct {
 	Problem string       `json:"problem,omitempty"`
 }
 
-func (a *app) evict(ctx context.Context, node string, undo bool) error {
-	node = spelled(node)
-	before, err := a.evictCall(ctx, http.MethodGet, nil)
+func (a *app) evictNode(ctx context.Context, node string, undo bool) error {
+	node = normalizeName(node)
+	before, err := a.callEvict(ctx, http.MethodGet, nil)
 	if err != nil {
 		return err
 	}
-	after, err := a.evictCall(ctx, http.MethodPost, rpc.EvictRequest{Node: node, Undo: undo})
+	after, err := a.callEvict(ctx, http.MethodPost, rpc.EvictRequest{Node: node, Undo: undo})
 	if err != nil {
 		return err
 	}
 	if after.Problem != "" {
-		a.warn("noded keeps trying: %s", after.Problem)
+		a.printWarning("noded keeps trying: %s", after.Problem)
 	}
 	all := append(after.Evicted, before.Evicted...)
 	i := slices.IndexFunc(all, func(e rpc.Eviction) bool {
-		return e.Name == cluster.Name(node) || e.Node.String() == node || first(e.Name) == node
+		return e.Name == cluster.Name(node) || e.Node.String() == node || shortenName(e.Name) == node
 	})
 	if i < 0 { // a new map has just ended the eviction
 		return cluster.Errorf(cluster.CodeNotFound, "%s is no longer a candidate", node)
 	}
-	r := a.evictReport(ctx, all[i])
+	r := a.buildEvictReport(ctx, all[i])
 	r.Evicted = !undo
 	if a.asJSON {
 		return a.printJSON(r)
 	}
-	printItems(a.out, r.items(), "")
-	r.advise(a)
+	output.WriteItems(a.out, r.listItems())
+	r.printAdvice(a)
 	return nil
 }
 
-func first(n cluster.Name) string {
+func shortenName(n cluster.Name) string {
 	label, _, _ := strings.Cut(string(n), ".")
 	return label
 }
 
-func (a *app) evictCall(ctx context.Context, verb string, req any) (rpc.EvictReply, error) {
-	noded := a.client.noded()
+func (a *app) callEvict(ctx context.Context, verb string, req any) (rpc.EvictReply, error) {
+	noded := a.client.NewNodedClient()
 	defer noded.Close()
 	var r rpc.EvictReply
 	err := noded.Do(ctx, verb, rpc.LocalEvict, req, &r)
 	if cluster.CodeOf(err) == cluster.CodeNoMap {
-		err = noCluster()
+		err = apiclient.NoClusterError()
 	}
 	return r, err
 }
 
 func (a *app) listEvicted(ctx context.Context) error {
-	r, err := a.evictCall(ctx, http.MethodGet, nil)
+	r, err := a.callEvict(ctx, http.MethodGet, nil)
 	if err != nil {
 		return err
 	}
-	reports, lists := []evictReport{}, [][]item{}
+	reports, lists := []evictReport{}, [][]output.Item{}
 	for _, e := range r.Evicted {
-		report := a.evictReport(ctx, e)
-		reports, lists = append(reports, report), append(lists, report.items())
+		report := a.buildEvictReport(ctx, e)
+		reports, lists = append(reports, report), append(lists, report.listItems())
 	}
 	if a.asJSON {
 		return a.printJSON(reports)
 	}
-	printList(a.out, lists)
+	output.WriteList(a.out, lists)
 	if len(lists) == 0 {
-		a.note("This node has evicted no other node.")
+		a.printNote("This node has evicted no other node.")
 	}
 	return nil
 }
 
-// evictReport asks all voters that this node can reach.
-func (a *app) evictReport(ctx context.Context, e rpc.Eviction) evictReport {
+// buildEvictReport asks all voters that this node can reach.
+func (a *app) buildEvictReport(ctx context.Context, e rpc.Eviction) evictReport {
 	r := evictReport{Node: e.Name, Evicted: true, Since: e.Since, Voters: []evictedBy{}, id: e.Node}
-	masterd := a.client.masterd()
+	masterd := a.client.NewMasterdClient()
 	defer masterd.Close()
 	var reply rpc.EvictionsReply
 	if err := masterd.Do(ctx, http.MethodGet, rpc.LocalEvictions, nil, &reply); err != nil {
-		a.warn("Cannot find out what the other voters have done: %v", err)
+		a.printWarning("Cannot find out what the other voters have done: %v", err)
 		return r
 	}
 	for _, v := range reply.Voters {
@@ -162,12 +164,12 @@ func (a *app) evictReport(ctx context.Context, e rpc.Eviction) evictReport {
 	return r
 }
 
-func (r *evictReport) items() []item {
+func (r *evictReport) listItems() []output.Item {
 	here := "no"
 	if r.Evicted {
 		here = "yes"
 	}
-	list := []item{{"Node", string(r.Node)}, {"Evicted on this node", here}}
+	list := []output.Item{{Key: "Node", Value: string(r.Node)}, {Key: "Evicted on this node", Value: here}}
 	if r.Needed == 0 {
 		return list
 	}
@@ -177,11 +179,11 @@ func (r *evictReport) items() []item {
 			by = append(by, string(v.Name))
 		}
 	}
-	return append(list, item{"Evicted by voters", by}, item{"Needed to depose it", r.Needed})
+	return append(list, output.Item{Key: "Evicted by voters", Value: by}, output.Item{Key: "Needed to depose it", Value: r.Needed})
 }
 
-// advise tells the user what remains to be done.
-func (r *evictReport) advise(a *app) {
+// printAdvice tells the user what remains to be done.
+func (r *evictReport) printAdvice(a *app) {
 	var left []string
 	for _, v := range r.Voters {
 		switch {
@@ -194,14 +196,14 @@ func (r *evictReport) advise(a *app) {
 	switch {
 	case r.Needed == 0 || !r.Evicted:
 	case len(r.Voters) < r.Needed:
-		a.warn("Eviction cannot depose %s: without it there are too few voters to elect another master. Stop its machine, and use gnt-cluster recover.", r.Node)
+		a.printWarning("Eviction cannot depose %s: without it there are too few voters to elect another master. Stop its machine, and use gnt-cluster recover.", r.Node)
 	case r.Deposed:
-		a.warn("That is a majority. If %s is the master, the voters elect another one within seconds; gnt-cluster getmaster prints its name. On that one, run", r.Node)
-		a.warn("    gnt-node modify --offline=yes --auto-promote %s", r.Node)
+		a.printWarning("That is a majority. If %s is the master, the voters elect another one within seconds; gnt-cluster getmaster prints its name. On that one, run", r.Node)
+		a.printWarning("    gnt-node modify --offline=yes --auto-promote %s", r.Node)
 		if len(left) > 0 {
-			a.warn("Before that, evict it on the other voters, too, because it can still disturb them: %s", strings.Join(left, ", "))
+			a.printWarning("Before that, evict it on the other voters, too, because it can still disturb them: %s", strings.Join(left, ", "))
 		}
 	default:
-		a.warn("This is not a majority, so nobody is deposed yet. Run the same command on: %s", strings.Join(left, ", "))
+		a.printWarning("This is not a majority, so nobody is deposed yet. Run the same command on: %s", strings.Join(left, ", "))
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/output"
 )
 
 // Exit codes.
@@ -51,7 +53,7 @@ type usageError string
 // Error implements error.
 func (e usageError) Error() string { return string(e) }
 
-func usage(format string, args ...any) error { return usageError(fmt.Sprintf(format, args...)) }
+func usageErrorf(format string, args ...any) error { return usageError(fmt.Sprintf(format, args...)) }
 
 // exitError ends the command with an exit code. The text may already be printed.
 type exitError struct {
@@ -79,29 +81,17 @@ func (e hooksError) Error() string { return string(e) }
 // drainedText is Ganeti's text for a queue that accepts no jobs.
 const drainedText = "Failure: the job queue is marked for drain and doesn't accept new requests"
 
-// errSilent is Ganeti's text for a daemon that does not answer.
-var errSilent = cluster.Errorf(cluster.CodeUnavailable,
-	"Cannot communicate with the master daemon.\nIs the process running and listening for connections?")
-
-// errNodedSilent is the same for the node daemon.
+// errNodedSilent is the error if the node daemon does not answer.
 var errNodedSilent = &exitError{ExitFailed, "Cannot communicate with the node daemon.\nIs the process running and listening for connections?\nhint: systemctl start rolekey-noded"}
 
-// unanswered reports whether a daemon on this machine gave no answer, not even a refusal.
-func unanswered(err error) bool {
+// isUnanswered reports whether a daemon on this machine gave no answer, not even a refusal.
+func isUnanswered(err error) bool {
 	var call *url.Error
 	return errors.As(err, &call) && !errors.Is(err, context.Canceled)
 }
 
-// silent returns the error that names the daemons which do not answer.
-func silent(both bool) error {
-	if both {
-		return errSilent.WithHint("noded does not answer either: systemctl start rolekey-noded rolekey-masterd")
-	}
-	return errSilent.WithHint("systemctl start rolekey-masterd; journalctl -u rolekey-masterd says why it does not run")
-}
-
-// exitCode returns the exit code for an error or nil.
-func exitCode(err error) int {
+// findExitCode returns the exit code for an error or nil.
+func findExitCode(err error) int {
 	var exit *exitError
 	if err == nil {
 		return ExitOK
@@ -109,16 +99,21 @@ func exitCode(err error) int {
 	if errors.As(err, &exit) {
 		return exit.code
 	}
+	if errors.As(err, new(*output.UnknownFieldError)) {
+		return ExitUnknownField
+	}
 	if code, ok := exitOf[cluster.CodeOf(err)]; ok {
 		return code
 	}
 	return ExitFailed
 }
 
-// explain prints why a command failed, in Ganeti's form.
-func explain(w io.Writer, err error) {
+// printError prints why a command failed, in Ganeti's form.
+func printError(w io.Writer, err error) {
 	var exit *exitError
 	var misuse usageError
+	var clientMisuse apiclient.UsageError
+	var unknownField *output.UnknownFieldError
 	var prereq *prereqError
 	var veto hooksError
 	var coded *cluster.Error
@@ -129,52 +124,53 @@ func explain(w io.Writer, err error) {
 		}
 	case errors.As(err, &misuse):
 		fmt.Fprintln(w, misuse.Error())
+	case errors.As(err, &clientMisuse):
+		fmt.Fprintln(w, clientMisuse.Error())
+	case errors.As(err, &unknownField):
+		fmt.Fprintln(w, unknownField.Error())
 	case errors.Is(err, context.Canceled):
 		fmt.Fprintln(w, "Aborted.")
 	case errors.As(err, &prereq):
 		explainPrereq(w, prereq.class, prereq.text, prereq.hint)
 	case errors.As(err, &veto):
-		fmt.Fprintf(w, "Failure: %s\n", printable(string(veto)))
+		fmt.Fprintf(w, "Failure: %s\n", output.EscapeBlock(string(veto)))
 	case errors.As(err, &coded):
-		text := messageOf(err, coded)
-		if coded.Code == cluster.CodeHooksFailed {
-			fmt.Fprintf(w, "Failure: %s\n", printable(coded.Message))
-			return
-		}
-		if coded.Message == errSilent.Message {
-			fmt.Fprintln(w, coded.Message)
-			printHint(w, coded.Hint)
-			return
-		}
-		if coded.Code == cluster.CodeQueueDrained {
-			fmt.Fprintln(w, drainedText)
-			printHint(w, coded.Hint)
-			return
-		}
-		if class := ganetiClass[coded.Code]; class != "" {
-			explainPrereq(w, class, text, coded.Hint)
-			return
-		}
-		fmt.Fprintf(w, "Failure: command execution error:\n%s\n", printable(text))
-		printHint(w, coded.Hint)
+		printCodedError(w, coded, extractMessage(err, coded))
 	default:
-		fmt.Fprintf(w, "Failure: command execution error:\n%s\n", printable(err.Error()))
+		fmt.Fprintf(w, "Failure: command execution error:\n%s\n", output.EscapeBlock(err.Error()))
 	}
 }
 
-// messageOf returns the message of a coded error, with what was added to it on the way, such
+func printCodedError(w io.Writer, coded *cluster.Error, text string) {
+	switch class := ganetiClass[coded.Code]; {
+	case coded.Code == cluster.CodeHooksFailed:
+		fmt.Fprintf(w, "Failure: %s\n", output.EscapeBlock(coded.Message))
+		return
+	case coded.Message == apiclient.ErrSilent.Message:
+		fmt.Fprintln(w, coded.Message)
+	case coded.Code == cluster.CodeQueueDrained:
+		fmt.Fprintln(w, drainedText)
+	case class != "":
+		explainPrereq(w, class, text, "")
+	default:
+		fmt.Fprintf(w, "Failure: command execution error:\n%s\n", output.EscapeBlock(text))
+	}
+	printHint(w, coded.Hint)
+}
+
+// extractMessage returns the message of a coded error, with what was added to it on the way, such
 // as the name of a file.
-func messageOf(err error, coded *cluster.Error) string {
+func extractMessage(err error, coded *cluster.Error) string {
 	return strings.Replace(err.Error(), coded.Error(), coded.Message, 1)
 }
 
 func explainPrereq(w io.Writer, class, text, hint string) {
-	fmt.Fprintf(w, "Failure: prerequisites not met for this operation:\nerror type: %s, error details:\n%s\n", class, printable(text))
+	fmt.Fprintf(w, "Failure: prerequisites not met for this operation:\nerror type: %s, error details:\n%s\n", class, output.EscapeBlock(text))
 	printHint(w, hint)
 }
 
 func printHint(w io.Writer, hint string) {
 	if hint = strings.TrimSpace(hint); hint != "" {
-		fmt.Fprintf(w, "hint: %s\n", printable(hint))
+		fmt.Fprintf(w, "hint: %s\n", output.EscapeBlock(hint))
 	}
 }

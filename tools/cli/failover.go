@@ -3,23 +3,20 @@ package cli
 import (
 	"context"
 	"errors"
-	"io/fs"
-	"net"
-	"net/http"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) failoverCommand() *cobra.Command {
+func (a *app) newFailoverCommand() *cobra.Command {
 	var to string
 	var noVoting, yes, ignoreOffline bool
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:     "master-failover [--to NODE]",
 		Aliases: []string{"masterfailover"},
 		Short:   "Make this node the master, or give the role to another candidate",
@@ -39,7 +36,7 @@ machine is in no cluster; 11 --to was given, and this node is not the master.`,
 			if noVoting {
 				return noVotingHere()
 			}
-			return a.failover(cmd.Context(), to)
+			return a.runFailover(cmd.Context(), to)
 		},
 	})
 	cmd.Flags().StringVar(&to, "to", "", "on the master: the candidate that shall be master")
@@ -59,30 +56,30 @@ func noVotingHere() error {
 	}
 }
 
-func (a *app) failover(ctx context.Context, to string) error {
+func (a *app) runFailover(ctx context.Context, to string) error {
 	if to == "" {
 		if err := a.mayTakeOver(ctx); err != nil {
 			return err
 		}
 	}
-	stop := a.working("the change of the master")
-	r, err := a.client.failover(ctx, to)
+	stop := a.showWait("the change of the master")
+	r, err := a.client.FailOver(ctx, to)
 	stop()
 	if err != nil {
-		return asGaneti(err)
+		return convertToGanetiError(err)
 	}
 	if a.asJSON {
 		return a.printJSON(r)
 	}
 	for _, s := range r.Steps {
-		a.note("%s", s)
+		a.printNote("%s", s)
 	}
-	printItems(a.out, []item{{"Master", string(r.Master)}, {"Previous master", string(r.Previous)}, {"Map", r.Version.String()}}, "")
+	output.WriteItems(a.out, []output.Item{{Key: "Master", Value: string(r.Master)}, {Key: "Previous master", Value: string(r.Previous)}, {Key: "Map", Value: r.Version.String()}})
 	return nil
 }
 
-// asGaneti gives the refusal of a node that is the master already Ganeti's error class.
-func asGaneti(err error) error {
+// convertToGanetiError gives the refusal of a node that is the master already Ganeti's error class.
+func convertToGanetiError(err error) error {
 	var e *cluster.Error
 	if errors.As(err, &e) && e.Code == cluster.CodeConflict && strings.HasSuffix(e.Message, "is already the master") {
 		return &prereqError{class: "wrong_input", text: e.Message}
@@ -90,39 +87,20 @@ func asGaneti(err error) error {
 	return err
 }
 
-func (c *client) failover(ctx context.Context, to string) (r rpc.FailoverReply, err error) {
-	if c.remote {
-		var done wire.FailoverDone
-		err = c.call(ctx, http.MethodPost, "/2/failover", wire.Failover{To: to}, &done)
-		r.Master, r.Previous, r.Steps = done.Master, done.Previous, done.Steps
-		r.Version = cluster.Version{Epoch: done.MapEpoch, Version: done.MapVersion}
-		return r, err
-	}
-	masterd := c.masterd()
-	defer masterd.Close()
-	err = patiently(ctx, func(bool) error {
-		if err := masterd.Do(ctx, http.MethodPost, rpc.LocalFailover, rpc.FailoverRequest{To: to}, &r); err != nil {
-			return c.explained(ctx, err)
-		}
-		return nil
-	})
-	return r, err
-}
-
 // mayTakeOver refuses a machine that cannot become master, with Ganeti's texts. Only
-// masterd knows whether this node is in office: the map of a node that was cut off may
+// masterd knows whether this node is the leader: the map of a node that was cut off may
 // still name it as master.
 func (a *app) mayTakeOver(ctx context.Context) error {
-	if a.client.remote {
-		return usage("over the remote API, say which candidate shall be master: --to NODE")
+	if a.client.IsRemote() {
+		return usageErrorf("over the remote API, say which candidate shall be master: --to NODE")
 	}
-	s, err := a.client.nodeStatus(ctx)
+	s, err := a.client.FetchNodeStatus(ctx)
 	switch {
 	case err != nil || s.NeedsUpgrade:
-		return a.client.unanswered(ctx, err)
+		return a.client.ExplainSilence(ctx, err)
 	case s.State == "none" || s.State == "removed":
-		return noCluster()
-	case !isCandidate(s.Role):
+		return apiclient.NoClusterError()
+	case !apiclient.IsCandidate(s.Role):
 		return &prereqError{
 			class: "wrong_state",
 			text:  "This node is not among the nodes marked as master candidates. Only these can become master",
@@ -132,23 +110,7 @@ func (a *app) mayTakeOver(ctx context.Context) error {
 	return nil
 }
 
-// masterd returns a client for the calls of masterd's socket that are not part of RAPI.
-func (c *client) masterd() *rpc.LocalClient {
-	return rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) { return c.dialLocal(ctx, c.at.MasterdSock()) })
-}
-
-// explained explains why a local call failed, for example because the daemon is not
-// running.
-func (c *client) explained(ctx context.Context, err error) error {
-	for _, none := range []error{fs.ErrNotExist, fs.ErrPermission, syscall.ECONNREFUSED} {
-		if errors.Is(err, none) {
-			return c.unanswered(ctx, err)
-		}
-	}
-	return c.elsewhere(ctx, err)
-}
-
-func (a *app) masterPingCommand() *cobra.Command {
+func (a *app) newMasterPingCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "master-ping",
 		Short: "Exit with 0 if this node is the master and its daemon works",
@@ -158,7 +120,7 @@ with 1 otherwise.`,
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var i wire.Info
-			if err := a.client.get(cmd.Context(), "/2/info", &i); err != nil || !i.Rolekey.Ready {
+			if err := a.client.Get(cmd.Context(), "/2/info", &i); err != nil || !i.Rolekey.Ready {
 				return &exitError{ExitFailed, ""}
 			}
 			return nil

@@ -88,7 +88,7 @@ func TestGanetisOptionsHaveAPlace(t *testing.T) {
 
 func TestUnits(t *testing.T) {
 	for unit, want := range map[unitValue]string{"": "", "m": "", "g": "1.5", "t": "0.0", "h": "1.5G"} {
-		if got := unit.cell(query.Cell{Value: 1536}, true); got.Text != want {
+		if got := unit.formatSize(query.Cell{Value: 1536}, true); got.Text != want {
 			t.Errorf("--units %s: %q, want %q", unit, got.Text, want)
 		}
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"unicode"
@@ -22,9 +23,9 @@ func (a *app) readValue(k valueKind, args []string, exact bool) ([]byte, error) 
 	if len(args) > 1 {
 		path = args[1]
 	}
-	in := a.input()
+	in := a.openInput()
 	if f, ok := in.(*keyboard.Reader); ok && path == "-" && k.word == secretValue.word {
-		return a.typedSecret(f, args[0])
+		return a.promptSecret(f, args[0])
 	}
 	value, err := usertext.ReadBytes(path, in, maxValueInput)
 	if _, large := errors.AsType[*usertext.TooLargeError](err); large {
@@ -32,6 +33,10 @@ func (a *app) readValue(k valueKind, args []string, exact bool) ([]byte, error) 
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", k.word, err)
+	}
+	if err := a.client.CheckSendable(value); err != nil {
+		clear(value)
+		return nil, err
 	}
 	switch {
 	case exact:
@@ -49,7 +54,7 @@ func (a *app) readValue(k valueKind, args []string, exact bool) ([]byte, error) 
 func (k valueKind) checkSize(value []byte) error {
 	switch {
 	case len(value) == 0:
-		return usage("The %s is empty; nothing was changed.", k.word)
+		return usageErrorf("The %s is empty; nothing was changed.", k.word)
 	case len(value) > grants.MaxValue:
 		return k.refuseSize()
 	}
@@ -57,14 +62,14 @@ func (k valueKind) checkSize(value []byte) error {
 }
 
 func (k valueKind) refuseSize() error {
-	return usage("The %s has more than %d bytes; nothing was changed.", k.word, grants.MaxValue)
+	return usageErrorf("The %s has more than %d bytes; nothing was changed.", k.word, grants.MaxValue)
 }
 
 // decodeFile converts a text to UTF-8 with line ends as on Unix.
 func decodeFile(value []byte) ([]byte, error) {
 	text, err := usertext.Decode(value)
 	if err != nil {
-		return nil, usage("The file cannot be read as a text: %v; or keep its bytes with --exact", err)
+		return nil, usageErrorf("The file cannot be read as a text: %v; or keep its bytes with --exact", err)
 	}
 	return text, nil
 }
@@ -74,7 +79,7 @@ func decodeFile(value []byte) ([]byte, error) {
 func (a *app) trimSecret(value []byte) ([]byte, error) {
 	for _, mark := range []string{"\xff\xfe", "\xfe\xff", "\ufeff"} {
 		if bytes.HasPrefix(value, []byte(mark)) {
-			return nil, usage("The secret begins with a byte order mark, which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
+			return nil, usageErrorf("The secret begins with a byte order mark, which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
 		}
 	}
 	line := bytes.TrimRight(value, "\r\n")
@@ -82,7 +87,7 @@ func (a *app) trimSecret(value []byte) ([]byte, error) {
 		return value, nil
 	}
 	if !utf8.Valid(line) { // a short binary key, or a password in another encoding
-		a.warn("The secret is not UTF-8 text, so the line break at its end stays a part of it.")
+		a.printWarning("The secret is not UTF-8 text, so the line break at its end stays a part of it.")
 		return value, nil
 	}
 	return bytes.TrimSuffix(bytes.TrimSuffix(value, []byte("\n")), []byte("\r")), nil
@@ -94,14 +99,14 @@ func isControl(r rune) bool { return r != '\t' && unicode.IsControl(r) }
 // maxTyped is the length from which a terminal cuts a line (termios(3)).
 const maxTyped = 4095
 
-func (a *app) typedSecret(in *keyboard.Reader, name string) ([]byte, error) {
-	value, err := a.prompt(in, "Secret "+name+": ")
+func (a *app) promptSecret(in *keyboard.Reader, name string) ([]byte, error) {
+	value, err := a.readHidden(in, "Secret "+name+": ")
 	switch {
 	case err != nil:
 		return nil, err
 	case len(value) >= maxTyped:
 		clear(value)
-		return nil, usage("The terminal cuts such long lines. Use: gnt-cluster secret set %s <FILE", name)
+		return nil, usageErrorf("The terminal cuts such long lines. Use: gnt-cluster secret set %s <FILE", name)
 	}
-	return value, secretValue.checkSize(value)
+	return value, cmp.Or(a.client.CheckSendable(value), secretValue.checkSize(value))
 }

@@ -52,7 +52,7 @@ func TestVariablesInFiles(t *testing.T) {
 	m := granting(t)
 	const grant = "[grant.tool]\nto = [\"all\"]\nfile = \"script\"\n"
 	m.want(Cluster, "grants", "apply", file(t, grant))
-	for _, args := range [][]string{{"file", "set", "script", file(t, "echo ${name}")}, {"grants", "apply", file(t, grant+"templates = true")}} {
+	for _, args := range [][]string{{"file", "set", "script", file(t, "echo ${name}")}, {"grants", "apply", file(t, grant+"# once more")}} {
 		if r := m.script(Cluster, args...); r.code != ExitOK || !strings.Contains(r.err, "add templates = false") {
 			t.Errorf("%s: %+v", args[0], r)
 		}

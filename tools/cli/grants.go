@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +14,10 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/usertext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) grantsCommand() *cobra.Command {
+func (a *app) newGrantsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "grants",
 		Short: "Give the nodes' services certificates, secrets and files",
@@ -32,14 +32,14 @@ Only root on the master can change grants.`,
   gnt-cluster secret set app-token <token.txt
   gnt-cluster grants status`,
 	}
-	cmd.AddCommand(a.grantsEdit(), a.grantsApply(), a.grantsShow(), a.grantsStatus(), a.grantsConfirm())
+	cmd.AddCommand(a.newGrantsEditCommand(), a.newGrantsApplyCommand(), a.newGrantsShowCommand(), a.newGrantsStatusCommand(), a.newGrantsConfirmCommand(), a.newGrantsAllowRestartCommand(), a.newFetchCommand())
 	return cmd
 }
 
-func (a *app) grantsApply() *cobra.Command {
+func (a *app) newGrantsApplyCommand() *cobra.Command {
 	var s submission
-	t := planTable()
-	cmd := a.jsonFlag(&cobra.Command{
+	t := newPlanTable()
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "apply FILE",
 		Short: "Replace the description of the grants by a file",
 		Long: `Replaces the whole description by FILE (-: standard input), and prints what each node gets
@@ -57,34 +57,37 @@ says why.`,
 			return a.putGrants(cmd.Context(), s, t, wire.GrantsPut{Text: text, DryRun: s.dryRun})
 		},
 	})
-	s.flags(cmd)
-	planFlags(cmd, t)
+	s.addFlags(cmd)
+	addPlanFlags(cmd, t)
 	return cmd
 }
 
 // readGrants reads a description. It finds the same errors as the master, but these name
 // the file.
 func (a *app) readGrants(path string) (string, error) {
-	text, err := usertext.Read(path, a.input(), grants.MaxText)
+	text, err := usertext.Read(path, a.openInput(), grants.MaxText)
 	if err != nil {
 		return "", fmt.Errorf("read grants: %w", err)
+	}
+	if err := a.client.CheckSendable(text); err != nil {
+		return "", err
 	}
 	name := path
 	if path == "-" {
 		name = "standard input"
 	}
 	if len(bytes.TrimSpace(text)) == 0 { // such as from a pipe whose first command failed
-		return "", usage("%s: there is no text; to take all grants away, leave a comment in it, such as # none", name)
+		return "", usageErrorf("%s: there is no text; to take all grants away, leave a comment in it, such as # none", name)
 	}
 	if _, err := grants.Parse(name, string(text)); err != nil {
-		return "", usage("%v", err)
+		return "", usageErrorf("%v", err)
 	}
 	return string(text), nil
 }
 
-func (a *app) putGrants(ctx context.Context, s submission, t *table[wire.GrantsNodePlan], body wire.GrantsPut) error {
+func (a *app) putGrants(ctx context.Context, s submission, t *output.Table[wire.GrantsNodePlan], body wire.GrantsPut) error {
 	var plan wire.GrantsPlan
-	if err := a.client.call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
+	if err := a.client.Call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
 		return err
 	}
 	return a.followGrants(ctx, s, t, plan)
@@ -97,10 +100,13 @@ type grantsChanged struct {
 }
 
 // followGrants prints what a change means, and waits until the nodes have it.
-func (a *app) followGrants(ctx context.Context, s submission, t *table[wire.GrantsNodePlan], plan wire.GrantsPlan) error {
+func (a *app) followGrants(ctx context.Context, s submission, t *output.Table[wire.GrantsNodePlan], plan wire.GrantsPlan) error {
 	if !a.asJSON {
 		if err := a.printPlan(t, plan); err != nil {
 			return err
+		}
+		if s.dryRun {
+			a.printNote("This was a dry run: nothing was changed.")
 		}
 	}
 	return a.awaitGrants(ctx, s, plan)
@@ -119,15 +125,15 @@ func (a *app) awaitGrants(ctx context.Context, s submission, plan wire.GrantsPla
 		if s.printID {
 			fmt.Fprintln(a.out, plan.Job)
 		}
-		state, err := a.await(ctx, plan.Job, a.told(plan.Job))
+		state, err := a.awaitJob(ctx, plan.Job, a.newOwnFollower(plan.Job))
 		if err == nil {
-			err = state.failure(plan.Job)
+			err = state.decodeError(plan.Job)
 		}
 		if err != nil {
 			return err
 		}
 		out.Unreachable = append(out.Unreachable, state.unreachable...)
-		late = a.pendingGrants(state.unreachable)
+		late = a.reportLateGrants(state.unreachable)
 	}
 	if a.asJSON {
 		return errors.Join(a.printJSON(out), late)
@@ -135,19 +141,19 @@ func (a *app) awaitGrants(ctx context.Context, s submission, plan wire.GrantsPla
 	return late
 }
 
-// pendingGrants lists the nodes that have not confirmed a change of grants, those with the same
+// reportLateGrants lists the nodes that have not confirmed a change of grants, those with the same
 // reason together. It returns nil if there are none.
-func (a *app) pendingGrants(nodes []wire.Unreachable) error {
+func (a *app) reportLateGrants(nodes []wire.Unreachable) error {
 	if len(nodes) == 0 {
 		return nil
 	}
-	a.note("The change is committed, but %d node(s) do not have what they should have:", len(nodes))
+	a.printNote("The change is committed, but %d node(s) do not have what they should have:", len(nodes))
 	var reasons []string
 	names := map[string][]string{}
 	for _, n := range nodes {
-		text := cmp.Or(answered(n), "it does not answer")
+		text := describeAnswer(n)
 		if n.GrantsUntil != nil {
-			text += "; its certificates for services end at " + when(*n.GrantsUntil)
+			text += "; its certificates for services expire at " + output.FormatTime(*n.GrantsUntil)
 		}
 		if names[text] == nil {
 			reasons = append(reasons, text)
@@ -155,57 +161,58 @@ func (a *app) pendingGrants(nodes []wire.Unreachable) error {
 		names[text] = append(names[text], n.Node)
 	}
 	for _, text := range reasons {
-		a.note("  %s: %s", strings.Join(names[text], ", "), text)
+		a.printNote("  %s: %s", strings.Join(names[text], ", "), text)
 	}
-	a.note("They go on trying; you need not repeat the command. See gnt-cluster grants status")
+	a.printNote("They keep trying; you need not repeat the command. See gnt-cluster grants status")
 	return &exitError{ExitPending, ""}
 }
 
-// planTable shows what a change of grants means for the nodes.
-func planTable() *table[wire.GrantsNodePlan] {
+// newPlanTable shows what a change of grants means for the nodes.
+func newPlanTable() *output.Table[wire.GrantsNodePlan] {
 	type r = wire.GrantsNodePlan
-	t := &table[r]{columns: []column[r]{
-		{"node", "Node", func(r r) any { return r.Node }, nil},
-		{"changes", "Changes", func(r r) any { return signed(r) }, nil},
-		{"added", "Added", func(r r) any { return r.Added }, nil},
-		{"changed", "Changed", func(r r) any { return r.Changed }, nil},
-		{"removed", "Removed", func(r r) any { return r.Removed }, nil},
+	t := &output.Table[r]{Columns: []output.Column[r]{
+		{Name: "node", Title: "Node", Value: func(r r) any { return r.Node }},
+		{Name: "changes", Title: "Changes", Value: func(r r) any { return formatChanges(r) }},
+		{Name: "added", Title: "Added", Value: func(r r) any { return r.Added }},
+		{Name: "changed", Title: "Changed", Value: func(r r) any { return r.Changed }},
+		{Name: "removed", Title: "Removed", Value: func(r r) any { return r.Removed }},
+		{Name: "people", Title: "People", Value: func(r r) any { return append([]string{}, r.People...) }},
 	}}
-	t.defaults = t.names()[:2]
+	t.Defaults = t.ListNames()[:2]
 	return t
 }
 
-// planFlags adds the options of a table to a command that changes grants. It refuses unknown
+// addPlanFlags adds the options of a table to a command that changes grants. It refuses unknown
 // fields before anything changes.
-func planFlags(cmd *cobra.Command, t *table[wire.GrantsNodePlan]) {
-	t.flags(cmd)
+func addPlanFlags(cmd *cobra.Command, t *output.Table[wire.GrantsNodePlan]) {
+	t.AddFlags(cmd)
 	cmd.PreRunE = func(*cobra.Command, []string) error {
-		_, err := t.chosen(t.defaults)
+		_, err := t.SelectColumns(false)
 		return err
 	}
 }
 
 // printPlan prints what changes on each node, and then the warnings.
-func (a *app) printPlan(t *table[wire.GrantsNodePlan], p wire.GrantsPlan) error {
+func (a *app) printPlan(t *output.Table[wire.GrantsNodePlan], p wire.GrantsPlan) error {
 	var err error
 	if len(p.Nodes) > 0 {
-		err = t.print(a, p.Nodes)
+		err = printTable(a, t, p.Nodes)
 	} else {
-		a.note("This changes nothing for the nodes.")
+		a.printNote("This changes nothing for the nodes.")
 	}
 	for _, w := range p.Warnings {
-		a.warn("WARNING: %s", w)
+		a.printWarning("WARNING: %s", w)
 	}
 	return err
 }
 
-// signed lists the grants of a node with a sign before each.
-func signed(n wire.GrantsNodePlan) string {
+// formatChanges lists the grants of a node with a sign before each.
+func formatChanges(n wire.GrantsNodePlan) string {
 	var words []string
 	for _, change := range []struct {
 		sign  string
 		names []string
-	}{{"-", n.Removed}, {"+", n.Added}, {"~", n.Changed}} {
+	}{{"-", n.Removed}, {"+", n.Added}, {"~", n.Changed}, {"+root:", n.People}} {
 		for _, name := range change.names {
 			words = append(words, change.sign+name)
 		}
@@ -213,26 +220,26 @@ func signed(n wire.GrantsNodePlan) string {
 	return strings.Join(words, " ")
 }
 
-func (a *app) grantsShow() *cobra.Command {
-	return a.jsonFlag(&cobra.Command{
+func (a *app) newGrantsShowCommand() *cobra.Command {
+	return a.addJSONFlag(&cobra.Command{
 		Use:   "show",
 		Short: "Print the description of the grants as it was written",
-		Long: `Prints the description exactly as it was written. With --json, it also tells about the
-authorities, and about secrets and files, but not what these contain.`,
+		Long: `Prints the description exactly as it was written. With --json, it also describes the
+authorities, secrets and files, but not the contents of secrets and files.`,
 		Example: "  gnt-cluster grants show >grants.toml",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var g wire.Grants
-			if err := a.client.get(cmd.Context(), "/2/grants", &g); err != nil {
+			if err := a.client.Get(cmd.Context(), "/2/grants", &g); err != nil {
 				return err
 			}
 			if a.asJSON {
 				return a.printJSON(g)
 			}
 			if g.Text == "" {
-				a.note("There are no grants yet. gnt-cluster grants edit begins with an example.")
+				a.printNote("There are no grants yet. gnt-cluster grants edit begins with an example.")
 			}
-			if _, err := io.WriteString(a.bytes(), g.Text); err != nil {
+			if _, err := io.WriteString(a.selectRawOutput(), g.Text); err != nil {
 				return fmt.Errorf("print grants: %w", err)
 			}
 			return nil
@@ -240,34 +247,43 @@ authorities, and about secrets and files, but not what these contain.`,
 	})
 }
 
-func (a *app) grantsConfirm() *cobra.Command {
+func (a *app) newGrantsConfirmCommand() *cobra.Command {
+	var yes bool
 	var s submission
-	t := planTable()
-	cmd := a.jsonFlag(&cobra.Command{
+	t := newPlanTable()
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "confirm [NODE...]",
-		Short: "Give nodes the grants that need your consent",
+		Short: "Give nodes the grants and scopes that need your consent",
 		Long: `A change over the remote API never gives a node a grant or another name in its
 certificates. If somebody adds a tag there, for example, the node gets the grants for this
-tag only when root has confirmed it. gnt-cluster grants status lists such grants.
+tag only when root has confirmed it. gnt-cluster grants status lists such grants. The same
+holds for scopes: the command names the people who become root on a node.
 
 The command confirms the nodes as they are now; without NODE, all of them. See first with
 --dry-run what they would get. After a recovery of the cluster from a backup, it also lets
-the nodes follow the recovered description.`,
+the nodes follow the recovered description. If a node would then overwrite a secret or
+delete files, the command names them and asks.`,
 		Example: "  gnt-cluster grants confirm --dry-run\n  gnt-cluster grants confirm node4",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body := wire.GrantsConfirm{Nodes: []string{}, DryRun: s.dryRun}
 			for _, ref := range args {
-				body.Nodes = append(body.Nodes, spelled(ref))
+				body.Nodes = append(body.Nodes, normalizeName(ref))
+			}
+			if !s.dryRun && !yes {
+				if err := a.confirmLosses(cmd.Context(), body); err != nil {
+					return err
+				}
 			}
 			var plan wire.GrantsPlan
-			if err := a.client.call(cmd.Context(), http.MethodPost, "/2/grants/confirm", body, &plan); err != nil {
+			if err := a.client.Call(cmd.Context(), http.MethodPost, "/2/grants/confirm", body, &plan); err != nil {
 				return err
 			}
 			return a.followGrants(cmd.Context(), s, t, plan)
 		},
 	})
-	s.flags(cmd)
-	planFlags(cmd, t)
+	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "do not ask before nodes overwrite or delete files after a recovery")
+	s.addFlags(cmd)
+	addPlanFlags(cmd, t)
 	return cmd
 }

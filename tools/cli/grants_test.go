@@ -119,7 +119,7 @@ func TestGrantsPending(t *testing.T) {
 	late.Unreachable = &[]state.Unreachable{{Node: "node3.lab.test", GrantsUntil: new(m.b.Now())}}
 	m.ends(late)
 	r := m.run(Cluster, "grants", "apply", file(t, twoGrants))
-	if r.code != ExitPending || !strings.Contains(r.err, "node3.lab.test: it does not answer; its certificates for services end at 2026") {
+	if r.code != ExitPending || !strings.Contains(r.err, "node3.lab.test: it does not answer; its certificates for services expire at 2026") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -276,6 +276,19 @@ func TestEmptyDescription(t *testing.T) {
 	m.want(Cluster, "grants", "apply", file(t, "# none\n"))
 }
 
+// TestGrantsStatusNamesMissingNode, as after a rename.
+func TestGrantsStatusNamesMissingNode(t *testing.T) {
+	m := granting(t)
+	m.want(Cluster, "grants", "apply", file(t, "[grant.token]\nto = [\"node:former.lab.test\"]\nsecret = \"token\"\n"))
+	const want = "grant token is for node:former.lab.test, and no node has that name"
+	if r := m.run(Cluster, "grants", "status"); !strings.Contains(r.err, want) {
+		t.Errorf("%+v", r)
+	}
+	if r := m.run(Cluster, "grants", "status", "--json"); !strings.Contains(r.out, want) {
+		t.Errorf("%+v", r)
+	}
+}
+
 func TestGrantsStatus(t *testing.T) {
 	m := granting(t)
 	m.want(Cluster, "grants", "apply", file(t, twoGrants))
@@ -316,13 +329,18 @@ func TestGrantsStatus(t *testing.T) {
 	m.want(Cluster, "grants", "status", "node1")
 	m.fail(ExitFailed, "not known", Cluster, "grants", "confirm", "nosuch")
 	m.want(Cluster, "grants", "confirm")
+	for dry, option := range map[bool]string{true: "--dry-run", false: "--yes-do-it"} {
+		if r := m.run(Cluster, "grants", "confirm", option); strings.Contains(r.err, "dry run: nothing was changed") != dry {
+			t.Errorf("%s: %+v", option, r)
+		}
+	}
 }
 
 // TestExampleGrants: the example works when its comment marks are removed.
 func TestExampleGrants(t *testing.T) {
-	text := regexp.MustCompile(`(?m)^# (\[|[a-z]+ = )`).ReplaceAllString(exampleGrants, "$1")
+	text := regexp.MustCompile(`(?m)^# (\[|[a-z_]+ = )`).ReplaceAllString(exampleGrants, "$1")
 	c, err := grants.Parse("example", text)
-	if err != nil || len(c.Grants) != 3 || len(c.Authorities) != 1 || c.Grants[1].Certificate == nil && c.Grants[2].Certificate == nil {
+	if err != nil || len(c.Grants) != 4 || len(c.Authorities) != 1 || c.Grants[1].Certificate == nil && c.Grants[2].Certificate == nil {
 		t.Errorf("%v: %+v", err, c)
 	}
 	if c, err := grants.Parse("example", exampleGrants); err != nil || len(c.Grants) > 0 {

@@ -33,9 +33,17 @@ const exampleGrants = `# What the nodes of this cluster get for their services. 
 # certificate = "services"        # the authority
 # use = ["server", "client"]
 # names = ["{name}", "{addresses}", "db.example.com"]
+# common_name = "db:{short_name}" # the subject; default: the first name
+# organizations = ["databases"]
 # lifetime = "30d"
 # group = "postgres"              # may read the files, beside root
 # reload = "postgresql@15-main.service"
+#
+# The roots and revocation lists of an authority, without a certificate:
+#
+# [grant.roots]
+# to = ["all"]
+# trust = "services"
 #
 # A secret. Its value: gnt-cluster secret set app-token <FILE
 #
@@ -49,10 +57,10 @@ const exampleGrants = `# What the nodes of this cluster get for their services. 
 # [grant.allowed-hosts]
 # to = ["all"]
 # file = "allowed-hosts"
-# templates = true                # false: nothing is replaced
+# templates = true                # also replaces {short_name}; false: nothing is replaced
 `
 
-func (a *app) grantsEdit() *cobra.Command {
+func (a *app) newGrantsEditCommand() *cobra.Command {
 	yes := false
 	cmd := &cobra.Command{
 		Use:   "edit",
@@ -71,10 +79,10 @@ again. A text that is not applied stays in a file, whose name is printed.`,
 
 func (a *app) editGrants(ctx context.Context, yes bool) error {
 	var now wire.Grants
-	if err := a.client.get(ctx, "/2/grants", &now); err != nil {
+	if err := a.client.Get(ctx, "/2/grants", &now); err != nil {
 		return err
 	}
-	if err := a.client.call(ctx, http.MethodPut, "/2/grants", wire.GrantsPut{Text: now.Text, DryRun: true}, nil); err != nil {
+	if err := a.client.Call(ctx, http.MethodPut, "/2/grants", wire.GrantsPut{Text: now.Text, DryRun: true}, nil); err != nil {
 		return err // nobody should edit a text only to be refused
 	}
 	e, err := newEditing(cmp.Or(now.Text, exampleGrants), cluster.DigestOf([]byte(now.Text)))
@@ -83,88 +91,88 @@ func (a *app) editGrants(ctx context.Context, yes bool) error {
 	}
 	err = a.editUntilApplied(ctx, e, yes)
 	if e.applied {
-		return errors.Join(err, e.remove())
+		return errors.Join(err, e.removeFolder())
 	}
 	if text, rerr := os.ReadFile(e.path); rerr == nil && string(text) == e.start {
-		return errors.Join(err, e.remove())
+		return errors.Join(err, e.removeFolder())
 	}
 	if cluster.CodeOf(err) == cluster.CodeConflict {
 		return &exitError{ExitFailed, fmt.Sprintf("Somebody else changed the grants meanwhile, so yours are not applied. Your text is in %s. To compare: gnt-cluster grants show | diff %s -", e.path, e.path)}
 	}
-	a.warn("Your text is in %s. To see what it would change: gnt-cluster grants apply --dry-run %s", e.path, e.path)
+	a.printWarning("Your text is in %s. To see what it would change: gnt-cluster grants apply --dry-run %s", e.path, e.path)
 	return err
 }
 
-// editing is a description that somebody edits.
-type editing struct {
+// editSession is a description that somebody edits.
+type editSession struct {
 	path    string
 	start   string         // the text before
 	was     cluster.Digest // of the text that the cluster has
 	applied bool
 }
 
-func newEditing(text string, was cluster.Digest) (*editing, error) {
+func newEditing(text string, was cluster.Digest) (*editSession, error) {
 	dir, err := os.MkdirTemp("", "grants-")
 	if err != nil {
 		return nil, fmt.Errorf("make a file to edit: %w", err)
 	}
-	e := &editing{path: filepath.Join(dir, "grants.toml"), start: text, was: was}
+	e := &editSession{path: filepath.Join(dir, "grants.toml"), start: text, was: was}
 	if err := os.WriteFile(e.path, []byte(text), 0o600); err != nil {
-		return nil, errors.Join(fmt.Errorf("make a file to edit: %w", err), e.remove())
+		return nil, errors.Join(fmt.Errorf("make a file to edit: %w", err), e.removeFolder())
 	}
 	return e, nil
 }
 
-func (e *editing) remove() error { return os.RemoveAll(filepath.Dir(e.path)) }
+func (e *editSession) removeFolder() error { return os.RemoveAll(filepath.Dir(e.path)) }
 
 // editUntilApplied opens the editor until the text is applied or the user gives up.
-func (a *app) editUntilApplied(ctx context.Context, e *editing, yes bool) error {
+func (a *app) editUntilApplied(ctx context.Context, e *editSession, yes bool) error {
 	for {
 		if err := a.runEditor(ctx, e.path); err != nil {
 			return err
 		}
 		err := a.applyEdited(ctx, e, yes)
-		if err == nil || e.applied || !correctable(err) {
+		if err == nil || e.applied || !isCorrectable(err) {
 			return err
 		}
-		explain(a.err, err)
-		if a.confirm("Edit the text again?") != nil {
+		printError(a.err, err)
+		if a.requireConfirmation("Edit the text again?") != nil {
 			return &exitError{ExitFailed, "Nothing was changed."}
 		}
 	}
 }
 
-// correctable reports whether another text may help.
-func correctable(err error) bool {
+// isCorrectable reports whether another text may help.
+func isCorrectable(err error) bool {
 	code := cluster.CodeOf(err)
 	return code == cluster.CodeBadFormat || code == cluster.CodeTooLarge || errors.As(err, new(usageError))
 }
 
 // applyEdited shows what the edited text means, asks, and applies it.
-func (a *app) applyEdited(ctx context.Context, e *editing, yes bool) error {
+func (a *app) applyEdited(ctx context.Context, e *editSession, yes bool) error {
 	text, err := a.readGrants(e.path)
 	if err != nil {
 		return err
 	}
 	if text == e.start {
-		a.say("The text was not changed.")
+		a.printData("The text was not changed.")
 		return nil
 	}
 	body := wire.GrantsPut{Text: text, DryRun: true, Was: e.was.String()}
 	var plan wire.GrantsPlan
-	if err := a.client.call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
+	if err := a.client.Call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
 		return err
 	}
-	if err := a.printPlan(planTable(), plan); err != nil {
+	if err := a.printPlan(newPlanTable(), plan); err != nil {
 		return err
 	}
 	if !yes {
-		if err := a.confirm("Apply this?"); err != nil {
+		if err := a.requireConfirmation("Apply this?"); err != nil {
 			return err
 		}
 	}
 	body.DryRun = false
-	if err := a.client.call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
+	if err := a.client.Call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
 		return err
 	}
 	e.applied = true
@@ -178,8 +186,8 @@ var editors = []string{"sensible-editor", "editor", "nano", "vi"}
 // options, so a shell reads them.
 func (a *app) runEditor(ctx context.Context, path string) error {
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"))
-	if _, typed := a.input().(*keyboard.Reader); a.in == nil && !typed && editor == "" {
-		return usage("There is no terminal for an editor: use gnt-cluster grants apply FILE")
+	if _, typed := a.openInput().(*keyboard.Reader); a.in == nil && !typed && editor == "" {
+		return usageErrorf("There is no terminal for an editor: use gnt-cluster grants apply FILE")
 	}
 	for i := 0; editor == "" && i < len(editors); i++ {
 		if _, err := exec.LookPath(editors[i]); err == nil {
@@ -187,7 +195,7 @@ func (a *app) runEditor(ctx context.Context, path string) error {
 		}
 	}
 	if editor == "" {
-		return usage("There is no editor: set EDITOR, or use gnt-cluster grants apply FILE")
+		return usageErrorf("There is no editor: set EDITOR, or use gnt-cluster grants apply FILE")
 	}
 	// Ctrl-C is for the editor, which must not end with unsaved text.
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), "/bin/sh", "-c", editor+` "$@"`, editor, path)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -10,11 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) grantsStatus() *cobra.Command {
-	t := grantTable()
-	cmd := a.jsonFlag(&cobra.Command{
+func (a *app) newGrantsStatusCommand() *cobra.Command {
+	t := newGrantTable()
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "status [NODE...]",
 		Short: "Show what the nodes' services have, and what is wrong",
 		Long: `Asks the nodes (default: all) what their services have. The status of a grant is:
@@ -22,16 +24,28 @@ func (a *app) grantsStatus() *cobra.Command {
   ok        the files are in place and up to date
   missing   the node has nothing of it yet
   outdated  the files do not follow the last change yet
-  problem   something is wrong with the files; the reason is in the same line
-  unknown   the node does not answer; its last certificate ends at the time that is shown
+  problem   something is wrong with the files, or the unit has died; the line says what
+  unknown   the node does not answer; its last certificate expires at the time that is shown
   withheld  the node does not get it before root confirms it; see gnt-cluster grants confirm
+  suspended the node keeps what it has since a recovery; see gnt-cluster suspended
 
-It also shows services that were not reloaded after a change:
+It also shows services that have not loaded their files after a change:
 
   reload    the reload failed, or is due; noded tries again until it works
+  restart   the restart failed, runs, or waits for its turn
+  blocked   the restart waits because the unit is down or unknown on another node;
+            to go on regardless: gnt-cluster grants allow-restart UNIT
   manual    the node does not run systemd, so you must reload the service after each change
 
-Exit codes: 0 all is as it should be; 1 something is not.`,
+People are listed as admin:NAME. Each one has fetched a valid certificate, may fetch one, or
+is refused. That does not change the exit code.
+
+For a grant without a unit, Rolekey knows the files, but not what the service has loaded.
+
+Each authority is listed with its "renew" setting. While its root is replaced, the command
+names the services that the rotation waits for, and the command that continues it.
+
+Exit codes: 0 all is as it should be; 1 something is not, or a rotation has waited for a day.`,
 		Example: "  gnt-cluster grants status\n  gnt-cluster grants status --json | jq '.nodes[].grants[] | select(.status != \"ok\")'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -40,17 +54,17 @@ Exit codes: 0 all is as it should be; 1 something is not.`,
 				path += "?" + url.Values{"node": args}.Encode()
 			}
 			var got wire.GrantsStatus
-			if err := a.client.get(cmd.Context(), path, &got); err != nil {
+			if err := a.client.Get(cmd.Context(), path, &got); err != nil {
 				return err
 			}
 			err := a.printGrantsStatus(t, got)
 			if wrong := wrongGrants(got); err == nil && wrong > 0 {
 				err = &exitError{ExitFailed, fmt.Sprintf("%d node(s) do not have what they should have.", wrong)}
 			}
-			return err
+			return cmp.Or(err, checkRotations(got.Authorities))
 		},
 	})
-	t.flags(cmd)
+	t.AddFlags(cmd)
 	return cmd
 }
 
@@ -61,41 +75,70 @@ type grantRow struct {
 	problem             string
 }
 
-func grantTable() *table[grantRow] {
+func newGrantTable() *output.Table[grantRow] {
 	type r = grantRow
-	t := &table[r]{columns: []column[r]{
-		{"node", "Node", func(r r) any { return r.node }, nil},
-		{"grant", "Grant", func(r r) any { return r.grant }, nil},
-		{"status", "Status", func(r r) any { return r.status }, nil},
-		{"not_after", "CertEnds", func(r r) any { return r.ends }, nil},
-		{"problem", "Problem", func(r r) any { return r.problem }, nil},
+	t := &output.Table[r]{Columns: []output.Column[r]{
+		{Name: "node", Title: "Node", Value: func(r r) any { return r.node }},
+		{Name: "grant", Title: "Grant", Value: func(r r) any { return r.grant }},
+		{Name: "status", Title: "Status", Value: func(r r) any { return r.status }},
+		{Name: "not_after", Title: "CertEnds", Value: func(r r) any { return r.ends }},
+		{Name: "problem", Title: "Problem", Value: func(r r) any { return r.problem }},
 	}}
-	t.defaults = t.names()
+	t.Defaults = t.ListNames()
 	return t
 }
 
-func (a *app) printGrantsStatus(t *table[grantRow], s wire.GrantsStatus) error {
+func (a *app) printGrantsStatus(t *output.Table[grantRow], s wire.GrantsStatus) error {
 	if a.asJSON {
 		return a.printJSON(s)
 	}
+	for _, w := range s.Warnings {
+		a.printWarning("WARNING: %s. To correct it: gnt-cluster grants edit", w)
+	}
+	for _, w := range s.WithheldScopes {
+		a.printWarning("WARNING: %s", w)
+	}
 	var rows []grantRow
 	for _, n := range s.Nodes {
-		rows = append(rows, grantRows(n)...)
+		rows = append(rows, listGrantRows(n)...)
 	}
 	if len(rows) == 0 {
-		a.note("No node gets anything.")
+		a.printNote("No node gets anything.")
 	}
-	return t.print(a, rows)
+	rows = append(rows, listPersonRows(s.People)...)
+	if err := printTable(a, t, rows); err != nil {
+		return err
+	}
+	if names := listUnitless(s); len(names) > 0 {
+		a.printNote("These grants name no unit, so Rolekey cannot know what their services have loaded: %s", strings.Join(names, ", "))
+	}
+	a.printAuthorities(s.Authorities)
+	return nil
 }
 
-func grantRows(n wire.NodeGrants) (rows []grantRow) {
+// listUnitless returns the grants without a unit that any of the nodes gets.
+func listUnitless(s wire.GrantsStatus) (names []string) {
+	for _, n := range s.Nodes {
+		for _, g := range n.Grants {
+			if g.LoadedUnknown {
+				names = append(names, g.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 	add := func(what, status string, ends *time.Time, problem string) {
 		rows = append(rows, grantRow{n.Node, what, status, ends, problem})
 	}
 	if n.Error != "" {
 		add("-", "unknown", n.Ends, n.Error)
 	}
-	if n.Held {
+	if n.Suspended {
+		add("-", "suspended", nil, "a map that the recovery did not know gave it other grants; gnt-cluster suspended")
+	} else if n.Held {
 		add("-", "withheld", nil, "after a recovery, the node keeps what it has; gnt-cluster grants confirm "+n.Node)
 	}
 	for _, g := range n.Grants {
@@ -105,13 +148,24 @@ func grantRows(n wire.NodeGrants) (rows []grantRow) {
 		add(name, "withheld", nil, "gnt-cluster grants confirm "+n.Node)
 	}
 	for _, r := range n.Reloads {
-		if r.Manual {
-			add(r.Unit, "manual", nil, r.Problem)
-			continue
-		}
-		add(r.Unit, "reload", nil, strings.TrimSuffix("not reloaded since "+when(r.Since)+": "+r.Problem, ": "))
+		status, problem := describeUnit(r)
+		add(r.Unit, status, nil, strings.TrimSuffix(problem, ": "))
 	}
 	return rows
+}
+
+// describeUnit returns the status of a unit that has not loaded its files, and the reason.
+func describeUnit(r wire.GrantReload) (status, problem string) {
+	since := " since " + output.FormatTime(r.Since) + ": " + r.Problem
+	switch {
+	case r.Manual:
+		return "manual", r.Problem
+	case r.Blocked:
+		return "blocked", "not restarted" + since
+	case r.Restart:
+		return "restart", "not restarted" + since
+	}
+	return "reload", "not reloaded" + since
 }
 
 // wrongGrants counts the nodes that do not have what they should have.

@@ -12,6 +12,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
 )
 
 // valueKind is a kind of content that grants give to nodes.
@@ -38,50 +39,50 @@ var fileValue = valueKind{
 	word: "file", short: "Manage the files that grants give to nodes",
 	about: `A file is a text that a grant gives to some nodes, such as a list of hosts. On each node,
 {name} and {addresses} in it are replaced by the node's own, unless the grant says
-templates = false. Whoever may read the remote API can read files, so use gnt-cluster secret
-for secrets.`,
+templates = false. With templates = true, so is {short_name}. Whoever may read the remote API
+can read files, so use gnt-cluster secret for secrets.`,
 	set: `Reads the text from FILE or from standard input. It is stored as UTF-8, with line ends as on
 Unix. --exact keeps every byte.`,
 	example: "  gnt-cluster file set allowed-hosts hosts.txt\n  gnt-cluster file set allowed-hosts <hosts.txt",
 }
 
-// path returns where the API has a value.
-func (k valueKind) path(name string) (string, error) {
+// buildPath returns where the API has a value.
+func (k valueKind) buildPath(name string) (string, error) {
 	if err := grants.CheckName(name); err != nil {
-		return "", usage("%s", err.Error())
+		return "", usageErrorf("%s", err.Error())
 	}
 	return "/2/grants/values/" + k.word + "/" + url.PathEscape(name), nil
 }
 
-func (a *app) grantValueCommand(k valueKind) *cobra.Command {
+func (a *app) newGrantValueCommand(k valueKind) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     k.word,
 		Short:   k.short,
 		Long:    k.about + "\n\nOnly root on the master can change it.",
 		Example: k.example + "\n  gnt-cluster " + k.word + " list",
 	}
-	cmd.AddCommand(a.valueSet(k), a.valueList(k), a.valueRemove(k))
+	cmd.AddCommand(a.newValueSetCommand(k), a.newValueListCommand(k), a.newValueRemoveCommand(k))
 	if k.word == fileValue.word {
-		cmd.AddCommand(a.fileShow())
+		cmd.AddCommand(a.newFileShowCommand())
 	}
 	return cmd
 }
 
-func (a *app) valueSet(k valueKind) *cobra.Command {
+func (a *app) newValueSetCommand(k valueKind) *cobra.Command {
 	var s submission
-	t := planTable()
+	t := newPlanTable()
 	exact := false
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "set NAME",
 		Short: "Store a " + k.word + ", and give it to the nodes that need it",
 		Long: k.set + `
 
-The command waits until all nodes have it. Exit code 3 means that some lack something; the
+The command waits until all nodes have it. Exit code 3 means that some do not; the
 command names them, and says why.`,
 		Example: k.example,
 		Args:    nameOnly("secret", "gnt-cluster secret set NAME <FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := k.path(args[0])
+			path, err := k.buildPath(args[0])
 			if err != nil {
 				return err
 			}
@@ -96,28 +97,28 @@ command names them, and says why.`,
 	if k.word == fileValue.word {
 		cmd.Use, cmd.Args = "set NAME [FILE]", argsBetween(1, 2)
 	}
-	cmd.ValidArgsFunction = a.valueNames(k)
+	cmd.ValidArgsFunction = a.fetchValueNames(k)
 	cmd.Flags().BoolVar(&exact, "exact", false, "keep every byte")
-	s.flags(cmd)
-	planFlags(cmd, t)
+	s.addFlags(cmd)
+	addPlanFlags(cmd, t)
 	return cmd
 }
 
-func (a *app) changeValue(ctx context.Context, s submission, t *table[wire.GrantsNodePlan], verb, path string, body any) error {
+func (a *app) changeValue(ctx context.Context, s submission, t *output.Table[wire.GrantsNodePlan], verb, path string, body any) error {
 	if s.dryRun {
-		path = withQuery(path, "dry-run=1")
+		path = appendQuery(path, "dry-run=1")
 	}
 	var plan wire.GrantsPlan
-	if err := a.client.call(ctx, verb, path, body, &plan); err != nil {
+	if err := a.client.Call(ctx, verb, path, body, &plan); err != nil {
 		return err
 	}
 	return a.followGrants(ctx, s, t, plan)
 }
 
-// values returns the secrets or files of the cluster.
-func (a *app) values(ctx context.Context, k valueKind) ([]wire.GrantValue, error) {
+// fetchValues returns the secrets or files of the cluster.
+func (a *app) fetchValues(ctx context.Context, k valueKind) ([]wire.GrantValue, error) {
 	var g wire.Grants
-	if err := a.client.get(ctx, "/2/grants", &g); err != nil {
+	if err := a.client.Get(ctx, "/2/grants", &g); err != nil {
 		return nil, err
 	}
 	list := []wire.GrantValue{}
@@ -129,14 +130,14 @@ func (a *app) values(ctx context.Context, k valueKind) ([]wire.GrantValue, error
 	return list, nil
 }
 
-// valueNames completes the first argument; others are files.
-func (a *app) valueNames(k valueKind) cobra.CompletionFunc {
+// fetchValueNames completes the first argument; others are files.
+func (a *app) fetchValueNames(k valueKind) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		return a.known(func(ctx context.Context) (names []string) {
-			list, _ := a.values(ctx, k) // no answer, no names
+		return a.completeFromCluster(func(ctx context.Context) (names []string) {
+			list, _ := a.fetchValues(ctx, k) // no answer, no names
 			for _, v := range list {
 				names = append(names, v.Name)
 			}
@@ -145,79 +146,79 @@ func (a *app) valueNames(k valueKind) cobra.CompletionFunc {
 	}
 }
 
-func (a *app) valueList(k valueKind) *cobra.Command {
-	t := &table[wire.GrantValue]{columns: []column[wire.GrantValue]{
-		{"name", "Name", func(v wire.GrantValue) any { return v.Name }, nil},
-		{"size", "Bytes", func(v wire.GrantValue) any { return v.Size }, func(v wire.GrantValue) string { return strconv.Itoa(v.Size) }},
-		{"changed", "Changed", func(v wire.GrantValue) any { return v.Changed }, func(v wire.GrantValue) string { return when(v.Changed) }},
-		{"used_by", "UsedBy", func(v wire.GrantValue) any { return v.UsedBy }, func(v wire.GrantValue) string {
+func (a *app) newValueListCommand(k valueKind) *cobra.Command {
+	t := &output.Table[wire.GrantValue]{Columns: []output.Column[wire.GrantValue]{
+		{Name: "name", Title: "Name", Value: func(v wire.GrantValue) any { return v.Name }},
+		{Name: "size", Title: "Bytes", Value: func(v wire.GrantValue) any { return v.Size }, Text: func(v wire.GrantValue) string { return strconv.Itoa(v.Size) }},
+		{Name: "changed", Title: "Changed", Value: func(v wire.GrantValue) any { return v.Changed }, Text: func(v wire.GrantValue) string { return output.FormatTime(v.Changed) }},
+		{Name: "used_by", Title: "UsedBy", Value: func(v wire.GrantValue) any { return v.UsedBy }, Text: func(v wire.GrantValue) string {
 			if len(v.UsedBy) == 0 {
 				return "-"
 			}
 			return strings.Join(v.UsedBy, ",")
 		}},
 	}}
-	t.defaults, t.object = t.names(), t.names()
-	cmd := a.jsonFlag(&cobra.Command{
+	t.Defaults, t.JSONDefaults = t.ListNames(), t.ListNames()
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List the " + k.word + "s, and which grants use them",
 		Example: "  gnt-cluster " + k.word + " list",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			list, err := a.values(cmd.Context(), k)
+			list, err := a.fetchValues(cmd.Context(), k)
 			if err != nil {
 				return err
 			}
-			return t.print(a, list)
+			return printTable(a, t, list)
 		},
 	})
-	t.flags(cmd)
+	t.AddFlags(cmd)
 	return cmd
 }
 
-func (a *app) valueRemove(k valueKind) *cobra.Command {
+func (a *app) newValueRemoveCommand(k valueKind) *cobra.Command {
 	var s submission
-	t := planTable()
-	cmd := a.jsonFlag(&cobra.Command{
+	t := newPlanTable()
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:     "remove NAME",
 		Short:   "Remove a " + k.word + " that no grant uses",
 		Example: "  gnt-cluster " + k.word + " remove old",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := k.path(args[0])
+			path, err := k.buildPath(args[0])
 			if err != nil {
 				return err
 			}
 			return a.changeValue(cmd.Context(), s, t, http.MethodDelete, path, nil)
 		},
 	})
-	cmd.ValidArgsFunction = a.valueNames(k)
-	s.flags(cmd)
-	planFlags(cmd, t)
+	cmd.ValidArgsFunction = a.fetchValueNames(k)
+	s.addFlags(cmd)
+	addPlanFlags(cmd, t)
 	return cmd
 }
 
-func (a *app) fileShow() *cobra.Command {
+func (a *app) newFileShowCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "show NAME",
 		Short:   "Print a file as it is stored",
 		Example: "  gnt-cluster file show allowed-hosts",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := fileValue.path(args[0])
+			path, err := fileValue.buildPath(args[0])
 			if err != nil {
 				return err
 			}
 			var f wire.GrantFile
-			if err := a.client.get(cmd.Context(), path, &f); err != nil {
+			if err := a.client.Get(cmd.Context(), path, &f); err != nil {
 				return err
 			}
-			if _, err := a.bytes().Write(f.Value); err != nil {
+			if _, err := a.selectRawOutput().Write(f.Value); err != nil {
 				return errors.Join(errors.New("print file"), err)
 			}
 			return nil
 		},
 	}
-	cmd.ValidArgsFunction = a.valueNames(fileValue)
+	cmd.ValidArgsFunction = a.fetchValueNames(fileValue)
 	return cmd
 }

@@ -19,12 +19,13 @@ import (
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
 )
 
 func TestMain(m *testing.M) {
 	time.Local = time.FixedZone("", 3600)
 	os.Unsetenv("ROLEKEY_ROOT")
-	ifSilent, ifNotNow, ifFollowed = 100*time.Millisecond, 2*time.Second, 3*time.Second
+	apiclient.SilenceLimit, apiclient.UnavailableLimit, apiclient.JobLimit = 100*time.Millisecond, 2*time.Second, 3*time.Second
 	os.Exit(m.Run())
 }
 

@@ -22,7 +22,7 @@ func TestHintedCommandsExist(t *testing.T) {
 	for _, program := range []Program{Cluster, Node, Job} {
 		a := &app{out: io.Discard, err: io.Discard}
 		cmd := program(a)
-		a.prepare(cmd)
+		a.prepareProgram(cmd)
 		for _, text := range texts {
 			for _, wrong := range hints.Check(cmd, text.Text) {
 				t.Errorf("%s: %s", text.Where, wrong)

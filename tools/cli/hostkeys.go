@@ -11,12 +11,13 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) acceptHostKeysCommand() *cobra.Command {
+func (a *app) newAcceptHostKeysCommand() *cobra.Command {
 	var s submission
 	var reject, force bool
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "accept-host-keys NODE",
 		Short: "Accept or reject SSH host keys of a master candidate that have changed",
 		Long: `Shows the old and the new host keys and port of a master candidate's sshd, asks, and
@@ -30,7 +31,7 @@ signed them. Each change is in the audit log.`,
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var d wire.NodeDetails
-			if err := a.client.get(cmd.Context(), nodePath(args[0], "/details"), &d); err != nil {
+			if err := a.client.Get(cmd.Context(), buildNodePath(args[0], "/details"), &d); err != nil {
 				return unknownNode(err, args[0])
 			}
 			p := d.PendingHostKeys
@@ -39,7 +40,7 @@ signed them. Each change is in the audit log.`,
 					WithHint("gnt-cluster verify compares the host keys of all nodes with the roster")
 			}
 			if !force && !s.dryRun {
-				if err := a.confirm(hostKeysQuestion(args[0], d, reject)); err != nil {
+				if err := a.requireConfirmation(buildHostKeysQuestion(args[0], d, reject)); err != nil {
 					return err
 				}
 			}
@@ -49,37 +50,37 @@ signed them. Each change is in the audit log.`,
 	f := cmd.Flags()
 	f.BoolVar(&reject, "reject", false, "reject these keys, also if the node reports them again")
 	f.BoolVarP(&force, "force", "f", false, "do not ask")
-	s.flags(cmd)
+	s.addFlags(cmd)
 	return cmd
 }
 
 func (a *app) decideHostKeys(cmd *cobra.Command, s submission, node string, d wire.HostKeysDecision) error {
-	id, state, ok, err := a.change(cmd.Context(), s, http.MethodPost, nodePath(node, "/host-keys"), d)
+	id, state, ok, err := a.runJob(cmd.Context(), s, http.MethodPost, buildNodePath(node, "/host-keys"), d)
 	if !ok {
 		return err
 	}
-	out := modified{Job: id, Node: node, Unreachable: state.unreachable}
-	if out.Changes, err = state.changes(id); err != nil {
+	out := modifyReport{Job: id, Node: node, Unreachable: state.unreachable}
+	if out.Changes, err = state.decodeChanges(id); err != nil {
 		return err
 	}
 	if a.asJSON {
-		return errors.Join(a.printJSON(out), a.pending(out.Unreachable))
+		return errors.Join(a.printJSON(out), a.reportUnreachable(out.Unreachable))
 	}
 	for _, c := range out.Changes {
-		a.say(" - %s -> %s", c[0], c[1])
+		a.printData(" - %s -> %s", c[0], c[1])
 	}
-	return a.pending(out.Unreachable)
+	return a.reportUnreachable(out.Unreachable)
 }
 
-// hostKeysQuestion returns the question with the keys to decide on.
-func hostKeysQuestion(node string, d wire.NodeDetails, reject bool) string {
+// buildHostKeysQuestion returns the question with the keys to decide on.
+func buildHostKeysQuestion(node string, d wire.NodeDetails, reject bool) string {
 	p := d.PendingHostKeys
 	var b strings.Builder
-	fmt.Fprintf(&b, "The sshd of node %s has had other host keys, or another port, since %s.\n", node, when(p.Since))
+	fmt.Fprintf(&b, "The sshd of node %s has had other host keys, or another port, since %s.\n", node, output.FormatTime(p.Since))
 	if p.Rejected {
 		b.WriteString("They have been rejected before.\n")
 	}
-	fmt.Fprintf(&b, "It had:\n%sIt has:\n%s  port %d\n", indented(d.HostKeys), indented(p.HostKeys), p.SSHPort)
+	fmt.Fprintf(&b, "It had:\n%sIt has:\n%s  port %d\n", indentLines(d.HostKeys), indentLines(p.HostKeys), p.SSHPort)
 	if reject {
 		b.WriteString("Reject them?")
 	} else {
@@ -88,7 +89,7 @@ func hostKeysQuestion(node string, d wire.NodeDetails, reject bool) string {
 	return b.String()
 }
 
-func indented(lines []string) string {
+func indentLines(lines []string) string {
 	var b strings.Builder
 	for _, l := range lines {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(l))
@@ -105,10 +106,10 @@ func pendingHostKeys(p *wire.PendingHostKeys) any {
 	if p.Rejected {
 		state = "rejected"
 	}
-	return []item{
-		{"host keys", append([]string{}, p.HostKeys...)},
-		{"ssh port", p.SSHPort},
-		{"since", when(p.Since)},
-		{"state", state},
+	return []output.Item{
+		{Key: "host keys", Value: append([]string{}, p.HostKeys...)},
+		{Key: "ssh port", Value: p.SSHPort},
+		{Key: "since", Value: output.FormatTime(p.Since)},
+		{Key: "state", Value: state},
 	}
 }

@@ -26,7 +26,7 @@ type identity struct {
 
 // readIdentity reads the file of an identity. The caller calls forget.
 func (a *app) readIdentity(file string) (*identity, error) {
-	return a.readIdentityFrom(file, a.input())
+	return a.readIdentityFrom(file, a.openInput())
 }
 
 var errHasPassphrase = errors.New("it has a passphrase")
@@ -47,7 +47,7 @@ func (a *app) readIdentityFrom(file string, stdin io.Reader) (*identity, error) 
 // readKeyFile reads a file with a private key; "-" is standard input.
 func readKeyFile(path string, stdin io.Reader) ([]byte, error) {
 	if path != "-" && pubkeys.IsPrivate([]byte(path)) {
-		return nil, usage("A private key is given where the name of its file is wanted. Other users can see arguments: put the key into a file, or give - and send it to standard input")
+		return nil, usageErrorf("A private key is given where the name of its file is wanted. Other users can see arguments: put the key into a file, or give - and send it to standard input")
 	}
 	text, err := usertext.ReadBytes(path, stdin, recipients.MaxIdentity)
 	if err == nil && len(text) == 0 {
@@ -61,7 +61,7 @@ func explainEmpty(path string) error {
 	return fmt.Errorf("%s is empty: if a program was to decrypt it, that has failed", usertext.NameFile(path))
 }
 
-func (i *identity) forget() {
+func (i *identity) clearKeys() {
 	clear(i.text)
 	i.keys = nil
 }
@@ -83,9 +83,9 @@ func (i *identity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	return nil, age.ErrIncorrectIdentity
 }
 
-// open decrypts the one of these armored files that is for the identity. If there is none,
+// decryptFile decrypts the one of these armored files that is for the identity. If there is none,
 // the error is recipients.ErrOtherIdentity.
-func (i *identity) open(files []string) (cluster.Secret, error) {
+func (i *identity) decryptFile(files []string) (cluster.Secret, error) {
 	for _, file := range files {
 		if isPGP(file) {
 			continue
@@ -100,7 +100,7 @@ func (i *identity) open(files []string) (cluster.Secret, error) {
 
 // askPassphrase asks at the terminal, also if standard input is a pipe.
 func (i *identity) askPassphrase() ([]byte, error) {
-	in := i.a.input()
+	in := i.a.openInput()
 	if _, typed := in.(*keyboard.Reader); !typed && findTerminal() != "" {
 		if tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0); err == nil {
 			defer tty.Close()
@@ -111,5 +111,5 @@ func (i *identity) askPassphrase() ([]byte, error) {
 	if !ok {
 		return nil, fmt.Errorf("%s has a passphrase, and there is no terminal to ask for it: use ssh -t, or decrypt with age -d and give the result", usertext.NameFile(i.file))
 	}
-	return i.a.prompt(terminal, fmt.Sprintf("Passphrase of %s: ", usertext.NameFile(i.file)))
+	return i.a.readHidden(terminal, fmt.Sprintf("Passphrase of %s: ", usertext.NameFile(i.file)))
 }

@@ -25,7 +25,7 @@ type keyFlags struct {
 	keys, identities []string
 }
 
-func (f *keyFlags) add(cmd *cobra.Command) {
+func (f *keyFlags) addFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.StringArrayVar(&f.keys, "recovery-key", nil, "file with a recovery key, as gnt-cluster init wrote it or decrypted with age -d or gpg -d; - for standard input (repeatable)")
 	s.StringArrayVar(&f.identities, "identity", nil, "file with the age identity or ssh private key that opens encrypted files; - for standard input (repeatable; default: gpg decrypts)")
@@ -47,7 +47,7 @@ type decrypter struct {
 // newDecrypter reads the identities. other are the command's other files. The caller calls forget.
 func (a *app) newDecrypter(ctx context.Context, f keyFlags, stdin io.Reader, other ...string) (*decrypter, error) {
 	if piped := slices.DeleteFunc(slices.Concat(f.keys, f.identities, other), func(s string) bool { return s != "-" }); len(piped) > 1 {
-		return nil, usage("Standard input can contain only one file")
+		return nil, usageErrorf("Standard input can contain only one file")
 	}
 	d := &decrypter{a: a, stdin: stdin, gpg: func(message []byte) ([]byte, error) {
 		plain, err := decryptWithGPG(ctx, message)
@@ -59,7 +59,7 @@ func (a *app) newDecrypter(ctx context.Context, f keyFlags, stdin io.Reader, oth
 	for _, file := range f.identities {
 		id, err := a.readIdentityFrom(file, stdin)
 		if err != nil {
-			d.forget()
+			d.clearKeys()
 			return nil, err
 		}
 		d.identities = append(d.identities, id)
@@ -70,9 +70,9 @@ func (a *app) newDecrypter(ctx context.Context, f keyFlags, stdin io.Reader, oth
 // gpgError says that gpg has not decrypted a message.
 type gpgError struct{ error }
 
-func (d *decrypter) forget() {
+func (d *decrypter) clearKeys() {
 	for _, id := range d.identities {
-		id.forget()
+		id.clearKeys()
 	}
 }
 
@@ -84,16 +84,16 @@ func (d *decrypter) listKeys() (keys []age.Identity) {
 	return append(keys, recipients.SealedKey(d.gpg))
 }
 
-// explain adds to an error of decryption what the user can do.
-func (d *decrypter) explain(path string, err error) error {
+// explainFailure adds to an error of decryption what the user can do.
+func (d *decrypter) explainFailure(path string, err error) error {
 	name, gpg := usertext.NameFile(path), gpgError{}
 	otherKey := errors.Is(err, recipients.ErrOtherIdentity) || errors.Is(err, age.ErrIncorrectIdentity)
 	switch {
 	case errors.As(err, &gpg):
-		return usage("%s is not opened by an --identity, nor by gpg on this machine:\n%v\n"+
-			"If your OpenPGP key is elsewhere, run gpg -d there on the output of: gnt-cluster backup --sealed-key %s\nGive the result with --identity", name, gpg, quoted(path))
+		return usageErrorf("%s is not opened by an --identity, nor by gpg on this machine:\n%v\n"+
+			"If your OpenPGP key is elsewhere, run gpg -d there on the output of: gnt-cluster backup --sealed-key %s\nGive the result with --identity", name, gpg, quoteWord(path))
 	case otherKey && len(d.identities) == 0:
-		return usage("%s is encrypted. Give --identity: the file with the age identity or ssh private key that opens it. Or give what age -d makes of it on your workstation", name)
+		return usageErrorf("%s is encrypted. Give --identity: the file with the age identity or ssh private key that opens it. Or give what age -d makes of it on your workstation", name)
 	case otherKey:
 		return fmt.Errorf("%s: %w", name, recipients.ErrOtherIdentity)
 	}
@@ -134,7 +134,7 @@ func (d *decrypter) decryptBackup(path string, in *bufio.Reader) (io.Reader, err
 	}
 	if backup.IsPlain(in) {
 		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && path != "-" {
-			d.a.warn("%s is not encrypted, and holds the keys of the cluster: delete it when you are done.", path)
+			d.a.printWarning("%s is not encrypted, and holds the keys of the cluster: delete it when you are done.", path)
 		}
 		return in, nil
 	}
@@ -143,9 +143,9 @@ func (d *decrypter) decryptBackup(path string, in *bufio.Reader) (io.Reader, err
 	case err == nil:
 		return plain, nil
 	case strings.Contains(err.Error(), "parsing age header"):
-		return nil, usage("%s is no backup that gnt-cluster backup wrote, and not what age -d makes of one", usertext.NameFile(path))
+		return nil, usageErrorf("%s is no backup that gnt-cluster backup wrote, and not what age -d makes of one", usertext.NameFile(path))
 	}
-	return nil, d.explain(path, err)
+	return nil, d.explainFailure(path, err)
 }
 
 // readRecoveryKeys reads the recovery keys that the flags name. The caller wipes them.
@@ -154,7 +154,7 @@ func (a *app) readRecoveryKeys(ctx context.Context, f keyFlags, stdin io.Reader)
 	if err != nil {
 		return nil, err
 	}
-	defer d.forget()
+	defer d.clearKeys()
 	return d.openRecoveryKeys(f.keys)
 }
 
@@ -162,7 +162,7 @@ func (d *decrypter) openRecoveryKeys(paths []string) (keys []ed25519.PrivateKey,
 	for _, path := range paths {
 		key, err := d.openRecoveryKey(path)
 		if err != nil {
-			wipe(keys)
+			clearKeys(keys)
 			return nil, err
 		}
 		keys = append(keys, key)
@@ -179,7 +179,7 @@ func (d *decrypter) openRecoveryKey(path string) (ed25519.PrivateKey, error) {
 	if recipients.IsPGPMessage(text) {
 		message, _ := usertext.Decode(text) // it is a text
 		if text, err = d.gpg(usertext.Trim(message)); err != nil {
-			return nil, usage("%s is an OpenPGP message that gpg on this machine does not open:\n%v\nIf your key is elsewhere, run gpg -d there, and give the result", usertext.NameFile(path), err)
+			return nil, usageErrorf("%s is an OpenPGP message that gpg on this machine does not open:\n%v\nIf your key is elsewhere, run gpg -d there, and give the result", usertext.NameFile(path), err)
 		}
 		defer clear(text)
 	}
@@ -188,7 +188,7 @@ func (d *decrypter) openRecoveryKey(path string) (ed25519.PrivateKey, error) {
 		return key, nil
 	}
 	if _, other := recipients.Identities(text, nil); other == nil {
-		return nil, usage("%s is an identity and no recovery key: give it with --identity", usertext.NameFile(path))
+		return nil, usageErrorf("%s is an identity and no recovery key: give it with --identity", usertext.NameFile(path))
 	}
-	return nil, d.explain(path, err)
+	return nil, d.explainFailure(path, err)
 }

@@ -19,7 +19,7 @@ import (
 // caller clears the result.
 func decryptWithGPG(ctx context.Context, message []byte) ([]byte, error) {
 	var out bytes.Buffer
-	var problem head
+	var problem limitedBuffer
 	cmd := exec.CommandContext(ctx, "gpg", "--quiet", "--max-output", strconv.Itoa(recipients.MaxIdentity), "--decrypt")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(message), &out, &problem, sshWait
 	if tty := findTerminal(); tty != "" && os.Getenv("GPG_TTY") == "" {

@@ -5,22 +5,16 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"rolekey/cluster"
+	"rolekey/internal/settings"
+	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-)
-
-// Defaults for the settings of a new cluster.
-const (
-	defaultPool     = 5
-	defaultLease    = 2 * time.Minute
-	defaultSSHLease = 24 * time.Hour
-
-	defaultPeopleLease = 30 * 24 * time.Hour
+	"rolekey/tools/internal/apiclient"
 )
 
 // awaitMaster is how long init waits for the new cluster's master.
@@ -37,19 +31,12 @@ type initFlags struct {
 	addresses         []string
 	recipients        []string
 	noRecovery, noSSH bool
-	pool              int
-	lease, sshLease   time.Duration
-	policy, sshReach  string
-	authorize         string
-	failoverBy        string
-	peopleLease       time.Duration
-	master            addressFlags
-	ssh               sshFlags
+	settings          settingFlags
 }
 
-func (a *app) initCommand() *cobra.Command {
+func (a *app) newInitCommand() *cobra.Command {
 	var f initFlags
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "init NAME",
 		Short: "Create a cluster with this node as its master",
 		Long: `Creates a cluster with this node as its only node and master. Both noded and masterd
@@ -57,7 +44,7 @@ must be running.
 
 The recovery key saves the cluster when a majority of its voters is lost. Its private
 half is written once, encrypted to the recipients: age, ssh or OpenPGP public keys, or
-files with some. Without a recovery key, such a cluster is lost. So you must choose
+files of such keys. Without a recovery key, such a cluster is lost. So you must choose
 between --recovery-recipient and --no-recovery-key.
 
 The command refuses, and changes nothing, if the machine cannot work as a node, as when
@@ -68,7 +55,7 @@ If the command was interrupted, run it again: it finishes what it began.`,
   gnt-cluster init lab.test --node-name node1.lab.test --address 192.0.2.1 --no-recovery-key --map-lease 3s`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			req, err := f.request(args[0])
+			req, err := f.buildRequest(args[0])
 			if err != nil {
 				return err
 			}
@@ -77,42 +64,31 @@ If the command was interrupted, run it again: it finishes what it began.`,
 				return err
 			}
 			req.RecoveryRecipient = to.listTexts()
-			return a.init(cmd.Context(), req, to)
+			return a.initCluster(cmd.Context(), req, to)
 		},
 	})
-	f.add(cmd)
+	f.addFlags(cmd)
 	return cmd
 }
 
-func (f *initFlags) add(cmd *cobra.Command) {
+func (f *initFlags) addFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.StringVar(&f.node, "node-name", "", "this node's name (default: the machine's full name, by its host name and /etc/hosts)")
 	s.StringArrayVar(&f.addresses, "address", nil, "this node's address (repeatable; default: from noded.toml, or the machine's only address)")
-	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, ssh or OpenPGP public key, or a file with some, to encrypt the recovery key to (repeatable)")
+	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, ssh or OpenPGP public key, or a file of such keys, to encrypt the recovery key to (repeatable)")
 	s.BoolVar(&f.noRecovery, "no-recovery-key", false, "make no recovery key: the loss of a majority of the voters is then final")
-	s.IntVarP(&f.pool, "candidate-pool-size", "C", defaultPool, "wanted number of master candidates")
-	f.lease, f.sshLease, f.peopleLease = defaultLease, defaultSSHLease, defaultPeopleLease
-	s.Var(spanValue{&f.lease}, "map-lease", "how long nodes trust a candidate map without news")
-	s.Var(spanValue{&f.sshLease}, "ssh-lease", "how long sshd trusts the cluster's keys without news")
-	s.Var(spanValue{&f.peopleLease}, "people-lease", "how long sshd accepts the keys of administrators without news")
-	f.policy, f.sshReach = string(cluster.PolicyStrict), string(cluster.ReachCandidates)
-	f.failoverBy, f.authorize = string(cluster.FailoverByVoters), string(cluster.AuthorizeFile)
-	s.Var(wordValue{to: &f.policy, words: policyWords}, "map-policy", policyHelp)
-	s.Var(wordValue{to: &f.sshReach, words: reachWords}, "ssh-reach", reachHelp)
-	s.Var(wordValue{to: &f.failoverBy, words: failoverByWords}, "failover-by", failoverByHelp)
-	s.Var(wordValue{to: &f.authorize, words: authorizeWords}, "ssh-authorize", authorizeHelp)
 	s.BoolVar(&f.noSSH, "no-ssh-setup", false, "leave root's SSH keys and files alone, until gnt-cluster modify --ssh-setup=yes")
-	f.ssh.add(cmd, true)
-	f.master.add(cmd)
+	list := slices.DeleteFunc(settings.ListIn(settings.InInit), func(s *settings.Setting) bool { return s == settings.SSHSetup })
+	f.settings = addSettingFlags(cmd, list, true)
 }
 
-func (f *initFlags) request(name string) (req rpc.InitRequest, err error) {
-	req.CandidatePoolSize, req.NoRecoveryKey, req.SSHSetup = f.pool, f.noRecovery, !f.noSSH
+func (f *initFlags) buildRequest(name string) (req rpc.InitRequest, err error) {
+	req.NoRecoveryKey, req.SSHSetup = f.noRecovery, !f.noSSH
 	if f.noRecovery == (len(f.recipients) > 0) {
-		return req, usage("%s", chooseRecovery)
+		return req, usageErrorf("%s", chooseRecovery)
 	}
 	if f.node == "" {
-		if f.node, err = machineName(hostsFile); err != nil {
+		if f.node, err = findMachineName(hostsFile); err != nil {
 			return req, err
 		}
 	}
@@ -125,58 +101,28 @@ func (f *initFlags) request(name string) (req rpc.InitRequest, err error) {
 	if req.Addresses, err = parseAddresses(f.addresses); err != nil {
 		return req, err
 	}
-	if req.LeaseSeconds, err = wholeSeconds("map-lease", f.lease); err != nil {
-		return req, err
-	}
-	if req.SSHLeaseSeconds, err = wholeSeconds("ssh-lease", f.sshLease); err != nil {
-		return req, err
-	}
-	if f.peopleLease != defaultPeopleLease {
-		if req.PeopleLeaseSeconds, err = wholeSeconds("people-lease", f.peopleLease); err != nil {
-			return req, err
-		}
-	}
-	if req.Policy, err = cluster.ParsePolicy(f.policy); err != nil {
-		return req, usage("%v", err)
-	}
-	if req.SSHReach, err = cluster.ParseSSHReach(f.sshReach); err != nil {
-		return req, usage("%v", err)
-	}
-	if by, err := cluster.ParseFailoverBy(f.failoverBy); err != nil {
-		return req, usage("%v", err)
-	} else if by != cluster.FailoverByVoters {
-		req.FailoverBy = by
-	}
-	if req.SSHAuthorize, err = cluster.ParseSSHAuthorize(f.authorize); err != nil {
-		return req, usage("%v", err)
-	}
-	if err = f.ssh.found(&req); err != nil {
-		return req, err
-	}
-	if req.MasterAddress, err = f.master.read(); err != nil {
-		return req, err
-	}
-	return req, nil
+	err = f.settings.fillInitRequest(&req)
+	return req, err
 }
 
-func (a *app) init(ctx context.Context, req rpc.InitRequest, to recipientKeys) error {
-	node := a.client.noded()
+func (a *app) initCluster(ctx context.Context, req rpc.InitRequest, to recipientKeys) error {
+	node := a.client.NewNodedClient()
 	defer node.Close()
 	var reply rpc.InitReply
-	stop := a.working("the node daemon")
+	stop := a.showWait("the node daemon")
 	err := node.Do(ctx, http.MethodPost, rpc.LocalInit, req, &reply)
 	stop()
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return mustBeRoot()
-	case unanswered(err):
+		return apiclient.ErrNotRoot
+	case isUnanswered(err):
 		return errNodedSilent
 	case err != nil:
 		return err
 	}
 	if reply.RecoveryFile != "" {
 		a.noteRecoveryReaders(to, reply.RecoveryFile)
-		a.warn("The encrypted recovery key is in %s. Keep a copy outside the cluster.", reply.RecoveryFile)
+		a.printWarning("The encrypted recovery key is in %s. Keep a copy outside the cluster.", reply.RecoveryFile)
 	}
 	a.warnOfMachine(ctx)
 	if err := a.awaitReady(ctx); err != nil {
@@ -185,8 +131,8 @@ func (a *app) init(ctx context.Context, req rpc.InitRequest, to recipientKeys) e
 	if a.asJSON {
 		return a.printJSON(reply)
 	}
-	a.note("Cluster %s is created, and %s is its master.", req.Cluster, req.Node)
-	a.note("To add another machine:  gnt-node add NAME")
+	a.printNote("Cluster %s is created, and %s is its master.", req.Cluster, req.Node)
+	a.printNote("To add another machine:  gnt-node add NAME")
 	return nil
 }
 
@@ -195,26 +141,20 @@ func (a *app) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, awaitMaster)
 	defer cancel()
 	var last error
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, 500*time.Millisecond) {
+	err := task.Retry(ctx, task.Backoff{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}, func() (bool, error) {
 		var info wire.Info
-		err := a.client.get(ctx, "/2/info", &info)
-		if err == nil && info.Rolekey.Ready {
-			return nil
-		}
+		err := a.client.Get(ctx, "/2/info", &info)
 		if err != nil && ctx.Err() == nil {
 			last = err
 		}
-		select {
-		case <-ctx.Done():
-			if context.Cause(ctx) == context.Canceled {
-				return context.Canceled
-			}
-			a.note("The cluster is created, but its master daemon is not ready after %s.", awaitMaster)
-			if last == nil {
-				last = &exitError{ExitFailed, "See the log of masterd."}
-			}
-			return last
-		case <-time.After(pause):
-		}
+		return err == nil && info.Rolekey.Ready, nil
+	})
+	if err == nil || errors.Is(err, context.Canceled) {
+		return err
 	}
+	a.printWarning("The cluster is created, but its master daemon is not ready after %s.", awaitMaster)
+	if last == nil {
+		last = &exitError{ExitFailed, "See the log of masterd."}
+	}
+	return last
 }

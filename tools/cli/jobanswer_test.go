@@ -19,8 +19,8 @@ func TestNodesThatAnswerAreNotUnreachable(t *testing.T) {
 	m.ends(u)
 	r := m.run(Node, "modify", "-O", "yes", "node2")
 	for _, want := range []string{
-		"not yet in force on 3 node(s):", "node7.lab.test: RPC trust ends: no bound; SSH trust ends: no bound\n",
-		"no bound\n    it answers: apply: no space left on device\n", "no bound\n    it refuses: too many calls (busy)\n",
+		"not yet in force on 3 nodes:", "node7.lab.test: RPC trust expires: no bound; SSH trust expires: no bound; it does not answer\n",
+		"no bound; it answers: apply: no space left on device\n", "no bound; it refuses: too many calls (busy)\n",
 	} {
 		if r.code != ExitPending || !strings.Contains(r.err, want) {
 			t.Errorf("code %d, %q is missing in\n%s", r.code, want, r.err)
@@ -40,7 +40,7 @@ func TestOnlyServicesAreLate(t *testing.T) {
 	u, ended, ends := succeeds(`null`), time.Now().Add(-time.Minute), time.Now().Add(time.Hour)
 	u.Unreachable = &[]state.Unreachable{{Node: "node2.lab.test", Answer: "disk full", RPCUntil: &ended, SSHUntil: &ended, GrantsUntil: &ends}}
 	m.ends(u)
-	if r := m.run(Node, "modify", "-O", "yes", "node2"); r.code != ExitPending || strings.Contains(r.err, "RPC trust") || !strings.Contains(r.err, "  node2.lab.test: it answers: disk full\n    its certificates for services end at ") {
+	if r := m.run(Node, "modify", "-O", "yes", "node2"); r.code != ExitPending || strings.Contains(r.err, "RPC trust") || !strings.Contains(r.err, " node2.lab.test: it answers: disk full; its certificates for services expire at ") {
 		t.Errorf("%+v", r)
 	}
 }

@@ -21,16 +21,16 @@ var jobGroups = []struct {
 	{"waiting", []string{"waiting"}, "those that wait for something"},
 	{"running", []string{"running"}, "those that are running"},
 	{"error", []string{"error"}, "those that have failed"},
-	{"finished", []string{"success", "error", "canceled"}, "those that have ended"},
+	{"finished", []string{"success", "error", "canceled"}, "those that have finished"},
 }
 
-func (a *app) listJobsCommand() *cobra.Command {
+func (a *app) newListJobsCommand() *cobra.Command {
 	l := &listing[wire.JobHead]{table: query.Jobs, defaults: []string{"id", "status", "summary"}}
 	for _, f := range query.Jobs.Fields {
 		l.object = append(l.object, f.Name)
 	}
 	groups := make([]bool, len(jobGroups))
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "list [ID...]",
 		Short: "List jobs",
 		Long: `Lists all jobs that the cluster keeps, or those with these numbers. With several of
@@ -42,15 +42,15 @@ all of them.`,
 			if l.filter == "" && len(args) == 1 && isFilter(args[0]) {
 				l.filter, args = args[0], nil
 			}
-			filter, err := l.parsed()
+			filter, err := l.parseFilter()
 			if err != nil {
 				return err
 			}
 			filter = query.All(filter, inGroups(groups))
 			jobs := []wire.JobHead{}
-			ids, err := jobIDs(args)
+			ids, err := parseJobIDs(args)
 			if err == nil {
-				err = a.client.get(cmd.Context(), "/2/jobs?bulk=1", &jobs)
+				err = a.client.Get(cmd.Context(), "/2/jobs?bulk=1", &jobs)
 			}
 			if err == nil && len(ids) > 0 {
 				jobs, err = pickJobs(jobs, ids)
@@ -58,10 +58,10 @@ all of them.`,
 			if err != nil {
 				return err
 			}
-			return l.print(a, query.Jobs.Select(jobs, filter))
+			return l.printRows(a, query.Jobs.Select(jobs, filter))
 		},
 	})
-	l.flags(cmd)
+	l.addFlags(cmd)
 	for i, g := range jobGroups {
 		cmd.Flags().BoolVar(&groups[i], g.flag, false, "list "+g.help)
 	}
@@ -101,18 +101,18 @@ func pickJobs(jobs []wire.JobHead, ids []int64) ([]wire.JobHead, error) {
 
 func noJob(id int64) error { return cluster.Errorf(cluster.CodeNotFound, "Job %d not found", id) }
 
-func jobID(arg string) (int64, error) {
+func parseJobID(arg string) (int64, error) {
 	id, err := strconv.ParseInt(arg, 10, 64)
 	if err != nil || id <= 0 || id >= 1e18 {
-		return 0, usage("Invalid job ID '%.20s': want a positive number", arg)
+		return 0, usageErrorf("Invalid job ID '%.20s': want a positive number", arg)
 	}
 	return id, nil
 }
 
-func jobIDs(args []string) ([]int64, error) {
+func parseJobIDs(args []string) ([]int64, error) {
 	ids := make([]int64, len(args))
 	for i, arg := range args {
-		id, err := jobID(arg)
+		id, err := parseJobID(arg)
 		if err != nil {
 			return nil, err
 		}

@@ -9,8 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/remaining"
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
 )
 
 // Job makes the commands of gnt-job.
@@ -21,8 +23,8 @@ func Job(a *app) *cobra.Command {
 		Example: "  gnt-job list --running\n  gnt-job info 17 --json",
 	}
 	cmd.AddCommand(
-		a.listJobsCommand(), listFieldsCommand(a, query.Jobs, "job"), a.jobInfoCommand(), a.watchCommand(), a.waitCommand(),
-		a.cancelCommand(), a.archiveCommand(), a.autoarchiveCommand(),
+		a.newListJobsCommand(), newListFieldsCommand(a, query.Jobs, "job"), a.newJobInfoCommand(), a.newWatchCommand(), a.newWaitCommand(),
+		a.newCancelCommand(), a.newArchiveCommand(), a.newAutoarchiveCommand(),
 	)
 	return cmd
 }
@@ -35,6 +37,7 @@ type jobReport struct {
 	Ops         []json.RawMessage  `json:"ops"`
 	Progress    []wire.Progress    `json:"progress"`
 	Unreachable []wire.Unreachable `json:"unreachable"`
+	Remaining   remaining.List     `json:"remaining"`
 	Error       *string            `json:"error"`
 	OpStatus    []string           `json:"opstatus"`
 	OpResult    []json.RawMessage  `json:"opresult"`
@@ -43,6 +46,7 @@ type jobReport struct {
 	Start       *time.Time         `json:"start"`
 	End         *time.Time         `json:"end"`
 	Actor       string             `json:"actor"`
+	Person      *string            `json:"person"`
 	RequestID   string             `json:"request_id"`
 }
 
@@ -53,8 +57,8 @@ type logLine struct {
 
 func reportOf(j wire.Job) jobReport {
 	r := jobReport{
-		ID: j.ID, Status: j.Status, Summary: j.Summary, Ops: j.Ops, Progress: j.Progress, Unreachable: j.Unreachable,
-		Error: j.Error, OpStatus: j.OpStatus, OpResult: j.OpResult, Log: []logLine{}, Actor: j.Actor, RequestID: j.RequestID,
+		ID: j.ID, Status: j.Status, Summary: j.Summary, Ops: j.Ops, Progress: j.Progress, Unreachable: j.Unreachable, Remaining: j.Remaining,
+		Error: j.Error, OpStatus: j.OpStatus, OpResult: j.OpResult, Log: []logLine{}, Actor: j.Actor, Person: j.Person, RequestID: j.RequestID,
 	}
 	for _, op := range j.OpLog {
 		for _, l := range op {
@@ -69,8 +73,8 @@ func reportOf(j wire.Job) jobReport {
 	return r
 }
 
-func (a *app) jobInfoCommand() *cobra.Command {
-	return a.jsonFlag(&cobra.Command{
+func (a *app) newJobInfoCommand() *cobra.Command {
+	return a.addJSONFlag(&cobra.Command{
 		Use:     "info ID...",
 		Aliases: []string{"show"},
 		Short:   "Show jobs, their progress, and the nodes that have not confirmed the change",
@@ -91,11 +95,11 @@ func (a *app) jobInfoCommand() *cobra.Command {
 			if a.asJSON {
 				return a.printJSON(list)
 			}
-			items := make([][]item, len(list))
+			items := make([][]output.Item, len(list))
 			for i, r := range list {
-				items[i] = r.items()
+				items[i] = r.listItems()
 			}
-			printList(a.out, items)
+			output.WriteList(a.out, items)
 			return nil
 		},
 	})
@@ -103,11 +107,11 @@ func (a *app) jobInfoCommand() *cobra.Command {
 
 // getJob loads an existing job.
 func (a *app) getJob(cmd *cobra.Command, arg string, j *wire.Job) error {
-	id, err := jobID(arg)
+	id, err := parseJobID(arg)
 	if err != nil {
 		return err
 	}
-	if err := a.client.get(cmd.Context(), "/2/jobs/"+strconv.FormatInt(id, 10), j); err != nil {
+	if err := a.client.Get(cmd.Context(), "/2/jobs/"+strconv.FormatInt(id, 10), j); err != nil {
 		return err
 	}
 	if j.Status == "" { // Ganeti's answer for a missing job
@@ -116,42 +120,40 @@ func (a *app) getJob(cmd *cobra.Command, arg string, j *wire.Job) error {
 	return nil
 }
 
-func (r jobReport) items() []item {
-	out := []item{{"Job ID", r.ID}, {"Status", r.Status}, {"Summary", strings.Join(r.Summary, ", ")}}
+func (r jobReport) listItems() []output.Item {
+	out := []output.Item{{Key: "Job ID", Value: r.ID}, {Key: "Status", Value: r.Status}, {Key: "Summary", Value: strings.Join(r.Summary, ", ")}}
 	for _, t := range []struct {
 		name string
 		time *time.Time
 	}{{"Received", r.Received}, {"Processing start", r.Start}, {"Processing end", r.End}} {
 		if t.time != nil {
-			out = append(out, item{t.name, when(*t.time)})
+			out = append(out, output.Item{Key: t.name, Value: output.FormatTime(*t.time)})
 		}
 	}
 	if r.Start != nil && r.End != nil {
-		out = append(out, item{"Total processing time", fmt.Sprintf("%.2f seconds", r.End.Sub(*r.Start).Seconds())})
+		out = append(out, output.Item{Key: "Total processing time", Value: fmt.Sprintf("%.2f seconds", r.End.Sub(*r.Start).Seconds())})
 	}
-	out = append(out, item{"Submitted by", r.Actor}, item{"Request", r.RequestID})
+	out = append(out, output.Item{Key: "Submitted by", Value: r.Actor})
+	if r.Person != nil {
+		out = append(out, output.Item{Key: "Person", Value: *r.Person})
+	}
+	out = append(out, output.Item{Key: "Request", Value: r.RequestID})
 	if r.Error != nil {
-		out = append(out, item{"Error", *r.Error})
+		out = append(out, output.Item{Key: "Error", Value: *r.Error})
 	}
 	var ops, log, progress, missing []string
 	for i, op := range r.Ops {
 		ops = append(ops, fmt.Sprintf("%s: %s", r.OpStatus[i], op))
 	}
 	for _, l := range r.Log {
-		log = append(log, when(l.Time)+" "+strings.TrimSpace(l.Text))
+		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimSpace(l.Text))
 	}
 	for _, p := range r.Progress {
-		progress = append(progress, when(p.Time)+" "+p.Text)
+		progress = append(progress, output.FormatTime(p.Time)+" "+localizeSpread(p.Text))
 	}
 	for _, u := range r.Unreachable {
-		text := fmt.Sprintf("%s: RPC trust ends: %s; SSH trust ends: %s", u.Node, bound(u.RPCUntil), bound(u.SSHUntil))
-		if u.Answer != "" {
-			text += "; " + answered(u)
-		}
-		if u.GrantsUntil != nil {
-			text += "; its certificates for services end at " + bound(u.GrantsUntil)
-		}
-		missing = append(missing, text)
+		missing = append(missing, u.Node+": "+describeTrust(u))
 	}
-	return append(out, item{"Opcodes", ops}, item{"Log", log}, item{"Progress", progress}, item{"Unreachable", missing})
+	out = append(out, output.Item{Key: "Opcodes", Value: ops}, output.Item{Key: "Log", Value: log}, output.Item{Key: "Progress", Value: progress}, output.Item{Key: "Unreachable", Value: missing})
+	return append(out, itemizeRemaining(r.Remaining)...)
 }

@@ -44,7 +44,7 @@ func TestJobInfo(t *testing.T) {
 	out := m.want(Job, "info", "1")
 	for _, want := range []string{
 		"- Job ID: 1\n  Status: success\n  Summary: NODE_REMOVE(node2)\n  Received: 2026-11-22 13:", "Total processing time: 1.00 seconds\n",
-		"success: {\"OP_ID\":\"OP_NODE_REMOVE\"", "- INFO: hello\n", " 1 of 2 nodes\n", "node9: RPC trust ends: 2026-11-22 15:03:12 +0100; SSH trust ends: no bound\n",
+		"success: {\"OP_ID\":\"OP_NODE_REMOVE\"", "- INFO: hello\n", " 1 of 2 nodes\n", "node9: RPC trust expires: 2026-11-22 15:03:12 +0100; SSH trust expires: no bound; it does not answer\n",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing in\n%s", want, out)
@@ -140,12 +140,12 @@ func TestWaitIsSilent(t *testing.T) {
 		{[]string{"3"}, ExitFailed, ""},
 		{[]string{"1", "1"}, ExitOK, ""},
 		{[]string{"1", "2", "1"}, ExitFailed, ""},
-		{[]string{"4"}, ExitPending, "node9: RPC trust ends: no bound"},
+		{[]string{"4"}, ExitPending, "node9: RPC trust expires: no bound"},
 		{[]string{"4", "1"}, ExitPending, "node9"},
 		{[]string{"4", "3", "4"}, ExitFailed, "node9"},
 		{[]string{"7"}, ExitFailed, "Job 7 not found"},
 		{[]string{"x"}, ExitFailed, "Invalid job ID"},
-		{[]string{"--timeout", "50ms", "1", "5"}, ExitFailed, "Not all jobs have ended within 50ms"},
+		{[]string{"--timeout", "50ms", "1", "5"}, ExitFailed, "Not all jobs have finished within 50ms"},
 		{[]string{"--timeout", "1m", "1"}, ExitOK, ""},
 		{[]string{"--timeout", "-1s", "1"}, ExitFailed, "--timeout -1s"},
 		{nil, ExitFailed, "usage: gnt-job wait ID..."},
@@ -217,7 +217,7 @@ func TestArchiveJobs(t *testing.T) {
 	if r := m.run(Job, "archive", "1"); r.code != ExitOK || r.out+r.err != "" {
 		t.Errorf("%+v", r)
 	}
-	if r := m.run(Job, "archive", "2", "3", "9"); r.code != ExitFailed || r.out != "" || r.err != "Job 3 has not ended, so it is kept\nJob 9 not found\n" {
+	if r := m.run(Job, "archive", "2", "3", "9"); r.code != ExitFailed || r.out != "" || r.err != "Job 3 has not finished, so it is kept\nJob 9 not found\n" {
 		t.Errorf("%+v", r)
 	}
 	if got := m.want(Job, "autoarchive", "1w"); got != "Archived 0 jobs\n" {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -21,6 +22,7 @@ type watchedEnd struct {
 	Status      string             `json:"status"`
 	Unreachable []wire.Unreachable `json:"unreachable"` // nodes that have not confirmed the change
 	Error       *string            `json:"error"`
+	Remaining   remaining.List     `json:"remaining"`
 }
 
 // followJSON returns a follower that prints each message of a job as an object in a line
@@ -29,9 +31,9 @@ func (a *app) followJSON(id int64) follower {
 	return follower{
 		line:     func(l wire.LogEntry) { a.printLine(watchedLine{id, l.Time.Time().UTC(), l.Text}) },
 		progress: func(p wire.Progress) { a.printLine(watchedLine{id, p.Time.UTC(), p.Text}) },
-		news: func(j *jobState) {
-			if j.ended() {
-				a.printLine(watchedEnd{id, j.status, append([]wire.Unreachable{}, j.unreachable...), j.err})
+		update: func(j *jobState) {
+			if j.isFinished() {
+				a.printLine(watchedEnd{id, j.status, append([]wire.Unreachable{}, j.unreachable...), j.err, j.remaining})
 			}
 		},
 	}
@@ -41,7 +43,7 @@ func (a *app) followJSON(id int64) follower {
 func (a *app) printLine(v any) {
 	line, err := json.Marshal(v)
 	if err != nil {
-		a.warn("print JSON: %v", err)
+		a.printWarning("print JSON: %v", err)
 		return
 	}
 	fmt.Fprintf(a.out, "%s\n", line)

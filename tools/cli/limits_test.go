@@ -25,7 +25,9 @@ func formatBytes(n int) string {
 	return fmt.Sprintf("%g KiB", float64(n)/(1<<10))
 }
 
-func formatRange(least, most time.Duration) string { return span(least) + " to " + span(most) }
+func formatRange(least, most time.Duration) string {
+	return formatDuration(least) + " to " + formatDuration(most)
+}
 
 // limits are the true values of the rows in docs/reference.rst.
 var limits = map[string]string{
@@ -40,7 +42,9 @@ var limits = map[string]string{
 	"``--map-lease``":                  formatRange(candmap.MinLease, candmap.MaxLease),
 	"``--ssh-lease``":                  formatRange(candmap.MinSSHLease, candmap.MaxSSHLease),
 	"``--people-lease``":               formatRange(candmap.MinPeopleLease, candmap.MaxPeopleLease),
-	"administrators":                   strconv.Itoa(candmap.MaxPeople),
+	"administrators":                   strconv.Itoa(candmap.MaxAllPeople),
+	"scopes":                           strconv.Itoa(state.MaxScopes),
+	"tags in a scope":                  strconv.Itoa(state.MaxScopeTags),
 	"name of an administrator":         strconv.Itoa(candmap.MaxPersonName),
 	"SSH keys of an administrator":     strconv.Itoa(candmap.MaxPersonKeys),
 	"SSH key":                          formatBytes(candmap.MaxSSHBlob),

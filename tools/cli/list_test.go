@@ -10,6 +10,7 @@ import (
 	"rolekey/masterd/query"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tools/internal/output"
 )
 
 // listed returns the names that gnt-node list prints.
@@ -59,7 +60,7 @@ func TestStatusMarks(t *testing.T) {
 	m := threeNodes(t)
 	s, _ := m.b.State()
 	fields := "name,map_version,fresh,pinst_cnt,powered,colour"
-	const silent = "node2.lab.test has not answered the master yet. If that stays so, gnt-cluster verify says why.\n"
+	const silent = "Not healthy: node2.lab.test (unreachable), node3.lab.test (offline). On the master, gnt-cluster verify says what to do.\n"
 	r := m.run(Node, "list", "--separator", "|", "-o", fields)
 	want := "Node|MapVersion|Fresh|Pinst|Powered|colour\n" +
 		fmt.Sprintf("node1.lab.test|%d|Y|-|-|??\n", s.Head().Version.Version) + "node2.lab.test|?|?|-|-|??\nnode3.lab.test|*|*|-|-|??\n"
@@ -150,12 +151,12 @@ func TestShellWords(t *testing.T) {
 		`"a\"b" 'c\d'`:         {`a"b`, `c\d`},
 		`'ü'`:                  {"ü"},
 	} {
-		if got, ok := shellWords(text); !ok || !slices.Equal(got, want) {
+		if got, ok := splitShellWords(text); !ok || !slices.Equal(got, want) {
 			t.Errorf("%s: %q, %v", text, got, ok)
 		}
 	}
 	for _, bad := range []string{`'a`, `"a`, `a\`, `"a'`} {
-		if got, ok := shellWords(bad); ok {
+		if got, ok := splitShellWords(bad); ok {
 			t.Errorf("%s: %q", bad, got)
 		}
 	}
@@ -166,7 +167,7 @@ func TestFieldCompletion(t *testing.T) {
 	for typed, want := range map[string][]string{
 		"": names, "ro": {"role", "role2"}, "name,ro": {"name,role", "name,role2"}, "+na": {"+name"}, "+name,n": {"+name,name"}, "x": nil,
 	} {
-		if got := completeFields(names, typed); !slices.Equal(got, want) {
+		if got := output.CompleteFields(names, typed); !slices.Equal(got, want) {
 			t.Errorf("%q: %q, want %q", typed, got, want)
 		}
 	}

@@ -14,6 +14,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/keyboard"
 	"rolekey/internal/recipients"
+	"rolekey/internal/remaining"
+	"rolekey/internal/settings"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -23,23 +26,23 @@ type lockFlags struct {
 	identity, proof string
 }
 
-func (f *lockFlags) add(cmd *cobra.Command) {
+func (f *lockFlags) addFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
-	s.Var(switchValue{&f.on}, "autolock", "whether master candidates lock their data, so that a stolen disk reveals no key")
+	s.Var(switchValue{&f.on}, settings.Autolock.Flag, settings.Autolock.Help)
 	s.StringVar(&f.identity, "identity", "", "with --autolock=yes: your age identity or ssh private key, to prove that you can unlock (-: standard input)")
 	s.StringVar(&f.proof, "proof", "", "with --autolock=yes: the code that you decrypted (-: standard input)")
 }
 
-// check refuses flags that do not belong together. others says whether the command changes
+// checkFlags refuses flags that do not belong together. others says whether the command changes
 // something else, too.
-func (f *lockFlags) check(others bool) error {
+func (f *lockFlags) checkFlags(others bool) error {
 	switch {
 	case f.on == nil && (f.identity != "" || f.proof != ""):
-		return usage("--identity and --proof go with --autolock=yes")
+		return usageErrorf("--identity and --proof go with --autolock=yes")
 	case f.on != nil && others:
-		return usage("--autolock changes who can start the cluster: give it alone")
+		return usageErrorf("--autolock changes who can start the cluster: give it alone")
 	case f.identity != "" && f.proof != "":
-		return usage("Give either --identity or --proof")
+		return usageErrorf("Give either --identity or --proof")
 	}
 	return nil
 }
@@ -48,6 +51,8 @@ func (f *lockFlags) check(others bool) error {
 type lockChanged struct {
 	clusterChanged
 	NotLocked []cluster.Name `json:"not_locked"` // nodes whose disks do not follow yet
+	Remaining remaining.List `json:"remaining"`
+	Waiting   []string       `json:"waiting,omitempty"` // rotations of authorities that are not finished
 }
 
 // changeLock has the candidates lock or unlock their disks.
@@ -55,7 +60,7 @@ func (a *app) changeLock(ctx context.Context, s submission, f lockFlags) error {
 	body := wire.LockSet{On: f.on}
 	if *f.on && (!s.dryRun || f.identity != "" || f.proof != "") { // a dry run asks for no proof, but checks a given one
 		var i wire.Info
-		if err := a.client.get(ctx, "/2/info", &i); err != nil {
+		if err := a.client.Get(ctx, "/2/info", &i); err != nil {
 			return err
 		}
 		if !i.Rolekey.Autolock {
@@ -71,43 +76,26 @@ func (a *app) changeLock(ctx context.Context, s submission, f lockFlags) error {
 
 // putLock submits the job, and lists the nodes whose disks do not follow yet.
 func (a *app) putLock(ctx context.Context, s submission, body wire.LockSet) error {
-	id, state, ok, err := a.change(ctx, s, http.MethodPut, "/2/lock", body)
+	id, state, ok, err := a.runJob(ctx, s, http.MethodPut, "/2/lock", body)
 	if !ok {
 		return err
 	}
-	results, err := state.changes(id)
-	if err != nil {
-		return err
-	}
-	out := lockChanged{clusterChanged{id, state.unreachable}, notLocked(results)}
+	out := lockChanged{clusterChanged{id, state.unreachable, state.listIncomplete()}, listNotLocked(state), state.remaining, state.listWaiting()}
 	if a.asJSON {
 		if err := a.printJSON(out); err != nil {
 			return err
 		}
 	}
-	return a.pendingLocks(results, a.pending(out.Unreachable))
+	return a.reportPending(state)
 }
 
-// notLocked returns the nodes whose disks do not follow a change yet, by a job's results.
-func notLocked(results [][2]string) []cluster.Name {
+// listNotLocked returns the nodes whose disks do not follow a change yet, by a job's results.
+func listNotLocked(state jobState) []cluster.Name {
 	names := []cluster.Name{}
-	for _, r := range results {
-		if r[0] == "not_locked" {
-			names = append(names, cluster.Name(r[1]))
-		}
+	for _, name := range state.selectResults(opcode.ResultNotLocked) {
+		names = append(names, cluster.Name(name))
 	}
 	return names
-}
-
-// pendingLocks lists these nodes, and returns the exit code that says so. Otherwise it
-// returns err.
-func (a *app) pendingLocks(results [][2]string, err error) error {
-	names := notLocked(results)
-	if len(names) == 0 {
-		return err
-	}
-	a.listNames("The change is committed, but the disks of these nodes do not follow yet. They do when the nodes are back:", names)
-	return &exitError{ExitPending, ""}
 }
 
 // provenBy returns a code that only somebody who can unlock candidates can read.
@@ -115,7 +103,7 @@ func (a *app) provenBy(ctx context.Context, f lockFlags) (string, error) {
 	switch f.proof {
 	case "":
 	case "-":
-		return readCode(a.input())
+		return readCode(a.openInput())
 	default:
 		return f.proof, nil
 	}
@@ -133,12 +121,12 @@ func (a *app) provenBy(ctx context.Context, f lockFlags) (string, error) {
 // decrypt none.
 func (a *app) lockMessages(ctx context.Context) (list []wire.LockMessage, err error) {
 	var p wire.LockProof
-	if err := a.client.call(ctx, http.MethodPost, "/2/lock/proof", nil, &p); err != nil {
+	if err := a.client.Call(ctx, http.MethodPost, "/2/lock/proof", nil, &p); err != nil {
 		return nil, err
 	}
 	for _, m := range p.Messages {
 		if m.Sealed == "" {
-			a.warn("The recipient key of %s cannot be used: %s", ownerOf(m), m.Problem)
+			a.printWarning("The recipient key of %s cannot be used: %s", ownerOf(m), m.Problem)
 			continue
 		}
 		list = append(list, m)
@@ -163,12 +151,12 @@ func (a *app) decryptOne(messages []wire.LockMessage, file string) (string, erro
 	if err != nil {
 		return "", err
 	}
-	defer key.forget()
+	defer key.clearKeys()
 	var sealed, owners []string
 	for _, m := range messages {
 		sealed, owners = append(sealed, m.Sealed), append(owners, fmt.Sprintf("%s (%s)", ownerOf(m), m.Key))
 	}
-	code, err := key.open(sealed)
+	code, err := key.decryptFile(sealed)
 	switch {
 	case errors.Is(err, recipients.ErrOtherIdentity):
 		return "", cluster.Errorf(cluster.CodeConflict, "%s is not the private key of any recipient key: %s", file, strings.Join(owners, ", ")).
@@ -182,17 +170,17 @@ func (a *app) decryptOne(messages []wire.LockMessage, file string) (string, erro
 // askCode prints the messages for other programs, and asks for the code on a terminal.
 func (a *app) askCode(messages []wire.LockMessage) (string, error) {
 	for _, m := range messages {
-		a.warn("For %s, %s:", ownerOf(m), m.Key)
+		a.printWarning("For %s, %s:", ownerOf(m), m.Key)
 		if _, err := io.WriteString(a.out, strings.TrimSpace(m.Sealed)+"\n"); err != nil {
 			return "", fmt.Errorf("print message: %w", err)
 		}
 	}
-	in, ok := a.input().(*keyboard.Reader)
+	in, ok := a.openInput().(*keyboard.Reader)
 	if !ok {
 		return "", &exitError{ExitDeclined, "Nothing was changed. Prove first that you can unlock the master candidates: decrypt a message (gpg -d, or age -d -i KEY),\n" +
 			"and within 15 minutes run: gnt-cluster modify --autolock=yes --proof CODE"}
 	}
-	a.warn("Prove that you can unlock the master candidates: decrypt a message on your workstation (gpg -d, or age -d -i KEY).")
+	a.printWarning("Prove that you can unlock the master candidates: decrypt a message on your workstation (gpg -d, or age -d -i KEY).")
 	fmt.Fprint(a.err, "Code: ")
 	return readCode(in)
 }
@@ -212,7 +200,7 @@ func readCode(in io.Reader) (string, error) {
 func (a *app) noteLocked(nodes []wire.Node) {
 	for _, n := range nodes {
 		if n.Locked {
-			a.note("%s is locked, so it is no master candidate until somebody runs: gnt-cluster unlock %s", n.Name, n.Name)
+			a.printWarning("%s is locked, so it is no master candidate until somebody runs, on a workstation: gnt-cluster unlock %s --identity FILE", n.Name, n.Name)
 		}
 	}
 }

@@ -16,10 +16,10 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-func (a *app) unlockKeyCommand() *cobra.Command {
+func (a *app) newUnlockKeyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "unlock-key",
-		Short:   "Make a key for a safe that unlocks all master candidates",
+		Short:   "Manage the emergency key that unlocks all master candidates",
 		Example: "  gnt-cluster unlock-key new --help",
 		Args:    exactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -48,9 +48,9 @@ Run the command on the master, as root. To use the key, give it to gnt-cluster u
 func (a *app) newUnlockKey(ctx context.Context) error {
 	var info wire.Info
 	var usable wire.LockProof
-	err := a.client.get(ctx, "/2/info", &info)
+	err := a.client.Get(ctx, "/2/info", &info)
 	if err == nil { // refused where the key could not be replaced
-		err = a.client.call(ctx, "POST", "/2/lock/proof", nil, &usable)
+		err = a.client.Call(ctx, "POST", "/2/lock/proof", nil, &usable)
 	}
 	if err != nil {
 		return err
@@ -63,23 +63,23 @@ func (a *app) newUnlockKey(ctx context.Context) error {
 	if err := a.printWhole(text); err != nil {
 		return fmt.Errorf("the unlock key cannot be written, and nothing was changed: %w", err)
 	}
-	a.note("This key is shown only once. Keep it in a safe outside the cluster, on paper or encrypted.")
+	a.printWarning("This key is shown only once. Keep it in a safe outside the cluster, on paper or encrypted.")
 	err = a.putLock(ctx, submission{}, wire.LockSet{Shared: key.Recipient().String()})
 	if pending := (*exitError)(nil); err != nil && (!errors.As(err, &pending) || pending.code != ExitPending) {
-		a.sayIfUnused(err)
+		a.warnIfUnused(err)
 	}
 	return err
 }
 
-// sayIfUnused says what to do with the printed key after an error. Only a change that was
+// warnIfUnused says what to do with the printed key after an error. Only a change that was
 // refused certainly did not happen: the job may go on without this command, and may fail after
 // its commit. Then the printed key may be the only one that unlocks the cluster.
-func (a *app) sayIfUnused(err error) {
+func (a *app) warnIfUnused(err error) {
 	if errors.As(err, new(*prereqError)) || errors.As(err, new(hooksError)) {
-		a.warn("The printed key is not in use: destroy it.")
+		a.printWarning("The printed key is not in use: destroy it.")
 		return
 	}
-	a.warn("The printed key may be in use. Keep it, and the key before it, until this command has succeeded: run it again.")
+	a.printWarning("The printed key may be in use. Keep it, and the key before it, until this command has succeeded: run it again.")
 }
 
 // printWhole prints a text that exists nowhere else. It fails if a file does not hold it.

@@ -10,9 +10,9 @@ import (
 
 const hostsFile = "/etc/hosts"
 
-// machineName returns the host name. If that is a short name for which the hosts file has a
+// findMachineName returns the host name. If that is a short name for which the hosts file has a
 // full one, it returns the full one, as hostname -f does.
-func machineName(hosts string) (string, error) {
+func findMachineName(hosts string) (string, error) {
 	host, err := os.Hostname()
 	if err != nil {
 		return "", fmt.Errorf("find host name: %w", err)

@@ -63,7 +63,7 @@ func TestManualsTellEveryOption(t *testing.T) {
 		m := readManual(t, name)
 		a := &app{}
 		program := p(a)
-		a.prepare(program)
+		a.prepareProgram(program)
 		for _, c := range program.Commands() {
 			if c.Name() == "help" || c.Name() == "completion" {
 				continue

@@ -8,12 +8,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
 )
 
-func (a *app) mapCommand() *cobra.Command {
+func (a *app) newMapCommand() *cobra.Command {
 	votes := map[string]string{} // by the node's name
-	t := mapTable(votes)
-	cmd := a.jsonFlag(&cobra.Command{
+	t := newMapTable(votes)
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "map",
 		Short: "Show the candidate map, and which nodes have it",
 		Long: `Shows the newest candidate map, which lists who may act in the cluster, and the
@@ -27,7 +28,7 @@ With --no-headers, --separator or --output it prints only the list of the nodes.
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var m wire.Map
-			if err := a.client.get(cmd.Context(), "/2/map", &m); err != nil {
+			if err := a.client.Get(cmd.Context(), "/2/map", &m); err != nil {
 				return err
 			}
 			for _, c := range m.Candidates {
@@ -37,80 +38,97 @@ With --no-headers, --separator or --output it prints only the list of the nodes.
 				}
 			}
 			switch {
-			case a.asJSON && t.fields == "":
+			case a.asJSON && t.Fields == "":
 				return a.printJSON(m)
-			case t.alone():
-				return t.print(a, m.Nodes)
+			case t.IsCustom():
+				return printTable(a, t, m.Nodes)
 			}
 			return a.printMap(m, t)
 		},
 	})
-	t.flags(cmd)
+	t.AddFlags(cmd)
 	return cmd
 }
 
-func (a *app) printMap(m wire.Map, t *table[wire.MapNode]) error {
+func (a *app) printMap(m wire.Map, t *output.Table[wire.MapNode]) error {
 	master := string(m.MasterName)
 	if master == "" {
 		master = "none"
 	}
-	printItems(a.out, []item{
-		{"Cluster", fmt.Sprintf("%s (%s)", m.ClusterName, m.Cluster)},
-		{"Map", fmt.Sprintf("version %d of epoch %d, issued %s", m.Version, m.Epoch, when(m.Issued))},
-		{"Hash", m.Hash.String()},
-		{"Master", master},
-		{"Lease", fmt.Sprintf("%s for RPC (%s afterwards), %s for SSH keys", seconds(m.LeaseSeconds), m.Policy, seconds(m.SSHLease))},
-		{"SSH reach", string(m.SSHReach)},
-		{"Recovery", recovery(m.Recovery)},
-	}, "")
+	output.WriteItems(a.out, []output.Item{
+		{Key: "Cluster", Value: fmt.Sprintf("%s (%s)", m.ClusterName, m.Cluster)},
+		{Key: "Map", Value: fmt.Sprintf("version %d.%d, issued %s", m.Epoch, m.Version, output.FormatTime(m.Issued))},
+		{Key: "Hash", Value: m.Hash.String()},
+		{Key: "Master", Value: master},
+		{Key: "Lease", Value: fmt.Sprintf("%s for RPC (%s afterwards), %s for SSH keys", formatSeconds(m.LeaseSeconds), m.Policy, formatSeconds(m.SSHLease))},
+		{Key: "SSH reach", Value: string(m.SSHReach)},
+		{Key: "Recovery", Value: describeRecovery(m.Recovery)},
+	})
+	output.WriteItems(a.out, listFormat4Items(m))
 	fmt.Fprintln(a.out)
-	if err := t.print(a, m.Nodes); err != nil {
+	if err := printTable(a, t, m.Nodes); err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(m.Nodes, func(n wire.MapNode) bool { return n.Version > 0 }) {
-		a.note("Only the master knows which map the nodes have, and this node is not the working master.")
+		a.printNote("Only the master knows which map the nodes have, and this node is not the working master.")
 	}
 	for _, n := range m.Nodes {
 		if n.Problem != "" {
-			a.warn("%s did not answer the master's last call: %s", n.Name, n.Problem)
+			a.printWarning("%s did not answer the master's last call: %s", n.Name, n.Problem)
 		}
 	}
 	return nil
 }
 
-// heard returns a fact about a node, or nil if the node has not confirmed a map.
-func heard(version uint64, fact any) any {
+// listFormat4Items describes the members that only a map of format 4 has.
+func listFormat4Items(m wire.Map) []output.Item {
+	if m.MinRSABits == 0 {
+		return nil
+	}
+	items := []output.Item{{Key: "Format", Value: "4, which needs release 0.3.0"}, {Key: "Least RSA bits", Value: m.MinRSABits}}
+	if m.Scopes == nil {
+		return items
+	}
+	sets := []string{}
+	for _, s := range m.Scopes.Sets {
+		sets = append(sets, fmt.Sprintf("nodes: %d, people: %d", s.Nodes, s.People))
+	}
+	return append(items, output.Item{Key: "Nodes that are or were in a scope", Value: len(m.Scopes.Nodes)}, output.Item{Key: "Scopes", Value: sets})
+}
+
+// omitUnconfirmed returns a fact about a node, or nil if the node has not confirmed a map.
+func omitUnconfirmed(version uint64, fact any) any {
 	if version == 0 {
 		return nil
 	}
 	return fact
 }
 
-func recovery(r wire.MapRecovery) string {
+func describeRecovery(r wire.MapRecovery) string {
 	if len(r.Keys) == 0 {
 		return "no key; the loss of a majority of the voters is final"
 	}
 	return fmt.Sprintf("with %d of %d keys", r.Threshold, len(r.Keys))
 }
 
-// mapTable lists the nodes. votes says what those in the map are.
-func mapTable(votes map[string]string) *table[wire.MapNode] {
-	t := &table[wire.MapNode]{columns: []column[wire.MapNode]{
-		{"name", "Node", func(n wire.MapNode) any { return n.Name }, nil},
-		{"role", "Role", func(n wire.MapNode) any { return n.Role }, nil},
-		{"vote", "InMap", func(n wire.MapNode) any { return cmp.Or(votes[string(n.Name)], "-") }, nil},
-		{"holds", "Holds", func(n wire.MapNode) any {
-			return heard(n.Version, fmt.Sprintf("%d.%d %.12s", n.Epoch, n.Version, n.Hash))
-		}, nil},
-		{"age", "Heard", func(n wire.MapNode) any { return n.AgeSeconds }, func(n wire.MapNode) string {
+// newMapTable lists the nodes. votes says what those in the map are.
+func newMapTable(votes map[string]string) *output.Table[wire.MapNode] {
+	t := &output.Table[wire.MapNode]{Columns: []output.Column[wire.MapNode]{
+		{Name: "name", Title: "Node", Value: func(n wire.MapNode) any { return n.Name }},
+		{Name: "role", Title: "Role", Value: func(n wire.MapNode) any { return n.Role }},
+		{Name: "vote", Title: "InMap", Value: func(n wire.MapNode) any { return cmp.Or(votes[string(n.Name)], "-") }},
+		{Name: "holds", Title: "Holds", Value: func(n wire.MapNode) any {
+			return omitUnconfirmed(n.Version, fmt.Sprintf("%d.%d %.12s", n.Epoch, n.Version, n.Hash))
+		}},
+		{Name: "age", Title: "Heard", Value: func(n wire.MapNode) any { return n.AgeSeconds }, Text: func(n wire.MapNode) string {
 			if n.AgeSeconds == nil {
 				return "?"
 			}
 			return fmt.Sprintf("%.1fs ago", *n.AgeSeconds)
 		}},
-		{"fresh", "Fresh", func(n wire.MapNode) any { return heard(n.Version, n.Fresh) }, nil},
-		{"reachable", "Reachable", func(n wire.MapNode) any { return heard(n.Version, n.Reachable) }, nil},
+		{Name: "fresh", Title: "Fresh", Value: func(n wire.MapNode) any { return omitUnconfirmed(n.Version, n.Fresh) }},
+		{Name: "reachable", Title: "Reachable", Value: func(n wire.MapNode) any { return omitUnconfirmed(n.Version, n.Reachable) }},
 	}}
-	t.defaults, t.object = t.names(), t.names()
+	t.Defaults, t.JSONDefaults = t.ListNames(), t.ListNames()
 	return t
 }

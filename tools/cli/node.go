@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/remaining"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
 )
@@ -21,22 +24,22 @@ func Node(a *app) *cobra.Command {
   gnt-node modify --master-candidate=yes node2`,
 	}
 	cmd.AddCommand(
-		a.addCommand(), a.listNodesCommand(), listFieldsCommand(a, query.Nodes, "node"), a.nodeInfoCommand(), a.modifyCommand(), a.promoteCommand(), a.demoteCommand(), a.removeCommand(), a.tokensCommand(),
+		a.newAddCommand(), a.newListNodesCommand(), newListFieldsCommand(a, query.Nodes, "node"), a.newNodeInfoCommand(), a.newModifyCommand(), a.newPromoteCommand(), a.newDemoteCommand(), a.newRemoveCommand(), a.newTokensCommand(),
 	)
-	cmd.AddCommand(a.renameCommand(), a.acceptHostKeysCommand())
-	cmd.AddCommand(a.nodeTagCommands()...)
+	cmd.AddCommand(a.newRenameCommand(), a.newAcceptHostKeysCommand())
+	cmd.AddCommand(a.newNodeTagCommands()...)
 	return cmd
 }
 
-// nodes returns all nodes, or those that are named.
-func (a *app) nodes(ctx context.Context, refs []string) ([]wire.Node, error) {
+// fetchNodes returns all nodes, or those that are named.
+func (a *app) fetchNodes(ctx context.Context, refs []string) ([]wire.Node, error) {
 	list := []wire.Node{}
 	if len(refs) == 0 {
-		return list, a.client.get(ctx, "/2/nodes?bulk=1", &list)
+		return list, a.client.Get(ctx, "/2/nodes?bulk=1", &list)
 	}
 	for _, ref := range refs {
 		var n wire.Node
-		if err := a.client.get(ctx, nodePath(ref, ""), &n); err != nil {
+		if err := a.client.Get(ctx, buildNodePath(ref, ""), &n); err != nil {
 			return nil, unknownNode(err, ref)
 		}
 		list = append(list, n)
@@ -44,32 +47,39 @@ func (a *app) nodes(ctx context.Context, refs []string) ([]wire.Node, error) {
 	return list, nil
 }
 
-func (a *app) modifyCommand() *cobra.Command {
+func (a *app) newModifyCommand() *cobra.Command {
 	var m wire.NodeModify
-	var at place
+	var at addressOptions
 	var s submission
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "modify NODE",
 		Short: "Change a node's role, capabilities or addresses",
 		Long: `Changes flags or addresses of a node, and waits until all nodes that answer have the new
 candidate map. Exit code 3 means that the change is committed, but some nodes have not
 confirmed it. The command names these nodes, and the times at which their trust in the
-old map ends by itself.
+old map expires. If a role is taken away, it also names the offline nodes that
+may still accept its keys; these do not change the exit code.
 
 A new address is accepted only if the node answers there. To move a node, give its
-machine the new address beside the old one, name both here, and later the new one alone.`,
+machine the new address beside the old one, name both here, and later the new one alone.
+
+A node can be in a scope only after root on the master has given --master-capable=no, even
+if the flag is no already. Only root there can undo that for a node that was in a scope.` + rotationHelp,
 		Example: `  gnt-node modify --master-candidate=yes node2
   gnt-node modify -O yes --auto-promote node2
   gnt-node modify --address 192.0.2.12 --address 198.51.100.2 node2`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := at.into(&m); err != nil {
+			if err := at.fillRequest(&m); err != nil {
 				return err
 			}
 			if m.MasterCandidate == nil && m.Drained == nil && m.Offline == nil && m.MasterCapable == nil && m.VMCapable == nil && !m.Moves() {
-				return usage("Please give at least one of the parameters.")
+				return usageErrorf("Please give at least one of the parameters.")
 			}
-			return a.modify(cmd.Context(), s, args[0], m)
+			if err := a.confirmUnmarking(cmd.Context(), s, args[0], &m); err != nil {
+				return err
+			}
+			return a.modifyNode(cmd.Context(), s, args[0], m)
 		},
 	})
 	f := cmd.Flags()
@@ -79,65 +89,75 @@ machine the new address beside the old one, name both here, and later the new on
 	f.Var(switchValue{&m.MasterCapable}, "master-capable", "whether the node may become a master candidate")
 	f.Var(switchValue{&m.VMCapable}, "vm-capable", "whether the node may host instances")
 	f.BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
-	at.flags(f, "the node's addresses, instead of those it has; the first is the primary one (repeatable)")
-	f.BoolVarP(&m.Force, "force", "f", false, "accept new addresses although the node does not answer there")
-	s.flags(cmd)
-	s.rotateFlag(cmd)
+	at.addFlags(f, "the node's addresses, instead of those it has; the first is the primary one (repeatable)")
+	f.BoolVarP(&m.Force, "force", "f", false, "accept new addresses although the node does not answer there; do not ask before a node that was in a scope becomes master capable")
+	s.addFlags(cmd)
+	s.addRotateFlag(cmd)
 	return cmd
 }
 
-// modified is the JSON of gnt-node modify.
-type modified struct {
+// modifyReport is the JSON of gnt-node modify.
+type modifyReport struct {
 	Job         int64              `json:"job"`
 	Node        string             `json:"node"`
 	Changes     [][2]string        `json:"changes"` // flag, and True or False
 	Unreachable []wire.Unreachable `json:"unreachable"`
 }
 
-func (a *app) modify(ctx context.Context, s submission, node string, m wire.NodeModify) error {
-	id, state, ok, err := a.change(ctx, s, http.MethodPost, nodePath(node, "/modify"), m)
+// roleChanged is the JSON of a command that may take a role away, or remove a node.
+type roleChanged struct {
+	modifyReport
+	Remaining  remaining.List `json:"remaining"`
+	Incomplete []string       `json:"incomplete,omitempty"` // other nodes on which a part of the change is not done
+}
+
+func (a *app) modifyNode(ctx context.Context, s submission, node string, m wire.NodeModify) error {
+	id, state, ok, err := a.changeNode(ctx, s, http.MethodPost, buildNodePath(node, "/modify"), m)
 	if !ok {
 		return err
 	}
-	out := modified{Job: id, Node: node, Unreachable: state.unreachable}
-	if out.Changes, err = state.changes(id); err != nil {
+	out := modifyReport{Job: id, Node: node, Unreachable: state.unreachable}
+	if out.Changes, err = state.decodeChanges(id); err != nil {
 		return err
 	}
+	out.Changes = slices.DeleteFunc(out.Changes, func(c [2]string) bool { return c[0] == opcode.ResultIncomplete })
 	if a.asJSON {
-		return errors.Join(a.printJSON(out), a.pending(out.Unreachable))
+		return errors.Join(a.printJSON(roleChanged{out, state.remaining, state.listIncomplete()}), a.reportPending(state))
 	}
 	if len(out.Changes) > 0 {
-		a.say("%s node %s", s.done("Modified", "Would modify"), node)
+		a.printData("%s node %s", s.chooseWording("Modified", "Would modify"), node)
 	}
 	for _, c := range out.Changes {
-		a.say(" - %-5s -> %s", c[0], c[1])
+		a.printData(" - %-5s -> %s", c[0], c[1])
 	}
-	return a.pending(out.Unreachable)
+	return a.reportPending(state)
 }
 
-func (a *app) removeCommand() *cobra.Command {
+func (a *app) newRemoveCommand() *cobra.Command {
 	var s submission
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node from the cluster",
-		Long: `Removes a node: all other nodes refuse it from then on. The node itself may be down. On
-its machine,  noded leave --yes  deletes what is left of the cluster.`,
+		Long: `Removes a node: all other nodes refuse it from then on. The node itself may be down. The
+command says which keys its machine still accepts, and until when. There,
+noded leave --yes  deletes what is left of the cluster; with --delete-admin-keys, also
+the keys of administrators.` + rotationHelp,
 		Example: "  gnt-node remove node4 && ssh node4 noded leave --yes",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, state, ok, err := a.change(cmd.Context(), s, http.MethodDelete, nodePath(args[0], ""), nil)
+			id, state, ok, err := a.changeNode(cmd.Context(), s, http.MethodDelete, buildNodePath(args[0], ""), nil)
 			if !ok {
 				return err
 			}
 			if a.asJSON {
-				err = a.printJSON(modified{id, args[0], [][2]string{}, state.unreachable})
+				err = a.printJSON(roleChanged{modifyReport{id, args[0], [][2]string{}, state.unreachable}, state.remaining, nil})
 			} else if !s.dryRun {
-				a.note("Node %s is removed. If its machine still runs, run there:  noded leave --yes", args[0])
+				a.printNote("Node %s is removed. If its machine still runs, run there:  noded leave --yes", args[0])
 			}
-			return errors.Join(err, a.pending(state.unreachable))
+			return errors.Join(err, a.reportUnreachable(state.unreachable))
 		},
 	})
-	s.flags(cmd)
-	s.rotateFlag(cmd)
+	s.addFlags(cmd)
+	s.addRotateFlag(cmd)
 	return cmd
 }

@@ -3,9 +3,13 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi"
@@ -26,6 +30,59 @@ func threeNodes(t *testing.T) *machine {
 		rapi.NodeStatus{Node: statetest.ID(2), Problem: "dial 10.77.0.2:1811: connection refused\x1b[2J"},
 	)
 	return m
+}
+
+// runOnTerminal runs a command with a pseudo terminal as its standard output, and returns that
+// output. It must fit into the terminal's buffer.
+func (m *machine) runOnTerminal(p Program, args ...string) string {
+	m.t.Helper()
+	m.t.Setenv("TERM", "vt100")
+	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer screen.Close()
+	if err := unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0); err != nil {
+		m.t.Fatal(err)
+	}
+	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	var stderr strings.Builder
+	code := m.runAs(func(*app) {}, tty, &stderr, p, args...)
+	tty.Close()
+	if code != ExitOK {
+		m.t.Fatalf("%v: exit code %d\n%s", args, code, &stderr)
+	}
+	out, _ := io.ReadAll(screen) // after the last byte, Linux reports EIO instead of EOF
+	return strings.ReplaceAll(string(out), "\r\n", "\n")
+}
+
+// TestNodeListMapVersionOnATerminal: people see EPOCH.VERSION, as in all other commands. Pipes
+// and JSON get the number alone.
+func TestNodeListMapVersionOnATerminal(t *testing.T) {
+	m := threeNodes(t)
+	s, _ := m.b.State()
+	v := s.Head().Version
+	args := []string{"list", "--no-headers", "-o", "map_version"}
+	if got, want := strings.Fields(m.runOnTerminal(Node, args...)), fmt.Sprintf("%d.%d ? *", v.Epoch, v.Version); strings.Join(got, " ") != want {
+		t.Errorf("on a terminal: %q, want %q", got, want)
+	}
+	if got, want := strings.Fields(m.want(Node, args...)), fmt.Sprintf("%d ? *", v.Version); strings.Join(got, " ") != want {
+		t.Errorf("in a pipe: %q, want %q", got, want)
+	}
+	var nodes []struct {
+		MapVersion uint64 `json:"map_version"`
+	}
+	out := m.runOnTerminal(Node, "list", "--json", "-o", "map_version", "node1")
+	if err := json.Unmarshal([]byte(out), &nodes); err != nil || len(nodes) != 1 || nodes[0].MapVersion != v.Version {
+		t.Errorf("JSON on a terminal: %s (%v)", out, err)
+	}
 }
 
 func TestNodeList(t *testing.T) {
@@ -55,7 +112,7 @@ func TestNodeListJSON(t *testing.T) {
 	var list []json.RawMessage
 	m.wantJSON(&list, Node, "list", "--json")
 	const want = `{"uuid":"%s","name":"node2.lab.test","role":"master-candidate","address":"10.77.0.2","master_candidate":true,` +
-		`"drained":false,"offline":false,"master_capable":true,"vm_capable":true,"voter":false,"map_version":0}`
+		`"drained":false,"offline":false,"master_capable":true,"vm_capable":true,"voter":false,"map_version":0,"health":"unreachable"}`
 	if got := compact(t, list[1]); got != fmt.Sprintf(want, statetest.ID(2)) {
 		t.Errorf("got  %s\nwant %s", got, fmt.Sprintf(want, statetest.ID(2)))
 	}
@@ -86,7 +143,7 @@ func TestModify(t *testing.T) {
 	if fmt.Sprint(op) != "map[OP_ID:OP_NODE_SET_PARAMS auto_promote:true force:false master_candidate:true node_name:node3.lab.test]" {
 		t.Errorf("opcode: %v", op)
 	}
-	var out modified
+	var out modifyReport
 	m.wantJSON(&out, Node, "modify", "--json", "-O=no", "-D=no", "-f", "node3")
 	if out.Changes[0] != [2]string{"master_candidate", "True"} || out.Unreachable == nil || fmt.Sprint(op["offline"], op["drained"], op["force"]) != "false false true" {
 		t.Errorf("%+v %v", out, op)
@@ -183,8 +240,8 @@ func TestG4UnreachableNodesAreNamed(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	for _, line := range []string{
-		"  node8.lab.test: RPC trust ends: 2026-11-22 15:03:12 +0100; SSH trust ends: 2026-11-22 15:03:12 +0100\n",
-		"  node9.lab.test: RPC trust ends: no bound; SSH trust ends: no bound\n",
+		"  node8.lab.test: RPC trust expires: 2026-11-22 15:03:12 +0100; SSH trust expires: 2026-11-22 15:03:12 +0100; it does not answer\n",
+		"  node9.lab.test: RPC trust expires: no bound; SSH trust expires: no bound; it does not answer\n",
 	} {
 		if !strings.Contains(r.err, line) {
 			t.Errorf("%q is missing in\n%s", line, r.err)

@@ -7,14 +7,14 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tools/internal/output"
 )
 
 // maxAsked limits the nodes that are asked at the same time.
@@ -29,55 +29,45 @@ type nodeReport struct {
 	Details wire.NodeDetails `json:"details"` // what the cluster knows about it
 }
 
-func (a *app) nodeInfoCommand() *cobra.Command {
-	return a.jsonFlag(&cobra.Command{
+func (a *app) newNodeInfoCommand() *cobra.Command {
+	return a.addJSONFlag(&cobra.Command{
 		Use:     "info [NODE...]",
 		Aliases: []string{"show"},
-		Short:   "Show everything about nodes, with their own answers",
+		Short:   "Show details of nodes, including what they report themselves",
 		Example: "  gnt-node info node2\n  gnt-node info --json | jq '.[].state.fresh'",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			nodes, err := a.nodes(cmd.Context(), args)
+			nodes, err := a.fetchNodes(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
-			reports := a.inspect(cmd.Context(), nodes)
+			reports := a.inspectNodes(cmd.Context(), nodes)
 			if a.asJSON {
 				return a.printJSON(reports)
 			}
-			list := make([][]item, len(reports))
+			list := make([][]output.Item, len(reports))
 			for i, r := range reports {
-				list[i] = r.items()
+				list[i] = r.listItems()
 			}
-			printList(a.out, list)
+			output.WriteList(a.out, list)
 			return nil
 		},
 	})
 }
 
-// inspect asks several nodes at the same time.
-func (a *app) inspect(ctx context.Context, nodes []wire.Node) []nodeReport {
+// inspectNodes asks several nodes at the same time.
+func (a *app) inspectNodes(ctx context.Context, nodes []wire.Node) []nodeReport {
 	reports := make([]nodeReport, len(nodes))
-	turn := make(chan struct{}, maxAsked)
-	var wg sync.WaitGroup
-	for i, n := range nodes {
-		reports[i] = nodeReport{Node: n, State: json.RawMessage("null")}
-		if err := a.client.get(ctx, nodePath(n.UUID.String(), "/details"), &reports[i].Details); err != nil {
-			reports[i].Error = err.Error()
-			continue
+	task.ForEach(nodes, maxAsked, func(i int, n wire.Node) {
+		r := &reports[i]
+		*r = nodeReport{Node: n, State: json.RawMessage("null")}
+		if err := a.client.Get(ctx, buildNodePath(n.UUID.String(), "/details"), &r.Details); err != nil {
+			r.Error = err.Error()
+		} else if n.Offline {
+			r.Error = "the node is set offline"
+		} else if err := a.client.Get(ctx, buildNodePath(n.UUID.String(), "/state"), &r.State); err != nil {
+			r.State, r.Error = json.RawMessage("null"), err.Error()
 		}
-		if n.Offline {
-			reports[i].Error = "the node is set offline"
-			continue
-		}
-		wg.Go(func() {
-			turn <- struct{}{}
-			defer func() { <-turn }()
-			if err := a.client.get(ctx, nodePath(n.UUID.String(), "/state"), &reports[i].State); err != nil {
-				reports[i].State, reports[i].Error = json.RawMessage("null"), err.Error()
-			}
-		})
-	}
-	wg.Wait()
+	})
 	return reports
 }
 
@@ -95,55 +85,50 @@ type nodeState struct {
 	MasterAddress *rpc.AddressState `json:"master_address"`
 }
 
-// items describes a node. The first items are Ganeti's, in its order and with its names.
-func (r nodeReport) items() []item {
+// listItems describes a node. The first items are Ganeti's, in its order and with its names.
+func (r nodeReport) listItems() []output.Item {
 	n, d := r.Node, r.Details
-	out := []item{
-		{"Node name", string(n.Name)},
-		{"primary ip", n.PIP.String()},
-		{"secondary ip", n.SIP.String()},
-		{"master candidate", yesNo(n.MasterCandidate)},
-		{"drained", yesNo(n.Drained)},
-		{"offline", yesNo(n.Offline)},
-		{"master_capable", yesNo(n.MasterCapable)},
-		{"vm_capable", yesNo(n.VMCapable)},
-		{"node parameters", []item{{"ssh_port", n.Ports.SSH}}},
-		{"UUID", n.UUID.String()},
-		{"incarnation", n.Incarnation},
-		{"addresses", addressTexts(n.Addresses)},
-		{"role", n.RoleName.String()},
-		{"voter", yesNo(n.Voter)},
-		{"locked", yesNo(n.Locked)},
-		{"tags", append([]string{}, n.Tags...)},
-		{"ssh host keys", append([]string{}, d.HostKeys...)},
-		{"pending ssh host keys", pendingHostKeys(d.PendingHostKeys)},
-		{"root ssh keys", append([]string{}, d.SSHKeys...)},
-		{"certificates", certificateItems(d.Certificates)},
-		{"map confirmed", confirmed(n)},
-		{"newest map", fmt.Sprintf("%d.%d", d.HeadEpoch, d.HeadVersion)},
-		{"last contact", moment(d.LastContact, "none")},
-		{"rpc trust ends", moment(d.RPCUntil, "not known")},
-		{"ssh trust ends", moment(d.SSHUntil, "not known")},
-		{"pending", append([]string{}, d.Pending...)},
+	out := []output.Item{
+		{Key: "Node name", Value: string(n.Name)},
+		{Key: "primary ip", Value: n.PIP.String()},
+		{Key: "secondary ip", Value: n.SIP.String()},
+		{Key: "master candidate", Value: yesNo(n.MasterCandidate)},
+		{Key: "drained", Value: yesNo(n.Drained)},
+		{Key: "offline", Value: yesNo(n.Offline)},
+		{Key: "master_capable", Value: yesNo(n.MasterCapable)},
+		{Key: "vm_capable", Value: yesNo(n.VMCapable)},
+		{Key: "node parameters", Value: []output.Item{{Key: "ssh_port", Value: n.Ports.SSH}}},
+		{Key: "UUID", Value: n.UUID.String()},
+		{Key: "incarnation", Value: n.Incarnation},
+		{Key: "addresses", Value: formatAddressList(n.Addresses)},
+		{Key: "role", Value: n.RoleName.String()},
+		{Key: "voter", Value: yesNo(n.Voter)},
+		{Key: "locked", Value: yesNo(n.Locked)},
+		{Key: "tags", Value: append([]string{}, n.Tags...)},
+		{Key: "isolation", Value: describeIsolation(d)},
+		{Key: "was in a scope", Value: yesNo(d.WasScoped)},
+		{Key: "ssh host keys", Value: append([]string{}, d.HostKeys...)},
+		{Key: "pending ssh host keys", Value: pendingHostKeys(d.PendingHostKeys)},
+		{Key: "root ssh keys", Value: append([]string{}, d.SSHKeys...)},
+		{Key: "certificates", Value: listCertificateItems(d.Certificates)},
+		{Key: "map confirmed", Value: formatMapVersion(n)},
+		{Key: "newest map", Value: fmt.Sprintf("%d.%d", d.HeadEpoch, d.HeadVersion)},
+		{Key: "last contact", Value: output.FormatTimeOr(d.LastContact, "none")},
+		{Key: "rpc trust expires", Value: output.FormatTimeOr(d.RPCUntil, "not known")},
+		{Key: "ssh trust expires", Value: output.FormatTimeOr(d.SSHUntil, "not known")},
+		{Key: "pending", Value: append([]string{}, d.Pending...)},
 	}
-	return append(out, item{"answer", r.answer()})
+	return append(out, output.Item{Key: "answer", Value: r.describeAnswer()})
 }
 
-func confirmed(n wire.Node) string {
+func formatMapVersion(n wire.Node) string {
 	if n.MapVersion == 0 {
 		return "not known"
 	}
 	return fmt.Sprintf("%d.%d", n.MapEpoch, n.MapVersion)
 }
 
-func moment(t *time.Time, none string) string {
-	if t == nil {
-		return none
-	}
-	return when(*t)
-}
-
-func addressTexts(addrs []netip.Addr) []string {
+func formatAddressList(addrs []netip.Addr) []string {
 	out := make([]string, len(addrs))
 	for i, a := range addrs {
 		out[i] = a.String()
@@ -151,26 +136,26 @@ func addressTexts(addrs []netip.Addr) []string {
 	return out
 }
 
-func certificateItems(certs []wire.NodeCertificate) []item {
-	out := []item{}
+func listCertificateItems(certs []wire.NodeCertificate) []output.Item {
+	out := []output.Item{}
 	for _, c := range certs {
 		pins := []string{}
 		for _, p := range c.Pins {
 			pins = append(pins, p.String())
 		}
-		out = append(out, item{c.Kind, []item{
-			{"digest", c.Digest.String()},
-			{"key pins", pins},
-			{"name", string(c.Name)},
-			{"expires", when(c.NotAfter)},
-			{"renewed at", when(c.RenewAt)},
+		out = append(out, output.Item{Key: c.Kind, Value: []output.Item{
+			{Key: "digest", Value: c.Digest.String()},
+			{Key: "key pins", Value: pins},
+			{Key: "name", Value: string(c.Name)},
+			{Key: "expires", Value: output.FormatTime(c.NotAfter)},
+			{Key: "renewed at", Value: output.FormatTime(c.RenewAt)},
 		}})
 	}
 	return out
 }
 
-// answer returns the node's own answer, or why there is none.
-func (r nodeReport) answer() any {
+// describeAnswer returns the node's own answer, or why there is none.
+func (r nodeReport) describeAnswer() any {
 	var s nodeState
 	if r.Error == "" && json.Unmarshal(r.State, &s) != nil {
 		r.Error = "its answer is not understood"
@@ -178,15 +163,15 @@ func (r nodeReport) answer() any {
 	if r.Error != "" {
 		return r.Error
 	}
-	return []item{
-		{"software", s.Software},
-		{"map", fmt.Sprintf("%s %s", s.Version, s.Hash.Short())},
-		{"fresh", yesNo(s.Fresh)},
-		{"root key on the node", yesNo(s.PrivateKey)},
-		{"authorized keys", len(s.Authorized)},
-		{"problems", append([]string{}, s.Problems...)},
-		{"foreign keys of former candidates", append([]string{}, s.Foreign...)},
-		{"cluster address", clusterAddress(s.MasterAddress)},
+	return []output.Item{
+		{Key: "software", Value: s.Software},
+		{Key: "map", Value: fmt.Sprintf("%s %s", s.Version, s.Hash.Short())},
+		{Key: "fresh", Value: yesNo(s.Fresh)},
+		{Key: "root key on the node", Value: yesNo(s.PrivateKey)},
+		{Key: "authorized keys", Value: len(s.Authorized)},
+		{Key: "problems", Value: append([]string{}, s.Problems...)},
+		{Key: "foreign keys of former candidates", Value: append([]string{}, s.Foreign...)},
+		{Key: "cluster address", Value: clusterAddress(s.MasterAddress)},
 	}
 }
 
@@ -211,5 +196,5 @@ func unknownNode(err error, ref string) error {
 	return err
 }
 
-// nodePath returns the path of a node in the API. The reference may be short.
-func nodePath(ref, rest string) string { return "/2/nodes/" + url.PathEscape(ref) + rest }
+// buildNodePath returns the path of a node in the API. The reference may be short.
+func buildNodePath(ref, rest string) string { return "/2/nodes/" + url.PathEscape(ref) + rest }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -9,18 +10,19 @@ import (
 
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
 )
 
 // nodeObject is the JSON of gnt-node list without -o. Later releases may add members.
 var nodeObject = []string{
-	"uuid", "name", "role", "address", "master_candidate", "drained", "offline", "master_capable", "vm_capable", "voter", "map_version",
+	"uuid", "name", "role", "address", "master_candidate", "drained", "offline", "master_capable", "vm_capable", "voter", "map_version", "health",
 }
 
-func (a *app) listNodesCommand() *cobra.Command {
+func (a *app) newListNodesCommand() *cobra.Command {
 	l := &listing[wire.Node]{
 		table: query.Nodes, object: nodeObject, defaults: []string{"name", "role", "address", "voter", "map_version"},
 	}
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "list [NODE...]",
 		Short: "List nodes",
 		Long: `Lists all nodes, or the named ones. In a name, * stands for any characters and ? for one
@@ -28,42 +30,61 @@ character. Map versions are those that the nodes last confirmed to the master. I
 is no value, the list shows ? (not known now), * (the node is offline), - (no such value
 here) or ?? (no such field).
 
+The field health is the worst condition of a node, such as unreachable or locked, or ok.
+On a terminal, a note below the list names the nodes that are not ok.
+
 A single argument that cannot be a name is a filter, as with -F. The command inserts the
 words in $GNT_NODE_LIST before its arguments.`,
-		Example: "  gnt-node list\n  gnt-node list --no-headers -o name,role\n" +
+		Example: "  gnt-node list\n  gnt-node list -o +health\n  gnt-node list --no-headers -o name,role\n" +
 			"  gnt-node list -F 'role == \"C\" and not fresh' -o +fresh,reachable\n" +
 			"  gnt-node list --json | jq -r '.[] | select(.voter) | .name'",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if l.filter == "" && len(args) == 1 && isFilter(args[0]) {
 				l.filter, args = args[0], nil
 			}
-			filter, err := l.parsed()
+			filter, err := l.parseFilter()
 			if err != nil {
 				return err
 			}
-			nodes, err := a.matchingNodes(cmd.Context(), args)
+			nodes, err := a.fetchMatchingNodes(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
 			nodes = query.Nodes.Select(nodes, filter)
-			a.noteLocked(nodes)
-			a.noteSilent(nodes)
-			return l.print(a, nodes)
+			if output.IsTerminal(a.out) {
+				l.readable = map[string]func(wire.Node) string{"map_version": formatMapVersion}
+			}
+			defer a.noteUnhealthy(nodes)
+			return l.printRows(a, nodes)
 		},
 	})
-	l.flags(cmd)
+	l.addFlags(cmd)
 	cmd.Flags().Var(&l.units, "units", "print sizes in MiB, GiB or TiB (m, g, t), or each with the unit that fits (h)")
 	return cmd
 }
 
-// noteSilent names the nodes that the master does not reach. Other nodes know of none.
-func (a *app) noteSilent(nodes []wire.Node) {
-	known := slices.ContainsFunc(nodes, func(n wire.Node) bool { return n.MapVersion > 0 })
+// mostUnhealthy limits the names in the note below the list.
+const mostUnhealthy = 10
+
+// noteUnhealthy names the nodes that are not healthy.
+func (a *app) noteUnhealthy(nodes []wire.Node) {
+	var names []string
 	for _, n := range nodes {
-		if known && n.MapVersion == 0 && !n.Offline {
-			a.note("%s has not answered the master yet. If that stays so, gnt-cluster verify says why.", n.Name)
+		if n.Health != "" && n.Health != "ok" {
+			names = append(names, fmt.Sprintf("%s (%s)", n.Name, n.Health))
 		}
 	}
+	if more := len(names) - mostUnhealthy; more > 0 {
+		names = append(names[:mostUnhealthy], fmt.Sprintf("and %d more", more))
+	}
+	switch {
+	case a.asJSON: // it has the member health
+	case len(nodes) > 1 && !slices.ContainsFunc(nodes, func(n wire.Node) bool { return n.MapVersion > 0 }):
+		a.printNote("The health of these nodes is not known here. On the master: gnt-node list -o +health")
+	case len(names) > 0:
+		a.printNote("Not healthy: %s. On the master, gnt-cluster verify says what to do.", strings.Join(names, ", "))
+	}
+	a.noteLocked(nodes)
 }
 
 // isFilter reports whether an argument contains characters that no name contains.
@@ -71,10 +92,10 @@ func isFilter(arg string) bool { return strings.ContainsAny(arg, "()=!<>~'\"\\/ 
 
 func isPattern(arg string) bool { return strings.ContainsAny(arg, "*?") }
 
-// matchingNodes returns the named nodes in the given order, or all nodes. If the names
+// fetchMatchingNodes returns the named nodes in the given order, or all nodes. If the names
 // contain patterns, it returns the matching nodes sorted by name. An unknown name is an
 // error; a pattern without a match is not.
-func (a *app) matchingNodes(ctx context.Context, refs []string) ([]wire.Node, error) {
+func (a *app) fetchMatchingNodes(ctx context.Context, refs []string) ([]wire.Node, error) {
 	var names []string
 	var any []*query.Filter
 	for _, ref := range refs {
@@ -84,15 +105,15 @@ func (a *app) matchingNodes(ctx context.Context, refs []string) ([]wire.Node, er
 		}
 		f, err := query.Glob("name", strings.ToLower(ref))
 		if err != nil {
-			return nil, usage("%.40q: %v", ref, err)
+			return nil, usageErrorf("%.40q: %v", ref, err)
 		}
 		any = append(any, f)
 	}
 	if any == nil {
-		return a.nodes(ctx, names)
+		return a.fetchNodes(ctx, names)
 	}
 	if names != nil {
-		named, err := a.nodes(ctx, names)
+		named, err := a.fetchNodes(ctx, names)
 		if err != nil {
 			return nil, err
 		}
@@ -100,7 +121,7 @@ func (a *app) matchingNodes(ctx context.Context, refs []string) ([]wire.Node, er
 			any = append(any, query.Equal("uuid", n.UUID.String()))
 		}
 	}
-	all, err := a.nodes(ctx, nil)
+	all, err := a.fetchNodes(ctx, nil)
 	if err != nil {
 		return nil, err
 	}

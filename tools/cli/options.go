@@ -10,35 +10,35 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// abbreviate lets users shorten the options of the command in args, if the shortened name
+// allowAbbreviations lets users shorten the options of the command in args, if the shortened name
 // is unique, as in Ganeti, or was unique in a release.
-func abbreviate(program *cobra.Command, args []string) {
+func allowAbbreviations(program *cobra.Command, args []string) {
 	cmd, _, err := program.Find(args)
 	if err != nil || cmd.HasSubCommands() {
 		return
 	}
 	cmd.InitDefaultHelpFlag() // and all that it inherits
-	names, released := optionNames(cmd.Flags()), parseReleasedOptions(cmd.CommandPath())
+	names, released := listOptionNames(cmd.Flags()), parseReleasedOptions(cmd.CommandPath())
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(expandOption(name, names, released))
 	})
 }
 
-func optionNames(f *pflag.FlagSet) (names []string) {
+func listOptionNames(f *pflag.FlagSet) (names []string) {
 	f.VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
 	return names
 }
 
-// begun returns the names that start with name, or only name itself if it is one of them.
-func begun(names []string, name string) []string {
+// matchPrefix returns the names that start with name, or only name itself if it is one of them.
+func matchPrefix(names []string, name string) []string {
 	if slices.Contains(names, name) {
 		return []string{name}
 	}
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasPrefix(n, name) })
 }
 
-// flagError explains an error in an option.
-func flagError(c *cobra.Command, err error) error {
+// explainFlagError explains an error in an option.
+func explainFlagError(c *cobra.Command, err error) error {
 	var foreign foreignError
 	var value *pflag.InvalidValueError
 	var unknown *pflag.NotExistError
@@ -47,24 +47,24 @@ func flagError(c *cobra.Command, err error) error {
 	case c.HasSubCommands() && len(given) > 0: // its options are unknown too
 		return unknownCommand(c, given)
 	case errors.As(err, &foreign) && errors.As(err, &value):
-		return usage("--%s: %s", value.GetFlag().Name, foreign)
+		return usageErrorf("--%s: %s", value.GetFlag().Name, foreign)
 	case errors.As(err, &value):
-		return badValue(c, value.GetFlag().Name, value.GetValue(), wanted(value))
+		return badValue(c, value.GetFlag().Name, value.GetValue(), explainValue(value))
 	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "":
-		if all := begun(optionNames(c.Flags()), unknown.GetSpecifiedName()); len(all) > 1 {
-			return usage("ambiguous option --%s: it could be --%s", unknown.GetSpecifiedName(), strings.Join(all, ", --"))
+		if all := matchPrefix(listOptionNames(c.Flags()), unknown.GetSpecifiedName()); len(all) > 1 {
+			return usageErrorf("ambiguous option --%s: it could be --%s", unknown.GetSpecifiedName(), strings.Join(all, ", --"))
 		}
 	}
-	return usage("%v\nSee '%s --help'", err, c.CommandPath())
+	return usageErrorf("%v\nSee '%s --help'", err, c.CommandPath())
 }
 
 // badValue returns the error for the value of an option.
 func badValue(c *cobra.Command, option, value string, wrong error) error {
-	return usage("--%s %q: %v\nSee '%s --help'", option, value, wrong, c.CommandPath())
+	return usageErrorf("--%s %q: %v\nSee '%s --help'", option, value, wrong, c.CommandPath())
 }
 
-// wanted says what the value of an option must be.
-func wanted(e *pflag.InvalidValueError) error {
+// explainValue says what the value of an option must be.
+func explainValue(e *pflag.InvalidValueError) error {
 	number := (*strconv.NumError)(nil)
 	switch {
 	case !errors.As(e, &number):
@@ -85,23 +85,23 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	case known && instead == "":
 		return nil
 	case known:
-		return usage("unknown command %q: Ganeti has it, Rolekey does not; %s", args[0], instead)
+		return usageErrorf("unknown command %q: Ganeti has it, Rolekey does not; %s", args[0], instead)
 	}
 	c.SuggestionsMinimumDistance = 2
 	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
-		return usage("unknown command %q; did you mean %s?\nSee '%s --help'", args[0], strings.Join(like, " or "), c.CommandPath())
+		return usageErrorf("unknown command %q; did you mean %s?\nSee '%s --help'", args[0], strings.Join(like, " or "), c.CommandPath())
 	}
-	return usage("unknown command %q\nSee '%s --help'", args[0], c.CommandPath())
+	return usageErrorf("unknown command %q\nSee '%s --help'", args[0], c.CommandPath())
 }
 
-// furnish adds to all commands of a program what they have in common.
-func (a *app) furnish(cmd *cobra.Command) {
+// prepareCommands adds to all commands of a program what they have in common.
+func (a *app) prepareCommands(cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
-		a.furnish(c)
+		a.prepareCommands(c)
 	}
 	if !cmd.HasSubCommands() {
 		addGanetis(cmd)
-		a.completer(cmd)
+		a.addCompletion(cmd)
 		return
 	}
 	args, run := cmd.Args, cmd.RunE

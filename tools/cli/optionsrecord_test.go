@@ -23,14 +23,14 @@ func visitParsers(change, visit func(*cobra.Command)) {
 		}
 		if !c.HasSubCommands() {
 			change(c)
-			abbreviate(c.Root(), strings.Fields(c.CommandPath())[1:])
+			allowAbbreviations(c.Root(), strings.Fields(c.CommandPath())[1:])
 			visit(c)
 		}
 	}
 	for _, build := range []Program{Cluster, Node, Job} {
 		a := &app{}
 		program := build(a)
-		a.prepare(program)
+		a.prepareProgram(program)
 		walk(program)
 	}
 }

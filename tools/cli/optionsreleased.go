@@ -37,7 +37,7 @@ func parseReleasedOptions(path string) (all []releasedOption) {
 // that it stood for in a release, else the only one that begins with it. If there is none, it
 // returns typed.
 func expandOption(typed string, names []string, released []releasedOption) string {
-	found := begun(names, typed)
+	found := matchPrefix(names, typed)
 	if len(found) == 1 {
 		return found[0]
 	}

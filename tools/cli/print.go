@@ -1,30 +1,52 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
-	"os"
-	"strings"
 	"time"
 
 	"rolekey/internal/safetext"
-	"rolekey/internal/usertext"
+	"rolekey/tools/internal/output"
 )
+
+// Commands print four kinds of text. Only the format can contain line breaks; those in the
+// arguments are escaped, because they may come from other nodes.
+//
+//	function      goes to          without a terminal         with --json
+//	printData     standard output  printed                    must not be called
+//	printResult   standard error   printed                    like a note: the JSON has the result
+//	printWarning  standard error   printed                    printed
+//	printNote     standard error   only if the command fails  the same
+
+// printData prints the data that a command returns.
+func (a *app) printData(format string, args ...any) { printLine(a.out, format, args) }
+
+// printResult prints what a command has done or would do, if the exit code does not say all of it.
+func (a *app) printResult(format string, args ...any) {
+	if a.asJSON {
+		a.printNote(format, args...)
+		return
+	}
+	printLine(a.err, format, args)
+}
+
+// printWarning prints what the user must know although the command succeeds: anything that concerns
+// security, and that a result is incomplete.
+func (a *app) printWarning(format string, args ...any) { printLine(a.err, format, args) }
+
+// printNote prints progress, hints and confirmations. Scripts do not get them, because cron and monitoring treat
+// any text on standard error as a failure.
+func (a *app) printNote(format string, args ...any) { printLine(a.notes, format, args) }
+
+func printLine(w io.Writer, format string, args []any) {
+	fmt.Fprintf(w, format+"\n", safetext.Args(args)...)
+}
 
 // printJSON prints a value as indented JSON.
 func (a *app) printJSON(v any) error {
-	v, err := a.marked(v)
-	if err != nil {
-		return fmt.Errorf("print JSON: %w", err)
-	}
-	var b bytes.Buffer
-	enc := json.NewEncoder(&b)
-	enc.SetEscapeHTML(false)
-	enc.SetIndent("", "  ")
-	if err = enc.Encode(v); err == nil {
-		_, err = a.out.Write(bytes.ToValidUTF8(b.Bytes(), []byte("\ufffd"))) // JSON from the server may contain invalid UTF-8
+	v, err := a.markUnconfirmed(v)
+	if err == nil {
+		err = output.WriteJSON(a.out, v)
 	}
 	if err != nil {
 		return fmt.Errorf("print JSON: %w", err)
@@ -32,48 +54,43 @@ func (a *app) printJSON(v any) error {
 	return nil
 }
 
-// say prints a result. Only the format can contain line breaks; those in the arguments
-// are escaped, because they may come from other nodes.
-func (a *app) say(format string, args ...any) {
-	fmt.Fprintf(a.out, format+"\n", safetext.Args(args)...)
+// printTable prints the requested columns of a table.
+func printTable[T any](a *app, t *output.Table[T], rows []T) error {
+	columns, err := t.SelectColumns(a.asJSON)
+	if err != nil {
+		return err
+	}
+	return printColumns(a, t.Format, columns, rows)
 }
 
-// note prints additional information to standard error, escaped in the same way. If
-// standard error is not a terminal, it is printed only if the command fails, because cron
-// and monitoring treat any text there as a failure.
-func (a *app) note(format string, args ...any) {
-	fmt.Fprintf(a.notes, format+"\n", safetext.Args(args)...)
+// printColumns prints rows as text, or as JSON with --json.
+func printColumns[T any](a *app, f output.Format, columns []output.Column[T], rows []T) error {
+	if !a.asJSON {
+		return output.WriteRows(a.out, f, columns, rows)
+	}
+	objects, err := output.EncodeRows(columns, rows)
+	if err != nil {
+		return err
+	}
+	return a.printJSON(objects)
 }
 
-// warn prints a warning although the command succeeds.
-func (a *app) warn(format string, args ...any) {
-	fmt.Fprintf(a.err, format+"\n", safetext.Args(args)...)
-}
+// isInteractive reports whether standard error is a terminal.
+func (a *app) isInteractive() bool { return output.IsTerminal(a.err) }
 
-// watched reports whether standard error is a terminal.
-func (a *app) watched() bool {
-	f, ok := safetext.Raw(a.err).(*os.File)
-	return ok && terminalWidth(f) > 0
-}
+// showWait shows on a terminal what the command is waiting for, until stop is called.
+func (a *app) showWait(what string) (stop func()) { return output.NewScreen(a.notes).ShowWait(what) }
 
-// bytes returns standard output for the output of programs on nodes. On a terminal it is
+// formatBound formats the time at which a node's trust expires.
+func formatBound(t *time.Time) string { return output.FormatTimeOr(t, "no bound") }
+
+// selectRawOutput returns standard output for the output of programs on nodes. On a terminal it is
 // escaped. In a pipe or a file it is unchanged.
-func (a *app) bytes() io.Writer {
-	if f, ok := safetext.Raw(a.out).(*os.File); ok && terminalWidth(f) > 0 {
+func (a *app) selectRawOutput() io.Writer {
+	if output.IsTerminal(a.out) {
 		return a.out
 	}
 	return safetext.Plain(a.out)
-}
-
-// when formats a local time with its offset.
-func when(t time.Time) string { return t.Local().Format(usertext.TimeLayout) }
-
-// bound formats the time at which a node's trust ends.
-func bound(t *time.Time) string {
-	if t == nil {
-		return "no bound"
-	}
-	return when(*t)
 }
 
 // yesNo formats a switch.
@@ -82,47 +99,6 @@ func yesNo(b bool) string {
 		return "True"
 	}
 	return "False"
-}
-
-// item is a line in Ganeti's YAML-like descriptions: a key with a value or with more
-// items.
-type item struct {
-	key   string
-	value any // a text, []item, or []string
-}
-
-// printItems prints items with indentation.
-func printItems(w io.Writer, items []item, indent string) {
-	for _, i := range items {
-		switch v := i.value.(type) {
-		case []item:
-			fmt.Fprintf(w, "%s%s:\n", indent, i.key)
-			printItems(w, v, indent+"  ")
-		case []string:
-			if len(v) == 0 {
-				fmt.Fprintf(w, "%s%s: []\n", indent, i.key)
-				continue
-			}
-			fmt.Fprintf(w, "%s%s:\n", indent, i.key)
-			for _, s := range v {
-				fmt.Fprintf(w, "%s  - %s\n", indent, value(s, indent+"  "))
-			}
-		default:
-			fmt.Fprintf(w, "%s%s: %s\n", indent, i.key, value(v, indent))
-		}
-	}
-}
-
-// value marks the continuation lines of a value, so that they do not look like items.
-func value(v any, indent string) string { return safetext.Block(fmt.Sprint(v), indent+"  | ") }
-
-// printList prints descriptions as the elements of a list.
-func printList(w io.Writer, list [][]item) {
-	for _, items := range list {
-		var text strings.Builder
-		printItems(&text, items, "  ")
-		fmt.Fprint(w, "- "+strings.TrimPrefix(text.String(), "  "))
-	}
 }
 
 func toStrings[T ~string](list []T) []string {

@@ -2,10 +2,29 @@ package cli
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	"rolekey/masterd/state"
 )
+
+// TestScriptsSeeResultsAndWarnings: only progress depends on a terminal.
+func TestScriptsSeeResultsAndWarnings(t *testing.T) {
+	m := master(t, 4)
+	lasting := []string{"WARNING: a key still works", "RESULT: replace the secrets", "INFO: Dry run: would remove"}
+	log := []state.LogLine{{Text: " - INFO: progress"}}
+	for _, text := range lasting {
+		log = append(log, state.LogLine{Text: " - " + text})
+	}
+	m.ends(state.JobUpdate{Status: state.JobSuccess, Log: log})
+	r := m.script(Node, "remove", "node4")
+	if r.err != strings.Join(lasting, "\n")+"\n" {
+		t.Errorf("standard output %q, standard error %q", r.out, r.err)
+	}
+	if r := m.script(Node, "remove", "node3", "--json"); !json.Valid([]byte(r.out)) || !strings.Contains(r.err, lasting[0]) {
+		t.Errorf("--json: standard output %q, standard error %q", r.out, r.err)
+	}
+}
 
 // TestScriptsSeeNoNotes: cron, monitoring and many scripts treat any text on standard error
 // as a failure.

@@ -15,15 +15,16 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/keyboard"
+	"rolekey/internal/rapiusers"
 	"rolekey/internal/usertext"
-	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
 )
 
 // maxPasswordFile limits the size of a file with a password.
 const maxPasswordFile = 64 << 10
 
-func (a *app) rapiUserCommand() *cobra.Command {
+func (a *app) newRAPIUserCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rapi-user",
 		Short: "Manage the users of the remote API",
@@ -37,20 +38,20 @@ The cluster stores a bcrypt hash of it.`,
 		Example: `  gnt-cluster rapi-user add dashboard --permission read
   gnt-cluster rapi-user import /var/lib/ganeti/rapi/users`,
 	}
-	for _, c := range []*cobra.Command{a.rapiUserPasswd(), a.rapiUserRemove()} {
-		c.ValidArgsFunction = a.known(a.userNames)
+	for _, c := range []*cobra.Command{a.newRAPIUserPasswdCommand(), a.newRAPIUserRemoveCommand()} {
+		c.ValidArgsFunction = a.completeFromCluster(a.fetchUserNames)
 		cmd.AddCommand(c)
 	}
-	cmd.AddCommand(a.rapiUserAdd(), a.rapiUserList(), a.rapiUserImport())
+	cmd.AddCommand(a.newRAPIUserAddCommand(), a.newRAPIUserListCommand(), a.newRAPIUserImportCommand())
 	return cmd
 }
 
-func userPath(name string) string { return "/2/users/" + url.PathEscape(name) }
+func buildUserPath(name string) string { return "/2/users/" + url.PathEscape(name) }
 
 // passwordFile says how to give a password.
 const passwordFile = "--password-file FILE, or type it when the command asks"
 
-func (a *app) rapiUserAdd() *cobra.Command {
+func (a *app) newRAPIUserAddCommand() *cobra.Command {
 	var file, permission string
 	cmd := &cobra.Command{
 		Use:     "add NAME",
@@ -59,7 +60,7 @@ func (a *app) rapiUserAdd() *cobra.Command {
 		Args:    nameOnly("password", passwordFile),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var users []wire.User
-			if err := a.client.get(cmd.Context(), "/2/users", &users); err != nil {
+			if err := a.client.Get(cmd.Context(), "/2/users", &users); err != nil {
 				return err
 			}
 			for _, u := range users {
@@ -77,7 +78,7 @@ func (a *app) rapiUserAdd() *cobra.Command {
 	}
 	permission = string(cluster.PermissionRead)
 	cmd.Flags().Var(wordValue{to: &permission, words: permissionWords}, "permission", "what the user may do")
-	passwordFlag(cmd, &file)
+	addPasswordFlag(cmd, &file)
 	return cmd
 }
 
@@ -94,17 +95,17 @@ func (a *app) warnOfSimilarUsers(names []string) {
 	for _, name := range names {
 		key := strings.ToLower(name)
 		if other, ok := seen[key]; ok && other != name {
-			a.warn("%s and %s are two users: removing one leaves the other.", other, name)
+			a.printWarning("%s and %s are two users: removing one leaves the other.", other, name)
 		}
 		seen[key] = name
 	}
 }
 
-func passwordFlag(cmd *cobra.Command, file *string) {
+func addPasswordFlag(cmd *cobra.Command, file *string) {
 	cmd.Flags().StringVar(file, "password-file", "", "read the password from the first line of this file (-: standard input) instead of the terminal")
 }
 
-func (a *app) rapiUserPasswd() *cobra.Command {
+func (a *app) newRAPIUserPasswdCommand() *cobra.Command {
 	var file, permission string
 	cmd := &cobra.Command{
 		Use:     "passwd NAME",
@@ -113,7 +114,7 @@ func (a *app) rapiUserPasswd() *cobra.Command {
 		Args:    nameOnly("password", passwordFile),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var users []wire.User
-			if err := a.client.get(cmd.Context(), "/2/users", &users); err != nil {
+			if err := a.client.Get(cmd.Context(), "/2/users", &users); err != nil {
 				return err
 			}
 			for _, u := range users {
@@ -124,14 +125,14 @@ func (a *app) rapiUserPasswd() *cobra.Command {
 				if permission == "" || file != "" {
 					return a.setUser(cmd, u.Name, p, file)
 				}
-				return a.client.call(cmd.Context(), http.MethodPut, userPath(u.Name), wire.UserSet{Permission: p}, nil)
+				return a.changeLogin(cmd.Context(), http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: p})
 			}
 			return cluster.Errorf(cluster.CodeNotFound, "there is no user %s of the remote API", args[0]).
 				WithHint("gnt-cluster rapi-user list shows all")
 		},
 	}
 	cmd.Flags().Var(wordValue{to: &permission, words: permissionWords, empty: true}, "permission", "change the permission; the password too, if --password-file is given")
-	passwordFlag(cmd, &file)
+	addPasswordFlag(cmd, &file)
 	return cmd
 }
 
@@ -141,27 +142,27 @@ func (a *app) setUser(cmd *cobra.Command, name string, p cluster.Permission, fil
 		return err
 	}
 	defer clear(password)
-	hash, err := rapi.HashPassword(password)
+	hash, err := rapiusers.HashPassword(password)
 	if err != nil {
 		return &exitError{ExitFailed, err.Error()}
 	}
-	return a.client.call(cmd.Context(), http.MethodPut, userPath(name), wire.UserSet{Permission: p, Hash: hash.Reveal()}, nil)
+	return a.changeLogin(cmd.Context(), http.MethodPut, buildUserPath(name), wire.UserSet{Permission: p, Hash: hash.Reveal()})
 }
 
 // readPassword reads a password twice from the terminal, or once from a file.
 func (a *app) readPassword(name, file string) ([]byte, error) {
 	if file != "" {
-		return a.passwordFrom(file)
+		return a.obtainPassword(file)
 	}
-	in, ok := a.input().(*keyboard.Reader)
+	in, ok := a.openInput().(*keyboard.Reader)
 	if !ok {
-		return nil, usage("standard input is not a terminal, so the command cannot ask for a password; give --password-file FILE, or - for standard input")
+		return nil, usageErrorf("standard input is not a terminal, so the command cannot ask for a password; give --password-file FILE, or - for standard input")
 	}
-	once, err := a.prompt(in, fmt.Sprintf("Password of %s: ", name))
+	once, err := a.readHidden(in, fmt.Sprintf("Password of %s: ", name))
 	if err != nil {
 		return nil, err
 	}
-	again, err := a.prompt(in, "Once more: ")
+	again, err := a.readHidden(in, "Once more: ")
 	if err != nil {
 		return nil, err
 	}
@@ -172,15 +173,15 @@ func (a *app) readPassword(name, file string) ([]byte, error) {
 	return once, nil
 }
 
-// input returns standard input, which is a *keyboard.Reader if a person types there.
-func (a *app) input() io.Reader {
+// openInput returns standard input, which is a *keyboard.Reader if a person types there.
+func (a *app) openInput() io.Reader {
 	if a.in == nil {
 		return keyboard.Of(os.Stdin, a.done)
 	}
 	return a.in
 }
 
-func (a *app) prompt(in *keyboard.Reader, text string) ([]byte, error) {
+func (a *app) readHidden(in *keyboard.Reader, text string) ([]byte, error) {
 	fmt.Fprint(a.err, text)
 	password, err := in.Password()
 	fmt.Fprintln(a.err)
@@ -190,20 +191,23 @@ func (a *app) prompt(in *keyboard.Reader, text string) ([]byte, error) {
 	return password, nil
 }
 
-// passwordFrom reads the password from the first line of a file. Blanks at the ends
+// obtainPassword reads the password from the first line of a file. Blanks at the ends
 // belong to the password, as at the terminal, but the user may not have intended them.
-func (a *app) passwordFrom(file string) ([]byte, error) {
-	text, err := usertext.Read(file, a.input(), maxPasswordFile)
+func (a *app) obtainPassword(file string) ([]byte, error) {
+	text, err := usertext.Read(file, a.openInput(), maxPasswordFile)
 	if err != nil {
 		return nil, fmt.Errorf("read password: %w", err)
 	}
 	defer clear(text)
+	if err := a.client.CheckSendable(text); err != nil {
+		return nil, err
+	}
 	password, err := passwordIn(text)
 	if err != nil {
 		return nil, &exitError{ExitFailed, file + ": " + err.Error()}
 	}
 	if len(bytes.TrimSpace(password)) < len(password) {
-		a.warn("The password in %s begins or ends with a blank. The blank is part of the password.", file)
+		a.printWarning("The password in %s begins or ends with a blank. The blank is part of the password.", file)
 	}
 	return bytes.Clone(password), nil
 }
@@ -227,38 +231,44 @@ func passwordIn(text []byte) ([]byte, error) {
 	return first, nil
 }
 
-func (a *app) rapiUserRemove() *cobra.Command {
+func (a *app) newRAPIUserRemoveCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "remove NAME",
 		Short:   "Remove a user, whose logins are refused from then on",
 		Example: "  gnt-cluster rapi-user remove dashboard",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.client.call(cmd.Context(), http.MethodDelete, userPath(args[0]), nil, nil)
+			return a.changeLogin(cmd.Context(), http.MethodDelete, buildUserPath(args[0]), nil)
 		},
 	}
 }
 
-func (a *app) rapiUserList() *cobra.Command {
-	t := &table[wire.User]{columns: []column[wire.User]{
-		{"name", "Name", func(u wire.User) any { return u.Name }, nil},
-		{"permission", "Permission", func(u wire.User) any { return u.Permission }, nil},
-		{"changed", "Changed", func(u wire.User) any { return u.Changed }, nil},
+func (a *app) newRAPIUserListCommand() *cobra.Command {
+	t := &output.Table[wire.User]{Columns: []output.Column[wire.User]{
+		{Name: "name", Title: "Name", Value: func(u wire.User) any { return u.Name }},
+		{Name: "permission", Title: "Permission", Value: func(u wire.User) any { return u.Permission }},
+		{Name: "changed", Title: "Changed", Value: func(u wire.User) any { return u.Changed }},
+		{Name: "suspended", Title: "Suspended", Value: func(u wire.User) any { return u.Suspended }},
 	}}
-	t.defaults, t.object = t.names(), t.names()
-	cmd := a.jsonFlag(&cobra.Command{
+	t.Defaults, t.JSONDefaults = t.ListNames()[:3], t.ListNames()
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:     "list",
 		Short:   "List the users",
 		Example: "  gnt-cluster rapi-user list",
 		Args:    exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var users []wire.User
-			if err := a.client.get(cmd.Context(), "/2/users", &users); err != nil {
+			if err := a.client.Get(cmd.Context(), "/2/users", &users); err != nil {
 				return err
 			}
-			return t.print(a, users)
+			for _, u := range users {
+				if u.Suspended {
+					a.warnOfSuspension(u.Name, "password")
+				}
+			}
+			return printTable(a, t, users)
 		},
 	})
-	t.flags(cmd)
+	t.AddFlags(cmd)
 	return cmd
 }

@@ -11,16 +11,16 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/pubkeys"
+	"rolekey/internal/rapiusers"
 	"rolekey/internal/usertext"
-	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
+	"rolekey/tools/internal/output"
 )
 
 // maxUsersFile limits the size of Ganeti's users file.
 const maxUsersFile = 4 << 20
 
-func (a *app) rapiUserImport() *cobra.Command {
+func (a *app) newRAPIUserImportCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "import FILE",
 		Short: "Import the users of Ganeti's users file",
@@ -57,25 +57,25 @@ func (a *app) importUsers(ctx context.Context, path string) error {
 	}
 	a.warnOfSimilarUsers(all)
 	for _, w := range warnings {
-		a.warn("%s: it is easy to guess; gnt-cluster rapi-user passwd sets a new one", w)
+		a.printWarning("%s: it is easy to guess; gnt-cluster rapi-user passwd sets a new one", w)
 	}
 	if len(users) == 0 {
-		a.warn("%s lists no users.", path)
+		a.printWarning("%s lists no users.", path)
 	}
-	a.note("Imported %d users.", len(users))
+	a.printNote("Imported %d users.", len(users))
 	return nil
 }
 
-func (a *app) readUsers(path string) (users []rapi.UserLine, warnings []string, err error) {
-	text, err := usertext.Read(path, a.input(), maxUsersFile)
+func (a *app) readUsers(path string) (users []rapiusers.Line, warnings []string, err error) {
+	text, err := usertext.Read(path, a.openInput(), maxUsersFile)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read users: %w", err)
 	}
 	defer clear(text)
 	if pubkeys.IsPrivate(text) {
-		return nil, nil, usage("%s is a private key: want a file with a user on each line", path)
+		return nil, nil, usageErrorf("%s is a private key: want a file with a user on each line", path)
 	}
-	users, warnings, problems := rapi.ReadUserLines(text)
+	users, warnings, problems := rapiusers.ReadLines(text)
 	if len(problems) > 0 {
 		return nil, nil, &exitError{ExitFailed, "Nothing was changed:\n  " + strings.Join(problems, "\n  ")}
 	}
@@ -84,9 +84,9 @@ func (a *app) readUsers(path string) (users []rapi.UserLine, warnings []string, 
 
 // checkRoomForUsers returns the names of these users and of those who exist. It refuses more than
 // the cluster can hold.
-func (a *app) checkRoomForUsers(ctx context.Context, users []rapi.UserLine) ([]string, error) {
+func (a *app) checkRoomForUsers(ctx context.Context, users []rapiusers.Line) ([]string, error) {
 	var existing []wire.User
-	if err := a.client.get(ctx, "/2/users", &existing); err != nil {
+	if err := a.client.Get(ctx, "/2/users", &existing); err != nil {
 		return nil, err
 	}
 	names := listUserNames(existing)
@@ -94,21 +94,21 @@ func (a *app) checkRoomForUsers(ctx context.Context, users []rapi.UserLine) ([]s
 		names = append(names, u.Name)
 	}
 	slices.Sort(names)
-	if names = slices.Compact(names); len(names) > state.MaxRAPIUsers {
-		return nil, usage("The cluster would have %d users, and the limit is %d; nothing was changed.", len(names), state.MaxRAPIUsers)
+	if names = slices.Compact(names); len(names) > rapiusers.MaxUsers {
+		return nil, usageErrorf("The cluster would have %d users, and the limit is %d; nothing was changed.", len(names), rapiusers.MaxUsers)
 	}
 	return names, nil
 }
 
-func (a *app) hashPasswords(ctx context.Context, users []rapi.UserLine) ([]cluster.Secret, error) {
-	progress := newScreen(a.notes)
-	defer progress.clear()
+func (a *app) hashPasswords(ctx context.Context, users []rapiusers.Line) ([]cluster.Secret, error) {
+	progress := output.NewScreen(a.notes)
+	defer progress.ClearStatus()
 	hashes := make([]cluster.Secret, len(users))
 	for i, u := range users {
 		if ctx.Err() != nil {
 			return nil, &exitError{ExitFailed, "Interrupted; nothing was changed."}
 		}
-		progress.now(fmt.Sprintf("Hashing passwords: %d of %d", i, len(users)))
+		progress.SetStatus(fmt.Sprintf("Hashing passwords: %d of %d", i, len(users)))
 		var err error
 		if hashes[i], err = u.HashPassword(); err != nil {
 			return nil, fmt.Errorf("user %s: %w", u.Name, err)
@@ -117,14 +117,14 @@ func (a *app) hashPasswords(ctx context.Context, users []rapi.UserLine) ([]clust
 	return hashes, nil
 }
 
-func (a *app) storeUsers(ctx context.Context, users []rapi.UserLine, hashes []cluster.Secret) error {
-	progress := newScreen(a.notes)
+func (a *app) storeUsers(ctx context.Context, users []rapiusers.Line, hashes []cluster.Secret) error {
+	progress := output.NewScreen(a.notes)
 	for i, u := range users {
-		progress.now(fmt.Sprintf("Storing users: %d of %d", i, len(users)))
-		err := a.client.call(ctx, http.MethodPut, userPath(u.Name), wire.UserSet{Permission: u.Permission, Hash: hashes[i].Reveal()}, nil)
-		progress.clear()
+		progress.SetStatus(fmt.Sprintf("Storing users: %d of %d", i, len(users)))
+		err := a.changeLogin(ctx, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: u.Permission, Hash: hashes[i].Reveal()})
+		progress.ClearStatus()
 		if err != nil && i > 0 {
-			a.warn("Only the first %d of %d users were imported. Repeat the command to import all.", i, len(users))
+			a.printWarning("Only the first %d of %d users were imported. Repeat the command to import all.", i, len(users))
 		}
 		if err != nil {
 			return fmt.Errorf("user %s: %w", u.Name, err)

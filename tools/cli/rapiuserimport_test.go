@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/masterd/rapi"
+	"rolekey/internal/rapiusers"
 	"rolekey/masterd/state"
 )
 
@@ -33,7 +33,7 @@ func TestImportChecksTheLimitFirst(t *testing.T) {
 
 // TestImportIsInterrupted: a signal ends the hashing at the next user.
 func TestImportIsInterrupted(t *testing.T) {
-	users, _, _ := rapi.ReadUserLines([]byte(listUsers("user", state.MaxRAPIUsers)))
+	users, _, _ := rapiusers.ReadLines([]byte(listUsers("user", state.MaxRAPIUsers)))
 	ctx, interrupt := context.WithCancel(t.Context())
 	interrupt()
 	hashes, err := (&app{notes: io.Discard}).hashPasswords(ctx, users)

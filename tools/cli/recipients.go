@@ -17,7 +17,7 @@ import (
 type recipientKeys []recipients.Recipient
 
 // readRecipientKeys returns the keys that the values of an option give, each once. A value is a
-// key, or a file with some.
+// key, or a file of such keys.
 func readRecipientKeys(option string, values []string, stdin io.Reader, now time.Time) (recipientKeys, error) {
 	var all recipientKeys
 	for _, given := range values {
@@ -31,7 +31,7 @@ func readRecipientKeys(option string, values []string, stdin io.Reader, now time
 			}
 		}
 		if len(all) > recipients.MaxKeys {
-			return nil, usage("--%s: more than %d keys are given", option, recipients.MaxKeys)
+			return nil, usageErrorf("--%s: more than %d keys are given", option, recipients.MaxKeys)
 		}
 	}
 	return all, nil
@@ -39,12 +39,12 @@ func readRecipientKeys(option string, values []string, stdin io.Reader, now time
 
 // readOneRecipient returns the only key that a value gives, in one line.
 func (a *app) readOneRecipient(option, given string) (string, error) {
-	keys, err := readRecipientValue(option, given, a.input(), a.now())
+	keys, err := readRecipientValue(option, given, a.openInput(), a.now())
 	if err != nil {
 		return "", err
 	}
 	if len(keys) > 1 {
-		return "", usage("--%s: several keys are given, and a person has one: %s", option, strings.Join(keys.listNames(), ", "))
+		return "", usageErrorf("--%s: several keys are given, and a person has one: %s", option, strings.Join(keys.listNames(), ", "))
 	}
 	return keys[0].Text, nil
 }
@@ -63,7 +63,7 @@ func readRecipientValue(option, given string, stdin io.Reader, now time.Time) (k
 	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && in.Path == "" && !strings.Contains(given, "\n") {
 		err = at.Err
 	}
-	return nil, usage("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
+	return nil, usageErrorf("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
 }
 
 // namesStdin reports whether a value stands for standard input.
@@ -94,7 +94,7 @@ func (keys recipientKeys) listNames() []string {
 func (a *app) noteRecoveryReaders(keys recipientKeys, path string) {
 	pgp := 0
 	for i, name := range keys.listNames() {
-		a.warn("The recovery key is encrypted to the %s", name)
+		a.printWarning("The recovery key is encrypted to the %s", name)
 		if keys[i].Kind == recipients.OpenPGP {
 			pgp++
 		}
@@ -102,8 +102,8 @@ func (a *app) noteRecoveryReaders(keys recipientKeys, path string) {
 	switch pgp {
 	case 0:
 	case len(keys):
-		a.warn("The file is an OpenPGP message: gpg -d opens it.")
+		a.printWarning("The file is an OpenPGP message: gpg -d opens it.")
 	default:
-		a.warn("With an OpenPGP key, this prints the identity that opens it: gnt-cluster backup --sealed-key %s | gpg -d", quoted(path))
+		a.printWarning("With an OpenPGP key, this prints the identity that opens it: gnt-cluster backup --sealed-key %s | gpg -d", quoteWord(path))
 	}
 }

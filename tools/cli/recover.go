@@ -14,6 +14,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
 )
 
 // recoverFlags are the flags of gnt-cluster recover.
@@ -22,9 +23,9 @@ type recoverFlags struct {
 	dryRun, yes bool
 }
 
-func (a *app) recoverCommand() *cobra.Command {
+func (a *app) newRecoverCommand() *cobra.Command {
 	var f recoverFlags
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "recover --recovery-key FILE [--identity FILE]",
 		Short: "Continue with this candidate alone after a majority of the voters is lost",
 		Long: `Makes the cluster work again after a majority of its voters is lost for good. This
@@ -36,7 +37,10 @@ each other, it would make two clusters.
 The command asks all nodes that answer for the newest candidate map, and takes from it
 what this node's state lacks. It says what will happen, and asks. Old candidates that
 return become regular nodes. Ordinary jobs then promote them again, with new keys. Jobs
-that had not ended end with an error.
+that had not finished fail.
+
+A node that does not answer may hold a newer map. What that map revoked is valid again
+until the node returns; then the master suspends it: see gnt-cluster suspended.
 
 The recovery keys stay in this process: the daemons get only their signatures. The
 command asks for the passphrase of the identity; for an OpenPGP key, gpg decrypts. To
@@ -52,37 +56,41 @@ this machine is in no cluster; 13 not confirmed.`,
   gnt-cluster recover --recovery-key /mnt/recovery.age --identity ~/.ssh/id_ed25519 --yes-do-it`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.recover(cmd.Context(), f, cmd.InOrStdin())
+			return a.recoverCluster(cmd.Context(), f, cmd.InOrStdin())
 		},
 	})
-	f.add(cmd)
+	f.addFlags(cmd)
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only say what would happen; needs no key, and checks those that are given")
 	cmd.Flags().BoolVar(&f.yes, "yes-do-it", false, "do not ask")
 	return cmd
 }
 
-func (a *app) recover(ctx context.Context, f recoverFlags, in io.Reader) error {
+func (a *app) recoverCluster(ctx context.Context, f recoverFlags, in io.Reader) error {
 	if !f.dryRun && len(f.keys) == 0 {
-		return usage("Give --recovery-key, the file that gnt-cluster init wrote, or --dry-run")
+		return usageErrorf("Give --recovery-key, the file that gnt-cluster init wrote, or --dry-run")
 	}
 	if f.usesStdin() && !f.yes && !f.dryRun {
-		return usage("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
+		return usageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 	keys, err := a.readRecoveryKeys(ctx, f.keyFlags, in)
 	if err != nil {
 		return err
 	}
-	defer wipe(keys)
-	a.note("Asking all nodes for the newest candidate map...")
+	defer clearKeys(keys)
+	a.printNote("Asking all nodes for the newest candidate map...")
 	var plan rpc.RecoverReply
 	if err := a.askNoded(ctx, rpc.LocalRecover, rpc.RecoverRequest{DryRun: f.dryRun}, &plan); err != nil {
 		return err
 	}
 	if plan.Durable {
-		a.note("An interrupted recovery is completed: map %s is in force.", plan.Version)
-		return a.recovered(ctx, plan)
+		a.printResult("An interrupted recovery is completed: map %s is in force.", plan.Version)
+		return a.awaitMasterRole(ctx, plan)
 	}
-	a.printRecovery(plan)
+	printf := a.printResult
+	if f.dryRun && !a.asJSON {
+		printf = a.printData // the plan is all that a dry run returns
+	}
+	a.printRecovery(printf, plan)
 	if f.dryRun {
 		return a.finishDryRecovery(plan, keys)
 	}
@@ -90,14 +98,14 @@ func (a *app) recover(ctx context.Context, f recoverFlags, in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	if !f.yes && !a.confirmed(in, "Is a majority of the voters lost for good, and is nobody recovering the cluster on another node?") {
+	if !f.yes && !a.askQuestion(in, "Is a majority of the voters lost for good, and is nobody recovering the cluster on another node?") {
 		return &exitError{ExitDeclined, "Aborted: nothing was changed."}
 	}
 	var done rpc.RecoverReply
 	if err := a.askNoded(ctx, rpc.LocalRecover, rpc.RecoverRequest{Payload: plan.Payload, Signatures: sigs}, &done); err != nil {
 		return err
 	}
-	return a.recovered(ctx, done)
+	return a.awaitMasterRole(ctx, done)
 }
 
 // finishDryRecovery checks the keys, if any are given, as the real command does.
@@ -113,10 +121,10 @@ func (a *app) finishDryRecovery(plan rpc.RecoverReply, keys []ed25519.PrivateKey
 	return nil
 }
 
-// recovered waits until this node is master.
-func (a *app) recovered(ctx context.Context, r rpc.RecoverReply) error {
+// awaitMasterRole waits until this node is master.
+func (a *app) awaitMasterRole(ctx context.Context, r rpc.RecoverReply) error {
 	for _, p := range r.Problems {
-		a.warn("problem: %s", p)
+		a.printWarning("problem: %s", p)
 	}
 	if err := a.awaitReady(ctx); err != nil {
 		return err
@@ -124,27 +132,27 @@ func (a *app) recovered(ctx context.Context, r rpc.RecoverReply) error {
 	if a.asJSON {
 		return a.printJSON(r)
 	}
-	a.note("The cluster works again: %s is its master, in map %s with hash\n%s", r.Node, r.Version, r.Hash)
+	a.printResult("The cluster works again: %s is its master, in map %s with hash\n%s", r.Node, r.Version, r.Hash)
 	return nil
 }
 
 // askNoded makes a call to the node daemon of this machine.
 func (a *app) askNoded(ctx context.Context, path string, req, reply any) error {
-	node := a.client.noded()
+	node := a.client.NewNodedClient()
 	defer node.Close()
-	stop := a.working("the node daemon")
+	stop := a.showWait("the node daemon")
 	err := node.Do(ctx, http.MethodPost, path, req, reply)
 	stop()
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return mustBeRoot()
-	case unanswered(err):
+		return apiclient.ErrNotRoot
+	case isUnanswered(err):
 		return errNodedSilent
 	}
 	return err
 }
 
-func wipe(keys []ed25519.PrivateKey) {
+func clearKeys(keys []ed25519.PrivateKey) {
 	for _, k := range keys {
 		clear(k)
 	}

@@ -6,10 +6,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) redistConfCommand() *cobra.Command {
+func (a *app) newRedistConfCommand() *cobra.Command {
 	var s submission
 	var force bool
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "redist-conf",
 		Short: "Send map and roster to all nodes again, and have them rewrite the files that depend on these",
 		Long: `Sends the newest candidate map and roster to all nodes, also to those that have them
@@ -21,9 +21,9 @@ once a minute. The command shows that all of them have done it.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			path := "/2/redistribute-config"
 			if force {
-				path = withQuery(path, "even-if-drained=1")
+				path = appendQuery(path, "even-if-drained=1")
 			}
-			id, state, ok, err := a.change(cmd.Context(), s, http.MethodPut, path, nil)
+			id, state, ok, err := a.runJob(cmd.Context(), s, http.MethodPut, path, nil)
 			if !ok {
 				return err
 			}
@@ -34,10 +34,10 @@ once a minute. The command shows that all of them have done it.`,
 					return err
 				}
 			}
-			return a.pending(state.unreachable)
+			return a.reportUnreachable(state.unreachable)
 		},
 	})
-	s.flags(cmd)
-	cmd.Flags().BoolVar(&force, "yes-do-it", false, "even if the job queue is drained")
+	s.addFlags(cmd)
+	cmd.Flags().BoolVar(&force, "yes-do-it", false, "proceed even if the job queue is drained")
 	return cmd
 }

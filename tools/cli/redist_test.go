@@ -28,7 +28,7 @@ func TestRedistConf(t *testing.T) {
 		t.Errorf("%+v, opcode %v", out, op)
 	}
 	u.Unreachable = &[]state.Unreachable{{Node: "node9.lab.test"}}
-	m.fail(ExitPending, "node9.lab.test: RPC trust ends", Cluster, "redist-conf")
+	m.fail(ExitPending, "node9.lab.test: RPC trust expires", Cluster, "redist-conf")
 }
 
 // An empty file means that there is no master; the cluster still exists.

@@ -9,9 +9,9 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
-func (a *app) renameCommand() *cobra.Command {
+func (a *app) newRenameCommand() *cobra.Command {
 	var s submission
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "rename NODE NEW-NAME",
 		Short: "Give a node another name",
 		Long: `Changes the name of a node in the candidate map, in the roster, and in SSH's files on
@@ -25,22 +25,22 @@ own host name yourself.`,
 			if err != nil {
 				return err
 			}
-			id, state, ok, err := a.change(cmd.Context(), s, http.MethodPost, nodePath(args[0], "/rename"), wire.NodeRename{NewName: string(to)})
+			id, state, ok, err := a.runJob(cmd.Context(), s, http.MethodPost, buildNodePath(args[0], "/rename"), wire.NodeRename{NewName: string(to)})
 			if !ok {
 				return err
 			}
-			out := modified{Job: id, Node: args[0], Unreachable: state.unreachable}
-			if out.Changes, err = state.changes(id); err != nil {
+			out := modifyReport{Job: id, Node: args[0], Unreachable: state.unreachable}
+			if out.Changes, err = state.decodeChanges(id); err != nil {
 				return err
 			}
 			if a.asJSON {
 				err = a.printJSON(out)
 			} else if len(out.Changes) > 0 {
-				a.say("%s node %s to %s", s.done("Renamed", "Would rename"), args[0], to)
+				a.printData("%s node %s to %s", s.chooseWording("Renamed", "Would rename"), args[0], to)
 			}
-			return errors.Join(err, a.pending(out.Unreachable))
+			return errors.Join(err, a.reportUnreachable(out.Unreachable))
 		},
 	})
-	s.flags(cmd)
+	s.addFlags(cmd)
 	return cmd
 }

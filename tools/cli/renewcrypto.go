@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/remaining"
+	"rolekey/internal/settings"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -21,14 +23,20 @@ type renewFlags struct {
 	status, abort, resume bool
 }
 
-func (a *app) renewCommand() *cobra.Command {
+func (a *app) newRenewCommand() *cobra.Command {
 	var f renewFlags
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "renew-crypto",
 		Short: "Replace keys and certificates while the cluster works",
 		Long: `Replaces keys and certificates without an interruption. All nodes first accept the new
 ones beside the old, then use the new ones, and then accept only these. Nodes that do
-not answer delay nothing: they follow when they return.
+not answer delay nothing: they follow when they return. Exit code 3 means that such a
+node, or a master candidate that is locked, keeps its old keys until then.
+
+An authority for services is replaced in three phases, and each waits for the services.
+Exit code 3 also means that such a rotation still waits. It continues by itself, or
+with --step if the authority is renewed manually. --now cuts off the services that do
+not follow, and names them first.
 
 If the master dies, the next one continues the job. --status shows the newest renewal,
 and --resume waits for it. --abort returns to the old keys and certificates; those that
@@ -36,49 +44,53 @@ are replaced already stay new.`,
 		Example: `  gnt-cluster renew-crypto --new-ssh-keys --ssh-key-type=ed25519
   gnt-cluster renew-crypto --new-node-certificates --node node3.example.org
   gnt-cluster renew-crypto --rapi-certificate /root/rapi.pem
+  gnt-cluster renew-crypto --new-service-authorities --step
   gnt-cluster renew-crypto --all --dry-run
   gnt-cluster renew-crypto --status`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.renewCrypto(cmd, &f) },
 	})
-	f.add(cmd)
+	f.addRenewFlags(cmd)
 	return cmd
 }
 
-func (f *renewFlags) add(cmd *cobra.Command) {
+func (f *renewFlags) addRenewFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.BoolVar(&f.ClusterCertificate, "new-cluster-certificate", false, "a new certificate authority, and new certificates for all nodes")
 	s.BoolVar(&f.NodeCertificates, "new-node-certificates", false, "new certificates for the nodes, with new keys")
 	s.BoolVar(&f.SSHKeys, "new-ssh-keys", false, "new SSH keys for the master candidates")
-	s.Var(wordValue{to: &f.kind, words: keyTypeWords}, "ssh-key-type", "with --new-ssh-keys: type of the keys")
+	s.Var(wordValue{to: &f.kind, words: joinWords(settings.SSHKeyType)}, "ssh-key-type", "with --new-ssh-keys: type of the keys")
 	s.IntVar(&f.bits, "ssh-key-bits", 0, "with --new-ssh-keys: bits of the keys")
 	s.BoolVar(&f.RAPICertificate, "new-rapi-certificate", false, "new certificates for the remote API, issued by the cluster")
 	s.StringVar(&f.certFile, "rapi-certificate", "", "install your own certificate for the remote API: a PEM file with its chain and key")
 	s.StringVar(&f.keyFile, "rapi-key", "", "the key of that certificate, if it is in a separate file")
 	s.BoolVar(&f.GossipKey, "new-gossip-key", false, "a new key that encrypts gossip")
 	s.BoolVar(&f.SigningKeys, "new-signing-keys", false, "new keys with which the voters sign candidate maps")
-	s.BoolVar(&f.Authorities, "new-service-authorities", false, "new certificates of the authorities for services, and by them for all services")
-	s.BoolVar(&f.all, "all", false, "all of these")
+	s.BoolVar(&f.Authorities, "new-service-authorities", false, "new roots of the authorities for services, and new certificates for all services")
+	s.BoolVar(&f.all, "all", false, "replace all keys and certificates")
 	s.StringVar(&f.Node, "node", "", "only for this node")
+	s.BoolVar(&f.Step, "step", false, "with --new-service-authorities: advance waiting rotations to their next phase")
+	s.BoolVar(&f.Now, "now", false, "with --new-service-authorities or --all: wait for no service")
+	s.StringVar(&f.Authority, "authority", "", "with --new-service-authorities: only this authority")
 	s.BoolVarP(&f.force, "force", "f", false, "do not ask")
 	s.BoolVarP(&f.verbose, "verbose", "v", false, "say what will be replaced")
 	s.BoolVar(&f.status, "status", false, "show the newest renewal")
 	s.BoolVar(&f.abort, "abort", false, "return the running renewal to the old keys")
 	s.BoolVar(&f.resume, "resume", false, "wait for the running renewal")
-	f.flags(cmd)
+	f.addFlags(cmd)
 }
 
 func (a *app) renewCrypto(cmd *cobra.Command, f *renewFlags) error {
-	if err := f.check(cmd); err != nil {
+	if err := f.checkFlags(cmd); err != nil {
 		return err
 	}
 	switch {
 	case f.status:
-		return a.renewStatus(cmd.Context())
+		return a.showRenewalStatus(cmd.Context())
 	case f.abort:
-		return a.renewAbort(cmd.Context())
+		return a.abortRenewal(cmd.Context())
 	case f.resume:
-		return a.renewResume(cmd.Context())
+		return a.resumeRenewal(cmd.Context())
 	}
 	own, err := a.ownRAPICertificate(f)
 	if err != nil {
@@ -90,8 +102,8 @@ func (a *app) renewCrypto(cmd *cobra.Command, f *renewFlags) error {
 	return a.renewNow(cmd.Context(), f, own)
 }
 
-// check refuses invalid combinations of flags, and sets flags that others imply.
-func (f *renewFlags) check(cmd *cobra.Command) error {
+// checkFlags refuses invalid combinations of flags, and sets flags that others imply.
+func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
 	modes := 0
 	for _, mode := range []bool{f.status, f.abort, f.resume} {
 		if mode {
@@ -100,33 +112,39 @@ func (f *renewFlags) check(cmd *cobra.Command) error {
 	}
 	given := cmd.Flags().Changed
 	switch asked := f.Any() || f.all || f.certFile != ""; {
-	case modes > 1 || modes == 1 && asked:
-		return usage("--status, --abort and --resume are for an existing renewal: give only one of them, and no other option")
+	case modes > 1 || modes == 1 && (asked || f.Step || f.Now || f.Authority != ""):
+		return usageErrorf("--status, --abort and --resume are for an existing renewal: give only one of them, and no other option")
 	case modes == 1:
 		return nil
 	case f.RAPICertificate && f.certFile != "":
-		return usage("Only one of the --new-rapi-certificate and --rapi-certificate options can be specified at the same time.")
+		return usageErrorf("Only one of the --new-rapi-certificate and --rapi-certificate options can be specified at the same time.")
 	case f.keyFile != "" && f.certFile == "":
-		return usage("--rapi-key works only with --rapi-certificate")
+		return usageErrorf("--rapi-key works only with --rapi-certificate")
 	case f.all && f.Node != "":
-		return usage("--all is for the whole cluster; with --node, say what to renew")
+		return usageErrorf("--all is for the whole cluster; with --node, say what to renew")
 	case f.certFile != "" && f.Node != "":
-		return usage("--rapi-certificate is for all nodes")
+		return usageErrorf("--rapi-certificate is for all nodes")
+	case (f.Step || f.Authority != "") && (!f.Authorities || f.all):
+		return usageErrorf("--step and --authority work only with --new-service-authorities")
+	case f.Now && !f.Authorities && !f.all:
+		return usageErrorf("--now works only with --new-service-authorities or --all")
 	case !asked:
-		return usage("Please say what to renew, or give --all; see '%s --help'", cmd.CommandPath())
+		return usageErrorf("Please say what to renew, or give --all; see '%s --help'", cmd.CommandPath())
 	}
 	if f.all {
-		f.Renew = wire.Renew{ClusterCertificate: true, SigningKeys: true, GossipKey: true, SSHKeys: true, RAPICertificate: f.certFile == "", Authorities: true}
+		f.Renew = wire.Renew{ClusterCertificate: true, SigningKeys: true, GossipKey: true, SSHKeys: true, RAPICertificate: f.certFile == "", Authorities: true, Now: f.Now}
 	}
 	if !f.SSHKeys && (given("ssh-key-type") || given("ssh-key-bits")) {
-		return usage("--ssh-key-type and --ssh-key-bits work only with --new-ssh-keys")
+		return usageErrorf("--ssh-key-type and --ssh-key-bits work only with --new-ssh-keys")
 	}
-	var m wire.ClusterModify
-	ssh := sshFlags{kind: f.kind, bits: f.bits}
-	if err := ssh.into(func(name string) bool { return (name == "ssh-key-type" || name == "ssh-key-bits") && given(name) }, &m); err != nil {
+	if given("ssh-key-bits") {
+		f.SSHKeyBits = &f.bits
+	}
+	if given("ssh-key-type") {
+		f.SSHKeyType = &f.kind
+		_, err := parseKeySpec(f.kind, f.bits)
 		return err
 	}
-	f.SSHKeyType, f.SSHKeyBits = m.SSHKeyType, m.SSHKeyBits
 	return nil
 }
 
@@ -139,56 +157,62 @@ func (a *app) confirmRenewal(f *renewFlags) error {
 	}
 	switch {
 	case f.ClusterCertificate:
-		return a.confirm("Clients of the remote API that verify it by the cluster's CA certificate will need the new one.\nThe cluster itself is not interrupted. Continue?")
+		return a.requireConfirmation("Clients of the remote API that verify it by the cluster's CA certificate will need the new one.\nThe cluster itself is not interrupted. Continue?")
 	case f.RAPICertificate:
-		return a.confirm("Clients of the remote API that know its certificate will need the new one. A certificate of your\nown is replaced, too. The cluster itself is not interrupted. Continue?")
+		return a.requireConfirmation("Clients of the remote API that know its certificate will need the new one. A certificate of your\nown is replaced, too. The cluster itself is not interrupted. Continue?")
 	}
 	return nil
 }
 
-// renewed is the JSON of gnt-cluster renew-crypto.
-type renewed struct {
+// renewReport is the JSON of gnt-cluster renew-crypto.
+type renewReport struct {
 	Job         *int64             `json:"job"` // null: no job was necessary
 	Own         bool               `json:"rapi_certificate_installed"`
 	Unreachable []wire.Unreachable `json:"unreachable"`
+	Incomplete  []string           `json:"incomplete,omitempty"` // other nodes that keep old keys
+	Waiting     []string           `json:"waiting,omitempty"`    // rotations of authorities that are not finished
+	Remaining   remaining.List     `json:"remaining"`
 }
 
 func (a *app) renewNow(ctx context.Context, f *renewFlags, own *wire.RAPICertificate) error {
-	a.note(`Updating certificates now. Running "gnt-cluster verify"  is recommended after this operation.`)
+	a.printNote(`Updating certificates now. Running "gnt-cluster verify"  is recommended after this operation.`)
 	if f.verbose {
-		for _, part := range f.parts() {
-			a.note("To be replaced: %s", part)
+		for _, part := range f.listParts() {
+			a.printNote("To be replaced: %s", part)
 		}
 	}
-	out := renewed{Own: own != nil && !f.dryRun, Unreachable: []wire.Unreachable{}}
+	out := renewReport{Own: own != nil && !f.dryRun, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{}}
+	var ended jobState
 	switch {
 	case own != nil && f.dryRun:
 		if err := a.checkOwnCertificate(ctx, own); err != nil {
 			return err
 		}
-		a.note("Dry run: would install the certificate of %s for the remote API", f.certFile)
+		a.printResult("Dry run: would install the certificate of %s for the remote API", f.certFile)
 	case own != nil:
-		if err := a.client.call(ctx, http.MethodPut, "/2/rapi-certificate", own, nil); err != nil {
+		if err := a.client.Call(ctx, http.MethodPut, "/2/rapi-certificate", own, nil); err != nil {
 			return err
 		}
-		a.note("The certificate of %s is installed for the remote API, on all master candidates.", f.certFile)
+		a.printResult("The certificate of %s is installed for the remote API, on all master candidates.", f.certFile)
 	}
 	if f.Any() {
-		id, state, ok, err := a.change(ctx, f.submission, http.MethodPut, "/2/renew-crypto", f.Renew)
+		id, state, ok, err := a.runJob(ctx, f.submission, http.MethodPut, "/2/renew-crypto", f.Renew)
 		if !ok {
 			return err
 		}
-		out.Job, out.Unreachable = &id, state.unreachable
+		out.Job, out.Unreachable, out.Incomplete, out.Remaining, ended = &id, state.unreachable, state.listIncomplete(), state.remaining, state
+		out.Waiting = state.listWaiting()
 	}
 	if a.asJSON {
 		if err := a.printJSON(out); err != nil {
 			return err
 		}
 	}
-	if !f.dryRun {
-		a.note("All requested certificates and keys have been replaced.")
+	err := a.reportPending(ended)
+	if err == nil && !f.dryRun && !f.Step {
+		a.printNote("All requested certificates and keys have been replaced.")
 	}
-	return a.pending(out.Unreachable)
+	return err
 }
 
 // checkOwnCertificate asks the master whether it would install a certificate. Below
@@ -198,11 +222,11 @@ func (a *app) checkOwnCertificate(ctx context.Context, own *wire.RAPICertificate
 	if err != nil || level < state.LevelVerbatim {
 		return err
 	}
-	return a.client.call(ctx, http.MethodPut, "/2/rapi-certificate?dry-run=1", own, nil)
+	return a.client.Call(ctx, http.MethodPut, "/2/rapi-certificate?dry-run=1", own, nil)
 }
 
-// parts returns the names of what will be replaced.
-func (f *renewFlags) parts() []string {
+// listParts returns the names of what will be replaced.
+func (f *renewFlags) listParts() []string {
 	var out []string
 	for _, p := range []struct {
 		asked bool

@@ -56,6 +56,11 @@ func TestRenewCryptoAsks(t *testing.T) {
 		{"--new-node-certificates --node node1", map[string]any{"new_node_certificates": true, "node_name": "node1"}},
 		{"--new-gossip-key --new-signing-keys --dry-run", map[string]any{"new_gossip_key": true, "new_signing_keys": true, "dry_run": true}},
 		{"--new-rapi-certificate -f", map[string]any{"new_rapi_certificate": true}},
+		{"--new-service-authorities --now --authority etcd", map[string]any{"new_service_authorities": true, "now": true, "authority": "etcd"}},
+		{"--all --now -f", map[string]any{
+			"new_cluster_certificate": true, "new_signing_keys": true, "new_gossip_key": true, "new_ssh_keys": true, "new_rapi_certificate": true,
+			"new_service_authorities": true, "now": true,
+		}},
 		{"--all --force", map[string]any{
 			"new_cluster_certificate": true, "new_signing_keys": true, "new_gossip_key": true, "new_ssh_keys": true, "new_rapi_certificate": true,
 			"new_service_authorities": true,
@@ -80,6 +85,22 @@ func TestRenewCryptoAsks(t *testing.T) {
 	}
 }
 
+func TestRenewCryptoNamesWhatWaits(t *testing.T) {
+	m := upgraded(t, 1)
+	m.b.OnSubmit = func(id int64, op map[string]any) {
+		if op["step"] != true {
+			t.Errorf("opcode %v", op)
+		}
+		u := succeeds(`[["rotation_waits","authority etcd waits"]]`)
+		u.ID = id
+		m.b.Do(state.KindJobUpdate, u)
+	}
+	r := m.run(Cluster, "renew-crypto", "--new-service-authorities", "--step", "--json")
+	if r.code != ExitPending || !strings.Contains(r.err, "not finished: authority etcd waits") || !strings.Contains(r.out, `"waiting"`) {
+		t.Errorf("%+v", r)
+	}
+}
+
 // A refused command has changed nothing.
 func TestRenewCryptoRefuses(t *testing.T) {
 	m := upgraded(t, 1)
@@ -101,6 +122,10 @@ func TestRenewCryptoRefuses(t *testing.T) {
 		{"--all --node node1", "whole cluster"},
 		{"--new-gossip-key --ssh-key-type rsa", "work only with --new-ssh-keys"},
 		{"--new-ssh-keys --ssh-key-type dsa", "dsa"},
+		{"--step", "only with --new-service-authorities"},
+		{"--all --step", "only with --new-service-authorities"},
+		{"--new-gossip-key --now", "--now works only with"},
+		{"--resume --step", "only one of them, and no other option"},
 		{"--status --abort", "only one of them, and no other option"},
 		{"--resume --all", "only one of them, and no other option"},
 		{"--new-confd-hmac-key", "--new-gossip-key"},
@@ -124,7 +149,7 @@ func TestRenewCryptoInstallsOwnCertificate(t *testing.T) {
 	} {
 		var out map[string]any
 		m.wantJSON(&out, Cluster, append([]string{"renew-crypto", "--json"}, args...)...)
-		if want := map[string]any{"job": nil, "rapi_certificate_installed": true, "unreachable": []any{}}; !reflect.DeepEqual(out, want) {
+		if want := map[string]any{"job": nil, "rapi_certificate_installed": true, "unreachable": []any{}, "remaining": []any{}}; !reflect.DeepEqual(out, want) {
 			t.Errorf("%v: %v", args, out)
 		}
 		s, err := m.b.State()
@@ -167,5 +192,5 @@ func TestRenewCryptoStatus(t *testing.T) {
 		t.Errorf("%v", out)
 	}
 	m.fail(ExitPending, "node9.lab.test", Cluster, "renew-crypto", "--resume")
-	m.fail(ExitFailed, "has ended: success", Cluster, "renew-crypto", "--abort")
+	m.fail(ExitFailed, "has finished: success", Cluster, "renew-crypto", "--abort")
 }

@@ -10,10 +10,11 @@ import (
 	"rolekey/internal/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/pki"
+	"rolekey/tools/internal/apiclient"
 )
 
 // maxPEM limits the size of a file with a certificate.
-const maxPEM = 64 << 10
+const maxPEM = apiclient.MaxPEM
 
 // ownRAPICertificate reads and checks the administrator's own certificate, or returns nil
 // if none is given. If it fails, nothing has been changed.
@@ -31,18 +32,18 @@ func (a *app) ownRAPICertificate(f *renewFlags) (*wire.RAPICertificate, error) {
 		case err != nil:
 			return nil, err
 		case len(key) > 0:
-			return nil, usage("%s already contains a key, so leave out --rapi-key", f.certFile)
+			return nil, usageErrorf("%s already contains a key, so leave out --rapi-key", f.certFile)
 		}
 		key = own
 	}
 	switch {
 	case len(chain) == 0:
-		return nil, usage("Unable to load X509 certificate from %s: it contains none in PEM format", f.certFile)
+		return nil, usageErrorf("Unable to load X509 certificate from %s: it contains none in PEM format", f.certFile)
 	case len(key) == 0:
-		return nil, usage("Unable to load X509 certificate from %s: its private key is missing; add it to the file, or give its file with --rapi-key", f.certFile)
+		return nil, usageErrorf("Unable to load X509 certificate from %s: its private key is missing; add it to the file, or give its file with --rapi-key", f.certFile)
 	}
 	if _, err := pki.WebPair(chain, cluster.NewSecret(key), a.now()); err != nil {
-		return nil, usage("Unable to load X509 certificate from %s: %v", f.certFile, err)
+		return nil, usageErrorf("Unable to load X509 certificate from %s: %v", f.certFile, err)
 	}
 	return &wire.RAPICertificate{Certificate: chain, Key: key}, nil
 }
@@ -51,7 +52,7 @@ func (a *app) ownRAPICertificate(f *renewFlags) (*wire.RAPICertificate, error) {
 func readPEM(path string) (chain, key []byte, err error) {
 	text, err := usertext.ReadPEM(path, nil, maxPEM)
 	if err != nil {
-		return nil, nil, usage("Unable to load X509 certificate from %s: %v", path, err)
+		return nil, nil, usageErrorf("Unable to load X509 certificate from %s: %v", path, err)
 	}
 	var certs, keys bytes.Buffer
 	for {

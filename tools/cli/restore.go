@@ -16,6 +16,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
+	"rolekey/tools/internal/output"
 )
 
 // restoreFlags are the flags of gnt-cluster restore.
@@ -29,9 +30,9 @@ type restoreFlags struct {
 	yes         bool
 }
 
-func (a *app) restoreCommand() *cobra.Command {
+func (a *app) newRestoreCommand() *cobra.Command {
 	var f restoreFlags
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "restore {FILE|-} --recovery-key FILE [--identity FILE]",
 		Short: "Make this machine the first node of the cluster in a backup",
 		Long: `Makes this machine the first node and the master of the cluster in a backup. The machine
@@ -62,10 +63,10 @@ not confirmed, and nothing was changed.`,
   gnt-cluster restore /mnt/cluster.backup --identity /mnt/age.key --recovery-key /mnt/recovery.age --maps /mnt/map-of-node7`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.restore(cmd.Context(), args[0], f, cmd.InOrStdin())
+			return a.restoreBackup(cmd.Context(), args[0], f, cmd.InOrStdin())
 		},
 	})
-	f.add(cmd)
+	f.addFlags(cmd)
 	s := cmd.Flags()
 	s.StringVar(&f.node, "node-name", "", "which node this machine will be (default: the one with its name)")
 	s.StringArrayVar(&f.addresses, "address", nil, "this node's address (repeatable; default: from noded.toml, or the machine's only address)")
@@ -76,18 +77,18 @@ not confirmed, and nothing was changed.`,
 	return cmd
 }
 
-func (a *app) restore(ctx context.Context, path string, f restoreFlags, in io.Reader) error {
+func (a *app) restoreBackup(ctx context.Context, path string, f restoreFlags, in io.Reader) error {
 	switch {
 	case f.noRecovery == (len(f.keys) > 0):
-		return usage("Give either --recovery-key, or --no-recovery-key if the cluster has none")
+		return usageErrorf("Give either --recovery-key, or --no-recovery-key if the cluster has none")
 	case !f.yes && (path == "-" || f.usesStdin()):
-		return usage("The command reads a file from standard input, so it cannot ask a question: give --yes-do-it")
+		return usageErrorf("The command reads a file from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 	d, err := a.newDecrypter(ctx, f.keyFlags, in, path)
 	if err != nil {
 		return err
 	}
-	defer d.forget()
+	defer d.clearKeys()
 	b, err := d.openBackup(path)
 	if err != nil {
 		return err
@@ -96,28 +97,28 @@ func (a *app) restore(ctx context.Context, path string, f restoreFlags, in io.Re
 	if err != nil {
 		return err
 	}
-	defer wipe(keys)
-	req, err := f.request(b)
+	defer clearKeys(keys)
+	req, err := f.buildRequest(b)
 	if err != nil {
 		return err
 	}
 	defer clear(req.Backup)
 	var plan rpc.RecoverReply
-	a.note("Asking the nodes in the backup which map they have...")
+	a.printNote("Asking the nodes in the backup which map they have...")
 	if err := a.askNoded(ctx, rpc.LocalRestore, req, &plan); err != nil {
 		return err
 	}
 	if plan.Durable {
-		a.note("An interrupted restore is completed.")
+		a.printResult("An interrupted restore is completed.")
 		a.warnOfMachine(ctx)
-		return a.recovered(ctx, plan)
+		return a.awaitMasterRole(ctx, plan)
 	}
 	a.printRestore(b, req, plan)
 	if req.Signatures, err = signRecovery(plan.Payload, plan.Recovery, keys); err != nil {
 		a.clearPrepared(ctx)
 		return err
 	}
-	if !f.yes && !a.confirmed(in, "Are all candidates of the cluster lost, and may all changes after the backup be lost, too?") {
+	if !f.yes && !a.askQuestion(in, "Are all candidates of the cluster lost, and may all changes after the backup be lost, too?") {
 		a.clearPrepared(ctx)
 		return &exitError{ExitDeclined, "Aborted: the cluster is not restored."}
 	}
@@ -127,19 +128,19 @@ func (a *app) restore(ctx context.Context, path string, f restoreFlags, in io.Re
 		return err
 	}
 	a.warnOfMachine(ctx)
-	return a.recovered(ctx, done)
+	return a.awaitMasterRole(ctx, done)
 }
 
 // clearPrepared removes the files that a restore has prepared but not committed. This
 // machine is in no cluster.
 func (a *app) clearPrepared(ctx context.Context) {
 	if err := a.askNoded(ctx, rpc.LocalLeave, rpc.LeaveRequest{}, nil); err != nil {
-		a.warn("The prepared files are left, and the next restore uses them: %v", err)
+		a.printWarning("The prepared files are left, and the next restore uses them: %v", err)
 	}
 }
 
-// request returns the request, with the node that this machine will be.
-func (f *restoreFlags) request(b *backup.Backup) (req rpc.RestoreRequest, err error) {
+// buildRequest returns the request, with the node that this machine will be.
+func (f *restoreFlags) buildRequest(b *backup.Backup) (req rpc.RestoreRequest, err error) {
 	if f.node == "" {
 		if f.node, err = nameIn(b); err != nil {
 			return req, err
@@ -152,6 +153,7 @@ func (f *restoreFlags) request(b *backup.Backup) (req rpc.RestoreRequest, err er
 		return req, err
 	}
 	req.Cluster, req.SSHSetup = b.Header.Cluster, b.State.Params.SSHSetup
+	req.NoSSHReach = b.State.Params.SSHReach == cluster.ReachNone
 	req.IgnoreNewer, req.NoRecovery = f.ignoreNewer, f.noRecovery
 	var roster *candmap.Roster
 	if f.maps != "" {
@@ -173,7 +175,7 @@ func (f *restoreFlags) request(b *backup.Backup) (req rpc.RestoreRequest, err er
 
 // nameIn returns this machine's name. It is the short one if only that is in the backup.
 func nameIn(b *backup.Backup) (string, error) {
-	name, err := machineName(hostsFile)
+	name, err := findMachineName(hostsFile)
 	short, _, _ := strings.Cut(name, ".")
 	if b.State.NodeByName(cluster.Name(name)) == nil && b.State.NodeByName(cluster.Name(short)) != nil {
 		return short, err
@@ -224,7 +226,7 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 		return doc
 	})
 	if err != nil {
-		return nil, nil, unsettled(err)
+		return nil, nil, explainMissingDocuments(err)
 	}
 	links := slices.DeleteFunc(saved.Links, func(l candmap.Link) bool { return !l.Authority || !newest.At().Newer(l.At) })
 	slices.SortFunc(links, func(x, y candmap.Link) int { return x.At.Compare(y.At) })
@@ -239,9 +241,9 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 	return append(maps, current), roster, nil
 }
 
-// unsettled adds a hint to the error if documents are missing. A node writes documents that
+// explainMissingDocuments adds a hint to the error if documents are missing. A node writes documents that
 // it could fetch again a moment after the map.
-func unsettled(err error) error {
+func explainMissingDocuments(err error) error {
 	if cluster.CodeOf(err) != cluster.CodeNotFound {
 		return err
 	}
@@ -252,24 +254,28 @@ func unsettled(err error) error {
 // printRestore prints what the restore will do.
 func (a *app) printRestore(b *backup.Backup, req rpc.RestoreRequest, plan rpc.RecoverReply) {
 	h := b.Header
-	a.note("Backup of cluster %s, made %s ago: %s on %s, map %s",
-		h.Name, a.now().Sub(h.Created).Round(time.Minute), when(h.Created), h.Node, h.Version)
+	a.printResult("Backup of cluster %s, made %s ago: %s on %s, map %s",
+		h.Name, a.now().Sub(h.Created).Round(time.Minute), output.FormatTime(h.Created), h.Node, h.Version)
 	as := "a new node"
 	if req.Incarnation > 1 {
 		as = fmt.Sprintf("with a new identity: the machine that was %s before is refused from now on", req.Name)
 	}
-	a.note("This machine will be %s, %s", plan.Node, as)
-	a.printRecovery(plan)
-	a.note("Nodes that were removed and roles that were taken away after map %s return. Check this list:", plan.From)
+	a.printResult("This machine will be %s, %s", plan.Node, as)
+	a.printRecovery(a.printResult, plan)
+	a.printWarning("Nodes that were removed and roles that were taken away after map %s return. Check this list:", plan.From)
 	for _, n := range b.State.SortedNodes() {
 		if !slices.Contains(plan.Removed, n.Name) {
-			a.note("  %s (%s)", n.Name, n.Flags.Role(b.State.Master == n.UUID))
+			a.printWarning("  %s (%s)", n.Name, n.Flags.Role(b.State.Master == n.UUID))
 		}
 	}
 	if access := b.State.Access().Without(plan.Lost); len(access) > 0 {
 		a.printAccess("So does access of people and of users of the remote API. Check this list, too:", access)
 	}
+	if advice := b.State.AdviseCAUpdate(plan.Node, a.now()); len(advice) > 0 {
+		a.printWarning("The remote API gets the certificate authority of the backup. If it was renewed since, its clients need this one again:\n  %s",
+			strings.Join(advice, "\n  "))
+	}
 	if plan.Recovery.Threshold == 0 {
-		a.note("The cluster has no recovery key, so no node follows by itself. Add each one again, or run noded trust HASH on it.")
+		a.printWarning("The cluster has no recovery key, so no node follows by itself. Add each one again, or run noded trust HASH on it.")
 	}
 }

@@ -14,9 +14,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
 )
 
-func (a *app) sshCommand() *cobra.Command {
+func (a *app) newSSHCommand() *cobra.Command {
 	var tty bool
 	cmd := &cobra.Command{
 		Use:   "ssh [-t] NODE [-- COMMAND...]",
@@ -27,7 +28,8 @@ master daemon, and no DNS. NODE is a name, its first label, a UUID, or an addres
 connects to that address.
 
 It works where the map authorizes this node's key: on the master, and with
-ssh_reach=candidates on every candidate. The exit code is that of COMMAND, or ssh's 255.`,
+ssh_reach=candidates on every candidate; with ssh_reach=none nowhere. The exit code is that
+of COMMAND, or ssh's 255.`,
 		Example: `  gnt-cluster ssh node2
   gnt-cluster ssh node2 -- systemctl status rolekey-noded
   gnt-cluster ssh -t 192.0.2.12 -- top`,
@@ -36,17 +38,17 @@ ssh_reach=candidates on every candidate. The exit code is that of COMMAND, or ss
 			if len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveDefault // the command
 			}
-			return a.known(a.nodeNames)(cmd, args, typed)
+			return a.completeFromCluster(a.fetchNodeNames)(cmd, args, typed)
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			w, err := a.sshWay(cmd.Context(), args[0])
+			w, err := a.fetchSSHRoute(cmd.Context(), args[0])
 			if err != nil {
 				return err
 			}
-			argv := wayArgs(w, args[1:], tty)
+			argv := buildRouteArgs(w, args[1:], tty)
 			path, err := exec.LookPath(argv[0])
 			if err == nil {
-				err = a.become(path, argv)
+				err = a.execProgram(path, argv)
 			}
 			if err != nil {
 				return fmt.Errorf("run ssh: %w", err)
@@ -59,37 +61,47 @@ ssh_reach=candidates on every candidate. The exit code is that of COMMAND, or ss
 	return cmd
 }
 
-// become replaces this process with another program. It returns only if that fails.
-func (a *app) become(path string, argv []string) error {
+// execProgram replaces this process with another program. It returns only if that fails.
+func (a *app) execProgram(path string, argv []string) error {
 	if a.exec != nil {
 		return a.exec(path, argv)
 	}
 	return syscall.Exec(path, argv, os.Environ())
 }
 
-func (a *app) sshWay(ctx context.Context, node string) (rpc.SSHWay, error) {
-	noded := a.client.noded()
+func (a *app) fetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error) {
+	noded := a.client.NewNodedClient()
 	defer noded.Close()
 	var w rpc.SSHWay
-	err := noded.Do(ctx, http.MethodPost, rpc.LocalSSH, rpc.SSHWayRequest{Node: spelled(node)}, &w)
+	err := noded.Do(ctx, http.MethodPost, rpc.LocalSSH, rpc.SSHWayRequest{Node: normalizeName(node)}, &w)
 	var coded *cluster.Error
 	switch {
 	case errors.Is(err, os.ErrPermission):
-		return w, mustBeRoot()
-	case unanswered(err):
+		return w, apiclient.ErrNotRoot
+	case isUnanswered(err):
 		return w, errNodedSilent
 	case errors.As(err, &coded) && coded.Code == cluster.CodeNotMaster:
-		return w, notMaster(coded.Node)
+		return w, apiclient.NotMasterError(coded.Node)
 	case coded != nil && coded.Code == cluster.CodeNoMap:
-		return w, noCluster()
+		return w, apiclient.NoClusterError()
 	}
 	return w, err
 }
 
-// wayArgs returns the arguments for ssh. They override the ssh configuration, which still
+// explainNoReach says why ssh has failed, if the cluster gives nodes no access to each other.
+func (a *app) explainNoReach(ctx context.Context, w sshTask) {
+	if w.way == nil {
+		return
+	}
+	if _, err := w.way(ctx, w.to); cluster.CodeOf(err) == cluster.CodeForbidden {
+		a.printWarning("WARNING: This cluster gives no node SSH access to another (--ssh-reach=none), so ssh had only root's own keys and configuration.")
+	}
+}
+
+// buildRouteArgs returns the arguments for ssh. They override the ssh configuration, which still
 // applies to everything else.
-func wayArgs(w rpc.SSHWay, command []string, tty bool) []string {
-	argv := append([]string{"ssh"}, wayOptions(w)...)
+func buildRouteArgs(w rpc.SSHWay, command []string, tty bool) []string {
+	argv := append([]string{"ssh"}, buildRouteOptions(w)...)
 	if tty {
 		argv = append(argv, "-t")
 	}
@@ -100,8 +112,8 @@ func wayArgs(w rpc.SSHWay, command []string, tty bool) []string {
 	return append(argv, command...)
 }
 
-// wayOptions returns all options that ssh needs to reach this node and no other machine.
-func wayOptions(w rpc.SSHWay) (argv []string) {
+// buildRouteOptions returns all options that ssh needs to reach this node and no other machine.
+func buildRouteOptions(w rpc.SSHWay) (argv []string) {
 	option := func(name, value string) string { return name + "=" + value }
 	agent := "none"
 	if w.Agent != "" {

@@ -25,7 +25,7 @@ type sshConfig struct {
 	user    string
 }
 
-func (a *app) sshConfigCommand() *cobra.Command {
+func (a *app) newSSHConfigCommand() *cobra.Command {
 	var known bool
 	var jump string
 	var c sshConfig
@@ -46,10 +46,10 @@ SSH key; gnt-cluster admin gives access.`,
 		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !loginName().MatchString(c.user) {
-				return usage("--user %.64q: want letters, digits, dots, hyphens and underscores", c.user)
+				return usageErrorf("--user %.64q: want letters, digits, dots, hyphens and underscores", c.user)
 			}
 			if jump != "" {
-				through, err := a.nodes(cmd.Context(), []string{jump})
+				through, err := a.fetchNodes(cmd.Context(), []string{jump})
 				if err != nil {
 					return err
 				}
@@ -61,7 +61,7 @@ SSH key; gnt-cluster admin gives access.`,
 			if known {
 				c.writeKnownHosts(a.out)
 			} else {
-				c.write(a.out)
+				c.writeConfig(a.out)
 			}
 			return nil
 		},
@@ -79,7 +79,7 @@ var loginName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile
 // have not joined yet.
 func (a *app) fetchHosts(ctx context.Context, c *sshConfig) error {
 	var got wire.SSHHosts
-	if err := a.client.get(ctx, "/2/ssh-hosts", &got); err != nil {
+	if err := a.client.Get(ctx, "/2/ssh-hosts", &got); err != nil {
 		return err
 	}
 	c.cluster = got.Cluster
@@ -96,7 +96,7 @@ func (a *app) fetchHosts(ctx context.Context, c *sshConfig) error {
 		c.hosts = append(c.hosts, host)
 	}
 	if len(absent) > 0 {
-		a.note("Left out, because they have not joined yet: %s", strings.Join(absent, ", "))
+		a.printWarning("Left out, because they have not joined yet: %s", strings.Join(absent, ", "))
 	}
 	return nil
 }
@@ -120,11 +120,11 @@ func sshHost(h wire.SSHHost) (sshkeys.Host, error) {
 	return out, nil
 }
 
-// write writes the configuration.
-func (c sshConfig) write(w io.Writer) {
+// writeConfig writes the configuration.
+func (c sshConfig) writeConfig(w io.Writer) {
 	again := "gnt-cluster ssh-config"
 	fmt.Fprintf(w, "# How ssh reaches the nodes of cluster %s. Made by these two commands:\n", c.cluster)
-	fmt.Fprintf(w, "#   %s%s >~/.ssh/%s.conf\n", again, c.options(), c.cluster)
+	fmt.Fprintf(w, "#   %s%s >~/.ssh/%s.conf\n", again, c.formatOptions(), c.cluster)
 	fmt.Fprintf(w, "#   %s --known-hosts >%s\n", again, c.knownHosts())
 	fmt.Fprintf(w, "# The first line of ~/.ssh/config includes this file:\n#   Include %s.conf\n", c.cluster)
 	short := sshkeys.ShortNames(c.hosts)
@@ -146,8 +146,8 @@ func (c sshConfig) write(w io.Writer) {
 	}
 }
 
-// options returns the options that made this configuration.
-func (c sshConfig) options() (text string) {
+// formatOptions returns the options that made this configuration.
+func (c sshConfig) formatOptions() (text string) {
 	if c.jump != "" {
 		text += " --jump " + string(c.jump)
 	}

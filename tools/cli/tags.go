@@ -11,49 +11,50 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/remaining"
 	"rolekey/internal/usertext"
 	"rolekey/masterd/rapi/wire"
 )
 
-// tagged is a kind of object with tags.
-type tagged struct {
+// tagTarget is a kind of object with tags.
+type tagTarget struct {
 	program string
 	args    string // how the object is named in a usage line
 	named   int    // how many arguments name it
 	path    func(args []string) string
 }
 
-func (a *app) nodeTagCommands() []*cobra.Command {
-	return a.tagCommands(tagged{"gnt-node", "NODE ", 1, func(args []string) string { return nodePath(args[0], "/tags") }})
+func (a *app) newNodeTagCommands() []*cobra.Command {
+	return a.newTagCommands(tagTarget{"gnt-node", "NODE ", 1, func(args []string) string { return buildNodePath(args[0], "/tags") }})
 }
 
-func (a *app) clusterTagCommands() []*cobra.Command {
-	of := tagged{"gnt-cluster", "", 0, func([]string) string { return "/2/tags" }}
-	return append(a.tagCommands(of), a.searchTagsCommand())
+func (a *app) newClusterTagCommands() []*cobra.Command {
+	of := tagTarget{"gnt-cluster", "", 0, func([]string) string { return "/2/tags" }}
+	return append(a.newTagCommands(of), a.newSearchTagsCommand())
 }
 
-func (a *app) tagCommands(of tagged) []*cobra.Command {
+func (a *app) newTagCommands(of tagTarget) []*cobra.Command {
 	return []*cobra.Command{
-		a.changeTagsCommand(of, http.MethodPut, "add-tags", "Add tags"),
-		a.changeTagsCommand(of, http.MethodDelete, "remove-tags", "Remove tags"),
-		a.listTagsCommand(of),
+		a.newChangeTagsCommand(of, http.MethodPut, "add-tags", "Add tags"),
+		a.newChangeTagsCommand(of, http.MethodDelete, "remove-tags", "Remove tags"),
+		a.newListTagsCommand(of),
 	}
 }
 
-func (a *app) changeTagsCommand(of tagged, verb, word, short string) *cobra.Command {
+func (a *app) newChangeTagsCommand(of tagTarget, verb, word, short string) *cobra.Command {
 	var s submission
 	var from string
 	example := strings.TrimSuffix(of.program+" "+word+" "+strings.ToLower(of.args), "node ")
 	if of.named > 0 {
 		example += "node2 "
 	}
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:     word + " " + of.args + "TAG...",
 		Short:   short,
 		Example: "  " + example + "rack:b7 dmz\n  " + example + "--from tags.txt",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) < of.named || len(args) == of.named && from == "" {
-				return misused(cmd, args, "An argument is missing")
+				return explainMisuse(cmd, args, "An argument is missing")
 			}
 			return nil
 		},
@@ -62,7 +63,7 @@ func (a *app) changeTagsCommand(of tagged, verb, word, short string) *cobra.Comm
 			if err != nil {
 				return err
 			}
-			id, state, ok, err := a.change(cmd.Context(), s, verb, of.path(args), tags)
+			id, state, ok, err := a.changeNode(cmd.Context(), s, verb, of.path(args), tags)
 			if !ok {
 				return err
 			}
@@ -71,13 +72,15 @@ func (a *app) changeTagsCommand(of tagged, verb, word, short string) *cobra.Comm
 					Job         int64              `json:"job"`
 					Tags        []string           `json:"tags"`
 					Unreachable []wire.Unreachable `json:"unreachable"`
-				}{id, tags, state.unreachable})
+					Incomplete  []string           `json:"incomplete,omitempty"`
+					Remaining   remaining.List     `json:"remaining,omitempty"`
+				}{id, tags, state.unreachable, state.listIncomplete(), state.remaining})
 			}
-			return errors.Join(err, a.pending(state.unreachable))
+			return errors.Join(err, a.reportPending(state))
 		},
 	})
 	cmd.Flags().StringVar(&from, "from", "", "read more tags from this file, one on each line; - is standard input")
-	s.flags(cmd)
+	s.addFlags(cmd)
 	return cmd
 }
 
@@ -91,31 +94,31 @@ func withFile(tags []string, from string, stdin io.Reader) ([]string, error) {
 	}
 	text, err := usertext.Read(from, stdin, maxTagFile)
 	if err != nil {
-		return nil, usage("read tags: %v", err)
+		return nil, usageErrorf("read tags: %v", err)
 	}
 	tags = slices.Clone(tags)
 	for _, tag := range usertext.Lines(text) {
 		tags = append(tags, tag)
 	}
 	if len(tags) == 0 {
-		return nil, usage("%s contains no tags", from)
+		return nil, usageErrorf("%s contains no tags", from)
 	}
 	return tags, nil
 }
 
-func (a *app) listTagsCommand(of tagged) *cobra.Command {
+func (a *app) newListTagsCommand(of tagTarget) *cobra.Command {
 	example := of.program + " list-tags"
 	if of.named > 0 {
 		example += " node2"
 	}
-	return a.jsonFlag(&cobra.Command{
+	return a.addJSONFlag(&cobra.Command{
 		Use:     strings.TrimSpace("list-tags " + of.args),
 		Short:   "List tags, one on each line",
 		Example: "  " + example,
 		Args:    exactArgs(of.named),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			tags := []string{}
-			if err := a.client.get(cmd.Context(), of.path(args), &tags); err != nil {
+			if err := a.client.Get(cmd.Context(), of.path(args), &tags); err != nil {
 				if of.named > 0 {
 					err = unknownNode(err, args[0])
 				}
@@ -125,7 +128,7 @@ func (a *app) listTagsCommand(of tagged) *cobra.Command {
 				return a.printJSON(tags)
 			}
 			for _, t := range tags {
-				a.say("%s", t)
+				a.printData("%s", t)
 			}
 			return nil
 		},
@@ -138,8 +141,8 @@ type foundTag struct {
 	Tag  string `json:"tag"`
 }
 
-func (a *app) searchTagsCommand() *cobra.Command {
-	return a.jsonFlag(&cobra.Command{
+func (a *app) newSearchTagsCommand() *cobra.Command {
+	return a.addJSONFlag(&cobra.Command{
 		Use:     "search-tags PATTERN",
 		Short:   "Find tags of the cluster and of nodes by a regular expression",
 		Long:    "Prints the objects that have a tag which matches, and the tag. Exit code 1 says\nthat there is none.",
@@ -148,7 +151,7 @@ func (a *app) searchTagsCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			pattern, err := regexp.Compile(args[0])
 			if err != nil {
-				return usage("%v", err)
+				return usageErrorf("%v", err)
 			}
 			found, err := a.searchTags(cmd.Context(), pattern)
 			if err != nil {
@@ -158,7 +161,7 @@ func (a *app) searchTagsCommand() *cobra.Command {
 				err = a.printJSON(found)
 			} else {
 				for _, f := range found {
-					a.say("%s %s", f.Path, f.Tag)
+					a.printData("%s %s", f.Path, f.Tag)
 				}
 			}
 			if err == nil && len(found) == 0 {
@@ -179,11 +182,11 @@ func (a *app) searchTags(ctx context.Context, pattern *regexp.Regexp) ([]foundTa
 		}
 	}
 	var tags []string
-	if err := a.client.get(ctx, "/2/tags", &tags); err != nil {
+	if err := a.client.Get(ctx, "/2/tags", &tags); err != nil {
 		return nil, err
 	}
 	add("/cluster", tags)
-	nodes, err := a.nodes(ctx, nil)
+	nodes, err := a.fetchNodes(ctx, nil)
 	for _, n := range nodes {
 		add("/nodes/"+string(n.Name), n.Tags)
 	}

@@ -15,9 +15,10 @@ import (
 	"rolekey/internal/usertext"
 	"rolekey/rpc"
 	"rolekey/seal"
+	"rolekey/tools/internal/apiclient"
 )
 
-func (a *app) unlockCommand() *cobra.Command {
+func (a *app) newUnlockCommand() *cobra.Command {
 	var sealed string
 	var enroll bool
 	var u unlocker
@@ -47,7 +48,7 @@ Exit codes: 0 all nodes are unlocked, or enrolled; 1 at least one is not.`,
 			alone := u == unlocker{}
 			switch {
 			case enroll && (!alone || cmd.Flags().Changed("sealed") || slices.Contains(args, "-")):
-				return misused(cmd, args, "--enroll-tpm takes only the names of nodes. Unlock them first, with a command of its own")
+				return explainMisuse(cmd, args, "--enroll-tpm takes only the names of nodes. Unlock them first, with a command of its own")
 			case enroll && len(args) == 0:
 				return a.enrollTPM(cmd.Context())
 			case enroll:
@@ -57,11 +58,11 @@ Exit codes: 0 all nodes are unlocked, or enrolled; 1 at least one is not.`,
 			case sealed == "" && alone && len(args) == 1 && args[0] == "-":
 				return a.takeLockKey(cmd.Context())
 			case sealed != "" || len(args) == 0 || args[0] == "-":
-				return misused(cmd, args, "Want either the names of nodes, or --sealed NAME alone, or - alone")
+				return explainMisuse(cmd, args, "Want either the names of nodes, or --sealed NAME alone, or - alone")
 			}
 			return a.unlockNodes(cmd.Context(), args, u)
 		},
-		ValidArgsFunction: a.known(a.nodeNames),
+		ValidArgsFunction: a.completeFromCluster(a.fetchNodeNames),
 	}
 	f := cmd.Flags()
 	f.StringVar(&u.identity, "identity", "", "your age identity or ssh private key (-: standard input; default: gpg decrypts)")
@@ -100,18 +101,18 @@ func (a *app) takeLockKey(ctx context.Context) error {
 		return err
 	}
 	if reply.Unlocked {
-		a.say("unlocked")
+		a.printData("unlocked")
 	} else {
-		a.say("not locked; the key fits")
+		a.printData("not locked; the key fits")
 	}
 	return nil
 }
 
 func (a *app) readLockKey() ([]byte, error) {
-	if in, ok := a.input().(*keyboard.Reader); ok {
-		return promptLockKey(func(text string) ([]byte, error) { return a.prompt(in, text) })
+	if in, ok := a.openInput().(*keyboard.Reader); ok {
+		return promptLockKey(func(text string) ([]byte, error) { return a.readHidden(in, text) })
 	}
-	key, err := usertext.ReadBytes("-", a.input(), maxLockKey)
+	key, err := usertext.ReadBytes("-", a.openInput(), maxLockKey)
 	if err != nil {
 		return nil, fmt.Errorf("read lock key: %w", err)
 	}
@@ -141,15 +142,15 @@ func promptLockKey(prompt func(text string) ([]byte, error)) ([]byte, error) {
 // askUnlock makes a call to masterd. After a reboot masterd needs a moment to learn from
 // noded which node this is.
 func (a *app) askUnlock(ctx context.Context, verb, path string, req, reply any) error {
-	masterd := a.client.masterd()
+	masterd := a.client.NewMasterdClient()
 	defer masterd.Close()
-	return patiently(ctx, func(bool) error {
+	return apiclient.Retry(ctx, func(bool) error {
 		err := masterd.Do(ctx, verb, path, req, reply)
 		if err == nil {
 			return nil
 		}
-		if err = a.client.explained(ctx, err); !errors.As(err, new(*later)) && cluster.CodeOf(err) == cluster.CodeUnavailable {
-			return &later{err, ifNotNow, false}
+		if err = a.client.ExplainLocalError(ctx, err); !apiclient.IsRetryable(err) && cluster.CodeOf(err) == cluster.CodeUnavailable {
+			return apiclient.MarkRetryable(err, apiclient.UnavailableLimit)
 		}
 		return err
 	})

@@ -15,7 +15,7 @@ func (a *app) enrollTPM(ctx context.Context) error {
 	if err := a.askUnlock(ctx, http.MethodGet, rpc.LocalEnrollTPM, nil, nil); err != nil {
 		return err
 	}
-	revoke, err := tpm.Permit(a.client.at)
+	revoke, err := tpm.Permit(a.client.Layout)
 	if err != nil {
 		return err
 	}
@@ -23,7 +23,7 @@ func (a *app) enrollTPM(ctx context.Context) error {
 	if err := a.askUnlock(ctx, http.MethodPost, rpc.LocalEnrollTPM, struct{}{}, nil); err != nil {
 		return err
 	}
-	a.say("enrolled: the TPM has decrypted the lock key on trial, and unlocks this node after a reboot")
+	a.printData("enrolled: the TPM has decrypted the lock key on trial, and unlocks this node after a reboot")
 	return nil
 }
 

@@ -10,7 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
 )
 
 // remedyMark begins the line with the remedy for the finding before it.
@@ -26,14 +28,16 @@ type finding struct {
 	Remedy string `json:"remedy"` // what to do
 }
 
-// report is the JSON of gnt-cluster verify.
-type report struct {
+// verifyReport is the JSON of gnt-cluster verify.
+type verifyReport struct {
 	Job      int64     `json:"job"`
 	OK       bool      `json:"ok"`
 	Errors   []finding `json:"errors"`
 	Warnings []finding `json:"warnings"`
 	Lines    []string  `json:"lines"`
 	Repaired []finding `json:"repaired"`
+	// Remaining is the list of remaining access; null if the master's release has none.
+	Remaining remaining.List `json:"remaining"`
 
 	last      *finding // the last finding, whose remedy may follow
 	inSummary bool
@@ -50,17 +54,17 @@ var (
 // summaryTitle is the title of the last section.
 const summaryTitle = "* Summary"
 
-// summing reports whether a line belongs to the summary.
-func (r *report) summing(text string) bool {
+// trackSummary reports whether a line belongs to the summary.
+func (r *verifyReport) trackSummary(text string) bool {
 	if strings.HasPrefix(text, "* ") {
 		r.inSummary = text == summaryTitle
 	}
 	return r.inSummary
 }
 
-func (r *report) add(text string) {
+func (r *verifyReport) addLine(text string) {
 	r.Lines = append(r.Lines, text)
-	if r.summing(text) && text != summaryTitle {
+	if r.trackSummary(text) && text != summaryTitle {
 		r.Summary = append(r.Summary, strings.TrimSpace(text))
 	}
 	if remedy, ok := strings.CutPrefix(text, remedyMark); ok {
@@ -90,8 +94,8 @@ func (r *report) add(text string) {
 	}
 }
 
-// fails reports whether the result of verify contains errors.
-func (j *jobState) fails() bool {
+// hasVerifyErrors reports whether the result of verify contains errors.
+func (j *jobState) hasVerifyErrors() bool {
 	for _, r := range j.result {
 		var ok bool
 		if json.Unmarshal(r, &ok) == nil && !ok {
@@ -101,19 +105,19 @@ func (j *jobState) fails() bool {
 	return false
 }
 
-func (a *app) verifyCommand() *cobra.Command {
+func (a *app) newVerifyCommand() *cobra.Command {
 	var body wire.Verify
 	var quiet bool
-	cmd := a.jsonFlag(&cobra.Command{
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "verify",
 		Short: "Check the whole cluster",
 		Long: `Compares maps, certificates, keys and files on all nodes. One candidate logs in to each
-node by SSH; the next run uses another candidate. The command also attempts what nodes
-must refuse. The last lines summarize the result and say what to do. Exit code 1 means
+node by SSH; the next run uses another candidate. The command also checks that nodes
+reject unauthorized access. The last lines summarize the result and say what to do. Exit code 1 means
 that an error was found.`,
 		Example: "  gnt-cluster verify\n  gnt-cluster verify --quiet    # from cron: prints nothing if all is well\n  gnt-cluster verify --error-codes -I ENODETIME\n  gnt-cluster verify --json | jq '.errors[]'",
 		Args:    exactArgs(0),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return a.verify(cmd, body, quiet) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.verifyCluster(cmd, body, quiet) },
 	})
 	f := cmd.Flags()
 	f.BoolVar(&body.ErrorCodes, "error-codes", false, "print errors in a format for programs")
@@ -121,43 +125,43 @@ that an error was found.`,
 	f.BoolVar(&body.Repair, "repair", false, "repair what can be repaired safely, and say what to do about the rest")
 	f.BoolVar(&body.DryRun, "dry-run", false, "with --repair: only say what the command would repair")
 	f.BoolVarP(&body.Verbose, "verbose", "v", false, "name each node that is checked")
-	f.BoolVar(&body.AllPairs, "all-pairs", false, "let every candidate log in to every node, and let every normal node attempt on all others what they must refuse")
+	f.BoolVar(&body.AllPairs, "all-pairs", false, "let every candidate log in to every node, and let every regular node attempt unauthorized access to all others")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print errors and warnings only, and nothing if there are none")
 	cmd.MarkFlagsMutuallyExclusive("quiet", "verbose")
 	return cmd
 }
 
-func (a *app) verify(cmd *cobra.Command, body wire.Verify, quiet bool) error {
+func (a *app) verifyCluster(cmd *cobra.Command, body wire.Verify, quiet bool) error {
 	for _, code := range body.IgnoreErrors {
 		if !slices.Contains(wire.VerifyCodes, code) {
 			return &exitError{ExitFailed, fmt.Sprintf("option -I: invalid choice: '%s' (choose from %s)", code, strings.Join(wire.VerifyCodes, ", "))}
 		}
 	}
 	body.ErrorCodes, body.Remedies = body.ErrorCodes || a.asJSON, a.asJSON
-	r := report{Errors: []finding{}, Warnings: []finding{}, Repaired: []finding{}, Lines: []string{}, Summary: []string{}}
-	if err := a.client.call(cmd.Context(), http.MethodPost, "/2/verify", body, &r.Job); err != nil {
+	r := verifyReport{Errors: []finding{}, Warnings: []finding{}, Repaired: []finding{}, Lines: []string{}, Summary: []string{}}
+	if err := a.client.Call(cmd.Context(), http.MethodPost, "/2/verify", body, &r.Job); err != nil {
 		return err
 	}
-	if !quiet {
-		a.note("Submitted jobs %d\nWaiting for job %d ...", r.Job, r.Job)
+	if !quiet && a.isInteractive() { // held back, these lines would follow the summary
+		a.printNote("Submitted jobs %d\nWaiting for job %d ...", r.Job, r.Job)
 	}
-	now := newScreen(a.notes)
-	state, err := a.await(cmd.Context(), r.Job, follower{
+	now := output.NewScreen(a.notes)
+	state, err := a.awaitJob(cmd.Context(), r.Job, follower{
 		line: func(l wire.LogEntry) {
-			now.clear()
-			r.add(l.Text)
-			a.verifyLine(&r, l, quiet)
+			now.ClearStatus()
+			r.addLine(l.Text)
+			a.printVerifyLine(&r, l, quiet)
 		},
 		progress: func(wire.Progress) {},
-		news:     follow(now, r.Job).news,
+		update:   newFollower(now, r.Job).update,
 	})
 	if err != nil {
 		return err
 	}
-	if err := state.failure(r.Job); err != nil {
+	if err := state.decodeError(r.Job); err != nil {
 		return err
 	}
-	r.OK = !state.fails()
+	r.OK, r.Remaining = !state.hasVerifyErrors(), state.remaining
 	if !body.Repair {
 		r.OK = r.OK && len(r.Errors) == 0
 	}
@@ -175,20 +179,20 @@ func (a *app) verify(cmd *cobra.Command, body wire.Verify, quiet bool) error {
 	return nil
 }
 
-// verifyLine prints a line of the report. The summary at the end has no times, so that it
+// printVerifyLine prints a line of the report. The summary at the end has no times, so that it
 // is easy to read.
-func (a *app) verifyLine(r *report, l wire.LogEntry, quiet bool) {
+func (a *app) printVerifyLine(r *verifyReport, l wire.LogEntry, quiet bool) {
 	switch {
 	case a.asJSON:
 	case quiet:
 		if quietLine.MatchString(l.Text) {
-			fmt.Fprintln(a.out, printable(strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(l.Text), "-"))))
+			fmt.Fprintln(a.out, output.EscapeBlock(strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(l.Text), "-"))))
 		}
 	case l.Text == summaryTitle:
 		fmt.Fprintln(a.out)
 	case r.inSummary:
-		fmt.Fprintln(a.out, printable(strings.TrimSpace(l.Text)))
+		fmt.Fprintln(a.out, output.EscapeBlock(strings.TrimSpace(l.Text)))
 	default:
-		fmt.Fprintf(a.out, "%s %s\n", ctime(l.Time), printable(l.Text))
+		fmt.Fprintf(a.out, "%s %s\n", formatLogTime(l.Time), output.EscapeBlock(l.Text))
 	}
 }

@@ -33,6 +33,14 @@ type results struct {
 		List   float64 `json:"list"`
 		Verify float64 `json:"verify"`
 	} `json:"sizes"`
+	Removals []struct {
+		Nodes       int     `json:"nodes"`
+		Loss        float64 `json:"loss"`
+		Map         float64 `json:"map"`
+		Last        float64 `json:"last"`
+		MasterBytes float64 `json:"master_bytes"`
+		Processor   float64 `json:"processor"`
+	} `json:"removals"`
 }
 
 func main() {

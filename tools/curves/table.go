@@ -50,7 +50,7 @@ func (t table) put(page []byte, name string) ([]byte, error) {
 
 // tables returns the tables of the page by their names.
 func (r *results) tables() map[string]table {
-	return map[string]table{"spread": r.spread(), "traffic": r.traffic(), "room": r.room()}
+	return map[string]table{"spread": r.spread(), "traffic": r.traffic(), "room": r.room(), "removals": r.listRemovals()}
 }
 
 // spread has a row for each size and loss, with the ways side by side.
@@ -89,6 +89,17 @@ func (r *results) room() table {
 		t = append(t, []string{
 			fmt.Sprint(s.Nodes), fmt.Sprintf("%.1f KB", s.Map/1e3), fmt.Sprintf("%.0f KB", s.Roster/1e3), fmt.Sprintf("%.1f MB", s.State/1e6),
 			fmt.Sprintf("%.0f MB", s.Memory/1e6), seconds(s.List), fmt.Sprintf("%.1f s", s.Verify),
+		})
+	}
+	return t
+}
+
+func (r *results) listRemovals() table {
+	t := table{{"nodes", "lost packets", "map", "last node refuses", "master sends", "processor"}}
+	for _, v := range r.Removals {
+		t = append(t, []string{
+			fmt.Sprint(v.Nodes), fmt.Sprintf("%.0f %%", 100*v.Loss), fmt.Sprintf("%.0f KB", v.Map/1e3), seconds(v.Last),
+			fmt.Sprintf("%.0f MB", v.MasterBytes/1e6), fmt.Sprintf("%.2f s", v.Processor),
 		})
 	}
 	return t

@@ -9,7 +9,7 @@
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-cache=$here/.cache/openssh
+cache=$(realpath -m "$here/.cache/openssh") # checkouts may share it by a link
 wrapper=$cache/bin/sshd
 say() { echo "fetch-sshd: $*" >&2; }
 

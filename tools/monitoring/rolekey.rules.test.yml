@@ -5,6 +5,11 @@ tests:
 - name: a new master causes no alert
   interval: 1m
   input_series:
+  - {series: 'rolekey_health{instance="m",level="ok"}', values: "1x30 stale"}
+  - {series: 'rolekey_health{instance="n",level="ok"}', values: "_x32 1x90"}
+  - {series: 'rolekey_voter_down{instance="n",node="m"}', values: "_x32 1 1 0x88"}
+  - {series: 'rolekey_node_unhealthy{instance="n",node="m",condition="unreachable",level="error"}', values: "_x32 1 1 stale"}
+  - {series: 'rolekey_remaining_access{instance="n",severity="open",reason="unknown"}', values: "_x32 4 stale"}
   - {series: 'rolekey_map_fresh{instance="n"}', values: "1x120"}
   - {series: 'rolekey_candidate{instance="n"}', values: "1x120"}
   - {series: 'rolekey_raft_leader_known{instance="n"}', values: "1x30 0 1x90"}
@@ -17,6 +22,7 @@ tests:
 - name: a stale credential causes an alert, unless the TPM seals the key at the next attempt
   interval: 1m
   input_series:
+  - {series: 'rolekey_health{instance="m",level="ok"}', values: "1x300"}
   - {series: 'rolekey_tpm_stale{instance="n"}', values: "0x10 1 1 0x17 1x30"}
   promql_expr_test:
   - {expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])', eval_time: 30m}
@@ -24,6 +30,7 @@ tests:
 - name: renewals, a master that is away, and a node that was off for an hour cause no alert
   interval: 5m # a certificate of 24 hours is renewed after 16, or when the node is back
   input_series:
+  - {series: 'rolekey_health{instance="m",level="ok"}', values: "1x300"}
   - {series: 'rolekey_grant_expiry_timestamp_seconds{instance="n",grant="db"}', values: "86400x192 144300x96"}
   - {series: 'rolekey_grant_renewal_timestamp_seconds{instance="n",grant="db"}', values: "57600x192 115500x96"}
   - {series: 'rolekey_grant_expiry_timestamp_seconds{instance="off",grant="db"}', values: "86400x190 _x12 86400 147600x84"}
@@ -35,6 +42,7 @@ tests:
 - name: a renewal that fails is told when a quarter of the life is left, and not sooner
   interval: 5m
   input_series:
+  - {series: 'rolekey_health{instance="m",level="ok"}', values: "1x300"}
   - {series: 'rolekey_grant_expiry_timestamp_seconds{instance="n",grant="db"}', values: "86400x288"}
   - {series: 'rolekey_grant_renewal_timestamp_seconds{instance="n",grant="db"}', values: "57600x288"}
   promql_expr_test:
@@ -43,8 +51,29 @@ tests:
 - name: failures that go on, a unit that cannot be reloaded, and a certificate that never came
   interval: 1m
   input_series:
+  - {series: 'rolekey_health{instance="m",level="ok"}', values: "1x300"}
   - {series: 'rolekey_grant_failures_total{instance="n"}', values: "0+1x180"}
   - {series: 'rolekey_units_not_reloaded{instance="n"}', values: "1x180"}
   - {series: 'rolekey_grant_expiry_timestamp_seconds{instance="n",grant="db"}', values: "0x180"}
   promql_expr_test:
   - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 2h, exp_samples: [{labels: '{}', value: 3}]}
+- name: a dead voter is reported in time although the master changes meanwhile
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_health{instance="m",level="ok"}', values: "0x10"}
+  - {series: 'rolekey_voter_down{instance="m",node="v"}', values: "1 1 stale"}
+  - {series: 'rolekey_voter_down{instance="n",node="v"}', values: "_x2 1x8"}
+  promql_expr_test:
+  - {expr: 'count(ALERTS{alertname="RolekeyVoterDown",alertstate="firing"})', eval_time: 2m, exp_samples: [{labels: '{}', value: 1}]}
+- name: a rotation that waits is told after a day, also by the next master, and until it has ended
+  interval: 5m
+  input_series:
+  - {series: 'rolekey_health{instance="m",level="ok"}', values: "0x300"}
+  - {series: 'rolekey_remaining_access{instance="m",severity="listed",reason="known-root"}', values: "1x294 stale"}
+  - {series: 'rolekey_rotation_wait_seconds{instance="m",authority="etcd"}', values: "0+300x99 stale"}
+  - {series: 'rolekey_rotation_wait_seconds{instance="n",authority="etcd"}', values: "_x100 30000+300x194 0x5"}
+  - {series: 'rolekey_rotation_wait_seconds{instance="n",authority="web"}', values: "0x300"}
+  promql_expr_test:
+  - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 23h59m}
+  - {expr: 'ALERTS{alertstate="firing"}', eval_time: 24h, exp_samples: [{labels: 'ALERTS{alertname="RolekeyRotationOverdue",alertstate="firing",authority="etcd",severity="critical"}', value: 1}]}
+  - {expr: 'ALERTS{alertstate="firing"}', eval_time: 24h40m}

@@ -19,6 +19,70 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} knows no master"
       action: "Start the other master candidates. If most of the voters are lost: gnt-cluster recover."
+  # The alerts about nodes and remaining access need the master's metrics. This one fires without them.
+  - alert: RolekeyNoMaster
+    expr: absent(rolekey_health)
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "No master reports the health of the cluster"
+      action: "Is there a master (gnt-cluster getmaster)? If not, start or unlock the voters. If there is, see that its masterd is scraped, from its own machine or through a proxy there."
+  - alert: RolekeyRemainingAccess
+    expr: max by (reason) (rolekey_remaining_access{severity="open"}) > 0
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $value }} revoked credential(s) may still work: {{ $labels.reason }}"
+      action: "On the master: gnt-cluster remaining names each, with the command that closes it."
+  - alert: RolekeyRemainingAccessListed
+    expr: max by (reason) (rolekey_remaining_access{severity!="open",reason!="known-root"}) > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $value }} revoked credential(s) may still work on machines that get no maps, or until they expire: {{ $labels.reason }}"
+      action: "On the master: gnt-cluster remaining names each, and says how to close or dismiss it."
+  - alert: RolekeyReturnedAccess
+    expr: max(rolekey_returned_access) > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "A recovery gave back access that had been revoked, and root has neither confirmed nor removed it"
+      action: "On the master: gnt-cluster verify names it, with both commands."
+  - alert: RolekeyRotationOverdue
+    expr: max by (authority) (rolekey_rotation_wait_seconds) >= 86400
+    labels: {severity: critical}
+    annotations:
+      summary: "The rotation of authority {{ $labels.authority }} has waited for a day; a former master candidate may know the key of a root that services accept"
+      action: "On the master: gnt-cluster grants status names what is awaited, and the command that continues it."
+  - alert: RolekeyVoterDown
+    expr: max by (node) (rolekey_voter_down) == 1
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: "The masterd of the voter {{ $labels.node }} does not answer; the next failure may leave no master"
+      action: "On that node: systemctl restart rolekey-masterd. If the machine is gone: gnt-node modify -O yes --auto-promote NODE"
+  - alert: RolekeyNodeDown
+    expr: max by (node) (rolekey_node_unhealthy{condition="unreachable"})
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.node }} does not answer the master, so no revocation reaches it"
+      action: "On that node: systemctl restart rolekey-noded. If the machine is gone: gnt-node modify -O yes NODE"
+  - alert: RolekeyCannotWrite
+    expr: max by (node) (rolekey_node_unhealthy{condition="cannot-write"})
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.node }} cannot write root's authorized keys, so it can neither add nor revoke one"
+      action: "On that node: noded check"
+  # Every other condition, except that root has set a node offline.
+  - alert: RolekeyNodeUnhealthy
+    expr: max by (node, condition) (rolekey_node_unhealthy{level!="busy", condition!~"unreachable|cannot-write|locked|offline"})
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.node }} is not healthy: {{ $labels.condition }}"
+      action: "The status page, and gnt-cluster verify on the master, say what to do."
   - alert: RolekeyLocked
     expr: rolekey_locked == 1
     labels: {severity: warning}
@@ -62,7 +126,7 @@ groups:
     expr: rolekey_certificate_expiry_timestamp_seconds - time() < 60 * 86400
     labels: {severity: warning}
     annotations:
-      summary: "The {{ $labels.kind }} certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}, and should have been renewed"
+      summary: "The {{ $labels.kind }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}, and should have been renewed"
       action: "On the master: gnt-cluster verify"
   - alert: RolekeySSHExpiry
     expr: rolekey_ssh_expiry_timestamp_seconds > 0 and rolekey_ssh_expiry_timestamp_seconds - time() < 2 * 3600
@@ -90,7 +154,7 @@ groups:
     for: 2m
     labels: {severity: critical}
     annotations:
-      summary: "The certificate for {{ $labels.grant }} on {{ $labels.instance }} is not renewed, and ends soon"
+      summary: "The certificate for {{ $labels.grant }} on {{ $labels.instance }} is not renewed, and expires soon"
       action: "On the master: gnt-cluster verify says why."
   - alert: RolekeyGrantMissing
     expr: rolekey_grant_expiry_timestamp_seconds == 0
@@ -111,5 +175,5 @@ groups:
     for: 15m
     labels: {severity: warning}
     annotations:
-      summary: "{{ $value }} service(s) on {{ $labels.instance }} still use former certificates or secrets"
+      summary: "{{ $value }} service(s) on {{ $labels.instance }} still use former certificates or secrets, or have died of a reload or restart"
       action: "On the master, gnt-cluster grants status names them. On the node: systemctl status UNIT"

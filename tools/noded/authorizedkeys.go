@@ -27,7 +27,7 @@ func authorizedKeysCommand(root *string, std streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "authorized-keys USER TYPE KEY",
 		Short: "Tell sshd whether a key may log in to an account",
-		Long: `sshd runs this command; people need not. With --ssh-authorize=command it is sshd's
+		Long: `This command is for sshd, not for people. With --ssh-authorize=command it is sshd's
 AuthorizedKeysCommand. It asks the daemon, and prints the key's line of
 authorized_keys if the cluster's candidate map authorizes the key now. If the daemon
 does not answer, the command fails, and sshd accepts only the keys in its files.`,

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"rolekey/internal/paths"
@@ -101,7 +102,22 @@ func TestAuthorizedKeysFailsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if r, took := ask(t, root, "root", "ssh-ed25519", someKey); r.code != exitFailed || r.out != "" || took < rpc.AskTime || took > 10*rpc.AskTime {
+	if r, took := ask(t, root, "root", "ssh-ed25519", someKey); r.code != exitFailed || r.out != "" || took < rpc.AskTime {
 		t.Errorf("noded hangs: %+v after %v", r, took)
 	}
+}
+
+// TestAuthorizedKeysGivesUpInTime: a noded that hangs delays a login by rpc.AskTime, and no longer.
+func TestAuthorizedKeysGivesUpInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer far.Close()
+		c := rpc.NewLocalClient(func(context.Context) (net.Conn, error) { return near, nil })
+		defer c.Close()
+		began := time.Now()
+		lines, err := askAgain(t.Context(), c, rpc.AuthorizedKeysRequest{User: "root"})
+		if took := time.Since(began); err == nil || lines != "" || took != rpc.AskTime {
+			t.Errorf("%q, %v after %v", lines, err, took)
+		}
+	})
 }

@@ -27,7 +27,7 @@ the keys of sessions, SELinux labels are right, and no other node has the same k
 file. It changes nothing, and works before the machine is in a cluster.
 
 Each finding has a remedy. The exit code is 0 only if every check that applies ran
-and found nothing. A node goes by its cluster's settings, not by the options for SSH.`,
+and found nothing. On a member, the cluster's settings override the options for SSH.`,
 		Example: `  noded check
   noded check --json
   noded check --no-ssh-setup    # before gnt-cluster init with that option`,

@@ -2,7 +2,6 @@ package noded
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -64,11 +63,11 @@ the command line, because every local user can see that. If join was interrupted
 run it again with the same string. join waits up to 15 s for what the node's services
 get by grants, and lists what is missing.
 
-join refuses, and the string stays good, if the machine cannot work as a node, as when
+join refuses, and the string stays valid, if the machine cannot work as a node, as when
 a port is taken. It warns of all else that noded check finds.
 
 If the string is for a node of another name than this machine's, join asks, or fails
-without a terminal. --node-name says that this is right.`,
+without a terminal. --node-name confirms the other name.`,
 		Example: `  noded join --token-file /root/token
   noded join -    # then paste the string that gnt-node add printed`,
 		Args: arguments(0, 1),
@@ -195,18 +194,22 @@ func statusCommand(root *string, std streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show whether this machine is a member, and whether its map is fresh",
-		Args:  arguments(0, 0),
+		Long: `status shows whether this machine is a member, and whether its map is fresh.
+
+Scripts use --json, which exits with 0 in every state. Its member state is none,
+initializing, joining, member or removed. cluster and cluster_name say which cluster it
+is; role and master are those of the node's newest map.`,
+		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s rpc.LocalStatusReply
+			var s rpc.StatusReply
 			if err := call(cmd.Context(), *root, http.MethodGet, rpc.LocalStatus, nil, &s); err != nil {
 				return err
 			}
 			if asJSON {
-				enc := json.NewEncoder(std.out)
-				enc.SetIndent("", "  ")
-				return enc.Encode(s)
+				return printJSON(std.out, s)
 			}
-			printStatus(std.out, s)
+			printStatus(std.out, s.LocalStatusReply)
+			printDenials(std.out, "denied:   ", s.Denied)
 			if s.State == "none" {
 				return cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster").
 					WithHint("create one with gnt-cluster init NAME, or join one with noded join -")

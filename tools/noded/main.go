@@ -1,8 +1,8 @@
 // Package noded is the program noded: Rolekey's node daemon. Its subcommands are for root
-// of the same machine: they join and leave a cluster, accept a map, check the machine, and show
-// the node's state. The package noded at the top of the module does the work.
+// of the same machine: they join and leave a cluster, accept a map, deny a person, check the machine,
+// and show the node's state. The package noded at the top of the module does the work.
 //
-// Exit codes: 0 done; 1 failed; 5 this machine is in no cluster; 13 not confirmed.
+// Exit codes: 0 done; 1 failed; 3 a denial is not completely in force; 5 this machine is in no cluster; 13 not confirmed.
 package noded
 
 import (
@@ -26,16 +26,19 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
 	"rolekey/internal/sdnotify"
+	"rolekey/internal/sessionkey"
 	"rolekey/internal/task"
 	"rolekey/noded"
+	"rolekey/rpc"
 	"rolekey/tools/internal/optionrules"
 )
 
 // Exit codes.
 const (
-	exitFailed    = 1
-	exitNoCluster = 5
-	exitDeclined  = 13
+	exitFailed     = 1
+	exitIncomplete = 3
+	exitNoCluster  = 5
+	exitDeclined   = 13
 )
 
 // errDeclined is the error of a dangerous command that the user did not confirm.
@@ -58,7 +61,12 @@ type streams struct {
 // run executes one command line and returns the exit code.
 func run(ctx context.Context, args []string, std streams) int {
 	cmd := rootCommand(std)
-	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error { return optionrules.Check(c, args) }
+	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		if c.HasParent() { // the daemon acts for nobody, whoever started it
+			c.SetContext(rpc.WithSessionKey(c.Context(), sessionkey.FindOwn()))
+		}
+		return optionrules.Check(c, args)
+	}
 	cmd.SetArgs(args)
 	cmd.SetIn(std.in)
 	cmd.SetOut(std.out)
@@ -75,6 +83,8 @@ func run(ctx context.Context, args []string, std streams) int {
 		fmt.Fprintln(std.err, "hint:", safetext.Line(hint))
 	}
 	switch {
+	case errors.Is(err, errIncomplete):
+		return exitIncomplete
 	case errors.Is(err, errDeclined):
 		return exitDeclined
 	case cluster.CodeOf(err) == cluster.CodeNoMap:
@@ -122,7 +132,8 @@ on this machine.`,
 	cmd.Flags().BoolVar(&check, "check-config", false, "check noded.toml and exit")
 	cmd.Flags().BoolVarP(&version, "version", "v", false, "version for noded") // cobra's makes the program larger
 	cmd.SetFlagErrorFunc(flagError)
-	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), statusCommand(&root, std), checkCommand(&root, std), authorizedKeysCommand(&root, std))
+	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), denyCommand(&root, std),
+		statusCommand(&root, std), checkCommand(&root, std), authorizedKeysCommand(&root, std))
 	return cmd
 }
 

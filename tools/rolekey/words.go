@@ -10,6 +10,7 @@ import (
 
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/safetext"
+	"rolekey/tools/cli"
 )
 
 // runWord runs the program that the first word names.
@@ -57,6 +58,10 @@ gnt-cluster, gnt-node and gnt-job may be Ganeti's there; those behind rolekey ne
 			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, longNames) },
 		})
 	}
+	cmd.AddCommand(&cobra.Command{
+		Use: cli.RelayCommand, Hidden: true, DisableFlagParsing: true,
+		Run: func(_ *cobra.Command, args []string) { *code = cli.Relay(args) },
+	})
 	return cmd
 }
 

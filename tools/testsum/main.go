@@ -8,6 +8,9 @@
 // It exits with 1 if anything failed: a test, a build, a package that ended
 // without a verdict, or the whole run by not containing a single test. Tests
 // with subtests count through their subtests.
+//
+// If ROLEKEY_SKIPS names a file such as .ci/skips, a skip that it does not list
+// counts as a failure.
 package main
 
 import (
@@ -29,8 +32,12 @@ func main() {
 }
 
 func sum(names []string) (bool, error) {
+	skips, err := loadSkips()
+	if err != nil {
+		return false, err
+	}
 	if len(names) == 0 {
-		return run(os.Stdout, os.Stdin)
+		return run(os.Stdout, skips, os.Stdin)
 	}
 	files := make([]io.Reader, 0, len(names))
 	for _, name := range names {
@@ -41,13 +48,13 @@ func sum(names []string) (bool, error) {
 		defer f.Close()
 		files = append(files, f)
 	}
-	return run(os.Stdout, files...)
+	return run(os.Stdout, skips, files...)
 }
 
 // run reads all files at the same time, and reports whether all tests succeeded.
-func run(out io.Writer, files ...io.Reader) (bool, error) {
+func run(out io.Writer, skips *skipList, files ...io.Reader) (bool, error) {
 	w := bufio.NewWriter(out)
-	s := newSummary(w)
+	s := &summary{out: w, skips: skips}
 	errs := make(chan error)
 	for _, f := range files {
 		go func() { errs <- s.read(w, f) }()

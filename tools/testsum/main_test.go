@@ -107,7 +107,7 @@ func TestSummaries(t *testing.T) {
 func check(t *testing.T, stream []byte, last string, wantOK bool, shows, hides []string) {
 	t.Helper()
 	var out bytes.Buffer
-	ok, err := run(&out, bytes.NewReader(stream))
+	ok, err := run(&out, nil, bytes.NewReader(stream))
 	if err != nil || ok != wantOK {
 		t.Errorf("ok %v, %v, want %v", ok, err, wantOK)
 	}
@@ -161,7 +161,7 @@ func TestTwoRuns(t *testing.T) {
 		second.CloseWithError(errors.Join(err, more))
 	}()
 	var out bytes.Buffer
-	if ok, err := run(&out, first, strings.NewReader(b)); ok || err != nil {
+	if ok, err := run(&out, nil, first, strings.NewReader(b)); ok || err != nil {
 		t.Errorf("%v, %v", ok, err)
 	}
 	if !strings.HasSuffix(out.String(), "\nfailed:\n  m/p TestB\n1 passed, 1 failed, 0 skipped\n") {

@@ -25,6 +25,7 @@ type event struct {
 type summary struct {
 	mu                      sync.Mutex
 	out                     io.Writer
+	skips                   *skipList
 	passed, failed, skipped int
 	failures                []string // names of failed tests, which end prints
 	slowest                 []timing
@@ -49,10 +50,6 @@ type test struct {
 	verdict string // pass, fail, skip, or nothing yet
 	parent  bool   // it has subtests
 	failed  bool   // a subtest failed
-}
-
-func newSummary(out io.Writer) *summary {
-	return &summary{out: out}
 }
 
 func (s *summary) open() *input {
@@ -172,6 +169,11 @@ func (s *summary) count(pkgName, name string, t *test) int {
 	case bad && !t.failed:
 		s.failed++
 		s.failures = append(s.failures, pkgName+" "+name)
+		return 1
+	case t.verdict == "skip" && !s.skips.allowsSkip(pkgName, name, t.output.String()):
+		s.failed++
+		s.failures = append(s.failures, pkgName+" "+name+" (skipped)")
+		s.printf("--- %s %s\n%s    %s does not allow this skip\n", pkgName, name, indent(t.output.String()), s.skips.path)
 		return 1
 	case t.parent || bad:
 		return 0

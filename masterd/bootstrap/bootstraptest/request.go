@@ -1,4 +1,4 @@
-// Package bootstraptest has what tests found clusters with.
+// Package bootstraptest has what tests need to create clusters.
 package bootstraptest
 
 import (

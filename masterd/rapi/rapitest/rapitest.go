@@ -19,6 +19,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/grants"
 	"rolekey/internal/paths"
 	"rolekey/masterd/jobs"
 	"rolekey/masterd/rapi"
@@ -40,7 +41,10 @@ type Backend struct {
 	// Found is what RootKeys answers; a node that is not in it is silent.
 	Found map[cluster.NodeID]rpc.RootKeysReply
 	// Services is what GrantsReport answers; a node that is not in it is silent.
-	Services map[cluster.NodeID]rpc.GrantsReport
+	Services  map[cluster.NodeID]rpc.GrantsReport
+	Rotations []grants.Rotation // what RefreshRotations returns
+	// Logins is what FetchLogins answers; a node that is not in it is silent.
+	Logins map[cluster.NodeID]rpc.LoginsReport
 	// AuditLog is the file that Audit reads.
 	AuditLog string
 
@@ -284,6 +288,16 @@ func (b *Backend) GrantsReport(_ context.Context, node cluster.NodeID) (rpc.Gran
 		return r, fmt.Errorf("connect to noded at 10.0.0.9:1811: %w", &net.OpError{Op: "dial", Err: errors.New("connection refused")})
 	}
 	return r, nil
+}
+
+// RefreshRotations implements rapi.RotationLister.
+func (b *Backend) RefreshRotations(context.Context) ([]grants.Rotation, error) {
+	return b.Rotations, nil
+}
+
+// ReportUnits implements rapi.UnitsReporter.
+func (b *Backend) ReportUnits(ctx context.Context, node cluster.NodeID, _ string) (rpc.GrantsReport, error) {
+	return b.GrantsReport(ctx, node)
 }
 
 // Self implements rapi.Backend.

@@ -24,10 +24,18 @@ type Person struct {
 	NotAfter   *time.Time          `json:"not_after"`
 	Changed    time.Time           `json:"changed"`
 
-	SSH       []PersonKey `json:"ssh,omitempty"`       // log in to all nodes as root
+	SSH       []PersonKey `json:"ssh,omitempty"`       // log in as root
 	From      []string    `json:"from,omitempty"`      // networks, addresses, node:NAME and removed-node:NAME; absent: anywhere
 	Until     *time.Time  `json:"until,omitempty"`     // all access ends then
 	Recipient string      `json:"recipient,omitempty"` // secrets are encrypted to this public key
+	Suspended []string    `json:"suspended,omitempty"` // kinds of access that are not in force since a recovery
+	// On lists tag:TAG, node:NAME and removed-node:NAME, or none; absent: the SSH keys open all nodes.
+	On []string `json:"on,omitempty"`
+	// NodeCount is how many nodes the SSH keys open, and ExcludedCount how many more the scope selects.
+	NodeCount     *int `json:"node_count,omitempty"`
+	ExcludedCount int  `json:"excluded_count,omitempty"`
+
+	Grants []PersonGrant `json:"grants,omitempty"`
 }
 
 // PersonKey is an SSH key of a person.
@@ -35,6 +43,7 @@ type PersonKey struct {
 	cluster.SSHKey
 	Fingerprint string `json:"fingerprint"`
 	Comment     string `json:"comment,omitempty"` // from the key's file; nobody has checked it
+	cluster.KeyOptions
 }
 
 // AdministratorSet is the body of a request for an administrator's certificate.
@@ -49,6 +58,8 @@ type AdministratorCert struct {
 	Administrator
 	Certificate []byte `json:"certificate"` // DER
 	CA          []byte `json:"ca"`          // DER; verifies RAPI's servers
+	// Revoked is set if the former certificate had fetched certificates of grants.
+	Revoked *PeopleRevoked `json:"revoked,omitempty"`
 }
 
 // AdministratorAccess is the body of a request to change the access of a person. What is
@@ -64,11 +75,15 @@ type AdministratorAccess struct {
 	Recipient *string           `json:"recipient,omitempty"` // empty: none
 	// Comments of SSH keys, by their SHA256 fingerprints. They are kept from feature level 7 on.
 	Comments map[string]string `json:"comments,omitempty"`
+	// On limits the nodes that the SSH keys open, by tag:TAG and node:NAME; empty: all nodes.
+	On *[]string `json:"on,omitempty"`
+	// Options replace those of the keys in SSH and AddSSH.
+	Options cluster.OptionsByKey `json:"options,omitempty"`
 	// Certificate without a request changes only the permission of the present one.
 	Certificate *AdministratorSet `json:"certificate,omitempty"`
 }
 
 // Empty reports whether the request changes nothing.
 func (m *AdministratorAccess) Empty() bool {
-	return m.SSH == nil && len(m.AddSSH)+len(m.RemoveSSH) == 0 && m.From == nil && m.Until == nil && !m.NoEnd && m.Recipient == nil && m.Certificate == nil
+	return m.SSH == nil && len(m.AddSSH)+len(m.RemoveSSH) == 0 && m.From == nil && m.Until == nil && !m.NoEnd && m.Recipient == nil && m.Certificate == nil && m.On == nil
 }

@@ -17,6 +17,7 @@ type ClusterModify struct {
 	SSHAuthorize       *cluster.SSHAuthorize `json:"ssh_authorize,omitempty"`
 	PeopleLeaseSeconds *uint32               `json:"people_lease_seconds,omitempty"`
 	FailoverBy         *cluster.FailoverBy   `json:"failover_by,omitempty"`
+	MinRSABits         *int                  `json:"min_rsa_bits,omitempty"`
 
 	MasterAddress   *cluster.MasterAddress `json:"master_address,omitempty"`
 	NoMasterAddress bool                   `json:"no_master_address,omitempty"`

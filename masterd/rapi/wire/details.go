@@ -22,6 +22,9 @@ type NodeDetails struct {
 	Pending      []string          `json:"pending"` // for people: what is not yet as it should be
 
 	PendingHostKeys *PendingHostKeys `json:"pending_host_keys,omitempty"`
+
+	Isolation string `json:"isolation,omitempty"`  // confirmed, complete or ending; only complete allows scopes
+	WasScoped bool   `json:"was_scoped,omitempty"` // it is or was in a scope
 }
 
 // PendingHostKeys are SSH host keys that a master candidate reports and the roster does

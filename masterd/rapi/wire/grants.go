@@ -36,9 +36,14 @@ type GrantsPut struct {
 
 // GrantsPlan says what a change means for the nodes.
 type GrantsPlan struct {
+	// Changed is false if the cluster had it already. It can be true although nothing changes for any node.
+	Changed  bool             `json:"changed"`
 	Nodes    []GrantsNodePlan `json:"nodes"` // only those whose grants change
 	Warnings []string         `json:"warnings"`
 	Job      int64            `json:"job"` // brings the change to the nodes; 0: none, or a dry run
+	// Losses are those of the warnings that name files which only a node has, and which it
+	// overwrites or deletes.
+	Losses []string `json:"losses,omitempty"`
 }
 
 // GrantsNodePlan names the grants of one node that a change adds, changes and removes.
@@ -47,6 +52,7 @@ type GrantsNodePlan struct {
 	Added   []string `json:"added"`
 	Changed []string `json:"changed"`
 	Removed []string `json:"removed"`
+	People  []string `json:"people,omitempty"` // scoped people who become root on the node
 }
 
 // GrantValuePut sets a secret or a file.
@@ -63,17 +69,26 @@ type GrantsConfirm struct {
 // GrantsStatus says what the services of the nodes have.
 type GrantsStatus struct {
 	Nodes []NodeGrants `json:"nodes"`
+	// Authorities has all of them, also if nodes are named.
+	Authorities []AuthorityStatus `json:"authorities,omitempty"`
+	// People is for callers with the permission admin who name no node.
+	People []PersonGrant `json:"people,omitempty"`
+	// Warnings names the grants for nodes that do not exist.
+	Warnings []string `json:"warnings,omitempty"`
+	// WithheldScopes has a line for each node that enters a scope when root confirms it.
+	WithheldScopes []string `json:"withheld_scopes,omitempty"`
 }
 
 // NodeGrants says what the services of one node have.
 type NodeGrants struct {
-	Node     string        `json:"node"`
-	Error    string        `json:"error,omitempty"` // why the node does not say
-	Ends     *time.Time    `json:"ends"`            // when the last certificate ends that it got
-	Withheld []string      `json:"withheld"`        // grants that root must confirm first
-	Held     bool          `json:"held"`            // after a recovery: the node keeps what it has until root confirms its grants
-	Grants   []GrantState  `json:"grants"`
-	Reloads  []GrantReload `json:"reloads"` // that failed, or are due
+	Node      string        `json:"node"`
+	Error     string        `json:"error,omitempty"`     // why the node does not say
+	Ends      *time.Time    `json:"ends"`                // when the last certificate ends that it got
+	Withheld  []string      `json:"withheld"`            // grants that root must confirm first
+	Held      bool          `json:"held"`                // after a recovery: the node keeps what it has until root confirms its grants
+	Suspended bool          `json:"suspended,omitempty"` // it is held because a map that the recovery did not know gave it other grants
+	Grants    []GrantState  `json:"grants"`
+	Reloads   []GrantReload `json:"reloads"` // that failed, or are due
 }
 
 // Values of GrantState.Status.
@@ -92,14 +107,20 @@ type GrantState struct {
 	Renews  *time.Time `json:"renews"`
 	Serial  string     `json:"serial,omitempty"`
 	Problem string     `json:"problem,omitempty"`
+	Unit    string     `json:"unit,omitempty"` // that is reloaded or restarted after a change
+	// LoadedUnknown is set for a grant without a unit: Status says nothing of what the service has loaded.
+	LoadedUnknown bool `json:"loaded_unknown,omitempty"`
 }
 
-// GrantReload is a unit that was not reloaded yet.
+// GrantReload is a unit that was not reloaded or restarted yet.
 type GrantReload struct {
 	Unit    string    `json:"unit"`
 	Since   time.Time `json:"since"`
 	Problem string    `json:"problem"`
-	Manual  bool      `json:"manual,omitempty"` // the node does not run systemd: root reloads the service
+	Manual  bool      `json:"manual,omitempty"`  // the node does not run systemd: root reloads the service
+	Pending bool      `json:"pending,omitempty"` // nothing has failed: it is due, runs, or waits for its turn
+	Restart bool      `json:"restart,omitempty"` // the unit is restarted, not reloaded
+	Blocked bool      `json:"blocked,omitempty"` // the restart waits because the unit is down or unknown on another node
 }
 
 // GrantFile is the text of a file, with its templates.

@@ -78,7 +78,8 @@ type RolekeyInfo struct {
 	PeopleLease     uint32             `json:"people_lease_seconds"`
 	Policy          cluster.Policy     `json:"policy"`
 	SSHReach        cluster.SSHReach   `json:"ssh_reach"`
-	FailoverBy      cluster.FailoverBy `json:"failover_by"` // who may move the master role
+	FailoverBy      cluster.FailoverBy `json:"failover_by"`  // who may move the master role
+	MinRSABits      int                `json:"min_rsa_bits"` // of people's SSH keys
 	SSHKeyMode      string             `json:"ssh_key_mode"`
 	SSHAuthorize    string             `json:"ssh_authorize"`
 	SSHKeyStorage   string             `json:"ssh_key_storage"`

@@ -26,6 +26,8 @@ type FoundKeys struct {
 	Keys     []FoundKey     `json:"keys"`
 	Problems []KeysProblem  `json:"problems"`
 	Offline  []cluster.Name `json:"offline"` // nodes that were not asked
+	// Sources are settings by which sshd accepts further keys, such as AuthorizedKeysCommand.
+	Sources []KeysProblem `json:"sources,omitempty"`
 
 	Administrators []string `json:"administrators"` // names of all, whether or not they have SSH keys
 }

@@ -14,6 +14,11 @@ type Renew struct {
 	Node               string  `json:"node_name,omitempty"`               // "": all
 	SSHKeyType         *string `json:"ssh_key_type,omitempty"`
 	SSHKeyBits         *int    `json:"ssh_key_bits,omitempty"`
+
+	// These go with Authorities.
+	Step      bool   `json:"step,omitempty"`      // take the next phase of the rotations that wait
+	Now       bool   `json:"now,omitempty"`       // wait for no service
+	Authority string `json:"authority,omitempty"` // "": all
 }
 
 // Any reports whether anything is to be replaced.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 )
 
 // Error is the body of a refusal. Message is HTML-escaped, as in Ganeti.
@@ -44,6 +45,9 @@ type Map struct {
 	Previous     cluster.Digest   `json:"previous"`
 	Roster       cluster.Digest   `json:"roster"`
 	Recovery     MapRecovery      `json:"recovery"`
+	// Only a map of format 4 has these.
+	MinRSABits int        `json:"min_rsa_bits,omitempty"`
+	Scopes     *MapScopes `json:"scopes,omitempty"`
 }
 
 // MapCandidate is a node that may act.
@@ -125,7 +129,11 @@ type Node struct {
 	Fresh       bool          `json:"fresh"`
 	Reachable   bool          `json:"reachable"`
 	Locked      bool          `json:"locked"`                 // a master candidate that waits to be unlocked
+	Health      string        `json:"health,omitempty"`       // its worst condition, or ok; absent from earlier releases
+	Isolation   string        `json:"isolation,omitempty"`    // as in NodeDetails
 	SecondaryIP *netip.Addr   `json:"secondary_ip,omitempty"` // not in lists
+
+	UnconfirmedTags []string `json:"unconfirmed_tags,omitempty"` // those of Tags that root has not confirmed
 }
 
 // Time is a moment in Ganeti's form: seconds and microseconds.
@@ -155,6 +163,8 @@ type JobHead struct {
 	Error      *string           `json:"error"`
 	Actor      string            `json:"actor"`
 	RequestID  string            `json:"request_id"`
+	// Person is whose SSH session or certificate submitted the job; nil: not known, or not shown.
+	Person *string `json:"person"`
 }
 
 // Job is a job with its logs and results.
@@ -164,6 +174,7 @@ type Job struct {
 	OpResult    []json.RawMessage `json:"opresult"`
 	Progress    []Progress        `json:"progress"`
 	Unreachable []Unreachable     `json:"unreachable"`
+	Remaining   remaining.List    `json:"remaining"` // of what the job took away, when it ended
 }
 
 // Progress says how far a job has spread.
@@ -263,6 +274,7 @@ type Admit struct {
 	VMCapable     *bool       `json:"vm_capable,omitempty"`
 	SecondaryIP   *netip.Addr `json:"secondary_ip,omitempty"`
 	SSHPort       uint16      `json:"ssh_port,omitempty"`
+	Tags          []string    `json:"tags,omitempty"` // that the node gets when it joins
 }
 
 // Admitted carries an admission string, which is shown once.
@@ -270,6 +282,7 @@ type Admitted struct {
 	Token     string       `json:"token"`
 	Admission Admission    `json:"admission"`
 	Outlook   VoterOutlook `json:"outlook"`
+	WasScoped bool         `json:"was_scoped,omitempty"` // the name has the mark, so the node will not be master capable
 }
 
 // VoterOutlook says what the next node means for the cluster's survival.
@@ -298,4 +311,5 @@ type Admission struct {
 	VMCapable     *bool      `json:"vm_capable,omitempty"`
 	SecondaryIP   netip.Addr `json:"secondary_ip,omitzero"`
 	SSHPort       uint16     `json:"ssh_port,omitempty"`
+	Tags          []string   `json:"tags,omitempty"`
 }

@@ -4,7 +4,7 @@
 const byID = (id) => document.getElementById(id);
 const count = new Intl.NumberFormat("en");
 const order = new Intl.Collator("en", { numeric: true });
-const ranks = ["error", "warning", "busy", "partial", "ok"];
+const ranks = ["error", "warning", "partial", "busy", "ok"];
 const roles = ["master", "master-candidate", "regular", "drained", "offline"];
 const firstRows = 30; // more are shown when somebody asks
 
@@ -23,7 +23,7 @@ function make(tag, kind, ...inside) {
   return e;
 }
 
-// write changes a text only if it is another, so that a screen reader hears only news.
+// write changes a text only if it is another, so that a screen reader reads only changes.
 function write(e, text) {
   if (e.textContent !== text) e.textContent = text;
 }
@@ -51,7 +51,7 @@ function left(text) {
   if (!text) return "–";
   if (trouble || lost()) return "unknown";
   const s = Math.floor((Date.parse(text) - Date.now() - skew) / 1000);
-  if (s <= 0) return "ended";
+  if (s <= 0) return "expired";
   if (s < 120) return `${s} s`;
   if (s < 7200) return `${Math.floor(s / 60)} min`;
   return s < 172800 ? `${Math.floor(s / 3600)} h` : `${Math.floor(s / 86400)} days`;
@@ -175,10 +175,11 @@ function showFigures() {
     const leases = data.nodes.filter((n) => n.lease && n.role !== "offline").map((n) => n.lease).sort();
     list.push([`nodes have map ${data.map.version}`, `${count.format(data.map.have)} of ${count.format(data.map.of)}`, data.map.have / (data.map.of || 1)]);
     list.push(["shortest lease", left(leases[0])]);
+    if (data.remaining) list.push(["remaining access", count.format(data.remaining.length + (data.more_remaining || 0))]);
   } else {
     list.push(["newest map", data.map.version]);
   }
-  if (data.expiry) list.push(["next certificate ends", left(data.expiry.at)]);
+  if (data.expiry) list.push(["next certificate expires", left(data.expiry.at)]);
   const all = byID("figures");
   const names = JSON.stringify(list.map((f) => f[0]));
   if (all.dataset.names !== names) all.replaceChildren(...list.map(figure));
@@ -189,17 +190,21 @@ function showFigures() {
   });
 }
 
-// rows keeps the table row of each node, because making them anew takes long.
+// rows keeps the table rows of each node, because making them anew takes long.
 const rows = new Map();
 
+// row returns the row of a node and, if it has a problem, one of the full width with its text.
 function row(n) {
   let r = rows.get(n.name);
   if (!r) {
-    const [role, state, map, lease] = [part("td", "cell"), part("td", "cell", make("span", "state"), make("span", "why")), part("td", "cell"), part("td", "cell")];
+    const [role, state, map, lease] = [part("td", "cell"), part("td", "cell", make("span", "state")), part("td", "cell"), part("td", "cell")];
     map.className = "wide time";
     lease.className = "number";
     lease.dataset.head = "Lease runs";
-    r = { tr: part("tr", "row", part("th", "rowheader", n.name), role, state, map, lease) };
+    r = { tr: part("tr", "row", part("th", "rowheader", n.name), role, state, map, lease), why: make("span", "why") };
+    r.detail = part("tr", "row", part("td", "cell", r.why));
+    r.detail.className = "detail";
+    r.detail.firstChild.colSpan = 5;
     rows.set(n.name, r);
   }
   const [, role, state, map, lease] = r.tr.children;
@@ -207,19 +212,18 @@ function row(n) {
   state.dataset.level = n.level;
   write(role, n.role + (n.voter ? ", votes" : ""));
   write(state.firstChild, n.state);
-  write(state.lastChild, n.problem || "");
-  state.lastChild.hidden = !n.problem;
+  write(r.why, n.problem || "");
   write(map, n.map || "–");
   write(lease, n.role === "offline" ? "–" : left(n.lease));
-  return r.tr;
+  return n.problem ? [r.tr, r.detail] : [r.tr];
 }
 
 function showNodes() {
   const words = byID("filter").value.toLowerCase().split(/\s+/).filter(Boolean);
-  const fits = (n) => words.every((w) => `${n.name} ${n.role} ${n.state} ${n.problem || ""}`.toLowerCase().includes(w));
+  const fits = (n) => words.every((w) => `${n.name} ${n.role} ${n.health} ${n.state} ${n.problem || ""}`.toLowerCase().includes(w));
   const found = data.nodes.filter(fits);
   const shown = showAll ? found : found.slice(0, firstRows);
-  const trs = shown.map(row);
+  const trs = shown.flatMap(row);
   const body = byID("node-rows");
   if (trs.length !== body.children.length || trs.some((tr, i) => tr !== body.children[i])) body.replaceChildren(...trs);
   const all = `${count.format(data.nodes.length)} nodes`;
@@ -240,9 +244,67 @@ function showPeople() {
   const list = data.people.map((p) => [
     p.name, p.access.length ? make("span", "", ...p.access.flatMap((a, i) => (i ? [make("br"), a] : [a]))) : "none",
     p.from.length ? p.from.join(", ") : "anywhere",
-    make("span", "", p.ended ? "ended " : "", p.until ? ends(p.until) : "no end"),
+    make("span", "", p.ended ? "expired " : "", p.until ? ends(p.until) : "no expiry"),
   ]);
   fill("people", data.people, list.length ? table("people", ["Name", "May", "From", "Until"], list) : note("No person has access. Only the candidates are root on the nodes."));
+}
+
+// showRootChoice offers the nodes, and keeps the chosen one.
+function showRootChoice() {
+  byID("roots").hidden = !data.people;
+  const choice = byID("root-node");
+  const names = data.people ? data.nodes.map((n) => n.name).sort(order.compare) : [];
+  if (choice.dataset.key !== names.join(" ")) {
+    const chosen = choice.value;
+    choice.dataset.key = names.join(" ");
+    choice.replaceChildren(new Option("choose one", ""), ...names.map((name) => new Option(name, name, false, name === chosen)));
+  }
+  showRoots();
+}
+
+let rootsAsked = 0; // counts the requests, so that a late answer is dropped
+
+// showRoots asks who is root on the chosen node, and why.
+async function showRoots() {
+  const [node, asked] = [byID("root-node").value, ++rootsAsked];
+  if (!node) return fill("roots", null);
+  const answer = await fetch(`${location.origin}/ui/root-access?node=${encodeURIComponent(node)}`).catch(() => null);
+  const got = answer && answer.ok ? await answer.json().catch(() => null) : null;
+  if (asked !== rootsAsked) return;
+  if (!got) return fill("roots", node, note(`No answer. On the master: gnt-cluster admin list --node ${node}`));
+  const list = got.entries.map((e) => [e.name, e.root ? "yes" : "no", make("span", "", e.detail, remedy(e.remedy))]);
+  const warnings = [got.problem && `This may not hold on ${got.node}: ${got.problem}.`, got.denied && `Root on the node refuses: ${got.denied}`];
+  fill("roots", got, make("ul", "", ...warnings.filter(Boolean).map((text) => problem({ level: "warning", text }))),
+    list.length ? table("roots", ["Who", "Root", "Why"], list) : note("Nobody."), note("Keys in lines that Rolekey did not write are not listed."));
+}
+
+// remainingEntry shows one revoked credential. Users who may only read get no name, date or remedy.
+function remainingEntry(e) {
+  const whose = e.holder.name ? `${e.holder.kind} ${e.holder.name}` : `a ${e.holder.kind}`;
+  const text = `${e.credential} of ${whose} may still work${e.node ? ` on ${e.node}` : ""}`;
+  const end = e.until ? [". It expires: ", ends(e.until)] : [". It does not expire."];
+  const li = make("li", "", make("span", "state", text), make("span", "why", ...(e.detail ? [e.detail, ...end] : [e.reason])), remedy(e.remedy));
+  li.dataset.level = e.level;
+  return li;
+}
+
+function showRemaining() {
+  const list = data.remaining || [];
+  byID("remaining").hidden = !list.length;
+  const more = data.more_remaining ? note(`And ${count.format(data.more_remaining)} more. On the master: gnt-cluster remaining`) : null;
+  fill("remaining", [list, data.more_remaining], make("ul", "", ...list.map(remainingEntry)), more);
+}
+
+function showConnections() {
+  const c = data.connections;
+  if (!data.people) return fill("connections", "reader", note("Who is logged in is shown to users with the permission admin."));
+  if (!c) return fill("connections", null, note("Only the master knows them."));
+  const list = c.list.map((e) => [e.who, e.node, e.from, when(e.since)]);
+  const others = c.unknown.length > 8 ? ` and ${count.format(c.unknown.length - 8)} more` : "";
+  fill("connections", c, list.length ? table("connections", ["Who", "On", "From", "Since"], list) : note(c.unknown.length ? "None is known." : "None."),
+    c.more ? note(`And ${count.format(c.more)} more. On the master: gnt-cluster sessions`) : null,
+    c.unknown.length ? note(`There may be others on ${c.unknown.slice(0, 8).join(", ")}${others}.`) : null,
+    c.as_of ? make("p", "note", "As of ", when(c.as_of), ".") : null);
 }
 
 function showJobs() {
@@ -264,13 +326,13 @@ function showVerify() {
 
 function showGrants() {
   const list = data.grants.map((g) => [g.name, g.kind, count.format(g.nodes)]);
-  const next = data.expiry ? make("p", "note", `The next certificates end on ${data.expiry.node}: `, ends(data.expiry.at), ". Nodes renew them by themselves.") : null;
+  const next = data.expiry ? make("p", "note", `The next certificates expire on ${data.expiry.node}: `, ends(data.expiry.at), ". Nodes renew them by themselves.") : null;
   fill("grants", [data.grants, data.expiry], list.length ? table("grants", ["Grant", "What", "Nodes"], list) : note("None."), next);
 }
 
 function showAudit() {
   if (!data.audit) return fill("audit", null, note("The audit log is shown to users with the permission admin."));
-  const list = data.audit.map((e) => [when(e.time), [e.act.replaceAll("_", " "), e.op, e.target].filter(Boolean).join(" ") + (e.outcome === "ok" ? "" : `: ${e.outcome}`), e.actor || "–"]);
+  const list = data.audit.map((e) => [when(e.time), [e.act.replaceAll("_", " "), e.op, e.target].filter(Boolean).join(" ") + (e.change ? `: ${e.change}` : "") + (e.outcome === "ok" ? "" : `: ${e.outcome}`), (e.person ? `${e.person}, as ` : "") + (e.actor || "–")]);
   fill("audit", data.audit, note(`From the audit log of ${data.self}.`), list.length ? table("audit", ["Time", "What", "Who"], list) : null);
 }
 
@@ -278,7 +340,10 @@ function show() {
   document.title = `${data.level === "error" || data.level === "warning" ? "✖ " : ""}${data.cluster}`;
   write(byID("cluster"), data.cluster);
   write(byID("master"), data.master ? `master: ${data.master.name}` : "no master");
+  showRemaining();
   showPeople();
+  showRootChoice();
+  showConnections();
   showJobs();
   showVerify();
   showGrants();
@@ -333,19 +398,31 @@ function connect() {
   });
 }
 
+// showUnavailable shows why a candidate that answers has no data. The remote API escapes its message.
+async function showUnavailable(answer) {
+  const body = await answer.json().catch(() => null);
+  if (!body || !body.message) return;
+  const plain = { "&amp;": "&", "&lt;": "<", "&gt;": ">", "&quot;": '"', "&#x27;": "'" };
+  trouble = { message: body.message.replace(/&[#\w]+;/g, (e) => plain[e] || e), hint: body.hint };
+  heard = Date.now();
+  failed = false;
+}
+
 // retry finds out why the server refuses. It does not repeat a login that failed: too many of them
 // would keep others out.
 async function retry() {
   failed = true;
   const answer = await fetch(`${location.origin}/ui/status`).catch(() => null);
   refused = Boolean(answer) && (answer.status === 401 || answer.status === 403);
+  if (answer && answer.status === 503) await showUnavailable(answer);
   tick();
   if (refused) return;
   setTimeout(connect, pause);
-  pause = Math.min(pause * 2, 30000);
+  pause = Math.min(pause * 2, failed ? 30000 : 8000);
 }
 
 byID("filter").addEventListener("input", () => data && showNodes());
+byID("root-node").addEventListener("change", showRoots);
 byID("all").addEventListener("click", () => {
   showAll = true;
   showNodes();

@@ -23,7 +23,8 @@ type Machine struct {
 	Ports     cluster.Ports
 	Metrics   netip.AddrPort // of noded; zero: none
 	Cluster   cluster.UUID   // zero: the machine is no node
-	SSH       *SSH           // nil: the cluster does not manage SSH
+	Node      cluster.NodeID
+	SSH       *SSH // nil: the cluster does not manage SSH
 }
 
 func (m *Machine) isMember() bool { return !m.Cluster.IsZero() }

@@ -33,7 +33,10 @@ func checkFiles(ctx context.Context, m *Machine, r *result) {
 			r.addFinding(rpc.CheckError, err.Error(), m.adviseOnKeyFile(f, err))
 		}
 	}
-	files := []string{set.KnownHosts.Path, m.Paths.SSHDropIn()}
+	var files []string
+	if !m.SSH.NoReach {
+		files = []string{set.KnownHosts.Path, m.Paths.SSHDropIn()}
+	}
 	if !atomicfile.Missing(filepath.Dir(m.Paths.SSHDAuthInfo())) {
 		files = append(files, m.Paths.SSHDAuthInfo())
 	}

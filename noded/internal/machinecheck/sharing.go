@@ -24,7 +24,9 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 		r.addUnchecked(UnknownKeyFiles)
 		return
 	}
-	checkMounts(m, set, r)
+	if !checkMarks(m, set, r) {
+		checkMounts(m, set, r)
+	}
 	texts, err := sshfiles.Texts(set)
 	if err != nil {
 		r.addUnchecked("%v", err)
@@ -37,6 +39,23 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 			}
 		}
 	}
+}
+
+// checkMarks reports the first key file that other nodes of the cluster have marked as theirs.
+func checkMarks(m *Machine, set *sshd.Settings, r *result) (found bool) {
+	if !m.isMember() {
+		return false
+	}
+	shared, err := sshfiles.ListSharedFiles(set, m.Cluster, m.Node)
+	if err != nil {
+		r.addUnchecked("%v", err)
+	}
+	if len(shared) == 0 {
+		return false
+	}
+	text := fmt.Sprintf("%s is shared with node %s, which writes revoked keys back while it lacks the newest map", shared[0].File, shared[0].Nodes[0])
+	r.addFinding(rpc.CheckWarning, text, m.adviseOnSharing(set, shared[0].File))
+	return true
 }
 
 // checkMounts reports the first key file that other machines may see. noded writes only the

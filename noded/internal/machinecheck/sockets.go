@@ -2,7 +2,9 @@ package machinecheck
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"net/netip"
 	"os"
 	"slices"
@@ -26,22 +28,35 @@ type socketTable struct {
 
 func readSocketTable(ctx context.Context, at paths.Layout) (*socketTable, error) {
 	sockets, err := processes.System.Listeners()
-	return &socketTable{sockets, identifyServer(ctx, at.MasterdSock())}, err
+	masterd, peerErr := identifyServer(ctx, at.MasterdSock())
+	return &socketTable{sockets, masterd}, errors.Join(err, peerErr)
 }
 
-// identifyServer returns the process that serves a unix socket, or nil.
-func identifyServer(ctx context.Context, path string) (cred *unix.Ucred) {
+// identifyServer returns the process that serves a unix socket, or nil if none does.
+func identifyServer(ctx context.Context, path string) (*unix.Ucred, error) {
 	conn, err := paths.DialUnix(ctx, path)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
 	defer func() { _ = conn.Close() }()
-	if c, ok := conn.(syscall.Conn); ok {
-		if raw, err := c.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { cred, _ = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
-		}
+	cred, err := readPeer(conn)
+	if err != nil {
+		return nil, fmt.Errorf("identify the server at %s: %w", path, err)
 	}
-	return cred
+	return cred, nil
+}
+
+func readPeer(conn net.Conn) (cred *unix.Ucred, err error) {
+	c, ok := conn.(syscall.Conn)
+	if !ok {
+		return nil, errors.ErrUnsupported
+	}
+	raw, err := c.SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	failed := raw.Control(func(fd uintptr) { cred, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED) })
+	return cred, errors.Join(failed, err)
 }
 
 // findOverlapping returns the sockets that may keep a daemon from opening the endpoint.

@@ -24,6 +24,7 @@ type SSH struct {
 	Keys         []cluster.SSHKey // stand for those of the candidates if there is no map; they need only a type
 	People       []sshkeys.Person
 	AsksNoded    bool // sshd needs no key file
+	NoReach      bool // nodes do not log in to each other, and noded does not configure ssh
 	// CheckSessions returns why sshd will not report the keys of sessions.
 	CheckSessions func(context.Context) error
 }
@@ -54,7 +55,7 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 		r.addUnchecked("sshd does not tell its configuration, so noded goes by [ssh] in noded.toml")
 		return
 	}
-	if len(set.HostKeys) == 0 {
+	if len(set.HostKeys) == 0 && !m.SSH.NoReach {
 		r.addFinding(rpc.CheckError, "sshd has no host key that Rolekey can use", joinCommands("ssh-keygen -A", m.restartSSHD()))
 	}
 	refusals := set.Refusals(m.SSH.AsksNoded)

@@ -25,11 +25,20 @@ type History struct {
 	Looks       []Look
 	Credentials []Credential
 	Calls       []Call
+	Listings    []Listing
+	Openings    []Opening
+	Dismissed   []Entry // root knows of these, and has taken them off the list
+	Denials     []Denial
 	Maps        []Map
 	Lines       []Line
 	Jobs        []Job
 	Restores    []Restore
 	Ends        []End
+
+	// Scoped are the people who have a scope, and Tags those that scopes may name.
+	Scoped, Tags []string
+	Candidacies  []Candidacy
+	Settled      time.Duration // no fault lasted beyond it; zero: it is not known
 }
 
 // Answer says how a command ended, as far as its client knows.
@@ -50,8 +59,11 @@ type Op struct {
 	Key, Value string
 	Begin, End time.Duration // End is not used if the answer is Unknown
 	Answer     Answer
-	Late       []Late // nodes that had not confirmed the change
-	Text       string // what the cluster said
+	Late       []Late        // nodes that had not confirmed the change
+	Text       string        // what the cluster said
+	Output     *Output       // nil: it gave no list of remaining access
+	Facts      map[Fact]bool // that it makes true or false
+	Remote     bool          // it came over the network
 }
 
 // Late is a node that had not confirmed a revocation, and when it ends the trust by itself. Nil
@@ -72,9 +84,10 @@ type Look struct {
 // Credential is a key or certificate that belongs to the value of a register, with the time at
 // which somebody copied it.
 type Credential struct {
-	ID         string
-	Key, Value string // the register, and the value that the credential comes with
-	Taken      time.Duration
+	ID          string
+	Key, Value  string // the register, and the value that the credential comes with
+	Taken       time.Duration
+	Fingerprint string // of an SSH key
 }
 
 // Ways to use a credential.
@@ -82,6 +95,9 @@ const (
 	RPC     = "rpc"
 	SSH     = "ssh"
 	Service = "service"
+	Session = "open session"
+	Shared  = "idle shared connection" // a new session in it
+	Unlock  = "recipient key"          // against a locked disk
 )
 
 // Call is one use of a credential on a node.
@@ -89,7 +105,7 @@ type Call struct {
 	Credential string
 	Way        string
 	Node       string
-	Begin      time.Duration
+	Begin, End time.Duration
 	Accepted   bool
 }
 
@@ -138,8 +154,14 @@ func (o *Op) String() string {
 		end = "        ?"
 	}
 	text := fmt.Sprintf("%9.3f %s  client %d: %s=%s: %s", o.Begin.Seconds(), end, o.Client, o.Key, o.Value, o.Answer)
+	if o.Remote {
+		text += " over RAPI"
+	}
 	for _, l := range o.Late {
 		text += ", not yet on " + l.Node
+	}
+	if o.Output != nil {
+		text += fmt.Sprintf(", %d remaining", len(o.Output.Entries))
 	}
 	if o.Text != "" {
 		text += fmt.Sprintf(" (%.200s)", o.Text)

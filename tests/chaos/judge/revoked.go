@@ -11,7 +11,7 @@ import (
 //
 // A credential is revoked by the first command that takes away what it belongs to, if that command
 // began after somebody copied the credential. A later command may give the role back, but with
-// other keys.
+// other keys. What the command listed as remaining is left to the rules about that list.
 func revoked(h *History) (faults []Fault) {
 	by, told := map[string]*Credential{}, map[*Op]bool{}
 	for i := range h.Credentials {
@@ -19,12 +19,12 @@ func revoked(h *History) (faults []Fault) {
 	}
 	for _, call := range h.Calls {
 		c := by[call.Credential]
-		if !call.Accepted || c == nil {
+		if !call.Accepted || c == nil || isAnnounced(h.Dismissed, c, &call) {
 			continue
 		}
 		for i := range h.Ops {
 			op := &h.Ops[i]
-			if !takes(op, c) || told[op] {
+			if !takes(op, c) || told[op] || h.isExcused(op, c, &call) {
 				continue
 			}
 			if end, ever := h.catchUp(op, &call); ever && call.Begin > end {
@@ -38,6 +38,27 @@ func revoked(h *History) (faults []Fault) {
 		}
 	}
 	return faults
+}
+
+// isExcused reports whether a command that revoked a credential sets no bound for a call.
+func (h *History) isExcused(op *Op, c *Credential, call *Call) bool {
+	return h.isReopened(op.Begin, call) || op.Output != nil && isAnnounced(op.Output.Entries, c, call) ||
+		strings.HasPrefix(op.Key, "person/") && !h.isAbout(op, c)
+}
+
+// isAbout reports whether a command must account for a credential that it takes. A person's removal
+// must for all earlier keys. Other commands need not if the credential may have been revoked before.
+func (h *History) isAbout(op *Op, c *Credential) bool {
+	if strings.HasPrefix(op.Key, "person/") && op.Value == "" {
+		return true
+	}
+	for i := range h.Ops {
+		o := &h.Ops[i]
+		if o != op && o.Key == c.Key && o.Value != c.Value && o.Answer != Failed && o.Begin < op.End && (o.Answer == Unknown || o.End > c.Taken) {
+			return false
+		}
+	}
+	return true
 }
 
 // takes reports whether a command has certainly revoked a credential.

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/lab"
+	"rolekey/internal/waittest"
 	"rolekey/tests/machines"
 )
 
@@ -23,20 +24,12 @@ func (m *Machine) connect(t testing.TB, address string) {
 	config := m.readLogin(t)
 	timeout := time.AfterFunc(limit, m.qemu.kill) // which also ends a handshake that hangs
 	defer timeout.Stop()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		client, err := ssh.Dial("tcp", address, config)
-		if err == nil {
-			m.client = client
-			return
-		}
-		select {
-		case <-m.qemu.ended:
+	waittest.Wait{Limit: limit, Every: time.Second}.Until(t, "a login", func() (err error) {
+		if m.client, err = ssh.Dial("tcp", address, config); err != nil && m.qemu.hasEnded() {
 			t.Fatalf("the machine does not boot: %v\nqemu: %s", err, &m.qemu.out)
-		case <-tick.C:
 		}
-	}
+		return err
+	})
 }
 
 func (m *Machine) readLogin(t testing.TB) *ssh.ClientConfig {
@@ -102,20 +95,15 @@ func (m *Machine) Must(t testing.TB, command string, input ...string) string {
 // Await repeats a command until it succeeds, and returns what it printed then.
 func (m *Machine) Await(t testing.TB, command string) string {
 	t.Helper()
-	timeout := time.After(limit / 3)
-	tick := time.NewTicker(2 * time.Second)
-	defer tick.Stop()
-	for {
+	var out string
+	waittest.Wait{Limit: limit / 3, Every: 2 * time.Second}.Until(t, command, func() error {
 		r := m.Try(t, command)
-		if r.Code == 0 {
-			return r.Stdout
+		if out = r.Stdout; r.Code != 0 {
+			return fmt.Errorf("exit code %d\n%s%s", r.Code, r.Stdout, r.Stderr)
 		}
-		select {
-		case <-timeout:
-			t.Fatalf("# %s\nnever succeeds: exit code %d\n%s%s", command, r.Code, r.Stdout, r.Stderr)
-		case <-tick.C:
-		}
-	}
+		return nil
+	})
+	return out
 }
 
 // Write writes a file, and makes its folder if that is missing.
@@ -145,7 +133,7 @@ func (m *Machine) Install(t testing.TB, deb string) string {
 // Deb returns the Debian package that `make deb` built last. Without one, the test fails.
 func Deb(t testing.TB) string {
 	t.Helper()
-	if files, _ := filepath.Glob(filepath.Join(findCheckout(t), "bin", "packages", "*.deb")); len(files) == 0 {
+	if files, _ := filepath.Glob(filepath.Join(findCheckout(t), "bin", "packages", "rolekey_*.deb")); len(files) == 0 {
 		t.Fatal("make deb has not run")
 	}
 	return machines.Deb(t)

@@ -189,6 +189,15 @@ func startProcess(t testing.TB, dir string, cmd *exec.Cmd) *process {
 	return p
 }
 
+func (p *process) hasEnded() bool {
+	select {
+	case <-p.ended:
+		return true
+	default:
+		return false
+	}
+}
+
 func (p *process) kill() {
 	if p != nil {
 		_ = p.cmd.Process.Kill() // it may have ended

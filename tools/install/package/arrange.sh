@@ -1,34 +1,58 @@
 #!/bin/bash
-# arrange.sh deb|rpm STAGE: puts the files of `make install` where a package has them. What is
-# named gnt-… gets another name, because Ganeti has files of these names. functions.sh offers
-# them under the old names, as alternatives.
+# arrange.sh NAME deb|rpm STAGE: puts the files of `make install` where the package NAME has them.
+# The packages rolekey and rolekey-client share no path with each other or with Ganeti.
 set -euo pipefail
-format=$1 share=$2/usr/share
+package=$1 format=$2 stage=$3 share=$3/usr/share
+here=$(dirname "$0")
 names=(cluster node job)
+
+# arrange_node gives other names to what is named gnt-…, because Ganeti has files of these names.
+# functions.sh offers them under the old names, as alternatives. The place on Ansible's path of roles
+# is that of rolekey-client.
+arrange_node() {
+	mkdir "$share/rolekey"
+	mv "$share/ansible" "$share/rolekey/"
+	for name in "${names[@]}"; do
+		rm "$stage/usr/sbin/gnt-$name"
+		mv "$share/man/man8/gnt-$name.8" "$share/man/man8/rolekey-$name.8"
+		mv "$share/bash-completion/completions/gnt-$name" "$share/rolekey/gnt-$name.bash"
+		mv "$share/zsh/site-functions/_gnt-$name" "$share/rolekey/gnt-$name.zsh"
+		mv "$share/fish/vendor_completions.d/gnt-$name.fish" "$share/rolekey/"
+	done
+	if [ "$format" = deb ]; then mv "$share/zsh/site-functions" "$share/zsh/vendor-completions"; fi
+}
+
+# arrange_client keeps the commands, their manuals and bash's completions, the role for Ansible, and the licence.
+arrange_client() {
+	local all=$stage.all completions=bash-completion/completions
+	mv "$stage" "$all"
+	mkdir -p "$stage/usr/bin" "$share/man/man1" "$share/$completions" "$share/doc/$package"
+	mv "$all/usr/sbin/rolekey" "$stage/usr/bin/"
+	mv "$all/usr/share/ansible" "$share/"
+	mv "$all"/usr/share/doc/rolekey/{LICENSE,CHANGELOG.rst} "$share/doc/$package/"
+	for name in "${names[@]}"; do
+		ln -s rolekey "$stage/usr/bin/gnt-$name"
+		sed -E '/^\.TH /s/ "?8"? / 1 /' "$all/usr/share/man/man8/gnt-$name.8" >"$share/man/man1/gnt-$name.1"
+		mv "$all/usr/share/$completions/gnt-$name" "$share/$completions/gnt-$name.bash"
+	done
+	rm -r "$all"
+}
 
 if [ ! -d "$share/man/man8" ]; then
 	echo "A package needs its manuals. Install rst2man (python3-docutils), then try again." >&2
 	exit 1
 fi
-mkdir "$share/rolekey"
-for name in "${names[@]}"; do
-	rm "$2/usr/sbin/gnt-$name"
-	mv "$share/man/man8/gnt-$name.8" "$share/man/man8/rolekey-$name.8"
-	mv "$share/bash-completion/completions/gnt-$name" "$share/rolekey/gnt-$name.bash"
-	mv "$share/zsh/site-functions/_gnt-$name" "$share/rolekey/gnt-$name.zsh"
-	mv "$share/fish/vendor_completions.d/gnt-$name.fish" "$share/rolekey/"
-done
-if [ "$format" = deb ]; then mv "$share/zsh/site-functions" "$share/zsh/vendor-completions"; fi
+if [ "$package" = rolekey ]; then arrange_node; else arrange_client; fi
 find "$share/man" -type f -exec gzip -9n {} +
 
-doc=$share/doc/rolekey
-"$(dirname "$0")/copyright.sh" >"$doc/copyright"
+doc=$share/doc/$package
+"$here/copyright.sh" >"$doc/copyright"
 if [ "$format" = deb ]; then
 	rm "$doc/LICENSE"
-	printf 'rolekey (%s) unstable; urgency=medium\n\n  * See CHANGELOG.rst.\n\n -- %s  %s\n' \
-		"$VERSION" "$(sed -n 's/^maintainer: //p' "$(dirname "$0")/nfpm.yaml")" "$(LC_ALL=C date -uRd "@$SOURCE_DATE_EPOCH")" |
+	printf '%s (%s) unstable; urgency=medium\n\n  * See CHANGELOG.rst.\n\n -- %s  %s\n' \
+		"$package" "$VERSION" "$(sed -n 's/^maintainer: //p' "$here/common.yaml")" "$(LC_ALL=C date -uRd "@$SOURCE_DATE_EPOCH")" |
 		gzip -9n >"$doc/changelog.gz"
 	# Go programs are.
 	mkdir -p "$share/lintian/overrides"
-	echo 'rolekey: statically-linked-binary' >"$share/lintian/overrides/rolekey"
+	echo "$package: statically-linked-binary" >"$share/lintian/overrides/$package"
 fi

@@ -1,13 +1,13 @@
 #!/bin/bash
-# build.sh deb|rpm STAGE ARCH NFPM: makes a package of the files below STAGE and prints its path.
+# build.sh NAME deb|rpm STAGE ARCH NFPM: makes the package NAME of the files below STAGE and prints its path.
 # Nothing in it depends on the time or the place of the build.
 set -euo pipefail
-format=$1 stage=$2 nfpm=$4
+name=$1 format=$2 stage=$3 nfpm=$5
 here=$(dirname "$0") out=bin/packages
-ARCH=$3 VERSION=$("$here/version.sh") SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+ARCH=$4 VERSION=$("$here/version.sh") SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export ARCH VERSION SOURCE_DATE_EPOCH
 
-"$here/arrange.sh" "$format" "$stage"
+"$here/arrange.sh" "$name" "$format" "$stage"
 
 mkdir -p $out/scripts
 for script in "$here/$format"/*; do
@@ -19,10 +19,10 @@ for script in "$here/$format"/*; do
 done
 
 {
-	cat "$here/nfpm.yaml"
+	cat "$here/common.yaml" "$here/$name.yaml"
 	echo contents:
 	# Of the folders, only those of its own belong to the package.
-	(cd "$stage" && find . \( ! -type d -o -name rolekey \) -printf '%y %P\n' | LC_ALL=C sort -k 2) | while read -r kind file; do
+	(cd "$stage" && find . \( ! -type d -o -name "$name" -o -path '*/rolekey/ansible*' -o -path '*/roles/rolekey*' \) -printf '%y %P\n' | LC_ALL=C sort -k 2) | while read -r kind file; do
 		entry="dst: \"/$file\""
 		case $kind/$file in
 		d/*) entry+=", type: dir" ;;
@@ -35,10 +35,10 @@ done
 } >$out/nfpm.yaml
 
 case $format-$ARCH in
-deb-*) package=$out/rolekey_${VERSION}_$ARCH.deb ;;
-rpm-amd64) package=$out/rolekey-$VERSION.x86_64.rpm ;;
-rpm-arm64) package=$out/rolekey-$VERSION.aarch64.rpm ;;
-rpm-*) package=$out/rolekey-$VERSION.$ARCH.rpm ;;
+deb-*) package=$out/${name}_${VERSION}_$ARCH.deb ;;
+rpm-amd64) package=$out/$name-$VERSION.x86_64.rpm ;;
+rpm-arm64) package=$out/$name-$VERSION.aarch64.rpm ;;
+rpm-*) package=$out/$name-$VERSION.$ARCH.rpm ;;
 esac
 chmod -R u=rwX,go=rX "$stage"
 find "$stage" -exec touch -hd "@$SOURCE_DATE_EPOCH" {} +

@@ -28,6 +28,8 @@ var rules = []rule{
 	{option: "remove-ssh-key", checks: filled | input},
 	{option: "csr", checks: once | filled | input},
 	{option: "permission", checks: once},
+	{option: "readmit", checks: filled},
+	{option: "if-version", checks: once | filled},
 	{option: "until", checks: once | filled},
 	{
 		option: "days", command: "admin", checks: once, needs: "csr",
@@ -35,7 +37,9 @@ var rules = []rule{
 	},
 	{option: "from", checks: once | filled | input}, // places of a person, or tags, which select grants
 	{option: "password-file", checks: once | filled | input},
+	{option: "dir", command: "grants fetch", checks: once | filled},
 	{option: "ttl", checks: once},
+	{option: "via", checks: once | filled, onceHint: ", with commas between the hosts"},
 	{option: "token-file", checks: once | input},
 
 	// Keys that secrets are encrypted to, and keys that decrypt them.

@@ -1,0 +1,167 @@
+package candmap
+
+import (
+	"bytes"
+	"slices"
+
+	"rolekey/cluster"
+)
+
+// ScopedPerson is an administrator who logs in as root to some nodes only.
+type ScopedPerson struct {
+	Person
+	Scope int // index into Map.Scopes
+}
+
+// NodeSet is a bitmap over Map.ScopeNodes. The first node is the highest bit of the first byte.
+type NodeSet []byte
+
+// Has reports whether the set contains the node with this index in Map.ScopeNodes.
+func (s NodeSet) Has(i int) bool { return i >= 0 && i/8 < len(s) && s[i/8]&(0x80>>(i%8)) != 0 }
+
+func compareNodeIDs(a, b cluster.NodeID) int { return bytes.Compare(a[:], b[:]) }
+
+// findScopeNode returns the index of a node in ScopeNodes, or -1.
+func (m *Map) findScopeNode(node cluster.NodeID) int {
+	if i, ok := slices.BinarySearchFunc(m.ScopeNodes, node, compareNodeIDs); ok {
+		return i
+	}
+	return -1
+}
+
+// IsScopeNode reports whether a node is, or has been, in a scope. It cannot be a candidate.
+func (m *Map) IsScopeNode(node cluster.NodeID) bool { return m.findScopeNode(node) >= 0 }
+
+// AddScopedPerson appends a person who logs in to these nodes. Set ScopeNodes first, and add
+// people in the order of their names. Nodes that ScopeNodes lacks are left out.
+func (m *Map) AddScopedPerson(p Person, nodes []cluster.NodeID) {
+	set := make(NodeSet, (len(m.ScopeNodes)+7)/8)
+	for _, id := range nodes {
+		if i := m.findScopeNode(id); i >= 0 {
+			set[i/8] |= 0x80 >> (i % 8)
+		}
+	}
+	scope := slices.IndexFunc(m.Scopes, func(s NodeSet) bool { return bytes.Equal(s, set) })
+	if scope < 0 {
+		scope, m.Scopes = len(m.Scopes), append(m.Scopes, set)
+	}
+	m.ScopedPeople = append(m.ScopedPeople, ScopedPerson{p, scope})
+}
+
+// FindScopedPerson returns the entry of that name, or nil.
+func (m *Map) FindScopedPerson(name string) *ScopedPerson {
+	i := slices.IndexFunc(m.ScopedPeople, func(p ScopedPerson) bool { return p.Name == name })
+	if i < 0 {
+		return nil
+	}
+	return &m.ScopedPeople[i]
+}
+
+// ListNodesOf returns the sorted nodes to which a scoped person of this map logs in.
+func (m *Map) ListNodesOf(p *ScopedPerson) (nodes []cluster.NodeID) {
+	for i, id := range m.ScopeNodes {
+		if m.Scopes[p.Scope].Has(i) {
+			nodes = append(nodes, id)
+		}
+	}
+	return nodes
+}
+
+// ListPeopleOn returns who logs in to a node: People, and then the scoped people whose scope
+// contains it.
+func (m *Map) ListPeopleOn(node cluster.NodeID) []Person {
+	list, i := slices.Clone(m.People), m.findScopeNode(node)
+	for _, p := range m.ScopedPeople {
+		if m.Scopes[p.Scope].Has(i) {
+			list = append(list, p.Person)
+		}
+	}
+	return list
+}
+
+// ListAllPeople returns People, and then all scoped people. It serves to name the owner of a key.
+// Only ListPeopleOn says who may log in.
+func (m *Map) ListAllPeople() []Person {
+	list := slices.Clone(m.People)
+	for _, p := range m.ScopedPeople {
+		list = append(list, p.Person)
+	}
+	return list
+}
+
+// NeedsFormat4 reports whether the map says anything that format 3 cannot.
+func (m *Map) NeedsFormat4() bool {
+	hasOptions := func(p Person) bool { return len(p.Options) > 0 }
+	return m.MinRSABits != 0 && m.MinRSABits != cluster.DefaultMinRSABits || m.SSHReach == cluster.ReachNone ||
+		len(m.ScopeNodes)+len(m.Scopes)+len(m.ScopedPeople) > 0 || len(m.People) > MaxPeople || slices.ContainsFunc(m.People, hasOptions)
+}
+
+// ChooseFormat makes a map of format 3 or 4 one of format 4 only if it needs that. A node of
+// release 0.2.0 that was offline can then still follow its cluster.
+func (m *Map) ChooseFormat() {
+	if !m.NeedsFormat4() {
+		m.MinRSABits = 0
+	} else if m.MinRSABits == 0 {
+		m.MinRSABits = cluster.DefaultMinRSABits
+	}
+}
+
+// validateFormat4 checks the members of format 4, and that other formats lack them.
+func (m *Map) validateFormat4() error {
+	switch {
+	case m.MinRSABits == 0 && m.NeedsFormat4():
+		return bad("scopes, options of keys, ssh_reach none and more than %d people need format 4", MaxPeople)
+	case m.MinRSABits == 0:
+		return nil
+	case m.FailoverBy == "":
+		return bad("min_rsa_bits in a map without failover_by")
+	case m.MinRSABits < cluster.LeastRSABits || m.MinRSABits > cluster.MostRSABits:
+		return bad("min_rsa_bits of %d, want %d to %d", m.MinRSABits, cluster.LeastRSABits, cluster.MostRSABits)
+	}
+	if err := m.validateScopeNodes(); err != nil {
+		return err
+	}
+	return m.validateScopes()
+}
+
+// validateScopeNodes refuses a candidate, because root on a candidate is root everywhere.
+func (m *Map) validateScopeNodes() error {
+	if len(m.ScopeNodes) > MaxScopeNodes {
+		return bad("%d scope nodes, the limit is %d", len(m.ScopeNodes), MaxScopeNodes)
+	}
+	for i, id := range m.ScopeNodes {
+		if id.IsZero() || i > 0 && compareNodeIDs(m.ScopeNodes[i-1], id) >= 0 {
+			return bad("scope nodes must be set and sorted, without duplicates")
+		}
+	}
+	for _, c := range m.Candidates {
+		if m.IsScopeNode(c.UUID) {
+			return bad("candidate %s is a scope node", c.UUID)
+		}
+	}
+	return nil
+}
+
+// validateScopes demands the one form that AddScopedPerson makes.
+func (m *Map) validateScopes() error {
+	used := 0
+	for _, p := range m.ScopedPeople {
+		if p.Scope < 0 || p.Scope > used {
+			return bad("scopes are not numbered in the order of their first use")
+		}
+		used = max(used, p.Scope+1)
+	}
+	if used != len(m.Scopes) {
+		return bad("%d scopes, but people use %d", len(m.Scopes), used)
+	}
+	sets, n := newSeen(), len(m.ScopeNodes)
+	for _, s := range m.Scopes {
+		if len(s) != (n+7)/8 || n%8 != 0 && s[n/8]&(0xff>>(n%8)) != 0 {
+			return bad("a scope is not a bitmap of %d nodes", n)
+		}
+		if !sets.add("scope", string(s)) {
+			return bad("a scope is listed twice")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"encoding/base64"
+	"maps"
+	"strings"
+)
+
+// The range and the default of the least size of people's RSA keys, in bits.
+const (
+	LeastRSABits      = 2048
+	DefaultMinRSABits = 3072
+	MostRSABits       = 8192
+)
+
+// Fingerprint returns the SHA256 fingerprint in OpenSSH's form.
+func (k SSHKey) Fingerprint() string {
+	sum := DigestOf(k.Blob)
+	return "SHA256:" + base64.RawStdEncoding.EncodeToString(sum[:])
+}
+
+// IsSecurityKey reports whether the private key is on a FIDO authenticator.
+func (k SSHKey) IsSecurityKey() bool { return strings.HasPrefix(k.Type, "sk-") }
+
+// KeyOptions are the options of a security key in authorized_keys; see sshd(8).
+type KeyOptions struct {
+	NoTouchRequired bool `json:"no_touch_required,omitempty"`
+	VerifyRequired  bool `json:"verify_required,omitempty"`
+}
+
+// String returns the options as authorized_keys has them, separated by a comma.
+func (o KeyOptions) String() string {
+	var words []string
+	if o.NoTouchRequired {
+		words = append(words, "no-touch-required")
+	}
+	if o.VerifyRequired {
+		words = append(words, "verify-required")
+	}
+	return strings.Join(words, ",")
+}
+
+// OptionsByKey holds the options of those keys that have any, by fingerprint. It is replaced,
+// never modified, and nil if it is empty.
+type OptionsByKey map[string]KeyOptions
+
+// Find returns the options of a key.
+func (m OptionsByKey) Find(k SSHKey) KeyOptions {
+	if len(m) == 0 {
+		return KeyOptions{}
+	}
+	return m[k.Fingerprint()]
+}
+
+// With returns a set in which a key has these options.
+func (m OptionsByKey) With(k SSHKey, o KeyOptions) OptionsByKey {
+	if m.Find(k) == o {
+		return m
+	}
+	next := OptionsByKey{}
+	maps.Copy(next, m)
+	if next[k.Fingerprint()] = o; o == (KeyOptions{}) {
+		delete(next, k.Fingerprint())
+	}
+	if len(next) == 0 {
+		return nil
+	}
+	return next
+}
+
+// Select returns the options of these keys only.
+func (m OptionsByKey) Select(keys []SSHKey) (selected OptionsByKey) {
+	for _, k := range keys {
+		selected = selected.With(k, m.Find(k))
+	}
+	return selected
+}

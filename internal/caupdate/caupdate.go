@@ -1,0 +1,42 @@
+// Package caupdate words the shell commands that give a workstation the cluster's present CA
+// certificate. The job that renews the CA, restore and the workstation's error print the same ones.
+//
+// The commands replace the former certificate. A CA is renewed because its key may be known, so
+// neither a signature by it nor a place beside the next one may keep it trusted.
+package caupdate
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+
+	"rolekey/internal/paths"
+)
+
+// Source returns the file that has the CA certificate on every node.
+func Source() string { return filepath.Join(paths.Layout{}.NodeDir(), "ca.pem") }
+
+// FormatFetch returns a command that prints the CA certificate of a node.
+func FormatFetch(node string) string { return "ssh " + quoteWord("root@"+node) + " cat " + Source() }
+
+// FormatCertUpdate returns the commands for a file with a person's certificate and the CA certificate.
+// fetch is a command that prints the latter. If it fails, the file stays as it is.
+func FormatCertUpdate(file, fetch string) string {
+	return fmt.Sprintf("openssl x509 -in %[1]s >%[2]s && %[3]s >>%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
+}
+
+// FormatCAUpdate is FormatCertUpdate for a file with only the CA certificate.
+func FormatCAUpdate(file, fetch string) string {
+	return fmt.Sprintf("%[3]s >%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
+}
+
+var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w./@:-]+$`) })
+
+func quoteWord(s string) string {
+	if plainWord().MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}

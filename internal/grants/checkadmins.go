@@ -1,0 +1,72 @@
+package grants
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// The lifetime of a person's certificate. It is short because some servers read no revocation lists.
+const (
+	MinPersonLifetime     = time.Minute
+	DefaultPersonLifetime = time.Hour
+)
+
+// maxPerson is candmap.MaxPersonName, which this package may not import.
+const maxPerson = 64
+
+// checkPerson accepts the same names as candmap.CheckPersonName.
+func checkPerson(name string) error {
+	if name == "" || len(name) > maxPerson || strange(name, letters+digits+"._@+-") != "" || strange(name[:1], letters+digits) != "" {
+		return fmt.Errorf("person %.80q: want 1 to %d letters, digits and . _ @ + -, beginning with a letter or digit", name, maxPerson)
+	}
+	return nil
+}
+
+// ListPeople returns the names of the people whom the grant selects.
+func (g *Grant) ListPeople() (names []string) {
+	for _, s := range g.To {
+		if name, ok := strings.CutPrefix(s, ToAdmin); ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// checkPersonKeys refuses what only a grant for nodes can have.
+func (g *Grant) checkPersonKeys(at keyPath) error {
+	if i := slices.IndexFunc(g.To, func(s string) bool { return !strings.HasPrefix(s, ToAdmin) }); i >= 0 {
+		return wrong(at(keyTo), "a grant is for people or for nodes: make another grant for %s", g.To[i])
+	}
+	if kinds := g.listKinds(); g.Certificate == nil {
+		return wrong(at(kinds[:min(1, len(kinds))]...), "people get only certificates: write %s", `certificate = "AUTHORITY"`)
+	}
+	keys := []string{keyGroup, keyReload, keyRestart, keyNames, keyPKCS12}
+	isSet := []bool{g.Group != "", g.Reload != "", g.Restart != "", len(g.Certificate.Names) > 0, g.Certificate.PKCS12}
+	if i := slices.Index(isSet, true); i >= 0 {
+		return wrong(at(keys[i]), "this key is for nodes, and the grant is for people")
+	}
+	return nil
+}
+
+// checkForPeople checks the certificate of a grant for these people.
+func (c *Certificate) checkForPeople(at keyPath, people []string) error {
+	switch {
+	case !slices.Equal(c.Use, []string{UseClient}):
+		return wrong(at(keyUse), "people get only client certificates: remove this line")
+	case !c.lastsAtLeast(MinPersonLifetime):
+		return wrong(at(keyLifetime), "want 1m to 366d")
+	case c.CommonName == "":
+		return wrong(at(keyCommonName), "a person's certificate needs a common name")
+	}
+	if err := c.checkSubject(at, TemplateName); err != nil {
+		return err
+	}
+	for _, name := range people {
+		if err := c.ResolveSubject(name).checkFit(at, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}

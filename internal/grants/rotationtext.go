@@ -1,0 +1,61 @@
+package grants
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// IsOverdue reports whether the rotation has waited for RotationOverdue.
+func (r Rotation) IsOverdue(now time.Time) bool { return now.Sub(r.Since) >= RotationOverdue }
+
+// DescribeWait names the authority and the first awaited services, each with its reason.
+func (r Rotation) DescribeWait() string { return r.describeWith(JoinAwaited(r.Awaited)) }
+
+// SummarizeWait names the authority, and the awaited services with their nodes. It has no text from
+// a node.
+func (r Rotation) SummarizeWait() string { return r.describeWith(groupAwaited(r.Awaited)) }
+
+func (r Rotation) describeWith(awaited string) string {
+	return strings.TrimSuffix("authority "+r.Authority+" "+r.describePhase()+": "+awaited, ": ")
+}
+
+// DescribeRemedy says what lets the rotation continue. The text ends with the command.
+func (r Rotation) DescribeRemedy() string {
+	switch {
+	case r.Recovered && r.NeedsStep:
+		return "replace the roots, and restart the services: " + r.Command
+	case r.NeedsStep:
+		return "when all services and clients have loaded their new files: " + r.Command
+	case r.Phase == PhaseDrop:
+		return "wait for these services, or: " + r.Command
+	}
+	return "wait, because the rotation continues by itself, or cut the awaited services off: " + r.Command
+}
+
+// groupAwaited names the first few services, each with its first few nodes.
+func groupAwaited(list []Awaited) string {
+	var services []string
+	nodes, seen := map[string][]string{}, map[Awaited]bool{}
+	for _, a := range list {
+		name := a.NameService()
+		if nodes[name] == nil {
+			services = append(services, name)
+		}
+		if key := (Awaited{Node: a.Node, Unit: name}); !seen[key] { // two grants may name one unit
+			seen[key], nodes[name] = true, append(nodes[name], string(a.Node))
+		}
+	}
+	for i, name := range services {
+		services[i] += " on " + joinFirst(nodes[name], ", ")
+	}
+	return joinFirst(services, "; ")
+}
+
+func joinFirst(names []string, separator string) string {
+	const most = 3
+	if more := len(names) - most; more > 0 {
+		return fmt.Sprintf("%s%sand %d more", strings.Join(names[:most], separator), separator, more)
+	}
+	return strings.Join(names, separator)
+}

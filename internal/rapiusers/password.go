@@ -1,0 +1,101 @@
+package rapiusers
+
+import (
+	"bytes"
+	"crypto/md5"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/crypto/bcrypt"
+
+	"rolekey/cluster"
+)
+
+// Realm is the realm of Ganeti's API. The {HA1} hashes of its users file include it.
+const Realm = "Ganeti Remote API"
+
+const (
+	maxPassword = 72 // bytes; bcrypt ignores the rest
+	minPassword = 8
+	maxCost     = 14      // of a hash: a login takes a second of processor time
+	ha1Scheme   = "{HA1}" // marks a bcrypt hash of the HA1 hash in lower-case hex
+)
+
+// HashCost is the cost of new bcrypt hashes. Only tests change it.
+var HashCost = bcrypt.DefaultCost
+
+// HashPassword returns the hash that the cluster stores for a password.
+func HashPassword(password []byte) (cluster.Secret, error) {
+	if err := checkPassword(minPassword, password); err != nil {
+		return cluster.Secret{}, err
+	}
+	return computeHash("", password)
+}
+
+// checkPassword checks that a password has at least so many bytes, and that clients can send it.
+func checkPassword(least int, password []byte) error {
+	switch {
+	case len(password) > maxPassword:
+		return fmt.Errorf("password of %d bytes: bcrypt takes at most %d", len(password), maxPassword)
+	case len(password) < least:
+		return fmt.Errorf("password of %d bytes: want at least %d", len(password), least)
+	case !utf8.Valid(password):
+		return errors.New("the password is not in UTF-8, as clients send it: save the file as UTF-8")
+	case bytes.ContainsAny(password, "\x00\r\n"):
+		return errors.New("password with a line end or a zero byte")
+	}
+	return nil
+}
+
+// HashHA1 returns the hash that the cluster stores for a user of Ganeti of whose
+// password only the HA1 hash (RFC 7616) is known.
+func HashHA1(ha1 string) (cluster.Secret, error) {
+	digits, err := parseHA1(ha1)
+	if err != nil {
+		return cluster.Secret{}, err
+	}
+	return computeHash(ha1Scheme, digits)
+}
+
+// parseHA1 returns the digits of an HA1 hash in lower case.
+func parseHA1(ha1 string) ([]byte, error) {
+	if b, err := hex.DecodeString(ha1); err != nil || len(b) != md5.Size {
+		return nil, errors.New("HA1 hash: want 32 hexadecimal digits")
+	}
+	return []byte(strings.ToLower(ha1)), nil
+}
+
+// HashBytes is HashPassword for up to 72 arbitrary bytes, such as a random secret.
+func HashBytes(b []byte) (cluster.Secret, error) { return computeHash("", b) }
+
+func computeHash(scheme string, text []byte) (cluster.Secret, error) {
+	h, err := bcrypt.GenerateFromPassword(text, HashCost)
+	if err != nil {
+		return cluster.Secret{}, fmt.Errorf("hash password: %w", err)
+	}
+	return cluster.NewSecret(append([]byte(scheme), h...)), nil
+}
+
+// CheckHash returns an error unless kept is a hash that this package can check.
+func CheckHash(kept cluster.Secret) error {
+	h := bytes.TrimPrefix(kept.Reveal(), []byte(ha1Scheme))
+	cost, err := bcrypt.Cost(h)
+	if err != nil || cost > maxCost {
+		return fmt.Errorf("the password hash is not bcrypt's, or of a cost over %d", maxCost)
+	}
+	return nil
+}
+
+// MatchesPassword reports whether a password matches the stored hash. The time that it takes does
+// not depend on how much of the password is right.
+func MatchesPassword(kept cluster.Secret, user, password string) bool {
+	h, text := kept.Reveal(), []byte(password)
+	if rest, ok := bytes.CutPrefix(h, []byte(ha1Scheme)); ok {
+		sum := md5.Sum([]byte(user + ":" + Realm + ":" + password))
+		h, text = rest, []byte(hex.EncodeToString(sum[:]))
+	}
+	return bcrypt.CompareHashAndPassword(h, text) == nil
+}

@@ -1,0 +1,28 @@
+package remaining
+
+import (
+	"cmp"
+	"slices"
+)
+
+// HiddenName stands for the name of a person in a list for those who may not know it.
+const HiddenName = "(hidden)"
+
+// HidePeople returns the list without names and keys of people. IDs go, too, because they would
+// confirm a guessed name, and so does the order by name.
+func (l List) HidePeople() List {
+	out := append(List{}, l...)
+	for i, e := range out {
+		if e.Holder.Kind == Person {
+			e.ID, e.Holder.Name = "", HiddenName
+		} else if e.Reason != RemovedMachine { // its entry says whose keys it accepts
+			continue
+		}
+		e.Keys, e.Detail, e.Remedy = nil, string(e.Reason), "on the master: gnt-cluster remaining"
+		out[i] = e
+	}
+	slices.SortStableFunc(out, func(a, b Entry) int {
+		return cmp.Or(cmp.Compare(a.Holder.Name, b.Holder.Name), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Reason, b.Reason))
+	})
+	return out
+}

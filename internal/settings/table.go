@@ -1,0 +1,160 @@
+package settings
+
+import (
+	"time"
+
+	"rolekey/cluster"
+)
+
+const day = 24 * time.Hour
+
+// Values that other packages export as constants.
+const (
+	MaxPool            = 64
+	DefaultPeopleLease = 30 * day
+)
+
+var addressMembers = []string{"master_address", "no_master_address"}
+
+// The settings, in the order of gnt-cluster info.
+var (
+	MapLease = declare(Setting{
+		Flag: "map-lease", Member: "lease_seconds", Label: "lease", In: InParams | InInit | InMap,
+		Help: "how long nodes trust a candidate map without hearing from the cluster",
+		Kind: Duration, Default: FromDuration(2 * time.Minute),
+		Min: FromDuration(2 * time.Second), MinStored: FromDuration(time.Second), Max: FromDuration(day),
+		Level: 1, RAPI: MayLower,
+	})
+	MapPolicy = declare(Setting{
+		Flag: "map-policy", Member: "policy", Label: "policy when stale", In: InParams | InInit | InMap,
+		Help: "what a node with a stale map does: refuse everybody (strict), or go on (best_effort)",
+		Kind: Word, Default: FromWord(cluster.PolicyStrict), Words: listWords(cluster.PolicyStrict, cluster.PolicyBestEffort),
+		Level: 1, Lax: "best_effort",
+		Warnings: map[string]string{
+			"best_effort": "Nodes without contact will continue with an old map, so there is no time limit for revoking a node that is cut off",
+		},
+	})
+	PoolSize = declare(Setting{
+		Flag: "candidate-pool-size", Shorthand: "C", Member: "candidate_pool_size", In: InParams | InInit,
+		Help: "wanted number of master candidates",
+		Kind: Number, Default: Value{Number: 5}, Min: Value{Number: 1}, Max: Value{Number: MaxPool},
+		Level: 1, RAPI: MayChange,
+	})
+	MasterNetdev = declare(Setting{
+		Flag: "master-netdev", Member: "master_netdev", Groups: addressMembers, In: InParams | InInit | InRoster,
+		Help: "network device for the address that the master holds",
+		Kind: Text, Level: 2,
+	})
+	MasterIP = declare(Setting{
+		Flag: "master-ip", Member: "master_ip", Groups: addressMembers, In: InParams | InInit | InRoster,
+		Help: "address that the master holds, such as 192.0.2.9/24 (without /24: a single host's)",
+		Kind: Text, Level: 2,
+	})
+	SSHSetup = declare(Setting{
+		Flag: "ssh-setup", Member: "modify_ssh_setup", Alias: "ssh_setup", Label: "modify ssh setup", In: InParams | InInit,
+		Help: "whether the cluster manages root's SSH keys and files",
+		Kind: Switch, Default: FromBool(true),
+		Level: 3, LogLevel: 1,
+		Warnings: map[string]string{
+			No: "The nodes will remove the cluster's keys and entries from root's SSH files. Make sure that your own entries there are enough to reach the nodes by SSH",
+		},
+	})
+	SSHKeyType = declare(Setting{
+		Flag: "ssh-key-type", Member: "ssh_key_type", Alias: "key_type", Groups: []string{"ssh_key"}, Label: "ssh_key_type", In: InParams | InInit | InRoster,
+		Help: "type of the candidates' SSH keys",
+		Kind: Word, Default: FromWord(cluster.DefaultSSHSettings.KeyType), Words: []string{"ed25519", "ecdsa", "rsa"}, MayBeEmpty: true,
+		Level: 3,
+	})
+	SSHKeyBits = declare(Setting{ // the range depends on the type: cluster.ParseSSHKeySpec
+		Flag: "ssh-key-bits", Member: "ssh_key_bits", Alias: "key_bits", Groups: []string{"ssh_key"}, Label: "ssh_key_bits", In: InParams | InInit | InRoster,
+		Help: "bits of the candidates' SSH keys: 256, 384 or 521 for ecdsa, 3072 to 8192 for rsa",
+		Kind: Number, Level: 3,
+	})
+	SSHKeyMode = declare(Setting{
+		Flag: "ssh-key-mode", Member: "ssh_key_mode", Alias: "key_mode", In: InParams | InInit | InRoster,
+		Help: "SSH keys of the candidates: each has its own (per-candidate), or all have one (shared)",
+		Kind: Word, Default: FromWord(cluster.DefaultSSHSettings.KeyMode), Words: listWords(cluster.KeyPerCandidate, cluster.KeyShared), MayBeEmpty: true,
+		Level: 3, Lax: "shared",
+	})
+	SSHKeyStorage = declare(Setting{
+		Flag: "ssh-key-storage", Member: "ssh_key_storage", Alias: "key_storage", In: InParams | InInit | InRoster,
+		Help: "where a candidate keeps its private key: in a file, or only in noded's memory (agent)",
+		Kind: Word, Default: FromWord(cluster.DefaultSSHSettings.Storage), Words: listWords(cluster.StorageFile, cluster.StorageAgent), MayBeEmpty: true,
+		Level: 3, Lax: "file",
+	})
+	FailoverBy = declare(Setting{
+		Flag: "failover-by", Member: "failover_by", In: InParams | InInit | InMap,
+		Help: "who may move the master role: voters (any of them takes it), or master (only the master hands it over)",
+		Kind: Word, Default: FromWord(cluster.FailoverByVoters), Words: listWords(cluster.FailoverByVoters, cluster.FailoverByMaster),
+		Level: 6, Lax: "voters",
+		Warnings: map[string]string{"voters": "Root on any voter will be able to take the master role"},
+	})
+	SSHReach = declare(Setting{
+		Flag: "ssh-reach", Member: "ssh_reach", In: InParams | InInit | InMap,
+		Help: "whose SSH keys open the nodes: those of all candidates, only the master's, or none",
+		Kind: Word, Default: FromWord(cluster.ReachCandidates), Words: listWords(cluster.ReachCandidates, cluster.ReachMaster, cluster.ReachNone),
+		Level: 1, WordLevels: map[string]int{"none": 7}, Lax: "candidates", Strict: "none",
+		Warnings: map[string]string{"candidates": "Every candidate's SSH key will open every node: root on a candidate is root on all"},
+		Notes: map[string]string{
+			"none": "No node's SSH key will open another node, and sessions with these keys end. gnt-cluster ssh will be refused; command and copyfile will need keys that Rolekey does not manage",
+		},
+	})
+	SSHAuthorize = declare(Setting{
+		Flag: "ssh-authorize", Member: "ssh_authorize", Alias: "authorize", In: InParams | InInit | InRoster,
+		Help: "how sshd learns the cluster's keys: file (from authorized_keys), or command (from noded at each login)",
+		Kind: Word, Default: FromWord(cluster.DefaultSSHSettings.Authorize), Words: listWords(cluster.AuthorizeFile, cluster.AuthorizeCommand),
+		Level: 3, Lax: "file",
+		Warnings: map[string]string{
+			"command": "A node that is cut off from the cluster for longer than the map lease will refuse the cluster's SSH keys: only the administrator's own keys will open it",
+		},
+	})
+	SSHLease = declare(Setting{
+		Flag: "ssh-lease", Member: "ssh_lease_seconds", In: InParams | InInit | InMap,
+		Help: "how long sshd trusts the cluster's keys without hearing from the cluster",
+		Kind: Duration, Default: FromDuration(day), Min: FromDuration(time.Minute), Max: FromDuration(30 * day),
+		Level: 1, RAPI: MayLower,
+	})
+	PeopleLease = declare(Setting{
+		Flag: "people-lease", Member: "people_lease_seconds", In: InParams | InInit | InMap,
+		Help: "how long sshd accepts the keys of administrators without hearing from the cluster",
+		Kind: Days, Default: FromDuration(DefaultPeopleLease), Min: FromDuration(day), Max: FromDuration(366 * day),
+		Level: 4,
+	})
+	RAPIMayPromote = declare(Setting{
+		Flag: "rapi-may-promote", Member: "rapi_may_promote", In: InParams | InMarks,
+		Help: "whether RAPI users with write access can make nodes candidates",
+		Kind: Switch, Default: FromBool(true),
+		Level: 1, Lax: Yes,
+		Warnings: map[string]string{Yes: "A RAPI user with write access can make any master capable node a candidate, which has root's keys"},
+		Notes: map[string]string{
+			No: "Nodes that join with older admission strings from RAPI can still become candidates: gnt-node tokens list shows these strings, gnt-node tokens revoke ID revokes one",
+		},
+	})
+	RAPIMaySetCapable = declare(Setting{
+		Flag: "master-capability-rapi-modifiable", Member: "master_capability_rapi_modifiable", In: InParams | InMarks,
+		Help: "whether RAPI users can change master_capable",
+		Kind: Switch, Default: FromBool(false),
+		Level: 1, Lax: Yes,
+		Warnings: map[string]string{Yes: "A RAPI user with write access can make any node master capable"},
+	})
+	MinRSABits = declare(Setting{
+		Flag: "min-rsa-bits", Member: "min_rsa_bits", In: InParams | InInit | InMap,
+		Help: "least size of the administrators' RSA keys for SSH",
+		Kind: Number, Default: Value{Number: cluster.DefaultMinRSABits}, Min: Value{Number: cluster.LeastRSABits}, Max: Value{Number: cluster.MostRSABits},
+		Level: 7, IsMinimum: true,
+	})
+	Autolock = declare(Setting{ // a job of its own changes it, because it needs a proof and renews keys
+		Flag: "autolock", Member: "autolock", In: InRoster,
+		Help: "whether master candidates lock their data, so that a stolen disk reveals no key",
+		Kind: Switch, Default: FromBool(false),
+		Level: 4, Lax: No,
+	})
+)
+
+func listWords[T ~string](words ...T) []string {
+	out := make([]string, len(words))
+	for i, w := range words {
+		out[i] = string(w)
+	}
+	return out
+}

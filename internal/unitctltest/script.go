@@ -1,0 +1,121 @@
+package unitctltest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// Script is a systemctl in sh for a node whose files are below Root, such as one of a development
+// cluster. It ignores Unit.Load, and a service that dies does so at once.
+type Script struct{ Root string }
+
+// program keeps the files UNIT.conf, .state, .started and .calls in its folder. /proc/uptime counts
+// the time of suspends, which the monotonic clock does not.
+const program = `#!/bin/sh
+cd "${0%%/*}/../../run/systemd/system" || exit 1
+verb=$1; shift
+load() {
+	. "./$1.conf"; read -r state <"$1.state"; read -r started <"$1.started"
+}
+enter() { echo "$2" >"$1.$$" && mv "$1.$$" "$1.state"; }
+start() {
+	enter "$1" activating
+	read -r up _ </proc/uptime
+	echo $((${up%%.*}${up#*.} * 10000 - %d)) >"$1.$$" && mv "$1.$$" "$1.started"
+	sleep "$start_time"
+	if $dies_on_start; then enter "$1" failed; else enter "$1" active; fi
+}
+if [ "$verb" = show ]; then
+	shift
+	for unit; do
+		if [ -e "$unit.conf" ]; then
+			load "$unit"
+			printf '%%s\n' LoadState=loaded "ActiveState=$state" "CanReload=$can_reload" "InactiveExitTimestampMonotonic=$started" ''
+		else
+			printf '%%s\n' LoadState=not-found ActiveState=inactive ''
+		fi
+	done
+	exit
+fi
+[ -e "$1.conf" ] || { echo "there is no unit $1" >&2; exit 5; }
+load "$1"
+case $verb in
+start) start "$1" ;;
+stop) enter "$1" inactive ;;
+try-restart) [ "$state" != active ] || { echo restart >>"$1.calls"; start "$1"; } ;;
+reload)
+	if [ "$state$can_reload" != activeyes ] || $fails_reload; then echo "the reload of $1 has failed" >&2; exit 1; fi
+	echo reload >>"$1.calls"
+	sleep "$reload_time"
+	! $dies_on_reload || enter "$1" inactive ;;
+*) echo "unknown command $verb" >&2; exit 1 ;;
+esac
+`
+
+func (s Script) locateProgram() string { return filepath.Join(s.Root, "usr/bin/systemctl") }
+
+func (s Script) locateFile(unit, suffix string) string {
+	return filepath.Join(s.Root, "run/systemd/system", unit+suffix)
+}
+
+// Install adds a unit, which is active at once. Of a unit that exists, it changes the behaviour.
+func (s Script) Install(name string, u Unit) error {
+	if err := s.writeProgram(); err != nil {
+		return err
+	}
+	if _, err := os.Stat(s.locateFile(name, ".conf")); err != nil {
+		for suffix, text := range map[string]string{".state": "active\n", ".started": "1\n", ".calls": ""} {
+			if err := os.WriteFile(s.locateFile(name, suffix), []byte(text), 0o644); err != nil {
+				return err
+			}
+		}
+	}
+	conf := fmt.Sprintf("can_reload=%s fails_reload=%t dies_on_reload=%t dies_on_start=%t start_time=%.3f reload_time=%.3f\n",
+		map[bool]string{false: "yes", true: "no"}[u.CannotReload], u.FailsReload, u.DiesOnReload, u.DiesOnStart, u.StartTime.Seconds(), u.ReloadTime.Seconds())
+	return os.WriteFile(s.locateFile(name, ".conf"), []byte(conf), 0o644)
+}
+
+func (s Script) writeProgram() error {
+	if _, err := os.Stat(s.locateProgram()); err == nil {
+		return nil
+	}
+	var boot, monotonic unix.Timespec
+	if err := errors.Join(unix.ClockGettime(unix.CLOCK_MONOTONIC, &monotonic), unix.ClockGettime(unix.CLOCK_BOOTTIME, &boot),
+		os.MkdirAll(filepath.Dir(s.locateProgram()), 0o755), os.MkdirAll(s.locateFile("", ""), 0o755)); err != nil {
+		return err
+	}
+	suspended := time.Duration(boot.Nano() - monotonic.Nano())
+	return os.WriteFile(s.locateProgram(), fmt.Appendf(nil, program, suspended.Microseconds()), 0o755)
+}
+
+// Start starts or restarts a unit as root does, and returns when it is active. Its start is dated
+// up to 10 ms early.
+func (s Script) Start(name string) error { return s.runCommand("start", name) }
+
+// Stop stops a unit as root does.
+func (s Script) Stop(name string) error { return s.runCommand("stop", name) }
+
+func (s Script) runCommand(verb, unit string) error {
+	if out, err := exec.Command(s.locateProgram(), verb, unit).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s %s: %w: %s", verb, unit, err, out)
+	}
+	return nil
+}
+
+// CountRestarts returns how often try-restart has restarted a unit.
+func (s Script) CountRestarts(name string) int { return s.countCalls(name, "restart") }
+
+// CountReloads returns how often a unit was reloaded.
+func (s Script) CountReloads(name string) int { return s.countCalls(name, "reload") }
+
+func (s Script) countCalls(unit, verb string) int {
+	text, _ := os.ReadFile(s.locateFile(unit, ".calls")) // a unit that does not exist has had none
+	return strings.Count(string(text), verb)
+}

@@ -1,0 +1,249 @@
+// Package unitctltest simulates systemd for tests: Systemd within the process, also in virtual
+// time, and Script for a noded that is a process of its own.
+package unitctltest
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"time"
+
+	"rolekey/internal/unitctl"
+	"rolekey/internal/wake"
+)
+
+// Unit says how a service behaves.
+type Unit struct {
+	CannotReload bool          // it has no ExecReload
+	FailsReload  bool          // its ExecReload fails
+	DiesOnReload bool          // it ends DeathDelay after a reload that has succeeded
+	DiesOnStart  bool          // it fails DeathDelay after it has become active
+	StartTime    time.Duration // until it is active
+	ReloadTime   time.Duration
+	Load         func() // is called when it reads its files; it must not call the Systemd
+}
+
+// DeathDelay is how long a service that dies is still active.
+const DeathDelay = 200 * time.Millisecond
+
+// Systemd is a unitctl.Manager in memory. The zero value is a machine without systemd, until the
+// first unit is installed. It may be used concurrently.
+type Systemd struct {
+	mu       sync.Mutex
+	services map[string]*service
+	boots    int
+	booted   time.Time
+	clock    time.Duration
+	silent   bool
+	shows    int
+}
+
+// service is an installed unit. Its state follows from the time, so it needs no goroutine.
+type service struct {
+	Unit
+	started           time.Duration
+	ready, reloaded   time.Time // the ends of its last start and reload
+	ends              time.Time // zero: never
+	fails             bool      // when it ends
+	reloads, restarts int
+}
+
+func (v *service) readStatus() unitctl.Status {
+	if v == nil {
+		return unitctl.Status{State: unitctl.Absent}
+	}
+	s, now := unitctl.Status{State: unitctl.Active, Started: v.started, CannotReload: v.CannotReload}, time.Now()
+	switch {
+	case !v.ends.IsZero() && !now.Before(v.ends):
+		s.State, s.Failed = unitctl.Stopped, v.fails
+	case now.Before(v.ready):
+		s.State, s.Busy = unitctl.Starting, true
+	default:
+		s.Busy = now.Before(v.reloaded)
+	}
+	return s
+}
+
+func (v *service) loadFiles() {
+	if v.Load != nil {
+		v.Load()
+	}
+}
+
+func (s *Systemd) lock() (unlock func()) {
+	s.mu.Lock()
+	return s.mu.Unlock
+}
+
+// advanceClock never returns a time twice, so that events in virtual time have an order.
+func (s *Systemd) advanceClock() time.Duration {
+	if s.booted.IsZero() {
+		s.booted = time.Now()
+	}
+	s.clock = max(s.clock+time.Microsecond, time.Since(s.booted))
+	return s.clock
+}
+
+func (s *Systemd) startService(v *service) {
+	v.started, v.ready, v.reloaded, v.ends = s.advanceClock(), time.Now().Add(v.StartTime), time.Time{}, time.Time{}
+	if v.DiesOnStart {
+		v.ends, v.fails = v.ready.Add(DeathDelay), true
+	}
+	v.loadFiles()
+}
+
+// Install adds a unit, which is active at once. Of a unit that exists, it changes the behaviour.
+func (s *Systemd) Install(name string, u Unit) {
+	defer s.lock()()
+	if v := s.services[name]; v != nil {
+		v.Unit = u
+		return
+	}
+	if s.services == nil {
+		s.services = map[string]*service{}
+	}
+	s.services[name] = &service{Unit: u, started: s.advanceClock()}
+	s.services[name].loadFiles()
+}
+
+// Start starts or restarts a unit as root does. It does not wait until the unit is active.
+func (s *Systemd) Start(name string) {
+	defer s.lock()()
+	s.startService(s.services[name])
+}
+
+// Stop stops a unit as root does.
+func (s *Systemd) Stop(name string) { s.endService(name, false) }
+
+// Crash makes a unit fail.
+func (s *Systemd) Crash(name string) { s.endService(name, true) }
+
+func (s *Systemd) endService(name string, fails bool) {
+	defer s.lock()()
+	s.services[name].ends, s.services[name].fails = time.Now(), fails
+}
+
+// Reboot begins another boot, in which the units start that were running.
+func (s *Systemd) Reboot() {
+	defer s.lock()()
+	s.boots, s.booted, s.clock = s.boots+1, time.Now(), 0
+	for _, v := range s.services {
+		if v.started = 0; v.readStatus().State != unitctl.Stopped {
+			s.startService(v)
+		}
+	}
+}
+
+// SetSilent makes all requests fail, or work again.
+func (s *Systemd) SetSilent(silent bool) {
+	defer s.lock()()
+	s.silent = silent
+}
+
+// ReadState returns the state of a unit.
+func (s *Systemd) ReadState(name string) unitctl.State {
+	defer s.lock()()
+	return s.services[name].readStatus().State
+}
+
+// CountRestarts returns how often RestartUnit has restarted a unit.
+func (s *Systemd) CountRestarts(name string) int {
+	defer s.lock()()
+	return s.services[name].restarts
+}
+
+// CountReloads returns how often ReloadUnit has reloaded a unit.
+func (s *Systemd) CountReloads(name string) int {
+	defer s.lock()()
+	return s.services[name].reloads
+}
+
+// CountShows returns how often ShowUnits was called.
+func (s *Systemd) CountShows() int {
+	defer s.lock()()
+	return s.shows
+}
+
+func (s *Systemd) checkAnswers() error {
+	switch {
+	case s.services == nil:
+		return unitctl.ErrNoSystemd
+	case s.silent:
+		return errors.New("systemd does not answer")
+	}
+	return nil
+}
+
+// ShowUnits implements unitctl.Manager.
+func (s *Systemd) ShowUnits(_ context.Context, units ...string) (list []unitctl.Status, err error) {
+	defer s.lock()()
+	s.shows++
+	if err := s.checkAnswers(); err != nil {
+		return nil, err
+	}
+	for _, name := range units {
+		list = append(list, s.services[name].readStatus())
+	}
+	return list, nil
+}
+
+// ReloadUnit implements unitctl.Manager. As in systemd, a start or reload that runs takes its place.
+func (s *Systemd) ReloadUnit(ctx context.Context, name string) error {
+	return s.runJob(ctx, name, func(v *service, now unitctl.Status) (time.Time, error) {
+		switch {
+		case now.State == unitctl.Starting:
+			return v.ready, nil
+		case now.State != unitctl.Active || v.CannotReload || v.FailsReload:
+			return time.Time{}, errors.New("the reload of " + name + " has failed")
+		case now.Busy:
+			return v.reloaded, nil
+		}
+		v.reloads, v.reloaded = v.reloads+1, time.Now().Add(v.ReloadTime)
+		if v.DiesOnReload {
+			v.ends, v.fails = v.reloaded.Add(DeathDelay), false
+		}
+		v.loadFiles()
+		return v.reloaded, nil
+	})
+}
+
+// RestartUnit implements unitctl.Manager.
+func (s *Systemd) RestartUnit(ctx context.Context, name string) error {
+	return s.runJob(ctx, name, func(v *service, now unitctl.Status) (time.Time, error) {
+		if now.State == unitctl.Stopped {
+			return time.Time{}, nil
+		}
+		v.restarts++
+		s.startService(v)
+		return v.ready, nil
+	})
+}
+
+// runJob begins a job and waits for its end. The job continues if ctx ends.
+func (s *Systemd) runJob(ctx context.Context, name string, begin func(*service, unitctl.Status) (end time.Time, err error)) error {
+	unlock := s.lock()
+	end, err := time.Time{}, errors.Join(context.Cause(ctx), s.checkAnswers())
+	if v := s.services[name]; err == nil && v == nil {
+		err = errors.New("there is no unit " + name)
+	} else if err == nil {
+		end, err = begin(v, v.readStatus())
+	}
+	unlock()
+	if err != nil || !end.After(time.Now()) {
+		return err
+	}
+	return wake.Pause(ctx, time.Until(end), nil)
+}
+
+// ReadBootID implements unitctl.Manager.
+func (s *Systemd) ReadBootID() string {
+	defer s.lock()()
+	return "boot" + strconv.Itoa(s.boots)
+}
+
+// ReadMonotonic implements unitctl.Manager.
+func (s *Systemd) ReadMonotonic() time.Duration {
+	defer s.lock()()
+	return s.advanceClock()
+}

@@ -1,0 +1,62 @@
+package masterd
+
+import (
+	"errors"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/internal/sessions"
+	"rolekey/masterd/leader"
+	"rolekey/masterd/rapi"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+var _ rapi.Assessor = (*Daemon)(nil)
+
+// AssessHealth implements rapi.Assessor.
+func (d *Daemon) AssessHealth(st *state.State) *health.Assessment {
+	return d.assess(st, (*leader.Leader).AssessHealth)
+}
+
+// AssessNodes implements rapi.Assessor.
+func (d *Daemon) AssessNodes(st *state.State) *health.Assessment {
+	return d.assess(st, (*leader.Leader).AssessNodes)
+}
+
+// RecallSessions implements rapi.Assessor.
+func (d *Daemon) RecallSessions(st *state.State) (list wire.Sessions, oldest time.Time, ok bool) {
+	l, err := d.findLeader()
+	if err != nil {
+		return list, oldest, false
+	}
+	answers := map[cluster.NodeID]sessions.Answer{}
+	for id, r := range l.ListAccessReports() {
+		if r.Time.IsZero() || r.Partial || r.Error != "" || l.Contact(id).Failures > 0 {
+			continue
+		}
+		answers[id] = sessions.Answer{Logins: r.Logins}
+		if oldest.IsZero() || r.Time.Before(oldest) {
+			oldest = r.Time
+		}
+	}
+	return sessions.List(st, answers), oldest, true
+}
+
+func (d *Daemon) assess(st *state.State, asMaster func(*leader.Leader, *state.State) *health.Assessment) *health.Assessment {
+	if l, err := d.findLeader(); err == nil {
+		return asMaster(l, st)
+	}
+	f := health.Facts{State: st, Now: d.cfg.Now()}
+	if e, ok := errors.AsType[*cluster.Error](d.Ready()); ok && e.Code == cluster.CodeNotMaster {
+		f.Master = cluster.Name(e.Node)
+	}
+	return health.Assess(f)
+}
+
+// HasLostConnection tells the leader that the connection to a node's noded has ended.
+func (c calls) HasLostConnection(node cluster.NodeID, idle time.Duration) bool {
+	return c.client.HasLostConnection(node, rpc.Noded, idle)
+}

@@ -1,0 +1,200 @@
+// Package access computes the list of remaining access from the replicated state and from what
+// the nodes have told the master. What is not known counts as open. The package reads no clock
+// and does no I/O.
+package access
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+)
+
+// Lister is the master as a source of the list. No result is nil.
+type Lister interface {
+	// RefreshRemaining asks the nodes first. It does not wait long for silent ones.
+	RefreshRemaining(ctx context.Context) remaining.List
+	// Remaining uses the reports that the master has, and does no I/O.
+	Remaining() remaining.List
+	// PreviewRemaining asks the nodes, and returns the list as it would be after a change that
+	// all nodes that answer have enforced.
+	PreviewRemaining(ctx context.Context, next *state.State) remaining.List
+}
+
+// Input is all that the list depends on.
+type Input struct {
+	State       *state.State
+	Revocations state.Revocations // State.ListRevocations()
+	Nodes       map[cluster.NodeID]Node
+	Unrecorded  Unrecorded
+	Rotations   []grants.Rotation
+	Now         time.Time
+}
+
+// ListRemaining returns every revoked credential that may still work, except the entries that
+// root has dismissed. The result is never nil.
+func ListRemaining(in Input) remaining.List {
+	a, out := newAssessment(in), entries{}
+	for _, n := range in.State.Nodes {
+		a.examine(n).addEntries(out)
+	}
+	a.addOtherSources(out)
+	a.addDisks(out)
+	a.addMachines(out)
+	a.addGrants(out)
+	a.addPersonCertificates(out)
+	a.visitStaleServices(out.add)
+	a.addKnownRoots(out)
+	a.addForgotten(out)
+	a.addReturned(out)
+	list := dropDismissed(out.list(), in.Revocations.Dismissed)
+	slices.SortFunc(list, compareEntries)
+	return list
+}
+
+func dropDismissed(list remaining.List, ids []string) remaining.List {
+	if len(list) == 0 {
+		return list
+	}
+	dismissed := make(map[string]bool, len(ids))
+	for _, id := range ids {
+		dismissed[id] = true
+	}
+	return slices.DeleteFunc(list, func(e remaining.Entry) bool { return e.Severity.IsDismissible() && dismissed[e.ID] })
+}
+
+func compareEntries(a, b remaining.Entry) int {
+	return cmp.Or(
+		cmp.Compare(a.Holder.Name, b.Holder.Name), cmp.Compare(a.Holder.Kind, b.Holder.Kind),
+		cmp.Compare(a.Node, b.Node), cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.ID, b.ID))
+}
+
+// assessment is an Input with indexes, so that the work for a node that has completed all
+// revocations does not grow with their number.
+type assessment struct {
+	Input
+	keys     []*state.RevokedKey            // those that are revoked now
+	byPrint  map[string]*state.RevokedKey   // those of them that no node may accept, by fingerprint
+	partial  map[string][]*state.RevokedKey // the others
+	places   state.NodePlaces
+	limits   []*state.RevokedKey // of people whose logins are limited further
+	versions []cluster.Version   // of the maps of both, sorted
+	ends     []time.Time         // of those that ended by themselves
+	stored   map[cluster.NodeID]state.Clearance
+	fallback state.Clearance // of the nodes that are not in stored
+	beyond   map[position][]*state.RevokedKey
+}
+
+// position is a Clearance without its exceptions.
+type position struct {
+	version cluster.Version
+	time    time.Time
+}
+
+func newAssessment(in Input) *assessment {
+	a := &assessment{
+		Input: in, byPrint: map[string]*state.RevokedKey{}, partial: map[string][]*state.RevokedKey{}, places: in.Revocations.Nodes.IndexPlaces(),
+		stored: map[cluster.NodeID]state.Clearance{}, beyond: map[position][]*state.RevokedKey{},
+	}
+	for i := range in.Revocations.Keys {
+		if k := &in.Revocations.Keys[i]; k.IsRevoked(in.Now) {
+			a.byPrint[k.Fingerprint] = k
+			a.addKey(k)
+		}
+	}
+	for i := range in.Revocations.Partial {
+		k := &in.Revocations.Partial[i]
+		a.partial[k.Fingerprint] = append(a.partial[k.Fingerprint], k)
+		a.addKey(k)
+	}
+	for _, p := range in.Revocations.Narrowed {
+		a.limits, a.versions = append(a.limits, p.DescribeAsKey()), append(a.versions, p.Version)
+	}
+	slices.SortFunc(a.versions, cluster.Version.Compare)
+	for _, g := range in.Revocations.Cleared {
+		if len(g.Nodes) == 0 {
+			a.fallback = g.Clearance
+		}
+		for _, id := range g.Nodes {
+			a.stored[id] = g.Clearance
+		}
+	}
+	return a
+}
+
+func (a *assessment) addKey(k *state.RevokedKey) {
+	a.keys, a.versions = append(a.keys, k), append(a.versions, k.Version)
+	if !k.Ends.IsZero() {
+		a.ends = append(a.ends, k.Ends)
+	}
+}
+
+// findKeyOn returns the record by which a node must refuse a key, or nil. A removed key must not
+// work on any node, so its record also applies to nodes that never had it.
+func (a *assessment) findKeyOn(node cluster.NodeID, fingerprint string) *state.RevokedKey {
+	if k := a.findPartialOn(node, fingerprint); k != nil {
+		return k
+	}
+	return a.byPrint[fingerprint]
+}
+
+// findPartialOn returns the record by which a node has lost a key that others kept, or nil.
+func (a *assessment) findPartialOn(node cluster.NodeID, fingerprint string) *state.RevokedKey {
+	for _, k := range a.partial[fingerprint] {
+		if a.hadKey(node, k) {
+			return k
+		}
+	}
+	return nil
+}
+
+// hadKey reports whether a map gave a node the key that a record takes away.
+func (a *assessment) hadKey(node cluster.NodeID, k *state.RevokedKey) bool {
+	return !k.Scoped || k.Has(a.places.Find(node))
+}
+
+// selectKeysOf returns the records of the keys that a node had. It may return the list itself.
+func (a *assessment) selectKeysOf(node cluster.NodeID, keys []*state.RevokedKey) []*state.RevokedKey {
+	if len(a.places) == 0 {
+		return keys
+	}
+	place := a.places.Find(node)
+	return slices.DeleteFunc(slices.Clone(keys), func(k *state.RevokedKey) bool { return !k.Has(place) })
+}
+
+// listUncovered returns the revoked keys that a node had, or was found to accept, and that its
+// clearance does not cover.
+func (a *assessment) listUncovered(node cluster.NodeID, c state.Clearance) []*state.RevokedKey {
+	at, whole := position{c.Version, c.Time}, state.Clearance{Version: c.Version, Time: c.Time}
+	keys, ok := a.beyond[at]
+	if !ok {
+		keys = slices.Clip(slices.DeleteFunc(slices.Clone(a.keys), whole.Covers))
+		a.beyond[at] = keys
+	}
+	keys = a.selectKeysOf(node, keys)
+	for _, f := range c.Except {
+		if k := a.findKeyOn(node, f); k != nil && whole.Covers(k) {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// hasPassed reports whether an end, of which zero means never, is over.
+func (a *assessment) hasPassed(end time.Time) bool { return !end.IsZero() && !a.Now.Before(end) }
+
+// chooseSeverity returns the severity of an entry on a node, which is nil if it is no member.
+func chooseSeverity(n *state.Node) remaining.Severity {
+	switch {
+	case n == nil:
+		return remaining.Listed
+	case n.Flags.Offline:
+		return remaining.Waiting
+	}
+	return remaining.Open
+}

@@ -1,0 +1,189 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// findSSHKey returns the record of an SSH key that the node must refuse, or nil.
+func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
+	if k := m.findKeyOn(m.node.UUID, fingerprint); k != nil && k.Credential == remaining.SSHKey {
+		return k
+	}
+	return nil
+}
+
+// plainPath matches the names of files that a remedy may contain.
+var plainPath = regexp.MustCompile(`^[A-Za-z0-9/._+@-]+$`)
+
+// checkLines lists the revoked keys in lines that Rolekey did not write.
+func (m *member) checkLines() {
+	for _, line := range m.heard.Report.RootKeys.Keys {
+		k := m.findSSHKey(sshkeys.Fingerprint(line.Key))
+		if k == nil || line.Refuses || m.hasPassed(line.Expires) {
+			continue
+		}
+		place := fmt.Sprintf("line %d of %s", line.Line, quote(line.File))
+		f := describeKey(k, remaining.UnmanagedLine, remaining.SSHKey)
+		f.until, f.detail = line.Expires, fmt.Sprintf("the key %s is in %s, which Rolekey did not write", k.Fingerprint, place)
+		if line.ForcesCommand() {
+			f.detail += ", for a forced command"
+		}
+		f.remedy = fmt.Sprintf("on %s: delete the line with the key %s", m.node.Name, k.Fingerprint)
+		if plainPath.MatchString(line.File) {
+			f.remedy = fmt.Sprintf("on %s: delete %s", m.node.Name, place)
+		}
+		if line.Skipped == "" && !line.ForcesCommand() {
+			f.remedy = cmp.Or(m.adviseOption(k, "--unmanaged-too"), f.remedy)
+		}
+		m.add(f)
+	}
+}
+
+// checkWritten lists revoked keys that are back in Rolekey's lines of a file that the node
+// cannot correct.
+func (m *member) checkWritten() {
+	for _, key := range m.heard.Report.Written {
+		if k := m.findSSHKey(sshkeys.Fingerprint(key)); k != nil && k.Ends.IsZero() && !m.hasPassed(k.Expires) && m.isSettled(k) && !m.heard.Enforces {
+			m.addUnconfirmed(k)
+		}
+	}
+}
+
+// adviseOption returns the command that applies an option to the revoked keys of a person.
+// It is empty if the node or the key is not one that the option works for.
+func (m *member) adviseOption(k *state.RevokedKey, option string) string {
+	switch {
+	case k.Holder.Kind != remaining.Person || m.heard.Report.Partial || m.node.Flags.Offline:
+		return ""
+	case m.isRemoved(k.Holder) || !k.Ends.IsZero():
+		return fmt.Sprintf("gnt-cluster admin remove %s", k.Holder.Name) + " " + option
+	}
+	return fmt.Sprintf("gnt-cluster admin modify %s", k.Holder.Name) + " " + option
+}
+
+// checkSharedFiles lists the keys that another node may write back into a key file.
+func (m *member) checkSharedFiles() {
+	for _, file := range m.heard.Report.RootKeys.Shared {
+		for _, k := range m.keys {
+			i := slices.IndexFunc(file.Nodes, func(id cluster.NodeID) bool { return id != m.node.UUID && m.mayWriteKey(id, k) })
+			if i < 0 || m.findSSHKey(k.Fingerprint) != k {
+				continue
+			}
+			f := describeKey(k, remaining.SharedFile, remaining.SSHKey)
+			other := cmp.Or(string(m.State.NameOf(file.Nodes[i])), "a machine outside the cluster")
+			f.detail = fmt.Sprintf("%s also writes %s, and has not confirmed the revocation", other, quote(file.File))
+			if m.State.GivesKey(file.Nodes[i], k.Fingerprint) {
+				f.detail = fmt.Sprintf("%s also writes %s, and is in the person's scope", other, quote(file.File))
+			}
+			f.remedy = fmt.Sprintf("on %s: noded check, which prints the steps that give the node a key file of its own", m.node.Name)
+			m.add(f)
+		}
+	}
+}
+
+// checkConnections lists the connections that have, or may have, a revoked key.
+func (m *member) checkConnections() {
+	r := m.heard.Report
+	m.doubts = map[*state.RevokedKey]int{}
+	for _, c := range r.Logins.Connections {
+		switch {
+		case c.Key != "":
+			m.addConnection(m.findSSHKey(c.Key), c, remaining.NotEnforced, "has the key, and the node has not ended it")
+		case isUnidentified(c):
+			m.addDoubtful(m.pending, c, "began while the key was accepted, and sshd does not report its key")
+		case c.Method == "":
+			possible := slices.DeleteFunc(slices.Clone(m.pending), func(k *state.RevokedKey) bool { return !slices.Contains(c.Possible, k.Fingerprint) })
+			m.addDoubtful(possible, c, "may have the key, and the node has not ended it")
+		}
+	}
+	if r.Partial {
+		m.addUnlisted(r.RootKeys.Sessions)
+	}
+}
+
+// maxDoubts limits the doubtful connections that are counted for one key on one node. Each
+// connection concerns all keys, so a long report would otherwise keep the master busy.
+const maxDoubts = 50
+
+// addDoubtful lists a connection for each person whose key sshd accepted when it began. Nodes'
+// keys are left out: they work only from the node's addresses, by which noded ends connections.
+func (m *member) addDoubtful(keys []*state.RevokedKey, c rpc.SSHConnection, text string) {
+	refused := m.heard.Report.refused[connection{c.PID, c.From}]
+	for _, k := range keys {
+		if k.Holder.Kind == remaining.Person && m.doubts[k] < maxDoubts && m.isSettled(k) && !refused.Covers(k) {
+			m.doubts[k]++
+			m.addConnection(k, c, remaining.Unidentified, text)
+		}
+	}
+}
+
+// addConnection lists a connection, unless k is nil or the report is older than the revocation.
+func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason remaining.Reason, text string) {
+	if k == nil || !m.isSettled(k) {
+		return
+	}
+	f := describeKey(k, reason, remaining.Connection)
+	f.detail = fmt.Sprintf("the connection from %s since %s %s", quote(c.From.String()), c.Since.UTC().Format(time.RFC3339), text)
+	f.remedy = fmt.Sprintf("on %s: kill %d", m.node.Name, c.PID)
+	if c.PID <= 1 {
+		f.remedy = fmt.Sprintf("on %s: end the sshd process that ss -tp shows for the connection", m.node.Name)
+	}
+	m.add(f)
+}
+
+// addUnlisted lists the people whose connections a node of an earlier release does not report.
+// silence says why its sshd reports no keys. Without that, the node has ended all connections but
+// idle shared ones, and the entry waits for its upgrade without making verify fail.
+func (m *member) addUnlisted(silence string) {
+	for _, k := range m.pending {
+		if k.Holder.Kind != remaining.Person || k.Credential != remaining.SSHKey || !m.reported.Covers(k) {
+			continue
+		}
+		f := describeKey(k, remaining.Unidentified, remaining.Connection)
+		f.detail = "the node's release can miss an idle shared connection, and does not list connections"
+		f.remedy = fmt.Sprintf("upgrade rolekey on %s; then gnt-cluster remaining names the connections", m.node.Name)
+		if f.severity = remaining.Waiting; silence != "" {
+			f.severity, f.detail = "", "sshd does not report the keys of connections, and the node's release does not list them: "+quote(silence)
+		}
+		m.add(f)
+	}
+}
+
+// sessionID matches the IDs of logind's sessions. Other text from a node goes into no command.
+var sessionID = regexp.MustCompile(`^[A-Za-z0-9]{1,32}$`)
+
+// checkLeftovers lists the processes that sessions of revoked keys have left running.
+func (m *member) checkLeftovers() {
+	for _, l := range m.heard.Report.Logins.Leftovers {
+		k := m.findSSHKey(l.Key)
+		if k == nil || k.Renewed {
+			continue
+		}
+		f := describeKey(k, remaining.LeftRunning, remaining.Process)
+		f.detail = fmt.Sprintf("session %s has left processes running: %s", quote(l.Session), describeProcesses(l.Processes))
+		f.remedy = fmt.Sprintf("on %s: stop the scope that loginctl list-sessions shows for the session", m.node.Name)
+		if sessionID.MatchString(l.Session) {
+			f.remedy = fmt.Sprintf("on %s: systemctl stop session-%s.scope", m.node.Name, l.Session)
+		}
+		f.remedy = cmp.Or(m.adviseOption(k, "--kill-processes"), f.remedy)
+		m.add(f)
+	}
+}
+
+func describeProcesses(processes []rpc.LeftoverProcess) string {
+	var names []string
+	for _, p := range processes {
+		names = append(names, fmt.Sprintf("%.32s (%d)", p.Name, p.PID))
+	}
+	return joinSome(names, maxNames, ", ")
+}

@@ -1,0 +1,44 @@
+package access
+
+import (
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+)
+
+// ListKnownRoots returns the part of the list that is about the roots of authorities. It needs no
+// reports of nodes.
+func ListKnownRoots(in Input) remaining.List {
+	out := entries{}
+	in.addKnownRoots(out)
+	list := dropDismissed(out.list(), in.Revocations.Dismissed)
+	slices.SortFunc(list, compareEntries)
+	return list
+}
+
+// addKnownRoots lists the authorities whose services may accept a root that an outsider can sign
+// with. The entries are Listed, because a rotation changes no exit code of a demotion.
+func (in Input) addKnownRoots(out entries) {
+	for _, r := range in.Rotations {
+		if !r.Exposed {
+			continue
+		}
+		out.add(finding{
+			cause:    cause{holder: remaining.Holder{Kind: remaining.Authority, Name: r.Authority}, reason: remaining.KnownRoot, class: remaining.RootKey},
+			severity: remaining.Listed, credential: remaining.RootKey, revocation: revocation{version: in.findLastLoss(), number: r.Since.Unix()},
+			detail: "somebody who is no master candidate may know it, and " + r.SummarizeWait(), remedy: r.DescribeRemedy(),
+		})
+	}
+}
+
+// findLastLoss returns the newest map that took a node's certificate away. So a further demotion
+// brings a dismissed entry back.
+func (in Input) findLastLoss() (last cluster.Version) {
+	for _, k := range in.Revocations.Keys {
+		if k.Holder.Kind == remaining.Node && !k.Renewed && k.Version.Newer(last) {
+			last = k.Version
+		}
+	}
+	return last
+}

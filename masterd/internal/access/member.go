@@ -1,0 +1,202 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// member is the assessment of one node of the cluster.
+type member struct {
+	*assessment
+	node     *state.Node
+	heard    Node
+	cleared  state.Clearance     // what it had completed earlier
+	reported state.Clearance     // the revocations that its report speaks about
+	pending  []*state.RevokedKey // those that cleared does not cover
+	findings []finding
+	doubts   map[*state.RevokedKey]int // the number of doubtful connections among the findings
+}
+
+// examine finds the ways in which revoked keys may still work on a node.
+func (a *assessment) examine(n *state.Node) *member {
+	m := a.describeMember(n)
+	m.pending = a.listUncovered(n.UUID, m.cleared)
+	for _, k := range m.pending {
+		if !m.reported.Covers(k) {
+			m.checkUnreported(k)
+		}
+	}
+	m.checkLimits()
+	if m.heard.Report != nil && len(a.keys) > 0 {
+		m.checkLines()
+		m.checkWritten()
+		m.checkSharedFiles()
+		m.checkConnections()
+		m.checkLeftovers()
+		m.checkCompleteness()
+	}
+	return m
+}
+
+// describeMember determines which revocations a node is known to have enforced. A node that
+// has gone back to an older map has not enforced the later ones, whatever it said before.
+func (a *assessment) describeMember(n *state.Node) *member {
+	m := &member{assessment: a, node: n, heard: a.Nodes[n.UUID], cleared: a.findStored(n.UUID)}
+	if r := m.heard.Report; r != nil && m.isAckValid() {
+		m.reported = state.Clearance{Version: r.enforced, Time: r.Time}
+	}
+	if held := m.heard.Ack.Version; !held.IsZero() {
+		m.cleared.Version, m.reported.Version = chooseOlder(m.cleared.Version, held), chooseOlder(m.reported.Version, held)
+	}
+	return m
+}
+
+// isAckValid reports whether the last acknowledgement still holds. A node that could not save
+// its map and is silent may have restarted with an older one.
+func (m *member) isAckValid() bool { return m.heard.Ack.Durable || m.heard.Answers }
+
+// hasEnforced reports whether the node is known to follow the map that revokes a key.
+func (m *member) hasEnforced(k *state.RevokedKey) bool {
+	acknowledged := m.isAckValid() && !k.Version.Newer(m.heard.Ack.Version) && (m.heard.Enforces || k.Credential == remaining.Certificate)
+	return acknowledged || !k.Version.Newer(m.cleared.Version) || !k.Version.Newer(m.reported.Version)
+}
+
+// checkUnreported judges a revocation about which the node has sent no report.
+func (m *member) checkUnreported(k *state.RevokedKey) {
+	switch {
+	case k.Node == m.node.UUID: // whoever has a node's key is root there
+	case !m.hasEnforced(k):
+		m.addUnconfirmed(k)
+	case k.Credential == remaining.SSHKey:
+		why := cmp.Or(quote(m.heard.ReportError), "it has not answered yet")
+		m.addUnknown(k, "the node refuses the key in Rolekey's lines, but has not reported its other lines and its connections: "+why)
+	}
+}
+
+// addUnconfirmed lists a key that the node may accept by an older map. When the key has expired
+// there, the connections that it opened remain.
+func (m *member) addUnconfirmed(k *state.RevokedKey) {
+	reason, detail, remedy := m.explainUnconfirmed()
+	f := describeKey(k, reason, k.Credential)
+	f.detail, f.remedy, f.until = detail, remedy, m.findExpiry(k)
+	if m.hasPassed(f.until) {
+		if k.Credential == remaining.Certificate {
+			return
+		}
+		f.credential, f.until, f.detail = remaining.Connection, time.Time{}, detail+". The key has expired there, but its connections may be open"
+	}
+	leftScope := m.findPartialOn(m.node.UUID, k.Fingerprint) != nil
+	if leftScope {
+		f.detail = "the node has left the person's scope; " + f.detail
+	}
+	if r := m.heard.Report; r != nil && rpc.IsDenied(r.Denied, k.Fingerprint) {
+		f.detail += ". At its last report the node refused the key by noded deny, which root there can undo"
+	} else if k.Holder.Kind == remaining.Person && reason != remaining.NotEnforced && (leftScope || m.isRemoved(k.Holder)) {
+		f.remedy = fmt.Sprintf("on %s: noded deny %s; %s", m.node.Name, k.Holder.Name, remedy)
+	}
+	m.add(f)
+}
+
+func (m *member) explainUnconfirmed() (reason remaining.Reason, detail, remedy string) {
+	name, isFormat4 := m.node.Name, m.State.HeadMap().NeedsFormat4()
+	switch {
+	case isFormat4 && m.node.Flags.Offline && (!m.heard.Answers || m.heard.Report != nil && m.heard.Report.Partial):
+		return remaining.Offline, "the node is set offline and has not confirmed the revocation; release 0.2.0 and older cannot read the map",
+			fmt.Sprintf("if %s runs such a release, upgrade rolekey there; %s", name, m.adviseContact())
+	case m.heard.Answers && m.heard.Problem != "":
+		return remaining.NotEnforced, "the node answers, but does not enforce the revocation: " + quote(m.heard.Problem),
+			fmt.Sprintf("on %s: noded check, and correct what it reports; then on the master: gnt-cluster redist-conf", name)
+	case m.node.Flags.Offline:
+		return remaining.Offline, "the node is set offline and has not confirmed the revocation", m.adviseContact()
+	}
+	return remaining.Unreachable, "the node has not confirmed the revocation", m.adviseContact()
+}
+
+// adviseContact returns the remedy for a node that does not answer.
+func (m *member) adviseContact() string {
+	name := m.node.Name
+	if m.node.Flags.Offline {
+		return fmt.Sprintf("let %s reach the master, and run there: systemctl restart rolekey-noded; if the machine is off for good: %s ID", name, dismissCommand)
+	}
+	return fmt.Sprintf("let %s reach the master, and run there: systemctl restart rolekey-noded; if the machine is gone: gnt-node modify -O yes %s", name, name)
+}
+
+// findExpiry returns when the node stops accepting a key whose revocation it lacks; zero: never.
+func (m *member) findExpiry(k *state.RevokedKey) time.Time {
+	ack, held := m.heard.Ack, m.cleared.Version
+	if ack.Version.IsZero() || !m.heard.Enforces {
+		return m.Revocations.FindExpiry(k, held)
+	}
+	if k.Credential == remaining.SSHKey && ack.SSHUntil.IsZero() && !ack.SSHCommand {
+		return time.Time{} // its sshd knows no expiry
+	}
+	return m.Revocations.FindExpiry(k, ack.Version)
+}
+
+func (m *member) addUnknown(k *state.RevokedKey, detail string) {
+	f := describeKey(k, remaining.Unknown, remaining.SSHKey)
+	f.detail, f.remedy = detail, fmt.Sprintf("on %s: noded check, and correct what it reports; then on the master: gnt-cluster remaining", m.node.Name)
+	if !m.heard.Answers {
+		f.remedy = m.adviseContact()
+	}
+	m.add(f)
+}
+
+// checkCompleteness lists the keys that an incomplete report may have left out. A line can be
+// added at any time, so that concerns all people. Connections concern recent revocations only.
+func (m *member) checkCompleteness() {
+	r := m.heard.Report
+	problems, keys := slices.Concat(r.RootKeys.Problems, r.Logins.Problems), m.pending
+	if len(problems) == 0 {
+		return
+	}
+	if len(r.RootKeys.Problems) > 0 {
+		keys = m.selectKeysOf(m.node.UUID, m.keys)
+	}
+	for _, k := range keys {
+		isPerson := k.Holder.Kind == remaining.Person
+		if k.Credential == remaining.SSHKey && (isPerson || len(r.RootKeys.Problems) > 0 && !m.cleared.Covers(k)) && m.isSettled(k) {
+			m.addUnknown(k, "the node's report is incomplete: "+quote(problems[0]))
+		}
+	}
+}
+
+// isSettled reports whether checkUnreported has left a key to the node's report.
+func (m *member) isSettled(k *state.RevokedKey) bool {
+	return m.cleared.Covers(k) || m.reported.Covers(k) || !m.hadKey(m.node.UUID, k) && !slices.Contains(m.cleared.Except, k.Fingerprint)
+}
+
+// isRemoved reports whether the holder is a person who has no access at all.
+func (a *assessment) isRemoved(h remaining.Holder) bool {
+	return h.Kind == remaining.Person && a.State.Admin(h.Name) == nil && a.State.RAPI.AdminNamed(h.Name) == nil
+}
+
+func (m *member) add(f finding) {
+	f.node, f.name, f.severity = m.node.UUID, m.node.Name, cmp.Or(f.severity, chooseSeverity(m.node))
+	m.findings = append(m.findings, f)
+}
+
+func (m *member) addEntries(out entries) {
+	for _, f := range m.findings {
+		out.add(f)
+	}
+}
+
+// mayWriteKey reports whether a node that shares a key file may write a revoked key into it.
+func (a *assessment) mayWriteKey(id cluster.NodeID, k *state.RevokedKey) bool {
+	n, own := a.State.Node(id), a.findKeyOn(id, k.Fingerprint)
+	switch {
+	case n == nil:
+		return !a.hasPassed(k.Expires)
+	case own == nil: // the key is revoked on other nodes only
+		return a.State.GivesKey(id, k.Fingerprint)
+	}
+	return a.hadKey(id, own) && !a.describeMember(n).hasEnforced(own)
+}

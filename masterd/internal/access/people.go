@@ -1,0 +1,31 @@
+package access
+
+import (
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+)
+
+// addPersonCertificates lists the revoked certificates of people that have not expired.
+func (a *assessment) addPersonCertificates(out entries) {
+	for _, c := range a.State.ListPersonCertificates() {
+		if !c.Revoked.IsZero() && !a.hasPassed(c.Until) {
+			out.add(a.describePersonCertificate(&c))
+		}
+	}
+}
+
+func (a *assessment) describePersonCertificate(c *state.PersonCertificate) finding {
+	f := finding{
+		cause:    cause{holder: remaining.Holder{Kind: remaining.Person, Name: c.Person}, reason: remaining.OnlyExpires, class: remaining.Certificate},
+		severity: remaining.Listed, credential: remaining.Certificate, revocation: revocation{number: c.Revoked.UnixMilli()}, until: c.Until,
+		detail: "programs that read no revocation list, such as Kubernetes, accept the revoked certificates of grant " + c.Grant,
+		remedy: "wait, or replace the root with gnt-cluster renew-crypto --new-service-authorities; if all programs read the list: " + dismissCommand + " ID",
+	}
+	switch {
+	case a.State.Grants.CheckRevocable() != nil:
+		f.detail = "since a recovery the nodes get no revocation lists, so all programs may accept the certificates of grant " + c.Grant
+	case c.IsAssumed():
+		f.detail = "certificates of grant " + c.Grant + " that were issued shortly before the recovery are in no revocation list"
+	}
+	return f
+}

@@ -1,0 +1,154 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+)
+
+// Questions are what the master must ask a node to settle an entry.
+type Questions struct {
+	Report   bool // its access report
+	Lock     bool // the generation of its lock
+	Keys     bool // whether it still has keys of a candidate
+	Services bool // which revocation lists its services have loaded
+	// Fresh says that the node has not been asked about the newest revocation.
+	Fresh bool
+}
+
+// HasRevokedSSHKeys reports whether the list depends on the nodes' reports at all.
+func (in Input) HasRevokedSSHKeys() bool {
+	return len(in.Revocations.Partial) > 0 || slices.ContainsFunc(in.Revocations.Keys, func(k state.RevokedKey) bool { return k.Credential == remaining.SSHKey && k.IsRevoked(in.Now) })
+}
+
+// ListQuestions returns the questions for the nodes that have something unsettled.
+func ListQuestions(in Input) map[cluster.NodeID]Questions {
+	a, out := newAssessment(in), map[cluster.NodeID]Questions{}
+	if in.HasRevokedSSHKeys() {
+		newest := a.normalize(state.Clearance{Version: in.State.Head().Version, Time: in.Now})
+		for id, n := range in.State.Nodes {
+			m := a.examine(n)
+			fresh := m.heard.Report == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)
+			if fresh || len(m.findings) > 0 {
+				out[id] = Questions{Report: true, Fresh: fresh}
+			}
+		}
+	}
+	for _, d := range in.Revocations.Disks {
+		q := out[d.Node]
+		q.Keys = !d.Left.IsZero() && !a.isErased(d)
+		q.Lock = d.Left.IsZero() && slices.ContainsFunc(in.Revocations.Recipients, func(k state.RevokedRecipient) bool { return a.isOpenedBy(d, k) })
+		if (q.Keys || q.Lock) && in.State.Node(d.Node) != nil {
+			out[d.Node] = q
+		}
+	}
+	a.visitStaleServices(func(f finding) {
+		q := out[f.node]
+		q.Services = true
+		out[f.node] = q
+	})
+	return out
+}
+
+// PlanConfirmation returns the command that stores what the nodes have confirmed; ok is false if
+// the state has that already.
+func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
+	a := newAssessment(in)
+	if groups, changed := a.groupClearances(); changed {
+		c.Cleared = groups
+	}
+	for _, d := range in.Revocations.Disks {
+		switch generation := min(in.Nodes[d.Node].Generation, in.State.Lock.Generation); {
+		case a.isErased(d):
+			c.Erased = append(c.Erased, d)
+		case generation > d.Generation:
+			d.Generation = generation
+			c.Locked = append(c.Locked, d)
+		}
+	}
+	return c, len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
+}
+
+// groupClearances returns the clearances of all members. The largest group names no nodes.
+func (a *assessment) groupClearances() (list []state.ClearedNodes, changed bool) {
+	groups := map[string]*state.ClearedNodes{}
+	for _, id := range slices.SortedFunc(maps.Keys(a.State.Nodes), state.CompareID) {
+		c := a.examine(a.State.Nodes[id]).computeClearance()
+		changed = changed || !reflect.DeepEqual(c, a.findStored(id))
+		key := fmt.Sprint(c)
+		if groups[key] == nil {
+			groups[key] = &state.ClearedNodes{Clearance: c}
+		}
+		groups[key].Nodes = append(groups[key].Nodes, id)
+	}
+	for _, key := range slices.Sorted(maps.Keys(groups)) {
+		list = append(list, *groups[key])
+	}
+	slices.SortStableFunc(list, func(x, y state.ClearedNodes) int { return cmp.Compare(len(y.Nodes), len(x.Nodes)) })
+	list[0].Nodes = nil
+	return list, changed
+}
+
+func (a *assessment) findStored(id cluster.NodeID) state.Clearance {
+	if c, ok := a.stored[id]; ok {
+		return c
+	}
+	return a.fallback
+}
+
+// computeClearance returns what the node has completed, earlier or by its report. A revocation of
+// a certificate needs no report.
+func (m *member) computeClearance() state.Clearance {
+	c := state.Clearance{Version: m.cleared.Version, Time: m.cleared.Time}
+	if m.heard.Ack.Durable {
+		reached := m.reported
+		if m.heard.Enforces && !slices.ContainsFunc(m.pending, func(k *state.RevokedKey) bool { return k.Credential == remaining.SSHKey }) {
+			reached.Version = m.heard.Ack.Version
+		}
+		reached = m.normalize(reached)
+		c.Version = slices.MaxFunc([]cluster.Version{c.Version, reached.Version}, cluster.Version.Compare)
+		c.Time = slices.MaxFunc([]time.Time{c.Time, reached.Time}, time.Time.Compare)
+	}
+	if c.Except = m.listOpenKeys(c); len(c.Except) > state.MaxExceptions {
+		return state.Clearance{}
+	}
+	return c
+}
+
+// listOpenKeys returns the sorted fingerprints of the keys that c would cover although they have
+// a finding.
+func (m *member) listOpenKeys(c state.Clearance) (open []string) {
+	for _, f := range m.findings {
+		for _, fingerprint := range f.keys {
+			if c.Covers(m.findKeyOn(m.node.UUID, fingerprint)) {
+				open = append(open, fingerprint)
+			}
+		}
+	}
+	slices.Sort(open)
+	return slices.Compact(open)
+}
+
+// normalize lowers a position to the newest revocation that it covers. So it is the same for all
+// nodes, and changes only with a revocation.
+func (a *assessment) normalize(c state.Clearance) (out state.Clearance) {
+	for _, end := range a.ends {
+		if !end.After(c.Time) && end.After(out.Time) {
+			out.Time = end
+		}
+	}
+	i, found := slices.BinarySearchFunc(a.versions, c.Version, cluster.Version.Compare)
+	if found {
+		out.Version = c.Version
+	} else if i > 0 {
+		out.Version = a.versions[i-1]
+	}
+	return out
+}

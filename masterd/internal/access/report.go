@@ -1,0 +1,167 @@
+package access
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// Node is what the master has heard from a node in its term. The zero value means nothing.
+type Node struct {
+	Ack      rpc.MapAck // the last acknowledgement
+	Enforces bool       // the node enforces all of that map
+	Answers  bool       // the last delivery got an answer, even a refusal
+	Problem  string     // why the node does not follow the newest map, in its own words
+
+	Report      *Report // the last one; nil: none
+	ReportError string  // why the last request for a report failed
+
+	Services Services
+
+	Generation uint64          // of the lock that it has confirmed
+	Erased     cluster.Version // of a map under which it had no keys of a candidate
+}
+
+// Report is a node's report together with the revocations that it speaks about.
+type Report struct {
+	rpc.AccessReport
+	Time time.Time // when the master asked for it
+	// Partial is set for a node of an earlier release, which reports no connections.
+	Partial bool
+	// Written are the keys in Rolekey's own lines. They are known only of a node that cannot
+	// enforce its map.
+	Written []cluster.SSHKey
+
+	enforced cluster.Version // the map whose keys sshd had, at the least
+	// refused says for each connection which keys sshd is known to have refused when it began.
+	refused map[connection]state.Clearance
+}
+
+// connection identifies an SSH connection across reports without relying on clocks.
+type connection struct {
+	pid  int
+	from netip.AddrPort
+}
+
+// Limits of what the master keeps of a report.
+const (
+	maxConnections = 2000
+	maxLeftovers   = 500
+	maxDenials     = 500
+	maxSharedFiles = 16
+	maxProblems    = 8
+)
+
+// NewReport returns the report that follows a node's last one. The Node must be from before the
+// request, because only then its acknowledgement applies to the report.
+func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
+	r := &Report{AccessReport: limitReport(reply), Time: asked, refused: map[connection]state.Clearance{}}
+	last := before.Report
+	if before.Enforces {
+		r.enforced = chooseOlder(before.Ack.Version, reply.Version)
+	} else if last != nil {
+		r.enforced = chooseOlder(last.enforced, reply.Version)
+	}
+	if last == nil {
+		return r
+	}
+	since := last.listRefused()
+	for _, c := range r.Logins.Connections {
+		id := connection{c.PID, c.From}
+		if last.hasConnection(id) {
+			r.refused[id] = last.refused[id]
+		} else {
+			r.refused[id] = since
+		}
+	}
+	return r
+}
+
+func (r *Report) hasConnection(id connection) bool {
+	return slices.ContainsFunc(r.Logins.Connections, func(c rpc.SSHConnection) bool { return id == connection{c.PID, c.From} })
+}
+
+// listRefused returns the keys with which no connection can have begun after the report.
+func (r *Report) listRefused() state.Clearance {
+	if r.Partial || len(r.RootKeys.Problems)+len(r.Logins.Problems)+len(r.RootKeys.Shared) > 0 {
+		return state.Clearance{}
+	}
+	c := state.Clearance{Version: r.enforced, Time: r.Time}
+	for _, line := range r.RootKeys.Keys {
+		if !line.Refuses {
+			c.Except = append(c.Except, sshkeys.Fingerprint(line.Key))
+		}
+	}
+	return c
+}
+
+// limitReport cuts the lists of a report. A list that was cut is incomplete.
+func limitReport(r rpc.AccessReport) rpc.AccessReport {
+	keys, logins := &r.RootKeys, &r.Logins
+	keys.Problems, logins.Problems = cutList(keys.Problems, maxProblems, nil), cutList(logins.Problems, maxProblems, nil)
+	keys.Keys = cutList(keys.Keys, rpc.MaxRootKeys, &keys.Problems)
+	keys.Shared = cutList(keys.Shared, maxSharedFiles, &keys.Problems)
+	for i := range keys.Shared {
+		nodes := cutList(keys.Shared[i].Nodes, state.MaxNodes, &keys.Problems)
+		slices.SortFunc(nodes, state.CompareID)
+		keys.Shared[i].Nodes = slices.Compact(nodes)
+	}
+	logins.Connections = cutList(logins.Connections, maxConnections, &logins.Problems)
+	logins.Leftovers = cutList(logins.Leftovers, maxLeftovers, &logins.Problems)
+	r.Denied = cutList(r.Denied, maxDenials, nil)
+	return r
+}
+
+// cutList copies the beginning of a list, and adds a problem if there is more. problems may be nil.
+func cutList[T any](list []T, limit int, problems *[]string) []T {
+	if len(list) > limit && problems != nil {
+		*problems = append(*problems, fmt.Sprintf("the report has a list of %d items, and the limit is %d", len(list), limit))
+	}
+	return slices.Clone(list[:min(len(list), limit)])
+}
+
+func chooseOlder(a, b cluster.Version) cluster.Version {
+	if a.Newer(b) {
+		return b
+	}
+	return a
+}
+
+// AssumeEnforced returns the Input as it would be if all nodes that follow the present map
+// enforced that of another state, locked their disks anew, and ended the connections that they
+// can identify.
+func (in Input) AssumeEnforced(next *state.State) Input {
+	out := Input{State: next, Revocations: next.ListRevocations(), Nodes: map[cluster.NodeID]Node{}, Unrecorded: in.Unrecorded, Rotations: in.Rotations, Now: in.Now}
+	version := next.Head().Version
+	for id, n := range in.Nodes {
+		if n.Answers && n.Enforces && n.Ack.Version == in.State.Head().Version {
+			n.Ack.Version, n.Report = version, n.Report.assumeEnforced(version)
+			if !n.Ack.MasterdLocked {
+				n.Generation = next.Lock.Generation
+			}
+		}
+		out.Nodes[id] = n
+	}
+	return out
+}
+
+func (r *Report) assumeEnforced(version cluster.Version) *Report {
+	if r == nil {
+		return nil
+	}
+	c := *r
+	c.enforced = version
+	c.Logins.Connections = slices.DeleteFunc(slices.Clone(r.Logins.Connections), func(c rpc.SSHConnection) bool { return !isUnidentified(c) })
+	return &c
+}
+
+// isUnidentified reports whether sshd says nothing about a connection.
+func isUnidentified(c rpc.SSHConnection) bool {
+	return c.Key == "" && c.Method == "" && len(c.Possible) == 0
+}

@@ -1,0 +1,112 @@
+package access
+
+import (
+	"fmt"
+	"slices"
+
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+)
+
+// returnedCredentials has the kinds of returned access that are credentials. The others are
+// settings and unproven claims.
+var returnedCredentials = map[state.ReturnedKind]remaining.Credential{
+	state.ReturnedSSHKey:      remaining.SSHKey,
+	state.ReturnedFrom:        remaining.SSHKey,
+	state.ReturnedUntil:       remaining.SSHKey,
+	state.ReturnedScope:       remaining.SSHKey,
+	state.ReturnedOptions:     remaining.SSHKey,
+	state.ReturnedMark:        remaining.Certificate,
+	state.ReturnedRecipient:   remaining.RecipientKey,
+	state.ReturnedUnlockKey:   remaining.RecipientKey,
+	state.ReturnedRecoveryKey: remaining.RecoveryKey,
+	state.ReturnedCertificate: remaining.Certificate,
+	state.ReturnedMember:      remaining.Certificate,
+	state.ReturnedCandidate:   remaining.Certificate,
+	state.ReturnedPassword:    remaining.Password,
+	state.ReturnedPersonGrant: remaining.Grant,
+	state.ReturnedGrants:      remaining.Grant,
+}
+
+// Unrecorded is what the master knows about a recovery below feature level 7, of which the state
+// has no record.
+type Unrecorded struct {
+	Maps    []OverruledMap
+	Unheard []string // the sorted names of nodes that may hold others
+}
+
+// OverruledMap is a verified map that the recovery did not know.
+type OverruledMap struct {
+	*state.Overruled
+	Disputed bool // root has not run noded trust on a node that held it
+}
+
+// findReturned returns what the maps had revoked. Root cannot confirm anything without a record,
+// so what is not about people and users counts only while the map is disputed.
+func (u Unrecorded) findReturned(s *state.State) (found []state.Returned) {
+	for _, m := range u.Maps {
+		isAccepted := func(r state.Returned) bool { return !r.Kind.IsPersonal() && !m.Disputed }
+		found = append(found, slices.DeleteFunc(s.FindReturned(m.Overruled), isAccepted)...)
+	}
+	return found
+}
+
+// addReturned lists the credentials that a recovery gave back, and that are in force. They work in
+// the whole cluster, so the entries name no node.
+func (a *assessment) addReturned(out entries) {
+	for _, r := range slices.Concat(a.State.ListReturned(), a.Unrecorded.findReturned(a.State)) {
+		if credential, ok := returnedCredentials[r.Kind]; ok && a.State.IsInForce(&r) {
+			out.add(a.describeReturned(&r, credential))
+		}
+	}
+	a.addUnheard(out)
+	for _, n := range a.State.Nodes {
+		if a.State.KeepsRevokedFiles(n) {
+			out.add(a.describeKeptFiles(n))
+		}
+	}
+}
+
+// describeKeptFiles returns the finding about a node that keeps the files of grants that it lost.
+func (a *assessment) describeKeptFiles(n *state.Node) finding {
+	return finding{
+		cause: cause{remaining.Holder{Kind: remaining.Node, Name: string(n.Name)}, n.UUID, remaining.Recovered, remaining.Grant},
+		name:  n.Name, severity: chooseSeverity(n), credential: remaining.Grant, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
+		detail: "the node keeps the files of grants that it has lost, because since the recovery it may have the only copy of a newer secret",
+		remedy: fmt.Sprintf("copy what you need from /var/lib/rolekey/grants on %s; then on the master: gnt-cluster grants confirm %s", n.Name, n.Name),
+	}
+}
+
+func (a *assessment) describeReturned(r *state.Returned, credential remaining.Credential) finding {
+	holder := remaining.Holder{Kind: remaining.HolderKind(r.Kind.Holder()), Name: a.State.NameHolder(r)}
+	revoke, confirm := a.State.AdviseOnReturned(r)
+	f := finding{
+		cause: cause{holder: holder, reason: remaining.Recovered, class: credential}, severity: remaining.Open,
+		credential: credential, revocation: revocation{version: r.Map},
+		detail: a.State.DescribeReturned(r), remedy: fmt.Sprintf("%s (to keep it: %s)", revoke, confirm),
+	}
+	if r.Kind == state.ReturnedSSHKey {
+		f.keys = []string{r.Value}
+	}
+	return f
+}
+
+// addUnheard says that the list may be incomplete, because nodes may know of revocations that the
+// last recovery undid.
+func (a *assessment) addUnheard(out entries) {
+	if unheard := append(a.State.ListUnheard(), a.Unrecorded.Unheard...); len(unheard) > 0 {
+		out.add(finding{
+			cause: cause{holder: remaining.Recovery, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
+			credential: remaining.SSHKey, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
+			detail: "revocations may have been lost in the recovery, and these nodes have not been heard since: " + joinSome(unheard, maxNames, ", "),
+			remedy: "bring them back; or review gnt-cluster admin list, rapi-user list and grants show, and then: " + a.adviseOnUnheard(),
+		})
+	}
+}
+
+func (a *assessment) adviseOnUnheard() string {
+	if a.State.FeatureLevel < state.LevelVerbatim {
+		return "remove them, or add them again"
+	}
+	return dismissCommand + " ID"
+}

@@ -1,0 +1,89 @@
+package access
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// Services is what a node has said about the revocation lists that its services have loaded. The
+// zero value means nothing.
+type Services struct {
+	Trust cluster.Digest // that its files follow
+	List  cluster.Digest // of the grants about which the master asked
+	Stale []string       // grants whose unit runs with an earlier list
+}
+
+// NewServices returns what the master keeps of a node's report about its grants.
+func NewServices(list *grants.List, r *rpc.GrantsReport) Services {
+	s := Services{Trust: r.Trust, List: list.Digest()}
+	for _, i := range restarts.ListStale(list, r) {
+		s.Stale = append(s.Stale, i.Name)
+	}
+	return s
+}
+
+// visitStaleServices finds the services that may accept revoked certificates because a revocation
+// restarts nothing.
+func (a *assessment) visitStaleServices(visit func(finding)) {
+	ends := a.findRevokedEnds()
+	if len(ends) == 0 {
+		return
+	}
+	for id, n := range a.State.Nodes {
+		list, heard := a.State.GrantsOf(id), a.Nodes[id].Services
+		for _, i := range list.Items {
+			end, revoked := ends[i.Authority()]
+			if !revoked || i.Restart == "" {
+				continue
+			}
+			known := heard.Trust == a.State.Roster().Settings().Grants && heard.List == list.Digest()
+			if !known || slices.Contains(heard.Stale, i.Name) {
+				visit(a.describeStale(n, i, end, known))
+			}
+		}
+	}
+}
+
+// findRevokedEnds returns when the last revoked certificate ends, for each authority that has one
+// that has not expired.
+func (a *assessment) findRevokedEnds() map[string]time.Time {
+	ends := map[string]time.Time{}
+	if a.State.Grants == nil {
+		return ends
+	}
+	for _, authority := range a.State.Grants.Authorities {
+		if len(authority.Revoked) == 0 {
+			continue
+		}
+		last := slices.MaxFunc(authority.Revoked, func(x, y state.Revoked) int { return x.Until.Compare(y.Until) })
+		if !a.hasPassed(last.Until) {
+			ends[authority.Name] = last.Until
+		}
+	}
+	return ends
+}
+
+func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time, known bool) finding {
+	authority := a.State.Grants.Authority(i.Authority())
+	f := finding{
+		cause: cause{remaining.Holder{Kind: remaining.Authority, Name: authority.Name}, n.UUID, remaining.StaleCRL, remaining.Certificate},
+		name:  n.Name, severity: remaining.Listed, credential: remaining.Certificate, until: end,
+		revocation: revocation{number: int64(authority.Number)},
+		detail:     i.Restart + " has run since before the last revocation, which restarts nothing",
+		remedy: fmt.Sprintf("on %s, while the unit runs on its other nodes: systemctl try-restart %s; if the program reads the list by itself: %s ID",
+			n.Name, strings.ReplaceAll(i.Restart, `\`, `\\`), dismissCommand),
+	}
+	if !known {
+		f.detail = "the node has not confirmed that " + i.Restart + " has loaded the newest list of revoked certificates"
+	}
+	return f
+}

@@ -1,0 +1,56 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/masterd/state"
+)
+
+// The state keeps at most state.MaxEndedJobs jobs that have ended, for people to look
+// at. The master archives those that are older than keepFor, except the newest
+// keepAnyway, and also the oldest ones while all together take more than keepBytes. The
+// audit log keeps its lines about jobs for longer.
+const (
+	keepFor    = 30 * 24 * time.Hour
+	keepAnyway = 100
+	keepBytes  = 8 << 20
+)
+
+// Archivable returns the jobs to archive now.
+func Archivable(s *state.State, now time.Time) (ids []int64) {
+	size, kept := 0, 0
+	for _, j := range slices.Backward(s.SortedJobs()) {
+		if !j.Status.Ended() {
+			continue
+		}
+		size += measureJob(j)
+		if kept++; size > keepBytes && kept > 1 || kept > keepAnyway && now.Sub(j.End) > keepFor {
+			ids = append(ids, j.ID)
+		}
+	}
+	slices.Reverse(ids)
+	return ids
+}
+
+// measureJob estimates how many bytes a job takes.
+func measureJob(j *state.Job) int {
+	const overhead = 100 // bytes of an entry without its text
+	size := overhead + len(j.Data) + len(j.Error)
+	for i := range j.Ops {
+		size += len(j.Ops[i]) + len(j.OpResult[i]) + len(j.Summary[i])
+		for _, l := range j.Log[i] {
+			size += overhead + len(l.Text)
+		}
+	}
+	for _, p := range j.Progress {
+		size += overhead + len(p.Text)
+	}
+	for _, u := range j.Unreachable {
+		size += overhead + len(u.Node) + len(u.Answer)
+	}
+	for _, e := range j.Remaining {
+		size += overhead + len(e.String())
+	}
+	return size
+}

@@ -1,0 +1,102 @@
+package engine
+
+import (
+	"context"
+	"errors"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/state"
+)
+
+// To cancel a job, its status is set to canceling. The log decides whether that came in
+// time: a job's commit sets the status to running, and the state refuses that commit if
+// the status is canceling. So a job that is canceling and has committed nothing never
+// will. Such a job only has to be marked as canceled, and stopped
+// if it is running.
+
+// CancelingUpdate returns the update that asks for the end of a job.
+func CancelingUpdate(id int64) state.JobUpdate {
+	return state.JobUpdate{ID: id, Status: state.JobCanceling}
+}
+
+// Cancelable returns why a job cannot be canceled any more, or nil.
+func Cancelable(s *state.State, id int64) error {
+	switch j := s.Jobs[id]; {
+	case j == nil:
+		return cluster.Errorf(cluster.CodeNotFound, "Job %d not found", id)
+	case !j.Status.Ended() && ops.HasTrait(j, ops.RollsBack): // a renewal goes back to the old keys while it can
+		return nil
+	case j.Status.Ended() || j.HasCommitted():
+		return cluster.Errorf(cluster.CodeConflict, "Job %d is no longer waiting in the queue", id)
+	}
+	return nil
+}
+
+// IsCancelPending reports whether a job is being canceled and will never commit.
+func IsCancelPending(j *state.Job) bool { return j.Status == state.JobCanceling && !j.HasCommitted() }
+
+// ErrCanceled is why the work for a canceled job stops.
+var ErrCanceled = errors.New("the job is canceled")
+
+// finishCancellations marks the jobs whose cancellation is pending as canceled, until ctx ends. If one of them is running,
+// watchCancel stops it.
+func (r *Runner) finishCancellations(ctx context.Context) error {
+	for {
+		changed := r.master.Watch()
+		for j := range r.master.State().ActiveJobs() {
+			if !IsCancelPending(j) {
+				continue
+			}
+			if err := r.updateActive(ctx, j, state.JobUpdate{ID: j.ID, Status: state.JobCanceled}); err != nil {
+				return err
+			}
+		}
+		if err := AwaitChannel(ctx, changed); err != nil {
+			return err
+		}
+	}
+}
+
+// watchCancel returns a context that ends when the job is over. stop ends
+// the goroutine behind it and waits for it.
+func (r *Runner) watchCancel(ctx context.Context, id int64) (wanted context.Context, stop func()) {
+	wanted, cancel := context.WithCancelCause(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for {
+			changed := r.master.Watch()
+			if r.isOver(id) {
+				cancel(ErrCanceled)
+			}
+			select {
+			case <-changed:
+			case <-wanted.Done():
+				return
+			}
+		}
+	}()
+	return wanted, func() {
+		cancel(context.Canceled)
+		<-done
+	}
+}
+
+// isOver reports whether a job's cancellation is pending, or the job has ended or does not exist any more.
+func (r *Runner) isOver(id int64) bool {
+	j := r.master.State().Jobs[id]
+	return j == nil || j.Status.Ended() || IsCancelPending(j)
+}
+
+// IsCanceling reports whether the job must end before its next operation.
+func (r *Run) IsCanceling() bool {
+	j := r.State().Jobs[r.Job.ID]
+	return j != nil && j.Status == state.JobCanceling
+}
+
+// HasCommitted reports whether the running operation has committed its change.
+func (r *Run) HasCommitted() bool {
+	j := r.State().Jobs[r.Job.ID]
+	return j != nil && (decodeCheckpoint(j, r.Index) != nil || j.OpStatus[r.Index] == state.JobSuccess)
+}

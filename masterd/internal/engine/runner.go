@@ -1,0 +1,104 @@
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.uber.org/zap"
+
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/internal/task"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// Runner runs jobs.
+type Runner struct {
+	master Master
+	table  *Table
+	log    *zap.Logger
+}
+
+// New makes a runner.
+func New(m Master, t *Table, log *zap.Logger) *Runner { return &Runner{master: m, table: t, log: log} }
+
+// Run runs jobs until ctx ends, which is when leadership ends. An error means that this
+// master could not even record how a job ended.
+func (r *Runner) Run(ctx context.Context) error {
+	tasks := task.New(ctx)
+	tasks.Go("run jobs", r.runQueue)
+	tasks.Go("cancel jobs", r.finishCancellations)
+	if err := tasks.Wait(); err != nil {
+		return err
+	}
+	return context.Cause(ctx)
+}
+
+func (r *Runner) runQueue(ctx context.Context) error {
+	for {
+		changed := r.master.Watch()
+		if j := NextJob(r.master.State()); j != nil {
+			if err := r.RunJob(ctx, j); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := AwaitChannel(ctx, changed); err != nil {
+			return err
+		}
+	}
+}
+
+// withPerson returns a context whose commits name the job's person in the audit log.
+func withPerson(ctx context.Context, j *state.Job) context.Context {
+	return audit.WithCaller(ctx, audit.Caller{Person: j.Person})
+}
+
+// RunJob runs a job until it ends or is suspended, or until this master's term ends.
+func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
+	ctx = withPerson(rpc.WithRequestID(ctx, j.RequestID), j)
+	if err := r.markResumed(ctx, j); err != nil {
+		return err
+	}
+	turn, endTurn := r.watchTurn(ctx, j.ID)
+	defer endTurn()
+	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}, Began: findStartState(r.master.State(), j)}
+	wanted, stop := r.watchCancel(turn, j.ID)
+	err := task.Contain(func() error { return run.runOperations(wanted) }) // or every master would resume the job, and fail
+	stop()
+	if ctx.Err() != nil {
+		return context.Cause(ctx) // the next master resumes the job
+	}
+	if isSuspended(turn) {
+		return r.suspendJob(ctx, run)
+	}
+	if isLeadershipLost(err) {
+		return fmt.Errorf("run job %d: %w", j.ID, err)
+	}
+	if r.isOver(j.ID) {
+		r.log.Info("job canceled", zap.Int64("job", j.ID), zap.Strings("summary", j.Summary))
+		return nil
+	}
+	if err != nil && run.IsCanceling() && !run.HasCommitted() {
+		err = ErrCanceled
+	}
+	for _, finish := range r.table.Finish {
+		err = errors.Join(err, task.Contain(func() error { return finish(turn, run, err) }))
+	}
+	if isSuspended(turn) {
+		return r.suspendJob(ctx, run)
+	}
+	r.log.Info("job ended", zap.Int64("job", j.ID), zap.Strings("summary", j.Summary), zap.Error(err))
+	if err := run.recordEnd(ctx, err); ctx.Err() == nil {
+		return err
+	}
+	return context.Cause(ctx)
+}
+
+// isLeadershipLost reports whether an error says that this node is not the master any more.
+func isLeadershipLost(err error) bool {
+	c := cluster.CodeOf(err)
+	return c == cluster.CodeNotMaster || c == cluster.CodeNoQuorum
+}

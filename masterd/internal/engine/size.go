@@ -1,0 +1,107 @@
+package engine
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/internal/safetext"
+	"rolekey/masterd/state"
+)
+
+// A commit contains the lines that its job has to report, and an entry of the log has at
+// most state.MaxCommand bytes, with the map in it. Texts that come from nodes, scripts
+// and names are cut, so that none of them can prevent a change. These limits count
+// encoded bytes; some characters take six.
+const (
+	maxLog         = state.MaxLogBytes
+	maxProgress    = 64 << 10
+	maxUnreachable = 128 << 10
+)
+
+// BuildUpdate returns the update to commit, cut to the size that fits.
+func (r *Run) BuildUpdate() state.JobUpdate {
+	r.Update.Log = keepNewestLines(r.Update.Log)
+	u := r.Update
+	u.Progress = u.Progress[FindTail(u.Progress, len(u.Progress), maxProgress, MeasureJSON):]
+	if u.Unreachable != nil {
+		short := shortenUnreachable(*u.Unreachable)
+		if r.State().FeatureLevel < state.LevelAnswers {
+			for i := range short {
+				short[i].Code, short[i].Answer = "", ""
+			}
+		}
+		u.Unreachable = &short
+	}
+	return u
+}
+
+// keepNewestLines returns the lines that the state would keep. The first of them says how many
+// are missing.
+func keepNewestLines(log []state.LogLine) []state.LogLine {
+	at := FindTail(log, state.MaxLogEntries, maxLog, func(l state.LogLine) int { return MeasureJSON(safetext.Shorten(l.Text, state.MaxLogText)) })
+	if at == 0 {
+		return log
+	}
+	kept := slices.Clone(log[at:])
+	kept[0].Text = fmt.Sprintf("  - NOTICE: %d earlier lines are left out: there are too many.", at+1)
+	return kept
+}
+
+// FindTail returns the index from which on the list has at most most entries, which take no
+// more than room.
+func FindTail[T any](list []T, most, room int, size func(T) int) int {
+	for i, entry := range slices.Backward(list) {
+		if room -= size(entry); room < 0 || len(list)-i > most {
+			return i + 1
+		}
+	}
+	return 0
+}
+
+// shortenUnreachable returns as many nodes as there is room for. A last entry gives the number of
+// the others and the latest of their times.
+func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
+	backwards := slices.Clone(list)
+	slices.Reverse(backwards)
+	at := len(list) - FindTail(backwards, len(list), maxUnreachable, MeasureJSON)
+	if at == len(list) {
+		return slices.Clone(list)
+	}
+	rest := list[at]
+	for _, u := range list[at:] {
+		rest.RPCUntil, rest.SSHUntil = pickLater(rest.RPCUntil, u.RPCUntil), pickLater(rest.SSHUntil, u.SSHUntil)
+		if u.GrantsUntil != nil && (rest.GrantsUntil == nil || u.GrantsUntil.After(*rest.GrantsUntil)) {
+			rest.GrantsUntil = u.GrantsUntil
+		}
+	}
+	rest.Code, rest.Answer = "", ""
+	rest.Node = fmt.Sprintf("%d more nodes", len(list)-at)
+	return append(slices.Clone(list[:at]), rest)
+}
+
+// pickLater returns the later of two times; nil means no limit, which is later than any
+// time.
+func pickLater(a, b *time.Time) *time.Time {
+	if a == nil || b != nil && a.After(*b) {
+		return a
+	}
+	return b
+}
+
+// MeasureJSON returns the size of a value in JSON, without the quotes of a string.
+func MeasureJSON[T any](v T) int {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return 0 // the commit refuses what cannot be encoded
+	}
+	return len(b) - len(`""`)
+}
+
+// stripNode returns what the steps after a commit need to know of a node. A whole node may
+// not fit into the job: it may have thousands of tags.
+func stripNode(n state.Node) state.Node {
+	n.Tags, n.HostKeys, n.PendingHostKeys, n.Certs, n.Confirmed = nil, nil, nil, state.Certs{}, nil
+	return n
+}

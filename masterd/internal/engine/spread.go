@@ -1,0 +1,133 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/state"
+)
+
+// Spread tells which nodes a change has reached. jobs.Spread is released and has the same fields;
+// apidiff rejects an alias, and the conversion in package jobs keeps the two equal.
+type Spread struct {
+	Done, All   int // nodes that confirmed it, of those that are not offline
+	Unreachable []state.Unreachable
+	Unsaved     []string // warnings about nodes that confirmed it and cannot store it
+	Problems    []string // of nodes that confirmed it, as "node: text"
+	Notes       []string // other lines for the job's log
+	NotAsking   []string // warnings about nodes whose sshd does not follow ssh_authorize=command
+
+	NotAskingNodes []cluster.Name // the nodes of NotAsking
+
+	// PeopleUntil says when the SSH keys of people expire on an unreachable node, by its name.
+	PeopleUntil map[string]time.Time
+}
+
+// ConfirmMap reports the nodes that do not follow the newest map yet.
+func (r *Run) ConfirmMap(ctx context.Context) error {
+	spread, err := r.Master.Confirm(ctx)
+	spread = spread.omitNode(r.Rejoining)
+	switch {
+	case err != nil:
+		return err
+	case spread.Done < spread.All:
+		r.ReportSpread(spread)
+	default:
+		r.recordUnreachable(spread)
+	}
+	return nil
+}
+
+// omitNode removes a node from those that the change has not reached.
+func (s Spread) omitNode(node string) Spread {
+	others := slices.DeleteFunc(slices.Clone(s.Unreachable), func(u state.Unreachable) bool { return u.Node == node })
+	s.All -= len(s.Unreachable) - len(others)
+	s.Unreachable = others
+	return s
+}
+
+// ReportSpread adds a line about the spread of a change to the job's progress.
+func (r *Run) ReportSpread(s Spread) {
+	if r.AdjustSpread != nil {
+		s = r.AdjustSpread(s)
+	}
+	text := fmt.Sprintf("effective on %d of %d nodes", s.Done, s.All) + describeOffline(r.State())
+	for _, u := range s.Unreachable {
+		how := "unreachable"
+		switch {
+		case u.Code != "":
+			how = "refuses: " + u.Answer + " (" + u.Code + ")"
+		case u.Answer != "":
+			how = "answers: " + u.Answer
+		}
+		text += fmt.Sprintf("; %s %s, RPC lease expires %s, sshd expiry %s", u.Node, how, FormatExpiry(u.RPCUntil), FormatExpiry(u.SSHUntil))
+	}
+	r.Update.Progress = append(r.Update.Progress, safetext.Shorten(text, state.MaxLogText))
+	r.recordUnreachable(s)
+}
+
+// describeOffline names the nodes that a Spread does not count.
+func describeOffline(s *state.State) string {
+	var names []string
+	for _, n := range s.Nodes {
+		if n.Flags.Offline {
+			names = append(names, string(n.Name))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	slices.Sort(names)
+	return " that are online; offline and not counted: " + strings.Join(LimitNames(names, maxOfflineNamed), ", ")
+}
+
+// maxOfflineNamed is the number of offline nodes that a line of progress names.
+const maxOfflineNamed = 5
+
+// recordUnreachable records which nodes do not follow the newest map yet.
+func (r *Run) recordUnreachable(s Spread) {
+	// Not nil even when empty: null would not be the canonical encoding.
+	list := append([]state.Unreachable{}, s.Unreachable...)
+	for i := range list { // the state would cut within a word; the job's progress has the whole text
+		list[i].Answer = safetext.Shorten(list[i].Answer, state.MaxAnswer)
+	}
+	r.Update.Unreachable, r.counted = &list, true
+	for _, text := range s.Unsaved {
+		r.LogOnce(" - WARNING: " + text)
+	}
+	r.LastSpread = s
+	for _, note := range s.Notes {
+		r.LogOnce(note)
+	}
+}
+
+// isSilent reports whether a node did not answer.
+func (s Spread) isSilent(node cluster.Name) bool {
+	for _, u := range s.Unreachable {
+		if u.Node == string(node) && u.Answer == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// ListUnreachable returns the nodes that the job has named as not following the newest map.
+func (r *Run) ListUnreachable() []state.Unreachable {
+	if r.Update.Unreachable != nil {
+		return *r.Update.Unreachable
+	}
+	if j := r.State().Jobs[r.Job.ID]; j != nil {
+		return j.Unreachable
+	}
+	return nil
+}
+
+// IsAway reports whether a node did not answer when it got the map.
+func (r *Run) IsAway(n *state.Node) bool {
+	return Spread{Unreachable: r.ListUnreachable()}.isSilent(n.Name)
+}

@@ -1,0 +1,158 @@
+// Package health assesses the nodes and the cluster, from the replicated state and from what
+// the master knows of the nodes. The status page, the list of nodes and the metrics show this
+// assessment, and decide nothing of their own. What is not known is never OK.
+//
+// The package is pure: it reads no clock and asks no node.
+package health
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+)
+
+// Facts is what an assessment is made from. Only the master in office has more than State,
+// Now and Master.
+type Facts struct {
+	State  *state.State
+	Now    time.Time
+	Master cluster.Name // who is in office; empty: nobody
+
+	Leads     bool      // this node is the master in office
+	Since     time.Time // when it took office
+	Contacts  map[cluster.NodeID]Contact
+	Remaining remaining.List
+	Rotations []grants.Rotation
+}
+
+// Contact is what the master knows of a node. The zero value means that it knows nothing.
+// Each text is one bounded line.
+type Contact struct {
+	Failed bool   // the last call failed
+	Error  string // why
+
+	// These are from the node's last answer.
+	Version    cluster.Version // of its map; zero: it has not answered
+	Enforced   cluster.Version // the newest map that it was seen to enforce
+	Fresh      bool
+	Applying   bool // it lacks a part of the roster, or is still applying the map
+	Locked     bool
+	NoSSHKey   bool
+	Overruled  bool
+	Unwritable string // why it cannot write root's authorized keys
+	Unenforced string // why it does not enforce all of its map
+	Unstored   string // why it cannot store the map
+	Refusal    string // why its sshd refuses keys of the cluster
+	Denied     string // the people whom its local root denies
+
+	Masterd Masterd // of a candidate
+	// Unlocking says that the candidate was locked, or its masterd silent, less than a minute ago.
+	// It has no SSH key until a job has given it one.
+	Unlocking bool
+}
+
+// Masterd is what raft tells about the masterd of a candidate.
+type Masterd int
+
+// The states of a masterd.
+const (
+	MasterdUnknown Masterd = iota // the master or the candidate is too new to tell
+	MasterdWorks
+	MasterdSilent
+	MasterdStuck // it answers, but does not store raft's log
+)
+
+// Assessment is the health of a cluster.
+type Assessment struct {
+	Facts
+	Level Level // the worst of all nodes, the remaining and the returned access, the rotations, and the office of master
+	// Returned counts what a recovery gave back, suspended or not, and on which root has not decided.
+	Returned int
+	Nodes    []Node // sorted by name
+
+	byID map[cluster.NodeID]int
+}
+
+// Node is the health of a node.
+type Node struct {
+	ID        cluster.NodeID
+	Name      cluster.Name
+	Findings  []Finding // the worst first; Healthy if there is no other
+	Voter     bool
+	VoterDown bool // it is a voter whose masterd is silent, and is not known to be locked
+}
+
+// Finding is a condition of a node.
+type Finding struct {
+	Condition Condition
+	Detail    string // may come from the node, and may name people
+}
+
+// Assess returns the health of the cluster and of each node.
+func Assess(f Facts) *Assessment {
+	a := &Assessment{Facts: f, byID: make(map[cluster.NodeID]int, len(f.State.Nodes))}
+	a.Level = max(f.rateOffice(), RateRemaining(f.Remaining...))
+	if a.Returned = len(f.State.ListReturned()); a.Returned > 0 {
+		a.Level = Error
+	}
+	for _, r := range f.Rotations {
+		a.Level = max(a.Level, RateRotation(r, f.Now))
+	}
+	for i, n := range f.State.SortedNodes() {
+		node := f.assessNode(n)
+		a.Nodes, a.byID[n.UUID] = append(a.Nodes, node), i
+		a.Level = max(a.Level, node.Condition().Describe().Level)
+	}
+	return a
+}
+
+func (f *Facts) rateOffice() Level {
+	switch {
+	case f.Leads:
+		return OK
+	case f.Master == "":
+		return Error
+	}
+	return Uncertain
+}
+
+// RateRemaining returns the level of entries in the list of remaining access.
+func RateRemaining(entries ...remaining.Entry) Level {
+	switch {
+	case len(entries) == 0:
+		return OK
+	case slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Severity == remaining.Open }):
+		return Error
+	}
+	return Warning
+}
+
+// FindNode returns the health of a node. That of a node which is not in the state is Unknown.
+func (a *Assessment) FindNode(id cluster.NodeID) Node {
+	if i, ok := a.byID[id]; ok {
+		return a.Nodes[i]
+	}
+	return Node{ID: id, Findings: []Finding{{Condition: Unknown}}}
+}
+
+// ListNodes returns the names of the nodes that have a condition.
+func (a *Assessment) ListNodes(c Condition) (names []cluster.Name) {
+	for _, n := range a.Nodes {
+		if n.Has(c) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+// Condition returns the worst condition of the node.
+func (n Node) Condition() Condition { return n.Findings[0].Condition }
+
+// Has reports whether the node has a condition.
+func (n Node) Has(c Condition) bool {
+	return slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Condition == c })
+}

@@ -1,0 +1,110 @@
+package health
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+)
+
+// newFacts returns a healthy cluster of three nodes, an hour after its last change. The second
+// node is a candidate.
+func newFacts(t *testing.T) Facts {
+	lab := statetest.New(t)
+	lab.Add(2)
+	lab.Add(3)
+	lab.Promote(2)
+	f := Facts{State: lab.S, Now: lab.Now.Add(time.Hour), Master: statetest.Name(1), Leads: true, Contacts: map[cluster.NodeID]Contact{}}
+	for id := range lab.S.Nodes {
+		f.Contacts[id] = Contact{Version: lab.S.Head().Version, Fresh: true, Masterd: MasterdWorks}
+	}
+	return f
+}
+
+func TestConditionsOfANode(t *testing.T) {
+	type edit = func(f *Facts, n *state.Node, c *Contact)
+	for name, tc := range map[string]struct {
+		edit  edit
+		want  []Condition
+		level Level
+	}{
+		"healthy":      {func(*Facts, *state.Node, *Contact) {}, []Condition{Healthy}, OK},
+		"never heard":  {func(_ *Facts, _ *state.Node, c *Contact) { *c = Contact{} }, []Condition{Unknown}, Uncertain},
+		"dead":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Failed, c.Locked = true, true }, []Condition{Unreachable}, Error},
+		"cannot write": {func(_ *Facts, _ *state.Node, c *Contact) { c.Unwritable, c.Unenforced = "a", "b" }, []Condition{CannotWrite}, Error},
+		"unenforced":   {func(_ *Facts, _ *state.Node, c *Contact) { c.Unenforced = "a" }, []Condition{NotEnforcing}, Error},
+		"behind":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Version.Version-- }, []Condition{Behind}, Error},
+		"lacks roster": {func(_ *Facts, _ *state.Node, c *Contact) { c.Applying = true }, []Condition{Behind}, Error},
+		"updating": {func(f *Facts, _ *state.Node, c *Contact) {
+			c.Version.Version--
+			f.Now = f.State.HeadMap().Issued.Add(time.Second)
+		}, []Condition{Updating}, Busy},
+		"stale and locked": {func(_ *Facts, _ *state.Node, c *Contact) { c.Fresh, c.Locked = false, true }, []Condition{Stale, Locked}, Error},
+		"locked": {func(_ *Facts, _ *state.Node, c *Contact) {
+			c.Locked, c.NoSSHKey, c.Masterd = true, true, MasterdSilent
+		}, []Condition{Locked}, Error},
+		"masterd down":    {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdSilent }, []Condition{MasterdDown}, Error},
+		"masterd unknown": {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdUnknown }, []Condition{Unknown}, Uncertain},
+		"full disk":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd, c.Unstored = MasterdStuck, "a" }, []Condition{CannotStore}, Error},
+		"no SSH key":      {func(_ *Facts, _ *state.Node, c *Contact) { c.NoSSHKey = true }, []Condition{NoSSHKey}, Error},
+		"just unlocked":   {func(_ *Facts, _ *state.Node, c *Contact) { c.NoSSHKey, c.Unlocking = true, true }, []Condition{Unlocking}, Busy},
+		"sshd refuses":    {func(_ *Facts, _ *state.Node, c *Contact) { c.Refusal = "a" }, []Condition{SSHDRefuses}, Error},
+		"overruled":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Overruled = true }, []Condition{Overruled}, Error},
+		"denying":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Denied = "bob" }, []Condition{Denying}, Warning},
+		"grants held":     {func(_ *Facts, n *state.Node, _ *Contact) { n.HeldGrants = cluster.DigestOf(nil) }, []Condition{GrantsHeld}, Error},
+		"offline":         {func(_ *Facts, n *state.Node, c *Contact) { n.Flags.Offline, c.Failed = true, true }, []Condition{Offline}, Warning},
+		"not joined":      {func(_ *Facts, n *state.Node, c *Contact) { n.Joined, c.Failed = false, true }, []Condition{NotJoined}, Warning},
+		"joining":         {func(f *Facts, n *state.Node, _ *Contact) { n.Joined, n.MTime = false, f.Now }, []Condition{Joining}, Busy},
+	} {
+		f, id := newFacts(t), statetest.ID(2)
+		c := f.Contacts[id]
+		tc.edit(&f, f.State.Node(id), &c)
+		f.Contacts[id] = c
+		a := Assess(f)
+		var got []Condition
+		for _, finding := range a.FindNode(id).Findings {
+			got = append(got, finding.Condition)
+		}
+		if !slices.Equal(got, tc.want) || a.Level != tc.level {
+			t.Errorf("%s: %v and %s, want %v and %s", name, got, a.Level, tc.want, tc.level)
+		}
+	}
+}
+
+func TestLevelOfTheCluster(t *testing.T) {
+	for name, tc := range map[string]struct {
+		edit func(*Facts)
+		want Level
+	}{
+		"not the master":  {func(f *Facts) { f.Leads = false }, Uncertain},
+		"no master":       {func(f *Facts) { f.Leads, f.Master = false, "" }, Error},
+		"a new master":    {func(f *Facts) { f.Contacts = nil }, Uncertain},
+		"returned access": {func(f *Facts) { f.State.Recovered = &state.Recovered{Returned: make([]state.Returned, 1)} }, Error},
+		"open access":     {func(f *Facts) { f.Remaining = remaining.List{{Severity: remaining.Listed}, {Severity: remaining.Open}} }, Error},
+		"waiting access":  {func(f *Facts) { f.Remaining = remaining.List{{Severity: remaining.Waiting}} }, Warning},
+		"listed access":   {func(f *Facts) { f.Remaining = remaining.List{{Severity: remaining.Listed}} }, Warning},
+	} {
+		f := newFacts(t)
+		tc.edit(&f)
+		if got := Assess(f).Level; got != tc.want {
+			t.Errorf("%s: %s, want %s", name, got, tc.want)
+		}
+	}
+}
+
+// TestDescriptions: the first finding of a node is its worst, and each fault has a remedy.
+func TestDescriptions(t *testing.T) {
+	all := Descriptions()
+	if !slices.IsSortedFunc(all, func(a, b Description) int { return int(b.Level - a.Level) }) {
+		t.Error("the conditions are not sorted by their levels")
+	}
+	for _, d := range all {
+		if (d.Remedy != "") != (d.Level >= Warning) || (d.Level == OK) != (d.Condition == Healthy) {
+			t.Errorf("%+v", d)
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package health
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/masterd/state"
+)
+
+// How long a change may be on its way before it counts as a fault.
+const (
+	mapPatience  = 5 * time.Second
+	joinPatience = time.Minute
+)
+
+// findings collects the findings of one node.
+type findings []Finding
+
+func (list *findings) addIf(found bool, c Condition, detail string) {
+	if found {
+		*list = append(*list, Finding{c, detail})
+	}
+}
+
+func (f *Facts) assessNode(n *state.Node) Node {
+	c := f.Contacts[n.UUID]
+	list := f.examineNode(n, &c)
+	list.addIf(len(list) == 0, Healthy, "")
+	slices.SortStableFunc(list, func(a, b Finding) int { return a.Condition.rank() - b.Condition.rank() })
+	return Node{
+		ID: n.UUID, Name: n.Name, Findings: slices.CompactFunc(list, func(a, b Finding) bool { return a.Condition == b.Condition }),
+		Voter: n.Voter, VoterDown: n.Voter && c.Masterd == MasterdSilent && (c.Failed || !c.Locked),
+	}
+}
+
+// examineNode ignores the last answer of a node that has stopped answering.
+func (f *Facts) examineNode(n *state.Node, c *Contact) (list findings) {
+	switch {
+	case n.Flags.Offline:
+		return findings{{Condition: Offline}}
+	case !n.Joined && f.Now.Sub(n.MTime) < joinPatience:
+		return findings{{Condition: Joining}}
+	case !n.Joined:
+		return findings{{Condition: NotJoined}}
+	case c.Failed:
+		list = findings{{Unreachable, strings.TrimPrefix(c.Error, string(n.Name)+": ")}}
+	case !f.Leads || c.Version.IsZero():
+		list = findings{{Condition: Unknown}}
+	default:
+		list = slices.Concat(f.examineMap(c), examineMachine(c), examineCandidate(n, c))
+	}
+	return append(list, f.examineGrants(n)...)
+}
+
+func (f *Facts) examineMap(c *Contact) (list findings) {
+	behind := f.State.Head().Version.Newer(c.Version) || c.Applying
+	head := f.State.HeadMap()
+	recent := head != nil && f.Now.Sub(head.Issued) < mapPatience
+	list.addIf(behind && recent, Updating, "")
+	list.addIf(behind && !recent, Behind, "")
+	list.addIf(!c.Fresh, Stale, "")
+	list.addIf(c.Overruled, Overruled, "")
+	return list
+}
+
+func examineMachine(c *Contact) (list findings) {
+	list.addIf(c.Unwritable != "", CannotWrite, c.Unwritable)
+	list.addIf(c.Unenforced != "" && c.Unwritable == "", NotEnforcing, c.Unenforced)
+	list.addIf(c.Unstored != "", CannotStore, c.Unstored)
+	list.addIf(c.Refusal != "", SSHDRefuses, c.Refusal)
+	list.addIf(c.Denied != "", Denying, "denied: "+c.Denied)
+	return list
+}
+
+func examineCandidate(n *state.Node, c *Contact) (list findings) {
+	switch {
+	case !n.Flags.MasterCandidate:
+		return nil
+	case c.Locked: // its masterd cannot answer, and it gets an SSH key when it is unlocked
+		return findings{{Condition: Locked}}
+	}
+	list.addIf(c.Masterd == MasterdUnknown, Unknown, "")
+	list.addIf(c.Masterd == MasterdSilent, MasterdDown, "")
+	list.addIf(c.Masterd == MasterdStuck, CannotStore, "its masterd does not store raft's log")
+	list.addIf(c.NoSSHKey && c.Unlocking, Unlocking, "")
+	list.addIf(c.NoSSHKey && !c.Unlocking, NoSSHKey, "")
+	return list
+}
+
+func (f *Facts) examineGrants(n *state.Node) (list findings) {
+	names, renamed := f.State.Withheld(n.UUID)
+	list.addIf(!n.HeldGrants.IsZero(), GrantsHeld, "")
+	list.addIf(len(names) > 0, GrantsWithheld, "withheld: "+strings.Join(names, ", "))
+	list.addIf(renamed, GrantsWithheld, "its certificates have its former name or addresses")
+	return list
+}

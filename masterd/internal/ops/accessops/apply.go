@@ -1,0 +1,140 @@
+package accessops
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// stepTeam does for each person of a list what follows the change of one person.
+const stepTeam roles.StepKind = "follow-team"
+
+// maxPeopleNamed is the number of people that a message names.
+const maxPeopleNamed = 10
+
+// applyTeam replaces the list of administrators, in one entry of the log and one map.
+func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.RawMessage, error) {
+	s := r.State()
+	p, err := req.Plan(s, r.Now())
+	if err != nil {
+		return nil, err
+	}
+	r.AdjustSpread = new(formerAccess).adjustExpiry
+	for _, subject := range req.Subjects {
+		warnOfPersonGrants(r, describeSubject(req, subject))
+	}
+	left, change := planTeamSteps(r, &p), p.MakeCommand(s)
+	switch {
+	case r.DryRun:
+		return dryRunTeam(ctx, r, req, &p, left)
+	case len(p.People) == 0:
+		if err := r.ConfirmMap(ctx); err != nil { // nodes act only on keys that their own map has revoked
+			return nil, err
+		}
+		return r.Commit(ctx, left, engine.UpdateOnly)
+	}
+	return r.CommitCluster(ctx, state.KindAdmins, left, func(u *state.JobUpdate) any {
+		change.Job = u
+		return change
+	})
+}
+
+func resumeTeam(r *engine.Run, _ *engine.Checkpoint) error {
+	r.AdjustSpread = new(formerAccess).adjustExpiry
+	return nil
+}
+
+// planTeamSteps returns what is left to do when a list is committed. The steps read the people from
+// the request, because a checkpoint has no room for all of them.
+func planTeamSteps(r *engine.Run, p *roles.TeamPlan) *engine.Checkpoint {
+	left := r.NewCheckpoint(stepTeam)
+	left.Results = append(left.Results, [2]string{opcode.ResultPeopleChanged, strconv.Itoa(len(p.People))})
+	var losers []string
+	relocks := false
+	for _, m := range p.People {
+		if relocks = relocks || m.LostRecipient() || m.GotRecipient(); p.RevokesRecipient(m) {
+			losers = append(losers, m.Name)
+		}
+	}
+	if len(losers) > 0 || relocks && r.State().Lock.On {
+		left.AddStep(stepRelock)
+	}
+	left.AddNote(accessNote{Person: joinPeople(losers)})
+	return left
+}
+
+func joinPeople(names []string) string {
+	if len(names) > maxPeopleNamed {
+		return strings.Join(names[:maxPeopleNamed], ", ") + " and " + strconv.Itoa(len(names)-maxPeopleNamed) + " more"
+	}
+	return strings.Join(names, ", ")
+}
+
+// dryRunTeam says what an operation would do, and what access would remain.
+func dryRunTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, p *roles.TeamPlan, left *engine.Checkpoint) (json.RawMessage, error) {
+	next, change := r.State(), p.MakeCommand(r.State())
+	if len(p.People) > 0 {
+		checked := r.NewCheckpoint()
+		if r.State().Lock.On && slices.ContainsFunc(p.People, func(m roles.MemberPlan) bool { return m.LostRecipient() }) {
+			checked.AddStep(stepRelock)
+		}
+		if _, err := r.DryRunCluster(state.KindAdmins, checked, change); err != nil {
+			return nil, err
+		}
+		next = r.SimulateCommand(state.KindAdmins, change)
+	}
+	r.Preview = r.Master.PreviewRemaining(ctx, next).SelectPeople()
+	lost := map[string][]string{}
+	for _, m := range p.People {
+		for _, k := range p.ListRevokedKeys(m) {
+			lost[m.Name] = append(lost[m.Name], k.Fingerprint())
+		}
+	}
+	return json.Marshal(append(left.Results, followTeam(ctx, r, req, next, lost)...))
+}
+
+func runTeamStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
+	req, err := ops.ClusterAdminApply.Decode(r.Body())
+	if err == nil {
+		left.Results = append(left.Results, followTeam(ctx, r, req, r.State(), nil)...)
+	}
+	return err
+}
+
+// followTeam closes what revoked keys have left, gives advice, and warns of other lines. next has
+// the change. lost has the revoked keys that the present state does not know, by person.
+func followTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *state.State, lost map[string][]string) [][2]string {
+	var items [][][2]string
+	var keyed []keyedPerson
+	for _, subject := range req.Subjects {
+		op := describeSubject(req, subject)
+		if op.former.planned = next; subject.LosesKeys || subject.LosesNodes || subject.Open || leftNodes(next, subject) {
+			results := closeAccess(ctx, r, op, lost[subject.Name])
+			items = append(items, slices.DeleteFunc(results, func(item [2]string) bool { return item[0] == opcode.ResultOption }))
+		}
+		adviseAfterRemoval(r, op, subject.LosesKeys)
+		if a := next.Admin(subject.Name); a != nil && len(a.SSH) > 0 {
+			keyed = append(keyed, keyedPerson{a, subject.Narrowed})
+		}
+	}
+	warnOfOtherLinesOf(ctx, r, keyed)
+	return limitItems(items)
+}
+
+// leftNodes reports whether a list takes access from a person who has lost nodes.
+func leftNodes(s *state.State, p opcode.Subject) bool {
+	return p.Revokes && slices.ContainsFunc(s.Revocations.Partial, func(k state.RevokedKey) bool { return k.Holder == MakePersonHolder(p.Name) })
+}
+
+// describeSubject returns the request for one person that has the same steps.
+func describeSubject(req ops.TeamRequest, p opcode.Subject) *adminRequest {
+	return &adminRequest{ops.AdminRequest{Name: p.Name, Remove: p.Removed, Closing: req.Closing}, &formerAccess{Name: p.Name}}
+}

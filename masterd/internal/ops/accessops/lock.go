@@ -1,0 +1,131 @@
+package accessops
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// stepLock has the candidates lock their data, and renews what was readable on their disks.
+const stepLock roles.StepKind = "lock"
+
+// fewCandidates is the number below which a locked candidate may leave the cluster without
+// a master.
+const fewCandidates = 3
+
+// changeLock switches the locks of the candidates' data on or off, or replaces the
+// cluster's own unlock key.
+func changeLock(ctx context.Context, r *engine.Run, op ops.LockRequest) (json.RawMessage, error) {
+	if (op.On == nil) == (op.Shared == nil) {
+		return nil, ops.Prereq(roles.WrongInput, "Please say whether to lock, or give an unlock key")
+	}
+	s := r.State()
+	left := r.NewCheckpoint(stepRelock)
+	if op.On != nil {
+		left.Steps[0].Kind = stepLock
+	} else if s.Lock.Shared != "" && s.Lock.Shared != *op.Shared {
+		left.AddNote(accessNote{Person: state.SharedRecipient})
+	}
+	if op.On != nil && *op.On {
+		rotateops.NoteExposedKeys(r, left)
+		if n := len(s.Candidates()); n < fewCandidates {
+			r.Log(fmt.Sprintf(" - WARNING: The cluster has %d master candidate(s): after a reboot it may have no master until somebody unlocks one", n))
+		}
+	}
+	return r.CommitCluster(ctx, state.KindLock, left, func(u *state.JobUpdate) any {
+		return state.LockChange{On: op.On, Shared: op.Shared, Job: u}
+	})
+}
+
+// lockData waits until the data of the candidates is locked. Then it renews the keys that lay
+// readable on their disks, because a deleted file can be found there for a long time.
+func lockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
+	if !r.State().Lock.On {
+		return awaitUnlocked(ctx, r)
+	}
+	if err := keepInMemory(ctx, r); err != nil {
+		return err
+	}
+	missed := awaitAllLocks(ctx, r)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err := renewExposed(ctx, r, left, missed); err != nil {
+		return err
+	}
+	s := r.State()
+	for _, n := range s.Candidates() {
+		if slices.Contains(s.Lock.Exposed, n.UUID) {
+			left.Results = append(left.Results, [2]string{opcode.ResultNotLocked, string(n.Name)})
+			r.Log(fmt.Sprintf(" - WARNING: The disk of node %s is readable, with the keys that make the node a master candidate: %s. "+
+				"If the disk is lost, make these keys worthless: gnt-node modify --offline=yes %s", n.Name, explainMissedLock(missed[n.UUID]), n.Name))
+		}
+	}
+	return nil
+}
+
+func explainMissedLock(err error) string {
+	if err == nil {
+		return "it has locked it only after the keys were renewed"
+	}
+	return err.Error()
+}
+
+// awaitUnlocked waits until the candidates store their data keys readable again.
+func awaitUnlocked(ctx context.Context, r *engine.Run) error {
+	for id, err := range awaitAllLocks(ctx, r) {
+		r.Log(fmt.Sprintf(" - WARNING: Node %s still locks its data: %v", r.NameNode(id), err))
+		r.MarkIncomplete(r.NameNode(id))
+	}
+	r.Log(" - INFO: The disks of master candidates are readable: whoever steals one has the keys of the cluster")
+	return ctx.Err()
+}
+
+// keepInMemory has the candidates keep their SSH keys off their disks.
+func keepInMemory(ctx context.Context, r *engine.Run) error {
+	p := r.State().Params
+	if !p.SSHSetup || p.SSH().Storage == cluster.StorageAgent {
+		return nil
+	}
+	r.Log(" - INFO: Master candidates keep their SSH keys in memory (ssh_key_storage=agent)")
+	_, err := r.CommitPhase(ctx, state.KindParamsChange, func(u *state.JobUpdate) any {
+		return state.ParamsChange{Params: state.ParamsPatch{SSHKeyStorage: new(cluster.StorageAgent)}, Job: u}
+	})
+	return err
+}
+
+// renewExposed renews the keys of the cluster if a candidate has locked its data since they
+// were made. The candidates that have not may have the new keys readable on their disks.
+func renewExposed(ctx context.Context, r *engine.Run, left *engine.Checkpoint, missed map[cluster.NodeID]error) error {
+	s := r.State()
+	exposed, due := []cluster.NodeID{}, false
+	for _, n := range s.Candidates() {
+		if missed[n.UUID] != nil {
+			exposed = append(exposed, n.UUID)
+		} else if slices.Contains(s.Lock.Exposed, n.UUID) {
+			due = true
+		}
+	}
+	if !due {
+		return nil
+	}
+	failed := rotateops.RenewExposedKeys(ctx, r, left)
+	if failed != nil || ctx.Err() != nil {
+		return errors.Join(failed, context.Cause(ctx))
+	}
+	if names := listSecrets(s); names != "" {
+		r.Log(fmt.Sprintf(" - WARNING: These secrets of services were readable on the disks: %s. Replace each one: gnt-cluster secret set NAME <FILE", names))
+	}
+	_, err := r.CommitPhase(ctx, state.KindLock, func(u *state.JobUpdate) any { return state.LockChange{Exposed: &exposed, Job: u} })
+	return err
+}

@@ -1,0 +1,36 @@
+package accessops
+
+import (
+	"slices"
+
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/state"
+)
+
+// WarnOfMapFormat names the offline nodes if a command is the first to need map format 4. They do
+// not hold the feature level back, and the state does not say which release they run.
+func WarnOfMapFormat(r *engine.Run, command func() (kind string, body any)) {
+	s := r.State()
+	if s.FeatureLevel < state.LevelScopes || s.HeadMap().NeedsFormat4() {
+		return
+	}
+	offline := listOfflineNodes(s)
+	if len(offline) == 0 {
+		return
+	}
+	if kind, body := command(); kind == state.KindNodeChange || !r.SimulateCommand(kind, body).HeadMap().NeedsFormat4() {
+		return
+	}
+	r.LogOnce(" - WARNING: This change needs map format 4, which release 0.2.0 and older cannot read. An offline node that runs such a release keeps its old map, " +
+		"and misses this and all later removals. Upgrade rolekey on these nodes before they return: " + engine.JoinNodes(offline))
+}
+
+func listOfflineNodes(s *state.State) (names []string) {
+	for _, n := range s.Nodes {
+		if n.Flags.Offline {
+			names = append(names, string(n.Name))
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,53 @@
+package accessops
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/state"
+)
+
+// revokedKeys are the SSH keys that a person has lost, on all nodes or by leaving a scope.
+type revokedKeys struct {
+	all     []string           // sorted fingerprints
+	removed []state.RevokedKey // those that no node may accept
+	partial []state.RevokedKey
+	places  state.NodePlaces
+}
+
+// listRevokedKeys returns the SSH keys that a person has lost according to a state, and those that
+// the operation removes.
+func listRevokedKeys(s *state.State, name string, lost []string, now time.Time) revokedKeys {
+	r := s.ListRevocations()
+	keys := revokedKeys{removed: r.FindPersonKeys(name, now), places: r.Nodes.IndexPlaces()}
+	keys.partial = slices.DeleteFunc(slices.Clone(r.Partial), func(k state.RevokedKey) bool { return k.Holder != MakePersonHolder(name) })
+	for _, key := range lost {
+		if !slices.ContainsFunc(keys.removed, func(k state.RevokedKey) bool { return k.Fingerprint == key }) {
+			keys.removed = append(keys.removed, state.RevokedKey{Fingerprint: key})
+		}
+	}
+	keys.all = listFingerprints(slices.Concat(keys.removed, keys.partial))
+	return keys
+}
+
+// listOn returns the sorted fingerprints of the keys that a node must refuse.
+func (r revokedKeys) listOn(node cluster.NodeID) []string {
+	place := r.places.Find(node)
+	left := slices.DeleteFunc(slices.Clone(r.partial), func(k state.RevokedKey) bool { return !k.Has(place) })
+	return listFingerprints(append(left, r.removed...))
+}
+
+// wereOn reports whether a map gave a node any of the keys that it must refuse.
+func (r revokedKeys) wereOn(node cluster.NodeID) bool {
+	place := r.places.Find(node)
+	return slices.ContainsFunc(slices.Concat(r.removed, r.partial), func(k state.RevokedKey) bool { return k.Has(place) })
+}
+
+func listFingerprints(keys []state.RevokedKey) (list []string) {
+	for _, k := range keys {
+		list = append(list, k.Fingerprint)
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}

@@ -1,0 +1,88 @@
+package accessops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// lineDisabler has nodes comment out the lines with revoked keys that Rolekey did not write.
+type lineDisabler struct {
+	nodes  engine.Nodes
+	keys   revokedKeys
+	dry    bool
+	proofs func() map[string][][]byte
+}
+
+func newLineDisabler(nodes engine.Nodes, s *state.State, keys revokedKeys, dry bool) lineDisabler {
+	proofs := sync.OnceValue(func() map[string][][]byte { return findProofs(s.Chain, keys.all) })
+	return lineDisabler{nodes, keys, dry, proofs}
+}
+
+// disableLines gives the order to one node. A node that never held a map with a key skips its
+// lines. Maps are large, so only a node that skips lines gets them.
+func (d lineDisabler) disableLines(ctx context.Context, node cluster.NodeID) (closingResult, error) {
+	keys := d.keys.listOn(node)
+	reply, err := d.nodes.DisableLines(ctx, node, rpc.DisableLinesRequest{Keys: keys, DryRun: d.dry})
+	for _, key := range keys {
+		isSkipped := func(l rpc.DisabledLine) bool { return l.Skipped != "" && sshkeys.Fingerprint(l.Key) == key }
+		if err != nil || !slices.ContainsFunc(reply.Lines, isSkipped) || d.proofs()[key] == nil {
+			continue
+		}
+		var again rpc.DisableLinesReply
+		if again, err = d.nodes.DisableLines(ctx, node, rpc.DisableLinesRequest{Keys: []string{key}, Maps: d.proofs()[key], DryRun: d.dry}); err == nil {
+			reply.Lines = slices.DeleteFunc(reply.Lines, func(l rpc.DisabledLine) bool { return isSkipped(l) || containsLine(again.Lines, l) })
+			reply.Lines, reply.Problems = append(reply.Lines, again.Lines...), append(reply.Problems, again.Problems...)
+		}
+	}
+	return describeLines(reply), err
+}
+
+func containsLine(lines []rpc.DisabledLine, l rpc.DisabledLine) bool {
+	return slices.ContainsFunc(lines, func(o rpc.DisabledLine) bool { return o.File == l.File && o.Line == l.Line })
+}
+
+func describeLines(reply rpc.DisableLinesReply) closingResult {
+	c := closingResult{problems: slices.Compact(reply.Problems)}
+	for _, l := range reply.Lines {
+		place := fmt.Sprintf("line %d of %.200q", l.Line, l.File)
+		if l.Skipped != "" {
+			c.items = append(c.items, [2]string{opcode.ResultLineSkipped, place + ": " + l.Skipped})
+			continue
+		}
+		c.items, c.done = append(c.items, [2]string{opcode.ResultLineDisabled, place + ", key " + sshkeys.Fingerprint(l.Key)}), c.done+1
+	}
+	return c
+}
+
+// findProofs returns for each key the payloads of the newest map that lists it, and of all later
+// maps. A key has none if the chain lacks one of these maps.
+func findProofs(chain []state.ChainEntry, keys []string) map[string][][]byte {
+	proofs := map[string][][]byte{}
+	var payloads [][]byte
+	var later *candmap.Map
+	for _, e := range slices.Backward(chain) {
+		m, err := candmap.DecodeMap(e.Payload)
+		if err != nil || later != nil && later.Previous != e.Hash {
+			break
+		}
+		payloads, later = append([][]byte{e.Payload}, payloads...), m
+		for _, p := range m.ListAllPeople() {
+			for _, k := range p.SSH {
+				if key := sshkeys.Fingerprint(k); slices.Contains(keys, key) && proofs[key] == nil {
+					proofs[key] = payloads
+				}
+			}
+		}
+	}
+	return proofs
+}

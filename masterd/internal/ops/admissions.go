@@ -1,0 +1,85 @@
+package ops
+
+import (
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/pki"
+)
+
+// AdmissionCreate makes an admission string. The state checks that a node that is added again has
+// lost its role.
+var AdmissionCreate = declareCall(Call[wire.Admit]{
+	Info: admissionRecord.attachTo(Info{ID: "ADMISSION_CREATE", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true}),
+	Validate: func(r wire.Admit) error {
+		if r.TTLSeconds < 0 || r.TTLSeconds > int64(pki.MaxTTL/time.Second) {
+			return RefuseInput("An admission string is valid for at most %d days", pki.MaxTTL/(24*time.Hour))
+		}
+		for _, tag := range r.Tags {
+			if err := cluster.CheckTag(tag); err != nil {
+				return RefuseInput("%v", err)
+			}
+		}
+		return nil
+	},
+	Check: func(s *state.State, r wire.Admit) error {
+		if r.Readd && s.NodeByName(r.Name) == nil {
+			return cluster.Errorf(cluster.CodeNotFound, "Node %s is not in the configuration", r.Name)
+		}
+		return nil
+	},
+	CheckRemote: checkRemoteAdmission,
+	Level: func(r wire.Admit) int {
+		if len(r.Tags) > 0 {
+			return state.LevelScopes
+		}
+		if r.Readd || ReadWishes(r).Any() {
+			return state.LevelSettings
+		}
+		return 0
+	},
+})
+
+// AdmissionRevoke revokes the admission string with an ID.
+var AdmissionRevoke = declareCall(Call[cluster.UUID]{
+	Info: revokedAdmissionRecord.attachTo(Info{ID: "ADMISSION_REVOKE", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true}),
+})
+
+// ReadWishes returns the options of the node that a request admits.
+func ReadWishes(r wire.Admit) pki.Wishes {
+	w := pki.Wishes{SSHPort: r.SSHPort, MasterCapable: r.MasterCapable, VMCapable: r.VMCapable}
+	if r.SecondaryIP != nil {
+		w.Secondary = *r.SecondaryIP
+	}
+	return w
+}
+
+// checkRemoteAdmission refuses requests over the network that would raise privileges. A node that
+// joins becomes a candidate if it is master capable and the pool has room.
+func checkRemoteAdmission(s *state.State, body wire.Admit) error {
+	if s.IsMarked(body.Name) {
+		return nil // the state never admits it as master capable
+	}
+	old, capable := s.NodeByName(body.Name), true
+	if old != nil {
+		capable = old.Flags.MasterCapable
+	}
+	if m := body.MasterCapable; m != nil {
+		if old != nil && *m != capable && !s.Params.MasterCapabilityRAPIModifiable {
+			return cluster.Errorf(cluster.CodeForbidden, "the master_capable flag cannot be changed over RAPI in this cluster").
+				WithHint("on the master, as root: gnt-node add --readd --master-capable=%t %s, or gnt-cluster modify --master-capability-rapi-modifiable=yes", *m, body.Name)
+		}
+		capable = *m
+	}
+	if capable && !s.Params.RAPIMayPromote {
+		readd := ""
+		if old != nil {
+			readd = "--readd "
+		}
+		return cluster.Errorf(cluster.CodeForbidden, "the node would become a master candidate, and RAPI may not promote nodes in this cluster").
+			WithHint(`ask for it with "master_capable": false; or on the master, as root: gnt-node add %s%s, or gnt-cluster modify --rapi-may-promote=yes`, readd, body.Name)
+	}
+	return nil
+}

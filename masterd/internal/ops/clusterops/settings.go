@@ -1,0 +1,53 @@
+package clusterops
+
+import (
+	"context"
+	"encoding/json"
+
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// setParams changes the cluster's parameters, as Ganeti's LUClusterSetParams
+// does. If the candidate pool grows, it is filled; if it shrinks, nobody is demoted.
+func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.RawMessage, error) {
+	s := r.State()
+	patch, err := ops.MakePatch(s, op)
+	if err != nil {
+		return nil, err
+	}
+	if err := roles.CheckParams(s, patch, r.RAPI); err != nil {
+		return nil, err
+	}
+	after := s.Params.Patch(patch)
+	left := r.NewCheckpoint()
+	if after.CandidatePoolSize != s.Params.CandidatePoolSize {
+		left.AddStep(roles.StepPool)
+		if m, ok := roles.StayNotice(s, after.CandidatePoolSize); ok {
+			r.Log(m.String())
+		}
+	}
+	rotateops.FollowSettings(left, s, after)
+	for _, m := range append(roles.ParamsNotices(s.Params, after), roles.ListReachWarnings(s, after, r.Now())...) {
+		r.Log(m.String())
+	}
+	return r.CommitCluster(ctx, state.KindParamsChange, left, func(u *state.JobUpdate) any {
+		return state.ParamsChange{Params: patch, Job: u}
+	})
+}
+
+// renameCluster changes the cluster's name. Its UUID stays, and everything is bound to
+// that.
+func renameCluster(ctx context.Context, r *engine.Run, op wire.ClusterRename) (json.RawMessage, error) {
+	if op.Name == r.State().Cluster.Name {
+		return nil, &roles.PrereqError{Class: roles.WrongInput, Msg: "Neither the name nor the IP address of the cluster has changed"}
+	}
+	left := r.NewCheckpoint()
+	return r.CommitCluster(ctx, state.KindClusterChange, left, func(u *state.JobUpdate) any {
+		return state.ClusterChange{Name: &op.Name, Job: u}
+	})
+}

@@ -1,0 +1,53 @@
+package clusterops
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+// errInterrupted ends a verification that an earlier master began. Verifying is work for
+// all nodes. If that load cost the master its leadership, repeating it could cost the
+// next master the same.
+var errInterrupted = errors.New("the master changed while it verified the cluster, and the new one does not repeat that by itself; " +
+	"nothing was changed: run the command again")
+
+// These notes tell the next master whether the verification had begun to repair. If so,
+// it is a change and goes on: the next master verifies again and repairs what is left.
+var (
+	noteReading   = json.RawMessage(`{"repairing":false}`)
+	noteRepairing = json.RawMessage(`{"repairing":true}`)
+)
+
+func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.RawMessage, error) {
+	if r.Job.OpStatus[r.Index] == state.JobRunning && string(r.Job.Data) != string(noteRepairing) {
+		return nil, errInterrupted
+	}
+	// Verifying takes time and commits nothing, so record now that the job is running.
+	r.Update.Status, r.Update.Data = state.JobRunning, noteReading
+	if err := r.FlushLog(ctx); err != nil {
+		return nil, err
+	}
+	report, err := r.Master.Verify(ctx, r.Body(), r.Log)
+	if err != nil {
+		return nil, err
+	}
+	ok := report.OK()
+	if op.Repair && len(report.Findings) > 0 {
+		if !r.DryRun {
+			r.Update.Data = noteRepairing
+		}
+		ok, err = repairFindings(ctx, r, report)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := r.Update.SetRemaining(report.Remaining, r.State().FeatureLevel); err != nil {
+		return nil, err
+	}
+	return json.Marshal(ok)
+}

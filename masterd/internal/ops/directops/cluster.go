@@ -1,0 +1,47 @@
+package directops
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/pki"
+)
+
+// PlanAdmission returns which node may join, for a request that ops.AdmissionCreate has checked.
+func PlanAdmission(s *state.State, req wire.Admit) pki.RecordSpec {
+	spec := pki.RecordSpec{Name: req.Name, Addresses: req.Addresses, TTL: time.Duration(req.TTLSeconds) * time.Second, Wishes: ops.ReadWishes(req)}
+	spec.Tags = slices.Compact(slices.Sorted(slices.Values(req.Tags)))
+	if req.Readd {
+		spec.Node = s.NodeByName(req.Name).UUID
+	}
+	return spec
+}
+
+// PlanArchive divides the jobs that a request names into those that can be archived,
+// active and unknown ones. A remote caller's age does not select root's revocations.
+func PlanArchive(s *state.State, body wire.Archive, remote bool, now time.Time) wire.Archived {
+	out := wire.Archived{Archived: []int64{}, Active: []int64{}, Unknown: []int64{}}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(body.IDs))) {
+		switch j := s.Jobs[id]; {
+		case j == nil:
+			out.Unknown = append(out.Unknown, id)
+		case !j.Status.Ended():
+			out.Active = append(out.Active, id)
+		default:
+			out.Archived = append(out.Archived, id)
+		}
+	}
+	if body.AgeSeconds == nil {
+		return out
+	}
+	before := now.Add(-time.Duration(*body.AgeSeconds) * time.Second)
+	for _, j := range s.SortedJobs() {
+		if j.Status.Ended() && !j.End.After(before) && (!remote || !j.IsProtected()) {
+			out.Archived = append(out.Archived, j.ID)
+		}
+	}
+	return out
+}

@@ -1,0 +1,38 @@
+package directops
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+// addScopedPeople adds to a plan the scoped people who become root on the nodes that it confirms.
+func addScopedPeople(plan *wire.GrantsPlan, before, after *state.State) {
+	for _, n := range before.SortedNodes() {
+		people := before.ListWithheldPeople(n)
+		if len(people) == 0 || after.Node(n.UUID).Confirmed != nil {
+			continue
+		}
+		i := slices.IndexFunc(plan.Nodes, func(p wire.GrantsNodePlan) bool { return p.Node == string(n.Name) })
+		if i < 0 {
+			i, plan.Nodes = len(plan.Nodes), append(plan.Nodes, newHeldPlan(n.Name).GrantsNodePlan)
+		}
+		plan.Nodes[i].People = people
+	}
+	slices.SortFunc(plan.Nodes, func(x, y wire.GrantsNodePlan) int { return strings.Compare(x.Node, y.Node) })
+}
+
+// DescribeWithheldScopes returns a line for each of the nodes that enters a scope when root confirms
+// it. The lines name no person.
+func DescribeWithheldScopes(s *state.State, nodes []*state.Node) (lines []string) {
+	for _, n := range nodes {
+		if selectors := s.ListWithheldSelectors(n); len(selectors) > 0 {
+			lines = append(lines, fmt.Sprintf("%s was changed over the remote API, so scopes with %s give no access there. To give it, run gnt-cluster grants confirm %s",
+				n.Name, strings.Join(selectors, ", "), n.Name))
+		}
+	}
+	return lines
+}

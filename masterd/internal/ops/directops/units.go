@@ -1,0 +1,135 @@
+package directops
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// AskUnits asks a node about units, given as in rpc.GrantsSettleRequest. It is nil if the daemon
+// cannot ask.
+type AskUnits func(ctx context.Context, node cluster.NodeID, units string) (rpc.GrantsReport, error)
+
+// PlanRestart plans that the due restarts of a unit ignore the nodes on which it is down or unknown.
+// If the answer names no node, there is nothing to commit.
+func PlanRestart(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (ops.Command, wire.AllowedRestarts, error) {
+	found, err := surveyUnit(ctx, askUnits, s, restarts.QualifyUnit(unit), now)
+	if err != nil {
+		return ops.Command{}, wire.AllowedRestarts{}, err
+	}
+	change := state.RestartOverrideChange{Unit: found.Unit, Override: found.PlanOverride()}
+	return ops.RestartAllow.MakeCommand(change), describeOverride(found, change.Override), nil
+}
+
+// surveyUnit asks the nodes of a unit that a grant restarts.
+func surveyUnit(ctx context.Context, askUnits AskUnits, s *state.State, unit string, now time.Time) (restarts.Situation, error) {
+	found := restarts.Situation{State: s, Unit: unit, Seen: map[cluster.NodeID]restarts.Status{}, Now: now}
+	if !s.RestartsUnit(unit) {
+		return found, cluster.Errorf(cluster.CodeNotFound, "no grant restarts unit %.80q", unit).WithHint("gnt-cluster grants status lists the restarts that wait")
+	}
+	if askUnits == nil {
+		return found, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their units")
+	}
+	ask := func(id cluster.NodeID) (rpc.GrantsReport, error) { return askUnits(ctx, id, unit) }
+	for _, got := range task.Collect(found.ListNodes(), MaxAsked, ask) {
+		var status restarts.Status // unknown
+		if got.Err == nil {
+			status = restarts.ReadStatus(&got.Value, unit)
+		}
+		found.Seen[got.Item] = status
+	}
+	return found, context.Cause(ctx)
+}
+
+func describeOverride(s restarts.Situation, o state.RestartOverride) wire.AllowedRestarts {
+	out := wire.AllowedRestarts{Unit: s.Unit, Nodes: []string{}, Ignored: []wire.RestartObstacle{}}
+	for _, due := range o.Due {
+		out.Nodes = append(out.Nodes, string(s.State.NameOf(due.Node)))
+	}
+	for _, id := range o.Ignored {
+		out.Ignored = append(out.Ignored, wire.RestartObstacle{Node: string(s.State.NameOf(id)), Reason: s.DescribeObstacle(id)})
+	}
+	return out
+}
+
+// reloadCheckLimit is how long a change of the grants waits for what the nodes say of their units.
+const reloadCheckLimit = 2 * time.Second
+
+// reloadCheck is what a node says about the units that its grants reload.
+type reloadCheck struct {
+	unable []string
+	silent bool
+}
+
+// WarnOfReloads names the units that grants reload although they cannot. With unknown, it also
+// names the nodes that do not say.
+func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unknown bool) (warnings []string) {
+	if askUnits == nil {
+		return []string{"this daemon cannot ask the nodes whether their units can reload"}
+	}
+	ctx, cancel := context.WithTimeout(ctx, reloadCheckLimit)
+	defer cancel()
+	nodes := s.SortedNodes()
+	checks := task.Map(nodes, MaxAsked, func(n *state.Node) reloadCheck {
+		return checkReloads(ctx, askUnits, n.UUID, s.GrantsOf(n.UUID))
+	})
+	unable, silent := map[string][]string{}, []string{}
+	for i, c := range checks {
+		for _, unit := range c.unable {
+			unable[unit] = append(unable[unit], string(nodes[i].Name))
+		}
+		if c.silent {
+			silent = append(silent, string(nodes[i].Name))
+		}
+	}
+	for _, unit := range slices.Sorted(maps.Keys(unable)) {
+		warnings = append(warnings, fmt.Sprintf("unit %s cannot reload on %s, because it has no ExecReload. Add one with systemctl edit, or write restart instead of reload in the grant",
+			unit, joinFirstNodes(unable[unit])))
+	}
+	if unknown && len(silent) > 0 {
+		warnings = append(warnings, "these nodes do not say whether their units can reload: "+joinFirstNodes(silent))
+	}
+	return warnings
+}
+
+func checkReloads(ctx context.Context, askUnits AskUnits, node cluster.NodeID, list *grants.List) (c reloadCheck) {
+	var units []string
+	for _, i := range list.Items {
+		if i.Reload != "" && !slices.Contains(units, i.Reload) {
+			units = append(units, i.Reload)
+		}
+	}
+	for part := range slices.Chunk(units, rpc.MaxAskedUnits) {
+		report, err := askUnits(ctx, node, strings.Join(part, " "))
+		if c.silent = err != nil; c.silent {
+			break
+		}
+		for _, unit := range part {
+			if slices.ContainsFunc(report.Services, func(s rpc.ServiceReport) bool { return s.Unit == unit && s.CannotReload }) {
+				c.unable = append(c.unable, unit)
+			}
+		}
+	}
+	return c
+}
+
+// joinFirstNodes joins the first names, and counts the others.
+func joinFirstNodes(names []string) string {
+	const limit = 5
+	if more := len(names) - limit; more > 0 {
+		return fmt.Sprintf("%s and %d more nodes", strings.Join(names[:limit], ", "), more)
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,83 @@
+package directops
+
+import (
+	"bytes"
+	"crypto/rand"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/state"
+)
+
+// PlanValue plans to set a secret or a file. Its errors do not contain any of it.
+func PlanValue(s *state.State, kind, name string, value []byte) (GrantsChange, error) {
+	switch size := len(value); {
+	case size == 0:
+		return GrantsChange{}, ops.RefuseInput("The %s is empty", kind)
+	case size > grants.MaxValue:
+		return GrantsChange{}, cluster.Errorf(cluster.CodeTooLarge, "the %s has %d bytes, the limit is %d", kind, size, grants.MaxValue)
+	}
+	old := s.Grants.Value(kind, name)
+	made := old != nil && bytes.Equal(old.Content.Reveal()[grants.SaltSize:], value)
+	content := make([]byte, grants.SaltSize, grants.SaltSize+len(value))
+	_, _ = rand.Read(content) // never fails
+	change := state.GrantValueChange{Kind: kind, Name: name, Content: cluster.NewSecret(append(content, value...))}
+	return GrantsChange{Command: ops.GrantValueSet.MakeCommand(change), Made: made}, nil
+}
+
+// PlanValueRemoval plans to remove a secret or file that no grant needs.
+func PlanValueRemoval(s *state.State, kind, name string) (GrantsChange, error) {
+	if s.Grants.Value(kind, name) == nil {
+		return GrantsChange{}, RefuseUnknownValue(kind, name)
+	}
+	if users := ListValueUsers(s, kind, name); len(users) > 0 {
+		return GrantsChange{}, cluster.Errorf(cluster.CodeConflict, "the %s %s is in use by these grants: %s", kind, name, strings.Join(users, ", ")).
+			WithHint("first remove them with gnt-cluster grants edit, or give them another %s", kind)
+	}
+	return GrantsChange{Command: ops.GrantValueRemove.MakeCommand(state.GrantValueChange{Kind: kind, Name: name})}, nil
+}
+
+// CheckValueName returns an error unless a secret or file can have this name.
+func CheckValueName(name string) error {
+	if err := grants.CheckName(name); err != nil {
+		return wrapParseError(err)
+	}
+	return nil
+}
+
+// ListValueUsers returns the grants that give a secret or file to nodes.
+func ListValueUsers(s *state.State, kind, name string) []string {
+	users := []string{}
+	for _, g := range s.Grants.Config.Grants {
+		if k, n := findValue(&g); k == kind && n == name {
+			users = append(users, g.Name)
+		}
+	}
+	return users
+}
+
+// findValue returns which secret or file a grant consists of. A certificate is neither.
+func findValue(g *grants.Grant) (kind, name string) {
+	switch {
+	case g.Secret != "":
+		return state.ValueSecret, g.Secret
+	case g.File != "":
+		return state.ValueFile, g.File
+	}
+	return "", ""
+}
+
+// RefuseUnknownValue returns the error for a secret or file that does not exist.
+func RefuseUnknownValue(kind, name string) error {
+	return cluster.Errorf(cluster.CodeNotFound, "there is no %s %.80q", kind, name).WithHint("gnt-cluster %s list shows all", kind)
+}
+
+// FormatSetCommand returns the command that stores a secret or else a file.
+func FormatSetCommand(secret, file string) string {
+	if secret != "" {
+		return "gnt-cluster secret set " + secret + " <FILE"
+	}
+	return "gnt-cluster file set " + file + " <FILE"
+}

@@ -1,0 +1,120 @@
+package directops
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/internal/grants"
+	"rolekey/masterd/state"
+)
+
+// listAllWarnings lists what an administrator may not have meant, or has forgotten.
+func listAllWarnings(s *state.State, now time.Time) []string {
+	out := []string{}
+	if s.Grants == nil {
+		return out
+	}
+	all := collectFacts(s)
+	for i := range s.Grants.Config.Grants {
+		g := &s.Grants.Config.Grants[i]
+		for _, to := range g.To {
+			if why := explainEmptySelector(s, all, to); why != "" {
+				out = append(out, fmt.Sprintf("grant %s: %s", g.Name, why))
+			}
+		}
+	}
+	out = slices.Concat(out, findVariables(s), findKeptShortNames(s), describeUnissuable(s))
+	for _, p := range PlanUnconfirmed(s, now).Nodes {
+		out = append(out, fmt.Sprintf("%s was changed over the remote API, and does not get this yet: %s. To give it, run gnt-cluster grants confirm %s",
+			p.Node, strings.Join(slices.Concat(p.Added, p.Changed), ", "), p.Node))
+	}
+	return out
+}
+
+// findVariables returns a warning for each grant that replaces what looks like a variable.
+func findVariables(s *state.State) (out []string) {
+	for _, g := range s.Grants.Config.Grants {
+		v := s.Grants.Value(state.ValueFile, g.File)
+		if v == nil || g.Verbatim {
+			continue
+		}
+		if found := g.FindVariable(v.Content.Reveal()[grants.SaltSize:]); found != "" {
+			out = append(out, fmt.Sprintf("grant %s: the file %s contains %s, and each node replaces %s by its own. To keep it, add templates = false to the grant",
+				g.Name, g.File, found, found[1:]))
+		}
+	}
+	return out
+}
+
+// findKeptShortNames returns a warning for each grant that replaces the other templates of its file,
+// but not the short name.
+func findKeptShortNames(s *state.State) (out []string) {
+	for _, g := range s.Grants.Config.Grants {
+		v := s.Grants.Value(state.ValueFile, g.File)
+		if v != nil && !g.Verbatim && !g.ShortName && bytes.Contains(v.Content.Reveal()[grants.SaltSize:], []byte(grants.TemplateShortName)) {
+			out = append(out, fmt.Sprintf("grant %s: the file %s contains %s, which stays as it is. To have each node replace it, add templates = true to the grant",
+				g.Name, g.File, grants.TemplateShortName))
+		}
+	}
+	return out
+}
+
+// describeUnissuable returns a warning for each certificate that its node's name rules out.
+func describeUnissuable(s *state.State) (out []string) {
+	for _, u := range s.ListUnissuable() {
+		out = append(out, fmt.Sprintf("%s gets no certificate for grant %s: %v", u.Node.Name, u.Item.Name, u.Reason))
+	}
+	return out
+}
+
+// warnOfUnsetValues lists the grants whose secret or file has no value yet. Jobs say that, too, for the nodes
+// that wait for it.
+func warnOfUnsetValues(s *state.State) (out []string) {
+	for i := range s.Grants.Config.Grants {
+		g := &s.Grants.Config.Grants[i]
+		if kind, name := findValue(g); kind != "" && s.Grants.Value(kind, name) == nil {
+			out = append(out, fmt.Sprintf("grant %s: the %s %s has no value yet: %s", g.Name, kind, name, FormatSetCommand(g.Secret, g.File)))
+		}
+	}
+	return out
+}
+
+func collectFacts(s *state.State) []grants.Facts {
+	all := make([]grants.Facts, 0, len(s.Nodes))
+	for _, n := range s.SortedNodes() {
+		all = append(all, grants.FactsOf(n.Name, n.Addresses, n.Flags, n.Tags))
+	}
+	return all
+}
+
+// explainNoFetch says why a person cannot fetch any grant, or "".
+func explainNoFetch(s *state.State, person string) string {
+	switch {
+	case s.RAPI.AdminNamed(person) != nil:
+		return ""
+	case s.Admin(person) != nil:
+		return person + " has no certificate for the remote API, and cannot fetch without one: gnt-cluster admin modify " + person + " --csr FILE"
+	}
+	return "there is no administrator " + person + "; gnt-cluster admin list shows them"
+}
+
+// explainEmptySelector says why a selector has no effect, or "".
+func explainEmptySelector(s *state.State, all []grants.Facts, to string) string {
+	if person, ok := strings.CutPrefix(to, grants.ToAdmin); ok {
+		return explainNoFetch(s, person)
+	}
+	if slices.ContainsFunc(all, func(f grants.Facts) bool { return f.Selects([]string{to}) }) {
+		return ""
+	}
+	node, named := strings.CutPrefix(to, grants.ToNode)
+	switch {
+	case named && s.Find(node) == nil:
+		return "there is no node " + node
+	case named:
+		return "node " + node + " is offline"
+	}
+	return to + " selects no node"
+}

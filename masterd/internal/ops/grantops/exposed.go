@@ -1,0 +1,103 @@
+package grantops
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
+)
+
+// A candidate knows the keys of the authorities for services. A job that takes the role away says
+// what their rotation waits for, and does not wait itself.
+
+// exposedLimit is how long such a job asks the nodes. Their answers only refine its text.
+const exposedLimit = 100 * time.Millisecond
+
+// ReportExposed logs and returns the remaining access by roots that the job's former candidate knows.
+func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
+	s := r.State()
+	if r.DryRun || len(rotation.ListAuthorities(s)) == 0 || !exposesRoots(r, s) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, exposedLimit)
+	defer cancel()
+	return warnOfKnownRoots(r, s, r.Master.RefreshRotations(ctx), "The ")
+}
+
+// DryRunExposed does the same for the command of a dry run that takes the role away.
+func DryRunExposed(ctx context.Context, r *engine.Run, kind string, body any) {
+	if len(rotation.ListAuthorities(r.State())) == 0 {
+		return
+	}
+	next := r.SimulateCommand(kind, body)
+	ctx, cancel := context.WithTimeout(ctx, exposedLimit)
+	defer cancel()
+	r.Preview = append(r.Preview, warnOfKnownRoots(r, next, r.Master.PreviewRotations(ctx, next), "After this change, the ")...)
+}
+
+// exposesRoots reports whether the job has taken the role from a candidate, or repeats a demotion
+// whose rotation is not finished.
+func exposesRoots(r *engine.Run, s *state.State) bool {
+	return r.Job.HasOp(func(op opcode.Request) bool {
+		switch {
+		case !op.TakesRole() || op.DryRun:
+			return false
+		case r.Began == nil: // an earlier master has made the change
+			return true
+		}
+		was := r.Began.Find(op.Node)
+		if was == nil {
+			return false
+		}
+		n := s.Node(was.UUID)
+		return (n == nil || !n.Flags.MasterCandidate) && (was.Flags.MasterCandidate || causesRotation(s, was))
+	})
+}
+
+func causesRotation(s *state.State, n *state.Node) bool {
+	return slices.ContainsFunc(s.Grants.Authorities, func(a state.GrantAuthority) bool {
+		return a.Rotation != nil && slices.ContainsFunc(a.Rotation.Lost, func(l state.LostRole) bool { return l.Node == n.UUID })
+	})
+}
+
+func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation, opening string) remaining.List {
+	list := access.ListKnownRoots(access.Input{State: s, Revocations: s.ListRevocations(), Rotations: rotations})
+	if len(list) == 0 {
+		return nil
+	}
+	for _, e := range list {
+		r.Log(" - WARNING: " + opening + e.String())
+	}
+	adviseManual(r, &s.Grants.Config, rotations)
+	if slices.ContainsFunc(s.Grants.Values, func(v state.GrantValue) bool { return v.Kind == state.ValueSecret }) {
+		r.Log(" - INFO: A former master candidate also knows the secrets for services. If somebody may misuse them, set others. This shows their names: gnt-cluster secret list")
+	}
+	return list
+}
+
+// adviseManual names the authorities that wait for no client outside the cluster. It is a warning,
+// which scripts get too, unless root has chosen that for each of them.
+func adviseManual(r *engine.Run, config *grants.Config, rotations []grants.Rotation) {
+	var names []string
+	mark := " - INFO: "
+	for _, w := range rotations {
+		if config.ResolveRenewMode(w.Authority) == grants.RenewManual {
+			continue
+		}
+		if names = append(names, w.Authority); config.Renew[w.Authority] == "" {
+			mark = " - WARNING: "
+		}
+	}
+	if len(names) > 0 {
+		r.Log(mark + `An authority with clients outside the cluster needs renew = "manual" in gnt-cluster grants edit. ` +
+			"These rotate without waiting for such clients: " + strings.Join(names, ", "))
+	}
+}

@@ -1,0 +1,53 @@
+package grantops
+
+import (
+	"fmt"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/state"
+)
+
+// WarnOfGrantsByName names the grants that a node loses or gets by a new name. The selector
+// node:NAME stays as it is, because administrators keep the description in a file of their own.
+func WarnOfGrantsByName(r *engine.Run, n *state.Node, name cluster.Name) {
+	s := r.State()
+	if s.Grants == nil {
+		return
+	}
+	online := n.Flags
+	online.Offline = false // an offline node would miss the grants when it returns
+	was, is := grants.FactsOf(n.Name, n.Addresses, online, n.Tags), grants.FactsOf(name, n.Addresses, online, n.Tags)
+	if lost := listOnlyFor(s, &was, &is); lost != "" {
+		r.Log(fmt.Sprintf(" - WARNING: With the new name, node %s loses these grants and their files: %s. They are for %s%s. "+
+			"To keep them, add %s%s to them: gnt-cluster grants edit", n.Name, lost, grants.ToNode, n.Name, grants.ToNode, name))
+	}
+	if got := listOnlyFor(s, &is, &was); got != "" {
+		r.Log(fmt.Sprintf(" - WARNING: With the new name, these grants for %s%s select node %s: %s", grants.ToNode, name, n.Name, got))
+	}
+	warnOfUnissuable(r, s, n, name, &is)
+}
+
+// warnOfUnissuable names the certificates that a node keeps and cannot get with a new name.
+func warnOfUnissuable(r *engine.Run, s *state.State, n *state.Node, name cluster.Name, is *grants.Facts) {
+	has := s.GrantsOf(n.UUID)
+	renamed := &grants.List{Node: n.UUID, Name: name, Addresses: has.Addresses, Items: has.Items}
+	for _, i := range has.Items {
+		if err := s.CheckIssuable(renamed, i); err != nil && is.Selects(s.Grants.Config.Grant(i.Name).To) {
+			r.Log(fmt.Sprintf(" - WARNING: With the new name, node %s gets no further certificate for grant %s: %v", n.Name, i.Name, err))
+		}
+	}
+}
+
+// listOnlyFor names the grants that select a node with the facts a, and none with the facts b.
+func listOnlyFor(s *state.State, a, b *grants.Facts) string {
+	var names []string
+	for _, g := range s.Grants.Config.Grants {
+		if a.Selects(g.To) && !b.Selects(g.To) {
+			names = append(names, g.Name)
+		}
+	}
+	return strings.Join(names, ", ")
+}

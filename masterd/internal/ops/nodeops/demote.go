@@ -1,0 +1,114 @@
+package nodeops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/ops/grantops"
+	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+func runDestroyStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
+	warning := destroyKeys(ctx, r, left)
+	err := awaitVoteLoss(ctx, r, left.Node.Name)
+	r.WarnOfError(ctx, warning)
+	return err
+}
+
+func runLeaveStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
+	warning := errors.Join(rotateops.RotateGossip(ctx, r), dismissNode(ctx, r, &left.Node))
+	err := awaitVoteLoss(ctx, r, left.Node.Name)
+	r.WarnOfError(ctx, warning)
+	return err
+}
+
+func destroyKeys(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
+	if n := r.State().Node(left.Node.UUID); n != nil && n.Flags.MasterCandidate {
+		return nil // an earlier master has given it new keys
+	}
+	reply, err := r.Master.KeyDestroy(ctx, left.Node.UUID)
+	return nodekeys.Remains(left.Node.Name, reply, err)
+}
+
+// dismissNode tells a node that it is removed. If the node does not answer, the error says when
+// its certificates for services expire.
+func dismissNode(ctx context.Context, r *engine.Run, gone *state.Node) error {
+	err := r.Master.Dismiss(ctx, gone)
+	if until := grantops.FindLastExpiry(gone, r.Now()); err != nil && until != nil {
+		return cluster.Errorf(cluster.CodeOf(err), "%v; its certificates for services are revoked, and expire at %s", err, engine.FormatExpiry(until))
+	}
+	return err
+}
+
+// checkLoss tries so often: a voter may need a moment to answer if it has just started or
+// its machine is busy.
+const (
+	lossTries = 4
+	lossPause = 400 * time.Millisecond
+)
+
+// checkLoss returns an error if the cluster could not decide any more without a node.
+func checkLoss(ctx context.Context, r *engine.Run, id cluster.NodeID) (v roles.View, err error) {
+	tries := 0
+	err = task.Retry(ctx, task.Backoff{First: lossPause, Max: lossPause}, func() (bool, error) {
+		v, tries = r.Master.Voting(ctx), tries+1
+		if err := roles.CheckLoss(v, id, r.NameNode); err == nil || tries == lossTries {
+			return true, err
+		}
+		return false, nil
+	})
+	return v, err
+}
+
+// awaitRaftRemoval waits until raft has removed a node that was a candidate before. The node's
+// log was destroyed with that role, and a voter without its log could vote twice in a
+// term.
+func awaitRaftRemoval(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
+	return r.AwaitRaft(ctx, engine.RaftLimit, func(v roles.View) error {
+		if slices.Contains(v.RaftVoters, id) || slices.Contains(v.RaftNonvoters, id) {
+			return fmt.Errorf("raft has not yet removed node %s after its previous role; try again in a moment", r.NameNode(id))
+		}
+		return nil
+	})
+}
+
+// awaitVotes waits until raft counts only the votes of the map's voters. While it counts the vote
+// of a node that has lost its role, the loss of one more voter may cost the majority, and only
+// gnt-cluster recover would help.
+func awaitVotes(ctx context.Context, r *engine.Run) error {
+	return r.AwaitRaft(ctx, engine.VotesLimit, func(v roles.View) error {
+		for _, id := range v.RaftVoters {
+			if !slices.Contains(v.MapVoters, id) {
+				return fmt.Errorf("raft still counts the vote of node %s, which the candidate map does not list as a voter: "+
+					"until that has changed, stop no other voter; gnt-cluster verify tells", r.NameNode(id))
+			}
+		}
+		return nil
+	})
+}
+
+// awaitVoteLoss waits until nothing depends on a node that has lost its role. If that takes too long,
+// the job says so. The node must not be added again then: its machine may be about to lose its disk.
+func awaitVoteLoss(ctx context.Context, r *engine.Run, node cluster.Name) error {
+	err := awaitVotes(ctx, r)
+	switch {
+	case err == nil || ctx.Err() != nil:
+		return nil
+	case r.Rejoining == "":
+		r.Log(fmt.Sprintf(" - WARNING: %v", err))
+		return nil
+	}
+	p := ops.Prereq(roles.WrongState, "Node %s has lost its role, but cannot be added again yet: %v", node, err)
+	p.Hint = "leave its machine as it is, and run the same command again"
+	return p
+}

@@ -1,0 +1,66 @@
+package nodeops
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops/grantops"
+	"rolekey/masterd/roles"
+)
+
+// dryRunCommand checks the command of a plan, and says what the plan would do. The command of
+// a promotion cannot be checked, because the node has made no keys.
+func dryRunCommand(ctx context.Context, r *engine.Run, change roleChange, results [][2]string) (json.RawMessage, error) {
+	p := change.plan
+	if !p.Has(roles.StepKeysCreate) {
+		if err := r.CheckCommand(change.makeCommand(nil)); err != nil {
+			return nil, err
+		}
+	}
+	result, err := dryRunPlan(ctx, r, p, results)
+	if err == nil && p.Demotes() {
+		kind, body := change.makeCommand(nil)
+		grantops.DryRunExposed(ctx, r, kind, body)
+	}
+	if err == nil && p.Unmark {
+		previewLostKeys(ctx, r, r.SimulateCommand(change.makeCommand(nil)), r.State().Node(p.Node))
+	}
+	return result, err
+}
+
+// dryRunPlan makes those checks of a plan that change nothing, and says what its steps
+// would do.
+func dryRunPlan(ctx context.Context, r *engine.Run, p roles.Plan, results [][2]string) (json.RawMessage, error) {
+	for _, step := range p.Steps {
+		switch step.Kind {
+		case roles.StepProbe:
+			if err := probeNode(ctx, r, p); err != nil {
+				return nil, err
+			}
+		case roles.StepCommit:
+			if p.Remove {
+				r.LogDryRun(fmt.Sprintf("remove node %s from the cluster", p.Name))
+			} else if p.OldRole != p.NewRole {
+				r.LogDryRun(fmt.Sprintf("change the role of node %s from %s to %s", p.Name, p.OldRole, p.NewRole))
+			} else {
+				r.LogDryRun(fmt.Sprintf("change flags of node %s", p.Name))
+			}
+		case roles.StepKeysCreate:
+			r.LogDryRun(fmt.Sprintf("have node %s make candidate keys", p.Name))
+		case roles.StepKeysDestroy:
+			r.LogDryRun(fmt.Sprintf("have node %s destroy its candidate keys", p.Name))
+		case roles.StepIsolation:
+			dryRunIsolation(r, p)
+		case roles.StepLeave:
+			r.LogDryRun(fmt.Sprintf("tell node %s that it is removed, and change the gossip key", p.Name))
+		case roles.StepPool:
+			if !roles.MayPromote(r.State(), r.RAPI) {
+				continue
+			}
+			r.LogDryRun("promote other nodes if the candidate pool lacks some")
+		}
+	}
+	return json.Marshal(results)
+}

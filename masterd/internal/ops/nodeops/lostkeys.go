@@ -1,0 +1,42 @@
+package nodeops
+
+import (
+	"context"
+	"slices"
+
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/state"
+)
+
+// MatchLostKeys returns a test for the entries about the keys that a node has lost by leaving
+// scopes. It returns nil if there are no such keys. n may be nil.
+func MatchLostKeys(s *state.State, n *state.Node) func(remaining.Entry) bool {
+	if n == nil {
+		return nil
+	}
+	lost := map[string]bool{}
+	for _, k := range s.Revocations.ListPartialOn(n.UUID) {
+		lost[k.Fingerprint] = true
+	}
+	if len(lost) == 0 {
+		return nil
+	}
+	return func(e remaining.Entry) bool {
+		isHere := string(e.Node) == string(n.Name) || e.Reason == remaining.OtherSource
+		return isHere && slices.ContainsFunc(e.Keys, func(key string) bool { return lost[key] })
+	}
+}
+
+// previewLostKeys adds these entries to the list of a dry run whose command would yield next.
+func previewLostKeys(ctx context.Context, r *engine.Run, next *state.State, n *state.Node) {
+	matches := MatchLostKeys(next, n)
+	if matches == nil {
+		return
+	}
+	for _, e := range r.Master.PreviewRemaining(ctx, next) {
+		if matches(e) {
+			r.Preview = append(r.Preview, e)
+		}
+	}
+}

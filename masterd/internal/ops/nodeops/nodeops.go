@@ -1,0 +1,103 @@
+// Package nodeops has the plans and steps of the operations about nodes: their roles, addresses,
+// host keys and tags.
+package nodeops
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// Operations binds the declarations to their plans.
+var Operations = []engine.Operation{
+	engine.Bind(ops.NodeSetParams, modifyNode),
+	engine.Bind(ops.NodeRename, renameNode),
+	engine.Bind(ops.NodeAdd, addNode),
+	engine.Bind(ops.NodeReadd, readdNode).OnResume(resumeReadd),
+	engine.Bind(ops.NodeRemove, removeNode),
+	engine.Bind(ops.NodeRekey, rekeyNode),
+	engine.Bind(ops.NodeAcceptHostKeys, decideHostKeys),
+	engine.Bind(ops.TagsSet, setTags),
+	engine.Bind(ops.TagsDel, deleteTags),
+}
+
+// Steps lists the steps that follow the commit of a role.
+var Steps = []engine.Step{
+	{Kind: roles.StepKeysInstall, Run: runInstallStep},
+	{Kind: roles.StepKeysDestroy, Run: runDestroyStep},
+	{Kind: roles.StepLeave, Run: runLeaveStep},
+	{Kind: roles.StepPool, Run: runPoolStep, DryRun: "fill the candidate pool"},
+	{Kind: roles.StepIsolation, Run: runIsolationStep},
+	{Kind: stepPromote, Run: runPromoteStep},
+}
+
+func modifyNode(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (json.RawMessage, error) {
+	if op.Moves() {
+		return setAddress(ctx, r, op)
+	}
+	var last roles.Plan
+	result, err := changeRole(ctx, r, func(s *state.State) (_ roles.Plan, err error) {
+		last, err = roles.PlanModify(s, op.ToModify(r.Options))
+		return last, err
+	})
+	if err == nil && op.MasterCapable != nil && !last.Has(roles.StepIsolation) {
+		reportIsolation(r, last)
+	}
+	return result, err
+}
+
+// addNode runs after the first contact of an admitted node. The pre phase of its hooks
+// ran when the node's admission string was made.
+func addNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMessage, error) {
+	n, err := roles.Find(r.State(), op.Node)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := roles.PlanJoin(r.State(), n.UUID)
+	if err != nil {
+		return nil, err
+	}
+	result, err := runPlan(ctx, r, appendPostStep(plan))
+	if n := r.State().Node(n.UUID); err == nil && n != nil && n.Flags.MasterCapable {
+		logScopedAccess(r, n, r.State().ListScopedAccess(n))
+	} else if err == nil && n != nil {
+		completeIsolation(ctx, r, n)
+	}
+	if err == nil && plan.NoOp() {
+		r.RunPostHooks(ctx, n)
+	}
+	return result, err
+}
+
+func removeNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMessage, error) {
+	if t, ok := FindRemoved(r.State(), op.Node); ok {
+		r.Log(fmt.Sprintf(" - INFO: Node %s was removed from the cluster at %s", t.Name, t.Removed.Format(time.RFC3339)))
+		return endUnchanged(ctx, r, t.UUID, [][2]string{})
+	}
+	return changeRole(ctx, r, func(s *state.State) (roles.Plan, error) { return roles.PlanRemove(s, op.Node) })
+}
+
+// FindRemoved returns the removed node that a name or UUID refers to, the newest if
+// there are several. ok is false if a present node has that name or UUID.
+func FindRemoved(s *state.State, ref string) (found state.Tombstone, ok bool) {
+	if _, err := roles.Find(s, ref); err == nil {
+		return found, false
+	}
+	if name, err := cluster.ParseName(ref); err == nil {
+		ref = string(name)
+	}
+	for _, t := range s.Removed { // the oldest first
+		if name := string(t.Name); name == ref || strings.HasPrefix(name, ref+".") || t.UUID.String() == ref {
+			found, ok = t, true
+		}
+	}
+	return found, ok
+}

@@ -1,0 +1,190 @@
+package nodeops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+	"rolekey/pki"
+)
+
+// promotionNote is what roles.StepKeysInstall needs to know.
+type promotionNote struct {
+	Cert []byte `json:"cert,omitempty"`
+}
+
+func runInstallStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
+	note, err := engine.ReadNote[promotionNote](left)
+	if err == nil {
+		r.WarnOfError(ctx, installKeys(ctx, r, &left.Node, note.Cert))
+	}
+	return err
+}
+
+func runPoolStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
+	r.WarnOfError(ctx, FillPool(ctx, r, left.Node.UUID))
+	return nil
+}
+
+// FillPool promotes other nodes to make up for the one that left. It promotes none if
+// the job came over RAPI and RAPI may not promote nodes.
+func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
+	ids, want := roles.PlanPool(r.State(), left)
+	if want > 0 && !roles.MayPromote(r.State(), r.RAPI) {
+		r.Log(roles.NoPromotionNotice(want).String())
+		want = 0
+	}
+	var promoted []cluster.Name
+	for _, id := range ids {
+		if len(promoted) == want {
+			break
+		}
+		if err := promoteNode(ctx, r, id); err != nil {
+			r.Log(fmt.Sprintf(" - WARNING: Node %s was not promoted: %v", r.NameNode(id), err))
+			continue
+		}
+		promoted = append(promoted, r.NameNode(id))
+	}
+	if len(promoted) > 0 {
+		r.Log(roles.PromotedNotice(promoted).String())
+	}
+	if m, ok := roles.SurplusNotice(r.State()); ok {
+		r.Log(m.String())
+	}
+	if m, ok := roles.StayOutNotice(r.State()); ok {
+		r.Log(m.String())
+	}
+	return nil
+}
+
+// promoteNode promotes a node in a step. The engine repeats no step, so it repeats an outdated plan itself.
+func promoteNode(ctx context.Context, r *engine.Run, id cluster.NodeID) (err error) {
+	for range engine.MaxPlans {
+		if err = runPromotion(ctx, r, id); !errors.Is(err, state.ErrOutdated) {
+			break
+		}
+	}
+	return err
+}
+
+func runPromotion(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
+	s := r.State()
+	p, err := roles.PlanPromote(s, id)
+	if err != nil || p.NoOp() {
+		return err
+	}
+	n := s.Node(id)
+	keys, der, err := createKeys(ctx, r, id)
+	if err != nil {
+		return err
+	}
+	body := p.Change(nil)
+	body.Keys, body.Candidate, body.Premise = keys, der, s.MakePremise(id)
+	body.Job = &state.JobUpdate{ID: r.Job.ID} // it tells who asked: a request over RAPI brings no grants
+	spread, err := r.Change(ctx, state.KindNodeChange, body)
+	if err != nil {
+		return err
+	}
+	r.ReportSpread(spread)
+	if err := installKeys(ctx, r, n, der); err != nil {
+		r.Log(fmt.Sprintf(" - WARNING: %v", err)) // it is a candidate in any case
+	}
+	return nil
+}
+
+// createKeys has the node make its keys, checks them, and issues the certificate. These
+// keys open nothing until the map lists them.
+func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.CandidateKeys, []byte, error) {
+	if err := checkNotRevoked(r, id); err != nil {
+		return nil, nil, err
+	}
+	if err := awaitRaftRemoval(ctx, r, id); err != nil {
+		return nil, nil, err
+	}
+	s := r.State()
+	n := s.Node(id)
+	req := nodekeys.KeyRequest(s, n, nil)
+	// The node gets a shared key only after the commit, from installKeys.
+	keys, err := nodekeys.WithRetry(r.Master, engine.IsTransient).KeyCreate(ctx, id, req)
+	if err != nil {
+		return nil, nil, fmt.Errorf("node %s does not make its candidate keys: %w", n.Name, err)
+	}
+	if known := max(keys.Features, 1); known < s.FeatureLevel {
+		return nil, nil, &roles.PrereqError{
+			Class: roles.Environment, Hint: "upgrade rolekey on that node first",
+			Msg: fmt.Sprintf("Node %s cannot be a master candidate: its masterd knows feature level %d, and the cluster is at level %d", n.Name, known, s.FeatureLevel),
+		}
+	}
+	if err := pki.CheckPossession(keys.Signing.Public(), s.Cluster.UUID, id, n.Incarnation, keys.Possession); err != nil {
+		return nil, nil, fmt.Errorf("node %s: %w", n.Name, err)
+	}
+	if err := nodekeys.CheckSSH(n, req.SSHKey, keys.SSH); err != nil {
+		return nil, nil, err
+	}
+	csr, err := pki.ParseCSR(keys.CSR)
+	if err != nil {
+		return nil, nil, fmt.Errorf("node %s: %w", n.Name, err)
+	}
+	ca, err := pki.ParseCA(s.CA.Cert, s.CA.Key)
+	if err != nil {
+		return nil, nil, err
+	}
+	der, err := ca.Issue(pki.Request{Kind: pki.KindCandidate, Node: id, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey}, r.Now())
+	if err != nil {
+		return nil, nil, err
+	}
+	return &state.CandidateKeys{Client: []cluster.Digest{cluster.DigestOf(der)}, Signing: keys.Signing, SSH: nodekeys.ListEntryKeys(s, keys.SSH)}, der, nil
+}
+
+// installKeys has the node use its certificate, and gives it the SSH key that all candidates
+// share. It gets that key only after the commit of its role, because the key is replaced
+// when a node loses the role.
+func installKeys(ctx context.Context, r *engine.Run, node *state.Node, cert []byte) error {
+	s := r.State()
+	if n := s.Node(node.UUID); n == nil || n.Keys == nil || !slices.Contains(n.Keys.Client, cluster.DigestOf(cert)) {
+		return nil // the node lost its role, or got other keys, while this job was suspended
+	}
+	keys, err := nodekeys.AskKeys(ctx, r.Master, s, node, nodekeys.KeyRequest(s, node, cert))
+	if err != nil {
+		return fmt.Errorf("node %s has not confirmed its certificate; the master tries again until it does: %w", node.Name, err)
+	}
+	if keys.Installed != cluster.DigestOf(cert) {
+		return fmt.Errorf("node %s uses another certificate than it was given", node.Name)
+	}
+	return nil
+}
+
+// checkNotRevoked refuses to promote a node whose role was taken by a revocation that has
+// overtaken this job.
+func checkNotRevoked(r *engine.Run, id cluster.NodeID) error {
+	s := r.State()
+	for later := r.Job.ID + 1; later < s.NextJob; later++ {
+		if j := s.Jobs[later]; j != nil && j.HasCommitted() && j.IsRootRevocation() && takesRoleOf(s, j, id) {
+			return fmt.Errorf("root on the master has taken the role of node %s in job %d, after this job was submitted", r.NameNode(id), later)
+		}
+	}
+	return nil
+}
+
+func takesRoleOf(s *state.State, j *state.Job, id cluster.NodeID) bool {
+	return j.HasOp(func(op opcode.Request) bool {
+		n := s.Find(op.NodeRef())
+		return op.TakesRole() && !op.DryRun && n != nil && n.UUID == id
+	})
+}
+
+// destroyLeftoverKeys destroys the keys that an interrupted promotion left on a node. Its failure needs
+// no warning, because noded destroys them later, and such keys open nothing.
+func destroyLeftoverKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) {
+	if n := r.State().Node(id); n == nil || n.Flags.MasterCandidate || n.Flags.Offline || ctx.Err() != nil {
+		return
+	}
+	_, _ = r.Master.KeyDestroy(ctx, id)
+}

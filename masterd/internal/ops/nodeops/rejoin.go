@@ -1,0 +1,92 @@
+package nodeops
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// readdNode takes a node's role away before its machine, which was set up anew or has
+// lost its disk, joins again. A candidate is set offline: then no job waits for it, and
+// it is not promoted before it has joined. Other nodes have no role to lose. The node's
+// identity is replaced when it is admitted.
+func readdNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMessage, error) {
+	s := r.State()
+	n, err := roles.Find(s, op.Node)
+	if err != nil {
+		return nil, ops.Prereq(roles.UnknownEntity, "Node %.64s is not in the configuration", op.Node)
+	}
+	if n.UUID == s.Master {
+		p := ops.Prereq(roles.WrongState, "Cannot readd the master node")
+		p.Hint = "make another candidate the master first: gnt-cluster master-failover on it"
+		return nil, p
+	}
+	r.Rejoining = string(n.Name)
+	if !n.Flags.MasterCandidate {
+		if err := awaitVoteLoss(ctx, r, n.Name); err != nil {
+			return nil, err
+		}
+		return endUnchanged(ctx, r, n.UUID, [][2]string{})
+	}
+	if err := r.PrepareCommit(ctx, n, true); err != nil {
+		return nil, err
+	}
+	return runPlan(ctx, r, planReadd(r.State(), n))
+}
+
+func resumeReadd(r *engine.Run, left *engine.Checkpoint) error {
+	r.Rejoining = string(left.Node.Name)
+	return nil
+}
+
+func planReadd(s *state.State, n *state.Node) roles.Plan {
+	p := roles.Plan{
+		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: n.Flags, OldRole: s.Role(n.UUID), NewRole: cluster.RoleOffline,
+		Steps: []roles.Step{
+			{Kind: roles.StepCommit, Node: n.UUID},
+			{Kind: roles.StepKeysDestroy, Node: n.UUID},
+		},
+		Results: []roles.Flag{{Name: "master_candidate"}, {Name: "offline", Value: true}},
+	}
+	p.NewFlags.MasterCandidate, p.NewFlags.Drained, p.NewFlags.Offline = false, false, true
+	p.Messages = []roles.Message{{Text: fmt.Sprintf("Node %s is set offline until it has joined again", n.Name)}}
+	return p
+}
+
+// stepPromote gives the node its role back after a re-keying.
+const stepPromote roles.StepKind = "promote"
+
+// rekeyNode gives a candidate new keys after it has lost its own. The node loses the
+// role, which makes the old keys worthless, and gets it again.
+func rekeyNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMessage, error) {
+	s := r.State()
+	n, err := roles.Find(s, op.Node)
+	if err != nil {
+		return nil, err
+	}
+	if !n.Flags.MasterCandidate || n.UUID == s.Master {
+		return json.Marshal([][2]string{}) // its role has changed meanwhile
+	}
+	p := roles.Plan{
+		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, NewFlags: n.Flags, OldRole: s.Role(n.UUID), NewRole: cluster.RoleRegular,
+		Steps: []roles.Step{
+			{Kind: roles.StepCommit, Node: n.UUID},
+			{Kind: roles.StepKeysDestroy, Node: n.UUID},
+			{Kind: stepPromote, Node: n.UUID},
+		},
+	}
+	p.NewFlags.MasterCandidate = false
+	r.Log(fmt.Sprintf(" - WARNING: Node %s has lost its candidate keys and gets new ones", n.Name))
+	return runPlan(ctx, r, p)
+}
+
+func runPromoteStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
+	r.WarnOfError(ctx, promoteNode(ctx, r, left.Node.UUID))
+	return nil
+}

@@ -1,0 +1,160 @@
+package nodeops
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// changeRole carries out a plan between the two phases of its hooks. It plans again after
+// the pre phase, during which the state may have changed.
+func changeRole(ctx context.Context, r *engine.Run, plan func(*state.State) (roles.Plan, error)) (json.RawMessage, error) {
+	p, err := plan(r.State())
+	if err != nil {
+		return nil, err
+	}
+	if n := r.State().Node(p.Node); n != nil && !p.NoOp() && !r.DryRun {
+		if err := r.PrepareCommit(ctx, n, takesRole(p)); err != nil {
+			return nil, err
+		}
+		if p, err = plan(r.State()); err != nil {
+			return nil, err
+		}
+	}
+	return runPlan(ctx, r, appendPostStep(p))
+}
+
+// runPlan runs the steps of a plan up to its commit. The commit notes the others, and
+// the engine runs them.
+func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage, error) {
+	for _, m := range p.Messages {
+		r.Log(m.String())
+	}
+	left := engine.Checkpoint{Op: r.Index, Results: listPairs(p.Results)}
+	if n := r.State().Node(p.Node); n != nil {
+		left.Node = *n
+	}
+	if p.NoOp() {
+		if !r.DryRun {
+			destroyLeftoverKeys(ctx, r, p.Node)
+		}
+		if !r.DryRun && p.Has(roles.StepPool) {
+			if err := FillPool(ctx, r, p.Node); err != nil {
+				return nil, err
+			}
+		}
+		return endUnchanged(ctx, r, p.Node, left.Results)
+	}
+	change := roleChange{plan: p, premise: r.Planned.MakePremise(p.Node)}
+	if p.Demotes() {
+		v, err := checkLoss(ctx, r, p.Node)
+		if err != nil {
+			return nil, err
+		}
+		change.voters = roles.VotersAfterLoss(v.MapVoters, p.Node, v.Leader, v.Reachable)
+		change.premise.MapVoters, change.premise.RaftVoters = v.MapVoters, v.RaftVoters
+	}
+	if r.DryRun {
+		return dryRunCommand(ctx, r, change, left.Results)
+	}
+	for i, step := range p.Steps {
+		var err error
+		switch step.Kind {
+		case roles.StepProbe:
+			err = probeNode(ctx, r, p)
+		case roles.StepKeysCreate:
+			change.keys, change.cert, err = createKeys(ctx, r, p.Node)
+			if err != nil {
+				destroyLeftoverKeys(ctx, r, p.Node)
+			}
+		case roles.StepCommit:
+			left.Steps = p.Steps[i+1:]
+			left.AddNote(promotionNote{Cert: change.cert})
+			if p.Demotes() {
+				rotateops.AddSharedKeyStep(r, &left)
+			}
+			return r.Commit(ctx, &left, change.makeCommand)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, errors.New("the plan commits nothing")
+}
+
+// probeNode returns an error if a node that will be online does not answer.
+func probeNode(ctx context.Context, r *engine.Run, p roles.Plan) error {
+	err := r.Master.Answers(ctx, p.Node)
+	switch {
+	case err == nil:
+		return nil
+	case cluster.CodeOf(err) == cluster.CodeUnsupportedFormat:
+		return &roles.PrereqError{Class: roles.Environment, Msg: fmt.Sprintf("Node %s cannot be online: %v", p.Name, err), Hint: cluster.HintOf(err)}
+	}
+	return p.NoVersion()
+}
+
+// roleChange is a plan, with what its first steps have found out.
+type roleChange struct {
+	plan    roles.Plan
+	premise *state.Premise
+	voters  []cluster.NodeID // the map's voters after a loss of role; nil: as before
+	keys    *state.CandidateKeys
+	cert    []byte // of a promotion
+}
+
+// makeCommand is the engine.Command that makes the change.
+func (c roleChange) makeCommand(u *state.JobUpdate) (string, any) {
+	if c.plan.Remove {
+		body := state.NodeRemove{Node: c.plan.Node, Job: u, Premise: c.premise}
+		if c.voters != nil {
+			body.Voters = &c.voters
+		}
+		return state.KindNodeRemove, body
+	}
+	body := c.plan.Change(c.voters)
+	body.Keys, body.Candidate, body.Job, body.Premise = c.keys, c.cert, u, c.premise
+	return state.KindNodeChange, body
+}
+
+// appendPostStep appends the post phase to a plan, unless the plan changes nothing.
+func appendPostStep(p roles.Plan) roles.Plan {
+	if !p.NoOp() {
+		p.Steps = append(p.Steps, engine.MakePostStep(p.Node))
+	}
+	return p
+}
+
+// takesRole reports whether a plan takes a role away. The node that loses one does not run
+// the pre phase: its scripts could veto the change or delay it.
+func takesRole(p roles.Plan) bool {
+	was, is := p.OldFlags, p.NewFlags
+	return p.Demotes() || is.Offline && !was.Offline || is.Drained && !was.Drained
+}
+
+// endUnchanged ends an operation whose node is already as requested, or already removed.
+func endUnchanged(ctx context.Context, r *engine.Run, id cluster.NodeID, results [][2]string) (json.RawMessage, error) {
+	known := roles.KnownSharedKeys(r.State(), id)
+	if len(known) == 0 || r.NoRotate || r.DryRun {
+		return json.Marshal(results)
+	}
+	// The node lost its role, and the shared key that it knows still opens the others.
+	left := &engine.Checkpoint{Op: r.Index, Results: results}
+	rotateops.RetireSharedKeys(left, known)
+	return r.Commit(ctx, left, engine.UpdateOnly)
+}
+
+func listPairs(flags []roles.Flag) [][2]string {
+	out := [][2]string{}
+	for _, f := range flags {
+		out = append(out, f.Pair())
+	}
+	return out
+}

@@ -1,0 +1,138 @@
+package rotateops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"rolekey/internal/grants"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/state"
+)
+
+// stepTexts describes the steps in a job's progress.
+var stepTexts = map[string]string{
+	state.AuthoritiesRequest: "a next root is ordered",
+	state.AuthoritiesPrepare: "the next root is published",
+	state.AuthoritiesSwitch:  "the next root issues",
+	state.AuthoritiesRetire:  "the former root leaves ca.pem",
+	state.AuthoritiesReplace: "a new root replaces all others",
+	state.AuthoritiesFinish:  "no service trusts the former root",
+	state.AuthoritiesAdopt:   "the recovered state has the roots and revocations that the nodes have",
+}
+
+// warnOfServices warns about services, in one line for each unit or grant.
+func warnOfServices(r *engine.Run, text string, list []grants.Awaited) {
+	r.Log(" - WARNING: " + text + ":")
+	var order []grants.Awaited
+	nodes := map[grants.Awaited][]string{}
+	for _, a := range list {
+		key := grants.Awaited{Grant: a.Grant, Unit: a.Unit}
+		if nodes[key] == nil {
+			order = append(order, key)
+		}
+		nodes[key] = append(nodes[key], string(a.Node))
+	}
+	for _, key := range order {
+		r.Log(" - WARNING:   " + key.NameService() + " on " + engine.JoinNodes(nodes[key]))
+	}
+}
+
+// warnOfCutOff names the services that lose their connections if the roots are replaced at once.
+func warnOfCutOff(r *engine.Run, in rotation.Input, names []string) {
+	for _, name := range names {
+		r.Log(fmt.Sprintf(" - WARNING: Authority %s gets a new root at once. Its services refuse one another until they have loaded "+
+			"their new files, and clients outside the cluster need the new ca.pem", name))
+		if list := rotation.ListCutOff(in, name); len(list) > 0 {
+			warnOfServices(r, "These services are cut off until you restart them", list)
+		}
+	}
+}
+
+// warnOfVouched names the services for which the command counts as root's confirmation, and reports
+// whether there are any.
+func warnOfVouched(r *engine.Run, in rotation.Input, names []string) bool {
+	var list []grants.Awaited
+	for _, name := range names {
+		if in.State.Grants.Config.Renew[name] != grants.RenewManual {
+			list = append(list, rotation.ListUnprovable(in, name)...)
+		}
+	}
+	if len(list) > 0 {
+		warnOfServices(r, "Rolekey cannot know what these services have loaded, and takes this command as your confirmation for them. "+
+			"One that reads ca.pem only once is cut off until you restart it", list)
+	}
+	return len(list) > 0
+}
+
+// warnOfUnrecorded warns of orders that must wait, and that the state cannot record.
+func warnOfUnrecorded(r *engine.Run, names []string) {
+	s := r.State()
+	for _, name := range names {
+		if a := s.Grants.Authority(name); a != nil && s.FeatureLevel < state.LevelServices && (a.Next || !a.HasRoom()) {
+			r.Log(fmt.Sprintf(" - WARNING: Below feature level %d, authority %s gets a further root only after its present rotation has moved on. "+
+				"If the master changes before that, repeat this command", state.LevelServices, name))
+		}
+	}
+}
+
+// warnOfUnprovable names the services that may still trust a root that root's step has dropped.
+func warnOfUnprovable(r *engine.Run, n *renewal, waiting []grants.Rotation) {
+	in := rotation.Input{State: r.State()}
+	var list []grants.Awaited
+	for _, a := range rotation.ListAuthorities(in.State) {
+		stage, ordered := n.Rotation.Steps[a.Name]
+		early := slices.ContainsFunc(waiting, func(w grants.Rotation) bool { return w.Authority == a.Name && w.Phase != grants.PhaseDrop })
+		if ordered && stage != a.DigestStage() && !early {
+			list = append(list, rotation.ListUnprovable(in, a.Name)...)
+		}
+	}
+	if len(list) > 0 {
+		warnOfServices(r, "These services accept the former root until they read ca.pem again, so restart them", list)
+	}
+}
+
+// dryRunRotation says what the order would do.
+func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
+	d := r.Master.Rotator()
+	in, old := d.Survey(ctx), n.listOldAuthorities(r.State())
+	if n.Rotation.Steps != nil {
+		dryRunStep(r, in, &n.Rotation)
+		return nil
+	}
+	r.LogDryRun("replace " + findPart(StepRenewAuthorities).what)
+	if n.Rotation.Now {
+		warnOfCutOff(r, in, old)
+		return nil
+	}
+	if n.Rotation.Vouched {
+		warnOfVouched(r, in, old)
+	}
+	for _, name := range old {
+		if config := &in.State.Grants.Config; config.Renew[name] == grants.RenewManual || !n.Rotation.Vouched && config.ResolveRenewMode(name) == grants.RenewManual {
+			r.LogDryRun(fmt.Sprintf("publish the next root of authority %s, which is renewed manually, and stop", name))
+		}
+	}
+	return nil
+}
+
+// dryRunStep says which phases would end, and which rotations would go on waiting.
+func dryRunStep(r *engine.Run, in rotation.Input, order *rotationOrder) {
+	in.Order = rotation.Order{Steps: order.Steps, Now: order.Now}
+	rotations := order.selectRotations(rotation.MakePlan(in).Rotations)
+	if len(rotations) == 0 {
+		r.LogDryRun("take no step, because no authority for services is being renewed")
+	}
+	for _, w := range rotations {
+		change := rotation.PlanAuthority(in, w.Authority)
+		if change == nil {
+			r.LogDryRun("leave this waiting: " + w.String())
+			continue
+		}
+		r.LogDryRun(fmt.Sprintf("take this step of authority %s: %s", w.Authority, stepTexts[change.Step]))
+		if len(change.Skipped) > 0 {
+			warnOfServices(r, "These services have not confirmed the phase, and would be cut off until they load their files", change.Skipped)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package rotateops
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+	"rolekey/pki"
+	"rolekey/rpc"
+)
+
+// renewCA replaces the certificate authority and, with it, the certificates of all
+// nodes. It waits for no absent node: it marks the node, and the previous authority
+// stays trusted until the node is back.
+func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
+	since := left.Renew.Since
+	if !isCANewer(r.State(), since, r.Now()) {
+		if err := switchCA(ctx, r, since); err != nil {
+			return err
+		}
+	}
+	warnOfWorkstations(r) // also if the rest fails or is canceled
+	g := &certRotation{Run: r, since: since, onward: true}
+	if err := g.runPasses(ctx); err != nil {
+		return err
+	}
+	g.reportResult()
+	return retireCA(ctx, r)
+}
+
+// warnOfWorkstations names the clients of the remote API that need the new authority, and their commands.
+func warnOfWorkstations(r *engine.Run) {
+	s := r.State()
+	advice := s.AdviseCAUpdate(s.Nodes[s.Master].Name, r.Now())
+	if len(advice) > 0 {
+		r.Log(" - WARNING: The remote API has a certificate of the new authority, so its clients refuse it until they know that authority:")
+	}
+	for _, line := range advice {
+		r.Log(" - WARNING: " + line)
+	}
+}
+
+// isCANewer reports whether the authority that issues certificates was made after a time.
+func isCANewer(s *state.State, since, now time.Time) bool {
+	cert, err := pki.ParseCertDER(s.CA.Cert)
+	return err == nil && !mustReplace(pki.IssuedAt(cert), since, now)
+}
+
+// switchCA has all nodes trust the next authority, and then issues certificates with it.
+func switchCA(ctx context.Context, r *engine.Run, since time.Time) error {
+	commit := func(c state.CAChange) error {
+		_, err := r.CommitPhase(ctx, state.KindCAChange, func(u *state.JobUpdate) any { c.Job = u; return c })
+		return err
+	}
+	if r.State().CA.Next == nil {
+		if r.IsCanceling() {
+			return engine.ErrCanceled
+		}
+		if len(r.State().CA.Old) > 0 { // an earlier change has not ended
+			if err := finishCAChange(ctx, r); err != nil {
+				return err
+			}
+		}
+		next, err := makeCA(r, since)
+		if err != nil {
+			return err
+		}
+		if err := commit(state.CAChange{Step: state.CAPrepare, Next: next}); err != nil {
+			return err
+		}
+	}
+	awaitTrust(ctx, r)
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case r.IsCanceling():
+		if err := commit(state.CAChange{Step: state.CAAbort}); err != nil {
+			return err
+		}
+		return engine.ErrCanceled
+	}
+	return commit(state.CAChange{Step: state.CASwitch})
+}
+
+func makeCA(r *engine.Run, since time.Time) (*state.NextCA, error) {
+	s := r.State()
+	at := r.Now()
+	if end := computeCutoff(since); at.Before(end) {
+		at = end
+	}
+	ca, err := pki.NewCA(s.Cluster.UUID, s.Cluster.Name, at)
+	if err != nil {
+		return nil, err
+	}
+	key, err := ca.MarshalKey()
+	return &state.NextCA{Cert: ca.Cert.Raw, Key: key}, err
+}
+
+// awaitTrust waits until every node that answers trusts all authorities.
+func awaitTrust(ctx context.Context, r *engine.Run) {
+	s := r.State()
+	var want []cluster.Digest
+	for _, der := range s.CA.Roots() {
+		want = append(want, cluster.DigestOf(der))
+	}
+	g := &certRotation{Run: r, missed: map[cluster.NodeID]error{}}
+	nodes := s.SortedNodes()
+	g.callNodes(ctx, nodes, func(ctx context.Context, n *state.Node) error {
+		reply, err := r.Master.CertPrepare(ctx, n.UUID, rpc.CertPrepareRequest{Incarnation: n.Incarnation})
+		if err == nil && !slices.Equal(reply.Roots, want) {
+			err = cluster.Errorf(cluster.CodeConflict, "it does not trust the authorities of the roster yet")
+		}
+		return err
+	})
+	g.reportPhase("trust in the next authority", len(nodes)-len(g.missed), nodes)
+}
+
+// finishCAChange ends an earlier change of the authority, or says why it cannot: there is never a
+// third authority at the same time.
+func finishCAChange(ctx context.Context, r *engine.Run) error {
+	g := &certRotation{Run: r, onward: true}
+	if err := g.runPasses(ctx); err != nil {
+		return err
+	}
+	if err := retireCA(ctx, r); err != nil {
+		return err
+	}
+	if s := r.State(); len(s.CA.Old) > 0 {
+		return fmt.Errorf("the previous authority is still trusted, because these nodes need it: %s; bring them back, remove them or add them again", listHolders(r, s))
+	}
+	return nil
+}
+
+// retireCA ends the trust in the previous authority, unless a node still needs it.
+func retireCA(ctx context.Context, r *engine.Run) error {
+	s := r.State()
+	if len(s.CA.Old) == 0 {
+		return nil
+	}
+	if names := listHolders(r, s); len(names) > 0 {
+		r.Log(fmt.Sprintf(" - WARNING: The previous authority stays trusted for at most %d days, until these nodes are renewed: %s", RenewLimit/(24*time.Hour), names))
+		return nil
+	}
+	_, err := r.CommitPhase(ctx, state.KindCAChange, func(u *state.JobUpdate) any { return state.CAChange{Step: state.CARetire, Job: u} })
+	if err == nil {
+		r.Log(" - INFO: The nodes trust only the new authority")
+	}
+	return err
+}
+
+// listHolders returns the nodes that still need the previous authority.
+func listHolders(r *engine.Run, s *state.State) (names []cluster.Name) {
+	for _, n := range s.SortedNodes() {
+		if needsFormer(s, n, r.Now()) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+func needsFormer(s *state.State, n *state.Node, now time.Time) bool {
+	if !n.RenewBefore.IsZero() && now.Sub(n.RenewBefore) > RenewLimit {
+		return false
+	}
+	return len(listKindsDue(s, n, n.RenewBefore, now)) > 0 || !n.RenewBefore.IsZero() || len(listPendingCerts(n)) > 0
+}
+
+func planRenewDue(ctx context.Context, r *engine.Run, _ ops.NoRequest) (json.RawMessage, error) {
+	if r.DryRun {
+		r.LogDryRun("renew certificates that are due")
+		return json.RawMessage("null"), nil
+	}
+	return r.Commit(ctx, r.NewCheckpoint(stepRenewDue), engine.UpdateOnly)
+}
+
+// stepRenewDue is the only step of opcode.ClusterRenewDue.
+const stepRenewDue roles.StepKind = "renew-due"
+
+func renewDue(ctx context.Context, r *engine.Run) error {
+	if r.State().CA.Next != nil { // left of a canceled change
+		_, err := r.CommitPhase(ctx, state.KindCAChange, func(u *state.JobUpdate) any { return state.CAChange{Step: state.CAAbort, Job: u} })
+		if err != nil {
+			return err
+		}
+	}
+	g := &certRotation{Run: r, onward: true}
+	if err := g.runPasses(ctx); err != nil {
+		return err
+	}
+	return errors.Join(renewMissedSigning(ctx, r), retireCA(ctx, r))
+}

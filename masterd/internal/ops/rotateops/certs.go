@@ -1,0 +1,324 @@
+package rotateops
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/state"
+	"rolekey/pki"
+	"rolekey/rpc"
+)
+
+// Limits of a renewal of certificates.
+const (
+	certLimit  = 5 * time.Second // for the nodes to answer
+	certPasses = 3               // more than one, because nodes may join meanwhile
+	certChunk  = 64              // the most nodes in one entry of the log
+)
+
+// certRotation replaces certificates of nodes in phases. Each phase follows from the state
+// and the answers of the nodes, so a renewal is resumed by starting it again. See
+// docs/architecture-renewal.rst.
+type certRotation struct {
+	*engine.Run
+	since  time.Time      // replace certificates issued before; zero: only those that are due
+	only   cluster.NodeID // zero: all nodes
+	onward bool           // the renewal cannot be canceled any more
+	missed map[cluster.NodeID]error
+}
+
+// renewCertificates replaces the certificates of one node or of all.
+func renewCertificates(ctx context.Context, r *engine.Run, left *checkpoint) error {
+	g := &certRotation{Run: r, since: left.Renew.Since, only: left.Renew.Node}
+	if err := g.runPasses(ctx); err != nil {
+		return err
+	}
+	g.reportResult()
+	return nil
+}
+
+func (g *certRotation) runPasses(ctx context.Context) error {
+	g.missed = map[cluster.NodeID]error{}
+	for range certPasses {
+		if err := g.runPass(ctx); err != nil {
+			return err
+		}
+		rest := slices.ContainsFunc(g.listNodes(), func(n *state.Node) bool { return len(g.listDueKinds(g.State(), n)) > 0 })
+		if rest && g.mustStop() {
+			return engine.ErrCanceled
+		}
+		// A certificate that a node renewed by itself meanwhile leaves an old key listed.
+		if !rest && !slices.ContainsFunc(g.listNodes(), func(n *state.Node) bool { return len(listPendingCerts(n)) > 0 }) {
+			break
+		}
+	}
+	return nil
+}
+
+// mustStop reports whether no new certificate may be begun.
+func (g *certRotation) mustStop() bool { return !g.onward && g.IsCanceling() }
+
+// runPass runs all phases once. If the renewal is canceled, it only finishes what the map
+// lists already.
+func (g *certRotation) runPass(ctx context.Context) error {
+	if !g.mustStop() {
+		answers := g.prepareKeys(ctx)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if !g.mustStop() {
+			if err := g.issueCerts(ctx, answers); err != nil {
+				return err
+			}
+		}
+	}
+	used := g.installCerts(ctx)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return g.retireCerts(ctx, used)
+}
+
+// listNodes returns the nodes to renew, without those that it failed to reach.
+func (g *certRotation) listNodes() (out []*state.Node) {
+	for _, n := range g.State().SortedNodes() {
+		if (g.only.IsZero() || n.UUID == g.only) && g.missed[n.UUID] == nil {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+// callNodes calls do for many nodes at once, and notes the errors.
+func (g *certRotation) callNodes(ctx context.Context, nodes []*state.Node, do func(ctx context.Context, n *state.Node) error) {
+	ctx, cancel := context.WithTimeout(ctx, certLimit)
+	defer cancel()
+	errs := task.Map(nodes, task.Unlimited, func(n *state.Node) error {
+		if n.Flags.Offline {
+			return engine.ErrOffline
+		}
+		return nodekeys.RetryWhileBehind(ctx, func() error { return do(ctx, n) })
+	})
+	for i, err := range errs {
+		if err != nil {
+			g.missed[nodes[i].UUID] = err
+		}
+	}
+}
+
+// prepareKeys has the nodes make keys for their new certificates.
+func (g *certRotation) prepareKeys(ctx context.Context) map[cluster.NodeID]rpc.CertPrepareReply {
+	s := g.State()
+	var nodes []*state.Node
+	for _, n := range g.listNodes() {
+		if len(g.listDueKinds(s, n)) > 0 {
+			nodes = append(nodes, n)
+		}
+	}
+	var mu sync.Mutex
+	answers := map[cluster.NodeID]rpc.CertPrepareReply{}
+	g.callNodes(ctx, nodes, func(ctx context.Context, n *state.Node) error {
+		if err := nodekeys.Proved(ctx, g.Master, s, n); err != nil {
+			return err
+		}
+		reply, err := g.Master.CertPrepare(ctx, n.UUID, rpc.CertPrepareRequest{Incarnation: n.Incarnation, Kinds: g.listDueKinds(s, n)})
+		if err == nil {
+			mu.Lock()
+			defer mu.Unlock()
+			answers[n.UUID] = reply
+		}
+		return err
+	})
+	g.reportPhase("prepare", len(answers), nodes)
+	return answers
+}
+
+// issueCerts issues the certificates, and lists them beside those in use.
+func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeID]rpc.CertPrepareReply) error {
+	s := g.State()
+	ca, err := pki.ParseCA(s.CA.Cert, s.CA.Key)
+	if err != nil {
+		return err
+	}
+	i := issuer{s: s, ca: ca, at: g.Now(), pins: listPins(s)}
+	if end := computeCutoff(g.since); !g.since.IsZero() && i.at.Before(end) {
+		i.at = end // else it would count as issued before the renewal
+	}
+	var certs []state.NodeCerts
+	for _, n := range g.listNodes() {
+		reply, ok := answers[n.UUID]
+		if !ok {
+			continue
+		}
+		made, err := i.issueAll(n, g.listDueKinds(s, n), reply.Requests)
+		if err != nil {
+			g.missed[n.UUID] = err
+			continue
+		}
+		certs = append(certs, made...)
+	}
+	for chunk := range slices.Chunk(certs, 3*certChunk) {
+		if err := g.commitCerts(ctx, state.NodesCerts{Certs: chunk}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (g *certRotation) commitCerts(ctx context.Context, body state.NodesCerts) error {
+	_, err := g.CommitPhase(ctx, state.KindNodesCerts, func(u *state.JobUpdate) any { body.Job = u; return body })
+	if errors.Is(err, state.ErrOvertaken) {
+		return nil // the next pass finds it again
+	}
+	return err
+}
+
+// installCerts has the nodes use the certificates that the map lists, and returns which ones
+// they confirmed. Before that, all nodes must know all of these certificates: a node
+// that does not would refuse the others.
+func (g *certRotation) installCerts(ctx context.Context) map[cluster.NodeID][]rpc.InstalledCert {
+	s := g.State()
+	var nodes []*state.Node
+	for _, n := range g.listNodes() {
+		if len(listPendingCerts(n)) > 0 {
+			nodes = append(nodes, n)
+		}
+	}
+	if len(nodes) == 0 {
+		return nil
+	}
+	g.awaitRoster(ctx, s)
+	nodes = slices.DeleteFunc(nodes, func(n *state.Node) bool { return g.missed[n.UUID] != nil })
+	var mu sync.Mutex
+	used := map[cluster.NodeID][]rpc.InstalledCert{}
+	g.callNodes(ctx, nodes, func(ctx context.Context, n *state.Node) error {
+		req := rpc.CertInstallRequest{Incarnation: n.Incarnation, Certificates: listPendingCerts(n)}
+		reply, err := g.Master.CertInstall(ctx, n.UUID, req)
+		if err != nil {
+			return err
+		}
+		same := slices.EqualFunc(req.Certificates, reply.Used, func(c rpc.InstalledCert, d cluster.Digest) bool { return cluster.DigestOf(c.Certificate) == d })
+		if !same {
+			return fmt.Errorf("node %s uses other certificates than it was given", n.Name)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		used[n.UUID] = req.Certificates
+		return nil
+	})
+	g.reportPhase("switch", len(used), nodes)
+	return used
+}
+
+// awaitRoster waits until all nodes that answer use the newest roster, also those that are
+// not renewed. Of these, one that does not answer does not delay the renewal.
+func (g *certRotation) awaitRoster(ctx context.Context, s *state.State) {
+	every := &certRotation{Run: g.Run, missed: map[cluster.NodeID]error{}}
+	every.callNodes(ctx, s.SortedNodes(), func(ctx context.Context, n *state.Node) error {
+		if g.missed[n.UUID] != nil {
+			return nil
+		}
+		reply, err := g.Master.CertPrepare(ctx, n.UUID, rpc.CertPrepareRequest{Incarnation: n.Incarnation})
+		if err == nil && reply.Roster != s.Roster().Hash() {
+			err = cluster.Errorf(cluster.CodeConflict, "it does not use the newest roster yet")
+		}
+		return err
+	})
+	for id, err := range every.missed {
+		if n := s.Node(id); g.missed[id] == nil && (g.only.IsZero() || id == g.only) && len(listPendingCerts(n)) > 0 {
+			g.missed[id] = err
+		}
+	}
+}
+
+// retireCerts removes the old certificates from the map where the new ones are in use, and
+// marks the nodes where something is left to do.
+func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID][]rpc.InstalledCert) error {
+	s := g.State()
+	var body state.NodesCerts
+	for _, n := range s.SortedNodes() {
+		if !g.only.IsZero() && n.UUID != g.only {
+			continue
+		}
+		retired := 0
+		for _, c := range used[n.UUID] {
+			if !bytes.Equal(c.Certificate, selectCert(n, c.Kind)) {
+				continue // the node has renewed it by itself meanwhile
+			}
+			if pin, err := FindPin(n, c); err == nil {
+				body.Certs = append(body.Certs, state.NodeCerts{Node: n.UUID, Kind: c.Kind, Pins: []cluster.Digest{pin}, Was: n.Pins(c.Kind)})
+				retired++
+			}
+		}
+		open := len(g.listDueKinds(s, n)) > 0 || len(listPendingCerts(n)) > retired
+		switch {
+		case open && n.RenewBefore.Before(g.since) && !g.mustStop():
+			body.Stale = append(body.Stale, state.StaleNode{Node: n.UUID, Since: g.since})
+		case !open && !n.RenewBefore.IsZero():
+			body.Stale = append(body.Stale, state.StaleNode{Node: n.UUID})
+		}
+	}
+	if len(body.Certs)+len(body.Stale) == 0 {
+		return nil
+	}
+	return g.commitCerts(ctx, body)
+}
+
+// reportPhase adds a line to the job's progress: how many nodes a phase has reached.
+func (g *certRotation) reportPhase(phase string, done int, nodes []*state.Node) {
+	if len(nodes) == 0 {
+		return
+	}
+	text := fmt.Sprintf("certificates: %s: %d of %d nodes", phase, done, len(nodes))
+	for _, n := range nodes {
+		if g.missed[n.UUID] != nil {
+			text += "; " + string(n.Name) + " unreachable"
+		}
+	}
+	g.Update.Progress = append(g.Update.Progress, safetext.Shorten(text, state.MaxLogText))
+}
+
+// reportResult reports the result for the nodes.
+func (g *certRotation) reportResult() {
+	s := g.State()
+	all, open := 0, 0
+	for _, n := range s.SortedNodes() {
+		if !g.only.IsZero() && n.UUID != g.only {
+			continue
+		}
+		all++
+		if n.RenewBefore.IsZero() {
+			continue
+		}
+		if open++; !n.Flags.Offline {
+			g.MarkIncomplete(n.Name)
+		}
+		why := "it has not confirmed them"
+		if err := g.missed[n.UUID]; err != nil {
+			why = strings.ReplaceAll(err.Error(), "\n", "; ")
+		}
+		g.Log(fmt.Sprintf(" - WARNING: Node %s keeps its old certificates until it answers, within %d days: %s", n.Name, RenewLimit/(24*time.Hour), why))
+	}
+	g.Log(fmt.Sprintf(" - INFO: %d of %d nodes have new certificates", all-open, all))
+}
+
+// listDueKinds returns the kinds of a node's certificates that must be replaced and have no
+// successor yet.
+func (g *certRotation) listDueKinds(s *state.State, n *state.Node) []string {
+	since := n.RenewBefore
+	if since.Before(g.since) && (g.only.IsZero() || n.UUID == g.only) {
+		since = g.since
+	}
+	return listKindsDue(s, n, since, g.Now())
+}

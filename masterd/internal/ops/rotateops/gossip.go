@@ -1,0 +1,146 @@
+package rotateops
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/candmap/gossip"
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// A phase waits up to this long for nodes that answer and have not followed yet, and
+// up to followAsk for one answer. It does not wait for nodes that do not answer.
+const (
+	followLimit = 10 * time.Second
+	followAsk   = 3 * time.Second
+)
+
+// renewGossip replaces the gossip key: all nodes learn the new key, then encrypt with
+// it, then forget the old one.
+func renewGossip(ctx context.Context, r *engine.Run, left *checkpoint) error {
+	old := func(k cluster.Secret) bool { return slices.Contains(left.Renew.Gossip, cluster.DigestOf(k.Reveal())) }
+	for {
+		keys := r.State().GossipKeys()
+		var err error
+		switch last := keys[len(keys)-1]; {
+		case len(keys) == 1 && !old(last):
+			return awaitGossipKeys(ctx, r, "retire")
+		case old(keys[0]) && old(last): // there is no new key yet
+			if r.IsCanceling() {
+				return engine.ErrCanceled
+			}
+			err = setGossipKeys(ctx, r, keys[0], newGossipKey())
+		case old(keys[0]):
+			err = switchGossipKey(ctx, r, keys)
+		default:
+			if err = awaitGossipKeys(ctx, r, "switch"); err == nil {
+				err = setGossipKeys(ctx, r, keys[0])
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// switchGossipKey has nodes encrypt with the second key once they know it.
+func switchGossipKey(ctx context.Context, r *engine.Run, keys []cluster.Secret) error {
+	if !r.IsCanceling() {
+		if err := awaitGossipKeys(ctx, r, "overlap"); err != nil {
+			return err
+		}
+	}
+	if r.IsCanceling() {
+		if err := setGossipKeys(ctx, r, keys[0]); err != nil {
+			return err
+		}
+		return engine.ErrCanceled
+	}
+	return setGossipKeys(ctx, r, keys[1], keys[0])
+}
+
+func newGossipKey() cluster.Secret {
+	key := make([]byte, gossip.KeySize)
+	_, _ = rand.Read(key) // never fails since Go 1.24
+	return cluster.NewSecret(key)
+}
+
+func setGossipKeys(ctx context.Context, r *engine.Run, keys ...cluster.Secret) error {
+	_, err := r.CommitPhase(ctx, state.KindGossipKeys, func(u *state.JobUpdate) any { return state.GossipKeys{Keys: keys, Job: u} })
+	return err
+}
+
+// awaitGossipKeys waits until the nodes that answer have the present keys.
+func awaitGossipKeys(ctx context.Context, r *engine.Run, phase string) error {
+	var want []cluster.Digest
+	for _, k := range r.State().GossipKeys() {
+		want = append(want, cluster.DigestOf(k.Reveal()))
+	}
+	return awaitNodes(ctx, r, "gossip key: "+phase, func(s rpc.NodeState) bool { return slices.Equal(s.GossipKeys, want) })
+}
+
+// awaitNodes waits, for a limited time, until the nodes that answer have followed a change,
+// and reports how many have.
+func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.NodeState) bool) error {
+	bounded, cancel := context.WithTimeout(ctx, followLimit)
+	defer cancel()
+	online := slices.DeleteFunc(slices.Clone(r.State().SortedNodes()), func(n *state.Node) bool { return n.Flags.Offline })
+	var missed []string
+	for i, why := range task.Map(online, task.Unlimited, func(n *state.Node) string { return awaitNode(bounded, r, n.UUID, has) }) {
+		if why != "" {
+			missed = append(missed, fmt.Sprintf("%s %s", online[i].Name, why))
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	r.AddPhaseProgress(phase, len(online), missed)
+	return nil
+}
+
+// awaitNode waits for one node, and returns why it stopped waiting.
+func awaitNode(ctx context.Context, r *engine.Run, node cluster.NodeID, has func(rpc.NodeState) bool) (why string) {
+	err := task.Retry(ctx, engine.FollowBackoff, func() (bool, error) {
+		asking, cancel := context.WithTimeout(ctx, followAsk)
+		defer cancel()
+		s, err := r.Master.Inspect(asking, node)
+		if err != nil && !engine.IsNotReady(err) {
+			why = "unreachable"
+		}
+		return why != "" || err == nil && has(s), nil
+	})
+	if err != nil {
+		return "has not followed yet"
+	}
+	return why
+}
+
+// RotateGossip replaces the gossip key that a removed node knows. It submits a job for
+// that, so that the removal does not wait.
+func RotateGossip(ctx context.Context, r *engine.Run) error {
+	s := r.State()
+	if s.FeatureLevel < state.LevelRenew {
+		_, err := r.Change(ctx, state.KindGossipChange, state.GossipChange{Key: newGossipKey()})
+		return err
+	}
+	op, err := ops.ClusterRenewCrypto.Encode(ops.RenewRequest{Renew: wire.Renew{GossipKey: true}, AfterRemoval: true}, opcode.Options{})
+	if err != nil {
+		return err
+	}
+	for j := range s.ActiveJobs() {
+		if j.Status == state.JobQueued && slices.Contains(j.Summary, op.Summary) {
+			return nil
+		}
+	}
+	return r.Submit(ctx, op)
+}

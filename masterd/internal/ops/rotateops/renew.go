@@ -1,0 +1,226 @@
+package rotateops
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// The parts of a renewal.
+const (
+	stepRenewCA      roles.StepKind = "renew-ca"
+	stepRenewCerts   roles.StepKind = "renew-certs"
+	stepRenewSigning roles.StepKind = "renew-signing"
+	stepRenewGossip  roles.StepKind = "renew-gossip"
+	stepRenewRAPI    roles.StepKind = "renew-rapi"
+)
+
+// renewPart is one thing that a renewal replaces, in phases with one commit each: make
+// the new keys, list them beside the old ones, use them, list them alone. do resumes
+// what an earlier master has left. If the job is canceled, do restores the old keys and
+// returns ErrCanceled; once the new keys are in use, it goes on to the end.
+type renewPart struct {
+	kind  roles.StepKind
+	what  string
+	asked func(ops.RenewRequest) bool
+	node  bool // it can be renewed for one node alone
+	do    func(ctx context.Context, r *engine.Run, left *checkpoint) error
+}
+
+// renewParts lists the parts in the order of the renewal.
+var renewParts = []renewPart{
+	{stepRenewCA, "the cluster's certificate authority", func(op ops.RenewRequest) bool { return op.ClusterCertificate }, false, renewCA},
+	{stepRenewCerts, "certificates of nodes", func(op ops.RenewRequest) bool { return op.NodeCertificates && !op.ClusterCertificate }, true, renewCertificates},
+	{stepRenewSigning, "signing keys", func(op ops.RenewRequest) bool { return op.SigningKeys }, true, renewSigning},
+	{stepRenewGossip, "the gossip key", func(op ops.RenewRequest) bool { return op.GossipKey }, false, renewGossip},
+	{stepSSHKeys, "SSH keys", func(op ops.RenewRequest) bool { return op.SSHKeys }, true, rotateSSHKeys},
+	{StepRenewAuthorities, "the authorities for services", func(op ops.RenewRequest) bool { return op.Authorities || op.AuthoritiesDue }, false, renewAuthorities},
+	{stepRenewRAPI, "the certificate of the remote API", func(op ops.RenewRequest) bool { return op.RAPICertificate }, false, renewRAPI},
+}
+
+func findPart(kind roles.StepKind) *renewPart {
+	i := slices.IndexFunc(renewParts, func(p renewPart) bool { return p.kind == kind })
+	if i < 0 {
+		return nil
+	}
+	return &renewParts[i]
+}
+
+func renewCrypto(ctx context.Context, r *engine.Run, op ops.RenewRequest) (json.RawMessage, error) {
+	s := r.State()
+	if s.FeatureLevel < state.LevelRenew {
+		return nil, &roles.PrereqError{
+			Class: roles.WrongState, Msg: fmt.Sprintf("Renewing keys needs feature level %d, and the cluster is at level %d", state.LevelRenew, s.FeatureLevel),
+			Hint: "Upgrade rolekey on all nodes; gnt-cluster info shows the level",
+		}
+	}
+	if err := checkRotation(op, s); err != nil {
+		return nil, err
+	}
+	left := &checkpoint{r.NewCheckpoint(), rotationNote{Renew: &renewal{Since: findRenewalStart(s, r.Now())}}}
+	if op.Node != "" {
+		n, err := roles.Find(s, op.Node)
+		if err != nil {
+			return nil, err
+		}
+		left.Renew.Node = n.UUID
+	}
+	for _, p := range renewParts {
+		if !p.asked(op) || p.kind == StepRenewAuthorities && !HasAuthorities(s) {
+			continue
+		}
+		if err := p.checkRenewable(s, left.Renew.Node); err != nil {
+			return nil, err
+		}
+		left.AddStep(p.kind)
+	}
+	switch {
+	case len(left.Steps) > 0:
+	case op.Authorities || op.AuthoritiesDue:
+		return nil, findPart(StepRenewAuthorities).checkRenewable(s, left.Renew.Node)
+	default:
+		return nil, ops.Prereq(roles.WrongInput, "Please say what to renew")
+	}
+	return commitRenewal(ctx, r, op, left)
+}
+
+// checkRenewable returns an error if this part cannot be renewed.
+func (p *renewPart) checkRenewable(s *state.State, node cluster.NodeID) error {
+	n := s.Node(node)
+	switch {
+	case p.kind == stepSSHKeys && !s.Params.SSHSetup:
+		return ops.Prereq(roles.WrongState, "The cluster does not manage SSH keys")
+	case p.kind == StepRenewAuthorities && !HasAuthorities(s):
+		return ops.Prereq(roles.WrongState, "There are no authorities for services")
+	case n == nil:
+		return nil
+	case !p.node:
+		return ops.Prereq(roles.WrongInput, "Renewing %s concerns all nodes, and cannot be done for node %s alone", p.what, n.Name)
+	case p.kind == stepSSHKeys && len(roles.ListedSharedKeys(s)) > 0:
+		return ops.Prereq(roles.WrongState, "All master candidates share one SSH key: it cannot be renewed for node %s alone", n.Name)
+	case (p.kind == stepSSHKeys || p.kind == stepRenewSigning) && n.Keys == nil:
+		return ops.Prereq(roles.WrongState, "Node %s is not a master candidate, and has no %s", n.Name, p.what)
+	}
+	return nil
+}
+
+// commitRenewal commits the note of what to replace, and replaces it.
+func commitRenewal(ctx context.Context, r *engine.Run, op ops.RenewRequest, left *checkpoint) (json.RawMessage, error) {
+	s := r.State()
+	patch, err := makeSSHPatch(s, op, r.RAPI)
+	if err != nil {
+		return nil, err
+	}
+	left.Renew.noteKeys(s)
+	left.Renew.noteRotation(s, op)
+	if patch.SSHKey != nil {
+		left.Renew.SSHWas = new(s.Params.SSH().KeySpec())
+	}
+	kind, body := state.KindJobUpdate, func(u *state.JobUpdate) any { return *u }
+	if patch.SSHKey != nil {
+		kind, body = state.KindParamsChange, func(u *state.JobUpdate) any { return state.ParamsChange{Params: patch, Job: u} }
+	}
+	if r.DryRun && patch.SSHKey != nil {
+		if err := r.CheckCommand(kind, body(nil)); err != nil {
+			return nil, ops.AsPrereq(err)
+		}
+	}
+	if r.DryRun {
+		return dryRunRenewal(ctx, r, left)
+	}
+	if !op.AfterRemoval {
+		if err := r.PrepareCommit(ctx, nil, false); err != nil {
+			return nil, err
+		}
+		left.Steps = append(left.Steps, engine.MakePostStep(cluster.NodeID{}))
+	}
+	left.AddNote(left.rotationNote)
+	result, err := r.Commit(ctx, left.Checkpoint, func(u *state.JobUpdate) (string, any) { return kind, body(u) })
+	if err != nil {
+		return nil, ops.AsPrereq(err)
+	}
+	return result, nil
+}
+
+// dryRunRenewal says what a renewal would replace.
+func dryRunRenewal(ctx context.Context, r *engine.Run, left *checkpoint) (json.RawMessage, error) {
+	for _, step := range left.Steps {
+		if step.Kind != StepRenewAuthorities {
+			r.LogDryRun("replace " + findPart(step.Kind).what + describeScope(r, left))
+		} else if err := dryRunRotation(ctx, r, left.Renew); err != nil {
+			return nil, err
+		}
+	}
+	return json.Marshal(left.Results)
+}
+
+func describeScope(r *engine.Run, left *checkpoint) string {
+	if left.Renew.Node.IsZero() {
+		return ""
+	}
+	return " of node " + string(r.NameNode(left.Renew.Node))
+}
+
+// makeSSHPatch returns the change of parameters that a new kind of SSH key needs.
+func makeSSHPatch(s *state.State, op ops.RenewRequest, remote bool) (state.ParamsPatch, error) {
+	var p state.ParamsPatch
+	if op.SSHKeyType == nil && op.SSHKeyBits == nil {
+		return p, nil
+	}
+	if !op.SSHKeys {
+		return p, ops.Prereq(roles.WrongInput, "A type or bits of SSH keys go with new SSH keys only")
+	}
+	if op.Node != "" {
+		return p, ops.Prereq(roles.WrongInput, "All SSH keys are of one kind: it cannot be changed for one node")
+	}
+	var err error
+	if p.SSHKey, err = ops.ResolveSSHKeySpec(s, op.SSHKeyType, op.SSHKeyBits); err != nil {
+		return p, err
+	}
+	if *p.SSHKey == s.Params.SSH().KeySpec() {
+		return state.ParamsPatch{}, nil
+	}
+	return p, roles.CheckParams(s, p, remote)
+}
+
+// renewOnePart renews one part, unless the job was canceled in an earlier one.
+func renewOnePart(ctx context.Context, r *engine.Run, left *checkpoint, kind roles.StepKind) error {
+	p := findPart(kind)
+	if left.IsCanceled() {
+		return nil
+	}
+	if err := p.do(ctx, r, left); err != nil && !errors.Is(err, engine.ErrCanceled) {
+		return fmt.Errorf("%s: %w", p.what, err)
+	} else if err != nil {
+		r.Log(fmt.Sprintf(" - INFO: The job is canceled: %s stay as they were", p.what))
+		return err
+	}
+	return nil
+}
+
+// renewRAPI has every candidate make a new certificate for RAPI at once. A certificate
+// that the administrator installed is removed.
+func renewRAPI(ctx context.Context, r *engine.Run, left *checkpoint) error {
+	s := r.State()
+	if !s.RAPI.Since.Before(left.Renew.Since) && len(s.RAPI.Cert) == 0 {
+		return nil // an earlier master has done it
+	}
+	if r.IsCanceling() {
+		return engine.ErrCanceled
+	}
+	r.AddProgress("remote API: every master candidate makes a new certificate")
+	u := r.BuildUpdate()
+	_, err := r.Change(ctx, state.KindRAPICert, state.RAPICertChange{Job: &u})
+	if err == nil {
+		r.ClearUpdate()
+	}
+	return err
+}

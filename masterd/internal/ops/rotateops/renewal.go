@@ -1,0 +1,106 @@
+package rotateops
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// renewal notes what to replace: the keys and certificates that were there when the
+// renewal began. So the renewal can be repeated at any time, and does not replace
+// anything twice.
+type renewal struct {
+	Since    time.Time           `json:"since"`
+	Node     cluster.NodeID      `json:"node,omitzero"`     // zero: all
+	SSH      []cluster.Digest    `json:"ssh,omitempty"`     // digests of the keys' blobs
+	SSHWas   *cluster.SSHKeySpec `json:"ssh_was,omitempty"` // the kind of key before, if that changes
+	Gossip   []cluster.Digest    `json:"gossip,omitempty"`
+	Signing  []cluster.Digest    `json:"signing,omitempty"`
+	Services []cluster.Digest    `json:"services,omitempty"` // certificates of the authorities for services
+	Rotation rotationOrder       `json:"rotation,omitzero"`
+}
+
+// noteKeys records the present keys as those to replace.
+func (n *renewal) noteKeys(s *state.State) {
+	for _, k := range s.Shared {
+		n.SSH = append(n.SSH, digestBlob(k.Public))
+	}
+	for _, c := range s.Candidates() {
+		if !n.coversNode(c.UUID) {
+			continue
+		}
+		for _, k := range c.Keys.SSH {
+			if d := digestBlob(k); !slices.Contains(n.SSH, d) {
+				n.SSH = append(n.SSH, d)
+			}
+		}
+		n.Signing = append(n.Signing, cluster.DigestOf(c.Keys.Signing))
+	}
+	if HasAuthorities(s) {
+		for _, a := range s.Grants.Authorities {
+			for _, root := range a.Roots {
+				n.Services = append(n.Services, cluster.DigestOf(root.Cert))
+			}
+		}
+	}
+	for _, k := range s.GossipKeys() {
+		n.Gossip = append(n.Gossip, cluster.DigestOf(k.Reveal()))
+	}
+}
+
+// coversNode reports whether the renewal concerns a node.
+func (n *renewal) coversNode(id cluster.NodeID) bool { return n.Node.IsZero() || n.Node == id }
+
+func digestBlob(k cluster.SSHKey) cluster.Digest { return cluster.DigestOf(k.Blob) }
+
+// listRetired returns the SSH keys that a rotation must remove.
+func (left *checkpoint) listRetired(s *state.State) []cluster.SSHKey {
+	old := slices.Clone(left.Retire)
+	if left.Renew == nil {
+		return old
+	}
+	known := roles.SharedSSHKeys(s)
+	for _, n := range s.Candidates() {
+		known = append(known, n.Keys.SSH...)
+	}
+	for _, k := range known {
+		if slices.Contains(left.Renew.SSH, digestBlob(k)) && !roles.HasSSHKey(old, k) {
+			old = append(old, k)
+		}
+	}
+	return old
+}
+
+// LockRenews lists the parts of a renewal that replace what a candidate keeps locked.
+var LockRenews = []roles.StepKind{stepRenewCA, stepRenewSigning, stepSSHKeys, StepRenewAuthorities, stepRenewRAPI}
+
+// NoteExposedKeys records the present keys for RenewExposedKeys.
+func NoteExposedKeys(r *engine.Run, left *engine.Checkpoint) {
+	s := r.State()
+	exposed := &renewal{Since: findRenewalStart(s, r.Now()), Rotation: rotationOrder{Exposed: true}}
+	exposed.noteKeys(s)
+	left.AddNote(rotationNote{Renew: exposed})
+}
+
+// RenewExposedKeys replaces the keys that were readable on the disks of candidates.
+func RenewExposedKeys(ctx context.Context, r *engine.Run, stored *engine.Checkpoint) error {
+	s := r.State()
+	left, err := readCheckpoint(stored)
+	if err != nil {
+		return err
+	}
+	for _, kind := range LockRenews {
+		if kind == stepRenewRAPI && len(s.RAPI.Cert) > 0 {
+			r.Log(" - WARNING: The key of your own certificate for the remote API was readable on the disks: replace it with gnt-cluster renew-crypto --rapi-certificate FILE")
+		} else if findPart(kind).checkRenewable(s, cluster.NodeID{}) == nil {
+			err = errors.Join(err, renewOnePart(ctx, r, left, kind))
+		}
+	}
+	return err
+}

@@ -1,0 +1,187 @@
+package rotateops
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/state"
+	"rolekey/pki"
+	"rolekey/rpc"
+)
+
+// renewSigning replaces the keys with which candidates sign maps. Each candidate makes a
+// next key beside its present one, and one map lists all the next keys. A majority of
+// the old keys and a majority of the new ones must sign that map, and each voter signs
+// with both of its own. So any majority of voters can do it, even if the others keep
+// their keys. When the map is published, the old keys are destroyed. A candidate that
+// does not answer is marked, and gets its new key when it answers.
+func renewSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
+	return replaceSigning(ctx, r, left, false)
+}
+
+// renewMissedSigning replaces the signing keys of marked candidates.
+func renewMissedSigning(ctx context.Context, r *engine.Run) error {
+	left := &checkpoint{r.NewCheckpoint(), rotationNote{Renew: &renewal{}}}
+	for _, n := range r.State().Candidates() {
+		if n.Keys.RenewSigning {
+			left.Renew.Signing = append(left.Renew.Signing, cluster.DigestOf(n.Keys.Signing))
+		}
+	}
+	if len(left.Renew.Signing) == 0 {
+		return nil
+	}
+	return replaceSigning(ctx, r, left, true)
+}
+
+// replaceSigning replaces the keys that the renewal has noted; marked says whether their
+// candidates are marked already.
+func replaceSigning(ctx context.Context, r *engine.Run, left *checkpoint, marked bool) error {
+	if len(listOldSigners(r, left)) > 0 {
+		if r.IsCanceling() {
+			return engine.ErrCanceled // the next keys that exist have no effect: no map lists them
+		}
+		fresh, missed := prepareSigning(ctx, r, left)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		r.AddPhaseProgress("signing keys: prepare", len(fresh)+len(missed), describeMissed(r, missed))
+		if r.IsCanceling() {
+			return engine.ErrCanceled
+		}
+		if err := commitSigning(ctx, r, fresh, missed, marked); err != nil {
+			return err
+		}
+		for _, m := range describeMissed(r, missed) {
+			r.Log(fmt.Sprintf(" - WARNING: Node %s; it keeps its old signing key until it answers and the master has replaced it", m))
+		}
+		for id := range missed {
+			r.MarkIncomplete(r.NameNode(id))
+		}
+	}
+	return retireSigning(ctx, r, left)
+}
+
+// listOldSigners returns the candidates that still have a key to replace.
+func listOldSigners(r *engine.Run, left *checkpoint) (nodes []*state.Node) {
+	for _, n := range r.State().Candidates() {
+		if slices.Contains(left.Renew.Signing, cluster.DigestOf(n.Keys.Signing)) {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
+}
+
+// prepareSigning has candidates make their next key, and returns which of them failed.
+func prepareSigning(ctx context.Context, r *engine.Run, left *checkpoint) (fresh map[cluster.NodeID]candmap.SigningKey, missed map[cluster.NodeID]error) {
+	ctx, cancel := context.WithTimeout(ctx, prepareLimit)
+	defer cancel()
+	s := r.State()
+	fresh, missed = map[cluster.NodeID]candmap.SigningKey{}, map[cluster.NodeID]error{}
+	answers := task.Collect(listOldSigners(r, left), task.Unlimited, func(n *state.Node) (candmap.SigningKey, error) { return askSigningKey(ctx, r, s, n) })
+	for _, a := range answers {
+		switch {
+		case a.Err != nil:
+			missed[a.Item.UUID] = a.Err
+		case slices.ContainsFunc(s.Candidates(), func(o *state.Node) bool { return bytes.Equal(o.Keys.Signing, a.Value) }):
+			missed[a.Item.UUID] = errors.New("it answers with a key that the map lists already")
+		default:
+			fresh[a.Item.UUID] = a.Value
+		}
+	}
+	return fresh, missed
+}
+
+func askSigningKey(ctx context.Context, r *engine.Run, s *state.State, n *state.Node) (candmap.SigningKey, error) {
+	if err := nodekeys.Proved(ctx, r.Master, s, n); err != nil {
+		return nil, err
+	}
+	req := nodekeys.KeyRequest(s, n, n.Certs.Candidate)
+	req.Signing = &rpc.SigningOrder{Avoid: []candmap.SigningKey{n.Keys.Signing}}
+	keys, err := nodekeys.WithRetry(r.Master, engine.IsNotReady).KeyCreate(ctx, n.UUID, req)
+	if err != nil {
+		return nil, err
+	}
+	return keys.Signing, pki.CheckPossession(keys.Signing.Public(), s.Cluster.UUID, n.UUID, n.Incarnation, keys.Possession)
+}
+
+// describeMissed returns a line for each node that failed.
+func describeMissed(r *engine.Run, missed map[cluster.NodeID]error) (list []string) {
+	for id, err := range missed {
+		list = append(list, fmt.Sprintf("%s: %v", r.NameNode(id), err))
+	}
+	slices.Sort(list)
+	return list
+}
+
+// commitSigning lists the next keys in one map, and marks the candidates that have none.
+func commitSigning(ctx context.Context, r *engine.Run, fresh map[cluster.NodeID]candmap.SigningKey, missed map[cluster.NodeID]error, marked bool) error {
+	s := r.State()
+	var body state.NodesCerts
+	voters, ready := 0, 0
+	for _, n := range s.Candidates() {
+		key, ok := fresh[n.UUID]
+		if n.Voter {
+			voters++
+		}
+		if !ok {
+			if missed[n.UUID] != nil && !marked {
+				body.Stale = append(body.Stale, state.StaleNode{Node: n.UUID, Signing: true})
+			}
+			continue
+		}
+		if n.Voter {
+			ready++
+		}
+		body.Certs = append(body.Certs, state.NodeCerts{Node: n.UUID, Kind: state.CertSigning, Signing: key})
+	}
+	switch {
+	case len(body.Certs) == 0 && marked:
+		return nil
+	case len(body.Certs) == 0:
+		return errors.New("no master candidate has made a new one")
+	case !marked && ready > 0 && ready <= voters/2 && len(fresh) > 1: // the renewal is for all candidates
+		return fmt.Errorf("only %d of %d voters have made a new one; a majority must", ready, voters)
+	}
+	u := r.BuildUpdate()
+	body.Job = &u
+	spread, err := r.Change(ctx, state.KindNodesCerts, body)
+	if err != nil {
+		return err
+	}
+	r.ClearUpdate()
+	r.ReportSpread(spread)
+	return nil
+}
+
+// retireSigning has candidates destroy the keys that the map does not list any more. The
+// master later asks those again that do not answer.
+func retireSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
+	bounded, cancel := context.WithTimeout(ctx, prepareLimit)
+	defer cancel()
+	s := r.State()
+	renewed := slices.DeleteFunc(slices.Clone(s.Candidates()), func(n *state.Node) bool {
+		return !left.Renew.coversNode(n.UUID) || slices.Contains(left.Renew.Signing, cluster.DigestOf(n.Keys.Signing))
+	})
+	answers := task.Collect(renewed, task.Unlimited, func(n *state.Node) (rpc.CandidateKeys, error) {
+		return nodekeys.WithRetry(r.Master, engine.IsNotReady).KeyCreate(bounded, n.UUID, nodekeys.KeyRequest(s, n, n.Certs.Candidate))
+	})
+	var missed []string
+	for _, a := range answers {
+		if a.Err != nil {
+			missed = append(missed, fmt.Sprintf("%s: %v", a.Item.Name, a.Err))
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	r.AddPhaseProgress("signing keys: retire", len(renewed), missed)
+	return nil
+}

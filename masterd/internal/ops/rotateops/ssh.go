@@ -1,0 +1,325 @@
+package rotateops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+	"rolekey/sshkeys"
+)
+
+// stepSSHKeys replaces the SSH keys of candidates where the parameters want others, and
+// removes keys that must go.
+const stepSSHKeys roles.StepKind = "ssh-roll"
+
+// SSHRotation replaces SSH keys in three phases, each with one entry of the log and one map:
+// nodes make new keys; the map lists old and new ones; it lists only the new ones. Each
+// phase follows from the state and the answers of the nodes, which repeat their answers.
+// So a rotation is resumed by starting it again.
+type SSHRotation struct {
+	*engine.Run
+	left   *checkpoint
+	old    []cluster.SSHKey // the keys to remove
+	shared *cluster.SSHKey  // the key for all candidates; nil: one for each, or none
+	fresh  map[cluster.NodeID]cluster.SSHKey
+	missed map[cluster.NodeID]error
+}
+
+// Limits of the first phase. Making an RSA key takes time.
+const (
+	prepareLimit    = 10 * time.Second
+	prepareLimitRSA = time.Minute
+)
+
+func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
+	s := r.State()
+	if s.FeatureLevel < state.LevelSSH {
+		return nil
+	}
+	g := &SSHRotation{Run: r, left: left, old: left.listRetired(s), fresh: map[cluster.NodeID]cluster.SSHKey{}, missed: map[cluster.NodeID]error{}}
+	if s.Params.SSHSetup {
+		if err := g.prepareKeys(ctx); err != nil {
+			return fmt.Errorf("the SSH keys of the master candidates are not replaced yet%s: %w", g.describeRetry(), err)
+		}
+	}
+	for _, phase := range []func(context.Context) error{g.listBothKeys, g.retireKeys, g.forgetSharedKeys} {
+		if g.mayRollBack() {
+			return g.rollBack(ctx)
+		}
+		if err := phase(ctx); err != nil {
+			return fmt.Errorf("the SSH keys of the master candidates are not all replaced yet, and the master tries again: %w", err)
+		}
+	}
+	g.reportResult()
+	return nil
+}
+
+// describeRetry says who repeats a rotation whose first phase failed. The state does not record that
+// a renewal was wanted, so the master cannot.
+func (g *SSHRotation) describeRetry() string {
+	if g.left.Renew != nil {
+		return "; repeat gnt-cluster renew-crypto"
+	}
+	return ", and the master tries again"
+}
+
+// prepareKeys has all candidates make or get their new key. It does not wait for those that
+// do not answer, except the master: it must be able to log in when the old key is gone.
+func (g *SSHRotation) prepareKeys(ctx context.Context) error {
+	s := g.State()
+	if s.Params.SSHKeyMode == cluster.KeyShared {
+		if err := g.chooseShared(ctx); err != nil {
+			return err
+		}
+		s = g.State()
+	}
+	limit := prepareLimit
+	if s.Params.SSHKeyType == "rsa" {
+		limit = prepareLimitRSA
+	}
+	bounded, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for _, a := range task.Collect(s.Candidates(), task.Unlimited, func(n *state.Node) (cluster.SSHKey, error) { return g.askKey(bounded, s, n) }) {
+		if a.Err != nil {
+			g.missed[a.Item.UUID] = a.Err
+		} else {
+			g.fresh[a.Item.UUID] = a.Value
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	g.dropCopies(s)
+	return g.missed[s.Master]
+}
+
+// chooseShared returns the shared key to introduce, or makes one. The state has it
+// before any node does.
+func (g *SSHRotation) chooseShared(ctx context.Context) error {
+	s := g.State()
+	spec := s.Params.SSH().KeySpec()
+	if len(s.Shared) > 0 {
+		k := s.Shared[len(s.Shared)-1].Public
+		if sshkeys.IsOf(k, spec) && !roles.HasSSHKey(g.old, k) {
+			g.shared = &k
+			return nil
+		}
+	}
+	key, err := nodekeys.NewSharedKey(spec)
+	if err != nil {
+		return err
+	}
+	keep := s.Shared[max(0, len(s.Shared)-1):]
+	next := append(keep[:len(keep):len(keep)], key)
+	if _, err := g.CommitPhase(ctx, state.KindSharedKeys, func(u *state.JobUpdate) any { return state.SharedKeysChange{Keys: next, Job: u} }); err != nil {
+		return err
+	}
+	g.shared = &key.Public
+	return nil
+}
+
+// askKey has one candidate make or get its new key.
+func (g *SSHRotation) askKey(ctx context.Context, s *state.State, n *state.Node) (key cluster.SSHKey, err error) {
+	req := nodekeys.KeyRequest(s, n, n.Certs.Candidate)
+	req.SSHKey = nodekeys.MakeSSHOrder(s, g.shared, g.listAvoided(n))
+	keys, err := nodekeys.AskKeys(ctx, nodekeys.WithRetry(g.Master, engine.IsNotReady), s, n, req)
+	if err == nil {
+		err = nodekeys.CheckSSH(n, req.SSHKey, keys.SSH)
+	}
+	if err == nil {
+		err = nodekeys.Proved(ctx, g.Master, s, n)
+	}
+	if err != nil {
+		return key, err
+	}
+	if g.left.Renew != nil && slices.Contains(g.left.Renew.SSH, digestBlob(keys.SSH[0])) {
+		return key, fmt.Errorf("node %s answers with the SSH key that it had before", n.Name)
+	}
+	return keys.SSH[0], nil
+}
+
+// listAvoided returns the keys that this node must not keep: those of the keys to remove that
+// it may have.
+func (g *SSHRotation) listAvoided(n *state.Node) []cluster.SSHKey {
+	if g.left.Renew == nil {
+		return g.old
+	}
+	return slices.DeleteFunc(slices.Clone(n.Keys.SSH), func(k cluster.SSHKey) bool { return !roles.HasSSHKey(g.old, k) })
+}
+
+// dropCopies ignores a new key that another node or a person has already. No map may list
+// such a key, and the node that claims it must not delay the others.
+func (g *SSHRotation) dropCopies(s *state.State) {
+	if g.shared != nil {
+		return
+	}
+	owners := map[string]string{}
+	own := func(owner string, keys []cluster.SSHKey) {
+		for _, k := range keys {
+			owners[string(k.Blob)] = owner
+		}
+	}
+	for _, a := range s.Admins {
+		own("administrator "+a.Name, a.SSH)
+	}
+	for _, n := range s.Candidates() {
+		own("node "+string(n.Name), n.Keys.SSH)
+	}
+	for _, n := range s.Candidates() {
+		k, ok := g.fresh[n.UUID]
+		name := "node " + string(n.Name)
+		if owner, taken := owners[string(k.Blob)]; ok && taken && owner != name {
+			g.missed[n.UUID] = fmt.Errorf("it claims the SSH key %s of %s", sshkeys.Fingerprint(k), owner)
+			delete(g.fresh, n.UUID)
+		} else if ok {
+			own(name, []cluster.SSHKey{k})
+		}
+	}
+}
+
+// listBothKeys lists the new keys beside the old ones, in one map.
+func (g *SSHRotation) listBothKeys(ctx context.Context) error {
+	spread, err := g.commitKeys(ctx, g.selectBoth)
+	if isRefused(err) { // the state has changed since
+		spread, err = g.commitKeys(ctx, g.selectBoth)
+	}
+	if isRefused(err) {
+		return nil // an interrupted rotation has left keys that do not fit into one map; retire removes them
+	}
+	if err != nil || g.left.Now || !g.hasOldKeys() {
+		return err
+	}
+	return g.holdOldKeys(ctx, spread)
+}
+
+// hasOldKeys reports whether the map lists keys that will be removed.
+func (g *SSHRotation) hasOldKeys() bool {
+	s := g.State()
+	return s.Params.SSHSetup && slices.ContainsFunc(s.Candidates(), func(n *state.Node) bool {
+		return len(roles.WithoutSSHKeys(n.Keys.SSH, g.selectFinal(s, n))) > 0
+	})
+}
+
+func isRefused(err error) bool {
+	c := cluster.CodeOf(err)
+	return c == cluster.CodeConflict || c == cluster.CodeBadFormat
+}
+
+// retireKeys lists only the new keys, and warns of nodes that may not know any of them.
+func (g *SSHRotation) retireKeys(ctx context.Context) error {
+	old := g.hasOldKeys()
+	spread, err := g.commitKeys(ctx, g.selectFinal)
+	if err != nil || !old || g.State().Params.SSHReach == cluster.ReachNone {
+		return err
+	}
+	for _, u := range spread.Unreachable {
+		g.Log(fmt.Sprintf(" - WARNING: Node %s may accept none but the SSH keys that were replaced: until its node daemon answers, "+
+			"it takes a key of your own to log in to it", u.Node))
+	}
+	return nil
+}
+
+// commitKeys commits the SSH keys of all candidates as one map, if any of them changes.
+func (g *SSHRotation) commitKeys(ctx context.Context, want func(*state.State, *state.Node) []cluster.SSHKey) (engine.Spread, error) {
+	s := g.State()
+	var body state.SSHKeysChange
+	for _, n := range s.Candidates() {
+		next, old := want(s, n), n.Keys.SSH
+		if slices.EqualFunc(next, old, cluster.SSHKey.Equal) {
+			continue
+		}
+		lost := len(next) > 0 && len(old) > 0 && len(roles.WithoutSSHKeys(next, old)) == len(next)
+		body.Lists = append(body.Lists, state.NodeSSHKeys{Node: n.UUID, SSH: next, Lost: lost})
+	}
+	if len(body.Lists) == 0 {
+		return engine.Spread{}, nil
+	}
+	return g.CommitPhase(ctx, state.KindSSHKeys, func(u *state.JobUpdate) any { body.Job = u; return body })
+}
+
+// findNewKey returns the key that a candidate will have in the end. A shared key is for all of
+// them, also for those that get it later.
+func (g *SSHRotation) findNewKey(n *state.Node) (cluster.SSHKey, bool) {
+	if g.shared != nil {
+		return *g.shared, true
+	}
+	k, ok := g.fresh[n.UUID]
+	return k, ok
+}
+
+// selectBoth returns a candidate's keys for the second phase. A shared key stays in the lists
+// of all.
+func (g *SSHRotation) selectBoth(s *state.State, n *state.Node) []cluster.SSHKey {
+	old := n.Keys.SSH
+	key, ok := g.findNewKey(n)
+	switch {
+	case !ok || roles.HasSSHKey(old, key):
+		return old
+	case len(old) < 2:
+		return append(old[:len(old):len(old)], key)
+	case roles.HasSSHKey(roles.SharedSSHKeys(s), old[0]):
+		return []cluster.SSHKey{old[0], key}
+	}
+	return []cluster.SSHKey{old[1], key}
+}
+
+// selectFinal returns a candidate's keys for the last phase. A node without a new key keeps
+// the old one, unless others have that key too or it must be removed.
+func (g *SSHRotation) selectFinal(s *state.State, n *state.Node) []cluster.SSHKey {
+	if !s.Params.SSHSetup {
+		return []cluster.SSHKey{}
+	}
+	if key, ok := g.findNewKey(n); ok {
+		return []cluster.SSHKey{key}
+	}
+	return roles.WithoutSSHKeys(n.Keys.SSH, append(roles.SharedSSHKeys(s), g.old...))
+}
+
+// forgetSharedKeys removes shared keys from the state that the map does not list any more.
+func (g *SSHRotation) forgetSharedKeys(ctx context.Context) error {
+	s := g.State()
+	var keep []state.SharedKey
+	for _, k := range s.Shared {
+		if g.shared != nil && roles.HasSSHKey([]cluster.SSHKey{*g.shared}, k.Public) {
+			keep = append(keep, k)
+		}
+	}
+	if len(keep) == len(s.Shared) {
+		return nil
+	}
+	_, err := g.CommitPhase(ctx, state.KindSharedKeys, func(u *state.JobUpdate) any { return state.SharedKeysChange{Keys: keep, Job: u} })
+	return err
+}
+
+// reportResult reports the result for each node.
+func (g *SSHRotation) reportResult() {
+	s := g.State()
+	for _, n := range s.Candidates() {
+		err := g.missed[n.UUID]
+		if err != nil {
+			g.MarkIncomplete(n.Name)
+		}
+		switch {
+		case err == nil:
+		case g.shared != nil || len(n.Keys.SSH) == 0:
+			g.Log(fmt.Sprintf(" - WARNING: Node %s has no SSH key until it answers and the master has given it the new one: %v", n.Name, err))
+		default:
+			g.Log(fmt.Sprintf(" - WARNING: Node %s keeps its old SSH key until it answers and the master has given it a new one: %v", n.Name, err))
+		}
+	}
+	switch {
+	case !s.Params.SSHSetup:
+		g.Log(" - INFO: No node accepts SSH keys of the cluster any more")
+	case g.shared != nil:
+		g.Log(fmt.Sprintf(" - INFO: All master candidates share one SSH key: %s, %s", s.Params.SSH().KeySpec(), sshkeys.Fingerprint(*g.shared)))
+	default:
+		g.Log(fmt.Sprintf(" - INFO: %d of %d master candidates have SSH keys of their own: %s", len(g.fresh), len(s.Candidates()), s.Params.SSH().KeySpec()))
+	}
+}

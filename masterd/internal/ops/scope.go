@@ -1,0 +1,31 @@
+package ops
+
+import (
+	"math"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// DescribePresentScope says what the scope of a person amounts to, with complete lists.
+func DescribePresentScope(s *state.State, a *state.Admin, now time.Time) wire.Scope {
+	return DescribeScope(roles.CompareNodeAccess(s, a, a, now), math.MaxInt)
+}
+
+// DescribeScope converts what the planner says of a person's nodes. Each list has at most limit entries.
+func DescribeScope(c roles.NodeAccess, limit int) wire.Scope {
+	out := wire.Scope{
+		NodeCount: c.After, Nodes: append([]cluster.Name{}, c.Nodes[:min(len(c.Nodes), limit)]...),
+		ExcludedCount: len(c.Excluded), Excluded: []wire.ExcludedNode{},
+		GrantCount: len(c.Grants), Grants: append([]string{}, c.Grants[:min(len(c.Grants), limit)]...),
+	}
+	for _, n := range c.Excluded[:min(len(c.Excluded), limit)] {
+		out.Excluded = append(out.Excluded, wire.ExcludedNode{
+			Node: n.Name, Selector: n.Selector, Reason: string(n.Reason), Detail: n.Reason.Describe(), Remedy: n.Reason.FormatRemedy(n.Name),
+		})
+	}
+	return out
+}

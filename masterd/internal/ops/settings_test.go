@@ -1,0 +1,35 @@
+package ops
+
+import (
+	"encoding/json"
+	"testing"
+
+	"rolekey/internal/settings"
+	"rolekey/internal/settings/settingstest"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+)
+
+func TestRequestBecomesPatch(t *testing.T) {
+	lab := statetest.New(t)
+	settingstest.RunEach(t, settings.InParams, func(t *testing.T, s *settings.Setting, v settings.Value) {
+		body, err := json.Marshal(settingstest.Make[wire.ClusterModify](t, s, v))
+		var m wire.ClusterModify
+		if err != nil || json.Unmarshal(body, &m) != nil {
+			t.Fatalf("request %s: %v", body, err)
+		}
+		patch, err := MakePatch(lab.S, m)
+		if changed := settings.ListChanged(&patch); err != nil || len(changed) != 1 {
+			t.Fatalf("patch %+v: %v", patch, err)
+		}
+		settingstest.Want(t, s, &patch, v)
+		if got := ClusterSetParams.NeedsOf(m, opcode.Options{}).Level; got != max(s.Level, state.LevelSettings) {
+			t.Errorf("the request needs level %d", got)
+		}
+	})
+	if ClusterLock.Level != settings.Autolock.Level {
+		t.Errorf("the job for autolock needs level %d, and the setting %d", ClusterLock.Level, settings.Autolock.Level)
+	}
+}

@@ -1,0 +1,182 @@
+package ops
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/internal/teamfile"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// TeamRequest is the difference between one version of the list of administrators and a file.
+type TeamRequest struct {
+	Version  string            `json:"version"`
+	People   []teamfile.Person `json:"people,omitempty"` // who are added or changed; see opcode.DropPeople
+	Subjects []opcode.Subject  `json:"subjects,omitempty"`
+	Readmit  []string          `json:"readmit,omitempty"`
+	Force    bool              `json:"force,omitempty"` // also remove the last key of the cluster
+	opcode.Closing
+}
+
+// ClusterAdminApply replaces the list of administrators.
+var ClusterAdminApply = declare(Job[TeamRequest]{
+	Info: Info{
+		ID: opcode.ClusterAdminApply, Needs: Needs{state.LevelScopes, cluster.PermissionAdmin}, Forbidden: errLoginsForbidden,
+		Revokes: opcode.Request.IsRevocation, Traits: InForce | NamesIncomplete | OnlyReportsAfterCommit,
+	},
+	Hook: describeMasterHook[TeamRequest](rpc.HookClusterModify),
+})
+
+// Plan plans the request again, for the list that it was made for.
+func (r TeamRequest) Plan(s *state.State, now time.Time) (roles.TeamPlan, error) {
+	if err := s.CheckAdminsVersion(r.Version); err != nil {
+		return roles.TeamPlan{}, AsPrereq(err)
+	}
+	others := slices.DeleteFunc(roles.ExportTeam(s), func(p teamfile.Person) bool {
+		return slices.ContainsFunc(r.People, func(o teamfile.Person) bool { return o.Name == p.Name }) ||
+			slices.ContainsFunc(r.Subjects, func(o opcode.Subject) bool { return o.Name == p.Name && o.Removed })
+	})
+	return roles.PlanTeam(s, roles.TeamRequest{People: append(others, r.People...), Readmit: r.Readmit, Force: r.Force}, now)
+}
+
+// ExportTeam returns the list of administrators.
+func ExportTeam(s *state.State) wire.Team {
+	return wire.Team{People: roles.ExportTeam(s), Version: s.AdminsVersion()}
+}
+
+// PlanTeam compares a file with the list of administrators. It returns the plan for the caller, and
+// the request of the job that carries it out. If the file names an assumed node, no job can, and the
+// request has no version.
+func PlanTeam(s *state.State, body wire.TeamApply, force bool, now time.Time) (wire.TeamPlan, TeamRequest, error) {
+	if len(body.People) == 0 {
+		return wire.TeamPlan{}, TeamRequest{}, RefuseInput("The list of administrators is empty")
+	}
+	if body.Version != "" {
+		if err := s.CheckAdminsVersion(body.Version); err != nil {
+			return wire.TeamPlan{}, TeamRequest{}, err
+		}
+	}
+	assumed, err := assumeNodes(s, body.AssumeNodes, body.People)
+	if err != nil {
+		return wire.TeamPlan{}, TeamRequest{}, err
+	}
+	p, err := roles.PlanTeam(assumed, roles.TeamRequest{People: body.People, Readmit: body.Readmit, Force: force}, now)
+	if refusal, ok := errors.AsType[*roles.PrereqError](err); ok {
+		err = cluster.Errorf(cluster.CodeConflict, "%s", refusal.Msg).WithHint("%s", refusal.Hint)
+	}
+	if err != nil {
+		return wire.TeamPlan{}, TeamRequest{}, err
+	}
+	out := describeTeamPlan(s, p)
+	if out.Changed {
+		err = checkTeamCommand(s, dropAssumedNodes(s, p.MakeCommand(s), assumed), p, now)
+	}
+	if assumed != s {
+		out.Warnings = append(out.Warnings, "The plan assumes that the new nodes have joined, with master_capable=no and without tags. It does not list the access that would remain")
+		return out, TeamRequest{}, err
+	}
+	return out, buildTeamRequest(s, body, p, force), err
+}
+
+// RecallTeamPlan returns what a job still tells of its plan, for a caller who has lost the answer.
+func RecallTeamPlan(s *state.State, job int64) wire.TeamPlan {
+	out := describeTeamPlan(s, roles.TeamPlan{})
+	out.Job, out.Changed = job, true
+	out.Warnings = append(out.Warnings, "The answer with the plan was lost. The audit log shows what the job has changed")
+	return out
+}
+
+// teamReserve is the part of a command that is left for the update of its job.
+const teamReserve = 64 << 10
+
+// checkTeamCommand returns the state's reason to refuse a plan.
+func checkTeamCommand(s *state.State, change state.AdminsChange, p roles.TeamPlan, now time.Time) error {
+	c, err := state.Propose(s, state.KindAdmins, change, state.Meta{Time: now})
+	encoded, _ := state.EncodeCommand(c) // Propose has tried that
+	if len(encoded) > state.MaxCommand-teamReserve || cluster.CodeOf(err) == cluster.CodeTooLarge && sizeOfRecipients(p) > teamReserve {
+		return cluster.Errorf(cluster.CodeTooLarge, "the change does not fit into one entry of the log; the recipient keys of the people who change have %d bytes", sizeOfRecipients(p)).
+			WithHint("apply the file without some of these changes first, or use age keys, which have 62 bytes")
+	}
+	return err
+}
+
+func sizeOfRecipients(p roles.TeamPlan) (size int) {
+	for _, m := range p.People {
+		if m.Next != nil {
+			size += len(m.Next.Recipient)
+		}
+	}
+	return size
+}
+
+func buildTeamRequest(s *state.State, body wire.TeamApply, p roles.TeamPlan, force bool) TeamRequest {
+	req := TeamRequest{Version: s.AdminsVersion(), Force: force}
+	for _, m := range p.People {
+		req.Subjects = append(req.Subjects, p.DescribeSubject(s, m))
+		if i := slices.IndexFunc(body.People, func(o teamfile.Person) bool { return o.Name == m.Name }); i >= 0 {
+			req.People = append(req.People, body.People[i])
+		}
+		if slices.Contains(body.Readmit, m.Name) {
+			req.Readmit = append(req.Readmit, m.Name)
+		}
+	}
+	return req
+}
+
+func describeTeamPlan(s *state.State, p roles.TeamPlan) wire.TeamPlan {
+	out := wire.TeamPlan{
+		Changed: len(p.People) > 0, Version: s.AdminsVersion(), People: []wire.TeamChange{},
+		Warnings: []string{}, Notes: []string{}, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{},
+	}
+	for _, m := range p.People {
+		if out.Rekeys = out.Rekeys || s.Lock.On && m.LostRecipient(); !m.Renamed {
+			out.People = append(out.People, describeTeamChange(m))
+		}
+	}
+	for _, m := range p.Messages {
+		if m.Warning {
+			out.Warnings = append(out.Warnings, m.Text)
+		} else {
+			out.Notes = append(out.Notes, m.Text)
+		}
+	}
+	return out
+}
+
+func describeTeamChange(m roles.MemberPlan) wire.TeamChange {
+	c, p := wire.TeamChange{Name: m.Name, Action: wire.TeamModify}, &m.AdminPlan
+	switch {
+	case m.Next == nil:
+		c.Action = wire.TeamRemove
+	case m.Rename != nil:
+		c.Action, c.RenamedFrom, p = wire.TeamRename, m.Rename.Old.Name, m.Rename
+	case m.Added:
+		c.Action = wire.TeamAdd
+	}
+	c.Nodes = wire.NodeCounts{Before: p.Nodes.Before, After: p.Nodes.After, Gained: len(p.Nodes.Gained), Lost: len(p.Nodes.Lost)}
+	c.Changes = slices.DeleteFunc(slices.Clone(p.Results), func(r [2]string) bool { return r[0] == "nodes_gained" || r[0] == "nodes_lost" })
+	return c
+}
+
+// AddOpenSubjects has the closing options also cover the people for whom the list of remaining
+// access has something that they close.
+func (r *TeamRequest) AddOpenSubjects(list remaining.List) {
+	for _, e := range list {
+		closes := r.UnmanagedToo && e.Reason == remaining.UnmanagedLine || r.KillProcesses && e.Reason == remaining.LeftRunning
+		if !closes || e.Holder.Kind != remaining.Person {
+			continue
+		}
+		i := slices.IndexFunc(r.Subjects, func(p opcode.Subject) bool { return p.Name == e.Holder.Name })
+		if i < 0 {
+			i, r.Subjects = len(r.Subjects), append(r.Subjects, opcode.Subject{Name: e.Holder.Name})
+		}
+		r.Subjects[i].Open = true
+	}
+}

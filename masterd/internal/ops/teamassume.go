@@ -1,0 +1,67 @@
+package ops
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/teamfile"
+	"rolekey/masterd/state"
+)
+
+// maxAssumedNodes limits the nodes that one plan assumes.
+const maxAssumedNodes = 4096
+
+// assumedAddress stands for the address of an assumed node. A person needs one to log in from there.
+var assumedAddress = netip.MustParseAddr("192.0.2.1")
+
+// assumeNodes returns a state that also has nodes with these names, which can be in scopes. It is
+// only good for a plan. If the nodes make no difference to the list, it returns s itself.
+func assumeNodes(s *state.State, names []string, people []teamfile.Person) (*state.State, error) {
+	if len(names) > maxAssumedNodes {
+		return nil, RefuseInput("A plan can assume %d nodes at most", maxAssumedNodes)
+	}
+	with := *s
+	with.Nodes = maps.Clone(s.Nodes)
+	for _, text := range names {
+		name, err := cluster.ParseName(text)
+		if err != nil {
+			return nil, RefuseInput("A node cannot be assumed: %v", err)
+		}
+		if with.NodeByName(name) == nil {
+			n := &state.Node{UUID: cluster.NewUUID(), Name: name, Addresses: []netip.Addr{assumedAddress}, Joined: true, Isolation: state.IsolationComplete}
+			with.Nodes[n.UUID] = n
+		}
+	}
+	differs := func(text string) bool {
+		ref, ok := strings.CutPrefix(text, state.OriginNode)
+		return ok && with.Find(ref) != s.Find(ref)
+	}
+	if slices.ContainsFunc(people, func(p teamfile.Person) bool { return slices.ContainsFunc(slices.Concat(p.On, p.From), differs) }) {
+		return &with, nil
+	}
+	return s, nil
+}
+
+// dropAssumedNodes returns a change without the nodes that s lacks, so that s can check the rest.
+func dropAssumedNodes(s *state.State, c state.AdminsChange, assumed *state.State) state.AdminsChange {
+	keepReal := func(ids []cluster.NodeID) (kept []cluster.NodeID) {
+		for _, id := range ids {
+			if s.Node(id) != nil || assumed.Node(id) == nil {
+				kept = append(kept, id)
+			}
+		}
+		return kept
+	}
+	for i := range c.Set {
+		a := &c.Set[i]
+		if a.FromNodes = keepReal(a.FromNodes); a.Scope != nil {
+			scope := *a.Scope
+			scope.Nodes = keepReal(scope.Nodes)
+			a.Scope = &scope
+		}
+	}
+	return c
+}

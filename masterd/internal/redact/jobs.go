@@ -1,0 +1,84 @@
+package redact
+
+import (
+	"encoding/json"
+	"slices"
+
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
+)
+
+var adminOp = json.RawMessage(`{"OP_ID":"` + opcode.ClusterAdmin + `"}`)
+
+// nodeResults lists the results of a change of a person that name nodes only.
+var nodeResults = []string{opcode.ResultIncomplete, opcode.ResultNotLocked}
+
+// HideInHead returns what a list of jobs may show of one. The result has no logs and no results.
+func (f Filter) HideInHead(j *state.Job) *state.Job {
+	out := &state.Job{
+		ID: j.ID, Status: j.Status, Ops: j.Ops, Summary: j.Summary, OpStatus: j.OpStatus, Received: j.Received, Start: j.Start, End: j.End,
+		Actor: j.Actor, RequestID: j.RequestID, Error: f.HideInLine(j.Error),
+	}
+	if changesPerson(j) {
+		out.Ops = slices.Repeat([]json.RawMessage{adminOp}, len(j.Ops))
+		out.Summary = slices.Repeat([]string{opcode.Summary(opcode.ClusterAdmin, "")}, len(j.Ops))
+		if j.Error != "" {
+			out.Error = Hidden
+		}
+	}
+	return out
+}
+
+// HideInJob returns a copy of the job without what it says about people. Members that are not
+// copied here are not shown.
+func (f Filter) HideInJob(j *state.Job) *state.Job {
+	out := f.HideInHead(j)
+	out.LogSerial, out.Remaining = j.LogSerial, j.ListRemaining().HidePeople()
+	out.OpResult, out.Unreachable = slices.Clone(j.OpResult), slices.Clone(j.Unreachable)
+	out.Log = make([][]state.LogEntry, len(j.Log))
+	for i, result := range j.OpResult {
+		if j.OpStatus[i] == state.JobError && out.Error != j.Error {
+			out.OpResult[i] = encode([]any{"OpExecError", []string{Hidden}})
+		} else if changesPerson(j) {
+			out.OpResult[i] = keepNodeResults(result)
+		}
+	}
+	for i, u := range out.Unreachable {
+		if out.Unreachable[i].Answer = f.HideInLine(u.Answer); changesPerson(j) {
+			out.Unreachable[i].SSHUntil = nil // it may be the person's --until
+		}
+	}
+	if !changesPerson(j) {
+		f.copyLines(out, j)
+	}
+	return out
+}
+
+func (f Filter) copyLines(to, from *state.Job) {
+	for i, log := range from.Log {
+		for _, e := range log {
+			e.Text = f.HideInLine(e.Text)
+			to.Log[i] = append(to.Log[i], e)
+		}
+	}
+	for _, p := range from.Progress {
+		to.Progress = append(to.Progress, state.Progress{Time: p.Time, Text: f.HideInLine(p.Text)})
+	}
+}
+
+func changesPerson(j *state.Job) bool {
+	return slices.ContainsFunc(j.Ops, func(op json.RawMessage) bool { return opcode.ChangesPeople(opcode.ID(op)) })
+}
+
+func keepNodeResults(result json.RawMessage) json.RawMessage {
+	var pairs [][2]string
+	if json.Unmarshal(result, &pairs) != nil {
+		pairs = nil
+	}
+	return encode(slices.DeleteFunc(pairs, func(p [2]string) bool { return !slices.Contains(nodeResults, p[0]) }))
+}
+
+func encode[T any](texts T) json.RawMessage {
+	b, _ := json.Marshal(texts) // lists of strings are always encoded
+	return b
+}

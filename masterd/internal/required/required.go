@@ -1,0 +1,77 @@
+// Package required lists the methods that the leader and verify need beyond their released
+// interfaces, which cannot grow.
+//
+// masterd's own types are checked against these lists at compile time. For a type of another
+// module that lacks a method, the call fails with [ErrMissing]; no work is skipped silently.
+package required
+
+import (
+	"context"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/hooks"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/internal/rotation"
+	"rolekey/rpc"
+)
+
+// ErrMissing is the error of a call for which the caller's type has no method.
+var ErrMissing = cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot make that call")
+
+// ByLeader is what the leader needs beyond leader.Nodes.
+type ByLeader interface {
+	OverruledFetcher
+	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)
+	KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error)
+	// HasLostConnection reports, without a call, that a connection to noded has ended.
+	HasLostConnection(node cluster.NodeID, idle time.Duration) bool
+}
+
+// ByVerify is what verify needs beyond verify.Asker.
+type ByVerify interface {
+	OverruledFetcher
+	access.Lister
+	rotation.Lister
+	Clock(ctx context.Context, node cluster.NodeID) (time.Time, error)
+	RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error)
+	Lock(ctx context.Context, node cluster.NodeID, r rpc.LockRequest) (rpc.LockReply, error)
+	GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error)
+	HooksExcept(ctx context.Context, idle *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report
+	// VersionAt asks a daemon for its release, which works even without a map.
+	VersionAt(ctx context.Context, to rpc.Target) (rpc.VersionReply, error)
+	// IsUnlocking reports whether a candidate was unlocked a moment ago.
+	IsUnlocking(node cluster.NodeID) bool
+}
+
+// OverruledFetcher asks a node for the map that a recovery overruled there.
+type OverruledFetcher interface {
+	FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error)
+	FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error)
+}
+
+// Missing stands in for a type that does not implement [ByLeader].
+type Missing struct{}
+
+// FetchOverruledClaim returns [ErrMissing].
+func (Missing) FetchOverruledClaim(context.Context, cluster.NodeID) (rpc.OverruledClaim, error) {
+	return rpc.OverruledClaim{}, ErrMissing
+}
+
+// FetchOverruledProof returns [ErrMissing].
+func (Missing) FetchOverruledProof(context.Context, cluster.NodeID) (rpc.OverruledProof, error) {
+	return rpc.OverruledProof{}, ErrMissing
+}
+
+// DisableLines returns [ErrMissing].
+func (Missing) DisableLines(context.Context, cluster.NodeID, rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
+	return rpc.DisableLinesReply{}, ErrMissing
+}
+
+// KillLeftovers returns [ErrMissing].
+func (Missing) KillLeftovers(context.Context, cluster.NodeID, rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
+	return rpc.KillLeftoversReply{}, ErrMissing
+}
+
+// HasLostConnection returns false. The next beacon shows whether the node answers.
+func (Missing) HasLostConnection(cluster.NodeID, time.Duration) bool { return false }

@@ -1,0 +1,98 @@
+package restarts
+
+import (
+	"slices"
+	"strings"
+
+	"rolekey/internal/grants"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// QualifyUnit returns the name under which grants know a unit. As in systemctl, foo means
+// foo.service.
+func QualifyUnit(name string) string { return strings.TrimSuffix(name, ".service") + ".service" }
+
+// Status is what a node has said about one unit. The zero value stands for a node that does not
+// answer.
+type Status struct {
+	State   rpc.ServiceState
+	Due     bool  // the unit has not loaded its files
+	Pending bool  // it is due, and nothing has failed
+	Restart bool  // it is due for a restart; a reload that is due, too, hides that
+	Since   int64 // from when it is due, in Unix milliseconds
+}
+
+// ReadStatus returns what a report says about a unit.
+func ReadStatus(r *rpc.GrantsReport, unit string) Status {
+	s := Status{State: rpc.ServiceUnknown}
+	if i := slices.IndexFunc(r.Services, func(s rpc.ServiceReport) bool { return QualifyUnit(s.Unit) == unit }); i >= 0 {
+		if _, known := stateTexts[r.Services[i].State]; known {
+			s.State = r.Services[i].State
+		}
+	}
+	if i := slices.IndexFunc(r.Units, func(u rpc.UnitReport) bool { return QualifyUnit(u.Unit) == unit }); i >= 0 {
+		u := r.Units[i]
+		s.Due, s.Pending, s.Restart, s.Since = true, u.Pending, u.Restart, u.Since.UnixMilli()
+	}
+	return s
+}
+
+var stateTexts = map[rpc.ServiceState]string{
+	rpc.ServiceActive:   "has not finished its restart",
+	rpc.ServiceStarting: "is starting",
+	rpc.ServiceStopped:  "is down",
+	rpc.ServiceAbsent:   "is not installed",
+	rpc.ServiceUnknown:  "is in an unknown state",
+}
+
+// isDown reports whether the unit is known not to serve.
+func (s Status) isDown() bool {
+	return s.State == rpc.ServiceStarting || s.State == rpc.ServiceStopped || s.State == rpc.ServiceAbsent
+}
+
+// isUnknown reports whether the unit may or may not run.
+func (s Status) isUnknown() bool { return s.State != rpc.ServiceActive && !s.isDown() }
+
+// isUsing reports whether the holder of a turn may be using it. A later restart needs another turn.
+func (s Status) isUsing(t state.RestartTurn) bool {
+	if s.State == rpc.ServiceActive {
+		return s.Due && (s.Since == t.Due || t.Due == 0)
+	}
+	return s.State == rpc.ServiceStarting || s.Pending
+}
+
+// IsPending reports whether a unit's reload or restart is under way, and nothing has failed.
+// Releases before 0.3.0 say that in Problem.
+func IsPending(u rpc.UnitReport) bool { return u.Pending || u.Problem == "it is due" }
+
+// HasDied reports whether a unit ended at its last reload or restart, and has not run since.
+func HasDied(r *rpc.GrantsReport, unit string) bool {
+	return unit != "" && slices.ContainsFunc(r.Services, func(s rpc.ServiceReport) bool { return s.Died && s.Unit == unit })
+}
+
+// ListDead returns the units of a node's grants that have died.
+func ListDead(list *grants.List, r *rpc.GrantsReport) (units []string) {
+	for _, i := range list.Items {
+		if !slices.Contains(units, i.Unit()) && HasDied(r, i.Unit()) {
+			units = append(units, i.Unit())
+		}
+	}
+	return units
+}
+
+// DescribeDeath says that a unit has died.
+func DescribeDeath(unit string) string {
+	return "unit " + unit + " ended at its last reload or restart, and does not run"
+}
+
+// ListStale returns the grants whose unit runs with an earlier list of revoked certificates.
+func ListStale(list *grants.List, r *rpc.GrantsReport) (items []*grants.Item) {
+	for _, i := range list.Items {
+		isStale := func(s rpc.ServiceReport) bool { return s.Unit == i.Unit() && slices.Contains(s.StaleCRL, i.Name) }
+		if i.Authority() != "" && i.Unit() != "" && slices.ContainsFunc(r.Services, isStale) {
+			items = append(items, i)
+		}
+	}
+	return items
+}

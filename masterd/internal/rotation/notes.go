@@ -1,0 +1,78 @@
+package rotation
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/masterd/state"
+)
+
+// WantsRoot reports whether even the newest root of an authority must be replaced.
+func WantsRoot(a *state.GrantAuthority, now time.Time) bool {
+	return a.Known || a.Rotation != nil && a.Rotation.Requested || isOld(a.NewestRoot(), now)
+}
+
+// FollowNotes returns the rotations that the state does not record: those below
+// state.LevelServices, and those that age has made due. A master keeps them in memory. The next one
+// derives them anew, and assumes the worse where the state does not tell.
+func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.Time) map[string]state.GrantRotation {
+	next := map[string]state.GrantRotation{}
+	for _, a := range ListAuthorities(s) {
+		note, noted := notes[a.Name]
+		switch {
+		case a.Rotation != nil || !noted && len(a.Roots) == 1 && !WantsRoot(&a, now) && s.Grants.Held.IsZero():
+			continue
+		case !noted:
+			note = deriveNote(s, &a, now)
+		case a.Known:
+			note = addLosses(note, s, &a)
+		}
+		next[a.Name] = note
+	}
+	return next
+}
+
+// deriveNote reconstructs a rotation from the roots. One that age does not explain counts as exposed.
+func deriveNote(s *state.State, a *state.GrantAuthority, now time.Time) state.GrantRotation {
+	note := state.GrantRotation{Since: now.UTC().Truncate(time.Second)}
+	made := listMade(a)
+	if len(made) > 1 && made[1].Before(now) {
+		note.Since = made[1]
+	}
+	note.Exposed = !slices.ContainsFunc(a.Roots, func(r state.GrantRoot) bool { return isOld(&r, now) })
+	return addLosses(note, s, a)
+}
+
+// addLosses adds the former candidates that know the key of a trusted root.
+func addLosses(note state.GrantRotation, s *state.State, a *state.GrantAuthority) state.GrantRotation {
+	made := listMade(a)
+	lost := slices.DeleteFunc(s.ListLostRoles(), func(l state.LostRole) bool {
+		isNoted := slices.ContainsFunc(note.Lost, func(n state.LostRole) bool { return n.Node == l.Node && n.Time.Equal(l.Time) })
+		return isNoted || len(made) > 0 && l.Time.Before(made[0])
+	})
+	if len(lost) > 0 {
+		return note.WithLoss(lost)
+	}
+	note.Exposed = note.Exposed || a.Known
+	return note
+}
+
+// listMade returns when the roots were made, the oldest first.
+func listMade(a *state.GrantAuthority) (times []time.Time) {
+	for i := range a.Roots {
+		if made, _, ok := readLife(&a.Roots[i]); ok {
+			times = append(times, made)
+		}
+	}
+	slices.SortFunc(times, time.Time.Compare)
+	return times
+}
+
+// FindRotation returns the record of an authority's rotation, or else the note.
+func (in *Input) FindRotation(a *state.GrantAuthority) (state.GrantRotation, bool) {
+	if a.Rotation != nil {
+		return *a.Rotation, true
+	}
+	note, ok := in.Notes[a.Name]
+	return note, ok
+}

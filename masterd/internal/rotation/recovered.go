@@ -1,0 +1,67 @@
+package rotation
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/internal/grants"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// planRecovered plans for a state that is older than what the nodes trust. Publishing its roots and
+// lists would make revoked certificates valid again. So the state first adopts what the nodes have,
+// and then rotates as usual. If it lacks the keys for that, only new roots help, and these cut all
+// services off: root decides when.
+func planRecovered(in *Input) Plan {
+	g, p := in.State.Grants, Plan{Ask: ListHolders(in.State)}
+	hopeless := in.isShared() || in.Newest != nil && !g.CanAdopt(in.Newest)
+	harmless := true
+	for i := range g.Authorities {
+		r := describeRecovered(in, &g.Authorities[i])
+		r.NeedsStep, harmless = hopeless, harmless && len(r.Awaited) == 0
+		p.Rotations = append(p.Rotations, r)
+	}
+	p.Failed = !hopeless
+	switch {
+	case in.Overheard:
+	case !in.isShared() && g.CanAdopt(in.Newest):
+		removed := slices.DeleteFunc(slices.Clone(g.Config.Authorities), func(name string) bool { return in.Newest.Authority(name) != nil })
+		p.Change = &Change{Step: state.AuthoritiesAdopt, Authorities: g.Config.Authorities, Fresh: removed, Shared: true}
+	case harmless:
+		p.Change = &Change{Step: state.AuthoritiesReplace, Authorities: g.Config.Authorities, Fresh: g.Config.Authorities, Shared: true}
+	}
+	return p
+}
+
+// describeRecovered lists the services that new roots would cut off.
+func describeRecovered(in *Input, a *state.GrantAuthority) grants.Rotation {
+	record, _ := in.FindRotation(a)
+	r := grants.Rotation{
+		Authority: a.Name, Phase: grants.PhaseTrust, Since: record.Since, Exposed: true, Recovered: true,
+		Awaited: []grants.Awaited{}, Command: commandNow,
+	}
+	for _, s := range listServices(in.State, a.Name) {
+		switch report := in.Answers[s.node.UUID].Report; {
+		case report == nil:
+			s.Reason = "the node has not answered"
+		case isUnused(report, s.Grant, in.Now):
+			continue
+		default:
+			s.Reason = "it keeps its files from before the recovery"
+		}
+		r.Awaited = append(r.Awaited, s.Awaited)
+	}
+	return r
+}
+
+// isUnused reports whether a node says that it has no valid certificate of a grant. Saying nothing
+// about the grant is not enough.
+func isUnused(r *rpc.GrantsReport, grant string, now time.Time) bool {
+	if r.List.IsZero() && len(r.Grants) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(r.Grants, func(g rpc.GrantReport) bool {
+		return g.Name == grant && (g.Missing || !g.Ends.IsZero() && !now.Before(g.Ends))
+	})
+}

@@ -1,0 +1,231 @@
+package rotation
+
+import (
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// progress says how far a service is in a phase.
+type progress int
+
+const (
+	confirmed  progress = iota
+	unprovable          // it has the files, and only root can know whether it has loaded them
+	pending             // nothing has failed
+	queued              // its restart waits for its turn, or runs
+	failed              // or its node does not answer
+)
+
+// service is one grant on one node.
+type service struct {
+	grants.Awaited
+	node     *state.Node
+	progress progress
+	remedy   string // the command that lets it confirm; empty: there is none
+	blocked  bool   // its restart waits, because the unit is down or unknown on another node
+}
+
+func (s service) needsTurn() bool { return s.progress == queued || s.blocked }
+
+func (s service) withProgress(p progress, reason string) service {
+	s.progress, s.Reason = p, reason
+	return s
+}
+
+// listServices returns the services that use an authority, on the nodes that are not offline. A
+// node whose grants are not known counts as one service without a grant.
+func listServices(s *state.State, authority string) (list []service) {
+	for _, n := range s.SortedNodes() {
+		switch {
+		case n.Flags.Offline:
+		case !n.HeldGrants.IsZero():
+			list = append(list, service{Awaited: grants.Awaited{Node: n.Name}, node: n})
+		default:
+			for _, i := range s.GrantsOf(n.UUID).Items {
+				if i.Authority() == authority {
+					list = append(list, service{Awaited: grants.Awaited{Node: n.Name, Grant: i.Name, Unit: i.Unit()}, node: n})
+				}
+			}
+		}
+	}
+	return list
+}
+
+// judgeService says how far a service is in the phase of its authority.
+func (c *course) judgeService(s service) service {
+	answer := c.in.Answers[s.node.UUID]
+	switch {
+	case s.Grant == "":
+		s.remedy = "gnt-cluster grants confirm " + string(s.Node)
+		return s.withProgress(failed, "the node keeps its files from before the recovery until: "+s.remedy)
+	case answer.Silent:
+		s.remedy = "gnt-node modify --offline=yes " + string(s.Node)
+		return s.withProgress(failed, "the node does not answer")
+	case answer.Report == nil:
+		return s.withProgress(pending, "the node has not answered yet")
+	}
+	return c.judgeReport(s, answer.Report)
+}
+
+func (c *course) judgeReport(s service, r *rpc.GrantsReport) service {
+	files := findGrant(r, s.Grant)
+	var barred error
+	if list := c.in.State.GrantsOf(s.node.UUID); r.Problem != "" || files.Problem != "" { // the check may look at all nodes
+		barred = c.in.State.CheckIssuable(list, list.Item(s.Grant))
+	}
+	switch {
+	case files.Missing && (files.Cause == rpc.GrantCauseGroup || barred != nil) && c.isCurrent(s, r):
+		return s // it has no files, and gets none
+	case c.hasFiles(s, r):
+		return judgeUnit(s, r)
+	case barred != nil && c.phase != grants.PhaseTrust:
+		return s.withProgress(failed, "it cannot get a certificate: "+quoteNode(barred.Error()))
+	}
+	if s = judgeUnit(s, r); s.progress == failed {
+		return s
+	}
+	return judgeFiles(s, r, c.isUnpublished())
+}
+
+// isCurrent reports whether a report is about the present grants and roots of its node. What an
+// earlier one names as an obstacle may be gone.
+func (c *course) isCurrent(s service, r *rpc.GrantsReport) bool {
+	roster := c.in.State.Roster()
+	return r.List == roster.Node(s.node.UUID).Grants && r.Trust == roster.Settings().Grants
+}
+
+// findGrant returns what a report says about a grant.
+func findGrant(r *rpc.GrantsReport, name string) rpc.GrantReport {
+	at := slices.IndexFunc(r.Grants, func(g rpc.GrantReport) bool { return g.Name == name })
+	if at < 0 {
+		return rpc.GrantReport{Name: name, Missing: true}
+	}
+	return r.Grants[at]
+}
+
+// hasFiles reports whether the files of a service are those of the phase.
+func (c *course) hasFiles(s service, r *rpc.GrantsReport) bool {
+	roster := c.in.State.Roster()
+	if c.isUnpublished() || r.List != roster.Node(s.node.UUID).Grants {
+		return false
+	}
+	certified := c.phase != grants.PhaseTrust && c.in.State.GrantsOf(s.node.UUID).Item(s.Grant).Certificate != nil
+	at := slices.IndexFunc(r.Roots, func(roots rpc.RootsReport) bool { return roots.Grant == s.Grant })
+	if at < 0 { // releases before 0.3.0 tell only which lists they follow
+		files := findGrant(r, s.Grant)
+		return r.Trust == roster.Settings().Grants && !files.Missing && (!certified || !files.Outdated)
+	}
+	roots := r.Roots[at]
+	return slices.Contains(roots.Trusted, c.newest) && (!certified || roots.Issuer == c.newest) &&
+		(c.phase != grants.PhaseDrop || len(roots.Trusted) == 1)
+}
+
+// judgeFiles says why a service does not have the files of the phase.
+func judgeFiles(s service, r *rpc.GrantsReport, unpublished bool) service {
+	files := findGrant(r, s.Grant)
+	switch {
+	case unpublished:
+		return s.withProgress(pending, "the next root is not published yet")
+	case files.Cause != "":
+		return s.withProgress(failed, "its files cannot be written: "+quoteNode(files.Problem))
+	case r.Problem != "":
+		return s.withProgress(failed, "it does not have its files: "+quoteNode(r.Problem))
+	}
+	return s.withProgress(pending, "it does not have its files yet")
+}
+
+// dueBefore030 is how releases before 0.3.0 say that a reload has not failed.
+const dueBefore030 = "it is due"
+
+// judgeUnit says whether a service has loaded the files that it has.
+func judgeUnit(s service, r *rpc.GrantsReport) service {
+	if s.Unit == "" {
+		return s.withProgress(unprovable, "the grant names no unit, so make sure that the service has loaded its files")
+	}
+	at := slices.IndexFunc(r.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Unit })
+	if at < 0 {
+		return s
+	}
+	u := r.Units[at]
+	s.remedy = "systemctl restart " + s.Unit + " (on " + string(s.Node) + ")"
+	switch {
+	case u.Manual:
+		return s.withProgress(unprovable, "the node does not run systemd, so reload the service yourself")
+	case u.Blocked:
+		s.blocked = true
+		return s.withProgress(failed, "its restart waits: "+quoteNode(u.Problem))
+	case u.Pending && u.Restart:
+		return s.withProgress(queued, "its restart is under way")
+	case u.Pending || u.Problem == dueBefore030:
+		return s.withProgress(pending, "its reload is under way")
+	}
+	return s.withProgress(failed, "it has not loaded its files: "+quoteNode(u.Problem))
+}
+
+// quoteNode makes a short, printable line of what a node says.
+func quoteNode(text string) string {
+	const limit = 200
+	return safetext.Shorten(safetext.Line(strings.ReplaceAll(safetext.Shorten(text, limit), "\n", "; ")), limit)
+}
+
+// ListCutOff returns the services that refuse others, and are refused, for longer than a reload takes
+// if the roots of an authority are replaced at once.
+func ListCutOff(in Input, authority string) (list []grants.Awaited) {
+	c := &course{in: &in, phase: grants.PhaseTrust, wantsRoot: true, GrantAuthority: &state.GrantAuthority{}}
+	for _, s := range listServices(in.State, authority) {
+		judged := c.judgeService(s)
+		if report := in.Answers[s.node.UUID].Report; report != nil && judged.progress == pending {
+			judged = judgeUnit(s, report)
+		}
+		if g := in.State.Grants.Config.Grant(s.Grant); judged.progress != failed && g.Restart != "" {
+			judged = s.withProgress(queued, "it must be restarted")
+		}
+		if judged.progress != confirmed && judged.progress != pending {
+			list = append(list, judged.Awaited)
+		}
+	}
+	return list
+}
+
+// ListUnprovable returns the services of an authority that cannot confirm a phase.
+func ListUnprovable(in Input, authority string) (list []grants.Awaited) {
+	for _, s := range listServices(in.State, authority) {
+		report := in.Answers[s.node.UUID].Report
+		if report == nil {
+			report = new(rpc.GrantsReport)
+		}
+		if s = judgeUnit(s, report); s.Grant != "" && s.progress == unprovable {
+			list = append(list, s.Awaited)
+		}
+	}
+	return list
+}
+
+// ListHolders returns the nodes with services that use any authority.
+func ListHolders(s *state.State) (nodes []cluster.NodeID) {
+	for _, a := range ListAuthorities(s) {
+		for _, service := range listServices(s, a.Name) {
+			nodes = append(nodes, service.node.UUID)
+		}
+	}
+	return sortNodes(nodes)
+}
+
+// ListAuthorities returns the authorities of a state, which may have no grants.
+func ListAuthorities(s *state.State) []state.GrantAuthority {
+	if s.Grants == nil {
+		return nil
+	}
+	return s.Grants.Authorities
+}
+
+func sortNodes(nodes []cluster.NodeID) []cluster.NodeID {
+	slices.SortFunc(nodes, func(a, b cluster.NodeID) int { return slices.Compare(a[:], b[:]) })
+	return slices.Compact(nodes)
+}

@@ -1,0 +1,78 @@
+package rotator
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// Limits of asking nodes.
+const (
+	askedAtOnce  = 64
+	answerLimit  = 2500 * time.Millisecond
+	refreshLimit = 3 * time.Second // for all answers, while a command waits
+)
+
+// askNodes asks nodes what their services have, and stores and returns the answers. A node that has
+// confirmed a phase need not be asked again, because its report names the roots.
+func (d *Driver) askNodes(ctx context.Context, nodes []cluster.NodeID) map[cluster.NodeID]rotation.Answer {
+	answers := map[cluster.NodeID]rotation.Answer{}
+	var mu sync.Mutex
+	task.ForEach(nodes, askedAtOnce, func(_ int, id cluster.NodeID) {
+		if answer := d.askNode(ctx, id); answer.Report != nil || ctx.Err() == nil {
+			d.storeAnswer(id, answer)
+			mu.Lock()
+			defer mu.Unlock()
+			answers[id] = answer
+		}
+	})
+	return answers
+}
+
+func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer {
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
+	report, err := d.c.GrantsSettle(ctx, id, d.makeRequest())
+	if err != nil {
+		return rotation.Answer{Silent: true}
+	}
+	return rotation.Answer{Report: &report}
+}
+
+// makeRequest also asks for what the nodes trust, if a recovered state lacks that.
+func (d *Driver) makeRequest() (r rpc.GrantsSettleRequest) {
+	s := d.c.State()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if s.Grants != nil && !s.Grants.Held.IsZero() && s.FeatureLevel >= state.LevelServices && d.newest == nil {
+		r.Trust, r.SendTrust = s.Grants.Held, true
+	}
+	return r
+}
+
+func (d *Driver) storeAnswer(id cluster.NodeID, answer rotation.Answer) {
+	g := d.c.State().Grants
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if r := answer.Report; r != nil && r.Authorities != nil {
+		if g != nil && !g.Held.IsZero() && r.Authorities.Digest() == g.Held {
+			d.newest = r.Authorities
+		}
+		r.Authorities = nil
+	}
+	d.answers[id] = answer
+}
+
+// forgetAnswers frees the reports when no rotation is left.
+func (d *Driver) forgetAnswers() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	clear(d.answers)
+	d.newest = nil
+}

@@ -1,0 +1,78 @@
+package rotator
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/rotation"
+)
+
+// delays counts how long the nodes that have lost the candidate role were awaited.
+type delays struct {
+	began time.Time // when this master first looked
+	nodes map[cluster.NodeID]delay
+}
+
+type delay struct {
+	lost  time.Time // when the node lost the role
+	sum   time.Duration
+	since time.Time // from when it is awaited, beyond sum; zero: it is not
+}
+
+func (d delay) sumUntil(now time.Time) time.Duration {
+	if d.since.IsZero() {
+		return d.sum
+	}
+	return d.sum + max(0, now.Sub(d.since))
+}
+
+// follow keeps one count for the last loss of each node. All time under earlier masters counts, so
+// that a failover never gives a node more.
+func (d *delays) follow(in *rotation.Input) {
+	if d.began.IsZero() {
+		d.began = in.Now
+	}
+	next := map[cluster.NodeID]delay{}
+	for id, lost := range listLastLosses(in) {
+		if next[id] = d.nodes[id]; !next[id].lost.Equal(lost) {
+			next[id] = delay{lost: lost, sum: max(0, d.began.Sub(lost))}
+		}
+	}
+	d.nodes = next
+}
+
+func listLastLosses(in *rotation.Input) map[cluster.NodeID]time.Time {
+	last := map[cluster.NodeID]time.Time{}
+	if in.State.Grants == nil {
+		return last
+	}
+	for i := range in.State.Grants.Authorities {
+		record, _ := in.FindRotation(&in.State.Grants.Authorities[i])
+		for _, l := range record.Lost {
+			if l.Time.After(last[l.Node]) {
+				last[l.Node] = l.Time
+			}
+		}
+	}
+	return last
+}
+
+// charge counts the time of these nodes from now on, and stops counting that of the others.
+func (d *delays) charge(delaying []cluster.NodeID, now time.Time) {
+	for id, was := range d.nodes {
+		next := delay{lost: was.lost, sum: was.sumUntil(now)}
+		if slices.Contains(delaying, id) {
+			next.since = now
+		}
+		d.nodes[id] = next
+	}
+}
+
+func (d *delays) list(now time.Time) map[cluster.NodeID]time.Duration {
+	waited := make(map[cluster.NodeID]time.Duration, len(d.nodes))
+	for id, delay := range d.nodes {
+		waited[id] = delay.sumUntil(now)
+	}
+	return waited
+}

@@ -1,0 +1,137 @@
+// Package sessions names the people and nodes behind the SSH connections that nodes report. It
+// does no I/O.
+package sessions
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// Bounds of what one node can add to the list.
+const (
+	maxConnections = 2048
+	maxPossible    = 32
+	maxProblems    = 8
+	maxProblemText = 300
+)
+
+// Answer is what a node answered when it was asked for its connections.
+type Answer struct {
+	Logins rpc.LoginsReport
+	Err    error
+}
+
+// List returns the connections of all nodes, sorted by node and age. A node without an answer
+// is a problem.
+func List(s *state.State, answers map[cluster.NodeID]Answer) wire.Sessions {
+	out := wire.Sessions{Sessions: []wire.Session{}, Problems: []wire.SessionsProblem{}}
+	owners := indexOwners(s)
+	for _, n := range s.SortedNodes() {
+		a, ok := answers[n.UUID]
+		if !ok {
+			a.Err = cluster.Errorf(cluster.CodeUnavailable, "it has not answered")
+		}
+		for _, text := range listProblems(n, a) {
+			out.Problems = append(out.Problems, wire.SessionsProblem{Node: n.Name, Problem: text})
+		}
+		if a.Err == nil {
+			out.Sessions = append(out.Sessions, markLost(s, n, owners.describeAll(n.Name, a.Logins.Connections))...)
+		}
+	}
+	return out
+}
+
+// markLost marks the sessions as revoked whose keys a node has lost by leaving a scope.
+func markLost(s *state.State, n *state.Node, list []wire.Session) []wire.Session {
+	if len(list) == 0 {
+		return nil
+	}
+	lost := s.Revocations.ListPartialOn(n.UUID)
+	for i, c := range list {
+		list[i].Revoked = c.Revoked || slices.ContainsFunc(lost, func(k state.RevokedKey) bool { return k.Fingerprint == c.Key })
+	}
+	return list
+}
+
+func listProblems(n *state.Node, a Answer) (list []string) {
+	switch {
+	case cluster.CodeOf(a.Err) == cluster.CodeNotFound:
+		list = []string{"its release cannot list SSH connections; upgrade it"}
+	case a.Err != nil && n.Flags.Offline:
+		list = []string{"it is set offline, and does not answer"}
+	case a.Err != nil:
+		list = []string{strings.TrimPrefix(a.Err.Error(), string(n.Name)+": ")}
+	case len(a.Logins.Connections) > maxConnections:
+		list = []string{fmt.Sprintf("only %d of its %d connections are listed", maxConnections, len(a.Logins.Connections))}
+	}
+	list = append(list, a.Logins.Problems[:min(len(a.Logins.Problems), maxProblems)]...)
+	for i, text := range list {
+		list[i] = fmt.Sprintf("%.*s", maxProblemText, safetext.Line(text))
+	}
+	return list
+}
+
+func (o ownerIndex) describeAll(node cluster.Name, connections []rpc.SSHConnection) (list []wire.Session) {
+	for _, c := range connections[:min(len(connections), maxConnections)] {
+		list = append(list, o.describeConnection(node, c))
+	}
+	slices.SortStableFunc(list, func(a, b wire.Session) int { return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.PID, b.PID)) })
+	return list
+}
+
+// A node's text counts only if it has one of these forms.
+var (
+	fingerprintForm = regexp.MustCompile(`^SHA256:[A-Za-z0-9+/]{43}$`)
+	methodForm      = regexp.MustCompile(`^[a-z/-]{1,40}$`)
+)
+
+func (o ownerIndex) describeConnection(node cluster.Name, c rpc.SSHConnection) wire.Session {
+	from := netip.AddrPortFrom(c.From.Addr().WithZone(""), c.From.Port()) // a zone may be any text
+	out := wire.Session{Node: node, Kind: wire.SessionUnknown, Possible: []string{}, From: from, Since: limitTime(c.Since), PID: c.PID}
+	switch {
+	case fingerprintForm.MatchString(c.Key):
+		out.Key, out.Method = c.Key, "publickey"
+		if owner, ok := o.findOwner(c.Key, from.Addr()); ok {
+			out.Kind, out.Name, out.Revoked = owner.kind, owner.name, owner.revoked
+		}
+	case methodForm.MatchString(c.Method):
+		out.Method = c.Method
+	default:
+		out.Possible = o.namePossible(c.Possible, from.Addr())
+	}
+	return out
+}
+
+// limitTime returns a time in UTC, or the zero time if JSON could not hold it.
+func limitTime(t time.Time) time.Time {
+	if t = t.UTC(); t.Year() < 1 || t.Year() > 9999 {
+		return time.Time{}
+	}
+	return t
+}
+
+// namePossible returns the owners of keys, and the keys without one. It returns none if the list
+// is not credible.
+func (o ownerIndex) namePossible(keys []string, from netip.Addr) []string {
+	names := []string{}
+	for _, key := range keys {
+		if len(keys) > maxPossible || !fingerprintForm.MatchString(key) {
+			return []string{}
+		}
+		owner, _ := o.findOwner(key, from)
+		names = append(names, cmp.Or(owner.name, key))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

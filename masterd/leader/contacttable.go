@@ -1,0 +1,292 @@
+package leader
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// contactTable remembers what each node acknowledged to this master last. After a change of master
+// it is empty. For a node that has not answered yet, it assumes the longest trust that the
+// parameters allow.
+type contactTable struct {
+	mu    sync.Mutex
+	nodes map[cluster.NodeID]Contact
+	// until is when the lease of the newest beacon expires. A node that does not answer this
+	// master may have heard that beacon from others.
+	until time.Time
+}
+
+// Contact is what a master knows of its last calls to a node.
+type Contact struct {
+	Ack      rpc.MapAck
+	At       time.Time // of the last answer; zero: none
+	asked    time.Time // of the last attempt
+	Failures int       // attempts since the last answer
+	slow     int       // slow answers since the last quick one
+	refused  bool      // the last attempt failed at once, because nothing listened
+	Err      string
+	code     cluster.Code // of Err
+
+	leaseUntil time.Time // Ack.LeaseUntil as the node says it, without a limit
+}
+
+// A node that keeps answering slowly must not delay every publication.
+const (
+	slowAnswer    = time.Second
+	givenUpAsSlow = 3
+)
+
+// isGivenUp reports whether the node keeps failing, or answering slowly.
+func (c Contact) isGivenUp() bool { return c.Failures >= givenUpAfter || c.slow >= givenUpAsSlow }
+
+// isAwaited reports whether a publication waits for the node. Where nothing listened, that costs no
+// time: the call fails at once again, or noded is back.
+func (c Contact) isAwaited() bool { return !c.isGivenUp() || c.refused && c.slow < givenUpAsSlow }
+
+// enforcesMap reports whether the node enforces the whole map that it holds. A node that cannot
+// write its authorized_keys refuses calls, but not logins.
+func (c Contact) enforcesMap() bool { return enforcesMap(c.Ack) }
+
+func enforcesMap(ack rpc.MapAck) bool {
+	return !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.HasPrefix(p, "apply") })
+}
+
+func newContactTable() *contactTable { return &contactTable{nodes: map[cluster.NodeID]Contact{}} }
+
+// noteAnswer notes an acknowledgement. slow is how long it took, or zero if it was quick. The expiry of
+// its leases is the node's own claim, so it is limited to the longest that any map allows. An SSH
+// lease that has expired counts as expiring now.
+func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Time, slow time.Duration) {
+	claimed := ack.LeaseUntil
+	ack.LeaseUntil = pickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))
+	if ack.SSHUntil = pickEarlier(ack.SSHUntil, now.Add(candmap.MaxLease+candmap.MaxSSHLease)); !ack.SSHUntil.IsZero() {
+		ack.SSHUntil = pickLater(ack.SSHUntil, now)
+	}
+	ack.PeopleUntil = pickEarlier(ack.PeopleUntil, now.Add(candmap.MaxLease+candmap.MaxPeopleLease))
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := Contact{Ack: ack, At: now, asked: now, leaseUntil: claimed}
+	if last := r.nodes[id]; slow > 0 && now.Add(-slow).Before(last.At) {
+		c.slow = max(last.slow, 1) // calls that waited at the same time count as one
+	} else if slow > 0 {
+		c.slow = last.slow + 1
+	}
+	r.nodes[id] = c
+}
+
+func pickEarlier(a, b time.Time) time.Time {
+	if a.After(b) {
+		return b
+	}
+	return a
+}
+
+func (r *contactTable) noteFailure(id cluster.NodeID, err error, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.nodes[id]
+	c.Failures++
+	c.asked, c.refused = now, false
+	c.Err, c.code = sanitizeText(err.Error()), cluster.CodeOf(err)
+	r.nodes[id] = c
+}
+
+// noteRefusal notes that the last failure came at once, because nothing listened.
+func (r *contactTable) noteRefusal(id cluster.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.nodes[id]
+	c.refused = true
+	r.nodes[id] = c
+}
+
+// maxNodeText bounds what a node says of its problems. It has room for several, each with its hint.
+const maxNodeText = 1500
+
+// sanitizeText makes one line of limited length from a text that may come from a node.
+func sanitizeText(text string) string {
+	return safetext.Shorten(strings.ReplaceAll(text, "\n", "; "), maxNodeText)
+}
+
+// explainLag returns why a node does not follow a map, in its own words, and the code if it
+// refused the map. Both are empty if the node does not answer.
+func (c Contact) explainLag(at cluster.Version) (code, text string) {
+	switch {
+	case c.Failures > 0 && (c.code == cluster.CodeUnavailable || c.code == ""), c.At.IsZero() && c.Failures == 0:
+		return "", ""
+	case c.Failures > 0:
+		return string(c.code), c.Err
+	case at.Newer(c.Ack.Version):
+		return "", sanitizeText(strings.Join(append([]string{"it still follows map " + c.Ack.Version.String()}, c.Ack.Problems...), "; "))
+	}
+	return "", sanitizeText(strings.Join(c.Ack.Problems, "; "))
+}
+
+// explainUnsaved returns why a node that follows a map cannot store it; empty if it can.
+func explainUnsaved(ack rpc.MapAck) string {
+	for _, p := range ack.Problems {
+		if !ack.Durable && !strings.HasPrefix(p, rpc.SSHDProblem) {
+			return sanitizeText(p) // other problems of the disk have the same cause
+		}
+	}
+	return ""
+}
+
+// resetFailures notes that a node answers again, so that publications wait for it.
+func (r *contactTable) resetFailures(id cluster.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.nodes[id]
+	c.Failures, c.slow, c.Err = 0, 0, ""
+	r.nodes[id] = c
+}
+
+// noteUnknownVoters notes that a node answers but does not know the voters. It needs the map at once,
+// even if it was given up before.
+func (r *contactTable) noteUnknownVoters(id cluster.NodeID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.nodes[id]
+	c.Failures, c.slow, c.Err, c.asked, c.Ack.Version = 0, 0, "", time.Time{}, cluster.Version{}
+	r.nodes[id] = c
+}
+
+// noteAttempt notes that an attempt begins.
+func (r *contactTable) noteAttempt(id cluster.NodeID, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.nodes[id]
+	c.asked = now
+	r.nodes[id] = c
+}
+
+// choosePause is the pause between two attempts to reach the node.
+func (c Contact) choosePause() time.Duration {
+	switch {
+	case c.isGivenUp():
+		return pushTimeout
+	case c.Failures > 0:
+		return reconcilePause
+	default:
+		return 0
+	}
+}
+
+func (r *contactTable) getContact(id cluster.NodeID) Contact {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.nodes[id]
+}
+
+// notePublished notes that a map, or a beacon for it, is about to be published, and when the lease
+// that it gives expires.
+func (r *contactTable) notePublished(until time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if until.After(r.until) {
+		r.until = until
+	}
+}
+
+// findLeaseExpiry returns until when, at the latest, a node trusts the map that it holds, for calls and
+// for SSH logins.
+func (r *contactTable) findLeaseExpiry(id cluster.NodeID, lease, sshLease time.Duration, now time.Time) (rpcUntil, sshUntil time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.nodes[id]
+	if c.At.IsZero() {
+		return now.Add(lease), now.Add(lease).Add(sshLease)
+	}
+	rpcUntil = c.At // if the lease had expired by then, or never began
+	for _, t := range []time.Time{c.Ack.LeaseUntil, r.until} {
+		if t.After(rpcUntil) {
+			rpcUntil = t
+		}
+	}
+	if c.Ack.SSHCommand {
+		return rpcUntil, rpcUntil // its sshd asks noded, which refuses after the lease
+	}
+	sshUntil = c.Ack.SSHUntil
+	// While its lease runs, a node extends the expiry. After a restart it does so even when stale,
+	// because it counts from the last time at which the cluster confirmed its map.
+	if !sshUntil.IsZero() {
+		sshUntil = pickLater(sshUntil, rpcUntil.Add(sshLease))
+	}
+	return rpcUntil, sshUntil
+}
+
+// describeUnreachable returns until when, at the latest, an unreachable node trusts an older map,
+// and its sshd an older key.
+func (r *contactTable) describeUnreachable(n *state.Node, p state.Params, now time.Time) state.Unreachable {
+	rpcUntil, sshUntil := r.findLeaseExpiry(n.UUID, time.Duration(p.LeaseSeconds)*time.Second, time.Duration(p.SSHLeaseSeconds)*time.Second, now)
+	u := state.Unreachable{Node: string(n.Name), RPCUntil: stampTime(rpcUntil), SSHUntil: stampTime(sshUntil)}
+	if p.Policy == cluster.PolicyBestEffort {
+		u.RPCUntil = nil // it trusts the map for ever
+	}
+	if r.getContact(n.UUID).Ack.SSHCommand {
+		u.SSHUntil = u.RPCUntil
+		if p.SSH().Authorize != cluster.AuthorizeCommand { // it may have changed to keys with an expiry time since
+			u.SSHUntil = stampTime(rpcUntil.Add(time.Duration(p.SSHLeaseSeconds) * time.Second))
+		}
+	}
+	if !p.SSHSetup || sshUntil.IsZero() {
+		u.SSHUntil = nil // Rolekey wrote no key there, or keys without an expiry time
+	}
+	return u
+}
+
+// readLeaseRecords returns the record of shortened leases, if a node has missed the map.
+func readLeaseRecords(st *state.State, o Outcome) *state.Revocations {
+	if len(o.missed) == 0 {
+		return new(state.Revocations)
+	}
+	return new(st.ListRevocations())
+}
+
+// extendSSHExpiry covers a node that has missed the shortening of a lease, and counts with the longer
+// one after a restart.
+func extendSSHExpiry(u *state.Unreachable, longer []state.Expiry) {
+	for _, e := range longer {
+		if u.SSHUntil != nil {
+			u.SSHUntil = stampTime(pickLater(*u.SSHUntil, e.Nodes))
+		}
+	}
+}
+
+// listPeopleExpiry returns findPeopleExpiry for the nodes that have not confirmed a map, by their
+// names.
+func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
+	st, out := l.cfg.Raft.State(), map[string]time.Time{}
+	records := readLeaseRecords(st, o)
+	for _, id := range o.missed {
+		if n := st.Node(id); n != nil {
+			end := l.push.contacts.findPeopleExpiry(id, st.Params, l.now())
+			for _, longer := range records.ListLongerLeases(l.push.contacts.getContact(id).Ack.Version) {
+				end = pickLater(end, longer.People)
+			}
+			out[string(n.Name)] = candmap.Stamp(end)
+		}
+	}
+	return out
+}
+
+// findPeopleExpiry returns when the SSH keys of people expire on a node, at the latest. The time
+// that the node has reported is no upper bound: after a restart, noded computes it again from the
+// last time at which the cluster confirmed its map.
+func (r *contactTable) findPeopleExpiry(id cluster.NodeID, p state.Params, now time.Time) time.Time {
+	rpcUntil, _ := r.findLeaseExpiry(id, time.Duration(p.LeaseSeconds)*time.Second, 0, now)
+	return pickLater(r.getContact(id).Ack.PeopleUntil, rpcUntil.Add(p.PeopleLease()))
+}
+
+func stampTime(t time.Time) *time.Time {
+	t = candmap.Stamp(t)
+	return &t
+}

@@ -1,0 +1,140 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+const (
+	// levelPause is how long the master waits before it asks again whether all nodes are
+	// upgraded.
+	levelPause = 5 * time.Second
+	// heldPause is that time for each node while the level is held, which may last for weeks.
+	heldPause = 20 * time.Millisecond
+	// levelHolds is the level of the first release whose noded reads hold-feature-level.
+	levelHolds = 7
+)
+
+// levelAnswer is what a daemon says about feature levels.
+type levelAnswer struct {
+	node   *state.Node
+	daemon rpc.Daemon
+	knows  int // the newest level; 0: it does not answer
+	holds  bool
+}
+
+// followLevel records which nodes hold the feature level, and raises it when it may.
+func (l *Leader) followLevel(ctx context.Context) error {
+	for told := ""; ; {
+		st := l.cfg.Raft.State()
+		answers := l.askLevels(ctx, st)
+		l.recordHolds(ctx, answers)
+		pause := levelPause
+		if st = l.cfg.Raft.State(); len(st.LevelHolders()) > 0 {
+			pause = max(pause, time.Duration(len(st.Nodes))*heldPause)
+		}
+		switch level, holder := findAllowedLevel(st, answers); {
+		case level > st.FeatureLevel:
+			l.raiseLevel(ctx, level)
+		case st.FeatureLevel < cluster.FeatureLevel && holder != told && ctx.Err() == nil:
+			l.cfg.Log.Info("the feature level stays", zap.Int("level", st.FeatureLevel), zap.String("held_back_by", holder))
+			told = holder
+		}
+		if err := task.Pause(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+func (l *Leader) raiseLevel(ctx context.Context, level int) {
+	_, _, err := l.Change(ctx, state.KindFeatureLevel, state.FeatureLevel{Level: level}, state.Meta{Actor: selfActor})
+	if err == nil {
+		l.cfg.Log.Info("all nodes are upgraded: the feature level is raised", zap.Int("level", level))
+	} else if ctx.Err() == nil {
+		l.cfg.Log.Warn("the feature level is not raised yet", zap.Int("level", level), zap.Error(err))
+	}
+}
+
+// findAllowedLevel returns the highest level that all nodes allow, and the name of a node that allows
+// no more. A node that holds the level, does not answer or was not asked allows none. An offline
+// node counts only if it holds the level; it must be upgraded before it comes back.
+func findAllowedLevel(st *state.State, answers []levelAnswer) (level int, holder string) {
+	level = cluster.FeatureLevel
+	asked := map[cluster.NodeID]bool{}
+	for _, a := range answers {
+		asked[a.node.UUID] = true
+		switch n := st.Node(a.node.UUID); {
+		case n == nil:
+		case a.holds:
+			return 0, string(n.Name)
+		case a.knows < level && !n.Flags.Offline:
+			level, holder = a.knows, string(n.Name)
+		}
+	}
+	for _, n := range st.SortedNodes() {
+		if n.HoldsLevel() || !asked[n.UUID] {
+			return 0, string(n.Name)
+		}
+	}
+	return level, holder
+}
+
+// askLevels asks the daemons whose answer can change something, all at once.
+func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []levelAnswer) {
+	mayRise := st.FeatureLevel < cluster.FeatureLevel
+	for _, n := range st.SortedNodes() {
+		// An acknowledgement is as old as the last beacon, so it only gives cause to ask.
+		if c := l.push.contacts.getContact(n.UUID); mayRise || !c.At.IsZero() && c.Ack.HoldsLevel != n.HoldsLevel() {
+			answers = append(answers, levelAnswer{node: n, daemon: rpc.Noded})
+		}
+		if mayRise && n.Flags.MasterCandidate && n.UUID != l.cfg.Self {
+			answers = append(answers, levelAnswer{node: n, daemon: rpc.Masterd})
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	return task.Map(answers, task.Unlimited, func(a levelAnswer) levelAnswer {
+		a.knows, a.holds = l.askLevel(ctx, rpc.Target{Node: a.node.UUID, Daemon: a.daemon})
+		return a
+	})
+}
+
+// askLevel asks a daemon for the newest feature level that it knows. It returns 0 if the daemon
+// does not answer, and 1 for masterd of the first release, which does not know the call.
+func (l *Leader) askLevel(ctx context.Context, to rpc.Target) (knows int, holds bool) {
+	v, err := l.cfg.Nodes.VersionAt(ctx, to)
+	switch {
+	case cluster.CodeOf(err) == cluster.CodeNotFound:
+		return 1, false
+	case err != nil:
+		return 0, false
+	}
+	return max(v.Features, v.Knows), v.HoldsLevel
+}
+
+// recordHolds makes the tag of each node say what the node has answered. The tag stays if the node
+// does not answer, or runs a release that does not look for the file.
+func (l *Leader) recordHolds(ctx context.Context, answers []levelAnswer) {
+	for _, a := range answers {
+		if a.daemon != rpc.Noded || a.knows < levelHolds || a.holds == a.node.HoldsLevel() {
+			continue
+		}
+		change := state.NodeChange{Node: a.node.UUID, DelTags: []string{state.HoldTag}}
+		if a.holds {
+			change.AddTags, change.DelTags = change.DelTags, nil
+		}
+		log := l.cfg.Log.With(zap.String("node", string(a.node.Name)), zap.Bool("holds", a.holds))
+		if _, _, err := l.Change(ctx, state.KindNodeChange, change, state.Meta{Actor: selfActor}); err == nil {
+			log.Info("a node's hold of the feature level has changed")
+		} else if ctx.Err() == nil {
+			log.Warn("a node's hold of the feature level is not recorded yet", zap.Error(err))
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package leader
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// AssessHealth returns the health of the cluster as this master knows it. It calls no node.
+func (l *Leader) AssessHealth(st *state.State) *health.Assessment {
+	f := l.collectHealthFacts(st)
+	f.Remaining, f.Rotations = l.Remaining(), l.Rotations()
+	return health.Assess(f)
+}
+
+// AssessNodes is AssessHealth without the remaining access and the rotations, which cost more, and
+// on which the health of no node depends.
+func (l *Leader) AssessNodes(st *state.State) *health.Assessment {
+	return health.Assess(l.collectHealthFacts(st))
+}
+
+func (l *Leader) collectHealthFacts(st *state.State) health.Facts {
+	f := health.Facts{State: st, Now: l.now(), Master: st.NameOf(l.cfg.Self), Leads: true}
+	f.Contacts, f.Since = l.describeContacts(st)
+	return f
+}
+
+func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.Contact, since time.Time) {
+	l.watch.mu.Lock()
+	defer l.watch.mu.Unlock()
+	contacts, now := make(map[cluster.NodeID]health.Contact, len(st.Nodes)), time.Now()
+	for id, n := range st.Nodes {
+		c, seen := l.push.contacts.getContact(id), l.updateWatched(n, l.watch.nodes[id], now)
+		out := describeAnswer(&c.Ack, l.now())
+		out.Failed, out.Error, out.Enforced, out.Masterd = c.Failures > 0, c.Err, seen.enforced, seen.rateMasterd(now)
+		if seen.answering && now.Sub(seen.raftChanged) > storingWithin && l.cfg.Raft.Stuck(l.findServerID(id)) {
+			out.Masterd = health.MasterdStuck
+		}
+		out.Unlocking = st.Lock.On && seen.isUnlocking(now)
+		contacts[id] = out
+	}
+	return contacts, l.watch.began
+}
+
+// IsUnlocking tells verify what health.Contact.Unlocking says.
+func (v verifier) IsUnlocking(node cluster.NodeID) bool {
+	contacts, _ := v.l.describeContacts(v.l.cfg.Raft.State())
+	return contacts[node].Unlocking
+}
+
+func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
+	c := health.Contact{
+		Version: ack.Version, Fresh: ack.Fresh && now.Before(ack.LeaseUntil), Locked: ack.MasterdLocked, NoSSHKey: ack.SSHMissing,
+		Applying: len(ack.Missing) > 0 || slices.Contains(ack.Problems, candmap.Unfinished), Overruled: ack.Overruled != nil,
+		Unwritable: sanitizeText(ack.KeysProblem), Denied: sanitizeText(strings.Join(ack.Denied, ", ")), Refusal: findProblem(ack, rpc.SSHDProblem),
+		Unstored: findProblem(ack, "current: ", "chain: ", "roster: "),
+	}
+	if !enforcesMap(*ack) && !slices.Contains(ack.Problems, candmap.Unfinished) {
+		c.Unenforced = sanitizeText(strings.Join(ack.Problems, "; "))
+	}
+	return c
+}
+
+// findProblem returns the first problem of one of these kinds that a node has reported.
+func findProblem(ack *rpc.MapAck, kinds ...string) string {
+	for _, p := range ack.Problems {
+		for _, kind := range kinds {
+			if text, ok := strings.CutPrefix(p, kind); ok {
+				return sanitizeText(text)
+			}
+		}
+	}
+	return ""
+}

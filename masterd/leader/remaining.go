@@ -1,0 +1,205 @@
+package leader
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// AccessFetcher asks a node for the ways into root's account that the map does not control.
+type AccessFetcher interface {
+	FetchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error)
+}
+
+// Jobs and verify find the list by a type assertion, because their interfaces are released.
+var (
+	_ access.Lister = (*Leader)(nil)
+	_ access.Lister = worker{}
+	_ access.Lister = verifier{}
+)
+
+// accessWatch is what the nodes have told this master about remaining access.
+type accessWatch struct {
+	mu    sync.Mutex
+	nodes map[cluster.NodeID]accessAnswers
+	// When somebody last read the list, or the reports. Nobody else needs them to be recent.
+	listRead, reportsRead time.Time
+	polled                time.Time // when pollAccess last ran
+
+	derived     state.Revocations // of a state that stores none
+	derivedFrom *state.State
+	turn        chan struct{} // held while confirmations are committed
+}
+
+// accessAnswers are the answers of one incarnation of a node.
+type accessAnswers struct {
+	incarnation uint64
+	report      *access.Report
+	reportError string
+	generation  uint64
+	erased      cluster.Version
+	services    access.Services
+
+	number int             // of the last request that has begun
+	stored int             // of the request that report answers
+	asked  time.Time       // when the last request began
+	head   cluster.Version // the newest map at that time
+	pause  time.Duration   // how long the next one waits while something is unsettled
+	busy   int             // requests in progress
+}
+
+func newAccessWatch() *accessWatch {
+	return &accessWatch{nodes: map[cluster.NodeID]accessAnswers{}, turn: make(chan struct{}, 1)}
+}
+
+// getAnswers returns the answers of a node. Those of an earlier incarnation do not count.
+func (w *accessWatch) getAnswers(n *state.Node) accessAnswers {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if a := w.nodes[n.UUID]; a.incarnation == n.Incarnation {
+		return a
+	}
+	return accessAnswers{}
+}
+
+// updateAnswers changes the answers of a node, and returns them.
+func (w *accessWatch) updateAnswers(n *state.Node, change func(*accessAnswers)) accessAnswers {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	a := w.nodes[n.UUID]
+	if a.incarnation > n.Incarnation {
+		return accessAnswers{}
+	}
+	if a.incarnation < n.Incarnation {
+		a = accessAnswers{incarnation: n.Incarnation}
+	}
+	change(&a)
+	w.nodes[n.UUID] = a
+	return a
+}
+
+// listRevocations returns st.ListRevocations, and derives it only once for a state.
+func (w *accessWatch) listRevocations(st *state.State) state.Revocations {
+	if st.FeatureLevel >= state.LevelVerbatim {
+		return st.Revocations
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.derivedFrom != st {
+		w.derived, w.derivedFrom = st.ListRevocations(), st
+	}
+	return w.derived
+}
+
+func (w *accessWatch) noteRead(at *time.Time, now time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	*at = now
+}
+
+// observeAccess returns all that this master knows about remaining access.
+func (l *Leader) observeAccess() access.Input {
+	st := l.cfg.Raft.State()
+	in := access.Input{State: st, Revocations: l.access.listRevocations(st), Nodes: make(map[cluster.NodeID]access.Node, len(st.Nodes)), Now: l.now()}
+	for id, n := range st.Nodes {
+		in.Nodes[id] = l.observeNode(n, st.Head().Version)
+	}
+	in.Unrecorded, in.Rotations = l.unrecorded.describeRecovery(in), l.Rotations()
+	l.access.mu.Lock()
+	defer l.access.mu.Unlock()
+	for _, d := range in.Revocations.Disks {
+		if st.Node(d.Node) == nil {
+			in.Nodes[d.Node] = access.Node{Erased: l.access.nodes[d.Node].erased}
+		}
+	}
+	return in
+}
+
+func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
+	c, a := l.push.contacts.getContact(n.UUID), l.access.getAnswers(n)
+	out := access.Node{
+		Ack: c.Ack, Enforces: !c.At.IsZero() && c.enforcesMap(), Answers: !c.At.IsZero() && c.Failures == 0,
+		Report: a.report, ReportError: a.reportError, Generation: a.generation, Erased: a.erased, Services: a.services,
+	}
+	if code, text := c.explainLag(head); code != "" || out.Answers && !out.Enforces {
+		out.Answers, out.Problem = true, text
+	}
+	return out
+}
+
+// Remaining implements access.Lister. While it is called regularly and keys are revoked, the
+// master keeps the reports recent; see pollAccess.
+func (l *Leader) Remaining() remaining.List {
+	l.access.noteRead(&l.access.listRead, l.now())
+	return access.ListRemaining(l.observeAccess())
+}
+
+// RefreshRemaining implements access.Lister.
+func (l *Leader) RefreshRemaining(ctx context.Context) remaining.List {
+	in := l.observeAccess()
+	l.askAboutAccess(ctx, in, in.HasRevokedSSHKeys())
+	l.queryUnrecordedBriefly(ctx)
+	l.storeConfirmations(ctx)
+	return access.ListRemaining(l.observeAccess())
+}
+
+// PreviewRemaining implements access.Lister.
+func (l *Leader) PreviewRemaining(ctx context.Context, next *state.State) remaining.List {
+	l.askAboutAccess(ctx, l.observeAccess(), true)
+	return access.ListRemaining(l.observeAccess().AssumeEnforced(next))
+}
+
+// NodeReport is the last access report of a node.
+type NodeReport struct {
+	rpc.AccessReport
+	Time    time.Time // when the master asked for it; zero: there is none
+	Partial bool      // the node's release reports neither connections nor denials
+	Error   string    // why the last request failed; empty: it did not
+}
+
+// ListAccessReports returns the last report of every node, without I/O. While it is called
+// regularly, the master keeps the reports recent. The caller must not modify them.
+func (l *Leader) ListAccessReports() map[cluster.NodeID]NodeReport {
+	l.access.noteRead(&l.access.reportsRead, l.now())
+	out := map[cluster.NodeID]NodeReport{}
+	for id, n := range l.cfg.Raft.State().Nodes {
+		a := l.access.getAnswers(n)
+		out[id] = NodeReport{Error: a.reportError}
+		if r := a.report; r != nil {
+			out[id] = NodeReport{r.AccessReport, r.Time, r.Partial, a.reportError}
+		}
+	}
+	return out
+}
+
+// RefreshRemaining implements access.Lister.
+func (w worker) RefreshRemaining(ctx context.Context) remaining.List {
+	return w.l.RefreshRemaining(ctx)
+}
+
+// Remaining implements access.Lister.
+func (w worker) Remaining() remaining.List { return access.ListRemaining(w.l.observeAccess()) }
+
+// PreviewRemaining implements access.Lister.
+func (w worker) PreviewRemaining(ctx context.Context, next *state.State) remaining.List {
+	return w.l.PreviewRemaining(ctx, next)
+}
+
+// RefreshRemaining implements access.Lister.
+func (v verifier) RefreshRemaining(ctx context.Context) remaining.List {
+	return v.l.RefreshRemaining(ctx)
+}
+
+// Remaining implements access.Lister.
+func (v verifier) Remaining() remaining.List { return worker(v).Remaining() }
+
+// PreviewRemaining implements access.Lister.
+func (v verifier) PreviewRemaining(ctx context.Context, next *state.State) remaining.List {
+	return v.l.PreviewRemaining(ctx, next)
+}

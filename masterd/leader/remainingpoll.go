@@ -1,0 +1,124 @@
+package leader
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/state"
+)
+
+// Times of the requests in the background.
+const (
+	accessRound = time.Second
+	// A node with something unsettled is asked again after a pause that doubles.
+	minAccessPause = time.Second
+	maxAccessPause = 45 * time.Second
+	// Other nodes are asked only while somebody reads the result, and in a large cluster less
+	// often: the interval is at least pollPerNode for each node.
+	readerTimeout  = 5 * time.Minute
+	listInterval   = 40 * time.Second
+	reportInterval = 10 * time.Second
+	pollPerNode    = 50 * time.Millisecond
+)
+
+// noteRequest notes the start of a request. After a new map, the pauses begin anew.
+func (a *accessAnswers) noteRequest(head cluster.Version, now time.Time) {
+	if head != a.head {
+		a.pause = 0
+	}
+	a.pause = task.Backoff{First: minAccessPause, Max: maxAccessPause}.Next(a.pause)
+	a.number, a.busy, a.asked, a.head = a.number+1, a.busy+1, now, head
+}
+
+// followAccess keeps the list of remaining access current.
+func (l *Leader) followAccess(ctx context.Context) error {
+	var settled *state.State // a state for which nothing was left to ask or to store
+	for {
+		if err := task.Pause(ctx, accessRound); err != nil {
+			return err
+		}
+		st := l.cfg.Raft.State()
+		if st == settled && !l.isAccessDue(st) {
+			continue
+		}
+		settled = nil
+		l.runEach(ctx, func(ctx context.Context) {
+			if l.pollAccess(ctx) {
+				settled = st
+			}
+		})
+	}
+}
+
+// isAccessDue reports whether time, a reader or a node's answer may have brought new work.
+func (l *Leader) isAccessDue(st *state.State) bool {
+	l.access.mu.Lock()
+	defer l.access.mu.Unlock()
+	now := l.now()
+	if now.Sub(l.access.polled).Abs() >= maxAccessPause || now.Sub(l.access.reportsRead).Abs() < readerTimeout {
+		return true
+	}
+	for i := range st.Admins {
+		if st.Admins[i].Expired(now) && !st.Admins[i].Expired(l.access.polled) {
+			return true
+		}
+	}
+	return false
+}
+
+// pollAccess asks the nodes whose turn it is, stores what they confirm, and reports whether
+// nothing was unsettled. It leaves silent nodes to the reconciler, which finds out when they
+// are back.
+func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
+	in := l.observeAccess()
+	l.access.forgetRemoved(in)
+	open, interval := access.ListQuestions(in), l.choosePollInterval(in)
+	due := map[cluster.NodeID]access.Questions{}
+	for id, n := range in.State.Nodes {
+		q, unsettled := open[id]
+		a, heard := l.access.getAnswers(n), in.Nodes[id]
+		waited := in.Now.Sub(a.asked).Abs()
+		q.Report = q.Report || interval > 0 && waited >= interval
+		switch {
+		case a.busy > 0 || !heard.Answers || heard.Ack.Version != in.State.Head().Version:
+		case unsettled && (waited >= max(a.pause, spreadPolls(len(open))) || a.head != heard.Ack.Version && (q.Fresh || q.Lock || q.Keys || q.Services)), interval > 0 && waited >= interval:
+			due[id] = q
+		}
+	}
+	if len(due) > 0 || len(open) == 0 {
+		l.askNodes(ctx, in.State, due)
+		l.storeConfirmations(ctx)
+	}
+	return len(open) == 0
+}
+
+// spreadPolls returns the shortest interval at which that many nodes are asked.
+func spreadPolls(nodes int) time.Duration { return time.Duration(nodes) * pollPerNode }
+
+// choosePollInterval returns how often nodes without anything unsettled are asked; 0: never.
+func (l *Leader) choosePollInterval(in access.Input) time.Duration {
+	l.access.mu.Lock()
+	defer l.access.mu.Unlock()
+	l.access.polled = in.Now
+	switch least := spreadPolls(len(in.State.Nodes)); {
+	case in.Now.Sub(l.access.reportsRead).Abs() < readerTimeout:
+		return max(reportInterval, least)
+	case in.Now.Sub(l.access.listRead).Abs() < readerTimeout && in.HasRevokedSSHKeys():
+		return max(listInterval, least)
+	}
+	return 0
+}
+
+// forgetRemoved drops the answers of nodes that the list does not depend on any more.
+func (w *accessWatch) forgetRemoved(in access.Input) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.nodes, func(id cluster.NodeID, a accessAnswers) bool {
+		_, known := in.Nodes[id]
+		return !known && a.busy == 0
+	})
+}

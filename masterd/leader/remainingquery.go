@@ -1,0 +1,180 @@
+package leader
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// Limits of the requests about remaining access.
+const (
+	accessAtOnce  = 128
+	accessTimeout = 5 * time.Second // for one node
+	// accessPerNode is added to the limit for all nodes together.
+	accessPerNode = 5 * time.Millisecond
+)
+
+// askAboutAccess asks the nodes that have something unsettled. With everybody, it also asks all
+// others for their reports.
+func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, everybody bool) {
+	questions := access.ListQuestions(in)
+	for id := range in.State.Nodes {
+		if q := questions[id]; everybody {
+			q.Report = true
+			questions[id] = q
+		}
+	}
+	l.askNodes(ctx, in.State, questions)
+}
+
+// askNodes asks nodes in parallel. Those that have answered lately go first, so that silent ones
+// cannot use up the time.
+func (l *Leader) askNodes(ctx context.Context, st *state.State, questions map[cluster.NodeID]access.Questions) {
+	ctx, cancel := context.WithTimeout(ctx, 2*accessTimeout+time.Duration(len(questions))*accessPerNode)
+	defer cancel()
+	var order, silent []cluster.NodeID
+	for id := range questions {
+		if l.push.contacts.getContact(id).Failures > 0 {
+			silent = append(silent, id)
+		} else {
+			order = append(order, id)
+		}
+	}
+	task.ForEach(append(order, silent...), accessAtOnce, func(_ int, id cluster.NodeID) { l.askNode(ctx, st, st.Node(id), questions[id]) })
+}
+
+// askNode asks one node, and notes its answers.
+func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q access.Questions) {
+	a := l.access.updateAnswers(n, func(a *accessAnswers) { a.noteRequest(st.Head().Version, l.now()) })
+	defer l.access.updateAnswers(n, func(a *accessAnswers) { a.busy-- })
+	if !l.contactNode(ctx, n) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, accessTimeout)
+	defer cancel()
+	var all task.Fanout
+	if q.Report {
+		all.Go(func() { l.askReport(ctx, n, a.number) })
+	}
+	if q.Lock && !l.push.contacts.getContact(n.UUID).Ack.MasterdLocked {
+		all.Go(func() { l.askLock(ctx, n, st.Lock) })
+	}
+	if q.Keys {
+		all.Go(func() { l.askErased(ctx, n) })
+	}
+	if q.Services {
+		all.Go(func() { l.askServices(ctx, st, n) })
+	}
+	all.Wait()
+}
+
+// contactNode delivers the newest map to a node unless it has acknowledged it and is not locked,
+// and reports whether the node answers. A node that has failed before gets little time.
+func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
+	c, held := l.push.contacts.getContact(n.UUID), l.getPublishedMap()
+	if c.Failures == 0 && !held.At().Newer(c.Ack.Version) && c.enforcesMap() && !c.Ack.MasterdLocked {
+		return true
+	}
+	if c.Failures > 0 || n.Flags.Offline && c.At.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, givenUpTimeout)
+		defer cancel()
+	}
+	_, err := l.push.deliverToNode(ctx, n.UUID, rpc.MapDelivery{Maps: []candmap.Envelope{held.Envelope}})
+	return err == nil
+}
+
+func (l *Leader) askReport(ctx context.Context, n *state.Node, number int) {
+	before, asked := l.observeNode(n, l.getPublishedMap().At()), l.now()
+	reply, partial, err := l.fetchAccess(ctx, n.UUID)
+	if err != nil {
+		l.access.updateAnswers(n, func(a *accessAnswers) { a.reportError = sanitizeText(err.Error()) })
+		return
+	}
+	if partial {
+		reply.Version = before.Ack.Version
+	}
+	report := access.NewReport(before, reply, asked)
+	if report.Partial = partial; !before.Enforces {
+		if s, err := l.cfg.Nodes.State(ctx, n.UUID); err == nil { // otherwise its acknowledgement decides
+			report.Written = slices.Concat(s.People, s.Authorized)
+		}
+	}
+	l.access.updateAnswers(n, func(a *accessAnswers) {
+		if number > a.stored {
+			a.report, a.reportError, a.stored = report, "", number
+		}
+	})
+}
+
+// fetchAccess gets a node's report. A node of 0.2.0 lists only its other lines, and one of 0.1.0,
+// which knows no people, nothing; then partial is true.
+func (l *Leader) fetchAccess(ctx context.Context, node cluster.NodeID) (reply rpc.AccessReport, partial bool, err error) {
+	if l.cfg.Access != nil {
+		if reply, err = l.cfg.Access.FetchAccess(ctx, node); cluster.CodeOf(err) != cluster.CodeNotFound {
+			return reply, false, err
+		}
+	}
+	reply.RootKeys, err = l.cfg.Nodes.RootKeys(ctx, node)
+	if cluster.CodeOf(err) == cluster.CodeNotFound && l.cfg.Raft.State().FeatureLevel < state.LevelPeople {
+		err = nil
+	}
+	return reply, true, err
+}
+
+func (l *Leader) askLock(ctx context.Context, n *state.Node, lock state.Lock) {
+	if reply, err := l.cfg.Nodes.Lock(ctx, n.UUID, rpc.LockRequest{Generation: lock.Generation, On: lock.On}); err == nil {
+		l.access.updateAnswers(n, func(a *accessAnswers) { a.generation = max(a.generation, min(reply.Generation, lock.Generation)) })
+	}
+}
+
+// askServices gives the node a moment to fetch the newest revocation lists.
+func (l *Leader) askServices(ctx context.Context, st *state.State, n *state.Node) {
+	want := rpc.GrantsSettleRequest{Trust: st.Roster().Settings().Grants, List: st.Roster().Node(n.UUID).Grants, WaitMS: time.Second.Milliseconds()}
+	if report, err := l.cfg.Nodes.GrantsSettle(ctx, n.UUID, want); err == nil {
+		services := access.NewServices(st.GrantsOf(n.UUID), &report)
+		l.access.updateAnswers(n, func(a *accessAnswers) { a.services = services })
+	}
+}
+
+func (l *Leader) askErased(ctx context.Context, n *state.Node) {
+	if s, err := l.cfg.Nodes.State(ctx, n.UUID); err == nil && !s.MasterKeys && !s.MasterdLocked && len(s.KeyFiles) == 0 && !s.Version.Newer(l.getPublishedMap().At()) {
+		l.noteErased(n, s.Version)
+	}
+}
+
+// noteErased notes that a node had no keys of a candidate under a map.
+func (l *Leader) noteErased(n *state.Node, version cluster.Version) {
+	l.access.updateAnswers(n, func(a *accessAnswers) { a.erased = version })
+}
+
+// storeConfirmations commits what the nodes have confirmed, if that is new. After a failure, the
+// next master lists more than is open until the nodes have answered it.
+func (l *Leader) storeConfirmations(ctx context.Context) {
+	if l.cfg.Raft.State().FeatureLevel < state.LevelVerbatim {
+		return
+	}
+	select {
+	case l.access.turn <- struct{}{}:
+		defer func() { <-l.access.turn }()
+	case <-ctx.Done():
+		return
+	}
+	confirm, ok := access.PlanConfirmation(l.observeAccess())
+	if !ok {
+		return
+	}
+	meta := state.Meta{Time: candmap.Stamp(l.now()), Actor: selfActor, RequestID: rpc.NewRequestID()}
+	if _, err := l.proposeCommand(ctx, state.KindRevocationsConfirm, confirm, meta); err != nil && ctx.Err() == nil {
+		l.cfg.Log.Warn("what the nodes confirmed of revocations is not stored yet", zap.Error(err))
+	}
+}

@@ -1,0 +1,79 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/rpc"
+)
+
+// signFunc asks one voter, which may be this node, for its signature. A voter whose key is
+// being replaced returns two.
+type signFunc func(ctx context.Context, voter cluster.NodeID, req rpc.SignRequest) ([]candmap.Signature, error)
+
+// maxSigs is how many signatures of one voter are checked.
+const maxSigs = 2
+
+// listVoters returns the voters of some maps, each once.
+func listVoters(maps ...*candmap.Map) []cluster.NodeID {
+	var ids []cluster.NodeID
+	for _, m := range maps {
+		for _, c := range m.Candidates {
+			if c.Voter && !slices.Contains(ids, c.UUID) {
+				ids = append(ids, c.UUID)
+			}
+		}
+	}
+	return ids
+}
+
+func listAuthorities(maps []*candmap.Map) (list []candmap.Authority) {
+	for _, m := range maps {
+		list = append(list, m.Authority())
+	}
+	return list
+}
+
+// hasQuorum reports whether the envelope carries a majority of each authority.
+func hasQuorum(env candmap.Envelope, authorities []candmap.Authority) bool {
+	for _, a := range authorities {
+		if env.Signers(a.Voters) < a.Majority() {
+			return false
+		}
+	}
+	return true
+}
+
+// isVoterSignature reports whether a signature on the envelope's payload is that of a voter. Others
+// must not be added, because an envelope has room for few.
+func isVoterSignature(env candmap.Envelope, sig candmap.Signature, authorities []candmap.Authority) bool {
+	env.Signatures = []candmap.Signature{sig}
+	return slices.ContainsFunc(authorities, func(a candmap.Authority) bool { return env.Signers(a.Voters) > 0 })
+}
+
+// collectSignatures asks the voters in parallel and returns as soon as a majority of every authority
+// has signed the envelope's payload. It ignores signatures that do not verify.
+func collectSignatures(ctx context.Context, sign signFunc, voters []cluster.NodeID, authorities []candmap.Authority, env candmap.Envelope, req rpc.SignRequest) (candmap.Envelope, error) {
+	var failed []error
+	for a := range task.Stream(ctx, voters, func(ctx context.Context, v cluster.NodeID) ([]candmap.Signature, error) { return sign(ctx, v, req) }) {
+		n := min(len(a.Value), maxSigs)
+		good := slices.DeleteFunc(a.Value[:n:n], func(s candmap.Signature) bool { return !isVoterSignature(env, s, authorities) })
+		if a.Err == nil && len(good) == 0 {
+			a.Err = errors.New("its signature does not verify")
+		}
+		if a.Err != nil {
+			failed = append(failed, fmt.Errorf("voter %s: %w", a.Item, a.Err))
+			continue
+		}
+		if env = candmap.Merge(env, good...); hasQuorum(env, authorities) {
+			return env, nil
+		}
+	}
+	short := cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters did not sign version %s", req.Version)
+	return env, errors.Join(append([]error{short}, failed...)...)
+}

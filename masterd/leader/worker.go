@@ -1,0 +1,185 @@
+package leader
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/jobs"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+	"rolekey/masterd/verify"
+	"rolekey/pki"
+	"rolekey/rpc"
+)
+
+// worker is what jobs use of the leader. Calls to a single node go to Nodes directly.
+type worker struct {
+	Nodes
+	l *Leader
+}
+
+var (
+	_ jobs.Cluster   = worker{}
+	_ jobs.Confirmer = worker{}
+	_ engine.Backend = worker{} // so jobs need no adapter
+)
+
+// State implements jobs.Cluster.
+func (w worker) State() *state.State { return w.l.cfg.Raft.State() }
+
+// Watch implements jobs.Cluster.
+func (w worker) Watch() <-chan struct{} { return w.l.cfg.Raft.Watch() }
+
+// Now implements jobs.Cluster.
+func (w worker) Now() time.Time { return w.l.now() }
+
+// Change implements jobs.Cluster.
+func (w worker) Change(ctx context.Context, kind string, body any, actor, request string) (jobs.Spread, error) {
+	_, o, err := w.l.Change(ctx, kind, body, state.Meta{Actor: actor, RequestID: request})
+	w.l.wakeReconciler()
+	return w.summarizeOutcome(o), err
+}
+
+// Republish implements jobs.Cluster.
+func (w worker) Republish(ctx context.Context) (jobs.Spread, error) {
+	d, err := w.l.signMaps(ctx, w.State().Head().Version)
+	if err != nil {
+		return jobs.Spread{}, err
+	}
+	return w.summarizeOutcome(w.l.push.deliverToAll(ctx, d, nil)), nil
+}
+
+// Confirm implements jobs.Confirmer.
+func (w worker) Confirm(ctx context.Context) (jobs.Spread, error) {
+	d, err := w.l.signMaps(ctx, w.State().Head().Version)
+	if err != nil {
+		return jobs.Spread{}, err
+	}
+	return w.summarizeOutcome(w.l.push.deliverToUnconfirmed(ctx, d)), nil
+}
+
+// ConfirmMap delivers the newest map to the nodes that have not confirmed it, and returns those
+// that still have not.
+func (l *Leader) ConfirmMap(ctx context.Context) ([]state.Unreachable, error) {
+	spread, err := worker{l.cfg.Nodes, l}.Confirm(ctx)
+	return spread.Unreachable, err
+}
+
+// Redistribute implements jobs.Cluster.
+func (w worker) Redistribute(ctx context.Context) (jobs.Spread, error) {
+	d, err := w.l.signMaps(ctx, w.State().Head().Version)
+	if err != nil {
+		return jobs.Spread{}, err
+	}
+	d.docs = w.State().Roster().DocList()
+	o := w.l.push.deliverToAll(ctx, d, nil)
+	s := w.summarizeOutcome(o)
+	for _, n := range w.State().SortedNodes() {
+		for _, p := range o.acks[n.UUID].Problems {
+			s.Problems = append(s.Problems, string(n.Name)+": "+p)
+		}
+	}
+	return s, nil
+}
+
+func (w worker) summarizeOutcome(o Outcome) jobs.Spread {
+	s := jobs.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
+	s.NotAsking, s.NotAskingNodes = listNotAsking(w.State(), o.acks)
+	return s
+}
+
+// Dismiss implements jobs.Cluster. The roster does not list the node any more, so its address
+// and its key come from the state before the removal.
+func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
+	if gone.Flags.Offline {
+		return nil
+	}
+	told, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	held := w.l.getPublishedMap()
+	d := rpc.MapDelivery{Maps: append(w.l.cfg.Keeper.Chain(), held.Envelope), Docs: w.State().Roster().DocList()}
+	if _, err := w.PutMapAt(told, makeTarget(gone, gone.Addresses[0]), d); err != nil {
+		return cluster.Errorf(cluster.CodeUnavailable, "node %s was not told that it is removed; the other nodes refuse it: %v", gone.Name, err)
+	}
+	if !gone.Flags.MasterCandidate {
+		return nil
+	}
+	reply, err := w.KeyDestroyAt(ctx, makeTarget(gone, gone.Addresses[0]))
+	if err == nil && len(reply.Problems) == 0 {
+		w.l.noteErased(gone, held.At())
+		w.l.storeConfirmations(ctx)
+	}
+	return jobs.Remains(gone.Name, reply, err)
+}
+
+// Answers implements jobs.Cluster. It asks for the version, which a node tells anybody, even
+// if its map is old.
+func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
+	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	v, err := w.VersionAt(ctx, rpc.Target{Node: node, Daemon: rpc.Noded})
+	if err != nil {
+		return err
+	}
+	if level := w.State().FeatureLevel; max(v.Features, v.Knows) < level {
+		return cluster.Errorf(cluster.CodeUnsupportedFormat, "its noded, %.60s, knows feature level %d, and the cluster is at level %d", v.Software, v.Features, level).
+			WithHint("upgrade rolekey on that node first")
+	}
+	w.l.Expect(node)
+	return nil
+}
+
+// AnswersAt implements jobs.Cluster. The key in the certificate proves that it is this node
+// that answers at the address.
+func (w worker) AnswersAt(ctx context.Context, node cluster.NodeID, addr netip.Addr) error {
+	n := w.State().Node(node)
+	if n == nil {
+		return cluster.Errorf(cluster.CodeNotFound, "node %s is not in the cluster", node)
+	}
+	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	defer cancel()
+	_, err := w.VersionAt(ctx, makeTarget(n, addr))
+	return err
+}
+
+// makeTarget is a node's noded at an address that the roster may not list.
+func makeTarget(n *state.Node, addr netip.Addr) rpc.Target {
+	return rpc.Target{Addr: netip.AddrPortFrom(addr, n.Ports.Noded), Expect: func(cs tls.ConnectionState) error {
+		if len(cs.PeerCertificates) != 1 || !slices.Contains(n.Server, pki.PinOf(cs.PeerCertificates[0])) {
+			return fmt.Errorf("another server than node %s answers at %s", n.Name, addr)
+		}
+		return nil
+	}}
+}
+
+// repairTimeout bounds how long a node may take to correct its files.
+const repairTimeout = 15 * time.Second
+
+// Repair implements jobs.Cluster.
+func (w worker) Repair(ctx context.Context, node cluster.NodeID) (rpc.RepairReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
+	defer cancel()
+	return w.Nodes.Repair(ctx, node)
+}
+
+// Inspect implements jobs.Cluster.
+func (w worker) Inspect(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error) {
+	return w.Nodes.State(ctx, node)
+}
+
+// Verify implements jobs.Cluster.
+func (w worker) Verify(ctx context.Context, op json.RawMessage, tell func(string)) (verify.Report, error) {
+	view := func() (*state.State, *candmap.Verified) { return w.State(), w.l.getPublishedMap() }
+	return verify.Run(ctx, verifier(w), view, op, w.Now, tell)
+}
+
+// Voting implements jobs.Cluster.
+func (w worker) Voting(ctx context.Context) roles.View { return w.l.probeVoters(ctx) }

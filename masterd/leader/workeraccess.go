@@ -1,0 +1,35 @@
+package leader
+
+import (
+	"context"
+
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/masterd/jobs"
+	"rolekey/rpc"
+)
+
+var _ jobs.AccessCloser = worker{}
+
+// DisableLines implements jobs.AccessCloser.
+func (w worker) DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
+	return w.l.calls.DisableLines(ctx, node, r)
+}
+
+// KillLeftovers implements jobs.AccessCloser.
+func (w worker) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
+	return w.l.calls.KillLeftovers(ctx, node, r)
+}
+
+// ListKeySources implements jobs.AccessCloser. It uses the reports that the master has.
+func (w worker) ListKeySources() (nodes []cluster.Name) {
+	for _, n := range w.State().Nodes {
+		if r := w.l.access.getAnswers(n).report; r != nil && len(r.RootKeys.Sources) > 0 {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}
+
+// Audit implements jobs.AccessCloser.
+func (w worker) Audit(e audit.Event) { w.l.cfg.Audit.Write(e) }

@@ -1,0 +1,73 @@
+package rapi
+
+import (
+	"net/http"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+// The functions in this file carry out an ops.Call with its method of the backend. runCall has
+// checked the request against the state that they get.
+
+func (a *api) commitDrain(r *http.Request, _ *state.State, q wire.Queue) (any, error) {
+	return nil, a.explainLostLeadership(a.b.DrainQueue(r.Context(), q.Drained, nameActor(r), requestID(r)))
+}
+
+// commitCancellation asks for the end of a job. The job must be in the state that was checked: a
+// request for the next number could otherwise meet a revocation that is submitted meanwhile.
+func (a *api) commitCancellation(r *http.Request, s *state.State, id int64) (any, error) {
+	if s.Jobs[id] == nil {
+		return a.answerCancellation(r, id, cluster.Errorf(cluster.CodeNotFound, "Job %d not found", id))
+	}
+	return a.answerCancellation(r, id, a.b.Cancel(r.Context(), id, nameActor(r), requestID(r)))
+}
+
+// cancelJobs cancels jobs at the same time, and returns those for which that came in time.
+func (a *api) cancelJobs(r *http.Request, list []*state.Job) (ids []int64) {
+	errs := task.Map(list, task.Unlimited, func(j *state.Job) error { return a.b.Cancel(r.Context(), j.ID, nameActor(r), requestID(r)) })
+	for i, err := range errs {
+		if err == nil {
+			ids = append(ids, list[i].ID)
+		}
+	}
+	return ids
+}
+
+func (a *api) commitArchive(r *http.Request, s *state.State, req wire.Archive) (any, error) {
+	out := directops.PlanArchive(s, req, !getCaller(r).Local, a.now())
+	if len(out.Archived) == 0 {
+		return out, nil
+	}
+	return out, a.explainLostLeadership(a.b.Archive(r.Context(), out.Archived, nameActor(r), requestID(r)))
+}
+
+func (a *api) commitAdmission(r *http.Request, s *state.State, req wire.Admit) (any, error) {
+	plan := directops.PlanAdmission(s, req)
+	res, err := a.b.Admit(r.Context(), AdmitSpec{
+		Name: plan.Name, Addresses: plan.Addresses, TTL: plan.TTL, Node: plan.Node, Tags: plan.Tags, Wishes: plan.Wishes,
+		Actor: nameActor(r), Request: requestID(r), Remote: !getCaller(r).Local,
+	})
+	if err != nil {
+		return nil, a.explainLostLeadership(err)
+	}
+	return wire.Admitted{Token: res.Token.Encode(), Admission: admissionObject(res.Record), Outlook: predictVoters(s, req), WasScoped: s.IsMarked(req.Name)}, nil
+}
+
+func (a *api) commitAdmissionRevocation(r *http.Request, _ *state.State, id cluster.UUID) (any, error) {
+	return nil, a.explainLostLeadership(a.b.RevokeAdmission(r.Context(), id, nameActor(r), requestID(r)))
+}
+
+func (a *api) handOverMaster(r *http.Request, _ *state.State, req wire.Failover) (any, error) {
+	done, err := a.b.Failover(r.Context(), req.To, describeCaller(r, requestID(r)))
+	if err != nil {
+		return nil, err
+	}
+	return wire.FailoverDone{
+		Master: done.Master, Previous: done.Previous, MapEpoch: done.Version.Epoch, MapVersion: done.Version.Version,
+		Steps: append([]string{}, done.Steps...),
+	}, nil
+}

@@ -1,0 +1,61 @@
+package rapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/internal/usertext"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/rapi/wire"
+)
+
+// failOverMaster makes another candidate the master, as gnt-cluster master-failover --to does.
+func (a *api) failOverMaster(r *http.Request) (any, error) {
+	return decodeCall(a, r, ops.MasterFailover, a.handOverMaster)
+}
+
+// defaultTail is the number of lines of the audit log that are returned if the request
+// does not name another.
+const defaultTail = 100
+
+// readAuditLog returns the last lines of this candidate's audit log.
+func (a *api) readAuditLog(r *http.Request) (any, error) {
+	q := r.URL.Query()
+	n, err := strconv.Atoi(cmp.Or(q.Get("lines"), strconv.Itoa(defaultTail)))
+	if err != nil || n < 1 || n > audit.MaxTail {
+		return nil, badRequest("Invalid value for parameter 'lines'")
+	}
+	var since time.Time
+	if text := q.Get("since"); text != "" {
+		if since, err = usertext.ParseTime(text, nil); err != nil {
+			return nil, badRequest("Invalid value for parameter 'since'")
+		}
+	}
+	out := wire.Audit{Node: a.b.Self(), Lines: []wire.AuditLine{}}
+	lines, more, err := a.b.Audit(n, since)
+	if err != nil {
+		return nil, err
+	}
+	out.Lines, out.More = append(out.Lines, lines...), more
+	return out, nil
+}
+
+// masterURL returns the address of the master's API, or "" if it is not known. Errors
+// contain it. There is no redirect, because a client that follows one sends its password
+// to whatever server answers there.
+func masterURL(b Backend, master string) string {
+	s, err := b.State()
+	if err != nil || master == "" {
+		return ""
+	}
+	n := s.NodeByName(cluster.Name(master))
+	if n == nil {
+		return ""
+	}
+	return fmt.Sprintf("https://%s:%d", n.Name, n.Ports.RAPI)
+}

@@ -1,0 +1,35 @@
+package rapi
+
+import (
+	"context"
+	"slices"
+
+	"rolekey/internal/grants"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+// RotationLister is a Backend that lists the unfinished rotations of the authorities for services.
+type RotationLister interface {
+	// RefreshRotations asks the awaited nodes first. It fails on a node that is not the master.
+	RefreshRotations(ctx context.Context) ([]grants.Rotation, error)
+}
+
+// describeAuthorities returns the status of the authorities for services, with their rotations.
+func (a *api) describeAuthorities(ctx context.Context, lister RotationLister, s *state.State) (out []wire.AuthorityStatus, err error) {
+	if s.Grants == nil {
+		return nil, nil
+	}
+	rotations, err := lister.RefreshRotations(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, authority := range s.Grants.Authorities {
+		status := wire.AuthorityStatus{Name: authority.Name, Renew: s.Grants.Config.ResolveRenewMode(authority.Name)}
+		if at := slices.IndexFunc(rotations, func(r grants.Rotation) bool { return r.Authority == authority.Name }); at >= 0 {
+			status.Rotation, status.Overdue = &rotations[at], rotations[at].IsOverdue(a.now())
+		}
+		out = append(out, status)
+	}
+	return out, nil
+}

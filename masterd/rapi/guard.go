@@ -1,0 +1,147 @@
+package rapi
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
+)
+
+// Every write passes guardWrite, with its declaration from package ops. Only this file submits
+// jobs and commits commands, and only calls.go uses the backend's other methods that write.
+
+// checkCaller refuses a caller who may not ask for an operation.
+func checkCaller(r *http.Request, op ops.Info) error {
+	switch c := getCaller(r); {
+	case !c.Permission.Allows(op.Permission) && op.Denied != nil:
+		return op.Denied
+	case !c.Permission.Allows(op.Permission):
+		return errForbidden
+	case !c.Local && !op.OverRAPI:
+		return op.Forbidden // nil: the job fails
+	}
+	return nil
+}
+
+// guardWrite checks the caller, that this node is the master, and the feature level. It returns
+// the state.
+func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
+	if err := checkCaller(r, op); err != nil {
+		return nil, err
+	}
+	return a.checkMaster(op.Level)
+}
+
+// checkMaster returns the state if this node is the master, and the cluster has a feature level.
+func (a *api) checkMaster(level int) (*state.State, error) {
+	if err := a.b.Ready(); err != nil {
+		return nil, err
+	}
+	s, err := a.b.State()
+	if err != nil {
+		return nil, err
+	}
+	return s, ops.CheckLevel(s, level)
+}
+
+// submitJob queues a job of one operation and returns its number.
+func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, error) {
+	options, op := readOptions(r), job.Info
+	op.Needs = job.NeedsOf(req, options)
+	if err := checkCaller(r, op); err != nil {
+		return 0, err
+	}
+	if id, err := a.findSubmittedJob(r); id != 0 || err != nil { // also a former master answers this
+		return id, err
+	}
+	if _, err := a.checkMaster(op.Level); err != nil {
+		return 0, err
+	}
+	encoded, err := job.Encode(req, options)
+	if err != nil {
+		return 0, err
+	}
+	if err := checkIgnoreHooks(options, op.IsRevocation(encoded.Body)); err != nil {
+		return 0, err
+	}
+	id, err := a.b.Submit(r.Context(), []json.RawMessage{encoded.Body}, []string{encoded.Summary}, nameActor(r), requestID(r))
+	return id, a.explainLostLeadership(err)
+}
+
+func readOptions(r *http.Request) opcode.Options {
+	return opcode.Options{DryRun: hasFlag(r, flagDryRun), NoRotate: hasFlag(r, flagNoRotate), RAPI: !getCaller(r).Local, IgnoreHooks: hasFlag(r, flagIgnoreHooks)}
+}
+
+// checkIgnoreHooks refuses to skip the hooks of anything but a revocation by root.
+func checkIgnoreHooks(o opcode.Options, revokes bool) error {
+	switch {
+	case !o.IgnoreHooks:
+		return nil
+	case o.RAPI:
+		return cluster.Errorf(cluster.CodeForbidden, "only root on the master can ignore hooks")
+	case !revokes:
+		return badRequest("Hooks can be ignored only for a change that takes access away")
+	}
+	return nil
+}
+
+// commitCommand commits a change without a job. A dry run only checks it.
+func (a *api) commitCommand(r *http.Request, c ops.Command) error {
+	s, err := a.guardWrite(r, c.Op())
+	if err != nil {
+		return err
+	}
+	if hasFlag(r, flagDryRun) {
+		_, err = c.Simulate(s, a.now())
+		return err
+	}
+	return a.explainLostLeadership(a.b.Change(r.Context(), c.Kind(), c.Body(), nameActor(r), requestID(r)))
+}
+
+// callBody carries out a request that is allowed in a state, and returns the answer.
+type callBody[R any] func(r *http.Request, s *state.State, req R) (any, error)
+
+// runCall makes the checks that a call declares, and carries it out.
+func runCall[R any](a *api, r *http.Request, call *ops.Call[R], req R, do callBody[R]) (any, error) {
+	if err := call.CheckInput(req); err != nil {
+		return nil, err
+	}
+	s, err := a.guardWrite(r, call.Info)
+	if err != nil {
+		return nil, err
+	}
+	if err := call.CheckState(s, req, !getCaller(r).Local); err != nil {
+		return nil, err
+	}
+	out, err := do(r, s, req)
+	if cluster.CodeOf(err) == cluster.CodeNotMaster { // it was the master when it began
+		err = unsureError{err}
+	}
+	return out, err
+}
+
+// decodeCall is runCall for a request that is the body.
+func decodeCall[R any](a *api, r *http.Request, call *ops.Call[R], do callBody[R]) (any, error) {
+	var req R
+	if err := decodeBody(r, &req); err != nil {
+		return nil, err
+	}
+	return runCall(a, r, call, req, do)
+}
+
+// explainLostLeadership explains the error of a change during which this node stopped being the
+// master. Whether a majority has the change in its log is not known.
+func (a *api) explainLostLeadership(err error) error {
+	if !errors.Is(err, &cluster.Error{Code: cluster.CodeNotMaster}) {
+		return err
+	}
+	if now := a.b.Ready(); errors.Is(now, &cluster.Error{Code: cluster.CodeNotMaster}) {
+		return unsureError{now}
+	}
+	return cluster.Errorf(cluster.CodeNoQuorum, "this node stopped being the master while it made the change, which may still take effect").
+		WithHint("when the cluster has a master again, see gnt-job list there before you repeat the command")
+}

@@ -1,0 +1,100 @@
+package rapi
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/gorilla/mux"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/rapi/wire"
+)
+
+// resolveNodeName returns the name of the node in the request's path. If the node is not known,
+// the job fails and not the request, as in Ganeti.
+func (a *api) resolveNodeName(r *http.Request) (string, error) {
+	ref := mux.Vars(r)["node"]
+	if len(ref) > 253 {
+		return "", errNotFound
+	}
+	s, err := a.b.State()
+	if err != nil {
+		return "", err
+	}
+	if n := Find(s, ref); n != nil {
+		return string(n.Name), nil
+	}
+	return ref, nil
+}
+
+// submitNodeJob queues a job about the node in the request's path. node is the part of req that
+// names it.
+func submitNodeJob[R any](a *api, r *http.Request, job *ops.Job[R], req *R, node *ops.NodeRequest) (id int64, err error) {
+	if node.Node, err = a.resolveNodeName(r); err != nil {
+		return 0, err
+	}
+	return submitJob(a, r, job, *req)
+}
+
+func (a *api) modifyNode(r *http.Request) (any, error) {
+	var req ops.NodeModifyRequest
+	if err := decodeBody(r, &req.NodeModify); err != nil {
+		return nil, err
+	}
+	return submitNodeJob(a, r, ops.NodeSetParams, &req, &req.NodeRequest)
+}
+
+func (a *api) renameNode(r *http.Request) (any, error) {
+	var req ops.NodeRenameRequest
+	if err := decodeBody(r, &req.NodeRename); err != nil {
+		return nil, err
+	}
+	return submitNodeJob(a, r, ops.NodeRename, &req, &req.NodeRequest)
+}
+
+func (a *api) acceptHostKeys(r *http.Request) (any, error) {
+	var req ops.HostKeysRequest
+	if err := decodeBody(r, &req.HostKeysDecision); err != nil {
+		return nil, err
+	}
+	return submitNodeJob(a, r, ops.NodeAcceptHostKeys, &req, &req.NodeRequest)
+}
+
+func (a *api) setRole(r *http.Request) (any, error) {
+	var word string
+	if err := decodeBody(r, &word); err != nil {
+		return nil, err
+	}
+	m := wire.NodeModify{Force: hasFlag(r, flagForce), AutoPromote: hasFlag(r, flagAutoPromote)}
+	on, off := true, false
+	switch role, err := cluster.ParseRole(word); {
+	case err != nil || role == cluster.RoleMaster:
+		return nil, badRequest(fmt.Sprintf("Can't set '%.64s' role", word))
+	case role == cluster.RoleCandidate:
+		m.MasterCandidate = &on
+	case role == cluster.RoleDrained:
+		m.Drained = &on
+	case role == cluster.RoleOffline:
+		m.Offline = &on
+	default:
+		m.MasterCandidate, m.Drained, m.Offline = &off, &off, &off
+	}
+	req := ops.NodeModifyRequest{NodeModify: m}
+	return submitNodeJob(a, r, ops.NodeSetParams, &req, &req.NodeRequest)
+}
+
+func (a *api) removeNode(r *http.Request) (any, error) {
+	var req ops.NodeRequest
+	return submitNodeJob(a, r, ops.NodeRemove, &req, &req)
+}
+
+func (a *api) verifyCluster(r *http.Request) (any, error) {
+	v := wire.Verify{IgnoreErrors: []string{}}
+	if r.ContentLength != 0 {
+		if err := decodeBody(r, &v); err != nil {
+			return nil, err
+		}
+	}
+	return submitJob(a, r, ops.ClusterVerify, v)
+}

@@ -1,0 +1,115 @@
+package rapi
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// listRootKeys answers which keys open root's account on nodes although Rolekey did not write
+// them. Only the master may ask the nodes.
+func (a *api) listRootKeys(r *http.Request) (any, error) {
+	finder, ok := a.b.(KeyFinder)
+	if !ok {
+		return nil, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their keys")
+	}
+	if err := a.b.Ready(); err != nil {
+		return nil, err
+	}
+	s, err := a.b.State()
+	if err != nil {
+		return nil, err
+	}
+	f := finding{s: s, out: wire.FoundKeys{Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{}, Administrators: s.AdminNames()}}
+	var online []*state.Node
+	for _, n := range s.SortedNodes() {
+		if n.Flags.Offline {
+			f.out.Offline = append(f.out.Offline, n.Name)
+		} else {
+			online = append(online, n)
+		}
+	}
+	ask := func(n *state.Node) (rpc.RootKeysReply, error) { return finder.RootKeys(r.Context(), n.UUID) }
+	for _, got := range task.Collect(online, task.Unlimited, ask) {
+		f.addReply(got.Item.Name, got.Value, got.Err)
+	}
+	return f.sortKeys(), nil
+}
+
+// finding collects the answers of the nodes.
+type finding struct {
+	s   *state.State
+	out wire.FoundKeys
+}
+
+func (f *finding) addReply(node cluster.Name, reply rpc.RootKeysReply, err error) {
+	problems := reply.Problems
+	switch {
+	case cluster.CodeOf(err) == cluster.CodeNotFound:
+		problems = []string{"its release cannot list its keys; upgrade it"}
+	case err != nil:
+		problems = []string{strings.TrimPrefix(err.Error(), string(node)+": ")}
+	}
+	for _, p := range problems {
+		f.out.Problems = append(f.out.Problems, wire.KeysProblem{Node: node, Problem: p})
+	}
+	for _, s := range reply.Sources {
+		f.out.Sources = append(f.out.Sources, wire.KeysProblem{Node: node, Problem: s})
+	}
+	for _, k := range reply.Keys {
+		text := publicLine(k.Key)
+		i := slices.IndexFunc(f.out.Keys, func(o wire.FoundKey) bool { return o.Key == text })
+		if i < 0 {
+			i = len(f.out.Keys)
+			f.out.Keys = append(f.out.Keys, f.describeKey(k.Key))
+		}
+		line := wire.FoundLine{Node: node, File: k.File, Line: k.Line, Comment: k.Comment, Options: append([]string{}, k.Options...), Refuses: k.Refuses, First: k.First}
+		f.out.Keys[i].Lines = append(f.out.Keys[i].Lines, line)
+	}
+}
+
+// describeKey says whose key it is, and whether it can be a person's.
+func (f *finding) describeKey(k cluster.SSHKey) wire.FoundKey {
+	out := wire.FoundKey{Key: publicLine(k), Fingerprint: sshkeys.Fingerprint(k)}
+	for _, p := range f.s.Admins {
+		if slices.ContainsFunc(p.SSH, k.Equal) {
+			out.Administrator = p.Name
+		}
+	}
+	for _, n := range f.s.Candidates() {
+		if slices.ContainsFunc(n.Keys.SSH, k.Equal) {
+			out.Node = string(n.Name)
+		}
+	}
+	if err := sshkeys.CheckPersonKey(k, f.s.Params.LeastRSABits()); err != nil {
+		out.Unfit = strings.TrimPrefix(err.Error(), "parse ssh key: ")
+		if sshkeys.CheckPersonKey(k, cluster.LeastRSABits) == nil {
+			out.Unfit += " (--min-rsa-bits)"
+		}
+	}
+	return out
+}
+
+// sortKeys returns the keys by comment, and their lines and the problems by node.
+func (f *finding) sortKeys() wire.FoundKeys {
+	for _, k := range f.out.Keys {
+		slices.SortFunc(k.Lines, func(a, b wire.FoundLine) int {
+			return cmp.Or(compareNames(a.Node, b.Node), cmp.Compare(a.File, b.File), a.Line-b.Line)
+		})
+	}
+	slices.SortFunc(f.out.Keys, func(a, b wire.FoundKey) int {
+		return cmp.Or(cmp.Compare(a.Lines[0].Comment, b.Lines[0].Comment), cmp.Compare(a.Key, b.Key))
+	})
+	for _, list := range [][]wire.KeysProblem{f.out.Problems, f.out.Sources} {
+		slices.SortStableFunc(list, func(a, b wire.KeysProblem) int { return compareNames(a.Node, b.Node) })
+	}
+	return f.out
+}

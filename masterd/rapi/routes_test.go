@@ -1,0 +1,117 @@
+package rapi_test
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/rapi"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+)
+
+func TestEveryWritingRouteIsDeclared(t *testing.T) {
+	for _, r := range rapi.Routes(newBench(t, 1).Backend) {
+		reads := r.Verb == http.MethodGet || r.Path == "/2/query/{what}"
+		declared := slices.ContainsFunc(ops.ListAll(), func(i ops.Info) bool {
+			return i.ID == r.Op.ID && i.Needs == r.Op.Needs && i.OverRAPI == r.Op.OverRAPI
+		})
+		if declared == reads {
+			t.Errorf("%s %s has the declaration %q: all writing routes need one from package ops, and only they", r.Verb, r.Path, r.Op.ID)
+		}
+	}
+}
+
+// TestHandlersWriteThroughTheGuard reads the source: a handler that calls the backend itself
+// would skip its declaration.
+func TestHandlersWriteThroughTheGuard(t *testing.T) {
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var writers, callers []string
+	for _, name := range files {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !strings.HasSuffix(name, "_test.go") && regexp.MustCompile(`\.(Change|Submit)\(`).Match(text) {
+			writers = append(writers, name)
+		}
+		if !strings.HasSuffix(name, "_test.go") && regexp.MustCompile(`\.(Cancel|Archive|DrainQueue|Admit|RevokeAdmission|Failover)\(`).Match(text) {
+			callers = append(callers, name)
+		}
+	}
+	if !slices.Equal(callers, []string{"calls.go"}) {
+		t.Errorf("the backend's other methods that write are called in %v, want only calls.go", callers)
+	}
+	if !slices.Equal(writers, []string{"guard.go"}) {
+		t.Errorf("Backend.Change and Backend.Submit are called in %v, want only guard.go", writers)
+	}
+}
+
+func TestRootOnlyRoutesRefuseRemoteAdmins(t *testing.T) {
+	rapi.FastHashes(t)
+	r := newRemote(t, 2)
+	r.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
+	r.user("root", "the password", cluster.PermissionAdmin)
+	before, _ := r.State()
+	fill, tried := strings.NewReplacer("{name}", "x", "{kind:secret|file}", "secret"), 0
+	for _, route := range rapi.Routes(r.Backend) {
+		if route.Op.Forbidden == nil {
+			continue
+		}
+		tried++
+		w := r.call(route.Verb, fill.Replace(route.Path), "", "root", "the password")
+		if w.Code != http.StatusForbidden || !strings.Contains(w.Body.String(), "over the remote API") {
+			t.Errorf("%s %s: %d %s", route.Verb, route.Path, w.Code, w.Body)
+		}
+	}
+	if after, _ := r.State(); after != before || tried < 16 {
+		t.Errorf("%d routes were tried; the state has changed: %v", tried, after != before)
+	}
+}
+
+// olderBackend has the released interfaces that are about grants, and no others.
+type olderBackend struct {
+	rapi.Backend
+	rapi.GrantsReporter
+}
+
+func TestMissingBackendMethodsAreNamed(t *testing.T) {
+	b := newBench(t, 1)
+	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
+	root := func(*http.Request) (rapi.Caller, error) {
+		return rapi.Caller{Actor: "root", Permission: cluster.PermissionAdmin, Local: true}, nil
+	}
+	older := &remote{bench: b, h: rapi.NewRemote(olderBackend{b.Backend, b.Backend}, b.Now, root, func(audit.Event) {})}
+	for _, c := range [][4]string{
+		{"PUT", "/2/grants", `{"text":"[authority.db]\n"}`, "cannot ask the nodes whether their units can reload"},
+		{"GET", "/2/grants/status", "", "cannot list the rotations"},
+	} {
+		if w := older.call(c[0], c[1], c[2], "", ""); w.Code != http.StatusOK || !strings.Contains(w.Body.String(), c[3]) {
+			t.Errorf("%s %s: %d %s", c[0], c[1], w.Code, w.Body)
+		}
+	}
+}
+
+func TestHealthIsUnknownWithoutAssessor(t *testing.T) {
+	b := newBench(t, 1)
+	b.Confirm(rapi.NodeStatus{Node: statetest.ID(1), Version: b.state().Head().Version, Fresh: true, Reachable: true})
+	root := func(*http.Request) (rapi.Caller, error) {
+		return rapi.Caller{Actor: "root", Permission: cluster.PermissionAdmin, Local: true}, nil
+	}
+	for backend, unknown := range map[rapi.Backend]bool{b.Backend: false, olderBackend{b.Backend, b.Backend}: true} {
+		r := &remote{bench: b, h: rapi.NewRemote(backend, b.Now, root, func(audit.Event) {})}
+		if w := r.call("GET", "/2/nodes/node1", "", "", ""); w.Code != http.StatusOK || strings.Contains(w.Body.String(), `"health":"unknown"`) != unknown {
+			t.Errorf("%T: %d %s", backend, w.Code, w.Body)
+		}
+	}
+}

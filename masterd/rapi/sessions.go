@@ -1,0 +1,43 @@
+package rapi
+
+import (
+	"context"
+	"net/http"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/sessions"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// LoginsReporter is a Backend that can ask a node for root's SSH connections.
+type LoginsReporter interface {
+	FetchLogins(ctx context.Context, node cluster.NodeID) (rpc.LoginsReport, error)
+}
+
+// serveSessions answers who is connected to root's account on the nodes.
+func (a *api) serveSessions(r *http.Request) (any, error) { return a.collectSessions(r.Context()) }
+
+// collectSessions asks all nodes, also those that are set offline: their sshd may still run.
+// Only the master may ask.
+func (a *api) collectSessions(ctx context.Context) (wire.Sessions, error) {
+	reporter, ok := a.b.(LoginsReporter)
+	if !ok {
+		return wire.Sessions{}, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their connections")
+	}
+	if err := a.b.Ready(); err != nil {
+		return wire.Sessions{}, err
+	}
+	s, err := a.b.State()
+	if err != nil {
+		return wire.Sessions{}, err
+	}
+	answers := map[cluster.NodeID]sessions.Answer{}
+	ask := func(n *state.Node) (rpc.LoginsReport, error) { return reporter.FetchLogins(ctx, n.UUID) }
+	for _, got := range task.Collect(s.SortedNodes(), task.Unlimited, ask) {
+		answers[got.Item.UUID] = sessions.Answer{Logins: got.Value, Err: got.Err}
+	}
+	return sessions.List(s, answers), nil
+}

@@ -1,0 +1,70 @@
+package rapi
+
+import (
+	"net/http"
+	"slices"
+
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/ops/directops"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+// listSuspended answers with the access that a recovery gave back.
+func (a *api) listSuspended(*http.Request) (any, error) {
+	s, err := a.b.State()
+	if err != nil {
+		return nil, err
+	}
+	out := wire.Suspended{Entries: []wire.ReturnedAccess{}, Unheard: s.ListUnheard(), Recorded: s.Head().Version.Epoch == 1 || s.HasRecoveryRecord()}
+	for _, r := range s.ListReturned() {
+		out.Entries = append(out.Entries, describeReturned(s, &r))
+	}
+	for _, n := range s.SortedNodes() {
+		if s.HasUnknownFiles(n) {
+			out.UnknownFiles = append(out.UnknownFiles, string(n.Name))
+		}
+	}
+	return out, nil
+}
+
+func describeReturned(s *state.State, r *state.Returned) wire.ReturnedAccess {
+	out := wire.ReturnedAccess{
+		Holder: string(r.Kind.Holder()), Name: s.NameHolder(r), Kind: string(r.Kind),
+		Suspended: r.IsSuspended(), Map: r.Map, Detail: s.DescribeReturned(r),
+	}
+	out.Revoke, out.Confirm = s.AdviseOnReturned(r)
+	return out
+}
+
+// confirmSuspended keeps what came back of one holder, and answers with that.
+func (a *api) confirmSuspended(r *http.Request) (any, error) {
+	var body wire.SuspendedConfirm
+	if err := decodeBody(r, &body); err != nil {
+		return nil, err
+	}
+	s, err := a.b.State()
+	if err != nil {
+		return nil, err
+	}
+	c, err := directops.ResolveHolder(s, body.Name)
+	if err != nil {
+		return nil, err
+	}
+	confirmed := []wire.ReturnedAccess{}
+	for _, e := range s.ListReturned() {
+		if c.Covers(s, &e) {
+			confirmed = append(confirmed, describeReturned(s, &e))
+		}
+	}
+	return confirmed, a.commitCommand(r, ops.SuspendedConfirm.MakeCommand(c))
+}
+
+// listSuspendedKinds returns the kinds of a person's access that are suspended.
+func listSuspendedKinds(s *state.State, name string) (kinds []string) {
+	for _, r := range s.ListSuspended(state.HolderPerson, name) {
+		kinds = append(kinds, string(r.Kind))
+	}
+	slices.Sort(kinds)
+	return slices.Compact(kinds)
+}

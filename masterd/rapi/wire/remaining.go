@@ -1,0 +1,18 @@
+package wire
+
+import "rolekey/internal/remaining"
+
+// Remaining is the list of remaining access.
+type Remaining struct {
+	Remaining remaining.List `json:"remaining"`
+}
+
+// RemainingDismiss names entries of the remaining access.
+type RemainingDismiss struct {
+	IDs []string `json:"ids"`
+}
+
+// RemainingDismissed lists the entries that were dismissed, or would be in a dry run.
+type RemainingDismissed struct {
+	Dismissed remaining.List `json:"dismissed"`
+}

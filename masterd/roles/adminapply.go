@@ -1,0 +1,152 @@
+package roles
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/internal/teamfile"
+	"rolekey/masterd/state"
+)
+
+// TeamRequest asks for a list of administrators. Whoever is not in it is removed.
+type TeamRequest struct {
+	People  []teamfile.Person
+	Readmit []string // who may get back access that has ended
+	Force   bool     // also remove the last key of the cluster
+}
+
+// TeamPlan says how the list of administrators changes.
+type TeamPlan struct {
+	People   []MemberPlan // those who change, by name
+	Messages []Message
+}
+
+// MemberPlan says how the access of one person in a list changes.
+type MemberPlan struct {
+	AdminPlan
+	Name    string
+	Added   bool
+	Renamed bool       // the person is removed, and added under another name
+	Rename  *AdminPlan // of that added person: the difference to the record with the earlier name
+}
+
+// MakeCommand returns the change of the state for which the plan was made.
+func (p *TeamPlan) MakeCommand(s *state.State) state.AdminsChange {
+	c := state.AdminsChange{Was: s.AdminsVersion()}
+	for _, m := range p.People {
+		if m.Next == nil {
+			c.Remove = append(c.Remove, m.Name)
+		} else {
+			c.Set = append(c.Set, *m.Next)
+		}
+	}
+	return c
+}
+
+// teamPlanner makes a TeamPlan.
+type teamPlanner struct {
+	TeamRequest
+	s    *state.State
+	now  time.Time
+	plan TeamPlan
+}
+
+// PlanTeam plans the change to a list of administrators. The error is a *PrereqError. If it is about
+// a part of the list, its text begins with the teamfile.Place.
+func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
+	t := teamPlanner{TeamRequest: r, s: s, now: now}
+	if err := t.checkList(); err != nil {
+		return TeamPlan{}, err
+	}
+	for _, p := range r.People {
+		if err := t.planMember(p); err != nil {
+			return TeamPlan{}, err
+		}
+	}
+	t.planRemovals()
+	slices.SortFunc(t.plan.People, func(a, b MemberPlan) int { return strings.Compare(a.Name, b.Name) })
+	t.noteRenames()
+	t.warnOfSuspended()
+	if err := t.checkReadmitted(); err != nil {
+		return TeamPlan{}, err
+	}
+	if err := t.checkResult(); err != nil {
+		return TeamPlan{}, err
+	}
+	return t.plan, nil
+}
+
+func (t *teamPlanner) isListed(name string) bool {
+	return slices.ContainsFunc(t.People, func(p teamfile.Person) bool { return p.Name == name })
+}
+
+func (t *teamPlanner) addMessage(m ...Message) { t.plan.Messages = append(t.plan.Messages, m...) }
+
+func (t *teamPlanner) planRemovals() {
+	for _, name := range t.s.AdminNames() {
+		if t.isListed(name) {
+			continue
+		}
+		t.plan.People = append(t.plan.People, t.describeChange(name, nil))
+	}
+}
+
+// describeChange compares the record of a person with the next one, which is nil for a removal.
+func (t *teamPlanner) describeChange(name string, next *state.Admin) MemberPlan {
+	old := t.s.Admin(name)
+	p := MemberPlan{Name: name, Added: old == nil && t.s.RAPI.AdminNamed(name) == nil}
+	p.Next, p.Nodes, p.Results = next, CompareNodeAccess(t.s, old, next, t.now), [][2]string{}
+	if old != nil {
+		p.Old, p.Lost = *old, old.SSH
+	}
+	if next != nil {
+		p.Lost = WithoutSSHKeys(p.Lost, next.SSH)
+	}
+	p.compare(t.s)
+	if t.s.RAPI.AdminNamed(name) != nil && (next == nil || next.Name != name) {
+		p.Results = append(p.Results, [2]string{"certificate", "none"})
+	}
+	return p
+}
+
+// noteRenames pairs each added person with a removed one whose key the person gets.
+func (t *teamPlanner) noteRenames() {
+	for i := range t.plan.People {
+		to := &t.plan.People[i]
+		j := slices.IndexFunc(t.plan.People, func(from MemberPlan) bool {
+			return to.Added && from.Next == nil && !from.Renamed && sharesKey(&from.Old, to.Next)
+		})
+		if j < 0 {
+			continue
+		}
+		from := &t.plan.People[j]
+		to.Rename, from.Renamed = new(t.describeChange(from.Name, to.Next).AdminPlan), true
+		if c := t.s.RAPI.AdminNamed(from.Name); c != nil {
+			t.addMessage(warning("The certificate of %s has that name in it, so the remote API refuses it after the rename. For another one: gnt-cluster admin modify %s --csr FILE --permission %s",
+				from.Name, to.Name, c.Permission))
+		}
+	}
+}
+
+func sharesKey(a, b *state.Admin) bool {
+	return len(WithoutSSHKeys(a.SSH, b.SSH)) < len(a.SSH) || a.Recipient != "" && a.Recipient == b.Recipient
+}
+
+func (t *teamPlanner) warnOfSuspended() {
+	for _, p := range t.People {
+		if len(t.s.ListSuspended(state.HolderPerson, p.Name)) > 0 {
+			t.addMessage(warning("Access of %s is suspended since a recovery, and being in the file does not confirm it. To decide: gnt-cluster suspended", p.Name))
+		}
+	}
+}
+
+// placeError puts the place in the file before the text of an error.
+func placeError(at teamfile.Place, err error) error {
+	p, ok := errors.AsType[*PrereqError](err)
+	if !ok {
+		return err
+	}
+	return &PrereqError{Class: p.Class, Msg: at.String() + ": " + p.Msg, Hint: p.Hint}
+}

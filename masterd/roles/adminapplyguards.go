@@ -1,0 +1,97 @@
+package roles
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/internal/recipients"
+	"rolekey/internal/teamfile"
+	"rolekey/masterd/state"
+)
+
+// checkList refuses a list that is too long or ambiguous.
+func (t *teamPlanner) checkList() error {
+	if limit := t.s.MaxAdmins() + state.MaxRAPIUsers; len(t.People) > limit {
+		return refuse(WrongInput, "The list has %d people, the limit is %d and those who have only a certificate", len(t.People), t.s.MaxAdmins())
+	}
+	for _, name := range t.Readmit {
+		if !t.isListed(name) {
+			return refuse(WrongInput, "--readmit %.80q: the file has no such person", name)
+		}
+	}
+	if err := t.checkNames(); err != nil {
+		return err
+	}
+	return t.checkKeyOwners()
+}
+
+// checkNames refuses a name that is there twice, or is new and differs from another only in case.
+func (t *teamPlanner) checkNames() error {
+	known, seen := t.s.AdminNames(), map[string]string{}
+	for _, p := range t.People {
+		other, ok := seen[strings.ToLower(p.Name)]
+		if ok && (other == p.Name || !slices.Contains(known, other) || !slices.Contains(known, p.Name)) {
+			return placeError(teamfile.Place{Name: p.Name}, refuse(WrongInput, "The list also has %.80q; names must differ in more than case", other))
+		}
+		seen[strings.ToLower(p.Name)] = p.Name
+	}
+	return nil
+}
+
+// checkKeyOwners refuses an SSH key that is there twice, or that a candidate has.
+func (t *teamPlanner) checkKeyOwners() error {
+	owners := map[string]string{}
+	for _, n := range t.s.Candidates() {
+		for _, k := range n.Keys.SSH {
+			owners[k.Fingerprint()] = "belongs to node " + string(n.Name)
+		}
+	}
+	for _, p := range t.People {
+		for i, k := range p.Keys {
+			at := teamfile.Place{Name: p.Name, Field: teamfile.FieldKeys, Item: i + 1}
+			if owner, ok := owners[k.Fingerprint()]; ok {
+				return placeError(at, refuse(WrongInput, "The SSH key %s %s", k.Fingerprint(), owner))
+			}
+			owners[k.Fingerprint()] = "is also " + at.String()
+		}
+	}
+	return nil
+}
+
+// checkResult judges the whole list that results: its size, and the last keys.
+func (t *teamPlanner) checkResult() error {
+	if len(t.plan.People) == 0 {
+		return nil
+	}
+	after, c := *t.s, t.plan.MakeCommand(t.s)
+	names := c.ListNames()
+	after.Admins = append(slices.DeleteFunc(slices.Clone(t.s.Admins), func(a state.Admin) bool { return slices.Contains(names, a.Name) }), c.Set...)
+	if len(c.Set) > 0 {
+		if err := checkRoom(&after, &c.Set[0]); err != nil {
+			return err
+		}
+	}
+	if after.Lock.On && len(after.Recipients()) == 0 {
+		return refuse(WrongState, "Nobody would have a recipient key, and without one nobody could unlock the master candidates").
+			withHint("Give one to a person in the file, or first make one for a safe: gnt-cluster unlock-key new")
+	}
+	if last := listLastKeys(t.s, &after, t.now); len(last) > 0 && !t.Force {
+		return refuse(WrongState, "The file takes away the last %s of the administrators without a scope", strings.Join(last, " and the last ")).
+			withHint("Give one to a person whose access has not expired. Or repeat the command with --yes-do-it")
+	}
+	return nil
+}
+
+// listLastKeys is lastKeys for a whole list.
+func listLastKeys(before, after *state.State, now time.Time) []string {
+	const kind = "recipient key"
+	kinds := before.ListLostKinds(after.Admins, now)
+	canEncrypt := func(s *state.State) bool {
+		return slices.ContainsFunc(s.Recipients(), func(r state.Recipient) bool { return recipients.Try(r.Key) == nil })
+	}
+	if !slices.Contains(kinds, kind) && !canEncrypt(after) && canEncrypt(before) {
+		kinds = append(kinds, kind)
+	}
+	return kinds
+}

@@ -1,0 +1,160 @@
+package roles
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/masterd/state"
+)
+
+// maxNamed is how many nodes, selectors or grants a message names.
+const maxNamed = 10
+
+// NodeAccess says on which nodes a change makes a person root, and on which no longer.
+type NodeAccess struct {
+	Before, After int            // how many nodes the person's SSH keys open
+	Gained, Lost  []cluster.Name // sorted
+	// The other fields are set only if the person has a scope afterwards.
+	Nodes    []cluster.Name // that the keys open, sorted
+	Excluded []ExcludedNode // by name
+	Grants   []string       // whose files the person can read on the nodes, sorted
+	Messages []Message      // all of that in words, with the remedies
+}
+
+// ExcludedNode is a node that a scope selects and gives no access to.
+type ExcludedNode struct {
+	Name     cluster.Name
+	Selector string
+	Reason   state.Exclusion
+}
+
+// CompareNodeAccess describes the change of a person's record from old to next. Either may be nil.
+func CompareNodeAccess(s *state.State, old, next *state.Admin, now time.Time) NodeAccess {
+	was, is := s.ListOpenNodes(old, now), s.ListOpenNodes(next, now)
+	c := NodeAccess{Before: len(was), After: len(is), Gained: nameNodesWithout(s, is, was), Lost: nameNodesWithout(s, was, is)}
+	if next == nil || next.Scope == nil {
+		return c
+	}
+	matches := s.MatchScope(next.Scope)
+	c.Nodes, c.Excluded, c.Grants = nameNodesWithout(s, is, nil), listExcluded(matches), s.ListGrantsOn(is)
+	c.Messages = slices.Concat(warnOfIdleSelectors(s, next, matches), warnOfExcluded(s, next.Name, c.Excluded), c.describeScope(s, next), warnOfOtherPowers(s, next.Name),
+		c.warnOfFormerAccess(s, old, was))
+	return c
+}
+
+// nameNodesWithout returns the sorted names of the nodes that the sorted list others lacks.
+func nameNodesWithout(s *state.State, nodes, others []cluster.NodeID) (names []cluster.Name) {
+	for _, id := range nodes {
+		if _, ok := slices.BinarySearchFunc(others, id, state.CompareID); !ok {
+			names = append(names, s.Node(id).Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func listExcluded(matches []state.ScopeMatch) (list []ExcludedNode) {
+	for _, m := range matches {
+		if m.Excluded != "" {
+			list = append(list, ExcludedNode{m.Node.Name, m.Selector, m.Excluded})
+		}
+	}
+	slices.SortFunc(list, func(a, b ExcludedNode) int { return cmp.Compare(a.Name, b.Name) })
+	return list
+}
+
+// warnOfIdleSelectors names the tags that no node has, which are often misspelled.
+func warnOfIdleSelectors(s *state.State, a *state.Admin, matches []state.ScopeMatch) []Message {
+	if len(matches) == 0 {
+		return []Message{warning("The scope of %s (%s) selects no node, so the keys open nothing. To see the tags: gnt-node list -o name,tags", a.Name, FormatScope(s, a.Scope))}
+	}
+	var idle []string
+	for _, tag := range a.Scope.Tags {
+		if !slices.ContainsFunc(matches, func(m state.ScopeMatch) bool { return slices.Contains(m.Node.Tags, tag) }) {
+			idle = append(idle, grants.ToTag+tag)
+		}
+	}
+	if len(idle) == 0 {
+		return nil
+	}
+	return []Message{warning("In the scope of %s, no node matches %s", a.Name, joinFirst(idle))}
+}
+
+func warnOfExcluded(s *state.State, name string, list []ExcludedNode) (out []Message) {
+	for _, n := range list[:min(len(list), maxNamed)] {
+		first := ""
+		if n.Name == s.Node(s.Master).Name {
+			first = ", make another node the master, and then run"
+		}
+		out = append(out, warning("%s gets no access to node %s, although %s selects it (%s). To change that%s: %s",
+			name, n.Name, n.Selector, n.Reason.Describe(), first, n.Reason.FormatRemedy(n.Name)))
+	}
+	if len(list) > maxNamed {
+		out = append(out, warning("%s gets no access to %d more selected nodes. To see all: gnt-cluster admin show %s", name, len(list)-maxNamed, name))
+	}
+	return out
+}
+
+// describeScope says where a scoped person is root, and what the person can read there.
+func (c *NodeAccess) describeScope(s *state.State, a *state.Admin) []Message {
+	if c.After == 0 {
+		return []Message{info("With the scope %s, %s is root on no node", FormatScope(s, a.Scope), a.Name)}
+	}
+	out := []Message{info("With the scope %s, %s is root on %d of %d nodes: %s", FormatScope(s, a.Scope), a.Name, c.After, len(s.Nodes), joinFirst(c.Nodes))}
+	for names := range slices.Chunk(c.Grants, maxNamed) {
+		m := info("As root on the nodes of the scope, %s can read the keys, secrets and files of these grants: %s", a.Name, joinFirst(names))
+		m.Warning = len(c.Gained) > 0 // scripts get warnings only
+		out = append(out, m)
+	}
+	return out
+}
+
+// warnOfFormerAccess says what the person could read on the lost nodes. was are the former nodes.
+func (c *NodeAccess) warnOfFormerAccess(s *state.State, old *state.Admin, was []cluster.NodeID) []Message {
+	if len(c.Lost) == 0 {
+		return nil
+	}
+	if old.Scope == nil {
+		return []Message{warning("%s was root on the master candidates, and a scope does not take back the keys and secrets that root could copy. "+
+			"If you do not trust %[1]s with them, follow the runbook \"somebody left with a key\"", old.Name)}
+	}
+	lost := slices.DeleteFunc(s.ListGrantsOn(was), func(name string) bool { return slices.Contains(c.Grants, name) })
+	if len(lost) == 0 {
+		return nil
+	}
+	return []Message{warning("On the lost nodes, %s could read the keys and secrets of these grants: %s. To replace a secret: gnt-cluster secret set NAME <FILE", old.Name, joinFirst(lost))}
+}
+
+// warnOfOtherPowers names what has the name of a scoped person, and is not limited by the scope.
+func warnOfOtherPowers(s *state.State, name string) (out []Message) {
+	var named []string
+	for _, p := range s.ListPersonGrants() {
+		if p.Person == name {
+			named = append(named, p.Grant.Name)
+		}
+	}
+	if len(named) > 0 {
+		out = append(out, warning("The scope does not limit the grants that name admin:%s: %s. To change them: gnt-cluster grants edit", name, joinFirst(named)))
+	}
+	if u := s.RAPI.User(name); u != nil && u.Permission != cluster.PermissionRead {
+		out = append(out, warning("The scope does not limit the user %s of the remote API, who has a password and the permission %s. If it is the same person: gnt-cluster rapi-user remove %s", name, u.Permission, name))
+	}
+	return out
+}
+
+// joinFirst names the first entries of a list, and counts the others.
+func joinFirst[T ~string](list []T) string {
+	var names []string
+	for _, name := range list[:min(len(list), maxNamed)] {
+		names = append(names, string(name))
+	}
+	if len(list) > maxNamed {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(list)-maxNamed)
+	}
+	return strings.Join(names, ", ")
+}

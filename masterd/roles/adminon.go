@@ -1,0 +1,114 @@
+package roles
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/masterd/state"
+)
+
+// changeScope changes the nodes that the SSH keys of a person open. A scope outlasts the keys, so
+// that the next key does not open all nodes.
+func (r AdminRequest) changeScope(s *state.State, a *state.Admin) error {
+	if r.On == nil {
+		return nil
+	}
+	scope, err := parseScope(s, *r.On, a.Scope)
+	switch {
+	case err != nil:
+		return err
+	case scope == nil || scope.Equal(a.Scope):
+	case s.FeatureLevel < state.LevelScopes:
+		return refuse(WrongState, "A scope needs feature level %d, and the cluster is at level %d", state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
+	case len(a.SSH) == 0:
+		return refuse(WrongInput, "%s has no SSH key, so there is nothing that --on could limit", r.Name)
+	}
+	a.Scope = scope
+	return nil
+}
+
+// parseScope reads selectors. It returns nil for all nodes. Removed nodes can stay in the present scope.
+func parseScope(s *state.State, selectors []string, present *state.Scope) (*state.Scope, error) {
+	switch {
+	case len(selectors) == 0 || slices.Equal(selectors, []string{state.ScopeAll}):
+		return nil, nil
+	case slices.Equal(selectors, []string{state.ScopeNone}):
+		return new(state.Scope), nil
+	}
+	scope := new(state.Scope)
+	for _, text := range selectors {
+		if id, ok := s.FindRemovedNode(present, text); ok {
+			scope.Nodes = append(scope.Nodes, id)
+		} else if err := addSelector(s, scope, text); err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(scope.Tags)
+	slices.SortFunc(scope.Nodes, state.CompareID)
+	scope.Tags, scope.Nodes = slices.Compact(scope.Tags), slices.Compact(scope.Nodes)
+	if len(scope.Tags) > state.MaxScopeTags {
+		return nil, refuse(WrongInput, "The scope has %d tags, the limit is %d", len(scope.Tags), state.MaxScopeTags)
+	}
+	return scope, nil
+}
+
+func addSelector(s *state.State, scope *state.Scope, text string) error {
+	if tag, ok := strings.CutPrefix(text, grants.ToTag); ok && cluster.CheckTag(tag) == nil {
+		scope.Tags = append(scope.Tags, tag)
+		return nil
+	}
+	ref, ok := strings.CutPrefix(text, state.OriginNode)
+	if !ok || ref == "" || strings.ContainsAny(ref, "!, ") {
+		return refuseSelector(text)
+	}
+	n, err := Find(s, ref)
+	if err == nil {
+		scope.Nodes = append(scope.Nodes, n.UUID)
+	}
+	return err
+}
+
+// refuseSelector says what is wrong with a text that is no selector.
+func refuseSelector(text string) error {
+	tag, isTag := strings.CutPrefix(text, grants.ToTag)
+	switch {
+	case text == state.ScopeAll || text == state.ScopeNone:
+		return refuse(WrongInput, "The scope '%s' cannot be combined with other selectors", text)
+	case strings.Contains(text, "!") || strings.HasPrefix(text, "-") || strings.HasPrefix(text, "not "):
+		return refuse(WrongInput, "%.80q: a selector cannot be negated, because the removal of a tag would then give access", text).
+			withHint("Give the wanted nodes a tag: gnt-node add-tags NODE TAG")
+	case strings.Contains(text, ","):
+		return refuse(WrongInput, "%.80q is no selector: give each one by itself, as in --on tag:db --on tag:web", text)
+	case isTag:
+		return refuse(WrongInput, "%.80q is no selector: %v", text, cluster.CheckTag(tag))
+	}
+	return refuse(WrongInput, "%.80q is no selector: want tag:TAG, node:NAME or %s", text, state.ScopeAll)
+}
+
+// checkScopedPowers refuses a scope beside a power over the whole cluster.
+func (r AdminRequest) checkScopedPowers(s *state.State, a *state.Admin) error {
+	if err := a.CheckScopedPowers(cmp.Or(r.Permission, s.FindPermission(r.Name))); err != nil {
+		return refuse(WrongState, "%v", err).withHint("%s", cluster.HintOf(err))
+	}
+	return nil
+}
+
+// checkRepeatedScope refuses to change a scope by adding a person again.
+func (r AdminRequest) checkRepeatedScope(s *state.State, old *state.Admin) error {
+	if r.On == nil || old.Scope == nil && len(old.SSH) == 0 {
+		return nil
+	}
+	if scope, err := parseScope(s, *r.On, old.Scope); err != nil || scope.Equal(old.Scope) {
+		return err
+	}
+	return refuse(WrongState, "There is already an administrator %s, with another scope: %s", old.Name, FormatScope(s, old.Scope)).
+		withHint("To change it: gnt-cluster admin modify %s --on SELECTOR", old.Name)
+}
+
+// FormatScope returns the first selectors of a scope, for a message. c may be nil.
+func FormatScope(s *state.State, c *state.Scope) string {
+	return cmp.Or(joinFirst(s.ListSelectors(c)), state.ScopeAll)
+}

@@ -1,0 +1,111 @@
+package roles
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/teamfile"
+	"rolekey/masterd/state"
+)
+
+// checkReadmitted refuses to give back access that has ended, unless the request names the person.
+func (t *teamPlanner) checkReadmitted() error {
+	var first error
+	var options, needed []string
+	ended := t.listEndedKeys()
+	for _, m := range t.plan.People {
+		at, cause := t.findReturn(m, ended)
+		if cause == nil {
+			continue
+		}
+		if needed = append(needed, m.Name); !slices.Contains(t.Readmit, m.Name) {
+			if options = append(options, "--readmit "+m.Name); first == nil {
+				first = placeError(at, cause)
+			}
+		}
+	}
+	if p, ok := first.(*PrereqError); ok {
+		return p.withHint("The file may be an old one. If this access is meant to return, repeat the command with %s", strings.Join(options, " "))
+	}
+	for _, name := range t.Readmit {
+		if !slices.Contains(needed, name) {
+			t.addMessage(info("--readmit %s is not needed", name))
+		}
+	}
+	return nil
+}
+
+// endedKeys says whom keys were taken from, and when. SSH keys are known by their fingerprints,
+// recipient keys by their digests.
+type endedKeys struct {
+	ssh        map[string]string
+	recipients map[cluster.Digest]string
+	unknown    map[string]string // by name: a recipient key that a release before the record took away
+}
+
+func (t *teamPlanner) listEndedKeys() endedKeys {
+	r, e := t.s.ListRevocations(), endedKeys{map[string]string{}, map[cluster.Digest]string{}, map[string]string{}}
+	for _, k := range r.Keys {
+		if k.IsRevoked(t.now) {
+			e.ssh[k.Fingerprint] = "was taken from " + k.Holder.Name + " on " + k.Time.Format(time.DateOnly)
+		}
+	}
+	for _, k := range r.Recipients {
+		text := "was taken from " + k.Holder.Name + " on " + k.Time.Format(time.DateOnly)
+		if e.recipients[k.Key] = text; k.Key.IsZero() {
+			e.unknown[k.Holder.Name] = text
+		}
+	}
+	return e
+}
+
+// findReturn returns the part of a table that gives back access which has ended, and why; nil if there is none.
+func (t *teamPlanner) findReturn(m MemberPlan, ended endedKeys) (teamfile.Place, error) {
+	at := teamfile.Place{Name: m.Name}
+	if m.Next == nil {
+		return at, nil
+	}
+	for i, k := range m.Next.SSH {
+		has := func(a state.Admin) bool { return HasSSHKey(a.SSH, k) }
+		if why := t.explainReturn(m, has, ended.ssh[k.Fingerprint()]); why != "" {
+			at.Field, at.Item = teamfile.FieldKeys, i+1
+			return at, refuse(WrongState, "The SSH key %s %s", k.Fingerprint(), why)
+		}
+	}
+	if text := m.Next.Recipient; text != "" {
+		has := func(a state.Admin) bool { return a.Recipient == text }
+		record := cmp.Or(ended.recipients[cluster.DigestOf([]byte(text))], ended.ssh[fingerprintOf(text)], ended.unknown[m.Name])
+		if why := t.explainReturn(m, has, record); why != "" {
+			at.Field = teamfile.FieldRecipient
+			return at, refuse(WrongState, "The recipient key %s %s", fingerprintOf(text), why)
+		}
+	}
+	if m.Old.Expired(t.now) && !m.Next.Expired(t.now) {
+		at.Field = teamfile.FieldUntil
+		return at, refuse(WrongState, "The access of %s expired at %s", m.Name, m.Old.Until.Format(time.RFC3339))
+	}
+	return at, nil
+}
+
+// explainReturn says why a person needs --readmit for a key, or returns "". has finds the key in a
+// record, and record is what is known of its removal.
+func (t *teamPlanner) explainReturn(m MemberPlan, has func(state.Admin) bool, record string) string {
+	i := slices.IndexFunc(t.s.Admins, has)
+	switch {
+	case has(m.Old):
+		return ""
+	case i < 0:
+		return record
+	}
+	owner := &t.s.Admins[i]
+	switch {
+	case len(t.s.ListSuspended(state.HolderPerson, owner.Name)) > 0:
+		return "is that of " + owner.Name + ", whose access is suspended since a recovery"
+	case owner.Expired(t.now) && !m.Next.Expired(t.now):
+		return "is that of " + owner.Name + ", whose access has expired"
+	}
+	return ""
+}

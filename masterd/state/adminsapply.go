@@ -1,0 +1,107 @@
+package state
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/opcode"
+)
+
+// AdminsChanged is the message with which a change is refused that was planned for another list.
+const AdminsChanged = "the list of administrators has changed since the plan was made"
+
+// AdminsChange changes the access of many people at once. Keys may pass from one to another.
+type AdminsChange struct {
+	Set    []Admin    `json:"set,omitempty"`
+	Remove []string   `json:"remove,omitempty"` // they lose their certificates, too
+	Was    string     `json:"was"`              // AdminsVersion when the change was planned
+	Job    *JobUpdate `json:"job,omitempty"`
+}
+
+func (c *AdminsChange) level() int { return LevelScopes }
+
+// ListNames returns the sorted names of the people who change.
+func (c *AdminsChange) ListNames() []string {
+	names := slices.Clone(c.Remove)
+	for _, a := range c.Set {
+		names = append(names, a.Name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// AdminsVersion identifies the records of all people, and who has a certificate with which
+// permission. Replicas compare it, so a later release must compute the same.
+func (s *State) AdminsVersion() string {
+	var text []byte
+	for _, a := range s.Admins {
+		a.Changed = time.Time{}
+		record, _ := json.Marshal(a) // the state was encoded
+		text = append(text, record...)
+	}
+	for _, c := range s.RAPI.Admins {
+		text = append(text, "\n"+c.Name+"\n"+string(c.Permission)...)
+	}
+	sum := cluster.DigestOf(text)
+	return hex.EncodeToString(sum[:12])
+}
+
+// CheckAdminsVersion returns an error if the list of administrators has another version.
+func (s *State) CheckAdminsVersion(version string) error {
+	if version == s.AdminsVersion() {
+		return nil
+	}
+	return conflict(AdminsChanged).WithHint("gnt-cluster admin apply --dry-run shows the present plan")
+}
+
+func (c *AdminsChange) apply(d *draft) (err error) {
+	if err := d.CheckAdminsVersion(c.Was); err != nil {
+		return err
+	}
+	names, had := c.ListNames(), d.Recipients()
+	if len(slices.Compact(slices.Clone(names))) < len(names) {
+		return badFormat("the change names a person twice")
+	}
+	for _, name := range c.Remove {
+		if err := d.removeAdmin(&AdminChange{Name: name}, d.Admin(name) != nil); err != nil {
+			return err
+		}
+	}
+	kept := slices.DeleteFunc(slices.Clone(d.Admins), func(a Admin) bool { return slices.Contains(names, a.Name) })
+	for _, a := range c.Set {
+		if kept, err = d.setAdmin(&AdminChange{Name: a.Name, Set: &a}, kept); err != nil {
+			return err
+		}
+	}
+	d.Admins, d.mapped = notEmpty(kept), true
+	has := d.Recipients()
+	if slices.ContainsFunc(had, func(r Recipient) bool { return !slices.Contains(has, r) }) {
+		d.Lock.renew()
+	}
+	if err := d.checkLock(); err != nil {
+		return err
+	}
+	return d.linkJob(c.Job)
+}
+
+// limitOp returns the largest size of an operation. One with the keys of all people may fill a
+// command, because dropPeople shortens it when its job ends.
+func limitOp(op json.RawMessage) int {
+	if len(op) > MaxOp && opcode.ID(op) == opcode.ClusterAdminApply {
+		return MaxCommand
+	}
+	return MaxOp
+}
+
+// dropPeople removes the keys of people from a job that has ended.
+func (j *Job) dropPeople() {
+	if j.Status.Ended() {
+		j.Ops = slices.Clone(j.Ops)
+		for i, op := range j.Ops {
+			j.Ops[i] = opcode.DropPeople(op)
+		}
+	}
+}

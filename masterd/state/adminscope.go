@@ -1,0 +1,182 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+)
+
+// The words that stand in place of the selectors of a scope.
+const (
+	ScopeAll  = "all"  // the person has no scope
+	ScopeNone = "none" // the scope has no selector
+)
+
+// MaxScopeTags is how many tags one scope can have. It can name every node.
+const MaxScopeTags = 64
+
+// CheckScopedPowers refuses what would give a scoped person power over the whole cluster: a
+// recipient key opens backups and the disks of candidates, and the permission write changes roles.
+// permission is that of the person's certificate, or empty. a may be nil.
+func (a *Admin) CheckScopedPowers(permission cluster.Permission) error {
+	switch {
+	case a == nil || a.Scope == nil:
+		return nil
+	case a.Recipient != "":
+		return conflict("%s cannot have both a scope and a recipient key, which opens backups and the disks of master candidates", a.Name).
+			WithHint("leave out one of them. To remove the key: gnt-cluster admin modify %s --recipient none; --on %s removes the scope", a.Name, ScopeAll)
+	case permission != "" && permission != cluster.PermissionRead:
+		return conflict("%s cannot have both a scope and the permission %s in the remote API, which applies to the whole cluster", a.Name, permission).
+			WithHint("leave out the scope, or give gnt-cluster admin add or modify --permission read; there --on %s removes a scope", ScopeAll)
+	}
+	return nil
+}
+
+// FindPermission returns the permission of a person's certificate, or "" if there is none.
+func (s *State) FindPermission(name string) cluster.Permission {
+	if c := s.RAPI.AdminNamed(name); c != nil {
+		return c.Permission
+	}
+	return ""
+}
+
+// checkSelectors demands the one form of a scope. c may be nil.
+func (c *Scope) checkSelectors() error {
+	if c == nil {
+		return nil
+	}
+	if len(c.Tags) > MaxScopeTags || len(c.Nodes) > MaxNodes {
+		return fmt.Errorf("a scope has more than %d tags or %d nodes", MaxScopeTags, MaxNodes)
+	}
+	for i, id := range c.Nodes {
+		if id.IsZero() || i > 0 && CompareID(c.Nodes[i-1], id) >= 0 {
+			return errors.New("the nodes of a scope are not sorted")
+		}
+	}
+	return CheckTags(c.Tags)
+}
+
+// ListOpenNodes returns the sorted nodes that the SSH keys of a person open at that time. a may be nil.
+func (s *State) ListOpenNodes(a *Admin, at time.Time) (nodes []cluster.NodeID) {
+	switch {
+	case a == nil || !s.HasLogin(a, at):
+		return nil
+	case s.isScoped(a):
+		nodes, _ = s.ResolveNodes(a)
+		return nodes
+	}
+	for _, n := range s.sortedIDs(func(*Node) bool { return true }) {
+		nodes = append(nodes, n.UUID)
+	}
+	return nodes
+}
+
+// IsInScope reports whether a person has no scope, or one that gives access to a node. A suspension
+// counts as a scope.
+func (s *State) IsInScope(a *Admin, n *Node) bool {
+	if s.IsSuspended(ReturnedScope, a.Name) {
+		nodes, _ := s.ResolveNodes(a)
+		return slices.Contains(nodes, n.UUID)
+	}
+	return a.Scope == nil || a.Scope.covers(n)
+}
+
+// HasLogin reports whether the SSH keys of a person are in force at that time, with or without a scope.
+func (s *State) HasLogin(a *Admin, at time.Time) bool {
+	p, listed := s.makeEntry(a)
+	return listed && (p.Until.IsZero() || at.Before(p.Until))
+}
+
+// ListGrantsOn returns the sorted grants whose files root can read on any of these nodes. It
+// includes those that an offline node gets when it returns.
+func (s *State) ListGrantsOn(nodes []cluster.NodeID) (names []string) {
+	if s.Grants == nil {
+		return nil
+	}
+	selectors := map[string]bool{}
+	for _, id := range nodes {
+		n := s.Nodes[id]
+		for _, selector := range n.facts().Selectors {
+			selectors[selector] = selectors[selector] || n.Confirmed == nil || slices.Contains(n.Confirmed.Selectors, selector)
+		}
+	}
+	for _, g := range s.Grants.Config.Grants {
+		if slices.ContainsFunc(g.To, func(to string) bool { return selectors[to] }) {
+			names = append(names, g.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Describe says why a node is excluded.
+func (e Exclusion) Describe() string {
+	switch e {
+	case ExcludedCapable:
+		return "master capable, and root on a master candidate is root everywhere"
+	case ExcludedUnconfirmedFlag:
+		return "root on the master has not confirmed master_capable=no"
+	case ExcludedCandidateState:
+		return "no report yet that the keys and data of a master candidate are destroyed"
+	case ExcludedUnconfirmed:
+		return "added or tagged over the remote API, and root on the master has not confirmed that"
+	}
+	return string(e)
+}
+
+// FormatRemedy returns the command that ends the exclusion of a node.
+func (e Exclusion) FormatRemedy(node cluster.Name) string {
+	if e == ExcludedUnconfirmed {
+		return "gnt-cluster grants confirm " + string(node)
+	}
+	return "gnt-node modify --master-capable=no " + string(node)
+}
+
+// FindRemovedNode returns the node of a scope that ListSelectors calls removed-node:NAME. c may be nil.
+func (s *State) FindRemovedNode(c *Scope, selector string) (id cluster.NodeID, ok bool) {
+	if c == nil {
+		return id, false
+	}
+	i := slices.IndexFunc(c.Nodes, func(id cluster.NodeID) bool { return s.Nodes[id] == nil && s.describeNodeRef(id) == selector })
+	if i < 0 {
+		return id, false
+	}
+	return c.Nodes[i], true
+}
+
+// NodeCount says how many nodes the SSH keys of a person open, and how many more the scope selects.
+type NodeCount struct{ Open, Excluded int }
+
+// CountNodes returns the counts of everybody who has a record, by name.
+func (s *State) CountNodes(at time.Time) map[string]NodeCount {
+	counts, byScope := map[string]NodeCount{}, map[string]NodeCount{"": {Open: len(s.Nodes)}}
+	for i := range s.Admins {
+		a := &s.Admins[i]
+		key := strings.Join(s.ListSelectors(a.Scope), " ")
+		count, known := byScope[key]
+		if !known {
+			count = s.countMatches(a.Scope)
+			byScope[key] = count
+		}
+		if !s.HasLogin(a, at) || s.IsSuspended(ReturnedScope, a.Name) {
+			count.Open = len(s.ListOpenNodes(a, at))
+		}
+		counts[a.Name] = count
+	}
+	return counts
+}
+
+func (s *State) countMatches(c *Scope) (count NodeCount) {
+	for _, n := range s.Nodes {
+		if m, ok := c.MatchNode(n); ok && m.Excluded == "" {
+			count.Open++
+		} else if ok {
+			count.Excluded++
+		}
+	}
+	return count
+}

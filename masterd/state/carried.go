@@ -1,0 +1,231 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/sshkeys"
+)
+
+// recordRecovery records what a recovery carries over. What an earlier one has suspended stays so.
+func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
+	if d.FeatureLevel < LevelVerbatim {
+		return
+	}
+	d.settleReturned()
+	next := &Recovered{Epoch: newest.Epoch + 1, Time: d.now, Unheard: map[cluster.NodeID]uint64{}, Issuers: d.listIssuers(), Nodes: d.listNodeTable()}
+	if d.Recovered != nil {
+		next.Returned, next.Examined = d.Recovered.Returned, d.Recovered.Examined
+	}
+	for id, n := range d.Nodes {
+		if id != r.Self {
+			next.Unheard[id] = n.Incarnation
+		}
+	}
+	open := indexReturned(next.Returned)
+	next.Carried = slices.DeleteFunc(d.listCarried(next.Nodes.IndexPlaces()), func(c Returned) bool {
+		_, known := open[c.id()]
+		return known || r.Replace != nil && c.Node == r.Self // no earlier map knows the new machine
+	})
+	d.requireListing(next.Carried, newest)
+	d.recordEmptyNodes(next)
+	d.Recovered = next
+	d.settleReturned()
+}
+
+// requireListing drops the marks of the nodes that were candidates until this recovery. They only
+// wait because of it, so a map in which they wait has taken their role.
+func (d *draft) requireListing(carried []Returned, newest *candmap.Map) {
+	for i, c := range carried {
+		listed := slices.ContainsFunc(newest.Candidates, func(e candmap.Candidate) bool { return e.UUID == c.Node })
+		if c.Kind == ReturnedCandidate && listed && !d.Nodes[c.Node].Flags.Offline {
+			carried[i].Marks = nil
+		}
+	}
+}
+
+func indexReturned(list []Returned) map[returnedID]int {
+	index := make(map[returnedID]int, len(list))
+	for i := range list {
+		index[list[i].id()] = i
+	}
+	return index
+}
+
+// listCarried returns all access that the state gives. That of people comes first.
+func (s *State) listCarried(places NodePlaces) (out []Returned) {
+	for _, name := range s.AdminNames() {
+		out = append(out, s.listCarriedOf(name, places)...)
+	}
+	out = append(out, s.listCarriedGrants()...)
+	for i, u := range s.RAPI.Users {
+		out = append(out, Returned{Kind: ReturnedPassword, Name: u.Name, Marks: joinMarks(marked{User: &s.RAPI.Users[i]})})
+	}
+	out = append(out,
+		Returned{Kind: ReturnedUnlockKey, Name: string(ReturnedUnlockKey), Marks: joinMarks(marked{Shared: s.Lock.Shared})},
+		Returned{Kind: ReturnedRecoveryKey, Name: string(ReturnedRecoveryKey)})
+	settings := s.readSafeguards()
+	for _, option := range slices.Sorted(maps.Keys(settings)) {
+		out = append(out, Returned{Kind: ReturnedSetting, Name: option, Laxity: settings[option].laxity})
+	}
+	for _, n := range s.SortedNodes() {
+		out = append(out, Returned{Kind: ReturnedMember, Node: n.UUID}, describeRole(n))
+		if len(s.GrantsOf(n.UUID).Items) > 0 {
+			out = append(out, Returned{Kind: ReturnedGrants, Node: n.UUID, Grants: s.rosterGrants(n)})
+		}
+	}
+	for i := range out {
+		out[i].Value = s.identify(&out[i])
+	}
+	return slices.DeleteFunc(out, func(r Returned) bool { return r.Value == "" })
+}
+
+// describeRole returns the candidate role of a node. No map lists a node that waits to get the role
+// again, so a mark confirms that.
+func describeRole(n *Node) Returned {
+	r := Returned{Kind: ReturnedCandidate, Node: n.UUID}
+	if n.WasCandidate {
+		r.Marks = joinMarks(marked{Waiting: n.UUID})
+	}
+	return r
+}
+
+func (s *State) listCarriedOf(name string, places NodePlaces) (out []Returned) {
+	if a := s.Admin(name); a != nil {
+		if p, listed := s.makeEntry(a); listed {
+			for _, k := range p.SSH {
+				out = append(out, Returned{Kind: ReturnedSSHKey, Name: name, Value: sshkeys.Fingerprint(k)})
+			}
+			out = append(out, Returned{Kind: ReturnedFrom, Name: name, From: p.From}, Returned{Kind: ReturnedUntil, Name: name, Until: p.Until})
+			out = append(out, s.listCarriedLimits(a, &p, places)...)
+		}
+	}
+	listed, unlisted := s.markPerson(name, true), s.markPerson(name, false)
+	if !s.isListed(name) {
+		listed = unlisted
+	}
+	return append(out,
+		Returned{Kind: ReturnedRecipient, Name: name, Marks: joinMarks(listed.whole, listed.recipient, unlisted.recipient)},
+		Returned{Kind: ReturnedCertificate, Name: name, Marks: joinMarks(listed.whole, listed.cert, unlisted.cert)})
+}
+
+// identify returns what identifies the credential that the holder has in the place of r, or ""
+// if there is none.
+func (s *State) identify(r *Returned) string {
+	switch r.Kind {
+	case ReturnedPassword:
+		if u := s.RAPI.User(r.Name); u != nil {
+			return digestText(u.Hash.Reveal()) // it is salted
+		}
+		return ""
+	case ReturnedCertificate:
+		if c := s.RAPI.AdminNamed(r.Name); c != nil {
+			return c.Digest.String()
+		}
+		return ""
+	case ReturnedPersonGrant:
+		return s.identifyPersonGrant(r)
+	case ReturnedUnlockKey:
+		return digestText([]byte(s.Lock.Shared))
+	case ReturnedRecoveryKey:
+		return identifyRecovery(s.Recovery)
+	case ReturnedSetting:
+		return r.Name
+	}
+	if r.Kind.Holder() == HolderNode {
+		return identifyOfNode(s.Nodes[r.Node], r.Kind)
+	}
+	return identifyOfPerson(s.Admin(r.Name), r)
+}
+
+func identifyOfNode(n *Node, kind ReturnedKind) string {
+	if n == nil || kind == ReturnedCandidate && !n.Flags.MasterCandidate && !n.WasCandidate {
+		return ""
+	}
+	if kind == ReturnedMark { // it lasts when the node is added again
+		return n.UUID.String()
+	}
+	return strconv.FormatUint(n.Incarnation, 10)
+}
+
+func identifyOfPerson(a *Admin, r *Returned) string {
+	switch {
+	case a == nil:
+		return ""
+	case r.Kind == ReturnedRecipient:
+		return digestText([]byte(a.Recipient))
+	case len(a.SSH) == 0:
+		return ""
+	case r.Kind == ReturnedFrom:
+		return digestText(fmt.Append(nil, a.From, a.FromNodes))
+	case r.Kind == ReturnedUntil:
+		return a.Until.UTC().Format(time.RFC3339Nano)
+	case r.Kind == ReturnedScope:
+		return identifyScope(a.Scope)
+	case r.Kind == ReturnedOptions:
+		return identifyOptions(a, r.Value)
+	case hasKey(a.SSH, r.Value):
+		return r.Value
+	}
+	return ""
+}
+
+func hasKey(keys []cluster.SSHKey, fingerprint string) bool {
+	return slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return sshkeys.Fingerprint(k) == fingerprint })
+}
+
+func identifyRecovery(r candmap.Recovery) string { return digestText(slices.Concat(r.Keys...)) }
+
+func digestText(b []byte) string {
+	if len(b) == 0 {
+		return ""
+	}
+	return cluster.DigestOf(b).String()
+}
+
+// findChanged returns when the holder of r was last changed; zero if that is not recorded.
+func (s *State) findChanged(r *Returned) time.Time {
+	if u := s.RAPI.User(r.Name); u != nil && r.Kind == ReturnedPassword {
+		return u.Changed
+	}
+	if r.Kind.Holder() == HolderPerson {
+		return s.AdminChanged(r.Name)
+	}
+	if n := s.Nodes[r.Node]; n != nil {
+		return n.CTime
+	}
+	return time.Time{}
+}
+
+func (s *State) listIssuers() map[string]cluster.Digest {
+	if s.Grants == nil || len(s.Grants.Authorities) == 0 {
+		return nil
+	}
+	issuers := map[string]cluster.Digest{}
+	for _, a := range s.Grants.Authorities {
+		issuers[a.Name] = cluster.DigestOf(a.Roots[0].Cert)
+	}
+	return issuers
+}
+
+// digestGrantsAsRecovered returns the digest that the present grants of a node would have had at
+// the recovery.
+func (s *State) digestGrantsAsRecovered(id cluster.NodeID) cluster.Digest {
+	now := s.GrantsOf(id)
+	then := grants.List{Node: now.Node, Incarnation: now.Incarnation, Name: now.Name, Addresses: now.Addresses}
+	for _, item := range now.Items {
+		if item.Certificate != nil && s.HasRecoveryRecord() {
+			old := *item
+			old.Issuer = s.Recovered.Issuers[item.Certificate.Authority]
+			item = old.Sealed()
+		}
+		then.Items = append(then.Items, item)
+	}
+	return then.Digest()
+}

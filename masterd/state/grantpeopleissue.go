@@ -1,0 +1,161 @@
+package state
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+)
+
+// Limits of the certificates of people. Each one is a commit, a record, and perhaps an entry in a
+// revocation list. The limits follow from the state, so they do not begin anew with a new master.
+const (
+	MaxPersonGrants       = 512 // pairs of a person and a grant; each has a mark in the roster's index
+	MaxPersonCertificates = 64  // valid ones of a person by one grant
+	MaxPersonIssues       = 60  // to a person within personIssueWindow
+	personIssueWindow     = time.Minute
+)
+
+// maxCommitDelay is how much time may lie between the date of a certificate and its commit.
+const maxCommitDelay = time.Minute
+
+// PersonIssue records a certificate of a person. The certificate leaves the master only after
+// the commit, so that every one can be revoked.
+type PersonIssue struct {
+	Certificate PersonCertificate `json:"certificate"`
+}
+
+func (c *PersonIssue) level() int { return LevelServices }
+
+func (c *PersonIssue) apply(d *draft) error {
+	cert := &c.Certificate
+	e, err := d.FindEntitlement(cert.Person, cert.Grant, d.now)
+	if err != nil {
+		return err
+	}
+	if err := d.checkPersonIssue(&e, cert); err != nil {
+		return err
+	}
+	if err := d.checkPersonLimits(cert); err != nil {
+		return err
+	}
+	d.ownGrants()
+	d.Grants.People = append(selectUnexpired(d.Grants.People, d.now), *cert)
+	return nil
+}
+
+func selectUnexpired(list []PersonCertificate, now time.Time) []PersonCertificate {
+	return selectRecords(list, func(c PersonCertificate) bool { return now.Before(c.Until) })
+}
+
+// CheckRevocable fails while revocations cannot reach the nodes.
+func (g *Grants) CheckRevocable() error {
+	if g.Held.IsZero() {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeUnavailable, "since a recovery it is not sure which certificates were revoked; people get none until the authorities are replaced").
+		WithHint("on the master: gnt-cluster grants status")
+}
+
+// checkPersonIssue checks that a certificate is one that the state allows at the commit.
+func (d *draft) checkPersonIssue(e *Entitlement, c *PersonCertificate) error {
+	planned := e.PlanCertificate(c.Issued)
+	isTaken := slices.ContainsFunc(d.Grants.People, func(o PersonCertificate) bool { return o.Serial == c.Serial })
+	switch {
+	case !c.isWellFormed() || c.IsAssumed() || isTaken || !c.Revoked.IsZero():
+		return badFormat("the record of a certificate of %s is not well formed, or its serial number is taken", c.Person)
+	case !e.allows(c) || c.Authority != planned.Authority || c.Root != planned.Root || c.Until.After(planned.Until):
+		return cluster.Errorf(cluster.CodeUnavailable, "grant %s or the access of %s was changed meanwhile", c.Grant, c.Person)
+	case d.now.Sub(c.Issued).Abs() > maxCommitDelay || !d.now.Before(c.Until):
+		return cluster.Errorf(cluster.CodeUnavailable, "the master's clock has changed while it issued a certificate")
+	}
+	return d.Grants.CheckRevocable()
+}
+
+// checkPersonLimits refuses a certificate to a person who has had too many.
+func (d *draft) checkPersonLimits(next *PersonCertificate) error {
+	var ends []time.Time
+	recent := 0
+	for _, c := range d.Grants.People {
+		if c.Person != next.Person || c.IsAssumed() {
+			continue
+		}
+		if c.Grant == next.Grant && c.IsValid(d.now) {
+			ends = append(ends, c.Until)
+		}
+		if d.now.Sub(c.Issued).Abs() < personIssueWindow {
+			recent++
+		}
+	}
+	switch {
+	case len(ends) >= MaxPersonCertificates:
+		first := slices.MinFunc(ends, time.Time.Compare).Format(time.RFC3339)
+		return cluster.Errorf(cluster.CodeBusy, "%s has %d valid certificates of grant %s, which is the limit; the first expires at %s", next.Person, len(ends), next.Grant, first).
+			WithHint("keep a certificate until it is due, as --kubectl does. To revoke all of them, on the master: gnt-cluster admin modify %s --csr FILE", next.Person)
+	case recent >= MaxPersonIssues:
+		return cluster.Errorf(cluster.CodeBusy, "%s got %d certificates within a minute, which is the limit", next.Person, recent).WithHint("try again in a minute")
+	}
+	return nil
+}
+
+// followPeople revokes the certificates that people may not hold any more. It looks at the state
+// and not at the command, so no way to take access can bypass it.
+func (d *draft) followPeople() error {
+	if n := len(d.ListPersonGrants()); n > MaxPersonGrants {
+		return cluster.Errorf(cluster.CodeTooLarge, "the grants name people %d times, the limit is %d", n, MaxPersonGrants)
+	}
+	if len(d.Grants.People) == 0 {
+		return nil
+	}
+	people, lost := selectUnexpired(d.Grants.People, d.now), map[string][]Revoked{} // by authority
+	for i := range people {
+		c := &people[i]
+		if !c.Revoked.IsZero() || d.mayHold(c) {
+			continue
+		}
+		if c.Revoked = d.now; !c.IsAssumed() {
+			lost[c.Authority] = append(lost[c.Authority], Revoked{c.Serial, c.Until})
+		}
+	}
+	d.ownGrants()
+	d.Grants.People = people
+	for _, authority := range slices.Sorted(maps.Keys(lost)) {
+		d.revoke(authority, lost[authority])
+	}
+	return nil
+}
+
+func (d *draft) mayHold(c *PersonCertificate) bool {
+	e, err := d.FindEntitlement(c.Person, c.Grant, d.now)
+	return err == nil && e.allows(c)
+}
+
+// ListRevokedSince returns the certificates of people that were revoked after an earlier state.
+func (s *State) ListRevokedSince(before *State) []PersonCertificate {
+	valid := map[PersonCertificate]bool{}
+	for _, c := range before.ListPersonCertificates() {
+		valid[c] = c.Revoked.IsZero()
+	}
+	return selectRecords(s.ListPersonCertificates(), func(c PersonCertificate) bool {
+		isRevoked := !c.Revoked.IsZero()
+		c.Revoked = time.Time{}
+		return isRevoked && valid[c]
+	})
+}
+
+func (c *PersonCertificate) isWellFormed() bool {
+	return candmap.CheckPersonName(c.Person) == nil && validTime(c.Issued) && validTime(c.Until) && c.Issued.Before(c.Until) &&
+		(c.Revoked.IsZero() || validTime(c.Revoked))
+}
+
+// checkPeople checks what a decoded state says about the certificates of people.
+func (s *State) checkPeople() error {
+	isBad := func(c PersonCertificate) bool { return !c.isWellFormed() || s.FeatureLevel < LevelServices }
+	if slices.ContainsFunc(s.ListPersonCertificates(), isBad) {
+		return errors.New("the record of a person's certificate is not well formed")
+	}
+	return nil
+}

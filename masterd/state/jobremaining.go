@@ -1,0 +1,121 @@
+package state
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+)
+
+// MaxRemaining is the largest encoded size of a job's list of remaining access, in bytes.
+const MaxRemaining = 128 << 10
+
+// stepRemaining is the step of an ended job whose data is its list of remaining access. Below
+// LevelVerbatim a job has no member for the list, and every release stores data unread.
+const stepRemaining = "remaining"
+
+// summaryRoom is reserved for the entry that stands for those that do not fit.
+const summaryRoom = 2 << 10
+
+// SetRemaining adds the list of remaining access to the update that ends a job, in the form
+// and the size that the cluster can store at its feature level.
+func (u *JobUpdate) SetRemaining(list remaining.List, level int) error {
+	if len(list) == 0 {
+		return nil
+	}
+	if level >= LevelVerbatim {
+		u.Remaining = shortenRemaining(list, MaxRemaining)
+		return nil
+	}
+	data, err := marshal(shortenRemaining(list, MaxData))
+	u.Step, u.Data = new(stepRemaining), data
+	return err
+}
+
+// ListRemaining returns what remained of the access that the job took away, when it ended. The
+// result is never nil.
+func (j *Job) ListRemaining() remaining.List {
+	list := append(remaining.List{}, j.Remaining...)
+	if j.Step == stepRemaining && json.Unmarshal(j.Data, &list) != nil {
+		return remaining.List{summarizeRemaining(remaining.Entry{Severity: remaining.Open}, "the list of this job cannot be read")}
+	}
+	return list
+}
+
+func (u *JobUpdate) level() int {
+	if len(u.Remaining) > 0 {
+		return LevelVerbatim
+	}
+	return 1
+}
+
+// storeRemaining copies the list of the update, if it has one, to the job.
+func (u *JobUpdate) storeRemaining(j *Job, d *draft) error {
+	if len(u.Remaining) == 0 {
+		return nil
+	}
+	if err := d.mayEmit(u); err != nil {
+		return err
+	}
+	if measureJSON(u.Remaining) > MaxRemaining {
+		return cluster.Errorf(cluster.CodeTooLarge, "job %d: remaining access over %d bytes", j.ID, MaxRemaining)
+	}
+	j.Remaining = u.Remaining
+	return nil
+}
+
+// shortenRemaining returns a list of at most limit encoded bytes. Every node gets one entry
+// before any node gets a second, so that one node's report cannot displace the others. A last
+// entry counts those that are left out, and has the highest of their severities.
+func shortenRemaining(list remaining.List, limit int) remaining.List {
+	if measureJSON(list) <= limit {
+		return list
+	}
+	room, fits := limit-summaryRoom, make([]bool, len(list))
+	for _, i := range orderByTurns(list) {
+		if size := measureJSON(list[i]) + len(","); size <= room {
+			room, fits[i] = room-size, true
+		}
+	}
+	var kept, omitted remaining.List
+	for i, e := range list {
+		if fits[i] {
+			kept = append(kept, e)
+		} else {
+			omitted = append(omitted, e)
+		}
+	}
+	worst := slices.MaxFunc(omitted, func(a, b remaining.Entry) int { return rankSeverity(a) - rankSeverity(b) })
+	return append(kept, summarizeRemaining(worst, fmt.Sprintf("the job has no room for %d more entries, about this or other nodes", len(omitted))))
+}
+
+// orderByTurns returns the indexes of the first entry of each node, then of the second, and so on.
+func orderByTurns(list remaining.List) []int {
+	order, turn, seen := make([]int, len(list)), make([]int, len(list)), map[string]int{}
+	for i, e := range list {
+		order[i], turn[i] = i, seen[string(e.Node)]
+		seen[string(e.Node)]++
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return turn[a] - turn[b] })
+	return order
+}
+
+func rankSeverity(e remaining.Entry) int {
+	return slices.Index([]remaining.Severity{remaining.Listed, remaining.Waiting, remaining.Open}, e.Severity)
+}
+
+// summarizeRemaining returns an entry that stands for others, of which worst is the most severe.
+func summarizeRemaining(worst remaining.Entry, detail string) remaining.Entry {
+	return remaining.Entry{
+		ID: "more", Holder: worst.Holder, Credential: worst.Credential, Node: worst.Node, Reason: remaining.Unknown, Severity: worst.Severity,
+		Detail: detail, Remedy: "see the whole list with gnt-cluster verify",
+	}
+}
+
+// measureJSON returns the encoded size of a value. A commit refuses what cannot be encoded.
+func measureJSON[T any](v T) int {
+	b, _ := json.Marshal(v)
+	return len(b)
+}

@@ -1,0 +1,54 @@
+package state
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/caupdate"
+)
+
+// namesInAdvice is the number of names in one line, which must fit into a job's log.
+const namesInAdvice = 40
+
+// AdviseCAUpdate returns lines that name each client of the remote API, with what it must do when
+// the cluster has another CA. node serves the CA certificate. There are none if the remote API has a
+// certificate of the administrator's own.
+func (s *State) AdviseCAUpdate(node cluster.Name, now time.Time) (lines []string) {
+	if len(s.RAPI.Cert) > 0 {
+		return nil
+	}
+	advise := func(names []string, advice string) {
+		for some := range slices.Chunk(names, namesInAdvice) {
+			lines = append(lines, strings.Join(some, ", ")+": "+advice)
+		}
+	}
+	const file = "NAME.pem"
+	const where = "on the workstation, with the file of --cert as " + file + ": "
+	withLogin, without := s.splitCertHolders(now)
+	advise(withLogin, where+caupdate.FormatCertUpdate(file, caupdate.FormatFetch(string(node))))
+	advise(without, "get "+caupdate.Source()+" of "+string(node)+" from an administrator; then "+where+caupdate.FormatCertUpdate(file, "cat ca.pem"))
+	var users []string
+	for _, u := range s.RAPI.Users {
+		users = append(users, "user "+u.Name)
+	}
+	advise(users, "replace the client's CA certificate by "+caupdate.Source()+" of "+string(node))
+	return lines
+}
+
+// splitCertHolders returns the people with a valid certificate: those who can log in to every node,
+// and the others.
+func (s *State) splitCertHolders(now time.Time) (withLogin, without []string) {
+	for _, c := range s.RAPI.Admins {
+		i := slices.IndexFunc(s.Admins, func(a Admin) bool { return a.Name == c.Name })
+		switch {
+		case !now.Before(c.NotAfter), i >= 0 && s.Admins[i].Expired(now):
+		case i >= 0 && s.LogsIn(&s.Admins[i], now):
+			withLogin = append(withLogin, c.Name)
+		default:
+			without = append(without, c.Name)
+		}
+	}
+	return withLogin, without
+}

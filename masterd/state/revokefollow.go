@@ -1,0 +1,274 @@
+package state
+
+import (
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+)
+
+// recordRevocations records what the draft has taken away since an earlier state. The draft's
+// chain must be complete.
+func (d *draft) recordRevocations(before *State) {
+	if d.FeatureLevel < LevelVerbatim || !before.Founded() {
+		return
+	}
+	if before.FeatureLevel < LevelVerbatim {
+		d.Revocations = before.deriveRevocations()
+	}
+	if d.headMap == before.headMap {
+		return
+	}
+	r, prev, newMaps := &d.Revocations, before.headMap, d.listNewMaps(before)
+	places := r.placeNodes(before, d.State, newMaps)
+	for _, m := range newMaps {
+		r.followMap(prev, m, before.Params.SSH().Authorize, d.Params.SSH().Authorize, places)
+		prev = m
+	}
+	r.followMachines(before, d.State)
+	r.followDisks(before, d.State)
+	r.followRecipients(before, d.State)
+	r.followGrants(d.lostGrants, d.headMap)
+}
+
+// listNewMaps returns the maps that an earlier state lacks. Only a recovery adds several.
+func (d *draft) listNewMaps(before *State) (list []*candmap.Map) {
+	for _, e := range d.Chain[:len(d.Chain)-1] {
+		if old, ok := before.Entry(e.Version); ok && old.same(e) {
+			continue
+		}
+		if m, err := candmap.DecodeMap(e.Payload); err == nil { // the chain was checked
+			list = append(list, m)
+		}
+	}
+	return append(list, d.headMap)
+}
+
+// followMachines records the nodes that were removed, and forgets those that have joined again.
+func (r *Revocations) followMachines(before, after *State) {
+	for _, n := range after.sortedIDs(func(n *Node) bool { return before.Nodes[n.UUID] == nil }) {
+		r.takeBackMachine(n)
+	}
+	for _, n := range before.sortedIDs(func(n *Node) bool { return after.Nodes[n.UUID] == nil }) {
+		m := RemovedMachine{Node: n.UUID, Name: n.Name, Addresses: n.Addresses, Version: after.headMap.At()}
+		m.Expiry = computeExpiry(before.headMap, after.headMap.Issued, before.Params.SSH().Authorize)
+		r.addMachine(m, after.headMap, listScopedOn(before.headMap, n.UUID), after.headMap.Issued)
+	}
+}
+
+// listScopedOn returns the scoped people who log in to a node.
+func listScopedOn(m *candmap.Map, node cluster.NodeID) []candmap.Person {
+	return m.ListPeopleOn(node)[len(m.People):]
+}
+
+// takeBackMachine replaces the record of a removed machine that has joined as node n. The revoked
+// keys that the machine may have accepted stay open until the node has reported on them.
+func (r *Revocations) takeBackMachine(n *Node) {
+	isSame := func(m RemovedMachine) bool { return m.isSame(n) }
+	former := selectRecords(r.Machines, isSame)
+	open := r.listRevokedOn(former)
+	r.inheritPlaces(n.UUID, former)
+	r.Machines = dropRecords(r.Machines, isSame)
+	isNamed := slices.ContainsFunc(r.Cleared, func(g ClearedNodes) bool { return slices.Contains(g.Nodes, n.UUID) })
+	if len(open) == 0 || len(r.Cleared) == 0 || isNamed {
+		return
+	}
+	c := r.FindClearance(n.UUID)
+	if c.Except = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Except, open)))); len(c.Except) > MaxExceptions {
+		c = Clearance{}
+	}
+	r.Cleared = append(slices.Clip(r.Cleared), ClearedNodes{c, []cluster.NodeID{n.UUID}})
+}
+
+// inheritPlaces adds a node to the records that concern the machines that it was.
+func (r *Revocations) inheritPlaces(node cluster.NodeID, former []RemovedMachine) {
+	places := r.Nodes.IndexPlaces()
+	for _, m := range former {
+		if places.Find(m.Node) >= 0 {
+			r.Keys, r.Partial = slices.Clone(r.Keys), slices.Clone(r.Partial)
+			for _, list := range [][]RevokedKey{r.Keys, r.Partial} {
+				for i, k := range list {
+					if k.Has(places[m.Node]) {
+						list[i].Reach = k.unite(places.makeReach([]cluster.NodeID{node}))
+					}
+				}
+			}
+		}
+	}
+}
+
+// listRevokedOn returns the fingerprints of the recorded keys of people that machines may accept.
+func (r *Revocations) listRevokedOn(machines []RemovedMachine) (list []string) {
+	for _, m := range machines {
+		for _, k := range slices.Concat(r.Keys, r.Partial) {
+			if _, accepts := slices.BinarySearch(m.Keys, k.Fingerprint); accepts && k.Holder.Kind == remaining.Person {
+				list = append(list, k.Fingerprint)
+			}
+		}
+	}
+	return list
+}
+
+// isSame reports whether a node that joins is this machine.
+func (m *RemovedMachine) isSame(n *Node) bool {
+	sharesAddress := slices.ContainsFunc(n.Addresses, func(a netip.Addr) bool { return slices.Contains(m.Addresses, a) })
+	return m.Node == n.UUID || m.Name == n.Name && sharesAddress
+}
+
+// addMachine records a removed machine with the keys that it may accept: those of its last map,
+// those of the people whose scope contained it, and revoked ones of which it has not confirmed
+// that it refuses them.
+func (r *Revocations) addMachine(m RemovedMachine, last *candmap.Map, scoped []candmap.Person, removed time.Time) {
+	cleared := r.FindClearance(m.Node)
+	for _, l := range r.Leases {
+		if l.Version.Newer(cleared.Version) {
+			m.Expiry = m.Expiry.extend(l.Expiry)
+		}
+	}
+	held := &candmap.Map{Candidates: last.Candidates, People: slices.Concat(last.People, scoped)}
+	for _, p := range held.People {
+		if !slices.Contains(m.People, p.Name) {
+			m.People = append(m.People, p.Name)
+		}
+	}
+	keys, _ := listKeys(held, nil)
+	place := slices.Index(r.Nodes, m.Node)
+	for _, list := range [][]RevokedKey{r.Keys, r.Partial} {
+		for i := range list {
+			if k := &list[i]; k.Has(place) && !k.Version.Newer(m.Version) && !cleared.Covers(k) && r.mayStillWork(k, cleared, removed) {
+				keys = append(keys, k)
+			}
+		}
+	}
+	for _, k := range keys {
+		if k.Credential == remaining.SSHKey {
+			m.Keys = append(m.Keys, k.Fingerprint)
+		}
+	}
+	slices.Sort(m.Keys)
+	if m.Keys = slices.Compact(m.Keys); len(m.Keys) > 0 {
+		r.Machines = append(slices.Clip(r.Machines), m)
+		r.limitMachines(removed)
+	}
+}
+
+// mayStillWork reports whether a key whose revocation a node has not completed matters at a time.
+// The connections of a person outlast the key. That counts only if confirmations are stored,
+// because without them every old key would seem open.
+func (r *Revocations) mayStillWork(k *RevokedKey, cleared Clearance, at time.Time) bool {
+	end, mayBeConnected := r.FindExpiry(k, cleared.Version), k.Holder.Kind == remaining.Person && len(r.Cleared) > 0
+	return end.IsZero() || end.After(at) || mayBeConnected || slices.Contains(cleared.Except, k.Fingerprint)
+}
+
+// limitMachines drops the oldest machines beyond the limit. One matters until its keys expire, and
+// after that if a person who may be connected to it was removed earlier.
+func (r *Revocations) limitMachines(now time.Time) {
+	all := r.Machines
+	for _, m := range all[:keepNewest(&r.Machines, maxMachines)] {
+		mayBeConnected := func(k RevokedKey) bool {
+			return k.Holder.Kind == remaining.Person && k.Time.Before(m.Expiry.People) && slices.Contains(m.Keys, k.Fingerprint)
+		}
+		if now.Before(m.Expiry.People) || slices.ContainsFunc(r.Keys, mayBeConnected) {
+			r.Forgotten++
+		}
+	}
+}
+
+// followDisks records which nodes have, or have had, a locked copy of the cluster's secrets.
+func (r *Revocations) followDisks(before, after *State) {
+	if after.Lock.Generation == 0 {
+		return
+	}
+	disks := slices.Clone(r.Disks)
+	for _, s := range []*State{before, after} {
+		for _, n := range s.Candidates() {
+			if !slices.ContainsFunc(disks, func(d Disk) bool { return d.Node == n.UUID }) {
+				disks = append(disks, Disk{Node: n.UUID, Name: n.Name, Generation: before.Lock.Generation})
+			}
+		}
+	}
+	for i, d := range disks {
+		if n := after.Nodes[d.Node]; n != nil && n.listed() {
+			disks[i].Name, disks[i].Left = n.Name, cluster.Version{}
+		} else if d.Left.IsZero() {
+			disks[i].Left = after.headMap.At()
+		}
+	}
+	r.Disks = disks
+	r.Forgotten += keepNewest(&r.Disks, maxDisks)
+}
+
+// followRecipients records the recipient keys that were removed, and forgets those given back.
+func (r *Revocations) followRecipients(before, after *State) {
+	listed := map[cluster.Digest]bool{}
+	for _, p := range after.Recipients() {
+		listed[cluster.DigestOf([]byte(p.Key))] = true
+	}
+	r.Recipients = dropRecords(r.Recipients, func(k RevokedRecipient) bool { return listed[k.Key] })
+	for _, p := range before.Recipients() {
+		k := RevokedRecipient{describePerson(p.Name), cluster.DigestOf([]byte(p.Key)), after.Lock.Generation, after.headMap.At(), after.headMap.Issued}
+		if p.Name == SharedRecipient {
+			k.Holder = remaining.UnlockKey
+		}
+		if !listed[k.Key] {
+			r.Recipients = append(slices.Clip(r.Recipients), k)
+		}
+	}
+	r.limitRecipients()
+}
+
+// limitRecipients drops the oldest recipient keys beyond the limit.
+func (r *Revocations) limitRecipients() {
+	all := r.Recipients
+	for _, k := range all[:keepNewest(&r.Recipients, maxRecipients)] {
+		if slices.ContainsFunc(r.Disks, func(d Disk) bool { return d.Generation < k.Generation }) {
+			r.Forgotten++
+		}
+	}
+}
+
+// noteLostGrant notes the certificates that a node loses with a grant, for recordRevocations.
+func (d *draft) noteLostGrant(node cluster.Name, grant string, serials []Revoked, roots []IssuingRoot) {
+	if len(serials) == 0 {
+		return
+	}
+	if d.lostGrants == nil {
+		d.lostGrants = map[cluster.Name]LostGrant{}
+	}
+	last := slices.MaxFunc(serials, func(a, b Revoked) int { return a.Until.Compare(b.Until) })
+	d.lostGrants[node] = LostGrant{Holder: describeNode(node), Grants: []string{grant}, Expires: last.Until, Roots: roots}.merge(d.lostGrants[node])
+}
+
+// merge adds the certificates of an earlier record.
+func (g LostGrant) merge(earlier LostGrant) LostGrant {
+	g.Grants = slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.Grants, earlier.Grants))))
+	g.Roots = joinRoots(g.Roots, earlier.Roots)
+	if earlier.Expires.After(g.Expires) {
+		g.Expires = earlier.Expires
+	}
+	return g
+}
+
+// followGrants records lost certificates, one record for each node, and forgets expired ones.
+func (r *Revocations) followGrants(lost map[cluster.Name]LostGrant, m *candmap.Map) {
+	if len(lost) == 0 {
+		return
+	}
+	r.Grants = selectRecords(r.Grants, func(g LostGrant) bool {
+		again, ok := lost[cluster.Name(g.Holder.Name)]
+		if ok = ok && again.Holder == g.Holder; ok && g.Expires.After(m.Issued) {
+			lost[cluster.Name(g.Holder.Name)] = again.merge(g)
+		}
+		return !ok && g.Expires.After(m.Issued)
+	})
+	for _, name := range slices.Sorted(maps.Keys(lost)) {
+		g := lost[name]
+		g.Version = m.At()
+		r.Grants = append(r.Grants, g)
+	}
+	r.Forgotten += keepNewest(&r.Grants, maxLostGrants)
+}

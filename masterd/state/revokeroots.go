@@ -1,0 +1,52 @@
+package state
+
+import (
+	"slices"
+
+	"rolekey/cluster"
+)
+
+// IssuingRoot is a root of an authority that may have issued a revoked certificate.
+type IssuingRoot struct {
+	Authority string         `json:"authority"`
+	Root      cluster.Digest `json:"root"` // of its certificate
+}
+
+// listIssuingRoots returns the roots of these authorities, except next ones, which have issued nothing.
+func (g *Grants) listIssuingRoots(authorities ...string) (list []IssuingRoot) {
+	for _, name := range authorities {
+		a := g.Authority(name)
+		if a == nil {
+			continue
+		}
+		for i, r := range a.Roots {
+			if !a.Next || i < len(a.Roots)-1 {
+				list = append(list, IssuingRoot{name, cluster.DigestOf(r.Cert)})
+			}
+		}
+	}
+	return list
+}
+
+// joinRoots returns the roots of both lists, each once.
+func joinRoots(a, b []IssuingRoot) []IssuingRoot {
+	return slices.Concat(a, selectRecords(b, func(r IssuingRoot) bool { return !slices.Contains(a, r) }))
+}
+
+// forgetFormerRoots drops the records of revoked certificates that only former roots of an authority
+// can have issued. Its rotation must have ended: until then, services may trust these roots.
+func (d *draft) forgetFormerRoots(a *GrantAuthority) {
+	present := cluster.DigestOf(a.Roots[0].Cert)
+	isFormer := func(r IssuingRoot) bool { return r.Authority == a.Name && r.Root != present }
+	var kept []LostGrant
+	for _, g := range d.Revocations.Grants {
+		isUnknown := len(g.Roots) == 0
+		if g.Roots = dropRecords(g.Roots, isFormer); isUnknown || len(g.Roots) > 0 {
+			kept = append(kept, g)
+		}
+	}
+	d.Revocations.Grants = kept
+	d.Grants.People = dropRecords(d.Grants.People, func(c PersonCertificate) bool {
+		return !c.Revoked.IsZero() && !c.IsAssumed() && isFormer(IssuingRoot{c.Authority, c.Root})
+	})
+}

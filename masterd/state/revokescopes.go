@@ -1,0 +1,210 @@
+package state
+
+import (
+	"maps"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+)
+
+// A key that a map takes from some nodes only gets a record in Revocations.Partial. The records
+// of one key have no node in common, so each node is judged by the map that took the key from it.
+
+// Limits of Revocations.Partial.
+const (
+	maxPartial      = 16384
+	maxPartialOfKey = 8 // more are merged
+)
+
+// memberPlaces has the places of the nodes, and the set of all members and removed machines.
+type memberPlaces struct {
+	NodePlaces
+	members Reach
+}
+
+// findLost returns the nodes that had a key, and do not have it any more.
+func (p memberPlaces) findLost(had, has Reach) Reach {
+	if !had.Scoped {
+		had = p.members
+	}
+	return had.subtract(has)
+}
+
+// placeNodes gives a place to the members of two states and to the removed machines, if a record may need it.
+func (r *Revocations) placeNodes(before, after *State, newMaps []*candmap.Map) memberPlaces {
+	hasScopes := func(m *candmap.Map) bool { return len(m.ScopedPeople) > 0 }
+	if !hasScopes(before.headMap) && !slices.ContainsFunc(newMaps, hasScopes) && len(r.Nodes) == 0 {
+		return memberPlaces{}
+	}
+	members := slices.AppendSeq(slices.AppendSeq(r.listMachines(), maps.Keys(before.Nodes)), maps.Keys(after.Nodes))
+	slices.SortFunc(members, CompareID)
+	members = slices.Compact(members)
+	used := map[cluster.NodeID]bool{}
+	for _, id := range members {
+		used[id] = true
+	}
+	r.keepNodes(r.Nodes.IndexPlaces().makeReach(members))
+	r.Nodes = r.Nodes.addNodes(members, func(id cluster.NodeID) bool { return used[id] })
+	places := r.Nodes.IndexPlaces()
+	return memberPlaces{places, places.makeReach(members)}
+}
+
+func (r *Revocations) listMachines() (list []cluster.NodeID) {
+	for _, m := range r.Machines {
+		list = append(list, m.Node)
+	}
+	return list
+}
+
+// keepNodes takes all other nodes out of the records, so that their places can be used again.
+func (r *Revocations) keepNodes(used Reach) {
+	r.Keys = limitReach(r.Keys, used, func(k *RevokedKey) *Reach { return &k.Reach })
+	r.Narrowed = limitReach(r.Narrowed, used, func(p *NarrowedPerson) *Reach { return &p.Reach })
+	r.Partial = limitReach(r.Partial, used, func(k *RevokedKey) *Reach { return &k.Reach })
+	r.Partial = dropRecords(r.Partial, func(k RevokedKey) bool { return k.isEmpty() })
+}
+
+// limitReach returns the list with only these nodes in its bitmaps. It copies the list only if
+// that changes it.
+func limitReach[T any](list []T, nodes Reach, reachOf func(*T) *Reach) []T {
+	isCopy := false
+	for i := range list {
+		if old := *reachOf(&list[i]); old.Scoped && !nodes.covers(old) {
+			if !isCopy {
+				list, isCopy = slices.Clone(list), true
+			}
+			*reachOf(&list[i]) = old.intersect(nodes)
+		}
+	}
+	return list
+}
+
+// followScopes records the nodes from which a map takes keys that it still lists, and forgets
+// those to which it gives them back. It must run before the records of keys that are given back
+// are dropped.
+func (r *Revocations) followScopes(step *mapStep) {
+	if len(r.Nodes) == 0 {
+		return
+	}
+	var all []RevokedKey
+	for _, k := range slices.Concat(r.Partial, r.listReadmitted(step), step.listNarrowedKeys()) {
+		if now := step.hasIndex[k.Fingerprint]; now != nil {
+			k.Reach = step.places.findLost(k.Reach, now.Reach)
+		}
+		if !k.isEmpty() {
+			all = append(all, k)
+		}
+	}
+	r.Partial = all
+	r.limitPartial()
+}
+
+// listReadmitted returns the records of removed keys that a map lists again. They stay in force
+// for the nodes that the key does not get back.
+func (r *Revocations) listReadmitted(step *mapStep) []RevokedKey {
+	return selectRecords(r.Keys, func(k RevokedKey) bool {
+		return k.Holder.Kind == remaining.Person && k.Ends.IsZero() && step.hasIndex[k.Fingerprint] != nil
+	})
+}
+
+// listNarrowedKeys returns a record with the earlier nodes for each key that now has a scope.
+func (step *mapStep) listNarrowedKeys() (list []RevokedKey) {
+	for _, k := range step.had {
+		if now := step.hasIndex[k.Fingerprint]; now != nil && !now.covers(k.Reach) {
+			list = append(list, revokeKey(*k, step.next, step.expiry))
+		}
+	}
+	return list
+}
+
+// followSchedules gives the records of scheduled ends the present nodes of their keys.
+func (r *Revocations) followSchedules(step *mapStep) {
+	isOutdated := func(k RevokedKey) bool {
+		now := step.hasIndex[k.Fingerprint]
+		return now != nil && (!now.covers(k.Reach) || !k.covers(now.Reach))
+	}
+	if len(r.Nodes) == 0 || !slices.ContainsFunc(r.Keys, isOutdated) {
+		return
+	}
+	r.Keys = slices.Clone(r.Keys)
+	for i, k := range r.Keys {
+		if isOutdated(k) {
+			r.Keys[i].Reach = step.hasIndex[k.Fingerprint].Reach
+		}
+	}
+}
+
+// limitPartial merges the records of keys that have too many, and then drops the oldest ones
+// beyond the limit. The list must be a copy.
+func (r *Revocations) limitPartial() {
+	byKey, waiting := map[string][]*RevokedKey{}, r.indexUncleared()
+	for i := range r.Partial {
+		k := &r.Partial[i]
+		if byKey[k.Fingerprint] = append(byKey[k.Fingerprint], k); len(byKey[k.Fingerprint]) > maxPartialOfKey {
+			byKey[k.Fingerprint] = mergePartial(byKey[k.Fingerprint], waiting)
+		}
+	}
+	r.Partial = dropRecords(r.Partial, func(k RevokedKey) bool { return k.isEmpty() })
+	all := r.Partial
+	for _, k := range all[:keepNewest(&r.Partial, maxPartial)] {
+		if !waiting.isCleared(&k) {
+			r.Forgotten++
+		}
+	}
+}
+
+// mergePartial empties one record of a key, and returns the others. Nodes that have completed a
+// revocation can count as having lost the key earlier. All others can only count as having lost it
+// later, so that they must confirm more.
+func mergePartial(records []*RevokedKey, waiting unclearedNodes) []*RevokedKey {
+	slices.SortStableFunc(records, func(a, b *RevokedKey) int { return a.Version.Compare(b.Version) })
+	from, into := 0, 1
+	if i := slices.IndexFunc(records[1:], waiting.isCleared); i >= 0 {
+		from, into = i+1, i
+	}
+	records[into].Reach = records[into].unite(records[from].Reach)
+	records[into].Expires = chooseLater(records[into].Expires, records[from].Expires)
+	records[into].Time = chooseEarlier(records[into].Time, records[from].Time)
+	records[from].Reach = nowhere
+	return slices.Delete(records, from, from+1)
+}
+
+// unclearedNodes has the nodes of each group in Revocations.Cleared as a set.
+type unclearedNodes []clearedReach
+
+type clearedReach struct {
+	Clearance
+	nodes Reach
+}
+
+func (r *Revocations) indexUncleared() unclearedNodes {
+	places := r.Nodes.IndexPlaces()
+	list, others := unclearedNodes{}, clearedReach{nodes: places.makeReach(r.Nodes)}
+	for _, g := range r.Cleared {
+		if len(g.Nodes) == 0 {
+			others.Clearance = g.Clearance
+			continue
+		}
+		named := places.makeReach(g.Nodes)
+		list, others.nodes = append(list, clearedReach{g.Clearance, named}), others.nodes.subtract(named)
+	}
+	return append(list, others)
+}
+
+// isCleared reports whether all nodes of a record have completed the revocation.
+func (u unclearedNodes) isCleared(k *RevokedKey) bool {
+	return !slices.ContainsFunc(u, func(g clearedReach) bool { return !g.Covers(k) && !g.nodes.intersect(k.Reach).isEmpty() })
+}
+
+// ListPartialOn returns the keys that a node has lost by leaving a scope.
+func (r *Revocations) ListPartialOn(node cluster.NodeID) []RevokedKey {
+	place := slices.Index(r.Nodes, node)
+	return selectRecords(r.Partial, func(k RevokedKey) bool { return k.Has(place) })
+}
+
+// GivesKey reports whether the newest map lists a person's key for a node.
+func (s *State) GivesKey(node cluster.NodeID, fingerprint string) bool {
+	return slices.ContainsFunc(s.headMap.ListPeopleOn(node), func(p candmap.Person) bool { return hasKey(p.SSH, fingerprint) })
+}

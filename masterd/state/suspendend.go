@@ -1,0 +1,111 @@
+package state
+
+import (
+	"maps"
+	"slices"
+
+	"rolekey/cluster"
+)
+
+// ReturnedConfirm says that root wants a holder to keep what a recovery gave back. Suspended
+// grants need GrantsConfirm, whose plan names the files that change.
+type ReturnedConfirm struct {
+	Holder HolderKind `json:"holder"`
+	Name   string     `json:"name"`
+}
+
+func (c *ReturnedConfirm) level() int { return LevelVerbatim }
+
+// Covers reports whether the confirmation is about r.
+func (c *ReturnedConfirm) Covers(s *State, r *Returned) bool {
+	return r.Kind.Holder() == c.Holder && s.NameHolder(r) == c.Name && (r.Kind != ReturnedGrants || !r.IsSuspended())
+}
+
+func (c *ReturnedConfirm) apply(d *draft) error {
+	covers := func(r Returned) bool { return c.Covers(d.State, &r) }
+	if !slices.ContainsFunc(d.ListReturned(), covers) {
+		return cluster.Errorf(cluster.CodeNotFound, "nothing of %.20s %.80q awaits confirmation", c.Holder, c.Name).
+			WithHint("gnt-cluster suspended lists what does, each with its command")
+	}
+	next := d.copyRecovered()
+	next.Returned, d.mapped = slices.DeleteFunc(next.Returned, covers), true
+	return nil
+}
+
+// confirmGrants records that root has confirmed what these nodes get.
+func (d *draft) confirmGrants(nodes []cluster.NodeID) {
+	if d.Recovered == nil {
+		return
+	}
+	confirmed := map[cluster.NodeID]bool{}
+	for _, id := range nodes {
+		confirmed[id] = true
+	}
+	covers := func(r Returned) bool { return r.Kind == ReturnedGrants && confirmed[r.Node] }
+	next := d.copyRecovered()
+	next.Returned = slices.DeleteFunc(next.Returned, covers)
+	for i, r := range next.Carried {
+		next.Carried[i].Regiven = r.Regiven || covers(r)
+	}
+}
+
+// HasReturnedGrants reports whether root has yet to decide on the grants of a node.
+func (s *State) HasReturnedGrants(id cluster.NodeID) bool {
+	return slices.ContainsFunc(s.ListReturned(), func(r Returned) bool { return r.Node == id && r.Kind == ReturnedGrants })
+}
+
+// releaseGrants ends the suspension of a node's grants if root has repeated what the overruled
+// map had decided.
+func (d *draft) releaseGrants(before *State) {
+	isHeld := func(r Returned) bool { return r.Kind == ReturnedGrants && r.IsSuspended() }
+	if d.remote || !slices.ContainsFunc(d.ListReturned(), isHeld) {
+		return
+	}
+	d.deriveGrants(before)
+	for _, r := range d.ListReturned() {
+		if old := d.Nodes[r.Node]; isHeld(r) && old != nil && !old.Flags.Offline && d.digestGrantsAsRecovered(r.Node) == r.Grants {
+			n := *old
+			n.HeldGrants = cluster.Digest{}
+			d.putNode(&n)
+		}
+	}
+}
+
+// isSettled reports whether access that has returned does not exist any more.
+func (s *State) isSettled(r *Returned) bool {
+	switch {
+	case s.identify(r) != r.Value:
+		return true
+	case r.Kind == ReturnedScope:
+		return s.isScopeRepeated(r)
+	case r.Kind == ReturnedMark: // root has made the node master capable, or it is marked otherwise
+		return r.IsSuspended() != s.Nodes[r.Node].WasScoped
+	case r.Kind == ReturnedSetting:
+		return s.readSafeguards()[r.Name].laxity <= r.Laxity
+	case r.Kind == ReturnedGrants:
+		n := s.Nodes[r.Node]
+		return !n.Flags.Offline && (s.rosterGrants(n).IsZero() || s.digestGrantsAsRecovered(r.Node) == r.Grants)
+	}
+	return false
+}
+
+// settleReturned drops what root has removed, and the nodes that cannot be heard any more.
+func (d *draft) settleReturned() {
+	if r := d.Recovered; r == nil || len(r.Unheard)+len(r.Carried)+len(r.Returned) == 0 {
+		return
+	}
+	next := d.copyRecovered()
+	next.Returned = notEmpty(slices.DeleteFunc(next.Returned, func(r Returned) bool {
+		return d.isSettled(&r) || r.Kind == ReturnedGrants && r.IsSuspended() && d.Nodes[r.Node].HeldGrants.IsZero()
+	}))
+	maps.DeleteFunc(next.Unheard, func(id cluster.NodeID, incarnation uint64) bool {
+		return d.Nodes[id] == nil || d.Nodes[id].Incarnation != incarnation
+	})
+	if len(next.Unheard) == 0 {
+		next.Unheard, next.Empty, next.Carried = nil, nil, nil
+	}
+	for i := range next.Carried {
+		r := &next.Carried[i]
+		r.Regiven = r.Regiven || d.identify(r) != r.Value
+	}
+}

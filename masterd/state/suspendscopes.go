@@ -1,0 +1,207 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+)
+
+// sparedCandidate says why the mark of an overruled map is not taken over yet.
+const sparedCandidate = "the node is a master candidate"
+
+// listCarriedLimits returns the scope of a listed person, and the options of the security keys.
+func (s *State) listCarriedLimits(a *Admin, p *candmap.Person, places NodePlaces) []Returned {
+	out := []Returned{{Kind: ReturnedScope, Name: a.Name}}
+	if nodes, scoped := s.ResolveNodes(a); scoped {
+		out[0].Reach = places.makeReach(nodes)
+	}
+	for _, k := range p.SSH {
+		if k.IsSecurityKey() {
+			out = append(out, Returned{Kind: ReturnedOptions, Name: a.Name, Value: k.Fingerprint(), Options: p.Options.Find(k)})
+		}
+	}
+	return out
+}
+
+// listNodeTable returns the table for the record of a recovery. It begins with the last one if
+// a scope is still suspended by that.
+func (s *State) listNodeTable() (table NodeTable) {
+	if slices.ContainsFunc(s.ListReturned(), func(r Returned) bool { return r.Kind == ReturnedScope }) {
+		table = s.Recovered.Nodes
+	}
+	var ids []cluster.NodeID
+	for _, n := range s.sortedIDs(func(*Node) bool { return true }) {
+		ids = append(ids, n.UUID)
+	}
+	return table.addNodes(ids, func(cluster.NodeID) bool { return true })
+}
+
+// identifyScope returns what identifies the selectors of a person. c may be nil.
+func identifyScope(c *Scope) string {
+	if c == nil {
+		return ScopeAll
+	}
+	return digestText(fmt.Append(nil, c.Tags, c.Nodes))
+}
+
+// identifyOptions returns the fingerprint of a key and its options, or "" if the person lacks the
+// key. value begins with the fingerprint.
+func identifyOptions(a *Admin, value string) string {
+	key, _, _ := strings.Cut(value, " ")
+	if !hasKey(a.SSH, key) {
+		return ""
+	}
+	return strings.TrimSpace(key + " " + a.Options[key].String())
+}
+
+// nameKey returns the fingerprint of the key that an entry of the kind ReturnedOptions is about.
+func (r *Returned) nameKey() string {
+	key, _, _ := strings.Cut(r.Value, " ")
+	return key
+}
+
+// findNarrowerScope reports whether the map gives a person fewer nodes, and sets those of r to the map's.
+func (c comparison) findNarrowerScope(r *Returned) bool {
+	carried := r.Reach
+	r.Reach = c.reach[r.Name]
+	return !r.covers(carried)
+}
+
+// findStricterOptions reports whether a person's entry demands more of a key, and sets the options
+// of r to the entry's.
+func findStricterOptions(r *Returned, p *candmap.Person) bool {
+	carried := r.Options
+	r.Options = p.Options[r.nameKey()]
+	return hasKey(p.SSH, r.nameKey()) && demandsMore(r.Options, carried)
+}
+
+// restrictOptions returns the options of a person with all that r demands of its key.
+func (r *Returned) restrictOptions(p *candmap.Person) cluster.OptionsByKey {
+	i := slices.IndexFunc(p.SSH, func(k cluster.SSHKey) bool { return k.Fingerprint() == r.nameKey() })
+	if i < 0 {
+		return p.Options
+	}
+	o := p.Options.Find(p.SSH[i])
+	o.NoTouchRequired, o.VerifyRequired = o.NoTouchRequired && r.Options.NoTouchRequired, o.VerifyRequired || r.Options.VerifyRequired
+	return p.Options.With(p.SSH[i], o)
+}
+
+// isScoped reports whether a person has a scope, or is limited to that of an overruled map.
+func (s *State) isScoped(a *Admin) bool {
+	return a.Scope != nil || s.IsSuspended(ReturnedScope, a.Name)
+}
+
+// ResolveNodes returns the sorted nodes that the SSH keys of a person open, without those that a
+// suspension takes away. If scoped is false, they open all nodes.
+func (s *State) ResolveNodes(a *Admin) (nodes []cluster.NodeID, scoped bool) {
+	if scoped = a.Scope != nil; scoped {
+		nodes = s.ResolveScope(a.Scope)
+	}
+	for _, r := range s.ListSuspended(HolderPerson, a.Name) {
+		if r.Kind != ReturnedScope {
+			continue
+		}
+		allowed := s.listReached(r.Reach)
+		if !scoped {
+			nodes, scoped = s.ResolveScope(&Scope{Nodes: allowed}), true
+		}
+		nodes = selectRecords(nodes, func(id cluster.NodeID) bool {
+			_, ok := slices.BinarySearchFunc(allowed, id, CompareID)
+			return ok
+		})
+	}
+	return nodes, scoped
+}
+
+// listReached returns the sorted nodes of a set in the record of the last recovery.
+func (s *State) listReached(r Reach) (nodes []cluster.NodeID) {
+	for i, id := range s.Recovered.Nodes {
+		if r.Has(i) {
+			nodes = append(nodes, id)
+		}
+	}
+	slices.SortFunc(nodes, CompareID)
+	return nodes
+}
+
+// isScopeRepeated reports whether a person's own scope has no node that the overruled map did not give.
+func (s *State) isScopeRepeated(r *Returned) bool {
+	a := s.Admin(r.Name)
+	if a.Scope == nil {
+		return false
+	}
+	places := s.indexRecoveredNodes()
+	return !slices.ContainsFunc(s.MatchScope(a.Scope), func(m ScopeMatch) bool {
+		return (m.Excluded == "" || m.Excluded == ExcludedCandidateState) && !r.Has(places.Find(m.Node.UUID))
+	})
+}
+
+// indexRecoveredNodes returns the places of the nodes in the sets of returned access.
+func (s *State) indexRecoveredNodes() NodePlaces {
+	if s.HasRecoveryRecord() {
+		return s.Recovered.Nodes.IndexPlaces()
+	}
+	return s.listNodeTable().IndexPlaces()
+}
+
+// findLostMarks returns the nodes that an overruled map marks, and that the recovery did not know as marked.
+func (s *State) findLostMarks(o *Overruled) (found []Returned) {
+	first := s.FindRecovery(o.Map.Epoch)
+	entry, _ := s.findBasis(first)
+	basis, err := candmap.DecodeMap(entry.Payload)
+	if err != nil { // the chain has dropped it
+		basis = first
+	}
+	spared := sparedCandidate // until takeOverMarks finds that it is none
+	if !s.HasRecoveryRecord() {
+		spared = sparedNoRecord
+	}
+	for _, id := range o.Map.ScopeNodes {
+		if n := s.Nodes[id]; n != nil && !n.WasScoped && !first.IsScopeNode(id) && !basis.IsScopeNode(id) {
+			found = append(found, Returned{Kind: ReturnedMark, Node: id, Value: identifyOfNode(n, ReturnedMark), Map: o.Map.At(), Spared: spared})
+		}
+	}
+	return found
+}
+
+// takeOverMarks marks the nodes that an overruled map had marked. A candidate is marked when it
+// has lost its role.
+func (d *draft) takeOverMarks(found []Returned) {
+	for i, r := range found {
+		old := d.Nodes[r.Node]
+		if r.Kind != ReturnedMark || r.Spared != sparedCandidate || old == nil || old.Flags.MasterCandidate {
+			continue
+		}
+		n := *old
+		n.WasScoped, n.WasCandidate, n.Flags.MasterCapable = true, false, false
+		if n.Isolation == IsolationEnding {
+			n.Isolation = ""
+		}
+		n.MTime, n.Serial = d.now, n.Serial+1
+		d.putNode(&n)
+		found[i].Spared = ""
+	}
+}
+
+// followLostMarks takes over the marks that are due. That changes roles, so it must run before
+// the grants follow the nodes.
+func (d *draft) followLostMarks() {
+	if slices.ContainsFunc(d.ListReturned(), func(r Returned) bool { return r.Spared == sparedCandidate }) {
+		d.takeOverMarks(d.copyRecovered().Returned)
+	}
+}
+
+func (s *State) hasReturnedMark(node cluster.NodeID) bool {
+	return slices.ContainsFunc(s.ListReturned(), func(r Returned) bool { return r.Kind == ReturnedMark && r.Node == node })
+}
+
+func (r *Returned) describeMark() string {
+	status := "the node is marked again, and is not master capable"
+	if !r.IsSuspended() {
+		status = "it is not marked again, because " + r.Spared + ". Whatever that person left on it is root on all nodes"
+	}
+	return fmt.Sprintf("by map %s, which the recovery did not know, a scoped person was root on it; %s", r.Map, status)
+}

@@ -1,0 +1,97 @@
+package ui
+
+import (
+	"strings"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/state"
+)
+
+// listJobs returns the jobs that have not ended, and those after which a node may still trust
+// what was changed.
+func listJobs(h *health.Assessment) []Job {
+	out, progress := []Job{}, confirmations{h, map[string]time.Time{}}
+	for _, j := range h.State.SortedJobs() {
+		if len(out) == mostJobs {
+			break
+		}
+		if waiting := progress.listWaiting(j); len(waiting) > 0 || !j.Status.Ended() {
+			out = append(out, describeJob(j, waiting))
+		}
+	}
+	return out
+}
+
+func describeJob(j *state.Job, waiting []Waiting) Job {
+	out := Job{ID: j.ID, What: safetext.Line(strings.Join(j.Summary, ", ")), Status: string(j.Status), Since: j.Received, Waiting: waiting}
+	if n := len(j.Progress); n > 0 {
+		out.Text = safetext.Line(j.Progress[n-1].Text)
+	}
+	return out
+}
+
+// confirmations tells which jobs a node has confirmed after they ended.
+type confirmations struct {
+	*health.Assessment
+	lacksFrom map[string]time.Time // results of findFirstLack, by node
+}
+
+func (c confirmations) listWaiting(j *state.Job) []Waiting {
+	out := []Waiting{}
+	for _, u := range j.Unreachable {
+		if len(out) == mostWaiting {
+			break
+		}
+		w := Waiting{Node: safetext.Line(u.Node), Until: lastOf(u.RPCUntil, u.SSHUntil, u.GrantsUntil), Why: safetext.Line(u.Answer)}
+		if !j.Status.Ended() || w.Until != nil && w.Until.After(c.Now) && c.isUnconfirmed(j, u.Node) {
+			out = append(out, w)
+		}
+	}
+	return out
+}
+
+// isUnconfirmed reports whether the master knows that a node lacks a map which was issued
+// before the job ended.
+func (c confirmations) isUnconfirmed(j *state.Job, node string) bool {
+	if _, ok := c.lacksFrom[node]; !ok {
+		c.lacksFrom[node] = c.findFirstLack(node)
+	}
+	return c.Leads && !j.End.Before(c.lacksFrom[node])
+}
+
+// findFirstLack returns when the first map was issued that a node does not enforce.
+func (c confirmations) findFirstLack(node string) time.Time {
+	n := c.State.NodeByName(cluster.Name(node))
+	if n == nil { // the list of remaining access has removed machines
+		return never
+	}
+	has := c.Contacts[n.UUID].Enforced
+	switch {
+	case has.IsZero(): // what it confirmed to an earlier master is not known
+		return c.Since
+	case !c.State.Head().Version.Newer(has):
+		return never
+	}
+	has.Version++
+	entry, _ := c.State.Entry(has)
+	if m, err := candmap.DecodeMap(entry.Payload); err == nil {
+		return m.Issued
+	}
+	return time.Time{} // that map is too old to be kept
+}
+
+// never is after the end of every job.
+var never = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func lastOf(times ...*time.Time) (last *time.Time) {
+	for _, t := range times {
+		if t != nil && (last == nil || t.After(*last)) {
+			last = t
+		}
+	}
+	return last
+}

@@ -1,0 +1,92 @@
+package ui
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"rolekey/internal/remaining"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+)
+
+// recordMissedJob records a job about alice that node4 has not confirmed.
+func (f *field) recordMissedJob() {
+	op, err := opcode.New(opcode.ClusterAdmin, "alice")
+	if err != nil {
+		panic(err)
+	}
+	id := f.lab.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{op.Body}, Summary: []string{op.Summary}}).JobID
+	missed := []state.Unreachable{{Node: string(statetest.Name(4)), SSHUntil: new(f.lab.Now.Add(24 * time.Hour)), Answer: "alice stays"}}
+	f.lab.Do(state.KindJobUpdate, state.JobUpdate{ID: id, Status: state.JobSuccess, Unreachable: &missed})
+}
+
+func TestSettledJobsStaySettled(t *testing.T) {
+	laterMap := func(f *field) {
+		f.lab.Now = f.lab.Now.Add(time.Minute)
+		f.lab.Promote(3)
+	}
+	for name, c := range map[string]struct {
+		edit func(*field)
+		want int
+	}{
+		"still behind":      {func(f *field) { f.edit(4, func(c *Contact) { c.Version.Version-- }) }, 1},
+		"caught up":         {func(*field) {}, 0},
+		"then locked":       {func(f *field) { f.edit(4, func(c *Contact) { c.Locked = true }) }, 0},
+		"then down":         {func(f *field) { f.edit(4, func(c *Contact) { c.Reachable = false }) }, 0},
+		"lacks a later map": {laterMap, 0},
+		"not the master":    {func(f *field) { f.Leads, f.Master, f.Contacts = false, statetest.Name(2), nil }, 0},
+	} {
+		f := newField(t)
+		f.recordMissedJob()
+		c.edit(f)
+		if got := f.build().Jobs; len(got) != c.want {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+// TestReadersSeeNoNames: no part of the page tells a reader the name or the dates of a person.
+func TestReadersSeeNoNames(t *testing.T) {
+	f := newField(t)
+	f.recordMissedJob()
+	f.verified(false, "  - ERROR: administrator alice: access ends 2031-01-01", "* Summary", "  1 error of the cluster.",
+		"  Worst: administrator alice: access ends 2031-01-01", "  What to do: gnt-cluster admin modify alice")
+	f.edit(4, func(c *Contact) { c.Version.Version--; c.Reachable, c.Problem = false, "alice" })
+	f.build()
+	f.Health = f.assessHealth()
+	f.Health.Remaining = remaining.List{{
+		Holder: remaining.Holder{Kind: remaining.Person, Name: "alice"}, Node: statetest.Name(4), Severity: remaining.Open,
+		Detail: "alice", Remedy: "alice", Until: new(time.Date(2031, 1, 1, 0, 0, 0, 0, time.UTC)),
+	}}
+	f.Connections = &Connections{List: []Connection{{Who: "alice"}}}
+	s := f.build()
+	before, _ := json.Marshal(s)
+	r := s.ForReaders()
+	text, _ := json.Marshal(r)
+	if strings.Contains(string(text), "alice") || strings.Contains(string(text), "2031") {
+		t.Errorf("a reader learns too much: %s", text)
+	}
+	if r.Level != LevelError || len(r.Remaining) != 1 || len(r.Jobs) != 1 || !strings.Contains(r.Headline, "Revoked access may still work on node4") {
+		t.Errorf("a reader learns too little: %s", text)
+	}
+	if after, _ := json.Marshal(s); string(after) != string(before) {
+		t.Errorf("the data for admin users has changed: %s", after)
+	}
+}
+
+func TestEventsSayAddedOrRemoved(t *testing.T) {
+	for line, want := range map[string]string{
+		`{"op":"` + state.KindAdmin + `","after":{"administrator":"removed"}}`: "removed",
+		`{"op":"` + state.KindAdmin + `","before":{"until":"2031"}}`:           "changed",
+		`{"op":"` + state.KindRAPIUser + `","after":{"permission":"read"}}`:    "added",
+		`{"op":"` + state.KindRAPIUser + `","before":{"permission":"read"}}`:   "removed",
+		`{"act":"backup"}`: "",
+	} {
+		if got := events([]json.RawMessage{json.RawMessage(line)}); got[0].Change != want {
+			t.Errorf("%s: %q, want %q", line, got[0].Change, want)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+
+	"rolekey/cluster"
+	"rolekey/internal/newer"
+	"rolekey/internal/task"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// askVersions asks noded on all nodes for its release, except where it was silent.
+func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error) {
+	c.versions = map[cluster.NodeID]rpc.VersionReply{}
+	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
+	defer cancel()
+	for _, r := range task.Collect(c.listNotSilent(failed), task.Unlimited, func(n *state.Node) (rpc.VersionReply, error) {
+		return c.ask.VersionAt(ctx, rpc.Target{Node: n.UUID, Daemon: rpc.Noded})
+	}) {
+		if r.Err == nil {
+			c.versions[r.Item.UUID] = r.Value
+		}
+	}
+}
+
+// reportOutdated reports a node whose release is too old for the cluster's state, and returns
+// whether it is. That explains why it does not follow the map or take part in raft.
+func (c *check) reportOutdated(n *state.Node) bool {
+	v, answered := c.versions[n.UUID]
+	var f *Finding
+	otherwise := ""
+	switch knows, masterd := max(v.Features, v.Knows), c.answers[n.UUID].MasterdNeedsUpgrade; {
+	case answered && knows < c.s.FeatureLevel:
+		f = c.reportNode(n, CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s", v.Software, knows, c.s.FeatureLevel, newer.Advice)
+	case v.NeedsUpgrade:
+		f = c.reportNode(n, CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, newer.Advice)
+	case masterd != "":
+		f = c.reportNode(n, CodeNodeVersion, "its masterd does not run: %s", masterd)
+		otherwise = fmt.Sprintf("; if it runs that release already: gnt-node demote %s, then gnt-node promote %s", n.Name, n.Name)
+	default:
+		return false
+	}
+	f.setRemedy(RepairNone, "upgrade %s: %s%s", n.Name, newer.Hint, otherwise)
+	c.outdated[n.UUID], c.rejectedByPeers[n.UUID] = true, true
+	return true
+}
+
+// reportHolds names the nodes that hold the feature level. That deserves a warning only while it
+// keeps features off.
+func (c *check) reportHolds() {
+	var holders, silent []string
+	for _, n := range c.s.SortedNodes() {
+		v, answered := c.versions[n.UUID]
+		if v.HoldsLevel || n.HoldsLevel() && (!answered || v.Features < cluster.FeatureLevel) {
+			holders = append(holders, string(n.Name))
+		}
+		if n.HoldsLevel() && !answered {
+			silent = append(silent, string(n.Name))
+		}
+	}
+	if len(holders) == 0 {
+		return
+	}
+	const file = "/etc/rolekey/hold-feature-level"
+	if c.s.FeatureLevel >= cluster.FeatureLevel {
+		c.writeLine("  - NOTICE: " + file + " on " + joinNames(holders) + " holds the feature level after the next upgrade.")
+		return
+	}
+	remedy := "when no rollback is needed any more, on each of them: rm " + file
+	if len(silent) > 0 {
+		remedy += "; for a node that stays down: gnt-node remove-tags " + silent[0] + " " + state.HoldTag
+	}
+	c.addFinding("WARNING", CodeNodeVersion, "cluster", "", fmt.Sprintf("the feature level is held at %d by %s on %s; this release knows level %d",
+		c.s.FeatureLevel, file, joinNames(holders), cluster.FeatureLevel)).setRemedy(RepairNone, "%s", remedy)
+}

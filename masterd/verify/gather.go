@@ -1,0 +1,150 @@
+package verify
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// gatherStates asks all nodes that are not offline in parallel. It repeats this until all that
+// answer have the newest map, or until it is clear that they do not.
+func (c *check) gatherStates(ctx context.Context) {
+	c.writeSection("Gathering data (%d nodes)", len(c.listOnline()))
+	failed := map[cluster.NodeID]error{}
+	for try := 0; ; try++ {
+		c.refreshState()
+		c.now = c.clock()
+		failed = c.askStates(ctx, failed)
+		if try == settleTries || c.haveNewestMap() && !slices.ContainsFunc(slices.Collect(maps.Values(failed)), isMapStale) {
+			break
+		}
+		if task.Pause(ctx, settlePause) != nil {
+			return
+		}
+	}
+	c.askVersions(ctx, failed)
+	for _, n := range c.listOnline() {
+		if err := failed[n.UUID]; !c.reportOutdated(n) && err != nil {
+			c.reportUnreachable(ctx, n, err)
+		}
+	}
+}
+
+// reportUnreachable reports a node that does not answer, or whose address another node uses.
+func (c *check) reportUnreachable(ctx context.Context, n *state.Node, err error) {
+	if isMapStale(err) {
+		ctx, cancel := context.WithTimeout(ctx, askTimeout)
+		defer cancel()
+		sent := c.clock()
+		at, err := c.ask.Clock(ctx, n.UUID)
+		c.asked[n.UUID] = span{sent, c.clock()}
+		if err == nil && c.isClockAhead(n, at) {
+			c.checkClock(n, at)
+			return
+		}
+		c.diagnoseStaleMap(ctx, n)
+		return
+	}
+	if cluster.CodeOf(err) == cluster.CodeNoMap {
+		c.reportNode(n, CodeNodeMap, "has no candidate map, so it refuses all calls: %v", err).
+			setRemedy(RepairNone, "on %s, as root: noded trust %s", n.Name, c.held.Hash)
+		return
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		at := netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)
+		c.reportNode(n, CodeNodeRPC, "while contacting node: no answer from %s", at).
+			setRemedy(RepairNone, "let the candidates reach %s, if a firewall does not; or on %s: systemctl restart rolekey-noded; if the machine is gone: gnt-node modify -O yes %s", at, n.Name, n.Name)
+		return
+	}
+	f := c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err)
+	if cluster.CodeOf(err) == cluster.CodeIdentityMismatch {
+		f.setRemedy(RepairNone, "if the files of %s were restored from a backup: gnt-node add --readd %s; if not, another machine answers at its address", n.Name, n.Name)
+	}
+}
+
+// haveNewestMap reports whether every answer is based on the newest map.
+func (c *check) haveNewestMap() bool {
+	for _, a := range c.answers {
+		if a.Version != c.held.At() {
+			return false
+		}
+	}
+	return true
+}
+
+// silence marks a node that did not answer. It is not asked again, because that would
+// take as long again.
+type silence struct{ error }
+
+// Unwrap returns why it did not answer.
+func (s silence) Unwrap() error { return s.error }
+
+func isSilence(err error) bool { return errors.As(err, new(silence)) }
+
+// listNotSilent returns the nodes that are not offline, and whose last call did not time out.
+func (c *check) listNotSilent(failed map[cluster.NodeID]error) []*state.Node {
+	return slices.DeleteFunc(slices.Clone(c.listOnline()), func(n *state.Node) bool { return isSilence(failed[n.UUID]) })
+}
+
+// askStates stores the answers of all nodes, and returns the errors of those that did not
+// answer.
+func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) map[cluster.NodeID]error {
+	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
+	defer cancel()
+	var mu sync.Mutex
+	c.answers, c.asked = map[cluster.NodeID]rpc.NodeState{}, map[cluster.NodeID]span{}
+	failed := map[cluster.NodeID]error{}
+	for _, n := range c.listOnline() {
+		if isSilence(before[n.UUID]) {
+			failed[n.UUID] = before[n.UUID]
+		}
+	}
+	task.ForEach(c.listNotSilent(before), task.Unlimited, func(_ int, n *state.Node) {
+		began, sent := time.Now(), c.clock()
+		a, err := c.ask.State(ctx, n.UUID)
+		got := c.clock()
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case err == nil:
+			c.answers[n.UUID], c.asked[n.UUID] = a, span{sent, got}
+		case time.Since(began) >= unanswered:
+			failed[n.UUID] = silence{err}
+		default:
+			failed[n.UUID] = err
+		}
+	})
+	return failed
+}
+
+// scaleTimeout returns how long the nodes may take to answer a question to all of them.
+func (c *check) scaleTimeout() time.Duration {
+	return max(askTimeout, time.Duration(len(c.listOnline()))*perNode)
+}
+
+// listOnline returns the nodes that are not offline, by name. Many steps ask for each node.
+func (c *check) listOnline() []*state.Node {
+	if c.nodesOf != c.s {
+		c.nodes = slices.DeleteFunc(c.s.SortedNodes(), func(n *state.Node) bool { return n.Flags.Offline })
+		c.nodesOf = c.s
+	}
+	return c.nodes
+}
+
+// forEachAnswer calls f for each node that answered.
+func (c *check) forEachAnswer(f func(n *state.Node, a rpc.NodeState)) {
+	for _, n := range c.listOnline() {
+		if a, ok := c.answers[n.UUID]; ok {
+			f(n, a)
+		}
+	}
+}

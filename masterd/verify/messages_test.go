@@ -1,0 +1,45 @@
+package verify
+
+import (
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/masterd/state/statetest"
+)
+
+// A penalty of sshd is reported for the node that imposes it, and not blamed on the network.
+func TestPenaltyIsNamed(t *testing.T) {
+	for name, isBlocked := range map[string]func(from, to cluster.NodeID) bool{
+		"one candidate":  func(from, to cluster.NodeID) bool { return from == statetest.ID(2) && to == statetest.ID(4) },
+		"all candidates": func(_, to cluster.NodeID) bool { return to == statetest.ID(4) },
+	} {
+		f := newField(t)
+		f.opts = `{"all_pairs":true}`
+		f.logins = func(from, to cluster.NodeID) string {
+			if isBlocked(from, to) {
+				return "sshd blocks this client temporarily (PerSourcePenalties or MaxStartups)"
+			}
+			return ""
+		}
+		if ok, bad := f.run(); ok || len(bad) != 1 {
+			t.Fatalf("%s: %t, %q", name, ok, bad)
+		}
+		if got := f.report.Findings[0]; got.Node != statetest.ID(4) || !strings.Contains(got.Remedy, "penalty") || strings.Contains(got.Remedy, "firewall") {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+// A node's text that is too long loses its last hint whole.
+func TestHintIsNotCutInMidWord(t *testing.T) {
+	const hint = "systemctl edit rolekey-noded"
+	for room := range len(hint) {
+		f := newField(t)
+		f.at(4).BlockProblems = []string{strings.Repeat("x", maxText-room-len("; ")) + "; " + hint}
+		f.run()
+		if text := f.report.Findings[0].Text; strings.Contains(text, "; s") || !strings.HasSuffix(text, " …") {
+			t.Errorf("room for %d bytes: %q", room, text[len(text)-40:])
+		}
+	}
+}

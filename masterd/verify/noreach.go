@@ -1,0 +1,41 @@
+package verify
+
+import (
+	"rolekey/cluster"
+	"rolekey/rpc"
+)
+
+// forbidsReach reports whether the cluster manages SSH for people only.
+func (c *check) forbidsReach() bool {
+	return c.s.Params.SSHSetup && c.held.SSHReach == cluster.ReachNone
+}
+
+// reportForbiddenLogins reports the logins of candidates, all of which must fail. One that sshd
+// has not decided is no fault: the site need not let nodes reach each other's sshd.
+func (c *check) reportForbiddenLogins(all []*login) {
+	undecided := 0
+	for _, l := range all {
+		switch l.ownKey {
+		case rpc.LoginRefused:
+			c.count.refusedLogins++
+		case rpc.LoginAdmitted:
+			c.reportNode(l.to, CodeNodeSSH, "node '%s' says that it can log in here as root, although ssh_reach is none", l.from.Name).
+				setRemedy(RepairNone, "gnt-cluster admin found lists the other lines and sources of keys on %s; remove the one with the key of %s", l.to.Name, l.from.Name)
+		default:
+			undecided++
+		}
+	}
+	if undecided > 0 {
+		c.writeLine("  - NOTICE: " + formatCount(undecided, "login") + " between nodes could not be tried, for example because of a firewall or an unknown host key. ssh_reach=none needs neither.")
+	}
+}
+
+// noteHostKeyChanges names the host keys that wait for a decision. Only workstations use the
+// roster's host keys if no node logs in to another.
+func (c *check) noteHostKeyChanges() {
+	for _, n := range c.s.SortedNodes() {
+		if p := n.PendingHostKeys; p != nil && !p.Rejected {
+			c.writeLine("  - NOTICE: " + string(n.Name) + " has new host keys; gnt-cluster ssh-config prints them after: gnt-node accept-host-keys " + string(n.Name))
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// checkRecovery reports the access that a recovery gave back, and the nodes that may know of more.
+func (c *check) checkRecovery(ctx context.Context) {
+	first := c.s.FindRecovery(c.s.Head().Version.Epoch - 1)
+	if first == nil || first.Epoch == 1 {
+		return
+	}
+	returned := c.s.ListReturned()
+	isUnheard := func(n *state.Node) bool { return c.s.IsUnheard(n.UUID) }
+	if !c.s.HasRecoveryRecord() {
+		claims := c.fetchClaims(ctx)
+		returned = append(slices.Clone(returned), c.examineClaims(ctx, claims)...)
+		isUnheard = func(n *state.Node) bool {
+			_, answers := c.answers[n.UUID]
+			_, heard := claims[n.UUID]
+			return !heard && (!answers || c.answers[n.UUID].Version.Epoch < first.Epoch) &&
+				!n.CTime.After(first.Issued) && c.now.Sub(first.Issued) < candmap.TrustPeriod
+		}
+	}
+	for i := range returned {
+		c.reportReturned(&returned[i])
+	}
+	c.reportUnheard(isUnheard)
+}
+
+func (c *check) reportReturned(r *state.Returned) {
+	kind := string(r.Kind.Holder())
+	if r.Kind.Holder() == state.HolderPerson {
+		kind = "administrator"
+	}
+	revoke, confirm := c.s.AdviseOnReturned(r)
+	c.reportError(CodeClusterConfig, kind, c.s.NameHolder(r), "%s", c.s.DescribeReturned(r)).
+		setRemedy(RepairNone, "if that map was right: %s; if not: %s", revoke, confirm)
+}
+
+func (c *check) reportUnheard(isUnheard func(*state.Node) bool) {
+	var names []string
+	for _, n := range c.s.SortedNodes() {
+		if isUnheard(n) {
+			names = append(names, string(n.Name))
+		}
+	}
+	if len(names) > 0 {
+		c.addFinding("WARNING", CodeClusterConfig, "cluster", "", fmt.Sprintf("revocations may have been lost in the recovery: these nodes have not been heard since, and may hold a newer map: %s", joinNames(names))).
+			setRemedy(RepairNone, "bring them back; if they are lost, review gnt-cluster admin list, rapi-user list and grants show, and then remove them or add them again")
+	}
+}
+
+func (c *check) fetchClaims(ctx context.Context) map[cluster.NodeID]rpc.OverruledClaim {
+	return FetchClaims(ctx, c.ask, c.s, c.listAnswering())
+}
+
+// examineClaims compares the state with the overruled maps, for a recovery of which the state
+// has no record. Root cannot confirm anything then. So what is not about people and users is
+// reported only until root trusts the map in force.
+func (c *check) examineClaims(ctx context.Context, claims map[cluster.NodeID]rpc.OverruledClaim) (all []state.Returned) {
+	examined, told := map[cluster.Digest]bool{}, map[string]bool{}
+	for _, n := range c.listOnline() {
+		claim, trusts := claims[n.UUID], c.answers[n.UUID].Overruled == nil
+		if claim.Version.IsZero() || examined[claim.Hash] {
+			continue
+		}
+		found, proven, err := ExamineClaim(ctx, c.ask, c.s, n, claim)
+		if err != nil {
+			c.reportNode(n, CodeNodeMap, "does not send map %s, which the recovery did not know: %v", claim.Version, err)
+		}
+		examined[claim.Hash] = proven && !trusts
+		for _, r := range found {
+			if key := fmt.Sprint(r.Kind, r.Name, r.Node, r.Value); !told[key] && isReportedWithoutRecord(r.Kind, trusts) {
+				told[key], all = true, append(all, r)
+			}
+		}
+	}
+	return all
+}
+
+func isReportedWithoutRecord(kind state.ReturnedKind, trusts bool) bool {
+	switch {
+	case kind.IsPersonal():
+		return true
+	case kind == state.ReturnedMember || kind == state.ReturnedCandidate:
+		return false // the node's own report names them
+	}
+	return !trusts
+}

@@ -1,0 +1,92 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/internal/task"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// gatherWithRemaining gathers the nodes' states, and meanwhile the list of remaining access. It
+// asks for the list again if a change came between.
+func (c *check) gatherWithRemaining(ctx context.Context) {
+	var background task.Fanout
+	before := c.s.Head().Hash
+	background.Go(func() { c.remaining = c.ask.RefreshRemaining(ctx) })
+	c.runEach(func() { c.gatherStates(ctx) })
+	if background.Wait(); c.s.Head().Hash != before {
+		c.remaining = c.ask.RefreshRemaining(ctx)
+	}
+}
+
+// reportRemaining reports each entry of the list of remaining access, and the nodes' denials.
+func (c *check) reportRemaining() {
+	list := c.remaining.OmitReason(remaining.KnownRoot) // the finding about the rotation stands for it
+	if len(list) > 0 {
+		c.writeSection("Verifying revocations")
+	}
+	for _, e := range list {
+		code, kind, name := classifyEntry(e)
+		var f *Finding
+		if e.Severity.IsDismissible() {
+			f = c.addFinding("WARNING", code, kind, name, e.String())
+		} else {
+			f = c.reportError(code, kind, name, "%s", e)
+		}
+		f.setRemedy(RepairNone, "%s", e.Remedy)
+	}
+	c.forEachAnswer(c.reportDenials)
+}
+
+// classifyEntry returns the error code of an entry, and the object that it is reported for.
+func classifyEntry(e remaining.Entry) (code, kind, name string) {
+	switch {
+	case e.Holder.Kind == remaining.Person:
+		return CodeClusterConfig, "administrator", e.Holder.Name
+	case e.Reason == remaining.OnlyExpires:
+		return CodeClusterGrant, "cluster", ""
+	case e.Reason == remaining.StaleCRL:
+		return CodeNodeGrant, "node", string(e.Node)
+	case e.Node == "":
+		return CodeClusterConfig, "cluster", ""
+	case e.Credential == remaining.RecipientKey:
+		return CodeNodeKey, "node", string(e.Node)
+	case e.Credential == remaining.Certificate:
+		return CodeNodeMap, "node", string(e.Node)
+	}
+	return CodeNodeSSH, "node", string(e.Node)
+}
+
+// reportDenials warns of the people whom local root has made a node refuse.
+func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
+	for _, d := range a.Denied[:min(len(a.Denied), maxFindings+1)] {
+		name := quoteWord(d.Name)
+		f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+			fmt.Sprintf("it has refused the SSH keys of %s since %s, because root there ran noded deny", name, d.Since.UTC().Format(time.RFC3339)))
+		if c.s.Admin(d.Name) == nil {
+			f.setRemedy(RepairNone, "%s is no administrator, so the denial can go; on %s: noded deny --undo %s", name, n.Name, name)
+		} else {
+			f.setRemedy(RepairNone, "gnt-cluster admin remove %s; or to give the access back, on %s: noded deny --undo %s", name, n.Name, name)
+		}
+	}
+}
+
+// isKeyListed reports whether the list of remaining access says that a node's own lines may
+// have a key.
+func (c *check) isKeyListed(n *state.Node, key cluster.SSHKey) bool {
+	return slices.ContainsFunc(c.remaining, func(e remaining.Entry) bool {
+		return e.Node == n.Name && e.Reason == remaining.NotEnforced && e.Credential == remaining.SSHKey && slices.Contains(e.Keys, sshkeys.Fingerprint(key))
+	})
+}
+
+// isLockListed reports whether the list says that a removed key opens the node's disk.
+func (c *check) isLockListed(n *state.Node) bool {
+	return slices.ContainsFunc(c.remaining, func(e remaining.Entry) bool { return e.Node == n.Name && e.Reason == remaining.OldLock })
+}

@@ -1,0 +1,129 @@
+package verify
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// scopeSet is the nodes of a scope.
+type scopeSet map[cluster.NodeID]bool
+
+// listScopes returns the nodes of each scope of a map, in the map's order.
+func listScopes(m *candmap.Map) []scopeSet {
+	scopes := make([]scopeSet, len(m.Scopes))
+	for i, bits := range m.Scopes {
+		scopes[i] = scopeSet{}
+		for j, id := range m.ScopeNodes {
+			if bits.Has(j) {
+				scopes[i][id] = true
+			}
+		}
+	}
+	return scopes
+}
+
+// describeKeyOwner says whose key a node has in the cluster's lines although it must not.
+func describeKeyOwner(m *candmap.Map, k cluster.SSHKey) (owner, note string) {
+	for _, p := range m.ScopedPeople {
+		if slices.ContainsFunc(p.SSH, k.Equal) {
+			return "administrator '" + p.Name + "'", ", which is outside the person's scope"
+		}
+	}
+	return "a former administrator", ""
+}
+
+// reportLinesOutsideScope reports the lines that give one key access to nodes that its owner's
+// scope lacks, except those in the list of remaining access.
+func (c *check) reportLinesOutsideScope(lines []strayLine) {
+	lines = slices.DeleteFunc(lines, func(l strayLine) bool { return l.line.Refuses || c.isLineListed(l) })
+	if len(lines) > 0 {
+		c.reportPerson("ERROR", lines[0].name, "an SSH key opens nodes outside the person's scope. "+describeLines(lines)).
+			setRemedy(RepairNone, "remove these lines on the nodes; gnt-cluster admin found lists all of them")
+	}
+}
+
+func (c *check) isLineListed(l strayLine) bool {
+	return slices.ContainsFunc(c.remaining, func(e remaining.Entry) bool {
+		return string(e.Node) == l.node && e.Reason == remaining.UnmanagedLine && slices.Contains(e.Keys, sshkeys.Fingerprint(l.key))
+	})
+}
+
+// keyPlace is a file on a node that has one half of a key.
+type keyPlace struct {
+	node *state.Node
+	file string
+}
+
+// sharedKeys collects the halves of the keys that Rolekey does not manage, by fingerprint.
+type sharedKeys struct {
+	private map[string][]keyPlace // in root's folder
+	public  map[string][]keyPlace // in lines that open root's account
+}
+
+func (s *sharedKeys) addReply(n *state.Node, reply rpc.RootKeysReply) {
+	for _, k := range reply.Private[:min(len(reply.Private), rpc.MaxPrivateKeys)] {
+		print := sshkeys.Fingerprint(k.Key)
+		s.private[print] = append(s.private[print], keyPlace{n, k.Path})
+	}
+	for _, k := range reply.Keys {
+		if print := sshkeys.Fingerprint(k.Key); !k.Refuses {
+			s.public[print] = append(s.public[print], keyPlace{n, k.File})
+		}
+	}
+}
+
+// reportSharedKeys warns of each key with which root on a node of a scope logs in to a node outside it.
+func (c *check) reportSharedKeys(k *strayKeys) {
+	for _, print := range slices.Sorted(maps.Keys(k.shared.private)) {
+		from, to := findWaysOut(k.scopes, k.shared.private[print], k.shared.public[print])
+		if len(from) == 0 {
+			continue
+		}
+		text := fmt.Sprintf("an SSH key that Rolekey does not manage defeats scopes. The private half of %s is in %s, and %s accepts it for root",
+			print, describePlaces(from), describePlaces(to))
+		c.addFinding("WARNING", CodeClusterConfig, "cluster", "", text).
+			setRemedy(RepairNone, "delete the private key on the nodes in scopes, and remove its lines on the others")
+	}
+}
+
+// findWaysOut returns the private halves inside, and the public halves outside of one and the same scope.
+func findWaysOut(scopes []scopeSet, private, public []keyPlace) (from, to map[keyPlace]bool) {
+	from, to = map[keyPlace]bool{}, map[keyPlace]bool{}
+	for _, scope := range scopes {
+		isInside := func(p keyPlace) bool { return scope[p.node.UUID] }
+		outside := slices.DeleteFunc(slices.Clone(public), isInside)
+		if len(outside) == 0 || !slices.ContainsFunc(private, isInside) {
+			continue
+		}
+		for _, p := range outside {
+			to[p] = true
+		}
+		for _, p := range private {
+			if isInside(p) {
+				from[p] = true
+			}
+		}
+	}
+	return from, to
+}
+
+// longPath limits a path that a node reports, so that it hides no other node in a finding.
+const longPath = 60
+
+func describePlaces(places map[keyPlace]bool) string {
+	var texts []string
+	for p := range places {
+		texts = append(texts, string(p.node.Name)+":"+safetext.Shorten(p.file, longPath))
+	}
+	slices.Sort(texts)
+	return joinNames(texts)
+}

@@ -1,0 +1,90 @@
+package verify
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/roles"
+)
+
+// checkVoters compares the nodes in raft with those in the map.
+func (c *check) checkVoters(ctx context.Context) {
+	c.writeSection("Verifying voters")
+	v := c.awaitVoters(ctx)
+	for _, id := range v.MapVoters {
+		if !slices.Contains(v.RaftVoters, id) {
+			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a voter in the candidate map, but not in raft")
+		}
+	}
+	for _, id := range v.RaftVoters {
+		if !slices.Contains(v.MapVoters, id) {
+			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "it is a voter in raft, but not in the candidate map yet: a change of the voters is running or was interrupted")
+		}
+	}
+	inRaft := append(slices.Clone(v.RaftVoters), v.RaftNonvoters...)
+	for _, id := range v.Candidates {
+		switch {
+		case !slices.Contains(inRaft, id):
+			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a master candidate, but not a member of raft: it receives no changes")
+		case c.rejectedByPeers[id]: // already reported
+		case v.Trouble != nil && v.Trouble(id) != "":
+			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It cannot vote: %s", v.Trouble(id)).
+				setRemedy(RepairNone, diskRemedy, c.nameNode(id))
+		case !v.Reachable(id):
+			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its master daemon has not answered recently").
+				setRemedy(RepairNone, "on %s: systemctl restart rolekey-masterd", c.nameNode(id))
+		case slices.Contains(v.RaftNonvoters, id) && !v.CaughtUp(id):
+			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its copy of the raft log is not up to date")
+		}
+	}
+	for _, id := range inRaft {
+		if !slices.Contains(v.Candidates, id) {
+			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a member of raft, but not a master candidate")
+		}
+	}
+	switch {
+	case len(v.Candidates) == 1:
+	case len(v.MapVoters) == 1:
+		then := "only the recovery key can make another node master"
+		if c.s.Recovery.Threshold == 0 {
+			then = "no other node can become master, because there is no recovery key"
+		}
+		c.writeLine("  - NOTICE: only one node votes: if it is lost, " + then + ".")
+	case v.Spare() < 1:
+		c.writeLine("  - NOTICE: no other voter may fail: without a majority of the voters, nothing can be changed.")
+	}
+}
+
+// The voters follow a change of roles in the background, for so long at most.
+const (
+	votingTries = 15
+	votingPause = 200 * time.Millisecond
+)
+
+// awaitVoters waits a moment for a running change of the voters. During the change, the
+// cluster may not survive the loss of one.
+func (c *check) awaitVoters(ctx context.Context) roles.View {
+	for try := 1; ; try++ {
+		v := c.ask.Voting(ctx)
+		behind := slices.ContainsFunc(v.Candidates, func(id cluster.NodeID) bool {
+			_, heard := c.answers[id] // do not wait for a node that is down
+			return heard && !c.rejectedByPeers[id] && id != v.Leader && (!v.Reachable(id) || !v.CaughtUp(id))
+		})
+		if try == votingTries || !behind && roles.NextVoters(v).Kind == roles.VoterNone {
+			return v
+		}
+		if task.Pause(ctx, votingPause) != nil {
+			return v
+		}
+	}
+}
+
+func (c *check) nameNode(id cluster.NodeID) string {
+	if n := c.s.Node(id); n != nil {
+		return string(n.Name)
+	}
+	return id.String()
+}

@@ -1,0 +1,177 @@
+package noded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.uber.org/zap"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/noded/internal/deny"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+func (m *member) openDenials() (err error) {
+	m.denied, err = deny.Open(m.cfg.Paths.NodeDir(), m.id.Cluster)
+	return err
+}
+
+// serveDenied lists the people whom this node refuses.
+func (d *Daemon) serveDenied(context.Context, *struct{}) (any, error) {
+	m, err := d.serving()
+	if err != nil {
+		return nil, err
+	}
+	return m.describeDenials(false, nil), nil
+}
+
+// serveStatusWithDenials adds the denials and the name of the cluster to the status.
+func (d *Daemon) serveStatusWithDenials(ctx context.Context, _ *struct{}) (any, error) {
+	s, err := d.readCheckedStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if m := d.runningMember(); m != nil {
+		return rpc.StatusReply{LocalStatusReply: s, ClusterName: readClusterName(m.view()), Denied: m.denied.List()}, nil
+	}
+	return s, nil
+}
+
+// serveDeny makes this node refuse a person, or ends that. It continues if the caller leaves,
+// whose own session may be among those that end.
+func (d *Daemon) serveDeny(ctx context.Context, r *rpc.DenyRequest) (any, error) {
+	m, err := d.serving()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := detachCheck(ctx)
+	defer cancel()
+	m.denying.Lock()
+	defer m.denying.Unlock()
+	if r.Undo {
+		return m.undoDenial(ctx, r.Name)
+	}
+	return m.denyPerson(ctx, r)
+}
+
+func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyReply, error) {
+	v := m.view()
+	keys, err := m.findKeysToDeny(v, r.Name)
+	if err == nil && !r.Certain {
+		err = m.checkOtherPeople(v, r.Name, keys)
+	}
+	if err != nil {
+		return rpc.DenyReply{}, err
+	}
+	changed, err := m.denied.Add(r.Name, keys, candmap.Stamp(m.cfg.now()))
+	if err != nil {
+		return rpc.DenyReply{}, err
+	}
+	m.log.Warn("root has denied a person", zap.String("name", r.Name), zap.Bool("changed", changed))
+	m.logins.RevokePeople([]sshkeys.Person{{Name: r.Name, Keys: keys}}, nil)
+	problems := m.enforceDenials(ctx)
+	if err := m.denied.Save(); err != nil {
+		problems = append(problems, "the denial is not on the disk, so it ends when noded restarts: "+err.Error())
+	}
+	denial, _ := m.denied.Find(r.Name)
+	return m.describeDenials(changed, append(problems, m.findAccessDespite(ctx, denial)...)), nil
+}
+
+func (m *member) undoDenial(ctx context.Context, name string) (rpc.DenyReply, error) {
+	if err := m.denied.Remove(name); err != nil {
+		return rpc.DenyReply{}, err
+	}
+	m.log.Warn("root has ended the denial of a person", zap.String("name", name))
+	return m.describeDenials(true, m.enforceDenials(ctx)), nil
+}
+
+func (m *member) describeDenials(changed bool, problems []string) rpc.DenyReply {
+	return rpc.DenyReply{Denied: append([]rpc.Denial{}, m.denied.List()...), Changed: changed, Problems: append([]string{}, problems...)}
+}
+
+// findKeysToDeny returns the keys that the map lists for a person, also outside the person's scope,
+// which may grow. It returns none for a person who is denied and was removed since.
+func (m *member) findKeysToDeny(v *candmap.View, name string) ([]cluster.SSHKey, error) {
+	if v.Map == nil {
+		return nil, cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map")
+	}
+	var names []string
+	for _, p := range v.Map.ListAllPeople() {
+		if p.Name == name {
+			return p.SSH, nil
+		}
+		names = append(names, p.Name)
+	}
+	if _, ok := m.denied.Find(name); ok {
+		return nil, nil
+	}
+	err := cluster.Errorf(cluster.CodeNotFound, "map %s lists no SSH key of %.64q", v.At(), name)
+	if len(names) > 0 {
+		err = err.WithHint("it lists keys of %s", strings.Join(names, ", "))
+	}
+	return nil, err
+}
+
+// checkOtherPeople refuses to deny the last keys with which a person can log in to this node.
+func (m *member) checkOtherPeople(v *candmap.View, name string, keys []cluster.SSHKey) error {
+	working := m.ssh.ListWorkingKeys(v, m.trust())
+	isOther := func(k cluster.SSHKey) bool { return !slices.ContainsFunc(keys, k.Equal) }
+	if len(working) == 0 || slices.ContainsFunc(working, isOther) {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeConflict, "%s is the last person who can log in to this node", name).
+		WithHint("if you have the console or a key of your own: noded deny %s --yes-do-it", name)
+}
+
+// enforceDenials makes the key files and the sessions follow the denials, and returns what failed.
+func (m *member) enforceDenials(ctx context.Context) []string {
+	defer m.changed()
+	if m.view().Map == nil {
+		return nil
+	}
+	// In this order: a login between the two fails, or is found.
+	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.Settle(ctx)); err != nil {
+		return strings.Split(err.Error(), "\n")
+	}
+	return nil
+}
+
+// findAccessDespite lists the ways in which denied keys may still work on this node.
+func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) []string {
+	files := m.listRootKeys(ctx)
+	problems := files.Problems
+	for _, k := range files.Keys {
+		if slices.Contains(d.Keys, sshkeys.Fingerprint(k.Key)) && !k.Refuses {
+			problems = append(problems, fmt.Sprintf("a key of %s is in line %d of %q, which Rolekey did not write: delete that line, then repeat this command", d.Name, k.Line, k.File))
+		}
+	}
+	logins := m.reportLogins(ctx)
+	for _, c := range logins.Connections {
+		if mayBeDenied(c, d) {
+			problems = append(problems, fmt.Sprintf("the connection from %s may be %s's: kill %d ends it", c.From, d.Name, c.PID))
+		}
+	}
+	for _, l := range logins.Leftovers {
+		if slices.Contains(d.Keys, l.Key) {
+			problems = append(problems, fmt.Sprintf("a session of %s has left %d processes running: systemctl stop session-%s.scope ends them", d.Name, len(l.Processes), l.Session))
+		}
+	}
+	return append(problems, logins.Problems...)
+}
+
+// mayBeDenied reports whether a connection may have been made with a denied key. One that began
+// after the denial counts if sshd names the key: another line may have let it in.
+func mayBeDenied(c rpc.SSHConnection, d rpc.Denial) bool {
+	switch {
+	case c.Key != "" || c.Method != "":
+		return slices.Contains(d.Keys, c.Key)
+	case len(c.Possible) > 0:
+		return slices.ContainsFunc(c.Possible, func(k string) bool { return slices.Contains(d.Keys, k) })
+	}
+	return !c.Since.After(d.Since)
+}

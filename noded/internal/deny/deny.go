@@ -1,0 +1,154 @@
+// Package deny keeps the list of the people whom local root wants this node to refuse,
+// whatever the map says. It is for a cluster that cannot remove them, because it has no majority.
+//
+// A denial binds to keys, so another name does not evade it. Only local root ends it. If a map
+// could, whoever controls the master would remove the person and add them again.
+package deny
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// File is the name of the file in the node folder; docs/reference.rst lists it.
+const File = "denied.json"
+
+// format is the number of the file's format.
+const format = 1
+
+// maxKeys limits the keys of all denials, so that the file can always be read.
+const maxKeys = 500
+
+type content struct {
+	Format  int          `json:"format"`
+	Cluster cluster.UUID `json:"cluster"`
+	Denied  []rpc.Denial `json:"denied"`
+}
+
+// Denials are the people whom this node refuses. All methods may be called concurrently.
+type Denials struct {
+	path    string
+	cluster cluster.UUID
+
+	mu   sync.Mutex // for writers
+	held atomic.Pointer[[]rpc.Denial]
+}
+
+// Open reads the file in a node folder. It fails if it cannot, because a denied person must
+// not return unnoticed.
+func Open(dir string, id cluster.UUID) (*Denials, error) {
+	d := &Denials{path: filepath.Join(dir, File), cluster: id}
+	var f content
+	ok, err := atomicfile.ReadFormat(d.path, format, &f)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("read denials: %w", err)
+	case ok && f.Format != format:
+		return nil, fmt.Errorf("read denials: %s has format %d, want %d", d.path, f.Format, format)
+	case f.Cluster != id: // there is no file, or it is from another cluster
+		f.Denied = nil
+	}
+	d.held.Store(&f.Denied)
+	return d, nil
+}
+
+// List returns the denials. The caller must not change them.
+func (d *Denials) List() []rpc.Denial { return *d.held.Load() }
+
+// Find returns the denial of a person.
+func (d *Denials) Find(name string) (rpc.Denial, bool) {
+	list := d.List()
+	if i := findName(list, name); i >= 0 {
+		return list[i], true
+	}
+	return rpc.Denial{}, false
+}
+
+func findName(list []rpc.Denial, name string) int {
+	return slices.IndexFunc(list, func(x rpc.Denial) bool { return x.Name == name })
+}
+
+// Filter returns the people without the denied keys, and without those who have no other key.
+// It does not change its argument.
+func (d *Denials) Filter(people []sshkeys.Person) []sshkeys.Person {
+	denials := d.List()
+	if len(denials) == 0 {
+		return people
+	}
+	var out []sshkeys.Person
+	for _, p := range people {
+		p.Keys = slices.DeleteFunc(slices.Clone(p.Keys), func(k cluster.SSHKey) bool { return rpc.IsDenied(denials, sshkeys.Fingerprint(k)) })
+		if len(p.Keys) > 0 {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// Add denies keys of a person, in addition to those that are denied already. It takes effect
+// without the disk, which may be full or hang: call Save afterwards.
+func (d *Denials) Add(name string, keys []cluster.SSHKey, now time.Time) (changed bool, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	next := slices.Clone(d.List())
+	i := findName(next, name)
+	if i < 0 {
+		i, next = len(next), append(next, rpc.Denial{Name: name})
+	}
+	prints := slices.Clone(next[i].Keys)
+	for _, k := range keys {
+		if p := sshkeys.Fingerprint(k); !slices.Contains(prints, p) {
+			prints, next[i].Since, changed = append(prints, p), now, true
+		}
+	}
+	if next[i].Keys = prints; countKeys(next) > maxKeys {
+		return false, cluster.Errorf(cluster.CodeTooLarge, "this node cannot deny more than %d keys", maxKeys).
+			WithHint("end the denials of people who were removed: noded deny --undo NAME")
+	}
+	d.held.Store(&next)
+	return changed, nil
+}
+
+func countKeys(list []rpc.Denial) (n int) {
+	for _, x := range list {
+		n += len(x.Keys)
+	}
+	return n
+}
+
+// Save writes the denials to the disk.
+func (d *Denials) Save() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.writeFile(d.List())
+}
+
+// Remove ends the denial of a person. It takes effect only when it is on the disk.
+func (d *Denials) Remove(name string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	next := slices.Clone(d.List())
+	i := findName(next, name)
+	if i < 0 {
+		return cluster.Errorf(cluster.CodeNotFound, "%.64q is not denied on this node", name).WithHint("noded deny lists who is")
+	}
+	next = slices.Delete(next, i, i+1)
+	if err := d.writeFile(next); err != nil {
+		return err
+	}
+	d.held.Store(&next)
+	return nil
+}
+
+func (d *Denials) writeFile(list []rpc.Denial) error {
+	return atomicfile.WriteJSON(d.path, content{format, d.cluster, list})
+}

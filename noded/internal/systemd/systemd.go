@@ -1,0 +1,61 @@
+// Package systemd reads sshd's logins from the journal, and lists and stops the sessions of
+// logind. It runs journalctl and systemctl, because the program is built without cgo.
+package systemd
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"rolekey/internal/paths"
+	"rolekey/noded/processes"
+)
+
+// Host is a machine that systemd has booted.
+type Host struct {
+	at   paths.Layout
+	proc processes.Dir
+	boot string
+}
+
+// Open returns the machine whose files are below a root, or nil if systemd does not run there;
+// see sd_booted(3). The Host runs only programs that are below that root.
+func Open(at paths.Layout) *Host {
+	if _, err := os.Lstat(at.In("/run/systemd/system")); err != nil {
+		return nil
+	}
+	h := &Host{at: at, proc: processes.System, boot: ReadBootID()}
+	if h.boot == "" || h.findProgram("journalctl") == "" {
+		return nil
+	}
+	return h
+}
+
+// ReadBootID returns the ID of this boot as the journal writes it, or "" if it cannot be read.
+// A container has its own ID, which older releases of systemd hide from a unit with ProtectProc.
+func ReadBootID() string {
+	const file = "/proc/sys/kernel/random/boot_id"
+	text, err := os.ReadFile("/proc/1/root" + file)
+	if err != nil {
+		text, _ = os.ReadFile(file)
+	}
+	return strings.ReplaceAll(strings.TrimSpace(string(text)), "-", "")
+}
+
+// findProgram returns the path of one of systemd's programs, or "".
+func (h *Host) findProgram(name string) string {
+	for _, dir := range []string{"/usr/bin/", "/bin/"} {
+		if path, err := exec.LookPath(h.at.In(dir + name)); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+func (h *Host) newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, h.findProgram(program), args...)
+	cmd.Env, cmd.Dir, cmd.WaitDelay = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}, "/", time.Second
+	return cmd
+}

@@ -1,0 +1,153 @@
+package logins
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"rolekey/noded/internal/systemd"
+	"rolekey/noded/sshdtest"
+)
+
+// fakeJournal has some entries at the start, and gets more from a channel.
+type fakeJournal struct {
+	old  []systemd.Login
+	news chan systemd.Login
+}
+
+func (j *fakeJournal) FindLogins(_ context.Context, pids []int) ([]systemd.Login, error) {
+	return slices.DeleteFunc(slices.Clone(j.old), func(l systemd.Login) bool { return !slices.Contains(pids, l.PID) }), nil
+}
+
+func (j *fakeJournal) FollowLogins(ctx context.Context, _ time.Time, found func(systemd.Login)) error {
+	for {
+		select {
+		case l := <-j.news:
+			found(l)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// newEntry returns an entry that gives a connection the key of a person.
+func (o *office) newEntry(c *sshdtest.Client, name string) systemd.Login {
+	return systemd.Login{
+		PID: o.find(c).PID, Monotonic: systemd.ReadMonotonic(), Account: o.Account,
+		From: netip.MustParseAddrPort(c.LocalAddr().String()), Method: "publickey", Key: o.fingerprint(name),
+	}
+}
+
+// startWithJournal restarts noded with a journal, and returns when it follows the journal.
+func (o *office) startWithJournal(old ...systemd.Login) *fakeJournal {
+	j := &fakeJournal{old, make(chan systemd.Login)}
+	cfg := o.s.cfg
+	cfg.Journal, cfg.Admits = j, func(context.Context) Access { return Access{People: o.people("bob", "carol")} }
+	o.s = New(cfg)
+	done := make(chan error)
+	go func() { done <- o.s.Run(o.t.Context()) }()
+	o.t.Cleanup(func() { <-done })
+	j.news <- systemd.Login{}
+	return j
+}
+
+// revokeAlice is removeAlice for Sessions that run.
+func (o *office) revokeAlice() {
+	o.t.Helper()
+	o.s.RevokePeople(o.people("alice"), nil)
+	o.s.RefusedFor(0)
+	if err := o.s.Settle(o.t.Context()); err != nil {
+		o.t.Fatal(err)
+	}
+}
+
+// TestG4JournalDecides: the journal spares a colleague whom the files make doubtful, and a later
+// entry in the name of the same process changes nothing.
+func TestG4JournalDecides(t *testing.T) {
+	o := newOffice(t, "ExposeAuthInfo yes")
+	alice, carol := o.loginTogether("alice", "carol")
+	j := o.startWithJournal(o.newEntry(alice, "alice"), o.newEntry(carol, "carol"))
+	j.news <- o.newEntry(alice, "bob")
+	j.news <- o.newEntry(carol, "alice")
+	j.news <- systemd.Login{}
+	o.revokeAlice()
+	expectEnded(t, alice)
+	expectOpen(t, carol)
+}
+
+// TestG4LateEntry: an entry that arrives after the sweeps and a restart ends the connection,
+// without anybody asking.
+func TestG4LateEntry(t *testing.T) {
+	o := newOffice(t, "ExposeAuthInfo no")
+	alice := o.login("alice")
+	entry := o.newEntry(alice, "alice")
+	o.removeAlice()
+	expectOpen(t, alice)
+	o.startWithJournal().news <- entry
+	expectEnded(t, alice)
+}
+
+func TestEntriesOfOtherConnections(t *testing.T) {
+	o := newOffice(t, "ExposeAuthInfo no")
+	c := o.login("alice")
+	reused, elsewhere := o.newEntry(c, "bob"), o.newEntry(c, "bob")
+	reused.Monotonic -= time.Minute
+	elsewhere.From = netip.AddrPortFrom(elsewhere.From.Addr(), 1)
+	o.startWithJournal(reused, elsewhere)
+	if got := o.find(c); !isUnidentified(got) {
+		t.Errorf("%+v", got)
+	}
+}
+
+// TestG4SecondFactor: the journal names only the last method, so a password proves no absence of a key.
+func TestG4SecondFactor(t *testing.T) {
+	o := newOffice(t, "ExposeAuthInfo yes")
+	c := o.login("alice")
+	entry := o.newEntry(c, "alice")
+	entry.Method, entry.Key = "password", ""
+	_ = os.Remove(o.findFile("alice"))
+	o.startWithJournal(entry)
+	if got := o.find(c); !isUnidentified(got) {
+		t.Errorf("%+v", got)
+	}
+}
+
+// TestG4JournalSparesTunnel: a colleague's idle connection from a revoked node's address stays.
+func TestG4JournalSparesTunnel(t *testing.T) {
+	o := newOffice(t, "ExposeAuthInfo no")
+	bob, other := o.login("bob"), o.login("alice")
+	o.startWithJournal(o.newEntry(bob, "bob"), o.newEntry(other, "alice"))
+	o.s.add(revocation{From: prefixes(officeAddr)})
+	if err := o.s.Settle(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	expectEnded(t, other)
+	expectOpen(t, bob)
+}
+
+// TestLoginQuotas: no flood hides another person, and each is bounded and counted.
+func TestLoginQuotas(t *testing.T) {
+	q, now := loginQuotas{}, time.Now()
+	count := func(owner Owner, keys int) (lines int) {
+		for i := range 10000 {
+			if _, ok := q.admitLine(systemd.Login{Key: fmt.Sprint(owner, i%keys)}, owner, now); ok {
+				lines++
+			}
+		}
+		return lines
+	}
+	if strangers := count(Owner{}, 10000); strangers > maxForeignKeys+personBurst {
+		t.Errorf("%d lines for foreign keys", strangers)
+	}
+	node := Owner{Node: "node1"}
+	if alice, probes := count(Owner{Person: "alice"}, 1), count(node, 1); alice != personBurst || probes != 1 {
+		t.Errorf("%d lines for a person, %d for a node", alice, probes)
+	}
+	if omitted, ok := q.admitLine(systemd.Login{Key: fmt.Sprint(node, 0)}, node, now.Add(2*nodeInterval)); !ok || omitted != 9999 {
+		t.Errorf("later: %v, %d omitted", ok, omitted)
+	}
+}

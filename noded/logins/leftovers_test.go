@@ -1,0 +1,78 @@
+package logins
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"rolekey/noded/internal/systemd"
+	"rolekey/noded/processes"
+	"rolekey/rpc"
+)
+
+// fakeLogind has sessions whose IDs say how they behave. All but "colleague" and "unknown" are alice's.
+type fakeLogind struct {
+	ids     []string
+	lookups int
+}
+
+func (f *fakeLogind) ListSessions(int) (list []systemd.Session, err error) {
+	for _, id := range f.ids {
+		one := systemd.Session{ID: id, Processes: []processes.Process{{Title: "tmux"}}}
+		if id == "open" {
+			one.Processes = append(one.Processes, processes.Process{Title: "sshd: root@pts/0", Began: processes.SinceBoot()})
+		}
+		if id == "plain" { // its connection has just been closed
+			one.Processes = append(one.Processes, processes.Process{Title: "sshd: root@notty"})
+		}
+		list = append(list, one)
+	}
+	return list, nil
+}
+
+func (f *fakeLogind) FindSessionLogin(_ context.Context, s systemd.Session) (systemd.Login, bool, error) {
+	switch s.ID {
+	case "unknown":
+		return systemd.Login{}, false, nil
+	case "colleague":
+		return systemd.Login{Key: "bob"}, true, nil
+	}
+	f.lookups++
+	return systemd.Login{Key: "alice"}, true, nil
+}
+
+func (f *fakeLogind) StopSessions(_ context.Context, ids []string) error {
+	f.ids = slices.DeleteFunc(f.ids, func(id string) bool { return slices.Contains(ids, id) && id != "stubborn" && id != "stuck" })
+	return nil
+}
+
+func (f *fakeLogind) KillSessions(_ context.Context, ids []string) error {
+	f.ids = slices.DeleteFunc(f.ids, func(id string) bool { return slices.Contains(ids, id) && id != "stuck" })
+	return errors.New("one is stuck")
+}
+
+func TestLeftovers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, logind := newSweeper(t, nil), &fakeLogind{ids: []string{"colleague", "open", "plain", "stubborn", "stuck", "unknown"}}
+		s.proc, s.cfg.Logind = processes.Dir(t.TempDir()), logind
+		expect := func(what string, list []rpc.Leftover, want ...string) {
+			if !slices.EqualFunc(list, want, func(l rpc.Leftover, id string) bool { return l.Session == id && len(l.Processes) == 1 }) {
+				t.Errorf("%s: %+v, want %v", what, list, want)
+			}
+		}
+		expect("reported", s.Report(t.Context()).Leftovers, "colleague", "plain", "stubborn", "stuck")
+		if s.Report(t.Context()); logind.lookups != 3 {
+			t.Errorf("%d lookups for three sessions", logind.lookups)
+		}
+		req := rpc.KillLeftoversRequest{Keys: []string{"alice", ""}, DryRun: true}
+		expect("dry run", s.KillLeftovers(t.Context(), req).Ended, "open", "plain", "stubborn", "stuck")
+		req.DryRun = false
+		reply := s.KillLeftovers(t.Context(), req)
+		expect("ended", reply.Ended, "plain", "stubborn")
+		if len(reply.Problems) != 1 || !slices.Equal(logind.ids, []string{"colleague", "open", "stuck", "unknown"}) {
+			t.Errorf("problems: %v; left: %v", reply.Problems, logind.ids)
+		}
+	})
+}

@@ -1,0 +1,83 @@
+package logins
+
+import "slices"
+
+// matching gives as many logins as possible a file of their own. Logins and files are numbered.
+// Mostly there are several such assignments, and nothing tells which is the true one.
+type matching struct {
+	candidates [][]int       // by login: the files that sshd may have written for it
+	wanted     map[int][]int // by file: the logins whose candidate it is
+	file       map[int]int   // by login
+	login      map[int]int   // by file
+}
+
+// matchFiles returns a maximum matching.
+func matchFiles(candidates [][]int) *matching {
+	m := &matching{candidates: candidates, wanted: map[int][]int{}, file: map[int]int{}, login: map[int]int{}}
+	for l, files := range candidates {
+		for _, f := range files {
+			m.wanted[f] = append(m.wanted[f], l)
+		}
+		m.assignFile(l, map[int]bool{})
+	}
+	return m
+}
+
+// assignFile finds a file for a login, if necessary by moving other logins to other files.
+func (m *matching) assignFile(l int, tried map[int]bool) bool {
+	at := slices.IndexFunc(m.candidates[l], m.isFree)
+	if at < 0 {
+		at = slices.IndexFunc(m.candidates[l], func(f int) bool {
+			seen := tried[f]
+			tried[f] = true
+			return !seen && m.assignFile(m.login[f], tried)
+		})
+	}
+	if at >= 0 {
+		f := m.candidates[l][at]
+		m.file[l], m.login[f] = f, l
+	}
+	return at >= 0
+}
+
+func (m *matching) isFree(f int) bool {
+	_, taken := m.login[f]
+	return !taken
+}
+
+// findPossible returns the files that a login has in some maximum matching. certain is false if it
+// has none in one of them: its file may be gone.
+func (m *matching) findPossible(l int) (files []int, certain bool) {
+	available, certain := m.findAvailable(l)
+	if !certain {
+		return m.candidates[l], false
+	}
+	return slices.DeleteFunc(slices.Clone(m.candidates[l]), func(f int) bool { return !available[f] }), true
+}
+
+// findAvailable returns the files that the other logins can do without if l gives up its own. It
+// returns false if l has none, or if a login without a file could then get one.
+func (m *matching) findAvailable(l int) (map[int]bool, bool) {
+	own, ok := m.file[l]
+	if !ok {
+		return nil, false
+	}
+	queue, available := []int{own}, map[int]bool{own: true}
+	for f := range m.wanted {
+		if m.isFree(f) {
+			queue, available[f] = append(queue, f), true
+		}
+	}
+	for ; len(queue) > 0; queue = queue[1:] {
+		for _, other := range m.wanted[queue[0]] {
+			f, ok := m.file[other]
+			if !ok {
+				return nil, false
+			}
+			if !available[f] {
+				queue, available[f] = append(queue, f), true
+			}
+		}
+	}
+	return available, true
+}

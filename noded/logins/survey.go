@@ -1,0 +1,108 @@
+package logins
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"rolekey/noded/processes"
+)
+
+// survey is the state of the account's connections at one moment.
+type survey struct {
+	sshd    SSHD
+	logins  []*login            // this node's, identified as far as possible
+	dying   int                 // how many more were ended before, and still have processes
+	others  []*login            // of nodes that share this machine, and perhaps its /tmp
+	list    []processes.Process // all processes; empty if there are no logins
+	taken   time.Duration       // shortly before the logins were listed, counted from the start of the machine
+	lastEnd time.Time           // when a login was last ended
+}
+
+// takeSurvey finds and identifies the logins. The caller holds sweeping.
+func (s *Sessions) takeSurvey(ctx context.Context) (v survey, err error) {
+	if v.sshd, err = s.cfg.SSHD(ctx); err != nil {
+		return v, err
+	}
+	listed := time.Now()
+	v.taken = processes.SinceBoot() - startSlack
+	all, err := s.logins(v.sshd)
+	if err != nil {
+		return v, err
+	}
+	s.forgetClosed(all)
+	v.logins = slices.DeleteFunc(slices.Clone(all), func(l *login) bool { return s.ended[l.name()] })
+	if v.dying = len(all) - len(v.logins); len(v.logins) == 0 {
+		return v, nil
+	}
+	if v.list, err = s.proc.List(""); err != nil {
+		return v, err
+	}
+	v.others = s.findOtherLogins(v, all)
+	s.identifyLogins(ctx, v, listed)
+	return v, nil
+}
+
+// forgetClosed drops what is remembered about connections that do not exist any more.
+func (s *Sessions) forgetClosed(logins []*login) {
+	open := map[string]bool{}
+	for _, l := range logins {
+		open[l.name()] = true
+	}
+	maps.DeleteFunc(s.known, func(name string, _ identity) bool { return !open[name] })
+	maps.DeleteFunc(s.ended, func(name string, _ bool) bool { return !open[name] })
+	s.record.keepDoubts(open)
+}
+
+// findOtherLogins returns the account's logins at the other nodes of this machine. Their files
+// would otherwise seem to be left behind.
+func (s *Sessions) findOtherLogins(v survey, ours []*login) (others []*login) {
+	if len(s.cfg.Local) == 0 {
+		return nil
+	}
+	for _, p := range v.list {
+		if !p.ServesChannels() || !v.sshd.serves(p, s.proc) || isSubsystem(p, v.list) {
+			continue
+		}
+		if !slices.ContainsFunc(ours, func(l *login) bool { return l.isServedBy(p.PID) }) {
+			others = append(others, &login{serves: []processes.Process{p}})
+		}
+	}
+	return others
+}
+
+// isSubsystem reports whether a server of channels has started the process, as for internal-sftp.
+func isSubsystem(p processes.Process, list []processes.Process) bool {
+	return slices.ContainsFunc(list, func(o processes.Process) bool { return o.PID == p.Parent && o.ServesChannels() })
+}
+
+func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Time) {
+	s.awaitBacklog(ctx)
+	for _, l := range v.logins {
+		l.logged = s.logged.findEntry(l)
+	}
+	all := slices.Concat(v.logins, v.others)
+	s.readAuthInfo(all, v.list, v.sshd.UID)
+	s.findPossibleFiles(all, v.sshd.UID, listed)
+	for _, l := range v.logins {
+		l.id = s.recallIdentity(l)
+	}
+}
+
+// recallIdentity returns the identity of a login. The first exact one stays, whatever happens to
+// the files later, unless the journal or the session contradicts it.
+func (s *Sessions) recallIdentity(l *login) identity {
+	id := l.deriveIdentity()
+	known, ok := s.known[l.name()]
+	switch {
+	case ok && (l.logged == nil || l.logged.Key == "" || slices.Contains(known.keys, l.logged.Key)):
+		if l.auth.own == nil || slices.Equal(id.keys, known.keys) || l.logged != nil {
+			return known
+		}
+		return identity{keys: union(id.keys, known.keys)}
+	case id.certainty == exact:
+		s.known[l.name()] = id
+	}
+	return id
+}

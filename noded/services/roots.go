@@ -1,0 +1,67 @@
+package services
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"sync"
+
+	"rolekey/cluster"
+	"rolekey/rpc"
+)
+
+// readRoots reports the roots that the disk has of each grant. A grant whose files cannot be read
+// is left out, so it confirms nothing.
+func (f *Follower) readRoots(k *known) (list []rpc.RootsReport) {
+	names, _ := f.cfg.Files.Names() // a disk that fails is reported by the turns
+	for _, name := range names {
+		if k != nil && k.List.Item(name) != nil && k.List.Item(name).Authority() == "" {
+			continue // a file of root's may have the name ca.pem
+		}
+		if files, err := f.cfg.Files.Files(name); err == nil && files[rootFile] != nil {
+			roots := parseCertificates(files[rootFile])
+			r := rpc.RootsReport{Grant: name, Trusted: []cluster.Digest{}, Issuer: f.signatures.findIssuer(name, files[certFile], roots)}
+			for _, root := range roots {
+				r.Trusted = append(r.Trusted, cluster.DigestOf(root.Raw))
+			}
+			list = append(list, r)
+		}
+	}
+	return list
+}
+
+func parseCertificates(text []byte) (list []*x509.Certificate) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			list = append(list, cert)
+		}
+	}
+	return list
+}
+
+// signatures remembers the last signature of each grant that was found valid, because a report is
+// part of each revocation.
+type signatures struct {
+	mu      sync.Mutex
+	byGrant map[string]signature
+}
+
+type signature struct{ cert, root cluster.Digest }
+
+// findIssuer returns the digest of the root that has signed a certificate in PEM; zero if none has.
+func (s *signatures) findIssuer(grant string, text []byte, roots []*x509.Certificate) cluster.Digest {
+	certs := parseCertificates(text)
+	if len(certs) == 0 {
+		return cluster.Digest{}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, root := range roots {
+		this := signature{cluster.DigestOf(certs[0].Raw), cluster.DigestOf(root.Raw)}
+		if s.byGrant[grant] == this || bytes.Equal(root.SubjectKeyId, certs[0].AuthorityKeyId) && certs[0].CheckSignatureFrom(root) == nil {
+			s.byGrant[grant] = this
+			return this.root
+		}
+	}
+	return cluster.Digest{}
+}

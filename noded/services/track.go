@@ -1,0 +1,142 @@
+package services
+
+import (
+	"bytes"
+	"slices"
+	"sync/atomic"
+
+	"rolekey/noded/units"
+	"rolekey/rpc"
+)
+
+// Tracker knows what each unit has loaded, and restarts units. Package units does.
+type Tracker interface {
+	TrackGrants(list ...units.Grant)
+	AnnounceChanges(changes ...units.Change) (finish func(changed ...string), err error)
+	PauseRestarts() (resume func())
+	DistrustRecords()
+	ReportUnits(further ...string) ([]rpc.UnitReport, []rpc.ServiceReport)
+}
+
+// reloadsOnly is the Tracker of a Follower whose units are only reloaded. It reports each unit that
+// would have to be restarted.
+type reloadsOnly struct {
+	Units
+	restarts atomic.Pointer[[]rpc.UnitReport]
+}
+
+func (r *reloadsOnly) TrackGrants(list ...units.Grant) {
+	var restarts []rpc.UnitReport
+	for _, g := range list {
+		if g.Restart {
+			restarts = append(restarts, rpc.UnitReport{Unit: g.Unit, Restart: true, Problem: "this daemon cannot restart units"})
+		}
+	}
+	r.restarts.Store(&restarts)
+}
+
+func (*reloadsOnly) DistrustRecords()      {}
+func (*reloadsOnly) PauseRestarts() func() { return func() {} }
+
+func (*reloadsOnly) AnnounceChanges(...units.Change) (func(...string), error) {
+	return func(...string) {}, nil
+}
+
+func (r *reloadsOnly) ReportUnits(...string) ([]rpc.UnitReport, []rpc.ServiceReport) {
+	if restarts := r.restarts.Load(); restarts != nil {
+		return append(r.State(), *restarts...), nil
+	}
+	return r.State(), nil
+}
+
+// trackGrants tells the Tracker which grants there are once the lost files are removed.
+func (f *Follower) trackGrants(k *known, disk map[string]held, lost []string) {
+	var list []units.Grant
+	for _, i := range k.List.Items {
+		have := disk[i.Name]
+		hasFiles := (len(have.files) > 0 || have.barred != nil) && !slices.Contains(lost, i.Name)
+		list = append(list, units.Grant{Name: i.Name, Unit: i.Unit(), Restart: i.Restart != "", HasFiles: hasFiles})
+	}
+	f.cfg.Tracker.TrackGrants(list...)
+}
+
+// announceChanges notes on disk that files are going to change. finish must be called with the
+// changes that did take place; it has their units reloaded or restarted.
+func (f *Follower) announceChanges(changes []change) (finish func(done []change) error, err error) {
+	var effects []units.Change
+	reloads := map[string]string{} // units by grant
+	for _, c := range changes {
+		before, _ := f.cfg.Files.Files(c.item.Name) // what cannot be read counts as changed
+		effects = append(effects, c.classifyEffect(before))
+		if c.made.Reload != "" && !c.addsFormatsOnly(before) {
+			reloads[c.item.Name] = c.made.Reload
+		}
+	}
+	finishRestarts, err := f.cfg.Tracker.AnnounceChanges(effects...)
+	if err != nil {
+		return nil, err
+	}
+	release, err := f.cfg.Units.Hold(selectUnits(reloads, changes)...)
+	if err != nil {
+		finishRestarts()
+		return nil, err
+	}
+	return func(done []change) error {
+		defer release(false)
+		finishRestarts(listGrants(done)...)
+		return f.cfg.Units.Need(selectUnits(reloads, done)...)
+	}, nil
+}
+
+func listGrants(changes []change) (names []string) {
+	for _, c := range changes {
+		names = append(names, c.item.Name)
+	}
+	return names
+}
+
+func selectUnits(byGrant map[string]string, changes []change) (names []string) {
+	for _, c := range changes {
+		if unit := byGrant[c.item.Name]; unit != "" {
+			names = append(names, unit)
+		}
+	}
+	return names
+}
+
+// laterFormats have what other files of the grant have, too. Release 0.2.0 does not write them.
+var laterFormats = []string{crlDERFile, trustP12File}
+
+// classifyEffect says what a change means to a service that has read the files before.
+func (c *change) classifyEffect(before map[string][]byte) units.Change {
+	e := units.Change{Grant: c.item.Name}
+	for name, data := range c.files {
+		old, had := before[name]
+		switch {
+		case had && bytes.Equal(old, data):
+		case c.item.Authority() == "":
+			e.Content = true
+		case name == crlFile:
+			e.CRL = had
+		case name != p12File && !slices.Contains(laterFormats, name): // these follow from the others
+			e.Content = true
+		}
+	}
+	if old := readPair(before); old != nil && !bytes.Equal(before[certFile], c.files[certFile]) {
+		e.Replaced = units.Validity{NotBefore: old.cert.NotBefore, NotAfter: old.cert.NotAfter}
+	}
+	return e
+}
+
+// addsFormatsOnly reports whether a change adds laterFormats and leaves all other files as they are.
+func (c *change) addsFormatsOnly(before map[string][]byte) (adds bool) {
+	for name, data := range c.files {
+		switch old, had := before[name]; {
+		case !had && c.item.Authority() != "" && slices.Contains(laterFormats, name):
+			adds = true
+		case !had || !bytes.Equal(old, data):
+			return false
+		}
+	}
+	return adds
+}

@@ -1,0 +1,193 @@
+package sshfiles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/internal/wake"
+	"rolekey/noded/internal/keyhistory"
+	"rolekey/noded/sshd"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// disabling is one request to comment out lines.
+type disabling struct {
+	*Files
+	current *candmap.Map
+	wanted  map[string]bool  // fingerprints
+	earlier []cluster.SSHKey // of people in the maps of the request
+	dryRun  bool
+	last    bool // no other key lets a person in
+}
+
+// DisableLines comments out the lines of others that hold keys which a signed map has revoked,
+// or has limited to other nodes. This is the one exception to G8, so the node decides by its own
+// maps which keys these are.
+func (f *Files) DisableLines(ctx context.Context, v *candmap.View, q *rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
+	out := rpc.DisableLinesReply{Lines: []rpc.DisabledLine{}}
+	if v.Map == nil {
+		return out, cluster.Errorf(cluster.CodeNoMap, "this node holds no candidate map")
+	}
+	set, err := f.cfg.SSHD.Current(ctx)
+	if err != nil {
+		return out, err
+	}
+	found, err := f.cfg.SSHD.ListKeySources(ctx, set)
+	out.Problems = appendProblem(out.Problems, err)
+	d, unlinked := f.newDisabling(v, q)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	sources := f.describeSources(set, found)
+	d.last = !d.hasOtherKey(set, sources)
+	for _, s := range sources {
+		lines, err := d.disableIn(ctx, s)
+		out.Lines, out.Problems = append(out.Lines, lines...), appendProblem(out.Problems, err)
+	}
+	if slices.ContainsFunc(out.Lines, func(l rpc.DisabledLine) bool { return l.Skipped == notRevoked }) {
+		out.Problems = appendProblem(out.Problems, unlinked)
+	}
+	if n := len(out.Lines); n > rpc.MaxRootKeys {
+		out.Lines = out.Lines[:rpc.MaxRootKeys]
+		out.Problems = append(out.Problems, fmt.Sprintf("%d lines have the keys, of which the first %d are listed", n, rpc.MaxRootKeys))
+	}
+	return out, nil
+}
+
+// newDisabling returns an error, too, if some maps of the request prove nothing.
+func (f *Files) newDisabling(v *candmap.View, q *rpc.DisableLinesRequest) (d *disabling, err error) {
+	f.recordMap(v)
+	d = &disabling{Files: f, current: v.Map.Map, wanted: map[string]bool{}, dryRun: q.DryRun}
+	for _, print := range q.Keys {
+		d.wanted[print] = true
+	}
+	d.earlier, err = keyhistory.ListEarlierKeys(v.Map, q.Maps)
+	return d, err
+}
+
+func (d *disabling) isWanted(k cluster.SSHKey) bool { return d.wanted[sshkeys.Fingerprint(k)] }
+
+// disableIn returns the lines of a file that hold the keys. It has commented out those that are
+// not skipped, except in a dry run.
+func (d *disabling) disableIn(ctx context.Context, s keySource) ([]rpc.DisabledLine, error) {
+	text, err := readKeys(s.file.Path)
+	lines := d.judgeLines(s, text)
+	if d.dryRun || len(listChosen(lines)) == 0 {
+		return lines, err
+	}
+	failure := commentOutPatiently(ctx, s.file, func(text []byte) []int {
+		lines = d.judgeLines(s, text)
+		return listChosen(lines)
+	})
+	d.auditLines(ctx, lines, failure)
+	for i := range lines {
+		if failure != nil && lines[i].Skipped == "" {
+			lines[i].Skipped = failure.Error()
+		}
+	}
+	return lines, err
+}
+
+// commentOutPatiently waits a moment for another process that writes the file.
+func commentOutPatiently(ctx context.Context, file sshkeys.File, choose func([]byte) []int) error {
+	for try := 1; ; try++ {
+		err := file.CommentOut(choose)
+		if !errors.Is(err, sshkeys.ErrWriting) || try == writerTries || wake.Pause(ctx, writerWait, nil) != nil {
+			return err
+		}
+	}
+}
+
+// listChosen returns the numbers of the lines that are not skipped.
+func listChosen(lines []rpc.DisabledLine) (numbers []int) {
+	for _, l := range lines {
+		if l.Skipped == "" {
+			numbers = append(numbers, l.Line)
+		}
+	}
+	return numbers
+}
+
+func (d *disabling) judgeLines(s keySource, text []byte) (lines []rpc.DisabledLine) {
+	for _, l := range d.listUnmanaged(s, text) {
+		if d.isWanted(l.Key) {
+			l.Skipped = d.explainSkip(l.RootKey)
+			lines = append(lines, rpc.DisabledLine{RootKey: l.RootKey})
+		}
+	}
+	return lines
+}
+
+// Reasons for which a line stays.
+const (
+	notRevoked  = "no signed map that this node knows has revoked the key for a person"
+	stillListed = "the map of this node still lists the key"
+	lastKey     = "it is the last key by which a person can log in to this node"
+)
+
+// explainSkip says why a line stays, or returns "".
+func (d *disabling) explainSkip(k rpc.RootKey) string {
+	has := func(keys []cluster.SSHKey) bool { return slices.ContainsFunc(keys, k.Key.Equal) }
+	ofPerson := slices.ContainsFunc(d.current.ListPeopleOn(d.cfg.Node), func(p candmap.Person) bool { return has(p.SSH) })
+	ofNode := slices.ContainsFunc(d.current.Candidates, func(c candmap.Candidate) bool { return has(c.SSH) })
+	switch {
+	case ofNode, ofPerson && !d.dryRun:
+		return stillListed
+	case !d.history().HasPersonKey(k.Key) && !has(d.earlier):
+		return notRevoked
+	case k.Skipped == "" && d.last:
+		return lastKey
+	}
+	return k.Skipped
+}
+
+// hasOtherKey reports whether a person can log in without the wanted keys. The keys of nodes do
+// not count: they are of use only to somebody who is logged in to a candidate.
+func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
+	var usable, hidden []cluster.SSHKey
+	for _, s := range sources {
+		if slices.Contains(set.Reads(), s.file.Path) && s.file.Fit() == nil {
+			text, _ := readKeys(s.file.Path) // disableIn reports the error
+			u, h := d.listUsable(s, text)
+			usable, hidden = append(usable, u...), append(hidden, h...)
+		}
+	}
+	return slices.ContainsFunc(usable, func(k cluster.SSHKey) bool {
+		return !d.isWanted(k) && !slices.ContainsFunc(hidden, k.Equal) && d.isAccepted(k)
+	})
+}
+
+// listUsable returns the keys of a file that open a shell for a person, and those whose shell a
+// forced command hides.
+func (d *disabling) listUsable(s keySource, text []byte) (usable, hidden []cluster.SSHKey) {
+	for _, p := range s.owner.ListPersonLines(text, d.cfg.SSHD.Zone()) {
+		if p.Until.IsZero() || p.Until.After(d.cfg.Now()) {
+			usable = append(usable, p.Key)
+		}
+	}
+	for _, l := range d.listUnmanaged(s, text) {
+		if l.unrestricted {
+			usable = append(usable, l.Key)
+		} else if l.HidesShell() {
+			hidden = append(hidden, l.Key)
+		}
+	}
+	return usable, hidden
+}
+
+func (d *disabling) auditLines(ctx context.Context, lines []rpc.DisabledLine, failure error) {
+	for _, l := range lines {
+		if l.Skipped == "" {
+			d.cfg.Audit.Write(audit.Event{
+				Act: audit.KeyLineDisabled, Caller: audit.CallerOf(ctx), Target: l.File,
+				Before: audit.Values{"line": strconv.Itoa(l.Line), "key": sshkeys.Fingerprint(l.Key), "comment": l.Comment},
+			}.Of(failure))
+		}
+	}
+}

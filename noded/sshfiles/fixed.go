@@ -1,0 +1,43 @@
+package sshfiles
+
+import (
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"rolekey/sshkeys"
+)
+
+// explainFixed says why noded must leave the lines of others in a file even on request, or returns
+// "". A change of a linked or shared file would reach accounts or machines that nobody has named.
+func (f *Files) explainFixed(file sshkeys.File) string {
+	if why := file.ExplainLinks(); why != "" {
+		return "the file is linked: " + why
+	}
+	dir := filepath.Dir(file.Path)
+	if marks, _ := listForeignMarks(dir, f.cfg.Node); len(marks) > 0 { // RootKeys reports the error
+		return "the file is shared: node " + marks[0].node.String() + " writes to its folder, too"
+	}
+	if isOnNetwork(dir) && !isOnSameDevice(dir, f.cfg.Paths.NodeDir()) {
+		return "the file may be shared: it is on a file system that several machines can mount"
+	}
+	return ""
+}
+
+// networkKinds are the numbers by which statfs(2) names such file systems.
+var networkKinds = []uint32{
+	unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.V9FS_MAGIC,
+	unix.AFS_SUPER_MAGIC, unix.AFS_FS_MAGIC, unix.OCFS2_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC,
+	0x01161970, 0x47504653, 0x0bd00bd0, 0x19830326, // GFS2, GPFS, Lustre, BeeGFS
+}
+
+func isOnNetwork(path string) bool {
+	var st unix.Statfs_t
+	return unix.Statfs(path, &st) == nil && slices.Contains(networkKinds, uint32(st.Type))
+}
+
+func isOnSameDevice(a, b string) bool {
+	var x, y unix.Stat_t
+	return unix.Stat(a, &x) == nil && unix.Stat(b, &y) == nil && x.Dev == y.Dev
+}

@@ -1,0 +1,156 @@
+package sshfiles
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"syscall"
+	"time"
+
+	"go.uber.org/zap"
+
+	"rolekey/cluster"
+	"rolekey/internal/selinux"
+	"rolekey/noded/sshd"
+	"rolekey/rpc"
+)
+
+// A node that has keys in a file puts a mark beside it: an empty file whose name says which file,
+// cluster and node. Whoever sees the mark of another node shares the folder with it.
+//
+// A mark may be left over, for example in a copy of the folder. So nodes that see each other's
+// marks renew their own, and delete those that nobody renews. Each compares only times of its own
+// clock. A node that is alone writes its mark once.
+const (
+	markRenewal = time.Minute
+	markLife    = 5 * time.Minute // longer than a renewal and the attribute cache of NFS
+)
+
+var markName = regexp.MustCompile(`^\.(.+)\.rolekey-([0-9a-f-]{36})-([0-9a-f-]{36})$`)
+
+// mark says that a node writes a key file.
+type mark struct {
+	file          string
+	cluster, node cluster.UUID
+}
+
+func (m mark) path() string {
+	return filepath.Join(filepath.Dir(m.file), fmt.Sprintf(".%s.rolekey-%s-%s", filepath.Base(m.file), m.cluster, m.node))
+}
+
+// listForeignMarks returns the marks of other nodes than own in a folder.
+func listForeignMarks(dir string, own cluster.NodeID) (list []mark, err error) {
+	entries, err := os.ReadDir(dir)
+	if isMissing(err) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if part := markName.FindStringSubmatch(e.Name()); part != nil {
+			id, errID := cluster.ParseUUID(part[2])
+			node, errNode := cluster.ParseUUID(part[3])
+			if errID == nil && errNode == nil && node != own {
+				list = append(list, mark{filepath.Join(dir, part[1]), id, node})
+			}
+		}
+	}
+	return list, err
+}
+
+func isMissing(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
+}
+
+// ListSharedFiles returns the files that sshd reads, and that other nodes of the cluster write.
+func ListSharedFiles(set *sshd.Settings, id cluster.UUID, own cluster.NodeID) (list []rpc.SharedFile, err error) {
+	for _, path := range set.Reads() {
+		nodes, dirErr := listOtherWriters(path, id, own)
+		if dirErr != nil {
+			err = errors.Join(err, fmt.Errorf("find out whether %s is shared: %w", path, dirErr))
+		}
+		if len(nodes) > 0 {
+			list = append(list, rpc.SharedFile{File: path, Nodes: nodes})
+		}
+	}
+	return list, err
+}
+
+func listOtherWriters(path string, id cluster.UUID, own cluster.NodeID) (nodes []cluster.NodeID, err error) {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	marks, err := listForeignMarks(filepath.Dir(path), own)
+	for _, m := range marks {
+		if m.file == path && m.cluster == id {
+			nodes = append(nodes, m.node)
+		}
+	}
+	return nodes, err
+}
+
+// marker keeps the marks of this node.
+type marker struct {
+	cfg     *Config
+	renewed map[string]time.Time // by key file
+	seen    map[mark]sighting    // marks of others
+}
+
+// sighting is the modification time of a mark, and since when this node has seen it.
+type sighting struct{ modified, since time.Time }
+
+func (k *marker) describeOwn(file string) mark { return mark{file, k.cfg.Cluster, k.cfg.Node} }
+
+// keepMark marks a file. first says that this node has not written the file before: it then deletes
+// the marks that it finds, which may be those of its former identity. Nodes that share the folder
+// put theirs back.
+func (k *marker) keepMark(file string, first bool) {
+	others, _ := listForeignMarks(filepath.Dir(file), k.cfg.Node) // RootKeys reports the error
+	k.deleteUnrenewed(others, first)
+	path, now := k.describeOwn(file).path(), k.cfg.Now()
+	_, err := os.Lstat(path)
+	if due := len(others) > 0 && now.Sub(k.renewed[file]).Abs() >= markRenewal; err == nil && !due {
+		return
+	}
+	k.renewed[file] = now
+	if err := touchFile(path, now); err != nil {
+		k.cfg.Log.Debug("other nodes cannot see whether this one shares their key file", zap.Error(err))
+	}
+}
+
+func touchFile(path string, now time.Time) error {
+	h, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0o600)
+	if err != nil {
+		return err
+	}
+	selinux.LabelNew(path)
+	return errors.Join(h.Close(), os.Chtimes(path, now, now))
+}
+
+// deleteUnrenewed deletes the marks that have not changed for markLife, or all of them.
+func (k *marker) deleteUnrenewed(marks []mark, all bool) {
+	for _, m := range marks {
+		info, err := os.Lstat(m.path())
+		if err != nil {
+			continue
+		}
+		if !k.seen[m].modified.Equal(info.ModTime()) {
+			k.seen[m] = sighting{info.ModTime(), k.cfg.Now()}
+		}
+		if all || k.cfg.Now().Sub(k.seen[m].since) >= markLife {
+			_ = os.Remove(m.path()) // a mark that stays is reported
+			delete(k.seen, m)
+		}
+	}
+}
+
+// deleteMarks deletes this node's marks of the files, except those in keep.
+func (k *marker) deleteMarks(files, keep []string) {
+	for _, file := range files {
+		if !slices.Contains(keep, file) {
+			_ = os.Remove(k.describeOwn(file).path()) // mostly there is none
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package units
+
+import (
+	"context"
+	"time"
+
+	"go.uber.org/zap"
+
+	"rolekey/internal/unitctl"
+)
+
+// A unit has died of a reload or restart if it is found stopped before it was seen to run for
+// cleanExitTime, or failed before it was seen to run for failureTime.
+const (
+	cleanExitTime = 3 * time.Second
+	failureTime   = 9 * time.Second
+)
+
+// showLimit is how long Run waits for the status of a unit.
+const showLimit = 30 * time.Second
+
+// inspectUnits asks systemd about units, by one command, and notes what follows from the answer.
+func (r *Reloader) inspectUnits(ctx context.Context, names ...string) ([]unitctl.Status, error) {
+	r.mu.Lock()
+	asked := r.readClock()
+	r.mu.Unlock()
+	list, err := showUnits(ctx, r.cfg.Manager, names...)
+	r.update(func() {
+		for n, name := range names {
+			if u := r.units[name]; u != nil && asked > u.seen {
+				u.status, u.seen = list[n], asked
+				r.noteLoading(u)
+				r.noteDeath(u)
+			}
+		}
+	})
+	return list, err
+}
+
+func (r *Reloader) inspectUnit(ctx context.Context, u *unit) (unitctl.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, showLimit)
+	defer cancel()
+	list, err := r.inspectUnits(ctx, u.name)
+	return list[0], err
+}
+
+// noteLoading drops the changes that a unit has read at its start, or will read at the next one.
+func (r *Reloader) noteLoading(u *unit) {
+	switch s := u.status; {
+	case s.State == unitctl.Stopped:
+		r.dropChanges(u, func(c change) bool { return c.At < u.seen })
+	case s.State == unitctl.Unknown, s.Started > r.readClock(): // by another clock than ours
+	default:
+		r.dropChanges(u, func(c change) bool { return c.At < s.Started })
+	}
+}
+
+// dropChanges removes changes from a unit's backlog, and ends the activities that they needed.
+func (r *Reloader) dropChanges(u *unit, match func(change) bool) {
+	u.Backlog.dropChanges(match)
+	if !u.Backlog.hasKind(kindReload) {
+		r.endActivity(u, &u.reload)
+	}
+	if !u.Backlog.hasKind(kindRestart) {
+		r.endActivity(u, &u.restart)
+		u.loads, u.turn = u.loads+1, turnWait{}
+	}
+}
+
+func (r *Reloader) endActivity(u *unit, a *activity) {
+	if a.problem != "" {
+		r.cfg.Log.Info("A unit does not use former files any more", zap.String("unit", u.name))
+	}
+	a.reset()
+}
+
+// noteDeath finds out whether a unit has died of a reload or restart, or has run since.
+func (r *Reloader) noteDeath(u *unit) {
+	s := u.status
+	if u.Died != 0 && (s.State == unitctl.Active || s.State == unitctl.Stopped && !s.Failed && s.Started > u.Died) {
+		u.Died = 0
+	}
+	switch age := u.seen - u.Touched; {
+	case u.Touched == 0:
+	case s.State == unitctl.Stopped && (s.Failed || !u.survived):
+		u.Touched, u.Died = 0, u.seen
+		r.cfg.Log.Error("A unit has ended after its reload or restart, and noded does not start it", zap.String("unit", u.name))
+	case u.acting > 0:
+	case s.State == unitctl.Active && u.process != 0 && s.Started != u.process:
+		u.Touched = 0
+		r.cfg.Log.Warn("A unit has started again right after its reload, which may have ended it", zap.String("unit", u.name))
+	case s.State == unitctl.Stopped, s.State == unitctl.Active && age >= failureTime, age >= limit:
+		u.Touched = 0
+	case s.State == unitctl.Active && age >= cleanExitTime:
+		u.survived = true
+	}
+}
+
+// touchUnit runs a reload or restart, and has the unit watched afterwards.
+func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
+	watched := false
+	mark := func() { u.Touched, u.survived, u.watch.next = r.readClock(), false, time.Now().Add(firstPause) }
+	r.update(func() {
+		u.acting++
+		if watched = u.status.State != unitctl.Unknown; watched {
+			if u.process = 0; k == kindReload && !u.restarting {
+				u.process = u.status.Started
+			}
+			mark()
+			_ = r.saveRecords() // Run tries again, and logs a failure
+		}
+	})
+	defer r.update(func() {
+		if u.acting--; watched && u.Touched != 0 {
+			mark()
+		}
+	})
+	return command()
+}
+
+func (u *unit) needsWatch() bool { return (u.Touched != 0 || u.Died != 0) && u.acting == 0 }
+
+// watchUnit looks whether a unit has survived: one second after it was touched, after
+// cleanExitTime, and after failureTime. If it has died, it looks whether it runs again.
+func (r *Reloader) watchUnit(ctx context.Context, u *unit) {
+	_, _ = r.inspectUnit(ctx, u) // without an answer, it is asked again
+	r.update(func() { u.watch.next = time.Now().Add(computeWatchPause(u.seen - u.Touched)) })
+}
+
+func computeWatchPause(age time.Duration) time.Duration {
+	for _, next := range []time.Duration{cleanExitTime, failureTime} {
+		if age < next {
+			return min(next-age+time.Millisecond, failureTime)
+		}
+	}
+	return lookPause
+}

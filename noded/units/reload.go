@@ -1,0 +1,94 @@
+package units
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"rolekey/cluster"
+	"rolekey/internal/unitctl"
+)
+
+const (
+	attempts  = 3                // how often a unit may be found busy
+	lookPause = 10 * time.Second // at most, between looks at a unit that only a start can help
+)
+
+// reloadIfRunning reloads a unit, and makes sure that it reads its files after this call began.
+// systemd merges a reload into a start or a reload that is running. So the unit may have read its
+// files earlier, and must be reloaded again.
+func reloadIfRunning(ctx context.Context, unit string, show func() unitctl.Status, reload func() error) error {
+	for range attempts {
+		before := show()
+		switch {
+		case before.State == unitctl.Absent:
+			return describeAbsence(unit, kindReload)
+		case before.IsIdle():
+			return nil
+		case before.CannotReload && !before.Busy: // a start that runs may make it unnecessary
+			return cluster.Errorf(cluster.CodeConflict, "%s cannot be reloaded, because it has no ExecReload", unit).
+				WithHint("restart it, and write \"restart\" for \"reload\" in the grant; or add ExecReload with: systemctl edit %s", unit)
+		}
+		switch err := reload(); {
+		case err != nil && ctx.Err() == nil && show().IsIdle(): // it has ended since
+			return nil
+		case err != nil || !before.Busy:
+			return err
+		}
+	}
+	return fmt.Errorf("%s is being started or reloaded all the time", unit)
+}
+
+func describeAbsence(unit string, key kind) error {
+	return cluster.Errorf(cluster.CodeNotFound, "there is no unit %s on this machine", unit).
+		WithHint("install the service, or correct %q in the grant", key)
+}
+
+// attemptReload reloads a unit once.
+func (r *Reloader) attemptReload(ctx context.Context, u *unit) {
+	var began time.Duration
+	r.update(func() { began = r.readClock() })
+	one, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := reloadIfRunning(one, u.name, func() unitctl.Status {
+		status, _ := r.inspectUnit(one, u) // the reload tells why systemd does not answer
+		return status
+	}, func() error { return r.reloadIfDue(one, u) })
+	if err == nil || ctx.Err() == nil { // otherwise noded ends, and the unit remains due
+		r.update(func() { r.finishReload(u, began, err) })
+	}
+}
+
+// reloadIfDue reloads a unit unless it was found to have started after the last change.
+func (r *Reloader) reloadIfDue(ctx context.Context, u *unit) error {
+	var due bool
+	r.update(func() { due = u.Backlog.hasKind(kindReload) })
+	if !due {
+		return nil
+	}
+	return r.touchUnit(u, kindReload, func() error { return r.cfg.Reload(ctx, u.name) })
+}
+
+func (r *Reloader) finishReload(u *unit, began time.Duration, err error) {
+	covered := func(c change) bool { return c.Kind == kindReload && c.At < began }
+	switch {
+	case err == nil:
+		r.dropChanges(u, covered)
+	case !u.Backlog.hasKind(kindReload): // it has started meanwhile
+	case slices.ContainsFunc(u.Backlog, func(c change) bool { return c.Kind == kindReload && !covered(c) }):
+		r.noteProblem(u, &u.reload, err) // the later change gets its own attempt at once
+	case u.reload.failures > 1 && r.named != nil && !r.named[u.name] && isPermanent(err):
+		r.cfg.Log.Info("A unit that no grant reloads any more is forgotten", zap.String("unit", u.name))
+		u.reload.reset()
+		r.dropChanges(u, covered)
+	case u.status.CannotReload:
+		r.noteProblem(u, &u.reload, err)
+		u.reload.postpone(lookPause)
+	default:
+		r.noteProblem(u, &u.reload, err)
+		u.reload.postpone(maxPause)
+	}
+}

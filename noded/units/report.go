@@ -1,0 +1,113 @@
+package units
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"rolekey/internal/grants"
+	"rolekey/internal/unitctl"
+	"rolekey/rpc"
+)
+
+// reportLimit is how long a report waits for systemd.
+const reportLimit = 2 * time.Second
+
+// State lists the units that have not loaded their files, and says why. It does not ask systemd.
+func (r *Reloader) State() []rpc.UnitReport {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.listUnloaded()
+}
+
+// CountBehind returns how many units have not loaded their files or have died, without those that
+// only root can reload. It does not ask systemd.
+func (r *Reloader) CountBehind() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	behind := map[string]bool{}
+	for _, u := range r.listUnloaded() {
+		if !u.Manual {
+			behind[u.Unit] = true
+		}
+	}
+	for name, u := range r.units {
+		if u.Died != 0 {
+			behind[name] = true
+		}
+	}
+	return len(behind)
+}
+
+func (r *Reloader) listUnloaded() []rpc.UnitReport {
+	list := []rpc.UnitReport{}
+	for _, name := range slices.Sorted(maps.Keys(r.units)) {
+		switch u := r.units[name]; {
+		case u.needsReload():
+			list = append(list, u.describeActivity(&u.reload, "it is due"))
+		case r.needsRestart(u):
+			list = append(list, u.describeRestart())
+		}
+	}
+	return list
+}
+
+func (u *unit) describeActivity(a *activity, pending string) rpc.UnitReport {
+	if a.failures == 0 && !a.manual {
+		return rpc.UnitReport{Unit: u.name, Since: u.Since, Problem: pending, Pending: true}
+	}
+	return rpc.UnitReport{Unit: u.name, Since: u.Since, Problem: a.problem, Manual: a.manual}
+}
+
+func (u *unit) describeRestart() rpc.UnitReport {
+	if u.restarting {
+		return rpc.UnitReport{Unit: u.name, Since: u.Since, Problem: "it is being restarted", Pending: true, Restart: true}
+	}
+	report := u.describeActivity(&u.restart, cmp.Or(u.turn.reason, "it is due"))
+	report.Restart, report.Blocked = true, report.Pending && u.turn.blocked
+	return report
+}
+
+// ReportUnits asks systemd, once, about the units that the grants name and about further ones. It
+// returns State and those units, both of one moment. Without units, it runs no command.
+func (r *Reloader) ReportUnits(further ...string) (unloaded []rpc.UnitReport, services []rpc.ServiceReport) {
+	names := r.listNames(further)
+	if len(names) == 0 {
+		return r.State(), nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), reportLimit)
+	defer cancel()
+	list, _ := r.inspectUnits(ctx, names...) // without an answer, the states are unknown
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for n, name := range names {
+		services = append(services, r.describeService(name, list[n]))
+	}
+	return r.listUnloaded(), services
+}
+
+func (r *Reloader) listNames(further []string) []string {
+	names := slices.DeleteFunc(slices.Clone(further), func(name string) bool { return grants.CheckUnit(name) != nil })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, g := range r.grants {
+		if g.Unit != "" {
+			names = append(names, g.Unit)
+		}
+	}
+	return sortUnique(names)
+}
+
+func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceReport {
+	report := rpc.ServiceReport{Unit: name}
+	if u := r.units[name]; u != nil {
+		if u.seen != 0 {
+			s = u.status // it may be newer
+		}
+		report.Died, report.StaleCRL = u.Died != 0, u.Backlog.listGrants(kindCRL)
+	}
+	report.State, report.CannotReload = rpc.ServiceState(s.State), s.CannotReload
+	return report
+}

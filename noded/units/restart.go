@@ -1,0 +1,142 @@
+package units
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"rolekey/cluster"
+	"rolekey/internal/unitctl"
+	"rolekey/internal/wake"
+)
+
+// steadyTime is how long a restarted unit must be active before the turn passes on. Files that end
+// a service right after its start then end it on one node only.
+const steadyTime = time.Second
+
+// mayRestart reports whether a restart is due, and no further change of the files is under way.
+func (r *Reloader) mayRestart(u *unit) bool {
+	return u.Backlog.hasKind(kindRestart) && !r.isWriting(u) && (r.paused == 0 || u.Backlog.isUrgent(r.cfg.Now()))
+}
+
+// attemptRestart asks for a turn, and restarts a unit if it gets one.
+func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
+	var loads int
+	r.update(func() { loads = u.loads })
+	if _, ok := r.prepareRestart(ctx, u); !ok || !r.obtainTurn(ctx, u) {
+		return
+	}
+	granted := time.Now()
+	before, ok := r.prepareRestart(ctx, u) // the answer may have taken seconds
+	var began time.Duration
+	r.update(func() {
+		// If a report has not listed the unit meanwhile, the master has passed the turn on.
+		u.restarting = ok && u.loads == loads && r.mayRestart(u) && !u.Backlog.hasKind(kindLoss) && time.Since(granted) < turnLife
+		ok, began = u.restarting, u.seen
+	})
+	if !ok {
+		return
+	}
+	err := r.restartUnit(ctx, u, before, began)
+	r.update(func() {
+		if u.restarting, u.turn = false, (turnWait{}); err != nil && ctx.Err() == nil {
+			r.failRestart(u, err)
+		}
+	})
+}
+
+// prepareRestart looks at a unit, and reports whether only a turn is missing for its restart.
+func (r *Reloader) prepareRestart(ctx context.Context, u *unit) (status unitctl.Status, ok bool) {
+	status, err := r.inspectUnit(ctx, u)
+	r.update(func() {
+		if err == nil {
+			err = findObstacle(u, status)
+		}
+		switch {
+		case !u.Backlog.hasKind(kindRestart) || ctx.Err() != nil:
+		case err != nil:
+			r.failRestart(u, err)
+		case status.State != unitctl.Active || status.Busy:
+			r.awaitJob(u)
+		default:
+			ok = true
+		}
+	})
+	return status, ok
+}
+
+// findObstacle returns why a unit cannot be restarted.
+func findObstacle(u *unit, s unitctl.Status) error {
+	switch lost := u.Backlog.listGrants(kindLoss); {
+	case s.State == unitctl.Absent:
+		return describeAbsence(u.name, kindRestart)
+	case s.State == unitctl.Unknown:
+		return fmt.Errorf("systemd does not say whether %s runs", u.name)
+	case len(lost) > 0:
+		return cluster.Errorf(cluster.CodeConflict, "%s is not restarted, because the files of grant %s are gone, which it may need to start", u.name, strings.Join(lost, ", ")).
+			WithHint("if it does not need them: systemctl restart %s", u.name)
+	}
+	return nil
+}
+
+// awaitJob lets a restart wait for a start, stop or reload that systemd runs.
+func (r *Reloader) awaitJob(u *unit) {
+	if u.turn.busySince.IsZero() {
+		u.turn.busySince = time.Now()
+	}
+	if time.Since(u.turn.busySince) >= limit {
+		r.failRestart(u, fmt.Errorf("a start, stop or reload of %s does not finish", u.name))
+		return
+	}
+	u.awaitTurn("it waits for a start, stop or reload that is under way", false)
+}
+
+func (r *Reloader) failRestart(u *unit, err error) {
+	if !u.Backlog.hasKind(kindRestart) {
+		return
+	}
+	r.noteProblem(u, &u.restart, err)
+	if u.restart.manual {
+		u.restart.postpone(maxPause)
+	} else {
+		u.restart.postpone(lookPause)
+	}
+}
+
+// restartUnit restarts a unit that had the status before at the time began. It returns when the
+// unit runs steadily, or has ended.
+func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Status, began time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	r.cfg.Log.Info("A unit is restarted, because its files have changed", zap.String("unit", u.name))
+	if err := r.touchUnit(u, kindRestart, func() error { return r.cfg.Manager.RestartUnit(ctx, u.name) }); err != nil {
+		_, _ = r.inspectUnit(ctx, u) // if it has died, that is the problem
+		return err
+	}
+	after, err := r.awaitSteady(ctx, u)
+	if err != nil {
+		return err
+	}
+	if after.State == unitctl.Active && after.Started != 0 && after.Started == before.Started {
+		return fmt.Errorf("systemctl try-restart %s has not restarted it", u.name)
+	}
+	r.update(func() { r.dropChanges(u, func(c change) bool { return c.At < began }) })
+	return nil
+}
+
+// awaitSteady waits until one start of a unit has been active for steadyTime, or the unit has ended.
+func (r *Reloader) awaitSteady(ctx context.Context, u *unit) (unitctl.Status, error) {
+	for last := (unitctl.Status{}); ; {
+		s, _ := r.inspectUnit(ctx, u) // without an answer, it is asked again
+		if s.State == unitctl.Stopped || s.State == unitctl.Absent ||
+			s.State == unitctl.Active && last.State == s.State && last.Started == s.Started {
+			return s, nil
+		}
+		if last = s; wake.Pause(ctx, steadyTime, nil) != nil {
+			return s, fmt.Errorf("%s does not run steadily after its restart", u.name)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package rpc
+
+import (
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/delta"
+)
+
+// MapDelta is a map that is described by its difference from one that the receiver has. The
+// signatures are those of the whole map, so a wrong delta yields a map that is refused.
+type MapDelta struct {
+	Base     cluster.Digest   `json:"base"`     // of the other map's payload
+	Envelope candmap.Envelope `json:"envelope"` // its payload is the difference
+}
+
+// MakeMapDelta describes a map by its difference from base.
+func MakeMapDelta(base, next candmap.Envelope) *MapDelta {
+	next.Payload = delta.Make(base.Payload, next.Payload)
+	return &MapDelta{Base: base.Hash(), Envelope: next}
+}
+
+// errNoBase has the sender deliver the whole map.
+var errNoBase = cluster.Errorf(cluster.CodeNotFound, "this node cannot use the delta of a map")
+
+// ExpandDelta replaces the delta of a delivery, if it has one, by the whole map. Only callers who may
+// read maps can send one: by the answers, others could guess a map byte by byte.
+func (d *MapDelivery) ExpandDelta(caller Tier, findMap func(cluster.Digest) (candmap.Envelope, bool)) error {
+	if d.Delta == nil {
+		return nil
+	}
+	if caller < TierMember {
+		return errNoBase
+	}
+	base, ok := findMap(d.Delta.Base)
+	if !ok {
+		return errNoBase
+	}
+	env := d.Delta.Envelope
+	var err error
+	if env.Payload, err = delta.Apply(base.Payload, env.Payload, candmap.MaxMapPayload); err != nil {
+		return cluster.Errorf(cluster.CodeBadFormat, "body: %v", err)
+	}
+	d.Maps, d.Delta = append(d.Maps, env), nil
+	return nil
+}

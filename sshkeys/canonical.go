@@ -1,0 +1,75 @@
+package sshkeys
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"strings"
+
+	"golang.org/x/crypto/cryptobyte"
+	"golang.org/x/crypto/ssh"
+
+	"rolekey/cluster"
+)
+
+// aliases are names of signature algorithms that sshd takes for the type of a key.
+var aliases = map[string]string{
+	ssh.KeyAlgoRSASHA256:                          ssh.KeyAlgoRSA,
+	ssh.KeyAlgoRSASHA512:                          ssh.KeyAlgoRSA,
+	"webauthn-sk-ecdsa-sha2-nistp256@openssh.com": ssh.KeyAlgoSKECDSA256,
+}
+
+func resolveAlias(name string) string { return cmp.Or(aliases[name], name) }
+
+// shortNames are further names of types, which sshd reads within a blob, in any case.
+var shortNames = map[string]string{
+	"rsa": ssh.KeyAlgoRSA, "ed25519": ssh.KeyAlgoED25519, "ed25519-sk": ssh.KeyAlgoSKED25519, "ecdsa-sk": ssh.KeyAlgoSKECDSA256,
+}
+
+// blobField returns the canonical form of one field of a blob.
+type blobField func([]byte) []byte
+
+// blobFields lists the fields that follow the name, for the types that a map can have.
+var blobFields = map[string][]blobField{
+	ssh.KeyAlgoRSA:        {trimNumber, trimNumber},
+	ssh.KeyAlgoED25519:    {bytes.Clone},
+	ssh.KeyAlgoECDSA256:   {trimText, bytes.Clone},
+	ssh.KeyAlgoECDSA384:   {trimText, bytes.Clone},
+	ssh.KeyAlgoECDSA521:   {trimText, bytes.Clone},
+	ssh.KeyAlgoSKED25519:  {bytes.Clone, trimText},
+	ssh.KeyAlgoSKECDSA256: {trimText, bytes.Clone, trimText},
+}
+
+// trimText removes the NUL that sshd allows at the end of a text.
+func trimText(b []byte) []byte { return bytes.TrimSuffix(b, []byte{0}) }
+
+// trimNumber removes the leading zeros that an mpint does not need (RFC 4251 §5).
+func trimNumber(b []byte) []byte {
+	for len(b) > 0 && b[0] == 0 && (len(b) == 1 || b[1] < 0x80) {
+		b = b[1:]
+	}
+	return b
+}
+
+// canonicalizeKey returns the key that sshd reads from a blob, in the encoding that maps and
+// fingerprints use. sshd compares the values of keys, and reads several encodings of each. A
+// blob of an unknown type or form stays as it is.
+func canonicalizeKey(blob []byte) cluster.SSHKey {
+	name := string(trimText([]byte(blobType(blob))))
+	name = cmp.Or(shortNames[strings.ToLower(name)], resolveAlias(name))
+	rest, out := cryptobyte.String(blob), appendField(nil, []byte(name))
+	var value cryptobyte.String
+	ok := readString(&rest, &value)
+	for _, canonicalize := range blobFields[name] {
+		ok = ok && readString(&rest, &value)
+		out = appendField(out, canonicalize(value))
+	}
+	if !ok || !rest.Empty() {
+		return keyOfBlob(string(blob))
+	}
+	return cluster.SSHKey{Type: name, Blob: out}
+}
+
+func appendField(blob, value []byte) []byte {
+	return append(binary.BigEndian.AppendUint32(blob, uint32(len(value))), value...)
+}

@@ -1,0 +1,78 @@
+package sshkeys
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// DisabledPrefix begins a foreign line that was commented out on request. The line follows
+// unchanged, so removing the prefix restores it.
+const DisabledPrefix = "# revoked by Rolekey: "
+
+// CommentOut puts DisabledPrefix before the lines whose numbers, from 1, choose returns for the
+// content. It replaces the file atomically and keeps its owner, mode and label. If somebody
+// changes the file meanwhile, it calls choose again.
+func (f File) CommentOut(choose func(content []byte) []int) error {
+	for range tries {
+		if err := f.commentOut(choose); !errors.Is(err, errChanged) {
+			return err
+		}
+	}
+	return fmt.Errorf("write %s: %w", f.Path, ErrBusy)
+}
+
+func (f File) commentOut(choose func([]byte) []int) error {
+	old, err := f.read()
+	if err != nil {
+		return err
+	}
+	want := prefixLines(old.content, choose(old.content))
+	if bytes.Equal(want, old.content) {
+		return nil
+	}
+	if len(want) > MaxFile {
+		return fmt.Errorf("write %s: it would have more than %d MiB", f.Path, MaxFile>>20)
+	}
+	return f.explain(f.write(old, want, authorizedKeys))
+}
+
+func prefixLines(content []byte, numbers []int) (out []byte) {
+	chosen := map[int]bool{}
+	for _, n := range numbers {
+		chosen[n] = true
+	}
+	n := 0
+	for l := range bytes.Lines(content) {
+		if n++; chosen[n] {
+			out = append(out, DisabledPrefix...)
+		}
+		out = append(out, l...)
+	}
+	return out
+}
+
+// ExplainLinks says by which link or mount the content of the file has a second name, or
+// returns "". Replacing such a file would change more than this account's keys, or nothing.
+func (f File) ExplainLinks() string {
+	if f.checkFolders() != nil {
+		return "its folder " + filepath.Dir(f.Path) + " is reached by a symbolic link"
+	}
+	var st unix.Statx_t
+	switch err := unix.Statx(unix.AT_FDCWD, f.Path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_TYPE|unix.STATX_NLINK, &st); {
+	case errors.Is(err, unix.ENOENT):
+	case err != nil:
+		return "its links cannot be counted: " + err.Error()
+	case st.Mode&syscall.S_IFMT == syscall.S_IFLNK:
+		return "it is a symbolic link"
+	case st.Nlink > 1:
+		return fmt.Sprintf("it is one of %d hard links to a file", st.Nlink)
+	case st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0:
+		return "it is mounted from another place"
+	}
+	return ""
+}

@@ -1,0 +1,91 @@
+package sshkeys
+
+import (
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// SampleLogins returns logins from anywhere to the given ends, one for each kind that the Match
+// lines of the configuration distinguish.
+func (c Config) SampleLogins(user string, ends []netip.AddrPort) (list []Login) {
+	origins, hosts := c.sampleWildcards()
+	seen := map[string]bool{}
+	for _, from := range append(c.SampleOrigins(nil), origins...) {
+		for _, host := range append(hosts, "") {
+			for _, to := range ends {
+				l := Login{User: user, From: from, Host: host, To: to.Addr(), Port: to.Port()}
+				if kind := c.Alike(l); !seen[kind] {
+					seen[kind], list = true, append(list, l)
+				}
+			}
+		}
+	}
+	return list
+}
+
+// sampleWildcards returns an address or a host name for each pattern of a Match line that names
+// no network.
+func (c Config) sampleWildcards() (origins []netip.Addr, hosts []string) {
+	for _, m := range c.from.criteria {
+		for pattern := range strings.SplitSeq(m.patterns, ",") {
+			if m.on != "address" && m.on != "host" || strings.ContainsAny(pattern, "!/") || pattern == "*" || pattern == nobody {
+				continue
+			}
+			if a, ok := fillAddress(pattern); ok {
+				origins = append(origins, a)
+			} else if m.on == "host" {
+				hosts = append(hosts, strings.NewReplacer("*", "a", "?", "a").Replace(pattern))
+			}
+		}
+	}
+	return origins, hosts
+}
+
+// fillAddress returns an address that matches a pattern such as 10.1.*.
+func fillAddress(pattern string) (netip.Addr, bool) {
+	for _, filler := range []string{"1", "1.1", "1.1.1", ":1"} {
+		if a, err := netip.ParseAddr(strings.NewReplacer("*", filler, "?", "1").Replace(pattern)); err == nil {
+			return a, true
+		}
+	}
+	return netip.Addr{}, false
+}
+
+// FindKeyFiles returns the files that AuthorizedKeysFile may name for the account. Beyond
+// AllAuthorizedKeys, these are the existing files whose names have blanks, which sshd -T prints
+// without quotes, and those that match a pattern, which sshd expands from version 10.0 on.
+func (c Config) FindKeyFiles(a Account, v Version) []string {
+	paths, _ := c.AllAuthorizedKeys(a) // the error is reported when the cluster's keys are placed
+	paths = append(paths, c.findNamesWithBlanks(a)...)
+	if v.AtLeast(10, 0) {
+		for _, pattern := range paths {
+			matches, _ := filepath.Glob(strings.ReplaceAll(pattern, "[!", "[^")) // a bad pattern matches nothing
+			paths = append(paths, matches...)
+		}
+	}
+	return paths
+}
+
+func (c Config) findNamesWithBlanks(a Account) (paths []string) {
+	words := c.AuthorizedKeysFile
+	for i := range words {
+		for j := i + 2; j <= len(words); j++ {
+			path, err := Config{AuthorizedKeysFile: []string{strings.Join(words[i:j], " ")}}.AuthorizedKeys(a)
+			if _, missing := os.Stat(path); err == nil && missing == nil {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
+}
+
+// FindAuthorityFile returns the file that TrustedUserCAKeys names, or "".
+func (c Config) FindAuthorityFile() string {
+	if path := c.one("TrustedUserCAKeys"); !slices.Contains([]string{"", "none"}, strings.ToLower(path)) {
+		return filepath.Join("/", path) // sshd runs in the root folder
+	}
+	return ""
+}

@@ -1,0 +1,141 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tests/chaos/judge"
+)
+
+// prepareLoss brings the cluster to three voters and no fault, with the person in it.
+func (o *operator) prepareLoss(ctx context.Context, person string) error {
+	if err := o.mendAll(ctx); err != nil {
+		return err
+	}
+	for node, n := range o.world.Nodes() {
+		if !o.isCandidate(node) && o.countNodes(o.isCandidate) < scriptPool {
+			o.do(ctx, role(n, judge.Candidate))
+		}
+	}
+	if o.countNodes(o.isCandidate) < scriptPool {
+		return errLeftOut
+	}
+	if err := o.ensurePresent(ctx, person); err != nil {
+		return err
+	}
+	return o.within(patience, func() error {
+		if o.countNodes(o.isVoter) < scriptPool {
+			return errors.New("fewer than three nodes vote")
+		}
+		return o.world.Check()
+	})
+}
+
+// cutOff cuts a node off from all others until mendAll.
+func (o *operator) cutOff(node int) error {
+	if o.broken[node] = o.world.Inflict(Fault{Kind: Cut, Nodes: []int{node}}); o.broken[node] == nil {
+		return errors.New("the network cannot be cut")
+	}
+	return nil
+}
+
+// recoverCluster removes a person, and recovers the cluster on a voter that is cut off. On the minority
+// side, that voter has not heard of the removal.
+func (o *operator) recoverCluster(ctx context.Context, e Event) error {
+	if err := o.prepareLoss(ctx, e.Person); err != nil {
+		return err
+	}
+	node := o.findNode(e.Node, func(n int) bool { return o.isVoter(n) && o.isStandby(n) })
+	if node < 0 {
+		return errors.New("only the master votes")
+	}
+	cut := func() error { return o.cutOff(node) }
+	remove := func() error { return o.revokeAndInspect(ctx, e) }
+	first, second := cut, remove
+	if e.Kind == RecoverMajority {
+		first, second = remove, cut
+	}
+	if err := first(); err != nil {
+		return err
+	}
+	if err := second(); err != nil {
+		return err
+	}
+	return o.continueFromOlderState(ctx, func() error {
+		return o.within(recovery, func() error { return o.site.Recover(node) }) // it refuses while it knows a leader
+	})
+}
+
+// restoreCluster makes a backup, removes a person, and restores the backup on a node that is cut off.
+func (o *operator) restoreCluster(ctx context.Context, e Event) error {
+	if err := o.prepareLoss(ctx, e.Person); err != nil {
+		return err
+	}
+	if len(o.scopes) > 0 {
+		e.Node = o.findNode(e.Node, o.isCandidate) // the others may have been in a scope
+	}
+	master, err := o.findMaster(ctx)
+	if err != nil {
+		return err
+	}
+	restore, err := o.site.Backup(master)
+	if err != nil {
+		return err
+	}
+	if err := o.revokeAndInspect(ctx, e); err != nil {
+		return err
+	}
+	o.world.Pause(time.Second) // a node writes its roster after the map, and --maps needs both
+	if err := o.cutOff(e.Node); err != nil {
+		return err
+	}
+	return o.continueFromOlderState(ctx, func() error { return o.insistOnRestore(restore, e) })
+}
+
+// insistOnRestore repeats a restore that fails, without the maps: the node has been erased for it.
+func (o *operator) insistOnRestore(restore func(node int, withMaps bool) error, e Event) error {
+	withMaps := e.Kind == RestoreWithMaps
+	return o.within(recovery, func() error {
+		err := restore(e.Node, withMaps)
+		if withMaps = false; err != nil {
+			o.record.note(fmt.Sprintf("%9.3f %s: %v", o.world.Now().Seconds(), e, err), "restores repeated")
+		}
+		return err
+	})
+}
+
+func (o *operator) revokeAndInspect(ctx context.Context, e Event) (err error) {
+	if e.On != nil {
+		err = o.setScope(ctx, e.Person, e.On)
+	} else {
+		err = o.removePerson(ctx, e.Person, false)
+	}
+	o.inspect(ctx, recentKeys)
+	return err
+}
+
+// continueFromOlderState runs a recovery or a restore, and lets the other nodes return. Until they have,
+// the cluster cannot know what they had revoked.
+func (o *operator) continueFromOlderState(ctx context.Context, command func() error) error {
+	defer o.beginOpening("")()
+	if err := errors.Join(command(), o.mendAll(ctx)); err != nil {
+		return err
+	}
+	o.awaitListed(ctx, func() {})
+	return nil
+}
+
+// settleCandidate demotes a node whose role a recovery gave back, or confirms the role if that fails,
+// as it does for the master.
+func (o *operator) settleCandidate(ctx context.Context, name string) {
+	for _, n := range o.world.Nodes() {
+		if n.Short() == name && o.do(ctx, role(n, judge.Regular)) != judge.Done {
+			body := wire.SuspendedConfirm{Name: "node:" + n.Machine().Name}
+			o.do(ctx, command{key: "confirm", value: name, verb: http.MethodPost, path: "/2/suspended/confirm", body: body, direct: true})
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package chaos
+
+import (
+	"slices"
+	"testing"
+
+	"rolekey/tests/chaos/judge"
+)
+
+func newScopePlan(seed uint64) *Plan {
+	return &Plan{Seed: seed, Nodes: scopeNodes, Pool: scriptPool, Clients: 1}
+}
+
+// TestScopesVirtual carries out random scripts about scopes in virtual time.
+func TestScopesVirtual(t *testing.T) {
+	seeds(t, "TestScopesVirtual", 1, func(t *testing.T, seed uint64) (*Run, error) {
+		p := newScopePlan(seed)
+		return playVirtual(t, p, NewScopeScript(p, 25))
+	})
+}
+
+// TestScopesMachines carries them out on machines. Only make chaos runs any.
+func TestScopesMachines(t *testing.T) {
+	seeds(t, "TestScopesMachines", 0, func(t *testing.T, seed uint64) (*Run, error) {
+		p := newScopePlan(seed)
+		return Play(t.Context(), p, NewScopeScript(p, 25), startSizedSite(t, "", p.Nodes))
+	})
+}
+
+// TestG4ScopesOverRAPI: requests over the network do not widen a scope, nor promote one of its nodes.
+// They can narrow it, and a node that misses this is in the list of remaining access.
+func TestG4ScopesOverRAPI(t *testing.T) {
+	const db, web = scriptPool, scriptPool + 1
+	p := newScopePlan(1)
+	s := NewScopeScript(p, 0)
+	s.Random, s.Events = false, append(s.Events,
+		Event{Kind: AddTag, Node: web, Tag: "db", Remote: true},
+		Event{Kind: MakeCapable, Node: web, Remote: true},
+		Event{Kind: Promote, Node: web, Remote: true},
+		Event{Kind: Break, Node: db, Fault: Cut},
+		Event{Kind: RemoveTag, Node: db, Tag: "db", Remote: true},
+	)
+	r, err := playVirtual(t, p, s)
+	judgeScript(t, r, err)
+	var answers []judge.Answer
+	for _, o := range r.History().Ops {
+		if o.Remote {
+			answers = append(answers, o.Answer)
+		}
+	}
+	if !slices.Equal(answers, []judge.Answer{judge.Done, judge.Failed, judge.Failed, judge.Done}) {
+		printRecord(t, r)
+		t.Errorf("the answers are %v", answers)
+	}
+	if !slices.ContainsFunc(r.History().Listings, func(l judge.Listing) bool { return len(l.Entries) > 0 }) {
+		t.Error("no list had an entry")
+	}
+}

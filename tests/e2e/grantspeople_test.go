@@ -1,0 +1,57 @@
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// TestPersonFetchesGrant: erin renews by the URL of a former master. When the commands that take
+// her access return, OpenSSL refuses her certificates with the files of a node.
+func TestPersonFetchesGrant(t *testing.T) {
+	w := rested(t)
+	first := w.master()
+	home := t.TempDir()
+	w.undo("echo '# none' | gnt-cluster grants apply -; gnt-cluster admin remove --yes-do-it erin")
+	w.script(first, `umask 077; cd `+home+`
+openssl ecparam -name prime256v1 -genkey -noout -out erin.key
+openssl req -new -key erin.key -subj /CN=erin -out erin.csr
+gnt-cluster admin add erin --csr erin.csr --permission read >erin.pem
+printf '[authority.kube]\n[grant.kubectl]\nto = ["admin:erin"]\ncertificate = "kube"\n[grant.server]\nto = ["all"]\ntrust = "kube"\n' | gnt-cluster grants apply -`)
+	fetch := fmt.Sprintf("cd %s; gnt-cluster grants fetch kubectl --rapi https://%s --cert erin.pem --key erin.key --dir out", home, w.node(first).Address)
+	verify := fmt.Sprintf(`g="$ROLEKEY_ROOT"/var/lib/rolekey/grants/server; openssl verify -purpose sslclient -crl_check -CAfile "$g"/ca.pem -CRLfile "$g"/crl.pem %s/out/cert.pem 2>&1 || true`, home)
+	wantVerdict := func(says string) {
+		t.Helper()
+		if out := w.script(first, verify); !strings.Contains(out, says) {
+			t.Errorf("want %q: %s", says, out)
+		}
+	}
+	w.script(first, fetch)
+	wantVerdict(": OK")
+
+	if out := w.script(first, "cd "+home+"; gnt-cluster admin add erin --csr erin.csr 2>&1 >erin.pem"); !strings.Contains(out, "the last one expires at") {
+		t.Errorf("a replaced administrator's certificate: %s", out)
+	}
+	wantVerdict("certificate revoked")
+
+	w.admin(0, "gnt-cluster", "master-failover", "--to", w.others(first)[0].Name)
+	w.settle()
+	if out := w.script(first, fetch+" --kubectl"); !strings.Contains(out, `"expirationTimestamp"`) {
+		t.Error("there is no ExecCredential")
+	}
+	wantVerdict(": OK")
+
+	r := w.admin(0, "gnt-cluster", "admin", "remove", "erin")
+	for _, says := range []string{"certificate of person erin may still work", "It expires at", "still name admin:erin"} {
+		if !strings.Contains(r.Stdout+r.Stderr, says) {
+			t.Errorf("the removal does not say %q:\n%s%s", says, r.Stdout, r.Stderr)
+		}
+	}
+	wantVerdict("certificate revoked")
+	if r, err := w.Sh(w.ctx, first, "sh", "-c", fetch+" --kubectl"); err != nil || r.Code == 0 || r.Stdout != "" {
+		t.Errorf("after her removal: %v: exit code %d", err, r.Code)
+	}
+	w.script(w.master(), `echo '# none' | gnt-cluster grants apply -
+gnt-cluster remaining | sed -n 's/^.*Remedy.*replace the root.*remaining dismiss //p' | xargs gnt-cluster remaining dismiss`)
+	w.clean()
+}

@@ -1,0 +1,152 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"rolekey/internal/lab"
+	"rolekey/sshkeys"
+	"rolekey/tests/kit"
+)
+
+func (w *world) readKeys(n lab.Node) string {
+	w.t.Helper()
+	text, err := os.ReadFile(n.AuthorizedKeys())
+	w.must(err)
+	return string(text)
+}
+
+// hireOnMachines adds an administrator whose key is also the file /tmp/NAME of every machine.
+func (w *world) hireOnMachines(name string) keypair {
+	w.t.Helper()
+	k := w.keypair()
+	for _, n := range w.nodes() {
+		w.must(errors.Join(copyKey(k.private, n.File("/tmp/"+name)), copyKey(k.public, n.File("/tmp/"+name+".pub"))))
+	}
+	w.t.Cleanup(func() { _, _ = w.tryAdmin("gnt-cluster", "admin", "remove", "--yes-do-it", name) }) // the test may have done that
+	w.admin(0, "gnt-cluster", "admin", "add", name, "--ssh-key", "/tmp/"+name+".pub")
+	return k
+}
+
+func copyKey(from, to string) error {
+	text, err := os.ReadFile(from)
+	return errors.Join(err, os.WriteFile(to, text, 0o600))
+}
+
+// TestG4MachinesSortedKeyFile: sort -u runs while noded is stopped, and meanwhile a person and a candidate
+// lose their access.
+func TestG4MachinesSortedKeyFile(t *testing.T) {
+	for _, way := range []string{"file", "command"} {
+		t.Run(way, func(t *testing.T) {
+			w := machines(t)
+			former, n := w.node("node2"), w.node("node3")
+			t.Cleanup(func() { w.admin(0, "gnt-cluster", "modify", "--ssh-authorize=file") })
+			w.awaitAuthorize(n, way)
+			w.modify(former.Name, "-C", "yes")
+			stolen, err := os.ReadFile(former.File("/var/lib/rolekey/ssh/id"))
+			w.must(err)
+			alice, bob := w.hireOnMachines("alice"), w.hireOnMachines("bob")
+			w.allow(n, "# a line of the site\n")
+			session := w.visit(keypair{private: "/tmp/bob"}, "node2", "node3")
+
+			w.must(w.Kill(w.ctx, n.Name, lab.Noded))
+			w.must(w.shell(n.Name, "sort -u -o /root/.ssh/authorized_keys /root/.ssh/authorized_keys"))
+			w.admin(3, "gnt-cluster", "admin", "remove", "bob")
+			w.admin(3, "gnt-node", "modify", "-C", "no", former.Name)
+			w.startAll()
+			w.settle()
+
+			w.clean()
+			w.staysOut(bob, "node2", "node3")
+			w.comesIn(alice, "node2", "node3")
+			w.dead(stolen, former)
+			if got := w.readKeys(n); session.alive() || strings.Count(got, "person:") != 1 || !strings.Contains(got, "# a line of the site\n") {
+				t.Errorf("bob's session lives: %v; authorized_keys has\n%s", session.alive(), got)
+			}
+		})
+	}
+}
+
+// TestG4SortedKeyFile: noded runs while the file is reordered.
+func TestG4SortedKeyFile(t *testing.T) {
+	w := rested(t)
+	alice, n := w.hire("alice"), w.node("node5")
+	for _, program := range []string{"sort -u", "tac", "grep -v '^#'"} {
+		w.must(w.shell(n.Name, fmt.Sprintf("%s <'%[2]s' >'%[2]s.new' && mv '%[2]s.new' '%[2]s'", program, n.AuthorizedKeys())))
+		w.admin(0, "gnt-cluster", "verify", "--repair")
+		if r := w.admin(0, "gnt-cluster", "admin", "found"); strings.Contains(r.Stdout, "rolekey:") || strings.Count(w.readKeys(n), "person:alice") != 1 {
+			t.Errorf("after %s:\n%s\n%s", program, r.Stdout, w.readKeys(n))
+		}
+	}
+	w.admin(0, "gnt-cluster", "admin", "remove", "--yes-do-it", "alice")
+	w.staysOut(alice, "node4", "node5")
+}
+
+// TestG4OtherSpelling: a line that calls an RSA key rsa-sha2-512 is found, keeps the removal open, and is
+// commented out on request.
+func TestG4OtherSpelling(t *testing.T) {
+	w := rested(t)
+	n, bob := w.node("node5"), keypair{private: filepath.Join(t.TempDir(), "id")}
+	w.hire("alice")
+	w.must(w.shell(n.Name, "ssh-keygen -q -t rsa -b 3072 -N '' -C bob@desk -f '"+bob.private+"'"))
+	public, err := os.ReadFile(bob.private + ".pub")
+	w.must(err)
+	line := strings.Replace(string(public), "ssh-rsa", "rsa-sha2-512", 1)
+	w.allow(n, line)
+	if r := w.admin(0, "gnt-cluster", "admin", "found"); !strings.Contains(r.Stdout, "admin add bob") {
+		t.Errorf("admin found:\n%s", r.Stdout)
+	}
+	w.undo("gnt-cluster admin remove --yes-do-it bob")
+	w.admin(0, "gnt-cluster", "admin", "add", "bob", "--ssh-key", bob.private+".pub")
+	if r := w.admin(3, "gnt-cluster", "admin", "remove", "bob", "--json"); !strings.Contains(r.Stdout, `"unmanaged-line"`) {
+		t.Errorf("admin remove: %+v", r)
+	}
+	w.comesIn(bob, "node4", "node5")
+	w.admin(0, "gnt-cluster", "admin", "remove", "bob", "--unmanaged-too")
+	w.staysOut(bob, "node4", "node5")
+	before, after, found := strings.Cut(w.readKeys(n), sshkeys.DisabledPrefix+line)
+	if !found {
+		t.Errorf("authorized_keys has\n%s", before)
+	}
+	w.must(os.WriteFile(n.AuthorizedKeys(), []byte(before+after), 0o600))
+}
+
+// TestG4SharedKeyFile: two nodes have one /root/.ssh. Verify names it, and a removal stays open on both while
+// one of them lacks the map.
+func TestG4SharedKeyFile(t *testing.T) {
+	w := rested(t)
+	one, two := w.node("node4"), w.node("node5")
+	w.hire("alice")
+	dir := filepath.Dir(two.AuthorizedKeys())
+	w.must(unix.Mount(filepath.Dir(one.AuthorizedKeys()), dir, "", unix.MS_BIND, ""))
+	t.Cleanup(func() {
+		w.must(unix.Unmount(dir, unix.MNT_DETACH))
+		left, _ := filepath.Glob(filepath.Join(filepath.Dir(one.AuthorizedKeys()), ".authorized_keys.rolekey-*"))
+		for _, mark := range left { // or it would take five minutes
+			w.must(os.Remove(mark))
+		}
+		w.startAll()
+		w.settle()
+		w.admin(0, "gnt-cluster", "verify", "--repair")
+	})
+	bob := w.hire("bob")
+	w.until("verify names both nodes", func(context.Context) error {
+		r, err := w.tryAdmin("gnt-cluster", "verify")
+		if err == nil && strings.Count(r.Stdout, "is shared with node") != 2 {
+			err = fmt.Errorf("verify says\n%s", r.Stdout)
+		}
+		return err
+	})
+	w.must(w.Kill(w.ctx, two.Name, lab.Noded))
+	if r := w.admin(3, "gnt-cluster", "admin", "remove", "bob", "--json"); !strings.Contains(r.Stdout, `"shared-file"`) {
+		t.Errorf("admin remove: %+v", r)
+	}
+	w.must(kit.ShutOut(w.LoginWith(w.ctx, bob.private, two, one)))
+}

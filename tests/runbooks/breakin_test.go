@@ -1,0 +1,207 @@
+package runbooks
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"rolekey/internal/paths"
+	"rolekey/internal/unitctltest"
+	"rolekey/tests/kit"
+)
+
+// ownFiles makes what the cluster's owners have before the break-in, in root's home.
+const ownFiles = `
+printf '[authority.services]\n[grant.db]\nto = ["tag:db"]\nsecret = "db-password"\n[grant.tls]\nto = ["tag:db"]\ncertificate = "services"\n' >grants.toml
+echo 'old password' >old-password; echo 'new password' >new-password; echo 'new secret' >new-secret
+for name in alice mallory forged; do
+	openssl ecparam -name prime256v1 -genkey -noout -out $name.key
+	openssl req -new -key $name.key -subj /CN=$name -out $name.csr
+done
+gnt-cluster modify --rapi-may-promote=no
+gnt-cluster admin add alice --ssh-key alice.pub --recipient @alice.pub --csr alice.csr >alice.pem
+gnt-cluster rapi-user add deploy --permission write --password-file old-password
+gnt-node add-tags node4 db
+echo 'old secret' | gnt-cluster secret set db-password
+gnt-cluster grants apply grants.toml`
+
+// plantedAccess leaves every kind of access that root on the master can give, and hides the jobs.
+const plantedAccess = `
+gnt-cluster admin add mallory --ssh-key mallory.pub --recipient @mallory.pub --csr mallory.csr >mallory.pem
+gnt-cluster admin modify alice --add-ssh-key forged.pub --recipient @forged.pub --csr forged.csr >forged.pem
+gnt-cluster rapi-user add monitor --permission admin --password-file old-password
+gnt-cluster modify --rapi-may-promote=yes
+gnt-node add-tags node2 db
+(cat grants.toml; printf '[grant.copy]\nto = ["node:node2.example"]\nsecret = "db-password"\n') | gnt-cluster grants apply -
+gnt-node add evil.example >evil.token
+gnt-job autoarchive all`
+
+// breakIn is what an intruder has planted and copied.
+type breakIn struct {
+	*world
+	home        string            // where the files of the scripts are
+	alice       string            // her own SSH key
+	keys        map[string]string // the intruder's SSH keys, by name
+	session     session
+	authorities map[string]string // the content of files with the authorities whose keys were copied
+}
+
+// breakIn plants access of every kind on a healthy cluster, and checks that each works.
+func (w *world) breakIn() *breakIn {
+	w.t.Helper()
+	in := &breakIn{world: w, home: filepath.Join(w.findNode("node1").Root, "root"), keys: map[string]string{}, authorities: map[string]string{}}
+	in.alice, _ = w.keypair("alice")
+	for _, name := range []string{"mallory", "forged", "backup"} {
+		in.keys[name], _ = w.keypair(name)
+	}
+	in.runScript("node1", ownFiles+plantedAccess)
+	w.appendKey(w.findNode("node2"), "backup")
+	w.appendKey(w.findNode("node2"), "mallory")
+	in.session = w.openSession(in.keys["mallory"], "node2")
+	for _, file := range []string{filepath.Join(w.findNode("node4").Root, "var/lib/rolekey/node/ca.pem"), in.locateGrant("node4", "tls/ca.pem")} {
+		in.authorities[file] = readOrEmpty(file)
+	}
+	in.check(true)
+	return in
+}
+
+func (in *breakIn) runScript(node, script string) string {
+	in.t.Helper()
+	return in.must1(in.Must(in.ctx, 0, node, "bash", "-euo", "pipefail", "-c", "cd '"+in.home+"'\n"+script)).Stdout
+}
+
+func (in *breakIn) locateGrant(node, file string) string {
+	return filepath.Join(paths.Layout{Root: in.findNode(node).Root}.GrantsDir(), file)
+}
+
+func readOrEmpty(file string) string {
+	text, _ := os.ReadFile(file) // a file that is missing holds nothing
+	return string(text)
+}
+
+// shutOut follows the runbook to which another one must lead.
+func (in *breakIn) shutOut(from string) {
+	in.t.Helper()
+	section, err := kit.Section(page(in.t), "Runbook: "+from)
+	in.must(err)
+	if !strings.Contains(strings.Join(strings.Fields(section), " "), "**Go on with** `Runbook: after a break-in`_") {
+		in.t.Fatalf("the runbook %q does not lead to the one after a break-in", from)
+	}
+	in.moved = append(in.moved, "revoke ID", "revoke "+in.listTokens()[0], "~/.ssh", "~/.ssh", "~/", in.home+"/", "$HOME/", in.home+"/")
+	systemd := unitctltest.Script{Root: in.findNode("node4").Root}
+	in.must(systemd.Install(database, unitctltest.Unit{CannotReload: true}))
+	in.moved = append(in.moved, "systemctl ", "$ROLEKEY_ROOT/usr/bin/systemctl ")
+	in.follow("after a break-in", pause{"systemctl try-restart", in.checkServiceRoot})
+	if n := systemd.CountRestarts(database); n != 1 {
+		in.t.Errorf("%s was restarted %d times", database, n)
+	}
+}
+
+// database is the service of the grant tls, which names no unit.
+const database = "postgresql.service"
+
+// checkServiceRoot checks that a service which is restarted now does not load the old root.
+func (in *breakIn) checkServiceRoot() {
+	file := in.locateGrant("node4", "tls/ca.pem")
+	if roots := readOrEmpty(file); roots == "" || strings.Contains(roots, in.authorities[file]) {
+		in.t.Errorf("%s does not have the new root alone", file)
+	}
+}
+
+// listTokens returns the IDs of the intruder's admission strings that are good.
+func (in *breakIn) listTokens() (ids []string) {
+	in.t.Helper()
+	var list []struct{ ID, Name string }
+	in.must(json.Unmarshal([]byte(in.runScript(in.findMaster(), "gnt-node tokens list --json")), &list))
+	for _, a := range list {
+		if a.Name == "evil.example" {
+			ids = append(ids, a.ID)
+		}
+	}
+	return ids
+}
+
+func (w *world) findMaster() (name string) {
+	w.t.Helper()
+	w.await("a master", true, func() (err error) {
+		name, err = w.place("master")
+		return err
+	})
+	return name
+}
+
+// isAccepted reports whether the remote API accepts the credentials in these options of curl.
+func (in *breakIn) isAccepted(options string) bool {
+	master := in.findNode(in.findMaster())
+	return in.runScript(master.Name, fmt.Sprintf("curl -sk -o /dev/null -w '%%{http_code}' %s https://%s:5080/2/nodes || true", options, master.Address)) == "200"
+}
+
+// canLogIn reports whether a key opens a node. It reads no configuration of ssh, which would add
+// the key of a candidate.
+func (w *world) canLogIn(key, node string) bool {
+	w.t.Helper()
+	n := w.findNode(node)
+	r, err := w.Sh(w.ctx, "node4", "ssh", "-F", "/dev/null", "-o", "BatchMode=yes", "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no",
+		"-o", "UserKnownHostsFile=/dev/null", "-i", key, "-p", fmt.Sprint(n.SSHPort), "-l", n.User, n.Address, "true")
+	if err != nil || r.Code != 0 && !strings.Contains(r.Stderr, "Permission denied") {
+		w.t.Fatalf("login to %s: %v: %s", node, err, r.Stderr)
+	}
+	return r.Code == 0
+}
+
+// checkAuthorities fails while a node trusts an authority whose key the intruder has copied.
+func (in *breakIn) checkAuthorities() error {
+	for file, old := range in.authorities {
+		if strings.Contains(readOrEmpty(file), old) {
+			return fmt.Errorf("%s has the old authority", file)
+		}
+	}
+	return nil
+}
+
+// tryAll tries every kind of access, and returns whether it works.
+func (in *breakIn) tryAll() map[string]bool {
+	works := map[string]bool{
+		"open session":                in.session.isAlive(),
+		"added user":                  in.isAccepted("-u 'monitor:old password'"),
+		"copied password":             in.isAccepted("-u 'deploy:old password'"),
+		"added certificate":           in.isAccepted("--cert mallory.pem --key mallory.key"),
+		"certificate in alice's name": in.isAccepted("--cert forged.pem --key forged.key"),
+		"admission string":            len(in.listTokens()) > 0,
+		"added grant":                 readOrEmpty(in.locateGrant("node2", "copy/secret")) != "",
+		"added tag":                   readOrEmpty(in.locateGrant("node2", "db/secret")) != "",
+		"copied secret":               readOrEmpty(in.locateGrant("node4", "db/secret")) != "new secret",
+		"weaker setting":              strings.Contains(in.runScript(in.findMaster(), "gnt-cluster info"), "rapi may promote: True"),
+	}
+	for name, key := range in.keys {
+		works["SSH key "+name] = in.canLogIn(key, "node2")
+	}
+	return works
+}
+
+// check checks that the intruder has every kind of access, or none. The owners keep theirs.
+func (in *breakIn) check(open bool) {
+	in.t.Helper()
+	for kind, works := range in.tryAll() {
+		if works != open {
+			in.t.Errorf("%s: works is %t", kind, works)
+		}
+	}
+	if !in.canLogIn(in.alice, "node2") {
+		in.t.Error("alice cannot log in")
+	}
+	if open {
+		return
+	}
+	in.await("the end of the old authorities", true, in.checkAuthorities)
+	if !in.isAccepted("--cert alice.pem --key alice.key") || !in.isAccepted("-u 'deploy:new password'") {
+		in.t.Error("the owners cannot use the remote API")
+	}
+	for name, opens := range map[string]bool{in.alice: true, in.keys["mallory"]: false, in.keys["forged"]: false} {
+		if r, err := in.Sh(in.ctx, in.findMaster(), "gnt-cluster", "backup", "--verify", filepath.Join(in.home, "cluster.backup"), "--identity", name); err != nil || (r.Code == 0) != opens {
+			in.t.Errorf("the new backup with the key %s: %v: exit code %d: %s", name, err, r.Code, r.Stderr)
+		}
+	}
+}

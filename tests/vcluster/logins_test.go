@@ -1,0 +1,26 @@
+package vcluster
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"rolekey/masterd/opcode"
+)
+
+// TestLoginsStayInMemory: the logins of verify never reach this machine's network.
+func TestLoginsStayInMemory(t *testing.T) {
+	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
+		refused := 0
+		for _, e := range slices.Concat(c.Do(Change{ID: opcode.ClusterVerify}).Log...) {
+			if strings.Contains(e.Text, errNoSSHD.Error()) {
+				refused++
+			} else if strings.Contains(e.Text, "dial tcp") {
+				t.Errorf("a login used another network: %s", e.Text)
+			}
+		}
+		if refused == 0 {
+			t.Error("verify reports no login")
+		}
+	})
+}

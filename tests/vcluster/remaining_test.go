@@ -1,0 +1,289 @@
+package vcluster
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+	"golang.org/x/crypto/ssh"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/backup"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// readRemaining returns the first answer of a master to GET /2/remaining.
+func (c *Cluster) readRemaining() remaining.List {
+	c.t.Helper()
+	var r wire.Remaining
+	c.Await(Limit, func() error {
+		m, err := c.one()
+		if err != nil {
+			return err
+		}
+		text, err := m.Ask("/2/remaining")
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(text, &r)
+	})
+	return r.Remaining
+}
+
+// summarizeEntries returns "holder credential node reason severity" for each entry.
+func summarizeEntries(list remaining.List) (out []string) {
+	for _, e := range list {
+		holder, _, _ := strings.Cut(e.Holder.Name, ".")
+		node, _, _ := strings.Cut(string(e.Node), ".")
+		out = append(out, fmt.Sprint(holder, " ", e.Credential, " ", node, " ", e.Reason, " ", e.Severity))
+	}
+	return out
+}
+
+// wantRemaining checks the list at once, without waiting for it to become right.
+func (c *Cluster) wantRemaining(when string, want ...string) remaining.List {
+	c.t.Helper()
+	list := c.readRemaining()
+	if got := summarizeEntries(list); !slices.Equal(got, want) {
+		c.t.Fatalf("%s: got %q, want %q\n%v", when, got, want, list)
+	}
+	return list
+}
+
+// awaitNoneRemaining waits until the list is empty although nobody makes the master ask.
+func (c *Cluster) awaitNoneRemaining() {
+	c.t.Helper()
+	c.Await(Limit, func() error {
+		m, err := c.one()
+		if err != nil {
+			return err
+		}
+		list, err := m.Masterd().Remaining()
+		if len(list) > 0 {
+			return fmt.Errorf("remaining: %v", list)
+		}
+		return err
+	})
+}
+
+// changeMaster lets another candidate take over, and starts the former master again.
+func (c *Cluster) changeMaster() {
+	c.t.Helper()
+	old := c.Master()
+	old.Crash()
+	c.Master()
+	old.Start()
+	c.Pass(5 * time.Second)
+}
+
+// appendLine adds a person's key to a node's file as another tool would.
+func (p *crowd) appendLine(n *Node, name string) {
+	p.t.Helper()
+	key, err := ssh.ParsePublicKey(p.keys[name].Blob)
+	p.must(err)
+	text, err := os.ReadFile(n.AuthorizedKeys())
+	p.must(err)
+	p.must(os.WriteFile(n.AuthorizedKeys(), append(text, ssh.MarshalAuthorizedKey(key)...), 0o600))
+}
+
+// TestG4RemainingOnSilentNode: the entry survives a repeated command, a change of master and a
+// restart with the same ID. An earlier removal that the node had confirmed stays closed.
+func TestG4RemainingOnSilentNode(t *testing.T) {
+	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
+		p, away := newCrowd(c, "alice", "bob", "carol", "dave"), c.Node(4)
+		p.change(remove("alice"))
+		c.wantRemaining("all nodes answer")
+		c.Partition(away)
+		p.change(remove("bob"))
+		const open = "bob ssh-key node4 unreachable open"
+		first := c.wantRemaining("after the removal", open)[0]
+		for when, event := range map[string]func(){
+			"repeated":   func() { p.change(remove("bob")) },
+			"new master": c.changeMaster,
+			"restarted":  func() { c.Master().Restart(); c.Pass(5 * time.Second) },
+		} {
+			event()
+			if e := c.wantRemaining(when, open)[0]; e.ID != first.ID || !e.Until.Equal(*first.Until) {
+				t.Errorf("%s: %+v, was %+v", when, e, first)
+			}
+		}
+		c.Must(Offline(away, true))
+		waiting := c.wantRemaining("offline", "bob ssh-key node4 offline waiting")
+		c.decide(state.KindRemainingDismiss, state.RemainingDismiss{IDs: []string{waiting[0].ID}})
+		c.changeMaster()
+		c.wantRemaining("dismissed")
+		c.Fire(&Person{Name: "carol"}) // without a job
+		c.wantRemaining("a later removal", "carol ssh-key node4 offline waiting")
+		c.Heal()
+		c.awaitNoneRemaining()
+		p.letIn(c.Nodes, "dave")
+		c.Partition(away)
+		c.changeMaster()
+		c.wantRemaining("an offline node that has confirmed")
+		c.Heal()
+		c.Must(Offline(away, false))
+	})
+}
+
+// TestG4RemainingLines: a line that Rolekey did not write is listed after an expiry, and when
+// it appears long after the removal. Verify has the same list.
+func TestG4RemainingLines(t *testing.T) {
+	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
+		p := newCrowd(c, "alice", "bob", "carol")
+		p.appendLine(c.Node(4), "alice")
+		p.change(roles.AdminRequest{Name: "alice", Until: new(time.Now().Add(time.Minute))})
+		p.change(remove("bob"))
+		c.wantRemaining("before the end")
+		c.Pass(time.Minute)
+		const alice = "alice ssh-key node4 unmanaged-line open"
+		c.wantRemaining("after the end", alice)
+		p.appendLine(c.Node(2), "bob")
+		list := c.wantRemaining("a later line", alice, "bob ssh-key node2 unmanaged-line open")
+		op, err := opcode.New(opcode.ClusterVerify, "", wire.Verify{})
+		c.must(err)
+		id, err := c.Master().Masterd().Submit(t.Context(), []json.RawMessage{op.Body}, []string{op.Summary}, "test", rpc.NewRequestID())
+		c.must(err)
+		if got := c.Job(id).ListRemaining(); fmt.Sprint(got) != fmt.Sprint(list) {
+			t.Errorf("verify has %v, want %v", got, list)
+		}
+	})
+}
+
+// TestG6RemainingLock: a locked candidate is listed until it has a new lock, and so is a former
+// candidate that could not be told to destroy its keys.
+func TestG6RemainingLock(t *testing.T) {
+	Run(t, 5, Options{Pool: 5}, func(t *testing.T, c *Cluster) {
+		alice, bob, carol := c.Hire("alice"), c.Hire("bob"), c.Hire("carol")
+		c.Lock(true)
+		c.Await(Limit, c.following)
+		c.Fire(carol)
+		c.wantRemaining("all candidates answer")
+		n := c.other()
+		n.Reboot()
+		c.Await(Limit, n.locked)
+		c.Fire(bob)
+		open := "bob recipient-key " + n.Short() + " old-lock open"
+		c.wantRemaining("locked", open)
+		c.changeMaster()
+		c.wantRemaining("new master", open)
+		c.must(n.Unlock(alice))
+		c.awaitNoneRemaining()
+
+		dave := c.Hire("dave")
+		c.Settle()
+		n = c.other()
+		c.Partition(n)
+		c.Must(Offline(n, true))
+		c.Fire(dave)
+		if got := summarizeEntries(c.readRemaining().SelectHolder(remaining.Holder{Kind: remaining.Person, Name: "dave"})); !slices.Equal(got, []string{"dave recipient-key " + n.Short() + " old-lock waiting"}) {
+			t.Errorf("a former candidate: %q", got)
+		}
+		c.Heal()
+		c.awaitNoneRemaining()
+		c.Must(Offline(n, false))
+	})
+}
+
+// TestG4RemainingBelowLevel: a cluster that is held at an earlier level stores no record, and
+// still lists what is open, also across the rise of the level.
+func TestG4RemainingBelowLevel(t *testing.T) {
+	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
+		first := c.restoreBelowLevel(id)
+		for range 3 {
+			c.Join(c.Machine())
+		}
+		c.Settle()
+		c.Nodes = c.Nodes[1:] // the first machine is gone
+		p, away := newCrowd(c, "alice", "bob"), c.Node(4)
+		c.Partition(away)
+		p.change(remove("bob"))
+		const open = "bob ssh-key node5 unreachable open"
+		readBob := func() remaining.List {
+			return c.readRemaining().SelectHolder(remaining.Holder{Kind: remaining.Person, Name: "bob"})
+		}
+		c.changeMaster()
+		if st, err := c.State(); err != nil || st.FeatureLevel != state.LevelLeaders || !reflect.DeepEqual(st.Revocations, state.Revocations{}) {
+			t.Fatalf("%v stores %+v: %v", st, st.Revocations, err)
+		}
+		if got := summarizeEntries(readBob()); !slices.Contains(got, open) {
+			t.Errorf("held: %q", got)
+		}
+		c.Heal()
+		c.Settle()
+		c.must(os.Remove(first.at.HoldFeatureLevel()))
+		c.Pass(time.Minute)
+		p.appendLine(away, "bob")
+		if st, err := c.State(); err != nil || st.FeatureLevel < state.LevelVerbatim {
+			t.Fatalf("the level has not risen: %v", err)
+		}
+		if got := summarizeEntries(readBob()); !slices.Equal(got, []string{"bob ssh-key node5 unmanaged-line open"}) {
+			t.Errorf("raised: %q", got)
+		}
+	})
+}
+
+// restoreBelowLevel replaces a cluster of one node by its backup as 0.2.0 would have made it, on
+// a machine that holds the level. New clusters begin at the newest level.
+func (c *Cluster) restoreBelowLevel(id age.Identity) *Node {
+	c.t.Helper()
+	text, err := c.Master().ClearBackup(id.(*age.X25519Identity)) //nolint:forcetypeassert // recoverable makes one
+	c.must(err)
+	b, err := backup.Read(bytes.NewReader(text))
+	c.must(err)
+	b.State.FeatureLevel, b.State.Revocations = state.LevelLeaders, state.Revocations{}
+	remap, err := state.Propose(b.State, state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{CandidatePoolSize: new(3)}}, state.Meta{Time: time.Now()})
+	c.must(err)
+	b.State, _ = b.State.Apply(remap, b.Header.Index+1, b.Header.Term) // the roster depends on the level
+	var old bytes.Buffer
+	c.must(backup.Write(&old, b))
+	lost := c.Node(1)
+	lost.PowerOff()
+	n := c.Machine()
+	n.ID = cluster.NewUUID()
+	c.must(os.MkdirAll(filepath.Dir(n.at.HoldFeatureLevel()), 0o755))
+	c.must(os.WriteFile(n.at.HoldFeatureLevel(), nil, 0o644))
+	req := rpc.RestoreRequest{Cluster: b.State.Cluster.UUID, Node: n.ID, Incarnation: 1, Name: n.Name, SSHSetup: true, Backup: old.Bytes()}
+	c.Await(Limit, func() error {
+		_, err := n.Restore(req, id)
+		return err
+	})
+	c.Await(Limit, n.ready)
+	c.Must(Remove(lost))
+	return n
+}
+
+// TestG4RemainingAfterRecovery: the survivor had not heard of the removal, and a node that had
+// not either is still away.
+func TestG4RemainingAfterRecovery(t *testing.T) {
+	recoverable(t, 5, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
+		p, left, away := newCrowd(c, "alice", "bob"), c.other(), c.Node(5)
+		away.PowerOff()
+		c.Partition(left)
+		p.change(remove("alice"))
+		for _, n := range c.Nodes[:3] {
+			if n != left {
+				n.PowerOff()
+			}
+		}
+		c.Heal()
+		c.goOn(left, id)
+		got := summarizeEntries(c.readRemaining())
+		if !slices.Contains(got, "alice ssh-key node5 unreachable open") || slices.ContainsFunc(got, func(e string) bool { return strings.Contains(e, " node4 ") }) {
+			t.Errorf("got %q", got)
+		}
+		away.Start()
+	})
+}

@@ -1,0 +1,147 @@
+package vcluster
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"filippo.io/age"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/internal/unitctltest"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
+)
+
+// holdLevelWithFour makes a cluster of one node one of four that stays at the level of 0.2.0.
+func (c *Cluster) holdLevelWithFour(id age.Identity) {
+	c.restoreBelowLevel(id)
+	for range 3 {
+		n := c.Machine()
+		c.must(os.MkdirAll(filepath.Dir(n.at.HoldFeatureLevel()), 0o755))
+		c.must(os.WriteFile(n.at.HoldFeatureLevel(), nil, 0o644))
+		c.Join(n)
+	}
+	c.Nodes = c.Nodes[1:]
+	c.Settle()
+}
+
+func (m *mesh) wantNoRecord() {
+	m.t.Helper()
+	st, err := m.State()
+	m.must(err)
+	if a := st.Grants.Authority("services"); st.FeatureLevel >= state.LevelServices || a.Rotation != nil {
+		m.t.Fatalf("level %d stores %+v", st.FeatureLevel, a.Rotation)
+	}
+}
+
+// TestRotationBelowLevelWaits: the same rules hold, and the next master derives from the maps who has
+// lost the role.
+func TestRotationBelowLevelWaits(t *testing.T) {
+	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
+		c.holdLevelWithFour(id)
+		m, stuck := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4)
+		m.install(stuck, failingReload)
+		m.install(c.other(), failingReload)
+		m.giveUp(m.demoteOne())
+		m.wantWaiting(grants.PhaseTrust, time.Second)
+		m.moveMaster()
+		m.wantWaiting(grants.PhaseTrust, time.Minute)
+		m.wantNoRecord()
+		stuck.Systemd.Start(meshUnit)
+		m.wantWaiting(grants.PhaseIssue, 2*time.Second)
+		stuck.Systemd.Start(meshUnit)
+		m.awaitPhase("")
+		m.wantText(m.describeWaiting(), "no service trusts its former root", "mesh.service on "+string(stuck.Name))
+		stuck.Systemd.Start(meshUnit)
+		m.awaitFinished()
+		m.wantNoRecord()
+	})
+}
+
+func TestRotationBelowLevelTakesSteps(t *testing.T) {
+	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
+		c.holdLevelWithFour(id)
+		m := newMesh(c, meshWithoutUnit, unitctltest.Unit{})
+		m.demoteOne()
+		m.takeAllSteps()
+		if _, waiting := m.renewAuthorities(); waiting != "" {
+			t.Error(waiting)
+		}
+		m.wantNoRecord()
+	})
+}
+
+// restoreAfter restores a backup from before some changes on a new machine. The three candidates
+// are lost.
+func (m *mesh) restoreAfter(id age.Identity, changes func()) {
+	m.t.Helper()
+	backup, err := m.Master().ClearBackup(id.(*age.X25519Identity)) //nolint:forcetypeassert // recoverable makes one
+	m.must(err)
+	changes()
+	lost := m.Nodes[:3]
+	m.giveUp(lost...)
+	m.restoreOnFresh(id, backup, true)
+	m.install(m.Nodes[len(m.Nodes)-1], unitctltest.Unit{})
+	for _, n := range lost {
+		m.Must(Change{ID: opcode.NodeSetParams, Node: string(n.Name), Offline: new(true), Force: true})
+	}
+}
+
+// TestRotationAfterRestoreKeepsRevocations: a certificate that was revoked after the backup stays
+// revoked, and no service is cut off.
+func TestRotationAfterRestoreKeepsRevocations(t *testing.T) {
+	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
+		m, n4, n5 := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4), c.Node(5)
+		var refusesStolen func() error
+		m.restoreAfter(id, func() {
+			c.change(state.KindNodeChange, state.NodeChange{Node: n5.ID, AddTags: []string{"db"}})
+			c.Await(Limit, func() error { return n5.has("db", true) })
+			stolen, err := certificates(n5.given("db", "cert.pem"))
+			c.must(err)
+			c.change(state.KindNodeChange, state.NodeChange{Node: n5.ID, DelTags: []string{"db"}})
+			refusesStolen = func() error { return wantRefused(n4.accepts(stolen[0])) }
+			c.Await(Limit, refusesStolen)
+			c.Pass(time.Second)
+			m.install(n5, failingReload)
+		})
+		m.wantWaiting(grants.PhaseTrust, 5*time.Second)
+		if roots, err := certificates(n4.given("web", "ca.pem")); err != nil || len(roots) != 2 {
+			t.Fatalf("node 4 has %d roots: %v", len(roots), err)
+		}
+		m.install(n5, unitctltest.Unit{})
+		m.watch(3*Limit, func() error {
+			c.must(refusesStolen())
+			return m.checkFinished()
+		})
+	})
+}
+
+// TestRotationAfterRestoreWithoutKeysWaitsForRoot: the root that the services trust was made after
+// the backup. They keep their files until root says --now.
+func TestRotationAfterRestoreWithoutKeysWaitsForRoot(t *testing.T) {
+	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
+		m := newMesh(c, meshReloaded, unitctltest.Unit{})
+		m.restoreAfter(id, func() { m.renewAuthorities() })
+		m.watch(Limit, func() error {
+			if waiting := m.describeWaiting(); !strings.Contains(waiting, "Root continues it with: gnt-cluster renew-crypto --new-service-authorities --now") {
+				return fmt.Errorf("waiting: %q", waiting)
+			}
+			return nil
+		})
+		c.Pass(15 * time.Second)
+		if st, err := c.State(); err != nil || st.Grants.Held.IsZero() {
+			t.Fatalf("the authorities were replaced: %v", err)
+		}
+		c.must(m.checkHandshakes())
+		log, _ := m.renewAuthorities("now")
+		m.wantText(log, "cut off", "node4")
+		c.change(state.KindGrantsConfirm, state.GrantsConfirm{Nodes: []cluster.NodeID{c.Node(4).ID, c.Node(5).ID}})
+		c.Await(Limit, func() error { return errors.Join(m.checkFinished(), m.checkHandshakes()) })
+	})
+}

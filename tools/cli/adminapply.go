@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/teamfile"
+	"rolekey/internal/usertext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+// maxTeamPlans is how often a file is planned while other jobs change the list first.
+const maxTeamPlans = 3
+
+// teamFlags are the flags of admin apply.
+type teamFlags struct {
+	accessFlags
+	readmit []string
+	assumed []string
+	version string
+}
+
+func (a *app) newAdminApplyCommand() *cobra.Command {
+	var f teamFlags
+	cmd := a.addJSONFlag(&cobra.Command{
+		Use:   "apply FILE",
+		Short: "Make the administrators those that a file lists",
+		Long: `FILE (-: standard input) is the whole list: whoever is not in it is removed, as by admin
+remove. One job applies all of it, or nothing. People who stay keep their certificates.
+
+  [admin.dana]
+  ssh_keys = ["ssh-ed25519 AAAA... dana@laptop"]
+  on = ["tag:db"]
+  from = ["node:bastion"]
+  until = 2027-03-01
+
+A person can also have a recipient key, as recipient = "age1...". A time without an offset
+is in UTC. admin export prints the present list.
+
+Access that was removed or has expired returns only with --readmit, so that an old file
+brings nobody back. The exit code is 3 while revoked access remains or a node lacks the
+newest map, also if nothing had to be changed.`,
+		Example: `  gnt-cluster admin apply team.toml --dry-run
+  gnt-cluster admin apply team.toml --json | jq .changed
+  gnt-cluster admin apply team.toml --readmit bob`,
+		Args: exactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(f.assumed) > 0 && (!f.s.dryRun || f.s.submit || f.s.printID) {
+				return usageErrorf("--assume-node works only with --dry-run, and without --submit and --print-jobid")
+			}
+			file, err := a.readTeamFile(args[0])
+			if err != nil {
+				return err
+			}
+			if err := a.requireLevel(cmd.Context(), "admin apply needs", state.LevelScopes); err != nil {
+				return err
+			}
+			return a.applyTeam(cmd.Context(), &f, file)
+		},
+	})
+	f.s.addFlags(cmd)
+	f.addForceFlag(cmd)
+	f.addClosingFlags(cmd)
+	cmd.Flags().StringArrayVar(&f.readmit, "readmit", nil, "person who may get back a key that was removed, or access that has expired (repeatable)")
+	cmd.Flags().StringArrayVar(&f.assumed, "assume-node", nil, "with --dry-run: full name of a node that the file may name although it has yet to join (repeatable)")
+	cmd.Flags().StringVar(&f.version, "if-version", "", "fail unless the cluster's list still has this version, which a dry run prints")
+	return cmd
+}
+
+func (a *app) readTeamFile(path string) (*teamfile.File, error) {
+	text, err := usertext.ReadBytes(path, a.openInput(), teamfile.MaxFile)
+	if err != nil {
+		return nil, fmt.Errorf("read the list of administrators: %w", err)
+	}
+	defer clear(text) // it may be a private key
+	return teamfile.Parse(usertext.NameFile(path), text)
+}
+
+// applyTeam has the master plan a file and carry that out. If an earlier job changes the list in
+// between, it begins again.
+func (a *app) applyTeam(ctx context.Context, f *teamFlags, file *teamfile.File) error {
+	for plans := 1; ; plans++ {
+		plan, err := a.submitTeam(ctx, f, file)
+		if err != nil {
+			return err
+		}
+		if plan.Job == 0 {
+			return a.reportUnchangedTeam(plan, f.s)
+		}
+		job, ok, err := a.followTeamJob(ctx, f.s, plan)
+		if ok {
+			return a.reportTeam(plan, job, f.s)
+		}
+		if err == nil || !strings.Contains(err.Error(), state.AdminsChanged) || f.version != "" || plans == maxTeamPlans {
+			return err
+		}
+		a.printNote("Another job has changed the list first. The file is compared with it again.")
+	}
+}
+
+// submitTeam sends a file. An error about a part of it gets the line.
+func (a *app) submitTeam(ctx context.Context, f *teamFlags, file *teamfile.File) (plan wire.TeamPlan, err error) {
+	body := wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed}
+	err = a.client.Call(ctx, http.MethodPut, f.s.addQuery(f.addQuery(teamPath)), body, &plan)
+	if refusal, ok := errors.AsType[*cluster.Error](err); ok && refusal.Code == cluster.CodeConflict {
+		located := *refusal
+		located.Message = file.Locate(refusal.Message) + ": " + refusal.Message
+		return plan, &located
+	}
+	return plan, err
+}
+
+// followTeamJob is followJob, but --submit also prints the plan.
+func (a *app) followTeamJob(ctx context.Context, s submission, plan wire.TeamPlan) (_ jobState, ok bool, err error) {
+	if s.submit && a.asJSON {
+		return jobState{}, false, a.printJSON(plan)
+	}
+	return a.followJob(ctx, s, plan.Job)
+}

@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/internal/teamfile"
+	"rolekey/masterd/rapi"
+	"rolekey/masterd/rapi/rapitest"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+func TestAdminApply(t *testing.T) {
+	m := people(t)
+	private, key := keyPair(t)
+	text := teamfile.Format([]teamfile.Person{{Name: "alice", Keys: []teamfile.Key{{SSHKey: key}}}})
+	file := m.file("team.toml", text)
+	m.ends(succeeds(`[["people_changed","1"]]`))
+	if out := m.want(Cluster, "admin", "apply", file, "--dry-run"); !strings.HasPrefix(out, "Would add administrator alice: root on 2 node(s), 2 gained\n - SSH key added: "+key.Fingerprint()) {
+		t.Error(out)
+	}
+	if r := m.given(text, Cluster, "admin", "apply", "-", "--dry-run", "--json"); r.code != 0 || !strings.Contains(r.out, `"changed": true`) {
+		t.Errorf("%+v", r)
+	}
+	m.ends(succeeds(`[["people_changed","1"],["incomplete","node2.lab.test"]]`))
+	if r := m.run(Cluster, "admin", "apply", file, "--json"); r.code != ExitPending || !strings.Contains(r.out, `"incomplete"`) {
+		t.Errorf("%+v", r)
+	}
+
+	m.b.OnSubmit = func(int64, map[string]any) { t.Error("a job was submitted") }
+	m.fail(ExitFailed, "bad.toml:5: admin.alice.from: Node 'x' not known", Cluster, "admin", "apply", m.file("bad.toml", text+`from = ["node:x"]`))
+	m.fail(ExitFailed, state.AdminsChanged, Cluster, "admin", "apply", file, "--if-version", "0a")
+	m.fail(ExitFailed, "--if-version", Cluster, "admin", "apply", file, "--if-version", "")
+	secret, err := os.ReadFile(private)
+	if r := m.run(Cluster, "admin", "apply", private); err != nil || r.code != ExitFailed || !strings.Contains(r.err, ":1: this is a private key") || strings.Contains(r.err, string(secret[40:60])) {
+		t.Errorf("%v, %+v", err, r)
+	}
+	m.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{key}}})
+	if out := m.want(Cluster, "admin", "export"); out != text {
+		t.Error(out)
+	}
+}
+
+// TestAdminApplyPlansAgain if another job has changed the list first, unless a version is named.
+func TestAdminApplyPlansAgain(t *testing.T) {
+	m := people(t)
+	_, key := keyPair(t)
+	file, jobs := m.file("team.toml", teamfile.Format([]teamfile.Person{{Name: "alice", Keys: []teamfile.Key{{SSHKey: key}}}})), 0
+	m.b.OnSubmit = func(id int64, _ map[string]any) {
+		u := state.JobUpdate{Status: state.JobError, Error: new(state.AdminsChanged)}
+		if jobs++; jobs == 2 {
+			u = succeeds(`[]`)
+		}
+		u.ID = id
+		m.b.Do(state.KindJobUpdate, u)
+	}
+	m.want(Cluster, "admin", "apply", file)
+	s, _ := m.b.State()
+	if m.fail(ExitFailed, state.AdminsChanged, Cluster, "admin", "apply", file, "--if-version", s.AdminsVersion()); jobs != 3 {
+		t.Errorf("%d jobs", jobs)
+	}
+}
+
+func TestUnchangedTeamNamesWhatIsOpen(t *testing.T) {
+	entry := func(s remaining.Severity) remaining.List { return remaining.List{{Node: "node2", Severity: s}} }
+	for name, c := range map[string]struct {
+		plan    wire.TeamPlan
+		pending bool
+	}{
+		"nothing":     {},
+		"only listed": {plan: wire.TeamPlan{Remaining: entry(remaining.Listed)}},
+		"open":        {wire.TeamPlan{Remaining: entry(remaining.Open)}, true},
+		"behind":      {wire.TeamPlan{Unreachable: []wire.Unreachable{{Node: "node2"}}}, true},
+	} {
+		var out strings.Builder
+		m := people(t)
+		m.runAs(func(a *app) {
+			if err := a.reportUnchangedTeam(c.plan, submission{}); (err != nil) != c.pending {
+				t.Errorf("%s: %v", name, err)
+			}
+		}, &out, &out, Cluster, "--version")
+	}
+}
+
+// TestAdminApplyAssumesNodes: a dry run accepts nodes that have yet to join, and finds all other errors.
+func TestAdminApplyAssumesNodes(t *testing.T) {
+	m := people(t)
+	_, key := keyPair(t)
+	text := teamfile.Format([]teamfile.Person{{Name: "dana", Keys: []teamfile.Key{{SSHKey: key}}}})
+	apply := func(more string, options ...string) []string {
+		return append([]string{"admin", "apply", m.file("team.toml", text+more), "--assume-node=new.lab.test", "--assume-node=node1.lab.test"}, options...)
+	}
+	m.ends(succeeds(`[["people_changed","1"]]`))
+	if out := m.want(Cluster, apply("", "--dry-run", "--json")...); !strings.Contains(out, `"job"`) {
+		t.Errorf("a file without the node: %s", out)
+	}
+	m.b.OnSubmit = func(int64, map[string]any) { t.Error("a job was submitted") }
+	const named = "on = ['node:new']\nfrom = ['node:new.lab.test']\n"
+	if r := m.run(Cluster, apply(named, "--dry-run")...); r.code != ExitOK || !strings.Contains(r.out, "Would add administrator dana: root on 1 node(s)") || !strings.Contains(r.err, "The plan assumes") {
+		t.Errorf("%+v", r)
+	}
+	m.fail(ExitFailed, "only with --dry-run", Cluster, apply(named)...)
+	m.fail(ExitFailed, "Node 'typo' not known", Cluster, apply("on = ['node:new', 'node:typo']", "--dry-run")...)
+	m.fail(ExitFailed, "is no network", Cluster, apply("from = ['node:new', '10.0.0.1/8']", "--dry-run")...)
+	if s, _ := m.b.State(); s.Find("new") != nil {
+		t.Error("the state has the assumed node")
+	}
+}
+
+// settledBackend lists no remaining access.
+type settledBackend struct{ *rapitest.Backend }
+
+func (settledBackend) RefreshRemaining(context.Context) (remaining.List, error) { return nil, nil }
+
+func (settledBackend) Remaining() (remaining.List, error) { return nil, nil }
+
+func TestAdminApplyPassesClosingOptions(t *testing.T) {
+	m := newMachine(t)
+	m.b = rapitest.New(t, 2)
+	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
+	rapitest.ServeUnix(t, m.at.MasterdSock(), rapi.New(settledBackend{m.b}, m.b.Now))
+	_, key := keyPair(t)
+	file := m.file("team.toml", teamfile.Format([]teamfile.Person{{Name: "alice", Keys: []teamfile.Key{{SSHKey: key}}}}))
+	for option, member := range map[string]string{"--unmanaged-too": "unmanaged_too", "--kill-processes": "kill_processes"} {
+		m.ends(succeeds(`[["people_changed","1"]]`))
+		end, seen := m.b.OnSubmit, false
+		m.b.OnSubmit = func(id int64, op map[string]any) {
+			seen = op[member] == true && op["unmanaged_too"] != op["kill_processes"]
+			end(id, op)
+		}
+		if m.want(Cluster, "admin", "apply", file, option); !seen {
+			t.Errorf("the job lacks %s, or has the other option", option)
+		}
+	}
+}
+
+func TestOnAllNeedsTheLevel(t *testing.T) {
+	m := master(t, 2)
+	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
+	m.fail(ExitFailed, "--on needs feature level 7", Cluster, "admin", "modify", "alice", "--on", "all")
+}

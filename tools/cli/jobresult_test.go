@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state/statetest"
+)
+
+// TestCommandsShowRemainingAccess: without a terminal, each command that takes access away warns
+// of the job's list and has it in its JSON. gnt-job exits as the command did.
+func TestCommandsShowRemainingAccess(t *testing.T) {
+	entry := remaining.Entry{Holder: remaining.Holder{Kind: remaining.Person, Name: "bob"}, Node: statetest.Name(2), Severity: remaining.Waiting}
+	const incomplete = `[["incomplete","node2.lab.test"]]`
+	for _, c := range []struct {
+		p               Program
+		command, result string
+		code            int
+	}{
+		{Cluster, "admin remove bob", incomplete, ExitPending},
+		{Node, "remove-tags node2 db", incomplete, ExitPending},
+		{Cluster, "admin remove bob", `[["not_locked","node2.lab.test"]]`, ExitPending},
+		{Cluster, "admin remove bob --dry-run", `[]`, ExitOK},
+		{Cluster, "admin modify bob --unmanaged-too", `[["option","unmanaged-too"]]`, ExitOK},
+		{Cluster, "renew-crypto --all --force", incomplete, ExitPending},
+		{Node, "demote node2", `[]`, ExitOK},
+		{Node, "remove node2", `[]`, ExitOK},
+	} {
+		m, u := people(t), succeeds(c.result)
+		if err := u.SetRemaining(remaining.List{entry}, cluster.FeatureLevel); err != nil {
+			t.Fatal(err)
+		}
+		m.ends(u)
+		r := m.script(c.p, strings.Fields(c.command+" --json")...)
+		var out struct {
+			Job       json.Number
+			Remaining remaining.List
+		}
+		if err := json.Unmarshal([]byte(r.out), &out); err != nil || len(out.Remaining) != 1 || r.code != c.code || !strings.Contains(r.err, entry.String()) {
+			t.Errorf("%s: %+v, %v", c.command, r, err)
+		}
+		watch, wait, info := m.script(Job, "watch", out.Job.String()), m.script(Job, "wait", out.Job.String()), m.script(Job, "info", out.Job.String())
+		if watch.code != c.code || wait.code != c.code || !strings.Contains(watch.err, entry.String()) || !strings.Contains(info.out, "may still work") {
+			t.Errorf("%s: watch %+v, wait %+v, info %+v", c.command, watch, wait, info)
+		}
+	}
+}
+
+func TestRemovalSaysItsResult(t *testing.T) {
+	m := people(t)
+	m.ends(succeeds(`[["ssh_key_removed","SHA256:x"]]`))
+	if r := m.script(Cluster, "admin", "remove", "bob"); r.code != ExitOK || !strings.Contains(r.err, "Removed administrator bob") || !strings.Contains(r.err, "Remaining access of bob: none") {
+		t.Errorf("%+v", r)
+	}
+	if r := m.script(Cluster, "admin", "remove", "bob", "--json"); !strings.Contains(r.out, `"remaining": []`) {
+		t.Errorf("--json: %+v", r)
+	}
+	m.fail(ExitPending, "release without --kill-processes", Cluster, "admin", "remove", "bob", "--kill-processes")
+}
+
+func TestRemovalNamesCanceledJobsInJSON(t *testing.T) {
+	m := people(t)
+	m.ends(succeeds(`[["job_canceled","7"],["job_canceled","12"]]`))
+	r := m.script(Cluster, "admin", "remove", "bob", "--json")
+	var out struct {
+		Changes  [][2]string
+		Canceled []int64 `json:"canceled_jobs"`
+	}
+	if err := json.Unmarshal([]byte(r.out), &out); err != nil || !slices.Equal(out.Canceled, []int64{7, 12}) || len(out.Changes) > 0 {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

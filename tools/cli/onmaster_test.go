@@ -1,0 +1,357 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/paths"
+	"rolekey/masterd/rapi"
+	"rolekey/masterd/rapi/rapitest"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+)
+
+// The test program is also the relay that the fake ssh starts.
+func init() {
+	if len(os.Args) > 1 && os.Args[1] == RelayCommand {
+		os.Exit(Relay(os.Args[2:]))
+	}
+}
+
+// site is a workstation and three nodes. node1 and node2 are candidates with one state, and a fake
+// ssh runs commands on the nodes after a noisy login.
+type site struct {
+	*machine
+	dir      string
+	nodes    map[int]*machine
+	cluster  cluster.UUID
+	master   atomic.Int32                                                        // 0: an election
+	writes   atomic.Int32                                                        // that have arrived
+	override func(n int32, w http.ResponseWriter, r *http.Request) (served bool) // of the nth write
+}
+
+func newSite(t *testing.T) *site {
+	s := &site{machine: newMachine(t), dir: t.TempDir(), nodes: map[int]*machine{}, cluster: cluster.NewUUID()}
+	s.b = rapitest.New(t, 3)
+	s.ends(succeeds(`[]`))
+	s.master.Store(1)
+	for i := 1; i <= 3; i++ {
+		s.serveNode(i)
+	}
+	self, err := os.Executable()
+	s.check(err)
+	s.writeProgram("rolekey", `exec `+quoteWord(self)+` "$@"`)
+	s.writeProgram("ssh", `cd `+s.dir+`; echo "$*" >>seen
+while [ "$1" != -- ]; do shift; done
+test -e "$2" || { echo "ssh: connect to host $2 port 22: No route to host" >&2; exit 255; }
+test -e "$2/login" && . "./$2/login"
+printf 'Welcome\nno newline'; ROLEKEY_ROOT=$(readlink "$2") exec sh -c "$3"`)
+	t.Setenv("PATH", s.dir+":"+os.Getenv("PATH"))
+	return s
+}
+
+func (s *site) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *site) writeProgram(name, text string) {
+	s.check(os.WriteFile(filepath.Join(s.dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o755))
+}
+
+// replaceLogin has a script run when somebody logs in to a node.
+func (s *site) replaceLogin(node int, script string) {
+	s.writeProgram(string(statetest.Name(node))+"/login", script)
+}
+
+func (s *site) readLogins() string {
+	text, _ := os.ReadFile(filepath.Join(s.dir, "seen")) // missing: there was none
+	return string(text)
+}
+
+func (s *site) countJobs() int {
+	st, err := s.b.State()
+	s.check(err)
+	return len(st.Jobs)
+}
+
+func (s *site) serveNode(i int) {
+	m, role := newMachine(s.t), map[bool]string{true: "master-candidate", false: "regular"}[i < 3]
+	s.nodes[i] = m
+	s.check(os.Symlink(m.at.Root, filepath.Join(s.dir, string(statetest.Name(i)))))
+	noded := http.NewServeMux()
+	noded.HandleFunc(rpc.LocalStatus, func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(rpc.LocalStatusReply{
+			State: "member", Cluster: s.cluster, Node: statetest.ID(i), Name: statetest.Name(i), Role: role, Master: statetest.Name(max(1, int(s.master.Load()))),
+		})
+	})
+	noded.HandleFunc(rpc.LocalSSH, func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(rpc.SSHWay{Name: statetest.Name(max(1, int(s.master.Load())))})
+	})
+	rapitest.ServeUnix(s.t, m.at.NodedSock(), noded)
+	api := rapi.New(s.b, s.b.Now)
+	rapitest.ServeUnix(s.t, m.at.MasterdSock(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch inOffice := int(s.master.Load()) == i; {
+		case r.URL.Path == "/2/info":
+			fmt.Fprintf(w, `{"master":%q,"rolekey":{"ready":%t,"candidates":["node1.lab.test","node2.lab.test"]}}`, statetest.Name(i), inOffice)
+		case r.Method == http.MethodGet:
+			api.ServeHTTP(w, r)
+		case !inOffice:
+			s.t.Errorf("node%d is not the master, and gets %s %s", i, r.Method, r.URL)
+		default:
+			if n := s.writes.Add(1); s.override == nil || !s.override(n, w, r) {
+				api.ServeHTTP(w, r)
+			}
+		}
+	}))
+}
+
+func refuse(w http.ResponseWriter, e wire.Error) {
+	e.Code = e.Reason.HTTPStatus()
+	w.WriteHeader(e.Code)
+	_ = json.NewEncoder(w).Encode(e)
+}
+
+var (
+	jobArgs   = []string{"modify", "-D", "yes", "node3", "--via", "node1.lab.test"}
+	noJobArgs = []string{"add", "node7.lab.test", "--via", "node1.lab.test"}
+)
+
+func TestViaFindsTheMaster(t *testing.T) {
+	s := newSite(t)
+	s.want(Node, "modify", "-D", "yes", "node3", "--via", "gone,node3.lab.test")
+	logins := strings.Split(strings.TrimSpace(s.readLogins()), "\n")
+	want := []string{
+		"-l root -- gone exec rolekey dial-stdio", "-l root -- node3.lab.test exec rolekey dial-stdio",
+		"-l root -- node1.lab.test exec rolekey dial-stdio --cluster " + s.cluster.String(),
+	}
+	if len(logins) != len(want) || s.countJobs() != 1 {
+		t.Fatalf("%d jobs after the logins %q", s.countJobs(), logins)
+	}
+	for i, l := range logins {
+		if !strings.HasSuffix(l, want[i]) || !strings.HasPrefix(l, "-a -x ") || !strings.Contains(l, "ClearAllForwardings=yes") {
+			t.Errorf("login %d: %s", i, l)
+		}
+	}
+}
+
+func TestOnMasterFromNodes(t *testing.T) {
+	s := newSite(t)
+	s.nodes[1].want(Node, "modify", "-D", "yes", "node3", "--on-master")
+	if s.readLogins() != "" {
+		t.Errorf("the master uses ssh: %s", s.readLogins())
+	}
+	var origin atomic.Value
+	s.override = func(_ int32, _ http.ResponseWriter, r *http.Request) bool {
+		origin.Store(r.Header.Get(rpc.OriginHeader))
+		return false
+	}
+	s.nodes[2].want(Node, "modify", "-D", "no", "node3", "--on-master")
+	if s.countJobs() != 2 || origin.Load() != statetest.ID(2).String() {
+		t.Errorf("%d jobs, the last from %q", s.countJobs(), origin.Load())
+	}
+	s.fail(ExitNoCluster, "--via HOST", Node, "list", "--on-master")
+}
+
+// TestViaExplainsFailures: whatever is wrong with the master, it gets no request.
+func TestViaExplainsFailures(t *testing.T) {
+	s := newSite(t)
+	other := cluster.NewUUID().String()
+	for login, want := range map[string]string{
+		`echo 'rolekey: unknown command "dial-stdio" for "rolekey"' >&2; exit 1`: "runs a release of Rolekey before 0.3.0",
+		`echo "$3"; exit 0`: "but rolekey dial-stdio did not run",
+		`echo 'root@node1: Permission denied (publickey).' >&2; exit 255`:                             "a person with a scope",
+		`echo 'Host key verification failed.' >&2; exit 255`:                                          "gnt-cluster ssh-config",
+		`echo 'rolekey-dial-stdio/1 {"cluster":"` + other + `","in_office":true}'; exec cat`:          "belongs to cluster " + other,
+		`echo 'rolekey-dial-stdio/1 {"cluster":"` + s.cluster.String() + `","master":"-oA=b"}'; exit`: "read what node1.lab.test says",
+		`echo 'rolekey-dial-stdio/1 {"cluster":"` + s.cluster.String() + `","master":"a;b"}'; exit`:   "read what node1.lab.test says",
+	} {
+		s.replaceLogin(1, login)
+		if r := s.run(Node, "modify", "-D", "yes", "node3", "--via", "node3.lab.test"); r.code == ExitOK || !strings.Contains(r.err, want) {
+			t.Errorf("%s: exit code %d: %s", login, r.code, r.err)
+		}
+		if r := s.run(Cluster, "backup", "-", "--via", "node3.lab.test"); !strings.Contains(r.err, want) || strings.Contains(r.err, "does not answer") {
+			t.Errorf("backup: %s: %s", login, r.err)
+		}
+	}
+	s.fail(ExitFailed, "No route to host", Node, "list", "--via", "gone")
+	if s.writes.Load() != 0 {
+		t.Errorf("%d requests were sent", s.writes.Load())
+	}
+}
+
+func TestRelayRefusesElsewhere(t *testing.T) {
+	s := newSite(t)
+	for node, id := range map[int]cluster.UUID{1: cluster.NewUUID(), 2: s.cluster, 3: s.cluster} {
+		relay := exec.Command("rolekey", RelayCommand, "--cluster", id.String())
+		relay.Env = append(os.Environ(), "ROLEKEY_ROOT="+s.nodes[node].at.Root)
+		if out, _ := relay.Output(); relay.ProcessState.ExitCode() != ExitNotMaster || !strings.Contains(string(out), `"in_office":false`) {
+			t.Errorf("node%d: %v: %s", node, relay.ProcessState, out)
+		}
+	}
+}
+
+// TestOnMasterRepeatsOnlyWhatWasRefused: the master changes during the first request.
+func TestOnMasterRepeatsOnlyWhatWasRefused(t *testing.T) {
+	const lost = "may or may not have been carried out"
+	sure := func(_ *site, w http.ResponseWriter, _ *http.Request) {
+		refuse(w, wire.Error{Reason: cluster.CodeNotMaster})
+	}
+	unsure := func(_ *site, w http.ResponseWriter, _ *http.Request) {
+		refuse(w, wire.Error{Reason: cluster.CodeNotMaster, Unsure: true})
+	}
+	noQuorum := func(_ *site, w http.ResponseWriter, _ *http.Request) {
+		refuse(w, wire.Error{Reason: cluster.CodeNoQuorum, Message: "may still take effect"})
+	}
+	die := func(s *site, _ http.ResponseWriter, r *http.Request) {
+		rapi.New(s.b, s.b.Now).ServeHTTP(httptest.NewRecorder(), r)
+		panic(http.ErrAbortHandler)
+	}
+	for name, c := range map[string]struct {
+		first      func(*site, http.ResponseWriter, *http.Request)
+		program    Program
+		args       []string
+		says       string // "": it succeeds
+		sent, jobs int
+	}{
+		"refused job":     {sure, Node, jobArgs, "", 2, 1},
+		"refused call":    {sure, Node, noJobArgs, "", 2, 0},
+		"unsure call":     {unsure, Node, noJobArgs, lost, 1, 0},
+		"lost quorum":     {noQuorum, Node, noJobArgs, "may still take effect", 1, 0},
+		"unanswered job":  {die, Node, jobArgs, "", 2, 1},
+		"unanswered call": {die, Node, noJobArgs, lost, 1, 0},
+		"unanswered PUT":  {die, Cluster, []string{"queue", "drain", "--via", "node1.lab.test"}, lost, 1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			s.override = func(n int32, w http.ResponseWriter, r *http.Request) bool {
+				if n == 1 {
+					s.master.Store(2)
+					c.first(s, w, r)
+				}
+				return n == 1
+			}
+			r := s.run(c.program, c.args...)
+			if (r.code == ExitOK) != (c.says == "") || !strings.Contains(r.err, c.says) || int(s.writes.Load()) != c.sent || s.countJobs() != c.jobs {
+				t.Errorf("exit code %d after %d requests, with %d jobs: %s", r.code, s.writes.Load(), s.countJobs(), r.err)
+			}
+		})
+	}
+}
+
+// TestViaOutlivesItsHost: the host that the person has named dies as the master.
+func TestViaOutlivesItsHost(t *testing.T) {
+	s := newSite(t)
+	s.override = func(n int32, _ http.ResponseWriter, _ *http.Request) bool {
+		if n == 1 {
+			s.master.Store(2)
+			s.check(os.Remove(filepath.Join(s.dir, "node1.lab.test")))
+			panic(http.ErrAbortHandler)
+		}
+		return false
+	}
+	if s.want(Node, jobArgs...); s.countJobs() != 1 {
+		t.Errorf("%d jobs", s.countJobs())
+	}
+}
+
+// TestOnMasterLosesItsKey: the job takes the caller's login away. A candidate follows it by its own
+// daemon, and a person learns its number.
+func TestOnMasterLosesItsKey(t *testing.T) {
+	lockOut := func(answers bool) *site {
+		s := newSite(t)
+		s.override = func(_ int32, w http.ResponseWriter, _ *http.Request) bool {
+			s.replaceLogin(1, "echo 'Permission denied (publickey).' >&2; exit 255")
+			if w.Header().Set("Connection", "close"); !answers {
+				panic(http.ErrAbortHandler)
+			}
+			return false
+		}
+		return s
+	}
+	lockOut(true).fail(ExitFailed, "The master has accepted job 1, but", Node, jobArgs...)
+	lockOut(false).fail(ExitFailed, "may or may not have been carried out", Node, jobArgs...)
+	lockOut(true).nodes[2].want(Node, "modify", "-D", "yes", "node3", "--on-master")
+}
+
+func TestOnMasterWaitsForAnElection(t *testing.T) {
+	s := newSite(t)
+	s.master.Store(0)
+	defer func(old time.Duration) { apiclient.ElectionLimit = old }(apiclient.ElectionLimit)
+	apiclient.ElectionLimit = 0
+	s.fail(ExitNoQuorum, "No master in office was reached", Node, jobArgs...)
+	s.nodes[1].fail(ExitNoQuorum, "No master in office was reached", Node, "list", "--on-master")
+}
+
+func TestOnMasterRefusals(t *testing.T) {
+	s := newSite(t)
+	for _, command := range []string{
+		"init c", "recover", "restore f", "evict n", "unlock n", "master-failover", "masterfailover", "master-ping", "destroy",
+		"recovery-key new", "ssh n", "command true", "copyfile /f", "version",
+	} {
+		words := strings.Fields(command)
+		for _, option := range []string{"--on-master", "--via=node1.lab.test"} {
+			s.nodes[2].fail(ExitFailed, "is about the machine where it runs", Cluster, append([]string{option}, words...)...)
+		}
+	}
+	s.fail(ExitFailed, "would send a private key", Cluster, "renew-crypto", "--rapi-certificate", "f", "--via", "node1.lab.test")
+	for _, via := range []string{"-oProxyCommand=x", "a b", "a,,b", "a@x,b@y", "$(x)", "-x@a"} {
+		s.fail(ExitFailed, "--via: ", Node, "list", "--via="+via)
+	}
+	s.fail(ExitFailed, "--via has an empty value", Node, "list", "--via=")
+	s.fail(ExitFailed, "--via works over SSH", Node, "list", "--via=a", "--rapi=https://b")
+	if s.readLogins() != "" {
+		t.Errorf("logins: %s", s.readLogins())
+	}
+}
+
+func TestProfileWithVia(t *testing.T) {
+	s := newSite(t)
+	t.Setenv("XDG_CONFIG_HOME", s.dir+"/config")
+	t.Setenv("ROLEKEY_PROFILE", "lab")
+	s.check(os.MkdirAll(s.dir+"/config/rolekey", 0o700))
+	s.writeProgram("config/rolekey/lab.toml", `via = "node2.lab.test"`)
+	if out := s.want(Cluster, "getmaster"); out != "node1.lab.test\n" {
+		t.Errorf("%q", out)
+	}
+	s.nodes[2].fail(ExitFailed, "a profile that has via", Cluster, "master-failover", "--to", "node2")
+	s.nodes[2].fail(ExitFailed, "works only on a node", Cluster, "evict", "--list")
+}
+
+// TestLostLeadershipIsUnsure: the master says that a change may have been committed.
+func TestLostLeadershipIsUnsure(t *testing.T) {
+	b, gone := rapitest.New(t, 2), cluster.Errorf(cluster.CodeNotMaster, "gone")
+	b.SubmitErr, b.OnRefuse = gone, func() { b.Fail(nil, gone) }
+	m := newMachine(t)
+	rapitest.ServeUnix(t, m.at.MasterdSock(), rapi.New(b, b.Now))
+	c := http.Client{Transport: &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return paths.DialUnix(ctx, m.at.MasterdSock())
+	}}}
+	for _, want := range []bool{true, false} { // the second is refused before it is tried
+		answer, err := c.Post("http://masterd/2/nodes/node2/modify", "application/json", strings.NewReader(`{"drained":true}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var e wire.Error
+		if err := errors.Join(json.NewDecoder(answer.Body).Decode(&e), answer.Body.Close()); err != nil || e.Reason != cluster.CodeNotMaster || e.Unsure != want {
+			t.Errorf("%+v, %v", e, err)
+		}
+	}
+}

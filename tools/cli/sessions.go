@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
+)
+
+func (a *app) newSessionsCommand() *cobra.Command {
+	return a.addJSONFlag(&cobra.Command{
+		Use:   "sessions",
+		Short: "List root's SSH connections on all nodes",
+		Long: `Asks all nodes for the SSH connections to root's account, with or without a shell, and names
+the person or node whose key opened each. The name is "unknown" if the key is not the cluster's,
+if there was none, or if sshd does not report it. Root on a node can falsify what that node reports.
+
+Exit code 3 means that the list is incomplete; the nodes are named on standard error.`,
+		Example: "  gnt-cluster sessions\n  gnt-cluster sessions --json | jq '.sessions[] | select(.kind == \"unknown\")'",
+		Args:    exactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var list wire.Sessions
+			if err := a.client.Get(cmd.Context(), "/2/sessions", &list); err != nil {
+				return err
+			}
+			return errors.Join(a.printSessions(list), explainMissingSessions(list.Problems))
+		},
+	})
+}
+
+func (a *app) printSessions(list wire.Sessions) error {
+	if a.asJSON {
+		return a.printJSON(list)
+	}
+	lines := [][]string{{"Node", "Who", "Key", "From", "Since", "PID"}}
+	for _, s := range list.Sessions {
+		lines = append(lines, []string{string(s.Node), s.DescribeOwner(), s.DescribeKey(), s.From.Addr().String(), output.FormatTime(s.Since), output.FormatValue(s.PID)})
+	}
+	return output.WriteLines(a.out, lines, "")
+}
+
+// explainMissingSessions returns an error that names the nodes whose connections may be missing.
+func explainMissingSessions(problems []wire.SessionsProblem) error {
+	if len(problems) == 0 {
+		return nil
+	}
+	lines := []string{"The list is incomplete:"}
+	for _, p := range problems {
+		lines = append(lines, "  "+safetext.Line(string(p.Node)+": "+p.Problem))
+	}
+	return &exitError{ExitPending, strings.Join(lines, "\n")}
+}

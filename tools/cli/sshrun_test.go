@@ -1,0 +1,318 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+// fakeSSH adds a fake ssh to PATH. It runs commands on this machine, with the host's name in
+// $HOST, and records its arguments. node3 does not answer.
+func fakeSSH(t *testing.T) (seen string) {
+	t.Helper()
+	dir := t.TempDir()
+	seen = filepath.Join(dir, "seen")
+	text := `#!/bin/sh
+printf '%s|' "$@" >>` + seen + `; echo >>` + seen + `
+while [ "$1" != -- ]; do shift; done
+HOST=$2; export HOST
+[ "$HOST" = node3.lab.test ] && { echo "ssh: connect to host $HOST: no route" >&2; exit 255; }
+shift 2
+exec sh -c "$*"
+`
+	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(text), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	return seen
+}
+
+func TestCommand(t *testing.T) {
+	seen := fakeSSH(t)
+	m := master(t, 3)
+	m.b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), Flags: &state.FlagPatch{Offline: new(true)}})
+	r := m.run(Cluster, "command", "echo", "on $HOST;", "echo 'to stderr' >&2; exit", `$(case $HOST in node1*) echo 4;; esac)`)
+	want := "node: node3.lab.test\nssh: connect to host node3.lab.test: no route\nreturn code = 255\n\n" +
+		"node: node1.lab.test\non node1.lab.test\nto stderr\nreturn code = 4\n"
+	if r.code != ExitFailed || r.out != want || r.err != "Left out, because offline: node2.lab.test\nThe command failed on 2 of 2 node(s)\n" {
+		t.Errorf("exit code %d\n%s%s", r.code, r.out, r.err)
+	}
+	line, err := os.ReadFile(seen)
+	if err != nil || !strings.Contains(string(line), "-o|BatchMode=yes|-o|ConnectTimeout=10|-o|ServerAliveInterval=15|-o|LogLevel=ERROR|-T|-o|ControlPath=none|--|node1.lab.test|echo ") ||
+		!strings.Contains(string(line), "\necho on $HOST; echo 'to stderr' >&2; exit $(case") {
+		t.Errorf("%s, %v", line, err)
+	}
+	if out := m.want(Cluster, "command", "-n", "node1", "-n", "node1.lab.test", "true", "-n", "--json"); out != "node: node1.lab.test\nreturn code = 0\n" {
+		t.Errorf("%q", out)
+	}
+	r = m.run(Cluster, "command", "-M", "--failure-only", "printf 'a\nb'; exit 0")
+	if r.out != "node3.lab.test: ssh: connect to host node3.lab.test: no route\nreturn code = 255\n" {
+		t.Errorf("%q", r.out)
+	}
+	if out := m.want(Cluster, "command", "-M", "-n", "node1", `printf 'a\nb'`); out != "node1.lab.test: a\nnode1.lab.test: b\nreturn code = 0\n" {
+		t.Errorf("%q", out)
+	}
+	var report commandReport
+	m.wantJSON(&report, Cluster, "command", "--json", "-n", "node1", "-n", "node2", "echo hi")
+	if fmt.Sprint(report) != "{echo hi [{node1.lab.test 0 hi\n false}] [node2.lab.test] []}" {
+		t.Errorf("%+v", report)
+	}
+	m.fail(ExitFailed, "Node 'node9' not known", Cluster, "command", "-n", "node9", "true")
+	m.fail(ExitFailed, "there are no node groups", Cluster, "command", "-g", "rack1", "true")
+	m.fail(ExitFailed, "usage:", Cluster, "command")
+	m.fail(ExitFailed, "usage:", Cluster, "copyfile")
+}
+
+// otherSSH adds a fake ssh to PATH that runs this script, with the command in $c.
+func otherSSH(t *testing.T, text string) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte("#!/bin/sh\nfor c; do :; done\n"+text+"\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+}
+
+// TestLoginIsNoSuccess: sshd can accept the login but run another command, or none.
+func TestLoginIsNoSuccess(t *testing.T) {
+	m := master(t, 2)
+	m.serveNoded(rpc.LocalStatusReply{State: "member", Name: "node1.lab.test", Master: "node1.lab.test", Role: "master"})
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte("text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for does, code := range map[string]int{
+		"echo x": 1, "true": 1, `echo "$c"`: 1, "cat": 1, "echo Password change required but no TTY available. >&2; exit 1": 1, "exit 7": 7,
+	} {
+		otherSSH(t, does)
+		r := m.run(Cluster, "command", "-n", "node2", "true")
+		if r.code != ExitFailed || !strings.Contains(r.out, "the command did not run") || !strings.HasSuffix(r.out, fmt.Sprintf("\nreturn code = %d\n", code)) {
+			t.Errorf("%s: exit code %d, %s", does, r.code, r.out)
+		}
+		r = m.run(Cluster, "copyfile", "-n", "node2", path)
+		if r.code != ExitFailed || !strings.Contains(r.err, "the command did not run") {
+			t.Errorf("%s: exit code %d, %s", does, r.code, r.err)
+		}
+	}
+}
+
+// TestOnlyTheCommandIsHeard: the output of the login is not part of the command's output.
+func TestOnlyTheCommandIsHeard(t *testing.T) {
+	m := master(t, 2)
+	otherSSH(t, `echo BANNER >&2; echo "Last login: never"; exec sh -c "$c"`)
+	if out := m.want(Cluster, "command", "-n", "node2", "echo hi"); out != "node: node2.lab.test\nhi\nreturn code = 0\n" {
+		t.Errorf("%q", out)
+	}
+	var report commandReport
+	m.wantJSON(&report, Cluster, "command", "--json", "-n", "node2", "echo hi; echo ho >&2")
+	if report.Results[0].Output != "hi\nho\n" {
+		t.Errorf("%+v", report)
+	}
+}
+
+// TestSSHReadsNoConfiguration: ssh gets all settings as arguments, so its configuration has
+// no effect.
+func TestSSHReadsNoConfiguration(t *testing.T) {
+	way := rpc.SSHWay{
+		Name: "node2.lab.test", Address: netip.MustParseAddr("192.0.2.2"), Port: 2022, User: "root", KnownHosts: "/k", Identities: []string{"/id"}, Bind: "192.0.2.1",
+	}
+	args := buildSSHArgs(t.Context(), sshTask{to: "node2", way: func(_ context.Context, to string) (rpc.SSHWay, error) {
+		if to != "node2" {
+			t.Errorf("the way to %s", to)
+		}
+		return way, nil
+	}})
+	got := strings.Join(args, "|")
+	for _, want := range []string{"-F|none|", "|HostName=192.0.2.2|", "|Port=2022|", "|User=root|", `|IdentityFile="/id"|`, `|UserKnownHostsFile="/k"|`, "|BindAddress=192.0.2.1|", "|BatchMode=yes|"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("%s lacks %s", got, want)
+		}
+	}
+	if !strings.HasSuffix(got, "|--|node2.lab.test") {
+		t.Error(got)
+	}
+}
+
+// TestCommandIsParallelAndBounded: the nodes run the command at the same time. The output is
+// printed in order, and is cut if it is too long.
+func TestCommandIsParallelAndBounded(t *testing.T) {
+	fakeSSH(t)
+	m := master(t, 3)
+	m.b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(3), Flags: &state.FlagPatch{Offline: new(true)}})
+	// node2's command ends only when node1's has begun. The output of node1, the master, is
+	// printed last.
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r := m.run(Cluster, "command", `case $HOST in node1*) echo hello >`+pipe+`;; *) cat `+pipe+`; yes | head -c 2000000;; esac`)
+	if r.code != ExitOK || !strings.HasPrefix(r.out, "node: node2.lab.test\nhello\ny\n") || len(r.out) > maxSSHOutput+200 || len(r.out) < maxSSHOutput {
+		t.Errorf("exit code %d, %d bytes: %.100s", r.code, len(r.out), r.out)
+	}
+	if !strings.Contains(r.err, "The output of node node2.lab.test is longer than 1024 KiB") {
+		t.Errorf("%q", r.err)
+	}
+}
+
+// TestCommandEndsWithItsCaller: no process stays.
+func TestCommandEndsWithItsCaller(t *testing.T) {
+	fakeSSH(t)
+	m := master(t, 1)
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan int, 1)
+	var stdout, stderr bytes.Buffer
+	go func() {
+		ended <- Run(ctx, Cluster, []string{"--root", m.at.Root, "command", "exec 3>" + pipe + "; exec sleep 1000"}, &stdout, &stderr)
+	}()
+	f, err := os.Open(pipe) // when the command has begun
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	cancel()
+	select {
+	case code := <-ended:
+		if code != ExitFailed {
+			t.Errorf("exit code %d: %s", code, &stderr)
+		}
+	case <-time.After(time.Minute):
+		t.Fatal("it goes on")
+	}
+	if n, err := f.Read(make([]byte, 1)); n != 0 || err == nil {
+		t.Errorf("%d, %v", n, err)
+	}
+}
+
+func TestCopyfile(t *testing.T) {
+	seen := fakeSSH(t)
+	m := master(t, 3)
+	m.serveNoded(rpc.LocalStatusReply{State: "member", Name: "node1.lab.test", Master: "node1.lab.test", Role: "master"})
+	path := filepath.Join(t.TempDir(), "it's a $file")
+	write := func(text string) os.FileInfo {
+		t.Helper()
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Chmod(path, 0o751); err != nil {
+			t.Fatal(err)
+		}
+		info, err := os.Stat(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return info
+	}
+	old := write("content\n")
+	m.want(Cluster, "copyfile", "-n", "node1", "-n", "node2", path)
+	text, err := os.ReadFile(path)
+	info, err2 := os.Stat(path)
+	if err != nil || err2 != nil || string(text) != "content\n" || info.Mode() != old.Mode() || os.SameFile(info, old) {
+		t.Errorf("%q, mode %v, same file %v, %v, %v", text, info.Mode(), os.SameFile(info, old), err, err2)
+	}
+	r := m.run(Cluster, "copyfile", "--json", path)
+	if r.code != ExitFailed || !strings.Contains(r.err, "Copy of "+path+" to node node3.lab.test failed: ssh: connect to host node3.lab.test: no route\n") ||
+		!strings.Contains(r.out, `"node": "node2.lab.test",`+"\n      \"ok\": true") || strings.Contains(r.out, "node1") {
+		t.Errorf("exit code %d\n%s%s", r.code, r.out, r.err)
+	}
+	m.want(Cluster, "copyfile", "--use-replication-network", "-n", "node2", path)
+	if line, _ := os.ReadFile(seen); !strings.Contains(string(line), "|--|10.77.0.2|echo ") {
+		t.Errorf("%s", line)
+	}
+	if left, err := filepath.Glob(filepath.Join(filepath.Dir(path), ".rolekey*")); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %q, %v", left, err)
+	}
+}
+
+// TestCopyfileTakesAllOrNothing: a broken connection looks like the end of the file.
+func TestCopyfileTakesAllOrNothing(t *testing.T) {
+	fakeSSH(t)
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte("old"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := &copyFile{path: path, owner: fmt.Sprintf("%d:%d", os.Getuid(), os.Getgid()), mode: 0o644, size: 100}
+	var got sshResult
+	if err := runInParallel(t.Context(), []sshTask{{to: "node2", command: c.buildCommand(), stdin: strings.NewReader("half")}}, 1, func(d sshResult) { got = d }); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile(path); !got.hasFailed() || copyFailure(got) != "the file has not arrived whole" || string(text) != "old" || err != nil {
+		t.Errorf("%+v: %q, %v", got, text, err)
+	}
+	c.path = filepath.Dir(path)
+	if err := runInParallel(t.Context(), []sshTask{{to: "node2", command: c.buildCommand(), stdin: strings.NewReader("")}}, 1, func(d sshResult) { got = d }); err != nil || !strings.HasSuffix(copyFailure(got), "is a folder there") {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
+// TestG5CopyfileRefusesPrivateFiles: copyfile refuses private files under every name.
+func TestG5CopyfileRefusesPrivateFiles(t *testing.T) {
+	fakeSSH(t)
+	m := master(t, 2)
+	key := m.at.SSHKey()
+	if err := os.MkdirAll(filepath.Dir(key), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(key, []byte("PRIVATE"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	link := filepath.Join(t.TempDir(), "innocent")
+	if err := os.Symlink(filepath.Dir(key), link); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{key, link + "/id", filepath.Dir(key) + "/../ssh/id"} {
+		m.fail(ExitFailed, "is this node's own state", Cluster, "copyfile", path)
+	}
+	m.fail(ExitFailed, "want an absolute path", Cluster, "copyfile", "etc/motd")
+	m.fail(ExitFailed, "is not a regular file", Cluster, "copyfile", filepath.Dir(link))
+	m.fail(ExitFailed, "no such file", Cluster, "copyfile", link+"-not")
+	pipe := filepath.Join(filepath.Dir(link), "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	m.fail(ExitFailed, "is not a regular file", Cluster, "copyfile", pipe)
+}
+
+func FuzzQuoted(f *testing.F) {
+	for _, s := range []string{"", "a b", "it's", "$(reboot)", "a\nb", `\'`, "-n"} {
+		f.Add(s)
+	}
+	f.Fuzz(func(t *testing.T, s string) {
+		if strings.ContainsRune(s, 0) {
+			return
+		}
+		q := quoteWord(s)
+		if !strings.HasPrefix(q, "'") || !strings.HasSuffix(q, "'") || strings.ReplaceAll(strings.ReplaceAll(q[1:len(q)-1], `'\''`, "\x00"), "\x00", "'") != s ||
+			strings.Contains(strings.ReplaceAll(q[1:len(q)-1], `'\''`, ""), "'") {
+			t.Errorf("%q becomes %q", s, q)
+		}
+	})
+}
+
+func TestSSHUsesRecordedPortWithoutReach(t *testing.T) {
+	forbidden := func(context.Context, string) (rpc.SSHWay, error) {
+		return rpc.SSHWay{}, cluster.Errorf(cluster.CodeForbidden, "no reach")
+	}
+	for port, want := range map[uint16]bool{2222: true, 22: false} {
+		task := sshTask{to: "node2", way: forbidden}
+		task.node.Ports.SSH = port
+		if got := strings.Join(buildSSHArgs(t.Context(), task), "|"); strings.Contains(got, "|Port=2222|") != want || strings.Contains(got, "Port=22|") || strings.Contains(got, "-F") {
+			t.Errorf("port %d: %s", port, got)
+		}
+	}
+}

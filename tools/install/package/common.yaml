@@ -1,0 +1,10 @@
+# What all packages say of themselves.
+arch: ${ARCH}
+platform: linux
+version: ${VERSION}
+version_schema: none
+section: admin
+priority: optional
+maintainer: Rolekey maintainers <maintainers@rolekey.example>
+license: Apache-2.0
+disable_globbing: true

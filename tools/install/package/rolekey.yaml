@@ -1,0 +1,40 @@
+# What the packages for nodes say of themselves. build.sh adds common.yaml and the files.
+name: rolekey
+description: |
+  Roles and root access for the nodes of a cluster
+  Rolekey decides which machines and people may act as root on the nodes of a
+  cluster, over RPC and over SSH. Each change of a role takes effect on all nodes
+  within a fraction of a second.
+depends:
+  - systemd
+deb:
+  # Ganeti comes or goes, with programs of the same names.
+  triggers:
+    interest_noawait:
+      - /usr/sbin/gnt-cluster
+      - /usr/sbin/gnt-node
+      - /usr/sbin/gnt-job
+rpm:
+  summary: Roles and root access for the nodes of a cluster
+  compression: zstd
+  buildhost: localhost
+overrides:
+  deb:
+    recommends:
+      - openssh-server
+    suggests:
+      - logrotate
+    scripts:
+      preinstall: bin/packages/scripts/preinst
+      postinstall: bin/packages/scripts/postinst
+      preremove: bin/packages/scripts/prerm
+      postremove: bin/packages/scripts/postrm
+  rpm:
+    recommends:
+      - openssh-server
+      - logrotate
+    scripts:
+      preinstall: bin/packages/scripts/pre
+      postinstall: bin/packages/scripts/post
+      preremove: bin/packages/scripts/preun
+      postremove: bin/packages/scripts/postun

@@ -1,0 +1,159 @@
+package apiclient
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+
+	"rolekey/internal/paths"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+)
+
+// maxAnswer limits the size of an answer, which may contain all jobs.
+const maxAnswer = 256 << 20
+
+// Client calls RAPI on masterd's socket or over the network.
+type Client struct {
+	// Layout locates the sockets and files of this machine.
+	Layout paths.Layout
+	// ShowWait, if not nil, is called before a call, and the function that it returns after it.
+	ShowWait func(what string) (stop func())
+
+	http   http.Client
+	base   string // scheme and host
+	remote bool
+	server Server // over the network
+	hasCA  bool   // over the network: the person's own CA certificate verifies servers
+
+	follows bool        // requests go to the current master
+	located atomic.Bool // over the network: base is that master
+	cutOff  atomic.Bool // the tunnel has failed, and this node answers reads
+	tunnel  Tunnel      // nil: masterd on this machine, or the network
+	here    *Client     // with a tunnel: this machine's daemons, if it is a node of that cluster
+
+	candidates  []string    // over the network: where all candidates are, this one included
+	answered    atomic.Bool // RAPI has answered this command
+	unconfirmed atomic.Pointer[Unconfirmed]
+}
+
+// IsRemote reports whether the client works over the network.
+func (c *Client) IsRemote() bool { return c.remote }
+
+// URL returns the scheme and host to which the next call goes.
+func (c *Client) URL() string { return c.base }
+
+// SetURL directs the following calls of a remote client to another candidate.
+func (c *Client) SetURL(url string) { c.base = url }
+
+// New returns a client of RAPI on masterd's socket.
+func New(at paths.Layout) *Client {
+	c := &Client{Layout: at, base: "http://masterd"}
+	c.http.Transport = c.newSocketTransport()
+	return c
+}
+
+func (c *Client) newSocketTransport() *http.Transport {
+	return &http.Transport{
+		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return c.dialMasterd(ctx) },
+		DisableCompression: true, MaxIdleConnsPerHost: 1,
+	}
+}
+
+// Get requests an object.
+func (c *Client) Get(ctx context.Context, path string, out any) error {
+	return c.Call(ctx, http.MethodGet, path, nil, out)
+}
+
+// CallOnce makes a request once. If a later attempt may succeed, the error is retryable.
+func (c *Client) CallOnce(ctx context.Context, r *Request) error {
+	if c.follows {
+		return c.sendToMaster(ctx, r)
+	}
+	return c.send(ctx, r)
+}
+
+// send makes a request once, to the server that the client is connected with.
+func (c *Client) send(ctx context.Context, r *Request) error {
+	q, err := c.encodeRequest(ctx, r)
+	if err != nil {
+		return err
+	}
+	answer, err := c.http.Do(q)
+	if err != nil {
+		return c.ExplainSilence(ctx, err)
+	}
+	defer answer.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
+	if err != nil {
+		return &retryableError{fmt.Errorf("read the master daemon's answer: %w", err), SilenceLimit, true}
+	}
+	if answer.StatusCode != http.StatusOK {
+		return c.decodeRefusal(ctx, answer.StatusCode, text)
+	}
+	c.answered.Store(true)
+	c.recordAge(r, answer.Header)
+	if r.Out == nil {
+		return nil
+	}
+	if err := json.Unmarshal(text, r.Out); err != nil {
+		return fmt.Errorf("read the master daemon's answer: %w", err)
+	}
+	return nil
+}
+
+func (c *Client) encodeRequest(ctx context.Context, r *Request) (*http.Request, error) {
+	var body io.Reader
+	if r.In != nil {
+		text, err := json.Marshal(r.In)
+		if err != nil {
+			return nil, fmt.Errorf("encode request: %w", err)
+		}
+		body = bytes.NewReader(text)
+	}
+	q, err := http.NewRequestWithContext(ctx, r.Method, c.base+r.Path, body)
+	if err != nil {
+		return nil, fmt.Errorf("make request: %w", err)
+	}
+	if r.In != nil {
+		q.Header.Set("Content-Type", "application/json")
+	}
+	q.Header.Set(rpc.RequestIDHeader, r.ID)
+	if !c.remote {
+		rpc.AddSessionKey(q)
+	}
+	if r.repeated {
+		q.Header.Set(wire.RepeatedHeader, "1")
+	}
+	if r.allowUnconfirmed {
+		q.Header.Set(wire.UnconfirmedHeader, "1")
+	}
+	return q, nil
+}
+
+// Request is a call that may be repeated. By its id, the master recognises a repetition.
+type Request struct {
+	Method, Path     string
+	In, Out          any
+	ID               string
+	repeated         bool
+	allowUnconfirmed bool // an unconfirmed answer is sufficient
+}
+
+// submitsJob reports whether the request creates a job, whose number is the answer.
+func (r *Request) submitsJob() bool { _, ok := r.Out.(*int64); return ok }
+
+// isTraceable reports whether sending the request again never carries it out twice. For a job the
+// master returns the existing one.
+func (r *Request) isTraceable() bool { return r.submitsJob() || r.Method == http.MethodGet }
+
+// mayRepeat reports whether a request whose answer was lost may be sent again. A PUT has the same
+// effect twice, but a client that follows the master could undo what was changed during an election.
+func (c *Client) mayRepeat(r *Request) bool {
+	return r.isTraceable() || r.Method == http.MethodPut && !c.follows
+}

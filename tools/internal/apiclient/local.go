@@ -1,0 +1,113 @@
+package apiclient
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"os"
+
+	"rolekey/cluster"
+	"rolekey/internal/newer"
+	"rolekey/internal/paths"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+)
+
+// NewNodedClient returns a client of the local node daemon.
+func (c *Client) NewNodedClient() *rpc.LocalClient {
+	return rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) {
+		return c.dialLocal(ctx, c.Layout.NodedSock())
+	}, 0, uint32(os.Geteuid()))
+}
+
+// NewMasterdClient returns a client for the calls of masterd's socket that are not part of RAPI.
+func (c *Client) NewMasterdClient() *rpc.LocalClient {
+	return rpc.NewLocalClient(c.dialMasterd)
+}
+
+// dialLocal connects to a socket of this machine. It refuses if the command works over the
+// remote API or from a workstation, because this machine may belong to another cluster.
+func (c *Client) dialLocal(ctx context.Context, socket string) (net.Conn, error) {
+	if c.isAway() {
+		return nil, errNotRemote
+	}
+	return paths.DialUnix(ctx, socket)
+}
+
+// FetchNodeStatus asks noded for the state of this node. It waits while noded is starting,
+// because noded does not know its role yet.
+func (c *Client) FetchNodeStatus(ctx context.Context) (s rpc.LocalStatusReply, err error) {
+	_ = Retry(ctx, func(bool) error {
+		if s, err = c.fetchStatusOnce(ctx); err == nil && s.State == "member" && s.Role == "" && s.Problem == "" {
+			return &retryableError{ErrSilent, SilenceLimit, false}
+		}
+		return nil
+	})
+	return s, err
+}
+
+func (c *Client) fetchStatusOnce(ctx context.Context) (rpc.LocalStatusReply, error) {
+	node := c.NewNodedClient()
+	defer node.Close()
+	var s rpc.LocalStatusReply
+	err := node.Do(ctx, http.MethodGet, rpc.LocalStatus, nil, &s)
+	return s, err
+}
+
+// isOutsideCluster asks noded whether this machine belongs to no cluster.
+func (c *Client) isOutsideCluster(ctx context.Context) bool {
+	s, err := c.fetchStatusOnce(ctx)
+	return err == nil && IsInNoCluster(s)
+}
+
+// IsInNoCluster reports whether noded says that this machine belongs to no cluster.
+func IsInNoCluster(s rpc.LocalStatusReply) bool { return s.State == "none" || s.State == "removed" }
+
+// IsCandidate reports whether a role in noded's status is that of a master candidate.
+func IsCandidate(word string) bool {
+	role, err := cluster.ParseRole(word)
+	return err == nil && role.Candidate()
+}
+
+// HasNoMap reports whether the disk contains no map, which means that this machine never
+// was in a cluster.
+func (c *Client) HasNoMap() bool {
+	_, err := os.Lstat(c.Layout.CurrentMap())
+	return errors.Is(err, os.ErrNotExist)
+}
+
+// CheckRelease returns an error if noded says that this machine has state of a newer release.
+// That explains why masterd refuses or is silent, and no other advice helps.
+func (c *Client) CheckRelease(ctx context.Context) error {
+	if c.isAway() {
+		return nil
+	}
+	switch s, err := c.fetchStatusOnce(ctx); {
+	case newer.Is(err):
+		return err
+	case err == nil && s.NeedsUpgrade:
+		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s", s.Problem).WithHint(newer.Hint)
+	}
+	return nil
+}
+
+// FailOver makes a candidate the master; without a name, this node.
+func (c *Client) FailOver(ctx context.Context, to string) (r rpc.FailoverReply, err error) {
+	if c.remote {
+		var done wire.FailoverDone
+		err = c.Call(ctx, http.MethodPost, "/2/failover", wire.Failover{To: to}, &done)
+		r.Master, r.Previous, r.Steps = done.Master, done.Previous, done.Steps
+		r.Version = cluster.Version{Epoch: done.MapEpoch, Version: done.MapVersion}
+		return r, err
+	}
+	masterd := c.NewMasterdClient()
+	defer masterd.Close()
+	err = Retry(ctx, func(bool) error {
+		if err := masterd.Do(ctx, http.MethodPost, rpc.LocalFailover, rpc.FailoverRequest{To: to}, &r); err != nil {
+			return c.ExplainLocalError(ctx, err)
+		}
+		return nil
+	})
+	return r, err
+}

@@ -1,0 +1,148 @@
+package apiclient
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/caupdate"
+	"rolekey/internal/paths"
+	"rolekey/internal/strictoml"
+	"rolekey/internal/usertext"
+)
+
+// Server describes how to reach RAPI from a workstation. It is also the content of a
+// profile, ~/.config/rolekey/NAME.toml. Paths in a profile are relative to its folder.
+type Server struct {
+	URL  string `toml:"url"`
+	Cert string `toml:"cert"` // the administrator's certificate, and perhaps the CA
+	Key  string `toml:"key"`
+	CA   string `toml:"ca"`  // verifies the server; empty: the other certificates in Cert, or else the system's
+	Via  string `toml:"via"` // hosts that lead to the master over SSH, with commas
+}
+
+// MaxPEM limits the size of a file with certificates or a key, and of a profile.
+const MaxPEM = 64 << 10
+
+var profileName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9_.-]{0,63}$`) })
+
+// ReadProfile reads ~/.config/rolekey/NAME.toml.
+func ReadProfile(name string) (*Server, error) {
+	if !profileName().MatchString(name) {
+		return nil, usageErrorf("profile %.64q: want a name of letters, digits, dots, hyphens and underlines", name)
+	}
+	dir, err := os.UserConfigDir()
+	if err != nil {
+		return nil, fmt.Errorf("find profiles: %w", err)
+	}
+	dir = filepath.Join(dir, "rolekey")
+	path := filepath.Join(dir, name+".toml")
+	text, err := usertext.Read(path, nil, MaxPEM)
+	if err != nil {
+		return nil, fmt.Errorf("read profile: %w", err)
+	}
+	var r Server
+	if err := strictoml.Decode(path, string(text), &r); err != nil {
+		return nil, err
+	}
+	if onlySSH := r.Via != "" && r == (Server{Via: r.Via}); !onlySSH && (r.URL == "" || r.Cert == "" || r.Key == "") {
+		return nil, usageErrorf("profile %s: url, cert and key must be set, or only via", path)
+	}
+	for _, p := range []*string{&r.Cert, &r.Key, &r.CA} {
+		if *p != "" && !filepath.IsAbs(*p) {
+			*p = filepath.Join(dir, *p)
+		}
+	}
+	return &r, nil
+}
+
+// NewRemote makes a client of RAPI over the network.
+func NewRemote(at paths.Layout, r *Server) (*Client, error) {
+	u, err := url.Parse(r.URL)
+	if err != nil || u.Scheme != "https" || u.Host == "" || u.Path != "" && u.Path != "/" || u.User != nil {
+		return nil, usageErrorf("--rapi %.256s: want https://NAME:5080", r.URL)
+	}
+	if u.Port() == "" {
+		u.Host = net.JoinHostPort(u.Hostname(), fmt.Sprint(cluster.DefaultPorts.RAPI))
+	}
+	pair, err := r.loadKeyPair()
+	if err != nil {
+		return nil, fmt.Errorf("read certificate and key: %w", err)
+	}
+	roots, err := r.loadRoots(pair)
+	if err != nil {
+		return nil, err
+	}
+	pair.Certificate = pair.Certificate[:1] // the others only verify the server
+	c := &Client{Layout: at, base: "https://" + u.Host, remote: true, server: *r, hasCA: roots != nil}
+	c.http.Transport = &http.Transport{
+		TLSClientConfig:    &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, RootCAs: roots},
+		DialContext:        (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		DisableCompression: true, MaxIdleConnsPerHost: 1, ForceAttemptHTTP2: true,
+	}
+	return c, nil
+}
+
+// explainUnknownCA returns the error for a server that the person's CA certificate does not verify.
+func (c *Client) explainUnknownCA() error {
+	host, _, _ := net.SplitHostPort(strings.TrimPrefix(c.base, "https://"))
+	file, format := c.server.Cert, caupdate.FormatCertUpdate
+	if c.server.CA != "" {
+		file, format = c.server.CA, caupdate.FormatCAUpdate
+	}
+	return cluster.Errorf(cluster.CodeUnavailable, "no CA certificate in %s verifies the certificate of %s", file, c.base).
+		WithHint("renew-crypto, --autolock=yes and restore can give the cluster another CA. Your own certificate stays valid. To get that CA:\n  %s\n"+
+			"Without an SSH login, get %s from an administrator, and put cat ca.pem in the place of ssh. "+
+			"If the CA has not changed, this may be another cluster",
+			format(file, caupdate.FormatFetch(host)), caupdate.Source())
+}
+
+// loadKeyPair reads the caller's certificate and its key.
+func (r *Server) loadKeyPair() (tls.Certificate, error) {
+	cert, err := usertext.ReadPEM(r.Cert, nil, MaxPEM)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := usertext.ReadPEM(r.Key, nil, MaxPEM)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	defer clear(key)
+	return tls.X509KeyPair(cert, key)
+}
+
+// loadRoots returns the certificates that verify the server; nil means the system's.
+func (r *Server) loadRoots(pair tls.Certificate) (*x509.CertPool, error) {
+	pool := x509.NewCertPool()
+	if r.CA != "" {
+		text, err := usertext.ReadPEM(r.CA, nil, MaxPEM)
+		if err != nil {
+			return nil, fmt.Errorf("read CA certificate: %w", err)
+		}
+		if !pool.AppendCertsFromPEM(text) {
+			return nil, usageErrorf("%s contains no certificate", r.CA)
+		}
+		return pool, nil
+	}
+	if len(pair.Certificate) == 1 {
+		return nil, nil
+	}
+	for _, der := range pair.Certificate[1:] {
+		c, err := x509.ParseCertificate(der)
+		if err != nil {
+			return nil, fmt.Errorf("read CA certificate: %w", err)
+		}
+		pool.AddCert(c)
+	}
+	return pool, nil
+}

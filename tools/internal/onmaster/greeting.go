@@ -1,0 +1,78 @@
+package onmaster
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+)
+
+const (
+	// greetingMark begins the line of the greeting. What precedes that line is the output of a login.
+	greetingMark = "rolekey-dial-stdio/1 "
+	maxGreeting  = 1 << 20 // bytes, with that output
+)
+
+// greeting is what a node says about itself. Its names are checked when they are decoded.
+type greeting struct {
+	Cluster    cluster.UUID   `json:"cluster"`
+	Node       cluster.NodeID `json:"node"`
+	Name       cluster.Name   `json:"name,omitempty"`
+	Master     cluster.Name   `json:"master,omitempty"`     // by the node's verified map
+	Candidates []cluster.Name `json:"candidates,omitempty"` // only candidates name them
+	InOffice   bool           `json:"in_office"`            // the map names it as master, and it is the leader
+	Problem    string         `json:"problem,omitempty"`    // why the node cannot tell any of this
+
+	isCandidate bool // by the node's verified map
+}
+
+// inspectNode asks the daemons of this machine for its greeting.
+func inspectNode(ctx context.Context, here *apiclient.Client) (greeting, error) {
+	s, err := here.FetchNodeStatus(ctx)
+	switch {
+	case err != nil:
+		return greeting{}, err
+	case apiclient.IsInNoCluster(s):
+		return greeting{}, apiclient.NoClusterError()
+	}
+	g := greeting{Cluster: s.Cluster, Node: s.Node, Name: s.Name, Master: s.Master, isCandidate: apiclient.IsCandidate(s.Role)}
+	var info wire.Info
+	ask := apiclient.Request{Method: http.MethodGet, Path: "/2/info", Out: &info, ID: rpc.NewRequestID()}
+	if g.isCandidate && here.CallOnce(ctx, &ask) == nil {
+		g.Candidates = info.Rolekey.Candidates
+		g.InOffice = info.Rolekey.Ready && s.Master == s.Name
+	}
+	return g, nil
+}
+
+func writeGreeting(w io.Writer, g greeting) error {
+	text, err := json.Marshal(g)
+	if err == nil {
+		_, err = fmt.Fprintf(w, "\n%s%s\n", greetingMark, text)
+	}
+	return err
+}
+
+// readGreeting skips the output of the login, and reads the greeting. A node prints nothing after it
+// until it gets a request. The error is io.EOF if there is no greeting.
+func readGreeting(r io.Reader) (g greeting, err error) {
+	lines := bufio.NewReader(io.LimitReader(r, maxGreeting))
+	for {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
+			return g, io.EOF
+		}
+		if text, ok := bytes.CutPrefix(line, []byte(greetingMark)); ok {
+			err := json.Unmarshal(text, &g)
+			return g, err
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package onmaster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"rolekey/cluster"
+)
+
+// maxVisits limits the logins of one search, whatever the nodes say.
+const maxVisits = 80
+
+// viaSearch finds the master from a workstation, with the person's own configuration of ssh. Each
+// login starts here: no node logs in to another.
+type viaSearch struct {
+	*Link
+	user       string
+	given      []string                // the hosts that the person has named
+	aliases    map[cluster.Name]string // the given hosts that have answered, by their names as nodes
+	last       string                  // the latest master
+	candidates []cluster.Name          // asked if the given hosts do not answer
+}
+
+var hostForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:([A-Za-z0-9_][A-Za-z0-9_.-]{0,63})@)?([A-Za-z0-9_:][A-Za-z0-9_.:-]{0,252})$`)
+})
+
+// NewVia returns a link that asks hosts for the master. via lists them as [USER@]HOST, with commas.
+func NewVia(via string) (*Link, error) {
+	v := &viaSearch{Link: newLink(), aliases: map[cluster.Name]string{}}
+	for word := range strings.SplitSeq(via, ",") {
+		m := hostForm().FindStringSubmatch(strings.TrimSpace(word))
+		if m == nil {
+			return nil, fmt.Errorf("%.80q: want [USER@]HOST; a port or a jump host belongs into ~/.ssh/config", word)
+		}
+		user := cmp.Or(m[1], "root")
+		if v.user = cmp.Or(v.user, user); user != v.user {
+			return nil, errors.New("all hosts must have the same user")
+		}
+		v.given = append(v.given, m[2])
+	}
+	v.search = v.findMaster
+	return v.Link, nil
+}
+
+// round is one search.
+type round struct {
+	visited []string
+	passing []error // of hosts that may answer later
+	refusal error   // of the first host that will not
+}
+
+// findMaster asks one host after the other, and follows what it says.
+func (v *viaSearch) findMaster(ctx context.Context) (net.Conn, error) {
+	var r round
+	for _, host := range v.listHosts() {
+		if conn, err := v.followNames(ctx, &r, host); conn != nil || err != nil {
+			return conn, err
+		}
+	}
+	switch {
+	case r.refusal != nil && (v.cluster.IsZero() || len(r.passing) == 0):
+		return nil, r.refusal
+	case v.cluster.IsZero(): // no host has ever answered, so nothing tells of an election
+		return nil, errors.Join(r.passing...)
+	}
+	return nil, &waitError{r.passing}
+}
+
+// followNames visits a host, then the master that it names, and so on. The error is that of a named
+// master which refuses the person.
+func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net.Conn, error) {
+	for named := false; host != "" && len(r.visited) < maxVisits && !slices.Contains(r.visited, host); named = true {
+		r.visited = append(r.visited, host)
+		g, conn, err := v.visit(ctx, host, []string{"-l", v.user, "--", host})
+		switch {
+		case isPassing(err):
+			r.passing = append(r.passing, err)
+			return nil, nil
+		case err != nil && (named || host == v.last):
+			return nil, err
+		case err != nil:
+			r.refusal = cmp.Or(r.refusal, err)
+			return nil, nil
+		}
+		if v.recordGreeting(host, g); conn != nil {
+			return conn, nil
+		}
+		host = v.findHost(g.Master)
+	}
+	return nil, nil
+}
+
+func (v *viaSearch) recordGreeting(host string, g greeting) {
+	if slices.Contains(v.given, host) {
+		v.aliases[g.Name] = host
+	}
+	if len(g.Candidates) > 0 {
+		v.candidates = g.Candidates
+	}
+	if g.InOffice {
+		v.last = host
+	}
+}
+
+// listHosts returns whom to ask, the most likely master first.
+func (v *viaSearch) listHosts() []string {
+	hosts := append([]string{v.last}, v.given...)
+	for _, name := range v.candidates {
+		hosts = append(hosts, v.findHost(name))
+	}
+	return hosts
+}
+
+// findHost returns the name by which ssh knows a node.
+func (v *viaSearch) findHost(node cluster.Name) string { return cmp.Or(v.aliases[node], string(node)) }

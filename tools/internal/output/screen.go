@@ -1,0 +1,126 @@
+package output
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
+
+	"rolekey/internal/safetext"
+)
+
+// Screen prints lines. On a terminal it also keeps a status line below them, which it
+// updates. It uses only carriage returns and blanks, so it works on any terminal.
+type Screen struct {
+	out   io.Writer
+	width func() int // width of the terminal in characters; nil: not a terminal
+	shown int        // length of the current status line
+}
+
+// NewScreen returns a screen that has a status line if out is a terminal.
+func NewScreen(out io.Writer) *Screen {
+	if f, ok := safetext.Raw(out).(*os.File); ok && os.Getenv("TERM") != "dumb" && terminalWidth(f) > 0 {
+		return NewTerminal(out, func() int { return terminalWidth(f) })
+	}
+	return &Screen{out: safetext.Plain(out)}
+}
+
+// NewTerminal returns a screen with a status line of the given width.
+func NewTerminal(out io.Writer, width func() int) *Screen {
+	return &Screen{out: safetext.Plain(out), width: width} // it moves the cursor itself, and escapes what it is given
+}
+
+// IsTerminal reports whether w writes to a terminal.
+func IsTerminal(w io.Writer) bool {
+	f, ok := safetext.Raw(w).(*os.File)
+	return ok && terminalWidth(f) > 0
+}
+
+// usualWidth is used for a terminal that does not report its width.
+const usualWidth = 80
+
+// terminalWidth returns the width of a terminal, or 0 if f is not one.
+func terminalWidth(f *os.File) int {
+	size, err := unix.IoctlGetWinsize(int(f.Fd()), unix.TIOCGWINSZ)
+	if err != nil {
+		return 0
+	}
+	if size.Col == 0 {
+		return usualWidth
+	}
+	return int(size.Col)
+}
+
+// IsTerminal reports whether the output is a terminal.
+func (s *Screen) IsTerminal() bool { return s.width != nil }
+
+// PrintLine prints a permanent line.
+func (s *Screen) PrintLine(text string) {
+	s.ClearStatus()
+	fmt.Fprintln(s.out, EscapeBlock(text))
+}
+
+// SetStatus updates the status line. It cuts a text that is too long, because a wrapped line
+// could not be overwritten.
+func (s *Screen) SetStatus(text string) {
+	if !s.IsTerminal() {
+		return
+	}
+	text = truncateText(safetext.Line(JoinLines(text)), s.width()-1)
+	n := utf8.RuneCountInString(text)
+	fmt.Fprint(s.out, "\r"+text+s.makeBlanks(s.shown-n)+"\r")
+	s.shown = n
+}
+
+// ClearStatus removes the status line.
+func (s *Screen) ClearStatus() {
+	if s.shown > 0 {
+		fmt.Fprint(s.out, "\r"+s.makeBlanks(s.shown)+"\r")
+		s.shown = 0
+	}
+}
+
+// makeBlanks returns n blanks, but no more than fit into the line.
+func (s *Screen) makeBlanks(n int) string { return strings.Repeat(" ", max(0, min(n, s.width()-1))) }
+
+// truncateText shortens a text to the given width, and marks that.
+func truncateText(text string, width int) string {
+	const mark = "..."
+	runes := []rune(text)
+	switch {
+	case len(runes) <= width:
+		return string(runes)
+	case width <= len(mark):
+		return strings.Repeat(".", max(0, width))
+	}
+	return string(runes[:width-len(mark)]) + mark
+}
+
+// ShowWait shows on a terminal what the command is waiting for, and for how long. It
+// starts after one second. Call stop before you print anything else.
+func (s *Screen) ShowWait(what string) (stop func()) {
+	if !s.IsTerminal() {
+		return func() {}
+	}
+	began, tick := time.Now(), time.NewTicker(time.Second)
+	end, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		defer s.ClearStatus()
+		defer tick.Stop()
+		for {
+			select {
+			case <-tick.C:
+				s.SetStatus(fmt.Sprintf("Waiting for %s: %.0f s", what, time.Since(began).Seconds()))
+			case <-end:
+				return
+			}
+		}
+	}()
+	return sync.OnceFunc(func() { close(end); <-stopped })
+}

@@ -1,0 +1,62 @@
+package output
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"rolekey/internal/safetext"
+	"rolekey/internal/usertext"
+)
+
+// FormatTime formats a local time with its offset.
+func FormatTime(t time.Time) string { return t.Local().Format(usertext.TimeLayout) }
+
+// FormatTimeOr formats a time that may be missing.
+func FormatTimeOr(t *time.Time, missing string) string {
+	if t == nil {
+		return missing
+	}
+	return FormatTime(*t)
+}
+
+// FormatValue formats a value in the way of all tables.
+func FormatValue(v any) string {
+	switch v := v.(type) {
+	case bool:
+		if v {
+			return "Y"
+		}
+		return "N"
+	case time.Time:
+		return FormatTime(v)
+	case []string:
+		return strings.Join(v, ",")
+	}
+	return fmt.Sprint(v)
+}
+
+// EscapeBlock escapes control characters, and indents continuation lines, so that none
+// looks like a line that begins with a time.
+func EscapeBlock(text string) string { return safetext.Block(text, "  ") }
+
+var lineJoiner = strings.NewReplacer("\n", " ", "\t", " ")
+
+// JoinLines replaces line breaks and tabs with blanks.
+func JoinLines(text string) string { return lineJoiner.Replace(text) }
+
+// WriteJSON prints a value as indented JSON.
+func WriteJSON(w io.Writer, v any) error {
+	var b bytes.Buffer
+	enc := json.NewEncoder(&b)
+	enc.SetEscapeHTML(false)
+	enc.SetIndent("", "  ")
+	if err := enc.Encode(v); err != nil {
+		return err
+	}
+	_, err := w.Write(bytes.ToValidUTF8(b.Bytes(), []byte("\ufffd"))) // JSON from the server may contain invalid UTF-8
+	return err
+}

@@ -1,0 +1,109 @@
+package noded
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/rpc"
+)
+
+// errIncomplete is the error of a change that is made, but not completely in force.
+var errIncomplete = errors.New("not completely in force")
+
+const denyHelp = `deny makes this node refuse the SSH keys of the administrator NAME at once, and ends
+the sessions that were made with them. It needs no master, so use it while gnt-cluster
+admin remove cannot work. Run it on every node, on the master candidates first,
+because root on a candidate can log in to the other nodes.
+
+The denial binds to the keys that the map lists for NAME, also if they get another
+name. It lasts until --undo, also after a restart and after NAME was removed. It does
+not cover the remote API, nor the unlocking of candidates. Without NAME the command
+lists the denials.
+
+Exit codes: 0 done; 1 failed; 3 done, but the keys may still work in the ways that the
+command names; 5 this machine is in no cluster; 13 NAME is the last person who can log
+in here.`
+
+func denyCommand(root *string, std streams) *cobra.Command {
+	var req rpc.DenyRequest
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:     "deny [NAME] [--undo]",
+		Short:   "Make this node refuse a person, without the cluster",
+		Long:    denyHelp,
+		Example: "  noded deny bob\n  noded deny\n  noded deny --undo bob",
+		Args:    arguments(0, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var reply rpc.DenyReply
+			var err error
+			switch {
+			case len(args) == 1 && req.Undo && req.Certain:
+				return errors.New("deny: --yes-do-it has no meaning with --undo")
+			case len(args) == 1:
+				req.Name = args[0]
+				err = call(cmd.Context(), *root, http.MethodPost, rpc.LocalDeny, req, &reply)
+			case req.Undo || req.Certain:
+				return errors.New("deny: name a person; noded deny without options lists the denials")
+			default:
+				err = call(cmd.Context(), *root, http.MethodGet, rpc.LocalDeny, nil, &reply)
+			}
+			if cluster.CodeOf(err) == cluster.CodeConflict {
+				return fmt.Errorf("deny: %w: %w", errDeclined, err)
+			}
+			if err != nil {
+				return fmt.Errorf("deny: %w", err)
+			}
+			return printDenyReply(std, req, reply, asJSON)
+		},
+	}
+	cmd.Flags().BoolVar(&req.Undo, "undo", false, "end the denial")
+	cmd.Flags().BoolVar(&req.Certain, "yes-do-it", false, "proceed even if no other person can log in to this node")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return cmd
+}
+
+func printDenyReply(std streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSON bool) error {
+	switch {
+	case asJSON:
+		if err := printJSON(std.out, reply); err != nil {
+			return err
+		}
+	case req.Name == "":
+		printDenials(std.out, "", reply.Denied)
+	case req.Undo:
+		fmt.Fprintf(std.out, "%s is not denied on this node any more. The map decides.\n", req.Name)
+	default:
+		fmt.Fprintf(std.out, "%s is denied on this node, until: noded deny --undo %[1]s\n", req.Name)
+	}
+	if req.Name != "" && !req.Undo {
+		fmt.Fprintf(std.err, "warning: this does not cover other nodes, the remote API, or the unlocking of candidates. When the cluster has a master: gnt-cluster admin remove %s\n", req.Name)
+	}
+	for _, p := range reply.Problems {
+		fmt.Fprintln(std.err, "problem:", safetext.Line(p))
+	}
+	if len(reply.Problems) > 0 {
+		return fmt.Errorf("deny: %w", errIncomplete)
+	}
+	return nil
+}
+
+func printDenials(w io.Writer, prefix string, list []rpc.Denial) {
+	for _, d := range list {
+		fmt.Fprintf(w, "%s%s, since %s: %s\n", prefix, d.Name, d.Since.UTC().Format(time.RFC3339), strings.Join(d.Keys, " "))
+	}
+}
+
+func printJSON[T rpc.DenyReply | rpc.StatusReply](w io.Writer, reply T) error {
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "  ")
+	return enc.Encode(reply)
+}
