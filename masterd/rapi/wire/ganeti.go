@@ -1,0 +1,73 @@
+package wire
+
+import (
+	"time"
+
+	"rolekey/cluster"
+)
+
+// GanetiSyncHeader marks a request on the root-only socket as one of "rolekey ganeti sync". masterd
+// treats it as a request over the remote API, because whoever can change Ganeti's roles caused it.
+const GanetiSyncHeader = "Rolekey-Ganeti-Sync"
+
+// Ganeti is what a cluster stores about the Ganeti that it runs beside: GET /2/ganeti.
+type Ganeti struct {
+	GanetiAdoption
+	Serial int64        `json:"serial_no"` // of the newest configuration whose roles are stored
+	Nodes  []GanetiNode `json:"nodes"`     // members of this cluster that are or were nodes of Ganeti
+	Report GanetiReport `json:"report"`
+}
+
+// GanetiAdoption is the body of PUT /2/ganeti, which only root on the master may send.
+// DELETE /2/ganeti ends the adoption.
+type GanetiAdoption struct {
+	Mode cluster.GanetiMode `json:"mode"`
+	UUID string             `json:"uuid"` // of Ganeti's cluster
+}
+
+// GanetiNode is a member of the cluster as Ganeti last described it.
+type GanetiNode struct {
+	Name cluster.Name       `json:"name"`
+	Role cluster.GanetiRole `json:"role"`
+	// Held is set while a demotion that was not Ganeti's keeps sync from promoting the node.
+	Held bool `json:"held"`
+}
+
+// GanetiRoles is the body of PUT /2/ganeti/roles: all nodes of one configuration of Ganeti.
+// A lower serial number and another UUID are refused. A stored node that is in neither list counts as
+// removed from then on, and loses its grants. Names that are no members are ignored.
+type GanetiRoles struct {
+	UUID       string         `json:"uuid"`
+	Serial     int64          `json:"serial_no"`
+	Candidates []cluster.Name `json:"candidates"`
+	Regular    []cluster.Name `json:"regular"`
+}
+
+// GanetiReport is the body of PUT /2/ganeti/report: what "rolekey ganeti status" found on the
+// machines. Verify shows it.
+type GanetiReport struct {
+	Time     time.Time       `json:"time,omitzero"` // set by the master; zero: there is no report
+	Findings []GanetiFinding `json:"findings"`
+}
+
+// GanetiFinding is one fault of the cooperation with Ganeti.
+type GanetiFinding struct {
+	Code    GanetiCode   `json:"code"`
+	Warning bool         `json:"warning"`        // otherwise it is an error
+	Node    cluster.Name `json:"node,omitempty"` // empty: the cluster
+	Text    string       `json:"text"`
+	Remedy  string       `json:"remedy"`
+}
+
+// GanetiCode is the error code under which verify reports a finding.
+type GanetiCode string
+
+// The codes of findings.
+const (
+	GanetiRoleDiffers    GanetiCode = "EGANETIROLE"    // a node has another role in Ganeti, or is in only one cluster
+	GanetiNodeRemoved    GanetiCode = "EGANETIREMOVED" // Ganeti removed a node that is still a member
+	GanetiKeyAuthorized  GanetiCode = "EGANETIKEY"     // a key of Ganeti's is still authorized
+	GanetiCertsStale     GanetiCode = "EGANETICERTS"   // a node's list of Ganeti's candidate certificates is stale
+	GanetiSetupDeficient GanetiCode = "EGANETISETUP"   // a hook, the timer or a pin is missing, or the adoption is unfinished
+	GanetiUnchecked      GanetiCode = "EGANETIUNKNOWN" // a node or Ganeti's master could not be checked
+)

@@ -1,0 +1,108 @@
+package ganeti
+
+import (
+	"context"
+
+	"rolekey/cluster"
+)
+
+// Machine is one node of Ganeti, this one or another. Every call can be repeated, and replaces
+// files atomically.
+type Machine interface {
+	// Inspect reads the facts. It changes nothing.
+	Inspect(ctx context.Context) (Facts, error)
+	// ReadConfig reads the machine's config.data. Only that of Ganeti's master is current.
+	ReadConfig(ctx context.Context) (Config, error)
+	// RunRolekey runs "rolekey ARGS". An exit code other than 0 is not an error.
+	RunRolekey(ctx context.Context, input []byte, args ...string) (Result, error)
+	// PrepareJoin restricts noded to the machine's own Ed25519 host key.
+	PrepareJoin(ctx context.Context) error
+	// Install sets up what the mode needs on each node: the timer, and for a full adoption the hooks.
+	Install(ctx context.Context, mode cluster.GanetiMode) error
+	// PinHostKeys makes root's ssh accept only each node's own host key, as the candidate map has it.
+	PinHostKeys(ctx context.Context) error
+	// Uninstall reverses Install and PinHostKeys.
+	Uninstall(ctx context.Context) error
+	// ProveLogins logs in from this machine to each node as Ganeti does, but with one kind of key only.
+	ProveLogins(ctx context.Context, with KeyOwner, to []Node) ([]LoginFailure, error)
+	// RetireKeys moves the lines with these fingerprints from authorized_keys to the file of retired lines.
+	RetireKeys(ctx context.Context, fingerprints []string) error
+	// EnsureKeys makes the key pair of root that Ganeti expects and its host keys, if they are missing.
+	EnsureKeys(ctx context.Context) (OwnKeys, error)
+	// RestoreKeys writes the files with which Ganeti's own keys work.
+	RestoreKeys(ctx context.Context, r Restoration) error
+	// SetModifySSHSetup sets Ganeti's flag while no job of Ganeti runs. Only Ganeti's master can.
+	SetModifySSHSetup(ctx context.Context, value bool) error
+}
+
+// Facts describes one machine.
+type Facts struct {
+	Name           cluster.Name `json:"name"`   // as Ganeti names this machine
+	Master         cluster.Name `json:"master"` // of Ganeti, by this machine's ssconf
+	ClusterName    cluster.Name `json:"cluster_name"`
+	GanetiVersion  string       `json:"ganeti_version"`
+	RolekeyVersion string       `json:"rolekey_version"`
+	OpenSSHVersion string       `json:"openssh_version"` // of the client, such as 9.2
+	HostKey        string       `json:"host_key"`        // Ed25519, as "TYPE BASE64"; empty if there is none
+	// Member is the UUID of the Rolekey cluster that the machine belongs to; empty if there is none.
+	Member string `json:"member"`
+	// Obstacles are the fatal findings of "noded check", such as a port of Ganeti's, each with its remedy.
+	Obstacles []string `json:"obstacles"`
+	// OwnKeys has the fingerprints of root's key pairs that Ganeti made, with those of earlier renewals.
+	OwnKeys []string `json:"own_keys"`
+	// ListedKeys has the fingerprints in ganeti_pub_keys.
+	ListedKeys []string `json:"listed_keys"`
+	// Authorized has the lines of root's authorized_keys that Rolekey does not manage.
+	Authorized []KeyLine `json:"authorized"`
+	Retired    []KeyLine `json:"retired"`
+	// CandidateCerts is ssconf_master_candidates_certs, in the form of Config.CandidateCerts.
+	CandidateCerts map[string]string `json:"candidate_certs"`
+	// Installed is the mode of the last Install, and Defects names what is missing of it or of the pins.
+	Installed cluster.GanetiMode `json:"installed"`
+	Defects   []string           `json:"defects"`
+}
+
+// KeyLine is a line of authorized_keys. The comment is untrusted text.
+type KeyLine struct {
+	Fingerprint string `json:"fingerprint"`
+	Type        string `json:"type"`
+	Comment     string `json:"comment"`
+	HasOptions  bool   `json:"has_options"`
+}
+
+// Result is what a command printed, and its exit code.
+type Result struct {
+	Stdout string `json:"stdout"`
+	Stderr string `json:"stderr"`
+	Code   int    `json:"code"`
+}
+
+// KeyOwner selects the keys with which a login is tried.
+type KeyOwner string
+
+// The owners of keys.
+const (
+	// RolekeyKeys is the candidate's key of Rolekey, with pinned host keys.
+	RolekeyKeys KeyOwner = "rolekey"
+	// GanetiKeys is root's key pair that Ganeti made, with Ganeti's known_hosts.
+	GanetiKeys KeyOwner = "ganeti"
+)
+
+// LoginFailure is a login that did not work.
+type LoginFailure struct {
+	To     cluster.Name `json:"to"`
+	Reason string       `json:"reason"`
+}
+
+// OwnKeys has the public keys of one machine that Ganeti uses, each as a line of a .pub file.
+type OwnKeys struct {
+	Root string   `json:"root"`
+	Host []string `json:"host"`
+}
+
+// Restoration is what a machine needs so that Ganeti's own keys work.
+type Restoration struct {
+	Listed     map[string]string `json:"listed"`      // ganeti_pub_keys: root's key by the UUID of each master-capable node
+	Authorize  []string          `json:"authorize"`   // lines that authorized_keys must have
+	KnownHosts []string          `json:"known_hosts"` // the lines of Ganeti's known_hosts
+}
