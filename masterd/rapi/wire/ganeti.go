@@ -16,9 +16,13 @@ type Ganeti struct {
 	Serial int64        `json:"serial_no"` // of the newest configuration whose roles are stored
 	Nodes  []GanetiNode `json:"nodes"`     // members of this cluster that are or were nodes of Ganeti
 	Report GanetiReport `json:"report"`
+	// Recovered is set from a recovery with an outdated state until roles are stored again. Sync
+	// then stores them even if they do not differ.
+	Recovered bool `json:"recovered"`
 }
 
 // GanetiAdoption is the body of PUT /2/ganeti, which only root on the master may send.
+// With the stored UUID it may change the mode; ssh_reach is changed afterwards.
 // DELETE /2/ganeti ends the adoption.
 type GanetiAdoption struct {
 	Mode cluster.GanetiMode `json:"mode"`
@@ -41,6 +45,13 @@ type GanetiRoles struct {
 	Serial     int64          `json:"serial_no"`
 	Candidates []cluster.Name `json:"candidates"`
 	Regular    []cluster.Name `json:"regular"`
+}
+
+// GanetiRolesStored is the answer to PUT /2/ganeti/roles.
+type GanetiRolesStored struct {
+	// Job waits until the nodes that Ganeti has removed have lost their grants; 0: none lost any.
+	Job      int64    `json:"job"`
+	Warnings []string `json:"warnings"` // what is not known to be in force
 }
 
 // GanetiReport is the body of PUT /2/ganeti/report: what "rolekey ganeti status" found on the
@@ -71,3 +82,6 @@ const (
 	GanetiSetupDeficient GanetiCode = "EGANETISETUP"   // a hook, the timer or a pin is missing, or the adoption is unfinished
 	GanetiUnchecked      GanetiCode = "EGANETIUNKNOWN" // a node or Ganeti's master could not be checked
 )
+
+// GanetiCodes lists the codes of findings, the worst first.
+var GanetiCodes = []GanetiCode{GanetiKeyAuthorized, GanetiRoleDiffers, GanetiNodeRemoved, GanetiCertsStale, GanetiSetupDeficient, GanetiUnchecked}

@@ -95,4 +95,6 @@ type RolekeyInfo struct {
 	MasterIP        string             `json:"master_ip"` // with its prefix; "": the cluster has no address
 	Autolock        bool               `json:"autolock"`  // master candidates lock their data
 	Locked          []cluster.Name     `json:"locked"`    // candidates that wait to be unlocked, as far as the master knows
+
+	Ganeti cluster.GanetiMode `json:"ganeti,omitempty"` // what the cluster has taken over from a Ganeti on its machines
 }
