@@ -2,8 +2,17 @@ package ganeti
 
 import (
 	"context"
+	"errors"
 
 	"rolekey/cluster"
+)
+
+// The errors of calls to another machine wrap these.
+var (
+	// ErrUnreachable means that ssh could not log in, or lost the connection. The call may have taken effect.
+	ErrUnreachable = errors.New("cannot be reached with Ganeti's ssh")
+	// ErrNoRolekey means that the machine has no Rolekey, or one that cannot serve the call.
+	ErrNoRolekey = errors.New("has no suitable Rolekey")
 )
 
 // Machine is one node of Ganeti, this one or another. Every call can be repeated, and replaces
@@ -17,11 +26,15 @@ type Machine interface {
 	RunRolekey(ctx context.Context, input []byte, args ...string) (Result, error)
 	// PrepareJoin restricts noded to the machine's own Ed25519 host key.
 	PrepareJoin(ctx context.Context) error
+	// OfferOwnKey makes root's ssh offer Ganeti's key to the nodes even beside Rolekey's drop-in, which
+	// otherwise hides it, or ends that. An adoption needs it from before Rolekey's SSH is on until
+	// Ganeti's keys are retired on all nodes.
+	OfferOwnKey(ctx context.Context, offer bool) error
 	// Install sets up what the mode needs on each node: the timer, and for a full adoption the hooks.
 	Install(ctx context.Context, mode cluster.GanetiMode) error
 	// PinHostKeys makes root's ssh accept only each node's own host key, as the candidate map has it.
 	PinHostKeys(ctx context.Context) error
-	// Uninstall reverses Install and PinHostKeys.
+	// Uninstall reverses Install and PinHostKeys, but not OfferOwnKey.
 	Uninstall(ctx context.Context) error
 	// ProveLogins logs in from this machine to each node as Ganeti does, but with one kind of key only.
 	ProveLogins(ctx context.Context, with KeyOwner, to []Node) ([]LoginFailure, error)
@@ -29,7 +42,8 @@ type Machine interface {
 	RetireKeys(ctx context.Context, fingerprints []string) error
 	// EnsureKeys makes the key pair of root that Ganeti expects and its host keys, if they are missing.
 	EnsureKeys(ctx context.Context) (OwnKeys, error)
-	// RestoreKeys writes the files with which Ganeti's own keys work.
+	// RestoreKeys writes the files with which Ganeti's own keys work, and offers Ganeti's key as
+	// OfferOwnKey does. It removes no line of authorized_keys.
 	RestoreKeys(ctx context.Context, r Restoration) error
 	// SetModifySSHSetup sets Ganeti's flag while no job of Ganeti runs. Only Ganeti's master can.
 	SetModifySSHSetup(ctx context.Context, value bool) error
@@ -60,6 +74,8 @@ type Facts struct {
 	// Installed is the mode of the last Install, and Defects names what is missing of it or of the pins.
 	Installed cluster.GanetiMode `json:"installed"`
 	Defects   []string           `json:"defects"`
+	// OffersOwnKey is what OfferOwnKey or RestoreKeys set last.
+	OffersOwnKey bool `json:"offers_own_key"`
 }
 
 // KeyLine is a line of authorized_keys. The comment is untrusted text.
