@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
+	"rolekey/tools/internal/ganeti/command"
 )
 
 // runWord runs the program that the first word names.
@@ -58,6 +59,10 @@ gnt-cluster, gnt-node and gnt-job may be Ganeti's there; those behind rolekey ne
 			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, longNames) },
 		})
 	}
+	cmd.AddCommand(&cobra.Command{ // it has no name of its own, and its texts name Ganeti's programs
+		Use: "ganeti", Short: command.Summary, DisableFlagParsing: true,
+		Run: func(_ *cobra.Command, args []string) { *code = command.Main(args) },
+	})
 	cmd.AddCommand(&cobra.Command{
 		Use: cli.RelayCommand, Hidden: true, DisableFlagParsing: true,
 		Run: func(_ *cobra.Command, args []string) { *code = cli.Relay(args) },

@@ -1,0 +1,132 @@
+// Package command is the command line of "rolekey ganeti". Results go to standard output, and
+// everything else to standard error. The exit codes are those of package cli.
+//
+// In the texts of these commands, gnt-cluster, gnt-node and gnt-job are Ganeti's programs.
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/buildinfo"
+	"rolekey/internal/keyboard"
+	"rolekey/internal/paths"
+	"rolekey/internal/safetext"
+	"rolekey/internal/sessionkey"
+	"rolekey/rpc"
+	"rolekey/tools/cli"
+	"rolekey/tools/internal/optionrules"
+)
+
+// app is one run of a command.
+type app struct {
+	in       io.Reader
+	out, err io.Writer // these escape control characters; safetext.Raw returns the file
+	args     []string
+	layout   paths.Layout
+	asJSON   bool
+}
+
+// subcommands has the constructors of all commands. The file of each command adds its own.
+var subcommands []func(*app) *cobra.Command
+
+// Main runs "rolekey ganeti ARGS" with the process's standard files and returns its exit code.
+func Main(args []string) int {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	return Run(rpc.WithSessionKey(ctx, sessionkey.FindOwn()), args, keyboard.Of(os.Stdin, ctx.Done()), os.Stdout, os.Stderr)
+}
+
+// Run runs "rolekey ganeti ARGS" and returns its exit code.
+func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+	a := &app{in: stdin, out: &safetext.Writer{Out: stdout}, err: &safetext.Writer{Out: stderr}, args: args}
+	cmd := a.newRootCommand()
+	cmd.SetArgs(append([]string{}, args...)) // for nil, cobra reads os.Args
+	err := cmd.ExecuteContext(ctx)
+	if err == nil {
+		err = safetext.Lost(a.out)
+	}
+	return a.reportError(err)
+}
+
+func (a *app) newRootCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:         "ganeti",
+		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: "rolekey ganeti"},
+		Short:       Summary,
+		Long: `Ganeti keeps the virtual machines and decides the roles of the nodes. Rolekey takes over
+root's SSH keys and host keys, and adds people and grants. In the texts of these commands,
+gnt-cluster and gnt-node are Ganeti's programs.`,
+		Args:              cobra.ArbitraryArgs,
+		SilenceUsage:      true,
+		SilenceErrors:     true,
+		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true}, // rolekey has the scripts
+		RunE:              a.runRootCommand,
+		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return a.checkOptions(c) },
+	}
+	cmd.Flags().BoolP("version", "v", false, "version for rolekey ganeti")
+	cmd.PersistentFlags().StringVar(&a.layout.Root, "root", "", "work below this folder instead of / (default: $ROLEKEY_ROOT)")
+	cmd.SetIn(a.in)
+	cmd.SetOut(a.out)
+	cmd.SetErr(a.err)
+	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
+		return usageErrorf("%v\nSee '%s --help'", err, c.CommandPath())
+	})
+	for _, newCommand := range subcommands {
+		cmd.AddCommand(newCommand(a))
+	}
+	cmd.SetHelpCommand(newHelpCommand())
+	return cmd
+}
+
+// Summary describes "rolekey ganeti" in one line.
+const Summary = "Run beside a live Ganeti on the same machines"
+
+func (a *app) runRootCommand(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return explainUnknownCommand(cmd, args[0])
+	}
+	if version, _ := cmd.Flags().GetBool("version"); version {
+		a.printData("rolekey ganeti (Rolekey) %s", buildinfo.Version())
+		return nil
+	}
+	cmd.SetOut(a.err)
+	return errors.Join(cmd.Help(), &exitError{cli.ExitFailed, ""})
+}
+
+// newHelpCommand returns a command help that refuses the names of commands that do not exist.
+func newHelpCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "help [command]", Short: "Help about any command",
+		RunE: func(c *cobra.Command, args []string) error {
+			of, rest, err := c.Root().Find(args)
+			if err != nil || len(rest) > 0 {
+				return explainUnknownCommand(c.Root(), args[len(args)-1])
+			}
+			of.InitDefaultHelpFlag()
+			return of.Help()
+		},
+	}
+}
+
+// checkOptions refuses options that would be ignored, and makes the root folder absolute.
+func (a *app) checkOptions(cmd *cobra.Command) (err error) {
+	if err := optionrules.Check(cmd, a.args); err != nil {
+		return usageErrorf("%v", err)
+	}
+	if root := cmp.Or(a.layout.Root, os.Getenv("ROLEKEY_ROOT")); root != "" {
+		if a.layout.Root, err = filepath.Abs(root); err != nil {
+			return fmt.Errorf("find root folder: %w", err)
+		}
+	}
+	return nil
+}

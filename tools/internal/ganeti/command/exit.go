@@ -1,0 +1,49 @@
+package command
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/tools/cli"
+)
+
+// exitError ends the command with an exit code. The text may already be printed.
+type exitError struct {
+	code int
+	text string
+}
+
+// Error implements error.
+func (e *exitError) Error() string { return e.text }
+
+// usageErrorf returns an error in the command line.
+func usageErrorf(format string, args ...any) error {
+	return &exitError{cli.ExitFailed, fmt.Sprintf(format, args...)}
+}
+
+// reportError prints why a command failed and returns its exit code. A cluster.Error gets its
+// hint and its code as in the other programs.
+func (a *app) reportError(err error) int {
+	var exit *exitError
+	if !errors.As(err, &exit) {
+		return cli.Report(a.err, err)
+	}
+	if exit.text != "" {
+		fmt.Fprintln(a.err, exit.text)
+	}
+	return exit.code
+}
+
+// refuseArgs is the check for the arguments of a command that has none.
+func refuseArgs(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return usageErrorf("%q is one argument too many\nusage: %s\nSee '%s --help'", args[0], cmd.UseLine(), cmd.CommandPath())
+	}
+	return nil
+}
+
+func explainUnknownCommand(cmd *cobra.Command, word string) error {
+	return usageErrorf("unknown command %q for %q\nSee '%s --help'", word, cmd.CommandPath(), cmd.CommandPath())
+}

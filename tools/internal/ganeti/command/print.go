@@ -1,0 +1,53 @@
+package command
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/safetext"
+	"rolekey/tools/cli"
+	"rolekey/tools/internal/output"
+)
+
+// Only the format of these functions can contain line breaks. Those in the arguments are escaped,
+// because they may come from other nodes.
+
+// printData prints a line of the result. With --json it must not be called.
+func (a *app) printData(format string, args ...any) { printLine(a.out, format, args) }
+
+// printWarning prints a line to standard error.
+func (a *app) printWarning(format string, args ...any) { printLine(a.err, format, args) }
+
+func printLine(w io.Writer, format string, args []any) {
+	fmt.Fprintf(w, format+"\n", safetext.Args(args)...)
+}
+
+// addJSONFlag adds the flag --json to a command.
+func (a *app) addJSONFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&a.asJSON, "json", false, "print JSON")
+}
+
+// printJSON prints a value as indented JSON.
+func (a *app) printJSON(v any) error {
+	if err := output.WriteJSON(a.out, v); err != nil {
+		return fmt.Errorf("print JSON: %w", err)
+	}
+	return nil
+}
+
+// requireConfirmation asks a question on standard error. Every answer except y or yes means no.
+func (a *app) requireConfirmation(question string) error {
+	fmt.Fprintf(a.err, "%s\ny/[n]: ", question)
+	line, err := bufio.NewReader(io.LimitReader(a.in, 1<<10)).ReadString('\n')
+	if err != nil {
+		fmt.Fprintln(a.err)
+	}
+	if line = strings.ToLower(strings.TrimSpace(line)); line == "y" || line == "yes" {
+		return nil
+	}
+	return &exitError{cli.ExitDeclined, "Declined; nothing was changed."}
+}
