@@ -1,11 +1,13 @@
 package gossip
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 
 	"github.com/hashicorp/memberlist"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 )
 
@@ -56,14 +58,34 @@ func (d delegate) NotifyLeave(n *memberlist.Node) { d.members.set(n, StateGone) 
 // announce members. This check refuses those that would fill the memory or direct packets
 // at machines outside of the cluster.
 func (d delegate) NotifyAlive(n *memberlist.Node) error {
-	if err := d.admit(n); err != nil {
-		d.g.count.strangers.Add(1)
-		return err
+	v := d.g.cfg.Holder.View()
+	err := d.admit(n, v.Roster)
+	if err == nil {
+		return nil
 	}
-	return nil
+	if mayBeListedLater(n, v) {
+		d.g.count.rumours.Add(1)
+		return fmt.Errorf("%w; %w", err, errRosterBehind)
+	}
+	d.g.count.strangers.Add(1)
+	return err
 }
 
-func (d delegate) admit(n *memberlist.Node) error {
+// errRosterBehind ends the reason for a refusal that needs no warning.
+var errRosterBehind = errors.New("a newer roster may list it")
+
+// mayBeListedLater reports whether a member shows a map whose roster this node lacks. A node
+// that has just joined or moved does.
+func mayBeListedLater(n *memberlist.Node, v *candmap.View) bool {
+	id, err := cluster.ParseUUID(n.Name)
+	if err != nil || v.Roster == nil {
+		return false
+	}
+	shown, err := decodeMeta(id, n.Meta)
+	return err == nil && (shown.Newer(v.At()) || !v.Complete())
+}
+
+func (d delegate) admit(n *memberlist.Node, roster *candmap.Roster) error {
 	id, err := cluster.ParseUUID(n.Name)
 	if err != nil {
 		return fmt.Errorf("admit member: %w", err)
@@ -71,7 +93,6 @@ func (d delegate) admit(n *memberlist.Node) error {
 	if id == d.g.cfg.Self { // memberlist itself compares addresses
 		return nil
 	}
-	roster := d.g.cfg.Holder.View().Roster
 	if roster == nil {
 		return d.members.room(id)
 	}

@@ -32,6 +32,9 @@ var logLevels = map[string]zapcore.Level{
 // Write implements io.Writer; each call is one line.
 func (w *logWriter) Write(p []byte) (int, error) {
 	level, text := splitLine(string(p))
+	if strings.HasSuffix(text, errRosterBehind.Error()) {
+		level = zapcore.DebugLevel
+	}
 	entry := w.g.log.Check(level, text)
 	if entry == nil {
 		return len(p), nil

@@ -10,7 +10,7 @@ type Stats struct {
 	Old        uint64 // older than the newest beacon or the map: replays, or peers that are behind
 	Malformed  uint64 // not a beacon in canonical form, or of an unknown format
 	Unproven   uint64 // without the signatures of a majority of the voters
-	Rumours    uint64 // of a newer map, signed by others than the voters that this node knows
+	Rumours    uint64 // of a newer map: signed by voters, or shown by members, that this node does not know
 	Forked     uint64 // signed by a majority, but it contradicts the map held: an attack
 	NoMap      uint64 // received while this node had no map to verify them with
 	Dropped    uint64 // dropped from the full mailbox
