@@ -54,7 +54,7 @@ func (system System) Start(t testing.TB, names ...string) *Set {
 // need ends the test if this machine cannot run others.
 func need(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
+	if testing.Testing() && testing.Short() {
 		t.Skip("needs whole machines, which -short leaves out")
 	}
 	if os.Geteuid() != 0 {
