@@ -24,6 +24,8 @@ type Client struct {
 	Layout paths.Layout
 	// ShowWait, if not nil, is called before a call, and the function that it returns after it.
 	ShowWait func(what string) (stop func())
+	// AsGanetiSync marks all requests with wire.GanetiSyncHeader.
+	AsGanetiSync bool
 
 	http   http.Client
 	base   string // scheme and host
@@ -69,6 +71,14 @@ func (c *Client) newSocketTransport() *http.Transport {
 func (c *Client) Get(ctx context.Context, path string, out any) error {
 	return c.Call(ctx, http.MethodGet, path, nil, out)
 }
+
+// GetOnce is Get without a second attempt.
+func (c *Client) GetOnce(ctx context.Context, path string, out any) error {
+	return c.CallOnce(ctx, &Request{Method: http.MethodGet, Path: path, Out: out, ID: rpc.NewRequestID(), allowUnconfirmed: !c.remote})
+}
+
+// Disconnect closes the idle connections. A client that follows the master then looks for it again.
+func (c *Client) Disconnect() { c.http.CloseIdleConnections() }
 
 // CallOnce makes a request once. If a later attempt may succeed, the error is retryable.
 func (c *Client) CallOnce(ctx context.Context, r *Request) error {
@@ -126,6 +136,9 @@ func (c *Client) encodeRequest(ctx context.Context, r *Request) (*http.Request, 
 	q.Header.Set(rpc.RequestIDHeader, r.ID)
 	if !c.remote {
 		rpc.AddSessionKey(q)
+	}
+	if c.AsGanetiSync {
+		q.Header.Set(wire.GanetiSyncHeader, "1")
 	}
 	if r.repeated {
 		q.Header.Set(wire.RepeatedHeader, "1")

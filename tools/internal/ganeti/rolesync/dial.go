@@ -1,0 +1,65 @@
+package rolesync
+
+import (
+	"context"
+	"net/url"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/internal/onmaster"
+)
+
+// Caller says whose rights the requests of a Conn have.
+type Caller int
+
+// The callers.
+const (
+	AsRoot Caller = iota
+	AsSync        // Run needs this
+)
+
+// Conn is a client of Rolekey's master. It implements Cluster.
+type Conn struct {
+	*apiclient.Client
+	link *onmaster.Link
+}
+
+// Dial returns a client that follows Rolekey's master, over Ganeti's ssh if that is another node.
+// It connects with the first call. opts.Layout locates the daemons of this machine.
+func Dial(cfg ganeti.Config, opts host.SSHOptions, as Caller) *Conn {
+	here := apiclient.New(opts.Layout)
+	link := onmaster.NewFromNode(here, func(ctx context.Context, name cluster.Name) ([]string, error) {
+		node, err := locateNode(ctx, here, cfg, name)
+		return host.ListSSHArgs(cfg.Name, node, opts), err
+	})
+	c := &Conn{apiclient.NewTunneled(opts.Layout, link, here), link}
+	c.AsGanetiSync = as == AsSync
+	return c
+}
+
+// Close ends the SSH sessions.
+func (c *Conn) Close() {
+	c.Disconnect()
+	if c.link != nil {
+		c.link.Close()
+	}
+}
+
+// locateNode returns a node of Ganeti. If Ganeti has removed it, Rolekey still knows where it is.
+func locateNode(ctx context.Context, here *apiclient.Client, cfg ganeti.Config, name cluster.Name) (ganeti.Node, error) {
+	if node, ok := findNode(cfg, name); ok {
+		return node, nil
+	}
+	var n wire.Node
+	if err := here.GetOnce(ctx, "/2/nodes/"+url.PathEscape(string(name)), &n); err != nil {
+		return ganeti.Node{}, cluster.Errorf(cluster.CodeConflict, "Ganeti does not have that node, and this node cannot tell its address: %s", Describe(err))
+	}
+	node := ganeti.Node{Name: name, Address: n.PIP, SSHPort: 22}
+	if port, ok := n.NDParams["ssh_port"].(float64); ok && port > 0 {
+		node.SSHPort = uint16(port)
+	}
+	return node, nil
+}

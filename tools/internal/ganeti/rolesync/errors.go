@@ -1,0 +1,48 @@
+package rolesync
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/apiclient"
+)
+
+const cancelLimit = 3 * time.Second
+
+// callWithin calls the master with a time limit. A master that does not answer in time counts as none.
+func callWithin(ctx context.Context, limit time.Duration, call func(context.Context) error) error {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := call(limited)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return cluster.Errorf(cluster.CodeNoQuorum, "no master of Rolekey has answered within %s", limit)
+	}
+	return err
+}
+
+// isUnreached reports whether an error means that no master has answered, so that further calls are of no use.
+func isUnreached(err error) bool {
+	code := cluster.CodeOf(err)
+	return errors.As(err, new(*apiclient.TunnelError)) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
+		err != nil && (code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeNotMaster)
+}
+
+// Describe returns an error as one line, without its code and its hint.
+func Describe(err error) string {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return "the time is up"
+	}
+	text := err.Error()
+	if coded, ok := errors.AsType[*cluster.Error](err); ok {
+		text = strings.Replace(text, coded.Error(), coded.Message, 1)
+	}
+	return joinLines(text)
+}
+
+func joinLines(text string) string {
+	text, _, _ = strings.Cut(text, "\nhint: ")
+	return strings.Join(strings.Fields(text), " ")
+}
