@@ -51,7 +51,7 @@ func (r *rootDrain) isSet(during *leader.Leader) bool {
 // checkQueue returns why the queue refuses a job, or nil.
 func (m *candidate) checkQueue(ops []json.RawMessage, actor string) error {
 	s := m.node.State()
-	revokes := state.IsRootRevocation(actor, ops)
+	revokes := state.IsRootRevocation(actor, ops) || state.IsSyncDemotion(actor, state.ParseRequests(ops))
 	byRoot := s.DrainedByRoot || s.FeatureLevel < state.LevelVerbatim && m.drain.isSet(m.office.holder())
 	if s.QueueDrained && !jobs.PassesDrain(ops) && (byRoot || !revokes) {
 		return cluster.Errorf(cluster.CodeQueueDrained, "Job queue is drained, cannot submit").

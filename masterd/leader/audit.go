@@ -102,6 +102,7 @@ type auditedNode struct {
 
 	Isolation state.Isolation `json:"isolation,omitempty"`
 	WasScoped bool            `json:"was_scoped,omitempty"`
+	Held      bool            `json:"held,omitempty"` // sync must not promote it
 }
 
 func describeNode(s *state.State, id cluster.NodeID) any {
@@ -111,7 +112,7 @@ func describeNode(s *state.State, id cluster.NodeID) any {
 	}
 	out := auditedNode{
 		n.Flags.Role(s.Master == id).String(), n.Flags, n.Voter, n.Name, n.Addresses, n.Ports, n.Incarnation, n.Tags,
-		joinFingerprints(n.HostKeys), "", 0, n.Isolation, n.WasScoped,
+		joinFingerprints(n.HostKeys), "", 0, n.Isolation, n.WasScoped, n.Ganeti.Held,
 	}
 	if p := n.PendingHostKeys; p != nil {
 		out.Pending, out.PendingPort = joinFingerprints(p.Keys), p.Port

@@ -2,12 +2,15 @@ package leader
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
+	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
 )
 
 // promotionPause is the pause between two attempts to promote a node.
@@ -21,7 +24,7 @@ const promotionPause = time.Minute
 func (l *Leader) promoteAgain(ctx context.Context) {
 	st := l.cfg.Raft.State()
 	knew, nodes := l.listOverruled(st), st.Again()
-	if len(nodes) == 0 || st.Lock.On || len(st.Candidates()) >= st.Params.CandidatePoolSize {
+	if nodes = selectWanted(st, nodes); len(nodes) == 0 || st.Lock.On {
 		return
 	}
 	for range st.ActiveJobs() {
@@ -41,4 +44,15 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 		}
 		return
 	}
+}
+
+// selectWanted returns the former candidates for which there is room: in the pool, or among the
+// candidates of an adopted Ganeti. Its roles may have changed while the cluster had no master.
+func selectWanted(st *state.State, former []*state.Node) []*state.Node {
+	return slices.DeleteFunc(former, func(n *state.Node) bool {
+		if st.Ganeti != nil {
+			return st.Ganeti.Recovered || n.Ganeti.Role != cluster.GanetiCandidate || n.Ganeti.Held
+		}
+		return len(st.Candidates()) >= st.Params.CandidatePoolSize
+	})
 }

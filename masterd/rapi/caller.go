@@ -48,7 +48,7 @@ func authorizeRequest(r *http.Request, identify func(*http.Request) (Caller, err
 	}
 	ctx := audit.WithCaller(r.Context(), audit.Caller{Actor: c.Actor, Person: c.Person, Remote: audit.CallerOf(r.Context()).Remote})
 	r = r.WithContext(context.WithValue(ctx, callerKey{}, c))
-	if !c.Permission.Allows(needed) {
+	if !c.Permission.Allows(needed) && !c.isGanetiSync() { // checkCaller decides for sync
 		return r, errForbidden
 	}
 	return r, nil

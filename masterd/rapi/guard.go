@@ -17,6 +17,8 @@ import (
 // checkCaller refuses a caller who may not ask for an operation.
 func checkCaller(r *http.Request, op ops.Info) error {
 	switch c := getCaller(r); {
+	case c.isGanetiSync():
+		return checkSyncCaller(c, op)
 	case !c.Permission.Allows(op.Permission) && op.Denied != nil:
 		return op.Denied
 	case !c.Permission.Allows(op.Permission):

@@ -42,6 +42,15 @@ func (a *api) modifyNode(r *http.Request) (any, error) {
 	if err := decodeBody(r, &req.NodeModify); err != nil {
 		return nil, err
 	}
+	return a.submitModification(r, req)
+}
+
+func (a *api) submitModification(r *http.Request, req ops.NodeModifyRequest) (any, error) {
+	if getCaller(r).isGanetiSync() {
+		if err := req.CheckSyncRequest(); err != nil {
+			return nil, err
+		}
+	}
 	return submitNodeJob(a, r, ops.NodeSetParams, &req, &req.NodeRequest)
 }
 
@@ -81,7 +90,7 @@ func (a *api) setRole(r *http.Request) (any, error) {
 		m.MasterCandidate, m.Drained, m.Offline = &off, &off, &off
 	}
 	req := ops.NodeModifyRequest{NodeModify: m}
-	return submitNodeJob(a, r, ops.NodeSetParams, &req, &req.NodeRequest)
+	return a.submitModification(r, req)
 }
 
 func (a *api) removeNode(r *http.Request) (any, error) {

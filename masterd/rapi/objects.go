@@ -57,6 +57,7 @@ func (a *api) rolekeyInfo(s *state.State) wire.RolekeyInfo {
 		FeatureLevel: s.FeatureLevel, LevelHeldBy: s.LevelHolders(), RecoveryKeys: len(s.Recovery.Keys), Nodes: len(s.Nodes),
 		Candidates: listNodeNames(s, candidates), Voters: listNodeNames(s, s.Voters()),
 		QueueDrained: s.QueueDrained, Autolock: s.Lock.On, Locked: listNodeNames(s, a.listLockedNodes()),
+		Ganeti: s.GanetiMode(),
 	}
 }
 

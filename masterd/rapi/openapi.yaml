@@ -885,6 +885,83 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/AllowedRestarts"}
         default: {$ref: "#/components/responses/Refusal"}
+  /2/ganeti:
+    get:
+      summary: "The record of the Ganeti on the same machines"
+      x-permission: read
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Ganeti"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+    put:
+      summary: "Adopt a Ganeti, or change the mode; refused unless it came by the socket"
+      x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/GanetiAdoption"}
+      responses:
+        "200":
+          description: "Done."
+          content:
+            application/json:
+              schema: {nullable: true, enum: [null]}
+        default: {$ref: "#/components/responses/Refusal"}
+    delete:
+      summary: "End the adoption; refused unless it came by the socket"
+      x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
+      responses:
+        "200":
+          description: "Done."
+          content:
+            application/json:
+              schema: {nullable: true, enum: [null]}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/ganeti/roles:
+    put:
+      summary: "Store the roles of one configuration of Ganeti; refused unless it came by the socket"
+      x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/GanetiRoles"}
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GanetiRolesStored"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/ganeti/report:
+    put:
+      summary: "Store what rolekey ganeti status found; refused unless it came by the socket"
+      x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/GanetiReport"}
+      responses:
+        "200":
+          description: "Done."
+          content:
+            application/json:
+              schema: {nullable: true, enum: [null]}
+        default: {$ref: "#/components/responses/Refusal"}
   /2/suspended:
     get:
       summary: "Access that a recovery gave back although a newer map had revoked it"
@@ -2436,6 +2513,72 @@ components:
         master_ip: {type: string, description: "with its prefix; \"\": the cluster has no address"}
         autolock: {type: boolean, description: "master candidates lock their data"}
         locked: {type: array, items: {$ref: "#/components/schemas/Name"}, description: "candidates that wait to be unlocked, as far as the master knows"}
+        ganeti: {type: string, enum: [full, people-only], description: "what the cluster has taken over from a Ganeti on its machines; absent: there is none"}
+    Ganeti:
+      description: "What a cluster stores about the Ganeti that it runs beside."
+      type: object
+      additionalProperties: false
+      required: [mode, uuid, serial_no, nodes, report, recovered]
+      properties:
+        mode: {type: string, enum: [full, people-only, ""], description: "empty: no Ganeti is adopted"}
+        uuid: {type: string, description: "of Ganeti's cluster"}
+        serial_no: {type: integer, description: "of the newest configuration whose roles are stored"}
+        nodes: {type: array, items: {$ref: "#/components/schemas/GanetiNode"}, description: "members that are or were nodes of Ganeti"}
+        report: {$ref: "#/components/schemas/GanetiReport"}
+        recovered: {type: boolean, description: "no roles have been stored since a recovery"}
+    GanetiAdoption:
+      description: "With the stored UUID it may change the mode; another UUID is refused."
+      type: object
+      additionalProperties: false
+      required: [mode, uuid]
+      properties:
+        mode: {type: string, enum: [full, people-only]}
+        uuid: {type: string}
+    GanetiNode:
+      description: "A member of the cluster as Ganeti last described it."
+      type: object
+      additionalProperties: false
+      required: [name, role, held]
+      properties:
+        name: {$ref: "#/components/schemas/Name"}
+        role: {type: string, enum: [candidate, regular, removed]}
+        held: {type: boolean, description: "sync does not promote the node"}
+    GanetiRoles:
+      description: "All nodes of one configuration of Ganeti. A stored node in neither list counts as removed. Names that are no members are ignored."
+      type: object
+      additionalProperties: false
+      required: [uuid, serial_no, candidates]
+      properties:
+        uuid: {type: string}
+        serial_no: {type: integer, description: "not lower than the stored one"}
+        candidates: {type: array, items: {$ref: "#/components/schemas/Name"}}
+        regular: {type: array, nullable: true, items: {$ref: "#/components/schemas/Name"}}
+    GanetiRolesStored:
+      description: "What is left to do after roles were stored."
+      type: object
+      additionalProperties: false
+      required: [job, warnings]
+      properties:
+        job: {type: integer, description: "waits until removed nodes have lost their grants; 0: none lost any"}
+        warnings: {type: array, items: {type: string}, description: "what is not known to be in force"}
+    GanetiReport:
+      description: "What rolekey ganeti status found on the machines. The master keeps 100 findings, errors first, and shortens long texts."
+      type: object
+      additionalProperties: false
+      properties:
+        time: {type: string, format: date-time, description: "set by the master; absent: there is no report"}
+        findings: {type: array, nullable: true, items: {$ref: "#/components/schemas/GanetiFinding"}}
+    GanetiFinding:
+      description: "One fault of the cooperation with Ganeti."
+      type: object
+      additionalProperties: false
+      required: [code, text]
+      properties:
+        code: {type: string, enum: [EGANETIROLE, EGANETIREMOVED, EGANETIKEY, EGANETICERTS, EGANETISETUP, EGANETIUNKNOWN]}
+        warning: {type: boolean, description: "otherwise it is an error"}
+        node: {allOf: [{$ref: "#/components/schemas/Name"}], description: "absent: the cluster"}
+        text: {type: string}
+        remedy: {type: string}
     SSHKey:
       description: "A public key as sshd knows it: algorithm name and wire blob (RFC 4253 §6.6)."
       type: object

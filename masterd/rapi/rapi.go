@@ -22,13 +22,16 @@ import (
 const maxBody = 64 << 10
 
 // bodyLimit returns the largest body of this request. Only root on this machine sends grants,
-// and the list of administrators.
+// the list of administrators, and the record of Ganeti.
 func bodyLimit(r *http.Request) int64 {
 	if getCaller(r).Local && strings.HasPrefix(r.URL.Path, "/2/grants") {
 		return maxGrantsBody
 	}
 	if getCaller(r).Local && r.URL.Path == teamPath {
 		return maxTeamBody
+	}
+	if c := getCaller(r); (c.Local || c.isGanetiSync()) && strings.HasPrefix(r.URL.Path, ganetiPath) {
+		return maxGanetiBody
 	}
 	return maxBody
 }
@@ -44,7 +47,8 @@ type api struct {
 
 // New returns the handler of all paths for the root-only socket.
 func New(b Backend, now func() time.Time) http.Handler {
-	return buildRouter(&api{b: b, now: now, proof: directops.NewProofKey()}, identifyLocalCaller, func(audit.Event) {})
+	a := &api{b: b, now: now, proof: directops.NewProofKey()}
+	return buildRouter(a, a.identifyRootOrSync, func(audit.Event) {})
 }
 
 // NewRemote returns the handler for the network. It calls identify to learn who sent a

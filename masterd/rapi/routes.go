@@ -37,7 +37,7 @@ func (rt route) serveRequest(r *http.Request) (any, error) {
 
 // listRoutes lists all paths that need a login.
 func (a *api) listRoutes() []route {
-	return slices.Concat(a.listClusterRoutes(), a.listNodeRoutes(), a.listJobRoutes(), a.listAccessRoutes(), a.listGrantRoutes())
+	return slices.Concat(a.listClusterRoutes(), a.listNodeRoutes(), a.listJobRoutes(), a.listAccessRoutes(), a.listGrantRoutes(), a.listGanetiRoutes())
 }
 
 func (a *api) listClusterRoutes() []route {

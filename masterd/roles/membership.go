@@ -17,7 +17,7 @@ func PlanRemove(s *state.State, ref string) (Plan, error) {
 	}
 	p := Plan{
 		Node: n.UUID, Name: n.Name, OldFlags: n.Flags, OldRole: s.Role(n.UUID), NewRole: cluster.RoleRegular,
-		NewFlags: n.Flags, Remove: true, Results: []Flag{}, Messages: originNotices(s, n),
+		NewFlags: n.Flags, Remove: true, Results: []Flag{}, Messages: append(originNotices(s, n), listGanetiRemovalWarnings(s, n)...),
 	}
 	p.NewFlags.MasterCandidate = false
 	p.setSteps(true)

@@ -19,6 +19,7 @@ type Modify struct {
 	AutoPromote     bool   `json:"auto_promote"`
 	Force           bool   `json:"force"` // root accepts that a node which was in a scope becomes master capable
 	RAPI            bool   `json:"rapi"`  // the request came over RAPI, which may promote nodes only if the cluster allows it
+	GanetiSync      bool   `json:"-"`     // the request is one of "rolekey ganeti sync", and sets only MasterCandidate
 }
 
 // Find returns the node that ref names; see state.State.Find.
@@ -42,7 +43,7 @@ func PlanModify(s *state.State, req Modify) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	m := modification{s: s, n: n, req: req, notAgain: is(req.MasterCandidate, false)}
+	m := modification{s: s, n: n, req: req, asked: req, notAgain: is(req.MasterCandidate, false) && !req.GanetiSync}
 	if err := m.checkPrereq(); err != nil {
 		return Plan{}, err
 	}
@@ -91,7 +92,8 @@ type modification struct {
 	s        *state.State
 	n        *state.Node
 	req      Modify
-	notAgain bool // the request sets master_candidate to false
+	asked    Modify // req as it came
+	notAgain bool   // an administrator's request sets master_candidate to false
 	messages []Message
 }
 
@@ -105,7 +107,7 @@ func (m *modification) checkPrereq() error {
 	if is(r.MasterCandidate, true) && (!n.Flags.MasterCapable || is(r.MasterCapable, false)) {
 		return refuse(WrongState, "Node %s is not master capable, cannot make it a master candidate", n.Name)
 	}
-	if err := cmp.Or(m.checkMark(), m.checkRAPI()); err != nil {
+	if err := cmp.Or(m.checkMark(), m.checkSync(), m.checkRAPI()); err != nil {
 		return err
 	}
 	if n.Flags.MasterCandidate && r.mightDemote() && !r.adjustsPool() {
@@ -228,6 +230,7 @@ func (m *modification) plan() (Plan, error) {
 	}
 	p.Results = results(m.req, p.OldFlags, p.NewFlags)
 	m.keepOut(&p)
+	m.planHold(&p)
 	m.planIsolation(&p)
 	p.setSteps(m.req.adjustsPool())
 	return p, nil

@@ -54,6 +54,7 @@ type Plan struct {
 	NewFlags cluster.Flags
 	Remove   bool  // the commit is a removal
 	StaysOut *bool // whether the node must not be promoted automatically; nil: unchanged
+	Held     *bool // whether sync must not promote the node; nil: unchanged
 	Isolate  bool  // root confirms master_capable=no
 	Unmark   bool  // root makes a node master capable that is or was in a scope
 	Steps    []Step
@@ -83,7 +84,7 @@ func (p Plan) Has(kind StepKind) bool {
 // without the job. newVoters are the map's new voters if the node is a voter (see
 // VotersAfterLoss), and otherwise nil.
 func (p Plan) Change(newVoters []cluster.NodeID) state.NodeChange {
-	c := state.NodeChange{Node: p.Node, Flags: state.PatchTo(p.NewFlags), StaysOut: p.StaysOut, Isolate: p.Isolate, Unmark: p.Unmark}
+	c := state.NodeChange{Node: p.Node, Flags: state.PatchTo(p.NewFlags), StaysOut: p.StaysOut, Held: p.Held, Isolate: p.Isolate, Unmark: p.Unmark}
 	if newVoters != nil {
 		c.Voters = &newVoters
 	}
@@ -112,7 +113,7 @@ func (p *Plan) setSteps(adjustPool bool) {
 	case p.Demotes():
 		p.add(StepCommit)
 		p.add(StepKeysDestroy)
-	case p.NewFlags != p.OldFlags || p.StaysOut != nil || p.Isolate:
+	case p.NewFlags != p.OldFlags || p.StaysOut != nil || p.Held != nil || p.Isolate:
 		p.add(StepCommit)
 	}
 	if p.Isolate || p.Unmark {

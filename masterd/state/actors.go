@@ -35,6 +35,9 @@ func isRootActor(actor string) bool {
 // LookUpPermission returns what a remote actor may do. It is empty if the user or the
 // certificate does not exist.
 func (s *State) LookUpPermission(actor string) cluster.Permission {
+	if actor == GanetiSyncActor && s.Ganeti != nil {
+		return cluster.PermissionWrite
+	}
 	who := strings.TrimSuffix(actor, remoteSuffix)
 	if name, ok := strings.CutPrefix(who, userPrefix); ok && s.RAPI.User(name) != nil {
 		return s.RAPI.User(name).Permission

@@ -141,6 +141,9 @@ func (d *draft) deriveMap(before *State) error {
 	if !d.mapped {
 		return nil
 	}
+	if err := d.checkGanetiConflicts(before); err != nil {
+		return err
+	}
 	d.followLostMarks()
 	d.releaseGrants(before)
 	d.followFacts(before)

@@ -182,7 +182,7 @@ func (d *draft) admit(c *NodeAdmit, r pki.Record, old *Node) error {
 			return conflict("node %s votes: set it offline before it is added again", old.Name)
 		}
 		n.CTime, n.Serial, n.Tags, n.StaysOut = old.CTime, old.Serial+1, old.Tags, old.StaysOut
-		n.Confirmed, n.HeldGrants = old.Confirmed, old.HeldGrants
+		n.Confirmed, n.HeldGrants, n.Ganeti = old.Confirmed, old.HeldGrants, old.Ganeti
 	}
 	if err := cmp.Or(d.checkUnique(n), d.checkCapableWish(r.Name, r.MasterCapable)); err != nil {
 		return err

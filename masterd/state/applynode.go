@@ -12,6 +12,9 @@ func (c *NodeChange) apply(d *draft) error {
 	if err != nil {
 		return err
 	}
+	if err := c.followGanetiHold(d, n); err != nil {
+		return err
+	}
 	if c.Flags != nil {
 		n.setFlags(c.Flags.Apply(n.Flags), d.FeatureLevel)
 	}
@@ -76,6 +79,9 @@ func mergeTags(old, add, del []string) []string {
 func (c *NodeAddress) apply(d *draft) error {
 	n, err := d.node(c.Node)
 	if err != nil {
+		return err
+	}
+	if err := n.checkGanetiRename(c.Name); err != nil {
 		return err
 	}
 	if c.Name != nil && *c.Name != n.Name && d.FeatureLevel >= LevelSettings {

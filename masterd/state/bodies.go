@@ -55,6 +55,9 @@ const (
 	KindRemainingDismiss   = "remaining-dismiss"
 	KindOverruled          = "overruled"
 	KindReturnedConfirm    = "returned-confirm"
+	KindGaneti             = "ganeti"
+	KindGanetiRoles        = "ganeti-roles"
+	KindGanetiReport       = "ganeti-report"
 	KindJobSubmit          = "job-submit"
 	KindJobUpdate          = "job-update"
 	KindJobArchive         = "job-archive"
@@ -104,6 +107,9 @@ var kinds = map[string]func([]byte) (body, error){
 	KindRemainingDismiss:   reader[RemainingDismiss](),
 	KindOverruled:          reader[OverruledReport](),
 	KindReturnedConfirm:    reader[ReturnedConfirm](),
+	KindGaneti:             reader[GanetiChange](),
+	KindGanetiRoles:        reader[GanetiRoles](),
+	KindGanetiReport:       reader[GanetiReportChange](),
 	KindJobSubmit:          reader[JobSubmit](),
 	KindJobUpdate:          reader[JobUpdate](),
 	KindJobArchive:         reader[JobArchive](),
@@ -228,6 +234,7 @@ type NodeChange struct {
 	StaysOut  *bool             `json:"stays_out,omitempty"`
 	Isolate   bool              `json:"isolate,omitempty"` // root confirms master_capable=no
 	Unmark    bool              `json:"unmark,omitempty"`  // root accepts that a marked node becomes master capable
+	Held      *bool             `json:"held,omitempty"`    // GanetiNode.Held; ignored unless the cluster runs beside a Ganeti
 	Job       *JobUpdate        `json:"job,omitempty"`
 
 	Premise *Premise `json:"-"` // nil: none

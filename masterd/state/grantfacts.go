@@ -9,10 +9,12 @@ import (
 )
 
 // facts returns what decides which grants a node gets. A node that a recovery demoted keeps
-// the grants of a candidate, because the master promotes it again.
+// the grants of a candidate, because the master promotes it again. A node that Ganeti has
+// removed gets nothing, like an offline one.
 func (n *Node) facts() grants.Facts {
 	flags := n.Flags
 	flags.MasterCandidate = flags.MasterCandidate || n.WasCandidate
+	flags.Offline = flags.Offline || n.Ganeti.Role == cluster.GanetiRemoved
 	return grants.FactsOf(n.Name, n.Addresses, flags, n.Tags)
 }
 

@@ -144,6 +144,9 @@ func (c *GrantIssue) level() int { return LevelGrants }
 func (c *GrantsConfirm) level() int { return LevelGrants }
 
 func (c *NodeChange) level() int {
+	if c.Held != nil {
+		return LevelGaneti
+	}
 	if c.Isolate || c.Unmark {
 		return LevelScopes
 	}

@@ -57,6 +57,8 @@ type Node struct {
 	// WasScoped is set from the time when the node is first in a scope until root makes it master
 	// capable. A scoped person may have left anything on it.
 	WasScoped bool `json:"was_scoped,omitempty"`
+	// Ganeti is zero unless the cluster runs beside a Ganeti.
+	Ganeti GanetiNode `json:"ganeti,omitzero"`
 }
 
 // Certs holds the newest certificates of a node, in DER, so that a lost reply can be sent

@@ -111,6 +111,7 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 		d.revokeOpen()
 	}
 	d.dropPendingIsolation()
+	d.recoverGanetiRecord()
 	d.endJobs()
 	err = d.install(r, newest)
 	d.followLostMarks()
@@ -301,7 +302,7 @@ func (d *draft) replace(n Node) error {
 	n.CTime, n.MTime, n.Serial, n.Tags = d.now, d.now, 1, []string{}
 	if old := d.Nodes[n.UUID]; old != nil {
 		n.CTime, n.Serial, n.Tags = old.CTime, old.Serial+1, old.Tags
-		n.Flags.VMCapable = old.Flags.VMCapable
+		n.Flags.VMCapable, n.Ganeti.Role = old.Flags.VMCapable, old.Ganeti.Role
 		if n.Confirmed = old.Confirmed; !old.HeldGrants.IsZero() {
 			n.distrust()
 		}

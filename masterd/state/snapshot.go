@@ -144,6 +144,9 @@ func (s *State) restore() error {
 	if err := s.check(); err != nil {
 		return err
 	}
+	if err := s.checkGanetiRecord(); err != nil {
+		return err
+	}
 	head, err := s.checkChain()
 	if err != nil {
 		return err

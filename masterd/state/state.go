@@ -52,6 +52,9 @@ type State struct {
 	// Recovered is nil unless a recovery took place at feature level 7 or later.
 	Recovered *Recovered `json:"recovered,omitempty"`
 
+	// Ganeti is nil unless the cluster runs beside a Ganeti.
+	Ganeti *Ganeti `json:"ganeti,omitempty"`
+
 	// These are derived from the other fields.
 	headMap *candmap.Map
 	roster  *candmap.Roster

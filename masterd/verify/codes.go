@@ -47,7 +47,7 @@ func checkCodes(codes []string) error {
 }
 
 // worst lists the codes by severity.
-var worst = []string{
+var worst = append([]string{
 	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeSSH, CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeNodeGrant, CodeClusterGrant, CodeClusterCert,
 	CodeNodeTime, CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks,
-}
+}, listGanetiCodes()...)

@@ -151,6 +151,7 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 		func() { c.checkGrants(services) },
 		func() { c.checkRecovery(ctx) },
 		c.checkAddress,
+		c.checkGaneti,
 		c.writeNotes,
 		func() { c.checkHooks(ctx) },
 	)

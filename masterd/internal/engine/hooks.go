@@ -77,6 +77,10 @@ func (r *Run) runPreHooks(ctx context.Context, n *state.Node, loses bool) error 
 		return context.Cause(ctx)
 	}
 	veto := report.Veto()
+	if veto != nil && r.Job.IsSyncDemotion() {
+		r.Log(" - WARNING: Ganeti has demoted the node already, so no hook can stop that: " + veto.Error())
+		return nil
+	}
 	if veto == nil {
 		r.logHookWarnings(report)
 	}

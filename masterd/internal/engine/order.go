@@ -19,7 +19,8 @@ import (
 // Jobs run in the order of their numbers, except while a revocation by root is active. Then
 // only root's own changes run, in their order. A job that is running is suspended, and is
 // later resumed as after a change of master. The order follows from the state alone, so
-// every master chooses the same job.
+// every master chooses the same job. A demotion by Ganeti's sync passes the same jobs as root's
+// revocations, but waits for these.
 
 // SuspendGrace is how long a job that has committed its change may go on before it is
 // suspended. Most jobs end within that time, and their hooks need not run twice.
@@ -34,14 +35,25 @@ func NextJob(s *state.State) *state.Job {
 	if len(active) == 0 {
 		return nil
 	}
-	if len(active) == 1 || !slices.ContainsFunc(active, (*state.Job).IsRootRevocation) {
+	if len(active) == 1 {
 		return active[0]
+	}
+	if !slices.ContainsFunc(active, (*state.Job).IsRootRevocation) {
+		return chooseBesideSync(active)
 	}
 	own := slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsRootChange() })
 	if i := slices.IndexFunc(own, func(j *state.Job) bool { return !isReporting(j) }); i > 0 && own[i].IsRootRevocation() {
 		return own[i]
 	}
 	return own[0]
+}
+
+// chooseBesideSync returns the job that is to run while root revokes nothing.
+func chooseBesideSync(active []*state.Job) *state.Job {
+	if !slices.ContainsFunc(active, (*state.Job).IsSyncDemotion) {
+		return active[0]
+	}
+	return active[slices.IndexFunc(active, func(j *state.Job) bool { return j.IsSyncDemotion() || j.IsRootChange() })]
 }
 
 // isReporting reports whether a job has revoked the access of a person, and only waits for
@@ -62,7 +74,7 @@ func MustYield(s *state.State, running *state.Job) bool {
 		return true
 	}
 	return slices.ContainsFunc(slices.Collect(s.ActiveJobs()), func(j *state.Job) bool {
-		return j.ID > running.ID && !IsCancelPending(j) && j.IsRootRevocation() && !j.HasOp(func(op opcode.Request) bool { return op.DryRun })
+		return j.ID > running.ID && !IsCancelPending(j) && (j.IsRootRevocation() || j.IsSyncDemotion()) && !j.HasOp(func(op opcode.Request) bool { return op.DryRun })
 	})
 }
 
@@ -109,7 +121,11 @@ func isSuspended(turn context.Context) bool { return errors.Is(context.Cause(tur
 func (r *Runner) suspendJob(ctx context.Context, run *Run) error {
 	j := run.Job
 	r.log.Info("job suspended", zap.Int64("job", j.ID), zap.Strings("summary", j.Summary))
-	line := state.LogLine{Op: run.Index, Text: " - INFO: This job waits for a revocation by root on the master, and continues afterwards"}
+	first := "a revocation by root on the master"
+	if next := NextJob(r.master.State()); next != nil && next.IsSyncDemotion() {
+		first = "a demotion in Ganeti"
+	}
+	line := state.LogLine{Op: run.Index, Text: " - INFO: This job waits for " + first + ", and continues afterwards"}
 	err := r.updateActive(ctx, j, state.JobUpdate{ID: j.ID, Status: state.JobWaiting, Log: []state.LogLine{line}})
 	if err == nil && run.IsCanceling() { // it cannot become waiting, so the update was refused
 		err = r.updateActive(ctx, j, state.JobUpdate{ID: j.ID, Log: []state.LogLine{line}})

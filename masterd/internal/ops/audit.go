@@ -52,7 +52,8 @@ func (c Commit) IsDeclared() bool {
 }
 
 // BuildEvent returns the line of the audit log, without who asked for the command. For a command
-// that is not declared, the line only names the kind. The progress of a job has no line.
+// that is not declared, the line only names the kind. The progress of a job has no line,
+// nor has a report on Ganeti that repeats the last one.
 func (c Commit) BuildEvent() (e audit.Event, recorded bool) {
 	e = audit.Event{Act: audit.ChangeCommitted, Op: c.Kind, Version: c.Result.Version}
 	switch b := c.Body.(type) {
@@ -61,6 +62,9 @@ func (c Commit) BuildEvent() (e audit.Event, recorded bool) {
 		e.After = describeOverrides(b)
 	case state.JobUpdate:
 		return c.describeJobEnd(b), b.Status.Ended()
+	case state.GanetiReportChange:
+		records[c.Kind](&e, c)
+		return e, !repeatsReport(c.Before, b)
 	default:
 		if describe := records[c.Kind]; describe != nil {
 			describe(&e, c)

@@ -79,11 +79,13 @@ var JobArchive = declareCall(Call[wire.Archive]{
 	CheckRemote: func(s *state.State, r wire.Archive) error { return checkUnprotected(s, "archive", r.IDs...) },
 })
 
-// checkUnprotected refuses to cancel or archive root's revocations.
+// checkUnprotected refuses to cancel or archive root's revocations, and to cancel sync's demotions.
 func checkUnprotected(s *state.State, verb string, ids ...int64) error {
 	for _, id := range ids {
 		if j := s.Jobs[id]; j != nil && j.IsProtected() {
 			return cluster.Errorf(cluster.CodeForbidden, "job %d belongs to a revocation by root on the master, and only root there can %s it", id, verb)
+		} else if j != nil && !j.Status.Ended() && j.IsSyncDemotion() {
+			return cluster.Errorf(cluster.CodeForbidden, "job %d follows a demotion in Ganeti, and only root on the master can %s it", id, verb)
 		}
 	}
 	return nil
@@ -91,7 +93,7 @@ func checkUnprotected(s *state.State, verb string, ids ...int64) error {
 
 // MasterFailover makes another candidate the master. It is not a job; docs/rapi.rst says why.
 var MasterFailover = declareCall(Call[wire.Failover]{
-	Info: Info{ID: "MASTER_FAILOVER", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true, Act: audit.Failover},
+	Info: Info{ID: "MASTER_FAILOVER", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true, Act: audit.Failover},
 	Validate: func(r wire.Failover) error {
 		if r.To == "" || len(r.To) > 253 {
 			return RefuseInput("Required parameter 'to' is missing")

@@ -60,5 +60,5 @@ var ClusterVerify = declare(Job[wire.Verify]{
 
 // ClusterGrants waits until the nodes have a change of the grants, which is committed already.
 var ClusterGrants = declare(Job[opcode.Grants]{
-	Info: Info{ID: opcode.ClusterGrants, Needs: Needs{state.LevelGrants, cluster.PermissionAdmin}, OverRAPI: true},
+	Info: Info{ID: opcode.ClusterGrants, Needs: Needs{state.LevelGrants, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true},
 })

@@ -29,7 +29,7 @@ type NodeModifyRequest struct {
 // NodeSetParams changes the role of a node, or its addresses.
 var NodeSetParams = declare(Job[NodeModifyRequest]{
 	Info: Info{
-		ID: opcode.NodeSetParams, Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true,
+		ID: opcode.NodeSetParams, Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, ForGanetiSync: true,
 		Revokes: opcode.Request.IsRevocation, Traits: InForce | NamesIncomplete,
 		Denied: cluster.Errorf(cluster.CodeForbidden, "changing where a node is needs the permission admin"),
 	},

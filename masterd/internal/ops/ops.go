@@ -51,7 +51,9 @@ type Info struct {
 
 	// OverRAPI allows callers other than root on the master.
 	OverRAPI bool
-	// Forbidden is the API's answer to such a caller otherwise. If it is nil, the job fails instead.
+	// ForGanetiSync allows "rolekey ganeti sync", whatever Permission and OverRAPI say.
+	ForGanetiSync bool
+	// Forbidden is the API's answer to another caller than root without OverRAPI. If it is nil, the job fails instead.
 	Forbidden error
 	// Denied is the API's answer to a caller who lacks a permission that Job.Raise adds; nil: a general one.
 	Denied error

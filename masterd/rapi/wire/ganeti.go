@@ -16,7 +16,7 @@ type Ganeti struct {
 	Serial int64        `json:"serial_no"` // of the newest configuration whose roles are stored
 	Nodes  []GanetiNode `json:"nodes"`     // members of this cluster that are or were nodes of Ganeti
 	Report GanetiReport `json:"report"`
-	// Recovered is set from a recovery with an outdated state until roles are stored again. Sync
+	// Recovered is set from a recovery until roles are stored again. Sync
 	// then stores them even if they do not differ.
 	Recovered bool `json:"recovered"`
 }

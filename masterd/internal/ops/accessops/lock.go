@@ -98,6 +98,9 @@ func keepInMemory(ctx context.Context, r *engine.Run) error {
 		return nil
 	}
 	r.Log(" - INFO: Master candidates keep their SSH keys in memory (ssh_key_storage=agent)")
+	if r.State().GanetiMode() == cluster.GanetiFull {
+		r.Log(" - WARNING: " + roles.GanetiAgentWarning)
+	}
 	_, err := r.CommitPhase(ctx, state.KindParamsChange, func(u *state.JobUpdate) any {
 		return state.ParamsChange{Params: state.ParamsPatch{SSHKeyStorage: new(cluster.StorageAgent)}, Job: u}
 	})

@@ -3,6 +3,7 @@ package clusterops
 import (
 	"context"
 	"encoding/json"
+	"slices"
 
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
@@ -32,7 +33,7 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 		}
 	}
 	rotateops.FollowSettings(left, s, after)
-	for _, m := range append(roles.ParamsNotices(s.Params, after), roles.ListReachWarnings(s, after, r.Now())...) {
+	for _, m := range slices.Concat(roles.ParamsNotices(s.Params, after), roles.ListReachWarnings(s, after, r.Now()), roles.ListGanetiWarnings(s, after)) {
 		r.Log(m.String())
 	}
 	return r.CommitCluster(ctx, state.KindParamsChange, left, func(u *state.JobUpdate) any {

@@ -44,8 +44,10 @@ func modifyNode(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 		return setAddress(ctx, r, op)
 	}
 	var last roles.Plan
+	req := op.ToModify(r.Options)
+	req.GanetiSync = r.Job.Actor == state.GanetiSyncActor
 	result, err := changeRole(ctx, r, func(s *state.State) (_ roles.Plan, err error) {
-		last, err = roles.PlanModify(s, op.ToModify(r.Options))
+		last, err = roles.PlanModify(s, req)
 		return last, err
 	})
 	if err == nil && op.MasterCapable != nil && !last.Has(roles.StepIsolation) {

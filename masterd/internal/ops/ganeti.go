@@ -1,0 +1,93 @@
+package ops
+
+import (
+	"slices"
+	"strconv"
+
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+)
+
+// describeGanetiChange declares a change of the record of Ganeti, which no network user may make.
+func describeGanetiChange(id string, forSync bool) Info {
+	return Info{
+		ID: id, Needs: Needs{state.LevelGaneti, cluster.PermissionAdmin}, ForGanetiSync: forSync,
+		Forbidden: forbid("the record of Ganeti is not changed over the remote API", "rolekey ganeti"),
+	}
+}
+
+// Changes of the record of Ganeti. ClusterGrants follows the roles if a node loses grants.
+var (
+	GanetiAdopt     = declareCommand(adoptionRecord, describeGanetiChange("GANETI_ADOPT", false))
+	GanetiRelease   = declareCommand(adoptionRecord, describeGanetiChange("GANETI_RELEASE", false))
+	GanetiRolesSet  = declareCommand(ganetiRolesRecord, describeGanetiChange("GANETI_ROLES_SET", true))
+	GanetiReportSet = declareCommand(ganetiReportRecord, describeGanetiChange("GANETI_REPORT_SET", true))
+)
+
+// ErrNotForSync is the answer to a request that sync does not need.
+var ErrNotForSync = cluster.Errorf(cluster.CodeForbidden, "rolekey ganeti sync may only read, promote and demote nodes, move the master role, and store roles and reports")
+
+// CheckSyncRequest refuses all but a promotion or a demotion.
+func (r NodeModifyRequest) CheckSyncRequest() error {
+	others := []*bool{r.Drained, r.Offline, r.MasterCapable, r.VMCapable}
+	if r.MasterCandidate == nil || r.AutoPromote || r.Force || r.Moves() || slices.ContainsFunc(others, func(f *bool) bool { return f != nil }) {
+		return ErrNotForSync
+	}
+	return nil
+}
+
+// CheckSyncFailover lets sync move the master role only to a candidate of Ganeti's.
+func CheckSyncFailover(s *state.State, r wire.Failover) error {
+	if n := s.Find(r.To); n != nil && n.Ganeti.Role != cluster.GanetiCandidate {
+		return cluster.Errorf(cluster.CodeConflict, "node %s is no master candidate in Ganeti, so sync does not make it the master", n.Name).
+			WithHint("on Ganeti's master: rolekey ganeti sync")
+	}
+	return nil
+}
+
+var (
+	adoptionRecord = record[state.GanetiChange]{
+		kind: state.KindGaneti,
+		describe: func(e *audit.Event, c Commit, b state.GanetiChange) {
+			if e.Target = b.UUID; b.UUID == "" && c.Before.Ganeti != nil {
+				e.Target = c.Before.Ganeti.UUID
+			}
+			e.Before, e.After = DiffFields(state.GanetiChange{Mode: c.Before.GanetiMode()}, state.GanetiChange{Mode: c.After.GanetiMode()})
+		},
+	}
+
+	ganetiRolesRecord = record[state.GanetiRoles]{
+		kind: state.KindGanetiRoles,
+		describe: func(e *audit.Event, c Commit, b state.GanetiRoles) {
+			e.Target = "serial " + strconv.FormatInt(b.Serial, 10)
+			e.Before, e.After = DiffFields(indexGanetiRoles(c.Before), indexGanetiRoles(c.After))
+		},
+	}
+
+	ganetiReportRecord = record[state.GanetiReportChange]{
+		kind: state.KindGanetiReport,
+		describe: func(e *audit.Event, _ Commit, b state.GanetiReportChange) {
+			e.After = audit.Values{"findings": strconv.Itoa(len(b.Findings))}
+		},
+	}
+)
+
+func indexGanetiRoles(s *state.State) map[cluster.Name]cluster.GanetiRole {
+	roles := map[cluster.Name]cluster.GanetiRole{}
+	for _, n := range s.Nodes {
+		if n.Ganeti.Role != "" {
+			roles[n.Name] = n.Ganeti.Role
+		}
+	}
+	return roles
+}
+
+// repeatsReport reports whether a report has the codes and nodes of the stored one. The timer
+// sends one every few minutes, and texts may contain times.
+func repeatsReport(s *state.State, b state.GanetiReportChange) bool {
+	return s.Ganeti != nil && !s.Ganeti.Report.Time.IsZero() && slices.EqualFunc(s.Ganeti.Report.Findings, b.Findings, func(x, y state.GanetiFinding) bool {
+		return x.Code == y.Code && x.Node == y.Node && x.Warning == y.Warning
+	})
+}

@@ -1,0 +1,132 @@
+package state
+
+import (
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/masterd/opcode"
+)
+
+// GanetiSyncActor is the actor of "rolekey ganeti sync". It counts as a user of the remote API.
+const GanetiSyncActor = "ganeti sync" + remoteSuffix
+
+// GanetiRoles stores the roles of one configuration of Ganeti. It changes no flag of a node.
+type GanetiRoles struct {
+	UUID       string         `json:"uuid"`
+	Serial     int64          `json:"serial"`
+	Candidates []cluster.Name `json:"candidates"`
+	Regular    []cluster.Name `json:"regular,omitempty"`
+}
+
+func (c *GanetiRoles) level() int { return LevelGaneti }
+
+func (c *GanetiRoles) apply(d *draft) error {
+	if err := c.checkSource(d.State); err != nil {
+		return err
+	}
+	roles, err := c.indexRoles()
+	if err != nil {
+		return err
+	}
+	for _, n := range d.SortedNodes() {
+		d.storeGanetiRole(n, roles[n.Name])
+	}
+	next := *d.Ganeti
+	next.Serial, next.Recovered = c.Serial, false
+	d.Ganeti, d.remote = &next, true // whoever sends the roles, they are Ganeti's, and confirm no grant
+	return nil
+}
+
+// checkSource accepts an equal serial number, because members may have joined since.
+func (c *GanetiRoles) checkSource(s *State) error {
+	if err := s.CheckAdopted(); err != nil {
+		return err
+	}
+	if err := s.Ganeti.checkUUID(c.UUID); err != nil || c.Serial >= s.Ganeti.Serial {
+		return err
+	}
+	return conflict("Ganeti's configuration %d is older than the stored one, %d", c.Serial, s.Ganeti.Serial).
+		WithHint("use Ganeti's present master; if its configuration was restored from a backup: rolekey ganeti release, then rolekey ganeti adopt")
+}
+
+func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) {
+	if len(c.Candidates) == 0 {
+		return nil, badFormat("Ganeti's configuration has no master candidate")
+	}
+	roles := map[cluster.Name]cluster.GanetiRole{}
+	for i, name := range slices.Concat(c.Candidates, c.Regular) {
+		if roles[name] != "" {
+			return nil, badFormat("node %s is listed twice", name)
+		}
+		if roles[name] = cluster.GanetiRegular; i < len(c.Candidates) {
+			roles[name] = cluster.GanetiCandidate
+		}
+	}
+	return roles, nil
+}
+
+// storeGanetiRole stores the role of a member; empty: Ganeti's configuration lacks it. After a
+// recovery it holds a candidate of Ganeti's that was none here, because root may have demoted it.
+func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole) {
+	if role == "" && n.Ganeti.Role != "" {
+		role = cluster.GanetiRemoved
+	}
+	next := *n
+	next.Ganeti.Role = role
+	next.WasCandidate = n.WasCandidate && role == cluster.GanetiCandidate
+	if d.Ganeti.Recovered && role == cluster.GanetiCandidate && !n.Flags.MasterCandidate && !n.WasCandidate {
+		next.Ganeti.Held = true
+	}
+	if next.Ganeti != n.Ganeti || next.WasCandidate != n.WasCandidate {
+		d.putNode(&next)
+	}
+}
+
+// CheckSyncRole returns an error unless the record lets sync make a node a candidate, or a regular one.
+func (s *State) CheckSyncRole(n *Node, candidate bool) error {
+	switch err := s.CheckAdopted(); {
+	case err != nil:
+		return err
+	case candidate != (n.Ganeti.Role == cluster.GanetiCandidate):
+		return conflict("the stored roles of Ganeti do not ask for this change of node %s", n.Name).WithHint("on Ganeti's master: rolekey ganeti sync")
+	case !candidate || n.Flags.MasterCandidate:
+		return nil
+	case s.Ganeti.Recovered:
+		return conflict("Ganeti's roles have not been stored since the recovery").WithHint("on Ganeti's master: rolekey ganeti sync")
+	case n.IsHeldFromSync():
+		return conflict("node %s lost its role in Rolekey, so sync does not promote it", n.Name).WithHint("%s", FormatHeldRemedy(n))
+	}
+	return nil
+}
+
+// FormatHeldRemedy returns the commands with which root promotes a node and ends its hold.
+func FormatHeldRemedy(n *Node) string {
+	promote := "rolekey node modify --master-candidate=yes " + string(n.Name)
+	if !n.Flags.MasterCapable {
+		promote = "rolekey node modify --master-capable=yes " + string(n.Name) + "; " + promote
+	}
+	return "on Rolekey's master, as root: " + promote
+}
+
+// followGanetiHold applies the hold to n, a copy of the unchanged node. The roles may have changed
+// since sync's job was planned.
+func (c *NodeChange) followGanetiHold(d *draft, n *Node) error {
+	if d.actor == GanetiSyncActor && c.Flags != nil {
+		return d.CheckSyncRole(n, c.Flags.Apply(n.Flags).MasterCandidate)
+	}
+	if d.Ganeti != nil {
+		set(&n.Ganeti.Held, c.Held)
+	}
+	return nil
+}
+
+// IsSyncDemotion reports whether these operations are a demotion by sync. Ganeti has made that
+// decision already, so only root's own jobs and root's drain go before it.
+func IsSyncDemotion(actor string, ops []opcode.Request) bool {
+	return actor == GanetiSyncActor && len(ops) == 1 && ops[0].TakesRole() && !ops[0].DryRun
+}
+
+// IsSyncDemotion reports whether the job is a demotion by sync.
+func (j *Job) IsSyncDemotion() bool {
+	return j.Actor == GanetiSyncActor && IsSyncDemotion(j.Actor, ParseRequests(j.Ops))
+}
