@@ -66,6 +66,8 @@ type Facts struct {
 	OwnKeys []string `json:"own_keys"`
 	// ListedKeys has the fingerprints in ganeti_pub_keys.
 	ListedKeys []string `json:"listed_keys"`
+	// Listed has the lines of that file by the UUID of their node.
+	Listed map[string]string `json:"listed"`
 	// Authorized has the lines of root's authorized_keys that Rolekey does not manage.
 	Authorized []KeyLine `json:"authorized"`
 	Retired    []KeyLine `json:"retired"`
@@ -118,7 +120,7 @@ type OwnKeys struct {
 
 // Restoration is what a machine needs so that Ganeti's own keys work.
 type Restoration struct {
-	Listed     map[string]string `json:"listed"`      // ganeti_pub_keys: root's key by the UUID of each master-capable node
+	Listed     map[string]string `json:"listed"`      // ganeti_pub_keys: root's key by the UUID of each node
 	Authorize  []string          `json:"authorize"`   // lines that authorized_keys must have
 	KnownHosts []string          `json:"known_hosts"` // the lines of Ganeti's known_hosts
 }

@@ -93,6 +93,7 @@ func (m *Machine) collectFacts() ganeti.Facts {
 	if f.Installed == cluster.GanetiFull && !m.Pinned {
 		f.Defects = append(slices.Clone(f.Defects), "the host keys are not pinned")
 	}
+	f.Listed = maps.Clone(m.Listed)
 	f.Authorized, f.Retired, f.OffersOwnKey = describeLines(m.Authorized), describeLines(m.Retired), m.OffersOwnKey
 	return f
 }

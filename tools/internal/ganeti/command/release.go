@@ -1,0 +1,116 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/tools/cli"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/internal/ganeti/release"
+	"rolekey/tools/internal/ganeti/rolesync"
+)
+
+func init() { subcommands = append(subcommands, (*app).newReleaseCommand) }
+
+func (a *app) newReleaseCommand() *cobra.Command {
+	var opts release.Options
+	var identity string
+	cmd := &cobra.Command{
+		Use:   "release",
+		Short: "Give root's SSH keys back to Ganeti, and end the adoption",
+		Long: `Run it on Ganeti's master. It rebuilds Ganeti's keys from the current roles, proves all
+logins with these keys alone, and lets Ganeti manage them again. Then it sets
+--ssh-reach=none and removes the hooks, the timer and the pins. The Rolekey cluster stays,
+with its people and grants, unless you give --leave.
+
+If a node does not answer or Rolekey has no majority, Ganeti gets its keys on the nodes
+that answer, and exit code 3 names the rest. Run the command again to finish.
+
+If Rolekey's keys have expired, give a person's key: --identity FILE, or your SSH agent.`,
+		Example: "  rolekey ganeti release --dry-run\n  rolekey ganeti release --identity /root/emergency",
+		Args:    refuseArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			login, err := a.findPersonLogin(identity, c.Flags().Changed("identity"))
+			if err != nil {
+				return err
+			}
+			return a.runRelease(c.Context(), opts, login)
+		},
+	}
+	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "say what would be done, and change nothing")
+	cmd.Flags().StringVar(&identity, "identity", "", "also log in with the private SSH key in this `FILE`")
+	cmd.Flags().BoolVar(&opts.Leave, "leave", false, "also make all nodes leave the Rolekey cluster; asks first")
+	return cmd
+}
+
+// findPersonLogin returns the options with which ssh also offers a person's keys.
+func (a *app) findPersonLogin(identity string, given bool) (login host.SSHOptions, err error) {
+	login = host.SSHOptions{Layout: a.layout, Agent: os.Getenv("SSH_AUTH_SOCK")}
+	if !given {
+		return login, nil
+	}
+	if err := release.CheckIdentity(identity); err != nil {
+		return login, usageErrorf("--identity: %v", err)
+	}
+	login.Identity, err = filepath.Abs(identity)
+	return login, err
+}
+
+func (a *app) runRelease(ctx context.Context, opts release.Options, login host.SSHOptions) error {
+	local := host.NewLocal(a.layout)
+	self, master, err := local.ReadNames()
+	if err != nil {
+		return err
+	}
+	if self != master {
+		return release.NotMasterError(master)
+	}
+	closeConn := func() {}
+	defer func() { closeConn() }()
+	open, err := release.Run(ctx, release.Env{
+		Self: self, Local: local, Lock: local.Lock, Confirm: a.requireConfirmation, Print: a.printData,
+		Connect: func(cfg ganeti.Config) map[cluster.Name]ganeti.Machine { return host.Connect(cfg, local, self, login) },
+		Dial: func(cfg ganeti.Config) release.Cluster {
+			conn := rolesync.Dial(cfg, login, rolesync.AsRoot)
+			closeConn = conn.Close
+			return release.Client{Master: conn, Here: apiclient.New(a.layout)}
+		},
+	}, opts)
+	return cmp.Or(err, a.reportUnreleased(open, formatReleaseCommand(opts, login.Identity)))
+}
+
+// reportUnreleased prints what is open, and returns the error for exit code 3 if anything is.
+func (a *app) reportUnreleased(open []release.Open, again string) error {
+	if len(open) == 0 {
+		return nil
+	}
+	for _, o := range open {
+		a.printWarning("Open: %s: %s", cmp.Or(string(o.Node), "cluster"), o.Text)
+		if o.Remedy != "" {
+			a.printWarning("  hint: %s", o.Remedy)
+		}
+	}
+	a.printWarning("The release is not complete. When that is corrected, run on Ganeti's master:\n  %s", again)
+	return &exitError{cli.ExitPending, ""}
+}
+
+// formatReleaseCommand returns the command that finishes a release, for a shell.
+func formatReleaseCommand(opts release.Options, identity string) string {
+	command := "rolekey ganeti release"
+	if identity != "" {
+		command += fmt.Sprintf(" --identity '%s'", strings.ReplaceAll(identity, "'", `'\''`))
+	}
+	if opts.Leave {
+		command += " --leave"
+	}
+	return command
+}

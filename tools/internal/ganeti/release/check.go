@@ -1,0 +1,67 @@
+package release
+
+import (
+	"cmp"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/ganeti"
+)
+
+// checkClusters refuses a release that would give keys to the wrong nodes.
+func (r *run) checkClusters() error {
+	if err := cmp.Or(r.checkRecord(), r.checkMaster()); err != nil || !r.needsKeys() {
+		return err
+	}
+	return cmp.Or(r.checkReach(), r.checkHeld())
+}
+
+// checkRecord refuses a configuration that is not the newest of the adopted cluster.
+func (s *survey) checkRecord() error {
+	switch {
+	case s.record.Mode == "":
+		return nil
+	case s.record.UUID != s.cfg.UUID:
+		return cluster.Errorf(cluster.CodeConflict, "Rolekey has adopted the Ganeti cluster %s, and this one is %s", s.record.UUID, s.cfg.UUID).
+			WithHint("run the command on the master of that cluster")
+	case s.record.Serial > s.cfg.Serial:
+		return cluster.Errorf(cluster.CodeConflict, "Ganeti's configuration on this node is old: it has serial number %d, and Rolekey has seen %d",
+			s.cfg.Serial, s.record.Serial).WithHint("run the command on Ganeti's current master; gnt-cluster getmaster on another node names it")
+	}
+	return nil
+}
+
+// checkMaster refuses on a former master, which still names itself and has the roles of its time.
+func (r *run) checkMaster() error {
+	for _, n := range r.listReached() {
+		if master := r.facts[n.Name].Master; !n.Offline && master != r.Self {
+			return cluster.Errorf(cluster.CodeConflict, "%s says that Ganeti's master is %s", n.Name, master).
+				WithHint("run the command there; if this node is the master, run gnt-cluster redist-conf first")
+		}
+	}
+	return nil
+}
+
+// checkReach refuses if this machine logs in nowhere, as after the end of the SSH lease.
+func (r *run) checkReach() error {
+	others := selectNodes(r.cfg.Nodes, func(n ganeti.Node) bool { return n.Name != r.Self && !n.Offline })
+	if len(others) == 0 || len(r.listReached()) > 1 {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeUnavailable, "no other node answers: %v", r.missing[others[0].Name]).
+		WithHint("if Rolekey's keys have expired, give a person's key with --identity FILE, or forward your agent with ssh -A")
+}
+
+// checkHeld refuses to undo a demotion that root made in Rolekey.
+func (s *survey) checkHeld() error {
+	for _, n := range s.cfg.Nodes {
+		if n.Candidate && slices.ContainsFunc(s.record.Nodes, func(g wire.GanetiNode) bool { return g.Held && g.Name == n.Name }) {
+			return cluster.Errorf(cluster.CodeConflict,
+				"%s has lost its role in Rolekey, but is a candidate in Ganeti: Ganeti's keys would make it root on all nodes", n.Name).
+				WithHint("demote it with gnt-node modify -C no --auto-promote " + string(n.Name) +
+					"; if you trust it, give it the role back with rolekey node promote " + string(n.Name))
+		}
+	}
+	return nil
+}

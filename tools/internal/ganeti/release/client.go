@@ -1,0 +1,143 @@
+package release
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/ganeti/rolesync"
+)
+
+const (
+	readLimit   = 15 * time.Second // a release goes on without a master, so it does not wait long for one
+	changeLimit = 5 * time.Minute
+)
+
+// Client implements Cluster with the remote API.
+type Client struct {
+	Master *rolesync.Conn    // as root
+	Here   *apiclient.Client // masterd of this node
+}
+
+var errNoMajority = cluster.Errorf(cluster.CodeNoQuorum, "Rolekey has no majority")
+
+// read asks the master. If none answers, out is what this node knows, and known is set if it knows anything.
+func (c Client) read(ctx context.Context, path string, out any) (known bool, err error) {
+	limited, cancel := context.WithTimeout(ctx, readLimit)
+	defer cancel()
+	err = c.Master.Get(limited, path, out)
+	switch {
+	case err == nil && c.Master.GetUnconfirmed() != nil:
+		return true, errNoMajority
+	case err == nil:
+		return true, nil
+	case errors.Is(err, context.DeadlineExceeded):
+		err = cluster.Errorf(cluster.CodeNoQuorum, "no master of Rolekey has answered within %s", readLimit)
+	}
+	limited, cancel = context.WithTimeout(ctx, readLimit)
+	defer cancel()
+	return c.Here.Get(limited, path, out) == nil, err
+}
+
+// readLatest is read for lists that only inform, and may be unconfirmed.
+func (c Client) readLatest(ctx context.Context, path string, out any) error {
+	limited, cancel := context.WithTimeout(ctx, readLimit)
+	defer cancel()
+	if c.Here.Get(limited, path, out) == nil {
+		return nil
+	}
+	if known, err := c.read(ctx, path, out); !known {
+		return err
+	}
+	return nil
+}
+
+// ReadRecord implements Cluster.
+func (c Client) ReadRecord(ctx context.Context) (record wire.Ganeti, err error) {
+	_, err = c.read(ctx, "/2/ganeti", &record)
+	return record, err
+}
+
+// ListMembers implements Cluster.
+func (c Client) ListMembers(ctx context.Context) (names []cluster.Name, err error) {
+	var nodes []wire.Node
+	err = c.readLatest(ctx, "/2/nodes?bulk=1", &nodes)
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	return names, err
+}
+
+// ListAccess implements Cluster.
+func (c Client) ListAccess(ctx context.Context) (people, granted []string, err error) {
+	var list []wire.Person
+	if err := c.readLatest(ctx, "/2/administrators", &list); err != nil {
+		return nil, nil, err
+	}
+	for _, p := range list {
+		people = append(people, p.Name)
+	}
+	granted, err = c.listGrants(ctx)
+	return people, granted, err
+}
+
+func (c Client) listGrants(ctx context.Context) (names []string, err error) {
+	var stored wire.Grants
+	if err := c.readLatest(ctx, "/2/grants", &stored); err != nil || stored.Text == "" {
+		return nil, err
+	}
+	config, err := grants.Parse("the cluster's grants", stored.Text)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range config.Grants {
+		names = append(names, g.Name)
+	}
+	return names, nil
+}
+
+// StopSSH implements Cluster. A full adoption refuses the setting, so it becomes one of people first.
+func (c Client) StopSSH(ctx context.Context, record wire.Ganeti) ([]cluster.Name, error) {
+	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	defer cancel()
+	if record.Mode == cluster.GanetiFull {
+		people := wire.GanetiAdoption{Mode: cluster.GanetiPeopleOnly, UUID: record.UUID}
+		if err := c.Master.Call(ctx, http.MethodPut, "/2/ganeti", people, nil); err != nil {
+			return nil, fmt.Errorf("change the mode of the adoption: %w", err)
+		}
+	}
+	if _, err := c.runJob(ctx, "/2/modify", wire.ClusterModify{SSHReach: new(cluster.ReachNone)}); err != nil {
+		return nil, fmt.Errorf("set --ssh-reach=none: %w", err)
+	}
+	// If the setting was stored by an earlier run, its job asks no node. This one asks all.
+	return c.runJob(ctx, "/2/redistribute-config", nil)
+}
+
+// runJob submits a job, and returns the nodes that have not confirmed it.
+func (c Client) runJob(ctx context.Context, path string, request any) ([]cluster.Name, error) {
+	var job int64
+	if err := c.Master.Call(ctx, http.MethodPut, path, request, &job); err != nil {
+		return nil, err
+	}
+	end, err := c.Master.AwaitJob(ctx, job)
+	if err == nil && end.Failure != "" {
+		err = errors.New(end.Failure)
+	}
+	return end.Late, err
+}
+
+// EndAdoption implements Cluster.
+func (c Client) EndAdoption(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, changeLimit)
+	defer cancel()
+	if err := c.Master.Call(ctx, http.MethodDelete, "/2/ganeti", nil, nil); err != nil {
+		return fmt.Errorf("delete the record of the adoption: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+package release
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/rolesync"
+)
+
+// printPlan says what a run would do.
+func (r *run) printPlan() {
+	if r.needsKeys() {
+		r.printKeyPlan()
+	}
+	switch {
+	case len(r.missing) > 0:
+		r.Print("Would leave Rolekey's part on, because not all nodes answer")
+	case r.isFinished():
+		r.Print("Nothing is adopted here")
+	case r.Leave:
+		r.Print("Would make all nodes leave the Rolekey cluster, and remove Rolekey's hooks, timer and pins")
+	case r.recordErr != nil:
+		r.addOpen("", majorityRemedy, "Rolekey's part could not be turned off: %s", rolesync.Describe(r.recordErr))
+	default:
+		r.Print("Would set --ssh-reach=none, end the adoption, and remove Rolekey's hooks, timer and pins")
+		r.Print("The Rolekey cluster would keep its people and grants")
+	}
+	r.Print("Dry run; nothing was changed")
+}
+
+func (r *run) printKeyPlan() {
+	r.Print("Would give Ganeti's keys back (%s):", r.cfg.SSHKeyType)
+	for _, n := range r.listReached() {
+		opens, made := "only itself", ""
+		if n.Candidate {
+			opens = "all nodes"
+		}
+		if len(r.facts[n.Name].OwnKeys) == 0 {
+			made = "new "
+		}
+		r.Print("  %s: its %skey opens %s", n.Name, made, opens)
+	}
+	r.Print("Would prove all logins with these keys alone, and set Ganeti's modify_ssh_setup to true")
+}
+
+// printLosses names who and what loses access when all nodes leave.
+func (r *run) printLosses(ctx context.Context) {
+	if people, grants, err := r.rolekey.ListAccess(ctx); err != nil {
+		r.Print("All of Rolekey's people lose their access, and all services their grants. They cannot be listed: %s", rolesync.Describe(err))
+	} else {
+		r.Print("People who lose their access: %s", cmp.Or(strings.Join(people, ", "), "none"))
+		r.Print("Grants whose files are deleted: %s", cmp.Or(strings.Join(grants, ", "), "none"))
+	}
+	if names := r.listNodesWithoutOwnKey(); len(names) > 0 {
+		r.Print("Warning: no SSH key but Ganeti's will log in as root on %s. Put one of your own into authorized_keys first.", strings.Join(names, ", "))
+	}
+}
+
+// listNodesWithoutOwnKey returns the nodes that have no unrestricted key beside Ganeti's and Rolekey's.
+// noded leave does not warn of them, because it takes Ganeti's keys for the administrator's.
+func (s *survey) listNodesWithoutOwnKey() (names []string) {
+	known := ganeti.CollectKeys(s.cfg, s.facts)
+	for _, n := range s.listReached() {
+		_, others := known.SplitLines(s.facts[n.Name].Authorized)
+		if !slices.ContainsFunc(others, func(line ganeti.KeyLine) bool { return !line.HasOptions }) {
+			names = append(names, string(n.Name))
+		}
+	}
+	return names
+}

@@ -1,0 +1,142 @@
+package release
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/ganeti"
+)
+
+// maxRounds limits how often the keys are given back because Ganeti's nodes have changed meanwhile.
+const maxRounds = 5
+
+// maxFailuresShown limits the failed logins in an error.
+const maxFailuresShown = 20
+
+// returnKeys makes Ganeti work with its own keys, and manage them again. Ganeti ignores role changes
+// until its flag is set, so the keys are right only if the roles were the same before and after that.
+func (r *run) returnKeys(ctx context.Context) error {
+	for range maxRounds {
+		if err := r.runRound(ctx); err != nil {
+			return err
+		}
+		cfg, err := r.readConfig(ctx)
+		if err != nil {
+			return err
+		}
+		if cfg.ModifySSHSetup && slices.Equal(cfg.Nodes, r.cfg.Nodes) {
+			r.keysReturned = true
+			r.Print("Ganeti manages its SSH keys again (modify_ssh_setup is true)")
+			return nil
+		}
+		r.Print("Ganeti's configuration has changed meanwhile; giving the keys back once more")
+	}
+	return cluster.Errorf(cluster.CodeConflict, "Ganeti's nodes or roles changed in each of %d attempts, so its keys may not match them", maxRounds).
+		WithHint("run the command again when no job of Ganeti changes nodes")
+}
+
+func (r *run) runRound(ctx context.Context) error {
+	if err := r.inspectNodes(ctx); err != nil {
+		return err
+	}
+	if err := r.checkClusters(); err != nil {
+		return err
+	}
+	if err := r.restoreKeys(ctx); err != nil {
+		return err
+	}
+	if err := r.proveLogins(ctx); err != nil {
+		return err
+	}
+	return r.setFlag(ctx)
+}
+
+func (r *run) restoreKeys(ctx context.Context) error {
+	plan, err := r.collectKeys(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.removeUnwanted(ctx, plan); err != nil {
+		return err
+	}
+	err = r.changeNodes(ctx, r.listReached(), func(n ganeti.Node, m ganeti.Machine) error {
+		return m.RestoreKeys(ctx, plan.buildRestoration(n.Name))
+	})
+	if err == nil {
+		r.Print("Gave Ganeti's keys back on %d of %d nodes", len(r.listReached()), len(r.cfg.Nodes))
+	}
+	return err
+}
+
+// collectKeys has each node make the keys that it lacks. Only public keys leave it.
+func (r *run) collectKeys(ctx context.Context) (keyPlan, error) {
+	present, err := collectAnswers(ctx, r, r.listReached(), func(_ ganeti.Node, m ganeti.Machine) (nodeKeys, error) {
+		own, err := m.EnsureKeys(ctx)
+		if err != nil {
+			return nodeKeys{}, err
+		}
+		return parseOwnKeys(own)
+	})
+	if err != nil {
+		return keyPlan{}, err
+	}
+	return planKeys(r.cfg, present, r.facts[r.Self].Listed)
+}
+
+// removeUnwanted runs before any ganeti_pub_keys is rewritten, which may be the last trace of a key.
+func (r *run) removeUnwanted(ctx context.Context, plan keyPlan) error {
+	known, unwanted := ganeti.CollectKeys(r.cfg, r.facts), map[cluster.Name][]ganeti.KeyLine{}
+	for _, n := range r.listReached() {
+		unwanted[n.Name] = plan.listUnwanted(n.Name, r.facts[n.Name].Authorized, known)
+		for _, line := range unwanted[n.Name] {
+			r.Print("%s: retiring %s (%s), which is not the key of a candidate", n.Name, line.Fingerprint, line.Comment)
+		}
+	}
+	nodes := selectNodes(r.listReached(), func(n ganeti.Node) bool { return len(unwanted[n.Name]) > 0 })
+	return r.changeNodes(ctx, nodes, func(n ganeti.Node, m ganeti.Machine) error {
+		return m.RetireKeys(ctx, ganeti.ListFingerprints(unwanted[n.Name]))
+	})
+}
+
+// proveLogins logs in from each candidate to each node with Ganeti's keys alone.
+func (r *run) proveLogins(ctx context.Context) error {
+	nodes := r.listReached()
+	candidates := selectNodes(nodes, func(n ganeti.Node) bool { return n.Candidate })
+	failed, err := collectAnswers(ctx, r, candidates, func(_ ganeti.Node, m ganeti.Machine) ([]ganeti.LoginFailure, error) {
+		return m.ProveLogins(ctx, ganeti.GanetiKeys, nodes)
+	})
+	if err := cmp.Or(err, explainFailures(candidates, failed)); err != nil {
+		return err
+	}
+	r.Print("Proved %d logins with Ganeti's keys alone", len(failed)*len(nodes))
+	return nil
+}
+
+func explainFailures(candidates []ganeti.Node, failed map[cluster.Name][]ganeti.LoginFailure) error {
+	var lines []string
+	for _, from := range candidates {
+		for _, f := range failed[from.Name] {
+			lines = append(lines, fmt.Sprintf("  %s to %s: %q", from.Name, f.To, f.Reason))
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeUnavailable, "logins that fail with Ganeti's keys: %d\n%s",
+		len(lines), strings.Join(lines[:min(len(lines), maxFailuresShown)], "\n")).
+		WithHint("nothing of Rolekey's was turned off, but Ganeti's keys are authorized, and a demotion may leave them so; " +
+			"correct the cause and run the command again, or go back with rolekey ganeti adopt")
+}
+
+// setFlag does not hold the lock: it waits for Ganeti's jobs, whose hooks wait for the lock.
+func (r *run) setFlag(ctx context.Context) error {
+	r.dropLock()
+	if err := r.Local.SetModifySSHSetup(ctx, true); err != nil {
+		return fmt.Errorf("set Ganeti's modify_ssh_setup: %w", err)
+	}
+	return r.takeLock(ctx)
+}

@@ -1,0 +1,153 @@
+package release
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/rolesync"
+)
+
+const majorityRemedy = "start the daemons on a majority of Rolekey's voters; if they are lost, add --leave"
+
+// turnOff ends Rolekey's part. Hooks and timer go last: as long as a key of Rolekey's works, a
+// demotion in Ganeti must revoke it.
+func (r *run) turnOff(ctx context.Context) error {
+	switch {
+	case r.isFinished():
+		r.Print("Nothing is adopted here")
+		return nil
+	case r.rolekey == nil:
+		if !r.checkNoMembers() {
+			return nil
+		}
+	case r.Leave:
+		r.noteStrangers(ctx)
+	case !r.endAdoption(ctx):
+		return ctx.Err()
+	}
+	return r.cleanNodes(ctx)
+}
+
+// isFinished reports whether a run has nothing to do.
+func (r *run) isFinished() bool {
+	mustLeave := r.Leave && r.hasMachine(func(f ganeti.Facts) bool { return f.Member != "" })
+	return !r.isAdopted() && r.recordErr == nil && !mustLeave
+}
+
+// endAdoption turns off SSH between Rolekey's nodes and deletes the record, and reports whether it has.
+func (r *run) endAdoption(ctx context.Context) bool {
+	if r.recordErr != nil { // the master may be within reach by Ganeti's keys
+		r.record, r.recordErr = r.rolekey.ReadRecord(ctx)
+	}
+	err := r.recordErr
+	if err == nil && r.needsKeys() && !r.keysReturned {
+		r.addOpen("", "", "Ganeti's keys are not given back: the record of the adoption could not be read in time")
+		return false
+	}
+	if err == nil {
+		err = r.stopSSH(ctx)
+	}
+	if err != nil {
+		r.addOpen("", majorityRemedy, "Rolekey's part is not turned off; its hooks and timer stay: %s", rolesync.Describe(err))
+	}
+	return err == nil && !r.hasOpenNode()
+}
+
+func (r *run) stopSSH(ctx context.Context) error {
+	if err := r.checkRecord(); err != nil || !r.isAdopted() { // the record may have been unknown until here
+		return err
+	}
+	pending, err := r.rolekey.StopSSH(ctx, r.record)
+	if err != nil {
+		return err
+	}
+	for _, name := range pending {
+		r.addOpen(name, "start rolekey-noded there; if the node is gone for good: rolekey node remove "+string(name),
+			"has not confirmed --ssh-reach=none, so Rolekey's keys may still work there")
+	}
+	if r.hasOpenNode() {
+		return nil
+	}
+	if err := r.rolekey.EndAdoption(ctx); err != nil {
+		return err
+	}
+	r.Print("Set --ssh-reach=none and ended the adoption; the Rolekey cluster keeps its people and grants")
+	return nil
+}
+
+// hasOpenNode reports whether something is open on a node of Ganeti.
+func (r *run) hasOpenNode() bool {
+	return slices.ContainsFunc(r.open, func(o Open) bool { return r.isGanetiNode(o.Node) })
+}
+
+// checkNoMembers reports whether no node is in a Rolekey cluster, which this machine could not reach.
+func (r *run) checkNoMembers() bool {
+	for _, n := range r.cfg.Nodes {
+		if r.facts[n.Name].Member != "" {
+			r.addOpen(n.Name, "join this machine to that cluster, or run there: noded leave --yes-do-it",
+				"is a member of a Rolekey cluster, and Ganeti's master is not")
+		}
+	}
+	return !r.hasOpenNode()
+}
+
+// cleanNodes handles this machine last, so that a second run can reach the others and knows their cluster.
+func (r *run) cleanNodes(ctx context.Context) error {
+	clean := func(n ganeti.Node, m ganeti.Machine) error { return r.cleanMachine(ctx, m, r.facts[n.Name]) }
+	others := selectNodes(r.cfg.Nodes, func(n ganeti.Node) bool { return n.Name != r.Self })
+	if err := r.changeNodes(ctx, others, clean); err != nil || len(r.missing) > 0 {
+		return err
+	}
+	if err := r.cleanMachine(ctx, r.Local, r.facts[r.Self]); err != nil {
+		return fmt.Errorf("%s: %w", r.Self, err)
+	}
+	r.Print("Removed Rolekey's hooks, timer and pins on %d nodes", len(r.cfg.Nodes))
+	if r.Leave {
+		r.Print("All nodes of Ganeti have left the Rolekey cluster")
+	}
+	return nil
+}
+
+func (r *run) cleanMachine(ctx context.Context, m ganeti.Machine, f ganeti.Facts) error {
+	if r.Leave && f.Member != "" && f.Member == r.facts[r.Self].Member {
+		if err := leaveCluster(ctx, m); err != nil {
+			return err
+		}
+	}
+	if err := m.Uninstall(ctx); err != nil {
+		return err
+	}
+	return m.OfferOwnKey(ctx, false)
+}
+
+func leaveCluster(ctx context.Context, m ganeti.Machine) error {
+	result, err := m.RunRolekey(ctx, nil, "noded", "leave", "--yes-do-it")
+	if err == nil && result.Code != 0 {
+		err = fmt.Errorf("noded leave exited with %d: %s", result.Code, strings.TrimSpace(result.Stderr))
+	}
+	return err
+}
+
+// noteStrangers names the members that Ganeti's ssh cannot make leave.
+func (r *run) noteStrangers(ctx context.Context) {
+	for _, name := range r.listStrangers(ctx) {
+		r.addOpen(name, "run there: noded leave --yes-do-it", "is a member of Rolekey's cluster but no node of Ganeti, so it has not left")
+	}
+}
+
+func (r *run) listStrangers(ctx context.Context) (names []cluster.Name) {
+	members, err := r.rolekey.ListMembers(ctx)
+	if err != nil {
+		r.Print("Rolekey's members cannot be listed. On any that is no node of Ganeti, run: noded leave --yes-do-it")
+	}
+	for _, name := range members {
+		if !r.isGanetiNode(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
