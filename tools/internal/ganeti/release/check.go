@@ -2,22 +2,23 @@ package release
 
 import (
 	"cmp"
-	"slices"
+	"fmt"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/rolesync"
 )
 
 // checkClusters refuses a release that would give keys to the wrong nodes.
 func (r *run) checkClusters() error {
-	if err := cmp.Or(r.checkRecord(), r.checkMaster()); err != nil || !r.needsKeys() {
+	if err := cmp.Or(r.checkMaster(), r.checkRecord()); err != nil || !r.needsKeys() {
 		return err
 	}
 	return cmp.Or(r.checkReach(), r.checkHeld())
 }
 
-// checkRecord refuses a configuration that is not the newest of the adopted cluster.
+// checkRecord refuses a configuration of another cluster, or one with outdated roles.
 func (s *survey) checkRecord() error {
 	switch {
 	case s.record.Mode == "":
@@ -26,10 +27,28 @@ func (s *survey) checkRecord() error {
 		return cluster.Errorf(cluster.CodeConflict, "Rolekey has adopted the Ganeti cluster %s, and this one is %s", s.record.UUID, s.cfg.UUID).
 			WithHint("run the command on the master of that cluster")
 	case s.record.Serial > s.cfg.Serial:
-		return cluster.Errorf(cluster.CodeConflict, "Ganeti's configuration on this node is old: it has serial number %d, and Rolekey has seen %d",
-			s.cfg.Serial, s.record.Serial).WithHint("run the command on Ganeti's current master; gnt-cluster getmaster on another node names it")
+		return s.checkOldConfig()
 	}
 	return nil
+}
+
+// checkOldConfig accepts a configuration that was restored from a backup, if it undoes no demotion.
+func (s *survey) checkOldConfig() error {
+	old := fmt.Sprintf("Ganeti's configuration on this node is old (serial number %d; Rolekey has seen %d)", s.cfg.Serial, s.record.Serial)
+	if 2*len(s.listReached()) <= len(s.cfg.Nodes) {
+		return cluster.Errorf(cluster.CodeConflict, "%s, and most nodes do not answer", old).WithHint("run the command on Ganeti's current master")
+	}
+	for _, n := range s.cfg.Nodes {
+		if n.Candidate && s.findRecord(n.Name).Role != cluster.GanetiCandidate {
+			return cluster.Errorf(cluster.CodeConflict, "%s, and %s is a candidate only in the old one", old, n.Name).
+				WithHint("run the command on Ganeti's current master; if this is that node: gnt-node modify -C no %s", n.Name)
+		}
+	}
+	return nil
+}
+
+func (s *survey) findRecord(name cluster.Name) wire.GanetiNode {
+	return rolesync.View{Record: s.record}.FindRecord(name)
 }
 
 // checkMaster refuses on a former master, which still names itself and has the roles of its time.
@@ -56,11 +75,10 @@ func (r *run) checkReach() error {
 // checkHeld refuses to undo a demotion that root made in Rolekey.
 func (s *survey) checkHeld() error {
 	for _, n := range s.cfg.Nodes {
-		if n.Candidate && slices.ContainsFunc(s.record.Nodes, func(g wire.GanetiNode) bool { return g.Held && g.Name == n.Name }) {
+		if n.Candidate && s.findRecord(n.Name).Held {
 			return cluster.Errorf(cluster.CodeConflict,
 				"%s has lost its role in Rolekey, but is a candidate in Ganeti: Ganeti's keys would make it root on all nodes", n.Name).
-				WithHint("demote it with gnt-node modify -C no --auto-promote " + string(n.Name) +
-					"; if you trust it, give it the role back with rolekey node promote " + string(n.Name))
+				WithHint("demote it with gnt-node modify -C no --auto-promote %s; if you trust it: rolekey node promote %[1]s", n.Name)
 		}
 	}
 	return nil

@@ -204,6 +204,19 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
+func TestRestoredConfiguration(t *testing.T) {
+	w := newAdoptedWorld(t)
+	w.record.Serial = w.Config.Serial + 10
+	for _, name := range []cluster.Name{node1, node2, node5} {
+		w.record.Nodes = append(w.record.Nodes, wire.GanetiNode{Name: name, Role: cluster.GanetiCandidate})
+	}
+	w.findNode(node3).Candidate = true
+	w.requireError("node3.example.com is a candidate only in the old one")
+	w.findNode(node3).Candidate = false
+	w.finish(Options{})
+	w.requireReleased(Options{})
+}
+
 func TestClonedKeyIsRefused(t *testing.T) {
 	w := newAdoptedWorld(t)
 	w.Machine(node4).RootKey = w.Machine(node2).RootKey
