@@ -74,7 +74,7 @@ func (a *app) newInfoCommand() *cobra.Command {
 
 func listInfoItems(i wire.Info) []output.Item {
 	r := i.Rolekey
-	return []output.Item{
+	return append([]output.Item{
 		{Key: "Cluster name", Value: string(i.Name)},
 		{Key: "Cluster UUID", Value: i.UUID.String()},
 		{Key: "Creation time", Value: output.FormatTime(time.UnixMilli(int64(i.CTime * 1000)))},
@@ -97,7 +97,7 @@ func listInfoItems(i wire.Info) []output.Item {
 			{Key: "feature level held by", Value: toStrings(r.LevelHeldBy)},
 			{Key: "job queue drained", Value: yesNo(r.QueueDrained)},
 		}...)},
-	}
+	}, describeGanetiMode(r.Ganeti)...)
 }
 
 // orNone formats a setting that may be missing.

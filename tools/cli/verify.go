@@ -137,6 +137,7 @@ func (a *app) verifyCluster(cmd *cobra.Command, body wire.Verify, quiet bool) er
 			return &exitError{ExitFailed, fmt.Sprintf("option -I: invalid choice: '%s' (choose from %s)", code, strings.Join(wire.VerifyCodes, ", "))}
 		}
 	}
+	a.refreshGanetiReport(cmd.Context())
 	body.ErrorCodes, body.Remedies = body.ErrorCodes || a.asJSON, a.asJSON
 	r := verifyReport{Errors: []finding{}, Warnings: []finding{}, Repaired: []finding{}, Lines: []string{}, Summary: []string{}}
 	if err := a.client.Call(cmd.Context(), http.MethodPost, "/2/verify", body, &r.Job); err != nil {

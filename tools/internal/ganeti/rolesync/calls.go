@@ -23,6 +23,9 @@ const actorMark = "ganeti sync"
 // Observe implements Cluster. A state that no majority confirms is an error.
 func (c *Conn) Observe(ctx context.Context) (View, error) {
 	v, err := readView(func(path string, out any) error { return c.Get(ctx, path, out) })
+	if c.AsGanetiSync && cluster.CodeOf(err) == cluster.CodeConflict && !isUnreached(err) {
+		return View{}, nil // without a record, the master refuses all requests of sync
+	}
 	if err == nil && c.GetUnconfirmed() != nil {
 		err = errNoMajority
 	}

@@ -73,11 +73,14 @@ func MakePlan(cfg ganeti.Config, v View) Plan {
 	return p
 }
 
+// NotAdopted is why every configuration is ignored before an adoption and after a release.
+const NotAdopted = "this cluster has adopted no Ganeti"
+
 // CheckConfig says why a configuration must be ignored. It returns "" if the configuration counts.
 func CheckConfig(cfg ganeti.Config, record wire.Ganeti) string {
 	switch {
 	case record.Mode == "":
-		return "this cluster does not run beside Ganeti"
+		return NotAdopted
 	case cfg.UUID != record.UUID:
 		return fmt.Sprintf("it is that of Ganeti's cluster %s, but Rolekey has adopted %s", cfg.UUID, record.UUID)
 	case cfg.Serial < record.Serial:

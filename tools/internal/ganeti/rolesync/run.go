@@ -1,6 +1,7 @@
 package rolesync
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,8 @@ type Options struct {
 	// AlwaysStore stores the serial number even if no role differs, so that the master refuses
 	// a concurrent run with an older configuration.
 	AlwaysStore bool
+	// ReachLimit is how long Run waits for a master; zero: as long as for any call.
+	ReachLimit time.Duration
 }
 
 // Result says what a run has done.
@@ -58,7 +61,10 @@ type Result struct {
 	Open     []Issue
 }
 
-// run is one pass.
+// HasChanges reports whether a node has got or lost a role, or was removed.
+func (r Result) HasChanges() bool { return len(r.Removed)+len(r.Promoted)+len(r.Demoted) > 0 }
+
+// run is one call of Run.
 type run struct {
 	Result
 	cluster Cluster
@@ -78,7 +84,7 @@ func Run(ctx context.Context, c Cluster, cfg ganeti.Config, opts Options) (Resul
 }
 
 func (r *run) copyRoles(ctx context.Context, opts Options) error {
-	if err := r.replan(ctx); err != nil || r.Ignored != "" {
+	if err := callWithin(ctx, cmp.Or(opts.ReachLimit, callLimit), r.replan); err != nil || r.Ignored != "" {
 		return err
 	}
 	r.awaited = r.view.ActiveJobs

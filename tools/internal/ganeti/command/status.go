@@ -1,0 +1,128 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/cli"
+	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/internal/ganeti/status"
+	"rolekey/tools/internal/output"
+)
+
+func init() { subcommands = append(subcommands, (*app).newStatusCommand) }
+
+// statusReport is the JSON of "rolekey ganeti status".
+type statusReport struct {
+	OK            bool                 `json:"ok"`
+	Mode          cluster.GanetiMode   `json:"mode"`
+	GanetiMaster  cluster.Name         `json:"ganeti_master,omitempty"`
+	RolekeyMaster cluster.Name         `json:"rolekey_master"`
+	Serial        int64                `json:"serial_no"` // of Ganeti's configuration; 0: it was not read
+	Nodes         []status.NodeRoles   `json:"nodes"`
+	Findings      []wire.GanetiFinding `json:"findings"`
+}
+
+func (a *app) newStatusCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "status [--json]",
+		Short: "Compare Rolekey with Ganeti on all nodes",
+		Long: `Reads the configuration on Ganeti's master, and inspects all nodes over Ganeti's ssh. It
+reports roles that differ, nodes that only one cluster has, keys of Ganeti that are still
+authorized, stale lists of Ganeti's candidate certificates, and missing hooks, timers and
+pins. It changes nothing. Run it on a master candidate.
+
+Exit codes: 0 all is known and well; 1 an error was found, or the command failed; 3 there
+are only warnings, or nodes that could not be checked; 4 Rolekey has no majority; 5 this
+machine is in no cluster.`,
+		Example: "  rolekey ganeti status\n  rolekey ganeti status --json | jq '.findings[]'",
+		Args:    refuseArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runStatus(cmd.Context()) },
+	}
+	a.addJSONFlag(cmd)
+	return cmd
+}
+
+func (a *app) runStatus(ctx context.Context) error {
+	r, err := a.checkStatus(ctx)
+	if err != nil {
+		return err
+	}
+	if r.View.Record.Mode == "" {
+		return cluster.Errorf(cluster.CodeConflict, "There is nothing to compare: %s", rolesync.NotAdopted).WithHint("on Ganeti's master: rolekey ganeti adopt --dry-run")
+	}
+	return a.printStatus(statusReport{
+		OK: len(r.Findings) == 0, Mode: r.View.Record.Mode, GanetiMaster: r.Config.Master, RolekeyMaster: r.View.Master,
+		Serial: r.Config.Serial, Nodes: r.ListRoles(), Findings: r.Findings,
+	})
+}
+
+func (a *app) checkStatus(ctx context.Context) (status.Report, error) {
+	node, err := rolesync.OpenNode(a.layout)
+	if err != nil {
+		return status.Report{}, err
+	}
+	src, err := status.NewSource(node.Options, node.Observe)
+	if err != nil {
+		return status.Report{}, err
+	}
+	return src.Check(ctx)
+}
+
+func (a *app) printStatus(r statusReport) error {
+	if !a.asJSON {
+		a.printStatusText(r)
+	} else if err := a.printJSON(r); err != nil {
+		return err
+	}
+	switch {
+	case r.OK:
+		return nil
+	case slices.ContainsFunc(r.Findings, func(f wire.GanetiFinding) bool { return !f.Warning && f.Code != wire.GanetiUnchecked }):
+		return &exitError{cli.ExitFailed, ""}
+	}
+	return &exitError{cli.ExitPending, ""}
+}
+
+func (a *app) printStatusText(r statusReport) {
+	output.WriteItems(a.out, []output.Item{
+		{Key: "Mode", Value: string(r.Mode)},
+		{Key: "Ganeti's master", Value: cmp.Or(string(r.GanetiMaster), "unknown")},
+		{Key: "Rolekey's master", Value: string(r.RolekeyMaster)},
+	})
+	a.printData("")
+	a.printRoleTable(r.Nodes)
+	a.printData("")
+	for _, f := range r.Findings {
+		a.printData("%s: %s: %s: %s", nameLevel(f), f.Code, cmp.Or(string(f.Node), "cluster"), f.Text)
+		a.printData("    remedy: %s", f.Remedy)
+	}
+	if r.OK {
+		a.printData("All nodes were checked, and nothing was found.")
+	}
+}
+
+func (a *app) printRoleTable(nodes []status.NodeRoles) {
+	width := len("Node")
+	for _, n := range nodes {
+		width = max(width, len(n.Name))
+	}
+	pad := func(name cluster.Name) string { return fmt.Sprintf("%-*s", width, name) }
+	a.printData("%s %-9s %s", pad("Node"), "Ganeti", "Rolekey")
+	for _, n := range nodes {
+		a.printData("%s %-9s %s", pad(n.Name), n.Ganeti, n.Rolekey)
+	}
+}
+
+func nameLevel(f wire.GanetiFinding) string {
+	if f.Warning {
+		return "WARNING"
+	}
+	return "ERROR"
+}

@@ -1,0 +1,218 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/tools/cli"
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/internal/ganeti/status"
+)
+
+func init() { subcommands = append(subcommands, (*app).newSyncCommand) }
+
+// syncRun is one run of "rolekey ganeti sync".
+type syncRun struct {
+	*app
+	dryRun, hook, timer bool
+
+	node rolesync.Node
+	open []string
+}
+
+func (a *app) newSyncCommand() *cobra.Command {
+	s := &syncRun{app: a}
+	cmd := &cobra.Command{
+		Use:   "sync [--dry-run]",
+		Short: "Give the nodes the roles that they have in Ganeti",
+		Long: `Copies the roles from the configuration on Ganeti's master: it promotes nodes, moves
+Rolekey's master if Ganeti has demoted that, and demotes nodes. It returns when the
+demotions are in force. It never admits a machine, and never promotes a node that was
+demoted in Rolekey. Then it sets up new nodes, and stores the report for verify.
+
+On other nodes it only refreshes the pinned host keys. Ganeti's hooks and a timer run it.
+
+Exit codes: 0 done; 1 failed; 3 something is open, and the last line names it; 4 Rolekey
+has no majority; 5 this machine is in no cluster.`,
+		Example: "  rolekey ganeti sync --dry-run",
+		Args:    refuseArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return s.runSync(cmd.Context()) },
+	}
+	f := cmd.Flags()
+	f.BoolVar(&s.dryRun, "dry-run", false, "say which roles would change, but change nothing")
+	f.BoolVar(&s.hook, "hook", false, "for Ganeti's hooks: do only what a change of roles needs")
+	f.BoolVar(&s.timer, "timer", false, "for the timer: print only changes, and inspect the nodes only when the report is due")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "hook", "timer")
+	return cmd
+}
+
+func (s *syncRun) runSync(ctx context.Context) (err error) {
+	s.node, err = rolesync.OpenNode(s.layout)
+	if !s.hook && !s.dryRun {
+		s.maintainNode(ctx)
+	}
+	switch {
+	case errors.Is(err, host.ErrNoGaneti) && (s.hook || s.timer): // Ganeti has removed this node
+		return s.reportOpen(cli.ExitPending)
+	case err != nil:
+		return err
+	case s.hook && s.node.Self != s.node.Master:
+		return nil
+	case !s.node.CopiesRoles(ctx):
+		s.printUnlessAutomatic("No role is copied on this node. That is done on Ganeti's master, %s.", s.node.Master)
+		return s.reportOpen(cli.ExitPending)
+	case s.dryRun:
+		return s.previewPass(ctx)
+	}
+	return s.runPass(ctx)
+}
+
+// maintainNode does what every adopted node needs. A failure does not keep the roles from being copied.
+func (s *syncRun) maintainNode(ctx context.Context) {
+	if s.node.ReadInstalled() == cluster.GanetiFull {
+		s.addFailure("the pinned host keys are not refreshed", s.node.PinHostKeys(ctx))
+	}
+	s.addFailure("Ganeti's job queue may still be drained", s.node.UndoDrain(ctx))
+}
+
+func (s *syncRun) makePass() rolesync.Pass {
+	return rolesync.Pass{Machine: s.node, Self: s.node.Self, Hook: s.hook}
+}
+
+func (s *syncRun) runPass(ctx context.Context) error {
+	cfg, r, err := s.makePass().Run(ctx)
+	s.printChanges(r)
+	s.addIssues(r.Open)
+	switch {
+	case err != nil:
+		return s.explainFailure(ctx, cfg, err)
+	case r.Ignored != "":
+		s.addIgnored(r.Ignored)
+	case !s.hook:
+		if !r.HasChanges() && len(r.Open) == 0 {
+			s.printUnlessAutomatic("No role differs.")
+		}
+		s.addFailure("the report for verify is not refreshed", s.runUpkeep(ctx, cfg))
+	}
+	return s.reportOpen(cli.ExitPending)
+}
+
+func (s *syncRun) printChanges(r rolesync.Result) {
+	s.printNodes("Ganeti has removed %s; to remove it here, too: rolekey node remove %[1]s", r.Removed)
+	s.printNodes("Promoted %s.", r.Promoted)
+	if r.MovedTo != "" && !s.hook {
+		s.printData("Moved Rolekey's master to %s.", r.MovedTo)
+	}
+	s.printNodes("Demoted %s.", r.Demoted)
+}
+
+func (s *syncRun) runUpkeep(ctx context.Context, cfg ganeti.Config) error {
+	c := rolesync.Dial(cfg, s.node.Options, rolesync.AsSync)
+	defer c.Close()
+	src, err := status.NewSource(s.node.Options, s.node.Observe)
+	if err != nil {
+		return err
+	}
+	u := status.Upkeep{Source: src, Lock: s.node.Lock, Store: c.StoreReport, Installed: s.node.ReadInstalled, RunDir: s.layout.RunDir()}
+	if v, err := s.node.Observe(ctx); err != nil || s.timer && !u.IsDue(cfg, v, time.Now()) {
+		return err
+	}
+	setUp, open, err := u.Run(ctx)
+	s.printNodes("Set up %s.", setUp)
+	s.addIssues(open)
+	return err
+}
+
+func (s *syncRun) previewPass(ctx context.Context) error {
+	p, err := s.makePass().Preview(ctx)
+	if err != nil {
+		return err
+	}
+	s.printNodes("Would record that Ganeti has removed %s, which loses its grants.", p.Removed)
+	s.printNodes("Would promote %s.", p.Promote)
+	if p.KeepsMaster {
+		s.previewMove(p)
+	}
+	s.printNodes("Would demote %s.", p.Demote)
+	s.printNodes("Would promote %s, which does not answer at present.", p.PromoteLast)
+	s.addIssues(p.Blocked)
+	if p.Ignored != "" {
+		s.addIgnored(p.Ignored)
+	} else if !p.TakesRoles() && len(p.Removed)+len(p.Promote)+len(p.PromoteLast)+len(p.Blocked) == 0 {
+		s.printData("No role differs.")
+	}
+	return s.reportOpen(cli.ExitPending)
+}
+
+func (s *syncRun) previewMove(p rolesync.Plan) {
+	if len(p.Successors)+len(p.Promote) == 0 {
+		s.open = append(s.open, "Rolekey's master cannot be demoted, because no candidate of Ganeti could take over")
+		return
+	}
+	s.printData("Would move Rolekey's master to a candidate that stays, and demote the former master.")
+}
+
+// explainFailure returns the error of a pass. If the configuration was read, a demotion may be open.
+func (s *syncRun) explainFailure(ctx context.Context, cfg ganeti.Config, err error) error {
+	code := cluster.CodeOf(err)
+	if ctx.Err() != nil || code == cluster.CodeNoMap || cfg.UUID == "" && !errors.Is(err, rolesync.ErrBusy) {
+		return err
+	}
+	s.open = append([]string{"Ganeti's roles may not be in force, and a demoted node may keep its access until the timer has copied them: " + rolesync.Describe(err)}, s.open...)
+	if code == cluster.CodeNoQuorum {
+		return s.reportOpen(cli.ExitNoQuorum)
+	}
+	return s.reportOpen(cli.ExitPending)
+}
+
+func (s *syncRun) addIgnored(why string) {
+	if why == rolesync.NotAdopted {
+		s.printUnlessAutomatic("There is nothing to do: %s.", why)
+		return
+	}
+	s.open = append(s.open, "Ganeti's configuration is ignored: "+why)
+}
+
+func (s *syncRun) addIssues(issues []rolesync.Issue) {
+	for _, i := range issues {
+		s.open = append(s.open, i.Text)
+	}
+}
+
+func (s *syncRun) addFailure(what string, err error) {
+	if err != nil {
+		s.open = append(s.open, fmt.Sprintf("%s: %s", what, rolesync.Describe(err)))
+	}
+}
+
+// reportOpen returns an error of one line if something is open. Ganeti shows the output of a hook as one line.
+func (s *syncRun) reportOpen(code int) error {
+	if len(s.open) == 0 {
+		return nil
+	}
+	return &exitError{code, "Rolekey: " + safetext.Line(strings.Join(s.open, " | "))}
+}
+
+// printNodes prints a line about each node. A hook prints only what is open.
+func (s *syncRun) printNodes(format string, nodes []cluster.Name) {
+	for _, node := range nodes {
+		if !s.hook {
+			s.printData(format, node)
+		}
+	}
+}
+
+func (s *syncRun) printUnlessAutomatic(format string, args ...any) {
+	if !s.hook && !s.timer {
+		s.printData(format, args...)
+	}
+}
