@@ -1,0 +1,98 @@
+package adopt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/internal/task"
+	"rolekey/tools/internal/ganeti"
+)
+
+// Exit codes of Rolekey's commands.
+const (
+	exitPending  = 3 // the change is committed; the proof and verify show whether it has spread
+	exitNoQuorum = 4
+)
+
+const maxComplaint = 2000
+
+// runRolekey runs a command of Rolekey and returns its standard output. An error has the standard
+// error only, because the output may be an admission string.
+func runRolekey(ctx context.Context, m ganeti.Machine, input []byte, args ...string) (string, error) {
+	r, err := m.RunRolekey(ctx, input, args...)
+	if err != nil || r.Code == 0 || r.Code == exitPending {
+		return r.Stdout, err
+	}
+	return "", explainExit(r, args)
+}
+
+func explainExit(r ganeti.Result, args []string) error {
+	text := fmt.Sprintf("rolekey %s ended with %d: %s", strings.Join(args[:2], " "), r.Code, safetext.Shorten(strings.TrimSpace(r.Stderr), maxComplaint))
+	if r.Code == exitNoQuorum {
+		return cluster.Errorf(cluster.CodeNoQuorum, "%s", text)
+	}
+	return errors.New(text)
+}
+
+// findMaster returns the machine of Rolekey's master.
+func (s *survey) findMaster() (ganeti.Machine, error) {
+	if m := s.machines[s.state.Info.Master]; m != nil {
+		return m, nil
+	}
+	return nil, fmt.Errorf("Rolekey's master %s is no node of Ganeti", s.state.Info.Master)
+}
+
+func (s *survey) runOnMaster(ctx context.Context, input []byte, args ...string) (string, error) {
+	m, err := s.findMaster()
+	if err != nil {
+		return "", err
+	}
+	return runRolekey(ctx, m, input, args...)
+}
+
+// changeCluster runs a command on Rolekey's master, and reads the new state.
+func (r *run) changeCluster(ctx context.Context, input []byte, args ...string) error {
+	if _, err := r.runOnMaster(ctx, input, args...); err != nil {
+		return err
+	}
+	return r.refreshState(ctx)
+}
+
+// visitNodes works on nodes in parallel, and returns the errors of all.
+func visitNodes(nodes []node, do func(node) error) error {
+	errs := make([]error, len(nodes))
+	task.ForEach(nodes, maxParallel, func(i int, n node) {
+		if err := do(n); err != nil {
+			errs[i] = fmt.Errorf("%s: %w", n.Name, err)
+		}
+	})
+	return errors.Join(errs...)
+}
+
+func joinNames(nodes []node) string {
+	names := make([]string, len(nodes))
+	for i, n := range nodes {
+		names[i] = string(n.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// describeFor returns a text with the names of nodes in it, or "" if there are none.
+func describeFor(format string, nodes []node) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+	return fmt.Sprintf(format, joinNames(nodes))
+}
+
+// describeIf returns a text if a condition holds, and otherwise "".
+func describeIf(needed bool, format string, args ...any) string {
+	if !needed {
+		return ""
+	}
+	return fmt.Sprintf(format, args...)
+}

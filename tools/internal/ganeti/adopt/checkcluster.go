@@ -1,0 +1,116 @@
+package adopt
+
+import (
+	"fmt"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/ganeti"
+)
+
+var noPersonKey = Problem{
+	Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended",
+	Remedy: "add the same line without options to root's authorized_keys on each node, outside Rolekey's block: " +
+		"gnt-cluster command \"echo 'PUBLIC KEY' >>/root/.ssh/authorized_keys\"",
+}
+
+// hasPersonKey reports whether one key that stays opens all inspected nodes without Rolekey. The keys
+// of Rolekey's administrators end with a lease, and options may force a command, so neither counts.
+func (s *survey) hasPersonKey() bool {
+	nodes, count := s.selectNodes(node.hasFacts), map[string]int{}
+	for _, n := range nodes {
+		_, kept := s.keys.SplitLines(n.facts.Authorized)
+		for _, key := range ganeti.ListFingerprints(slices.DeleteFunc(kept, func(l ganeti.KeyLine) bool { return l.HasOptions })) {
+			if count[key]++; count[key] == len(nodes) {
+				return true
+			}
+		}
+	}
+	return len(nodes) == 0
+}
+
+// checkPersonKey applies while Ganeti's keys are still to be retired.
+func (s *survey) checkPersonKey() []Problem {
+	retires := !s.hasTakenOver() || slices.ContainsFunc(s.nodes, func(n node) bool { return n.facts.OffersOwnKey })
+	if s.want.Mode == cluster.GanetiFull && retires && !s.hasPersonKey() {
+		return []Problem{noPersonKey}
+	}
+	return nil
+}
+
+func (s *survey) checkAdmin() []Problem {
+	admin := s.want.Admin
+	if admin == nil {
+		return nil
+	}
+	var l problemList
+	person, listed := s.findPerson(admin.Name)
+	for _, key := range admin.Fingerprints {
+		l.addIf(s.keys.FindOrigin(ganeti.KeyLine{Fingerprint: key}) != "", fmt.Sprintf("The key %s of --ssh-key is one of Ganeti's", key), "give a key that only the person has")
+		l.addIf(listed && !slices.ContainsFunc(person.SSH, func(k wire.PersonKey) bool { return k.Fingerprint == key }),
+			fmt.Sprintf("The administrator %s exists, and lacks the key %s", admin.Name, key), "leave --admin out, and use rolekey cluster admin modify")
+	}
+	return l.problems
+}
+
+// checkCluster checks Rolekey's cluster, or that one can be founded.
+func (s *survey) checkCluster() []Problem {
+	var l problemList
+	switch own := s.findNode(s.self); {
+	case s.stateErr != nil:
+		l.addIf(true, "Rolekey's master does not answer: "+s.stateErr.Error(), "start a majority of its voters; without one, rolekey ganeti release gives Ganeti its keys back")
+	case s.hasCluster():
+		return slices.Concat(s.checkSettings(), s.checkMode(), s.checkMembers(), s.ownLogins)
+	case own.hasFacts() && own.statusErr == nil:
+		l.addIf(len(s.want.Recipients) == 0, "Nobody is named who can save the cluster when a majority of its voters is lost",
+			"give --recovery-recipient FILE.pub; your public SSH key will do")
+	}
+	return l.problems
+}
+
+func (s *survey) checkSettings() []Problem {
+	var l problemList
+	info := s.state.Info
+	l.addIf(s.want.Name != "" && s.want.Name != info.Name, fmt.Sprintf("This machine is in Rolekey's cluster %s, and --name says %s", info.Name, s.want.Name), "leave --name out")
+	l.addIf(info.Rolekey.RecoveryKeys == 0, "Rolekey's cluster has no recovery key", "on its master: rolekey cluster recovery-key new --recovery-recipient FILE.pub")
+	l.addIf(info.Rolekey.FeatureLevel < state.LevelScopes, fmt.Sprintf("Rolekey's cluster is at feature level %d, and needs %d", info.Rolekey.FeatureLevel, state.LevelScopes),
+		"upgrade all its nodes; rolekey cluster verify names those that hold the level")
+	l.addIf(info.Rolekey.QueueDrained, "Rolekey's job queue is drained", "on its master: rolekey cluster queue undrain")
+	l.addIf(s.want.Mode == cluster.GanetiFull && info.Rolekey.MasterIP != "", "Rolekey's cluster has an address of its own, and Ganeti keeps the cluster address",
+		"on its master: rolekey cluster modify --no-master-ip")
+	for _, p := range s.state.People {
+		l.addIf(len(p.On) > 0, fmt.Sprintf("%s has a scope, but root on any node of Ganeti has Ganeti's shared secrets", p.Name),
+			fmt.Sprintf("on Rolekey's master: rolekey cluster admin modify %s --on all, or remove the person", p.Name))
+	}
+	return l.problems
+}
+
+func (s *survey) checkMode() []Problem {
+	var l problemList
+	record := s.state.Record
+	l.addIf(record.Mode != "" && record.UUID != s.cfg.UUID, fmt.Sprintf("Rolekey's cluster has adopted another cluster of Ganeti, %s", record.UUID),
+		"run rolekey ganeti release on that cluster's master")
+	full := s.isFull() || slices.ContainsFunc(s.nodes, func(n node) bool { return n.facts.Installed == cluster.GanetiFull })
+	l.addIf(s.want.Mode == cluster.GanetiPeopleOnly && full, "Rolekey has taken over root's SSH keys, or has begun to",
+		"leave --people-only out, or give the keys back first: rolekey ganeti release")
+	return l.problems
+}
+
+// checkMembers finds the roles that sync cannot or must not copy.
+func (s *survey) checkMembers() (problems []Problem) {
+	for _, m := range s.state.Nodes {
+		l, n := problemList{node: m.Name}, s.findNode(m.Name)
+		foreign := n.Name == ""
+		l.addIf(foreign && m.MasterCandidate && (s.state.Record.Mode == "" || m.Name == s.state.Info.Master), "it is a candidate in Rolekey, but no node of Ganeti",
+			fmt.Sprintf("move Rolekey's master to a node of Ganeti (rolekey cluster master-failover); there: rolekey node modify --master-candidate=no %s", m.Name))
+		l.addIf(!foreign && m.Offline, "it is offline in Rolekey", fmt.Sprintf("on Rolekey's master: rolekey node modify --offline=no %s", m.Name))
+		barred := m.Drained || !m.MasterCapable || s.isHeld(m.Name) || !s.state.Info.Rolekey.RAPIMayPromote
+		if s.want.Mode == cluster.GanetiFull && !s.hasTakenOver() && n.Candidate && !m.MasterCandidate && !m.Offline && barred {
+			l.problems = append(l.problems, explainUnpromoted(m.Name, "root has demoted or drained it, or has forbidden promotions"))
+		}
+		problems = append(problems, l.problems...)
+	}
+	return problems
+}

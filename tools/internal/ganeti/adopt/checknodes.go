@@ -1,0 +1,119 @@
+package adopt
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/ganeti"
+)
+
+// The oldest OpenSSH with KnownHostsCommand, which the pins use.
+const leastSSHMajor, leastSSHMinor = 8, 5
+
+const leastCandidates = 3
+
+// listProblems runs the checks that must hold in every pass.
+func (s *survey) listProblems() (problems []Problem) {
+	for _, n := range s.nodes {
+		problems = append(problems, s.checkNode(n)...)
+	}
+	return slices.Concat(problems, s.checkPersonKey(), s.checkAdmin(), s.checkCluster())
+}
+
+// problemList collects the problems of one node, or of the cluster.
+type problemList struct {
+	node     cluster.Name
+	problems []Problem
+}
+
+func (l *problemList) addIf(fails bool, text, remedy string) {
+	if fails {
+		l.problems = append(l.problems, Problem{l.node, text, remedy})
+	}
+}
+
+func (s *survey) checkNode(n node) []Problem {
+	switch {
+	case n.Offline:
+		return []Problem{{n.Name, "it is offline in Ganeti, so it would keep Ganeti's keys", "bring it back (gnt-node add --readd) or remove it (gnt-node remove)"}}
+	case errors.Is(n.err, ganeti.ErrNoRolekey):
+		return []Problem{{n.Name, "Rolekey is not installed, or is too old for this command", "install the package of this machine there"}}
+	case n.err != nil:
+		return []Problem{{n.Name, "it cannot be inspected: " + n.err.Error(), "make Ganeti's ssh reach it; gnt-cluster verify tests that"}}
+	}
+	return slices.Concat(s.checkSoftware(n), s.checkIdentity(n), s.checkMembership(n))
+}
+
+func (s *survey) checkSoftware(n node) []Problem {
+	l, own := problemList{node: n.Name}, s.findNode(s.self)
+	if n.versionErr != nil {
+		l.addIf(true, n.versionErr.Error(), "use a release of Rolekey that knows this version of Ganeti")
+	}
+	l.addIf(own.hasFacts() && n.facts.RolekeyVersion != own.facts.RolekeyVersion,
+		fmt.Sprintf("it has Rolekey %s, and this machine has %s", n.facts.RolekeyVersion, own.facts.RolekeyVersion), "install the same package on all nodes")
+	l.addIf(s.want.Mode == cluster.GanetiFull && !canPin(n.facts.OpenSSHVersion),
+		fmt.Sprintf("its OpenSSH has the version %q, and pinned host keys need %d.%d", n.facts.OpenSSHVersion, leastSSHMajor, leastSSHMinor),
+		"upgrade OpenSSH, or adopt with --people-only")
+	for _, obstacle := range n.facts.Obstacles {
+		l.addIf(n.statusErr == nil, obstacle, "repair that; rolekey noded check on the node has the details")
+	}
+	return l.problems
+}
+
+func canPin(version string) bool {
+	var major, minor int
+	_, err := fmt.Sscanf(version, "%d.%d", &major, &minor)
+	return err == nil && (major > leastSSHMajor || major == leastSSHMajor && minor >= leastSSHMinor)
+}
+
+// checkIdentity checks that the machine is the node for which Ganeti takes it, and can prove that.
+func (s *survey) checkIdentity(n node) []Problem {
+	const newKey = "make one there with ssh-keygen -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key, and reload sshd"
+	l := problemList{node: n.Name}
+	l.addIf(n.facts.Name != n.Name || n.facts.ClusterName != s.cfg.Name,
+		fmt.Sprintf("the machine at its address is %s of Ganeti's cluster %s", n.facts.Name, n.facts.ClusterName), "correct its name or address; see gnt-cluster verify")
+	l.addIf(n.facts.Master != s.cfg.Master, fmt.Sprintf("it takes %s for Ganeti's master", n.facts.Master),
+		"find out which node is the master; there, run gnt-cluster redist-conf and this command")
+	l.addIf(n.facts.HostKey == "", "it has no Ed25519 host key", newKey)
+	twins := s.selectNodes(func(o node) bool { return o.Name != n.Name && o.facts.HostKey == n.facts.HostKey })
+	l.addIf(n.facts.HostKey != "" && len(twins) > 0, "its Ed25519 host key is also that of "+joinNames(twins), "each node needs its own: "+newKey)
+	return l.problems
+}
+
+func (s *survey) checkMembership(n node) []Problem {
+	const leave = "if it has no use there, run rolekey noded leave --yes on the node"
+	if n.statusErr != nil {
+		return []Problem{{n.Name, "its node daemon does not answer: " + n.statusErr.Error(), "on the node: systemctl start rolekey-noded rolekey-masterd"}}
+	}
+	l, own := problemList{node: n.Name}, s.findNode(s.self)
+	member, listed := s.findMember(n.Name)
+	switch knowsOwn := own.hasFacts() && own.statusErr == nil; {
+	case n.status.State == stateRemoved:
+		l.addIf(true, "it was removed from a cluster of Rolekey, and still has that identity", "on the node: rolekey noded leave --yes")
+	case n.status.State == stateInitializing:
+		l.addIf(n.Name != s.self, "it has begun to found a cluster of Rolekey", "on the node: rolekey noded leave --yes")
+	case !n.isMember():
+		l.addIf(listed && member.Joined, "it is a node of Rolekey's cluster, but the machine has lost that identity",
+			fmt.Sprintf("on Rolekey's master: rolekey node remove %s", n.Name))
+	case knowsOwn && (!own.isMember() || n.status.Cluster != own.status.Cluster):
+		l.addIf(true, fmt.Sprintf("it is in Rolekey's cluster %s (%s), and this machine is not", n.status.ClusterName, n.status.Cluster),
+			"to adopt Ganeti into that cluster, join this machine to it; "+leave)
+	default:
+		l.addIf(n.status.Name != n.Name, fmt.Sprintf("its name in Rolekey is %s", n.status.Name), "remove it from Rolekey's cluster; adoption joins it with Ganeti's name")
+		l.addIf(n.status.Name == n.Name && s.hasCluster() && !listed, "Rolekey's master does not list it", "on the node: rolekey noded leave --yes")
+	}
+	return l.problems
+}
+
+// checkCandidateCount applies only before an adoption: Ganeti passes through states with fewer
+// candidates, and an adoption that has taken over must be able to finish.
+func (s *survey) checkCandidateCount() []Problem {
+	var l problemList
+	count := len(s.selectNodes(func(n node) bool { return n.Candidate }))
+	l.addIf(count < leastCandidates && !s.hasTakenOver(),
+		fmt.Sprintf("Ganeti has %d master candidates; with fewer than %d, Rolekey would not survive the loss of one", count, leastCandidates),
+		"promote nodes: gnt-node modify --master-candidate=yes NODE")
+	return l.problems
+}

@@ -1,0 +1,88 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/ganeti"
+)
+
+// Rolekey's drop-in keeps ssh from offering Ganeti's key. So each node offers that key explicitly
+// from before Rolekey's SSH is turned on until the key is retired everywhere.
+
+func (s *survey) listSilentNodes() []node {
+	return s.selectNodes(func(n node) bool { return !n.facts.OffersOwnKey && !s.hasTakenOver() })
+}
+
+func (s *survey) describeOffer() string {
+	return describeIf(len(s.listSilentNodes()) > 0, "Let ssh offer Ganeti's keys beside Rolekey's, until they are retired")
+}
+
+func (r *run) offerOwnKeys(ctx context.Context) error {
+	if err := visitNodes(r.listSilentNodes(), func(n node) error { return n.machine.OfferOwnKey(ctx, true) }); err != nil {
+		return err
+	}
+	for i := range r.nodes {
+		r.nodes[i].facts.OffersOwnKey = true
+	}
+	return nil
+}
+
+func (s *survey) describeSSH() string {
+	return describeIf(!s.isSSHOn(), "Let Rolekey's keys of the candidates open all nodes, with an SSH lease of 30 days")
+}
+
+// turnSSHOn stores the mode first, because a record for people only refuses the setting.
+func (r *run) turnSSHOn(ctx context.Context) error {
+	if err := r.checkCandidates(ctx); err != nil {
+		return err
+	}
+	if err := r.Master.StoreAdoption(ctx, r.cfg, cluster.GanetiFull); err != nil {
+		return err
+	}
+	return r.changeCluster(ctx, nil, "cluster", "modify", "--ssh-reach=candidates", sshLeaseOption)
+}
+
+func (s *survey) describeFlag() string {
+	return describeIf(s.cfg.ModifySSHSetup, "Set Ganeti's modify_ssh_setup to false; its job queue is drained for a moment")
+}
+
+// clearFlag ends the pass: until the flag is cleared, Ganeti's jobs can authorize more keys.
+func (r *run) clearFlag(ctx context.Context) error {
+	r.releaseLock() // the call waits for Ganeti's jobs, and their hook waits for the lock
+	if err := r.Local.SetModifySSHSetup(ctx, false); err != nil {
+		return fmt.Errorf("set Ganeti's modify_ssh_setup: %w", err)
+	}
+	return errNextPass
+}
+
+func (s *survey) listNodesWithOldKeys() []node {
+	return s.selectNodes(func(n node) bool {
+		gone, _ := s.splitLines(n)
+		return len(gone) > 0
+	})
+}
+
+func (s *survey) describeRetirement() string {
+	return describeFor("Retire Ganeti's keys on %s", s.listNodesWithOldKeys())
+}
+
+func (r *run) retireKeys(ctx context.Context) error {
+	return visitNodes(r.listNodesWithOldKeys(), func(n node) error {
+		gone, _ := r.splitLines(n)
+		return n.machine.RetireKeys(ctx, ganeti.ListFingerprints(gone))
+	})
+}
+
+func (s *survey) listOfferingNodes() []node {
+	return s.selectNodes(func(n node) bool { return n.facts.OffersOwnKey || !s.hasTakenOver() })
+}
+
+func (s *survey) describeWithdrawal() string {
+	return describeIf(len(s.listOfferingNodes()) > 0, "Let ssh offer Rolekey's keys alone")
+}
+
+func (r *run) withdrawOwnKeys(ctx context.Context) error {
+	return visitNodes(r.listOfferingNodes(), func(n node) error { return n.machine.OfferOwnKey(ctx, false) })
+}

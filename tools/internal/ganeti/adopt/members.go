@@ -1,0 +1,187 @@
+package adopt
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/ganeti"
+)
+
+const sshLeaseOption = "--ssh-lease=30d"
+
+func (s *survey) chooseName() cluster.Name { return cmp.Or(s.state.Info.Name, s.want.Name, s.cfg.Name) }
+
+func (s *survey) describeFounding() string {
+	return describeIf(!s.hasCluster(), "Found the cluster %s on %s, with a recovery key and without a pool of candidates to fill", s.chooseName(), s.self)
+}
+
+// foundCluster also completes an interrupted init, because it has the same arguments.
+func (r *run) foundCluster(ctx context.Context) error {
+	args := []string{
+		"cluster", "init", string(r.chooseName()), "--node-name", string(r.Self),
+		"--address", r.findNode(r.Self).Address.String(), // the machine has Ganeti's cluster address, too
+		"--candidate-pool-size=1", "--ssh-reach=none",
+	}
+	if r.Mode == cluster.GanetiFull {
+		args = append(args, sshLeaseOption)
+	}
+	for _, key := range r.Recipients {
+		args = append(args, "--recovery-recipient="+key)
+	}
+	if err := r.Local.PrepareJoin(ctx); err != nil {
+		return err
+	}
+	if _, err := runRolekey(ctx, r.Local, nil, args...); err != nil {
+		return err
+	}
+	return r.refreshState(ctx)
+}
+
+func (s *survey) listOutsiders() []node {
+	return s.selectNodes(func(n node) bool { return n.Name != s.self && !n.isMember() })
+}
+
+func (s *survey) describeJoins() string { return describeFor("Join %s", s.listOutsiders()) }
+
+// joinNodes turns the filling of the pool off first, so that no node becomes a candidate by joining.
+func (r *run) joinNodes(ctx context.Context) error {
+	if r.state.Info.PoolSize != 1 {
+		if err := r.changeCluster(ctx, nil, "cluster", "modify", "--candidate-pool-size=1"); err != nil {
+			return err
+		}
+	}
+	if err := visitNodes(r.listOutsiders(), func(n node) error { return r.joinNode(ctx, n) }); err != nil {
+		return err
+	}
+	return r.refreshState(ctx)
+}
+
+// joinNode passes the admission string from one command's output to the other's input. A new
+// string replaces that of an interrupted run.
+func (s *survey) joinNode(ctx context.Context, n node) error {
+	if err := n.machine.PrepareJoin(ctx); err != nil {
+		return err
+	}
+	token, err := s.runOnMaster(ctx, nil, s.listAddArgs(n.Node)...)
+	if err != nil {
+		return err
+	}
+	_, err = runRolekey(ctx, n.machine, []byte(token), "noded", "join", "-", "--node-name", string(n.Name), "--address", n.Address.String())
+	return err
+}
+
+func (s *survey) listAddArgs(n ganeti.Node) []string {
+	args := []string{"node", "add", string(n.Name), "--address", n.Address.String(), "--ttl=10m", fmt.Sprintf("--node-parameters=ssh_port=%d", n.SSHPort)}
+	if _, admitted := s.findMember(n.Name); admitted { // and interrupted before it stored its identity
+		args = append(args, "--readd")
+	}
+	return args
+}
+
+// chooseFirstMode returns the mode with which the record begins. It is full only if Rolekey's keys
+// open nodes already, so that they do so without a break.
+func (s *survey) chooseFirstMode() cluster.GanetiMode {
+	if s.hasCluster() && s.state.Info.Rolekey.SSHReach != cluster.ReachNone {
+		return s.want.Mode
+	}
+	return cluster.GanetiPeopleOnly
+}
+
+// listSettings returns the options of "cluster modify" that an existing cluster needs.
+func (s *survey) listSettings() (options []string) {
+	info, begins := s.state.Info, s.state.Record.Mode == ""
+	beginsFull := begins && s.chooseFirstMode() == cluster.GanetiFull
+	for option, needed := range map[string]bool{
+		"--candidate-pool-size=1": info.PoolSize != 1,
+		"--failover-by=voters":    info.Rolekey.FailoverBy == cluster.FailoverByMaster,
+		"--ssh-setup=yes":         !info.ModifySSHSetup,
+		"--ssh-reach=none":        s.want.Mode == cluster.GanetiPeopleOnly && info.Rolekey.SSHReach != cluster.ReachNone,
+		"--ssh-reach=candidates":  beginsFull && info.Rolekey.SSHReach != cluster.ReachCandidates,
+		sshLeaseOption:            beginsFull && info.Rolekey.SSHLeaseSeconds != uint32(SSHLease.Seconds()),
+	} {
+		if needed && s.hasCluster() {
+			options = append(options, option)
+		}
+	}
+	slices.Sort(options)
+	return options
+}
+
+func (s *survey) describeSettings() string {
+	options := s.listSettings()
+	return describeIf(len(options) > 0, "Change the cluster's settings: %s", strings.Join(options, " "))
+}
+
+func (r *run) changeSettings(ctx context.Context) error {
+	return r.changeCluster(ctx, nil, append([]string{"cluster", "modify"}, r.listSettings()...)...)
+}
+
+func (s *survey) describeRecord() string {
+	return describeIf(s.state.Record.Mode == "", "Record that Ganeti's cluster %s decides the roles", s.cfg.Name)
+}
+
+func (r *run) storeRecord(ctx context.Context) error {
+	if err := r.Master.StoreAdoption(ctx, r.cfg, r.chooseFirstMode()); err != nil {
+		return err
+	}
+	return r.refreshState(ctx)
+}
+
+func (s *survey) isCandidate(name cluster.Name) bool {
+	member, _ := s.findMember(name)
+	return member.MasterCandidate || !s.hasCluster() && name == s.self
+}
+
+func (s *survey) describeRoles() string {
+	up := s.selectNodes(func(n node) bool { return n.Candidate && !s.isCandidate(n.Name) && !s.isHeld(n.Name) })
+	down := s.selectNodes(func(n node) bool { return !n.Candidate && s.isCandidate(n.Name) })
+	changes := slices.DeleteFunc([]string{describeFor("promote %s", up), describeFor("demote %s", down)}, func(s string) bool { return s == "" })
+	return describeIf(len(changes) > 0, "Copy Ganeti's roles: %s", strings.Join(changes, "; "))
+}
+
+func (r *run) copyRoles(ctx context.Context) (err error) {
+	if r.openRoles, err = r.Master.CopyRoles(ctx, r.cfg); err != nil {
+		return fmt.Errorf("copy Ganeti's roles: %w", err)
+	}
+	return r.refreshState(ctx)
+}
+
+// checkUnchanged starts another pass if Ganeti's nodes or roles differ from those of the survey.
+func (r *run) checkUnchanged(ctx context.Context) error {
+	cfg, err := r.readConfig(ctx)
+	if err == nil && (!slices.Equal(cfg.Nodes, r.cfg.Nodes) || cfg.ModifySSHSetup != r.cfg.ModifySSHSetup) {
+		return errNextPass
+	}
+	return err
+}
+
+func (s *survey) describeAdmin() string {
+	if s.want.Admin == nil {
+		return ""
+	}
+	_, listed := s.findPerson(s.want.Admin.Name)
+	return describeIf(!listed, "Add the administrator %s", s.want.Admin.Name)
+}
+
+func (r *run) addAdmin(ctx context.Context) error {
+	return r.changeCluster(ctx, r.Admin.Keys, "cluster", "admin", "add", "--ssh-key=-", "--", r.Admin.Name)
+}
+
+func (s *survey) listUninstalled() []node {
+	return s.selectNodes(func(n node) bool { return n.facts.Installed != s.want.Mode || len(n.facts.Defects) > 0 })
+}
+
+func (s *survey) describeInstall() string {
+	if s.want.Mode == cluster.GanetiFull {
+		return describeFor("Install the hooks and the timer on %s", s.listUninstalled())
+	}
+	return describeFor("Install the timer on %s", s.listUninstalled())
+}
+
+func (r *run) installNodes(ctx context.Context) error {
+	return visitNodes(r.listUninstalled(), func(n node) error { return n.machine.Install(ctx, r.Mode) })
+}

@@ -1,0 +1,105 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/ganeti"
+)
+
+// Plan is what an adoption would do.
+type Plan struct {
+	Mode     cluster.GanetiMode `json:"mode"`
+	Cluster  cluster.Name       `json:"cluster"` // Rolekey's
+	Problems []Problem          `json:"problems"`
+	Notes    []string           `json:"notes"`
+	Nodes    []NodePlan         `json:"nodes"`
+	Steps    []string           `json:"steps"` // empty if there are problems, or if nothing is left to do
+}
+
+// NodePlan has the lines of root's authorized_keys on one node that Rolekey does not manage.
+type NodePlan struct {
+	Name      cluster.Name     `json:"name"`
+	Candidate bool             `json:"candidate"`
+	Retire    []RetiredLine    `json:"retire"`
+	Keep      []ganeti.KeyLine `json:"keep"`
+}
+
+// RetiredLine is a line that goes.
+type RetiredLine struct {
+	ganeti.KeyLine
+	Origin ganeti.KeyOrigin `json:"origin"`
+}
+
+// Problem is a check that has failed.
+type Problem struct {
+	Node   cluster.Name `json:"node,omitempty"` // empty: the cluster
+	Text   string       `json:"text"`
+	Remedy string       `json:"remedy"`
+}
+
+// String returns the problem without its remedy.
+func (p Problem) String() string {
+	if p.Node == "" {
+		return p.Text
+	}
+	return fmt.Sprintf("%s: %s", p.Node, p.Text)
+}
+
+// RefusedError is the error of an adoption that cannot continue until some problems are solved.
+type RefusedError struct{ Problems []Problem }
+
+// Error implements error.
+func (e *RefusedError) Error() string {
+	texts := make([]string, len(e.Problems))
+	for i, p := range e.Problems {
+		texts[i] = p.String()
+	}
+	return strings.Join(texts, "; ")
+}
+
+// MakePlan runs all checks, and changes nothing.
+func (a *Adopter) MakePlan(ctx context.Context) (Plan, error) {
+	s, err := a.takeSurvey(ctx)
+	if err != nil {
+		return Plan{}, err
+	}
+	p := Plan{
+		Mode: a.Mode, Cluster: s.chooseName(), Problems: append([]Problem{}, slices.Concat(s.listProblems(), s.checkCandidateCount())...),
+		Notes: s.listNotes(), Nodes: []NodePlan{}, Steps: []string{},
+	}
+	for _, n := range s.selectNodes(node.hasFacts) {
+		p.Nodes = append(p.Nodes, s.planNode(n))
+	}
+	for _, step := range listSteps(a.Mode) {
+		if text := step.describe(s); text != "" && len(p.Problems) == 0 {
+			p.Steps = append(p.Steps, text)
+		}
+	}
+	return p, nil
+}
+
+func (s *survey) planNode(n node) NodePlan {
+	gone, kept := s.splitLines(n)
+	p := NodePlan{Name: n.Name, Candidate: n.Candidate, Retire: []RetiredLine{}, Keep: append([]ganeti.KeyLine{}, kept...)}
+	for _, line := range gone {
+		p.Retire = append(p.Retire, RetiredLine{line, s.keys.FindOrigin(line)})
+	}
+	return p
+}
+
+// listNotes returns what the administrator should know although it stops nothing.
+func (s *survey) listNotes() []string {
+	guessed := s.selectNodes(func(n node) bool {
+		return slices.ContainsFunc(s.planNode(n).Retire, func(l RetiredLine) bool { return l.Origin == ganeti.KeyNamedAfterNode })
+	})
+	return slices.DeleteFunc([]string{
+		describeIf(s.state.Info.Rolekey.RecoveryKeys > 0 && len(s.want.Recipients) > 0,
+			"The cluster keeps its recovery key, so --recovery-recipient has no effect. To replace the key: rolekey cluster recovery-key new"),
+		describeIf(s.hasTakenOver() && !s.hasPersonKey(), "%s. To change that, %s", noPersonKey.Text, noPersonKey.Remedy),
+		describeFor("On %s, a line counts as Ganeti's only by its comment root@NODE. To keep such a line, change its comment", guessed),
+	}, func(note string) bool { return note == "" })
+}

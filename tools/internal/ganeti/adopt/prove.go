@@ -1,0 +1,116 @@
+package adopt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/tools/internal/ganeti"
+)
+
+const maxProofs = 6
+
+func (s *survey) describeProof() string {
+	return describeIf(!s.hasTakenOver() || len(s.listOutsiders()) > 0,
+		"Pin each node's own host key, and prove each candidate's login to each node with Rolekey's keys alone")
+}
+
+// listProvers returns the nodes whose logins Ganeti needs. Once Rolekey has taken over, a node
+// that root has demoted is meant to have none.
+func (s *survey) listProvers() []node {
+	return s.selectNodes(func(n node) bool { return n.Candidate && !(s.hasTakenOver() && s.isHeld(n.Name)) })
+}
+
+// checkCandidates fails if sync has not promoted one of Ganeti's candidates.
+func (r *run) checkCandidates(ctx context.Context) error {
+	var problems []Problem
+	for _, n := range r.listProvers() {
+		if !r.isCandidate(n.Name) {
+			problems = append(problems, explainUnpromoted(n.Name, strings.Join(r.openRoles, "; ")))
+		}
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	if err := r.checkUnchanged(ctx); err != nil {
+		return err
+	}
+	return &RefusedError{problems}
+}
+
+func explainUnpromoted(name cluster.Name, why string) Problem {
+	return Problem{
+		name, strings.TrimSuffix("it is a candidate in Ganeti, but Rolekey does not promote it, so it would have no key: "+why, ": "),
+		fmt.Sprintf("on Rolekey's master: rolekey node modify --master-capable=yes --master-candidate=yes %s; or demote it in Ganeti", name),
+	}
+}
+
+// proveLogins returns nil only if each login that Ganeti needs has worked with Rolekey's keys.
+func (r *run) proveLogins(ctx context.Context) error {
+	if err := r.checkCandidates(ctx); err != nil {
+		return err
+	}
+	var failures []Problem
+	attempt := 0
+	err := task.Retry(ctx, r.ProofBackoff, func() (bool, error) {
+		attempt++
+		if failures = r.attemptProof(ctx, attempt); len(failures) == 0 {
+			return true, nil
+		}
+		return attempt == maxProofs, r.checkUnchanged(ctx)
+	})
+	if err != nil || len(failures) == 0 {
+		return err
+	}
+	return errors.Join(&RefusedError{failures}, r.removePins(ctx))
+}
+
+// attemptProof pins again after a failure, because a node's map may have lacked a host key.
+func (s *survey) attemptProof(ctx context.Context, attempt int) []Problem {
+	unpinned := s.listUninstalled()
+	if attempt > 1 || len(s.listOutsiders()) > 0 {
+		unpinned = s.nodes
+	}
+	if err := visitNodes(unpinned, func(n node) error { return n.machine.PinHostKeys(ctx) }); err != nil {
+		return []Problem{{"", "the host keys could not be pinned: " + err.Error(), "see rolekey cluster verify"}}
+	}
+	return s.tryLogins(ctx, ganeti.RolekeyKeys, s.listProvers())
+}
+
+// tryLogins logs in from some nodes to all, and returns what has failed.
+func (s *survey) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []node) []Problem {
+	remedy := map[ganeti.KeyOwner]string{
+		ganeti.RolekeyKeys: "see rolekey cluster verify --all-pairs, and rolekey noded check on both nodes",
+		ganeti.GanetiKeys:  "Ganeti depends on Rolekey's keys, so adopt it without --people-only",
+	}[with]
+	found := make([][]Problem, len(from))
+	task.ForEach(from, maxParallel, func(i int, n node) {
+		failures, err := n.machine.ProveLogins(ctx, with, s.cfg.Nodes)
+		if err != nil {
+			found[i] = []Problem{{n.Name, "its logins could not be tried: " + err.Error(), remedy}}
+		}
+		for _, f := range failures {
+			found[i] = append(found[i], Problem{n.Name, fmt.Sprintf("it cannot log in to %s with the key of %s: %s", f.To, with, f.Reason), remedy})
+		}
+	})
+	return slices.Concat(found...)
+}
+
+// removePins follows a proof that has failed while Ganeti still has its keys: a pin may be the
+// cause, and would break Ganeti's ssh. This machine is first, because its pins apply to the calls.
+func (r *run) removePins(ctx context.Context) error {
+	if r.hasTakenOver() || slices.ContainsFunc(r.nodes, func(n node) bool { return n.facts.Installed == cluster.GanetiFull }) {
+		return nil
+	}
+	remove := func(n node) error {
+		if err := n.machine.Uninstall(ctx); err != nil || n.facts.Installed == "" {
+			return err
+		}
+		return n.machine.Install(ctx, n.facts.Installed)
+	}
+	return errors.Join(remove(r.findNode(r.Self)), visitNodes(r.selectNodes(func(n node) bool { return n.Name != r.Self }), remove))
+}

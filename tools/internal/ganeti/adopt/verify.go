@@ -1,0 +1,79 @@
+package adopt
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"rolekey/cluster"
+)
+
+// Result is what an adoption has done.
+type Result struct {
+	Mode               cluster.GanetiMode `json:"mode"`
+	Cluster            cluster.Name       `json:"cluster"`
+	UUID               cluster.UUID       `json:"uuid"`
+	Steps              []string           `json:"steps"` // that were begun
+	SSHLeaseSeconds    uint32             `json:"ssh_lease_seconds"`
+	PeopleLeaseSeconds uint32             `json:"people_lease_seconds"`
+	Open               []string           `json:"open"` // what sync has left open, and the errors of verify
+	Warnings           []string           `json:"warnings"`
+}
+
+// verifyReport is the part of "rolekey cluster verify --json" that counts here.
+type verifyReport struct {
+	OK       bool      `json:"ok"`
+	Errors   []finding `json:"errors"`
+	Warnings []finding `json:"warnings"`
+}
+
+type finding struct {
+	Code   string `json:"code"`
+	Name   string `json:"name"`
+	Text   string `json:"text"`
+	Remedy string `json:"remedy"`
+}
+
+func (f finding) String() string {
+	text := fmt.Sprintf("%s: %s", strings.TrimSpace(f.Code+" "+f.Name), f.Text)
+	if f.Remedy != "" {
+		text += "; remedy: " + f.Remedy
+	}
+	return text
+}
+
+// verifyCluster stores a report, without which verify would fail, and adds verify's findings to the result.
+func (r *run) verifyCluster(ctx context.Context) error {
+	info := r.state.Info
+	r.result.Cluster, r.result.UUID = info.Name, info.UUID
+	r.result.SSHLeaseSeconds, r.result.PeopleLeaseSeconds = info.Rolekey.SSHLeaseSeconds, info.Rolekey.PeopleLease
+	r.result.Open = append(r.result.Open, r.openRoles...)
+	if err := r.Master.StoreReport(ctx, r.cfg); err != nil {
+		return fmt.Errorf("store the report for verify: %w", err)
+	}
+	report, err := r.fetchVerifyReport(ctx)
+	for _, f := range report.Errors {
+		r.result.Open = append(r.result.Open, f.String())
+	}
+	for _, f := range report.Warnings {
+		r.result.Warnings = append(r.result.Warnings, f.String())
+	}
+	return err
+}
+
+func (s *survey) fetchVerifyReport(ctx context.Context) (report verifyReport, err error) {
+	m, err := s.findMaster()
+	if err != nil {
+		return report, err
+	}
+	args := []string{"cluster", "verify", "--json"}
+	result, err := m.RunRolekey(ctx, nil, args...)
+	if err != nil {
+		return report, err
+	}
+	if json.Unmarshal([]byte(result.Stdout), &report) != nil || !report.OK && len(report.Errors) == 0 {
+		return verifyReport{}, explainExit(result, args)
+	}
+	return report, nil
+}
