@@ -22,6 +22,7 @@ const SSHLease = 30 * 24 * time.Hour
 const (
 	maxPasses   = 6  // one ends at Ganeti's flag, and one at each change of Ganeti's nodes
 	maxParallel = 16 // machines that are worked on at once
+	maxAttempts = 6  // to promote, and to log in
 )
 
 // Options is what the administrator asks for.
@@ -67,8 +68,8 @@ type Adopter struct {
 	Lock         func(context.Context) (unlock func(), err error) // keeps sync and release out
 	CheckVersion func(ganetiVersion string) error
 	Announce     func(step string) // called before each step that changes something
-	// ProofBackoff has the pauses between attempts to prove the logins. New keys need a moment to spread.
-	ProofBackoff task.Backoff
+	// Backoff has the pauses between attempts to promote and to log in. New nodes and keys need a moment to spread.
+	Backoff task.Backoff
 }
 
 // errNextPass ends a pass whose survey is out of date.
@@ -107,7 +108,7 @@ func (r *run) makePass(ctx context.Context) (err error) {
 		return err
 	}
 	if problems := r.listProblems(); len(problems) > 0 {
-		return &RefusedError{problems}
+		return &RefusedError{Problems: problems}
 	}
 	for _, s := range listSteps(r.Mode) {
 		if err := r.takeStep(ctx, s); err != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/task"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -143,9 +144,22 @@ func (s *survey) describeRoles() string {
 	return describeIf(len(changes) > 0, "Copy Ganeti's roles: %s", strings.Join(changes, "; "))
 }
 
-func (r *run) copyRoles(ctx context.Context) (err error) {
+// copyRoles repeats sync while a promotion is missing: a node that has just joined may not answer yet.
+func (r *run) copyRoles(ctx context.Context) error {
+	attempt := 0
+	return task.Retry(ctx, r.Backoff, func() (bool, error) {
+		attempt++
+		err := r.copyRolesOnce(ctx)
+		return r.describeRoles() == "" || !r.state.Info.Rolekey.RAPIMayPromote || attempt == maxAttempts, err
+	})
+}
+
+func (r *run) copyRolesOnce(ctx context.Context) (err error) {
+	if err := r.checkUnchanged(ctx); err != nil {
+		return err
+	}
 	if r.openRoles, err = r.Master.CopyRoles(ctx, r.cfg); err != nil {
-		return fmt.Errorf("copy Ganeti's roles: %w", err)
+		return cmp.Or(r.checkUnchanged(ctx), fmt.Errorf("copy Ganeti's roles: %w", err)) // a hook may have stored newer ones
 	}
 	return r.refreshState(ctx)
 }
@@ -155,6 +169,9 @@ func (r *run) checkUnchanged(ctx context.Context) error {
 	cfg, err := r.readConfig(ctx)
 	if err == nil && (!slices.Equal(cfg.Nodes, r.cfg.Nodes) || cfg.ModifySSHSetup != r.cfg.ModifySSHSetup) {
 		return errNextPass
+	}
+	if err == nil {
+		r.cfg.Serial = cfg.Serial
 	}
 	return err
 }

@@ -50,7 +50,10 @@ func (p Problem) String() string {
 }
 
 // RefusedError is the error of an adoption that cannot continue until some problems are solved.
-type RefusedError struct{ Problems []Problem }
+type RefusedError struct {
+	Problems []Problem
+	Cleanup  error // why the pins of a failed proof are still there
+}
 
 // Error implements error.
 func (e *RefusedError) Error() string {

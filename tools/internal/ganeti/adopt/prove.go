@@ -12,8 +12,6 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-const maxProofs = 6
-
 func (s *survey) describeProof() string {
 	return describeIf(!s.hasTakenOver() || len(s.listOutsiders()) > 0,
 		"Pin each node's own host key, and prove each candidate's login to each node with Rolekey's keys alone")
@@ -39,7 +37,7 @@ func (r *run) checkCandidates(ctx context.Context) error {
 	if err := r.checkUnchanged(ctx); err != nil {
 		return err
 	}
-	return &RefusedError{problems}
+	return &RefusedError{Problems: problems}
 }
 
 func explainUnpromoted(name cluster.Name, why string) Problem {
@@ -56,17 +54,17 @@ func (r *run) proveLogins(ctx context.Context) error {
 	}
 	var failures []Problem
 	attempt := 0
-	err := task.Retry(ctx, r.ProofBackoff, func() (bool, error) {
+	err := task.Retry(ctx, r.Backoff, func() (bool, error) {
 		attempt++
 		if failures = r.attemptProof(ctx, attempt); len(failures) == 0 {
 			return true, nil
 		}
-		return attempt == maxProofs, r.checkUnchanged(ctx)
+		return attempt == maxAttempts, r.checkUnchanged(ctx)
 	})
 	if err != nil || len(failures) == 0 {
 		return err
 	}
-	return errors.Join(&RefusedError{failures}, r.removePins(ctx))
+	return &RefusedError{Problems: failures, Cleanup: r.removePins(ctx)}
 }
 
 // attemptProof pins again after a failure, because a node's map may have lacked a host key.

@@ -1,0 +1,163 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/tools/cli"
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/adopt"
+	"rolekey/tools/internal/ganeti/host"
+)
+
+func init() { subcommands = append(subcommands, (*app).newAdoptCommand) }
+
+const adoptHelp = `Run it on Ganeti's master, with the same package of Rolekey on all nodes. The command checks
+all nodes, lists the lines of root's authorized_keys that go and stay, and asks. Then it founds
+a cluster, joins the nodes over Ganeti's ssh, copies the roles, and pins each node's own host
+key. It proves every login that Ganeti needs before it sets Ganeti's modify_ssh_setup to false
+and retires Ganeti's keys. Hooks and a timer keep the roles equal from then on.
+
+Ganeti's ssh then depends on Rolekey's SSH lease, which is set to 30 days. So one key of a
+person must be in root's authorized_keys on all nodes, outside Rolekey's block and without
+options. With it, rolekey ganeti release works when Rolekey has lost its majority.
+
+With --people-only, Ganeti keeps its keys and none of its files changes. Rolekey adds people
+and grants, and the timer copies the roles. A later run without the option takes over.
+
+If the command is interrupted, Ganeti keeps working, and a second run finishes. A run after a
+finished adoption repairs what is missing. If this machine is in a cluster of Rolekey, as after
+a release, that cluster is used, and keeps its recovery key.
+
+Exit codes: 0 adopted and verified; 1 failed, or a check failed; 3 adopted, but something is
+open; 4 no majority of the voters; 11 this is not Ganeti's master; 13 declined.`
+
+func (a *app) newAdoptCommand() *cobra.Command {
+	var f adoptFlags
+	cmd := &cobra.Command{
+		Use:   "adopt --recovery-recipient KEY",
+		Short: "Take over root's SSH keys and host keys from Ganeti",
+		Long:  adoptHelp,
+		Example: `  rolekey ganeti adopt --recovery-recipient alice.pub --dry-run
+  rolekey ganeti adopt --recovery-recipient alice.pub
+  rolekey ganeti adopt --recovery-recipient alice.pub --people-only --admin alice --ssh-key alice.pub`,
+		Args: refuseArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			opts, err := f.readOptions(a.in, time.Now())
+			if err != nil {
+				return err
+			}
+			adopter, err := a.newAdopter(opts)
+			if err != nil {
+				return err
+			}
+			return a.runAdoption(cmd.Context(), adopter, f)
+		},
+	}
+	f.addFlags(cmd)
+	a.addJSONFlag(cmd)
+	return cmd
+}
+
+func (a *app) newAdopter(opts adopt.Options) (*adopt.Adopter, error) {
+	local, ssh := host.NewLocal(a.layout), host.SSHOptions{Layout: a.layout}
+	self, master, err := local.ReadNames()
+	if err != nil {
+		return nil, err
+	}
+	if self != master {
+		return nil, adopt.RefuseOtherMaster(master)
+	}
+	return &adopt.Adopter{
+		Options: opts, Self: self, Local: local, Master: adopt.DialedMaster{SSH: ssh},
+		Connect:      func(cfg ganeti.Config) map[cluster.Name]ganeti.Machine { return host.Connect(cfg, local, self, ssh) },
+		CheckVersion: host.CheckVersion,
+		Announce:     a.announceStep,
+		Backoff:      task.Backoff{First: 500 * time.Millisecond, Max: 8 * time.Second},
+		Lock: func(ctx context.Context) (func(), error) {
+			if err := local.UndoDrain(ctx); err != nil { // an interrupted run may have left Ganeti's queue drained
+				return nil, err
+			}
+			return local.Lock(ctx)
+		},
+	}, nil
+}
+
+// adoptionJSON is what --json prints.
+type adoptionJSON struct {
+	adopt.Plan
+	DryRun  bool          `json:"dry_run"`
+	Changed bool          `json:"changed"`
+	Result  *adopt.Result `json:"result"`          // null unless the steps were begun
+	Error   string        `json:"error,omitempty"` // why they were not finished
+}
+
+func (a *app) runAdoption(ctx context.Context, adopter *adopt.Adopter, f adoptFlags) error {
+	plan, err := adopter.MakePlan(ctx)
+	if err != nil {
+		return err
+	}
+	asks := len(plan.Steps) > 0 && !f.dryRun && !f.force
+	a.showAdoptionPlan(plan, asks, f.dryRun)
+	report := adoptionJSON{Plan: plan, DryRun: f.dryRun}
+	if len(plan.Problems) > 0 {
+		a.printProblems(plan.Problems)
+		return a.endAdoption(report, &exitError{cli.ExitFailed, "Failure: Ganeti cannot be adopted like this. Nothing was changed."})
+	}
+	if f.dryRun {
+		return a.endAdoption(report, nil)
+	}
+	if asks {
+		if err := a.requireConfirmation("Continue?"); err != nil {
+			return err
+		}
+	}
+	return a.applyAdoption(ctx, adopter, report)
+}
+
+func (a *app) applyAdoption(ctx context.Context, adopter *adopt.Adopter, report adoptionJSON) error {
+	result, err := adopter.Apply(ctx)
+	report.Result, report.Changed = &result, len(result.Steps) > 0
+	if err != nil {
+		report.Error = err.Error()
+		if refused := (*adopt.RefusedError)(nil); errors.As(err, &refused) {
+			report.Problems = refused.Problems
+		}
+		return a.endAdoption(report, a.explainUnfinished(err))
+	}
+	a.showAdoptionResult(result)
+	if len(result.Open) > 0 {
+		err = &exitError{cli.ExitPending, "Ganeti is adopted, but the points above are open. See rolekey cluster verify."}
+	}
+	return a.endAdoption(report, err)
+}
+
+// explainUnfinished prints why the steps have ended, and returns the error with the exit code.
+func (a *app) explainUnfinished(err error) error {
+	code := cli.ExitFailed
+	if refused := (*adopt.RefusedError)(nil); errors.As(err, &refused) {
+		a.printProblems(refused.Problems)
+		if refused.Cleanup != nil {
+			a.printWarning("The pins could not be removed: %v", refused.Cleanup)
+		}
+	} else {
+		code = cli.Report(a.err, err)
+	}
+	return &exitError{code, "The adoption is not finished. Run the command again; rolekey ganeti release reverses it."}
+}
+
+func (a *app) endAdoption(report adoptionJSON, err error) error {
+	if !a.asJSON {
+		return err
+	}
+	if lost := a.printJSON(report); lost != nil {
+		return fmt.Errorf("report the adoption: %w", lost)
+	}
+	return err
+}

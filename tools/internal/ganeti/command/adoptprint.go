@@ -1,0 +1,124 @@
+package command
+
+import (
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/adopt"
+)
+
+var originTexts = map[ganeti.KeyOrigin]string{
+	ganeti.KeyListed:         "in ganeti_pub_keys",
+	ganeti.KeyOnNode:         "a key of root on a node",
+	ganeti.KeyRetired:        "retired earlier",
+	ganeti.KeyNamedAfterNode: "named after a node",
+	"":                       "the key of another line that goes",
+}
+
+// showAdoptionPlan prints the plan. With --json it does so only if a question follows.
+func (a *app) showAdoptionPlan(p adopt.Plan, asks, dryRun bool) {
+	w := a.out
+	if a.asJSON {
+		if w = a.err; !asks {
+			return
+		}
+	}
+	if p.Mode == cluster.GanetiFull && (dryRun || len(p.Steps)+len(p.Problems) > 0) {
+		printKeyLines(w, p.Nodes)
+	}
+	for _, note := range p.Notes {
+		printLine(w, "Note: %s", []any{note})
+	}
+	switch {
+	case len(p.Problems) > 0:
+	case len(p.Steps) == 0:
+		fmt.Fprintln(w, "All checks have passed, and nothing is left to change.")
+	case asks || dryRun:
+		fmt.Fprintln(w, "All checks have passed. The steps are:")
+		for i, step := range p.Steps {
+			printLine(w, "  %2d. %s", []any{i + 1, step})
+		}
+	}
+}
+
+func printKeyLines(w io.Writer, nodes []adopt.NodePlan) {
+	for _, n := range nodes {
+		if len(n.Retire)+len(n.Keep) > 0 {
+			printLine(w, "root's authorized_keys on %s:", []any{n.Name})
+		}
+		for _, line := range n.Retire {
+			printLine(w, "  goes   %s (%s)", []any{formatKeyLine(line.KeyLine), originTexts[line.Origin]})
+		}
+		for _, line := range n.Keep {
+			printLine(w, "  stays  %s", []any{formatKeyLine(line)})
+		}
+	}
+}
+
+func formatKeyLine(line ganeti.KeyLine) string {
+	text := strings.TrimSpace(fmt.Sprintf("%s %s %s", line.Type, line.Fingerprint, line.Comment))
+	if line.HasOptions {
+		text += ", with options"
+	}
+	return text
+}
+
+func (a *app) printProblems(problems []adopt.Problem) {
+	for _, p := range problems {
+		a.printWarning("  - ERROR: %s\n    remedy: %s", p.String(), p.Remedy)
+	}
+}
+
+func (a *app) announceStep(text string) {
+	if !a.asJSON {
+		a.printData("* %s", text)
+	}
+}
+
+func (a *app) showAdoptionResult(r adopt.Result) {
+	for _, text := range r.Warnings {
+		a.printWarning("  - WARNING: %s", text)
+	}
+	for _, text := range r.Open {
+		a.printWarning("  - OPEN: %s", text)
+	}
+	if file := filepath.Join(a.layout.StateDir(), "recovery-"+r.UUID.String()+".age"); len(r.Steps) > 0 && atomicfile.Exists(file) {
+		a.printWarning("The encrypted recovery key is in %s. Keep a copy outside the cluster.", file)
+	}
+	switch {
+	case a.asJSON:
+	case r.Mode == cluster.GanetiFull:
+		a.printData(fullPromise, r.Cluster, formatLease(r.SSHLeaseSeconds))
+	default:
+		a.printData(peopleOnlyPromise, r.Cluster)
+	}
+}
+
+const fullPromise = `Rolekey's cluster %s has taken over root's SSH keys and host keys from Ganeti.
+While Rolekey has its majority, a node that Ganeti demotes loses SSH access, running sessions
+and grants on all reachable nodes before Ganeti's command returns. No more is promised:
+  - Ganeti's own RPC still makes each of its candidates root on all nodes.
+  - Whoever can promote a node in Ganeti gets all of Rolekey's secrets.
+  - Ganeti's shared secrets stay on all nodes, so nobody can be root on only some.
+  - Ganeti's ssh stops when Rolekey has had no majority for its SSH lease of %s.
+    With a person's key, rolekey ganeti release gives Ganeti its keys back even then.`
+
+const peopleOnlyPromise = `Rolekey's cluster %s manages people and grants beside Ganeti, and its timer
+copies Ganeti's roles. No more is promised:
+  - Ganeti keeps its SSH keys and host keys; its ssh and its RPC make each candidate root on all nodes.
+  - Whoever can promote a node in Ganeti gets all of Rolekey's secrets.
+  - Ganeti's shared secrets stay on all nodes, so nobody can be root on only some.`
+
+func formatLease(seconds uint32) string {
+	const day = 24 * 60 * 60
+	if seconds%day == 0 && seconds > day {
+		return fmt.Sprintf("%d days", seconds/day)
+	}
+	return (time.Duration(seconds) * time.Second).String()
+}
