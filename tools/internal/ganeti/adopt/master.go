@@ -56,7 +56,7 @@ func (m DialedMaster) CopyRoles(ctx context.Context, cfg ganeti.Config) (open []
 		err = errors.New(result.Ignored)
 	}
 	for _, issue := range result.Open {
-		open = append(open, issue.String())
+		open = append(open, issue.Text)
 	}
 	return open, err
 }
