@@ -12,7 +12,7 @@ import (
 // Result is what an adoption has done.
 type Result struct {
 	Mode               cluster.GanetiMode `json:"mode"`
-	Cluster            cluster.Name       `json:"cluster"`
+	Cluster            cluster.Name       `json:"cluster,omitempty"`
 	UUID               cluster.UUID       `json:"uuid"`
 	Steps              []string           `json:"steps"` // that were begun
 	SSHLeaseSeconds    uint32             `json:"ssh_lease_seconds"`

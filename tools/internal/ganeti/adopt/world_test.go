@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -125,10 +126,9 @@ func encode[T any](v T) (string, error) {
 func (w *world) interpret(m *ganetitest.Machine, input string, args []string) (string, error) {
 	switch words := args[0] + " " + args[1]; {
 	case words == "noded status":
-		return encode(w.status[m.Name])
-	case words == "api state":
-		return encode(w.state)
-	case words == "api report":
+		s := w.status[m.Name]
+		return encode(map[string]string{"state": s.State, "cluster": s.Cluster.String(), "name": string(cmp.Or(s.Name, m.Name))})
+	case words == "api state", words == "api report":
 		return "", nil
 	case words == "api roles":
 		return "", w.copyRoles(input)
@@ -239,12 +239,15 @@ func (w *world) copyRoles(config string) error {
 
 // The methods of Master are calls of a machine, so that FailFrom counts them.
 
-func (w *world) ReadState(ctx context.Context, _ ganeti.Config) (s State, err error) {
-	text, err := runRolekey(ctx, w.node(1), nil, "api", "state")
-	if err == nil {
-		err = json.Unmarshal([]byte(text), &s)
+func (w *world) ReadState(ctx context.Context, _ ganeti.Config) (State, error) {
+	if _, err := runRolekey(ctx, w.node(1), nil, "api", "state"); err != nil {
+		return State{}, err
 	}
-	return s, err
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	s := w.state
+	s.Nodes, s.People = slices.Clone(s.Nodes), slices.Clone(s.People)
+	return s, nil
 }
 
 func (w *world) StoreAdoption(ctx context.Context, cfg ganeti.Config, mode cluster.GanetiMode) error {

@@ -125,7 +125,7 @@ func addAdminKeys(admin *adopt.Admin, text []byte) error {
 		if err != nil {
 			return fmt.Errorf("line %d: %w", k.Line, err)
 		}
-		admin.Keys = fmt.Appendln(admin.Keys, strings.Join(k.Options, ","), k.String(), k.Comment)
+		admin.Keys = fmt.Appendln(admin.Keys, strings.TrimSpace(strings.Join(k.Options, ",")+" "+k.String()+" "+k.Comment))
 		admin.Fingerprints = append(admin.Fingerprints, key.Fingerprint())
 	}
 	return nil
