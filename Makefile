@@ -59,7 +59,8 @@ LINTERS := .cache/bin/gofumpt-$(GOFUMPT_VERSION) .cache/bin/staticcheck-$(STATIC
 # It builds the packages.
 NFPM := .cache/bin/nfpm-$(NFPM_VERSION)
 
-UNITS := rolekey-noded.service rolekey-masterd.service rolekey-verify.service rolekey-verify.timer rolekey-tpm.socket rolekey-tpm@.service
+UNITS := rolekey-noded.service rolekey-masterd.service rolekey-verify.service rolekey-verify.timer rolekey-tpm.socket rolekey-tpm@.service \
+	rolekey-ganeti.service rolekey-ganeti.timer rolekey-ganeti.path
 EXAMPLES := tools/monitoring/rolekey.rules.yml tools/monitoring/rolekey.dashboard.json $(wildcard tools/install/firewall/*)
 
 PREFIX ?= /usr

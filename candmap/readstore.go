@@ -28,3 +28,17 @@ func ReadStoredMaps(dir string, limit int) (maps []*Map) {
 	}
 	return maps
 }
+
+// ReadStoredRoster returns the roster that a FileStore in dir has saved last. It changes nothing.
+// It can fail while a Keeper replaces the roster.
+func ReadStoredRoster(dir string) (*Roster, error) {
+	s := &FileStore{dir: dir}
+	saved, err := s.Load()
+	if err != nil {
+		return nil, err
+	}
+	return AssembleRoster(saved.Roster, func(d cluster.Digest) []byte {
+		doc, _ := s.Doc(d) // AssembleRoster reports a missing document
+		return doc
+	})
+}

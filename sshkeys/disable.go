@@ -18,22 +18,28 @@ const DisabledPrefix = "# revoked by Rolekey: "
 // content. It replaces the file atomically and keeps its owner, mode and label. If somebody
 // changes the file meanwhile, it calls choose again.
 func (f File) CommentOut(choose func(content []byte) []int) error {
+	return f.Edit(func(content []byte) ([]byte, error) { return prefixLines(content, choose(content)), nil })
+}
+
+// Edit replaces an authorized_keys file by what change returns for its content, with the care of
+// CommentOut. If change fails, the file stays as it is.
+func (f File) Edit(change func(content []byte) ([]byte, error)) error {
 	for range tries {
-		if err := f.commentOut(choose); !errors.Is(err, errChanged) {
+		if err := f.edit(change); !errors.Is(err, errChanged) {
 			return err
 		}
 	}
 	return fmt.Errorf("write %s: %w", f.Path, ErrBusy)
 }
 
-func (f File) commentOut(choose func([]byte) []int) error {
+func (f File) edit(change func([]byte) ([]byte, error)) error {
 	old, err := f.read()
 	if err != nil {
 		return err
 	}
-	want := prefixLines(old.content, choose(old.content))
-	if bytes.Equal(want, old.content) {
-		return nil
+	want, err := change(old.content)
+	if err != nil || bytes.Equal(want, old.content) {
+		return err
 	}
 	if len(want) > MaxFile {
 		return fmt.Errorf("write %s: it would have more than %d MiB", f.Path, MaxFile>>20)

@@ -23,12 +23,14 @@ type Config struct {
 
 // Node is a node of Ganeti.
 type Node struct {
-	UUID          string       `json:"uuid"`
-	Name          cluster.Name `json:"name"`
-	Address       netip.Addr   `json:"address"`
-	SSHPort       uint16       `json:"ssh_port"` // from the node, its group or the cluster
-	Candidate     bool         `json:"candidate"`
-	MasterCapable bool         `json:"master_capable"`
-	Offline       bool         `json:"offline"`
-	Drained       bool         `json:"drained"`
+	UUID    string       `json:"uuid"`
+	Name    cluster.Name `json:"name"`
+	Address netip.Addr   `json:"address"`
+	// Secondary is the address in the replication network. It is zero if the node has only one address.
+	Secondary     netip.Addr `json:"secondary,omitzero"`
+	SSHPort       uint16     `json:"ssh_port"` // from the node, its group or the cluster
+	Candidate     bool       `json:"candidate"`
+	MasterCapable bool       `json:"master_capable"`
+	Offline       bool       `json:"offline"`
+	Drained       bool       `json:"drained"`
 }

@@ -41,7 +41,7 @@ type Machine interface {
 	// RetireKeys moves the lines with these fingerprints from authorized_keys to the file of retired lines.
 	RetireKeys(ctx context.Context, fingerprints []string) error
 	// EnsureKeys makes the key pair of root that Ganeti expects and its host keys, if they are missing.
-	EnsureKeys(ctx context.Context) (OwnKeys, error)
+	EnsureKeys(ctx context.Context, keyType string, bits int) (OwnKeys, error)
 	// RestoreKeys writes the files with which Ganeti's own keys work, and offers Ganeti's key as
 	// OfferOwnKey does. It removes no line of authorized_keys.
 	RestoreKeys(ctx context.Context, r Restoration) error
@@ -51,9 +51,9 @@ type Machine interface {
 
 // Facts describes one machine.
 type Facts struct {
-	Name           cluster.Name `json:"name"`   // as Ganeti names this machine
-	Master         cluster.Name `json:"master"` // of Ganeti, by this machine's ssconf
-	ClusterName    cluster.Name `json:"cluster_name"`
+	Name           cluster.Name `json:"name,omitempty"`   // as Ganeti names this machine
+	Master         cluster.Name `json:"master,omitempty"` // of Ganeti, by this machine's ssconf
+	ClusterName    cluster.Name `json:"cluster_name,omitempty"`
 	GanetiVersion  string       `json:"ganeti_version"`
 	RolekeyVersion string       `json:"rolekey_version"`
 	OpenSSHVersion string       `json:"openssh_version"` // of the client, such as 9.2

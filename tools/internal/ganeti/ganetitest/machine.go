@@ -167,7 +167,7 @@ func (m *Machine) RetireKeys(ctx context.Context, fingerprints []string) error {
 }
 
 // EnsureKeys implements ganeti.Machine.
-func (m *Machine) EnsureKeys(ctx context.Context) (keys ganeti.OwnKeys, err error) {
+func (m *Machine) EnsureKeys(ctx context.Context, _ string, _ int) (keys ganeti.OwnKeys, err error) {
 	err = m.change(ctx, "EnsureKeys", func() {
 		if m.RootKey == "" {
 			m.RootKey = m.makeRootKey()

@@ -75,7 +75,7 @@ func (r *run) restoreKeys(ctx context.Context) error {
 // collectKeys has each node make the keys that it lacks. Only public keys leave it.
 func (r *run) collectKeys(ctx context.Context) (keyPlan, error) {
 	present, err := collectAnswers(ctx, r, r.listReached(), func(_ ganeti.Node, m ganeti.Machine) (nodeKeys, error) {
-		own, err := m.EnsureKeys(ctx)
+		own, err := m.EnsureKeys(ctx, r.cfg.SSHKeyType, r.cfg.SSHKeyBits)
 		if err != nil {
 			return nodeKeys{}, err
 		}

@@ -1,0 +1,173 @@
+package host
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/noded/identity"
+	"rolekey/sshkeys"
+	"rolekey/tools/internal/ganeti"
+)
+
+const (
+	authorizedFile = "authorized_keys"
+	retiredFile    = "retired_keys"
+	maxComment     = 200
+	editTries      = 100
+	editPause      = 50 * time.Millisecond
+)
+
+// listAuthorizedFiles returns the file that Ganeti writes, and the other one that sshd reads by default.
+func (l *Local) listAuthorizedFiles() []string {
+	if info, err := os.Lstat(l.inRootSSH(authorizedFile + "2")); err == nil && info.Mode().IsRegular() {
+		return []string{authorizedFile, authorizedFile + "2"}
+	}
+	return []string{authorizedFile}
+}
+
+// findOwner returns the cluster whose lines are Rolekey's.
+func (l *Local) findOwner() (sshkeys.Owner, error) {
+	id, err := identity.Read(l.layout.NodeDir())
+	if id == nil {
+		return sshkeys.Owner{}, err
+	}
+	return sshkeys.Owner{Cluster: id.Cluster}, nil
+}
+
+func (l *Local) listAuthorized() (lines []ganeti.KeyLine, err error) {
+	owner, err := l.findOwner()
+	for _, name := range l.listAuthorizedFiles() {
+		text, readErr := readOptional(l.inRootSSH(name))
+		lines, err = append(lines, describeLines(owner, text)...), errors.Join(err, readErr)
+	}
+	return lines, err
+}
+
+func (l *Local) listRetired() ([]ganeti.KeyLine, error) {
+	text, err := readOptional(l.inState(retiredFile))
+	return describeLines(sshkeys.Owner{}, text), err
+}
+
+func describeLines(owner sshkeys.Owner, text []byte) (lines []ganeti.KeyLine) {
+	for _, k := range owner.ListForeignKeys(text, nil) {
+		lines = append(lines, ganeti.KeyLine{
+			Fingerprint: k.Key.Fingerprint(), Type: k.Key.Type, HasOptions: len(k.Options) > 0,
+			Comment: strings.ToValidUTF8(k.Comment[:min(len(k.Comment), maxComment)], ""),
+		})
+	}
+	return lines
+}
+
+// RetireKeys implements ganeti.Machine.
+func (l *Local) RetireKeys(ctx context.Context, fingerprints []string) error {
+	return l.changeFiles(ctx, func() error {
+		owner, err := l.findOwner()
+		if err != nil {
+			return err
+		}
+		retire := func(text []byte) ([]byte, error) {
+			kept, retired := splitLines(owner, text, fingerprints)
+			return kept, l.saveRetired(retired)
+		}
+		for _, name := range l.listAuthorizedFiles() {
+			err = errors.Join(err, l.editAuthorized(ctx, name, retire))
+		}
+		return err
+	})
+}
+
+// splitLines takes the lines of others with these keys out of a text.
+func splitLines(owner sshkeys.Owner, text []byte, fingerprints []string) (kept []byte, retired [][]byte) {
+	chosen := map[int]bool{}
+	for _, k := range owner.ListForeignKeys(text, nil) {
+		chosen[k.Line] = slices.Contains(fingerprints, k.Key.Fingerprint())
+	}
+	for i, line := range slices.Collect(bytes.Lines(text)) {
+		if chosen[i+1] {
+			retired = append(retired, endLine(line))
+		} else {
+			kept = append(kept, line...)
+		}
+	}
+	return kept, retired
+}
+
+// endLine adds a newline to a text whose last line has none.
+func endLine(text []byte) []byte {
+	if len(text) == 0 || text[len(text)-1] == '\n' {
+		return text
+	}
+	return append(slices.Clip(text), '\n')
+}
+
+func (l *Local) saveRetired(lines [][]byte) error {
+	if len(lines) == 0 {
+		return nil
+	}
+	path := l.inState(retiredFile)
+	text, err := readOptional(path)
+	if err != nil {
+		return err
+	}
+	for _, line := range lines {
+		if !slices.ContainsFunc(slices.Collect(bytes.Lines(text)), func(have []byte) bool { return bytes.Equal(have, line) }) {
+			text = append(endLine(text), line...)
+		}
+	}
+	return writeOwnFile(path, text, 0o600, nil)
+}
+
+// appendLines adds the lines whose keys no line of others lets in without restrictions.
+func appendLines(owner sshkeys.Owner, text []byte, lines []string) []byte {
+	var have []cluster.SSHKey
+	for _, k := range owner.ListForeignKeys(text, nil) {
+		if len(k.Options) == 0 {
+			have = append(have, k.Key)
+		}
+	}
+	for _, line := range lines {
+		if k, ok := parsePlainKey(line); ok && !slices.ContainsFunc(have, k.Key.Equal) {
+			text, have = append(slices.Clip(endLine(text)), line+"\n"...), append(have, k.Key)
+		}
+	}
+	return text
+}
+
+// parsePlainKey reads one line that has a key and no options.
+func parsePlainKey(line string) (sshkeys.ForeignKey, bool) {
+	keys := sshkeys.Owner{}.ListForeignKeys([]byte(line), nil)
+	if len(keys) != 1 || len(keys[0].Options) > 0 || strings.ContainsAny(line, "\r\n\x00") {
+		return sshkeys.ForeignKey{}, false
+	}
+	return keys[0], true
+}
+
+// editAuthorized applies change until it finds nothing to change. So it waits for a process that has the
+// file open for writing, and repeats a change that a simultaneous write of noded has undone.
+func (l *Local) editAuthorized(ctx context.Context, name string, change func([]byte) ([]byte, error)) error {
+	account := sshkeys.Account{Name: findAccount(), UID: os.Geteuid(), GID: os.Getegid(), Home: l.layout.RootHome()}
+	file, err := sshkeys.File{Path: l.inRootSSH(name), Account: account}, sshkeys.ErrBusy
+	for range editTries {
+		done := false
+		editErr := file.Edit(func(text []byte) ([]byte, error) {
+			want, err := change(text)
+			done = bytes.Equal(want, text)
+			return want, err
+		})
+		if errors.Is(editErr, sshkeys.ErrWriting) {
+			err, editErr = sshkeys.ErrWriting, task.Pause(ctx, editPause)
+		}
+		if done || editErr != nil {
+			return editErr
+		}
+	}
+	return fmt.Errorf("write %s: %w", file.Path, err)
+}

@@ -1,0 +1,133 @@
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/buildinfo"
+	"rolekey/tools/internal/ganeti"
+)
+
+const (
+	// protocol changes if a release gives a call another meaning. Releases with the same one work together.
+	protocol = 1
+	// answerMark begins the line of the answer. Root's shell may print other lines.
+	answerMark = "\nrolekey-answer "
+)
+
+// method is a method of ganeti.Machine.
+type method string
+
+const (
+	inspect           method = "inspect"
+	readConfig        method = "read-config"
+	runRolekey        method = "run-rolekey"
+	prepareJoin       method = "prepare-join"
+	offerOwnKey       method = "offer-own-key"
+	install           method = "install"
+	pinHostKeys       method = "pin-host-keys"
+	uninstall         method = "uninstall"
+	proveLogins       method = "prove-logins"
+	retireKeys        method = "retire-keys"
+	ensureKeys        method = "ensure-keys"
+	restoreKeys       method = "restore-keys"
+	setModifySSHSetup method = "set-modify-ssh-setup"
+)
+
+func (m method) limitTime() time.Duration {
+	if m == runRolekey || m == proveLogins || m == setModifySSHSetup {
+		return longCall
+	}
+	return shortCall
+}
+
+// request has the arguments of all methods.
+type request struct {
+	Protocol     int                `json:"protocol"`
+	Method       method             `json:"method"`
+	Input        []byte             `json:"input,omitzero"`
+	Args         []string           `json:"args,omitzero"`
+	Value        bool               `json:"value,omitzero"`
+	Mode         cluster.GanetiMode `json:"mode,omitzero"`
+	With         ganeti.KeyOwner    `json:"with,omitzero"`
+	To           []ganeti.Node      `json:"to,omitzero"`
+	Fingerprints []string           `json:"fingerprints,omitzero"`
+	KeyType      string             `json:"key_type,omitzero"`
+	KeyBits      int                `json:"key_bits,omitzero"`
+	Restoration  ganeti.Restoration `json:"restoration,omitzero"`
+}
+
+// answer has the results of all methods.
+type answer struct {
+	Version     string                `json:"version"` // of Rolekey
+	Unsupported bool                  `json:"unsupported,omitzero"`
+	Error       string                `json:"error,omitzero"`
+	Facts       ganeti.Facts          `json:"facts,omitzero"`
+	Config      ganeti.Config         `json:"config,omitzero"`
+	Result      ganeti.Result         `json:"result,omitzero"`
+	Failures    []ganeti.LoginFailure `json:"failures,omitzero"`
+	Keys        ganeti.OwnKeys        `json:"keys,omitzero"`
+}
+
+// ServeCall reads one call of a Remote, passes it to m, and writes the answer. An error of m is part of the
+// answer. Its own errors do not quote the call, which can hold an admission string.
+func ServeCall(ctx context.Context, m ganeti.Machine, in io.Reader, out io.Writer) error {
+	var q request
+	if err := json.NewDecoder(io.LimitReader(in, maxOutput)).Decode(&q); err != nil {
+		return errors.New("standard input has no valid call; only \"rolekey ganeti\" on another node runs this command")
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.Method.limitTime())
+	defer cancel()
+	a, err := dispatchCall(ctx, m, q)
+	if err != nil {
+		a = answer{Error: err.Error()}
+	}
+	a.Version = buildinfo.Version()
+	text, err := json.Marshal(a)
+	if err == nil {
+		_, err = fmt.Fprintf(out, "%s%s\n", answerMark, text)
+	}
+	return err
+}
+
+func dispatchCall(ctx context.Context, m ganeti.Machine, q request) (a answer, err error) {
+	if q.Protocol != protocol {
+		return answer{Unsupported: true}, nil
+	}
+	switch q.Method {
+	case inspect:
+		a.Facts, err = m.Inspect(ctx)
+	case readConfig:
+		a.Config, err = m.ReadConfig(ctx)
+	case runRolekey:
+		a.Result, err = m.RunRolekey(ctx, q.Input, q.Args...)
+	case prepareJoin:
+		err = m.PrepareJoin(ctx)
+	case offerOwnKey:
+		err = m.OfferOwnKey(ctx, q.Value)
+	case install:
+		err = m.Install(ctx, q.Mode)
+	case pinHostKeys:
+		err = m.PinHostKeys(ctx)
+	case uninstall:
+		err = m.Uninstall(ctx)
+	case proveLogins:
+		a.Failures, err = m.ProveLogins(ctx, q.With, q.To)
+	case retireKeys:
+		err = m.RetireKeys(ctx, q.Fingerprints)
+	case ensureKeys:
+		a.Keys, err = m.EnsureKeys(ctx, q.KeyType, q.KeyBits)
+	case restoreKeys:
+		err = m.RestoreKeys(ctx, q.Restoration)
+	case setModifySSHSetup:
+		err = m.SetModifySSHSetup(ctx, q.Value)
+	default:
+		a.Unsupported = true
+	}
+	return a, err
+}

@@ -1,0 +1,104 @@
+package host
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"rolekey/internal/atomicfile"
+	"rolekey/internal/selinux"
+	"rolekey/sshkeys"
+)
+
+// readOptional returns nil for a file that does not exist.
+func readOptional(path string) ([]byte, error) {
+	data, err := atomicfile.ReadPlain(path, sshkeys.MaxFile+1)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if len(data) > sshkeys.MaxFile {
+		return nil, fmt.Errorf("%s has more than %d MiB", path, sshkeys.MaxFile>>20)
+	}
+	return data, err
+}
+
+func hasContent(path string, want []byte) bool {
+	have, err := atomicfile.ReadPlain(path, int64(len(want))+1)
+	return err == nil && bytes.Equal(have, want)
+}
+
+func isInPlace(path string, want []byte, mode os.FileMode) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode() == mode && hasContent(path, want)
+}
+
+// checkFunc judges a new file before it takes the place of the old one.
+type checkFunc func(temp string) error
+
+// writeOwnFile gives a file of Rolekey's its content and mode, unless it has them. check may be nil.
+func writeOwnFile(path string, data []byte, mode os.FileMode, check checkFunc) error {
+	if isInPlace(path, data, mode) {
+		return nil
+	}
+	return replaceFile(path, data, atomicfile.Durable(mode), check)
+}
+
+// writeOthersFile keeps the owner and the mode of a file. A new one gets mode and the owner of its folder.
+func writeOthersFile(path string, data []byte, mode os.FileMode, check checkFunc) error {
+	if hasContent(path, data) {
+		return nil
+	}
+	info, err := os.Lstat(path)
+	if err == nil && info.Mode().IsRegular() {
+		mode = info.Mode().Perm()
+	} else {
+		info, err = os.Stat(filepath.Dir(path))
+	}
+	opts := atomicfile.Durable(mode)
+	if err == nil && os.Geteuid() == 0 {
+		owner := info.Sys().(*syscall.Stat_t)
+		opts.UID, opts.GID = int(owner.Uid), int(owner.Gid)
+	}
+	return replaceFile(path, data, opts, check)
+}
+
+func replaceFile(path string, data []byte, opts atomicfile.Options, check checkFunc) error {
+	if err := makeFolder(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	opts.Check = func() error {
+		selinux.LabelReplacement(atomicfile.TempName(path), path)
+		if check == nil {
+			return nil
+		}
+		return check(atomicfile.TempName(path))
+	}
+	return atomicfile.Write(path, data, opts)
+}
+
+// makeFolder creates a folder and its parents, whatever the umask is.
+func makeFolder(dir string, mode os.FileMode) error {
+	if atomicfile.Exists(dir) {
+		return nil
+	}
+	if err := makeFolder(filepath.Dir(dir), 0o755); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, mode); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	selinux.LabelNew(dir)
+	return errors.Join(os.Chmod(dir, mode), atomicfile.SyncDir(filepath.Dir(dir)))
+}
+
+func joinLines(lines []string) []byte {
+	if len(lines) == 0 {
+		return nil
+	}
+	return []byte(strings.Join(lines, "\n") + "\n")
+}

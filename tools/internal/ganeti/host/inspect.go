@@ -1,0 +1,108 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+
+	"rolekey/internal/atomicfile"
+	"rolekey/internal/buildinfo"
+	"rolekey/internal/paths"
+	"rolekey/rpc"
+	"rolekey/tools/internal/checkreport"
+	"rolekey/tools/internal/ganeti"
+)
+
+// Inspect implements ganeti.Machine. On a machine that is not a node of Ganeti, the names are empty.
+func (l *Local) Inspect(ctx context.Context) (ganeti.Facts, error) {
+	f := ganeti.Facts{
+		RolekeyVersion: buildinfo.Version(), OpenSSHVersion: readOpenSSHVersion(ctx), HostKey: l.readHostKey(),
+		OwnKeys: l.listOwnKeys(), Installed: l.ReadInstalled(), OffersOwnKey: atomicfile.Exists(l.layout.In(offerFile)),
+	}
+	f.Defects = l.listDefects(ctx, f.Installed)
+	err := errors.Join(l.inspectGaneti(&f), l.inspectKeys(&f), l.inspectNoded(ctx, &f), context.Cause(ctx))
+	if err != nil {
+		return ganeti.Facts{}, fmt.Errorf("inspect the machine: %w", err)
+	}
+	return f, nil
+}
+
+func (l *Local) inspectGaneti(f *ganeti.Facts) (err error) {
+	if f.GanetiVersion, err = l.readGanetiVersion(); err != nil {
+		return err
+	}
+	if f.CandidateCerts, err = l.readCandidateCerts(); err != nil {
+		return err
+	}
+	if f.Name, f.Master, err = l.ReadNames(); err == nil {
+		f.ClusterName, err = l.readName("cluster_name")
+	}
+	if errors.Is(err, ErrNoGaneti) {
+		return nil
+	}
+	return err
+}
+
+func (l *Local) inspectKeys(f *ganeti.Facts) error {
+	listed, err := readPairs(l.inGaneti(listedFile), " ")
+	f.Listed = indexPairs(listed)
+	for _, p := range listed {
+		if k, ok := parsePlainKey(p.value); ok {
+			f.ListedKeys = append(f.ListedKeys, k.Key.Fingerprint())
+		}
+	}
+	var authorizedErr, retiredErr error
+	f.Authorized, authorizedErr = l.listAuthorized()
+	f.Retired, retiredErr = l.listRetired()
+	return errors.Join(err, authorizedErr, retiredErr)
+}
+
+// inspectNoded asks for the membership. Only a machine that has yet to join is checked for obstacles.
+func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
+	var status rpc.StatusReply
+	if err := l.callNoded(ctx, http.MethodGet, rpc.LocalStatus, nil, &status); err != nil {
+		f.Obstacles = []string{fmt.Sprintf("noded does not answer (%v); remedy: systemctl enable --now rolekey-noded rolekey-masterd", err)}
+		owner, err := l.findOwner()
+		if !owner.Cluster.IsZero() {
+			f.Member = owner.Cluster.String()
+		}
+		return err
+	}
+	switch status.State {
+	case "member":
+		f.Member = status.Cluster.String()
+	case "removed":
+		f.Member, f.Obstacles = status.Cluster.String(), []string{"the machine was removed from its Rolekey cluster; remedy: noded leave --yes"}
+	default:
+		f.Obstacles = l.listObstacles(ctx)
+	}
+	return nil
+}
+
+func (l *Local) listObstacles(ctx context.Context) (obstacles []string) {
+	reply, err := checkreport.Fetch(rpc.CheckRequest{}, func(verb, path string, req, resp any) error {
+		return l.callNoded(ctx, verb, path, req, resp)
+	})
+	if err != nil {
+		return []string{"noded check: " + checkreport.DescribeFailure(err).Unchecked[0].Reason}
+	}
+	for _, finding := range reply.Findings {
+		if finding.Severity == rpc.CheckFatal {
+			obstacles = append(obstacles, strings.TrimSuffix(finding.Text+"; remedy: "+finding.Remedy, "; remedy: "))
+		}
+	}
+	return obstacles
+}
+
+func (l *Local) callNoded(ctx context.Context, verb, path string, req, resp any) error {
+	ctx, cancel := context.WithTimeout(ctx, shortCall/2)
+	defer cancel()
+	dial := func(ctx context.Context) (net.Conn, error) { return paths.DialUnix(ctx, l.layout.NodedSock()) }
+	client := rpc.NewLocalClient(dial, 0, uint32(os.Geteuid()))
+	defer client.Close()
+	return client.Do(ctx, verb, path, req, resp)
+}

@@ -1,0 +1,174 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
+	"rolekey/sshkeys"
+)
+
+const (
+	pinsFile = "/etc/ssh/ssh_config.d/51-rolekey-ganeti.conf"
+	// pinnedType is the one type of host key that Ganeti does not copy to all nodes.
+	pinnedType = "ssh-ed25519"
+	// rosterTries covers noded replacing the roster while it is read.
+	rosterTries = 3
+)
+
+// pin says which host keys ssh accepts from one node.
+type pin struct {
+	node  cluster.Name
+	hosts []string // its names and addresses
+	keys  []string // in base64; without any, the node is not pinned
+}
+
+// makePins returns the pins of the members. inGaneti has the addresses by which Ganeti knows them.
+func makePins(members []candmap.RosterNode, inGaneti map[cluster.Name][]netip.Addr) (pins []pin) {
+	var hosts []sshkeys.Host
+	taken := map[netip.Addr]bool{}
+	for _, m := range members {
+		hosts = append(hosts, sshkeys.Host{Name: m.Name})
+		for _, a := range m.Addresses {
+			taken[a] = true
+		}
+	}
+	short := sshkeys.ShortNames(hosts)
+	for _, m := range members {
+		others := slices.DeleteFunc(slices.Clone(inGaneti[m.Name]), func(a netip.Addr) bool { return taken[a] })
+		pins = append(pins, makePin(m, short[m.Name], others))
+	}
+	slices.SortFunc(pins, func(a, b pin) int { return cmp.Compare(a.node, b.node) })
+	return pins
+}
+
+func makePin(m candmap.RosterNode, short string, others []netip.Addr) pin {
+	p := pin{node: m.Name, hosts: []string{string(m.Name)}}
+	if short != "" {
+		p.hosts = append(p.hosts, short)
+	}
+	for _, a := range slices.Concat(m.Addresses, others) {
+		p.hosts = append(p.hosts, a.String())
+	}
+	for _, k := range m.HostKeys {
+		if k.Type == pinnedType {
+			p.keys = append(p.keys, base64.StdEncoding.EncodeToString(k.Blob))
+		}
+	}
+	return p
+}
+
+// renderCommand returns a command that prints the keys for whatever name ssh looks up, because Ganeti
+// gives all nodes one HostKeyAlias.
+func (p pin) renderCommand() string {
+	if len(p.keys) == 1 {
+		return "/bin/echo %H " + pinnedType + " " + p.keys[0]
+	}
+	return `/usr/bin/printf "%%s ` + pinnedType + ` %%s\n" %H ` + strings.Join(p.keys, " %H ")
+}
+
+func renderPins(pins []pin) []byte {
+	text := []byte("# Written by \"rolekey ganeti\" from the cluster's roster. Changes are lost.\n" +
+		"# Each node must show its own host key, not the one that Ganeti copies to all nodes.\n")
+	account := findAccount()
+	for _, p := range pins {
+		if len(p.keys) > 0 {
+			text = fmt.Appendf(text, "\nMatch localuser %s host %s\n\tHostKeyAlgorithms %s\n\tKnownHostsCommand %s\n",
+				account, strings.Join(p.hosts, ","), pinnedType, p.renderCommand())
+		}
+	}
+	return text
+}
+
+func (l *Local) listPins() ([]pin, error) {
+	inGaneti, _ := l.readAddresses() // the roster has the addresses that matter most
+	var err error
+	for range rosterTries {
+		var roster *candmap.Roster
+		if roster, err = candmap.ReadStoredRoster(l.layout.MapDir()); err == nil {
+			return makePins(roster.Nodes(), inGaneti), nil
+		}
+	}
+	return nil, fmt.Errorf("this machine has no roster of a cluster (see \"noded status\"): %w", err)
+}
+
+// PinHostKeys implements ganeti.Machine. A member without an Ed25519 host key is left out, and is one
+// of the defects that Inspect reports.
+func (l *Local) PinHostKeys(ctx context.Context) error {
+	return l.changeFiles(ctx, func() error { return l.writePins(ctx) })
+}
+
+// RefreshPins is PinHostKeys on a machine that has pins or should have them. It does nothing on others,
+// even if it runs concurrently with Uninstall.
+func (l *Local) RefreshPins(ctx context.Context) error {
+	return l.changeFiles(ctx, func() error {
+		if l.ReadInstalled() != cluster.GanetiFull && atomicfile.Missing(l.layout.In(pinsFile)) {
+			return nil
+		}
+		return l.writePins(ctx)
+	})
+}
+
+func (l *Local) writePins(ctx context.Context) error {
+	pins, err := l.listPins()
+	if err == nil {
+		err = writeOwnFile(l.layout.In(pinsFile), renderPins(pins), 0o644, func(temp string) error { return checkPins(ctx, temp, pins) })
+	}
+	if err != nil {
+		return fmt.Errorf("pin host keys: %w", err)
+	}
+	return nil
+}
+
+// checkPins has ssh read a file of pins, because an error in it would stop ssh for every user.
+func checkPins(ctx context.Context, path string, pins []pin) error {
+	if err := checkPinSupport(readOpenSSHVersion(ctx)); err != nil {
+		return err
+	}
+	i := slices.IndexFunc(pins, func(p pin) bool { return len(p.keys) > 0 })
+	if i < 0 {
+		return errors.New("no node has an Ed25519 host key in the roster")
+	}
+	settings, err := evaluateConfig(ctx, "-F", path, string(pins[i].node))
+	if err == nil && !pins[i].isInForce(settings) {
+		err = errors.New("ssh does not apply the new pins")
+	}
+	return err
+}
+
+func (p pin) isInForce(s sshSettings) bool {
+	return s.hasValue("hostkeyalgorithms", pinnedType) && s.hasValue("knownhostscommand", p.renderCommand())
+}
+
+// listPinDefects names what is wrong with the pins. It asks ssh about one node only.
+func (l *Local) listPinDefects(ctx context.Context) (defects []string) {
+	pins, err := l.listPins()
+	if err != nil {
+		return []string{err.Error()}
+	}
+	for _, p := range pins {
+		if len(p.keys) == 0 {
+			defects = append(defects, fmt.Sprintf("%s has no Ed25519 host key to pin", p.node))
+		}
+	}
+	if !isInPlace(l.layout.In(pinsFile), renderPins(pins), 0o644) {
+		return append(defects, "the pinned host keys in "+pinsFile+" are missing or differ from the roster")
+	}
+	if i := slices.IndexFunc(pins, func(p pin) bool { return len(p.keys) > 0 }); i >= 0 {
+		if s, err := evaluateConfig(ctx, append(l.selectConfig(), string(pins[i].node))...); err != nil || !pins[i].isInForce(s) {
+			defects = append(defects, notPinned)
+		}
+	}
+	return defects
+}
+
+const notPinned = "root's ssh does not use the pinned host key: " + pinsFile + " must be current and be included by " +
+	"/etc/ssh/ssh_config, and no earlier line may set HostKeyAlgorithms or KnownHostsCommand for the nodes"

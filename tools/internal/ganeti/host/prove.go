@@ -1,0 +1,107 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/tools/internal/ganeti"
+)
+
+const (
+	// parallelLogins is the number of logins that one machine starts at a time.
+	parallelLogins = 8
+	// proof is what a login must print. A line with a forced command does not.
+	proof = "rolekey-login-works"
+)
+
+// ProveLogins implements ganeti.Machine.
+func (l *Local) ProveLogins(ctx context.Context, with ganeti.KeyOwner, to []ganeti.Node) (failures []ganeti.LoginFailure, err error) {
+	if with != ganeti.RolekeyKeys && with != ganeti.GanetiKeys {
+		return nil, fmt.Errorf("prove logins: unknown kind of keys %.20q", with)
+	}
+	name, err := l.readName("cluster_name")
+	if err != nil {
+		return nil, err
+	}
+	for i, err := range task.Map(to, parallelLogins, func(n ganeti.Node) error { return l.proveLogin(ctx, name, with, n) }) {
+		if err != nil {
+			failures = append(failures, ganeti.LoginFailure{To: to[i].Name, Reason: err.Error()})
+		}
+	}
+	return failures, context.Cause(ctx)
+}
+
+// proveLogin asks ssh what it would do for Ganeti, and then does that without the configuration files and
+// with one kind of key. No option can take back an IdentityFile of those files.
+func (l *Local) proveLogin(ctx context.Context, name cluster.Name, with ganeti.KeyOwner, to ganeti.Node) error {
+	if err := to.Name.Check(); err != nil {
+		return err
+	}
+	options, destination := l.listGanetiOptions(name, to), nameDestination(to)
+	settings, err := evaluateConfig(ctx, slices.Concat(l.selectConfig(), options, destination)...)
+	if err != nil {
+		return err
+	}
+	keys, err := l.selectKeys(with, settings)
+	if err != nil {
+		return err
+	}
+	return checkLogin(ctx, slices.Concat(
+		[]string{"-F", os.DevNull, "-oIdentitiesOnly=yes", "-oPreferredAuthentications=publickey"}, options, sessionOptions,
+		settings.listOptions("proxycommand", "bindinterface", "pubkeyauthentication", "pubkeyacceptedalgorithms"), keys, destination,
+	))
+}
+
+func checkLogin(ctx context.Context, args []string) error {
+	r, err := runProgram(ctx, "ssh", append(args, "echo "+proof)...)
+	if err == nil && !strings.Contains(r.Stdout, proof) {
+		return errors.New("the login ran another command than the given one")
+	}
+	return err
+}
+
+func (l *Local) selectKeys(with ganeti.KeyOwner, s sshSettings) ([]string, error) {
+	if with == ganeti.RolekeyKeys {
+		return l.selectRolekeyKeys(s)
+	}
+	return l.selectGanetiKeys(s)
+}
+
+func (l *Local) selectRolekeyKeys(s sshSettings) ([]string, error) {
+	var args []string
+	for _, file := range s["identityfile"] {
+		if strings.HasPrefix(file, l.layout.SSHDir()+"/") {
+			args = append(args, "-oIdentityFile="+quoteValue(file))
+		}
+	}
+	if len(args) == 0 {
+		return nil, errors.New("root's ssh offers no key of Rolekey's to this node; see \"noded status\" and " + l.layout.SSHDropIn())
+	}
+	if !s.hasValue("hostkeyalgorithms", pinnedType) || len(s["knownhostscommand"]) == 0 {
+		return nil, errors.New(notPinned)
+	}
+	agent := "none"
+	if len(s["identityagent"]) > 0 {
+		agent = quoteValue(s["identityagent"][0])
+	}
+	return slices.Concat(args, s.listOptions("hostname", "bindaddress", "hostkeyalgorithms", "knownhostscommand"), []string{"-oIdentityAgent=" + agent}), nil
+}
+
+// selectGanetiKeys returns those of Ganeti's keys that ssh offers. It uses no pin and no address of
+// Rolekey's, because a release removes them.
+func (l *Local) selectGanetiKeys(s sshSettings) ([]string, error) {
+	offered := slices.DeleteFunc(slices.Clone(ganetiKeyFiles), func(name string) bool {
+		return !s.hasValue("identityfile", l.inRootSSH(name)) && !s.hasValue("identityfile", "~/.ssh/"+name)
+	})
+	args := l.listIdentityOptions(offered)
+	if len(args) == 0 {
+		return nil, errors.New("root's ssh offers no key of Ganeti's to this node")
+	}
+	return append(args, "-oIdentityAgent=none"), nil
+}

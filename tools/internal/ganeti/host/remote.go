@@ -1,0 +1,101 @@
+package host
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/buildinfo"
+	"rolekey/internal/safetext"
+	"rolekey/tools/internal/ganeti"
+)
+
+// remoteCommand is all that the other machine's shell gets.
+const remoteCommand = "rolekey ganeti serve-call"
+
+// Exit codes of ssh and of the shell.
+const (
+	exitSSHFailed = 255
+	exitNotFound  = 127
+)
+
+// Remote is another node. Each call is one login.
+type Remote struct {
+	cluster cluster.Name
+	node    ganeti.Node
+	opts    SSHOptions
+}
+
+var _ ganeti.Machine = (*Remote)(nil)
+
+// NewRemote returns a node of the Ganeti cluster with this name.
+func NewRemote(name cluster.Name, node ganeti.Node, opts SSHOptions) *Remote {
+	return &Remote{name, node, opts}
+}
+
+// Connect returns the machines of all nodes: local for self, and a Remote for each other one.
+func Connect(cfg ganeti.Config, local ganeti.Machine, self cluster.Name, opts SSHOptions) map[cluster.Name]ganeti.Machine {
+	machines := map[cluster.Name]ganeti.Machine{}
+	for _, n := range cfg.Nodes {
+		if machines[n.Name] = local; n.Name != self {
+			machines[n.Name] = NewRemote(cfg.Name, n, opts)
+		}
+	}
+	return machines
+}
+
+func (r *Remote) call(ctx context.Context, q request) (answer, error) {
+	q.Protocol = protocol
+	input, err := json.Marshal(q)
+	if err != nil {
+		return answer{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.Method.limitTime()+2*endPatience)
+	defer cancel()
+	result, err := r.runSSH(ctx, r.opts, input)
+	if r.opts.Agent != "" && isLoginRefused(result) {
+		// A person's agent hides Rolekey's, and its keys can use up the tries that sshd allows.
+		result, err = r.runSSH(ctx, SSHOptions{Layout: r.opts.Layout, Identity: r.opts.Identity}, input)
+	}
+	if err != nil {
+		return answer{}, fmt.Errorf("%s %w: %w", r.node.Name, ganeti.ErrUnreachable, err)
+	}
+	return decodeAnswer(r.node.Name, result)
+}
+
+func (r *Remote) runSSH(ctx context.Context, opts SSHOptions, input []byte) (ganeti.Result, error) {
+	return captureOutput(ctx, newCommand(ctx, "ssh", append(ListSSHArgs(r.cluster, r.node, opts), remoteCommand)...), input)
+}
+
+func isLoginRefused(r ganeti.Result) bool {
+	return r.Code == exitSSHFailed && (strings.Contains(r.Stderr, "Permission denied (") || strings.Contains(r.Stderr, "Too many authentication failures"))
+}
+
+func decodeAnswer(node cluster.Name, r ganeti.Result) (a answer, err error) {
+	_, rest, found := strings.Cut(r.Stdout, answerMark)
+	line, _, whole := strings.Cut(rest, "\n")
+	switch {
+	case !found || !whole:
+		return answer{}, explainSilence(node, r)
+	case json.Unmarshal([]byte(line), &a) != nil:
+		return answer{}, fmt.Errorf("%s %w: its answer is not valid; install version %s there", node, ganeti.ErrNoRolekey, buildinfo.Version())
+	case a.Unsupported:
+		return answer{}, fmt.Errorf("%s %w: it has version %.40q; install version %s there", node, ganeti.ErrNoRolekey, a.Version, buildinfo.Version())
+	case a.Error != "":
+		return answer{}, errors.New(string(node) + ": " + safetext.Line(safetext.Shorten(a.Error, 2*maxMessage)))
+	}
+	return a, nil
+}
+
+func explainSilence(node cluster.Name, r ganeti.Result) error {
+	switch r.Code {
+	case exitSSHFailed:
+		return fmt.Errorf("%s %w: %s", node, ganeti.ErrUnreachable, describeFailure(r))
+	case exitNotFound:
+		return fmt.Errorf("%s %w: root's shell does not find the program; install the package rolekey there", node, ganeti.ErrNoRolekey)
+	}
+	return fmt.Errorf("%s %w: %q gave no answer (%s); install version %s there", node, ganeti.ErrNoRolekey, remoteCommand, describeFailure(r), buildinfo.Version())
+}

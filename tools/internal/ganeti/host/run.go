@@ -1,0 +1,85 @@
+package host
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"rolekey/internal/safetext"
+	"rolekey/tools/internal/ganeti"
+)
+
+// Limits of programs and of calls to other machines.
+const (
+	shortCall   = 2 * time.Minute
+	longCall    = 10 * time.Minute // waits for jobs
+	endPatience = 10 * time.Second // from SIGTERM to SIGKILL
+	maxOutput   = 16 << 20
+	maxMessage  = 600
+)
+
+// newCommand returns a command that gets SIGTERM when ctx ends.
+func newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = os.Environ()
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.WaitDelay = endPatience
+	return cmd
+}
+
+// boundedBuffer drops what exceeds maxOutput.
+type boundedBuffer struct {
+	text     []byte
+	overflow bool
+}
+
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	room := min(len(p), maxOutput-len(b.text))
+	b.text, b.overflow = append(b.text, p[:room]...), b.overflow || room < len(p)
+	return len(p), nil
+}
+
+// captureOutput runs a command. An exit code other than 0 is not an error.
+func captureOutput(ctx context.Context, cmd *exec.Cmd, input []byte) (ganeti.Result, error) {
+	var stdout, stderr boundedBuffer
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), &stdout, &stderr
+	err, name := cmd.Run(), filepath.Base(cmd.Path)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return ganeti.Result{}, fmt.Errorf("run %s: %w", name, context.Cause(ctx))
+	case cmd.ProcessState == nil || !cmd.ProcessState.Exited():
+		return ganeti.Result{}, fmt.Errorf("run %s: %w", name, err)
+	case stdout.overflow || stderr.overflow:
+		return ganeti.Result{}, fmt.Errorf("run %s: it printed more than %d MiB", name, maxOutput>>20)
+	}
+	return ganeti.Result{Stdout: string(stdout.text), Stderr: string(stderr.text), Code: cmd.ProcessState.ExitCode()}, nil
+}
+
+// runProgram runs a program that must succeed.
+func runProgram(ctx context.Context, program string, args ...string) (ganeti.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, shortCall)
+	defer cancel()
+	r, err := captureOutput(ctx, newCommand(ctx, program, args...), nil)
+	if err == nil && r.Code != 0 {
+		err = errors.New(filepath.Base(program) + ": " + describeFailure(r))
+	}
+	return r, err
+}
+
+// describeFailure returns the end of a program's messages as one safe line.
+func describeFailure(r ganeti.Result) string {
+	text := strings.Join(strings.Fields(r.Stderr[max(0, len(r.Stderr)-maxMessage):]), " ")
+	return cmp.Or(safetext.Line(text), fmt.Sprintf("exit code %d", r.Code))
+}
+
+func (l *Local) runSystemctl(ctx context.Context, args ...string) (ganeti.Result, error) {
+	return runProgram(ctx, l.layout.In("/bin/systemctl"), args...)
+}

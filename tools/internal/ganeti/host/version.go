@@ -1,0 +1,56 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+)
+
+// ganetiLibrary is the link to the Python library of the version of Ganeti that is in use.
+const ganetiLibrary = "/etc/ganeti/share"
+
+var (
+	knownGaneti    = regexp.MustCompile(`^3\.[01]\.[0-9]+(~rc[0-9]+)?$`)
+	releaseVersion = regexp.MustCompile(`(?m)^RELEASE_VERSION = "([^"\n]{1,40})"`)
+	openSSHVersion = regexp.MustCompile(`OpenSSH_([0-9]+\.[0-9]+)`)
+)
+
+// CheckVersion refuses a version of Ganeti whose files, ssh options and internal library are not known.
+func CheckVersion(ganetiVersion string) error {
+	if ganetiVersion == "" {
+		return errors.New("the version of Ganeti is not known, because its library is not in " + ganetiLibrary)
+	}
+	if !knownGaneti.MatchString(ganetiVersion) {
+		return fmt.Errorf("version %.40q of Ganeti is not known; Rolekey works beside 3.0.x and 3.1.x", ganetiVersion)
+	}
+	return nil
+}
+
+// readGanetiVersion returns "" if Ganeti is not installed.
+func (l *Local) readGanetiVersion() (string, error) {
+	text, err := readOptional(l.layout.In(ganetiLibrary + "/ganeti/_constants.py"))
+	return findGroup(releaseVersion, string(text)), err
+}
+
+// readOpenSSHVersion returns "" if ssh is missing or another program.
+func readOpenSSHVersion(ctx context.Context) string {
+	r, _ := runProgram(ctx, "ssh", "-V")
+	return findGroup(openSSHVersion, r.Stderr)
+}
+
+// checkPinSupport refuses an ssh without KnownHostsCommand, for which the pins would be a syntax error.
+func checkPinSupport(version string) error {
+	var major, minor int
+	if _, err := fmt.Sscanf(version, "%d.%d", &major, &minor); err != nil || major < 8 || major == 8 && minor < 5 {
+		return fmt.Errorf("pinned host keys need the ssh of OpenSSH 8.5 or later, and this machine has %q", version)
+	}
+	return nil
+}
+
+func findGroup(form *regexp.Regexp, text string) string {
+	if m := form.FindStringSubmatch(text); m != nil {
+		return m[1]
+	}
+	return ""
+}
