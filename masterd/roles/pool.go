@@ -101,10 +101,11 @@ func PromotedNotice(names []cluster.Name) Message {
 	return info("Promoted nodes to master candidate role: %s", strings.Join(text, ", "))
 }
 
-// SurplusNotice warns of a pool that is larger than wanted; ok is false if it is not.
+// SurplusNotice warns of a pool that is larger than wanted; ok is false if it is not, or if
+// Ganeti chooses the candidates.
 func SurplusNotice(s *state.State, except ...cluster.NodeID) (m Message, ok bool) {
 	p := Pool(s, except...)
-	return info("Note: more nodes are candidates (%d) than desired (%d)", p.Now, p.Should), p.Now > p.Should
+	return info("Note: more nodes are candidates (%d) than desired (%d)", p.Now, p.Should), p.Now > p.Should && s.Ganeti == nil
 }
 
 // StayNotice explains which nodes remain candidates although the pool size is now

@@ -40,7 +40,7 @@ func (s *State) listRoleConflicts() (list []GanetiConflict) {
 	}
 	if len(s.Recovery.Keys) == 0 {
 		list = append(list, GanetiConflict{
-			"a cluster without a recovery key", "the loss of its majority would end SSH access for good", "rolekey cluster recovery-key --help shows how to add one",
+			"a cluster without a recovery key", "the loss of its majority would end SSH access for good", "rolekey cluster recovery-key new --recovery-recipient KEY",
 		})
 	}
 	return list

@@ -1,0 +1,38 @@
+package ops
+
+import (
+	"fmt"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+)
+
+func TestGanetiInAudit(t *testing.T) {
+	l := statetest.New(t)
+	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
+	l.Do(state.KindParamsChange, statetest.GanetiParams(cluster.GanetiFull))
+	report := func(text string) any {
+		return state.GanetiReportChange{Findings: []state.GanetiFinding{{Code: "EGANETIKEY", Text: text}}}
+	}
+	for _, c := range []struct {
+		kind string
+		body any
+		want string // "": no line
+	}{
+		{state.KindGaneti, state.GanetiChange{Mode: cluster.GanetiFull, UUID: statetest.GanetiUUID}, statetest.GanetiUUID + "|map[]|map[mode:full]"},
+		{state.KindGanetiRoles, statetest.GanetiRoles(3, []int{1}), "serial 3|map[]|map[node1.lab.test:candidate]"},
+		{state.KindGanetiReport, report("at noon"), "|map[]|map[findings:1]"},
+		{state.KindGanetiReport, report("at five past"), ""},
+		{state.KindGanetiReport, state.GanetiReportChange{}, "|map[]|map[findings:0]"},
+		{state.KindGaneti, state.GanetiChange{}, statetest.GanetiUUID + "|map[mode:full]|map[]"},
+	} {
+		before := l.S
+		l.Do(c.kind, c.body)
+		e, recorded := Commit{Before: before, After: l.S, Kind: c.kind, Body: c.body}.BuildEvent()
+		if got := fmt.Sprintf("%s|%v|%v", e.Target, e.Before, e.After); recorded != (c.want != "") || recorded && got != c.want {
+			t.Errorf("%s: %s, recorded: %v; want %q", c.kind, got, recorded, c.want)
+		}
+	}
+}
