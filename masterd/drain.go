@@ -51,7 +51,10 @@ func (r *rootDrain) isSet(during *leader.Leader) bool {
 // checkQueue returns why the queue refuses a job, or nil.
 func (m *candidate) checkQueue(ops []json.RawMessage, actor string) error {
 	s := m.node.State()
-	revokes := state.IsRootRevocation(actor, ops) || state.IsSyncDemotion(actor, state.ParseRequests(ops))
+	if state.IsSyncDemotion(actor, state.ParseRequests(ops)) {
+		return nil // whoever demotes the node in Ganeti cannot end a drain here
+	}
+	revokes := state.IsRootRevocation(actor, ops)
 	byRoot := s.DrainedByRoot || s.FeatureLevel < state.LevelVerbatim && m.drain.isSet(m.office.holder())
 	if s.QueueDrained && !jobs.PassesDrain(ops) && (byRoot || !revokes) {
 		return cluster.Errorf(cluster.CodeQueueDrained, "Job queue is drained, cannot submit").

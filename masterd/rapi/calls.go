@@ -5,7 +5,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -62,12 +61,7 @@ func (a *api) commitAdmissionRevocation(r *http.Request, _ *state.State, id clus
 	return nil, a.explainLostLeadership(a.b.RevokeAdmission(r.Context(), id, nameActor(r), requestID(r)))
 }
 
-func (a *api) handOverMaster(r *http.Request, s *state.State, req wire.Failover) (any, error) {
-	if getCaller(r).isGanetiSync() {
-		if err := ops.CheckSyncFailover(s, req); err != nil {
-			return nil, err
-		}
-	}
+func (a *api) handOverMaster(r *http.Request, _ *state.State, req wire.Failover) (any, error) {
 	done, err := a.b.Failover(r.Context(), req.To, describeCaller(r, requestID(r)))
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package rapi_test
 
 import (
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
@@ -69,6 +71,7 @@ func TestSyncMayOnlyWhatItNeeds(t *testing.T) {
 	b := newAdoptedBench(t)
 	allowed := []string{"PUT /2/ganeti/roles", "PUT /2/ganeti/report", "POST /2/failover", "POST /2/nodes/{node}/modify", "PUT /2/nodes/{node}/role"}
 	fill := strings.NewReplacer("{name}", "x", "{kind:secret|file}", "secret", "{node}", "node2", "{job:[0-9]{1,18}}", "1", "{id}", "x", "{grant}", "x")
+	b.want("POST", "/2/verify", "", new(any)) // job 1 is not sync's to cancel
 	before := b.state()
 	for _, r := range rapi.Routes(b.Backend) {
 		if reads := r.Op.ID == "" && r.Needs != cluster.PermissionAdmin; !reads && !slices.Contains(allowed, r.Verb+" "+r.Path) {
@@ -137,4 +140,13 @@ func TestGanetiReportIsBoundedAndEscaped(t *testing.T) {
 		t.Errorf("the error is stored as %+v", first)
 	}
 	b.askAsSync("PUT", "/2/ganeti/report", `{"findings":[{"code":"ENODERPC","text":"x"}]}`, http.StatusBadRequest)
+}
+
+func TestRemoteUsersCannotCancelSyncDemotions(t *testing.T) {
+	s := &state.State{Jobs: map[int64]*state.Job{1: {
+		Actor: state.GanetiSyncActor, Status: state.JobQueued, Ops: []json.RawMessage{[]byte(`{"OP_ID":"OP_NODE_SET_PARAMS","master_candidate":false,"rapi":true}`)},
+	}}}
+	if remote, root := ops.JobCancel.CheckState(s, 1, true), ops.JobCancel.CheckState(s, 1, false); cluster.CodeOf(remote) != cluster.CodeForbidden || root != nil {
+		t.Errorf("a remote user: %v; root: %v", remote, root)
+	}
 }

@@ -119,6 +119,11 @@ func runCall[R any](a *api, r *http.Request, call *ops.Call[R], req R, do callBo
 	if err := call.CheckState(s, req, !getCaller(r).Local); err != nil {
 		return nil, err
 	}
+	if getCaller(r).isGanetiSync() && call.CheckSync != nil {
+		if err := call.CheckSync(s, req); err != nil {
+			return nil, err
+		}
+	}
 	out, err := do(r, s, req)
 	if cluster.CodeOf(err) == cluster.CodeNotMaster { // it was the master when it began
 		err = unsureError{err}

@@ -94,6 +94,15 @@ func TestConflictsWithGanetiAreRefused(t *testing.T) {
 	}
 }
 
+func TestTeamFileBringsNoScopeBesideGaneti(t *testing.T) {
+	l := adoptGaneti(statetest.New(t), cluster.GanetiPeopleOnly)
+	dana := state.Admin{Name: "dana", SSH: []cluster.SSHKey{statetest.SSHKey(9, "dana")}, Scope: &state.Scope{Tags: []string{"db"}}}
+	_, err := l.Try(state.KindAdmins, state.AdminsChange{Set: []state.Admin{dana}, Was: l.S.AdminsVersion()})
+	if err == nil || !strings.Contains(err.Error(), "scoped root for dana") {
+		t.Error(err)
+	}
+}
+
 func TestAdoptionNeedsARecoveryKey(t *testing.T) {
 	l, g := &statetest.Lab{TB: t, S: state.New(), Now: statetest.Epoch, Term: 1}, statetest.Genesis()
 	g.Recovery.Threshold, g.Recovery.Keys, g.FeatureLevel = 0, nil, cluster.FeatureLevel

@@ -121,7 +121,7 @@ func (c *NodeChange) followGanetiHold(d *draft, n *Node) error {
 }
 
 // IsSyncDemotion reports whether these operations are a demotion by sync. Ganeti has made that
-// decision already, so only root's own jobs and root's drain go before it.
+// decision already, so it passes a drained queue, and only root's own changes go before it.
 func IsSyncDemotion(actor string, ops []opcode.Request) bool {
 	return actor == GanetiSyncActor && len(ops) == 1 && ops[0].TakesRole() && !ops[0].DryRun
 }

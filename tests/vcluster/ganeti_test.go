@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 
 	"filippo.io/age"
@@ -50,7 +51,8 @@ func (c *Cluster) storeGanetiRoles(serial int64, candidates []*Node, regular ...
 	for _, n := range regular {
 		roles.Regular = append(roles.Regular, n.Name)
 	}
-	return out, c.callAsSync(http.MethodPut, "/2/ganeti/roles", roles, &out)
+	err = c.callAsSync(http.MethodPut, "/2/ganeti/roles", roles, &out)
+	return out, err
 }
 
 func (c *Cluster) mustStoreRoles(serial int64, candidates []*Node, regular ...*Node) wire.GanetiRolesStored {
@@ -100,9 +102,16 @@ func TestGanetiRecordSurvivesFailover(t *testing.T) {
 		c.allAgain(3)
 
 		c.Master().PowerOff()
-		if _, err := c.storeGanetiRoles(10, c.Nodes[:3], n4, n5); err == nil {
-			t.Error("the next master takes an older configuration")
-		}
+		c.Await(Limit, func() error {
+			_, err := c.storeGanetiRoles(10, c.Nodes[:3], n4, n5)
+			if err == nil {
+				t.Fatal("the next master takes an older configuration")
+			}
+			if strings.Contains(err.Error(), "older than the stored one") {
+				return nil
+			}
+			return err
+		})
 		others[0].Start()
 		c.Heal()
 		c.Settle()
@@ -146,5 +155,51 @@ func TestRecoveryBesideGaneti(t *testing.T) {
 		if st, err := c.State(); err != nil || !st.Node(lost[0].ID).Flags.MasterCandidate {
 			t.Errorf("%s is no candidate again: %v", lost[0].Short(), err)
 		}
+	})
+}
+
+func TestRestoreKeepsTheRecordOfGaneti(t *testing.T) {
+	id, err := NewIdentity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	Run(t, 4, Options{Recovery: id.Recipient().String()}, func(t *testing.T, c *Cluster) {
+		c.adoptGaneti()
+		held := c.Node(4)
+		c.Must(Candidate(held, false))
+		backup, err := c.Master().ClearBackup(id)
+		c.must(err)
+		before, err := c.State()
+		c.must(err)
+		for _, n := range c.Nodes {
+			n.PowerOff()
+		}
+		c.Heal()
+		fresh := c.Machine()
+		fresh.ID = cluster.NewUUID()
+		c.Await(Limit, func() error {
+			_, err := fresh.Restore(rpc.RestoreRequest{Cluster: before.Cluster.UUID, Node: fresh.ID, Incarnation: 1, Name: fresh.Name, SSHSetup: true, Backup: backup}, id)
+			return err
+		})
+		c.Await(Limit, fresh.ready)
+		st, err := c.State()
+		c.must(err)
+		if g := st.Ganeti; g == nil || g.Serial != 10 || !g.Recovered || !st.Node(held.ID).Ganeti.Held {
+			t.Errorf("record %+v, node %+v", g, st.Node(held.ID).Ganeti)
+		}
+	})
+}
+
+func TestDrainStopsOnlyPromotionsOfSync(t *testing.T) {
+	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, _ age.Identity) {
+		c.adoptGaneti()
+		demoted := c.other()
+		c.mustStoreRoles(11, slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == demoted }), demoted)
+		c.must(c.Master().Masterd().DrainQueue(t.Context(), true, "test", rpc.NewRequestID()))
+		err := c.callAsSync(http.MethodPost, "/2/nodes/"+string(c.Node(4).Name)+"/modify", wire.NodeModify{MasterCandidate: new(true)}, new(int64))
+		if err == nil || !strings.Contains(err.Error(), "drained") {
+			t.Errorf("the promotion: %v", err)
+		}
+		c.syncRole(demoted, false, state.JobSuccess)
 	})
 }

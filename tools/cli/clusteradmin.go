@@ -95,6 +95,8 @@ first.
 			switch {
 			case !i.Rolekey.Ready:
 				return apiclient.NotMasterError(string(i.Master))
+			case i.Rolekey.Ganeti != "":
+				return &prereqError{"wrong_state", "This cluster runs beside Ganeti, which depends on it.", "release Ganeti first: rolekey ganeti release"}
 			case i.Rolekey.Nodes > 1:
 				return &prereqError{"wrong_input", fmt.Sprintf("There are still %d node(s) in this cluster.", i.Rolekey.Nodes-1), "remove them first: gnt-node remove NODE"}
 			case !yes:

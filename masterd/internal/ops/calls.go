@@ -18,6 +18,8 @@ type Call[R any] struct {
 	Validate func(R) error
 	// Check refuses a request in this state, and CheckRemote one that came over the network.
 	Check, CheckRemote func(*state.State, R) error
+	// CheckSync refuses a request of Ganeti's sync, which passes CheckRemote, too.
+	CheckSync func(*state.State, R) error
 	// Level returns the feature level that a request needs beyond Info.Needs.
 	Level func(R) int
 }
@@ -57,7 +59,8 @@ var QueueDrain = declareCall(Call[wire.Queue]{
 // JobCancel asks for the end of the job with a number. The audit log gets its line when the job
 // has ended.
 var JobCancel = declareCall(Call[int64]{
-	Info:        Info{ID: "JOB_CANCEL", Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, Kind: state.KindJobUpdate, Act: audit.JobCanceled},
+	Info:        Info{ID: "JOB_CANCEL", Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, ForGanetiSync: true, Kind: state.KindJobUpdate, Act: audit.JobCanceled},
+	CheckSync:   checkSyncCancellation,
 	CheckRemote: func(s *state.State, id int64) error { return checkUnprotected(s, "cancel", id) },
 })
 
@@ -93,7 +96,8 @@ func checkUnprotected(s *state.State, verb string, ids ...int64) error {
 
 // MasterFailover makes another candidate the master. It is not a job; docs/rapi.rst says why.
 var MasterFailover = declareCall(Call[wire.Failover]{
-	Info: Info{ID: "MASTER_FAILOVER", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true, Act: audit.Failover},
+	Info:      Info{ID: "MASTER_FAILOVER", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true, Act: audit.Failover},
+	CheckSync: checkSyncFailover,
 	Validate: func(r wire.Failover) error {
 		if r.To == "" || len(r.To) > 253 {
 			return RefuseInput("Required parameter 'to' is missing")

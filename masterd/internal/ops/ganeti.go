@@ -27,7 +27,7 @@ var (
 )
 
 // ErrNotForSync is the answer to a request that sync does not need.
-var ErrNotForSync = cluster.Errorf(cluster.CodeForbidden, "rolekey ganeti sync may only read, promote and demote nodes, move the master role, and store roles and reports")
+var ErrNotForSync = cluster.Errorf(cluster.CodeForbidden, "rolekey ganeti sync may only read, promote and demote nodes, move the master role, cancel its own jobs, and store roles and reports")
 
 // CheckSyncRequest refuses all but a promotion or a demotion.
 func (r NodeModifyRequest) CheckSyncRequest() error {
@@ -38,11 +38,19 @@ func (r NodeModifyRequest) CheckSyncRequest() error {
 	return nil
 }
 
-// CheckSyncFailover lets sync move the master role only to a candidate of Ganeti's.
-func CheckSyncFailover(s *state.State, r wire.Failover) error {
+// checkSyncFailover lets sync move the master role only to a candidate of Ganeti's.
+func checkSyncFailover(s *state.State, r wire.Failover) error {
 	if n := s.Find(r.To); n != nil && n.Ganeti.Role != cluster.GanetiCandidate {
 		return cluster.Errorf(cluster.CodeConflict, "node %s is no master candidate in Ganeti, so sync does not make it the master", n.Name).
 			WithHint("on Ganeti's master: rolekey ganeti sync")
+	}
+	return nil
+}
+
+// checkSyncCancellation lets sync give up its own jobs.
+func checkSyncCancellation(s *state.State, id int64) error {
+	if j := s.Jobs[id]; j != nil && j.Actor != state.GanetiSyncActor {
+		return ErrNotForSync
 	}
 	return nil
 }

@@ -1,6 +1,8 @@
 package ops
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -34,5 +36,14 @@ func TestGanetiInAudit(t *testing.T) {
 		if got := fmt.Sprintf("%s|%v|%v", e.Target, e.Before, e.After); recorded != (c.want != "") || recorded && got != c.want {
 			t.Errorf("%s: %s, recorded: %v; want %q", c.kind, got, recorded, c.want)
 		}
+	}
+}
+
+func TestSyncCancelsItsOwnPromotion(t *testing.T) {
+	s := &state.State{Jobs: map[int64]*state.Job{1: {
+		Actor: state.GanetiSyncActor, Status: state.JobQueued, Ops: []json.RawMessage{[]byte(`{"OP_ID":"OP_NODE_SET_PARAMS","master_candidate":true,"rapi":true}`)},
+	}}}
+	if err := errors.Join(JobCancel.CheckState(s, 1, true), JobCancel.CheckSync(s, 1)); err != nil || !JobCancel.ForGanetiSync {
+		t.Error(err)
 	}
 }
