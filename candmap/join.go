@@ -63,6 +63,23 @@ func (k *Keeper) Trust(ctx context.Context, env Envelope, pin cluster.Digest, do
 	})
 }
 
+// DeliverCommitted accepts a map that the caller has derived from its own replicated log. It verifies
+// the signatures as Deliver does, but does not apply the long-range rule. So it is not for maps that
+// another node has sent.
+func (k *Keeper) DeliverCommitted(ctx context.Context, env Envelope, docs [][]byte) (Ack, error) {
+	return k.start(ctx, docs, func() ([]*Verified, error) {
+		held := k.View().Map
+		if held == nil {
+			return nil, k.noMap()
+		}
+		next, err := Follow(held, env)
+		if errors.Is(err, ErrKnown) {
+			return nil, nil
+		}
+		return []*Verified{next}, err
+	})
+}
+
 func (k *Keeper) pinned(env Envelope, pin cluster.Digest) (*Verified, error) {
 	v, err := Genesis(env, pin)
 	if err != nil {

@@ -16,6 +16,8 @@ import (
 type office struct {
 	mu sync.Mutex
 	l  *leader.Leader
+
+	handedOn time.Time // when the work failed last; only watchLeadership uses it
 }
 
 func (o *office) enter(l *leader.Leader) {
@@ -100,11 +102,14 @@ func (m *candidate) lead(term context.Context) <-chan error {
 const (
 	handOnLimit = 3 * time.Second        // for another voter to take over
 	handOnPause = 200 * time.Millisecond // before this node tries again
+	handOnEvery = time.Second            // at most, because the work may fail on every voter
 )
 
 // handOn hands leadership to another voter after the leader's work failed, for example
 // because this node's clock is wrong. It ends with a pause.
 func (m *candidate) handOn(ctx context.Context) {
+	_ = task.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)))
+	m.office.handedOn = time.Now()
 	giving, cancel := context.WithTimeout(ctx, handOnLimit)
 	defer cancel()
 	if err := m.node.Resign(giving); err != nil {

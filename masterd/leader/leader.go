@@ -172,6 +172,8 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 		l.cfg.Log.Warn("voters have evicted the master that the map names: there is no beacon before the next map")
 	case err != nil:
 		return err
+	case l.wasSilent():
+		l.endSilence(ctx, env)
 	default:
 		l.push.startBackground(func() { l.deliverBeacon(ctx, env, beaconTimeout) })
 	}

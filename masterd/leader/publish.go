@@ -102,18 +102,26 @@ func (l *Leader) signMaps(ctx context.Context, v cluster.Version) (delivery, err
 		if !ok {
 			break
 		}
+		if err := l.restoreTrust(ctx, e); err != nil {
+			return delivery{}, err
+		}
 		if err := l.signMap(ctx, e, replaced); err != nil {
 			return delivery{}, err
 		}
 	}
 	wake.Poke(l.signed)
+	return l.buildDelivery(before), nil
+}
+
+// buildDelivery returns the published map, ready for nodes that hold the roster before.
+func (l *Leader) buildDelivery(before *candmap.Roster) delivery {
 	held := l.getPublishedMap()
 	d := delivery{env: held.Envelope, at: held.At()}
 	d.nodes, d.offline, d.docs = l.listTargets(before)
 	roster := l.cfg.Raft.State().Roster()
 	d.change = before.ChangeTo(roster)
 	l.push.noteRosterChange(roster.Hash(), d.change)
-	return d, nil
+	return d
 }
 
 // findNextMap returns the oldest committed map to publish after the one that is held, and those
@@ -166,7 +174,7 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 			return fmt.Errorf("publish map %s: %w", e.Version, err)
 		}
 	}
-	_, err = l.cfg.Keeper.Deliver(ctx, []candmap.Envelope{env}, l.cfg.Raft.State().Roster().DocList())
+	err = l.keepSigned(ctx, env)
 	if err == nil && m.Lease() < held.Lease() {
 		l.requestBeacon()
 	}

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"filippo.io/age"
@@ -23,16 +25,18 @@ const (
 	year = 365 * day
 )
 
-// off switches all machines off for a while at the same moment, like a power cut. If they
-// were stopped one after the other, the first one would notice that the voters change without
-// it. After a long time it would then trust no map (docs/candidate-map.rst, "The long-range
-// rule").
+// off switches all machines off for a while, at a moment in which all hold the newest map. A node
+// that misses a change of the voters would trust no map after a long time (docs/candidate-map.rst,
+// "The long-range rule"). For the same reason each is cut off from all others before the first one stops.
 func (c *Cluster) off(d time.Duration) {
 	c.t.Helper()
+	c.Await(Limit, c.checkPublished)
 	were := c.Up()
+	var alone [][]netip.Addr
 	for _, n := range were {
-		c.Partition(n)
+		alone = append(alone, []netip.Addr{n.Addr})
 	}
+	c.Net.Partition(alone...)
 	for _, n := range were {
 		n.Stop()
 	}
@@ -41,6 +45,22 @@ func (c *Cluster) off(d time.Duration) {
 	for _, n := range were {
 		n.Start()
 	}
+}
+
+// checkPublished returns nil if all running nodes hold the newest committed map. That stays so until
+// virtual time passes.
+func (c *Cluster) checkPublished() error {
+	synctest.Wait()
+	st, err := c.State()
+	if err != nil {
+		return err
+	}
+	for _, n := range c.Up() {
+		if s, err := n.Status(); err != nil || s.Hash != st.Head().Hash {
+			return errors.Join(fmt.Errorf("%s does not hold map %s", n.Short(), st.Head().Version), err)
+		}
+	}
+	return nil
 }
 
 // ends returns the time at which a node's certificates expire, according to the replicated

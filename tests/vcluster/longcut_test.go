@@ -1,0 +1,141 @@
+package vcluster
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/masterd/opcode"
+	"rolekey/rpc"
+)
+
+// halfYear is far longer than the trust period.
+const halfYear = 182 * day
+
+// stopVoter makes the master give the vote to a standby.
+func stopVoter(c *Cluster) { c.findOtherVoter().Stop() }
+
+func renewSigningKeys(c *Cluster) {
+	_, err := c.SubmitTo(c.Master(), Change{ID: opcode.ClusterRenewCrypto, NewSigning: true})
+	c.must(err)
+}
+
+// findOtherVoter returns a voter that is not the master.
+func (c *Cluster) findOtherVoter() *Node {
+	c.t.Helper()
+	st, err := c.State()
+	c.must(err)
+	for _, id := range st.Voters() {
+		if id != st.Master {
+			return c.ByID(id)
+		}
+	}
+	c.t.Fatal("only the master votes")
+	return nil
+}
+
+// awaitNewAuthority begins a change, and returns in the moment in which the master has committed a map
+// with another authority. No other voter has signed that map.
+func (c *Cluster) awaitNewAuthority(begin func(*Cluster)) {
+	c.t.Helper()
+	master := c.Master().Masterd()
+	read := func() candmap.Authority {
+		synctest.Wait()
+		st, err := master.State()
+		c.must(err)
+		return st.HeadMap().Authority()
+	}
+	before := read()
+	begin(c)
+	for end := c.Now() + Limit; read().Equal(before); c.Pass(defaultLatency / 2) {
+		if c.Now() > end {
+			c.t.Fatal("the authority does not change")
+		}
+	}
+}
+
+// cutPower kills all running nodes in this moment, and starts them after a while.
+func (c *Cluster) cutPower(d time.Duration) {
+	c.t.Helper()
+	were := c.Up()
+	c.powerFails()
+	c.Pass(d)
+	for _, n := range were {
+		n.Start()
+	}
+}
+
+// trustWhereAsked runs noded trust on each node that asks for it, until the cluster has settled.
+// It returns the number of these nodes.
+func (c *Cluster) trustWhereAsked() int {
+	c.t.Helper()
+	c.Master()
+	trusted := map[*Node]bool{}
+	if c.within(defaultLease, c.Check) == nil {
+		return 0
+	}
+	c.Await(Limit, func() error {
+		st, err := c.State()
+		if err != nil {
+			return err
+		}
+		for _, n := range c.Up() {
+			if s, serr := n.Status(); serr == nil && strings.Contains(s.Problem, "noded trust HASH") {
+				trusted[n] = true
+				err = errors.Join(err, n.local.Do(c.t.Context(), "POST", rpc.LocalTrust, rpc.TrustRequest{Hash: st.Head().Hash}, nil))
+			}
+		}
+		return errors.Join(err, c.Check())
+	})
+	return len(trusted)
+}
+
+// TestLongCutWhileAuthorityChanges cuts the power for half a year between the commit of a map with another
+// authority and its arrival on the nodes. The cluster always gets a master. The nodes follow by themselves
+// if a majority can still confirm their map. Otherwise they ask for noded trust, which works.
+func TestLongCutWhileAuthorityChanges(t *testing.T) {
+	for name, cut := range map[string]struct {
+		begin   func(*Cluster)
+		after   time.Duration
+		trusted int
+	}{
+		"keys, the master has signed":       {renewSigningKeys, 0, 0},
+		"keys, all have signed":             {renewSigningKeys, defaultLatency, 4},
+		"keys, only the master has the map": {renewSigningKeys, 2 * defaultLatency, 3},
+		"voters, one of two has signed":     {stopVoter, 0, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			Run(t, 4, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
+				c.awaitNewAuthority(cut.begin)
+				c.Pass(cut.after)
+				c.cutPower(halfYear)
+				if got := c.trustWhereAsked(); got != cut.trusted {
+					t.Errorf("%d nodes needed noded trust, want %d", got, cut.trusted)
+				}
+			})
+		})
+	}
+}
+
+// TestFailingTermsAreSlow: no voter can begin its term, because all clocks differ. They hand the leadership
+// to one another, but not as fast as they can.
+func TestFailingTermsAreSlow(t *testing.T) {
+	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+		c.powerFails()
+		for i, n := range c.Nodes {
+			n.Skew = time.Duration(i) * time.Minute
+			n.Start()
+		}
+		const seconds = 10
+		c.Pass(seconds * time.Second)
+		if got := strings.Count(c.Log(), "begin the term as master"); got == 0 || got > 2*seconds*len(c.Nodes) {
+			t.Errorf("%d terms failed in %d s", got, seconds)
+		}
+		for i, n := range c.Nodes {
+			n.StepClock(-time.Duration(i) * time.Minute)
+		}
+	})
+}
