@@ -95,6 +95,24 @@ func TestG7NodeThatSlept(t *testing.T) {
 		}
 		n.mustDeliver(envs[2])
 	})
+	t.Run("a leader follows its own log", func(t *testing.T) {
+		n := emptyNode(t)
+		if _, err := n.k.DeliverCommitted(t.Context(), envs[0], nil); cluster.CodeOf(err) != cluster.CodeNoMap {
+			t.Errorf("without a map: %v", err)
+		}
+		if _, err := n.k.Create(t.Context(), envs[0], nil); err != nil {
+			t.Fatal(err)
+		}
+		n.clock.Advance(candmap.TrustPeriod + time.Hour)
+		if _, err := n.k.DeliverCommitted(t.Context(), candmap.MapEnvelope(envs[1].Payload), nil); cluster.CodeOf(err) != cluster.CodeBadSignature {
+			t.Errorf("without signatures: %v", err)
+		}
+		for _, i := range []int{1, 2, 2, 3} {
+			if ack, err := n.k.DeliverCommitted(t.Context(), envs[i], nil); err != nil || ack.Version != maps[i].At() {
+				t.Errorf("map %d: %+v, %v", i, ack, err)
+			}
+		}
+	})
 	t.Run("local root decides", func(t *testing.T) {
 		n := emptyNode(t)
 		if _, err := n.k.Create(t.Context(), envs[0], nil); err != nil {
