@@ -53,7 +53,7 @@ func Listen(ctx context.Context, addrs []netip.AddrPort) ([]net.Listener, error)
 			}
 			return nil, fmt.Errorf("listen for calls: %w", err)
 		}
-		list = append(list, l)
+		list = append(list, &portListener{TCPListener: l.(*net.TCPListener)})
 	}
 	return list, nil
 }

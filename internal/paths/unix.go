@@ -120,8 +120,13 @@ func takeLock(dir dirRef, name string) (*os.File, error) {
 	return lock, nil
 }
 
-// A child that the last owner was just starting holds its lock until it has
-// executed its program.
+// releaseLock unlocks before it closes, because a child that is being started has a copy of
+// the descriptor until it has executed its program.
+func releaseLock(lock *os.File) error {
+	return errors.Join(unix.Flock(int(lock.Fd()), unix.LOCK_UN), lock.Close())
+}
+
+// Such a child still holds the lock for a moment if the last owner was killed.
 const (
 	lockTries = 25
 	lockPause = 4 * time.Millisecond
@@ -203,7 +208,7 @@ func (l *unixListener) Addr() net.Addr { return &net.UnixAddr{Name: l.path, Net:
 // file, because then two processes could hold locks on different files.
 func (l *unixListener) Close() error {
 	l.once.Do(func() {
-		l.err = errors.Join(l.dir.unlink(filepath.Base(l.path)), l.Listener.Close(), l.dir.close(), l.lock.Close())
+		l.err = errors.Join(l.dir.unlink(filepath.Base(l.path)), l.Listener.Close(), l.dir.close(), releaseLock(l.lock))
 	})
 	return l.err
 }
