@@ -74,6 +74,17 @@ func until(t *testing.T, w *Watcher, what string, change func() error) {
 	})
 }
 
+// awaitNews waits for the report of a change that cannot be repeated.
+func awaitNews(t *testing.T, w *Watcher, what string) {
+	t.Helper()
+	select {
+	case <-w.News():
+	case <-time.After(patience):
+		t.Fatalf("no news of %s", what)
+	}
+}
+
+// drain drops the reports that are on their way. On a busy machine it may leave some.
 func drain(w *Watcher) {
 	for {
 		select {
@@ -97,7 +108,12 @@ func TestFileChanges(t *testing.T) {
 	until(t, w, "a rename", func() error { return errors.Join(put(path+".new", "c")(), os.Rename(path+".new", path)) })
 	until(t, w, "a mode", func() error { return os.Chmod(path, 0o666) })
 	until(t, w, "a removal", func() error { return errors.Join(put(path, "d")(), os.Remove(path)) })
-	drain(w)
+}
+
+func TestOtherFileIsNotReported(t *testing.T) {
+	dir := t.TempDir()
+	w := start(t, filepath.Join(dir, "file"))
+	awaitNews(t, w, "the start")
 	if err := put(filepath.Join(dir, "other"), "x")(); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +129,10 @@ func TestPattern(t *testing.T) {
 	w := start(t, filepath.Join(dir, "*.conf"))
 	until(t, w, "a new file", put(filepath.Join(dir, "10-new.conf"), "a"))
 	drain(w)
-	until(t, w, "a removal", func() error { return os.Remove(filepath.Join(dir, "10-new.conf")) })
+	if err := os.Remove(filepath.Join(dir, "10-new.conf")); err != nil {
+		t.Fatal(err)
+	}
+	awaitNews(t, w, "a removal")
 }
 
 // TestFolders: the watcher handles folders that do not exist yet, disappear, and are

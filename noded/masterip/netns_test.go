@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -119,6 +119,34 @@ func TestFailoverMovesNeighbours(t *testing.T) {
 	})
 }
 
+// awaitHeld renews a short lease until the first node has the address, because on a busy
+// machine one lease may be over before anybody has looked.
+func (l *lan) awaitHeld(holder *peer, m cluster.MasterAddress, lease string) {
+	l.t.Helper()
+	until(l.t, "it is held", func() error {
+		holder.must("news", "yes", lease)
+		return is(l.nodes[0], m32(m), "where", m.Address.Addr().String())()
+	})
+}
+
+// TestAddressOutlivesItsHolder: a restart of noded does not move the address, and the kernel
+// keeps it no longer than the lease.
+func TestAddressOutlivesItsHolder(t *testing.T) {
+	eachFamily(t, func(t *testing.T, m cluster.MasterAddress) {
+		l := newLAN(t)
+		ip := m.Address.Addr().String()
+		a := l.holder(0, m)
+		l.awaitHeld(a, m, "600s")
+		a.kill()
+		if got := l.nodes[0].must("where", ip); got == "" {
+			t.Fatal("the address is gone at once: then every restart would move it")
+		}
+		if left, err := strconv.ParseUint(l.nodes[0].must("lifetime", ip), 10, 32); err != nil || left > 600 {
+			t.Errorf("the kernel keeps it for %d s, and the lease is 600 s: %v", left, err)
+		}
+	})
+}
+
 // TestKernelEndsADeadHolder: when noded is killed, the kernel removes the address at the
 // end of its lifetime. Addresses that an administrator set stay.
 func TestKernelEndsADeadHolder(t *testing.T) {
@@ -126,16 +154,9 @@ func TestKernelEndsADeadHolder(t *testing.T) {
 		l := newLAN(t)
 		ip := m.Address.Addr().String()
 		a := l.holder(0, m)
-		a.must("news", "yes", "3s")
-		until(t, "it is held", is(l.nodes[0], m32(m), "where", ip))
-		if left := l.nodes[0].must("lifetime", ip); !slices.Contains([]string{"0", "1", "2", "3"}, left) {
-			t.Errorf("the kernel keeps it for %s s, and the lease is 3 s", left)
-		}
+		l.awaitHeld(a, m, "3s")
 		died := time.Now()
 		a.kill()
-		if got := l.nodes[0].must("where", ip); got == "" {
-			t.Error("the address is gone at once: then every restart would move it")
-		}
 		until(t, "the kernel removes it", is(l.nodes[0], "", "where", ip))
 		took := time.Since(died)
 		t.Logf("with a lease of 3 s, the kernel has removed it %s after the death", took.Round(10*time.Millisecond))
@@ -152,9 +173,8 @@ func TestStaleHolderGivesUp(t *testing.T) {
 		l := newLAN(t)
 		ip := m.Address.Addr().String()
 		a := l.holder(0, m)
+		l.awaitHeld(a, m, "2s")
 		began := time.Now()
-		a.must("news", "yes", "2s")
-		until(t, "it is held", is(l.nodes[0], m32(m), "where", ip))
 		until(t, "it is given up", is(l.nodes[0], "", "where", ip))
 		t.Logf("with a lease of 2 s, it was given up after %s", time.Since(began).Round(10*time.Millisecond))
 		a.must("news", "yes", "1m")

@@ -58,12 +58,18 @@ func (t *teller) cutOff(ctx context.Context) (string, error) {
 		}
 		return "", err
 	}
+	// On a busy machine the first refusal is seen late, so the last call that was served counts.
+	cut, served := time.Now(), time.Duration(0)
 	took, err := kit.Until(ctx, patience, func(ctx context.Context) error {
+		began := time.Since(cut)
 		a, err := c.Call(ctx, t.c.Noded(n), http.MethodGet, "/v1/state", nil, nil)
+		if err == nil && a.OK() {
+			served = began
+		}
 		return kit.Refused(a, err, "map_stale")
 	})
-	if err == nil && took > lease+time.Second {
-		err = fmt.Errorf("the lease is %v", lease)
+	if err == nil && served > lease+time.Second {
+		err = fmt.Errorf("a call that began %s after the cut was served", ms(served))
 	}
 	return fmt.Sprintf("503 map_stale %s after the cut, lease %s", ms(took), ms(lease)), err
 }

@@ -147,9 +147,10 @@ func TestG4PeopleFromBastion(t *testing.T) {
 func TestG4PeopleUntil(t *testing.T) {
 	w := rested(t)
 	const lasts = 8 * time.Second
-	began := time.Now()
-	k := w.hire("alice", "--until", lasts.String())
+	k := w.hire("alice", "--until", "1h") // the login may take any time
 	v := w.visit(k, "node5", "node4")
+	began := time.Now()
+	w.admin(0, "gnt-cluster", "admin", "modify", "alice", "--until", lasts.String())
 	_, err := io.Copy(io.Discard, v.lines) // until its end
 	w.must(err)
 	if took := time.Since(began); took < lasts-2*time.Second {

@@ -61,6 +61,8 @@ func TestLostAnswerOfNoJob(t *testing.T) {
 // TestDaemonThatStarts: commands wait while daemons start or a master is elected. They
 // report permanent errors at once.
 func TestDaemonThatStarts(t *testing.T) {
+	apiclient.UnavailableLimit, apiclient.SilenceLimit = time.Hour, time.Hour
+	defer func() { apiclient.UnavailableLimit, apiclient.SilenceLimit = 2*time.Second, 100*time.Millisecond }()
 	m := newMachine(t)
 	m.b = rapitest.New(t, 2)
 	m.ends(succeeds(`[]`))
@@ -71,8 +73,6 @@ func TestDaemonThatStarts(t *testing.T) {
 	time.AfterFunc(60*time.Millisecond, func() { m.b.Fail(nil, nil) })
 	m.want(Node, "modify", "-D", "yes", "node2")
 
-	apiclient.UnavailableLimit, apiclient.SilenceLimit = time.Hour, time.Hour
-	defer func() { apiclient.UnavailableLimit, apiclient.SilenceLimit = 2*time.Second, 100*time.Millisecond }()
 	m.fail(ExitFailed, "Job 99 not found", Job, "info", "99")
 	m.b.Fail(nil, &cluster.Error{Code: cluster.CodeNotMaster, Node: "node2.lab.test"})
 	m.fail(ExitNotMaster, "connect to node 'node2.lab.test'", Node, "modify", "-D", "yes", "node2")
