@@ -124,7 +124,7 @@ func (f *fakeSSHD) serve(c net.Conn) {
 
 // ask does what noded authorized-keys does.
 func (f *fakeSSHD) ask(key ssh.PublicKey) string {
-	ctx, cancel := context.WithTimeout(context.Background(), rpc.AskTime)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	var reply rpc.AuthorizedKeysReply
 	set, err := sshd.New(f.h.cfg.sshd()).Account()

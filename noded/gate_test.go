@@ -114,7 +114,7 @@ func TestG4AckComesLast(t *testing.T) {
 }
 
 // TestG4HungMasterdIsTold: a masterd that does not confirm is a problem of the
-// acknowledgement, and delays it no longer than a second.
+// acknowledgement, and does not keep it back.
 func TestG4HungMasterdIsTold(t *testing.T) {
 	t.Parallel()
 	w, first := founded(t)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 )
@@ -45,7 +46,7 @@ func (m *member) answerKeyProbes(ctx context.Context) error {
 func (m *member) findKeyProblem(ctx context.Context) string {
 	probed := m.keyHealth.probed.Wait()
 	wake.Poke(m.keyHealth.wanted)
-	_ = wake.Pause(ctx, keyProbePatience, probed) // the previous answer is returned then
+	_ = wake.Pause(ctx, slack.Add(keyProbePatience), probed) // the previous answer is returned then
 	return m.keyHealth.recallProblem()
 }
 

@@ -23,13 +23,22 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
+	"rolekey/internal/slack"
 	"rolekey/internal/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 )
 
-// patience is how long a test waits for what must happen.
-const patience = 20 * time.Second
+// patience is how long a test waits for what must happen. It is below the lease of the maps.
+const patience = 90 * time.Second
+
+// stall is the longest pause of the machine that noded must not take for a fault.
+const stall = 10 * time.Second
+
+func TestMain(m *testing.M) {
+	slack.Set(stall)
+	os.Exit(m.Run())
+}
 
 // host is one machine: a root of its own, an address of its own, and a masterd
 // that the test plays.

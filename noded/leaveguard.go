@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/noded/news"
@@ -50,7 +51,7 @@ func notLeaving(format string, args ...any) *cluster.Error {
 // askCandidates pulls from all other candidates at once. It tells how many
 // answered, and whether one of them says that this node was removed.
 func (m *member) askCandidates(ctx context.Context) (answered int, dropped bool) {
-	ctx, cancel := context.WithTimeout(ctx, leaveAsk)
+	ctx, cancel := slack.WithTimeout(ctx, leaveAsk)
 	defer cancel()
 	for _, err := range task.Map(m.feed.Sources(), task.Unlimited, func(c cluster.NodeID) error { return m.feed.Ask(ctx, c) }) {
 		if err == nil {

@@ -6,6 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/newer"
+	"rolekey/internal/slack"
 )
 
 // masterdAsk bounds how long noded status waits for a masterd that hangs.
@@ -16,7 +17,7 @@ func (m *member) needsUpgrade(ctx context.Context) error {
 	if err := m.keeper.NeedsUpgrade(); err != nil || !m.candidate(m.view()) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, masterdAsk)
+	ctx, cancel := slack.WithTimeout(ctx, masterdAsk)
 	defer cancel()
 	if keys, err := m.masterd.Keys(ctx); err == nil && keys.NeedsUpgrade != "" {
 		return cluster.Errorf(cluster.CodeUnsupportedFormat, "masterd: %s", keys.NeedsUpgrade).WithHint(newer.Hint)

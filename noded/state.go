@@ -8,6 +8,7 @@ import (
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/slack"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/report"
 	"rolekey/noded/sshd"
@@ -57,7 +58,7 @@ func (m *member) stateOfKeys(ctx context.Context, s *rpc.NodeState) {
 	for _, h := range m.keys.Held() {
 		s.HeldKeys = append(s.HeldKeys, rpc.HeldSSHKey{Key: h.Public, Storage: h.Storage()})
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := slack.WithTimeout(ctx, time.Second)
 	defer cancel()
 	held, err := m.masterd.Keys(ctx)
 	if err != nil { // its files still tell

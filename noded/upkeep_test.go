@@ -16,7 +16,7 @@ import (
 // eventually looks at files until something is so.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	waittest.Wait{Limit: 3 * patience, Every: 20 * time.Millisecond}.UntilTrue(t, what, ok) // events may be answered late
+	waittest.Wait{Limit: patience, Every: 20 * time.Millisecond}.UntilTrue(t, what, ok) // events may be answered late
 }
 
 func (h *host) hasBlock(path string) bool {

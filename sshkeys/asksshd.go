@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"rolekey/internal/selinux"
+	"rolekey/internal/slack"
 )
 
 // Login is a login about which sshd is asked. The conditions of Match blocks in its
@@ -122,7 +123,7 @@ func run(ctx context.Context, path string, args ...string) (out, log []byte, err
 	var stdout, stderr bounded
 	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	cmd.WaitDelay = time.Second
+	cmd.WaitDelay = slack.Add(time.Second)
 	err = cmd.Run()
 	return stdout.Bytes(), stderr.Bytes(), err
 }

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"rolekey/candmap"
+	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -38,7 +39,7 @@ func (l *Masterd) Tell(ctx context.Context, v *candmap.View, acts bool, current 
 }
 
 func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *candmap.View) rpc.LocalViewReply) error {
-	ctx, cancel := context.WithTimeout(ctx, tellTime)
+	ctx, cancel := slack.WithTimeout(ctx, tellTime)
 	defer cancel()
 	select {
 	case l.turn <- struct{}{}:
@@ -106,7 +107,7 @@ func (l *Masterd) LookLocked(ctx context.Context) {
 	if !l.unsure.Load() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, tellTime)
+	ctx, cancel := slack.WithTimeout(ctx, tellTime)
 	defer cancel()
 	if reply, err := l.Keys(ctx); err == nil {
 		l.hear(reply.Locked, reply.Starting)

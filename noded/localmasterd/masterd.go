@@ -15,6 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -56,7 +57,7 @@ func absent(err error) bool {
 
 // Running fails, with a hint, if masterd does not answer.
 func (l *Masterd) Running(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	ctx, cancel := slack.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, err := l.Keys(ctx)
 	return l.explain(err)

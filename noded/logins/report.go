@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/safetext"
+	"rolekey/internal/slack"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
@@ -44,7 +45,7 @@ func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
 // surveyOpen ends the logins that are revoked, waits until their processes are gone, and returns
 // the others.
 func (s *Sessions) surveyOpen(ctx context.Context) (survey, error) {
-	limit, cancel := context.WithTimeout(ctx, hangupWait)
+	limit, cancel := slack.WithTimeout(ctx, hangupWait)
 	defer cancel()
 	for {
 		v, err := s.endAndSurvey(ctx)

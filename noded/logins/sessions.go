@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/audit"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/internal/systemd"
@@ -125,7 +126,7 @@ func (s *Sessions) Settle(ctx context.Context) error {
 }
 
 func (s *Sessions) sweepUntilClean(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.cfg.settleLimit, settleLimit))
+	ctx, cancel := slack.WithTimeout(ctx, cmp.Or(s.cfg.settleLimit, settleLimit))
 	defer cancel()
 	for {
 		found, err := s.sweep(ctx)

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )
@@ -59,7 +60,7 @@ func (f *Feed) newPoll(held *candmap.View) *poll {
 func (p *poll) askNodes(ctx context.Context, offered []candmap.Envelope) *candmap.Poll {
 	var all task.Fanout
 	defer all.Wait()
-	ctx, cancel := context.WithTimeout(ctx, pollLimit)
+	ctx, cancel := slack.WithTimeout(ctx, pollLimit)
 	defer cancel()
 	answers := make(chan pollResponse, len(p.nodes))
 	wanted := candmap.PollSize

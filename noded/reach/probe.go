@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
@@ -77,7 +78,7 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 // probeCall reads a node's state as somebody who may not. What it is told, if it
 // is told anything, is thrown away.
 func (r *Reach) probeCall(ctx context.Context, stranger *rpc.Client, id cluster.NodeID) rpc.ProbedCall {
-	ctx, cancel := context.WithTimeout(ctx, probeTime)
+	ctx, cancel := slack.WithTimeout(ctx, probeTime)
 	defer cancel()
 	p := rpc.ProbedCall{Node: id}
 	attempt := func(c *rpc.Client) cluster.Code {

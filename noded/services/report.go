@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -43,7 +44,7 @@ func (f *Follower) awaitFiles(ctx context.Context, r rpc.GrantsSettleRequest) (f
 func (f *Follower) awaitReloads(ctx context.Context, full bool) {
 	if !full {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, reloadTime)
+		ctx, cancel = slack.WithTimeout(ctx, reloadTime)
 		defer cancel()
 	}
 	_ = f.cfg.Units.Tried(ctx) // the report says what is due

@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/slack"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -47,7 +48,7 @@ func (c *Command) Expose(ctx context.Context, v *candmap.View, node cluster.Node
 	if last.answer == set.Answer && last.dropIn == c.hasAuthInfo(set) && (last.retry.IsZero() || c.cfg.Now().Before(last.retry)) || c.postponeReload() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTime)
+	ctx, cancel := slack.WithTimeout(context.WithoutCancel(ctx), changeTime)
 	defer cancel()
 	next := authInfo{answer: set.Answer}
 	if next.problem, err = c.applyAuthInfo(ctx, set); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/wake"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
@@ -37,7 +38,7 @@ func (c *Command) selectLogins(v *candmap.View, node cluster.NodeID) (f processe
 // follow the old one, and so need the keys in authorized_keys. It waits for drainTime at
 // most.
 func drainLogins(ctx context.Context, f processes.LoginFilter) {
-	ctx, cancel := context.WithTimeout(ctx, drainTime)
+	ctx, cancel := slack.WithTimeout(ctx, drainTime)
 	defer cancel()
 	waiting, _ := processes.System.UndecidedLogins(f) // without a list there is nothing to wait for
 	for len(waiting) > 0 && wake.Pause(ctx, drainPause, nil) == nil {

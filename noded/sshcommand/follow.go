@@ -8,6 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )
@@ -40,7 +41,7 @@ func (c *Command) Follow(ctx context.Context, v *candmap.View, node cluster.Node
 	if !due || want && asks && proven {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeTime)
+	ctx, cancel := slack.WithTimeout(context.WithoutCancel(ctx), changeTime)
 	defer cancel()
 	if !want {
 		c.disable(ctx)

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"rolekey/internal/slack"
 	"rolekey/internal/wake"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
@@ -51,7 +52,7 @@ const (
 // awaitAnew waits until a process listens at other sockets than before, and Listeners finds it
 // in the same way as before. sshd heeds signals by then.
 func awaitAnew(pid int, pidFile string, all bool, before []string) {
-	ctx, cancel := context.WithTimeout(context.Background(), reloadTime)
+	ctx, cancel := slack.WithTimeout(context.Background(), reloadTime)
 	defer cancel()
 	for len(before) > 0 && syscall.Kill(pid, 0) == nil {
 		now := processes.System.ListeningSockets(pid)
@@ -76,7 +77,7 @@ func borrowsSocket(pid int) bool {
 
 // awaitClosed waits until a process accepts no more connections.
 func awaitClosed(pid int) {
-	ctx, cancel := context.WithTimeout(context.Background(), reloadTime)
+	ctx, cancel := slack.WithTimeout(context.Background(), reloadTime)
 	defer cancel()
 	for len(processes.System.ListeningSockets(pid)) > 0 {
 		if wake.Pause(ctx, reloadPause, nil) != nil {

@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"time"
 
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/processes"
@@ -33,7 +34,7 @@ type trial struct {
 }
 
 func (c *Command) startTrial(ctx context.Context, to target, round int) *trial {
-	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), changeTime)
+	ctx, stop := slack.WithTimeout(context.WithoutCancel(ctx), changeTime)
 	t := &trial{asked: to.asked, round: round, stop: stop, done: make(chan struct{})}
 	c.mu.Lock()
 	c.trial = t

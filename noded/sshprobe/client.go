@@ -16,6 +16,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -52,7 +53,7 @@ func (p *Client) Problems(ctx context.Context, at paths.Layout, home string, now
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.stamp != stamp || now.Sub(p.at).Abs() > plainFor {
-		ctx, cancel := context.WithTimeout(ctx, plainWait)
+		ctx, cancel := slack.WithTimeout(ctx, plainWait)
 		defer cancel()
 		said := askSSH(ctx, program, at, home, want)
 		if len(said) > 0 && ctx.Err() != nil { // no answer that could be kept
@@ -70,7 +71,7 @@ func askSSH(ctx context.Context, program string, at paths.Layout, home string, w
 	cmd := exec.CommandContext(ctx, program, clientArgs(at, config, missing, want.Name)...)
 	var out, problem bytes.Buffer
 	cmd.Env = append(os.Environ(), "HOME="+home)
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &problem, time.Second
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &problem, slack.Add(time.Second)
 	if err := cmd.Run(); err != nil {
 		return []string{fmt.Sprintf("root's ssh refuses its configuration: %.300s", strings.Join(strings.Fields(problem.String()+" "+err.Error()), " "))}
 	}

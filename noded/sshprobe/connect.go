@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -30,7 +31,7 @@ func Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Sign
 
 // Offer logs in with the keys, but opens no session.
 func (n Network) Offer(ctx context.Context, t rpc.SSHTarget, user string, signers []ssh.Signer, from netip.Addr) error {
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	ctx, cancel := slack.WithTimeout(ctx, callTime)
 	defer cancel()
 	return probeWith(ctx, t, user, n.dialFrom(from), ssh.PublicKeys(signers...), nil)
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 )
 
 // errShown ends the handshake when the host key is verified.
@@ -20,7 +21,7 @@ var errShown = errors.New("host key shown")
 // ShowsKey returns nil if the sshd at an address proves that it has the private half of a
 // host key. It does not log in.
 func ShowsKey(ctx context.Context, at netip.AddrPort, want cluster.SSHKey) error {
-	ctx, cancel := context.WithTimeout(ctx, callTime)
+	ctx, cancel := slack.WithTimeout(ctx, callTime)
 	defer cancel()
 	raw, err := new(net.Dialer).DialContext(ctx, "tcp", at.String())
 	if err != nil {

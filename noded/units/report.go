@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
+	"rolekey/internal/slack"
 	"rolekey/internal/unitctl"
 	"rolekey/rpc"
 )
@@ -77,7 +78,7 @@ func (r *Reloader) ReportUnits(further ...string) (unloaded []rpc.UnitReport, se
 	if len(names) == 0 {
 		return r.State(), nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), reportLimit)
+	ctx, cancel := slack.WithTimeout(context.Background(), reportLimit)
 	defer cancel()
 	list, _ := r.inspectUnits(ctx, names...) // without an answer, the states are unknown
 	r.mu.Lock()

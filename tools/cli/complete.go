@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -53,7 +54,7 @@ func (a *app) completeFromCluster(list func(context.Context) []string) cobra.Com
 		if a.createClient() != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), completeLimit)
+		ctx, cancel := slack.WithTimeout(context.Background(), completeLimit)
 		defer cancel()
 		return list(ctx), cobra.ShellCompDirectiveNoFileComp
 	}

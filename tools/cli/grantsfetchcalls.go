@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/pki"
 	"rolekey/pki/services"
@@ -116,7 +117,7 @@ func (f *fetcher) askCandidates(ctx context.Context, r *apiclient.Request, limit
 }
 
 func (f *fetcher) askCandidate(ctx context.Context, url string, r *apiclient.Request, limit time.Duration) error {
-	limited, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
 	f.client.SetURL(url)
 	err := f.client.CallOnce(limited, r)

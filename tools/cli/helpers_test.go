@@ -15,6 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/slack"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
@@ -26,6 +27,7 @@ func TestMain(m *testing.M) {
 	time.Local = time.FixedZone("", 3600)
 	os.Unsetenv("ROLEKEY_ROOT")
 	apiclient.SilenceLimit, apiclient.UnavailableLimit, apiclient.JobLimit = 100*time.Millisecond, 2*time.Second, 3*time.Second
+	slack.Set(10 * time.Second)
 	os.Exit(m.Run())
 }
 

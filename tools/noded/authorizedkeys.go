@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -67,7 +68,7 @@ func askAgain(ctx context.Context, c *rpc.LocalClient, req rpc.AuthorizedKeysReq
 	for began := time.Now(); ; {
 		var reply rpc.AuthorizedKeysReply
 		err := askOnce(ctx, c, req, &reply)
-		if err == nil || !isAbsent(err) || time.Since(began) > rpc.AskRetry {
+		if err == nil || !isAbsent(err) || time.Since(began) > slack.Add(rpc.AskRetry) {
 			return reply.Lines, err
 		}
 		select {
@@ -86,7 +87,7 @@ func isAbsent(err error) bool {
 }
 
 func askOnce(ctx context.Context, c *rpc.LocalClient, req rpc.AuthorizedKeysRequest, reply *rpc.AuthorizedKeysReply) error {
-	ctx, cancel := context.WithTimeout(ctx, rpc.AskTime)
+	ctx, cancel := slack.WithTimeout(ctx, rpc.AskTime)
 	defer cancel()
 	return c.Do(ctx, http.MethodPost, rpc.LocalAuthorizedKeys, req, reply)
 }

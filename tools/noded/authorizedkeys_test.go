@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -54,7 +55,14 @@ func ask(t *testing.T, root string, args ...string) (result, time.Duration) {
 
 var someKey = base64.StdEncoding.EncodeToString([]byte("key"))
 
+// allowStalls is for tests in which noded answers. They must not run in parallel.
+func allowStalls(t *testing.T) {
+	slack.Set(time.Minute)
+	t.Cleanup(func() { slack.Set(0) })
+}
+
 func TestAuthorizedKeys(t *testing.T) {
+	allowStalls(t)
 	root, path := socket(t)
 	answerKeys(t, path)
 	if r, _ := ask(t, root, "root", "ssh-ed25519", someKey); r != (result{0, someLine, ""}) {
@@ -72,6 +80,7 @@ func TestAuthorizedKeys(t *testing.T) {
 
 // TestAuthorizedKeysOfRestartedNoded: a login waits for a noded that is being restarted.
 func TestAuthorizedKeysOfRestartedNoded(t *testing.T) {
+	allowStalls(t)
 	root, path := socket(t)
 	l, err := net.Listen("unix", path) // a noded that ends before it answers
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/slack"
 	"rolekey/noded/processes"
 )
 
@@ -56,6 +57,6 @@ func (h *Host) findProgram(name string) string {
 
 func (h *Host) newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, h.findProgram(program), args...)
-	cmd.Env, cmd.Dir, cmd.WaitDelay = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}, "/", time.Second
+	cmd.Env, cmd.Dir, cmd.WaitDelay = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}, "/", slack.Add(time.Second)
 	return cmd
 }
