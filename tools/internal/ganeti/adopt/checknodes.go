@@ -1,9 +1,11 @@
 package adopt
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"rolekey/cluster"
 	"rolekey/tools/internal/ganeti"
@@ -57,7 +59,9 @@ func (s *survey) checkSoftware(n node) []Problem {
 		fmt.Sprintf("its OpenSSH has the version %q, and pinned host keys need %d.%d", n.facts.OpenSSHVersion, leastSSHMajor, leastSSHMinor),
 		"upgrade OpenSSH, or adopt with --people-only")
 	for _, obstacle := range n.facts.Obstacles {
-		l.addIf(n.statusErr == nil, obstacle, "repair that; rolekey noded check on the node has the details")
+		text, remedy, _ := strings.Cut(obstacle, "; remedy: ")
+		isNew := n.statusErr == nil && n.status.State != stateRemoved // otherwise checkMembership has it
+		l.addIf(isNew, text, cmp.Or(remedy, "see rolekey noded check on the node"))
 	}
 	return l.problems
 }
