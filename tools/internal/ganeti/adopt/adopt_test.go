@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -232,5 +233,22 @@ func TestVerifyDecidesTheResult(t *testing.T) {
 	w.verify = verifyReport{}
 	if _, err := w.newAdopter(full).Apply(t.Context()); err == nil {
 		t.Error("a verify without a result has passed")
+	}
+}
+
+func TestNodesGetGanetisAddressesAndPorts(t *testing.T) {
+	w := newWorld(t, 3)
+	w.Config.Nodes[0].Secondary = netip.MustParseAddr("198.51.100.1")
+	w.Config.Nodes[1].Secondary, w.Config.Nodes[1].SSHPort = netip.MustParseAddr("198.51.100.2"), 2222
+	w.adopt(peopleOnly)
+	for _, want := range []string{
+		"--address 192.0.2.1 --address 198.51.100.1 ",
+		"ssh_port=2222 --address 192.0.2.2 --address 198.51.100.2\n",
+		"--node-name node2.example.com --address 192.0.2.2 --address 198.51.100.2\n",
+		"--node-name node3.example.com --address 192.0.2.3\n",
+	} {
+		if all := strings.Join(w.commands, "\n"); !strings.Contains(all, want) {
+			t.Errorf("no %q in:\n%s", want, all)
+		}
 	}
 }

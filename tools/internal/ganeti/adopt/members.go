@@ -22,11 +22,8 @@ func (s *survey) describeFounding() string {
 
 // foundCluster also completes an interrupted init, because it has the same arguments.
 func (r *run) foundCluster(ctx context.Context) error {
-	args := []string{
-		"cluster", "init", string(r.chooseName()), "--node-name", string(r.Self),
-		"--address", r.findNode(r.Self).Address.String(), // the machine has Ganeti's cluster address, too
-		"--candidate-pool-size=1", "--ssh-reach=none",
-	}
+	args := []string{"cluster", "init", string(r.chooseName()), "--node-name", string(r.Self), "--candidate-pool-size=1", "--ssh-reach=none"}
+	args = appendAddresses(args, r.findNode(r.Self).Node)
 	if r.Mode == cluster.GanetiFull {
 		args = append(args, sshLeaseOption)
 	}
@@ -71,12 +68,22 @@ func (s *survey) joinNode(ctx context.Context, n node) error {
 	if err != nil {
 		return err
 	}
-	_, err = runRolekey(ctx, n.machine, []byte(token), "noded", "join", "-", "--node-name", string(n.Name), "--address", n.Address.String())
+	_, err = runRolekey(ctx, n.machine, []byte(token), appendAddresses([]string{"noded", "join", "-", "--node-name", string(n.Name)}, n.Node)...)
 	return err
 }
 
+// appendAddresses adds the options for the addresses at which Ganeti logs in to a node. They must be
+// named, because Ganeti's master also has the cluster address.
+func appendAddresses(args []string, n ganeti.Node) []string {
+	args = append(args, "--address", n.Address.String())
+	if n.Secondary.IsValid() && n.Secondary != n.Address {
+		args = append(args, "--address", n.Secondary.String())
+	}
+	return args
+}
+
 func (s *survey) listAddArgs(n ganeti.Node) []string {
-	args := []string{"node", "add", string(n.Name), "--address", n.Address.String(), "--ttl=10m", fmt.Sprintf("--node-parameters=ssh_port=%d", n.SSHPort)}
+	args := appendAddresses([]string{"node", "add", string(n.Name), "--ttl=10m", fmt.Sprintf("--node-parameters=ssh_port=%d", n.SSHPort)}, n)
 	if _, admitted := s.findMember(n.Name); admitted { // and interrupted before it stored its identity
 		args = append(args, "--readd")
 	}
