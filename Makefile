@@ -31,7 +31,7 @@ GANETI = tools/install/fetch-ganeti-client.sh >/dev/null || true
 # ("ThreadSanitizer: CHECK failed").
 UNRACED := internal/recipients masterd/state masterd/roles candmap/gossip tests/chaos tests/scale tests/vcluster
 # These run clusters of real daemons, which are built without the race detector and mostly wait.
-REAL := tests/ansible tests/check tests/e2e tests/faults tests/firststeps tests/machines tests/packages tests/runbooks tests/services tests/statuspage tests/upgrade tools/devcluster tools/rolekey
+REAL := tests/ansible tests/check tests/e2e tests/faults tests/firststeps tests/ganeti tests/machines tests/packages tests/runbooks tests/services tests/statuspage tests/upgrade tools/devcluster tools/rolekey
 # make test leaves out what runs clusters, real or in virtual time.
 CLUSTERS := internal/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster
 # It leaves out these slow tests, too; the list at the end of a run shows candidates. They do the
@@ -117,7 +117,7 @@ test-systems: .cache/bin/testsum ## As root, run the tests on older, upgraded an
 	@$(SSHD); { \
 	[ "$$(id -u)" = 0 ] || { echo "only root can start the systems"; exit 1; }; \
 	tools/install/need.sh $(SYSTEM_TOOLS); "$(MAKE_COMMAND)" -s deb deb-client; .cache/bin/testsum \
-	<($(SYSTEMS) -run /debian11 ./tests/firststeps ./tests/packages || true; $(SYSTEMS) ./tests/systems/...); \
+	<($(SYSTEMS) -run /debian11 ./tests/firststeps ./tests/packages || true; $(SYSTEMS) ./tests/systems/... ./tests/ganeti); \
 	} | tools/install/noskips.sh
 
 .PHONY: cross

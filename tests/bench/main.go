@@ -66,6 +66,7 @@ var alone = []struct {
 	{"rapi", remoteAPI},
 	{"verify", insideEach("verify", sizes...)},
 	{"idle", insideEach("idle", 8, 64)},
+	{"adoption", adoption},
 	{"gate", func(ctx context.Context, _ int) error { return gate(ctx) }},
 }
 

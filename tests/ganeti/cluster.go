@@ -93,8 +93,18 @@ func (c *Cluster) foundCluster(t testing.TB, nodes int) {
 	for _, m := range c.Machines[1:nodes] {
 		Must(t, master, WithAdminKey("gnt-node add --no-ssh-key-check "+FullName(m)))
 	}
-	Must(t, master, "gnt-instance add -t diskless -o empty --no-install --net=0:ip=192.0.2.100 --no-name-check --no-ip-check -n node2 "+Instance+
-		" && gnt-instance start "+Instance)
+	Must(t, master, AddInstance(Instance, "192.0.2.100"))
+}
+
+// AddInstance returns the command that creates an instance on node2, and starts it.
+func AddInstance(name, address string) string {
+	return "gnt-instance add -t diskless -o empty --no-install --no-name-check --no-ip-check --net=0:ip=" + address +
+		" -n node2 " + name + " && gnt-instance start " + name
+}
+
+// Adopt returns the command that adopts the cluster without a question, on node1.
+func (c *Cluster) Adopt() string {
+	return "rolekey ganeti adopt --force --recovery-recipient " + c.Recipient
 }
 
 // FullName returns the name that both clusters have for a machine.

@@ -6,13 +6,15 @@ echo "$CLUSTER" >>/etc/hosts
 install -d -m 700 /root/.ssh
 (umask 077 && ssh-keygen -y -f "$ADMIN_KEY" >>/root/.ssh/authorized_keys)
 # Otherwise most logins start root's service manager again.
-loginctl enable-linger root
+install -D -m 644 /dev/null /var/lib/systemd/linger/root
 
 cd /etc/ganeti/share/ganeti
 sed -i -E 's/^(RPC_CONNECT_TIMEOUT|RPC_TMO_URGENT|TCP_PING_TIMEOUT|(LUXI|WCONFD)_DEF_(CTMO|RWTO)|_DAEMON_READY_TIMEOUT) = .*/\1 = 240/' \
 	_constants.py bootstrap.py
 sed -i s/-oConnectTimeout=10/-oConnectTimeout=240/ ssh.py
-python3 -m py_compile _constants.py bootstrap.py ssh.py
+# Ganeti's verify requires this file, which a container may lack.
+sed -i 's|os.path.isfile("/proc/sysrq-trigger")|True|' backend.py
+python3 -m py_compile backend.py _constants.py bootstrap.py ssh.py
 
 # An operating system for instances, which installs nothing.
 mkdir -p /srv/ganeti/os/empty

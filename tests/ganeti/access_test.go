@@ -1,0 +1,101 @@
+package ganeti
+
+import (
+	"strings"
+	"testing"
+
+	"rolekey/tests/internal/scenario"
+	"rolekey/tests/machines"
+)
+
+const (
+	// onlyKey makes ssh offer the key that follows, and no other.
+	onlyKey   = "-F /dev/null -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -i "
+	ganetiKey = "/root/.ssh/id_rsa"
+	grantDir  = "/var/lib/rolekey/grants/token"
+	// sessionGone succeeds if no sshd serves the session of scenario.OpenSession.
+	sessionGone = `! pgrep -xf 'sleep infinity' -P "$(pgrep -d, '^sshd')"`
+)
+
+func wantLogin(t *testing.T, from *machines.Machine, key string, to *machines.Machine) {
+	t.Helper()
+	Must(t, from, "ssh -o BatchMode=yes -o IdentitiesOnly=yes "+onlyKey+key+" "+to.Name+" true")
+}
+
+// wantRefusals checks that all other nodes refuse a key.
+func (w *world) wantRefusals(t *testing.T, from *machines.Machine, key string) {
+	t.Helper()
+	for _, to := range w.nodes {
+		if to != from {
+			scenario.WantRefusal(t, from, onlyKey+key+" "+to.Name)
+		}
+	}
+}
+
+// grantSecret gives all candidates a secret.
+func (w *world) grantSecret(t *testing.T) {
+	t.Helper()
+	changeCluster(t, w.master, "rolekey cluster secret set token", "for candidates only")
+	changeCluster(t, w.master, "rolekey cluster grants apply /dev/stdin", "[grant.token]\nto = [\"role:candidate\"]\nsecret = \"token\"\n")
+	w.confirmGrants(t)
+}
+
+func (w *world) confirmGrants(t *testing.T) {
+	t.Helper()
+	changeCluster(t, w.findRolekeyMaster(t), "rolekey cluster grants confirm")
+}
+
+// changeCluster runs a command of Rolekey whose effect the test awaits. So it accepts exit code 3,
+// which says that a slow node has yet to confirm the change.
+func changeCluster(t *testing.T, m *machines.Machine, command string, input ...string) {
+	t.Helper()
+	Must(t, m, command+" || [ $? = 3 ]", input...)
+}
+
+// access is what a candidate has, and must lose with its role: a copy of its key, an open session
+// on another node, and a grant.
+type access struct {
+	w        *world
+	from, on *machines.Machine
+}
+
+func (w *world) takeAccess(t *testing.T, from, on *machines.Machine) access {
+	t.Helper()
+	from.Await(t, "grep -rq candidates "+grantDir+"/ && install -m 600 /var/lib/rolekey/ssh/id copy")
+	scenario.OpenSession(t, from, "held", onlyKey+"copy "+on.Name)
+	on.Await(t, "! { "+sessionGone+"; }")
+	return access{w, from, on}
+}
+
+// wantGone waits for nothing but the end of the session's client.
+func (a access) wantGone(t *testing.T) {
+	t.Helper()
+	Must(t, a.on, sessionGone)
+	Must(t, a.from, "test ! -e "+grantDir)
+	a.w.wantRefusals(t, a.from, "copy")
+	a.from.Await(t, "! systemctl is-active held")
+}
+
+// awaitGone is wantGone for a revocation that is under way.
+func (a access) awaitGone(t *testing.T) {
+	t.Helper()
+	key := strings.Fields(Must(t, a.from, "ssh-keygen -y -f copy"))[1]
+	for _, m := range a.w.nodes {
+		m.Await(t, "! grep -F "+key+" .ssh/authorized_keys")
+	}
+	a.on.Await(t, sessionGone)
+	a.from.Await(t, "test ! -e "+grantDir)
+	a.wantGone(t)
+}
+
+// stopTimer leaves Ganeti's changes to the hook until startTimer.
+func (w *world) stopTimer(t *testing.T) {
+	t.Helper()
+	Must(t, w.master, "systemctl stop rolekey-ganeti.timer rolekey-ganeti.path")
+	w.master.Await(t, "! systemctl show -P ActiveState rolekey-ganeti.service | grep activating")
+}
+
+func (w *world) startTimer(t *testing.T) {
+	t.Helper()
+	Must(t, w.master, "systemctl start rolekey-ganeti.timer rolekey-ganeti.path")
+}

@@ -1,0 +1,71 @@
+package ganeti
+
+import (
+	"testing"
+
+	"rolekey/tests/machines"
+	"rolekey/tests/systems"
+)
+
+// TestAdoptDemoteRelease is the part that CI runs.
+func TestAdoptDemoteRelease(t *testing.T) {
+	runSteps(t, machines.Debian12, 0,
+		step{"adopt", (*world).adopt},
+		step{"demote", (*world).replaceCandidate},
+		step{"release", (*world).release},
+	)
+}
+
+// TestOperations: Ganeti's administrators work as they did, and Rolekey follows.
+func TestOperations(t *testing.T) {
+	onBothReleases(t, 1,
+		step{"dry run", (*world).adoptDry},
+		step{"killed adoption", (*world).adoptKilled},
+		step{"wrong machine", (*world).refuseWrongMachine},
+		step{"command copyfile console", (*world).reachNodes},
+		step{"instances", (*world).moveInstance},
+		step{"renew-crypto", (*world).renewCrypto},
+		step{"offline and readd", (*world).readdNode},
+		step{"upgrade", (*world).upgrade},
+		step{"new node", (*world).addNode},
+		step{"removed node", (*world).removeNode},
+		step{"release", (*world).release},
+	)
+}
+
+// TestRoles: a demotion takes effect however it is made, and whatever is out of order.
+func TestRoles(t *testing.T) {
+	onBothReleases(t, 0,
+		step{"adopt", (*world).adopt},
+		step{"demotion by command", (*world).demoteByCommand},
+		step{"demotion by RAPI", (*world).demoteByRAPI},
+		step{"demotion by root", (*world).demoteInRolekey},
+		step{"stale certificates", (*world).repairStaleCertificates},
+		step{"no majority", (*world).demoteWithoutMajority},
+		step{"failover of Rolekey", (*world).failRolekeyOver},
+		step{"failover of Ganeti", (*world).failGanetiOver},
+		step{"reboot", (*world).reboot},
+	)
+}
+
+// TestSettings: both kinds of adoption, and the settings that change how root logs in.
+func TestSettings(t *testing.T) {
+	onBothReleases(t, 0,
+		step{"people only", (*world).adoptPeopleOnly},
+		step{"adopt", (*world).adopt},
+		step{"refused settings", (*world).refuseSettings},
+		step{"authorize by command", (*world).authorizeByCommand},
+		step{"keys in the agent", (*world).keepKeysInAgent},
+		step{"autolock", (*world).lockCandidates},
+		step{"release without majority", (*world).releaseWithoutMajority},
+	)
+}
+
+// onBothReleases runs steps with Ganeti 3.0 of Debian 12, and with that of Debian 13.
+func onBothReleases(t *testing.T, spares int, steps ...step) {
+	t.Helper()
+	systems.Require(t)
+	for _, system := range []machines.System{machines.Debian12, machines.Debian13} {
+		t.Run(system.Name, func(t *testing.T) { runSteps(t, system, spares, steps...) })
+	}
+}
