@@ -13,6 +13,11 @@ if [ -z "$dest" ] && systemctl --quiet is-active rolekey-noded rolekey-masterd 2
 	echo "Rolekey is running. Stop it first: systemctl disable --now rolekey-noded rolekey-masterd" >&2
 	exit 1
 fi
+if [ -e "$dest/var/lib/rolekey/ganeti/mode" ]; then
+	echo "This machine is a node of an adopted Ganeti. Run on Ganeti's master first: rolekey ganeti release" >&2
+	echo "If Ganeti has removed this node, run here, while noded runs: noded leave --yes" >&2
+	exit 1
+fi
 while IFS= read -r file; do
 	foreign "$file" || rm -f "$dest$file"
 done <"$list"

@@ -53,6 +53,14 @@ func TestUnitsAreValid(t *testing.T) {
 		}
 		args = append(args, path)
 	}
+	for _, kind := range []string{"service", "timer", "path"} {
+		path := filepath.Join(dir, "rolekey-ganeti."+kind)
+		text := strings.ReplaceAll(read(t, filepath.Base(path)), "@SBINDIR@/rolekey", "/bin/true")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		args = append(args, path)
+	}
 	if out, err := exec.Command("systemd-analyze", args...).CombinedOutput(); err != nil || strings.Contains(string(out), "rolekey") {
 		t.Errorf("%v: %s", err, out)
 	}

@@ -162,7 +162,8 @@ first. leave also gives up an interrupted init or join.
 
 A master candidate has a copy of the cluster's state. If the newest map that this
 node can get lists it as a candidate, leave says what would be lost and does nothing.
---yes-do-it destroys it all the same.
+--yes-do-it destroys it all the same. It is also needed on a node of an adopted Ganeti,
+whose ssh stops working there.
 
 ` + leavetext.Help,
 		Example: `  noded leave --yes    # after gnt-node remove on the master`,
@@ -170,6 +171,11 @@ node can get lists it as a candidate, leave says what would be lost and does not
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes && !certain {
 				return fmt.Errorf("leave destroys this node's keys: %w; give --yes", errDeclined)
+			}
+			if !certain {
+				if err := checkGanetiLeave(cmd.Context(), *root); err != nil {
+					return fmt.Errorf("%w: %w", errDeclined, err)
+				}
 			}
 			var left rpc.LeaveReply
 			err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalLeave, rpc.LeaveRequest{Certain: certain, DeleteAdminKeys: deleteKeys}, &left)
@@ -179,6 +185,7 @@ node can get lists it as a candidate, leave says what would be lost and does not
 			if err == nil {
 				fmt.Fprintln(std.out, "This machine has left its cluster.")
 				fmt.Fprint(std.err, leavetext.Warning(left))
+				err = uninstallGaneti(cmd.Context(), *root)
 			}
 			return err
 		},

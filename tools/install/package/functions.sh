@@ -141,3 +141,11 @@ say_how_to_leave() {
 		echo "Root has no other unrestricted key here. Add one of yours to /root/.ssh/authorized_keys."
 	fi
 }
+
+# say_ganeti_needs_keys warns on a node of a Ganeti that has given its SSH keys up.
+say_ganeti_needs_keys() {
+	grep -qsx full $data/ganeti/mode && [ -e /var/lib/ganeti/ssconf_master_node ] || return 0
+	echo "Ganeti's ssh depends on Rolekey here. It stops working for this node when the SSH lease ends, or"
+	echo "at once if the package is purged. To give Ganeti its own keys back, install the package again, and"
+	echo "run on Ganeti's master:  rolekey ganeti release"
+}

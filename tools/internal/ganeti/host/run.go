@@ -26,6 +26,8 @@ const (
 	maxMessage  = 600
 )
 
+const hostKeyRefused = "Host key verification failed"
+
 // newCommand returns a command that gets SIGTERM when ctx ends.
 func newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, program, args...)
@@ -76,6 +78,9 @@ func runProgram(ctx context.Context, program string, args ...string) (ganeti.Res
 
 // describeFailure returns the end of a program's messages as one safe line.
 func describeFailure(r ganeti.Result) string {
+	if strings.Contains(r.Stderr, hostKeyRefused) { // ssh's own advice is to delete the key that all nodes share
+		return hostKeyRefused + ": another machine answers, or the node's host key is not the known one"
+	}
 	text := strings.Join(strings.Fields(r.Stderr[max(0, len(r.Stderr)-maxMessage):]), " ")
 	return cmp.Or(safetext.Line(text), fmt.Sprintf("exit code %d", r.Code))
 }
