@@ -20,6 +20,8 @@ import (
 
 func init() { subcommands = append(subcommands, (*app).newSyncCommand) }
 
+const pinsFailed = "the pinned host keys are not refreshed"
+
 // syncRun is one run of "rolekey ganeti sync".
 type syncRun struct {
 	*app
@@ -61,6 +63,8 @@ func (s *syncRun) runSync(ctx context.Context) (err error) {
 		s.maintainNode(ctx)
 	}
 	switch {
+	case s.timer && s.node.ReadInstalled() == "": // an adoption has enabled the timer early
+		return s.reportOpen(cli.ExitPending)
 	case errors.Is(err, host.ErrNoGaneti) && (s.hook || s.timer): // Ganeti has removed this node
 		return s.reportOpen(cli.ExitPending)
 	case err != nil:
@@ -78,9 +82,7 @@ func (s *syncRun) runSync(ctx context.Context) (err error) {
 
 // maintainNode does what every adopted node needs. A failure does not keep the roles from being copied.
 func (s *syncRun) maintainNode(ctx context.Context) {
-	if s.node.ReadInstalled() == cluster.GanetiFull {
-		s.addFailure("the pinned host keys are not refreshed", s.node.PinHostKeys(ctx))
-	}
+	s.addFailure(pinsFailed, s.node.RefreshPins(ctx))
 	s.addFailure("Ganeti's job queue may still be drained", s.node.UndoDrain(ctx))
 }
 
@@ -102,6 +104,7 @@ func (s *syncRun) runPass(ctx context.Context) error {
 			s.printUnlessAutomatic("No role differs.")
 		}
 		s.addFailure("the report for verify is not refreshed", s.runUpkeep(ctx, cfg))
+		s.addFailure(pinsFailed, s.node.RefreshPins(ctx)) // systemd drops a change of the map that comes while the service runs
 	}
 	return s.reportOpen(cli.ExitPending)
 }

@@ -10,32 +10,21 @@ import (
 	"rolekey/cluster"
 )
 
-// rounds is how often a run tries to demote. An election or another demotion may have changed what the master accepts.
-const rounds = 2
-
-// takeRoles demotes nodes, and waits for all jobs that take access away.
-func (r *run) takeRoles(ctx context.Context) error {
-	var open []Issue
-	for round := 0; round < rounds && r.plan.TakesRoles(); round++ {
-		if round > 0 || len(r.Promoted) > 0 && r.plan.KeepsMaster {
-			if err := r.replan(ctx); err != nil {
-				return err
-			}
-		}
-		var err error
-		if open, err = r.runRound(ctx); err != nil {
-			return err
-		}
-		if len(open) == 0 {
-			break
-		}
+// retakeRoles is takeRoles with a new plan.
+func (r *run) retakeRoles(ctx context.Context) (refused []Issue, err error) {
+	if err := r.replan(ctx); err != nil {
+		return nil, err
 	}
-	r.Open = append(r.Open, open...)
-	return r.awaitOtherJobs(ctx)
+	return r.takeRoles(ctx)
 }
 
-// runRound returns the demotions that the master has refused.
-func (r *run) runRound(ctx context.Context) (refused []Issue, err error) {
+// takeRoles moves the master if that is necessary, and demotes nodes. It returns the demotions that are refused.
+func (r *run) takeRoles(ctx context.Context) (refused []Issue, err error) {
+	if r.plan.KeepsMaster && len(r.Promoted) > 0 { // a promoted node may be the best successor
+		if err := r.replan(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if r.plan.KeepsMaster {
 		failure := r.moveMaster(ctx)
 		if err := r.replan(ctx); err != nil {

@@ -195,6 +195,19 @@ func (w *world) expectOpen(r Result, revocation bool, text string) {
 	}
 }
 
+// watchDemotion tells after which virtual time a node has lost its role, or gives up after a minute.
+func (w *world) watchDemotion(n *vcluster.Node) <-chan time.Duration {
+	took, began := make(chan time.Duration, 1), w.Now()
+	go func() {
+		_ = task.Until(w.t.Context(), 100*time.Millisecond, func() (bool, error) {
+			st, err := w.State()
+			return err == nil && !st.Node(n.ID).Flags.MasterCandidate || w.Now()-began > time.Minute, nil
+		})
+		took <- w.Now() - began
+	}()
+	return took
+}
+
 var errKilled = errors.New("killed")
 
 // mortal is a connection whose process is killed after a number of calls.

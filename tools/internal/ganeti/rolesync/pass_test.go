@@ -94,7 +94,7 @@ func TestNoPromotionKeepsADemotionBack(t *testing.T) {
 		"dead": func(w *world) { w.Node(4).PowerOff() },
 		"cut off": func(w *world) {
 			w.Partition(w.Node(4))
-			w.Pass(time.Minute)
+			w.Pass(25 * time.Second)
 		},
 		"no masterd": func(w *world) { w.Node(4).StopMasterd() },
 		"not over RAPI": func(w *world) {
@@ -109,19 +109,21 @@ func TestNoPromotionKeepsADemotionBack(t *testing.T) {
 			runWorld(t, 4, func(t *testing.T, w *world) {
 				obstruct(w)
 				w.setCandidates(1, 2, 4)
-				began := w.Now()
+				demoted := w.watchDemotion(w.Node(3))
 				r := w.runHook()
 				w.expectOpen(r, false, string(w.Node(4).Name)+" is not promoted")
-				if took := w.Now() - began; !slices.Contains(r.Demoted, w.Node(3).Name) || took > 40*time.Second {
+				if took := <-demoted; !slices.Contains(r.Demoted, w.Node(3).Name) || took > headStart+3*time.Second {
 					t.Errorf("after %s: %+v", took, r)
 				}
-				t.Log(w.Now()-began, r.Open)
 				w.dials = 0
 				if again := w.runHook(); len(again.Open) > 0 || w.dials > 0 {
 					t.Errorf("the next hook has called the master: %+v", again)
 				}
 				w.Heal()
-				w.Node(4).Reboot()
+				if w.Node(4).Up() {
+					w.Node(4).Crash()
+				}
+				w.Node(4).Start()
 				w.Settle()
 				w.expectCandidates(1, 2)
 			})
@@ -134,15 +136,16 @@ func TestTimerPromotesANodeThatIsBack(t *testing.T) {
 		w.Node(4).PowerOff()
 		w.setCandidates(1, 2, 3, 4)
 		w.runHook()
-		w.Pass(time.Minute)
+		w.Pass(25 * time.Second)
 		before, _ := w.State()
 		r, _ := w.runPass(false)
 		w.expectOpen(r, false, "does not answer")
 		if after, _ := w.State(); after.NextJob != before.NextJob {
 			t.Error("the timer has submitted a job for a dead node")
 		}
+		w.Heal()
 		w.Node(4).Start()
-		w.Pass(time.Minute)
+		w.Settle()
 		w.syncCleanly()
 		w.expectCandidates(1, 2, 3, 4)
 	})
@@ -209,6 +212,7 @@ func TestOnlyOnlineNodesMustConfirm(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 		w.expectCandidates(1, 2, 4)
+		w.Heal()
 		w.Node(3).Start()
 		w.Node(5).Start()
 	})
@@ -230,6 +234,7 @@ func TestWithoutAMajority(t *testing.T) {
 		if _, err := w.runPass(true); cluster.CodeOf(err) != cluster.CodeNoQuorum || w.Now()-began > lostLimit {
 			t.Errorf("the hook, after %s: %v", w.Now()-began, err)
 		}
+		w.Heal()
 		w.Node(2).Start()
 		w.Node(3).Start()
 		w.Settle()

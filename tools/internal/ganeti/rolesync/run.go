@@ -3,8 +3,6 @@ package rolesync
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -33,8 +31,9 @@ type JobEnd struct {
 // Limits of the waits for the master. Ganeti's command waits as long as its hook does.
 const (
 	callLimit      = 20 * time.Second
-	promotionLimit = 30 * time.Second // for each
-	delayLimit     = 10 * time.Second // for all promotions together, if a demotion waits
+	headStart      = 3 * time.Second  // of promotions before demotions
+	promotionLimit = 30 * time.Second // for all together
+	silentLimit    = 10 * time.Second // for promotions of nodes that do not answer
 	moveLimit      = 20 * time.Second
 	demotionLimit  = 60 * time.Second // for all together
 )
@@ -72,6 +71,7 @@ type run struct {
 	view    View
 	plan    Plan
 	awaited []int64 // jobs that the run has not submitted itself
+	pending []promotion
 }
 
 // Run gives Rolekey the roles of a configuration. The caller has read that after it took the lock.
@@ -94,15 +94,34 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 			return err
 		}
 	}
-	if promotes {
-		r.promoteFirst(ctx)
+	if !promotes {
+		return r.awaitOtherJobs(ctx)
 	}
-	if err := r.takeRoles(ctx); err != nil {
+	return r.changeRoles(ctx)
+}
+
+// changeRoles gives promotions a head start, but lets no demotion wait for their end: the master runs
+// demotions first. A refused demotion is tried again after the promotions, which it may have needed.
+func (r *run) changeRoles(ctx context.Context) error {
+	silent := r.plan.PromoteLast
+	r.Open = append(r.Open, r.plan.Blocked...)
+	r.submitPromotions(ctx, r.plan.Promote)
+	r.awaitPromotions(ctx, headStart)
+	refused, err := r.takeRoles(ctx)
+	if err != nil {
 		return err
 	}
-	if promotes {
-		r.promoteLast(ctx)
+	r.finishPromotions(ctx, promotionLimit)
+	if len(refused) > 0 {
+		if refused, err = r.retakeRoles(ctx); err != nil {
+			return err
+		}
 	}
+	r.Open = append(r.Open, refused...)
+	if err := r.awaitOtherJobs(ctx); err != nil {
+		return err
+	}
+	r.promoteSilent(ctx, silent)
 	return ctx.Err()
 }
 
@@ -140,60 +159,3 @@ func (r *run) storeRoles(ctx context.Context) error {
 	return nil
 }
 
-func (r *run) promoteFirst(ctx context.Context) {
-	r.Open = append(r.Open, r.plan.Blocked...)
-	if r.plan.TakesRoles() || len(r.awaited) > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, delayLimit)
-		defer cancel()
-	}
-	for _, node := range r.plan.Promote {
-		r.promoteNode(ctx, node)
-	}
-}
-
-// promoteLast tries a node that does not answer once, when Ganeti has promoted it. Otherwise each
-// run would wait for it, and leave a failed job.
-func (r *run) promoteLast(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, delayLimit)
-	defer cancel()
-	for _, node := range slices.Concat(r.plan.Promote, r.plan.PromoteLast) {
-		switch {
-		case r.hasTried(node):
-		case r.Stored || slices.Contains(r.plan.Promote, node):
-			r.promoteNode(ctx, node)
-		default:
-			r.Open = append(r.Open, newPromotionIssue(node, "it does not answer Rolekey's master"))
-		}
-	}
-}
-
-func (r *run) hasTried(node cluster.Name) bool {
-	return slices.Contains(r.Promoted, node) || slices.ContainsFunc(r.Open, func(i Issue) bool { return i.Node == node && !i.Revocation })
-}
-
-func (r *run) promoteNode(ctx context.Context, node cluster.Name) {
-	if err := callWithin(ctx, promotionLimit, func(ctx context.Context) error { return r.runPromotion(ctx, node) }); err != nil {
-		r.Open = append(r.Open, newPromotionIssue(node, Describe(err)))
-		return
-	}
-	r.Promoted = append(r.Promoted, node)
-}
-
-// runPromotion cancels a job that does not end in time, so that no demotion is queued behind it.
-func (r *run) runPromotion(ctx context.Context, node cluster.Name) error {
-	job, err := r.cluster.SubmitRole(ctx, node, true)
-	if err != nil {
-		return err
-	}
-	end, err := r.cluster.AwaitJob(ctx, job)
-	if err != nil {
-		// The master refuses this for a job that has made its change, which then only waits for nodes.
-		_ = callWithin(context.WithoutCancel(ctx), cancelLimit, func(ctx context.Context) error { return r.cluster.CancelJob(ctx, job) })
-		return fmt.Errorf("the end of job %d is not known: %s", job, Describe(err))
-	}
-	if end.Failure != "" {
-		return errors.New(end.Failure)
-	}
-	return nil
-}

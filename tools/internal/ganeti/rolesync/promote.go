@@ -1,0 +1,72 @@
+package rolesync
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"rolekey/cluster"
+)
+
+// promotion is a job whose end is not known yet.
+type promotion struct {
+	node cluster.Name
+	job  int64
+}
+
+func (r *run) submitPromotions(ctx context.Context, nodes []cluster.Name) {
+	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	defer cancel()
+	for _, node := range nodes {
+		if job, err := r.cluster.SubmitRole(ctx, node, true); err != nil {
+			r.Open = append(r.Open, newPromotionIssue(node, Describe(err)))
+		} else {
+			r.pending = append(r.pending, promotion{node, job})
+		}
+	}
+}
+
+// awaitPromotions records the promotions that end in time.
+func (r *run) awaitPromotions(ctx context.Context, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for ; len(r.pending) > 0; r.pending = r.pending[1:] {
+		p := r.pending[0]
+		switch end, err := r.cluster.AwaitJob(ctx, p.job); {
+		case err != nil:
+			return
+		case end.Failure != "":
+			r.Open = append(r.Open, newPromotionIssue(p.node, end.Failure))
+		default:
+			r.Promoted = append(r.Promoted, p.node)
+		}
+	}
+}
+
+// finishPromotions cancels the promotions that do not end in time. Otherwise every later hook would wait for them.
+func (r *run) finishPromotions(ctx context.Context, limit time.Duration) {
+	r.awaitPromotions(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, cancelLimit)
+	defer cancel()
+	for _, p := range r.pending {
+		if r.cluster.CancelJob(ctx, p.job) == nil {
+			r.Open = append(r.Open, newPromotionIssue(p.node, fmt.Sprintf("job %d did not end in time, and is canceled", p.job)))
+		} else {
+			r.Open = append(r.Open, Issue{Node: p.node, Text: fmt.Sprintf("the promotion of %s is not known to have ended: rolekey job watch %d", p.node, p.job)})
+		}
+	}
+	r.pending = nil
+}
+
+// promoteSilent tries the nodes that do not answer only when Ganeti's roles have changed. Otherwise each
+// run would wait for them, and leave failed jobs.
+func (r *run) promoteSilent(ctx context.Context, nodes []cluster.Name) {
+	if r.Stored {
+		r.submitPromotions(ctx, nodes)
+		r.finishPromotions(ctx, silentLimit)
+		return
+	}
+	for _, node := range nodes {
+		r.Open = append(r.Open, newPromotionIssue(node, "it does not answer Rolekey's master"))
+	}
+}
