@@ -87,7 +87,7 @@ func (s *syncRun) maintainNode(ctx context.Context) {
 }
 
 func (s *syncRun) makePass() rolesync.Pass {
-	return rolesync.Pass{Machine: s.node, Self: s.node.Self, Hook: s.hook}
+	return rolesync.Pass{Machine: s.node, Self: s.node.Self, Hook: s.hook, Timer: s.timer}
 }
 
 func (s *syncRun) runPass(ctx context.Context) error {

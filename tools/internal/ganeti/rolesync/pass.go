@@ -39,6 +39,8 @@ type Pass struct {
 	Self    cluster.Name
 	// Hook is set if a job of Ganeti waits. The pass then does only what a change of roles needs.
 	Hook bool
+	// Timer is set if the pass is repeated anyway. It then leaves no failed job for a node that is down.
+	Timer bool
 }
 
 // Run takes the lock, reads the configuration, and calls the master unless this node's masterd
@@ -53,7 +55,7 @@ func (p Pass) Run(ctx context.Context) (ganeti.Config, Result, error) {
 	} else if !p.Hook || ctx.Err() != nil {
 		return ganeti.Config{}, Result{}, err
 	}
-	opts := Options{OnlyNew: p.Hook, AlwaysStore: err != nil}
+	opts := Options{OnlyNew: p.Hook, SkipSilent: p.Hook || p.Timer, AlwaysStore: err != nil}
 	cfg, err := p.Machine.ReadConfig(ctx)
 	if err != nil {
 		return cfg, Result{}, err

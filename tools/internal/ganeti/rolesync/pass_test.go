@@ -2,6 +2,7 @@ package rolesync
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/tests/vcluster"
 )
 
 func TestDemotionIsInForceWhenTheHookReturns(t *testing.T) {
@@ -138,15 +140,20 @@ func TestTimerPromotesANodeThatIsBack(t *testing.T) {
 		w.runHook()
 		w.Pass(25 * time.Second)
 		before, _ := w.State()
-		r, _ := w.runPass(false)
+		timer := Pass{Machine: w, Self: w.cfg.Master, Timer: true}
+		_, r, _ := timer.Run(t.Context())
 		w.expectOpen(r, false, "does not answer")
 		if after, _ := w.State(); after.NextJob != before.NextJob {
 			t.Error("the timer has submitted a job for a dead node")
 		}
 		w.Heal()
 		w.Node(4).Start()
-		w.Settle()
-		w.syncCleanly()
+		w.Await(vcluster.Limit, func() error {
+			if _, r, err := timer.Run(t.Context()); err != nil || len(r.Open) > 0 {
+				return fmt.Errorf("%+v, %v", r, err)
+			}
+			return nil
+		})
 		w.expectCandidates(1, 2, 3, 4)
 	})
 }

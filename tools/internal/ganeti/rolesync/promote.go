@@ -58,10 +58,9 @@ func (r *run) finishPromotions(ctx context.Context, limit time.Duration) {
 	r.pending = nil
 }
 
-// promoteSilent tries the nodes that do not answer only when Ganeti's roles have changed. Otherwise each
-// run would wait for them, and leave failed jobs.
-func (r *run) promoteSilent(ctx context.Context, nodes []cluster.Name) {
-	if r.Stored {
+// promoteSilent tries the nodes that did not answer the master's last call, or names them as open.
+func (r *run) promoteSilent(ctx context.Context, nodes []cluster.Name, skip bool) {
+	if !skip {
 		r.submitPromotions(ctx, nodes)
 		r.finishPromotions(ctx, silentLimit)
 		return

@@ -42,6 +42,8 @@ const (
 type Options struct {
 	// OnlyNew leaves promotions to a later run unless Ganeti's roles have changed, or a node is to be demoted.
 	OnlyNew bool
+	// SkipSilent leaves out the promotions of nodes that do not answer the master, unless Ganeti's roles have changed.
+	SkipSilent bool
 	// AlwaysStore stores the serial number even if no role differs, so that the master refuses
 	// a concurrent run with an older configuration.
 	AlwaysStore bool
@@ -97,12 +99,12 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 	if !promotes {
 		return r.awaitOtherJobs(ctx)
 	}
-	return r.changeRoles(ctx)
+	return r.changeRoles(ctx, opts)
 }
 
 // changeRoles gives promotions a head start, but lets no demotion wait for their end: the master runs
 // demotions first. A refused demotion is tried again after the promotions, which it may have needed.
-func (r *run) changeRoles(ctx context.Context) error {
+func (r *run) changeRoles(ctx context.Context, opts Options) error {
 	silent := r.plan.PromoteLast
 	r.Open = append(r.Open, r.plan.Blocked...)
 	r.submitPromotions(ctx, r.plan.Promote)
@@ -121,7 +123,7 @@ func (r *run) changeRoles(ctx context.Context) error {
 	if err := r.awaitOtherJobs(ctx); err != nil {
 		return err
 	}
-	r.promoteSilent(ctx, silent)
+	r.promoteSilent(ctx, silent, opts.SkipSilent && !r.Stored)
 	return ctx.Err()
 }
 
