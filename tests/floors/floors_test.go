@@ -69,6 +69,8 @@ func TestJudge(t *testing.T) {
 		{"internal/paths", "candmap", false, false},
 		{"internal/paths", "candmap", true, false},
 		{"rpc", "tests/e2e", true, false},
+		{"tools/internal/ganeti/rolesync", "tests/vcluster", true, true},
+		{"tools/internal/ganeti/rolesync", "tests/vcluster", false, false},
 		{"extra", "cluster", false, false},
 		{"rpc", "extra", false, false},
 	}

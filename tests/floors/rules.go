@@ -29,6 +29,11 @@ const internalLevel = 0
 // reason.
 var sideways = map[[2]string]string{}
 
+// upwards lists the imports of a higher level that the tests of a package may have, each with its reason.
+var upwards = map[[2]string]string{
+	{"tools/internal/ganeti/rolesync", "tests/vcluster"}: "it needs real daemons in virtual time, and Go lets no package below tests import it",
+}
+
 // inside lists, for each package below the folders named here, the other packages of that
 // folder that it may import. The package of the folder itself connects them: it may
 // import all of them, and none of them may import it.
@@ -250,7 +255,7 @@ func judge(from, to string, test bool) string {
 		return "internal packages are importable by all, so they import at most cluster and internal"
 	case fromTop == "internal":
 		return ""
-	case toLevel > fromLevel:
+	case toLevel > fromLevel && (!test || upwards[[2]string{from, to}] == ""):
 		return "imports point down only, and this one points up"
 	case toLevel == fromLevel && !test && sideways[[2]string{from, to}] == "":
 		return "packages of one floor do not know each other"

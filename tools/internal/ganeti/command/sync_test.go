@@ -1,0 +1,61 @@
+package command
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/rolesync"
+	"rolekey/tools/internal/ganeti/status"
+)
+
+func TestSyncAndStatusWithoutGaneti(t *testing.T) {
+	for line, want := range map[string]string{
+		"sync": "not a node of Ganeti", "sync --dry-run": "not a node of Ganeti", "status": "not a node of Ganeti",
+		"sync node1": "too many", "sync --hook --dry-run": "none of the others", "sync --hook": "", "sync --timer": "",
+	} {
+		var out, errs bytes.Buffer
+		code := Run(t.Context(), append(strings.Fields(line), "--root", t.TempDir()), strings.NewReader(""), &out, &errs)
+		if (code == 0) != (want == "") || out.Len() > 0 || !strings.Contains(errs.String(), want) || want == "" && errs.Len() > 0 {
+			t.Errorf("%s: exit %d, %q, %q", line, code, &out, &errs)
+		}
+	}
+}
+
+func TestSyncNamesWhatIsOpenInOneLine(t *testing.T) {
+	for want, cause := range map[int]error{
+		4: cluster.Errorf(cluster.CodeNoQuorum, "no\nmaster").WithHint("a hint"),
+		3: errors.New("no\nmaster\x1b"),
+	} {
+		var errs bytes.Buffer
+		s := &syncRun{app: &app{err: &safetext.Writer{Out: &errs}}}
+		s.addIssues([]rolesync.Issue{{Text: "first\nsecond"}})
+		code := s.reportError(s.explainFailure(t.Context(), ganeti.Config{UUID: "read"}, cause))
+		if text := errs.String(); code != want || strings.Count(text, "\n") != 1 || !strings.Contains(text, "no master") || !strings.Contains(text, "second") || strings.Contains(text, "\x1b") {
+			t.Errorf("exit %d, want %d: %q", code, want, text)
+		}
+	}
+}
+
+func TestStatusExitsWithZeroOnlyIfAllIsKnownAndWell(t *testing.T) {
+	const text = "bad\x1b[2J\nERROR"
+	unknown, held := wire.GanetiFinding{Code: wire.GanetiUnchecked, Text: text}, wire.GanetiFinding{Code: wire.GanetiRoleDiffers, Warning: true}
+	for _, c := range []struct {
+		findings []wire.GanetiFinding
+		want     int
+	}{{nil, 0}, {[]wire.GanetiFinding{unknown}, 3}, {[]wire.GanetiFinding{held}, 3}, {[]wire.GanetiFinding{unknown, {Code: wire.GanetiKeyAuthorized}}, 1}} {
+		for _, asJSON := range []bool{false, true} {
+			var out bytes.Buffer
+			a := &app{out: &safetext.Writer{Out: &out}, asJSON: asJSON}
+			code := a.reportError(a.printStatus(statusReport{OK: c.findings == nil, Nodes: []status.NodeRoles{{Name: "node1"}}, Findings: c.findings}))
+			if got := out.String(); code != c.want || !strings.Contains(got, "node1") || strings.Contains(got, "\x1b") || strings.Contains(got, "\nERROR\n") {
+				t.Errorf("%+v: exit %d, %q", c.findings, code, got)
+			}
+		}
+	}
+}
