@@ -160,4 +160,3 @@ func (r *run) storeRoles(ctx context.Context) error {
 	}
 	return nil
 }
-
