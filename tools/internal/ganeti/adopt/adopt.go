@@ -46,6 +46,7 @@ type State struct {
 	Nodes  []wire.Node
 	People []wire.Person
 	Record wire.Ganeti
+	Grants wire.Grants
 }
 
 // Master is the master of this machine's Rolekey cluster, for what has no command of its own.
@@ -96,6 +97,7 @@ type run struct {
 	unlock    func()
 	openRoles []string // what the last pass of sync left open
 	result    Result
+	approved  []node // the candidates when the run began
 }
 
 // makePass surveys the clusters, and takes the steps that follow from the survey.
@@ -109,6 +111,9 @@ func (r *run) makePass(ctx context.Context) (err error) {
 	}
 	if problems := r.listProblems(); len(problems) > 0 {
 		return &RefusedError{Problems: problems}
+	}
+	if r.approved == nil {
+		r.approved = r.selectNodes(func(n node) bool { return n.Candidate })
 	}
 	for _, s := range listSteps(r.Mode) {
 		if err := r.takeStep(ctx, s); err != nil {

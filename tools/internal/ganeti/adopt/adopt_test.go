@@ -224,6 +224,25 @@ func TestNodesJoinInParallel(t *testing.T) {
 	w.wantAdopted(full)
 }
 
+func TestOnlyTheFirstCandidatesAreConfirmed(t *testing.T) {
+	const confirm = "cluster grants confirm node1.example.com node2.example.com node3.example.com"
+	w := newWorld(t, 4)
+	w.before = func(command string) string {
+		if strings.HasPrefix(command, "cluster init") {
+			w.Change(func() { w.setRole(4, true) })
+		}
+		return ""
+	}
+	if w.adopt(full); !slices.Contains(w.commands, confirm) {
+		t.Errorf("%q", w.commands)
+	}
+	w.release()
+	w.commands, w.state.Grants.Text = nil, "[grant.db]"
+	if w.adopt(full); strings.Contains(strings.Join(w.commands, "\n"), "confirm") {
+		t.Errorf("a cluster with grants: %q", w.commands)
+	}
+}
+
 func TestVerifyDecidesTheResult(t *testing.T) {
 	w := newWorld(t, 3)
 	w.verify = verifyReport{Errors: []finding{{"ENODETIME", "node2", "the clock is wrong", "set it"}}, Warnings: []finding{{Code: "EX", Text: "odd"}}}

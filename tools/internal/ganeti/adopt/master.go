@@ -30,7 +30,7 @@ func (m DialedMaster) ReadState(ctx context.Context, cfg ganeti.Config) (State, 
 	for _, part := range []struct {
 		path string
 		into any
-	}{{"/2/info", &s.Info}, {"/2/nodes?bulk=1", &s.Nodes}, {"/2/administrators", &s.People}, {"/2/ganeti", &s.Record}} {
+	}{{"/2/info", &s.Info}, {"/2/nodes?bulk=1", &s.Nodes}, {"/2/administrators", &s.People}, {"/2/ganeti", &s.Record}, {"/2/grants", &s.Grants}} {
 		if err := c.Get(ctx, part.path, part.into); err != nil {
 			return State{}, err
 		}

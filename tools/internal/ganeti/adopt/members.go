@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/task"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -137,50 +136,6 @@ func (r *run) storeRecord(ctx context.Context) error {
 		return err
 	}
 	return r.refreshState(ctx)
-}
-
-func (s *survey) isCandidate(name cluster.Name) bool {
-	member, _ := s.findMember(name)
-	return member.MasterCandidate || !s.hasCluster() && name == s.self
-}
-
-func (s *survey) describeRoles() string {
-	up := s.selectNodes(func(n node) bool { return n.Candidate && !s.isCandidate(n.Name) && !s.isHeld(n.Name) })
-	down := s.selectNodes(func(n node) bool { return !n.Candidate && s.isCandidate(n.Name) })
-	changes := slices.DeleteFunc([]string{describeFor("promote %s", up), describeFor("demote %s", down)}, func(s string) bool { return s == "" })
-	return describeIf(len(changes) > 0, "Copy Ganeti's roles: %s", strings.Join(changes, "; "))
-}
-
-// copyRoles repeats sync while a promotion is missing: a node that has just joined may not answer yet.
-func (r *run) copyRoles(ctx context.Context) error {
-	attempt := 0
-	return task.Retry(ctx, r.Backoff, func() (bool, error) {
-		attempt++
-		err := r.copyRolesOnce(ctx)
-		return r.describeRoles() == "" || !r.state.Info.Rolekey.RAPIMayPromote || attempt == maxAttempts, err
-	})
-}
-
-func (r *run) copyRolesOnce(ctx context.Context) (err error) {
-	if err := r.checkUnchanged(ctx); err != nil {
-		return err
-	}
-	if r.openRoles, err = r.Master.CopyRoles(ctx, r.cfg); err != nil {
-		return cmp.Or(r.checkUnchanged(ctx), fmt.Errorf("copy Ganeti's roles: %w", err)) // a hook may have stored newer ones
-	}
-	return r.refreshState(ctx)
-}
-
-// checkUnchanged starts another pass if Ganeti's nodes or roles differ from those of the survey.
-func (r *run) checkUnchanged(ctx context.Context) error {
-	cfg, err := r.readConfig(ctx)
-	if err == nil && (!slices.Equal(cfg.Nodes, r.cfg.Nodes) || cfg.ModifySSHSetup != r.cfg.ModifySSHSetup) {
-		return errNextPass
-	}
-	if err == nil {
-		r.cfg.Serial = cfg.Serial
-	}
-	return err
 }
 
 func (s *survey) describeAdmin() string {

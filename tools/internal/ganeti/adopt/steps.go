@@ -25,16 +25,17 @@ func listSteps(mode cluster.GanetiMode) []step {
 		settings = step{describe: (*survey).describeSettings, take: (*run).changeSettings}
 		record   = step{describe: (*survey).describeRecord, take: (*run).storeRecord}
 		roles    = step{describe: (*survey).describeRoles, take: (*run).copyRoles, always: true}
+		confirm  = step{describe: (*survey).describeConfirmation, take: (*run).confirmCandidates}
 		admin    = step{describe: (*survey).describeAdmin, take: (*run).addAdmin}
 		install  = step{describe: (*survey).describeInstall, take: (*run).installNodes}
 		recheck  = step{describe: func(*survey) string { return "" }, take: (*run).checkUnchanged, always: true}
 	)
 	if mode == cluster.GanetiPeopleOnly {
-		return []step{found, join, settings, record, roles, admin, install, recheck}
+		return []step{found, join, settings, record, roles, confirm, admin, install, recheck}
 	}
 	return []step{
 		{describe: (*survey).describeOffer, take: (*run).offerOwnKeys},
-		found, join, settings, record, roles, admin,
+		found, join, settings, record, roles, confirm, admin,
 		{describe: (*survey).describeSSH, take: (*run).turnSSHOn},
 		{describe: (*survey).describeProof, take: (*run).proveLogins, always: true},
 		install,

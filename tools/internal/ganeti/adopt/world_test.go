@@ -164,6 +164,8 @@ func (w *world) change(m *ganetitest.Machine, input string, args []string) (stri
 		key := wire.PersonKey{Fingerprint: ganetitest.DescribeLine(input).Fingerprint}
 		w.state.People = append(w.state.People, wire.Person{Name: args[len(args)-1], SSH: []wire.PersonKey{key}})
 		return "", nil
+	case "cluster grants":
+		return "", nil
 	case "api record":
 		return "", w.storeRecord(wire.GanetiAdoption{Mode: cluster.GanetiMode(args[2]), UUID: args[3]})
 	}
