@@ -47,11 +47,12 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 }
 
 // selectWanted returns the former candidates for which there is room: in the pool, or among the
-// candidates of an adopted Ganeti. Its roles may have changed while the cluster had no master.
+// candidates of an adopted Ganeti. Until its roles are stored again, all count: sync needs the
+// SSH key of Ganeti's master, which has lost it with its role.
 func selectWanted(st *state.State, former []*state.Node) []*state.Node {
 	return slices.DeleteFunc(former, func(n *state.Node) bool {
 		if st.Ganeti != nil {
-			return st.Ganeti.Recovered || n.Ganeti.Role != cluster.GanetiCandidate || n.Ganeti.Held
+			return n.Ganeti.Held || !st.Ganeti.Recovered && n.Ganeti.Role != cluster.GanetiCandidate
 		}
 		return len(st.Candidates()) >= st.Params.CandidatePoolSize
 	})

@@ -145,16 +145,31 @@ func TestRecoveryBesideGaneti(t *testing.T) {
 		c.Settle()
 		left, lost := c.lose()
 		c.goOn(left, id)
+		c.mustStoreRoles(11, []*Node{left, lost[0], c.Node(4)}, lost[1])
 		c.Heal()
 		for _, n := range lost {
 			n.Start()
 		}
-		c.mustStoreRoles(11, []*Node{left, lost[0], c.Node(4)}, lost[1])
 		c.allAgain(2)
 		c.syncRole(c.Node(4), true, state.JobError)
 		if st, err := c.State(); err != nil || !st.Node(lost[0].ID).Flags.MasterCandidate {
 			t.Errorf("%s is no candidate again: %v", lost[0].Short(), err)
 		}
+	})
+}
+
+// Sync cannot reach the master while Ganeti's master is no candidate, so nothing may wait for it.
+func TestRecoveryNeedsNoGanetiSync(t *testing.T) {
+	recoverable(t, 3, Options{}, func(_ *testing.T, c *Cluster, id age.Identity) {
+		c.adoptGaneti()
+		c.Settle()
+		left, lost := c.lose()
+		c.goOn(left, id)
+		c.Heal()
+		for _, n := range lost {
+			n.Start()
+		}
+		c.allAgain(3)
 	})
 }
 
