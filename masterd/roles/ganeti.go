@@ -35,7 +35,7 @@ func (m *modification) planHold(p *Plan) {
 			p.Held = new(false)
 		}
 		if m.n.Ganeti.Role != cluster.GanetiCandidate && m.s.Ganeti.Serial > 0 {
-			p.Messages = append(p.Messages, warning("Node %s is no master candidate in Ganeti, so the next sync demotes it. Promote it with Ganeti's gnt-node modify", m.n.Name))
+			p.Messages = append(p.Messages, warning("Node %s is no master candidate in Ganeti, so the next sync demotes it. Promote it with Ganeti's /usr/sbin/gnt-node modify", m.n.Name))
 		}
 	case held && !p.NewFlags.MasterCandidate && (is(asked.Drained, false) || is(asked.Offline, false)):
 		p.Messages = append(p.Messages, warnOfHold(m.n))
@@ -51,7 +51,7 @@ func listGanetiRemovalWarnings(s *state.State, n *state.Node) []Message {
 	if s.GanetiMode() != cluster.GanetiFull || !n.IsInGanetiCluster() {
 		return nil
 	}
-	return []Message{warning("Ganeti still has node %s, and Ganeti's ssh cannot log in to it without this cluster's keys. Remove it with Ganeti's gnt-node remove, or let it join again", n.Name)}
+	return []Message{warning("Ganeti still has node %s, and Ganeti's ssh cannot log in to it without this cluster's keys. Remove it with Ganeti's /usr/sbin/gnt-node remove, or let it join again", n.Name)}
 }
 
 // ListGanetiWarnings warns of settings that are allowed beside Ganeti, but make it less available.

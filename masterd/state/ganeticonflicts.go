@@ -114,5 +114,5 @@ func (n *Node) checkGanetiRename(name *cluster.Name) error {
 		return nil
 	}
 	return conflict("node %s must keep the name that it has in Ganeti", n.Name).
-		WithHint("remove it from Ganeti first (Ganeti's gnt-node remove), rename it here, and add it to Ganeti under the new name")
+		WithHint("remove it from Ganeti first (Ganeti's /usr/sbin/gnt-node remove), rename it here, and add it to Ganeti under the new name")
 }

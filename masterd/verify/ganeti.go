@@ -47,12 +47,12 @@ func compareGanetiRole(s *state.State, n *state.Node) (f state.GanetiFinding, di
 		f.Text = "is a master candidate here, but not in Ganeti"
 	case role == "":
 		f.Warning, f.Text = true, "is a member of this cluster, but no node of Ganeti"
-		f.Remedy = "add it with Ganeti's gnt-node add; or: rolekey node remove " + string(n.Name)
+		f.Remedy = "add it with Ganeti's /usr/sbin/gnt-node add; or: rolekey node remove " + string(n.Name)
 	case isCandidate || role == cluster.GanetiRegular:
 		return f, false
 	case n.IsHeldFromSync():
 		f.Warning, f.Text = true, "is a master candidate in Ganeti, but lost that role here, so it cannot serve as Ganeti's master"
-		f.Remedy = "demote it with Ganeti's gnt-node modify; or " + state.FormatHeldRemedy(n)
+		f.Remedy = "demote it with Ganeti's /usr/sbin/gnt-node modify; or " + state.FormatHeldRemedy(n)
 	case !s.Params.RAPIMayPromote:
 		f.Text, f.Remedy = "is a master candidate in Ganeti, but sync may not promote it (rapi-may-promote=no)", state.FormatHeldRemedy(n)
 	default:
