@@ -74,7 +74,7 @@ type Adopter struct {
 }
 
 // errNextPass ends a pass whose survey is out of date.
-var errNextPass = errors.New("Ganeti's nodes or their roles keep changing")
+var errNextPass = errors.New("the nodes or roles of Ganeti keep changing")
 
 // Apply takes the steps that are needed, and verifies the cluster. If a check fails, the error
 // is a *RefusedError.

@@ -43,7 +43,7 @@ func (s *survey) findMaster() (ganeti.Machine, error) {
 	if m := s.machines[s.state.Info.Master]; m != nil {
 		return m, nil
 	}
-	return nil, fmt.Errorf("Rolekey's master %s is no node of Ganeti", s.state.Info.Master)
+	return nil, fmt.Errorf("the master of Rolekey, %s, is no node of Ganeti", s.state.Info.Master)
 }
 
 func (s *survey) runOnMaster(ctx context.Context, input []byte, args ...string) (string, error) {

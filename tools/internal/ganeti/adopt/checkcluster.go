@@ -13,7 +13,7 @@ import (
 var noPersonKey = Problem{
 	Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended",
 	Remedy: "add the same line without options to root's authorized_keys on each node, outside Rolekey's block: " +
-		"gnt-cluster command \"echo 'PUBLIC KEY' >>/root/.ssh/authorized_keys\"",
+		"/usr/sbin/gnt-cluster command \"echo 'PUBLIC KEY' >>/root/.ssh/authorized_keys\"",
 }
 
 // hasPersonKey reports whether one key that stays opens all inspected nodes without Rolekey. The keys

@@ -39,11 +39,11 @@ func (l *problemList) addIf(fails bool, text, remedy string) {
 func (s *survey) checkNode(n node) []Problem {
 	switch {
 	case n.Offline:
-		return []Problem{{n.Name, "it is offline in Ganeti, so it would keep Ganeti's keys", "bring it back (gnt-node add --readd) or remove it (gnt-node remove)"}}
+		return []Problem{{n.Name, "it is offline in Ganeti, so it would keep Ganeti's keys", "bring it back with /usr/sbin/gnt-node add --readd, or remove it from Ganeti"}}
 	case errors.Is(n.err, ganeti.ErrNoRolekey):
 		return []Problem{{n.Name, "Rolekey is not installed, or is too old for this command", "install the package of this machine there"}}
 	case n.err != nil:
-		return []Problem{{n.Name, "it cannot be inspected: " + n.err.Error(), "make Ganeti's ssh reach it; gnt-cluster verify tests that"}}
+		return []Problem{{n.Name, "it cannot be inspected: " + n.err.Error(), "make Ganeti's ssh reach it; /usr/sbin/gnt-cluster verify tests that"}}
 	}
 	return slices.Concat(s.checkSoftware(n), s.checkIdentity(n), s.checkMembership(n))
 }
@@ -77,9 +77,9 @@ func (s *survey) checkIdentity(n node) []Problem {
 	const newKey = "make one there with ssh-keygen -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key, and reload sshd"
 	l := problemList{node: n.Name}
 	l.addIf(n.facts.Name != n.Name || n.facts.ClusterName != s.cfg.Name,
-		fmt.Sprintf("the machine at its address is %s of Ganeti's cluster %s", n.facts.Name, n.facts.ClusterName), "correct its name or address; see gnt-cluster verify")
+		fmt.Sprintf("the machine at its address is %s of Ganeti's cluster %s", n.facts.Name, n.facts.ClusterName), "correct its name or address; see /usr/sbin/gnt-cluster verify")
 	l.addIf(n.facts.Master != s.cfg.Master, fmt.Sprintf("it takes %s for Ganeti's master", n.facts.Master),
-		"find out which node is the master; there, run gnt-cluster redist-conf and this command")
+		"find out which node is the master; there, run /usr/sbin/gnt-cluster redist-conf and this command")
 	l.addIf(n.facts.HostKey == "", "it has no Ed25519 host key", newKey)
 	twins := s.selectNodes(func(o node) bool { return o.Name != n.Name && o.facts.HostKey == n.facts.HostKey })
 	l.addIf(n.facts.HostKey != "" && len(twins) > 0, "its Ed25519 host key is also that of "+joinNames(twins), "each node needs its own: "+newKey)
@@ -118,6 +118,6 @@ func (s *survey) checkCandidateCount() []Problem {
 	count := len(s.selectNodes(func(n node) bool { return n.Candidate }))
 	l.addIf(count < leastCandidates && !s.hasTakenOver(),
 		fmt.Sprintf("Ganeti has %d master candidates; with fewer than %d, Rolekey would not survive the loss of one", count, leastCandidates),
-		"promote nodes: gnt-node modify --master-candidate=yes NODE")
+		"promote nodes: /usr/sbin/gnt-node modify --master-candidate=yes NODE")
 	return l.problems
 }
