@@ -130,8 +130,10 @@ own_keys() {
 say_how_to_leave() {
 	name=$(node_name)
 	[ -n "$name" ] || return 0
+	remove="gnt-node remove"
+	[ ! -e /var/lib/ganeti/ssconf_master_node ] || remove="rolekey node remove" # the other is Ganeti's
 	echo "This machine is still the node $name of its cluster, and keeps its keys. Other nodes trust"
-	echo "them until you run on the master:  gnt-node remove $name"
+	echo "them until you run on the master:  $remove $name"
 	if [ -e $data/masterd/candidate.pem ]; then
 		echo "It is a master candidate. Its copy of the cluster's state may be the last one."
 	fi

@@ -68,15 +68,15 @@ func TestParseConfigRefuses(t *testing.T) {
 	}
 }
 
-// FuzzParseConfig replaces a part of a configuration. The secret must not get out, and what is accepted must
-// be safe as an argument of ssh.
+// FuzzParseConfig replaces a part of a configuration that is too short to move the secret into a member that
+// is read. The secret must not get out, and what is accepted must be safe as an argument of ssh.
 func FuzzParseConfig(f *testing.F) {
 	f.Add(uint16(0), uint8(0), "")
 	f.Add(uint16(strings.Index(sampleConfig, configSecret)-1), uint8(1), "")
 	f.Add(uint16(strings.Index(sampleConfig, "b.example")), uint8(1), "-x y")
 	f.Fuzz(func(t *testing.T, at uint16, cut uint8, insert string) {
 		from := min(int(at), len(sampleConfig))
-		cfg, err := ParseConfig([]byte(sampleConfig[:from] + insert + sampleConfig[min(from+int(cut), len(sampleConfig)):]))
+		cfg, err := ParseConfig([]byte(sampleConfig[:from] + insert + sampleConfig[min(from+int(cut%32), len(sampleConfig)):]))
 		if shown := fmt.Sprint(cfg, err); strings.Contains(shown, configSecret) && !strings.ContainsAny(insert, `"s3S`) {
 			t.Fatalf("the secret is in %s", shown)
 		}
