@@ -32,6 +32,7 @@ var sideways = map[[2]string]string{}
 // upwards lists the imports of a higher level that the tests of a package may have, each with its reason.
 var upwards = map[[2]string]string{
 	{"tools/internal/ganeti/rolesync", "tests/vcluster"}: "it needs real daemons in virtual time, and Go lets no package below tests import it",
+	{"tools/internal/ganeti/release", "tests/vcluster"}:  "it needs real daemons in virtual time, and Go lets no package below tests import it",
 }
 
 // inside lists, for each package below the folders named here, the other packages of that
