@@ -35,14 +35,14 @@ func (w *world) wantRefusals(t *testing.T, from *machines.Machine, key string) {
 // grantSecret gives all candidates a secret.
 func (w *world) grantSecret(t *testing.T) {
 	t.Helper()
-	changeCluster(t, w.master, "rolekey cluster secret set token", "for candidates only")
-	changeCluster(t, w.master, "rolekey cluster grants apply /dev/stdin", "[grant.token]\nto = [\"role:candidate\"]\nsecret = \"token\"\n")
+	changeCluster(t, w.master, "rolekey cluster --on-master secret set token", "for candidates only")
+	changeCluster(t, w.master, "rolekey cluster --on-master grants apply /dev/stdin", "[grant.token]\nto = [\"role:candidate\"]\nsecret = \"token\"\n")
 	w.confirmGrants(t)
 }
 
 func (w *world) confirmGrants(t *testing.T) {
 	t.Helper()
-	changeCluster(t, w.findRolekeyMaster(t), "rolekey cluster grants confirm")
+	changeCluster(t, w.master, "rolekey cluster --on-master grants confirm")
 }
 
 // changeCluster runs a command of Rolekey whose effect the test awaits. So it accepts exit code 3,

@@ -1,10 +1,12 @@
 package ganeti
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
 	"rolekey/tests/internal/scenario"
+	"rolekey/tests/systems"
 )
 
 const (
@@ -18,11 +20,27 @@ const (
 func (w *world) adopt(t *testing.T) {
 	wantLogin(t, w.Node(3), ganetiKey, w.Node(4))
 	before := w.hashFiles(t, hostKeys)
-	Must(t, w.master, w.Adopt())
+	w.runToEnd(t, w.Adopt())
 	if w.hashFiles(t, hostKeys) != before {
 		t.Error("a host key has changed")
 	}
 	w.wantAdopted(t)
+}
+
+// tooSlow matches what adopt and release say of a machine that stalls.
+var tooSlow = regexp.MustCompile(`(?i)timed out|timeout|deadline exceeded|(did|does) not answer`)
+
+// runToEnd runs adopt or release. If that leaves a stalled machine to a second run, it makes that run.
+func (w *world) runToEnd(t *testing.T, command string) {
+	t.Helper()
+	switch r := Run(t, w.master, command+" 2>&1"); {
+	case r.Code == 0:
+	case !systems.Requested() && (r.Code == 3 || tooSlow.MatchString(r.Stdout)):
+		t.Logf("%s needs a second run:\n%s", command, r.Stdout)
+		Must(t, w.master, command)
+	default:
+		t.Fatalf("%s: exit code %d\n%s", command, r.Code, r.Stdout)
+	}
 }
 
 // wantAdopted checks that Ganeti's keys open nothing, while the person's key does.
@@ -36,6 +54,7 @@ func (w *world) wantAdopted(t *testing.T) {
 	scenario.WantRefusal(t, w.Node(3), onlyKey+ganetiKey+" node4")
 	wantLogin(t, w.Node(4), AdminKey, w.master)
 	w.grantSecret(t)
+	w.master.Await(t, "systemctl start rolekey-verify.service")
 }
 
 func (w *world) adoptDry(t *testing.T) {

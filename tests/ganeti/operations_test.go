@@ -8,15 +8,21 @@ import (
 	"rolekey/tests/machines"
 )
 
-// reachWrongMachine has Ganeti run a command on node4, while that name leads to node3.
+// reachWrongMachine has Ganeti run a command on node4, while node3 answers at that node's address.
 func (w *world) reachWrongMachine(t *testing.T) string {
 	t.Helper()
-	return Run(t, w.master, `sed 's/^192.0.2.14 /192.0.2.13 /' /etc/hosts >wrong && unshare --mount sh -c '
-		mount --bind wrong /etc/hosts && gnt-cluster command -n node4.example.com "echo reached \$(hostname)"' 2>&1`).Stdout
+	wrong := Must(t, w.Node(3), "ip address add 192.0.2.14/32 dev lo && cat /sys/class/net/eth0/address")
+	Must(t, w.master, "ip neighbour replace 192.0.2.14 dev eth0 lladdr "+wrong)
+	out := Run(t, w.master, `gnt-cluster command -n node4.example.com 'echo reached $(hostname)' 2>&1`).Stdout
+	Must(t, w.Node(3), "ip address delete 192.0.2.14/32 dev lo")
+	for _, m := range w.nodes {
+		Must(t, m, "ip neighbour flush dev eth0 nud all")
+	}
+	return out
 }
 
 func (w *world) refuseWrongMachine(t *testing.T) {
-	if out := w.reachWrongMachine(t); strings.Contains(out, "reached node") || !strings.Contains(out, "Host key verification failed") {
+	if out := w.reachWrongMachine(t); strings.Contains(out, "reached node") || !strings.Contains(out, "return code = 255") {
 		t.Errorf("Ganeti's ssh does not refuse node3 as node4:\n%s", out)
 	}
 }

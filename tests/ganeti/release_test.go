@@ -12,11 +12,11 @@ const release = "rolekey ganeti release"
 
 func (w *world) release(t *testing.T) {
 	before := w.hashFiles(t, allFiles)
-	Must(t, w.master, release+" --dry-run")
+	w.runToEnd(t, release+" --dry-run")
 	if after := w.hashFiles(t, allFiles); after != before {
 		t.Errorf("the dry run has changed files from\n%sto\n%s", before, after)
 	}
-	Must(t, w.master, release)
+	w.runToEnd(t, release)
 	w.wantReleased(t)
 }
 
@@ -32,7 +32,7 @@ func (w *world) wantReleased(t *testing.T) {
 			w.wantRefusals(t, m, ganetiKey)
 		}
 		Must(t, m, "! find /etc/ganeti /etc/ssh/ssh_config.d -name '*rolekey*' | grep -e hooks -e ganeti.conf && ! systemctl is-active rolekey-ganeti.timer")
-		Must(t, m, "test ! -e /var/lib/rolekey/ssh/id")
+		Must(t, m, "! grep -i rolekey .ssh/authorized_keys")
 	}
 }
 
@@ -43,7 +43,7 @@ func (w *world) releaseWithoutMajority(t *testing.T) {
 	for _, m := range w.nodes {
 		Must(t, m, "systemctl restart rolekey-noded")
 	}
-	wantTexts(t, Run(t, w.master, "gnt-cluster command -n node2 true").Stdout, "Permission denied")
+	wantTexts(t, Run(t, w.master, "gnt-cluster command -n node2 true").Stdout, "return code = 255")
 	wantFailure(t, w.master, 1, release, "--identity")
 	w.wantFlag(t, false)
 

@@ -1,11 +1,14 @@
 package ganeti
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"rolekey/internal/waittest"
 	"rolekey/tests/machines"
 )
 
@@ -73,7 +76,13 @@ func (w *world) completeDistribution(t *testing.T) {
 // verifyRolekey waits for a verify without findings, because votes and reports follow a change.
 func (w *world) verifyRolekey(t *testing.T) {
 	t.Helper()
-	w.findRolekeyMaster(t).Await(t, `out=$(rolekey cluster verify --quiet 2>&1) && [ -z "$out" ] || { echo "$out"; false; }`)
+	waittest.Wait{Limit: limit / 2, Every: time.Second}.Until(t, "a clean verify", func() error {
+		if r := Run(t, w.findRolekeyMaster(t), "rolekey cluster verify --quiet 2>&1"); r.Code != 0 || r.Stdout != "" {
+			t.Logf("Rolekey's verify, exit code %d:\n%s", r.Code, r.Stdout)
+			return errors.New("verify has findings")
+		}
+		return nil
+	})
 }
 
 func (w *world) findRolekeyMaster(t *testing.T) *machines.Machine {
@@ -89,7 +98,7 @@ func (w *world) findRolekeyMaster(t *testing.T) *machines.Machine {
 // wantCandidates checks Rolekey's candidates, given as "node1 node2".
 func (w *world) wantCandidates(t *testing.T, want string) {
 	t.Helper()
-	names := strings.Fields(Must(t, w.findRolekeyMaster(t), "rolekey node list --no-headers -o name -F master_candidate"))
+	names := strings.Fields(Must(t, w.master, "rolekey node list --on-master --no-headers -o name -F master_candidate"))
 	slices.Sort(names)
 	if got := strings.ReplaceAll(strings.Join(names, " "), ".example.com", ""); got != want {
 		t.Fatalf("Rolekey's candidates are %s, want %s", got, want)
