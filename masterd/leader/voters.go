@@ -80,7 +80,9 @@ func (l *Leader) findServerID(id cluster.NodeID) raft.ServerID {
 func (l *Leader) probeVoters(ctx context.Context, also ...cluster.NodeID) roles.View {
 	v := l.viewVoters()
 	answers := sync.OnceValue(func() map[cluster.NodeID]error {
-		return l.checkVoters(ctx, slices.Concat(v.RaftVoters, v.MapVoters, also), slices.Concat(v.RaftVoters, v.RaftNonvoters))
+		// A former candidate gets no more entries, and the planner does not count on its vote.
+		storing := slices.DeleteFunc(slices.Concat(v.RaftVoters, v.RaftNonvoters), func(id cluster.NodeID) bool { return !slices.Contains(v.Candidates, id) })
+		return l.checkVoters(ctx, slices.Concat(v.RaftVoters, v.MapVoters, also), storing)
 	})
 	before := v.Reachable
 	v.Reachable = func(id cluster.NodeID) bool {

@@ -29,6 +29,16 @@ func TestDemotionIsInForceWhenTheHookReturns(t *testing.T) {
 	})
 }
 
+func TestDemotionOfAVoterWaitsForNoTimeout(t *testing.T) {
+	runWorld(t, 3, func(t *testing.T, w *world) {
+		w.setCandidates(1, 2)
+		began := w.Now()
+		if r := w.runHook(); len(r.Demoted) != 1 || w.Now()-began > 500*time.Millisecond {
+			t.Errorf("after %s of virtual time: %+v", w.Now()-began, r)
+		}
+	})
+}
+
 func TestUnchangedRolesCostNoCallOfTheMaster(t *testing.T) {
 	runWorld(t, 3, func(t *testing.T, w *world) {
 		w.cfg.Master, w.cfg.Serial, w.dials = w.Node(2).Name, 99, 0
