@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -87,7 +88,8 @@ func (s *syncRun) maintainNode(ctx context.Context) {
 }
 
 func (s *syncRun) makePass() rolesync.Pass {
-	return rolesync.Pass{Machine: s.node, Self: s.node.Self, Hook: s.hook, Timer: s.timer}
+	mayDemote := strings.HasPrefix(os.Getenv("GANETI_HOOKS_PATH"), "node-") // node-modify and node-remove
+	return rolesync.Pass{Machine: s.node, Self: s.node.Self, Hook: s.hook, MayDemote: mayDemote, Timer: s.timer}
 }
 
 func (s *syncRun) runPass(ctx context.Context) error {

@@ -59,7 +59,17 @@ func (n Node) CopiesRoles(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	v, confirmed, err := n.ObserveHere(ctx)
-	return err == nil && confirmed && v.Master == n.Self && v.Record.Mode == cluster.GanetiFull && !v.FindMember(n.Master).Candidate
+	if err != nil || !confirmed || v.Master != n.Self || v.Record.Mode != cluster.GanetiFull || v.FindMember(n.Master).Candidate {
+		return false
+	}
+	own, _ := n.Local.ReadConfig(ctx) // without it, the record decides
+	return mayBeMaster(n.Master, v, own)
+}
+
+// mayBeMaster reports whether the node that ssconf names may be asked for the roles. The ssconf of a node
+// that was away can name a former master, which has been demoted and could answer with any serial number.
+func mayBeMaster(name cluster.Name, v View, own ganeti.Config) bool {
+	return v.FindRecord(name).Role == cluster.GanetiCandidate || own.Master == name && CheckConfig(own, v.Record) == ""
 }
 
 // Observe asks this node's masterd, and the master if that cannot answer.

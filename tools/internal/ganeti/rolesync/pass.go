@@ -39,6 +39,9 @@ type Pass struct {
 	Self    cluster.Name
 	// Hook is set if a job of Ganeti waits. The pass then does only what a change of roles needs.
 	Hook bool
+	// MayDemote is set for the hook of an operation that can demote a node. Like the timer, it does not
+	// believe a view that no majority confirms, and so it waits if there is no master.
+	MayDemote bool
 	// Timer is set if the pass is repeated anyway. It then leaves no failed job for a node that is down.
 	Timer bool
 }
@@ -86,10 +89,10 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 	switch settled := p.isSettled(plan, v); {
 	case plan.Ignored != "" && confirmed:
 		return Result{Ignored: plan.Ignored}, nil
+	case settled && !confirmed && (!p.Hook || p.MayDemote):
+		return p.checkWithMaster(ctx, cfg, opts)
 	case settled && p.Hook && (!confirmed || !opts.AlwaysStore):
 		return Result{}, nil
-	case settled && !confirmed:
-		return Result{}, errNoMajority
 	case settled && !p.Hook:
 		return Result{Open: plan.Blocked}, nil
 	case !confirmed:
@@ -99,6 +102,17 @@ func (p Pass) copyRoles(ctx context.Context, cfg ganeti.Config, opts Options) (R
 	if isUnreached(err) && !r.Stored && p.replaceMaster(ctx, cfg) {
 		r, err = p.callMaster(ctx, cfg, opts)
 		r.MovedTo = p.Self
+	}
+	return r, err
+}
+
+// checkWithMaster follows an unconfirmed view that shows no difference. Only this node's masterd may be
+// cut off, and it may have missed the promotion that Ganeti has taken back.
+func (p Pass) checkWithMaster(ctx context.Context, cfg ganeti.Config, opts Options) (Result, error) {
+	opts.ReachLimit = lostLimit
+	r, err := p.callMaster(ctx, cfg, opts)
+	if isUnreached(err) && !r.Stored && ctx.Err() == nil {
+		err = errNoMajority
 	}
 	return r, err
 }

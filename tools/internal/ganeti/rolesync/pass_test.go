@@ -248,6 +248,7 @@ func TestWithoutAMajority(t *testing.T) {
 			t.Errorf("the timer: %v", err)
 		}
 		w.setCandidates(1, 2)
+		began = w.Now()
 		if _, err := w.runPass(true); cluster.CodeOf(err) != cluster.CodeNoQuorum || w.Now()-began > lostLimit {
 			t.Errorf("the hook, after %s: %v", w.Now()-began, err)
 		}
