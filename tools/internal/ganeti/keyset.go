@@ -25,33 +25,43 @@ const (
 
 // KeySet tells Ganeti's lines of authorized_keys from all others.
 type KeySet struct {
-	origins  map[string]KeyOrigin // by fingerprint
+	origins  map[string]KeyOrigin // by fingerprint, as the candidates tell
+	claimed  map[string]KeyOrigin // as the other nodes tell
 	comments map[string]bool
 }
 
 // CollectKeys returns the keys of Ganeti that the facts of the nodes show. Nodes may be missing.
+// The word of a regular node counts only for lines with the comment root@NODE. Otherwise it could
+// have a person's key retired on all nodes.
 func CollectKeys(cfg Config, facts map[cluster.Name]Facts) KeySet {
-	s := KeySet{map[string]KeyOrigin{}, map[string]bool{}}
+	comments := map[string]bool{}
+	var candidates, regular []Facts
 	for _, n := range cfg.Nodes {
 		short, _, _ := strings.Cut(string(n.Name), ".")
-		s.comments["root@"+string(n.Name)], s.comments["root@"+short] = true, true
+		comments["root@"+string(n.Name)], comments["root@"+short] = true, true
+		if n.Candidate {
+			candidates = append(candidates, facts[n.Name])
+		} else {
+			regular = append(regular, facts[n.Name])
+		}
 	}
-	for _, f := range facts {
-		s.addKeys(KeyRetired, ListFingerprints(f.Retired))
-	}
-	for _, f := range facts {
-		s.addKeys(KeyOnNode, f.OwnKeys)
-	}
-	for _, f := range facts {
-		s.addKeys(KeyListed, f.ListedKeys)
-	}
-	return s
+	return KeySet{indexOrigins(candidates), indexOrigins(regular), comments}
 }
 
-func (s KeySet) addKeys(origin KeyOrigin, fingerprints []string) {
-	for _, f := range fingerprints {
-		s.origins[f] = origin
+// indexOrigins returns the most certain origin of each key.
+func indexOrigins(facts []Facts) map[string]KeyOrigin {
+	origins := map[string]KeyOrigin{}
+	add := func(origin KeyOrigin, list func(Facts) []string) {
+		for _, f := range facts {
+			for _, fingerprint := range list(f) {
+				origins[fingerprint] = origin
+			}
+		}
 	}
+	add(KeyRetired, func(f Facts) []string { return ListFingerprints(f.Retired) })
+	add(KeyOnNode, func(f Facts) []string { return f.OwnKeys })
+	add(KeyListed, func(f Facts) []string { return f.ListedKeys })
+	return origins
 }
 
 // FindOrigin returns why a line is Ganeti's, or "".
@@ -59,8 +69,12 @@ func (s KeySet) FindOrigin(line KeyLine) KeyOrigin {
 	if origin, ok := s.origins[line.Fingerprint]; ok {
 		return origin
 	}
+	namesNode := s.comments[strings.ToLower(line.Comment)]
+	if origin, ok := s.claimed[line.Fingerprint]; ok && namesNode {
+		return origin
+	}
 	hasType := line.Type == "ssh-rsa" || line.Type == "ssh-dss" || strings.HasPrefix(line.Type, "ecdsa-sha2-")
-	if hasType && !line.HasOptions && s.comments[strings.ToLower(line.Comment)] {
+	if hasType && !line.HasOptions && namesNode {
 		return KeyNamedAfterNode
 	}
 	return ""

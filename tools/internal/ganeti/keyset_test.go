@@ -8,11 +8,15 @@ import (
 )
 
 func TestKeySetTellsGanetisLinesFromOthers(t *testing.T) {
-	keys := CollectKeys(Config{Nodes: []Node{{Name: "node1.example.com"}}}, map[cluster.Name]Facts{
+	nodes := []Node{{Name: "node1.example.com", Candidate: true}, {Name: "node2.example.com", Candidate: true}, {Name: "node3.example.com"}}
+	keys := CollectKeys(Config{Nodes: nodes}, map[cluster.Name]Facts{
 		"node1.example.com": {ListedKeys: []string{"listed"}, OwnKeys: []string{"listed", "own"}},
 		"node2.example.com": {Retired: []KeyLine{{Fingerprint: "retired"}, {Fingerprint: "own"}}},
+		"node3.example.com": {OwnKeys: []string{"claimed"}},
 	})
 	for line, want := range map[KeyLine]KeyOrigin{
+		{"claimed", "ssh-rsa", "root@node3", false}:                   KeyOnNode,
+		{"claimed", "ssh-rsa", "alice", false}:                        "",
 		{"listed", "ssh-rsa", "alice", true}:                          KeyListed,
 		{"own", "ssh-rsa", "", false}:                                 KeyOnNode,
 		{"retired", "ssh-rsa", "", false}:                             KeyRetired,

@@ -15,7 +15,7 @@ func (r *run) checkClusters() error {
 	if err := cmp.Or(r.checkMaster(), r.checkRecord()); err != nil || !r.needsKeys() {
 		return err
 	}
-	return cmp.Or(r.checkReach(), r.checkHeld())
+	return cmp.Or(r.checkReach(), r.checkHeld(), r.checkRecorded())
 }
 
 // checkRecord refuses a configuration of another cluster, or one with outdated roles.
@@ -79,6 +79,22 @@ func (s *survey) checkHeld() error {
 			return cluster.Errorf(cluster.CodeConflict,
 				"%s has lost its role in Rolekey, but is a candidate in Ganeti: Ganeti's keys would make it root on all nodes", n.Name).
 				WithHint("demote it with gnt-node modify -C no --auto-promote %s; if you trust it: rolekey node promote %[1]s", n.Name)
+		}
+	}
+	return nil
+}
+
+// checkRecorded refuses to undo "rolekey node remove", which takes a node out of the record. Once Ganeti
+// manages its keys, it may have added candidates that Rolekey never had.
+func (s *survey) checkRecorded() error {
+	if len(s.record.Nodes) == 0 || s.cfg.ModifySSHSetup {
+		return nil
+	}
+	for _, n := range s.cfg.Nodes {
+		if n.Candidate && s.findRecord(n.Name).Role == "" {
+			return cluster.Errorf(cluster.CodeConflict,
+				"%s is a candidate in Ganeti, but not in Rolekey's record: Ganeti's keys would make it root on all nodes", n.Name).
+				WithHint("if it is new, run rolekey ganeti sync; otherwise demote it with gnt-node modify -C no --auto-promote %s", n.Name)
 		}
 	}
 	return nil

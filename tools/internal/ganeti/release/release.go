@@ -92,6 +92,9 @@ func (r *run) prepare(ctx context.Context) error {
 	if err := r.inspectClusters(ctx); err != nil {
 		return err
 	}
+	if r.recordErr != nil && r.record.Mode == "" && r.needsKeys() {
+		r.Print("Warning: Rolekey's record cannot be read. Each candidate of Ganeti gets its keys, also one that root has demoted or removed in Rolekey.")
+	}
 	if !r.Leave || r.facts[r.Self].Member == "" {
 		return nil
 	}
