@@ -17,7 +17,7 @@ func TestRegularNodeCannotHaveAPersonsKeyRetired(t *testing.T) {
 
 func TestCandidateThatRolekeyHasRemovedGetsNoKeys(t *testing.T) {
 	w := newAdoptedWorld(t)
-	for _, n := range selectNodes(w.Config.Nodes, func(n ganeti.Node) bool { return n.Name != node2 }) {
+	for _, n := range selectNodes(w.Config.Nodes, func(n ganeti.Node) bool { return n.Candidate && n.Name != node2 }) {
 		w.record.Nodes = append(w.record.Nodes, wire.GanetiNode{Name: n.Name, Role: cluster.GanetiCandidate})
 	}
 	w.requireError(string(node2) + " is a candidate in Ganeti, but not in Rolekey's record")
@@ -31,4 +31,15 @@ func TestUnknownHoldsAreNamed(t *testing.T) {
 	w.noMajority = true
 	w.requireOpen(Options{DryRun: true}, "", "could not be turned off")
 	w.requirePrinted("also one that root has demoted or removed in Rolekey")
+}
+
+func TestAdoptionOutlastsAnUncopiedDemotion(t *testing.T) {
+	w := newAdoptedWorld(t)
+	for _, n := range selectNodes(w.Config.Nodes, func(n ganeti.Node) bool { return n.Candidate || n.Name == node3 }) {
+		w.record.Nodes = append(w.record.Nodes, wire.GanetiNode{Name: n.Name, Role: cluster.GanetiCandidate})
+	}
+	w.requireOpen(Options{}, node3, "has not copied")
+	w.record.Nodes[2].Role = cluster.GanetiRegular
+	w.finish(Options{})
+	w.requireReleased(Options{})
 }

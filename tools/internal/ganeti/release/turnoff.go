@@ -48,6 +48,9 @@ func (r *run) endAdoption(ctx context.Context) bool {
 		r.addOpen("", "", "Ganeti's keys are not given back: the record of the adoption could not be read in time")
 		return false
 	}
+	if err == nil && !r.checkDemotionsCopied(ctx) {
+		return false
+	}
 	if err == nil {
 		err = r.stopSSH(ctx)
 	}
@@ -55,6 +58,34 @@ func (r *run) endAdoption(ctx context.Context) bool {
 		r.addOpen("", majorityRemedy, "Rolekey's part is not turned off; its hooks and timer stay: %s", rolesync.Describe(err))
 	}
 	return err == nil && !r.hasOpenNode()
+}
+
+// checkDemotionsCopied reports whether the record has all of Ganeti's demotions. After the end of the
+// adoption, nothing would take the role from such a node.
+func (r *run) checkDemotionsCopied(ctx context.Context) bool {
+	if len(r.listUncopied()) > 0 { // a hook may have copied them since the record was read
+		if record, err := r.rolekey.ReadRecord(ctx); err == nil {
+			r.record = record
+		}
+	}
+	uncopied := r.listUncopied()
+	for _, name := range uncopied {
+		r.addOpen(name, "rolekey ganeti sync", "Rolekey has not copied its demotion in Ganeti, so the adoption is not ended")
+	}
+	return len(uncopied) == 0
+}
+
+// listUncopied returns the candidates of the record that Ganeti has demoted, unless sync ignores the configuration.
+func (s *survey) listUncopied() (names []cluster.Name) {
+	if rolesync.CheckConfig(s.cfg, s.record) != "" {
+		return nil
+	}
+	for _, n := range s.record.Nodes {
+		if n.Role == cluster.GanetiCandidate && rolesync.FindRole(s.cfg, n) != cluster.GanetiCandidate {
+			names = append(names, n.Name)
+		}
+	}
+	return names
 }
 
 func (r *run) stopSSH(ctx context.Context) error {
