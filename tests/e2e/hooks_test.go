@@ -37,7 +37,7 @@ func says(t *testing.T, text string, words ...string) {
 // change, and then nothing has changed. Scripts on other nodes are not run.
 func TestHooksVeto(t *testing.T) {
 	w := rested(t)
-	before := w.readMap()
+	wantSameMap := w.noteMap()
 	w.hook("node5", "node-modify-pre.d", "check", "exit 1")
 	path := w.hook("node4", "node-modify-pre.d", "check", "echo not today; exit 3")
 	r := w.admin(1, "gnt-node", "modify", "-C", "yes", "node4")
@@ -51,9 +51,7 @@ func TestHooksVeto(t *testing.T) {
 		master := w.master()
 		says(t, r.Stderr, "node: "+master+", script: own, output: "+master+" says no\n")
 	}
-	if after := w.readMap(); after.Hash != before.Hash {
-		t.Errorf("map %d became %d", before.Version, after.Version)
-	}
+	wantSameMap()
 	if err := left(w.node("node4")); err != nil {
 		t.Error(err)
 	}

@@ -66,7 +66,7 @@ func TestCommandAndCopyfile(t *testing.T) {
 		return err
 	})
 	w.must(errors.Join(os.Remove(forced), w.Signal(w.ctx, "node5", "sshd", syscall.SIGHUP)))
-	says(t, w.admin(1, "gnt-cluster", "copyfile", filepath.Join(w.node(master).Root, "var/lib/rolekey/ssh/id")).Stderr, "is this node's own state")
+	says(t, w.admin(1, "sh", "-c", `gnt-cluster copyfile "$ROLEKEY_ROOT/var/lib/rolekey/ssh/id"`).Stderr, "is this node's own state")
 
 	w.must(w.Kill(w.ctx, "node5.example", lab.SSHD))
 	r = w.admin(1, "gnt-cluster", "command", "--failure-only", "true")

@@ -48,6 +48,8 @@ gnt-cluster admin add alice --csr alice.csr >alice.pem`)
 	w.refusesWhenCutOff(other, func() string {
 		return w.script(other, fmt.Sprintf(curl, "'a good password'", w.node(other).Address, "/2/nodes"))
 	})
+	w.settle()
+	master = w.master() // the cut lasts a lease, in which a busy machine may cause an election
 	far := fmt.Sprintf(`cd %s && %%s --rapi https://%s --cert alice.pem --key alice.key `, home, w.node(master).Address)
 	if out := w.script(master, fmt.Sprintf(far, "gnt-node")+"list --no-headers -o name"); !strings.Contains(out, "node4.example") {
 		t.Errorf("from afar: %q", out)

@@ -48,10 +48,10 @@ type removal struct {
 	stderr     string
 }
 
-// takeAccess runs a command with --json on node1, and checks its exit code exactly.
+// takeAccess runs a command with --json on the master, and checks its exit code exactly.
 func (w *world) takeAccess(code int, command string) (out removal) {
 	w.t.Helper()
-	r, err := w.Must(w.ctx, code, "node1", strings.Fields(command+" --json")...)
+	r, err := w.Must(w.ctx, code, w.master(), strings.Fields(command+" --json")...)
 	w.must(err)
 	w.must(json.Unmarshal([]byte(r.Stdout), &out))
 	if out.stderr = r.Stderr; out.Remaining == nil {

@@ -162,6 +162,9 @@ func (t *traffic) end(what string) {
 // no login fails, verify is content, and what was there before is nowhere.
 func TestRenewalInterruptsNothing(t *testing.T) {
 	w := rested(t)
+	// With the short lease, a stall of the machine makes nodes stale, and they refuse calls.
+	w.undo("gnt-cluster modify --map-lease " + lease.String())
+	w.admin(0, "gnt-cluster", "modify", "--map-lease", "120s")
 	for _, part := range []string{"--new-ssh-keys", "--new-gossip-key", "--new-signing-keys", "--new-rapi-certificate", "--new-node-certificates", "--new-cluster-certificate"} {
 		if r := w.admin2("gnt-cluster", "renew-crypto", part, "-f", "--dry-run"); strings.Contains(r.Stderr, "This release does not renew") {
 			t.Logf("%s: not in this release", part)

@@ -29,7 +29,7 @@ func (w *world) verify(code int, args ...string) (v verified) {
 // hangs is reported once, for its node.
 func TestVerifyProbes(t *testing.T) {
 	w := rested(t)
-	before := w.readMap()
+	wantSameMap := w.noteMap()
 	v := w.verify(0, "--all-pairs")
 	text := strings.Join(v.Lines, "\n")
 	// 3 candidates to 4 others each; 3 calls of the master to 5 nodes, and 2 nodes
@@ -52,9 +52,7 @@ func TestVerifyProbes(t *testing.T) {
 			t.Errorf("%s: an attack is written down, %v", n.Name, err)
 		}
 	}
-	if after := w.readMap(); after.Version != before.Version || after.Hash != before.Hash {
-		t.Errorf("map %d became %d", before.Version, after.Version)
-	}
+	wantSameMap()
 
 	w.must(w.Signal(w.ctx, "node5", lab.SSHD, syscall.SIGSTOP))
 	v = w.verify(1)

@@ -17,7 +17,7 @@ import (
 )
 
 // limit bounds every wait for something that must come.
-const limit = 30 * time.Second
+const limit = 60 * time.Second
 
 const lease = 6 * time.Second
 
@@ -97,6 +97,7 @@ func open(t *testing.T) *world {
 	w := &world{Cluster: c, t: t, ctx: ctx, edited: map[string]*os.File{}}
 	if rested {
 		rested = false
+		w.restoreMaster()
 		return w
 	}
 	if err := w.Heal(ctx); err != nil && !errors.Is(err, lab.ErrNoNamespaces) {
@@ -107,7 +108,22 @@ func open(t *testing.T) *world {
 	}
 	w.must(w.arrange())
 	w.clean()
+	w.restoreMaster()
 	return w
+}
+
+// restoreMaster makes node1 the master again after an election, which a busy machine may cause at
+// any time. A fault that kills the masterd of another node would otherwise cause one more, and
+// the new master would repair it before verify has seen it.
+func (w *world) restoreMaster() {
+	w.t.Helper()
+	master, _, err := w.AwaitMaster(w.ctx, limit, "")
+	w.must(err)
+	if master != full("node1") {
+		w.t.Logf("%s has become the master", master)
+		w.must(w.command(0, "gnt-cluster", "master-failover", "--to", "node1"))
+		w.clean()
+	}
 }
 
 func (w *world) must(err error) {
