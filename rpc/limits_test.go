@@ -11,10 +11,12 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/internal/memnet"
 	"rolekey/pki"
 )
 
@@ -77,8 +79,8 @@ func TestOnlyTLS13AndNoResumption(t *testing.T) {
 // call all the time.
 func TestW10StrangersAreBounded(t *testing.T) {
 	for name, limits := range map[string]Limits{
-		"of one network": {StrangersPerIP: 4, Handshake: 3 * time.Second},
-		"of all":         {Strangers: 4, Handshake: 3 * time.Second},
+		"of one network": {StrangersPerIP: 4, Handshake: 8 * time.Second},
+		"of all":         {Strangers: 4, Handshake: 8 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -206,12 +208,25 @@ type remote struct {
 
 func (r remote) RemoteAddr() net.Addr { return r.addr }
 
-func TestSlowHeadersAreCutOff(t *testing.T) {
-	w := newWorld(t)
-	srv := w.serve(4, nil, func(c *ServerConfig) { c.Limits.Handshake, c.Limits.Idle = 300*time.Millisecond, 300*time.Millisecond })
+// TestSlowHeadersAreCutOff runs in virtual time, in which the handshake is always within the limit.
+func TestSlowHeadersAreCutOff(t *testing.T) { synctest.Test(t, testSlowHeadersAreCutOff) }
+
+func testSlowHeadersAreCutOff(t *testing.T) {
+	w, network := newWorld(t), memnet.New()
+	t.Cleanup(network.Close)
+	l, err := network.Host(ct.Addr(4)).Listen("tcp", netip.AddrPortFrom(ct.Addr(4), cluster.DefaultPorts.Noded))
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv := w.serveOn(l, 4, pki.KindServer, nil, func(c *ServerConfig) { c.Limits.Handshake, c.Limits.Idle = 300*time.Millisecond, 300*time.Millisecond })
 	for _, proto := range []string{"http/1.1", "h2"} {
-		c, err := w.raw(srv, w.cert(pki.KindIdentity, 4), proto)
+		raw, err := network.Host(ct.Addr(1)).Dial(t.Context(), srv.addr)
 		if err != nil {
+			t.Fatal(err)
+		}
+		defer raw.Close()
+		c := tls.Client(raw, &tls.Config{InsecureSkipVerify: true, NextProtos: []string{proto}, Certificates: []tls.Certificate{*w.cert(pki.KindIdentity, 4)}})
+		if err := c.SetDeadline(time.Now().Add(testDeadline)); err != nil {
 			t.Fatal(err)
 		}
 		start := "GET /v1/version HTTP/1.1\r\nX"

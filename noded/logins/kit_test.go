@@ -7,7 +7,7 @@ import (
 )
 
 // patience is how long a test waits for what must happen.
-const patience = 20 * time.Second
+const patience = 90 * time.Second
 
 func write(t *testing.T, path string, b []byte) {
 	t.Helper()

@@ -15,7 +15,7 @@ import (
 // strangers delay no switch.
 func TestDrainWaitsOnlyForLoginsUnderWay(t *testing.T) {
 	const candidate, stranger = "127.77.0.31", "127.77.0.32"
-	d := sshdtest.Start(t, sshdtest.OwnAddress(), "", "key")
+	d := sshdtest.Start(t, sshdtest.OwnAddress(), "LoginGraceTime 0", "key")
 	f := processes.LoginFilter{From: []netip.Prefix{netip.MustParsePrefix(candidate + "/32")}, Local: []netip.Addr{d.Addr.Addr()}}
 	drain := func() (took time.Duration) {
 		synctest.Test(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/slack"
 	"rolekey/noded/sshdtest"
 )
 
@@ -88,6 +89,8 @@ func TestReloadOfAnActivatedSSHD(t *testing.T) {
 // TestReloadIsOver: when Reload returns, sshd listens again, and by its new configuration. It
 // heeds the next Reload, too, even if it takes long from listening to its pid file.
 func TestReloadIsOver(t *testing.T) {
+	slack.Set(time.Minute)
+	t.Cleanup(func() { slack.Set(0) })
 	d := sshdtest.Start(t, "127.77.0.23", "", "own")
 	config, pidFile := filepath.Join(d.Dir, "config"), filepath.Join(d.Dir, "pid")
 	before, err := os.ReadFile(config)

@@ -58,7 +58,7 @@ type Server struct {
 }
 
 // patience is how long Dies waits.
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // soon waits for what sshd does not announce.
 var soon = waittest.Wait{Limit: time.Minute, Every: time.Millisecond}

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -47,7 +48,7 @@ type connection struct {
 
 // openConnection connects to an sshd, which has callTime to answer.
 func openConnection(ctx context.Context, dial dialer, to netip.AddrPort) (*connection, error) {
-	end := time.Now().Add(callTime)
+	end := time.Now().Add(slack.Add(callTime))
 	ctx, cancel := context.WithDeadline(ctx, end)
 	defer cancel()
 	raw, err := dial(ctx, to)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -88,6 +89,9 @@ if [ "$verb" = start ] || [ "$verb" = restart ]; then devcluster start --dir DIR
 `
 	nodes, err := w.Nodes(w.ctx)
 	w.must(err)
+	// A child of another test would inherit the open file, and running it would fail with ETXTBSY.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	for _, n := range nodes {
 		text := strings.ReplaceAll(script, "DIR", "'"+w.Dir()+"'")
 		w.must(os.WriteFile(filepath.Join(n.Root, "bin/systemctl"), []byte(text), 0o755))

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -76,6 +77,9 @@ func (c *lab) writeWrappers() {
 	if err := os.MkdirAll(c.wrap, 0o755); err != nil {
 		c.t.Fatal(err)
 	}
+	// A child of another test would inherit the open file, and running it would fail with ETXTBSY.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
 	for _, p := range programs {
 		script := fmt.Sprintf("#!/bin/sh\nbin='%s'\n[ ! -f \"$ROLEKEY_ROOT/release\" ] || read -r bin <\"$ROLEKEY_ROOT/release\"\nexec \"$bin/%s\" \"$@\"\n", c.oldBin, p)
 		if err := os.WriteFile(filepath.Join(c.wrap, p), []byte(script), 0o755); err != nil {
