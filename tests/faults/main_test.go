@@ -112,9 +112,9 @@ func open(t *testing.T) *world {
 	return w
 }
 
-// restoreMaster makes node1 the master again after an election, which a busy machine may cause at
-// any time. A fault that kills the masterd of another node would otherwise cause one more, and
-// the new master would repair it before verify has seen it.
+// restoreMaster makes node1 the master again if an earlier test or a stall has ended that. A fault
+// that kills the masterd of another node could otherwise cause an election, and the new master
+// would repair the fault before verify has seen it.
 func (w *world) restoreMaster() {
 	w.t.Helper()
 	master, _, err := w.AwaitMaster(w.ctx, limit, "")
