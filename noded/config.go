@@ -22,6 +22,7 @@ import (
 	"rolekey/internal/unitctl"
 	"rolekey/noded/entry"
 	"rolekey/noded/masterip"
+	"rolekey/noded/processes"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
 	"rolekey/noded/units"
@@ -50,6 +51,7 @@ type Config struct {
 	Gossip      gossip.Network
 	FileTime    func(path string) (time.Time, error) // when a file was changed, by the same clock as Now
 	Kernel      masterip.Kernel                      // puts the cluster address onto a device
+	Processes   processes.Dir                        // where SSH logins are looked for; empty: /proc
 	Program     string                               // that sshd asks with; empty: this one
 	ReloadSSHD  func(ctx context.Context, pidFile string) error
 	ReloadUnit  func(ctx context.Context, unit string) error // nil: that of Units

@@ -34,7 +34,11 @@ func (m *member) newSessions() *logins.Sessions {
 	if host := systemd.Open(m.cfg.Paths); host != nil {
 		cfg.Journal, cfg.Logind = host, host
 	}
-	return logins.New(cfg)
+	sessions := logins.New(cfg)
+	if m.cfg.Processes != "" {
+		sessions.UseProcesses(m.cfg.Processes)
+	}
+	return sessions
 }
 
 // watched returns whose sessions end if a key is revoked.

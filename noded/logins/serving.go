@@ -57,3 +57,7 @@ func (s *Sessions) serving(d SSHD) (list []processes.Process, err error) {
 	s.others = others
 	return list, nil
 }
+
+// UseProcesses has the sessions look for processes in another folder than that of this machine, as a
+// simulated node must. It must be the first call.
+func (s *Sessions) UseProcesses(dir processes.Dir) { s.proc, s.logged.proc = dir, dir }

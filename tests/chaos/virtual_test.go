@@ -39,7 +39,7 @@ func newVirtual(c *vcluster.Cluster) *virtual {
 }
 
 func (v *virtual) Now() time.Duration    { return time.Since(v.start) }
-func (v *virtual) Pause(d time.Duration) { v.c.Pass(d) }
+func (v *virtual) Pause(d time.Duration) { time.Sleep(d) } // why-sleep: virtual time; the clients are to race with the daemons
 func (v *virtual) Nodes() []Node         { return v.nodes }
 func (v *virtual) Check() error          { return v.c.Check() }
 

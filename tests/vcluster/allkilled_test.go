@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
@@ -52,7 +51,7 @@ func TestG7AllKilledAtOnce(t *testing.T) {
 // powerFails kills all nodes in the same moment.
 func (c *Cluster) powerFails() {
 	c.t.Helper()
-	synctest.Wait()
+	c.awaitIdle()
 	disks := map[*Node]string{}
 	for _, n := range c.Up() {
 		disks[n] = n.at.Root

@@ -17,6 +17,7 @@ import (
 	"rolekey/internal/memnet"
 	"rolekey/internal/waittest"
 	"rolekey/masterd/consensus"
+	"rolekey/noded/processes"
 )
 
 // Defaults of Options. Raft uses longer intervals than in production. In virtual time, messages
@@ -83,6 +84,9 @@ type Cluster struct {
 	start time.Time
 	logs  *logs
 
+	processes processes.Dir // empty, because no process of this machine belongs to a node
+	waiting   chan struct{} // held during synctest.Wait, which allows one caller at a time
+
 	recovery []byte // file with the private recovery key
 }
 
@@ -114,7 +118,7 @@ func New(t *testing.T, n int, o Options) *Cluster {
 // Machines creates n nodes that run both daemons and are in no cluster.
 func Machines(t *testing.T, n int, o Options) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, opts: o.withDefaults(), Net: memnet.New(), inner: memnet.New(), start: time.Now(), logs: newLogs()}
+	c := &Cluster{t: t, opts: o.withDefaults(), Net: memnet.New(), inner: memnet.New(), start: time.Now(), logs: newLogs(), waiting: make(chan struct{}, 1)}
 	if c.opts.Latency > 0 {
 		c.Net.SetLatency(c.opts.Latency)
 	}
@@ -122,6 +126,8 @@ func Machines(t *testing.T, n int, o Options) *Cluster {
 	c.sshd = filepath.Join(c.dir, "sshd")
 	// noded only runs it to read its version.
 	c.must(os.WriteFile(c.sshd, []byte("#!/bin/sh\necho OpenSSH_9.9p1\n"), 0o755))
+	c.processes = processes.Dir(filepath.Join(c.dir, "proc"))
+	c.must(os.Mkdir(string(c.processes), 0o755))
 	t.Cleanup(c.close)
 	for i := range n {
 		c.Nodes = append(c.Nodes, c.newNode(i+1))
@@ -181,13 +187,25 @@ func (c *Cluster) must(err error) {
 // Now returns the age of the cluster.
 func (c *Cluster) Now() time.Duration { return time.Since(c.start) }
 
-// Pass lets virtual time pass.
-func (c *Cluster) Pass(d time.Duration) { time.Sleep(d) } // why-sleep: this is the only way to let virtual time pass
+// Pass lets virtual time pass, and the daemons finish the work of the last moment.
+func (c *Cluster) Pass(d time.Duration) {
+	time.Sleep(d) // why-sleep: this is the only way to let virtual time pass
+	c.awaitIdle()
+}
+
+// awaitIdle returns when the daemons have nothing more to do in this moment of virtual time. What a
+// test sees then does not depend on how fast its goroutine runs.
+func (c *Cluster) awaitIdle() {
+	c.waiting <- struct{}{}
+	defer func() { <-c.waiting }()
+	synctest.Wait()
+}
 
 // poll is the virtual time between two checks of a condition.
 const poll = 50 * time.Millisecond
 
-// Await waits until cond returns nil, and fails the test after the limit.
+// Await waits until cond returns nil, and fails the test after the limit. It calls cond while the
+// daemons are idle.
 func (c *Cluster) Await(limit time.Duration, cond func() error) {
 	c.t.Helper()
 	if err := c.within(limit, cond); err != nil {
@@ -196,7 +214,10 @@ func (c *Cluster) Await(limit time.Duration, cond func() error) {
 }
 
 func (c *Cluster) within(limit time.Duration, cond func() error) error {
-	_, err := waittest.Wait{Limit: limit, Every: poll}.Poll(context.Background(), cond)
+	_, err := waittest.Wait{Limit: limit, Every: poll}.Poll(context.Background(), func() error {
+		c.awaitIdle()
+		return cond()
+	})
 	return err
 }
 

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-	"testing/synctest"
 )
 
 // stop ends the daemons like a service manager.
@@ -32,7 +31,7 @@ func (n *Node) Crash() {
 	if n.run == nil {
 		n.c.t.Fatalf("%s is down already", n.Short())
 	}
-	synctest.Wait()
+	n.c.awaitIdle()
 	n.c.must(n.small.prepared(func() error {
 		old := n.at.Root
 		n.newRoot()
@@ -78,7 +77,7 @@ func (n *Node) loseMemory() {
 // Backup copies the node's disk.
 func (n *Node) Backup(name string) string {
 	n.c.t.Helper()
-	synctest.Wait()
+	n.c.awaitIdle()
 	to := filepath.Join(n.c.dir, name)
 	n.c.must(copyTree(n.at.Root, to))
 	return to

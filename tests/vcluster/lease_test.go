@@ -161,16 +161,17 @@ func TestG7YearOff(t *testing.T) {
 	})
 }
 
-// TestG7YearOffOneByOne is the same, but the machines start one hour after the other.
+// TestG7YearOffOneByOne is the same, but the machines start one after the other, more than two
+// leases apart.
 func TestG7YearOffOneByOne(t *testing.T) {
-	Run(t, 4, Options{Lease: 10 * time.Minute}, func(t *testing.T, c *Cluster) {
+	Run(t, 4, Options{Lease: 2 * time.Minute}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.Crash()
 		}
 		c.Pass(365 * 24 * time.Hour)
 		for _, n := range c.Nodes {
 			n.Start()
-			c.Pass(20 * time.Minute)
+			c.Pass(5 * time.Minute)
 		}
 		c.Settle()
 	})

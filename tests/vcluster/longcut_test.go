@@ -2,13 +2,14 @@ package vcluster
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
@@ -16,25 +17,11 @@ import (
 const halfYear = 182 * day
 
 // stopVoter makes the master give the vote to a standby.
-func stopVoter(c *Cluster) { c.findOtherVoter().Stop() }
+func stopVoter(c *Cluster) { c.voterBesideMaster().Stop() }
 
 func renewSigningKeys(c *Cluster) {
 	_, err := c.SubmitTo(c.Master(), Change{ID: opcode.ClusterRenewCrypto, NewSigning: true})
 	c.must(err)
-}
-
-// findOtherVoter returns a voter that is not the master.
-func (c *Cluster) findOtherVoter() *Node {
-	c.t.Helper()
-	st, err := c.State()
-	c.must(err)
-	for _, id := range st.Voters() {
-		if id != st.Master {
-			return c.ByID(id)
-		}
-	}
-	c.t.Fatal("only the master votes")
-	return nil
 }
 
 // awaitNewAuthority begins a change, and returns in the moment in which the master has committed a map
@@ -43,7 +30,6 @@ func (c *Cluster) awaitNewAuthority(begin func(*Cluster)) {
 	c.t.Helper()
 	master := c.Master().Masterd()
 	read := func() candmap.Authority {
-		synctest.Wait()
 		st, err := master.State()
 		c.must(err)
 		return st.HeadMap().Authority()
@@ -115,6 +101,34 @@ func TestLongCutWhileAuthorityChanges(t *testing.T) {
 				if got := c.trustWhereAsked(); got != cut.trusted {
 					t.Errorf("%d nodes needed noded trust, want %d", got, cut.trusted)
 				}
+			})
+		})
+	}
+}
+
+// TestLongCutDuringRenewal cuts the power for half a year while all keys and certificates are replaced.
+// The job ends, and it or its repetition completes the renewal.
+func TestLongCutDuringRenewal(t *testing.T) {
+	r, parts := everyRenewal["all"], 2
+	if every {
+		parts = 12
+	}
+	r.change.ID = opcode.ClusterRenewCrypto
+	for k := range parts {
+		t.Run(fmt.Sprint(k), func(t *testing.T) {
+			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
+				span := c.span(r.change)
+				c.Pass(2 * time.Second) // certificates contain the second of their issue
+				id, err := c.SubmitTo(c.Master(), r.change)
+				c.must(err)
+				c.Pass(span * time.Duration(k+1) / time.Duration(parts+1))
+				c.cutPower(halfYear)
+				t.Logf("%d nodes needed noded trust", c.trustWhereAsked())
+				if j := c.Job(id); j.Status != state.JobSuccess {
+					t.Logf("the job is %s: %s", j.Status, j.Error)
+					c.Must(r.change)
+				}
+				c.must(c.eventually(func() error { return r.whole(c) }))
 			})
 		})
 	}

@@ -197,6 +197,7 @@ func (n *Node) nodedConfig() noded.Config {
 		Listen: n.listen, Dial: n.dial, DialSSH: refuseSSH, ListenLocal: n.socks.listen, DialLocal: n.socks.dial, Gossip: n.Host, FileTime: n.fileTime(),
 		ShowsHostKeys: func(context.Context, netip.AddrPort, []cluster.SSHKey) error { return nil },
 		Unwatched:     true, // the kernel does not use virtual time
+		Processes:     n.c.processes,
 		Units:         &n.Systemd,
 		SSH: noded.SSHConfig{
 			AuthorizedKeys: n.AuthorizedKeys(), KnownHosts: n.at.In("/root/.ssh/known_hosts"), Home: n.at.RootHome(),

@@ -83,7 +83,10 @@ func moment(span time.Duration, k, of int) time.Duration {
 // eventually waits for a periodic task of the master. It checks the condition only once a
 // second.
 func (c *Cluster) eventually(cond func() error) (err error) {
-	_, err = waittest.Wait{Limit: 5 * time.Minute, Every: time.Second}.Poll(c.t.Context(), cond)
+	_, err = waittest.Wait{Limit: 5 * time.Minute, Every: time.Second}.Poll(c.t.Context(), func() error {
+		c.awaitIdle()
+		return cond()
+	})
 	return err
 }
 

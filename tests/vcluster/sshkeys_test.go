@@ -7,7 +7,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -24,11 +23,28 @@ func (n *Node) held() (keys []string) {
 		if err != nil {
 			continue
 		}
-		if k, err := ssh.ParsePrivateKey(text); err == nil && !slices.Contains(keys, string(k.PublicKey().Marshal())) { // both files can contain the same key
-			keys = append(keys, string(k.PublicKey().Marshal()))
+		if blob, ok := parsePublicHalf(text); ok && !slices.Contains(keys, blob) { // both files can contain the same key
+			keys = append(keys, blob)
 		}
 	}
 	return keys
+}
+
+// publicHalves remembers the results of parsePublicHalf, which keyWatch needs every few milliseconds.
+var publicHalves sync.Map
+
+func parsePublicHalf(private []byte) (blob string, ok bool) {
+	known, _ := publicHalves.Load(string(private))
+	if blob, ok = known.(string); ok {
+		return blob, true
+	}
+	k, err := ssh.ParsePrivateKey(private)
+	if err != nil {
+		return "", false
+	}
+	blob = string(k.PublicKey().Marshal())
+	publicHalves.Store(string(private), blob)
+	return blob, true
 }
 
 // keyWatch checks all nodes after every event. The current master's key must open every fresh
@@ -64,7 +80,7 @@ func (w *keyWatch) stop() {
 }
 
 func (w *keyWatch) look() {
-	synctest.Wait() // wait until all goroutines are blocked
+	w.c.awaitIdle()
 	master, err := w.c.one()
 	if err != nil {
 		return
@@ -94,16 +110,12 @@ func (w *keyWatch) note(n *Node) {
 }
 
 func (w *keyWatch) judge(st *state.State, master, n *Node) {
-	v, err := n.View()
-	if err != nil || !v.Fresh {
-		return
-	}
 	open, err := n.Authorized()
 	if err != nil {
 		w.c.t.Error(err)
 		return
 	}
-	if st.Params.SSHSetup && len(open) > 0 && !slices.ContainsFunc(master.held(), func(k string) bool { return slices.Contains(open, k) }) {
+	if st.Params.SSHSetup && len(open) > 0 && !slices.ContainsFunc(master.held(), func(k string) bool { return slices.Contains(open, k) }) && n.isFresh() {
 		w.c.t.Errorf("at %v: no key of the master's opens %s", w.c.Now(), n.Short())
 	}
 	if idle(st) != nil {
@@ -114,11 +126,17 @@ func (w *keyWatch) judge(st *state.State, master, n *Node) {
 			continue
 		}
 		for k := range keys {
-			if slices.Contains(open, k) {
+			if slices.Contains(open, k) && n.isFresh() {
 				w.c.t.Errorf("at %v: what %s held opens %s", w.c.Now(), former.Short(), n.Short())
 			}
 		}
 	}
+}
+
+// isFresh is asked last, because the view is expensive.
+func (n *Node) isFresh() bool {
+	v, err := n.View()
+	return err == nil && v.Fresh
 }
 
 // ssh returns a change of the settings for SSH keys.

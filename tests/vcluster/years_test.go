@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"filippo.io/age"
@@ -47,10 +46,8 @@ func (c *Cluster) off(d time.Duration) {
 	}
 }
 
-// checkPublished returns nil if all running nodes hold the newest committed map. That stays so until
-// virtual time passes.
+// checkPublished returns nil if all running nodes hold the newest committed map.
 func (c *Cluster) checkPublished() error {
-	synctest.Wait()
 	st, err := c.State()
 	if err != nil {
 		return err
