@@ -107,7 +107,7 @@ func TestLongCutWhileAuthorityChanges(t *testing.T) {
 }
 
 // TestLongCutDuringRenewal cuts the power for half a year while all keys and certificates are replaced.
-// The job ends, and it or its repetition completes the renewal.
+// The job continues and completes the renewal.
 func TestLongCutDuringRenewal(t *testing.T) {
 	r, parts := everyRenewal["all"], 2
 	if every {
@@ -125,8 +125,7 @@ func TestLongCutDuringRenewal(t *testing.T) {
 				c.cutPower(halfYear)
 				t.Logf("%d nodes needed noded trust", c.trustWhereAsked())
 				if j := c.Job(id); j.Status != state.JobSuccess {
-					t.Logf("the job is %s: %s", j.Status, j.Error)
-					c.Must(r.change)
+					t.Fatalf("the job is %s: %s", j.Status, j.Error)
 				}
 				c.must(c.eventually(func() error { return r.whole(c) }))
 			})
