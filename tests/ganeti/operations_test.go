@@ -11,7 +11,7 @@ import (
 // reachWrongMachine has Ganeti run a command on node4, while node3 answers at that node's address.
 func (w *world) reachWrongMachine(t *testing.T) string {
 	t.Helper()
-	wrong := Must(t, w.Node(3), "ip address add 192.0.2.14/32 dev lo && cat /sys/class/net/eth0/address")
+	wrong := Must(t, w.Node(3), "ip address add 192.0.2.14/32 dev lo && ip link show eth0 | grep -oP 'link/ether \\K[^ ]+'")
 	Must(t, w.master, "ip neighbour replace 192.0.2.14 dev eth0 lladdr "+wrong)
 	out := Run(t, w.master, `gnt-cluster command -n node4.example.com 'echo reached $(hostname)' 2>&1`).Stdout
 	Must(t, w.Node(3), "ip address delete 192.0.2.14/32 dev lo")
