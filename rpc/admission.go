@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/netip"
+
+	"rolekey/internal/slack"
 )
 
 // AdmissionConn is one connection to an address, for a caller that is not a member
@@ -56,7 +58,7 @@ func (a *AdmissionConn) State() tls.ConnectionState { return a.state }
 
 // Call makes a call on this connection, as Client.Call does.
 func (a *AdmissionConn) Call(ctx context.Context, m Method, arg string, req, resp any) error {
-	ctx, cancel := context.WithTimeout(ctx, m.Timeout)
+	ctx, cancel := slack.WithTimeout(ctx, m.Timeout)
 	defer cancel()
 	out, err := newOutgoing(ctx, &m, arg, req, resp)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/pki"
 )
@@ -189,7 +190,7 @@ func (c *Client) Call(ctx context.Context, to Target, m Method, arg string, req,
 func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req, resp any) error {
 	if m.Timeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, m.Timeout)
+		ctx, cancel = slack.WithTimeout(ctx, m.Timeout)
 		defer cancel()
 	}
 	out, err := newOutgoing(ctx, &m, arg, req, resp)

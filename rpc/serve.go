@@ -18,6 +18,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/slack"
 )
 
 // Handler serves a method. Its result is the answer: nil for {}, []byte for raw
@@ -138,7 +139,7 @@ func (s *Server) Handle(m Method, h Handler) {
 // the body.
 func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Request) {
 	c := r.Context().Value(connKey{}).(*conn)
-	q := &Request{ID: RequestID(r.Header), HTTP: r, method: m, srv: s, conn: c, deadline: time.Now().Add(m.Timeout)}
+	q := &Request{ID: RequestID(r.Header), HTTP: r, method: m, srv: s, conn: c, deadline: time.Now().Add(slack.Add(m.Timeout))}
 	if !c.begin(q) {
 		if !c.sparing() {
 			c.abort() // as Revoke will: the caller sees its connection end, not this call alone
