@@ -97,7 +97,7 @@ func (l *Local) listPins() ([]pin, error) {
 			return makePins(roster.Nodes(), inGaneti), nil
 		}
 	}
-	return nil, fmt.Errorf("this machine has no roster of a cluster (see \"noded status\"): %w", err)
+	return nil, fmt.Errorf("read the roster of the cluster: %w", err)
 }
 
 // PinHostKeys implements ganeti.Machine. A member without an Ed25519 host key is left out, and is one
