@@ -36,7 +36,11 @@ type Upkeep struct {
 }
 
 // IsDue reports whether the stored report is old, or was made before a change of nodes or roles.
+// A report of a node that is not set up is always due: verify renews the report, but sets nothing up.
 func (u Upkeep) IsDue(cfg ganeti.Config, v rolesync.View, now time.Time) bool {
+	if slices.ContainsFunc(v.Record.Report.Findings, func(f wire.GanetiFinding) bool { return f.Code == wire.GanetiSetupDeficient && f.Node != "" }) {
+		return true
+	}
 	limit := cleanReportAge
 	if slices.ContainsFunc(v.Record.Report.Findings, func(f wire.GanetiFinding) bool { return !f.Warning }) {
 		limit = faultyReportAge
