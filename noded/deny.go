@@ -158,10 +158,18 @@ func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) []string {
 	}
 	for _, l := range logins.Leftovers {
 		if slices.Contains(d.Keys, l.Key) {
-			problems = append(problems, fmt.Sprintf("a session of %s has left %d processes running: systemctl stop session-%s.scope ends them", d.Name, len(l.Processes), l.Session))
+			problems = append(problems, fmt.Sprintf("a session of %s has left %d processes running: %s ends them", d.Name, len(l.Processes), adviseStop(l)))
 		}
 	}
 	return append(problems, logins.Problems...)
+}
+
+// adviseStop returns the command that ends what a session has left running, and nothing of Ganeti's.
+func adviseStop(l rpc.Leftover) string {
+	if l.HasGaneti {
+		return l.FormatKill()
+	}
+	return "systemctl stop session-" + l.Session + ".scope"
 }
 
 // mayBeDenied reports whether a connection may have been made with a denied key. One that began

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"net/netip"
+	"strconv"
 	"time"
 )
 
@@ -33,6 +34,23 @@ type Leftover struct {
 	Key       string            `json:"key"`     // SHA256 fingerprint; the session is identified exactly
 	Since     time.Time         `json:"since"`
 	Processes []LeftoverProcess `json:"processes"`
+	// HasGaneti says that the scope also has daemons or instances of Ganeti, so that it must not
+	// be stopped. Processes leaves them out.
+	HasGaneti bool `json:"has_ganeti,omitempty"`
+}
+
+// maxKilled limits the PIDs in a command. A node lists no more for one session.
+const maxKilled = 64
+
+// FormatKill returns a shell command that ends the listed processes, and no others.
+func (l Leftover) FormatKill() string {
+	command := "kill -KILL"
+	for _, p := range l.Processes[:min(len(l.Processes), maxKilled)] {
+		if p.PID > 1 { // other numbers mean init, or groups of processes
+			command += " " + strconv.Itoa(p.PID)
+		}
+	}
+	return command
 }
 
 // LeftoverProcess is a process in the scope of a Leftover. Arguments are never reported,

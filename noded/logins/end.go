@@ -182,7 +182,7 @@ func removeFiles(v survey, ending map[*login]verdict) {
 }
 
 // end kills the processes of sshd that serve a login, and hangs up on what they
-// started, as if a terminal was closed.
+// started, as if a terminal was closed. Ganeti's daemons and instances get no signal.
 func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 	s.cfg.Log.Warn("ending an SSH session that lost its authorization",
 		zap.Int("pid", l.first().PID), zap.String("title", l.first().Title), zap.Stringer("from", l.conn.Remote),
@@ -190,7 +190,7 @@ func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 	s.auditEnd(l, why)
 	s.ended[l.name()], s.lastEnd = true, time.Now()
 	for _, p := range l.serves {
-		for _, child := range processes.Descendants(p.PID, list) {
+		for _, child := range s.proc.OmitGaneti(s.root, processes.Descendants(p.PID, list)) {
 			sig := syscall.SIGHUP
 			if processes.IsSSHD(child.Title) {
 				sig = syscall.SIGKILL

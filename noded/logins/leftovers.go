@@ -110,7 +110,7 @@ func (s *Sessions) identifySessions(ctx context.Context, sessions []systemd.Sess
 }
 
 func describeLeftover(one systemd.Session, opener systemd.Login) rpc.Leftover {
-	left := rpc.Leftover{Session: one.ID, Key: opener.Key, Since: opener.Time.UTC()}
+	left := rpc.Leftover{Session: one.ID, Key: opener.Key, Since: opener.Time.UTC(), HasGaneti: one.HasGaneti}
 	for _, p := range one.Processes {
 		if !p.ServesConnection() && len(left.Processes) < maxProcesses {
 			left.Processes = append(left.Processes, rpc.LeftoverProcess{PID: p.PID, Name: safetext.Line(p.ProgramName())})
@@ -119,9 +119,9 @@ func describeLeftover(one systemd.Session, opener systemd.Login) rpc.Leftover {
 	return left
 }
 
-// KillLeftovers ends all processes that the sessions of these keys left running. The caller
-// checks that the keys are revoked. A dry run also lists the processes of open connections,
-// since it may come before the revocation that ends them.
+// KillLeftovers ends all processes that the sessions of these keys left running, except
+// Ganeti's. The caller checks that the keys are revoked. A dry run also lists the processes of
+// open connections, since it may come before the revocation that ends them.
 func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversRequest) rpc.KillLeftoversReply {
 	out := rpc.KillLeftoversReply{Ended: []rpc.Leftover{}}
 	v, err := s.surveyOpen(ctx)
@@ -140,7 +140,7 @@ func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversReque
 	return out
 }
 
-// stopLeftovers stops the scopes of sessions, and returns those that have no process afterwards.
+// stopLeftovers ends the processes of sessions, and returns those that have none left.
 func (s *Sessions) stopLeftovers(ctx context.Context, uid int, list []rpc.Leftover) (ended []rpc.Leftover, err error) {
 	var ids []string
 	for _, l := range list {

@@ -58,6 +58,7 @@ type Config struct {
 type Sessions struct {
 	cfg  Config
 	proc processes.Dir
+	root string        // below which Ganeti may be installed
 	turn chan struct{} // held by the caller of Await whose turn it is
 	wake chan struct{} // wakes Run
 
@@ -97,7 +98,7 @@ func New(cfg Config) *Sessions {
 
 func newSessions(cfg Config) *Sessions {
 	s := &Sessions{
-		cfg: cfg, proc: processes.System, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		cfg: cfg, proc: processes.System, root: "/", turn: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		known: map[string]identity{}, ended: map[string]bool{}, former: owners{}, quotas: loginQuotas{},
 		record: record{path: cfg.Record, log: cfg.Log}, logged: loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
 		backlog: make(chan struct{}), openers: map[sessionID]systemd.Login{},

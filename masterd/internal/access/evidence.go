@@ -171,13 +171,20 @@ func (m *member) checkLeftovers() {
 		}
 		f := describeKey(k, remaining.LeftRunning, remaining.Process)
 		f.detail = fmt.Sprintf("session %s has left processes running: %s", quote(l.Session), describeProcesses(l.Processes))
-		f.remedy = fmt.Sprintf("on %s: stop the scope that loginctl list-sessions shows for the session", m.node.Name)
-		if sessionID.MatchString(l.Session) {
-			f.remedy = fmt.Sprintf("on %s: systemctl stop session-%s.scope", m.node.Name, l.Session)
-		}
-		f.remedy = cmp.Or(m.adviseOption(k, "--kill-processes"), f.remedy)
+		f.remedy = cmp.Or(m.adviseOption(k, "--kill-processes"), fmt.Sprintf("on %s: %s", m.node.Name, adviseStop(l)))
 		m.add(f)
 	}
+}
+
+// adviseStop says how to end what a session has left running, and nothing of Ganeti's.
+func adviseStop(l rpc.Leftover) string {
+	switch {
+	case l.HasGaneti:
+		return l.FormatKill()
+	case sessionID.MatchString(l.Session):
+		return "systemctl stop session-" + l.Session + ".scope"
+	}
+	return "stop the scope that loginctl list-sessions shows for the session"
 }
 
 func describeProcesses(processes []rpc.LeftoverProcess) string {

@@ -2,7 +2,6 @@ package systemd
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"os"
 	"regexp"
@@ -11,15 +10,15 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/safetext"
 	"rolekey/noded/processes"
 )
 
 // Session is a session of logind that sshd has opened, and that has processes.
 type Session struct {
 	ID        string
-	Began     time.Duration // by CLOCK_MONOTONIC; an ID may be used again
-	Processes []processes.Process
+	Began     time.Duration       // by CLOCK_MONOTONIC; an ID may be used again
+	Processes []processes.Process // without Ganeti's
+	HasGaneti bool                // its scope also has processes of Ganeti, and must not be stopped
 }
 
 // sessionsDir has a file for each session. sd-login(3) reads the same files.
@@ -28,7 +27,8 @@ const sessionsDir = "/run/systemd/sessions/"
 // sessionScope matches a line of /proc/PID/cgroup, in systemd's hierarchy of either version.
 var sessionScope = regexp.MustCompile(`(?m)^\d+:(?:name=systemd)?:/user\.slice/user-\d+\.slice/session-([a-z0-9]+)\.scope(?:/.*)?$`)
 
-// ListSessions returns the SSH sessions of a user, sorted by ID.
+// ListSessions returns the SSH sessions of a user, sorted by ID. It leaves out those that have
+// only Ganeti's processes.
 func (h *Host) ListSessions(uid int) (list []Session, err error) {
 	began := h.readSessionFiles(uid)
 	if len(began) == 0 {
@@ -39,11 +39,17 @@ func (h *Host) ListSessions(uid int) (list []Session, err error) {
 		return nil, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(began)) {
-		if len(members[id]) > 0 {
-			list = append(list, Session{id, began[id], members[id]})
+		if others, hasGaneti := h.omitGaneti(members[id]); len(others) > 0 {
+			list = append(list, Session{id, began[id], others, hasGaneti})
 		}
 	}
 	return list, nil
+}
+
+// omitGaneti returns the processes that are not Ganeti's, and whether there were any that are.
+func (h *Host) omitGaneti(members []processes.Process) (others []processes.Process, hasGaneti bool) {
+	others = h.proc.OmitGaneti(h.at.In("/"), members)
+	return others, len(others) < len(members)
 }
 
 // readSessionFiles returns when the SSH sessions of a user began, by ID.
@@ -143,24 +149,3 @@ func selectOpener(list []Login, s Session) (Login, bool) {
 
 // lateEntry is how far journald's time of an entry may be from the time at which it was sent.
 const lateEntry = 10 * time.Second
-
-// StopSessions has systemd send SIGTERM to all processes of the sessions, and does not wait.
-// "loginctl terminate-session" does nothing to a session whose leader has ended.
-func (h *Host) StopSessions(ctx context.Context, ids []string) error {
-	return h.controlScopes(ctx, ids, "stop", "--no-block")
-}
-
-// KillSessions has systemd send SIGKILL to all processes of the sessions.
-func (h *Host) KillSessions(ctx context.Context, ids []string) error {
-	return h.controlScopes(ctx, ids, "kill", "--signal=SIGKILL")
-}
-
-func (h *Host) controlScopes(ctx context.Context, ids []string, args ...string) error {
-	for _, id := range ids {
-		args = append(args, "session-"+id+".scope")
-	}
-	if out, err := h.newCommand(ctx, "systemctl", args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("systemctl %s: %w: %.300s", args[0], err, safetext.Line(strings.TrimSpace(string(out))))
-	}
-	return nil
-}

@@ -1,0 +1,71 @@
+package systemd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+
+	"rolekey/internal/safetext"
+	"rolekey/noded/processes"
+)
+
+// killRounds is how often a scope with Ganeti is searched for processes that forked meanwhile.
+const killRounds = 8
+
+// StopSessions sends SIGTERM to the processes of the sessions except Ganeti's, and does not wait.
+// "loginctl terminate-session" does nothing to a session whose leader has ended.
+func (h *Host) StopSessions(ctx context.Context, ids []string) error {
+	whole, _, err := h.signalBesideGaneti(ids, syscall.SIGTERM)
+	return errors.Join(err, h.controlScopes(ctx, whole, "stop", "--no-block"))
+}
+
+// KillSessions sends SIGKILL to the processes of the sessions except Ganeti's.
+func (h *Host) KillSessions(ctx context.Context, ids []string) error {
+	whole, signaled, err := h.signalBesideGaneti(ids, syscall.SIGKILL)
+	for round := 1; round < killRounds && signaled > 0 && err == nil; round++ {
+		_, signaled, err = h.signalBesideGaneti(ids, syscall.SIGKILL)
+	}
+	return errors.Join(err, h.controlScopes(ctx, whole, "kill", "--signal=SIGKILL"))
+}
+
+// signalBesideGaneti signals the other processes in the scopes that have some of Ganeti's, and
+// counts them. It returns the remaining sessions, whose scopes systemd may end as a whole.
+func (h *Host) signalBesideGaneti(ids []string, sig syscall.Signal) (whole []string, signaled int, err error) {
+	members, err := h.groupBySession()
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, id := range ids {
+		if others, hasGaneti := h.omitGaneti(members[id]); hasGaneti {
+			signaled += h.signalProcesses(others, sig)
+		} else {
+			whole = append(whole, id)
+		}
+	}
+	return whole, signaled, nil
+}
+
+// signalProcesses signals the processes that still exist, and returns their number.
+func (h *Host) signalProcesses(list []processes.Process, sig syscall.Signal) (signaled int) {
+	for _, p := range list {
+		if _, began := h.proc.Stat(p.PID); began == p.Began && syscall.Kill(p.PID, sig) == nil {
+			signaled++
+		}
+	}
+	return signaled
+}
+
+func (h *Host) controlScopes(ctx context.Context, ids []string, args ...string) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	for _, id := range ids {
+		args = append(args, "session-"+id+".scope")
+	}
+	if out, err := h.newCommand(ctx, "systemctl", args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("systemctl %s: %w: %.300s", args[0], err, safetext.Line(strings.TrimSpace(string(out))))
+	}
+	return nil
+}

@@ -1,0 +1,122 @@
+package processes
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Ganeti's processes
+//
+// Ganeti starts its daemons over ssh, so they and the instances that they start are in the scope
+// of an SSH session. They are services of the machine, whoever opened that session. Instances
+// detach from ganeti-noded and outlive it, so each kind is recognized by itself, and never by
+// the name of the process.
+
+const (
+	ganetiNoded   = "/usr/sbin/ganeti-noded"
+	ganetiChroots = "/run/ganeti/chroot-hypervisor/"
+	maxPIDFile    = 32
+)
+
+// ganetiPIDFiles are the patterns of the files that Ganeti's processes keep open and locked.
+var ganetiPIDFiles = []string{
+	"/run/ganeti/ganeti-*.pid",
+	"/run/ganeti/kvm-hypervisor/pid/*",
+	"/run/ganeti/xen-hypervisor/migration/*",
+	"/run/ganeti/import-export/*/pid",
+}
+
+// programRule matches the file that a process executes, and its command line.
+type programRule struct{ file, title *regexp.Regexp }
+
+func newProgramRule(file, title string) programRule {
+	return programRule{regexp.MustCompile(`^(?:` + file + `)(?: \(deleted\))?$`), regexp.MustCompile(title)}
+}
+
+// ganetiPrograms are for processes that have no PID file, or have not written it yet.
+var ganetiPrograms = []programRule{
+	newProgramRule(`/usr/lib/ganeti/[^/]+/usr/sbin/ganeti-(confd|kvmd|luxid|metad|mond|wconfd)`, ``),
+	// Requests and jobs outlive a daemon that is restarted.
+	newProgramRule(`/usr/bin/python3[.\d]*`, `^\S+ (/usr/sbin/ganeti-(noded|rapi)|/usr/share/ganeti/\S+/jqueue/exec\.py)( |$)`),
+	newProgramRule(`/usr/bin/(qemu-system-[^/]+|kvm)`, ` -pidfile (/var)?/run/ganeti/kvm-hypervisor/pid/`),
+	// Each domain of Xen has a monitor, and may have a device model.
+	newProgramRule(`/usr/lib/xen[^/]*/bin/xl|/usr/sbin/xl`, ` (create|migrate-receive)( |$)`),
+	newProgramRule(`/usr/(bin/|libexec/xen-|lib/xen[^/]*/bin/)qemu-[^/]+`, ` -xen-domid \d`),
+	newProgramRule(`/usr/bin/lxc-start`, ``),
+	// The client of Gluster serves the disks of instances.
+	newProgramRule(`/usr/sbin/glusterfsd?`, ` (/var)?/run/ganeti/gluster/`),
+}
+
+// OmitGaneti returns the list without Ganeti's daemons and instances, and without their
+// descendants. It omits nothing unless Ganeti is installed below root, which is "/" except in tests.
+func (d Dir) OmitGaneti(root string, list []Process) []Process {
+	root = strings.TrimSuffix(root, "/")
+	if _, err := os.Lstat(root + ganetiNoded); err != nil || len(list) == 0 {
+		return list
+	}
+	recorded, omitted := d.readGanetiPIDs(root), map[int]bool{}
+	for _, p := range list {
+		if !omitted[p.PID] && (recorded[p.PID] || d.runsGanetiProgram(root, p) || d.isInGanetiChroot(root, p)) {
+			for _, member := range append(Descendants(p.PID, list), p) {
+				omitted[member.PID] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(p Process) bool { return omitted[p.PID] })
+}
+
+// readGanetiPIDs returns the processes that Ganeti's PID files name. A file counts only while its
+// process has it open, because the PID in a stale file may be used again.
+func (d Dir) readGanetiPIDs(root string) map[int]bool {
+	pids := map[int]bool{}
+	for _, pattern := range ganetiPIDFiles {
+		files, _ := filepath.Glob(root + pattern) // the pattern is valid
+		for _, file := range files {
+			if pid, info := readPIDFile(file); pid > 1 && d.hasOpen(pid, info) {
+				pids[pid] = true
+			}
+		}
+	}
+	return pids
+}
+
+// readPIDFile returns the PID in a regular file, or 0.
+func readPIDFile(file string) (int, os.FileInfo) {
+	info, err := os.Lstat(file)
+	if err != nil || !info.Mode().IsRegular() || info.Size() > maxPIDFile {
+		return 0, nil
+	}
+	text, _ := os.ReadFile(file) // the process may have removed it
+	pid, _ := strconv.Atoi(strings.TrimSpace(string(text)))
+	return pid, info
+}
+
+// hasOpen reports whether a process has a file open. It compares names first, because stat(2) of
+// another file, such as the disk of an instance, can block.
+func (d Dir) hasOpen(pid int, file os.FileInfo) bool {
+	entries, _ := os.ReadDir(d.File(pid, "fd")) // none, if the process has ended
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		link := d.File(pid, "fd/"+e.Name())
+		if target, _ := os.Readlink(link); filepath.Base(target) != file.Name() {
+			return false
+		}
+		open, err := os.Stat(link)
+		return err == nil && os.SameFile(open, file)
+	})
+}
+
+func (d Dir) runsGanetiProgram(root string, p Process) bool {
+	exe, _ := os.Readlink(d.File(p.PID, "exe")) // "" matches no rule
+	return slices.ContainsFunc(ganetiPrograms, func(r programRule) bool {
+		return r.file.MatchString(strings.TrimPrefix(exe, root)) && r.title.MatchString(p.Title)
+	})
+}
+
+func (d Dir) isInGanetiChroot(root string, p Process) bool {
+	theirs, _ := os.Readlink(d.File(p.PID, "root"))
+	return strings.HasPrefix(theirs, root+ganetiChroots)
+}
