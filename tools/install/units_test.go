@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -36,6 +37,14 @@ func TestMissingFolders(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// TestSyncCanRunKnownHostsCommand: root's ssh calls initgroups(3) before it runs the command that prints
+// a pinned host key. If that fails, the timer reaches no other node.
+func TestSyncCanRunKnownHostsCommand(t *testing.T) {
+	if !regexp.MustCompile(`(?m)^CapabilityBoundingSet=.*\bCAP_SETGID\b`).MatchString(read(t, "rolekey-ganeti.service")) {
+		t.Error("rolekey-ganeti.service lacks CAP_SETGID")
 	}
 }
 
