@@ -248,6 +248,10 @@ func TestReportIsDueByAgeAndAfterAChange(t *testing.T) {
 	expect("when it is old", cleanReportAge, true)
 	w.view.Record.Report.Findings = []wire.GanetiFinding{{Code: wire.GanetiCertsStale}}
 	expect("with an error", 2*time.Minute, true)
+	expect("with an error that verify has just stored", 0, false)
+	w.view.Record.Report.Findings = []wire.GanetiFinding{{Code: wire.GanetiSetupDeficient, Node: ganetitest.NameNode(4)}}
+	expect("when verify has just found a node that is not set up", 0, true)
+	w.view.Record.Report.Findings = nil
 	w.view.Members[2].Candidate = false
 	expect("after a demotion", 0, true)
 }
