@@ -38,7 +38,8 @@ func (n Network) Offer(ctx context.Context, t rpc.SSHTarget, user string, signer
 
 func clientConfig(t rpc.SSHTarget, user string, auth ssh.AuthMethod) *ssh.ClientConfig {
 	return &ssh.ClientConfig{
-		User: user, Auth: []ssh.AuthMethod{auth}, HostKeyAlgorithms: algorithms(t.Keys),
+		Config: ssh.Config{KeyExchanges: listKeyExchanges()},
+		User:   user, Auth: []ssh.AuthMethod{auth}, HostKeyAlgorithms: algorithms(t.Keys),
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			for _, k := range t.Keys {
 				if bytes.Equal(key.Marshal(), k.Blob) {
@@ -48,6 +49,16 @@ func clientConfig(t rpc.SSHTarget, user string, auth ssh.AuthMethod) *ssh.Client
 			return fmt.Errorf("its host key %s is not in the roster", ssh.FingerprintSHA256(key))
 		},
 	}
+}
+
+// listKeyExchanges returns the library's key exchanges, with ECDH on P-256 first. sshd computes that
+// with OpenSSL, several times faster than X25519 with its own code, and FIPS mode allows it. A probe
+// transfers no secret, so it needs no protection against later decryption.
+func listKeyExchanges() []string {
+	var defaults ssh.Config
+	defaults.SetDefaults()
+	others := slices.DeleteFunc(slices.Clone(defaults.KeyExchanges), func(name string) bool { return name == ssh.KeyExchangeECDHP256 })
+	return append([]string{ssh.KeyExchangeECDHP256}, others...)
 }
 
 // algorithms returns the host key algorithms that match the keys. Without this list, the
