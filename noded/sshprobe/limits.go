@@ -63,6 +63,7 @@ func openConnection(ctx context.Context, dial dialer, to netip.AddrPort) (*conne
 
 // Read implements io.Reader.
 func (c *connection) Read(p []byte) (int, error) {
+	acknowledgeReceived(c.Conn)
 	n, err := c.Conn.Read(p)
 	if room := maxGreeting - len(c.greeting); room > 0 {
 		c.greeting = append(c.greeting, p[:min(n, room)]...)
