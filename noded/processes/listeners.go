@@ -19,8 +19,21 @@ type Listener struct {
 }
 
 // Listeners lists those of the network namespace of this program.
-func (d Dir) Listeners() (list []Listener, err error) {
-	for _, name := range []string{"tcp", "tcp6", "udp", "udp6"} {
+func (d Dir) Listeners() ([]Listener, error) {
+	tcp, err := diagListeners()
+	if err != nil { // the kernel has no sock_diag
+		return d.readListenerFiles("tcp", "tcp6", "udp", "udp6")
+	}
+	udp, err := d.readListenerFiles("udp", "udp6")
+	if err != nil {
+		return nil, err
+	}
+	return append(tcp, udp...), nil
+}
+
+// readListenerFiles reads files in net of proc(5). Those of TCP also list every connection.
+func (d Dir) readListenerFiles(names ...string) (list []Listener, err error) {
+	for _, name := range names {
 		some, err := readListeners(filepath.Join(string(d), "net", name), name[:3])
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a machine without IPv6
 			return nil, fmt.Errorf("list sockets: %w", err)

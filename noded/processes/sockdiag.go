@@ -26,8 +26,36 @@ const (
 	diagLimit = time.Second // for each answer; normally the kernel answers at once
 )
 
+// diagSocket is a TCP socket in an answer of sock_diag.
+type diagSocket struct {
+	Connection
+	state uint8
+	uid   uint32
+}
+
 // diagConnections lists connections of this machine.
 func diagConnections(w Filter) (list []Connection, err error) {
+	sockets, err := askDiag(w.states(), w.Remote)
+	for _, s := range sockets {
+		if w.has(s.Connection, s.state) {
+			list = append(list, s.Connection)
+		}
+	}
+	return list, err
+}
+
+// diagListeners lists the TCP sockets that listen. The kernel has these in a small table of their own.
+func diagListeners() (list []Listener, err error) {
+	sockets, err := askDiag(1<<tcpListen, 0)
+	for _, s := range sockets {
+		list = append(list, Listener{s.Connection, "tcp", s.uid})
+	}
+	return list, err
+}
+
+// askDiag asks for the sockets whose state is in a bit mask, and which have this remote port,
+// unless that is 0.
+func askDiag(states uint32, remote uint16) (list []diagSocket, err error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
 		return nil, fmt.Errorf("open sock_diag: %w", err)
@@ -38,10 +66,10 @@ func diagConnections(w Filter) (list []Connection, err error) {
 		return nil, fmt.Errorf("open sock_diag: %w", err)
 	}
 	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
-		if err := unix.Sendto(fd, diagQuestion(family, w), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
+		if err := unix.Sendto(fd, diagQuestion(family, states, remote), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 			return nil, fmt.Errorf("ask sock_diag: %w", err)
 		}
-		part, err := readDiag(fd, w)
+		part, err := readDiag(fd)
 		if err != nil {
 			return nil, fmt.Errorf("read sock_diag: %w", err)
 		}
@@ -50,22 +78,21 @@ func diagConnections(w Filter) (list []Connection, err error) {
 	return list, nil
 }
 
-// diagQuestion returns a request for all connections that the filter wants. Ports
-// are in network byte order.
-func diagQuestion(family byte, w Filter) []byte {
+// diagQuestion returns the request of askDiag for one family. Ports are in network byte order.
+func diagQuestion(family byte, states uint32, remote uint16) []byte {
 	b := make([]byte, unix.SizeofNlMsghdr+diagRequest)
 	binary.NativeEndian.PutUint32(b, uint32(len(b)))
 	binary.NativeEndian.PutUint16(b[4:], unix.SOCK_DIAG_BY_FAMILY)
 	binary.NativeEndian.PutUint16(b[6:], unix.NLM_F_REQUEST|unix.NLM_F_DUMP)
 	r := b[unix.SizeofNlMsghdr:]
 	r[0], r[1] = family, unix.IPPROTO_TCP
-	binary.NativeEndian.PutUint32(r[4:], w.states())
-	binary.BigEndian.PutUint16(r[10:], w.Remote)
+	binary.NativeEndian.PutUint32(r[4:], states)
+	binary.BigEndian.PutUint16(r[10:], remote)
 	return b
 }
 
 // readDiag reads the answer to one request to its end.
-func readDiag(fd int, w Filter) (list []Connection, err error) {
+func readDiag(fd int) (list []diagSocket, err error) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, _, flags, from, err := unix.Recvmsg(fd, buf, nil, 0)
@@ -83,31 +110,29 @@ func readDiag(fd int, w Filter) (list []Connection, err error) {
 			return nil, err
 		}
 		for _, m := range messages {
-			c, state, done, err := parseDiag(m)
+			s, done, err := parseDiag(m)
 			if done || err != nil {
 				return list, err
 			}
-			if w.has(c, state) {
-				list = append(list, c)
-			}
+			list = append(list, s)
 		}
 	}
 }
 
 // parseDiag reads one message of an answer. done is true for the last one.
-func parseDiag(m syscall.NetlinkMessage) (c Connection, state uint8, done bool, err error) {
+func parseDiag(m syscall.NetlinkMessage) (s diagSocket, done bool, err error) {
 	switch {
 	case m.Header.Flags&unix.NLM_F_DUMP_INTR != 0:
-		return c, 0, false, errors.New("the list changed while it was made")
+		return s, false, errors.New("the list changed while it was made")
 	case m.Header.Type == unix.NLMSG_DONE, m.Header.Type == unix.NLMSG_ERROR:
 		if len(m.Data) >= 4 {
 			if code := int32(binary.NativeEndian.Uint32(m.Data)); code < 0 {
-				return c, 0, true, syscall.Errno(-code)
+				return s, true, syscall.Errno(-code)
 			}
 		}
-		return c, 0, true, nil
+		return s, true, nil
 	case m.Header.Type != unix.SOCK_DIAG_BY_FAMILY || len(m.Data) < diagMessage:
-		return c, 0, false, fmt.Errorf("unexpected message of type %d with %d bytes", m.Header.Type, len(m.Data))
+		return s, false, fmt.Errorf("unexpected message of type %d with %d bytes", m.Header.Type, len(m.Data))
 	}
 	size := 4
 	if m.Data[0] == unix.AF_INET6 {
@@ -118,6 +143,7 @@ func parseDiag(m syscall.NetlinkMessage) (c Connection, state uint8, done bool, 
 		return netip.AddrPortFrom(a.Unmap(), binary.BigEndian.Uint16(m.Data[port:]))
 	}
 	inode := binary.NativeEndian.Uint32(m.Data[diagMessage-4:])
-	state = m.Data[1] & 31
-	return Connection{end(4, 8), end(6, 24), strconv.FormatUint(uint64(inode), 10), state == tcpListen}, state, false, nil
+	s.state, s.uid = m.Data[1]&31, binary.NativeEndian.Uint32(m.Data[diagMessage-8:])
+	s.Connection = Connection{end(4, 8), end(6, 24), strconv.FormatUint(uint64(inode), 10), s.state == tcpListen}
+	return s, false, nil
 }
