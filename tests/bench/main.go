@@ -64,7 +64,7 @@ var alone = []struct {
 	{"sessions", insideEach("sessions", sizes...)},
 	{"reach", insideEach("reach", 5, 32)},
 	{"rapi", remoteAPI},
-	{"verify", insideEach("verify", sizes...)},
+	{"verify", verifyLayouts},
 	{"idle", insideEach("idle", 8, 64)},
 	{"adoption", adoption},
 	{"gate", func(ctx context.Context, _ int) error { return gate(ctx) }},

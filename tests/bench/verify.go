@@ -2,68 +2,126 @@ package main
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
-	"strings"
-	"sync"
 	"time"
 
-	"golang.org/x/crypto/ssh"
-
 	"rolekey/internal/lab"
+	"rolekey/internal/task"
 	"rolekey/tests/kit"
 )
 
 const (
 	verifyCandidates = 3
-	loginsAtOnce     = 2 // simultaneous logins to one sshd, as in verify
+	// loginPause is how long a node does not repeat a rejected login to the same sshd.
+	loginPause = 15 * time.Second
 )
 
-// verify compares verify with all its probes to the time of the same SSH logins alone. Both
-// alternate, so that they run under the same load. A candidate logs in to each node and runs a
-// command. Normal nodes offer a key that is not authorized, as many times as for verify in this
-// round: pairs that did so less than 15 s ago do not repeat it.
+// verifyLayouts measures verify with one address for each node, and with 8 nodes that are like
+// machines: each has its own network with two addresses, and sshd uses PAM.
+func verifyLayouts(ctx context.Context, rounds int) error {
+	if os.Geteuid() != 0 {
+		show("first verify, 8 nodes, own networks (needs root)", "ms", nil, target{})
+	} else if err := inside(ctx, lab.Config{Nodes: 8, CandidatePoolSize: verifyCandidates, Isolation: lab.IsolationNetns}, rounds, "verify"); err != nil {
+		return err
+	}
+	return insideEach("verify", 8, 32)(ctx, rounds)
+}
+
+// verifyRun is one run of verify that made all its attempts. Times are in milliseconds.
+type verifyRun struct {
+	wall, sshd, daemons float64
+	logins              int // connections to an sshd, whether it accepts or rejects them
+}
+
+// verify measures first runs of verify. Their floor is the processor time that sshd and its children
+// need for the logins, divided among all processors.
 func (b *bench) verify(ctx context.Context) error {
 	if err := b.fullPool(ctx); err != nil {
 		return err
 	}
-	var whole, bare, ratio, refused []float64
+	st, err := b.c.State(ctx)
+	if err != nil {
+		return err
+	}
+	var runs []verifyRun
 	for range b.rounds {
-		if err := b.settle(ctx); err != nil { // on a busy machine, another node may have become master
-			return err
-		}
-		out, took, err := b.output(ctx, "gnt-cluster", "verify")
+		run, err := b.measureFirstVerify(ctx, st.Nodes)
 		if err != nil {
 			return err
 		}
-		strangers, err := refusedLogins(out, b.nodes)
-		if err != nil {
-			return err
-		}
-		alone, err := b.bareLogins(ctx, strangers)
-		if err != nil {
-			return err
-		}
-		whole, bare, ratio = append(whole, ms(took)), append(bare, ms(alone)), append(ratio, float64(took)/float64(alone))
-		refused = append(refused, float64(strangers))
+		runs = append(runs, run)
 	}
-	var most target
-	if b.nodes == 8 {
-		most = atMost(1000)
+	if st.Isolation == lab.IsolationNetns {
+		showVerifyRuns(fmt.Sprintf("%d nodes, own networks", b.nodes), runs, atMost(450))
+	} else {
+		showVerifyRuns(fmt.Sprintf("%d nodes, loopback", b.nodes), runs, target{})
 	}
-	name := fmt.Sprintf("verify, %d nodes, ", b.nodes)
-	show(name+"with all probes", "ms", whole, most)
-	show(name+fmt.Sprintf("%d bare logins, and refused ones", b.nodes), "ms", bare, target{})
-	show(name+"refused ones", "", refused, target{})
-	show(name+"times the bare logins", "x", ratio, atMost(1.4))
 	return nil
+}
+
+func showVerifyRuns(layout string, runs []verifyRun, most target) {
+	var wall, logins, sshd, floor, daemons []float64
+	for _, r := range runs {
+		wall, logins, daemons = append(wall, r.wall), append(logins, float64(r.logins)), append(daemons, r.daemons)
+		sshd, floor = append(sshd, r.sshd), append(floor, r.sshd/float64(runtime.NumCPU()))
+	}
+	show("first verify, "+layout, "ms", wall, most)
+	show("  the very first of this cluster", "ms", []float64{runs[0].wall}, target{})
+	show("  logins that sshd handles", "", logins, target{})
+	show("  processor time of sshd for them", "ms", sshd, target{})
+	show("  floor: that time on all processors", "ms", floor, target{})
+	show("  processor time of noded and masterd", "ms", daemons, target{})
+}
+
+// errShortened says that a run left attempts out, as it does with a login that was just rejected.
+var errShortened = errors.New("verify did not make all its attempts")
+
+// measureFirstVerify measures a run that makes all its attempts. Consecutive runs take other nodes for
+// the rejected logins, so it must wait only when these have all had their turn.
+func (b *bench) measureFirstVerify(ctx context.Context, nodes []lab.Node) (verifyRun, error) {
+	run, err := b.measureVerify(ctx, nodes)
+	if !errors.Is(err, errShortened) {
+		return run, err
+	}
+	if err := task.Pause(ctx, loginPause); err != nil {
+		return run, err
+	}
+	return b.measureVerify(ctx, nodes)
+}
+
+func (b *bench) measureVerify(ctx context.Context, nodes []lab.Node) (run verifyRun, err error) {
+	// On a busy machine, another node may have become master.
+	if err := errors.Join(b.settle(ctx), touchSSHConfigs(nodes)); err != nil {
+		return run, err
+	}
+	sshdBefore, sshdErr := readLoginCPU(ctx, nodes)
+	before, err := readCPU(ctx, b.c)
+	if err = errors.Join(err, sshdErr); err != nil {
+		return run, err
+	}
+	out, took, err := b.output(ctx, "gnt-cluster", "verify")
+	if err != nil {
+		return run, err
+	}
+	after, err := readCPU(ctx, b.c)
+	sshdAfter, sshdErr := readLoginCPU(ctx, nodes)
+	logins, reportErr := countLogins(out, nodes)
+	used := after.since(before)
+	return verifyRun{ms(took), sshdAfter - sshdBefore, used.noded + used.masterd, logins}, errors.Join(err, sshdErr, reportErr)
+}
+
+// touchSSHConfigs makes the nodes run ssh -G again. They keep its answer for ten minutes.
+func touchSSHConfigs(nodes []lab.Node) (err error) {
+	for _, n := range nodes {
+		err = errors.Join(err, os.Chtimes(filepath.Join(n.Root, "etc/ssh/ssh_config"), time.Time{}, time.Now()))
+	}
+	return err
 }
 
 // fullPool waits until the first nodes are the candidates.
@@ -88,120 +146,24 @@ func (b *bench) fullPool(ctx context.Context) error {
 }
 
 var (
-	refusedLine = regexp.MustCompile(`NOTICE: \d+ unauthorized calls? and (\d+) unauthorized logins? were rejected`)
-	earlierLine = regexp.MustCompile(`NOTICE: Of these logins (\d+) were rejected in an earlier run`)
+	rejectedLine  = regexp.MustCompile(`NOTICE: \d+ unauthorized calls? and (\d+) unauthorized logins? were rejected`)
+	shortenedLine = regexp.MustCompile(`were rejected in an earlier run|did not arrive|could not test`)
 )
 
-// refusedLogins reads from a report how many logins of normal nodes were refused. Each login of a
-// candidate also includes a refusal, which needs no separate connection.
-func refusedLogins(report []byte, nodes int) (int, error) {
-	m := refusedLine.FindSubmatch(report)
+// countLogins reads from a report how many logins sshd handled. Each has one rejected key: a candidate
+// offers one before its own at each address, and some regular nodes offer nothing else.
+func countLogins(report []byte, nodes []lab.Node) (int, error) {
+	m := rejectedLine.FindSubmatch(report)
 	if m == nil {
-		return 0, fmt.Errorf("the report does not count refusals: %s", report)
+		return 0, fmt.Errorf("the report does not count rejected logins: %s", report)
 	}
-	n, err := strconv.Atoi(string(m[1]))
-	n -= nodes
-	if m = earlierLine.FindSubmatch(report); m == nil || err != nil {
-		return n, err
+	addresses := 0
+	for _, n := range nodes {
+		addresses += max(1, len(n.Addresses))
 	}
-	earlier, err := strconv.Atoi(string(m[1]))
-	return n - earlier, err
-}
-
-// bareLogins lets a candidate run a command on each node, and lets normal nodes try this number of
-// logins, without any other work.
-func (b *bench) bareLogins(ctx context.Context, strangers int) (time.Duration, error) {
-	st, err := b.c.State(ctx)
-	if err != nil {
-		return 0, err
+	logins, err := strconv.Atoi(string(m[1]))
+	if err != nil || logins <= addresses || shortenedLine.Match(report) {
+		return 0, fmt.Errorf("%w: %s", errShortened, report)
 	}
-	var wg sync.WaitGroup
-	errs := make(chan error, verifyCandidates*b.nodes+strangers)
-	slots := map[string]chan struct{}{}
-	for _, n := range st.Nodes {
-		slots[n.Name] = make(chan struct{}, loginsAtOnce)
-	}
-	try := func(from, to lab.Node, signer ssh.Signer, check func(error) error) {
-		wg.Go(func() {
-			slots[to.Name] <- struct{}{}
-			defer func() { <-slots[to.Name] }()
-			errs <- check(bareLogin(ctx, from, to, signer))
-		})
-	}
-	began := time.Now()
-	for i, to := range st.Nodes {
-		from := st.Nodes[(i+1)%verifyCandidates] // fullPool has checked that these are candidates
-		signer, err := keyOf(from)
-		if err != nil {
-			return 0, err
-		}
-		try(from, to, signer, func(err error) error { return err })
-	}
-	if normal := len(st.Nodes) - verifyCandidates; strangers > 0 {
-		for i := range strangers {
-			from := verifyCandidates + i%normal
-			signer, err := newSigner()
-			if err != nil {
-				return 0, err
-			}
-			try(st.Nodes[from], st.Nodes[(from+1+i/normal)%len(st.Nodes)], signer, mustRefuse)
-		}
-	}
-	wg.Wait()
-	took := time.Since(began)
-	close(errs)
-	for e := range errs {
-		err = errors.Join(err, e)
-	}
-	return took, err
-}
-
-// mustRefuse returns nil if err means that sshd refused the login.
-func mustRefuse(err error) error {
-	if err == nil {
-		return errors.New("a key that nobody authorized opens a node")
-	}
-	if strings.Contains(err.Error(), "unable to authenticate") {
-		return nil
-	}
-	return err
-}
-
-func newSigner() (ssh.Signer, error) {
-	_, key, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	return ssh.NewSignerFromKey(key)
-}
-
-func keyOf(n lab.Node) (ssh.Signer, error) {
-	text, err := os.ReadFile(filepath.Join(n.Root, "var/lib/rolekey/ssh/id"))
-	if err != nil {
-		return nil, err
-	}
-	return ssh.ParsePrivateKey(text)
-}
-
-func bareLogin(ctx context.Context, from, to lab.Node, signer ssh.Signer) error {
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from.Address)}}
-	at := net.JoinHostPort(to.Address, strconv.Itoa(to.SSHPort))
-	raw, err := d.DialContext(ctx, "tcp", at)
-	if err != nil {
-		return err
-	}
-	defer raw.Close()
-	conn, channels, requests, err := ssh.NewClientConn(raw, at, &ssh.ClientConfig{
-		User: to.User, Auth: []ssh.AuthMethod{ssh.PublicKeys(signer)}, HostKeyCallback: ssh.InsecureIgnoreHostKey(), //nolint:gosec // the measurement does not include the check of the host key
-	})
-	if err != nil {
-		return fmt.Errorf("log in from %s to %s: %w", from.Name, to.Name, err)
-	}
-	client := ssh.NewClient(conn, channels, requests)
-	defer client.Close()
-	session, err := client.NewSession()
-	if err != nil {
-		return err
-	}
-	return session.Run("echo hello")
+	return logins, nil
 }
