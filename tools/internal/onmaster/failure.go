@@ -26,6 +26,8 @@ func explainFailure(host string, exit int, said string) error {
 			"nor that of a person with a scope (--on) or from another place (--from); see gnt-cluster admin list")
 	case strings.Contains(said, "Host key verification failed"), strings.Contains(said, "Could not resolve hostname"):
 		return failed.WithHint(configHint)
+	case strings.Contains(said, "KnownHostsCommand failed"):
+		return failed
 	}
 	failed.Code = cluster.CodeUnavailable
 	return failed

@@ -1,0 +1,17 @@
+package onmaster
+
+import "testing"
+
+// TestOnlyPassingFailuresAreAwaited: a wait for a failure that stays would hide what ssh has said.
+func TestOnlyPassingFailuresAreAwaited(t *testing.T) {
+	for said, want := range map[string]bool{
+		"ssh: connect to host node2 port 22: Connection refused":                                             true,
+		"root@node2: Permission denied (publickey).":                                                         false,
+		"Host key verification failed.":                                                                      false,
+		"KnownHostsCommand-HOSTNAME: initgroups(root, 0): Operation not permitted\nKnownHostsCommand failed": false,
+	} {
+		if err := explainFailure("node2", sshFailed, said); isPassing(err) != want {
+			t.Errorf("passing is not %t: %v", want, err)
+		}
+	}
+}
