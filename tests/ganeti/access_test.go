@@ -76,26 +76,17 @@ func (a access) wantGone(t *testing.T) {
 	a.from.Await(t, "! systemctl is-active held")
 }
 
-// awaitGone is wantGone for a revocation that is under way.
-func (a access) awaitGone(t *testing.T) {
+// awaitGoneOn waits for a revocation that is under way on these nodes.
+func (a access) awaitGoneOn(t *testing.T, nodes []*machines.Machine) {
 	t.Helper()
-	key := strings.Fields(Must(t, a.from, "ssh-keygen -y -f copy"))[1]
-	for _, m := range a.w.nodes {
+	for _, m := range nodes {
+		key := strings.Fields(Must(t, a.from, "ssh-keygen -y -f copy"))[1]
 		m.Await(t, "! grep -F "+key+" .ssh/authorized_keys")
+		switch m {
+		case a.on:
+			m.Await(t, sessionGone)
+		case a.from:
+			m.Await(t, "test ! -e "+grantDir)
+		}
 	}
-	a.on.Await(t, sessionGone)
-	a.from.Await(t, "test ! -e "+grantDir)
-	a.wantGone(t)
-}
-
-// stopTimer leaves Ganeti's changes to the hook until startTimer.
-func (w *world) stopTimer(t *testing.T) {
-	t.Helper()
-	Must(t, w.master, "systemctl stop rolekey-ganeti.timer rolekey-ganeti.path")
-	w.master.Await(t, "! systemctl show -P ActiveState rolekey-ganeti.service | grep activating")
-}
-
-func (w *world) startTimer(t *testing.T) {
-	t.Helper()
-	Must(t, w.master, "systemctl start rolekey-ganeti.timer rolekey-ganeti.path")
 }

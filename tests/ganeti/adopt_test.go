@@ -27,17 +27,35 @@ func (w *world) adopt(t *testing.T) {
 	w.wantAdopted(t)
 }
 
-// tooSlow matches what adopt and release say of a machine that stalls.
-var tooSlow = regexp.MustCompile(`(?i)timed out|timeout|deadline exceeded|(did|does) not answer`)
+// adoptWithAdmin: the first administrator can log in when the adoption returns.
+func (w *world) adoptWithAdmin(t *testing.T) {
+	Must(t, w.master, "ssh-keygen -q -t ed25519 -N '' -f carol")
+	Must(t, w.master, w.Adopt()+" --admin carol --ssh-key carol.pub")
+	for _, m := range w.nodes {
+		wantLogin(t, w.master, "carol", m)
+	}
+	w.wantAdopted(t)
+}
 
-// runToEnd runs adopt or release. If that leaves a stalled machine to a second run, it makes that run.
+var (
+	// tooSlow matches what adopt and release say of a machine that stalls.
+	tooSlow = regexp.MustCompile(`(?i)timed out|timeout|time is up|deadline exceeded|(did|does) not answer|has answered within|not confirmed|no majority`)
+	// runAgain matches their request for a second run.
+	runAgain = regexp.MustCompile(`adoption is not finished\. Run the command again|release is not complete\. When that is corrected, run`)
+)
+
+// runToEnd runs adopt or release. In CI, it makes the second run for which the command asks after a stall.
+// If an adoption has only the findings of its verify left, it leaves those to wantHealth.
 func (w *world) runToEnd(t *testing.T, command string) {
 	t.Helper()
-	switch r := Run(t, w.master, command+" 2>&1"); {
+	r := Run(t, w.master, command+" 2>&1")
+	switch stalled := !systems.Requested() && tooSlow.MatchString(r.Stdout); {
 	case r.Code == 0:
-	case !systems.Requested() && (r.Code == 3 || tooSlow.MatchString(r.Stdout)):
+	case stalled && runAgain.MatchString(r.Stdout):
 		t.Logf("%s needs a second run:\n%s", command, r.Stdout)
 		Must(t, w.master, command)
+	case !systems.Requested() && r.Code == 3 && strings.Contains(r.Stdout, "Ganeti is adopted, but"):
+		t.Logf("%s leaves findings:\n%s", command, r.Stdout)
 	default:
 		t.Fatalf("%s: exit code %d\n%s", command, r.Code, r.Stdout)
 	}
@@ -54,7 +72,8 @@ func (w *world) wantAdopted(t *testing.T) {
 	scenario.WantRefusal(t, w.Node(3), onlyKey+ganetiKey+" node4")
 	wantLogin(t, w.Node(4), AdminKey, w.master)
 	w.grantSecret(t)
-	w.master.Await(t, "systemctl start rolekey-verify.service")
+	w.verifyRolekey(t)
+	wantSuccess(t, w.findRolekeyMaster(t), "systemctl start rolekey-verify.service")
 }
 
 func (w *world) adoptDry(t *testing.T) {

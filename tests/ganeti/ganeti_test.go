@@ -29,14 +29,15 @@ func TestOperations(t *testing.T) {
 		step{"upgrade", (*world).upgrade},
 		step{"new node", (*world).addNode},
 		step{"removed node", (*world).removeNode},
-		step{"release", (*world).release},
+		step{"release", (*world).releaseAfterRemoval},
+		step{"keys of Ganeti", (*world).manageOwnKeys},
 	)
 }
 
 // TestRoles: a demotion takes effect however it is made, and whatever is out of order.
 func TestRoles(t *testing.T) {
 	onBothReleases(t, 0,
-		step{"adopt", (*world).adopt},
+		step{"adopt", (*world).adoptWithAdmin},
 		step{"demotion by command", (*world).demoteByCommand},
 		step{"demotion by RAPI", (*world).demoteByRAPI},
 		step{"demotion by root", (*world).demoteInRolekey},
@@ -45,6 +46,7 @@ func TestRoles(t *testing.T) {
 		step{"failover of Rolekey", (*world).failRolekeyOver},
 		step{"failover of Ganeti", (*world).failGanetiOver},
 		step{"reboot", (*world).reboot},
+		step{"release and leave", (*world).releaseAndLeave},
 	)
 }
 

@@ -1,10 +1,12 @@
 package ganeti
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
 
+	"rolekey/internal/remaining"
 	"rolekey/internal/waittest"
 )
 
@@ -18,6 +20,54 @@ func (w *world) release(t *testing.T) {
 	}
 	w.runToEnd(t, release)
 	w.wantReleased(t)
+}
+
+// releaseAfterRemoval: the master cannot see that node3 has left, so verify warns that the keys which
+// release revokes may work there. Root dismisses that, as the warning says.
+func (w *world) releaseAfterRemoval(t *testing.T) {
+	w.release(t)
+	master := w.findRolekeyMaster(t)
+	var list struct{ Remaining []remaining.Entry }
+	if err := json.Unmarshal([]byte(Must(t, master, "rolekey cluster remaining --json")), &list); err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range list.Remaining {
+		if e.Reason != remaining.RemovedMachine || string(e.Node) != FullName(w.Node(3)) {
+			t.Fatalf("access remains: %+v", e)
+		}
+		Must(t, master, "rolekey cluster remaining dismiss "+e.ID)
+	}
+}
+
+// manageOwnKeys: after a release, Ganeti gives, takes and renews its keys itself, and adds a node.
+func (w *world) manageOwnKeys(t *testing.T) {
+	w.modifyNode(t, "-C yes node4")
+	wantLogin(t, w.Node(4), ganetiKey, w.Node(5))
+	w.modifyNode(t, "-C no node5")
+	w.wantRefusals(t, w.Node(5), ganetiKey)
+
+	Must(t, w.master, WithAdminKey("gnt-node add --no-ssh-key-check node3.example.com"))
+	w.nodes = append(w.nodes, w.Node(3))
+	w.verifyGaneti(t)
+
+	Must(t, w.Node(2), "install -m 600 "+ganetiKey+" copy")
+	Must(t, w.master, "gnt-cluster renew-crypto -f --new-ssh-keys --no-ssh-key-check")
+	w.wantRefusals(t, w.Node(2), "copy")
+	w.wantReleased(t)
+}
+
+// releaseAndLeave: the command names who and what loses access, and does nothing unless root agrees.
+func (w *world) releaseAndLeave(t *testing.T) {
+	wantFailure(t, w.master, 13, "echo n | "+release+" --leave", "carol", "token")
+	w.wantFlag(t, false)
+	Must(t, w.master, release+" --leave", "y\n")
+	w.wantReleased(t)
+	for _, m := range w.nodes {
+		wantFailure(t, m, 5, "rolekey cluster getmaster")
+		Must(t, m, "test ! -e "+grantDir)
+		wantLogin(t, w.master, AdminKey, m)
+	}
+	w.wantRefusals(t, w.master, "carol")
 }
 
 // wantReleased checks that Ganeti's keys follow today's roles, and that nothing of the adoption is left.

@@ -1,24 +1,44 @@
 package ganeti
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+
+	"rolekey/tests/machines"
+	"rolekey/tests/systems"
 )
 
 // replaceCandidate has Ganeti demote node3 and promote node4, while the timer is stopped. The promise
-// is for nodes that answer. If the hook reports one that stalls, the test does what the timer would.
+// is for nodes that answer. So in CI the hook may name nodes that stall, and the test waits for those
+// alone. Nothing runs sync again.
 func (w *world) replaceCandidate(t *testing.T) {
 	held := w.takeAccess(t, w.Node(3), w.Node(2))
 	w.stopTimer(t)
-	if out := Must(t, w.master, "gnt-node modify -C no --auto-promote node3 2>&1"); hasFailedHook(out) {
-		t.Logf("the hook did not finish:\n%s", out)
-		w.master.Await(t, "rolekey ganeti sync --hook")
-		held.awaitGone(t)
+	out := Must(t, w.master, "gnt-node modify -C no --auto-promote node3 2>&1")
+	if hasFailedHook(out) {
+		t.Logf("the hook leaves something open:\n%s", out)
+		if systems.Requested() {
+			t.Fail()
+		}
 	}
+	held.awaitGoneOn(t, w.listLateNodes(out))
 	held.wantGone(t)
-	w.wantCandidates(t, "node1 node2 node4")
 	w.startTimer(t)
+	if hasFailedHook(out) { // the timer repeats a promotion
+		w.master.Await(t, "rolekey node list --on-master --no-headers -o name -F master_candidate | grep node4")
+	}
+	w.wantCandidates(t, "node1 node2 node4")
 	w.confirmGrants(t)
+}
+
+var notInForce = regexp.MustCompile(`is not yet in force on ([^:]+):`)
+
+// listLateNodes returns the nodes that a hook names because they have not confirmed a demotion.
+func (w *world) listLateNodes(out string) []*machines.Machine {
+	names := strings.Join(notInForce.FindAllString(out, -1), " ")
+	return slices.DeleteFunc(slices.Clone(w.nodes), func(m *machines.Machine) bool { return !strings.Contains(names, FullName(m)) })
 }
 
 // demoteFourth promotes node4, and checks that it has lost all access when demote returns.
@@ -92,7 +112,8 @@ func (w *world) demoteWithoutMajority(t *testing.T) {
 	}
 	wantLogin(t, w.Node(4), "copy", w.Node(2))
 	startVoters()
-	held.awaitGone(t)
+	held.awaitGoneOn(t, w.nodes)
+	held.wantGone(t)
 	w.awaitRolekeyMaster(t)
 	w.wantCandidates(t, "node1 node2 node3")
 }
@@ -116,8 +137,15 @@ func (w *world) moveRolekeyMaster(t *testing.T, to string) {
 	}
 }
 
-// failGanetiOver: the new master demotes the former one, which is still Rolekey's master.
+// showNoded prints the ID and the control group of Ganeti's node daemon, and fails if that does not run.
+const showNoded = "p=$(cat /run/ganeti/ganeti-noded.pid) && echo $p && cat /proc/$p/cgroup"
+
+// failGanetiOver: the new master demotes the former one. The daemons that the former one has started
+// over ssh keep running, and are no finding.
 func (w *world) failGanetiOver(t *testing.T) {
+	Must(t, w.master, "gnt-cluster renew-crypto -f --new-node-certificates")
+	daemon := Must(t, w.Node(2), showNoded)
+	wantTexts(t, daemon, "/session-")
 	w.promoteFourth(t)
 	w.master = w.Node(3)
 	Must(t, w.master, "gnt-cluster master-failover")
@@ -127,6 +155,9 @@ func (w *world) failGanetiOver(t *testing.T) {
 	held.wantGone(t)
 	w.wantCandidates(t, "node2 node3 node4")
 	w.wantHealth(t)
+	if now := Must(t, w.Node(2), showNoded); now != daemon {
+		t.Errorf("Ganeti's node daemon was\n%sand is\n%s", daemon, now)
+	}
 
 	w.promote(t, w.Node(1))
 	w.completeDistribution(t)
@@ -136,12 +167,15 @@ func (w *world) failGanetiOver(t *testing.T) {
 	w.wantCandidates(t, "node1 node2 node3")
 }
 
-// reboot restarts Ganeti's master and a regular node. Hook and timer work afterwards.
+// reboot restarts Ganeti's master and a regular node. Hook and timer work afterwards, with different masters.
 func (w *world) reboot(t *testing.T) {
 	w.Node(4).Reboot(t)
 	w.master.Reboot(t)
 	w.master.Await(t, "systemctl is-active rolekey-ganeti.timer && gnt-cluster master-ping")
 	w.awaitRolekeyMaster(t)
+	if w.findRolekeyMaster(t) == w.master {
+		w.moveRolekeyMaster(t, "node2")
+	}
 	w.wantHealth(t)
 	w.demoteFourth(t, func() { w.modifyNode(t, "-C no node4") })
 }

@@ -29,7 +29,7 @@ type step struct {
 const instanceStart = "stat -c %y /run/ganeti/fake-hypervisor/" + Instance
 
 // runSteps starts four nodes and the spares, and runs steps until one fails. After each one, the
-// instance must have run without a break, and both clusters must be healthy.
+// instance must have run without a break, and both clusters and the timers must be healthy.
 func runSteps(t *testing.T, system machines.System, spares int, steps ...step) {
 	t.Helper()
 	c := Start(t, Spec{System: system, Nodes: 4, Spares: spares})
@@ -49,6 +49,7 @@ func (w *world) wantHealth(t *testing.T) {
 	w.verifyGaneti(t)
 	if Run(t, w.master, "rolekey cluster getmaster").Code == 0 {
 		w.verifyRolekey(t)
+		w.wantTimers(t)
 	}
 }
 
