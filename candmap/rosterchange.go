@@ -13,6 +13,9 @@ import (
 // Like the others it is not signed: the map names the roster that must result.
 const RosterChangeType = "application/vnd.rolekey.roster-change.v1+json"
 
+// rosterChangeType2 is the type of a change with pins. Earlier releases ignore it, and ask for buckets.
+const rosterChangeType2 = "application/vnd.rolekey.roster-change.v2+json"
+
 // wireChange lists what differs. A bucket of a large cluster has dozens of nodes, of which
 // usually one changed.
 type wireChange struct {
@@ -22,6 +25,19 @@ type wireChange struct {
 	Settings *Settings        `json:"settings"` // null: the same
 	Gone     []cluster.NodeID `json:"gone"`
 	Nodes    []RosterNode     `json:"nodes"` // new and changed ones
+	Pins     []wirePins       `json:"pins,omitempty"`
+}
+
+// wirePins stands for a node of which only the pins differ, as in a renewal. It has a third of the size.
+type wirePins struct {
+	UUID     cluster.NodeID   `json:"uuid"`
+	Server   []cluster.Digest `json:"server"`
+	Identity []cluster.Digest `json:"identity"`
+}
+
+func (p wirePins) applyTo(n RosterNode) RosterNode {
+	n.Server, n.Identity = p.Server, p.Identity
+	return n
 }
 
 // ChangeTo returns the document with which a node that has r makes next. It returns nil if
@@ -57,8 +73,11 @@ func (w *wireChange) compare(old, next []RosterNode) {
 		return slices.IndexFunc(in, func(n RosterNode) bool { return n.UUID == id })
 	}
 	for _, n := range next {
-		if i := find(old, n.UUID); i < 0 || !sameNode(old[i], n) {
+		switch i, pins := find(old, n.UUID), (wirePins{n.UUID, n.Server, n.Identity}); {
+		case i < 0 || !sameNode(pins.applyTo(old[i]), n):
 			w.Nodes = append(w.Nodes, n)
+		case !sameNode(old[i], n):
+			w.Type, w.Pins = rosterChangeType2, append(w.Pins, pins)
 		}
 	}
 	for _, n := range old {
@@ -70,11 +89,10 @@ func (w *wireChange) compare(old, next []RosterNode) {
 
 // leads reports whether a document says how to make the roster want from r.
 func (r *Roster) leads(doc []byte, want cluster.Digest) bool {
-	if r == nil || !isDocType(doc, RosterChangeType) {
-		return false
-	}
-	head, _ := json.Marshal(wireChange{Type: RosterChangeType, From: r.hash, To: want}) // constants and digests marshal
-	return bytes.HasPrefix(doc, head[:bytes.Index(head, []byte(`,"settings"`))])
+	return r != nil && slices.ContainsFunc([]string{RosterChangeType, rosterChangeType2}, func(kind string) bool {
+		head, _ := json.Marshal(wireChange{Type: kind, From: r.hash, To: want}) // constants and digests marshal
+		return bytes.HasPrefix(doc, head[:bytes.Index(head, []byte(`,"settings"`))])
+	})
 }
 
 // changed makes the roster want from r and a document for which leads is true.
@@ -82,6 +100,13 @@ func (r *Roster) changed(doc []byte, want cluster.Digest) (*Roster, error) {
 	w, err := decodeCanonical(doc, MaxBucket, maxBucketItems, func(w *wireChange) ([]byte, error) { return json.Marshal(w) })
 	if err != nil {
 		return nil, wrapCode("read the change of the roster", err)
+	}
+	for _, p := range w.Pins {
+		n := r.Node(p.UUID)
+		if n == nil {
+			return nil, bad("the change of the roster has pins of an unknown node, %s", p.UUID)
+		}
+		w.Nodes = append(w.Nodes, p.applyTo(*n))
 	}
 	out := make(map[cluster.NodeID]bool, len(w.Gone)+len(w.Nodes))
 	for _, id := range w.Gone {

@@ -60,6 +60,47 @@ func TestRosterChange(t *testing.T) {
 	}
 }
 
+// TestRosterChangeOfPins: a renewal sends the pins of a node without its other fields, unless these
+// differ, too. Pins that do not make the roster of the map lead nowhere.
+func TestRosterChangeOfPins(t *testing.T) {
+	old := newRoster(t, "a.example", ct.Roster(ints(300)...).Nodes())
+	nodes := slices.Clone(old.Nodes())
+	for i := range 20 {
+		nodes[i].Server = append(slices.Clone(nodes[i].Server), cluster.DigestOf([]byte{'s', byte(i)}))
+		nodes[i].Identity = []cluster.Digest{cluster.DigestOf([]byte{'i', byte(i)})}
+	}
+	nodes[3].Flags.Drained = true
+	next := newRoster(t, "a.example", nodes)
+	change := old.ChangeTo(next)
+	if !bytes.Contains(change, []byte("roster-change.v2")) || bytes.Count(change, []byte(`"name"`)) != 1 {
+		t.Fatalf("want format 2 with one whole node: %s", change)
+	}
+	m := ct.Map(1, 2, 3)
+	m.Roster = old.Hash()
+	k, err := candmap.NewKeeper(candmap.KeeperConfig{Store: new(ct.Store), Clocks: ct.NewClock().Now})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := k.Create(t.Context(), ct.Seal(m, 1, 2), ct.Docs(old)); err != nil {
+		t.Fatal(err)
+	}
+	m = ct.Next(m)
+	m.Roster = next.Hash()
+	maps := []candmap.Envelope{ct.Seal(m, 1, 2)}
+	for what, wrong := range map[string][]byte{
+		"another pin":     bytes.Replace(change, []byte(nodes[0].Identity[0].String()), []byte(cluster.DigestOf(nil).String()), 1),
+		"an unknown node": bytes.Replace(change, []byte(nodes[0].UUID.String()), []byte(ct.RosterNode(301).UUID.String()), 1),
+		"a later format":  bytes.Replace(change, []byte(".v2+"), []byte(".v3+"), 1),
+	} {
+		if ack, err := k.Deliver(t.Context(), maps, [][]byte{wrong}); err != nil || !slices.Equal(ack.Missing, []cluster.Digest{next.Hash()}) {
+			t.Errorf("%s: missing %v: %v", what, ack.Missing, err)
+		}
+	}
+	if _, err := k.Deliver(t.Context(), maps, [][]byte{change}); err != nil || !k.View().Complete() {
+		t.Errorf("the roster is not complete: %v", err)
+	}
+}
+
 // TestDeliverRosterChange: a node takes the change with the map. One that has another roster
 // ignores it and says which documents it lacks.
 func TestDeliverRosterChange(t *testing.T) {
