@@ -20,7 +20,7 @@ func (r *Roster) Next(nodes []RosterNode, settings *Settings) (*Roster, error) {
 	nodes = sortedNodes(nodes)
 	var buckets [RosterBuckets][]RosterNode
 	for _, n := range nodes {
-		i := bucketOf(n.UUID)
+		i := FindBucket(n.UUID)
 		buckets[i] = append(buckets[i], n)
 	}
 	ri := RosterIndex{Count: len(nodes), Settings: settings}
@@ -154,7 +154,7 @@ func inBucket(nodes []RosterNode, bucket int) error {
 		return bad("bucket %d is listed but empty", bucket)
 	}
 	for i, n := range nodes {
-		if bucketOf(n.UUID) != bucket {
+		if FindBucket(n.UUID) != bucket {
 			return bad("node %s is in the wrong bucket", n.UUID)
 		}
 		if i > 0 && bytes.Compare(nodes[i-1].UUID[:], n.UUID[:]) >= 0 {

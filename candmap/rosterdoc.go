@@ -170,8 +170,8 @@ type wireBucket struct {
 	Nodes []RosterNode `json:"nodes"`
 }
 
-// bucketOf returns the bucket of a node, which depends on the hash of its UUID.
-func bucketOf(id cluster.NodeID) int { return int(cluster.DigestOf(id[:])[0]) % RosterBuckets }
+// FindBucket returns the bucket of a node, which depends on the hash of its UUID.
+func FindBucket(id cluster.NodeID) int { return int(cluster.DigestOf(id[:])[0]) % RosterBuckets }
 
 func (ri *RosterIndex) encode() ([]byte, error) {
 	if ri.Settings == nil {

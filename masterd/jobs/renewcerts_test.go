@@ -35,6 +35,17 @@ func TestCertificatesOfAllNodes(t *testing.T) {
 	}
 }
 
+// TestRenewalInChunks: no phase is one entry for all nodes, because that of thousands would not fit
+// into the log.
+func TestRenewalInChunks(t *testing.T) {
+	w := newWorld(t, 100, 3)
+	before := w.State().Head().Version.Version
+	wantSuccess(t, w.finish(w.submit(renewCerts)), `[]`)
+	if maps := w.State().Head().Version.Version - before; maps != 4 || w.renewed() != nil {
+		t.Errorf("it took %d maps, want two for each phase: %v", maps, w.renewed())
+	}
+}
+
 // TestG7OldKeyGoesAllTheSame: a node that gets another certificate for its new
 // key, by its own renewal, before the old key is retired keeps that one no longer.
 func TestG7OldKeyGoesAllTheSame(t *testing.T) {

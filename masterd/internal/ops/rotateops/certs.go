@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
@@ -24,7 +25,7 @@ import (
 const (
 	certLimit  = 5 * time.Second // for the nodes to answer
 	certPasses = 3               // more than one, because nodes may join meanwhile
-	certChunk  = 64              // the most nodes in one entry of the log
+	certChunk  = 192             // the most certificates in one entry of the log
 )
 
 // certRotation replaces certificates of nodes in phases. Each phase follows from the state
@@ -168,12 +169,23 @@ func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeI
 		}
 		certs = append(certs, made...)
 	}
-	for chunk := range slices.Chunk(certs, 3*certChunk) {
-		if err := g.commitCerts(ctx, state.NodesCerts{Certs: chunk}); err != nil {
+	return g.commitInChunks(ctx, state.NodesCerts{Certs: certs})
+}
+
+// commitInChunks commits a phase in entries that fit into the log, and whose rosters do not fill the
+// master's link for long. The marks go with the last one.
+func (g *certRotation) commitInChunks(ctx context.Context, body state.NodesCerts) error {
+	// A node that misses a chunk fetches the buckets that it has changed, so these are to be few.
+	slices.SortStableFunc(body.Certs, func(a, b state.NodeCerts) int { return candmap.FindBucket(a.Node) - candmap.FindBucket(b.Node) })
+	for ; len(body.Certs) > certChunk; body.Certs = body.Certs[certChunk:] {
+		if err := g.commitCerts(ctx, state.NodesCerts{Certs: body.Certs[:certChunk]}); err != nil {
 			return err
 		}
 	}
-	return nil
+	if len(body.Certs)+len(body.Stale) == 0 {
+		return nil
+	}
+	return g.commitCerts(ctx, body)
 }
 
 func (g *certRotation) commitCerts(ctx context.Context, body state.NodesCerts) error {
@@ -269,10 +281,7 @@ func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID]
 			body.Stale = append(body.Stale, state.StaleNode{Node: n.UUID})
 		}
 	}
-	if len(body.Certs)+len(body.Stale) == 0 {
-		return nil
-	}
-	return g.commitCerts(ctx, body)
+	return g.commitInChunks(ctx, body)
 }
 
 // reportPhase adds a line to the job's progress: how many nodes a phase has reached.
