@@ -91,6 +91,37 @@ func TestG4RevocationInEveryPhaseOfRenewal(t *testing.T) {
 	}
 }
 
+// TestG4RevocationSuspendsRenewalOfNodeCerts: root's own renewal yields at once after each of its
+// commits, and renews the nodes that are left.
+func TestG4RevocationSuspendsRenewalOfNodeCerts(t *testing.T) {
+	for _, op := range []string{removeCarol, modify(3, `"master_candidate":false`), `{"OP_ID":"OP_NODE_REMOVE","node_name":"node5"}`} {
+		for at := int32(1); at <= 3; at++ { // the job's note, overlap, retire
+			inQueueWorld(t, func(t *testing.T, w *queueWorld) {
+				w.finish(w.submit(`{"OP_ID":"OP_CLUSTER_SET_PARAMS","candidate_pool_size":2}`))
+				renewal, suspended := w.ask(rootActor, renewCerts), make(chan time.Duration, 1)
+				var commits atomic.Int32
+				var revocation atomic.Int64
+				w.afterChange = func(ctx context.Context) {
+					if commits.Add(1) == at {
+						began := time.Now()
+						revocation.Store(w.ask(rootActor, op))
+						<-ctx.Done()
+						suspended <- time.Since(began)
+					}
+				}
+				w.start()
+				w.expect(renewal, state.JobSuccess)
+				if took := <-suspended; took > 0 || w.job(revocation.Load()).Status != state.JobSuccess {
+					t.Errorf("%s after commit %d: it waited for %s\n%s", op, at, took, w.logOf(revocation.Load()))
+				}
+				if w.drain(); w.renewed() != nil {
+					t.Errorf("%s after commit %d: %v", op, at, w.renewed())
+				}
+			})
+		}
+	}
+}
+
 // TestRootChangesKeepTheirOrder: a revocation waits for root's earlier change, which overtakes
 // the remote API, too.
 func TestRootChangesKeepTheirOrder(t *testing.T) {
@@ -253,6 +284,8 @@ func TestOrderOfRandomQueues(t *testing.T) {
 		{rootActor, modify(4, `"offline":true`), true, true},
 		{rootActor, modify(4, `"offline":false`), true, false},
 		{rootActor, renewAllOp, true, false},
+		{rootActor, renewCerts, false, false},
+		{rootActor, `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","new_node_certificates":true,"new_ssh_keys":true}`, true, false},
 		{rootActor, verifyOp, false, false},
 		{rootActor, `{"OP_ID":"OP_CLUSTER_RENEW_CRYPTO","after_removal":true}`, false, false},
 		{otherActor, modify(4, `"offline":true`), false, false},

@@ -37,9 +37,28 @@ type Request struct {
 	On         json.RawMessage       `json:"on"` // the selectors of a person; ClusterLock has a boolean here
 	KeyOptions map[string]keyOptions `json:"options"`
 
+	renewalParts
+
 	MayPromote    *bool  `json:"rapi_may_promote"`
 	MaySetCapable *bool  `json:"master_capability_rapi_modifiable"`
 	Reach         string `json:"ssh_reach"`
+}
+
+// renewalParts has the members of ClusterRenewCrypto that say what to replace.
+type renewalParts struct {
+	NewCA          bool `json:"new_cluster_certificate"`
+	NewCerts       bool `json:"new_node_certificates"`
+	NewSigning     bool `json:"new_signing_keys"`
+	NewGossip      bool `json:"new_gossip_key"`
+	NewSSH         bool `json:"new_ssh_keys"`
+	NewRAPI        bool `json:"new_rapi_certificate"`
+	NewAuthorities bool `json:"new_service_authorities"`
+}
+
+// RenewsOnlyNodeCerts reports whether the operation replaces certificates of nodes and nothing else.
+// That gives and takes no access, so its order among other changes does not matter.
+func (r Request) RenewsOnlyNodeCerts() bool {
+	return r.ID == ClusterRenewCrypto && r.renewalParts == renewalParts{NewCerts: true}
 }
 
 // Certificate is the part of ClusterAdmin that replaces a certificate or changes its permission.

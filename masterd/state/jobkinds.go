@@ -39,11 +39,11 @@ func IsRootRevocation(actor string, ops []json.RawMessage) bool {
 func (j *Job) IsRootRevocation() bool { return IsRootRevocation(j.Actor, j.Ops) }
 
 // IsRootChange reports whether root on the master asked for the job to change something. Such
-// jobs keep their order. The others come from the remote API, only verify or wait, or were
-// submitted by the cluster itself.
+// jobs keep their order. The others come from the remote API, only verify, wait or renew the
+// certificates of nodes, or were submitted by the cluster itself.
 func (j *Job) IsRootChange() bool {
 	return isRootActor(j.Actor) && !j.HasOp(func(op opcode.Request) bool {
-		return op.RAPI || op.AfterRemoval ||
+		return op.RAPI || op.AfterRemoval || op.RenewsOnlyNodeCerts() ||
 			slices.Contains([]string{opcode.ClusterVerify, opcode.ClusterGrants, opcode.NodeRekey, opcode.ClusterSSHKeys}, op.ID)
 	})
 }

@@ -23,7 +23,8 @@ import (
 // revocations, but waits for these.
 
 // SuspendGrace is how long a job that has committed its change may go on before it is
-// suspended. Most jobs end within that time, and their hooks need not run twice.
+// suspended. Most jobs end within that time, and their hooks need not run twice. A renewal of the
+// nodes' certificates gets no such time, because it takes many seconds in a large cluster.
 const SuspendGrace = time.Second
 
 // errSuspended is why the work for a job stops when a revocation goes first.
@@ -103,7 +104,7 @@ func (r *Runner) awaitYield(ctx context.Context, id int64) error {
 		switch j := s.Jobs[id]; {
 		case j == nil || !MustYield(s, j):
 			err = AwaitChannel(ctx, changed)
-		case graced || !j.HasCommitted():
+		case graced || !j.HasCommitted() || j.HasOp(opcode.Request.RenewsOnlyNodeCerts):
 			return nil
 		default:
 			graced, err = true, task.Pause(ctx, SuspendGrace)
