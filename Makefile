@@ -137,12 +137,14 @@ bench: build ## Measure how fast roles spread, and what the gate costs; PARTS=re
 	@$(SSHD); $(GO) run -buildvcs=false ./tests/bench -only '$(PARTS)'
 
 SIZES ?= 100 200 1000 2000 4000
+RENEWALS ?= 100 1000
 RUNNERS := TestVirtual TestMachines TestRemovalsVirtual TestRemovalsMachines
 # A wrong value for one of the next three targets ends make before it builds anything.
 ifneq ($(filter chaos scale soak,$(MAKECMDGOALS)),)
 nodigits = $(subst 0,,$(subst 1,,$(subst 2,,$(subst 3,,$(subst 4,,$(subst 5,,$(subst 6,,$(subst 7,,$(subst 8,,$(subst 9,,$1))))))))))
 number = $(if $(call nodigits,$2)$(filter 0%,$2)$(word 2,$2),$(error $1=$2: want a whole number above 0))
 $(call number,SECONDS,$(SECONDS))$(call number,SEED,$(SEED))$(foreach size,$(SIZES),$(call number,SIZES,$(size)))
+$(foreach size,$(RENEWALS),$(call number,RENEWALS,$(size)))
 $(if $(filter-out $(RUNNERS),$(ONLY))$(word 2,$(ONLY)),$(error ONLY=$(ONLY): want one of $(RUNNERS)))
 endif
 
@@ -157,8 +159,8 @@ chaos-release: ## As root, check that the judge of make chaos catches the known 
 	@$(SSHD); ROLEKEY_CHAOS_RELEASE=0.2.0 $(GO) test -buildvcs=false -count=1 -timeout 30m -v -run TestReleaseIsCaught ./tests/chaos
 
 .PHONY: scale
-scale: ## Measure clusters of SIZES in virtual time, and draw the curves of docs/scale.rst.
-	ROLEKEY_SCALE='$(SIZES)' ROLEKEY_SCALE_FILE=results.json $(GO) test -buildvcs=false -count=1 -timeout 3h -run TestMeasure -v ./tests/scale
+scale: ## Measure clusters of SIZES and renewals of RENEWALS nodes in virtual time, for docs/scale.rst.
+	ROLEKEY_SCALE='$(SIZES)' ROLEKEY_SCALE_RENEWAL='$(RENEWALS)' ROLEKEY_SCALE_FILE=results.json $(GO) test -buildvcs=false -count=1 -timeout 3h -run TestMeasure -v ./tests/scale
 	$(GO) run -buildvcs=false ./tools/curves tests/scale/results.json docs
 
 .PHONY: soak

@@ -20,13 +20,14 @@ type member struct {
 	id                   cluster.NodeID
 	name                 cluster.Name
 	addr                 netip.Addr
-	serverCert, identity tls.Certificate
+	serverCert, identity pair
 }
 
 // crowd makes members, and adds them to a state.
 type crowd struct {
 	size    int
 	scoped  bool // see addScopedPeople
+	people  int  // who are root on all nodes
 	members []*member
 	roots   *pki.Roots
 	gossip  cluster.Secret
@@ -60,6 +61,7 @@ func (c *crowd) join(st *state.State) (*state.State, error) {
 	if c.scoped {
 		c.addScopedPeople(&full)
 	}
+	c.addPeople(&full)
 	l := &statetest.Lab{TB: refused{}, S: &full, Term: st.MasterTerm, Now: time.Now().Add(-time.Second)}
 	l.Do(state.KindNodeChange, state.NodeChange{Node: c.members[0].id, Flags: &state.FlagPatch{VMCapable: new(false)}})
 	return l.S, nil
@@ -79,7 +81,7 @@ func admit(ca *pki.CA, i int) (*member, *state.Node, error) {
 	}
 	for _, c := range []struct {
 		kind pki.Kind
-		pair *tls.Certificate
+		pair *pair
 		der  *[]byte
 		pins *[]cluster.Digest
 	}{
@@ -90,10 +92,12 @@ func admit(ca *pki.CA, i int) (*member, *state.Node, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if *c.pair, *c.der, err = issue(ca, c.kind, m, key); err != nil {
+		cert, der, err := issue(ca, c.kind, m, key)
+		if err != nil {
 			return nil, nil, err
 		}
-		*c.pins = []cluster.Digest{pki.PinOf(c.pair.Leaf)}
+		c.pair.used.Store(&cert)
+		*c.der, *c.pins = der, []cluster.Digest{c.pair.getPin()}
 	}
 	return m, n, nil
 }

@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
+	"rolekey/internal/waittest"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -51,14 +52,16 @@ type fleetOptions struct {
 	size    int
 	gossips bool // the light nodes do
 	scoped  bool // it has as many people, keys and scopes as it may
+	spare   int  // more whole nodes, without a role
+	people  int  // without a scope
 }
 
 // newFleet makes a cluster in a synctest bubble.
 func newFleet(t *testing.T, o fleetOptions) *fleet {
 	t.Helper()
-	f := &fleet{t: t, Cluster: vcluster.Machines(t, whole, vcluster.Options{Timing: consensus.DefaultTiming, Pool: whole - 1, Lease: 2 * time.Minute, Latency: latency})}
+	f := &fleet{t: t, Cluster: vcluster.Machines(t, whole+o.spare, vcluster.Options{Timing: consensus.DefaultTiming, Pool: whole - 1, Lease: 2 * time.Minute, Latency: latency})}
 	f.Net.SetRate(rate)
-	c := &crowd{size: o.size - whole, scoped: o.scoped}
+	c := &crowd{size: o.size - len(f.Nodes), scoped: o.scoped, people: o.people}
 	f.found(c)
 	for _, n := range f.Nodes[1:] {
 		f.Join(n)
@@ -121,7 +124,7 @@ func (f *fleet) acquainted() error {
 				alive++
 			}
 		}
-		if alive < len(f.lights)+whole {
+		if alive < len(f.lights)+len(f.Nodes) {
 			return fmt.Errorf("gossip connects %s with %d nodes", n.name, alive)
 		}
 	}
@@ -175,12 +178,8 @@ func (f *fleet) promote() {
 func (f *fleet) demote() (served []time.Duration, job time.Duration) {
 	f.t.Helper()
 	stolen := f.last().Steal()
-	for _, n := range f.lights {
-		n.watch(listsCandidate(f.last().ID))
-	}
 	began := time.Now()
-	id, err := f.SubmitTo(f.Master(), vcluster.Candidate(f.last(), false))
-	f.must(err)
+	id := f.submitDemotion(f.last())
 	served = f.awaitRefusals(began)
 	j := f.Job(id)
 	if j.Status != state.JobSuccess {
@@ -195,6 +194,17 @@ func (f *fleet) demote() (served []time.Duration, job time.Duration) {
 	return served, j.End.Sub(began)
 }
 
+// submitDemotion has the light nodes watch a candidate, and requests its demotion.
+func (f *fleet) submitDemotion(candidate *vcluster.Node) int64 {
+	f.t.Helper()
+	for _, n := range f.lights {
+		n.watch(listsCandidate(candidate.ID))
+	}
+	id, err := f.SubmitTo(f.Master(), vcluster.Candidate(candidate, false))
+	f.must(err)
+	return id
+}
+
 // listsCandidate returns a function that reports whether a map lists a node.
 func listsCandidate(id cluster.NodeID) func(*candmap.Map) bool {
 	return func(m *candmap.Map) bool {
@@ -205,7 +215,7 @@ func listsCandidate(id cluster.NodeID) func(*candmap.Map) bool {
 // awaitRefusals returns how long after a time each light node began to refuse, the shortest first.
 func (f *fleet) awaitRefusals(began time.Time) (served []time.Duration) {
 	f.t.Helper()
-	f.Await(patience, func() error {
+	f.awaitClosely(func() error {
 		for _, n := range f.lights {
 			if n.refusedAt().IsZero() {
 				return fmt.Errorf("%s does not refuse yet", n.name)
@@ -218,6 +228,13 @@ func (f *fleet) awaitRefusals(began time.Time) (served []time.Duration) {
 	}
 	slices.Sort(served)
 	return served
+}
+
+// awaitClosely waits for a condition, and returns before the next packet can follow.
+func (f *fleet) awaitClosely(cond func() error) {
+	f.t.Helper()
+	_, err := waittest.Wait{Limit: patience, Every: latency}.Poll(f.t.Context(), cond)
+	f.must(err)
 }
 
 // ask makes a call that only candidates may make.

@@ -2,7 +2,6 @@ package scale
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"net"
 	"net/netip"
@@ -74,8 +73,8 @@ func newLight(ctx context.Context, e *env, m *member) (*light, error) {
 	}
 	roots := func() *pki.Roots { return e.roots }
 	n.server, err = rpc.NewServer(rpc.ServerConfig{
-		Listeners: []net.Listener{l}, Certificate: func() (*tls.Certificate, error) { return &m.serverCert, nil }, Roots: roots,
-		View: n.keeper.View, Fresh: n.keeper.Fresh,
+		Listeners: []net.Listener{l}, Certificate: m.serverCert.get, Roots: roots,
+		View: n.keeper.View, Fresh: n.keeper.Fresh, Terms: new(terms),
 	})
 	if err != nil {
 		return nil, err
@@ -90,6 +89,8 @@ func newLight(ctx context.Context, e *env, m *member) (*light, error) {
 	n.server.Handle(rpc.MethodRosterGet, n.feed.ServeRoster)
 	n.server.Handle(rpc.MethodState, n.serveState)
 	n.server.Handle(rpc.MethodFacts, n.serveFacts)
+	n.server.Handle(rpc.MethodCertPrepare, n.servePrepare)
+	n.server.Handle(rpc.MethodCertInstall, n.serveInstall)
 	n.server.Handle(rpc.MethodProbe, n.reach(e).ServeForbidden)
 	return n, nil
 }
@@ -99,7 +100,7 @@ func (n *light) connect(e *env, roots func() *pki.Roots, st candmap.Store) (err 
 	hints := news.OpenHints(e.dir, zap.NewNop())
 	client := func(view func() *candmap.View) (*rpc.Client, error) {
 		return rpc.NewClient(rpc.ClientConfig{
-			Certificate: func() (*tls.Certificate, error) { return &n.identity, nil }, Roots: roots, View: view,
+			Certificate: n.identity.get, Roots: roots, View: view,
 			Dial: func(ctx context.Context, _ netip.Addr, to netip.AddrPort) (net.Conn, error) {
 				return n.host.Dial(ctx, to)
 			},
@@ -219,8 +220,8 @@ func (n *light) serveState(context.Context, *rpc.Request) (any, error) {
 	return rpc.NodeState{
 		Node: n.id, Name: n.name, Software: buildinfo.Version(), Time: time.Now().UTC(), Version: v.At(), Hash: v.Map.Hash, Roster: v.Roster.Hash(),
 		LeaseSeconds: v.Map.LeaseSeconds, LeaseUntil: n.keeper.Lease().Until(v.Map.Lease()), Policy: v.Map.Policy, Fresh: n.keeper.Fresh(),
-		ServerEnds: n.serverCert.Leaf.NotAfter, IdentityEnds: n.identity.Leaf.NotAfter,
-		Server: pki.PinOf(n.serverCert.Leaf), Identity: pki.PinOf(n.identity.Leaf), GossipKeys: n.feed.GossipKeys(), Refusals: n.server.Refusals(),
+		ServerEnds: n.serverCert.used.Load().Leaf.NotAfter, IdentityEnds: n.identity.used.Load().Leaf.NotAfter,
+		Server: n.serverCert.getPin(), Identity: n.identity.getPin(), GossipKeys: n.feed.GossipKeys(), Refusals: n.server.Refusals(),
 	}, nil
 }
 

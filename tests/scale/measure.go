@@ -17,6 +17,7 @@ type Results struct {
 	Revocations []Revocation `json:"revocations"`
 	Sizes       []Size       `json:"sizes"`
 	Removals    []Removal    `json:"removals"`
+	Renewals    []Renewal    `json:"renewals"`
 }
 
 // Revocation tells how a demotion spread. Times are virtual, in seconds from the request on.

@@ -58,12 +58,16 @@ func (c *crowd) addScopedPeople(s *state.State) {
 	}
 }
 
+// addPeople adds people with one key each and no scope.
+func (c *crowd) addPeople(s *state.State) {
+	for i := range c.people {
+		s.Admins = append(s.Admins, state.Admin{Name: makePersonName(i), SSH: []cluster.SSHKey{statetest.SSHKey(i, "person")}, Changed: candmap.Stamp(time.Now())})
+	}
+}
+
 // measureRemoval removes a person who is root on all light nodes.
 func (f *fleet) measureRemoval(name string, loss float64, seed uint64) Removal {
 	f.t.Helper()
-	for _, n := range f.lights {
-		n.watch(func(m *candmap.Map) bool { return isRootOn(m, name, n.id) })
-	}
 	master, cpu := f.Master(), filepath.Join(f.t.TempDir(), "cpu")
 	f.Net.SetLoss(loss, seed)
 	stopProfile, err := f.out.profile(cpu)
@@ -88,8 +92,12 @@ func (f *fleet) measureRemoval(name string, loss float64, seed uint64) Removal {
 	return r
 }
 
+// submitRemoval has the light nodes watch a person, and requests the removal.
 func (f *fleet) submitRemoval(name string) int64 {
 	f.t.Helper()
+	for _, n := range f.lights {
+		n.watch(func(m *candmap.Map) bool { return isRootOn(m, name, n.id) })
+	}
 	op, err := opcode.New(opcode.ClusterAdmin, name, roles.AdminRequest{Name: name, Remove: true})
 	f.must(err)
 	id, err := f.Master().Masterd().Submit(f.t.Context(), []json.RawMessage{op.Body}, []string{op.Summary}, "test", rpc.NewRequestID())

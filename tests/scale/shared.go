@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/rpc"
 )
 
 // rosters shares assembled rosters and maps between the light nodes, which would need
@@ -92,3 +93,24 @@ func (s *store) Doc(d cluster.Digest) ([]byte, error) {
 }
 
 func (s *store) SaveEvidence(_, _ candmap.Envelope) (bool, error) { return true, nil }
+
+// terms keeps the newest stamp in memory. It implements rpc.TermStore.
+type terms struct {
+	mu      sync.Mutex
+	highest rpc.Stamp
+}
+
+func (t *terms) Highest() rpc.Stamp {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.highest
+}
+
+func (t *terms) Raise(s rpc.Stamp) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s.Newer(t.highest) {
+		t.highest = s
+	}
+	return nil
+}

@@ -41,6 +41,19 @@ type results struct {
 		MasterBytes float64 `json:"master_bytes"`
 		Processor   float64 `json:"processor"`
 	} `json:"removals"`
+	Renewals []struct {
+		Nodes       int     `json:"nodes"`
+		Job         float64 `json:"job"`
+		Maps        int     `json:"maps"`
+		MasterBytes float64 `json:"master_bytes"`
+		Processor   float64 `json:"processor"`
+		Delays      []struct {
+			Revoked string  `json:"revoked"`
+			Phase   string  `json:"phase"`
+			Alone   float64 `json:"alone"`
+			During  float64 `json:"during"`
+		} `json:"delays"`
+	} `json:"renewals"`
 }
 
 func main() {

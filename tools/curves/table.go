@@ -50,7 +50,10 @@ func (t table) put(page []byte, name string) ([]byte, error) {
 
 // tables returns the tables of the page by their names.
 func (r *results) tables() map[string]table {
-	return map[string]table{"spread": r.spread(), "traffic": r.traffic(), "room": r.room(), "removals": r.listRemovals()}
+	return map[string]table{
+		"spread": r.spread(), "traffic": r.traffic(), "room": r.room(), "removals": r.listRemovals(),
+		"renewals": r.listRenewals(), "delays": r.listDelays(),
+	}
 }
 
 // spread has a row for each size and loss, with the ways side by side.
@@ -101,6 +104,24 @@ func (r *results) listRemovals() table {
 			fmt.Sprint(v.Nodes), fmt.Sprintf("%.0f %%", 100*v.Loss), fmt.Sprintf("%.0f KB", v.Map/1e3), seconds(v.Last),
 			fmt.Sprintf("%.0f MB", v.MasterBytes/1e6), fmt.Sprintf("%.2f s", v.Processor),
 		})
+	}
+	return t
+}
+
+func (r *results) listRenewals() table {
+	t := table{{"nodes", "time", "maps", "master sends", "processor"}}
+	for _, v := range r.Renewals {
+		t = append(t, []string{fmt.Sprint(v.Nodes), seconds(v.Job), fmt.Sprint(v.Maps), fmt.Sprintf("%.0f MB", v.MasterBytes/1e6), fmt.Sprintf("%.1f s", v.Processor)})
+	}
+	return t
+}
+
+func (r *results) listDelays() table {
+	t := table{{"nodes", "revoked", "phase", "without a renewal", "during it"}}
+	for _, v := range r.Renewals {
+		for _, d := range v.Delays {
+			t = append(t, []string{fmt.Sprint(v.Nodes), d.Revoked, d.Phase, seconds(d.Alone), seconds(d.During)})
+		}
 	}
 	return t
 }
