@@ -133,7 +133,7 @@ e2e: build .cache/bin/testsum ## Run the end-to-end tests alone.
 	@$(GANETI); $(SSHD); set -x; $(GO) test -json -buildvcs=false -count=1 -timeout 25m $(TESTFLAGS) $(filter rolekey/tests/%,$(call packages,none,-v)) | .cache/bin/testsum
 
 .PHONY: bench
-bench: build ## Measure how fast roles spread, and what the gate costs; PARTS=removal,roles selects parts.
+bench: build deb ## Measure speed and memory, also beside Ganeti and Ansible; PARTS=removal,roles selects parts.
 	@$(SSHD); $(GO) run -buildvcs=false ./tests/bench -only '$(PARTS)'
 
 SIZES ?= 100 200 1000 2000 4000

@@ -1,10 +1,7 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"os"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,25 +10,14 @@ import (
 	"rolekey/tests/machines"
 )
 
-const (
-	adoptedNodes = 8
-	// switchHooks sets the mode of Rolekey's hooks. Ganeti skips a hook that is not executable.
-	switchHooks = "chmod %s /etc/ganeti/hooks/*/*rolekey*"
-)
+// switchHooks sets the mode of Rolekey's hooks. Ganeti skips a hook that is not executable.
+const switchHooks = "chmod %s /etc/ganeti/hooks/*/*rolekey*"
 
-// adoption measures "rolekey ganeti adopt" on machines with Debian 12's Ganeti, and what its hooks
-// add to a demotion in Ganeti.
-func adoption(ctx context.Context, rounds int) error {
-	if os.Geteuid() != 0 {
-		fmt.Println("adoption: not measured, because only root can start machines with Ganeti")
-		return nil
-	}
-	return machines.RunProgram(ctx, os.Stderr, func(t testing.TB) {
-		c := ganeti.Start(t, ganeti.Spec{System: machines.Debian12, Nodes: adoptedNodes})
-		took := timeCommand(t, c.Node(1), c.Adopt())
-		show(fmt.Sprintf("adoption of %d nodes of Ganeti", adoptedNodes), "s", []float64{took.Seconds()}, atMost(60))
-		compareDemotions(t, c, rounds)
-	})
+// showAdoption prints how long "rolekey ganeti adopt" took, and measures what its hooks add to a
+// demotion in Ganeti.
+func showAdoption(t testing.TB, c *ganeti.Cluster, took time.Duration, rounds int) {
+	show(fmt.Sprintf("adoption of %d nodes of Ganeti", len(c.Machines)), "s", []float64{took.Seconds()}, atMost(60))
+	compareDemotions(t, c, rounds)
 }
 
 // compareDemotions measures pairs, whose order alternates. The timer is off, so that it does not
@@ -55,7 +41,7 @@ func compareDemotions(t testing.TB, c *ganeti.Cluster, rounds int) {
 
 // timeDemotion promotes the last node, and times its demotion. Both clusters agree afterwards.
 func timeDemotion(t testing.TB, c *ganeti.Cluster, hooked bool) time.Duration {
-	master, node := c.Node(1), c.Node(adoptedNodes)
+	master, node := c.Node(1), c.Node(len(c.Machines))
 	ganeti.Must(t, master, "gnt-node modify -C yes "+node.Name)
 	wantCandidate(t, master, node, true)
 	setHooks(t, hooked, master, node)
@@ -78,14 +64,4 @@ func wantCandidate(t testing.TB, master, node *machines.Machine, want bool) {
 	if strings.Contains(list, ganeti.FullName(node)) != want {
 		t.Fatalf("%s should be a candidate of Rolekey: %t; the candidates are\n%s", node.Name, want, list)
 	}
-}
-
-// timeCommand measures inside the machine, so that entering it does not count.
-func timeCommand(t testing.TB, m *machines.Machine, command string) time.Duration {
-	out := ganeti.Must(t, m, "began=${EPOCHREALTIME/./}; "+command+" >&2 && echo $((${EPOCHREALTIME/./} - began))")
-	micros, err := strconv.ParseInt(strings.TrimSpace(out), 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return time.Duration(micros) * time.Microsecond
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -34,22 +35,43 @@ func (t target) verdict(median float64) string {
 	if !met {
 		word = "MISSED"
 	}
-	return fmt.Sprintf("%s %s  %s", sign, number(t.value), word)
+	return fmt.Sprintf("%s %s, %s", sign, number(t.value), word)
 }
 
-const line = "%-58s %6s %10s %16s %4s %6s   %s\n"
+// The output is a simple table of reStructuredText.
+const line = "%-9s  %-66s  %-32s  %3s  %5s  %s"
 
-func header() { fmt.Printf(line, "figure", "unit", "median", "min - max", "n", "load", "target") }
+// measuring is the part whose figures this process prints.
+var measuring string
+
+func printRow(part, figure, value, count, load, verdict string) {
+	fmt.Println(strings.TrimSpace(fmt.Sprintf(line, part, figure, value, count, load, verdict)))
+}
+
+func printBorder() {
+	rule := func(width int) string { return strings.Repeat("=", width) }
+	printRow(rule(9), rule(66), rule(32), rule(3), rule(5), rule(16))
+}
+
+func printHeader() {
+	printBorder()
+	printRow("part", "figure", "median (min to max)", "n", "load", "target")
+	printBorder()
+}
 
 // show prints one figure.
 func show(name, unit string, values []float64, t target) {
 	if len(values) == 0 {
-		fmt.Printf(line, name, unit, "-", "-", "0", load(), "not measured")
+		printRow(measuring, name, "not measured", "0", load(), "")
 		return
 	}
 	slices.Sort(values)
 	m := median(values)
-	fmt.Printf(line, name, unit, number(m), number(values[0])+" - "+number(values[len(values)-1]), fmt.Sprint(len(values)), load(), t.verdict(m))
+	text := strings.TrimSpace(number(m) + " " + unit)
+	if len(values) > 1 {
+		text += fmt.Sprintf(" (%s to %s)", number(values[0]), number(values[len(values)-1]))
+	}
+	printRow(measuring, name, text, fmt.Sprint(len(values)), load(), t.verdict(m))
 }
 
 // median returns the median of sorted values.
@@ -61,14 +83,12 @@ func median(v []float64) float64 {
 	return (v[mid-1] + v[mid]) / 2
 }
 
+// number rounds to three digits, or to a whole number.
 func number(v float64) string {
-	switch {
-	case v >= 100:
+	if math.Abs(v) >= 100 {
 		return fmt.Sprintf("%.0f", v)
-	case v >= 10:
-		return fmt.Sprintf("%.1f", v)
 	}
-	return fmt.Sprintf("%.3f", v)
+	return fmt.Sprintf("%.3g", v)
 }
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

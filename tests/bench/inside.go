@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os/signal"
 	"strconv"
@@ -16,7 +17,7 @@ import (
 func inside(ctx context.Context, cfg lab.Config, rounds int, parts ...string) error {
 	code, err := kit.WithCluster(ctx, cfg, "measure", strconv.Itoa(rounds), strings.Join(parts, ","))
 	if err == nil && code != 0 {
-		err = fmt.Errorf("%s: not measured", strings.Join(parts, ", ")) // measure has printed the reason
+		err = errors.New("the reason is printed above")
 	}
 	if err != nil {
 		return fmt.Errorf("cluster of %d: %w", cfg.Nodes, err)
@@ -49,12 +50,16 @@ func measure(args []string) int {
 	if err != nil {
 		return failed(err)
 	}
+	code := 0
 	for _, name := range strings.Split(args[2], ",") {
+		measuring, b.rounds = name, countRounds(name, rounds)
 		if err := insideParts()[name](b, ctx); err != nil {
-			return failed(fmt.Errorf("%s: %w", name, err))
+			if code = failed(fmt.Errorf("%s: %w", name, err)); b.settle(ctx) != nil {
+				break
+			}
 		}
 	}
-	return 0
+	return code
 }
 
 // insideParts lists the parts that are measured inside a cluster.

@@ -1,19 +1,21 @@
 // Command bench measures Rolekey on this machine: how fast a role takes effect and ends, how
-// that depends on the cluster's size, how many jobs are executed per second, the cost of the
-// gate and of the daemons, and how long the cluster is without a master. It prints one line for
-// each figure, with the median, the smallest and the largest value, the number of values, the
-// load of the machine at that moment, and the target.
+// that depends on the cluster's size, the cost of the gate and of the daemons, how long the
+// cluster is without a master, and how it compares with Ganeti and Ansible. It prints a table in
+// reStructuredText with one row for each figure: the median, the smallest and the largest value,
+// the number of values, the load of the machine at that moment, and the target.
 //
-//	bench [-n ROUNDS] [-only PART,PART...]
+//	bench [-n ROUNDS] [-only PART,PART...] [-machines NODES]
 //
 // All nodes share this machine's processors and disk. So compare figures only with those of the
-// same machine and layout. Values that a line compares were measured in alternating rounds. The
-// exit status is 1 if a figure could not be measured. A missed target is shown, but is not an
-// error. docs/performance.rst explains each figure.
+// same machine and layout. If a part cannot be measured, the others go on; the end of the output
+// gives the reason, and the exit status is 1. A missed target is shown, but is not an error.
+// docs/performance.rst explains each figure.
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -21,6 +23,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"rolekey/internal/lab"
 )
@@ -66,17 +69,35 @@ var alone = []struct {
 	{"rapi", remoteAPI},
 	{"verify", verifyLayouts},
 	{"idle", insideEach("idle", 8, 64)},
-	{"adoption", adoption},
 	{"gate", func(ctx context.Context, _ int) error { return gate(ctx) }},
 }
 
+// usualRounds are the rounds of the parts without -n. Those that are not listed have 10.
+var usualRounds = map[string]int{
+	"roles": 20, "failover": 20, "removal": 20, "grants": 20, "authorize": 5, "sessions": 5, "reach": 6, "jobs": 6,
+	"ganeti": 3, "adoption": 3, "ansible": 5,
+}
+
+// countRounds returns the rounds of a part. asked is the value of -n.
+func countRounds(part string, asked int) int { return cmp.Or(asked, usualRounds[part], 10) }
+
+// plan is what the options ask for.
+type plan struct {
+	parts    []string
+	rounds   int // zero: the usual ones
+	machines int
+}
+
+func (p plan) has(part string) bool { return slices.Contains(p.parts, part) }
+
 func main() {
 	lab.Main(map[string]lab.Helper{"measure": measure})
-	rounds := flag.Int("n", 20, "rounds of each measurement")
+	rounds := flag.Int("n", 0, "rounds of each measurement; 0: as many as suit each part")
+	nodes := flag.Int("machines", comparedNodes, "nodes of the parts "+strings.Join(machineParts, ", "))
 	only := flag.String("only", "", "measure these parts, separated by commas: "+strings.Join(partNames(), ", "))
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	code := run(ctx, *rounds, *only)
+	code := run(ctx, *only, plan{rounds: *rounds, machines: *nodes})
 	stop()
 	os.Exit(code)
 }
@@ -90,7 +111,7 @@ func partNames() (names []string) {
 	for _, p := range alone {
 		names = append(names, p.name)
 	}
-	return names
+	return append(names, machineParts...)
 }
 
 // chosen returns the parts that -only selects.
@@ -107,39 +128,68 @@ func chosen(only string) ([]string, error) {
 	return names, nil
 }
 
-func run(ctx context.Context, rounds int, only string) int {
-	names, err := chosen(only)
-	if err == nil && rounds < 1 {
-		err = fmt.Errorf("-n %d: want at least one round", rounds)
+func run(ctx context.Context, only string, p plan) int {
+	var err error
+	switch p.parts, err = chosen(only); {
+	case err != nil:
+		return failed(err)
+	case p.rounds < 0:
+		return failed(fmt.Errorf("-n %d: want at least one round", p.rounds))
+	case p.machines < 4 || p.machines > 32:
+		return failed(fmt.Errorf("-machines %d: want 4 to 32", p.machines))
 	}
-	if err != nil {
+	fmt.Print(machine(), "\n\n")
+	if err := runStages(ctx, listStages(p)); err != nil {
 		return failed(err)
 	}
-	fmt.Println(machine())
-	fmt.Println()
-	header()
-	for _, l := range layouts {
-		var here []string
-		for _, p := range l.parts {
-			if slices.Contains(names, p.name) {
-				here = append(here, p.name)
-			}
-		}
-		if len(here) == 0 {
-			continue
-		}
-		if err := inside(ctx, l.cfg, rounds, here...); err != nil {
-			return failed(err)
-		}
-	}
-	for _, p := range alone {
-		if slices.Contains(names, p.name) {
-			if err := p.run(ctx, rounds); err != nil {
-				return failed(err)
-			}
-		}
-	}
 	return 0
+}
+
+// stage is some parts that share a set-up.
+type stage struct {
+	parts []string
+	run   func(ctx context.Context) error
+}
+
+// listStages returns the stages that have a chosen part.
+func listStages(p plan) (stages []stage) {
+	add := func(parts []string, run func(ctx context.Context, parts []string) error) {
+		if parts = slices.DeleteFunc(slices.Clone(parts), func(name string) bool { return !p.has(name) }); len(parts) > 0 {
+			stages = append(stages, stage{parts, func(ctx context.Context) error { return run(ctx, parts) }})
+		}
+	}
+	for _, l := range layouts {
+		var names []string
+		for _, part := range l.parts {
+			names = append(names, part.name)
+		}
+		add(names, func(ctx context.Context, parts []string) error { return inside(ctx, l.cfg, p.rounds, parts...) })
+	}
+	for _, part := range alone {
+		add([]string{part.name}, func(ctx context.Context, _ []string) error { return part.run(ctx, countRounds(part.name, p.rounds)) })
+	}
+	add(machineParts, func(ctx context.Context, _ []string) error { return measureOnMachines(ctx, p) })
+	return stages
+}
+
+// runStages prints the table, and how long each stage took. It returns why figures are missing.
+func runStages(ctx context.Context, stages []stage) (missing error) {
+	printHeader()
+	var times strings.Builder
+	for _, s := range stages {
+		names, began := strings.Join(s.parts, ", "), time.Now()
+		measuring = s.parts[0]
+		if err := cmp.Or(s.run(ctx), ctx.Err()); err != nil {
+			missing = errors.Join(missing, fmt.Errorf("NOT MEASURED, or not wholly: %s: %w", names, err))
+		}
+		fmt.Fprintf(&times, "- %s: %.0f s\n", names, time.Since(began).Seconds())
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	printBorder()
+	fmt.Print("\nThe parts took:\n\n", times.String())
+	return missing
 }
 
 // failed prints why a figure is missing.

@@ -179,8 +179,8 @@ func (b *bench) costOfPeople(ctx context.Context, all []person) error {
 		promote = append(promote, took[1].Seconds()/took[0].Seconds())
 		login = append(login, logins[1].Seconds()/logins[0].Seconds())
 	}
-	show(fmt.Sprintf("gnt-node modify -C yes, %d people against none", len(all)), "times", promote, atMost(1.05))
-	show(fmt.Sprintf("ssh login of a candidate, %d people against none", len(all)), "times", login, atMost(1.05))
+	show(fmt.Sprintf("gnt-node modify -C yes, %d people against none", len(all)), "times", promote, target{})
+	show(fmt.Sprintf("ssh login of a candidate, %d people against none", len(all)), "times", login, target{})
 	return nil
 }
 

@@ -6,5 +6,5 @@
 //
 // They share one base system of the chosen release, whatever this machine runs. mmdebstrap installs
 // it once into rolekey/machines in the user's cache folder; delete that to get newer packages. What
-// a machine writes stays in memory, and is gone when the test ends.
+// a machine writes stays in memory (but see System.OnDisk), and is gone when the test ends.
 package machines

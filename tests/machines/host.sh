@@ -1,8 +1,8 @@
-# Runs machines. DIR BASE NAME... are its arguments. It is the first process of namespaces of its
-# own, so everything here ends with it. It ends when its input does, even if the test was killed.
+# Runs machines. DIR BASE ON_DISK NAME... are its arguments. It is the first process of namespaces of
+# its own, so everything here ends with it. It ends when its input does, even if the test was killed.
 set -euo pipefail
-dir=$1 base=$2
-shift 2
+dir=$1 base=$2 on_disk=$3
+shift 3
 
 # Not this machine's mounts, processes, control groups and runtime files.
 mount --make-rprivate /
@@ -10,7 +10,11 @@ mount -t proc proc /proc
 umount -R /sys/fs/cgroup 2>/dev/null || true
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 mount -t tmpfs -o mode=755 tmpfs /run
-mount -t tmpfs -o mode=755 tmpfs "$dir/disks"
+if [ "$on_disk" = true ]; then
+	mount --bind "$dir/disks" "$dir/disks" # so that one umount detaches all machines
+else
+	mount -t tmpfs -o mode=755 tmpfs "$dir/disks"
+fi
 groups=/sys/fs/cgroup/${dir##*/}
 
 clean() {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -43,7 +44,7 @@ func (system System) Start(t testing.TB, names ...string) *Set {
 	for _, name := range names {
 		s.Machines = append(s.Machines, newMachine(t, dir, name))
 	}
-	host := s.host(t, append([]string{dir, base}, names...))
+	host := s.host(t, append([]string{dir, base, strconv.FormatBool(system.onDisk)}, names...))
 	for _, m := range s.Machines {
 		m.host = host
 		m.started(t)

@@ -12,7 +12,8 @@ type System struct {
 	Name  string // debian13
 	Suite string // trixie
 
-	extra []string
+	extra  []string
+	onDisk bool
 }
 
 // The releases that machines can run.
@@ -26,6 +27,13 @@ var (
 // takes a minute.
 func (system System) With(packages ...string) System {
 	system.extra = slices.Compact(slices.Sorted(slices.Values(slices.Concat(system.extra, packages))))
+	return system
+}
+
+// OnDisk returns the system for machines that write to the file system of the temporary folder, and
+// not to memory. So fsync takes the time that it takes on this machine.
+func (system System) OnDisk() System {
+	system.onDisk = true
 	return system
 }
 

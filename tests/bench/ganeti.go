@@ -1,0 +1,150 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"rolekey/tests/ganeti"
+	"rolekey/tests/machines"
+)
+
+// operation is one row of the comparison with Ganeti.
+type operation struct {
+	what    string
+	command string  // follows "gnt-" or "rolekey "; NODE is the last node
+	role    string  // the letter of the role that this node must have afterwards, if it changes
+	ratio   float64 // the target
+}
+
+var (
+	listing     = operation{"list", "node list -o name,role,pip", "", 17}
+	firstVerify = operation{"first verify", "cluster verify", "", 15}
+	renewal     = operation{"renew node certificates", "cluster renew-crypto -f --new-node-certificates", "", 123}
+	roleChanges = []operation{
+		{"promote", "node modify --master-candidate=yes NODE", "C", 100},
+		{"demote", "node modify --master-candidate=no NODE", "R", 100},
+		{"offline", "node modify --offline=yes NODE", "O", 50},
+		{"online", "node modify -f --offline=no NODE", "R", 50},
+	}
+)
+
+const (
+	// verifyGap is longer than the time in which verify does not repeat a rejected login.
+	verifyGap = 16 * time.Second
+	// rolekeyRepeats is how often a round has Rolekey's short commands, which scatter more than Ganeti's.
+	rolekeyRepeats = 3
+	commandGap     = 500 * time.Millisecond // for the work that a command leaves to the background
+	restStart      = 5 * time.Second
+	restWindow     = 40 * time.Second // one period of Rolekey's beacon
+)
+
+// timings are milliseconds, by operation.
+type timings map[string][]float64
+
+// side is Ganeti or Rolekey.
+type side struct {
+	prefix, roleField string
+	master, node      *machines.Machine
+	took              timings
+}
+
+// measure times an operation on the master. A failure or a wrong role ends the part.
+func (s side) measure(t testing.TB, ops ...operation) {
+	for _, op := range ops {
+		pause(t, commandGap)
+		took := timeCommand(t, s.master, s.prefix+strings.ReplaceAll(op.command, "NODE", ganeti.FullName(s.node)))
+		if op.role != "" {
+			s.wantRole(t, op.role)
+		}
+		s.took[op.what] = append(s.took[op.what], ms(took))
+	}
+}
+
+func (s side) wantRole(t testing.TB, want string) {
+	command := s.prefix + "node list --no-headers -o " + s.roleField + " " + ganeti.FullName(s.node)
+	if got := strings.TrimSpace(ganeti.Must(t, s.master, command)); got != want {
+		t.Fatalf("%s prints %q, want %q", command, got, want)
+	}
+}
+
+// timeGaneti runs before the adoption, so Rolekey has no part in it. It has only one
+// renewal, which takes longer than all other operations together.
+func timeGaneti(t testing.TB, c *ganeti.Cluster, rounds int) timings {
+	s := side{"gnt-", "role", c.Node(1), c.Node(len(c.Machines)), timings{}}
+	s.wantRole(t, "R")
+	for range rounds {
+		s.measure(t, firstVerify, listing)
+		s.measure(t, roleChanges...)
+	}
+	s.measure(t, renewal)
+	return s.took
+}
+
+// timeRolekey runs while Ganeti is at rest. No verify may have run within verifyGap.
+func timeRolekey(t testing.TB, c *ganeti.Cluster, rounds int) timings {
+	s := side{"rolekey ", "role_code", findMaster(t, c), c.Node(len(c.Machines)), timings{}}
+	s.wantRole(t, "R")
+	var verified time.Time
+	for range rounds {
+		pause(t, time.Until(verified.Add(verifyGap)))
+		s.measure(t, firstVerify)
+		verified = time.Now()
+		for range rolekeyRepeats {
+			s.measure(t, listing)
+			s.measure(t, roleChanges...)
+		}
+		s.measure(t, renewal)
+	}
+	return s.took
+}
+
+// compareWithGaneti measures Rolekey, and prints both sides.
+func compareWithGaneti(t testing.TB, c *ganeti.Cluster, theirs timings, rounds int) {
+	theirRest, ourRest := measureRest(t, c)
+	ours := timeRolekey(t, c, rounds)
+	version := strings.Fields(ganeti.Must(t, c.Node(1), "gnt-cluster --version"))
+	name := "Ganeti " + version[len(version)-1]
+	for _, op := range slices.Concat(roleChanges, []operation{firstVerify, listing, renewal}) {
+		showPair(fmt.Sprintf("%s, %d nodes", op.what, len(c.Machines)), "ms", name, theirs[op.what], ours[op.what], atLeast(op.ratio))
+	}
+	showPair("idle, of one core, for each node", "%", name, []float64{theirRest}, []float64{ourRest}, atLeast(0.5))
+}
+
+// usage is the processor time of a machine's daemons at a moment, in nanoseconds.
+type usage struct{ at, ganeti, rolekey float64 }
+
+// printUsage fails if a side has no daemon.
+const printUsage = `set -eo pipefail
+sum() { pgrep -x "$1" | while read -r p; do cat /proc/$p/task/*/schedstat; done | awk '{s += $1} END {printf "%.0f\n", s}'; }
+date +%s%N; sum 'ganeti-.*'; sum 'noded|masterd|rolekey'`
+
+func readUsage(t testing.TB, c *ganeti.Cluster) (all []usage) {
+	for _, m := range c.Machines {
+		var u usage
+		if _, err := fmt.Sscan(ganeti.Must(t, m, printUsage), &u.at, &u.ganeti, &u.rolekey); err != nil {
+			t.Fatalf("read the processor time on %s: %v", m.Name, err)
+		}
+		all = append(all, u)
+	}
+	return all
+}
+
+// measureRest returns the percentage of a core that each side's daemons use on the average node. Both
+// are measured in the same window.
+func measureRest(t testing.TB, c *ganeti.Cluster) (theirs, ours float64) {
+	pause(t, restStart)
+	before := readUsage(t, c)
+	pause(t, restWindow)
+	for i, u := range readUsage(t, c) {
+		if u.ganeti < before[i].ganeti || u.rolekey < before[i].rolekey {
+			t.Fatalf("a daemon of %s has ended while the cluster was at rest", c.Machines[i].Name)
+		}
+		scale := 100 / (u.at - before[i].at) / float64(len(before))
+		theirs += (u.ganeti - before[i].ganeti) * scale
+		ours += (u.rolekey - before[i].rolekey) * scale
+	}
+	return theirs, ours
+}
