@@ -167,7 +167,7 @@ func (l *Leader) beginTerm(ctx context.Context) error {
 		}
 	}
 	// A majority must confirm the clock before anything is committed with its time.
-	switch env, err := l.makeBeacon(ctx, beaconTimeout); {
+	switch env, err := l.makeFirstBeacon(ctx); {
 	case errors.Is(err, signer.ErrClockOnly):
 		l.cfg.Log.Warn("voters have evicted the master that the map names: there is no beacon before the next map")
 	case err != nil:
