@@ -55,7 +55,10 @@ type side struct {
 func (s side) measure(t testing.TB, ops ...operation) {
 	for _, op := range ops {
 		pause(t, commandGap)
-		took := timeCommand(t, s.master, s.prefix+strings.ReplaceAll(op.command, "NODE", ganeti.FullName(s.node)))
+		took, out := timeAndRead(t, s.master, s.prefix+strings.ReplaceAll(op.command, "NODE", ganeti.FullName(s.node)))
+		if strings.Contains(out, "were rejected in an earlier run") {
+			t.Fatalf("this verify is not a first one:\n%s", out)
+		}
 		if op.role != "" {
 			s.wantRole(t, op.role)
 		}
@@ -90,6 +93,7 @@ func timeRolekey(t testing.TB, c *ganeti.Cluster, rounds int) timings {
 	var verified time.Time
 	for range rounds {
 		pause(t, time.Until(verified.Add(verifyGap)))
+		runEverywhere(t, c, "touch /etc/ssh/ssh_config") // or noded remembers what "ssh -G" said
 		s.measure(t, firstVerify)
 		verified = time.Now()
 		for range rolekeyRepeats {

@@ -73,14 +73,20 @@ func runEverywhere(t testing.TB, c *ganeti.Cluster, command string) {
 	}
 }
 
-// timeCommand measures inside the machine, so that entering it does not count.
+// timeCommand measures inside the machine, so that entering it does not count. The command must succeed.
 func timeCommand(t testing.TB, m *machines.Machine, command string) time.Duration {
-	out := ganeti.Must(t, m, "began=${EPOCHREALTIME/./}; "+command+" >&2 && echo $((${EPOCHREALTIME/./} - began))")
-	micros, err := strconv.ParseInt(strings.TrimSpace(out), 10, 64)
-	if err != nil {
-		t.Fatal(err)
+	took, _ := timeAndRead(t, m, command)
+	return took
+}
+
+// timeAndRead is like timeCommand, and also returns the command's output.
+func timeAndRead(t testing.TB, m *machines.Machine, command string) (time.Duration, string) {
+	r := ganeti.Run(t, m, "began=${EPOCHREALTIME/./}; "+command+" >&2 && echo $((${EPOCHREALTIME/./} - began))")
+	micros, err := strconv.ParseInt(strings.TrimSpace(r.Stdout), 10, 64)
+	if r.Code != 0 || err != nil {
+		t.Fatalf("%s# %s\nexit code %d\n%s", m.Name, command, r.Code, r.Stderr)
 	}
-	return time.Duration(micros) * time.Microsecond
+	return time.Duration(micros) * time.Microsecond, r.Stderr
 }
 
 // showPair prints a figure of another tool, that of Rolekey, and the ratio of their medians.
