@@ -13,7 +13,7 @@ import (
 
 // gateRuns is the number of runs of each benchmark. Within a run, the gate and the bare server
 // alternate at least a thousand times.
-const gateRuns = 10
+const gateRuns = 5
 
 // gate compares the gate of package rpc with a bare server of net/http. Both use mutual TLS 1.3
 // and the same router and handler. The benchmarks are those of package rpc.

@@ -64,8 +64,8 @@ var alone = []struct {
 	run  func(ctx context.Context, rounds int) error
 }{
 	{"growth", growth},
-	{"sessions", insideEach("sessions", sizes...)},
-	{"reach", insideEach("reach", 5, 32)},
+	{"sessions", insideEach("sessions", 8, 32)},
+	{"reach", insideEach("reach", 8)},
 	{"rapi", remoteAPI},
 	{"verify", verifyLayouts},
 	{"idle", insideEach("idle", 8, 64)},
@@ -74,8 +74,18 @@ var alone = []struct {
 
 // usualRounds are the rounds of the parts without -n. Those that are not listed have 10.
 var usualRounds = map[string]int{
-	"roles": 20, "failover": 20, "removal": 20, "grants": 20, "authorize": 5, "sessions": 5, "reach": 6, "jobs": 6,
-	"ganeti": 3, "adoption": 3, "ansible": 5,
+	"adoption":  3,
+	"ansible":   5,
+	"authorize": 3,
+	"failover":  20,
+	"ganeti":    3,
+	"jobs":      6,
+	"people":    5,
+	"rapi":      5,
+	"reach":     6,
+	"sessions":  3,
+	"thousand":  6,
+	"verify":    5,
 }
 
 // countRounds returns the rounds of a part. asked is the value of -n.

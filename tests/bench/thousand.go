@@ -32,7 +32,7 @@ func (b *bench) thousand(ctx context.Context) error {
 		return fmt.Errorf("fill state: %w", err)
 	}
 	var idle, busy, changes []float64
-	for range 3 {
+	for range max(1, b.rounds/3) {
 		if err := b.c.Kill(ctx, b.master.Name, lab.Masterd); err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func (b *bench) thousand(ctx context.Context) error {
 func (b *bench) changeRoster(ctx context.Context, times *[]float64) error {
 	r := kit.NewRAPI(b.master)
 	defer r.Close()
-	for i := range max(2, b.rounds/3) {
+	for i := range max(2, b.rounds) {
 		start := time.Now()
 		job, err := r.Modify(ctx, b.master.Name, map[string]bool{"vm_capable": i%2 == 1})
 		if err == nil {
