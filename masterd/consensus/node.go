@@ -29,7 +29,7 @@ type Timing struct {
 
 // DefaultTiming keeps a master that is silent for up to two seconds because its
 // machine is busy. A killed master is replaced within one second (see watchLeader), and
-// one that lost power or network within two to four.
+// one that lost power or network within two to seven.
 var DefaultTiming = Timing{
 	Heartbeat:   2 * time.Second,
 	Election:    2 * time.Second,
