@@ -92,7 +92,7 @@ func (w *world) upgrade(t *testing.T) {
 func (w *world) addNode(t *testing.T) {
 	fresh := w.Node(5)
 	wantFailure(t, w.master, 1, "gnt-node add node5.example.com")
-	Must(t, fresh, "noded join -", Must(t, w.master, "rolekey node add node5.example.com"))
+	Must(t, fresh, "noded join -", Must(t, w.master, "rolekey node add --on-master node5.example.com"))
 	w.master.Await(t, "grep node5.example.com "+pinFile)
 	Must(t, w.master, "gnt-node add node5.example.com")
 	w.nodes = append(w.nodes, fresh)
@@ -111,7 +111,7 @@ func (w *world) removeNode(t *testing.T) {
 	w.startTimer(t)
 	w.nodes = slices.DeleteFunc(w.nodes, func(m *machines.Machine) bool { return m == gone })
 	w.wantCandidates(t, "node1 node2 node5")
-	wantFailure(t, w.master, 1, "rolekey cluster verify --error-codes", "EGANETIREMOVED", "rolekey node remove node3.example.com")
-	Must(t, w.master, "rolekey node remove node3.example.com")
+	wantFailure(t, w.findRolekeyMaster(t), 1, "rolekey cluster verify --error-codes", "EGANETIREMOVED", "rolekey node remove node3.example.com")
+	Must(t, w.master, "rolekey node remove --on-master node3.example.com")
 	Must(t, gone, "noded leave --yes")
 }

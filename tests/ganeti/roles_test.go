@@ -74,14 +74,14 @@ func (w *world) demoteByRAPI(t *testing.T) {
 func (w *world) demoteInRolekey(t *testing.T) {
 	w.promoteFourth(t)
 	held := w.takeAccess(t, w.Node(4), w.Node(2))
-	wantTexts(t, Must(t, w.master, "rolekey node modify -C no node4 2>&1"), "Ganeti's master")
+	wantTexts(t, Must(t, w.master, "rolekey node modify --on-master -C no node4 2>&1"), "Ganeti's master")
 	held.wantGone(t)
 	Must(t, w.master, "gnt-node modify -C no node4 && gnt-node modify -C yes node4")
 	Run(t, w.master, "rolekey ganeti sync")
 	w.wantCandidates(t, "node1 node2 node3")
 	wantTexts(t, Run(t, w.master, "rolekey ganeti status").Stdout, "node4.example.com", "Ganeti's master")
 
-	Must(t, w.master, "rolekey node modify -C yes node4")
+	Must(t, w.master, "rolekey node modify --on-master -C yes node4")
 	w.wantHealth(t)
 	w.modifyNode(t, "-C no node4")
 	w.wantCandidates(t, "node1 node2 node3")
@@ -96,7 +96,7 @@ func (w *world) repairStaleCertificates(t *testing.T) {
 	Must(t, w.Node(3), "/usr/lib/ganeti/daemon-util start ganeti-noded")
 	w.Node(3).Await(t, "ss -Hltn sport 1811 | grep .")
 	for _, command := range []string{"rolekey ganeti status --json", "rolekey cluster verify --error-codes"} {
-		wantFailure(t, w.master, 1, command, "EGANETICERTS", "node3.example.com", "redist-conf")
+		wantFailure(t, w.findRolekeyMaster(t), 1, command, "EGANETICERTS", "node3.example.com", "redist-conf")
 	}
 	Must(t, w.master, "gnt-cluster redist-conf")
 	w.master.Await(t, "rolekey ganeti status")
