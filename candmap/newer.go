@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"regexp"
 	"slices"
+	"sync"
 
 	"go.uber.org/zap"
 
@@ -46,10 +47,12 @@ func (k *Keeper) noteNewerMaps(held *Verified, maps []Envelope) {
 	}
 }
 
-var mapTypeForm = regexp.MustCompile(`^application/vnd\.rolekey\.map\.v[1-9][0-9]*\+json$`)
+var mapTypeForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^application/vnd\.rolekey\.map\.v[1-9][0-9]*\+json$`)
+})
 
 func isLaterMapType(payloadType string) bool {
-	return !IsMapType(payloadType) && mapTypeForm.MatchString(payloadType)
+	return !IsMapType(payloadType) && mapTypeForm().MatchString(payloadType)
 }
 
 // isFromNewerRelease tells a saved map of a newer release from a damaged one. It has a later

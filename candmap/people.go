@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"sync"
 
 	"rolekey/cluster"
 )
@@ -14,11 +15,11 @@ var personTypes = append(slices.Clone(sshTypes), "sk-ssh-ed25519@openssh.com", "
 
 // personName keeps names free of what has a meaning in authorized_keys, a terminal
 // or JSON.
-var personName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@+-]*$`)
+var personName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@+-]*$`) })
 
 // CheckPersonName returns why the map cannot list somebody by this name, or nil.
 func CheckPersonName(name string) error {
-	if len(name) > MaxPersonName || !personName.MatchString(name) {
+	if len(name) > MaxPersonName || !personName().MatchString(name) {
 		return fmt.Errorf("name %.80q: want 1 to %d letters, digits and . _ @ + -, beginning with a letter or digit", name, MaxPersonName)
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"rolekey/internal/selinux"
@@ -79,13 +80,15 @@ func (s SSHD) Check(ctx context.Context) error {
 
 func (s SSHD) run(ctx context.Context, args []string) (out, log []byte, err error) {
 	out, log, err = run(ctx, s.Path, args...)
-	if m := noRunDir.FindSubmatch(log); err != nil && m != nil && makeRunDir(string(m[1])) == nil {
+	if m := noRunDir().FindSubmatch(log); err != nil && m != nil && makeRunDir(string(m[1])) == nil {
 		return run(ctx, s.Path, args...)
 	}
 	return out, log, err
 }
 
-var noRunDir = regexp.MustCompile(`(?m)^Missing privilege separation directory: (/(?:var/)?run/[^/\r\n]+)\r?$`)
+var noRunDir = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^Missing privilege separation directory: (/(?:var/)?run/[^/\r\n]+)\r?$`)
+})
 
 // makeRunDir makes the folder as sshd's unit does (RuntimeDirectory).
 func makeRunDir(path string) error {
@@ -100,14 +103,14 @@ func makeRunDir(path string) error {
 func complaint(log []byte) string {
 	var list []string
 	for line := range strings.Lines(string(log)) {
-		if line = strings.TrimSpace(line); line != "" && !debugLine.MatchString(line) {
+		if line = strings.TrimSpace(line); line != "" && !debugLine().MatchString(line) {
 			list = append(list, line)
 		}
 	}
 	return strings.Join(list, "; ")
 }
 
-var debugLine = regexp.MustCompile(`^debug[1-3]: `)
+var debugLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^debug[1-3]: `) })
 
 // Limits on what the probes wait for and read.
 const (

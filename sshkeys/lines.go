@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"rolekey/cluster"
 )
@@ -106,7 +107,7 @@ func parseCut(raw []byte) (key string, ok bool) {
 	// gives the second at which a key expires.
 	options = slices.DeleteFunc(options, isSecurityKeyOption)
 	node := len(options) == 2 && strings.HasPrefix(text, `from="`)
-	if !node && (len(options) != 1 || !exactExpiry.MatchString(options[0])) {
+	if !node && (len(options) != 1 || !exactExpiry().MatchString(options[0])) {
 		return "", false
 	}
 	f := strings.FieldsFunc(rest, isBlank)
@@ -117,7 +118,7 @@ func parseCut(raw []byte) (key string, ok bool) {
 	return string(blob), err == nil && blobType(blob) == f[0]
 }
 
-var exactExpiry = regexp.MustCompile(`^expiry-time="[0-9]{14}Z?"$`)
+var exactExpiry = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^expiry-time="[0-9]{14}Z?"$`) })
 
 func parseMarker(text, prefix string) (cluster.UUID, bool) {
 	rest, ok := strings.CutPrefix(text, prefix)

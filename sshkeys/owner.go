@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"regexp"
 	"strings"
+	"sync"
 
 	"rolekey/cluster"
 )
@@ -77,12 +78,14 @@ func findOtherBlocks(lines []line) []bool {
 }
 
 // exactForm matches a line as blockLine has it. Its groups are the addresses, the key and the comment.
-var exactForm = regexp.MustCompile(`^(?:from="([^"]+)",)?expiry-time="[0-9]{14}Z?"(?:,no-touch-required)?(?:,verify-required)? (\S+ \S+) (\S+)$`)
+var exactForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:from="([^"]+)",)?expiry-time="[0-9]{14}Z?"(?:,no-touch-required)?(?:,verify-required)? (\S+ \S+) (\S+)$`)
+})
 
 // hasExactForm reports whether Rolekey writes a key line in exactly this way. Blanks may follow
 // it, because makeshift adds them.
 func hasExactForm(l line) bool {
-	m := exactForm.FindStringSubmatch(string(bytes.TrimRight(l.bytes, blanks)))
+	m := exactForm().FindStringSubmatch(string(bytes.TrimRight(l.bytes, blanks)))
 	if m == nil || m[2] != blobType([]byte(l.key))+" "+base64.StdEncoding.EncodeToString([]byte(l.key)) {
 		return false
 	}

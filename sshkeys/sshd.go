@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"rolekey/cluster"
 )
@@ -29,12 +30,14 @@ func (v Version) String() string {
 	return strconv.Itoa(v.Major) + "." + strconv.Itoa(v.Minor)
 }
 
-var versionText = regexp.MustCompile(`\bOpenSSH_(?:for_Windows_)?([0-9]{1,3})\.([0-9]{1,3})`)
+var versionText = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\bOpenSSH_(?:for_Windows_)?([0-9]{1,3})\.([0-9]{1,3})`)
+})
 
 // ParseVersion finds the version in the output of sshd -V or ssh -V. Servers before
 // 9.2 do not know -V, but their error message has the version.
 func ParseVersion(output []byte) (Version, error) {
-	m := versionText.FindSubmatch(output)
+	m := versionText().FindSubmatch(output)
 	if m == nil {
 		return Version{}, fmt.Errorf("parse sshd version: no OpenSSH version in %.80q", output)
 	}

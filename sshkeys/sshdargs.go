@@ -3,18 +3,19 @@ package sshkeys
 import (
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // sshdTitle matches the title of the sshd process that listens. sshd puts its
 // command line there: "sshd: /usr/sbin/sshd -D -p 2222 [listener] 0 of 10-100
 // startups".
-var sshdTitle = regexp.MustCompile(`^sshd: (.*?)(?: \[listener\].*)?$`)
+var sshdTitle = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^sshd: (.*?)(?: \[listener\].*)?$`) })
 
 // RunningOptions returns the options -o and -p from the command line of a running
 // sshd, as proc(5) shows it. They override its configuration.
 func RunningOptions(cmdline string) (args []string) {
 	text := strings.TrimSpace(strings.ReplaceAll(cmdline, "\x00", " "))
-	if m := sshdTitle.FindStringSubmatch(text); m != nil {
+	if m := sshdTitle().FindStringSubmatch(text); m != nil {
 		text = m[1]
 	}
 	words := strings.Fields(text)

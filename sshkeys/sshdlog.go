@@ -4,16 +4,21 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Messages that sshd logs while it reads its configuration. If a version words them
 // differently, only the line numbers are missing, and sshd is asked more often than
 // necessary.
 var (
-	logFile    = regexp.MustCompile(`^debug2: load_server_config: filename (.+)$`)
-	logInclude = regexp.MustCompile(`^debug2: .+ line \d+: new include (.+)$`)
-	logSetting = regexp.MustCompile(`^debug3: (.+:\d+) setting (\S+)`)
-	logMatch   = regexp.MustCompile(`^debug3: checking (?:syntax|match) for '(?:Match )?(.*?)'`)
+	logFile = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^debug2: load_server_config: filename (.+)$`)
+	})
+	logInclude = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^debug2: .+ line \d+: new include (.+)$`) })
+	logSetting = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^debug3: (.+:\d+) setting (\S+)`) })
+	logMatch   = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^debug3: checking (?:syntax|match) for '(?:Match )?(.*?)'`)
+	})
 )
 
 // reprocessed is the name that sshd logs for its main file when it reads the file
@@ -38,13 +43,13 @@ func (c *Config) readLog(log string, args []string) {
 	again := false
 	for line := range strings.Lines(log) {
 		line = strings.TrimRight(line, "\r\n")
-		if m := logFile.FindStringSubmatch(line); m != nil {
+		if m := logFile().FindStringSubmatch(line); m != nil {
 			s.addFile(m[1])
-		} else if m := logInclude.FindStringSubmatch(line); m != nil {
+		} else if m := logInclude().FindStringSubmatch(line); m != nil {
 			s.addFile(m[1])
-		} else if m := logMatch.FindStringSubmatch(line); m != nil {
+		} else if m := logMatch().FindStringSubmatch(line); m != nil {
 			s.addCriteria(m[1])
-		} else if m := logSetting.FindStringSubmatch(line); m != nil {
+		} else if m := logSetting().FindStringSubmatch(line); m != nil {
 			key, at := keyword(m[2]), m[1]
 			if number, ok := strings.CutPrefix(at, reprocessed); ok && len(s.files) > 0 {
 				at = s.files[0] + number

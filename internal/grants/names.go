@@ -101,7 +101,7 @@ func checkCertName(s string) error {
 		return nil
 	}
 	templates := []string{TemplateName, TemplateShortName}
-	if braces.FindString(s) == s {
+	if braces().FindString(s) == s {
 		templates = append(templates, TemplateAddresses)
 	}
 	if err := checkTemplates(s, templates...); err != nil {

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // The templates in names, subjects and files.
@@ -38,11 +39,11 @@ func isComposedName(s string) bool {
 }
 
 // braces matches a template, or what is left of one that lacks a brace.
-var braces = regexp.MustCompile(`\{[^{}]*\}?|\}`)
+var braces = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\{[^{}]*\}?|\}`) })
 
 // checkTemplates checks that every brace in text belongs to one of the allowed templates.
 func checkTemplates(text string, allowed ...string) error {
-	for _, found := range braces.FindAllString(text, -1) {
+	for _, found := range braces().FindAllString(text, -1) {
 		switch {
 		case slices.Contains(allowed, found):
 		case found == TemplateAddresses:

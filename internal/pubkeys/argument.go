@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 
 	"rolekey/internal/usertext"
 )
@@ -29,7 +30,7 @@ func Load(arg string, stdin io.Reader, limit int64) (Input, error) {
 		return Input{Path: path, Data: data}, err
 	case isFile || strings.TrimSpace(arg) == "":
 		return Input{}, errors.New("the value is empty")
-	case isKeyText(arg) || keyPrefix.MatchString(arg):
+	case isKeyText(arg) || keyPrefix().MatchString(arg):
 		return Input{Data: []byte(arg)}, nil
 	}
 	return Input{}, unknownError{}
@@ -54,7 +55,7 @@ func FindFile(arg string) (path string, isFile bool) {
 }
 
 // keyPrefix matches the beginning of a text that is meant as a key, even if it is damaged.
-var keyPrefix = regexp.MustCompile(`^\W*(?i:age1|ssh-|ecdsa-|sk-|openpgp:)`)
+var keyPrefix = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\W*(?i:age1|ssh-|ecdsa-|sk-|openpgp:)`) })
 
 // isKeyText reports whether an argument holds a public or private key. A key in the name of a
 // file, as in keys/age1....txt, does not count.
@@ -62,7 +63,7 @@ func isKeyText(arg string) bool {
 	if strings.ContainsAny(arg, "\r\n") || len(findTypes(arg)) > 0 {
 		return true
 	}
-	return (otherKey.MatchString(arg) || IsPrivate([]byte(arg))) && (strings.Contains(arg, " ") || !looksLikePath(arg))
+	return (otherKey().MatchString(arg) || IsPrivate([]byte(arg))) && (strings.Contains(arg, " ") || !looksLikePath(arg))
 }
 
 // looksLikePath reports whether a text begins or ends as a path does, and as no key or secret.

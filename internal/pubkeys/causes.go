@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -31,14 +32,18 @@ var (
 var (
 	// privateKey matches the private keys of OpenSSH (also without their first line), OpenSSL,
 	// ssh.com, PuTTY, OpenPGP and age.
-	privateKey = regexp.MustCompile(`PRIVATE KEY( BLOCK)? ?----|SSH2 ENCRYPTED PRIVATE KEY|SSH PRIVATE KEY FILE|b3BlbnNzaC1rZXktdjE|(?i:PuTTY-User-Key-File|AGE-SECRET-KEY-|AGE-PLUGIN-[A-Z0-9-]+-1[A-Z0-9]{8})`)
+	privateKey = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`PRIVATE KEY( BLOCK)? ?----|SSH2 ENCRYPTED PRIVATE KEY|SSH PRIVATE KEY FILE|b3BlbnNzaC1rZXktdjE|(?i:PuTTY-User-Key-File|AGE-SECRET-KEY-|AGE-PLUGIN-[A-Z0-9-]+-1[A-Z0-9]{8})`)
+	})
 	// otherKey matches the beginning of a key that is not in OpenSSH's format.
-	otherKey = regexp.MustCompile(`(?i:age1[a-z0-9]{50})|openpgp:[A-Za-z0-9+/]{20}|---- ?BEGIN `)
+	otherKey = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?i:age1[a-z0-9]{50})|openpgp:[A-Za-z0-9+/]{20}|---- ?BEGIN `)
+	})
 	// rsaAlgorithm matches the names that sshd also accepts for the type ssh-rsa.
-	rsaAlgorithm = regexp.MustCompile(`(^|[ \t])rsa-sha2-(?:256|512)([ \t]+AAAA)`)
+	rsaAlgorithm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(^|[ \t])rsa-sha2-(?:256|512)([ \t]+AAAA)`) })
 	// blobStart matches base64 that begins with the length of a type's name.
-	blobStart = regexp.MustCompile(`AAAA[A-P][A-Za-z0-9+/]{11,}`)
-	typeName  = regexp.MustCompile(`^[a-z][a-z0-9]*-[a-zA-Z0-9@.-]+$`)
+	blobStart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`AAAA[A-P][A-Za-z0-9+/]{11,}`) })
+	typeName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9]*-[a-zA-Z0-9@.-]+$`) })
 )
 
 var supportedTypes = []string{
@@ -60,14 +65,14 @@ var otherFormats = []struct{ mark, cause string }{
 }
 
 // IsPrivate reports whether a text holds a private key.
-func IsPrivate(text []byte) bool { return privateKey.Match(text) }
+func IsPrivate(text []byte) bool { return privateKey().Match(text) }
 
 // containsKey reports whether a public key of any kind begins anywhere in a text.
-func containsKey(text string) bool { return otherKey.MatchString(text) || len(findTypes(text)) > 0 }
+func containsKey(text string) bool { return otherKey().MatchString(text) || len(findTypes(text)) > 0 }
 
 // findTypes returns the types of the SSH keys whose base64 begins in a text, whole or not.
 func findTypes(text string) (types []string) {
-	for _, word := range blobStart.FindAllString(text, -1) {
+	for _, word := range blobStart().FindAllString(text, -1) {
 		for ; len(word) >= 16; word = word[1:] {
 			if !strings.HasPrefix(word, "AAAA") {
 				continue
@@ -88,7 +93,7 @@ func readType(blob []byte) string {
 		return ""
 	}
 	n := binary.BigEndian.Uint32(blob)
-	if n > 64 || int(n) > len(blob)-4 || !typeName.Match(blob[4:4+n]) {
+	if n > 64 || int(n) > len(blob)-4 || !typeName().Match(blob[4:4+n]) {
 		return ""
 	}
 	return string(blob[4 : 4+n])
@@ -110,7 +115,7 @@ func checkType(name string) error {
 func explainLine(text string) error {
 	types := findTypes(text)
 	switch {
-	case len(types) > 1, len(types) == 1 && otherKey.MatchString(text):
+	case len(types) > 1, len(types) == 1 && otherKey().MatchString(text):
 		return errSeveralInLine
 	case len(types) == 1:
 		return explainKey(text, types[0])

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // Fingerprint names a key as ssh-keygen -l does: "SHA256:" and base64, or "MD5:" and pairs of
@@ -14,8 +15,10 @@ import (
 type Fingerprint string
 
 var (
-	sha256Form = regexp.MustCompile(`^(?i:SHA256:)?([A-Za-z0-9+/]{43})=?$`)
-	md5Form    = regexp.MustCompile(`^(?i)(?:MD5:)?((?:[0-9a-f]{2}:){15}[0-9a-f]{2}|[0-9a-f]{32})$`)
+	sha256Form = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?i:SHA256:)?([A-Za-z0-9+/]{43})=?$`) })
+	md5Form    = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(?i)(?:MD5:)?((?:[0-9a-f]{2}:){15}[0-9a-f]{2}|[0-9a-f]{32})$`)
+	})
 )
 
 // ParseFingerprint reads a SHA256 or MD5 fingerprint with or without its prefix. One with a
@@ -40,10 +43,10 @@ func ParseFingerprint(text string) (f Fingerprint, ok bool) {
 }
 
 func parseFingerprintWord(word string) Fingerprint {
-	if m := sha256Form.FindStringSubmatch(word); m != nil {
+	if m := sha256Form().FindStringSubmatch(word); m != nil {
 		return Fingerprint("SHA256:" + m[1])
 	}
-	if m := md5Form.FindStringSubmatch(word); m != nil {
+	if m := md5Form().FindStringSubmatch(word); m != nil {
 		sum, _ := hex.DecodeString(strings.ReplaceAll(m[1], ":", "")) // the pattern has checked it
 		return formatMD5(sum)
 	}

@@ -121,7 +121,7 @@ func parseLine(text string) (Key, error) {
 		public, err := parseBlob(blob)
 		return Key{Public: public}, err
 	}
-	public, comment, options, _, err := ssh.ParseAuthorizedKey([]byte(rsaAlgorithm.ReplaceAllString(text, "${1}ssh-rsa$2")))
+	public, comment, options, _, err := ssh.ParseAuthorizedKey([]byte(rsaAlgorithm().ReplaceAllString(text, "${1}ssh-rsa$2")))
 	if err != nil {
 		return Key{}, explainLine(text)
 	}

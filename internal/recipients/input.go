@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
@@ -27,11 +28,15 @@ var (
 
 var (
 	// pgpBlock matches an armored block, also if a line break before or after it is missing.
-	pgpBlock = regexp.MustCompile(`(?s)-----BEGIN PGP .*?(-----END PGP [A-Z ]+-----|\z)`)
+	pgpBlock = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(?s)-----BEGIN PGP .*?(-----END PGP [A-Z ]+-----|\z)`)
+	})
 	// keyStart matches the beginning of an age key, or of an OpenPGP key in one line.
-	keyStart = regexp.MustCompile(`(?i:age1[a-z0-9]{16})|` + pgpPrefix)
+	keyStart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i:age1[a-z0-9]{16})|` + pgpPrefix) })
 	// otherStart matches the beginning of an ssh key, or of any block.
-	otherStart = regexp.MustCompile(`(ssh-|ecdsa-|sk-)\S+\s+AAAA|^AAAA|---- ?(BEGIN|END) `)
+	otherStart = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`(ssh-|ecdsa-|sk-)\S+\s+AAAA|^AAAA|---- ?(BEGIN|END) `)
+	})
 )
 
 // Accept is [AcceptAll] for a text that must hold exactly one key.
@@ -110,14 +115,14 @@ func (l *keyList) read(data []byte) error {
 		return errPrivate
 	}
 	text := string(usertext.Trim(bytes.ReplaceAll(decoded, []byte("\u00a0"), []byte(" ")))) // from web pages
-	blocks := pgpBlock.FindAllString(text, -1)
+	blocks := pgpBlock().FindAllString(text, -1)
 	for _, block := range blocks {
 		if err := l.readBlock(block); err != nil {
 			return err
 		}
 	}
 	// Empty lines take the place of the blocks, so that errors have the right numbers.
-	rest := pgpBlock.ReplaceAllStringFunc(text, func(block string) string { return strings.Repeat("\n", strings.Count(block, "\n")) })
+	rest := pgpBlock().ReplaceAllStringFunc(text, func(block string) string { return strings.Repeat("\n", strings.Count(block, "\n")) })
 	if len(blocks) > 0 && !holdsKey(rest) {
 		return nil // a mail around the key, or what gpg --fingerprint prints
 	}
@@ -126,7 +131,7 @@ func (l *keyList) read(data []byte) error {
 
 func holdsKey(text string) bool {
 	for _, line := range usertext.Lines([]byte(text)) {
-		if keyStart.MatchString(line) || otherStart.MatchString(line) {
+		if keyStart().MatchString(line) || otherStart().MatchString(line) {
 			return true
 		}
 	}
@@ -206,7 +211,7 @@ type lineKey struct {
 // joinFolded reads a text that is one word which a mail program has folded.
 func joinFolded(text string) (Recipient, bool) {
 	word := usertext.Word([]byte(text))
-	if !isKeyWord(word) || len(keyStart.FindAllString(word, 2)) > 1 || otherStart.MatchString(text) {
+	if !isKeyWord(word) || len(keyStart().FindAllString(word, 2)) > 1 || otherStart().MatchString(text) {
 		return Recipient{}, false
 	}
 	r, err := parseWord(word)
@@ -215,7 +220,7 @@ func joinFolded(text string) (Recipient, bool) {
 
 // parseLoneWord reads the word that a line consists of, unless the line has a second key.
 func parseLoneWord(line, word string) (Recipient, error) {
-	if len(keyStart.FindAllString(word, 2)) > 1 || otherStart.MatchString(line) {
+	if len(keyStart().FindAllString(word, 2)) > 1 || otherStart().MatchString(line) {
 		return Recipient{}, errSeveralInLine
 	}
 	return parseWord(word)
@@ -227,7 +232,7 @@ func parseSSHLines(lines []string) ([]pubkeys.Key, error) {
 	if errors.Is(err, pubkeys.ErrEmpty) {
 		return nil, nil
 	}
-	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && errors.Is(err, pubkeys.ErrNoKey) && !otherStart.MatchString(lines[at.Line-1]) {
+	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && errors.Is(err, pubkeys.ErrNoKey) && !otherStart().MatchString(lines[at.Line-1]) {
 		at.Err = errNoKey // it need not be an ssh key
 	}
 	return keys, err

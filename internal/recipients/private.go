@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/x509"
 	"regexp"
+	"sync"
 
 	"github.com/ProtonMail/go-crypto/openpgp/packet"
 
@@ -12,7 +13,7 @@ import (
 )
 
 // ageLikeName matches a name that begins like an age identity, and is too short for one.
-var ageLikeName = regexp.MustCompile(`(?i)age-secret-key-[\w-]{0,32}([^\w-]|$)`)
+var ageLikeName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)age-secret-key-[\w-]{0,32}([^\w-]|$)`) })
 
 // HoldsPrivateKey reports whether data has a private key: as text in any encoding that package
 // usertext reads, in DER, or as OpenPGP packets.
@@ -21,7 +22,7 @@ func HoldsPrivateKey(data []byte) bool {
 	if err != nil {
 		text = data
 	}
-	return pubkeys.IsPrivate(ageLikeName.ReplaceAll(text, []byte(" "))) || isPrivateDER(data) || isPrivatePGP(data)
+	return pubkeys.IsPrivate(ageLikeName().ReplaceAll(text, []byte(" "))) || isPrivateDER(data) || isPrivatePGP(data)
 }
 
 func isPrivateDER(data []byte) bool {

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"rolekey/internal/paths"
 )
@@ -78,10 +79,12 @@ func findMismatches(ctx context.Context, args ...string) ([]mismatch, error) {
 	return parseMismatches(out), err
 }
 
-var relabelLine = regexp.MustCompile(`(?m)^Would relabel (/.*) from (\S+) to (\S+)$`)
+var relabelLine = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^Would relabel (/.*) from (\S+) to (\S+)$`)
+})
 
 func parseMismatches(out string) (list []mismatch) {
-	for _, m := range relabelLine.FindAllStringSubmatch(out, -1) {
+	for _, m := range relabelLine().FindAllStringSubmatch(out, -1) {
 		list = append(list, mismatch{m[1], label(m[2]).typeName(), label(m[3]).typeName()})
 	}
 	return list
@@ -123,11 +126,11 @@ func formatRestoreOwn(at paths.Layout) string {
 	return "restorecon -Ri " + at.GrantsDir() + " " + at.NodedSock()
 }
 
-var plainWord = regexp.MustCompile(`^[\w./-]+$`)
+var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w./-]+$`) })
 
 // quoteWord makes a path one word of a shell's command line.
 func quoteWord(path string) string {
-	if plainWord.MatchString(path) {
+	if plainWord().MatchString(path) {
 		return path
 	}
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"

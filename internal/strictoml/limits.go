@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/BurntSushi/toml"
 
@@ -65,7 +66,7 @@ func findExcessDepth(text string) int {
 	for at := 0; at < len(text); at++ {
 		switch text[at] {
 		case '#', '"', '\'':
-			at += len(commentOrString.FindString(text[at:])) - 1
+			at += len(commentOrString().FindString(text[at:])) - 1
 		case '[', '{':
 			depth++
 		case ']', '}':
@@ -83,6 +84,8 @@ func findExcessDepth(text string) int {
 }
 
 // commentOrString matches a comment or a string of one of the four kinds, also one without an end.
-var commentOrString = regexp.MustCompile(`^(?:#.*` +
-	`|"""(?s:\\.|[^\\])*?(?:"{3,5}|\\?\z)|'''(?s:.)*?(?:'{3,5}|\z)` +
-	`|"(?:\\.|[^"\\\n])*"?|'[^'\n]*'?)`)
+var commentOrString = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(?:#.*` +
+		`|"""(?s:\\.|[^\\])*?(?:"{3,5}|\\?\z)|'''(?s:.)*?(?:'{3,5}|\z)` +
+		`|"(?:\\.|[^"\\\n])*"?|'[^'\n]*'?)`)
+})

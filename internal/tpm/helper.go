@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -74,7 +75,9 @@ func describeError(err error) result {
 }
 
 // lockKeys matches the text of one or two lock keys, as masterd writes it.
-var lockKeys = regexp.MustCompile(`^(rklock1-[0-9a-f]{8}(-[0-9a-z]{4}){14}\n){1,2}$`)
+var lockKeys = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(rklock1-[0-9a-f]{8}(-[0-9a-z]{4}){14}\n){1,2}$`)
+})
 
 // readRequest returns errors that contain no part of the request.
 func readRequest(conn io.Reader) (q request, err error) {
@@ -86,7 +89,7 @@ func readRequest(conn io.Reader) (q request, err error) {
 	if json.Unmarshal(line, &q) != nil {
 		return q, errors.New("the request is malformed")
 	}
-	if q.Op == opUnseal || (q.Op == opSeal || q.Op == opEnroll) && lockKeys.Match(q.Keys) {
+	if q.Op == opUnseal || (q.Op == opSeal || q.Op == opEnroll) && lockKeys().Match(q.Keys) {
 		return q, nil
 	}
 	return q, errors.New("the request has an unknown operation, or no lock keys")

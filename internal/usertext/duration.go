@@ -5,6 +5,7 @@ import (
 	"math/big"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -26,7 +27,7 @@ var (
 const maxDuration = 100
 
 // durationPart matches the first number of a duration, and its unit.
-var durationPart = regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+)([^0-9.]+)`)
+var durationPart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([0-9]+\.?[0-9]*|\.[0-9]+)([^0-9.]+)`) })
 
 // ParseDuration reads what time.ParseDuration reads, and also the units d (24 hours), w (7 days)
 // and y (365 days). It refuses a sum that a time.Duration cannot hold.
@@ -57,7 +58,7 @@ func ParseDuration(text string) (time.Duration, error) {
 func addParts(text string) (*big.Int, error) {
 	sum := new(big.Int)
 	for text != "" {
-		part := durationPart.FindStringSubmatch(text)
+		part := durationPart().FindStringSubmatch(text)
 		if part == nil || units[part[2]] == 0 {
 			return nil, ErrDuration
 		}

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"rolekey/masterd/opcode"
 )
@@ -33,7 +34,7 @@ var (
 )
 
 // integer matches what Python's int() reads, as Ganeti does.
-var integer = regexp.MustCompile(`^\s*[+-]?[0-9]+(_[0-9]+)*\s*$`)
+var integer = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*[+-]?[0-9]+(_[0-9]+)*\s*$`) })
 
 // yes lists the words that switch a flag on, too: release 0.1.0 accepted them. It also
 // took "no" and "false" for yes, so these are refused, as by Ganeti.
@@ -44,7 +45,7 @@ func isOn(value string) (on, ok bool) {
 	switch {
 	case value == "":
 		return false, true
-	case integer.MatchString(value):
+	case integer().MatchString(value):
 		return strings.ContainsAny(value, "123456789"), true
 	}
 	on = slices.Contains(yes, strings.ToLower(value))

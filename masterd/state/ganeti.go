@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"regexp"
+	"sync"
 
 	"rolekey/cluster"
 )
@@ -135,13 +136,13 @@ func (g *Ganeti) checkUUID(uuid string) error {
 		WithHint("to adopt another one, first: rolekey ganeti release")
 }
 
-var ganetiUUID = regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`)
+var ganetiUUID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[0-9A-Za-z-]{1,64}$`) })
 
 func (g *Ganeti) check() error {
 	switch {
 	case g.Mode != cluster.GanetiFull && g.Mode != cluster.GanetiPeopleOnly:
 		return badFormat("mode %.40q: want %s or %s", g.Mode, cluster.GanetiFull, cluster.GanetiPeopleOnly)
-	case !ganetiUUID.MatchString(g.UUID):
+	case !ganetiUUID().MatchString(g.UUID):
 		return badFormat("%.64q is not the UUID of a Ganeti cluster", g.UUID)
 	case g.Serial < 0:
 		return badFormat("the serial number of Ganeti's configuration is negative")

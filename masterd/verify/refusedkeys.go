@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"rolekey/cluster"
 	"rolekey/masterd/state"
@@ -14,12 +15,14 @@ import (
 
 // keyTypeRemedy matches the only remedy that is taken from a node. Any other text stays a part
 // of its problem, so that a node cannot have verify recommend a command.
-var keyTypeRemedy = regexp.MustCompile(`^gnt-cluster modify --ssh-key-type=(ed25519|ecdsa|rsa)( --ssh-key-bits=[0-9]{3,4})?$`)
+var keyTypeRemedy = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^gnt-cluster modify --ssh-key-type=(ed25519|ecdsa|rsa)( --ssh-key-bits=[0-9]{3,4})?$`)
+})
 
 // reportBlockProblem reports a reason why a node's sshd does not honour the cluster's keys.
 func (c *check) reportBlockProblem(n *state.Node, problem string) {
 	text, remedy, _ := strings.Cut(problem, rpc.RemedyMark)
-	if !keyTypeRemedy.MatchString(remedy) {
+	if !keyTypeRemedy().MatchString(remedy) {
 		text, remedy = problem, ""
 	}
 	f := c.reportNode(n, CodeNodeSSH, "%s", text)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -45,12 +46,12 @@ func (c *check) checkReleases() {
 		setRemedy(RepairNone, "install the newest release on %s, the master last", where)
 }
 
-var releaseForm = regexp.MustCompile(`^v?(\d+(?:\.\d+)+)(?:-(\d+)-g[0-9a-f]+)?`)
+var releaseForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^v?(\d+(?:\.\d+)+)(?:-(\d+)-g[0-9a-f]+)?`) })
 
 // parseRelease parses a release such as v1.4.2, or v1.4.2-7-g5cb99ee, which is seven commits
 // later. It returns nil for other forms.
 func parseRelease(release string) (list []int) {
-	m := releaseForm.FindStringSubmatch(release)
+	m := releaseForm().FindStringSubmatch(release)
 	if m == nil {
 		return nil
 	}

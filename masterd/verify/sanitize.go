@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 
 	"rolekey/cluster"
@@ -39,11 +40,11 @@ func replaceUnprintable(text string) string {
 
 func joinLines(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-var shellWords = regexp.MustCompile(`^[A-Za-z0-9/._+:,@%-]+$`)
+var shellWords = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+:,@%-]+$`) })
 
 // quoteWord quotes a path from a node for a command that the user may copy.
 func quoteWord(path string) string {
-	if path = replaceUnprintable(path); shellWords.MatchString(path) && path[0] != '-' {
+	if path = replaceUnprintable(path); shellWords().MatchString(path) && path[0] != '-' {
 		return path
 	}
 	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
@@ -57,14 +58,14 @@ func quoteWords(paths []string) string {
 	return strings.Join(words, " ")
 }
 
-var derivedName = regexp.MustCompile(`^ssconf_[a-z_]{1,64}$`)
+var derivedName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ssconf_[a-z_]{1,64}$`) })
 
 // selectDerivedFiles returns the files in an answer that nodes can derive from the map. Any other
 // name would be reported as missing on all other nodes.
 func selectDerivedFiles(f rpc.NodeFacts) map[string]cluster.Digest {
 	out := map[string]cluster.Digest{}
 	for _, name := range slices.Sorted(maps.Keys(f.Files)) {
-		if len(out) < maxFiles && derivedName.MatchString(name) {
+		if len(out) < maxFiles && derivedName().MatchString(name) {
 			out[name] = f.Files[name]
 		}
 	}

@@ -29,7 +29,7 @@ type script struct {
 
 // scriptName matches the valid names of scripts, as in run-parts(8). Backup copies of
 // editors and packages do not match.
-var scriptName = regexp.MustCompile(`^[a-zA-Z0-9_-]+$`)
+var scriptName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z0-9_-]+$`) })
 
 func trustedOwners() map[uint32]bool {
 	return map[uint32]bool{0: true, uint32(os.Geteuid()): true}
@@ -53,7 +53,7 @@ func (h *Runner) find(folder string) []script {
 	}
 	var found []script
 	for _, e := range entries {
-		if !scriptName.MatchString(e.Name()) {
+		if !scriptName().MatchString(e.Name()) {
 			continue
 		}
 		info, err := e.Info()

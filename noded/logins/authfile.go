@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -20,7 +21,7 @@ import (
 const maxAuthFile = 64 << 10
 
 // authFileName matches the paths that sshd gives to the file of a login.
-var authFileName = regexp.MustCompile(`^/tmp/sshauth\.[0-9A-Za-z]{6,32}$`)
+var authFileName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^/tmp/sshauth\.[0-9A-Za-z]{6,32}$`) })
 
 // fileID identifies a file in all mount namespaces.
 type fileID struct{ device, inode uint64 }
@@ -125,7 +126,7 @@ func (d *authFolders) readFolder(dir string) (list []*authFile) {
 	paths, _ := filepath.Glob(filepath.Join(dir, "sshauth.*")) // the pattern is valid
 	for _, path := range paths {
 		var st unix.Stat_t
-		if !authFileName.MatchString("/tmp/"+filepath.Base(path)) || unix.Lstat(path, &st) != nil || int(st.Uid) != d.uid {
+		if !authFileName().MatchString("/tmp/"+filepath.Base(path)) || unix.Lstat(path, &st) != nil || int(st.Uid) != d.uid {
 			continue
 		}
 		if f, err := readAuthFile(path, d.uid); err == nil && f.owner == d.uid {

@@ -126,7 +126,7 @@ func (s *Sessions) authVariable(pid int) string {
 	name := ""
 	for v := range bytes.SplitSeq(text, []byte{0}) {
 		if value, ok := bytes.CutPrefix(v, []byte(authVariable)); ok {
-			if name != "" || !authFileName.Match(value) {
+			if name != "" || !authFileName().Match(value) {
 				return ""
 			}
 			name = string(value)

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 )
 
@@ -26,25 +27,25 @@ import (
 var (
 	// sshdTitle matches the title that sshd gives to a process. Since 9.8 sshd consists
 	// of several programs. One that was started by another name shows that name.
-	sshdTitle   = regexp.MustCompile(`^[^\s:/]*sshd[^\s:/]*: `)
-	sshdProgram = regexp.MustCompile(`^sshd(-[a-z]+)?$`)
-	bareAccount = regexp.MustCompile(`^[^\s\[\]@]+(@\S+)?$`)
+	sshdTitle   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^\s:/]*sshd[^\s:/]*: `) })
+	sshdProgram = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^sshd(-[a-z]+)?$`) })
+	bareAccount = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^\s\[\]@]+(@\S+)?$`) })
 )
 
 // IsSSHD reports whether a title is one that sshd gives to its processes.
-func IsSSHD(title string) bool { return sshdTitle.MatchString(title) }
+func IsSSHD(title string) bool { return sshdTitle().MatchString(title) }
 
 // ServedBy returns what a title of sshd says of the connection that the process
 // serves, such as "root [priv]"; ok is false if it serves none.
 func ServedBy(title string) (state string, ok bool) {
-	state = sshdTitle.ReplaceAllString(title, "")
+	state = sshdTitle().ReplaceAllString(title, "")
 	return state, state != title && !strings.Contains(title, "[listener]")
 }
 
 // BelongsToSSHD reports whether the process is one of sshd's. A process that has ended has
 // no title.
 func (p Process) BelongsToSSHD() bool {
-	return IsSSHD(p.Title) || p.Title != "" && sshdProgram.MatchString(p.program)
+	return IsSSHD(p.Title) || p.Title != "" && sshdProgram().MatchString(p.program)
 }
 
 // acceptsConnections reports whether the process is a listener of sshd, or a copy that a
@@ -67,7 +68,7 @@ func (p Process) ServesChannels() bool {
 		return true
 	}
 	state, ok := ServedBy(p.Title)
-	return ok && bareAccount.MatchString(state)
+	return ok && bareAccount().MatchString(state)
 }
 
 // TitledAccount returns the account that the title of a process of sshd names, or "". Before

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -21,7 +22,9 @@ var environmentFiles = []string{
 	"/etc/default/ssh", "/etc/sysconfig/sshd", "/etc/conf.d/sshd",
 }
 
-var setsZone = regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+|(?:Default)?Environment=(?:.*[ \t])?)?["']?TZ=["']?([^"'\s]*)`)
+var setsZone = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^[ \t]*(?:export[ \t]+|(?:Default)?Environment=(?:.*[ \t])?)?["']?TZ=["']?([^"'\s]*)`)
+})
 
 // Zone returns the time zone in which sshd reads the expiry times of a login that begins
 // at this moment. Versions before 9.1 read them as local time.
@@ -47,7 +50,7 @@ func (s *Server) zoneOfEnvironment() (name string, ok bool) {
 		paths, _ := filepath.Glob(s.cfg.Paths.In(pattern))
 		for _, path := range paths {
 			text, _ := os.ReadFile(path)
-			if all := setsZone.FindAllSubmatch(text, -1); len(all) > 0 {
+			if all := setsZone().FindAllSubmatch(text, -1); len(all) > 0 {
 				name, ok = string(all[len(all)-1][1]), true
 			}
 		}

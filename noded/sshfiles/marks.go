@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -30,7 +31,9 @@ const (
 	markLife    = 5 * time.Minute // longer than a renewal and the attribute cache of NFS
 )
 
-var markName = regexp.MustCompile(`^\.(.+)\.rolekey-([0-9a-f-]{36})-([0-9a-f-]{36})$`)
+var markName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^\.(.+)\.rolekey-([0-9a-f-]{36})-([0-9a-f-]{36})$`)
+})
 
 // mark says that a node writes a key file.
 type mark struct {
@@ -49,7 +52,7 @@ func listForeignMarks(dir string, own cluster.NodeID) (list []mark, err error) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		if part := markName.FindStringSubmatch(e.Name()); part != nil {
+		if part := markName().FindStringSubmatch(e.Name()); part != nil {
 			id, errID := cluster.ParseUUID(part[2])
 			node, errNode := cluster.ParseUUID(part[3])
 			if errID == nil && errNode == nil && node != own {

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -127,7 +128,7 @@ type foreignError string
 // Error implements error.
 func (e foreignError) Error() string { return string(e) }
 
-var optionForm = regexp.MustCompile(`^([a-z0-9-]+)(?:/([a-zA-Z]))?(=?)$`)
+var optionForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([a-z0-9-]+)(?:/([a-zA-Z]))?(=?)$`) })
 
 // addGanetis adds the options to a command that only Ganeti's version of it has.
 func addGanetis(cmd *cobra.Command) {
@@ -138,7 +139,7 @@ func addGanetis(cmd *cobra.Command) {
 			continue
 		}
 		for _, form := range strings.Fields(o.names) {
-			m := optionForm.FindStringSubmatch(form)
+			m := optionForm().FindStringSubmatch(form)
 			flag := &pflag.Flag{Name: m[1], Shorthand: m[2], Value: foreignValue{o}, Hidden: true}
 			if m[3] == "" {
 				flag.NoOptDefVal = "true"

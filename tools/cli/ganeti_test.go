@@ -70,7 +70,7 @@ func TestGanetisOptionsHaveAPlace(t *testing.T) {
 			}
 			for _, o := range ganetiOptions {
 				for _, form := range strings.Fields(o.names) {
-					if name := optionForm.FindStringSubmatch(form)[1]; strings.Contains(","+o.where+",", ","+path+",") && c.Flags().Lookup(name) != nil {
+					if name := optionForm().FindStringSubmatch(form)[1]; strings.Contains(","+o.where+",", ","+path+",") && c.Flags().Lookup(name) != nil {
 						t.Errorf("%s has --%s", path, name)
 					}
 				}

@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"regexp"
 	"strings"
+	"sync"
 )
 
 // releasedOptions says how the latest release reads the options of each command: in the line
@@ -14,7 +15,7 @@ import (
 //go:embed optionsreleased.txt
 var releasedOptions string
 
-var releasedOptionForm = regexp.MustCompile(`([a-z0-9-]+)\[([a-z0-9-]*)\](?:/(\w))?`)
+var releasedOptionForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`([a-z0-9-]+)\[([a-z0-9-]*)\](?:/(\w))?`) })
 
 // releasedOption is an option as it was released.
 type releasedOption struct {
@@ -27,7 +28,7 @@ type releasedOption struct {
 func parseReleasedOptions(path string) (all []releasedOption) {
 	_, rest, _ := strings.Cut(releasedOptions, "\n"+path+":")
 	line, _, _ := strings.Cut(rest, "\n")
-	for _, m := range releasedOptionForm.FindAllStringSubmatch(line, -1) {
+	for _, m := range releasedOptionForm().FindAllStringSubmatch(line, -1) {
 		all = append(all, releasedOption{name: m[1] + m[2], shortest: m[1], shorthand: m[3]})
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"rolekey/internal/remaining"
@@ -15,10 +16,12 @@ import (
 const spreadMark = "effective on "
 
 var (
-	utcTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
+	utcTime = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`) })
 	// silentSpread matches such a line if it says nothing but which nodes are unreachable, and
 	// when their trust expires.
-	silentSpread = regexp.MustCompile(`^` + spreadMark + `\d+ of \d+ nodes(; \S+ unreachable, [^;]+)+$`)
+	silentSpread = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^` + spreadMark + `\d+ of \d+ nodes(; \S+ unreachable, [^;]+)+$`)
+	})
 )
 
 // localizeSpread converts the times in a line about the spread of a change to the format of commands.
@@ -26,14 +29,14 @@ func localizeSpread(text string) string {
 	if !strings.HasPrefix(text, spreadMark) {
 		return text
 	}
-	return utcTime.ReplaceAllStringFunc(text, localizeTime)
+	return utcTime().ReplaceAllStringFunc(text, localizeTime)
 }
 
 // deferSpread holds back a line of progress that reportLateNodes would repeat, and reports
 // whether it did. A later line about the spread replaces it.
 func (a *app) deferSpread(text string) bool {
 	if strings.HasPrefix(text, spreadMark) {
-		a.spread = silentSpread.FindString(text)
+		a.spread = silentSpread().FindString(text)
 		return a.spread != ""
 	}
 	return false

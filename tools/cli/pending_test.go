@@ -51,7 +51,7 @@ func TestSpreadIsNotLost(t *testing.T) {
 	m, u := people(t), removeWithNodeDown(t)
 	u.Progress = []string{strings.Replace(utcSpread, "nodes;", "nodes that are online; offline and not counted: node3;", 1)}
 	m.ends(u)
-	if r := m.script(Cluster, "admin", "remove", "bob"); !strings.Contains(r.err, "not counted: node3;") || utcTime.MatchString(r.err) {
+	if r := m.script(Cluster, "admin", "remove", "bob"); !strings.Contains(r.err, "not counted: node3;") || utcTime().MatchString(r.err) {
 		t.Errorf("with an offline node:\n%s", r.err)
 	}
 	m.ends(state.JobUpdate{Status: state.JobError, Error: new("it broke"), Progress: []string{utcSpread}})

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -45,10 +46,14 @@ type verifyReport struct {
 }
 
 var (
-	findingLine  = regexp.MustCompile(`^\s*- (ERROR|WARNING):`)
-	quietLine    = regexp.MustCompile(`^\s*- (ERROR|WARNING|REPAIRED):`)
-	repairedLine = regexp.MustCompile(`^\s*- REPAIRED:([A-Z0-9_-]+):([^:]*):([^:]*):(.*)$`)
-	parseable    = regexp.MustCompile(`^\s*- (ERROR|WARNING):([A-Z0-9_-]+):([^:]*):([^:]*):(.*)$`)
+	findingLine  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*- (ERROR|WARNING):`) })
+	quietLine    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*- (ERROR|WARNING|REPAIRED):`) })
+	repairedLine = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^\s*- REPAIRED:([A-Z0-9_-]+):([^:]*):([^:]*):(.*)$`)
+	})
+	parseable = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^\s*- (ERROR|WARNING):([A-Z0-9_-]+):([^:]*):([^:]*):(.*)$`)
+	})
 )
 
 // summaryTitle is the title of the last section.
@@ -73,16 +78,16 @@ func (r *verifyReport) addLine(text string) {
 		}
 		return
 	}
-	if m := repairedLine.FindStringSubmatch(text); m != nil {
+	if m := repairedLine().FindStringSubmatch(text); m != nil {
 		r.Repaired = append(r.Repaired, finding{Level: "REPAIRED", Code: m[1], Object: m[2], Name: m[3], Text: m[4]})
 		return
 	}
-	level := findingLine.FindStringSubmatch(text)
+	level := findingLine().FindStringSubmatch(text)
 	if level == nil {
 		return
 	}
 	f := finding{Level: level[1], Text: strings.TrimSpace(text)}
-	if m := parseable.FindStringSubmatch(text); m != nil {
+	if m := parseable().FindStringSubmatch(text); m != nil {
 		f = finding{m[1], m[2], m[3], m[4], strings.TrimSpace(m[5]), ""}
 	}
 	if f.Level == "ERROR" {
@@ -186,7 +191,7 @@ func (a *app) printVerifyLine(r *verifyReport, l wire.LogEntry, quiet bool) {
 	switch {
 	case a.asJSON:
 	case quiet:
-		if quietLine.MatchString(l.Text) {
+		if quietLine().MatchString(l.Text) {
 			fmt.Fprintln(a.out, output.EscapeBlock(strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(l.Text), "-"))))
 		}
 	case l.Text == summaryTitle:

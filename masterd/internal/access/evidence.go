@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 
 	"rolekey/cluster"
@@ -23,7 +24,7 @@ func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
 }
 
 // plainPath matches the names of files that a remedy may contain.
-var plainPath = regexp.MustCompile(`^[A-Za-z0-9/._+@-]+$`)
+var plainPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+@-]+$`) })
 
 // checkLines lists the revoked keys in lines that Rolekey did not write.
 func (m *member) checkLines() {
@@ -39,7 +40,7 @@ func (m *member) checkLines() {
 			f.detail += ", for a forced command"
 		}
 		f.remedy = fmt.Sprintf("on %s: delete the line with the key %s", m.node.Name, k.Fingerprint)
-		if plainPath.MatchString(line.File) {
+		if plainPath().MatchString(line.File) {
 			f.remedy = fmt.Sprintf("on %s: delete %s", m.node.Name, place)
 		}
 		if line.Skipped == "" && !line.ForcesCommand() {
@@ -160,7 +161,7 @@ func (m *member) addUnlisted(silence string) {
 }
 
 // sessionID matches the IDs of logind's sessions. Other text from a node goes into no command.
-var sessionID = regexp.MustCompile(`^[A-Za-z0-9]{1,32}$`)
+var sessionID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9]{1,32}$`) })
 
 // checkLeftovers lists the processes that sessions of revoked keys have left running.
 func (m *member) checkLeftovers() {
@@ -181,7 +182,7 @@ func adviseStop(l rpc.Leftover) string {
 	switch {
 	case l.HasGaneti:
 		return l.FormatKill()
-	case sessionID.MatchString(l.Session):
+	case sessionID().MatchString(l.Session):
 		return "systemctl stop session-" + l.Session + ".scope"
 	}
 	return "stop the scope that loginctl list-sessions shows for the session"

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"rolekey/internal/remaining"
@@ -51,19 +52,21 @@ func NewFilter(s *state.State) Filter {
 var (
 	// aboutPerson matches the forms in which lines name people, also those whom the state has
 	// forgotten: findings of verify, entries of remaining access, and remedies.
-	aboutPerson = regexp.MustCompile(`^\s*- [A-Z]+:( |[A-Z]+:)(administrator|person|rapi-user)[ :]|administrator '|` +
-		`SHA256:.*administrator|administrator.*SHA256:| of (person|rapi-user) |admin (remove|modify|confirm) |noded deny `)
+	aboutPerson = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^\s*- [A-Z]+:( |[A-Z]+:)(administrator|person|rapi-user)[ :]|administrator '|` +
+			`SHA256:.*administrator|administrator.*SHA256:| of (person|rapi-user) |admin (remove|modify|confirm) |noded deny `)
+	})
 	// linePrefix matches the severity and the code of a line, by which programs count findings.
-	linePrefix = regexp.MustCompile(`^\s*(- [A-Z]+:( |[A-Z0-9_-]+:)|remedy: )`)
+	linePrefix = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(- [A-Z]+:( |[A-Z0-9_-]+:)|remedy: )`) })
 )
 
 // HideInLine returns a line of a log or a report. Of one about a person it keeps only the
 // severity and the code.
 func (f Filter) HideInLine(text string) string {
-	if !aboutPerson.MatchString(text) && !f.namesPerson(text) {
+	if !aboutPerson().MatchString(text) && !f.namesPerson(text) {
 		return text
 	}
-	prefix := linePrefix.FindString(text)
+	prefix := linePrefix().FindString(text)
 	if strings.HasSuffix(prefix, ":") { // the form of --error-codes has an object and its name
 		prefix += "administrator:None:"
 	}

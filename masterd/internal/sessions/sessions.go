@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"rolekey/cluster"
@@ -92,20 +93,20 @@ func (o ownerIndex) describeAll(node cluster.Name, connections []rpc.SSHConnecti
 
 // A node's text counts only if it has one of these forms.
 var (
-	fingerprintForm = regexp.MustCompile(`^SHA256:[A-Za-z0-9+/]{43}$`)
-	methodForm      = regexp.MustCompile(`^[a-z/-]{1,40}$`)
+	fingerprintForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^SHA256:[A-Za-z0-9+/]{43}$`) })
+	methodForm      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z/-]{1,40}$`) })
 )
 
 func (o ownerIndex) describeConnection(node cluster.Name, c rpc.SSHConnection) wire.Session {
 	from := netip.AddrPortFrom(c.From.Addr().WithZone(""), c.From.Port()) // a zone may be any text
 	out := wire.Session{Node: node, Kind: wire.SessionUnknown, Possible: []string{}, From: from, Since: limitTime(c.Since), PID: c.PID}
 	switch {
-	case fingerprintForm.MatchString(c.Key):
+	case fingerprintForm().MatchString(c.Key):
 		out.Key, out.Method = c.Key, "publickey"
 		if owner, ok := o.findOwner(c.Key, from.Addr()); ok {
 			out.Kind, out.Name, out.Revoked = owner.kind, owner.name, owner.revoked
 		}
-	case methodForm.MatchString(c.Method):
+	case methodForm().MatchString(c.Method):
 		out.Method = c.Method
 	default:
 		out.Possible = o.namePossible(c.Possible, from.Addr())
@@ -126,7 +127,7 @@ func limitTime(t time.Time) time.Time {
 func (o ownerIndex) namePossible(keys []string, from netip.Addr) []string {
 	names := []string{}
 	for _, key := range keys {
-		if len(keys) > maxPossible || !fingerprintForm.MatchString(key) {
+		if len(keys) > maxPossible || !fingerprintForm().MatchString(key) {
 			return []string{}
 		}
 		owner, _ := o.findOwner(key, from)

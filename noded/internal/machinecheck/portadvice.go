@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // move gives a setting another port.
@@ -72,7 +73,9 @@ func (m *Machine) moveMetrics(to move) string {
 }
 
 // otherTableForm matches the forms of the table ports that movePorts cannot edit.
-var otherTableForm = regexp.MustCompile(`(?m)^\s*("?ports"?\s*[.=]|\[\s+ports|\[ports\s|\["ports)|^[ \t]+\[ports`)
+var otherTableForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^\s*("?ports"?\s*[.=]|\[\s+ports|\[ports\s|\["ports)|^[ \t]+\[ports`)
+})
 
 // movePorts returns commands that may be repeated.
 func (m *Machine) movePorts(moves []move) string {
@@ -82,7 +85,7 @@ func (m *Machine) movePorts(moves []move) string {
 		settings = append(settings, fmt.Sprintf("%s = %d", to.key, to.to))
 		edits = append(edits, fmt.Sprintf(`-e '/^\s*%s\s*=/d' -e '/^\[ports]/a %s = %d'`, to.key, to.key, to.to))
 	}
-	if text, _ := os.ReadFile(file); otherTableForm.Match(text) {
+	if text, _ := os.ReadFile(file); otherTableForm().Match(text) {
 		return fmt.Sprintf("Set %s in the table ports of %s, then: %s", strings.Join(settings, " and "), file, restartNoded)
 	}
 	return fmt.Sprintf(`f=%s; grep -qs '^\[ports]' "$f" || printf '\n[ports]\n' >>"$f"; sed -i %s "$f" && %s`, quoteWord(file), strings.Join(edits, " "), restartNoded)

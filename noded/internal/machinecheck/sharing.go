@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"rolekey/cluster"
 	"rolekey/noded/sshd"
@@ -136,11 +137,11 @@ func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) string {
 	) + "  # sshd then reads that copy alone"
 }
 
-var blockBegin = regexp.MustCompile(`(?m)^[ \t]*# BEGIN ROLEKEY (\S+)`)
+var blockBegin = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^[ \t]*# BEGIN ROLEKEY (\S+)`) })
 
 // listBlocks returns the clusters that have a block in a key file.
 func listBlocks(text []byte) (list []cluster.UUID) {
-	for _, match := range blockBegin.FindAllSubmatch(text, -1) {
+	for _, match := range blockBegin().FindAllSubmatch(text, -1) {
 		if id, err := cluster.ParseUUID(string(match[1])); err == nil && !slices.Contains(list, id) {
 			list = append(list, id)
 		}

@@ -3,6 +3,7 @@ package machinecheck
 import (
 	"regexp"
 	"strings"
+	"sync"
 )
 
 const (
@@ -10,11 +11,11 @@ const (
 	restartMasterd = "systemctl restart rolekey-masterd"
 )
 
-var plainWord = regexp.MustCompile(`^[A-Za-z0-9/._+:,@%-]+$`)
+var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+:,@%-]+$`) })
 
 // quoteWord returns a text as one word of the shell.
 func quoteWord(text string) string {
-	if plainWord.MatchString(text) {
+	if plainWord().MatchString(text) {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

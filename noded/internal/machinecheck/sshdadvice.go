@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
@@ -16,9 +17,11 @@ import (
 
 // A refusal names its setting, and the file and line if sshd logs them.
 var (
-	settingName  = regexp.MustCompile(`its configuration says (\w+) `)
-	settingPlace = regexp.MustCompile(`its configuration says .*? \((/[^():]+):(\d+)[,)]`)
-	matchLine    = regexp.MustCompile(`(?i)^\s*match\s`)
+	settingName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`its configuration says (\w+) `) })
+	settingPlace = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`its configuration says .*? \((/[^():]+):(\d+)[,)]`)
+	})
+	matchLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^\s*match\s`) })
 )
 
 // workingValues are the values that Rolekey needs.
@@ -35,10 +38,10 @@ type setting struct {
 }
 
 func parseSetting(refusal string) (s setting) {
-	if match := settingName.FindStringSubmatch(refusal); match != nil {
+	if match := settingName().FindStringSubmatch(refusal); match != nil {
 		s.name = match[1]
 	}
-	if match := settingPlace.FindStringSubmatch(refusal); match != nil {
+	if match := settingPlace().FindStringSubmatch(refusal); match != nil {
 		s.file = match[1]
 		s.line, _ = strconv.Atoi(match[2])
 	}
@@ -49,7 +52,7 @@ func parseSetting(refusal string) (s setting) {
 func (s setting) followsMatch() bool {
 	text, _ := os.ReadFile(s.file)
 	lines := strings.Split(string(text), "\n")
-	return slices.ContainsFunc(lines[:min(s.line, len(lines))], matchLine.MatchString)
+	return slices.ContainsFunc(lines[:min(s.line, len(lines))], matchLine().MatchString)
 }
 
 // adviseOnRefusal returns the remedy for a finding that names a setting of sshd. It changes

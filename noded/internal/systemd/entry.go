@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -56,20 +57,24 @@ func (e entry) monotonic() time.Duration { return time.Duration(e.Monotonic) * t
 // Both patterns are anchored. A client chooses user names and the IDs of certificates, but its
 // text never starts a message, and the ID follows the fingerprint.
 var (
-	acceptedMessage = regexp.MustCompile(`^Accepted ([a-z/-]{1,40}) for (\S+) from (\S+) port (\d+) ssh2(?:: (.*))?$`)
-	acceptedKey     = regexp.MustCompile(`^[A-Z0-9-]+ (SHA256:[A-Za-z0-9+/]{43})(?:$| ID )`)
+	acceptedMessage = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^Accepted ([a-z/-]{1,40}) for (\S+) from (\S+) port (\d+) ssh2(?:: (.*))?$`)
+	})
+	acceptedKey = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[A-Z0-9-]+ (SHA256:[A-Za-z0-9+/]{43})(?:$| ID )`)
+	})
 )
 
 // parseLogin returns the login that a line of journalctl records.
 func parseLogin(line []byte, boot string) (Login, bool) {
 	e, ok := parseEntry(line, boot, sshdPrograms)
-	m := acceptedMessage.FindStringSubmatch(e.Message)
+	m := acceptedMessage().FindStringSubmatch(e.Message)
 	if !ok || e.Transport != "syslog" || m == nil || isRelayed(e.Message) {
 		return Login{}, false
 	}
 	from, ok := parseEndpoint(m[3], m[4])
 	l := Login{PID: e.PID, Monotonic: e.monotonic(), Time: time.UnixMicro(e.Realtime), Account: m[2], From: from, Method: m[1]}
-	if key := acceptedKey.FindStringSubmatch(m[5]); key != nil && l.Method == "publickey" {
+	if key := acceptedKey().FindStringSubmatch(m[5]); key != nil && l.Method == "publickey" {
 		l.Key = key[1]
 	}
 	return l, ok

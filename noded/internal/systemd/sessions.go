@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"rolekey/noded/processes"
@@ -25,7 +26,9 @@ type Session struct {
 const sessionsDir = "/run/systemd/sessions/"
 
 // sessionScope matches a line of /proc/PID/cgroup, in systemd's hierarchy of either version.
-var sessionScope = regexp.MustCompile(`(?m)^\d+:(?:name=systemd)?:/user\.slice/user-\d+\.slice/session-([a-z0-9]+)\.scope(?:/.*)?$`)
+var sessionScope = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^\d+:(?:name=systemd)?:/user\.slice/user-\d+\.slice/session-([a-z0-9]+)\.scope(?:/.*)?$`)
+})
 
 // ListSessions returns the SSH sessions of a user, sorted by ID. It leaves out those that have
 // only Ganeti's processes.
@@ -85,7 +88,7 @@ func (h *Host) groupBySession() (map[string][]processes.Process, error) {
 	members := map[string][]processes.Process{}
 	for _, id := range all {
 		groups, _ := os.ReadFile(h.proc.File(id.PID, "cgroup")) // the process may have ended
-		if m := sessionScope.FindSubmatch(groups); m != nil {
+		if m := sessionScope().FindSubmatch(groups); m != nil {
 			if p := h.proc.Describe(id); p.IsRunning() {
 				members[string(m[1])] = append(members[string(m[1])], p)
 			}

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"sync"
 
 	"rolekey/cluster"
 )
@@ -56,7 +57,9 @@ type parameters struct {
 
 const defaultSSHPort = 22
 
-var uuidForm = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+var uuidForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+})
 
 // ParseConfig reads Ganeti's config.data. The file holds secrets, so an error quotes nothing of it but
 // the names and UUIDs of nodes.
@@ -94,7 +97,7 @@ func (f configFile) convertCluster() (Config, error) {
 	switch {
 	case f.Serial == nil || *f.Serial < 0:
 		return Config{}, errors.New("no valid serial_no")
-	case !uuidForm.MatchString(c.UUID):
+	case !uuidForm().MatchString(c.UUID):
 		return Config{}, errors.New("the cluster has no valid uuid")
 	case nameErr != nil:
 		return Config{}, errors.New("cluster_name is not a valid host name")
@@ -154,7 +157,7 @@ func (f configFile) convertNode(id string, e nodeEntry) (Node, error) {
 	name, nameErr := cluster.ParseName(e.Name)
 	primary, secondary, ok := e.parseAddresses()
 	switch {
-	case !uuidForm.MatchString(id):
+	case !uuidForm().MatchString(id):
 		return Node{}, errors.New("a node has no valid UUID")
 	case nameErr != nil:
 		return Node{}, fmt.Errorf("the name of node %s is not a valid host name", id)

@@ -7,11 +7,14 @@ import (
 	"io/fs"
 	"regexp"
 	"slices"
+	"sync"
 
 	"rolekey/internal/strictoml"
 )
 
-var sshTable = regexp.MustCompile(`(?m)^[ \t]*\[[ \t]*ssh[ \t]*\][ \t]*(#.*)?\r?\n`)
+var sshTable = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?m)^[ \t]*\[[ \t]*ssh[ \t]*\][ \t]*(#.*)?\r?\n`)
+})
 
 // PrepareJoin implements ganeti.Machine. noded reads its configuration only at its start, so it is
 // restarted. A member stays as it is, because the cluster has its host keys already.
@@ -67,7 +70,7 @@ func readHostKeysSetting(path string) ([]string, error) {
 func insertSetting(text []byte, setting string) []byte {
 	text = endLine(text)
 	lines := []byte("# Ganeti copies the other host keys to all nodes.\n" + setting + "\n")
-	if at := sshTable.FindIndex(text); at != nil {
+	if at := sshTable().FindIndex(text); at != nil {
 		return slices.Concat(text[:at[1]], lines, text[at[1]:])
 	}
 	return slices.Concat(text, []byte("\n[ssh]\n"), lines)

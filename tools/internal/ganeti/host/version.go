@@ -5,15 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"sync"
 )
 
 // ganetiLibrary is the link to the Python library of the version of Ganeti that is in use.
 const ganetiLibrary = "/etc/ganeti/share"
 
 var (
-	knownGaneti    = regexp.MustCompile(`^3\.[01]\.[0-9]+(~rc[0-9]+)?$`)
-	releaseVersion = regexp.MustCompile(`(?m)^RELEASE_VERSION = "([^"\n]{1,40})"`)
-	openSSHVersion = regexp.MustCompile(`OpenSSH_([0-9]+\.[0-9]+)`)
+	knownGaneti    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^3\.[01]\.[0-9]+(~rc[0-9]+)?$`) })
+	releaseVersion = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^RELEASE_VERSION = "([^"\n]{1,40})"`) })
+	openSSHVersion = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`OpenSSH_([0-9]+\.[0-9]+)`) })
 )
 
 // CheckVersion refuses a version of Ganeti whose files, ssh options and internal library are not known.
@@ -21,7 +22,7 @@ func CheckVersion(ganetiVersion string) error {
 	if ganetiVersion == "" {
 		return errors.New("the version of Ganeti is not known, because its library is not in " + ganetiLibrary)
 	}
-	if !knownGaneti.MatchString(ganetiVersion) {
+	if !knownGaneti().MatchString(ganetiVersion) {
 		return fmt.Errorf("version %.40q of Ganeti is not known; Rolekey works beside 3.0.x and 3.1.x", ganetiVersion)
 	}
 	return nil
@@ -30,13 +31,13 @@ func CheckVersion(ganetiVersion string) error {
 // readGanetiVersion returns "" if Ganeti is not installed.
 func (l *Local) readGanetiVersion() (string, error) {
 	text, err := readOptional(l.layout.In(ganetiLibrary + "/ganeti/_constants.py"))
-	return findGroup(releaseVersion, string(text)), err
+	return findGroup(releaseVersion(), string(text)), err
 }
 
 // readOpenSSHVersion returns "" if ssh is missing or another program.
 func readOpenSSHVersion(ctx context.Context) string {
 	r, _ := runProgram(ctx, "ssh", "-V")
-	return findGroup(openSSHVersion, r.Stderr)
+	return findGroup(openSSHVersion(), r.Stderr)
 }
 
 // checkPinSupport refuses an ssh without KnownHostsCommand, for which the pins would be a syntax error.
