@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -73,7 +74,7 @@ func (a *authorities) follow(v *candmap.View, of cluster.UUID) (changed bool, er
 	if !v.Complete() || v.Roster.Settings() == nil || len(v.Roster.Settings().CA) == 0 {
 		return false, nil
 	}
-	next, err := RootsOf(v.Roster.Settings().CA)
+	next, err := a.decodeRoots(v.Roster.Settings().CA)
 	if err != nil {
 		return false, fmt.Errorf("authorities of the roster: %w", err)
 	}
@@ -83,6 +84,16 @@ func (a *authorities) follow(v *candmap.View, of cluster.UUID) (changed bool, er
 	was := a.get()
 	err = a.set(next)
 	return !bytes.Equal(was.Encode(), next.Encode()), err
+}
+
+// decodeRoots is RootsOf, but does not check the trusted authorities again. Nearly every map
+// lists these.
+func (a *authorities) decodeRoots(ders [][]byte) (*pki.Roots, error) {
+	held := a.get()
+	if slices.EqualFunc(held.Certificates(), ders, func(c *x509.Certificate, der []byte) bool { return bytes.Equal(c.Raw, der) }) {
+		return held, nil
+	}
+	return RootsOf(ders)
 }
 
 // RootsOf decodes certificates of authorities in DER. The first authority issues new
