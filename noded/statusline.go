@@ -5,12 +5,18 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"time"
 
 	"go.uber.org/zap"
 
 	"rolekey/internal/sdnotify"
+	"rolekey/internal/wake"
 	"rolekey/rpc"
 )
+
+// statusRest is how long the line lags behind a new map. Making it probes the key files and asks
+// masterd, which must not delay the acknowledgement of that map.
+const statusRest = 250 * time.Millisecond
 
 // showStatus keeps the line that systemctl status shows.
 func (d *Daemon) showStatus(ctx context.Context) error {
@@ -29,12 +35,21 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 			shown = line
 			_ = sdnotify.Status("%s", line) // it only informs people
 		}
-		select {
-		case <-changed:
-		case <-news:
-		case <-ctx.Done():
-			return context.Cause(ctx)
+		if err := awaitStatusChange(ctx, changed, news); err != nil {
+			return err
 		}
+	}
+}
+
+// awaitStatusChange returns when the daemon's state has changed, or statusRest after news.
+func awaitStatusChange(ctx context.Context, changed, news <-chan struct{}) error {
+	select {
+	case <-changed:
+		return nil
+	case <-news:
+		return wake.Pause(ctx, statusRest, changed)
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }
 

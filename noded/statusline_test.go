@@ -3,6 +3,8 @@ package noded
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"rolekey/rpc"
 )
@@ -18,4 +20,25 @@ func TestStatusLine(t *testing.T) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
+}
+
+func TestStatusLagsOnlyBehindNews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rung := make(chan struct{})
+		close(rung)
+		for _, c := range []struct {
+			name          string
+			changed, news <-chan struct{}
+			want          time.Duration
+		}{
+			{"news", nil, rung, statusRest},
+			{"change", rung, nil, 0},
+			{"both", rung, rung, 0},
+		} {
+			began := time.Now()
+			if err := awaitStatusChange(t.Context(), c.changed, c.news); err != nil || time.Since(began) != c.want {
+				t.Errorf("%s: waited %v, want %v; %v", c.name, time.Since(began), c.want, err)
+			}
+		}
+	})
 }
