@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"rolekey/internal/wake"
 )
 
 const (
@@ -60,7 +62,7 @@ func (k *Keeper) watchLease(ctx context.Context) {
 		if left == 0 {
 			left = maxNap
 		}
-		timer.Reset(min(left, maxNap))
+		timer.Reset(min(left, wake.Align(maxNap)))
 	}
 }
 
@@ -86,7 +88,7 @@ func (k *Keeper) repair(ctx context.Context) (saved time.Time) {
 		if err := k.saveLast(&saved, k.third()); err != nil {
 			k.cfg.Log.Warn("cannot record the newest time heard", zap.Error(err))
 		}
-		timer.Reset(min(maxRepair, k.third()))
+		timer.Reset(min(wake.Align(maxRepair), k.third()))
 	}
 }
 

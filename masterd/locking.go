@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/jobs"
 	"rolekey/rpc"
@@ -46,7 +47,7 @@ func (m *candidate) followLock(ctx context.Context) error {
 
 // awaitChange waits for a change, but not for long.
 func awaitChange(ctx context.Context, changed <-chan struct{}) error {
-	round := time.NewTimer(lockRound)
+	round := time.NewTimer(wake.Align(lockRound))
 	defer round.Stop()
 	select {
 	case <-changed:

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -97,7 +98,7 @@ func (m *member) followMasterd(ctx context.Context) error {
 		}
 		m.takeOffered(ctx)
 		m.masterd.LookLocked(ctx)
-		if err := pause(ctx, masterdRound, news); err != nil {
+		if err := pause(ctx, wake.Align(masterdRound), news); err != nil {
 			return err
 		}
 		if m.masterd.Idle() && !m.candidate(m.keeper.View()) {

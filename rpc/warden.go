@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
+
+	"rolekey/internal/wake"
 )
 
 // The warden enforces all time limits of a server: for calls, slow bodies, slow
@@ -25,13 +27,14 @@ const (
 func (s *Server) patrol(ctx context.Context) {
 	every := min(max(min(s.limits.Idle, s.limits.Body)/4, fastestPatrol), slowestPatrol)
 	idle := int64(s.limits.Idle / every)
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
+	timer := time.NewTimer(wake.Align(every))
+	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-ticker.C:
+		case now := <-timer.C:
+			timer.Reset(wake.Align(every))
 			round := s.round.Add(1)
 			for _, c := range s.conns.all() {
 				c.inspect(now, round, idle)

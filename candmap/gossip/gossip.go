@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 )
 
 // Gossip sends and receives announcements for one node.
@@ -117,8 +118,8 @@ func (g *Gossip) session(ctx context.Context, opened func()) error {
 	g.now.Store(inst)
 	defer g.now.Store(nil)
 	defer inst.close()
-	ticker := time.NewTicker(tickEvery)
-	defer ticker.Stop()
+	timer := time.NewTimer(wake.Align(tickEvery))
+	defer timer.Stop()
 	inst.tick()
 	for {
 		select {
@@ -131,11 +132,12 @@ func (g *Gossip) session(ctx context.Context, opened func()) error {
 			if !inst.adopt(g.currentKeys()) {
 				return errReopen
 			}
-		case <-ticker.C:
+		case <-timer.C:
 			if g.advertised() != inst.at {
 				return errReopen
 			}
 			inst.tick()
+			timer.Reset(wake.Align(tickEvery))
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/wake"
 )
 
 // instance is one run of memberlist, from opening the sockets to closing them. Only the
@@ -57,6 +58,7 @@ func open(g *Gossip, keys [][]byte) (*instance, error) {
 		return nil, fmt.Errorf("open gossip: %w", err)
 	}
 	inst.list = list
+	wake.ShiftTicks() // memberlist has just started its tickers
 	return inst, nil
 }
 

@@ -1,5 +1,5 @@
 // Package wake helps loops to wait: with a pause that can end early, a signal for one
-// loop, and a bell for any number of them.
+// loop, a bell for any number of them, and ticks at which the loops of a process wake together.
 //
 // Everything may be used concurrently.
 package wake

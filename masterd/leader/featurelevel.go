@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -47,7 +48,7 @@ func (l *Leader) followLevel(ctx context.Context) error {
 			l.cfg.Log.Info("the feature level stays", zap.Int("level", st.FeatureLevel), zap.String("held_back_by", holder))
 			told = holder
 		}
-		if err := task.Pause(ctx, pause); err != nil {
+		if err := task.Pause(ctx, wake.Align(pause)); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -65,10 +66,23 @@ func (l *Leader) watchNodes(ctx context.Context) error {
 			what := rpc.MapDelivery{Maps: []candmap.Envelope{l.getPublishedMap().Envelope}}
 			l.push.startBackground(func() { _, _ = l.push.deliverToNode(ctx, id, what) }) // it notes the result
 		}
-		if err := task.Pause(ctx, watchRound); err != nil {
+		if err := task.Pause(ctx, l.watch.choosePause()); err != nil {
 			return err
 		}
 	}
+}
+
+// choosePause returns the time until the next round. It is not shortened while a node is to be
+// called again, because the call could then miss its round.
+func (w *nodeWatch) choosePause() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, seen := range w.nodes {
+		if seen.reason != noRecheck {
+			return watchRound
+		}
+	}
+	return wake.Align(watchRound)
 }
 
 // selectRechecks looks at all nodes, and returns those that are to be called now.

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"
 )
@@ -38,7 +39,11 @@ func (a *accessAnswers) noteRequest(head cluster.Version, now time.Time) {
 func (l *Leader) followAccess(ctx context.Context) error {
 	var settled *state.State // a state for which nothing was left to ask or to store
 	for {
-		if err := task.Pause(ctx, accessRound); err != nil {
+		pause := accessRound // whole rounds, while nodes are to be asked again
+		if settled != nil {
+			pause = wake.Align(pause)
+		}
+		if err := task.Pause(ctx, pause); err != nil {
 			return err
 		}
 		st := l.cfg.Raft.State()

@@ -159,7 +159,7 @@ func (l *Leader) moveVoters(ctx context.Context) error {
 		if moved && err == nil {
 			continue
 		}
-		if err := wake.Pause(ctx, reconcilePause, l.signed); err != nil {
+		if err := wake.Pause(ctx, wake.Align(reconcilePause), l.signed); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/wake"
 )
 
 // Config configures a Holder.
@@ -111,7 +112,7 @@ func (h *Holder) Run(ctx context.Context) error {
 
 // pause returns the time until the next check, unless something changes before.
 func (h *Holder) pause(w Want) time.Duration {
-	wait := round
+	wait := wake.Align(round)
 	if w.Left > 0 {
 		wait = min(wait, w.Left) // nothing signals the end of the lease
 	}

@@ -23,6 +23,7 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/paths"
 	"rolekey/internal/sdnotify"
+	"rolekey/internal/wake"
 	"rolekey/masterd"
 )
 
@@ -104,6 +105,7 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 	if err := harden(); err != nil {
 		return err
 	}
+	wake.StartTicks()
 	log := newLog(stderr, cfg.LogLevel)
 	cfg.Log = log
 	log.Info("starting", zap.String("version", buildinfo.Version()))

@@ -28,6 +28,7 @@ import (
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/sessionkey"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/noded"
 	"rolekey/rpc"
 	"rolekey/tools/internal/optionrules"
@@ -158,6 +159,7 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 		// More processors would cost more than they gain.
 		runtime.GOMAXPROCS(1)
 	}
+	wake.StartTicks()
 	cfg.Log, cfg.Program = newLogger(log, cfg.LogLevel), ownLink()
 	defer func() { _ = cfg.Log.Sync() }() // stderr may not be syncable
 	d, err := noded.New(cfg)
