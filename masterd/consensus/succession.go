@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 )
 
 // Raft replaces a leader that has been silent for Timing.Heartbeat. This time must be
@@ -83,7 +84,7 @@ func (n *Node) watchLeader(ctx context.Context) {
 	silence := n.cfg.Timing.Heartbeat / quiet
 	var leader, replaced raft.ServerID
 	for asks := 0; ; asks = max(0, asks-1) { // repeats the check so many times, whatever happens
-		wait := max(silence/4, silence-n.measureSilence())
+		wait := chooseWatchPause(leader == n.cfg.ID && n.Leads(), silence, n.measureSilence())
 		if asks > 0 {
 			wait = askPause
 		}
@@ -114,6 +115,15 @@ func (n *Node) watchLeader(ctx context.Context) {
 			replaced = leader
 		}
 	}
+}
+
+// chooseWatchPause returns the time until a voter checks again whether its leader has been silent
+// for limit. A node that leads has no leader yet, so none can reach the limit sooner.
+func chooseWatchPause(leads bool, limit, silent time.Duration) time.Duration {
+	if leads {
+		return wake.Align(limit)
+	}
+	return max(limit/4, limit-silent)
 }
 
 // measureSilence returns how long this node has had no contact with a leader or with a candidate

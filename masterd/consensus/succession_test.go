@@ -166,3 +166,20 @@ func TestOneVoterDeposesNobody(t *testing.T) {
 		}
 	})
 }
+
+// TestWatchPause: a voter looks when the silence can have reached its limit, and not more often.
+func TestWatchPause(t *testing.T) {
+	for _, c := range []struct {
+		leads        bool
+		silent, want time.Duration
+	}{
+		{true, time.Hour, time.Second},
+		{false, 0, time.Second},
+		{false, 600 * time.Millisecond, 400 * time.Millisecond},
+		{false, time.Hour, 250 * time.Millisecond},
+	} {
+		if got := chooseWatchPause(c.leads, time.Second, c.silent); got != c.want {
+			t.Errorf("leads: %t, silent for %s: pause of %s, want %s", c.leads, c.silent, got, c.want)
+		}
+	}
+}
