@@ -82,31 +82,6 @@ func (b *bench) output(ctx context.Context, args ...string) ([]byte, time.Durati
 	return out, time.Since(start), nil
 }
 
-// idle is the pause before the daemons' memory is measured.
-const idle = 5 * time.Second
-
-func (b *bench) memory(ctx context.Context) error {
-	// why-sleep: this measures idle daemons.
-	time.Sleep(idle)
-	all, err := b.c.Nodes(ctx)
-	if err != nil {
-		return err
-	}
-	var noded, masterd []float64
-	for _, n := range all {
-		for pid, into := range map[int]*[]float64{n.PIDs.Noded: &noded, n.PIDs.Masterd: &masterd} {
-			rss, err := kit.RSS(pid)
-			if err != nil {
-				return err
-			}
-			*into = append(*into, float64(rss)/(1<<20))
-		}
-	}
-	show("noded, resident memory, idle", "MiB", noded, atMost(30))
-	show("masterd, resident memory, idle", "MiB", masterd, target{})
-	return nil
-}
-
 // roles promotes and demotes node4.
 func (b *bench) roles(ctx context.Context) error {
 	var promote, demote, refused, refusedCommand []float64

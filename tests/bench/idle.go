@@ -3,44 +3,137 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
+
+	"rolekey/internal/lab"
 )
 
 const (
-	idleStart = 5 * time.Second  // after this time a new cluster is idle
-	idleRound = 10 * time.Second // contains at least one heartbeat, one probe and one check of the files
+	idleStart  = 10 * time.Second // after this time a new cluster is idle
+	idleWindow = 40 * time.Second // a third of the lease, so it contains one beacon
 )
 
-// idle measures the processor time of a cluster without any requests.
+// idleRoles are the roles in a cluster with three candidates.
+var idleRoles = []string{"master", "other voter", "regular node"}
+
+// usage is what noded and masterd of one node have used together.
+type usage struct {
+	cpu     float64 // in milliseconds
+	wakeUps float64 // of all threads, including those of Go's runtime
+}
+
+// idle measures the processor time and the wake-ups of a cluster without any requests.
 func (b *bench) idle(ctx context.Context) error {
+	nodes, err := b.c.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	roles, err := b.readIdleRoles(ctx)
+	if err != nil {
+		return err
+	}
 	if err := wait(ctx, idleStart); err != nil {
 		return err
 	}
-	var whole, node []float64
-	for range max(2, b.rounds/5) {
-		before, err := readCPU(ctx, b.c)
-		if err != nil {
-			return err
-		}
-		began := time.Now()
-		if err := wait(ctx, idleRound); err != nil {
-			return err
-		}
-		after, err := readCPU(ctx, b.c)
-		if err != nil {
-			return err
-		}
-		used := after.since(before)
-		share := 100 * (used.noded + used.masterd) / ms(time.Since(began))
-		whole, node = append(whole, share), append(node, share/float64(b.nodes))
+	rates, err := measureRates(ctx, nodes)
+	if err != nil {
+		return err
 	}
-	var most target
-	if b.nodes == 64 {
-		most = atMost(20)
+	var mean float64
+	shares, wakeUps := map[string][]float64{}, map[string][]float64{}
+	for i, n := range nodes {
+		role, share := roles[n.UUID], rates[i].cpu/10 // 10 ms in a second are 1 %
+		shares[role], wakeUps[role] = append(shares[role], share), append(wakeUps[role], rates[i].wakeUps)
+		mean += share / float64(len(nodes))
 	}
-	show(fmt.Sprintf("idle, %d nodes, of one core", b.nodes), "%", whole, most)
-	show(fmt.Sprintf("idle, %d nodes, of one core, for each node", b.nodes), "%", node, atMost(0.3))
+	name := fmt.Sprintf("idle, %d nodes: ", len(nodes))
+	show(name+"share of a core, mean of all nodes", "%", []float64{mean}, atMost(0.1))
+	for _, role := range idleRoles {
+		show(name+"share of a core, "+role, "%", shares[role], target{})
+		show(name+"wake-ups of threads, "+role, "/s", wakeUps[role], target{})
+	}
 	return nil
+}
+
+// readIdleRoles returns one of idleRoles for the UUID of each node.
+func (b *bench) readIdleRoles(ctx context.Context) (map[string]string, error) {
+	m, err := b.c.ReadMap(ctx, b.master.Name)
+	if err != nil {
+		return nil, err
+	}
+	roles := map[string]string{}
+	for _, n := range m.Nodes {
+		roles[n.UUID.String()] = idleRoles[2]
+	}
+	for _, c := range m.Candidates {
+		roles[c.UUID.String()] = idleRoles[1]
+	}
+	roles[m.Master.String()] = idleRoles[0]
+	return roles, nil
+}
+
+// measureRates returns what each node uses in a second, on average over one window.
+func measureRates(ctx context.Context, nodes []lab.Node) ([]usage, error) {
+	began := time.Now()
+	before, err := readUsage(nodes)
+	if err != nil {
+		return nil, err
+	}
+	if err := wait(ctx, idleWindow); err != nil {
+		return nil, err
+	}
+	seconds := time.Since(began).Seconds()
+	rates, err := readUsage(nodes)
+	for i, after := range rates {
+		rates[i] = usage{(after.cpu - before[i].cpu) / seconds, (after.wakeUps - before[i].wakeUps) / seconds}
+	}
+	return rates, err
+}
+
+// readUsage returns what each node has used so far.
+func readUsage(nodes []lab.Node) ([]usage, error) {
+	all := make([]usage, len(nodes))
+	for i, n := range nodes {
+		for _, pid := range []int{n.PIDs.Noded, n.PIDs.Masterd} {
+			cpu, err := processCPU(pid)
+			if err != nil {
+				return nil, err
+			}
+			wakeUps, err := countWakeUps(pid)
+			if err != nil {
+				return nil, err
+			}
+			all[i] = usage{all[i].cpu + cpu, all[i].wakeUps + wakeUps}
+		}
+	}
+	return all, nil
+}
+
+// countWakeUps returns how often the threads of a process have gone to sleep.
+func countWakeUps(pid int) (sum float64, err error) {
+	folder := fmt.Sprintf("/proc/%d/task", pid)
+	threads, err := os.ReadDir(folder)
+	if err != nil {
+		return 0, fmt.Errorf("count wake-ups: %w", err)
+	}
+	for _, t := range threads {
+		n, err := readNumber(filepath.Join(folder, t.Name(), "status"), "voluntary_ctxt_switches")
+		if err != nil {
+			return 0, err
+		}
+		sum += n
+	}
+	return sum, nil
+}
+
+// readNumber returns the number with this name in a file of /proc, without its unit.
+func readNumber(path, name string) (n float64, err error) {
+	if _, err := fmt.Sscan(fact(path, name), &n); err != nil {
+		return 0, fmt.Errorf("read %s in %s: %w", name, path, err)
+	}
+	return n, nil
 }
 
 func wait(ctx context.Context, d time.Duration) error {
