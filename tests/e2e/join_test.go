@@ -231,6 +231,14 @@ func exitCodes(w *world) {
 
 func removeAndReturn(w *world) {
 	n := w.others("node1", w.master())[0]
+	// After the restart of a voter, raft pauses for seconds before it sends it the log again.
+	w.until("the other voters are a majority", func(context.Context) error {
+		r, err := w.tryAdmin("gnt-node", "remove", "--dry-run", n.Name)
+		if err == nil {
+			err = r.Want(0)
+		}
+		return err
+	})
 	w.admin(0, "gnt-node", "remove", n.Name)
 	w.until(n.Name+" has destroyed its keys", func(context.Context) error { return left(n) })
 	w.expect(1, "already", n.Name, w.token(n.Name), "noded", "join", "-")
