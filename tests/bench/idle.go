@@ -18,8 +18,8 @@ const (
 // idleRoles are the roles in a cluster with three candidates.
 var idleRoles = []string{"master", "other voter", "regular node"}
 
-// usage is what noded and masterd of one node have used together.
-type usage struct {
+// nodeUsage is what noded and masterd of one node have used together.
+type nodeUsage struct {
 	cpu     float64 // in milliseconds
 	wakeUps float64 // of all threads, including those of Go's runtime
 }
@@ -75,7 +75,7 @@ func (b *bench) readIdleRoles(ctx context.Context) (map[string]string, error) {
 }
 
 // measureRates returns what each node uses in a second, on average over one window.
-func measureRates(ctx context.Context, nodes []lab.Node) ([]usage, error) {
+func measureRates(ctx context.Context, nodes []lab.Node) ([]nodeUsage, error) {
 	began := time.Now()
 	before, err := readUsage(nodes)
 	if err != nil {
@@ -87,14 +87,14 @@ func measureRates(ctx context.Context, nodes []lab.Node) ([]usage, error) {
 	seconds := time.Since(began).Seconds()
 	rates, err := readUsage(nodes)
 	for i, after := range rates {
-		rates[i] = usage{(after.cpu - before[i].cpu) / seconds, (after.wakeUps - before[i].wakeUps) / seconds}
+		rates[i] = nodeUsage{(after.cpu - before[i].cpu) / seconds, (after.wakeUps - before[i].wakeUps) / seconds}
 	}
 	return rates, err
 }
 
 // readUsage returns what each node has used so far.
-func readUsage(nodes []lab.Node) ([]usage, error) {
-	all := make([]usage, len(nodes))
+func readUsage(nodes []lab.Node) ([]nodeUsage, error) {
+	all := make([]nodeUsage, len(nodes))
 	for i, n := range nodes {
 		for _, pid := range []int{n.PIDs.Noded, n.PIDs.Masterd} {
 			cpu, err := processCPU(pid)
@@ -105,7 +105,7 @@ func readUsage(nodes []lab.Node) ([]usage, error) {
 			if err != nil {
 				return nil, err
 			}
-			all[i] = usage{all[i].cpu + cpu, all[i].wakeUps + wakeUps}
+			all[i] = nodeUsage{all[i].cpu + cpu, all[i].wakeUps + wakeUps}
 		}
 	}
 	return all, nil
