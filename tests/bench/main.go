@@ -68,7 +68,7 @@ var alone = []struct {
 	{"reach", insideEach("reach", 8)},
 	{"rapi", remoteAPI},
 	{"verify", verifyLayouts},
-	{"idle", insideEach("idle", 8, 64)},
+	{"idle", insideEach("idle", 8)},
 	{"gate", func(ctx context.Context, _ int) error { return gate(ctx) }},
 }
 
