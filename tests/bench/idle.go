@@ -77,7 +77,7 @@ func (b *bench) readIdleRoles(ctx context.Context) (map[string]string, error) {
 // measureRates returns what each node uses in a second, on average over one window.
 func measureRates(ctx context.Context, nodes []lab.Node) ([]nodeUsage, error) {
 	began := time.Now()
-	before, err := readUsage(nodes)
+	before, err := readNodeUsage(nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -85,15 +85,15 @@ func measureRates(ctx context.Context, nodes []lab.Node) ([]nodeUsage, error) {
 		return nil, err
 	}
 	seconds := time.Since(began).Seconds()
-	rates, err := readUsage(nodes)
+	rates, err := readNodeUsage(nodes)
 	for i, after := range rates {
 		rates[i] = nodeUsage{(after.cpu - before[i].cpu) / seconds, (after.wakeUps - before[i].wakeUps) / seconds}
 	}
 	return rates, err
 }
 
-// readUsage returns what each node has used so far.
-func readUsage(nodes []lab.Node) ([]nodeUsage, error) {
+// readNodeUsage returns what each node has used so far.
+func readNodeUsage(nodes []lab.Node) ([]nodeUsage, error) {
 	all := make([]nodeUsage, len(nodes))
 	for i, n := range nodes {
 		for _, pid := range []int{n.PIDs.Noded, n.PIDs.Masterd} {
