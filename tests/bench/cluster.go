@@ -84,7 +84,7 @@ func (b *bench) output(ctx context.Context, args ...string) ([]byte, time.Durati
 
 // roles promotes and demotes node4.
 func (b *bench) roles(ctx context.Context) error {
-	var promote, demote, refused, refusedCommand []float64
+	var promote, demote, refusedCommand []float64
 	for range b.rounds {
 		took, err := b.command(ctx, "gnt-node", "modify", "-C", "yes", "node4")
 		if err != nil {
@@ -98,31 +98,11 @@ func (b *bench) roles(ctx context.Context) error {
 			return err
 		}
 		refusedCommand = append(refusedCommand, ms(end.Sub(start)))
-		if _, err := b.command(ctx, "gnt-node", "modify", "-C", "yes", "node4"); err != nil {
-			return err
-		}
-		if start, end, err = b.watched(ctx, func() (time.Duration, error) { return 0, b.request(ctx) }, nil); err != nil {
-			return err
-		}
-		refused = append(refused, ms(end.Sub(start)))
 	}
 	show("gnt-node modify -C yes: wall time of the command", "ms", promote, atMost(150))
 	show("gnt-node modify -C no: wall time of the command", "ms", demote, atMost(150))
-	show("last of 4 nodes refuses, after the demotion's request", "ms", refused, atMost(50))
 	show("last of 4 nodes refuses, after the command's start", "ms", refusedCommand, target{})
 	return nil
-}
-
-// request demotes node4 with the same request as the command.
-func (b *bench) request(ctx context.Context) error {
-	r := kit.NewRAPI(b.master)
-	defer r.Close()
-	job, err := r.Modify(ctx, "node4", map[string]bool{"master_candidate": false})
-	if err != nil {
-		return err
-	}
-	_, err = kit.Until(ctx, patience, func(ctx context.Context) error { return r.Done(ctx, job) })
-	return err
 }
 
 // watched demotes node4 while it calls all other nodes with node4's certificate. It returns the
@@ -132,15 +112,7 @@ func (b *bench) watched(ctx context.Context, demote func() (time.Duration, error
 	if err != nil {
 		return start, end, err
 	}
-	l, err := kit.Steal(node4)
-	if err != nil {
-		return start, end, err
-	}
-	others, err := b.c.Others(ctx, "node4")
-	if err != nil {
-		return start, end, err
-	}
-	siege, err := kit.LaySiege(ctx, l.Caller(l.Candidate), b.c.NodedOf(others)...)
+	siege, err := b.laySiege(ctx, node4)
 	if err != nil {
 		return start, end, err
 	}
@@ -150,9 +122,7 @@ func (b *bench) watched(ctx context.Context, demote func() (time.Duration, error
 	if err = errors.Join(err, lerr); err != nil {
 		return start, end, err
 	}
-	if times != nil {
-		*times = append(*times, ms(took))
-	}
+	*times = append(*times, ms(took))
 	return start, kit.Last(falls), nil
 }
 

@@ -17,8 +17,8 @@ import (
 // sizes are the sizes of the clusters in which role changes are compared.
 var sizes = []int{4, 8, 16, 32}
 
-// rest is the pause before each change.
-const rest = time.Second
+// rest is the pause after each change. Nodes postpone some of its work by up to half a second.
+const rest = 600 * time.Millisecond
 
 // grown is one cluster. The benchmark uses it from outside of its network, by sockets in the
 // file system.
@@ -139,8 +139,6 @@ func (g *grown) round(ctx context.Context, counts bool) error {
 
 // change makes one change and waits for its end.
 func (g *grown) change(ctx context.Context, candidate bool, r *roleTimes) error {
-	// why-sleep: the previous change may still cause work in the background.
-	time.Sleep(rest)
 	before, err := readCPU(ctx, g.cluster)
 	if err != nil {
 		return err
@@ -219,7 +217,7 @@ func showCPU(what string, r roleTimes) {
 	}{
 		{"noded", r.now, func(t cputime) float64 { return t.noded }},
 		{"masterd", r.now, func(t cputime) float64 { return t.masterd }},
-		{"both, and 1 s on", r.all, func(t cputime) float64 { return t.noded + t.masterd }},
+		{"both, and " + rest.String() + " on", r.all, func(t cputime) float64 { return t.noded + t.masterd }},
 	} {
 		var values []float64
 		for _, t := range part.of {

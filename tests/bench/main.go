@@ -44,6 +44,7 @@ var layouts = []layout{
 	{lab.Config{Nodes: 5, CandidatePoolSize: 3}, []part{
 		{"memory", (*bench).memory},
 		{"roles", (*bench).roles},
+		{"floor", (*bench).floor},
 		{"start", (*bench).coldStart},
 		{"authorize", (*bench).authorize},
 		{"handover", (*bench).handover},
@@ -79,6 +80,7 @@ var usualRounds = map[string]int{
 	"authorize": 3,
 	"failover":  20,
 	"ganeti":    3,
+	"growth":    4,
 	"jobs":      6,
 	"people":    5,
 	"rapi":      5,
