@@ -8,6 +8,7 @@ import (
 
 	"rolekey/internal/remaining"
 	"rolekey/internal/waittest"
+	"rolekey/tests/internal/scenario"
 )
 
 const release = "rolekey ganeti release"
@@ -52,7 +53,10 @@ func (w *world) manageOwnKeys(t *testing.T) {
 
 	Must(t, w.Node(2), "install -m 600 "+ganetiKey+" copy")
 	Must(t, w.master, "gnt-cluster renew-crypto -f --new-ssh-keys --no-ssh-key-check")
-	w.wantRefusals(t, w.Node(2), "copy")
+	// Ganeti leaves the old key on the other candidates, except on its master.
+	for _, to := range []string{"node1", "node3", "node5"} {
+		scenario.WantRefusal(t, w.Node(2), onlyKey+"copy "+to)
+	}
 	w.wantReleased(t)
 }
 
