@@ -96,8 +96,14 @@ func (d *disabling) disableIn(ctx context.Context, s keySource) ([]rpc.DisabledL
 
 // commentOutPatiently waits a moment for another process that writes the file.
 func commentOutPatiently(ctx context.Context, file sshkeys.File, choose func([]byte) []int) error {
+	return writePatiently(ctx, func() error { return file.CommentOut(choose) })
+}
+
+// writePatiently repeats a write for a moment while another process has the file open. That may be a
+// child of noded, which has a copy of the last write's descriptor until it has executed its program.
+func writePatiently(ctx context.Context, write func() error) error {
 	for try := 1; ; try++ {
-		err := file.CommentOut(choose)
+		err := write()
 		if !errors.Is(err, sshkeys.ErrWriting) || try == writerTries || wake.Pause(ctx, writerWait, nil) != nil {
 			return err
 		}

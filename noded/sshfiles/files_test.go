@@ -109,6 +109,24 @@ func testWriterThatNeverEnds(t *testing.T) {
 	}
 }
 
+// TestLeaveWaitsForABriefWriter: a child that is being started has the file open for a moment.
+func TestLeaveWaitsForABriefWriter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t)
+		if err := m.Authorize(t.Context(), view(time.Hour), fresh()); err != nil {
+			t.Fatal(err)
+		}
+		f, err := os.OpenFile(m.keys, os.O_WRONLY, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(writerWait/2, func() { _ = f.Close() })
+		if err := m.Remove(t.Context()); err != nil || strings.Contains(m.read(m.keys), "ROLEKEY") {
+			t.Errorf("error %v, file is\n%s", err, m.read(m.keys))
+		}
+	})
+}
+
 // TestKeyFileNamedInTheConfiguration: noded.toml may choose a file that is not the first of sshd's list.
 func TestKeyFileNamedInTheConfiguration(t *testing.T) {
 	m := newMachine(t)

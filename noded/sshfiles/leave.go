@@ -32,7 +32,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(set)}
 	var kept []sshkeys.PersonLine
 	if deleteAdminKeys {
-		err = f.dropKept(set, func(sshkeys.PersonLine) bool { return true })
+		err = writePatiently(ctx, func() error { return f.dropKept(set, func(sshkeys.PersonLine) bool { return true }) })
 	} else if reply.NoOwnKey {
 		kept, err = f.currentPeople(set)
 	}
@@ -48,9 +48,12 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	if len(set.Targets) > 0 {
 		reply.File = set.Targets[0].Path
 	}
-	_, err = f.put(set, sshkeys.KeptBlock(f.cfg.Cluster, kept))
+	err = writePatiently(ctx, func() error {
+		_, err := f.put(set, sshkeys.KeptBlock(f.cfg.Cluster, kept))
+		return err
+	})
 	f.marker.deleteMarks(f.keys.places.list, nil)
-	return reply, errors.Join(err, f.removeClient(set, f.cfg.Cluster))
+	return reply, errors.Join(err, writePatiently(ctx, func() error { return f.removeClient(set, f.cfg.Cluster) }))
 }
 
 // DeleteKept deletes the lines that clusters have left behind. The machine need not be in one.
@@ -61,9 +64,11 @@ func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found boo
 	if err != nil {
 		return reply, false, err
 	}
-	err = f.dropKept(set, func(sshkeys.PersonLine) bool {
-		found = true
-		return true
+	err = writePatiently(ctx, func() error {
+		return f.dropKept(set, func(sshkeys.PersonLine) bool {
+			found = true
+			return true
+		})
 	})
 	return rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(set)}, found, err
 }
