@@ -85,7 +85,7 @@ func TestPinsMatchOnlyNodes(t *testing.T) {
 
 func TestBadPinsNeverTakeEffect(t *testing.T) {
 	m := newMachine(t)
-	expectError(t, m.PinHostKeys(t.Context()), "no roster")
+	expectError(t, m.PinHostKeys(t.Context()), "read the roster")
 	m.saveRoster(candmaptest.RosterNode(1))
 	m.writeScript("/old/ssh", "#!/bin/sh\necho 'OpenSSH_8.4p1 Debian' >&2\n")
 	m.writeScript("/strict/ssh", "#!/bin/sh\n[ $1 = -V ] || { echo 'Bad configuration option' >&2; exit 255; }\necho OpenSSH_10.0p2 >&2\n")

@@ -30,9 +30,10 @@ func (l *Local) RestoreKeys(ctx context.Context, r ganeti.Restoration) error {
 	return l.changeFiles(ctx, func() error {
 		return runSteps(
 			func() error { return l.writeOffer(ctx) },
+			// A later run recognises the authorized keys by this list.
+			func() error { return writeOthersFile(l.inGaneti(listedFile), renderListed(r.Listed), 0o600, nil) },
 			func() error { return l.authorizeLines(ctx, r.Authorize) },
 			func() error { return writeOthersFile(l.inGaneti("known_hosts"), joinLines(r.KnownHosts), 0o644, nil) },
-			func() error { return writeOthersFile(l.inGaneti(listedFile), renderListed(r.Listed), 0o600, nil) },
 		)
 	})
 }

@@ -63,13 +63,18 @@ func (r *run) restoreKeys(ctx context.Context) error {
 	if err := r.removeUnwanted(ctx, plan); err != nil {
 		return err
 	}
-	err = r.changeNodes(ctx, r.listReached(), func(n ganeti.Node, m ganeti.Machine) error {
-		return m.RestoreKeys(ctx, plan.buildRestoration(n.Name))
-	})
-	if err == nil {
-		r.Print("Gave Ganeti's keys back on %d of %d nodes", len(r.listReached()), len(r.cfg.Nodes))
+	// The master comes first. If the run is interrupted, its list names every key that is authorized anywhere.
+	for _, isMaster := range []bool{true, false} {
+		nodes := selectNodes(r.listReached(), func(n ganeti.Node) bool { return (n.Name == r.Self) == isMaster })
+		err := r.changeNodes(ctx, nodes, func(n ganeti.Node, m ganeti.Machine) error {
+			return m.RestoreKeys(ctx, plan.buildRestoration(n.Name))
+		})
+		if err != nil {
+			return err
+		}
 	}
-	return err
+	r.Print("Gave Ganeti's keys back on %d of %d nodes", len(r.listReached()), len(r.cfg.Nodes))
+	return nil
 }
 
 // collectKeys has each node make the keys that it lacks. Only public keys leave it.
