@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rolekey/internal/waittest"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
 )
@@ -16,7 +17,7 @@ import (
 func TestDrainWaitsOnlyForLoginsUnderWay(t *testing.T) {
 	const candidate, stranger = "127.77.0.31", "127.77.0.32"
 	d := sshdtest.Start(t, sshdtest.OwnAddress(), "LoginGraceTime 0", "key")
-	f := processes.LoginFilter{From: []netip.Prefix{netip.MustParsePrefix(candidate + "/32")}, Local: []netip.Addr{d.Addr.Addr()}}
+	f := processes.LoginFilter{From: []netip.Prefix{netip.MustParsePrefix(candidate + "/32")}, Local: []netip.Addr{d.Addr.Addr()}, Port: d.Addr.Port()}
 	drain := func() (took time.Duration) {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
@@ -39,6 +40,10 @@ func TestDrainWaitsOnlyForLoginsUnderWay(t *testing.T) {
 		t.Errorf("no login is under way, and it waits for %s", took)
 	}
 	dial(candidate)
+	waittest.Wait{}.UntilTrue(t, "the kernel lists the connection", func() bool {
+		undecided, _ := processes.System.UndecidedLogins(f)
+		return len(undecided) > 0
+	})
 	if took := drain(); took != drainTime {
 		t.Errorf("a login is under way, and it waits for %s", took)
 	}
