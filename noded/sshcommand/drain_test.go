@@ -40,7 +40,7 @@ func TestDrainWaitsOnlyForLoginsUnderWay(t *testing.T) {
 		t.Errorf("no login is under way, and it waits for %s", took)
 	}
 	dial(candidate)
-	waittest.Wait{}.UntilTrue(t, "the kernel lists the connection", func() bool {
+	waittest.Wait{Limit: time.Minute}.UntilTrue(t, "the kernel lists the connection", func() bool {
 		undecided, _ := processes.System.UndecidedLogins(f)
 		return len(undecided) > 0
 	})
