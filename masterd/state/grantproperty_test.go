@@ -196,6 +196,11 @@ func (g *ledger) follow(before, after *state.State, body any) {
 		if c, ok := body.(state.GrantsConfirm); ok && slices.Contains(c.Nodes, id) {
 			had, hadNames, gives = nil, nil, true
 		}
+		if c, ok := body.(state.NodeChange); ok && c.Node == id && after.FeatureLevel >= state.LevelScopes {
+			for _, tag := range c.AddTags {
+				delete(had, "tag:"+tag) // root also gives a tag that others have added already
+			}
+		}
 		for s, is := range to {
 			g.sure[id][s] = is && (g.sure[id][s] || gives && !had[s])
 		}

@@ -84,6 +84,24 @@ func TestG5GrantFollowsTag(t *testing.T) {
 	}
 }
 
+// TestG5RootConfirmsTagByAddingIt: a tag that came over the remote API gives no grant until
+// root adds it, too.
+func TestG5RootConfirmsTagByAddingIt(t *testing.T) {
+	l := granting(t)
+	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
+	l.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{json.RawMessage(`{"OP_ID":"X","rapi":true}`)}, Summary: []string{"X"}})
+	for range 2 {
+		l.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), AddTags: []string{"db"}, Job: &state.JobUpdate{ID: 1}})
+		if got := gets(l, 2); !slices.Equal(got, []string{"token"}) {
+			t.Fatalf("with the tag from the remote API: %q", got)
+		}
+	}
+	l.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), AddTags: []string{"db"}})
+	if got := gets(l, 2); !slices.Equal(got, []string{"postgres", "token"}) {
+		t.Fatalf("with the tag from root: %q", got)
+	}
+}
+
 func TestGrantsInSnapshot(t *testing.T) {
 	l := granting(t)
 	secret := append(make([]byte, grants.SaltSize), "very secret"...)
