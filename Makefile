@@ -49,6 +49,8 @@ TESTS ?= $(call packages,$(CLUSTERS),-v)
 STORY ?= ^(TestFoundAndJoin|TestNodeCommands|TestMachinesFollowRoles|TestW.*)$$
 TESTFLAGS ?=
 FUZZTIME ?= 10s
+# Property tests try the same cases in each run, except in make fuzz. 0 is a random seed.
+export RAPID_SEED ?= 1
 
 GOFUMPT_VERSION := v0.12.0
 STATICCHECK_VERSION := v0.8.2
@@ -169,7 +171,7 @@ soak: build ## Change a role a second for SECONDS in a real cluster, and fail if
 	@$(SSHD); $(GO) run -buildvcs=false ./tests/soak -seconds $(or $(SECONDS),3600)
 
 .PHONY: fuzz
-fuzz: ## Run every fuzz target for FUZZTIME.
+fuzz: ## Run every fuzz target for FUZZTIME, and the property tests with new cases.
 	@tools/install/fuzz.sh $(FUZZTIME)
 
 .PHONY: lint
