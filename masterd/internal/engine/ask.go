@@ -62,10 +62,18 @@ func IsNotReady(err error) bool {
 	case cluster.CodeBusy, cluster.CodeMapStale, cluster.CodeNoMap,
 		cluster.CodeMapOlder: // it has a newer map than the order names; the master will have it in a moment
 		return true
+	case cluster.CodeNotMaster: // it was away during a change of master, and fetches the newest map by itself
+		return isFromNode(err)
 	}
 	// The node has an older map than the order names, because it was restarted while the map was
 	// delivered. The reconciler repeats that.
 	return errors.As(err, new(*rpc.StampError))
+}
+
+// isFromNode reports whether the code of an error comes from a call to a node. rpc names the node in those.
+func isFromNode(err error) bool {
+	e, ok := errors.AsType[*cluster.Error](err)
+	return ok && e.Node != ""
 }
 
 // AwaitChannel waits for a channel; its error is the reason why ctx ended first.

@@ -97,8 +97,9 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 	return context.Cause(ctx)
 }
 
-// isLeadershipLost reports whether an error says that this node is not the master any more.
+// isLeadershipLost reports whether an error says that this node is not the master any more. A node's
+// answer does not: it may have missed a change of master. If it is right, the next commit fails.
 func isLeadershipLost(err error) bool {
 	c := cluster.CodeOf(err)
-	return c == cluster.CodeNotMaster || c == cluster.CodeNoQuorum
+	return (c == cluster.CodeNotMaster || c == cluster.CodeNoQuorum) && !isFromNode(err)
 }

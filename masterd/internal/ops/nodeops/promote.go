@@ -99,12 +99,6 @@ func runPromotion(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 	return nil
 }
 
-// isTransientOrBehind also accepts the refusal of a node that was away during a change of master. It
-// fetches the newest map by itself.
-func isTransientOrBehind(err error) bool {
-	return engine.IsTransient(err) || cluster.CodeOf(err) == cluster.CodeNotMaster
-}
-
 // createKeys has the node make its keys, checks them, and issues the certificate. These
 // keys open nothing until the map lists them.
 func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.CandidateKeys, []byte, error) {
@@ -118,7 +112,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	n := s.Node(id)
 	req := nodekeys.KeyRequest(s, n, nil)
 	// The node gets a shared key only after the commit, from installKeys.
-	keys, err := nodekeys.WithRetry(r.Master, isTransientOrBehind).KeyCreate(ctx, id, req)
+	keys, err := nodekeys.WithRetry(r.Master, engine.IsTransient).KeyCreate(ctx, id, req)
 	if err != nil {
 		return nil, nil, fmt.Errorf("node %s does not make its candidate keys: %w", n.Name, err)
 	}
