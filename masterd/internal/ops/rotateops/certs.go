@@ -158,6 +158,9 @@ func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeI
 	}
 	var certs []state.NodeCerts
 	for _, n := range g.listNodes() {
+		if ctx.Err() != nil { // a thousand nodes take half a second, and a revocation may be waiting
+			return context.Cause(ctx)
+		}
 		reply, ok := answers[n.UUID]
 		if !ok {
 			continue
