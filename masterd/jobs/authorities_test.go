@@ -175,15 +175,15 @@ func TestG7AuthoritiesMasterDiesAtAnyPoint(t *testing.T) {
 	}
 }
 
-// TestSlowNodeDelaysNoOtherJob: a node that never gets new certificates may be one whose role the
-// next job takes away.
+// TestSlowNodeDelaysNoOtherJob: a renewal does not wait for a node that never gets new certificates
+// while a job that cannot pass it is queued.
 func TestSlowNodeDelaysNoOtherJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 4, 3)
 		w.grant()
 		w.at(4).services.spoil = func(r *rpc.GrantsReport) { r.Grants = []rpc.GrantReport{{Name: "all", Outdated: true}} }
 		id := w.submit(newAuthorities)
-		w.submit(modify(4, `"offline":true`))
+		w.submit(modify(4, `"vm_capable":false`))
 		began := time.Now()
 		j := w.finish(id)
 		if took := time.Since(began); j.Status != state.JobSuccess || !HasFormerRoots(w.State()) || took > 3*time.Second {

@@ -95,6 +95,17 @@ func TestSyncDemotionPassesSlowJobs(t *testing.T) {
 	})
 }
 
+func TestSyncDemotionPassesRenewal(t *testing.T) {
+	runBesideGaneti(t, func(t *testing.T, w *queueWorld) {
+		await, renewal := w.stopAt(2), w.ask(rootActor, renewCA)
+		w.start()
+		await()
+		w.storeRoles([]int{1, 2}, 3, 4, 5)
+		w.expect(w.ask(syncActor, modify(3, toRegular)), state.JobSuccess)
+		w.expect(renewal, state.JobSuccess)
+	})
+}
+
 func TestRootRevocationPassesSyncDemotion(t *testing.T) {
 	runBesideGaneti(t, func(t *testing.T, w *queueWorld) {
 		w.hangs = inPhase(rpc.HookNodeModify, rpc.HooksPre)

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -303,7 +304,10 @@ func TestOrderOfRandomQueues(t *testing.T) {
 				continue
 			}
 			got := engine.NextJob(w.State()).ID
-			earlier := queue[:slices.Index(queue, got)]
+			earlier := slices.Clone(queue[:slices.Index(queue, got)])
+			if of[got].revokes { // it passes renewals
+				earlier = slices.DeleteFunc(earlier, func(id int64) bool { return strings.Contains(of[id].op, opcode.ClusterRenewCrypto) })
+			}
 			urgent := slices.ContainsFunc(queue, func(id int64) bool { return of[id].revokes })
 			switch {
 			case !urgent && len(earlier) > 0:

@@ -32,9 +32,10 @@ const (
 // Nodes 1 to 3 of its 5 are candidates. bob has a certificate, and other is a RAPI user.
 type queueWorld struct {
 	*world
-	hangs       func(hooks.Call) bool // set before the master starts
-	afterChange func(context.Context) // likewise
-	stop        func()
+	hangs        func(hooks.Call) bool // set before the master starts
+	beforeChange func(context.Context) // likewise; not before the end of a job
+	afterChange  func(context.Context) // likewise
+	stop         func()
 
 	hookMu sync.Mutex
 	hooks  []string // as "cluster-modify pre"
@@ -67,6 +68,9 @@ func (w *queueWorld) Hooks(ctx context.Context, c hooks.Call) hooks.Report {
 }
 
 func (w *queueWorld) Change(ctx context.Context, kind string, body any, actor, request string) (Spread, error) {
+	if u, _ := body.(state.JobUpdate); w.beforeChange != nil && !u.Status.Ended() {
+		w.beforeChange(ctx)
+	}
 	spread, err := w.world.Change(ctx, kind, body, actor, request)
 	if w.afterChange != nil {
 		w.afterChange(ctx)

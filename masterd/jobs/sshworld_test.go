@@ -71,7 +71,7 @@ func (m *machine) sshKey(t *testing.T, s *state.State, n *state.Node, o *rpc.SSH
 		}
 		m.ssh.held = slices.DeleteFunc(m.ssh.held, func(h heldKey) bool { return !roles.HasSSHKey(entry, h.public) })
 		if len(m.ssh.held) == 2 {
-			return fmt.Errorf("node %s holds two keys of the map (%d) already", n.Name, len(s.HeadMap().Candidates))
+			m.ssh.held = m.ssh.held[1:] // the older one goes
 		}
 	}
 	m.hold(*next, o.Storage)

@@ -21,10 +21,13 @@ import (
 // later resumed as after a change of master. The order follows from the state alone, so
 // every master chooses the same job. A demotion by Ganeti's sync passes the same jobs as root's
 // revocations, but waits for these.
+//
+// Revocations also pass root's renewals. Root's other changes do not: they may change what a
+// renewal replaces.
 
 // SuspendGrace is how long a job that has committed its change may go on before it is
-// suspended. Most jobs end within that time, and their hooks need not run twice. A renewal of the
-// nodes' certificates gets no such time, because it takes many seconds in a large cluster.
+// suspended. Most jobs end within that time, and their hooks need not run twice. A renewal gets
+// no such time, because it takes many seconds in a large cluster.
 const SuspendGrace = time.Second
 
 // errSuspended is why the work for a job stops when a revocation goes first.
@@ -42,7 +45,7 @@ func NextJob(s *state.State) *state.Job {
 	if !slices.ContainsFunc(active, (*state.Job).IsRootRevocation) {
 		return chooseBesideSync(active)
 	}
-	own := slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsRootChange() })
+	own := passRenewals(slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsRootChange() }), (*state.Job).IsRootRevocation)
 	if i := slices.IndexFunc(own, func(j *state.Job) bool { return !isReporting(j) }); i > 0 && own[i].IsRootRevocation() {
 		return own[i]
 	}
@@ -54,7 +57,22 @@ func chooseBesideSync(active []*state.Job) *state.Job {
 	if !slices.ContainsFunc(active, (*state.Job).IsSyncDemotion) {
 		return active[0]
 	}
-	return active[slices.IndexFunc(active, func(j *state.Job) bool { return j.IsSyncDemotion() || j.IsRootChange() })]
+	ordered := slices.DeleteFunc(active, func(j *state.Job) bool { return !j.IsSyncDemotion() && !j.IsRootChange() })
+	return passRenewals(ordered, (*state.Job).IsSyncDemotion)[0]
+}
+
+// passRenewals leaves out the renewals if the first of the other jobs revokes.
+func passRenewals(queue []*state.Job, revokes func(*state.Job) bool) []*state.Job {
+	if others := slices.DeleteFunc(slices.Clone(queue), isRenewal); len(others) > 0 && revokes(others[0]) {
+		return others
+	}
+	return queue
+}
+
+// isRenewal reports whether a job only replaces keys or certificates. The short one that completes the
+// removal of a node does not count.
+func isRenewal(j *state.Job) bool {
+	return !j.HasOp(func(op opcode.Request) bool { return op.ID != opcode.ClusterRenewCrypto || op.AfterRemoval })
 }
 
 // isReporting reports whether a job has revoked the access of a person, and only waits for
@@ -69,7 +87,7 @@ func MustYield(s *state.State, running *state.Job) bool {
 	switch {
 	case first == nil || first.ID == running.ID || running.Status.Ended() || IsCancelPending(running):
 		return false
-	case running.IsRootChange() && (!isReporting(running) || first.ID < running.ID):
+	case running.IsRootChange() && (!isReporting(running) && !isRenewal(running) || first.ID < running.ID):
 		return false
 	case ops.HasTrait(running, ops.Yields):
 		return true
@@ -104,7 +122,7 @@ func (r *Runner) awaitYield(ctx context.Context, id int64) error {
 		switch j := s.Jobs[id]; {
 		case j == nil || !MustYield(s, j):
 			err = AwaitChannel(ctx, changed)
-		case graced || !j.HasCommitted() || j.HasOp(opcode.Request.RenewsOnlyNodeCerts):
+		case graced || !j.HasCommitted() || isRenewal(j):
 			return nil
 		default:
 			graced, err = true, task.Pause(ctx, SuspendGrace)

@@ -92,10 +92,12 @@ func (n *renewal) noteRotation(s *state.State, op ops.RenewRequest) {
 	}
 }
 
-// listOldAuthorities returns the authorities that have got no new root since the renewal began.
+// listOldAuthorities returns the authorities that have got no new root since the renewal began. With
+// --now they are those that still have an old one: a loss of role may have begun a rotation meanwhile.
 func (n *renewal) listOldAuthorities(s *state.State) (names []string) {
+	isOld := func(root state.GrantRoot) bool { return slices.Contains(n.Services, cluster.DigestOf(root.Cert)) }
 	for _, a := range rotation.ListAuthorities(s) {
-		if n.Rotation.coversAuthority(a.Name) && slices.Contains(n.Services, cluster.DigestOf(a.NewestRoot().Cert)) {
+		if n.Rotation.coversAuthority(a.Name) && (isOld(*a.NewestRoot()) || n.Rotation.Now && slices.ContainsFunc(a.Roots, isOld)) {
 			names = append(names, a.Name)
 		}
 	}

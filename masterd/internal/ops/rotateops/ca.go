@@ -22,10 +22,10 @@ import (
 // stays trusted until the node is back.
 func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	since := left.Renew.Since
-	if !isCANewer(r.State(), since, r.Now()) {
-		if err := switchCA(ctx, r, since); err != nil {
-			return err
-		}
+	if isCANewer(r.State(), since, r.Now()) {
+		warnOfKnownCA(r)
+	} else if err := switchCA(ctx, r, since); err != nil {
+		return err
 	}
 	warnOfWorkstations(r) // also if the rest fails or is canceled
 	g := &certRotation{Run: r, since: since, onward: true}
@@ -56,8 +56,8 @@ func isCANewer(s *state.State, since, now time.Time) bool {
 
 // switchCA has all nodes trust the next authority, and then issues certificates with it.
 func switchCA(ctx context.Context, r *engine.Run, since time.Time) error {
-	commit := func(c state.CAChange) error {
-		_, err := r.CommitPhase(ctx, state.KindCAChange, func(u *state.JobUpdate) any { c.Job = u; return c })
+	commit := func(c state.CAChange) error { return commitCAChange(ctx, r, c) }
+	if err := dropKnownCA(ctx, r); err != nil {
 		return err
 	}
 	if r.State().CA.Next == nil {
@@ -88,6 +88,11 @@ func switchCA(ctx context.Context, r *engine.Run, since time.Time) error {
 		return engine.ErrCanceled
 	}
 	return commit(state.CAChange{Step: state.CASwitch})
+}
+
+func commitCAChange(ctx context.Context, r *engine.Run, c state.CAChange) error {
+	_, err := r.CommitPhase(ctx, state.KindCAChange, func(u *state.JobUpdate) any { c.Job = u; return c })
+	return err
 }
 
 func makeCA(r *engine.Run, since time.Time) (*state.NextCA, error) {
@@ -149,7 +154,7 @@ func retireCA(ctx context.Context, r *engine.Run) error {
 		r.Log(fmt.Sprintf(" - WARNING: The previous authority stays trusted for at most %d days, until these nodes are renewed: %s", RenewLimit/(24*time.Hour), names))
 		return nil
 	}
-	_, err := r.CommitPhase(ctx, state.KindCAChange, func(u *state.JobUpdate) any { return state.CAChange{Step: state.CARetire, Job: u} })
+	err := commitCAChange(ctx, r, state.CAChange{Step: state.CARetire})
 	if err == nil {
 		r.Log(" - INFO: The nodes trust only the new authority")
 	}
@@ -186,8 +191,7 @@ const stepRenewDue roles.StepKind = "renew-due"
 
 func renewDue(ctx context.Context, r *engine.Run) error {
 	if r.State().CA.Next != nil { // left of a canceled change
-		_, err := r.CommitPhase(ctx, state.KindCAChange, func(u *state.JobUpdate) any { return state.CAChange{Step: state.CAAbort, Job: u} })
-		if err != nil {
+		if err := commitCAChange(ctx, r, state.CAChange{Step: state.CAAbort}); err != nil {
 			return err
 		}
 	}

@@ -43,7 +43,7 @@ func rotateSSHKeys(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	if s.FeatureLevel < state.LevelSSH {
 		return nil
 	}
-	g := &SSHRotation{Run: r, left: left, old: left.listRetired(s), fresh: map[cluster.NodeID]cluster.SSHKey{}, missed: map[cluster.NodeID]error{}}
+	g := &SSHRotation{Run: r, left: left, old: append(left.listRetired(s), listKnownShared(r, left)...), fresh: map[cluster.NodeID]cluster.SSHKey{}, missed: map[cluster.NodeID]error{}}
 	if s.Params.SSHSetup {
 		if err := g.prepareKeys(ctx); err != nil {
 			return fmt.Errorf("the SSH keys of the master candidates are not replaced yet%s: %w", g.describeRetry(), err)
