@@ -37,7 +37,7 @@ REAL := tests/ansible tests/check tests/e2e tests/faults tests/firststeps tests/
 CLUSTERS := internal/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster
 # It leaves out these slow tests, too; the list at the end of a run shows candidates. They do the
 # same very often, so test-all runs them without the race detector.
-SLOW := ^(TestRealSSHKeys|TestG7.*SurvivesItsMaster|TestTrust(NobodyAnswers|WithNothingLeft|RenewedCertificates)|TestG7.*MasterDiesAtAnyPoint|TestRollWaitsForNobody|TestG4RevocationFitsEveryState|TestImportedUsers|TestMinorityCannotMislead|TestG3NoForgeryIsAccepted)$$
+SLOW := ^(TestRealSSHKeys|TestG7.*SurvivesItsMaster|TestTrust(NobodyAnswers|WithNothingLeft|RenewedCertificates)|TestG7.*MasterDiesAtAnyPoint|TestRollWaitsForNobody|TestG4RevocationFitsEveryState|TestG4RevocationPassesEveryRenewal|TestImportedUsers|TestMinorityCannotMislead|TestG3NoForgeryIsAccepted)$$
 SLOWIN := ./candmap ./masterd/jobs ./noded ./sshkeys ./tools/cli
 # Function of such lists: the packages, or with -v all others. tests/systems and tests/kubernetes have
 # targets of their own.
