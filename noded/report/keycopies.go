@@ -44,7 +44,7 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 				return
 			}
 			seen[path] = true
-			if k, ok := privateKeyIn(path); ok && slices.ContainsFunc(keys, k.Equal) {
+			if k, ok := findKeyIn(path, keys); ok {
 				out = append(out, rpc.KeyCopy{Path: path, Key: k})
 			}
 		})
@@ -80,8 +80,11 @@ func keyPlaces(at paths.Layout, home string) []string {
 // walk calls f for each regular file. It follows no symbolic links, and stops after
 // left entries; left is negative if there were more.
 func walk(dir string, depth int, left *int, f func(path string)) {
+	if depth == 0 {
+		return
+	}
 	entries, err := os.ReadDir(dir)
-	if err != nil || depth == 0 {
+	if err != nil {
 		return
 	}
 	for _, e := range entries {
@@ -98,14 +101,62 @@ func walk(dir string, depth int, left *int, f func(path string)) {
 	}
 }
 
-// privateKeyIn returns the public half of the private key in a file. It also reads it
-// from an encrypted key in OpenSSH's format.
+// privateKeyIn returns the public half of the private key in a file.
 func privateKeyIn(path string) (cluster.SSHKey, bool) {
-	text, err := atomicfile.ReadPlain(path, searchSize)
-	if err != nil || !bytes.Contains(text, []byte("PRIVATE KEY-----")) {
+	text := readKeyFile(path)
+	if text == nil {
 		return cluster.SSHKey{}, false
 	}
 	defer clear(text)
+	return parsePublicHalf(text)
+}
+
+// findKeyIn returns the one of the keys whose private half is in a file.
+func findKeyIn(path string, keys []cluster.SSHKey) (cluster.SSHKey, bool) {
+	text := readKeyFile(path)
+	defer clear(text)
+	if text == nil || !mayHoldKey(text, keys) {
+		return cluster.SSHKey{}, false
+	}
+	k, ok := parsePublicHalf(text)
+	return k, ok && slices.ContainsFunc(keys, k.Equal)
+}
+
+// readKeyFile returns the beginning of a file, or nil if that has no private key.
+func readKeyFile(path string) []byte {
+	text, err := atomicfile.ReadPlain(path, searchSize)
+	if err != nil || !bytes.Contains(text, []byte("PRIVATE KEY-----")) {
+		return nil
+	}
+	return text
+}
+
+// mayHoldKey is false if a private key is certainly none of the keys. That saves parsing it, which
+// takes milliseconds for RSA, and most machines have such a host key. OpenSSH's format and PKCS #1
+// contain the public value as it is; other formats may have only the secret.
+func mayHoldKey(text []byte, keys []cluster.SSHKey) bool {
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return true
+	}
+	defer clear(block.Bytes)
+	if block.Type != "OPENSSH PRIVATE KEY" && block.Type != "RSA PRIVATE KEY" {
+		return true
+	}
+	return slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return bytes.Contains(block.Bytes, cutPublicValue(k)) })
+}
+
+// cutPublicValue returns the last field of a public key, which is its point or its modulus.
+func cutPublicValue(k cluster.SSHKey) (value []byte) {
+	for field, rest, ok := cutString(k.Blob); ok; field, rest, ok = cutString(rest) {
+		value = field
+	}
+	return value
+}
+
+// parsePublicHalf returns the public half of a private key. It also reads it from an encrypted key
+// in OpenSSH's format.
+func parsePublicHalf(text []byte) (cluster.SSHKey, bool) {
 	if signer, err := ssh.ParsePrivateKey(text); err == nil {
 		return cluster.SSHKey{Type: signer.PublicKey().Type(), Blob: signer.PublicKey().Marshal()}, true
 	}

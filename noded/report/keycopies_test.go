@@ -1,8 +1,14 @@
 package report
 
 import (
+	"bytes"
+	"crypto"
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"os"
@@ -110,6 +116,62 @@ func TestKeyCopies(t *testing.T) {
 	}
 	if got := search(other); len(got) != 0 {
 		t.Errorf("another key's: %+v", got)
+	}
+}
+
+// encodeInAllFormats returns the texts of a private key, by format.
+func encodeInAllFormats(t *testing.T, private crypto.Signer, public cluster.SSHKey) map[string][]byte {
+	t.Helper()
+	plain, plainErr := ssh.MarshalPrivateKey(private, "x")
+	locked, lockedErr := ssh.MarshalPrivateKeyWithPassphrase(private, "x", []byte("secret"))
+	pkcs8, err := x509.MarshalPKCS8PrivateKey(private)
+	if err := errors.Join(plainErr, lockedErr, err); err != nil {
+		t.Fatal(err)
+	}
+	blocks := map[string]*pem.Block{
+		"plain": plain, "locked": locked, "pkcs8": {Type: "PRIVATE KEY", Bytes: pkcs8},
+		"cut off":      {Type: plain.Type, Bytes: plain.Bytes[:bytes.Index(plain.Bytes, public.Blob)+len(public.Blob)]},
+		"false header": {Type: plain.Type, Bytes: bytes.Replace(plain.Bytes, public.Blob, make([]byte, len(public.Blob)), 1)},
+	}
+	if k, ok := private.(*rsa.PrivateKey); ok {
+		blocks["pkcs1"] = &pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(k)}
+	}
+	texts := map[string][]byte{}
+	for format, block := range blocks {
+		texts[format] = pem.EncodeToMemory(block)
+	}
+	return texts
+}
+
+// TestCopiesInAllFormats: the search finds each type of key in each format, and parses other keys
+// only if their format may lack the public value.
+func TestCopiesInAllFormats(t *testing.T) {
+	_, edKey, edErr := ed25519.GenerateKey(rand.Reader)
+	ecKey, ecErr := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	rsaKey, rsaErr := rsa.GenerateKey(rand.Reader, 2048)
+	if err := errors.Join(edErr, ecErr, rsaErr); err != nil {
+		t.Fatal(err)
+	}
+	_, other := newKey(t)
+	path := filepath.Join(t.TempDir(), "key")
+	for _, private := range []crypto.Signer{edKey, ecKey, rsaKey} {
+		public, err := ssh.NewPublicKey(private.Public())
+		if err != nil {
+			t.Fatal(err)
+		}
+		key := sshkeys.KeyOf(public)
+		for format, text := range encodeInAllFormats(t, private, key) {
+			write(t, path, text)
+			if got, ok := findKeyIn(path, []cluster.SSHKey{other, key}); !ok || !got.Equal(key) {
+				t.Errorf("%s, %s: not found", key.Type, format)
+			}
+			if _, ok := findKeyIn(path, []cluster.SSHKey{other}); ok {
+				t.Errorf("%s, %s: taken for another key", key.Type, format)
+			}
+			if parsed := mayHoldKey(text, []cluster.SSHKey{other}); parsed != (format == "pkcs8") {
+				t.Errorf("%s, %s: parsed in the search for another key: %t", key.Type, format, parsed)
+			}
+		}
 	}
 }
 
