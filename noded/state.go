@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"go.uber.org/zap"
+
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
@@ -81,6 +83,9 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.FactsRequest
 	if err := q.Decode(&req); err != nil {
 		return nil, err
+	}
+	if err := m.facts.CatchUp(); err != nil { // verify reports the files that differ
+		m.log.Warn("ssconf files do not follow the map", zap.Error(err))
 	}
 	f := rpc.NodeFacts{Files: m.facts.Digests(), Modes: report.WrongModes(m.cfg.Paths), Gossip: []cluster.NodeID{}, Unsaved: m.keeper.Unsaved()}
 	f.Copies, f.Unsearched = m.keyCopies(req.Keys)

@@ -28,6 +28,7 @@ type Files struct {
 
 	mu    sync.Mutex
 	wrote map[string]string // the texts written last; nil: unknown
+	shown *candmap.View     // the view of these texts
 }
 
 // NewFiles returns the files in dir, which are made from view.
@@ -38,9 +39,25 @@ func NewFiles(dir Dir, view func() *candmap.View) *Files { return &Files{dir: di
 func (f *Files) Write(check bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// The view is read under the lock, so that of two concurrent calls the last one writes
-	// the newest view.
-	texts := Render(f.view(), buildinfo.Version())
+	return f.writeView(check)
+}
+
+// CatchUp makes the write that Follow has put off, if there is one. It leaves the repair of files
+// that others changed to Follow.
+func (f *Files) CatchUp() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.wrote == nil || f.shown == f.view() {
+		return nil
+	}
+	return f.writeView(false)
+}
+
+// writeView needs the lock. It reads the view under it, so that of two concurrent calls the last
+// one writes the newest view.
+func (f *Files) writeView(check bool) error {
+	f.shown = f.view()
+	texts := Render(f.shown, buildinfo.Version())
 	if check {
 		f.wrote = nil
 	}

@@ -1,6 +1,8 @@
 package ssconf
 
 import (
+	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -34,5 +36,25 @@ func TestFilesFollowTheView(t *testing.T) {
 	view = &candmap.View{}
 	if err := f.Write(false); err != nil || f.Digests()["ssconf_"+NodeList] == right {
 		t.Errorf("an old list of nodes is left: %v", err)
+	}
+}
+
+// CatchUp writes a new view, and hides no change by others.
+func TestCatchUp(t *testing.T) {
+	dir := t.TempDir()
+	path := func(name string) string { return filepath.Join(dir, name) }
+	view := scene(t, nil)
+	f := NewFiles(Dir{Path: path}, func() *candmap.View { return view })
+	if err := errors.Join(f.Write(false), os.Remove(path(NodeList))); err != nil {
+		t.Fatal(err)
+	}
+	view = new(*view)
+	if err := f.CatchUp(); err != nil || f.Digests()["ssconf_"+NodeList] != (cluster.Digest{}) {
+		t.Errorf("it repairs a file that the view does not change, or fails: %v", err)
+	}
+	old := f.Digests()
+	view = &candmap.View{}
+	if err := f.CatchUp(); err != nil || maps.Equal(f.Digests(), old) {
+		t.Errorf("the files of the old view are left: %v", err)
 	}
 }
