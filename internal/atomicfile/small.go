@@ -36,12 +36,30 @@ func ReadSmall(path string) (_ []byte, err error) {
 // ReadPlain reads at most max bytes of a file that another user may have created. It
 // refuses a symbolic link, and does not block on a named pipe.
 func ReadPlain(path string, max int64) (_ []byte, err error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	f, err := openPlain(path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	return io.ReadAll(io.LimitReader(f, max))
+}
+
+// ReadPlainInto is ReadPlain for callers that read many files into one buffer. It returns the part
+// of buf that it has filled.
+func ReadPlainInto(path string, buf []byte) ([]byte, error) {
+	f, err := openPlain(path)
+	if err != nil {
+		return nil, err
+	}
+	n, err := io.ReadFull(f, buf)
+	if err == io.EOF || err == io.ErrUnexpectedEOF { // the file is shorter
+		err = nil
+	}
+	return buf[:n], errors.Join(err, f.Close())
+}
+
+func openPlain(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
 }
 
 // ReadJSON decodes a file with one JSON document, and refuses unknown fields. ok is false

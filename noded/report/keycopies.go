@@ -36,7 +36,7 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 	if len(keys) == 0 {
 		return out, nil
 	}
-	seen := map[string]bool{}
+	seen, buf := map[string]bool{}, make([]byte, searchSize)
 	for _, dir := range keyPlaces(at, home) {
 		left := searchFiles
 		walk(dir, searchDepth, &left, func(path string) {
@@ -44,7 +44,7 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 				return
 			}
 			seen[path] = true
-			if k, ok := findKeyIn(path, keys); ok {
+			if k, ok := findKeyIn(path, buf, keys); ok {
 				out = append(out, rpc.KeyCopy{Path: path, Key: k})
 			}
 		})
@@ -57,9 +57,9 @@ func KeyCopies(at paths.Layout, home, except string, keys []cluster.SSHKey) (out
 
 // ListPrivateKeys returns the public halves of the private keys in the folder .ssh of an account.
 func ListPrivateKeys(home string) (out []rpc.KeyCopy) {
-	left := searchFiles
+	left, buf := searchFiles, make([]byte, searchSize)
 	walk(filepath.Join(home, ".ssh"), searchDepth, &left, func(path string) {
-		if k, ok := privateKeyIn(path); ok && len(k.Blob) <= candmap.MaxSSHBlob && len(out) < rpc.MaxPrivateKeys {
+		if k, ok := privateKeyIn(path, buf); ok && len(k.Blob) <= candmap.MaxSSHBlob && len(out) < rpc.MaxPrivateKeys {
 			out = append(out, rpc.KeyCopy{Path: path, Key: k})
 		}
 	})
@@ -102,8 +102,8 @@ func walk(dir string, depth int, left *int, f func(path string)) {
 }
 
 // privateKeyIn returns the public half of the private key in a file.
-func privateKeyIn(path string) (cluster.SSHKey, bool) {
-	text := readKeyFile(path)
+func privateKeyIn(path string, buf []byte) (cluster.SSHKey, bool) {
+	text := readKeyFile(path, buf)
 	if text == nil {
 		return cluster.SSHKey{}, false
 	}
@@ -112,8 +112,8 @@ func privateKeyIn(path string) (cluster.SSHKey, bool) {
 }
 
 // findKeyIn returns the one of the keys whose private half is in a file.
-func findKeyIn(path string, keys []cluster.SSHKey) (cluster.SSHKey, bool) {
-	text := readKeyFile(path)
+func findKeyIn(path string, buf []byte, keys []cluster.SSHKey) (cluster.SSHKey, bool) {
+	text := readKeyFile(path, buf)
 	defer clear(text)
 	if text == nil || !mayHoldKey(text, keys) {
 		return cluster.SSHKey{}, false
@@ -122,10 +122,11 @@ func findKeyIn(path string, keys []cluster.SSHKey) (cluster.SSHKey, bool) {
 	return k, ok && slices.ContainsFunc(keys, k.Equal)
 }
 
-// readKeyFile returns the beginning of a file, or nil if that has no private key.
-func readKeyFile(path string) []byte {
-	text, err := atomicfile.ReadPlain(path, searchSize)
+// readKeyFile reads the beginning of a file into buf. It returns nil if that has no private key.
+func readKeyFile(path string, buf []byte) []byte {
+	text, err := atomicfile.ReadPlainInto(path, buf)
 	if err != nil || !bytes.Contains(text, []byte("PRIVATE KEY-----")) {
+		clear(text) // it may be another secret
 		return nil
 	}
 	return text

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strconv"
 	"testing"
@@ -50,7 +51,7 @@ func TestPrivateKeyIn(t *testing.T) {
 		if err := os.WriteFile(path, text, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if k, ok := privateKeyIn(path); !ok || string(k.Blob) != string(want.Marshal()) || k.Type != want.Type() {
+		if k, ok := privateKeyIn(path, make([]byte, searchSize)); !ok || string(k.Blob) != string(want.Marshal()) || k.Type != want.Type() {
 			t.Errorf("%s: found %v", name, ok)
 		}
 	}
@@ -59,7 +60,7 @@ func TestPrivateKeyIn(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, ok := privateKeyIn(path); ok {
+		if _, ok := privateKeyIn(path, make([]byte, searchSize)); ok {
 			t.Errorf("%s is taken for a key", name)
 		}
 	}
@@ -153,7 +154,7 @@ func TestCopiesInAllFormats(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, other := newKey(t)
-	path := filepath.Join(t.TempDir(), "key")
+	path, buf := filepath.Join(t.TempDir(), "key"), make([]byte, searchSize)
 	for _, private := range []crypto.Signer{edKey, ecKey, rsaKey} {
 		public, err := ssh.NewPublicKey(private.Public())
 		if err != nil {
@@ -162,16 +163,35 @@ func TestCopiesInAllFormats(t *testing.T) {
 		key := sshkeys.KeyOf(public)
 		for format, text := range encodeInAllFormats(t, private, key) {
 			write(t, path, text)
-			if got, ok := findKeyIn(path, []cluster.SSHKey{other, key}); !ok || !got.Equal(key) {
+			if got, ok := findKeyIn(path, buf, []cluster.SSHKey{other, key}); !ok || !got.Equal(key) {
 				t.Errorf("%s, %s: not found", key.Type, format)
 			}
-			if _, ok := findKeyIn(path, []cluster.SSHKey{other}); ok {
+			if _, ok := findKeyIn(path, buf, []cluster.SSHKey{other}); ok {
 				t.Errorf("%s, %s: taken for another key", key.Type, format)
 			}
 			if parsed := mayHoldKey(text, []cluster.SSHKey{other}); parsed != (format == "pkcs8") {
 				t.Errorf("%s, %s: parsed in the search for another key: %t", key.Type, format, parsed)
 			}
 		}
+	}
+}
+
+// TestFilesShareOneBuffer: each result belongs to its own file, also if that is longer than the
+// buffer, and links are not followed.
+func TestFilesShareOneBuffer(t *testing.T) {
+	home := t.TempDir()
+	path := func(name string) string { return filepath.Join(home, ".ssh", name) }
+	firstText, first := newKey(t)
+	secondText, second := newKey(t)
+	write(t, path("a"), append(firstText, make([]byte, searchSize)...))
+	write(t, path("b"), nil)
+	write(t, path("c"), secondText)
+	if err := os.Symlink("c", path("d")); err != nil {
+		t.Fatal(err)
+	}
+	want := []rpc.KeyCopy{{Path: path("a"), Key: first}, {Path: path("c"), Key: second}}
+	if got := ListPrivateKeys(home); !reflect.DeepEqual(got, want) {
+		t.Errorf("found %+v, want %+v", got, want)
 	}
 }
 
