@@ -72,6 +72,24 @@ func TestSSConfFollows(t *testing.T) {
 	}
 }
 
+// TestFactsFollowTheMap: verify gets the files of the map in force, however new that is.
+func TestFactsFollowTheMap(t *testing.T) {
+	t.Parallel()
+	w, _ := founded(t)
+	h := joined(t, w)
+	id := h.member().id.Node
+	h.poll("the files are written", func() bool { return h.fact(ssconf.ReleaseVersion) != "" })
+	w.settle(candmap.Settings{Name: "dev.example"}, func(*candmap.Map) {})
+	w.mustPush(id)
+	var facts rpc.NodeFacts
+	if err := w.call(id, rpc.MethodFacts, "", rpc.FactsRequest{}, &facts); err != nil {
+		t.Fatal(err)
+	}
+	if facts.Files["ssconf_"+ssconf.ClusterName] != cluster.DigestOf([]byte("dev.example\n")) {
+		t.Errorf("the files are those of an older map: %v", facts.Files)
+	}
+}
+
 // TestKnownMapRewritesFiles: the master delivers what is known to have files
 // written anew, and hears of those that cannot be. Others cannot make a node
 // work by that.
