@@ -62,6 +62,7 @@ type ClientConfig struct {
 	DialTimeout time.Duration                                                                   // of all addresses of a node together; zero: 5 s
 	Log         *zap.Logger                                                                     // nil: none
 	Now         func() time.Time                                                                // nil: time.Now
+	NoSecrets   bool                                                                            // no call and no reply has a secret, so the cheapest key exchange will do
 }
 
 const defaultDialTimeout = 5 * time.Second

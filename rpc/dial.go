@@ -96,8 +96,9 @@ func (c *Client) handshake(ctx context.Context, raw *meter, own *tls.Certificate
 		own = &tls.Certificate{}
 	}
 	conn := tls.Client(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13,
-		NextProtos: []string{"h2"},
+		MinVersion:       tls.VersionTLS13,
+		CurvePreferences: c.listKeyExchanges(),
+		NextProtos:       []string{"h2"},
 		// Host names in certificates are not used. check knows which node, kind and
 		// key the server must have.
 		InsecureSkipVerify:   true,
@@ -114,6 +115,15 @@ func (c *Client) handshake(ctx context.Context, raw *meter, own *tls.Certificate
 		return nil, errors.New("server does not speak HTTP/2")
 	}
 	return conn, nil
+}
+
+// listKeyExchanges returns nil for Go's default, which resists later decryption by a quantum
+// computer. Calls without secrets do not need that, and P-256 costs both ends far less.
+func (c *Client) listKeyExchanges() []tls.CurveID {
+	if c.cfg.NoSecrets {
+		return []tls.CurveID{tls.CurveP256}
+	}
+	return nil
 }
 
 // open connects to the peer. It tries the addresses in order, but first the one
