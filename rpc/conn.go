@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
@@ -39,20 +40,20 @@ type conn struct {
 	strange bool
 
 	mu        sync.Mutex
-	proven    bool     // peer is set
-	grant     Grant    // by the newest view against which the connection was checked
-	revoked   bool     // by a newer view; the socket is closed, or will be in a moment
-	closed    bool     // the socket is closed
-	calls     int      // in flight; none begins once it is revoked or closed
-	first     *Request // list of them
-	idleSince int64    // round of the warden in which the last one ended
-	spared    int      // of them, those that Revoke does not wait for
+	proven    bool      // peer is set
+	grant     Grant     // by the newest view against which the connection was checked
+	revoked   bool      // by a newer view; the socket is closed, or will be in a moment
+	closed    bool      // the socket is closed
+	calls     int       // in flight; none begins once it is revoked or closed
+	first     *Request  // list of them
+	idleSince time.Time // when the last one ended
+	spared    int       // of them, those that Revoke does not wait for
 	drained   chan struct{}
 }
 
 func newConn(srv *Server, raw net.Conn) *conn {
 	ip := remoteIP(raw)
-	return &conn{Conn: raw, srv: srv, ip: ip, net: network(ip), idleSince: srv.round.Load()}
+	return &conn{Conn: raw, srv: srv, ip: ip, net: network(ip), idleSince: time.Now()}
 }
 
 // network returns the address that stands for ip when connections are counted: ip

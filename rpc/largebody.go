@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"rolekey/internal/wake"
 )
 
 // Large bodies from callers below the candidate tier are read one at a time.
@@ -103,5 +105,6 @@ func (c *conn) hurry(q *Request, within time.Duration) {
 	defer c.mu.Unlock()
 	if by := time.Now().Add(within); q.body != nil && by.Before(q.body.by) {
 		q.body.by = by
+		wake.Poke(c.srv.hurried)
 	}
 }

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -130,6 +131,7 @@ func (s *Server) Handle(m Method, h Handler) {
 	if s.served.Load() || m.Timeout <= 0 || m.Mutating && (s.cfg.Terms == nil || m.Tier != TierMaster) {
 		panic("rpc: method " + m.Name + " cannot be served")
 	}
+	s.shortestCall = min(cmp.Or(s.shortestCall, m.Timeout), m.Timeout)
 	s.router.HandleFunc(m.Path, func(w http.ResponseWriter, r *http.Request) {
 		s.serve(&m, h, w, r)
 	}).Methods(m.Verb).Name(m.Name)

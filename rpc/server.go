@@ -70,8 +70,9 @@ type Server struct {
 	auditor *auditor
 	terms   sync.RWMutex // shared: an effect runs; exclusive: the stamp is raised
 
-	round  atomic.Int64 // of the warden
-	served atomic.Bool
+	hurried      chan struct{} // wakes the warden: a limit was shortened
+	shortestCall time.Duration // the least time limit of a method; fixed once it serves
+	served       atomic.Bool
 }
 
 // NewServer makes a server that owns the listeners. Run serves. Close ends a server
@@ -91,7 +92,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	}
 	s := &Server{cfg: cfg, limits: cfg.Limits.withDefaults(), log: cfg.Log, router: mux.NewRouter()}
 	s.conns, s.slots, s.auditor = newRegistry(&s.limits), newSlots(&s.limits), newAuditor()
-	s.turns = newTurns()
+	s.turns, s.hurried = newTurns(), make(chan struct{}, 1)
 	s.router.NotFoundHandler = http.HandlerFunc(s.notFound)
 	s.router.MethodNotAllowedHandler = http.HandlerFunc(s.wrongVerb)
 	return s, nil

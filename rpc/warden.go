@@ -10,8 +10,8 @@ import (
 )
 
 // The warden enforces all time limits of a server: for calls, slow bodies, slow
-// readers and idle connections. It checks every connection several times within the
-// shortest limit, but at most once a second. A timer for each call would cost more
+// readers and idle connections. It sleeps until the first of them can end, but at
+// least for one round, by which it may be late. A timer for each call would cost more
 // than all other checks of the call, because each timer wakes the poller of the
 // runtime.
 
@@ -25,36 +25,41 @@ const (
 
 // patrol runs until ctx ends.
 func (s *Server) patrol(ctx context.Context) {
-	every := min(max(min(s.limits.Idle, s.limits.Body)/4, fastestPatrol), slowestPatrol)
-	idle := int64(s.limits.Idle / every)
-	timer := time.NewTimer(wake.Align(every))
-	defer timer.Stop()
+	round := min(max(min(s.limits.Idle, s.limits.Body)/4, fastestPatrol), slowestPatrol)
 	for {
-		select {
-		case <-ctx.Done():
+		pause := max(round, s.inspectAll(time.Now()))
+		if wake.Pause(ctx, wake.Align(pause), s.hurried) != nil {
 			return
-		case now := <-timer.C:
-			timer.Reset(wake.Align(every))
-			round := s.round.Add(1)
-			for _, c := range s.conns.all() {
-				c.inspect(now, round, idle)
-			}
 		}
 	}
 }
 
+// inspectAll inspects each connection, and returns the time until a limit can end next. Calls
+// and connections that begin meanwhile have at least the shortest limit.
+func (s *Server) inspectAll(now time.Time) time.Duration {
+	next := min(s.limits.Idle, s.limits.Body, s.shortestCall)
+	for _, c := range s.conns.all() {
+		next = min(next, c.inspect(now))
+	}
+	return next
+}
+
 // inspect ends the calls of a connection that are over their time. It closes the
-// connection if it has been idle for too many rounds, or if a call cannot be ended
-// otherwise.
-func (c *conn) inspect(now time.Time, round, idle int64) {
+// connection if it has been idle for too long, or if a call cannot be ended
+// otherwise. It returns the time until the first of the connection's limits ends.
+func (c *conn) inspect(now time.Time) (next time.Duration) {
 	var late []context.CancelCauseFunc
 	c.mu.Lock()
-	hangs := c.calls == 0 && round-c.idleSince > idle
+	if next = c.srv.limits.Idle; c.calls == 0 {
+		next -= now.Sub(c.idleSince)
+	}
+	hangs := next < 0
 	for q := c.first; q != nil; q = q.next {
 		if q.cancel != nil && now.After(q.deadline) {
 			late = append(late, q.cancel)
 		}
 		hangs = hangs || now.After(q.deadline.Add(writeSlack)) || q.body != nil && q.body.late(now)
+		next = min(next, q.findFirstLimit().Sub(now))
 	}
 	c.mu.Unlock()
 	for _, cancel := range late {
@@ -63,6 +68,16 @@ func (c *conn) inspect(now time.Time, round, idle int64) {
 	if hangs {
 		c.abort()
 	}
+	return next
+}
+
+// findFirstLimit returns when the time of the call ends, or that of its body if this is earlier.
+// The caller holds the connection's mu.
+func (q *Request) findFirstLimit() time.Time {
+	if q.body != nil && !q.body.done.Load() && q.body.by.Before(q.deadline) {
+		return q.body.by
+	}
+	return q.deadline
 }
 
 // link and unlink keep the list of calls in flight. The caller holds mu.
@@ -87,7 +102,7 @@ func (c *conn) unlink(q *Request) {
 	if q.next != nil {
 		q.next.prev = q.prev
 	}
-	c.idleSince = c.srv.round.Load()
+	c.idleSince = time.Now()
 }
 
 // supervise makes the warden end the call's context at its deadline, and its
