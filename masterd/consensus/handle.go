@@ -27,6 +27,7 @@ func (n *Node) Handle(ctx context.Context, m *Message) ([]byte, error) {
 			return answer, err
 		}
 	}
+	defer n.noteCommits()
 	return n.transport.Handle(ctx, m)
 }
 

@@ -78,6 +78,9 @@ type Node struct {
 	floor     uint64              // how far the log was committed when this node started
 	began     time.Time
 
+	kept    atomic.Uint64 // the commit index that this node has stored last as a follower
+	commits chan struct{} // more than that is committed
+
 	votes          *voteStore
 	followed       atomic.Pointer[Office] // the newest leader that this node has followed
 	before         Office                 // the same, before this node started
@@ -106,8 +109,8 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 	n := &Node{
 		cfg: cfg, transport: NewTransport(cfg.ID, cfg.Sender), fsm: newFSM(cfg.Fatal),
 		stop: stop, proposing: semaphore.NewWeighted(outstanding), left: make(chan cluster.NodeID, 8),
-		elections: semaphore.NewWeighted(allElections),
-		began:     time.Now(), before: loadLeader(cfg.Stable),
+		elections: semaphore.NewWeighted(allElections), commits: make(chan struct{}, 1),
+		began: time.Now(), before: loadLeader(cfg.Stable),
 	}
 	n.votes = newVoteStore(n.newRetryingStore(life))
 	n.setPauses(cfg.Timing.Election)
@@ -122,6 +125,7 @@ func Open(ctx context.Context, cfg Config) (*Node, error) {
 		n.floor = min(done, n.history.start.Index)
 	}
 	n.floor = n.history.upTo(cfg.Held, n.floor)
+	n.kept.Store(n.floor)
 	if n.raft, err = n.startRaft(ctx, logs); err != nil {
 		stop()
 		return nil, fmt.Errorf("start raft: %w", err)
