@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -32,8 +31,8 @@ func (p *Peers) Send(ctx context.Context, to raft.ServerID, message string, body
 	if message == consensus.MessageInstallSnapshot {
 		client = p.Client // it is large, and would delay heartbeats
 	}
-	var reply json.RawMessage
-	err = client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Masterd}, rpc.MethodRaft, message, json.RawMessage(body), &reply)
+	var reply []byte
+	err = client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Masterd}, rpc.MethodRaft, message, body, &reply)
 	p.intro.refused(node, err)
 	return reply, err
 }
