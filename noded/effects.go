@@ -101,7 +101,7 @@ func (m *member) followMasterd(ctx context.Context) error {
 		if err := pause(ctx, wake.Align(masterdRound), news); err != nil {
 			return err
 		}
-		if m.masterd.Idle() && !m.candidate(m.keeper.View()) {
+		if m.serial.Load() != serial && m.masterd.Idle() && !m.candidate(m.keeper.View()) {
 			if err := pause(ctx, masterdRest, nil); err != nil {
 				return err
 			}

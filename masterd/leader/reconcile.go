@@ -22,10 +22,21 @@ const reconcilePause = time.Second
 func (l *Leader) runReconciler(ctx context.Context) error {
 	for {
 		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.ensureCredentials, l.promoteAgain, l.ensureIsolation, l.archiveJobs)
-		if err := wake.Pause(ctx, reconcilePause, l.wake); err != nil {
+		if err := wake.Pause(ctx, l.chooseReconcilePause(), l.wake); err != nil {
 			return err
 		}
 	}
+}
+
+// chooseReconcilePause returns the time until the next round. It is not shortened while a node does
+// not answer, because the next delivery to it could then miss its round.
+func (l *Leader) chooseReconcilePause() time.Duration {
+	for id := range l.cfg.Raft.State().Nodes {
+		if l.push.contacts.getContact(id).Failures > 0 {
+			return reconcilePause
+		}
+	}
+	return wake.Align(reconcilePause)
 }
 
 // ensureCredentials maintains keys and certificates, once those of this master are right.

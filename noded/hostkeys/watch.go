@@ -15,6 +15,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/task"
+	"rolekey/internal/wake"
 	"rolekey/noded/identity"
 	"rolekey/noded/sshd"
 	"rolekey/pki"
@@ -99,7 +100,7 @@ func (w *Watch) Seen() []cluster.SSHKey {
 func (w *Watch) Run(ctx context.Context) error {
 	for {
 		w.look(ctx)
-		timer := time.NewTimer(lookEvery)
+		timer := time.NewTimer(w.choosePause())
 		select {
 		case <-timer.C:
 		case <-w.Wake:
@@ -111,6 +112,15 @@ func (w *Watch) Run(ctx context.Context) error {
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// choosePause returns the time until the next look. It is not shortened while a statement is to be
+// tried again, because the attempt could then miss its look.
+func (w *Watch) choosePause() time.Duration {
+	if w.cfg.Now().Before(w.hold) {
+		return lookEvery
+	}
+	return wake.Align(lookEvery)
 }
 
 // look compares sshd with the roster, and tells the master of a difference.

@@ -156,16 +156,21 @@ func (u *Upkeep) maintain(ctx context.Context) error {
 			}
 		}
 		if check {
-			due = time.Now().Add(round)
-			if v.Map != nil {
-				due = time.Now().Add(min(round, v.Map.SSHLease()/8))
-			}
+			due = time.Now().Add(wake.Align(chooseRound(v)))
 		}
 		var err error
 		if onlyNews, err = calm.wait(ctx, min(time.Until(due), u.untilNextEnd(v)), news); err != nil {
 			return err
 		}
 	}
+}
+
+// chooseRound returns the longest time until all files are read again.
+func chooseRound(v *candmap.View) time.Duration {
+	if v.Map == nil {
+		return round
+	}
+	return min(round, v.Map.SSHLease()/8)
 }
 
 // follow makes SSH's files follow a view. Without check it does not read them again, and writes
