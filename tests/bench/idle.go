@@ -6,8 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"time"
-
-	"rolekey/internal/lab"
 )
 
 const (
@@ -18,43 +16,50 @@ const (
 // idleRoles are the roles in a cluster with three candidates.
 var idleRoles = []string{"master", "other voter", "regular node"}
 
-// nodeUsage is what noded and masterd of one node have used together.
+// nodeUsage is what the processes of one node have used together.
 type nodeUsage struct {
 	cpu     float64 // in milliseconds
 	wakeUps float64 // of all threads, including those of Go's runtime
 }
 
-// idle measures the processor time and the wake-ups of a cluster without any requests.
+// idle measures the processor time and the wake-ups of a cluster without any requests, and
+// then their floors.
 func (b *bench) idle(ctx context.Context) error {
 	nodes, err := b.c.Nodes(ctx)
 	if err != nil {
 		return err
 	}
-	roles, err := b.readIdleRoles(ctx)
+	roleOf, err := b.readIdleRoles(ctx)
 	if err != nil {
 		return err
 	}
-	if err := wait(ctx, idleStart); err != nil {
-		return err
+	var pids [][]int
+	var roles []string
+	for _, n := range nodes {
+		pids, roles = append(pids, []int{n.PIDs.Noded, n.PIDs.Masterd}), append(roles, roleOf[n.UUID])
 	}
-	rates, err := measureRates(ctx, nodes)
+	rates, err := measureRates(ctx, pids, idleStart, idleWindow)
 	if err != nil {
 		return err
 	}
-	var mean float64
+	mean := showRates(fmt.Sprintf("idle, %d nodes: ", len(nodes)), roles, rates, atMost(0.1))
+	return showIdleFloors(ctx, len(nodes), mean)
+}
+
+// showRates prints what the nodes of each role use. It returns the mean share of a core, to which limit applies.
+func showRates(name string, roles []string, rates []nodeUsage, limit target) (mean float64) {
 	shares, wakeUps := map[string][]float64{}, map[string][]float64{}
-	for i, n := range nodes {
-		role, share := roles[n.UUID], rates[i].cpu/10 // 10 ms in a second are 1 %
+	for i, role := range roles {
+		share := rates[i].cpu / 10 // 10 ms in a second are 1 %
 		shares[role], wakeUps[role] = append(shares[role], share), append(wakeUps[role], rates[i].wakeUps)
-		mean += share / float64(len(nodes))
+		mean += share / float64(len(roles))
 	}
-	name := fmt.Sprintf("idle, %d nodes: ", len(nodes))
-	show(name+"share of a core, mean of all nodes", "%", []float64{mean}, atMost(0.1))
+	show(name+"share of a core, mean of all nodes", "%", []float64{mean}, limit)
 	for _, role := range idleRoles {
 		show(name+"share of a core, "+role, "%", shares[role], target{})
 		show(name+"wake-ups of threads, "+role, "/s", wakeUps[role], target{})
 	}
-	return nil
+	return mean
 }
 
 // readIdleRoles returns one of idleRoles for the UUID of each node.
@@ -74,14 +79,18 @@ func (b *bench) readIdleRoles(ctx context.Context) (map[string]string, error) {
 	return roles, nil
 }
 
-// measureRates returns what each node uses in a second, on average over one window.
-func measureRates(ctx context.Context, nodes []lab.Node) ([]nodeUsage, error) {
+// measureRates returns what the processes of each node use in a second, on average over a window
+// that begins after start.
+func measureRates(ctx context.Context, nodes [][]int, start, window time.Duration) ([]nodeUsage, error) {
+	if err := wait(ctx, start); err != nil {
+		return nil, err
+	}
 	began := time.Now()
 	before, err := readNodeUsage(nodes)
 	if err != nil {
 		return nil, err
 	}
-	if err := wait(ctx, idleWindow); err != nil {
+	if err := wait(ctx, window); err != nil {
 		return nil, err
 	}
 	seconds := time.Since(began).Seconds()
@@ -93,10 +102,10 @@ func measureRates(ctx context.Context, nodes []lab.Node) ([]nodeUsage, error) {
 }
 
 // readNodeUsage returns what each node has used so far.
-func readNodeUsage(nodes []lab.Node) ([]nodeUsage, error) {
+func readNodeUsage(nodes [][]int) ([]nodeUsage, error) {
 	all := make([]nodeUsage, len(nodes))
-	for i, n := range nodes {
-		for _, pid := range []int{n.PIDs.Noded, n.PIDs.Masterd} {
+	for i, pids := range nodes {
+		for _, pid := range pids {
 			cpu, err := processCPU(pid)
 			if err != nil {
 				return nil, err

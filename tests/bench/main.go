@@ -103,7 +103,7 @@ type plan struct {
 func (p plan) has(part string) bool { return slices.Contains(p.parts, part) }
 
 func main() {
-	lab.Main(map[string]lab.Helper{"measure": measure})
+	lab.Main(map[string]lab.Helper{"measure": measure, "model": runModel})
 	rounds := flag.Int("n", 0, "rounds of each measurement; 0: as many as suit each part")
 	nodes := flag.Int("machines", comparedNodes, "nodes of the parts "+strings.Join(machineParts, ", "))
 	only := flag.String("only", "", "measure these parts, separated by commas: "+strings.Join(partNames(), ", "))
