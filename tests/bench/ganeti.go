@@ -37,8 +37,6 @@ const (
 	// rolekeyRepeats is how often a round has Rolekey's short commands, which scatter more than Ganeti's.
 	rolekeyRepeats = 3
 	commandGap     = 500 * time.Millisecond // for the work that a command leaves to the background
-	restStart      = 5 * time.Second
-	restWindow     = 40 * time.Second // one period of Rolekey's beacon
 )
 
 // timings are milliseconds, by operation.
@@ -105,50 +103,14 @@ func timeRolekey(t testing.TB, c *ganeti.Cluster, rounds int) timings {
 	return s.took
 }
 
-// compareWithGaneti measures Rolekey, and prints both sides.
-func compareWithGaneti(t testing.TB, c *ganeti.Cluster, theirs timings, rounds int) {
-	theirRest, ourRest := measureRest(t, c)
+// compareWithGaneti measures Rolekey, and prints both sides. freshRest is of the new Ganeti cluster.
+func compareWithGaneti(t testing.TB, c *ganeti.Cluster, theirs timings, freshRest byDaemon, rounds int) {
+	besideRest := measureRest(t, c)
 	ours := timeRolekey(t, c, rounds)
 	version := strings.Fields(ganeti.Must(t, c.Node(1), "gnt-cluster --version"))
 	name := "Ganeti " + version[len(version)-1]
 	for _, op := range slices.Concat(roleChanges, []operation{firstVerify, listing, renewal}) {
 		showPair(fmt.Sprintf("%s, %d nodes", op.what, len(c.Machines)), "ms", name, theirs[op.what], ours[op.what], atLeast(op.ratio))
 	}
-	showPair("idle, of one core, for each node", "%", name, []float64{theirRest}, []float64{ourRest}, atLeast(0.5))
-}
-
-// usage is the processor time of a machine's daemons at a moment, in nanoseconds.
-type usage struct{ at, ganeti, rolekey float64 }
-
-// printUsage fails if a side has no daemon.
-const printUsage = `set -eo pipefail
-sum() { pgrep -x "$1" | while read -r p; do cat /proc/$p/task/*/schedstat; done | awk '{s += $1} END {printf "%.0f\n", s}'; }
-date +%s%N; sum 'ganeti-.*'; sum 'noded|masterd|rolekey'`
-
-func readUsage(t testing.TB, c *ganeti.Cluster) (all []usage) {
-	for _, m := range c.Machines {
-		var u usage
-		if _, err := fmt.Sscan(ganeti.Must(t, m, printUsage), &u.at, &u.ganeti, &u.rolekey); err != nil {
-			t.Fatalf("read the processor time on %s: %v", m.Name, err)
-		}
-		all = append(all, u)
-	}
-	return all
-}
-
-// measureRest returns the percentage of a core that each side's daemons use on the average node. Both
-// are measured in the same window.
-func measureRest(t testing.TB, c *ganeti.Cluster) (theirs, ours float64) {
-	pause(t, restStart)
-	before := readUsage(t, c)
-	pause(t, restWindow)
-	for i, u := range readUsage(t, c) {
-		if u.ganeti < before[i].ganeti || u.rolekey < before[i].rolekey {
-			t.Fatalf("a daemon of %s has ended while the cluster was at rest", c.Machines[i].Name)
-		}
-		scale := 100 / (u.at - before[i].at) / float64(len(before))
-		theirs += (u.ganeti - before[i].ganeti) * scale
-		ours += (u.rolekey - before[i].rolekey) * scale
-	}
-	return theirs, ours
+	showRest(t, name, freshRest, besideRest)
 }

@@ -37,15 +37,19 @@ func measureOnMachines(ctx context.Context, p plan) error {
 			}
 		}
 		var ganetiTimes timings
+		var ganetiRest byDaemon
 		var ansibleTimes []float64
-		runPart("ganeti", func(t testing.TB, rounds int) { ganetiTimes = timeGaneti(t, c, rounds) })
+		runPart("ganeti", func(t testing.TB, rounds int) {
+			ganetiRest = measureRest(t, c)
+			ganetiTimes = timeGaneti(t, c, rounds)
+		})
 		runPart("ansible", func(t testing.TB, rounds int) { ansibleTimes = timeAnsible(t, c, rounds) })
 		adopted := timeCommand(t, c.Node(1), c.Adopt())
 		runPart("adoption", func(t testing.TB, rounds int) { showAdoption(t, c, adopted, rounds) })
 		if p.has("ganeti") || p.has("ansible") {
 			separateClusters(t, c)
 		}
-		runPart("ganeti", func(t testing.TB, rounds int) { compareWithGaneti(t, c, ganetiTimes, rounds) })
+		runPart("ganeti", func(t testing.TB, rounds int) { compareWithGaneti(t, c, ganetiTimes, ganetiRest, rounds) })
 		runPart("ansible", func(t testing.TB, rounds int) { compareWithAnsible(t, c, ansibleTimes, rounds) })
 	})
 	return errors.Join(problems, err)
