@@ -39,13 +39,13 @@ func (r Recovery) equal(o Recovery) bool {
 func equalKeys(a, b SigningKey) bool { return bytes.Equal(a, b) }
 
 // signedByVoters reports whether a majority of the voters signed.
-func (a Authority) signedByVoters(e Envelope) bool {
-	return len(a.Voters) > 0 && e.Signers(a.Voters) >= a.Majority()
+func (a Authority) signedByVoters(e *proof) bool {
+	return len(a.Voters) > 0 && e.countSigners(a.Voters) >= a.Majority()
 }
 
 // signedByRecovery reports whether the recovery threshold signed.
-func (a Authority) signedByRecovery(e Envelope) bool {
-	return a.Recovery.Threshold > 0 && e.Signers(a.Recovery.Keys) >= int(a.Recovery.Threshold)
+func (a Authority) signedByRecovery(e *proof) bool {
+	return a.Recovery.Threshold > 0 && e.countSigners(a.Recovery.Keys) >= int(a.Recovery.Threshold)
 }
 
 // basis is an authority and its epoch: the keys that may permit a map.
@@ -56,7 +56,7 @@ type basis struct {
 
 // speaks reports whether the envelope has enough valid signatures to permit some map.
 // Only then is it worth parsing.
-func (b *basis) speaks(e Envelope) bool {
+func (b *basis) speaks(e *proof) bool {
 	return b != nil && (b.signedByVoters(e) || b.signedByRecovery(e))
 }
 
@@ -65,7 +65,7 @@ func (b *basis) speaks(e Envelope) bool {
 // Within an epoch a majority of the voters must sign. A change of the recovery keys also
 // needs the recovery threshold. Only the recovery threshold can raise the epoch, and only
 // by one. The voters of the new map must sign every change of authority, too.
-func (b *basis) permits(m *Map, e Envelope) bool {
+func (b *basis) permits(m *Map, e *proof) bool {
 	next := m.Authority()
 	switch {
 	case m.Epoch == b.epoch:

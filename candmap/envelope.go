@@ -165,29 +165,7 @@ func Sign(priv crypto.Signer, payloadType string, payload []byte) (Signature, er
 
 // Signers counts the distinct keys among keys with a valid signature. It ignores
 // signatures of other keys. It returns 0 for an envelope that exceeds the limits.
-func (e Envelope) Signers(keys []SigningKey) int {
-	if e.checkShape() != nil {
-		return 0
-	}
-	var message []byte
-	n := 0
-	for i, k := range keys {
-		if containsKey(keys[:i], k) {
-			continue
-		}
-		sig := e.signatureOf(KeyIDOf(k.Public()))
-		if sig == nil {
-			continue
-		}
-		if message == nil {
-			message = pae(e.PayloadType, e.Payload)
-		}
-		if len(k) == ed25519.PublicKeySize && ed25519.Verify(k.Public(), message, sig) {
-			n++
-		}
-	}
-	return n
-}
+func (e Envelope) Signers(keys []SigningKey) int { return newProof(e).countSigners(keys) }
 
 func (e Envelope) signatureOf(id cluster.Digest) []byte {
 	for _, s := range e.Signatures {

@@ -91,7 +91,7 @@ func Genesis(env Envelope, pin cluster.Digest) (*Verified, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !m.Authority().signedByVoters(env) {
+	if !m.Authority().signedByVoters(newProof(env)) {
 		return nil, cluster.Errorf(cluster.CodeBadSignature, "verify map %s: no majority of its voters signed it", m.At())
 	}
 	return newVerified(m, env, nil), nil
@@ -111,7 +111,8 @@ func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, err
 	if env.Hash() == held.Hash {
 		return nil, ErrKnown
 	}
-	if !held.own.speaks(env) && !held.by.speaks(env) {
+	signed := newProof(env)
+	if !held.own.speaks(signed) && !held.by.speaks(signed) {
 		return nil, unsigned(held)
 	}
 	m, err := env.decodeMap()
@@ -125,29 +126,29 @@ func FollowAged(held *Verified, env Envelope, trustExpired bool) (*Verified, err
 	case -1:
 		return nil, older("map", m.At(), held.At())
 	case 0:
-		return nil, held.sameVersion(m, env)
+		return nil, held.sameVersion(m, signed)
 	}
-	return held.follow(m, env, trustExpired)
+	return held.follow(m, signed, trustExpired)
 }
 
 // sameVersion returns the error for another payload of the version in force.
-func (v *Verified) sameVersion(m *Map, env Envelope) error {
-	if v.own.permits(m, env) || v.by != nil && v.by.permits(m, env) {
-		return newFork(v.Envelope, env, v.At())
+func (v *Verified) sameVersion(m *Map, signed *proof) error {
+	if v.own.permits(m, signed) || v.by != nil && v.by.permits(m, signed) {
+		return newFork(v.Envelope, signed.Envelope, v.At())
 	}
 	return unsigned(v)
 }
 
 // follow verifies a newer map.
-func (v *Verified) follow(m *Map, env Envelope, trustExpired bool) (*Verified, error) {
-	if !v.own.permits(m, env) {
+func (v *Verified) follow(m *Map, signed *proof, trustExpired bool) (*Verified, error) {
+	if !v.own.permits(m, signed) {
 		return nil, unsigned(v)
 	}
 	if m.Epoch == v.Epoch && m.Version == v.Version+1 && m.Previous != v.Hash {
-		return nil, newFork(v.Envelope, env, v.At())
+		return nil, newFork(v.Envelope, signed.Envelope, v.At())
 	}
 	by := v.own // a copy: a pointer into v would keep every older map alive
-	next := newVerified(m, env, &by)
+	next := newVerified(m, signed.Envelope, &by)
 	if trustExpired && next.ChangesAuthority(v) {
 		return nil, cluster.Errorf(cluster.CodeTrustExpired,
 			"verify map %s: it changes who may sign maps, and this node has received no map and no beacon for more than %d days", m.At(), TrustPeriod/(24*time.Hour)).
@@ -200,7 +201,7 @@ func VerifyBeacon(held *Verified, env Envelope) (*Beacon, error) {
 	if err := env.check(BeaconType, MaxBeaconPayload); err != nil {
 		return nil, wrapCode("verify beacon", err)
 	}
-	if !held.own.signedByVoters(env) {
+	if !held.own.signedByVoters(newProof(env)) {
 		return nil, cluster.Errorf(cluster.CodeBadSignature, "verify beacon: no majority of the voters of map %s signed it", held.At())
 	}
 	b, err := DecodeBeacon(env.Payload)
