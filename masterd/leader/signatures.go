@@ -39,14 +39,21 @@ func listAuthorities(maps []*candmap.Map) (list []candmap.Authority) {
 	return list
 }
 
-// hasQuorum reports whether the envelope carries a majority of each authority.
+// hasQuorum reports whether the envelope carries a majority of each authority. The signatures of
+// voters in it must have been verified.
 func hasQuorum(env candmap.Envelope, authorities []candmap.Authority) bool {
 	for _, a := range authorities {
-		if env.Signers(a.Voters) < a.Majority() {
+		signers := slices.DeleteFunc(slices.Clone(a.Voters), func(k candmap.SigningKey) bool { return !hasSignatureOf(env, k) })
+		if len(signers) < a.Majority() {
 			return false
 		}
 	}
 	return true
+}
+
+func hasSignatureOf(env candmap.Envelope, k candmap.SigningKey) bool {
+	id := candmap.KeyIDOf(k.Public())
+	return slices.ContainsFunc(env.Signatures, func(s candmap.Signature) bool { return s.KeyID == id })
 }
 
 // isVoterSignature reports whether a signature on the envelope's payload is that of a voter. Others
