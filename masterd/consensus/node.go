@@ -321,8 +321,8 @@ func (n *Node) Barrier(ctx context.Context) error {
 	return noQuorum("raft barrier", n.awaitFuture(ctx, n.raft.Barrier(n.cfg.Timing.Hung)))
 }
 
-// Kick tells the followers of the newest commit at once instead of with the next
-// heartbeat. It does not wait.
+// Kick adds an empty entry to the log, with which the followers learn of the newest commit.
+// It does not wait.
 func (n *Node) Kick() { n.raft.Barrier(n.cfg.Timing.Hung) }
 
 // VerifyLeader asks a majority whether this node still leads.

@@ -39,9 +39,7 @@ func (n *Node) Storing(ctx context.Context, ids []raft.ServerID) map[raft.Server
 	n.Kick()
 	stored := map[raft.ServerID]bool{}
 	for {
-		n.transport.matchMu.Lock()
-		news := n.transport.news
-		n.transport.matchMu.Unlock()
+		news := n.transport.watchConfirmations()
 		for _, id := range ids {
 			if index, ok := n.transport.findMatchIndex(id, n.Term()); ok && index >= next || id == n.cfg.ID {
 				stored[id] = true

@@ -272,6 +272,12 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, args
 }
 
 func (t *Transport) callPeer(to raft.ServerID, message string, limit time.Duration, w wire, resp any) error {
+	ctx, cancel := context.WithTimeout(t.ctx, limit)
+	defer cancel()
+	return t.callPeerUntil(ctx, to, message, w, resp)
+}
+
+func (t *Transport) callPeerUntil(ctx context.Context, to raft.ServerID, message string, w wire, resp any) error {
 	if t.ctx.Err() != nil {
 		return errClosed
 	}
@@ -279,8 +285,6 @@ func (t *Transport) callPeer(to raft.ServerID, message string, limit time.Durati
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", message, err)
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, limit)
-	defer cancel()
 	answer, err := t.sender.Send(ctx, to, message, body)
 	if err != nil {
 		return fmt.Errorf("send %s to %s: %w", message, to, err)

@@ -37,7 +37,7 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 	if result.Version.IsZero() {
 		return result, Outcome{}, nil
 	}
-	l.cfg.Raft.Kick()
+	l.push.startBackground(func() { l.cfg.Raft.AnnounceCommit(l.term) }) // a voter signs only what it has applied
 	o, err := l.publishMap(ctx, result.Version, meta.RequestID)
 	return result, o, err
 }
