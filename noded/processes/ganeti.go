@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // Ganeti's processes
@@ -38,18 +39,20 @@ func newProgramRule(file, title string) programRule {
 }
 
 // ganetiPrograms are for processes that have no PID file, or have not written it yet.
-var ganetiPrograms = []programRule{
-	newProgramRule(`/usr/lib/ganeti/[^/]+/usr/sbin/ganeti-(confd|kvmd|luxid|metad|mond|wconfd)`, ``),
-	// Requests and jobs outlive a daemon that is restarted.
-	newProgramRule(`/usr/bin/python3[.\d]*`, `^\S+ (/usr/sbin/ganeti-(noded|rapi)|/usr/share/ganeti/\S+/jqueue/exec\.py)( |$)`),
-	newProgramRule(`/usr/bin/(qemu-system-[^/]+|kvm)`, ` -pidfile (/var)?/run/ganeti/kvm-hypervisor/pid/`),
-	// Each domain of Xen has a monitor, and may have a device model.
-	newProgramRule(`/usr/lib/xen[^/]*/bin/xl|/usr/sbin/xl`, ` (create|migrate-receive)( |$)`),
-	newProgramRule(`/usr/(bin/|libexec/xen-|lib/xen[^/]*/bin/)qemu-[^/]+`, ` -xen-domid \d`),
-	newProgramRule(`/usr/bin/lxc-start`, ``),
-	// The client of Gluster serves the disks of instances.
-	newProgramRule(`/usr/sbin/glusterfsd?`, ` (/var)?/run/ganeti/gluster/`),
-}
+var ganetiPrograms = sync.OnceValue(func() []programRule {
+	return []programRule{
+		newProgramRule(`/usr/lib/ganeti/[^/]+/usr/sbin/ganeti-(confd|kvmd|luxid|metad|mond|wconfd)`, ``),
+		// Requests and jobs outlive a daemon that is restarted.
+		newProgramRule(`/usr/bin/python3[.\d]*`, `^\S+ (/usr/sbin/ganeti-(noded|rapi)|/usr/share/ganeti/\S+/jqueue/exec\.py)( |$)`),
+		newProgramRule(`/usr/bin/(qemu-system-[^/]+|kvm)`, ` -pidfile (/var)?/run/ganeti/kvm-hypervisor/pid/`),
+		// Each domain of Xen has a monitor, and may have a device model.
+		newProgramRule(`/usr/lib/xen[^/]*/bin/xl|/usr/sbin/xl`, ` (create|migrate-receive)( |$)`),
+		newProgramRule(`/usr/(bin/|libexec/xen-|lib/xen[^/]*/bin/)qemu-[^/]+`, ` -xen-domid \d`),
+		newProgramRule(`/usr/bin/lxc-start`, ``),
+		// The client of Gluster serves the disks of instances.
+		newProgramRule(`/usr/sbin/glusterfsd?`, ` (/var)?/run/ganeti/gluster/`),
+	}
+})
 
 // OmitGaneti returns the list without Ganeti's daemons and instances, and without their
 // descendants. It omits nothing unless Ganeti is installed below root, which is "/" except in tests.
@@ -111,7 +114,7 @@ func (d Dir) hasOpen(pid int, file os.FileInfo) bool {
 
 func (d Dir) runsGanetiProgram(root string, p Process) bool {
 	exe, _ := os.Readlink(d.File(p.PID, "exe")) // "" matches no rule
-	return slices.ContainsFunc(ganetiPrograms, func(r programRule) bool {
+	return slices.ContainsFunc(ganetiPrograms(), func(r programRule) bool {
 		return r.file.MatchString(strings.TrimPrefix(exe, root)) && r.title.MatchString(p.Title)
 	})
 }

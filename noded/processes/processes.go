@@ -91,7 +91,7 @@ func (d Dir) IDs() (list []ID, err error) {
 		return nil, fmt.Errorf("list processes: %w", err)
 	}
 	defer func() { err = errors.Join(err, unix.Close(fd)) }()
-	buf := make([]byte, 32<<10)
+	buf := make([]byte, 8<<10)
 	for {
 		n, err := unix.ReadDirent(fd, buf)
 		if errors.Is(err, unix.EINTR) {
@@ -137,11 +137,11 @@ func (d Dir) read(pid int, name string) []byte {
 		return nil
 	}
 	defer func() { _ = unix.Close(fd) }()
-	buf := make([]byte, 4<<10)
+	var buf [4 << 10]byte
 	for {
-		n, err := unix.Read(fd, buf)
+		n, err := unix.Read(fd, buf[:])
 		if !errors.Is(err, unix.EINTR) {
-			return buf[:max(n, 0)]
+			return bytes.Clone(buf[:max(n, 0)])
 		}
 	}
 }

@@ -38,8 +38,11 @@ func IsSSHD(title string) bool { return sshdTitle().MatchString(title) }
 // ServedBy returns what a title of sshd says of the connection that the process
 // serves, such as "root [priv]"; ok is false if it serves none.
 func ServedBy(title string) (state string, ok bool) {
-	state = sshdTitle().ReplaceAllString(title, "")
-	return state, state != title && !strings.Contains(title, "[listener]")
+	if !IsSSHD(title) {
+		return title, false
+	}
+	_, state, _ = strings.Cut(title, ": ")
+	return state, !strings.Contains(title, "[listener]")
 }
 
 // BelongsToSSHD reports whether the process is one of sshd's. A process that has ended has
