@@ -1,7 +1,9 @@
 package noded
 
 import (
+	"bytes"
 	"context"
+	"slices"
 	"strconv"
 	"time"
 
@@ -43,7 +45,7 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 	case since == nil:
 		r.Chain, r.Whole = m.keeper.Chain(), true
 	default:
-		r.Chain = m.keeper.Since(since.At()) // ends with a map that is known already: no harm
+		r.Chain = slices.DeleteFunc(m.keeper.Since(since.At()), func(e candmap.Envelope) bool { return bytes.Equal(e.Payload, r.Map.Payload) })
 	}
 	r.Docs = docsSince(v, since)
 	return r

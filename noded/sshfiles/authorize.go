@@ -39,6 +39,7 @@ type keyFiles struct {
 	waited  bool             // the last attempt found a file that another process is writing
 	heard   bool             // this run has heard from the cluster
 
+	checked  bool // Expose has just looked for changes of sshd
 	recorded bool // the history has the keys that an earlier run has written
 	unsaved  bool // the last attempt to save the history failed
 }
@@ -51,6 +52,7 @@ func (f *Files) Authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	f.recordMap(v)
 	defer f.saveHistory() // last, so that it delays no revocation
 	f.cfg.Command.Expose(ctx, v, f.cfg.Node)
+	f.keys.checked = sshd.Managed(v)
 	for range 3 { // again if sshd begins to ask noded, or ceases to
 		if f.keys.problem = f.authorizePatiently(ctx, v, t); f.keys.problem != nil || !f.cfg.Command.Follow(ctx, v, f.cfg.Node) {
 			break
@@ -113,7 +115,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 // settings returns sshd's settings. Without them keys are still revoked where an earlier run
 // has written them. It returns nil if there is nothing to write, or nowhere.
 func (f *Files) settings(ctx context.Context, v *candmap.View) (*sshd.Settings, error) {
-	set, err := f.cfg.SSHD.CurrentFor(ctx, v, f.cfg.Node)
+	set, err := f.readSettings(ctx, v)
 	switch {
 	case err == nil:
 		return set, nil
@@ -121,6 +123,15 @@ func (f *Files) settings(ctx context.Context, v *candmap.View) (*sshd.Settings, 
 		return nil, nil
 	}
 	return f.cfg.SSHD.Fallback(ctx, f.openPlaces().list), err
+}
+
+// readSettings looks for changes of sshd and its configuration, unless that has just been done.
+func (f *Files) readSettings(ctx context.Context, v *candmap.View) (*sshd.Settings, error) {
+	if f.keys.checked {
+		f.keys.checked = false
+		return f.cfg.SSHD.Settings(ctx)
+	}
+	return f.cfg.SSHD.CurrentFor(ctx, v, f.cfg.Node)
 }
 
 // hear notes what sshd said.
