@@ -6,6 +6,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/internal/footprint"
 	"rolekey/masterd/standing"
 )
 
@@ -26,8 +27,11 @@ func (d *Daemon) Revoke(_ context.Context, old, next *candmap.View) {
 	m.peers.Follow(next.Map)
 }
 
-// Apply implements candmap.Effects; masterd writes no files by the map.
-func (d *Daemon) Apply(context.Context, *candmap.View) error { return nil }
+// Apply implements candmap.Effects. masterd writes no files by the map.
+func (d *Daemon) Apply(context.Context, *candmap.View) error {
+	footprint.CollectSoon()
+	return nil
+}
 
 // EvictionsChanged implements standing.Daemon: it closes the connections of the evicted.
 func (d *Daemon) EvictionsChanged() {

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/internal/footprint"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
@@ -40,6 +41,7 @@ func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 // the change may want to log in next. If the node gets nothing for its services
 // any more, their files are gone, too.
 func (m *member) Apply(ctx context.Context, next *candmap.View) error {
+	defer footprint.CollectSoon()
 	m.evicted.Follow(next)
 	rootsErr := m.followRoots(next) // masterd is told of them, too
 	var wg task.Fanout

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/footprint"
 	"rolekey/internal/paths"
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/wake"
@@ -106,6 +107,7 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 		return err
 	}
 	wake.StartTicks()
+	footprint.StartEarlyCollection()
 	log := newLog(stderr, cfg.LogLevel)
 	cfg.Log = log
 	log.Info("starting", zap.String("version", buildinfo.Version()))
@@ -147,6 +149,9 @@ func ready(log *zap.Logger) {
 	log.Info("ready")
 	if err := sdnotify.Ready(); err != nil {
 		log.Warn("cannot notify the service manager", zap.Error(err))
+	}
+	if err := footprint.UnmapStartupPages(); err != nil {
+		log.Debug("the whole program stays resident", zap.Error(err))
 	}
 }
 

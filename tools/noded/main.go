@@ -22,6 +22,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/footprint"
 	"rolekey/internal/keyboard"
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
@@ -160,6 +161,7 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 		runtime.GOMAXPROCS(1)
 	}
 	wake.StartTicks()
+	footprint.StartEarlyCollection()
 	cfg.Log, cfg.Program = newLogger(log, cfg.LogLevel), ownLink()
 	defer func() { _ = cfg.Log.Sync() }() // stderr may not be syncable
 	d, err := noded.New(cfg)
@@ -171,15 +173,21 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	g.Go("reload", func(ctx context.Context) error { return reload(ctx, d) })
 	g.Go("noded", func(ctx context.Context) error {
 		defer g.Stop()
-		return d.Run(ctx, func() {
-			cfg.Log.Info("serving", zap.String("version", buildinfo.Version()))
-			if err := sdnotify.Ready(); err != nil {
-				cfg.Log.Warn("cannot notify the service manager", zap.Error(err))
-			}
-		})
+		return d.Run(ctx, func() { announceReady(cfg.Log) })
 	})
 	err = g.Wait()
 	return errors.Join(err, sdnotify.Stopping())
+}
+
+// announceReady ends the start.
+func announceReady(log *zap.Logger) {
+	log.Info("serving", zap.String("version", buildinfo.Version()))
+	if err := sdnotify.Ready(); err != nil {
+		log.Warn("cannot notify the service manager", zap.Error(err))
+	}
+	if err := footprint.UnmapStartupPages(); err != nil {
+		log.Debug("the whole program stays resident", zap.Error(err))
+	}
 }
 
 // ownLink returns the path by which sshd runs this program as noded. The system tells only
