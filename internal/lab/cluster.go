@@ -91,7 +91,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("ports: one is missing or used twice")
 	}
 	if c.Bin == "" {
-		c.Bin = filepath.Join(repoRoot(), "bin")
+		c.Bin = FindBin()
 	}
 	if c.ReadyLimit == 0 {
 		c.ReadyLimit = 30 * time.Second

@@ -65,6 +65,9 @@ func libraryPath(sshd string) string {
 	return strings.Join(dirs, ":")
 }
 
+// FindBin returns the folder into which make builds the programs.
+func FindBin() string { return filepath.Join(repoRoot(), "bin") }
+
 // repoRoot finds the root of this module above the working directory. Tests run in the
 // folder of their package.
 func repoRoot() string {

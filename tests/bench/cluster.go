@@ -86,6 +86,9 @@ func (b *bench) output(ctx context.Context, args ...string) ([]byte, time.Durati
 func (b *bench) roles(ctx context.Context) error {
 	var promote, demote, refusedCommand []float64
 	for range b.rounds {
+		if err := wait(ctx, rest); err != nil {
+			return err
+		}
 		took, err := b.command(ctx, "gnt-node", "modify", "-C", "yes", "node4")
 		if err != nil {
 			return err
@@ -105,14 +108,14 @@ func (b *bench) roles(ctx context.Context) error {
 	return nil
 }
 
-// watched demotes node4 while it calls all other nodes with node4's certificate. It returns the
+// watched demotes node4 while it is connected to all other nodes with its certificate. It returns the
 // time of the demotion's start, and the time when the last node refused.
 func (b *bench) watched(ctx context.Context, demote func() (time.Duration, error), times *[]float64) (start, end time.Time, err error) {
 	node4, err := b.c.Node(ctx, "node4")
 	if err != nil {
 		return start, end, err
 	}
-	siege, err := b.laySiege(ctx, node4)
+	siege, err := b.watchRefusals(ctx, node4)
 	if err != nil {
 		return start, end, err
 	}

@@ -61,7 +61,7 @@ func (b *bench) runFloorRound(ctx context.Context, node lab.Node) (r floorRound,
 	if r.stepCosts, err = b.measureSteps(ctx); err != nil {
 		return r, err
 	}
-	siege, err := b.laySiege(ctx, node)
+	siege, err := b.watchRefusals(ctx, node)
 	if err != nil {
 		return r, err
 	}
@@ -69,8 +69,9 @@ func (b *bench) runFloorRound(ctx context.Context, node lab.Node) (r floorRound,
 	return r, err
 }
 
-// laySiege calls all other nodes with the certificate of a candidate.
-func (b *bench) laySiege(ctx context.Context, node lab.Node) (*kit.Siege, error) {
+// watchRefusals connects to all other nodes with the certificate of a candidate, and returns when
+// they are at rest again.
+func (b *bench) watchRefusals(ctx context.Context, node lab.Node) (*kit.Siege, error) {
 	l, err := kit.Steal(node)
 	if err != nil {
 		return nil, err
@@ -79,7 +80,11 @@ func (b *bench) laySiege(ctx context.Context, node lab.Node) (*kit.Siege, error)
 	if err != nil {
 		return nil, err
 	}
-	return kit.LaySiege(ctx, l.Caller(l.Candidate), b.c.NodedOf(others)...)
+	siege, err := kit.WatchRefusals(ctx, l.Caller(l.Candidate), b.c.NodedOf(others)...)
+	if err != nil {
+		return nil, err
+	}
+	return siege, wait(ctx, rest)
 }
 
 // timeRefusal demotes the node. It returns the time until the last refusal, and the processor time

@@ -2,8 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"rolekey/internal/lab"
 )
@@ -23,6 +28,16 @@ var memoryFigures = []struct {
 	{lab.Noded, "RssFile", "noded at rest: of that, shared pages of the program's file", target{}},
 	{lab.Masterd, "VmRSS", "masterd at rest: resident memory", target{}},
 	{lab.Masterd, "RssAnon", "masterd at rest: of that, its own", target{}},
+}
+
+// evictProgram removes the program from the page cache, so that it is read as after a boot. The
+// kernel keeps a file that the linker has just written in larger pieces, and maps each as a whole.
+func evictProgram() error {
+	f, err := os.Open(filepath.Join(lab.FindBin(), "rolekey"))
+	if err != nil {
+		return fmt.Errorf("%w; run make build", err)
+	}
+	return errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 }
 
 // memory measures the daemons of all nodes at rest.

@@ -3,6 +3,7 @@ package kit
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http"
 	"net/netip"
 	"sync"
@@ -12,13 +13,13 @@ import (
 )
 
 // probeGap is the time between two calls of a Siege on one connection. It does
-// not bound the resolution, since the end of a connection is seen at once, and
-// it leaves the processors to the cluster.
+// not bound the resolution, since the end of a connection is seen at once.
 const probeGap = 20 * time.Millisecond
 
 // Siege calls servers with one certificate, each over a connection that stays open. It
 // ends when each server has closed that connection and has also refused a new one.
 type Siege struct {
+	gap    time.Duration
 	cancel context.CancelFunc
 	wait   sync.WaitGroup
 
@@ -39,7 +40,17 @@ type Fall struct {
 // that only candidates may make. From then on it measures how long each continues to
 // serve.
 func LaySiege(ctx context.Context, c Caller, servers ...netip.AddrPort) (*Siege, error) {
-	s := &Siege{seen: map[netip.AddrPort]Fall{}}
+	return laySiege(ctx, probeGap, c, servers)
+}
+
+// WatchRefusals is LaySiege for measurements: it makes no further calls on the open connections,
+// because each costs the server several times as much as a new map.
+func WatchRefusals(ctx context.Context, c Caller, servers ...netip.AddrPort) (*Siege, error) {
+	return laySiege(ctx, math.MaxInt64, c, servers)
+}
+
+func laySiege(ctx context.Context, gap time.Duration, c Caller, servers []netip.AddrPort) (*Siege, error) {
+	s := &Siege{gap: gap, seen: map[netip.AddrPort]Fall{}}
 	ctx, s.cancel = context.WithCancel(ctx)
 	for _, at := range servers {
 		conn, err := c.Open(ctx, at)
@@ -76,7 +87,7 @@ func (s *Siege) besiege(ctx context.Context, c Caller, at netip.AddrPort, conn *
 
 // cling uses the open connection until the server closes it.
 func (s *Siege) cling(ctx context.Context, conn *Conn, f *Fall) error {
-	next := time.NewTicker(probeGap)
+	next := time.NewTicker(s.gap)
 	defer next.Stop()
 	for {
 		select {
