@@ -24,7 +24,8 @@ const (
 // floorRound is one demotion, and the costs of its steps just before it, in milliseconds.
 type floorRound struct {
 	stepCosts
-	refused float64 // from the request to the last refusal
+	closed  float64 // from the request until the last node has closed the open connection
+	refused float64 // until the last node has refused a new one, too
 	used    float64 // processor time of all daemons meanwhile
 }
 
@@ -65,7 +66,7 @@ func (b *bench) runFloorRound(ctx context.Context, node lab.Node) (r floorRound,
 	if err != nil {
 		return r, err
 	}
-	r.refused, r.used, err = b.timeRefusal(ctx, node, siege)
+	err = b.timeRefusal(ctx, node, siege, &r)
 	return r, err
 }
 
@@ -87,9 +88,8 @@ func (b *bench) watchRefusals(ctx context.Context, node lab.Node) (*kit.Siege, e
 	return siege, wait(ctx, rest)
 }
 
-// timeRefusal demotes the node. It returns the time until the last refusal, and the processor time
-// of the daemons until then.
-func (b *bench) timeRefusal(ctx context.Context, node lab.Node, siege *kit.Siege) (refused, used float64, err error) {
+// timeRefusal demotes the node, and notes the times in r.
+func (b *bench) timeRefusal(ctx context.Context, node lab.Node, siege *kit.Siege, r *floorRound) error {
 	api := kit.NewRAPI(b.master)
 	defer api.Close()
 	before, beforeErr := readCPU(ctx, b.c)
@@ -98,10 +98,14 @@ func (b *bench) timeRefusal(ctx context.Context, node lab.Node, siege *kit.Siege
 	falls, siegeErr := siege.Lift(patience)
 	after, afterErr := readCPU(ctx, b.c)
 	if err := errors.Join(beforeErr, modifyErr, siegeErr, afterErr); err != nil {
-		return 0, 0, err
+		return err
+	}
+	for _, f := range falls {
+		r.closed = max(r.closed, ms(f.Closed.Sub(start)))
 	}
 	spent := after.since(before)
-	return ms(kit.Last(falls).Sub(start)), spent.noded + spent.masterd, api.Wait(ctx, job)
+	r.refused, r.used = ms(kit.Last(falls).Sub(start)), spent.noded+spent.masterd
+	return api.Wait(ctx, job)
 }
 
 func showFloor(rounds []floorRound, nodes int) {
@@ -115,7 +119,8 @@ func showFloor(rounds []floorRound, nodes int) {
 		{"one call on a new connection", "ms", target{}, func(r floorRound) float64 { return r.connect }},
 		{fmt.Sprintf("chain: %d syncs, %d round trips, a new connection", chainSyncs, chainTrips), "ms", target{}, floorRound.sumChain},
 		{fmt.Sprintf("work: processor time of all daemons / %d processors", runtime.NumCPU()), "ms", target{}, floorRound.shareWork},
-		{fmt.Sprintf("last of %d nodes refuses, after the demotion's request", nodes), "ms", target{}, func(r floorRound) float64 { return r.refused }},
+		{fmt.Sprintf("last of %d nodes closes its connection, after the request", nodes), "ms", target{}, func(r floorRound) float64 { return r.closed }},
+		{fmt.Sprintf("last of %d nodes refuses a new one, after the request", nodes), "ms", target{}, func(r floorRound) float64 { return r.refused }},
 		{"the same, against the chain", "ratio", atMost(2), func(r floorRound) float64 { return r.refused / r.sumChain() }},
 		{"the same, against the larger of chain and work", "ratio", atMost(2), func(r floorRound) float64 { return r.refused / max(r.sumChain(), r.shareWork()) }},
 	} {
