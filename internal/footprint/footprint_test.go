@@ -36,12 +36,12 @@ func TestCollectSoonWaitsForRest(t *testing.T) {
 		}
 		for range 3 {
 			CollectSoon()
-			time.Sleep(collectPause - 1) // why-sleep: virtual time
+			time.Sleep(collectPause - time.Nanosecond) // why-sleep: virtual time
 		}
 		if synctest.Wait(); !readHeap().isHalfFull() {
 			t.Error("it collected between two maps")
 		}
-		time.Sleep(1) // why-sleep: virtual time
+		time.Sleep(time.Nanosecond) // why-sleep: virtual time
 		if synctest.Wait(); readHeap().isHalfFull() {
 			t.Error("it did not collect at rest")
 		}
