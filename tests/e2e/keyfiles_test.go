@@ -108,7 +108,7 @@ func TestG4OtherSpelling(t *testing.T) {
 	if r := w.admin(3, "gnt-cluster", "admin", "remove", "bob", "--json"); !strings.Contains(r.Stdout, `"unmanaged-line"`) {
 		t.Errorf("admin remove: %+v", r)
 	}
-	w.comesIn(bob, "node4", "node5")
+	w.wantAccepted(bob, "node4", "node5")
 	w.admin(0, "gnt-cluster", "admin", "remove", "bob", "--unmanaged-too")
 	w.staysOut(bob, "node4", "node5")
 	before, after, found := strings.Cut(w.readKeys(n), sshkeys.DisabledPrefix+line)

@@ -59,6 +59,14 @@ func (w *world) comesIn(k keypair, from string, to ...string) {
 	}
 }
 
+// wantAccepted checks that sshd accepts a revoked key. noded may end the session at once.
+func (w *world) wantAccepted(k keypair, from, to string) {
+	w.t.Helper()
+	if err := kit.Accepted(w.LoginWith(w.ctx, k.private, w.node(from), w.node(to))); err != nil {
+		w.t.Errorf("from %s to %s: %v", from, to, err)
+	}
+}
+
 // staysOut checks that sshd refuses a person's key.
 func (w *world) staysOut(k keypair, from string, to ...string) {
 	w.t.Helper()

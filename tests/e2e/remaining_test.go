@@ -15,7 +15,6 @@ import (
 	"rolekey/internal/lab"
 	"rolekey/internal/remaining"
 	"rolekey/internal/usertext"
-	"rolekey/tests/kit"
 )
 
 // TestMachinesRemainingAccess: while a removed person can get root, the removal exits with 3 and
@@ -93,14 +92,6 @@ func (w *world) wantNothingLeft(name string, k keypair) {
 	w.staysOut(k, "node2", "node3")
 }
 
-// wantAccepted checks that sshd on node3 accepts a revoked key. noded may end the session at once.
-func (w *world) wantAccepted(k keypair) {
-	w.t.Helper()
-	if err := w.LoginWith(w.ctx, k.private, w.node("node2"), w.node("node3")); kit.Denied(err) == nil {
-		w.t.Errorf("the key is refused: %v", err)
-	}
-}
-
 // addPerson adds an administrator whom the test removes.
 func (w *world) addPerson(name string) keypair {
 	w.t.Helper()
@@ -156,14 +147,14 @@ func removeWithUnmanagedLine(w *world) {
 	w.wantEntry(w.takeAccess(0, remove+" --dry-run"), "carol", remaining.UnmanagedLine)
 	for range 2 {
 		w.wantEntry(w.takeAccess(3, remove), "carol", remaining.UnmanagedLine)
-		w.wantAccepted(carol)
+		w.wantAccepted(carol, "node2", "node3")
 	}
 
 	namesLine := func(c [2]string) bool { return c[0] == "line_disabled" && strings.HasPrefix(c[1], n.Name+": line ") }
 	if r := w.takeAccess(0, remove+" --unmanaged-too --kill-processes --dry-run"); !slices.ContainsFunc(r.Changes, namesLine) {
 		w.t.Errorf("the dry run does not list the line: %+v", r)
 	}
-	w.wantAccepted(carol)
+	w.wantAccepted(carol, "node2", "node3")
 	if r := w.takeAccess(0, remove+" --unmanaged-too --kill-processes"); !slices.ContainsFunc(r.Changes, namesLine) || len(r.Remaining) > 0 {
 		w.t.Errorf("the line is not closed: %+v", r)
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -55,7 +56,7 @@ func within(n lab.Node, key string) (string, error) {
 }
 
 func (c *Cluster) login(ctx context.Context, from, to lab.Node, dest string, options ...string) error {
-	args := append([]string{"ssh", "-o", "BatchMode=yes", "-o", "ConnectTimeout=5"}, options...)
+	args := append([]string{"ssh", "-o", "BatchMode=yes", "-o", "ConnectTimeout=5", "-o", "LogLevel=VERBOSE"}, options...)
 	args = append(args, dest, `printf "on %s" "${ROLEKEY_ROOT:-$(hostname)}"`)
 	place := to.Root
 	if to.Init != 0 {
@@ -64,6 +65,9 @@ func (c *Cluster) login(ctx context.Context, from, to lab.Node, dest string, opt
 	r, err := c.Sh(ctx, from.Name, args...)
 	if err != nil {
 		return err
+	}
+	if r.Code != 0 && strings.Contains(r.Stderr, "Authenticated to ") {
+		return fmt.Errorf("ssh %s from %s: %w: exit code %d: %s", dest, from.Short(), errAuthenticated, r.Code, strings.TrimSpace(r.Stderr))
 	}
 	if r.Code != 0 {
 		return fmt.Errorf("ssh %s from %s: exit code %d: %s", dest, from.Short(), r.Code, lastLine(r.Stderr))
@@ -74,12 +78,27 @@ func (c *Cluster) login(ctx context.Context, from, to lab.Node, dest string, opt
 	return nil
 }
 
+// errAuthenticated marks a login that failed although sshd accepted its key.
+var errAuthenticated = errors.New("authenticated, but the command failed")
+
+// Accepted returns nil if err says that sshd accepted the key, whether or not the command ran.
+// For a second or two after a revocation noded ends every session with that key, also one that
+// an unmanaged line has let in.
+func Accepted(err error) error {
+	if errors.Is(err, errAuthenticated) {
+		return nil
+	}
+	return err
+}
+
 // Denied returns nil if err says that sshd refused the key, and not that
 // something else went wrong.
 func Denied(err error) error {
 	switch {
 	case err == nil:
 		return fmt.Errorf("the login worked")
+	case errors.Is(err, errAuthenticated):
+		return err
 	case strings.Contains(err.Error(), "Permission denied"):
 		return nil
 	}
@@ -89,7 +108,7 @@ func Denied(err error) error {
 // ShutOut is Denied of a node that has just lost its access: for a second or two
 // noded ends logins that are not decided yet.
 func ShutOut(err error) error {
-	if err != nil && (strings.Contains(err.Error(), "Connection closed") || strings.Contains(err.Error(), "Connection reset")) {
+	if Accepted(err) != nil && (strings.Contains(err.Error(), "Connection closed") || strings.Contains(err.Error(), "Connection reset")) {
 		return nil
 	}
 	return Denied(err)
