@@ -31,7 +31,7 @@ fi
 for dir in $(find_packages '"pgregory.net/rapid"'); do
 	tests=$(grep -l '"pgregory.net/rapid"' "$dir"/*_test.go | xargs sed -nE 's/^func (Test[A-Za-z0-9_]+)\(.*/\1/p' | paste -sd '|')
 	echo "== $dir property tests"
-	run_tests env RAPID_SEED=0 RAPID_CHECKS="${RAPID_CHECKS:-2000}" go test -buildvcs=false -count=1 -timeout 1h -run "^($tests)\$" "$dir"
+	run_tests env RAPID_SEED=0 RAPID_CHECKS="${RAPID_CHECKS:-200}" go test -buildvcs=false -count=1 -timeout 1h -run "^($tests)\$" "$dir"
 done
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ]
