@@ -59,7 +59,7 @@ func TestG4DisabledLineEndsConnections(t *testing.T) {
 	h.up()
 	w.mustPush(id)
 	h.appendKeys(string(ssh.MarshalAuthorizedKey(d.Keys["alice"].PublicKey())))
-	alice := d.Login(office, "alice")
+	alice := d.LoginUnpaused(office, "alice")
 	alice.Runs(stays)
 	if r := h.member().reportLogins(t.Context()); len(r.Connections) != 1 || r.Connections[0].Key != key {
 		t.Errorf("reported: %+v", r)

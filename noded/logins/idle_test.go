@@ -38,12 +38,8 @@ func newOffice(t *testing.T, options string) *office {
 // restart replaces the Sessions, as a restart of noded does.
 func (o *office) restart() { o.s = New(o.s.cfg) }
 
-// login returns when sshd has written the file: it answers requests only after that.
-func (o *office) login(name string) *sshdtest.Client {
-	c := o.Login(officeAddr, name)
-	c.Alive()
-	return c
-}
+// login returns when sshd has written the file.
+func (o *office) login(name string) *sshdtest.Client { return o.LoginUnpaused(officeAddr, name) }
 
 // awaitTicks returns when the clocks can tell later logins from earlier ones.
 func awaitTicks() { time.Sleep(2*startSlack + clockSlack) } // why-sleep: the time tells whose file is whose

@@ -105,7 +105,7 @@ func TestG4RealPeople(t *testing.T) {
 				c.options = "ExposeAuthInfo yes"
 			}
 			d := sshdtest.Start(t, sshdtest.OwnAddress(), c.options, "alice", "bob", "carol")
-			one := d.Login(c.from, c.key)
+			one := d.LoginUnpaused(c.from, c.key)
 			c.does(one)
 			all := func(limit []netip.Prefix, names ...string) (list []sshkeys.Person) {
 				for _, n := range names {

@@ -80,7 +80,7 @@ func TestG4RealSessions(t *testing.T) {
 				t.Skip("SKIP: only root can make an sshd that asks for passwords")
 			}
 			d := sshdtest.Start(t, sshdtest.OwnAddress(), asks[!c.hides], "lost", "admin", "peer", "shared", "gone")
-			one := d.Login(c.from, c.key)
+			one := d.LoginUnpaused(c.from, c.key)
 			c.does(one)
 			s := sweeperOf(t, d)
 			s.cfg.Admits = func(context.Context) Access { return admits(d) }

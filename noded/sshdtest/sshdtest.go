@@ -245,10 +245,9 @@ func (d *Server) hasPid() bool {
 func (d *Server) tidy() {
 	left, _ := filepath.Glob("/tmp/sshauth.*") // the pattern is valid
 	for _, path := range left {
-		text, err := os.ReadFile(path)
 		for _, key := range d.Keys {
-			if err == nil && bytes.Contains(text, bytes.TrimSpace(ssh.MarshalAuthorizedKey(key.PublicKey()))) {
-				err = os.Remove(path)
+			if namesKey(path, key) {
+				_ = os.Remove(path) // sshd may have removed it
 			}
 		}
 	}
