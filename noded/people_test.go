@@ -23,7 +23,7 @@ import (
 const (
 	included = "Include dropins/*.conf"
 	office   = "127.66.0.3"            // where all people of these tests are
-	stays    = "echo ready; exec cat"  // a session until its connection ends
+	stays    = "echo ready; read line" // a session until its connection ends
 	until    = 2500 * time.Millisecond // bob's access, from the map on
 )
 

@@ -24,8 +24,11 @@ import (
 const (
 	lostAddr  = "127.66.0.1" // of the node that lost its authorization
 	otherAddr = "127.66.0.2"
-	wait      = "echo ready; exec cat" // until its input ends
 )
+
+// wait runs until its input ends. It executes no program after it has said that it is ready,
+// because the kernel shows no environment of a process meanwhile.
+const wait = "echo ready; read line"
 
 func prefixes(addrs ...string) (list []netip.Prefix) {
 	for _, a := range addrs {
