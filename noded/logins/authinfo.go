@@ -34,6 +34,9 @@ const (
 
 	loginWindow = 2 * time.Minute // sshd's default LoginGraceTime
 	clockSlack  = 50 * time.Millisecond
+
+	maxClockPause = time.Millisecond // between reading two clocks
+	maxClockReads = 10
 )
 
 // authInfo is what sshd's files tell about a login.
@@ -108,7 +111,20 @@ func madeAtLogin(changed time.Time, began, oldest time.Duration) bool {
 // clockTime converts a time since the start of the machine. After the clock was set,
 // no older file seems to be made at its login.
 func clockTime(sinceBoot time.Duration) time.Time {
-	return time.Now().Add(sinceBoot - processes.SinceBoot())
+	return findBootTime(time.Now, processes.SinceBoot).Add(sinceBoot)
+}
+
+// findBootTime returns when the machine started, by the clock as it is set. A pause of this thread
+// between reading the two clocks would shift the result, so it reads them again after one.
+func findBootTime(now func() time.Time, sinceBoot func() time.Duration) (boot time.Time) {
+	for range maxClockReads {
+		before := sinceBoot()
+		boot = now().Add(-before)
+		if sinceBoot()-before <= maxClockPause {
+			break
+		}
+	}
+	return boot
 }
 
 // authVariable returns the path that a process got in SSH_USER_AUTH. It returns "" if
