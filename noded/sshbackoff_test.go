@@ -25,6 +25,10 @@ func (f *fakeSSHD) awaitFailure(t *testing.T, reloads int) {
 		}
 		return nil
 	})
+	// The upkeep may still be ending the attempt. It must read the clock before the test moves it.
+	if err := f.h.member().upkeep.Authorize(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // TestFailingSwitchBacksOff: an sshd that does not ask noded is reloaded at growing intervals, and
