@@ -57,7 +57,9 @@ func TestDropInsOfSSHDAreWatched(t *testing.T) {
 
 // TestG8WriterMeetsTheMap: a program that has the file open when a map comes loses nothing,
 // and does not delay the map for long.
-func TestG8WriterMeetsTheMap(t *testing.T) {
+func TestG8WriterMeetsTheMap(t *testing.T) { synctest.Test(t, testWriterMeetsTheMap) }
+
+func testWriterMeetsTheMap(t *testing.T) {
 	m := newMachine(t)
 	if err := m.Authorize(t.Context(), view(time.Hour), fresh()); err != nil {
 		t.Fatal(err)
@@ -67,7 +69,7 @@ func TestG8WriterMeetsTheMap(t *testing.T) {
 		t.Fatal(err)
 	}
 	written := make(chan struct{})
-	time.AfterFunc(writerWait*3, func() { _, _ = f.WriteString("# late\n"); _ = f.Close(); close(written) })
+	time.AfterFunc(writerWait*7/2, func() { _, _ = f.WriteString("# late\n"); _ = f.Close(); close(written) })
 	err = m.Authorize(t.Context(), view(time.Hour/2), fresh())
 	<-written
 	if text := m.read(m.keys); err != nil || !strings.HasSuffix(text, "# late\n") || !strings.Contains(text, "# END ROLEKEY") {
