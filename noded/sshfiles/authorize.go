@@ -12,6 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
@@ -23,6 +24,9 @@ const (
 	writerTries = 10
 	writerWait  = 50 * time.Millisecond
 )
+
+// countWriterTries returns writerTries with the slack.
+func countWriterTries() int { return int(slack.Add(writerTries*writerWait) / writerWait) }
 
 // keyFiles is what this run knows of the authorized_keys files.
 type keyFiles struct {
@@ -65,7 +69,7 @@ func (f *Files) Authorize(ctx context.Context, v *candmap.View, t Trust) error {
 // authorizePatiently waits a moment for another process that writes the file. It does not
 // wait a second time for a process that never ends, because maps would be delayed.
 func (f *Files) authorizePatiently(ctx context.Context, v *candmap.View, t Trust) (err error) {
-	tries := writerTries
+	tries := countWriterTries()
 	if f.keys.waited {
 		tries = 1
 	}

@@ -104,7 +104,7 @@ func commentOutPatiently(ctx context.Context, file sshkeys.File, choose func([]b
 func writePatiently(ctx context.Context, write func() error) error {
 	for try := 1; ; try++ {
 		err := write()
-		if !errors.Is(err, sshkeys.ErrWriting) || try == writerTries || wake.Pause(ctx, writerWait, nil) != nil {
+		if !errors.Is(err, sshkeys.ErrWriting) || try >= countWriterTries() || wake.Pause(ctx, writerWait, nil) != nil {
 			return err
 		}
 	}
