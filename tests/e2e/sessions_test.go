@@ -18,6 +18,7 @@ func TestMachinesSessionsEndAnywhere(t *testing.T) {
 	second, err := w.Spawn(w.ctx, lab.Cmd{Node: n.Name, Args: []string{"/usr/sbin/sshd", "-D", "-p", "2222", "-o", "PidFile=none"}, Stderr: t.Output()})
 	w.must(err)
 	defer func() { w.must(second.Kill()) }()
+	w.awaitGreeting(n, 2222)
 	w.modify(lost.Name, "-C", "yes")
 	w.settle()
 	stays := w.session(master, n, "22")
@@ -40,6 +41,7 @@ func TestMachinesSessionsEndAnywhere(t *testing.T) {
 	w.must(err)
 	w.ended(map[string]*lab.Process{"by the old key": old})
 	w.settle()
+	w.clean() // a node reports a map that it has fetched before authorized_keys follows it
 	w.must(w.LoginAt(w.ctx, lost, n, n.Name))
 	w.must(stays.Stdin.Close())
 	if code, err := stays.Wait(); code != 0 || err != nil { // it ends with its input

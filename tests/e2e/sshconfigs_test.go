@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 
 	"rolekey/internal/lab"
@@ -20,11 +19,16 @@ func (w *world) configure(n lab.Node, before, after string) {
 	path := n.File("/etc/ssh/sshd_config")
 	old, err := os.ReadFile(path)
 	w.must(err)
-	put := func(text string) error {
-		return errors.Join(os.WriteFile(path, []byte(text), 0o644), w.Signal(w.ctx, n.Name, lab.SSHD, syscall.SIGHUP))
+	put := func(text string) {
+		w.must(os.WriteFile(path, []byte(text), 0o644))
+		w.awaitReload(n)
 	}
-	w.must(put(before + "\n" + string(old) + "\n" + after + "\n"))
-	w.t.Cleanup(func() { w.must(put(string(old))) })
+	w.t.Cleanup(func() {
+		put(string(old))
+		// If the test has named another key file, noded needs a second to move the keys back.
+		w.until("the master enters "+n.Name, func(ctx context.Context) error { return w.Login(ctx, w.node(w.master()), n) })
+	})
+	put(before + "\n" + string(old) + "\n" + after + "\n")
 }
 
 // TestMachinesSSHDThatKnowsTheCandidates: where sshd_config treats the candidates
