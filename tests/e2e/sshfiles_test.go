@@ -41,16 +41,17 @@ func TestG8OthersRewriteFiles(t *testing.T) {
 		}
 		t.Logf("%s: %s until the next login", c.what, w.until("login after: "+c.what, login))
 	}
-	w.must(errors.Join(os.Truncate(known, 0), os.Remove(dropIn)))
-	took := w.until("known_hosts and the drop-in are back", func(context.Context) error {
+	back := func(context.Context) error {
 		for _, path := range []string{known, dropIn} {
 			if info, err := os.Stat(path); err != nil || info.Size() == 0 {
 				return errors.Join(errors.New(path+" is not back"), err)
 			}
 		}
 		return nil
-	})
-	t.Logf("known_hosts and the drop-in: %s", took)
+	}
+	w.until("known_hosts is back in the new folder", back) // noded writes it after authorized_keys
+	w.must(errors.Join(os.Truncate(known, 0), os.Remove(dropIn)))
+	t.Logf("known_hosts and the drop-in: %s", w.until("known_hosts and the drop-in are back", back))
 }
 
 func exists(path string) bool {

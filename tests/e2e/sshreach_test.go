@@ -66,7 +66,7 @@ func TestG4MachinesReachOfTheNextMaster(t *testing.T) {
 				return err
 			})
 			began := time.Now()
-			for _, n := range w.others(next.Name) {
+			for _, n := range w.nodes() { // the command does not wait for the new master's own noded either
 				w.until(next.Short()+" enters "+n.Short(), func(ctx context.Context) error { return w.Login(ctx, next, n) })
 			}
 			t.Logf("%s, after the handover to %s its logins everywhere took %s", storage, to, time.Since(began).Round(time.Millisecond))

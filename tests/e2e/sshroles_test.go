@@ -165,13 +165,12 @@ func TestG4MachinesExpire(t *testing.T) {
 	}
 	logins := 0
 	_, err := kit.Until(w.ctx, 2*limit, func(ctx context.Context) error {
-		began := time.Now()
 		err := w.Login(ctx, master, n)
 		if err == nil {
 			logins++
 			return errors.New("the master's key opens it")
 		}
-		if began.Before(until.Add(-time.Second)) {
+		if time.Now().Before(until) { // sshd may read its clock at any moment of the login
 			t.Errorf("refused %s before the expiry: %v", time.Until(until), err)
 		}
 		return kit.ShutOut(err)

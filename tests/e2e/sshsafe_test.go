@@ -76,7 +76,13 @@ func TestMachinesNeverLockedOut(t *testing.T) {
 				time.Sleep(time.Duration(40*i) * time.Millisecond)
 				w.must(w.Kill(w.ctx, n.Name, lab.Noded))
 			}
-			if r := <-done; c.kill && missed {
+			r := <-done
+			if c.kill && missed { // unless the kill came so late that the node has followed
+				text, err := os.ReadFile(n.AuthorizedKeys())
+				w.must(err)
+				missed = strings.Contains(string(text), "ecdsa-sha2-")
+			}
+			if c.kill && missed {
 				says(t, r.Stdout+r.Stderr, "Node node3.example may accept none but the SSH keys that were replaced")
 			}
 			enter(c.what+", after "+strings.Join(change[1:], " "), missed)
@@ -159,11 +165,14 @@ func TestMachinesLeftAlone(t *testing.T) {
 		return nil
 	})
 	same("after --ssh-setup=no", false)
-	for _, n := range w.nodes() {
-		if _, err := os.Lstat(filepath.Join(n.Root, "var/lib/rolekey/ssh/id")); err == nil {
-			t.Errorf("a private key is left on %s", n.Short())
+	w.until("the private keys are destroyed", func(context.Context) error { // noded does that after its acknowledgement
+		for _, n := range w.nodes() {
+			if _, err := os.Lstat(filepath.Join(n.Root, "var/lib/rolekey/ssh/id")); err == nil {
+				return fmt.Errorf("one is left on %s", n.Short())
+			}
 		}
-	}
+		return nil
+	})
 	w.clean()
 }
 
