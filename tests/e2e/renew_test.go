@@ -162,9 +162,7 @@ func (t *traffic) end(what string) {
 // no login fails, verify is content, and what was there before is nowhere.
 func TestRenewalInterruptsNothing(t *testing.T) {
 	w := rested(t)
-	// With the short lease, a stall of the machine makes nodes stale, and they refuse calls.
-	w.undo("gnt-cluster modify --map-lease " + lease.String())
-	w.admin(0, "gnt-cluster", "modify", "--map-lease", "120s")
+	w.lengthenLease()
 	for _, part := range []string{"--new-ssh-keys", "--new-gossip-key", "--new-signing-keys", "--new-rapi-certificate", "--new-node-certificates", "--new-cluster-certificate"} {
 		if r := w.admin2("gnt-cluster", "renew-crypto", part, "-f", "--dry-run"); strings.Contains(r.Stderr, "This release does not renew") {
 			t.Logf("%s: not in this release", part)
@@ -185,10 +183,18 @@ func TestRenewalInterruptsNothing(t *testing.T) {
 	}
 }
 
+// lengthenLease is for tests in which no call may fail. With the short lease, a stall of the machine
+// or an election makes nodes stale, and they refuse calls.
+func (w *world) lengthenLease() {
+	w.t.Helper()
+	w.undo("gnt-cluster modify --map-lease " + lease.String())
+	w.admin(0, "gnt-cluster", "modify", "--map-lease", "120s")
+}
+
 // admin2 runs a command on the master, however it ends.
 func (w *world) admin2(args ...string) kit.Run {
 	w.t.Helper()
-	r, err := w.tryAdmin(args...)
+	r, err := w.Sh(w.ctx, w.master(), args...)
 	w.must(err)
 	return r
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -111,11 +112,18 @@ func (w *world) beginTo(nodes []lab.Node) *traffic {
 func onceMore(call func() error) func() error {
 	return func() error {
 		err := call()
-		if err != nil && (strings.Contains(err.Error(), "conn not usable") || errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)) {
+		if err != nil && isConnectionEnd(err) {
 			err = call()
 		}
 		return err
 	}
+}
+
+// isConnectionEnd reports whether the server has closed the connection before or during a call.
+func isConnectionEnd(err error) bool {
+	ends := []error{io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE}
+	return slices.ContainsFunc(ends, func(end error) bool { return errors.Is(err, end) }) ||
+		strings.Contains(err.Error(), "http2: client conn ") // is closed, not usable, or could not be established
 }
 
 // TestG7CertificatesUnderTheNextMaster: masterd of the master, or noded of a node,
@@ -126,6 +134,7 @@ func TestG7CertificatesUnderTheNextMaster(t *testing.T) {
 		for _, victim := range []string{lab.Masterd, lab.Noded} {
 			t.Run(part[2:]+"/"+victim, func(t *testing.T) {
 				w := rested(t)
+				w.lengthenLease()
 				old := w.material()
 				killed := w.master()
 				healthy := w.nodes() // the noded of the master serves on
@@ -174,11 +183,7 @@ func TestNodeMissesRenewal(t *testing.T) {
 func TestG7VoterMissedRenewal(t *testing.T) {
 	w := rested(t)
 	old := w.material()
-	master := w.master()
-	away := "node2"
-	if master == away {
-		away = "node3"
-	}
+	master, away := w.master(), w.pickOtherCandidate().Short()
 	w.must(w.Stop(w.ctx, away))
 	w.admin(3, "gnt-cluster", "renew-crypto", "--new-cluster-certificate", "-f")
 	w.must(w.Stop(w.ctx, master))
@@ -198,10 +203,7 @@ func TestG7VoterMissedRenewal(t *testing.T) {
 func TestCandidateMissesRenewal(t *testing.T) {
 	w := rested(t)
 	old := w.material()
-	away := "node2"
-	if w.master() == away {
-		away = "node3"
-	}
+	away := w.pickOtherCandidate().Short()
 	w.must(w.Stop(w.ctx, away))
 	w.admin(3, "gnt-cluster", "renew-crypto", "--new-signing-keys", "--new-ssh-keys", "-f")
 	if r := w.admin2("gnt-cluster", "verify"); !strings.Contains(r.Stdout, "renewal of signing keys has not reached it") {
