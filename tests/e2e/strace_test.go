@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"rolekey/internal/lab"
+	"rolekey/internal/paths"
 	"rolekey/tests/kit"
 )
 
@@ -34,7 +36,7 @@ func TestG7KillAtEveryFsync(t *testing.T) {
 			i := kit.Inject(t, pid, fmt.Sprintf("%s:signal=KILL:when=%d", victim.calls, n))
 			r := w.attended("gnt-node", "modify", "-C", "yes", "node4")
 			i.End()
-			w.startAll()
+			w.revive(w.node(name), victim.daemon)
 			killed := w.node(name).PIDs.Get(victim.daemon) != pid
 			t.Logf("%s of %s at %s number %d: killed %v, exit code %d", victim.daemon, name, victim.calls, n, killed, r.Code)
 			w.settle()
@@ -56,8 +58,10 @@ func (w *world) attended(args ...string) (r kit.Run) {
 	w.t.Helper()
 	done := make(chan error, 1)
 	go func() {
-		var err error
-		r, err = w.tryAdmin(args...)
+		name, _, err := w.AwaitMaster(w.ctx, limit, "") // its own work may have ended the master already
+		if err == nil {
+			r, err = w.Sh(w.ctx, name, args...)
+		}
 		done <- err
 	}()
 	w.until("the command has ended", func(context.Context) error {
@@ -71,6 +75,27 @@ func (w *world) attended(args ...string) (r kit.Run) {
 		}
 	})
 	return r
+}
+
+// revive starts daemons until one of them answers. A daemon that was killed a moment ago still counts
+// as running, and is not started.
+func (w *world) revive(n lab.Node, daemon string) {
+	w.t.Helper()
+	at := paths.Layout{Root: n.Root}
+	socket := map[string]string{lab.Noded: at.NodedSock(), lab.Masterd: at.MasterdSock()}[daemon]
+	local := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return paths.DialUnix(ctx, socket)
+	}}
+	w.until(daemon+" of "+n.Name+" answers", func(ctx context.Context) error {
+		w.startAll()
+		r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+daemon+"/", nil)
+		w.must(err)
+		resp, err := local.RoundTrip(r)
+		if err != nil {
+			return err
+		}
+		return resp.Body.Close()
+	})
 }
 
 // TestG7FullDisk: a node whose disk is full enforces a demotion all the same,

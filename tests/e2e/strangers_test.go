@@ -4,7 +4,9 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"testing"
 
@@ -67,12 +69,16 @@ func refusalsIn(t *testing.T, path string, from int64) (lines, told int64) {
 	if _, err := f.Seek(from, 0); err != nil {
 		t.Fatal(err)
 	}
-	for s := bufio.NewScanner(f); s.Scan(); {
+	for text := bufio.NewReader(f); ; {
+		line, err := text.ReadBytes('\n')
+		if errors.Is(err, io.EOF) { // the last line may be half written
+			return lines, told
+		}
 		var l struct {
 			Act, Outcome string
 			Count        int64
 		}
-		if err := json.Unmarshal(s.Bytes(), &l); err != nil {
+		if err := errors.Join(err, json.Unmarshal(line, &l)); err != nil {
 			t.Fatal(err)
 		}
 		if l.Act == "lines_left_out" {
@@ -81,5 +87,4 @@ func refusalsIn(t *testing.T, path string, from int64) (lines, told int64) {
 			lines, told = lines+1, told+1+l.Count
 		}
 	}
-	return lines, told
 }

@@ -21,6 +21,7 @@ import (
 
 	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/wake"
 	"rolekey/rpc"
 	"rolekey/tests/kit"
 )
@@ -217,7 +218,8 @@ func TestW3MissedDemotion(t *testing.T) {
 	}
 	ctx, stop := context.WithCancel(w.ctx)
 	asked := make(chan [2]int, 1)
-	go func() { asked <- w.ask(ctx, l, w.node("node5")) }()
+	node5 := w.node("node5")
+	go func() { asked <- w.ask(ctx, l, node5) }()
 	w.must(w.Start(w.ctx, "node5"))
 	w.settle()
 	stop()
@@ -227,18 +229,11 @@ func TestW3MissedDemotion(t *testing.T) {
 	w.refused(l.Caller(l.Candidate), w.Noded(w.node("node5")), "/v1/state", "not_in_map")
 }
 
-// ask calls again and again; it returns how many calls were answered and how
-// many served.
-func (w *world) ask(ctx context.Context, l *kit.Loot, to lab.Node) (n [2]int) {
-	tick := time.NewTicker(2 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return n
-		case <-tick.C:
-		}
-		a, err := l.Caller(l.Candidate).Call(ctx, w.Noded(to), http.MethodGet, "/v1/state", nil, nil)
+// ask calls again and again, until enough has ended and a call was answered. It returns how many
+// calls were answered and how many served.
+func (w *world) ask(enough context.Context, l *kit.Loot, to lab.Node) (n [2]int) {
+	for (enough.Err() == nil || n[0] == 0) && wake.Pause(w.ctx, 2*time.Millisecond, nil) == nil {
+		a, err := l.Caller(l.Candidate).Call(w.ctx, w.Noded(to), http.MethodGet, "/v1/state", nil, nil)
 		if err != nil {
 			continue
 		}
@@ -247,6 +242,7 @@ func (w *world) ask(ctx context.Context, l *kit.Loot, to lab.Node) (n [2]int) {
 			n[1]++
 		}
 	}
+	return n
 }
 
 // TestW4NoMapNoCalls: on Ganeti a missing or empty map opens a node for
