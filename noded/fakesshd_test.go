@@ -36,6 +36,7 @@ type fakeSSHD struct {
 
 const fakeScript = `#!/bin/sh
 case "$*" in *-V*) echo 'OpenSSH_9.2p1 Debian-2, OpenSSL 3.0.9' >&2; exit 1;; esac
+while [ -e "%[1]s/hangs" ]; do : >"%[1]s/hanging"; sleep 0.05; done
 [ -e "%[1]s/broken" ] && { echo "line 1: Bad configuration option: broken" >&2; exit 255; }
 case "$*" in
 *-t*) exit 0;;

@@ -45,11 +45,11 @@ func (d *Daemon) awaitMember(ctx context.Context) (*running, error) {
 // authorizedKeys returns the line of authorized_keys for a key, or none if the map does not
 // let anybody in with it.
 func (m *member) authorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysRequest) (any, error) {
-	set, err := m.sshd.Settings(ctx)
+	account, err := m.sshd.Account() // Settings may have to wait for several runs of sshd
 	if err != nil {
 		return nil, err
 	}
-	if q.User != set.Account.Name {
+	if q.User != account.Name {
 		return rpc.AuthorizedKeysReply{}, nil
 	}
 	v := m.awaitFresh(ctx)
