@@ -6,9 +6,11 @@ import (
 	"fmt"
 
 	"rolekey/candmap"
+	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/wake"
 	"rolekey/masterd/state"
+	"rolekey/rpc"
 )
 
 // auditTerm writes to the audit log that this node became master. The returned function
@@ -28,6 +30,7 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 	meta.Person = audit.CallerOf(ctx).Person
 	before := l.cfg.Raft.State()
 	result, err := l.proposeCommand(ctx, kind, body, meta)
+	l.noteRequest(result.Version, meta.RequestID)
 	isRepeated := meta.Actor == selfActor || errors.Is(err, state.ErrOutdated) // by masterd itself, if it fails
 	if err == nil || !isRepeated {
 		c := committed{before: before, after: l.cfg.Raft.State(), kind: kind, body: body, result: result}
@@ -92,3 +95,26 @@ func (l *Leader) proposeLoss(ctx context.Context, p *state.Premise, kind string,
 
 // selfActor is the actor of commands that the master gives by itself.
 const selfActor = state.SelfActor
+
+// mapRequest is the request that led to a map.
+type mapRequest struct {
+	version cluster.Version
+	id      string
+}
+
+// noteRequest remembers the request of a command that has yielded a map.
+func (l *Leader) noteRequest(v cluster.Version, id string) {
+	if !v.IsZero() {
+		l.newestRequest.Store(&mapRequest{v, id})
+	}
+}
+
+// nameRequest returns a context whose calls have the ID of the request that led to a map, if this master
+// remembers it. The reconciler may deliver a map sooner than that request does, and a node's audit log
+// names the delivery that came first.
+func (l *Leader) nameRequest(ctx context.Context, v cluster.Version) context.Context {
+	if r := l.newestRequest.Load(); r != nil && r.version == v {
+		return rpc.WithRequestID(ctx, r.id)
+	}
+	return ctx
+}

@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -63,6 +64,8 @@ type Leader struct {
 	signed chan struct{}   // tells that a map was signed
 	former cluster.NodeID  // the previous master, if that was another node
 	watch  nodeWatch
+
+	newestRequest atomic.Pointer[mapRequest] // of the last map that this master committed
 
 	restarts restartQueues
 	workLocks

@@ -55,7 +55,7 @@ func (l *Leader) publishHead(ctx context.Context) {
 	head := l.cfg.Raft.State().Head().Version
 	d, err := l.signMaps(ctx, head)
 	if err == nil {
-		l.push.deliverToAll(ctx, d, nil)
+		l.push.deliverToAll(l.nameRequest(ctx, d.at), d, nil)
 	} else if ctx.Err() == nil {
 		l.cfg.Log.Warn("a committed map is not published yet", zap.Stringer("version", head), zap.Error(err))
 	}
@@ -86,7 +86,7 @@ func (l *Leader) updateLagging(ctx context.Context) {
 }
 
 func (l *Leader) updateNode(ctx context.Context, n *state.Node, at cluster.Version, what rpc.MapDelivery) {
-	ack, err := l.push.deliverToNode(ctx, n.UUID, what)
+	ack, err := l.push.deliverToNode(l.nameRequest(ctx, at), n.UUID, what)
 	switch {
 	case err != nil:
 		l.cfg.Log.Debug("node is behind and does not take the map", zap.String("node", string(n.Name)), zap.Error(err))
