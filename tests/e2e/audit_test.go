@@ -86,13 +86,15 @@ func TestAuditTellsADemotion(t *testing.T) {
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.settle()
-	thief := w.rob("node4")
+	thief, promoted := w.rob("node4"), w.readMap()
 	w.admin(0, "gnt-node", "modify", "-C", "no", "node4")
 	w.settle()
-	master, node4, version := w.node(w.master()), w.node("node4"), w.readMap()
+	master, node4 := w.node(w.master()), w.node("node4")
 	change := w.audited(master, lab.Masterd, "the change", func(a auditLine) bool {
+		var epoch, version uint64 // the newest map may be a later one, of a node that renews a certificate
+		_, err := fmt.Sscanf(a.MapVersion, "%d.%d", &epoch, &version)
 		return a.Act == "change_committed" && a.Target == node4.Name && a.Before["role"] == "master-candidate" && a.After["role"] == "regular" &&
-			a.MapVersion == fmt.Sprintf("%d.%d", version.Epoch, version.Version)
+			err == nil && epoch == promoted.Epoch && version > promoted.Version
 	})
 	if change.Node != master.Name || change.Daemon != lab.Masterd || !strings.HasSuffix(change.Actor, "(local socket)") || change.RequestID == "" {
 		t.Errorf("the change: %+v", change)
@@ -172,35 +174,54 @@ func (w *world) monitor(n lab.Node, port uint16, path string) string {
 // for a lease says that it is not ready.
 func TestMonitoring(t *testing.T) {
 	w := rested(t)
-	master, m := w.master(), w.readMap()
 	for _, n := range w.nodes() {
 		for _, port := range []uint16{nodedMonitor, masterdMonitor} {
+			// A masterd that idles hears of the map later, and one that has just started must hear from the master.
+			w.until(fmt.Sprintf("%s, port %d, is ready and tells the map", n.Name, port), func(ctx context.Context) error {
+				version := fmt.Sprintf("\nrolekey_map_version %d\n", w.readMap().Version)
+				return errors.Join(pageSays(ctx, n, port, "/readyz"),
+					pageSays(ctx, n, port, "/metrics", version, "\nrolekey_map_fresh 1\n", "\nrolekey_audit_lines_lost_total 0\n"))
+			})
 			if text := w.monitor(n, port, "/healthz"); text != "ok\n" {
 				t.Errorf("%s: healthz says %q", n.Name, text)
 			}
-			w.monitor(n, port, "/readyz")
-			w.until(fmt.Sprintf("%s, port %d, tells the map", n.Name, port), func(context.Context) error { // a masterd that idles hears of it later
-				text := w.monitor(n, port, "/metrics")
-				for _, want := range []string{fmt.Sprintf("\nrolekey_map_version %d\n", m.Version), "\nrolekey_map_fresh 1\n", "\nrolekey_audit_lines_lost_total 0\n"} {
-					if !strings.Contains(text, want) {
-						return fmt.Errorf("without %q:\n%s", want, text)
-					}
-				}
-				return nil
-			})
 		}
 	}
-	text := w.monitor(w.node(master), masterdMonitor, "/metrics")
-	for _, want := range []string{
-		"\nrolekey_master 1\n", "\nrolekey_raft_leader_known 1\n", "\nrolekey_raft_state{state=\"leader\"} 1\n", "\nrolekey_nodes_unacknowledged 0\n",
-		"\nrolekey_nodes{role=\"regular\"} 2\n", "\nrolekey_nodes{role=\"master-candidate\"} 2\n", "\nrolekey_jobs{status=\"running\"} 0\n",
-		"\nrolekey_certificate_expiry_timestamp_seconds{kind=\"candidate\"} ",
-	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("the master says nothing of %q:\n%s", want, text)
-		}
-	}
+	w.until("the master tells of a cluster at rest", func(ctx context.Context) error { // it also starts jobs and maps by itself
+		return pageSays(ctx, w.node(w.master()), masterdMonitor, "/metrics",
+			"\nrolekey_master 1\n", "\nrolekey_raft_leader_known 1\n", "\nrolekey_raft_state{state=\"leader\"} 1\n", "\nrolekey_nodes_unacknowledged 0\n",
+			"\nrolekey_nodes{role=\"regular\"} 2\n", "\nrolekey_nodes{role=\"master-candidate\"} 2\n", "\nrolekey_jobs{status=\"running\"} 0\n",
+			"\nrolekey_certificate_expiry_timestamp_seconds{kind=\"candidate\"} ")
+	})
 	w.cutOff(w.node("node5"))
+}
+
+// pageSays returns nil if a page is there and has all the texts.
+func pageSays(ctx context.Context, n lab.Node, port uint16, path string, texts ...string) error {
+	status, text, err := page(ctx, n, port, path)
+	if err != nil {
+		return err
+	}
+	if status != http.StatusOK {
+		return fmt.Errorf("%s: status %d: %s", path, status, text)
+	}
+	for _, want := range texts {
+		if !strings.Contains(text, want) {
+			return fmt.Errorf("%s without %q:\n%s", path, want, text)
+		}
+	}
+	return nil
+}
+
+// readiness returns a check that noded answers /readyz with this status and word.
+func readiness(n lab.Node, want int, word string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		status, text, err := page(ctx, n, nodedMonitor, "/readyz")
+		if err == nil && (status != want || !strings.Contains(text, word)) {
+			err = fmt.Errorf("readyz: %d %s", status, text)
+		}
+		return err
+	}
 }
 
 // cutOff takes a node away from the others until it says so, and back.
@@ -209,21 +230,12 @@ func (w *world) cutOff(n lab.Node) {
 	if st, err := w.State(w.ctx); err != nil || !st.Namespaces {
 		w.t.Skipf("no network namespaces here: %v", err)
 	}
-	ready := func(want int, word string) func(context.Context) error {
-		return func(ctx context.Context) error {
-			status, text, err := page(ctx, n, nodedMonitor, "/readyz")
-			if err == nil && (status != want || !strings.Contains(text, word)) {
-				err = fmt.Errorf("readyz: %d %s", status, text)
-			}
-			return err
-		}
-	}
 	w.must(w.Partition(w.ctx, n.Name))
-	w.until(n.Name+" is not ready", ready(http.StatusServiceUnavailable, "stale"))
+	w.until(n.Name+" is not ready", readiness(n, http.StatusServiceUnavailable, "stale"))
 	w.audited(n, lab.Noded, "that the map is stale", func(a auditLine) bool { return a.Act == "map_stale" })
 	if text := w.monitor(n, nodedMonitor, "/healthz"); text != "ok\n" {
 		w.t.Errorf("%s: healthz says %q", n.Name, text)
 	}
 	w.must(w.Heal(w.ctx))
-	w.until(n.Name+" is ready", ready(http.StatusOK, "ok"))
+	w.until(n.Name+" is ready", readiness(n, http.StatusOK, "ok"))
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -29,8 +31,8 @@ type asking struct {
 }
 
 // asks makes sshd on all nodes ask noded for keys. After the test it restores the old
-// setting.
-func asks(t *testing.T) *asking {
+// setting. The sshd of the nodes named in unable cannot do that.
+func asks(t *testing.T, unable ...string) *asking {
 	w := rested(t)
 	if err := sshkeys.CheckProgram(program(w)); err != nil {
 		t.Skip("SKIP: sshd would run noded only where it is root's, as on a real node:", err)
@@ -48,7 +50,7 @@ func asks(t *testing.T) *asking {
 	t.Cleanup(func() {
 		w.startAll()
 		w.settle()
-		w.admin(0, "gnt-cluster", "modify", "--ssh-authorize=file")
+		a.switchTo("file")
 		for _, n := range w.nodes() {
 			if a.blocks(n) == 0 || a.dropIn(n) {
 				t.Errorf("%s does not follow authorized_keys again", n.Name)
@@ -56,16 +58,36 @@ func asks(t *testing.T) *asking {
 		}
 		w.clean()
 	})
-	if r := w.admin(0, "gnt-cluster", "modify", "--ssh-authorize=command"); strings.Contains(r.Stdout+r.Stderr, "until noded has tested") {
-		w.until("the nodes of a busy machine have tested their sshd", func(context.Context) error {
-			r, err := w.tryAdmin("gnt-cluster", "verify")
-			if err == nil && strings.Contains(r.Stdout, "until noded has tested") {
-				err = errors.New(r.Stdout)
-			}
-			return err
-		})
-	}
+	a.switchTo("command", unable...)
 	return a
+}
+
+// switchTo sets ssh_authorize. If the command names late nodes, it waits for the end of their switch,
+// which goes on after they have confirmed the map.
+func (a *asking) switchTo(way string, unable ...string) {
+	a.t.Helper()
+	r := a.admin(0, "gnt-cluster", "modify", "--ssh-authorize="+way)
+	if said := r.Stdout + r.Stderr; !strings.Contains(said, "not yet in force") && !strings.Contains(said, "does not ask noded") {
+		return
+	}
+	for _, n := range a.others(unable...) {
+		a.until(n.Name+" follows "+way, func(context.Context) error { return a.follows(n, way) })
+	}
+}
+
+// follows returns nil if the files of a node are as this ssh_authorize wants them.
+func (a *asking) follows(n lab.Node, way string) error {
+	if file := way == "file"; (a.blocks(n) > 0) != file || a.dropIn(n) == file {
+		return fmt.Errorf("%d keys in authorized_keys, drop-in %v", a.blocks(n), a.dropIn(n))
+	}
+	return nil
+}
+
+// isReloading reports whether a login failed because sshd was reading its configuration.
+func isReloading(err error) bool {
+	return err != nil && slices.ContainsFunc([]string{"Connection refused", "Connection reset", "Connection closed"}, func(text string) bool {
+		return strings.Contains(err.Error(), text)
+	})
 }
 
 func program(w *world) string {
@@ -159,12 +181,7 @@ func TestG4CommandFailsClosed(t *testing.T) {
 	for _, n := range a.nodes() {
 		a.must(a.Kill(a.ctx, n.Name, lab.Masterd))
 	}
-	a.until("node5 is stale", func(ctx context.Context) error {
-		if a.Login(ctx, a.node(a.master), a.node("node5")) == nil {
-			return errors.New("a key of the cluster opens it")
-		}
-		return nil
-	})
+	a.until("node5 is stale", readiness(a.node("node5"), http.StatusServiceUnavailable, "stale"))
 	a.shut("the map is stale", a.master)
 	a.startAll()
 	a.settle()
@@ -189,7 +206,7 @@ func TestCommandLeavesForeignSettings(t *testing.T) {
 	w.must(os.WriteFile(config, []byte(rest), 0o644))
 	t.Cleanup(func() { _ = os.WriteFile(config, whole, 0o644) })
 
-	a := asks(t)
+	a := asks(t, "node4", "node5")
 	for _, name := range []string{"node4", "node5"} {
 		if n := a.node(name); a.blocks(n) == 0 || a.dropIn(n) {
 			t.Errorf("%s: %d keys in authorized_keys, drop-in %v", name, a.blocks(n), a.dropIn(n))
@@ -233,7 +250,7 @@ func TestSwitchUnderLogins(t *testing.T) {
 				switch {
 				case err == nil:
 					logins.Add(1)
-				case strings.Contains(err.Error(), "Connection refused"), strings.Contains(err.Error(), "Connection reset"), strings.Contains(err.Error(), "Connection closed"):
+				case isReloading(err):
 					away.Add(1)
 				default:
 					return err
@@ -261,10 +278,10 @@ func TestG7SwitchIsResumed(t *testing.T) {
 	a := asks(t)
 	for round := range 8 {
 		way := []string{"file", "command"}[round%2]
-		done := make(chan struct{})
+		master, done := a.world.master(), make(chan struct{})
 		go func() {
 			defer close(done)
-			_, _ = a.tryAdmin("gnt-cluster", "modify", "--ssh-authorize="+way) // it may say that node5 is missing
+			_, _ = a.Sh(a.ctx, master, "gnt-cluster", "modify", "--ssh-authorize="+way) // it may say that node5 is missing
 		}()
 		// why-sleep: any moment will do.
 		time.Sleep(time.Duration(25*round) * time.Millisecond)
@@ -276,8 +293,8 @@ func TestG7SwitchIsResumed(t *testing.T) {
 		a.must(a.Start(a.ctx, "node5"))
 		a.until(fmt.Sprintf("node5 follows %s, round %d", way, round), func(ctx context.Context) error {
 			n := a.node("node5")
-			if file := way == "file"; (a.blocks(n) > 0) != file || a.dropIn(n) == file {
-				return fmt.Errorf("%d keys in authorized_keys, drop-in %v", a.blocks(n), a.dropIn(n))
+			if err := a.follows(n, way); err != nil {
+				return err
 			}
 			return a.Login(ctx, a.node(a.master), n)
 		})
@@ -289,7 +306,13 @@ func TestG7SwitchIsResumed(t *testing.T) {
 // its sshd was told to ask noded.
 func (a *asking) opensOrAsks(round int) {
 	a.t.Helper()
-	err := a.Login(a.ctx, a.node(a.master), a.node("node5"))
+	var err error
+	a.until("sshd listens", func(ctx context.Context) error { // noded's last act may have been to reload it
+		if err = a.Login(ctx, a.node(a.master), a.node("node5")); isReloading(err) {
+			return err
+		}
+		return nil
+	})
 	if err != nil && a.blocks(a.node("node5")) > 0 {
 		a.t.Errorf("round %d: authorized_keys holds the keys, and: %v", round, err)
 	}

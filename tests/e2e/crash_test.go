@@ -41,6 +41,9 @@ func TestG7KillAtAnyMoment(t *testing.T) {
 		t.Logf("round %d: -C %s, %s of %s killed after %v: exit code %d", round, want, daemon, node.Short(), delay, run.Code)
 	}
 	w.settle()
+	if w.master() == w.node("node4").Name { // it has replaced a killed voter, and a master cannot be demoted
+		w.admin(0, "gnt-cluster", "master-failover", "--to", "node1")
+	}
 	w.admin(0, "gnt-node", "modify", "-C", want, "node4") // running a command again always helps
 	w.settle()
 	if m := w.readMap(); m.Has("node4") != (want == "yes") {
@@ -150,6 +153,11 @@ func TestPartitionHeals(t *testing.T) {
 	w.until(old+" takes over again", func(ctx context.Context) (err error) {
 		if back, err = w.Sh(ctx, old, "gnt-cluster", "master-failover"); err != nil {
 			return err
+		}
+		if strings.Contains(back.Stderr, "does not vote") { // node4 has got its vote during the cut
+			if back, err = w.tryAdmin("gnt-cluster", "master-failover", "--to", old); err != nil {
+				return err
+			}
 		}
 		return back.Want(0)
 	})

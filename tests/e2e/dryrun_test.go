@@ -65,11 +65,10 @@ func TestDryRunRefusesTheSame(t *testing.T) {
 	fill := strings.NewReplacer("$F", folder, "$MASTER", w.master(), "$ADDRESS4", w.node("node4").Addresses[0])
 	for _, line := range refusedCommands {
 		args := strings.Fields(fill.Replace(line))
-		dry, err := w.tryAdmin(append(args, "--dry-run")...)
-		w.must(err)
+		dry := w.admin(1, append(args, "--dry-run")...)
 		real := w.admin(1, args...)
-		if dry.Code != real.Code || findCause(dry.Stderr) != findCause(real.Stderr) || strings.Contains(real.Stderr, "unknown flag") || strings.Contains(real.Stderr, "unknown command") {
-			t.Errorf("%s:\n%s\nbut a dry run ends with %d:\n%s", line, real.Stderr, dry.Code, dry.Stderr)
+		if findCause(dry.Stderr) != findCause(real.Stderr) || strings.Contains(real.Stderr, "unknown flag") || strings.Contains(real.Stderr, "unknown command") {
+			t.Errorf("%s:\n%s\nbut a dry run ends with:\n%s", line, real.Stderr, dry.Stderr)
 		}
 	}
 	// The real command gives a certificate to somebody who exists.

@@ -25,8 +25,9 @@ func TestCommandOutlivesMasterd(t *testing.T) {
 		{"gnt-cluster", "verify"},
 		{"gnt-node", "modify", "-D", "no", "node5"},
 	}
+	const rounds = 15
 	followed := 0
-	for round := range 15 {
+	for round := 0; round < rounds || followed == 0 && round < 2*rounds; round++ {
 		master, args := w.master(), commands[round%len(commands)]
 		before := w.jobs(master)
 		done := make(chan kit.Run, 1)
@@ -38,6 +39,9 @@ func TestCommandOutlivesMasterd(t *testing.T) {
 			done <- run
 		}()
 		delay := time.Duration(r.IntN(250)) * time.Millisecond
+		if round >= rounds { // on a busy machine no command has got as far as its job
+			delay += time.Duration(round-rounds+1) * 250 * time.Millisecond
+		}
 		time.Sleep(delay) // why-sleep: any moment will do, and that one is random
 		w.must(w.Kill(w.ctx, master, lab.Masterd))
 		w.must(w.Start(w.ctx, master))
@@ -46,7 +50,8 @@ func TestCommandOutlivesMasterd(t *testing.T) {
 		made := slices.DeleteFunc(w.jobs(w.master()), func(id int64) bool { return slices.Contains(before, id) })
 		t.Logf("round %d: %v, masterd of %s killed after %v: exit code %d, jobs %v", round, args, master, delay, run.Code, made)
 		switch {
-		case run.Code == 0 && len(made) == 1:
+		case run.Code == 0 && len(made) == 1,
+			run.Code == 3 && len(made) == 1 && strings.Contains(run.Stderr, "committed, but not yet in force"): // a node was slow
 			followed++
 		case run.Code == 1 && len(made) == 1 && args[1] == "verify" && // it found the dead masterd, or was interrupted
 			(strings.Contains(run.Stdout, "Verifying") || strings.Contains(run.Stderr, "run the command again")):

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"rolekey/internal/lab"
+	"rolekey/noded/processes"
 )
 
 // newHostKeys gives a machine new host keys, as an administrator would, and returns the
@@ -29,10 +32,26 @@ func (w *world) hostKey(n lab.Node) string {
 	return strings.Fields(string(line))[1]
 }
 
-// reloadSSHD makes a node's sshd reload its configuration and host keys.
+// listFingerprints returns those of all host keys of a machine.
+func (w *world) listFingerprints(n lab.Node) []string {
+	w.t.Helper()
+	return strings.Fields(w.script(n.Name, `for key in /etc/ssh/ssh_host_*.pub; do ssh-keygen -l -f "$key" | cut -d' ' -f2; done`))
+}
+
+// reloadSSHD makes a node's sshd reload its configuration and host keys, and waits until it
+// listens again.
 func (w *world) reloadSSHD(n lab.Node) {
 	w.t.Helper()
-	w.must(syscall.Kill(w.node(n.Short()).PIDs.SSHD, syscall.SIGHUP))
+	pid := w.node(n.Short()).PIDs.SSHD
+	before := processes.System.ListeningSockets(pid)
+	w.must(syscall.Kill(pid, syscall.SIGHUP))
+	w.until("sshd of "+n.Short()+" has reloaded", func(context.Context) error {
+		sockets := processes.System.ListeningSockets(pid)
+		if len(sockets) < max(len(before), 1) || slices.ContainsFunc(sockets, func(s string) bool { return slices.Contains(before, s) }) {
+			return fmt.Errorf("it listened at %v, and listens at %v", before, sockets)
+		}
+		return nil
+	})
 }
 
 // believes returns nil if known_hosts on a node contains a host key.
@@ -105,9 +124,11 @@ func TestMachinesHostKeyOfACandidate(t *testing.T) {
 		from, to := pair[0], pair[1]
 		key := w.newHostKeys(to)
 		w.reloadSSHD(to)
+		all := w.listFingerprints(to) // noded may tell of the first key before the second one is made
 		w.until("the host keys of "+to.Short()+" wait", func(ctx context.Context) error {
 			r, err := w.tryAdmin("gnt-cluster", "verify")
-			if err == nil && (r.Code != 1 || !strings.Contains(r.Stdout, "gnt-node accept-host-keys "+to.Name)) {
+			waiting := regexp.MustCompile(`has new host keys .* gnt-node accept-host-keys ` + regexp.QuoteMeta(to.Name)).FindString(r.Stdout)
+			if err == nil && (r.Code != 1 || waiting == "" || slices.ContainsFunc(all, func(f string) bool { return !strings.Contains(waiting, f) })) {
 				err = fmt.Errorf("exit code %d: %s", r.Code, r.Stdout)
 			}
 			return err

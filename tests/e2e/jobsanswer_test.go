@@ -46,13 +46,16 @@ func (w *world) fillSSH(dir string) {
 		files[name] = append(append([]byte("#"), bytes.Repeat([]byte("x"), pad)...), append([]byte("\n"), b...)...)
 		pages += len(files[name]) / page
 	}
-	w.must(unix.Mount("small", dir, "tmpfs", 0, fmt.Sprintf("mode=700,size=%d", pages*page)))
+	aside := w.t.TempDir() // in an empty .ssh noded would write files of its own
+	w.must(unix.Mount("small", aside, "tmpfs", 0, fmt.Sprintf("mode=700,size=%d", pages*page)))
+	defer func() { w.must(unix.Unmount(aside, unix.MNT_DETACH)) }()
+	for name, b := range files {
+		w.must(os.WriteFile(filepath.Join(aside, name), b, 0o600))
+	}
+	w.must(unix.Mount(aside, dir, "", unix.MS_BIND, ""))
 	w.t.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
 			w.t.Error(err)
 		}
 	})
-	for name, b := range files {
-		w.must(os.WriteFile(filepath.Join(dir, name), b, 0o600))
-	}
 }

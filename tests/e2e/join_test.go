@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -207,6 +208,12 @@ func nobodyToAsk(w *world) {
 			err = r.Want(0)
 		}
 		return err
+	})
+	w.until("all three nodes vote", func(context.Context) error { // jobs promote them after their joins
+		if n := w.readMap().Voters(); n != 3 {
+			return fmt.Errorf("%d vote", n)
+		}
+		return nil
 	})
 	w.settle()
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -175,16 +176,18 @@ func TestMachinesLeaveNothing(t *testing.T) {
 			}
 		}
 	}
-	if m, d := traces(t); m != mounts || d != devices {
-		t.Errorf("left:\n%s%s\nbefore:\n%s%s", m, d, mounts, devices)
+	// A mount leaves every namespace when another program removes its folder, so only new ones count.
+	m, d := traces(t)
+	if m = slices.DeleteFunc(m, func(mount string) bool { return slices.Contains(mounts, mount) }); len(m) > 0 || d != devices {
+		t.Errorf("new mounts: %q; the devices %q became %q", m, devices, d)
 	}
 	if err := lab.Sweep(c.Dir()); err != nil {
 		t.Error(err)
 	}
 }
 
-// traces are the mounts and network devices of this process's namespaces.
-func traces(t *testing.T) (mounts, devices string) {
+// traces are the mounts, each as its ID and place, and the network devices of this process's namespaces.
+func traces(t *testing.T) (mounts []string, devices string) {
 	t.Helper()
 	b, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
@@ -197,5 +200,9 @@ func traces(t *testing.T) (mounts, devices string) {
 	for _, i := range list {
 		devices += i.Name + " "
 	}
-	return string(b), devices
+	for line := range strings.Lines(string(b)) {
+		fields := strings.Fields(line)
+		mounts = append(mounts, fields[0]+" "+fields[4])
+	}
+	return mounts, devices
 }
