@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"rolekey/internal/lab"
-	"rolekey/noded/processes"
 )
 
 // newHostKeys gives a machine new host keys, as an administrator would, and returns the
@@ -36,22 +35,6 @@ func (w *world) hostKey(n lab.Node) string {
 func (w *world) listFingerprints(n lab.Node) []string {
 	w.t.Helper()
 	return strings.Fields(w.script(n.Name, `for key in /etc/ssh/ssh_host_*.pub; do ssh-keygen -l -f "$key" | cut -d' ' -f2; done`))
-}
-
-// reloadSSHD makes a node's sshd reload its configuration and host keys, and waits until it
-// listens again.
-func (w *world) reloadSSHD(n lab.Node) {
-	w.t.Helper()
-	pid := w.node(n.Short()).PIDs.SSHD
-	before := processes.System.ListeningSockets(pid)
-	w.must(syscall.Kill(pid, syscall.SIGHUP))
-	w.until("sshd of "+n.Short()+" has reloaded", func(context.Context) error {
-		sockets := processes.System.ListeningSockets(pid)
-		if len(sockets) < max(len(before), 1) || slices.ContainsFunc(sockets, func(s string) bool { return slices.Contains(before, s) }) {
-			return fmt.Errorf("it listened at %v, and listens at %v", before, sockets)
-		}
-		return nil
-	})
 }
 
 // believes returns nil if known_hosts on a node contains a host key.
@@ -99,7 +82,9 @@ func TestMachinesHostKeyOfANormalNode(t *testing.T) {
 	text, err := os.ReadFile(config)
 	w.must(err)
 	w.must(os.WriteFile(config, []byte(strings.Replace(string(text), "Port 22\n", "Port 2222\n", 1)), 0o644))
-	w.reloadSSHD(n)
+	moved := n
+	moved.SSHPort = 2222
+	w.reloadSSHD(moved)
 	took := w.until("the new port is known", func(context.Context) error {
 		return errors.Join(believes(master, fmt.Sprintf("[%s]:2222", n.Address)), w.logins(master, n, nil))
 	})

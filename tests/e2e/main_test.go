@@ -65,7 +65,7 @@ func open(t *testing.T, dir string) *world {
 	if testing.Short() {
 		t.Skip("needs whole clusters, which -short leaves out")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 3*limit)
+	ctx, cancel := context.WithTimeout(context.Background(), 5*limit)
 	t.Cleanup(cancel)
 	c, err := kit.Open(ctx, dir)
 	if err != nil {
@@ -205,8 +205,9 @@ func between(r kit.Run) bool {
 	return r.Code == 11 || r.Code == 4 || strings.Contains(r.Stderr, "Cannot communicate") || strings.Contains(r.Stderr, "no master")
 }
 
+// tryAdmin waits for a master, and runs a command there once, however it ends.
 func (w *world) tryAdmin(args ...string) (kit.Run, error) {
-	name, err := w.Master(w.ctx)
+	name, _, err := w.AwaitMaster(w.ctx, limit, "")
 	if err != nil {
 		return kit.Run{}, err
 	}

@@ -69,7 +69,7 @@ func TestMachinesKeyFileOfItsOwn(t *testing.T) {
 	config, err := os.ReadFile(n.File("/etc/ssh/sshd_config"))
 	w.must(err)
 	w.must(os.WriteFile(n.File("/etc/ssh/sshd_config"), bytes.Replace(config, []byte("Include "), []byte("#Include "), 1), 0o644))
-	w.awaitReload(n)
+	w.reloadSSHD(n)
 	w.until("the keys have moved", func(context.Context) error {
 		own, _ := os.ReadFile(n.File("/root/.ssh/rolekey_keys")) // a missing file has no keys
 		old, _ := os.ReadFile(shared)

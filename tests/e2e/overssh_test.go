@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"rolekey/internal/lab"
@@ -57,7 +56,7 @@ func TestCommandAndCopyfile(t *testing.T) {
 	forced := filepath.Join(w.node("node5").Root, "etc/ssh/sshd_config.d/00-forced.conf")
 	w.must(errors.Join(os.MkdirAll(filepath.Dir(forced), 0o755), os.WriteFile(forced, []byte("ForceCommand /bin/echo x\n"), 0o644)))
 	t.Cleanup(func() { _ = os.Remove(forced) }) // it is gone if all went well
-	w.must(w.Signal(w.ctx, "node5", "sshd", syscall.SIGHUP))
+	w.reloadSSHD(w.node("node5"))
 	w.until("node5 runs another command", func(ctx context.Context) error {
 		r, err := w.tryAdmin("gnt-cluster", "copyfile", "-n", "node5", path)
 		if err == nil && (r.Code != 1 || !strings.Contains(r.Stderr, "the command did not run")) {
@@ -65,7 +64,8 @@ func TestCommandAndCopyfile(t *testing.T) {
 		}
 		return err
 	})
-	w.must(errors.Join(os.Remove(forced), w.Signal(w.ctx, "node5", "sshd", syscall.SIGHUP)))
+	w.must(os.Remove(forced))
+	w.reloadSSHD(w.node("node5"))
 	says(t, w.admin(1, "sh", "-c", `gnt-cluster copyfile "$ROLEKEY_ROOT/var/lib/rolekey/ssh/id"`).Stderr, "is this node's own state")
 
 	w.must(w.Kill(w.ctx, "node5.example", lab.SSHD))

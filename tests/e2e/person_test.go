@@ -21,11 +21,17 @@ func TestJobsNameThePerson(t *testing.T) {
 	job := program + " redist-conf --root " + master.Root
 	wantPerson := func(how, want string) {
 		t.Helper()
-		people := strings.Fields(w.admin(0, "gnt-job", "list", "--no-headers", "-o", "person").Stdout)
-		if got := people[len(people)-1]; got != want {
-			t.Errorf("%s: the person is %s, want %s", how, got, want)
+		got := "" // masterd's own jobs may follow
+		for line := range strings.Lines(w.admin(0, "gnt-job", "list", "--no-headers", "-o", "person,summary").Stdout) {
+			if strings.Contains(line, "CLUSTER_REDIST_CONF") {
+				got = strings.Fields(line)[0]
+			}
+		}
+		if got != want {
+			t.Errorf("%s: the person is %q, want %s", how, got, want)
 		}
 	}
+	w.admin(0, "gnt-cluster", "redist-conf")
 	wantPerson("without a session", "-")
 	w.runInSession(alice, master, job)
 	wantPerson("in a session", "alice")

@@ -8,7 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -181,7 +180,8 @@ func removeWithSilentSSHD(w *world) {
 	whole, err := os.ReadFile(config)
 	w.must(err)
 	configure := func(text string) {
-		w.must(errors.Join(os.WriteFile(config, []byte(text), 0o644), w.Signal(w.ctx, "node3", lab.SSHD, syscall.SIGHUP)))
+		w.must(os.WriteFile(config, []byte(text), 0o644))
+		w.reloadSSHD(w.node("node3"))
 	}
 	defer configure(string(whole))
 	include, rest, _ := strings.Cut(string(whole), "\n")

@@ -21,7 +21,7 @@ func (w *world) configure(n lab.Node, before, after string) {
 	w.must(err)
 	put := func(text string) {
 		w.must(os.WriteFile(path, []byte(text), 0o644))
-		w.awaitReload(n)
+		w.reloadSSHD(n)
 	}
 	w.t.Cleanup(func() {
 		put(string(old))

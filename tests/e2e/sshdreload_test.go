@@ -12,9 +12,9 @@ import (
 	"rolekey/tests/kit"
 )
 
-// awaitReload has a node's sshd reload its configuration, and waits for that. While it reloads, it
+// reloadSSHD has a node's sshd reload its configuration, and waits for that. While it reloads, it
 // refuses connections, ignores a further SIGHUP, and may read a file that is being written.
-func (w *world) awaitReload(n lab.Node) {
+func (w *world) reloadSSHD(n lab.Node) {
 	w.t.Helper()
 	from := kit.LogEnd(n, lab.SSHD)
 	w.must(w.Signal(w.ctx, n.Name, lab.SSHD, syscall.SIGHUP))

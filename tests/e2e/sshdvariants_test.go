@@ -63,7 +63,7 @@ func TestMachinesSSHDWithoutEd25519(t *testing.T) {
 	w.awaitAuthorize(n, "command")
 
 	w.must(w.shell(n.Name, `cd /etc/ssh && for t in ed25519 ecdsa; do rm ssh_host_${t}_key* && ssh-keygen -q -t $t -N '' -f ssh_host_${t}_key; done`))
-	w.awaitReload(n)
+	w.reloadSSHD(n)
 	w.until("the master knows the new host keys", func(ctx context.Context) error { return w.Login(ctx, w.node("node1"), n) })
 }
 
@@ -87,7 +87,7 @@ func TestMachinesSSHDWithoutDropIns(t *testing.T) {
 	include, rest, _ := strings.Cut(string(whole), "\n")
 	for _, cure := range []string{"ExposeAuthInfo yes", include} {
 		w.must(errors.Join(os.WriteFile(config, []byte(rest), 0o644), os.RemoveAll(folder), os.RemoveAll(n.File("/etc/ssh/ssh_config.d"))))
-		w.awaitReload(n)
+		w.reloadSSHD(n)
 		w.awaitVerify(1, "put this line at its beginning: "+include)
 		w.must(os.WriteFile(config, []byte(cure+"\n"+rest), 0o644))
 		w.clean()

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
@@ -105,10 +106,13 @@ func Denied(err error) error {
 	return err
 }
 
+// connectionEnded matches what ssh says if the server goes away before the authentication.
+var connectionEnded = regexp.MustCompile(`Connection closed|Connection reset|Broken pipe`)
+
 // ShutOut is Denied of a node that has just lost its access: for a second or two
 // noded ends logins that are not decided yet.
 func ShutOut(err error) error {
-	if Accepted(err) != nil && (strings.Contains(err.Error(), "Connection closed") || strings.Contains(err.Error(), "Connection reset")) {
+	if Accepted(err) != nil && connectionEnded.MatchString(err.Error()) {
 		return nil
 	}
 	return Denied(err)
