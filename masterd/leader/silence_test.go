@@ -3,7 +3,6 @@ package leader
 import (
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"rolekey/candmap"
 	"rolekey/masterd/state/statetest"
@@ -15,7 +14,7 @@ func TestTermBeginsWithBeaconAfterSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReign(t, labOf(t, 3, 120))
 		r.world.up(members(1, 4)...)
-		time.Sleep(2 * candmap.TrustPeriod)
+		r.began = r.began.Add(-2 * candmap.TrustPeriod) // a sleep would run millions of raft's timers
 		r.l.term = t.Context()
 		defer r.l.push.drainDeliveries()
 		if err := r.l.beginTerm(t.Context()); err != nil {
