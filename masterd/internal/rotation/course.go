@@ -98,7 +98,7 @@ func (c *course) isOrdered() bool { return c.in.Order.Steps[c.Name] == c.DigestS
 // isReady reports whether the phase may end.
 func (c *course) isReady() bool {
 	switch {
-	case c.isUnpublished():
+	case c.isUnpublished(), c.in.Order.Loading[c.Name]:
 		return false
 	case c.phase != grants.PhaseDrop && (c.isExpiring() || c.isOrdered() && c.in.Order.Now):
 		return true

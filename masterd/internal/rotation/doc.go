@@ -51,11 +51,13 @@ type Answer struct {
 	Silent bool // it did not answer; Report is nil
 }
 
-// Order is what root asks for. The maps have the stages for which it is meant, by authority: see
-// state.GrantAuthority.DigestStage. So an order moves an authority once.
+// Order is what root or the master asks for. Steps has the stages for which it is meant, by authority:
+// see state.GrantAuthority.DigestStage. So an order moves an authority once.
 type Order struct {
 	Steps map[string]cluster.Digest // take the next phase
 	Now   bool                      // also without the services that have not confirmed
+	// Loading has the authorities whose phase must last, although the services have confirmed it.
+	Loading map[string]bool
 }
 
 // Plan says where the rotations stand, and what to do.

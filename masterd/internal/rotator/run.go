@@ -36,7 +36,8 @@ type background struct {
 	changed  time.Time // when head became the newest map
 	nextAsk  time.Time
 	deferred time.Time // since when a step lets jobs go first; zero: none does
-	trouble  string    // the last error, which is logged once
+	loading  loading
+	trouble  string // the last error, which is logged once
 }
 
 // Run continues all rotations until ctx ends. watch returns a channel that the next change of the
@@ -64,10 +65,10 @@ func (d *Driver) Run(ctx context.Context, watch func() <-chan struct{}, commit C
 // runRound asks and commits what is due. It returns when to look again, unless the state changes.
 func (b *background) runRound(ctx context.Context) time.Duration {
 	in := b.observe()
-	p := b.makePlan(in)
+	p := b.planStep(in)
 	if len(p.Rotations) == 0 {
 		b.forgetAnswers()
-		b.deferred, b.trouble = time.Time{}, ""
+		b.deferred, b.trouble, b.loading = time.Time{}, "", nil
 		return idlePause
 	}
 	if head := in.State.Head().Version; head != b.head {
@@ -75,14 +76,21 @@ func (b *background) runRound(ctx context.Context) time.Duration {
 	}
 	if p.Change == nil && !time.Now().Before(b.nextAsk) {
 		b.askNodes(ctx, p.Ask)
-		p = b.makePlan(b.observe())
+		p = b.planStep(b.observe())
 		b.nextAsk = time.Now().Add(b.choosePause(p))
 	}
 	if p.Change == nil {
 		b.deferred, b.trouble = time.Time{}, ""
-		return time.Until(b.nextAsk)
+		return b.loading.shortenPause(time.Until(b.nextAsk))
 	}
 	return b.tryStep(ctx, p)
+}
+
+// planStep plans, and lets the phases last whose services may still be loading their files.
+func (b *background) planStep(in rotation.Input) rotation.Plan {
+	b.loading = b.loading.follow(in)
+	in.Order = b.loading.makeOrder()
+	return b.makePlan(in)
 }
 
 // choosePause returns the time until the next questions. It grows with the time of waiting.
@@ -98,7 +106,7 @@ func (b *background) tryStep(ctx context.Context, p rotation.Plan) time.Duration
 	if p.Change.Step != state.AuthoritiesFinish && b.yieldsToJobs() {
 		return shortPause
 	}
-	taken, err := b.takeStep(ctx, rotation.Order{}, b.commit)
+	taken, err := b.takeStep(ctx, b.loading.makeOrder(), b.commit)
 	b.logTrouble(ctx, err)
 	if taken.Change == nil { // raft does not report when it has removed a server
 		b.askNodes(ctx, taken.Ask)
