@@ -152,7 +152,7 @@ var ofMaps = []fault{
 // modify changes a node. A node that has just joined or started may confirm the map
 // a moment later than the change waits, which is exit code 3.
 func (w *world) modify(node string, args ...string) error {
-	master, err := w.Master(w.ctx)
+	master, err := w.awaitMaster()
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (w *world) modify(node string, args ...string) error {
 // lost returns nil when the master has not heard of a node for longer than the
 // lease.
 func (w *world) lost(node string) error {
-	master, err := w.Master(w.ctx)
+	master, err := w.awaitMaster()
 	if err != nil {
 		return err
 	}
@@ -224,7 +224,7 @@ func (w *world) readd(node string, f finding) error {
 			}
 		}
 	}
-	master, err := w.Master(w.ctx)
+	master, err := w.awaitMaster()
 	if err != nil {
 		return err
 	}

@@ -32,6 +32,9 @@ type fault struct {
 	// heals means that noded checks this regularly, and may repair it before --repair
 	// does. quick means that it may even do so before verify.
 	heals, quick bool
+	// rekeyed means that the master may give the candidate new keys before verify or --repair
+	// looks: it asks for them once a minute, and after they have changed.
+	rekeyed bool
 	// asRoot means that the fault needs root.
 	asRoot bool
 	// strict means that the fault needs an sshd with StrictModes.
@@ -76,6 +79,13 @@ func (f fault) first(r *report) (finding, bool) {
 		}
 	}
 	return finding{}, false
+}
+
+// isGone reports whether a report shows nothing but the other faults.
+func (f fault) isGone(r *report, faults []fault) bool {
+	return r != nil && !slices.ContainsFunc(r.all(), func(x finding) bool {
+		return !slices.ContainsFunc(faults, func(o fault) bool { return o.name != f.name && o.is(x) })
+	})
 }
 
 func full(short string) string {
@@ -159,7 +169,7 @@ func (w *world) command(code int, args ...string) error {
 	if slices.Contains([]string{"renew-crypto", "accept-host-keys"}, args[1]) {
 		args = append(args, "-f")
 	}
-	master, err := w.Master(w.ctx)
+	master, err := w.awaitMaster()
 	if err != nil {
 		return err
 	}

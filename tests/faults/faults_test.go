@@ -45,8 +45,8 @@ func (w *world) suffer(faults []fault) *report {
 			said = now
 		}
 		for _, f := range faults {
-			if err != nil && f.heals && !f.quick {
-				_ = f.inject(w) // noded may have put it right while the others were not seen yet
+			if err != nil && (f.heals && !f.quick || f.rekeyed && f.isGone(r, faults)) {
+				_ = f.inject(w) // the cluster may have put it right before all were seen
 			}
 		}
 		return err
@@ -69,18 +69,15 @@ func (w *world) heal(faults []fault, r *report) {
 	w.t.Helper()
 	var rest []fault // what --repair leaves
 	healed := false  // verify has just found nothing
-	patient := true  // nothing need be left for it
 	for _, f := range faults {
 		if f.cure != byRepair && f.cure != byBoth {
 			rest = append(rest, f)
-			continue
 		}
-		patient = patient && f.heals
 	}
 	if len(rest) < len(faults) {
 		done, err := w.verify("--repair")
 		w.must(err)
-		if len(done.Repaired) == 0 && !patient {
+		if len(done.Repaired) == 0 && slices.ContainsFunc(faults, done.mustRepair) {
 			w.t.Errorf("nothing was repaired: %q", done.Lines)
 		}
 		w.until("--repair has put right "+names(faults), func(context.Context) error {
@@ -107,6 +104,12 @@ func (w *world) heal(faults []fault, r *report) {
 		w.clean()
 	}
 	rested = !w.t.Failed()
+}
+
+// mustRepair reports whether the fault was left for the run of --repair that made this report.
+func (r *report) mustRepair(f fault) bool {
+	_, found := f.first(r)
+	return (f.cure == byRepair || f.cure == byBoth) && !f.heals && (found || !f.rekeyed)
 }
 
 // daemonsFirst sorts the remedies that start daemons before those that need them.
@@ -259,7 +262,7 @@ func TestRemediesAreSaid(t *testing.T) {
 	w := open(t)
 	path := w.layout("node5").ServerKey()
 	w.must(os.Chmod(path, 0o644))
-	master, err := w.Master(w.ctx)
+	master, err := w.awaitMaster()
 	w.must(err)
 	run, err := w.Must(w.ctx, 1, master, "gnt-cluster", "verify", "-v")
 	w.must(err)
@@ -277,7 +280,7 @@ func TestRemediesAreSaid(t *testing.T) {
 // TestOpenString: an admission string is a notice, and no fault.
 func TestOpenString(t *testing.T) {
 	w := open(t)
-	master, err := w.Master(w.ctx)
+	master, err := w.awaitMaster()
 	w.must(err)
 	_, err = w.Must(w.ctx, 0, master, "gnt-node", "add", full("node9"), "--address", "192.0.2.9")
 	w.must(err)

@@ -138,7 +138,7 @@ var ofKeys = []fault{
 		inject: func(w *world) error { return os.Remove(w.layout("node3").SSHKey()) },
 	},
 	{
-		name: "a candidate lost its keys", node: "node3", cure: byRepair, alone: restarted,
+		name: "a candidate lost its keys", node: "node3", cure: byRepair, alone: restarted, rekeyed: true,
 		says: []say{{code: "ENODEKEY", node: "node3", text: "has no candidate keys"}},
 		inject: func(w *world) error {
 			at := w.layout("node3")
@@ -146,7 +146,7 @@ var ofKeys = []fault{
 		},
 	},
 	{
-		name: "an old candidate certificate was restored from a backup", node: "node2", cure: byRepair, alone: restarted,
+		name: "an old candidate certificate was restored from a backup", node: "node2", cure: byRepair, alone: restarted, rekeyed: true,
 		says: []say{{code: "ECLUSTERCLIENTCERT", node: "node2", text: "does not match its entry"}},
 		inject: func(w *world) error {
 			old, err := kit.Steal(w.node("node2"))
@@ -157,7 +157,7 @@ var ofKeys = []fault{
 		},
 	},
 	{
-		name: "two candidates with one certificate", node: "node3", cure: byBoth, alone: restarted,
+		name: "two candidates with one certificate", node: "node3", cure: byBoth, alone: restarted, rekeyed: true,
 		says: []say{{code: "ECLUSTERCLIENTCERT", node: "node3", text: "using a certificate of another node"}},
 		inject: func(w *world) error {
 			other, err := kit.Steal(w.node("node2"))

@@ -117,13 +117,19 @@ func open(t *testing.T) *world {
 // would repair the fault before verify has seen it.
 func (w *world) restoreMaster() {
 	w.t.Helper()
-	master, _, err := w.AwaitMaster(w.ctx, limit, "")
+	master, err := w.awaitMaster()
 	w.must(err)
 	if master != full("node1") {
 		w.t.Logf("%s has become the master", master)
 		w.must(w.command(0, "gnt-cluster", "master-failover", "--to", "node1"))
 		w.clean()
 	}
+}
+
+// awaitMaster returns the master in office. A single question overlooks one that stalls for a second.
+func (w *world) awaitMaster() (string, error) {
+	name, _, err := w.AwaitMaster(w.ctx, limit, "")
+	return name, err
 }
 
 func (w *world) must(err error) {
@@ -165,7 +171,7 @@ func (r *report) all() []finding { return append(append([]finding(nil), r.Errors
 
 // verify runs gnt-cluster verify on the master.
 func (w *world) verify(args ...string) (*report, error) {
-	name, err := w.Master(w.ctx)
+	name, err := w.awaitMaster()
 	if err != nil {
 		return nil, err
 	}

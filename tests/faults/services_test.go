@@ -61,7 +61,7 @@ func (w *world) describe(text string) error {
 
 // secret gives a secret a value.
 func (w *world) secret(name string) error {
-	master, err := w.Master(w.ctx)
+	master, err := w.awaitMaster()
 	if err != nil {
 		return err
 	}
