@@ -39,7 +39,7 @@ func newTeller(ctx context.Context, dir string, out io.Writer) (*teller, error) 
 		return nil, fmt.Errorf("make folder for loot: %w", err)
 	}
 	t := &teller{c: c, out: out, work: work, loot: map[string]*kit.Loot{}}
-	t.master, err = c.Master(ctx)
+	t.master, _, err = c.AwaitMaster(ctx, patience, "")
 	return t, err
 }
 

@@ -172,6 +172,9 @@ func (t *teller) wakeUp(ctx context.Context, l *kit.Loot) (string, error) {
 	}
 	err = t.settle(ctx)
 	took := time.Since(start)
+	if err == nil {
+		watch.awaitRefusal(ctx)
+	}
 	tried, served, codes := watch.end()
 	switch {
 	case err != nil:
@@ -186,15 +189,16 @@ func (t *teller) wakeUp(ctx context.Context, l *kit.Loot) (string, error) {
 
 // assault calls one node again and again.
 type assault struct {
-	cancel context.CancelFunc
-	done   chan struct{}
-	served int
-	codes  map[string]int
-	tried  int
+	cancel  context.CancelFunc
+	done    chan struct{}
+	refused chan struct{} // closed when the node has refused a call for its map
+	served  int
+	codes   map[string]int
+	tried   int
 }
 
 func (t *teller) assail(ctx context.Context, l *kit.Loot, n lab.Node) *assault {
-	a := &assault{done: make(chan struct{}), codes: map[string]int{}}
+	a := &assault{done: make(chan struct{}), refused: make(chan struct{}), codes: map[string]int{}}
 	ctx, a.cancel = context.WithCancel(ctx)
 	go func() {
 		defer close(a.done)
@@ -208,13 +212,26 @@ func (t *teller) assail(ctx context.Context, l *kit.Loot, n lab.Node) *assault {
 			case ans.OK():
 				a.served++
 			}
-			a.codes[ans.Code]++
+			if a.codes[ans.Code]++; ans.Code == "not_in_map" && a.codes[ans.Code] == 1 {
+				close(a.refused)
+			}
 			a.tried++
 			// why-sleep: the starting node needs the processor.
 			time.Sleep(2 * time.Millisecond)
 		}
 	}()
 	return a
+}
+
+// awaitRefusal waits for the first call that meets the newest map. The master may learn sooner
+// that the node has it.
+func (a *assault) awaitRefusal(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	select {
+	case <-a.refused:
+	case <-ctx.Done():
+	}
 }
 
 func (a *assault) end() (tried, served int, codes map[string]int) {
