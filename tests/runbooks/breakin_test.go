@@ -126,7 +126,7 @@ func (in *breakIn) listTokens() (ids []string) {
 func (w *world) findMaster() (name string) {
 	w.t.Helper()
 	w.await("a master", true, func() (err error) {
-		name, err = w.place("master")
+		name, err = w.askMaster()
 		return err
 	})
 	return name

@@ -99,9 +99,7 @@ func (w *world) checkDenialLasts(bob string) {
 	w.hire("carol")
 	w.opens(bob, false)
 	w.expect(0, "denied:   bob", "node2", "noded", "status")
-	master, err := w.place("master")
-	w.must(err)
-	w.expect(0, "refused the SSH keys of bob", master, "gnt-cluster", "verify")
+	w.expect(0, "refused the SSH keys of bob", w.findMaster(), "gnt-cluster", "verify")
 }
 
 // checkDenyAlone tries what the runbook does not: the undo gives access back, and a key that

@@ -31,9 +31,7 @@ func (w *world) keypair(name string) (private, public string) {
 func (w *world) hire(name string) (private string) {
 	w.t.Helper()
 	private, public := w.keypair(name)
-	master, err := w.place("master")
-	w.must(err)
-	w.must1(w.Must(w.ctx, 0, master, "gnt-cluster", "admin", "add", name, "--ssh-key", public, "--recipient", "@"+public))
+	w.must1(w.Must(w.ctx, 0, w.findMaster(), "gnt-cluster", "admin", "add", name, "--ssh-key", public, "--recipient", "@"+public))
 	return private
 }
 

@@ -181,9 +181,9 @@ func (w *world) do(s kit.Step) error {
 func unquote(s string) string { return strings.Trim(s, "'") }
 
 func (w *world) run(s kit.Step, where, command, input string, out *string) error {
-	node, err := w.place(where)
-	if err != nil {
-		return err
+	node, _, _ := strings.Cut(where, ".")
+	if node == "master" { // the voters may be electing one
+		node = w.findMaster()
 	}
 	r, err := w.Feed(w.ctx, node, input, "bash", "-euo", "pipefail", "-c", command)
 	if err != nil {
@@ -198,12 +198,8 @@ func (w *world) run(s kit.Step, where, command, input string, out *string) error
 	return nil
 }
 
-// place returns the node for a prompt.
-func (w *world) place(where string) (string, error) {
-	where, _, _ = strings.Cut(where, ".")
-	if where != "master" {
-		return where, nil
-	}
+// askMaster returns the master in office, if there is one at this moment.
+func (w *world) askMaster() (string, error) {
 	nodes, err := w.Nodes(w.ctx)
 	if err != nil {
 		return "", err
@@ -225,8 +221,7 @@ func (w *world) place(where string) (string, error) {
 	return "", errors.New("no node is the master in office")
 }
 
-// await calls do once, or until it succeeds. Commands for the master are repeated, too,
-// because the master may be changing.
+// await calls do once, or until it succeeds.
 func (w *world) await(what string, again bool, do func() error) {
 	w.t.Helper()
 	if again {
@@ -241,7 +236,7 @@ func (w *world) await(what string, again bool, do func() error) {
 func (w *world) healthy(nodes int) {
 	w.t.Helper()
 	w.await("one map on all nodes", true, func() error {
-		m, err := w.place("master")
+		m, err := w.askMaster()
 		if err != nil {
 			return err
 		}
@@ -261,7 +256,7 @@ func (w *world) healthy(nodes int) {
 		return now.Voting()
 	})
 	w.await("verify", true, func() error {
-		m, err := w.place("master")
+		m, err := w.askMaster()
 		if err != nil {
 			return err
 		}
