@@ -84,8 +84,8 @@ func TestKilledAtFileOperations(t *testing.T) {
 	defer w.guard(client, "app")()
 	for n := 1; ; n++ {
 		i := kit.Inject(t, w.node(client).PIDs.Noded, fmt.Sprintf("%s:signal=KILL:when=%d", fileOperations, n))
-		w.submit(lasting(60 + n))
 		done := w.certificates(client, "app", "cert.pem")[0].SerialNumber
+		w.submit(lasting(60 + n))
 		w.until("noded is killed, or has replaced the certificate", func(context.Context) error {
 			if w.node(client).PIDs.Noded != 0 && w.certificates(client, "app", "cert.pem")[0].SerialNumber.Cmp(done) == 0 {
 				return errors.New("neither")
@@ -93,7 +93,7 @@ func TestKilledAtFileOperations(t *testing.T) {
 			return nil
 		})
 		i.End()
-		killed := w.node(client).PIDs.Noded == 0
+		killed := w.isKilled(client)
 		w.must(w.pair(client, "app"))
 		w.must(w.Start(w.ctx, client))
 		w.complete()
@@ -103,6 +103,19 @@ func TestKilledAtFileOperations(t *testing.T) {
 		}
 	}
 	w.welcome(client, grantDir("app"))
+}
+
+// isKilled waits until a node's noded answers or has ended. The cluster lists the process for a
+// moment after a fatal signal, and would not start another one.
+func (w *world) isKilled(node string) (killed bool) {
+	w.t.Helper()
+	w.until("noded answers or has ended", func(ctx context.Context) (err error) {
+		if killed = w.node(node).PIDs.Noded == 0; !killed {
+			_, err = w.Must(ctx, 0, node, "noded", "status")
+		}
+		return err
+	})
+	return killed
 }
 
 // TestFullDiskKeepsNoKey: a node whose disk is full loses its files all the same.

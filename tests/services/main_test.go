@@ -87,7 +87,7 @@ func start(t *testing.T, m *machines) *world {
 	if m.err != nil {
 		t.Fatal(m.err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 4*limit)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*limit)
 	t.Cleanup(cancel)
 	c, err := kit.Open(ctx, m.lab.Dir())
 	if err != nil {
@@ -139,14 +139,14 @@ func (w *world) write(node, path, text string) {
 	w.must(r.Want(0))
 }
 
-// admin runs a command on the master, which must succeed.
+// admin runs a command on the master, which must succeed. It returns all that the command printed.
 func (w *world) admin(args ...string) string {
 	w.t.Helper()
 	name, _, err := w.AwaitMaster(w.ctx, limit, "")
 	w.must(err)
 	r, err := w.Must(w.ctx, 0, name, args...)
 	w.must(err)
-	return r.Stdout
+	return r.Stdout + r.Stderr
 }
 
 // join adds a node that is in no cluster. Exit code 3 says that the former node of that name

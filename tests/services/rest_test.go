@@ -77,6 +77,7 @@ func (w *world) rest() {
 	if first {
 		w.serve(server)
 	}
+	w.complete()
 	w.settled()
 }
 
@@ -105,11 +106,17 @@ func (w *world) status(ctx context.Context) (wire.GrantsStatus, error) {
 	return s, err
 }
 
-// complete waits until all nodes have their grants, and all units are reloaded.
+// complete waits until all nodes have their grants, all units are reloaded, and no rotation is going
+// to replace the files.
 func (w *world) complete() {
 	w.t.Helper()
 	w.until("all nodes have their grants", func(ctx context.Context) error {
 		s, err := w.status(ctx)
+		for _, a := range s.Authorities {
+			if a.Rotation != nil {
+				err = errors.Join(err, errors.New(a.Rotation.String()))
+			}
+		}
 		for _, n := range s.Nodes {
 			if n.Error != "" || len(n.Reloads) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s: %s %v", n.Node, n.Error, n.Reloads))

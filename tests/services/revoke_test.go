@@ -34,12 +34,12 @@ func (w *world) revoked(from, dir string) {
 			w.t.Errorf("the files of grant %s do not say that %s is revoked", grant, dir)
 		}
 	}
-	for _, name := range []string{"ca.pem", "crl.pem"} { // the thief trusts the servers
-		text, err := os.ReadFile(w.file(server, "web", name))
-		w.must(err)
-		w.must(os.WriteFile(filepath.Join(w.node(from).File(dir), name), text, 0o600))
-	}
 	w.until("both servers refuse "+dir, func(context.Context) error {
+		for _, name := range []string{"ca.pem", "crl.pem"} { // the thief trusts the servers, whose root may be changing
+			text, err := os.ReadFile(w.file(server, "web", name))
+			w.must(err)
+			w.must(os.WriteFile(filepath.Join(w.node(from).File(dir), name), text, 0o600))
+		}
 		r := w.visit(from, dir)
 		if !refused(r.Web, "The SSL certificate error") || !refused(r.DB, "certificate revoked", "unknown ca") {
 			return fmt.Errorf("%+v", r)
@@ -55,20 +55,20 @@ func refused(t tally, because ...string) bool {
 // accepts reports whether a server that reads the files of a grant accepts a certificate.
 func (w *world) accepts(grant string, c *x509.Certificate) bool {
 	w.t.Helper()
+	crl, err := os.ReadFile(w.file(server, grant, "crl.pem")) // first, because a rotation may drop a root with its list
+	w.must(err)
 	for _, root := range w.certificates(server, grant, "ca.pem") {
 		if c.CheckSignatureFrom(root) == nil {
-			return !w.lists(grant, root, c)
+			return !w.lists(crl, root, c)
 		}
 	}
 	return false
 }
 
 // lists reports whether the list that a root has signed names a certificate.
-func (w *world) lists(grant string, root, c *x509.Certificate) bool {
+func (w *world) lists(crl []byte, root, c *x509.Certificate) bool {
 	w.t.Helper()
-	text, err := os.ReadFile(w.file(server, grant, "crl.pem"))
-	w.must(err)
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(crl); block != nil; block, rest = pem.Decode(rest) {
 		list, err := x509.ParseRevocationList(block.Bytes)
 		w.must(err)
 		if list.CheckSignatureFrom(root) == nil {
@@ -83,9 +83,16 @@ func (w *world) lists(grant string, root, c *x509.Certificate) bool {
 // gone checks that a node has nothing left of a grant.
 func (w *world) gone(node, grant string) {
 	w.t.Helper()
-	if _, err := os.Lstat(w.file(node, grant, "")); !errors.Is(err, os.ErrNotExist) {
-		w.t.Errorf("grant %s on %s: %v", grant, node, err)
+	if err := w.checkGone(node, grant); err != nil {
+		w.t.Error(err)
 	}
+}
+
+func (w *world) checkGone(node, grant string) error {
+	if _, err := os.Lstat(w.file(node, grant, "")); !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("grant %s on %s: %v", grant, node, err)
+	}
+	return nil
 }
 
 // TestRevoked: whoever lost a grant has no files any more, and both servers refuse its
@@ -102,8 +109,11 @@ func TestRevoked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := up(t)
 			loot := w.steal(c.node, c.grant)
-			w.admin(c.lose...)
+			said := w.admin(c.lose...)
 			w.revoked(c.node, loot)
+			if strings.Contains(said, "is offline and has not confirmed") { // it was awaited for a second only
+				w.until("the offline node follows", func(context.Context) error { return w.checkGone(c.node, c.grant) })
+			}
 			w.gone(c.node, c.grant)
 			w.admin(c.back...)
 			w.complete()
