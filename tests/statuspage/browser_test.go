@@ -36,7 +36,9 @@ func open(t *testing.T, also ...chromedp.ExecAllocatorOption) *browser {
 	if err != nil {
 		t.Skipf("needs Debian's chromium: %v", err)
 	}
-	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.UserDataDir(t.TempDir()), chromedp.Env("TMPDIR="+t.TempDir()),
+	// The profile is chromedp's own, because only then does it end the children that outlive chromium
+	// and write there. ctx limits the start.
+	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.StartTimeout(0), chromedp.Env("TMPDIR="+t.TempDir()),
 		chromedp.DisableGPU, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
 	if os.Getuid() == 0 { // chromium refuses root otherwise
 		options = append(options, chromedp.NoSandbox)
