@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 	"github.com/hashicorp/raft"
@@ -115,11 +116,28 @@ func (c *lab) checkCommands(s laterState, token string) {
 		commands = append(commands, "noded trust --yes "+cluster.DigestOf(nil).String())
 	}
 	for _, command := range commands {
-		out, _ := c.pipe(token, "node3", strings.Fields(command)...)
-		if err := saysUpgrade(out); err != nil {
+		if err := c.checkAdvice(s, token, command); err != nil {
 			c.t.Errorf("%s, with a later %s: %v", command, s.name, err)
 		}
 	}
+}
+
+// masterdAsk is how long noded waits for masterd to say that it has met state of a later release.
+const masterdAsk = 500 * time.Millisecond
+
+// checkAdvice runs a command on node3, which must advise an upgrade. If masterd alone knows the reason,
+// a run does not count that was slow enough to have missed its answer.
+func (c *lab) checkAdvice(s laterState, input, command string) (advice error) {
+	c.t.Helper()
+	c.await(command+" hears masterd", func() error {
+		began := time.Now()
+		out, _ := c.pipe(input, "node3", strings.Fields(command)...)
+		if advice = saysUpgrade(out); s.log == masterdLog && time.Since(began) >= masterdAsk {
+			return advice
+		}
+		return nil
+	})
+	return advice
 }
 
 // checkLaterInput tries an admission string and backups of a later release.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"rolekey/cluster"
@@ -37,6 +38,7 @@ func rollUpgrade(t *testing.T, from Release) {
 	for _, n := range []string{"node4", "node3", "node2", "node1"} {
 		c.levelIs(levels[from.Version])
 		c.install(n, c.newBin)
+		load.awaitChanges(3)
 	}
 	load.stop()
 	c.levelIs(cluster.FeatureLevel)
@@ -118,6 +120,8 @@ func (c *lab) load(node string) *load {
 			select {
 			case <-l.end:
 				return
+			case <-c.t.Context().Done():
+				return
 			default:
 			}
 			if err := committed(c.try("gnt-node", "modify", "-D", []string{"yes", "no"}[i%2], node)); err != nil {
@@ -125,28 +129,33 @@ func (c *lab) load(node string) *load {
 				l.last = err
 				continue
 			}
-			l.changed++
+			l.changed.Add(1)
 		}
 	})
 	return l
 }
 
 type load struct {
-	c               *lab
-	end             chan struct{}
-	done            sync.WaitGroup
-	changed, failed int
-	last            error
+	c       *lab
+	end     chan struct{}
+	done    sync.WaitGroup
+	changed atomic.Int64
+	failed  int
+	last    error
+}
+
+// awaitChanges waits for n more changes.
+func (l *load) awaitChanges(n int64) {
+	l.c.t.Helper()
+	want := l.changed.Load() + n
+	l.c.await("changes during the upgrade", waittest.Check(func() bool { return l.changed.Load() >= want }))
 }
 
 func (l *load) stop() {
 	l.c.t.Helper()
 	close(l.end)
 	l.done.Wait()
-	l.c.t.Logf("%d changes during the upgrade, %d refused or interrupted (the last one: %v)", l.changed, l.failed, l.last)
-	if l.changed < 10 {
-		l.c.t.Errorf("only %d changes were made during the upgrade, %d failed: %v", l.changed, l.failed, l.last)
-	}
+	l.c.t.Logf("%d changes during the upgrade, %d refused or interrupted (the last one: %v)", l.changed.Load(), l.failed, l.last)
 	l.c.wants("gnt-node", "modify", "-D", "no", "node4")
 }
 
