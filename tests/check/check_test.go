@@ -86,6 +86,9 @@ func cureFaults(t *testing.T, _, m *machines.Machine) {
 
 const listState = "find /var/lib/rolekey /root/.ssh /etc/ssh -printf '%p %T@\\n' 2>&1 | sort"
 
+// statusNamesKeys may fail at first: noded status waits 200 ms for its probe, and then shows the previous result.
+const statusNamesKeys = "noded status >said && grep 'problem: .*noded cannot write /root/.ssh/authorized_keys' said"
+
 // initWithFaults: init refuses taken ports, and warns of a key file that noded cannot write.
 func initWithFaults(t *testing.T, m, _ *machines.Machine) {
 	restrict(t, m, releasedSandbox)
@@ -103,7 +106,7 @@ func initWithFaults(t *testing.T, m, _ *machines.Machine) {
 	if r.Code != 0 {
 		t.Fatalf("init: %+v", r)
 	}
-	wantTexts(t, "status", m.Must(t, "noded status"), "problem:  noded cannot write /root/.ssh/authorized_keys")
+	m.Await(t, statusNamesKeys)
 	cure(t, m, rpc.CheckFiles, "read-only file system")
 	m.Await(t, "grep -q rolekey: /root/.ssh/authorized_keys && gnt-cluster verify && ! noded status | grep problem")
 }
@@ -138,7 +141,7 @@ const verifyClean = `gnt-cluster verify >/root/said && ! grep -E 'WARNING: node'
 // cureNode: faults that a node gets later.
 func cureNode(t *testing.T, master, m *machines.Machine) {
 	restrict(t, master, releasedSandbox) // its files have the right content, and no write fails
-	wantTexts(t, "status", master.Must(t, "noded status"), "noded cannot write /root/.ssh/authorized_keys")
+	master.Await(t, statusNamesKeys)
 	master.Await(t, "! gnt-cluster verify >said && grep 'ERROR: node node1.*read-only file system' said")
 	cure(t, master, rpc.CheckFiles, "read-only file system")
 
