@@ -235,6 +235,18 @@ func look(t *testing.T) traces {
 	return tr
 }
 
+// pinNamespace returns the name of a process's namespace, and keeps it open until the test ends. The kernel
+// gives the number of a namespace that has ended to the next one, which may be another test's.
+func pinNamespace(t *testing.T, pid int, kind string) string {
+	t.Helper()
+	f, err := os.Open(fmt.Sprintf("/proc/%d/ns/%s", pid, kind))
+	must(t, err)
+	t.Cleanup(func() { must(t, f.Close()) })
+	name, err := os.Readlink(f.Name())
+	must(t, err)
+	return name
+}
+
 func TestMachinesLeaveNothing(t *testing.T) {
 	before := look(t)
 	for name, end := range map[string]func(*Cluster, *State){
@@ -249,9 +261,7 @@ func TestMachinesLeaveNothing(t *testing.T) {
 		own := map[string]bool{}
 		for _, pid := range []int{st.Holder, st.Nodes[0].Init, st.Nodes[1].Init} {
 			for _, kind := range []string{"net", "mnt"} {
-				s, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/%s", pid, kind))
-				must(t, err)
-				own[s] = true
+				own[pinNamespace(t, pid, kind)] = true
 			}
 		}
 		if len(own) != 6 {
