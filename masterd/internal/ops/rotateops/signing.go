@@ -24,7 +24,17 @@ import (
 // their keys. When the map is published, the old keys are destroyed. A candidate that
 // does not answer is marked, and gets its new key when it answers.
 func renewSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
-	return replaceSigning(ctx, r, left, false)
+	return replaceSigning(ctx, r, left, areOthersRenewed(r, left))
+}
+
+// areOthersRenewed reports whether a resumed renewal has replaced keys, and marked all candidates that
+// still have an old one.
+func areOthersRenewed(r *engine.Run, left *checkpoint) bool {
+	old := listOldSigners(r, left)
+	isRenewed := func(n *state.Node) bool {
+		return left.Renew.coversNode(n.UUID) && !slices.Contains(left.Renew.Signing, cluster.DigestOf(n.Keys.Signing))
+	}
+	return slices.ContainsFunc(r.State().Candidates(), isRenewed) && !slices.ContainsFunc(old, func(n *state.Node) bool { return !n.Keys.RenewSigning })
 }
 
 // renewMissedSigning replaces the signing keys of marked candidates.
