@@ -27,12 +27,13 @@ type overtaking struct {
 }
 
 var overtakings = map[string]overtaking{
-	"person":       {nil, removeCarol},
-	"demote":       {nil, modify(3, demote3)},
-	"offline":      {nil, modify(3, `"offline":true,"auto_promote":true`)},
-	"remove":       {nil, remove(3)},
-	"shared":       {[]string{toShared}, modify(3, demote3)},
-	"shared, kept": {[]string{toShared}, modify(3, demote3+`,"no_rotate":true`)},
+	"person":         {nil, removeCarol},
+	"person, shared": {[]string{toShared}, removeCarol},
+	"demote":         {nil, modify(3, demote3)},
+	"offline":        {nil, modify(3, `"offline":true,"auto_promote":true`)},
+	"remove":         {nil, remove(3)},
+	"shared":         {[]string{toShared}, modify(3, demote3)},
+	"shared, kept":   {[]string{toShared}, modify(3, demote3+`,"no_rotate":true`)},
 }
 
 // TestG4RevocationPassesEveryRenewal revokes before and after each commit of a renewal.
@@ -123,17 +124,21 @@ func (w *queueWorld) checkAllNew(before *state.State) error {
 	return errors.Join(w.renewed(), w.rolled(), w.settled())
 }
 
-// checkNothingKnown returns an error if node 3 has lost its role, and a secret of the state that it knew
-// is in use. Only for the authority's key is a warning enough, and only if it issued already.
+// checkNothingKnown returns an error if a secret of the state is in use that node 3 knew when it lost its
+// role, or carol when she was removed. A warning is enough only if the new authority issued already.
 func (w *queueWorld) checkNothingKnown(known *state.State, renewal *state.Job) error {
 	s, n := w.State(), w.node(3)
-	warned := strings.Contains(logOf(renewal), "node3.lab.test has lost its role during this renewal") && isIncomplete(renewal)
+	loss := "node3.lab.test has lost its role"
+	if s.Admin("carol") == nil {
+		loss = "person carol was revoked"
+	}
+	warned := strings.Contains(logOf(renewal), loss+" during this renewal") && isIncomplete(renewal)
 	isGossipKey := func(k cluster.Secret) bool { return slices.Equal(k.Reveal(), s.Gossip.Reveal()) }
 	switch {
-	case n != nil && n.Keys != nil && (warned || s.Admin("carol") != nil):
-		return errors.New("nothing is revoked, or there is a false warning")
-	case n != nil && n.Keys != nil:
-		return nil
+	case n != nil && n.Keys != nil && s.Admin("carol") != nil:
+		return errors.New("nothing is revoked")
+	case !slices.Equal(known.CA.Cert, s.CA.Cert) && warned:
+		return errors.New("there is a false warning")
 	case known.CA.Next != nil && slices.Equal(known.CA.Next.Cert, s.CA.Cert):
 		return errors.New("it knows the next authority, and that issues")
 	case slices.Equal(known.CA.Cert, s.CA.Cert) && !warned:

@@ -17,7 +17,8 @@ const (
 // than what has changed.
 const (
 	// ResultIncomplete names a node on which a part of the operation is not done, and which the
-	// job does not list as unreachable. Commands exit with 3.
+	// job does not list as unreachable. A renewal also names those who may know its keys: see
+	// IncompletePerson. Commands exit with 3.
 	ResultIncomplete = "incomplete"
 	// ResultNotLocked names a candidate whose disk does not follow a change of the locks.
 	// Commands exit with 3.
@@ -43,6 +44,9 @@ const (
 	ResultProcessesEnded = "processes_ended"
 	ResultNotShown       = "not_shown" // the number of such pairs for which the result has no room
 )
+
+// IncompletePerson begins a value of ResultIncomplete that is no node. The name of a person follows.
+const IncompletePerson = "person "
 
 // LostFilesMark begins the line of a job's log about a node that destroys files of grants which a
 // recovery did not know. The name of the node follows.

@@ -128,6 +128,11 @@ func (r Request) TakesRole() bool {
 	return r.ID == NodeRemove || r.ID == NodeReadd
 }
 
+// ShutsNodeOut reports whether the operation leaves a node in the cluster, but gives it no more keys.
+func (r Request) ShutsNodeOut() bool {
+	return r.ID == NodeSetParams && is(r.Offline, true) || r.ID == NodeReadd
+}
+
 // IsAboutPerson reports whether Name is that of a person whose access changes.
 func (r Request) IsAboutPerson() bool { return r.ID == ClusterAdmin }
 

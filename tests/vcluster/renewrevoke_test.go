@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -89,4 +90,32 @@ func (c *Cluster) checkUnknown(former *Node, known *state.State) error {
 		return fmt.Errorf("%s knows the shared SSH key", former.Short())
 	}
 	return nil
+}
+
+// TestG4RenewalNamesRemovedPerson removes a person after the switch to a new authority, and kills the
+// master. The next one names the person, and the repeated renewal is complete.
+func TestG4RenewalNamesRemovedPerson(t *testing.T) {
+	Run(t, 3, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
+		p, master, all := newCrowd(c, "alice", "carol"), c.Master(), everyRenewal["all"].change
+		all.ID = opcode.ClusterRenewCrypto
+		renewal, err := c.SubmitTo(master, all)
+		c.must(err)
+		c.awaitState(master, func(s *state.State) bool { return len(s.CA.Old) > 0 })
+		p.submit(remove("carol"))
+		if s := c.awaitState(master, func(s *state.State) bool { return s.Admin("carol") == nil }); s.Jobs[renewal].Status.Ended() {
+			t.Fatal("the removal has waited for the renewal")
+		}
+		master.Crash()
+		if j := c.Job(renewal); j.Status != state.JobSuccess || !strings.Contains(string(j.OpResult[0]), `["incomplete","person carol"]`) {
+			t.Fatalf("%s: %s %s", j.Status, j.OpResult[0], j.Error)
+		}
+		master.Start()
+		c.Settle()
+		c.must(c.eventually(c.renewedAll))
+		again, err := c.SubmitTo(c.Master(), all)
+		c.must(err)
+		if j := c.Job(again); j.Status != state.JobSuccess || strings.Contains(string(j.OpResult[0]), opcode.ResultIncomplete) {
+			t.Errorf("the repetition is %s: %s %s", j.Status, j.OpResult[0], j.Error)
+		}
+	})
 }

@@ -56,8 +56,13 @@ func (a *app) reportIncomplete(state jobState) (err error) {
 		a.listNames("The change is committed, but the disks of these nodes do not follow yet. They do when the nodes are back:", names)
 		err = &exitError{ExitPending, ""}
 	}
-	if names := state.listIncomplete(); len(names) > 0 {
-		a.printNote("The change is committed, but not complete on: %s", strings.Join(names, ", "))
+	nodes, people := splitIncomplete(state.listIncomplete())
+	if len(nodes) > 0 {
+		a.printNote("The change is committed, but not complete on: %s", strings.Join(nodes, ", "))
+		err = &exitError{ExitPending, ""}
+	}
+	if len(people) > 0 {
+		a.printWarning("WARNING: Repeat the renewal. These people lost access while it ran, and may know new keys: %s", strings.Join(people, ", "))
 		err = &exitError{ExitPending, ""}
 	}
 	for _, line := range state.listWaiting() {
@@ -65,6 +70,18 @@ func (a *app) reportIncomplete(state jobState) (err error) {
 		err = &exitError{ExitPending, ""}
 	}
 	return err
+}
+
+// splitIncomplete separates the people whom a renewal names from the nodes.
+func splitIncomplete(names []string) (nodes, people []string) {
+	for _, name := range names {
+		if person, ok := strings.CutPrefix(name, opcode.IncompletePerson); ok {
+			people = append(people, person)
+		} else {
+			nodes = append(nodes, name)
+		}
+	}
+	return nodes, people
 }
 
 // warnOfRemaining prints the list of remaining access, also without a terminal.

@@ -50,6 +50,21 @@ func TestCommandsShowRemainingAccess(t *testing.T) {
 	}
 }
 
+// TestRenewalNamesPeople: a person who may know new keys makes the renewal incomplete, and is no node.
+func TestRenewalNamesPeople(t *testing.T) {
+	m := people(t)
+	m.ends(succeeds(`[["incomplete","person bob"]]`))
+	r := m.script(Cluster, "renew-crypto", "--all", "--force")
+	if r.code != ExitPending || !strings.Contains(r.err, "may know new keys: bob") || strings.Contains(r.err, "not complete on") || strings.Contains(r.err, "have been replaced") {
+		t.Errorf("%+v", r)
+	}
+	r = m.script(Cluster, "renew-crypto", "--all", "--force", "--json")
+	var out renewReport
+	if err := json.Unmarshal([]byte(r.out), &out); err != nil || r.code != ExitPending || !slices.Equal(out.Incomplete, []string{"person bob"}) {
+		t.Errorf("--json: %+v, %v", r, err)
+	}
+}
+
 func TestRemovalSaysItsResult(t *testing.T) {
 	m := people(t)
 	m.ends(succeeds(`[["ssh_key_removed","SHA256:x"]]`))

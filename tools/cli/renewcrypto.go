@@ -169,7 +169,7 @@ type renewReport struct {
 	Job         *int64             `json:"job"` // null: no job was necessary
 	Own         bool               `json:"rapi_certificate_installed"`
 	Unreachable []wire.Unreachable `json:"unreachable"`
-	Incomplete  []string           `json:"incomplete,omitempty"` // other nodes that keep old keys
+	Incomplete  []string           `json:"incomplete,omitempty"` // other nodes that keep old keys, and who may know new ones
 	Waiting     []string           `json:"waiting,omitempty"`    // rotations of authorities that are not finished
 	Remaining   remaining.List     `json:"remaining"`
 }

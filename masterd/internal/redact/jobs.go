@@ -3,6 +3,7 @@ package redact
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -41,6 +42,8 @@ func (f Filter) HideInJob(j *state.Job) *state.Job {
 			out.OpResult[i] = encode([]any{"OpExecError", []string{Hidden}})
 		} else if changesPerson(j) {
 			out.OpResult[i] = keepNodeResults(result)
+		} else {
+			out.OpResult[i] = hideIncompletePeople(result)
 		}
 	}
 	for i, u := range out.Unreachable {
@@ -76,6 +79,18 @@ func keepNodeResults(result json.RawMessage) json.RawMessage {
 		pairs = nil
 	}
 	return encode(slices.DeleteFunc(pairs, func(p [2]string) bool { return !slices.Contains(nodeResults, p[0]) }))
+}
+
+// hideIncompletePeople hides the people whom a renewal names. The result stays incomplete.
+func hideIncompletePeople(result json.RawMessage) json.RawMessage {
+	isPerson := func(p [2]string) bool {
+		return p[0] == opcode.ResultIncomplete && strings.HasPrefix(p[1], opcode.IncompletePerson)
+	}
+	var pairs [][2]string
+	if json.Unmarshal(result, &pairs) != nil || !slices.ContainsFunc(pairs, isPerson) {
+		return result
+	}
+	return encode(append(slices.DeleteFunc(pairs, isPerson), [2]string{opcode.ResultIncomplete, opcode.IncompletePerson + Hidden}))
 }
 
 func encode[T any](texts T) json.RawMessage {

@@ -22,10 +22,10 @@ import (
 // stays trusted until the node is back.
 func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	since := left.Renew.Since
-	if isCANewer(r.State(), since, r.Now()) {
-		warnOfKnownCA(r)
-	} else if err := switchCA(ctx, r, since); err != nil {
-		return err
+	if !isCANewer(r.State(), since, r.Now()) {
+		if err := switchCA(ctx, r, since); err != nil {
+			return err
+		}
 	}
 	warnOfWorkstations(r) // also if the rest fails or is canceled
 	g := &certRotation{Run: r, since: since, onward: true}

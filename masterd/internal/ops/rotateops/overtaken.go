@@ -4,41 +4,55 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
+	"rolekey/pki"
 )
 
-// A revocation suspends a renewal. A candidate that loses its role then knows the secrets that the
-// renewal has put into the replicated state. The loss itself replaces the gossip key and the
-// authorities for services where that is needed. This file deals with the other two.
+// A revocation suspends a renewal. Whoever loses access by it may know the keys that the renewal has
+// made until then. The renewal makes the next authority and the shared SSH key again, and names those
+// who may know other keys. All of that follows from the state, so any master can resume it.
 
-// listFormerCandidates returns the nodes that have lost the role since the job began. The record
-// counts whole seconds, so it may also name one that lost it just before.
-func listFormerCandidates(r *engine.Run) (names []cluster.Name) {
-	s := r.State()
-	j := s.Jobs[r.Job.ID]
-	if j == nil {
-		return nil
-	}
-	for _, k := range s.ListRevocations().Keys {
-		if k.Credential == remaining.Certificate && !k.Node.IsZero() && !k.Time.Before(candmap.Stamp(j.Start)) {
-			names = append(names, cluster.Name(k.Holder.Name))
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
+// exposure says who can read the new keys of a part, and which option replaces them.
+type exposure struct {
+	option  string
+	readers insight
 }
 
-// dropKnownCA drops a next authority whose key a former candidate may know. It waits until raft has
-// removed that node, which would get the following key, too.
+// exposures leaves out the nodes where their revocation replaces the keys: the loss of the role
+// rotates the authorities for services, and a removal the gossip key. A demoted node may know that.
+var exposures = map[roles.StepKind]exposure{
+	stepRenewCA:          {"--new-cluster-certificate", readsState | asScopedPerson},
+	stepRenewCerts:       {"--new-node-certificates", asRootNode | asPerson | asScopedPerson},
+	stepRenewSigning:     {"--new-signing-keys", asRootNode | asPerson},
+	stepRenewGossip:      {"--new-gossip-key", asOfflineNode | asPerson | asScopedPerson},
+	stepSSHKeys:          {"--new-ssh-keys", asRootNode | asPerson},
+	StepRenewAuthorities: {"--new-service-authorities", asPerson | asScopedPerson},
+	stepRenewRAPI:        {"--new-rapi-certificate", asRootNode | asPerson},
+}
+
+// isStateKnown reports whether somebody who could read the replicated state has lost access since the
+// job began.
+func isStateKnown(r *engine.Run) bool {
+	s := r.State()
+	j := s.Jobs[r.Job.ID]
+	return j != nil && findWitnesses(s, j, j.Start, r.Now()).includes(readsState)
+}
+
+// dropKnownCA drops a next authority whose key may be known. It waits until raft has removed former
+// candidates, which would get the following key, too.
 func dropKnownCA(ctx context.Context, r *engine.Run) error {
-	if len(listFormerCandidates(r)) == 0 {
+	if !isStateKnown(r) {
 		return nil
 	}
 	if r.State().CA.Next != nil {
@@ -49,22 +63,116 @@ func dropKnownCA(ctx context.Context, r *engine.Run) error {
 	return r.AwaitRaft(ctx, engine.RaftLimit, rotator.CheckReplicas)
 }
 
-// warnOfKnownCA names the former candidates that may know the key of the authority that issues. Root
-// decides about another one: each change concerns the clients of the remote API, and none can begin
-// while an offline node needs the previous authority.
-func warnOfKnownCA(r *engine.Run) {
-	for _, name := range listFormerCandidates(r) {
-		r.MarkIncomplete(name)
-		r.Log(fmt.Sprintf(" - WARNING: Node %s has lost its role during this renewal, and may know the key of the new authority: "+
-			"repeat gnt-cluster renew-crypto --new-cluster-certificate", name))
-	}
-}
-
-// listKnownShared returns the shared SSH keys that a renewal must not keep, because a former candidate
-// may know them. The loss of the role has not replaced them if it failed or had --no-rotate.
+// listKnownShared returns the shared SSH keys that a renewal must not keep, because they may be known.
+// A loss of the role has not replaced them if it failed or had --no-rotate.
 func listKnownShared(r *engine.Run, left *checkpoint) []cluster.SSHKey {
-	if left.Renew == nil || len(r.State().Shared) == 0 || len(listFormerCandidates(r)) == 0 {
+	if left.Renew == nil || len(r.State().Shared) == 0 || !isStateKnown(r) {
 		return nil
 	}
 	return roles.SharedSSHKeys(r.State())
+}
+
+// warnOfKnownKeys names those who may know keys that a resumed renewal keeps. Root decides about another
+// renewal: each change of the authority concerns the clients of the remote API, and none can begin while
+// an offline node needs the previous one. The jobs that follow a removal promise nothing about others.
+func warnOfKnownKeys(r *engine.Run, stored *engine.Checkpoint) error {
+	left, err := readCheckpoint(stored)
+	if err != nil || left.Renew == nil {
+		return err
+	}
+	op, err := ops.ClusterRenewCrypto.Decode(r.Body())
+	if err != nil || op.AfterRemoval || op.AuthoritiesDue {
+		return err
+	}
+	s := r.State()
+	begun := left.listBegunParts(s, r.Now())
+	if len(begun) == 0 {
+		return nil
+	}
+	w := findWitnesses(s, r.Job, findFirstKeyTime(s, r.Job, left), r.Now())
+	for _, h := range w.sortHolders() {
+		known := slices.DeleteFunc(slices.Clone(begun), func(part roles.StepKind) bool { return exposures[part].readers&w[h] == 0 })
+		if len(known) > 0 {
+			name, loss := describeWitness(h, w[h])
+			r.MarkIncomplete(cluster.Name(name))
+			r.Log(fmt.Sprintf(" - WARNING: %s during this renewal, and new keys may be known: repeat gnt-cluster renew-crypto %s", loss, formatOptions(op, known)))
+		}
+	}
+	return nil
+}
+
+// listBegunParts returns the parts that may have made keys which the renewal will keep.
+func (left *checkpoint) listBegunParts(s *state.State, now time.Time) (parts []roles.StepKind) {
+	for _, step := range left.Steps {
+		if findPart(step.Kind) == nil || !left.Renew.mayHaveKeys(s, step.Kind, now) {
+			break
+		}
+		if step.Kind != stepSSHKeys || s.Params.SSHKeyMode != cluster.KeyShared { // see listKnownShared
+			parts = append(parts, step.Kind)
+		}
+	}
+	return parts
+}
+
+// mayHaveKeys reports whether a part may have made keys. The state does not show those that nodes
+// prepare, and a resumed renewal uses them.
+func (n *renewal) mayHaveKeys(s *state.State, part roles.StepKind, now time.Time) bool {
+	switch part {
+	case stepRenewCA:
+		return isCANewer(s, n.Since, now) // see dropKnownCA
+	case stepRenewGossip:
+		return slices.ContainsFunc(s.GossipKeys(), func(k cluster.Secret) bool { return !slices.Contains(n.Gossip, cluster.DigestOf(k.Reveal())) })
+	case StepRenewAuthorities:
+		isNew := func(root state.GrantRoot) bool { return !slices.Contains(n.Services, cluster.DigestOf(root.Cert)) }
+		return slices.ContainsFunc(rotation.ListAuthorities(s), func(a state.GrantAuthority) bool {
+			return n.Rotation.coversAuthority(a.Name) && slices.ContainsFunc(a.Roots, isNew)
+		})
+	case stepRenewRAPI:
+		return !s.RAPI.Since.Before(n.Since)
+	}
+	return true
+}
+
+// findFirstKeyTime returns a time before which the renewal has made no key that it keeps. A new
+// authority is its first one. If that is dated at the cutoff, it may have been made earlier.
+func findFirstKeyTime(s *state.State, j *state.Job, left *checkpoint) time.Time {
+	cert, err := pki.ParseCertDER(s.CA.Cert)
+	if err == nil && left.Steps[0].Kind == stepRenewCA && pki.IssuedAt(cert).After(computeCutoff(left.Renew.Since)) {
+		return pki.IssuedAt(cert)
+	}
+	return j.Start
+}
+
+// describeWitness returns the name for the job's result, and what has happened. Package redact
+// recognises both forms of a person.
+func describeWitness(h remaining.Holder, i insight) (name, loss string) {
+	switch {
+	case h.Kind == remaining.Person:
+		return opcode.IncompletePerson + h.Name, "Access of person " + h.Name + " was revoked"
+	case h.Kind != remaining.Node:
+		return "the cluster", "The shared SSH key has lost its reach"
+	case i&asCandidate != 0:
+		return h.Name, "Node " + h.Name + " has lost its role"
+	case i&asOfflineNode != 0:
+		return h.Name, "Node " + h.Name + " was set offline"
+	}
+	return h.Name, "Node " + h.Name + " has lost its SSH access"
+}
+
+// formatOptions returns the options that repeat these parts of a renewal.
+func formatOptions(op ops.RenewRequest, parts []roles.StepKind) string {
+	var options []string
+	for _, part := range parts {
+		options = append(options, exposures[part].option)
+		if part == StepRenewAuthorities && op.Authority != "" {
+			options = append(options, "--authority", op.Authority)
+		}
+		if part == StepRenewAuthorities && op.Now {
+			options = append(options, "--now")
+		}
+	}
+	if op.Node != "" {
+		options = append(options, "--node", op.Node)
+	}
+	return strings.Join(options, " ")
 }

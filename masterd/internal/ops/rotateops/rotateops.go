@@ -13,7 +13,7 @@ import (
 
 // Operations binds the declarations to their plans.
 var Operations = []engine.Operation{
-	engine.Bind(ops.ClusterRenewCrypto, renewCrypto),
+	engine.Bind(ops.ClusterRenewCrypto, renewCrypto).OnResume(warnOfKnownKeys),
 	engine.Bind(ops.ClusterRenewDue, planRenewDue),
 	engine.Bind(ops.ClusterSSHKeys, planSSHKeys),
 }
