@@ -24,6 +24,7 @@ const (
 var (
 	renewOnlySSH    = renew(`"new_ssh_keys":true`)
 	renewOnlyGossip = renew(`"new_gossip_key":true`)
+	renewOnlyRAPI   = renew(`"new_rapi_certificate":true`)
 	removeDana      = admin("dana", `"remove":true`)
 )
 
@@ -65,6 +66,8 @@ func hasNewGossipKey(_, s *state.State) bool { return len(s.GossipKeys()) > 1 }
 func hasNewSSHKey(before, s *state.State) bool {
 	return !slices.EqualFunc(before.Node(s.Master).Keys.SSH, s.Node(s.Master).Keys.SSH, cluster.SSHKey.Equal)
 }
+
+func hasNewRAPIKey(before, s *state.State) bool { return s.RAPI.Since.After(before.RAPI.Since) }
 
 func hasNewRoots(before, s *state.State) bool { return !slices.Equal(rootsOf(before), rootsOf(s)) }
 
@@ -116,6 +119,10 @@ var witnessCases = map[string]witnessCase{
 	"candidate, gossip key":   {nil, renewOnlyGossip, hasNewGossipKey, modify(3, demote3), "", ""},
 	"offline, no gossip key":  {nil, renewOnlyGossip, atOnce, modify(5, `"offline":true`), "", ""},
 	"offline, gossip key":     {nil, renewOnlyGossip, hasNewGossipKey, modify(5, `"offline":true`), "node5.lab.test", "--new-gossip-key"},
+	"added again, gossip key": {nil, renewOnlyGossip, hasNewGossipKey, readd(5), "node5.lab.test", "--new-gossip-key"},
+	"person, RAPI":            {nil, renewOnlyRAPI, hasNewRAPIKey, removeCarol, "person carol", "--new-rapi-certificate"},
+	"person, no RAPI key":     {nil, renewOnlyRAPI, atOnce, removeCarol, "", ""},
+	"reach ended":             {nil, renewCerts, hasNewMap, setCluster(`"ssh_reach":"none"`), "node1.lab.test, node2.lab.test, node3.lab.test", certOptions},
 	"removed, gossip key":     {nil, renewOnlyGossip, hasNewGossipKey, remove(5), "", ""},
 }
 
