@@ -95,7 +95,7 @@ func warnOfKnownKeys(r *engine.Run, stored *engine.Checkpoint) error {
 		if len(known) > 0 {
 			name, loss := describeWitness(h, w[h])
 			r.MarkIncomplete(cluster.Name(name))
-			r.Log(fmt.Sprintf(" - WARNING: %s during this renewal, and new keys may be known: repeat gnt-cluster renew-crypto %s", loss, formatOptions(op, known)))
+			r.Log(fmt.Sprintf(" - WARNING: %s during this renewal, and new keys may be known: repeat %s", loss, formatCommand(op, known)))
 		}
 	}
 	return nil
@@ -159,20 +159,20 @@ func describeWitness(h remaining.Holder, i insight) (name, loss string) {
 	return h.Name, "Node " + h.Name + " has lost its SSH access"
 }
 
-// formatOptions returns the options that repeat these parts of a renewal.
-func formatOptions(op ops.RenewRequest, parts []roles.StepKind) string {
-	var options []string
+// formatCommand returns the command that repeats these parts of a renewal.
+func formatCommand(op ops.RenewRequest, parts []roles.StepKind) string {
+	words := []string{"gnt-cluster renew-crypto"}
 	for _, part := range parts {
-		options = append(options, exposures[part].option)
+		words = append(words, exposures[part].option)
 		if part == StepRenewAuthorities && op.Authority != "" {
-			options = append(options, "--authority", op.Authority)
+			words = append(words, "--authority", op.Authority)
 		}
 		if part == StepRenewAuthorities && op.Now {
-			options = append(options, "--now")
+			words = append(words, "--now")
 		}
 	}
 	if op.Node != "" {
-		options = append(options, "--node", op.Node)
+		words = append(words, "--node", op.Node)
 	}
-	return strings.Join(options, " ")
+	return strings.Join(words, " ")
 }
