@@ -5,8 +5,6 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
-
-	"rolekey/internal/wake"
 )
 
 // A file that somebody has changed is read after a moment of quiet. A program that writes it
@@ -24,6 +22,8 @@ type calm struct {
 	events <-chan struct{} // of the file watch; nil: there is none
 	limit  *rate.Limiter
 	next   time.Time // the earliest time to answer an event
+
+	first, last time.Time // of the events that are not answered yet; zero: there is none
 }
 
 func newCalm(events <-chan struct{}) *calm {
@@ -34,38 +34,37 @@ func newCalm(events <-chan struct{}) *calm {
 // to later events.
 func (c *calm) answered() { c.next = time.Now().Add(min(c.limit.Reserve().Delay(), answerRate)) }
 
-// wait returns after the time every, after an event, or when ring is closed. news says that it
-// was ring: then nobody is known to have changed a file.
+// wait returns when events are to be answered, after the time every if there is none, or when ring is
+// closed. news says that it was ring. That does not wait for quiet, and the next call answers the events.
 func (c *calm) wait(ctx context.Context, every time.Duration, ring <-chan struct{}) (news bool, err error) {
 	timer := time.NewTimer(every)
 	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return false, nil
-	case <-ring:
-		return true, nil
-	case <-ctx.Done():
-		return false, context.Cause(ctx)
-	case <-c.events:
-	}
-	return false, c.settle(ctx)
-}
-
-// settle waits for a moment without events, and then until an answer is due.
-func (c *calm) settle(ctx context.Context) error {
-	end := time.Now().Add(quietMost)
-	for quiet := false; !quiet && time.Now().Before(end); {
-		timer := time.NewTimer(quietFor)
+	for {
+		if !c.first.IsZero() {
+			timer.Reset(c.untilAnswer())
+		}
 		select {
 		case <-timer.C:
-			quiet = true
-		case <-c.events:
+			c.first = time.Time{}
+			return false, nil
+		case <-ring:
+			return true, nil
 		case <-ctx.Done():
-		}
-		timer.Stop()
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
+			return false, context.Cause(ctx)
+		case <-c.events:
+			c.noteEvent()
 		}
 	}
-	return wake.Pause(ctx, time.Until(c.next), nil)
+}
+
+func (c *calm) noteEvent() {
+	if c.last = time.Now(); c.first.IsZero() {
+		c.first = c.last
+	}
+}
+
+// untilAnswer returns the time until the files have been quiet for a moment, and an answer is due.
+func (c *calm) untilAnswer() time.Duration {
+	quiet := min(time.Until(c.last.Add(quietFor)), time.Until(c.first.Add(quietMost)))
+	return max(quiet, time.Until(c.next))
 }

@@ -54,6 +54,23 @@ func TestCalm(t *testing.T) {
 	})
 }
 
+// TestCalmPassesNews: noded's own writes are events, too. News about its keys does not wait until
+// these end, and the event is still answered when its time has come.
+func TestCalmPassesNews(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		events, ring, began := make(chan struct{}, 1), make(chan struct{}), time.Now()
+		c := newCalm(events)
+		wake.Poke(events)
+		time.AfterFunc(quietFor/2, func() { close(ring) })
+		if news, err := c.wait(t.Context(), round, ring); !news || err != nil || time.Since(began) != quietFor/2 {
+			t.Errorf("news %v, %v after %s", news, err, time.Since(began))
+		}
+		if news, err := c.wait(t.Context(), round, nil); news || err != nil || time.Since(began) != quietFor {
+			t.Errorf("the event: news %v, %v after %s", news, err, time.Since(began))
+		}
+	})
+}
+
 func tickEvents(t *testing.T, tick *time.Ticker) <-chan struct{} {
 	events := make(chan struct{}, 1)
 	go func() {
