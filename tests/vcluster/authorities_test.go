@@ -2,7 +2,6 @@ package vcluster
 
 import (
 	"errors"
-	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -31,7 +30,7 @@ func TestG7AuthoritiesAndFailover(t *testing.T) {
 			before, lost := c.serviceRoots(), c.other()
 			_, err := c.SubmitTo(c.Master(), Candidate(lost, false))
 			c.must(err)
-			c.Pass(time.Duration(rand.IntN(800)) * time.Millisecond)
+			c.Pass(time.Duration(c.rand.IntN(800)) * time.Millisecond)
 			c.must(c.inTouch())
 			st, err := c.State()
 			c.must(err)

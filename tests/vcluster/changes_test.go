@@ -3,7 +3,6 @@ package vcluster
 import (
 	"encoding/json"
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"testing"
 	"time"
@@ -122,7 +121,7 @@ func TestG7EveryChange(t *testing.T) {
 		for what, disturb := range disturbances {
 			t.Run(s.name+"/"+what, func(t *testing.T) {
 				for k := 0; k < 1 || every && k < 40; k++ {
-					after := time.Duration(rand.IntN(40)) * step
+					after := time.Duration(NewRand(t).IntN(40)) * step
 					if every {
 						after = time.Duration(k) * step
 					}

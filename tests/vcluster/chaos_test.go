@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -18,26 +17,20 @@ import (
 
 // TestG7Chaos makes random changes and random faults on random nodes. The reports of jobs
 // must be true at that moment. When all nodes run and are connected again, the cluster
-// must recover. ROLEKEY_VCLUSTER_SEED selects other changes; the order of events differs
-// in every run.
+// must recover.
 func TestG7Chaos(t *testing.T) {
-	seed, rounds := uint64(1), 12
-	if s, err := strconv.ParseUint(os.Getenv("ROLEKEY_VCLUSTER_SEED"), 10, 64); err == nil {
-		seed = s
-	}
+	rounds := 12
 	if every {
 		rounds = 200
 	}
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 7))
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		for round := range rounds {
-			c.chaos(r)
+			c.chaos(c.rand)
 			if round%4 == 3 {
-				c.recover(fmt.Sprintf("seed %d, round %d", seed, round))
+				c.recover(fmt.Sprintf("round %d", round))
 			}
 		}
-		c.recover(fmt.Sprintf("seed %d, end", seed))
+		c.recover("end")
 	})
 }
 

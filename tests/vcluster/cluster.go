@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -83,6 +84,7 @@ type Cluster struct {
 	sshd  string
 	start time.Time
 	logs  *logs
+	rand  *rand.Rand // for the goroutine of the test only
 
 	processes processes.Dir // empty, because no process of this machine belongs to a node
 	waiting   chan struct{} // held during synctest.Wait, which allows one caller at a time
@@ -118,7 +120,7 @@ func New(t *testing.T, n int, o Options) *Cluster {
 // Machines creates n nodes that run both daemons and are in no cluster.
 func Machines(t *testing.T, n int, o Options) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, opts: o.withDefaults(), Net: memnet.New(), inner: memnet.New(), start: time.Now(), logs: newLogs(), waiting: make(chan struct{}, 1)}
+	c := &Cluster{t: t, opts: o.withDefaults(), rand: NewRand(t), Net: memnet.New(), inner: memnet.New(), start: time.Now(), logs: newLogs(), waiting: make(chan struct{}, 1)}
 	if c.opts.Latency > 0 {
 		c.Net.SetLatency(c.opts.Latency)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -20,7 +19,6 @@ import (
 // life25 is a cluster that runs for some minutes every few weeks, for 25 years.
 type life25 struct {
 	*Cluster
-	rand  *rand.Rand
 	away  map[*Node]absence
 	quiet bool // no node joins or leaves, so no node may be refused
 
@@ -43,14 +41,14 @@ type absence struct {
 // for months, roles change and masters die. At the end everything is valid, and no node trusts old
 // keys or certificates.
 func TestDecades(t *testing.T) {
-	seeds := []uint64{1}
+	histories := 1
 	if every {
-		seeds = []uint64{1, 2, 3, 4}
+		histories = 4
 	}
-	for _, seed := range seeds {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+	for i := range histories {
+		t.Run(fmt.Sprint(i+1), func(t *testing.T) {
 			Run(t, 5, Options{Lease: time.Minute}, func(t *testing.T, c *Cluster) {
-				l := &life25{Cluster: c, rand: rand.New(rand.NewPCG(seed, 0)), away: map[*Node]absence{}}
+				l := &life25{Cluster: c, away: map[*Node]absence{}}
 				c.logs.tap = l.hear
 				for c.Now() < 25*year {
 					l.weeks()
@@ -61,8 +59,8 @@ func TestDecades(t *testing.T) {
 					}
 				}
 				l.fresh()
-				t.Logf("seed %d: %d authorities, %d returns of which %d by local root's word and %d readded, %d failovers",
-					seed, l.renewals+1, l.returns, l.trusted, l.readded, l.failovers)
+				t.Logf("history %d: %d authorities, %d returns of which %d by local root's word and %d readded, %d failovers",
+					i+1, l.renewals+1, l.returns, l.trusted, l.readded, l.failovers)
 				if l.renewals == 0 || l.returns == 0 || l.failovers == 0 {
 					t.Error("something was not tried")
 				}

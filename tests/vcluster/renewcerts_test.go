@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -42,7 +41,7 @@ var everyRenewal = map[string]listed{
 // arrive later.
 func pause(c *Cluster, n *Node) {
 	c.Partition(n)
-	c.Pass(time.Duration(rand.IntN(1500)) * time.Millisecond)
+	c.Pass(time.Duration(c.rand.IntN(1500)) * time.Millisecond)
 	c.Heal()
 }
 
@@ -75,9 +74,9 @@ func (c *Cluster) span(ch Change) time.Duration {
 	}
 }
 
-// moment returns a random time in part k of a span that is divided into this number of parts.
-func moment(span time.Duration, k, of int) time.Duration {
-	return time.Duration((float64(k) + rand.Float64()) / float64(of) * float64(span))
+// chooseMoment returns a random time in part k of a span that is divided into this number of parts.
+func (c *Cluster) chooseMoment(span time.Duration, k, of int) time.Duration {
+	return time.Duration((float64(k) + c.rand.Float64()) / float64(of) * float64(span))
 }
 
 // eventually waits for a periodic task of the master. It checks the condition only once a
@@ -107,7 +106,7 @@ func inTheMidst(t *testing.T, c *Cluster, r listed, moments int, happen func(c *
 		if k%2 == 1 {
 			target = c.other()
 		}
-		at := moment(span, k, moments)
+		at := c.chooseMoment(span, k, moments)
 		c.Pass(at)
 		happen(c, target, id)
 		j := c.Job(id)

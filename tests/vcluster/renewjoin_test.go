@@ -37,7 +37,7 @@ func joinsAtMoments(t *testing.T, c *Cluster, r listed, n *Node) {
 		c.must(err)
 		id, err := c.SubmitTo(c.Master(), r.change)
 		c.must(err)
-		at := moment(span, k, moments)
+		at := c.chooseMoment(span, k, moments)
 		c.Pass(at)
 		var reply rpc.JoinReply
 		c.Await(Limit, func() error {

@@ -2,7 +2,6 @@ package vcluster
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"testing"
 	"time"
@@ -86,7 +85,7 @@ func (c *Cluster) eachMoment(choose func() *Node, who string, disturb func(*Clus
 		for over := false; !over; next++ {
 			k := next
 			if !every {
-				k = rand.IntN(moments[on])
+				k = c.rand.IntN(moments[on])
 				over = true
 			}
 			target := choose()

@@ -2,7 +2,6 @@ package vcluster
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"testing"
@@ -17,13 +16,13 @@ import (
 // job of the master retires the replaced ones. If both happen at the same time, neither
 // removes the key that the other has just taken into use.
 func TestG7TwoRenewals(t *testing.T) {
-	seeds := rand.Perm(60)
-	if !every {
-		seeds = seeds[:15]
+	r, rounds := NewRand(t), 15
+	if every {
+		rounds = 60
 	}
-	for _, seed := range seeds {
+	for range rounds {
 		Run(t, 3, Options{Pool: 2}, func(t *testing.T, c *Cluster) {
-			n, r := c.Node(3), rand.New(rand.NewPCG(uint64(seed), 9))
+			n := c.Node(3)
 			for i := range 8 {
 				list := []netip.Addr{n.Addr}
 				if i%2 == 0 {
