@@ -43,6 +43,7 @@ type site struct {
 	master   atomic.Int32                                                        // 0: an election
 	writes   atomic.Int32                                                        // that have arrived
 	override func(n int32, w http.ResponseWriter, r *http.Request) (served bool) // of the nth write
+	onInfo   func(node int)                                                      // runs before a node says whether it is the master
 }
 
 func newSite(t *testing.T) *site {
@@ -108,6 +109,9 @@ func (s *site) serveNode(i int) {
 	rapitest.ServeUnix(s.t, m.at.NodedSock(), noded)
 	api := rapi.New(s.b, s.b.Now)
 	rapitest.ServeUnix(s.t, m.at.MasterdSock(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if s.onInfo != nil && r.URL.Path == "/2/info" {
+			s.onInfo(i)
+		}
 		switch inOffice := int(s.master.Load()) == i; {
 		case r.URL.Path == "/2/info":
 			fmt.Fprintf(w, `{"master":%q,"rolekey":{"ready":%t,"candidates":["node1.lab.test","node2.lab.test"]}}`, statetest.Name(i), inOffice)
@@ -291,7 +295,22 @@ func TestOnMasterLosesItsKey(t *testing.T) {
 	lockOut(true).nodes[2].want(Node, "modify", "-D", "yes", "node3", "--on-master")
 }
 
+// TestOnMasterWaitsForAnElection: there is no master until the command has looked for one three times.
 func TestOnMasterWaitsForAnElection(t *testing.T) {
+	s := newSite(t)
+	s.master.Store(0)
+	var searches atomic.Int32
+	s.onInfo = func(node int) {
+		if node == 1 && searches.Add(1) == 3 {
+			s.master.Store(2)
+		}
+	}
+	if s.want(Node, jobArgs...); searches.Load() < 3 || s.countJobs() != 1 {
+		t.Errorf("%d jobs after %d searches", s.countJobs(), searches.Load())
+	}
+}
+
+func TestOnMasterGivesUpWithoutAMaster(t *testing.T) {
 	s := newSite(t)
 	s.master.Store(0)
 	defer func(old time.Duration) { apiclient.ElectionLimit = old }(apiclient.ElectionLimit)
