@@ -18,8 +18,9 @@
 // address. Its /root, /run, /tmp, /etc/ssh, /etc/rolekey, /var/lib/rolekey and
 // /var/log/rolekey are folders of its tree, so that tests read and write them
 // from outside (Node.File); /etc, /var and /usr/sbin are the machine's below a
-// layer in memory that takes what the node writes. All else is the machine's. The
-// daemons run at the real paths, without --root and without any setting that an
+// layer in memory that takes what the node writes. All else is the machine's,
+// except for its Ganeti, which a node does not see. The daemons run
+// at the real paths, without --root and without any setting that an
 // installation does not have: masterd as its own user, sshd on port 22 with
 // StrictModes and, where this machine has it, PAM. Partitions are routes to a
 // device that drops silently, in the namespaces of both sides. Commands of Exec

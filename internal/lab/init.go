@@ -75,6 +75,9 @@ func (s *machineSpec) setUp() error {
 	if err := s.writeEtc(); err != nil {
 		return err
 	}
+	if err := hideGaneti(); err != nil {
+		return err
+	}
 	if err := s.installPrograms(); err != nil {
 		return err
 	}
