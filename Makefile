@@ -72,36 +72,50 @@ UNITDIR ?= $(PREFIX)/lib/systemd/system
 DOCDIR ?= $(PREFIX)/share/doc/rolekey
 DESTDIR ?=
 
+# Tests with real daemons run bin/lab/rolekey, whose short time limits are longer by this much.
+LAB_SLACK := 3s
+
 .PHONY: build
 build: ## Build all programs into bin/, static.
-	@mkdir -p bin
+	@mkdir -p bin/lab
 	$(BUILD) -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS:%=./tools/%)
-	@for name in $(DAEMONS) $(COMMANDS); do ln -sfn rolekey bin/$$name; done
+	@$(BUILD) -ldflags '$(LDFLAGS) -X rolekey/internal/slack.linked=$(LAB_SLACK)' -o bin/lab/ ./tools/rolekey
+	@for name in $(DAEMONS) $(COMMANDS); do ln -sfn rolekey bin/$$name; ln -sfn rolekey bin/lab/$$name; done
 
 # Tests wait more than they compute, so many run at the same time. make lint vets. Nobody debugs
 # these programs, and without the tables for that they are linked in half the time.
 GOTEST = $(GO) test -json -vet=off -buildvcs=false -ldflags=-w -count=1 -timeout 25m -parallel 4
 # It builds as `make build` does, which saves compiling the libraries twice.
 PLAIN = env CGO_ENABLED=0 $(GOTEST) -trimpath $(TESTFLAGS)
-# What needs the processors collects less garbage, and is nice to the clusters beside it.
+# What needs the processors collects less garbage, and is nice to other work.
 NICE := nice env GOGC=400 GORACE=atexit_sleep_ms=50
 # Virtual time passes however slow the machine is, so these clusters take what the others leave.
 # Each does one thing after the other, so their tests run in two halves side by side.
 LAST = nice -n 19 env GOGC=400 $(PLAIN) -timeout 1h
 HALF := ^TestG7
+# Real daemons have time limits, so their tests never run beside others. $(call alone,COMMANDS) and
+# $(call together,COMMANDS) are streams of results for testsum; a lock makes the two kinds take turns.
+stream = <({ flock $(1) 9; { $(2); } 9<&-; } 9<bin/lab)
+alone = $(call stream,--exclusive,$(1))
+together = $(call stream,--shared,$(1))
+REALTESTS = $(PLAIN) -p 3 $(call packages,$(REAL))
 
 .PHONY: test
 test: build .cache/bin/testsum ## Run the tests that find most faults, in minutes; ends with the line N passed, N failed.
 	@$(GANETI); $(SSHD); set -x; .cache/bin/testsum \
-	<($(NICE) $(PLAIN) -short -skip '$(SLOW)' $(TESTS)) <($(PLAIN) -run '$(STORY)' ./tests/e2e)
+	$(call together,$(NICE) $(PLAIN) -short -skip '$(SLOW)' $(TESTS)) $(call alone,$(PLAIN) -run '$(STORY)' ./tests/e2e)
 
 .PHONY: test-all
 test-all: build .cache/bin/testsum ## Run all tests, most with the race detector; CI does.
 	@$(GANETI); $(SSHD); set -x; .cache/bin/testsum \
-	<($(PLAIN) -p 3 $(call packages,$(REAL))) \
-	<($(NICE) $(GOTEST) $(RACE) $(TESTFLAGS) -skip '$(SLOW)' $(call packages,$(UNRACED) $(REAL),-v) || true; \
+	$(call alone,$(REALTESTS)) \
+	$(call together,$(NICE) $(GOTEST) $(RACE) $(TESTFLAGS) -skip '$(SLOW)' $(call packages,$(UNRACED) $(REAL),-v) || true; \
 	$(NICE) $(PLAIN) -run '$(SLOW)' $(SLOWIN) || true; $(NICE) $(PLAIN) $(call packages,$(filter-out tests/vcluster,$(UNRACED)))) \
-	<($(LAST) -run '$(HALF)' ./tests/vcluster) <($(LAST) -skip '$(HALF)' ./tests/vcluster)
+	$(call together,$(LAST) -run '$(HALF)' ./tests/vcluster) $(call together,$(LAST) -skip '$(HALF)' ./tests/vcluster)
+
+.PHONY: test-real
+test-real: build .cache/bin/testsum ## Run the part of test-all that has clusters of real daemons.
+	@$(GANETI); $(SSHD); set -x; $(REALTESTS) | .cache/bin/testsum
 
 # It runs alone: beside other tests, its clusters would take many times as long.
 .PHONY: test-kubernetes

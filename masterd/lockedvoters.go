@@ -8,6 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )
@@ -30,7 +31,7 @@ func (m *candidate) askLocked(ctx context.Context) (names []string) {
 	if held == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, lockedLimit)
+	ctx, cancel := slack.WithTimeout(ctx, lockedLimit)
 	defer cancel()
 	locked := task.Map(held.Candidates, task.Unlimited, func(c candmap.Candidate) bool {
 		return c.Voter && c.UUID != m.self.UUID && m.isLocked(ctx, &c)

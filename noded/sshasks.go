@@ -6,6 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -21,7 +22,7 @@ func (d *Daemon) serveAuthorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysR
 	if d.command.Tried(q.Blob) {
 		return rpc.AuthorizedKeysReply{}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, askWait)
+	ctx, cancel := slack.WithTimeout(ctx, askWait)
 	defer cancel()
 	m, err := d.awaitMember(ctx)
 	if err != nil {
@@ -36,7 +37,7 @@ func (d *Daemon) awaitMember(ctx context.Context) (*running, error) {
 		if m := d.runningMember(); m != nil {
 			return m, nil
 		}
-		if pause(ctx, askWait, changed) != nil {
+		if pause(ctx, slack.Add(askWait), changed) != nil {
 			return nil, cluster.Errorf(cluster.CodeUnavailable, "this node serves no cluster")
 		}
 	}
@@ -76,7 +77,7 @@ func (m *member) awaitFresh(ctx context.Context) *candmap.View {
 	for {
 		news := m.news.Wait()
 		v := m.keeper.View()
-		if v.Map == nil || m.trusts(v) || m.heard.Load() || pause(ctx, askWait, news) != nil {
+		if v.Map == nil || m.trusts(v) || m.heard.Load() || pause(ctx, slack.Add(askWait), news) != nil {
 			return m.keeper.View()
 		}
 	}

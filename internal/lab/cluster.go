@@ -29,8 +29,7 @@ type Config struct {
 	// Isolation is IsolationLoopback, the default, or IsolationNetns, which returns
 	// ErrNeedsRoot without root.
 	Isolation string
-	// Bin holds noded, masterd and the commands. The default is bin/ of the
-	// repository around the working directory.
+	// Bin holds noded, masterd and the commands. The default is that of FindBin.
 	Bin string
 	// Ports default to Rolekey's own, and for sshd to 2222 with loopback.
 	Ports cluster.Ports

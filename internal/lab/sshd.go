@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"testing"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -65,8 +66,15 @@ func libraryPath(sshd string) string {
 	return strings.Join(dirs, ":")
 }
 
-// FindBin returns the folder into which make builds the programs.
-func FindBin() string { return filepath.Join(repoRoot(), "bin") }
+// FindBin returns the folder into which make builds the programs. In a test it returns that of
+// the programs with longer time limits (see package slack). The demo and the benchmarks run the
+// programs that are shipped.
+func FindBin() string {
+	if testing.Testing() {
+		return filepath.Join(repoRoot(), "bin", "lab")
+	}
+	return filepath.Join(repoRoot(), "bin")
+}
 
 // repoRoot finds the root of this module above the working directory. Tests run in the
 // folder of their package.

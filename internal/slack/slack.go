@@ -1,8 +1,10 @@
 // Package slack lets tests in real time lengthen the short time limits of the daemons.
 //
 // It is for limits that only a fault should reach, such as the wait for a daemon on the same
-// machine. A stalled test process reaches them without a fault. The programs never call Set, so
-// their limits are as declared.
+// machine. A stalled process reaches them without a fault. A test in the same process calls Set.
+// For tests with real daemons, the linker sets the slack of a second program, bin/lab/rolekey.
+// No option, file or variable of the environment does, so the program that is shipped always has
+// the declared limits.
 package slack
 
 import (
@@ -11,7 +13,21 @@ import (
 	"time"
 )
 
+// linked is the slack as a duration, such as "3s". The Makefile sets it for bin/lab/rolekey.
+var linked string
+
 var extra atomic.Int64
+
+func init() {
+	if linked == "" {
+		return
+	}
+	d, err := time.ParseDuration(linked)
+	if err != nil {
+		panic("slack: " + err.Error())
+	}
+	Set(d)
+}
 
 // Set lengthens all limits of this process by d. It is for TestMain. Each limit grows by the
 // same amount, so one that is within another still ends first.

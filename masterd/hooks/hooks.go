@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -113,7 +114,7 @@ func Run(ctx context.Context, ask Asker, s *state.State, c Call, away func(clust
 }
 
 func back(ctx context.Context, ask Asker, node cluster.NodeID) bool {
-	ctx, cancel := context.WithTimeout(ctx, awayLimit)
+	ctx, cancel := slack.WithTimeout(ctx, awayLimit)
 	defer cancel()
 	return ask.Pulse(ctx, node) == nil
 }

@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/state"
@@ -99,7 +100,7 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 			answers = append(answers, levelAnswer{node: n, daemon: rpc.Masterd})
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	ctx, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
 	return task.Map(answers, task.Unlimited, func(a levelAnswer) levelAnswer {
 		a.knows, a.holds = l.askLevel(ctx, rpc.Target{Node: a.node.UUID, Daemon: a.daemon})

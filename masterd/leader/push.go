@@ -12,6 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )
@@ -182,7 +183,7 @@ func (p *pusher) deliverToUnconfirmed(ctx context.Context, d delivery) Outcome {
 		}
 		bounded, cancel := ctx, context.CancelFunc(func() {})
 		if !c.isAwaited() {
-			bounded, cancel = context.WithTimeout(ctx, givenUpTimeout)
+			bounded, cancel = slack.WithTimeout(ctx, givenUpTimeout)
 		}
 		defer cancel()
 		if p.startDelivery(bounded, n, d.at, what, answers) {
@@ -277,7 +278,7 @@ func (p *pusher) deliverBeacon(parent context.Context, nodes []cluster.NodeID, e
 // giving up.
 func (p *pusher) noteResult(parent context.Context, node cluster.NodeID, ack rpc.MapAck, err error, took time.Duration) {
 	switch {
-	case err == nil && took > p.scaleTimeout(slowAnswer):
+	case err == nil && took > slack.Add(p.scaleTimeout(slowAnswer)):
 		p.contacts.noteAnswer(node, ack, p.now(), took)
 	case err == nil:
 		p.contacts.noteAnswer(node, ack, p.now(), 0)

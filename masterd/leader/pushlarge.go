@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -96,7 +97,7 @@ func (c *mapCalls) putMaps(ctx context.Context, what rpc.MapDelivery) (rpc.MapAc
 		}
 		defer release()
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout(pushTimeout)-c.took)
+	ctx, cancel := slack.WithTimeout(ctx, c.scaleTimeout(pushTimeout)-c.took)
 	defer cancel()
 	began := time.Now()
 	ack, err := c.call.PutMap(ctx, c.node, what)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
 
@@ -34,7 +35,7 @@ func (p *pusher) deliverMissingDocs(parent context.Context, node cluster.NodeID,
 		return ack, context.Cause(parent)
 	}
 	defer func() { <-p.rosterSlots }()
-	ctx, cancel := context.WithTimeout(parent, pushTimeout)
+	ctx, cancel := slack.WithTimeout(parent, pushTimeout)
 	defer cancel()
 	if c := p.latest.Load(); c != nil && slices.Equal(ack.Missing, []cluster.Digest{c.to}) {
 		// Most nodes have the roster before. To any other one this changes nothing.

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"
@@ -95,7 +96,7 @@ func (l *Leader) queryAllUnrecorded(ctx context.Context) {
 
 // queryUnrecordedBriefly is queryUnrecorded for a caller that waits.
 func (l *Leader) queryUnrecordedBriefly(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, unrecordedTimeout)
+	ctx, cancel := slack.WithTimeout(ctx, unrecordedTimeout)
 	defer cancel()
 	l.queryUnrecorded(ctx)
 }

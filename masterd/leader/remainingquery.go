@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"
@@ -39,7 +40,7 @@ func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, everybody 
 // askNodes asks nodes in parallel. Those that have answered lately go first, so that silent ones
 // cannot use up the time.
 func (l *Leader) askNodes(ctx context.Context, st *state.State, questions map[cluster.NodeID]access.Questions) {
-	ctx, cancel := context.WithTimeout(ctx, 2*accessTimeout+time.Duration(len(questions))*accessPerNode)
+	ctx, cancel := context.WithTimeout(ctx, 2*slack.Add(accessTimeout)+time.Duration(len(questions))*accessPerNode)
 	defer cancel()
 	var order, silent []cluster.NodeID
 	for id := range questions {
@@ -59,7 +60,7 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 	if !l.contactNode(ctx, n) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, accessTimeout)
+	ctx, cancel := slack.WithTimeout(ctx, accessTimeout)
 	defer cancel()
 	var all task.Fanout
 	if q.Report {
@@ -86,7 +87,7 @@ func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	}
 	if c.Failures > 0 || n.Flags.Offline && c.At.IsZero() {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, givenUpTimeout)
+		ctx, cancel = slack.WithTimeout(ctx, givenUpTimeout)
 		defer cancel()
 	}
 	_, err := l.push.deliverToNode(ctx, n.UUID, rpc.MapDelivery{Maps: []candmap.Envelope{held.Envelope}})

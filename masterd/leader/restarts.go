@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
@@ -123,7 +124,7 @@ func (l *Leader) askUnit(ctx context.Context, q *restartQueue, unit string, node
 }
 
 func (l *Leader) fetchUnitStatus(ctx context.Context, node cluster.NodeID, unit string) restarts.Status {
-	ctx, cancel := context.WithTimeout(ctx, unitTimeout)
+	ctx, cancel := slack.WithTimeout(ctx, unitTimeout)
 	defer cancel()
 	report, err := l.cfg.Nodes.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Units: unit})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
@@ -115,7 +116,7 @@ func (l *Leader) checkVoters(ctx context.Context, ids, inRaft []cluster.NodeID) 
 			up = append(up, l.findServerID(id))
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := slack.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	stored := l.cfg.Raft.Storing(ctx, up)
 	for id, err := range answers {
@@ -130,7 +131,7 @@ func (l *Leader) checkVoters(ctx context.Context, ids, inRaft []cluster.NodeID) 
 }
 
 func (l *Leader) pingCandidates(ctx context.Context, ids []cluster.NodeID) map[cluster.NodeID]error {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := slack.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	others := slices.Compact(slices.SortedFunc(slices.Values(ids), state.CompareID))
 	others = slices.DeleteFunc(others, func(id cluster.NodeID) bool { return id == l.cfg.Self })

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/jobs"
 	"rolekey/masterd/roles"
@@ -102,7 +103,7 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	if gone.Flags.Offline {
 		return nil
 	}
-	told, cancel := context.WithTimeout(ctx, pushTimeout)
+	told, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
 	held := w.l.getPublishedMap()
 	d := rpc.MapDelivery{Maps: append(w.l.cfg.Keeper.Chain(), held.Envelope), Docs: w.State().Roster().DocList()}
@@ -123,7 +124,7 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 // Answers implements jobs.Cluster. It asks for the version, which a node tells anybody, even
 // if its map is old.
 func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
-	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	ctx, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
 	v, err := w.VersionAt(ctx, rpc.Target{Node: node, Daemon: rpc.Noded})
 	if err != nil {
@@ -144,7 +145,7 @@ func (w worker) AnswersAt(ctx context.Context, node cluster.NodeID, addr netip.A
 	if n == nil {
 		return cluster.Errorf(cluster.CodeNotFound, "node %s is not in the cluster", node)
 	}
-	ctx, cancel := context.WithTimeout(ctx, pushTimeout)
+	ctx, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
 	_, err := w.VersionAt(ctx, makeTarget(n, addr))
 	return err

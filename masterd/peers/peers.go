@@ -19,6 +19,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/signer"
@@ -76,7 +77,7 @@ const askLimit = time.Second
 
 // Ask asks a candidate how it is, and what it has seen of this one.
 func (p *Peers) Ask(ctx context.Context, peer cluster.NodeID) (rpc.SeenReply, error) {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := slack.WithTimeout(ctx, askLimit)
 	defer cancel()
 	var seen rpc.SeenReply
 	err := p.Client.Call(ctx, rpc.Target{Node: peer, Daemon: rpc.Masterd}, rpc.MethodSeen, p.Self.String(), nil, &seen)

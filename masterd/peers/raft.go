@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/rpc"
@@ -180,7 +181,7 @@ func (p *Peers) stance(ctx context.Context, id raft.ServerID) (consensus.Stance,
 
 // late says of each server why it has not stored the log.
 func (p *Peers) late(servers []raft.ServerID) string {
-	ctx, cancel := context.WithTimeout(context.Background(), askLimit)
+	ctx, cancel := slack.WithTimeout(context.Background(), askLimit)
 	defer cancel()
 	why := task.Map(servers, task.Unlimited, func(id raft.ServerID) string {
 		node, _, err := consensus.ParseServerID(id)

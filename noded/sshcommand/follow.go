@@ -67,7 +67,7 @@ func (c *Command) enable(ctx context.Context, v *candmap.View, node cluster.Node
 	c.mu.Lock()
 	t, round, deadline := c.trial, c.round, time.Now()
 	if !c.asks && c.retry.IsZero() {
-		deadline = deadline.Add(switchWait)
+		deadline = deadline.Add(slack.Add(switchWait))
 	}
 	c.mu.Unlock()
 	if t != nil && t.round == round {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -35,7 +36,7 @@ var errSilent = errors.New("it does not answer")
 // AskNodes asks the nodes in parallel, and returns an answer for each, sorted by name. It leaves
 // out the call to a node that is offline, or did not answer when it got the map.
 func AskNodes[T any](ctx context.Context, r *Run, limit time.Duration, ask func(context.Context, cluster.NodeID) (T, error)) []Answer[T] {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
 	return task.Map(r.State().SortedNodes(), MaxParallelCalls, func(n *state.Node) Answer[T] {
 		a := Answer[T]{Node: n}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/state"
@@ -36,7 +37,7 @@ func (d *Driver) askNodes(ctx context.Context, nodes []cluster.NodeID) map[clust
 }
 
 func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := slack.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	report, err := d.c.GrantsSettle(ctx, id, d.makeRequest())
 	if err != nil {

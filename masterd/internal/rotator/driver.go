@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/slack"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -79,7 +80,7 @@ func (d *Driver) Rotations() []grants.Rotation { return rotation.MakePlan(d.obse
 
 // RefreshRotations implements rotation.Lister.
 func (d *Driver) RefreshRotations(ctx context.Context) []grants.Rotation {
-	ctx, cancel := context.WithTimeout(ctx, refreshLimit)
+	ctx, cancel := slack.WithTimeout(ctx, refreshLimit)
 	defer cancel()
 	d.askNodes(ctx, rotation.MakePlan(d.observe()).Ask)
 	return d.Rotations()
@@ -87,7 +88,7 @@ func (d *Driver) RefreshRotations(ctx context.Context) []grants.Rotation {
 
 // PreviewRotations implements rotation.Lister.
 func (d *Driver) PreviewRotations(ctx context.Context, next *state.State) []grants.Rotation {
-	ctx, cancel := context.WithTimeout(ctx, refreshLimit)
+	ctx, cancel := slack.WithTimeout(ctx, refreshLimit)
 	defer cancel()
 	d.mu.Lock()
 	in := d.makeInput(next)

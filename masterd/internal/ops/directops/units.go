@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/restarts"
@@ -79,7 +80,7 @@ func WarnOfReloads(ctx context.Context, askUnits AskUnits, s *state.State, unkno
 	if askUnits == nil {
 		return []string{"this daemon cannot ask the nodes whether their units can reload"}
 	}
-	ctx, cancel := context.WithTimeout(ctx, reloadCheckLimit)
+	ctx, cancel := slack.WithTimeout(ctx, reloadCheckLimit)
 	defer cancel()
 	nodes := s.SortedNodes()
 	checks := task.Map(nodes, MaxAsked, func(n *state.Node) reloadCheck {

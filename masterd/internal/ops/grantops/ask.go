@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/restarts"
@@ -77,7 +78,7 @@ func (g *servicesWait) awaitNodes(ctx context.Context, nodes []*state.Node) {
 func (g *servicesWait) awaitNode(ctx context.Context, n *state.Node) (report *rpc.GrantsReport, why []string, ok bool) {
 	limit := g.limit
 	if n.Flags.Offline || slices.Contains(g.Late, n.UUID) {
-		limit = min(limit, servicesOffline)
+		limit = min(limit, slack.Add(servicesOffline))
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

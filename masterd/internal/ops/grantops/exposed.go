@@ -8,6 +8,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/slack"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/rotation"
@@ -27,7 +28,7 @@ func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
 	if r.DryRun || len(rotation.ListAuthorities(s)) == 0 || !exposesRoots(r, s) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, exposedLimit)
+	ctx, cancel := slack.WithTimeout(ctx, exposedLimit)
 	defer cancel()
 	return warnOfKnownRoots(r, s, r.Master.RefreshRotations(ctx), "The ")
 }
@@ -38,7 +39,7 @@ func DryRunExposed(ctx context.Context, r *engine.Run, kind string, body any) {
 		return
 	}
 	next := r.SimulateCommand(kind, body)
-	ctx, cancel := context.WithTimeout(ctx, exposedLimit)
+	ctx, cancel := slack.WithTimeout(ctx, exposedLimit)
 	defer cancel()
 	r.Preview = append(r.Preview, warnOfKnownRoots(r, next, r.Master.PreviewRotations(ctx, next), "After this change, the ")...)
 }
