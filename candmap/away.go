@@ -54,7 +54,7 @@ func (k *Keeper) Vouch() { k.believe(Sure) }
 func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error) {
 	left := v.Doubt()
 	if left == DoubtAll {
-		return k.ack(), cluster.Errorf(cluster.CodeMapUnconfirmed,
+		return k.Ack(), cluster.Errorf(cluster.CodeMapUnconfirmed,
 			"this node was away, and the others do not agree which map is valid: of %d that hold a newer one, at most %d hold the same", v.Newer+v.Strange, v.Largest).
 			WithHint(howToConfirm)
 	}
@@ -63,10 +63,10 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 			return ack, err
 		}
 	} else if k.View().Map != seen.Map {
-		return k.ack(), nil
+		return k.Ack(), nil
 	}
 	k.believe(left)
-	return k.ack(), nil
+	return k.Ack(), nil
 }
 
 const howToConfirm = "the node asks again by itself; if that does not help, compare the hash that gnt-cluster map shows on the master, and run: noded trust HASH"

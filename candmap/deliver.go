@@ -39,10 +39,10 @@ func (k *Keeper) deliver(ctx context.Context, d *delivery) (Ack, error) {
 	// Before waiting for the turn, so that a flood of invalid maps delays no valid one.
 	taken, err := k.follow(seen.Map, d)
 	if len(taken) == 0 && cluster.CodeOf(err) == cluster.CodeBadSignature {
-		return k.ack(), err
+		return k.Ack(), err
 	}
 	if err := k.take(ctx, k.turn); err != nil {
-		return k.ack(), fmt.Errorf("deliver map: %w", err)
+		return k.Ack(), fmt.Errorf("deliver map: %w", err)
 	}
 	held, err := k.enforceNewer(ctx, seen, taken, err, d)
 	return k.settled(ctx), k.judge(held, d.maps, err)
@@ -55,7 +55,7 @@ func (k *Keeper) deliver(ctx context.Context, d *delivery) (Ack, error) {
 func (k *Keeper) settled(ctx context.Context) Ack {
 	for {
 		k.settle(ctx, false)
-		a := k.ack()
+		a := k.Ack()
 		if !slices.Contains(a.Problems, Unfinished) || ctx.Err() != nil {
 			return a
 		}

@@ -92,17 +92,17 @@ func (k *Keeper) pinned(env Envelope, pin cluster.Digest) (*Verified, error) {
 // turn. The first of these maps is trusted by its hash.
 func (k *Keeper) start(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) (Ack, error) {
 	if err := k.NeedsUpgrade(); err != nil && k.View().Map == nil {
-		return k.ack(), err
+		return k.Ack(), err
 	}
 	if err := k.take(ctx, k.turn); err != nil {
-		return k.ack(), err
+		return k.Ack(), err
 	}
 	if err := k.startInTurn(ctx, docs, choose); err != nil {
-		return k.ack(), err
+		return k.Ack(), err
 	}
 	k.Vouch()
 	k.settle(ctx, true)
-	return k.ack(), nil
+	return k.Ack(), nil
 }
 
 func (k *Keeper) startInTurn(ctx context.Context, docs [][]byte, choose func() ([]*Verified, error)) error {

@@ -156,8 +156,8 @@ func (k *Keeper) Unsaved() (list []string) {
 	return slices.Compact(list)
 }
 
-// ack describes what this node holds.
-func (k *Keeper) ack() Ack {
+// Ack describes what this node holds, without waiting for unfinished work.
+func (k *Keeper) Ack() Ack {
 	v := k.View()
 	a := Ack{Version: v.At(), Fresh: k.Fresh(), Age: k.lease.Load().Age(k.cfg.Clocks())}
 	if v.Map == nil {

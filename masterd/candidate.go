@@ -40,6 +40,7 @@ type candidate struct {
 	drain  rootDrain
 
 	lockedVoters atomic.Pointer[[]string]       // names; see findLocked
+	lockFollowed atomic.Pointer[rpc.LockOrder]  // the last order that followLock has carried out
 	replicated   atomic.Pointer[consensus.Node] // node, once it is open
 }
 

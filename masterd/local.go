@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
+	"rolekey/internal/pending"
 	"rolekey/rpc"
 )
 
@@ -109,10 +110,13 @@ func (d *Daemon) endCandidate(ctx context.Context) error {
 	return d.use(ctx)
 }
 
-func (d *Daemon) keysState(context.Context, *struct{}) (any, error) {
+func (d *Daemon) keysState(ctx context.Context, _ *struct{}) (any, error) {
 	reply := rpc.LocalKeysReply{Present: d.vault.Present(), Locked: d.locked(), Starting: d.starting(), NeedsUpgrade: d.needsUpgrade()}
 	if c := d.vault.Certificate(); c != nil {
 		reply.Client = append(reply.Client, cluster.DigestOf(c.Certificate[0]))
+	}
+	if rpc.LocalQuery(ctx, pending.Query) != "" {
+		reply.Pending = d.listPending()
 	}
 	return reply, nil
 }

@@ -26,14 +26,14 @@ const lockRest = 500 * time.Millisecond
 // followLock keeps the keyring locked as the replicated state says. While nobody leads, it
 // finds out which voters are locked.
 func (m *candidate) followLock(ctx context.Context) error {
-	var done *rpc.LockOrder
 	var doneTPM rpc.TPMStatus // the end of an enrollment changes the lock key, too
 	for {
-		changed, credential := m.node.Watch(), m.d.tpm.State().Status
+		changed, credential, done := m.node.Watch(), m.d.tpm.State().Status, m.lockFollowed.Load()
 		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(jobs.LockOrder(s), *done)) {
 			_ = task.Pause(ctx, lockRest) // lock says if ctx has ended
 			if o, err := m.lock(ctx); err == nil {
-				done, doneTPM = &o, credential
+				m.lockFollowed.Store(&o)
+				doneTPM = credential
 			} else if ctx.Err() == nil {
 				m.log.Error("the keyring is not locked as the cluster wants; trying again", zap.Error(err))
 			}

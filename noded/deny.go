@@ -11,6 +11,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/pending"
+	"rolekey/internal/task"
 	"rolekey/noded/internal/deny"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -30,16 +32,21 @@ func (d *Daemon) serveDenied(context.Context, *struct{}) (any, error) {
 	return m.describeDenials(false, nil), nil
 }
 
-// serveStatusWithDenials adds the denials and the name of the cluster to the status.
-func (d *Daemon) serveStatusWithDenials(ctx context.Context, _ *struct{}) (any, error) {
-	s, err := d.readCheckedStatus(ctx)
-	if err != nil {
-		return nil, err
+// serveStatus adds the denials and the name of the cluster to the status, and on request the
+// pending work.
+func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
+	var r rpc.StatusReply
+	var wg task.Fanout
+	if rpc.LocalQuery(ctx, pending.Query) != "" { // beside the status, which also asks masterd
+		wg.Go(func() { r.Pending = d.listPending(ctx) })
 	}
+	var err error
+	r.LocalStatusReply, err = d.readCheckedStatus(ctx)
+	wg.Wait()
 	if m := d.runningMember(); m != nil {
-		return rpc.StatusReply{LocalStatusReply: s, ClusterName: readClusterName(m.view()), Denied: m.denied.List()}, nil
+		r.ClusterName, r.Denied = readClusterName(m.view()), m.denied.List()
 	}
-	return s, nil
+	return r, err
 }
 
 // serveDeny makes this node refuse a person, or ends that. It continues if the caller leaves,

@@ -125,7 +125,7 @@ func (m *member) openKeeper() error {
 	m.store = store
 	m.keeper, err = candmap.NewKeeper(candmap.KeeperConfig{
 		Cluster: m.id.Cluster, Store: store, Clocks: m.cfg.clocks(), Effects: m, Log: m.log.Named("map"),
-		Provides: m.candidate, Polls: true, OnChange: func(*candmap.View) { m.changed() },
+		Provides: m.candidate, Polls: true, OnChange: func(v *candmap.View) { m.changed(); m.announced.Store(v) },
 		OnStale: func(stale bool) { m.auditStale(stale); m.changed() },
 		OnFork: func(f *candmap.ForkError) {
 			m.auditFork(f)

@@ -51,7 +51,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalPeers, d.servePeers)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalSSH, d.serveSSHWay)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalAuthorizedKeys, d.serveAuthorizedKeys)
-	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalStatus, d.serveStatusWithDenials)
+	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalStatus, d.serveStatus)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalCheck, d.serveCheck)
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalView, d.serveView)
 	return mux

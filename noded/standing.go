@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/pending"
 	"rolekey/internal/wake"
 	"rolekey/noded/identity"
 	"rolekey/noded/sshfiles"
@@ -26,6 +27,9 @@ type standing struct {
 	serial atomic.Uint64 // of the news
 	began  time.Time
 	heard  atomic.Bool // the map has been fresh since then
+
+	announced     atomic.Pointer[candmap.View]      // the last view for which news has rung
+	entryProgress pending.Progress[<-chan struct{}] // of followSelf, by news
 }
 
 // view returns the view in force.
@@ -57,8 +61,9 @@ func (m *member) followSelf(ctx context.Context) error {
 	id, told := m.id, ""
 	for {
 		news := m.news.Wait()
+		var err error
 		if next := id; next.Follow(m.keeper.View()) {
-			if err := next.Write(m.cfg.Paths.NodeDir()); err != nil {
+			if err = next.Write(m.cfg.Paths.NodeDir()); err != nil {
 				m.log.Warn("identity is not written; it only matters if the roster is lost", zap.Error(err))
 			} else {
 				id = next
@@ -74,6 +79,7 @@ func (m *member) followSelf(ctx context.Context) error {
 				m.log.Warn(text)
 			}
 		}
+		m.entryProgress.Finish(news, err)
 		select {
 		case <-news:
 		case <-ctx.Done():

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/pending"
 )
 
 // LocalDeny is on noded's socket: POST DenyRequest -> DenyReply; GET -> DenyReply.
@@ -42,4 +43,7 @@ type StatusReply struct {
 	LocalStatusReply
 	ClusterName cluster.Name `json:"cluster_name,omitempty"` // absent while the node has no roster
 	Denied      []Denial     `json:"denied,omitempty"`
+	// Pending is the work that this machine's daemons have yet to do. It is absent unless the request
+	// has the parameter pending=1.
+	Pending []pending.Work `json:"pending,omitzero"`
 }

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/pending"
 )
 
 // Paths on the unix sockets of the daemons. Only root and the user of the daemon
@@ -224,6 +225,8 @@ type LocalKeysReply struct {
 	Client   []cluster.Digest `json:"client"`
 
 	NeedsUpgrade string `json:"needs_upgrade,omitempty"` // for people: the state of a newer release that masterd has met
+
+	Pending []pending.Work `json:"pending,omitempty"` // only if the request has the parameter pending=1
 }
 
 // FailoverRequest moves the master role while the cluster works. Sent to a voter

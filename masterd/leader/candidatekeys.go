@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"go.uber.org/zap"
@@ -36,6 +37,27 @@ type keyConfirmation struct {
 	ssh   []cluster.SSHKey // that it answered
 }
 
+// keyConfirmations holds the last confirmation of each candidate. It is safe for concurrent use.
+type keyConfirmations struct {
+	mu    sync.Mutex
+	nodes map[cluster.NodeID]keyConfirmation
+}
+
+func (k *keyConfirmations) get(id cluster.NodeID) keyConfirmation {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.nodes[id]
+}
+
+func (k *keyConfirmations) set(id cluster.NodeID, c keyConfirmation) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.nodes == nil {
+		k.nodes = map[cluster.NodeID]keyConfirmation{}
+	}
+	k.nodes[id] = c
+}
+
 // matchesNode reports whether the answer is about the certificate and SSH keys that the state lists.
 func (e keyConfirmation) matchesNode(n *state.Node) bool {
 	return e.cert == cluster.DigestOf(n.Certs.Candidate) && slices.EqualFunc(e.entry, n.Keys.SSH, cluster.SSHKey.Equal)
@@ -65,7 +87,7 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 	for _, n := range st.Candidates() {
 		want := cluster.DigestOf(n.Certs.Candidate)
 		c := l.push.contacts.getContact(n.UUID)
-		if c.Failures > 0 || c.At.IsZero() || c.Ack.MasterdLocked || l.keyConfirmations[n.UUID].isRecent(n, c.Ack.SSHMissing, l.now()) {
+		if c.Failures > 0 || c.At.IsZero() || c.Ack.MasterdLocked || l.keyConfirmations.get(n.UUID).isRecent(n, c.Ack.SSHMissing, l.now()) {
 			continue
 		}
 		keys, err := l.askKeys(ctx, st, n)
@@ -75,9 +97,9 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 		case err != nil:
 			l.cfg.Log.Debug("candidate keys are not confirmed", zap.String("node", string(n.Name)), zap.Error(err))
 		case keys.Installed == want && jobs.Proved(ctx, l.cfg.Nodes, st, n) != nil:
-			l.keyConfirmations[n.UUID] = keyConfirmation{want, l.now(), n.Keys.SSH, nil} // its answer causes no job
+			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, nil}) // its answer causes no job
 		case keys.Installed == want:
-			l.keyConfirmations[n.UUID] = keyConfirmation{want, l.now(), n.Keys.SSH, keys.SSH}
+			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, keys.SSH})
 		}
 	}
 }
@@ -122,7 +144,7 @@ func (l *Leader) needsSSHRotation(st *state.State) bool {
 		if c.Failures > 0 || c.At.IsZero() {
 			continue
 		}
-		if slices.Contains(behind, n.UUID) || st.FeatureLevel >= state.LevelSSH && l.keyConfirmations[n.UUID].hasUnlistedKeys(n) {
+		if slices.Contains(behind, n.UUID) || st.FeatureLevel >= state.LevelSSH && l.keyConfirmations.get(n.UUID).hasUnlistedKeys(n) {
 			return true
 		}
 	}
@@ -134,7 +156,7 @@ func (l *Leader) queueRekey(ctx context.Context, n *state.Node) {
 	name := string(n.Name)
 	if l.cfg.Raft.State().Lock.On {
 		// Whoever has a stolen disk and the network could also have the keys replaced.
-		l.keyConfirmations[n.UUID] = keyConfirmation{cluster.DigestOf(n.Certs.Candidate), l.now(), n.Keys.SSH, nil} // it is asked again later
+		l.keyConfirmations.set(n.UUID, keyConfirmation{cluster.DigestOf(n.Certs.Candidate), l.now(), n.Keys.SSH, nil}) // it is asked again later
 		l.cfg.Log.Error("a candidate says that it has lost its keys; because the cluster locks its data, only an administrator may give it others: see gnt-cluster verify", zap.String("node", name))
 		return
 	}

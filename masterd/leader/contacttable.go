@@ -55,6 +55,12 @@ func (c Contact) isAwaited() bool { return !c.isGivenUp() || c.refused && c.slow
 // write its authorized_keys refuses calls, but not logins.
 func (c Contact) enforcesMap() bool { return enforcesMap(c.Ack) }
 
+// isBehind reports whether the node holds an older map, lacks roster documents, or does not enforce
+// all of its map.
+func (c Contact) isBehind(at cluster.Version) bool {
+	return at.Newer(c.Ack.Version) || len(c.Ack.Missing) > 0 || !c.enforcesMap()
+}
+
 func enforcesMap(ack rpc.MapAck) bool {
 	return !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.HasPrefix(p, "apply") })
 }

@@ -88,23 +88,23 @@ func newLocks() workLocks {
 
 // reconcilerState is what the reconciler remembers of its rounds.
 type reconcilerState struct {
-	keyConfirmations map[cluster.NodeID]keyConfirmation // what candidates reported of their keys
-	certs            certWatch                          // the jobs that renew certificates
-	locks            lockWatch                          // the locks of the candidates' data
-	rotationQueued   time.Time                          // when a job was last queued to replace SSH keys
-	rotationWait     time.Duration                      // how long the next one waits
-	archived         time.Time                          // when old jobs were last looked for
-	promotionQueued  map[cluster.NodeID]time.Time       // when a job was last queued to promote a node again
-	isolationAsked   map[cluster.NodeID]time.Time       // when a node was last asked for its isolation
-	overruledAudited map[cluster.NodeID]cluster.Digest  // overruled maps that are in the audit log
-	believed         map[cluster.NodeID]bool            // nodes that heard a time in the future
+	keyConfirmations keyConfirmations                  // what candidates reported of their keys
+	certs            certWatch                         // the jobs that renew certificates
+	locks            lockWatch                         // the locks of the candidates' data
+	rotationQueued   time.Time                         // when a job was last queued to replace SSH keys
+	rotationWait     time.Duration                     // how long the next one waits
+	archived         time.Time                         // when old jobs were last looked for
+	promotionQueued  map[cluster.NodeID]time.Time      // when a job was last queued to promote a node again
+	isolationAsked   map[cluster.NodeID]time.Time      // when a node was last asked for its isolation
+	overruledAudited map[cluster.NodeID]cluster.Digest // overruled maps that are in the audit log
+	believed         map[cluster.NodeID]bool           // nodes that heard a time in the future
 }
 
 // New makes a leader; Run runs it once.
 func New(cfg Config) *Leader {
 	l := &Leader{
 		cfg: cfg, clock: newClock(cfg.Now), ready: make(chan struct{}), wake: make(chan struct{}, 1), sooner: make(chan struct{}, 1), signed: make(chan struct{}, 1), workLocks: newLocks(),
-		reconcilerState: reconcilerState{keyConfirmations: map[cluster.NodeID]keyConfirmation{}, promotionQueued: map[cluster.NodeID]time.Time{}, isolationAsked: map[cluster.NodeID]time.Time{}, overruledAudited: map[cluster.NodeID]cluster.Digest{}, believed: map[cluster.NodeID]bool{}},
+		reconcilerState: reconcilerState{promotionQueued: map[cluster.NodeID]time.Time{}, isolationAsked: map[cluster.NodeID]time.Time{}, overruledAudited: map[cluster.NodeID]cluster.Digest{}, believed: map[cluster.NodeID]bool{}},
 	}
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
 	l.push, l.access = newPusher(&l.cfg), newAccessWatch()

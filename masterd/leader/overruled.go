@@ -14,20 +14,29 @@ import (
 // them.
 type overruled map[cluster.NodeID]*rpc.Overruled
 
-// listOverruled collects them from the nodes' acknowledgements, and writes new ones to the audit
-// log.
-func (l *Leader) listOverruled(st *state.State) overruled {
+// recallOverruled collects them from the nodes' acknowledgements.
+func (l *Leader) recallOverruled(st *state.State) overruled {
 	all := overruled{}
 	if st.Head().Version.Epoch == 1 {
 		return all // there was no recovery
 	}
-	for _, n := range st.SortedNodes() {
-		o := l.push.contacts.getContact(n.UUID).Ack.Overruled
-		if o == nil {
-			continue
+	for id := range st.Nodes {
+		if o := l.push.contacts.getContact(id).Ack.Overruled; o != nil {
+			all[id] = o
 		}
-		all[n.UUID] = o
-		if l.overruledAudited[n.UUID] == o.Hash {
+	}
+	return all
+}
+
+// listOverruled is recallOverruled for the reconciler. It writes new ones to the audit log.
+func (l *Leader) listOverruled(st *state.State) overruled {
+	all := l.recallOverruled(st)
+	if len(all) == 0 {
+		return all
+	}
+	for _, n := range st.SortedNodes() {
+		o := all[n.UUID]
+		if o == nil || l.overruledAudited[n.UUID] == o.Hash {
 			continue
 		}
 		if l.overruledAudited == nil {

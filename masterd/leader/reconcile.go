@@ -70,9 +70,8 @@ func (l *Leader) updateLagging(ctx context.Context) {
 	var awaited []*state.Node
 	for _, n := range st.SortedNodes() {
 		c := l.push.contacts.getContact(n.UUID)
-		behind := held.At().Newer(c.Ack.Version) || len(c.Ack.Missing) > 0 || !c.enforcesMap()
 		waited := l.now().Sub(c.asked)
-		if !behind || waited < c.choosePause() || n.Flags.Offline && waited < pushTimeout {
+		if !c.isBehind(held.At()) || waited < c.choosePause() || n.Flags.Offline && waited < pushTimeout {
 			continue
 		}
 		l.push.contacts.noteAttempt(n.UUID, l.now())

@@ -14,6 +14,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/identity"
@@ -64,6 +65,8 @@ type Watch struct {
 
 	mu   sync.Mutex
 	seen []cluster.SSHKey
+
+	progress pending.Progress[string] // by describeInput
 }
 
 // found is what sshd is configured with.
@@ -138,17 +141,25 @@ func (w *Watch) look(ctx context.Context) {
 	if n == nil || !sshd.Managed(v) || !takesStatements(v.Roster) {
 		return
 	}
-	port := w.port(n.Ports.SSH, own.ports)
+	port, input := w.port(n.Ports.SSH, own.ports), describeInput(own, n)
 	same := port == n.Ports.SSH && sameKeys(own.keys, n.HostKeys)
 	if same && (!w.open || !n.Flags.MasterCandidate && !n.Flags.Offline && w.said == "") {
 		w.logged, w.open = "", false
+		w.progress.Finish(input, nil)
 		return
 	}
 	what := fmt.Sprint(port, fingerprints(own.keys), n.Incarnation, n.Flags, v.Map.Master)
+	if same || what == w.said {
+		w.progress.Finish(input, nil)
+	}
 	if !w.due(what) {
 		return
 	}
-	if err := w.tell(ctx, n, own, port, same); err != nil {
+	err = w.tell(ctx, n, own, port, same)
+	if !same {
+		w.progress.Finish(input, err)
+	}
+	if err != nil {
 		w.failed(err)
 		if !same {
 			w.logOnce("the master does not know the host keys of this machine's sshd yet", err)
@@ -156,6 +167,29 @@ func (w *Watch) look(ctx context.Context) {
 		return
 	}
 	w.said, w.saidAt = what, w.cfg.Now()
+}
+
+// describeInput returns what decides whether the master must be told of sshd.
+func describeInput(own found, n *candmap.RosterNode) string {
+	text := fmt.Sprint(own.ports, fingerprints(own.keys))
+	if !sameKeys(own.keys, n.HostKeys) {
+		text += fmt.Sprint(n.Incarnation, n.Flags)
+	}
+	return text
+}
+
+// ListPending reports a change of sshd until the master has answered the statement about it.
+func (w *Watch) ListPending(ctx context.Context) []pending.Work {
+	v := w.cfg.View()
+	n := w.cfg.ID.Entry(v)
+	if n == nil || !sshd.Managed(v) || !takesStatements(v.Roster) {
+		return nil
+	}
+	own, err := w.find(ctx)
+	if err != nil {
+		return pending.Report(pending.HostKeys, "", err.Error())
+	}
+	return w.progress.Report(pending.HostKeys, describeInput(own, n))
 }
 
 // due reports whether it is time to make a statement.

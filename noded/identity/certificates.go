@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/audit"
 	"rolekey/internal/paths"
+	"rolekey/internal/pending"
 	"rolekey/internal/wake"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -50,6 +51,8 @@ type Certificates struct {
 	cfg         Config
 	authorities authorities
 	contacted   chan struct{} // closed once the keyserver knows that this node has joined
+
+	progress pending.Progress[<-chan struct{}] // of Renew, by News
 }
 
 // Open loads the certificates from the node folder.

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/pki"
@@ -32,6 +33,7 @@ func (c *Certificates) Renew(ctx context.Context) error {
 	for {
 		news := c.cfg.News.Wait() // the roster may have a new name or address
 		next, err := c.renewDue(ctx)
+		c.progress.Finish(news, err)
 		if err != nil && ctx.Err() == nil {
 			c.cfg.Log.Info("certificates are not renewed yet", zap.Error(err))
 			if text := c.Lapsed(); text != "" && !told {
@@ -46,6 +48,11 @@ func (c *Certificates) Renew(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// ListPending reports the renewal until it has succeeded since the last news.
+func (c *Certificates) ListPending() []pending.Work {
+	return c.progress.Report(pending.Certificates, c.cfg.News.Wait())
 }
 
 // renewDue renews what is due, and returns the time until the next check.

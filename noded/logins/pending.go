@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/pending"
 	"rolekey/noded/processes"
 )
 
@@ -61,6 +62,9 @@ func (s *Sessions) done() bool {
 	defer s.mu.Unlock()
 	return s.pending.empty()
 }
+
+// ListPending reports the search for revoked logins until it has ended.
+func (s *Sessions) ListPending() []pending.Work { return pending.ReportIf(!s.done(), pending.Sessions) }
 
 // untilNext returns how long to wait for the next sweep. After one that found
 // nothing, a sweep proves something only if some time has passed.

@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
+	"rolekey/internal/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
@@ -67,6 +68,26 @@ func (f *Feed) openGossip() error {
 
 // Members returns the nodes that gossip knows.
 func (f *Feed) Members() []gossip.Member { return f.gossip.Members() }
+
+// ListPending reports gossip keys that differ from the roster, and the nodes that gossip still
+// tries to join.
+func (f *Feed) ListPending() []pending.Work {
+	wanted, roster := f.wantedKeys(), f.cfg.Keeper.View().Roster
+	list := pending.ReportIf(wanted != nil && !slices.Equal(wanted, f.ring.listDigests()), pending.GossipKeys)
+	if roster == nil {
+		return list
+	}
+	alive := map[cluster.NodeID]bool{f.cfg.Self: true}
+	for _, m := range f.Members() {
+		alive[m.Node] = alive[m.Node] || m.State == gossip.StateAlive
+	}
+	for _, n := range roster.Nodes() {
+		if !alive[n.UUID] && !n.Flags.Offline {
+			list = append(list, pending.Report(pending.Gossip, n.Name, "it has not answered gossip")...)
+		}
+	}
+	return list
+}
 
 // GossipStats returns the counters of gossip.
 func (f *Feed) GossipStats() gossip.Stats { return f.gossip.Stats() }

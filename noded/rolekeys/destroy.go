@@ -13,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/audit"
+	"rolekey/internal/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/rootkey"
@@ -90,16 +91,33 @@ func DestroyAll(ctx context.Context, ssh *rootkey.Set, masterd interface {
 func (k *Keys) Run(ctx context.Context) error {
 	retry := sweepRetry
 	for {
-		pause := sweepRound
+		pause, input := sweepRound, k.readSweepInput()
 		if k.sweep(ctx) {
+			k.progress.Finish(input, nil)
 			retry = sweepRetry
 		} else {
+			k.progress.Finish(input, errSweepFailed)
 			pause, retry = retry, task.Backoff{First: sweepRetry, Max: sweepRound}.Next(retry)
 		}
 		if err := wake.Pause(ctx, pause, k.look); err != nil {
 			return err
 		}
 	}
+}
+
+// sweepInput is what decides which keys must not exist.
+type sweepInput struct {
+	view  *candmap.View
+	fresh bool
+}
+
+var errSweepFailed = errors.New("a file of the keys cannot be removed or written; noded's log names it")
+
+func (k *Keys) readSweepInput() sweepInput { return sweepInput{k.cfg.View(), k.cfg.Fresh()} }
+
+// ListPending reports the sweep until it has succeeded for the view in force.
+func (k *Keys) ListPending() []pending.Work {
+	return k.progress.Report(pending.RoleKeys, k.readSweepInput())
 }
 
 // sweep destroys the keys that must not exist, and completes the files of the others. It

@@ -17,6 +17,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/pending"
 	"rolekey/internal/wake"
 	"rolekey/noded/identity"
 	"rolekey/noded/rootkey"
@@ -55,6 +56,8 @@ type Keys struct {
 	turn chan struct{} // held while keys are made or destroyed
 	look chan struct{} // wakes Run
 	lost atomic.Bool   // a newer map took the role away since noded started
+
+	progress pending.Progress[sweepInput] // of Run
 }
 
 // New returns the keys of a node. Run must run.

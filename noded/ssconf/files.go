@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/pending"
 	"rolekey/internal/wake"
 )
 
@@ -29,6 +30,8 @@ type Files struct {
 	mu    sync.Mutex
 	wrote map[string]string // the texts written last; nil: unknown
 	shown *candmap.View     // the view of these texts
+
+	progress pending.Progress[*candmap.View] // can be read while a write hangs
 }
 
 // NewFiles returns the files in dir, which are made from view.
@@ -62,6 +65,7 @@ func (f *Files) writeView(check bool) error {
 		f.wrote = nil
 	}
 	err := f.dir.Change(f.wrote, texts)
+	f.progress.Finish(f.shown, err)
 	if f.wrote = nil; err == nil {
 		f.wrote = texts
 	}
@@ -89,6 +93,9 @@ func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger)
 		}
 	}
 }
+
+// ListPending reports the files until they are written for the view in force.
+func (f *Files) ListPending() []pending.Work { return f.progress.Report(pending.SSConf, f.view()) }
 
 // Digests returns the hash of each file that exists, so that nodes can be compared.
 func (f *Files) Digests() map[string]cluster.Digest {

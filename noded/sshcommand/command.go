@@ -13,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
+	"rolekey/internal/pending"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshprobe"
 	"rolekey/sshkeys"
@@ -70,6 +71,16 @@ func (c *Command) State() (asks bool, problem error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.asks, c.problem
+}
+
+// ListPending reports a switch or a trial that has not succeeded yet.
+func (c *Command) ListPending() []pending.Work {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.problem != nil {
+		return pending.Report(pending.SSHD, "", c.problem.Error())
+	}
+	return pending.ReportIf(c.trial != nil, pending.SSHD)
 }
 
 // Recheck has the next map test again whether sshd asks noded.

@@ -19,15 +19,16 @@ const (
 
 // calm decides when to read SSH's files again.
 type calm struct {
-	events <-chan struct{} // of the file watch; nil: there is none
-	limit  *rate.Limiter
-	next   time.Time // the earliest time to answer an event
+	events  <-chan struct{} // of the file watch; nil: there is none
+	noticed func()          // is called at each event
+	limit   *rate.Limiter
+	next    time.Time // the earliest time to answer an event
 
 	first, last time.Time // of the events that are not answered yet; zero: there is none
 }
 
 func newCalm(events <-chan struct{}) *calm {
-	return &calm{events: events, limit: rate.NewLimiter(rate.Every(answerRate), answerOnce)}
+	return &calm{events: events, noticed: func() {}, limit: rate.NewLimiter(rate.Every(answerRate), answerOnce)}
 }
 
 // answered must be called after each look that found something to repair. It delays the answer
@@ -40,7 +41,7 @@ func (c *calm) wait(ctx context.Context, every time.Duration, ring <-chan struct
 	timer := time.NewTimer(every)
 	defer timer.Stop()
 	for {
-		if !c.first.IsZero() {
+		if c.hasEvents() {
 			timer.Reset(c.untilAnswer())
 		}
 		select {
@@ -57,7 +58,11 @@ func (c *calm) wait(ctx context.Context, every time.Duration, ring <-chan struct
 	}
 }
 
+// hasEvents reports whether an event is not answered yet.
+func (c *calm) hasEvents() bool { return !c.first.IsZero() }
+
 func (c *calm) noteEvent() {
+	c.noticed()
 	if c.last = time.Now(); c.first.IsZero() {
 		c.first = c.last
 	}

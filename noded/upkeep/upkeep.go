@@ -7,6 +7,7 @@ package upkeep
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -16,6 +17,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/filewatch"
+	"rolekey/internal/pending"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/logins"
@@ -44,9 +46,10 @@ type Upkeep struct {
 	watch *filewatch.Watcher // nil: the files are not watched
 
 	authorizing sync.Mutex
-	began       bool                     // Authorize was called; under authorizing
-	followed    atomic.Pointer[followed] // nil: it is not known
-	lookNow     atomic.Bool              // at all files
+	began       bool                              // Authorize was called; under authorizing
+	followed    atomic.Pointer[followed]          // nil: it is not known
+	lookNow     atomic.Bool                       // at all files
+	progress    pending.Progress[<-chan struct{}] // of Run, by News
 }
 
 // New returns the upkeep of a node's files.
@@ -60,6 +63,11 @@ func New(cfg Config) *Upkeep {
 
 // Recheck makes Run look at all files when News rings next.
 func (u *Upkeep) Recheck() { u.lookNow.Store(true) }
+
+// ListPending reports news and changes of files that Run has not answered successfully.
+func (u *Upkeep) ListPending() []pending.Work {
+	return u.progress.Report(pending.SSHFiles, u.cfg.News.Wait())
+}
 
 // Follows reports whether authorized_keys follows the view's map, or a newer one.
 func (u *Upkeep) Follows(v *candmap.View) bool {
@@ -144,13 +152,16 @@ func (u *Upkeep) maintain(ctx context.Context) error {
 		events = u.watch.News()
 	}
 	calm := newCalm(events)
+	calm.noticed = u.progress.Reopen
 	var due time.Time // when all files are read again
 	for onlyNews := false; ; {
 		news, repairs := u.cfg.News.Wait(), u.cfg.Files.Repairs()
 		v := u.cfg.View()
 		check := u.lookNow.Swap(false) || !onlyNews || u.followed.Load() == nil
 		if v.Map != nil {
-			u.follow(ctx, v, check)
+			if err := u.follow(ctx, v, check); err != nil || !calm.hasEvents() {
+				u.progress.Finish(news, err)
+			}
 			if u.cfg.Files.Repairs() != repairs {
 				calm.answered()
 			}
@@ -175,19 +186,22 @@ func chooseRound(v *candmap.View) time.Duration {
 
 // follow makes SSH's files follow a view. Without check it does not read them again, and writes
 // only what has not been written for this view.
-func (u *Upkeep) follow(ctx context.Context, v *candmap.View, check bool) {
+func (u *Upkeep) follow(ctx context.Context, v *candmap.View, check bool) error {
+	var keysErr error
 	if f := u.followed.Load(); check || f == nil || *f != (followed{v, u.cfg.Trust().Fresh}) {
-		if err := task.Contain(func() error { return u.Authorize(ctx) }); err != nil && ctx.Err() == nil {
-			u.cfg.Log.Warn("SSH's files are not up to date", zap.Error(err))
+		if keysErr = task.Contain(func() error { return u.Authorize(ctx) }); keysErr != nil && ctx.Err() == nil {
+			u.cfg.Log.Warn("SSH's files are not up to date", zap.Error(keysErr))
 		}
 	}
-	if err := task.Contain(func() error { return u.cfg.Files.Derive(ctx, v, check) }); err != nil && ctx.Err() == nil {
+	err := task.Contain(func() error { return u.cfg.Files.Derive(ctx, v, check) })
+	if err != nil && ctx.Err() == nil {
 		u.cfg.Log.Warn("SSH's client files do not follow the roster", zap.Error(err))
 	}
 	u.endExpired(v)
 	if u.watch != nil {
 		u.watch.Set(u.cfg.Files.Watched())
 	}
+	return errors.Join(keysErr, err)
 }
 
 // untilNextEnd returns how long it takes until the next person's access ends.

@@ -17,6 +17,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/pending"
 	"rolekey/internal/safetext"
 	"rolekey/internal/usertext"
 	"rolekey/rpc"
@@ -205,11 +206,16 @@ func statusCommand(root *string, std streams) *cobra.Command {
 
 Scripts use --json, which exits with 0 in every state. Its member state is none,
 initializing, joining, member or removed. cluster and cluster_name say which cluster it
-is; role and master are those of the node's newest map.`,
+is; role and master are those of the node's newest map. pending lists the work
+that this machine's daemons have yet to do.`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s rpc.StatusReply
-			if err := call(cmd.Context(), *root, http.MethodGet, rpc.LocalStatus, nil, &s); err != nil {
+			path := rpc.LocalStatus
+			if asJSON {
+				path += "?" + pending.Query + "=1"
+			}
+			if err := call(cmd.Context(), *root, http.MethodGet, path, nil, &s); err != nil {
 				return err
 			}
 			if asJSON {

@@ -1,0 +1,129 @@
+package leader
+
+import (
+	"cmp"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/pending"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/jobs"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// ListPending returns what this master has yet to do by itself. It calls no node. Nothing is pending
+// for an offline node that does not answer.
+func (l *Leader) ListPending() []pending.Work {
+	st := l.cfg.Raft.State()
+	return slices.Concat(
+		pending.ReportIf(len(slices.Collect(st.ActiveJobs())) > 0, pending.Job),
+		pending.ReportIf(l.hasUnpublished(), pending.Publication),
+		l.listNodeWork(st),
+		l.listVoterWork(st),
+		l.listKeyWork(st),
+		pending.ReportIf(jobs.CertsDue(st, l.now(), l.isUpToDate, false), pending.Certificates),
+		l.listLevelWork(st),
+		l.listPromotionWork(st),
+		l.listAccessWork(),
+		l.listRotationWork(),
+		pending.ReportIf(l.cfg.Raft.State().Head().Version != st.Head().Version, pending.Publication),
+	)
+}
+
+func (l *Leader) listNodeWork(st *state.State) (list []pending.Work) {
+	at := l.getPublishedMap().At()
+	for _, n := range st.SortedNodes() {
+		c := l.push.contacts.getContact(n.UUID)
+		if n.Flags.Offline && (c.Failures > 0 || c.At.IsZero()) {
+			continue
+		}
+		add := func(due bool, kind pending.Kind, problem string) {
+			if due {
+				list = append(list, pending.Report(kind, n.Name, problem)...)
+			}
+		}
+		_, lag := c.explainLag(c.Ack.Version)
+		lost := !n.Flags.Offline && l.calls.HasLostConnection(n.UUID, l.now().Sub(c.At))
+		add(c.isBehind(at) || c.Failures > 0 || !c.Ack.Fresh || lost, pending.Delivery, cmp.Or(c.Err, lag))
+		add(n.Isolation.IsPending(), pending.Isolation, "")
+		add(c.Ack.HoldsLevel && !n.HoldsLevel(), pending.FeatureLevel, "")
+		add(st.Lock.On && n.Flags.MasterCandidate && slices.Contains(st.Lock.Exposed, n.UUID), pending.Lock, "")
+		if st.HasRecoveryRecord() {
+			_, unheard := st.Recovered.Unheard[n.UUID]
+			add(unheard, pending.Recovery, "")
+		}
+	}
+	return list
+}
+
+func (l *Leader) listVoterWork(st *state.State) (list []pending.Work) {
+	v := l.viewVoters()
+	if step := roles.NextVoters(v); step.Kind != roles.VoterNone || step.Blocked != "" {
+		list = pending.Report(pending.Voters, "", step.Blocked)
+	}
+	for _, id := range v.Candidates {
+		switch {
+		case id == l.cfg.Self:
+		case !v.Reachable(id) || !l.cfg.Raft.IsAnswering(l.findServerID(id)):
+			list = append(list, pending.Report(pending.Raft, st.NameOf(id), "its masterd has not answered recently")...)
+		case !v.CaughtUp(id):
+			list = append(list, pending.Report(pending.Raft, st.NameOf(id), "")...)
+		}
+	}
+	return list
+}
+
+func (l *Leader) listKeyWork(st *state.State) (list []pending.Work) {
+	for _, n := range st.Candidates() {
+		switch {
+		case l.push.contacts.getContact(n.UUID).Ack.SSHMissing:
+			list = append(list, pending.Report(pending.CandidateKeys, n.Name, "it lacks the SSH key that the map lists")...)
+		case !l.keyConfirmations.get(n.UUID).matchesNode(n):
+			list = append(list, pending.Report(pending.CandidateKeys, n.Name, "")...)
+		}
+	}
+	return append(list, pending.ReportIf(l.needsSSHRotation(st), pending.CandidateKeys)...)
+}
+
+func (l *Leader) listLevelWork(st *state.State) []pending.Work {
+	if st.FeatureLevel >= cluster.FeatureLevel || len(st.LevelHolders()) > 0 {
+		return nil
+	}
+	return pending.Report(pending.FeatureLevel, "", "it rises when all nodes run this release")
+}
+
+func (l *Leader) listPromotionWork(st *state.State) (list []pending.Work) {
+	if st.Lock.On {
+		return nil
+	}
+	knew := l.recallOverruled(st)
+	for _, n := range selectWanted(st, st.Again()) {
+		if !knew.blocksPromotion(n.UUID) && l.isUpToDate(n.UUID) {
+			list = append(list, pending.Report(pending.Recovery, n.Name, "")...)
+		}
+	}
+	return list
+}
+
+// listAccessWork names the nodes that have not reported since the last revocation. What a report
+// finds is remaining access, which only an administrator can end.
+func (l *Leader) listAccessWork() (list []pending.Work) {
+	in := l.observeAccess()
+	open := access.ListQuestions(in)
+	for _, n := range in.State.SortedNodes() {
+		if heard := in.Nodes[n.UUID]; open[n.UUID].Fresh && heard.Answers {
+			list = append(list, pending.Report(pending.Access, n.Name, heard.ReportError)...)
+		}
+	}
+	return list
+}
+
+func (l *Leader) listRotationWork() (list []pending.Work) {
+	for _, r := range l.Rotations() {
+		if !r.NeedsStep {
+			list = append(list, pending.Report(pending.Rotation, "", r.String())...)
+		}
+	}
+	return list
+}

@@ -1,0 +1,31 @@
+package localmasterd
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/internal/pending"
+	"rolekey/internal/slack"
+	"rolekey/rpc"
+)
+
+// askTime bounds how long noded status waits for a masterd that hangs.
+const askTime = 500 * time.Millisecond
+
+// ListPending returns the pending work of masterd, which begins with learning of the view. acts
+// says whether the view names this node a candidate; otherwise masterd need not run.
+func (l *Masterd) ListPending(ctx context.Context, v *candmap.View, acts bool) []pending.Work {
+	ctx, cancel := slack.WithTimeout(ctx, askTime)
+	defer cancel()
+	untold := l.Untold(v)
+	var reply rpc.LocalKeysReply
+	switch err := l.client.Do(ctx, http.MethodGet, rpc.LocalKeysState+"?"+pending.Query+"=1", nil, &reply); {
+	case absent(err) && !acts:
+		return nil
+	case err != nil:
+		return pending.Report(pending.Masterd, "", l.explain(err).Error())
+	}
+	return append(pending.ReportIf(untold || reply.Locked != l.Locked(), pending.Masterd), reply.Pending...)
+}

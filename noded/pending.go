@@ -1,0 +1,76 @@
+package noded
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"rolekey/candmap"
+	"rolekey/internal/pending"
+	"rolekey/noded/masterip"
+)
+
+// listPending returns the pending work of this machine's daemons. It is never nil, so that a
+// caller can tell it from the answer of a release that reports none.
+func (d *Daemon) listPending(ctx context.Context) []pending.Work {
+	list := []pending.Work{}
+	m := d.runningMember()
+	switch {
+	case m != nil && !m.feed.Removed():
+		list = append(list, m.listPending(ctx)...)
+	case m == nil:
+		if err := d.absent(); err != nil {
+			list = pending.Report(pending.Map, "", err.Error())
+		}
+	}
+	return list
+}
+
+// listPending asks each part before those to which it passes work on.
+func (m *member) listPending(ctx context.Context) []pending.Work {
+	v := m.view()
+	if v.Map == nil {
+		return pending.Report(pending.Map, "", "this node holds no map")
+	}
+	return slices.Concat(
+		m.listMapWork(v),
+		m.role.ListPending(),
+		m.command.ListPending(),
+		m.upkeep.ListPending(),
+		m.logins.ListPending(),
+		m.certs.ListPending(),
+		m.entryProgress.Report(pending.OwnEntry, m.news.Wait()),
+		m.hosts.ListPending(ctx),
+		m.listAddressWork(),
+		m.facts.ListPending(),
+		m.feed.ListPending(),
+		m.grants.ListPending(),
+		m.reloads.ListPending(),
+		m.masterd.ListPending(ctx, v, m.candidate(v)),
+		pending.ReportIf(m.view() != v, pending.Map),
+	)
+}
+
+func (m *member) listMapWork(v *candmap.View) []pending.Work {
+	_, behind := m.keeper.Behind()
+	if m.announced.Load() != v || behind || !v.Complete() {
+		return pending.Report(pending.Map, "", "")
+	}
+	switch ack := m.keeper.Ack(); {
+	case len(ack.Problems) > 0:
+		return pending.Report(pending.Map, "", strings.Join(ack.Problems, "; "))
+	case !ack.Fresh:
+		return pending.Report(pending.Map, "", "the map is stale: no beacon of the master arrives")
+	}
+	return nil
+}
+
+func (m *member) listAddressWork() []pending.Work {
+	want, got := m.wantAddress(), m.address.Status()
+	act, _ := masterip.Decide(want)
+	holdsWanted := got.Held && got.Address != nil && want.Address != nil && *got.Address == *want.Address
+	if act == masterip.Hold && !holdsWanted || act == masterip.Drop && got.Held {
+		return pending.Report(pending.Address, "", got.Problem)
+	}
+	return nil
+}

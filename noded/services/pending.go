@@ -1,0 +1,15 @@
+package services
+
+import work "rolekey/internal/pending"
+
+// ListPending reports the files of grants until they are all that the map says.
+func (f *Follower) ListPending() []work.Work {
+	want := f.cfg.Want()
+	follows := f.status.follows(want.List, want.Trust, true)
+	f.status.mu.Lock()
+	defer f.status.mu.Unlock()
+	if !want.Known || follows && !f.status.busy {
+		return nil
+	}
+	return work.Report(work.Grants, "", f.status.trouble)
+}
