@@ -132,10 +132,14 @@ func (m *member) openKeeper() error {
 			m.log.Error("attack: two signed maps of one version", zap.Error(f))
 		},
 	})
+	if err != nil {
+		return err
+	}
+	m.announced.Store(m.view()) // every loop begins with it
 	m.overruled = overruled.New(overruled.Config{
 		File: m.file(overruledFile), Keeper: m.keeper, Store: store, Audit: m.audit, Log: m.log,
 	})
-	return err
+	return nil
 }
 
 // open makes client and server. What it opened before an error is closed.
