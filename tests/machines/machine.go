@@ -21,6 +21,7 @@ import (
 type Machine struct {
 	Name string // node1
 
+	set    *Set
 	host   int // the process that holds all machines
 	leader int // the machine's first process, as seen there
 	news   *net.UnixConn

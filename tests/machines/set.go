@@ -46,7 +46,7 @@ func (system System) Start(t testing.TB, names ...string) *Set {
 	}
 	host := s.host(t, append([]string{dir, base, strconv.FormatBool(system.onDisk)}, names...))
 	for _, m := range s.Machines {
-		m.host = host
+		m.set, m.host = s, host
 		m.started(t)
 	}
 	return s
