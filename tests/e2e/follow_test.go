@@ -50,8 +50,7 @@ func TestCommandOutlivesMasterd(t *testing.T) {
 		made := slices.DeleteFunc(w.jobs(w.master()), func(id int64) bool { return slices.Contains(before, id) })
 		t.Logf("round %d: %v, masterd of %s killed after %v: exit code %d, jobs %v", round, args, master, delay, run.Code, made)
 		switch {
-		case run.Code == 0 && len(made) == 1,
-			run.Code == 3 && len(made) == 1 && strings.Contains(run.Stderr, "committed, but not yet in force"): // a node was slow
+		case run.Code == 0 && len(made) == 1:
 			followed++
 		case run.Code == 1 && len(made) == 1 && args[1] == "verify" && // it found the dead masterd, or was interrupted
 			(strings.Contains(run.Stdout, "Verifying") || strings.Contains(run.Stderr, "run the command again")):

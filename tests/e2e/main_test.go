@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -28,10 +27,13 @@ const lease = 6 * time.Second
 // the tests has the small one.
 var largeDir, smallDir string
 
+// progressFile gets the name of each test that opens a cluster.
+var progressFile string
+
 func TestMain(m *testing.M) {
 	lab.Main(map[string]lab.Helper{"tests": func(args []string) int {
-		largeDir, smallDir = args[0], args[1]
-		os.Args = append(os.Args[:1], args[2:]...)
+		largeDir, smallDir, progressFile = args[0], args[1], args[2]
+		os.Args = append(os.Args[:1], args[3:]...)
 		code := m.Run()
 		if err := endMachines(); err != nil {
 			fmt.Fprintln(os.Stderr, "e2e:", err)
@@ -65,6 +67,10 @@ func open(t *testing.T, dir string) *world {
 	if testing.Short() {
 		t.Skip("needs whole clusters, which -short leaves out")
 	}
+	top, _, _ := strings.Cut(t.Name(), "/")
+	if err := os.WriteFile(progressFile, []byte(top), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*limit)
 	t.Cleanup(cancel)
 	c, err := kit.Open(ctx, dir)
@@ -79,48 +85,6 @@ func open(t *testing.T, dir string) *world {
 
 // small returns the small cluster, in which at first only the daemons run.
 func small(t *testing.T) *world { return open(t, smallDir) }
-
-// rested returns the large cluster in its normal state, whatever earlier tests did: all
-// daemons run, only nodes 1 to 3 are candidates, and all nodes have the same map.
-func rested(t *testing.T) *world {
-	t.Helper()
-	w := open(t, largeDir)
-	w.rest("node1", "node2", "node3")
-	return w
-}
-
-// rest starts all daemons, and makes exactly the named nodes candidates.
-func (w *world) rest(candidates ...string) {
-	w.t.Helper()
-	if err := w.Heal(w.ctx); err != nil && !errors.Is(err, lab.ErrNoNamespaces) {
-		w.t.Fatal(err)
-	}
-	w.startAll()
-	for _, n := range w.readMap().Nodes {
-		if n.Role == "offline" { // a test that failed has left it so
-			w.admin(0, "gnt-node", "modify", "-O", "no", n.Name)
-		}
-		if n.Role == "drained" {
-			w.admin(0, "gnt-node", "modify", "-D", "no", n.Name)
-		}
-	}
-	w.settle()
-	if m := w.readMap(); !slices.Contains(candidates, w.node(w.master()).Short()) {
-		if !m.Has(w.node(candidates[0]).Name) {
-			w.admin(0, "gnt-node", "modify", "-C", "yes", candidates[0])
-		}
-		w.admin(0, "gnt-cluster", "master-failover", "--to", candidates[0])
-		w.settle()
-	}
-	m := w.readMap()
-	for _, n := range w.nodes() {
-		want := slices.Contains(candidates, n.Short())
-		if m.Has(n.Name) != want {
-			w.admin(0, "gnt-node", "modify", "-C", map[bool]string{true: "yes", false: "no"}[want], n.Name)
-		}
-	}
-	w.settle()
-}
 
 func (w *world) must(err error) {
 	w.t.Helper()
@@ -177,8 +141,7 @@ func (w *world) until(what string, question func(context.Context) error) time.Du
 }
 
 // admin runs a command on the master, and checks its exit code. During an election it
-// waits. On a busy machine the nodes may follow later than the command waits for them; then
-// admin waits, too.
+// waits.
 func (w *world) admin(code int, args ...string) kit.Run {
 	w.t.Helper()
 	var r kit.Run
@@ -191,11 +154,6 @@ func (w *world) admin(code int, args ...string) kit.Run {
 		}
 		return nil
 	})
-	if code == 0 && r.Code == 3 {
-		w.t.Logf("the machine is busy: %v", r.Want(0))
-		w.settle()
-		r.Code = 0
-	}
 	w.must(r.Want(code))
 	return r
 }
@@ -227,25 +185,11 @@ func (w *world) readMap() *kit.Map {
 	return m
 }
 
-// settle waits until all nodes confirm one fresh map, and all the votes are there.
+// settle waits until no daemon has pending work. Then all nodes enforce one fresh map, and all the
+// votes are there.
 func (w *world) settle() {
 	w.t.Helper()
-	w.until("all nodes hold one fresh map", func(ctx context.Context) error {
-		name, err := w.Master(ctx)
-		if err != nil {
-			return err
-		}
-		m, err := w.ReadMap(ctx, name)
-		if err != nil {
-			return err
-		}
-		for _, n := range m.Nodes {
-			if n.Hash != m.Hash || !n.Fresh || !n.Reachable {
-				return fmt.Errorf("%s: fresh %v, reachable %v (%s), map %.12s of %.12s", n.Name, n.Fresh, n.Reachable, n.Problem, n.Hash, m.Hash)
-			}
-		}
-		return m.Voting()
-	})
+	w.must(w.AwaitIdle(w.ctx, limit))
 }
 
 // voted waits for the votes alone, while a node is down. A test that kills a voter after a
@@ -255,19 +199,23 @@ func (w *world) voted() {
 	w.until("as many candidates vote as can", func(context.Context) error { return w.readMap().Voting() })
 }
 
-// clean waits until verify finds no problems, because background work may be unfinished.
+// clean waits until no work is pending, and runs verify once. It must find no error.
 func (w *world) clean() {
 	w.t.Helper()
-	w.until("gnt-cluster verify is clean", func(context.Context) error {
-		r, err := w.tryAdmin("gnt-cluster", "verify")
-		if err == nil {
-			err = r.Want(0)
-		}
-		if err != nil {
-			err = fmt.Errorf("%w\n%s", err, r.Stdout)
-		}
-		return err
-	})
+	w.wantVerify(0)
+}
+
+// wantVerify waits until no work is pending, and runs verify once. It must end with the code and
+// say all of the texts. wantVerify returns its report.
+func (w *world) wantVerify(code int, texts ...string) string {
+	w.t.Helper()
+	w.settle()
+	r, err := w.tryAdmin("gnt-cluster", "verify")
+	w.must(err)
+	if r.Code != code || slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(r.Stdout, s) }) {
+		w.t.Fatalf("verify ends with %d, want %d and %q:\n%s%s", r.Code, code, texts, r.Stdout, r.Stderr)
+	}
+	return r.Stdout
 }
 
 func (w *world) rob(name string) *kit.Loot {

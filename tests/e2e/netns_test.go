@@ -40,9 +40,7 @@ func machines(t *testing.T) *world {
 		})
 	})
 	skipWithoutMachines(t, netns.err)
-	w := open(t, netns.lab.Dir())
-	w.rest("node1")
-	return w
+	return borrow(t, netns.lab.Dir(), "node1")
 }
 
 func skipWithoutMachines(t *testing.T, err error) {

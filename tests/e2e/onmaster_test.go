@@ -114,7 +114,7 @@ func (w *world) crossFailover(run func(args ...string) (kit.Run, error)) {
 	done := make(chan error, 1)
 	go func() {
 		r, err := run("gnt-node", "modify", "-D", "no", "node5")
-		if err == nil && r.Code != 3 { // a busy node may confirm late
+		if err == nil {
 			err = r.Want(0)
 		}
 		done <- err

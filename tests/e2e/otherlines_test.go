@@ -50,8 +50,8 @@ func TestCloudInitLine(t *testing.T) {
 	if session.alive() || w.LoginWith(w.ctx, alice.private, w.node("node4"), n) == nil {
 		t.Error("alice has a shell after her removal")
 	}
-	if r, err := w.tryAdmin("gnt-cluster", "verify"); err != nil || strings.Contains(r.Stdout, "administrator alice") {
-		t.Errorf("verify: %v\n%s", err, r.Stdout)
+	if out := w.wantVerify(0, "No errors"); strings.Contains(out, "administrator alice") {
+		t.Errorf("verify:\n%s", out)
 	}
 }
 

@@ -56,6 +56,7 @@ func TestMachinesGanetiClientOutlivesMaster(t *testing.T) {
 		modules = append(modules, bring(dir, fmt.Sprintf("/root/modules%d", i)))
 	}
 	const changes = 20
+	w.undo("gnt-node remove-tags " + watcher.Name + " $(gnt-node list-tags " + watcher.Name + ")")
 	p, err := w.Spawn(w.ctx, lab.Cmd{
 		Node: watcher.Name, Stderr: t.Output(), Env: []string{"PYTHONPATH=" + strings.Join(modules, ":")},
 		Args: []string{

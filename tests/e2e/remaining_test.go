@@ -31,7 +31,7 @@ func TestMachinesRemainingAccess(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := open(t, dir)
-			w.rest("node1")
+			w.settle()
 			c.run(w)
 		})
 	}
@@ -186,7 +186,7 @@ func removeWithSilentSSHD(w *world) {
 	defer configure(string(whole))
 	include, rest, _ := strings.Cut(string(whole), "\n")
 	configure(rest)
-	w.awaitVerify(1, include)
+	w.wantVerify(1, include)
 	session := w.openSession(dora)
 	for range 2 {
 		w.wantEntry(w.takeAccess(3, "gnt-cluster admin remove dora --yes-do-it"), "dora", remaining.Unidentified)

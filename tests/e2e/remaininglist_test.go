@@ -37,6 +37,11 @@ func TestRemainingIsDismissed(t *testing.T) {
 	says(t, w.admin(1, "gnt-cluster", "remaining", "dismiss", open[0].ID).Stderr, "cannot be dismissed")
 
 	w.admin(0, "gnt-node", "modify", "-O", "yes", "node5")
+	t.Cleanup(func() {
+		w.must(w.Start(w.ctx, "node5"))
+		w.settle()
+		w.admin(0, "gnt-node", "modify", "-O", "no", "node5")
+	})
 	list := w.readRemaining(3, "gnt-cluster remaining")
 	if verified := w.readRemaining(0, "gnt-cluster verify"); len(list) != 1 || !reflect.DeepEqual(list, verified) {
 		t.Fatalf("the command has %v, and verify %v", list, verified)

@@ -51,21 +51,15 @@ func (w *world) ends(id int64, part string, old map[string]map[string][]byte) {
 	w.until("the renewal has succeeded", func(context.Context) error { return w.jobIs(id, "success") })
 	w.settle()
 	w.until("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
-	w.unmarked()
-	w.clean()
+	w.wantAllRenewed()
 }
 
-// unmarked waits until verify knows of no node that a renewal has not reached, and
-// of no former authority.
-func (w *world) unmarked() {
+// wantAllRenewed checks that verify is clean, and knows of no node that a renewal has not reached.
+func (w *world) wantAllRenewed() {
 	w.t.Helper()
-	w.until("no node is left to be renewed", func(context.Context) error {
-		r, err := w.tryAdmin("gnt-cluster", "verify")
-		if err == nil && strings.Contains(r.Stdout, "has not reached it") {
-			err = fmt.Errorf("verify says:\n%s", r.Stdout)
-		}
-		return err
-	})
+	if out := w.wantVerify(0, "No errors"); strings.Contains(out, "has not reached it") {
+		w.t.Fatalf("verify says:\n%s", out)
+	}
 }
 
 // TestJoinDuringRenewal: a node joins while certificates, or the authority, are
@@ -172,8 +166,7 @@ func TestNodeMissesRenewal(t *testing.T) {
 			w.must(w.Start(w.ctx, "node4"))
 			w.settle()
 			w.until("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
-			w.unmarked()
-			w.clean()
+			w.wantAllRenewed()
 		})
 	}
 }
@@ -194,8 +187,7 @@ func TestG7VoterMissedRenewal(t *testing.T) {
 	w.must(w.Start(w.ctx, master))
 	w.settle()
 	w.until("nothing is left of what was before", func(context.Context) error { return w.leftOf("--new-cluster-certificate", old) })
-	w.unmarked()
-	w.clean()
+	w.wantAllRenewed()
 }
 
 // TestCandidateMissesRenewal: a candidate that was off while signing and SSH keys
@@ -217,7 +209,7 @@ func TestCandidateMissesRenewal(t *testing.T) {
 	for _, part := range []string{"--new-signing-keys", "--new-ssh-keys"} {
 		w.until("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
 	}
-	w.unmarked()
+	w.wantAllRenewed()
 	if r := w.admin(0, "gnt-cluster", "renew-crypto", "--status"); strings.Contains(r.Stdout, away+".example: signing key") {
 		t.Errorf("--status still tells of the signing key:\n%s", r.Stdout)
 	}

@@ -29,11 +29,11 @@ var ownCluster = regexp.MustCompile(`Machines|^TestFoundAndJoin$`)
 
 // share is a part of the tests.
 type share struct {
-	args []string // of the process that runs them
-	both bool     // they need the small cluster, too
-	out  *os.File
-	done chan error
-	code int
+	tests []string // nil: those that -run names
+	both  bool     // they need the small cluster, too
+	out   *os.File
+	done  chan error
+	code  int
 }
 
 // deal deals out the chosen tests.
@@ -63,9 +63,7 @@ func deal() ([]*share, error) {
 	var all []*share
 	for _, part := range names {
 		if len(part) > 0 {
-			all = append(all, &share{
-				args: []string{"-test.run=^(" + strings.Join(part, "|") + ")$"}, both: slices.Contains(part, "TestFoundAndJoin"),
-			})
+			all = append(all, &share{tests: part, both: slices.Contains(part, "TestFoundAndJoin")})
 		}
 	}
 	return all, nil
@@ -104,11 +102,33 @@ func runShares() (code int, err error) {
 	return code, err
 }
 
-// run starts the clusters of a share and runs this program again inside.
-func (s *share) run(base string) (err error) {
+// run runs the tests of a share. A test that fails may have damaged the clusters, so the tests
+// after it get new ones.
+func (s *share) run(base string) error {
+	progress := base + ".progress"
+	for round := 0; ; round++ {
+		if err := os.WriteFile(progress, nil, 0o600); err != nil {
+			return err
+		}
+		code, err := s.runUntilFailure(fmt.Sprint(base, "-", round), progress)
+		if s.code = max(s.code, code); err != nil || code == 0 || len(s.tests) == 0 {
+			return err
+		}
+		last, err := os.ReadFile(progress)
+		if err != nil {
+			return err
+		}
+		if s.tests = s.tests[max(slices.Index(s.tests, string(last)), 0)+1:]; len(s.tests) == 0 {
+			return nil
+		}
+	}
+}
+
+// runUntilFailure starts the clusters and runs this program again inside.
+func (s *share) runUntilFailure(base, progress string) (code int, err error) {
 	ctx := context.Background()
 	if err := os.Mkdir(base, 0o700); err != nil {
-		return err
+		return 1, err
 	}
 	large, small, err := s.bringUp(ctx, base)
 	defer func() {
@@ -119,14 +139,17 @@ func (s *share) run(base string) (err error) {
 		}
 	}()
 	if err != nil {
-		return err
+		return 1, err
 	}
 	dir := ""
 	if small != nil {
 		dir = small.Dir()
 	}
-	s.code, err = kit.InsideTo(ctx, large, s.out, s.out, "tests", slices.Concat([]string{dir}, os.Args[1:], s.args)...)
-	return err
+	args := slices.Concat([]string{dir, progress}, os.Args[1:], []string{"-test.failfast"})
+	if s.tests != nil {
+		args = append(args, "-test.run=^("+strings.Join(s.tests, "|")+")$")
+	}
+	return kit.InsideTo(ctx, large, s.out, s.out, "tests", args...)
 }
 
 // bringUp starts the clusters. The large one is complete. In the small one only the

@@ -68,13 +68,7 @@ func TestMachinesVerifyNamesTheLine(t *testing.T) {
 		t.Run(c.line, func(t *testing.T) {
 			w := machines(t)
 			w.configure(w.node("node3"), c.line, "")
-			w.until("verify names the line", func(context.Context) error {
-				r, err := w.tryAdmin("gnt-cluster", "verify")
-				if err == nil && !strings.Contains(r.Stdout, c.says) {
-					err = fmt.Errorf("verify says\n%s", r.Stdout)
-				}
-				return err
-			})
+			w.wantVerify(1, c.says)
 		})
 	}
 }

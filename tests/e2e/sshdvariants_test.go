@@ -3,7 +3,6 @@ package e2e
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,20 +10,6 @@ import (
 
 	"rolekey/internal/lab"
 )
-
-// awaitVerify waits until verify ends with a code and says all of the texts.
-func (w *world) awaitVerify(code int, texts ...string) {
-	w.t.Helper()
-	w.until("verify says "+strings.Join(texts, ", "), func(context.Context) error {
-		r, err := w.tryAdmin("gnt-cluster", "verify")
-		for _, text := range texts {
-			if err == nil && (r.Code != code || !strings.Contains(r.Stdout, text)) {
-				err = fmt.Errorf("verify ends with %d and says\n%s", r.Code, r.Stdout)
-			}
-		}
-		return err
-	})
-}
 
 // awaitAuthorize switches how sshd learns the keys, and waits until a node follows.
 func (w *world) awaitAuthorize(n lab.Node, way string) {
@@ -54,12 +39,12 @@ func TestMachinesSSHDWithoutEd25519(t *testing.T) {
 	const algorithms = " ecdsa-sha2-nistp256,rsa-sha2-512\n"
 	w.configure(n, "PubkeyAcceptedAlgorithms"+algorithms+"HostKeyAlgorithms"+algorithms, "")
 
-	w.awaitVerify(1, "sshd accepts no keys of type ssh-ed25519", "gnt-cluster modify --ssh-key-type=ecdsa\n")
+	w.wantVerify(1, "sshd accepts no keys of type ssh-ed25519", "gnt-cluster modify --ssh-key-type=ecdsa\n")
 	w.admin(0, "gnt-cluster", "modify", "--ssh-key-type=ecdsa")
 	w.must(w.Login(w.ctx, w.node("node1"), n))
-	w.awaitVerify(1, "Administrator 'alice' cannot log in: sshd accepts no keys of type ssh-ed25519", "admin modify alice --add-ssh-key FILE")
+	w.wantVerify(1, "Administrator 'alice' cannot log in: sshd accepts no keys of type ssh-ed25519", "admin modify alice --add-ssh-key FILE")
 	w.admin(0, "gnt-cluster", "admin", "modify", "alice", "--add-ssh-key", "/tmp/fips-ec.pub")
-	w.awaitVerify(0, "Administrator 'alice' cannot log in with SHA256:")
+	w.wantVerify(0, "Administrator 'alice' cannot log in with SHA256:")
 	w.awaitAuthorize(n, "command")
 
 	w.must(w.shell(n.Name, `cd /etc/ssh && for t in ed25519 ecdsa; do rm ssh_host_${t}_key* && ssh-keygen -q -t $t -N '' -f ssh_host_${t}_key; done`))
@@ -88,7 +73,7 @@ func TestMachinesSSHDWithoutDropIns(t *testing.T) {
 	for _, cure := range []string{"ExposeAuthInfo yes", include} {
 		w.must(errors.Join(os.WriteFile(config, []byte(rest), 0o644), os.RemoveAll(folder), os.RemoveAll(n.File("/etc/ssh/ssh_config.d"))))
 		w.reloadSSHD(n)
-		w.awaitVerify(1, "put this line at its beginning: "+include)
+		w.wantVerify(1, "put this line at its beginning: "+include)
 		w.must(os.WriteFile(config, []byte(cure+"\n"+rest), 0o644))
 		w.clean()
 		w.must(w.shell("node1", `ssh node3 'test -s "$SSH_USER_AUTH"'`))

@@ -29,7 +29,6 @@ func (w *world) verify(code int, args ...string) (v verified) {
 // hangs is reported once, for its node.
 func TestVerifyProbes(t *testing.T) {
 	w := rested(t)
-	w.awaitVerify(0, "No errors. ") // gossip may still miss a node that an earlier test has stopped
 	wantSameMap := w.noteMap()
 	v := w.verify(0, "--all-pairs")
 	text := strings.Join(v.Lines, "\n")

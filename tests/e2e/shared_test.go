@@ -1,0 +1,142 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+
+	"rolekey/internal/lab"
+)
+
+// rested returns the large cluster in its normal state: all daemons run, only nodes 1 to 3 are
+// candidates, and no work is pending.
+func rested(t *testing.T) *world {
+	t.Helper()
+	return borrow(t, largeDir, "node1", "node2", "node3")
+}
+
+// borrow returns a cluster that tests share, in which the named nodes are the candidates. A test
+// may leave other candidates, cuts, and daemons that it has stopped. All else it must undo, or it
+// fails. After a failure the next test gets a new cluster; see share.run.
+func borrow(t *testing.T, dir string, candidates ...string) *world {
+	t.Helper()
+	w := open(t, dir)
+	w.settle()
+	before := w.takeInventory()
+	t.Cleanup(func() {
+		if t.Failed() {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 3*limit)
+		defer cancel()
+		after := &world{Cluster: w.Cluster, t: t, ctx: ctx}
+		defer func() {
+			if t.Failed() {
+				t.Log("the test has left the shared cluster damaged")
+			}
+		}()
+		after.wantDaemons()
+		after.rest(candidates...)
+		after.wantNoFindings()
+		if now := after.takeInventory(); now != before {
+			t.Errorf("the cluster had\n%s\nand has\n%s", before, now)
+		}
+	})
+	return w
+}
+
+// takeInventory lists the nodes, people and grants of the cluster.
+func (w *world) takeInventory() string {
+	w.t.Helper()
+	return w.admin(0, "sh", "-ec", `gnt-node list --no-headers -o name,offline,drained,tags
+gnt-cluster admin list
+gnt-cluster grants show | sed '/^#/d'`).Stdout
+}
+
+// stopped has the folders of the nodes on which a test has ended a daemon, until it starts them.
+var stopped sync.Map
+
+// Kill is that of the cluster, and notes that the test has ended the daemon.
+func (w *world) Kill(ctx context.Context, node, daemon string) error {
+	return errors.Join(w.noteStopped(ctx, true, node), w.Cluster.Kill(ctx, node, daemon))
+}
+
+// Stop is that of the cluster, and notes that the test has ended the daemons.
+func (w *world) Stop(ctx context.Context, nodes ...string) error {
+	return errors.Join(w.noteStopped(ctx, true, nodes...), w.Cluster.Stop(ctx, nodes...))
+}
+
+// Start is that of the cluster, and notes that the daemons must run.
+func (w *world) Start(ctx context.Context, nodes ...string) error {
+	return errors.Join(w.noteStopped(ctx, false, nodes...), w.Cluster.Start(ctx, nodes...))
+}
+
+func (w *world) noteStopped(ctx context.Context, is bool, nodes ...string) error {
+	for _, name := range nodes {
+		n, err := w.Node(ctx, name)
+		if err != nil {
+			return err
+		}
+		stopped.Store(n.Root, is)
+	}
+	return nil
+}
+
+// wantDaemons fails if a daemon has ended by itself.
+func (w *world) wantDaemons() {
+	w.t.Helper()
+	for _, n := range w.nodes() {
+		if is, _ := stopped.Load(n.Root); is != true && slices.Contains([]int{n.PIDs.Noded, n.PIDs.Masterd, n.PIDs.SSHD}, 0) {
+			w.t.Fatalf("a daemon of %s has ended, and the test has not stopped it: %+v", n.Name, n.PIDs)
+		}
+	}
+}
+
+// wantNoFindings runs verify once, which must have neither errors nor warnings.
+func (w *world) wantNoFindings() {
+	w.t.Helper()
+	r, err := w.tryAdmin("gnt-cluster", "verify", "--json")
+	w.must(err)
+	var v verified
+	if err := json.Unmarshal([]byte(r.Stdout), &v); err != nil {
+		w.t.Fatal(fmt.Errorf("%w: %w", err, r.Want(0)))
+	}
+	if r.Code != 0 || len(v.Errors)+len(v.Warnings) > 0 {
+		w.t.Fatalf("verify ends with %d\nerrors: %+v\nwarnings: %+v", r.Code, v.Errors, v.Warnings)
+	}
+}
+
+// rest ends all cuts, starts all daemons, and makes exactly the named nodes candidates.
+func (w *world) rest(candidates ...string) {
+	w.t.Helper()
+	if err := w.Heal(w.ctx); err != nil && !errors.Is(err, lab.ErrNoNamespaces) {
+		w.t.Fatal(err)
+	}
+	w.startAll()
+	w.settle()
+	m, changed := w.readMap(), false
+	change := func(args ...string) {
+		w.t.Helper()
+		w.admin(0, args...)
+		m, changed = w.readMap(), true
+	}
+	if !slices.Contains(candidates, w.node(w.master()).Short()) {
+		if !m.Has(w.node(candidates[0]).Name) {
+			change("gnt-node", "modify", "-C", "yes", candidates[0])
+		}
+		change("gnt-cluster", "master-failover", "--to", candidates[0])
+		w.settle()
+	}
+	for _, n := range w.nodes() {
+		if want := slices.Contains(candidates, n.Short()); m.Has(n.Name) != want {
+			change("gnt-node", "modify", "-C", map[bool]string{true: "yes", false: "no"}[want], n.Name)
+		}
+	}
+	if changed {
+		w.settle()
+	}
+}
