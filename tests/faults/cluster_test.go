@@ -149,18 +149,9 @@ var ofMaps = []fault{
 	},
 }
 
-// modify changes a node. A node that has just joined or started may confirm the map
-// a moment later than the change waits, which is exit code 3.
+// modify changes a node.
 func (w *world) modify(node string, args ...string) error {
-	master, err := w.awaitMaster()
-	if err != nil {
-		return err
-	}
-	r, err := w.Sh(w.ctx, master, append([]string{"gnt-node", "modify", full(node)}, args...)...)
-	if err == nil && r.Code != 3 {
-		err = r.Want(0)
-	}
-	return err
+	return w.command(0, append([]string{"gnt-node", "modify", full(node)}, args...)...)
 }
 
 // lost returns nil when the master has not heard of a node for longer than the

@@ -19,6 +19,7 @@ import (
 // Daemons that have just started, and nodes that were just lost, take a moment.
 func (w *world) suffer(faults []fault) *report {
 	w.t.Helper()
+	w.faulty = true
 	for _, f := range faults {
 		if f.asRoot && os.Geteuid() != 0 {
 			w.t.Skip("only root can do this: " + f.name)
@@ -80,13 +81,7 @@ func (w *world) heal(faults []fault, r *report) {
 		if len(done.Repaired) == 0 && slices.ContainsFunc(faults, done.mustRepair) {
 			w.t.Errorf("nothing was repaired: %q", done.Lines)
 		}
-		w.until("--repair has put right "+names(faults), func(context.Context) error {
-			left, err := w.verify()
-			if err == nil {
-				err = judge(left, rest)
-			}
-			return err
-		})
+		w.wantOnly(rest)
 		again, err := w.verify("--repair")
 		w.must(err)
 		if len(again.Repaired) > 0 || again.OK != (len(again.Errors) == 0) {
@@ -100,10 +95,27 @@ func (w *world) heal(faults []fault, r *report) {
 			healed = false
 		}
 	}
-	if !healed {
+	if w.faulty = false; !healed {
 		w.clean()
 	}
 	rested = !w.t.Failed()
+}
+
+// wantOnly checks that verify reports exactly these faults. Without any, its first run must be clean.
+// With some, the daemons may have pending work for ever, so the report itself is awaited.
+func (w *world) wantOnly(faults []fault) {
+	w.t.Helper()
+	if len(faults) == 0 {
+		w.clean()
+		return
+	}
+	w.until("verify reports only "+names(faults), func(context.Context) error {
+		r, err := w.verify()
+		if err == nil {
+			err = judge(r, faults)
+		}
+		return err
+	})
 }
 
 // mustRepair reports whether the fault was left for the run of --repair that made this report.

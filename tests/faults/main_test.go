@@ -65,6 +65,7 @@ type world struct {
 	edited map[string]*os.File // by editors that are open
 
 	granting bool // services get something
+	faulty   bool // the test has put faults into the cluster, and not healed them yet
 }
 
 // rested tells that a test has just left the cluster as the next one needs it.
@@ -189,14 +190,13 @@ func (w *world) verify(args ...string) (*report, error) {
 	return r, nil
 }
 
-// clean waits until verify finds nothing at all.
+// clean waits until no work is pending, and runs verify once. It must find nothing at all.
 func (w *world) clean() {
 	w.t.Helper()
-	w.until("verify finds nothing", func(context.Context) error {
-		r, err := w.verify()
-		if err == nil && len(r.all()) > 0 {
-			err = fmt.Errorf("%+v", r.all())
-		}
-		return err
-	})
+	w.must(w.AwaitIdle(w.ctx, limit))
+	r, err := w.verify()
+	w.must(err)
+	if len(r.all()) > 0 {
+		w.t.Fatalf("verify finds %+v", r.all())
+	}
 }

@@ -1,7 +1,6 @@
 package services
 
 import (
-	"context"
 	"strings"
 )
 
@@ -82,14 +81,9 @@ func (w *world) reloads(node string) int {
 	return strings.Count(w.sh(node, "cat /run/systemctl.log"), "reload ")
 }
 
-// settled waits until gnt-cluster verify finds no problem.
+// settled waits until no work is pending, and runs gnt-cluster verify once. It must find no error.
 func (w *world) settled() {
 	w.t.Helper()
-	w.until("gnt-cluster verify is clean", func(ctx context.Context) error {
-		name, err := w.Master(ctx)
-		if err == nil {
-			_, err = w.Must(ctx, 0, name, "gnt-cluster", "verify")
-		}
-		return err
-	})
+	w.must(w.AwaitIdle(w.ctx, limit))
+	w.admin("gnt-cluster", "verify")
 }
