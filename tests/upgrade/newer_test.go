@@ -66,7 +66,7 @@ func TestNewerState(t *testing.T) {
 	token := c.admit()
 	for _, s := range laterStates {
 		t.Log(s.name)
-		c.shows("gnt-cluster verify")
+		c.wantCleanVerify()
 		c.must("stop", "node3")
 		undo := c.setAside("node3")
 		path := filepath.Join("var/lib/rolekey", s.file)
@@ -86,7 +86,7 @@ func TestNewerState(t *testing.T) {
 		undo()
 		c.must("start", "node3")
 	}
-	c.shows("gnt-cluster verify")
+	c.wantCleanVerify()
 	c.checkLaterInput(token)
 }
 

@@ -31,7 +31,7 @@ func rollBack(t *testing.T, from Release) {
 	}
 	c.installAll(c.newBin, "node3", "node2", "node1")
 	c.shows("gnt-cluster info", "feature level held by:\n    - node4.example")
-	c.shows("gnt-cluster verify", fmt.Sprintf("the feature level is held at %d by /%s on node4.example", levels[from.Version], holdFile))
+	c.wantCleanVerify(fmt.Sprintf("the feature level is held at %d by /%s on node4.example", levels[from.Version], holdFile))
 	if c.hasPeople() {
 		c.checkLevel7IsRefused()
 	}

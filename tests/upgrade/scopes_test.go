@@ -116,7 +116,7 @@ func (c *lab) catchUp(node, erin, dana string) {
 	c.wants("gnt-node", "modify", "--master-capable=no", node)
 	c.await("dana's key on "+node, func() error { return c.admits(node, dana, true) })
 	c.check(c.admits("node1", dana, false))
-	c.shows("gnt-cluster verify")
+	c.wantCleanVerify()
 }
 
 // admits returns an error unless root's authorized_keys on a node has the key, or lacks it.

@@ -44,7 +44,7 @@ func rollUpgrade(t *testing.T, from Release) {
 	c.levelIs(cluster.FeatureLevel)
 	c.checkFurniture(c.names()...)
 	c.downgrade("node3")
-	c.shows("gnt-cluster verify")
+	c.wantCleanVerify()
 	from.compare(t, "json", c.printed())
 	c.useNewFeatures(digest)
 	c.restore(backup, digest)

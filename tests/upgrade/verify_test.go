@@ -1,0 +1,19 @@
+package upgrade
+
+import (
+	"cmp"
+	"strings"
+
+	"rolekey/internal/pendingtest"
+)
+
+// wantCleanVerify waits until no work is pending, and runs verify once. It must succeed and print
+// all of want. All nodes must run this checkout, because releases up to 0.3.0 report no pending work.
+func (c *lab) wantCleanVerify(want ...string) {
+	c.t.Helper()
+	c.await("no pending work", func() error {
+		return pendingtest.CheckIdle(c.names(), func(node string) (string, error) { return c.on(node, strings.Fields(pendingtest.Command)...) })
+	})
+	out, err := c.onMaster("gnt-cluster", "verify")
+	c.check(cmp.Or(err, lacks(out, want...)))
+}
