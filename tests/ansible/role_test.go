@@ -48,6 +48,7 @@ func (w *world) checkCleanMachines(t *testing.T) {
 func (w *world) buildCluster(t *testing.T) {
 	w.runPlaybook(t, "site.yml -vvv").wantSuccess().wantChanged(allNodes...).wantOutput("The encrypted recovery key is in")
 	w.wantNodes(t, "node1 true true []", "node2 true true []", "node3 false true [web]", "node4 true true []")
+	w.nodes[1].AwaitIdle(t)
 	w.ask(t, "gnt-cluster verify")
 	w.wantLogin(t, "bob", "node3", true)
 	w.nodes[2].Must(t, "test -s /var/lib/rolekey/grants/web/cert.pem")

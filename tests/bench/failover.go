@@ -46,7 +46,7 @@ func (b *bench) failover(ctx context.Context) error {
 // loseMaster times one outage, and starts the old master again.
 func (b *bench) loseMaster(ctx context.Context, o outage) (time.Duration, error) {
 	if o.healthy {
-		if err := b.awaitHealth(ctx); err != nil {
+		if err := b.c.AwaitIdle(ctx, patience); err != nil {
 			return 0, err
 		}
 	}
@@ -56,16 +56,6 @@ func (b *bench) loseMaster(ctx context.Context, o outage) (time.Duration, error)
 		return 0, err
 	}
 	return took, b.settle(ctx)
-}
-
-// awaitHealth waits until verify finds no error. A restarted voter has the newest map sooner than
-// the log, and verify waits for the log.
-func (b *bench) awaitHealth(ctx context.Context) error {
-	_, err := kit.Until(ctx, patience, func(ctx context.Context) error {
-		_, err := b.command(ctx, "gnt-cluster", "verify")
-		return err
-	})
-	return err
 }
 
 // timeOutage signals the master's masterd, and waits until another one has committed a change.

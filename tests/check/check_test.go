@@ -108,7 +108,7 @@ func initWithFaults(t *testing.T, m, _ *machines.Machine) {
 	}
 	m.Await(t, statusNamesKeys)
 	cure(t, m, rpc.CheckFiles, "read-only file system")
-	m.Await(t, "grep -q rolekey: /root/.ssh/authorized_keys && gnt-cluster verify && ! noded status | grep problem")
+	m.MustWhenIdle(t, "grep -q rolekey: /root/.ssh/authorized_keys && gnt-cluster verify && ! noded status | grep problem")
 }
 
 // joinWithFaults: a refused join leaves the admission string good.
@@ -132,7 +132,7 @@ func joinWithFaults(t *testing.T, master, m *machines.Machine) {
 	}
 	master.Await(t, "gnt-cluster verify | grep 'WARNING: node node2.*shared with another node'")
 	cure(t, m, rpc.CheckSharing, "/srv/shared")
-	master.Await(t, verifyClean+" && ssh node2 true")
+	master.MustWhenIdle(t, verifyClean+" && ssh node2 true")
 	m.Must(t, "ssh -F none -i mine -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null localhost true")
 }
 
@@ -152,7 +152,7 @@ func cureNode(t *testing.T, master, m *machines.Machine) {
 		wantTexts(t, "a node whose port is taken", f.Text, "port 1811/tcp")
 		m.Must(t, f.Remedy)
 	}
-	master.Await(t, verifyClean)
+	master.MustWhenIdle(t, verifyClean)
 
 	m.Must(t, "echo 'PubkeyAcceptedAlgorithms ecdsa-sha2-nistp256' >"+sshdDropIn+"; systemctl restart ssh")
 	reply := runCheck(t, m)

@@ -243,6 +243,9 @@ func (a *assault) end() (tried, served int, codes map[string]int) {
 func (t *teller) inspection(ctx context.Context) {
 	t.claim("only the revoked certificate remains, until it expires", func() (string, error) { return t.dismissCertificate(ctx) })
 	t.claim("gnt-cluster verify finds nothing wrong", func() (string, error) {
+		if err := t.c.AwaitIdle(ctx, patience); err != nil {
+			return "", err
+		}
 		r, err := t.c.Must(ctx, 0, t.master, "gnt-cluster", "verify")
 		if err != nil {
 			return "", err

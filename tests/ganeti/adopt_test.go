@@ -1,12 +1,10 @@
 package ganeti
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
 	"rolekey/tests/internal/scenario"
-	"rolekey/tests/systems"
 )
 
 const (
@@ -20,7 +18,7 @@ const (
 func (w *world) adopt(t *testing.T) {
 	wantLogin(t, w.Node(3), ganetiKey, w.Node(4))
 	before := w.hashFiles(t, hostKeys)
-	w.runToEnd(t, w.Adopt())
+	Must(t, w.master, w.Adopt())
 	if w.hashFiles(t, hostKeys) != before {
 		t.Error("a host key has changed")
 	}
@@ -37,30 +35,6 @@ func (w *world) adoptWithAdmin(t *testing.T) {
 	w.wantAdopted(t)
 }
 
-var (
-	// tooSlow matches what adopt and release say of a machine that stalls.
-	tooSlow = regexp.MustCompile(`(?i)timed out|timeout|time is up|deadline exceeded|(did|does) not answer|has answered within|not confirmed|no majority`)
-	// runAgain matches their request for a second run.
-	runAgain = regexp.MustCompile(`adoption is not finished\. Run the command again|release is not complete\. When that is corrected, run`)
-)
-
-// runToEnd runs adopt or release. In CI, it makes the second run for which the command asks after a stall.
-// If an adoption has only the findings of its verify left, it leaves those to wantHealth.
-func (w *world) runToEnd(t *testing.T, command string) {
-	t.Helper()
-	r := Run(t, w.master, command+" 2>&1")
-	switch stalled := !systems.Requested() && tooSlow.MatchString(r.Stdout); {
-	case r.Code == 0:
-	case stalled && runAgain.MatchString(r.Stdout):
-		t.Logf("%s needs a second run:\n%s", command, r.Stdout)
-		Must(t, w.master, command)
-	case !systems.Requested() && r.Code == 3 && strings.Contains(r.Stdout, "Ganeti is adopted, but"):
-		t.Logf("%s leaves findings:\n%s", command, r.Stdout)
-	default:
-		t.Fatalf("%s: exit code %d\n%s", command, r.Code, r.Stdout)
-	}
-}
-
 // wantAdopted checks that Ganeti's keys open nothing, while the person's key does.
 func (w *world) wantAdopted(t *testing.T) {
 	t.Helper()
@@ -73,7 +47,7 @@ func (w *world) wantAdopted(t *testing.T) {
 	wantLogin(t, w.Node(4), AdminKey, w.master)
 	w.grantSecret(t)
 	w.verifyRolekey(t)
-	wantSuccess(t, w.findRolekeyMaster(t), "systemctl start rolekey-verify.service")
+	Must(t, w.findRolekeyMaster(t), "systemctl start rolekey-verify.service")
 }
 
 func (w *world) adoptDry(t *testing.T) {

@@ -98,7 +98,7 @@ func (w *world) addNode(t *testing.T) {
 	w.nodes = append(w.nodes, fresh)
 	w.promote(t, fresh)
 	w.wantCandidates(t, "node1 node2 node3 node5")
-	w.verifyRolekey(t) // the timer sets the new node up
+	w.master.Await(t, "rolekey ganeti status") // the timer sets the new node up
 }
 
 // removeNode: the node loses its access at once, and its membership when root says so.

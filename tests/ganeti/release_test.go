@@ -15,11 +15,11 @@ const release = "rolekey ganeti release"
 
 func (w *world) release(t *testing.T) {
 	before := w.hashFiles(t, allFiles)
-	w.runToEnd(t, release+" --dry-run")
+	Must(t, w.master, release+" --dry-run")
 	if after := w.hashFiles(t, allFiles); after != before {
 		t.Errorf("the dry run has changed files from\n%sto\n%s", before, after)
 	}
-	w.runToEnd(t, release)
+	Must(t, w.master, release)
 	w.wantReleased(t)
 }
 

@@ -1,14 +1,11 @@
 package ganeti
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"rolekey/internal/waittest"
 	"rolekey/tests/machines"
 )
 
@@ -48,8 +45,9 @@ func (w *world) wantHealth(t *testing.T) {
 	}
 	w.verifyGaneti(t)
 	if Run(t, w.master, "rolekey cluster getmaster").Code == 0 {
+		w.master.AwaitIdle(t)
+		w.wantTimers(t) // verify shows the report that the timer has stored
 		w.verifyRolekey(t)
-		w.wantTimers(t)
 	}
 }
 
@@ -74,16 +72,13 @@ func (w *world) completeDistribution(t *testing.T) {
 	}
 }
 
-// verifyRolekey waits for a verify without findings, because votes and reports follow a change.
+// verifyRolekey runs verify once, when no work is pending. It must have no findings.
 func (w *world) verifyRolekey(t *testing.T) {
 	t.Helper()
-	waittest.Wait{Limit: limit / 2, Every: time.Second}.Until(t, "a clean verify", func() error {
-		if r := Run(t, w.findRolekeyMaster(t), "rolekey cluster verify --quiet 2>&1"); r.Code != 0 || r.Stdout != "" {
-			t.Logf("Rolekey's verify, exit code %d:\n%s", r.Code, r.Stdout)
-			return errors.New("verify has findings")
-		}
-		return nil
-	})
+	w.master.AwaitIdle(t)
+	if r := Run(t, w.findRolekeyMaster(t), "rolekey cluster verify --quiet 2>&1"); r.Code != 0 || r.Stdout != "" {
+		t.Fatalf("Rolekey's verify, exit code %d:\n%s", r.Code, r.Stdout)
+	}
 }
 
 func (w *world) findRolekeyMaster(t *testing.T) *machines.Machine {

@@ -36,7 +36,7 @@ func testPackageAfterMakeInstall(t *testing.T, system machines.System) {
 	first.Must(t, "gnt-cluster init cluster.example.com --node-name node1.example.com --no-recovery-key")
 	second.Must(t, "noded join -", first.Must(t, "gnt-node add node2.example.com"))
 	list := "gnt-node list --no-headers -o name,role,uuid"
-	first.Await(t, "gnt-cluster verify")
+	first.Await(t, "gnt-cluster verify") // that release reports no pending work
 	before := first.Must(t, list)
 
 	for _, m := range []*machines.Machine{second, first} {
@@ -52,7 +52,7 @@ func testPackageAfterMakeInstall(t *testing.T, system machines.System) {
 			t.Errorf("the programs on %s are\n%s", m.Name, got)
 		}
 	}
-	first.Await(t, "gnt-cluster verify")
+	first.MustWhenIdle(t, "gnt-cluster verify")
 }
 
 // oldRelease returns an archive with all files of the previous release.

@@ -90,7 +90,7 @@ func checkDeathByReload(t *testing.T, master, node *machines.Machine) {
 	node.Must(t, "systemctl kill -s KILL rolekey-noded")
 	master.Await(t, "gnt-cluster verify 2>&1 | grep 'ERROR.*fragile.service'")
 	node.Must(t, "systemctl start fragile")
-	master.Await(t, "gnt-cluster verify")
+	master.MustWhenIdle(t, "gnt-cluster verify")
 }
 
 func checkStartConfirms(t *testing.T, master, node *machines.Machine) {

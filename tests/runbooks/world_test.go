@@ -232,7 +232,7 @@ func (w *world) await(what string, again bool, do func() error) {
 }
 
 // healthy waits until the given number of nodes have the same fresh map, without those
-// that are offline, and verify finds no problems.
+// that are offline, and no work is pending. Then verify must find no problems.
 func (w *world) healthy(nodes int) {
 	w.t.Helper()
 	w.await("one map on all nodes", true, func() error {
@@ -255,7 +255,10 @@ func (w *world) healthy(nodes int) {
 		}
 		return now.Voting()
 	})
-	w.await("verify", true, func() error {
+	w.await("verify", false, func() error {
+		if err := w.AwaitIdle(w.ctx, limit); err != nil {
+			return err
+		}
 		m, err := w.askMaster()
 		if err != nil {
 			return err

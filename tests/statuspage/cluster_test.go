@@ -142,8 +142,11 @@ renew = "automatic"
 to = ["all"]
 certificate = "web"
 use = ["server"]
-END
-gnt-cluster verify`)
+END`)
+	if err := w.c.AwaitIdle(t.Context(), limit); err != nil {
+		t.Fatal(err)
+	}
+	w.admin("gnt-cluster", "verify")
 	w.visit(w.master())
 	w.says("#people", "alice")
 	w.says("#people", "root on all nodes")

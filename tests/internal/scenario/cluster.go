@@ -23,13 +23,13 @@ func FoundCluster(t *testing.T, s *machines.Set) {
 	}
 }
 
-// AwaitHealth waits until verify finds nothing wrong and all three nodes vote. It returns names,
-// roles and votes.
+// AwaitHealth waits until no work is pending. Then verify must find nothing wrong, and all three
+// nodes must vote. It returns names, roles and votes.
 func AwaitHealth(t *testing.T, master *machines.Machine) string {
 	t.Helper()
 	list := `gnt-node list --no-headers --separator=' ' -o name,role,voter | sed 's/\.example\.com//'`
-	master.Await(t, "[ $("+list+" | grep -c 'Y$') = 3 ]")
-	master.Await(t, "gnt-cluster verify")
+	master.MustWhenIdle(t, "gnt-cluster verify")
+	master.Must(t, "[ $("+list+" | grep -c 'Y$') = 3 ]")
 	lines := slices.Sorted(strings.Lines(master.Must(t, list)))
 	return strings.Join(lines, "")
 }

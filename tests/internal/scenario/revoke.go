@@ -29,7 +29,7 @@ func RevokePerson(t *testing.T, s *machines.Set) {
 	wantKeyGone(t, s, key)
 	outside.Await(t, "! systemctl is-active alice")
 	outside.Must(t, "systemctl is-active own && systemctl is-active bob && systemctl stop own bob")
-	master.Must(t, "gnt-cluster verify")
+	master.MustWhenIdle(t, "gnt-cluster verify")
 }
 
 // RevokeNode checks that the demotion of the third machine ends its session on the second one, and
@@ -48,7 +48,7 @@ func RevokeNode(t *testing.T, s *machines.Set) {
 	wantKeyGone(t, s, key)
 	demoted.Await(t, "! systemctl is-active demoted")
 	master.Must(t, "systemctl is-active master && systemctl stop master")
-	master.Must(t, "gnt-cluster verify")
+	master.MustWhenIdle(t, "gnt-cluster verify")
 
 	master.Must(t, "gnt-node promote "+demoted.Name)
 	AwaitHealth(t, master)

@@ -64,6 +64,6 @@ func TestReadOnlyRoot(t *testing.T) {
 		}
 	}
 	m.Must(t, m.Must(t, "noded check | sed -n 's/^ *remedy: //p' | grep -m 1 ReadWritePaths"))
-	m.Await(t, "gnt-cluster verify")
+	m.MustWhenIdle(t, "gnt-cluster verify")
 	m.Must(t, "ssh -F /dev/null -o BatchMode=yes -i alice node1.example.com true")
 }

@@ -32,7 +32,7 @@ func TestReleases(t *testing.T) {
 				t.Run(part.name, func(t *testing.T) {
 					w := openCluster(t, dir)
 					part.run(w)
-					w.awaitShell("node1", "gnt-cluster verify")
+					w.wantCleanVerify()
 				})
 			}
 		})
@@ -96,7 +96,7 @@ func switchAuthorize(w *world) {
 			w.runShell("node1", "ssh "+node+" true")
 		}
 		w.checkEcho(session)
-		w.awaitShell("node1", "gnt-cluster verify")
+		w.wantCleanVerify()
 	}
 }
 
@@ -127,4 +127,11 @@ func TestOpenConnectionsAreDecided(t *testing.T) {
 			check("with a session", 0)
 		})
 	}
+}
+
+// wantCleanVerify runs verify once, when no work is pending.
+func (w *world) wantCleanVerify() {
+	w.t.Helper()
+	must(w.t, w.AwaitIdle(w.t.Context(), limit))
+	w.runShell("node1", "gnt-cluster verify")
 }

@@ -38,7 +38,7 @@ func runOnDemand(t *testing.T, system machines.System) {
 	for _, m := range set.Machines[1:] {
 		m.Must(t, "noded join -", master.Must(t, "rolekey node add "+m.Name+".example.com"))
 	}
-	master.Await(t, "gnt-cluster verify")
+	master.MustWhenIdle(t, "gnt-cluster verify")
 	master.Must(t, "ssh-keygen -q -t ed25519 -N '' -f /root/alice && ssh-keygen -q -t ed25519 -N '' -f /root/bob && gnt-cluster admin add alice --ssh-key /root/alice.pub && gnt-cluster admin add bob --ssh-key /root/bob.pub")
 	for _, m := range set.Machines {
 		openConnections(t, master, m.Name, "root", "")
@@ -51,7 +51,7 @@ func runOnDemand(t *testing.T, system machines.System) {
 	if left := master.Must(t, "systemctl is-active 'root-*'"); left != strings.Repeat("active\n", 6) {
 		t.Errorf("root's connections:\n%s", left)
 	}
-	master.Await(t, "gnt-cluster verify")
+	master.MustWhenIdle(t, "gnt-cluster verify")
 }
 
 // openConnections opens a session and a connection without one, as units whose names begin with who.

@@ -54,7 +54,7 @@ func (w *world) followRecipes(t *testing.T) {
 		runSteps(t, p, "node3", w.client)
 	}
 	w.awaitServers(t)
-	w.awaitMaster(t, "gnt-cluster grants status && gnt-cluster verify")
+	w.master.MustWhenIdle(t, "gnt-cluster grants status && gnt-cluster verify")
 }
 
 // renewGrants replaces all certificates by changing their lifetime, and munge's key.
@@ -126,5 +126,5 @@ func (w *world) reloadExporter(t *testing.T) {
 	w.server.Must(t, "systemctl start "+unit)
 	w.applyGrants(t, 0, good)
 	w.awaitServers(t)
-	w.awaitMaster(t, "gnt-cluster grants status && gnt-cluster verify")
+	w.master.MustWhenIdle(t, "gnt-cluster grants status && gnt-cluster verify")
 }

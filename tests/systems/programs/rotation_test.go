@@ -86,7 +86,7 @@ func (w *world) checkRotated(t *testing.T, root, former string) {
 	for _, p := range w.listCertified() {
 		compareCell(t, p.name+" refuses the former root", p.rotation, w.askRefused(t, p, former))
 	}
-	w.awaitMaster(t, "gnt-cluster grants status && gnt-cluster verify")
+	w.master.MustWhenIdle(t, "gnt-cluster grants status && gnt-cluster verify")
 }
 
 // demoteCandidate: the rotation after a demotion runs by itself, and refuses no client meanwhile.

@@ -47,9 +47,16 @@ func (n node) awaitMetric(line string) {
 	n.Await(n.t, metrics+" | grep -x '"+line+"'")
 }
 
+// awaitIdle waits until the daemons of the only node have no pending work.
+func (n node) awaitIdle() {
+	n.t.Helper()
+	n.Await(n.t, `noded status --json | tee /dev/stderr | grep '"pending": \[\]'`)
+}
+
 func (n node) awaitHealthy() {
 	n.t.Helper()
-	n.Await(n.t, `out=$(gnt-cluster verify); code=$?; echo "$out"; test $code = 0 && grep -q 'unlock themselves with their TPM: node1' <<<"$out"`)
+	n.awaitIdle()
+	n.Must(n.t, `out=$(gnt-cluster verify); code=$?; echo "$out"; test $code = 0 && grep -q 'unlock themselves with their TPM: node1' <<<"$out"`)
 	n.Await(n.t, metrics+" | grep -cxE 'rolekey_tpm_(stale 0|enrolled 1)' | grep -x 2")
 }
 
@@ -153,7 +160,8 @@ func (n node) endEnrollment() {
 	n.Must(n.t, "rm "+credential)
 	n.Await(n.t, "! grep -x '"+sealed+"' /var/lib/rolekey/masterd/keyring")
 	n.awaitMetric("rolekey_tpm_enrolled 0")
-	n.Await(n.t, "gnt-cluster verify")
+	n.awaitIdle()
+	n.Must(n.t, "gnt-cluster verify")
 }
 
 func (n node) purgePackage() {
