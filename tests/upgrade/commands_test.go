@@ -24,6 +24,9 @@ func checkCommands(t *testing.T, r Release) {
 		for _, p := range append(programs, "devcluster") {
 			have = append(have, commands(t, bin, p)...)
 		}
+		if _, err := help(bin, []string{"rolekey", "ganeti"}); err == nil {
+			have = append(have, commands(t, bin, "rolekey ganeti")...)
+		}
 		r.compare(t, "commands", have)
 	}
 	for _, line := range r.lines(t, "commands") {

@@ -22,6 +22,12 @@ var laterPrinters = []string{
 	"gnt-cluster secret list --json", "gnt-cluster file list --json",
 }
 
+// level7Printers are those of the releases with scopes.
+var level7Printers = []string{
+	"gnt-cluster admin export --json", "gnt-cluster admin list --json --node node4", "gnt-cluster admin remove --json --dry-run alice",
+	"gnt-cluster grants show --json", "gnt-cluster remaining --json", "gnt-cluster suspended --json", "noded deny --json",
+}
+
 // document finds the JSON behind what is said on standard error.
 var document = regexp.MustCompile(`(?ms)^[[{].*`)
 
@@ -32,6 +38,9 @@ func (c *lab) printed() []string {
 	commands := printers
 	if c.hasPeople() {
 		commands = slices.Concat(printers, laterPrinters)
+	}
+	if c.hasScopes() {
+		commands = slices.Concat(commands, level7Printers)
 	}
 	for _, command := range commands {
 		c.await(command, func() error {
@@ -52,12 +61,12 @@ func (c *lab) printed() []string {
 }
 
 // parts lists a value's members, with the kind of each but null. What opcodes hold,
-// and which refusals there were, depends on what happened.
+// and which refusals there were, depends on what happened, and no_ganeti on the machine.
 func parts(name string, v any) (out []string) {
 	switch v := v.(type) {
 	case map[string]any:
 		for member, of := range v {
-			if member == "ops" || member == "refusals" {
+			if member == "ops" || member == "refusals" || member == "no_ganeti" {
 				of = nil
 			}
 			out = append(out, parts(name+"."+member, of)...)

@@ -13,8 +13,8 @@ const holdFile = "etc/rolekey/hold-feature-level"
 
 // TestRollback: a regular node has the file from before its upgrade. The level stays when all nodes
 // are upgraded, also when that node is dead and offline and the master changes. The earlier release
-// then takes over all that the new one has written. Meanwhile all that needs level 7 is refused. At
-// last the level rises, without a node of 0.2.0 that is offline.
+// then takes over all that the new one has written. Meanwhile a cluster of 0.2.0 refuses all that
+// needs level 7. At last the level rises, without a node of 0.2.0 that is offline.
 func TestRollback(t *testing.T) { forReleases(t, rollBack) }
 
 func rollBack(t *testing.T, from Release) {
@@ -23,19 +23,22 @@ func rollBack(t *testing.T, from Release) {
 	c.furnish()
 	c.write("node4", holdFile, "")
 	c.install("node4", c.newBin)
+	lacksLevel7 := c.hasPeople() && !c.hasScopes()
 	if from.Version == "0.1.0" {
 		c.holdAgainst("0.2.0")
-	} else {
+	} else if lacksLevel7 {
 		c.checkLevel7IsRefused() // by a master of the old release
 		c.checkLaterPathsAreNamed()
 	}
 	c.installAll(c.newBin, "node3", "node2", "node1")
 	c.shows("gnt-cluster info", "feature level held by:\n    - node4.example")
-	c.wantCleanVerify(fmt.Sprintf("the feature level is held at %d by /%s on node4.example", levels[from.Version], holdFile))
-	if c.hasPeople() {
+	if lacksLevel7 {
 		c.checkLevel7IsRefused()
 	}
-	c.holdWhileDead("node4")
+	if c.beganBelowNewestLevel() {
+		c.wantCleanVerify(fmt.Sprintf("the feature level is held at %d by /%s on node4.example", levels[from.Version], holdFile))
+		c.holdWhileDead("node4")
+	}
 	carol := c.changeAll()
 	backup := c.backUp("new.backup")
 
@@ -48,7 +51,7 @@ func rollBack(t *testing.T, from Release) {
 		c.wants("gnt-cluster", "admin", "remove", "carol", "--yes-do-it")
 	}
 
-	if !c.hasPeople() {
+	if !lacksLevel7 {
 		c.installAll(c.newBin, "node4", "node3", "node2", "node1")
 		c.endHold("node4")
 		return

@@ -16,12 +16,12 @@ import (
 )
 
 // levels are the newest feature levels that the releases know.
-var levels = map[string]int{"0.1.0": 3, "0.2.0": 6}
+var levels = map[string]int{"0.1.0": 3, "0.2.0": 6, "0.3.0": 7}
 
 // TestRollingUpgrade upgrades the nodes of a running cluster one by one while roles change.
-// Features of the new release stay off until all nodes are upgraded. A candidate that is then
-// downgraded refuses to take part, and returns when it is upgraded again. At last the new release
-// restores a backup of the old one.
+// Features of the new release stay off until all nodes are upgraded. If the level rises, a candidate
+// that is then downgraded refuses to take part, and returns when it is upgraded again. At last the
+// new release restores a backup of the old one.
 func TestRollingUpgrade(t *testing.T) { forReleases(t, rollUpgrade) }
 
 func rollUpgrade(t *testing.T, from Release) {
@@ -43,12 +43,21 @@ func rollUpgrade(t *testing.T, from Release) {
 	load.stop()
 	c.levelIs(cluster.FeatureLevel)
 	c.checkFurniture(c.names()...)
-	c.downgrade("node3")
+	if c.beganBelowNewestLevel() {
+		c.downgrade("node3")
+	}
 	c.wantCleanVerify()
 	from.compare(t, "json", c.printed())
 	c.useNewFeatures(digest)
 	c.restore(backup, digest)
 }
+
+// beganBelowNewestLevel reports whether this checkout knows a higher feature level than the
+// cluster's first release.
+func (c *lab) beganBelowNewestLevel() bool { return levels[c.from.Version] < cluster.FeatureLevel }
+
+// hasScopes reports whether the cluster's first release has feature level 7.
+func (c *lab) hasScopes() bool { return levels[c.from.Version] >= 7 }
 
 // settleRoles makes the first three nodes the candidates. On a slow machine node4 was among the
 // first to join.
