@@ -46,10 +46,12 @@ func (c *check) checkReleases() {
 		setRemedy(RepairNone, "install the newest release on %s, the master last", where)
 }
 
-var releaseForm = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^v?(\d+(?:\.\d+)+)(?:-(\d+)-g[0-9a-f]+)?`) })
+var releaseForm = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^v?(\d+(?:\.\d+)+)(?:-(\d+)-g[0-9a-f]+|(~))?`)
+})
 
-// parseRelease parses a release such as v1.4.2, or v1.4.2-7-g5cb99ee, which is seven commits
-// later. It returns nil for other forms.
+// parseRelease parses a release such as 1.4.2, v1.4.2-7-g5cb99ee, which is seven commits later, or
+// 1.4.2~rc1, which is earlier. It returns nil for other forms.
 func parseRelease(release string) (list []int) {
 	m := releaseForm().FindStringSubmatch(release)
 	if m == nil {
@@ -61,6 +63,9 @@ func parseRelease(release string) (list []int) {
 	}
 	for len(list) < 4 {
 		list = append(list, 0)
+	}
+	if m[3] != "" {
+		return append(list, -1)
 	}
 	later, _ := strconv.Atoi(cmp.Or(m[2], "0"))
 	return append(list, later)
