@@ -11,7 +11,8 @@ DAEMONS := noded masterd
 COMMANDS := gnt-cluster gnt-node gnt-job
 
 GO ?= go
-VERSION ?= $(shell git describe --tags --always --dirty --abbrev=12 2>/dev/null || echo devel)
+# Of the programs, the manuals and the packages. It comes from internal/buildinfo/VERSION.
+override VERSION := $(or $(VERSION),$(shell tools/install/package/version.sh),$(error the version of this source is unknown))
 LDFLAGS := -s -w -X rolekey/internal/buildinfo.version=$(VERSION)
 # Whatever compiles does it in this way, because Go then compiles each library once. Nothing here
 # depends on GOFLAGS of the machine.
@@ -240,7 +241,7 @@ stage: build
 	install -m 644 *.rst LICENSE docs/* $(EXAMPLES) "$(STAGE)$(DOCDIR)/"
 	sed -i -E 's,(<|image:: )(\.\./|docs/),\1,g; s,`([^`<]+) <tests/README.rst>`__,\1 (in the source: tests/README.rst),g' "$(STAGE)$(DOCDIR)"/*.rst
 	cd tools/ansible && find rolekey -type f -exec install -D -m 644 {} "$(abspath $(STAGE))$(PREFIX)/share/ansible/roles/{}" \;
-	tools/install/manpages.sh man "$(STAGE)$(PREFIX)/share/man" "$(STAGE)$(DOCDIR)/man"
+	tools/install/manpages.sh man "$(STAGE)$(PREFIX)/share/man" "$(STAGE)$(DOCDIR)/man" '$(VERSION)'
 	tools/install/completions.sh bin "$(STAGE)$(PREFIX)/share" rolekey $(COMMANDS)
 
 .PHONY: install
@@ -255,9 +256,9 @@ rpm: $(NFPM) ## Build the RPM package there.
 deb-client: $(NFPM) ## Build the Debian package for workstations there.
 rpm-client: $(NFPM) ## Build the RPM package for workstations there.
 deb rpm deb-client rpm-client:
-	@$(MAKE) -s stage STAGE=bin/packages/stage GOARCH= PREFIX=/usr SYSCONFDIR=/etc UNITDIR=/usr/lib/systemd/system DOCDIR=/usr/share/doc/rolekey >&2
+	@$(MAKE) -s stage VERSION='$(VERSION)' STAGE=bin/packages/stage GOARCH= PREFIX=/usr SYSCONFDIR=/etc UNITDIR=/usr/lib/systemd/system DOCDIR=/usr/share/doc/rolekey >&2
 	@$(BUILD) -ldflags '$(LDFLAGS)' -o bin/packages/stage/usr/sbin/rolekey ./tools/rolekey
-	@tools/install/package/build.sh rolekey$(findstring -client,$@) $(@:-client=) bin/packages/stage "$$($(GO) env GOARCH)" $(NFPM)
+	@tools/install/package/build.sh rolekey$(findstring -client,$@) $(@:-client=) bin/packages/stage "$$($(GO) env GOARCH)" $(NFPM) '$(VERSION)'
 
 .PHONY: uninstall
 uninstall: ## Remove what make install installed; configuration, keys and logs stay.

@@ -1,40 +1,63 @@
 // Package buildinfo returns the version of the running program. It is safe for concurrent
 // use.
+//
+// The file VERSION has the version of this source. If that ends in "dev", the time of the commit is
+// appended. tools/install/package/version.sh applies the same rule for the Makefile.
 package buildinfo
 
-import "runtime/debug"
+import (
+	_ "embed"
+	"runtime/debug"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
 
-// version is set by the Makefile:
-// -ldflags "-X rolekey/internal/buildinfo.version=$(git describe ...)".
+// version is set by the Makefile: -ldflags "-X rolekey/internal/buildinfo.version=$(VERSION)".
 var version string
 
-// Version returns the version from the build, or the version or revision that the Go tool
-// recorded, or "devel".
+//go:embed VERSION
+var sourceVersion string
+
+// archiveTime is the time of the commit in seconds since 1970, if "git archive" wrote this source.
+//
+//go:embed archivetime
+var archiveTime string
+
+// Version returns the version that the Makefile set, or else that of the source.
 func Version() string {
 	if version != "" {
 		return version
 	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "devel"
-	}
-	return fromInfo(info)
+	return ownSourceVersion()
 }
 
-func fromInfo(info *debug.BuildInfo) string {
-	if v := info.Main.Version; v != "" && v != "(devel)" {
+var ownSourceVersion = sync.OnceValue(func() string {
+	var settings []debug.BuildSetting
+	if info, ok := debug.ReadBuildInfo(); ok {
+		settings = info.Settings
+	}
+	return formatVersion(sourceVersion, findCommitTime(archiveTime, settings))
+})
+
+// findCommitTime returns the time that git or the Go tool recorded, or zero.
+func findCommitTime(archived string, settings []debug.BuildSetting) time.Time {
+	if seconds, err := strconv.ParseInt(strings.TrimSpace(archived), 10, 64); err == nil {
+		return time.Unix(seconds, 0)
+	}
+	for _, s := range settings {
+		if at, err := time.Parse(time.RFC3339, s.Value); s.Key == "vcs.time" && err == nil {
+			return at
+		}
+	}
+	return time.Time{}
+}
+
+func formatVersion(file string, committed time.Time) string {
+	v := strings.TrimSpace(file)
+	if !strings.HasSuffix(v, "dev") || committed.IsZero() {
 		return v
 	}
-	settings := map[string]string{}
-	for _, s := range info.Settings {
-		settings[s.Key] = s.Value
-	}
-	rev := settings["vcs.revision"]
-	if len(rev) < 12 {
-		return "devel"
-	}
-	if settings["vcs.modified"] == "true" {
-		return "devel-" + rev[:12] + "-dirty"
-	}
-	return "devel-" + rev[:12]
+	return v + "." + committed.UTC().Format("20060102150405")
 }

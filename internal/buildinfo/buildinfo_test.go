@@ -8,24 +8,22 @@ import (
 	"testing"
 )
 
-func TestFromInfo(t *testing.T) {
-	rev := debug.BuildSetting{Key: "vcs.revision", Value: "0123456789abcdef"}
-	dirty := debug.BuildSetting{Key: "vcs.modified", Value: "true"}
-	cases := []struct {
-		main     string
-		settings []debug.BuildSetting
-		want     string
+func TestVersionOfSource(t *testing.T) {
+	const unwritten = "$Format:%ct$\n"
+	recorded := []debug.BuildSetting{{Key: "vcs.revision", Value: "0123456789abcdef"}, {Key: "vcs.time", Value: "2026-12-26T21:30:00Z"}}
+	for _, c := range []struct {
+		file, archived string
+		settings       []debug.BuildSetting
+		want           string
 	}{
-		{"v1.2.3", nil, "v1.2.3"},
-		{"(devel)", nil, "devel"},
-		{"", []debug.BuildSetting{rev}, "devel-0123456789ab"},
-		{"(devel)", []debug.BuildSetting{rev, dirty}, "devel-0123456789ab-dirty"},
-		{"", []debug.BuildSetting{{Key: "vcs.revision", Value: "short"}}, "devel"},
-	}
-	for _, c := range cases {
-		got := fromInfo(&debug.BuildInfo{Main: debug.Module{Version: c.main}, Settings: c.settings})
-		if got != c.want {
-			t.Errorf("main %q, settings %v: %q, want %q", c.main, c.settings, got, c.want)
+		{"0.4.0~dev\n", unwritten, recorded, "0.4.0~dev.20261226213000"},
+		{"0.4.0~dev\n", "1800000000\n", recorded, "0.4.0~dev.20270115080000"}, // the archive lies in another repository
+		{"0.4.0~dev\n", unwritten, nil, "0.4.0~dev"},
+		{"0.4.0~rc1\n", unwritten, recorded, "0.4.0~rc1"},
+		{"0.4.0\n", "1800000000\n", recorded, "0.4.0"},
+	} {
+		if got := formatVersion(c.file, findCommitTime(c.archived, c.settings)); got != c.want {
+			t.Errorf("%q, archived %q, %v: %q, want %q", c.file, c.archived, c.settings, got, c.want)
 		}
 	}
 }

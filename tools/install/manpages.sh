@@ -1,9 +1,9 @@
 #!/bin/bash
-# Installs the man pages SRC/NAME.SECTION.rst: as troff below MANDIR where
-# docutils is installed, else as they are into DOCDIR, and says so.
+# Installs the man pages SRC/NAME.SECTION.rst with their VERSION: as troff below MANDIR where
+# docutils is installed, else as text into DOCDIR, and says so.
 set -euo pipefail
 
-src=${1:?usage: manpages.sh SRC MANDIR DOCDIR} mandir=${2:?} docdir=${3:?}
+src=${1:?usage: manpages.sh SRC MANDIR DOCDIR VERSION} mandir=${2:?} docdir=${3:?} version=${4:?}
 
 rst2man=
 for name in rst2man rst2man.py; do
@@ -15,8 +15,12 @@ done
 
 pages=("$src"/*.[0-9].rst)
 [ -e "${pages[0]}" ] || { echo "manpages: no pages in $src" >&2; exit 1; }
-for page in "${pages[@]}"; do
-	name=$(basename "$page" .rst)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+for original in "${pages[@]}"; do
+	name=$(basename "$original" .rst)
+	page=$work/$name.rst
+	sed "/^:Manual group:/a :Version: $version" "$original" >"$page"
 	if [ -n "$rst2man" ]; then
 		dir=$mandir/man${name##*.}
 		install -d "$dir"

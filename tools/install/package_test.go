@@ -23,9 +23,9 @@ func in(t *testing.T, dir, name string, args ...string) string {
 	return strings.TrimSpace(out.String())
 }
 
-// TestPackageFromClone: two clones in different folders make the same package, byte for byte.
-// What it contains, and what `make install` installs, runs without the clone.
-func TestPackageFromClone(t *testing.T) {
+// requirePackaging skips the test unless it can build packages, and returns the top of this checkout.
+func requirePackaging(t *testing.T) string {
+	t.Helper()
 	if _, err := os.Stat("../../.git"); testing.Short() || err != nil {
 		t.Skip("SKIP: takes long, and needs git's data")
 	}
@@ -34,22 +34,36 @@ func TestPackageFromClone(t *testing.T) {
 			t.Skip("SKIP:", err)
 		}
 	}
-	root := in(t, ".", "git", "rev-parse", "--show-toplevel")
+	return in(t, ".", "git", "rev-parse", "--show-toplevel")
+}
+
+// fetchSource runs a script in an empty folder, with the checkout as $1, and returns the folder. The
+// tools that the checkout has built are shared.
+func fetchSource(t *testing.T, root, script string) string {
+	t.Helper()
+	dir := t.TempDir()
+	in(t, dir, "bash", "-euo", "pipefail", "-c", script+`; ln -s "$1/.cache" .cache`, "bash", root)
+	return dir
+}
+
+const cloneScript = `git clone -q "file://$1" .`
+
+// TestPackageFromClone: two clones in different folders make the same package, byte for byte.
+// What it contains, and what `make install` installs, runs without the clone.
+func TestPackageFromClone(t *testing.T) {
+	root := requirePackaging(t)
 	installed, unpacked := t.TempDir(), t.TempDir()
 	var first []byte
+	var version string
 	for _, mask := range []string{"022", "077"} {
-		clone := filepath.Join(t.TempDir(), "clone")
-		in(t, root, "git", "clone", "-q", "file://"+root, clone)
-		if err := os.Symlink(filepath.Join(root, ".cache"), filepath.Join(clone, ".cache")); err != nil {
-			t.Fatal(err)
-		}
+		clone := fetchSource(t, root, cloneScript)
 		deb := filepath.Join(clone, in(t, clone, "sh", "-c", "umask "+mask+"; make -s deb PROGRAMS=rolekey"))
 		content, err := os.ReadFile(deb)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if first == nil {
-			first = content
+			first, version = content, in(t, clone, "dpkg-deb", "-f", deb, "Version")
 			in(t, clone, "make", "-s", "install", "PROGRAMS=rolekey", "DESTDIR="+installed)
 			in(t, clone, "dpkg-deb", "-x", deb, unpacked)
 		} else if !bytes.Equal(first, content) {
@@ -60,46 +74,70 @@ func TestPackageFromClone(t *testing.T) {
 		}
 	}
 	for _, dir := range []string{installed, unpacked} {
-		if v := in(t, "/", filepath.Join(dir, "usr/sbin/noded"), "--version"); !strings.HasPrefix(v, "noded ") {
-			t.Errorf("noded --version: %s", v)
+		checkInstalledVersion(t, dir, version)
+	}
+}
+
+// TestPackageWithoutGit: a source without git's data makes packages, in which everything has the
+// same version.
+func TestPackageWithoutGit(t *testing.T) {
+	root := requirePackaging(t)
+	t.Run("archive", func(t *testing.T) {
+		want := in(t, fetchSource(t, root, cloneScript), versionScript)
+		checkDeb(t, fetchSource(t, root, `git -C "$1" archive HEAD | tar -x`), want)
+	})
+	t.Run("copy", func(t *testing.T) {
+		dir := fetchSource(t, root, cloneScript+"; rm -rf .git")
+		checkDeb(t, dir, in(t, dir, versionScript))
+	})
+	t.Run("version of the packager", func(t *testing.T) {
+		const version = "9.8.7+local1"
+		dir := fetchSource(t, root, `git -C "$1" archive HEAD | tar -x`)
+		rpm := in(t, dir, "make", "-s", "rpm", "PROGRAMS=rolekey", "VERSION="+version)
+		if !strings.HasPrefix(filepath.Base(rpm), "rolekey-"+version+".") {
+			t.Errorf("the package is %s", rpm)
+		}
+		if _, err := exec.LookPath("rpm"); err == nil {
+			if got := in(t, dir, "rpm", "--dbpath", t.TempDir(), "-qp", "--queryformat", "%{VERSION}", rpm); got != version {
+				t.Errorf("rpm reads the version %s", got)
+			}
+		}
+		checkDeb(t, dir, version, "VERSION="+version)
+	})
+}
+
+// checkDeb builds the Debian package in a source, and compares all that names its version.
+func checkDeb(t *testing.T, source, want string, settings ...string) {
+	t.Helper()
+	deb := in(t, source, "make", append([]string{"-s", "deb", "PROGRAMS=rolekey"}, settings...)...)
+	if got := in(t, source, "dpkg-deb", "-f", deb, "Version"); got != want {
+		t.Errorf("the package has the version %s, want %s", got, want)
+	}
+	unpacked := t.TempDir()
+	in(t, source, "dpkg-deb", "-x", deb, unpacked)
+	checkInstalledVersion(t, unpacked, want)
+}
+
+// checkInstalledVersion checks the program and the manuals below a folder.
+func checkInstalledVersion(t *testing.T, dir, want string) {
+	t.Helper()
+	if got := in(t, "/", filepath.Join(dir, "usr/sbin/noded"), "--version"); got != "noded "+want {
+		t.Errorf("noded --version prints %q, want %s", got, want)
+	}
+	titles := in(t, dir, "sh", "-c", `zcat -f usr/share/man/man*/* | grep '^\.TH '`)
+	for title := range strings.Lines(titles) {
+		if !strings.Contains(title, ` "`+want+`" `) {
+			t.Errorf("a manual lacks the version %s: %s", want, title)
 		}
 	}
 }
 
-// TestPackageVersions: each version is higher than the ones before it.
-func TestPackageVersions(t *testing.T) {
-	if _, err := exec.LookPath("dpkg"); err != nil {
-		t.Skip("SKIP:", err)
-	}
-	script, err := filepath.Abs("package/version.sh")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, last := t.TempDir(), "0.1.0"
-	in(t, dir, "git", "init", "-q")
-	for _, step := range []struct{ heading, tag, want string }{
-		{"0.2.0 (unreleased)", "", "0.2.0~2"},
-		{"0.2.0 (unreleased)", "v0.2.0-rc.1", "0.2.0~rc.1"},
-		{"0.2.0 (unreleased)", "", "0.2.0~rc.1+1."},
-		{"0.2.0 (2026-12-24)", "v0.2.0", "0.2.0"},
-		{"0.3.0 (unreleased)", "", "0.2.0+1."},
-		{"0.3.0 (2027-01-01)", "v0.3.0", "0.3.0"},
-	} {
-		if err := os.WriteFile(filepath.Join(dir, "CHANGELOG.rst"), []byte(step.heading+"\n"), 0o600); err != nil {
-			t.Fatal(err)
+// TestPackageRefusesVersion: no package is made with a version that its format does not allow.
+func TestPackageRefusesVersion(t *testing.T) {
+	for _, c := range [][2]string{{"deb", "v1.2"}, {"deb", "1.2-"}, {"deb", "1.2_3"}, {"rpm", "1.2-3"}} {
+		out, err := exec.Command("package/build.sh", "rolekey", c[0], t.TempDir(), "amd64", "false", c[1]).CombinedOutput()
+		if err == nil || !strings.Contains(string(out), "VERSION="+c[1]+": the version of a package") {
+			t.Errorf("%s of version %s: %v\n%s", c[0], c[1], err, out)
 		}
-		in(t, dir, "git", "add", ".")
-		in(t, dir, "git", "commit", "-q", "--allow-empty", "-m", "change")
-		if step.tag != "" {
-			in(t, dir, "git", "tag", step.tag)
-		}
-		version := in(t, dir, script)
-		if !strings.HasPrefix(version, step.want) || step.tag != "" && version != step.want {
-			t.Errorf("version %s, want %s", version, step.want)
-		}
-		if exec.Command("dpkg", "--compare-versions", last, "lt", version).Run() != nil {
-			t.Errorf("%s is not higher than %s", version, last)
-		}
-		last = version
 	}
 }

@@ -1,11 +1,19 @@
 #!/bin/bash
-# build.sh NAME deb|rpm STAGE ARCH NFPM: makes the package NAME of the files below STAGE and prints its path.
+# build.sh NAME deb|rpm STAGE ARCH NFPM VERSION: makes the package NAME of the files below STAGE and prints its path.
 # Nothing in it depends on the time or the place of the build.
 set -euo pipefail
 name=$1 format=$2 stage=$3 nfpm=$5
 here=$(dirname "$0") out=bin/packages
-ARCH=$4 VERSION=$("$here/version.sh") SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+ARCH=$4 VERSION=$6 SOURCE_DATE_EPOCH=$("$here/sourcetime.sh")
 export ARCH VERSION SOURCE_DATE_EPOCH
+
+# nfpm would change such a version, or make a package that cannot be installed.
+form='^[0-9][0-9A-Za-z.+~]*$'
+[ "$format" = rpm ] || form='^[0-9][0-9A-Za-z.+~]*(-[0-9A-Za-z.+~]+)?$'
+if ! [[ $VERSION =~ $form ]]; then
+	echo "VERSION=$VERSION: the version of a package begins with a digit, and has only letters, digits and . + ~" >&2
+	exit 1
+fi
 
 "$here/arrange.sh" "$name" "$format" "$stage"
 
