@@ -5,6 +5,5 @@
 // it, and nodes that meet the state of a later release. Each release is built once from the
 // history of this repository, below .cache. Without the history those tests are skipped.
 //
-// After a release, add it to releases, write its noded.toml and masterd.toml with all keys to
-// testdata/VERSION, and run released.sh VERSION.
+// "After a release" in tests/README.rst says how to add one.
 package upgrade

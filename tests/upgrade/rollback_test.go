@@ -119,12 +119,7 @@ func (c *lab) failOverAndHold(holder string) {
 	c.wants("gnt-cluster", "info")
 	next := slices.DeleteFunc([]string{"node1", "node2"}, func(n string) bool { return n == c.master() })[0]
 	before := len(c.read(next, masterdLog))
-	c.await("a failover to "+next, func() error {
-		if c.master() == next {
-			return nil
-		}
-		return c.failIfRefused(committed(c.try("gnt-cluster", "master-failover", "--to", next)))
-	})
+	c.failOverTo(next)
 	c.await("the decision of "+next, func() error {
 		for line := range strings.Lines(c.read(next, masterdLog)[before:]) {
 			if lacks(line, "the feature level stays", holder) == nil {
@@ -134,6 +129,17 @@ func (c *lab) failOverAndHold(holder string) {
 		return fmt.Errorf("its log does not say that %s holds the level", holder)
 	})
 	c.levelIs(levels[c.from.Version])
+}
+
+// failOverTo makes a node the master, unless it is.
+func (c *lab) failOverTo(next string) {
+	c.t.Helper()
+	c.await("a failover to "+next, func() error {
+		if c.master() == next {
+			return nil
+		}
+		return c.failIfRefused(committed(c.try("gnt-cluster", "master-failover", "--to", next)))
+	})
 }
 
 // changeAll has the new release write each kind of state that the cluster has. It returns the SSH
