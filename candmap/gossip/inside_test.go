@@ -3,6 +3,8 @@ package gossip
 import (
 	"bytes"
 	"context"
+	"crypto/aes"
+	"crypto/cipher"
 	"errors"
 	"io"
 	"net"
@@ -22,6 +24,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/memnet"
+	"rolekey/internal/safetext"
 )
 
 func TestMailboxIsNewestFirst(t *testing.T) {
@@ -112,6 +115,7 @@ func TestLogLines(t *testing.T) {
 		"[WARN] memberlist: b":        {zapcore.WarnLevel, "b"},
 		"[INFO] memberlist: c":        {zapcore.InfoLevel, "c"},
 		"[what] d":                    {zapcore.InfoLevel, "[what] d"},
+		"g\nh\x1b":                    {zapcore.InfoLevel, safetext.Line("g\nh\x1b")},
 		"e]":                          {zapcore.InfoLevel, "e]"},
 		strings.Repeat("ü", maxLine):  {zapcore.InfoLevel, strings.Repeat("ü", maxLine/2) + "…"},
 		"[ERR] Failed to shutdown: f": {zapcore.WarnLevel, "Failed to shutdown: f"},
@@ -149,6 +153,7 @@ func wire(t *testing.T) (tr *transport, other *memnet.Host, at netip.AddrPort, n
 	if err != nil {
 		t.Fatal(err)
 	}
+	tr.start()
 	return tr, n.Host(ct.Addr(2)), at, n
 }
 
@@ -195,7 +200,7 @@ func TestStreamReadsAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		go func() { _, _ = conn.Write([]byte{typeEncrypt, 0, 16, 0, 1}) }()
+		go func() { _, _ = conn.Write([]byte{typeLabel, 1, label[0], typeEncrypt, 0, 16, 0, 1}) }()
 		got, err := io.Copy(io.Discard, <-tr.StreamCh())
 		if got != 0 || err == nil {
 			t.Errorf("read %d bytes, %v", got, err)
@@ -230,6 +235,20 @@ func TestShutdownEndsDials(t *testing.T) {
 	})
 }
 
+// sealUserPacket returns an authentic packet of this size.
+func sealUserPacket(t *testing.T, size int) []byte {
+	block, err := aes.NewCipher(ringKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	gcm, err := cipher.NewGCMWithRandomNonce(block)
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain := bytes.Repeat([]byte{typeUser}, size-labelOverhead-cryptoOverhead)
+	return gcm.Seal([]byte{typeLabel, 1, label[0], cryptoVersion}, nil, plain, []byte(label))
+}
+
 func TestPacketsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		tr, other, at, n := wire(t)
@@ -238,9 +257,7 @@ func TestPacketsAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, size := range []int{maxPacket + 1, 0, maxPacket} {
-			packet := make([]byte, size)
-			copy(packet, []byte{typeLabel, 1, label[0], cryptoVersion})
+		for _, packet := range [][]byte{sealUserPacket(t, maxPacket+1), nil, sealUserPacket(t, maxPacket)} {
 			if _, err := from.WriteTo(packet, net.UDPAddrFromAddrPort(at)); err != nil {
 				t.Fatal(err)
 			}
@@ -263,6 +280,10 @@ func TestMembersAreBounded(t *testing.T) {
 	}
 	if m.room(cluster.UUID{1, 1, 1}) != nil || m.room(cluster.UUID{1, 1, 2}) == nil {
 		t.Error("a known one must fit, a new one must not")
+	}
+	delete(m.table, cluster.UUID{1, 1, 1})
+	if m.room(cluster.UUID{1, 1, 2}) != nil || m.room(cluster.UUID{1, 1, 3}) == nil {
+		t.Error("a member that is admitted must take a place, even if it is never alive")
 	}
 }
 

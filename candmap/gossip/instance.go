@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"fmt"
-	"log"
 	"net/netip"
 	"slices"
 	"sync"
@@ -58,6 +57,7 @@ func open(g *Gossip, keys [][]byte) (*instance, error) {
 		return nil, fmt.Errorf("open gossip: %w", err)
 	}
 	inst.list = list
+	t.start()
 	wake.ShiftTicks() // memberlist has just started its tickers
 	return inst, nil
 }
@@ -79,7 +79,7 @@ func (i *instance) config() *memberlist.Config {
 	c.Keyring = i.ring
 	c.Delegate, c.Events, c.Alive = d, d, d
 	c.DNSConfigPath = "" // never read: only addresses are joined
-	c.Logger = log.New(newLogWriter(i.g), "", 0)
+	c.Logger = i.transport.log
 	return c
 }
 

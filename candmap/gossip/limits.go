@@ -39,6 +39,13 @@ const (
 	leaveTimeout  = 2 * time.Second
 )
 
+// Limits of the suspicions and indirect pings that memberlist sees. It starts a timer for each,
+// and keeps that of a suspicion for minutes, even if the node refutes it.
+const (
+	timersPerSec = 200
+	timersAtOnce = maxMembers
+)
+
 // retransmits, multiplied by the decimal logarithm of the number of members, is how often
 // each node sends an announcement. With memberlist's default of 4, one in sixty
 // announcements would miss a node of fifty until the next push/pull.

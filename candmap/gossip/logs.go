@@ -6,6 +6,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"golang.org/x/time/rate"
+
+	"rolekey/internal/safetext"
 )
 
 // maxLine limits a line of memberlist's log, which may quote data of peers.
@@ -60,7 +62,7 @@ func splitLine(line string) (zapcore.Level, string) {
 	if len(line) > maxLine {
 		line = strings.ToValidUTF8(line[:maxLine], "") + "…"
 	}
-	return level, line
+	return level, safetext.Line(line)
 }
 
 // reportSuspicious logs the counters of suspicious messages if they have changed.

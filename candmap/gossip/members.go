@@ -59,13 +59,18 @@ func (m *members) set(n *memberlist.Node, s State) {
 	m.table[id] = Member{Node: id, Addr: addrOf(n), Version: version, State: s}
 }
 
-// room returns an error if the table is full.
+// room reserves a place in the table, or returns an error if the table is full. memberlist also
+// keeps members that it never reports as alive.
 func (m *members) room(id cluster.NodeID) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, known := m.table[id]; !known && len(m.table) >= maxMembers {
+	if _, known := m.table[id]; known {
+		return nil
+	}
+	if len(m.table) >= maxMembers {
 		return errors.New("admit member: too many members while this node has no roster")
 	}
+	m.table[id] = Member{Node: id, State: StateGone}
 	return nil
 }
 

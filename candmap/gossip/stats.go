@@ -20,8 +20,8 @@ type Stats struct {
 	Refused uint64 // announcements not queued: too large, or proving nothing
 
 	Strangers uint64 // members refused: not in the roster, or at another address
-	Streams   uint64 // streams refused: too many at once, or a message that is too large
-	Packets   uint64 // packets refused: larger than peers send, or compressed
+	Streams   uint64 // streams refused: too many at once, or a message that the filter refuses
+	Packets   uint64 // packets refused: not of a size or form that nodes send, or too many suspicions
 	Lines     uint64 // suppressed lines of memberlist's log
 }
 

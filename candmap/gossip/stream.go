@@ -35,7 +35,7 @@ func (s *stream) Read(p []byte) (int, error) {
 		msg, err := s.receive()
 		if s.err = err; err == nil {
 			s.msg, s.err = msg, io.EOF
-		} else if !errors.Is(s.err, io.EOF) {
+		} else if !errors.Is(err, io.EOF) && !errors.Is(err, errNoKey) {
 			s.t.g.count.streams.Add(1)
 		}
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net"
 	"net/netip"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/time/rate"
 )
 
 // transport carries the packets and streams of memberlist. It adds limits that
@@ -21,6 +23,8 @@ type transport struct {
 	g       *Gossip
 	ring    *memberlist.Keyring
 	memory  *semaphore.Weighted // bytes of streams' messages
+	timers  *rate.Limiter       // that messages can make memberlist start
+	log     *log.Logger         // shared with memberlist
 	at      netip.AddrPort      // the advertised address
 	streams net.Listener
 	packets net.PacketConn
@@ -54,13 +58,20 @@ func listen(g *Gossip, at netip.AddrPort, ring *memberlist.Keyring) (*transport,
 	}
 	t := &transport{
 		g: g, ring: ring, memory: semaphore.NewWeighted(allStreams), at: at, streams: streams, packets: packets,
+		timers: rate.NewLimiter(timersPerSec, timersAtOnce), log: log.New(newLogWriter(g), "", 0),
 		packetCh: make(chan *memberlist.Packet), streamCh: make(chan net.Conn), lost: make(chan struct{}),
 		open: map[*stream]struct{}{}, from: map[netip.Addr]int{},
 	}
 	t.ctx, t.stop = context.WithCancel(context.Background())
+	return t, nil
+}
+
+// start begins to pass messages on. memberlist must have registered this node by then. If a
+// message about this node came first, memberlist could drop the node from its own table, and
+// would panic when it next updates the metadata or leaves.
+func (t *transport) start() {
 	t.wg.Go(t.acceptStreams)
 	t.wg.Go(t.readPackets)
-	return t, nil
 }
 
 // FinalAdvertiseAddr implements memberlist.Transport.
@@ -158,7 +169,10 @@ func (t *transport) readPackets() {
 			}
 			continue
 		}
-		if n == 0 || n > maxPacket || !vetPacket(t.ring, buf[:n]) {
+		if err := t.vetPacket(buf[:n]); errors.Is(err, errNoKey) {
+			t.log.Printf("[WARN] packet refused: %v from=%s", err, from)
+			continue
+		} else if err != nil {
 			t.g.count.packets.Add(1)
 			continue
 		}

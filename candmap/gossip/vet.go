@@ -8,39 +8,48 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/hashicorp/memberlist"
 )
 
+// memberlist trusts whoever has the gossip key, and a panic in one of its goroutines ends the
+// daemon. So it sees a message only after this filter has decrypted it, and has found that it
+// has a form that nodes send.
+
 // Types of memberlist's messages, which begin with them.
 const (
-	typePing      = 0
-	typeAck       = 2
-	typePushPull  = 6
-	typeCompound  = 7
-	typeUser      = 8
-	typeCompress  = 9
-	typeEncrypt   = 10
-	typeCRC       = 12
-	typeError     = 13
-	typeLabel     = 244
-	crcHeader     = 5
-	cryptoVersion = 1 // of encrypted messages; 0 is for versions of memberlist without labels
-	nonceSize     = 12
+	typePing         = 0
+	typeIndirectPing = 1
+	typeAck          = 2
+	typeSuspect      = 3
+	typeAlive        = 4
+	typeDead         = 5
+	typePushPull     = 6
+	typeCompound     = 7
+	typeUser         = 8
+	typeEncrypt      = 10
+	typeNack         = 11
+	typeCRC          = 12
+	typeError        = 13
+	typeLabel        = 244
+	crcHeader        = 5
+	cryptoVersion    = 1 // of encrypted messages; 0 is for versions of memberlist without labels
+	nonceSize        = 12
 )
 
-// errOversized refuses a message that could make memberlist use a hundred times the
-// memory that the sender needs. memberlist decompresses up to 40 MiB, and allocates
-// memory for the claimed size of a message. Everybody with a gossip key could exploit
-// that, and everybody without one as far as decryption. So all messages are checked
-// before memberlist sees them. Nodes of a cluster send nothing compressed.
-var errOversized = errors.New("the message is compressed, or claims to be larger than it is")
+// Reasons to refuse a message. A node that missed a change of the key causes errNoKey, so that
+// is logged and not counted as suspicious.
+var (
+	errNoKey  = errors.New("no gossip key of this node decrypts the message")
+	errForm   = errors.New("the message has a form that no node sends")
+	errTimers = errors.New("too many suspicions and indirect pings")
+)
 
-// decrypt decrypts a message of memberlist without changing it. It returns nil if no key
-// fits; memberlist then reports the error.
-func decrypt(ring *memberlist.Keyring, b, label []byte) []byte {
-	if len(b) < 1+nonceSize {
-		return nil
+// decrypt decrypts a message of memberlist without changing it. The result may be empty.
+func decrypt(ring *memberlist.Keyring, b, label []byte) ([]byte, error) {
+	if len(b) < 1+nonceSize || b[0] != cryptoVersion {
+		return nil, errForm
 	}
 	for _, key := range ring.GetKeys() {
 		block, err := aes.NewCipher(key)
@@ -52,23 +61,43 @@ func decrypt(ring *memberlist.Keyring, b, label []byte) []byte {
 			continue
 		}
 		if plain, err := gcm.Open(nil, b[1:1+nonceSize], b[1+nonceSize:], label); err == nil {
-			return plain
+			return plain, nil
 		}
+	}
+	return nil, errNoKey
+}
+
+// vetForm checks a decrypted message, and returns how many timers it can make memberlist start.
+type vetForm func(plain []byte) (timers int, ok bool)
+
+// vetMessage returns nil if memberlist may see an encrypted message.
+func (t *transport) vetMessage(b, label []byte, vet vetForm) error {
+	plain, err := decrypt(t.ring, b, label)
+	if err != nil {
+		return err
+	}
+	timers, ok := vet(plain)
+	if !ok {
+		return errForm
+	}
+	if timers > 0 && !t.timers.AllowN(time.Now(), timers) {
+		return errTimers
 	}
 	return nil
 }
 
-// vetPacket reports whether memberlist may see a packet.
-func vetPacket(ring *memberlist.Keyring, b []byte) bool {
-	b, name, err := memberlist.RemoveLabelHeaderFromPacket(b)
-	if err != nil || name != label || len(b) == 0 || b[0] != cryptoVersion {
-		return false
+// vetPacket returns nil if memberlist may see a packet.
+func (t *transport) vetPacket(packet []byte) error {
+	b, name, err := memberlist.RemoveLabelHeaderFromPacket(packet)
+	if err != nil || name != label || len(packet) > maxPacket {
+		return errForm
 	}
-	plain := decrypt(ring, b, []byte(name))
-	if plain == nil {
-		return true
-	}
-	if len(plain) > crcHeader && plain[0] == typeCRC {
+	return t.vetMessage(b, []byte(label), vetPacketForm)
+}
+
+// vetPacketForm accepts an optional checksum, and then one part or a compound of parts.
+func vetPacketForm(plain []byte) (timers int, ok bool) {
+	if len(plain) >= crcHeader && plain[0] == typeCRC {
 		plain = plain[crcHeader:]
 	}
 	if len(plain) > 0 && plain[0] == typeCompound {
@@ -78,68 +107,89 @@ func vetPacket(ring *memberlist.Keyring, b []byte) bool {
 }
 
 // vetParts checks a compound message: the number of parts, their lengths, the parts.
-func vetParts(b []byte) bool {
-	if len(b) == 0 || len(b) < 1+2*int(b[0]) {
-		return false
+func vetParts(b []byte) (timers int, ok bool) {
+	if len(b) == 0 || b[0] == 0 || len(b) < 1+2*int(b[0]) {
+		return 0, false
 	}
 	sizes, parts := b[1:1+2*int(b[0])], b[1+2*int(b[0]):]
 	for ; len(sizes) > 0; sizes = sizes[2:] {
 		n := int(binary.BigEndian.Uint16(sizes))
-		if n > len(parts) || !vetPart(parts[:n]) {
-			return false
+		if n > len(parts) {
+			return 0, false
 		}
-		parts = parts[n:]
+		more, ok := vetPart(parts[:n])
+		if !ok {
+			return 0, false
+		}
+		timers, parts = timers+more, parts[n:]
 	}
-	return true
+	return timers, len(parts) == 0
 }
 
-func vetPart(b []byte) bool {
-	if len(b) == 0 || b[0] == typeCompound || b[0] == typeCompress {
-		return false
+func vetPart(b []byte) (timers int, ok bool) {
+	if len(b) == 0 {
+		return 0, false
 	}
-	if b[0] == typeUser {
-		return true // its size is checked later, and then its signatures
+	switch b[0] {
+	case typeUser:
+		return 0, true // its size is checked later, and then its signatures
+	case typePing, typeAck, typeNack, typeAlive, typeDead:
+		return 0, isRecord(b[1:])
+	case typeIndirectPing, typeSuspect:
+		return 1, isRecord(b[1:])
 	}
-	_, ok := skip(b[1:], 0)
-	return ok
+	return 0, false
+}
+
+func isRecord(b []byte) bool {
+	_, rest, ok := readRecord(b)
+	return ok && len(rest) == 0
 }
 
 // leastState is less than the encoded size of one member's state in a push/pull.
 // memberlist allocates 140 bytes for each, and the data that they refer to.
 const leastState = 64
 
-// vetStream reports whether memberlist may see the message of a stream.
-func vetStream(plain []byte) bool {
+// vetStreamForm accepts the requests and the answers of streams.
+func vetStreamForm(plain []byte) (timers int, ok bool) {
 	if len(plain) == 0 {
-		return false
+		return 0, false
 	}
-	body := plain[1:]
 	switch plain[0] {
 	case typePing, typeAck, typeError:
-		rest, ok := skip(body, 0)
-		return ok && len(rest) == 0 && len(plain) <= maxPacket
+		return 0, isRecord(plain[1:])
 	case typePushPull:
-		head, states, ok := numbers(body)
-		if !ok || head["Nodes"] > uint64(len(states)/leastState) {
-			return false
-		}
-		for range head["Nodes"] {
-			if states, ok = skip(states, 0); !ok {
-				return false
-			}
-		}
-		return head["UserStateLen"] == uint64(len(states))
+		return vetPushPull(plain[1:])
 	}
-	return false
+	return 0, false
 }
 
-// receive reads the one message of a stream: an optional label, the type, a size, and the
-// encrypted data. It reserves memory piece by piece as data arrives, so a false size
+// vetPushPull checks that a header is followed by as many members, and as many bytes of state,
+// as it claims.
+func vetPushPull(b []byte) (timers int, ok bool) {
+	head, b, ok := readRecord(b)
+	if !ok || head.nodes > uint64(len(b)/leastState) {
+		return 0, false
+	}
+	for range head.nodes {
+		var member record
+		if member, b, ok = readRecord(b); !ok {
+			return 0, false
+		}
+		if member.state != uint64(memberlist.StateAlive) {
+			timers++
+		}
+	}
+	return timers, head.userStateLen == uint64(len(b))
+}
+
+// receive reads the one message of a stream: its head, a size, and the encrypted
+// data. It reserves memory piece by piece as data arrives, so a false size
 // costs nothing.
 func (s *stream) receive() ([]byte, error) {
 	msg, err := s.readHead()
-	if err != nil || msg[len(msg)-1] != typeEncrypt {
-		return msg, err // memberlist reports the error
+	if err != nil {
+		return nil, err
 	}
 	var size [4]byte
 	if _, err := io.ReadFull(s.Conn, size[:]); err != nil {
@@ -163,26 +213,21 @@ func (s *stream) receive() ([]byte, error) {
 		}
 		left -= n
 	}
-	return msg, s.vet(msg[body:], size)
+	return msg, s.t.vetMessage(msg[body:], slices.Concat([]byte{typeEncrypt}, size[:], []byte(label)), vetStreamForm)
 }
 
-// vet refuses a message that would need too much memory.
-func (s *stream) vet(body []byte, size [4]byte) error {
-	known := slices.Concat([]byte{typeEncrypt}, size[:], []byte(label))
-	plain := decrypt(s.t.ring, body, known)
-	if body[0] != cryptoVersion || plain != nil && !vetStream(plain) {
-		return errOversized
-	}
-	return nil
-}
-
-// readHead reads the first bytes, including the type of the message.
+// readHead reads the label, which only a request has, and the type of the message.
 func (s *stream) readHead() ([]byte, error) {
-	head := make([]byte, 1, 2+len(label)+1)
-	if _, err := io.ReadFull(s.Conn, head); err != nil || head[0] != typeLabel {
-		return head, err
+	want := []byte{typeEncrypt}
+	if s.peer.IsValid() {
+		want = slices.Concat([]byte{typeLabel, byte(len(label))}, []byte(label), want)
 	}
-	head = head[:cap(head)]
-	_, err := io.ReadFull(s.Conn, head[1:])
-	return head, err
+	head := make([]byte, len(want))
+	if _, err := io.ReadFull(s.Conn, head); err != nil {
+		return nil, err
+	}
+	if !slices.Equal(head, want) {
+		return nil, errForm
+	}
+	return head, nil
 }
