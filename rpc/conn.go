@@ -4,7 +4,6 @@ import (
 	"container/list"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"net"
 	"net/netip"
@@ -13,8 +12,6 @@ import (
 	"time"
 
 	"rolekey/candmap"
-	"rolekey/cluster"
-	"rolekey/pki"
 )
 
 // conn is an accepted connection, below its TLS. It is registered before anything
@@ -22,25 +19,27 @@ import (
 // last call has ended, since a call can outlast the socket.
 type conn struct {
 	net.Conn
-	srv    *Server
-	ip     netip.Addr
-	net    netip.Addr // what ip is counted under
-	once   sync.Once
-	cancel atomic.Pointer[context.CancelFunc] // ends the contexts of its calls
+	srv      *Server
+	ip       netip.Addr
+	net      netip.Addr // what ip is counted under
+	favoured bool       // ip is the address of a candidate
+	once     sync.Once
+	cancel   atomic.Pointer[context.CancelFunc] // ends the contexts of its calls
 
-	stranger *list.Element  // in registry.strangers, nil: not there; guarded by registry.mu
-	counted  cluster.Digest // guarded by registry.mu
-	busy     atomic.Bool    // calls > 0, for the registry: mu is locked before its own
+	stranger *list.Element // in registry.strangers, nil: not there; guarded by registry.mu
+	counted  countKey      // guarded by registry.mu
+	busy     atomic.Bool   // calls > 0, for the registry: mu is locked before its own
 
 	// peer is written once, in the handshake, under mu. Calls read it without:
-	// they begin after the handshake, on the goroutines that made it.
+	// they begin after the handshake. Until proven is set, it is only a claim.
 	peer Peer
 	// strange says that the peer showed a certificate of an authority that is not
 	// trusted; written with peer.
 	strange bool
 
 	mu        sync.Mutex
-	proven    bool      // peer is set
+	shown     bool      // peer is set
+	proven    bool      // the handshake is complete, so the peer has the key
 	grant     Grant     // by the newest view against which the connection was checked
 	revoked   bool      // by a newer view; the socket is closed, or will be in a moment
 	closed    bool      // the socket is closed
@@ -54,6 +53,23 @@ type conn struct {
 func newConn(srv *Server, raw net.Conn) *conn {
 	ip := remoteIP(raw)
 	return &conn{Conn: raw, srv: srv, ip: ip, net: network(ip), idleSince: time.Now()}
+}
+
+// favourCandidate counts a connection from the address of a candidate apart from the
+// rest of its network, so that its neighbours cannot take its place. The address gives
+// the peer no rights.
+func (c *conn) favourCandidate(view *candmap.View) {
+	if view == nil || view.Map == nil {
+		return
+	}
+	for i := range view.Map.Candidates {
+		for _, a := range view.Map.Candidates[i].Addresses {
+			if a.Unmap().WithZone("") == c.ip.WithZone("") {
+				c.net, c.favoured = c.ip, true
+				return
+			}
+		}
+	}
 }
 
 // network returns the address that stands for ip when connections are counted: ip
@@ -91,7 +107,7 @@ func (c *conn) Close() error {
 		defer c.mu.Unlock()
 		c.closed = true
 		c.forget()
-		if left := c.srv.cfg.Left; left != nil && c.peer.HasCert {
+		if left := c.srv.cfg.Left; left != nil && c.proven && c.peer.HasCert {
 			left(c.peer.Identity.Node)
 		}
 	})
@@ -131,69 +147,12 @@ func connContext(ctx context.Context, nc net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// verify is TLS's VerifyConnection. It ends the handshake if the certificate was
-// never valid here. An expired certificate is accepted: its holder may do what a
-// stranger may, and so can deliver the map.
-func (c *conn) verify(cs tls.ConnectionState) error {
-	peer, err := c.identify(cs)
-	if err == nil && c.srv.counts(&peer) && !c.srv.conns.know(c, peer.Digest) {
-		err = cluster.Errorf(cluster.CodeBusy, "too many connections with one certificate")
-	}
-	if err != nil {
-		c.srv.audit(c, Refusal{Reason: cluster.CodeOf(err), PeerDigest: peer.Digest, Method: "handshake"})
-		return err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.peer, c.proven = peer, true
-	// The view is read after the registration and under mu. So whoever changes the
-	// map later finds this connection with this grant, and whoever changed it
-	// earlier changed the view that is read here.
-	c.grant = c.srv.grant(c.srv.cfg.View(), &c.peer)
-	return nil
-}
-
-func (c *conn) identify(cs tls.ConnectionState) (Peer, error) {
-	if len(cs.PeerCertificates) == 0 {
-		return Peer{}, nil
-	}
-	leaf := cs.PeerCertificates[0]
-	peer := Peer{Digest: pki.DigestOf(leaf), Pin: pki.PinOf(leaf)}
-	roots := c.srv.cfg.Roots()
-	if roots == nil {
-		return peer, cluster.Errorf(cluster.CodeNoMap, "this node belongs to no cluster yet")
-	}
-	// An expired certificate passes here. until handles it with each call, as it
-	// does one that expires later.
-	id, err := pki.VerifyPast(roots, cs.PeerCertificates, c.srv.cfg.Now(), pki.KindCandidate, pki.KindIdentity)
-	if strange := (x509.UnknownAuthorityError{}); errors.As(err, &strange) {
-		// No trusted authority issued the certificate, so the peer counts as a
-		// stranger without one. A node that was away while the authority was
-		// replaced must accept such strangers: they deliver the map that names the
-		// new authority.
-		c.strange = true
-		return Peer{}, nil
-	}
-	if err != nil {
-		return peer, err
-	}
-	peer.HasCert, peer.Identity = true, id
-	return peer, nil
-}
-
-// counts reports whether a connection is counted under its certificate. A peer
-// whose certificate gives it nothing any more is counted as a stranger.
-func (s *Server) counts(p *Peer) bool {
-	now := s.cfg.Now()
-	return p.HasCert && (!p.Identity.Ended(now) || p.Identity.Kind == pki.KindIdentity && !p.Identity.Lapsed(now))
-}
-
 // regrade checks the connection against a newer view, and marks it revoked if its
 // tier changed, up or down.
 func (c *conn) regrade(view *candmap.View) (changed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.proven || c.revoked {
+	if !c.shown || c.revoked {
 		return c.revoked // one revoked before may still have calls to wait for
 	}
 	g := c.srv.grant(view, &c.peer)
@@ -207,18 +166,18 @@ func (c *conn) regrade(view *candmap.View) (changed bool) {
 func (c *conn) dismiss() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.proven || !c.strange || c.revoked {
+	if !c.strange || c.revoked {
 		return false
 	}
 	c.revoked = true
 	return true
 }
 
-// begin adds a call, unless the connection is revoked or closed.
+// begin adds a call, if the connection is proven, and neither revoked nor closed.
 func (c *conn) begin(q *Request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.revoked || c.closed {
+	if !c.proven || c.revoked || c.closed {
 		return false
 	}
 	c.link(q)

@@ -6,7 +6,7 @@ import "time"
 // field means the default.
 type Limits struct {
 	Conns          int           // open connections
-	ConnsPerPeer   int           // of them with one certificate
+	ConnsPerPeer   int           // of them of one node in one tier
 	Strangers      int           // of them without a proven certificate, handshakes included
 	StrangersPerIP int           // of those from one network: an IPv4 address, or a /64 of IPv6
 	Streams        int           // calls in flight on one connection

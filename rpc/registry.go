@@ -18,14 +18,22 @@ type registry struct {
 	conns     map[*conn]struct{}
 	strangers list.List // of *conn, in the order in which they came
 	networks  map[netip.Addr]int
-	peers     map[cluster.Digest]int
+	peers     map[countKey]int
 	empty     sync.Cond // conns is empty
+}
+
+// countKey is what a proven connection is counted under. It is not the certificate,
+// because a member can collect many that are valid. The tier keeps a node's revoked
+// certificates from using up the connections of its valid ones.
+type countKey struct {
+	node cluster.NodeID
+	tier Tier
 }
 
 func newRegistry(l *Limits) *registry {
 	r := &registry{
 		limits: l, conns: map[*conn]struct{}{},
-		networks: map[netip.Addr]int{}, peers: map[cluster.Digest]int{},
+		networks: map[netip.Addr]int{}, peers: map[countKey]int{},
 	}
 	r.empty.L = &r.mu
 	return r
@@ -47,7 +55,8 @@ func (r *registry) take(c *conn) bool {
 }
 
 // add adds a connection as a stranger if there is room. Otherwise it returns the
-// connection that could be closed to make room.
+// connection that could be closed to make room. One from the address of a candidate
+// gives way only to another of that kind.
 func (r *registry) add(c *conn) (victim *conn, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -56,9 +65,12 @@ func (r *registry) add(c *conn) (victim *conn, ok bool) {
 	case r.ended:
 		return nil, false
 	case r.networks[c.net] >= l.StrangersPerIP:
-		return r.oldestIdle(c.net), false
+		return r.oldestIdle(func(o *conn) bool { return o.net == c.net }), false
 	case r.strangers.Len() >= l.Strangers || len(r.conns) >= l.Conns:
-		return r.oldestIdle(netip.Addr{}), false
+		if victim = r.oldestIdle(func(o *conn) bool { return !o.favoured }); victim == nil && c.favoured {
+			victim = r.oldestIdle(func(*conn) bool { return true })
+		}
+		return victim, false
 	}
 	r.conns[c] = struct{}{}
 	r.networks[c.net]++
@@ -66,27 +78,26 @@ func (r *registry) add(c *conn) (victim *conn, ok bool) {
 	return nil, true
 }
 
-// oldestIdle returns the oldest stranger without calls, of one network or of all,
-// or nil.
-func (r *registry) oldestIdle(of netip.Addr) *conn {
+// oldestIdle returns the oldest stranger without calls for which may is true, or nil.
+func (r *registry) oldestIdle(may func(*conn) bool) *conn {
 	for e := r.strangers.Front(); e != nil; e = e.Next() {
-		if c := e.Value.(*conn); !c.busy.Load() && (c.net == of || !of.IsValid()) {
+		if c := e.Value.(*conn); !c.busy.Load() && may(c) {
 			return c
 		}
 	}
 	return nil
 }
 
-// know counts the connection under its certificate.
-func (r *registry) know(c *conn, d cluster.Digest) bool {
+// know counts the connection under its peer, if that has room.
+func (r *registry) know(c *conn, key countKey) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.peers[d] >= r.limits.ConnsPerPeer || c.stranger == nil {
+	if r.peers[key] >= r.limits.ConnsPerPeer || c.stranger == nil {
 		return false
 	}
 	r.forgetStranger(c)
-	c.counted = d
-	r.peers[d]++
+	c.counted = key
+	r.peers[key]++
 	return true
 }
 

@@ -33,7 +33,7 @@ type ServerConfig struct {
 	Audit       func(Refusal)                    // called for each refusal that is logged; may be nil
 	Refused     func(Refusal)                    // called for every refusal, and must limit itself what it writes; may be nil
 	Served      func(Served)                     // called for each mutating call that succeeded; may be nil
-	Left        func(cluster.NodeID)             // called when a connection of a node has ended; must return at once; may be nil
+	Left        func(cluster.NodeID)             // called when a connection on which a node proved itself has ended; must return at once; may be nil
 	Log         *zap.Logger                      // nil: none
 	Node        func() cluster.Name              // this node's name, for refusals; nil: ""
 	Now         func() time.Time                 // nil: time.Now
@@ -129,11 +129,13 @@ func (s *Server) Run(ctx context.Context) error {
 	server := s.httpServer(ctx)
 	errs := make(chan error, len(s.cfg.Listeners))
 	var tasks sync.WaitGroup
+	running, stop := context.WithCancel(ctx)
 	for _, l := range s.cfg.Listeners {
-		tasks.Go(func() { errs <- server.Serve(&gateListener{l, s}) })
+		gate := &gateListener{Listener: l, srv: s, next: make(chan accepted), done: running.Done()}
+		tasks.Go(gate.acceptAll)
+		tasks.Go(func() { errs <- server.Serve(gate) })
 	}
-	patrol, stop := context.WithCancel(ctx)
-	tasks.Go(func() { s.patrol(patrol) })
+	tasks.Go(func() { s.patrol(running) })
 	var err error
 	select {
 	case <-ctx.Done():
@@ -174,29 +176,6 @@ func (s *Server) httpServer(ctx context.Context) *http.Server {
 }
 
 var protocols = []string{"h2", "http/1.1"}
-
-// gateListener registers the connections that it accepts, and wraps them in TLS.
-type gateListener struct {
-	net.Listener
-	srv *Server
-}
-
-// Accept returns the next connection for which there is room. It closes connections
-// of peers over their limit before any cryptography.
-func (l *gateListener) Accept() (net.Conn, error) {
-	for {
-		raw, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		c := newConn(l.srv, raw)
-		if l.srv.conns.take(c) {
-			return tls.Server(c, l.srv.tlsConfig(c)), nil
-		}
-		l.srv.auditor.add(cluster.CodeBusy)
-		c.abort()
-	}
-}
 
 // tlsConfig returns the TLS configuration of one connection. It issues no tickets,
 // so no session is resumed, and VerifyConnection sees the current certificate of
