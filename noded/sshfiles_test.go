@@ -41,12 +41,12 @@ func (h *host) push(w *world) []string {
 }
 
 // TestG4SeveralFiles: the block is in the first file that is fit, and in no
-// other that sshd reads, whatever becomes of the files and of sshd's
-// configuration.
+// other, as soon as sshd is known to read that one.
 func TestG4SeveralFiles(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.asks("authorizedkeysfile .ssh/a %h/.ssh/b\n")
+	const noListener = "pidfile /nonexistent/sshd.pid\n" // sshd is started for each connection
+	h.asks("authorizedkeysfile .ssh/a %h/.ssh/b\n" + noListener)
 	a, b, c := h.inHome(".ssh/a"), h.inHome(".ssh/b"), h.inHome(".ssh/c")
 	elsewhere := filepath.Join(t.TempDir(), "admin")
 	write(t, elsewhere, []byte("# admin\n"))
@@ -75,9 +75,12 @@ func TestG4SeveralFiles(t *testing.T) {
 		t.Errorf("another file: %q, c is\n%s\na is\n%s", p, h.read(c), h.read(a))
 	}
 	h.up()
-	eventually(t, "the block is taken out of the old file", func() bool { return !h.hasBlock(a) })
-	if p := h.push(w); len(p) != 0 || !h.hasBlock(c) || h.hasBlock(a) {
+	if p := h.push(w); len(p) != 0 || !h.hasBlock(c) || !h.hasBlock(a) {
 		t.Errorf("after a restart: %q", p)
+	}
+	h.answers("authorizedkeysfile .ssh/c\n" + noListener)
+	if p := h.push(w); len(p) != 0 || !h.hasBlock(c) || h.hasBlock(a) {
+		t.Errorf("without a listener: %q", p)
 	}
 
 	// A link that holds our lines cannot be cleared, and sshd reads it.

@@ -62,8 +62,7 @@ func (c Config) FindKeyFiles(a Account, v Version) []string {
 	paths = append(paths, c.findNamesWithBlanks(a)...)
 	if v.AtLeast(10, 0) {
 		for _, pattern := range paths {
-			matches, _ := filepath.Glob(strings.ReplaceAll(pattern, "[!", "[^")) // a bad pattern matches nothing
-			paths = append(paths, matches...)
+			paths = append(paths, ExpandPattern(pattern)...)
 		}
 	}
 	return paths

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -22,7 +23,7 @@ type Config struct {
 
 // Overrides replace what sshd says about itself.
 type Overrides struct {
-	AuthorizedKeys string   // empty: ask sshd
+	AuthorizedKeys string   // may have the tokens of AuthorizedKeysFile; empty: ask sshd
 	KnownHosts     string   // empty: .ssh/known_hosts in the home
 	User           string   // empty: root, or the daemon's own user
 	Home           string   // empty: the user's
@@ -33,7 +34,7 @@ type Overrides struct {
 
 // Check reports a path that is not absolute.
 func (o Overrides) Check() error {
-	files := append([]string{o.AuthorizedKeys, o.KnownHosts, o.Home, o.SSHD, o.SSHDConfig}, o.HostKeys...)
+	files := append([]string{strings.Replace(o.AuthorizedKeys, "%h/", "/", 1), o.KnownHosts, o.Home, o.SSHD, o.SSHDConfig}, o.HostKeys...)
 	for _, f := range files {
 		if f != "" && !filepath.IsAbs(f) {
 			return fmt.Errorf("ssh: %q is not an absolute path", f)

@@ -40,7 +40,7 @@ func (s *Server) askAbout(ctx context.Context, set *Settings, l sshkeys.Login) (
 // judge finds out how sshd treats the logins of each peer.
 func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 	l := &Logins{}
-	if err := l.read(set.conf, set.Account, s.cfg.Overrides.AuthorizedKeys); err != nil {
+	if err := l.read(set.conf, set.Account, set.version, s.cfg.Overrides.AuthorizedKeys); err != nil {
 		return nil, err
 	}
 	if !set.conf.Answered() {
@@ -74,7 +74,7 @@ func (s *Server) checkPeerLogin(ctx context.Context, set *Settings, l *Logins, p
 			return v, err
 		}
 		for i, c := range answers {
-			if err := l.read(c, set.Account, s.cfg.Overrides.AuthorizedKeys); err != nil {
+			if err := l.read(c, set.Account, set.version, s.cfg.Overrides.AuthorizedKeys); err != nil {
 				return v, err
 			}
 			if i == 0 && (!v.heard || from.Is4() == ends[0].Addr().Is4()) {

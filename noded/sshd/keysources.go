@@ -27,17 +27,26 @@ func (s *Server) ListKeySources(ctx context.Context, set *Settings) (KeySources,
 	if !set.Told() {
 		return out, nil
 	}
-	version := s.program(ctx).Version
-	s.addSources(&out, set.conf, set.Account, version)
+	answers, err := s.askAboutAnybody(ctx, set)
+	for _, c := range answers {
+		s.addSources(&out, c, set.Account, set.version)
+	}
+	return out, err
+}
+
+// askAboutAnybody returns the configuration for each kind of login to the account. With an error
+// some are missing.
+func (s *Server) askAboutAnybody(ctx context.Context, set *Settings) ([]sshkeys.Config, error) {
+	answers := []sshkeys.Config{set.conf}
 	ends := append(s.peers.ends(set.conf, s.cfg.Addresses), netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port))
 	for _, l := range set.conf.SampleLogins(set.Account.Name, ends) {
 		c, err := s.askAboutPerson(ctx, l)
 		if err != nil {
-			return out, fmt.Errorf("ask sshd which key files it reads: %w", err)
+			return answers, fmt.Errorf("ask sshd which key files it reads: %w", err)
 		}
-		s.addSources(&out, c, set.Account, version)
+		answers = append(answers, c)
 	}
-	return out, nil
+	return answers, nil
 }
 
 func (s *Server) addSources(out *KeySources, c sshkeys.Config, a sshkeys.Account, v sshkeys.Version) {

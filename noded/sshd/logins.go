@@ -3,6 +3,7 @@ package sshd
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -13,15 +14,17 @@ import (
 // their keys.
 type Logins struct {
 	// Targets are the files that the cluster's keys belong in: for each login, one of
-	// those that sshd reads. There is none if sshd reads no file.
+	// those that sshd reads. There is none if sshd reads no file, or only patterns.
 	Targets []sshkeys.File
-	// Others are the other files that sshd reads keys from. No key of the cluster
-	// belongs there.
+	// Others are the other files that sshd reads keys from. The cluster's keys stay there
+	// only while the running sshd may need them.
 	Others []sshkeys.File
 
 	verdicts []verdict
 	ignored  []string   // why sshd may not read the cluster's keys
-	lists    [][]string // the files that sshd reads for a login, in their order
+	unplaced []string   // the settings that have only patterns
+	lists    [][]string // the plain files that sshd reads for a login, in their order
+	unusable []string   // patterns, and paths of noded.toml with tokens: they are never targets
 	chosen   bool       // noded.toml names the first file of each list
 	lax      bool       // sshd runs with StrictModes no
 }
@@ -35,17 +38,35 @@ func (l *Logins) Reads() []string {
 	return list
 }
 
+// ListPossibleFiles returns the paths besides the targets at which the configuration suggests that
+// a block may be: the other files, those that patterns match, and those named like a pattern or
+// with tokens, which releases up to 0.3 have created.
+func (l *Logins) ListPossibleFiles() []string {
+	var list []string
+	for _, f := range l.Others {
+		list = append(list, f.Path)
+	}
+	for _, path := range l.unusable {
+		list = appendNew(list, append(sshkeys.ExpandPattern(path), path)...)
+	}
+	return list
+}
+
+// LacksPlainFile reports whether one of Refusals is about an AuthorizedKeysFile with only patterns.
+func (l *Logins) LacksPlainFile(refusal string) bool { return slices.Contains(l.unplaced, refusal) }
+
 // read notes the files that sshd reads under a configuration. The file that noded.toml
 // names, if it names one, goes before them.
-func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, chosen string) error {
+func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, named string) error {
 	all, err := c.AllAuthorizedKeys(a)
 	l.lax = len(c.AuthorizedKeysFile) > 0 && !c.StrictModes
+	chosen := l.expandNamed(c, a, named)
 	switch {
 	case errors.Is(err, sshkeys.ErrNoAuthorizedKeysFile) && (chosen == "" || len(c.AuthorizedKeysFile) > 0):
 		return nil
 	case chosen != "":
 		// sshd does not quote in its output, so a path with a space comes in pieces.
-		if err == nil && !strings.Contains(strings.Join(all, " "), chosen) && !strings.Contains(chosen, " ") {
+		if err == nil && !c.ReadsFile(a, v, chosen) && !strings.Contains(chosen, " ") {
 			l.ignore(fmt.Sprintf("sshd does not read %s, which noded.toml names, but %s", chosen, strings.Join(all, ", ")))
 		}
 		l.chosen = true
@@ -53,10 +74,40 @@ func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, chosen string) error 
 	case err != nil:
 		return err
 	}
-	if !slices.ContainsFunc(l.lists, func(have []string) bool { return slices.Equal(have, all) }) {
-		l.lists = append(l.lists, all)
+	var plain []string
+	for _, path := range all {
+		if sshkeys.IsPattern(path) {
+			l.unusable = appendNew(l.unusable, path)
+		} else {
+			plain = append(plain, path)
+		}
+	}
+	if len(plain) == 0 {
+		l.unplaced = appendNew(l.unplaced, c.ExplainPatterns())
+	} else if !slices.ContainsFunc(l.lists, func(have []string) bool { return slices.Equal(have, plain) }) {
+		l.lists = append(l.lists, plain)
 	}
 	return nil
+}
+
+// expandNamed returns the file that authorized_keys in noded.toml means, with the tokens of
+// AuthorizedKeysFile. It returns "" if the setting is empty, or names no plain file.
+func (l *Logins) expandNamed(c sshkeys.Config, a sshkeys.Account, named string) string {
+	if named == "" {
+		return ""
+	}
+	path, err := sshkeys.Config{AuthorizedKeysFile: []string{named}}.AuthorizedKeys(a)
+	if c.ReadsFile(a, sshkeys.Version{}, named) { // sshd's own setting gives this very name, by %%
+		path, err = filepath.Clean(named), nil
+	}
+	if err != nil || sshkeys.IsPattern(path) {
+		l.ignore(fmt.Sprintf("noded does not use %s, which noded.toml names as authorized_keys: it is a pattern, or has an unknown token", named))
+		path = ""
+	}
+	if path != filepath.Clean(named) {
+		l.unusable = appendNew(l.unusable, named)
+	}
+	return path
 }
 
 func (l *Logins) ignore(why string) {

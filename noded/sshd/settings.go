@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -24,7 +25,8 @@ type Settings struct {
 	Answer     int    // a number that grows each time that sshd is asked again
 	Stamp      string // changes only with the files of sshd, its configuration and its host keys
 
-	conf sshkeys.Config // for a login from this machine
+	version sshkeys.Version
+	conf    sshkeys.Config // for a login from this machine
 }
 
 // PidFile returns the file in which sshd notes its process, or "".
@@ -59,7 +61,7 @@ func (s *Server) ask(ctx context.Context) (*Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	set := &Settings{Account: account, KnownHosts: s.knownHosts(account), Options: sshkeys.OptionsFor(s.program(ctx).Version)}
+	set := s.newSettings(ctx, account)
 	if set.conf, err = s.askConfig(ctx, account.Name); err != nil {
 		return nil, err
 	}
@@ -92,7 +94,7 @@ func (s *Server) askConfig(ctx context.Context, account string) (sshkeys.Config,
 
 // Fallback returns settings for files in which an earlier run of noded authorized keys. It
 // serves to revoke keys while sshd has not told its configuration to this run. It returns
-// nil without such files.
+// nil without such files. A path that looks like a pattern, or has tokens, is no target.
 func (s *Server) Fallback(ctx context.Context, files []string) *Settings {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,11 +102,19 @@ func (s *Server) Fallback(ctx context.Context, files []string) *Settings {
 	if err != nil || len(files) == 0 {
 		return nil
 	}
-	set := &Settings{Logins: &Logins{}, Account: account, KnownHosts: s.knownHosts(account), Options: sshkeys.OptionsFor(s.program(ctx).Version)}
+	set := s.newSettings(ctx, account)
+	set.Logins = &Logins{}
 	for _, path := range files {
-		set.Targets = append(set.Targets, set.File(path))
+		if !sshkeys.IsPattern(path) && !strings.Contains(path, "%") {
+			set.Targets = append(set.Targets, set.File(path))
+		}
 	}
 	return set
+}
+
+func (s *Server) newSettings(ctx context.Context, a sshkeys.Account) *Settings {
+	version := s.program(ctx).Version
+	return &Settings{Account: a, KnownHosts: s.knownHosts(a), Options: sshkeys.OptionsFor(version), version: version}
 }
 
 func (s *Server) knownHosts(a sshkeys.Account) sshkeys.File {

@@ -53,7 +53,7 @@ func (l *Logins) Refusals(asksNoded bool) []string {
 			reasons[i] += rpc.RemedyMark + remedies[why]
 		}
 	}
-	return append(reasons, l.ignored...)
+	return slices.Concat(reasons, l.ignored, l.unplaced)
 }
 
 func (v verdict) reasons(asksNoded bool) []string {

@@ -30,7 +30,6 @@ func countWriterTries() int { return int(slack.Add(writerTries*writerWait) / wri
 
 // keyFiles is what this run knows of the authorized_keys files.
 type keyFiles struct {
-	places  *keyPlaces       // nil until they are needed
 	until   time.Time        // the expiry time of the nodes' keys; zero: unknown
 	lease   time.Time        // the latest expiry time of people's keys; zero: unknown
 	wrote   []string         // the files that hold the block
@@ -94,7 +93,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	}
 	people, lease := f.people(v, t)
 	list, people = f.unheard(set, t, list, people)
-	f.hear(set)
+	defer f.hear(set)
 	keys := fmt.Sprintf("%v", list)
 	until, options := f.expiry(v, set, t, keys != f.keys.tried)
 	if len(list) == 0 && !sshd.ForbidsReach(v) { // without a time, the master would assume that no key expires here
@@ -106,7 +105,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	}
 	block.Former = f.keys.former
 	block, peopleErr := withPeople(block, people, options)
-	err = f.write(set, block, until, keys)
+	err = f.write(ctx, set, block, until, keys)
 	if err == nil || lease.After(f.keys.lease) {
 		f.keys.lease = lease
 	}
@@ -126,7 +125,16 @@ func (f *Files) settings(ctx context.Context, v *candmap.View) (*sshd.Settings, 
 	case !sshd.Managed(v) && f.keys.keys == "":
 		return nil, nil
 	}
-	return f.cfg.SSHD.Fallback(ctx, f.openPlaces().list), err
+	return f.guessSettings(ctx), err
+}
+
+// guessSettings returns settings for the files that an earlier run has written, or nil if none is known.
+func (f *Files) guessSettings(ctx context.Context) *sshd.Settings {
+	paths := f.places().list()
+	if account, err := f.cfg.SSHD.Account(); err == nil && len(paths) == 0 {
+		paths = slices.DeleteFunc(f.listDefaultFiles(account), func(path string) bool { return !f.hasBlock(path) })
+	}
+	return f.cfg.SSHD.Fallback(ctx, paths)
 }
 
 // readSettings looks for changes of sshd and its configuration, unless that has just been done.
@@ -145,6 +153,12 @@ func (f *Files) hear(set *sshd.Settings) {
 		f.said.refusals = []string{p}
 	}
 	f.said.files = append([]string{set.KnownHosts.Path, f.cfg.Paths.SSHDropIn()}, f.cfg.SSHD.Files(set)...)
+	if earlier := f.listEarlier(set); len(earlier) > 0 {
+		f.said.files = appendMissing(f.said.files, earlier...)
+		if pid := set.PidFile(); pid != "" { // a reload writes it
+			f.said.files = append(f.said.files, pid)
+		}
+	}
 }
 
 // expiry returns the expiry time to write, and the options to write it with.
@@ -160,8 +174,8 @@ func (f *Files) expiry(v *candmap.View, set *sshd.Settings, t Trust, changed boo
 }
 
 // write puts the block into the files, and remembers what they hold then.
-func (f *Files) write(set *sshd.Settings, block sshkeys.Block, until time.Time, keys string) error {
-	reports, err := f.put(set, block)
+func (f *Files) write(ctx context.Context, set *sshd.Settings, block sshkeys.Block, until time.Time, keys string) error {
+	reports, err := f.put(ctx, set, block)
 	f.keys.tried = keys
 	text := string(block.Bytes())
 	f.recordRepairs(reports, text == f.keys.text)

@@ -157,8 +157,9 @@ func (d *disabling) explainSkip(k rpc.RootKey) string {
 // not count: they are of use only to somebody who is logged in to a candidate.
 func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
 	var usable, hidden []cluster.SSHKey
+	files := d.listFiles(set)
 	for _, s := range sources {
-		if slices.Contains(set.Reads(), s.file.Path) && s.file.Fit() == nil {
+		if slices.Contains(files, s.file.Path) && s.file.Fit() == nil {
 			text, _ := readKeys(s.file.Path) // disableIn reports the error
 			u, h := d.listUsable(s, text)
 			usable, hidden = append(usable, u...), append(hidden, h...)

@@ -38,6 +38,7 @@ type Config struct {
 type Files struct {
 	cfg     Config
 	history func() *keyhistory.History // opens it at the first call
+	places  func() *keyPlaces          // likewise
 
 	mu      sync.Mutex
 	marker  marker
@@ -58,7 +59,7 @@ type said struct {
 // New returns the files. It changes nothing yet.
 func New(cfg Config) *Files {
 	f := &Files{cfg: cfg, repairs: repairs{now: cfg.Now, audit: cfg.Audit}}
-	f.history = sync.OnceValue(f.openHistory)
+	f.history, f.places = sync.OnceValue(f.openHistory), sync.OnceValue(f.openPlaces)
 	f.marker = marker{cfg: &f.cfg, renewed: map[string]time.Time{}, seen: map[mark]sighting{}}
 	return f
 }

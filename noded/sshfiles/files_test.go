@@ -134,7 +134,7 @@ func TestKeyFileNamedInTheConfiguration(t *testing.T) {
 	m := newMachine(t)
 	m.follow(alice)
 	own := filepath.Join(filepath.Dir(m.keys), "rolekey_keys")
-	m.write(m.conf, "authorizedkeysfile .ssh/a .ssh/rolekey_keys\nstrictmodes yes\n")
+	m.write(m.conf, "authorizedkeysfile .ssh/a .ssh/rolekey_keys\nstrictmodes yes\n"+noListener)
 	overrides := sshd.Overrides{SSHD: filepath.Join(m.cfg.Paths.Root, "sshd"), SSHDConfig: m.conf, AuthorizedKeys: own}
 	m.cfg.SSHD = sshd.New(sshd.Config{Paths: m.cfg.Paths, Overrides: overrides, Log: m.cfg.Log})
 	m.Files = New(m.cfg)

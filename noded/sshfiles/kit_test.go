@@ -18,6 +18,9 @@ import (
 	"rolekey/noded/sshdtest"
 )
 
+// noListener is the setting of an sshd that is started for each connection.
+const noListener = "pidfile /nonexistent/sshd.pid\n"
+
 // machine is node 1 of a cluster, with an sshd that only tells its configuration.
 type machine struct {
 	*Files

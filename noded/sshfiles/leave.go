@@ -29,7 +29,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 		return rpc.LeaveReply{}, err
 	}
 	f.recordBlock(set, cluster.Version{})
-	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(set)}
+	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set)}
 	var kept []sshkeys.PersonLine
 	if deleteAdminKeys {
 		err = writePatiently(ctx, func() error { return f.dropKept(set, func(sshkeys.PersonLine) bool { return true }) })
@@ -45,14 +45,15 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	for _, p := range kept {
 		reply.Kept = append(reply.Kept, rpc.KeptKey{Name: p.Name, Fingerprint: sshkeys.Fingerprint(p.Key), From: p.From, Until: p.Until})
 	}
-	if len(set.Targets) > 0 {
-		reply.File = set.Targets[0].Path
+	holders := f.listHolders(set)
+	if len(holders) > 0 {
+		reply.File = holders[0]
 	}
 	err = writePatiently(ctx, func() error {
-		_, err := f.put(set, sshkeys.KeptBlock(f.cfg.Cluster, kept))
+		_, err := f.put(ctx, set, sshkeys.KeptBlock(f.cfg.Cluster, kept))
 		return err
 	})
-	f.marker.deleteMarks(f.keys.places.list, nil)
+	f.marker.deleteMarks(holders, nil)
 	return reply, errors.Join(err, writePatiently(ctx, func() error { return f.removeClient(set, f.cfg.Cluster) }))
 }
 
@@ -70,15 +71,18 @@ func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found boo
 			return true
 		})
 	})
-	return rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(set)}, found, err
+	return rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set)}, found, err
 }
 
-// hasOwnKey reports whether a line that Rolekey did not write surely opens the account.
-func (f *Files) hasOwnKey(set *sshd.Settings) bool {
-	return slices.ContainsFunc(slices.Concat(set.Targets, set.Others), func(file sshkeys.File) bool {
-		text, err := readKeys(file.Path)
-		return err == nil && file.Fit() == nil && slices.ContainsFunc(sshkeys.UnrestrictedKeys(text), f.isAccepted)
-	})
+// hasOwnKey reports whether a line that Rolekey did not write surely opens the account: by sshd's
+// configuration, and in each earlier file, which may be the only one that the running sshd reads.
+func (f *Files) hasOwnKey(ctx context.Context, set *sshd.Settings) bool {
+	opens := func(path string) bool {
+		text, err := readKeys(path)
+		return err == nil && set.File(path).Fit() == nil && slices.ContainsFunc(sshkeys.UnrestrictedKeys(text), f.isAccepted)
+	}
+	earlier := slices.DeleteFunc(f.listEarlier(set), func(path string) bool { return opens(path) || !f.hasBlock(path) })
+	return slices.ContainsFunc(set.Reads(), opens) && len(f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)) == len(earlier)
 }
 
 // isAccepted reports whether sshd accepts a key, whichever of its Match lines apply.
@@ -89,8 +93,8 @@ func (f *Files) isAccepted(k cluster.SSHKey) bool {
 // currentPeople returns the lines of the cluster's administrators that have not expired. A line without
 // an expiry time is left out, because nothing would ever end its access.
 func (f *Files) currentPeople(set *sshd.Settings) (lines []sshkeys.PersonLine, err error) {
-	for _, file := range set.Targets {
-		text, err := readKeys(file.Path)
+	for _, path := range f.listHolders(set) {
+		text, err := readKeys(path)
 		if err != nil {
 			return nil, fmt.Errorf("read the keys of the administrators: %w", err)
 		}
@@ -125,15 +129,15 @@ func (f *Files) replaceKept(set *sshd.Settings, m *candmap.Map, admitted []sshke
 // dropKept deletes some of the lines that other clusters have left behind.
 func (f *Files) dropKept(set *sshd.Settings, drop func(sshkeys.PersonLine) bool) error {
 	var errs []error
-	for _, file := range slices.Concat(set.Targets, set.Others) {
-		text, err := readKeys(file.Path)
+	for _, path := range appendMissing(f.listFiles(set), append(set.ListPossibleFiles(), f.listDefaultFiles(set.Account)...)...) {
+		text, err := readKeys(path)
 		if err != nil {
 			continue // verify reports a file that cannot be read
 		}
 		for _, id := range sshkeys.KeptClusters(text) {
 			lines := sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())
 			if rest := slices.DeleteFunc(slices.Clone(lines), drop); id != f.cfg.Cluster && len(rest) < len(lines) {
-				_, err := f.asWriter(file).Apply(sshkeys.KeptBlock(id, rest))
+				_, err := f.asWriter(set.File(path)).Apply(sshkeys.KeptBlock(id, rest))
 				errs = append(errs, err)
 			}
 		}

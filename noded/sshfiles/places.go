@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"go.uber.org/zap"
 
@@ -16,136 +17,119 @@ import (
 	"rolekey/sshkeys"
 )
 
-// placesFile lists the files to which the cluster's block was written, one on each line. It
-// lets a later run of noded remove the block from files that sshd reads no longer. Otherwise
-// revoked keys would stay there, and would open the node if sshd read the file again.
+// placesFile lists the files to which the cluster's block was written, one on each line. By it a
+// later run of noded finds the files that sshd's configuration does not name any more. The running
+// sshd may still read them, and revoked keys must not stay there.
 const placesFile = "authorized_keys_files"
 
-// keyPlaces are those files.
+// keyPlaces are those files. The methods may be called concurrently.
 type keyPlaces struct {
 	file string
-	list []string
-	used map[string]bool // by this run
-}
+	log  *zap.Logger
 
-func openPlaces(dir string) (*keyPlaces, error) {
-	p := &keyPlaces{file: filepath.Join(dir, placesFile), used: map[string]bool{}}
-	text, err := os.ReadFile(p.file)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return p, fmt.Errorf("read the list of files with keys of the cluster: %w", err)
-	}
-	for l := range strings.Lines(string(text)) {
-		if l = strings.TrimSuffix(l, "\n"); filepath.IsAbs(l) {
-			p.list = append(p.list, l)
-		}
-	}
-	return p, nil
-}
-
-// add must be called before a file is written.
-func (p *keyPlaces) add(path string) error {
-	p.used[path] = true
-	if slices.Contains(p.list, path) {
-		return nil
-	}
-	p.list = append(p.list, path)
-	return p.save()
-}
-
-func (p *keyPlaces) drop(path string) error {
-	p.list = slices.DeleteFunc(p.list, func(l string) bool { return l == path })
-	return p.save()
-}
-
-func (p *keyPlaces) save() error {
-	text := ""
-	for _, l := range p.list {
-		text += l + "\n"
-	}
-	return atomicfile.Write(p.file, []byte(text), atomicfile.Durable(0o600))
+	mu      sync.Mutex // never held during I/O
+	paths   []string
+	unsaved bool
 }
 
 func (f *Files) openPlaces() *keyPlaces {
-	if f.keys.places == nil {
-		p, err := openPlaces(f.cfg.Paths.NodeDir())
-		if err != nil {
-			f.cfg.Log.Warn("old keys may be left in files that an earlier run has written", zap.Error(err))
-		}
-		f.keys.places = p
+	p := &keyPlaces{file: filepath.Join(f.cfg.Paths.NodeDir(), placesFile), log: f.cfg.Log}
+	text, err := os.ReadFile(p.file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		p.log.Warn("old keys may be left in files that an earlier run has written", zap.Error(fmt.Errorf("read the list of files with keys of the cluster: %w", err)))
 	}
-	return f.keys.places
+	for l := range strings.Lines(string(text)) {
+		if l = strings.TrimSuffix(l, "\n"); filepath.IsAbs(l) {
+			p.paths = append(p.paths, l)
+		}
+	}
+	return p
 }
 
-// put writes the block to the files that it belongs in, and removes it from all others. It
-// returns a report for each file of the first kind. If sshd reads no file at all no key is
-// accepted, and that is no error: nobody gets in who should not.
-func (f *Files) put(set *sshd.Settings, b sshkeys.Block) (reports map[string]sshkeys.Report, err error) {
-	places := f.openPlaces()
-	reports = map[string]sshkeys.Report{}
-	b.Listed = f.history().HasKey
-	before := slices.Clone(places.list)
-	var marked []string
-	for _, file := range set.Targets {
-		if b.Len() > 0 {
-			f.logUnsaved(places.add(file.Path))
-		}
-		report, applyErr := f.asWriter(file).Apply(b)
-		reports[file.Path], err = report, errors.Join(err, applyErr)
-		if b.Len() > 0 && !errors.Is(applyErr, sshkeys.ErrUnsafe) {
-			marked = append(marked, file.Path)
-		}
-	}
-	err = errors.Join(err, f.clear(set, b, err != nil || len(set.Targets) == 0))
-	for _, path := range marked {
-		f.marker.keepMark(path, !slices.Contains(before, path))
-	}
-	f.marker.deleteMarks(before, marked)
-	return reports, err
+func (p *keyPlaces) list() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.paths)
 }
 
-// clear removes the block from the files that it does not belong in. failed says that it is
-// not in the right files either. Then the wrong files keep those of their keys that are still
-// authorized, so that nobody is locked out.
-func (f *Files) clear(set *sshd.Settings, b sshkeys.Block, failed bool) error {
-	wrong := slices.Clone(set.Others)
-	for _, path := range f.keys.places.list {
-		if !sshd.HasPath(set.Targets, path) && !sshd.HasPath(set.Others, path) {
-			wrong = append(wrong, set.File(path))
-		}
+// replace stores another list. A failure does not keep the keys from being written, and the next
+// call tries again. Calls must not overlap.
+func (p *keyPlaces) replace(paths []string) {
+	p.mu.Lock()
+	same := slices.Equal(p.paths, paths)
+	p.paths = slices.Clone(paths)
+	p.mu.Unlock()
+	if same && !p.unsaved {
+		return
 	}
-	var errs []error
-	for _, file := range wrong {
-		if !file.Holds(b) {
-			continue
-		}
-		left := b.Without()
-		// An sshd that has not read its new configuration yet still reads the old file.
-		waiting := f.keys.places.used[file.Path] && !sshd.HasPath(set.Others, file.Path)
-		if failed || waiting {
-			left = b
-		}
-		if _, err := f.asWriter(file).Apply(left); err != nil {
-			errs = append(errs, fmt.Errorf("old keys of the cluster may be left in %s: %w", file.Path, err))
-		}
+	var text []byte
+	for _, path := range paths {
+		text = append(text, path+"\n"...)
 	}
-	f.forgetPlaces(set, b)
-	return errors.Join(errs...)
+	err := atomicfile.Write(p.file, text, atomicfile.Durable(0o600))
+	if err != nil && !p.unsaved {
+		p.log.Warn("the list of files with keys of the cluster cannot be saved", zap.Error(err))
+	}
+	p.unsaved = err != nil
 }
 
-// forgetPlaces drops the files from the list that have nothing of the block left.
-func (f *Files) forgetPlaces(set *sshd.Settings, b sshkeys.Block) {
-	places := f.keys.places
-	for _, path := range slices.Clone(places.list) {
-		file := sshkeys.File{Path: path}
-		if !sshd.HasPath(set.Targets, path) && !places.used[path] && !file.Holds(b) {
-			f.logUnsaved(places.drop(path))
+// listEarlier returns the files besides the targets that have the block, or had it in this or an
+// earlier run.
+func (f *Files) listEarlier(set *sshd.Settings) []string {
+	paths := f.places().list()
+	search := set.ListPossibleFiles()
+	if len(paths) == 0 { // the list may be lost
+		search = append(search, f.listDefaultFiles(set.Account)...)
+	}
+	for _, path := range search {
+		if !slices.Contains(paths, path) && !sshd.HasPath(set.Targets, path) && f.hasBlock(path) {
+			paths = append(paths, path)
 		}
 	}
+	return slices.DeleteFunc(paths, func(path string) bool { return sshd.HasPath(set.Targets, path) })
 }
 
-// logUnsaved logs an error that does not keep the keys from being written.
-func (f *Files) logUnsaved(err error) {
-	if err != nil {
-		f.cfg.Log.Warn("the list of files with keys of the cluster cannot be saved", zap.Error(err))
+// listDefaultFiles returns the files that sshd reads by default, unless another node writes them.
+func (f *Files) listDefaultFiles(a sshkeys.Account) []string {
+	paths := []string{filepath.Join(a.Home, ".ssh/authorized_keys"), filepath.Join(a.Home, ".ssh/authorized_keys2")}
+	return slices.DeleteFunc(paths, func(path string) bool {
+		nodes, _ := listOtherWriters(path, f.cfg.Cluster, f.cfg.Node) // then the file cannot be read either
+		return len(nodes) > 0
+	})
+}
+
+// listHolders returns the files that the block may be in: the targets, then the earlier files.
+func (f *Files) listHolders(set *sshd.Settings) []string {
+	return append(listPaths(set.Targets), f.listEarlier(set)...)
+}
+
+// listFiles returns the files that the running sshd may read for the candidates.
+func (f *Files) listFiles(set *sshd.Settings) []string {
+	return appendMissing(set.Reads(), f.listEarlier(set)...)
+}
+
+// hasBlock reports whether a file has lines of the cluster, or may have because it cannot be read.
+func (f *Files) hasBlock(path string) bool {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return false
 	}
+	empty := sshkeys.KeptBlock(f.cfg.Cluster, nil)
+	empty.Listed = f.history().HasKey
+	return sshkeys.File{Path: path}.Holds(empty)
+}
+
+func listPaths(files []sshkeys.File) (paths []string) {
+	for _, file := range files {
+		paths = append(paths, file.Path)
+	}
+	return paths
+}
+
+func appendMissing(list []string, paths ...string) []string {
+	for _, path := range paths {
+		if !slices.Contains(list, path) {
+			list = append(list, path)
+		}
+	}
+	return list
 }

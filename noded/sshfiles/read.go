@@ -34,7 +34,7 @@ func (f *Files) Admitted(ctx context.Context, v *candmap.View) (ours []sshkeys.A
 	for _, k := range f.listForbiddenKeys(v) {
 		known[string(k.Blob)] = true
 	}
-	for _, path := range set.Reads() {
+	for _, path := range f.listFiles(set) {
 		text, err := readKeys(path)
 		if err != nil {
 			return ours, nil
@@ -67,17 +67,27 @@ func (f *Files) listForbiddenKeys(v *candmap.View) []cluster.SSHKey {
 func (f *Files) Written(ctx context.Context) (nodes []sshkeys.Authorized, people []sshkeys.Person, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	set, err := f.cfg.SSHD.Settings(ctx)
+	set, err := f.recallSettings(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
 	return f.written(set)
 }
 
+// recallSettings returns sshd's settings, or else those for the files that an earlier run has written.
+func (f *Files) recallSettings(ctx context.Context) (*sshd.Settings, error) {
+	set, err := f.cfg.SSHD.Settings(ctx)
+	if err == nil {
+		return set, nil
+	}
+	if set = f.guessSettings(ctx); set == nil {
+		return nil, err
+	}
+	return set, nil
+}
+
 func (f *Files) written(set *sshd.Settings) (nodes []sshkeys.Authorized, people []sshkeys.Person, err error) {
-	paths := append(set.Reads(), f.openPlaces().list...)
-	slices.Sort(paths)
-	for _, path := range slices.Compact(paths) {
+	for _, path := range f.listFiles(set) {
 		text, readErr := readKeys(path)
 		err = errors.Join(err, readErr)
 		own := f.owner().ListOwnKeys(text)

@@ -35,8 +35,8 @@ type unmanagedLine struct {
 	unrestricted bool
 }
 
-// RootKeys lists the keys in all files that sshd reads for the account, except those in the
-// lines of the cluster.
+// RootKeys lists the keys in all files that sshd reads for the account, or may still read, except
+// those in the lines of the cluster.
 func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	set, err := f.cfg.SSHD.Current(ctx)
 	if err != nil {
@@ -81,8 +81,8 @@ func describeUnlisted(set *sshd.Settings, found sshd.KeySources) (list []string)
 }
 
 func (f *Files) describeSources(set *sshd.Settings, found sshd.KeySources) (list []keySource) {
-	kept := set.Reads()
-	for _, path := range found.Files {
+	kept := f.listFiles(set)
+	for _, path := range appendMissing(found.Files, kept...) {
 		s := keySource{file: f.asWriter(set.File(path)), first: isReadFirst(set, path)}
 		if slices.ContainsFunc(kept, func(k string) bool { return isSameFile(k, path) }) {
 			s.owner = f.owner()

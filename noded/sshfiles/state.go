@@ -43,11 +43,12 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.ListPeopleOn(v.Map.Map, f.cfg.Node, f.cfg.Now())); err != nil {
 		out.BlockProblems = append(out.BlockProblems, err.Error())
 	}
-	for _, file := range set.Targets {
-		f.stateOfFile(file.Path, block, out)
-	}
-	for _, file := range set.Others {
-		f.stateOfFile(file.Path, block.Without(), out)
+	for _, path := range f.listFiles(set) {
+		if sshd.HasPath(set.Targets, path) {
+			f.stateOfFile(path, block, out)
+		} else {
+			f.stateOfFile(path, block.Without(), out)
+		}
 	}
 	// People's keys may stand in lines of their own as well; see RootKeys.
 	out.Foreign = slices.DeleteFunc(out.Foreign, func(print string) bool {

@@ -14,7 +14,7 @@ import (
 // nothing from the cluster. Its map may be older than the one that an earlier run has enforced: a disk
 // that is full or read-only does not keep the newer one. Before the first run, there was no such map.
 func (f *Files) unheard(set *sshd.Settings, t Trust, nodes []sshkeys.Authorized, people []sshkeys.Person) ([]sshkeys.Authorized, []sshkeys.Person) {
-	f.keys.heard = f.keys.heard || t.Fresh || len(f.openPlaces().list) == 0
+	f.keys.heard = f.keys.heard || t.Fresh || len(f.places().list()) == 0
 	if f.keys.heard {
 		return nodes, people
 	}

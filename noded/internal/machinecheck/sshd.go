@@ -67,6 +67,10 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 		refusals = append(refusals, own...)
 	}
 	for _, why := range refusals {
+		if set.LacksPlainFile(why) { // other keys may depend on the patterns
+			r.addFinding(rpc.CheckError, why, "Add a plain file, such as .ssh/authorized_keys, to the end of that setting, then: "+m.restartSSHD())
+			continue
+		}
 		why, _, _ = strings.Cut(why, rpc.RemedyMark)
 		r.addFinding(rpc.CheckError, why, m.adviseOnRefusal(ctx, set.Account, why))
 	}

@@ -1,0 +1,99 @@
+package sshfiles
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"rolekey/internal/atomicfile"
+	"rolekey/noded/sshd"
+	"rolekey/sshkeys"
+)
+
+// putting is one attempt to bring a block into all files.
+type putting struct {
+	*Files
+	set   *sshd.Settings
+	block sshkeys.Block
+
+	reports map[string]sshkeys.Report // of the files that get the block
+	marked  []string                  // those of them that have keys
+}
+
+// put writes the block to the targets, and to each earlier file until the running sshd is known not
+// to need that. It returns a report for each of these files. If sshd reads no file at all no key is
+// accepted, and that is no error: nobody gets in who should not.
+func (f *Files) put(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (map[string]sshkeys.Report, error) {
+	b.Listed = f.history().HasKey
+	p := putting{Files: f, set: set, block: b, reports: map[string]sshkeys.Report{}}
+	before, earlier := f.places().list(), f.listEarlier(set)
+	all := appendMissing(slices.Clone(before), earlier...)
+	if b.Len() > 0 {
+		all = appendMissing(all, listPaths(set.Targets)...)
+	}
+	f.places().replace(all) // before a file is written
+
+	var superseded, done []string
+	accepted, err := p.writeTargets()
+	if accepted {
+		superseded = f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)
+	}
+	for _, path := range earlier {
+		unused := slices.Contains(superseded, path)
+		if writeErr := p.writeEarlier(set.File(path), unused); writeErr != nil {
+			err = errors.Join(err, fmt.Errorf("old keys of the cluster may be left in %s: %w", path, writeErr))
+		} else if unused {
+			f.cfg.Log.Info("sshd reads the cluster's keys from another file", zap.String("earlier file", path))
+			done = append(done, path)
+		}
+	}
+	f.places().replace(slices.DeleteFunc(all, func(path string) bool { return slices.Contains(done, path) }))
+
+	for _, path := range p.marked {
+		f.marker.keepMark(path, !slices.Contains(before, path))
+	}
+	f.marker.deleteMarks(before, p.marked)
+	return p.reports, err
+}
+
+// writeTargets also reports whether all targets have the block, and StrictModes accepts them.
+func (p *putting) writeTargets() (accepted bool, err error) {
+	accepted = true
+	for _, file := range p.set.Targets {
+		report, applyErr := p.asWriter(file).Apply(p.block)
+		p.reports[file.Path], err = report, errors.Join(err, applyErr)
+		accepted = accepted && applyErr == nil && len(report.Unsafe) == 0
+		if p.block.Len() > 0 && !errors.Is(applyErr, sshkeys.ErrUnsafe) {
+			p.marked = append(p.marked, file.Path)
+		}
+	}
+	return accepted, err
+}
+
+// writeEarlier writes the block to an earlier file, or takes it out. It never creates the file, and
+// fails only if old keys may be left.
+func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
+	isTarget := slices.ContainsFunc(p.set.Targets, func(t sshkeys.File) bool { return isSameFile(t.Path, file.Path) })
+	if isTarget || atomicfile.Missing(file.Path) {
+		return nil
+	}
+	b, had := p.block, p.hasBlock(file.Path)
+	if unused {
+		b = b.Without()
+	}
+	if !had && b.Len() == 0 {
+		return nil
+	}
+	report, err := p.asWriter(file).Apply(b)
+	if err == nil && b.Len() > 0 {
+		report.Unsafe = nil // the modes of a file that sshd may not read keep nobody out
+		p.reports[file.Path], p.marked = report, append(p.marked, file.Path)
+	}
+	if !had {
+		return nil
+	}
+	return err
+}
