@@ -54,20 +54,21 @@ func (s *Server) user() (*user.User, error) {
 
 // groupsOf returns the names of an account's groups.
 func groupsOf(a sshkeys.Account) (names []string) {
-	u, err := user.Lookup(a.Name)
-	if err != nil {
-		return nil
-	}
-	ids, err := u.GroupIds()
-	if err != nil {
-		return nil
-	}
-	for _, id := range ids {
+	for _, id := range listGroupIDs(a) {
 		if g, err := user.LookupGroupId(id); err == nil {
 			names = append(names, g.Name)
 		}
 	}
 	return names
+}
+
+func listGroupIDs(a sshkeys.Account) []string {
+	u, err := user.Lookup(a.Name)
+	if err != nil {
+		return nil
+	}
+	ids, _ := u.GroupIds() // then none is known
+	return ids
 }
 
 // locked reports whether sshd finds the account's password locked.

@@ -18,7 +18,8 @@ import (
 // sharingHarm says why two nodes must not have the same key file.
 const sharingHarm = "if it is shared with another node, that node can write revoked keys back"
 
-// checkSharing looks for signs that another node writes the same key file.
+// checkSharing looks for signs that another node writes the same key file, and for other
+// accounts that it opens.
 func checkSharing(ctx context.Context, m *Machine, r *result) {
 	set, err := m.SSH.Server.Current(ctx)
 	if err != nil {
@@ -35,11 +36,32 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 	for i, text := range texts {
 		path := set.Reads()[i]
 		for _, id := range listBlocks(text) {
-			if id != m.Cluster {
+			if id == m.Cluster {
+				checkAccounts(ctx, m, set, path, r)
+			} else {
 				r.addFinding(rpc.CheckWarning, fmt.Sprintf("%s has keys of cluster %s, of which this machine is no node: they are left over, or the file is shared with another node", path, id), removeBlock(path, id))
 			}
 		}
 	}
+}
+
+// checkAccounts reports a file with the cluster's keys that opens another account, too.
+func checkAccounts(ctx context.Context, m *Machine, set *sshd.Settings, path string, r *result) {
+	if !set.Told() || m.SSH.Server.Problem() != "" { // checkSSHD reports that
+		return
+	}
+	name, setting, err := m.SSH.Server.FindOtherAccount(ctx, set, path)
+	if err != nil {
+		r.addUnchecked("%v", err)
+	}
+	if name == "" {
+		return
+	}
+	text := fmt.Sprintf("the cluster's keys in %s also open other accounts than %s, such as %s, whose sessions no removal ends: AuthorizedKeysFile names the file for them", path, set.Account.Name, name)
+	if setting != "" {
+		text += " (" + setting + ")"
+	}
+	r.addFinding(rpc.CheckWarning, text, fmt.Sprintf("Name the file only in a block \"Match User %s\" at the end of sshd_config, then: %s", set.Account.Name, m.restartSSHD()))
 }
 
 // checkMarks reports the first key file that other nodes of the cluster have marked as theirs.
