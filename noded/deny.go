@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/pending"
 	"rolekey/internal/task"
 	"rolekey/noded/internal/deny"
+	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -70,7 +71,7 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 	v := m.view()
 	keys, err := m.findKeysToDeny(v, r.Name)
 	if err == nil && !r.Certain {
-		err = m.checkOtherPeople(v, r.Name, keys)
+		err = m.checkOtherPeople(ctx, v, r.Name, keys)
 	}
 	if err != nil {
 		return rpc.DenyReply{}, err
@@ -90,11 +91,53 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 }
 
 func (m *member) undoDenial(ctx context.Context, name string) (rpc.DenyReply, error) {
+	denial, _ := m.denied.Find(name) // Remove fails without it
 	if err := m.denied.Remove(name); err != nil {
 		return rpc.DenyReply{}, err
 	}
 	m.log.Warn("root has ended the denial of a person", zap.String("name", name))
-	return m.describeDenials(true, m.enforceDenials(ctx)), nil
+	problems := m.enforceDenials(ctx)
+	return m.describeDenials(true, append(problems, m.findUnrestored(ctx, denial)...)), nil
+}
+
+// findUnrestored names the keys of a denial that has ended which the map allows here, and which no key
+// file has.
+func (m *member) findUnrestored(ctx context.Context, d rpc.Denial) (problems []string) {
+	v := m.view()
+	if v.Map == nil {
+		return []string{"this node holds no candidate map, so it cannot restore a key; " + howToTrust}
+	}
+	_, written, err := m.ssh.Written(ctx)
+	if err != nil && sshd.Managed(v) {
+		return []string{"whether the keys are restored is not known: " + err.Error()}
+	}
+	for _, p := range sshd.ListPeopleOn(v.Map.Map, m.id.Node, m.cfg.now()) {
+		for _, k := range p.Keys {
+			if print := sshkeys.Fingerprint(k); slices.Contains(d.Keys, print) && !hasKey(written, k) {
+				problems = append(problems, fmt.Sprintf("the key %s of %s is not restored: %s", print, p.Name, m.explainUnrestored(v, k)))
+			}
+		}
+	}
+	return problems
+}
+
+func (m *member) explainUnrestored(v *candmap.View, k cluster.SSHKey) string {
+	for _, other := range m.denied.List() {
+		if slices.Contains(other.Keys, sshkeys.Fingerprint(k)) {
+			return "it is also denied as a key of " + other.Name
+		}
+	}
+	switch t := m.trust(); {
+	case !hasKey(m.ssh.People(v, t), k):
+		return "its time has ended, or the people lease has; only the cluster can extend it"
+	case t.Fresh || m.ssh.LastError() != nil:
+		return "noded cannot write it to a key file; noded check says why"
+	}
+	return "this node cannot tell whether the newest map that it has enforced allows the key; the key returns when the node hears from the master"
+}
+
+func hasKey(people []sshkeys.Person, k cluster.SSHKey) bool {
+	return slices.ContainsFunc(people, func(p sshkeys.Person) bool { return slices.ContainsFunc(p.Keys, k.Equal) })
 }
 
 func (m *member) describeDenials(changed bool, problems []string) rpc.DenyReply {
@@ -124,15 +167,18 @@ func (m *member) findKeysToDeny(v *candmap.View, name string) ([]cluster.SSHKey,
 	return nil, err
 }
 
-// checkOtherPeople refuses to deny the last keys with which a person can log in to this node.
-func (m *member) checkOtherPeople(v *candmap.View, name string, keys []cluster.SSHKey) error {
-	working := m.ssh.ListWorkingKeys(v, m.trust())
+// checkOtherPeople refuses to deny the last keys with which a person can log in to this node. The
+// running sshd may read only one of the key files, so each must keep another key.
+func (m *member) checkOtherPeople(ctx context.Context, v *candmap.View, name string, keys []cluster.SSHKey) error {
 	isOther := func(k cluster.SSHKey) bool { return !slices.ContainsFunc(keys, k.Equal) }
-	if len(working) == 0 || slices.ContainsFunc(working, isOther) {
+	isLast := func(working []cluster.SSHKey) bool { return len(working) > 0 && !slices.ContainsFunc(working, isOther) }
+	why := name + " is the last person who can log in to this node"
+	if lists, err := m.ssh.ListKeysByFile(ctx, v, m.trust()); err != nil {
+		why = fmt.Sprintf("%s may be the last person who can log in to this node: %v", name, err)
+	} else if !slices.ContainsFunc(lists, isLast) {
 		return nil
 	}
-	return cluster.Errorf(cluster.CodeConflict, "%s is the last person who can log in to this node", name).
-		WithHint("if you have the console or a key of your own: noded deny %s --yes-do-it", name)
+	return cluster.Errorf(cluster.CodeConflict, "%s", why).WithHint("if you have the console or a key of your own: noded deny %s --yes-do-it", name)
 }
 
 // enforceDenials makes the key files and the sessions follow the denials, and returns what failed.

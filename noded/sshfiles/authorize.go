@@ -42,6 +42,8 @@ type keyFiles struct {
 	waited  bool             // the last attempt found a file that another process is writing
 	heard   bool             // this run has heard from the cluster
 
+	withheld limitsByKey // the denied keys that the newest enforced map allows; nil until it is read
+
 	checked  bool // Expose has just looked for changes of sshd
 	recorded bool // the history has the keys that an earlier run has written
 	unsaved  bool // the last attempt to save the history failed
@@ -91,8 +93,11 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	if f.said.asks = f.cfg.Command.Replaces(v, set); f.said.asks {
 		list = nil
 	}
-	people, lease := f.people(v, t)
-	list, people = f.unheard(set, t, list, people)
+	holders := f.listHolders(set)
+	f.loadWithheld(holders)
+	allowed, lease := f.listAllowed(v, t)
+	list, allowed = f.unheard(set, t, list, allowed)
+	people := f.applyFilter(allowed)
 	defer f.hear(set)
 	keys := fmt.Sprintf("%v", list)
 	until, options := f.expiry(v, set, t, keys != f.keys.tried)
@@ -106,13 +111,14 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	block.Former = f.keys.former
 	block, peopleErr := withPeople(block, people, options)
 	err = f.write(ctx, set, block, until, keys)
+	noteErr := f.recordWithheld(holders, allowed, people, err == nil)
 	if err == nil || lease.After(f.keys.lease) {
 		f.keys.lease = lease
 	}
 	if err == nil {
 		err = f.replaceKept(set, v.Map.Map, people)
 	}
-	return errors.Join(blockErr, peopleErr, err)
+	return errors.Join(blockErr, peopleErr, err, noteErr)
 }
 
 // settings returns sshd's settings. Without them keys are still revoked where an earlier run

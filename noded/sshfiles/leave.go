@@ -54,7 +54,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 		return err
 	})
 	f.marker.deleteMarks(holders, nil)
-	return reply, errors.Join(err, writePatiently(ctx, func() error { return f.removeClient(set, f.cfg.Cluster) }))
+	return reply, errors.Join(err, f.deleteWithheld(holders), writePatiently(ctx, func() error { return f.removeClient(set, f.cfg.Cluster) }))
 }
 
 // DeleteKept deletes the lines that clusters have left behind. The machine need not be in one.

@@ -69,7 +69,11 @@ func isMissing(err error) bool {
 
 // ListSharedFiles returns the files that sshd reads, and that other nodes of the cluster write.
 func ListSharedFiles(set *sshd.Settings, id cluster.UUID, own cluster.NodeID) (list []rpc.SharedFile, err error) {
-	for _, path := range set.Reads() {
+	return selectShared(set.Reads(), id, own)
+}
+
+func selectShared(paths []string, id cluster.UUID, own cluster.NodeID) (list []rpc.SharedFile, err error) {
+	for _, path := range paths {
 		nodes, dirErr := listOtherWriters(path, id, own)
 		if dirErr != nil {
 			err = errors.Join(err, fmt.Errorf("find out whether %s is shared: %w", path, dirErr))

@@ -1,6 +1,7 @@
 package sshfiles
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -15,8 +16,15 @@ import (
 func (f *Files) People(v *candmap.View, t Trust) []sshkeys.Person {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	list, _ := f.people(v, t)
-	return list
+	list, _ := f.listAllowed(v, t)
+	return f.applyFilter(list)
+}
+
+func (f *Files) applyFilter(list []sshkeys.Person) []sshkeys.Person {
+	if f.filter == nil {
+		return list
+	}
+	return f.filter(list)
 }
 
 // FilterPeople makes the files admit only the keys of people that filter keeps.
@@ -47,8 +55,31 @@ func (f *Files) ListWorkingKeys(v *candmap.View, t Trust) (keys []cluster.SSHKey
 	return keys
 }
 
-// people also returns until when their lease lasts.
-func (f *Files) people(v *candmap.View, t Trust) ([]sshkeys.Person, time.Time) {
+// ListKeysByFile returns, for each file that has the block, the keys of ListWorkingKeys that have an
+// unexpired line in it.
+func (f *Files) ListKeysByFile(ctx context.Context, v *candmap.View, t Trust) (lists [][]cluster.SSHKey, err error) {
+	working := f.ListWorkingKeys(v, t)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	set, err := f.recallSettings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range f.listHolders(set) {
+		lines, err := f.readLimits(path)
+		if err != nil {
+			return nil, err
+		}
+		lists = append(lists, slices.DeleteFunc(slices.Clone(working), func(k cluster.SSHKey) bool {
+			l, ok := lines[sshkeys.Fingerprint(k)]
+			return !ok || !l.Until.IsZero() && !f.cfg.Now().Before(l.Until)
+		}))
+	}
+	return lists, nil
+}
+
+// listAllowed returns the people whom the map admits, without the filter, and until when their lease lasts.
+func (f *Files) listAllowed(v *candmap.View, t Trust) ([]sshkeys.Person, time.Time) {
 	if v.Map == nil {
 		return nil, time.Time{}
 	}
@@ -58,11 +89,7 @@ func (f *Files) people(v *candmap.View, t Trust) ([]sshkeys.Person, time.Time) {
 	}
 	now := f.cfg.Now()
 	lease := peopleLease(v.Map.Map, f.keys.lease, now, t)
-	list := admitted(listed, lease, now, t.Last)
-	if f.filter != nil {
-		list = f.filter(list)
-	}
-	return list, lease
+	return admitted(listed, lease, now, t.Last), lease
 }
 
 // peopleLease returns until when people's keys are accepted. They have to repair a cluster

@@ -118,6 +118,11 @@ func (f *Files) hasBlock(path string) bool {
 	return sshkeys.File{Path: path}.Holds(empty)
 }
 
+func isRegular(path string) bool {
+	info, err := os.Lstat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
 func listPaths(files []sshkeys.File) (paths []string) {
 	for _, file := range files {
 		paths = append(paths, file.Path)

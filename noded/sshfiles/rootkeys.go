@@ -52,7 +52,7 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 			out.Keys = append(out.Keys, l.RootKey)
 		}
 	}
-	out.Shared, err = ListSharedFiles(set, f.cfg.Cluster, f.cfg.Node)
+	out.Shared, err = selectShared(f.listFiles(set), f.cfg.Cluster, f.cfg.Node)
 	out.Problems = appendProblem(out.Problems, err)
 	f.truncateKeys(&out)
 	return out

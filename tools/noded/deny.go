@@ -29,9 +29,12 @@ name. It lasts until --undo, also after a restart and after NAME was removed. It
 not cover the remote API, nor the unlocking of candidates. Without NAME the command
 lists the denials.
 
-Exit codes: 0 done; 1 failed; 3 done, but the keys may still work in the ways that the
-command names; 5 this machine is in no cluster; 13 NAME is the last person who can log
-in here.`
+--undo needs no master either. It restores the keys that the newest map which this
+node has enforced allows, with their limits and expiry.
+
+Exit codes: 0 done; 1 failed; 3 the keys may still work in the ways that the command
+names, or --undo could not restore a key; 5 this machine is in no cluster; 13 NAME is
+the last person who can log in here.`
 
 func denyCommand(root *string, std streams) *cobra.Command {
 	var req rpc.DenyRequest
@@ -79,6 +82,8 @@ func printDenyReply(std streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSO
 		}
 	case req.Name == "":
 		printDenials(std.out, "", reply.Denied)
+	case req.Undo && len(reply.Problems) > 0:
+		fmt.Fprintf(std.out, "The denial of %s has ended, but the keys may not work on this node yet.\n", req.Name)
 	case req.Undo:
 		fmt.Fprintf(std.out, "%s is not denied on this node any more. The map decides.\n", req.Name)
 	default:

@@ -1,0 +1,68 @@
+package sshfiles
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/sshkeys"
+)
+
+// limits are those of the line of a person's key.
+type limits struct {
+	From    []netip.Prefix     `json:"from,omitempty"` // none: anywhere
+	Until   time.Time          `json:"until,omitzero"` // zero: no end
+	Options cluster.KeyOptions `json:"options,omitzero"`
+}
+
+// limitsByKey has them by the fingerprint of the key.
+type limitsByKey map[string]limits
+
+func listLimits(people []sshkeys.Person) limitsByKey {
+	out := limitsByKey{}
+	for _, p := range people {
+		for _, k := range p.Keys {
+			out[sshkeys.Fingerprint(k)] = limits{p.From, p.Until.UTC(), p.Options.Find(k)}
+		}
+	}
+	return out
+}
+
+// readLimits returns the limits of people's keys in the cluster's lines of a file.
+func (f *Files) readLimits(path string) (limitsByKey, error) {
+	text, err := readKeys(path)
+	out, own := limitsByKey{}, f.owner().ListOwnKeys(text)
+	for _, p := range f.owner().ListPersonLines(text, f.cfg.SSHD.Zone()) {
+		k := own[slices.IndexFunc(own, func(k sshkeys.OwnKey) bool { return k.Key.Equal(p.Key) })]
+		out[sshkeys.Fingerprint(p.Key)] = limits{k.From, p.Until, k.Options}
+	}
+	return out, err
+}
+
+// narrowKey returns a person with one key, and what both the person's limits and l allow. ok is false if
+// no address is left.
+func (l limits) narrowKey(p sshkeys.Person, k cluster.SSHKey) (_ sshkeys.Person, ok bool) {
+	o := p.Options.Find(k)
+	o.NoTouchRequired, o.VerifyRequired = o.NoTouchRequired && l.Options.NoTouchRequired, o.VerifyRequired || l.Options.VerifyRequired
+	p.Keys, p.Options = []cluster.SSHKey{k}, p.Options.With(k, o)
+	if !l.Until.IsZero() && l.Until.Before(p.Until) {
+		p.Until = l.Until
+	}
+	if len(p.From) == 0 || len(l.From) == 0 {
+		p.From = slices.Concat(p.From, l.From)
+		return p, true
+	}
+	p.From = append(selectWithin(p.From, l.From), selectWithin(l.From, p.From)...)
+	slices.SortFunc(p.From, func(a, b netip.Prefix) int { return strings.Compare(a.String(), b.String()) })
+	p.From = slices.Compact(p.From)
+	return p, len(p.From) > 0
+}
+
+// selectWithin returns the networks of list that lie in one of outer.
+func selectWithin(list, outer []netip.Prefix) []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(list), func(p netip.Prefix) bool {
+		return !slices.ContainsFunc(outer, func(o netip.Prefix) bool { return o.Bits() <= p.Bits() && o.Contains(p.Addr()) })
+	})
+}
