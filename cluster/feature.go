@@ -22,4 +22,5 @@ package cluster
 //	7  comments of people's SSH keys; files that are granted without templates;
 //	   numbers for the daily lists of revoked certificates; records of
 //	   revocations; restarts, rotations, subjects and people in grants
-const FeatureLevel = 7
+//	8  the record of revocations compares the limits of people key by key
+const FeatureLevel = 8

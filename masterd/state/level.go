@@ -51,6 +51,10 @@ const LevelVerbatim = 7
 // master gives turns for restarts, and grants can have subjects and be for people.
 const LevelServices = 7
 
+// LevelKeyLimits is the level from which the record of revocations compares limits key by key,
+// whoever had the key.
+const LevelKeyLimits = 8
+
 // LevelHookTags is the level from which hooks receive the tags.
 const LevelHookTags = 4
 

@@ -55,7 +55,7 @@ type RevokedKey struct {
 	Expires time.Time `json:"expires,omitzero"`
 	// Renewed says that the holder has kept the role, with another key.
 	Renewed bool `json:"renewed,omitempty"`
-	// Options are those that the key had last.
+	// Options are those that the key had last; from LevelKeyLimits on, the laxest that a node may apply.
 	Options cluster.KeyOptions `json:"options,omitzero"`
 	// Reach has the nodes that lose the key by this record.
 	Reach

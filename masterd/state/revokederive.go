@@ -26,7 +26,7 @@ func (s *State) deriveRevocations() (r Revocations) {
 	prev := *chain[0]
 	prev.People = nil // so that the ends of the first map's people are scheduled
 	for _, m := range chain {
-		r.followMap(&prev, m, s.Params.SSH().Authorize, s.Params.SSH().Authorize, memberPlaces{})
+		r.followMap(&prev, m, s.Params.SSH().Authorize, s.Params.SSH().Authorize, memberPlaces{}, s.FeatureLevel)
 		prev = *m
 	}
 	changes := s.listAdminJobs()

@@ -26,7 +26,7 @@ func (d *draft) recordRevocations(before *State) {
 	r, prev, newMaps := &d.Revocations, before.headMap, d.listNewMaps(before)
 	places := r.placeNodes(before, d.State, newMaps)
 	for _, m := range newMaps {
-		r.followMap(prev, m, before.Params.SSH().Authorize, d.Params.SSH().Authorize, places)
+		r.followMap(prev, m, before.Params.SSH().Authorize, d.Params.SSH().Authorize, places, d.FeatureLevel)
 		prev = m
 	}
 	r.followMachines(before, d.State)

@@ -63,11 +63,15 @@ func newMapStep(prev, next *candmap.Map, expiry Expiry, places memberPlaces) *ma
 
 // followMap records the keys that a map takes away or schedules to end, and forgets those that
 // it gives back. was and is say how sshd learns the keys under the two maps.
-func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuthorize, places memberPlaces) {
+func (r *Revocations) followMap(prev, next *candmap.Map, was, is cluster.SSHAuthorize, places memberPlaces, level int) {
 	expiry := computeExpiry(prev, next.Issued, was)
 	r.noteLeases(next.At(), expiry, computeExpiry(next, next.Issued, is))
 	step := newMapStep(prev, next, expiry, places)
-	r.followLimits(step)
+	if level >= LevelKeyLimits {
+		r.followKeyLimits(step)
+	} else {
+		r.followLimits(step)
+	}
 	r.followScopes(step)
 	r.followKeys(step)
 	r.followSchedules(step)

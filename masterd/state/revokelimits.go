@@ -10,14 +10,19 @@ import (
 	"rolekey/internal/remaining"
 )
 
-// NarrowedPerson is a listed person whose SSH keys earlier maps accepted from more places, or
-// with options that demand less.
+// NarrowedPerson is a listed person whose SSH keys earlier maps accepted from more places, with
+// options that demand less, or, if the keys were revoked in between, for longer.
 type NarrowedPerson struct {
 	Name    string          `json:"name"`
 	Version cluster.Version `json:"version"`       // of the last map that added a limit
 	Was     []netip.Prefix  `json:"was,omitempty"` // all earlier places; none: anywhere
+	// Keys are the fingerprints of the keys that the record is about. Below LevelKeyLimits it is
+	// empty, which means all keys of the person.
+	Keys []string `json:"keys,omitempty"`
 	// Options has the laxest earlier options of the keys whose present ones demand more.
 	Options map[string]cluster.KeyOptions `json:"options,omitempty"`
+	// Readmitted says that one of the keys was revoked, and is listed again.
+	Readmitted bool `json:"readmitted,omitempty"`
 	// Expires is when a node that lacks the map stops accepting the keys.
 	Expires time.Time `json:"expires,omitzero"`
 	Reach             // the nodes that had the keys without the limit, and still have them
@@ -28,8 +33,18 @@ func (p *NarrowedPerson) DescribeAsKey() *RevokedKey {
 	return &RevokedKey{Holder: describePerson(p.Name), Credential: remaining.SSHKey, Version: p.Version, Expires: p.Expires, Reach: p.Reach}
 }
 
-// followLimits records the people whom a map limits further. It forgets those whose limits are
-// lifted, or who are not listed. It must run before the records of keys that are given back are dropped.
+// LimitsKey reports whether the record is about a key of the person.
+func (p *NarrowedPerson) LimitsKey(fingerprint string) bool {
+	return len(p.Keys) == 0 || slices.Contains(p.Keys, fingerprint)
+}
+
+// LosesPlaces reports whether earlier maps allowed a place that is not among the present ones.
+func (p *NarrowedPerson) LosesPlaces(present []netip.Prefix) bool {
+	return !coversPlaces(present, p.Was)
+}
+
+// followLimits is followKeyLimits below LevelKeyLimits. It compares people by name, so it misses
+// keys that change their holder. Replicas of 0.3.0 compute the same, so its result must not change.
 func (r *Revocations) followLimits(step *mapStep) {
 	earlier, had, lost := map[string]NarrowedPerson{}, map[string]*candmap.Person{}, map[string]Reach{}
 	for _, p := range r.Narrowed {
@@ -94,7 +109,8 @@ func (r *Revocations) describeEarlierAccess(old, p *candmap.Person, step *mapSte
 
 // isLimitedBy reports whether an entry allows less than the earlier maps did.
 func (p *NarrowedPerson) isLimitedBy(now *candmap.Person) bool {
-	return !coversPlaces(now.From, p.Was) || len(selectLaxer(p.Options, now)) > 0
+	endsEarlier := p.Readmitted && !chooseEarlier(now.Until, p.Expires).Equal(p.Expires)
+	return p.LosesPlaces(now.From) || len(selectLaxer(p.Options, now)) > 0 || endsEarlier
 }
 
 // selectLaxer returns those earlier options of a person's keys that demand less than the present ones.
@@ -115,6 +131,11 @@ func demandsMore(a, b cluster.KeyOptions) bool {
 	return a.VerifyRequired && !b.VerifyRequired || !a.NoTouchRequired && b.NoTouchRequired
 }
 
+// chooseLaxest returns the options that allow all logins that a or b allows.
+func chooseLaxest(a, b cluster.KeyOptions) cluster.KeyOptions {
+	return cluster.KeyOptions{NoTouchRequired: a.NoTouchRequired || b.NoTouchRequired, VerifyRequired: a.VerifyRequired && b.VerifyRequired}
+}
+
 // merge adds an earlier record, which a node may have missed as well. It modifies p.Options.
 func (p NarrowedPerson) merge(earlier NarrowedPerson) NarrowedPerson {
 	all := slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(p.Was, earlier.Was)), netip.Prefix.Compare))
@@ -122,8 +143,7 @@ func (p NarrowedPerson) merge(earlier NarrowedPerson) NarrowedPerson {
 		all = nil
 	}
 	for key, a := range earlier.Options {
-		b := p.Options[key]
-		p.Options[key] = cluster.KeyOptions{NoTouchRequired: a.NoTouchRequired || b.NoTouchRequired, VerifyRequired: a.VerifyRequired && b.VerifyRequired}
+		p.Options[key] = chooseLaxest(a, p.Options[key])
 	}
 	p.Was, p.Expires, p.Reach = all, chooseLater(p.Expires, earlier.Expires), p.unite(earlier.Reach)
 	return p

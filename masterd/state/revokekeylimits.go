@@ -1,0 +1,108 @@
+package state
+
+import (
+	"maps"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+)
+
+// followKeyLimits records the keys that a map allows less than a node may still do, whoever had
+// them. It forgets those whose limits are lifted, or that are not listed. It must run before the
+// records of keys that are given back are dropped.
+func (r *Revocations) followKeyLimits(step *mapStep) {
+	earlier, lost := r.indexEarlierAccess(step), map[string]Reach{}
+	for _, k := range r.Partial {
+		lost[k.Fingerprint] = k.unite(Reach{true, lost[k.Fingerprint].Bits})
+	}
+	r.keepLaxestOptions(step)
+	r.Narrowed = nil
+	for _, p := range step.next.ListAllPeople() {
+		var record NarrowedPerson
+		for _, k := range p.SSH {
+			key := k.Fingerprint()
+			for _, was := range earlier[key] {
+				if was.isLimitedBy(&p) {
+					was.Reach = was.unite(Reach{true, lost[key].Bits})
+					record = record.addKey(key, was)
+				}
+			}
+		}
+		if len(record.Keys) > 0 {
+			record.Name, record.Options, record.Reach = p.Name, selectLaxer(record.Options, &p), record.intersect(step.hasReach[p.Name])
+			r.Narrowed = append(r.Narrowed, record)
+		}
+	}
+}
+
+// indexEarlierAccess returns, by fingerprint, what earlier maps allowed a key. The Version of each
+// record is that of the map that ends this access.
+func (r *Revocations) indexEarlierAccess(step *mapStep) map[string][]NarrowedPerson {
+	index, narrowed := map[string][]NarrowedPerson{}, map[string]NarrowedPerson{}
+	for _, p := range r.Narrowed {
+		narrowed[p.Name] = p
+	}
+	for _, p := range step.prev.ListAllPeople() {
+		for _, k := range p.SSH {
+			key := k.Fingerprint()
+			index[key] = append(index[key], step.describeListedAccess(&p, k))
+			if was, ok := narrowed[p.Name]; ok && was.LimitsKey(key) {
+				was.Options = maps.Clone(was.Options)
+				maps.DeleteFunc(was.Options, func(other string, _ cluster.KeyOptions) bool { return other != key })
+				index[key] = append(index[key], was)
+			}
+		}
+	}
+	for _, k := range r.Keys {
+		// The record of a revoked key has no places, so a node may accept the key from anywhere.
+		if key := k.Fingerprint; k.Holder.Kind == remaining.Person && step.hadIndex[key] == nil && step.hasIndex[key] != nil {
+			index[key] = append(index[key], NarrowedPerson{
+				Version: k.Version, Options: map[string]cluster.KeyOptions{key: k.Options}, Readmitted: true, Expires: k.Expires, Reach: k.Reach,
+			})
+		}
+	}
+	return index
+}
+
+// describeListedAccess returns what the previous map allows a key of a person.
+func (step *mapStep) describeListedAccess(p *candmap.Person, k cluster.SSHKey) NarrowedPerson {
+	return NarrowedPerson{
+		Version: step.next.At(), Was: notEmpty(slices.Clone(p.From)), Options: map[string]cluster.KeyOptions{k.Fingerprint(): p.Options.Find(k)},
+		Expires: chooseEarlier(step.expiry.People, p.Until), Reach: step.hadReach[p.Name],
+	}
+}
+
+// keepLaxestOptions gives the keys that a map revokes the laxest options that a node may apply, so
+// that their records have them if the keys return.
+func (r *Revocations) keepLaxestOptions(step *mapStep) {
+	for _, p := range r.Narrowed {
+		for key, options := range p.Options {
+			if k := step.hadIndex[key]; k != nil && step.hasIndex[key] == nil {
+				k.Options = chooseLaxest(k.Options, options)
+			}
+		}
+	}
+}
+
+// addKey returns the record with the earlier access of one more key. It modifies p.Options.
+func (p NarrowedPerson) addKey(key string, was NarrowedPerson) NarrowedPerson {
+	if len(p.Keys) == 0 {
+		p = NarrowedPerson{Was: was.Was, Options: map[string]cluster.KeyOptions{}, Expires: was.Expires, Reach: nowhere}
+	}
+	if !slices.Contains(p.Keys, key) {
+		p.Keys = append(p.Keys, key)
+	}
+	if was.Version.Newer(p.Version) {
+		p.Version = was.Version
+	}
+	if options, ok := was.Options[key]; ok {
+		if other, ok := p.Options[key]; ok {
+			options = chooseLaxest(options, other)
+		}
+		p.Options[key] = options
+	}
+	p.Readmitted, was.Options = p.Readmitted || was.Readmitted, nil
+	return p.merge(was)
+}
