@@ -82,9 +82,9 @@ type assessment struct {
 	byPrint  map[string]*state.RevokedKey   // those of them that no node may accept, by fingerprint
 	partial  map[string][]*state.RevokedKey // the others
 	places   state.NodePlaces
-	limits   []*state.RevokedKey // of people whose logins are limited further
-	versions []cluster.Version   // of the maps of both, sorted
-	ends     []time.Time         // of those that ended by themselves
+	limits   []*limit          // of the keys that earlier maps allowed more
+	versions []cluster.Version // of the maps of both, sorted
+	ends     []time.Time       // of those that ended by themselves
 	stored   map[cluster.NodeID]state.Clearance
 	fallback state.Clearance // of the nodes that are not in stored
 	beyond   map[position][]*state.RevokedKey
@@ -112,9 +112,7 @@ func newAssessment(in Input) *assessment {
 		a.partial[k.Fingerprint] = append(a.partial[k.Fingerprint], k)
 		a.addKey(k)
 	}
-	for _, p := range in.Revocations.Narrowed {
-		a.limits, a.versions = append(a.limits, p.DescribeAsKey()), append(a.versions, p.Version)
-	}
+	a.addLimits()
 	slices.SortFunc(a.versions, cluster.Version.Compare)
 	for _, g := range in.Revocations.Cleared {
 		if len(g.Nodes) == 0 {

@@ -38,6 +38,7 @@ type finding struct {
 	severity   remaining.Severity
 	credential remaining.Credential
 	keys       []string
+	record     *state.RevokedKey // nil if it is about no single key
 	revocation revocation
 	until      time.Time // zero: it does not end by itself
 	detail     string
@@ -66,7 +67,7 @@ func (r revocation) replaces(o revocation) bool {
 // describeKey returns a finding about a revoked key, without the place.
 func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) finding {
 	f := finding{
-		cause: cause{holder: k.Holder, reason: reason, class: credential}, credential: credential,
+		cause: cause{holder: k.Holder, reason: reason, class: credential}, credential: credential, record: k,
 		revocation: revocation{version: k.Version, routine: k.Renewed},
 	}
 	if k.Credential == remaining.SSHKey {

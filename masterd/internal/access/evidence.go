@@ -97,13 +97,19 @@ func (m *member) checkConnections() {
 	r := m.heard.Report
 	m.doubts = map[*state.RevokedKey]int{}
 	for _, c := range r.Logins.Connections {
+		excluded := m.listExcludedKeys(c)
 		switch {
 		case c.Key != "":
-			m.addConnection(m.findSSHKey(c.Key), c, remaining.NotEnforced, "has the key, and the node has not ended it")
+			k := m.findSSHKey(c.Key)
+			if i := slices.IndexFunc(excluded, func(k *state.RevokedKey) bool { return k.Fingerprint == c.Key }); k == nil && i >= 0 {
+				k = excluded[i]
+			}
+			m.addConnection(k, c, remaining.NotEnforced, "has the key, and the node has not ended it")
 		case isUnidentified(c):
 			m.addDoubtful(m.pending, c, "began while the key was accepted, and sshd does not report its key")
+			m.addDoubtful(excluded, c, "began before --from excluded that place, and sshd does not report its key")
 		case c.Method == "":
-			possible := slices.DeleteFunc(slices.Clone(m.pending), func(k *state.RevokedKey) bool { return !slices.Contains(c.Possible, k.Fingerprint) })
+			possible := slices.DeleteFunc(slices.Concat(m.pending, excluded), func(k *state.RevokedKey) bool { return !slices.Contains(c.Possible, k.Fingerprint) })
 			m.addDoubtful(possible, c, "may have the key, and the node has not ended it")
 		}
 	}
@@ -146,7 +152,7 @@ func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason 
 // silence says why its sshd reports no keys. Without that, the node has ended all connections but
 // idle shared ones, and the entry waits for its upgrade without making verify fail.
 func (m *member) addUnlisted(silence string) {
-	for _, k := range m.pending {
+	for _, k := range slices.Concat(m.pending, m.listNarrowedKeys()) {
 		if k.Holder.Kind != remaining.Person || k.Credential != remaining.SSHKey || !m.reported.Covers(k) {
 			continue
 		}

@@ -45,13 +45,15 @@ func TestG4NarrowedPlaces(t *testing.T) {
 			w.hear(1, 2, 3)
 		}, open},
 	} {
-		w := newWorld(t, state.LevelVerbatim)
-		w.limitBob("10.0.0.0/8")
-		w.silence(4)
-		w.hear(1, 2, 3)
-		c.then(w)
-		if got := summarize(w.listBob()); got != c.want {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		for _, level := range []int{state.LevelVerbatim, state.LevelKeyLimits} {
+			w := newWorld(t, level)
+			w.limitBob("10.0.0.0/8")
+			w.silence(4)
+			w.hear(1, 2, 3)
+			c.then(w)
+			if got := summarize(w.listBob()); got != c.want {
+				t.Errorf("%s, level %d: got %q, want %q", name, level, got, c.want)
+			}
 		}
 	}
 }

@@ -20,6 +20,7 @@ type member struct {
 	cleared  state.Clearance     // what it had completed earlier
 	reported state.Clearance     // the revocations that its report speaks about
 	pending  []*state.RevokedKey // those that cleared does not cover
+	narrowed []*limit            // the narrower --from that cleared does not cover
 	findings []finding
 	doubts   map[*state.RevokedKey]int // the number of doubtful connections among the findings
 }
@@ -34,7 +35,7 @@ func (a *assessment) examine(n *state.Node) *member {
 		}
 	}
 	m.checkLimits()
-	if m.heard.Report != nil && len(a.keys) > 0 {
+	if m.heard.Report != nil && len(a.keys)+len(m.narrowed) > 0 {
 		m.checkLines()
 		m.checkWritten()
 		m.checkSharedFiles()
@@ -75,9 +76,12 @@ func (m *member) checkUnreported(k *state.RevokedKey) {
 	case !m.hasEnforced(k):
 		m.addUnconfirmed(k)
 	case k.Credential == remaining.SSHKey:
-		why := cmp.Or(quote(m.heard.ReportError), "it has not answered yet")
-		m.addUnknown(k, "the node refuses the key in Rolekey's lines, but has not reported its other lines and its connections: "+why)
+		m.addUnknown(k, "the node refuses the key in Rolekey's lines, but has not reported its other lines and its connections: "+m.explainMissingReport())
 	}
+}
+
+func (m *member) explainMissingReport() string {
+	return cmp.Or(quote(m.heard.ReportError), "it has not answered yet")
 }
 
 // addUnconfirmed lists a key that the node may accept by an older map. When the key has expired
@@ -159,6 +163,9 @@ func (m *member) checkCompleteness() {
 	}
 	if len(r.RootKeys.Problems) > 0 {
 		keys = m.selectKeysOf(m.node.UUID, m.keys)
+	}
+	if len(r.Logins.Problems) > 0 {
+		keys = slices.Concat(keys, m.listNarrowedKeys())
 	}
 	for _, k := range keys {
 		isPerson := k.Holder.Kind == remaining.Person

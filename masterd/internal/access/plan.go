@@ -25,7 +25,8 @@ type Questions struct {
 
 // HasRevokedSSHKeys reports whether the list depends on the nodes' reports at all.
 func (in Input) HasRevokedSSHKeys() bool {
-	return len(in.Revocations.Partial) > 0 || slices.ContainsFunc(in.Revocations.Keys, func(k state.RevokedKey) bool { return k.Credential == remaining.SSHKey && k.IsRevoked(in.Now) })
+	return len(in.Revocations.Partial)+len(in.Revocations.Narrowed) > 0 ||
+		slices.ContainsFunc(in.Revocations.Keys, func(k state.RevokedKey) bool { return k.Credential == remaining.SSHKey && k.IsRevoked(in.Now) })
 }
 
 // ListQuestions returns the questions for the nodes that have something unsettled.
@@ -109,7 +110,7 @@ func (m *member) computeClearance() state.Clearance {
 	c := state.Clearance{Version: m.cleared.Version, Time: m.cleared.Time}
 	if m.heard.Ack.Durable {
 		reached := m.reported
-		if m.heard.Enforces && !slices.ContainsFunc(m.pending, func(k *state.RevokedKey) bool { return k.Credential == remaining.SSHKey }) {
+		if m.heard.Enforces && len(m.narrowed) == 0 && !slices.ContainsFunc(m.pending, func(k *state.RevokedKey) bool { return k.Credential == remaining.SSHKey }) {
 			reached.Version = m.heard.Ack.Version
 		}
 		reached = m.normalize(reached)
@@ -126,10 +127,8 @@ func (m *member) computeClearance() state.Clearance {
 // a finding.
 func (m *member) listOpenKeys(c state.Clearance) (open []string) {
 	for _, f := range m.findings {
-		for _, fingerprint := range f.keys {
-			if c.Covers(m.findKeyOn(m.node.UUID, fingerprint)) {
-				open = append(open, fingerprint)
-			}
+		if c.Covers(f.record) {
+			open = append(open, f.keys...)
 		}
 	}
 	slices.Sort(open)

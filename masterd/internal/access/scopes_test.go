@@ -22,7 +22,7 @@ var everybody = []int{1, 2, 3, 4, 5, 6}
 // newScopedWorld adds the isolated nodes 4 and 5 with the tag db, and 6 with the tag web. Dana is
 // root on tag:db.
 func newScopedWorld(tb statetest.TB) *world {
-	w := newWorld(tb, state.LevelScopes)
+	w := newWorld(tb, cluster.FeatureLevel)
 	w.Add(5)
 	w.Add(6)
 	w.Isolate(4, "db")
