@@ -28,6 +28,8 @@ func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	case id == opcode.ClusterAdmin && (request.IsRevocation() || repeatsOptions(s, raw)):
 		holds := func(e remaining.Entry) bool { return e.Holder == MakePersonHolder(request.Name) }
 		return &selection{covers: holds, awaits: holds, fresh: true}
+	case id == opcode.ClusterAdmin:
+		return makeReturnSelection(s, raw)
 	case id == opcode.ClusterAdminApply: // the list is about everybody, also those who left it earlier
 		holds := func(e remaining.Entry) bool { return e.Holder.Kind == remaining.Person }
 		return &selection{covers: holds, awaits: holds, fresh: true}

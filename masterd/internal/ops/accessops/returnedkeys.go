@@ -1,0 +1,40 @@
+package accessops
+
+import (
+	"encoding/json"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/state"
+)
+
+// makeReturnSelection covers the keys that an operation gives to a person and that earlier maps
+// allowed more, under whatever name. It returns nil if there are none.
+func makeReturnSelection(s *state.State, raw json.RawMessage) *selection {
+	op, err := ops.ClusterAdmin.Decode(raw)
+	if err != nil {
+		return nil
+	}
+	var given []cluster.SSHKey
+	if op.SSH != nil {
+		given = *op.SSH
+	}
+	var keys []string
+	for _, k := range slices.Concat(given, op.AddSSH) {
+		key := k.Fingerprint()
+		isLimited := func(p state.NarrowedPerson) bool { return p.Name == op.Name && p.LimitsKey(key) }
+		isScoped := func(k state.RevokedKey) bool { return k.Fingerprint == key }
+		if slices.ContainsFunc(s.Revocations.Narrowed, isLimited) || slices.ContainsFunc(s.Revocations.Partial, isScoped) {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	covers := func(e remaining.Entry) bool {
+		return e.Holder.Kind == remaining.Person && slices.ContainsFunc(e.Keys, func(key string) bool { return slices.Contains(keys, key) })
+	}
+	return &selection{covers: covers, awaits: covers, fresh: true}
+}
