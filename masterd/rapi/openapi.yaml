@@ -388,6 +388,20 @@ paths:
               schema: {$ref: "#/components/schemas/NodeDetails"}
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
+  /2/nodes/{node}/authorized-keys:
+    parameters:
+      - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
+    get:
+      summary: "The valid SSH keys of the people who are root on a node, as lines of authorized_keys; only the master answers"
+      x-permission: admin
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AuthorizedKeys"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
   /2/nodes/{node}/root-access:
     parameters:
       - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
@@ -617,6 +631,18 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Sessions"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
+  /2/authorized-keys:
+    get:
+      summary: "The valid SSH keys of the people without a scope, as lines of authorized_keys; only the master answers"
+      x-permission: admin
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/AuthorizedKeys"}
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
   /2/root-keys:
@@ -1865,17 +1891,49 @@ components:
       required: [dismissed]
       properties:
         dismissed: {type: array, items: {$ref: "#/components/schemas/RemainingEntry"}}
+    AuthorizedKeys:
+      description: "AuthorizedKeys are the valid SSH keys of people, for a file that Rolekey does not manage."
+      type: object
+      additionalProperties: false
+      required: [lines, left_out]
+      properties:
+        lines: {type: array, items: {type: string}, description: "of authorized_keys, without newlines"}
+        left_out: {type: array, items: {$ref: "#/components/schemas/OmittedKey"}}
+    OmittedKey:
+      description: "OmittedKey is an administrator's SSH key that an export lacks."
+      type: object
+      additionalProperties: false
+      required: [name, fingerprint, reason]
+      properties:
+        name: {type: string}
+        fingerprint: {type: string}
+        reason: {type: string, description: "for people"}
+    Revocation:
+      description: "Revocation says whose access has ended, and when."
+      type: object
+      additionalProperties: false
+      required: [holder, time]
+      properties:
+        holder:
+          type: object
+          additionalProperties: false
+          required: [kind, name]
+          properties:
+            kind: {type: string, enum: [person, node, cluster]}
+            name: {type: string}
+        time: {type: string, format: date-time}
     FoundKeys:
       description: "FoundKeys lists the SSH keys that open root's account although Rolekey did not write their lines. No map revokes them."
       type: object
       additionalProperties: false
-      required: [keys, problems, offline, administrators]
+      required: [keys, problems, offline, administrators, removed]
       properties:
         keys: {type: array, items: {$ref: "#/components/schemas/FoundKey"}}
         problems: {type: array, items: {$ref: "#/components/schemas/KeysProblem"}}
         offline: {type: array, items: {$ref: "#/components/schemas/Name"}, description: "nodes that were not asked"}
         sources: {type: array, items: {$ref: "#/components/schemas/KeysProblem"}, description: "settings by which sshd accepts further keys, such as AuthorizedKeysCommand"}
         administrators: {type: array, items: {type: string}, description: "names of all, whether or not they have SSH keys"}
+        removed: {type: array, items: {$ref: "#/components/schemas/Revocation"}, description: "the former administrators"}
     FoundKey:
       description: "FoundKey is one key, and all lines in which it stands."
       type: object
@@ -1888,6 +1946,7 @@ components:
         node: {type: string, description: "the candidate whose key it is; empty: none's"}
         unfit: {type: string, description: "for people: why no administrator can have it; empty: one can"}
         lines: {type: array, items: {$ref: "#/components/schemas/FoundLine"}}
+        revoked: {$ref: "#/components/schemas/Revocation"}
     FoundLine:
       description: "FoundLine is a line of a file that sshd reads for root."
       type: object

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -28,7 +29,11 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := finding{s: s, out: wire.FoundKeys{Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{}, Administrators: s.AdminNames()}}
+	records := s.ListRevocations()
+	f := finding{s: s, revoked: ops.IndexRevokedKeys(&records, a.now()), out: wire.FoundKeys{
+		Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{},
+		Administrators: s.AdminNames(), Removed: ops.ListRemovedPeople(s, &records),
+	}}
 	var online []*state.Node
 	for _, n := range s.SortedNodes() {
 		if n.Flags.Offline {
@@ -46,8 +51,9 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 
 // finding collects the answers of the nodes.
 type finding struct {
-	s   *state.State
-	out wire.FoundKeys
+	s       *state.State
+	revoked map[string]wire.Revocation // by fingerprint
+	out     wire.FoundKeys
 }
 
 func (f *finding) addReply(node cluster.Name, reply rpc.RootKeysReply, err error) {
@@ -79,6 +85,9 @@ func (f *finding) addReply(node cluster.Name, reply rpc.RootKeysReply, err error
 // describeKey says whose key it is, and whether it can be a person's.
 func (f *finding) describeKey(k cluster.SSHKey) wire.FoundKey {
 	out := wire.FoundKey{Key: publicLine(k), Fingerprint: sshkeys.Fingerprint(k)}
+	if was, ok := f.revoked[out.Fingerprint]; ok {
+		out.Revoked = &was
+	}
 	for _, p := range f.s.Admins {
 		if slices.ContainsFunc(p.SSH, k.Equal) {
 			out.Administrator = p.Name

@@ -87,6 +87,7 @@ func (a *api) listNodeRoutes() []route {
 		{"GET", node + "/state", a.inspectNode, forReaders},
 		{"GET", node + "/details", a.getNodeDetails, forReaders},
 		{"GET", node + "/root-access", a.getRootAccess, forAdmins},
+		{"GET", node + "/authorized-keys", a.exportAuthorizedKeys, forAdmins},
 		{"GET", "/2/admissions", a.listAdmissions, forAdmins},
 		{"POST", "/2/admissions", a.createAdmission, ops.AdmissionCreate.Info},
 		{"DELETE", "/2/admissions/{id}", a.revokeAdmission, ops.AdmissionRevoke.Info},
@@ -126,6 +127,7 @@ func (a *api) listAccessRoutes() []route {
 		{"GET", "/2/ssh-hosts", a.listSSHHosts, forReaders},
 		{"GET", "/2/sessions", a.serveSessions, forAdmins},
 		{"GET", "/2/root-keys", a.listRootKeys, forAdmins},
+		{"GET", "/2/authorized-keys", a.exportAuthorizedKeys, forAdmins},
 		{"GET", "/2/remaining", a.listRemaining, forReaders},
 		{"POST", "/2/remaining/dismiss", a.dismissRemaining, ops.RemainingDismiss.Info},
 	}

@@ -80,6 +80,8 @@ func TestOtherOperations(t *testing.T) {
 		{"PUT", "/2/query/node", `{"fields":["name","offline"],"qfilter":["=","role","R"]}`},
 		{"GET", "/2/ssh-hosts"},
 		{"GET", "/2/root-keys"},
+		{"GET", "/2/authorized-keys"},
+		{"GET", "/2/nodes/node1/authorized-keys"},
 		{"GET", "/2/sessions"},
 		{"GET", "/2/query/node/fields"},
 		{"GET", "/2/query/job/fields?fields=id,nosuch"},

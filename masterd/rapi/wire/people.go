@@ -2,8 +2,10 @@ package wire
 
 import (
 	"net/netip"
+	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 )
 
 // SSHHosts says how ssh reaches the nodes of a cluster.
@@ -30,6 +32,28 @@ type FoundKeys struct {
 	Sources []KeysProblem `json:"sources,omitempty"`
 
 	Administrators []string `json:"administrators"` // names of all, whether or not they have SSH keys
+	// Removed are the former administrators. It is nil from a master of 0.3.0 or earlier, which
+	// does not set FoundKey.Revoked either.
+	Removed []Revocation `json:"removed"`
+}
+
+// Revocation says whose access has ended, and when.
+type Revocation struct {
+	Holder remaining.Holder `json:"holder"`
+	Time   time.Time        `json:"time"`
+}
+
+// AuthorizedKeys are the valid SSH keys of people, for a file that Rolekey does not manage.
+type AuthorizedKeys struct {
+	Lines   []string     `json:"lines"` // of authorized_keys, without newlines
+	LeftOut []OmittedKey `json:"left_out"`
+}
+
+// OmittedKey is an administrator's SSH key that an export lacks.
+type OmittedKey struct {
+	Name        string `json:"name"`
+	Fingerprint string `json:"fingerprint"`
+	Reason      string `json:"reason"` // for people
 }
 
 // FoundKey is one key, and all lines in which it stands.
@@ -40,6 +64,7 @@ type FoundKey struct {
 	Node          string      `json:"node"`          // the candidate whose key it is; "": none's
 	Unfit         string      `json:"unfit"`         // for people: why no administrator can have it; "": one can
 	Lines         []FoundLine `json:"lines"`
+	Revoked       *Revocation `json:"revoked,omitempty"` // set if the key was revoked, or its access has expired
 }
 
 // FoundLine is a line of a file that sshd reads for root.

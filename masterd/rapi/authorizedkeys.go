@@ -1,0 +1,112 @@
+package rapi
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gorilla/mux"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/sshkeys"
+)
+
+// exportAuthorizedKeys answers the SSH keys that open one node, or all nodes, as lines of
+// authorized_keys. Only the master answers, because it alone knows whom the nodes deny.
+func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
+	if err := a.b.Ready(); err != nil {
+		return nil, err
+	}
+	s, err := a.b.State()
+	if err != nil {
+		return nil, err
+	}
+	m, nodes := s.HeadMap(), s.SortedNodes()
+	people, concerns := m.People, func(*state.Admin) bool { return true }
+	if ref, ok := mux.Vars(r)["node"]; ok {
+		n := s.Find(ref)
+		if n == nil {
+			return nil, cluster.Errorf(cluster.CodeNotFound, "Node '%.64s' not known", ref).WithHint("gnt-node list shows all")
+		}
+		nodes, people = []*state.Node{n}, m.ListPeopleOn(n.UUID)
+		concerns = func(p *state.Admin) bool { return s.IsInScope(p, n) }
+	}
+	denied, err := indexDenials(a.findAssessor().AssessNodes(s), nodes)
+	if err != nil {
+		return nil, err
+	}
+	e := keyExport{listed: people, denied: denied, minRSABits: s.Params.LeastRSABits(), now: a.now()}
+	e.out = wire.AuthorizedKeys{Lines: []string{}, LeftOut: []wire.OmittedKey{}}
+	for i := range s.Admins {
+		if p := &s.Admins[i]; concerns(p) {
+			e.addPerson(p)
+		}
+	}
+	return e.out, nil
+}
+
+// indexDenials returns, for each person whom one of the nodes denies, such a node.
+func indexDenials(h *health.Assessment, nodes []*state.Node) (map[string]cluster.Name, error) {
+	index := map[string]cluster.Name{}
+	for _, n := range nodes {
+		names := h.Contacts[n.UUID].Denied
+		if names == "" {
+			continue
+		}
+		for name := range strings.SplitSeq(names, ", ") {
+			if candmap.CheckPersonName(name) != nil { // the list was shortened
+				return nil, cluster.Errorf(cluster.CodeConflict, "The master does not know all people whom %s denies", n.Name).
+					WithHint("on %s, noded deny lists them", n.Name)
+			}
+			index[name] = n.Name
+		}
+	}
+	return index, nil
+}
+
+// keyExport collects the lines of the keys that work, and the reasons why the others do not.
+type keyExport struct {
+	listed     []candmap.Person // by the newest map, for the nodes of the export
+	denied     map[string]cluster.Name
+	minRSABits int
+	now        time.Time
+	out        wire.AuthorizedKeys
+}
+
+func (e *keyExport) addPerson(a *state.Admin) {
+	var p candmap.Person
+	if i := slices.IndexFunc(e.listed, func(p candmap.Person) bool { return p.Name == a.Name }); i >= 0 {
+		p = e.listed[i]
+	}
+	for _, k := range a.SSH {
+		lines, reason := e.exportKey(a, p, k)
+		if e.out.Lines = append(e.out.Lines, lines...); reason != "" {
+			e.out.LeftOut = append(e.out.LeftOut, wire.OmittedKey{Name: a.Name, Fingerprint: k.Fingerprint(), Reason: reason})
+		}
+	}
+}
+
+// exportKey returns the lines of a key, or why it has none. p is the person's entry in the map, if any.
+func (e *keyExport) exportKey(a *state.Admin, p candmap.Person, k cluster.SSHKey) (lines []string, reason string) {
+	switch isListed := slices.ContainsFunc(p.SSH, k.Equal); {
+	case a.Expired(e.now) || !p.Until.IsZero() && !e.now.Before(p.Until):
+		return nil, "the access has expired"
+	case p.Name == "" && a.Scope != nil:
+		return nil, "it opens only the nodes of a scope"
+	case !isListed:
+		return nil, "it is suspended since a recovery, or may be used only from removed nodes"
+	case e.denied[a.Name] != "":
+		return nil, fmt.Sprintf("root on %s refuses it by noded deny", e.denied[a.Name])
+	}
+	lines, err := sshkeys.Person{Name: p.Name, From: p.From, Until: p.Until, Options: p.Options}.ExportKey(k, e.minRSABits)
+	if err != nil {
+		return nil, err.Error()
+	}
+	return lines, ""
+}
