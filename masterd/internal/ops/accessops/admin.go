@@ -56,6 +56,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 		r.Log(m.String())
 	}
 	warnOfPersonGrants(r, &op)
+	warnOfRevokedKeys(r, &p)
 	if !p.Done.IsZero() {
 		r.Log(fmt.Sprintf(" - INFO: Administrator %s was removed at %s", op.Name, p.Done.Format(time.RFC3339)))
 	}
