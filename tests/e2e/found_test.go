@@ -15,22 +15,22 @@ import (
 // reports a removed key that still opens root's account.
 func TestAdminFound(t *testing.T) {
 	w := rested(t)
-	key := filepath.Join(t.TempDir(), "own")
+	key := filepath.Join(t.TempDir(), "own") // of a person whom no other test of this cluster removes
 	w.must(kit.NewSSHKey(key))
 	public, err := exec.Command("ssh-keygen", "-y", "-f", key).Output()
 	w.must(err)
-	line := strings.Join(strings.Fields(string(public))[:2], " ") + " alice@laptop\n"
+	line := strings.Join(strings.Fields(string(public))[:2], " ") + " frida@laptop\n"
 	for _, n := range []lab.Node{w.node("node3"), w.node("node5")} {
 		w.allow(n, line)
 	}
 	out := w.admin(0, "gnt-cluster", "admin", "found").Stdout
 	lines := strings.Split(out, "\n")
-	command := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, " admin add alice ") })
+	command := slices.IndexFunc(lines, func(l string) bool { return strings.Contains(l, " admin add frida ") })
 	if command < 0 || !strings.Contains(out, " on node3.example\n") || !strings.Contains(out, " on node5.example\n") {
 		t.Fatal(out)
 	}
-	w.undo("gnt-cluster admin remove --yes-do-it alice")
-	if out := w.script(w.master(), lines[command]); !strings.Contains(out, "Added administrator alice") {
+	w.undo("gnt-cluster admin remove --yes-do-it frida")
+	if out := w.script(w.master(), lines[command]); !strings.Contains(out, "Added administrator frida") {
 		t.Error(out)
 	}
 	// ssh on a candidate would also offer the candidate's key.
@@ -41,8 +41,8 @@ func TestAdminFound(t *testing.T) {
 			t.Errorf("no %q, %v:\n%s", want, err, r.Stdout)
 		}
 	}
-	says("WARNING:ECLUSTERCFG:administrator:alice:an SSH key would outlast")
-	w.admin(3, "gnt-cluster", "admin", "remove", "alice", "--yes-do-it")
+	says("WARNING:ECLUSTERCFG:administrator:frida:an SSH key would outlast")
+	w.admin(3, "gnt-cluster", "admin", "remove", "frida", "--yes-do-it")
 	w.must(kit.ShutOut(w.LoginWith(w.ctx, key, w.node("node4"), w.node("node1"))))
-	says("ERROR:ECLUSTERCFG:administrator:alice:ssh-key of person alice may still work")
+	says("ERROR:ECLUSTERCFG:administrator:frida:ssh-key of person frida may still work")
 }

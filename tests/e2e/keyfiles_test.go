@@ -95,12 +95,12 @@ func TestG4OtherSpelling(t *testing.T) {
 	w := rested(t)
 	n, bob := w.node("node5"), keypair{private: filepath.Join(t.TempDir(), "id")}
 	w.hire("alice")
-	w.must(w.shell(n.Name, "ssh-keygen -q -t rsa -b 3072 -N '' -C bob@desk -f '"+bob.private+"'"))
+	w.must(w.shell(n.Name, "ssh-keygen -q -t rsa -b 3072 -N '' -C otto@desk -f '"+bob.private+"'"))
 	public, err := os.ReadFile(bob.private + ".pub")
 	w.must(err)
 	line := strings.Replace(string(public), "ssh-rsa", "rsa-sha2-512", 1)
 	w.allow(n, line)
-	if r := w.admin(0, "gnt-cluster", "admin", "found"); !strings.Contains(r.Stdout, "admin add bob") {
+	if r := w.admin(0, "gnt-cluster", "admin", "found"); !strings.Contains(r.Stdout, "admin add otto") {
 		t.Errorf("admin found:\n%s", r.Stdout)
 	}
 	w.undo("gnt-cluster admin remove --yes-do-it bob")

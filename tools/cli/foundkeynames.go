@@ -9,12 +9,13 @@ import (
 )
 
 // addCommands returns a command for each person whom the comments of the keys seem to name.
-// It works in a shell as it is, whatever a node reports.
-func addCommands(keys []wire.FoundKey, administrators []string) []string {
+// It works in a shell as it is, whatever a node reports. None gives back access that was revoked.
+func addCommands(r wire.FoundKeys) []string {
 	var names []string
-	of := map[string][]string{}
-	for _, k := range keys {
-		if k.Administrator != "" || k.Node != "" || explainUnsuitable(k) != "" || isWrittenByRolekey(k) || isEmergencyKey(k) {
+	administrators, of := r.Administrators, map[string][]string{}
+	for _, k := range r.Keys {
+		mayBeRevoked := r.Removed == nil || k.Revoked != nil || findRemovedPerson(k, r.Removed) != nil
+		if mayBeRevoked || k.Administrator != "" || k.Node != "" || explainUnsuitable(k) != "" || isWrittenByRolekey(k) || isEmergencyKey(k) {
 			continue
 		}
 		name := matchCase(guessName(commentOf(k), k.Fingerprint), slices.Concat(administrators, names))

@@ -28,15 +28,15 @@ func (a *app) newAdminFoundCommand() *cobra.Command {
 		Use:   "found",
 		Short: "List the SSH keys that open root's account although Rolekey did not write them",
 		Long: `Asks all nodes for the keys in the files that sshd reads for root, except those in
-Rolekey's own lines. These keys work whatever the candidate map says, and Rolekey never
-changes their lines.
+Rolekey's own lines. These keys work whatever the candidate map says. Of a revoked key,
+the command says whose it was, when it was revoked, and how to disable its lines.
 
 For each person in the comments, a command follows that adds the keys to the list of
 administrators. First find out whose keys they are: everybody can write any comment, and
 an administrator's key opens all nodes. Limits such as from= are not taken over; see
 --from of gnt-cluster admin add. When the person can log in by the list, remove the lines
-yourself. No command adds a key with "emergency" in its comment, or with the comment of
-Rolekey's own lines.
+yourself. No command adds a revoked key, or a key whose comment names a removed person,
+contains "emergency", or is that of Rolekey's own lines.
 
 Exit code 3 means that some nodes did not answer.`,
 		Example: "  gnt-cluster admin found\n  gnt-cluster admin found --json | jq '.keys[] | select(.administrator == \"\")'",
@@ -61,7 +61,7 @@ func (a *app) findKeys(ctx context.Context) (r foundReport, err error) {
 	if err := a.client.Get(ctx, "/2/root-keys", &r.FoundKeys); err != nil {
 		return r, err
 	}
-	r.Commands = addCommands(r.Keys, r.Administrators)
+	r.Commands = addCommands(r.FoundKeys)
 	return r, nil
 }
 
@@ -84,15 +84,29 @@ func (a *app) printFound(r foundReport) {
 	var list [][]output.Item
 	for _, k := range r.Keys {
 		kind, _, _ := strings.Cut(k.Key, " ")
-		list = append(list, []output.Item{
-			{Key: "Key", Value: k.Fingerprint + " (" + kind + ")"}, {Key: "Comment", Value: orNone(commentOf(k))}, {Key: "Whose", Value: describeOwner(k)}, {Key: "Lines", Value: linesOf(k)},
-		})
+		whose, disable := describeRevoked(k, r.FoundKeys)
+		items := []output.Item{
+			{Key: "Key", Value: k.Fingerprint + " (" + kind + ")"},
+			{Key: "Comment", Value: orNone(commentOf(k))},
+			{Key: "Whose", Value: cmp.Or(whose, describeOwner(k))},
+			{Key: "Lines", Value: linesOf(k)},
+		}
+		if disable != "" && isEmergencyKey(k) {
+			disable = "by its comment it is an emergency key, so first replace it; then: " + disable
+		}
+		if disable != "" {
+			items = append(items, output.Item{Key: "Disable", Value: disable})
+		}
+		list = append(list, items)
 	}
 	output.WriteList(a.out, list)
+	if r.Removed == nil {
+		a.printWarning("WARNING: The master runs a release that does not say which of these keys were revoked, so no command adds them.")
+	}
 	if len(r.Commands) == 0 {
 		return
 	}
-	a.printData("\nTo add them to the list of administrators, if you know whose they are:")
+	a.printData("\nTo add them to the list of administrators, if you know whose they are. The limits of their lines are not taken over:")
 	for _, c := range r.Commands {
 		a.printData("%s", c)
 	}
