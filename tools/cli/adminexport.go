@@ -1,37 +1,95 @@
 package cli
 
 import (
+	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/safetext"
 	"rolekey/internal/teamfile"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
 )
 
 const teamPath = "/2/team"
 
 func (a *app) newAdminExportCommand() *cobra.Command {
-	return a.addJSONFlag(&cobra.Command{
+	var asKeys bool
+	var node string
+	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "export",
-		Short: "Print all administrators as a file for admin apply",
+		Short: "Print the administrators as a file for admin apply, or as authorized_keys",
 		Long: `Prints the list of administrators as a file. Applying that file changes nothing.
-A person who has only a certificate for the remote API gets an empty table.`,
-		Example: `  gnt-cluster admin export >team.toml`,
-		Args:    exactArgs(0),
+A person who has only a certificate for the remote API gets an empty table.
+
+--authorized-keys prints lines for root's authorized_keys instead, for a machine that
+stops using Rolekey: the valid SSH keys of the people without a scope, or with --node of
+all people who are root on that node. The lines keep from=, the expiry and the options
+of security keys. A key that expires has a second line for sshd before 9.1, which may
+end up to 26 hours early. The command names the keys that it leaves out. Only the master
+answers.
+
+Rolekey does not manage such lines: they keep working after a person is removed.`,
+		Example: `  gnt-cluster admin export >team.toml
+  gnt-cluster admin export --authorized-keys --node node3 >node3.keys`,
+		Args: exactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var team wire.Team
-			if err := a.client.Get(cmd.Context(), teamPath, &team); err != nil {
-				return explainUnknownPath(err, "admin export")
+			switch hasNode := cmd.Flags().Changed("node"); {
+			case hasNode && !asKeys:
+				return usageErrorf("--node works only with --authorized-keys")
+			case hasNode:
+				return a.exportAuthorizedKeys(cmd.Context(), buildNodePath(node, "/authorized-keys"))
+			case asKeys:
+				return a.exportAuthorizedKeys(cmd.Context(), "/2/authorized-keys")
 			}
-			if a.asJSON {
-				return a.printJSON(team)
-			}
-			if len(team.People) == 0 {
-				a.printNote("The cluster has no administrators.")
-			}
-			_, err := fmt.Fprint(a.out, teamfile.Format(team.People))
-			return err
+			return a.exportTeam(cmd.Context())
 		},
 	})
+	cmd.Flags().BoolVar(&asKeys, "authorized-keys", false, "print the valid SSH keys as lines for root's authorized_keys")
+	cmd.Flags().StringVar(&node, "node", "", "with --authorized-keys: the keys that open this node, also those of people with a scope")
+	return cmd
+}
+
+func (a *app) exportTeam(ctx context.Context) error {
+	var team wire.Team
+	if err := a.client.Get(ctx, teamPath, &team); err != nil {
+		return explainUnknownPath(err, "admin export")
+	}
+	if a.asJSON {
+		return a.printJSON(team)
+	}
+	if len(team.People) == 0 {
+		a.printNote("The cluster has no administrators.")
+	}
+	_, err := fmt.Fprint(a.out, teamfile.Format(team.People))
+	return err
+}
+
+func (a *app) exportAuthorizedKeys(ctx context.Context, path string) error {
+	if err := apiclient.CheckPath(path); err != nil {
+		return err
+	}
+	var keys wire.AuthorizedKeys
+	if err := a.client.Get(ctx, path, &keys); err != nil {
+		return explainUnknownPath(err, "admin export --authorized-keys")
+	}
+	for _, k := range keys.LeftOut {
+		a.printWarning("%s", safetext.Line("Left out: "+k.Name+" "+k.Fingerprint+": "+k.Reason))
+	}
+	if len(keys.Lines) == 0 {
+		a.printWarning("WARNING: There is no valid SSH key to export.")
+	} else {
+		a.printWarning("WARNING: Rolekey does not manage these lines. They outlast the removal of a person, until you delete them.")
+	}
+	if a.asJSON {
+		return a.printJSON(keys)
+	}
+	var text strings.Builder
+	for _, line := range keys.Lines {
+		text.WriteString(safetext.Line(line) + "\n")
+	}
+	_, err := fmt.Fprint(a.out, text.String())
+	return err
 }

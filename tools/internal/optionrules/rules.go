@@ -28,6 +28,7 @@ var rules = []rule{
 	{option: "remove-ssh-key", checks: filled | input},
 	{option: "csr", checks: once | filled | input},
 	{option: "permission", checks: once},
+	{option: "node", command: "admin export", checks: once | filled},
 	{option: "readmit", checks: filled},
 	{option: "if-version", checks: once | filled},
 	{option: "until", checks: once | filled},
