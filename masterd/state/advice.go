@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
 	"sync"
 
@@ -13,8 +14,8 @@ import (
 var adding = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`-node add ([a-z0-9][a-z0-9.-]*)`) })
 
 // Advise adapts the hint of a refused admission to this state. A node that is in the
-// cluster can only be added with --readd, one that is not cannot be removed, and neither
-// is possible for the master.
+// cluster can only be added with --readd, which revokes its keys; one that is not cannot be
+// removed, and neither is possible for the master.
 func (s *State) Advise(r pki.Record, refused error) error {
 	var e *cluster.Error
 	if !errors.As(refused, &e) || !adding().MatchString(e.Hint) {
@@ -26,12 +27,17 @@ func (s *State) Advise(r pki.Record, refused error) error {
 		return e.WithHint("Make a new one on the master: gnt-node add %s", r.Name)
 	case e.Code == cluster.CodeTokenUsed && n.UUID == s.Master:
 		return e.WithHint("%s is the master. To make a machine another node, create a string for another name: gnt-node add NAME", n.Name)
+	case e.Code == cluster.CodeTokenUsed:
+		return e.WithHint("%s. If you did not use the string, somebody else has it: gnt-node remove %s", adviseOnMember(n.Name), n.Name)
 	}
-	return e.WithHint("%s", adding().ReplaceAllStringFunc(e.Hint, func(command string) string {
-		name := adding().FindStringSubmatch(command)[1]
-		if s.NodeByName(cluster.Name(name)) == nil {
-			return command
-		}
-		return "-node add --readd " + name
-	}))
+	if name := cluster.Name(adding().FindStringSubmatch(e.Hint)[1]); s.NodeByName(name) != nil {
+		return e.WithHint("%s", adviseOnMember(name))
+	}
+	return refused
+}
+
+// adviseOnMember is the hint for a machine that wants to join under the name of a member.
+func adviseOnMember(name cluster.Name) string {
+	return fmt.Sprintf("%s is in the cluster, so another machine needs a string for another name: gnt-node add NAME. "+
+		"Only if this machine replaces %[1]s: gnt-node add --readd %[1]s", name)
 }

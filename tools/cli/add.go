@@ -159,12 +159,21 @@ func (a *app) checkKnown(ctx context.Context, req *wire.Admit) error {
 	case err != nil:
 		return err
 	case !req.Readd:
-		return &exitError{ExitFailed, fmt.Sprintf("Node %s already in the cluster (as %s) - please retry with '--readd'", req.Name, n.Name)}
+		return &exitError{ExitFailed, fmt.Sprintf("Node %s already in the cluster (as %s)\nhint: %s", req.Name, n.Name, adviseOnMember(n))}
 	case n.RoleName == cluster.RoleMaster:
 		return &exitError{ExitFailed, fmt.Sprintf("Node %s is the master, cannot readd", req.Name)}
 	}
 	req.Name = n.Name
 	return nil
+}
+
+// adviseOnMember says what to do instead of adding a member. It names --readd, which revokes the
+// keys of the node, only if the node is not known to run.
+func adviseOnMember(n wire.Node) string {
+	if n.RoleName == cluster.RoleMaster || n.Reachable && !n.Offline {
+		return fmt.Sprintf("it runs; gnt-node info %s shows its state. Another machine needs another name", n.Name)
+	}
+	return fmt.Sprintf("gnt-node info %s shows its state. Only if its machine was installed again or has lost its disk, repeat the command with --readd, which revokes the node's keys", n.Name)
 }
 
 // checkStyle refuses a short name if all nodes have full names, because ssh, hooks and

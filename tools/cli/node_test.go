@@ -291,7 +291,7 @@ func TestAddPrintsOnlyTheString(t *testing.T) {
 	if _, err := pki.ParseToken(a.Token); err != nil || a.Name != "node2.lab.test" || !strings.HasSuffix(a.Expires, "Z") {
 		t.Errorf("%v: %+v", err, a)
 	}
-	m.fail(ExitFailed, "Node node1 already in the cluster (as node1.lab.test) - please retry with '--readd'\n", Node, "add", "node1")
+	m.fail(ExitFailed, "Node node1 already in the cluster (as node1.lab.test)\n", Node, "add", "node1")
 	m.fail(ExitFailed, "and node4 is a short one\nhint: gnt-node add node4.lab.test\n", Node, "add", "node4")
 	m.fail(ExitFailed, "host name \"node_2\": character '_' is not allowed", Node, "add", "node_2")
 	m.fail(ExitFailed, "want whole seconds", Node, "add", "node3", "--ttl", "1ms")
@@ -318,7 +318,7 @@ func TestReadd(t *testing.T) {
 	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: 2})
 	m.fail(ExitFailed, "Node node9 not in the cluster - please retry without '--readd'\n", Node, "add", "--readd", "node9")
 	m.fail(ExitFailed, "Node node1 is the master, cannot readd\n", Node, "add", "--readd", "node1")
-	m.fail(ExitFailed, "Node node2 already in the cluster (as node2.lab.test) - please retry with '--readd'\n", Node, "add", "node2")
+	m.fail(ExitFailed, "Node node2 already in the cluster (as node2.lab.test)\n", Node, "add", "node2")
 	var op map[string]any
 	m.b.OnSubmit = func(id int64, o map[string]any) {
 		op = o
