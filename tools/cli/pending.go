@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/internal/remaining"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -52,8 +53,13 @@ func (a *app) flushSpread() {
 
 // reportLateNodes names the nodes that have not confirmed a change, and returns the exit code
 // that says so. It returns nil if there are none.
-func (a *app) reportLateNodes(nodes []wire.Unreachable, describe func(wire.Unreachable) string) error {
-	const head, tail = "The change is committed, but not yet in force on", "The cluster keeps trying; you need not repeat the command."
+// once has the options of the command that the cluster does not repeat.
+func (a *app) reportLateNodes(nodes []wire.Unreachable, describe func(wire.Unreachable) string, once ...string) error {
+	const head = "The change is committed, but not yet in force on"
+	tail := "The cluster keeps trying; you need not repeat the command."
+	if len(once) > 0 {
+		tail = "The cluster keeps trying, except for --" + strings.Join(once, " and --") + ": repeat the command when all nodes answer."
+	}
 	switch len(nodes) {
 	case 0:
 		return nil
@@ -64,7 +70,7 @@ func (a *app) reportLateNodes(nodes []wire.Unreachable, describe func(wire.Unrea
 		for _, n := range nodes {
 			a.printNote("  %s: %s", n.Node, describe(n))
 		}
-		a.printNote(tail)
+		a.printNote("%s", tail)
 	}
 	a.spread = ""
 	return &exitError{ExitPending, ""}
@@ -86,7 +92,7 @@ func (a *app) reportLateAccess(state jobState, isNew bool) error {
 			return describeAnswer(n)
 		}
 		return "earlier SSH access expires at the latest: " + formatBound(n.SSHUntil) + "; " + describeAnswer(n)
-	})
+	}, state.selectResults(opcode.ResultOption)...)
 }
 
 // describeTrust says how long a node may trust the old map, and why it does not have the new one.

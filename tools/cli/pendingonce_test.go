@@ -1,0 +1,19 @@
+package cli
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+
+	"rolekey/masterd/rapi/wire"
+)
+
+// TestLateNodesAndOptionsThatActOnce: the report does not contradict the job's order to repeat the command.
+func TestLateNodesAndOptionsThatActOnce(t *testing.T) {
+	var said bytes.Buffer
+	a := &app{notes: &said}
+	_ = a.reportLateNodes([]wire.Unreachable{{Node: "node2"}}, describeAnswer, "unmanaged-too") // it is ExitPending
+	if got := said.String(); strings.Contains(got, "need not") || !strings.Contains(got, "except for --unmanaged-too: repeat the command") {
+		t.Errorf("%q", got)
+	}
+}
