@@ -44,6 +44,15 @@ func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, er
 	return reply, nil
 }
 
+// previewLeave says what leaving would do to the SSH keys of the administrators.
+func (d *Daemon) previewLeave(ctx context.Context, _ *struct{}) (any, error) {
+	id, err := identity.Read(d.cfg.Paths.NodeDir())
+	if err != nil {
+		return nil, err
+	}
+	return d.sshFiles(*cmp.Or(id, &identity.Identity{}), d.audit).PreviewLeave(ctx)
+}
+
 // leaveAgain serves a machine that is in no cluster. It may still have keys of administrators.
 func (d *Daemon) leaveAgain(ctx context.Context, r *rpc.LeaveRequest) (rpc.LeaveReply, error) {
 	if r.DeleteAdminKeys {

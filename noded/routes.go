@@ -41,6 +41,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalInit, audited(d, audit.ClusterInit, inTurn(d, "initializing", d.entry.Init)))
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalJoin, audited(d, audit.ClusterJoin, inTurn(d, "joining", d.join)))
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalLeave, audited(d, audit.ClusterLeave, inTurn(d, "", d.leaveCluster)))
+	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalLeave, d.previewLeave)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalTrust, audited(d, audit.MapTrusted, d.serveTrust))
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalEvict, audited(d, audit.Evict, d.serveEvict))
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalEvict, d.serveEvicted)

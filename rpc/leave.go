@@ -9,9 +9,11 @@ type LeaveReply struct {
 	// Kept are the keys of administrators that stay in File for this reason.
 	Kept []KeptKey `json:"kept,omitempty"`
 	File string    `json:"file,omitempty"`
+	// Deleted are the keys of administrators whose lines are gone.
+	Deleted []KeptKey `json:"deleted,omitempty"`
 }
 
-// KeptKey is an administrator's SSH key that opens a machine after it has left its cluster.
+// KeptKey is an administrator's SSH key on a machine that leaves its cluster.
 type KeptKey struct {
 	Name        string    `json:"name"`
 	Fingerprint string    `json:"fingerprint"`

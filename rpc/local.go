@@ -15,7 +15,7 @@ import (
 const (
 	LocalInit   = "/local/v1/init"   // noded, POST InitRequest -> InitReply
 	LocalJoin   = "/local/v1/join"   // noded, POST JoinRequest -> JoinReply
-	LocalLeave  = "/local/v1/leave"  // noded, POST LeaveRequest -> LeaveReply
+	LocalLeave  = "/local/v1/leave"  // noded, POST LeaveRequest -> LeaveReply; GET -> the LeaveReply that a POST would get
 	LocalTrust  = "/local/v1/trust"  // noded, POST TrustRequest -> TrustReply
 	LocalStatus = "/local/v1/status" // noded, GET -> LocalStatusReply
 	LocalEvict  = "/local/v1/evict"  // noded, POST EvictRequest -> EvictReply; GET -> EvictReply

@@ -31,6 +31,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	f.recordBlock(set, cluster.Version{})
 	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set)}
 	var kept []sshkeys.PersonLine
+	present := f.listPresentPeople(set, deleteAdminKeys)
 	if deleteAdminKeys {
 		err = writePatiently(ctx, func() error { return f.dropKept(set, func(sshkeys.PersonLine) bool { return true }) })
 	} else if reply.NoOwnKey {
@@ -42,9 +43,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 	if err := errors.Join(f.cfg.Command.Withdraw(ctx), f.cfg.Command.Conceal(ctx)); err != nil {
 		return rpc.LeaveReply{}, err
 	}
-	for _, p := range kept {
-		reply.Kept = append(reply.Kept, rpc.KeptKey{Name: p.Name, Fingerprint: sshkeys.Fingerprint(p.Key), From: p.From, Until: p.Until})
-	}
+	reply.Kept, reply.Deleted = describeKeys(kept, nil), describeKeys(present, kept)
 	holders := f.listHolders(set)
 	if len(holders) > 0 {
 		reply.File = holders[0]
@@ -65,13 +64,14 @@ func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found boo
 	if err != nil {
 		return reply, false, err
 	}
+	deleted := describeKeys(f.listPresentPeople(set, true), nil)
 	err = writePatiently(ctx, func() error {
 		return f.dropKept(set, func(sshkeys.PersonLine) bool {
 			found = true
 			return true
 		})
 	})
-	return rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set)}, found, err
+	return rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set), Deleted: deleted}, found, err
 }
 
 // hasOwnKey reports whether a line that Rolekey did not write surely opens the account: by sshd's

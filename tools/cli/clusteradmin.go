@@ -99,12 +99,16 @@ first.
 				return &prereqError{"wrong_state", "This cluster runs beside Ganeti, which depends on it.", "release Ganeti first: rolekey ganeti release"}
 			case i.Rolekey.Nodes > 1:
 				return &prereqError{"wrong_input", fmt.Sprintf("There are still %d node(s) in this cluster.", i.Rolekey.Nodes-1), "remove them first: gnt-node remove NODE"}
-			case !yes:
-				return usageErrorf("You cannot undo the destruction of a cluster. To confirm it, give --yes-do-it")
 			}
 			node := a.client.NewNodedClient()
 			defer node.Close()
 			var left rpc.LeaveReply
+			if !yes {
+				if node.Do(cmd.Context(), http.MethodGet, rpc.LocalLeave, nil, &left) == nil {
+					fmt.Fprint(a.err, leavetext.Forecast(left, deleteKeys))
+				}
+				return usageErrorf("You cannot undo the destruction of a cluster. To confirm it, give --yes-do-it")
+			}
 			if err := node.Do(cmd.Context(), http.MethodPost, rpc.LocalLeave, rpc.LeaveRequest{Certain: true, DeleteAdminKeys: deleteKeys}, &left); err != nil {
 				return fmt.Errorf("destroy cluster: %w", err)
 			}

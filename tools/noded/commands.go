@@ -159,7 +159,8 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 		Long: `leave destroys all keys and certificates of the cluster on this machine, and removes
 the cluster's lines from root's SSH files. You cannot undo this; you can only join
 again. The cluster is neither asked nor told, so run gnt-node remove on the master
-first. leave also gives up an interrupted init or join.
+first, unless this machine is a copy of a node that stays in the cluster. leave also
+gives up an interrupted init or join.
 
 A master candidate has a copy of the cluster's state. If the newest map that this
 node can get lists it as a candidate, leave says what would be lost and does nothing.
@@ -170,23 +171,13 @@ whose ssh stops working there.
 		Example: `  noded leave --yes    # after gnt-node remove on the master`,
 		Args:    arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !yes && !certain {
-				return fmt.Errorf("leave destroys this node's keys: %w; give --yes", errDeclined)
+			err := fmt.Errorf("leave destroys this node's keys: %w; give --yes", errDeclined)
+			if yes || certain {
+				err = leaveCluster(cmd.Context(), *root, rpc.LeaveRequest{Certain: certain, DeleteAdminKeys: deleteKeys}, std)
 			}
-			if !certain {
-				if err := checkGanetiLeave(cmd.Context(), *root); err != nil {
-					return fmt.Errorf("%w: %w", errDeclined, err)
-				}
-			}
-			var left rpc.LeaveReply
-			err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalLeave, rpc.LeaveRequest{Certain: certain, DeleteAdminKeys: deleteKeys}, &left)
-			if cluster.CodeOf(err) == cluster.CodeConflict {
-				return fmt.Errorf("%w: %w", errDeclined, err)
-			}
-			if err == nil {
-				fmt.Fprintln(std.out, "This machine has left its cluster.")
-				fmt.Fprint(std.err, leavetext.Warning(left))
-				err = uninstallGaneti(cmd.Context(), *root)
+			var preview rpc.LeaveReply
+			if errors.Is(err, errDeclined) && call(cmd.Context(), *root, http.MethodGet, rpc.LocalLeave, nil, &preview) == nil {
+				fmt.Fprint(std.err, leavetext.Forecast(preview, deleteKeys))
 			}
 			return err
 		},
@@ -195,6 +186,26 @@ whose ssh stops working there.
 	cmd.Flags().BoolVar(&certain, "yes-do-it", false, "confirm, also if this node is a master candidate and its copy of the cluster's state is lost")
 	cmd.Flags().BoolVar(&deleteKeys, leavetext.Option, false, leavetext.OptionHelp)
 	return cmd
+}
+
+// leaveCluster makes noded leave. A guard's refusal is errDeclined.
+func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, std streams) error {
+	if !req.Certain {
+		if err := checkGanetiLeave(ctx, root); err != nil {
+			return fmt.Errorf("%w: %w", errDeclined, err)
+		}
+	}
+	var left rpc.LeaveReply
+	err := call(ctx, root, http.MethodPost, rpc.LocalLeave, req, &left)
+	if cluster.CodeOf(err) == cluster.CodeConflict {
+		return fmt.Errorf("%w: %w", errDeclined, err)
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(std.out, "This machine has left its cluster.")
+	fmt.Fprint(std.err, leavetext.Warning(left))
+	return uninstallGaneti(ctx, root)
 }
 
 func statusCommand(root *string, std streams) *cobra.Command {

@@ -5,6 +5,7 @@ package leavetext
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,12 +20,53 @@ const (
 )
 
 // Help is a paragraph for the help of both commands.
-const Help = `If root has no other SSH key without restrictions, the keys of the cluster's
-administrators stay in authorized_keys until they expire, and the command lists them.
---delete-admin-keys deletes them.`
+const Help = `The SSH keys of the cluster's administrators are deleted from authorized_keys, and the
+command says whose they are. Without the confirming option it says so beforehand. To keep
+them, see --authorized-keys of gnt-cluster admin export.
 
-// Warning returns lines that say how root can still log in. It is empty if root has a key of its own.
+If root has no other SSH key without restrictions, these keys stay until they expire, and
+the command lists them. --delete-admin-keys deletes them.`
+
+// Forecast returns lines that say whose keys would go, from noded's preview. It is empty if the
+// machine has no keys of administrators.
+func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
+	if deleteAdminKeys {
+		r.Deleted, r.Kept = slices.Concat(r.Deleted, r.Kept), nil
+	}
+	var b strings.Builder
+	if len(r.Deleted) > 0 {
+		fmt.Fprintf(&b, "The SSH keys of these administrators would be deleted from this machine: %s\n", joinNames(r.Deleted))
+	}
+	if len(r.Kept) > 0 {
+		fmt.Fprintf(&b, "The SSH keys of these administrators would stay only until they expire: %s\n", joinNames(r.Kept))
+	} else if r.NoOwnKey && len(r.Deleted) > 0 {
+		b.WriteString("Root has no other unrestricted SSH key here.\n")
+	}
+	if b.Len() > 0 {
+		b.WriteString("To keep them, first add to root's authorized_keys what the master prints for: gnt-cluster admin export --authorized-keys\n")
+	}
+	return b.String()
+}
+
+// Warning returns lines that say whose keys were deleted, and how root can still log in if root has
+// no key of its own.
 func Warning(r rpc.LeaveReply) string {
+	if len(r.Deleted) == 0 {
+		return describeLastKeys(r)
+	}
+	return "The cluster's lines with the SSH keys of these administrators are deleted from this machine: " + joinNames(r.Deleted) + "\n" + describeLastKeys(r)
+}
+
+func joinNames(keys []rpc.KeptKey) string {
+	var names []string
+	for _, k := range keys {
+		names = append(names, k.Name)
+	}
+	slices.Sort(names)
+	return safetext.Line(strings.Join(slices.Compact(names), ", "))
+}
+
+func describeLastKeys(r rpc.LeaveReply) string {
 	if !r.NoOwnKey {
 		return ""
 	}
@@ -37,7 +79,7 @@ func Warning(r rpc.LeaveReply) string {
 	for _, k := range r.Kept {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(describeKey(k)))
 	}
-	b.WriteString("The cluster cannot revoke them. Add a key of your own before they expire, then delete them:\n")
+	b.WriteString("The cluster cannot revoke them. Add a key of your own before they expire. When you have logged in with it, delete them:\n")
 	b.WriteString("  noded leave --yes --delete-admin-keys\n")
 	return b.String()
 }

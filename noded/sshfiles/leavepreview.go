@@ -1,0 +1,65 @@
+package sshfiles
+
+import (
+	"context"
+	"slices"
+
+	"rolekey/noded/sshd"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// PreviewLeave returns what Leave would answer without deleteAdminKeys, and changes nothing. On a
+// machine that is in no cluster, the lines that clusters have left behind count as kept.
+func (f *Files) PreviewLeave(ctx context.Context) (rpc.LeaveReply, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	set, err := f.cfg.SSHD.Settings(ctx)
+	if err != nil {
+		return rpc.LeaveReply{}, err
+	}
+	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(set)}
+	var kept []sshkeys.PersonLine
+	if f.cfg.Cluster.IsZero() {
+		kept = f.listPresentPeople(set, true)
+	} else if reply.NoOwnKey {
+		kept, err = f.currentPeople(set)
+	}
+	reply.Kept, reply.Deleted = describeKeys(kept, nil), describeKeys(f.listPresentPeople(set, false), kept)
+	return reply, err
+}
+
+// listPresentPeople returns the cluster's lines by which people can log in, and with withKept also
+// those that other clusters have left behind. It skips files that cannot be read.
+func (f *Files) listPresentPeople(set *sshd.Settings, withKept bool) (lines []sshkeys.PersonLine) {
+	for _, file := range slices.Concat(set.Targets, set.Others) {
+		text, err := readKeys(file.Path)
+		if err != nil {
+			continue
+		}
+		if !f.cfg.Cluster.IsZero() {
+			lines = append(lines, f.owner().ListPersonLines(text, f.cfg.SSHD.Zone())...)
+		}
+		if withKept {
+			for _, id := range sshkeys.KeptClusters(text) {
+				lines = append(lines, sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())...)
+			}
+		}
+	}
+	return slices.DeleteFunc(lines, func(l sshkeys.PersonLine) bool { return !l.Until.IsZero() && !l.Until.After(f.cfg.Now()) })
+}
+
+// describeKeys returns each key of some lines once, except those that other lines have.
+func describeKeys(lines, except []sshkeys.PersonLine) (keys []rpc.KeptKey) {
+	seen := map[string]bool{}
+	for _, l := range except {
+		seen[l.Key.Fingerprint()] = true
+	}
+	for _, l := range lines {
+		if fingerprint := l.Key.Fingerprint(); !seen[fingerprint] {
+			seen[fingerprint] = true
+			keys = append(keys, rpc.KeptKey{Name: l.Name, Fingerprint: fingerprint, From: l.From, Until: l.Until})
+		}
+	}
+	return keys
+}
