@@ -31,5 +31,6 @@ rmdir --ignore-fail-on-non-empty "$(dirname "$list")"
 echo "Rolekey is removed. Its configuration and data stay, in /etc/rolekey, /var/lib/rolekey and /var/log/rolekey."
 if [ -e "$dest/var/lib/rolekey/node/node.pem" ]; then
 	echo "This machine is still a node of its cluster, and has its keys. To take it out, install Rolekey"
-	echo "again, then run gnt-node remove on the master, and noded leave --yes here."
+	echo "again, and run noded leave --yes here. Unless it is a copy of a node that stays, first run"
+	echo "gnt-node remove on the master."
 fi

@@ -127,13 +127,39 @@ own_keys() {
 		awk '$NF ~ /^\((ED25519|ECDSA)(-SK)?\)$/ || $NF == "(RSA)" && $1 >= 2048 { some = 1 } END { exit !some }'
 }
 
+# key_files prints the files that may have the cluster's keys.
+key_files() {
+	{ echo /root/.ssh/authorized_keys; cat $data/node/authorized_keys_files 2>/dev/null; } | sort -u
+}
+
+# name_people prints the administrators who have lines in the blocks of its input, each on a line.
+name_people() {
+	sed -n '/^# BEGIN ROLEKEY /,/^# END ROLEKEY /s/^[^#].* rolekey:person:\([A-Za-z0-9._@+-]*\)$/\1/p' | sort -u
+}
+
+# join_names prints the lines of its input as one, with commas.
+join_names() {
+	paste -s -d , - | sed 's/,/, /g'
+}
+
+# say_whose_keys_go names the administrators who lose this machine, and how to prevent that.
+say_whose_keys_go() {
+	people=$(key_files | while read -r file; do cat "$file" 2>/dev/null || true; done | name_people | join_names)
+	[ -n "$people" ] || return 0
+	echo "The SSH keys of these administrators stop working here when they expire, and a purge or"
+	echo "noded leave may delete them earlier: $people"
+	echo "To keep them, add to root's authorized_keys what the master prints for:"
+	echo "  rolekey cluster admin export --authorized-keys"
+}
+
 say_how_to_leave() {
 	name=$(node_name)
 	[ -n "$name" ] || return 0
 	remove="gnt-node remove"
 	[ ! -e /var/lib/ganeti/ssconf_master_node ] || remove="rolekey node remove" # the other is Ganeti's
 	echo "This machine is still the node $name of its cluster, and keeps its keys. Other nodes trust"
-	echo "them until you run on the master:  $remove $name"
+	echo "them until the node is removed. If this machine is a copy of $name, leave the node in the cluster."
+	echo "If it is $name itself, run on the master:  $remove $name"
 	if [ -e $data/masterd/candidate.pem ]; then
 		echo "It is a master candidate. Its copy of the cluster's state may be the last one."
 	fi
@@ -142,6 +168,7 @@ say_how_to_leave() {
 	if ! own_keys /root/.ssh/authorized_keys; then
 		echo "Root has no other unrestricted key here. Add one of yours to /root/.ssh/authorized_keys."
 	fi
+	say_whose_keys_go
 }
 
 # say_ganeti_needs_keys warns on a node of a Ganeti that has given its SSH keys up.
