@@ -17,7 +17,7 @@ func (k *Keeper) Join(ctx context.Context, pinned Envelope, pin cluster.Digest, 
 	return k.start(ctx, docs, func() ([]*Verified, error) {
 		if held := k.View().Map; held != nil {
 			return nil, cluster.Errorf(cluster.CodeConflict, "join: this node already holds map %s of cluster %s", held.At(), held.Cluster).
-				WithHint("run noded leave --yes first")
+				WithHint("noded status shows its cluster; if this machine is to leave it, run noded leave --yes first")
 		}
 		first, err := k.pinned(pinned, pin)
 		if err != nil {

@@ -206,7 +206,7 @@ func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) []string {
 	logins := m.reportLogins(ctx)
 	for _, c := range logins.Connections {
 		if mayBeDenied(c, d) {
-			problems = append(problems, fmt.Sprintf("the connection from %s may be %s's: kill %d ends it", c.From, d.Name, c.PID))
+			problems = append(problems, fmt.Sprintf("the connection from %s may be %s's, or somebody else's; if you know that it is that person's, kill %d ends it", c.From, d.Name, c.PID))
 		}
 	}
 	for _, l := range logins.Leftovers {

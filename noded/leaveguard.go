@@ -80,7 +80,7 @@ func (m *member) explainNeed(answered int) error {
 			WithHint("%s; to destroy this copy: noded leave --yes-do-it", m.howToGoOn())
 	default:
 		return notLeaving("%s: the cluster would lose a copy of its state, and its vote if it has one", is).
-			WithHint("run gnt-node remove %s on the master first; if that is not possible: noded leave --yes-do-it", m.name())
+			WithHint("if this machine is a copy of %s, and the original runs: noded leave --yes-do-it, which changes no other machine. If it is the original, first run gnt-node remove on the master", m.name())
 	}
 }
 
@@ -93,7 +93,8 @@ func (m *member) howToGoOn() string {
 }
 
 // insteadOfAnew says what to do on a machine that is to become a node, and is one
-// already. It never leads to the loss of one that is well.
+// already. It never leads to the loss of one that is well. The machine may be a copy of
+// the node, so no command for the master has the node's name.
 func (d *Daemon) insteadOfAnew(id *identity.Identity) string {
 	m := d.runningMember()
 	switch {
@@ -106,6 +107,7 @@ func (d *Daemon) insteadOfAnew(id *identity.Identity) string {
 	case m.candidate(m.keeper.View()):
 		return "gnt-node list shows it; " + m.howToGoOn()
 	default:
-		return fmt.Sprintf("noded status shows it; to take this machine out, run gnt-node remove %s on the master, and then noded leave --yes here", id.Name)
+		return fmt.Sprintf("noded status shows it. If this machine is a copy of %s, noded leave --yes clears it, and changes no other machine. "+
+			"If it is the original, and is to leave its cluster, first run gnt-node remove on the master", id.Name)
 	}
 }

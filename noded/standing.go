@@ -100,6 +100,6 @@ func (m *member) unheard() string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("this node listens at %v alone, and the cluster looks for it at %v: correct addresses in noded.toml and restart noded, or run gnt-node modify --address on the master",
+	return fmt.Sprintf("this node listens at %v alone, and the cluster looks for it at %v: correct addresses in noded.toml and restart noded; or, if this machine has moved and is no copy of the node, run gnt-node modify --address on the master",
 		m.cfg.Addresses, n.Addresses)
 }

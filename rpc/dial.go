@@ -217,7 +217,7 @@ func (c *Client) serverOf(cs tls.ConnectionState, daemon Daemon) (Peer, error) {
 	}
 	if id.Lapsed(c.cfg.Now()) {
 		return Peer{}, cluster.Errorf(cluster.CodeIdentityMismatch, "server: its certificate expired on %s, more than %d days ago",
-			id.NotAfter.UTC().Format(time.RFC3339), pki.Grace/(24*time.Hour)).WithHint(Readd)
+			id.NotAfter.UTC().Format(time.RFC3339), pki.Grace/(24*time.Hour)).WithHint(readdUnlessCopy)
 	}
 	return Peer{HasCert: true, Digest: id.Digest, Pin: id.Pin, Identity: id}, nil
 }

@@ -141,11 +141,14 @@ var (
 	errExpired = cluster.Errorf(cluster.CodeNoCertificate, "the caller's certificate has expired").
 			WithHint("the node renews it by itself; if not, check its clock and its log")
 	errLapsed = cluster.Errorf(cluster.CodeNoCertificate, "the caller's certificate expired more than %d days ago, so it cannot be renewed", pki.Grace/(24*time.Hour)).
-			WithHint(Readd)
+			WithHint(readdUnlessCopy)
 )
 
 // Readd is the hint for a node that was away for too long.
 const Readd = "the node was offline for too long and must be admitted again: run gnt-node add --readd NAME on the master, then noded leave --yes and noded join - on the node"
+
+// readdUnlessCopy is Readd for a machine that may have been started from an old image of a node.
+const readdUnlessCopy = "unless the machine is an old copy of a node that runs, " + Readd
 
 // lacks are the refusals by code. They are copied before they are changed.
 var lacks = map[cluster.Code]*cluster.Error{

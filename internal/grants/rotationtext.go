@@ -28,7 +28,7 @@ func (r Rotation) DescribeRemedy() string {
 	case r.NeedsStep:
 		return "when all services and clients have loaded their new files: " + r.Command
 	case r.Phase == PhaseDrop:
-		return "wait for these services, or: " + r.Command
+		return "wait for these services; if they will not follow: " + r.Command
 	}
 	return "wait, because the rotation continues by itself, or cut the awaited services off: " + r.Command
 }

@@ -52,7 +52,7 @@ func (s *Server) mayReturn(call Call, req rpc.CertificateRequest) error {
 		return cluster.Errorf(cluster.CodeNoCertificate, "the identity certificate of node %s has expired: it can only be used for renewal", n.Name)
 	case n.Flags.Offline:
 		return cluster.Errorf(cluster.CodeConflict, "node %s is offline, and its certificates have expired", n.Name).
-			WithHint("set it online, and it renews them by itself: gnt-node modify --offline=no %s", n.Name)
+			WithHint("if you trust the machine, set it online, and it renews them by itself: gnt-node modify --offline=no %s", n.Name)
 	}
 	return nil
 }

@@ -38,7 +38,7 @@ func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 		return nil, nil, cluster.Errorf(cluster.CodeNotInRoster, "node %s is not in the cluster", call.Node)
 	case n.Flags.Offline:
 		return nil, nil, cluster.Errorf(cluster.CodeConflict, "node %s is offline, and gets nothing for its services", n.Name).
-			WithHint("set it online: gnt-node modify --offline=no %s", n.Name)
+			WithHint("if you trust the machine, set it online: gnt-node modify --offline=no %s", n.Name)
 	case st.IsUnheard(n.UUID):
 		return nil, nil, cluster.Errorf(cluster.CodeUnavailable, "node %s has not told the master yet which map it held before the recovery", n.Name).
 			WithHint("the master asks it by itself; the node asks again")

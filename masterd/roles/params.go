@@ -115,7 +115,7 @@ func mayLeaveSSH(s *state.State) error {
 		return nil
 	}
 	return refuse(WrongState, "These administrators log in with SSH keys, which the nodes would remove: %s", strings.Join(names, ", ")).
-		withHint("Remove their keys first: gnt-cluster admin modify %s --remove-ssh-key all --yes-do-it", names[0])
+		withHint("To keep their access, first add what gnt-cluster admin export --authorized-keys prints to root's authorized_keys on the nodes. Then remove their keys: gnt-cluster admin modify %s --remove-ssh-key all --yes-do-it", names[0])
 }
 
 // ParamsNotices returns messages for the job's log about the effects of a change on

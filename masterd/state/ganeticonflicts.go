@@ -74,7 +74,8 @@ func (s *State) listScopeConflicts() (list []GanetiConflict) {
 	for _, a := range s.Admins {
 		if a.Scope != nil {
 			list = append(list, GanetiConflict{
-				"scoped root for " + a.Name, "every node has Ganeti's shared secrets, so root on one can become root on all", "rolekey cluster admin remove " + a.Name,
+				"scoped root for " + a.Name, "every node has Ganeti's shared secrets, so root on one can become root on all",
+				"if the person is to lose all access: rolekey cluster admin remove " + a.Name,
 			})
 		}
 	}

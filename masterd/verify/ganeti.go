@@ -47,7 +47,7 @@ func compareGanetiRole(s *state.State, n *state.Node) (f state.GanetiFinding, di
 		f.Text = "is a master candidate here, but not in Ganeti"
 	case role == "":
 		f.Warning, f.Text = true, "is a member of this cluster, but no node of Ganeti"
-		f.Remedy = "add it with Ganeti's /usr/sbin/gnt-node add; or: rolekey node remove " + string(n.Name)
+		f.Remedy = "if it belongs in Ganeti, add it with Ganeti's /usr/sbin/gnt-node add; if it is not in use: rolekey node remove " + string(n.Name)
 	case isCandidate || role == cluster.GanetiRegular:
 		return f, false
 	case n.IsHeldFromSync():

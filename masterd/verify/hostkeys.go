@@ -55,7 +55,7 @@ func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 	}
 	f := c.reportNode(n, CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it until then: gnt-node accept-host-keys %s",
 		what, joinFingerprints(p.Keys), p.Port, joinFingerprints(n.HostKeys), n.Ports.SSH, n.Name)
-	f.setRemedy(RepairNone, "gnt-node accept-host-keys %s; add --reject if nobody changed them on that machine", n.Name)
+	f.setRemedy(RepairNone, "if you changed them on that machine: gnt-node accept-host-keys %s; if nobody did, add --reject", n.Name)
 	c.noteCause(f, unknownHostKey, n.UUID, cluster.NodeID{})
 	if p.Port != n.Ports.SSH {
 		c.noteCause(f, unreachable, n.UUID, cluster.NodeID{})

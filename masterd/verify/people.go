@@ -94,10 +94,10 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 	}
 	f := c.reportPerson(severity, p.Name, text)
 	if p.Expired(c.clock()) {
-		f.setRemedy(RepairNone, "gnt-cluster admin remove %s; or to give access again: gnt-cluster admin modify %s --until never", p.Name, p.Name)
+		f.setRemedy(RepairNone, "if the person has left: gnt-cluster admin remove %s; or to give access again: gnt-cluster admin modify %s --until never", p.Name, p.Name)
 		return
 	}
-	f.setRemedy(RepairNone, "gnt-cluster admin modify %s --until never, or another time; or give somebody else access, too: gnt-cluster admin", p.Name)
+	f.setRemedy(RepairNone, "if the person is to keep the access: gnt-cluster admin modify %s --until never, or another time; or give somebody else access, too: gnt-cluster admin", p.Name)
 }
 
 // listLastKeyKinds returns which kinds of keys nobody has when the access of a person expires.

@@ -73,7 +73,7 @@ func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
 		if c.s.Admin(d.Name) == nil {
 			f.setRemedy(RepairNone, "%s is no administrator, so the denial can go; on %s: noded deny --undo %s", name, n.Name, name)
 		} else {
-			f.setRemedy(RepairNone, "gnt-cluster admin remove %s; or to give the access back, on %s: noded deny --undo %s", name, n.Name, name)
+			f.setRemedy(RepairNone, "if the person is to lose all access: gnt-cluster admin remove %s; or to give the access back, on %s: noded deny --undo %s", name, n.Name, name)
 		}
 	}
 }

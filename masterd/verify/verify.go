@@ -205,7 +205,7 @@ func (c *check) checkConfig(ctx context.Context) {
 	for _, n := range c.s.SortedNodes() {
 		if !n.Flags.Valid() {
 			c.reportError(CodeClusterConfig, "node", string(n.Name), "Node %s state is invalid: master_candidate=%t, drain=%t, offline=%t", n.Name, n.Flags.MasterCandidate, n.Flags.Drained, n.Flags.Offline).
-				setRemedy(RepairNone, "gnt-node modify -D no -O no %s", n.Name)
+				setRemedy(RepairNone, "if the node is to be in service: gnt-node modify -D no -O no %s", n.Name)
 		}
 	}
 }

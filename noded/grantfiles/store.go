@@ -85,7 +85,7 @@ func (s *Store) open() (tree, error) {
 	name := filepath.Base(s.cfg.Dir)
 	if info, err := at.Lstat(name); err == nil && !info.IsDir() {
 		return tree{}, cluster.Errorf(cluster.CodeConflict, "%s is not a folder", s.cfg.Dir).
-			WithHint("remove it; to keep grants on another disk, mount that there")
+			WithHint("move it away; to keep grants on another disk, mount that there")
 	}
 	if err := (tree{at, s.cfg.Step}).own(name, os.Getegid(), 0o711); err != nil {
 		return tree{}, fmt.Errorf("make folder of grants: %w", err)

@@ -150,8 +150,9 @@ func cureNode(t *testing.T, master, m *machines.Machine) {
 	m.Must(t, "systemctl start rolekey-noded")
 	for _, f := range runCheck(t, m).Findings {
 		wantTexts(t, "a node whose port is taken", f.Text, "port 1811/tcp")
-		m.Must(t, f.Remedy)
+		wantTexts(t, "the remedy", m.Must(t, f.Remedy), "systemd-socket-activate")
 	}
+	m.Must(t, "systemctl stop rpc")
 	master.MustWhenIdle(t, verifyClean)
 
 	m.Must(t, "echo 'PubkeyAcceptedAlgorithms ecdsa-sha2-nistp256' >"+sshdDropIn+"; systemctl restart ssh")

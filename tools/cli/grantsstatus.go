@@ -145,7 +145,7 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 		add(g.Name, g.Status, g.Ends, g.Problem)
 	}
 	for _, name := range n.Withheld {
-		add(name, "withheld", nil, "gnt-cluster grants confirm "+n.Node)
+		add(name, "withheld", nil, "if its change over the remote API was right: gnt-cluster grants confirm "+n.Node)
 	}
 	for _, r := range n.Reloads {
 		status, problem := describeUnit(r)

@@ -56,9 +56,9 @@ func (m *Machine) adviseOnPort(c conflict, moves []move) string {
 	case !m.isMember():
 		return m.movePorts(slices.DeleteFunc(slices.Clone(moves), func(to move) bool { return to.key == metricsKey }))
 	case c.ganeti || c.holder.pid <= 1:
-		return "Free the port, or give this node others: gnt-node remove on the master, noded leave --yes and the remedy of noded check here, then add it again."
+		return "Free the port, or give this node others: gnt-node remove on the master (not if this machine is a copy of a node that runs), noded leave --yes and the remedy of noded check here, then add it again."
 	}
-	return fmt.Sprintf("kill %d  # and give that program another port: a node keeps those with which it joined", c.holder.pid)
+	return fmt.Sprintf("ps -f -p %d  # if that program can be stopped, stop it and give it another port: a node keeps those with which it joined", c.holder.pid)
 }
 
 // moveMetrics puts the setting into the first line, which is before every table.

@@ -82,7 +82,7 @@ func (s *survey) checkSettings() []Problem {
 		"on its master: rolekey cluster modify --no-master-ip")
 	for _, p := range s.state.People {
 		l.addIf(len(p.On) > 0, fmt.Sprintf("%s has a scope, but root on any node of Ganeti has Ganeti's shared secrets", p.Name),
-			fmt.Sprintf("on Rolekey's master: rolekey cluster admin modify %s --on all, or remove the person", p.Name))
+			fmt.Sprintf("if the person may be root on all nodes, on Rolekey's master: rolekey cluster admin modify %s --on all, or remove the person", p.Name))
 	}
 	return l.problems
 }

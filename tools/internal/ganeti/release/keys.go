@@ -94,7 +94,7 @@ func (p keyPlan) checkDistinct() error {
 		for _, n := range p.nodes {
 			if ok && !n.Candidate && p.listed[n.UUID].fingerprint == key.fingerprint {
 				return cluster.Errorf(cluster.CodeConflict, "the regular node %s has root's key of the candidate %s (%s)", n.Name, candidate.Name, key.fingerprint).
-					WithHint("delete that key pair from /root/.ssh on both nodes; the next run makes new ones")
+					WithHint("move that key pair out of /root/.ssh on both nodes, because other logins may need it; the next run makes new ones")
 			}
 		}
 	}

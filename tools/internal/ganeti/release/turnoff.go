@@ -119,7 +119,7 @@ func (r *run) hasOpenNode() bool {
 func (r *run) checkNoMembers() bool {
 	for _, n := range r.cfg.Nodes {
 		if r.facts[n.Name].Member != "" {
-			r.addOpen(n.Name, "join this machine to that cluster, or run there: noded leave --yes-do-it",
+			r.addOpen(n.Name, "join this machine to that cluster; or, if that cluster is not in use, run there: noded leave --yes-do-it",
 				"is a member of a Rolekey cluster, and Ganeti's master is not")
 		}
 	}

@@ -90,7 +90,7 @@ func (c *comparison) checkMember(m rolesync.Member) {
 		c.addError(wire.GanetiRoleDiffers, m.Name, "it is a master candidate in Rolekey, but no node of Ganeti", sync)
 	case role == "":
 		c.addWarning(wire.GanetiRoleDiffers, m.Name, "it is a node of Rolekey, but not of Ganeti",
-			c.onMaster(fmt.Sprintf("%s add %s; or: rolekey node remove %s", gntNode, m.Name, m.Name)))
+			c.onMaster(fmt.Sprintf("if it belongs in Ganeti: %s add %s; if it is not in use: rolekey node remove %s", gntNode, m.Name, m.Name)))
 	}
 	if role == cluster.GanetiRemoved {
 		c.addError(wire.GanetiNodeRemoved, m.Name, "Ganeti has removed it, but it is still a node of Rolekey", "rolekey node remove "+string(m.Name))
@@ -99,13 +99,13 @@ func (c *comparison) checkMember(m rolesync.Member) {
 
 func (c *comparison) checkUnpromoted(m rolesync.Member) {
 	const text = "it is a master candidate in Ganeti, but not in Rolekey, so it cannot serve as Ganeti's master"
-	either := fmt.Sprintf("rolekey node promote %s; or in Ganeti: %s modify --master-candidate=no %s", m.Name, gntNode, m.Name)
+	either := fmt.Sprintf("if you trust it: rolekey node promote %s; or in Ganeti: %s modify --master-candidate=no %s", m.Name, gntNode, m.Name)
 	switch why := rolesync.ExplainBlock(c.View, m); {
 	case why == "":
 		c.addError(wire.GanetiRoleDiffers, m.Name, text, c.onMaster("rolekey ganeti sync"))
 	case m.Name == c.Config.Master:
 		c.addError(wire.GanetiRoleDiffers, m.Name, "it is Ganeti's master, but no master candidate in Rolekey: "+why,
-			fmt.Sprintf("rolekey node promote %s; or on another candidate: %s master-failover", m.Name, gntCluster))
+			fmt.Sprintf("if you trust it: rolekey node promote %s; or on another candidate: %s master-failover", m.Name, gntCluster))
 	case c.View.FindRecord(m.Name).Held:
 		c.addWarning(wire.GanetiRoleDiffers, m.Name, text+": "+why, either)
 	default:
