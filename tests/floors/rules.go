@@ -80,7 +80,8 @@ var inside = map[string]map[string][]string{
 		"masterd/internal/redact":         {"masterd/opcode", "masterd/state"},
 		"masterd/internal/access":         {"masterd/internal/restarts", "masterd/state"},
 		"masterd/internal/health":         {"masterd/state"},
-		"masterd/internal/ops":            {"masterd/hooks", "masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state"},
+		"masterd/internal/losses":         {"masterd/state"},
+		"masterd/internal/ops":            {"masterd/hooks", "masterd/internal/losses", "masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state"},
 		"masterd/internal/required":       {"masterd/hooks", "masterd/internal/access", "masterd/internal/rotation"},
 		"masterd/internal/restarts":       {"masterd/state"},
 		"masterd/internal/rotation":       {"masterd/state"},
@@ -92,7 +93,7 @@ var inside = map[string]map[string][]string{
 			"masterd/verify",
 		},
 		"masterd/internal/ops/accessops": {
-			"masterd/internal/engine", "masterd/internal/ops", "masterd/internal/ops/directops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
+			"masterd/internal/engine", "masterd/internal/losses", "masterd/internal/ops", "masterd/internal/ops/directops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
 			"masterd/internal/ops/nodeops", "masterd/internal/ops/rotateops", "masterd/opcode", "masterd/rapi/wire",
 			"masterd/roles", "masterd/state",
 		},
@@ -101,7 +102,7 @@ var inside = map[string]map[string][]string{
 			"masterd/internal/ops/rotateops", "masterd/opcode", "masterd/rapi/wire", "masterd/roles",
 			"masterd/state", "masterd/verify",
 		},
-		"masterd/internal/ops/directops": {"masterd/internal/ops", "masterd/internal/restarts", "masterd/rapi/wire", "masterd/state"},
+		"masterd/internal/ops/directops": {"masterd/internal/losses", "masterd/internal/ops", "masterd/internal/restarts", "masterd/rapi/wire", "masterd/state"},
 		"masterd/internal/ops/grantops": {
 			"masterd/internal/access", "masterd/internal/engine", "masterd/internal/ops", "masterd/internal/restarts",
 			"masterd/internal/rotation", "masterd/opcode", "masterd/state",
@@ -110,7 +111,7 @@ var inside = map[string]map[string][]string{
 			"masterd/internal/engine", "masterd/roles", "masterd/state",
 		},
 		"masterd/internal/ops/nodeops": {
-			"masterd/internal/engine", "masterd/internal/ops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
+			"masterd/internal/engine", "masterd/internal/losses", "masterd/internal/ops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
 			"masterd/internal/ops/rotateops", "masterd/opcode", "masterd/rapi/wire", "masterd/roles",
 			"masterd/state",
 		},
@@ -145,7 +146,7 @@ var inside = map[string]map[string][]string{
 		"masterd/recovery": {
 			"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/signer", "masterd/state", "masterd/vault",
 		},
-		"masterd/roles":           {"masterd/opcode", "masterd/state"},
+		"masterd/roles":           {"masterd/internal/losses", "masterd/opcode", "masterd/state"},
 		"masterd/signer":          {"masterd/consensus", "masterd/state"},
 		"masterd/standing":        {},
 		"masterd/state":           {"masterd/opcode"},
@@ -153,7 +154,7 @@ var inside = map[string]map[string][]string{
 		"masterd/ui":              {"masterd/internal/health", "masterd/opcode", "masterd/state", "masterd/verify"},
 		"masterd/vault":           {"masterd/lock"},
 		"masterd/verify": {
-			"masterd/hooks", "masterd/internal/access", "masterd/internal/health", "masterd/internal/required", "masterd/internal/restarts", "masterd/internal/rotation",
+			"masterd/hooks", "masterd/internal/access", "masterd/internal/health", "masterd/internal/losses", "masterd/internal/required", "masterd/internal/restarts", "masterd/internal/rotation",
 			"masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state",
 		},
 	},
@@ -191,6 +192,7 @@ var pure = map[string]string{
 	"masterd/query":             "a filter maps a row to yes or no",
 	"masterd/internal/access":   "the list of remaining access follows from state, reports and time",
 	"masterd/internal/health":   "every surface shows the same assessment",
+	"masterd/internal/losses":   "what people lose follows from two states and the time",
 	"masterd/internal/rotation": "any master must continue a rotation in the same way",
 	"masterd/internal/restarts": "a turn follows from state, reports and time",
 	"masterd/opcode":            "the state reads operations",
