@@ -33,6 +33,11 @@ const (
 	// ResultJobCanceled has the ID of a job that the operation canceled, or would in a dry run.
 	ResultJobCanceled = "job_canceled"
 
+	// ResultLastLogin says that a person could log in to the master before the change, and none can
+	// afterwards. ResultLastRecipient says the same of recipient keys. Their value is True.
+	ResultLastLogin     = "last_login"
+	ResultLastRecipient = "last_recipient"
+
 	// ResultScope has a wire.Scope in JSON, if the person has a scope afterwards.
 	ResultScope = "scope"
 

@@ -19,6 +19,9 @@ type Request struct {
 	Offline   *bool  `json:"offline"`
 	Force     bool   `json:"force"`
 
+	Addresses   []string `json:"addresses"`
+	SecondaryIP *string  `json:"secondary_ip"`
+
 	Name string   `json:"name"` // of a person, or of the node whose tags change
 	Kind string   `json:"kind"` // of the object whose tags change
 	Tags []string `json:"tags"`
@@ -81,10 +84,14 @@ func ParseRequest(body json.RawMessage) Request {
 	return r
 }
 
-// IsRevocation reports whether the operation is of a form that takes access away: from a
-// person, from a node, or from the remote API. It reads no state, so the answer is the same
-// before and after the change, and on every master.
-func (r Request) IsRevocation() bool {
+// IsRevocation reports whether the operation takes access away: from a person, from a node, or from
+// the remote API. It reads no state, so the answer is the same before and after the change, and on
+// every master.
+func (r Request) IsRevocation() bool { return r.Revokes || r.asksToRevoke() }
+
+// asksToRevoke reports whether the operation is a revocation even if the present state loses nothing
+// by it: it may repeat one, or follow a waiting job that gives the access.
+func (r Request) asksToRevoke() bool {
 	switch r.ID {
 	case ClusterAdmin:
 		return r.Remove || !r.New && r.narrowsPerson()
@@ -128,6 +135,11 @@ func (r Request) TakesRole() bool {
 	return r.ID == NodeRemove || r.ID == NodeReadd
 }
 
+// SetsAddresses reports whether the operation gives a node other addresses.
+func (r Request) SetsAddresses() bool {
+	return r.ID == NodeSetParams && (len(r.Addresses) > 0 || r.SecondaryIP != nil)
+}
+
 // ShutsNodeOut reports whether the operation leaves a node in the cluster, but gives it no more keys.
 func (r Request) ShutsNodeOut() bool {
 	return r.ID == NodeSetParams && is(r.Offline, true) || r.ID == NodeReadd
@@ -155,6 +167,9 @@ func (r Request) MayUndo(revocation Request) bool {
 	case NodeReadd:
 		return revocation.TakesRole()
 	case NodeSetParams:
+		if r.SetsAddresses() && revocation.SetsAddresses() {
+			return true
+		}
 		online := is(r.Offline, false) || is(r.Drained, true) && (is(revocation.Offline, true) || revocation.ID == NodeReadd)
 		return revocation.TakesRole() && (online || is(r.Candidate, true) || is(r.Capable, true) || is(r.Drained, false))
 	}

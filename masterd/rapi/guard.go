@@ -60,10 +60,11 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 	if id, err := a.findSubmittedJob(r); id != 0 || err != nil { // also a former master answers this
 		return id, err
 	}
-	if _, err := a.checkMaster(op.Level); err != nil {
+	s, err := a.checkMaster(op.Level)
+	if err != nil {
 		return 0, err
 	}
-	encoded, err := job.Encode(req, options)
+	encoded, err := job.EncodeFor(s, req, options, a.now())
 	if err != nil {
 		return 0, err
 	}

@@ -94,8 +94,8 @@ func (a *api) setRole(r *http.Request) (any, error) {
 }
 
 func (a *api) removeNode(r *http.Request) (any, error) {
-	var req ops.NodeRequest
-	return submitNodeJob(a, r, ops.NodeRemove, &req, &req)
+	req := ops.NodeRemoveRequest{Force: hasFlag(r, flagForce)}
+	return submitNodeJob(a, r, ops.NodeRemove, &req, &req.NodeRequest)
 }
 
 func (a *api) verifyCluster(r *http.Request) (any, error) {

@@ -186,6 +186,7 @@ paths:
       summary: "Remove a node"
       x-permission: admin
       parameters:
+        - {name: force, in: query, description: "1: also remove the last node from which an administrator can log in to the master.", schema: {type: integer}}
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
         - {name: no-rotate, in: query, description: "On the master's socket only. 1: the shared SSH key stays.", schema: {type: integer}}
         - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}

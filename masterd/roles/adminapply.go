@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/internal/teamfile"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
 
@@ -21,6 +22,8 @@ type TeamRequest struct {
 type TeamPlan struct {
 	People   []MemberPlan // those who change, by name
 	Messages []Message
+
+	lost losses.Change
 }
 
 // MemberPlan says how the access of one person in a list changes.

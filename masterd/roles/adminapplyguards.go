@@ -3,10 +3,9 @@ package roles
 import (
 	"slices"
 	"strings"
-	"time"
 
-	"rolekey/internal/recipients"
 	"rolekey/internal/teamfile"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
 
@@ -64,11 +63,10 @@ func (t *teamPlanner) checkResult() error {
 	if len(t.plan.People) == 0 {
 		return nil
 	}
-	after, c := *t.s, t.plan.MakeCommand(t.s)
-	names := c.ListNames()
-	after.Admins = append(slices.DeleteFunc(slices.Clone(t.s.Admins), func(a state.Admin) bool { return slices.Contains(names, a.Name) }), c.Set...)
+	c := t.plan.MakeCommand(t.s)
+	after := losses.PreviewPeople(t.s, c, t.now)
 	if len(c.Set) > 0 {
-		if err := checkRoom(&after, &c.Set[0]); err != nil {
+		if err := checkRoom(after, &c.Set[0]); err != nil {
 			return err
 		}
 	}
@@ -76,22 +74,10 @@ func (t *teamPlanner) checkResult() error {
 		return refuse(WrongState, "Nobody would have a recipient key, and without one nobody could unlock the master candidates").
 			withHint("Give one to a person in the file, or first make one for a safe: gnt-cluster unlock-key new")
 	}
-	if last := listLastKeys(t.s, &after, t.now); len(last) > 0 && !t.Force {
+	t.plan.lost = losses.Compare(t.s, after, t.now)
+	if last := t.plan.lost.ListLastKeys(); len(last) > 0 && !t.Force {
 		return refuse(WrongState, "The file takes away the last %s of the administrators without a scope", strings.Join(last, " and the last ")).
 			withHint("Give one to a person whose access has not expired. Or repeat the command with --yes-do-it")
 	}
 	return nil
-}
-
-// listLastKeys is lastKeys for a whole list.
-func listLastKeys(before, after *state.State, now time.Time) []string {
-	const kind = "recipient key"
-	kinds := before.ListLostKinds(after.Admins, now)
-	canEncrypt := func(s *state.State) bool {
-		return slices.ContainsFunc(s.Recipients(), func(r state.Recipient) bool { return recipients.Try(r.Key) == nil })
-	}
-	if !slices.Contains(kinds, kind) && !canEncrypt(after) && canEncrypt(before) {
-		kinds = append(kinds, kind)
-	}
-	return kinds
 }

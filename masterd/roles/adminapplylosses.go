@@ -4,17 +4,17 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
 
 // DescribeSubject says what a person loses, for the queue and for the steps after the commit.
 func (p *TeamPlan) DescribeSubject(s *state.State, m MemberPlan) opcode.Subject {
-	out := opcode.Subject{Name: m.Name, Removed: m.Next == nil, LosesKeys: len(p.ListRevokedKeys(m)) > 0}
-	out.LosesNodes = m.Next != nil && len(m.Nodes.Lost) > 0 || m.Rename != nil && len(m.Rename.Nodes.Lost) > 0
-	out.Narrowed = m.Next != nil && slices.ContainsFunc(s.Admins, func(old state.Admin) bool { return narrowsKeys(s, &old, m.Next) })
-	out.Revokes = out.Removed || out.Narrowed || out.LosesNodes || len(m.Lost) > 0 || m.LostRecipient() ||
-		!m.Added && (endsEarlier(&m.Old, m.Next) || m.Next.Scope != nil && !m.Next.Scope.Equal(m.Old.Scope))
+	taken, kept := p.lost.SumTaken(m.Name), p.lost.SumKept(m.Name)
+	out := opcode.Subject{Name: m.Name, Removed: m.Next == nil, LosesKeys: taken&losses.Key != 0, Narrowed: kept&losses.Limits != 0}
+	out.LosesNodes = kept&losses.Nodes != 0 || m.Next != nil && len(m.Nodes.Lost) > 0 // also with other keys
+	out.Revokes = taken|kept != 0 || out.Removed || !m.Added && setsLimit(s, &m.Old, m.Next)
 	return out
 }
 
@@ -34,20 +34,11 @@ func (p *TeamPlan) RevokesRecipient(m MemberPlan) bool {
 	return m.LostRecipient() && !slices.ContainsFunc(p.People, func(o MemberPlan) bool { return o.Next != nil && o.Next.Recipient == m.Old.Recipient })
 }
 
-// narrowsKeys reports whether the next record has SSH keys of the old one, and may allow them less.
-func narrowsKeys(s *state.State, old, next *state.Admin) bool {
-	if !slices.ContainsFunc(next.SSH, func(k cluster.SSHKey) bool { return HasSSHKey(old.SSH, k) }) {
-		return false
-	}
-	isStricter := func(k cluster.SSHKey) bool {
-		was, is := old.Options.Find(k), next.Options.Find(k)
-		return HasSSHKey(old.SSH, k) && (is.VerifyRequired && !was.VerifyRequired || was.NoTouchRequired && !is.NoTouchRequired)
-	}
-	return endsEarlier(old, next) || dropsEntries(s.Origins(old), s.Origins(next)) || slices.ContainsFunc(next.SSH, isStricter)
-}
-
-func endsEarlier(old, next *state.Admin) bool {
-	return !next.Until.IsZero() && (old.Until.IsZero() || next.Until.Before(old.Until))
+// setsLimit reports whether a record has a limit that the old one lacks. Like the same option of admin
+// modify, that is a revocation even if nobody loses access by it at present.
+func setsLimit(s *state.State, old, next *state.Admin) bool {
+	endsEarlier := !next.Until.IsZero() && (old.Until.IsZero() || next.Until.Before(old.Until))
+	return endsEarlier || next.Scope != nil && !next.Scope.Equal(old.Scope) || len(old.SSH) > 0 && dropsEntries(s.Origins(old), s.Origins(next))
 }
 
 // dropsEntries reports whether a limit lacks an entry of the earlier one. An empty list is no limit.

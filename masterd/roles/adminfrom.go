@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
 
@@ -74,16 +75,20 @@ func parseFrom(text string) (netip.Prefix, error) {
 		return p, refuse(WrongInput, "%s is no network: want %s, or %s for one machine", p, p.Masked(), p.Addr())
 	case p.Bits() == 0:
 		return p, refuse(WrongInput, "%s is every address; leave it out", p)
+	case !losses.CanBeSource(p):
+		return p, refuse(WrongInput, "No connection comes from %s, so the keys would open nothing", p).
+			withHint("To allow every address, write anywhere instead")
 	}
 	return p, nil
 }
 
 // originNotices names the people who log in from a node that is about to be removed.
 func originNotices(s *state.State, n *state.Node) (out []Message) {
+	after := losses.PreviewNode(s, n.UUID, nil)
 	for _, a := range s.Admins {
-		switch left := len(a.From) + len(a.FromNodes); {
+		switch {
 		case !slices.Contains(a.FromNodes, n.UUID):
-		case left == 1:
+		case !losses.HasPlace(after, &a):
 			out = append(out, warning("%s can log in only from node %s, and so loses all SSH access. To allow other places: gnt-cluster admin modify %s --from PLACE", a.Name, n.Name, a.Name))
 		default:
 			out = append(out, warning("%s can no longer log in from node %s", a.Name, n.Name))

@@ -11,6 +11,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/recipients"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"
@@ -104,7 +105,7 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	}
 	p.Nodes = CompareNodeAccess(s, old, &next, now)
 	p.Messages = append(p.Messages, p.Nodes.Messages...)
-	p.warnOfEnd(s)
+	p.warnOfEnd(s, now)
 	p.compare(s)
 	if len(next.SSH) == 0 && next.Recipient == "" && !cert {
 		return p, refuse(WrongState, "%s would have no access left", r.Name).withHint("gnt-cluster admin remove %s", r.Name)
@@ -117,14 +118,14 @@ func unknownAdmin(name string) error {
 }
 
 // warnOfEnd warns if the access of all people without a scope ends by itself, and this change is the cause.
-func (p *AdminPlan) warnOfEnd(s *state.State) {
+func (p *AdminPlan) warnOfEnd(s *state.State, now time.Time) {
 	last := p.Next.Until
 	if len(p.Next.SSH) == 0 || p.Next.Scope != nil || last.IsZero() || last.Equal(p.Old.Until) {
 		return
 	}
 	for _, a := range s.Admins {
 		switch {
-		case a.Name == p.Next.Name || len(a.SSH) == 0 || a.Scope != nil:
+		case a.Name == p.Next.Name || !losses.CanLogIn(s, &a, now):
 		case a.Until.IsZero():
 			return
 		case a.Until.After(last):
@@ -240,15 +241,18 @@ func (r AdminRequest) recipient(a *state.Admin, now time.Time) error {
 // checkLast refuses to remove the last key of the cluster, unless that is forced. next is
 // nil if the person is removed.
 func (r AdminRequest) checkLast(s *state.State, next *state.Admin, now time.Time) error {
-	if locksOutEverybody(s, r.Name, next) {
+	after := losses.PreviewPerson(s, r.Name, next, now)
+	if s.Lock.On && len(after.Recipients()) == 0 { // the state refuses that even if it is forced
 		return refuse(WrongState, "%s has the last recipient key, and without one nobody could unlock the master candidates", r.Name).
 			withHint("First make one for a safe: gnt-cluster unlock-key new. Or give one to another person: gnt-cluster admin modify NAME --recipient KEY")
 	}
-	last := lastKeys(s, r.Name, next, now)
-	if len(last) == 0 || r.Force {
+	if r.Force {
 		return nil
 	}
-	kinds := strings.Join(last, " and the last ")
+	kinds := strings.Join(losses.Compare(s, after, now).ListLastKeys(), " and the last ")
+	if kinds == "" {
+		return nil
+	}
 	if slices.ContainsFunc(s.Admins, func(a state.Admin) bool { return a.Scope != nil }) || next != nil && next.Scope != nil {
 		return refuse(WrongState, "%s has the last %s of the administrators without a scope", r.Name, kinds).
 			withHint("First give one to another person, without --on: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY. Or repeat the command with --yes-do-it")

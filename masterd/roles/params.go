@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/settings"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )
 
@@ -95,8 +96,7 @@ func checkMinRSABits(s *state.State, least int) error {
 
 // ListReachWarnings warns if nodes lose their SSH access to each other while no administrator has any.
 func ListReachWarnings(s *state.State, next state.Params, now time.Time) []Message {
-	logsIn := slices.ContainsFunc(s.Admins, func(a state.Admin) bool { return s.LogsIn(&a, now) })
-	if logsIn || !next.SSHSetup || next.SSHReach != cluster.ReachNone || s.Params.SSHReach == cluster.ReachNone {
+	if losses.CanAnybodyLogIn(s, now) || !next.SSHSetup || next.SSHReach != cluster.ReachNone || s.Params.SSHReach == cluster.ReachNone {
 		return nil
 	}
 	return []Message{warning("No administrator can log in to all nodes, so only keys that Rolekey does not manage will open them. " +

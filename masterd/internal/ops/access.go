@@ -28,8 +28,9 @@ var ClusterAdmin = declare(Job[AdminRequest]{
 		ID: opcode.ClusterAdmin, Needs: Needs{state.LevelPeople, cluster.PermissionAdmin}, Forbidden: errLoginsForbidden,
 		Revokes: opcode.Request.IsRevocation, Traits: InForce | NamesIncomplete | OnlyReportsAfterCommit,
 	},
-	About: func(r AdminRequest) string { return r.Name },
-	Hook:  describeMasterHook[AdminRequest](rpc.HookClusterModify),
+	Preview: previewAdmin,
+	About:   func(r AdminRequest) string { return r.Name },
+	Hook:    describeMasterHook[AdminRequest](rpc.HookClusterModify),
 	Refuse: func(AdminRequest) *roles.PrereqError {
 		return Prereq(roles.WrongState, "Only root on the master can change administrators")
 	},

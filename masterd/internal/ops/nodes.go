@@ -39,8 +39,9 @@ var NodeSetParams = declare(Job[NodeModifyRequest]{
 		}
 		return Needs{}
 	},
-	About: NodeModifyRequest.nameNode,
-	Hook:  describeModifyHook,
+	Preview: previewAddresses,
+	About:   NodeModifyRequest.nameNode,
+	Hook:    describeModifyHook,
 })
 
 // ToModify returns the request for the planner of roles.
@@ -109,14 +110,20 @@ func describeAddHook(s *state.State, _ NodeRequest, n *state.Node) hooks.Op {
 	return op
 }
 
+// NodeRemoveRequest removes a node from the cluster.
+type NodeRemoveRequest struct {
+	NodeRequest
+	Force bool `json:"force,omitempty"` // also if no person can log in to the master afterwards
+}
+
 // NodeRemove removes a node from the cluster.
-var NodeRemove = declare(Job[NodeRequest]{
+var NodeRemove = declare(Job[NodeRemoveRequest]{
 	Info: Info{
 		ID: opcode.NodeRemove, Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true,
-		Revokes: opcode.Request.TakesRole, Traits: InForce,
+		Revokes: opcode.Request.TakesRole, Traits: InForce | NamesIncomplete,
 	},
-	About: NodeRequest.nameNode,
-	Hook: func(s *state.State, _ NodeRequest, n *state.Node) hooks.Op {
+	About: NodeRemoveRequest.nameNode,
+	Hook: func(s *state.State, _ NodeRemoveRequest, n *state.Node) hooks.Op {
 		return hooks.Op{Hook: rpc.HookNodeRemove, Nodes: hooks.All(s, n.UUID)} // without the node itself: it may be dead
 	},
 })

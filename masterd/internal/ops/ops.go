@@ -11,10 +11,12 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -109,6 +111,9 @@ type Job[R any] struct {
 
 	// Raise returns what a request needs beyond Info.Needs; nil: nothing.
 	Raise func(R) Needs
+	// Preview returns the state after a request, for losses.Compare; nil: no request takes access from
+	// a person unless its form shows that. It returns s if the request would be refused.
+	Preview func(s *state.State, req R, now time.Time) *state.State
 	// About names the subject of a request in the job's summary; nil: the cluster.
 	About func(R) string
 	// Hook returns what the administrator's scripts are told; nil: none run. The node is as it
@@ -180,6 +185,17 @@ func (j *Job[R]) Encode(req R, o opcode.Options) (opcode.Op, error) {
 		about = j.About(req)
 	}
 	return opcode.New(j.ID, about, req, o)
+}
+
+// EncodeFor is Encode for the state in which the job is submitted. It marks the operation as a revocation
+// if anybody loses access by it.
+func (j *Job[R]) EncodeFor(s *state.State, req R, o opcode.Options, now time.Time) (opcode.Op, error) {
+	op, err := j.Encode(req, o)
+	if err != nil || j.Preview == nil || j.IsRevocation(op.Body) {
+		return op, err
+	}
+	o.Revokes = losses.Compare(s, j.Preview(s, req, now), now).Revokes()
+	return j.Encode(req, o)
 }
 
 // Decode returns the request of a stored operation.

@@ -32,7 +32,7 @@ func TestRequestsKeepTheirStoredForm(t *testing.T) {
 	node, none := NodeRequest{Node: "n2"}, opcode.Options{}
 	checkEncoding(t, NodeSetParams, NodeModifyRequest{node, wire.NodeModify{Offline: new(true)}}, opcode.Options{RAPI: true}, "NODE_SET_PARAMS(n2)",
 		`{"OP_ID":"OP_NODE_SET_PARAMS","auto_promote":false,"force":false,"node_name":"n2","offline":true,"rapi":true}`)
-	checkEncoding(t, NodeRemove, node, opcode.Options{DryRun: true, NoRotate: true}, "NODE_REMOVE(n2)",
+	checkEncoding(t, NodeRemove, NodeRemoveRequest{NodeRequest: node}, opcode.Options{DryRun: true, NoRotate: true}, "NODE_REMOVE(n2)",
 		`{"OP_ID":"OP_NODE_REMOVE","dry_run":true,"no_rotate":true,"node_name":"n2"}`)
 	checkEncoding(t, NodeRename, NodeRenameRequest{node, wire.NodeRename{NewName: "n3"}}, none, "NODE_RENAME(n2)",
 		`{"OP_ID":"OP_NODE_RENAME","new_name":"n3","node_name":"n2"}`)
@@ -51,8 +51,8 @@ func TestNeedsRiseWithRequestAndOptions(t *testing.T) {
 	for i, c := range [][2]Needs{
 		{NodeSetParams.NeedsOf(NodeModifyRequest{}, opcode.Options{}), {1, cluster.PermissionWrite}},
 		{NodeSetParams.NeedsOf(moves, opcode.Options{}), {state.LevelSettings, cluster.PermissionAdmin}},
-		{NodeRemove.NeedsOf(NodeRequest{}, opcode.Options{DryRun: true}), {state.LevelSettings, cluster.PermissionAdmin}},
-		{NodeRemove.NeedsOf(NodeRequest{}, opcode.Options{DryRun: true, NoRotate: true}), {state.LevelSSH, cluster.PermissionAdmin}},
+		{NodeRemove.NeedsOf(NodeRemoveRequest{}, opcode.Options{DryRun: true}), {state.LevelSettings, cluster.PermissionAdmin}},
+		{NodeRemove.NeedsOf(NodeRemoveRequest{}, opcode.Options{DryRun: true, NoRotate: true}), {state.LevelSSH, cluster.PermissionAdmin}},
 		{ClusterAdmin.NeedsOf(AdminRequest{}, opcode.Options{DryRun: true}), {state.LevelPeople, cluster.PermissionAdmin}},
 		{ClusterVerify.NeedsOf(wire.Verify{Repair: true}, opcode.Options{}), {1, cluster.PermissionAdmin}},
 	} {

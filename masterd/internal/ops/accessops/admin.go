@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/opcode"
@@ -34,11 +35,12 @@ type adminRequest struct {
 func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json.RawMessage, error) {
 	op := adminRequest{AdminRequest: req}
 	s := r.State()
-	p, err := roles.PlanAdmin(s, op.ToAdminRequest(), op.Certificate != nil || s.RAPI.AdminNamed(op.Name) != nil, r.Now())
+	p, err := op.Plan(s, r.Now())
 	if err != nil {
 		return nil, err
 	}
-	op.former = recordFormerAccess(op.Name, p)
+	lost := losses.Compare(s, losses.PreviewPerson(s, op.Name, p.Next, r.Now()), r.Now())
+	op.former = recordFormerAccess(op.Name, p, lost)
 	r.AdjustSpread = op.former.adjustExpiry
 	change := state.AdminChange{Name: op.Name, Set: p.Next}
 	if p.Next != nil { // a removal takes everything
@@ -55,6 +57,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	for _, m := range p.Messages {
 		r.Log(m.String())
 	}
+	p.Results = append(p.Results, announceLastKeys(r, lost)...)
 	warnOfPersonGrants(r, &op)
 	warnOfRevokedKeys(r, &p)
 	if !p.Done.IsZero() {
@@ -76,6 +79,18 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	return result, err
 }
 
+// announceLastKeys warns if a change takes the last key of a kind, and returns the results that say so.
+func announceLastKeys(r *engine.Run, lost losses.Change) (results [][2]string) {
+	warnings, flags := ops.DescribeLastKeys(lost)
+	for _, m := range warnings {
+		r.Log(m.String())
+	}
+	for _, f := range flags {
+		results = append(results, f.Pair())
+	}
+	return results
+}
+
 // hasRecipientExpired reports whether the master has removed the expired recipient key of a person
 // since an earlier state, and nobody has changed the person's certificate.
 func hasRecipientExpired(before, after *state.State, name string, now time.Time) bool {
@@ -94,7 +109,7 @@ func (op *adminRequest) setsLimits() bool {
 func (op *adminRequest) narrowsAccess() bool {
 	was := op.former
 	extends := op.From == nil && op.Until != nil && !was.Ends.IsZero() && op.Until.Truncate(time.Second).After(was.Ends)
-	return !op.New && op.setsLimits() && !extends
+	return was.Narrowed || !op.New && op.setsLimits() && !extends
 }
 
 func (op *adminRequest) closesAccess() bool { return op.Closing != opcode.Closing{} }
@@ -192,11 +207,13 @@ type formerAccess struct {
 	Ends time.Time `json:"ends,omitzero"`  // when the access would have expired
 	Lost []string  `json:"lost,omitempty"` // fingerprints of the SSH keys that were removed
 
+	Narrowed bool `json:"narrowed,omitempty"` // keys that stay work in fewer cases
+
 	planned *state.State // with the change, which a dry run does not commit; nil: the present state
 }
 
-func recordFormerAccess(name string, p roles.AdminPlan) *formerAccess {
-	f := &formerAccess{Name: name, Ends: p.Old.Until}
+func recordFormerAccess(name string, p roles.AdminPlan, lost losses.Change) *formerAccess {
+	f := &formerAccess{Name: name, Ends: p.Old.Until, Narrowed: lost.SumKept(name)&losses.Limits != 0}
 	for _, k := range p.Lost {
 		f.Lost = append(f.Lost, sshkeys.Fingerprint(k))
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
@@ -32,6 +33,7 @@ func applyTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest) (json.Ra
 		warnOfPersonGrants(r, describeSubject(req, subject))
 	}
 	left, change := planTeamSteps(r, &p), p.MakeCommand(s)
+	left.Results = append(left.Results, announceLastKeys(r, losses.Compare(s, losses.PreviewPeople(s, change, r.Now()), r.Now()))...)
 	switch {
 	case r.DryRun:
 		return dryRunTeam(ctx, r, req, &p, left)
@@ -122,7 +124,7 @@ func followTeam(ctx context.Context, r *engine.Run, req ops.TeamRequest, next *s
 		}
 		adviseAfterRemoval(r, op, subject.LosesKeys)
 		if a := next.Admin(subject.Name); a != nil && len(a.SSH) > 0 {
-			keyed = append(keyed, keyedPerson{a, subject.Narrowed})
+			keyed = append(keyed, keyedPerson{Admin: a, narrowed: subject.Narrowed})
 		}
 	}
 	warnOfOtherLinesOf(ctx, r, keyed)

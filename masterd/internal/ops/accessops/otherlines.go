@@ -33,7 +33,8 @@ const otherLinesLimit = 5 * time.Second
 // such lines, and on offline ones. p may be nil.
 func warnOfOtherLines(ctx context.Context, r *engine.Run, op *adminRequest, p *state.Admin) {
 	if p != nil && len(p.SSH) > 0 {
-		warnOfOtherLinesOf(ctx, r, []keyedPerson{{p, op.narrowsAccess() || repeatsOptions(cmp.Or(op.former.planned, r.State()), r.Body())}})
+		s := cmp.Or(op.former.planned, r.State())
+		warnOfOtherLinesOf(ctx, r, []keyedPerson{{p, op.narrowsAccess() || repeatsOptions(s, r.Body()), op.New && op.setsLimits() && isNarrowed(s, op.Name)}})
 	}
 }
 
@@ -41,6 +42,7 @@ func warnOfOtherLines(ctx context.Context, r *engine.Run, op *adminRequest, p *s
 type keyedPerson struct {
 	*state.Admin
 	narrowed bool // the operation limits access that the keys had
+	repeated bool // it repeats such a limit, which an offline node may have already
 }
 
 // warnOfOtherLinesOf is warnOfOtherLines for many people. It asks each node once.
@@ -74,7 +76,7 @@ func judgeOtherLines(r *engine.Run, p keyedPerson, a engine.Answer[rpc.RootKeysR
 		if text := judgeOtherLine(p.Admin, a.Node.Name, inScope, k); text != "" {
 			r.Log(" - WARNING: " + text)
 		}
-		if p.narrowed && roles.HasSSHKey(p.SSH, k.Key) && !k.Refuses {
+		if (p.narrowed || p.repeated) && roles.HasSSHKey(p.SSH, k.Key) && !k.Refuses {
 			r.MarkIncomplete(a.Node.Name)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/nodeops"
 	"rolekey/masterd/opcode"
@@ -19,15 +20,14 @@ type selection struct {
 	fresh  bool                       // the entries depend on reports that the nodes must give anew
 }
 
-// makeSelection returns nil for an operation that takes no access away. It looks at the request
-// and not at what has changed, so that a repeated command shows the same entries.
+// makeSelection returns nil for an operation that takes no access away. It looks at the request and at
+// the record of revocations, so that a repeated command shows the same entries.
 func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	renew, err := ops.ClusterRenewCrypto.Decode(raw)
 	request := opcode.ParseRequest(raw)
 	switch id := opcode.ID(raw); {
-	case id == opcode.ClusterAdmin && (request.IsRevocation() || repeatsOptions(s, raw)):
-		holds := func(e remaining.Entry) bool { return e.Holder == MakePersonHolder(request.Name) }
-		return &selection{covers: holds, awaits: holds, fresh: true}
+	case id == opcode.ClusterAdmin && (request.IsRevocation() || repeatsOptions(s, raw) || addsWithLess(s, request)):
+		return makePeopleSelection(request.Name)
 	case id == opcode.ClusterAdmin:
 		return makeReturnSelection(s, raw)
 	case id == opcode.ClusterAdminApply: // the list is about everybody, also those who left it earlier
@@ -41,12 +41,49 @@ func makeSelection(s *state.State, raw json.RawMessage) *selection {
 		return &selection{covers: opensDisk, fresh: s.Lock.On}
 	case request.TakesRole() && request.EndsScopes():
 		return makeNodeSelection(resolveNodeName(s, request.Node)).join(makeScopeSelection(s, request.Node))
+	case id == opcode.NodeRemove:
+		return makeNodeSelection(resolveNodeName(s, request.Node)).join(makeBastionSelection(s, request.Node))
+	case request.SetsAddresses():
+		return makeBastionSelection(s, request.Node)
 	case request.TakesRole():
 		return makeNodeSelection(resolveNodeName(s, request.Node))
 	case request.EndsScopes(), id == opcode.TagsDel && request.IsRevocation():
 		return makeScopeSelection(s, request.NodeRef())
 	}
 	return nil
+}
+
+// makePeopleSelection covers all credentials of these people. It returns nil if there are none.
+func makePeopleSelection(names ...string) *selection {
+	if len(names) == 0 {
+		return nil
+	}
+	holds := func(e remaining.Entry) bool {
+		return e.Holder.Kind == remaining.Person && slices.Contains(names, e.Holder.Name)
+	}
+	return &selection{covers: holds, awaits: holds, fresh: true}
+}
+
+// makeBastionSelection covers the people who may log in from a node, and have lost places.
+func makeBastionSelection(s *state.State, ref string) *selection {
+	var names []string
+	for _, a := range nodeops.ListBastionUsers(s, ref) {
+		if isNarrowed(s, a.Name) || !losses.HasPlace(s, a) {
+			names = append(names, a.Name)
+		}
+	}
+	return makePeopleSelection(names...)
+}
+
+// isNarrowed reports whether earlier maps accepted the keys of a person from more places, or with laxer options.
+func isNarrowed(s *state.State, name string) bool {
+	return slices.ContainsFunc(s.Revocations.Narrowed, func(p state.NarrowedPerson) bool { return p.Name == name })
+}
+
+// addsWithLess reports whether an operation adds a person with limits that earlier maps did not have.
+func addsWithLess(s *state.State, r opcode.Request) bool {
+	hasLostNodes := func(k state.RevokedKey) bool { return k.Holder == MakePersonHolder(r.Name) }
+	return r.New && ((r.SSH != nil || len(r.From) > 0) && isNarrowed(s, r.Name) || r.SetsScope() && slices.ContainsFunc(s.Revocations.Partial, hasLostNodes))
 }
 
 // repeatsOptions reports whether an operation gives a key whose options demand more than in an

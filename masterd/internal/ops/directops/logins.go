@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -60,7 +61,8 @@ func PlanAdminCertificate(s *state.State, name string, req wire.AdministratorSet
 // CheckAdminRemoval returns the state's reason to refuse the removal of a person, so that a caller
 // who waits for the commit gets its code and no job.
 func CheckAdminRemoval(s *state.State, req ops.AdminRequest, now time.Time) error {
-	if last := s.LastKeys(req.Name, nil, now); len(last) > 0 && !req.Force {
+	lost := losses.Compare(s, losses.PreviewPerson(s, req.Name, nil, now), now)
+	if last := lost.ListLastKeys(); len(last) > 0 && !req.Force {
 		return cluster.Errorf(cluster.CodeConflict, "%.64s has the last %s of the cluster's administrators", req.Name, strings.Join(last, " and the last ")).
 			WithHint("first give one to another person: gnt-cluster admin add NAME --ssh-key FILE --recipient KEY")
 	}

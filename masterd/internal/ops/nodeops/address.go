@@ -75,6 +75,7 @@ func setAddress(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 		if err := checkAddresses(ctx, r, n, addrs, op.Force); err != nil {
 			return nil, err
 		}
+		warnOfLostAddresses(r, n, addrs)
 	}
 	port, err := op.ParseSSHPort()
 	if err != nil {

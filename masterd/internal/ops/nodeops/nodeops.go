@@ -79,12 +79,12 @@ func addNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMe
 	return result, err
 }
 
-func removeNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMessage, error) {
+func removeNode(ctx context.Context, r *engine.Run, op ops.NodeRemoveRequest) (json.RawMessage, error) {
 	if t, ok := FindRemoved(r.State(), op.Node); ok {
 		r.Log(fmt.Sprintf(" - INFO: Node %s was removed from the cluster at %s", t.Name, t.Removed.Format(time.RFC3339)))
 		return endUnchanged(ctx, r, t.UUID, [][2]string{})
 	}
-	return changeRole(ctx, r, func(s *state.State) (roles.Plan, error) { return roles.PlanRemove(s, op.Node) })
+	return changeRole(ctx, r, func(s *state.State) (roles.Plan, error) { return planRemoval(s, op, r.Now()) })
 }
 
 // FindRemoved returns the removed node that a name or UUID refers to, the newest if

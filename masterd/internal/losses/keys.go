@@ -1,0 +1,93 @@
+package losses
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/state"
+)
+
+// compareKeys returns the losses of SSH keys. It follows a key that passes to another person.
+func compareKeys(before, after *state.State, now time.Time) (list []Loss) {
+	owners := map[string]*state.Admin{}
+	for i := range after.Admins {
+		for _, k := range after.Admins[i].SSH {
+			owners[string(k.Blob)] = &after.Admins[i]
+		}
+	}
+	c := comparison{before: before, after: after, now: now, scopes: map[[2]string]bool{}}
+	for i := range before.Admins {
+		was := &before.Admins[i]
+		for _, k := range was.SSH {
+			l := Loss{Kind: Key, Person: was.Name}
+			if is := owners[string(k.Blob)]; is != nil {
+				l.Kind, l.NextOwner = c.compareKey(k, was, is), is.Name
+			}
+			if l.Kind != 0 {
+				l.Fingerprint = k.Fingerprint()
+				list = append(list, l)
+			}
+		}
+	}
+	return list
+}
+
+// comparison is one call of compareKeys.
+type comparison struct {
+	before, after *state.State
+	now           time.Time
+	scopes        map[[2]string]bool // whether nodes are lost from the first scope to the second
+}
+
+// compareKey returns what a key loses that both records have.
+func (c comparison) compareKey(k cluster.SSHKey, was, is *state.Admin) (kind Kind) {
+	if was.Name != is.Name {
+		kind = Owner
+	}
+	places := listPlaces(c.before, was)
+	if !c.before.HasLogin(was, c.now) || len(places) == 0 {
+		return kind // it opened nothing
+	}
+	if c.losesNodes(was, is) {
+		kind |= Nodes
+	}
+	if !coversPlaces(listPlaces(c.after, is), places) {
+		kind |= Places
+	}
+	if endsEarlier(was.Until, is.Until) {
+		kind |= Time
+	}
+	if had, has := was.Options.Find(k), is.Options.Find(k); has.VerifyRequired && !had.VerifyRequired || had.NoTouchRequired && !has.NoTouchRequired {
+		kind |= Options
+	}
+	return kind
+}
+
+// losesNodes reports whether the second record does not open a remaining node that the first one did.
+func (c comparison) losesNodes(was, is *state.Admin) bool {
+	if c.after.LogsIn(is, c.now) {
+		return false
+	}
+	pair := [2]string{identifyNodes(c.before, was, c.now), identifyNodes(c.after, is, c.now)}
+	lost, known := c.scopes[pair]
+	if !known {
+		open := c.after.ListOpenNodes(is, c.now)
+		lost = slices.ContainsFunc(c.before.ListOpenNodes(was, c.now), func(id cluster.NodeID) bool {
+			_, stays := slices.BinarySearchFunc(open, id, state.CompareID)
+			return !stays && c.after.Node(id) != nil
+		})
+		c.scopes[pair] = lost
+	}
+	return lost
+}
+
+// identifyNodes returns a text that people share only if their keys open the same nodes. Resolving a
+// scope reads all nodes, and many people have the same one.
+func identifyNodes(s *state.State, a *state.Admin, now time.Time) string {
+	if !s.HasLogin(a, now) || s.IsSuspended(state.ReturnedScope, a.Name) {
+		return "person " + a.Name
+	}
+	return strings.Join(s.ListSelectors(a.Scope), " ")
+}

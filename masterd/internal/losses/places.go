@@ -1,0 +1,49 @@
+package losses
+
+import (
+	"net/netip"
+	"slices"
+
+	"rolekey/masterd/state"
+)
+
+// anywhere has the places of a person without a limit.
+var anywhere = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0"), netip.MustParsePrefix("::/0")}
+
+// neverSources lists the networks from which no TCP connection comes: the unspecified addresses,
+// multicast and broadcast.
+var neverSources = []netip.Prefix{
+	netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("224.0.0.0/4"), netip.MustParsePrefix("255.255.255.255/32"),
+	netip.MustParsePrefix("::/128"), netip.MustParsePrefix("ff00::/8"),
+}
+
+// CanBeSource reports whether a connection can come from a network.
+func CanBeSource(p netip.Prefix) bool { return !coversNetwork(neverSources, p) }
+
+// HasPlace reports whether there is any address from which the SSH keys of a person can be used.
+func HasPlace(s *state.State, a *state.Admin) bool { return len(listPlaces(s, a)) > 0 }
+
+// listPlaces returns the networks from which the SSH keys of a person can be used.
+func listPlaces(s *state.State, a *state.Admin) []netip.Prefix {
+	if len(a.From)+len(a.FromNodes) == 0 {
+		return anywhere
+	}
+	list := slices.DeleteFunc(slices.Clone(a.From), func(p netip.Prefix) bool { return !CanBeSource(p) })
+	for _, id := range a.FromNodes {
+		if n := s.Node(id); n != nil {
+			for _, addr := range n.Addresses {
+				list = append(list, netip.PrefixFrom(addr, addr.BitLen()))
+			}
+		}
+	}
+	return list
+}
+
+// coversPlaces reports whether each network of b lies within one of a.
+func coversPlaces(a, b []netip.Prefix) bool {
+	return !slices.ContainsFunc(b, func(p netip.Prefix) bool { return !coversNetwork(a, p) })
+}
+
+func coversNetwork(list []netip.Prefix, p netip.Prefix) bool {
+	return slices.ContainsFunc(list, func(n netip.Prefix) bool { return n.Bits() <= p.Bits() && n.Contains(p.Addr()) })
+}

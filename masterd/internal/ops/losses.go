@@ -1,0 +1,61 @@
+package ops
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/losses"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// Plan plans the request for a state.
+func (r AdminRequest) Plan(s *state.State, now time.Time) (roles.AdminPlan, error) {
+	return roles.PlanAdmin(s, r.ToAdminRequest(), r.Certificate != nil || s.RAPI.AdminNamed(r.Name) != nil, now)
+}
+
+func previewAdmin(s *state.State, r AdminRequest, now time.Time) *state.State {
+	p, err := r.Plan(s, now)
+	if err != nil {
+		return s
+	}
+	next := losses.PreviewPerson(s, r.Name, p.Next, now)
+	next.RAPI.Admins = slices.Clone(next.RAPI.Admins)
+	if c := next.RAPI.AdminNamed(r.Name); c != nil && r.Certificate != nil {
+		if c.Permission = r.Certificate.Permission; len(r.Certificate.CSR) > 0 {
+			c.Digest = cluster.Digest{} // only the job issues the next one
+		}
+	}
+	return next
+}
+
+func previewAddresses(s *state.State, r NodeModifyRequest, _ time.Time) *state.State {
+	n := s.Find(r.Node)
+	if n == nil || !r.Moves() {
+		return s
+	}
+	moved := *n
+	var err error
+	if moved.Addresses, err = r.ResolveAddresses(n); err != nil {
+		return s
+	}
+	return losses.PreviewNode(s, n.UUID, &moved)
+}
+
+// DescribeLastKeys returns the warnings and results of a job that takes the last key of a kind.
+func DescribeLastKeys(c losses.Change) (warnings []roles.Message, results []roles.Flag) {
+	add := func(result, text string) {
+		warnings, results = append(warnings, roles.Message{Warning: true, Text: text}), append(results, roles.Flag{Name: result, Value: true})
+	}
+	if c.LastLogin {
+		add(opcode.ResultLastLogin, "This change takes the last SSH login: after it, no administrator can log in to the master. "+
+			"To give access, run there as root: gnt-cluster admin add NAME --ssh-key FILE")
+	}
+	if c.LastRecipient {
+		add(opcode.ResultLastRecipient, "This change takes the last recipient key: after it, secrets can be encrypted to no administrator. "+
+			"To give one: gnt-cluster admin add NAME --recipient KEY")
+	}
+	return warnings, results
+}

@@ -1,0 +1,73 @@
+package nodeops
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/losses"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// A bastion is a node from which people log in, by --from node:NAME. They lose that place when the node
+// is removed, and those of its addresses that it gives up. Its name and its role do not matter to them.
+
+// planRemoval plans the removal of a node. Unless it is forced, it leaves a person who can log in to the
+// master.
+func planRemoval(s *state.State, op ops.NodeRemoveRequest, now time.Time) (roles.Plan, error) {
+	p, err := roles.PlanRemove(s, op.Node)
+	if err != nil {
+		return p, err
+	}
+	lost := losses.Compare(s, losses.PreviewNode(s, p.Node, nil), now)
+	if lost.LastLogin && !op.Force {
+		return roles.Plan{}, refuseLastBastion(p)
+	}
+	warnings, results := ops.DescribeLastKeys(lost)
+	p.Messages, p.Results = append(p.Messages, warnings...), append(p.Results, results...)
+	return p, nil
+}
+
+func refuseLastBastion(p roles.Plan) error {
+	offline := "--offline=yes"
+	if p.Demotes() {
+		offline += " --auto-promote"
+	}
+	e := ops.Prereq(roles.WrongState, "Node %s is the last place from which an administrator can log in to the master", p.Name)
+	e.Hint = fmt.Sprintf("To revoke the node's keys at once: gnt-node modify %s %s. Before you remove it, allow another place: gnt-cluster admin modify NAME --from PLACE. "+
+		"Or repeat the command with --yes-do-it, over the remote API with force=1", offline, p.Name)
+	return e
+}
+
+// warnOfLostAddresses names the people who cannot log in from an address that a node gives up.
+func warnOfLostAddresses(r *engine.Run, n *state.Node, addrs []netip.Addr) {
+	s, moved := r.State(), *n
+	moved.Addresses = addrs
+	lost := losses.Compare(s, losses.PreviewNode(s, n.UUID, &moved), r.Now())
+	for _, a := range s.Admins {
+		if lost.SumTaken(a.Name) != 0 {
+			r.Log(fmt.Sprintf(" - WARNING: Afterwards, administrator '%s' can log in from node %s only if the connection comes from %s", a.Name, n.Name, joinAddrs(addrs)))
+		}
+	}
+}
+
+// ListBastionUsers returns the people who may log in from a present or removed node.
+func ListBastionUsers(s *state.State, ref string) (people []*state.Admin) {
+	var id cluster.NodeID
+	if n := s.Find(ref); n != nil {
+		id = n.UUID
+	} else if removed, ok := FindRemoved(s, ref); ok {
+		id = removed.UUID
+	}
+	for i := range s.Admins {
+		if slices.Contains(s.Admins[i].FromNodes, id) {
+			people = append(people, &s.Admins[i])
+		}
+	}
+	return people
+}
