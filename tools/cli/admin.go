@@ -50,7 +50,8 @@ func (a *app) newAdminAddCommand() *cobra.Command {
 		Short: "Give a person access to the cluster",
 		Long: `Gives a person access by SSH (--ssh-key), to the remote API (--csr), or to encrypted
 secrets (--recipient), and waits until all nodes that answer have the new candidate map.
-Exit code 3 means that some did not answer; the command names them.
+Exit code 3 means that some did not answer; the command names them. If the person exists
+and the command limits the access further, it exits as admin modify does.
 
 --ssh-key takes a public key, or a file of such keys: as ssh-keygen or PuTTY saves them, or
 an authorized_keys file. Of its options, only verify-required and no-touch-required are
@@ -91,10 +92,14 @@ earlier certificate of the same person is refused from then on.`,
 				_, missing := a.fetchPerson(cmd.Context(), args[0])
 				body.New = missing != nil
 			}
+			if err := a.confirmPlaces(cmd.Context(), &f, args[0], body.From); err != nil {
+				return err
+			}
 			return a.changeAccess(cmd.Context(), &f, args[0], "Added", body)
 		},
 	})
 	f.addFlags(cmd)
+	f.addForceFlag(cmd)
 	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or a file of such keys; they open root's account on the nodes (repeatable; -: standard input)")
 	return cmd
 }
@@ -159,6 +164,9 @@ has lost, by this command or earlier.`,
 				if err := a.keepPermission(cmd.Context(), args[0], &f, body.Certificate); err != nil {
 					return err
 				}
+			}
+			if err := a.confirmPlaces(cmd.Context(), &f, args[0], body.From); err != nil {
+				return err
 			}
 			return a.changeAccess(cmd.Context(), &f, args[0], "Modified", body)
 		},

@@ -43,7 +43,7 @@ func (f *accessFlags) addFlags(cmd *cobra.Command) {
 
 func (f *accessFlags) addForceFlag(cmd *cobra.Command) {
 	f.s.addHooksFlag(cmd)
-	cmd.Flags().BoolVar(&f.force, "yes-do-it", false, "proceed even if no administrator has an SSH key or recipient key afterwards")
+	cmd.Flags().BoolVar(&f.force, "yes-do-it", false, "proceed even if no administrator can log in to the master or has a recipient key afterwards; do not ask")
 }
 
 // addClosingFlags adds the flags that close what the revocation of SSH keys leaves open.

@@ -62,6 +62,9 @@ newest map, also if nothing had to be changed.`,
 			if err := a.requireLevel(cmd.Context(), "admin apply needs", state.LevelScopes); err != nil {
 				return err
 			}
+			if err := a.confirmTeamPlaces(cmd.Context(), &f.accessFlags, file.People); err != nil {
+				return err
+			}
 			return a.applyTeam(cmd.Context(), &f, file)
 		},
 	})

@@ -19,6 +19,7 @@ type teamApplied struct {
 	Results    [][2]string   `json:"results,omitempty"`    // of the closing options, and disks that do not follow
 	Incomplete []string      `json:"incomplete,omitempty"` // other nodes on which the change is not complete
 	Canceled   []json.Number `json:"canceled_jobs,omitempty"`
+	lastKeys
 }
 
 // reportUnchangedTeam reports a plan without a job.
@@ -49,7 +50,7 @@ func (a *app) reportTeam(plan wire.TeamPlan, job jobState, s submission) error {
 	if err != nil {
 		return err
 	}
-	out := teamApplied{TeamPlan: plan, Incomplete: done.Incomplete, Canceled: done.Canceled}
+	out := teamApplied{TeamPlan: plan, Incomplete: done.Incomplete, Canceled: done.Canceled, lastKeys: done.lastKeys}
 	out.Unreachable, out.Remaining = append(out.Unreachable, job.unreachable...), append(out.Remaining, job.remaining...)
 	out.Results = slices.DeleteFunc(done.Changes, func(c [2]string) bool { return c[0] == opcode.ResultPeopleChanged })
 	err = a.printTeam(out, s)

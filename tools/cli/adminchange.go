@@ -27,6 +27,17 @@ type accessChanged struct {
 	Remaining   remaining.List     `json:"remaining"`
 	Canceled    []json.Number      `json:"canceled_jobs,omitempty"` // they had been submitted with the person's certificate
 	Scope       *wire.Scope        `json:"scope,omitempty"`
+	lastKeys
+}
+
+// lastKeys is the part of the JSON that says whether a change took the last key of a kind.
+type lastKeys struct {
+	LastLogin     bool `json:"last_login,omitempty"` // no administrator can log in to the master afterwards
+	LastRecipient bool `json:"last_recipient,omitempty"`
+}
+
+func decodeLastKeys(state jobState) lastKeys {
+	return lastKeys{len(state.selectResults(opcode.ResultLastLogin)) > 0, len(state.selectResults(opcode.ResultLastRecipient)) > 0}
 }
 
 // changeAccess submits a change of a person's access, and reports the result. Without a body
@@ -85,6 +96,7 @@ func (f *accessFlags) checkCarriedOut(state jobState) error {
 func decodeAccessChange(id int64, name string, state jobState) (accessChanged, error) {
 	out := accessChanged{
 		Job: id, Name: name, Changes: [][2]string{}, Unreachable: state.unreachable, Incomplete: state.listIncomplete(), Remaining: state.remaining,
+		lastKeys: decodeLastKeys(state),
 	}
 	list, err := state.decodeChanges(id)
 	for _, c := range list {
@@ -97,7 +109,7 @@ func decodeAccessChange(id int64, name string, state jobState) (accessChanged, e
 			err = errors.Join(err, json.Unmarshal([]byte(c[1]), &out.Scope))
 		case c[0] == "ca":
 			out.CA = c[1]
-		case c[0] != opcode.ResultIncomplete && c[0] != opcode.ResultOption:
+		case !slices.Contains([]string{opcode.ResultIncomplete, opcode.ResultOption, opcode.ResultLastLogin, opcode.ResultLastRecipient}, c[0]):
 			out.Changes = append(out.Changes, c)
 		}
 	}

@@ -109,6 +109,7 @@ type roleChanged struct {
 	modifyReport
 	Remaining  remaining.List `json:"remaining"`
 	Incomplete []string       `json:"incomplete,omitempty"` // other nodes on which a part of the change is not done
+	lastKeys
 }
 
 func (a *app) modifyNode(ctx context.Context, s submission, node string, m wire.NodeModify) error {
@@ -122,7 +123,7 @@ func (a *app) modifyNode(ctx context.Context, s submission, node string, m wire.
 	}
 	out.Changes = slices.DeleteFunc(out.Changes, func(c [2]string) bool { return c[0] == opcode.ResultIncomplete })
 	if a.asJSON {
-		return errors.Join(a.printJSON(roleChanged{out, state.remaining, state.listIncomplete()}), a.reportPending(state))
+		return errors.Join(a.printJSON(roleChanged{modifyReport: out, Remaining: state.remaining, Incomplete: state.listIncomplete()}), a.reportPending(state))
 	}
 	if len(out.Changes) > 0 {
 		a.printData("%s node %s", s.chooseWording("Modified", "Would modify"), node)
@@ -135,28 +136,38 @@ func (a *app) modifyNode(ctx context.Context, s submission, node string, m wire.
 
 func (a *app) newRemoveCommand() *cobra.Command {
 	var s submission
+	var force bool
 	cmd := a.addJSONFlag(&cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node from the cluster",
 		Long: `Removes a node: all other nodes refuse it from then on. The node itself may be down. The
 command says which keys its machine still accepts, and until when. There,
 noded leave --yes  deletes what is left of the cluster; with --delete-admin-keys, also
-the keys of administrators.` + rotationHelp,
+the keys of administrators.
+
+People who log in from the node (--from node:NAME) lose that place, and the exit code is 3
+while their access remains. If no administrator could log in to the master afterwards, the
+command needs --yes-do-it. gnt-node modify --offline=yes revokes the node's keys without that.` + rotationHelp,
 		Example: "  gnt-node remove node4 && ssh node4 noded leave --yes",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			id, state, ok, err := a.changeNode(cmd.Context(), s, http.MethodDelete, buildNodePath(args[0], ""), nil)
+			path := buildNodePath(args[0], "")
+			if force {
+				path = appendQuery(path, "force=1")
+			}
+			id, state, ok, err := a.changeNode(cmd.Context(), s, http.MethodDelete, path, nil)
 			if !ok {
 				return err
 			}
 			if a.asJSON {
-				err = a.printJSON(roleChanged{modifyReport{id, args[0], [][2]string{}, state.unreachable}, state.remaining, nil})
+				err = a.printJSON(roleChanged{modifyReport{id, args[0], [][2]string{}, state.unreachable}, state.remaining, state.listIncomplete(), decodeLastKeys(state)})
 			} else if !s.dryRun {
 				a.printNote("Node %s is removed. If its machine still runs, run there:  noded leave --yes", args[0])
 			}
-			return errors.Join(err, a.reportUnreachable(state.unreachable))
+			return errors.Join(err, a.reportPending(state))
 		},
 	})
+	cmd.Flags().BoolVar(&force, "yes-do-it", false, "proceed even if no administrator can log in to the master afterwards")
 	s.addFlags(cmd)
 	s.addRotateFlag(cmd)
 	return cmd

@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"rolekey/cluster"
+	"rolekey/internal/keyboard"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+// answerAtTerminal runs gnt-cluster with a terminal as standard input and standard error, at which the
+// answer is typed. It returns the exit code and what the terminal shows.
+func (m *machine) answerAtTerminal(answer string, args ...string) (code int, shown string) {
+	m.t.Helper()
+	check := func(err error) {
+		if err != nil {
+			m.t.Fatal(err)
+		}
+	}
+	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	defer screen.Close()
+	check(unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
+	check(err)
+	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	_, err = screen.WriteString(answer + "\n")
+	check(err)
+	code = m.runAs(func(a *app) { a.in = keyboard.Of(tty, nil) }, io.Discard, tty, Cluster, args...)
+	tty.Close()
+	text, _ := io.ReadAll(screen) // after the last byte, Linux reports EIO instead of EOF
+	return code, string(text)
+}
+
+func TestPlacesThatExcludeTheLastPersonAsk(t *testing.T) {
+	file, key := keyPair(t)
+	line, err := os.ReadFile(file + ".pub")
+	team := filepath.Join(t.TempDir(), "team.toml")
+	if err != nil || os.WriteFile(team, fmt.Appendf(nil, "[admin.alice]\nssh_keys = [%q]\nfrom = ['10.78.0.0/24']\n", strings.TrimSpace(string(line))), 0o600) != nil {
+		t.Fatal(err)
+	}
+	const typo, own = "modify alice --from 10.78.0.0/24", "10.77.0.2 40000 10.77.0.1 22"
+	from := netip.MustParseAddrPort("10.77.0.2:40000")
+	hers, others := []rpc.SSHConnection{{From: from, Key: key.Fingerprint()}}, []rpc.SSHConnection{{From: from, Key: statetest.SSHKey(1, "emergency").Fingerprint()}}
+	bob := state.Admin{Name: "bob", SSH: []cluster.SSHKey{statetest.SSHKey(1, "bob")}}
+	scoped := bob
+	scoped.Scope = &state.Scope{Tags: []string{"db"}}
+	for name, c := range map[string]struct {
+		command, variable string
+		connections       []rpc.SSHConnection
+		other             *state.Admin
+		asks              bool
+	}{
+		"a connection that a node reports": {command: typo, connections: hers, asks: true},
+		"the command's own":                {command: typo, variable: own, asks: true},
+		"a repeated add":                   {command: "add alice --ssh-key " + file + ".pub --from node:node1", connections: hers, asks: true},
+		"a file that removes the other":    {command: "apply --submit " + team, connections: hers, other: &bob, asks: true},
+		"the other has a scope":            {command: typo, connections: hers, other: &scoped, asks: true},
+		"the other can log in":             {command: typo, connections: hers, other: &bob},
+		"her network":                      {command: typo + " --from 10.77.0.0/24", connections: hers},
+		"her node":                         {command: "modify alice --from node:node2", connections: hers},
+		"anywhere":                         {command: "modify alice --from anywhere", connections: hers},
+		"another key":                      {command: typo, variable: own, connections: others},
+		"the console":                      {command: typo},
+		"forced":                           {command: typo + " --yes-do-it", connections: hers},
+		"a dry run":                        {command: typo + " --dry-run", connections: hers},
+	} {
+		t.Setenv("SSH_CONNECTION", c.variable)
+		m, args := people(t), strings.Fields("admin "+c.command)
+		m.ends(succeeds(`[]`))
+		m.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{key}}})
+		if c.other != nil {
+			m.b.Do(state.KindAdmin, state.AdminChange{Name: "bob", Set: c.other})
+		}
+		m.b.Logins = map[cluster.NodeID]rpc.LoginsReport{statetest.ID(1): {Connections: c.connections}}
+		code, shown := m.answerAtTerminal("n", args...)
+		s, _ := m.b.State()
+		if c.asks && (code != ExitDeclined || len(s.Jobs) > 0 || !strings.Contains(shown, "alice is connected from 10.77.0.2")) || !c.asks && code != ExitOK {
+			t.Errorf("%s: exit code %d, %d jobs: %s", name, code, len(s.Jobs), shown)
+		}
+		if code, shown := m.answerAtTerminal("y", args...); code != ExitOK {
+			t.Errorf("%s, confirmed: exit code %d: %s", name, code, shown)
+		}
+		if r := m.script(Cluster, args...); r.code != ExitOK || strings.Contains(r.err, "connected") {
+			t.Errorf("%s, in a script: %+v", name, r)
+		}
+	}
+}
+
+func TestLastLoginIsInJSON(t *testing.T) {
+	m := people(t)
+	m.ends(succeeds(`[["last_login","True"]]`))
+	for _, c := range []struct {
+		program Program
+		command string
+	}{{Cluster, "admin remove alice"}, {Node, "remove node2"}} {
+		var out struct {
+			Changes   [][2]string `json:"changes"`
+			LastLogin bool        `json:"last_login"`
+		}
+		m.wantJSON(&out, c.program, strings.Fields(c.command+" --yes-do-it --json")...)
+		if s, _ := m.b.State(); !out.LastLogin || len(out.Changes) > 0 || !strings.Contains(string(s.Jobs[s.NextJob-1].Ops[0]), `"force":true`) {
+			t.Errorf("%s: %+v, %s", c.command, out, s.Jobs[s.NextJob-1].Ops[0])
+		}
+	}
+	m.ends(succeeds(`[["incomplete","node1.lab.test"]]`))
+	m.fail(ExitPending, "not complete on: node1.lab.test", Node, "remove", "node2")
+}
