@@ -18,7 +18,7 @@ func (f *Files) PreviewLeave(ctx context.Context) (rpc.LeaveReply, error) {
 	if err != nil {
 		return rpc.LeaveReply{}, err
 	}
-	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(set)}
+	reply := rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set)}
 	var kept []sshkeys.PersonLine
 	if f.cfg.Cluster.IsZero() {
 		kept = f.listPresentPeople(set, true)
@@ -32,8 +32,8 @@ func (f *Files) PreviewLeave(ctx context.Context) (rpc.LeaveReply, error) {
 // listPresentPeople returns the cluster's lines by which people can log in, and with withKept also
 // those that other clusters have left behind. It skips files that cannot be read.
 func (f *Files) listPresentPeople(set *sshd.Settings, withKept bool) (lines []sshkeys.PersonLine) {
-	for _, file := range slices.Concat(set.Targets, set.Others) {
-		text, err := readKeys(file.Path)
+	for _, path := range f.listFiles(set) {
+		text, err := readKeys(path)
 		if err != nil {
 			continue
 		}
