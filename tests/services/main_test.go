@@ -61,11 +61,28 @@ type world struct {
 }
 
 // up returns the shared cluster in its usual state: both servers run, and have their
-// certificates.
+// certificates. The test fails if that state cannot be restored after it, with a clean verify.
+// After a failure the next test gets a new cluster.
 func up(t *testing.T) *world {
 	t.Helper()
+	t.Cleanup(func() {
+		if t.Failed() {
+			if err := shared.end(); err != nil {
+				t.Error(err)
+			}
+			shared = machines{}
+		}
+	})
+	isNew := shared.lab == nil
 	w := start(t, &shared)
-	w.rest()
+	if isNew {
+		w.rest()
+	}
+	t.Cleanup(func() {
+		if !t.Failed() {
+			w.rest()
+		}
+	})
 	return w
 }
 

@@ -49,7 +49,7 @@ lifetime = "LIFE"
 // lasting returns the usual grants with certificates for some days.
 func lasting(days int) string { return strings.ReplaceAll(usual, "LIFE", fmt.Sprint(days, "d")) }
 
-// rest brings the cluster into its usual state, whatever earlier tests did.
+// rest brings the cluster into its usual state, and verifies it.
 func (w *world) rest() {
 	w.t.Helper()
 	w.must(w.Heal(w.ctx))
