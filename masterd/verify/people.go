@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -27,9 +28,25 @@ func (c *check) checkPeople(keys *strayKeys) {
 		c.checkAccessExpiry(&c.s.Admins[i])
 		c.checkOrigins(&c.s.Admins[i])
 	}
+	c.checkMasterLogin()
 	c.reportStrayLines(lines)
 	c.reportSharedKeys(keys)
 	c.reportUnknownLines(keys)
+}
+
+// checkMasterLogin reports it if there are people, and none can log in to the master. That is an error if
+// one has SSH keys for all nodes. Otherwise the site may log in with keys that it manages itself.
+func (c *check) checkMasterLogin() {
+	if len(c.s.Admins) == 0 || !c.s.Params.SSHSetup || losses.CanAnybodyLogIn(c.s, c.clock()) {
+		return
+	}
+	const text = "no administrator can log in to the master: "
+	if slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return len(a.SSH) > 0 && a.Scope == nil }) {
+		c.reportError(CodeClusterConfig, "cluster", "", text+"the SSH keys for all nodes have expired, are suspended, or have no place to be used from").
+			setRemedy(RepairNone, "gnt-cluster admin list shows the limits; change them, or give another person access: gnt-cluster admin")
+		return
+	}
+	c.writeLine("  - NOTICE: " + text + "none has an SSH key for all nodes.")
 }
 
 // checkPeopleKeys compares the keys of people on a node with those that the map admits there.
@@ -105,7 +122,7 @@ func (c *check) listLastKeyKinds(p *state.Admin) (kinds []string) {
 	others := func(has func(a state.Admin) bool) bool {
 		return slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return has(a) && !a.Expired(p.Until) && !a.Expired(c.clock()) })
 	}
-	if len(p.SSH) > 0 && p.Scope == nil && !others(func(a state.Admin) bool { return c.s.LogsIn(&a, p.Until) }) {
+	if len(p.SSH) > 0 && p.Scope == nil && !others(func(a state.Admin) bool { return losses.CanLogIn(c.s, &a, p.Until) }) {
 		kinds = append(kinds, "SSH access")
 	}
 	if p.Recipient != "" && c.s.Lock.Shared == "" && !others(func(a state.Admin) bool { return a.Recipient != "" }) {
@@ -126,7 +143,7 @@ func (c *check) checkOrigins(p *state.Admin) {
 		return
 	}
 	text := "may log in from a node that is not in the cluster any more: " + joinNames(gone)
-	if len(gone) == len(p.FromNodes) && len(p.From) == 0 {
+	if !losses.HasPlace(c.s, p) {
 		text += "; there is no other place, so the SSH keys open nothing"
 	}
 	c.reportPerson("WARNING", p.Name, text).setRemedy(RepairNone, "gnt-cluster admin modify %s --from PLACE, once for each place that remains", p.Name)
