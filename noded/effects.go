@@ -38,15 +38,17 @@ func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 // Apply implements candmap.Effects: authorized_keys, and masterd if it acts for
 // a candidate, follow before the map is acknowledged, and do not wait for one
 // another. So do ssh's client files, but only when they change: whoever ordered
-// the change may want to log in next. If the node gets nothing for its services
-// any more, their files are gone, too.
+// the change may want to log in next. The files of services follow in the
+// background, however many they are, unless the node departs.
 func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 	defer footprint.CollectSoon()
 	m.evicted.Follow(next)
 	rootsErr := m.followRoots(next) // masterd is told of them, too
 	var wg task.Fanout
 	var keysErr, sessionsErr, masterdErr, grantsErr error
-	wg.Go(func() { grantsErr = task.Contain(m.grants.Lose) })
+	if m.isDeparting(next) {
+		wg.Go(func() { grantsErr = task.Contain(m.grants.Lose) })
+	}
 	wg.Go(func() {
 		// In this order: a login that comes between the two fails, or is found.
 		keysErr = task.Contain(func() error { return m.upkeep.Authorize(ctx) })
@@ -61,6 +63,17 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 		m.log.Warn("SSH's client files do not follow the roster", zap.Error(err))
 	}
 	return errors.Join(m.finishRevoke(next), rootsErr, keysErr, sessionsErr, masterdErr, grantsErr)
+}
+
+// isDeparting reports whether a view has removed this node, admitted it anew or set it
+// offline. The master asks all other nodes whether their services follow. For these it
+// relies on the acknowledgement, so their files must be gone by then.
+func (m *member) isDeparting(v *candmap.View) bool {
+	if !v.Complete() {
+		return false
+	}
+	n := m.id.Entry(v)
+	return n == nil || n.Incarnation != m.id.Incarnation || n.Flags.Offline
 }
 
 // enforceEvictions closes the connections of who is evicted, here and in

@@ -182,7 +182,8 @@ func TestGrants(t *testing.T) {
 		t.Error("a restart made another certificate")
 	}
 	g.publish(func() { g.items = nil })
-	w.mustPush(h.member().id.Node) // the answer promises it
+	w.mustPush(h.member().id.Node)
+	w.settled(h, false)
 	if list, err := os.ReadDir(h.cfg.Paths.GrantsDir()); err != nil || len(list) > 0 {
 		t.Errorf("left after the loss: %v, %v", list, err)
 	}

@@ -19,14 +19,14 @@ import (
 
 // turn makes the files follow the map once.
 func (f *Follower) turn(ctx context.Context, want Want) error {
-	switch {
-	case !want.Known:
+	if !want.Known {
 		return nil
-	case want.List.IsZero():
-		return f.loseAll()
 	}
 	f.status.begin()
 	defer f.status.end()
+	if want.List.IsZero() {
+		return task.Contain(f.loseAll)
+	}
 	defer f.cfg.Tracker.PauseRestarts()()
 	ctx, stop := f.whileWanted(ctx, want)
 	defer stop()
