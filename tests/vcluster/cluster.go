@@ -51,6 +51,8 @@ type Options struct {
 	// SmallDisks gives each node a disk of its own, which Full fills for both daemons. Only root can
 	// have them; for others, Full stops only raft.
 	SmallDisks bool
+
+	realTime bool // outside of a bubble, for a cluster that serves all inputs of a fuzz target
 }
 
 func (o Options) withDefaults() Options {
@@ -77,7 +79,7 @@ type Cluster struct {
 	Net   *memnet.Network
 	Nodes []*Node
 
-	t     *testing.T
+	t     testing.TB
 	opts  Options
 	inner *memnet.Network // the unix sockets
 	dir   string
@@ -106,7 +108,7 @@ func Run(t *testing.T, n int, o Options, scenario func(t *testing.T, c *Cluster)
 
 // New creates a cluster of n nodes in a bubble, and waits until it has settled. The first node
 // creates it, and the others join one after the other. The cluster ends with the test.
-func New(t *testing.T, n int, o Options) *Cluster {
+func New(t testing.TB, n int, o Options) *Cluster {
 	t.Helper()
 	c := Machines(t, n, o)
 	c.Init(c.Nodes[0])
@@ -118,7 +120,7 @@ func New(t *testing.T, n int, o Options) *Cluster {
 }
 
 // Machines creates n nodes that run both daemons and are in no cluster.
-func Machines(t *testing.T, n int, o Options) *Cluster {
+func Machines(t testing.TB, n int, o Options) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, opts: o.withDefaults(), rand: NewRand(t), Net: memnet.New(), inner: memnet.New(), start: time.Now(), logs: newLogs(), waiting: make(chan struct{}, 1)}
 	if c.opts.Latency > 0 {
@@ -141,7 +143,7 @@ func Machines(t *testing.T, n int, o Options) *Cluster {
 }
 
 // folder returns a folder, in memory if possible, because raft syncs often.
-func folder(t *testing.T) string {
+func folder(t testing.TB) string {
 	const shm = "/dev/shm"
 	if info, err := os.Stat(shm); err != nil || !info.IsDir() {
 		return t.TempDir()
@@ -175,6 +177,9 @@ func (c *Cluster) close() {
 	for _, n := range c.Nodes {
 		n.local.Close()
 	}
+	if c.opts.realTime {
+		return
+	}
 	// memberlist continues its probes for some seconds after its shutdown.
 	time.Sleep(time.Minute) // why-sleep: virtual time; there is no event at their end
 }
@@ -198,6 +203,9 @@ func (c *Cluster) Pass(d time.Duration) {
 // awaitIdle returns when the daemons have nothing more to do in this moment of virtual time. What a
 // test sees then does not depend on how fast its goroutine runs.
 func (c *Cluster) awaitIdle() {
+	if c.opts.realTime {
+		return
+	}
 	c.waiting <- struct{}{}
 	defer func() { <-c.waiting }()
 	synctest.Wait()
