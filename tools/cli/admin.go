@@ -153,6 +153,9 @@ has lost, by this command or earlier.`,
   gnt-cluster admin modify dana --on all`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if f.mayNarrowSSH() {
+				a.deniable = args
+			}
 			body, err := f.buildRequest(cmd.Context(), a, cmd.Flags().Changed)
 			if err != nil {
 				return err
@@ -215,6 +218,7 @@ because a session may have started a service, or a tmux that others use.`,
   gnt-cluster admin remove alice --json | jq '.remaining[]'`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			a.deniable = args
 			level, err := a.fetchFeatureLevel(cmd.Context())
 			if err != nil {
 				return err

@@ -43,6 +43,8 @@ type app struct {
 	exec     func(path string, argv []string) error // nil: become another program
 	client   *apiclient.Client
 	link     *onmaster.Link // nil: the client uses no SSH
+	advice   []string       // printed after an error
+	deniable []string       // people whose SSH access the command takes away: see printAdvice
 }
 
 // Program makes the commands of one program.
@@ -98,6 +100,7 @@ func Run(ctx context.Context, program Program, args []string, stdout, stderr io.
 	if err != nil {
 		_, _ = a.held.WriteTo(stderr) // it is escaped already
 		printError(a.err, err)
+		a.printAdvice(err)
 	}
 	return findExitCode(err)
 }
