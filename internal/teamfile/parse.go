@@ -1,6 +1,7 @@
 package teamfile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,14 +15,27 @@ import (
 	"rolekey/internal/usertext"
 )
 
-// File is a file whose form is right.
+// maxUnread is the number of wrong tables after which no more are read. Each error costs a search for its line.
+const maxUnread = 20
+
+// File is a parsed file. Its form is right, unless it is that of a PartialError.
 type File struct {
 	People []Person // in the order of the text; at least one
+	Unread []string // people whose tables have an error
 
 	path  string
 	lines []string
 	doc   *strictoml.Document
 }
+
+// PartialError is the error of a file of which it is known whom it lists.
+type PartialError struct {
+	error
+	File *File // only for ListLosses
+}
+
+// Unwrap returns the cause for errors.Is.
+func (e *PartialError) Unwrap() error { return e.error }
 
 // Parse reads text, the content of the file at path, in any form that package usertext accepts.
 // Errors begin with the path and the line. They never quote a private key.
@@ -31,37 +45,64 @@ func Parse(path string, text []byte) (*File, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	f := &File{path: path, lines: strings.Split(string(decoded), "\n")}
+	var private error
 	if i := slices.IndexFunc(f.lines, func(l string) bool { return pubkeys.IsPrivate([]byte(l)) }); i >= 0 {
-		return nil, fmt.Errorf("%s:%d: %w. Give the public key, and make a new pair if others may have seen this file", path, i+1, pubkeys.ErrPrivate)
+		private = fmt.Errorf("%s:%d: %w. Give the public key, and make a new pair if others may have seen this file", path, i+1, pubkeys.ErrPrivate)
 	}
 	if f.doc, err = strictoml.Parse(path, string(decoded)); err != nil {
+		return nil, cmp.Or(private, err)
+	}
+	err = cmp.Or(private, f.readPeople())
+	switch {
+	case err == nil:
+		return f, nil
+	case len(f.People) == 0 || slices.ContainsFunc(f.doc.Keys, f.mayHidePerson):
 		return nil, err
 	}
-	if err := f.readPeople(); err != nil {
-		return nil, err
-	}
-	return f, nil
+	return nil, &PartialError{err, f}
 }
 
-func (f *File) readPeople() error {
-	seen := map[string]bool{}
+// readPeople reads all tables that it can, and returns the first error.
+func (f *File) readPeople() (first error) {
+	seen, unread := map[string]bool{}, map[string]bool{}
 	for _, key := range f.doc.Keys {
-		if err := f.checkKey(key); err != nil {
-			return errors.New(safetext.Line(fmt.Sprintf("%s: %v", f.nameLine(f.doc.Line(key...)), err)))
+		err := f.checkKey(key)
+		if err != nil && first == nil {
+			first = errors.New(safetext.Line(fmt.Sprintf("%s: %v", f.nameLine(f.doc.Line(key...)), err)))
 		}
-		if len(key) > 1 && !seen[key[1]] {
+		if len(key) < 2 || key[0] != table {
+			continue
+		}
+		if unread[key[1]] = unread[key[1]] || err != nil; !seen[key[1]] {
 			seen[key[1]], f.People = true, append(f.People, Person{Name: key[1]})
 		}
 	}
 	if len(f.People) == 0 {
-		return fmt.Errorf("%s: the file lists nobody: want a table [admin.NAME] for each person", f.path)
+		return cmp.Or(first, fmt.Errorf("%s: the file lists nobody: want a table [admin.NAME] for each person", f.path))
 	}
 	for i := range f.People {
-		if err := f.readPerson(&f.People[i]); err != nil {
-			return err
+		p := &f.People[i]
+		err := first
+		if !unread[p.Name] && len(f.Unread) < maxUnread {
+			err = f.readPerson(p)
+		}
+		if first = cmp.Or(first, err); err != nil {
+			f.Unread = append(f.Unread, p.Name)
 		}
 	}
-	return nil
+	return first
+}
+
+// mayHidePerson reports whether a key may belong to a person whose table has a wrong heading, or none.
+func (f *File) mayHidePerson(key []string) bool {
+	switch f.doc.Value(key...).(type) {
+	case map[string]any, []map[string]any:
+		return f.checkKey(key) != nil
+	}
+	if key[0] == table {
+		return len(key) != 3
+	}
+	return len(key) > 1 || slices.Contains(Fields, key[0])
 }
 
 // checkKey refuses a key that the file cannot have.
