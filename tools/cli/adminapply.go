@@ -25,6 +25,8 @@ type teamFlags struct {
 	readmit []string
 	assumed []string
 	version string
+
+	revokeOnly bool
 }
 
 func (a *app) newAdminApplyCommand() *cobra.Command {
@@ -46,21 +48,34 @@ is in UTC. admin export prints the present list.
 
 Access that was removed or has expired returns only with --readmit, so that an old file
 brings nobody back. The exit code is 3 while revoked access remains or a node lacks the
-newest map, also if nothing had to be changed.`,
+newest map, also if nothing had to be changed.
+
+If the file is refused, the command names who still has the access that it takes away, and
+the commands that take it. --revoke-only leaves each person what both the cluster and the
+file allow: it removes people and keys and narrows limits, but adds and widens nothing. So
+a replaced key is removed, and the new one is not added.`,
 		Example: `  gnt-cluster admin apply team.toml --dry-run
   gnt-cluster admin apply team.toml --json | jq .changed
-  gnt-cluster admin apply team.toml --readmit bob`,
+  gnt-cluster admin apply team.toml --readmit bob
+  gnt-cluster admin apply team.toml --revoke-only`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(f.assumed) > 0 && (!f.s.dryRun || f.s.submit || f.s.printID) {
 				return usageErrorf("--assume-node works only with --dry-run, and without --submit and --print-jobid")
 			}
-			file, err := a.readTeamFile(args[0])
-			if err != nil {
-				return err
+			if f.revokeOnly && len(f.readmit)+len(f.assumed) > 0 {
+				return usageErrorf("--revoke-only gives no access, so it does not work with --readmit or --assume-node")
 			}
-			if err := a.requireLevel(cmd.Context(), "admin apply needs", state.LevelScopes); err != nil {
-				return err
+			a.deniable = []string{anyPerson}
+			file, err := a.readTeamFile(args[0])
+			if partial, ok := errors.AsType[*teamfile.PartialError](err); ok {
+				file = partial.File
+			}
+			if err == nil {
+				err = a.requireLevel(cmd.Context(), "admin apply needs", state.LevelScopes)
+			}
+			if err != nil {
+				return a.explainRefusedTeam(cmd.Context(), file, err)
 			}
 			if err := a.confirmTeamPlaces(cmd.Context(), &f.accessFlags, file.People); err != nil {
 				return err
@@ -73,6 +88,7 @@ newest map, also if nothing had to be changed.`,
 	f.addClosingFlags(cmd)
 	cmd.Flags().StringArrayVar(&f.readmit, "readmit", nil, "person who may get back a key that was removed, or access that has expired (repeatable)")
 	cmd.Flags().StringArrayVar(&f.assumed, "assume-node", nil, "with --dry-run: full name of a node that the file may name although it has yet to join (repeatable)")
+	cmd.Flags().BoolVar(&f.revokeOnly, "revoke-only", false, "apply only what takes access away, and give nobody anything")
 	cmd.Flags().StringVar(&f.version, "if-version", "", "fail unless the cluster's list still has this version, which a dry run prints")
 	return cmd
 }
@@ -89,39 +105,50 @@ func (a *app) readTeamFile(path string) (*teamfile.File, error) {
 // applyTeam has the master plan a file and carry that out. If an earlier job changes the list in
 // between, it begins again.
 func (a *app) applyTeam(ctx context.Context, f *teamFlags, file *teamfile.File) error {
+	submit := a.submitTeam
+	if f.revokeOnly {
+		submit = a.submitLosses
+	}
 	for plans := 1; ; plans++ {
-		plan, err := a.submitTeam(ctx, f, file)
-		if err != nil {
-			return err
+		out, err := submit(ctx, f, file)
+		if err == nil && out.Job == 0 {
+			return errors.Join(a.reportUnchangedTeam(out, f.s), a.reportKeptAccess(out.NotRevoked, f.s))
 		}
-		if plan.Job == 0 {
-			return a.reportUnchangedTeam(plan, f.s)
+		if err == nil {
+			var job jobState
+			var ok bool
+			if job, ok, err = a.followTeamJob(ctx, f.s, out); ok {
+				return errors.Join(a.reportTeam(out, job, f.s), a.reportKeptAccess(out.NotRevoked, f.s))
+			}
+			if f.s.submit {
+				return errors.Join(err, a.reportKeptAccess(out.NotRevoked, f.s))
+			}
 		}
-		job, ok, err := a.followTeamJob(ctx, f.s, plan)
-		if ok {
-			return a.reportTeam(plan, job, f.s)
-		}
-		if err == nil || !strings.Contains(err.Error(), state.AdminsChanged) || f.version != "" || plans == maxTeamPlans {
-			return err
+		if !strings.Contains(err.Error(), state.AdminsChanged) || f.version != "" || plans == maxTeamPlans {
+			return a.explainRefusedTeam(ctx, file, err)
 		}
 		a.printNote("Another job has changed the list first. The file is compared with it again.")
 	}
 }
 
 // submitTeam sends a file. An error about a part of it gets the line.
-func (a *app) submitTeam(ctx context.Context, f *teamFlags, file *teamfile.File) (plan wire.TeamPlan, err error) {
-	body := wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed}
-	err = a.client.Call(ctx, http.MethodPut, f.s.addQuery(f.addQuery(teamPath)), body, &plan)
+func (a *app) submitTeam(ctx context.Context, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
+	out.TeamPlan, err = a.sendTeam(ctx, f, wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed})
 	if refusal, ok := errors.AsType[*cluster.Error](err); ok && refusal.Code == cluster.CodeConflict {
 		located := *refusal
 		located.Message = file.Locate(refusal.Message) + ": " + refusal.Message
-		return plan, &located
+		return out, &located
 	}
+	return out, err
+}
+
+func (a *app) sendTeam(ctx context.Context, f *teamFlags, body wire.TeamApply) (plan wire.TeamPlan, err error) {
+	err = a.client.Call(ctx, http.MethodPut, f.s.addQuery(f.addQuery(teamPath)), body, &plan)
 	return plan, err
 }
 
 // followTeamJob is followJob, but --submit also prints the plan.
-func (a *app) followTeamJob(ctx context.Context, s submission, plan wire.TeamPlan) (_ jobState, ok bool, err error) {
+func (a *app) followTeamJob(ctx context.Context, s submission, plan teamApplied) (_ jobState, ok bool, err error) {
 	if s.submit && a.asJSON {
 		return jobState{}, false, a.printJSON(plan)
 	}

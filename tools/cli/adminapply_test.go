@@ -80,7 +80,7 @@ func TestUnchangedTeamNamesWhatIsOpen(t *testing.T) {
 		var out strings.Builder
 		m := people(t)
 		m.runAs(func(a *app) {
-			if err := a.reportUnchangedTeam(c.plan, submission{}); (err != nil) != c.pending {
+			if err := a.reportUnchangedTeam(teamApplied{TeamPlan: c.plan}, submission{}); (err != nil) != c.pending {
 				t.Errorf("%s: %v", name, err)
 			}
 		}, &out, &out, Cluster, "--version")

@@ -19,13 +19,14 @@ type teamApplied struct {
 	Results    [][2]string   `json:"results,omitempty"`    // of the closing options, and disks that do not follow
 	Incomplete []string      `json:"incomplete,omitempty"` // other nodes on which the change is not complete
 	Canceled   []json.Number `json:"canceled_jobs,omitempty"`
+	NotRevoked []keptAccess  `json:"not_revoked,omitempty"` // by --revoke-only
 	lastKeys
 }
 
 // reportUnchangedTeam reports a plan without a job.
-func (a *app) reportUnchangedTeam(plan wire.TeamPlan, s submission) error {
+func (a *app) reportUnchangedTeam(out teamApplied, s submission) error {
+	plan := out.TeamPlan
 	a.warnOfRemaining(plan.Remaining.OmitReason(remaining.KnownRoot), false)
-	out := teamApplied{TeamPlan: plan}
 	for _, e := range plan.Remaining {
 		isLate := slices.ContainsFunc(plan.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
 		if (remaining.List{e}).IsPending() && !isLate {
@@ -45,12 +46,13 @@ func (a *app) reportUnchangedTeam(plan wire.TeamPlan, s submission) error {
 }
 
 // reportTeam reports a plan whose job has succeeded.
-func (a *app) reportTeam(plan wire.TeamPlan, job jobState, s submission) error {
+func (a *app) reportTeam(out teamApplied, job jobState, s submission) error {
+	plan := out.TeamPlan
 	done, err := decodeAccessChange(plan.Job, "", job)
 	if err != nil {
 		return err
 	}
-	out := teamApplied{TeamPlan: plan, Incomplete: done.Incomplete, Canceled: done.Canceled, lastKeys: done.lastKeys}
+	out.Incomplete, out.Canceled, out.lastKeys = done.Incomplete, done.Canceled, done.lastKeys
 	out.Unreachable, out.Remaining = append(out.Unreachable, job.unreachable...), append(out.Remaining, job.remaining...)
 	out.Results = slices.DeleteFunc(done.Changes, func(c [2]string) bool { return c[0] == opcode.ResultPeopleChanged })
 	err = a.printTeam(out, s)
