@@ -12,6 +12,7 @@ import (
 
 // Line is a checked line of Ganeti's file of users.
 type Line struct {
+	Number     int // of the line
 	Name       string
 	Permission cluster.Permission
 
@@ -28,25 +29,26 @@ func (l Line) HashPassword() (cluster.Secret, error) {
 // "name password [options]". The password is clear text, {cleartext}… or {HA1}…, with
 // the scheme in upper or lower case. The options are read and write, separated by commas
 // and perhaps blanks. A line that cannot be used is reported as a problem, and one that
-// should be improved as a warning. Both name the line and never the password.
+// should be improved as a warning. Both name the line and quote nothing of it:
+// in a malformed line, any word may hold the password.
 func ReadLines(text []byte) (users []Line, warnings, problems []string) {
-	seen := map[string]bool{}
+	seen := map[string]int{}
 	for n, line := range usertext.Lines(text) {
 		if len(users)+len(problems) == MaxUsers {
 			return nil, nil, append(problems, fmt.Sprintf("more than %d users", MaxUsers))
 		}
 		u, err := parseUser(line)
-		if err == nil && seen[u.Name] {
-			err = fmt.Errorf("user %s is listed twice", u.Name)
+		if err == nil && seen[u.Name] != 0 {
+			err = fmt.Errorf("the user is listed twice, first in line %d", seen[u.Name])
 		}
 		if err != nil {
 			problems = append(problems, fmt.Sprintf("line %d: %v", n, err))
 			continue
 		}
 		if len(u.password.Reveal()) < minPassword {
-			warnings = append(warnings, fmt.Sprintf("line %d: the password of %s has less than %d bytes", n, u.Name, minPassword))
+			warnings = append(warnings, fmt.Sprintf("line %d: the password has less than %d bytes", n, minPassword))
 		}
-		seen[u.Name] = true
+		u.Number, seen[u.Name] = n, n
 		users = append(users, u)
 	}
 	return users, warnings, problems
@@ -57,18 +59,17 @@ func parseUser(line string) (u Line, err error) {
 	name, rest := cutBlank(line)
 	password, options := cutBlank(rest)
 	u = Line{Name: name}
-	if err := CheckName(name); err != nil {
+	if password == "" {
+		return u, errors.New("want name, password and perhaps options, separated by blanks")
+	}
+	// The name must also be a segment of the user's path in the API.
+	if CheckName(name) != nil || strings.Contains(name, "/") || name == "." || name == ".." {
+		return u, fmt.Errorf("want a name of 1 to %d printable ASCII characters without : # and /, and neither . nor .. alone", MaxName)
+	}
+	if u.Permission, err = permissionOf(options); err != nil {
 		return u, err
 	}
-	if password == "" { // the only word may be a password
-		return u, errors.New("want name, password and perhaps options")
-	}
-	if u.Permission, err = permissionOf(options); err == nil {
-		err = u.setPassword(password)
-	}
-	if err != nil {
-		err = fmt.Errorf("user %s: %w", name, err)
-	}
+	err = u.setPassword(password)
 	return u, err
 }
 
@@ -109,7 +110,7 @@ func (l *Line) setPassword(password string) error {
 		l.scheme, l.password = ha1Scheme, cluster.NewSecret(ha1)
 		return err
 	}
-	return fmt.Errorf("the password scheme {%.20s} is not known", scheme[1:])
+	return errors.New("the password scheme is not known: want {cleartext} or {HA1}")
 }
 
 // setClearText also accepts short passwords, because clients use them already.

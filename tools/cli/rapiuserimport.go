@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -30,6 +29,9 @@ write become permissions. The command checks all lines first. If it cannot impor
 it changes nothing, and prints each reason. It accepts a password that is too short for
 a new user, with a warning. It replaces users who exist already.
 
+Once it has begun to store users, a signal does not stop it. If the cluster loses its master
+meanwhile, the command names the lines that it has stored; repeat it then.
+
 The command does not change the file. Cleartext passwords in it are still valid here.`,
 		Example: "  gnt-cluster rapi-user import /var/lib/ganeti/rapi/users",
 		Args:    exactArgs(1),
@@ -44,7 +46,11 @@ func (a *app) importUsers(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	all, err := a.checkRoomForUsers(ctx, users)
+	var existing []wire.User
+	if err := a.client.Get(ctx, "/2/users", &existing); err != nil {
+		return err
+	}
+	all, err := checkRoomForUsers(existing, users)
 	if err != nil {
 		return err
 	}
@@ -52,7 +58,7 @@ func (a *app) importUsers(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	if err := a.storeUsers(ctx, users, hashes); err != nil {
+	if err := a.storeUsers(ctx, planImport(existing, users, hashes)); err != nil {
 		return err
 	}
 	a.warnOfSimilarUsers(all)
@@ -84,11 +90,7 @@ func (a *app) readUsers(path string) (users []rapiusers.Line, warnings []string,
 
 // checkRoomForUsers returns the names of these users and of those who exist. It refuses more than
 // the cluster can hold.
-func (a *app) checkRoomForUsers(ctx context.Context, users []rapiusers.Line) ([]string, error) {
-	var existing []wire.User
-	if err := a.client.Get(ctx, "/2/users", &existing); err != nil {
-		return nil, err
-	}
+func checkRoomForUsers(existing []wire.User, users []rapiusers.Line) ([]string, error) {
 	names := listUserNames(existing)
 	for _, u := range users {
 		names = append(names, u.Name)
@@ -111,24 +113,8 @@ func (a *app) hashPasswords(ctx context.Context, users []rapiusers.Line) ([]clus
 		progress.SetStatus(fmt.Sprintf("Hashing passwords: %d of %d", i, len(users)))
 		var err error
 		if hashes[i], err = u.HashPassword(); err != nil {
-			return nil, fmt.Errorf("user %s: %w", u.Name, err)
+			return nil, fmt.Errorf("line %d: %w", u.Number, err)
 		}
 	}
 	return hashes, nil
-}
-
-func (a *app) storeUsers(ctx context.Context, users []rapiusers.Line, hashes []cluster.Secret) error {
-	progress := output.NewScreen(a.notes)
-	for i, u := range users {
-		progress.SetStatus(fmt.Sprintf("Storing users: %d of %d", i, len(users)))
-		err := a.changeLogin(ctx, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: u.Permission, Hash: hashes[i].Reveal()})
-		progress.ClearStatus()
-		if err != nil && i > 0 {
-			a.printWarning("Only the first %d of %d users were imported. Repeat the command to import all.", i, len(users))
-		}
-		if err != nil {
-			return fmt.Errorf("user %s: %w", u.Name, err)
-		}
-	}
-	return nil
 }

@@ -95,7 +95,7 @@ func TestImportedUsers(t *testing.T) {
 	if r := m.run(Cluster, "rapi-user", "import", m.file("users", "# nobody yet\n")); r.code != ExitOK || !strings.Contains(r.err, "lists no users") {
 		t.Errorf("no users: %+v", r)
 	}
-	m.fail(ExitFailed, "line 1: user amy: want only the options read and write", Cluster, "rapi-user", "import", m.file("users", "amy password read,admin\n"))
+	m.fail(ExitFailed, "line 1: want only the options read and write", Cluster, "rapi-user", "import", m.file("users", "amy password read,admin\n"))
 }
 
 func TestPEMFiles(t *testing.T) {

@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/rapiusers"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/output"
+)
+
+// importedUser is the request for one line of a users file.
+type importedUser struct {
+	line  int
+	path  string
+	body  wire.UserSet
+	isNew bool
+}
+
+// planImport puts new users first. Only they can exceed a limit, and only they can be taken back.
+func planImport(existing []wire.User, users []rapiusers.Line, hashes []cluster.Secret) []importedUser {
+	var added, replaced []importedUser
+	names := listUserNames(existing)
+	for i, u := range users {
+		r := importedUser{u.Number, buildUserPath(u.Name), wire.UserSet{Permission: u.Permission, Hash: hashes[i].Reveal()}, !slices.Contains(names, u.Name)}
+		if r.isNew {
+			added = append(added, r)
+		} else {
+			replaced = append(replaced, r)
+		}
+	}
+	return append(added, replaced...)
+}
+
+// storeUsers stores all users or none, as long as the cluster has a master. Each user is an entry of the log.
+func (a *app) storeUsers(ctx context.Context, users []importedUser) error {
+	if err := a.checkUsers(ctx, users); err != nil {
+		a.addAdvice("Nothing was changed.")
+		return err
+	}
+	ctx = context.WithoutCancel(ctx)
+	progress := output.NewScreen(a.notes)
+	for i, u := range users {
+		progress.SetStatus(fmt.Sprintf("Storing users: %d of %d", i, len(users)))
+		err := apiclient.Retry(ctx, func(bool) error {
+			err := a.changeLogin(ctx, http.MethodPut, u.path, u.body)
+			if code := cluster.CodeOf(err); code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeBusy {
+				return apiclient.MarkRetryable(err, apiclient.JobLimit)
+			}
+			return err
+		})
+		if progress.ClearStatus(); err != nil {
+			a.undoImport(ctx, users[:i], u, err)
+			return fmt.Errorf("line %d: %w", u.line, err)
+		}
+	}
+	return nil
+}
+
+// checkUsers makes the checks of the client and the master for each user, and stores none.
+func (a *app) checkUsers(ctx context.Context, users []importedUser) error {
+	level, err := a.fetchFeatureLevel(ctx)
+	if err != nil {
+		return err
+	}
+	for _, u := range users {
+		err := a.client.CheckSendable([]byte(u.path))
+		if err == nil && level >= state.LevelScopes { // an earlier master may ignore that it is a dry run
+			err = a.client.Call(ctx, http.MethodPut, submission{dryRun: true}.addQuery(u.path), u.body, nil)
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", u.line, err)
+		}
+	}
+	return ctx.Err()
+}
+
+// undoImport removes the new ones of the stored users, and says what is left.
+func (a *app) undoImport(ctx context.Context, stored []importedUser, failed importedUser, cause error) {
+	var left []string
+	hasMaster := !mayLackMaster(cause)
+	for _, u := range stored {
+		if u.isNew && hasMaster {
+			if hasMaster = a.changeLogin(ctx, http.MethodDelete, u.path, nil) == nil; hasMaster {
+				continue
+			}
+		}
+		left = append(left, strconv.Itoa(u.line))
+	}
+	if mayLackMaster(cause) {
+		left = append(left, fmt.Sprintf("perhaps %d", failed.line))
+	}
+	if len(left) == 0 {
+		a.addAdvice("Nothing was changed.")
+		return
+	}
+	a.addAdvice("Only the users in these lines were imported: %s. Repeat the command on the master to import all.", strings.Join(left, ", "))
+}
