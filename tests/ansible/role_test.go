@@ -26,10 +26,12 @@ func TestRole(t *testing.T) {
 		{"first run", w.buildCluster},
 		{"move from authorized_key", w.deleteOldKeys},
 		{"second run", w.runAgain},
+		{"failed steps", w.removeInSpiteOfFailures},
 		{"change with a failover", w.changeEverything},
 		{"removed node and exit code 3", w.noticeRemovedNode},
 		{"no second cluster", w.refuseSecondCluster},
 		{"join with a limit", w.joinWithLimit},
+		{"question without pipelining", w.declineQuestion},
 		{"replace Ansible's key", w.replaceOwnKey},
 	} {
 		if !t.Run(step.name, step.run) {
@@ -112,7 +114,7 @@ func (w *world) noticeRemovedNode(t *testing.T) {
 	w.nodes[0].Write(t, ".ssh/authorized_keys2", w.keys["alice"]+"\n", 0o600)
 	w.nodes[2].Must(t, "systemctl stop rolekey-noded")
 	w.write(t, "team.toml", w.formatPerson("alice"))
-	w.runPlaybook(t, "site.yml --limit 'node1*,node2*'"+noInstall).wantFailed("node1", "node2").wantChanged("node2").
+	w.runPlaybook(t, "site.yml --limit 'node1*,node2*'"+noInstall).wantFailed("node1", "node2").wantChanged("node1").
 		wantOutput("This node was removed from its cluster", "admin apply", "has exited with 3", "node3.example.com")
 	w.nodes[2].Must(t, "systemctl start rolekey-noded")
 }
@@ -129,16 +131,32 @@ func (w *world) refuseSecondCluster(t *testing.T) {
 	w.nodes[0].Must(t, `noded status --json | grep '"state": "none"'`)
 }
 
-// joinWithLimit adds node1 again. Ansible still cannot reach the first candidate.
+// joinWithLimit adds node1 again, which was in a scope and so stays not master capable. Ansible still cannot reach the first candidate.
 func (w *world) joinWithLimit(t *testing.T) {
-	w.runPlaybook(t, "site.yml --limit 'node1*' -e rolekey_master_capable=true"+noInstall).wantFailed("node1").wantOutput("is or was in a scope")
 	w.write(t, "next.toml", w.formatPerson("alice")+"from = ['node:node1']\n")
 	w.write(t, "next.yml", strings.Replace(w.admin.Must(t, "cat site.yml"), "team.toml", "next.toml", 1))
 	w.runPlaybook(t, "next.yml --check --limit 'node1*' -e rolekey_fail_on_pending=false"+noInstall).wantSuccess().wantOutput("would join", "The plan assumes")
 	w.failOverBefore(t, w.nodes[3], "node add", "node2")
-	w.runPlaybook(t, "site.yml --limit 'node1*' -vvv -e rolekey_fail_on_pending=false"+noInstall).wantSuccess().wantChanged("node1")
+	w.runPlaybook(t, "site.yml --limit 'node1*' -vvv -e rolekey_fail_on_pending=false -e rolekey_master_capable=true"+noInstall).
+		wantSuccess().wantChanged("node1").wantOutput("Apply grants.toml", "node1.example.com is or was in a scope", "Set rolekey_master_capable: false")
 	w.nodes[1].Must(t, "gnt-cluster master-ping")
 	w.wantNodes(t, "node1 false false [db]", "node2 true true []", "node3 true true [app]", "node4 true true []")
+}
+
+// declineQuestion has a command ask, while Ansible's ssh gives it a terminal.
+func (w *world) declineQuestion(t *testing.T) {
+	w.write(t, "ask.yml", `
+- hosts: node4.example.com
+  remote_user: root
+  gather_facts: false
+  tasks:
+    - ansible.builtin.include_role: {name: rolekey, tasks_from: run}
+      vars:
+        _rolekey_title: Ask
+        _rolekey_argv: [rolekey, node, modify, --on-master, --master-capable=yes, node1]
+        _rolekey_on: node4.example.com
+`)
+	w.runPlaybook(t, "ask.yml -e ansible_pipelining=false").wantFailed("node4").wantOutput("Declined; nothing was changed")
 }
 
 // replaceOwnKey replaces the key of Ansible's session: by one that its ssh has, and then by one that it lacks.
@@ -150,7 +168,7 @@ func (w *world) replaceOwnKey(t *testing.T) {
 	}
 	w.keys["alice"] = w.keys[".ssh/id_ecdsa"]
 	w.write(t, "team.toml", w.formatPerson("alice"))
-	w.runPlaybook(t, args).wantSuccess().wantChanged("node2").wantOutput("Log in again", "Wait for the job", "CLUSTER_ADMIN_APPLY", "Apply grants.toml")
+	w.runPlaybook(t, args).wantSuccess().wantChanged("node2").wantOutput("Log in again", "Wait for the job of the interrupted command] ", "ok: [", "Apply team.toml", "Apply grants.toml")
 	w.wantLogin(t, "alice", "node2", false)
 
 	w.keys["alice"] = w.keys["token"]

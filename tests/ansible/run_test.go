@@ -50,6 +50,14 @@ func (r run) wantSuccess() run {
 	return r
 }
 
+func (r run) wantFailure() run {
+	r.t.Helper()
+	if r.code == 0 || len(r.listHosts(columnFailed)) == 0 {
+		r.fail("want a failure")
+	}
+	return r
+}
+
 func (r run) wantFailed(hosts ...string) run {
 	r.t.Helper()
 	if got := r.listHosts(columnFailed); r.code == 0 || !slices.Equal(got, hosts) {

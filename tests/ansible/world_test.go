@@ -41,7 +41,7 @@ func startWorld(t *testing.T) *world {
 	w.write(t, "rolekey.deb", readFile(t, deb))
 	w.admin.Must(t, "dpkg-deb -x rolekey.deb node && diff -r node/usr/share/rolekey/ansible/roles /usr/share/ansible/roles")
 	for _, name := range []string{"alice", "bob", "dana"} {
-		w.keys[name] = strings.TrimSpace(w.admin.Must(t, fmt.Sprintf("ssh-keygen -q -t ed25519 -N '' -C %[1]s@desk -f %[1]s && cat %[1]s.pub", name)))
+		w.makeKey(t, name)
 	}
 	w.admin.Must(t, "install -D -m 600 alice .ssh/id_ed25519 && cp alice.pub old_keys")
 	for _, m := range w.nodes {
@@ -57,6 +57,13 @@ func startWorld(t *testing.T) *world {
 		w.write(t, file, text)
 	}
 	return w
+}
+
+// makeKey makes a key pair on the controller, and returns the public key.
+func (w *world) makeKey(t *testing.T, name string) string {
+	t.Helper()
+	w.keys[name] = strings.TrimSpace(w.admin.Must(t, fmt.Sprintf("ssh-keygen -q -t ed25519 -N '' -C %[1]s@desk -f %[1]s && cat %[1]s.pub", name)))
+	return w.keys[name]
 }
 
 func readFile(t *testing.T, path string) string {

@@ -1,5 +1,6 @@
 argument_specs:
-  main:
+  # tasks/variables.yml says why this is not main.
+  variables:
     short_description: Install Rolekey, build the cluster, and apply the files for people and grants
     options:
       rolekey_cluster_name:

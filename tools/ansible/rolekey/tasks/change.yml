@@ -4,18 +4,17 @@
 - name: Would run rolekey {{ _rolekey_change | join(' ') }}
   ansible.builtin.debug:
     msg: check mode
-  run_once: true
   changed_when: true
   when: ansible_check_mode
 
 - when: not ansible_check_mode
-  run_once: true
+  vars:
+    _rolekey_codes: [0, 3]
   block:
-    - name: Run rolekey {{ _rolekey_change | join(' ') }}
-      ansible.builtin.command:
-        argv: "{{ ['rolekey'] + _rolekey_change[:2] + ['--on-master'] + _rolekey_change[2:] }}"
-      delegate_to: "{{ _rolekey.control }}"
-      register: _rolekey_result
-      failed_when: _rolekey_result.rc not in [0, 3]
+    - ansible.builtin.import_tasks: run.yml
+      vars:
+        _rolekey_title: Run rolekey {{ _rolekey_change | join(' ') }}
+        _rolekey_argv: "{{ ['rolekey'] + _rolekey_change[:2] + ['--on-master'] + _rolekey_change[2:] }}"
+        _rolekey_changed: "{{ _rolekey_succeeded }}"
 
     - ansible.builtin.import_tasks: pending.yml

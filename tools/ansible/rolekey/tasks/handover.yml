@@ -1,17 +1,16 @@
 # The master cannot be demoted, and a node that is demoted runs no more commands.
 
-- name: Ask which node is the master
-  ansible.builtin.command:
-    argv: "{{ _rolekey_cluster + ['getmaster'] }}"
-  delegate_to: "{{ _rolekey.control }}"
-  run_once: true
-  register: _rolekey_master
-  check_mode: false
-  changed_when: false
-
-- run_once: true
+- ansible.builtin.import_tasks: run.yml
   vars:
-    master: "{{ _rolekey_master.stdout }}"
+    _rolekey_title: Ask which node is the master
+    _rolekey_argv: "{{ _rolekey_cluster + ['getmaster'] }}"
+
+- name: Note the master
+  ansible.builtin.set_fact:
+    _rolekey_master: "{{ _rolekey_result.stdout }}"
+
+- vars:
+    master: "{{ _rolekey_master }}"
     # Hosts that have answered come first.
     successor: >-
       {{ (rolekey_candidates | select('in', _rolekey.hosts.values() | list + ansible_play_batch) | list + rolekey_candidates) | first }}
@@ -23,10 +22,12 @@
       when: ansible_check_mode and master in _rolekey_plan.demoted
 
     # Only the master can give its role to a candidate without a vote, or with --failover-by=master.
-    - name: Move the master role to {{ successor }}
-      ansible.builtin.command:
-        argv: "{{ _rolekey_cluster + ['master-failover'] + (['--to', _rolekey.names[successor]] if master in _rolekey.hosts else []) }}"
-      delegate_to: "{{ _rolekey.hosts.get(master, successor) }}"
+    - ansible.builtin.import_tasks: run.yml
+      vars:
+        _rolekey_title: Move the master role to {{ successor }}
+        _rolekey_argv: "{{ _rolekey_cluster + ['master-failover'] + (['--to', _rolekey.names[successor]] if master in _rolekey.hosts else []) }}"
+        _rolekey_on: "{{ _rolekey.hosts.get(master, successor) }}"
+        _rolekey_changed: "{{ _rolekey_succeeded }}"
       when: not ansible_check_mode and master in _rolekey_plan.demoted
 
     - name: Run the commands on a chosen candidate
