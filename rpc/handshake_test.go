@@ -188,7 +188,7 @@ func TestStrangersDoNotDisplaceCandidates(t *testing.T) {
 			s := newStage(t, w, Limits{Strangers: 8, StrangersPerIP: 4})
 			c, cut := s.shake(master, w.cert(pki.KindCandidate, 1), afterHello, "http/1.1")
 			for n := range byte(20) {
-				s.shake(from(n), w.copyMastersCertificate(), afterCertificate, "h2")
+				s.shake(from(n), nil, afterHello, "h2")
 			}
 			cut.resume()
 			if err := getState(c); err != nil {
