@@ -82,6 +82,7 @@ build: ## Build all programs into bin/, static.
 	$(BUILD) -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS:%=./tools/%)
 	@$(BUILD) -ldflags '$(LDFLAGS) -X rolekey/internal/slack.linked=$(LAB_SLACK)' -o bin/lab/ ./tools/rolekey
 	@for name in $(DAEMONS) $(COMMANDS); do ln -sfn rolekey bin/$$name; ln -sfn rolekey bin/lab/$$name; done
+	@ln -sfn ../devcluster bin/lab/devcluster
 
 # Tests wait more than they compute, so many run at the same time. make lint vets. Nobody debugs
 # these programs, and without the tables for that they are linked in half the time.
