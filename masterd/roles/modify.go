@@ -20,6 +20,7 @@ type Modify struct {
 	Force           bool   `json:"force"` // root accepts that a node which was in a scope becomes master capable
 	RAPI            bool   `json:"rapi"`  // the request came over RAPI, which may promote nodes only if the cluster allows it
 	GanetiSync      bool   `json:"-"`     // the request is one of "rolekey ganeti sync", and sets only MasterCandidate
+	NoPromotion     bool   `json:"-"`     // the node is not promoted automatically, even if the pool has room
 }
 
 // Find returns the node that ref names; see state.State.Find.
@@ -166,7 +167,7 @@ func (m *modification) promoteSelf() {
 	back := is(r.Drained, false) || is(r.Offline, false)
 	capable := is(r.MasterCapable, true) && !f.MasterCapable
 	again := is(r.Offline, false) && m.n.WasCandidate && !m.notAgain
-	if !back && !capable || f.MasterCandidate || !again && !roomForOne(m.s) {
+	if !back && !capable || f.MasterCandidate || r.NoPromotion || !again && !roomForOne(m.s) {
 		return
 	}
 	after := m.target()
