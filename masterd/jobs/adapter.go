@@ -65,6 +65,7 @@ type adapter struct {
 	verify.KeyFinder
 	verify.Locker
 	remainingLister
+	access.ScopeChecker
 	rotationLister
 	driver *rotator.Driver
 }
@@ -74,7 +75,7 @@ func adaptCluster(c Cluster, log *zap.Logger) fullCluster {
 	a := &adapter{
 		Cluster: c, Confirmer: assertOr[Confirmer](c, f), AccessCloser: assertOr[AccessCloser](c, f), Prover: assertOr[nodekeys.Prover](c, f),
 		GrantAsker: assertOr[verify.GrantAsker](c, f), KeyFinder: assertOr[verify.KeyFinder](c, f), Locker: assertOr[verify.Locker](c, f),
-		remainingLister: assertOr[access.Lister](c, f),
+		remainingLister: assertOr[access.Lister](c, f), ScopeChecker: assertOr[access.ScopeChecker](c, f),
 	}
 	a.driver = rotator.New(a)
 	a.rotationLister = assertOr[rotation.Lister](c, a.driver)
@@ -136,6 +137,13 @@ func (f fallback) RefreshRemaining(context.Context) remaining.List { return f.Re
 
 func (f fallback) PreviewRemaining(_ context.Context, next *state.State) remaining.List {
 	return f.listRemaining(next)
+}
+
+func (f fallback) RefreshScopedAccess(_ context.Context, n *state.Node) (remaining.List, error) {
+	if access.HasLeftScope(f.c.State(), n) {
+		return nil, errCannotAsk
+	}
+	return nil, nil
 }
 
 // listRemaining returns what follows from the state alone.

@@ -36,6 +36,9 @@ func (l *Leader) promoteAgain(ctx context.Context) {
 			continue
 		}
 		l.promotionQueued[n.UUID] = l.now()
+		if l.hasScopedAccess(st, n) { // the job would be refused
+			continue
+		}
 		name := string(n.Name)
 		promotion := ops.NodeModifyRequest{NodeRequest: ops.NodeRequest{Node: name}, NodeModify: wire.NodeModify{MasterCandidate: new(true)}}
 		err := queueJob(ctx, l, "recovery", ops.NodeSetParams, promotion)

@@ -28,6 +28,7 @@ type Master interface {
 type Backend interface {
 	Nodes
 	access.Lister
+	access.ScopeChecker
 	rotation.Lister
 	rotator.Owner
 

@@ -46,8 +46,8 @@ func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	logScopedAccess(r, n, r.State().ListScopedAccess(n))
 }
 
-// endIsolation promotes a node that has lost its mark if the pool has room, once it has ended the
-// sessions of scoped people.
+// endIsolation promotes a node that has lost its mark if the pool has room, once scoped people have
+// no access there.
 func endIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	err := settleIsolation(ctx, r, n, confirmMap)
 	if n = r.State().Node(n.UUID); n == nil || ctx.Err() != nil {
@@ -56,9 +56,18 @@ func endIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 	if n.Isolation == state.IsolationEnding {
 		warnOfEnding(r, n, err)
 	} else if p, err := roles.PlanJoin(r.State(), n.UUID); err == nil && p.Promotes() {
-		r.Log(" - INFO: Auto-promoting node to master candidate")
-		r.WarnOfError(ctx, promoteNode(ctx, r, n.UUID))
+		promoteUnmarked(ctx, r, n)
 	}
+}
+
+func promoteUnmarked(ctx context.Context, r *engine.Run, n *state.Node) {
+	if refused := checkScopedAccess(ctx, r, n.UUID); refused != nil {
+		r.Log(describeRefusedPromotion(refused).String())
+		r.MarkIncomplete(n.Name)
+		return
+	}
+	r.Log(" - INFO: Auto-promoting node to master candidate")
+	r.WarnOfError(ctx, promoteNode(ctx, r, n.UUID))
 }
 
 func warnOfEnding(r *engine.Run, n *state.Node, why error) {
@@ -119,7 +128,7 @@ func confirmMap(ctx context.Context, r *engine.Run, n *state.Node) error {
 // dryRunIsolation says what the step would do, and who would be root on the node.
 func dryRunIsolation(r *engine.Run, p roles.Plan) {
 	if p.Unmark {
-		r.LogDryRun(fmt.Sprintf("end the sessions of scoped people on node %s, and then promote it if the candidate pool has room", p.Name))
+		r.LogDryRun(fmt.Sprintf("end the sessions of scoped people on node %s, and then promote it if the candidate pool has room and none of them has access left there", p.Name))
 		return
 	}
 	r.LogDryRun(fmt.Sprintf("have node %s confirm that it has no candidate's state", p.Name))

@@ -47,7 +47,7 @@ func modifyNode(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 	req := op.ToModify(r.Options)
 	req.GanetiSync = r.Job.Actor == state.GanetiSyncActor
 	result, err := changeRole(ctx, r, func(s *state.State) (_ roles.Plan, err error) {
-		last, err = roles.PlanModify(s, req)
+		last, err = planAllowedChange(ctx, r, s, req)
 		return last, err
 	})
 	if err == nil && op.MasterCapable != nil && !last.Has(roles.StepIsolation) {
@@ -63,7 +63,7 @@ func addNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMe
 	if err != nil {
 		return nil, err
 	}
-	plan, err := roles.PlanJoin(r.State(), n.UUID)
+	plan, err := planAllowedJoin(ctx, r, n.UUID)
 	if err != nil {
 		return nil, err
 	}

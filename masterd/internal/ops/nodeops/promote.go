@@ -108,6 +108,9 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if err := awaitRaftRemoval(ctx, r, id); err != nil {
 		return nil, nil, err
 	}
+	if err := checkScopedAccess(ctx, r, id); err != nil {
+		return nil, nil, err
+	}
 	s := r.State()
 	n := s.Node(id)
 	req := nodekeys.KeyRequest(s, n, nil)

@@ -1,0 +1,68 @@
+package nodeops
+
+import (
+	"context"
+	"fmt"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/roles"
+	"rolekey/masterd/state"
+)
+
+// checkScopedAccess refuses to promote a node that has left a scope, unless it reports now that no
+// scoped person has access there. createKeys calls it, so it applies to every promotion.
+func checkScopedAccess(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
+	n := r.State().Node(id)
+	if n == nil {
+		return nil
+	}
+	open, err := r.Master.RefreshScopedAccess(ctx, n)
+	const refusal = "Node %s cannot be a master candidate while a scoped person may be root there: "
+	var p *roles.PrereqError
+	switch {
+	case len(open) > 0:
+		p = ops.Prereq(roles.WrongState, refusal+"%s", n.Name, open[0])
+		p.Hint = fmt.Sprintf("gnt-cluster remaining lists all that is open, and how to close it. Then: gnt-node promote %s", n.Name)
+	case err != nil:
+		p = ops.Prereq(roles.Environment, refusal+"it has not reported its key files and connections: %v", n.Name, err)
+		p.Hint = fmt.Sprintf("on %s: noded check, and correct what it reports. Then on the master: gnt-node promote %[1]s", n.Name)
+	default:
+		return nil
+	}
+	return p
+}
+
+// planAllowedChange plans a change of flags. If checkScopedAccess refuses a promotion that was not
+// asked for, the plan has the rest of the change and a warning.
+func planAllowedChange(ctx context.Context, r *engine.Run, s *state.State, req roles.Modify) (roles.Plan, error) {
+	p, err := roles.PlanModify(s, req)
+	if err != nil || !p.Promotes() {
+		return p, err
+	}
+	refused := checkScopedAccess(ctx, r, p.Node)
+	if refused == nil || req.MasterCandidate != nil && *req.MasterCandidate {
+		return p, refused
+	}
+	req.NoPromotion = true
+	p, err = roles.PlanModify(s, req)
+	p.Messages = append(p.Messages, describeRefusedPromotion(refused))
+	return p, err
+}
+
+// planAllowedJoin is roles.PlanJoin, with a warning instead of a promotion that checkScopedAccess refuses.
+func planAllowedJoin(ctx context.Context, r *engine.Run, id cluster.NodeID) (roles.Plan, error) {
+	p, err := roles.PlanJoin(r.State(), id)
+	if err != nil || !p.Promotes() {
+		return p, err
+	}
+	if refused := checkScopedAccess(ctx, r, id); refused != nil {
+		p.NewFlags, p.NewRole, p.Steps, p.Messages = p.OldFlags, p.OldRole, nil, []roles.Message{describeRefusedPromotion(refused)}
+	}
+	return p, nil
+}
+
+func describeRefusedPromotion(refused error) roles.Message {
+	return roles.Message{Warning: true, Text: refused.Error()}
+}
