@@ -88,6 +88,8 @@ type assessment struct {
 	stored   map[cluster.NodeID]state.Clearance
 	fallback state.Clearance // of the nodes that are not in stored
 	beyond   map[position][]*state.RevokedKey
+
+	successors map[cluster.NodeID]*state.Node // see findSuccessor
 }
 
 // position is a Clearance without its exceptions.

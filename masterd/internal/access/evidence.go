@@ -3,9 +3,7 @@ package access
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"sync"
 	"time"
 
 	"rolekey/cluster"
@@ -23,9 +21,6 @@ func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
 	return nil
 }
 
-// plainPath matches the names of files that a remedy may contain.
-var plainPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+@-]+$`) })
-
 // checkLines lists the revoked keys in lines that Rolekey did not write.
 func (m *member) checkLines() {
 	for _, line := range m.heard.Report.RootKeys.Keys {
@@ -39,10 +34,7 @@ func (m *member) checkLines() {
 		if line.ForcesCommand() {
 			f.detail += ", for a forced command"
 		}
-		f.remedy = fmt.Sprintf("on %s: delete the line with the key %s", m.node.Name, k.Fingerprint)
-		if plainPath().MatchString(line.File) {
-			f.remedy = fmt.Sprintf("on %s: delete %s", m.node.Name, place)
-		}
+		f.remedy = m.adviseDeletion(k, line)
 		if line.Skipped == "" && !line.ForcesCommand() {
 			f.remedy = cmp.Or(m.adviseOption(k, "--unmanaged-too"), f.remedy)
 		}
@@ -58,18 +50,6 @@ func (m *member) checkWritten() {
 			m.addUnconfirmed(k)
 		}
 	}
-}
-
-// adviseOption returns the command that applies an option to the revoked keys of a person.
-// It is empty if the node or the key is not one that the option works for.
-func (m *member) adviseOption(k *state.RevokedKey, option string) string {
-	switch {
-	case k.Holder.Kind != remaining.Person || m.heard.Report.Partial || m.node.Flags.Offline:
-		return ""
-	case m.isRemoved(k.Holder) || !k.Ends.IsZero():
-		return fmt.Sprintf("gnt-cluster admin remove %s", k.Holder.Name) + " " + option
-	}
-	return fmt.Sprintf("gnt-cluster admin modify %s", k.Holder.Name) + " " + option
 }
 
 // checkSharedFiles lists the keys that another node may write back into a key file.
@@ -141,9 +121,8 @@ func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason 
 	}
 	f := describeKey(k, reason, remaining.Connection)
 	f.detail = fmt.Sprintf("the connection from %s since %s %s", quote(c.From.String()), c.Since.UTC().Format(time.RFC3339), text)
-	f.remedy = fmt.Sprintf("on %s: kill %d", m.node.Name, c.PID)
-	if c.PID <= 1 {
-		f.remedy = fmt.Sprintf("on %s: end the sshd process that ss -tp shows for the connection", m.node.Name)
+	if f.remedy = m.adviseInquiry(); reason != remaining.Unidentified && !k.Renewed {
+		f.remedy = m.adviseKill(c)
 	}
 	m.add(f)
 }
@@ -166,9 +145,6 @@ func (m *member) addUnlisted(silence string) {
 	}
 }
 
-// sessionID matches the IDs of logind's sessions. Other text from a node goes into no command.
-var sessionID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9]{1,32}$`) })
-
 // checkLeftovers lists the processes that sessions of revoked keys have left running.
 func (m *member) checkLeftovers() {
 	for _, l := range m.heard.Report.Logins.Leftovers {
@@ -181,17 +157,6 @@ func (m *member) checkLeftovers() {
 		f.remedy = cmp.Or(m.adviseOption(k, "--kill-processes"), fmt.Sprintf("on %s: %s", m.node.Name, adviseStop(l)))
 		m.add(f)
 	}
-}
-
-// adviseStop says how to end what a session has left running, and nothing of Ganeti's.
-func adviseStop(l rpc.Leftover) string {
-	switch {
-	case l.HasGaneti:
-		return l.FormatKill()
-	case sessionID().MatchString(l.Session):
-		return "systemctl stop session-" + l.Session + ".scope"
-	}
-	return "stop the scope that loginctl list-sessions shows for the session"
 }
 
 func describeProcesses(processes []rpc.LeftoverProcess) string {

@@ -40,8 +40,8 @@ func TestG4NarrowedPlacesAndConnections(t *testing.T) {
 		want       string
 	}{
 		"unidentified":    {"", "10.0.0.0/8", rpc.SSHConnection{}, unidentified},
-		"perhaps dana's":   {"", "10.0.0.0/8", rpc.SSHConnection{Possible: []string{alice, dana}}, unidentified},
-		"dana's":           {"", "10.0.0.0/8", rpc.SSHConnection{Key: dana}, "dana connection node4 not-enforced open"},
+		"perhaps dana's":  {"", "10.0.0.0/8", rpc.SSHConnection{Possible: []string{alice, dana}}, unidentified},
+		"dana's":          {"", "10.0.0.0/8", rpc.SSHConnection{Key: dana}, "dana connection node4 not-enforced open"},
 		"alice's":         {"", "10.0.0.0/8", rpc.SSHConnection{Key: alice}, ""},
 		"by password":     {"", "10.0.0.0/8", rpc.SSHConnection{Method: "password"}, ""},
 		"a lost place":    {"192.0.0.0/16", "192.0.3.0/24", rpc.SSHConnection{}, unidentified},

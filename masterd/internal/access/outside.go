@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 )
@@ -48,18 +47,14 @@ func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail, remedy st
 	const former = "the machine was a master candidate, and has not confirmed that it destroyed its keys, so its disk may open with the key"
 	switch {
 	case n == nil:
-		return former, adviseLeave(d.Name)
+		return former, a.adviseLeave(d.Node, d.Name)
 	case !d.Left.IsZero():
 		return former, a.describeMember(n).adviseContact()
 	case a.Nodes[d.Node].Ack.MasterdLocked:
 		return "the candidate is locked, so its disk still opens with the key", fmt.Sprintf("on a workstation: gnt-cluster unlock %s --identity FILE", n.Name)
 	}
 	return "the candidate has not confirmed a new lock, so its disk may open with the key",
-		fmt.Sprintf("on %s: systemctl restart rolekey-masterd, and unlock it if it asks; if the machine is gone: gnt-node modify -O yes %s", n.Name, n.Name)
-}
-
-func adviseLeave(name cluster.Name) string {
-	return fmt.Sprintf("on %s: noded leave --yes --delete-admin-keys; then on the master: %s ID", name, dismissCommand)
+		fmt.Sprintf("on %s, while the other candidates run and are unlocked: systemctl restart rolekey-masterd, and unlock it if it asks; if the machine is gone: gnt-node modify -O yes %s", n.Name, n.Name)
 }
 
 // addMachines lists the keys that removed machines still accept.
@@ -67,7 +62,7 @@ func (a *assessment) addMachines(out entries) {
 	for i := range a.Revocations.Machines {
 		m := &a.Revocations.Machines[i]
 		if len(m.People) > 0 && !a.hasPassed(m.Expiry.People) {
-			out.add(placeOnMachine(m, describeMachine(m)))
+			out.add(a.placeOnMachine(m, describeMachine(m)))
 		}
 		for _, fingerprint := range m.Keys {
 			if k := a.byPrint[fingerprint]; k != nil && k.Credential == remaining.SSHKey && k.Node != m.Node {
@@ -100,11 +95,11 @@ func (a *assessment) addMachineKey(out entries, m *state.RemovedMachine, k *stat
 		}
 		f.credential, f.until, f.detail = remaining.Connection, time.Time{}, f.detail+". The key has expired there, but its connections may be open"
 	}
-	out.add(placeOnMachine(m, f))
+	out.add(a.placeOnMachine(m, f))
 }
 
-func placeOnMachine(m *state.RemovedMachine, f finding) finding {
-	f.node, f.name, f.severity, f.remedy = m.Node, m.Name, remaining.Listed, adviseLeave(m.Name)
+func (a *assessment) placeOnMachine(m *state.RemovedMachine, f finding) finding {
+	f.node, f.name, f.severity, f.remedy = m.Node, m.Name, remaining.Listed, a.adviseLeave(m.Node, m.Name)
 	return f
 }
 

@@ -1,0 +1,90 @@
+package access
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+// findRemedy returns the remedy of bob's only entry after node 4 has sent a report.
+func (w *world) findRemedy(r rpc.AccessReport) string {
+	w.hear(1, 2, 3)
+	w.report(4, r)
+	list := w.listBob()
+	if len(list) != 1 {
+		w.TB.Fatalf("%+v", list)
+	}
+	return list[0].Remedy
+}
+
+func TestRemedyEndsNoDoubtfulConnection(t *testing.T) {
+	w := newWorld(t, state.LevelKeyLimits)
+	w.take("bob")
+	possible := []string{makeFingerprint("alice"), makeFingerprint("bob")}
+	remedy := w.findRemedy(reportConnections([]rpc.SSHConnection{{PID: 51}, {PID: 57}, {PID: 63, Possible: possible}, {PID: 69}}...))
+	if strings.Contains(remedy, "kill") || strings.Contains(remedy, "more") || !strings.Contains(remedy, "colleague's") || !strings.Contains(remedy, "gnt-cluster sessions") {
+		t.Error(remedy)
+	}
+}
+
+// TestRemedyKillsOnlyTheServerOfTheConnection runs the remedy with a kill that only prints.
+func TestRemedyKillsOnlyTheServerOfTheConnection(t *testing.T) {
+	if _, err := exec.LookPath("ss"); err != nil {
+		t.Skip(err)
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	server, err := listener.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	for pid, want := range map[int]string{os.Getpid(): fmt.Sprintln(os.Getpid()), os.Getpid() + 1: ""} {
+		w := newWorld(t, state.LevelKeyLimits)
+		w.take("bob")
+		c := rpc.SSHConnection{PID: pid, From: server.RemoteAddr().(*net.TCPAddr).AddrPort(), Key: makeFingerprint("bob")}
+		_, command, _ := strings.Cut(w.findRemedy(rpc.AccessReport{Logins: rpc.LoginsReport{Connections: []rpc.SSHConnection{c}}}), ": ")
+		if out, err := exec.Command("sh", "-c", `kill() { echo "$@"; }; `+command+"; true").Output(); string(out) != want {
+			t.Errorf("%s: kills %q, want %q: %v", command, out, want, err)
+		}
+	}
+}
+
+// TestRemedyOfLineTakesNothingElse: numbers of lines change, and an expired person may be extended.
+func TestRemedyOfLineTakesNothingElse(t *testing.T) {
+	w := newWorld(t, state.LevelKeyLimits)
+	w.give("bob", func(a *state.Admin) { a.Until = w.Now.Add(2 * day).Truncate(day) })
+	w.Now = w.Now.Add(3 * day)
+	line := rpc.RootKey{Key: makeKey("bob"), File: "/keys", Line: 3}
+	if got := w.findRemedy(reportLine(line)); !strings.HasSuffix(got, makeFingerprint("bob")+" from /keys") {
+		t.Error(got)
+	}
+}
+
+func TestRemedyMakesNoMemberLeave(t *testing.T) {
+	w := newWorld(t, state.LevelKeyLimits)
+	w.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
+	if list := w.list(); len(list) != 1 || !strings.Contains(list[0].Remedy, "noded leave") {
+		t.Fatalf("%+v", list)
+	}
+	w.Add(5)
+	w.Do(state.KindNodeAddress, state.NodeAddress{Node: statetest.ID(5), Name: new(statetest.Name(4))})
+	if list := w.list(); len(list) != 1 || strings.Contains(list[0].Remedy, "noded leave") {
+		t.Errorf("%+v", list)
+	}
+}
