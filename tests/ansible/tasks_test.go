@@ -20,8 +20,8 @@ func TestNoTaskCanAsk(t *testing.T) {
 		text, want := readFile(t, file), 0
 		if filepath.Base(file) == "run.yml" {
 			want = 1
-			if !strings.Contains(text, `stdin: "{{ _rolekey_input | default('\n', true) | string }}"`) {
-				t.Errorf("%s: the standard input may be an empty text, which means Ansible's own", file)
+			if !strings.Contains(text, `if _rolekey_input else 'exec "$@" </dev/null'`) {
+				t.Errorf("%s: a command without input has Ansible's own", file)
 			}
 		}
 		if got := anyCommand.FindAllString(text, -1); len(got) != want {

@@ -4,5 +4,5 @@
   ansible.builtin.set_fact:
     _rolekey_pending: "{{ _rolekey_pending + [line ~ ' has exited with ' ~ _rolekey_code ~ ':'] + _rolekey_error.splitlines() }}"
   vars:
-    line: "{{ _rolekey_result.cmd | default(['rolekey']) | join(' ') }}"
+    line: "{{ (_rolekey_result.cmd | default([]))[4:] | join(' ') or 'A command' }}"  # without the shell of run.yml
   when: _rolekey_code | int != 0

@@ -30,8 +30,8 @@
     _rolekey_title: Read the state of the node
     _rolekey_argv: [noded, status, --json]
     _rolekey_on: "{{ inventory_hostname }}"
-    # 2 is the number of ENOENT: check mode has not installed the program.
-    _rolekey_codes: "{{ [0, 2] if ansible_check_mode else [0] }}"
+    # 127 means not found: check mode has not installed the program.
+    _rolekey_codes: "{{ [0, 127] if ansible_check_mode else [0] }}"
 
 - name: Note the state of the node, and what it shall be
   ansible.builtin.set_fact:

@@ -3,9 +3,11 @@
 
 - name: "{{ _rolekey_title }}"
   ansible.builtin.command:
-    argv: "{{ _rolekey_argv }}"
-    # With an empty text, the command would inherit Ansible's terminal. An empty line declines a question.
-    stdin: "{{ _rolekey_input | default('\n', true) | string }}"
+    # With an empty stdin, the command would inherit Ansible's terminal. With a text that it does not
+    # read, the task fails if the command exits first.
+    argv: >-
+      {{ ['sh', '-c', 'exec "$@"' if _rolekey_input else 'exec "$@" </dev/null', 'sh'] + _rolekey_argv }}
+    stdin: "{{ _rolekey_input | string }}"
     stdin_add_newline: false
   delegate_to: "{{ _rolekey_on }}"
   register: _rolekey_result
