@@ -15,7 +15,7 @@ const seedVariable = "ROLEKEY_VCLUSTER_SEED"
 // NewRand returns the source of a test's random choices, and prints its seed. The choices depend
 // only on the seed, which is 1 by default, and on the name of the test. The order in which
 // goroutines run still differs from run to run.
-func NewRand(t *testing.T) *rand.Rand {
+func NewRand(t testing.TB) *rand.Rand {
 	t.Helper()
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv(seedVariable), "1"), 10, 64)
 	if err != nil {
