@@ -62,16 +62,19 @@ func asks(t *testing.T, unable ...string) *asking {
 	return a
 }
 
-// switchTo sets ssh_authorize. If the command names late nodes, it waits for the end of their switch,
-// which goes on after they have confirmed the map.
+// switchTo sets ssh_authorize. The exit code must be 3 if some nodes are unable to follow, and all
+// others must have followed when the command returns.
 func (a *asking) switchTo(way string, unable ...string) {
 	a.t.Helper()
-	r := a.admin(0, "gnt-cluster", "modify", "--ssh-authorize="+way)
-	if said := r.Stdout + r.Stderr; !strings.Contains(said, "not yet in force") && !strings.Contains(said, "does not ask noded") {
-		return
+	code := 0
+	if len(unable) > 0 {
+		code = 3
 	}
+	a.admin(code, "gnt-cluster", "modify", "--ssh-authorize="+way)
 	for _, n := range a.others(unable...) {
-		a.until(n.Name+" follows "+way, func(context.Context) error { return a.follows(n, way) })
+		if err := a.follows(n, way); err != nil {
+			a.t.Errorf("%s does not follow %s: %v", n.Name, way, err)
+		}
 	}
 }
 
