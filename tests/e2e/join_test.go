@@ -188,7 +188,7 @@ func joinBinds(w *world) {
 	w.expect(0, "is now a node", "node2", token, "noded", "join", "-") // the first answer may have been lost
 	r := w.expect(1, "has joined with this admission string", "node3", token, "noded", "join", "-")
 	// The hint is a command that works as it stands there, for a node2 that was set up again.
-	again := strings.Fields(regexp.MustCompile(`gnt-node add .*`).FindString(r.Stderr))
+	again := strings.Fields(regexp.MustCompile(`gnt-node add --readd [a-z0-9.]*[a-z]`).FindString(r.Stderr))
 	token = w.expect(0, "rk1.", "node1", "", again...).Stdout
 	w.expect(0, "", "node2", "", "noded", "leave", "--yes")
 	w.expect(0, "is now a node", "node2", token, "noded", "join", "-")
