@@ -19,7 +19,7 @@ run_tests() {
 for dir in $(find_packages '^func Fuzz[A-Z]'); do
 	for target in $(sed -nE 's/^func (Fuzz[A-Za-z0-9_]+)\(.*/\1/p' "$dir"/*_test.go | sort); do
 		echo "== $dir $target"
-		run_tests go test -buildvcs=false -run '^$' -fuzz "^$target\$" -fuzztime "$fuzztime" "$dir"
+		run_tests go test -buildvcs=false -run '^$' -fuzz "^$target\$" -fuzztime "$fuzztime" -fuzzminimizetime 100x "$dir"
 	done
 done
 
