@@ -27,6 +27,8 @@
   vars:
     _rolekey_title: Wait for the job of the interrupted command
     _rolekey_argv: [rolekey, job, watch, --on-master, "{{ _rolekey_new_jobs | max | default('') }}"]
+    _rolekey_codes: [0, 3]
+    _rolekey_changed: "{{ _rolekey_succeeded }}"
     _rolekey_required: false
   when: _rolekey_new_jobs | length > 0
 
