@@ -168,7 +168,7 @@ func (w *world) replaceOwnKey(t *testing.T) {
 	}
 	w.keys["alice"] = w.keys[".ssh/id_ecdsa"]
 	w.write(t, "team.toml", w.formatPerson("alice"))
-	w.runPlaybook(t, args).wantSuccess().wantChanged("node2").wantOutput("Log in again", "Wait for the job of the interrupted command] ", "ok: [", "Apply team.toml", "Apply grants.toml")
+	w.runPlaybook(t, args).wantSuccess().wantChanged("node2").wantOutput("Log in again", "Wait for the job of the interrupted command] ", "changed: [", "Apply team.toml", "Apply grants.toml")
 	w.wantLogin(t, "alice", "node2", false)
 
 	w.keys["alice"] = w.keys["token"]
