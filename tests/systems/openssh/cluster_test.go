@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -64,19 +63,6 @@ func (w *world) runShell(node, command string) string {
 	r, err := w.Must(w.t.Context(), 0, node, "sh", "-c", command)
 	must(w.t, err)
 	return r.Stdout + r.Stderr
-}
-
-// awaitShell repeats a command until it ends with 0.
-func (w *world) awaitShell(node, command string) {
-	w.t.Helper()
-	_, err := kit.Until(w.t.Context(), limit, func(ctx context.Context) error {
-		r, err := w.Must(ctx, 0, node, "sh", "-c", command)
-		if err != nil {
-			return fmt.Errorf("%w\n%s", err, r.Stdout)
-		}
-		return nil
-	})
-	must(w.t, err)
 }
 
 // openSession starts ssh on a node, with a session that echoes its input.
