@@ -44,11 +44,11 @@ func (m *member) adviseOption(k *state.RevokedKey, option string) string {
 	case k.Holder.Kind != remaining.Person || m.heard.Report.Partial || m.node.Flags.Offline:
 		return ""
 	case m.isRemoved(k.Holder):
-		return fmt.Sprintf("gnt-cluster admin remove %s %s", k.Holder.Name, option)
+		return fmt.Sprintf("gnt-cluster admin remove %s", k.Holder.Name) + " " + option
 	case !k.Ends.IsZero(): // the map still lists an expired key, so the option would need a removal
 		return ""
 	}
-	return fmt.Sprintf("gnt-cluster admin modify %s %s", k.Holder.Name, option)
+	return fmt.Sprintf("gnt-cluster admin modify %s", k.Holder.Name) + " " + option
 }
 
 // adviseInquiry returns the remedy for connections that may be legitimate. It has no command that ends one.
