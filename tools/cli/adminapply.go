@@ -59,29 +59,7 @@ a replaced key is removed, and the new one is not added.`,
   gnt-cluster admin apply team.toml --readmit bob
   gnt-cluster admin apply team.toml --revoke-only`,
 		Args: exactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(f.assumed) > 0 && (!f.s.dryRun || f.s.submit || f.s.printID) {
-				return usageErrorf("--assume-node works only with --dry-run, and without --submit and --print-jobid")
-			}
-			if f.revokeOnly && len(f.readmit)+len(f.assumed) > 0 {
-				return usageErrorf("--revoke-only gives no access, so it does not work with --readmit or --assume-node")
-			}
-			a.deniable = []string{anyPerson}
-			file, err := a.readTeamFile(args[0])
-			if partial, ok := errors.AsType[*teamfile.PartialError](err); ok {
-				file = partial.File
-			}
-			if err == nil {
-				err = a.requireLevel(cmd.Context(), "admin apply needs", state.LevelScopes)
-			}
-			if err != nil {
-				return a.explainRefusedTeam(cmd.Context(), file, err)
-			}
-			if err := a.confirmTeamPlaces(cmd.Context(), &f.accessFlags, file.People); err != nil {
-				return err
-			}
-			return a.applyTeam(cmd.Context(), &f, file)
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return a.applyTeamFile(cmd.Context(), &f, args[0]) },
 	})
 	f.s.addFlags(cmd)
 	f.addForceFlag(cmd)
@@ -91,6 +69,31 @@ a replaced key is removed, and the new one is not added.`,
 	cmd.Flags().BoolVar(&f.revokeOnly, "revoke-only", false, "apply only what takes access away, and give nobody anything")
 	cmd.Flags().StringVar(&f.version, "if-version", "", "fail unless the cluster's list still has this version, which a dry run prints")
 	return cmd
+}
+
+// applyTeamFile checks the options, reads the file and applies it.
+func (a *app) applyTeamFile(ctx context.Context, f *teamFlags, path string) error {
+	if len(f.assumed) > 0 && (!f.s.dryRun || f.s.submit || f.s.printID) {
+		return usageErrorf("--assume-node works only with --dry-run, and without --submit and --print-jobid")
+	}
+	if f.revokeOnly && len(f.readmit)+len(f.assumed) > 0 {
+		return usageErrorf("--revoke-only gives no access, so it does not work with --readmit or --assume-node")
+	}
+	a.deniable = []string{anyPerson}
+	file, err := a.readTeamFile(path)
+	if partial, ok := errors.AsType[*teamfile.PartialError](err); ok {
+		file = partial.File
+	}
+	if err == nil {
+		err = a.requireLevel(ctx, "admin apply needs", state.LevelScopes)
+	}
+	if err != nil {
+		return a.explainRefusedTeam(ctx, file, err)
+	}
+	if err := a.confirmTeamPlaces(ctx, &f.accessFlags, file.People); err != nil {
+		return err
+	}
+	return a.applyTeam(ctx, f, file)
 }
 
 func (a *app) readTeamFile(path string) (*teamfile.File, error) {
