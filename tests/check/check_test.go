@@ -150,7 +150,7 @@ func cureNode(t *testing.T, master, m *machines.Machine) {
 	m.Must(t, "systemctl start rolekey-noded")
 	for _, f := range runCheck(t, m).Findings {
 		wantTexts(t, "a node whose port is taken", f.Text, "port 1811/tcp")
-		wantTexts(t, "the remedy", m.Must(t, f.Remedy), "systemd-socket-activate")
+		wantTexts(t, "the remedy", m.Must(t, f.Remedy), "sleep infinity") // also after a connection has started it
 	}
 	m.Must(t, "systemctl stop rpc")
 	master.MustWhenIdle(t, verifyClean)
