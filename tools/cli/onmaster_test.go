@@ -43,7 +43,8 @@ type site struct {
 	master   atomic.Int32                                                        // 0: an election
 	writes   atomic.Int32                                                        // that have arrived
 	override func(n int32, w http.ResponseWriter, r *http.Request) (served bool) // of the nth write
-	onInfo   func(node int)                                                      // runs before a node says whether it is the master
+	searches atomic.Int32                                                        // how often node1 was asked whether it is the master
+	electAt  atomic.Int32                                                        // the search at which node2 becomes the master; 0: none
 }
 
 func newSite(t *testing.T) *site {
@@ -109,8 +110,8 @@ func (s *site) serveNode(i int) {
 	rapitest.ServeUnix(s.t, m.at.NodedSock(), noded)
 	api := rapi.New(s.b, s.b.Now)
 	rapitest.ServeUnix(s.t, m.at.MasterdSock(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.onInfo != nil && r.URL.Path == "/2/info" {
-			s.onInfo(i)
+		if i == 1 && r.URL.Path == "/2/info" && s.searches.Add(1) == s.electAt.Load() {
+			s.master.Store(2)
 		}
 		switch inOffice := int(s.master.Load()) == i; {
 		case r.URL.Path == "/2/info":
@@ -299,14 +300,9 @@ func TestOnMasterLosesItsKey(t *testing.T) {
 func TestOnMasterWaitsForAnElection(t *testing.T) {
 	s := newSite(t)
 	s.master.Store(0)
-	var searches atomic.Int32
-	s.onInfo = func(node int) {
-		if node == 1 && searches.Add(1) == 3 {
-			s.master.Store(2)
-		}
-	}
-	if s.want(Node, jobArgs...); searches.Load() < 3 || s.countJobs() != 1 {
-		t.Errorf("%d jobs after %d searches", s.countJobs(), searches.Load())
+	s.electAt.Store(3)
+	if s.want(Node, jobArgs...); s.searches.Load() < 3 || s.countJobs() != 1 {
+		t.Errorf("%d jobs after %d searches", s.countJobs(), s.searches.Load())
 	}
 }
 
