@@ -18,6 +18,9 @@ func (f *Feed) Deliver(ctx context.Context, d *rpc.MapDelivery) (candmap.Ack, er
 	if trusted, ok := f.takeAwaited(ctx, d, ack, err); ok {
 		return trusted, nil
 	}
+	if cluster.CodeOf(err) == cluster.CodeTrustExpired && len(d.Maps) > 0 {
+		f.untrusted.Store(new(d.Maps[len(d.Maps)-1].Hash()))
+	}
 	return ack, err
 }
 

@@ -57,6 +57,9 @@ type Feed struct {
 	refused       atomic.Bool             // candidates say that this node is not in the roster
 	removalLogged atomic.Bool             // the removal of this node has been logged
 	awaited       atomic.Pointer[awaited] // nil: no call of Trust is waiting
+
+	// untrusted is the hash of the last delivered map that was refused because the trust period has ended.
+	untrusted atomic.Pointer[cluster.Digest]
 }
 
 // New reads the gossip keys. Run starts everything else.

@@ -22,7 +22,7 @@ func (f *Feed) Trust(ctx context.Context, hash cluster.Digest) (reply rpc.TrustR
 	defer end()
 	var ack candmap.Ack
 	switch got, ferr := f.findMap(ctx, hash); {
-	case ferr != nil && !mayExist(ferr):
+	case ferr != nil && !mayExist(ferr) && !f.wasDelivered(hash):
 		return reply, ferr
 	case ferr != nil:
 		var ok bool
@@ -48,6 +48,13 @@ func mayExist(err error) bool {
 		return true
 	}
 	return false
+}
+
+// wasDelivered reports whether this node has refused a delivery of the map. If all nodes have, none of
+// them offers it, but the master repeats the delivery.
+func (f *Feed) wasDelivered(hash cluster.Digest) bool {
+	last := f.untrusted.Load()
+	return last != nil && *last == hash
 }
 
 // takeTrusted puts the map in force. Waiting pulls then continue from it.

@@ -106,6 +106,21 @@ func TestLongCutWhileAuthorityChanges(t *testing.T) {
 	}
 }
 
+// TestTrustMapThatOnlyTheMasterHas: all nodes have refused the master's map, so none offers it. The first
+// noded trust works, also between two deliveries.
+func TestTrustMapThatOnlyTheMasterHas(t *testing.T) {
+	Run(t, 4, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
+		c.awaitNewAuthority(stopVoter)
+		c.cutPower(31 * day)
+		master := c.Master()
+		c.Pass(10*time.Second + 300*time.Millisecond)
+		st, err := c.State()
+		c.must(err)
+		c.must(master.local.Do(t.Context(), "POST", rpc.LocalTrust, rpc.TrustRequest{Hash: st.Head().Hash}, nil))
+		c.trustWhereAsked()
+	})
+}
+
 // TestLongCutDuringRenewal cuts the power for half a year while all keys and certificates are replaced.
 // The job continues and completes the renewal.
 func TestLongCutDuringRenewal(t *testing.T) {
