@@ -64,6 +64,7 @@ func TestCommandOutlivesMasterd(t *testing.T) {
 	}
 	w.settle()
 	w.clean()
+	w.admin(0, "gnt-node", "modify", "-D", "no", "node5") // the last such command may have found no master
 }
 
 // jobs lists the jobs of people.
