@@ -30,12 +30,12 @@ GANETI = tools/install/fetch-ganeti-client.sh >/dev/null || true
 # These go without the race detector. The first are pure and start no goroutines. In the others,
 # virtual time with thousands of goroutines now and then breaks the detector's own runtime
 # ("ThreadSanitizer: CHECK failed").
-UNRACED := internal/recipients masterd/state masterd/roles candmap/gossip tests/chaos tests/scale tests/vcluster \
+UNRACED := internal/input/recipients masterd/state masterd/roles candmap/gossip tests/chaos tests/scale tests/vcluster \
 	tools/internal/ganeti/release tools/internal/ganeti/rolesync
 # These run clusters of real daemons, which are built without the race detector and mostly wait.
 REAL := tests/ansible tests/check tests/e2e tests/faults tests/firststeps tests/ganeti tests/machines tests/packages tests/runbooks tests/services tests/statuspage tests/upgrade tools/devcluster tools/rolekey
 # make test leaves out what runs clusters, real or in virtual time.
-CLUSTERS := internal/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster
+CLUSTERS := internal/testing/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster
 # It leaves out these slow tests, too; the list at the end of a run shows candidates. They do the
 # same very often, so test-all runs them without the race detector.
 SLOW := ^(TestRealSSHKeys|TestG7.*SurvivesItsMaster|TestTrust(NobodyAnswers|WithNothingLeft|RenewedCertificates)|TestG7.*MasterDiesAtAnyPoint|TestRollWaitsForNobody|TestG4RevocationFitsEveryState|TestG4RevocationPassesEveryRenewal|TestImportedUsers|TestMinorityCannotMislead|TestG3NoForgeryIsAccepted)$$

@@ -16,9 +16,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/input/strictoml"
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
-	"rolekey/internal/strictoml"
 	"rolekey/internal/tpm"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/lock"

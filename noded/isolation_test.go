@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
+	"rolekey/internal/testing/memnet"
 )
 
 // isolate makes a host hold just the maps and beacons that the test delivers to it. Its

@@ -15,7 +15,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshcommand"
 	"rolekey/rpc"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/internal/audit"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/rpc"
 )
 

@@ -3,7 +3,7 @@ package pki
 import (
 	"time"
 
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 )
 
 // Limits of what others send.

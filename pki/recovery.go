@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 )
 
 // Recovery is a new recovery key: the public half for the map, and the private

@@ -9,7 +9,7 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 )
 
 // EncryptTo encrypts what is written to age, ssh or OpenPGP public keys. Close completes the

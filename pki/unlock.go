@@ -8,8 +8,8 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/recipients"
+	"rolekey/internal/input/usertext"
 )
 
 // ParseIdentities reads the private keys that open files encrypted with age. The

@@ -17,7 +17,7 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
+	"rolekey/internal/testing/memnet"
 	"rolekey/pki"
 )
 

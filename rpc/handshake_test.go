@@ -13,7 +13,7 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
+	"rolekey/internal/testing/memnet"
 	"rolekey/pki"
 )
 

@@ -3,7 +3,7 @@ package rpc
 import (
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/delta"
+	"rolekey/rpc/internal/delta"
 )
 
 // MapDelta is a map that is described by its difference from one that the receiver has. The

@@ -11,8 +11,8 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
 	"rolekey/internal/slack"
+	"rolekey/internal/testing/memnet"
 	"rolekey/pki"
 )
 

@@ -11,7 +11,7 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 )
 
 // The reasons why ParseLockKey refuses a text.

@@ -16,8 +16,8 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/memnet"
+	"rolekey/internal/testing/waittest"
 )
 
 const latency = time.Millisecond

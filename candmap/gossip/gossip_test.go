@@ -12,7 +12,7 @@ import (
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
+	"rolekey/internal/testing/memnet"
 )
 
 func TestAnnouncementReachesAll(t *testing.T) {

@@ -23,8 +23,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
 	"rolekey/internal/safetext"
+	"rolekey/internal/testing/memnet"
 )
 
 func TestMailboxIsNewestFirst(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 )
 
 // Tables and keys of the administrator's file.

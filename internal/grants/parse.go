@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/strictoml"
+	"rolekey/internal/input/strictoml"
 )
 
 // Parse reads the administrator's file. Its errors name the path, the line and the key.

@@ -19,8 +19,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/input/usertext"
 	"rolekey/internal/paths"
-	"rolekey/internal/usertext"
 	"rolekey/internal/wake"
 )
 

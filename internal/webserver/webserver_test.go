@@ -23,7 +23,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/net/http2"
 
-	"rolekey/internal/memnet"
+	"rolekey/internal/testing/memnet"
 )
 
 var (

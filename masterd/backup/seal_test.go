@@ -14,7 +14,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

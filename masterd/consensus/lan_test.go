@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )

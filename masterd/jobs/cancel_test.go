@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"

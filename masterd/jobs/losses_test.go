@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/teamfile"
 	"rolekey/internal/remaining"
-	"rolekey/internal/teamfile"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/opcode"

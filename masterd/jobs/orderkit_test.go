@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"

@@ -6,7 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/masterd/state"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/rpc"
 	"rolekey/seal"
 )

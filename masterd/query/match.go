@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 )
 
 // Status tells whether a row has a value for a field. The numbers are Ganeti's.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"rolekey/cluster"
-	"rolekey/internal/rapiusers"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/internal/ops"
 )
 

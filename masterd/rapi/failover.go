@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
+	"rolekey/internal/testing/memnet"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"

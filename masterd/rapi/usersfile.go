@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
-	"rolekey/internal/rapiusers"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/state"
 )
 

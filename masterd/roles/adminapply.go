@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/teamfile"
+	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )

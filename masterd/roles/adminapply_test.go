@@ -12,8 +12,8 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients/keytest"
-	"rolekey/internal/teamfile"
+	"rolekey/internal/input/recipients/keytest"
+	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/teamfile"
+	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 )

@@ -7,8 +7,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
-	"rolekey/internal/teamfile"
+	"rolekey/internal/input/recipients"
+	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/state"
 )
 

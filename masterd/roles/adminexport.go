@@ -3,7 +3,7 @@ package roles
 import (
 	"slices"
 
-	"rolekey/internal/teamfile"
+	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/state"
 )
 

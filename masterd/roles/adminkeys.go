@@ -6,7 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/pubkeys"
+	"rolekey/internal/input/pubkeys"
 	"rolekey/masterd/state"
 	"rolekey/sshkeys"
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/recipients/keytest"
+	"rolekey/internal/input/recipients/keytest"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )

@@ -5,7 +5,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/rapiusers"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/internal/settings"
 )
 

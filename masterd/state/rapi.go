@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/rapiusers"
+	"rolekey/internal/input/rapiusers"
 )
 
 // RAPI holds the users of the remote API and its certificate.

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 )
 
 // nginxConfig has nginx's default buffering. Its arguments are a folder and the URL of the page.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

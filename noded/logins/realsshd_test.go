@@ -15,7 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 )

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 )
 
 // These tests use real addresses in three network namespaces: two are nodes, and the

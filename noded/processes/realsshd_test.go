@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 )
 

@@ -18,7 +18,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/grants"
-	"rolekey/internal/unitctltest"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/internal/wake"
 	"rolekey/noded/units"
 	"rolekey/rpc"

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
 )

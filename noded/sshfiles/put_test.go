@@ -13,7 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"

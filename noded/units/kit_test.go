@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/unitctltest"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/rpc"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/unitctltest"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/rpc"
 )
 

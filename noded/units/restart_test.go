@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/unitctltest"
+	"rolekey/internal/testing/unitctltest"
 )
 
 func TestRestartNeedsTurn(t *testing.T) {

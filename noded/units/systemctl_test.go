@@ -12,8 +12,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/internal/unitctl"
-	"rolekey/internal/unitctltest"
 )
 
 // machine makes a root with a systemctl. The script sees its own folder as $here.

@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/lab"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/waittest"
 	"rolekey/tests/kit"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 const (

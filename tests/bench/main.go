@@ -25,7 +25,7 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // layout is a cluster, with the parts that are measured in it, in this order.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // idle is the pause before the daemons' memory is measured.

@@ -16,7 +16,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/internal/webserver"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // sessions measures how long SSH sessions continue after the role that allowed them has ended. It

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/noded/processes"
 	"rolekey/tests/kit"
 )

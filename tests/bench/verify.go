@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"time"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/task"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // TestCountLogins: a run that left attempts out is not measured.

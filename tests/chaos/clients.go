@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"

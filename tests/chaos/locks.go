@@ -14,8 +14,8 @@ import (
 	"filippo.io/age"
 	"filippo.io/age/armor"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 	"rolekey/rpc"
 	"rolekey/seal"
 )

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // The state of each machine is in a small file system of its own, in memory. So it can be filled

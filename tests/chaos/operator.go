@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/tests/chaos/judge"
 )
 

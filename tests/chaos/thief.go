@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 	"rolekey/sshkeys"
 	"rolekey/tests/chaos/judge"
 	"rolekey/tests/kit"

@@ -8,7 +8,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/chaos/judge"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

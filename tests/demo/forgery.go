@@ -10,7 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/tests/kit"

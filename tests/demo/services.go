@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/lab"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tests/kit"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // TestClusterAddress: the master's noded holds the address, a restart leaves it

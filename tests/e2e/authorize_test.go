@@ -17,8 +17,8 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sync/errgroup"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 	"rolekey/sshkeys"
 	"rolekey/tests/kit"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 func fact(n lab.Node, name string) (string, error) {

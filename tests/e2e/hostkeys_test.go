@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // newHostKeys gives a machine new host keys, as an administrator would, and returns the

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/pki"
 	"rolekey/tests/kit"
 )

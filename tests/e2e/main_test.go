@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

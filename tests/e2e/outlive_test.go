@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // TestMachinesGanetiClientOutlivesMaster: a script with Ganeti's own client uses the cluster

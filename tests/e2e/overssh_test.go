@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 )
 
 // TestCommandAndCopyfile: from the master to all nodes by real ssh, with the key

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // TestJobsNameThePerson: a job names the person whose SSH session started it, also if the

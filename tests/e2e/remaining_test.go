@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/input/usertext"
 	"rolekey/internal/remaining"
-	"rolekey/internal/usertext"
+	"rolekey/internal/testing/lab"
 )
 
 // TestMachinesRemainingAccess: while a removed person can get root, the removal exits with 3 and

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/lab"
 )
 
 // readRemaining runs a command with --json, and returns its list of remaining access.

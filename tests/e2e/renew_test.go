@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

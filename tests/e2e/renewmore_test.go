@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

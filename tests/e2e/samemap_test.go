@@ -3,7 +3,7 @@ package e2e
 import (
 	"slices"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

@@ -5,7 +5,7 @@ import (
 	"io"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // TestMachinesSessionsEndAnywhere: the sessions of a node that lost its role end

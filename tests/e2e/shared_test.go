@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // rested returns the large cluster in its normal state: all daemons run, only nodes 1 to 3 are

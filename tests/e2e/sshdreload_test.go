@@ -8,7 +8,7 @@ import (
 	"net"
 	"syscall"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

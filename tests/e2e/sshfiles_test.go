@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // TestG8OthersRewriteFiles: whatever others do to root's files on a node, the

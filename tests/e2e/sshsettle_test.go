@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
 )

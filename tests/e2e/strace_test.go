@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

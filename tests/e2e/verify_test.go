@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // verified is the part of verify's JSON that is looked at.

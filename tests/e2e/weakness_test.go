@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
 	"rolekey/tests/kit"

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/candmap"
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/pki"
 	"rolekey/tests/kit"
 )

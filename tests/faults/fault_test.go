@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 )
 
 // How a fault is put right.

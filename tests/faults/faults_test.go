@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // suffer puts faults into the cluster, and waits until verify reports exactly these.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

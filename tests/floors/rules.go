@@ -48,6 +48,7 @@ var inside = map[string]map[string][]string{
 		"noded/hostkeys":              {"noded/identity", "noded/sshd", "noded/sshprobe"},
 		"noded/identity":              {},
 		"noded/internal/deny":         {},
+		"noded/internal/filewatch":    {},
 		"noded/internal/keyhistory":   {},
 		"noded/internal/machinecheck": {"noded/processes", "noded/report", "noded/sshd", "noded/sshfiles"},
 		"noded/internal/systemd":      {"noded/processes"},
@@ -69,7 +70,7 @@ var inside = map[string]map[string][]string{
 		"noded/sshfiles":              {"noded/internal/keyhistory", "noded/sshcommand", "noded/sshd"},
 		"noded/sshprobe":              {},
 		"noded/units":                 {"noded/internal/systemd"},
-		"noded/upkeep":                {"noded/logins", "noded/sshd", "noded/sshfiles"},
+		"noded/upkeep":                {"noded/internal/filewatch", "noded/logins", "noded/sshd", "noded/sshfiles"},
 	},
 	"masterd": {
 		"masterd/backup":                  {"masterd/state"},

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"rolekey/internal/remaining"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/tests/internal/scenario"
 )
 

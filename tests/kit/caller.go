@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // callLimit is the time limit for a call and for opening a connection.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // Cluster is a running cluster, with shorter ways to ask it.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // tail is how many lines of each log are worth reading.

@@ -9,8 +9,8 @@ import (
 	"net"
 	"net/http"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 )
 
 // RAPI speaks to a node's masterd on its socket, as the commands do, without

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 )
 
 // probeGap is the time between two calls of a Siege on one connection. It does

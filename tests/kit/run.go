@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // Inside runs a helper of this program inside the namespaces of a cluster, with

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/waittest"
 	"rolekey/tests/machines"
 )
 

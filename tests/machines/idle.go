@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"rolekey/internal/pendingtest"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/pendingtest"
+	"rolekey/internal/testing/waittest"
 )
 
 // AwaitIdle waits until no daemon on the machines of m's set has pending work. From then on, verify

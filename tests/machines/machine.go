@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/waittest"
 )
 
 // Machine is one Debian system.

@@ -9,7 +9,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

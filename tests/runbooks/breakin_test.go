@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"rolekey/internal/paths"
-	"rolekey/internal/unitctltest"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/tests/kit"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/rpc"
 	"rolekey/tests/kit"
 )

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
-	"rolekey/internal/recipients/keytest"
+	"rolekey/internal/input/recipients/keytest"
+	"rolekey/internal/testing/lab"
 )
 
 func needPrograms(t *testing.T, names ...string) {

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

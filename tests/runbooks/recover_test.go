@@ -7,7 +7,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // TestLostMajority: two of three voters are gone with their disks.

@@ -7,7 +7,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // TestNewRecoveryKey: the key that the runbook makes recovers the cluster when its

@@ -9,7 +9,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // withBackup returns a cluster with a recovery key. root's home on node1 contains a

@@ -8,7 +8,7 @@ import (
 
 	"filippo.io/age"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // wantOutput waits until a command, run without a terminal, has this exit code and says all of the texts.

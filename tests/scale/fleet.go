@@ -13,7 +13,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -16,7 +16,7 @@ import (
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/memnet"
+	"rolekey/internal/testing/memnet"
 	"rolekey/internal/wake"
 	"rolekey/noded/news"
 	"rolekey/noded/reach"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/memnet"
+	"rolekey/internal/testing/memnet"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/tests/vcluster"

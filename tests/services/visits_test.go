@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // visitLimit bounds one connection.

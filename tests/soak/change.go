@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/masterd/state"
 	"rolekey/tests/kit"
 )

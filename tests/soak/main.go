@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/monitor"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
 )
 

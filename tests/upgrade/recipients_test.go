@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/recipients/keytest"
+	"rolekey/internal/input/recipients/keytest"
 )
 
 // TestStoredKeyThatCrashes: release 0.2.0 stores carol's OpenPGP key, and then its masterds panic

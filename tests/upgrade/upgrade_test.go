@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 )
 
 // levels are the newest feature levels that the releases know.

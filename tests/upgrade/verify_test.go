@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"strings"
 
-	"rolekey/internal/pendingtest"
+	"rolekey/internal/testing/pendingtest"
 )
 
 // wantCleanVerify waits until no work is pending, and runs verify once. It must succeed and print

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/memnet"
+	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/consensus"
 	"rolekey/noded/processes"
 )

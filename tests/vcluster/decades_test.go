@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/jobs"
 	"rolekey/pki"
 	"rolekey/rpc"

@@ -23,7 +23,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/pki"

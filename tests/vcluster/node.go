@@ -21,9 +21,9 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/memnet"
 	"rolekey/internal/paths"
-	"rolekey/internal/unitctltest"
+	"rolekey/internal/testing/memnet"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd"
 	"rolekey/noded"
 	"rolekey/rpc"

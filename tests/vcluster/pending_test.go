@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"rolekey/internal/pending"
-	"rolekey/internal/pendingtest"
+	"rolekey/internal/testing/pendingtest"
 	"rolekey/rpc"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/unitctltest"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/state"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/internal/unitctltest"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )

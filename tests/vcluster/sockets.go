@@ -12,7 +12,7 @@ import (
 	"sync"
 	"syscall"
 
-	"rolekey/internal/memnet"
+	"rolekey/internal/testing/memnet"
 )
 
 // sockets are a node's unix sockets, simulated in memory, because a goroutine that waits for

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/candmap"
-	"rolekey/internal/teamfile"
+	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

@@ -13,8 +13,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/internal/unitctl"
-	"rolekey/internal/unitctltest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"

@@ -10,7 +10,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
-	"rolekey/internal/unitctltest"
+	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/ui"

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/teamfile"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/teamfile"
+	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )

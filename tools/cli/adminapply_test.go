@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/teamfile"
 	"rolekey/internal/remaining"
-	"rolekey/internal/teamfile"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/rapi/wire"

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/teamfile"
 	"rolekey/internal/safetext"
-	"rolekey/internal/teamfile"
 )
 
 // teamRefused is the JSON of an admin apply that has failed.

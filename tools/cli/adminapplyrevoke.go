@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/teamfile"
+	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/rapi/wire"
 )
 

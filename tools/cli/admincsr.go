@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"rolekey/internal/pubkeys"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/usertext"
 )
 
 const maxCSR = 64 << 10

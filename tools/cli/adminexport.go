@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/input/teamfile"
 	"rolekey/internal/safetext"
-	"rolekey/internal/teamfile"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/apiclient"
 )

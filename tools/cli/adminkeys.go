@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/pubkeys"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/usertext"
 	"rolekey/sshkeys"
 )
 

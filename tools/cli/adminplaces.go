@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/internal/keyboard"
-	"rolekey/internal/teamfile"
+	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/tools/internal/keyboard"
 )
 
 // The master cannot tell whether a place is a typing error. So on a terminal, a command asks before new

@@ -12,10 +12,10 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/cluster"
-	"rolekey/internal/keyboard"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tools/internal/keyboard"
 )
 
 // answerAtTerminal runs gnt-cluster with a terminal as standard input and standard error, at which the

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 	"rolekey/tools/internal/output"
 )
 

@@ -20,11 +20,11 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/safetext"
-	"rolekey/internal/sessionkey"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/onmaster"
 	"rolekey/tools/internal/optionrules"
+	"rolekey/tools/internal/sessionkey"
 )
 
 // app is one run of a command.

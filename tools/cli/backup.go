@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/atomicfile"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/internal/output"

@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/keyboard"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
+	"rolekey/tools/internal/keyboard"
 )
 
 // maxValueInput is the size of the largest input that can become a value within the limit: line

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/grants"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/output"
 )

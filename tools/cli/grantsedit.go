@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/keyboard"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/keyboard"
 )
 
 // exampleGrants is what an administrator sees who edits the grants for the first time.

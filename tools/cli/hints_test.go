@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"rolekey/internal/hints"
+	"rolekey/internal/testing/hints"
 )
 
 // TestHintedCommandsExist: every command in a hint or in the documentation exists, and has

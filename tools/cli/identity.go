@@ -9,10 +9,10 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
-	"rolekey/internal/keyboard"
-	"rolekey/internal/pubkeys"
-	"rolekey/internal/recipients"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/recipients"
+	"rolekey/internal/input/usertext"
+	"rolekey/tools/internal/keyboard"
 )
 
 // identity is a file with private keys of a person: age identities, or an ssh key. If it has a

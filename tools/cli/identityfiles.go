@@ -14,8 +14,8 @@ import (
 	"filippo.io/age"
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/recipients"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/recipients"
+	"rolekey/internal/input/usertext"
 	"rolekey/masterd/backup"
 	"rolekey/pki"
 )

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/term"
 
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 )
 
 // decryptWithGPG has gpg decrypt a small OpenPGP message with one of the user's keys. The

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
 )

@@ -12,12 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/keyboard"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/internal/remaining"
 	"rolekey/internal/settings"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/keyboard"
 )
 
 // lockFlags are the flags of gnt-cluster modify that lock the candidates' disks.

@@ -5,9 +5,9 @@ import (
 	"io"
 	"strings"
 
-	"rolekey/internal/keyboard"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/output"
 )
 

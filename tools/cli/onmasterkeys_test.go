@@ -13,8 +13,8 @@ import (
 	"github.com/ProtonMail/go-crypto/openpgp/armor"
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/recipients"
-	"rolekey/internal/recipients/keytest"
+	"rolekey/internal/input/recipients"
+	"rolekey/internal/input/recipients/keytest"
 )
 
 func TestOnMasterSendsNoPrivateKey(t *testing.T) {

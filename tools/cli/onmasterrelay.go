@@ -8,8 +8,8 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
-	"rolekey/internal/sessionkey"
 	"rolekey/tools/internal/onmaster"
+	"rolekey/tools/internal/sessionkey"
 )
 
 // RelayCommand is the word behind rolekey that calls [Relay].

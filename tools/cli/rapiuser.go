@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/keyboard"
-	"rolekey/internal/rapiusers"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/rapiusers"
+	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/output"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/pubkeys"
-	"rolekey/internal/rapiusers"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/rapiusers"
+	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/output"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/rapiusers"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/state"
 )
 

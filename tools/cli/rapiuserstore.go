@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/rapiusers"
+	"rolekey/internal/input/rapiusers"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/apiclient"

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/internal/pubkeys"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/recipients"
 )
 
 // recipientKeys are the public keys that a file is encrypted to.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/recipients/keytest"
+	"rolekey/internal/input/recipients/keytest"
 )
 
 // Public keys of two people.

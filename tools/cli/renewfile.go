@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/pki"
 	"rolekey/tools/internal/apiclient"

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/input/usertext"
 	"rolekey/internal/remaining"
-	"rolekey/internal/usertext"
 	"rolekey/masterd/rapi/wire"
 )
 

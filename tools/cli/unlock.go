@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/keyboard"
-	"rolekey/internal/usertext"
+	"rolekey/internal/input/usertext"
 	"rolekey/rpc"
 	"rolekey/seal"
 	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/keyboard"
 )
 
 func (a *app) newUnlockCommand() *cobra.Command {

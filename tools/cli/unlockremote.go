@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/internal/safetext"
 	"rolekey/seal"
 	"rolekey/tools/internal/output"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/rpc"
 	"rolekey/seal"
 )

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 func upCommand(dir *string) *cobra.Command {

@@ -1,5 +1,5 @@
 // Command devcluster runs a Rolekey cluster on this machine, with real daemons, one sshd
-// for each node, and network partitions. Package internal/lab does the work.
+// for each node, and network partitions. Package internal/testing/lab does the work.
 //
 // Exit codes: 0 done; 1 failed; 5 no cluster runs in the folder; 77 the kernel does not
 // allow the partition. exec exits with the command's own code, with 127 if there is no
@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/lab"
+	"rolekey/internal/testing/lab"
 )
 
 // Exit codes.

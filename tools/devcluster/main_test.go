@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/internal/lab"
 	"rolekey/internal/sdnotify"
+	"rolekey/internal/testing/lab"
 )
 
 // programEnv is the variable with the program that this test binary replaces: devcluster or a

@@ -13,11 +13,24 @@ trap 'rm -rf "$work"' EXIT
 # compare runs apidiff without its remarks on what is not exported.
 compare() { "$apidiff" -m "$@" 2> >(grep -v '^Ignoring internal package' >&2 || true); }
 
+# move_packages FOLDER gives the internal packages of a release the paths that they have in this tree.
+# Other modules cannot name their types, so a move breaks no code, but apidiff would report it.
+move_packages() {
+	local from to
+	while read -r from to; do
+		[ -d "$1/$from" ] || continue
+		mkdir -p "$1/${to%/*}"
+		mv "$1/$from" "$1/$to"
+		grep -rlZ --include='*.go' "\"rolekey/$from[\"/]" "$1" | xargs -0 sed -i -E "s,\"rolekey/$from([\"/]),\"rolekey/$to\1,"
+	done <tests/upgrade/moved
+}
+
 # record_api COMMIT FILE writes the API of a commit to a file, unless it is there.
 record_api() {
 	[ ! -s "$2" ] || return 0
 	mkdir -p "$work/$1" "${2%/*}"
 	git archive "$1" | tar -x -C "$work/$1"
+	move_packages "$work/$1"
 	(cd "$work/$1" && compare -w "$2.$$" rolekey)
 	mv "$2.$$" "$2"
 }
@@ -41,7 +54,7 @@ while read -r version commit; do
 		echo "the API is not compared with $version: commit $commit is not in this checkout's history"
 		continue
 	fi
-	api=$PWD/.cache/previous/$commit/api
+	api=$PWD/.cache/previous/$commit/api-$(cksum <tests/upgrade/moved | cut -d' ' -f1)
 	record_api "$commit" "$api"
 	broken=$(compare -incompatible "$api" "$work/api" | drop_accepted "$version")
 	if [ -n "$broken" ]; then

@@ -16,10 +16,10 @@ import (
 	"golang.org/x/term"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/usertext"
 	"rolekey/internal/paths"
 	"rolekey/internal/pending"
 	"rolekey/internal/safetext"
-	"rolekey/internal/usertext"
 	"rolekey/rpc"
 	"rolekey/tools/internal/leavetext"
 )

@@ -3,7 +3,7 @@ package noded
 import (
 	"testing"
 
-	"rolekey/internal/hints"
+	"rolekey/internal/testing/hints"
 )
 
 // TestHintedCommandsExist: every noded command in a hint or in the documentation exists, and

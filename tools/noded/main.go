@@ -23,16 +23,16 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/footprint"
-	"rolekey/internal/keyboard"
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
 	"rolekey/internal/sdnotify"
-	"rolekey/internal/sessionkey"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded"
 	"rolekey/rpc"
+	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/optionrules"
+	"rolekey/tools/internal/sessionkey"
 )
 
 // Exit codes.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/keyboard"
 	"rolekey/pki"
+	"rolekey/tools/internal/keyboard"
 )
 
 // rightNode refuses an admission string for another machine. It compares the node's name

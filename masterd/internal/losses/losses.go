@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/masterd/state"
 )
 

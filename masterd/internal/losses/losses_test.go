@@ -11,7 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/recipients/keytest"
+	"rolekey/internal/input/recipients/keytest"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"

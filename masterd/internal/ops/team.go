@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/teamfile"
 	"rolekey/internal/remaining"
-	"rolekey/internal/teamfile"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"

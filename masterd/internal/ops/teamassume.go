@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/teamfile"
+	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/state"
 )
 

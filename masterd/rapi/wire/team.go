@@ -1,8 +1,8 @@
 package wire
 
 import (
+	"rolekey/internal/input/teamfile"
 	"rolekey/internal/remaining"
-	"rolekey/internal/teamfile"
 )
 
 // Team is the whole list of administrators, as a file has it.

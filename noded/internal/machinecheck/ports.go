@@ -10,8 +10,8 @@ import (
 	"slices"
 	"syscall"
 
+	"rolekey/internal/input/strictoml"
 	"rolekey/internal/monitor"
-	"rolekey/internal/strictoml"
 	"rolekey/rpc"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/lab"
-	"rolekey/internal/waittest"
+	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/waittest"
 	"rolekey/tests/machines"
 )
 

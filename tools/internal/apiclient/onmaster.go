@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/input/recipients"
 	"rolekey/internal/paths"
-	"rolekey/internal/recipients"
 	"rolekey/masterd/rapi/wire"
 )
 

@@ -16,9 +16,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/caupdate"
+	"rolekey/internal/input/strictoml"
+	"rolekey/internal/input/usertext"
 	"rolekey/internal/paths"
-	"rolekey/internal/strictoml"
-	"rolekey/internal/usertext"
 )
 
 // Server describes how to reach RAPI from a workstation. It is also the content of a

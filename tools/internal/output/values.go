@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/internal/input/usertext"
 	"rolekey/internal/safetext"
-	"rolekey/internal/usertext"
 )
 
 // FormatTime formats a local time with its offset.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"

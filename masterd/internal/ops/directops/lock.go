@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/recipients"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"

@@ -11,8 +11,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/pubkeys"
-	"rolekey/internal/recipients"
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/recipients"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti/adopt"
 )

@@ -18,13 +18,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/keyboard"
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
-	"rolekey/internal/sessionkey"
 	"rolekey/rpc"
 	"rolekey/tools/cli"
+	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/optionrules"
+	"rolekey/tools/internal/sessionkey"
 )
 
 // app is one run of a command.

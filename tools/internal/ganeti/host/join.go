@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync"
 
-	"rolekey/internal/strictoml"
+	"rolekey/internal/input/strictoml"
 )
 
 var sshTable = sync.OnceValue(func() *regexp.Regexp {

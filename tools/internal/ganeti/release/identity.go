@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/internal/pubkeys"
+	"rolekey/internal/input/pubkeys"
 )
 
 // maxIdentitySize is far above the size of any private key.

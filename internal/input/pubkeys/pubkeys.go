@@ -1,0 +1,156 @@
+// Package pubkeys reads the public SSH keys that people give to Rolekey, and decides whether
+// an argument is a key or the name of a file.
+//
+// A text is used whole or refused with the cause. The package does not judge whether a key is
+// strong enough or fits a purpose; its callers do. Errors never quote a text that could be a
+// secret. All functions may be called concurrently.
+package pubkeys
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"golang.org/x/crypto/ssh"
+
+	"rolekey/internal/input/usertext"
+)
+
+// Key is a public SSH key in a text. It is never a certificate.
+type Key struct {
+	Public  ssh.PublicKey
+	Comment string   // nobody has checked it
+	Options []string // what stands before the key, as in authorized_keys
+	Line    int      // where it begins, from 1
+}
+
+// String returns the key as in a .pub file, without options and comment.
+func (k Key) String() string {
+	return k.Public.Type() + " " + base64.StdEncoding.EncodeToString(k.Public.Marshal())
+}
+
+// LineError says which line of a text is refused.
+type LineError struct {
+	Line int // from 1
+	Err  error
+}
+
+func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e.Err) }
+
+func (e *LineError) Unwrap() error { return e.Err }
+
+// Parse returns all keys in a text, at least one. It reads .pub files, authorized_keys files
+// and the format of RFC 4716, which PuTTY saves, in the encodings of [usertext.Decode].
+func Parse(text []byte) ([]Key, error) {
+	decoded, err := usertext.Decode(text)
+	if IsPrivate(text) || IsPrivate(decoded) {
+		return nil, ErrPrivate
+	}
+	if err != nil {
+		return nil, err
+	}
+	var keys []Key
+	for lines := splitLines(decoded); len(lines) > 0; {
+		key, used, err := parseNext(lines)
+		if err != nil {
+			return nil, &LineError{Line: lines[0].number, Err: err}
+		}
+		key.Line = lines[0].number
+		keys, lines = append(keys, key), lines[used:]
+	}
+	if len(keys) == 0 {
+		return nil, ErrEmpty
+	}
+	return keys, nil
+}
+
+// ParseOne is [Parse] for a text that must hold exactly one key.
+func ParseOne(text []byte) (Key, error) {
+	keys, err := Parse(text)
+	if err != nil {
+		return Key{}, err
+	}
+	if len(keys) > 1 {
+		return Key{}, fmt.Errorf("the text holds %w: give one", ErrSeveral)
+	}
+	return keys[0], nil
+}
+
+// line is a line that is neither empty nor a comment.
+type line struct {
+	number int
+	text   string
+}
+
+func splitLines(text []byte) (lines []line) {
+	for n, s := range usertext.Lines([]byte(strings.Map(normalizeRune, string(text)))) {
+		lines = append(lines, line{n, s})
+	}
+	return lines
+}
+
+// normalizeRune undoes what web pages and mail programs do to blanks.
+func normalizeRune(r rune) rune {
+	switch {
+	case unicode.Is(unicode.Zs, r):
+		return ' '
+	case unicode.Is(unicode.Cf, r):
+		return -1
+	}
+	return r
+}
+
+// parseNext reads the key that begins in the first line, and returns how many lines it has.
+func parseNext(lines []line) (key Key, used int, err error) {
+	if lines[0].text == rfc4716Begin {
+		return parseRFC4716(lines)
+	}
+	key, err = parseLine(lines[0].text)
+	if errors.Is(err, ErrNoKey) && isFolded(lines) {
+		err = ErrFolded
+	}
+	return key, 1, err
+}
+
+// parseLine reads "[options] type base64 [comment]", or the base64 alone as --json prints it.
+func parseLine(text string) (Key, error) {
+	text = trimQuotes(text)
+	if blob, err := base64.StdEncoding.DecodeString(text); err == nil && readType(blob) != "" {
+		public, err := parseBlob(blob)
+		return Key{Public: public}, err
+	}
+	public, comment, options, _, err := ssh.ParseAuthorizedKey([]byte(rsaAlgorithm().ReplaceAllString(text, "${1}ssh-rsa$2")))
+	if err != nil {
+		return Key{}, explainLine(text)
+	}
+	if containsKey(comment) || containsKey(strings.Join(options, ",")) {
+		return Key{}, errSeveralInLine
+	}
+	if _, ok := public.(*ssh.Certificate); ok {
+		return Key{}, ErrCertificate
+	}
+	return Key{Public: public, Comment: comment, Options: options}, nil
+}
+
+// trimQuotes removes the quotes around a line that was copied from a command or from JSON.
+func trimQuotes(text string) string {
+	isQuote := func(r rune) bool { return r == '`' || unicode.Is(unicode.Quotation_Mark, r) }
+	if strings.IndexFunc(text, isQuote) != 0 {
+		return text
+	}
+	return strings.TrimSpace(strings.TrimFunc(strings.TrimSuffix(text, ","), isQuote))
+}
+
+// parseBlob reads a key in the wire format of SSH.
+func parseBlob(blob []byte) (ssh.PublicKey, error) {
+	if err := checkType(readType(blob)); err != nil {
+		return nil, err
+	}
+	public, err := ssh.ParsePublicKey(blob)
+	if err != nil {
+		return nil, errDamaged
+	}
+	return public, nil
+}

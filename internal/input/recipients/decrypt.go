@@ -1,0 +1,83 @@
+package recipients
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"filippo.io/age"
+	"filippo.io/age/armor"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/usertext"
+)
+
+// ErrOtherIdentity says that a file is encrypted to another key than the given one.
+var ErrOtherIdentity = errors.New("it is encrypted to another key than this identity")
+
+const (
+	ageHeader = "age-encryption.org/"
+	maxSealed = 1 << 20
+)
+
+// Decrypt returns the secret in a file that Encrypt made for an age or ssh key. See
+// [Identities] for the identity file and the passphrase. If the file is for another key,
+// the error is ErrOtherIdentity.
+func Decrypt(sealed, identityFile []byte, passphrase func() ([]byte, error)) (cluster.Secret, error) {
+	ids, err := Identities(identityFile, passphrase)
+	if err != nil {
+		return cluster.Secret{}, err
+	}
+	plain, err := Open(sealed, ids...)
+	if err != nil {
+		return cluster.Secret{}, fmt.Errorf("decrypt: %w", err)
+	}
+	return cluster.NewSecret(plain), nil
+}
+
+// IsAge reports whether a file is encrypted with age.
+func IsAge(file []byte) bool {
+	return bytes.HasPrefix(file, []byte(ageHeader)) || containsText(file, armor.Header)
+}
+
+// IsPGPMessage reports whether a file is an armored OpenPGP message.
+func IsPGPMessage(file []byte) bool { return containsText(file, "-----BEGIN "+pgpMessage) }
+
+// containsText reports whether a text file in any encoding contains a mark.
+func containsText(file []byte, mark string) bool {
+	text, _ := usertext.Decode(file) // other files contain nothing
+	defer clear(text)
+	return bytes.Contains(text, []byte(mark))
+}
+
+// Open decrypts a small file of age, in its binary or armored form.
+func Open(sealed []byte, ids ...age.Identity) ([]byte, error) {
+	if len(sealed) > maxSealed {
+		return nil, fmt.Errorf("it is larger than %d bytes", maxSealed)
+	}
+	var in io.Reader = bytes.NewReader(sealed)
+	if !bytes.HasPrefix(sealed, []byte(ageHeader)) {
+		text, err := usertext.Decode(sealed)
+		if err != nil {
+			return nil, err
+		}
+		text = usertext.Trim(text)
+		switch {
+		case bytes.Contains(text, []byte(pgpHeader)):
+			return nil, errors.New("it is encrypted to an OpenPGP key: decrypt it with gpg -d")
+		case !bytes.Contains(text, []byte(armor.Header)):
+			return nil, errors.New("this is no file that was encrypted with age")
+		}
+		in = armor.NewReader(bytes.NewReader(text))
+	}
+	plain, err := age.Decrypt(in, ids...)
+	if other := (*age.NoIdentityMatchError)(nil); errors.As(err, &other) {
+		return nil, fmt.Errorf("%w (it is for: %s)", ErrOtherIdentity, strings.Join(other.StanzaTypes, ", "))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(plain)
+}

@@ -1,0 +1,42 @@
+package recipients
+
+import (
+	"bytes"
+	"crypto/x509"
+	"regexp"
+	"sync"
+
+	"github.com/ProtonMail/go-crypto/openpgp/packet"
+
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/usertext"
+)
+
+// ageLikeName matches a name that begins like an age identity, and is too short for one.
+var ageLikeName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)age-secret-key-[\w-]{0,32}([^\w-]|$)`) })
+
+// HoldsPrivateKey reports whether data has a private key: as text in any encoding that package
+// usertext reads, in DER, or as OpenPGP packets.
+func HoldsPrivateKey(data []byte) bool {
+	text, err := usertext.Decode(data)
+	if err != nil {
+		text = data
+	}
+	return pubkeys.IsPrivate(ageLikeName().ReplaceAll(text, []byte(" "))) || isPrivateDER(data) || isPrivatePGP(data)
+}
+
+func isPrivateDER(data []byte) bool {
+	_, errPKCS8 := x509.ParsePKCS8PrivateKey(data)
+	_, errPKCS1 := x509.ParsePKCS1PrivateKey(data)
+	_, errEC := x509.ParseECPrivateKey(data)
+	return errPKCS8 == nil || errPKCS1 == nil || errEC == nil
+}
+
+func isPrivatePGP(data []byte) bool {
+	if !isBinaryPGP(string(data)) {
+		return false
+	}
+	first, err := guard(func() (packet.Packet, error) { return packet.Read(bytes.NewReader(data)) })
+	_, private := first.(*packet.PrivateKey)
+	return private && err == nil
+}

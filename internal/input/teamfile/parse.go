@@ -1,0 +1,191 @@
+package teamfile
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/BurntSushi/toml"
+
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/strictoml"
+	"rolekey/internal/input/usertext"
+	"rolekey/internal/safetext"
+)
+
+// maxUnread is the number of wrong tables after which no more are read. Each error costs a search for its line.
+const maxUnread = 20
+
+// File is a parsed file. Its form is right, unless it is that of a PartialError.
+type File struct {
+	People []Person // in the order of the text; at least one
+	Unread []string // people whose tables have an error
+
+	path  string
+	lines []string
+	doc   *strictoml.Document
+}
+
+// PartialError is the error of a file of which it is known whom it lists.
+type PartialError struct {
+	error
+	File *File // only for ListLosses
+}
+
+// Unwrap returns the cause for errors.Is.
+func (e *PartialError) Unwrap() error { return e.error }
+
+// Parse reads text, the content of the file at path, in any form that package usertext accepts.
+// Errors begin with the path and the line. They never quote a private key.
+func Parse(path string, text []byte) (*File, error) {
+	decoded, err := usertext.Decode(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	f := &File{path: path, lines: strings.Split(string(decoded), "\n")}
+	var private error
+	if i := slices.IndexFunc(f.lines, func(l string) bool { return pubkeys.IsPrivate([]byte(l)) }); i >= 0 {
+		private = fmt.Errorf("%s:%d: %w. Give the public key, and make a new pair if others may have seen this file", path, i+1, pubkeys.ErrPrivate)
+	}
+	if f.doc, err = strictoml.Parse(path, string(decoded)); err != nil {
+		return nil, cmp.Or(private, err)
+	}
+	err = cmp.Or(private, f.readPeople())
+	switch {
+	case err == nil:
+		return f, nil
+	case len(f.People) == 0 || slices.ContainsFunc(f.doc.Keys, f.mayHidePerson):
+		return nil, err
+	}
+	return nil, &PartialError{err, f}
+}
+
+// readPeople reads all tables that it can, and returns the first error.
+func (f *File) readPeople() (first error) {
+	seen, unread := map[string]bool{}, map[string]bool{}
+	for _, key := range f.doc.Keys {
+		err := f.checkKey(key)
+		if err != nil && first == nil {
+			first = errors.New(safetext.Line(fmt.Sprintf("%s: %v", f.nameLine(f.doc.Line(key...)), err)))
+		}
+		if len(key) < 2 || key[0] != table {
+			continue
+		}
+		if unread[key[1]] = unread[key[1]] || err != nil; !seen[key[1]] {
+			seen[key[1]], f.People = true, append(f.People, Person{Name: key[1]})
+		}
+	}
+	if len(f.People) == 0 {
+		return cmp.Or(first, fmt.Errorf("%s: the file lists nobody: want a table [admin.NAME] for each person", f.path))
+	}
+	for i := range f.People {
+		p := &f.People[i]
+		err := first
+		if !unread[p.Name] && len(f.Unread) < maxUnread {
+			err = f.readPerson(p)
+		}
+		if first = cmp.Or(first, err); err != nil {
+			f.Unread = append(f.Unread, p.Name)
+		}
+	}
+	return first
+}
+
+// mayHidePerson reports whether a key may belong to a person whose table has a wrong heading, or none.
+func (f *File) mayHidePerson(key []string) bool {
+	switch f.doc.Value(key...).(type) {
+	case map[string]any, []map[string]any:
+		return f.checkKey(key) != nil
+	}
+	if key[0] == table {
+		return len(key) != 3
+	}
+	return len(key) > 1 || slices.Contains(Fields, key[0])
+}
+
+// checkKey refuses a key that the file cannot have.
+func (f *File) checkKey(key toml.Key) error {
+	isTable := func(depth int) bool {
+		_, ok := f.doc.Value(key[:min(depth, len(key))]...).(map[string]any)
+		return ok
+	}
+	switch {
+	case key[0] != table:
+		return fmt.Errorf("unknown key %.80q: want a table [admin.NAME] for each person", key.String())
+	case !isTable(1) || !isTable(2):
+		return fmt.Errorf("%.80s is no table: want [admin.NAME], in single brackets", key)
+	case len(key) < 3 || slices.Contains(Fields, key[2]):
+		return nil
+	case isTable(3):
+		return fmt.Errorf("unknown table %.80s: a name with a dot needs quotes, as in [admin.%.80q]", key, key[1]+"."+key[2])
+	}
+	return fmt.Errorf("unknown key %.80q: a person has %s", key.String(), strings.Join(Fields, ", "))
+}
+
+// refuse returns an error about a place.
+func (f *File) refuse(at Place, err error) error {
+	return fmt.Errorf("%s: %s: %w", f.nameLine(f.findLine(at)), safetext.Line(at.String()), err)
+}
+
+// Locate returns the path and the line of the place with which an error of the master begins, or
+// only the path.
+func (f *File) Locate(message string) string {
+	for _, p := range f.People {
+		for _, at := range listPlaces(p) {
+			if strings.HasPrefix(message, at.String()+": ") {
+				return f.nameLine(f.findLine(at))
+			}
+		}
+	}
+	return f.path
+}
+
+func listPlaces(p Person) []Place {
+	places := []Place{{Name: p.Name}}
+	for _, field := range Fields {
+		places = append(places, Place{Name: p.Name, Field: field})
+	}
+	for i := range p.Keys {
+		places = append(places, Place{p.Name, FieldKeys, i + 1})
+	}
+	return places
+}
+
+func (f *File) nameLine(line int) string {
+	if line == 0 {
+		return f.path
+	}
+	return fmt.Sprintf("%s:%d", f.path, line)
+}
+
+// findLine returns the line of a place. The parser knows only the lines of keys, so an item of a
+// list is looked up in the text from there on.
+func (f *File) findLine(at Place) int {
+	line := f.doc.Line(at.listKey()...)
+	if line == 0 {
+		return f.doc.Line(table, at.Name)
+	}
+	list, _ := f.doc.Value(at.listKey()...).([]any)
+	found := line
+	for n, item := range list[:min(at.Item, len(list))] {
+		text, _ := item.(string)
+		has := func(l string) bool { return !strings.HasPrefix(strings.TrimSpace(l), "#") && isQuoted(l, text) }
+		from := found - 1
+		if n > 0 && list[n-1] == any(text) && found < len(f.lines) && has(f.lines[found]) { // the same item in two lines
+			from++
+		}
+		i := slices.IndexFunc(f.lines[min(from, len(f.lines)):], has)
+		if i < 0 {
+			return line
+		}
+		found = from + i + 1
+	}
+	return found
+}
+
+// isQuoted reports whether a line has a text as a whole string.
+func isQuoted(line, text string) bool {
+	return strings.Contains(line, quoteText(text)) || strings.Contains(line, "'"+text+"'")
+}

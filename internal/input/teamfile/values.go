@@ -1,0 +1,155 @@
+package teamfile
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/recipients"
+	"rolekey/internal/input/usertext"
+)
+
+// lastYear is the last year that a cluster can store.
+const lastYear = 2199
+
+// earliestEnd stands for all earlier times, which a cluster cannot store.
+var earliestEnd = time.Date(2000, 1, 2, 0, 0, 0, 0, time.UTC)
+
+var (
+	errList = errors.New(`want a list of texts in quotes: ["…"]`)
+	errTime = errors.New("want a date such as 2027-03-01, or a time such as 2027-03-01T18:00:00+01:00")
+)
+
+func (f *File) readPerson(p *Person) (err error) {
+	if p.Keys, err = f.readKeys(p.Name); err != nil {
+		return err
+	}
+	if p.On, err = f.readLimit(Place{Name: p.Name, Field: FieldOn}, "all nodes"); err != nil {
+		return err
+	}
+	if p.From, err = f.readLimit(Place{Name: p.Name, Field: FieldFrom}, "logins from anywhere"); err != nil {
+		return err
+	}
+	if p.Recipient, err = readValue(f, Place{Name: p.Name, Field: FieldRecipient}, parseRecipient); err != nil {
+		return err
+	}
+	p.Until, err = readValue(f, Place{Name: p.Name, Field: FieldUntil}, parseUntil)
+	return err
+}
+
+// readValue returns the value at a place; the zero value if there is none.
+func readValue[T any](f *File, at Place, parse func(any) (T, error)) (v T, err error) {
+	if raw := f.doc.Value(at.listKey()...); raw != nil {
+		if v, err = parse(raw); err != nil {
+			return v, f.refuse(at, err)
+		}
+	}
+	return v, nil
+}
+
+func parseList(raw any) ([]string, error) {
+	items, ok := raw.([]any)
+	list := make([]string, len(items))
+	for i := 0; ok && i < len(items); i++ {
+		list[i], ok = items[i].(string)
+	}
+	if !ok {
+		return nil, errList
+	}
+	return list, nil
+}
+
+// readLimit refuses an empty list, which could mean no limit as well as no access.
+func (f *File) readLimit(at Place, unlimited string) ([]string, error) {
+	list, err := readValue(f, at, parseList)
+	if list != nil && len(list) == 0 {
+		return nil, f.refuse(at, fmt.Errorf("the list is empty: name at least one entry, or leave %s out for %s", at.Field, unlimited))
+	}
+	for i, text := range list {
+		list[i] = strings.TrimSpace(text)
+	}
+	return list, err
+}
+
+func (f *File) readKeys(name string) (keys []Key, err error) {
+	lines, err := readValue(f, Place{Name: name, Field: FieldKeys}, parseList)
+	for i, line := range lines {
+		key, err := parseKey(line)
+		if err != nil {
+			return nil, f.refuse(Place{name, FieldKeys, i + 1}, err)
+		}
+		keys = append(keys, key)
+	}
+	return keys, err
+}
+
+func parseKey(text string) (Key, error) {
+	k, err := pubkeys.ParseOne([]byte(text))
+	if inner, ok := errors.AsType[*pubkeys.LineError](err); ok {
+		err = inner.Err // its line is not that of the file
+	}
+	if err != nil {
+		return Key{}, err
+	}
+	options, err := k.ParseOptions()
+	return Key{cluster.SSHKey{Type: k.Public.Type(), Blob: k.Public.Marshal()}, options, k.Comment}, err
+}
+
+func parseRecipient(raw any) (string, error) {
+	text, ok := raw.(string)
+	if !ok {
+		return "", errors.New("want one public key in quotes")
+	}
+	key, err := recipients.Parse(text)
+	return key.Text, err
+}
+
+// parseUntil reads a time. One without an offset is in UTC.
+func parseUntil(raw any) (t time.Time, err error) {
+	switch v := raw.(type) {
+	case time.Time:
+		t, err = convertTime(v)
+	case string:
+		if v == "never" {
+			return time.Time{}, nil
+		}
+		t, err = parseTimeText(v)
+	default:
+		err = errTime
+	}
+	switch {
+	case err != nil:
+		return time.Time{}, err
+	case t.UTC().Year() > lastYear:
+		return time.Time{}, fmt.Errorf("want a time before the year %d, or leave %s out", lastYear+1, FieldUntil)
+	case t.Before(earliestEnd):
+		return earliestEnd, nil
+	}
+	return t.UTC().Truncate(time.Millisecond), nil
+}
+
+// convertTime undoes that the parser puts a time without an offset into this machine's zone. The
+// name of its location tells the kind of the value.
+func convertTime(t time.Time) (time.Time, error) {
+	switch t.Location().String() {
+	case "time-local":
+		return t, errTime
+	case "date-local", "datetime-local":
+		return time.Date(t.Year(), t.Month(), t.Day(), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), time.UTC), nil
+	}
+	return t, nil
+}
+
+func parseTimeText(text string) (time.Time, error) {
+	t, err := usertext.ParseTime(text, time.UTC)
+	if err == nil {
+		return t, nil
+	}
+	if _, err := usertext.ParseDuration(text); err == nil {
+		return t, fmt.Errorf("a duration would mean a later time with every run: %w", errTime)
+	}
+	return t, errTime
+}
