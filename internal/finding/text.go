@@ -1,0 +1,144 @@
+package finding
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"rolekey/internal/safetext"
+)
+
+// Reader describes who reads findings, so that commands can be pasted where they are displayed.
+type Reader struct {
+	// Node is the name of the reader's machine. Commands for other nodes are wrapped in ssh.
+	Node string
+	// Options are those with which the reader's commands reach the cluster, such as --via HOST.
+	Options []string
+	// FormatTime formats an expiry; nil: RFC 3339 in UTC.
+	FormatTime func(time.Time) string
+}
+
+// Summarize returns the subjects and the cause as one line. Every display begins with these words.
+func (f Finding) Summarize() string {
+	var parts []string
+	for _, kind := range f.listKinds() {
+		parts = append(parts, nameSubjects(kind, f.ListNames(kind)))
+	}
+	if f.Omitted > 0 {
+		parts = append(parts, fmt.Sprintf("%d others", f.Omitted))
+	}
+	if len(parts) == 0 {
+		return safetext.Line(f.Text)
+	}
+	return safetext.Line(strings.Join(parts, "; ") + ": " + f.Text)
+}
+
+func nameSubjects(kind Kind, names []string) string {
+	plural := cmp.Or(map[Kind]string{KindPerson: "people", KindAuthority: "authorities"}[kind], string(kind)+"s")
+	switch {
+	case len(names) > MaxNamed:
+		return fmt.Sprintf("%d %s (%s, ...)", len(names), plural, strings.Join(names[:MaxNamed], ", "))
+	case kind == KindNode:
+		return strings.Join(names, ", ")
+	case len(names) == 1:
+		return string(kind) + " " + names[0]
+	}
+	return plural + " " + strings.Join(names, ", ")
+}
+
+// ListDetails returns the first details of the subjects, one line for each. Subjects with the same
+// detail share a line, which names them unless it holds for all subjects of their kind.
+func (f Finding) ListDetails() (lines []string) {
+	names := map[Subject][]string{}
+	var details []Subject
+	for _, s := range f.Subjects {
+		if d := (Subject{Kind: s.Kind, Detail: s.Detail}); d.Detail != "" {
+			details, names[d] = append(details, d), append(names[d], s.Name)
+		}
+	}
+	details = dropDuplicates(details)
+	for _, d := range details[:min(len(details), MaxNamed)] {
+		line := d.Detail
+		if len(names[d]) < len(f.ListNames(d.Kind)) {
+			line = nameSubjects(d.Kind, names[d]) + ": " + line
+		}
+		lines = append(lines, safetext.Line(line))
+	}
+	if more := len(details) - MaxNamed; more > 0 {
+		lines = append(lines, fmt.Sprintf("and %d more", more))
+	}
+	return lines
+}
+
+// FormatLines returns a finding as lines without control characters. Each command has a line of its
+// own.
+func (r Reader) FormatLines(f Finding) []string {
+	label := [...]string{"NOTICE", "NOTICE", "UNKNOWN", "WARNING", "ERROR"}[f.Severity.Rank()]
+	lines := []string{label + ": " + f.Summarize()}
+	for _, detail := range f.ListDetails() {
+		lines = append(lines, "  - "+detail) // a node's words must not look like a command
+	}
+	if f.Until != nil {
+		lines = append(lines, "  This ends by "+r.formatExpiry(*f.Until)+".")
+	}
+	return append(lines, r.FormatRemedies(f.Remedies)...)
+}
+
+func (r Reader) formatExpiry(t time.Time) string {
+	if r.FormatTime == nil {
+		return t.UTC().Format(time.RFC3339)
+	}
+	return r.FormatTime(t)
+}
+
+// FormatRemedies returns indented lines. Commands that follow each other share an equal heading.
+func (r Reader) FormatRemedies(remedies []Remedy) (lines []string) {
+	previous := ""
+	for _, remedy := range remedies {
+		heading := remedy.FormatHeading()
+		if heading != previous {
+			lines, previous = append(lines, "  "+heading), heading
+		}
+		if remedy.Command != "" {
+			lines = append(lines, "    "+r.FormatCommand(remedy))
+		}
+	}
+	return lines
+}
+
+// FormatHeading returns the line above a remedy's command, or its advice as a sentence.
+func (r Remedy) FormatHeading() string {
+	if r.Command != "" {
+		if r.Where == Node { // the command names it
+			r.Node = ""
+		}
+		return safetext.Line(capitalizeText(cmp.Or(r.DescribeUse(), "run")) + ":")
+	}
+	return safetext.Line(capitalizeText(cmp.Or(r.DescribeUse(), "advice")) + ": " + r.Advice + ".")
+}
+
+// FormatCommand returns the command of a remedy in the form that works on the reader's machine.
+func (r Reader) FormatCommand(remedy Remedy) string {
+	command := remedy.Command
+	switch {
+	case command == "":
+	case remedy.Where == Node && remedy.Node != "" && remedy.Node != r.Node:
+		if strings.ContainsFunc(command, func(c rune) bool { return c != ' ' && needsQuotes(c) }) {
+			command = QuoteWord(command)
+		}
+		command = "ssh " + QuoteWord("root@"+remedy.Node) + " " + command
+	case remedy.Where == Cluster:
+		for _, option := range r.Options {
+			command += " " + QuoteWord(option)
+		}
+	}
+	return safetext.Line(command)
+}
+
+func capitalizeText(text string) string {
+	first, size := utf8.DecodeRuneInString(text)
+	return string(unicode.ToUpper(first)) + text[size:]
+}
