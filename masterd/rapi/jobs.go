@@ -96,6 +96,7 @@ func jobObject(j *state.Job) wire.Job {
 		JobHead: jobHead(j), OpLog: [][]wire.LogEntry{}, OpResult: j.OpResult, Progress: []wire.Progress{},
 		Unreachable: []wire.Unreachable{}, Remaining: j.ListRemaining(),
 	}
+	out.Findings, _ = j.ListFindings()
 	for _, op := range j.Log {
 		out.OpLog = append(out.OpLog, logEntries(op, -1))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 )
 
 var null = json.RawMessage("null")
@@ -29,6 +30,9 @@ func (c *JobSubmit) apply(d *draft) error {
 		Log:      slices.Repeat([][]LogEntry{{}}, len(c.Ops)),
 		Received: d.now, Actor: d.actor, Person: c.Person, RequestID: d.requestID, Step: c.Step, Data: c.Data,
 		Progress: []Progress{}, Unreachable: []Unreachable{},
+	}
+	if d.FeatureLevel >= LevelFindings {
+		j.Findings = finding.List{}
 	}
 	d.NextJob++
 	d.putJob(j)
@@ -80,6 +84,9 @@ func (d *draft) linkJob(u *JobUpdate) error {
 	d.remote = d.remote || old.remote()
 	j := *old
 	if err := u.storeRemaining(&j, d); err != nil {
+		return err
+	}
+	if err := u.storeFindings(&j, d); err != nil {
 		return err
 	}
 	u.moveTo(&j, d)

@@ -6,6 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/pki"
@@ -312,6 +313,7 @@ type JobUpdate struct {
 	Step        *string           `json:"step,omitempty"`
 	Data        json.RawMessage   `json:"data,omitempty"`
 	Remaining   remaining.List    `json:"remaining,omitempty"` // see SetRemaining
+	Findings    finding.List      `json:"findings,omitzero"`   // replaces those of the job; see SetFindings
 }
 
 // LogLine is a line to append to a job's log.

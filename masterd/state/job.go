@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 )
@@ -76,6 +77,11 @@ type Job struct {
 	Unreachable []Unreachable     `json:"unreachable"`
 	Error       string            `json:"error"`
 	Remaining   remaining.List    `json:"remaining,omitempty"` // from LevelVerbatim on; read it with ListRemaining
+
+	// Findings has what the job has found so far. It is nil if the job was submitted below
+	// LevelFindings. FindingsFinal says that they were stored with the job's end. See ListFindings.
+	Findings      finding.List `json:"findings,omitzero"`
+	FindingsFinal bool         `json:"findings_final,omitempty"`
 }
 
 // LogEntry is a line in an opcode's log. Serial numbers are unique in the job.

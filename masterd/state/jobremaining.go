@@ -45,6 +45,9 @@ func (j *Job) ListRemaining() remaining.List {
 }
 
 func (u *JobUpdate) level() int {
+	if u.Findings != nil {
+		return LevelFindings
+	}
 	if len(u.Remaining) > 0 {
 		return LevelVerbatim
 	}

@@ -55,6 +55,9 @@ const LevelServices = 7
 // whoever had the key.
 const LevelKeyLimits = 8
 
+// LevelFindings is the level from which jobs store findings.
+const LevelFindings = 8
+
 // LevelHookTags is the level from which hooks receive the tags.
 const LevelHookTags = 4
 

@@ -36,7 +36,7 @@ func Archivable(s *state.State, now time.Time) (ids []int64) {
 // measureJob estimates how many bytes a job takes.
 func measureJob(j *state.Job) int {
 	const overhead = 100 // bytes of an entry without its text
-	size := overhead + len(j.Data) + len(j.Error)
+	size := overhead + len(j.Data) + len(j.Error) + MeasureJSON(j.Findings)
 	for i := range j.Ops {
 		size += len(j.Ops[i]) + len(j.OpResult[i]) + len(j.Summary[i])
 		for _, l := range j.Log[i] {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/task"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -86,7 +87,7 @@ func (r *Run) CancelOvertaken(ctx context.Context) error {
 
 // cancelAll cancels jobs at the same time, so that a full queue does not delay the revocation.
 func (r *Run) cancelAll(ctx context.Context, list []cancellation) error {
-	line := state.LogLine{Text: formatCanceledBy(r.Job.ID)}
+	line := state.LogLine{Text: legacy.FormatCanceledBy(r.Job.ID)}
 	errs := task.Map(list, task.Unlimited, func(c cancellation) error {
 		u := state.JobUpdate{ID: c.job.ID, Status: state.JobCanceled, Log: []state.LogLine{line}}
 		if _, err := r.Change(ctx, state.KindJobUpdate, u); !isTooLate(err) {
@@ -95,10 +96,6 @@ func (r *Run) cancelAll(ctx context.Context, list []cancellation) error {
 		return nil
 	})
 	return errors.Join(errs...)
-}
-
-func formatCanceledBy(revocation int64) string {
-	return fmt.Sprintf(" - WARNING: Job %d, a revocation by root on the master, has canceled this job", revocation)
 }
 
 // ListCanceled returns the IDs of the jobs that this one has canceled, or would in a dry run. It
@@ -111,7 +108,7 @@ func (r *Run) ListCanceled() (texts []string) {
 			ids = append(ids, c.job.ID)
 		}
 	}
-	line := formatCanceledBy(r.Job.ID)
+	line := legacy.FormatCanceledBy(r.Job.ID)
 	isLine := func(e state.LogEntry) bool { return e.Text == line }
 	for id, j := range s.Jobs {
 		if j.Status == state.JobCanceled && slices.ContainsFunc(slices.Concat(j.Log...), isLine) {

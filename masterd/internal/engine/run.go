@@ -31,6 +31,7 @@ type Run struct {
 	Preview    remaining.List   // the access that would remain after a dry run
 
 	operationState
+	reportState
 
 	table  *Table
 	warned []string // lines that LogOnce has written
@@ -63,6 +64,7 @@ func (r *Run) runOperations(ctx context.Context) error {
 	for len(r.Update.OpResult) < len(r.Job.Ops) {
 		r.Update.OpResult = append(r.Update.OpResult, json.RawMessage("null"))
 	}
+	r.restoreFindings()
 	if err := r.checkSubmitter(); err != nil {
 		return err
 	}
@@ -144,6 +146,7 @@ func (r *Run) recordEnd(ctx context.Context, err error) error {
 			r.Update.OpStatus[i] = state.JobError
 		}
 	}
+	r.addOpenResults()
 	ferr := r.FlushLog(ctx)
 	if ferr == nil || isLeadershipLost(ferr) || ctx.Err() != nil {
 		return ferr

@@ -20,6 +20,13 @@ const (
 	maxUnreachable = 128 << 10
 )
 
+// Findings get the room that the other members leave of maxUpdate. Until the job ends, they share
+// the entry with a command, and get less.
+const (
+	maxUpdate          = maxLog + maxProgress + maxUnreachable
+	maxInterimFindings = 32 << 10
+)
+
 // BuildUpdate returns the update to commit, cut to the size that fits.
 func (r *Run) BuildUpdate() state.JobUpdate {
 	r.Update.Log = keepNewestLines(r.Update.Log)
@@ -33,6 +40,11 @@ func (r *Run) BuildUpdate() state.JobUpdate {
 			}
 		}
 		u.Unreachable = &short
+	}
+	if room := maxUpdate - MeasureJSON(u); u.Status.Ended() {
+		u.SetFindings(r.Job, r.listFinalFindings(), room)
+	} else if len(r.reports) > 0 {
+		u.SetFindings(r.Job, r.listInterimFindings(), min(room, maxInterimFindings))
 	}
 	return u
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
@@ -56,19 +59,31 @@ func (r *Run) ReportSpread(s Spread) {
 	if r.AdjustSpread != nil {
 		s = r.AdjustSpread(s)
 	}
-	text := fmt.Sprintf("effective on %d of %d nodes", s.Done, s.All) + describeOffline(r.State())
+	text := legacy.FormatSpread(s.Done, s.All) + describeOffline(r.State())
 	for _, u := range s.Unreachable {
-		how := "unreachable"
-		switch {
-		case u.Code != "":
-			how = "refuses: " + u.Answer + " (" + u.Code + ")"
-		case u.Answer != "":
-			how = "answers: " + u.Answer
-		}
-		text += fmt.Sprintf("; %s %s, RPC lease expires %s, sshd expiry %s", u.Node, how, FormatExpiry(u.RPCUntil), FormatExpiry(u.SSHUntil))
+		text += legacy.FormatLateNode(u.Node, u.Code, u.Answer, describeBounds(u))
 	}
 	r.Update.Progress = append(r.Update.Progress, safetext.Shorten(text, state.MaxLogText))
 	r.recordUnreachable(s)
+}
+
+func describeBounds(u state.Unreachable) string {
+	return fmt.Sprintf("RPC lease expires %s, sshd expiry %s", FormatExpiry(u.RPCUntil), FormatExpiry(u.SSHUntil))
+}
+
+// describeUnconfirmed returns the finding for a node that does not follow the newest map.
+func describeUnconfirmed(u state.Unreachable) finding.Finding {
+	detail := cmp.Or(u.Answer, "it does not answer") + "; " + describeBounds(u)
+	if u.GrantsUntil != nil {
+		detail += "; its certificates for services expire at " + FormatExpiry(u.GrantsUntil)
+	}
+	f := finding.Finding{Code: "node-unconfirmed", Severity: finding.Warning, Subjects: finding.AboutNode(u.Node, detail), Text: "the change is not yet in force"}
+	if u.Answer == "" {
+		f.Remedies = []finding.Remedy{
+			finding.RunInCluster("gnt-node modify --offline=yes " + finding.QuoteWord(u.Node)).WithCondition("if the machine is gone"),
+		}
+	}
+	return limitTexts(f)
 }
 
 // describeOffline names the nodes that a Spread does not count.

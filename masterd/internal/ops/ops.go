@@ -82,6 +82,9 @@ const (
 	ServicesFollow
 	// NamesIncomplete means that the result names the nodes on which a part is not done.
 	NamesIncomplete
+	// CompletesLater means that no finding which the operation reports makes it incomplete, because the
+	// master does the rest by itself. Nodes that have not confirmed the map still do.
+	CompletesLater
 	// FollowsChange means that the change is committed before the job is submitted.
 	FollowsChange
 	// RollsBack means that the job can be canceled after its commit.

@@ -3,8 +3,8 @@ package redact
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 
+	"rolekey/internal/finding/legacy"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -33,7 +33,11 @@ func (f Filter) HideInHead(j *state.Job) *state.Job {
 // HideInJob returns a copy of the job without what it says about people. Members that are not
 // copied here are not shown.
 func (f Filter) HideInJob(j *state.Job) *state.Job {
+	f = f.addPeople(j.Findings)
 	out := f.HideInHead(j)
+	if j.FindingsFinal {
+		out.Findings, out.FindingsFinal = f.hideInJobFindings(j), true
+	}
 	out.LogSerial, out.Remaining = j.LogSerial, j.ListRemaining().HidePeople()
 	out.OpResult, out.Unreachable = slices.Clone(j.OpResult), slices.Clone(j.Unreachable)
 	out.Log = make([][]state.LogEntry, len(j.Log))
@@ -84,13 +88,13 @@ func keepNodeResults(result json.RawMessage) json.RawMessage {
 // hideIncompletePeople hides the people whom a renewal names. The result stays incomplete.
 func hideIncompletePeople(result json.RawMessage) json.RawMessage {
 	isPerson := func(p [2]string) bool {
-		return p[0] == opcode.ResultIncomplete && strings.HasPrefix(p[1], opcode.IncompletePerson)
+		return p[0] == opcode.ResultIncomplete && legacy.IsIncompletePerson(p[1])
 	}
 	var pairs [][2]string
 	if json.Unmarshal(result, &pairs) != nil || !slices.ContainsFunc(pairs, isPerson) {
 		return result
 	}
-	return encode(append(slices.DeleteFunc(pairs, isPerson), [2]string{opcode.ResultIncomplete, opcode.IncompletePerson + Hidden}))
+	return encode(append(slices.DeleteFunc(pairs, isPerson), [2]string{opcode.ResultIncomplete, legacy.FormatIncompletePerson(Hidden)}))
 }
 
 func encode[T any](texts T) json.RawMessage {

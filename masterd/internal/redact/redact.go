@@ -4,12 +4,11 @@
 package redact
 
 import (
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"unicode"
 
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -49,28 +48,17 @@ func NewFilter(s *state.State) Filter {
 	return f
 }
 
-var (
-	// aboutPerson matches the forms in which lines name people, also those whom the state has
-	// forgotten: findings of verify, entries of remaining access, and remedies.
-	aboutPerson = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^\s*- [A-Z]+:( |[A-Z]+:)(administrator|person|rapi-user)[ :]|administrator '|` +
-			`SHA256:.*administrator|administrator.*SHA256:| of (person|rapi-user) |admin (remove|modify|confirm) |noded deny `)
-	})
-	// linePrefix matches the severity and the code of a line, by which programs count findings.
-	linePrefix = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*(- [A-Z]+:( |[A-Z0-9_-]+:)|remedy: )`) })
-)
-
 // HideInLine returns a line of a log or a report. Of one about a person it keeps only the
 // severity and the code.
 func (f Filter) HideInLine(text string) string {
-	if !aboutPerson().MatchString(text) && !f.namesPerson(text) {
+	if !f.isAboutPerson(text) {
 		return text
 	}
-	prefix := linePrefix().FindString(text)
-	if strings.HasSuffix(prefix, ":") { // the form of --error-codes has an object and its name
-		prefix += "administrator:None:"
-	}
-	return prefix + Hidden
+	return legacy.ReplaceLineText(text, Hidden)
+}
+
+func (f Filter) isAboutPerson(text string) bool {
+	return legacy.MentionsPerson(text) || f.namesPerson(text)
 }
 
 // namesPerson reports whether a name is a word of the text.

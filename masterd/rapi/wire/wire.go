@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 )
 
@@ -175,6 +176,10 @@ type Job struct {
 	Progress    []Progress        `json:"progress"`
 	Unreachable []Unreachable     `json:"unreachable"`
 	Remaining   remaining.List    `json:"remaining"` // of what the job took away, when it ended
+
+	// Findings has all that the job has found or left open. It is null until the job has ended, and
+	// for a job that stores none.
+	Findings finding.List `json:"findings"`
 }
 
 // Progress says how far a job has spread.
