@@ -8,7 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
@@ -75,10 +75,10 @@ func (d *Daemon) Cancel(ctx context.Context, id int64, actor, request string) er
 	if err != nil {
 		return err
 	}
-	if err := jobs.Cancelable(m.node.State(), id); err != nil {
+	if err := engine.Cancelable(m.node.State(), id); err != nil {
 		return err
 	}
-	_, err = m.Change(ctx, state.KindJobUpdate, jobs.CancelingUpdate(id), actor, request)
+	_, err = m.Change(ctx, state.KindJobUpdate, engine.CancelingUpdate(id), actor, request)
 	return err
 }
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/state"
 )
@@ -49,14 +49,14 @@ func (r *rootDrain) isSet(during *leader.Leader) bool {
 }
 
 // checkQueue returns why the queue refuses a job, or nil.
-func (m *candidate) checkQueue(ops []json.RawMessage, actor string) error {
+func (m *candidate) checkQueue(bodies []json.RawMessage, actor string) error {
 	s := m.node.State()
-	if state.IsSyncDemotion(actor, state.ParseRequests(ops)) {
+	if state.IsSyncDemotion(actor, state.ParseRequests(bodies)) {
 		return nil // whoever demotes the node in Ganeti cannot end a drain here
 	}
-	revokes := state.IsRootRevocation(actor, ops)
+	revokes := state.IsRootRevocation(actor, bodies)
 	byRoot := s.DrainedByRoot || s.FeatureLevel < state.LevelVerbatim && m.drain.isSet(m.office.holder())
-	if s.QueueDrained && !jobs.PassesDrain(ops) && (byRoot || !revokes) {
+	if s.QueueDrained && !ops.PassesDrain(bodies) && (byRoot || !revokes) {
 		return cluster.Errorf(cluster.CodeQueueDrained, "Job queue is drained, cannot submit").
 			WithHint("gnt-cluster queue undrain makes it take jobs again")
 	}

@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/rpc"
 )
 
@@ -29,7 +29,7 @@ func (m *candidate) followLock(ctx context.Context) error {
 	var doneTPM rpc.TPMStatus // the end of an enrollment changes the lock key, too
 	for {
 		changed, credential, done := m.node.Watch(), m.d.tpm.State().Status, m.lockFollowed.Load()
-		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(jobs.LockOrder(s), *done)) {
+		if s, err := m.known(); err == nil && (done == nil || credential != doneTPM || !reflect.DeepEqual(nodekeys.LockOrder(s), *done)) {
 			_ = task.Pause(ctx, lockRest) // lock says if ctx has ended
 			if o, err := m.lock(ctx); err == nil {
 				m.lockFollowed.Store(&o)
@@ -64,7 +64,7 @@ func (m *candidate) lock(ctx context.Context) (o rpc.LockOrder, err error) {
 	newest := func() (rpc.LockOrder, error) {
 		s, err := m.known()
 		if err == nil {
-			o = jobs.LockOrder(s)
+			o = nodekeys.LockOrder(s)
 		}
 		return o, err
 	}

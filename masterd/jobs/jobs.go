@@ -1,15 +1,14 @@
 // Package jobs runs the replicated jobs of the cluster on the elected master. A Runner belongs to
 // one term of one master; Run is called once.
 //
-// The package joins masterd/internal/engine, which has the queue and resumes jobs, with the
-// operations below masterd/internal/ops.
+// The package keeps a released API for other programs. Rolekey's own master uses
+// masterd/internal/engine and the operations below masterd/internal/ops directly.
 package jobs
 
 import (
 	"context"
 	"encoding/json"
 	"net/netip"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -18,11 +17,7 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/engine"
-	"rolekey/masterd/internal/ops/accessops"
-	"rolekey/masterd/internal/ops/clusterops"
-	"rolekey/masterd/internal/ops/grantops"
-	"rolekey/masterd/internal/ops/nodeops"
-	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/internal/jobtable"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
@@ -102,25 +97,6 @@ type AccessCloser interface {
 	Audit(e audit.Event)
 }
 
-// table joins the operations of all packages.
-var table = &engine.Table{
-	Operations: slices.Concat(nodeops.Operations, clusterops.Operations, accessops.Operations, rotateops.Operations, grantops.Operations),
-	Steps:      slices.Concat(nodeops.Steps, accessops.Steps, rotateops.Steps),
-
-	CheckOptions: rotateops.CheckNoRotate,
-	WarnOfCommand: func(r *engine.Run, command func() (kind string, body any)) {
-		grantops.WarnOfLostFiles(r, command)
-		accessops.WarnOfMapFormat(r, command)
-	},
-	Finish: []func(context.Context, *engine.Run, error) error{
-		func(ctx context.Context, r *engine.Run, failed error) error {
-			grantops.SettleGrants(ctx, r, failed)
-			return nil
-		},
-		accessops.RecordRemaining,
-	},
-}
-
 // Runner runs jobs.
 type Runner struct{ engine *engine.Runner }
 
@@ -131,7 +107,7 @@ func New(c Cluster, log *zap.Logger) *Runner {
 	if !ok {
 		full = adaptCluster(c, log)
 	}
-	return &Runner{engine.New(master{full, full}, table, log)}
+	return &Runner{engine.New(master{full, full}, jobtable.Table, log)}
 }
 
 // Run runs jobs until ctx ends, which is when leadership ends. An error means that this

@@ -7,6 +7,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/internal/ops/rotateops"
+	"rolekey/masterd/internal/required"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -42,14 +43,14 @@ func LockOrder(s *state.State) rpc.LockOrder {
 // AskKeys sends the order to a node, and also the shared SSH key if the node lacks it.
 // That key leaves this machine only encrypted to the node.
 func AskKeys(ctx context.Context, c keyMaker, s *state.State, n *state.Node, req rpc.KeyCreateRequest) (rpc.CandidateKeys, error) {
-	return nodekeys.AskKeys(ctx, keyNodes{c, assertOr[nodekeys.Prover](c, fallback{})}, s, n, req)
+	return nodekeys.AskKeys(ctx, keyNodes{c, assertOr[nodekeys.Prover](c, required.Missing{})}, s, n, req)
 }
 
 // Proved returns an error if a cluster locks its data, and a candidate does not prove that
 // its keys are unlocked. Such a candidate gets no other keys. What its noded says proves
 // nothing, because the key of noded is not locked: a thief of the disk can use it.
 func Proved(ctx context.Context, c any, s *state.State, n *state.Node) error {
-	return nodekeys.Proved(ctx, assertOr[nodekeys.Prover](c, fallback{}), s, n)
+	return nodekeys.Proved(ctx, assertOr[nodekeys.Prover](c, required.Missing{}), s, n)
 }
 
 // Remains returns an error if a node may still have keys after it was told to destroy

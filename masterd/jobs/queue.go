@@ -29,10 +29,7 @@ func Cancelable(s *state.State, id int64) error {
 // PassesDrain reports whether a drained queue accepts a job: one that changes nothing
 // and says that it wants this.
 func PassesDrain(bodies []json.RawMessage) bool {
-	return !slices.ContainsFunc(bodies, func(body json.RawMessage) bool {
-		op, err := ops.ClusterRedistConf.Decode(body)
-		return err != nil || opcode.ID(body) != ops.ClusterRedistConf.ID || !op.EvenIfDrained
-	})
+	return ops.PassesDrain(bodies)
 }
 
 // Renews reports whether a job renews keys or certificates.

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/jobtable"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -18,7 +19,7 @@ func TestEveryJobHasOnePlan(t *testing.T) {
 	for _, op := range ops.List() {
 		declared = append(declared, op.ID)
 	}
-	for _, op := range table.Operations {
+	for _, op := range jobtable.Table.Operations {
 		bound = append(bound, op.ID)
 	}
 	if slices.Sort(bound); !slices.Equal(declared, bound) {
@@ -30,8 +31,8 @@ func TestEveryJobHasOnePlan(t *testing.T) {
 func TestStoredStepsHaveCode(t *testing.T) {
 	for _, kind := range strings.Fields(`keys-install keys-destroy leave pool promote ssh-roll farewell lock relock close-access other-lines
 		renew-ca renew-certs renew-signing renew-gossip renew-authorities renew-rapi renew-due`) {
-		others := slices.DeleteFunc(slices.Clone(table.Steps), func(s engine.Step) bool { return string(s.Kind) == kind })
-		if n := len(table.Steps) - len(others); n != 1 {
+		others := slices.DeleteFunc(slices.Clone(jobtable.Table.Steps), func(s engine.Step) bool { return string(s.Kind) == kind })
+		if n := len(jobtable.Table.Steps) - len(others); n != 1 {
 			t.Errorf("the table has step %s %d times", kind, n)
 		}
 	}
@@ -62,7 +63,7 @@ func TestReleasedClusterSkipsNoWorkSilently(t *testing.T) {
 		t.Fatal(err)
 	}
 	j := w.job(id)
-	if w.State().Admin("bob") != nil || !strings.Contains(logOf(j), "it cannot be asked") || !strings.Contains(string(j.OpResult[0]), opcode.ResultIncomplete) {
+	if w.State().Admin("bob") != nil || !strings.Contains(logOf(j), "this daemon cannot make that call") || !strings.Contains(string(j.OpResult[0]), opcode.ResultIncomplete) {
 		t.Errorf("job is %s with %s; log %q", j.Status, j.OpResult[0], logOf(j))
 	}
 }

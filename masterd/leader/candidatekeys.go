@@ -11,7 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -96,7 +96,7 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 			l.queueRekey(ctx, n)
 		case err != nil:
 			l.cfg.Log.Debug("candidate keys are not confirmed", zap.String("node", string(n.Name)), zap.Error(err))
-		case keys.Installed == want && jobs.Proved(ctx, l.cfg.Nodes, st, n) != nil:
+		case keys.Installed == want && nodekeys.Proved(ctx, l.cfg.Nodes, st, n) != nil:
 			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, nil}) // its answer causes no job
 		case keys.Installed == want:
 			l.keyConfirmations.set(n.UUID, keyConfirmation{want, l.now(), n.Keys.SSH, keys.SSH})
@@ -107,7 +107,7 @@ func (l *Leader) ensureKeys(ctx context.Context) {
 func (l *Leader) askKeys(ctx context.Context, st *state.State, n *state.Node) (rpc.CandidateKeys, error) {
 	ctx, cancel := context.WithTimeout(ctx, ensureLimit)
 	defer cancel()
-	return jobs.AskKeys(ctx, l.cfg.Nodes, st, n, jobs.KeyRequest(st, n, n.Certs.Candidate))
+	return nodekeys.AskKeys(ctx, l.cfg.Nodes, st, n, nodekeys.KeyRequest(st, n, n.Certs.Candidate))
 }
 
 // ensureSSHKeys queues the job that replaces SSH keys, if some do not match the parameters,

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -90,7 +90,7 @@ func TestRollWaitsForWhoIsAway(t *testing.T) {
 func TestSharedKeyIsDeliveredAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lab := sshLab(t)
-		shared, err := jobs.NewSharedKey(cluster.DefaultSSHKey)
+		shared, err := nodekeys.NewSharedKey(cluster.DefaultSSHKey)
 		if err != nil {
 			t.Fatal(err)
 		}

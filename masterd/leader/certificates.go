@@ -9,7 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -38,8 +38,8 @@ func (l *Leader) ensureCertificates(ctx context.Context) {
 	if deep {
 		w.checked = now
 	}
-	replaceCA := deep && jobs.CADue(st, now)
-	if !replaceCA && !jobs.CertsDue(st, now, l.isUpToDate, deep) {
+	replaceCA := deep && rotateops.CADue(st, now)
+	if !replaceCA && !rotateops.CertsDue(st, now, l.isUpToDate, deep) {
 		if deep {
 			w.wait = 0
 		}

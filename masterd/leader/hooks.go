@@ -15,7 +15,7 @@ import (
 	"rolekey/rpc"
 )
 
-// Hooks implements jobs.Cluster.
+// Hooks implements engine.Master.
 func (w worker) Hooks(ctx context.Context, c hooks.Call) hooks.Report {
 	began := time.Now()
 	report := hooks.Run(ctx, w.Nodes, w.State(), c, func(id cluster.NodeID) bool {

@@ -8,7 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -63,5 +63,5 @@ func (l *Leader) destroyState(ctx context.Context, id cluster.NodeID, name clust
 	ctx, cancel := context.WithTimeout(ctx, ensureLimit)
 	defer cancel()
 	reply, err := l.cfg.Nodes.KeyDestroy(ctx, id)
-	return jobs.Remains(name, reply, err)
+	return nodekeys.Remains(name, reply, err)
 }

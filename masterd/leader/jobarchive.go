@@ -6,7 +6,7 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
 )
 
@@ -20,7 +20,7 @@ func (l *Leader) archiveJobs(ctx context.Context) {
 		return
 	}
 	l.archived = l.now()
-	ids := jobs.Archivable(l.cfg.Raft.State(), l.now())
+	ids := engine.Archivable(l.cfg.Raft.State(), l.now())
 	if len(ids) == 0 {
 		return
 	}

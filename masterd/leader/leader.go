@@ -24,9 +24,10 @@ import (
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/consensus"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/jobtable"
 	"rolekey/masterd/internal/required"
 	"rolekey/masterd/internal/rotator"
-	"rolekey/masterd/jobs"
 	"rolekey/masterd/signer"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -109,7 +110,7 @@ func New(cfg Config) *Leader {
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
 	l.push, l.access = newPusher(&l.cfg), newAccessWatch()
 	l.rotator = rotator.New(worker{cfg.Nodes, l})
-	l.work = jobs.New(worker{cfg.Nodes, l}, cfg.Log.Named("jobs")).Run
+	l.work = engine.New(worker{cfg.Nodes, l}, jobtable.Table, cfg.Log.Named("jobs")).Run
 	return l
 }
 

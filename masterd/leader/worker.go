@@ -13,7 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/masterd/internal/engine"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
@@ -27,42 +27,36 @@ type worker struct {
 	l *Leader
 }
 
-var (
-	_ jobs.Cluster   = worker{}
-	_ jobs.Confirmer = worker{}
-	_ engine.Backend = worker{} // so jobs need no adapter
-)
-
-// State implements jobs.Cluster.
+// State implements engine.Master.
 func (w worker) State() *state.State { return w.l.cfg.Raft.State() }
 
-// Watch implements jobs.Cluster.
+// Watch implements engine.Master.
 func (w worker) Watch() <-chan struct{} { return w.l.cfg.Raft.Watch() }
 
-// Now implements jobs.Cluster.
+// Now implements engine.Master.
 func (w worker) Now() time.Time { return w.l.now() }
 
-// Change implements jobs.Cluster.
-func (w worker) Change(ctx context.Context, kind string, body any, actor, request string) (jobs.Spread, error) {
+// Change implements engine.Master.
+func (w worker) Change(ctx context.Context, kind string, body any, actor, request string) (engine.Spread, error) {
 	_, o, err := w.l.Change(ctx, kind, body, state.Meta{Actor: actor, RequestID: request})
 	w.l.wakeReconciler()
 	return w.summarizeOutcome(o), err
 }
 
-// Republish implements jobs.Cluster.
-func (w worker) Republish(ctx context.Context) (jobs.Spread, error) {
+// Republish implements engine.Master.
+func (w worker) Republish(ctx context.Context) (engine.Spread, error) {
 	d, err := w.l.signMaps(ctx, w.State().Head().Version)
 	if err != nil {
-		return jobs.Spread{}, err
+		return engine.Spread{}, err
 	}
 	return w.summarizeOutcome(w.l.push.deliverToAll(ctx, d, nil)), nil
 }
 
-// Confirm implements jobs.Confirmer.
-func (w worker) Confirm(ctx context.Context) (jobs.Spread, error) {
+// Confirm implements engine.Master.
+func (w worker) Confirm(ctx context.Context) (engine.Spread, error) {
 	d, err := w.l.signMaps(ctx, w.State().Head().Version)
 	if err != nil {
-		return jobs.Spread{}, err
+		return engine.Spread{}, err
 	}
 	return w.summarizeOutcome(w.l.push.deliverToUnconfirmed(ctx, d)), nil
 }
@@ -74,11 +68,11 @@ func (l *Leader) ConfirmMap(ctx context.Context) ([]state.Unreachable, error) {
 	return spread.Unreachable, err
 }
 
-// Redistribute implements jobs.Cluster.
-func (w worker) Redistribute(ctx context.Context) (jobs.Spread, error) {
+// Redistribute implements engine.Master.
+func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 	d, err := w.l.signMaps(ctx, w.State().Head().Version)
 	if err != nil {
-		return jobs.Spread{}, err
+		return engine.Spread{}, err
 	}
 	d.docs = w.State().Roster().DocList()
 	o := w.l.push.deliverToAll(ctx, d, nil)
@@ -91,13 +85,13 @@ func (w worker) Redistribute(ctx context.Context) (jobs.Spread, error) {
 	return s, nil
 }
 
-func (w worker) summarizeOutcome(o Outcome) jobs.Spread {
-	s := jobs.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
+func (w worker) summarizeOutcome(o Outcome) engine.Spread {
+	s := engine.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
 	s.NotAsking, s.NotAskingNodes = listNotAsking(w.State(), o.acks)
 	return s
 }
 
-// Dismiss implements jobs.Cluster. The roster does not list the node any more, so its address
+// Dismiss implements engine.Master. The roster does not list the node any more, so its address
 // and its key come from the state before the removal.
 func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	if gone.Flags.Offline {
@@ -118,10 +112,10 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 		w.l.noteErased(gone, held.At())
 		w.l.storeConfirmations(ctx)
 	}
-	return jobs.Remains(gone.Name, reply, err)
+	return nodekeys.Remains(gone.Name, reply, err)
 }
 
-// Answers implements jobs.Cluster. It asks for the version, which a node tells anybody, even
+// Answers implements engine.Master. It asks for the version, which a node tells anybody, even
 // if its map is old.
 func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
 	ctx, cancel := slack.WithTimeout(ctx, pushTimeout)
@@ -138,7 +132,7 @@ func (w worker) Answers(ctx context.Context, node cluster.NodeID) error {
 	return nil
 }
 
-// AnswersAt implements jobs.Cluster. The key in the certificate proves that it is this node
+// AnswersAt implements engine.Master. The key in the certificate proves that it is this node
 // that answers at the address.
 func (w worker) AnswersAt(ctx context.Context, node cluster.NodeID, addr netip.Addr) error {
 	n := w.State().Node(node)
@@ -164,23 +158,23 @@ func makeTarget(n *state.Node, addr netip.Addr) rpc.Target {
 // repairTimeout bounds how long a node may take to correct its files.
 const repairTimeout = 15 * time.Second
 
-// Repair implements jobs.Cluster.
+// Repair implements engine.Master.
 func (w worker) Repair(ctx context.Context, node cluster.NodeID) (rpc.RepairReply, error) {
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	return w.Nodes.Repair(ctx, node)
 }
 
-// Inspect implements jobs.Cluster.
+// Inspect implements engine.Master.
 func (w worker) Inspect(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error) {
 	return w.Nodes.State(ctx, node)
 }
 
-// Verify implements jobs.Cluster.
+// Verify implements engine.Master.
 func (w worker) Verify(ctx context.Context, op json.RawMessage, tell func(string)) (verify.Report, error) {
 	view := func() (*state.State, *candmap.Verified) { return w.State(), w.l.getPublishedMap() }
 	return verify.Run(ctx, verifier(w), view, op, w.Now, tell)
 }
 
-// Voting implements jobs.Cluster.
+// Voting implements engine.Master.
 func (w worker) Voting(ctx context.Context) roles.View { return w.l.probeVoters(ctx) }

@@ -5,23 +5,20 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
-	"rolekey/masterd/jobs"
 	"rolekey/rpc"
 )
 
-var _ jobs.AccessCloser = worker{}
-
-// DisableLines implements jobs.AccessCloser.
+// DisableLines implements engine.Master.
 func (w worker) DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
 	return w.l.calls.DisableLines(ctx, node, r)
 }
 
-// KillLeftovers implements jobs.AccessCloser.
+// KillLeftovers implements engine.Master.
 func (w worker) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
 	return w.l.calls.KillLeftovers(ctx, node, r)
 }
 
-// ListKeySources implements jobs.AccessCloser. It uses the reports that the master has.
+// ListKeySources implements engine.Master. It uses the reports that the master has.
 func (w worker) ListKeySources() (nodes []cluster.Name) {
 	for _, n := range w.State().Nodes {
 		if r := w.l.access.getAnswers(n).report; r != nil && len(r.RootKeys.Sources) > 0 {
@@ -31,5 +28,5 @@ func (w worker) ListKeySources() (nodes []cluster.Name) {
 	return nodes
 }
 
-// Audit implements jobs.AccessCloser.
+// Audit implements engine.Master.
 func (w worker) Audit(e audit.Event) { w.l.cfg.Audit.Write(e) }

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/grants"
-	"rolekey/internal/remaining"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/required"
@@ -53,7 +51,11 @@ func completeAsker(ask Asker, view View, now func() time.Time) (fullAsker, []str
 	if full, ok := ask.(fullAsker); ok {
 		return full, nil
 	}
-	s := &substitute{ask: ask, view: view, now: now}
+	getState := func() *state.State {
+		st, _ := view()
+		return st
+	}
+	s := &substitute{Missing: required.Missing{State: getState, Now: now}, ask: ask}
 	return completedAsker{
 		ask,
 		findMethods[ClockReader](s, s, "clocks"),
@@ -89,73 +91,14 @@ func (c *check) reportMissing(subjects []string) {
 	}
 }
 
-// substitute fails each call to a node, and lists only what follows from the state.
+// substitute is the stand-in for the methods that an Asker lacks.
 type substitute struct {
 	required.Missing
 	ask     Asker
-	view    View
-	now     func() time.Time
 	missing []string
-}
-
-// Clock implements ClockReader.
-func (*substitute) Clock(context.Context, cluster.NodeID) (time.Time, error) {
-	return time.Time{}, required.ErrMissing
-}
-
-// RootKeys implements KeyFinder.
-func (*substitute) RootKeys(context.Context, cluster.NodeID) (rpc.RootKeysReply, error) {
-	return rpc.RootKeysReply{}, required.ErrMissing
-}
-
-// Lock implements Locker.
-func (*substitute) Lock(context.Context, cluster.NodeID, rpc.LockRequest) (rpc.LockReply, error) {
-	return rpc.LockReply{}, required.ErrMissing
-}
-
-// GrantsSettle implements GrantAsker.
-func (*substitute) GrantsSettle(context.Context, cluster.NodeID, rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
-	return rpc.GrantsReport{}, required.ErrMissing
-}
-
-// VersionAt implements versionAsker.
-func (*substitute) VersionAt(context.Context, rpc.Target) (rpc.VersionReply, error) {
-	return rpc.VersionReply{}, required.ErrMissing
 }
 
 // HooksExcept implements HookSaver. It asks all nodes.
 func (s *substitute) HooksExcept(ctx context.Context, _ *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report {
 	return s.ask.Hooks(ctx, away)
-}
-
-// IsUnlocking implements unlockWatcher. So a candidate without an SSH key is always an error.
-func (*substitute) IsUnlocking(cluster.NodeID) bool { return false }
-
-// Remaining implements access.Lister.
-func (s *substitute) Remaining() remaining.List {
-	st, _ := s.view()
-	return s.PreviewRemaining(context.Background(), st)
-}
-
-// RefreshRemaining implements access.Lister.
-func (s *substitute) RefreshRemaining(context.Context) remaining.List { return s.Remaining() }
-
-// PreviewRemaining implements access.Lister.
-func (s *substitute) PreviewRemaining(_ context.Context, st *state.State) remaining.List {
-	return access.ListRemaining(access.Input{State: st, Revocations: st.ListRevocations(), Now: s.now()})
-}
-
-// Rotations implements rotation.Lister.
-func (s *substitute) Rotations() []grants.Rotation {
-	st, _ := s.view()
-	return s.PreviewRotations(context.Background(), st)
-}
-
-// RefreshRotations implements rotation.Lister.
-func (s *substitute) RefreshRotations(context.Context) []grants.Rotation { return s.Rotations() }
-
-// PreviewRotations implements rotation.Lister.
-func (s *substitute) PreviewRotations(_ context.Context, st *state.State) []grants.Rotation {
-	now := s.now()
-	return rotation.MakePlan(rotation.Input{State: st, Notes: rotation.FollowNotes(nil, st, now), Now: now}).Rotations
 }

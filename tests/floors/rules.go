@@ -83,7 +83,7 @@ var inside = map[string]map[string][]string{
 		"masterd/internal/health":         {"masterd/state"},
 		"masterd/internal/losses":         {"masterd/state"},
 		"masterd/internal/ops":            {"masterd/hooks", "masterd/internal/losses", "masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state"},
-		"masterd/internal/required":       {"masterd/hooks", "masterd/internal/access", "masterd/internal/rotation"},
+		"masterd/internal/required":       {"masterd/hooks", "masterd/internal/access", "masterd/internal/rotation", "masterd/state"},
 		"masterd/internal/restarts":       {"masterd/state"},
 		"masterd/internal/rotation":       {"masterd/state"},
 		"masterd/internal/rotator":        {"masterd/internal/rotation", "masterd/opcode", "masterd/roles", "masterd/state"},
@@ -121,7 +121,12 @@ var inside = map[string]map[string][]string{
 			"masterd/internal/rotation", "masterd/internal/rotator", "masterd/opcode", "masterd/rapi/wire",
 			"masterd/roles", "masterd/state",
 		},
+		"masterd/internal/jobtable": {
+			"masterd/internal/engine", "masterd/internal/ops/accessops", "masterd/internal/ops/clusterops", "masterd/internal/ops/grantops",
+			"masterd/internal/ops/nodeops", "masterd/internal/ops/rotateops",
+		},
 		"masterd/jobs": {
+			"masterd/internal/jobtable", "masterd/internal/required",
 			"masterd/hooks", "masterd/internal/access", "masterd/internal/engine", "masterd/internal/ops",
 			"masterd/internal/ops/accessops", "masterd/internal/ops/clusterops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
 			"masterd/internal/ops/nodeops", "masterd/internal/ops/rotateops", "masterd/internal/rotation", "masterd/internal/rotator",
@@ -131,7 +136,8 @@ var inside = map[string]map[string][]string{
 		"masterd/leader": {
 			"masterd/consensus", "masterd/hooks", "masterd/internal/access", "masterd/internal/engine",
 			"masterd/internal/health", "masterd/internal/ops", "masterd/internal/required", "masterd/internal/restarts",
-			"masterd/internal/rotation", "masterd/internal/rotator", "masterd/jobs", "masterd/opcode",
+			"masterd/internal/rotation", "masterd/internal/rotator", "masterd/internal/jobtable", "masterd/opcode",
+			"masterd/internal/ops/nodekeys", "masterd/internal/ops/rotateops",
 			"masterd/rapi/wire", "masterd/roles", "masterd/signer", "masterd/state",
 			"masterd/verify",
 		},
@@ -141,7 +147,7 @@ var inside = map[string]map[string][]string{
 		"masterd/query":            {"masterd/opcode", "masterd/rapi/wire"},
 		"masterd/rapi":             {"masterd/internal/health", "masterd/internal/ops", "masterd/internal/ops/directops", "masterd/internal/redact", "masterd/internal/restarts", "masterd/internal/sessions", "masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/state", "masterd/ui"},
 		"masterd/rapi/openapitest": {"masterd/rapi"},
-		"masterd/rapi/rapitest":    {"masterd/internal/health", "masterd/jobs", "masterd/opcode", "masterd/rapi", "masterd/rapi/wire", "masterd/state", "masterd/state/statetest"},
+		"masterd/rapi/rapitest":    {"masterd/internal/engine", "masterd/internal/health", "masterd/opcode", "masterd/rapi", "masterd/rapi/wire", "masterd/state", "masterd/state/statetest"},
 		"masterd/rapi/wire":        {},
 		"masterd/rapiserver":       {"masterd/standing", "masterd/state"},
 		"masterd/recovery": {

@@ -2,7 +2,7 @@
 // interfaces, which cannot grow.
 //
 // masterd's own types are checked against these lists at compile time. For a type of another
-// module that lacks a method, the call fails with [ErrMissing]; no work is skipped silently.
+// module that lacks a method, [Missing] stands in, and the call fails; no work is skipped silently.
 package required
 
 import (
@@ -49,29 +49,3 @@ type OverruledFetcher interface {
 	FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error)
 	FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error)
 }
-
-// Missing stands in for a type that does not implement [ByLeader].
-type Missing struct{}
-
-// FetchOverruledClaim returns [ErrMissing].
-func (Missing) FetchOverruledClaim(context.Context, cluster.NodeID) (rpc.OverruledClaim, error) {
-	return rpc.OverruledClaim{}, ErrMissing
-}
-
-// FetchOverruledProof returns [ErrMissing].
-func (Missing) FetchOverruledProof(context.Context, cluster.NodeID) (rpc.OverruledProof, error) {
-	return rpc.OverruledProof{}, ErrMissing
-}
-
-// DisableLines returns [ErrMissing].
-func (Missing) DisableLines(context.Context, cluster.NodeID, rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
-	return rpc.DisableLinesReply{}, ErrMissing
-}
-
-// KillLeftovers returns [ErrMissing].
-func (Missing) KillLeftovers(context.Context, cluster.NodeID, rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
-	return rpc.KillLeftoversReply{}, ErrMissing
-}
-
-// HasLostConnection returns false. The next beacon shows whether the node answers.
-func (Missing) HasLostConnection(cluster.NodeID, time.Duration) bool { return false }

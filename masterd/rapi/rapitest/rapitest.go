@@ -21,7 +21,7 @@ import (
 	"rolekey/internal/audit"
 	"rolekey/internal/grants"
 	"rolekey/internal/paths"
-	"rolekey/masterd/jobs"
+	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -182,10 +182,10 @@ func (b *Backend) Cancel(_ context.Context, id int64, _, _ string) error {
 	if err != nil {
 		return err
 	}
-	if err := jobs.Cancelable(s, id); err != nil {
+	if err := engine.Cancelable(s, id); err != nil {
 		return err
 	}
-	update := jobs.CancelingUpdate(id)
+	update := engine.CancelingUpdate(id)
 	if s.Jobs[id].Status == state.JobQueued {
 		update.Status = state.JobCanceled
 	}

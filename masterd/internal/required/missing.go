@@ -1,0 +1,114 @@
+package required
+
+import (
+	"context"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// Missing stands in for the methods that a type of another module lacks, in the leader, in verify
+// and in jobs. Each call to a node fails, and the lists have only what follows from the state.
+type Missing struct {
+	// Only the methods that return lists use these.
+	State func() *state.State
+	Now   func() time.Time
+}
+
+// Alive returns [ErrMissing].
+func (Missing) Alive(context.Context, cluster.NodeID) error { return ErrMissing }
+
+// FetchOverruledClaim returns [ErrMissing].
+func (Missing) FetchOverruledClaim(context.Context, cluster.NodeID) (rpc.OverruledClaim, error) {
+	return rpc.OverruledClaim{}, ErrMissing
+}
+
+// FetchOverruledProof returns [ErrMissing].
+func (Missing) FetchOverruledProof(context.Context, cluster.NodeID) (rpc.OverruledProof, error) {
+	return rpc.OverruledProof{}, ErrMissing
+}
+
+// DisableLines returns [ErrMissing].
+func (Missing) DisableLines(context.Context, cluster.NodeID, rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
+	return rpc.DisableLinesReply{}, ErrMissing
+}
+
+// KillLeftovers returns [ErrMissing].
+func (Missing) KillLeftovers(context.Context, cluster.NodeID, rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
+	return rpc.KillLeftoversReply{}, ErrMissing
+}
+
+// HasLostConnection returns false. The next beacon shows whether the node answers.
+func (Missing) HasLostConnection(cluster.NodeID, time.Duration) bool { return false }
+
+// Clock returns [ErrMissing].
+func (Missing) Clock(context.Context, cluster.NodeID) (time.Time, error) {
+	return time.Time{}, ErrMissing
+}
+
+// RootKeys returns [ErrMissing].
+func (Missing) RootKeys(context.Context, cluster.NodeID) (rpc.RootKeysReply, error) {
+	return rpc.RootKeysReply{}, ErrMissing
+}
+
+// Lock returns [ErrMissing].
+func (Missing) Lock(context.Context, cluster.NodeID, rpc.LockRequest) (rpc.LockReply, error) {
+	return rpc.LockReply{}, ErrMissing
+}
+
+// GrantsSettle returns [ErrMissing].
+func (Missing) GrantsSettle(context.Context, cluster.NodeID, rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+	return rpc.GrantsReport{}, ErrMissing
+}
+
+// VersionAt returns [ErrMissing].
+func (Missing) VersionAt(context.Context, rpc.Target) (rpc.VersionReply, error) {
+	return rpc.VersionReply{}, ErrMissing
+}
+
+// IsUnlocking returns false. So a candidate without an SSH key is always an error.
+func (Missing) IsUnlocking(cluster.NodeID) bool { return false }
+
+// Remaining implements access.Lister.
+func (m Missing) Remaining() remaining.List {
+	return m.PreviewRemaining(context.Background(), m.State())
+}
+
+// RefreshRemaining implements access.Lister.
+func (m Missing) RefreshRemaining(context.Context) remaining.List { return m.Remaining() }
+
+// PreviewRemaining implements access.Lister.
+func (m Missing) PreviewRemaining(_ context.Context, st *state.State) remaining.List {
+	return access.ListRemaining(access.Input{State: st, Revocations: st.ListRevocations(), Now: m.Now()})
+}
+
+// Rotations implements rotation.Lister.
+func (m Missing) Rotations() []grants.Rotation {
+	return m.PreviewRotations(context.Background(), m.State())
+}
+
+// RefreshRotations implements rotation.Lister.
+func (m Missing) RefreshRotations(context.Context) []grants.Rotation { return m.Rotations() }
+
+// PreviewRotations implements rotation.Lister.
+func (m Missing) PreviewRotations(_ context.Context, st *state.State) []grants.Rotation {
+	now := m.Now()
+	return rotation.MakePlan(rotation.Input{State: st, Notes: rotation.FollowNotes(nil, st, now), Now: now}).Rotations
+}
+
+// ListKeySources names no node: without reports, Remaining lists all of them as unknown.
+func (Missing) ListKeySources() []cluster.Name { return nil }
+
+// RefreshScopedAccess implements access.ScopeChecker.
+func (m Missing) RefreshScopedAccess(_ context.Context, n *state.Node) (remaining.List, error) {
+	if access.HasLeftScope(m.State(), n) {
+		return nil, ErrMissing
+	}
+	return nil, nil
+}
