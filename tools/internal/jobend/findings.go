@@ -1,0 +1,163 @@
+package jobend
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
+)
+
+// The codes of the master that commands treat specially. None of them affects an exit code.
+const (
+	CodeUnconfirmed finding.Code = "node-unconfirmed"
+	CodeLostFiles   finding.Code = "lost-files"
+
+	accessCodes = "remaining-" // followed by a remaining.Reason
+)
+
+func isAccess(f finding.Finding) bool { return strings.HasPrefix(string(f.Code), accessCodes) }
+
+func hasReason(f finding.Finding, reason remaining.Reason) bool {
+	return f.Code == finding.Code(accessCodes+reason)
+}
+
+// ListFindings returns the findings of the job, and never nil. If the job stores none, they are
+// derived from the fields and the log that release 0.3.0 has. What those fields call open stays
+// open in any case, so commands of all releases agree.
+func (j *Job) ListFindings() finding.List {
+	list := append(finding.List{}, j.Findings...)
+	if j.Findings == nil || j.Status == "canceled" { // whoever cancels a job writes only to its log
+		list = j.deriveAccess()
+		return append(list, slices.Concat(j.listUnconfirmed(), j.deriveResults(list), j.deriveWarnings())...)
+	}
+	if len(j.Unreachable) > 0 {
+		list = append(j.listUnconfirmed(), slices.DeleteFunc(list, func(f finding.Finding) bool { return f.Code == CodeUnconfirmed })...)
+	}
+	if !list.LeavesOpen() {
+		list = append(list, j.deriveResults(nil)...)
+	}
+	return list
+}
+
+// listUnconfirmed describes the unreachable nodes with the reader's times and the master's remedies.
+// Stored findings may have been shortened, and so lack some of the nodes.
+func (j *Job) listUnconfirmed() (list finding.List) {
+	remedies := map[string][]finding.Remedy{}
+	for _, f := range j.Findings.SelectCode(CodeUnconfirmed) {
+		if nodes := f.ListNames(finding.KindNode); len(nodes) > 0 {
+			remedies[nodes[0]] = f.Remedies
+		}
+	}
+	for _, u := range j.Unreachable {
+		list = append(list, finding.Finding{
+			Code: CodeUnconfirmed, Severity: finding.Warning, Subjects: finding.AboutNode(u.Node, j.DescribeTrust(u)),
+			Text: "the change is not confirmed", Remedies: remedies[u.Node],
+		})
+	}
+	return list
+}
+
+// deriveAccess returns the remaining access. An entry is open only where the job says that it is
+// not done: a role change lists entries, and is complete nevertheless.
+func (j *Job) deriveAccess() finding.List {
+	entries := j.Remaining.OmitReason(remaining.KnownRoot) // the log has these
+	list, incomplete := append(finding.List{}, entries.ListFindings()...), j.ListIncomplete()
+	for i, e := range entries {
+		isLate := slices.ContainsFunc(j.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
+		isAwaited := isLate && e.Holder.Kind == remaining.Person || slices.Contains(incomplete, cmp.Or(string(e.Node), legacy.WholeCluster))
+		list[i].Advisory = list[i].Advisory || !isAwaited
+	}
+	return list
+}
+
+// deriveResults returns what the results call open, except for the nodes that access explains.
+func (j *Job) deriveResults(access finding.List) (list finding.List) {
+	explained := selectOpen(access).ListNames(finding.KindNode)
+	for _, value := range j.ListIncomplete() {
+		subject, omitted := legacy.ParseIncomplete(value)
+		f := finding.Finding{Code: "incomplete", Severity: finding.Warning, Omitted: omitted, Text: "a part of the change is not done"}
+		if subject.Name != "" {
+			f.Subjects = []finding.Subject{subject}
+		}
+		if subject.Kind == finding.KindPerson {
+			f.Code, f.Text = "keys-known", "lost access during the renewal, and may know new keys"
+			f.Remedies = []finding.Remedy{finding.GiveAdvice("repeat the renewal")}
+		}
+		if !slices.Contains(explained, value) {
+			list = append(list, f)
+		}
+	}
+	for _, node := range j.SelectResults(opcode.ResultNotLocked) {
+		list = append(list, finding.Finding{
+			Code: "not-locked", Severity: finding.Warning, Subjects: finding.AboutNode(node, ""),
+			Text: "the disk does not follow yet; it does when the node is back",
+		})
+	}
+	for _, text := range j.ListWaiting() {
+		list = append(list, finding.Finding{Code: "rotation-waits", Severity: finding.Warning, Text: "the renewal is not finished: " + text})
+	}
+	return list
+}
+
+func (j *Job) deriveWarnings() (list finding.List) {
+	for _, line := range dropRepeats(j.Log) {
+		if f, ok := legacy.ParseJobLine(line); ok {
+			list = append(list, f)
+		}
+	}
+	return list
+}
+
+// ConvertWarnings returns the warnings of a direct operation as findings that leave nothing open.
+func ConvertWarnings(texts ...string) (list finding.List) {
+	for _, text := range texts {
+		list = append(list, finding.Finding{Code: "warning", Severity: finding.Warning, Text: text, Advisory: true})
+	}
+	return list
+}
+
+// DescribeTrust says how long a node may trust the old map, and why it does not have the new one.
+func (j *Job) DescribeTrust(n wire.Unreachable) string {
+	text := "it does not answer"
+	switch {
+	case n.Answer != "" && n.Code != "":
+		text = "it refuses: " + n.Answer + " (" + n.Code + ")"
+	case n.Answer != "":
+		text = "it answers: " + n.Answer
+	}
+	if !j.OnlyServices && !hasOnlyLateServices(n) {
+		text = fmt.Sprintf("RPC trust expires: %s; SSH trust expires: %s; %s", output.FormatTimeOr(n.RPCUntil, "no bound"), output.FormatTimeOr(n.SSHUntil, "no bound"), text)
+	}
+	if n.GrantsUntil != nil {
+		text += "; its certificates for services expire at " + output.FormatTime(*n.GrantsUntil)
+	}
+	return text
+}
+
+// hasOnlyLateServices reports whether a node follows the map, but its services do not. Then its trust in
+// the old map has expired.
+func hasOnlyLateServices(n wire.Unreachable) bool {
+	return n.GrantsUntil != nil && n.Answer != "" && n.RPCUntil != nil && n.SSHUntil != nil && n.RPCUntil.Equal(*n.SSHUntil) && n.RPCUntil.Before(time.Now())
+}
+
+func selectOpen(list finding.List) finding.List {
+	return slices.DeleteFunc(slices.Clone(list), func(f finding.Finding) bool { return f.Advisory })
+}
+
+func dropRepeats(lines []string) (first []string) {
+	seen := map[string]bool{}
+	for _, line := range lines {
+		if !seen[line] {
+			seen[line], first = true, append(first, line)
+		}
+	}
+	return first
+}

@@ -1,0 +1,58 @@
+package jobend
+
+import (
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"rolekey/internal/finding/legacy"
+	"rolekey/tools/internal/output"
+)
+
+// IsKeptForEnd reports whether Render says what a line of a job's log or progress says. A command
+// prints only the other lines while its job runs.
+func IsKeptForEnd(line string) bool {
+	_, isFinding := legacy.ParseJobLine(line)
+	_, isResult := legacy.ParseResultLine(line)
+	_, isSpread := legacy.ParseSpread(line)
+	return isFinding || isResult || isSpread
+}
+
+func (j *Job) listResultLines() (lines []string) {
+	for _, line := range dropRepeats(j.Log) {
+		if text, ok := legacy.ParseResultLine(line); ok {
+			lines = append(lines, text)
+		}
+	}
+	return lines
+}
+
+// describeSpread returns the job's last count of the nodes that have the change. If something is
+// open, that count would read as success, so only the offline nodes are named.
+func (j *Job) describeSpread(isOpen bool) string {
+	for _, p := range slices.Backward(j.Progress) {
+		switch offline, ok := legacy.ParseSpread(p.Text); {
+		case !ok:
+		case !isOpen:
+			return LocalizeTimes(p.Text)
+		case offline != "":
+			return "Nodes that are offline and not counted: " + offline
+		default:
+			return ""
+		}
+	}
+	return ""
+}
+
+var utcTime = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`) })
+
+// LocalizeTimes converts the times in a line of progress to the format of commands.
+func LocalizeTimes(line string) string {
+	return utcTime().ReplaceAllStringFunc(line, func(text string) string {
+		if t, err := time.Parse(time.RFC3339, text); err == nil {
+			return output.FormatTime(t)
+		}
+		return text
+	})
+}
