@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 )
 
 // HolderKind says who or what had a credential.
@@ -107,6 +108,11 @@ type Entry struct {
 	Detail     string       `json:"detail"` // the reason for people, as one line of printable text
 	Until      *time.Time   `json:"until"`  // when it ends by itself; nil: never, or not known
 	Remedy     string       `json:"remedy"` // the command that closes it, and where to run it
+
+	// The master that computes an entry adds these parts for its finding. They are neither stored nor sent.
+	Remedies []finding.Remedy `json:"-"` // from which Remedy is derived
+	Nodes    []cluster.Name   `json:"-"` // of an entry about several nodes
+	People   []string         `json:"-"` // whom it names besides the holder
 }
 
 // String returns the entry as one line for people, with its time in UTC.
@@ -114,7 +120,7 @@ func (e Entry) String() string {
 	return e.Describe(func(t time.Time) string { return t.UTC().Format(time.RFC3339) })
 }
 
-// Describe returns the entry as one line for people. Every surface prints this line.
+// Describe returns the entry as one line for people.
 func (e Entry) Describe(formatTime func(time.Time) string) string {
 	where, until := "", " It does not expire."
 	if e.Node != "" {
@@ -126,7 +132,7 @@ func (e Entry) Describe(formatTime func(time.Time) string) string {
 		until = "" // the remedy says whether it does
 	}
 	what := string(e.Credential) + " of " + string(e.Holder.Kind) + " " + e.Holder.Name
-	if e.Reason == RemovedMachine && e.Credential == SSHKey && e.Holder == (Holder{Node, string(e.Node)}) {
+	if e.isAboutMachine() {
 		what = "the cluster's SSH keys" // that the machine accepts, not its own
 	}
 	return what + " may still work" + where + ": " + e.Detail + "." + until + " To close it: " + e.Remedy

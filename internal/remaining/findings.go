@@ -1,17 +1,53 @@
 package remaining
 
-import "rolekey/internal/finding"
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+)
+
+// kindHolder is the subject for a node or the cluster as the holder of a credential. Subjects of
+// finding.KindNode are where the credential may work.
+const kindHolder finding.Kind = "holder"
+
+var credentialNames = map[Credential]string{
+	SSHKey: "a revoked SSH key", Connection: "a connection of a revoked key", Process: "a process of a revoked key",
+	RecipientKey: "a removed recipient key", RecoveryKey: "a removed recovery key", RootKey: "an old root key",
+}
+
+// reasonPhrases follow the words "may still work".
+var reasonPhrases = map[Reason]string{
+	Unreachable:    " on a node that does not answer",
+	Offline:        " on an offline node",
+	NotEnforced:    " although the node answers",
+	Unknown:        ", because information is missing",
+	UnmanagedLine:  " through a line that Rolekey did not write",
+	SharedFile:     " through a shared key file",
+	OtherSource:    " through another source of keys",
+	Unidentified:   ", because not all connections are identified",
+	LeftRunning:    " after its session",
+	OldLock:        " for unlocking the disk",
+	RemovedMachine: " on a removed machine",
+	StaleCRL:       " for a service with an old revocation list",
+	OnlyExpires:    " until it expires",
+	Recovered:      " since the recovery",
+}
 
 // AsFinding returns the entry as a finding. Its code is "remaining-" and the reason.
 func (e Entry) AsFinding() finding.Finding {
 	f := finding.Finding{
 		Code: finding.Code("remaining-" + e.Reason), Severity: finding.Warning, Advisory: e.Severity == Listed,
-		Subjects: []finding.Subject{{Kind: finding.Kind(e.Holder.Kind), Name: e.Holder.Name, Detail: e.Detail}},
-		Text:     "a revoked " + string(e.Credential) + " may still work",
-		Until:    e.Until, Remedies: []finding.Remedy{finding.GiveAdvice(e.Remedy)},
+		Subjects: e.listSubjects(), People: e.People, Until: e.Until, Remedies: slices.Clone(e.Remedies),
+		Text: cmp.Or(credentialNames[e.Credential], "a revoked "+string(e.Credential)) + " may still work" + reasonPhrases[e.Reason],
 	}
-	if e.Node != "" {
-		f.Subjects = append(finding.AboutNode(e.Node, ""), f.Subjects...)
+	if e.isAboutMachine() {
+		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
+	}
+	if len(f.Remedies) == 0 && e.Remedy != "" {
+		f.Remedies = []finding.Remedy{finding.GiveAdvice(e.Remedy)}
 	}
 	if !e.Severity.IsDismissible() {
 		f.Severity = finding.Error
@@ -19,11 +55,63 @@ func (e Entry) AsFinding() finding.Finding {
 	return f
 }
 
-// ListFindings returns one finding for each entry.
+// isAboutMachine reports whether the entry is about the keys that a removed machine accepts.
+func (e Entry) isAboutMachine() bool {
+	return e.Reason == RemovedMachine && e.Credential == SSHKey && e.Holder == Holder{Node, string(e.Node)}
+}
+
+// listSubjects returns the nodes and the holder. The nodes have the detail, or else the holder.
+func (e Entry) listSubjects() (subjects []finding.Subject) {
+	holder := finding.Subject{Kind: finding.Kind(e.Holder.Kind), Name: e.Holder.Name, Detail: e.Detail}
+	if e.Holder.Kind == Node || e.Holder.Kind == Cluster {
+		holder.Kind = kindHolder
+	}
+	if e.Node != "" {
+		subjects, holder.Detail = finding.AboutNode(e.Node, e.Detail), ""
+	}
+	subjects = append(subjects, finding.About(finding.KindNode, e.Nodes...)...)
+	if e.Holder == (Holder{Node, string(e.Node)}) || e.Holder == (Holder{Person, HiddenName}) {
+		return subjects
+	}
+	return append(subjects, holder)
+}
+
+// FormatDismissal returns the command that takes entries off the list.
+func FormatDismissal(ids ...string) string {
+	return strings.Join(append([]string{"gnt-cluster remaining dismiss"}, ids...), " ")
+}
+
+// maxDismissed limits the IDs in one command.
+const maxDismissed = 100
+
+// ListFindings returns one finding for each entry, in their order. Entries that can be dismissed for
+// the same reason, on the same node and under the same condition get one command for all of them.
 func (l List) ListFindings() finding.List {
+	type cause struct {
+		node       cluster.Name
+		reason     Reason
+		credential Credential
+		condition  string
+	}
+	ids, remedies := map[cause][]string{}, map[cause][]*finding.Remedy{}
 	findings := make(finding.List, len(l))
 	for i, e := range l {
 		findings[i] = e.AsFinding()
+		for j, r := range findings[i].Remedies {
+			if r.Command == FormatDismissal(e.ID) {
+				c := cause{e.Node, e.Reason, e.Credential, r.Condition}
+				ids[c], remedies[c] = append(ids[c], e.ID), append(remedies[c], &findings[i].Remedies[j])
+			}
+		}
+	}
+	for c, left := range remedies {
+		for part := range slices.Chunk(ids[c], maxDismissed) {
+			command := FormatDismissal(part...)
+			for _, r := range left[:len(part)] {
+				r.Command = command
+			}
+			left = left[len(part):]
+		}
 	}
 	return findings
 }

@@ -3,6 +3,8 @@ package remaining
 import (
 	"cmp"
 	"slices"
+
+	"rolekey/internal/finding"
 )
 
 // HiddenName stands for the name of a person in a list for those who may not know it.
@@ -19,6 +21,8 @@ func (l List) HidePeople() List {
 			continue
 		}
 		e.Keys, e.Detail, e.Remedy = nil, string(e.Reason), "on the master: gnt-cluster remaining"
+		e.Nodes, e.People = nil, nil
+		e.Remedies = []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details, with the permission admin")}
 		out[i] = e
 	}
 	slices.SortStableFunc(out, func(a, b Entry) int {

@@ -30,7 +30,7 @@ func (a *api) listRemaining(r *http.Request) (any, error) {
 	if !isAdmin {
 		list = list.HidePeople()
 	}
-	return wire.Remaining{Remaining: list}, nil
+	return wire.Remaining{Remaining: list, Findings: list.ListFindings().GroupByCause()}, nil
 }
 
 func (a *api) readRemaining(ctx context.Context, refresh bool) (remaining.List, error) {

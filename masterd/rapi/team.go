@@ -111,5 +111,6 @@ func (a *api) describeOpen(ctx context.Context, plan *wire.TeamPlan) error {
 	}
 	list, err := a.readRemaining(ctx, true)
 	plan.Remaining = list.SelectPeople()
+	plan.Findings = plan.Remaining.ListFindings().GroupByCause()
 	return err
 }

@@ -1,10 +1,15 @@
 package wire
 
-import "rolekey/internal/remaining"
+import (
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+)
 
 // Remaining is the list of remaining access.
 type Remaining struct {
 	Remaining remaining.List `json:"remaining"`
+	// Findings are the entries, grouped by cause. Masters up to 0.3.0 send none.
+	Findings finding.List `json:"findings"`
 }
 
 // RemainingDismiss names entries of the remaining access.

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"rolekey/internal/finding"
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/remaining"
 )
@@ -33,6 +34,8 @@ type TeamPlan struct {
 	// If there is a job, it has these lists, and they are empty here.
 	Unreachable []Unreachable  `json:"unreachable"`
 	Remaining   remaining.List `json:"remaining"`
+	// Findings are Remaining, grouped by cause. They are absent if there is a job, and from masters up to 0.3.0.
+	Findings finding.List `json:"findings,omitzero"`
 }
 
 // The values of TeamChange.Action.
