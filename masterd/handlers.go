@@ -102,7 +102,7 @@ func (m *candidate) serveSign(ctx context.Context, q *rpc.Request) (any, error) 
 	if errors.Is(err, signer.ErrClockOnly) {
 		return rpc.SignReply{ClockOnly: true}, nil
 	}
-	if err != nil {
+	if err != nil && !q.IsAbandoned(err) {
 		m.d.audit.Write(audit.Event{Act: audit.SignRefused, Caller: q.Caller(), Op: req.PayloadType, Target: req.Version.String()}.Of(err))
 	}
 	var reply rpc.SignReply

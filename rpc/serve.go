@@ -105,7 +105,25 @@ func bodyError(err error) error {
 	case errors.As(err, &coded):
 		return err
 	}
-	return fmt.Errorf("%w: %w", cluster.Errorf(cluster.CodeBadFormat, "the body is incomplete"), err)
+	return fmt.Errorf("%w: %w", cluster.Errorf(cluster.CodeBadFormat, "the body is incomplete"), brokenBodyError{err})
+}
+
+// brokenBodyError is the error of a stream that has ended within a body.
+type brokenBodyError struct{ error }
+
+func (e brokenBodyError) Unwrap() error { return e.error }
+
+// IsAbandoned reports whether a call has failed only because its caller has gone, as the master does
+// when a majority has signed. That is no refusal. A call that this node has judged or cut off is one,
+// even if the caller does not wait for the answer.
+func (q *Request) IsAbandoned(err error) bool {
+	switch {
+	case q.conn.isRevoked():
+		return false
+	case errors.As(err, new(brokenBodyError)):
+		return q.body != nil && time.Now().Before(q.body.by)
+	}
+	return q.HTTP.Context().Err() != nil && errors.Is(err, context.Canceled)
 }
 
 // strictly decodes one JSON document without unknown fields.
@@ -300,10 +318,12 @@ func (s *Server) refuse(w http.ResponseWriter, q *Request, err error) {
 	if body.Code == cluster.CodeInternal {
 		s.log.Error("rpc failed", zap.String("method", q.method.Name), zap.String("request_id", q.ID), zap.Error(err))
 	}
-	s.audit(q.conn, Refusal{
-		Reason: body.Code, PeerDigest: q.conn.peer.Digest, PeerNode: q.conn.peer.Identity.Node,
-		Method: q.method.Name, RequestID: q.ID,
-	})
+	if !q.IsAbandoned(err) {
+		s.audit(q.conn, Refusal{
+			Reason: body.Code, PeerDigest: q.conn.peer.Digest, PeerNode: q.conn.peer.Identity.Node,
+			Method: q.method.Name, RequestID: q.ID,
+		})
+	}
 	s.partingHeader(w, q)
 	writeRefusal(w, body.Code.HTTPStatus(), body)
 }

@@ -10,6 +10,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -183,7 +184,11 @@ func (s *Signer) entry(ctx context.Context, v cluster.Version) (state.ChainEntry
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return state.ChainEntry{}, cluster.Errorf(cluster.CodeNotFound, "this voter's log does not hold map %s", v)
+			var err error = cluster.Errorf(cluster.CodeNotFound, "this voter's log does not hold map %s", v)
+			if errors.Is(context.Cause(ctx), context.Canceled) { // the master has enough signatures
+				err = fmt.Errorf("%w: %w", err, context.Canceled)
+			}
+			return state.ChainEntry{}, err
 		}
 	}
 }
