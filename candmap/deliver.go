@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/newer"
 )
 
@@ -56,7 +56,7 @@ func (k *Keeper) settled(ctx context.Context) Ack {
 	for {
 		k.settle(ctx, false)
 		a := k.Ack()
-		if !slices.Contains(a.Problems, Unfinished) || ctx.Err() != nil {
+		if !a.Faults.HasCode(fault.Unfinished) || ctx.Err() != nil {
 			return a
 		}
 	}

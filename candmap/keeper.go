@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/newer"
 )
 
@@ -82,7 +83,7 @@ func NewKeeper(cfg KeeperConfig) (*Keeper, error) {
 	}
 	k := &Keeper{cfg: cfg, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1), disk: make(chan struct{}, 1), later: make(chan struct{}, 1)}
 	k.chain.store = cfg.Store
-	k.done.problems = map[string]string{}
+	k.done.problems = map[fault.Code]string{}
 	k.view.Store(&View{})
 	k.lease.Store(&Lease{})
 	if err := k.load(); err != nil {

@@ -8,11 +8,13 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 )
 
 // Unfinished is the problem in an acknowledgement that was sent before the view was
 // applied.
-const Unfinished = "apply: not finished yet"
+const Unfinished = legacy.NodeUnfinished
 
 // done records which parts of the view have reached the files. Whatever differs from the
 // view in force is still to be done, so nothing else must be remembered when an effect
@@ -23,7 +25,7 @@ type done struct {
 	current  *Verified
 	roster   *Roster
 	missing  []cluster.Digest
-	problems map[string]string // by kind of work
+	problems map[fault.Code]string // by kind of work
 }
 
 // enforce puts next in force, without touching the disk. The caller holds turn.
@@ -90,13 +92,13 @@ func (k *Keeper) settle(ctx context.Context, all bool) {
 // fetched again. The caller holds disk.
 func (k *Keeper) saveRest() {
 	if k.chain.owesAuthority() {
-		k.note("chain", k.chain.save())
+		k.note(fault.ChainUnsaved, k.chain.save())
 	}
 	k.saveRoster(k.View().Roster)
 }
 
 func (k *Keeper) saveRoster(r *Roster) {
-	if d := &k.done; d.roster != r && k.note("roster", k.cfg.Store.SaveRoster(r.Hash(), r.Docs())) {
+	if d := &k.done; d.roster != r && k.note(fault.RosterUnsaved, k.cfg.Store.SaveRoster(r.Hash(), r.Docs())) {
 		k.finished(func() { d.roster = r })
 	}
 }
@@ -106,12 +108,12 @@ func (k *Keeper) settleOnce(ctx context.Context, view *View) {
 		return
 	}
 	d := &k.done
-	if d.applied != view && k.note("apply", k.cfg.Effects.Apply(ctx, view)) {
+	if d.applied != view && k.note(fault.NotApplied, k.cfg.Effects.Apply(ctx, view)) {
 		k.finished(func() { d.applied = view })
 		k.cfg.Log.Info("view in force", zap.Stringer("version", view.At()), zap.Bool("roster_complete", view.Complete()))
 	}
-	k.note("chain", k.chain.save())
-	if d.current != view.Map && k.note("current", k.cfg.Store.SaveCurrent(view.Map.Envelope)) {
+	k.note(fault.ChainUnsaved, k.chain.save())
+	if d.current != view.Map && k.note(fault.MapUnsaved, k.cfg.Store.SaveCurrent(view.Map.Envelope)) {
 		k.finished(func() { d.current = view.Map })
 	}
 	if view.Roster.lacks(d.roster) {
@@ -131,7 +133,7 @@ func (k *Keeper) finished(change func()) {
 }
 
 // note records the outcome of one kind of work and reports whether it is done.
-func (k *Keeper) note(what string, err error) bool {
+func (k *Keeper) note(what fault.Code, err error) bool {
 	k.done.mu.Lock()
 	defer k.done.mu.Unlock()
 	if err == nil {
@@ -139,7 +141,7 @@ func (k *Keeper) note(what string, err error) bool {
 		return true
 	}
 	k.done.problems[what] = err.Error()
-	k.cfg.Log.Warn("map is in force, but some work failed and will be repeated", zap.String("what", what), zap.Error(err))
+	k.cfg.Log.Warn("map is in force, but some work failed and will be repeated", zap.String("what", string(what)), zap.Error(err))
 	return false
 }
 
@@ -148,7 +150,7 @@ func (k *Keeper) Unsaved() (list []string) {
 	k.done.mu.Lock()
 	defer k.done.mu.Unlock()
 	for what, problem := range k.done.problems {
-		if what != "apply" {
+		if what != fault.NotApplied {
 			list = append(list, problem)
 		}
 	}
@@ -168,12 +170,13 @@ func (k *Keeper) Ack() Ack {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a.Durable, a.Missing = d.current == v.Map, d.missing
-	for what, problem := range d.problems {
-		a.Problems = append(a.Problems, what+": "+problem)
+	for _, code := range []fault.Code{fault.NotApplied, fault.ChainUnsaved, fault.MapUnsaved, fault.RosterUnsaved} {
+		if text, failed := d.problems[code]; failed {
+			a.Faults = append(a.Faults, fault.Fault{Code: code, Text: text})
+		} else if code == fault.NotApplied && d.applied != v {
+			a.Faults = append(a.Faults, fault.Fault{Code: fault.Unfinished, Text: "it has not finished applying the map"})
+		}
 	}
-	if d.applied != v && d.problems["apply"] == "" {
-		a.Problems = append(a.Problems, Unfinished)
-	}
-	slices.Sort(a.Problems)
+	a.Enforced, a.Problems = !a.Faults.WeakensMap(), legacy.FormatAckProblems(a.Faults)
 	return a
 }

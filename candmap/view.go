@@ -7,6 +7,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 )
 
 // View is the map and the roster that a node uses at one moment. It never changes; a
@@ -50,6 +51,9 @@ type Ack struct {
 	Missing  []cluster.Digest `json:"missing"`  // documents of the roster that are missing
 	Fresh    bool             `json:"fresh"`
 	Age      time.Duration    `json:"age_ns"` // of the newest verified time
+
+	Enforced bool       `json:"enforced"` // Effects.Apply has succeeded for this view
+	Faults   fault.List `json:"faults"`   // Problems with codes
 }
 
 // KeeperConfig configures a Keeper.

@@ -2,8 +2,11 @@ package noded
 
 import (
 	"context"
+	"slices"
 
 	"rolekey/candmap"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/noded/report"
 	"rolekey/rpc"
 )
@@ -30,18 +33,18 @@ func (m *member) putMap(ctx context.Context, q *rpc.Request) (any, error) {
 		return nil, err
 	}
 	r := m.ack(ack)
-	m.inform(ctx, q, &r, m.keeper.View() == before || len(ack.Problems) > 0)
+	m.inform(ctx, q, &r, m.keeper.View() == before || len(ack.Faults) > 0)
 	if v := m.keeper.View(); v == before && q.Grant.Tier == rpc.TierMaster {
-		r.Problems = append(r.Problems, m.rederive(ctx, v)...)
+		addFaults(&r, m.rederive(ctx, v))
 	}
 	return r, nil
 }
 
 // rederive rewrites the derived files when the master delivers what is known:
 // gnt-cluster redist-conf, or a new master that goes on with a job.
-func (m *member) rederive(ctx context.Context, v *candmap.View) []string {
+func (m *member) rederive(ctx context.Context, v *candmap.View) fault.List {
 	if err := m.derive(ctx, v); err != nil {
-		return []string{"derive: " + err.Error()}
+		return fault.MakeList(fault.NotDerived, err.Error())
 	}
 	return nil
 }
@@ -65,19 +68,21 @@ func (m *member) putBeacon(ctx context.Context, q *rpc.Request) (any, error) {
 func (m *member) ack(a candmap.Ack) rpc.MapAck {
 	r := rpc.MapAck{
 		Node: m.id.Node, Version: a.Version, Hash: a.Hash, Durable: a.Durable, Fresh: a.Fresh,
-		SSHUntil: m.sshUntil(), SSHMissing: m.role.SSHMissing(), Overruled: m.overruled.Get(), Missing: a.Missing, Problems: a.Problems,
+		SSHUntil: m.sshUntil(), SSHMissing: m.role.SSHMissing(), Overruled: m.overruled.Get(), Missing: a.Missing, Enforced: a.Enforced,
 		PeopleUntil: m.ssh.PeopleUntil(), HoldsLevel: m.holdsLevel(),
 	}
-	var problems []string
+	var problems fault.List
 	r.SSHCommand, problems = m.asked()
-	r.Problems = append(r.Problems, problems...)
-	for _, w := range m.ssh.Warnings() {
-		r.Problems = append(r.Problems, rpc.SSHDProblem+w)
-	}
+	addFaults(&r, slices.Concat(a.Faults, problems, fault.MakeList(fault.SSHDRefuses, m.ssh.Warnings()...)))
 	if v := m.keeper.View(); v.Map != nil {
 		r.LeaseUntil = m.keeper.Lease().Until(v.Map.Lease())
 	}
 	return r
+}
+
+// addFaults adds faults to an acknowledgement, also in the form that older masters read.
+func addFaults(r *rpc.MapAck, faults fault.List) {
+	r.Faults, r.Problems = append(r.Faults, faults...).LimitSize(), append(r.Problems, legacy.FormatAckProblems(faults)...)
 }
 
 // inform adds what only candidates are told, because strangers need not know it. Without probe it

@@ -2,10 +2,12 @@ package noded
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/slack"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
@@ -85,14 +87,18 @@ func (m *member) awaitFresh(ctx context.Context) *candmap.View {
 
 // asked reports whether sshd asks noded for keys. problems says what of sshd's configuration
 // is not as the cluster wants it.
-func (m *member) asked() (asks bool, problems []string) {
+func (m *member) asked() (asks bool, problems fault.List) {
 	asks, err := m.command.State()
 	if err != nil {
-		problems = append(problems, err.Error())
+		f := fault.Fault{Code: fault.SSHDSetup, Text: err.Error()}
+		if known, ok := errors.AsType[fault.Fault](err); ok && known.Code == fault.SSHDTrial {
+			f = known
+		}
+		problems = append(problems, f)
 	}
 	if v := m.keeper.View(); v.Map != nil && len(v.Map.ListPeopleOn(m.id.Node)) > 0 {
 		if _, err := m.command.Tells(); err != nil {
-			problems = append(problems, "the sessions of people who lose their access cannot be recognised: "+err.Error())
+			problems = append(problems, fault.Fault{Code: fault.SSHDSetup, Text: "the sessions of people who lose their access cannot be recognised: " + err.Error()})
 		}
 	}
 	return asks, problems
@@ -132,9 +138,9 @@ func (m *member) sessionsUntil() time.Time {
 // stateOfAsking adds the keys that noded accepts when sshd asks, as if authorized_keys had
 // them.
 func (m *member) stateOfAsking(v *candmap.View, s *rpc.NodeState) {
-	var problems []string
+	var problems fault.List
 	s.SSHCommand, problems = m.asked()
-	s.BlockProblems = append(s.BlockProblems, problems...)
+	s.AddBlockFaults(problems...)
 	if !s.SSHCommand || v.Map == nil || !m.trusts(v) {
 		return
 	}

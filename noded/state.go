@@ -87,7 +87,8 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	if err := m.facts.CatchUp(); err != nil { // verify reports the files that differ
 		m.log.Warn("ssconf files do not follow the map", zap.Error(err))
 	}
-	f := rpc.NodeFacts{Files: m.facts.Digests(), Modes: report.WrongModes(m.cfg.Paths), Gossip: []cluster.NodeID{}, Unsaved: m.keeper.Unsaved()}
+	f := rpc.NodeFacts{Files: m.facts.Digests(), ModeFaults: report.ListModeFaults(m.cfg.Paths), Gossip: []cluster.NodeID{}, Unsaved: m.keeper.Unsaved()}
+	f.Modes = f.ModeFaults.ListTexts()
 	f.Copies, f.Unsearched = m.keyCopies(req.Keys)
 	f.Derived = m.ssh.Differences(ctx, m.keeper.View())
 	f.Shut, f.Plain = m.shutKeys(ctx), m.reach.Problems(ctx)

@@ -1,5 +1,7 @@
 package rpc
 
+import "rolekey/internal/finding"
+
 // LocalCheck has noded check its machine. Release 0.2 does not know it.
 const LocalCheck = "/local/v1/check" // noded, POST CheckRequest -> CheckReply
 
@@ -56,4 +58,6 @@ type CheckReply struct {
 	Findings  []CheckFinding  `json:"findings"`
 	Unchecked []CheckOmission `json:"unchecked"` // they apply, but could not run
 	Skipped   []CheckOmission `json:"skipped"`   // they do not apply to this machine
+	// Report has one item for each of Findings, in the common form. Releases up to 0.3.0 send none.
+	Report finding.List `json:"report"`
 }

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 )
 
 // FactsRequest asks a node for facts that only verify needs, and that take the node
@@ -19,7 +21,7 @@ type FactsRequest struct {
 
 // SymbolicLink is the end of an entry in NodeFacts.Modes for a link in the place of
 // a file. No repair follows the link.
-const SymbolicLink = " is a symbolic link"
+const SymbolicLink = legacy.NodeSymbolicLink
 
 // NodeFacts is what a node finds out about its disk and its surroundings.
 type NodeFacts struct {
@@ -37,6 +39,8 @@ type NodeFacts struct {
 
 	Shut  []ShutKey `json:"shut,omitempty"`  // keys of candidates that sshd here refuses from some or all of their addresses
 	Plain []string  `json:"plain,omitempty"` // for people: what keeps ssh(1), without options, from reaching other nodes
+
+	ModeFaults fault.List `json:"mode_faults,omitempty"` // Modes with codes; read it with ListModeFaults
 
 	NoHooks bool `json:"no_hooks,omitempty"` // it has no scripts for HookClusterVerify
 

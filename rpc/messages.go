@@ -9,6 +9,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 )
 
 // VersionReply answers MethodVersion.
@@ -62,10 +64,10 @@ func (d MapDelivery) encode() ([]byte, error) {
 
 // SSHDProblem is the prefix of problems that do not weaken the map: sshd lets in
 // fewer keys than it should.
-const SSHDProblem = "sshd: "
+const SSHDProblem = legacy.NodeSSHDPrefix
 
 // SSHTrialProblem is the problem of a node that is still testing whether its sshd asks noded.
-const SSHTrialProblem = "authorized_keys stays in use until noded has tested that sshd asks it"
+const SSHTrialProblem = legacy.NodeSSHDTrial
 
 // MapAck says what the node enforces after it got a map or a beacon.
 type MapAck struct {
@@ -77,7 +79,11 @@ type MapAck struct {
 	LeaseUntil time.Time        `json:"lease_until"` // when its trust in this map ends
 	SSHUntil   time.Time        `json:"ssh_until"`   // expiry-time written to authorized_keys; zero: none
 	Missing    []cluster.Digest `json:"missing"`     // roster documents that it lacks
-	Problems   []string         `json:"problems"`    // enforced, but something else went wrong
+	Problems   []string         `json:"problems"`    // Faults, as masters up to 0.3.0 read them
+
+	// Enforced is true if key files, sessions and masterd follow the map. Read it with EnforcesMap.
+	Enforced bool       `json:"enforced"`
+	Faults   fault.List `json:"faults"`
 
 	// SSHCommand is true if sshd asks noded at each login. SSHUntil is then the
 	// time when noded stops letting keys in.
@@ -229,6 +235,8 @@ type SSHProbeResult struct {
 	// Forbidden is what sshd did with the node's own keys if the map says ssh_reach=none. Then
 	// the node opens no session.
 	Forbidden LoginOutcome `json:"forbidden,omitempty"`
+	// Fault is the code of Error. Read it with ClassifyError.
+	Fault fault.Code `json:"fault,omitempty"`
 }
 
 // SecurityKeyLine is a line with a person's security key in the managed block.
@@ -271,6 +279,8 @@ type NodeState struct {
 	MasterAddress *AddressState    `json:"master_address,omitempty"` // absent: the cluster has none
 	Refusals      map[string]int64 `json:"refusals"`                 // by reason, since start
 
+	BlockFaults fault.List `json:"block_faults,omitempty"` // BlockProblems with codes; read it with ListBlockFaults
+
 	MasterdNeedsUpgrade string `json:"masterd_needs_upgrade,omitempty"` // LocalKeysReply.NeedsUpgrade
 
 	SSHVerdicts []SSHVerdict `json:"ssh_verdicts,omitempty"` // one for each candidate whose key is to open this node; absent: not known
@@ -307,7 +317,7 @@ type RefusedKey struct {
 }
 
 // RemedyMark stands between one of a node's BlockProblems and its remedy.
-const RemedyMark = ". Remedy: "
+const RemedyMark = legacy.NodeRemedyMark
 
 // HeldSSHKey is an SSH key of root whose private half is on a node, and where it
 // is.

@@ -1,6 +1,9 @@
 package rpc
 
-import "rolekey/cluster"
+import (
+	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+)
 
 // MaxProbeTargets is the largest number of targets in one probe.
 const MaxProbeTargets = 64
@@ -54,4 +57,6 @@ type ProbedLogin struct {
 	// AgeSeconds is how old the result is, rounded up; 0: it is new. A node repeats
 	// no failing login within 15 s, and reports the last result instead.
 	AgeSeconds int `json:"age_seconds,omitempty"`
+	// Fault is the code of Error. Read it with ClassifyError.
+	Fault fault.Code `json:"fault,omitempty"`
 }

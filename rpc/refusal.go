@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 )
 
 // RequestIDHeader has the ID under which both ends log a call.
@@ -88,7 +89,7 @@ func readRefusal(status int, body io.Reader, node string) error {
 	}
 	var b refusalBody
 	if json.Unmarshal(text, &b) != nil || b.Code == "" {
-		e := cluster.Errorf(cluster.CodeUnavailable, "unexpected answer with status %d", status)
+		e := cluster.Errorf(cluster.CodeUnavailable, legacy.UnexpectedStatus, status)
 		e.Node = node
 		return e
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 )
 
 // Visitor describes a login: who wants to log in, from where and with which keys.
@@ -25,13 +26,14 @@ type Visitor struct {
 
 // Refusals returns the reasons why sshd refuses every key of the account, wherever
 // the login comes from and whatever is authorized.
-func (c Config) Refusals(a Account) []string {
-	var list []string
+func (c Config) Refusals(a Account) []string { return c.listGeneralFaults(a).ListTexts() }
+
+func (c Config) listGeneralFaults(a Account) (list fault.List) {
 	if c.PubkeyAuth == "no" {
-		list = append(list, "sshd accepts no keys: "+c.says("PubkeyAuthentication", "no"))
+		list = append(list, c.blameSetting("sshd accepts no keys", "PubkeyAuthentication", "no"))
 	}
 	if a.UID == 0 && (c.PermitRootLogin == "no" || c.PermitRootLogin == "forced-commands-only") {
-		list = append(list, "sshd does not let root log in with a key: "+c.says("PermitRootLogin", c.PermitRootLogin))
+		list = append(list, c.blameSetting("sshd does not let root log in with a key", "PermitRootLogin", c.PermitRootLogin))
 	}
 	return list
 }
@@ -39,12 +41,15 @@ func (c Config) Refusals(a Account) []string {
 // Judge returns the reasons why the configuration of sshd refuses a visitor with
 // its keys, whatever is authorized. c must be the configuration for logins like
 // this one.
-func (c Config) Judge(a Account, v Visitor) []string {
-	return slices.Concat(c.Refusals(a), c.accountRefusals(a, v), c.methodRefusals(), c.keyRefusals(v.Keys))
+func (c Config) Judge(a Account, v Visitor) []string { return c.ListFaults(a, v).ListTexts() }
+
+// ListFaults is Judge with the setting that causes each reason.
+func (c Config) ListFaults(a Account, v Visitor) fault.List {
+	return slices.Concat(c.listGeneralFaults(a), c.accountRefusals(a, v), c.methodRefusals(), c.keyRefusals(v.Keys))
 }
 
 // accountRefusals returns the reasons that come from the lists of users and groups.
-func (c Config) accountRefusals(a Account, v Visitor) (list []string) {
+func (c Config) accountRefusals(a Account, v Visitor) (list fault.List) {
 	from := caller{v.From, v.Host}
 	if v.Host == "" {
 		from.host = v.From.String()
@@ -53,7 +58,7 @@ func (c Config) accountRefusals(a Account, v Visitor) (list []string) {
 		return slices.ContainsFunc(patterns, func(p string) bool { return from.isUser(p, a.Name) })
 	}
 	refuse := func(name string) {
-		list = append(list, fmt.Sprintf("sshd does not let %s log in: %s", a.Name, c.says(name, strings.Join(c.all(name), " "))))
+		list = append(list, c.blameSetting(fmt.Sprintf("sshd does not let %s log in", a.Name), name, strings.Join(c.all(name), " ")))
 	}
 	if listed(c.all("DenyUsers")) {
 		refuse("DenyUsers")
@@ -68,58 +73,64 @@ func (c Config) accountRefusals(a Account, v Visitor) (list []string) {
 		refuse("AllowGroups")
 	}
 	if v.Locked && c.one("UsePAM") == "no" {
-		list = append(list, fmt.Sprintf("sshd does not let %s log in, because the password is locked: %s; usermod -p '*' %s unlocks the account and sets no password", a.Name, c.says("UsePAM", "no"), a.Name))
+		f := c.blameSetting("sshd does not let "+a.Name+" log in, because the password is locked", "UsePAM", "no")
+		f.Text += "; usermod -p '*' " + a.Name + " unlocks the account and sets no password"
+		list = append(list, f)
 	}
 	return list
 }
 
 // methodRefusals returns the reasons that hold for every key.
-func (c Config) methodRefusals() (list []string) {
+func (c Config) methodRefusals() (list fault.List) {
 	alone := func(methods string) bool { return methods == "any" || methods == "publickey" }
 	if methods := strings.Fields(c.one("AuthenticationMethods")); len(methods) > 0 && !slices.ContainsFunc(methods, alone) {
-		list = append(list, "sshd asks for more than a key: "+c.says("AuthenticationMethods", strings.Join(methods, " ")))
+		list = append(list, c.blameSetting("sshd asks for more than a key", "AuthenticationMethods", strings.Join(methods, " ")))
 	}
 	if c.one("RefuseConnection") == "yes" {
-		list = append(list, "sshd refuses the connection: "+c.says("RefuseConnection", "yes"))
+		list = append(list, c.blameSetting("sshd refuses the connection", "RefuseConnection", "yes"))
 	}
 	if c.one("MaxSessions") == "0" {
-		list = append(list, "sshd allows no sessions: "+c.says("MaxSessions", "0"))
+		f := c.blameSetting("sshd allows no sessions", "MaxSessions", "0")
+		f.Code = fault.NoCommand
+		list = append(list, f)
 	}
 	return list
 }
 
 // keyRefusals returns the reasons that depend on the keys.
-func (c Config) keyRefusals(keys []cluster.SSHKey) (list []string) {
+func (c Config) keyRefusals(keys []cluster.SSHKey) (list fault.List) {
 	for _, k := range keys {
-		list = append(list, c.KindRefusals(k)...)
+		list = append(list, c.listKindFaults(k)...)
 	}
 	if path := c.one("RevokedKeys"); path != "" && path != "none" {
 		list = append(list, c.revocations(path, keys)...)
 	}
-	slices.Sort(list)
+	slices.SortFunc(list, func(a, b fault.Fault) int { return strings.Compare(a.Text, b.Text) })
 	return slices.Compact(list)
 }
 
 // KindRefusals returns the reasons that depend on the type and size of a key.
-func (c Config) KindRefusals(k cluster.SSHKey) (list []string) {
+func (c Config) KindRefusals(k cluster.SSHKey) []string { return c.listKindFaults(k).ListTexts() }
+
+func (c Config) listKindFaults(k cluster.SSHKey) (list fault.List) {
 	if !c.allowsType("PubkeyAcceptedAlgorithms", k.Type) {
-		list = append(list, fmt.Sprintf("sshd accepts no keys of type %s: %s", k.Type, c.says("PubkeyAcceptedAlgorithms", shorten(c.one("PubkeyAcceptedAlgorithms")))))
+		list = append(list, c.blameSetting(fmt.Sprintf("sshd accepts no keys of type %s", k.Type), "PubkeyAcceptedAlgorithms", shorten(c.one("PubkeyAcceptedAlgorithms"))))
 	}
 	least, _ := strconv.Atoi(c.one("RequiredRSASize"))
 	if bits := rsaBits(k); bits > 0 && bits < least {
-		list = append(list, fmt.Sprintf("sshd accepts no RSA keys of %d bits: %s", bits, c.says("RequiredRSASize", strconv.Itoa(least))))
+		list = append(list, c.blameSetting(fmt.Sprintf("sshd accepts no RSA keys of %d bits", bits), "RequiredRSASize", strconv.Itoa(least)))
 	}
 	return list
 }
 
-func (c Config) revocations(path string, keys []cluster.SSHKey) (list []string) {
+func (c Config) revocations(path string, keys []cluster.SSHKey) (list fault.List) {
 	revoked, err := readRevoked(path)
 	if err != nil {
-		return []string{fmt.Sprintf("sshd accepts no keys, because it cannot read the list of revoked keys (%v): %s", err, c.says("RevokedKeys", path))}
+		return fault.List{c.blameSetting(fmt.Sprintf("sshd accepts no keys, because it cannot read the list of revoked keys (%v)", err), "RevokedKeys", path)}
 	}
 	for _, k := range keys {
 		if revoked(k) {
-			list = append(list, fmt.Sprintf("sshd refuses the key %s, which is revoked: %s", Fingerprint(k), c.says("RevokedKeys", path)))
+			list = append(list, c.blameSetting(fmt.Sprintf("sshd refuses the key %s, which is revoked", Fingerprint(k)), "RevokedKeys", path))
 		}
 	}
 	return list
@@ -154,6 +165,11 @@ func (c Config) Answered() bool { return len(c.values) > 0 }
 
 // UseDNS reports whether sshd looks up the names of those who log in.
 func (c Config) UseDNS() bool { return c.one("UseDNS") == "yes" }
+
+// blameSetting returns the fault of a setting by which sshd refuses a login.
+func (c Config) blameSetting(effect, name, value string) fault.Fault {
+	return fault.Fault{Code: fault.LoginRefused, Text: effect + ": " + c.says(name, value), Setting: name, Place: c.At(name)}
+}
 
 // says quotes a setting and names its line.
 func (c Config) says(name, value string) string {

@@ -47,11 +47,11 @@ func (c Config) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 // JudgePerson is Judge for a person, who can pass further methods of authentication and may
 // need no session.
 func (c Config) JudgePerson(a Account, v Visitor) []string {
-	list := slices.Concat(c.keyRefusals(v.Keys), c.Refusals(a))
+	list := slices.Concat(c.keyRefusals(v.Keys), c.listGeneralFaults(a))
 	if _, complete := c.namedNetworks(); complete {
 		list = append(list, c.accountRefusals(a, v)...)
 	}
-	return list
+	return list.ListTexts()
 }
 
 // everywhere stands for all addresses: networks for documentation, which no sshd names.

@@ -1,13 +1,15 @@
 package leader
 
 import (
-	"slices"
+	"cmp"
 	"strings"
 	"sync"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -51,18 +53,13 @@ func (c Contact) isGivenUp() bool { return c.Failures >= givenUpAfter || c.slow 
 // time: the call fails at once again, or noded is back.
 func (c Contact) isAwaited() bool { return !c.isGivenUp() || c.refused && c.slow < givenUpAsSlow }
 
-// enforcesMap reports whether the node enforces the whole map that it holds. A node that cannot
-// write its authorized_keys refuses calls, but not logins.
-func (c Contact) enforcesMap() bool { return enforcesMap(c.Ack) }
+// enforcesMap reports whether the node enforces the whole map that it holds.
+func (c Contact) enforcesMap() bool { return c.Ack.EnforcesMap() }
 
 // isBehind reports whether the node holds an older map, lacks roster documents, or does not enforce
 // all of its map.
 func (c Contact) isBehind(at cluster.Version) bool {
 	return at.Newer(c.Ack.Version) || len(c.Ack.Missing) > 0 || !c.enforcesMap()
-}
-
-func enforcesMap(ack rpc.MapAck) bool {
-	return !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.HasPrefix(p, "apply") })
 }
 
 func newContactTable() *contactTable { return &contactTable{nodes: map[cluster.NodeID]Contact{}} }
@@ -71,6 +68,7 @@ func newContactTable() *contactTable { return &contactTable{nodes: map[cluster.N
 // its leases is the node's own claim, so it is limited to the longest that any map allows. An SSH
 // lease that has expired counts as expiring now.
 func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Time, slow time.Duration) {
+	ack.Problems = legacy.FormatAckProblems(ack.Faults) // these are bounded
 	claimed := ack.LeaseUntil
 	ack.LeaseUntil = pickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))
 	if ack.SSHUntil = pickEarlier(ack.SSHUntil, now.Add(candmap.MaxLease+candmap.MaxSSHLease)); !ack.SSHUntil.IsZero() {
@@ -131,19 +129,35 @@ func (c Contact) explainLag(at cluster.Version) (code, text string) {
 	case c.Failures > 0:
 		return string(c.code), c.Err
 	case at.Newer(c.Ack.Version):
-		return "", sanitizeText(strings.Join(append([]string{"it still follows map " + c.Ack.Version.String()}, c.Ack.Problems...), "; "))
+		return "", sanitizeText(strings.Join(append([]string{"it still follows map " + c.Ack.Version.String()}, c.Ack.Faults.ListTexts()...), "; "))
 	}
-	return "", sanitizeText(strings.Join(c.Ack.Problems, "; "))
+	return "", describeFaults(c.Ack)
+}
+
+// describeFaults returns a node's faults as one line, which is not empty if it holds a map that it
+// does not enforce.
+func describeFaults(ack rpc.MapAck) string {
+	text := sanitizeText(ack.Faults.JoinTexts())
+	if text == "" && !ack.EnforcesMap() && !ack.Version.IsZero() {
+		return "it does not confirm that it enforces the map"
+	}
+	return text
+}
+
+// describeFirst returns the text of the first fault, or else its code; "" if there is no fault.
+func describeFirst(faults fault.List) string {
+	if len(faults) == 0 {
+		return ""
+	}
+	return sanitizeText(cmp.Or(faults[0].Text, string(faults[0].Code)))
 }
 
 // explainUnsaved returns why a node that follows a map cannot store it; empty if it can.
 func explainUnsaved(ack rpc.MapAck) string {
-	for _, p := range ack.Problems {
-		if !ack.Durable && !strings.HasPrefix(p, rpc.SSHDProblem) {
-			return sanitizeText(p) // other problems of the disk have the same cause
-		}
+	if ack.Durable {
+		return ""
 	}
-	return ""
+	return describeFirst(ack.Faults.SelectUnsaved()) // the others have the same cause
 }
 
 // resetFailures notes that a node answers again, so that publications wait for it.

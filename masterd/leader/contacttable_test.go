@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
@@ -27,7 +28,7 @@ func TestAnswerOfANode(t *testing.T) {
 			r.noteFailure(id, cluster.Errorf(cluster.CodeUnavailable, "connection refused"), now)
 		}},
 		"silent since": {heard: func(r *contactTable) {
-			r.noteAnswer(id, rpc.MapAck{Version: old, Durable: true}, now, 0)
+			r.noteAnswer(id, rpc.MapAck{Enforced: true, Version: old, Durable: true}, now, 0)
 			r.noteFailure(id, cluster.Errorf(cluster.CodeUnavailable, "connection refused"), now)
 		}},
 		"refuses": {
@@ -36,22 +37,28 @@ func TestAnswerOfANode(t *testing.T) {
 		},
 		"an error without a code": {heard: func(r *contactTable) { r.noteFailure(id, errors.New("odd"), now) }, code: "internal", text: "odd"},
 		"behind": {
-			heard: func(r *contactTable) { r.noteAnswer(id, rpc.MapAck{Version: old, Durable: true}, now, 0) },
-			text:  "it still follows map 1.4",
+			heard: func(r *contactTable) {
+				r.noteAnswer(id, rpc.MapAck{Enforced: true, Version: old, Durable: true}, now, 0)
+			},
+			text: "it still follows map 1.4",
 		},
 		"cannot apply it": {
 			heard: func(r *contactTable) {
-				r.noteAnswer(id, rpc.MapAck{Version: at, Durable: true, Problems: []string{"apply: " + full}}, now, 0)
+				r.noteAnswer(id, rpc.MapAck{Version: at, Durable: true, Faults: fault.MakeList(fault.NotApplied, full)}, now, 0)
 			},
-			text: "apply: " + full,
+			text: full,
+		},
+		"gives no reason": {
+			heard: func(r *contactTable) { r.noteAnswer(id, rpc.MapAck{Version: at, Durable: true}, now, 0) },
+			text:  "it does not confirm that it enforces the map",
 		},
 		"cannot store it": {
 			heard: func(r *contactTable) {
-				r.noteAnswer(id, rpc.MapAck{Version: at, Problems: []string{"current: no space left on device", rpc.SSHDProblem + "x"}}, now, 0)
+				r.noteAnswer(id, rpc.MapAck{Enforced: true, Version: at, Faults: fault.List{{Code: fault.MapUnsaved, Text: "no space left on device"}, {Code: fault.SSHDRefuses, Text: "x"}}}, now, 0)
 			},
-			text: "current: no space left on device; sshd: x", unsaved: "current: no space left on device",
+			text: "no space left on device; x", unsaved: "no space left on device",
 		},
-		"has not stored it yet": {heard: func(r *contactTable) { r.noteAnswer(id, rpc.MapAck{Version: at}, now, 0) }},
+		"has not stored it yet": {heard: func(r *contactTable) { r.noteAnswer(id, rpc.MapAck{Enforced: true, Version: at}, now, 0) }},
 	} {
 		r := newContactTable()
 		c.heard(r)
@@ -68,7 +75,7 @@ func TestAnswerOfANode(t *testing.T) {
 // TestHintsArriveWhole: the hint at the end of a long problem is not cut.
 func TestHintsArriveWhole(t *testing.T) {
 	problem := strings.Repeat("write /root/.ssh/authorized_keys: read-only file system: ", 8) + "run `systemctl edit rolekey-noded`"
-	contact := Contact{At: time.Now(), Ack: rpc.MapAck{Problems: []string{problem}}}
+	contact := Contact{At: time.Now(), Ack: rpc.MapAck{Enforced: true, Faults: fault.MakeList(fault.MapUnsaved, problem)}}
 	if _, text := contact.explainLag(cluster.Version{}); text != problem || explainUnsaved(contact.Ack) != problem {
 		t.Errorf("the answer is %q", text)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -19,14 +20,14 @@ import (
 type halfway struct {
 	nobody
 	bad      cluster.NodeID
-	problems []string
+	problems fault.List
 	at       cluster.Version
 }
 
 func (h halfway) PutMap(_ context.Context, node cluster.NodeID, _ rpc.MapDelivery) (rpc.MapAck, error) {
-	ack := rpc.MapAck{Node: node, Version: h.at, Durable: true, Fresh: true}
+	ack := rpc.MapAck{Enforced: true, Node: node, Version: h.at, Durable: true, Fresh: true}
 	if node == h.bad {
-		ack.Problems = h.problems
+		ack.Faults = h.problems
 	}
 	return ack, nil
 }
@@ -41,12 +42,13 @@ func TestG4ProblemsAreNotSuccess(t *testing.T) {
 	ids := []cluster.NodeID{statetest.ID(1), statetest.ID(2), statetest.ID(3)}
 	at := cluster.Version{Epoch: 1, Version: 5}
 	for name, c := range map[string]struct {
-		problems []string
+		problems fault.List
 		missed   bool
 	}{
 		"none":            {nil, false},
-		"authorized_keys": {[]string{"apply: authorized_keys does not follow the map: the path is not safe"}, true},
-		"disk full":       {[]string{"current: no space left on device"}, false},
+		"authorized_keys": {fault.MakeList(fault.NotApplied, "the path is not safe"), true},
+		"disk full":       {fault.MakeList(fault.MapUnsaved, "no space left on device"), false},
+		"unknown code":    {fault.MakeList("of-a-later-release", "harmless"), true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := &pusher{call: halfway{bad: ids[1], problems: c.problems, at: at}, contacts: newContactTable(), now: time.Now}
@@ -97,7 +99,7 @@ func TestOneDelayIsNotSlowness(t *testing.T) {
 func TestAckTimesAreBounded(t *testing.T) {
 	r, id, now := newContactTable(), statetest.ID(2), time.Now()
 	far := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
-	r.noteAnswer(id, rpc.MapAck{LeaseUntil: far, SSHUntil: far}, now, 0)
+	r.noteAnswer(id, rpc.MapAck{Enforced: true, LeaseUntil: far, SSHUntil: far}, now, 0)
 	rpcUntil, sshUntil := r.findLeaseExpiry(id, time.Minute, time.Hour, now)
 	if rpcUntil.After(now.Add(candmap.MaxLease)) || sshUntil.After(now.Add(candmap.MaxLease+candmap.MaxSSHLease)) {
 		t.Errorf("ends %s and %s", rpcUntil, sshUntil)
@@ -121,7 +123,7 @@ func TestG4BoundsWhereSSHDAsks(t *testing.T) {
 		"it may not have kept": {cluster.AuthorizeFile, cluster.PolicyStrict, true, time.Hour},
 	} {
 		r := newContactTable()
-		r.noteAnswer(id, rpc.MapAck{LeaseUntil: lease, SSHUntil: lease, SSHCommand: c.asks}, now, 0)
+		r.noteAnswer(id, rpc.MapAck{Enforced: true, LeaseUntil: lease, SSHUntil: lease, SSHCommand: c.asks}, now, 0)
 		p := state.DefaultParams
 		p.SSHAuthorize, p.Policy, p.LeaseSeconds, p.SSHLeaseSeconds = c.authorize, c.policy, 60, 3600
 		got := r.describeUnreachable(&state.Node{UUID: id}, p, now)

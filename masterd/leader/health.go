@@ -1,12 +1,11 @@
 package leader
 
 import (
-	"slices"
 	"strings"
 	"time"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -57,24 +56,12 @@ func (v verifier) IsUnlocking(node cluster.NodeID) bool {
 func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
 	c := health.Contact{
 		Version: ack.Version, Fresh: ack.Fresh && now.Before(ack.LeaseUntil), Locked: ack.MasterdLocked, NoSSHKey: ack.SSHMissing,
-		Applying: len(ack.Missing) > 0 || slices.Contains(ack.Problems, candmap.Unfinished), Overruled: ack.Overruled != nil,
-		Unwritable: sanitizeText(ack.KeysProblem), Denied: sanitizeText(strings.Join(ack.Denied, ", ")), Refusal: findProblem(ack, rpc.SSHDProblem),
-		Unstored: findProblem(ack, "current: ", "chain: ", "roster: "),
+		Applying: len(ack.Missing) > 0 || ack.Faults.HasCode(fault.Unfinished), Overruled: ack.Overruled != nil,
+		Unwritable: sanitizeText(ack.KeysProblem), Denied: sanitizeText(strings.Join(ack.Denied, ", ")),
+		Refusal: describeFirst(ack.Faults.SelectCode(fault.SSHDRefuses)), Unstored: describeFirst(ack.Faults.SelectUnsaved()),
 	}
-	if !enforcesMap(*ack) && !slices.Contains(ack.Problems, candmap.Unfinished) {
-		c.Unenforced = sanitizeText(strings.Join(ack.Problems, "; "))
+	if !ack.EnforcesMap() && !ack.Faults.HasCode(fault.Unfinished) {
+		c.Unenforced = describeFaults(*ack)
 	}
 	return c
-}
-
-// findProblem returns the first problem of one of these kinds that a node has reported.
-func findProblem(ack *rpc.MapAck, kinds ...string) string {
-	for _, p := range ack.Problems {
-		for _, kind := range kinds {
-			if text, ok := strings.CutPrefix(p, kind); ok {
-				return sanitizeText(text)
-			}
-		}
-	}
-	return ""
 }

@@ -116,7 +116,7 @@ func TestG7LockedVoterCannotVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newReign(t, lockedLab(t))
 		for _, locked := range []bool{false, true} {
-			r.l.push.contacts.noteAnswer(statetest.ID(2), rpc.MapAck{MasterdLocked: locked}, r.l.now(), 0)
+			r.l.push.contacts.noteAnswer(statetest.ID(2), rpc.MapAck{Enforced: true, MasterdLocked: locked}, r.l.now(), 0)
 			if r.l.viewVoters().Reachable(statetest.ID(2)) == locked {
 				t.Errorf("locked %v: it counts as a voter: %v", locked, locked)
 			}

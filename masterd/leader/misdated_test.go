@@ -63,7 +63,7 @@ func TestNodeCannotAskForMapsForEver(t *testing.T) {
 		r.lead()
 		before := r.l.getPublishedMap().Version
 		for range 5 {
-			r.l.push.contacts.noteAnswer(statetest.ID(2), rpc.MapAck{Version: r.l.getPublishedMap().At(), LeaseUntil: r.l.now().Add(1000 * time.Hour)}, r.l.now(), 0)
+			r.l.push.contacts.noteAnswer(statetest.ID(2), rpc.MapAck{Enforced: true, Version: r.l.getPublishedMap().At(), LeaseUntil: r.l.now().Add(1000 * time.Hour)}, r.l.now(), 0)
 			time.Sleep(3 * reconcilePause)
 		}
 		if now := r.l.getPublishedMap().Version; now != before+1 {

@@ -229,7 +229,7 @@ func (p *pusher) startDelivery(ctx context.Context, n cluster.NodeID, at cluster
 			ack, err = p.deliverToNode(ctx, n, what)
 			return err
 		})
-		answers <- answer{n, ack, err == nil && !at.Newer(ack.Version) && enforcesMap(ack)}
+		answers <- answer{n, ack, err == nil && !at.Newer(ack.Version) && ack.EnforcesMap()}
 	})
 }
 

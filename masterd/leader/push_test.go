@@ -58,7 +58,7 @@ func (n *nodeds) PutMap(ctx context.Context, node cluster.NodeID, d rpc.MapDeliv
 	if err != nil {
 		return rpc.MapAck{}, err
 	}
-	return rpc.MapAck{Version: m.At(), Fresh: true, SSHMissing: missing}, nil
+	return rpc.MapAck{Enforced: true, Version: m.At(), Fresh: true, SSHMissing: missing}, nil
 }
 
 func (n *nodeds) PutBeacon(ctx context.Context, node cluster.NodeID, _ candmap.Envelope) (rpc.MapAck, error) {
@@ -74,7 +74,7 @@ func (n *nodeds) PutBeacon(ctx context.Context, node cluster.NodeID, _ candmap.E
 		<-ctx.Done()
 		return rpc.MapAck{}, ctx.Err()
 	}
-	return rpc.MapAck{Fresh: true, SSHMissing: missing}, nil
+	return rpc.MapAck{Enforced: true, Fresh: true, SSHMissing: missing}, nil
 }
 
 func (n *nodeds) up(ids ...cluster.NodeID) {
@@ -109,10 +109,10 @@ func TestPushCountsWhoConfirmed(t *testing.T) {
 		world.up(ids[:3]...)
 		env, at := theMap()
 		world.nodes[ids[1]].answer = func(rpc.MapDelivery) (rpc.MapAck, error) { // holds an older one, and stays with it
-			return rpc.MapAck{Version: cluster.Version{Epoch: 1, Version: 1}}, nil
+			return rpc.MapAck{Enforced: true, Version: cluster.Version{Epoch: 1, Version: 1}}, nil
 		}
 		world.nodes[ids[2]].answer = func(rpc.MapDelivery) (rpc.MapAck, error) { // is ahead already
-			return rpc.MapAck{Version: cluster.Version{Epoch: 1, Version: 9}}, nil
+			return rpc.MapAck{Enforced: true, Version: cluster.Version{Epoch: 1, Version: 9}}, nil
 		}
 		p := fakePusher(world)
 		var told []int
@@ -187,10 +187,10 @@ func TestPushSendsTheChain(t *testing.T) {
 			if len(d.Maps) == 1 {
 				return rpc.MapAck{}, cluster.Errorf(code, "it lacks signatures")
 			}
-			return rpc.MapAck{Version: at}, nil
+			return rpc.MapAck{Enforced: true, Version: at}, nil
 		}
 		p := fakePusher(world)
-		p.contacts.noteAnswer(ids[0], rpc.MapAck{Version: cluster.Version{Epoch: 1, Version: 1}}, time.Now(), 0)
+		p.contacts.noteAnswer(ids[0], rpc.MapAck{Enforced: true, Version: cluster.Version{Epoch: 1, Version: 1}}, time.Now(), 0)
 		var asked []cluster.Version
 		p.chain = func(from cluster.Version) []candmap.Envelope {
 			asked = append(asked, from)
@@ -225,7 +225,7 @@ func TestPushSendsAtMostOneAnswerOfTheChain(t *testing.T) {
 		case len(d.Maps) == 1:
 			return rpc.MapAck{}, cluster.Errorf(cluster.CodeBadSignature, "it lacks signatures")
 		}
-		return rpc.MapAck{Version: at}, nil
+		return rpc.MapAck{Enforced: true, Version: at}, nil
 	}
 	p := fakePusher(world)
 	p.chain = func(cluster.Version) []candmap.Envelope {
@@ -286,7 +286,7 @@ func TestUnreachableBounds(t *testing.T) {
 	v := func(n uint64) cluster.Version { return cluster.Version{Epoch: 1, Version: n} }
 	const lease, ssh = 120 * time.Second, 24 * time.Hour
 	ack := func(leaseUntil, sshUntil time.Duration) rpc.MapAck {
-		a := rpc.MapAck{Version: v(4), LeaseUntil: now.Add(leaseUntil)}
+		a := rpc.MapAck{Enforced: true, Version: v(4), LeaseUntil: now.Add(leaseUntil)}
 		if sshUntil > 0 {
 			a.SSHUntil = now.Add(sshUntil)
 		}
@@ -351,10 +351,10 @@ func TestPeopleEnd(t *testing.T) {
 		want time.Duration
 	}{
 		{"it never answered this master", nil, lease + people},
-		{"a restart makes it count from the last beacon", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(29 * day)}, lease + people},
-		{"it may extend it before its trust ends", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(27 * day)}, lease + people},
-		{"its map had no people, a newer one may", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease)}, lease + people},
-		{"the lease was longer", &rpc.MapAck{Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(90 * day)}, 90 * day},
+		{"a restart makes it count from the last beacon", &rpc.MapAck{Enforced: true, Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(29 * day)}, lease + people},
+		{"it may extend it before its trust ends", &rpc.MapAck{Enforced: true, Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(27 * day)}, lease + people},
+		{"its map had no people, a newer one may", &rpc.MapAck{Enforced: true, Version: at, LeaseUntil: now.Add(lease)}, lease + people},
+		{"the lease was longer", &rpc.MapAck{Enforced: true, Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(90 * day)}, 90 * day},
 	} {
 		r := newContactTable()
 		if c.ack != nil {
@@ -401,7 +401,7 @@ func TestPushCompletesTheRoster(t *testing.T) {
 				if calls > 0 && (len(d.Maps) > 0 || len(d.Docs) != 1 || cluster.DigestOf(d.Docs[0]) != c.lacks[calls-1]) {
 					t.Errorf("%s: call %d brings %d maps and %d documents", name, calls, len(d.Maps), len(d.Docs))
 				}
-				ack := rpc.MapAck{Version: at}
+				ack := rpc.MapAck{Enforced: true, Version: at}
 				if calls < len(c.lacks) {
 					ack.Missing = c.lacks[calls : calls+1]
 				}

@@ -18,7 +18,7 @@ func TestG4RosterDelaysNoRevocation(t *testing.T) {
 	doc := make([]byte, heavyDocs/3)
 	for _, id := range ids {
 		world.nodes[id].answer = func(d rpc.MapDelivery) (rpc.MapAck, error) {
-			ack := rpc.MapAck{Version: at}
+			ack := rpc.MapAck{Enforced: true, Version: at}
 			if len(d.Docs) == 0 {
 				ack.Missing = []cluster.Digest{cluster.DigestOf(doc)}
 			}
@@ -65,9 +65,9 @@ func TestMissedRosterIsCompletedByItsChange(t *testing.T) {
 	for i, id := range ids {
 		world.nodes[id].answer = func(d rpc.MapDelivery) (rpc.MapAck, error) {
 			if len(d.Docs) == 0 || i == 1 && string(d.Docs[0]) == "change" {
-				return rpc.MapAck{Version: at, Missing: lacks}, nil
+				return rpc.MapAck{Enforced: true, Version: at, Missing: lacks}, nil
 			}
-			return rpc.MapAck{Version: at}, nil
+			return rpc.MapAck{Enforced: true, Version: at}, nil
 		}
 	}
 	p := fakePusher(world)

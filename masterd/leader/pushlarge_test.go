@@ -38,7 +38,7 @@ func (f *largeMapNodes) PutMap(ctx context.Context, node cluster.NodeID, d rpc.M
 	f.count(countMapBytes(d), len(d.Maps))
 	time.Sleep(100 * time.Millisecond)
 	f.count(0, -len(d.Maps))
-	return rpc.MapAck{Node: node, Version: f.at, Durable: true, Fresh: true}, nil
+	return rpc.MapAck{Enforced: true, Node: node, Version: f.at, Durable: true, Fresh: true}, nil
 }
 
 func (f *largeMapNodes) count(bytes, running int) {

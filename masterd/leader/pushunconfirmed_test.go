@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -23,9 +24,9 @@ func TestOnlyThoseWhoLackTheMapAreAsked(t *testing.T) {
 		env, at := theMap()
 		p := fakePusher(world)
 		d := delivery{nodes: ids, env: env, at: at}
-		p.contacts.noteAnswer(ids[0], rpc.MapAck{Version: at}, time.Now(), 0)
+		p.contacts.noteAnswer(ids[0], rpc.MapAck{Enforced: true, Version: at}, time.Now(), 0)
 		p.contacts.noteFailure(ids[0], errors.New("gone since"), time.Now())
-		p.contacts.noteAnswer(ids[1], rpc.MapAck{Version: at, Problems: []string{"apply: no space left on device"}}, time.Now(), 0)
+		p.contacts.noteAnswer(ids[1], rpc.MapAck{Version: at, Faults: fault.MakeList(fault.NotApplied, "no space left on device")}, time.Now(), 0)
 		for _, n := range ids[3:] { // given up; the first of them is back
 			p.contacts.noteFailure(n, errors.New("silence"), time.Now())
 			p.contacts.noteFailure(n, errors.New("silence"), time.Now())
@@ -72,7 +73,7 @@ func TestG4LargeRosterHoldsUpNoRevocation(t *testing.T) {
 		}
 		mapped = mapped || len(d.Maps) > 0
 		lacks = lacks[len(d.Docs):]
-		return rpc.MapAck{Version: at, Missing: slices.Clone(lacks)}, nil
+		return rpc.MapAck{Enforced: true, Version: at, Missing: slices.Clone(lacks)}, nil
 	}
 	p := fakePusher(world)
 	p.docs = func(missing []cluster.Digest) (out [][]byte) {

@@ -90,8 +90,8 @@ func (l *Leader) updateNode(ctx context.Context, n *state.Node, at cluster.Versi
 	case err != nil:
 		l.cfg.Log.Debug("node is behind and does not take the map", zap.String("node", string(n.Name)), zap.Error(err))
 		return
-	case !enforcesMap(ack):
-		l.cfg.Log.Warn("node holds the map and does not follow all of it", zap.String("node", string(n.Name)), zap.Strings("problems", ack.Problems))
+	case !ack.EnforcesMap():
+		l.cfg.Log.Warn("node holds the map and does not follow all of it", zap.String("node", string(n.Name)), zap.Strings("problems", ack.Faults.ListTexts()))
 		return
 	}
 	l.cfg.Log.Info("node caught up", zap.String("node", string(n.Name)), zap.Stringer("version", at))

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"fmt"
-	"strings"
 
 	"rolekey/cluster"
 	"rolekey/masterd/state"
@@ -16,8 +15,8 @@ func listNotAsking(st *state.State, acks map[cluster.NodeID]rpc.MapAck) (lines [
 		return nil, nil
 	}
 	for _, n := range st.SortedNodes() {
-		if ack, ok := acks[n.UUID]; ok && !ack.SSHCommand && len(ack.Problems) > 0 {
-			lines = append(lines, fmt.Sprintf("sshd on %s does not ask noded: %q", n.Name, sanitizeText(strings.Join(ack.Problems, "; "))))
+		if ack, ok := acks[n.UUID]; ok && !ack.SSHCommand && len(ack.Faults) > 0 {
+			lines = append(lines, fmt.Sprintf("sshd on %s does not ask noded: %q", n.Name, describeFaults(ack)))
 			nodes = append(nodes, n.Name)
 		}
 	}

@@ -9,8 +9,9 @@ import (
 	"slices"
 	"syscall"
 
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/paths"
-	"rolekey/rpc"
 )
 
 // guarded is a file of this node that other users must not read or write.
@@ -40,27 +41,30 @@ func guardedFiles(at paths.Layout) []guarded {
 }
 
 // wrong lists the faults of the file. A missing file is no fault.
-func (g guarded) wrong() []string {
+func (g guarded) wrong() fault.List {
 	info, err := os.Lstat(g.path)
 	if err != nil {
 		return nil
 	}
-	var out []string
+	var out fault.List
 	if info.Mode()&fs.ModeSymlink != 0 {
-		out = append(out, g.path+rpc.SymbolicLink)
+		out = append(out, fault.Fault{Code: fault.SymbolicLink, Text: g.path + legacy.NodeSymbolicLink})
 	} else if info.Mode().Perm()&^g.most != 0 {
-		out = append(out, fmt.Sprintf("%s has mode %04o, want at most %04o", g.path, info.Mode().Perm(), g.most))
+		out = append(out, fault.Fault{Code: fault.WrongMode, Text: fmt.Sprintf("%s has mode %04o, want at most %04o", g.path, info.Mode().Perm(), g.most)})
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && !slices.Contains(g.owners, int(st.Uid)) {
-		out = append(out, fmt.Sprintf("%s belongs to user %d", g.path, st.Uid))
+		out = append(out, fault.Fault{Code: fault.WrongMode, Text: fmt.Sprintf("%s belongs to user %d", g.path, st.Uid)})
 	}
 	return out
 }
 
 // WrongModes lists this node's files that too many users may read or write, and those
 // that have the wrong owner.
-func WrongModes(at paths.Layout) []string {
-	var out []string
+func WrongModes(at paths.Layout) []string { return ListModeFaults(at).ListTexts() }
+
+// ListModeFaults is WrongModes with codes.
+func ListModeFaults(at paths.Layout) fault.List {
+	var out fault.List
 	for _, g := range guardedFiles(at) {
 		out = append(out, g.wrong()...)
 	}
@@ -74,9 +78,9 @@ func MendModes(at paths.Layout, note func(fault string, err error)) {
 		for _, what := range g.wrong() {
 			err := g.repairMode()
 			if left := g.wrong(); err == nil && len(left) > 0 {
-				err = errors.New(left[0])
+				err = left[0]
 			}
-			note(what, err)
+			note(what.Text, err)
 		}
 	}
 }

@@ -8,9 +8,10 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
-	"rolekey/rpc"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 	longestBackOff = 6 * time.Hour
 )
 
-var errUnderWay = errors.New(rpc.SSHTrialProblem)
+var errUnderWay error = fault.Fault{Code: fault.SSHDTrial, Text: legacy.NodeSSHDTrial}
 
 // Follow makes sshd ask noded or not, as the roster says. The caller must have written
 // authorized_keys by the last answer of Replaces. It must do so again if Follow returns

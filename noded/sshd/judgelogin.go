@@ -6,6 +6,7 @@ import (
 	"net/netip"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/sshkeys"
 )
 
@@ -13,6 +14,12 @@ import (
 // or reads no file of keys for it. It needs no cluster, and a key needs no more than its type.
 // Without keys it returns the reasons that hold for every key.
 func (s *Server) JudgeLogin(ctx context.Context, from netip.Addr, keys []cluster.SSHKey) ([]string, error) {
+	faults, err := s.ListLoginFaults(ctx, from, keys)
+	return faults.ListTexts(), err
+}
+
+// ListLoginFaults is JudgeLogin with the setting that causes each reason.
+func (s *Server) ListLoginFaults(ctx context.Context, from netip.Addr, keys []cluster.SSHKey) (fault.List, error) {
 	set, err := s.Current(ctx)
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"rolekey/cluster"
 	"rolekey/rpc"
@@ -86,17 +87,19 @@ func (s *Server) askAboutPerson(ctx context.Context, l sshkeys.Login) (sshkeys.C
 	return c, err
 }
 
-// adviseKeyType returns the command that gives the cluster keys that sshd accepts, or ""
-// if there are none.
-func adviseKeyType(c sshkeys.Config, refused cluster.SSHKey) string {
+// proposeKeyType returns a kind of key that sshd accepts in place of the present ones, or "". bits is
+// 0 if a change of the type gives the right size.
+func proposeKeyType(c sshkeys.Config, present []cluster.SSHKey) (keyType string, bits int) {
 	spec, ok := c.AcceptedKeySpec()
 	if !ok {
-		return ""
+		return "", 0
 	}
-	command := "gnt-cluster modify --ssh-key-type=" + spec.Type
-	usual, _ := cluster.ParseSSHKeySpec(spec.Type, 0)
-	if present, _ := sshkeys.SpecOf(refused); spec != usual || spec.Type == present.Type { // the same type would keep its size
-		command += fmt.Sprint(" --ssh-key-bits=", spec.Bits)
+	keepsSize := slices.ContainsFunc(present, func(k cluster.SSHKey) bool {
+		old, _ := sshkeys.SpecOf(k)
+		return old.Type == spec.Type && len(c.KindRefusals(k)) > 0
+	})
+	if usual, _ := cluster.ParseSSHKeySpec(spec.Type, 0); spec == usual && !keepsSize {
+		return spec.Type, 0
 	}
-	return command
+	return spec.Type, spec.Bits
 }

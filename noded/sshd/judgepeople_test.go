@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/paths"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
@@ -93,7 +94,8 @@ func TestAdviseKeyType(t *testing.T) {
 		{"rsa-sha2-256\nrequiredrsasize 16384", rsa, ""},
 		{"sk-ssh-ed25519@openssh.com", ed, ""},
 	} {
-		got := adviseKeyType(sshkeys.ParseConfig("pubkeyacceptedalgorithms "+c.accepts), c.refused)
+		keyType, bits := proposeKeyType(sshkeys.ParseConfig("pubkeyacceptedalgorithms "+c.accepts), []cluster.SSHKey{c.refused})
+		got := fault.Fault{KeyType: keyType, KeyBits: bits}.FormatKeyChange()
 		if strings.TrimPrefix(got, "gnt-cluster modify --ssh-key-type=") != c.want {
 			t.Errorf("%q: %q, want %q", c.accepts, got, c.want)
 		}

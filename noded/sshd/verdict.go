@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -11,56 +13,58 @@ import (
 // verdict says how sshd treats the logins of a peer.
 type verdict struct {
 	peer
-	heard    bool              // sshd has answered for at least one address
-	refused  []string          // why sshd refuses the peer from each address that ssh uses
-	unread   error             // why sshd reads the peer's keys from no file
-	forced   string            // the command that sshd runs instead of the peer's
-	remedies map[string]string // by the reason
+	heard   bool       // sshd has answered for at least one address
+	refused fault.List // why sshd refuses the peer from each address that ssh uses
+	unread  fault.List // why sshd reads the peer's keys from no file
+	forced  string     // the command that sshd runs instead of the peer's
 }
 
 func (v *verdict) judge(c sshkeys.Config, a sshkeys.Account, who sshkeys.Visitor) {
-	refused := c.Judge(a, who)
-	if !v.heard || len(refused) < len(v.refused) {
-		v.refused, v.remedies = refused, map[string]string{}
-		for _, k := range who.Keys {
-			for _, why := range c.KindRefusals(k) {
-				v.remedies[why] = adviseKeyType(c, k)
+	if refused := c.ListFaults(a, who); !v.heard || len(refused) < len(v.refused) {
+		v.refused = refused
+		for i, f := range refused {
+			if f.Setting == "PubkeyAcceptedAlgorithms" || f.Setting == "RequiredRSASize" {
+				refused[i].KeyType, refused[i].KeyBits = proposeKeyType(c, who.Keys)
 			}
 		}
 	}
-	v.unread, v.forced, v.heard = c.Unread(a), c.Forced(), true
+	v.unread, v.forced, v.heard = nil, c.Forced(), true
+	if err := c.Unread(a); err != nil {
+		v.unread = fault.List{{Code: fault.LoginRefused, Text: err.Error(), Setting: "AuthorizedKeysFile", Place: c.At("AuthorizedKeysFile")}}
+	}
 }
 
-// Refusals returns why sshd refuses candidates, each reason once. asksNoded says that sshd
-// asks noded for the keys: then it does not have to read them from a file.
+// Refusals returns ListFaults as texts.
 func (l *Logins) Refusals(asksNoded bool) []string {
-	names := map[string][]string{}
-	remedies := map[string]string{}
-	var reasons []string
-	for _, v := range l.verdicts {
-		for _, why := range v.reasons(asksNoded) {
-			if names[why] == nil {
-				reasons = append(reasons, why)
-			}
-			names[why], remedies[why] = append(names[why], v.name), v.remedies[why]
-		}
-	}
-	for i, why := range reasons {
-		if len(names[why]) < len(l.verdicts) {
-			reasons[i] = why + "; that holds for logins from " + strings.Join(names[why], ", ")
-		}
-		if remedies[why] != "" {
-			reasons[i] += rpc.RemedyMark + remedies[why]
-		}
-	}
-	return slices.Concat(reasons, l.ignored, l.unplaced)
+	return legacy.FormatBlockProblems(l.ListFaults(asksNoded))
 }
 
-func (v verdict) reasons(asksNoded bool) []string {
-	if v.unread == nil || asksNoded {
+// ListFaults returns why sshd refuses candidates, each reason once. asksNoded says that sshd
+// asks noded for the keys: then it does not have to read them from a file.
+func (l *Logins) ListFaults(asksNoded bool) fault.List {
+	names := map[string][]string{}
+	var faults fault.List
+	for _, v := range l.verdicts {
+		for _, f := range v.reasons(asksNoded) {
+			if names[f.Text] == nil {
+				faults = append(faults, f)
+			}
+			names[f.Text] = append(names[f.Text], v.name)
+		}
+	}
+	for i, f := range faults {
+		if len(names[f.Text]) < len(l.verdicts) {
+			faults[i].Text += "; that holds for logins from " + strings.Join(names[f.Text], ", ")
+		}
+	}
+	return slices.Concat(faults, fault.MakeList(fault.UnusedFile, l.ignored...), fault.MakeList(fault.NoPlainFile, l.unplaced...))
+}
+
+func (v verdict) reasons(asksNoded bool) fault.List {
+	if asksNoded {
 		return v.refused
 	}
-	return append(slices.Clone(v.refused), v.unread.Error())
+	return slices.Concat(v.refused, v.unread)
 }
 
 // Verdicts returns how sshd treats each candidate.
@@ -68,7 +72,7 @@ func (l *Logins) Verdicts(asksNoded bool) []rpc.SSHVerdict {
 	var list []rpc.SSHVerdict
 	for _, v := range l.verdicts {
 		if v.heard {
-			list = append(list, rpc.SSHVerdict{Node: v.node, Refused: v.reasons(asksNoded), Forced: v.forced})
+			list = append(list, rpc.SSHVerdict{Node: v.node, Refused: v.reasons(asksNoded).ListTexts(), Forced: v.forced})
 		}
 	}
 	return list

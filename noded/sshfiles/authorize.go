@@ -12,6 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/slack"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
@@ -154,9 +155,9 @@ func (f *Files) readSettings(ctx context.Context, v *candmap.View) (*sshd.Settin
 
 // hear notes what sshd said.
 func (f *Files) hear(set *sshd.Settings) {
-	f.said.refusals = set.Refusals(f.said.asks)
+	f.said.refusals = set.ListFaults(f.said.asks)
 	if p := f.cfg.SSHD.Problem(); p != "" { // this has to be mended first
-		f.said.refusals = []string{p}
+		f.said.refusals = fault.MakeList(fault.SSHDSetup, p)
 	}
 	f.said.files = append([]string{set.KnownHosts.Path, f.cfg.Paths.SSHDropIn()}, f.cfg.SSHD.Files(set)...)
 	if earlier := f.listEarlier(set); len(earlier) > 0 {

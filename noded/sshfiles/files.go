@@ -11,6 +11,8 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/paths"
 	"rolekey/noded/internal/keyhistory"
 	"rolekey/noded/sshcommand"
@@ -51,9 +53,9 @@ type Files struct {
 
 // said is what sshd said when authorized_keys was written last.
 type said struct {
-	asks     bool     // it asks noded at each login
-	refusals []string // why it refuses candidates
-	files    []string // patterns of the files that matter
+	asks     bool       // it asks noded at each login
+	refusals fault.List // why it refuses candidates
+	files    []string   // patterns of the files that matter
 }
 
 // New returns the files. It changes nothing yet.
@@ -88,7 +90,7 @@ func (f *Files) Repairs() int {
 func (f *Files) Warnings() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Concat(f.keys.report.Unsafe, f.said.refusals)
+	return slices.Concat(f.keys.report.Unsafe, legacy.FormatBlockProblems(f.said.refusals))
 }
 
 // Watched returns patterns of the files to watch for changes by others.

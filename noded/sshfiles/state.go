@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -23,12 +24,12 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.keys.problem != nil {
-		out.BlockProblems = append(out.BlockProblems, f.keys.problem.Error())
+		out.AddBlockFaults(fault.Fault{Code: fault.KeyFile, Text: f.keys.problem.Error()})
 	}
 	for _, path := range f.keys.report.Unsafe {
-		out.BlockProblems = append(out.BlockProblems, "sshd ignores the keys of the cluster because others can write to this path (run chmod go-w and chown root): "+path)
+		out.AddBlockFaults(fault.Fault{Code: fault.KeyFile, Text: "sshd ignores the keys of the cluster because others can write to this path (run chmod go-w and chown root): " + path})
 	}
-	out.BlockProblems = slices.Concat(out.BlockProblems, f.said.refusals, f.repairs.rivals())
+	out.AddBlockFaults(slices.Concat(f.said.refusals, fault.MakeList(fault.KeyFile, f.repairs.rivals()...))...)
 	set, err := f.cfg.SSHD.Settings(ctx)
 	if err != nil || v.Map == nil {
 		return
@@ -41,7 +42,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	out.PeopleUntil = f.keys.lease
 	out.SSHVerdicts = set.Verdicts(f.said.asks)
 	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.ListPeopleOn(v.Map.Map, f.cfg.Node, f.cfg.Now())); err != nil {
-		out.BlockProblems = append(out.BlockProblems, err.Error())
+		out.AddBlockFaults(fault.Fault{Code: fault.SSHDSetup, Text: err.Error()})
 	}
 	for _, path := range f.listFiles(set) {
 		if sshd.HasPath(set.Targets, path) {
@@ -60,7 +61,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 func (f *Files) stateOfFile(path string, block sshkeys.Block, out *rpc.NodeState) {
 	text, err := readKeys(path)
 	if err != nil {
-		out.BlockProblems = append(out.BlockProblems, err.Error())
+		out.AddBlockFaults(fault.Fault{Code: fault.KeyFile, Text: err.Error()})
 		return
 	}
 	for _, k := range f.owner().ListOwnKeys(text) {

@@ -16,6 +16,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
@@ -46,7 +48,7 @@ func clientConfig(t rpc.SSHTarget, user string, auth ssh.AuthMethod) *ssh.Client
 					return nil
 				}
 			}
-			return fmt.Errorf("its host key %s is not in the roster", ssh.FingerprintSHA256(key))
+			return fault.Fault{Code: fault.UnknownHostKey, Text: fmt.Sprintf("its %s %s is not in the roster", legacy.LoginHostKey, ssh.FingerprintSHA256(key))}
 		},
 	}
 }
@@ -93,16 +95,19 @@ func (n Network) dialFrom(from netip.Addr) dialer {
 	}
 }
 
+// errConnect marks the error of a connection that did not come about.
+var errConnect = errors.New("connect")
+
 // probeWith logs in to an sshd, which must have one of the host keys in the roster. Then
 // it calls use, unless that is nil. An sshd that has answered has time until ctx ends.
 func probeWith(ctx context.Context, t rpc.SSHTarget, user string, dial dialer, auth ssh.AuthMethod, use func(*ssh.Client) error) error {
 	if len(t.Keys) == 0 {
-		return errors.New("the roster lists no host key for this node")
+		return fault.Fault{Code: fault.UnknownHostKey, Text: "the roster lists no " + legacy.LoginHostKey + " for this node"}
 	}
 	to := netip.AddrPortFrom(t.Address, t.Port)
 	raw, err := openConnection(ctx, dial, to)
 	if err != nil {
-		return fmt.Errorf("connect: %w", err)
+		return fmt.Errorf("%w: %w", errConnect, err)
 	}
 	defer raw.Close()
 	defer context.AfterFunc(ctx, func() { raw.Close() })()

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/slack"
 	"rolekey/rpc"
 )
@@ -20,11 +22,10 @@ import (
 const callTime = 5 * time.Second
 
 // errSlow ends a login that has used up its time.
-var errSlow = errors.New("sshd answers too slowly")
+var errSlow error = fault.Fault{Code: fault.TooSlow, Text: legacy.LoginTooSlow}
 
-// errBlocked says that sshd closed the connection before the handshake, on purpose. Verify
-// recognizes its text.
-var errBlocked = errors.New("sshd blocks this client temporarily (PerSourcePenalties or MaxStartups)")
+// errBlocked says that sshd closed the connection before the handshake, on purpose.
+var errBlocked error = fault.Fault{Code: fault.Blocked, Text: legacy.LoginBlocked + " temporarily (PerSourcePenalties or MaxStartups)"}
 
 // blockNotices are what sshd then sends instead of its version, from OpenSSH 9.8 on and before.
 var blockNotices = []string{"Not allowed at this time", "Exceeded MaxStartups"}

@@ -15,6 +15,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/rpc"
 )
 
@@ -35,7 +37,7 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 	r := rpc.SSHProbeResult{Node: t.Node}
 	bait, err := newBaitLike(own)
 	if err != nil {
-		r.Error = err.Error()
+		r.Error, r.Fault = err.Error(), classifyError(err)
 		return r
 	}
 	own = preferSHA512(own)
@@ -57,7 +59,7 @@ func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signe
 		r.Stranger = rpc.LoginRefused
 	}
 	if err != nil {
-		r.Error = err.Error()
+		r.Error, r.Fault = err.Error(), classifyError(err)
 	}
 	return r
 }
@@ -75,6 +77,23 @@ func preferSHA512(keys []ssh.Signer) (list []ssh.Signer) {
 	}
 	return list
 }
+
+// classifyError returns why a login has failed.
+func classifyError(err error) fault.Code {
+	if f, ok := errors.AsType[fault.Fault](err); ok {
+		return f.Code
+	}
+	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok && e.What == legacy.LoginHostKey {
+		return fault.UnknownHostKey
+	}
+	if errors.Is(err, io.EOF) || isRefusal(err) {
+		return fault.LoginRefused
+	}
+	return fault.Unreachable
+}
+
+// isRefusal reports whether sshd has refused all keys, by the words of the library.
+func isRefusal(err error) bool { return strings.Contains(err.Error(), "unable to authenticate") }
 
 // tooMany reports whether sshd ended the connection after MaxAuthTries keys.
 func tooMany(err error) bool {
@@ -114,7 +133,7 @@ func (b *Bait) Sign(random io.Reader, data []byte) (*ssh.Signature, error) {
 }
 
 // errNoAnswer says that a login worked, but no command did.
-var errNoAnswer = errors.New("root can log in, and no command runs")
+var errNoAnswer error = fault.Fault{Code: fault.NoCommand, Text: "root can log in, and " + legacy.LoginNoCommand}
 
 // maxSaid limits how much of an answer is kept, in bytes.
 const maxSaid = 16 << 10

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/netip"
-	"strings"
 	"sync"
 	"time"
 
@@ -57,12 +56,12 @@ func (n Network) expectRefusal(ctx context.Context, t rpc.SSHTarget, user string
 	switch {
 	case err == nil:
 		return rpc.LoginAdmitted, nil
-	case asked && strings.Contains(err.Error(), "unable to authenticate"):
+	case asked && isRefusal(err):
 		return rpc.LoginRefused, nil
-	case strings.Contains(err.Error(), "unable to authenticate"):
+	case isRefusal(err):
 		return rpc.LoginUndecided, errors.New("its sshd takes no public keys from root")
 	}
-	if strings.HasPrefix(err.Error(), "connect: ") {
+	if errors.Is(err, errConnect) {
 		return rpc.LoginCutOff, err
 	}
 	return rpc.LoginUndecided, err
@@ -90,7 +89,7 @@ func (s *Strangers) Attempt(id cluster.NodeID, now time.Time, attempt func() (rp
 	s.end(id, now, out)
 	p := rpc.ProbedLogin{Node: id, Outcome: out}
 	if err != nil {
-		p.Error = OneLine(err)
+		p.Error, p.Fault = OneLine(err), classifyError(err)
 	}
 	return p
 }

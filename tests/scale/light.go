@@ -211,7 +211,7 @@ func (n *light) putBeacon(_ context.Context, q *rpc.Request) (any, error) {
 func (n *light) ack(a candmap.Ack) rpc.MapAck {
 	return rpc.MapAck{
 		Node: n.id, Version: a.Version, Hash: a.Hash, Durable: a.Durable, Fresh: a.Fresh, Missing: a.Missing, Problems: a.Problems,
-		LeaseUntil: n.keeper.Lease().Until(n.keeper.View().Map.Lease()),
+		Enforced: a.Enforced, Faults: a.Faults, LeaseUntil: n.keeper.Lease().Until(n.keeper.View().Map.Lease()),
 	}
 }
 
