@@ -15,6 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/jobtable"
@@ -37,6 +38,8 @@ type Spread struct {
 
 	// PeopleUntil says when the SSH keys of people expire on an unreachable node, by its name.
 	PeopleUntil map[string]time.Time
+	// Faults are those that nodes have sent with their confirmation.
+	Faults map[cluster.Name]fault.List
 }
 
 // Cluster is the master, as jobs use it.

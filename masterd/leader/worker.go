@@ -11,6 +11,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/slack"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
@@ -78,7 +80,7 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 	o := w.l.push.deliverToAll(ctx, d, nil)
 	s := w.summarizeOutcome(o)
 	for _, n := range w.State().SortedNodes() {
-		for _, p := range o.acks[n.UUID].Problems {
+		for _, p := range legacy.FormatAckProblems(o.acks[n.UUID].Faults) {
 			s.Problems = append(s.Problems, string(n.Name)+": "+p)
 		}
 	}
@@ -88,6 +90,12 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 func (w worker) summarizeOutcome(o Outcome) engine.Spread {
 	s := engine.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
 	s.NotAsking, s.NotAskingNodes = listNotAsking(w.State(), o.acks)
+	s.Faults = map[cluster.Name]fault.List{}
+	for id, ack := range o.acks {
+		if len(ack.Faults) > 0 {
+			s.Faults[w.State().NameOf(id)] = ack.Faults
+		}
+	}
 	return s
 }
 

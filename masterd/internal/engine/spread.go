@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -29,6 +30,8 @@ type Spread struct {
 
 	// PeopleUntil says when the SSH keys of people expire on an unreachable node, by its name.
 	PeopleUntil map[string]time.Time
+	// Faults are those that nodes have sent with their confirmation.
+	Faults map[cluster.Name]fault.List
 }
 
 // ConfirmMap reports the nodes that do not follow the newest map yet.
