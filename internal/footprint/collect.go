@@ -1,5 +1,5 @@
-// Package footprint keeps a daemon's memory small, and its garbage collection away from the time in
-// which a map is enforced. Both act on the whole process, so only a main function turns them on.
+// Package footprint keeps a daemon's garbage collection away from the time in which a map is
+// enforced. That acts on the whole process, so only a main function turns it on.
 package footprint
 
 import (

@@ -1,8 +1,6 @@
 package footprint
 
 import (
-	"os"
-	"reflect"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -46,45 +44,4 @@ func TestCollectSoonWaitsForRest(t *testing.T) {
 			t.Error("it did not collect at rest")
 		}
 	})
-}
-
-func TestChangedMappingsStay(t *testing.T) {
-	const smaps = `00400000-00500000 r-xp 00000000 fe:00 77 /usr/sbin/role key (deleted)
-Anonymous:             0 kB
-Swap:                  0 kB
-VmFlags: rd ex mr mw me
-00500000-00600000 r--p 00100000 fe:00 77 /usr/sbin/role key (deleted)
-Anonymous:             8 kB
-Swap:                  0 kB
-00600000-00700000 r--p 00200000 fe:00 77 /usr/sbin/role key (deleted)
-Anonymous:             0 kB
-Swap:                  4 kB
-00700000-00800000 r--p 00300000 fe:00 77 /usr/sbin/role key (deleted)
-00800000-00900000 rw-p 00400000 fe:00 77 /usr/sbin/role key (deleted)
-Anonymous:             0 kB
-Swap:                  0 kB
-00900000-00a00000 r--s 00000000 fe:00 78 /var/lib/rolekey/masterd/raft.db
-Anonymous:             0 kB
-Swap:                  0 kB
-`
-	if got := listUnchanged(parseMappings(smaps), 0x400010); len(got) != 1 || got[0].start != 0x400000 || got[0].end != 0x500000 {
-		t.Errorf("it would unmap %+v, want only the code", got)
-	}
-	if got := listUnchanged(parseMappings(smaps), 0x10); len(got) != 0 {
-		t.Errorf("it would unmap %+v of an unknown program", got)
-	}
-}
-
-// TestProgramRunsAfterUnmapping uses the kernel's own list.
-func TestProgramRunsAfterUnmapping(t *testing.T) {
-	smaps, err := os.ReadFile("/proc/self/smaps")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(listUnchanged(parseMappings(string(smaps)), reflect.ValueOf(UnmapStartupPages).Pointer())) == 0 {
-		t.Errorf("no mapping of the program is found in\n%s", smaps)
-	}
-	if err := UnmapStartupPages(); err != nil {
-		t.Error(err)
-	}
 }

@@ -2,13 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"rolekey/internal/testing/lab"
 )
@@ -16,28 +11,11 @@ import (
 // idle is the pause before the daemons' memory is measured.
 const idle = 5 * time.Second
 
-// memoryFigures name the values of /proc/PID/status that the part memory shows. The resident
-// memory is the sum of the daemon's own and of the pages of the program's file. These pages are
-// in the page cache, and all processes of Rolekey on a machine share them.
-var memoryFigures = []struct {
-	daemon, field, name string
-	most                target
-}{
-	{lab.Noded, "VmRSS", "noded at rest: resident memory", atMost(30)},
-	{lab.Noded, "RssAnon", "noded at rest: of that, its own (heap, stacks, data)", target{}},
-	{lab.Noded, "RssFile", "noded at rest: of that, shared pages of the program's file", target{}},
-	{lab.Masterd, "VmRSS", "masterd at rest: resident memory", target{}},
-	{lab.Masterd, "RssAnon", "masterd at rest: of that, its own", target{}},
-}
-
-// evictProgram removes the program from the page cache, so that it is read as after a boot. The
-// kernel keeps a file that the linker has just written in larger pieces, and maps each as a whole.
-func evictProgram() error {
-	f, err := os.Open(filepath.Join(lab.FindBin(), "rolekey"))
-	if err != nil {
-		return fmt.Errorf("%w; run make build", err)
-	}
-	return errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
+// readOwnMemory returns the heap, stacks and data of a process, in MiB. The rest of its resident
+// memory is pages of files, which processes share and the kernel can drop.
+func readOwnMemory(pid int) (float64, error) {
+	kib, err := readNumber(fmt.Sprintf("/proc/%d/status", pid), "RssAnon")
+	return kib / 1024, err
 }
 
 // memory measures the daemons of all nodes at rest.
@@ -49,16 +27,16 @@ func (b *bench) memory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, f := range memoryFigures {
+	for _, daemon := range []string{lab.Noded, lab.Masterd} {
 		var values []float64
 		for _, n := range nodes {
-			kib, err := readNumber(fmt.Sprintf("/proc/%d/status", n.PIDs.Get(f.daemon)), f.field)
+			mib, err := readOwnMemory(n.PIDs.Get(daemon))
 			if err != nil {
 				return err
 			}
-			values = append(values, kib/1024)
+			values = append(values, mib)
 		}
-		show(f.name, "MiB", values, f.most)
+		show(daemon+" at rest: its own memory", "MiB", values, target{})
 	}
 	return nil
 }

@@ -150,9 +150,6 @@ func ready(log *zap.Logger) {
 	if err := sdnotify.Ready(); err != nil {
 		log.Warn("cannot notify the service manager", zap.Error(err))
 	}
-	if err := footprint.UnmapStartupPages(); err != nil {
-		log.Debug("the whole program stays resident", zap.Error(err))
-	}
 }
 
 // newLog writes JSON, one object on each line.

@@ -185,9 +185,6 @@ func announceReady(log *zap.Logger) {
 	if err := sdnotify.Ready(); err != nil {
 		log.Warn("cannot notify the service manager", zap.Error(err))
 	}
-	if err := footprint.UnmapStartupPages(); err != nil {
-		log.Debug("the whole program stays resident", zap.Error(err))
-	}
 }
 
 // ownLink returns the path by which sshd runs this program as noded. The system tells only
