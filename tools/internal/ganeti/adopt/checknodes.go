@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -59,7 +59,7 @@ func (s *survey) checkSoftware(n node) []Problem {
 		fmt.Sprintf("its OpenSSH has the version %q, and pinned host keys need %d.%d", n.facts.OpenSSHVersion, leastSSHMajor, leastSSHMinor),
 		"upgrade OpenSSH, or adopt with --people-only")
 	for _, obstacle := range n.facts.Obstacles {
-		text, remedy, _ := strings.Cut(obstacle, "; remedy: ")
+		text, remedy := legacy.ParseObstacle(obstacle)
 		isNew := n.statusErr == nil && n.status.State != stateRemoved // otherwise checkMembership has it
 		l.addIf(isNew, text, cmp.Or(remedy, "see rolekey noded check on the node"))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -47,6 +48,15 @@ func (p Problem) String() string {
 		return p.Text
 	}
 	return fmt.Sprintf("%s: %s", p.Node, p.Text)
+}
+
+// AsFinding returns the problem as a finding.
+func (p Problem) AsFinding() finding.Finding {
+	f := finding.Finding{Code: "adoption-refused", Severity: finding.Error, Text: p.Text, Remedies: []finding.Remedy{finding.GiveAdvice(p.Remedy)}}
+	if p.Node != "" {
+		f.Subjects = finding.AboutNode(p.Node, "")
+	}
+	return f
 }
 
 // RefusedError is the error of an adoption that cannot continue until some problems are solved.

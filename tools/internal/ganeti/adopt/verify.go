@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 )
 
 // Result is what an adoption has done.
@@ -23,24 +24,20 @@ type Result struct {
 
 // verifyReport is the part of "rolekey cluster verify --json" that counts here.
 type verifyReport struct {
-	OK       bool      `json:"ok"`
-	Errors   []finding `json:"errors"`
-	Warnings []finding `json:"warnings"`
+	OK       bool        `json:"ok"`
+	Errors   []verifyRow `json:"errors"`
+	Warnings []verifyRow `json:"warnings"`
 }
 
-type finding struct {
+type verifyRow struct {
 	Code   string `json:"code"`
 	Name   string `json:"name"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy"`
 }
 
-func (f finding) String() string {
-	text := fmt.Sprintf("%s: %s", strings.TrimSpace(f.Code+" "+f.Name), f.Text)
-	if f.Remedy != "" {
-		text += "; remedy: " + f.Remedy
-	}
-	return text
+func (f verifyRow) String() string {
+	return legacy.FormatObstacle(strings.TrimSpace(f.Code+" "+f.Name)+": "+f.Text, f.Remedy)
 }
 
 // verifyCluster stores a report, without which verify would fail, and adds verify's findings to the result.

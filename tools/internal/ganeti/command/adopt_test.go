@@ -89,7 +89,7 @@ func TestAdoptAsksAndReports(t *testing.T) {
 		out, errs string
 	}{
 		{adoptFlags{dryRun: true}, "", keep, 0, "goes   ssh-ed25519 SHA256:", ""},
-		{adoptFlags{dryRun: true}, "", offline, 1, "stays  ssh-ed25519", "remedy: bring it back"},
+		{adoptFlags{dryRun: true}, "", offline, 1, "stays  ssh-ed25519", "Advice: bring it back"},
 		{adoptFlags{force: true}, "", offline, 1, "", "Nothing was changed"},
 		{adoptFlags{}, "", keep, 13, "SSH lease of 30 days", "Declined"},
 		{adoptFlags{}, "y\n", keep, 1, "", "Run the command again"},

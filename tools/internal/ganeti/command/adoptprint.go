@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/finding"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/adopt"
 )
@@ -70,9 +71,11 @@ func formatKeyLine(line ganeti.KeyLine) string {
 }
 
 func (a *app) printProblems(problems []adopt.Problem) {
+	var list finding.List
 	for _, p := range problems {
-		a.printWarning("  - ERROR: %s\n    remedy: %s", p.String(), p.Remedy)
+		list = append(list, p.AsFinding())
 	}
+	printFindings(a.err, finding.Reader{}, list)
 }
 
 func (a *app) announceStep(text string) {

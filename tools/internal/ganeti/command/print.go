@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/tools/cli"
 	"rolekey/tools/internal/output"
@@ -24,6 +25,13 @@ func (a *app) printWarning(format string, args ...any) { printLine(a.err, format
 
 func printLine(w io.Writer, format string, args []any) {
 	fmt.Fprintf(w, format+"\n", safetext.Args(args)...)
+}
+
+// printFindings prints each cause once.
+func printFindings(w io.Writer, reader finding.Reader, list finding.List) {
+	for _, f := range list.GroupByCause() {
+		fmt.Fprintln(w, strings.Join(reader.FormatLines(f), "\n"))
+	}
 }
 
 // addJSONFlag adds the flag --json to a command.

@@ -9,8 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli"
+	"rolekey/tools/internal/ganeti/host"
 	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 	"rolekey/tools/internal/output"
@@ -57,10 +59,11 @@ func (a *app) runStatus(ctx context.Context) error {
 	if r.View.Record.Mode == "" {
 		return cluster.Errorf(cluster.CodeConflict, "There is nothing to compare: %s", rolesync.NotAdopted).WithHint("on Ganeti's master: rolekey ganeti adopt --dry-run")
 	}
-	return a.printStatus(statusReport{
-		OK: len(r.Findings) == 0, Mode: r.View.Record.Mode, GanetiMaster: r.Config.Master, RolekeyMaster: r.View.Master,
-		Serial: r.Config.Serial, Nodes: r.ListRoles(), Findings: r.Findings,
-	})
+	self, _, err := host.NewLocal(a.layout).ReadNames()
+	if err != nil {
+		return err
+	}
+	return a.printStatus(r, self)
 }
 
 func (a *app) checkStatus(ctx context.Context) (status.Report, error) {
@@ -75,22 +78,45 @@ func (a *app) checkStatus(ctx context.Context) (status.Report, error) {
 	return src.Check(ctx)
 }
 
-func (a *app) printStatus(r statusReport) error {
+func (a *app) printStatus(r status.Report, self cluster.Name) error {
+	out := statusReport{
+		OK: len(r.Findings) == 0, Mode: r.View.Record.Mode, GanetiMaster: r.Config.Master, RolekeyMaster: r.View.Master,
+		Serial: r.Config.Serial, Nodes: r.ListRoles(), Findings: r.ListRecords(),
+	}
 	if !a.asJSON {
-		a.printStatusText(r)
-	} else if err := a.printJSON(r); err != nil {
+		a.printStatusFindings(r, self)
+		a.printRoles(out)
+	} else if err := a.printJSON(out); err != nil {
 		return err
 	}
 	switch {
-	case r.OK:
+	case out.OK:
 		return nil
-	case slices.ContainsFunc(r.Findings, func(f wire.GanetiFinding) bool { return !f.Warning && f.Code != wire.GanetiUnchecked }):
+	case slices.ContainsFunc(r.Findings, isKnownError):
 		return &exitError{cli.ExitFailed, ""}
 	}
 	return &exitError{cli.ExitPending, ""}
 }
 
-func (a *app) printStatusText(r statusReport) {
+func isKnownError(f finding.Finding) bool {
+	return f.Severity != finding.Warning && wire.GanetiCode(f.Code) != wire.GanetiUnchecked
+}
+
+func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
+	if len(r.Findings) == 0 {
+		a.printData("All nodes were checked, and nothing was found.")
+		return
+	}
+	reader := finding.Reader{Node: string(self)}
+	if self != r.View.Master {
+		reader.Options = []string{"--on-master"}
+	}
+	a.printData("Problems found: %d.", len(r.Findings.GroupByCause()))
+	printFindings(a.out, reader, r.Findings)
+}
+
+func (a *app) printRoles(r statusReport) {
+	a.printData("")
 	output.WriteItems(a.out, []output.Item{
 		{Key: "Mode", Value: string(r.Mode)},
 		{Key: "Ganeti's master", Value: cmp.Or(string(r.GanetiMaster), "unknown")},
@@ -98,14 +124,6 @@ func (a *app) printStatusText(r statusReport) {
 	})
 	a.printData("")
 	a.printRoleTable(r.Nodes)
-	a.printData("")
-	for _, f := range r.Findings {
-		a.printData("%s: %s: %s: %s", nameLevel(f), f.Code, cmp.Or(string(f.Node), "cluster"), f.Text)
-		a.printData("    remedy: %s", f.Remedy)
-	}
-	if r.OK {
-		a.printData("All nodes were checked, and nothing was found.")
-	}
 }
 
 func (a *app) printRoleTable(nodes []status.NodeRoles) {
@@ -118,11 +136,4 @@ func (a *app) printRoleTable(nodes []status.NodeRoles) {
 	for _, n := range nodes {
 		a.printData("%s %-9s %s", pad(n.Name), n.Ganeti, n.Rolekey)
 	}
-}
-
-func nameLevel(f wire.GanetiFinding) string {
-	if f.Warning {
-		return "WARNING"
-	}
-	return "ERROR"
 }

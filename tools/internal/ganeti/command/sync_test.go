@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
@@ -44,18 +45,37 @@ func TestSyncNamesWhatIsOpenInOneLine(t *testing.T) {
 
 func TestStatusExitsWithZeroOnlyIfAllIsKnownAndWell(t *testing.T) {
 	const text = "bad\x1b[2J\nERROR"
-	unknown, held := wire.GanetiFinding{Code: wire.GanetiUnchecked, Text: text}, wire.GanetiFinding{Code: wire.GanetiRoleDiffers, Warning: true}
+	unknown := finding.Finding{Code: finding.Code(wire.GanetiUnchecked), Severity: finding.Error, Text: text}
+	held := finding.Finding{Code: finding.Code(wire.GanetiRoleDiffers), Severity: finding.Warning}
+	survey := status.Survey{Config: ganeti.Config{Nodes: []ganeti.Node{{Name: "node1"}}}}
 	for _, c := range []struct {
-		findings []wire.GanetiFinding
+		findings finding.List
 		want     int
-	}{{nil, 0}, {[]wire.GanetiFinding{unknown}, 3}, {[]wire.GanetiFinding{held}, 3}, {[]wire.GanetiFinding{unknown, {Code: wire.GanetiKeyAuthorized}}, 1}} {
+	}{{nil, 0}, {finding.List{unknown}, 3}, {finding.List{held}, 3}, {finding.List{unknown, {Code: finding.Code(wire.GanetiKeyAuthorized)}}, 1}} {
 		for _, asJSON := range []bool{false, true} {
 			var out bytes.Buffer
 			a := &app{out: &safetext.Writer{Out: &out}, asJSON: asJSON}
-			code := a.reportError(a.printStatus(statusReport{OK: c.findings == nil, Nodes: []status.NodeRoles{{Name: "node1"}}, Findings: c.findings}))
+			code := a.reportError(a.printStatus(status.Report{Survey: survey, Findings: c.findings}, "node1"))
 			if got := out.String(); code != c.want || !strings.Contains(got, "node1") || strings.Contains(got, "\x1b") || strings.Contains(got, "\nERROR\n") {
 				t.Errorf("%+v: exit %d, %q", c.findings, code, got)
 			}
 		}
+	}
+}
+
+func TestStatusPrintsOneCauseOnce(t *testing.T) {
+	var r status.Report
+	r.View.Master = "node2"
+	for _, node := range []string{"node3", "node4"} {
+		r.Findings = append(r.Findings, finding.Finding{
+			Severity: finding.Error, Subjects: finding.AboutNode(node, ""), Text: "it differs",
+			Remedies: []finding.Remedy{finding.RunOnNode("node1", "rolekey ganeti sync"), finding.RunInCluster("rolekey cluster verify")},
+		})
+	}
+	var out bytes.Buffer
+	(&app{out: &safetext.Writer{Out: &out}}).printStatusFindings(r, "node1")
+	const want = "Problems found: 1.\nERROR: node3, node4: it differs\n  Run:\n    rolekey ganeti sync\n    rolekey cluster verify --on-master\n"
+	if out.String() != want {
+		t.Errorf("got:\n%s", &out)
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"net"
 	"net/http"
 	"os"
-	"strings"
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/paths"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
@@ -65,7 +65,7 @@ func (l *Local) inspectKeys(f *ganeti.Facts) error {
 func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 	var status rpc.StatusReply
 	if err := l.callNoded(ctx, http.MethodGet, rpc.LocalStatus, nil, &status); err != nil {
-		f.Obstacles = []string{fmt.Sprintf("noded does not answer (%v); remedy: systemctl enable --now rolekey-noded rolekey-masterd", err)}
+		f.Obstacles = []string{legacy.FormatObstacle(fmt.Sprintf("noded does not answer (%v)", err), "systemctl enable --now rolekey-noded rolekey-masterd")}
 		owner, err := l.findOwner()
 		if !owner.Cluster.IsZero() {
 			f.Member = owner.Cluster.String()
@@ -76,7 +76,7 @@ func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 	case "member":
 		f.Member = status.Cluster.String()
 	case "removed":
-		f.Member, f.Obstacles = status.Cluster.String(), []string{"the machine was removed from its Rolekey cluster; remedy: noded leave --yes"}
+		f.Member, f.Obstacles = status.Cluster.String(), []string{legacy.FormatObstacle("the machine was removed from its Rolekey cluster", "noded leave --yes")}
 	default:
 		f.Obstacles = l.listObstacles(ctx)
 	}
@@ -92,7 +92,7 @@ func (l *Local) listObstacles(ctx context.Context) (obstacles []string) {
 	}
 	for _, finding := range reply.Findings {
 		if finding.Severity == rpc.CheckFatal {
-			obstacles = append(obstacles, strings.TrimSuffix(finding.Text+"; remedy: "+finding.Remedy, "; remedy: "))
+			obstacles = append(obstacles, legacy.FormatObstacle(finding.Text, finding.Remedy))
 		}
 	}
 	return obstacles

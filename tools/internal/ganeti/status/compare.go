@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/rolesync"
@@ -16,6 +17,11 @@ import (
 const (
 	gntCluster = "/usr/sbin/gnt-cluster"
 	gntNode    = "/usr/sbin/gnt-node"
+)
+
+const (
+	statusCommand = "rolekey ganeti status"
+	syncCommand   = "rolekey ganeti sync"
 )
 
 // Survey is what is known of both clusters at one time.
@@ -31,12 +37,12 @@ type Survey struct {
 // comparison collects the findings of a survey.
 type comparison struct {
 	Survey
-	findings []wire.GanetiFinding
+	findings finding.List
 }
 
 // Compare returns the findings of a survey: errors first, and then in the order of wire.GanetiCodes.
-func Compare(s Survey) []wire.GanetiFinding {
-	c := &comparison{Survey: s, findings: []wire.GanetiFinding{}}
+func Compare(s Survey) finding.List {
+	c := &comparison{Survey: s}
 	if why := rolesync.CheckConfig(s.Config, s.View.Record); why != "" {
 		return listUnchecked(fmt.Sprintf("the configuration on %s is ignored: %s", s.Config.Master, why))
 	}
@@ -45,83 +51,94 @@ func Compare(s Survey) []wire.GanetiFinding {
 	}
 	c.checkFlag()
 	c.checkNodes()
-	slices.SortStableFunc(c.findings, func(a, b wire.GanetiFinding) int { return cmp.Compare(rankFinding(a), rankFinding(b)) })
+	slices.SortStableFunc(c.findings, func(a, b finding.Finding) int { return cmp.Compare(rankFinding(a), rankFinding(b)) })
 	return c.findings
 }
 
-func rankFinding(f wire.GanetiFinding) int {
-	rank := slices.Index(wire.GanetiCodes, f.Code)
-	if f.Warning {
+func rankFinding(f finding.Finding) int {
+	rank := slices.Index(wire.GanetiCodes, wire.GanetiCode(f.Code))
+	if f.Severity == finding.Warning {
 		rank += len(wire.GanetiCodes)
 	}
 	return rank
 }
 
 // listUnchecked returns the findings if nothing could be compared.
-func listUnchecked(why string) []wire.GanetiFinding {
-	return []wire.GanetiFinding{{
-		Code: wire.GanetiUnchecked, Text: "nothing was compared with Ganeti: " + why,
-		Remedy: "find Ganeti's master with " + gntCluster + " getmaster, and run there: rolekey ganeti status",
+func listUnchecked(why string) finding.List {
+	return finding.List{{
+		Code: finding.Code(wire.GanetiUnchecked), Severity: finding.Error, Text: "nothing was compared with Ganeti: " + why,
+		Remedies: []finding.Remedy{runHere("to find Ganeti's master", gntCluster+" getmaster"), runHere("then, on that node", statusCommand)},
 	}}
 }
 
-func (c *comparison) addError(code wire.GanetiCode, node cluster.Name, text, remedy string) {
-	c.findings = append(c.findings, wire.GanetiFinding{Code: code, Node: node, Text: text, Remedy: remedy})
+func (c *comparison) addError(code wire.GanetiCode, about []finding.Subject, text string, remedies ...finding.Remedy) {
+	c.findings = append(c.findings, finding.Finding{Code: finding.Code(code), Severity: finding.Error, Subjects: about, Text: text, Remedies: remedies})
 }
 
-func (c *comparison) addWarning(code wire.GanetiCode, node cluster.Name, text, remedy string) {
-	c.findings = append(c.findings, wire.GanetiFinding{Code: code, Warning: true, Node: node, Text: text, Remedy: remedy})
+func (c *comparison) addWarning(code wire.GanetiCode, about []finding.Subject, text string, remedies ...finding.Remedy) {
+	c.findings = append(c.findings, finding.Finding{Code: finding.Code(code), Severity: finding.Warning, Subjects: about, Text: text, Remedies: remedies})
 }
 
-// onMaster words a remedy that is a command on Ganeti's master.
-func (c *comparison) onMaster(command string) string {
-	return fmt.Sprintf("on Ganeti's master, %s: %s", c.Config.Master, command)
+// runHere returns a remedy that names no machine.
+func runHere(condition, command string) finding.Remedy {
+	return finding.RunOnNode("", command).WithCondition(condition)
+}
+
+// runOnMaster returns a remedy that is a command on Ganeti's master.
+func (c *comparison) runOnMaster(command string) finding.Remedy {
+	return finding.RunOnNode(c.Config.Master, command)
 }
 
 func (c *comparison) checkMember(m rolesync.Member) {
-	sync := c.onMaster("rolekey ganeti sync")
+	node, name := finding.AboutNode(m.Name, ""), finding.QuoteWord(string(m.Name))
+	remove := finding.RunInCluster("rolekey node remove " + name).WithCondition("if it is not in use")
 	role := rolesync.FindRole(c.Config, c.View.FindRecord(m.Name))
 	switch {
 	case role == cluster.GanetiCandidate && !m.Candidate && m.Joined:
 		c.checkUnpromoted(m)
 	case role == cluster.GanetiRegular && m.Candidate:
-		c.addError(wire.GanetiRoleDiffers, m.Name, "it is a master candidate in Rolekey, but not in Ganeti", sync)
+		c.addError(wire.GanetiRoleDiffers, node, "it is a master candidate in Rolekey, but not in Ganeti", c.runOnMaster(syncCommand))
 	case role != cluster.GanetiCandidate && m.Candidate:
-		c.addError(wire.GanetiRoleDiffers, m.Name, "it is a master candidate in Rolekey, but no node of Ganeti", sync)
+		c.addError(wire.GanetiRoleDiffers, node, "it is a master candidate in Rolekey, but no node of Ganeti", c.runOnMaster(syncCommand))
 	case role == "":
-		c.addWarning(wire.GanetiRoleDiffers, m.Name, "it is a node of Rolekey, but not of Ganeti",
-			c.onMaster(fmt.Sprintf("if it belongs in Ganeti: %s add %s; if it is not in use: rolekey node remove %s", gntNode, m.Name, m.Name)))
+		c.addWarning(wire.GanetiRoleDiffers, node, "it is a node of Rolekey, but not of Ganeti",
+			c.runOnMaster(gntNode+" add "+name).WithCondition("if it belongs in Ganeti"), remove)
 	}
 	if role == cluster.GanetiRemoved {
-		c.addError(wire.GanetiNodeRemoved, m.Name, "Ganeti has removed it, but it is still a node of Rolekey", "rolekey node remove "+string(m.Name))
+		c.addError(wire.GanetiNodeRemoved, node, "Ganeti has removed it, but it is still a node of Rolekey", remove)
 	}
 }
 
 func (c *comparison) checkUnpromoted(m rolesync.Member) {
 	const text = "it is a master candidate in Ganeti, but not in Rolekey, so it cannot serve as Ganeti's master"
-	either := fmt.Sprintf("if you trust it: rolekey node promote %s; or in Ganeti: %s modify --master-candidate=no %s", m.Name, gntNode, m.Name)
-	switch why := rolesync.ExplainBlock(c.View, m); {
+	why, name := rolesync.ExplainBlock(c.View, m), finding.QuoteWord(string(m.Name))
+	promote := finding.RunInCluster("rolekey node promote " + name).WithCondition("if you trust it")
+	demote := c.runOnMaster(gntNode + " modify --master-candidate=no " + name).WithCondition("otherwise")
+	switch node := finding.AboutNode(m.Name, why); {
 	case why == "":
-		c.addError(wire.GanetiRoleDiffers, m.Name, text, c.onMaster("rolekey ganeti sync"))
+		c.addError(wire.GanetiRoleDiffers, node, text, c.runOnMaster(syncCommand))
 	case m.Name == c.Config.Master:
-		c.addError(wire.GanetiRoleDiffers, m.Name, "it is Ganeti's master, but no master candidate in Rolekey: "+why,
-			fmt.Sprintf("if you trust it: rolekey node promote %s; or on another candidate: %s master-failover", m.Name, gntCluster))
+		c.addError(wire.GanetiRoleDiffers, node, "it is Ganeti's master, but no master candidate in Rolekey",
+			promote, runHere("otherwise, on another candidate", gntCluster+" master-failover"))
 	case c.View.FindRecord(m.Name).Held:
-		c.addWarning(wire.GanetiRoleDiffers, m.Name, text+": "+why, either)
+		c.addWarning(wire.GanetiRoleDiffers, node, text, promote, demote)
 	default:
-		c.addError(wire.GanetiRoleDiffers, m.Name, text+": "+why, either)
+		c.addError(wire.GanetiRoleDiffers, node, text, promote, demote)
 	}
 }
 
 func (c *comparison) checkFlag() {
 	if c.isFull() && c.Config.ModifySSHSetup {
-		c.addError(wire.GanetiSetupDeficient, "", "Ganeti's modify_ssh_setup is on, so Ganeti will authorize its own keys again", c.adviseFinish())
+		c.addError(wire.GanetiSetupDeficient, nil, "Ganeti's modify_ssh_setup is on, so Ganeti will authorize its own keys again", c.adviseFinish()...)
 	}
 }
 
 func (c *comparison) isFull() bool { return c.View.Record.Mode == cluster.GanetiFull }
 
-// adviseFinish words the remedy for what an interrupted adoption or release leaves.
-func (c *comparison) adviseFinish() string {
-	return c.onMaster("rolekey ganeti adopt; or, to finish a release: rolekey ganeti release")
+// adviseFinish returns the remedies for what an interrupted adoption or release leaves.
+func (c *comparison) adviseFinish() []finding.Remedy {
+	return []finding.Remedy{
+		c.runOnMaster("rolekey ganeti adopt").WithCondition("to complete the adoption"),
+		c.runOnMaster("rolekey ganeti release").WithCondition("to finish a release instead"),
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 )
@@ -32,18 +33,19 @@ func (c *comparison) checkNodes() {
 
 func (c *comparison) checkMembership(n ganeti.Node) {
 	if !c.View.FindMember(n.Name).Joined {
-		c.addError(wire.GanetiRoleDiffers, n.Name, "it is a node of Ganeti, but not of Rolekey",
-			fmt.Sprintf("rolekey node add %s prints a string; give it on that node to: rolekey noded join -", n.Name))
+		c.addError(wire.GanetiRoleDiffers, finding.AboutNode(n.Name, ""), "it is a node of Ganeti, but not of Rolekey",
+			finding.RunInCluster("rolekey node add "+finding.QuoteWord(string(n.Name))),
+			finding.RunOnNode(n.Name, "rolekey noded join -").WithCondition("then, with the string that this prints"))
 	}
 }
 
 func (c *comparison) addUnknown(n ganeti.Node) {
+	node := finding.AboutNode(n.Name, c.Failures[n.Name])
 	if n.Offline {
-		c.addWarning(wire.GanetiUnchecked, n.Name, "it was not checked; Ganeti has it offline: "+c.Failures[n.Name], "when the node is back: rolekey ganeti status")
+		c.addWarning(wire.GanetiUnchecked, node, "it was not checked; Ganeti has it offline", runHere("when the node is back", statusCommand))
 		return
 	}
-	c.addError(wire.GanetiUnchecked, n.Name, "it was not checked: "+c.Failures[n.Name],
-		"check that the node runs, and that Ganeti's ssh reaches it; then: rolekey ganeti status")
+	c.addError(wire.GanetiUnchecked, node, "it was not checked", runHere("when the node runs, and Ganeti's ssh reaches it", statusCommand))
 }
 
 func (c *comparison) checkKeys(n ganeti.Node, facts ganeti.Facts, keys ganeti.KeySet) {
@@ -55,28 +57,29 @@ func (c *comparison) checkKeys(n ganeti.Node, facts ganeti.Facts, keys ganeti.Ke
 	if more := len(named) - maxNamedKeys; more > 0 {
 		named = append(named[:maxNamedKeys], fmt.Sprintf("and %d more", more))
 	}
-	c.addError(wire.GanetiKeyAuthorized, n.Name,
-		"root's authorized_keys has keys of Ganeti, which no demotion revokes: "+strings.Join(named, ", "), c.adviseFinish())
+	c.addError(wire.GanetiKeyAuthorized, finding.AboutNode(n.Name, strings.Join(named, ", ")),
+		"root's authorized_keys has keys of Ganeti, which no demotion revokes", c.adviseFinish()...)
 }
 
 func (c *comparison) checkCerts(n ganeti.Node, certs map[string]string) {
 	if len(certs) > 0 && maps.Equal(certs, c.Config.CandidateCerts) {
 		return
 	}
-	text, redistribute := c.describeCerts(certs), c.onMaster(gntCluster+" redist-conf")
+	node, text := finding.AboutNode(n.Name, ""), c.describeCerts(certs)
+	stop := finding.GiveAdvice("stop Ganeti's daemons there")
+	readd := c.runOnMaster(gntNode + " add --readd " + finding.QuoteWord(string(n.Name))).WithCondition("to bring it back instead")
 	switch {
 	case len(c.Config.CandidateCerts) == 0 && len(certs) == 0:
-		c.addError(wire.GanetiCertsStale, n.Name, text, c.onMaster(gntCluster+" renew-crypto --new-node-certificates"))
+		c.addError(wire.GanetiCertsStale, node, text, c.runOnMaster(gntCluster+" renew-crypto --new-node-certificates"))
 	case n.Offline && len(certs) > 0:
-		c.addWarning(wire.GanetiCertsStale, n.Name, text+"; Ganeti has the node offline, and does not update it",
-			"stop Ganeti's daemons there; or "+c.onMaster(fmt.Sprintf("%s add --readd %s", gntNode, n.Name)))
+		c.addWarning(wire.GanetiCertsStale, node, text+"; Ganeti has the node offline, and does not update it", stop, readd)
 	case n.Offline:
-		c.addError(wire.GanetiCertsStale, n.Name, text, "stop Ganeti's daemons there; or "+c.onMaster(fmt.Sprintf("%s add --readd %s", gntNode, n.Name)))
+		c.addError(wire.GanetiCertsStale, node, text, stop, readd)
 	case c.Changing && len(certs) > 0:
-		c.addWarning(wire.GanetiUnchecked, n.Name, "its list of Ganeti's candidate certificates was not compared, because Ganeti is changing its candidates",
-			"when Ganeti's jobs have ended: rolekey ganeti status")
+		c.addWarning(wire.GanetiUnchecked, node, "its list of Ganeti's candidate certificates was not compared, because Ganeti is changing its candidates",
+			runHere("when Ganeti's jobs have ended", statusCommand))
 	default:
-		c.addError(wire.GanetiCertsStale, n.Name, text, redistribute)
+		c.addError(wire.GanetiCertsStale, node, text, c.runOnMaster(gntCluster+" redist-conf"))
 	}
 }
 
@@ -113,8 +116,8 @@ func (c *comparison) nameNode(uuid string) string {
 
 func (c *comparison) checkMasterName(n ganeti.Node, master cluster.Name) {
 	if master != c.Config.Master && !n.Offline {
-		c.addError(wire.GanetiUnchecked, n.Name, fmt.Sprintf("it takes %s for Ganeti's master, but the comparison is with %s", master, c.Config.Master),
-			"on the node that most nodes take for Ganeti's master: "+gntCluster+" redist-conf")
+		c.addError(wire.GanetiUnchecked, finding.AboutNode(n.Name, ""), fmt.Sprintf("it takes %s for Ganeti's master, but the comparison is with %s", master, c.Config.Master),
+			runHere("on the node that most nodes take for Ganeti's master", gntCluster+" redist-conf"))
 	}
 }
 
@@ -122,12 +125,12 @@ func (c *comparison) checkSetup(n ganeti.Node, facts ganeti.Facts) {
 	switch {
 	case !c.LacksSetup(n.Name):
 	case facts.Installed != c.View.Record.Mode:
-		c.addError(wire.GanetiSetupDeficient, n.Name, fmt.Sprintf("it is not set up for the mode %s", c.View.Record.Mode), c.onMaster("rolekey ganeti sync"))
+		c.addError(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""), fmt.Sprintf("it is not set up for the mode %s", c.View.Record.Mode), c.runOnMaster(syncCommand))
 	default:
-		c.addError(wire.GanetiSetupDeficient, n.Name, strings.Join(facts.Defects, "; "), c.onMaster("rolekey ganeti sync"))
+		c.addError(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""), strings.Join(facts.Defects, "; "), c.runOnMaster(syncCommand))
 	}
 	if c.isFull() && facts.OffersOwnKey {
-		c.addWarning(wire.GanetiSetupDeficient, n.Name, "root's ssh still offers Ganeti's key", c.adviseFinish())
+		c.addWarning(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""), "root's ssh still offers Ganeti's key", c.adviseFinish()...)
 	}
 }
 

@@ -19,7 +19,7 @@ func Refresh(ctx context.Context, c *rolesync.Conn, opts host.SSHOptions) (Repor
 	if err != nil {
 		return r, err
 	}
-	return r, c.StoreReport(ctx, r.Findings)
+	return r, c.StoreReport(ctx, r.ListRecords())
 }
 
 // HasNetwork reports whether this process can reach other machines at all. A service with

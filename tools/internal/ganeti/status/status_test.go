@@ -150,7 +150,7 @@ func TestFindings(t *testing.T) {
 			w := newWorld()
 			c.change(w)
 			r, err := w.makeSource().Check(t.Context())
-			if err != nil || !slices.EqualFunc(r.Findings, c.want, matchFinding) {
+			if err != nil || !slices.EqualFunc(r.ListRecords(), c.want, matchFinding) {
 				t.Errorf("got %+v, %v; want %q", r.Findings, err, c.want)
 			}
 		})

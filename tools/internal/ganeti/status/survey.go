@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
@@ -46,7 +47,7 @@ func NewSource(opts host.SSHOptions, observe func(context.Context) (rolesync.Vie
 // Report is the result of a comparison.
 type Report struct {
 	Survey
-	Findings []wire.GanetiFinding
+	Findings finding.List
 }
 
 // Check compares both clusters. A difference that a change in progress would explain counts only if it
@@ -71,8 +72,9 @@ func (src Source) Check(ctx context.Context) (r Report, err error) {
 }
 
 // mayPass reports whether a change in progress can cause a finding.
-func mayPass(f wire.GanetiFinding) bool {
-	return !f.Warning && (f.Code == wire.GanetiCertsStale || f.Code == wire.GanetiRoleDiffers)
+func mayPass(f finding.Finding) bool {
+	code := wire.GanetiCode(f.Code)
+	return f.Severity == finding.Error && (code == wire.GanetiCertsStale || code == wire.GanetiRoleDiffers)
 }
 
 func haveSameCandidates(a, b ganeti.Config) bool {

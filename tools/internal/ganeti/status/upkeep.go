@@ -75,7 +75,7 @@ func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.
 		r, err = u.Check(ctx)
 	}
 	if err == nil {
-		err = u.Store(ctx, r.Findings)
+		err = u.Store(ctx, r.ListRecords())
 	}
 	if err == nil {
 		err = atomicfile.Write(u.locateStamp(), []byte(makeStamp(r.Config, r.View)), atomicfile.Derived(0o600))

@@ -1,0 +1,23 @@
+package status
+
+import (
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
+	"rolekey/masterd/rapi/wire"
+)
+
+// ListRecords returns the findings in the form that the master stores and that --json prints.
+func (r Report) ListRecords() []wire.GanetiFinding {
+	records := []wire.GanetiFinding{}
+	for _, f := range r.Findings {
+		record := wire.GanetiFinding{Code: wire.GanetiCode(f.Code), Warning: f.Severity == finding.Warning, Text: f.Text, Remedy: legacy.FormatRemedies(f.Remedies)}
+		for _, node := range f.Subjects { // at most one
+			if record.Node = cluster.Name(node.Name); node.Detail != "" {
+				record.Text += ": " + node.Detail
+			}
+		}
+		records = append(records, record)
+	}
+	return records
+}
