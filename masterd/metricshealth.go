@@ -1,6 +1,7 @@
 package masterd
 
 import (
+	"rolekey/internal/finding"
 	"rolekey/internal/monitor"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/health"
@@ -9,8 +10,8 @@ import (
 
 // collectHealth adds the metrics of the master's assessment. None of them names a person.
 func collectHealth(add monitor.Add, h *health.Assessment) {
-	for _, level := range health.Levels() {
-		add(metricHealth, monitor.Bool(level == h.Level), level.String())
+	for _, level := range finding.ListSeverities() {
+		add(metricHealth, monitor.Bool(level == h.Level), string(level))
 	}
 	for _, d := range health.Descriptions() {
 		add(metricConditions, float64(len(h.ListNodes(d.Condition))), string(d.Condition))
@@ -32,8 +33,8 @@ func collectNodeHealth(add monitor.Add, n health.Node) {
 		add(metricVoterDown, monitor.Bool(n.VoterDown), string(n.Name))
 	}
 	for _, f := range n.Findings {
-		if f.Condition != health.Healthy {
-			add(metricUnhealthy, 1, string(n.Name), string(f.Condition), f.Condition.Describe().Level.String())
+		if health.Condition(f.Code) != health.Healthy {
+			add(metricUnhealthy, 1, string(n.Name), string(f.Code), string(f.Severity))
 		}
 	}
 }

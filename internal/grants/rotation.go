@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 )
 
 // Phase is the part of a rotation that the services must confirm.
@@ -31,6 +32,8 @@ type Rotation struct {
 	// Recovered is set while the nodes keep roots that a recovered state lacks, or whose revocations it
 	// lacks. No certificate is issued or revoked meanwhile.
 	Recovered bool `json:"recovered,omitempty"`
+	// Restart is set on the master if Command is the restart of a service on a node.
+	Restart finding.Remedy `json:"-"`
 }
 
 // String returns one line with the authority, what is awaited, and the command.

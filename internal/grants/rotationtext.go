@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"rolekey/internal/finding"
 )
 
 // IsOverdue reports whether the rotation has waited for RotationOverdue.
@@ -21,16 +23,27 @@ func (r Rotation) describeWith(awaited string) string {
 }
 
 // DescribeRemedy says what lets the rotation continue. The text ends with the command.
-func (r Rotation) DescribeRemedy() string {
+func (r Rotation) DescribeRemedy() string { return r.describeCondition() + ": " + r.Command }
+
+// ListRemedies returns what lets the rotation continue. Only the master knows where to run it.
+func (r Rotation) ListRemedies() []finding.Remedy {
+	remedy := finding.RunInCluster(r.Command)
+	if r.Restart.Command != "" && !r.NeedsStep {
+		remedy = r.Restart
+	}
+	return []finding.Remedy{remedy.WithCondition(r.describeCondition())}
+}
+
+func (r Rotation) describeCondition() string {
 	switch {
 	case r.Recovered && r.NeedsStep:
-		return "replace the roots, and restart the services: " + r.Command
+		return "replace the roots, and restart the services"
 	case r.NeedsStep:
-		return "when all services and clients have loaded their new files: " + r.Command
+		return "when all services and clients have loaded their new files"
 	case r.Phase == PhaseDrop:
-		return "wait for these services; if they will not follow: " + r.Command
+		return "wait for these services; if they will not follow"
 	}
-	return "wait, because the rotation continues by itself, or cut the awaited services off: " + r.Command
+	return "wait, because the rotation continues by itself, or cut the awaited services off"
 }
 
 // groupAwaited names the first few services, each with its first few nodes.

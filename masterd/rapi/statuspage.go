@@ -82,7 +82,7 @@ func (g *gate) refusePage(w http.ResponseWriter, r *http.Request, err error) {
 // auditEvery.
 const (
 	pageConnections = 50
-	pageEvents      = 12
+	pageEvents      = 200 // most of them are routine work, which the page leaves out
 	auditEvery      = 2 * time.Second
 )
 

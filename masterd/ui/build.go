@@ -8,8 +8,11 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/health"
+	"rolekey/masterd/internal/verdict"
 	"rolekey/masterd/state"
 )
 
@@ -41,8 +44,8 @@ type Facts struct {
 func Build(f *Facts) *Status {
 	s, h := f.State, f.assessHealth()
 	out := &Status{
-		Now: f.Now.UTC(), Cluster: s.Cluster.Name, Self: f.Self, Leads: f.Leads, Others: []Place{}, Problems: []Problem{},
-		Nodes: []Node{}, People: people(s, f.Now), Grants: grantsOf(s), Expiry: nextExpiry(s), Jobs: listJobs(h), Verify: lastVerify(s), Audit: events(f.Audit),
+		Now: f.Now.UTC(), Cluster: s.Cluster.Name, Self: f.Self, Leads: f.Leads, Others: []Place{},
+		Nodes: []Node{}, People: people(s, f.Now), Grants: grantsOf(s), Jobs: listJobs(h), Audit: listEvents(f.Audit, s, f.Self),
 		Connections: f.Connections,
 	}
 	out.Remaining, out.MoreRemaining = listRemaining(h)
@@ -61,7 +64,9 @@ func Build(f *Facts) *Status {
 			}
 		}
 	}
-	out.judge(h)
+	whole, public := verdict.Judge(h)
+	out.showVerdict(whole)
+	out.public = public
 	return out
 }
 
@@ -84,6 +89,9 @@ func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Spread) Nod
 	node, c := h.FindNode(n.UUID), h.Contacts[n.UUID]
 	out := Node{Name: n.Name, Role: f.State.Role(n.UUID), Voter: n.Voter, Health: string(node.Condition()), Level: levels[node.Condition().Describe().Level]}
 	out.State, out.Problem = describeFindings(node.Findings)
+	if !h.Leads && node.Condition() == health.Unknown {
+		out.State = "only the master knows"
+	}
 	if !c.Version.IsZero() {
 		out.Map = c.Version.String()
 	}
@@ -99,13 +107,11 @@ func (f *Facts) describeNode(n *state.Node, h *health.Assessment, m *Spread) Nod
 	return out
 }
 
-func describeFindings(list []health.Finding) (state, problem string) {
+func describeFindings(list finding.List) (state, problem string) {
 	var states, details []string
 	for _, f := range list {
-		states = append(states, f.Condition.Describe().Singular)
-		if f.Detail != "" {
-			details = append(details, safetext.Line(f.Detail))
-		}
+		states = append(states, f.Text)
+		details = append(details, f.ListDetails()...)
 	}
 	return strings.Join(states, "; "), strings.Join(details, "; ")
 }
@@ -117,12 +123,13 @@ func listRemaining(h *health.Assessment) (out []Remaining, more int) {
 		return nil, 0
 	}
 	out = []Remaining{}
-	for _, e := range h.Remaining {
+	entries := slices.Clone(h.Remaining)
+	slices.SortStableFunc(entries, func(a, b remaining.Entry) int { return health.RateRemaining(b).Rank() - health.RateRemaining(a).Rank() })
+	for _, e := range entries {
 		out = append(out, Remaining{
 			Level: levels[health.RateRemaining(e)], Holder: e.Holder, Credential: e.Credential, Node: e.Node, Reason: e.Reason,
 			Detail: safetext.Line(e.Detail), Until: e.Until, Remedy: safetext.Line(e.Remedy),
 		})
 	}
-	slices.SortStableFunc(out, func(a, b Remaining) int { return compareLevels(a.Level, b.Level) })
 	return out[:min(len(out), mostRemaining)], max(0, len(out)-mostRemaining)
 }

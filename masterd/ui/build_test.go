@@ -43,7 +43,7 @@ func (f *field) build() *Status {
 	return Build(&f.Facts)
 }
 
-func TestHeadline(t *testing.T) {
+func TestFirstLines(t *testing.T) {
 	silent := func(c *Contact) { c.Reachable, c.Problem = false, "no route\x1b[31m" }
 	for name, c := range map[string]struct {
 		edit     func(f *field)
@@ -53,16 +53,16 @@ func TestHeadline(t *testing.T) {
 	}{
 		"all is well": {func(*field) {}, LevelOK, "All is well. Every node follows the newest map.", ""},
 		"a silent node": {
-			func(f *field) { f.edit(3, silent) }, LevelError, "node3.lab.test does not answer.",
-			"on node3.lab.test: systemctl restart rolekey-noded; if the machine is gone: gnt-node modify -O yes node3.lab.test",
+			func(f *field) { f.edit(3, silent) }, LevelError, "1 problem needs attention. node3.lab.test: does not answer",
+			"on node3.lab.test: systemctl restart rolekey-noded; if the machine is gone: gnt-node modify --offline=yes node3.lab.test",
 		},
-		"two silent nodes": {func(f *field) { f.edit(3, silent); f.edit(4, silent) }, LevelError, "node3.lab.test and node4.lab.test do not answer.", "on each of them: systemctl restart"},
-		"an older map":     {func(f *field) { f.edit(4, func(c *Contact) { c.Version.Version-- }) }, LevelError, "node4.lab.test has an older map.", "gnt-cluster redist-conf"},
-		"a stale map":      {func(f *field) { f.edit(4, func(c *Contact) { c.Fresh = false }) }, LevelError, "node4.lab.test does not trust its map.", "noded's log"},
-		"a locked node":    {func(f *field) { f.edit(2, func(c *Contact) { c.Locked = true }) }, LevelError, "node2.lab.test is locked.", "on your workstation: gnt-cluster unlock node2.lab.test --identity FILE"},
+		"two silent nodes": {func(f *field) { f.edit(3, silent); f.edit(4, silent) }, LevelError, "1 problem needs attention. node3.lab.test, node4.lab.test: does not answer", "on node4.lab.test: systemctl restart"},
+		"an older map":     {func(f *field) { f.edit(4, func(c *Contact) { c.Version.Version-- }) }, LevelError, "1 problem needs attention. node4.lab.test: has an older map", "gnt-cluster redist-conf"},
+		"a stale map":      {func(f *field) { f.edit(4, func(c *Contact) { c.Fresh = false }) }, LevelError, "1 problem needs attention. node4.lab.test: does not trust its map", "journalctl"},
+		"a locked node":    {func(f *field) { f.edit(2, func(c *Contact) { c.Locked = true }) }, LevelError, "1 problem needs attention. node2.lab.test: is locked", "on your workstation: gnt-cluster unlock node2.lab.test --identity FILE"},
 		"two kinds": {
 			func(f *field) { f.edit(2, func(c *Contact) { c.Locked = true }); f.edit(3, silent) }, LevelError,
-			"2 problems. First: node3.lab.test does not answer.", "systemctl",
+			"2 problems need attention. node3.lab.test: does not answer", "systemctl",
 		},
 		"not the master": {func(f *field) { f.Leads, f.Master, f.Contacts = false, statetest.Name(2), nil }, LevelPartial, "node2.lab.test is the master. Its page says whether all nodes follow.", ""},
 		"no master":      {func(f *field) { f.Leads, f.Master, f.Contacts = false, "", nil }, LevelError, "The cluster has no master. A majority of the voters must be up to elect one.", ""},
@@ -70,8 +70,12 @@ func TestHeadline(t *testing.T) {
 		f := newField(t)
 		c.edit(f)
 		s := f.build()
-		if s.Level != c.level || s.Headline != c.headline {
-			t.Errorf("%s: %s, %q", name, s.Level, s.Headline)
+		first := s.Headline
+		if len(s.Findings) > 0 {
+			first += " " + s.Findings[0].Text
+		}
+		if s.Level != c.level || first != c.headline {
+			t.Errorf("%s: %s, %q", name, s.Level, first)
 		}
 		if s.Problems == nil || s.ForReaders().Problems == nil {
 			t.Errorf("%s: the script cannot read null as a list of problems", name)
@@ -124,11 +128,11 @@ func TestLastVerify(t *testing.T) {
 	if v == nil || v.OK || v.Remedy != "close it" || !strings.HasPrefix(v.Summary, "1 error on 1 node") || len(v.Findings) != 2 {
 		t.Fatalf("%+v", v)
 	}
-	if v.Findings[0] != (Problem{Level: LevelError, Text: "node node3.lab.test: a <b>file</b> is open", Remedy: "close it"}) ||
-		v.Findings[1] != (Problem{Level: LevelWarning, Text: "node node4.lab.test: its clock: 3 s"}) {
+	if v.Findings[0] != (Problem{Level: LevelError, Text: "node3.lab.test: a <b>file</b> is open (last verify)", Remedy: "close it"}) ||
+		v.Findings[1] != (Problem{Level: LevelWarning, Text: "node4.lab.test: its clock: 3 s (last verify)"}) {
 		t.Errorf("%+v", v.Findings)
 	}
-	if s.Level != LevelError || len(s.Problems) != 1 || s.Problems[0].Remedy != "close it" || !strings.Contains(s.Problems[0].Detail, "is open") {
+	if s.Level != LevelError || len(s.Problems) != 2 || s.Problems[0].Remedy != "close it" || !strings.Contains(s.Problems[0].Text, "is open") {
 		t.Errorf("%+v", s.Problems)
 	}
 	f.verified(true, "* Summary", "  No errors. 5 nodes answered.")

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
@@ -12,24 +13,31 @@ import (
 // auditLine is what the page reads of a line of the audit log.
 type auditLine struct {
 	Event
+	Remote string            `json:"remote"`
 	Before map[string]string `json:"before"`
 	After  map[string]string `json:"after"`
 }
 
-// events reads lines of the audit log, and returns the newest first.
-func events(lines []json.RawMessage) []Event {
+// listEvents reads lines of the audit log of the node self, and returns the newest first. It leaves
+// out routine work.
+func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Event {
 	out := []Event{}
 	for _, text := range slices.Backward(lines) {
 		var line auditLine
 		if len(out) == mostEvents || json.Unmarshal(text, &line) != nil {
 			continue
 		}
+		line.Change = line.describeChange()
 		e := line.Event
-		e.Change = line.describeChange()
-		for _, text := range []*string{&e.Act, &e.Outcome, &e.Actor, &e.Person, &e.Op, &e.Target, &e.Change} {
+		if e.Text = line.composeSentence(s, self); e.Text == "" {
+			continue
+		}
+		for _, text := range []*string{&e.Act, &e.Outcome, &e.Actor, &e.Person, &e.Op, &e.Target, &e.Change, &e.Text} {
 			*text = safetext.Line(*text)
 		}
-		out = append(out, e)
+		if len(out) == 0 || out[len(out)-1].Text != e.Text {
+			out = append(out, e)
+		}
 	}
 	return out
 }

@@ -28,6 +28,7 @@ func listJobs(h *health.Assessment) []Job {
 
 func describeJob(j *state.Job, waiting []Waiting) Job {
 	out := Job{ID: j.ID, What: safetext.Line(strings.Join(j.Summary, ", ")), Status: string(j.Status), Since: j.Received, Waiting: waiting}
+	out.Title, out.publicTitle = composeTitle(j, true), composeTitle(j, false)
 	if n := len(j.Progress); n > 0 {
 		out.Text = safetext.Line(j.Progress[n-1].Text)
 	}
@@ -46,7 +47,7 @@ func (c confirmations) listWaiting(j *state.Job) []Waiting {
 		if len(out) == mostWaiting {
 			break
 		}
-		w := Waiting{Node: safetext.Line(u.Node), Until: lastOf(u.RPCUntil, u.SSHUntil, u.GrantsUntil), Why: safetext.Line(u.Answer)}
+		w := Waiting{Node: safetext.Line(u.Node), Until: lastOf(u.RPCUntil, u.SSHUntil, u.GrantsUntil), Why: safetext.Line(health.ExplainSilence(u.Answer))}
 		if !j.Status.Ended() || w.Until != nil && w.Until.After(c.Now) && c.isUnconfirmed(j, u.Node) {
 			out = append(out, w)
 		}

@@ -69,7 +69,7 @@ func TestReadersSeeNoNames(t *testing.T) {
 	if strings.Contains(string(text), "alice") || strings.Contains(string(text), "2031") {
 		t.Errorf("a reader learns too much: %s", text)
 	}
-	if r.Level != LevelError || len(r.Remaining) != 1 || len(r.Jobs) != 1 || !strings.Contains(r.Headline, "Revoked access may still work on node4") {
+	if r.Level != LevelError || len(r.Remaining) != 1 || len(r.Jobs) != 1 || !strings.Contains(r.Findings[0].Text, "node4") {
 		t.Errorf("a reader learns too little: %s", text)
 	}
 	if after, _ := json.Marshal(s); string(after) != string(before) {
@@ -77,16 +77,37 @@ func TestReadersSeeNoNames(t *testing.T) {
 	}
 }
 
-func TestEventsSayAddedOrRemoved(t *testing.T) {
-	for line, want := range map[string]string{
-		`{"op":"` + state.KindAdmin + `","after":{"administrator":"removed"}}`: "removed",
-		`{"op":"` + state.KindAdmin + `","before":{"until":"2031"}}`:           "changed",
-		`{"op":"` + state.KindRAPIUser + `","after":{"permission":"read"}}`:    "added",
-		`{"op":"` + state.KindRAPIUser + `","before":{"permission":"read"}}`:   "removed",
-		`{"act":"backup"}`: "",
+func TestEventsAreSentences(t *testing.T) {
+	f := newField(t)
+	f.lab.Do(state.KindJobSubmit, state.JobSubmit{
+		Ops: []json.RawMessage{[]byte(`{"OP_ID":"OP_CLUSTER_ADMIN","name":"bob","remove":true}`)}, Summary: []string{"CLUSTER_ADMIN(bob)"},
+	})
+	const change = `"act":"change_committed","outcome":"ok","target":"bob",`
+	for members, want := range map[string]string{
+		change + `"op":"admin","person":"alice","after":{"administrator":"removed"}`: "alice removed bob",
+		change + `"op":"admin","before":{"until":"2031"}`:                            "root changed bob",
+		change + `"op":"rapi-user","after":{"permission":"read"}`:                    "root added the API user bob",
+		change + `"op":"rapi-user","before":{"permission":"read"}`:                   "root removed the API user bob",
+		change + `"op":"node-change","after":{"role":"offline"}`:                     "root set bob offline",
+		change + `"op":"of-a-later-release"`:                                         "root changed the cluster",
+		change + `"op":"node-certs server"`:                                          routine,
+		`"act":"backup","outcome":"refused"`:                                         "root could not make a backup",
+		`"act":"job_ended","outcome":"failed","target":"job 1"`:                      "root could not remove bob",
+		`"act":"job_ended","outcome":"failed","target":"job 9"`:                      "root could not finish job 9",
+		`"act":"job_ended","outcome":"ok","target":"job 1"`:                          routine,
+		`"act":"sign_refused","outcome":"refused"`:                                   routine,
 	} {
-		if got := events([]json.RawMessage{json.RawMessage(line)}); got[0].Change != want {
-			t.Errorf("%s: %q, want %q", line, got[0].Change, want)
+		f.Audit = []json.RawMessage{[]byte(`{"actor":"root (local socket)",` + members + `}`)}
+		got := routine
+		for _, e := range f.build().Audit {
+			got = e.Text
 		}
+		if got != want {
+			t.Errorf("%s: %q, want %q", members, got, want)
+		}
+	}
+	s := f.build()
+	if whole, public := s.Jobs[0].Title, s.ForReaders().Jobs[0].Title; whole != "remove bob" || public != "change the access of a person" {
+		t.Errorf("the job is %q, and for readers %q", whole, public)
 	}
 }

@@ -8,8 +8,7 @@ import (
 )
 
 // ForReaders returns what callers without the permission admin may see. It leaves out every
-// text that can name a person, their keys or their dates. That is stricter than redact.Filter,
-// which keeps the lines of jobs in which it finds no person.
+// text that can name a person, their keys or their dates.
 func (s *Status) ForReaders() *Status {
 	out := *s
 	out.People, out.Audit, out.Connections = nil, nil, nil
@@ -18,14 +17,7 @@ func (s *Status) ForReaders() *Status {
 	out.Remaining = censorEach(s.Remaining, func(r *Remaining) {
 		*r = Remaining{Level: r.Level, Holder: remaining.Holder{Kind: r.Holder.Kind}, Credential: r.Credential, Node: r.Node, Reason: r.Reason}
 	})
-	if v := s.Verify; v != nil {
-		out.Verify = &Verify{Job: v.Job, Time: v.Time, OK: v.OK, Summary: v.Summary, Findings: []Problem{}}
-		out.Problems = censorEach(s.Problems, func(p *Problem) {
-			if *p == v.describe() {
-				p.Detail, p.Remedy = "", "on the master: gnt-cluster verify"
-			}
-		})
-	}
+	out.showVerdict(s.public)
 	return &out
 }
 
@@ -44,6 +36,6 @@ func (s *Status) censorJob(j *Job) {
 	if !slices.ContainsFunc(s.Nodes, func(n Node) bool { return about == string(n.Name)+")" }) {
 		j.What = op
 	}
-	j.Text = ""
+	j.Title, j.Text = j.publicTitle, ""
 	j.Waiting = censorEach(j.Waiting, func(w *Waiting) { w.Why = "" })
 }

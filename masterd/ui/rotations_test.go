@@ -16,12 +16,12 @@ func TestRotationOnPage(t *testing.T) {
 		rotation grants.Rotation
 		waited   time.Duration
 		level    Level
-		headline string
+		text     string
 	}{
-		"by itself":        {grants.Rotation{}, time.Hour, LevelBusy, "A change is on its way: authority etcd waits"},
-		"manual":           {grants.Rotation{NeedsStep: true}, time.Hour, LevelWarning, "authority etcd is not finished"},
-		"after a demotion": {grants.Rotation{Exposed: true}, time.Hour, LevelWarning, "authority etcd is not finished"},
-		"for a day":        {grants.Rotation{}, grants.RotationOverdue, LevelError, "authority etcd has waited for more than a day"},
+		"by itself":        {grants.Rotation{}, time.Hour, LevelBusy, "authority etcd: the rotation continues by itself"},
+		"manual":           {grants.Rotation{NeedsStep: true}, time.Hour, LevelWarning, "authority etcd: the rotation is not finished"},
+		"after a demotion": {grants.Rotation{Exposed: true}, time.Hour, LevelWarning, "authority etcd: the rotation is not finished"},
+		"for a day":        {grants.Rotation{}, grants.RotationOverdue, LevelError, "authority etcd: the rotation has waited for more than a day"},
 	} {
 		f, r := newField(t), c.rotation
 		f.build()
@@ -31,12 +31,12 @@ func TestRotationOnPage(t *testing.T) {
 		facts.Rotations = []grants.Rotation{r}
 		f.Health = health.Assess(facts)
 		s := f.build().ForReaders()
-		text := fmt.Sprint(s.Headline, s.Problems)
-		if s.Level != c.level || !strings.Contains(s.Headline, c.headline) || !strings.Contains(text, "etcd.service on node4") || strings.Contains(text, "alice") {
+		text := fmt.Sprint(s.Findings)
+		if s.Level != c.level || !strings.Contains(text, c.text) || strings.Contains(text, "alice") {
 			t.Errorf("%s: %s: %s", name, s.Level, text)
 		}
-		if c.level != LevelBusy && !strings.Contains(text, r.Command) {
-			t.Errorf("%s: no command in %s", name, text)
+		if c.level != LevelBusy && (!strings.Contains(text, r.Command) || !strings.Contains(text, "etcd.service on node4")) {
+			t.Errorf("%s: no command or no service in %s", name, text)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/verdict"
 )
 
 // Level says how urgent something is.
@@ -40,9 +41,14 @@ type Status struct {
 	Verify   *Verify      `json:"verify"` // null: nobody has verified the cluster
 	Audit    []Event      `json:"audit"`
 
+	// Findings is what the page shows below the headline. Problems and Remaining are derived forms.
+	Findings []shownFinding `json:"findings"`
+
 	Remaining     []Remaining  `json:"remaining"`                // null: only the master knows
 	MoreRemaining int          `json:"more_remaining,omitempty"` // entries that are left out
 	Connections   *Connections `json:"connections"`              // null: not known here
+
+	public verdict.Verdict // what ForReaders shows
 }
 
 // Remaining is a revoked credential that may still work.
@@ -134,10 +140,13 @@ type Expiry struct {
 type Job struct {
 	ID      int64     `json:"id"`
 	What    string    `json:"what"`
+	Title   string    `json:"title"` // what it does, in words
 	Status  string    `json:"status"`
 	Since   time.Time `json:"since"`
 	Text    string    `json:"text,omitempty"` // how far it is
 	Waiting []Waiting `json:"waiting"`
+
+	publicTitle string // without people
 }
 
 // Waiting is a node that has not confirmed a job.
@@ -169,4 +178,5 @@ type Event struct {
 	Target  string    `json:"target,omitempty"`
 	Person  string    `json:"person,omitempty"` // whose session did it
 	Change  string    `json:"change,omitempty"` // of a person or user: added, changed or removed
+	Text    string    `json:"text"`             // all of this as a sentence
 }

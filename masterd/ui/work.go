@@ -1,10 +1,6 @@
 package ui
 
-import (
-	"time"
-
-	"rolekey/masterd/state"
-)
+import "rolekey/masterd/state"
 
 // grantsOf lists the grants, and how many nodes get each.
 func grantsOf(s *state.State) []Grant {
@@ -33,34 +29,6 @@ func grantsOf(s *state.State) []Grant {
 		out = append(out, Grant{Name: g.Name, Kind: kind, Nodes: nodes[g.Name]})
 	}
 	return out
-}
-
-// nextExpiry returns the node whose newest certificates for services end first.
-func nextExpiry(s *state.State) (next *Expiry) {
-	for _, n := range s.SortedNodes() {
-		if n.Flags.Offline || n.Issued == nil || !hasCertificate(s, n) {
-			continue
-		}
-		var last time.Time
-		for _, span := range n.Issued.Live {
-			if span.Until.After(last) {
-				last = span.Until
-			}
-		}
-		if !last.IsZero() && (next == nil || last.Before(next.At)) {
-			next = &Expiry{n.Name, last.UTC()}
-		}
-	}
-	return next
-}
-
-func hasCertificate(s *state.State, n *state.Node) bool {
-	for _, item := range s.GrantsOf(n.UUID).Items {
-		if item.Certificate != nil {
-			return true
-		}
-	}
-	return false
 }
 
 // Limits of the lists on the page.

@@ -14,7 +14,7 @@ import (
 // reader finds the verdict among the headings, and each table by its name.
 func TestPhoneAndScreenReader(t *testing.T) {
 	s := serve(t, 5)
-	if err := os.WriteFile(s.AuditLog, []byte(`{"time":"2026-01-01T00:00:00Z","act":"rapi_called","outcome":"ok","actor":"amy"}`+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(s.AuditLog, []byte(`{"time":"2026-01-01T00:00:00Z","act":"backup","outcome":"ok","actor":"amy"}`+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	b := open(t)

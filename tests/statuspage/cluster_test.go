@@ -102,7 +102,7 @@ func TestPageFollowsTheCluster(t *testing.T) {
 	ask[bool](w.browser, `document.querySelector("#where a").click() || true`)
 	w.until("the link leads to the master", `location.hostname === "node4.example"`)
 	w.says("#headline", "All is well")
-	w.says("#audit", "master began")
+	w.says("#audit", "node4.example became the master")
 
 	if err := w.c.Kill(w.ctx, "node4", lab.Masterd); err != nil {
 		t.Fatal(err)
@@ -153,6 +153,8 @@ END`)
 	w.says("#connections", "As of")
 	w.says("#grants", "https")
 	w.says("#verify", "answered")
+	w.says("#headline", "All is well")
+	w.checkLayout("healthy")
 	for _, look := range []struct {
 		name          string
 		width, height int64
@@ -172,20 +174,15 @@ END`)
 	if err := w.c.Kill(w.ctx, "node5", lab.Noded); err != nil {
 		t.Fatal(err)
 	}
-	w.says("#headline", "node5.example does not answer")
+	w.says("#problems", "node5.example: does not answer")
 	w.says("#problems", "systemctl restart rolekey-noded")
 	w.admin("sh", "-c", `gnt-node list --no-headers --separator : -o name,health | grep -x node5.example:unreachable`)
 	w.admin("gnt-node", "modify", "--submit", "-C", "no", "node4")
 	w.says("#jobs", "node5.example has not confirmed")
 	w.admin("gnt-cluster", "admin", "remove", "--submit", "bob")
-	w.says("#remaining", "ssh-key of person bob may still work on node5.example")
-	w.says("#audit", "bob: removed")
-	w.shot("problem")
-	w.do(chromedp.EmulateViewport(390, 2000))
-	if wide := ask[int](w.browser, `document.documentElement.scrollWidth - innerWidth`); wide > 0 {
-		t.Errorf("with problems, the page is %d pixels too wide for a phone", wide)
-	}
-	w.shot("problem-phone")
+	w.says("#problems", "person bob")
+	w.says("#audit", "root removed bob")
+	w.checkLayout("broken")
 	if err := w.c.Start(w.ctx, "node5"); err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func TestHostileTextsAreText(t *testing.T) {
 	}
 	id := s.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{op.Body}, Summary: []string{op.Summary}}).JobID
 	s.Do(state.KindJobUpdate, state.JobUpdate{ID: id, Unreachable: &[]state.Unreachable{{Node: hostile, Answer: hostile}}})
-	line := fmt.Sprintf(`{"time":"2026-01-01T00:00:00Z","act":"rapi_called","outcome":"ok","actor":%q,"target":%q}`, hostile, hostile)
+	line := fmt.Sprintf(`{"time":"2026-01-01T00:00:00Z","act":"rapi_called","outcome":"refused","actor":%q,"target":%q}`, hostile, hostile)
 	if err := os.WriteFile(s.AuditLog, []byte(line+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

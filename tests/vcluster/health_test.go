@@ -278,12 +278,12 @@ func (w *ward) checkRemainingAccess() {
 	n.Stop()
 	w.Must(Change{ID: opcode.NodeSetParams, Node: string(demoted.Name), MasterCandidate: new(false), Force: true})
 	w.Await(Limit, func() error {
-		return master.checkPage(ui.LevelError, "Revoked access may still work on "+string(n.Name))
+		return master.checkRemainingShown(ui.LevelError, n)
 	})
 	w.recordAlerts("open access", "Behind", "NodeDown", "RemainingAccess")
 	w.Must(Change{ID: opcode.NodeSetParams, Node: string(n.Name), Offline: new(true)})
 	w.Await(Limit, func() error {
-		return master.checkPage(ui.LevelWarning, "Revoked access may still work on "+string(n.Name))
+		return master.checkRemainingShown(ui.LevelWarning, n)
 	})
 	w.recordAlerts("access on an offline node", "RemainingAccessListed")
 	n.Start()

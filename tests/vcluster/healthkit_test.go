@@ -54,6 +54,19 @@ func (n *Node) checkPage(level ui.Level, text string) error {
 	return err
 }
 
+// checkRemainingShown returns nil if the node's status page has this level, and says that revoked
+// access may still work on another node.
+func (n *Node) checkRemainingShown(level ui.Level, on *Node) error {
+	s, err := readJSON[ui.Status](n, "/ui/status")
+	isShown := func(p ui.Problem) bool {
+		return strings.Contains(p.Text, string(on.Name)) && strings.Contains(p.Text, "may still work")
+	}
+	if err == nil && (s.Level != level || !slices.ContainsFunc(s.Problems, isShown)) {
+		err = fmt.Errorf("the page is %s and says %v, want %s and access on %s", s.Level, s.Problems, level, on.Name)
+	}
+	return err
+}
+
 type monitored interface {
 	MonitorHandler() (http.Handler, error)
 }

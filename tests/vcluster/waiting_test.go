@@ -150,7 +150,7 @@ func TestRotationIsNamedOnlyByItsCause(t *testing.T) {
 // checkSurfaces checks all that shows the waiting rotation of the manual authority.
 func (w *waiter) checkSurfaces(mark string, level ui.Level, alerts ...string) {
 	w.t.Helper()
-	w.Await(Limit, func() error { return w.Master().checkPage(level, "rotation of authority outside") })
+	w.Await(Limit, func() error { return w.Master().checkPage(level, "authority outside: the rotation") })
 	report := w.verifyAndForget()
 	w.wantTexts("verify", report, mark+": cluster : since ", "authority outside waits", "grant db on "+string(w.server.Name))
 	if mark != "ERROR" && strings.Contains(report, "ERROR") || strings.Count(report, "authority outside") != 1 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -69,7 +70,7 @@ const (
 // Assessment is the health of a cluster.
 type Assessment struct {
 	Facts
-	Level Level // the worst of all nodes, the remaining and the returned access, the rotations, and the office of master
+	Level finding.Severity // the worst of all nodes, the remaining and the returned access, the rotations, and the office of master
 	// Returned counts what a recovery gave back, suspended or not, and on which root has not decided.
 	Returned int
 	Nodes    []Node // sorted by name
@@ -81,54 +82,53 @@ type Assessment struct {
 type Node struct {
 	ID        cluster.NodeID
 	Name      cluster.Name
-	Findings  []Finding // the worst first; Healthy if there is no other
+	Findings  finding.List // the worst first; Healthy if there is no other. Details may come from the node, and name people
 	Voter     bool
 	VoterDown bool // it is a voter whose masterd is silent, and is not known to be locked
-}
-
-// Finding is a condition of a node.
-type Finding struct {
-	Condition Condition
-	Detail    string // may come from the node, and may name people
 }
 
 // Assess returns the health of the cluster and of each node.
 func Assess(f Facts) *Assessment {
 	a := &Assessment{Facts: f, byID: make(map[cluster.NodeID]int, len(f.State.Nodes))}
-	a.Level = max(f.rateOffice(), RateRemaining(f.Remaining...))
+	a.Level = PickWorse(f.rateOffice(), RateRemaining(f.Remaining...))
 	if a.Returned = len(f.State.ListReturned()); a.Returned > 0 {
-		a.Level = Error
+		a.Level = finding.Error
 	}
 	for _, r := range f.Rotations {
-		a.Level = max(a.Level, RateRotation(r, f.Now))
+		a.Level = PickWorse(a.Level, RateRotation(r, f.Now))
 	}
 	for i, n := range f.State.SortedNodes() {
 		node := f.assessNode(n)
 		a.Nodes, a.byID[n.UUID] = append(a.Nodes, node), i
-		a.Level = max(a.Level, node.Condition().Describe().Level)
+		a.Level = PickWorse(a.Level, node.Condition().Describe().Level)
 	}
 	return a
 }
 
-func (f *Facts) rateOffice() Level {
+// PickWorse returns the more urgent of two severities.
+func PickWorse(a, b finding.Severity) finding.Severity {
+	return finding.List{{Severity: a}, {Severity: b}}.FindWorst()
+}
+
+func (f *Facts) rateOffice() finding.Severity {
 	switch {
 	case f.Leads:
-		return OK
+		return finding.OK
 	case f.Master == "":
-		return Error
+		return finding.Error
 	}
-	return Uncertain
+	return finding.Unknown
 }
 
 // RateRemaining returns the level of entries in the list of remaining access.
-func RateRemaining(entries ...remaining.Entry) Level {
+func RateRemaining(entries ...remaining.Entry) finding.Severity {
 	switch {
 	case len(entries) == 0:
-		return OK
+		return finding.OK
 	case slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Severity == remaining.Open }):
-		return Error
+		return finding.Error
 	}
-	return Warning
+	return finding.Warning
 }
 
 // FindNode returns the health of a node. That of a node which is not in the state is Unknown.
@@ -136,7 +136,7 @@ func (a *Assessment) FindNode(id cluster.NodeID) Node {
 	if i, ok := a.byID[id]; ok {
 		return a.Nodes[i]
 	}
-	return Node{ID: id, Findings: []Finding{{Condition: Unknown}}}
+	return Node{ID: id, Findings: finding.List{Unknown.makeFinding("", "")}}
 }
 
 // ListNodes returns the names of the nodes that have a condition.
@@ -150,9 +150,9 @@ func (a *Assessment) ListNodes(c Condition) (names []cluster.Name) {
 }
 
 // Condition returns the worst condition of the node.
-func (n Node) Condition() Condition { return n.Findings[0].Condition }
+func (n Node) Condition() Condition { return Condition(n.Findings[0].Code) }
 
 // Has reports whether the node has a condition.
 func (n Node) Has(c Condition) bool {
-	return slices.ContainsFunc(n.Findings, func(f Finding) bool { return f.Condition == c })
+	return slices.ContainsFunc(n.Findings, func(f finding.Finding) bool { return Condition(f.Code) == c })
 }

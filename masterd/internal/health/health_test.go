@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -30,35 +31,35 @@ func TestConditionsOfANode(t *testing.T) {
 	for name, tc := range map[string]struct {
 		edit  edit
 		want  []Condition
-		level Level
+		level finding.Severity
 	}{
-		"healthy":      {func(*Facts, *state.Node, *Contact) {}, []Condition{Healthy}, OK},
-		"never heard":  {func(_ *Facts, _ *state.Node, c *Contact) { *c = Contact{} }, []Condition{Unknown}, Uncertain},
-		"dead":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Failed, c.Locked = true, true }, []Condition{Unreachable}, Error},
-		"cannot write": {func(_ *Facts, _ *state.Node, c *Contact) { c.Unwritable, c.Unenforced = "a", "b" }, []Condition{CannotWrite}, Error},
-		"unenforced":   {func(_ *Facts, _ *state.Node, c *Contact) { c.Unenforced = "a" }, []Condition{NotEnforcing}, Error},
-		"behind":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Version.Version-- }, []Condition{Behind}, Error},
-		"lacks roster": {func(_ *Facts, _ *state.Node, c *Contact) { c.Applying = true }, []Condition{Behind}, Error},
+		"healthy":      {func(*Facts, *state.Node, *Contact) {}, []Condition{Healthy}, finding.OK},
+		"never heard":  {func(_ *Facts, _ *state.Node, c *Contact) { *c = Contact{} }, []Condition{Unknown}, finding.Unknown},
+		"dead":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Failed, c.Locked = true, true }, []Condition{Unreachable}, finding.Error},
+		"cannot write": {func(_ *Facts, _ *state.Node, c *Contact) { c.Unwritable, c.Unenforced = "a", "b" }, []Condition{CannotWrite}, finding.Error},
+		"unenforced":   {func(_ *Facts, _ *state.Node, c *Contact) { c.Unenforced = "a" }, []Condition{NotEnforcing}, finding.Error},
+		"behind":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Version.Version-- }, []Condition{Behind}, finding.Error},
+		"lacks roster": {func(_ *Facts, _ *state.Node, c *Contact) { c.Applying = true }, []Condition{Behind}, finding.Error},
 		"updating": {func(f *Facts, _ *state.Node, c *Contact) {
 			c.Version.Version--
 			f.Now = f.State.HeadMap().Issued.Add(time.Second)
-		}, []Condition{Updating}, Busy},
-		"stale and locked": {func(_ *Facts, _ *state.Node, c *Contact) { c.Fresh, c.Locked = false, true }, []Condition{Stale, Locked}, Error},
+		}, []Condition{Updating}, finding.Busy},
+		"stale and locked": {func(_ *Facts, _ *state.Node, c *Contact) { c.Fresh, c.Locked = false, true }, []Condition{Stale, Locked}, finding.Error},
 		"locked": {func(_ *Facts, _ *state.Node, c *Contact) {
 			c.Locked, c.NoSSHKey, c.Masterd = true, true, MasterdSilent
-		}, []Condition{Locked}, Error},
-		"masterd down":    {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdSilent }, []Condition{MasterdDown}, Error},
-		"masterd unknown": {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdUnknown }, []Condition{Unknown}, Uncertain},
-		"full disk":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd, c.Unstored = MasterdStuck, "a" }, []Condition{CannotStore}, Error},
-		"no SSH key":      {func(_ *Facts, _ *state.Node, c *Contact) { c.NoSSHKey = true }, []Condition{NoSSHKey}, Error},
-		"just unlocked":   {func(_ *Facts, _ *state.Node, c *Contact) { c.NoSSHKey, c.Unlocking = true, true }, []Condition{Unlocking}, Busy},
-		"sshd refuses":    {func(_ *Facts, _ *state.Node, c *Contact) { c.Refusal = "a" }, []Condition{SSHDRefuses}, Error},
-		"overruled":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Overruled = true }, []Condition{Overruled}, Error},
-		"denying":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Denied = "bob" }, []Condition{Denying}, Warning},
-		"grants held":     {func(_ *Facts, n *state.Node, _ *Contact) { n.HeldGrants = cluster.DigestOf(nil) }, []Condition{GrantsHeld}, Error},
-		"offline":         {func(_ *Facts, n *state.Node, c *Contact) { n.Flags.Offline, c.Failed = true, true }, []Condition{Offline}, Warning},
-		"not joined":      {func(_ *Facts, n *state.Node, c *Contact) { n.Joined, c.Failed = false, true }, []Condition{NotJoined}, Warning},
-		"joining":         {func(f *Facts, n *state.Node, _ *Contact) { n.Joined, n.MTime = false, f.Now }, []Condition{Joining}, Busy},
+		}, []Condition{Locked}, finding.Error},
+		"masterd down":    {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdSilent }, []Condition{MasterdDown}, finding.Error},
+		"masterd unknown": {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdUnknown }, []Condition{Unknown}, finding.Unknown},
+		"full disk":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd, c.Unstored = MasterdStuck, "a" }, []Condition{CannotStore}, finding.Error},
+		"no SSH key":      {func(_ *Facts, _ *state.Node, c *Contact) { c.NoSSHKey = true }, []Condition{NoSSHKey}, finding.Error},
+		"just unlocked":   {func(_ *Facts, _ *state.Node, c *Contact) { c.NoSSHKey, c.Unlocking = true, true }, []Condition{Unlocking}, finding.Busy},
+		"sshd refuses":    {func(_ *Facts, _ *state.Node, c *Contact) { c.Refusal = "a" }, []Condition{SSHDRefuses}, finding.Error},
+		"overruled":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Overruled = true }, []Condition{Overruled}, finding.Error},
+		"denying":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Denied = "bob" }, []Condition{Denying}, finding.Warning},
+		"grants held":     {func(_ *Facts, n *state.Node, _ *Contact) { n.HeldGrants = cluster.DigestOf(nil) }, []Condition{GrantsHeld}, finding.Error},
+		"offline":         {func(_ *Facts, n *state.Node, c *Contact) { n.Flags.Offline, c.Failed = true, true }, []Condition{Offline}, finding.Warning},
+		"not joined":      {func(_ *Facts, n *state.Node, c *Contact) { n.Joined, c.Failed = false, true }, []Condition{NotJoined}, finding.Warning},
+		"joining":         {func(f *Facts, n *state.Node, _ *Contact) { n.Joined, n.MTime = false, f.Now }, []Condition{Joining}, finding.Busy},
 	} {
 		f, id := newFacts(t), statetest.ID(2)
 		c := f.Contacts[id]
@@ -66,8 +67,8 @@ func TestConditionsOfANode(t *testing.T) {
 		f.Contacts[id] = c
 		a := Assess(f)
 		var got []Condition
-		for _, finding := range a.FindNode(id).Findings {
-			got = append(got, finding.Condition)
+		for _, found := range a.FindNode(id).Findings {
+			got = append(got, Condition(found.Code))
 		}
 		if !slices.Equal(got, tc.want) || a.Level != tc.level {
 			t.Errorf("%s: %v and %s, want %v and %s", name, got, a.Level, tc.want, tc.level)
@@ -78,15 +79,15 @@ func TestConditionsOfANode(t *testing.T) {
 func TestLevelOfTheCluster(t *testing.T) {
 	for name, tc := range map[string]struct {
 		edit func(*Facts)
-		want Level
+		want finding.Severity
 	}{
-		"not the master":  {func(f *Facts) { f.Leads = false }, Uncertain},
-		"no master":       {func(f *Facts) { f.Leads, f.Master = false, "" }, Error},
-		"a new master":    {func(f *Facts) { f.Contacts = nil }, Uncertain},
-		"returned access": {func(f *Facts) { f.State.Recovered = &state.Recovered{Returned: make([]state.Returned, 1)} }, Error},
-		"open access":     {func(f *Facts) { f.Remaining = remaining.List{{Severity: remaining.Listed}, {Severity: remaining.Open}} }, Error},
-		"waiting access":  {func(f *Facts) { f.Remaining = remaining.List{{Severity: remaining.Waiting}} }, Warning},
-		"listed access":   {func(f *Facts) { f.Remaining = remaining.List{{Severity: remaining.Listed}} }, Warning},
+		"not the master":  {func(f *Facts) { f.Leads = false }, finding.Unknown},
+		"no master":       {func(f *Facts) { f.Leads, f.Master = false, "" }, finding.Error},
+		"a new master":    {func(f *Facts) { f.Contacts = nil }, finding.Unknown},
+		"returned access": {func(f *Facts) { f.State.Recovered = &state.Recovered{Returned: make([]state.Returned, 1)} }, finding.Error},
+		"open access":     {func(f *Facts) { f.Remaining = remaining.List{{Severity: remaining.Listed}, {Severity: remaining.Open}} }, finding.Error},
+		"waiting access":  {func(f *Facts) { f.Remaining = remaining.List{{Severity: remaining.Waiting}} }, finding.Warning},
+		"listed access":   {func(f *Facts) { f.Remaining = remaining.List{{Severity: remaining.Listed}} }, finding.Warning},
 	} {
 		f := newFacts(t)
 		tc.edit(&f)
@@ -99,11 +100,11 @@ func TestLevelOfTheCluster(t *testing.T) {
 // TestDescriptions: the first finding of a node is its worst, and each fault has a remedy.
 func TestDescriptions(t *testing.T) {
 	all := Descriptions()
-	if !slices.IsSortedFunc(all, func(a, b Description) int { return int(b.Level - a.Level) }) {
+	if !slices.IsSortedFunc(all, func(a, b Description) int { return b.Level.Rank() - a.Level.Rank() }) {
 		t.Error("the conditions are not sorted by their levels")
 	}
 	for _, d := range all {
-		if (d.Remedy != "") != (d.Level >= Warning) || (d.Level == OK) != (d.Condition == Healthy) {
+		if (d.Condition.listRemedies("node") != nil) != (d.Level.Rank() >= finding.Warning.Rank()) || (d.Level == finding.OK) != (d.Condition == Healthy) {
 			t.Errorf("%+v", d)
 		}
 	}

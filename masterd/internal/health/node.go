@@ -14,12 +14,17 @@ const (
 	joinPatience = time.Minute
 )
 
-// findings collects the findings of one node.
-type findings []Finding
+// symptom is a condition that a node has.
+type symptom struct {
+	Condition Condition
+	Detail    string
+}
 
-func (list *findings) addIf(found bool, c Condition, detail string) {
+type symptoms []symptom
+
+func (list *symptoms) addIf(found bool, c Condition, detail string) {
 	if found {
-		*list = append(*list, Finding{c, detail})
+		*list = append(*list, symptom{c, detail})
 	}
 }
 
@@ -27,33 +32,34 @@ func (f *Facts) assessNode(n *state.Node) Node {
 	c := f.Contacts[n.UUID]
 	list := f.examineNode(n, &c)
 	list.addIf(len(list) == 0, Healthy, "")
-	slices.SortStableFunc(list, func(a, b Finding) int { return a.Condition.rank() - b.Condition.rank() })
-	return Node{
-		ID: n.UUID, Name: n.Name, Findings: slices.CompactFunc(list, func(a, b Finding) bool { return a.Condition == b.Condition }),
-		Voter: n.Voter, VoterDown: n.Voter && c.Masterd == MasterdSilent && (c.Failed || !c.Locked),
+	slices.SortStableFunc(list, func(a, b symptom) int { return a.Condition.rank() - b.Condition.rank() })
+	node := Node{ID: n.UUID, Name: n.Name, Voter: n.Voter, VoterDown: n.Voter && c.Masterd == MasterdSilent && (c.Failed || !c.Locked)}
+	for _, s := range slices.CompactFunc(list, func(a, b symptom) bool { return a.Condition == b.Condition }) {
+		node.Findings = append(node.Findings, s.Condition.makeFinding(n.Name, s.Detail))
 	}
+	return node
 }
 
 // examineNode ignores the last answer of a node that has stopped answering.
-func (f *Facts) examineNode(n *state.Node, c *Contact) (list findings) {
+func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 	switch {
 	case n.Flags.Offline:
-		return findings{{Condition: Offline}}
+		return symptoms{{Condition: Offline}}
 	case !n.Joined && f.Now.Sub(n.MTime) < joinPatience:
-		return findings{{Condition: Joining}}
+		return symptoms{{Condition: Joining}}
 	case !n.Joined:
-		return findings{{Condition: NotJoined}}
+		return symptoms{{Condition: NotJoined}}
 	case c.Failed:
-		list = findings{{Unreachable, strings.TrimPrefix(c.Error, string(n.Name)+": ")}}
+		list = symptoms{{Unreachable, ExplainSilence(strings.TrimPrefix(c.Error, string(n.Name)+": "))}}
 	case !f.Leads || c.Version.IsZero():
-		list = findings{{Condition: Unknown}}
+		list = symptoms{{Condition: Unknown}}
 	default:
 		list = slices.Concat(f.examineMap(c), examineMachine(c), examineCandidate(n, c))
 	}
 	return append(list, f.examineGrants(n)...)
 }
 
-func (f *Facts) examineMap(c *Contact) (list findings) {
+func (f *Facts) examineMap(c *Contact) (list symptoms) {
 	behind := f.State.Head().Version.Newer(c.Version) || c.Applying
 	head := f.State.HeadMap()
 	recent := head != nil && f.Now.Sub(head.Issued) < mapPatience
@@ -64,7 +70,7 @@ func (f *Facts) examineMap(c *Contact) (list findings) {
 	return list
 }
 
-func examineMachine(c *Contact) (list findings) {
+func examineMachine(c *Contact) (list symptoms) {
 	list.addIf(c.Unwritable != "", CannotWrite, c.Unwritable)
 	list.addIf(c.Unenforced != "" && c.Unwritable == "", NotEnforcing, c.Unenforced)
 	list.addIf(c.Unstored != "", CannotStore, c.Unstored)
@@ -73,12 +79,12 @@ func examineMachine(c *Contact) (list findings) {
 	return list
 }
 
-func examineCandidate(n *state.Node, c *Contact) (list findings) {
+func examineCandidate(n *state.Node, c *Contact) (list symptoms) {
 	switch {
 	case !n.Flags.MasterCandidate:
 		return nil
 	case c.Locked: // its masterd cannot answer, and it gets an SSH key when it is unlocked
-		return findings{{Condition: Locked}}
+		return symptoms{{Condition: Locked}}
 	}
 	list.addIf(c.Masterd == MasterdUnknown, Unknown, "")
 	list.addIf(c.Masterd == MasterdSilent, MasterdDown, "")
@@ -88,7 +94,7 @@ func examineCandidate(n *state.Node, c *Contact) (list findings) {
 	return list
 }
 
-func (f *Facts) examineGrants(n *state.Node) (list findings) {
+func (f *Facts) examineGrants(n *state.Node) (list symptoms) {
 	names, renamed := f.State.Withheld(n.UUID)
 	list.addIf(!n.HeldGrants.IsZero(), GrantsHeld, "")
 	list.addIf(len(names) > 0, GrantsWithheld, "withheld: "+strings.Join(names, ", "))

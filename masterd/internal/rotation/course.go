@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 )
@@ -167,27 +168,28 @@ func (c *course) listUnsettled() (nodes []cluster.NodeID) {
 
 // describe returns the rotation as commands show it. alone says that no other one is under way.
 func (c *course) describe(alone bool) grants.Rotation {
+	command, restart := c.chooseCommand(alone)
 	return grants.Rotation{
 		Authority: c.Name, Phase: c.phase, Since: c.record.Since, Exposed: c.record.Exposed,
-		NeedsStep: c.needsStep(), Awaited: c.listAwaited(), Command: c.chooseCommand(alone),
+		NeedsStep: c.needsStep(), Awaited: c.listAwaited(), Command: command, Restart: restart,
 	}
 }
 
-func (c *course) chooseCommand(alone bool) string {
+func (c *course) chooseCommand(alone bool) (command string, restart finding.Remedy) {
 	only := ""
 	if !alone && !c.in.isShared() {
 		only = " --authority " + c.Name
 	}
 	if c.needsStep() {
-		return commandStep + only
+		return commandStep + only, restart
 	}
 	if c.phase != grants.PhaseDrop {
-		return commandNow + " --step" + only
+		return commandNow + " --step" + only, restart
 	}
 	for _, s := range c.open {
 		if s.remedy != "" && s.progress != unprovable {
-			return s.remedy
+			return s.remedy, s.restart
 		}
 	}
-	return "gnt-cluster verify --repair"
+	return "gnt-cluster verify --repair", restart
 }

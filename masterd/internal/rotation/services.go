@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -27,8 +28,9 @@ type service struct {
 	grants.Awaited
 	node     *state.Node
 	progress progress
-	remedy   string // the command that lets it confirm; empty: there is none
-	blocked  bool   // its restart waits, because the unit is down or unknown on another node
+	remedy   string         // the command that lets it confirm; empty: there is none
+	restart  finding.Remedy // the same, if it runs on the node
+	blocked  bool           // its restart waits, because the unit is down or unknown on another node
 }
 
 func (s service) needsTurn() bool { return s.progress == queued || s.blocked }
@@ -154,6 +156,7 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 	}
 	u := r.Units[at]
 	s.remedy = "systemctl restart " + s.Unit + " (on " + string(s.Node) + ")"
+	s.restart = finding.RunOnNode(s.Node, "systemctl restart "+finding.QuoteWord(s.Unit))
 	switch {
 	case u.Manual:
 		return s.withProgress(unprovable, "the node does not run systemd, so reload the service yourself")

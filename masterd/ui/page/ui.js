@@ -15,17 +15,23 @@ let skew = 0; // the server's clock minus this one
 let trouble = null; // why the server has no data
 let showAll = false;
 
+// keepNames puts each word with a hyphen into a box, because browsers end lines after hyphens.
+function keepNames(text) {
+  if (typeof text !== "string" || !text.includes("-")) return [text];
+  return text.split(/( )/).map((word) => (word.includes("-") ? Object.assign(document.createElement("span"), { className: "name", textContent: word }) : word));
+}
+
 // make returns an element with a class, and with texts or elements inside.
 function make(tag, kind, ...inside) {
   const e = document.createElement(tag);
   if (kind) e.className = kind;
-  e.append(...inside.filter((x) => x !== null && x !== undefined));
+  e.append(...inside.filter((x) => x !== null && x !== undefined).flatMap(keepNames));
   return e;
 }
 
 // write changes a text only if it is another, so that a screen reader reads only changes.
 function write(e, text) {
-  if (e.textContent !== text) e.textContent = text;
+  if (e.textContent !== text) e.replaceChildren(...keepNames(text));
 }
 
 const two = (n) => String(n).padStart(2, "0");
@@ -101,10 +107,13 @@ function remedy(text) {
   return text ? make("span", "remedy", "What to do: ", make("code", "", text)) : null;
 }
 
-function problem(p) {
-  const state = make("span", "state", p.text);
-  const li = make("li", "", state, p.detail ? make("span", "why", p.detail) : null, remedy(p.remedy));
-  li.dataset.level = p.level;
+// problem shows a finding as gnt-cluster status does: each command has a line of its own.
+function problem(f) {
+  const details = (f.details || []).map((text) => make("span", "why", text));
+  const end = f.until ? make("span", "why", "This ends by ", when(f.until), ".") : null;
+  const steps = (f.remedies || []).flatMap((r) => [r.heading && make("span", "remedy", r.heading), r.command && make("code", "command", r.command)]);
+  const li = make("li", "", make("span", "state", f.text), ...details, end, ...steps);
+  li.dataset.level = f.level;
   return li;
 }
 
@@ -121,12 +130,11 @@ function showVerdict() {
   document.body.classList.toggle("old", Boolean(silent || trouble));
   byID("old").hidden = !(data && (silent || trouble));
   showWhere(silent);
-  const list = silent || trouble || !data ? [] : data.problems;
-  const single = list.length === 1 && list[0].text === text;
+  const list = silent || trouble || !data ? [] : data.findings || [];
   const key = JSON.stringify([list, trouble]);
   if (byID("problems").dataset.key === key) return;
   byID("problems").dataset.key = key;
-  const items = single ? [make("li", "", list[0].detail || null, remedy(list[0].remedy))] : list.map(problem);
+  const items = list.map(problem);
   if (trouble && trouble.hint) items.push(make("li", "", remedy(trouble.hint)));
   byID("problems").replaceChildren(...items);
 }
@@ -240,7 +248,7 @@ function sortNodes(list) {
 }
 
 function showPeople() {
-  if (!data.people) return fill("people", null, note("Who has access is shown to users with the permission admin."));
+  if (!data.people) return fill("people", null, note("Who has access is shown to users with the permission admin. On the master: gnt-cluster admin list"));
   const list = data.people.map((p) => [
     p.name, p.access.length ? make("span", "", ...p.access.flatMap((a, i) => (i ? [make("br"), a] : [a]))) : "none",
     p.from.length ? p.from.join(", ") : "anywhere",
@@ -278,23 +286,6 @@ async function showRoots() {
     list.length ? table("roots", ["Who", "Root", "Why"], list) : note("Nobody."), note("Keys in lines that Rolekey did not write are not listed."));
 }
 
-// remainingEntry shows one revoked credential. Users who may only read get no name, date or remedy.
-function remainingEntry(e) {
-  const whose = e.holder.name ? `${e.holder.kind} ${e.holder.name}` : `a ${e.holder.kind}`;
-  const text = `${e.credential} of ${whose} may still work${e.node ? ` on ${e.node}` : ""}`;
-  const end = e.until ? [". It expires: ", ends(e.until)] : [". It does not expire."];
-  const li = make("li", "", make("span", "state", text), make("span", "why", ...(e.detail ? [e.detail, ...end] : [e.reason])), remedy(e.remedy));
-  li.dataset.level = e.level;
-  return li;
-}
-
-function showRemaining() {
-  const list = data.remaining || [];
-  byID("remaining").hidden = !list.length;
-  const more = data.more_remaining ? note(`And ${count.format(data.more_remaining)} more. On the master: gnt-cluster remaining`) : null;
-  fill("remaining", [list, data.more_remaining], make("ul", "", ...list.map(remainingEntry)), more);
-}
-
 function showConnections() {
   const c = data.connections;
   if (!data.people) return fill("connections", "reader", note("Who is logged in is shown to users with the permission admin."));
@@ -310,7 +301,7 @@ function showConnections() {
 function showJobs() {
   const list = data.jobs.map((j) => {
     const waits = j.waiting.map((w) => make("li", "", `${w.node} has not confirmed`, w.why ? `: ${w.why}` : "", w.until ? "; it may trust what was changed until " : "", w.until ? when(w.until) : ""));
-    return make("div", "", make("p", "", `${j.id}: ${j.what}, ${j.status === "success" ? "done" : j.status}, from `, when(j.since), j.text && !waits.length ? `. ${j.text}` : ""), waits.length ? make("ul", "", ...waits) : null);
+    return make("div", "", make("p", "", `Job ${j.id}: ${j.title}; ${j.status === "success" ? "done" : j.status}, submitted `, when(j.since), j.text && !waits.length ? `. ${j.text}` : ""), waits.length ? make("ul", "", ...waits) : null);
   });
   fill("jobs", data.jobs, ...(list.length ? list : [note("None.")]));
 }
@@ -319,9 +310,9 @@ function showVerify() {
   const v = data.verify;
   if (!v) return fill("verify", v, note("Nobody has verified this cluster yet. On the master, as root: gnt-cluster verify"));
   const p = make("p", "", make("span", "state", v.summary));
-  p.dataset.level = v.ok ? "ok" : "error";
-  const list = make("ul", "", ...v.findings.map(problem), v.more ? make("li", "", `and ${v.more} more`) : null);
-  fill("verify", v, p, v.findings.length ? list : null, make("p", "note", `Job ${v.job}, `, when(v.time)));
+  p.dataset.level = v.findings.length ? v.findings[0].level : v.ok ? "ok" : "partial";
+  const rest = v.findings.length ? ". What may still hold is listed at the top, until the next verify." : ".";
+  fill("verify", v, p, make("p", "note", `Job ${v.job}, `, when(v.time), rest));
 }
 
 function showGrants() {
@@ -332,15 +323,14 @@ function showGrants() {
 
 function showAudit() {
   if (!data.audit) return fill("audit", null, note("The audit log is shown to users with the permission admin."));
-  const list = data.audit.map((e) => [when(e.time), [e.act.replaceAll("_", " "), e.op, e.target].filter(Boolean).join(" ") + (e.change ? `: ${e.change}` : "") + (e.outcome === "ok" ? "" : `: ${e.outcome}`), (e.person ? `${e.person}, as ` : "") + (e.actor || "–")]);
-  fill("audit", data.audit, note(`From the audit log of ${data.self}.`), list.length ? table("audit", ["Time", "What", "Who"], list) : null);
+  const list = data.audit.map((e) => [when(e.time), e.text]);
+  fill("audit", data.audit, note(`From the audit log of ${data.self}.`), list.length ? table("audit", ["Time", "What"], list) : null);
 }
 
 function show() {
   document.title = `${data.level === "error" || data.level === "warning" ? "✖ " : ""}${data.cluster}`;
   write(byID("cluster"), data.cluster);
   write(byID("master"), data.master ? `master: ${data.master.name}` : "no master");
-  showRemaining();
   showPeople();
   showRootChoice();
   showConnections();

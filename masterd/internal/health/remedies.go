@@ -1,0 +1,47 @@
+package health
+
+import (
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+)
+
+// listRemedies returns what ends the condition on a node. No command has a word from the node.
+func (c Condition) listRemedies(node cluster.Name) []finding.Remedy {
+	name := finding.QuoteWord(string(node))
+	onNode := func(condition, command string) finding.Remedy {
+		return finding.RunOnNode(node, command).WithCondition(condition)
+	}
+	inCluster := func(condition, command string) finding.Remedy {
+		return finding.RunInCluster(command).WithCondition(condition)
+	}
+	type list = []finding.Remedy
+	switch c {
+	case Unreachable:
+		return list{onNode("if the machine runs", "systemctl restart rolekey-noded"), inCluster("if the machine is gone", "gnt-node modify --offline=yes "+name)}
+	case CannotWrite, NotEnforcing, SSHDRefuses:
+		return list{onNode("to find the cause", "noded check")}
+	case MasterdDown:
+		return list{onNode("to find the cause", "journalctl --unit=rolekey-masterd --lines=20"), onNode("then", "systemctl restart rolekey-masterd")}
+	case Behind:
+		return list{inCluster("", "gnt-cluster redist-conf")}
+	case Stale:
+		return list{onNode("to check its clock", "timedatectl"), onNode("to find another cause", "journalctl --unit=rolekey-noded --lines=20")}
+	case NoSSHKey:
+		return list{inCluster("if the master orders none within a minute", "gnt-cluster verify --repair")}
+	case Overruled:
+		return list{inCluster("to see what that map had", "gnt-cluster verify")}
+	case GrantsHeld, GrantsWithheld:
+		return list{inCluster("if its grants are right", "gnt-cluster grants confirm "+name)}
+	case Locked:
+		return list{finding.RunOnWorkstation("gnt-cluster unlock " + name + " --identity FILE").WithCondition("if you know that the machine is not stolen")}
+	case CannotStore:
+		return list{finding.GiveAdvice("free or repair the disk of /var/lib/rolekey")}
+	case Denying:
+		return list{inCluster("if the person is to lose all access", "gnt-cluster admin remove NAME"), onNode("if the denial is over", "noded deny --undo NAME")}
+	case NotJoined:
+		return list{onNode("with the string that gnt-node add printed", "noded join -"), inCluster("if it will not join", "gnt-node remove "+name)}
+	case Offline:
+		return list{inCluster("when it is back, and if you trust it", "gnt-node modify --offline=no "+name), inCluster("if it is gone", "gnt-node remove "+name)}
+	}
+	return nil
+}

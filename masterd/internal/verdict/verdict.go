@@ -1,0 +1,147 @@
+// Package verdict says whether all is well with a cluster, and if not, what to do. It joins the
+// master's assessment with the findings of the last verify. The status page and gnt-cluster status
+// display the verdict, and decide nothing of their own.
+package verdict
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/internal/redact"
+)
+
+const (
+	codeReturned finding.Code = "returned-access"
+	codeExpired  finding.Code = "service-certificates-expired"
+)
+
+// Verdict is the state of a cluster as a whole.
+type Verdict struct {
+	Level    finding.Severity
+	Headline string       // names no person
+	Findings finding.List // one for each cause, the most urgent first
+	Verify   *Verify      // nil: nobody has verified the cluster
+	Expiry   *Expiry      // nil: no node has a certificate for a service
+}
+
+// Expiry says whose certificates for services expire next.
+type Expiry struct {
+	Node cluster.Name
+	At   time.Time
+}
+
+// Judge returns the verdict for callers with the permission admin, and that for all others, which
+// has the same level and headline but says nothing about people.
+func Judge(h *health.Assessment) (whole, public Verdict) {
+	whole = Verdict{Verify: findLastVerify(h), Expiry: findNextExpiry(h.State)}
+	access, nodes, others := groupFindings(listRemaining(h)), groupFindings(listConditions(h)), groupFindings(listClusterFindings(h, whole.Expiry))
+	public = whole
+	whole.Findings = slices.Concat(access, nodes, others)
+	public.Findings = slices.Concat(hideHolders(access), hideDetails(nodes), others)
+	if v := whole.Verify; v != nil {
+		public.Verify = new(*v)
+		public.Verify.Open = hideDetails(redact.NewFilter(h.State).HideInFindings(v.Open))
+		whole.Findings, public.Findings = append(whole.Findings, v.Open...), append(public.Findings, public.Verify.Open...)
+	}
+	sortFindings(whole.Findings)
+	sortFindings(public.Findings)
+	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings)
+	public.Level, public.Headline = whole.Level, whole.Headline
+	return whole, public
+}
+
+// groupFindings groups by cause. Outside a job, a finding is advisory if it needs no attention.
+func groupFindings(list finding.List) finding.List {
+	for i, f := range list {
+		list[i].Advisory = f.Severity.Rank() <= finding.Busy.Rank()
+	}
+	return list.GroupByCause()
+}
+
+func sortFindings(list finding.List) {
+	slices.SortStableFunc(list, func(a, b finding.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
+}
+
+func listRemaining(h *health.Assessment) (list finding.List) {
+	entries := h.Remaining.OmitReason(remaining.KnownRoot) // the rotation stands for it
+	list = entries.ListFindings()
+	for i, e := range entries {
+		list[i].Severity = health.RateRemaining(e)
+	}
+	return list
+}
+
+// listConditions leaves out that a candidate knows nothing of the nodes; the headline says so.
+func listConditions(h *health.Assessment) (list finding.List) {
+	found := map[health.Condition]finding.List{}
+	for _, n := range h.Nodes {
+		for _, f := range n.Findings {
+			if c := health.Condition(f.Code); c != health.Healthy && (h.Leads || c != health.Unknown) {
+				found[c] = append(found[c], f)
+			}
+		}
+	}
+	for _, d := range health.Descriptions() {
+		list = append(list, found[d.Condition]...)
+	}
+	return list
+}
+
+// listClusterFindings returns findings that have no word from a node or about a person.
+func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List) {
+	if h.Returned > 0 {
+		list = append(list, finding.Finding{
+			Code: codeReturned, Severity: finding.Error, Text: "a recovery gave back access that had been revoked; root must confirm or remove it",
+			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to list it")},
+		})
+	}
+	if next != nil && next.At.Before(h.Now) {
+		list = append(list, finding.Finding{
+			Code: codeExpired, Severity: finding.Error, Subjects: finding.AboutNode(next.Node, ""), Text: "its certificates for services have expired",
+			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify --repair")},
+		})
+	}
+	for _, r := range h.Rotations {
+		list = append(list, health.DescribeRotation(r, h.Now))
+	}
+	return list
+}
+
+func summarizeFindings(h *health.Assessment, list finding.List) (level finding.Severity, headline string) {
+	level = health.PickWorse(h.Level, list.FindWorst())
+	problems, jobs := 0, 0
+	for _, f := range list {
+		if f.Severity.Rank() >= finding.Warning.Rank() {
+			problems++
+		}
+	}
+	for _, j := range h.State.Jobs {
+		if !j.Status.Ended() {
+			jobs++
+		}
+	}
+	switch {
+	case !h.Leads && h.Master == "":
+		return level, "The cluster has no master. A majority of the voters must be up to elect one."
+	case !h.Leads:
+		return level, fmt.Sprintf("%s is the master. Its page says whether all nodes follow.", h.Master)
+	case problems == 1:
+		return level, "1 problem needs attention."
+	case problems > 1:
+		return level, fmt.Sprintf("%d problems need attention.", problems)
+	case level == finding.Unknown:
+		return level, "The master does not know the state of all nodes yet."
+	case level == finding.Busy:
+		return level, "A change is on its way. It needs no action."
+	case level != finding.OK: // a known root, whose rotation has not begun
+		return level, "Revoked access may still work; gnt-cluster remaining lists it."
+	case jobs > 0:
+		return finding.Busy, fmt.Sprintf("All is well. Running jobs: %d.", jobs)
+	}
+	return level, "All is well. Every node follows the newest map."
+}

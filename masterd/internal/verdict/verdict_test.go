@@ -1,0 +1,104 @@
+package verdict
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+)
+
+// world is a healthy cluster of three nodes.
+type world struct{ health.Facts }
+
+func newWorld(t *testing.T) *world {
+	lab := statetest.New(t)
+	lab.Add(2)
+	lab.Add(3)
+	lab.S.Jobs = map[int64]*state.Job{}
+	w := &world{health.Facts{State: lab.S, Now: lab.Now.Add(time.Hour), Master: statetest.Name(1), Leads: true, Contacts: map[cluster.NodeID]health.Contact{}}}
+	for id := range lab.S.Nodes {
+		w.Contacts[id] = health.Contact{Version: lab.S.Head().Version, Fresh: true, Masterd: health.MasterdWorks}
+	}
+	return w
+}
+
+func (w *world) addJob(op string, ok bool, found ...finding.Finding) {
+	id := int64(len(w.State.Jobs) + 1)
+	w.State.Jobs[id] = &state.Job{
+		ID: id, Status: state.JobSuccess, Ops: []json.RawMessage{[]byte(op)}, OpResult: []json.RawMessage{fmt.Append(nil, ok)}, Findings: found, FindingsFinal: true,
+	}
+}
+
+func (w *world) addVerify(ok bool, found ...finding.Finding) {
+	w.addJob(`{"OP_ID":"OP_CLUSTER_VERIFY"}`, ok, found...)
+}
+
+func TestVerdict(t *testing.T) {
+	warning := finding.Finding{Code: "ENODETIME", Severity: finding.Warning, Subjects: finding.AboutNode("old", ""), Text: "is late"}
+	silent := finding.Finding{Code: "unreachable", Severity: finding.Error, Subjects: finding.AboutNode(statetest.Name(3), ""), Text: "is silent"}
+	for name, c := range map[string]struct {
+		edit  func(*world)
+		level finding.Severity
+		want  []string
+	}{
+		"a notice of verify":         {func(w *world) { w.addVerify(true, finding.Finding{Severity: finding.OK}) }, finding.OK, nil},
+		"a warning of verify":        {func(w *world) { w.addVerify(true, warning) }, finding.Warning, []string{"old: is late (last verify)"}},
+		"a later verify":             {func(w *world) { w.addVerify(true, warning); w.addVerify(true) }, finding.OK, nil},
+		"a failure without findings": {func(w *world) { w.addVerify(false) }, finding.Error, []string{"there are errors (last verify)"}},
+		"expired":                    {func(w *world) { w.addVerify(false, finding.Finding{Until: new(w.Now.Add(-time.Second))}) }, finding.OK, nil},
+		"the node is removed": {func(w *world) {
+			w.addVerify(true, warning)
+			w.addJob(`{"OP_ID":"OP_NODE_REMOVE","node_name":"old"}`, true)
+		}, finding.OK, nil},
+		"the node is back": {func(w *world) { w.addVerify(false, silent) }, finding.OK, nil},
+		"the node is still silent": {func(w *world) {
+			w.addVerify(false, silent)
+			w.Contacts[statetest.ID(3)] = health.Contact{Failed: true}
+		}, finding.Error, []string{"node3.lab.test: does not answer"}},
+		"never heard":    {func(w *world) { delete(w.Contacts, statetest.ID(3)) }, finding.Unknown, []string{"node3.lab.test: is in an unknown state"}},
+		"not the master": {func(w *world) { w.Leads, w.Contacts = false, nil }, finding.Unknown, nil},
+		"automatic rotations": {func(w *world) {
+			w.Rotations = []grants.Rotation{{Authority: "db", Since: w.Now}, {Authority: "web", Since: w.Now, Phase: grants.PhaseIssue}}
+		}, finding.Busy, []string{"authorities db, web: the rotation continues by itself"}},
+	} {
+		w := newWorld(t)
+		c.edit(w)
+		v, _ := Judge(health.Assess(w.Facts))
+		var got []string
+		for _, f := range v.Findings {
+			got = append(got, f.Summarize())
+		}
+		if v.Level != c.level || !slices.Equal(got, c.want) {
+			t.Errorf("%s: %s %q, want %s %q", name, v.Level, got, c.level, c.want)
+		}
+		if strings.Contains(v.Headline, "All is well") != (c.level == finding.OK) {
+			t.Errorf("%s: %s", name, v.Headline)
+		}
+	}
+}
+
+func TestReadersGetTheLevelWithoutPeople(t *testing.T) {
+	w := newWorld(t)
+	w.addVerify(true, finding.Finding{Severity: finding.Warning, Text: "a key of alice", People: []string{"alice"}})
+	w.Contacts[statetest.ID(2)] = health.Contact{Version: w.State.Head().Version, Fresh: true, Denied: "alice"}
+	w.Remaining = remaining.List{{Holder: remaining.Holder{Kind: remaining.Person, Name: "alice"}, Severity: remaining.Open, Detail: "alice", Remedy: "alice"}}
+	whole, public := Judge(health.Assess(w.Facts))
+	if text := fmt.Sprint(public, *public.Verify); strings.Contains(text, "alice") || public.Level != finding.Error || len(public.Findings) != 3 {
+		t.Errorf("a reader gets %s", text)
+	}
+	for _, f := range whole.Findings {
+		if !strings.Contains(fmt.Sprint(f), "alice") {
+			t.Errorf("an administrator gets %+v", f)
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package verdict
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
+)
+
+const codeVerifyFailed finding.Code = "verify-failed"
+
+// Verify is the last verification that came to an end.
+type Verify struct {
+	Job     int64
+	Time    time.Time
+	OK      bool
+	Summary string
+	Open    finding.List // its errors and warnings that may still hold, and that the master does not watch
+}
+
+func findLastVerify(h *health.Assessment) *Verify {
+	var removed []string // nodes, after that job
+	for _, j := range slices.Backward(h.State.SortedJobs()) {
+		if j.Status != state.JobSuccess || len(j.Ops) != 1 {
+			continue
+		}
+		switch opcode.ID(j.Ops[0]) {
+		case opcode.ClusterVerify:
+			return readVerify(j, h.Now, removed)
+		case opcode.NodeRemove:
+			if op := opcode.ParseRequest(j.Ops[0]); !op.DryRun && h.State.NodeByName(cluster.Name(op.Node)) == nil {
+				removed = append(removed, op.Node)
+			}
+		}
+	}
+	return nil
+}
+
+func readVerify(j *state.Job, now time.Time, removed []string) *Verify {
+	showJob := fmt.Sprintf("gnt-job info %d", j.ID)
+	v, found := &Verify{Job: j.ID, Time: j.End, Summary: "see " + showJob}, listVerifyFindings(j)
+	if len(j.OpResult) == 0 || json.Unmarshal(j.OpResult[0], &v.OK) != nil {
+		v.OK = false
+	}
+	if !v.OK && found.FindWorst() != finding.Error {
+		found = append(slices.Clone(found), finding.Finding{
+			Code: codeVerifyFailed, Severity: finding.Error, Text: "there are errors", Remedies: []finding.Remedy{finding.RunInCluster(showJob)},
+		})
+	}
+	for _, f := range found {
+		repaired := v.OK && f.Severity == finding.Error
+		if f.Code == legacy.CodeVerifySummary {
+			v.Summary = safetext.Line(f.Text) + "."
+		} else if f.Severity.Rank() > finding.Busy.Rank() && !repaired && !isWatched(f) && !isOver(f, now, removed) {
+			f.Text += " (last verify)"
+			v.Open = append(v.Open, f)
+		}
+	}
+	v.Open = groupFindings(v.Open)
+	return v
+}
+
+func listVerifyFindings(j *state.Job) finding.List {
+	if list, stored := j.ListFindings(); stored {
+		return list
+	}
+	var lines []string
+	for _, e := range slices.Concat(j.Log...) {
+		lines = append(lines, e.Text)
+	}
+	return legacy.ParseVerifyLog(lines)
+}
+
+// isWatched reports whether the assessment has a finding of verify for as long as it holds.
+func isWatched(f finding.Finding) bool {
+	family, _, _ := strings.Cut(string(f.Code), "-")
+	return health.IsCondition(f.Code) || f.Code == health.CodeRotation || f.Code == codeReturned || family == "remaining"
+}
+
+// isOver reports whether a finding has expired, or is only about nodes that have been removed.
+func isOver(f finding.Finding, now time.Time, removed []string) bool {
+	nodes := f.ListNames(finding.KindNode)
+	isMember := func(node string) bool { return !slices.Contains(removed, node) }
+	return f.Until != nil && f.Until.Before(now) || len(nodes) > 0 && f.Omitted == 0 && !slices.ContainsFunc(nodes, isMember)
+}

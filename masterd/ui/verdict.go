@@ -1,0 +1,81 @@
+package ui
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/verdict"
+)
+
+// levels has the page's name for each severity.
+var levels = map[finding.Severity]Level{
+	finding.OK: LevelOK, finding.Busy: LevelBusy, finding.Unknown: LevelPartial, finding.Warning: LevelWarning, finding.Error: LevelError,
+}
+
+// shownFinding is a finding in the words that the commands print.
+type shownFinding struct {
+	Level    Level         `json:"level"`
+	Text     string        `json:"text"`
+	Details  []string      `json:"details,omitempty"`
+	Until    *time.Time    `json:"until,omitempty"`
+	Remedies []shownRemedy `json:"remedies,omitempty"`
+}
+
+type shownRemedy struct {
+	Heading string `json:"heading,omitempty"` // empty: that of the remedy before
+	Command string `json:"command,omitempty"`
+}
+
+// showVerdict replaces all members that follow from the verdict.
+func (s *Status) showVerdict(v verdict.Verdict) {
+	s.Level, s.Headline = cmp.Or(levels[v.Level], s.Level), cmp.Or(v.Headline, s.Headline)
+	s.Findings, s.Problems, s.Verify, s.Expiry = []shownFinding{}, listProblems(v.Findings), describeVerify(v.Verify), (*Expiry)(v.Expiry)
+	for _, f := range v.Findings[:min(len(v.Findings), mostFindings)] {
+		s.Findings = append(s.Findings, showFinding(f))
+	}
+	if rest := v.Findings[len(s.Findings):]; len(rest) > 0 {
+		s.Findings = append(s.Findings, showFinding(finding.Finding{
+			Severity: rest.FindWorst(), Text: fmt.Sprintf("and %d more", len(rest)), Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster status")},
+		}))
+	}
+}
+
+func showFinding(f finding.Finding) shownFinding {
+	out := shownFinding{Level: cmp.Or(levels[f.Severity], LevelError), Text: f.Summarize(), Details: f.ListDetails(), Until: f.Until}
+	for i, r := range f.Remedies {
+		shown := shownRemedy{r.FormatHeading(), finding.Reader{}.FormatCommand(r)}
+		if i > 0 && shown.Heading == f.Remedies[i-1].FormatHeading() {
+			shown.Heading = ""
+		}
+		out.Remedies = append(out.Remedies, shown)
+	}
+	return out
+}
+
+// listProblems returns the first errors and warnings.
+func listProblems(list finding.List) []Problem {
+	out := []Problem{}
+	for _, f := range list {
+		if f.Severity.Rank() >= finding.Warning.Rank() && len(out) < mostFindings {
+			shown := showFinding(f)
+			out = append(out, Problem{shown.Level, shown.Text, strings.Join(shown.Details, "; "), safetext.Line(legacy.FormatRemedies(f.Remedies))})
+		}
+	}
+	return out
+}
+
+func describeVerify(v *verdict.Verify) *Verify {
+	if v == nil {
+		return nil
+	}
+	out := &Verify{Job: v.Job, Time: v.Time, OK: v.OK, Summary: v.Summary, Findings: listProblems(v.Open)}
+	if out.More = len(v.Open) - len(out.Findings); len(out.Findings) > 0 {
+		out.Worst, out.Remedy = out.Findings[0].Text, out.Findings[0].Remedy
+	}
+	return out
+}
