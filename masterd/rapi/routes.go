@@ -57,6 +57,7 @@ func (a *api) listClusterRoutes() []route {
 		{"GET", "/2/query/{what}", a.runQuery, forReaders},
 		{"PUT", "/2/query/{what}", a.runQuery, forReaders},
 		{"GET", "/2/query/{what}/fields", a.listQueryFields, forReaders},
+		{"GET", "/2/status", a.getStatus, forReaders},
 		{"GET", "/2/map", a.getMap, forReaders},
 		{"POST", "/2/verify", a.verifyCluster, ops.ClusterVerify.Info},
 		{"POST", "/2/failover", a.failOverMaster, ops.MasterFailover.Info},

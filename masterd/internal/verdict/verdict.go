@@ -48,8 +48,7 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 		public.Verify.Open = hideDetails(redact.NewFilter(h.State).HideInFindings(v.Open))
 		whole.Findings, public.Findings = append(whole.Findings, v.Open...), append(public.Findings, public.Verify.Open...)
 	}
-	sortFindings(whole.Findings)
-	sortFindings(public.Findings)
+	whole.Findings, public.Findings = sortFindings(whole.Findings), sortFindings(public.Findings)
 	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings)
 	public.Level, public.Headline = whole.Level, whole.Headline
 	return whole, public
@@ -63,8 +62,10 @@ func groupFindings(list finding.List) finding.List {
 	return list.GroupByCause()
 }
 
-func sortFindings(list finding.List) {
+// sortFindings never returns nil, so that JSON has a list.
+func sortFindings(list finding.List) finding.List {
 	slices.SortStableFunc(list, func(a, b finding.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
+	return append(finding.List{}, list...)
 }
 
 func listRemaining(h *health.Assessment) (list finding.List) {

@@ -1,0 +1,38 @@
+package rapi
+
+import (
+	"net/http"
+
+	"rolekey/masterd/internal/health"
+	"rolekey/masterd/internal/verdict"
+	"rolekey/masterd/rapi/wire"
+)
+
+// getStatus answers the verdict. Only the master has one; it asks no node.
+func (a *api) getStatus(r *http.Request) (any, error) {
+	s, err := a.checkMaster(0)
+	if err != nil {
+		return nil, err
+	}
+	h := a.findAssessor().AssessHealth(s)
+	v, public := verdict.Judge(h)
+	if !seesPeople(r) {
+		v = public
+	}
+	out := wire.Status{
+		Level: v.Level, Headline: v.Headline, Findings: v.Findings,
+		Cluster: s.Cluster.Name, Master: h.Master, Nodes: len(h.Nodes), Healthy: len(h.ListNodes(health.Healthy)),
+	}
+	for id := range s.Nodes {
+		if s.Role(id).Candidate() {
+			out.Candidates++
+		}
+	}
+	if h.Leads {
+		out.Remaining = new(len(h.Remaining))
+	}
+	if v.Verify != nil {
+		out.Verified = v.Verify.Time.UTC()
+	}
+	return out, nil
+}

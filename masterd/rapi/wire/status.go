@@ -1,0 +1,22 @@
+package wire
+
+import (
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+)
+
+// Status is the answer to GET /2/status: the verdict of the status page.
+type Status struct {
+	Level      finding.Severity `json:"level"`
+	Headline   string           `json:"headline"`
+	Findings   finding.List     `json:"findings"` // one for each cause, the most urgent first
+	Cluster    cluster.Name     `json:"cluster,omitempty"`
+	Master     cluster.Name     `json:"master,omitempty"`
+	Nodes      int              `json:"nodes,omitempty"`
+	Candidates int              `json:"candidates,omitempty"` // including the master
+	Healthy    int              `json:"healthy"`              // nodes
+	Remaining  *int             `json:"remaining"`            // entries of the list of remaining access; null: not known
+	Verified   time.Time        `json:"last_verify,omitzero"` // zero: no such job is stored
+}
