@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/pending"
 )
 
@@ -36,6 +37,8 @@ type DenyReply struct {
 	Changed bool     `json:"changed"`
 	// Problems say, for people, why the request is not completely in force.
 	Problems []string `json:"problems"`
+	// Findings are the same in the common form. Releases up to 0.3.0 send none.
+	Findings finding.List `json:"findings,omitempty"`
 }
 
 // StatusReply answers LocalStatus. It extends LocalStatusReply, which must stay comparable.
@@ -46,4 +49,6 @@ type StatusReply struct {
 	// Pending is the work that this machine's daemons have yet to do. It is absent unless the request
 	// has the parameter pending=1.
 	Pending []pending.Work `json:"pending,omitzero"`
+	// Findings are Problem in the common form. Releases up to 0.3.0 send none.
+	Findings finding.List `json:"findings,omitempty"`
 }
