@@ -196,7 +196,7 @@ func TestRefusalCodesAreListed(t *testing.T) {
 
 func TestExitCodesAreListed(t *testing.T) {
 	section, _, _ := strings.Cut(after(pages(t)["docs/reference.rst"].text, "Exit codes\n=="), "\nCodes of")
-	left := constants(t, "tools/cli/exit.go", `(?m)^\tExit\w+ += (\d+)`)
+	left := constants(t, "tools/internal/cli/core/exit.go", `(?m)^\tExit\w+ += (\d+)`)
 	for _, m := range regexp.MustCompile(`(?m)^(\d+) `).FindAllStringSubmatch(section, -1) {
 		if !left[m[1]] {
 			t.Errorf("docs/reference.rst lists the exit code %s, which does not exist, or twice", m[1])

@@ -11,13 +11,13 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
-	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
+	"rolekey/tools/internal/cli/clitest"
 )
 
 func TestAdminApply(t *testing.T) {
-	m := people(t)
-	private, key := keyPair(t)
+	m := peopleMaster(t)
+	private, key := clitest.WriteKeyPair(t)
 	text := teamfile.Format([]teamfile.Person{{Name: "alice", Keys: []teamfile.Key{{SSHKey: key}}}})
 	file := m.file("team.toml", text)
 	m.ends(succeeds(`[["people_changed","1"]]`))
@@ -48,8 +48,8 @@ func TestAdminApply(t *testing.T) {
 
 // TestAdminApplyPlansAgain if another job has changed the list first, unless a version is named.
 func TestAdminApplyPlansAgain(t *testing.T) {
-	m := people(t)
-	_, key := keyPair(t)
+	m := peopleMaster(t)
+	_, key := clitest.WriteKeyPair(t)
 	file, jobs := m.file("team.toml", teamfile.Format([]teamfile.Person{{Name: "alice", Keys: []teamfile.Key{{SSHKey: key}}}})), 0
 	m.b.OnSubmit = func(id int64, _ map[string]any) {
 		u := state.JobUpdate{Status: state.JobError, Error: new(state.AdminsChanged)}
@@ -66,31 +66,10 @@ func TestAdminApplyPlansAgain(t *testing.T) {
 	}
 }
 
-func TestUnchangedTeamNamesWhatIsOpen(t *testing.T) {
-	entry := func(s remaining.Severity) remaining.List { return remaining.List{{Node: "node2", Severity: s}} }
-	for name, c := range map[string]struct {
-		plan    wire.TeamPlan
-		pending bool
-	}{
-		"nothing":     {},
-		"only listed": {plan: wire.TeamPlan{Remaining: entry(remaining.Listed)}},
-		"open":        {wire.TeamPlan{Remaining: entry(remaining.Open)}, true},
-		"behind":      {wire.TeamPlan{Unreachable: []wire.Unreachable{{Node: "node2"}}}, true},
-	} {
-		var out strings.Builder
-		m := people(t)
-		m.runAs(func(a *app) {
-			if err := a.reportUnchangedTeam(teamApplied{TeamPlan: c.plan}, submission{}); (err != nil) != c.pending {
-				t.Errorf("%s: %v", name, err)
-			}
-		}, &out, &out, Cluster, "--version")
-	}
-}
-
 // TestAdminApplyAssumesNodes: a dry run accepts nodes that have yet to join, and finds all other errors.
 func TestAdminApplyAssumesNodes(t *testing.T) {
-	m := people(t)
-	_, key := keyPair(t)
+	m := peopleMaster(t)
+	_, key := clitest.WriteKeyPair(t)
 	text := teamfile.Format([]teamfile.Person{{Name: "dana", Keys: []teamfile.Key{{SSHKey: key}}}})
 	apply := func(more string, options ...string) []string {
 		return append([]string{"admin", "apply", m.file("team.toml", text+more), "--assume-node=new.lab.test", "--assume-node=node1.lab.test"}, options...)
@@ -124,7 +103,7 @@ func TestAdminApplyPassesClosingOptions(t *testing.T) {
 	m.b = rapitest.New(t, 2)
 	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
 	rapitest.ServeUnix(t, m.at.MasterdSock(), rapi.New(settledBackend{m.b}, m.b.Now))
-	_, key := keyPair(t)
+	_, key := clitest.WriteKeyPair(t)
 	file := m.file("team.toml", teamfile.Format([]teamfile.Person{{Name: "alice", Keys: []teamfile.Key{{SSHKey: key}}}}))
 	for option, member := range map[string]string{"--unmanaged-too": "unmanaged_too", "--kill-processes": "kill_processes"} {
 		m.ends(succeeds(`[["people_changed","1"]]`))

@@ -14,6 +14,7 @@ import (
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/people"
 )
 
 func makeTeamKey(n int) cluster.SSHKey { return statetest.SSHKey(30+n, "team") }
@@ -37,7 +38,7 @@ func (m *machine) addPerson(name string, keys ...int) {
 
 // startTeam returns a master with alice, bob and carol, from which frank was removed.
 func startTeam(t *testing.T) *machine {
-	m := people(t)
+	m := peopleMaster(t)
 	m.addPerson("alice", 1)
 	m.addPerson("bob", 2, 3)
 	m.addPerson("carol", 4)
@@ -63,18 +64,18 @@ func TestRefusedTeamNamesWhoKeepsAccess(t *testing.T) {
 	} {
 		for _, options := range [][]string{nil, {"--dry-run"}, {"--json"}} {
 			r := m.script(Cluster, append([]string{"admin", "apply", m.file("team.toml", text)}, options...)...)
-			if r.code != ExitFailed || !strings.Contains(r.err, nothingApplied) || !strings.Contains(r.err, want[0]+"\n") || !strings.Contains(r.err, want[1]+"\n") ||
+			if r.code != ExitFailed || !strings.Contains(r.err, "Nothing was applied, and nobody was removed.") || !strings.Contains(r.err, want[0]+"\n") || !strings.Contains(r.err, want[1]+"\n") ||
 				strings.Contains(r.err, "alice") || strings.Contains(r.err, "noded deny") {
 				t.Errorf("%s %q: %+v", reason, options, r)
 			}
-			var out teamRefused
+			var out people.TeamRefused
 			if slices.Contains(options, "--json") && (json.Unmarshal([]byte(r.out), &out) != nil || len(out.NotRevoked) != 2 || out.NotRevoked[1].Command != want[1]) {
 				t.Errorf("%s: %s", reason, r.out)
 			}
 		}
 	}
 	r := m.script(Cluster, "admin", "apply", m.file("team.toml", base+"[admin.carol"), "--json")
-	if r.code != ExitFailed || !strings.Contains(r.err, nothingApplied) || strings.Contains(r.err, "remove carol") || !strings.Contains(r.out, `"not_revoked": null`) {
+	if r.code != ExitFailed || !strings.Contains(r.err, "Nothing was applied, and nobody was removed.") || strings.Contains(r.err, "remove carol") || !strings.Contains(r.out, `"not_revoked": null`) {
 		t.Errorf("no TOML: %+v", r)
 	}
 	m.fail(ExitFailed, `--from '$(id)'`, Cluster, "admin", "apply", m.file("team.toml", formatTable("alice", 1)+"from = ['$(id)']"))

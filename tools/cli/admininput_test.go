@@ -1,13 +1,7 @@
 package cli
 
 import (
-	"bytes"
-	"crypto/ed25519"
-	"crypto/rsa"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
-	"math/big"
 	"os"
 	"strings"
 	"testing"
@@ -20,16 +14,8 @@ import (
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
+	"rolekey/tools/internal/cli/clitest"
 )
-
-func formatPublicKey(t *testing.T, k cluster.SSHKey) (line string, public ssh.PublicKey) {
-	t.Helper()
-	public, err := ssh.ParsePublicKey(k.Blob)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public))), public
-}
 
 // submitAdmin runs gnt-cluster admin, and returns the operation that it submits.
 func (m *machine) submitAdmin(args ...string) string {
@@ -49,49 +35,10 @@ func (m *machine) addCertificate(name string) {
 	m.b.Do(state.KindRAPIAdmin, state.RAPIAdminChange{Name: name, Permission: cluster.PermissionRead, Digest: cluster.DigestOf([]byte(name)), NotAfter: statetest.Epoch.Add(time.Hour)})
 }
 
-func makeCSR(t *testing.T) (csr, private []byte) {
-	t.Helper()
-	key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{7}, 32))
-	csr, err := x509.CreateCertificateRequest(nil, &x509.CertificateRequest{}, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if private, err = x509.MarshalPKCS8PrivateKey(key); err != nil {
-		t.Fatal(err)
-	}
-	return csr, private
-}
-
-func TestSSHKeyArguments(t *testing.T) {
-	m := newMachine(t)
-	long, err := ssh.NewPublicKey(&rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(1), 4095, 1), E: 65537})
-	if err != nil {
-		t.Fatal(err)
-	}
-	line, _ := formatPublicKey(t, sshkeys.KeyOf(long))
-	putty := "---- BEGIN SSH2 PUBLIC KEY ---- \n" + strings.Fields(line)[1] + " \n---- END SSH2 PUBLIC KEY ---- \n"
-	for _, arg := range []string{line, "@" + m.file("a.pub", line), m.file("putty", putty)} {
-		if keys, err := (&app{}).readSSHKeys([]string{arg}); err != nil || len(keys) != 1 {
-			t.Errorf("%.40s: %d keys, %v", arg, len(keys), err)
-		}
-	}
-	for text, says := range map[string]string{
-		line + " a@desk" + line:         "several keys",
-		line[:70] + "\n" + line[70:]:    "folded",
-		`command="rrsync /srv" ` + line: "full root shell",
-		"verify-required " + line:       "only for security keys",
-		"no-touch-required " + line:     "only for security keys",
-	} {
-		if _, err := (&app{}).readSSHKeys([]string{text}); err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "Remove them") {
-			t.Errorf("%.40s: %v", text, err)
-		}
-	}
-}
-
 func TestNamesOfAKey(t *testing.T) {
-	m := people(t)
-	file, key := keyPair(t)
-	line, public := formatPublicKey(t, key)
+	m := peopleMaster(t)
+	file, key := clitest.WriteKeyPair(t)
+	line, public := clitest.FormatPublicKey(t, key)
 	sha, md5 := sshkeys.Fingerprint(key), ssh.FingerprintLegacyMD5(public)
 	for arg, want := range map[string]string{
 		file + ".pub": sha, "@" + file + ".pub": sha, line: sha, "no-pty " + line: sha, sha: sha, sha[len("SHA256:"):]: sha,
@@ -105,9 +52,9 @@ func TestNamesOfAKey(t *testing.T) {
 }
 
 func TestKeyComments(t *testing.T) {
-	_, key := keyPair(t)
-	line, _ := formatPublicKey(t, key)
-	m, fingerprint := people(t), sshkeys.Fingerprint(key)
+	_, key := clitest.WriteKeyPair(t)
+	line, _ := clitest.FormatPublicKey(t, key)
+	m, fingerprint := peopleMaster(t), sshkeys.Fingerprint(key)
 	if op := m.submitAdmin("add", "alice", "--ssh-key", line+" alice@\x1blaptop"); !strings.Contains(op, `"comments":{"`+fingerprint+`":"alice@ laptop"}`) {
 		t.Errorf("operation: %s", op)
 	}
@@ -122,32 +69,11 @@ func TestKeyComments(t *testing.T) {
 	}
 }
 
-func TestCSRFiles(t *testing.T) {
-	m := newMachine(t)
-	csr, private := makeCSR(t)
-	request := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: csr}))
-	key := string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}))
-	cert, _ := webPEM(t, time.Now().Add(time.Hour))
-	for _, text := range []string{string(csr), "Certificate Request:\n  Data:\n" + request, strings.ReplaceAll(request, " CERT", " NEW CERT")} {
-		if got, err := (&app{}).readCSR(m.file("csr", text)); err != nil || !bytes.Equal(got, csr) {
-			t.Errorf("%.30q: %v", text, err)
-		}
-	}
-	for text, says := range map[string]string{
-		key + request: "private key beside the request", request + key: "private key beside the request", key: "is a private key",
-		string(private): "no certificate request", request + request: "several", request[:100]: "cut off", string(cert): "not a request", "": "no certificate request",
-	} {
-		if got, err := (&app{}).readCSR(m.file("csr", text)); got != nil || err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%.30q: %v", text, err)
-		}
-	}
-}
-
 // TestNewCertificateKeepsPermission: admin modify changes only what is given.
 func TestNewCertificateKeepsPermission(t *testing.T) {
-	m := people(t)
+	m := peopleMaster(t)
 	m.addCertificate("bob")
-	csr, _ := makeCSR(t)
+	csr, _ := clitest.MakeCSR(t)
 	file := m.file("csr", string(csr))
 	if op := m.submitAdmin("modify", "bob", "--csr", file); !strings.Contains(op, `"permission":"read"`) {
 		t.Errorf("operation: %s", op)
@@ -158,10 +84,10 @@ func TestNewCertificateKeepsPermission(t *testing.T) {
 }
 
 func TestNamesInPaths(t *testing.T) {
-	m := people(t)
+	m := peopleMaster(t)
 	m.addCertificate("alice")
-	file, _ := keyPair(t)
-	csr, _ := makeCSR(t)
+	file, _ := clitest.WriteKeyPair(t)
+	csr, _ := clitest.MakeCSR(t)
 	const rule = "letters, digits and . _ @ + -"
 	for _, name := range []string{"", ".", "..", "a/b", "alice/access"} {
 		m.fail(ExitFailed, rule, Cluster, "admin", "add", name, "--ssh-key", file+".pub")
@@ -187,8 +113,8 @@ func TestDryRunWithoutAJob(t *testing.T) {
 	old.want(Cluster, "admin", "show", "bob")
 	old.fail(ExitFailed, "no administrator eve", Cluster, "admin", "remove", "eve", "--dry-run")
 
-	m := people(t)
-	cert, key := webPEM(t, time.Now().Add(time.Hour))
+	m := peopleMaster(t)
+	cert, key := clitest.MakeWebPEM(t, time.Now().Add(time.Hour))
 	file := m.file("rapi.pem", string(cert)+string(key))
 	m.want(Cluster, "renew-crypto", "--rapi-certificate", file, "--dry-run")
 	if s, err := m.b.State(); err != nil || len(s.RAPI.Cert) > 0 {

@@ -15,6 +15,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tools/internal/cli/clitest"
 	"rolekey/tools/internal/keyboard"
 )
 
@@ -37,14 +38,14 @@ func (m *machine) answerAtTerminal(answer string, args ...string) (code int, sho
 	check(err)
 	_, err = screen.WriteString(answer + "\n")
 	check(err)
-	code = m.runAs(func(a *app) { a.in = keyboard.Of(tty, nil) }, io.Discard, tty, Cluster, args...)
+	code = m.runAs(func(a *app) { a.run.In = keyboard.Of(tty, nil) }, io.Discard, tty, Cluster, args...)
 	tty.Close()
 	text, _ := io.ReadAll(screen) // after the last byte, Linux reports EIO instead of EOF
 	return code, string(text)
 }
 
 func TestPlacesThatExcludeTheLastPersonAsk(t *testing.T) {
-	file, key := keyPair(t)
+	file, key := clitest.WriteKeyPair(t)
 	line, err := os.ReadFile(file + ".pub")
 	team := filepath.Join(t.TempDir(), "team.toml")
 	if err != nil || os.WriteFile(team, fmt.Appendf(nil, "[admin.alice]\nssh_keys = [%q]\nfrom = ['10.78.0.0/24']\n", strings.TrimSpace(string(line))), 0o600) != nil {
@@ -77,7 +78,7 @@ func TestPlacesThatExcludeTheLastPersonAsk(t *testing.T) {
 		"a dry run":                        {command: typo + " --dry-run", connections: hers},
 	} {
 		t.Setenv("SSH_CONNECTION", c.variable)
-		m, args := people(t), strings.Fields("admin "+c.command)
+		m, args := peopleMaster(t), strings.Fields("admin "+c.command)
 		m.ends(succeeds(`[]`))
 		m.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{key}}})
 		if c.other != nil {
@@ -99,7 +100,7 @@ func TestPlacesThatExcludeTheLastPersonAsk(t *testing.T) {
 }
 
 func TestLastLoginIsInJSON(t *testing.T) {
-	m := people(t)
+	m := peopleMaster(t)
 	m.ends(succeeds(`[["last_login","True"]]`))
 	for _, c := range []struct {
 		program Program

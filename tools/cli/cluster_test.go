@@ -2,7 +2,6 @@ package cli
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -21,6 +20,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
+	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/internal/cli/inspect"
 )
 
 func TestMap(t *testing.T) {
@@ -218,11 +219,11 @@ func TestInit(t *testing.T) {
 	m.serveNoded(rpc.LocalStatusReply{State: "none"})
 	m.serveMasterd()
 	recipients := filepath.Join(t.TempDir(), "keys")
-	if err := os.WriteFile(recipients, []byte("# mine\n"+sshKey+" me\n\n"+ageKey+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(recipients, []byte("# mine\n"+clitest.SSHKey+" me\n\n"+clitest.AgeKey+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	r := m.run(Cluster, "init", "lab.test", "--node-name", "node1.lab.test", "--address", "10.77.0.1", "--recovery-recipient", "@"+recipients,
-		"--recovery-recipient", ageKey2, "-C", "3", "--map-lease", "3s", "--people-lease", "14d", "--ssh-lease", "90m", "--map-policy", "best_effort", "--ssh-reach", "master", "--failover-by", "master", "--no-ssh-setup", "--ssh-authorize", "command",
+		"--recovery-recipient", clitest.AgeKey2, "-C", "3", "--map-lease", "3s", "--people-lease", "14d", "--ssh-lease", "90m", "--map-policy", "best_effort", "--ssh-reach", "master", "--failover-by", "master", "--no-ssh-setup", "--ssh-authorize", "command",
 		"--master-netdev", "eth0", "--master-ip", "10.77.0.9/24", "--ssh-key-type", "ecdsa", "--ssh-key-mode", "shared", "--ssh-key-storage", "agent")
 	if r.code != ExitOK || r.out != "" || !strings.Contains(r.err, "/root/recovery") {
 		t.Fatalf("%+v", r)
@@ -231,7 +232,7 @@ func TestInit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = `{"cluster":"lab.test","node":"node1.lab.test","addresses":["10.77.0.1"],"recovery_recipient":["` + sshKey + `","` + ageKey + `","` + ageKey2 + `"],` +
+	const want = `{"cluster":"lab.test","node":"node1.lab.test","addresses":["10.77.0.1"],"recovery_recipient":["` + clitest.SSHKey + `","` + clitest.AgeKey + `","` + clitest.AgeKey2 + `"],` +
 		`"no_recovery_key":false,"candidate_pool_size":3,"lease_seconds":3,"ssh_lease_seconds":5400,"policy":"best_effort","ssh_reach":"master","ssh_setup":false,` +
 		`"ssh_authorize":"command","ssh_key_mode":"shared","ssh_key_type":"ecdsa","ssh_key_bits":256,"ssh_key_storage":"agent","people_lease_seconds":1209600,"failover_by":"master","master_address":{"address":"10.77.0.9/24","netdev":"eth0"}}`
 	if string(got) != want {
@@ -312,11 +313,11 @@ func TestVerify(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r := m.run(Cluster, "verify", "--json")
-	var rep verifyReport
+	var rep inspect.VerifyReport
 	if err := json.Unmarshal([]byte(r.out), &rep); err != nil || r.code != ExitFailed || rep.OK {
 		t.Fatalf("%v: %+v", err, r)
 	}
-	if want := (finding{"ERROR", "ENODESSH", "node", "node2.lab.test", "it: broke", "mend it"}); len(rep.Errors) != 1 || rep.Errors[0] != want || len(rep.Repaired) != 1 || rep.Repaired[0].Name != "node3.lab.test" {
+	if want := (inspect.VerifyRow{"ERROR", "ENODESSH", "node", "node2.lab.test", "it: broke", "mend it"}); len(rep.Errors) != 1 || rep.Errors[0] != want || len(rep.Repaired) != 1 || rep.Repaired[0].Name != "node3.lab.test" {
 		t.Errorf("findings: %+v", rep.Errors)
 	}
 }
@@ -340,7 +341,7 @@ func TestVerifyQuiet(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	r := m.run(Cluster, "verify", "--json")
-	var rep verifyReport
+	var rep inspect.VerifyReport
 	if err := json.Unmarshal([]byte(r.out), &rep); err != nil || !slices.Equal(rep.Summary, []string{"1 error on 1 node: node2, 1 warning."}) {
 		t.Errorf("%v: %+v", err, r)
 	}
@@ -470,29 +471,5 @@ func TestVersion(t *testing.T) {
 	m.wantJSON(&v, Cluster, "version", "--json")
 	if out := m.want(Cluster, "version"); v["software"] == "" || !strings.Contains(out, "Software version: ") {
 		t.Errorf("%v %s", v, out)
-	}
-}
-
-func TestExitCodes(t *testing.T) {
-	for _, c := range []struct {
-		err  error
-		want int
-	}{
-		{nil, 0},
-		{errors.New("x"), 1},
-		{usageError("x"), 1},
-		{&prereqError{}, 1},
-		{&exitError{ExitPending, ""}, 3},
-		{cluster.Errorf(cluster.CodeNoQuorum, "x"), 4},
-		{fmt.Errorf("wait: %w", cluster.Errorf(cluster.CodeNoQuorum, "x")), 4},
-		{cluster.Errorf(cluster.CodeNoMap, "x"), 5},
-		{cluster.Errorf(cluster.CodeNotMaster, "x"), 11},
-		{cluster.Errorf(cluster.CodeUnavailable, "x"), 1},
-		{&exitError{ExitUnknownField, "x"}, 14},
-		{errors.Join(nil, &exitError{ExitPending, ""}), 3},
-	} {
-		if got := findExitCode(c.err); got != c.want {
-			t.Errorf("%v: %d, want %d", c.err, got, c.want)
-		}
 	}
 }

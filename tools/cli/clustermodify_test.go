@@ -112,7 +112,7 @@ func TestRenameClusterAsks(t *testing.T) {
 	}
 	for answer, want := range map[string]int{"": ExitDeclined, "n\n": ExitDeclined, "yess\n": ExitDeclined, "y\n": ExitOK, "YES": ExitOK} {
 		var out, errs bytes.Buffer
-		a := func(a *app) { a.in = strings.NewReader(answer) }
+		a := func(a *app) { a.run.In = strings.NewReader(answer) }
 		if code := m.runAs(a, &out, &errs, Cluster, "rename", "other.test"); code != want {
 			t.Errorf("%q: exit code %d\n%s", answer, code, errs.String())
 		}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"rolekey/tools/internal/cli/core"
 )
 
 // defaultsVar maps commands to the variables with their default arguments. All these
@@ -25,7 +27,7 @@ func insertDefaults(program *cobra.Command, args []string) ([]string, error) {
 	}
 	words, ok := splitShellWords(text)
 	if !ok {
-		return nil, usageErrorf("$%s: a quote is not closed", name)
+		return nil, core.UsageErrorf("$%s: a quote is not closed", name)
 	}
 	return slices.Concat([]string{cmd.Name()}, words, own), nil
 }

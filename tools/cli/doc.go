@@ -6,6 +6,9 @@
 // command that prints results can also print JSON. exit.go defines the exit codes, which
 // are the same for all commands. Error texts are Ganeti's where it has one.
 //
+// This package assembles the programs and reads their command lines. The commands are in the
+// packages below tools/internal/cli, one for each subject.
+//
 // A command makes one connection, does one thing and ends. Nothing here may be used
 // concurrently.
 package cli

@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/rpc"
+	"rolekey/tools/internal/cli/recovery"
 )
 
 // evictingVoters returns node2 of a cluster with this number of voters. The voters with the
@@ -89,12 +90,12 @@ func TestEvictListAndUndo(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	m.fail(ExitFailed, "not a master candidate", Cluster, "evict", "node9")
-	var one evictReport
+	var one recovery.EvictReport
 	m.wantJSON(&one, Cluster, "evict", "node1.lab.test", "--json")
 	if one.Node != "node1.lab.test" || !one.Evicted || one.Count != 1 || one.Needed != 2 || one.Deposed || len(one.Voters) != 2 || one.Voters[1].Evicted != nil || !*one.Voters[0].Evicted {
 		t.Errorf("%+v", one)
 	}
-	var list []evictReport
+	var list []recovery.EvictReport
 	m.wantJSON(&list, Cluster, "evict", "--list", "--json")
 	if len(list) != 1 || list[0].Since != "2026-11-18T11:06:40Z" {
 		t.Errorf("%+v", list)

@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
+	"rolekey/tools/internal/cli/core"
 )
 
 // foundCluster is a master whose two nodes have keys in lines of others.
@@ -76,20 +76,10 @@ func TestAdminFound(t *testing.T) {
 	}
 }
 
-// TestAdminFoundCommandsAreSafe: what a node reports stays text in the shell, and every
-// guessed name is one that an administrator can have.
+// TestAdminFoundCommandsAreSafe: what a node reports stays text in the shell.
 func TestAdminFoundCommandsAreSafe(t *testing.T) {
-	for comment, want := range map[string]string{
-		"alice@laptop": "alice", "root@backup": "root@backup", "Alice Smith": "Alice", "": "key-abc-efgh", "-rf": "rf", "@": "key-abc-efgh",
-		"$(reboot)": "reboot-", "é'x": "x", strings.Repeat("x", 200): strings.Repeat("x", 64),
-	} {
-		got := guessName(comment, "SHA256:abc/efghijk")
-		if err := candmap.CheckPersonName(got); got != want || err != nil {
-			t.Errorf("%q: %q, want %q; %v", comment, got, want, err)
-		}
-	}
 	m := foundCluster(t)
-	r, err := exec.Command("sh", "-c", "printf '%s\\n' "+quoteWord("a'b$(echo c)")).Output()
+	r, err := exec.Command("sh", "-c", "printf '%s\\n' "+core.QuoteWord("a'b$(echo c)")).Output()
 	if err != nil || string(r) != "a'b$(echo c)\n" {
 		t.Errorf("%q, %v", r, err)
 	}

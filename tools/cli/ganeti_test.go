@@ -3,8 +3,6 @@ package cli
 import (
 	"strings"
 	"testing"
-
-	"rolekey/masterd/query"
 )
 
 // TestOptionsOfGaneti: the commands accept Ganeti's options, or say what to use instead.
@@ -82,14 +80,6 @@ func TestGanetisOptionsHaveAPlace(t *testing.T) {
 			if path != "" && !known[path] {
 				t.Errorf("no command %s", path)
 			}
-		}
-	}
-}
-
-func TestUnits(t *testing.T) {
-	for unit, want := range map[unitValue]string{"": "", "m": "", "g": "1.5", "t": "0.0", "h": "1.5G"} {
-		if got := unit.formatSize(query.Cell{Value: 1536}, true); got.Text != want {
-			t.Errorf("--units %s: %q, want %q", unit, got.Text, want)
 		}
 	}
 }

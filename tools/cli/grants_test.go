@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tools/internal/cli/services"
 )
 
 const twoGrants = `# tokens
@@ -42,7 +42,7 @@ func granting(t *testing.T) *machine {
 func (m *machine) given(in string, p Program, args ...string) result {
 	m.t.Helper()
 	var stdout, stderr bytes.Buffer
-	code := m.runAs(func(a *app) { a.notes, a.in = a.err, iotest.OneByteReader(strings.NewReader(in)) }, &stdout, &stderr, p, args...)
+	code := m.runAs(func(a *app) { a.run.Notes, a.run.In = a.run.Err, iotest.OneByteReader(strings.NewReader(in)) }, &stdout, &stderr, p, args...)
 	return result{code, stdout.String(), stderr.String()}
 }
 
@@ -100,7 +100,7 @@ func TestGrantsApply(t *testing.T) {
 	if r := m.given("[grant.token]\nto = [\"all\"]\nsecret = \"other\"\n", Cluster, "grants", "apply", "-"); !strings.Contains(r.out, "node2.lab.test -hosts ~token") {
 		t.Errorf("%+v", r)
 	}
-	var plan grantsChanged
+	var plan services.GrantsChanged
 	m.wantJSON(&plan, Cluster, "grants", "apply", "--json", path)
 	if plan.Job == 0 || len(plan.Nodes) != 3 || plan.Unreachable == nil {
 		t.Errorf("%+v", plan)
@@ -201,7 +201,7 @@ func TestGrantsEditLosesNothing(t *testing.T) {
 		return copy(p, "y\n"), nil
 	})
 	var stdout, stderr bytes.Buffer
-	code := m.runAs(func(a *app) { a.in = answers }, &stdout, &stderr, Cluster, "grants", "edit")
+	code := m.runAs(func(a *app) { a.run.In = answers }, &stdout, &stderr, Cluster, "grants", "edit")
 	if code != ExitFailed || !strings.Contains(stderr.String(), "Somebody else changed the grants") || m.text() != others {
 		t.Errorf("exit code %d: %s; the text is %q", code, &stderr, m.text())
 	}
@@ -333,18 +333,6 @@ func TestGrantsStatus(t *testing.T) {
 		if r := m.run(Cluster, "grants", "confirm", option); strings.Contains(r.err, "dry run: nothing was changed") != dry {
 			t.Errorf("%s: %+v", option, r)
 		}
-	}
-}
-
-// TestExampleGrants: the example works when its comment marks are removed.
-func TestExampleGrants(t *testing.T) {
-	text := regexp.MustCompile(`(?m)^# (\[|[a-z_]+ = )`).ReplaceAllString(exampleGrants, "$1")
-	c, err := grants.Parse("example", text)
-	if err != nil || len(c.Grants) != 4 || len(c.Authorities) != 1 || c.Grants[1].Certificate == nil && c.Grants[2].Certificate == nil {
-		t.Errorf("%v: %+v", err, c)
-	}
-	if c, err := grants.Parse("example", exampleGrants); err != nil || len(c.Grants) > 0 {
-		t.Errorf("as it is: %v, %+v", err, c)
 	}
 }
 

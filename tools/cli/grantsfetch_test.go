@@ -24,6 +24,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/pki/services"
+	servicecmd "rolekey/tools/internal/cli/services"
 )
 
 const kubectlGrant = "[authority.kube]\n[grant.kubectl]\nto = [\"admin:alice\"]\ncertificate = \"kube\"\norganizations = [\"operators\"]\n"
@@ -39,7 +40,7 @@ type workstation struct {
 
 func newWorkstation(t *testing.T) *workstation {
 	w := &workstation{machine: granting(t), dir: filepath.Join(t.TempDir(), "kube")}
-	t.Setenv(execInfoVariable, "")
+	t.Setenv(kubectlVariable, "")
 	w.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelServices})
 	w.want(Cluster, "grants", "apply", file(t, kubectlGrant))
 	server, alice := w.makeCertificate(time.Now()), w.makeCertificate(w.b.Now())
@@ -59,7 +60,7 @@ func (w *workstation) must(err error) {
 	}
 }
 
-func (w *workstation) makeCertificate(now time.Time) *personCredential {
+func (w *workstation) makeCertificate(now time.Time) *credential {
 	key, err := pki.GenerateKey()
 	w.must(err)
 	tmpl := &x509.Certificate{
@@ -69,12 +70,12 @@ func (w *workstation) makeCertificate(now time.Time) *personCredential {
 	w.must(err)
 	keyPEM, err := services.KeyPEM(key)
 	w.must(err)
-	c, err := parseCredential(append(services.PEM(services.PEMCertificate, der), keyPEM...))
+	cert, err := x509.ParseCertificate(der)
 	w.must(err)
-	return c
+	return &credential{cert, services.PEM(services.PEMCertificate, der), keyPEM}
 }
 
-func (w *workstation) serveCandidate(i int32, port string, c *personCredential) (url string) {
+func (w *workstation) serveCandidate(i int32, port string, c *credential) (url string) {
 	api := rapi.NewRemote(w.b, w.b.Now, rapi.NewLogins(w.b.State, w.b.Now).Identify, func(audit.Event) {})
 	listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.%d:%s", i+1, port))
 	w.must(err)
@@ -101,7 +102,7 @@ func (w *workstation) serveCandidate(i int32, port string, c *personCredential) 
 
 func (w *workstation) fetch(args ...string) result {
 	var stdout, stderr bytes.Buffer
-	code := w.runAs(func(a *app) { a.now = w.b.Now }, &stdout, &stderr, Cluster, append(append([]string{"grants", "fetch", "kubectl"}, w.login...), args...)...)
+	code := w.runAs(func(a *app) { a.run.Now = w.b.Now }, &stdout, &stderr, Cluster, append(append([]string{"grants", "fetch", "kubectl"}, w.login...), args...)...)
 	return result{code, stdout.String(), stderr.String()}
 }
 
@@ -109,7 +110,7 @@ func (w *workstation) fetch(args ...string) result {
 func (w *workstation) askPlugin(args ...string) *x509.Certificate {
 	w.t.Helper()
 	r := w.fetch(append(args, "--kubectl")...)
-	var got execCredential
+	var got servicecmd.ExecCredential
 	if err := json.Unmarshal([]byte(r.out), &got); err != nil || r.code != ExitOK || got.Kind != "ExecCredential" {
 		w.t.Fatalf("exit code %d: %v\n%s", r.code, err, r.err)
 	}
@@ -199,13 +200,13 @@ func TestFetchRefusesMisuse(t *testing.T) {
 
 func TestKubectlVersions(t *testing.T) {
 	w := newWorkstation(t)
-	for _, version := range []string{execV1, execV1Beta1} {
-		t.Setenv(execInfoVariable, `{"kind":"ExecCredential","apiVersion":"`+version+`","spec":{"interactive":false}}`)
+	for _, version := range []string{kubectlV1, kubectlV1Beta1} {
+		t.Setenv(kubectlVariable, `{"kind":"ExecCredential","apiVersion":"`+version+`","spec":{"interactive":false}}`)
 		if r := w.fetch("--kubectl", "--dir", w.dir); !strings.Contains(r.out, `"`+version+`"`) || r.err != "" {
 			t.Errorf("%s: exit code %d: %s", version, r.code, r.err)
 		}
 	}
-	t.Setenv(execInfoVariable, `{"apiVersion":"client.authentication.k8s.io/v1alpha1"}`)
+	t.Setenv(kubectlVariable, `{"apiVersion":"client.authentication.k8s.io/v1alpha1"}`)
 	w.wantRefusal("v1alpha1", "--kubectl", "--dir", w.dir)
 }
 
@@ -270,3 +271,16 @@ func TestKubectlWithoutItsMaster(t *testing.T) {
 	}
 	w.wantRefusal("no answer", "--dir", w.dir)
 }
+
+// credential is a certificate with its key.
+type credential struct {
+	cert            *x509.Certificate
+	certPEM, keyPEM []byte
+}
+
+// What kubectl passes to its credential plugins.
+const (
+	kubectlVariable = "KUBERNETES_EXEC_INFO"
+	kubectlV1       = "client.authentication.k8s.io/v1"
+	kubectlV1Beta1  = "client.authentication.k8s.io/v1beta1"
+)

@@ -53,7 +53,7 @@ func TestLossOfRoleNamesRotation(t *testing.T) {
 		Severity: remaining.Listed, Detail: "it waits", Remedy: "the command",
 	}
 	for _, command := range []string{"demote node2", "demote node2 --dry-run", "modify -O yes node2", "remove node2", "add --readd node2"} {
-		m, u, args := people(t), succeeds("[]"), strings.Fields(command)
+		m, u, args := peopleMaster(t), succeeds("[]"), strings.Fields(command)
 		u.Log = []state.LogLine{{Text: " - WARNING: The " + entry.String()}}
 		if err := u.SetRemaining(remaining.List{entry}, cluster.FeatureLevel); err != nil {
 			t.Fatal(err)

@@ -89,7 +89,7 @@ type result struct {
 func (m *machine) run(p Program, args ...string) result {
 	m.t.Helper()
 	var stdout, stderr bytes.Buffer
-	code := m.runAs(func(a *app) { a.notes = a.err }, &stdout, &stderr, p, args...)
+	code := m.runAs(func(a *app) { a.run.Notes = a.run.Err }, &stdout, &stderr, p, args...)
 	return result{code, stdout.String(), stderr.String()}
 }
 

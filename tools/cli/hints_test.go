@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/hints"
+	"rolekey/tools/internal/cli/core"
 )
 
 // TestHintedCommandsExist: every command in a hint or in the documentation exists, and has
@@ -20,7 +21,7 @@ func TestHintedCommandsExist(t *testing.T) {
 	}
 	texts = append(texts, pages...)
 	for _, program := range []Program{Cluster, Node, Job} {
-		a := &app{out: io.Discard, err: io.Discard}
+		a := &app{core.App{Out: io.Discard, Err: io.Discard}}
 		cmd := program(a)
 		a.prepareProgram(cmd)
 		for _, text := range texts {

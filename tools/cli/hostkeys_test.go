@@ -29,7 +29,7 @@ func TestAcceptHostKeys(t *testing.T) {
 	}
 	for answer, want := range map[string]int{"\n": ExitDeclined, "no\n": ExitDeclined, "yes\n": ExitOK} {
 		var out, errs bytes.Buffer
-		code := m.runAs(func(a *app) { a.in = strings.NewReader(answer) }, &out, &errs, Node, "accept-host-keys", "node1")
+		code := m.runAs(func(a *app) { a.run.In = strings.NewReader(answer) }, &out, &errs, Node, "accept-host-keys", "node1")
 		if code != want || (out.String() != "") != (want == ExitOK) {
 			t.Errorf("%q: exit code %d, %q", answer, code, out.String())
 		}

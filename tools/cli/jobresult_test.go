@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tools/internal/cli/keys"
 )
 
 // TestCommandsShowRemainingAccess: without a terminal, each command that takes access away warns
@@ -30,7 +31,7 @@ func TestCommandsShowRemainingAccess(t *testing.T) {
 		{Node, "demote node2", `[]`, ExitOK},
 		{Node, "remove node2", `[]`, ExitOK},
 	} {
-		m, u := people(t), succeeds(c.result)
+		m, u := peopleMaster(t), succeeds(c.result)
 		if err := u.SetRemaining(remaining.List{entry}, cluster.FeatureLevel); err != nil {
 			t.Fatal(err)
 		}
@@ -52,21 +53,21 @@ func TestCommandsShowRemainingAccess(t *testing.T) {
 
 // TestRenewalNamesPeople: a person who may know new keys makes the renewal incomplete, and is no node.
 func TestRenewalNamesPeople(t *testing.T) {
-	m := people(t)
+	m := peopleMaster(t)
 	m.ends(succeeds(`[["incomplete","person bob"]]`))
 	r := m.script(Cluster, "renew-crypto", "--all", "--force")
 	if r.code != ExitPending || !strings.Contains(r.err, "may know new keys: bob") || strings.Contains(r.err, "not complete on") || strings.Contains(r.err, "have been replaced") {
 		t.Errorf("%+v", r)
 	}
 	r = m.script(Cluster, "renew-crypto", "--all", "--force", "--json")
-	var out renewReport
+	var out keys.RenewReport
 	if err := json.Unmarshal([]byte(r.out), &out); err != nil || r.code != ExitPending || !slices.Equal(out.Incomplete, []string{"person bob"}) {
 		t.Errorf("--json: %+v, %v", r, err)
 	}
 }
 
 func TestRemovalSaysItsResult(t *testing.T) {
-	m := people(t)
+	m := peopleMaster(t)
 	m.ends(succeeds(`[["ssh_key_removed","SHA256:x"]]`))
 	if r := m.script(Cluster, "admin", "remove", "bob"); r.code != ExitOK || !strings.Contains(r.err, "Removed administrator bob") || !strings.Contains(r.err, "Remaining access of bob: none") {
 		t.Errorf("%+v", r)
@@ -78,7 +79,7 @@ func TestRemovalSaysItsResult(t *testing.T) {
 }
 
 func TestRemovalNamesCanceledJobsInJSON(t *testing.T) {
-	m := people(t)
+	m := peopleMaster(t)
 	m.ends(succeeds(`[["job_canceled","7"],["job_canceled","12"]]`))
 	r := m.script(Cluster, "admin", "remove", "bob", "--json")
 	var out struct {

@@ -179,7 +179,7 @@ func TestWatchSeveral(t *testing.T) {
 // answer runs a program that asks a question.
 func (m *machine) answer(text string, p Program, args ...string) result {
 	var stdout, stderr bytes.Buffer
-	code := m.runAs(func(a *app) { a.in, a.notes = strings.NewReader(text), a.err }, &stdout, &stderr, p, args...)
+	code := m.runAs(func(a *app) { a.run.In, a.run.Notes = strings.NewReader(text), a.run.Err }, &stdout, &stderr, p, args...)
 	return result{code, stdout.String(), stderr.String()}
 }
 
@@ -232,17 +232,4 @@ func TestArchiveJobs(t *testing.T) {
 	}
 	m.fail(ExitFailed, "Invalid age 'x'", Job, "autoarchive", "x")
 	m.fail(ExitFailed, "Invalid value for age_seconds", Job, "autoarchive", "4000000000")
-}
-
-func TestParseAge(t *testing.T) {
-	for text, want := range map[string]int64{"all": 0, "0": 0, "90": 90, "90s": 90, "5m": 300, "2h": 7200, "3d": 259200, "1w": 604800, "1.5h": 5400, "1d12h": 129600} {
-		if got, err := parseAge(text); err != nil || got != want {
-			t.Errorf("%s: %d, %v", text, got, err)
-		}
-	}
-	for _, bad := range []string{"", "s", "-1", "-1h", "1ms", "213504d", "1x", "1 h", "99999999999", "ALL"} {
-		if got, err := parseAge(bad); err == nil {
-			t.Errorf("%s: %d", bad, got)
-		}
-	}
 }

@@ -16,6 +16,11 @@ import (
 	"rolekey/masterd/query"
 	"rolekey/masterd/state"
 	"rolekey/pki"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/keys"
+	"rolekey/tools/internal/cli/nodes"
+	"rolekey/tools/internal/cli/people"
 )
 
 func formatBytes(n int) string {
@@ -26,7 +31,7 @@ func formatBytes(n int) string {
 }
 
 func formatRange(least, most time.Duration) string {
-	return formatDuration(least) + " to " + formatDuration(most)
+	return flagvalue.FormatDuration(least) + " to " + flagvalue.FormatDuration(most)
 }
 
 // limits are the true values of the rows in docs/reference.rst.
@@ -51,7 +56,7 @@ var limits = map[string]string{
 	"SSH keys of all administrators":   formatBytes(state.MaxPeopleKeys),
 	"comment of an SSH key":            strconv.Itoa(state.MaxKeyComment),
 	"places in ``--from``":             strconv.Itoa(candmap.MaxFrom),
-	"``--until``":                      strconv.Itoa(lastYear),
+	"``--until``":                      strconv.Itoa(people.LastYear),
 	"``--days``":                       strconv.Itoa(int(pki.MaxLifetimeAdmin / (24 * time.Hour))),
 	"recipient key":                    formatBytes(state.MaxRecipient),
 	"recipients of a file":             strconv.Itoa(recipients.MaxKeys),
@@ -68,15 +73,15 @@ var limits = map[string]string{
 	"filter":                           formatBytes(query.MaxText),
 	"description of the grants":        formatBytes(grants.MaxText),
 	"``noded.toml``, ``masterd.toml``": formatBytes(strictoml.MaxFile),
-	"``--ssh-key``":                    formatBytes(maxPublicKeys),
+	"``--ssh-key``":                    formatBytes(people.MaxPublicKeys),
 	"``--recipient``":                  formatBytes(recipients.MaxText),
 	"``--identity``":                   formatBytes(recipients.MaxIdentity),
-	"``--csr``":                        formatBytes(maxCSR),
-	"``--rapi-certificate``":           formatBytes(maxPEM),
-	"``--password-file``":              formatBytes(maxPasswordFile),
-	"``rapi-user import``":             formatBytes(maxUsersFile),
-	"``--from`` of tags":               formatBytes(maxTagFile),
-	"``unlock -``":                     formatBytes(maxLockKey),
+	"``--csr``":                        formatBytes(people.MaxCSR),
+	"``--rapi-certificate``":           formatBytes(apiclient.MaxPEM),
+	"``--password-file``":              formatBytes(people.MaxPasswordFile),
+	"``rapi-user import``":             formatBytes(people.MaxUsersFile),
+	"``--from`` of tags":               formatBytes(nodes.MaxTagFile),
+	"``unlock -``":                     formatBytes(keys.MaxLockKey),
 }
 
 // TestReferenceHasTheTrueLimits compares the page with the constants.

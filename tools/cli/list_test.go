@@ -10,6 +10,7 @@ import (
 	"rolekey/masterd/query"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tools/internal/cli/listing"
 	"rolekey/tools/internal/output"
 )
 
@@ -114,8 +115,8 @@ func TestListFields(t *testing.T) {
 	if got := m.want(Node, "list-fields"); strings.Count(got, "\n") != len(query.Nodes.Fields)+1 {
 		t.Errorf("%s", got)
 	}
-	var list []fieldReport
-	if m.wantJSON(&list, Node, "list-fields", "--json", "tags"); len(list) != 1 || list[0] != (fieldReport{"tags", "other", "Tags", "Tags"}) {
+	var list []listing.FieldReport
+	if m.wantJSON(&list, Node, "list-fields", "--json", "tags"); len(list) != 1 || list[0] != (listing.FieldReport{"tags", "other", "Tags", "Tags"}) {
 		t.Errorf("%v", list)
 	}
 	r := m.run(Job, "list-fields", "--no-headers", "--separator=|", "colour")

@@ -18,6 +18,7 @@ import (
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 	"rolekey/rpc"
+	"rolekey/tools/internal/cli/nodes"
 )
 
 func threeNodes(t *testing.T) *machine {
@@ -143,7 +144,7 @@ func TestModify(t *testing.T) {
 	if fmt.Sprint(op) != "map[OP_ID:OP_NODE_SET_PARAMS auto_promote:true force:false master_candidate:true node_name:node3.lab.test]" {
 		t.Errorf("opcode: %v", op)
 	}
-	var out modifyReport
+	var out nodes.ModifyReport
 	m.wantJSON(&out, Node, "modify", "--json", "-O=no", "-D=no", "-f", "node3")
 	if out.Changes[0] != [2]string{"master_candidate", "True"} || out.Unreachable == nil || fmt.Sprint(op["offline"], op["drained"], op["force"]) != "false false true" {
 		t.Errorf("%+v %v", out, op)

@@ -10,6 +10,7 @@ import (
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tools/internal/cli/nodes"
 )
 
 // isolateNode2 puts node 2 into dana's scope tag:db.
@@ -38,7 +39,7 @@ func TestMarkedNodeBecomesCapableAfterAQuestion(t *testing.T) {
 	}
 	for answer, want := range map[string]int{"": ExitDeclined, "yes\n": ExitOK} {
 		var out, errs bytes.Buffer
-		code := m.runAs(func(a *app) { a.in = strings.NewReader(answer) }, &out, &errs, Node, "modify", "--master-capable=yes", "node2")
+		code := m.runAs(func(a *app) { a.run.In = strings.NewReader(answer) }, &out, &errs, Node, "modify", "--master-capable=yes", "node2")
 		if code != want || !strings.Contains(errs.String(), "is or was in a scope") {
 			t.Errorf("%q: exit code %d, %q", answer, code, errs.String())
 		}
@@ -68,7 +69,7 @@ func TestAddWithTags(t *testing.T) {
 	m.fail(ExitFailed, "feature level 7", Node, "add", "--tags", "db", "node9.lab.test")
 	m.isolateNode2()
 	m.fail(ExitFailed, "--tags", Node, "add", "--tags", "a b", "node9.lab.test")
-	var got addReport
+	var got nodes.AddReport
 	m.wantJSON(&got, Node, "add", "--json", "--master-capable=no", "--tags", "web,db", "--tags", "db", "node9.lab.test")
 	if !slices.Equal(got.Tags, []string{"db", "web"}) {
 		t.Errorf("tags %q", got.Tags)

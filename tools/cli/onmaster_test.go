@@ -24,6 +24,7 @@ import (
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
 )
 
 // The test program is also the relay that the fake ssh starts.
@@ -57,7 +58,7 @@ func newSite(t *testing.T) *site {
 	}
 	self, err := os.Executable()
 	s.check(err)
-	s.writeProgram("rolekey", `exec `+quoteWord(self)+` "$@"`)
+	s.writeProgram("rolekey", `exec `+core.QuoteWord(self)+` "$@"`)
 	s.writeProgram("ssh", `cd `+s.dir+`; echo "$*" >>seen
 while [ "$1" != -- ]; do shift; done
 test -e "$2" || { echo "ssh: connect to host $2 port 22: No route to host" >&2; exit 255; }

@@ -16,10 +16,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/masterd/backup"
 	"rolekey/masterd/rapi/wire"
-	"rolekey/masterd/state"
-	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 )
 
@@ -47,7 +44,7 @@ func TestMasterURLNeedsTheCA(t *testing.T) {
 	}
 }
 
-func (w *workstation) serveTLS(c *personCredential, h http.HandlerFunc) (url string) {
+func (w *workstation) serveTLS(c *credential, h http.HandlerFunc) (url string) {
 	pair, err := tls.X509KeyPair(c.certPEM, c.keyPEM)
 	w.must(err)
 	s := httptest.NewUnstartedServer(h)
@@ -83,20 +80,5 @@ func TestWorkstationFollowsAnotherCA(t *testing.T) {
 		if text, err := os.ReadFile(filepath.Join(dir, holder)); err != nil || strings.Contains(string(text), string(former.certPEM)) {
 			t.Errorf("%s still has the former CA: %v", holder, err)
 		}
-	}
-}
-
-// TestRestoreNamesPeople: a restore brings back the CA of the backup, which workstations may have replaced.
-func TestRestoreNamesPeople(t *testing.T) {
-	m := people(t)
-	m.b.Do(state.KindRAPIAdmin, state.RAPIAdminChange{
-		Name: "bob", Permission: cluster.PermissionRead, Digest: cluster.DigestOf([]byte("bob")), NotAfter: m.b.Now().Add(time.Hour).Truncate(time.Second),
-	})
-	s, _ := m.b.State()
-	var said strings.Builder
-	a := &app{out: &said, err: &said, notes: &said, now: m.b.Now}
-	a.printRestore(&backup.Backup{State: s}, rpc.RestoreRequest{}, rpc.RecoverReply{Node: "spare.lab.test"})
-	if !strings.Contains(said.String(), "\n  bob: get /var/lib/rolekey/node/ca.pem of spare.lab.test") {
-		t.Error(said.String())
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
+	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/onmaster"
 	"rolekey/tools/internal/sessionkey"
 )
@@ -19,9 +20,9 @@ const RelayCommand = onmaster.RelayCommand
 func Relay(args []string) int {
 	err := runRelay(args)
 	if err != nil {
-		printError(&safetext.Writer{Out: os.Stderr}, err)
+		core.PrintError(&safetext.Writer{Out: os.Stderr}, err)
 	}
-	return findExitCode(err)
+	return core.FindExitCode(err)
 }
 
 func runRelay(args []string) error {
@@ -31,7 +32,7 @@ func runRelay(args []string) error {
 	flags.TextVar(&r.Cluster, "cluster", r.Cluster, "")
 	flags.TextVar(&r.From, "from", r.From, "")
 	if err := flags.Parse(args); err != nil || flags.NArg() > 0 {
-		return usageErrorf("usage: rolekey %s [--cluster UUID] [--from UUID]\nThe option --on-master runs it over SSH", RelayCommand)
+		return core.UsageErrorf("usage: rolekey %s [--cluster UUID] [--from UUID]\nThe option --on-master runs it over SSH", RelayCommand)
 	}
 	return r.Serve(context.Background(), os.Stdin, os.Stdout)
 }

@@ -3,6 +3,8 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"rolekey/tools/internal/cli/clitest"
 )
 
 // TestIgnoredOptionsAreRefused: no daemon runs, so each command is refused before it acts.
@@ -48,9 +50,9 @@ func TestIgnoredOptionsAreRefused(t *testing.T) {
 
 // TestHarmlessRepetitionsWork: scripts put defaults before the options of their callers.
 func TestHarmlessRepetitionsWork(t *testing.T) {
-	m := people(t)
+	m := peopleMaster(t)
 	m.ends(succeeds(`[]`))
-	file, _ := keyPair(t)
+	file, _ := clitest.WriteKeyPair(t)
 	m.want(Cluster, "admin", "add", "a", "--ssh-key", file+".pub", "--until", "7d", "--until=7d", "--from", "192.0.2.1", "--from", "192.0.2.2")
 	m.want(Cluster, "modify", "--map-lease", "1m", "--map-lease", "2m")
 	m.want(Node, "list", "-o", "name", "-o", "role", "--separator", "")

@@ -8,6 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"rolekey/tools/internal/cli/complete"
+	"rolekey/tools/internal/cli/core"
 )
 
 // allowAbbreviations lets users shorten the options of the command in args, if the shortened name
@@ -47,20 +50,15 @@ func explainFlagError(c *cobra.Command, err error) error {
 	case c.HasSubCommands() && len(given) > 0: // its options are unknown too
 		return unknownCommand(c, given)
 	case errors.As(err, &foreign) && errors.As(err, &value):
-		return usageErrorf("--%s: %s", value.GetFlag().Name, foreign)
+		return core.UsageErrorf("--%s: %s", value.GetFlag().Name, foreign)
 	case errors.As(err, &value):
-		return badValue(c, value.GetFlag().Name, value.GetValue(), explainValue(value))
+		return core.BadValue(c, value.GetFlag().Name, value.GetValue(), explainValue(value))
 	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "":
 		if all := matchPrefix(listOptionNames(c.Flags()), unknown.GetSpecifiedName()); len(all) > 1 {
-			return usageErrorf("ambiguous option --%s: it could be --%s", unknown.GetSpecifiedName(), strings.Join(all, ", --"))
+			return core.UsageErrorf("ambiguous option --%s: it could be --%s", unknown.GetSpecifiedName(), strings.Join(all, ", --"))
 		}
 	}
-	return usageErrorf("%v\nSee '%s --help'", err, c.CommandPath())
-}
-
-// badValue returns the error for the value of an option.
-func badValue(c *cobra.Command, option, value string, wrong error) error {
-	return usageErrorf("--%s %q: %v\nSee '%s --help'", option, value, wrong, c.CommandPath())
+	return core.UsageErrorf("%v\nSee '%s --help'", err, c.CommandPath())
 }
 
 // explainValue says what the value of an option must be.
@@ -85,13 +83,13 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	case known && instead == "":
 		return nil
 	case known:
-		return usageErrorf("unknown command %q: Ganeti has it, Rolekey does not; %s", args[0], instead)
+		return core.UsageErrorf("unknown command %q: Ganeti has it, Rolekey does not; %s", args[0], instead)
 	}
 	c.SuggestionsMinimumDistance = 2
 	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
-		return usageErrorf("unknown command %q; did you mean %s?\nSee '%s --help'", args[0], strings.Join(like, " or "), c.CommandPath())
+		return core.UsageErrorf("unknown command %q; did you mean %s?\nSee '%s --help'", args[0], strings.Join(like, " or "), c.CommandPath())
 	}
-	return usageErrorf("unknown command %q\nSee '%s --help'", args[0], c.CommandPath())
+	return core.UsageErrorf("unknown command %q\nSee '%s --help'", args[0], c.CommandPath())
 }
 
 // prepareCommands adds to all commands of a program what they have in common.
@@ -101,7 +99,7 @@ func (a *app) prepareCommands(cmd *cobra.Command) {
 	}
 	if !cmd.HasSubCommands() {
 		addGanetis(cmd)
-		a.addCompletion(cmd)
+		complete.AddCompletion(&a.run, cmd)
 		return
 	}
 	args, run := cmd.Args, cmd.RunE

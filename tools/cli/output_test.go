@@ -15,6 +15,7 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tools/internal/cli/core"
 )
 
 // commandsWith returns the commands of all programs that meet a condition, by their full
@@ -22,7 +23,7 @@ import (
 func commandsWith(meets func(*cobra.Command) bool) map[string]Program {
 	found := map[string]Program{}
 	for _, p := range []Program{Node, Cluster, Job} {
-		a := &app{now: time.Now}
+		a := &app{core.App{Now: time.Now}}
 		var walk func(*cobra.Command)
 		walk = func(c *cobra.Command) {
 			if c.Runnable() && !c.HasSubCommands() && meets(c) {

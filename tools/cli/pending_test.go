@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -32,7 +33,7 @@ func removeWithNodeDown(t *testing.T) state.JobUpdate {
 }
 
 func TestRemovalWithNodeDownPrintsThreeLines(t *testing.T) {
-	m := people(t)
+	m := peopleMaster(t)
 	m.ends(removeWithNodeDown(t))
 	const want = `WARNING: ssh-key of person bob may still work on node2.lab.test: the node is down. It expires at 2026-11-22 15:03:12 +0100. To close it: noded deny bob
 Removed administrator bob (SSH key SHA256:x, certificate, recipient key)
@@ -48,10 +49,10 @@ The change is committed, but not yet in force on node2.lab.test: it does not ans
 // TestSpreadIsNotLost: the job's line about the nodes is printed if the command's report does
 // not say the same.
 func TestSpreadIsNotLost(t *testing.T) {
-	m, u := people(t), removeWithNodeDown(t)
+	m, u := peopleMaster(t), removeWithNodeDown(t)
 	u.Progress = []string{strings.Replace(utcSpread, "nodes;", "nodes that are online; offline and not counted: node3;", 1)}
 	m.ends(u)
-	if r := m.script(Cluster, "admin", "remove", "bob"); !strings.Contains(r.err, "not counted: node3;") || utcTime().MatchString(r.err) {
+	if r := m.script(Cluster, "admin", "remove", "bob"); !strings.Contains(r.err, "not counted: node3;") || regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`).MatchString(r.err) {
 		t.Errorf("with an offline node:\n%s", r.err)
 	}
 	m.ends(state.JobUpdate{Status: state.JobError, Error: new("it broke"), Progress: []string{utcSpread}})

@@ -1,27 +1,17 @@
 package cli
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"rolekey/masterd/state"
+	"rolekey/tools/internal/cli/clitest"
 )
 
 func rapiMaster(t *testing.T, nodes int) *machine {
 	m := master(t, nodes)
 	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelRAPI})
 	return m
-}
-
-func (m *machine) file(name, text string) string {
-	m.t.Helper()
-	path := filepath.Join(m.t.TempDir(), name)
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		m.t.Fatal(err)
-	}
-	return path
 }
 
 func TestRAPIUsers(t *testing.T) {
@@ -56,4 +46,9 @@ func TestFarFlags(t *testing.T) {
 	m.fail(ExitFailed, "lab.toml", Node, "--profile", "lab", "list")
 	m.fail(ExitFailed, "want a name", Node, "--profile", "../lab", "list")
 	m.fail(ExitFailed, "contains no certificate request", Cluster, "admin", "add", "alice", "--csr", m.file("csr", "x"))
+}
+
+func (m *machine) file(name, text string) string {
+	m.t.Helper()
+	return clitest.WriteFile(m.t, name, text)
 }

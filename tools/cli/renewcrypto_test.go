@@ -2,13 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
-	"math/big"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -17,26 +10,8 @@ import (
 	"time"
 
 	"rolekey/masterd/state"
+	"rolekey/tools/internal/cli/clitest"
 )
-
-// webPEM returns a certificate that is valid until end, and its key.
-func webPEM(t *testing.T, end time.Time) (cert, key []byte) {
-	t.Helper()
-	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	tmpl := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "rapi.lab.test"}, NotBefore: end.AddDate(-1, 0, 0), NotAfter: end}
-	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, k.Public(), k)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := x509.MarshalPKCS8PrivateKey(k)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: text})
-}
 
 func writeTemp(t *testing.T, parts ...[]byte) string {
 	t.Helper()
@@ -105,9 +80,9 @@ func TestRenewCryptoNamesWhatWaits(t *testing.T) {
 func TestRenewCryptoRefuses(t *testing.T) {
 	m := upgraded(t, 1)
 	m.b.OnSubmit = func(int64, map[string]any) { t.Error("a job was made") }
-	cert, key := webPEM(t, time.Now().Add(time.Hour))
-	_, other := webPEM(t, time.Now().Add(time.Hour))
-	old, oldKey := webPEM(t, m.b.Now().Add(-time.Hour))
+	cert, key := clitest.MakeWebPEM(t, time.Now().Add(time.Hour))
+	_, other := clitest.MakeWebPEM(t, time.Now().Add(time.Hour))
+	old, oldKey := clitest.MakeWebPEM(t, m.b.Now().Add(-time.Hour))
 	for _, c := range []struct{ args, says string }{
 		{"", "Please say what to renew"},
 		{"--new-rapi-certificate --rapi-certificate x", "Only one of the --new-rapi-certificate and --rapi-certificate options can be specified at the same time."},
@@ -142,7 +117,7 @@ func TestRenewCryptoRefuses(t *testing.T) {
 // Ganeti checks the administrator's own certificate, but then does not install it.
 func TestRenewCryptoInstallsOwnCertificate(t *testing.T) {
 	m := upgraded(t, 1)
-	cert, key := webPEM(t, time.Now().Add(time.Hour))
+	cert, key := clitest.MakeWebPEM(t, time.Now().Add(time.Hour))
 	for _, args := range [][]string{
 		{"--rapi-certificate", writeTemp(t, key, cert)},
 		{"--rapi-certificate", writeTemp(t, cert), "--rapi-key", writeTemp(t, key)},

@@ -30,7 +30,7 @@ func TestSSH(t *testing.T) {
 	rapitest.ServeUnix(t, m.at.NodedSock(), mux)
 	var argv []string
 	p := func(a *app) *cobra.Command {
-		a.exec = func(_ string, args []string) error { argv = args; return nil }
+		a.run.Exec = func(_ string, args []string) error { argv = args; return nil }
 		return Cluster(a)
 	}
 	m.want(p, "ssh", "-t", "node2", "--", "top", "-n", "1")

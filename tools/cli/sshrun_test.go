@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,35 +11,16 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/cluster"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
+	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/shell"
 )
 
-// fakeSSH adds a fake ssh to PATH. It runs commands on this machine, with the host's name in
-// $HOST, and records its arguments. node3 does not answer.
-func fakeSSH(t *testing.T) (seen string) {
-	t.Helper()
-	dir := t.TempDir()
-	seen = filepath.Join(dir, "seen")
-	text := `#!/bin/sh
-printf '%s|' "$@" >>` + seen + `; echo >>` + seen + `
-while [ "$1" != -- ]; do shift; done
-HOST=$2; export HOST
-[ "$HOST" = node3.lab.test ] && { echo "ssh: connect to host $HOST: no route" >&2; exit 255; }
-shift 2
-exec sh -c "$*"
-`
-	if err := os.WriteFile(filepath.Join(dir, "ssh"), []byte(text), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	return seen
-}
-
 func TestCommand(t *testing.T) {
-	seen := fakeSSH(t)
+	seen := clitest.InstallFakeSSH(t)
 	m := master(t, 3)
 	m.b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), Flags: &state.FlagPatch{Offline: new(true)}})
 	r := m.run(Cluster, "command", "echo", "on $HOST;", "echo 'to stderr' >&2; exit", `$(case $HOST in node1*) echo 4;; esac)`)
@@ -64,7 +44,7 @@ func TestCommand(t *testing.T) {
 	if out := m.want(Cluster, "command", "-M", "-n", "node1", `printf 'a\nb'`); out != "node1.lab.test: a\nnode1.lab.test: b\nreturn code = 0\n" {
 		t.Errorf("%q", out)
 	}
-	var report commandReport
+	var report shell.CommandReport
 	m.wantJSON(&report, Cluster, "command", "--json", "-n", "node1", "-n", "node2", "echo hi")
 	if fmt.Sprint(report) != "{echo hi [{node1.lab.test 0 hi\n false}] [node2.lab.test] []}" {
 		t.Errorf("%+v", report)
@@ -115,40 +95,17 @@ func TestOnlyTheCommandIsHeard(t *testing.T) {
 	if out := m.want(Cluster, "command", "-n", "node2", "echo hi"); out != "node: node2.lab.test\nhi\nreturn code = 0\n" {
 		t.Errorf("%q", out)
 	}
-	var report commandReport
+	var report shell.CommandReport
 	m.wantJSON(&report, Cluster, "command", "--json", "-n", "node2", "echo hi; echo ho >&2")
 	if report.Results[0].Output != "hi\nho\n" {
 		t.Errorf("%+v", report)
 	}
 }
 
-// TestSSHReadsNoConfiguration: ssh gets all settings as arguments, so its configuration has
-// no effect.
-func TestSSHReadsNoConfiguration(t *testing.T) {
-	way := rpc.SSHWay{
-		Name: "node2.lab.test", Address: netip.MustParseAddr("192.0.2.2"), Port: 2022, User: "root", KnownHosts: "/k", Identities: []string{"/id"}, Bind: "192.0.2.1",
-	}
-	args := buildSSHArgs(t.Context(), sshTask{to: "node2", way: func(_ context.Context, to string) (rpc.SSHWay, error) {
-		if to != "node2" {
-			t.Errorf("the way to %s", to)
-		}
-		return way, nil
-	}})
-	got := strings.Join(args, "|")
-	for _, want := range []string{"-F|none|", "|HostName=192.0.2.2|", "|Port=2022|", "|User=root|", `|IdentityFile="/id"|`, `|UserKnownHostsFile="/k"|`, "|BindAddress=192.0.2.1|", "|BatchMode=yes|"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%s lacks %s", got, want)
-		}
-	}
-	if !strings.HasSuffix(got, "|--|node2.lab.test") {
-		t.Error(got)
-	}
-}
-
 // TestCommandIsParallelAndBounded: the nodes run the command at the same time. The output is
 // printed in order, and is cut if it is too long.
 func TestCommandIsParallelAndBounded(t *testing.T) {
-	fakeSSH(t)
+	clitest.InstallFakeSSH(t)
 	m := master(t, 3)
 	m.b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(3), Flags: &state.FlagPatch{Offline: new(true)}})
 	// node2's command ends only when node1's has begun. The output of node1, the master, is
@@ -158,7 +115,7 @@ func TestCommandIsParallelAndBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := m.run(Cluster, "command", `case $HOST in node1*) echo hello >`+pipe+`;; *) cat `+pipe+`; yes | head -c 2000000;; esac`)
-	if r.code != ExitOK || !strings.HasPrefix(r.out, "node: node2.lab.test\nhello\ny\n") || len(r.out) > maxSSHOutput+200 || len(r.out) < maxSSHOutput {
+	if r.code != ExitOK || !strings.HasPrefix(r.out, "node: node2.lab.test\nhello\ny\n") || len(r.out) > core.MaxOutput+200 || len(r.out) < core.MaxOutput {
 		t.Errorf("exit code %d, %d bytes: %.100s", r.code, len(r.out), r.out)
 	}
 	if !strings.Contains(r.err, "The output of node node2.lab.test is longer than 1024 KiB") {
@@ -168,7 +125,7 @@ func TestCommandIsParallelAndBounded(t *testing.T) {
 
 // TestCommandEndsWithItsCaller: no process stays.
 func TestCommandEndsWithItsCaller(t *testing.T) {
-	fakeSSH(t)
+	clitest.InstallFakeSSH(t)
 	m := master(t, 1)
 	pipe := filepath.Join(t.TempDir(), "pipe")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
@@ -200,7 +157,7 @@ func TestCommandEndsWithItsCaller(t *testing.T) {
 }
 
 func TestCopyfile(t *testing.T) {
-	seen := fakeSSH(t)
+	seen := clitest.InstallFakeSSH(t)
 	m := master(t, 3)
 	m.serveNoded(rpc.LocalStatusReply{State: "member", Name: "node1.lab.test", Master: "node1.lab.test", Role: "master"})
 	path := filepath.Join(t.TempDir(), "it's a $file")
@@ -239,30 +196,9 @@ func TestCopyfile(t *testing.T) {
 	}
 }
 
-// TestCopyfileTakesAllOrNothing: a broken connection looks like the end of the file.
-func TestCopyfileTakesAllOrNothing(t *testing.T) {
-	fakeSSH(t)
-	path := filepath.Join(t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte("old"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c := &copyFile{path: path, owner: fmt.Sprintf("%d:%d", os.Getuid(), os.Getgid()), mode: 0o644, size: 100}
-	var got sshResult
-	if err := runInParallel(t.Context(), []sshTask{{to: "node2", command: c.buildCommand(), stdin: strings.NewReader("half")}}, 1, func(d sshResult) { got = d }); err != nil {
-		t.Fatal(err)
-	}
-	if text, err := os.ReadFile(path); !got.hasFailed() || copyFailure(got) != "the file has not arrived whole" || string(text) != "old" || err != nil {
-		t.Errorf("%+v: %q, %v", got, text, err)
-	}
-	c.path = filepath.Dir(path)
-	if err := runInParallel(t.Context(), []sshTask{{to: "node2", command: c.buildCommand(), stdin: strings.NewReader("")}}, 1, func(d sshResult) { got = d }); err != nil || !strings.HasSuffix(copyFailure(got), "is a folder there") {
-		t.Errorf("%+v, %v", got, err)
-	}
-}
-
 // TestG5CopyfileRefusesPrivateFiles: copyfile refuses private files under every name.
 func TestG5CopyfileRefusesPrivateFiles(t *testing.T) {
-	fakeSSH(t)
+	clitest.InstallFakeSSH(t)
 	m := master(t, 2)
 	key := m.at.SSHKey()
 	if err := os.MkdirAll(filepath.Dir(key), 0o700); err != nil {
@@ -286,33 +222,4 @@ func TestG5CopyfileRefusesPrivateFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.fail(ExitFailed, "is not a regular file", Cluster, "copyfile", pipe)
-}
-
-func FuzzQuoted(f *testing.F) {
-	for _, s := range []string{"", "a b", "it's", "$(reboot)", "a\nb", `\'`, "-n"} {
-		f.Add(s)
-	}
-	f.Fuzz(func(t *testing.T, s string) {
-		if strings.ContainsRune(s, 0) {
-			return
-		}
-		q := quoteWord(s)
-		if !strings.HasPrefix(q, "'") || !strings.HasSuffix(q, "'") || strings.ReplaceAll(strings.ReplaceAll(q[1:len(q)-1], `'\''`, "\x00"), "\x00", "'") != s ||
-			strings.Contains(strings.ReplaceAll(q[1:len(q)-1], `'\''`, ""), "'") {
-			t.Errorf("%q becomes %q", s, q)
-		}
-	})
-}
-
-func TestSSHUsesRecordedPortWithoutReach(t *testing.T) {
-	forbidden := func(context.Context, string) (rpc.SSHWay, error) {
-		return rpc.SSHWay{}, cluster.Errorf(cluster.CodeForbidden, "no reach")
-	}
-	for port, want := range map[uint16]bool{2222: true, 22: false} {
-		task := sshTask{to: "node2", way: forbidden}
-		task.node.Ports.SSH = port
-		if got := strings.Join(buildSSHArgs(t.Context(), task), "|"); strings.Contains(got, "|Port=2222|") != want || strings.Contains(got, "Port=22|") || strings.Contains(got, "-F") {
-			t.Errorf("port %d: %s", port, got)
-		}
-	}
 }

@@ -11,6 +11,8 @@ import (
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/tools/internal/cli/clitest"
+	"rolekey/tools/internal/cli/shell"
 )
 
 // taggedBackend has node1 and node2 tagged db by root, and node4 tagged db and web over the remote API.
@@ -31,7 +33,7 @@ func (b taggedBackend) State() (*state.State, error) {
 }
 
 func TestSelectionByTag(t *testing.T) {
-	fakeSSH(t)
+	clitest.InstallFakeSSH(t)
 	m, b := newMachine(t), taggedBackend{rapitest.New(t, 4)}
 	rapitest.ServeUnix(t, m.at.MasterdSock(), rapi.New(b, b.Now))
 	for options, want := range map[string]string{
@@ -40,7 +42,7 @@ func TestSelectionByTag(t *testing.T) {
 		"--tag db -n node4": "[node2 node4 node1] []",
 		"--tag eu -n node1": "[node2 node1] []",
 	} {
-		var report commandReport
+		var report shell.CommandReport
 		m.wantJSON(&report, Cluster, strings.Fields("command --json "+options+" true")...)
 		var ran []string
 		for _, r := range report.Results {

@@ -139,7 +139,7 @@ func TestUnlockOnTheNode(t *testing.T) {
 		"right\n": {ExitOK, "unlocked\n", ""}, "wrong\n": {ExitFailed, "", "a typo"}, "": {ExitFailed, "", "holds no lock key"},
 	} {
 		var out, problems strings.Builder
-		code := m.runAs(func(a *app) { a.in = strings.NewReader(in) }, &out, &problems, Cluster, "unlock", "-")
+		code := m.runAs(func(a *app) { a.run.In = strings.NewReader(in) }, &out, &problems, Cluster, "unlock", "-")
 		if code != want.code || out.String() != want.out || !strings.Contains(problems.String(), want.err) {
 			t.Errorf("%q: %d, %q, %q", in, code, out.String(), problems.String())
 		}

@@ -97,7 +97,7 @@ func TestUnlockWithOtherPrograms(t *testing.T) {
 		v := m.lockedNode(people...)
 		key := pipe(t, m.want(Cluster, "unlock", "--sealed", name), program[0], program[1:]...)
 		var out, problems bytes.Buffer
-		code := m.runAs(func(a *app) { a.in = strings.NewReader(key) }, &out, &problems, Cluster, "unlock", "-")
+		code := m.runAs(func(a *app) { a.run.In = strings.NewReader(key) }, &out, &problems, Cluster, "unlock", "-")
 		if code != ExitOK || out.String() != "unlocked\n" || v.Keyring() == nil {
 			t.Errorf("%s: %d, %s%s", name, code, out.String(), problems.String())
 		}

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -10,7 +9,7 @@ import (
 
 	"rolekey/internal/input/recipients"
 	"rolekey/rpc"
-	"rolekey/seal"
+	"rolekey/tools/internal/cli/keys"
 )
 
 // TestEnrollFromWorkstation: a node that fails stops no other, and silence is no success.
@@ -54,42 +53,20 @@ func TestLockKeyIsReadWhole(t *testing.T) {
 	key := string(secret.Reveal())
 	typo := key[:17] + map[bool]string{true: "b", false: "a"}[key[17] == 'a'] + key[18:]
 	for in, want := range map[string]string{
-		strings.ToUpper(key):                         "",
-		key[:40] + "\r\n" + key[40:] + "\r\n":        "",
-		key + strings.Repeat("\n", maxLockKey) + "x": "larger than 4096 bytes",
-		key[:len(key)-2]:                             "too short by 2 character(s)",
-		key + "7":                                    "too long by 1 character(s)",
-		key[:17] + "u" + key[18:]:                    "character 9 after",
-		typo:                                         "the checksum is not",
-		sealed:                                       "still encrypted",
-		strings.ToLower(string(identity)):            "it is a private key",
+		strings.ToUpper(key):                              "",
+		key[:40] + "\r\n" + key[40:] + "\r\n":             "",
+		key + strings.Repeat("\n", keys.MaxLockKey) + "x": "larger than 4096 bytes",
+		key[:len(key)-2]:                                  "too short by 2 character(s)",
+		key + "7":                                         "too long by 1 character(s)",
+		key[:17] + "u" + key[18:]:                         "character 9 after",
+		typo:                                              "the checksum is not",
+		sealed:                                            "still encrypted",
+		strings.ToLower(string(identity)):                 "it is a private key",
 	} {
 		var problems strings.Builder
-		code := m.runAs(func(a *app) { a.in = strings.NewReader(in) }, io.Discard, &problems, Cluster, "unlock", "-")
+		code := m.runAs(func(a *app) { a.run.In = strings.NewReader(in) }, io.Discard, &problems, Cluster, "unlock", "-")
 		if said := problems.String(); (code == ExitOK) != (want == "") || !strings.Contains(said, want) || strings.Contains(said, key[20:30]) {
 			t.Errorf("want %q, got %d, %s", want, code, said)
-		}
-	}
-}
-
-func TestLockKeyIsTypedOnSeveralLines(t *testing.T) {
-	key := string(seal.NewLockKey().Text(seal.Context{}).Reveal())
-	for _, c := range []struct {
-		lines []string
-		want  error
-	}{
-		{[]string{key}, nil},
-		{[]string{key[:12], key[12:50], key[50:]}, nil},
-		{[]string{key[:50], ""}, seal.ErrLockShort},
-		{[]string{"password"}, seal.ErrLockTypo},
-	} {
-		asked := 0
-		text, err := promptLockKey(func(string) ([]byte, error) { asked++; return []byte(c.lines[asked-1]), nil })
-		if err == nil {
-			_, err = seal.ParseLockKey(text, seal.Context{})
-		}
-		if !errors.Is(err, c.want) || asked != len(c.lines) {
-			t.Errorf("%d lines: asked for %d, %v", len(c.lines), asked, err)
 		}
 	}
 }

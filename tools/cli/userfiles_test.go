@@ -1,34 +1,14 @@
 package cli
 
 import (
-	"bytes"
-	"crypto/ed25519"
-	"crypto/x509"
-	"encoding/binary"
-	"encoding/pem"
-	"slices"
 	"strings"
 	"testing"
-	"time"
-	"unicode/utf16"
 
 	"golang.org/x/crypto/bcrypt"
 
 	"rolekey/masterd/state"
+	"rolekey/tools/internal/cli/clitest"
 )
-
-// saved returns a text in the encodings that editors use.
-func saved(text string) map[string]string {
-	windows := strings.ReplaceAll(text, "\n", "\r\n")
-	var wide []byte
-	for _, u := range utf16.Encode([]rune("\ufeff" + windows)) {
-		wide = binary.LittleEndian.AppendUint16(wide, u)
-	}
-	return map[string]string{
-		"plain": text, "no last line end": strings.TrimSuffix(text, "\n"), "empty lines": "\n" + text + "\n \n",
-		"Windows": windows, "mark": "\ufeff" + windows, "UTF-16": string(wide),
-	}
-}
 
 // rapiUser returns a user, and checks that the user has this password.
 func (m *machine) rapiUser(name, password string) *state.RAPIUser {
@@ -53,7 +33,7 @@ func TestPasswordFiles(t *testing.T) {
 	set := func(text string) result {
 		return m.run(Cluster, "rapi-user", "passwd", "jack", "--password-file", m.file("pw", text))
 	}
-	files := saved("gr\u00fc\u00dfe 12\n")
+	files := clitest.EncodeAsEditors("gr\u00fc\u00dfe 12\n")
 	files["comment"] = "# of jack\ngr\u00fc\u00dfe 12\n"
 	for form, text := range files {
 		if r := set(text); r.code != ExitOK || r.err != "" {
@@ -78,7 +58,7 @@ func TestPasswordFiles(t *testing.T) {
 func TestImportedUsers(t *testing.T) {
 	const users = "# looks only\njack abc123\nfred\t{cleartext}foo555 \n\n  zoe  long-enough  read, write\n"
 	m := rapiMaster(t, 1)
-	for form, text := range saved(users) {
+	for form, text := range clitest.EncodeAsEditors(users) {
 		r := m.run(Cluster, "rapi-user", "import", m.file("users", text))
 		if r.code != ExitOK || strings.Count(r.err, "less than 8") != 2 || strings.Contains(r.err, "abc123") {
 			t.Errorf("%s: %+v", form, r)
@@ -96,36 +76,4 @@ func TestImportedUsers(t *testing.T) {
 		t.Errorf("no users: %+v", r)
 	}
 	m.fail(ExitFailed, "line 1: want only the options read and write", Cluster, "rapi-user", "import", m.file("users", "amy password read,admin\n"))
-}
-
-func TestPEMFiles(t *testing.T) {
-	m := newMachine(t)
-	_, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	csr, err := x509.CreateCertificateRequest(nil, &x509.CertificateRequest{}, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, _ := webPEM(t, time.Now().Add(time.Hour))
-	for form, text := range saved("  " + string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: csr}))) {
-		if got, err := (&app{}).readCSR(m.file("csr", text)); err != nil || !bytes.Equal(got, csr) {
-			t.Errorf("%s: request: %v", form, err)
-		}
-	}
-	for form, text := range saved("  " + string(cert)) {
-		if got, _, err := readPEM(m.file("cert", text)); err != nil || !bytes.Equal(got, cert) {
-			t.Errorf("%s: certificate: %v", form, err)
-		}
-	}
-}
-
-func TestTagFiles(t *testing.T) {
-	m := newMachine(t)
-	for form, text := range saved("# of the rack\nrack:1\n ssd \n") {
-		if got, err := withFile(nil, m.file("tags", text), nil); err != nil || !slices.Equal(got, []string{"rack:1", "ssd"}) {
-			t.Errorf("%s: got %q, %v", form, got, err)
-		}
-	}
 }

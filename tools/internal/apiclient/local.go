@@ -111,3 +111,12 @@ func (c *Client) FailOver(ctx context.Context, to string) (r rpc.FailoverReply, 
 	})
 	return r, err
 }
+
+// FetchOwnName returns this machine's name in the client's cluster, or "" if that is not known.
+func (c *Client) FetchOwnName(ctx context.Context) cluster.Name {
+	s, err := c.fetchStatusOnce(ctx)
+	if err != nil || IsInNoCluster(s) {
+		return ""
+	}
+	return s.Name
+}

@@ -1,0 +1,111 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"rolekey/masterd/query"
+	"rolekey/tools/internal/cli/clusterwide"
+	"rolekey/tools/internal/cli/inspect"
+	"rolekey/tools/internal/cli/jobs"
+	"rolekey/tools/internal/cli/keys"
+	"rolekey/tools/internal/cli/listing"
+	"rolekey/tools/internal/cli/nodes"
+	"rolekey/tools/internal/cli/people"
+	"rolekey/tools/internal/cli/recovery"
+	"rolekey/tools/internal/cli/services"
+	"rolekey/tools/internal/cli/shell"
+)
+
+// Cluster makes the commands of gnt-cluster.
+func Cluster(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "gnt-cluster",
+		Short: "Manage the cluster as a whole",
+		Example: `  gnt-cluster init cluster.example.org --recovery-recipient "$(cat root.pub)"
+  gnt-cluster map
+  gnt-cluster verify`,
+	}
+	cmd.AddCommand(
+		clusterwide.NewInitCommand(&a.run),
+		clusterwide.NewMapCommand(&a.run),
+		clusterwide.NewInfoCommand(&a.run),
+		clusterwide.NewGetMasterCommand(&a.run),
+		clusterwide.NewVersionCommand(&a.run),
+		clusterwide.NewModifyClusterCommand(&a.run),
+		clusterwide.NewQueueCommand(&a.run),
+		clusterwide.NewRenameClusterCommand(&a.run),
+		clusterwide.NewDestroyCommand(&a.run),
+		clusterwide.NewRedistConfCommand(&a.run),
+		inspect.NewVerifyCommand(&a.run),
+		inspect.NewRemainingCommand(&a.run),
+		keys.NewRenewCommand(&a.run),
+		keys.NewUnlockKeyCommand(&a.run),
+		keys.NewUnlockCommand(&a.run),
+		people.NewRAPIUserCommand(&a.run),
+		people.NewAdminCommand(&a.run),
+		people.NewSessionsCommand(&a.run),
+		people.NewSuspendedCommand(&a.run),
+		recovery.NewFailoverCommand(&a.run),
+		recovery.NewMasterPingCommand(&a.run),
+		recovery.NewEvictCommand(&a.run),
+		recovery.NewRecoverCommand(&a.run),
+		recovery.NewRecoveryKeyCommand(&a.run),
+		recovery.NewBackupCommand(&a.run),
+		recovery.NewRestoreCommand(&a.run),
+		services.NewGrantsCommand(&a.run),
+		services.NewSecretCommand(&a.run),
+		services.NewFileCommand(&a.run),
+		shell.NewCommandCommand(&a.run),
+		shell.NewCopyfileCommand(&a.run),
+		shell.NewSSHCommand(&a.run),
+		shell.NewSSHConfigCommand(&a.run),
+	)
+	cmd.AddCommand(nodes.NewClusterTagCommands(&a.run)...)
+	return cmd
+}
+
+// Job makes the commands of gnt-job.
+func Job(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "gnt-job",
+		Short:   "Show jobs, wait for them, and cancel them",
+		Example: "  gnt-job list --running\n  gnt-job info 17 --json",
+	}
+	cmd.AddCommand(
+		jobs.NewListJobsCommand(&a.run),
+		jobs.NewJobInfoCommand(&a.run),
+		jobs.NewWatchCommand(&a.run),
+		jobs.NewWaitCommand(&a.run),
+		jobs.NewCancelCommand(&a.run),
+		jobs.NewArchiveCommand(&a.run),
+		jobs.NewAutoarchiveCommand(&a.run),
+		listing.NewListFieldsCommand(&a.run, query.Jobs, "job"),
+	)
+	return cmd
+}
+
+// Node makes the commands of gnt-node.
+func Node(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "gnt-node",
+		Short: "Manage nodes and their roles",
+		Example: `  gnt-node add node2.example.org    # then paste the string on node2: noded join -
+  gnt-node list
+  gnt-node modify --master-candidate=yes node2`,
+	}
+	cmd.AddCommand(
+		listing.NewListFieldsCommand(&a.run, query.Nodes, "node"),
+		nodes.NewAddCommand(&a.run),
+		nodes.NewListNodesCommand(&a.run),
+		nodes.NewNodeInfoCommand(&a.run),
+		nodes.NewModifyCommand(&a.run),
+		nodes.NewPromoteCommand(&a.run),
+		nodes.NewDemoteCommand(&a.run),
+		nodes.NewRemoveCommand(&a.run),
+		nodes.NewTokensCommand(&a.run),
+		nodes.NewRenameCommand(&a.run),
+		nodes.NewAcceptHostKeysCommand(&a.run),
+	)
+	cmd.AddCommand(nodes.NewNodeTagCommands(&a.run)...)
+	return cmd
+}

@@ -1,0 +1,132 @@
+package clusterwide
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/remaining"
+	"rolekey/internal/settings"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/cli/keys"
+)
+
+// clusterChange holds the flags of gnt-cluster modify.
+type clusterChange struct {
+	settings settingFlags
+	m        wire.ClusterModify
+}
+
+// NewModifyClusterCommand returns the command modify.
+func NewModifyClusterCommand(a *core.App) *cobra.Command {
+	var c clusterChange
+	var lock keys.LockFlags
+	var s jobrun.Submission
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "modify",
+		Short: "Change the cluster's parameters",
+		Long: `Changes parameters of the cluster, and waits until all nodes that answer have the new
+candidate map. Exit code 3 means that some did not answer, or cannot follow the change;
+the command names them.
+
+A larger candidate pool is filled at once. A smaller one demotes nobody: the command
+names the nodes that stay candidates.
+
+With --autolock=yes, master candidates encrypt their data with keys that are locked to the
+administrators' recipient keys. After a reboot, a candidate waits until somebody unlocks
+it (gnt-cluster unlock). First you prove that you can: --identity names your private key.
+Without it, the command prints messages for gpg or age, and takes the code in one of them.
+Then all keys are renewed that were readable on a disk, and SSH keys are kept in memory
+(--ssh-key-storage=agent). If a node does not answer, the master finishes when it is back;
+so does the same command.`,
+		Example: `  gnt-cluster modify --candidate-pool-size=7
+  gnt-cluster modify --ssh-reach=master --map-lease=1m
+  gnt-cluster modify --ssh-key-type=ecdsa --ssh-key-bits=384
+  gnt-cluster modify --ssh-key-mode=shared --ssh-key-storage=agent
+  gnt-cluster modify --autolock=yes --identity ~/.ssh/id_ed25519
+  gnt-cluster modify --master-netdev=eth0 --master-ip=192.0.2.9/24`,
+		Args: core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			err := c.parseFlags(cmd)
+			alone := errors.Is(err, errNoChange)
+			if err != nil && (!alone || lock == keys.LockFlags{}) {
+				return err
+			}
+			if err := lock.CheckFlags(!alone); err != nil {
+				return err
+			}
+			if lock.On != nil {
+				return keys.ChangeLock(cmd.Context(), a, s, lock)
+			}
+			if err := checkSettingsLevel(cmd.Context(), a, &c, cmd.Flags().Changed); err != nil {
+				return err
+			}
+			return changeCluster(cmd.Context(), a, s, "/2/modify", c.m)
+		},
+	})
+	c.addFlags(cmd)
+	lock.AddFlags(cmd)
+	s.AddFlags(cmd)
+	s.AddHooksFlag(cmd)
+	return cmd
+}
+
+func (c *clusterChange) addFlags(cmd *cobra.Command) {
+	c.settings = addSettingFlags(cmd, settings.ListIn(settings.InParams), false)
+	cmd.Flags().BoolVar(&c.m.NoMasterAddress, "no-master-ip", false, "remove the address that the master holds")
+}
+
+// parseFlags converts the flags to a request.
+func (c *clusterChange) parseFlags(cmd *cobra.Command) error {
+	if err := c.settings.fillModifyRequest(cmd.Flags().Changed, &c.m); err != nil {
+		return err
+	}
+	if c.m == (wire.ClusterModify{}) {
+		return errNoChange
+	}
+	return nil
+}
+
+// checkSettingsLevel refuses the settings and values that a master of release 0.2.0 does not know.
+func checkSettingsLevel(ctx context.Context, a *core.App, c *clusterChange, given func(string) bool) error {
+	for _, f := range c.settings {
+		if !given(f.setting.Flag) {
+			continue
+		}
+		v, _ := f.parseValue() // parseFlags has checked it
+		if level := f.setting.FindValueLevel(v); level >= state.LevelScopes {
+			if err := a.RequireLevel(ctx, strings.TrimSpace("--"+f.setting.Flag+" "+v.Word)+" needs", level); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+var errNoChange = core.UsageErrorf("Please give at least one of the parameters.")
+
+// clusterModified is ClusterChanged for a change that may take access away.
+type clusterModified struct {
+	jobrun.ClusterChanged
+	Remaining remaining.List `json:"remaining,omitzero"`
+}
+
+// changeCluster submits a job that changes the whole cluster.
+func changeCluster(ctx context.Context, a *core.App, s jobrun.Submission, path string, body any) error {
+	id, state, ok, err := jobrun.RunJob(ctx, a, s, http.MethodPut, path, body)
+	if !ok {
+		return err
+	}
+	if a.AsJSON {
+		if err := a.PrintJSON(clusterModified{jobrun.ClusterChanged{Job: id, Unreachable: state.Unreachable, Incomplete: state.ListIncomplete()}, state.Remaining}); err != nil {
+			return err
+		}
+	}
+	return jobrun.ReportPending(a, state)
+}

@@ -1,0 +1,164 @@
+package clusterwide
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/settings"
+	"rolekey/internal/task"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/keyinput"
+)
+
+// awaitMaster is how long init waits for the new cluster's master.
+const awaitMaster = 20 * time.Second
+
+// chooseRecovery is the error of an init without a decision about the recovery key.
+const chooseRecovery = `Say who can save the cluster when a majority of its voters is lost. Your public SSH key will do:
+  --recovery-recipient FILE.pub
+Or give --no-recovery-key; then the cluster is lost in that case.`
+
+// initFlags are the flags of gnt-cluster init.
+type initFlags struct {
+	node              string
+	addresses         []string
+	recipients        []string
+	noRecovery, noSSH bool
+	settings          settingFlags
+}
+
+// NewInitCommand returns the command init.
+func NewInitCommand(a *core.App) *cobra.Command {
+	var f initFlags
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "init NAME",
+		Short: "Create a cluster with this node as its master",
+		Long: `Creates a cluster with this node as its only node and master. Both noded and masterd
+must be running.
+
+The recovery key saves the cluster when a majority of its voters is lost. Its private
+half is written once, encrypted to the recipients: age, ssh or OpenPGP public keys, or
+files of such keys. Without a recovery key, such a cluster is lost. So you must choose
+between --recovery-recipient and --no-recovery-key.
+
+The command refuses, and changes nothing, if the machine cannot work as a node, as when
+a port is taken. It warns of all else that noded check finds.
+
+If the command was interrupted, run it again: it finishes what it began.`,
+		Example: `  gnt-cluster init cluster.example.org --recovery-recipient alice.pub
+  gnt-cluster init lab.test --node-name node1.lab.test --address 192.0.2.1 --no-recovery-key --map-lease 3s`,
+		Args: core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			req, err := f.buildRequest(args[0])
+			if err != nil {
+				return err
+			}
+			to, err := keyinput.ReadRecipientKeys("recovery-recipient", f.recipients, cmd.InOrStdin(), a.Now())
+			if err != nil {
+				return err
+			}
+			req.RecoveryRecipient = to.ListTexts()
+			return initCluster(cmd.Context(), a, req, to)
+		},
+	})
+	f.addFlags(cmd)
+	return cmd
+}
+
+func (f *initFlags) addFlags(cmd *cobra.Command) {
+	s := cmd.Flags()
+	s.StringVar(&f.node, "node-name", "", "this node's name (default: the machine's full name, by its host name and /etc/hosts)")
+	s.StringArrayVar(&f.addresses, "address", nil, "this node's address (repeatable; default: from noded.toml, or the machine's only address)")
+	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, ssh or OpenPGP public key, or a file of such keys, to encrypt the recovery key to (repeatable)")
+	s.BoolVar(&f.noRecovery, "no-recovery-key", false, "make no recovery key: the loss of a majority of the voters is then final")
+	s.BoolVar(&f.noSSH, "no-ssh-setup", false, "leave root's SSH keys and files alone, until gnt-cluster modify --ssh-setup=yes")
+	list := slices.DeleteFunc(settings.ListIn(settings.InInit), func(s *settings.Setting) bool { return s == settings.SSHSetup })
+	f.settings = addSettingFlags(cmd, list, true)
+}
+
+func (f *initFlags) buildRequest(name string) (req rpc.InitRequest, err error) {
+	req.NoRecoveryKey, req.SSHSetup = f.noRecovery, !f.noSSH
+	if f.noRecovery == (len(f.recipients) > 0) {
+		return req, core.UsageErrorf("%s", chooseRecovery)
+	}
+	if f.node == "" {
+		if f.node, err = FindMachineName(HostsFile); err != nil {
+			return req, err
+		}
+	}
+	if req.Cluster, err = flagvalue.ParseName(name); err != nil {
+		return req, err
+	}
+	if req.Node, err = flagvalue.ParseName(f.node); err != nil {
+		return req, err
+	}
+	if req.Addresses, err = flagvalue.ParseAddresses(f.addresses); err != nil {
+		return req, err
+	}
+	err = f.settings.fillInitRequest(&req)
+	return req, err
+}
+
+func initCluster(ctx context.Context, a *core.App, req rpc.InitRequest, to keyinput.RecipientKeys) error {
+	node := a.Client.NewNodedClient()
+	defer node.Close()
+	var reply rpc.InitReply
+	stop := a.ShowWait("the node daemon")
+	err := node.Do(ctx, http.MethodPost, rpc.LocalInit, req, &reply)
+	stop()
+	switch {
+	case errors.Is(err, os.ErrPermission):
+		return apiclient.ErrNotRoot
+	case core.IsUnanswered(err):
+		return core.ErrNodedSilent
+	case err != nil:
+		return err
+	}
+	if reply.RecoveryFile != "" {
+		keyinput.NoteRecoveryReaders(a, to, reply.RecoveryFile)
+		a.PrintWarning("The encrypted recovery key is in %s. Keep a copy outside the cluster.", reply.RecoveryFile)
+	}
+	WarnOfMachine(ctx, a)
+	if err := AwaitReady(ctx, a); err != nil {
+		return err
+	}
+	if a.AsJSON {
+		return a.PrintJSON(reply)
+	}
+	a.PrintNote("Cluster %s is created, and %s is its master.", req.Cluster, req.Node)
+	a.PrintNote("To add another machine:  gnt-node add NAME")
+	return nil
+}
+
+// AwaitReady asks masterd, at growing intervals, until it is the master.
+func AwaitReady(ctx context.Context, a *core.App) error {
+	ctx, cancel := context.WithTimeout(ctx, awaitMaster)
+	defer cancel()
+	var last error
+	err := task.Retry(ctx, task.Backoff{First: 10 * time.Millisecond, Max: 500 * time.Millisecond}, func() (bool, error) {
+		var info wire.Info
+		err := a.Client.Get(ctx, "/2/info", &info)
+		if err != nil && ctx.Err() == nil {
+			last = err
+		}
+		return err == nil && info.Rolekey.Ready, nil
+	})
+	if err == nil || errors.Is(err, context.Canceled) {
+		return err
+	}
+	a.PrintWarning("The cluster is created, but its master daemon is not ready after %s.", awaitMaster)
+	if last == nil {
+		last = &core.ExitError{Code: core.ExitFailed, Text: "See the log of masterd."}
+	}
+	return last
+}

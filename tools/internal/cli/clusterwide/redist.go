@@ -1,0 +1,47 @@
+package clusterwide
+
+import (
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// NewRedistConfCommand returns the command redist-conf.
+func NewRedistConfCommand(a *core.App) *cobra.Command {
+	var s jobrun.Submission
+	var force bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "redist-conf",
+		Short: "Send map and roster to all nodes again, and have them rewrite the files that depend on these",
+		Long: `Sends the newest candidate map and roster to all nodes, also to those that have them
+already. The nodes then write the files that depend on these again: ssconf files,
+known_hosts and ssh's configuration. Nodes also do so by themselves, at every change and
+once a minute. The command shows that all of them have done it.`,
+		Example: "  gnt-cluster redist-conf",
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			path := "/2/redistribute-config"
+			if force {
+				path = jobrun.AppendQuery(path, "even-if-drained=1")
+			}
+			id, state, ok, err := jobrun.RunJob(cmd.Context(), a, s, http.MethodPut, path, nil)
+			if !ok {
+				return err
+			}
+			if a.AsJSON {
+				if err := a.PrintJSON(struct {
+					Job int64 `json:"job"`
+				}{id}); err != nil {
+					return err
+				}
+			}
+			return jobrun.ReportUnreachable(a, state.Unreachable)
+		},
+	})
+	s.AddFlags(cmd)
+	cmd.Flags().BoolVar(&force, "yes-do-it", false, "proceed even if the job queue is drained")
+	return cmd
+}

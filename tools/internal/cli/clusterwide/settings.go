@@ -1,0 +1,183 @@
+package clusterwide
+
+import (
+	"cmp"
+	"net/netip"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"rolekey/cluster"
+	"rolekey/internal/settings"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/output"
+)
+
+// settingFlag is the option of one setting. The kind of the setting says which field has the value.
+type settingFlag struct {
+	setting  *settings.Setting
+	number   int
+	duration time.Duration
+	text     string
+	on       *bool
+}
+
+// addTo adds the option to a command. An option of init begins with the default.
+func (f *settingFlag) addTo(flags *pflag.FlagSet, forInit bool) {
+	s := f.setting
+	var first settings.Value
+	if forInit {
+		first = s.Default
+	}
+	switch s.Kind {
+	case settings.Number:
+		flags.IntVarP(&f.number, s.Flag, s.Shorthand, int(first.Number), s.Help)
+	case settings.Duration, settings.Days:
+		f.duration = first.Duration()
+		flags.VarP(flagvalue.Duration{To: &f.duration}, s.Flag, s.Shorthand, s.Help)
+	case settings.Word:
+		f.text = first.Word
+		flags.VarP(flagvalue.Word{To: &f.text, Words: flagvalue.JoinWords(s), Empty: forInit && s.MayBeEmpty}, s.Flag, s.Shorthand, s.Help)
+	case settings.Switch:
+		if forInit {
+			f.on = new(first.Word == settings.Yes)
+		}
+		flags.VarP(flagvalue.Switch{To: &f.on}, s.Flag, s.Shorthand, s.Help)
+	case settings.Text:
+		flags.StringVarP(&f.text, s.Flag, s.Shorthand, "", s.Help)
+	}
+}
+
+// parseValue returns the option's value. The daemons check its range.
+func (f *settingFlag) parseValue() (settings.Value, error) {
+	switch s := f.setting; {
+	case s.IsDuration():
+		n, err := flagvalue.WholeSeconds(s.Flag, f.duration)
+		return settings.Value{Number: int64(n)}, err
+	case s.IsMinimum && f.number == 0: // in a request, zero means the default
+		return settings.Value{}, core.UsageErrorf("%v", s.Check(settings.Value{}))
+	case s.Kind == settings.Switch:
+		return settings.FromBool(*f.on), nil
+	default:
+		return settings.Value{Number: int64(f.number), Word: cmp.Or(f.text, s.Default.Word)}, nil
+	}
+}
+
+// settingFlags holds the options of init or modify that are settings.
+type settingFlags []*settingFlag
+
+func addSettingFlags(cmd *cobra.Command, list []*settings.Setting, forInit bool) settingFlags {
+	flags := make(settingFlags, len(list))
+	for i, s := range list {
+		flags[i] = &settingFlag{setting: s}
+		flags[i].addTo(cmd.Flags(), forInit)
+	}
+	return flags
+}
+
+func (flags settingFlags) findFlag(s *settings.Setting) *settingFlag {
+	for _, f := range flags {
+		if f.setting == s {
+			return f
+		}
+	}
+	return &settingFlag{setting: s}
+}
+
+// fillModifyRequest copies the options that were given into a request.
+func (flags settingFlags) fillModifyRequest(given func(string) bool, m *wire.ClusterModify) (err error) {
+	for _, f := range flags {
+		if !given(f.setting.Flag) {
+			continue
+		}
+		v, err := f.parseValue()
+		if err != nil {
+			return err
+		}
+		settings.Write(f.setting, m, v)
+	}
+	if m.SSHKeyType != nil {
+		if _, err := flagvalue.ParseKeySpec(*m.SSHKeyType, flags.findFlag(settings.SSHKeyBits).number); err != nil {
+			return err
+		}
+	}
+	m.MasterAddress, err = flags.parseAddress()
+	return err
+}
+
+// fillInitRequest copies all options into the request for a new cluster.
+func (flags settingFlags) fillInitRequest(req *rpc.InitRequest) error {
+	for _, f := range flags {
+		v, err := f.parseValue()
+		if err != nil {
+			return err
+		}
+		settings.WriteSparse(f.setting, req, v)
+	}
+	key, err := flagvalue.ParseKeySpec(req.SSHSettings().KeyType, req.SSHKeyBits)
+	if err != nil {
+		return err
+	}
+	req.SSHKeyBits = key.Bits
+	req.MasterAddress, err = flags.parseAddress()
+	return err
+}
+
+// parseAddress returns the cluster address, or nil if its options are not set.
+func (flags settingFlags) parseAddress() (*cluster.MasterAddress, error) {
+	netdev, ip := flags.findFlag(settings.MasterNetdev).text, flags.findFlag(settings.MasterIP).text
+	switch {
+	case netdev == "" && ip == "":
+		return nil, nil
+	case netdev == "" || ip == "":
+		return nil, core.UsageErrorf("Give --master-netdev and --master-ip together")
+	}
+	prefix, err := netip.ParsePrefix(ip)
+	if addr, aerr := netip.ParseAddr(ip); aerr == nil {
+		prefix, err = netip.PrefixFrom(addr, addr.BitLen()), nil
+	}
+	if err != nil {
+		return nil, core.UsageErrorf("--master-ip %.60q: want an address with or without a prefix length, such as 192.0.2.9/24", ip)
+	}
+	m := &cluster.MasterAddress{Address: prefix, Netdev: netdev}
+	if err := m.Check(); err != nil {
+		return nil, core.UsageErrorf("%v", err)
+	}
+	return m, nil
+}
+
+// DescribeSetting returns the line of gnt-cluster info for a setting.
+func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
+	v, ok := settings.Read(s, i)
+	if !ok {
+		v, _ = settings.Read(s, &i.Rolekey)
+	}
+	item := output.Item{Key: cmp.Or(s.Label, s.Name()), Value: v.Word}
+	switch s.Kind {
+	case settings.Number:
+		item.Value = int(cmp.Or(v.Number, s.Default.Number)) // an older master may not know the setting
+	case settings.Duration:
+		item.Value = flagvalue.FormatSeconds(uint32(v.Number))
+	case settings.Days:
+		item.Value = flagvalue.FormatDuration(v.Duration())
+	case settings.Switch:
+		item.Value = core.YesNo(v.Word == settings.Yes)
+	case settings.Text:
+		item.Value = cmp.Or(v.Word, "none")
+	}
+	return item
+}
+
+// describeParams returns the lines for the settings that info does not show with the map.
+func describeParams(i *wire.Info) (items []output.Item) {
+	for _, s := range settings.ListIn(settings.InParams) {
+		if s != settings.MapLease && s != settings.MapPolicy {
+			items = append(items, DescribeSetting(s, i))
+		}
+	}
+	return items
+}

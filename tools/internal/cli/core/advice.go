@@ -1,0 +1,44 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/tools/internal/apiclient"
+)
+
+// AnyPerson stands for a name that the command does not know.
+const AnyPerson = "NAME"
+
+// AddAdvice adds a text that is printed after the command's error.
+func (a *App) AddAdvice(format string, args ...any) {
+	a.advice = append(a.advice, fmt.Sprintf(format, args...))
+}
+
+// printAdvice says what the failure of a command leaves open, and how to close it.
+func (a *App) printAdvice(err error) {
+	for _, text := range a.advice {
+		fmt.Fprintln(a.Err, text)
+	}
+	if len(a.Deniable) == 0 || !MayLackMaster(err) {
+		return
+	}
+	fmt.Fprintln(a.Err, "hint: while there is no master, this makes a node refuse all SSH keys of a person; run it as root on each node, the master candidates first:")
+	for _, name := range a.Deniable {
+		if candmap.CheckPersonName(name) != nil {
+			name = AnyPerson
+		}
+		fmt.Fprintf(a.Err, "  noded deny %s\n", name)
+	}
+}
+
+// MayLackMaster reports whether a command may have failed because the cluster has no master. A node
+// that is not a candidate cannot tell: it names the last master that it knows.
+func MayLackMaster(err error) bool {
+	code := cluster.CodeOf(err)
+	return slices.Contains([]cluster.Code{cluster.CodeNoQuorum, cluster.CodeNotMaster, cluster.CodeUnavailable, cluster.CodeLocked}, code) ||
+		FindExitCode(err) == ExitNoQuorum || IsUnanswered(err) && !errors.As(err, new(*apiclient.TunnelError))
+}

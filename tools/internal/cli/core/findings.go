@@ -1,0 +1,57 @@
+package core
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/slack"
+	"rolekey/tools/internal/output"
+)
+
+// nameLimit limits the wait for this machine's name.
+const nameLimit = time.Second
+
+// DescribeReader returns the reader of this run, for whom remedies can be pasted as they are. If
+// noded does not say which node this is, all commands for nodes go through ssh.
+func (a *App) DescribeReader(ctx context.Context) finding.Reader {
+	r := finding.Reader{Options: a.listConnectionOptions(), FormatTime: output.FormatTime}
+	if a.Client == nil {
+		return r
+	}
+	ctx, cancel := slack.WithTimeout(ctx, nameLimit)
+	defer cancel()
+	r.Node = string(a.Client.FetchOwnName(ctx))
+	return r
+}
+
+// listConnectionOptions returns the options by which the user has selected the cluster.
+func (a *App) listConnectionOptions() (words []string) {
+	f := a.Remote
+	for _, option := range [][]string{
+		{"--root", a.Root}, {"--profile", f.Profile}, {"--rapi", f.URL}, {"--cert", f.Cert}, {"--key", f.Key}, {"--via", f.Via},
+	} {
+		if option[1] != "" {
+			words = append(words, option...)
+		}
+	}
+	if f.OnMaster {
+		words = append(words, "--on-master")
+	}
+	return words
+}
+
+// PrintFindings prints findings grouped by cause, the most urgent first.
+func (a *App) PrintFindings(ctx context.Context, w io.Writer, list finding.List) {
+	if len(list) == 0 {
+		return
+	}
+	reader := a.DescribeReader(ctx)
+	for _, f := range list.GroupByCause() {
+		for _, line := range reader.FormatLines(f) {
+			fmt.Fprintln(w, line)
+		}
+	}
+}

@@ -1,0 +1,39 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+)
+
+// RequireLevel refuses a feature if the cluster is below its level. The master refuses it, too, but
+// one of an earlier release cannot say why. subject is the feature with its verb: "--on needs".
+func (a *App) RequireLevel(ctx context.Context, subject string, level int) error {
+	var i wire.Info
+	if err := a.Client.Get(ctx, "/2/info", &i); err != nil || i.Rolekey.FeatureLevel >= level {
+		return err
+	}
+	err := cluster.Errorf(cluster.CodeConflict, "%s feature level %d, and the cluster is at level %d", subject, level, i.Rolekey.FeatureLevel)
+	if holders := i.Rolekey.LevelHeldBy; len(holders) > 0 {
+		return err.WithHint("upgrade rolekey on all nodes, and remove /etc/rolekey/hold-feature-level on those that gnt-cluster info names, such as %s", holders[0])
+	}
+	return err.WithHint("upgrade rolekey on all nodes; gnt-cluster info shows the level")
+}
+
+// ExplainUnknownPath replaces the answer of an earlier release that lacks the path of a command.
+func ExplainUnknownPath(err error, command string) error {
+	if e, ok := errors.AsType[*cluster.Error](err); ok && e.Message == http.StatusText(http.StatusNotFound) {
+		return cluster.Errorf(cluster.CodeConflict, "The master runs a release without %s", command).WithHint("upgrade rolekey on all nodes")
+	}
+	return err
+}
+
+// FetchFeatureLevel returns the cluster's feature level.
+func (a *App) FetchFeatureLevel(ctx context.Context) (int, error) {
+	var i wire.Info
+	err := a.Client.Get(ctx, "/2/info", &i)
+	return i.Rolekey.FeatureLevel, err
+}

@@ -1,0 +1,46 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"net/url"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+)
+
+// NormalizeName returns the canonical form of a node's name, because daemons compare names
+// exactly. It returns other texts unchanged.
+func NormalizeName(ref string) string {
+	if name, err := cluster.ParseName(ref); err == nil {
+		return string(name)
+	}
+	return ref
+}
+
+// FetchNodes returns all nodes, or those that are named.
+func (a *App) FetchNodes(ctx context.Context, refs []string) ([]wire.Node, error) {
+	list := []wire.Node{}
+	if len(refs) == 0 {
+		return list, a.Client.Get(ctx, "/2/nodes?bulk=1", &list)
+	}
+	for _, ref := range refs {
+		var n wire.Node
+		if err := a.Client.Get(ctx, BuildNodePath(ref, ""), &n); err != nil {
+			return nil, UnknownNode(err, ref)
+		}
+		list = append(list, n)
+	}
+	return list, nil
+}
+
+// UnknownNode returns the error text for a node that does not exist.
+func UnknownNode(err error, ref string) error {
+	if errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}) {
+		return cluster.Errorf(cluster.CodeNotFound, "Node '%s' not known", ref)
+	}
+	return err
+}
+
+// BuildNodePath returns the path of a node in the API. The reference may be short.
+func BuildNodePath(ref, rest string) string { return "/2/nodes/" + url.PathEscape(ref) + rest }

@@ -1,0 +1,81 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/paths"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/onmaster"
+)
+
+// machineCommands are the commands of gnt-cluster that act on, or from, the machine where they run.
+var machineCommands = []string{
+	"init", "recover", "restore", "evict", "unlock", "master-failover", "master-ping", "destroy", "recovery-key",
+	"ssh", "command", "copyfile", "version",
+}
+
+// CheckOnMaster refuses a command that must not go to the master.
+func (a *App) CheckOnMaster(cmd *cobra.Command) error {
+	words := strings.Fields(cmd.CommandPath())
+	aboutMachine := len(words) > 1 && words[0] == "gnt-cluster" && slices.Contains(machineCommands, words[1])
+	switch asked := a.Remote.OnMaster || a.Remote.Via != ""; {
+	case asked && aboutMachine:
+		return UsageErrorf("%s is about the machine where it runs, so it does not work with --on-master or --via", cmd.CommandPath())
+	case aboutMachine && a.link != nil: // the profile has via
+		a.Client = apiclient.NewTunneled(a.Client.Layout, refusingTunnel{}, nil)
+	case a.Client.FollowsMaster() && cmd.Flags().Changed("rapi-certificate"):
+		return UsageErrorf("--rapi-certificate would send a private key, so it does not work with --on-master or --via: run the command on the master")
+	}
+	return nil
+}
+
+// refusingTunnel is the tunnel of a command about this machine, if the profile names a cluster
+// elsewhere.
+type refusingTunnel struct{}
+
+// Dial implements apiclient.Tunnel.
+func (refusingTunnel) Dial(context.Context) (net.Conn, error) {
+	return nil, UsageErrorf("This command is about the machine where it runs, so it does not work with a profile that has via")
+}
+
+// linkFromNode returns a client that reaches the master with root's SSH key of this node.
+func (a *App) linkFromNode(at paths.Layout) *apiclient.Client {
+	here := apiclient.New(at)
+	a.link = onmaster.NewFromNode(here, func(ctx context.Context, node cluster.Name) ([]string, error) {
+		way, err := a.FetchSSHRoute(ctx, string(node))
+		return slices.Concat([]string{"-F", "none", "-o", "BatchMode=yes"}, BuildRouteOptions(way), []string{"--", string(way.Name)}), err
+	})
+	return apiclient.NewTunneled(at, a.link, here)
+}
+
+// linkVia returns a client that reaches the master with the person's SSH login.
+func (a *App) linkVia(at paths.Layout, via string) (_ *apiclient.Client, err error) {
+	if a.link, err = onmaster.NewVia(via); err != nil {
+		return nil, UsageErrorf("--via: %v", err)
+	}
+	return apiclient.NewTunneled(at, a.link, nil), nil
+}
+
+// closeLink ends the SSH sessions of --on-master.
+func (a *App) closeLink() {
+	if a.link != nil {
+		a.link.Close()
+	}
+}
+
+// preferTunnelError removes what a call on masterd's socket says about a daemon that does not
+// answer, if ssh has not reached it.
+func preferTunnelError(err error) error {
+	var failed *apiclient.TunnelError
+	if IsUnanswered(err) && errors.As(err, &failed) {
+		return failed
+	}
+	return err
+}

@@ -1,0 +1,144 @@
+package core
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/tools/internal/output"
+)
+
+// Commands print four kinds of text. Only the format can contain line breaks; those in the
+// arguments are escaped, because they may come from other nodes.
+//
+//	function      goes to          without a terminal         with --json
+//	PrintData     standard output  printed                    must not be called
+//	PrintResult   standard error   printed                    like a note: the JSON has the result
+//	PrintWarning  standard error   printed                    printed
+//	PrintNote     standard error   only if the command fails  the same
+
+// PrintData prints the data that a command returns.
+func (a *App) PrintData(format string, args ...any) { printLine(a.Out, format, args) }
+
+// PrintResult prints what a command has done or would do, if the exit code does not say all of it.
+func (a *App) PrintResult(format string, args ...any) {
+	if a.AsJSON {
+		a.PrintNote(format, args...)
+		return
+	}
+	printLine(a.Err, format, args)
+}
+
+// PrintWarning prints what the user must know although the command succeeds: anything that concerns
+// security, and that a result is incomplete.
+func (a *App) PrintWarning(format string, args ...any) { printLine(a.Err, format, args) }
+
+// PrintNote prints progress, hints and confirmations. Scripts do not get them, because cron and monitoring treat
+// any text on standard error as a failure.
+func (a *App) PrintNote(format string, args ...any) { printLine(a.Notes, format, args) }
+
+func printLine(w io.Writer, format string, args []any) {
+	fmt.Fprintf(w, format+"\n", safetext.Args(args)...)
+}
+
+// PrintJSON prints a value as indented JSON.
+func (a *App) PrintJSON(v any) error {
+	v, err := a.markUnconfirmed(v)
+	if err == nil {
+		err = output.WriteJSON(a.Out, v)
+	}
+	if err != nil {
+		return fmt.Errorf("print JSON: %w", err)
+	}
+	return nil
+}
+
+// PrintTable prints the requested columns of a table.
+func PrintTable[T any](a *App, t *output.Table[T], rows []T) error {
+	columns, err := t.SelectColumns(a.AsJSON)
+	if err != nil {
+		return err
+	}
+	return PrintColumns(a, t.Format, columns, rows)
+}
+
+// PrintColumns prints rows as text, or as JSON with --json.
+func PrintColumns[T any](a *App, f output.Format, columns []output.Column[T], rows []T) error {
+	if !a.AsJSON {
+		return output.WriteRows(a.Out, f, columns, rows)
+	}
+	objects, err := output.EncodeRows(columns, rows)
+	if err != nil {
+		return err
+	}
+	return a.PrintJSON(objects)
+}
+
+// IsInteractive reports whether standard error is a terminal.
+func (a *App) IsInteractive() bool { return output.IsTerminal(a.Err) }
+
+// ShowWait shows on a terminal what the command is waiting for, until stop is called.
+func (a *App) ShowWait(what string) (stop func()) { return output.NewScreen(a.Notes).ShowWait(what) }
+
+// FormatBound formats the time at which a node's trust expires.
+func FormatBound(t *time.Time) string { return output.FormatTimeOr(t, "no bound") }
+
+// SelectRawOutput returns standard output for the output of programs on nodes. On a terminal it is
+// escaped. In a pipe or a file it is unchanged.
+func (a *App) SelectRawOutput() io.Writer {
+	if output.IsTerminal(a.Out) {
+		return a.Out
+	}
+	return safetext.Plain(a.Out)
+}
+
+// YesNo formats a switch.
+func YesNo(b bool) string {
+	if b {
+		return "True"
+	}
+	return "False"
+}
+
+// ToStrings converts names to strings.
+func ToStrings[T ~string](list []T) []string {
+	out := make([]string, len(list))
+	for i, s := range list {
+		out[i] = string(s)
+	}
+	return out
+}
+
+// LocalizeTime converts a time in a job's result for people. It returns other texts unchanged.
+func LocalizeTime(text string) string {
+	if t, err := time.Parse(time.RFC3339, text); err == nil {
+		return output.FormatTime(t)
+	}
+	return text
+}
+
+// OrNone formats a setting that may be missing.
+func OrNone(v any) any {
+	if v == nil || v == "" {
+		return "none"
+	}
+	return v
+}
+
+// FlushSpread prints the line that is held back, because no report has replaced it.
+func (a *App) FlushSpread() {
+	if a.Spread != "" {
+		a.PrintNote("%s", a.Spread)
+		a.Spread = ""
+	}
+}
+
+// ListNames prints a line with names, if there are any.
+func (a *App) ListNames(what string, names []cluster.Name) {
+	if len(names) > 0 {
+		a.PrintWarning("%s %s", what, strings.Join(ToStrings(names), ", "))
+	}
+}

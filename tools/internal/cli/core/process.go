@@ -1,0 +1,31 @@
+package core
+
+import (
+	"bytes"
+	"strings"
+	"time"
+)
+
+// Limits for the programs that commands start.
+const (
+	MaxOutput   = 1 << 20         // the longest output that is kept from one program
+	ProcessWait = 2 * time.Second // how long to wait for a program that must end
+)
+
+// LimitedBuffer keeps the beginning of an output. exec writes both streams of a command to it, but
+// not concurrently.
+type LimitedBuffer struct {
+	Kept bytes.Buffer
+	More bool
+}
+
+// Write implements io.Writer. It never fails, so that the command can continue.
+func (h *LimitedBuffer) Write(p []byte) (int, error) {
+	n := min(len(p), MaxOutput-h.Kept.Len())
+	h.Kept.Write(p[:n])
+	h.More = h.More || n < len(p)
+	return len(p), nil
+}
+
+// QuoteWord quotes a text as one word for any shell of the Bourne family.
+func QuoteWord(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -1,0 +1,100 @@
+package core
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/pflag"
+
+	"rolekey/internal/paths"
+	"rolekey/tools/internal/apiclient"
+)
+
+// remoteFlags are the flags for the remote API, which every command has.
+type remoteFlags struct {
+	apiclient.Server
+	Profile  string
+	OnMaster bool
+}
+
+func (f *remoteFlags) addFlags(fs *pflag.FlagSet) {
+	fs.StringVar(&f.URL, "rapi", "", "work over the remote API at this URL, https://NAME:5080 (needs --cert and --key)")
+	fs.StringVar(&f.Cert, "cert", "", "with --rapi: your certificate, which gnt-cluster admin add printed")
+	fs.StringVar(&f.Key, "key", "", "with --rapi: its private key")
+	fs.StringVar(&f.Profile, "profile", "", "read --rapi, --cert, --key and --via from ~/.config/rolekey/NAME.toml (default: $ROLEKEY_PROFILE)")
+	fs.BoolVar(&f.OnMaster, "on-master", false, "send the command's requests to the current master, and follow a change of master")
+	fs.StringVar(&f.Via, "via", "", "--on-master over your own SSH login: ask this node, [USER@]HOST, for the master (several: with commas)")
+}
+
+// SelectServer returns the selected server, or nil for this machine.
+func (f *remoteFlags) SelectServer() (*apiclient.Server, error) {
+	name := f.Profile
+	if f.URL == "" && f.Via == "" && name == "" {
+		name = os.Getenv("ROLEKEY_PROFILE")
+	}
+	switch {
+	case f.URL != "" && f.Profile != "":
+		return nil, UsageErrorf("Give either --rapi or --profile")
+	case f.Via != "" && f.URL+f.Cert+f.Key+f.Profile != "":
+		return nil, UsageErrorf("--via works over SSH: leave --rapi, --cert, --key and --profile out")
+	case f.Via != "":
+		return &f.Server, nil
+	case name != "":
+		return apiclient.ReadProfile(name)
+	case f.URL == "" && f.Cert+f.Key != "":
+		return nil, UsageErrorf("--cert and --key work only with --rapi URL")
+	case f.URL == "":
+		return nil, nil
+	case f.Cert == "" || f.Key == "":
+		return nil, UsageErrorf("--rapi needs --cert FILE and --key FILE")
+	}
+	return &f.Server, nil
+}
+
+// CreateClient sets Client according to the flags.
+func (a *App) CreateClient() error {
+	at := paths.Layout{Root: cmp.Or(a.Root, os.Getenv("ROLEKEY_ROOT"))}
+	if at.Root != "" {
+		root, err := filepath.Abs(at.Root)
+		if err != nil {
+			return fmt.Errorf("find root folder: %w", err)
+		}
+		at.Root = root
+	}
+	server, err := a.Remote.SelectServer()
+	if err != nil {
+		return err
+	}
+	a.closeLink()
+	if a.Client, err = a.selectClient(at, server); err != nil {
+		return err
+	}
+	a.Client.ShowWait = a.ShowWait
+	return nil
+}
+
+// selectClient returns the client for a server, or for this machine. A profile with both url and via
+// uses SSH only with --on-master.
+func (a *App) selectClient(at paths.Layout, server *apiclient.Server) (*apiclient.Client, error) {
+	switch {
+	case server == nil && a.Remote.OnMaster:
+		return a.linkFromNode(at), nil
+	case server == nil:
+		return apiclient.New(at), nil
+	case server.Via != "" && (server.URL == "" || a.Remote.OnMaster):
+		return a.linkVia(at, server.Via)
+	}
+	c, err := apiclient.NewRemote(at, server)
+	if err == nil && a.Remote.OnMaster {
+		err = c.FollowMaster()
+	}
+	return c, err
+}
+
+// AddConnectionFlags adds the flags that select the cluster.
+func (a *App) AddConnectionFlags(fs *pflag.FlagSet) {
+	fs.StringVar(&a.Root, "root", "", "work below this folder instead of / (default: $ROLEKEY_ROOT)")
+	a.Remote.addFlags(fs)
+}

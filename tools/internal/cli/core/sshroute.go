@@ -1,0 +1,62 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+)
+
+// FetchSSHRoute asks noded how ssh reaches a node.
+func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error) {
+	noded := a.Client.NewNodedClient()
+	defer noded.Close()
+	var w rpc.SSHWay
+	err := noded.Do(ctx, http.MethodPost, rpc.LocalSSH, rpc.SSHWayRequest{Node: NormalizeName(node)}, &w)
+	var coded *cluster.Error
+	switch {
+	case errors.Is(err, os.ErrPermission):
+		return w, apiclient.ErrNotRoot
+	case IsUnanswered(err):
+		return w, ErrNodedSilent
+	case errors.As(err, &coded) && coded.Code == cluster.CodeNotMaster:
+		return w, apiclient.NotMasterError(coded.Node)
+	case coded != nil && coded.Code == cluster.CodeNoMap:
+		return w, apiclient.NoClusterError()
+	}
+	return w, err
+}
+
+// BuildRouteOptions returns all options that ssh needs to reach this node and no other machine.
+func BuildRouteOptions(w rpc.SSHWay) (argv []string) {
+	option := func(name, value string) string { return name + "=" + value }
+	agent := "none"
+	if w.Agent != "" {
+		agent = sshWord(w.Agent)
+	}
+	options := []string{
+		option("HostName", w.Address.String()), option("Port", fmt.Sprint(w.Port)), option("User", w.User),
+		option("HostKeyAlias", string(w.Name)), option("UserKnownHostsFile", sshWord(w.KnownHosts)), "GlobalKnownHostsFile=/dev/null",
+		"StrictHostKeyChecking=yes", "UpdateHostKeys=no", "IdentitiesOnly=yes", option("IdentityAgent", agent),
+		"ProxyCommand=none", "ProxyJump=none", "ControlPath=none", "PreferredAuthentications=publickey",
+	}
+	if w.Bind != "" {
+		options = append(options, option("BindAddress", w.Bind))
+	}
+	for _, f := range w.Identities {
+		options = append(options, option("IdentityFile", sshWord(f)))
+	}
+	for _, o := range options {
+		argv = append(argv, "-o", o)
+	}
+	return argv
+}
+
+// sshWord quotes a path for ssh's configuration, and doubles percent signs.
+func sshWord(path string) string { return `"` + strings.ReplaceAll(path, "%", "%%") + `"` }

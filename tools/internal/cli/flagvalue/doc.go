@@ -1,0 +1,3 @@
+// Package flagvalue parses and formats the values of options: switches, words, durations, names and
+// addresses.
+package flagvalue

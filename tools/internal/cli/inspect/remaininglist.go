@@ -1,0 +1,115 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/remaining"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// NewRemainingCommand returns the command remaining.
+func NewRemainingCommand(a *core.App) *cobra.Command {
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "remaining",
+		Short: "List the revoked credentials that may still work",
+		Long: `Asks the nodes, and lists every revoked credential that may still work: whose it is, on
+which node, why, until when, and what closes it. What is not known counts as open.
+
+Exit code 3 means that an entry is on a node of the cluster. Entries for removed machines,
+and for certificates that can only expire, do not change the exit code.`,
+		Example: "  gnt-cluster remaining\n  gnt-cluster remaining --json | jq '.remaining[] | select(.holder.name == \"bob\")'",
+		Args:    core.ExactArgs(0),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return listRemaining(cmd.Context(), a) },
+	})
+	cmd.AddCommand(newDismissCommand(a))
+	return cmd
+}
+
+func listRemaining(ctx context.Context, a *core.App) error {
+	var r wire.Remaining
+	if err := a.Client.Get(ctx, "/2/remaining", &r); err != nil {
+		return err
+	}
+	switch {
+	case a.AsJSON:
+		if err := a.PrintJSON(r); err != nil {
+			return err
+		}
+	case len(r.Remaining) == 0:
+		a.PrintData("No remaining access.")
+	default:
+		printEntries(a, r.Remaining)
+	}
+	if r.Remaining.IsPending() {
+		return &core.ExitError{Code: core.ExitPending, Text: ""}
+	}
+	return nil
+}
+
+func printEntries(a *core.App, list remaining.List) {
+	var items [][]output.Item
+	for _, e := range list {
+		until := "it does not expire"
+		if e.Until != nil {
+			until = output.FormatTime(*e.Until)
+		}
+		items = append(items, []output.Item{
+			{Key: "ID", Value: core.OrNone(e.ID)},
+			{Key: "Holder", Value: string(e.Holder.Kind) + " " + e.Holder.Name},
+			{Key: "Credential", Value: strings.TrimSpace(string(e.Credential) + " " + strings.Join(e.Keys, ", "))},
+			{Key: "Node", Value: core.OrNone(string(e.Node))},
+			{Key: "Reason", Value: fmt.Sprintf("%s (%s): %s", e.Reason, e.Severity, e.Detail)},
+			{Key: "Until", Value: until},
+			{Key: "Remedy", Value: e.Remedy},
+		})
+	}
+	output.WriteList(a.Out, items)
+}
+
+func newDismissCommand(a *core.App) *cobra.Command {
+	var dryRun bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "dismiss ID...",
+		Short: "Take entries off the list of remaining access",
+		Long: `Records that you have dealt with entries: for example, that a machine is switched off for
+good, or that noded leave has run there. It closes nothing. It works for entries on offline
+nodes and on removed machines, and for certificates that can only expire. A later
+revocation gets a new entry.
+
+Only root on the master can do this, and the audit log records it.`,
+		Example: "  gnt-cluster remaining dismiss 3f9c2a71d04e",
+		Args:    core.ArgsBetween(1, math.MaxInt),
+		RunE:    func(cmd *cobra.Command, ids []string) error { return dismissEntries(cmd.Context(), a, ids, dryRun) },
+	})
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what the command would dismiss")
+	return cmd
+}
+
+func dismissEntries(ctx context.Context, a *core.App, ids []string, dryRun bool) error {
+	path, verb := "/2/remaining/dismiss", "Dismissed"
+	if dryRun {
+		path, verb = path+"?dry-run=1", "Would dismiss"
+	}
+	var r wire.RemainingDismissed
+	if err := a.Client.Call(ctx, http.MethodPost, path, wire.RemainingDismiss{IDs: ids}, &r); err != nil {
+		return err
+	}
+	if a.AsJSON {
+		return a.PrintJSON(r)
+	}
+	if len(r.Dismissed) == 0 {
+		a.PrintData("These entries are dismissed already.")
+	}
+	for _, e := range r.Dismissed {
+		a.PrintData("%s %s: %s of %s %s, %s", verb, e.ID, e.Credential, e.Holder.Kind, e.Holder.Name, strings.TrimSpace(string(e.Reason)+" "+string(e.Node)))
+	}
+	return nil
+}

@@ -1,0 +1,2 @@
+// Package jobs implements the commands of gnt-job.
+package jobs

@@ -1,0 +1,149 @@
+package jobs
+
+import (
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/remaining"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/output"
+)
+
+// Report is the JSON of gnt-job info.
+type Report struct {
+	ID          int64              `json:"id"`
+	Status      string             `json:"status"`
+	Summary     []string           `json:"summary"`
+	Ops         []json.RawMessage  `json:"ops"`
+	Progress    []wire.Progress    `json:"progress"`
+	Unreachable []wire.Unreachable `json:"unreachable"`
+	Remaining   remaining.List     `json:"remaining"`
+	Error       *string            `json:"error"`
+	OpStatus    []string           `json:"opstatus"`
+	OpResult    []json.RawMessage  `json:"opresult"`
+	Log         []logLine          `json:"log"`
+	Received    *time.Time         `json:"received"`
+	Start       *time.Time         `json:"start"`
+	End         *time.Time         `json:"end"`
+	Actor       string             `json:"actor"`
+	Person      *string            `json:"person"`
+	RequestID   string             `json:"request_id"`
+}
+
+type logLine struct {
+	Time time.Time `json:"time"`
+	Text string    `json:"text"`
+}
+
+// BuildReport converts a job of the remote API.
+func BuildReport(j wire.Job) Report {
+	r := Report{
+		ID: j.ID, Status: j.Status, Summary: j.Summary, Ops: j.Ops, Progress: j.Progress, Unreachable: j.Unreachable, Remaining: j.Remaining,
+		Error: j.Error, OpStatus: j.OpStatus, OpResult: j.OpResult, Log: []logLine{}, Actor: j.Actor, Person: j.Person, RequestID: j.RequestID,
+	}
+	for _, op := range j.OpLog {
+		for _, l := range op {
+			r.Log = append(r.Log, logLine{l.Time.Time(), l.Text})
+		}
+	}
+	for to, from := range map[**time.Time]*wire.Time{&r.Received: j.ReceivedTS, &r.Start: j.StartTS, &r.End: j.EndTS} {
+		if from != nil {
+			*to = new(from.Time())
+		}
+	}
+	return r
+}
+
+// NewJobInfoCommand returns the command info.
+func NewJobInfoCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:     "info ID...",
+		Aliases: []string{"show"},
+		Short:   "Show jobs, their progress, and the nodes that have not confirmed the change",
+		Example: "  gnt-job info 17\n  gnt-job info 17 --json | jq '.unreachable[]'",
+		Args:    core.AtLeastOne,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var list []Report
+			for _, arg := range args {
+				var j wire.Job
+				if err := getJob(a, cmd, arg, &j); err != nil {
+					return err
+				}
+				list = append(list, BuildReport(j))
+			}
+			if a.AsJSON && len(list) == 1 {
+				return a.PrintJSON(list[0])
+			}
+			if a.AsJSON {
+				return a.PrintJSON(list)
+			}
+			items := make([][]output.Item, len(list))
+			for i, r := range list {
+				items[i] = r.ListItems()
+			}
+			output.WriteList(a.Out, items)
+			return nil
+		},
+	})
+}
+
+// getJob loads an existing job.
+func getJob(a *core.App, cmd *cobra.Command, arg string, j *wire.Job) error {
+	id, err := parseJobID(arg)
+	if err != nil {
+		return err
+	}
+	if err := a.Client.Get(cmd.Context(), "/2/jobs/"+strconv.FormatInt(id, 10), j); err != nil {
+		return err
+	}
+	if j.Status == "" { // Ganeti's answer for a missing job
+		return noJob(id)
+	}
+	return nil
+}
+
+// ListItems returns the report in the form for people.
+func (r Report) ListItems() []output.Item {
+	out := []output.Item{{Key: "Job ID", Value: r.ID}, {Key: "Status", Value: r.Status}, {Key: "Summary", Value: strings.Join(r.Summary, ", ")}}
+	for _, t := range []struct {
+		name string
+		time *time.Time
+	}{{"Received", r.Received}, {"Processing start", r.Start}, {"Processing end", r.End}} {
+		if t.time != nil {
+			out = append(out, output.Item{Key: t.name, Value: output.FormatTime(*t.time)})
+		}
+	}
+	if r.Start != nil && r.End != nil {
+		out = append(out, output.Item{Key: "Total processing time", Value: fmt.Sprintf("%.2f seconds", r.End.Sub(*r.Start).Seconds())})
+	}
+	out = append(out, output.Item{Key: "Submitted by", Value: r.Actor})
+	if r.Person != nil {
+		out = append(out, output.Item{Key: "Person", Value: *r.Person})
+	}
+	out = append(out, output.Item{Key: "Request", Value: r.RequestID})
+	if r.Error != nil {
+		out = append(out, output.Item{Key: "Error", Value: *r.Error})
+	}
+	var ops, log, progress, missing []string
+	for i, op := range r.Ops {
+		ops = append(ops, fmt.Sprintf("%s: %s", r.OpStatus[i], op))
+	}
+	for _, l := range r.Log {
+		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimSpace(l.Text))
+	}
+	for _, p := range r.Progress {
+		progress = append(progress, output.FormatTime(p.Time)+" "+jobrun.LocalizeSpread(p.Text))
+	}
+	for _, u := range r.Unreachable {
+		missing = append(missing, u.Node+": "+jobrun.DescribeTrust(u))
+	}
+	out = append(out, output.Item{Key: "Opcodes", Value: ops}, output.Item{Key: "Log", Value: log}, output.Item{Key: "Progress", Value: progress}, output.Item{Key: "Unreachable", Value: missing})
+	return append(out, jobrun.ItemizeRemaining(r.Remaining)...)
+}

@@ -1,0 +1,140 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/output"
+)
+
+// NewWatchCommand returns the command watch.
+func NewWatchCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:   "watch ID...",
+		Short: "Show the progress of jobs until they have finished, and exit with their result",
+		Long: `Shows the messages of jobs, one job after the other, until they have finished. On a
+terminal, the last line shows the progress and is updated. With --json, each message is
+an object in a line of its own, and the last one has the status.`,
+		Example: "  gnt-job watch 17\n  gnt-job watch 17 --json | jq -r .text",
+		Args:    core.AtLeastOne,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ids, err := parseJobIDs(args)
+			if err != nil {
+				return err
+			}
+			return forEachJob(a, ids, func(id int64) error {
+				if a.AsJSON {
+					return watchJob(cmd.Context(), a, id, followJSON(a, id))
+				}
+				s := output.NewScreen(a.Out)
+				if len(ids) > 1 {
+					s.PrintLine(fmt.Sprintf("Job %d:", id))
+				}
+				defer s.ClearStatus()
+				return watchJob(cmd.Context(), a, id, jobrun.NewFollower(s, id))
+			})
+		},
+	})
+}
+
+// watchJob follows a job to its end, and returns its result.
+func watchJob(ctx context.Context, a *core.App, id int64, f jobrun.Follower) error {
+	state, err := awaitKnown(ctx, a, id, f)
+	if err != nil {
+		return err
+	}
+	return jobrun.ReportEnd(a, id, state)
+}
+
+// awaitKnown is await for a job that may not exist.
+func awaitKnown(ctx context.Context, a *core.App, id int64, f jobrun.Follower) (jobrun.State, error) {
+	state, err := jobrun.AwaitJob(ctx, a, id, f)
+	if errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}) {
+		return state, noJob(id)
+	}
+	return state, err
+}
+
+// forEachJob calls do for several jobs. It prints errors and continues. At the end it returns
+// the exit code of the first error other than "pending".
+func forEachJob(a *core.App, ids []int64, do func(id int64) error) error {
+	if len(ids) == 1 {
+		return do(ids[0])
+	}
+	code := core.ExitOK
+	for _, id := range ids {
+		err := do(id)
+		if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+		if err == nil {
+			continue
+		}
+		core.PrintError(a.Err, err)
+		if code == core.ExitOK || code == core.ExitPending {
+			code = core.FindExitCode(err)
+		}
+	}
+	if code == core.ExitOK {
+		return nil
+	}
+	return &core.ExitError{Code: code, Text: ""}
+}
+
+// NewWaitCommand returns the command wait.
+func NewWaitCommand(a *core.App) *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:   "wait ID...",
+		Short: "Wait until jobs have finished, silently",
+		Long: `Waits until all of the jobs have finished. Prints nothing, except why it cannot wait. The
+exit code is 0 if all succeeded, 1 if one failed or was canceled, and 3 if a change is
+not yet in force on all nodes, or a removed person had access left when the job finished.`,
+		Example: "  gnt-job wait 17\n  gnt-job wait --timeout 5m 17 18",
+		Args:    core.AtLeastOne,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ids, err := parseJobIDs(args)
+			if err != nil {
+				return err
+			}
+			ctx := cmd.Context()
+			if timeout < 0 {
+				return core.UsageErrorf("--timeout %s: want a time of 0 or more, such as 30s or 5m", timeout)
+			}
+			if timeout > 0 {
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, timeout)
+				defer cancel()
+			}
+			err = forEachJob(a, ids, func(id int64) error { return waitSilently(ctx, a, id) })
+			if errors.Is(err, context.DeadlineExceeded) {
+				return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Not all jobs have finished within %s", timeout)}
+			}
+			return err
+		},
+	}
+	cmd.Flags().Var(flagvalue.Duration{To: &timeout}, "timeout", "wait no longer than this, such as 30s or 5m; 0: without limit")
+	return cmd
+}
+
+// waitSilently waits until a job has finished. It does not report whether the job failed.
+func waitSilently(ctx context.Context, a *core.App, id int64) error {
+	silent := jobrun.Follower{Line: func(wire.LogEntry) {}, Progress: func(wire.Progress) {}}
+	state, err := awaitKnown(ctx, a, id, silent)
+	switch {
+	case err != nil:
+		return err
+	case state.Status != "success":
+		return &core.ExitError{Code: core.ExitFailed, Text: ""}
+	}
+	return jobrun.ReportPending(a, state)
+}

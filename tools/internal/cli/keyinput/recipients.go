@@ -1,0 +1,110 @@
+package keyinput
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/recipients"
+	"rolekey/tools/internal/cli/core"
+)
+
+// RecipientKeys are the public keys that a file is encrypted to.
+type RecipientKeys []recipients.Recipient
+
+// ReadRecipientKeys returns the keys that the values of an option give, each once. A value is a
+// key, or a file of such keys.
+func ReadRecipientKeys(option string, values []string, stdin io.Reader, now time.Time) (RecipientKeys, error) {
+	var all RecipientKeys
+	for _, given := range values {
+		keys, err := readRecipientValue(option, given, stdin, now)
+		if err != nil {
+			return nil, err
+		}
+		for _, key := range keys {
+			if !slices.Contains(all.ListTexts(), key.Text) {
+				all = append(all, key)
+			}
+		}
+		if len(all) > recipients.MaxKeys {
+			return nil, core.UsageErrorf("--%s: more than %d keys are given", option, recipients.MaxKeys)
+		}
+	}
+	return all, nil
+}
+
+// ReadOneRecipient returns the only key that a value gives, in one line.
+func ReadOneRecipient(a *core.App, option, given string) (string, error) {
+	keys, err := readRecipientValue(option, given, a.OpenInput(), a.Now())
+	if err != nil {
+		return "", err
+	}
+	if len(keys) > 1 {
+		return "", core.UsageErrorf("--%s: several keys are given, and a person has one: %s", option, strings.Join(keys.ListNames(), ", "))
+	}
+	return keys[0].Text, nil
+}
+
+func readRecipientValue(option, given string, stdin io.Reader, now time.Time) (keys RecipientKeys, err error) {
+	in, err := pubkeys.Load(given, stdin, recipients.MaxText)
+	if err == nil {
+		keys, err = recipients.AcceptAll(in.Data, now)
+	}
+	if err == nil {
+		return keys, nil
+	}
+	if failed := (*os.PathError)(nil); errors.As(err, &failed) {
+		err = failed.Err // the message names the file already
+	}
+	if at := (*pubkeys.LineError)(nil); errors.As(err, &at) && in.Path == "" && !strings.Contains(given, "\n") {
+		err = at.Err
+	}
+	return nil, core.UsageErrorf("%s: %v", strings.TrimSpace("--"+option+" "+in.Path), err)
+}
+
+// NamesStdin reports whether a value stands for standard input.
+func NamesStdin(given string) bool {
+	path, _ := pubkeys.FindFile(given)
+	return path == "-"
+}
+
+// ListTexts returns the keys as the daemons take them.
+func (keys RecipientKeys) ListTexts() []string {
+	texts := []string{}
+	for _, key := range keys {
+		texts = append(texts, key.Text)
+	}
+	return texts
+}
+
+// ListNames returns the keys as people know them.
+func (keys RecipientKeys) ListNames() []string {
+	names := []string{}
+	for _, key := range keys {
+		names = append(names, fmt.Sprintf("%s key %s", key.Kind, key))
+	}
+	return names
+}
+
+// NoteRecoveryReaders says who can open the file with a recovery key, and how if age -d cannot.
+func NoteRecoveryReaders(a *core.App, keys RecipientKeys, path string) {
+	pgp := 0
+	for i, name := range keys.ListNames() {
+		a.PrintWarning("The recovery key is encrypted to the %s", name)
+		if keys[i].Kind == recipients.OpenPGP {
+			pgp++
+		}
+	}
+	switch pgp {
+	case 0:
+	case len(keys):
+		a.PrintWarning("The file is an OpenPGP message: gpg -d opens it.")
+	default:
+		a.PrintWarning("With an OpenPGP key, this prints the identity that opens it: gnt-cluster backup --sealed-key %s | gpg -d", core.QuoteWord(path))
+	}
+}

@@ -1,0 +1,2 @@
+// Package keys implements the commands that renew, lock and unlock the cluster's keys.
+package keys

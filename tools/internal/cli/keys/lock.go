@@ -1,0 +1,192 @@
+package keys
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/recipients"
+	"rolekey/internal/remaining"
+	"rolekey/internal/settings"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/internal/keyboard"
+)
+
+// LockFlags are the flags of gnt-cluster modify that lock the candidates' disks.
+type LockFlags struct {
+	On              *bool
+	identity, proof string
+}
+
+// AddFlags adds the flags to a command.
+func (f *LockFlags) AddFlags(cmd *cobra.Command) {
+	s := cmd.Flags()
+	s.Var(flagvalue.Switch{To: &f.On}, settings.Autolock.Flag, settings.Autolock.Help)
+	s.StringVar(&f.identity, "identity", "", "with --autolock=yes: your age identity or ssh private key, to prove that you can unlock (-: standard input)")
+	s.StringVar(&f.proof, "proof", "", "with --autolock=yes: the code that you decrypted (-: standard input)")
+}
+
+// CheckFlags refuses flags that do not belong together. others says whether the command changes
+// something else, too.
+func (f *LockFlags) CheckFlags(others bool) error {
+	switch {
+	case f.On == nil && (f.identity != "" || f.proof != ""):
+		return core.UsageErrorf("--identity and --proof go with --autolock=yes")
+	case f.On != nil && others:
+		return core.UsageErrorf("--autolock changes who can start the cluster: give it alone")
+	case f.identity != "" && f.proof != "":
+		return core.UsageErrorf("Give either --identity or --proof")
+	}
+	return nil
+}
+
+// lockChanged is the JSON of a change of the locks.
+type lockChanged struct {
+	jobrun.ClusterChanged
+	NotLocked []cluster.Name `json:"not_locked"` // nodes whose disks do not follow yet
+	Remaining remaining.List `json:"remaining"`
+	Waiting   []string       `json:"waiting,omitempty"` // rotations of authorities that are not finished
+}
+
+// ChangeLock has the candidates lock or unlock their disks.
+func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFlags) error {
+	body := wire.LockSet{On: f.On}
+	if *f.On && (!s.DryRun || f.identity != "" || f.proof != "") { // a dry run asks for no proof, but checks a given one
+		var i wire.Info
+		if err := a.Client.Get(ctx, "/2/info", &i); err != nil {
+			return err
+		}
+		if !i.Rolekey.Autolock {
+			code, err := provenBy(ctx, a, f)
+			if err != nil {
+				return err
+			}
+			body.Proof = code
+		}
+	}
+	return putLock(ctx, a, s, body)
+}
+
+// putLock submits the job, and lists the nodes whose disks do not follow yet.
+func putLock(ctx context.Context, a *core.App, s jobrun.Submission, body wire.LockSet) error {
+	id, state, ok, err := jobrun.RunJob(ctx, a, s, http.MethodPut, "/2/lock", body)
+	if !ok {
+		return err
+	}
+	out := lockChanged{jobrun.ClusterChanged{Job: id, Unreachable: state.Unreachable, Incomplete: state.ListIncomplete()}, jobrun.ListNotLocked(state), state.Remaining, state.ListWaiting()}
+	if a.AsJSON {
+		if err := a.PrintJSON(out); err != nil {
+			return err
+		}
+	}
+	return jobrun.ReportPending(a, state)
+}
+
+// provenBy returns a code that only somebody who can unlock candidates can read.
+func provenBy(ctx context.Context, a *core.App, f LockFlags) (string, error) {
+	switch f.proof {
+	case "":
+	case "-":
+		return readCode(a.OpenInput())
+	default:
+		return f.proof, nil
+	}
+	messages, err := lockMessages(ctx, a)
+	if err != nil {
+		return "", err
+	}
+	if f.identity != "" {
+		return decryptOne(a, messages, f.identity)
+	}
+	return askCode(a, messages)
+}
+
+// lockMessages returns the messages that can be decrypted, and names the people who could
+// decrypt none.
+func lockMessages(ctx context.Context, a *core.App) (list []wire.LockMessage, err error) {
+	var p wire.LockProof
+	if err := a.Client.Call(ctx, http.MethodPost, "/2/lock/proof", nil, &p); err != nil {
+		return nil, err
+	}
+	for _, m := range p.Messages {
+		if m.Sealed == "" {
+			a.PrintWarning("The recipient key of %s cannot be used: %s", ownerOf(m), m.Problem)
+			continue
+		}
+		list = append(list, m)
+	}
+	if len(list) == 0 {
+		return nil, cluster.Errorf(cluster.CodeConflict, "Nobody has a recipient key that can be used, so nobody could unlock the master candidates").
+			WithHint("gnt-cluster admin modify NAME --recipient KEY, or gnt-cluster unlock-key new")
+	}
+	return list, nil
+}
+
+func ownerOf(m wire.LockMessage) string {
+	if m.Shared {
+		return "the cluster (gnt-cluster unlock-key)"
+	}
+	return m.Name
+}
+
+// decryptOne decrypts the message that is for an identity.
+func decryptOne(a *core.App, messages []wire.LockMessage, file string) (string, error) {
+	key, err := keyinput.ReadIdentity(a, file)
+	if err != nil {
+		return "", err
+	}
+	defer key.ClearKeys()
+	var sealed, owners []string
+	for _, m := range messages {
+		sealed, owners = append(sealed, m.Sealed), append(owners, fmt.Sprintf("%s (%s)", ownerOf(m), m.Key))
+	}
+	code, err := key.DecryptFile(sealed)
+	switch {
+	case errors.Is(err, recipients.ErrOtherIdentity):
+		return "", cluster.Errorf(cluster.CodeConflict, "%s is not the private key of any recipient key: %s", file, strings.Join(owners, ", ")).
+			WithHint("give the identity of one of them; for an OpenPGP key, run the command without --identity")
+	case err != nil:
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
+	return strings.TrimSpace(string(code.Reveal())), nil
+}
+
+// askCode prints the messages for other programs, and asks for the code on a terminal.
+func askCode(a *core.App, messages []wire.LockMessage) (string, error) {
+	for _, m := range messages {
+		a.PrintWarning("For %s, %s:", ownerOf(m), m.Key)
+		if _, err := io.WriteString(a.Out, strings.TrimSpace(m.Sealed)+"\n"); err != nil {
+			return "", fmt.Errorf("print message: %w", err)
+		}
+	}
+	in, ok := a.OpenInput().(*keyboard.Reader)
+	if !ok {
+		return "", &core.ExitError{Code: core.ExitDeclined, Text: "Nothing was changed. Prove first that you can unlock the master candidates: decrypt a message (gpg -d, or age -d -i KEY),\n" +
+			"and within 15 minutes run: gnt-cluster modify --autolock=yes --proof CODE"}
+	}
+	a.PrintWarning("Prove that you can unlock the master candidates: decrypt a message on your workstation (gpg -d, or age -d -i KEY).")
+	fmt.Fprint(a.Err, "Code: ")
+	return readCode(in)
+}
+
+func readCode(in io.Reader) (string, error) {
+	line, err := bufio.NewReader(io.LimitReader(in, 1<<10)).ReadString('\n')
+	if line = strings.TrimSpace(line); line == "" {
+		return "", &core.ExitError{Code: core.ExitDeclined, Text: "No code was given; nothing was changed."}
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		return "", fmt.Errorf("read code: %w", err)
+	}
+	return line, nil
+}

@@ -1,0 +1,101 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"filippo.io/age"
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// NewUnlockKeyCommand returns the command unlock-key.
+func NewUnlockKeyCommand(a *core.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "unlock-key",
+		Short:   "Manage the emergency key that unlocks all master candidates",
+		Example: "  gnt-cluster unlock-key new --help",
+		Args:    core.ExactArgs(0),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(&cobra.Command{
+		Use:   "new",
+		Short: "Make a new unlock key, and print it once",
+		Long: `Makes an age identity that unlocks every master candidate, like the key of an
+administrator, and prints it once to standard output. The cluster stores only its public
+half. Print the key on paper, or encrypt it, and keep it in a safe outside the cluster.
+
+The key replaces the previous one. Then master candidates that lock their data encrypt it
+with new keys, which the old unlock key does not open. If the key cannot be written,
+nothing is changed.
+
+Run the command on the master, as root. To use the key, give it to gnt-cluster unlock with
+--identity.`,
+		Example: `  gnt-cluster unlock-key new | lpr
+  gnt-cluster unlock-key new | age -p >unlock-key.age`,
+		Args: core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return newUnlockKey(cmd.Context(), a) },
+	})
+	return cmd
+}
+
+func newUnlockKey(ctx context.Context, a *core.App) error {
+	var info wire.Info
+	var usable wire.LockProof
+	err := a.Client.Get(ctx, "/2/info", &info)
+	if err == nil { // refused where the key could not be replaced
+		err = a.Client.Call(ctx, "POST", "/2/lock/proof", nil, &usable)
+	}
+	if err != nil {
+		return err
+	}
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		return fmt.Errorf("make unlock key: %w", err)
+	}
+	text := fmt.Sprintf("# Unlocks the master candidates of %s. Made: %s\n# public key: %s\n%s\n", info.Name, a.Now().UTC().Format(time.RFC3339), key.Recipient(), key)
+	if err := printWhole(a, text); err != nil {
+		return fmt.Errorf("the unlock key cannot be written, and nothing was changed: %w", err)
+	}
+	a.PrintWarning("This key is shown only once. Keep it in a safe outside the cluster, on paper or encrypted.")
+	err = putLock(ctx, a, jobrun.Submission{}, wire.LockSet{Shared: key.Recipient().String()})
+	if pending := (*core.ExitError)(nil); err != nil && (!errors.As(err, &pending) || pending.Code != core.ExitPending) {
+		warnIfUnused(a, err)
+	}
+	return err
+}
+
+// warnIfUnused says what to do with the printed key after an error. Only a change that was
+// refused certainly did not happen: the job may go on without this command, and may fail after
+// its commit. Then the printed key may be the only one that unlocks the cluster.
+func warnIfUnused(a *core.App, err error) {
+	if errors.As(err, new(*core.PrereqError)) || errors.As(err, new(core.HooksError)) {
+		a.PrintWarning("The printed key is not in use: destroy it.")
+		return
+	}
+	a.PrintWarning("The printed key may be in use. Keep it, and the key before it, until this command has succeeded: run it again.")
+}
+
+// printWhole prints a text that exists nowhere else. It fails if a file does not hold it.
+func printWhole(a *core.App, text string) error {
+	if _, err := io.Copy(a.Out, strings.NewReader(text)); err != nil {
+		return err
+	}
+	f, ok := safetext.Raw(a.Out).(*os.File)
+	if !ok {
+		return nil
+	}
+	if i, err := f.Stat(); err != nil || !i.Mode().IsRegular() {
+		return err
+	}
+	return f.Sync()
+}

@@ -1,0 +1,252 @@
+package keys
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/remaining"
+	"rolekey/internal/settings"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// renewFlags are the flags of gnt-cluster renew-crypto.
+type renewFlags struct {
+	wire.Renew
+	jobrun.Submission
+	all, force, verbose   bool
+	kind                  string
+	bits                  int
+	certFile, keyFile     string
+	status, abort, resume bool
+}
+
+// NewRenewCommand returns the command renew-crypto.
+func NewRenewCommand(a *core.App) *cobra.Command {
+	var f renewFlags
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "renew-crypto",
+		Short: "Replace keys and certificates while the cluster works",
+		Long: `Replaces keys and certificates without an interruption. All nodes first accept the new
+ones beside the old, then use the new ones, and then accept only these. Nodes that do
+not answer delay nothing: they follow when they return. Exit code 3 means that such a
+node, or a master candidate that is locked, keeps its old keys until then.
+
+An authority for services is replaced in three phases, and each waits for the services.
+Exit code 3 also means that such a rotation still waits. It continues by itself, or
+with --step if the authority is renewed manually. --now cuts off the services that do
+not follow, and names them first.
+
+If the master dies, the next one continues the job. --status shows the newest renewal,
+and --resume waits for it. --abort returns to the old keys and certificates; those that
+are replaced already stay new.`,
+		Example: `  gnt-cluster renew-crypto --new-ssh-keys --ssh-key-type=ed25519
+  gnt-cluster renew-crypto --new-node-certificates --node node3.example.org
+  gnt-cluster renew-crypto --rapi-certificate /root/rapi.pem
+  gnt-cluster renew-crypto --new-service-authorities --step
+  gnt-cluster renew-crypto --all --dry-run
+  gnt-cluster renew-crypto --status`,
+		Args: core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return renewCrypto(a, cmd, &f) },
+	})
+	f.addRenewFlags(cmd)
+	return cmd
+}
+
+func (f *renewFlags) addRenewFlags(cmd *cobra.Command) {
+	s := cmd.Flags()
+	s.BoolVar(&f.ClusterCertificate, "new-cluster-certificate", false, "a new certificate authority, and new certificates for all nodes")
+	s.BoolVar(&f.NodeCertificates, "new-node-certificates", false, "new certificates for the nodes, with new keys")
+	s.BoolVar(&f.SSHKeys, "new-ssh-keys", false, "new SSH keys for the master candidates")
+	s.Var(flagvalue.Word{To: &f.kind, Words: flagvalue.JoinWords(settings.SSHKeyType)}, "ssh-key-type", "with --new-ssh-keys: type of the keys")
+	s.IntVar(&f.bits, "ssh-key-bits", 0, "with --new-ssh-keys: bits of the keys")
+	s.BoolVar(&f.RAPICertificate, "new-rapi-certificate", false, "new certificates for the remote API, issued by the cluster")
+	s.StringVar(&f.certFile, "rapi-certificate", "", "install your own certificate for the remote API: a PEM file with its chain and key")
+	s.StringVar(&f.keyFile, "rapi-key", "", "the key of that certificate, if it is in a separate file")
+	s.BoolVar(&f.GossipKey, "new-gossip-key", false, "a new key that encrypts gossip")
+	s.BoolVar(&f.SigningKeys, "new-signing-keys", false, "new keys with which the voters sign candidate maps")
+	s.BoolVar(&f.Authorities, "new-service-authorities", false, "new roots of the authorities for services, and new certificates for all services")
+	s.BoolVar(&f.all, "all", false, "replace all keys and certificates")
+	s.StringVar(&f.Node, "node", "", "only for this node")
+	s.BoolVar(&f.Step, "step", false, "with --new-service-authorities: advance waiting rotations to their next phase")
+	s.BoolVar(&f.Now, "now", false, "with --new-service-authorities or --all: wait for no service")
+	s.StringVar(&f.Authority, "authority", "", "with --new-service-authorities: only this authority")
+	s.BoolVarP(&f.force, "force", "f", false, "do not ask")
+	s.BoolVarP(&f.verbose, "verbose", "v", false, "say what will be replaced")
+	s.BoolVar(&f.status, "status", false, "show the newest renewal")
+	s.BoolVar(&f.abort, "abort", false, "return the running renewal to the old keys")
+	s.BoolVar(&f.resume, "resume", false, "wait for the running renewal")
+	f.AddFlags(cmd)
+}
+
+func renewCrypto(a *core.App, cmd *cobra.Command, f *renewFlags) error {
+	if err := f.checkFlags(cmd); err != nil {
+		return err
+	}
+	switch {
+	case f.status:
+		return showRenewalStatus(cmd.Context(), a)
+	case f.abort:
+		return abortRenewal(cmd.Context(), a)
+	case f.resume:
+		return resumeRenewal(cmd.Context(), a)
+	}
+	own, err := ownRAPICertificate(a, f)
+	if err != nil {
+		return err
+	}
+	if err := confirmRenewal(a, f); err != nil {
+		return err
+	}
+	return renewNow(cmd.Context(), a, f, own)
+}
+
+// CheckFlags refuses invalid combinations of flags, and sets flags that others imply.
+func (f *renewFlags) checkFlags(cmd *cobra.Command) error {
+	modes := 0
+	for _, mode := range []bool{f.status, f.abort, f.resume} {
+		if mode {
+			modes++
+		}
+	}
+	given := cmd.Flags().Changed
+	switch asked := f.Any() || f.all || f.certFile != ""; {
+	case modes > 1 || modes == 1 && (asked || f.Step || f.Now || f.Authority != ""):
+		return core.UsageErrorf("--status, --abort and --resume are for an existing renewal: give only one of them, and no other option")
+	case modes == 1:
+		return nil
+	case f.RAPICertificate && f.certFile != "":
+		return core.UsageErrorf("Only one of the --new-rapi-certificate and --rapi-certificate options can be specified at the same time.")
+	case f.keyFile != "" && f.certFile == "":
+		return core.UsageErrorf("--rapi-key works only with --rapi-certificate")
+	case f.all && f.Node != "":
+		return core.UsageErrorf("--all is for the whole cluster; with --node, say what to renew")
+	case f.certFile != "" && f.Node != "":
+		return core.UsageErrorf("--rapi-certificate is for all nodes")
+	case (f.Step || f.Authority != "") && (!f.Authorities || f.all):
+		return core.UsageErrorf("--step and --authority work only with --new-service-authorities")
+	case f.Now && !f.Authorities && !f.all:
+		return core.UsageErrorf("--now works only with --new-service-authorities or --all")
+	case !asked:
+		return core.UsageErrorf("Please say what to renew, or give --all; see '%s --help'", cmd.CommandPath())
+	}
+	if f.all {
+		f.Renew = wire.Renew{ClusterCertificate: true, SigningKeys: true, GossipKey: true, SSHKeys: true, RAPICertificate: f.certFile == "", Authorities: true, Now: f.Now}
+	}
+	if !f.SSHKeys && (given("ssh-key-type") || given("ssh-key-bits")) {
+		return core.UsageErrorf("--ssh-key-type and --ssh-key-bits work only with --new-ssh-keys")
+	}
+	if given("ssh-key-bits") {
+		f.SSHKeyBits = &f.bits
+	}
+	if given("ssh-key-type") {
+		f.SSHKeyType = &f.kind
+		_, err := flagvalue.ParseKeySpec(f.kind, f.bits)
+		return err
+	}
+	return nil
+}
+
+// confirmRenewal asks for confirmation if clients of the remote API must be changed,
+// because they identify the cluster by the certificate that is replaced. The cluster
+// itself keeps running.
+func confirmRenewal(a *core.App, f *renewFlags) error {
+	if f.force || f.DryRun {
+		return nil
+	}
+	switch {
+	case f.ClusterCertificate:
+		return a.RequireConfirmation("Clients of the remote API that verify it by the cluster's CA certificate will need the new one.\nThe cluster itself is not interrupted. Continue?")
+	case f.RAPICertificate:
+		return a.RequireConfirmation("Clients of the remote API that know its certificate will need the new one. A certificate of your\nown is replaced, too. The cluster itself is not interrupted. Continue?")
+	}
+	return nil
+}
+
+// RenewReport is the JSON of gnt-cluster renew-crypto.
+type RenewReport struct {
+	Job         *int64             `json:"job"` // null: no job was necessary
+	Own         bool               `json:"rapi_certificate_installed"`
+	Unreachable []wire.Unreachable `json:"unreachable"`
+	Incomplete  []string           `json:"incomplete,omitempty"` // other nodes that keep old keys, and who may know new ones
+	Waiting     []string           `json:"waiting,omitempty"`    // rotations of authorities that are not finished
+	Remaining   remaining.List     `json:"remaining"`
+}
+
+func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICertificate) error {
+	a.PrintNote(`Updating certificates now. Running "gnt-cluster verify"  is recommended after this operation.`)
+	if f.verbose {
+		for _, part := range f.listParts() {
+			a.PrintNote("To be replaced: %s", part)
+		}
+	}
+	out := RenewReport{Own: own != nil && !f.DryRun, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{}}
+	var ended jobrun.State
+	switch {
+	case own != nil && f.DryRun:
+		if err := checkOwnCertificate(ctx, a, own); err != nil {
+			return err
+		}
+		a.PrintResult("Dry run: would install the certificate of %s for the remote API", f.certFile)
+	case own != nil:
+		if err := a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate", own, nil); err != nil {
+			return err
+		}
+		a.PrintResult("The certificate of %s is installed for the remote API, on all master candidates.", f.certFile)
+	}
+	if f.Any() {
+		id, state, ok, err := jobrun.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew)
+		if !ok {
+			return err
+		}
+		out.Job, out.Unreachable, out.Incomplete, out.Remaining, ended = &id, state.Unreachable, state.ListIncomplete(), state.Remaining, state
+		out.Waiting = state.ListWaiting()
+	}
+	if a.AsJSON {
+		if err := a.PrintJSON(out); err != nil {
+			return err
+		}
+	}
+	err := jobrun.ReportPending(a, ended)
+	if err == nil && !f.DryRun && !f.Step {
+		a.PrintNote("All requested certificates and keys have been replaced.")
+	}
+	return err
+}
+
+// checkOwnCertificate asks the master whether it would install a certificate. Below
+// state.LevelVerbatim the master may be of a release that would install it in a dry run, too.
+func checkOwnCertificate(ctx context.Context, a *core.App, own *wire.RAPICertificate) error {
+	level, err := a.FetchFeatureLevel(ctx)
+	if err != nil || level < state.LevelVerbatim {
+		return err
+	}
+	return a.Client.Call(ctx, http.MethodPut, "/2/rapi-certificate?dry-run=1", own, nil)
+}
+
+// listParts returns the names of what will be replaced.
+func (f *renewFlags) listParts() []string {
+	var out []string
+	for _, p := range []struct {
+		asked bool
+		what  string
+	}{
+		{f.ClusterCertificate, "the cluster's CA, and all certificates by it"},
+		{f.NodeCertificates && !f.ClusterCertificate, "certificates of nodes"},
+		{f.SigningKeys, "signing keys"},
+		{f.GossipKey, "the gossip key"},
+		{f.SSHKeys, "SSH keys"},
+		{f.Authorities, "the authorities for services, and all certificates by them"},
+		{f.RAPICertificate, "certificates of the remote API"},
+	} {
+		if p.asked {
+			out = append(out, p.what)
+		}
+	}
+	return out
+}

@@ -1,0 +1,71 @@
+package keys
+
+import (
+	"bytes"
+	"encoding/pem"
+	"fmt"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/usertext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/pki"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+)
+
+// ownRAPICertificate reads and checks the administrator's own certificate, or returns nil
+// if none is given. If it fails, nothing has been changed.
+func ownRAPICertificate(a *core.App, f *renewFlags) (*wire.RAPICertificate, error) {
+	if f.certFile == "" {
+		return nil, nil
+	}
+	chain, key, err := readPEM(f.certFile)
+	if err != nil {
+		return nil, err
+	}
+	if f.keyFile != "" {
+		_, own, err := readPEM(f.keyFile)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(key) > 0:
+			return nil, core.UsageErrorf("%s already contains a key, so leave out --rapi-key", f.certFile)
+		}
+		key = own
+	}
+	switch {
+	case len(chain) == 0:
+		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: it contains none in PEM format", f.certFile)
+	case len(key) == 0:
+		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: its private key is missing; add it to the file, or give its file with --rapi-key", f.certFile)
+	}
+	if _, err := pki.WebPair(chain, cluster.NewSecret(key), a.Now()); err != nil {
+		return nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", f.certFile, err)
+	}
+	return &wire.RAPICertificate{Certificate: chain, Key: key}, nil
+}
+
+// readPEM separates the blocks of a file into certificates and a key.
+func readPEM(path string) (chain, key []byte, err error) {
+	text, err := usertext.ReadPEM(path, nil, apiclient.MaxPEM)
+	if err != nil {
+		return nil, nil, core.UsageErrorf("Unable to load X509 certificate from %s: %v", path, err)
+	}
+	var certs, keys bytes.Buffer
+	for {
+		var block *pem.Block
+		if block, text = pem.Decode(text); block == nil {
+			return certs.Bytes(), keys.Bytes(), nil
+		}
+		into := &certs
+		if strings.HasSuffix(block.Type, "PRIVATE KEY") {
+			into = &keys
+		} else if block.Type != "CERTIFICATE" {
+			continue // such as the parameters of a curve
+		}
+		if err := pem.Encode(into, block); err != nil {
+			return nil, nil, fmt.Errorf("read %s: %w", path, err)
+		}
+	}
+}

@@ -1,0 +1,119 @@
+package keys
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/cli/jobs"
+	"rolekey/tools/internal/output"
+)
+
+var errNoRenewal = &core.ExitError{Code: core.ExitFailed, Text: "There is no renewal: none was started, or its job is deleted"}
+
+// fetchNewestRenewal returns the newest job that renews keys.
+func fetchNewestRenewal(ctx context.Context, a *core.App) (wire.Job, error) {
+	var job wire.Job
+	var heads []wire.JobHead
+	if err := a.Client.Get(ctx, "/2/jobs?bulk=1", &heads); err != nil {
+		return job, err
+	}
+	for _, h := range slices.Backward(heads) {
+		for _, raw := range h.Ops {
+			if opcode.ID(raw) == opcode.ClusterRenewCrypto {
+				return job, a.Client.Get(ctx, fmt.Sprintf("/2/jobs/%d", h.ID), &job)
+			}
+		}
+	}
+	return job, errNoRenewal
+}
+
+func showRenewalStatus(ctx context.Context, a *core.App) error {
+	j, err := fetchNewestRenewal(ctx, a)
+	if err != nil {
+		return err
+	}
+	var left wire.Renewals
+	if err := a.Client.Get(ctx, "/2/renew-crypto", &left); err != nil {
+		return err
+	}
+	r := jobs.BuildReport(j)
+	if a.AsJSON {
+		return a.PrintJSON(struct {
+			jobs.Report
+			wire.Renewals
+		}{r, left})
+	}
+	output.WriteItems(a.Out, append(r.ListItems(), listLaggingNodes(left)...))
+	return nil
+}
+
+// listLaggingNodes lists the nodes that a renewal has not reached.
+func listLaggingNodes(left wire.Renewals) []output.Item {
+	var nodes []string
+	for _, n := range left.Behind {
+		what := []string{}
+		if n.Certificates != nil {
+			what = append(what, "certificates")
+		}
+		if n.Signing {
+			what = append(what, "signing key")
+		}
+		nodes = append(nodes, n.Node+": "+strings.Join(what, ", "))
+	}
+	if len(nodes) == 0 {
+		return []output.Item{{Key: "Nodes still to be renewed", Value: "none"}}
+	}
+	return []output.Item{{Key: "Nodes still to be renewed", Value: nodes}}
+}
+
+// fetchRunningRenewal returns the newest renewal, which must still be running.
+func fetchRunningRenewal(ctx context.Context, a *core.App) (wire.Job, error) {
+	j, err := fetchNewestRenewal(ctx, a)
+	if state := (jobrun.State{Status: j.Status}); err == nil && state.IsFinished() {
+		err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("No renewal is running: the newest, job %d, has finished: %s", j.ID, j.Status)}
+	}
+	return j, err
+}
+
+// abortRenewal cancels the renewal, and waits until it has restored the old keys.
+func abortRenewal(ctx context.Context, a *core.App) error {
+	j, err := fetchRunningRenewal(ctx, a)
+	if err != nil {
+		return err
+	}
+	if j.Status != "canceling" {
+		if err := jobs.CancelJob(ctx, a, j.ID); err != nil {
+			return err
+		}
+	}
+	state, err := jobrun.AwaitJob(ctx, a, j.ID, jobrun.NewOwnFollower(a, j.ID))
+	switch {
+	case err != nil:
+		return err
+	case state.Status == "canceled":
+		return nil
+	case state.Status == "success":
+		a.PrintWarning("Job %d was too far to return to the old keys, and has finished.", j.ID)
+		return &core.ExitError{Code: core.ExitFailed, Text: ""}
+	}
+	return state.DecodeError(j.ID)
+}
+
+// resumeRenewal waits for the renewal, and returns its exit code.
+func resumeRenewal(ctx context.Context, a *core.App) error {
+	j, err := fetchNewestRenewal(ctx, a)
+	if err != nil {
+		return err
+	}
+	state, err := jobrun.AwaitJob(ctx, a, j.ID, jobrun.NewOwnFollower(a, j.ID))
+	if err != nil {
+		return err
+	}
+	return jobrun.ReportEnd(a, j.ID, state)
+}

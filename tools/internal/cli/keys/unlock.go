@@ -1,0 +1,160 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/usertext"
+	"rolekey/rpc"
+	"rolekey/seal"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/complete"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/keyboard"
+)
+
+// NewUnlockCommand returns the command unlock.
+func NewUnlockCommand(a *core.App) *cobra.Command {
+	var sealed string
+	var enroll bool
+	var u unlocker
+	cmd := &cobra.Command{
+		Use:   "unlock {NODE... [--identity FILE] [--as NAME] | --sealed NAME | - | --enroll-tpm [NODE...]}",
+		Short: "Unlock master candidates after a reboot",
+		Long: `Unlocks the master candidates NODE, one after another. Run it on your workstation: it
+needs no daemon, but ssh, and root's access to the nodes. It fetches each node's lock
+key, which is encrypted to the cluster's administrators, decrypts it here with your
+private key, and sends it back. --identity is your age identity or ssh private key.
+Without it, gpg decrypts.
+
+The next two forms run on the locked node itself, as root. --sealed prints the
+encrypted lock key, and - reads the decrypted one from standard input. So any program
+can decrypt it.
+
+--enroll-tpm makes candidates unlock themselves with their TPM: the nodes NODE through
+ssh, or this node. They must be unlocked. Each one seals its lock key, decrypts it on
+trial, and does the same with every later key. To end that, remove the file
+/etc/credstore.encrypted/rolekey-lock on the node.
+
+Exit codes: 0 all nodes are unlocked, or enrolled; 1 at least one is not.`,
+		Example: `  gnt-cluster unlock node1.example.com node2.example.com --identity ~/.ssh/id_ed25519
+  ssh root@node1 gnt-cluster unlock --sealed alice | gpg -d | ssh root@node1 gnt-cluster unlock -
+  gnt-cluster unlock --enroll-tpm node1.example.com node2.example.com`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			alone := u == unlocker{}
+			switch {
+			case enroll && (!alone || cmd.Flags().Changed("sealed") || slices.Contains(args, "-")):
+				return core.ExplainMisuse(cmd, args, "--enroll-tpm takes only the names of nodes. Unlock them first, with a command of its own")
+			case enroll && len(args) == 0:
+				return enrollTPM(cmd.Context(), a)
+			case enroll:
+				return enrollNodes(cmd.Context(), a, args)
+			case cmd.Flags().Changed("sealed") && alone && len(args) == 0:
+				return printSealed(cmd.Context(), a, sealed)
+			case sealed == "" && alone && len(args) == 1 && args[0] == "-":
+				return takeLockKey(cmd.Context(), a)
+			case sealed != "" || len(args) == 0 || args[0] == "-":
+				return core.ExplainMisuse(cmd, args, "Want either the names of nodes, or --sealed NAME alone, or - alone")
+			}
+			return unlockNodes(cmd.Context(), a, args, u)
+		},
+		ValidArgsFunction: complete.FromCluster(a, complete.FetchNodeNames),
+	}
+	f := cmd.Flags()
+	f.StringVar(&u.identity, "identity", "", "your age identity or ssh private key (-: standard input; default: gpg decrypts)")
+	f.StringVar(&u.as, "as", "", "your name among the administrators (default: try the keys of all)")
+	f.StringVar(&sealed, "sealed", "", "on the locked node: print its lock key, encrypted to this administrator ('*': to each)")
+	f.BoolVar(&enroll, "enroll-tpm", false, "make these nodes, or this one, unlock themselves with their TPM")
+	return cmd
+}
+
+// printSealed prints the encrypted lock key of this node.
+func printSealed(ctx context.Context, a *core.App, name string) error {
+	var reply rpc.SealedLockKeys
+	if err := askUnlock(ctx, a, http.MethodGet, rpc.LocalUnlock+"?"+url.Values{"name": {name}}.Encode(), nil, &reply); err != nil {
+		return err
+	}
+	for _, text := range reply.Copies {
+		if _, err := a.Out.Write(text); err != nil {
+			return fmt.Errorf("print lock key: %w", err)
+		}
+	}
+	return nil
+}
+
+// MaxLockKey is more than the text of a lock key, also as people paste it.
+const MaxLockKey = 4 << 10
+
+// takeLockKey unlocks this node with the key on standard input.
+func takeLockKey(ctx context.Context, a *core.App) error {
+	key, err := readLockKey(a)
+	if err != nil {
+		return err
+	}
+	defer clear(key)
+	var reply rpc.UnlockReply
+	if err := askUnlock(ctx, a, http.MethodPost, rpc.LocalUnlock, rpc.UnlockRequest{Key: key}, &reply); err != nil {
+		return err
+	}
+	if reply.Unlocked {
+		a.PrintData("unlocked")
+	} else {
+		a.PrintData("not locked; the key fits")
+	}
+	return nil
+}
+
+func readLockKey(a *core.App) ([]byte, error) {
+	if in, ok := a.OpenInput().(*keyboard.Reader); ok {
+		return promptLockKey(func(text string) ([]byte, error) { return a.ReadHidden(in, text) })
+	}
+	key, err := usertext.ReadBytes("-", a.OpenInput(), MaxLockKey)
+	if err != nil {
+		return nil, fmt.Errorf("read lock key: %w", err)
+	}
+	if len(key) == 0 {
+		return nil, &core.ExitError{Code: core.ExitFailed, Text: "Standard input holds no lock key: the program that decrypts it has failed."}
+	}
+	return key, nil
+}
+
+// promptLockKey asks for more lines while the key is too short. An empty line ends it.
+func promptLockKey(prompt func(text string) ([]byte, error)) ([]byte, error) {
+	key := make([]byte, 0, MaxLockKey)
+	for text := "Lock key of this node: "; ; text = "The rest of the key: " {
+		line, err := prompt(text)
+		if err != nil {
+			clear(key)
+			return nil, err
+		}
+		key = append(append(key, line...), '\n')
+		clear(line)
+		if _, err := seal.ParseLockKey(key, seal.Context{}); len(line) == 0 || !errors.Is(err, seal.ErrLockShort) {
+			return key, nil
+		}
+	}
+}
+
+// askUnlock makes a call to masterd. After a reboot masterd needs a moment to learn from
+// noded which node this is.
+func askUnlock(ctx context.Context, a *core.App, verb, path string, req, reply any) error {
+	masterd := a.Client.NewMasterdClient()
+	defer masterd.Close()
+	return apiclient.Retry(ctx, func(bool) error {
+		err := masterd.Do(ctx, verb, path, req, reply)
+		if err == nil {
+			return nil
+		}
+		if err = a.Client.ExplainLocalError(ctx, err); !apiclient.IsRetryable(err) && cluster.CodeOf(err) == cluster.CodeUnavailable {
+			return apiclient.MarkRetryable(err, apiclient.UnavailableLimit)
+		}
+		return err
+	})
+}

@@ -1,0 +1,147 @@
+package keys
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os/exec"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/recipients"
+	"rolekey/internal/safetext"
+	"rolekey/seal"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/internal/output"
+)
+
+// unlocker says with which private key a person unlocks nodes.
+type unlocker struct{ identity, as string }
+
+// unlockNodes unlocks nodes from a workstation, through ssh.
+func unlockNodes(ctx context.Context, a *core.App, nodes []string, u unlocker) error {
+	open := func(ctx context.Context, copies []string) (cluster.Secret, error) { return openWithGPG(ctx, a, copies) }
+	if u.identity != "" {
+		key, err := keyinput.ReadIdentity(a, u.identity)
+		if err != nil {
+			return err
+		}
+		defer key.ClearKeys()
+		open = func(_ context.Context, copies []string) (cluster.Secret, error) {
+			text, err := key.DecryptFile(copies)
+			if errors.Is(err, recipients.ErrOtherIdentity) {
+				err = errors.New("its lock key is not encrypted to this identity; for an OpenPGP key, leave out --identity")
+			}
+			return text, err
+		}
+	}
+	name := u.as
+	if name == "" {
+		name = "*"
+	}
+	return visitNodes(a, nodes, "unlocked", func(node string) (string, error) { return unlockNode(ctx, node, name, open) })
+}
+
+// visitNodes does something for each node and prints the results. A node that fails stops no other.
+func visitNodes(a *core.App, nodes []string, done string, visit func(node string) (said string, err error)) error {
+	failed := 0
+	for _, node := range nodes {
+		said, err := visit(node)
+		if err != nil {
+			failed++
+			fmt.Fprintf(a.Err, "%s: %s\n", safetext.Line(node), output.EscapeBlock(err.Error()))
+			continue
+		}
+		a.PrintData("%s: %s", node, said)
+	}
+	if failed > 0 {
+		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("%d of %d node(s) could not be %s", failed, len(nodes), done)}
+	}
+	return nil
+}
+
+// unlockNode fetches the encrypted lock key, and sends the open one back.
+func unlockNode(ctx context.Context, node, name string, open func(context.Context, []string) (cluster.Secret, error)) (said string, err error) {
+	text, err := rootShell(ctx, node, "rolekey cluster unlock --sealed "+core.QuoteWord(name), nil)
+	if err != nil {
+		return "", err
+	}
+	copies := splitArmoredFiles(text)
+	if len(copies) == 0 {
+		return "", errors.New("it sent no encrypted lock key")
+	}
+	key, err := open(ctx, copies)
+	if err != nil {
+		return "", err
+	}
+	defer clear(key.Reveal())
+	if !isLockKey(key) {
+		return "", errors.New("it sent something encrypted that is no lock key. You have decrypted it, and it was not sent back. Find out who is root on that machine")
+	}
+	text, err = rootShell(ctx, node, "rolekey cluster unlock -", key.Reveal())
+	return lastLine(text), err
+}
+
+// lastLine returns the answer of a remote command. Other lines are of the login.
+func lastLine(text string) string {
+	text = strings.TrimSpace(text)
+	return text[strings.LastIndexByte(text, '\n')+1:]
+}
+
+// isLockKey reports whether a text is the lock key of any node. Root on a node could send
+// other files that are encrypted to this person, and would get them back decrypted.
+func isLockKey(text cluster.Secret) bool {
+	_, err := seal.ParseLockKey(text.Reveal(), seal.Context{})
+	return err == nil || errors.Is(err, seal.ErrLockForeign)
+}
+
+// rootShell runs a command on a node, and returns what it prints. ssh may ask at the
+// terminal.
+func rootShell(ctx context.Context, node, command string, stdin []byte) (string, error) {
+	var out, problem core.LimitedBuffer
+	cmd := exec.CommandContext(ctx, "ssh", "-T", "--", "root@"+node, command)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(stdin), &out, &problem, core.ProcessWait
+	if err := cmd.Run(); err != nil {
+		if said := strings.TrimSpace(strings.ReplaceAll(problem.Kept.String(), "\r\n", "\n")); said != "" {
+			return "", errors.New(said)
+		}
+		return "", fmt.Errorf("ssh: %w", err)
+	}
+	return out.Kept.String(), nil
+}
+
+// splitArmoredFiles returns the encrypted files in a text.
+func splitArmoredFiles(text string) (files []string) {
+	for {
+		at := strings.Index(text, "-----BEGIN ")
+		if at < 0 {
+			return files
+		}
+		text = text[at:]
+		end := strings.Index(text, "\n-----END ")
+		if end < 0 {
+			return files
+		}
+		end += 1 + strings.IndexByte(text[end+1:]+"\n", '\n')
+		files = append(files, text[:end]+"\n")
+		text = text[end:]
+	}
+}
+
+// openWithGPG has gpg decrypt the file that is for one of the user's keys.
+func openWithGPG(ctx context.Context, a *core.App, files []string) (cluster.Secret, error) {
+	said := "its lock key is not encrypted to an OpenPGP key: give --identity FILE, your age identity or ssh private key"
+	for _, file := range files {
+		if !keyinput.IsPGP(file) {
+			continue
+		}
+		plain, err := keyinput.DecryptWithGPG(ctx, []byte(file))
+		if err == nil {
+			return cluster.NewSecret(plain), nil
+		}
+		said = err.Error()
+	}
+	return cluster.Secret{}, errors.New(said)
+}

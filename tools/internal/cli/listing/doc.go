@@ -1,0 +1,3 @@
+// Package listing implements the fields, filters and units of the commands that list nodes and
+// jobs.
+package listing

@@ -1,0 +1,198 @@
+package listing
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/masterd/query"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/output"
+)
+
+// Options prints rows as Ganeti's list commands do.
+type Options[T any] struct {
+	Table    *query.Table[T]
+	Defaults []string // default fields of the text output
+	Object   []string // default fields of the JSON output
+	format   output.Format
+	verbose  bool
+	Filter   string
+	Units    flagvalue.Unit
+	// Readable replaces the text of fields that have a value. It is for terminals only, because
+	// scripts read the released form.
+	Readable map[string]func(T) string
+}
+
+// AddFlags adds the flags to a command.
+func (l *Options[T]) AddFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVarP(&l.Filter, "filter", "F", "", "list only what matches this filter, such as 'role == \"C\" and not voter'")
+	f.BoolVarP(&l.verbose, "verbose", "v", false, "print (offline), (nodata), (unavail) and (unknown) instead of *, ?, - and ??")
+	l.format.AddFlags(cmd, l.Table.Names())
+}
+
+// selectColumns returns the requested columns, and the names of unknown ones.
+func (l *Options[T]) selectColumns(defaults []string) (columns []output.Column[T], unknown []string) {
+	for _, name := range l.format.SelectFields(defaults) {
+		f, ok := l.Table.Find(name)
+		if !ok {
+			unknown = append(unknown, name)
+		}
+		columns = append(columns, output.Column[T]{
+			Name: f.Name, Title: f.Title,
+			Value: func(row T) any { return f.Cell(row).Value },
+			Text:  func(row T) string { return l.formatField(f, row) },
+		})
+	}
+	return columns, unknown
+}
+
+func (l *Options[T]) formatField(f query.Field[T], row T) string {
+	cell := l.Units.FormatSize(f.Cell(row), f.MiB)
+	if format := l.Readable[f.Name]; format != nil {
+		cell.Text = format(row)
+	}
+	return formatCell(cell, l.verbose)
+}
+
+// ParseFilter returns the filter of the command line, or nil.
+func (l *Options[T]) ParseFilter() (*query.Filter, error) {
+	if l.Filter == "" {
+		return nil, nil
+	}
+	f, err := query.Parse(l.Filter)
+	var at *query.SyntaxError
+	if errors.As(err, &at) && !strings.ContainsAny(l.Filter, "\t\r\n") {
+		return nil, core.UsageErrorf("%v\n  %s\n  %s^", err, l.Filter, strings.Repeat(" ", at.Column-1))
+	}
+	if err != nil {
+		return nil, core.UsageErrorf("%v", err)
+	}
+	return f, l.checkFilter(f)
+}
+
+// checkFilter checks the fields and values of a filter.
+func (l *Options[T]) checkFilter(f *query.Filter) error {
+	err := l.Table.Check(f)
+	var unknown *query.UnknownFieldError
+	switch {
+	case errors.As(err, &unknown):
+		return &core.ExitError{Code: core.ExitUnknownField, Text: err.Error()}
+	case err != nil:
+		return cluster.Errorf(cluster.CodeBadFormat, "%v", err)
+	}
+	return nil
+}
+
+// PrintRows prints the rows. For unknown fields it prints a mark and returns a special exit
+// code. With --json it prints nothing in that case.
+func (l *Options[T]) PrintRows(a *core.App, rows []T) error {
+	usual := l.Defaults
+	if a.AsJSON {
+		usual = l.Object
+	}
+	columns, unknown := l.selectColumns(usual)
+	var err error
+	if len(unknown) > 0 {
+		err = &core.ExitError{Code: core.ExitUnknownField, Text: "Warning: Queried for unknown fields " + strings.Join(unknown, ", ")}
+	}
+	if a.AsJSON && err != nil {
+		return err
+	}
+	return errors.Join(core.PrintColumns(a, l.format, columns, rows), err)
+}
+
+// marks are the short and the verbose texts for missing values.
+var marks = map[query.Status][2]string{
+	query.StatusUnknown:     {"??", "(unknown)"},
+	query.StatusNoData:      {"?", "(nodata)"},
+	query.StatusUnavailable: {"-", "(unavail)"},
+	query.StatusOffline:     {"*", "(offline)"},
+}
+
+// formatCell formats a value as text.
+func formatCell(c query.Cell, verbose bool) string {
+	if mark, ok := marks[c.Status]; ok && verbose {
+		return mark[1]
+	} else if ok {
+		return mark[0]
+	}
+	if c.Text != "" {
+		return c.Text
+	}
+	if v, ok := c.Value.(map[string]any); ok {
+		if b, err := json.Marshal(v); err == nil {
+			return string(b)
+		}
+	}
+	return output.JoinLines(output.FormatValue(c.Value))
+}
+
+// FieldReport is the JSON of list-fields for one field.
+type FieldReport struct {
+	Name        string `json:"name"`
+	Type        string `json:"type"` // Ganeti's name of the type
+	Title       string `json:"title"`
+	Description string `json:"description"`
+}
+
+// NewListFieldsCommand returns the command that prints the fields of a list. what describes
+// one row.
+func NewListFieldsCommand[T any](a *core.App, table *query.Table[T], what string) *cobra.Command {
+	var noHeaders bool
+	var separator string
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "list-fields [FIELD...]",
+		Short: "List the fields that can be shown for a " + what,
+		Long: "Lists the fields that list -o can show and a filter can name, or those that are\n" +
+			"given. If a field is not known, the exit code is 14.",
+		Example:           fmt.Sprintf("  gnt-%s list-fields\n  gnt-%s list-fields --no-headers --separator : ctime", what, what),
+		ValidArgsFunction: cobra.FixedCompletions(table.Names(), cobra.ShellCompDirectiveNoFileComp),
+		RunE: func(_ *cobra.Command, names []string) error {
+			if len(names) == 0 {
+				names = table.Names()
+			}
+			return listFields(a, table, names, noHeaders, separator)
+		},
+	})
+	cmd.Flags().BoolVar(&noHeaders, "no-headers", false, "do not print the titles")
+	cmd.Flags().StringVar(&separator, "separator", "", "print this between columns instead of aligning them")
+	return cmd
+}
+
+func listFields[T any](a *core.App, table *query.Table[T], names []string, noHeaders bool, separator string) error {
+	var lines [][]string
+	if !noHeaders {
+		lines = append(lines, []string{"Name", "Type", "Title", "Description"})
+	}
+	reports, unknown := []FieldReport{}, []string{}
+	for _, name := range names {
+		f, ok := table.Find(name)
+		if !ok {
+			unknown = append(unknown, name)
+			lines = append(lines, []string{name, "Unknown", name, f.Doc})
+			continue
+		}
+		lines = append(lines, []string{f.Name, f.Kind.String(), f.Title, f.Doc})
+		reports = append(reports, FieldReport{f.Name, f.Kind.Wire(), f.Title, f.Doc})
+	}
+	var err error
+	if a.AsJSON {
+		err = a.PrintJSON(reports)
+	} else {
+		err = output.WriteLines(a.Out, lines, separator)
+	}
+	if len(unknown) > 0 {
+		err = errors.Join(err, &core.ExitError{Code: core.ExitUnknownField, Text: "Warning: Queried for unknown fields " + strings.Join(unknown, ", ")})
+	}
+	return err
+}
+
+// IsFilter reports whether an argument contains characters that no name contains.
+func IsFilter(arg string) bool { return strings.ContainsAny(arg, "()=!<>~'\"\\/ \t\n") }

@@ -1,0 +1,291 @@
+package nodes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/cli/complete"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/output"
+)
+
+// NewAddCommand returns the command add.
+func NewAddCommand(a *core.App) *cobra.Command {
+	var req wire.Admit
+	var at addressOptions
+	var s jobrun.Submission
+	ttl := time.Hour
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "add NAME",
+		Short: "Print an admission string, with which a machine can join",
+		Long: `Prints an admission string, and nothing else, to standard output. The machine of that
+name joins with it:  noded join -
+
+The string works once, for one node, until it expires. Never give it as an argument,
+because all users can see arguments.
+
+With --readd the node is in the cluster already, and its machine was installed again or
+lost its disk. A master candidate is set offline first, so that its old keys open
+nothing. When the node has joined, its old identity is refused, too. The node keeps its
+UUID and tags. The master cannot be added again.` + jobrun.RotationHelp,
+		Example: `  gnt-node add node2.example.org    # then paste the string on node2: noded join -
+  gnt-node add node3.example.org --address 192.0.2.3 --ttl 24h >node3.join
+  gnt-node add db1.example.org --master-capable=no --tags db,prod
+  gnt-node add --readd node2.example.org`,
+		Args: core.ExactArgs(1),
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if !req.Readd || len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveNoFileComp
+			}
+			return complete.FromCluster(a, complete.FetchNodeNames)(cmd, args, typed)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := buildAdmitRequest(&req, at, args[0], ttl); err != nil {
+				return err
+			}
+			if s.IgnoreHooks && !req.Readd {
+				return core.UsageErrorf("--ignore-hooks works only with --readd")
+			}
+			if s.NoRotate && !req.Readd {
+				return core.UsageErrorf("--no-rotate works only with --readd")
+			}
+			return admitNode(cmd.Context(), a, s, req)
+		},
+	})
+	f := cmd.Flags()
+	at.addFlags(f, "accept the node only from this address, and only with it (repeatable)")
+	f.Var(flagvalue.Duration{To: &ttl}, "ttl", "how long the string is valid, at most 7d")
+	f.BoolVar(&req.Readd, "readd", false, "the node is in the cluster, and its machine was installed again")
+	f.Var(flagvalue.Switch{To: &req.MasterCapable}, "master-capable", "whether the node may become a master candidate")
+	f.Var(flagvalue.Switch{To: &req.VMCapable}, "vm-capable", "whether the node may host instances")
+	f.StringSliceVar(&req.Tags, "tags", nil, "tags that the node gets when it joins, separated by commas (repeatable)")
+	s.AddRotateFlag(cmd)
+	return cmd
+}
+
+// buildAdmitRequest copies the flags into a request.
+func buildAdmitRequest(req *wire.Admit, at addressOptions, node string, ttl time.Duration) error {
+	name, err := flagvalue.ParseName(node)
+	if err != nil {
+		return err
+	}
+	life, err := flagvalue.WholeSeconds("ttl", ttl)
+	if err != nil {
+		return err
+	}
+	for _, tag := range req.Tags {
+		if err := cluster.CheckTag(tag); err != nil {
+			return core.UsageErrorf("--tags: %v", err)
+		}
+	}
+	req.Name, req.TTLSeconds = name, int64(life)
+	if req.Addresses, err = flagvalue.ParseAddresses(at.addresses); err != nil {
+		return err
+	}
+	if at.secondary != "" {
+		second, err := flagvalue.ParseAddresses([]string{at.secondary})
+		if err != nil {
+			return err
+		}
+		req.SecondaryIP = &second[0]
+	}
+	req.SSHPort, err = at.sshPort()
+	return err
+}
+
+// AddReport is the JSON of gnt-node add.
+type AddReport struct {
+	Token string `json:"token"`
+	wire.Admission
+	Unreachable []wire.Unreachable `json:"unreachable,omitempty"` // nodes that did not confirm the node's loss of its former role
+	Remaining   remaining.List     `json:"remaining,omitempty"`   // of the access that this role gave it
+}
+
+func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.Admit) error {
+	if err := checkKnown(ctx, a, &req); err != nil {
+		return err
+	}
+	if len(req.Tags) > 0 { // before --readd takes the node's role away
+		if err := a.RequireLevel(ctx, "--tags needs", state.LevelScopes); err != nil {
+			return err
+		}
+	}
+	var open []wire.Unreachable
+	var left remaining.List
+	if req.Readd {
+		_, state, _, err := jobrun.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{})
+		if err != nil {
+			return err
+		}
+		open, left = state.Unreachable, state.Remaining
+	}
+	var r wire.Admitted
+	if err := a.Client.Call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
+		return err
+	}
+	if a.AsJSON {
+		return errors.Join(a.PrintJSON(AddReport{r.Token, r.Admission, open, left}), jobrun.ReportUnreachable(a, open))
+	}
+	fmt.Fprintln(a.Out, r.Token)
+	a.PrintNote("Give this string to  noded join -  on %s, before %s.", req.Name, output.FormatTime(r.Admission.Expires))
+	if req.Readd {
+		a.PrintNote("If that machine still has its old identity, run  noded leave --yes  there first.")
+	}
+	if r.WasScoped {
+		a.PrintNote("%s is or was in a scope, so it joins with master_capable=no.", req.Name)
+	}
+	warnOfTwo(a, r.Outlook, req.Name)
+	return jobrun.ReportUnreachable(a, open)
+}
+
+// checkKnown checks the request against the existing nodes, with Ganeti's error texts. It
+// completes the short name of a known node.
+func checkKnown(ctx context.Context, a *core.App, req *wire.Admit) error {
+	var n wire.Node
+	err := a.Client.Get(ctx, core.BuildNodePath(string(req.Name), ""), &n)
+	switch unknown := errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}); {
+	case unknown && req.Readd:
+		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Node %s not in the cluster - please retry without '--readd'", req.Name)}
+	case unknown:
+		return checkStyle(ctx, a, req.Name)
+	case err != nil:
+		return err
+	case !req.Readd:
+		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Node %s already in the cluster (as %s)\nhint: %s", req.Name, n.Name, adviseOnMember(n))}
+	case n.RoleName == cluster.RoleMaster:
+		return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Node %s is the master, cannot readd", req.Name)}
+	}
+	req.Name = n.Name
+	return nil
+}
+
+// adviseOnMember says what to do instead of adding a member. It names --readd, which revokes the
+// keys of the node, only if the node is not known to run.
+func adviseOnMember(n wire.Node) string {
+	if n.RoleName == cluster.RoleMaster || n.Reachable && !n.Offline {
+		return fmt.Sprintf("it runs; gnt-node info %s shows its state. Another machine needs another name", n.Name)
+	}
+	return fmt.Sprintf("gnt-node info %s shows its state. Only if its machine was installed again or has lost its disk, repeat the command with --readd, which revokes the node's keys", n.Name)
+}
+
+// checkStyle refuses a short name if all nodes have full names, because ssh, hooks and
+// scripts would find two kinds of names.
+func checkStyle(ctx context.Context, a *core.App, name cluster.Name) error {
+	if strings.Contains(string(name), ".") {
+		return nil
+	}
+	nodes, err := a.FetchNodes(ctx, nil)
+	if err != nil || len(nodes) == 0 || slices.ContainsFunc(nodes, func(n wire.Node) bool { return !strings.Contains(string(n.Name), ".") }) {
+		return err
+	}
+	_, domain, _ := strings.Cut(string(nodes[0].Name), ".")
+	return &core.PrereqError{
+		"wrong_input", fmt.Sprintf("The nodes of this cluster have full names, such as %s, and %s is a short one", nodes[0].Name, name),
+		fmt.Sprintf("gnt-node add %s.%s", name, domain),
+	}
+}
+
+// warnOfTwo explains the consequences of having two candidates. Only one of them votes,
+// because a second vote would add risk but no safety.
+func warnOfTwo(a *core.App, o wire.VoterOutlook, joining cluster.Name) {
+	if o.Candidates != 2 || len(o.Voters) == 0 {
+		return
+	}
+	voter := strings.Join(core.ToStrings(o.Voters), ", ")
+	a.PrintNote("Warning: with two master candidates only one has a vote, at present %s.", voter)
+	a.PrintNote("  If the other one is lost or down, the cluster continues.")
+	stale := "refuse all calls except repairs"
+	if o.Policy == cluster.PolicyBestEffort {
+		stale = "continue with the map that they have"
+	}
+	a.PrintNote("  If %s is down, nothing can be changed until it is back, and after %s the nodes %s.", voter, flagvalue.FormatSeconds(o.LeaseSeconds), stale)
+	if o.Recovery {
+		a.PrintNote("  If %s is lost for good, %s can take over only with the recovery key.", voter, joining)
+	} else {
+		a.PrintNote("  If %s is lost for good, no node can take over, because this cluster has no recovery key.", voter)
+	}
+	a.PrintNote("With three master candidates, the cluster survives the loss of any one.")
+}
+
+// NewTokensCommand returns the command tokens.
+func NewTokensCommand(a *core.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "tokens",
+		Short:   "List and revoke admission strings",
+		Args:    core.AtLeastOne,
+		Example: "  gnt-node tokens list\n  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
+	}
+	cmd.AddCommand(newListTokensCommand(a), &cobra.Command{
+		Use:               "revoke ID",
+		Short:             "Revoke an admission string",
+		Example:           "  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
+		Args:              core.ExactArgs(1),
+		ValidArgsFunction: complete.FromCluster(a, complete.FetchAdmissionIDs),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			id, err := cluster.ParseUUID(args[0])
+			if err != nil {
+				return core.UsageErrorf("%.64q is not the ID of an admission string: want a UUID, as gnt-node tokens list shows it", args[0])
+			}
+			if err := a.Client.Call(cmd.Context(), http.MethodDelete, "/2/admissions/"+id.String(), nil, nil); err != nil {
+				return err
+			}
+			a.PrintNote("Revoked %s", id)
+			return nil
+		},
+	})
+	return cmd
+}
+
+func newListTokensCommand(a *core.App) *cobra.Command {
+	type r = wire.Admission
+	t := &output.Table[r]{Columns: []output.Column[r]{
+		{Name: "id", Title: "ID", Value: func(r r) any { return r.ID }},
+		{Name: "name", Title: "Node", Value: func(r r) any { return r.Name }},
+		{Name: "state", Title: "State", Value: func(r r) any { return r.State }},
+		{Name: "expires", Title: "Expires", Value: func(r r) any { return r.Expires }},
+		{Name: "addresses", Title: "From", Value: func(r r) any { return r.Addresses }, Text: func(r r) string { return formatAddresses(r) }},
+		{Name: "created", Title: "Created", Value: func(r r) any { return r.Created }},
+		{Name: "node", Title: "NodeUUID", Value: func(r r) any { return r.Node }},
+		{Name: "actor", Title: "By", Value: func(r r) any { return r.Actor }},
+	}}
+	t.JSONDefaults, t.Defaults = t.ListNames(), t.ListNames()[:5]
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:     "list",
+		Short:   "List admission strings that can still be used",
+		Example: "  gnt-node tokens list\n  gnt-node tokens list --json",
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			list := []r{}
+			if err := a.Client.Get(cmd.Context(), "/2/admissions", &list); err != nil {
+				return err
+			}
+			return core.PrintTable(a, t, list)
+		},
+	})
+	t.AddFlags(cmd)
+	return cmd
+}
+
+func formatAddresses(r wire.Admission) string {
+	if len(r.Addresses) == 0 {
+		return "anywhere"
+	}
+	out := make([]string, len(r.Addresses))
+	for i, a := range r.Addresses {
+		out[i] = a.String()
+	}
+	return strings.Join(out, ",")
+}

@@ -1,0 +1,118 @@
+package nodes
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/output"
+)
+
+// NewAcceptHostKeysCommand returns the command accept-host-keys.
+func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
+	var s jobrun.Submission
+	var reject, force bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "accept-host-keys NODE",
+		Short: "Accept or reject SSH host keys of a master candidate that have changed",
+		Long: `Shows the old and the new host keys and port of a master candidate's sshd, asks, and
+puts the new ones into the roster. Until then root's ssh on all nodes expects the old
+ones and refuses the node. Compare the fingerprints with those on the machine itself:
+for f in /etc/ssh/ssh_host_*.pub; do ssh-keygen -lf $f; done
+
+New host keys of other nodes are accepted automatically if the node's own identity has
+signed them. Each change is in the audit log.`,
+		Example: "  gnt-node accept-host-keys node2\n  gnt-node accept-host-keys --reject node2",
+		Args:    core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var d wire.NodeDetails
+			if err := a.Client.Get(cmd.Context(), core.BuildNodePath(args[0], "/details"), &d); err != nil {
+				return core.UnknownNode(err, args[0])
+			}
+			p := d.PendingHostKeys
+			if p == nil {
+				return cluster.Errorf(cluster.CodeNotFound, "Node %s has no new host keys to accept or reject", args[0]).
+					WithHint("gnt-cluster verify compares the host keys of all nodes with the roster")
+			}
+			if !force && !s.DryRun {
+				if err := a.RequireConfirmation(buildHostKeysQuestion(args[0], d, reject)); err != nil {
+					return err
+				}
+			}
+			return decideHostKeys(a, cmd, s, args[0], wire.HostKeysDecision{Digest: p.Digest, Reject: reject})
+		},
+	})
+	f := cmd.Flags()
+	f.BoolVar(&reject, "reject", false, "reject these keys, also if the node reports them again")
+	f.BoolVarP(&force, "force", "f", false, "do not ask")
+	s.AddFlags(cmd)
+	return cmd
+}
+
+func decideHostKeys(a *core.App, cmd *cobra.Command, s jobrun.Submission, node string, d wire.HostKeysDecision) error {
+	id, state, ok, err := jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(node, "/host-keys"), d)
+	if !ok {
+		return err
+	}
+	out := ModifyReport{Job: id, Node: node, Unreachable: state.Unreachable}
+	if out.Changes, err = state.DecodeChanges(id); err != nil {
+		return err
+	}
+	if a.AsJSON {
+		return errors.Join(a.PrintJSON(out), jobrun.ReportUnreachable(a, out.Unreachable))
+	}
+	for _, c := range out.Changes {
+		a.PrintData(" - %s -> %s", c[0], c[1])
+	}
+	return jobrun.ReportUnreachable(a, out.Unreachable)
+}
+
+// buildHostKeysQuestion returns the question with the keys to decide on.
+func buildHostKeysQuestion(node string, d wire.NodeDetails, reject bool) string {
+	p := d.PendingHostKeys
+	var b strings.Builder
+	fmt.Fprintf(&b, "The sshd of node %s has had other host keys, or another port, since %s.\n", node, output.FormatTime(p.Since))
+	if p.Rejected {
+		b.WriteString("They have been rejected before.\n")
+	}
+	fmt.Fprintf(&b, "It had:\n%sIt has:\n%s  port %d\n", indentLines(d.HostKeys), indentLines(p.HostKeys), p.SSHPort)
+	if reject {
+		b.WriteString("Reject them?")
+	} else {
+		b.WriteString("Accept them on all nodes?")
+	}
+	return b.String()
+}
+
+func indentLines(lines []string) string {
+	var b strings.Builder
+	for _, l := range lines {
+		fmt.Fprintf(&b, "  %s\n", safetext.Line(l))
+	}
+	return b.String()
+}
+
+// pendingHostKeys returns the pending keys for gnt-node info.
+func pendingHostKeys(p *wire.PendingHostKeys) any {
+	if p == nil {
+		return []string{}
+	}
+	state := "to be accepted or rejected"
+	if p.Rejected {
+		state = "rejected"
+	}
+	return []output.Item{
+		{Key: "host keys", Value: append([]string{}, p.HostKeys...)},
+		{Key: "ssh port", Value: p.SSHPort},
+		{Key: "since", Value: output.FormatTime(p.Since)},
+		{Key: "state", Value: state},
+	}
+}

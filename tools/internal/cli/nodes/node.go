@@ -1,0 +1,145 @@
+package nodes
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/remaining"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// NewModifyCommand returns the command modify.
+func NewModifyCommand(a *core.App) *cobra.Command {
+	var m wire.NodeModify
+	var at addressOptions
+	var s jobrun.Submission
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "modify NODE",
+		Short: "Change a node's role, capabilities or addresses",
+		Long: `Changes flags or addresses of a node, and waits until all nodes that answer have the new
+candidate map. Exit code 3 means that the change is committed, but some nodes have not
+confirmed it. The command names these nodes, and the times at which their trust in the
+old map expires. If a role is taken away, it also names the offline nodes that
+may still accept its keys; these do not change the exit code.
+
+A new address is accepted only if the node answers there. To move a node, give its
+machine the new address beside the old one, name both here, and later the new one alone.
+
+A node can be in a scope only after root on the master has given --master-capable=no, even
+if the flag is no already. Only root there can undo that for a node that was in a scope.` + jobrun.RotationHelp,
+		Example: `  gnt-node modify --master-candidate=yes node2
+  gnt-node modify -O yes --auto-promote node2
+  gnt-node modify --address 192.0.2.12 --address 198.51.100.2 node2`,
+		Args: core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := at.fillRequest(&m); err != nil {
+				return err
+			}
+			if m.MasterCandidate == nil && m.Drained == nil && m.Offline == nil && m.MasterCapable == nil && m.VMCapable == nil && !m.Moves() {
+				return core.UsageErrorf("Please give at least one of the parameters.")
+			}
+			if err := confirmUnmarking(cmd.Context(), a, s, args[0], &m); err != nil {
+				return err
+			}
+			return modifyNode(cmd.Context(), a, s, args[0], m)
+		},
+	})
+	f := cmd.Flags()
+	f.VarP(flagvalue.Switch{To: &m.MasterCandidate}, "master-candidate", "C", "make the node a master candidate, or a regular node")
+	f.VarP(flagvalue.Switch{To: &m.Drained}, "drained", "D", "set or unset the drained flag")
+	f.VarP(flagvalue.Switch{To: &m.Offline}, "offline", "O", "set or unset the offline flag")
+	f.Var(flagvalue.Switch{To: &m.MasterCapable}, "master-capable", "whether the node may become a master candidate")
+	f.Var(flagvalue.Switch{To: &m.VMCapable}, "vm-capable", "whether the node may host instances")
+	f.BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
+	at.addFlags(f, "the node's addresses, instead of those it has; the first is the primary one (repeatable)")
+	f.BoolVarP(&m.Force, "force", "f", false, "accept new addresses although the node does not answer there; do not ask before a node that was in a scope becomes master capable")
+	s.AddFlags(cmd)
+	s.AddRotateFlag(cmd)
+	return cmd
+}
+
+// ModifyReport is the JSON of gnt-node modify.
+type ModifyReport struct {
+	Job         int64              `json:"job"`
+	Node        string             `json:"node"`
+	Changes     [][2]string        `json:"changes"` // flag, and True or False
+	Unreachable []wire.Unreachable `json:"unreachable"`
+}
+
+// roleChanged is the JSON of a command that may take a role away, or remove a node.
+type roleChanged struct {
+	ModifyReport
+	Remaining  remaining.List `json:"remaining"`
+	Incomplete []string       `json:"incomplete,omitempty"` // other nodes on which a part of the change is not done
+	jobrun.LastKeys
+}
+
+func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node string, m wire.NodeModify) error {
+	id, state, ok, err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m)
+	if !ok {
+		return err
+	}
+	out := ModifyReport{Job: id, Node: node, Unreachable: state.Unreachable}
+	if out.Changes, err = state.DecodeChanges(id); err != nil {
+		return err
+	}
+	out.Changes = slices.DeleteFunc(out.Changes, func(c [2]string) bool { return c[0] == opcode.ResultIncomplete })
+	if a.AsJSON {
+		return errors.Join(a.PrintJSON(roleChanged{ModifyReport: out, Remaining: state.Remaining, Incomplete: state.ListIncomplete()}), jobrun.ReportPending(a, state))
+	}
+	if len(out.Changes) > 0 {
+		a.PrintData("%s node %s", s.ChooseWording("Modified", "Would modify"), node)
+	}
+	for _, c := range out.Changes {
+		a.PrintData(" - %-5s -> %s", c[0], c[1])
+	}
+	return jobrun.ReportPending(a, state)
+}
+
+// NewRemoveCommand returns the command remove.
+func NewRemoveCommand(a *core.App) *cobra.Command {
+	var s jobrun.Submission
+	var force bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "remove NODE",
+		Short: "Remove a node from the cluster",
+		Long: `Removes a node: all other nodes refuse it from then on. The node itself may be down. The
+command says which keys its machine still accepts, and until when. There,
+noded leave --yes  deletes what is left of the cluster; with --delete-admin-keys, also
+the keys of administrators.
+
+People who log in from the node (--from node:NAME) lose that place, and the exit code is 3
+while their access remains. If no administrator could log in to the master afterwards, the
+command needs --yes-do-it. gnt-node modify --offline=yes revokes the node's keys without that.` + jobrun.RotationHelp,
+		Example: "  gnt-node remove node4 && ssh node4 noded leave --yes",
+		Args:    core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path := core.BuildNodePath(args[0], "")
+			if force {
+				path = jobrun.AppendQuery(path, "force=1")
+			}
+			id, state, ok, err := jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil)
+			if !ok {
+				return err
+			}
+			if a.AsJSON {
+				err = a.PrintJSON(roleChanged{ModifyReport{id, args[0], [][2]string{}, state.Unreachable}, state.Remaining, state.ListIncomplete(), jobrun.DecodeLastKeys(state)})
+			} else if !s.DryRun {
+				a.PrintNote("Node %s is removed. If its machine still runs, run there:  noded leave --yes", args[0])
+			}
+			return errors.Join(err, jobrun.ReportPending(a, state))
+		},
+	})
+	cmd.Flags().BoolVar(&force, "yes-do-it", false, "proceed even if no administrator can log in to the master afterwards")
+	s.AddFlags(cmd)
+	s.AddRotateFlag(cmd)
+	return cmd
+}

@@ -1,0 +1,80 @@
+package nodes
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// NewPromoteCommand returns the command promote.
+func NewPromoteCommand(a *core.App) *cobra.Command {
+	return newRoleCommand(a, true, &cobra.Command{
+		Use:   "promote NODE...",
+		Short: "Make nodes master candidates",
+		Long: `Makes nodes master candidates, one after the other. It is short for
+gnt-node modify --master-candidate=yes NODE.`,
+		Example: "  gnt-node promote node2 node3",
+	})
+}
+
+// NewDemoteCommand returns the command demote.
+func NewDemoteCommand(a *core.App) *cobra.Command {
+	return newRoleCommand(a, false, &cobra.Command{
+		Use:   "demote NODE...",
+		Short: "Make master candidates regular nodes",
+		Long: `Makes master candidates regular nodes, one after the other. All other nodes refuse their
+keys from then on. It is short for gnt-node modify --master-candidate=no NODE.
+
+If one node cannot be demoted, the others are still demoted.` + jobrun.RotationHelp,
+		Example: "  gnt-node demote --auto-promote node2",
+	})
+}
+
+// newRoleCommand completes a command that gives nodes a role.
+func newRoleCommand(a *core.App, candidate bool, cmd *cobra.Command) *cobra.Command {
+	m := wire.NodeModify{MasterCandidate: &candidate}
+	var s jobrun.Submission
+	cmd = a.AddJSONFlag(cmd)
+	cmd.Args = core.AtLeastOne
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return forEachNode(cmd.Context(), a, args, func(node string) error { return modifyNode(cmd.Context(), a, s, node, m) })
+	}
+	if !candidate {
+		cmd.Flags().BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
+		s.AddRotateFlag(cmd)
+	}
+	s.AddFlags(cmd)
+	return cmd
+}
+
+// forEachNode calls do for every node. With several nodes it explains each error at once, and ends
+// with the worst exit code: a refused change counts more than one that some nodes have not
+// confirmed.
+func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node string) error) error {
+	if len(nodes) == 1 {
+		return do(nodes[0])
+	}
+	code := core.ExitOK
+	for _, node := range nodes {
+		err := do(node)
+		if err == nil {
+			continue
+		}
+		a.PrintWarning("Node %s:", node)
+		core.PrintError(a.Err, err)
+		if code == core.ExitOK || code == core.ExitPending {
+			code = core.FindExitCode(err)
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	if code == core.ExitOK {
+		return nil
+	}
+	return &core.ExitError{Code: code, Text: ""}
+}

@@ -1,0 +1,198 @@
+package nodes
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/input/usertext"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// tagTarget is a kind of object with tags.
+type tagTarget struct {
+	program string
+	args    string // how the object is named in a usage line
+	named   int    // how many arguments name it
+	path    func(args []string) string
+}
+
+// NewNodeTagCommands returns the commands for the tags of nodes.
+func NewNodeTagCommands(a *core.App) []*cobra.Command {
+	return newTagCommands(a, tagTarget{"gnt-node", "NODE ", 1, func(args []string) string { return core.BuildNodePath(args[0], "/tags") }})
+}
+
+// NewClusterTagCommands returns the commands for the tags of the cluster.
+func NewClusterTagCommands(a *core.App) []*cobra.Command {
+	of := tagTarget{"gnt-cluster", "", 0, func([]string) string { return "/2/tags" }}
+	return append(newTagCommands(a, of), newSearchTagsCommand(a))
+}
+
+func newTagCommands(a *core.App, of tagTarget) []*cobra.Command {
+	return []*cobra.Command{
+		newChangeTagsCommand(a, of, http.MethodPut, "add-tags", "Add tags"),
+		newChangeTagsCommand(a, of, http.MethodDelete, "remove-tags", "Remove tags"),
+		newListTagsCommand(a, of),
+	}
+}
+
+func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short string) *cobra.Command {
+	var s jobrun.Submission
+	var from string
+	example := strings.TrimSuffix(of.program+" "+word+" "+strings.ToLower(of.args), "node ")
+	if of.named > 0 {
+		example += "node2 "
+	}
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:     word + " " + of.args + "TAG...",
+		Short:   short,
+		Example: "  " + example + "rack:b7 dmz\n  " + example + "--from tags.txt",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) < of.named || len(args) == of.named && from == "" {
+				return core.ExplainMisuse(cmd, args, "An argument is missing")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			tags, err := withFile(args[of.named:], from, cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
+			id, state, ok, err := jobrun.ChangeNode(cmd.Context(), a, s, verb, of.path(args), tags)
+			if !ok {
+				return err
+			}
+			if a.AsJSON {
+				err = a.PrintJSON(struct {
+					Job         int64              `json:"job"`
+					Tags        []string           `json:"tags"`
+					Unreachable []wire.Unreachable `json:"unreachable"`
+					Incomplete  []string           `json:"incomplete,omitempty"`
+					Remaining   remaining.List     `json:"remaining,omitempty"`
+				}{id, tags, state.Unreachable, state.ListIncomplete(), state.Remaining})
+			}
+			return errors.Join(err, jobrun.ReportPending(a, state))
+		},
+	})
+	cmd.Flags().StringVar(&from, "from", "", "read more tags from this file, one on each line; - is standard input")
+	s.AddFlags(cmd)
+	return cmd
+}
+
+// MaxTagFile limits the size of a file with tags. A job accepts no more.
+const MaxTagFile = 64 << 10
+
+// withFile adds the lines of a file to tags.
+func withFile(tags []string, from string, stdin io.Reader) ([]string, error) {
+	if from == "" {
+		return tags, nil
+	}
+	text, err := usertext.Read(from, stdin, MaxTagFile)
+	if err != nil {
+		return nil, core.UsageErrorf("read tags: %v", err)
+	}
+	tags = slices.Clone(tags)
+	for _, tag := range usertext.Lines(text) {
+		tags = append(tags, tag)
+	}
+	if len(tags) == 0 {
+		return nil, core.UsageErrorf("%s contains no tags", from)
+	}
+	return tags, nil
+}
+
+func newListTagsCommand(a *core.App, of tagTarget) *cobra.Command {
+	example := of.program + " list-tags"
+	if of.named > 0 {
+		example += " node2"
+	}
+	return a.AddJSONFlag(&cobra.Command{
+		Use:     strings.TrimSpace("list-tags " + of.args),
+		Short:   "List tags, one on each line",
+		Example: "  " + example,
+		Args:    core.ExactArgs(of.named),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			tags := []string{}
+			if err := a.Client.Get(cmd.Context(), of.path(args), &tags); err != nil {
+				if of.named > 0 {
+					err = core.UnknownNode(err, args[0])
+				}
+				return err
+			}
+			if a.AsJSON {
+				return a.PrintJSON(tags)
+			}
+			for _, t := range tags {
+				a.PrintData("%s", t)
+			}
+			return nil
+		},
+	})
+}
+
+// foundTag is a tag and the object that has it.
+type foundTag struct {
+	Path string `json:"path"` // /cluster or /nodes/NAME
+	Tag  string `json:"tag"`
+}
+
+func newSearchTagsCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:     "search-tags PATTERN",
+		Short:   "Find tags of the cluster and of nodes by a regular expression",
+		Long:    "Prints the objects that have a tag which matches, and the tag. Exit code 1 says\nthat there is none.",
+		Example: "  gnt-cluster search-tags '^rack:'",
+		Args:    core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			pattern, err := regexp.Compile(args[0])
+			if err != nil {
+				return core.UsageErrorf("%v", err)
+			}
+			found, err := searchTags(cmd.Context(), a, pattern)
+			if err != nil {
+				return err
+			}
+			if a.AsJSON {
+				err = a.PrintJSON(found)
+			} else {
+				for _, f := range found {
+					a.PrintData("%s %s", f.Path, f.Tag)
+				}
+			}
+			if err == nil && len(found) == 0 {
+				err = &core.ExitError{Code: core.ExitFailed, Text: ""}
+			}
+			return err
+		},
+	})
+}
+
+func searchTags(ctx context.Context, a *core.App, pattern *regexp.Regexp) ([]foundTag, error) {
+	found := []foundTag{}
+	add := func(path string, tags []string) {
+		for _, t := range tags {
+			if pattern.MatchString(t) {
+				found = append(found, foundTag{path, t})
+			}
+		}
+	}
+	var tags []string
+	if err := a.Client.Get(ctx, "/2/tags", &tags); err != nil {
+		return nil, err
+	}
+	add("/cluster", tags)
+	nodes, err := a.FetchNodes(ctx, nil)
+	for _, n := range nodes {
+		add("/nodes/"+string(n.Name), n.Tags)
+	}
+	return found, err
+}

@@ -1,0 +1,215 @@
+package people
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/sshkeys"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/cli/keyinput"
+)
+
+// accessFlags are the flags of the commands that change the access of a person.
+type accessFlags struct {
+	csr, permission             string
+	days                        int
+	keys                        []string
+	addKeys                     []string
+	removeKeys                  []string
+	from, on                    []string
+	until                       string
+	recipient                   string
+	force                       bool
+	unmanagedToo, killProcesses bool
+	s                           jobrun.Submission
+}
+
+func (f *accessFlags) addFlags(cmd *cobra.Command) {
+	s := cmd.Flags()
+	s.StringVar(&f.csr, "csr", "", "certificate request to sign, for the remote API (-: standard input)")
+	f.permission = string(cluster.PermissionAdmin)
+	s.Var(flagvalue.Word{To: &f.permission, Words: flagvalue.PermissionWords}, "permission", "what the certificate allows")
+	s.IntVar(&f.days, "days", 365, "how many days the certificate is valid, at most 1825")
+	s.StringArrayVar(&f.from, "from", nil, "where the SSH keys may be used from: a network, an address, or node:NAME for a node's addresses (repeatable; default: anywhere)")
+	s.StringArrayVar(&f.on, "on", nil, "the nodes that the SSH keys open: tag:TAG, node:NAME, all or none (repeatable; default for a new person: all)")
+	s.StringVar(&f.until, "until", "", "when all access expires: a time such as 2027-03-01 or \"2027-03-01 18:00\" (local), a duration such as 90d or 12h, or never")
+	s.StringVar(&f.recipient, "recipient", "", "public key to which secrets are encrypted for this person: an age, ssh or OpenPGP key, or a file with one; none removes it")
+	f.s.AddFlags(cmd)
+}
+
+func (f *accessFlags) addForceFlag(cmd *cobra.Command) {
+	f.s.AddHooksFlag(cmd)
+	cmd.Flags().BoolVar(&f.force, "yes-do-it", false, "proceed even if no administrator can log in to the master or has a recipient key afterwards; do not ask")
+}
+
+// addClosingFlags adds the flags that close what the revocation of SSH keys leaves open.
+func (f *accessFlags) addClosingFlags(cmd *cobra.Command) {
+	s := cmd.Flags()
+	s.BoolVar(&f.unmanagedToo, opcode.UnmanagedToo, false, "comment out the lines with the person's revoked SSH keys that Rolekey did not write")
+	s.BoolVar(&f.killProcesses, opcode.KillProcesses, false, "end the processes that sessions of the person's revoked SSH keys left running")
+}
+
+// listClosing returns the names of these flags that are set.
+func (f *accessFlags) listClosing() (names []string) {
+	if f.unmanagedToo {
+		names = append(names, opcode.UnmanagedToo)
+	}
+	if f.killProcesses {
+		names = append(names, opcode.KillProcesses)
+	}
+	return names
+}
+
+// buildRequest converts the flags that were set.
+func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(string) bool) (body wire.AdministratorAccess, err error) {
+	if err := f.readKeys(a, &body); err != nil {
+		return body, err
+	}
+	if given("from") {
+		if body.From, err = f.parseOrigins(); err != nil {
+			return body, err
+		}
+	}
+	if given("on") {
+		body.On = f.listSelectors()
+	}
+	if f.until == "never" {
+		body.NoEnd = true
+	} else if given("until") {
+		if body.Until, err = parseUntil(f.until, a.Now()); err != nil {
+			return body, err
+		}
+	}
+	if given("recipient") {
+		if body.Recipient, err = readRecipient(a, f.recipient); err != nil {
+			return body, err
+		}
+	}
+	if given("csr") || given("permission") {
+		if body.Certificate, err = f.buildCertificateRequest(a); err != nil {
+			return body, err
+		}
+	}
+	if err := checkAccessLevel(ctx, a, body); err != nil {
+		return body, err
+	}
+	return body, fitComments(ctx, a, &body)
+}
+
+// checkAccessLevel refuses the parts of a request that the master may not know.
+func checkAccessLevel(ctx context.Context, a *core.App, body wire.AdministratorAccess) error {
+	switch {
+	case body.On != nil:
+		return a.RequireLevel(ctx, "--on needs", state.LevelScopes)
+	case len(body.Options) > 0:
+		return a.RequireLevel(ctx, "verify-required and no-touch-required need", state.LevelScopes)
+	}
+	return nil
+}
+
+// readKeys puts the SSH keys that the flags give into a request.
+func (f *accessFlags) readKeys(a *core.App, body *wire.AdministratorAccess) error {
+	keys, err := readSSHKeys(a, f.keys)
+	if err != nil {
+		return err
+	}
+	added, err := readSSHKeys(a, f.addKeys)
+	if err != nil {
+		return err
+	}
+	if body.Options, err = collectKeyOptions(append(added, keys...)); err != nil {
+		return err
+	}
+	body.Comments = map[string]string{}
+	if len(keys) > 0 {
+		body.SSH = new(splitComments(keys, body.Comments))
+	}
+	body.AddSSH = splitComments(added, body.Comments)
+	body.RemoveSSH, err = readKeyNames(a, f.removeKeys)
+	return err
+}
+
+// splitComments returns the keys, and adds their comments to a map by fingerprint.
+func splitComments(list []personKey, comments map[string]string) (keys []cluster.SSHKey) {
+	for _, k := range list {
+		keys = append(keys, k.SSHKey)
+		if text := state.CleanKeyComment(k.comment); text != "" {
+			comments[sshkeys.Fingerprint(k.SSHKey)] = text
+		}
+	}
+	return keys
+}
+
+// fitComments leaves the comments of keys out of a request if the master may not know them.
+func fitComments(ctx context.Context, a *core.App, body *wire.AdministratorAccess) error {
+	if len(body.Comments) == 0 {
+		return nil
+	}
+	level, err := a.FetchFeatureLevel(ctx)
+	if err == nil && level < state.LevelVerbatim {
+		body.Comments = nil
+		a.PrintWarning("The comments of the keys are not kept: that needs feature level %d.", state.LevelVerbatim)
+	}
+	return err
+}
+
+// buildCertificateRequest returns the request for a certificate. Without --csr it changes only the
+// permission.
+func (f *accessFlags) buildCertificateRequest(a *core.App) (*wire.AdministratorSet, error) {
+	p, err := cluster.ParsePermission(f.permission)
+	if err != nil {
+		return nil, core.UsageErrorf("--permission: %v", err)
+	}
+	set := &wire.AdministratorSet{Permission: p, Days: f.days}
+	if f.csr != "" {
+		set.CSR, err = readCSR(a, f.csr)
+	}
+	return set, err
+}
+
+// listSelectors returns the values of --on for a request. The master checks them.
+func (f *accessFlags) listSelectors() *[]string {
+	if slices.Equal(f.on, []string{state.ScopeAll}) {
+		return &[]string{}
+	}
+	return &f.on
+}
+
+// isScope reports whether --on limits the person to some nodes.
+func (f *accessFlags) isScope() bool { return len(*f.listSelectors()) > 0 }
+
+func (f *accessFlags) parseOrigins() (*[]string, error) {
+	list := []string{}
+	for _, from := range f.from {
+		if from == "anywhere" && len(f.from) > 1 {
+			return nil, core.UsageErrorf("--from anywhere: the other values of --from would have no effect")
+		}
+		if from != "anywhere" {
+			list = append(list, from)
+		}
+	}
+	return &list, nil
+}
+
+// readRecipient returns a recipient key in one line. A file stands for the key in it.
+func readRecipient(a *core.App, text string) (*string, error) {
+	if text == "none" {
+		return new(string), nil
+	}
+	key, err := keyinput.ReadOneRecipient(a, "recipient", text)
+	return &key, err
+}
+
+// mayNarrowSSH reports whether the flags of admin modify can take SSH access away.
+func (f *accessFlags) mayNarrowSSH() bool {
+	return len(f.keys)+len(f.removeKeys) > 0 || f.isScope() ||
+		len(f.from) > 0 && f.from[0] != "anywhere" || f.until != "" && f.until != "never"
+}

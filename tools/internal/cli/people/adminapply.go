@@ -1,0 +1,161 @@
+package people
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/teamfile"
+	"rolekey/internal/input/usertext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// maxTeamPlans is how often a file is planned while other jobs change the list first.
+const maxTeamPlans = 3
+
+// teamFlags are the flags of admin apply.
+type teamFlags struct {
+	accessFlags
+	readmit []string
+	assumed []string
+	version string
+
+	revokeOnly bool
+}
+
+func newAdminApplyCommand(a *core.App) *cobra.Command {
+	var f teamFlags
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "apply FILE",
+		Short: "Make the administrators those that a file lists",
+		Long: `FILE (-: standard input) is the whole list: whoever is not in it is removed, as by admin
+remove. One job applies all of it, or nothing. People who stay keep their certificates.
+
+  [admin.dana]
+  ssh_keys = ["ssh-ed25519 AAAA... dana@laptop"]
+  on = ["tag:db"]
+  from = ["node:bastion"]
+  until = 2027-03-01
+
+A person can also have a recipient key, as recipient = "age1...". A time without an offset
+is in UTC. admin export prints the present list.
+
+Access that was removed or has expired returns only with --readmit, so that an old file
+brings nobody back. The exit code is 3 while revoked access remains or a node lacks the
+newest map, also if nothing had to be changed.
+
+If the file is refused, the command names who still has the access that it takes away, and
+the commands that take it. --revoke-only leaves each person what both the cluster and the
+file allow: it removes people and keys and narrows limits, but adds and widens nothing. So
+a replaced key is removed, and the new one is not added.`,
+		Example: `  gnt-cluster admin apply team.toml --dry-run
+  gnt-cluster admin apply team.toml --json | jq .changed
+  gnt-cluster admin apply team.toml --readmit bob
+  gnt-cluster admin apply team.toml --revoke-only`,
+		Args: core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return applyTeamFile(cmd.Context(), a, &f, args[0]) },
+	})
+	f.s.AddFlags(cmd)
+	f.addForceFlag(cmd)
+	f.addClosingFlags(cmd)
+	cmd.Flags().StringArrayVar(&f.readmit, "readmit", nil, "person who may get back a key that was removed, or access that has expired (repeatable)")
+	cmd.Flags().StringArrayVar(&f.assumed, "assume-node", nil, "with --dry-run: full name of a node that the file may name although it has yet to join (repeatable)")
+	cmd.Flags().BoolVar(&f.revokeOnly, "revoke-only", false, "apply only what takes access away, and give nobody anything")
+	cmd.Flags().StringVar(&f.version, "if-version", "", "fail unless the cluster's list still has this version, which a dry run prints")
+	return cmd
+}
+
+// applyTeamFile checks the options, reads the file and applies it.
+func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) error {
+	if len(f.assumed) > 0 && (!f.s.DryRun || f.s.Submit || f.s.PrintID) {
+		return core.UsageErrorf("--assume-node works only with --dry-run, and without --submit and --print-jobid")
+	}
+	if f.revokeOnly && len(f.readmit)+len(f.assumed) > 0 {
+		return core.UsageErrorf("--revoke-only gives no access, so it does not work with --readmit or --assume-node")
+	}
+	a.Deniable = []string{core.AnyPerson}
+	file, err := readTeamFile(a, path)
+	if partial, ok := errors.AsType[*teamfile.PartialError](err); ok {
+		file = partial.File
+	}
+	if err == nil {
+		err = a.RequireLevel(ctx, "admin apply needs", state.LevelScopes)
+	}
+	if err != nil {
+		return explainRefusedTeam(ctx, a, file, err)
+	}
+	if err := confirmTeamPlaces(ctx, a, &f.accessFlags, file.People); err != nil {
+		return err
+	}
+	return applyTeam(ctx, a, f, file)
+}
+
+func readTeamFile(a *core.App, path string) (*teamfile.File, error) {
+	text, err := usertext.ReadBytes(path, a.OpenInput(), teamfile.MaxFile)
+	if err != nil {
+		return nil, fmt.Errorf("read the list of administrators: %w", err)
+	}
+	defer clear(text) // it may be a private key
+	return teamfile.Parse(usertext.NameFile(path), text)
+}
+
+// applyTeam has the master plan a file and carry that out. If an earlier job changes the list in
+// between, it begins again.
+func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) error {
+	submit := submitTeam
+	if f.revokeOnly {
+		submit = submitLosses
+	}
+	for plans := 1; ; plans++ {
+		out, err := submit(ctx, a, f, file)
+		if err == nil && out.Job == 0 {
+			return errors.Join(reportUnchangedTeam(a, out, f.s), reportKeptAccess(a, out.NotRevoked, f.s))
+		}
+		if err == nil {
+			var job jobrun.State
+			var ok bool
+			if job, ok, err = followTeamJob(ctx, a, f.s, out); ok {
+				return errors.Join(reportTeam(a, out, job, f.s), reportKeptAccess(a, out.NotRevoked, f.s))
+			}
+			if f.s.Submit {
+				return errors.Join(err, reportKeptAccess(a, out.NotRevoked, f.s))
+			}
+		}
+		if !strings.Contains(err.Error(), state.AdminsChanged) || f.version != "" || plans == maxTeamPlans {
+			return explainRefusedTeam(ctx, a, file, err)
+		}
+		a.PrintNote("Another job has changed the list first. The file is compared with it again.")
+	}
+}
+
+// submitTeam sends a file. An error about a part of it gets the line.
+func submitTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
+	out.TeamPlan, err = sendTeam(ctx, a, f, wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed})
+	if refusal, ok := errors.AsType[*cluster.Error](err); ok && refusal.Code == cluster.CodeConflict {
+		located := *refusal
+		located.Message = file.Locate(refusal.Message) + ": " + refusal.Message
+		return out, &located
+	}
+	return out, err
+}
+
+func sendTeam(ctx context.Context, a *core.App, f *teamFlags, body wire.TeamApply) (plan wire.TeamPlan, err error) {
+	err = a.Client.Call(ctx, http.MethodPut, f.s.AddQuery(f.addQuery(teamPath)), body, &plan)
+	return plan, err
+}
+
+// followTeamJob is FollowJob, but --submit also prints the plan.
+func followTeamJob(ctx context.Context, a *core.App, s jobrun.Submission, plan teamApplied) (_ jobrun.State, ok bool, err error) {
+	if s.Submit && a.AsJSON {
+		return jobrun.State{}, false, a.PrintJSON(plan)
+	}
+	return jobrun.FollowJob(ctx, a, s, plan.Job)
+}

@@ -1,0 +1,31 @@
+package people
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"rolekey/internal/remaining"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+func TestUnchangedTeamNamesWhatIsOpen(t *testing.T) {
+	entry := func(s remaining.Severity) remaining.List { return remaining.List{{Node: "node2", Severity: s}} }
+	for name, c := range map[string]struct {
+		plan    wire.TeamPlan
+		pending bool
+	}{
+		"nothing":     {},
+		"only listed": {plan: wire.TeamPlan{Remaining: entry(remaining.Listed)}},
+		"open":        {wire.TeamPlan{Remaining: entry(remaining.Open)}, true},
+		"behind":      {wire.TeamPlan{Unreachable: []wire.Unreachable{{Node: "node2"}}}, true},
+	} {
+		var out strings.Builder
+		a := &core.App{Out: &out, Err: &out, Notes: &out, Now: time.Now}
+		if err := reportUnchangedTeam(a, teamApplied{TeamPlan: c.plan}, jobrun.Submission{}); (err != nil) != c.pending {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package people
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/teamfile"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// lossFilters select the losses that --revoke-only asks for, until the master accepts them. So a
+// refused change of somebody who stays, such as that of the last key, holds up no removal.
+var lossFilters = []func(teamfile.Loss) bool{
+	func(teamfile.Loss) bool { return true },
+	func(l teamfile.Loss) bool {
+		return !l.IsListed || l.After != nil && len(l.After.Keys) > 0 && l.After.Recipient == l.Before.Recipient && slices.Equal(l.After.On, l.Before.On)
+	},
+	func(l teamfile.Loss) bool { return !l.IsListed },
+}
+
+// submitLosses sends the cluster's own list without what the file takes away. The error is that for all losses.
+func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
+	t, err := fetchLosses(ctx, a, file)
+	if err != nil {
+		return out, err
+	}
+	team := wire.Team{Version: cmp.Or(f.version, t.version)}
+	var refusal *cluster.Error
+	for _, isSelected := range lossFilters {
+		losses := slices.DeleteFunc(slices.Clone(t.losses), func(l teamfile.Loss) bool { return !isSelected(l) })
+		if refusal != nil && len(losses) == 0 {
+			break
+		}
+		team.People = teamfile.ApplyLosses(t.members, losses)
+		if len(t.members) == 0 { // the master refuses an empty list, and adds nobody for an empty table
+			team.People = []teamfile.Person{{Name: file.People[0].Name}}
+		}
+		if out.TeamPlan, err = sendTeam(ctx, a, f, wire.TeamApply{Team: team}); err == nil {
+			out.NotRevoked = listKeptAccess(a, t.losses, losses)
+			if refusal != nil {
+				out.Warnings = append(out.Warnings, "Only a part of the access is taken away, because the whole was refused: "+refusal.Message)
+			}
+			return out, nil
+		}
+		refused, ok := errors.AsType[*cluster.Error](err)
+		if !ok || refused.Code != cluster.CodeConflict && refused.Code != cluster.CodeBadFormat {
+			return out, err
+		}
+		refusal = cmp.Or(refusal, refused)
+	}
+	return out, refusal
+}
+
+// reportKeptAccess names what --revoke-only has left.
+func reportKeptAccess(a *core.App, list []keptAccess, s jobrun.Submission) error {
+	if len(list) == 0 {
+		return nil
+	}
+	fmt.Fprintln(a.Err, formatKeptAccess(list))
+	if s.DryRun {
+		return nil
+	}
+	return &core.ExitError{Code: core.ExitPending, Text: "Not all access that the file takes away was taken."}
+}

@@ -1,0 +1,96 @@
+package people
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/input/teamfile"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+)
+
+const teamPath = "/2/team"
+
+func newAdminExportCommand(a *core.App) *cobra.Command {
+	var asKeys bool
+	var node string
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "export",
+		Short: "Print the administrators as a file for admin apply, or as authorized_keys",
+		Long: `Prints the list of administrators as a file. Applying that file changes nothing.
+A person who has only a certificate for the remote API gets an empty table.
+
+--authorized-keys prints lines for root's authorized_keys instead, for a machine that
+stops using Rolekey: the valid SSH keys of the people without a scope, or with --node of
+all people who are root on that node. The lines keep from=, the expiry and the options
+of security keys. A key that expires has a second line for sshd before 9.1, which may
+end up to 26 hours early. The command names the keys that it leaves out. Only the master
+answers.
+
+Rolekey does not manage such lines: they keep working after a person is removed.`,
+		Example: `  gnt-cluster admin export >team.toml
+  gnt-cluster admin export --authorized-keys --node node3 >node3.keys`,
+		Args: core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch hasNode := cmd.Flags().Changed("node"); {
+			case hasNode && !asKeys:
+				return core.UsageErrorf("--node works only with --authorized-keys")
+			case hasNode:
+				return exportAuthorizedKeys(cmd.Context(), a, core.BuildNodePath(node, "/authorized-keys"))
+			case asKeys:
+				return exportAuthorizedKeys(cmd.Context(), a, "/2/authorized-keys")
+			}
+			return exportTeam(cmd.Context(), a)
+		},
+	})
+	cmd.Flags().BoolVar(&asKeys, "authorized-keys", false, "print the valid SSH keys as lines for root's authorized_keys")
+	cmd.Flags().StringVar(&node, "node", "", "with --authorized-keys: the keys that open this node, also those of people with a scope")
+	return cmd
+}
+
+func exportTeam(ctx context.Context, a *core.App) error {
+	var team wire.Team
+	if err := a.Client.Get(ctx, teamPath, &team); err != nil {
+		return core.ExplainUnknownPath(err, "admin export")
+	}
+	if a.AsJSON {
+		return a.PrintJSON(team)
+	}
+	if len(team.People) == 0 {
+		a.PrintNote("The cluster has no administrators.")
+	}
+	_, err := fmt.Fprint(a.Out, teamfile.Format(team.People))
+	return err
+}
+
+func exportAuthorizedKeys(ctx context.Context, a *core.App, path string) error {
+	if err := apiclient.CheckPath(path); err != nil {
+		return err
+	}
+	var keys wire.AuthorizedKeys
+	if err := a.Client.Get(ctx, path, &keys); err != nil {
+		return core.ExplainUnknownPath(err, "admin export --authorized-keys")
+	}
+	for _, k := range keys.LeftOut {
+		a.PrintWarning("%s", safetext.Line("Left out: "+k.Name+" "+k.Fingerprint+": "+k.Reason))
+	}
+	if len(keys.Lines) == 0 {
+		a.PrintWarning("WARNING: There is no valid SSH key to export.")
+	} else {
+		a.PrintWarning("WARNING: Rolekey does not manage these lines. They outlast the removal of a person, until you delete them.")
+	}
+	if a.AsJSON {
+		return a.PrintJSON(keys)
+	}
+	var text strings.Builder
+	for _, line := range keys.Lines {
+		text.WriteString(safetext.Line(line) + "\n")
+	}
+	_, err := fmt.Fprint(a.Out, text.String())
+	return err
+}

@@ -1,0 +1,132 @@
+package people
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// listRootAccess prints who is root on a node. It ends with ExitPending if the node may admit others.
+func listRootAccess(ctx context.Context, a *core.App, node string, format output.Format) error {
+	if node == "" {
+		return core.UsageErrorf("--node: the name is empty")
+	}
+	path := "/2/nodes/" + url.PathEscape(node) + "/root-access"
+	if err := apiclient.CheckPath(path); err != nil {
+		return err
+	}
+	var got wire.RootAccess
+	if err := a.Client.Get(ctx, path, &got); err != nil {
+		return core.ExplainUnknownPath(err, "admin list --node")
+	}
+	err := printRootAccess(a, got, format)
+	if err != nil || got.Current {
+		return err
+	}
+	return &core.ExitError{Code: core.ExitPending, Text: safetext.Line("The list may not hold on " + string(got.Node) + ": " + got.Problem)}
+}
+
+func printRootAccess(a *core.App, got wire.RootAccess, format output.Format) error {
+	t := newRootTable(format)
+	if a.AsJSON && t.Fields == "" {
+		return a.PrintJSON(got)
+	}
+	if err := core.PrintTable(a, t, got.Entries); err != nil {
+		return err
+	}
+	for _, e := range got.Entries {
+		if e.Remedy != "" {
+			a.PrintResult("To give %s access: %s", e.Name, e.Remedy)
+		}
+	}
+	if got.Denied != "" {
+		a.PrintWarning("Root on %s refuses these people, whatever the map says: %s", got.Node, got.Denied)
+	}
+	a.PrintNote("Keys in lines that Rolekey did not write are not listed: gnt-cluster admin found")
+	return nil
+}
+
+func newRootTable(format output.Format) *output.Table[wire.RootEntry] {
+	type entry = wire.RootEntry
+	t := &output.Table[entry]{Format: format, Columns: []output.Column[entry]{
+		{Name: "name", Title: "Name", Value: func(e entry) any { return e.Name }},
+		{Name: "kind", Title: "Kind", Value: func(e entry) any { return e.Kind }},
+		{Name: "root", Title: "Root", Value: func(e entry) any { return e.Root }},
+		{Name: "reason", Title: "Reason", Value: func(e entry) any { return e.Reason }},
+		{Name: "selector", Title: "Selector", Value: func(e entry) any { return e.Selector }, Text: func(e entry) string { return cmp.Or(e.Selector, "-") }},
+		{Name: "from", Title: "From", Value: func(e entry) any { return append([]string{}, e.From...) }, Text: formatRootOrigins},
+		{Name: "until", Title: "Until", Value: func(e entry) any { return e.Until }, Text: func(e entry) string { return output.FormatTimeOr(e.Until, "never") }},
+		{Name: "detail", Title: "Why", Value: func(e entry) any { return e.Detail }},
+	}}
+	t.Defaults, t.JSONDefaults = []string{"name", "kind", "root", "from", "until", "detail"}, t.ListNames()
+	return t
+}
+
+func formatRootOrigins(e wire.RootEntry) string {
+	if e.Kind == wire.RootNode {
+		return state.OriginNode + e.Name
+	}
+	return cmp.Or(strings.Join(e.From, ","), "anywhere")
+}
+
+// formatScope returns the selectors of a person.
+func formatScope(p wire.Person) string {
+	if len(p.SSH)+len(p.On) == 0 {
+		return "-"
+	}
+	return cmp.Or(strings.Join(p.On, ","), state.ScopeAll)
+}
+
+// formatNodeCount says how many nodes the keys of a person open.
+func formatNodeCount(p wire.Person) string {
+	if p.NodeCount == nil {
+		return "-"
+	}
+	text := strconv.Itoa(*p.NodeCount)
+	if p.ExcludedCount > 0 {
+		text += " (" + strconv.Itoa(p.ExcludedCount) + " excluded)"
+	}
+	return text
+}
+
+// fetchScope returns what the scope of a person amounts to, or nil if there is none.
+func fetchScope(ctx context.Context, a *core.App, p wire.Person) (*wire.Scope, error) {
+	if len(p.On) == 0 {
+		return nil, nil
+	}
+	scope := new(wire.Scope)
+	return scope, a.Client.Get(ctx, buildAdminPath(p.Name)+"/scope", scope)
+}
+
+// listScopeItems describes on which nodes a person is root. scope may be nil.
+func listScopeItems(p wire.Person, scope *wire.Scope) []output.Item {
+	switch {
+	case scope == nil && (len(p.SSH) == 0 || p.NodeCount == nil):
+		return nil
+	case scope == nil:
+		return []output.Item{{Key: "Scope", Value: state.ScopeAll}, {Key: "Nodes", Value: *p.NodeCount}}
+	}
+	nodes, excluded := []string{}, []string{}
+	for _, name := range scope.Nodes {
+		nodes = append(nodes, string(name))
+	}
+	for _, n := range scope.Excluded {
+		excluded = append(excluded, string(n.Node)+" ("+n.Detail+"); to include it: "+n.Remedy)
+	}
+	return []output.Item{
+		{Key: "Scope", Value: formatScope(p)},
+		{Key: "Nodes", Value: scope.NodeCount},
+		{Key: "Root on", Value: nodes},
+		{Key: "Selected, but excluded", Value: excluded},
+		{Key: "Readable grants", Value: scope.Grants},
+	}
+}

@@ -1,0 +1,218 @@
+package people
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// foundReport is the JSON of gnt-cluster admin found.
+type foundReport struct {
+	wire.FoundKeys
+	Commands []string `json:"commands"` // for a shell: they add the keys to the list of administrators
+}
+
+func newAdminFoundCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:   "found",
+		Short: "List the SSH keys that open root's account although Rolekey did not write them",
+		Long: `Asks all nodes for the keys in the files that sshd reads for root, except those in
+Rolekey's own lines. These keys work whatever the candidate map says. Of a revoked key,
+the command says whose it was, when it was revoked, and how to disable its lines.
+
+For each person in the comments, a command follows that adds the keys to the list of
+administrators. First find out whose keys they are: everybody can write any comment, and
+an administrator's key opens all nodes. Limits such as from= are not taken over; see
+--from of gnt-cluster admin add. When the person can log in by the list, remove the lines
+yourself. No command adds a revoked key, or a key whose comment names a removed person,
+contains "emergency", or is that of Rolekey's own lines.
+
+Exit code 3 means that some nodes did not answer.`,
+		Example: "  gnt-cluster admin found\n  gnt-cluster admin found --json | jq '.keys[] | select(.administrator == \"\")'",
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := findKeys(cmd.Context(), a)
+			if err != nil {
+				return err
+			}
+			if a.AsJSON {
+				err = a.PrintJSON(r)
+			} else {
+				printSources(a, r.Sources)
+				printFound(a, r)
+			}
+			return errors.Join(err, reportUnaskedNodes(a, r.FoundKeys))
+		},
+	})
+}
+
+func findKeys(ctx context.Context, a *core.App) (r foundReport, err error) {
+	if err := a.Client.Get(ctx, "/2/root-keys", &r.FoundKeys); err != nil {
+		return r, err
+	}
+	r.Commands = addCommands(r.FoundKeys)
+	return r, nil
+}
+
+// printSources names each source of further keys once, with its nodes.
+func printSources(a *core.App, sources []wire.KeysProblem) {
+	nodes := map[string][]string{}
+	for _, s := range sources {
+		nodes[s.Problem] = append(nodes[s.Problem], string(s.Node))
+	}
+	for _, text := range slices.Sorted(maps.Keys(nodes)) {
+		a.PrintData("On %s, %s. Rolekey cannot list or revoke these.\n", strings.Join(nodes[text], ", "), safetext.Line(text))
+	}
+}
+
+func printFound(a *core.App, r foundReport) {
+	if len(r.Keys) == 0 {
+		a.PrintNote("No such key was found.")
+		return
+	}
+	var list [][]output.Item
+	for _, k := range r.Keys {
+		kind, _, _ := strings.Cut(k.Key, " ")
+		whose, disable := describeRevoked(k, r.FoundKeys)
+		items := []output.Item{
+			{Key: "Key", Value: k.Fingerprint + " (" + kind + ")"},
+			{Key: "Comment", Value: core.OrNone(commentOf(k))},
+			{Key: "Whose", Value: cmp.Or(whose, describeOwner(k))},
+			{Key: "Lines", Value: linesOf(k)},
+		}
+		if disable != "" && isEmergencyKey(k) {
+			disable = "by its comment it is an emergency key, so first replace it; then: " + disable
+		}
+		if disable != "" {
+			items = append(items, output.Item{Key: "Disable", Value: disable})
+		}
+		list = append(list, items)
+	}
+	output.WriteList(a.Out, list)
+	if r.Removed == nil {
+		a.PrintWarning("WARNING: The master runs a release that does not say which of these keys were revoked, so no command adds them.")
+	}
+	if len(r.Commands) == 0 {
+		return
+	}
+	a.PrintData("\nTo add them to the list of administrators, if you know whose they are. The limits of their lines are not taken over:")
+	for _, c := range r.Commands {
+		a.PrintData("%s", c)
+	}
+}
+
+// describeOwner says who in the cluster has a key, and why a key cannot be an administrator's.
+func describeOwner(k wire.FoundKey) string {
+	switch why := explainUnsuitable(k); {
+	case k.Administrator != "" && slices.ContainsFunc(k.Lines, hidesShell):
+		return k.Administrator + ", an administrator, who gets no shell where sshd reads a line with a command before Rolekey's"
+	case k.Administrator != "" && refusesAll(k):
+		return k.Administrator + ", an administrator; the lines give no access"
+	case k.Administrator != "":
+		return k.Administrator + ", an administrator; the lines outlast a removal from the list"
+	case k.Node != "":
+		return "master candidate " + k.Node
+	case why != "":
+		return "nobody's in the list of administrators, and cannot be: " + why
+	case isWrittenByRolekey(k):
+		return "nobody's in the list of administrators; Rolekey wrote the line for another cluster, or somebody copied it"
+	case isEmergencyKey(k):
+		return "nobody's; by its comment it is an emergency key, which must stay out of the list of administrators"
+	case refusesAll(k):
+		return "nobody's in the list of administrators; the lines give no access"
+	}
+	return "nobody's in the list of administrators"
+}
+
+// isWrittenByRolekey reports whether a line with the key has the comment of Rolekey's lines.
+func isWrittenByRolekey(k wire.FoundKey) bool {
+	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return strings.HasPrefix(l.Comment, "rolekey:") })
+}
+
+// isEmergencyKey reports whether a comment calls the key an emergency key, as the documentation advises.
+func isEmergencyKey(k wire.FoundKey) bool {
+	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return strings.Contains(strings.ToLower(l.Comment), "emergency") })
+}
+
+// refusesAll reports whether all lines with a key only refuse the login.
+func refusesAll(k wire.FoundKey) bool {
+	return !slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return !l.Refuses })
+}
+
+// hidesShell reports whether sshd runs the command of this line instead of a person's shell.
+func hidesShell(l wire.FoundLine) bool {
+	return rpc.RootKey{Options: l.Options, First: l.First}.HidesShell()
+}
+
+func explainUnsuitable(k wire.FoundKey) string {
+	has := func(option string) func(wire.FoundLine) bool {
+		return func(l wire.FoundLine) bool { return slices.Contains(l.Options, option) }
+	}
+	switch {
+	case slices.ContainsFunc(k.Lines, has("cert-authority")):
+		return "it signs the certificates of others"
+	case !refusesAll(k) && !slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return !has("command")(l) }):
+		return "it may only run one command, and an administrator's key opens a shell"
+	}
+	return k.Unfit
+}
+
+// linesOf names each file and line once, with all nodes where the key stands there.
+func linesOf(k wire.FoundKey) []string {
+	var places []string
+	nodes := map[string][]string{}
+	for _, l := range k.Lines {
+		at := fmt.Sprintf("%s:%d", safetext.Line(l.File), l.Line)
+		if len(l.Options) > 0 {
+			at += " (" + strings.Join(l.Options, ", ") + ")"
+		}
+		if l.Refuses {
+			at += ", refuses the login,"
+		}
+		if hidesShell(l) {
+			at = strings.TrimSuffix(at, ",") + ", read before Rolekey's lines,"
+		}
+		if nodes[at] == nil {
+			places = append(places, at)
+		}
+		nodes[at] = append(nodes[at], string(l.Node))
+	}
+	for i, at := range places {
+		places[i] = at + " on " + strings.Join(nodes[at], ", ")
+	}
+	return places
+}
+
+func commentOf(k wire.FoundKey) (comment string) {
+	for _, l := range k.Lines {
+		comment = cmp.Or(comment, l.Comment)
+	}
+	return comment
+}
+
+// reportUnaskedNodes names the nodes whose keys are not known.
+func reportUnaskedNodes(a *core.App, r wire.FoundKeys) error {
+	if len(r.Offline) > 0 {
+		a.PrintWarning("Left out, because offline: %s", strings.Join(core.ToStrings(r.Offline), ", "))
+	}
+	if len(r.Problems) == 0 {
+		return nil
+	}
+	a.PrintWarning("The list may be incomplete:")
+	for _, p := range r.Problems {
+		a.PrintWarning("  %s: %s", p.Node, p.Problem)
+	}
+	return &core.ExitError{Code: core.ExitPending, Text: ""}
+}

@@ -1,0 +1,259 @@
+package people
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/rapiusers"
+	"rolekey/internal/input/usertext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/complete"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/keyboard"
+	"rolekey/tools/internal/output"
+)
+
+// MaxPasswordFile limits the size of a file with a password.
+const MaxPasswordFile = 64 << 10
+
+// NewRAPIUserCommand returns the command rapi-user.
+func NewRAPIUserCommand(a *core.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "rapi-user",
+		Short: "Manage the users of the remote API",
+		Long: `Users log in to the remote API (HTTPS, port 5080 of every master candidate) by name and
+password. With the permission read they can look, with write also change roles and tags,
+and with admin also add, rename, move and remove nodes. Only root on the master can
+change users and the other settings that give the API more privileges.
+
+The command reads a password from the terminal or from a file, never from an argument.
+The cluster stores a bcrypt hash of it.`,
+		Example: `  gnt-cluster rapi-user add dashboard --permission read
+  gnt-cluster rapi-user import /var/lib/ganeti/rapi/users`,
+	}
+	for _, c := range []*cobra.Command{newRAPIUserPasswdCommand(a), newRAPIUserRemoveCommand(a)} {
+		c.ValidArgsFunction = complete.FromCluster(a, complete.FetchUserNames)
+		cmd.AddCommand(c)
+	}
+	cmd.AddCommand(newRAPIUserAddCommand(a), newRAPIUserListCommand(a), newRAPIUserImportCommand(a))
+	return cmd
+}
+
+func buildUserPath(name string) string { return "/2/users/" + url.PathEscape(name) }
+
+// passwordFile says how to give a password.
+const passwordFile = "--password-file FILE, or type it when the command asks"
+
+func newRAPIUserAddCommand(a *core.App) *cobra.Command {
+	var file, permission string
+	cmd := &cobra.Command{
+		Use:     "add NAME",
+		Short:   "Add a user",
+		Example: "  gnt-cluster rapi-user add ansible --permission write --password-file ansible.pw",
+		Args:    core.NameOnly("password", passwordFile),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var users []wire.User
+			if err := a.Client.Get(cmd.Context(), "/2/users", &users); err != nil {
+				return err
+			}
+			for _, u := range users {
+				if u.Name == args[0] {
+					return cluster.Errorf(cluster.CodeAlreadyExists, "the remote API already has a user %s", u.Name).
+						WithHint("gnt-cluster rapi-user passwd changes the password")
+				}
+			}
+			if err := setUser(a, cmd, args[0], cluster.Permission(permission), file); err != nil {
+				return err
+			}
+			warnOfSimilarUsers(a, append(listUserNames(users), args[0]))
+			return nil
+		},
+	}
+	permission = string(cluster.PermissionRead)
+	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords}, "permission", "what the user may do")
+	addPasswordFlag(cmd, &file)
+	return cmd
+}
+
+func listUserNames(users []wire.User) (names []string) {
+	for _, u := range users {
+		names = append(names, u.Name)
+	}
+	return names
+}
+
+// warnOfSimilarUsers names users who differ only in case. Ganeti allows them, so they are not refused.
+func warnOfSimilarUsers(a *core.App, names []string) {
+	seen := map[string]string{}
+	for _, name := range names {
+		key := strings.ToLower(name)
+		if other, ok := seen[key]; ok && other != name {
+			a.PrintWarning("%s and %s are two users: removing one leaves the other.", other, name)
+		}
+		seen[key] = name
+	}
+}
+
+func addPasswordFlag(cmd *cobra.Command, file *string) {
+	cmd.Flags().StringVar(file, "password-file", "", "read the password from the first line of this file (-: standard input) instead of the terminal")
+}
+
+func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
+	var file, permission string
+	cmd := &cobra.Command{
+		Use:     "passwd NAME",
+		Short:   "Change a user's password or permission",
+		Example: "  gnt-cluster rapi-user passwd ansible\n  gnt-cluster rapi-user passwd ansible --permission read",
+		Args:    core.NameOnly("password", passwordFile),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var users []wire.User
+			if err := a.Client.Get(cmd.Context(), "/2/users", &users); err != nil {
+				return err
+			}
+			for _, u := range users {
+				if u.Name != args[0] {
+					continue
+				}
+				p := cmp.Or(cluster.Permission(permission), u.Permission)
+				if permission == "" || file != "" {
+					return setUser(a, cmd, u.Name, p, file)
+				}
+				return jobrun.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: p})
+			}
+			return cluster.Errorf(cluster.CodeNotFound, "there is no user %s of the remote API", args[0]).
+				WithHint("gnt-cluster rapi-user list shows all")
+		},
+	}
+	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords, Empty: true}, "permission", "change the permission; the password too, if --password-file is given")
+	addPasswordFlag(cmd, &file)
+	return cmd
+}
+
+func setUser(a *core.App, cmd *cobra.Command, name string, p cluster.Permission, file string) error {
+	password, err := readPassword(a, name, file)
+	if err != nil {
+		return err
+	}
+	defer clear(password)
+	hash, err := rapiusers.HashPassword(password)
+	if err != nil {
+		return &core.ExitError{Code: core.ExitFailed, Text: err.Error()}
+	}
+	return jobrun.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(name), wire.UserSet{Permission: p, Hash: hash.Reveal()})
+}
+
+// readPassword reads a password twice from the terminal, or once from a file.
+func readPassword(a *core.App, name, file string) ([]byte, error) {
+	if file != "" {
+		return obtainPassword(a, file)
+	}
+	in, ok := a.OpenInput().(*keyboard.Reader)
+	if !ok {
+		return nil, core.UsageErrorf("standard input is not a terminal, so the command cannot ask for a password; give --password-file FILE, or - for standard input")
+	}
+	once, err := a.ReadHidden(in, fmt.Sprintf("Password of %s: ", name))
+	if err != nil {
+		return nil, err
+	}
+	again, err := a.ReadHidden(in, "Once more: ")
+	if err != nil {
+		return nil, err
+	}
+	defer clear(again)
+	if !bytes.Equal(once, again) {
+		return nil, &core.ExitError{Code: core.ExitFailed, Text: "The passwords differ; nothing was changed."}
+	}
+	return once, nil
+}
+
+// obtainPassword reads the password from the first line of a file. Blanks at the ends
+// belong to the password, as at the terminal, but the user may not have intended them.
+func obtainPassword(a *core.App, file string) ([]byte, error) {
+	text, err := usertext.Read(file, a.OpenInput(), MaxPasswordFile)
+	if err != nil {
+		return nil, fmt.Errorf("read password: %w", err)
+	}
+	defer clear(text)
+	if err := a.Client.CheckSendable(text); err != nil {
+		return nil, err
+	}
+	password, err := passwordIn(text)
+	if err != nil {
+		return nil, &core.ExitError{Code: core.ExitFailed, Text: file + ": " + err.Error()}
+	}
+	if len(bytes.TrimSpace(password)) < len(password) {
+		a.PrintWarning("The password in %s begins or ends with a blank. The blank is part of the password.", file)
+	}
+	return bytes.Clone(password), nil
+}
+
+// passwordIn returns the first line that is neither empty nor a comment. A comment begins
+// with # and a blank, and has another line after it.
+func passwordIn(text []byte) ([]byte, error) {
+	var first []byte
+	for line := range bytes.Lines(text) {
+		line = bytes.TrimSuffix(line, []byte("\n"))
+		switch {
+		case len(bytes.TrimSpace(line)) == 0:
+		case first == nil || bytes.HasPrefix(first, []byte("# ")):
+			first = line
+		case first[0] == '#':
+			return nil, errors.New("the first line begins with #: write \"# \" if it is a comment; if it is the password, remove the other lines")
+		default:
+			return first, nil
+		}
+	}
+	return first, nil
+}
+
+func newRAPIUserRemoveCommand(a *core.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "remove NAME",
+		Short:   "Remove a user, whose logins are refused from then on",
+		Example: "  gnt-cluster rapi-user remove dashboard",
+		Args:    core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return jobrun.ChangeLogin(cmd.Context(), a, http.MethodDelete, buildUserPath(args[0]), nil)
+		},
+	}
+}
+
+func newRAPIUserListCommand(a *core.App) *cobra.Command {
+	t := &output.Table[wire.User]{Columns: []output.Column[wire.User]{
+		{Name: "name", Title: "Name", Value: func(u wire.User) any { return u.Name }},
+		{Name: "permission", Title: "Permission", Value: func(u wire.User) any { return u.Permission }},
+		{Name: "changed", Title: "Changed", Value: func(u wire.User) any { return u.Changed }},
+		{Name: "suspended", Title: "Suspended", Value: func(u wire.User) any { return u.Suspended }},
+	}}
+	t.Defaults, t.JSONDefaults = t.ListNames()[:3], t.ListNames()
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:     "list",
+		Short:   "List the users",
+		Example: "  gnt-cluster rapi-user list",
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var users []wire.User
+			if err := a.Client.Get(cmd.Context(), "/2/users", &users); err != nil {
+				return err
+			}
+			for _, u := range users {
+				if u.Suspended {
+					warnOfSuspension(a, u.Name, "password")
+				}
+			}
+			return core.PrintTable(a, t, users)
+		},
+	})
+	t.AddFlags(cmd)
+	return cmd
+}

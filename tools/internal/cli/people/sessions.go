@@ -1,0 +1,58 @@
+package people
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// NewSessionsCommand returns the command sessions.
+func NewSessionsCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:   "sessions",
+		Short: "List root's SSH connections on all nodes",
+		Long: `Asks all nodes for the SSH connections to root's account, with or without a shell, and names
+the person or node whose key opened each. The name is "unknown" if the key is not the cluster's,
+if there was none, or if sshd does not report it. Root on a node can falsify what that node reports.
+
+Exit code 3 means that the list is incomplete; the nodes are named on standard error.`,
+		Example: "  gnt-cluster sessions\n  gnt-cluster sessions --json | jq '.sessions[] | select(.kind == \"unknown\")'",
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var list wire.Sessions
+			if err := a.Client.Get(cmd.Context(), "/2/sessions", &list); err != nil {
+				return err
+			}
+			return errors.Join(printSessions(a, list), explainMissingSessions(list.Problems))
+		},
+	})
+}
+
+func printSessions(a *core.App, list wire.Sessions) error {
+	if a.AsJSON {
+		return a.PrintJSON(list)
+	}
+	lines := [][]string{{"Node", "Who", "Key", "From", "Since", "PID"}}
+	for _, s := range list.Sessions {
+		lines = append(lines, []string{string(s.Node), s.DescribeOwner(), s.DescribeKey(), s.From.Addr().String(), output.FormatTime(s.Since), output.FormatValue(s.PID)})
+	}
+	return output.WriteLines(a.Out, lines, "")
+}
+
+// explainMissingSessions returns an error that names the nodes whose connections may be missing.
+func explainMissingSessions(problems []wire.SessionsProblem) error {
+	if len(problems) == 0 {
+		return nil
+	}
+	lines := []string{"The list is incomplete:"}
+	for _, p := range problems {
+		lines = append(lines, "  "+safetext.Line(string(p.Node)+": "+p.Problem))
+	}
+	return &core.ExitError{Code: core.ExitPending, Text: strings.Join(lines, "\n")}
+}

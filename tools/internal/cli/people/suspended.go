@@ -1,0 +1,116 @@
+package people
+
+import (
+	"context"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// NewSuspendedCommand returns the command suspended.
+func NewSuspendedCommand(a *core.App) *cobra.Command {
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "suspended",
+		Short: "List and confirm access that a recovery gave back",
+		Long: `A recovery or a restore undoes revocations that it did not know. When a node returns with
+a newer map whose signatures verify, the master suspends what that map had revoked: SSH
+keys, certificates, users of the remote API and grants. This command lists that, and what
+came back and is not suspended. Decide on each entry: revoke it with the usual command, or
+keep it with the subcommand confirm.
+
+Exit codes: 0 nothing awaits a decision, and all nodes have reported; 3 otherwise.`,
+		Example: "  gnt-cluster suspended\n  gnt-cluster suspended confirm bob",
+		Args:    core.ExactArgs(0),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return listSuspended(cmd.Context(), a) },
+	})
+	cmd.AddCommand(newSuspendedConfirmCommand(a))
+	return cmd
+}
+
+func listSuspended(ctx context.Context, a *core.App) error {
+	var got wire.Suspended
+	if err := a.Client.Get(ctx, "/2/suspended", &got); err != nil {
+		return err
+	}
+	if err := printSuspended(a, got); err != nil {
+		return err
+	}
+	if !got.Recorded {
+		a.PrintWarning("The last recovery took place below feature level 7, so nothing is suspended: gnt-cluster verify names what came back.")
+	}
+	if len(got.Unheard) > 0 {
+		a.PrintWarning("Revocations may have been lost in the recovery. These nodes have not been heard since: %s", strings.Join(got.Unheard, ", "))
+	}
+	if len(got.Entries)+len(got.Unheard) > 0 {
+		return &core.ExitError{Code: core.ExitPending, Text: ""}
+	}
+	return nil
+}
+
+func printSuspended(a *core.App, s wire.Suspended) error {
+	if a.AsJSON {
+		return a.PrintJSON(s)
+	}
+	for _, e := range s.Entries {
+		status := "IN FORCE"
+		if e.Suspended {
+			status = "suspended"
+		}
+		a.PrintData("%s %s: %s %s\n  %s\n  to revoke it: %s\n  to keep it:   %s", e.Holder, e.Name, e.Kind, status, e.Detail, e.Revoke, e.Confirm)
+	}
+	if len(s.Entries) == 0 {
+		a.PrintNote("Nothing is suspended.")
+	}
+	return nil
+}
+
+func newSuspendedConfirmCommand(a *core.App) *cobra.Command {
+	var dryRun bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "confirm NAME",
+		Short: "Keep all access of a person, user or node that a recovery gave back",
+		Long: `Ends the suspension of a person or a user of the remote API, or accepts a node or a setting
+as it is. No map from before the recovery suspends that access again. If several have the
+name, give person:NAME, rapi-user:NAME, node:NAME or cluster:NAME.
+
+Confirm the suspended grants of a node with gnt-cluster grants confirm, which shows the
+files that change.`,
+		Example: "  gnt-cluster suspended confirm bob\n  gnt-cluster suspended confirm rapi-user:monitor",
+		Args:    core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return confirmSuspended(cmd.Context(), a, args[0], jobrun.Submission{DryRun: dryRun})
+		},
+	})
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what would be confirmed, but change nothing")
+	return cmd
+}
+
+func confirmSuspended(ctx context.Context, a *core.App, name string, s jobrun.Submission) error {
+	path := "/2/suspended/confirm"
+	if s.DryRun {
+		path = jobrun.AppendQuery(path, "dry-run=1")
+	}
+	confirmed := []wire.ReturnedAccess{}
+	if err := a.Client.Call(ctx, http.MethodPost, path, wire.SuspendedConfirm{Name: name}, &confirmed); err != nil {
+		return err
+	}
+	if a.AsJSON {
+		return a.PrintJSON(confirmed)
+	}
+	for _, e := range confirmed {
+		a.PrintData("%s %s of %s %s", s.ChooseWording("Confirmed", "Would confirm"), e.Kind, e.Holder, e.Name)
+	}
+	return nil
+}
+
+// warnOfSuspension says that a list shows access which is not in force.
+func warnOfSuspension(a *core.App, name string, kinds ...string) {
+	if len(kinds) > 0 {
+		a.PrintWarning("%s is suspended since a recovery (%s): see gnt-cluster suspended", name, strings.Join(kinds, ", "))
+	}
+}

@@ -1,0 +1,212 @@
+package recovery
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/atomicfile"
+	"rolekey/internal/input/usertext"
+	"rolekey/masterd/backup"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/internal/output"
+)
+
+// NewBackupCommand returns the command backup.
+func NewBackupCommand(a *core.App) *cobra.Command {
+	var recipients []string
+	var f keyinput.KeyFlags
+	var verify, sealedKey bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "backup {FILE|-} [--recipient KEY]",
+		Short: "Write the state of the cluster into one encrypted file",
+		Long: `Writes the whole replicated state into one file, encrypted to all administrators who
+have a recipient key. The command lists them. Or name the recipients: age, ssh or OpenPGP
+public keys, or files of such keys. The file has mode 0600, and appears when it is complete.
+It contains the CA's private key. So keep it, and the keys that open it, away from the
+cluster and from the recovery key.
+
+Every candidate that is up to date can write a backup, also when the voters have no
+majority.
+
+With --verify the command reads a backup to its end, and describes it. That needs no
+cluster. It asks for the passphrase of the identity; for an OpenPGP key, gpg decrypts. It
+also reads what age -d has made of a backup.
+
+If your OpenPGP key is on another machine, --sealed-key prints a message, which gpg -d
+turns into an identity for this one backup or recovery key.`,
+		Example: `  gnt-cluster backup /mnt/cluster.backup
+  gnt-cluster backup /mnt/cluster.backup --recipient age1qqlongkeyofyours
+  gnt-cluster backup - --recipient /root/recovery.pub | ssh vault 'cat > cluster.backup'
+  gnt-cluster backup --verify /mnt/cluster.backup --identity /mnt/age.key
+  age -d -i ~/.ssh/id_ed25519 cluster.backup | ssh root@node1 gnt-cluster backup --verify -
+  gnt-cluster backup --sealed-key /mnt/cluster.backup | gpg -d >/mnt/age.key`,
+		Args: core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if given := cmd.Flags().Changed; given("recipient") && (verify || sealedKey) || given("identity") && !verify {
+				a.PrintWarning("Ignored: --recipient is for a new backup, and --identity for --verify.")
+			}
+			switch {
+			case args[0] == "":
+				return core.UsageErrorf("The name of the file is empty")
+			case verify && sealedKey:
+				return core.UsageErrorf("Give either --verify or --sealed-key")
+			case verify:
+				return verifyBackup(cmd.Context(), a, args[0], f, cmd.InOrStdin())
+			case sealedKey:
+				return printSealedKey(a, args[0], cmd.InOrStdin())
+			}
+			return writeBackup(cmd.Context(), a, args[0], recipients, cmd.InOrStdin())
+		},
+	})
+	s := cmd.Flags()
+	s.StringArrayVar(&recipients, "recipient", nil, "age, ssh or OpenPGP public key, or a file of such keys, to encrypt to (repeatable; default: all administrators)")
+	s.BoolVar(&sealedKey, "sealed-key", false, "print what gpg -d turns into the identity that opens this backup or recovery key")
+	s.BoolVar(&verify, "verify", false, "read and check a backup instead of writing one")
+	s.StringArrayVar(&f.Identities, "identity", nil, "with --verify: file with the age identity or ssh private key that opens it; - for standard input (repeatable; default: gpg decrypts)")
+	return cmd
+}
+
+func writeBackup(ctx context.Context, a *core.App, path string, recipients []string, in io.Reader) error {
+	to, err := keyinput.ReadRecipientKeys("recipient", recipients, in, a.Now())
+	if err != nil {
+		return err
+	}
+	var about rpc.BackupReply
+	receive := func(w io.Writer) error {
+		c := a.Client.NewMasterdClient()
+		defer c.Close()
+		defer a.ShowWait("the master daemon")()
+		return c.Stream(ctx, http.MethodPost, rpc.LocalBackup, rpc.BackupRequest{Recipients: to.ListTexts()}, &about, w)
+	}
+	if path == "-" {
+		err = receive(a.SelectRawOutput())
+	} else {
+		err = writeWhole(path, receive)
+	}
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission) {
+		var local *os.PathError
+		if !errors.As(err, &local) {
+			return a.Client.ExplainSilence(ctx, err)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if about.Readers == nil {
+		about.Readers = &rpc.BackupReaders{Names: to.ListNames(), Left: []string{}}
+	}
+	return printBackup(a, about, path == "-")
+}
+
+// printBackup says what is in a backup, and who can open it. A backup to standard output
+// leaves only standard error for that.
+func printBackup(a *core.App, about rpc.BackupReply, piped bool) error {
+	if a.AsJSON && !piped {
+		return a.PrintJSON(about)
+	}
+	print := a.PrintData
+	if piped {
+		print = a.PrintWarning // who can read a backup concerns security
+	}
+	a.PrintNote("Backup of map %s (hash %s), raft index %d.", about.Version, about.Hash, about.Index)
+	if to := about.Readers; to != nil {
+		for _, r := range to.Names {
+			print("Encrypted to %s", r)
+		}
+		for _, l := range to.Left {
+			a.PrintWarning("Not encrypted to %s", l)
+		}
+	}
+	if !about.Fresh {
+		a.PrintWarning("This candidate has not heard from a master within the lease. The cluster may have changed without it.")
+	}
+	return nil
+}
+
+// printSealedKey prints the OpenPGP message that opens a backup or a recovery key.
+func printSealedKey(a *core.App, path string, stdin io.Reader) error {
+	file, err := keyinput.OpenInput(path, stdin)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	in := bufio.NewReader(file)
+	if start, _ := in.Peek(in.Size()); keyinput.IsPGP(string(start)) {
+		return core.UsageErrorf("%s is an OpenPGP message itself: decrypt it with gpg -d", usertext.NameFile(path))
+	}
+	message, err := backup.OpenPGPMessage(in)
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	_, err = a.Out.Write(message)
+	return err
+}
+
+// writeWhole creates a file atomically: it is complete when its name appears.
+func writeWhole(path string, write func(io.Writer) error) (err error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return core.UsageErrorf("%s exists, and is not a regular file; - is standard output", path)
+	}
+	temp := atomicfile.TempName(path)
+	if err := atomicfile.Remove(temp); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if failed := (*os.PathError)(nil); errors.As(err, &failed) {
+		failed.Path = path // the temporary name means nothing to people
+	}
+	if err != nil {
+		return err
+	}
+	err = write(f)
+	if err == nil {
+		err = f.Sync()
+	}
+	err = errors.Join(err, f.Close())
+	if err == nil {
+		err = os.Rename(temp, path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(temp))
+	}
+	return atomicfile.SyncDir(filepath.Dir(path))
+}
+
+func verifyBackup(ctx context.Context, a *core.App, path string, f keyinput.KeyFlags, in io.Reader) error {
+	d, err := keyinput.NewDecrypter(ctx, a, f, in, path)
+	if err != nil {
+		return err
+	}
+	defer d.ClearKeys()
+	b, err := d.OpenBackup(path)
+	if err != nil {
+		return err
+	}
+	if a.AsJSON {
+		return a.PrintJSON(b.Header)
+	}
+	output.WriteItems(a.Out, listBackupItems(b.Header))
+	return nil
+}
+
+func listBackupItems(h backup.Header) []output.Item {
+	return []output.Item{
+		{Key: "Cluster", Value: fmt.Sprintf("%s (%s)", h.Name, h.Cluster)},
+		{Key: "Made", Value: fmt.Sprintf("%s on %s, by release %s", output.FormatTime(h.Created), h.Node, h.Software)},
+		{Key: "Map", Value: fmt.Sprintf("version %s", h.Version)},
+		{Key: "Hash", Value: h.Hash.String()},
+		{Key: "Raft", Value: fmt.Sprintf("index %d, term %d", h.Index, h.Term)},
+		{Key: "Nodes", Value: h.Nodes},
+		{Key: "Feature level", Value: h.FeatureLevel},
+	}
+}

@@ -1,0 +1,212 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/complete"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// NewEvictCommand returns the command evict.
+func NewEvictCommand(a *core.App) *cobra.Command {
+	var list, undo bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "evict {NODE [--undo] | --list}",
+		Short: "Make this voter refuse a candidate, to replace a master that you no longer trust",
+		Long: `Makes this voter refuse the candidate NODE: it rejects NODE's raft messages and
+requests, votes for another candidate, and signs nothing for NODE. When a majority of
+the voters has done so, they elect another master within seconds, and NODE can no
+longer change anything. So run the command as root on every voter except NODE. It says
+how many voters there are, and what remains to be done. Then run on the new master:
+gnt-node modify --offline=yes --auto-promote NODE
+
+A minority cannot replace the master; it only stops working with NODE. An
+eviction survives restarts. It ends by itself when NODE is no longer a candidate.
+
+Exit codes: 0 done on this node; 1 failed; 5 this machine is in no cluster.`,
+		Example: `  gnt-cluster evict node1.example.com
+  gnt-cluster evict --list
+  gnt-cluster evict --undo node1.example.com`,
+		Args:              core.ArgsBetween(0, 1),
+		ValidArgsFunction: complete.FromCluster(a, complete.FetchNodeNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case list && !undo && len(args) == 0:
+				return listEvicted(cmd.Context(), a)
+			case list || len(args) != 1:
+				return core.ExplainMisuse(cmd, args, "Want either the name of a candidate, or --list alone")
+			}
+			return evictNode(cmd.Context(), a, args[0], undo)
+		},
+	})
+	cmd.Flags().BoolVar(&list, "list", false, "list the candidates that this node refuses")
+	cmd.Flags().BoolVar(&undo, "undo", false, "undo the eviction on this node")
+	return cmd
+}
+
+// EvictReport is the JSON about one candidate.
+type EvictReport struct {
+	Node    cluster.Name   `json:"node"`
+	Evicted bool           `json:"evicted"` // on this node
+	Since   any            `json:"since"`
+	Voters  []evictedBy    `json:"voters"` // without the candidate itself
+	Count   int            `json:"count"`  // the voters that have evicted it
+	Needed  int            `json:"needed"` // the voters needed to depose it
+	Deposed bool           `json:"majority"`
+	id      cluster.NodeID // zero: not evicted here
+}
+
+// evictedBy is the answer of one voter. Evicted is null without an answer.
+type evictedBy struct {
+	Name    cluster.Name `json:"name"`
+	Evicted *bool        `json:"evicted"`
+	Problem string       `json:"problem,omitempty"`
+}
+
+func evictNode(ctx context.Context, a *core.App, node string, undo bool) error {
+	node = core.NormalizeName(node)
+	before, err := callEvict(ctx, a, http.MethodGet, nil)
+	if err != nil {
+		return err
+	}
+	after, err := callEvict(ctx, a, http.MethodPost, rpc.EvictRequest{Node: node, Undo: undo})
+	if err != nil {
+		return err
+	}
+	if after.Problem != "" {
+		a.PrintWarning("noded keeps trying: %s", after.Problem)
+	}
+	all := append(after.Evicted, before.Evicted...)
+	i := slices.IndexFunc(all, func(e rpc.Eviction) bool {
+		return e.Name == cluster.Name(node) || e.Node.String() == node || shortenName(e.Name) == node
+	})
+	if i < 0 { // a new map has just ended the eviction
+		return cluster.Errorf(cluster.CodeNotFound, "%s is no longer a candidate", node)
+	}
+	r := buildEvictReport(ctx, a, all[i])
+	r.Evicted = !undo
+	if a.AsJSON {
+		return a.PrintJSON(r)
+	}
+	output.WriteItems(a.Out, r.listItems())
+	r.printAdvice(a)
+	return nil
+}
+
+func shortenName(n cluster.Name) string {
+	label, _, _ := strings.Cut(string(n), ".")
+	return label
+}
+
+func callEvict(ctx context.Context, a *core.App, verb string, req any) (rpc.EvictReply, error) {
+	noded := a.Client.NewNodedClient()
+	defer noded.Close()
+	var r rpc.EvictReply
+	err := noded.Do(ctx, verb, rpc.LocalEvict, req, &r)
+	if cluster.CodeOf(err) == cluster.CodeNoMap {
+		err = apiclient.NoClusterError()
+	}
+	return r, err
+}
+
+func listEvicted(ctx context.Context, a *core.App) error {
+	r, err := callEvict(ctx, a, http.MethodGet, nil)
+	if err != nil {
+		return err
+	}
+	reports, lists := []EvictReport{}, [][]output.Item{}
+	for _, e := range r.Evicted {
+		report := buildEvictReport(ctx, a, e)
+		reports, lists = append(reports, report), append(lists, report.listItems())
+	}
+	if a.AsJSON {
+		return a.PrintJSON(reports)
+	}
+	output.WriteList(a.Out, lists)
+	if len(lists) == 0 {
+		a.PrintNote("This node has evicted no other node.")
+	}
+	return nil
+}
+
+// buildEvictReport asks all voters that this node can reach.
+func buildEvictReport(ctx context.Context, a *core.App, e rpc.Eviction) EvictReport {
+	r := EvictReport{Node: e.Name, Evicted: true, Since: e.Since, Voters: []evictedBy{}, id: e.Node}
+	masterd := a.Client.NewMasterdClient()
+	defer masterd.Close()
+	var reply rpc.EvictionsReply
+	if err := masterd.Do(ctx, http.MethodGet, rpc.LocalEvictions, nil, &reply); err != nil {
+		a.PrintWarning("Cannot find out what the other voters have done: %v", err)
+		return r
+	}
+	for _, v := range reply.Voters {
+		if v.Node == e.Node {
+			continue
+		}
+		by := evictedBy{Name: v.Name, Problem: v.Problem}
+		if v.Problem == "" {
+			by.Evicted = new(slices.Contains(v.Evicted, e.Node))
+			if *by.Evicted {
+				r.Count++
+			}
+		}
+		r.Voters = append(r.Voters, by)
+	}
+	r.Needed = len(reply.Voters)/2 + 1
+	r.Deposed = r.Count >= r.Needed
+	return r
+}
+
+func (r *EvictReport) listItems() []output.Item {
+	here := "no"
+	if r.Evicted {
+		here = "yes"
+	}
+	list := []output.Item{{Key: "Node", Value: string(r.Node)}, {Key: "Evicted on this node", Value: here}}
+	if r.Needed == 0 {
+		return list
+	}
+	by := []string{}
+	for _, v := range r.Voters {
+		if v.Evicted != nil && *v.Evicted {
+			by = append(by, string(v.Name))
+		}
+	}
+	return append(list, output.Item{Key: "Evicted by voters", Value: by}, output.Item{Key: "Needed to depose it", Value: r.Needed})
+}
+
+// printAdvice tells the user what remains to be done.
+func (r *EvictReport) printAdvice(a *core.App) {
+	var left []string
+	for _, v := range r.Voters {
+		switch {
+		case v.Evicted == nil:
+			left = append(left, fmt.Sprintf("%s (%s)", v.Name, v.Problem))
+		case !*v.Evicted:
+			left = append(left, string(v.Name))
+		}
+	}
+	switch {
+	case r.Needed == 0 || !r.Evicted:
+	case len(r.Voters) < r.Needed:
+		a.PrintWarning("Eviction cannot depose %s: without it there are too few voters to elect another master. Stop its machine, and use gnt-cluster recover.", r.Node)
+	case r.Deposed:
+		a.PrintWarning("That is a majority. If %s is the master, the voters elect another one within seconds; gnt-cluster getmaster prints its name. On that one, run", r.Node)
+		a.PrintWarning("    gnt-node modify --offline=yes --auto-promote %s", r.Node)
+		if len(left) > 0 {
+			a.PrintWarning("Before that, evict it on the other voters, too, because it can still disturb them: %s", strings.Join(left, ", "))
+		}
+	default:
+		a.PrintWarning("This is not a majority, so nobody is deposed yet. Run the same command on: %s", strings.Join(left, ", "))
+	}
+}

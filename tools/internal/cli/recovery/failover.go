@@ -1,0 +1,132 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// NewFailoverCommand returns the command master-failover.
+func NewFailoverCommand(a *core.App) *cobra.Command {
+	var to string
+	var noVoting, yes, ignoreOffline bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:     "master-failover [--to NODE]",
+		Aliases: []string{"masterfailover"},
+		Short:   "Make this node the master, or give the role to another candidate",
+		Long: `Moves the master role while the master works. A dead master is replaced automatically.
+As in Ganeti, run the command on the candidate that shall be master. A candidate
+without a vote, such as the second of two nodes, cannot take the role by itself. For
+such a candidate, run the command on the master with --to, which gives the candidate a
+vote first. Jobs continue under the new master. The command returns when the new master
+works and its candidate map is in force.
+
+Exit codes: 0 the node is the master; 1 failed; 4 no majority of the voters; 5 this
+machine is in no cluster; 11 --to was given, and this node is not the master.`,
+		Example: `  gnt-cluster master-failover
+  gnt-cluster master-failover --to node2.example.com`,
+		Args: core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if noVoting {
+				return noVotingHere()
+			}
+			return runFailover(cmd.Context(), a, to)
+		},
+	})
+	cmd.Flags().StringVar(&to, "to", "", "on the master: the candidate that shall be master")
+	cmd.Flags().BoolVar(&noVoting, "no-voting", false, "refused: Rolekey always needs a majority")
+	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "accepted as in Ganeti, without effect")
+	cmd.Flags().BoolVar(&ignoreOffline, "ignore-offline-nodes", false, "accepted as in Ganeti, without effect")
+	return cmd
+}
+
+// noVotingHere explains what to use instead of Ganeti's option.
+func noVotingHere() error {
+	return &core.PrereqError{
+		Class: "wrong_input",
+		Text:  "A failover without a vote is impossible: the voters would sign no map of such a master, and no node would obey it",
+		Hint: "a dead master is replaced automatically; to depose one that you no longer trust, run gnt-cluster evict on the other voters; " +
+			"a lost majority needs the recovery key",
+	}
+}
+
+func runFailover(ctx context.Context, a *core.App, to string) error {
+	if to == "" {
+		if err := mayTakeOver(ctx, a); err != nil {
+			return err
+		}
+	}
+	stop := a.ShowWait("the change of the master")
+	r, err := a.Client.FailOver(ctx, to)
+	stop()
+	if err != nil {
+		return convertToGanetiError(err)
+	}
+	if a.AsJSON {
+		return a.PrintJSON(r)
+	}
+	for _, s := range r.Steps {
+		a.PrintNote("%s", s)
+	}
+	output.WriteItems(a.Out, []output.Item{{Key: "Master", Value: string(r.Master)}, {Key: "Previous master", Value: string(r.Previous)}, {Key: "Map", Value: r.Version.String()}})
+	return nil
+}
+
+// convertToGanetiError gives the refusal of a node that is the master already Ganeti's error class.
+func convertToGanetiError(err error) error {
+	var e *cluster.Error
+	if errors.As(err, &e) && e.Code == cluster.CodeConflict && strings.HasSuffix(e.Message, "is already the master") {
+		return &core.PrereqError{Class: "wrong_input", Text: e.Message}
+	}
+	return err
+}
+
+// mayTakeOver refuses a machine that cannot become master, with Ganeti's texts. Only
+// masterd knows whether this node is the leader: the map of a node that was cut off may
+// still name it as master.
+func mayTakeOver(ctx context.Context, a *core.App) error {
+	if a.Client.IsRemote() {
+		return core.UsageErrorf("over the remote API, say which candidate shall be master: --to NODE")
+	}
+	s, err := a.Client.FetchNodeStatus(ctx)
+	switch {
+	case err != nil || s.NeedsUpgrade:
+		return a.Client.ExplainSilence(ctx, err)
+	case s.State == "none" || s.State == "removed":
+		return apiclient.NoClusterError()
+	case !apiclient.IsCandidate(s.Role):
+		return &core.PrereqError{
+			Class: "wrong_state",
+			Text:  "This node is not among the nodes marked as master candidates. Only these can become master",
+			Hint:  "promote it first, on the master " + string(s.Master) + ": gnt-node modify --master-candidate=yes " + string(s.Name),
+		}
+	}
+	return nil
+}
+
+// NewMasterPingCommand returns the command master-ping.
+func NewMasterPingCommand(a *core.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "master-ping",
+		Short: "Exit with 0 if this node is the master and its daemon works",
+		Long: `Prints nothing. Exits with 0 if this node is the master and its daemon answers, and
+with 1 otherwise.`,
+		Example: "  gnt-cluster master-ping && echo here",
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var i wire.Info
+			if err := a.Client.Get(cmd.Context(), "/2/info", &i); err != nil || !i.Rolekey.Ready {
+				return &core.ExitError{Code: core.ExitFailed, Text: ""}
+			}
+			return nil
+		},
+	}
+}

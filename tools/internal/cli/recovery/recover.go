@@ -1,0 +1,180 @@
+package recovery
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/clusterwide"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/keyinput"
+)
+
+// recoverFlags are the flags of gnt-cluster recover.
+type recoverFlags struct {
+	keyinput.KeyFlags
+	dryRun, yes bool
+}
+
+// NewRecoverCommand returns the command recover.
+func NewRecoverCommand(a *core.App) *cobra.Command {
+	var f recoverFlags
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "recover --recovery-key FILE [--identity FILE]",
+		Short: "Continue with this candidate alone after a majority of the voters is lost",
+		Long: `Makes the cluster work again after a majority of its voters is lost for good. This
+master candidate becomes the only candidate and the master, in the next epoch of the
+candidate map. If the lost voters come back, no node that has heard of the new epoch
+obeys them. Run the command as root, on one node only: on two nodes that cannot reach
+each other, it would make two clusters.
+
+The command asks all nodes that answer for the newest candidate map, and takes from it
+what this node's state lacks. It says what will happen, and asks. Old candidates that
+return become regular nodes. Ordinary jobs then promote them again, with new keys. Jobs
+that had not finished fail.
+
+A node that does not answer may hold a newer map. What that map revoked is valid again
+until the node returns; then the master suspends it: see gnt-cluster suspended.
+
+The recovery keys stay in this process: the daemons get only their signatures. The
+command asks for the passphrase of the identity; for an OpenPGP key, gpg decrypts. To
+keep your private key on your workstation, decrypt there with age -d or gpg -d:
+  age -d -i KEY FILE | ssh root@NODE gnt-cluster recover --recovery-key - --yes-do-it
+
+A node that hears of the recovery only after 30 days needs noded trust HASH.
+
+Exit codes: 0 this node is the master; 1 failed, and you can run the command again; 5
+this machine is in no cluster; 13 not confirmed.`,
+		Example: `  gnt-cluster recover --dry-run
+  gnt-cluster recover --recovery-key /mnt/recovery.age --identity /mnt/age.key
+  gnt-cluster recover --recovery-key /mnt/recovery.age --identity ~/.ssh/id_ed25519 --yes-do-it`,
+		Args: core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return recoverCluster(cmd.Context(), a, f, cmd.InOrStdin())
+		},
+	})
+	f.AddFlags(cmd)
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only say what would happen; needs no key, and checks those that are given")
+	cmd.Flags().BoolVar(&f.yes, "yes-do-it", false, "do not ask")
+	return cmd
+}
+
+func recoverCluster(ctx context.Context, a *core.App, f recoverFlags, in io.Reader) error {
+	if !f.dryRun && len(f.Keys) == 0 {
+		return core.UsageErrorf("Give --recovery-key, the file that gnt-cluster init wrote, or --dry-run")
+	}
+	if f.UsesStdin() && !f.yes && !f.dryRun {
+		return core.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
+	}
+	keys, err := keyinput.ReadRecoveryKeys(ctx, a, f.KeyFlags, in)
+	if err != nil {
+		return err
+	}
+	defer keyinput.ClearKeys(keys)
+	a.PrintNote("Asking all nodes for the newest candidate map...")
+	var plan rpc.RecoverReply
+	if err := askNoded(ctx, a, rpc.LocalRecover, rpc.RecoverRequest{DryRun: f.dryRun}, &plan); err != nil {
+		return err
+	}
+	if plan.Durable {
+		a.PrintResult("An interrupted recovery is completed: map %s is in force.", plan.Version)
+		return awaitMasterRole(ctx, a, plan)
+	}
+	printf := a.PrintResult
+	if f.dryRun && !a.AsJSON {
+		printf = a.PrintData // the plan is all that a dry run returns
+	}
+	printRecovery(a, printf, plan)
+	if f.dryRun {
+		return finishDryRecovery(a, plan, keys)
+	}
+	sigs, err := signRecovery(plan.Payload, plan.Recovery, keys)
+	if err != nil {
+		return err
+	}
+	if !f.yes && !a.AskQuestion(in, "Is a majority of the voters lost for good, and is nobody recovering the cluster on another node?") {
+		return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: nothing was changed."}
+	}
+	var done rpc.RecoverReply
+	if err := askNoded(ctx, a, rpc.LocalRecover, rpc.RecoverRequest{Payload: plan.Payload, Signatures: sigs}, &done); err != nil {
+		return err
+	}
+	return awaitMasterRole(ctx, a, done)
+}
+
+// finishDryRecovery checks the keys, if any are given, as the real command does.
+func finishDryRecovery(a *core.App, plan rpc.RecoverReply, keys []ed25519.PrivateKey) error {
+	if len(keys) > 0 {
+		if _, err := signRecovery(plan.Payload, plan.Recovery, keys); err != nil {
+			return err
+		}
+	}
+	if a.AsJSON {
+		return a.PrintJSON(plan)
+	}
+	return nil
+}
+
+// awaitMasterRole waits until this node is master.
+func awaitMasterRole(ctx context.Context, a *core.App, r rpc.RecoverReply) error {
+	for _, p := range r.Problems {
+		a.PrintWarning("problem: %s", p)
+	}
+	if err := clusterwide.AwaitReady(ctx, a); err != nil {
+		return err
+	}
+	if a.AsJSON {
+		return a.PrintJSON(r)
+	}
+	a.PrintResult("The cluster works again: %s is its master, in map %s with hash\n%s", r.Node, r.Version, r.Hash)
+	return nil
+}
+
+// askNoded makes a call to the node daemon of this machine.
+func askNoded(ctx context.Context, a *core.App, path string, req, reply any) error {
+	node := a.Client.NewNodedClient()
+	defer node.Close()
+	stop := a.ShowWait("the node daemon")
+	err := node.Do(ctx, http.MethodPost, path, req, reply)
+	stop()
+	switch {
+	case errors.Is(err, os.ErrPermission):
+		return apiclient.ErrNotRoot
+	case core.IsUnanswered(err):
+		return core.ErrNodedSilent
+	}
+	return err
+}
+
+// signRecovery signs with every key that belongs to the cluster. Too few keys are an
+// error.
+func signRecovery(payload []byte, want candmap.Recovery, keys []ed25519.PrivateKey) ([]candmap.Signature, error) {
+	var sigs []candmap.Signature
+	for _, k := range keys {
+		public, _ := k.Public().(ed25519.PublicKey)
+		if !slices.ContainsFunc(want.Keys, func(w candmap.SigningKey) bool { return public.Equal(w.Public()) }) {
+			return nil, cluster.Errorf(cluster.CodeBadFormat, "a given recovery key does not belong to this cluster")
+		}
+		sig, err := candmap.SignMap(k, payload)
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(sigs, func(s candmap.Signature) bool { return s.KeyID == sig.KeyID }) {
+			sigs = append(sigs, sig)
+		}
+	}
+	if len(sigs) < int(want.Threshold) {
+		return nil, cluster.Errorf(cluster.CodeBadFormat, "only %d recovery keys are given, but %d must sign", len(sigs), want.Threshold)
+	}
+	return sigs, nil
+}

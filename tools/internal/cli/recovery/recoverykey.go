@@ -1,0 +1,197 @@
+package recovery
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
+	"rolekey/pki"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/keyinput"
+)
+
+// newKeyFlags are the flags of gnt-cluster recovery-key new.
+type newKeyFlags struct {
+	keyinput.KeyFlags
+	recipients []string
+	output     string
+	yes        bool
+}
+
+// NewRecoveryKeyCommand returns the command recovery-key.
+func NewRecoveryKeyCommand(a *core.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "recovery-key",
+		Short:   "Replace the key that saves a cluster after the loss of a majority of its voters",
+		Example: "  gnt-cluster recovery-key new --help",
+		Args:    core.ExactArgs(0),
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(newRecoveryKeyNewCommand(a))
+	return cmd
+}
+
+func newRecoveryKeyNewCommand(a *core.App) *cobra.Command {
+	var f newKeyFlags
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "new --recovery-recipient KEY --recovery-key FILE [--identity FILE]",
+		Short: "Make a new recovery key, for other people or because others may know the old one",
+		Long: `Makes a new recovery key, which replaces all recovery keys of the cluster. Its private
+half is written only once, encrypted to the recipients. The command asks whether a copy
+of that file is stored outside this cluster. Only then does it change the candidate map.
+
+The old recovery key must sign the change: give it with --recovery-key, as for
+gnt-cluster recover. A cluster without a recovery key needs no such signature. The keys
+stay in this process: the daemons get only their signatures.
+
+Run the command on the master, as root. A node that does not answer accepts the old key
+until it hears of the new map. So keep the old key until gnt-cluster map shows the new
+map on all nodes.
+
+Exit codes: 0 done on all nodes; 3 done, but some nodes did not answer; 1 failed; 13 not
+confirmed, and nothing was changed.`,
+		Example: `  gnt-cluster recovery-key new --recovery-recipient /root/recovery.pub --recovery-key /mnt/recovery.age --identity /mnt/age.key`,
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return newRecoveryKey(cmd.Context(), a, f, cmd.InOrStdin())
+		},
+	})
+	f.AddFlags(cmd)
+	s := cmd.Flags()
+	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, ssh or OpenPGP public key, or a file of such keys, to encrypt the new key to (repeatable)")
+	s.StringVar(&f.output, "output", "", "file for the encrypted new key (default: in /var/lib/rolekey)")
+	s.BoolVar(&f.yes, "yes-do-it", false, "do not ask whether a copy of the new key is stored elsewhere")
+	return cmd
+}
+
+func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reader) error {
+	if len(f.recipients) == 0 {
+		return core.UsageErrorf("Give --recovery-recipient: the public key of someone who can recover the cluster")
+	}
+	if !f.yes && (f.UsesStdin() || slices.ContainsFunc(f.recipients, keyinput.NamesStdin)) {
+		return core.UsageErrorf("The command reads a key from standard input, so it cannot ask a question: give --yes-do-it")
+	}
+	to, err := keyinput.ReadRecipientKeys("recovery-recipient", f.recipients, in, a.Now())
+	if err != nil {
+		return err
+	}
+	old, err := keyinput.ReadRecoveryKeys(ctx, a, f.KeyFlags, in)
+	if err != nil {
+		return err
+	}
+	defer keyinput.ClearKeys(old)
+	status, err := a.Client.FetchNodeStatus(ctx)
+	if err != nil {
+		return err
+	}
+	made, err := pki.NewRecovery(status.Cluster, to.ListTexts())
+	if err != nil {
+		return core.UsageErrorf("%v", err)
+	}
+	next := candmap.Recovery{Threshold: 1, Keys: []candmap.SigningKey{candmap.SigningKey(made.Public)}}
+	if _, err := signedRecovery(ctx, a, next, old); err != nil { // before anything is written
+		return err
+	}
+	path := f.output
+	if path == "" {
+		path = filepath.Join(a.Client.Layout.StateDir(), fmt.Sprintf("recovery-%s.%x.age", status.Cluster, made.Public[:4]))
+	}
+	if err := storeKey(path, made.Ciphertext); err != nil {
+		return err
+	}
+	keyinput.NoteRecoveryReaders(a, to, path)
+	a.PrintWarning("The new recovery key is in %s\nStore a copy of that file outside this cluster now: without it you cannot recover the cluster.", path)
+	if !f.yes && !a.AskQuestion(in, "Is a copy stored elsewhere?") {
+		if err := os.Remove(path); err != nil {
+			a.PrintWarning("The new key is useless, but its file could not be removed: %v", err)
+		}
+		return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: the old recovery key remains."}
+	}
+	return putRecoveryKey(ctx, a, next, old)
+}
+
+// storeKey writes a new file, and reads it back.
+func storeKey(path string, text []byte) error {
+	if _, err := os.Lstat(path); err == nil {
+		return core.UsageErrorf("%s exists", path)
+	}
+	if err := atomicfile.Write(path, text, atomicfile.Durable(0o600)); err != nil {
+		return fmt.Errorf("store recovery key: %w", err)
+	}
+	stored, err := os.ReadFile(path)
+	if err == nil && !bytes.Equal(stored, text) {
+		err = fmt.Errorf("the content of %s is not what was written", path)
+	}
+	if err != nil {
+		return fmt.Errorf("store recovery key: %w", err)
+	}
+	return nil
+}
+
+// signedRecovery gets from the master the map with the new keys, and signs it with the
+// old ones.
+func signedRecovery(ctx context.Context, a *core.App, next candmap.Recovery, old []ed25519.PrivateKey) (rpc.RecoveryKeysRequest, error) {
+	var offer rpc.RecoveryKeysReply
+	req := rpc.RecoveryKeysRequest{Recovery: next}
+	if err := askMasterd(ctx, a, rpc.LocalRecoveryKeys, req, &offer); err != nil {
+		return req, err
+	}
+	sigs, err := signRecovery(offer.Payload, offer.Former, old)
+	req.Payload, req.Issued, req.Signatures = offer.Payload, offer.Issued, sigs
+	return req, err
+}
+
+func askMasterd(ctx context.Context, a *core.App, path string, req, reply any) error {
+	masterd := a.Client.NewMasterdClient()
+	defer masterd.Close()
+	stop := a.ShowWait("the master daemon")
+	err := masterd.Do(ctx, http.MethodPost, path, req, reply)
+	stop()
+	if err != nil {
+		return a.Client.ExplainLocalError(ctx, err)
+	}
+	return nil
+}
+
+// offers is the number of maps that the command signs before it gives up. If the cluster
+// changes meanwhile, the map must be made and signed again.
+const offers = 10
+
+func putRecoveryKey(ctx context.Context, a *core.App, next candmap.Recovery, old []ed25519.PrivateKey) error {
+	var done rpc.RecoveryKeysReply
+	for try := 1; ; try++ {
+		req, err := signedRecovery(ctx, a, next, old)
+		if err == nil {
+			err = askMasterd(ctx, a, rpc.LocalRecoveryKeys, req, &done)
+		}
+		if err == nil {
+			break
+		}
+		if code := cluster.CodeOf(err); try == offers || code != cluster.CodeConflict && code != cluster.CodeBadSignature {
+			return err
+		}
+	}
+	if a.AsJSON {
+		if err := a.PrintJSON(done); err != nil {
+			return err
+		}
+	}
+	a.PrintResult("Map %s contains the new recovery key.", done.Version)
+	if len(done.Missed) > 0 {
+		a.ListNames("These nodes did not answer, and believe the old one until they do:", done.Missed)
+		return &core.ExitError{Code: core.ExitPending, Text: ""}
+	}
+	return nil
+}

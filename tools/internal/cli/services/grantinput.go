@@ -1,0 +1,113 @@
+package services
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"unicode"
+	"unicode/utf8"
+
+	"rolekey/internal/grants"
+	"rolekey/internal/input/usertext"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/keyboard"
+)
+
+// maxValueInput is the size of the largest input that can become a value within the limit: line
+// ends as on Windows in UTF-16, with a byte order mark.
+const maxValueInput = 4*grants.MaxValue + 2
+
+// readValue reads the content of a secret or file. Its errors contain nothing of it.
+func readValue(a *core.App, k valueKind, args []string, exact bool) ([]byte, error) {
+	path := "-"
+	if len(args) > 1 {
+		path = args[1]
+	}
+	in := a.OpenInput()
+	if f, ok := in.(*keyboard.Reader); ok && path == "-" && k.word == secretValue.word {
+		return promptSecret(a, f, args[0])
+	}
+	value, err := usertext.ReadBytes(path, in, maxValueInput)
+	if _, large := errors.AsType[*usertext.TooLargeError](err); large {
+		return nil, k.refuseSize()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", k.word, err)
+	}
+	if err := a.Client.CheckSendable(value); err != nil {
+		clear(value)
+		return nil, err
+	}
+	switch {
+	case exact:
+	case k.word == fileValue.word:
+		value, err = decodeFile(value)
+	default:
+		value, err = trimSecret(a, value)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return value, k.checkSize(value)
+}
+
+func (k valueKind) checkSize(value []byte) error {
+	switch {
+	case len(value) == 0:
+		return core.UsageErrorf("The %s is empty; nothing was changed.", k.word)
+	case len(value) > grants.MaxValue:
+		return k.refuseSize()
+	}
+	return nil
+}
+
+func (k valueKind) refuseSize() error {
+	return core.UsageErrorf("The %s has more than %d bytes; nothing was changed.", k.word, grants.MaxValue)
+}
+
+// decodeFile converts a text to UTF-8 with line ends as on Unix.
+func decodeFile(value []byte) ([]byte, error) {
+	text, err := usertext.Decode(value)
+	if err != nil {
+		return nil, core.UsageErrorf("The file cannot be read as a text: %v; or keep its bytes with --exact", err)
+	}
+	return text, nil
+}
+
+// trimSecret removes one line break from the end of a secret that is one line of text. In all
+// other secrets that byte belongs to the format or to the key.
+func trimSecret(a *core.App, value []byte) ([]byte, error) {
+	for _, mark := range []string{"\xff\xfe", "\xfe\xff", "\ufeff"} {
+		if bytes.HasPrefix(value, []byte(mark)) {
+			return nil, core.UsageErrorf("The secret begins with a byte order mark, which services do not expect: save it as UTF-8 without one, or keep its bytes with --exact")
+		}
+	}
+	line := bytes.TrimRight(value, "\r\n")
+	if len(line) == len(value) || bytes.ContainsFunc(line, isControl) {
+		return value, nil
+	}
+	if !utf8.Valid(line) { // a short binary key, or a password in another encoding
+		a.PrintWarning("The secret is not UTF-8 text, so the line break at its end stays a part of it.")
+		return value, nil
+	}
+	return bytes.TrimSuffix(bytes.TrimSuffix(value, []byte("\n")), []byte("\r")), nil
+}
+
+// isControl reports whether a character does not occur inside a line of text.
+func isControl(r rune) bool { return r != '\t' && unicode.IsControl(r) }
+
+// maxTyped is the length from which a terminal cuts a line (termios(3)).
+const maxTyped = 4095
+
+func promptSecret(a *core.App, in *keyboard.Reader, name string) ([]byte, error) {
+	value, err := a.ReadHidden(in, "Secret "+name+": ")
+	switch {
+	case err != nil:
+		return nil, err
+	case len(value) >= maxTyped:
+		clear(value)
+		return nil, core.UsageErrorf("The terminal cuts such long lines. Use: gnt-cluster secret set %s <FILE", name)
+	}
+	return value, cmp.Or(a.Client.CheckSendable(value), secretValue.checkSize(value))
+}

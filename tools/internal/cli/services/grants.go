@@ -1,0 +1,292 @@
+package services
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/grants"
+	"rolekey/internal/input/usertext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/output"
+)
+
+// NewGrantsCommand returns the command grants.
+func NewGrantsCommand(a *core.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "grants",
+		Short: "Give the nodes' services certificates, secrets and files",
+		Long: `A grant says which nodes get a certificate, a secret or a file for one of their services.
+One text describes all grants. The nodes follow it by themselves: they renew certificates,
+reload services, and delete what they should no longer have.
+
+On a node, the files of a grant are in /var/lib/rolekey/grants/GRANT.
+
+Only root on the master can change grants.`,
+		Example: `  gnt-cluster grants edit
+  gnt-cluster secret set app-token <token.txt
+  gnt-cluster grants status`,
+	}
+	cmd.AddCommand(newGrantsEditCommand(a), newGrantsApplyCommand(a), newGrantsShowCommand(a), newGrantsStatusCommand(a), newGrantsConfirmCommand(a), newGrantsAllowRestartCommand(a), newFetchCommand(a))
+	return cmd
+}
+
+func newGrantsApplyCommand(a *core.App) *cobra.Command {
+	var s jobrun.Submission
+	t := newPlanTable()
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "apply FILE",
+		Short: "Replace the description of the grants by a file",
+		Long: `Replaces the whole description by FILE (-: standard input), and prints what each node gets
+(+), gets anew (~) and loses (-). The command waits until all nodes have what they get, and
+nothing of what they lose. Exit code 3 means that some do not; the command names them, and
+says why.`,
+		Example: `  gnt-cluster grants apply --dry-run grants.toml
+  gnt-cluster grants show | sed s/30d/10d/ | gnt-cluster grants apply -`,
+		Args: core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			text, err := readGrants(a, args[0])
+			if err != nil {
+				return err
+			}
+			return putGrants(cmd.Context(), a, s, t, wire.GrantsPut{Text: text, DryRun: s.DryRun})
+		},
+	})
+	s.AddFlags(cmd)
+	addPlanFlags(cmd, t)
+	return cmd
+}
+
+// readGrants reads a description. It finds the same errors as the master, but these name
+// the file.
+func readGrants(a *core.App, path string) (string, error) {
+	text, err := usertext.Read(path, a.OpenInput(), grants.MaxText)
+	if err != nil {
+		return "", fmt.Errorf("read grants: %w", err)
+	}
+	if err := a.Client.CheckSendable(text); err != nil {
+		return "", err
+	}
+	name := path
+	if path == "-" {
+		name = "standard input"
+	}
+	if len(bytes.TrimSpace(text)) == 0 { // such as from a pipe whose first command failed
+		return "", core.UsageErrorf("%s: there is no text; to take all grants away, leave a comment in it, such as # none", name)
+	}
+	if _, err := grants.Parse(name, string(text)); err != nil {
+		return "", core.UsageErrorf("%v", err)
+	}
+	return string(text), nil
+}
+
+func putGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *output.Table[wire.GrantsNodePlan], body wire.GrantsPut) error {
+	var plan wire.GrantsPlan
+	if err := a.Client.Call(ctx, http.MethodPut, "/2/grants", body, &plan); err != nil {
+		return err
+	}
+	return followGrants(ctx, a, s, t, plan)
+}
+
+// GrantsChanged is the JSON of a change of grants.
+type GrantsChanged struct {
+	wire.GrantsPlan
+	Unreachable []wire.Unreachable `json:"unreachable"`
+}
+
+// followGrants prints what a change means, and waits until the nodes have it.
+func followGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *output.Table[wire.GrantsNodePlan], plan wire.GrantsPlan) error {
+	if !a.AsJSON {
+		if err := printPlan(a, t, plan); err != nil {
+			return err
+		}
+		if s.DryRun {
+			a.PrintNote("This was a dry run: nothing was changed.")
+		}
+	}
+	return awaitGrants(ctx, a, s, plan)
+}
+
+func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wire.GrantsPlan) error {
+	out := GrantsChanged{plan, []wire.Unreachable{}}
+	var late error
+	switch {
+	case plan.Job == 0 && len(plan.Nodes) > 0 && !s.DryRun: // a warning says why no job waits
+		late = &core.ExitError{Code: core.ExitPending, Text: ""}
+	case plan.Job == 0:
+	case s.Submit && !a.AsJSON:
+		fmt.Fprintf(a.Out, "JobID: %d\n", plan.Job)
+	case !s.Submit:
+		if s.PrintID {
+			fmt.Fprintln(a.Out, plan.Job)
+		}
+		state, err := jobrun.AwaitJob(ctx, a, plan.Job, jobrun.NewOwnFollower(a, plan.Job))
+		if err == nil {
+			err = state.DecodeError(plan.Job)
+		}
+		if err != nil {
+			return err
+		}
+		out.Unreachable = append(out.Unreachable, state.Unreachable...)
+		late = reportLateGrants(a, state.Unreachable)
+	}
+	if a.AsJSON {
+		return errors.Join(a.PrintJSON(out), late)
+	}
+	return late
+}
+
+// reportLateGrants lists the nodes that have not confirmed a change of grants, those with the same
+// reason together. It returns nil if there are none.
+func reportLateGrants(a *core.App, nodes []wire.Unreachable) error {
+	if len(nodes) == 0 {
+		return nil
+	}
+	a.PrintNote("The change is committed, but %d node(s) do not have what they should have:", len(nodes))
+	var reasons []string
+	names := map[string][]string{}
+	for _, n := range nodes {
+		text := jobrun.DescribeAnswer(n)
+		if n.GrantsUntil != nil {
+			text += "; its certificates for services expire at " + output.FormatTime(*n.GrantsUntil)
+		}
+		if names[text] == nil {
+			reasons = append(reasons, text)
+		}
+		names[text] = append(names[text], n.Node)
+	}
+	for _, text := range reasons {
+		a.PrintNote("  %s: %s", strings.Join(names[text], ", "), text)
+	}
+	a.PrintNote("They keep trying; you need not repeat the command. See gnt-cluster grants status")
+	return &core.ExitError{Code: core.ExitPending, Text: ""}
+}
+
+// newPlanTable shows what a change of grants means for the nodes.
+func newPlanTable() *output.Table[wire.GrantsNodePlan] {
+	type r = wire.GrantsNodePlan
+	t := &output.Table[r]{Columns: []output.Column[r]{
+		{Name: "node", Title: "Node", Value: func(r r) any { return r.Node }},
+		{Name: "changes", Title: "Changes", Value: func(r r) any { return formatChanges(r) }},
+		{Name: "added", Title: "Added", Value: func(r r) any { return r.Added }},
+		{Name: "changed", Title: "Changed", Value: func(r r) any { return r.Changed }},
+		{Name: "removed", Title: "Removed", Value: func(r r) any { return r.Removed }},
+		{Name: "people", Title: "People", Value: func(r r) any { return append([]string{}, r.People...) }},
+	}}
+	t.Defaults = t.ListNames()[:2]
+	return t
+}
+
+// addPlanFlags adds the options of a table to a command that changes grants. It refuses unknown
+// fields before anything changes.
+func addPlanFlags(cmd *cobra.Command, t *output.Table[wire.GrantsNodePlan]) {
+	t.AddFlags(cmd)
+	cmd.PreRunE = func(*cobra.Command, []string) error {
+		_, err := t.SelectColumns(false)
+		return err
+	}
+}
+
+// printPlan prints what changes on each node, and then the warnings.
+func printPlan(a *core.App, t *output.Table[wire.GrantsNodePlan], p wire.GrantsPlan) error {
+	var err error
+	if len(p.Nodes) > 0 {
+		err = core.PrintTable(a, t, p.Nodes)
+	} else {
+		a.PrintNote("This changes nothing for the nodes.")
+	}
+	for _, w := range p.Warnings {
+		a.PrintWarning("WARNING: %s", w)
+	}
+	return err
+}
+
+// formatChanges lists the grants of a node with a sign before each.
+func formatChanges(n wire.GrantsNodePlan) string {
+	var words []string
+	for _, change := range []struct {
+		sign  string
+		names []string
+	}{{"-", n.Removed}, {"+", n.Added}, {"~", n.Changed}, {"+root:", n.People}} {
+		for _, name := range change.names {
+			words = append(words, change.sign+name)
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func newGrantsShowCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:   "show",
+		Short: "Print the description of the grants as it was written",
+		Long: `Prints the description exactly as it was written. With --json, it also describes the
+authorities, secrets and files, but not the contents of secrets and files.`,
+		Example: "  gnt-cluster grants show >grants.toml",
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var g wire.Grants
+			if err := a.Client.Get(cmd.Context(), "/2/grants", &g); err != nil {
+				return err
+			}
+			if a.AsJSON {
+				return a.PrintJSON(g)
+			}
+			if g.Text == "" {
+				a.PrintNote("There are no grants yet. gnt-cluster grants edit begins with an example.")
+			}
+			if _, err := io.WriteString(a.SelectRawOutput(), g.Text); err != nil {
+				return fmt.Errorf("print grants: %w", err)
+			}
+			return nil
+		},
+	})
+}
+
+func newGrantsConfirmCommand(a *core.App) *cobra.Command {
+	var yes bool
+	var s jobrun.Submission
+	t := newPlanTable()
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "confirm [NODE...]",
+		Short: "Give nodes the grants and scopes that need your consent",
+		Long: `A change over the remote API never gives a node a grant or another name in its
+certificates. If somebody adds a tag there, for example, the node gets the grants for this
+tag only when root has confirmed it. gnt-cluster grants status lists such grants. The same
+holds for scopes: the command names the people who become root on a node.
+
+The command confirms the nodes as they are now; without NODE, all of them. See first with
+--dry-run what they would get. After a recovery of the cluster from a backup, it also lets
+the nodes follow the recovered description. If a node would then overwrite a secret or
+delete files, the command names them and asks.`,
+		Example: "  gnt-cluster grants confirm --dry-run\n  gnt-cluster grants confirm node4",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			body := wire.GrantsConfirm{Nodes: []string{}, DryRun: s.DryRun}
+			for _, ref := range args {
+				body.Nodes = append(body.Nodes, core.NormalizeName(ref))
+			}
+			if !s.DryRun && !yes {
+				if err := jobrun.ConfirmLosses(cmd.Context(), a, body); err != nil {
+					return err
+				}
+			}
+			var plan wire.GrantsPlan
+			if err := a.Client.Call(cmd.Context(), http.MethodPost, "/2/grants/confirm", body, &plan); err != nil {
+				return err
+			}
+			return followGrants(cmd.Context(), a, s, t, plan)
+		},
+	})
+	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "do not ask before nodes overwrite or delete files after a recovery")
+	s.AddFlags(cmd)
+	addPlanFlags(cmd, t)
+	return cmd
+}

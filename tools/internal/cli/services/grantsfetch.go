@@ -1,0 +1,142 @@
+package services
+
+import (
+	"context"
+	"errors"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/grants"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+func newFetchCommand(a *core.App) *cobra.Command {
+	var dir string
+	var kubectl bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "fetch GRANT {--dir DIR | --kubectl [--dir DIR]}",
+		Short: "Get your certificate of a grant for people, on a workstation",
+		Long: `Makes a key on this machine, and gets a client certificate for it. The grant must have
+"admin:NAME" in its "to" list. Your administrator's certificate proves who you are, so the
+command needs --profile, or --rapi, --cert and --key. It writes cert.pem, key.pem, both.pem
+and the authority's ca.pem into DIR. Only you can read them.
+
+With --kubectl, the command is a credential plugin: it prints an ExecCredential and nothing
+else. It keeps the certificate in DIR (default: a folder in ~/.cache/rolekey), and asks the
+cluster at each call whether to replace it. If no master candidate answers, it uses the
+stored certificate until it expires.`,
+		Example: `  gnt-cluster --profile prod grants fetch postgres --dir ~/.postgresql/prod
+  kubectl config set-credentials alice --exec-command gnt-cluster \
+    --exec-api-version client.authentication.k8s.io/v1 --exec-interactive-mode Never \
+    --exec-arg=--profile=prod,grants,fetch,kubectl,--kubectl`,
+		Args: core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := checkFetch(a, args[0], dir, kubectl); err != nil {
+				return err
+			}
+			if kubectl {
+				return printExecCredential(cmd.Context(), a, args[0], dir)
+			}
+			return fetchFiles(cmd.Context(), a, args[0], dir)
+		},
+	})
+	cmd.Flags().StringVar(&dir, "dir", "", "folder for certificate, key and authority; it is created if necessary")
+	cmd.Flags().BoolVar(&kubectl, "kubectl", false, "print an ExecCredential for kubectl, and reuse the certificate until it is due for renewal")
+	return cmd
+}
+
+func checkFetch(a *core.App, grant, dir string, kubectl bool) error {
+	switch err := grants.CheckName(grant); {
+	case err != nil:
+		return core.UsageErrorf("grant: %v", err)
+	case dir == "" && !kubectl:
+		return core.UsageErrorf("Give --dir DIR or --kubectl")
+	case kubectl && a.AsJSON:
+		return core.UsageErrorf("--kubectl prints JSON of its own: leave --json out")
+	case !a.Client.IsRemote():
+		return core.UsageErrorf("Only your administrator's certificate fetches a grant, also for root: give --profile NAME, or --rapi URL --cert FILE --key FILE")
+	}
+	return nil
+}
+
+// fetchedGrant is the JSON of gnt-cluster grants fetch.
+type fetchedGrant struct {
+	Grant    string    `json:"grant"`
+	Subject  string    `json:"subject"`
+	Serial   string    `json:"serial"`
+	NotAfter time.Time `json:"not_after"`
+	Dir      string    `json:"dir"`
+}
+
+// fetchFiles writes a fresh key and its certificate.
+func fetchFiles(ctx context.Context, a *core.App, grant, dir string) error {
+	f, err := openFetcher(ctx, a, grant, dir)
+	if err != nil {
+		return err
+	}
+	defer f.folder.releaseLock()
+	c, err := f.fetchCredential(ctx, apiclient.UnavailableLimit)
+	if err != nil {
+		return err
+	}
+	out := fetchedGrant{grant, c.cert.Subject.String(), c.formatSerial(), c.cert.NotAfter, dir}
+	if a.AsJSON {
+		return a.PrintJSON(out)
+	}
+	a.PrintNote("The certificate for %s is in %s, and expires at %s.", out.Subject, dir, output.FormatTime(out.NotAfter))
+	return nil
+}
+
+// printExecCredential answers kubectl.
+func printExecCredential(ctx context.Context, a *core.App, grant, dir string) error {
+	version, err := chooseExecVersion(os.Getenv(execInfoVariable))
+	if err != nil {
+		return err
+	}
+	if dir == "" {
+		if dir, err = locateCache(a, grant); err != nil {
+			return err
+		}
+	}
+	f, err := openFetcher(ctx, a, grant, dir)
+	if err != nil {
+		return err
+	}
+	defer f.folder.releaseLock()
+	c, err := refreshCredential(ctx, a, f)
+	if err != nil {
+		return err
+	}
+	return a.PrintJSON(buildExecCredential(version, c, a.Now()))
+}
+
+// refreshCredential returns the stored certificate if the cluster calls it current, and else a
+// fresh one. Only a refusal keeps it from using a stored one that still works.
+func refreshCredential(ctx context.Context, a *core.App, f *fetcher) (*personCredential, error) {
+	stored := f.folder.readCredential()
+	if stored == nil || !a.Now().Before(stored.cert.NotAfter) {
+		return f.fetchCredential(ctx, apiclient.UnavailableLimit)
+	}
+	status, err := f.checkCredential(ctx, stored)
+	switch {
+	case err == nil && status == wire.CertificateCurrent:
+		return stored, nil
+	case err == nil && status != wire.CertificateDue:
+		return f.fetchCredential(ctx, apiclient.UnavailableLimit)
+	case err == nil:
+		var fresh *personCredential
+		if fresh, err = f.fetchCredential(ctx, 0); err == nil {
+			return fresh, nil
+		}
+	}
+	if !isTransient(err) || errors.Is(err, context.Canceled) {
+		return nil, err
+	}
+	a.PrintWarning("WARNING: Using the stored certificate, which expires at %s: %v", output.FormatTime(stored.cert.NotAfter), err)
+	return stored, nil
+}

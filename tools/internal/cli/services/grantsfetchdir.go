@@ -1,0 +1,178 @@
+package services
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"time"
+
+	"rolekey/internal/atomicfile"
+	"rolekey/pki/services"
+	"rolekey/tools/internal/apiclient"
+)
+
+// The files that gnt-cluster grants fetch writes.
+const (
+	fetchRecordFile = "fetch.json"
+	fetchBothFile   = "both.pem"
+	fetchKeyFile    = "key.pem"
+	fetchCertFile   = "cert.pem"
+	fetchRootsFile  = "ca.pem"
+)
+
+const fetchFormat = 1
+
+// personCredential is a certificate of a person with its key.
+type personCredential struct {
+	cert            *x509.Certificate
+	certPEM, keyPEM []byte
+}
+
+// parseCredential reads the content of both.pem.
+func parseCredential(both []byte) (*personCredential, error) {
+	pair, err := tls.X509KeyPair(both, both)
+	if err != nil {
+		return nil, err
+	}
+	_, keyPEM := pem.Decode(both)
+	return &personCredential{pair.Leaf, services.PEM(services.PEMCertificate, pair.Leaf.Raw), keyPEM}, nil
+}
+
+func (c *personCredential) formatSerial() string { return fmt.Sprintf("%032x", c.cert.SerialNumber) }
+
+// fetchRecord says what a folder is for. It also marks the other files as Rolekey's.
+type fetchRecord struct {
+	Format     int      `json:"format"`
+	Grant      string   `json:"grant"`
+	URL        string   `json:"url"`        // that the user gave
+	Candidates []string `json:"candidates"` // their URLs, in the order in which they are asked
+}
+
+// fetchFolder is a locked folder for the files of one grant.
+type fetchFolder struct {
+	dir     *os.File
+	record  fetchRecord
+	isKnown bool // the files are from the same URL
+}
+
+// lockFetchFolder creates the folder if necessary, and waits until no other command uses it.
+func lockFetchFolder(ctx context.Context, path, grant, url string) (*fetchFolder, error) {
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return nil, fmt.Errorf("create folder: %w", err)
+	}
+	dir, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("open folder: %w", err)
+	}
+	f := &fetchFolder{dir: dir, record: fetchRecord{Format: fetchFormat, Grant: grant, URL: url}}
+	if err = f.checkOwner(); err == nil {
+		err = f.awaitLock(ctx)
+	}
+	if err == nil {
+		err = f.readRecord()
+	}
+	if err != nil {
+		f.releaseLock()
+		return nil, err
+	}
+	return f, nil
+}
+
+func (f *fetchFolder) releaseLock() { _ = f.dir.Close() } // nothing was written through it
+
+func (f *fetchFolder) locateFile(name string) string { return filepath.Join(f.dir.Name(), name) }
+
+func (f *fetchFolder) checkOwner() error {
+	info, err := f.dir.Stat()
+	if err != nil {
+		return fmt.Errorf("check folder: %w", err)
+	}
+	if owner, ok := info.Sys().(*syscall.Stat_t); !ok || int(owner.Uid) != os.Geteuid() || info.Mode()&0o002 != 0 {
+		return fmt.Errorf("the folder %s belongs to another user, or everybody can write to it: give a folder of your own", f.dir.Name())
+	}
+	return nil
+}
+
+func (f *fetchFolder) awaitLock(ctx context.Context) error {
+	for {
+		switch err := syscall.Flock(int(f.dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); {
+		case err == nil:
+			return nil
+		case !errors.Is(err, syscall.EWOULDBLOCK):
+			return fmt.Errorf("lock folder %s: %w", f.dir.Name(), err)
+		}
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// readRecord refuses a folder in which the command would overwrite the files of something else.
+func (f *fetchFolder) readRecord() error {
+	var stored fetchRecord
+	switch exists, err := atomicfile.ReadFormat(f.locateFile(fetchRecordFile), fetchFormat, &stored); {
+	case err != nil:
+		return fmt.Errorf("read what the folder is for: %w", err)
+	case !exists:
+		return f.checkUnused()
+	case stored.Grant != f.record.Grant:
+		return fmt.Errorf("the folder %s has the files of grant %.80q: give each grant a folder of its own", f.dir.Name(), stored.Grant)
+	case stored.URL == f.record.URL:
+		f.record, f.isKnown = stored, true
+	}
+	return nil
+}
+
+func (f *fetchFolder) checkUnused() error {
+	for _, name := range []string{fetchBothFile, fetchKeyFile, fetchCertFile, fetchRootsFile} {
+		if atomicfile.Exists(f.locateFile(name)) {
+			return fmt.Errorf("%s exists, and this command did not write it: give another folder", f.locateFile(name))
+		}
+	}
+	return nil
+}
+
+// readCredential returns the stored certificate; nil if there is none that can be used.
+func (f *fetchFolder) readCredential() *personCredential {
+	both, err := atomicfile.ReadPlain(f.locateFile(fetchBothFile), apiclient.MaxPEM)
+	if err != nil || !f.isKnown {
+		return nil
+	}
+	c, _ := parseCredential(both) // a damaged file is replaced
+	return c
+}
+
+// writeFiles writes the files that differ. both.pem comes before its halves, so the next call
+// repairs what an interrupted one has left.
+func (f *fetchFolder) writeFiles(c *personCredential, roots [][]byte) error {
+	record, _ := json.Marshal(f.record) // plain values marshal
+	for _, file := range []struct {
+		name    string
+		content []byte
+	}{
+		{fetchRecordFile, append(record, '\n')},
+		{fetchRootsFile, services.PEM(services.PEMCertificate, roots...)},
+		{fetchBothFile, slices.Concat(c.certPEM, c.keyPEM)},
+		{fetchKeyFile, c.keyPEM},
+		{fetchCertFile, c.certPEM},
+	} {
+		if old, err := atomicfile.ReadPlain(f.locateFile(file.name), apiclient.MaxPEM); err == nil && bytes.Equal(old, file.content) {
+			continue
+		}
+		if err := atomicfile.Write(f.locateFile(file.name), file.content, atomicfile.Durable(0o600)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

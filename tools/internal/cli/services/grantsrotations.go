@@ -1,0 +1,53 @@
+package services
+
+import (
+	"strings"
+
+	"rolekey/internal/grants"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// mostAwaited is the number of services that the status shows for one rotation.
+const mostAwaited = 20
+
+// printAuthorities says how each authority is renewed. Scripts get only the rotations.
+func printAuthorities(a *core.App, list []wire.AuthorityStatus) {
+	for _, s := range list {
+		a.PrintNote("Authority %s has renew = %q.", s.Name, s.Renew)
+		if s.Rotation != nil {
+			printRotation(a, *s.Rotation)
+		}
+	}
+}
+
+func printRotation(a *core.App, r grants.Rotation) {
+	awaited := r.Awaited
+	r.Awaited = nil
+	a.PrintWarning("Since %s, %s.", output.FormatTime(r.Since), r.DescribeWait())
+	for _, service := range awaited[:min(len(awaited), mostAwaited)] {
+		a.PrintWarning("  awaited: %s", service.String())
+	}
+	if more := len(awaited) - mostAwaited; more > 0 {
+		a.PrintWarning("  awaited: %d more, which --json lists", more)
+	}
+	if r.Exposed {
+		a.PrintWarning("  Somebody who is no master candidate may know the key of a root that services accept.")
+	}
+	a.PrintWarning("  What to do: %s", r.DescribeRemedy())
+}
+
+// checkRotations returns an error if a rotation is an error in verify.
+func checkRotations(list []wire.AuthorityStatus) error {
+	var names []string
+	for _, s := range list {
+		if s.Overdue || s.Rotation != nil && s.Rotation.Recovered {
+			names = append(names, s.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return &core.ExitError{Code: core.ExitFailed, Text: "The rotation of these authorities must not wait any longer: " + strings.Join(names, ", ")}
+}

@@ -1,0 +1,185 @@
+package services
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+func newGrantsStatusCommand(a *core.App) *cobra.Command {
+	t := newGrantTable()
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "status [NODE...]",
+		Short: "Show what the nodes' services have, and what is wrong",
+		Long: `Asks the nodes (default: all) what their services have. The status of a grant is:
+
+  ok        the files are in place and up to date
+  missing   the node has nothing of it yet
+  outdated  the files do not follow the last change yet
+  problem   something is wrong with the files, or the unit has died; the line says what
+  unknown   the node does not answer; its last certificate expires at the time that is shown
+  withheld  the node does not get it before root confirms it; see gnt-cluster grants confirm
+  suspended the node keeps what it has since a recovery; see gnt-cluster suspended
+
+It also shows services that have not loaded their files after a change:
+
+  reload    the reload failed, or is due; noded tries again until it works
+  restart   the restart failed, runs, or waits for its turn
+  blocked   the restart waits because the unit is down or unknown on another node;
+            to go on regardless: gnt-cluster grants allow-restart UNIT
+  manual    the node does not run systemd, so you must reload the service after each change
+
+People are listed as admin:NAME. Each one has fetched a valid certificate, may fetch one, or
+is refused. That does not change the exit code.
+
+For a grant without a unit, Rolekey knows the files, but not what the service has loaded.
+
+Each authority is listed with its "renew" setting. While its root is replaced, the command
+names the services that the rotation waits for, and the command that continues it.
+
+Exit codes: 0 all is as it should be; 1 something is not, or a rotation has waited for a day.`,
+		Example: "  gnt-cluster grants status\n  gnt-cluster grants status --json | jq '.nodes[].grants[] | select(.status != \"ok\")'",
+		Args:    cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path := "/2/grants/status"
+			if len(args) > 0 {
+				path += "?" + url.Values{"node": args}.Encode()
+			}
+			var got wire.GrantsStatus
+			if err := a.Client.Get(cmd.Context(), path, &got); err != nil {
+				return err
+			}
+			err := printGrantsStatus(a, t, got)
+			if wrong := wrongGrants(got); err == nil && wrong > 0 {
+				err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("%d node(s) do not have what they should have.", wrong)}
+			}
+			return cmp.Or(err, checkRotations(got.Authorities))
+		},
+	})
+	t.AddFlags(cmd)
+	return cmd
+}
+
+// grantRow is what a service of a node has of one grant.
+type grantRow struct {
+	node, grant, status string
+	ends                *time.Time
+	problem             string
+}
+
+func newGrantTable() *output.Table[grantRow] {
+	type r = grantRow
+	t := &output.Table[r]{Columns: []output.Column[r]{
+		{Name: "node", Title: "Node", Value: func(r r) any { return r.node }},
+		{Name: "grant", Title: "Grant", Value: func(r r) any { return r.grant }},
+		{Name: "status", Title: "Status", Value: func(r r) any { return r.status }},
+		{Name: "not_after", Title: "CertEnds", Value: func(r r) any { return r.ends }},
+		{Name: "problem", Title: "Problem", Value: func(r r) any { return r.problem }},
+	}}
+	t.Defaults = t.ListNames()
+	return t
+}
+
+func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStatus) error {
+	if a.AsJSON {
+		return a.PrintJSON(s)
+	}
+	for _, w := range s.Warnings {
+		a.PrintWarning("WARNING: %s. To correct it: gnt-cluster grants edit", w)
+	}
+	for _, w := range s.WithheldScopes {
+		a.PrintWarning("WARNING: %s", w)
+	}
+	var rows []grantRow
+	for _, n := range s.Nodes {
+		rows = append(rows, listGrantRows(n)...)
+	}
+	if len(rows) == 0 {
+		a.PrintNote("No node gets anything.")
+	}
+	rows = append(rows, listPersonRows(s.People)...)
+	if err := core.PrintTable(a, t, rows); err != nil {
+		return err
+	}
+	if names := listUnitless(s); len(names) > 0 {
+		a.PrintNote("These grants name no unit, so Rolekey cannot know what their services have loaded: %s", strings.Join(names, ", "))
+	}
+	printAuthorities(a, s.Authorities)
+	return nil
+}
+
+// listUnitless returns the grants without a unit that any of the nodes gets.
+func listUnitless(s wire.GrantsStatus) (names []string) {
+	for _, n := range s.Nodes {
+		for _, g := range n.Grants {
+			if g.LoadedUnknown {
+				names = append(names, g.Name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
+	add := func(what, status string, ends *time.Time, problem string) {
+		rows = append(rows, grantRow{n.Node, what, status, ends, problem})
+	}
+	if n.Error != "" {
+		add("-", "unknown", n.Ends, n.Error)
+	}
+	if n.Suspended {
+		add("-", "suspended", nil, "a map that the recovery did not know gave it other grants; gnt-cluster suspended")
+	} else if n.Held {
+		add("-", "withheld", nil, "after a recovery, the node keeps what it has; gnt-cluster grants confirm "+n.Node)
+	}
+	for _, g := range n.Grants {
+		add(g.Name, g.Status, g.Ends, g.Problem)
+	}
+	for _, name := range n.Withheld {
+		add(name, "withheld", nil, "if its change over the remote API was right: gnt-cluster grants confirm "+n.Node)
+	}
+	for _, r := range n.Reloads {
+		status, problem := describeUnit(r)
+		add(r.Unit, status, nil, strings.TrimSuffix(problem, ": "))
+	}
+	return rows
+}
+
+// describeUnit returns the status of a unit that has not loaded its files, and the reason.
+func describeUnit(r wire.GrantReload) (status, problem string) {
+	since := " since " + output.FormatTime(r.Since) + ": " + r.Problem
+	switch {
+	case r.Manual:
+		return "manual", r.Problem
+	case r.Blocked:
+		return "blocked", "not restarted" + since
+	case r.Restart:
+		return "restart", "not restarted" + since
+	}
+	return "reload", "not reloaded" + since
+}
+
+// wrongGrants counts the nodes that do not have what they should have.
+func wrongGrants(s wire.GrantsStatus) (wrong int) {
+	for _, n := range s.Nodes {
+		bad := n.Error != "" || n.Held || len(n.Withheld) > 0 ||
+			slices.ContainsFunc(n.Reloads, func(r wire.GrantReload) bool { return !r.Manual })
+		for _, g := range n.Grants {
+			bad = bad || g.Status != wire.GrantOK
+		}
+		if bad {
+			wrong++
+		}
+	}
+	return wrong
+}

@@ -1,0 +1,124 @@
+package shell
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/tools/internal/cli/core"
+)
+
+// CommandReport is the JSON of gnt-cluster command.
+type CommandReport struct {
+	Command string          `json:"command"`
+	Results []commandResult `json:"results"` // the master's is the last
+	Offline []string        `json:"offline"` // nodes that were left out
+
+	Unconfirmed []string `json:"unconfirmed,omitempty"` // left out, because root has not confirmed their tag
+}
+
+type commandResult struct {
+	Node       string `json:"node"`
+	ReturnCode int    `json:"return_code"` // 255 may come from ssh itself
+	Output     string `json:"output"`
+	Truncated  bool   `json:"truncated"`
+}
+
+// commandPrinter prints results for people, as Ganeti does.
+type commandPrinter struct {
+	a        *core.App
+	names    bool // print the node's name before each line
+	failures bool // print only failures
+	printed  bool
+}
+
+// NewCommandCommand returns the command command.
+func NewCommandCommand(a *core.App) *cobra.Command {
+	var targets sshTargets
+	p := &commandPrinter{a: a}
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "command [-n NODE]... [--tag TAG]... [-M] [--failure-only] COMMAND...",
+		Short: "Run a command on all nodes, by ssh",
+		Long: `Runs a command as root on all nodes that are not offline, or on those that --node
+and --tag select, by ssh(1) with this node's key. It prints the results in the
+order of the names, the master's last. The words of the command are joined with
+spaces, and root's shell on each node interprets them once more. Output of sshd and
+of the login that comes before the command's own is left out. A node that runs
+something else has failed. ssh does not read its own configuration. The exit code is 1
+if the command failed on any node. If ssh itself fails, the return code is 255.`,
+		Example: `  gnt-cluster command uptime
+  gnt-cluster command -n node2 -n node3 systemctl is-active ntp
+  gnt-cluster command --tag db --parallel 1 systemctl restart postgresql
+  gnt-cluster command -M 'dmesg | tail -3'`,
+		Args: core.AtLeastOne,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			selected, err := selectOnlineNodes(cmd.Context(), a, targets)
+			if err != nil {
+				return err
+			}
+			report := CommandReport{Command: strings.Join(args, " "), Results: []commandResult{}, Offline: selected.offline, Unconfirmed: selected.unconfirmed}
+			var work []sshTask
+			for _, n := range selected.nodes {
+				work = append(work, sshTask{node: n, to: string(n.Name), command: report.Command, way: a.FetchSSHRoute})
+			}
+			failed := 0
+			err = runSSHTasks(cmd.Context(), a, work, targets.parallel, func(d sshResult) {
+				if d.hasFailed() {
+					failed++
+				}
+				report.Results = append(report.Results, p.recordResult(d))
+			})
+			if err == nil && a.AsJSON {
+				err = a.PrintJSON(report)
+			}
+			if err == nil && failed > 0 {
+				err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("The command failed on %d of %d node(s)", failed, len(work))}
+			}
+			return err
+		},
+	})
+	f := cmd.Flags()
+	f.SetInterspersed(false) // later flags belong to the remote command
+	targets.addFlags(f, "run it on")
+	f.BoolVarP(&p.names, "show-machine-names", "M", false, "print the node's name before each line of output")
+	f.BoolVar(&p.failures, "failure-only", false, "print only failures")
+	return cmd
+}
+
+// recordResult prints a result, except with --json.
+func (p *commandPrinter) recordResult(d sshResult) commandResult {
+	out := d.output
+	if d.err != nil {
+		out = strings.TrimRight(out, "\n") + "\n" + d.err.Error()
+		out = strings.TrimPrefix(out, "\n")
+	}
+	r := commandResult{Node: string(d.node.Name), ReturnCode: d.code, Output: out, Truncated: d.truncated}
+	if d.truncated {
+		p.a.PrintWarning("The output of node %s is longer than %d KiB; the rest is left out", r.Node, core.MaxOutput>>10)
+	}
+	if !p.a.AsJSON && (d.hasFailed() || !p.failures) {
+		p.printResult(r)
+	}
+	return r
+}
+
+func (p *commandPrinter) printResult(r commandResult) {
+	if p.printed {
+		fmt.Fprintln(p.a.Out)
+	}
+	p.printed = true
+	text := strings.TrimSuffix(r.Output, "\n")
+	if !p.names {
+		fmt.Fprintf(p.a.Out, "node: %s\n", r.Node)
+	}
+	if text != "" {
+		for line := range strings.SplitSeq(text, "\n") {
+			if p.names {
+				line = r.Node + ": " + line
+			}
+			fmt.Fprintln(p.a.SelectRawOutput(), line)
+		}
+	}
+	fmt.Fprintf(p.a.Out, "return code = %d\n", r.ReturnCode)
+}

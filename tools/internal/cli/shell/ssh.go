@@ -1,0 +1,93 @@
+package shell
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/complete"
+	"rolekey/tools/internal/cli/core"
+)
+
+// NewSSHCommand returns the command ssh.
+func NewSSHCommand(a *core.App) *cobra.Command {
+	var tty bool
+	cmd := &cobra.Command{
+		Use:   "ssh [-t] NODE [-- COMMAND...]",
+		Short: "Log in to a node as root, by ssh, with the right keys",
+		Long: `Runs ssh(1) with this node's key for the cluster. NODE's address, port and host keys come
+from the signed roster on this node. So the command needs no configuration of ssh, no
+master daemon, and no DNS. NODE is a name, its first label, a UUID, or an address; ssh
+connects to that address.
+
+It works where the map authorizes this node's key: on the master, and with
+ssh_reach=candidates on every candidate; with ssh_reach=none nowhere. The exit code is that
+of COMMAND, or ssh's 255.`,
+		Example: `  gnt-cluster ssh node2
+  gnt-cluster ssh node2 -- systemctl status rolekey-noded
+  gnt-cluster ssh -t 192.0.2.12 -- top`,
+		Args: core.AtLeastOne,
+		ValidArgsFunction: func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+			if len(args) > 0 {
+				return nil, cobra.ShellCompDirectiveDefault // the command
+			}
+			return complete.FromCluster(a, complete.FetchNodeNames)(cmd, args, typed)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			w, err := a.FetchSSHRoute(cmd.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			argv := buildRouteArgs(w, args[1:], tty)
+			path, err := exec.LookPath(argv[0])
+			if err == nil {
+				err = execProgram(a, path, argv)
+			}
+			if err != nil {
+				return fmt.Errorf("run ssh: %w", err)
+			}
+			return nil
+		},
+	}
+	cmd.Flags().BoolVarP(&tty, "tty", "t", false, "give COMMAND a terminal")
+	cmd.Flags().SetInterspersed(false) // flags after NODE belong to the remote command
+	return cmd
+}
+
+// execProgram replaces this process with another program. It returns only if that fails.
+func execProgram(a *core.App, path string, argv []string) error {
+	if a.Exec != nil {
+		return a.Exec(path, argv)
+	}
+	return syscall.Exec(path, argv, os.Environ())
+}
+
+// explainNoReach says why ssh has failed, if the cluster gives nodes no access to each other.
+func explainNoReach(ctx context.Context, a *core.App, w sshTask) {
+	if w.way == nil {
+		return
+	}
+	if _, err := w.way(ctx, w.to); cluster.CodeOf(err) == cluster.CodeForbidden {
+		a.PrintWarning("WARNING: This cluster gives no node SSH access to another (--ssh-reach=none), so ssh had only root's own keys and configuration.")
+	}
+}
+
+// buildRouteArgs returns the arguments for ssh. They override the ssh configuration, which still
+// applies to everything else.
+func buildRouteArgs(w rpc.SSHWay, command []string, tty bool) []string {
+	argv := append([]string{"ssh"}, core.BuildRouteOptions(w)...)
+	if tty {
+		argv = append(argv, "-t")
+	}
+	argv = append(argv, "--", string(w.Name))
+	if len(command) > 0 && command[0] == "--" {
+		command = command[1:]
+	}
+	return append(argv, command...)
+}

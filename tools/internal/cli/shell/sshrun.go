@@ -1,0 +1,169 @@
+package shell
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/core"
+)
+
+// Limits for commands that run on many nodes by ssh(1).
+const (
+	sshConnect    = 10 * time.Second
+	sshAlive      = 15 * time.Second // ssh gives up a dead connection after three times this
+	sshNoExitCode = 255              // ssh's exit code for its own errors
+)
+
+// sshTask is a task for one node.
+type sshTask struct {
+	node    wire.Node
+	to      string // where ssh connects to: the node's name, or one of its addresses
+	command string // run by the shell of the remote account
+	stdin   io.Reader
+	way     func(ctx context.Context, to string) (rpc.SSHWay, error) // nil: as ssh is configured
+}
+
+// sshResult is the result of a remote task. code is the exit code of the command, or 255 if
+// ssh failed. err is set if the command did not run or has no result.
+type sshResult struct {
+	node      wire.Node
+	code      int
+	output    string // standard output and error, mixed
+	truncated bool
+	err       error
+}
+
+func (d *sshResult) hasFailed() bool { return d.err != nil || d.code != 0 }
+
+// runInParallel runs several remote tasks at the same time, and reports the results in the
+// order of the tasks.
+func runInParallel(ctx context.Context, work []sshTask, atOnce int, report func(sshResult)) error {
+	ssh, err := exec.LookPath("ssh")
+	if err != nil {
+		return fmt.Errorf("find ssh: %w", err)
+	}
+	results := make([]chan sshResult, len(work))
+	for i := range results {
+		results[i] = make(chan sshResult, 1)
+	}
+	var all task.Fanout
+	defer all.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	all.Go(func() {
+		task.ForEach(work, atOnce, func(i int, w sshTask) { results[i] <- runSSH(ctx, ssh, w) })
+	})
+	return collectSSH(ctx, results, report)
+}
+
+func collectSSH(ctx context.Context, results []chan sshResult, report func(sshResult)) error {
+	for _, r := range results {
+		select {
+		case d := <-r:
+			report(d)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// buildSSHArgs returns the arguments for one ssh(1). They contain everything that ssh needs,
+// and ssh reads no configuration files, which could contradict them. If the cluster does
+// not manage SSH, or noded does not answer, ssh uses its own configuration. So it does with
+// ssh_reach=none, except for a recorded port other than 22.
+func buildSSHArgs(ctx context.Context, w sshTask) []string {
+	args := []string{
+		"-o", "BatchMode=yes", "-o", fmt.Sprintf("ConnectTimeout=%d", int(sshConnect.Seconds())),
+		"-o", fmt.Sprintf("ServerAliveInterval=%d", int(sshAlive.Seconds())), "-o", "LogLevel=ERROR", "-T",
+	}
+	if w.way != nil {
+		way, err := w.way(ctx, w.to)
+		if err == nil {
+			return append(append(append([]string{"-F", "none"}, core.BuildRouteOptions(way)...), args...), "--", string(way.Name))
+		}
+		if port := w.node.Ports.SSH; cluster.CodeOf(err) == cluster.CodeForbidden && port != 0 && port != cluster.DefaultPorts.SSH {
+			args = append(args, "-o", fmt.Sprintf("Port=%d", port))
+		}
+	}
+	return append(args, "-o", "ControlPath=none", "--", w.to)
+}
+
+func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
+	d := sshResult{node: w.node, code: sshNoExitCode}
+	if err := ctx.Err(); err != nil {
+		d.err = err
+		return d
+	}
+	var out core.LimitedBuffer
+	begins := newAnswer()
+	cmd := exec.CommandContext(ctx, ssh, append(buildSSHArgs(ctx, w), begins.buildCommand()+"\n"+w.command)...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = w.stdin, &out, &out, core.ProcessWait
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	err := cmd.Run()
+	var exit *exec.ExitError
+	switch {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it left something in the background
+		d.code = 0
+	case errors.As(err, &exit) && exit.Exited():
+		d.code = exit.ExitCode()
+	default:
+		d.err = err
+	}
+	d.truncated = out.More
+	if _, said, ran := strings.Cut(out.Kept.String(), begins.joinHalves()+"\n"); ran {
+		d.output = said // without the output of login and sshd before it
+		return d
+	}
+	if d.output = strings.ReplaceAll(out.Kept.String(), "\r\n", "\n"); d.err == nil && d.code != sshNoExitCode {
+		d.code, d.err = max(d.code, 1), errNotRun
+	}
+	return d
+}
+
+// errNotRun is the error if sshd accepted the login but did not run the command.
+var errNotRun = errors.New("the login worked, but the command did not run: check sshd's ForceCommand, root's shell, and whether root's password has expired (chage -l root)")
+
+// loginProof is a word that a shell puts together when it runs its command. A program that
+// only repeats the command, or runs another one, does not print it.
+type loginProof struct{ first, second string }
+
+func newAnswer() loginProof { return loginProof{rand.Text(), rand.Text()} }
+
+func (a loginProof) buildCommand() string { return "echo " + a.first + `""` + a.second }
+
+func (a loginProof) joinHalves() string { return a.first + a.second }
+
+// runSSHTasks is runInParallel, but also shows for which node it waits.
+func runSSHTasks(ctx context.Context, a *core.App, work []sshTask, atOnce int, report func(sshResult)) error {
+	stop, reported := func() {}, 0
+	var explain sync.Once
+	next := func() {
+		if reported < len(work) {
+			stop = a.ShowWait(string(work[reported].node.Name))
+		}
+	}
+	next()
+	defer func() { stop() }()
+	return runInParallel(ctx, work, atOnce, func(d sshResult) {
+		stop()
+		report(d)
+		if d.code == sshNoExitCode {
+			explain.Do(func() { explainNoReach(ctx, a, work[reported]) })
+		}
+		reported++
+		next()
+	})
+}

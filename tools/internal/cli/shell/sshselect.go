@@ -1,0 +1,141 @@
+package shell
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+)
+
+// How many nodes a command reaches at once.
+const (
+	defaultParallel = 8
+	maxParallel     = 256 // each takes a process and three file descriptors
+)
+
+// sshTargets are the flags that say which nodes command and copyfile reach, and how many at once.
+type sshTargets struct {
+	refs, tags []string
+	parallel   int
+}
+
+// AddFlags adds the flags. action begins their help, such as "run it on".
+func (t *sshTargets) addFlags(f *pflag.FlagSet, action string) {
+	f.StringArrayVarP(&t.refs, "node", "n", nil, action+" this node (repeatable; default: all)")
+	f.StringArrayVar(&t.tags, "tag", nil, action+" the nodes with this tag, if root has confirmed it (repeatable)")
+	f.IntVar(&t.parallel, "parallel", defaultParallel, "reach this many nodes at once")
+}
+
+func (t *sshTargets) checkFlags() error {
+	if t.parallel < 1 || t.parallel > maxParallel {
+		return core.UsageErrorf("--parallel %d: want 1 to %d", t.parallel, maxParallel)
+	}
+	for _, tag := range t.tags {
+		if err := cluster.CheckTag(tag); err != nil {
+			return core.UsageErrorf("--tag: %v", err)
+		}
+	}
+	return nil
+}
+
+// nodeSelection is the result of sshTargets.
+type nodeSelection struct {
+	nodes       []wire.Node // each once, and the master last
+	offline     []string
+	unconfirmed []string // have a tag that root has not confirmed, and are not selected otherwise
+}
+
+// selectOnlineNodes returns the nodes with one of the names or tags, or all. It names those that it
+// leaves out on standard error.
+func selectOnlineNodes(ctx context.Context, a *core.App, t sshTargets) (nodeSelection, error) {
+	s := nodeSelection{offline: []string{}}
+	list, doubtful, err := fetchTargets(ctx, a, t)
+	if err != nil {
+		return s, err
+	}
+	seen := map[cluster.NodeID]bool{}
+	for i, n := range slices.Concat(list, doubtful) {
+		switch {
+		case seen[n.UUID]:
+		case i >= len(list):
+			s.unconfirmed = append(s.unconfirmed, string(n.Name))
+		case n.Offline:
+			s.offline = append(s.offline, string(n.Name))
+		default:
+			s.nodes = append(s.nodes, n)
+		}
+		seen[n.UUID] = true
+	}
+	slices.SortStableFunc(s.nodes, func(x, y wire.Node) int { return rankMasterLast(x) - rankMasterLast(y) })
+	warnOfLeftOut(a, s)
+	return s, nil
+}
+
+func warnOfLeftOut(a *core.App, s nodeSelection) {
+	if len(s.offline) > 0 {
+		a.PrintWarning("Left out, because offline: %s", strings.Join(s.offline, ", "))
+	}
+	if len(s.unconfirmed) > 0 {
+		a.PrintWarning("Left out, because root has not confirmed the tag: %s\nhint: %s", strings.Join(s.unconfirmed, ", "), confirmTagHint)
+	}
+}
+
+const confirmTagHint = "root confirms a tag that came over the remote API with gnt-node add-tags NODE TAG, and such a node with gnt-cluster grants confirm NODE"
+
+// fetchTargets returns the selected nodes, and those that have a tag without root's confirmation.
+func fetchTargets(ctx context.Context, a *core.App, t sshTargets) (selected, doubtful []wire.Node, err error) {
+	if err := t.checkFlags(); err != nil {
+		return nil, nil, err
+	}
+	if len(t.refs) > 0 || len(t.tags) == 0 {
+		if selected, err = a.FetchNodes(ctx, t.refs); err != nil || len(t.tags) == 0 {
+			return selected, nil, err
+		}
+	}
+	all, err := a.FetchNodes(ctx, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, tag := range t.tags {
+		sure, unsure, err := matchTag(all, tag)
+		if err != nil {
+			return nil, nil, err
+		}
+		selected, doubtful = append(selected, sure...), append(doubtful, unsure...)
+	}
+	slices.SortFunc(selected, func(x, y wire.Node) int { return strings.Compare(string(x.Name), string(y.Name)) })
+	return selected, doubtful, nil
+}
+
+// matchTag returns the nodes with a tag: those of which root has confirmed it, and the others.
+func matchTag(all []wire.Node, tag string) (sure, unsure []wire.Node, err error) {
+	for _, n := range all {
+		switch {
+		case n.Health == "":
+			return nil, nil, &core.PrereqError{Class: "environment_error", Text: "The master daemon runs a release that does not tell which tags root has confirmed", Hint: "upgrade it, or give --node"}
+		case slices.Contains(n.UnconfirmedTags, tag):
+			unsure = append(unsure, n)
+		case slices.Contains(n.Tags, tag):
+			sure = append(sure, n)
+		}
+	}
+	switch {
+	case len(sure) > 0:
+		return sure, unsure, nil
+	case len(unsure) > 0:
+		return nil, nil, &core.PrereqError{Class: "wrong_state", Text: "Root has confirmed the tag '" + tag + "' of no node, such as " + string(unsure[0].Name), Hint: confirmTagHint}
+	}
+	return nil, nil, &core.PrereqError{Class: "unknown_entity", Text: "No node has the tag '" + tag + "'", Hint: "gnt-node list -o name,tags lists the tags"}
+}
+
+func rankMasterLast(n wire.Node) int {
+	if n.Role == "M" {
+		return 1
+	}
+	return 0
+}
