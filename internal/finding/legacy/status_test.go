@@ -12,3 +12,12 @@ func TestObstacleKeepsItsForm(t *testing.T) {
 		}
 	}
 }
+
+func TestSyncReadsJobs(t *testing.T) {
+	if got := DropJobHint("it failed\nhint: repeat it"); got != "it failed" {
+		t.Errorf("the message is %q", got)
+	}
+	if !IsGanetiSyncActor("ganeti sync (RAPI)") || IsGanetiSyncActor("root (local socket)") {
+		t.Error("the actor of sync is not told from root")
+	}
+}

@@ -8,17 +8,14 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 )
-
-// actorMark begins the actor of the jobs that sync has submitted.
-const actorMark = "ganeti sync"
 
 // Observe implements Cluster. A state that no majority confirms is an error.
 func (c *Conn) Observe(ctx context.Context) (View, error) {
@@ -85,7 +82,7 @@ func listActiveJobs(ctx context.Context, c *apiclient.Client) (ids []int64, err 
 			return nil, errors.New("read the list of jobs: a row has not two cells")
 		}
 		id, _ := row[0][1].(float64)
-		if actor, _ := row[1][1].(string); strings.HasPrefix(actor, actorMark) {
+		if actor, _ := row[1][1].(string); legacy.IsGanetiSyncActor(actor) {
 			ids = append(ids, int64(id))
 		}
 	}

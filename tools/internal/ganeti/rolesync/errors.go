@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 	"rolekey/tools/internal/apiclient"
 )
 
@@ -43,6 +44,5 @@ func Describe(err error) string {
 }
 
 func joinLines(text string) string {
-	text, _, _ = strings.Cut(text, "\nhint: ")
-	return strings.Join(strings.Fields(text), " ")
+	return strings.Join(strings.Fields(legacy.DropJobHint(text)), " ")
 }
