@@ -36,6 +36,7 @@ func Cluster(a *app) *cobra.Command {
 		clusterwide.NewRenameClusterCommand(&a.run),
 		clusterwide.NewDestroyCommand(&a.run),
 		clusterwide.NewRedistConfCommand(&a.run),
+		inspect.NewStatusCommand(&a.run),
 		inspect.NewVerifyCommand(&a.run),
 		inspect.NewRemainingCommand(&a.run),
 		keys.NewRenewCommand(&a.run),

@@ -36,7 +36,8 @@ func rootCommand(code *int) *cobra.Command {
 		Long: `rolekey is all programs of Rolekey in one. Each has a name of its own, too: gnt-node
 list is the same as rolekey node list. If Ganeti is installed on a machine, the names
 gnt-cluster, gnt-node and gnt-job may be Ganeti's there; those behind rolekey never are.`,
-		Example: `  rolekey node list
+		Example: `  rolekey status
+  rolekey node list
   rolekey cluster verify
   rolekey noded status`,
 		SilenceUsage:  true,
@@ -59,6 +60,10 @@ gnt-cluster, gnt-node and gnt-job may be Ganeti's there; those behind rolekey ne
 			Run:                func(_ *cobra.Command, args []string) { *code = p.run(args, longNames) },
 		})
 	}
+	cmd.AddCommand(&cobra.Command{
+		Use: statusWord, Short: "Say whether all is well, as rolekey cluster status does", DisableFlagParsing: true,
+		Run: func(_ *cobra.Command, args []string) { *code = commands(cli.Cluster)(insertStatus(args), longNames) },
+	})
 	cmd.AddCommand(&cobra.Command{ // it has no name of its own, and its texts name Ganeti's programs
 		Use: "ganeti", Short: command.Summary, DisableFlagParsing: true,
 		Run: func(_ *cobra.Command, args []string) { *code = command.Main(args) },
@@ -70,11 +75,23 @@ gnt-cluster, gnt-node and gnt-job may be Ganeti's there; those behind rolekey ne
 	return cmd
 }
 
+const statusWord = "status"
+
+// insertStatus returns the arguments of gnt-cluster for those of rolekey status.
+func insertStatus(args []string) []string {
+	if len(args) > 0 && leastWords[args[0]] > 0 {
+		return slices.Concat(args[:1], []string{statusWord}, args[1:])
+	}
+	return append([]string{statusWord}, args...)
+}
+
+// leastWords has the requests about a command, and how many words one has that names a program.
+var leastWords = map[string]int{"help": 2, "__complete": 3, "__completeNoDesc": 3}
+
 // wordFirst turns "help node list" into "node help list". The shell's requests for
 // completions are of the same kind; while the word itself is incomplete, it stays behind.
 func wordFirst(args []string) []string {
-	least := map[string]int{"help": 2, "__complete": 3, "__completeNoDesc": 3}
-	if len(args) == 0 || least[args[0]] == 0 || len(args) < least[args[0]] {
+	if len(args) == 0 || leastWords[args[0]] == 0 || len(args) < leastWords[args[0]] {
 		return args
 	}
 	return slices.Concat(args[1:2], args[:1], args[2:])

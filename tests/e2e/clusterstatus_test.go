@@ -1,0 +1,37 @@
+package e2e
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"rolekey/internal/testing/lab"
+)
+
+// TestClusterStatus: status names a dead node once, also after verify has found it, and forgets it
+// when it is back. Other nodes say how to ask the master.
+func TestClusterStatus(t *testing.T) {
+	w := rested(t)
+	w.clean()
+	master, other := w.master(), w.pickOtherCandidate().Name
+	w.expect(0, "All is well", master, "", "gnt-cluster", "status")
+	w.expect(11, "gnt-cluster status --on-master", other, "", "gnt-cluster", "status")
+	w.expect(0, "All is well", other, "", "gnt-cluster", "status", "--on-master")
+	w.expect(11, "gnt-cluster status --via "+master, "node5", "", "gnt-cluster", "status")
+
+	awaitExit := func(code int) {
+		w.until("the master has noticed it", func(ctx context.Context) error {
+			_, err := w.Must(ctx, code, master, "gnt-cluster", "status")
+			return err
+		})
+	}
+	w.must(w.Kill(w.ctx, "node5", lab.Noded))
+	awaitExit(1)
+	w.admin(1, "gnt-cluster", "verify")
+	r := w.expect(1, "node5.example: does not answer", master, "", "gnt-cluster", "status")
+	if !strings.HasPrefix(r.Stdout, "1 problem needs attention.\n") {
+		t.Errorf("one dead node is not one problem:\n%s", r.Stdout)
+	}
+	w.must(w.Start(w.ctx, "node5"))
+	awaitExit(0)
+}

@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/masterd/rapi"
+	"rolekey/masterd/rapi/rapitest"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+// wantStatus runs status as text and as JSON, and returns the text.
+func (m *machine) wantStatus(code int, level finding.Severity, says string, options ...string) string {
+	m.t.Helper()
+	text := m.run(Cluster, append([]string{"status"}, options...)...)
+	if text.code != code || !strings.Contains(text.out, says) {
+		m.t.Errorf("exit code %d, want %d and %q in:\n%s%s", text.code, code, says, text.out, text.err)
+	}
+	var got struct {
+		OK       bool
+		Level    finding.Severity
+		Findings finding.List
+	}
+	r := m.run(Cluster, append([]string{"status", "--json"}, options...)...)
+	if err := json.Unmarshal([]byte(r.out), &got); err != nil || got.Findings == nil {
+		m.t.Errorf("no list of findings (%v):\n%s", err, r.out)
+	}
+	if r.code != code || got.OK != (code == ExitOK) || got.Level != level {
+		m.t.Errorf("exit code %d, want %d and the level %s:\n%s", r.code, code, level, r.out)
+	}
+	m.t.Log(text.out)
+	return text.out
+}
+
+func TestClusterStatusOnTheMaster(t *testing.T) {
+	m := master(t, 2)
+	m.wantStatus(ExitPending, finding.Unknown, "does not know the state of all nodes")
+	s, _ := m.b.State()
+	first := rapi.NodeStatus{Node: statetest.ID(1), Version: s.Head().Version, Fresh: true, Reachable: true}
+	second := first
+	second.Node = statetest.ID(2)
+	m.b.Confirm(first, second)
+	if text := m.wantStatus(ExitOK, finding.OK, "2 of 2"); !strings.HasPrefix(text, "All is well.") || strings.Count(text, "\n") > 10 {
+		t.Errorf("a healthy cluster:\n%s", text)
+	}
+	second.Reachable, second.Problem = false, "dial tcp 192.0.2.2:1811: connect: connection refused"
+	m.b.Confirm(first, second)
+	m.wantStatus(ExitFailed, finding.Error, `1 problem needs attention.
+ERROR: node2.lab.test: does not answer
+  - connection refused
+  If the machine runs:
+    ssh root@node2.lab.test systemctl restart rolekey-noded
+`)
+}
+
+func TestClusterStatusWithoutTheMaster(t *testing.T) {
+	for _, c := range []struct {
+		refusal cluster.Code
+		role    cluster.Role
+		fresh   bool
+		code    int
+		level   finding.Severity
+		says    string
+	}{
+		{cluster.CodeNotMaster, cluster.RoleCandidate, true, ExitNotMaster, finding.Unknown, "\n    gnt-cluster status --on-master"},
+		{cluster.CodeNotMaster, cluster.RoleRegular, true, ExitNotMaster, finding.Unknown, "is node1\n  On your workstation:\n    gnt-cluster status --via node1\n"},
+		{cluster.CodeNotMaster, cluster.RoleRegular, false, ExitNotMaster, finding.Error, "node2: does not trust its map"},
+		{cluster.CodeNoQuorum, cluster.RoleCandidate, false, ExitNoQuorum, finding.Error, "No master"},
+		{cluster.CodeLocked, cluster.RoleCandidate, true, ExitFailed, finding.Error, "\n    gnt-cluster unlock node2 --identity FILE\n"},
+	} {
+		m := master(t, 2)
+		m.b.Fail(nil, cluster.Errorf(c.refusal, "refused"))
+		m.serveNoded(rpc.LocalStatusReply{State: "member", Name: "node2", Master: "node1", Role: c.role.String(), Fresh: c.fresh})
+		m.wantStatus(c.code, c.level, c.says)
+	}
+	newMachine(t).wantStatus(ExitNoCluster, finding.Unknown, "this machine is in no cluster")
+}
+
+func TestClusterStatusByWayOfANode(t *testing.T) {
+	newSite(t).wantStatus(ExitPending, finding.Unknown, "Healthy nodes:", "--via=node1.lab.test")
+}
+
+func TestClusterStatusOfAnOldMaster(t *testing.T) {
+	const leads = `"leads":true,"master":{"name":"node1"},"remaining":[],`
+	for _, c := range []struct {
+		page  string
+		code  int
+		level finding.Severity
+		says  string
+	}{
+		{leads + `"level":"ok","nodes":[{"role":"master","level":"ok"}]`, ExitOK, finding.OK, "1 of 1"},
+		{leads + `"level":"partial"`, ExitPending, finding.Unknown, "node1"},
+		{leads + `"level":"ok","verify":{"ok":true,"findings":[{"level":"warning","text":"late"}]}`, ExitPending, finding.Warning, "WARNING: late"},
+		{leads + `"level":"error","problems":[{"level":"error","text":"It is down.","remedy":"start it"}]`, ExitFailed, finding.Error, "start it"},
+		{`"leads":true,"master":{"name":"node1"},"level":"ok"`, ExitPending, finding.Unknown, "does not track"},
+		{`"master":{"name":"node2"}`, ExitNotMaster, finding.Unknown, "node2"},
+		{`"master":null`, ExitNoQuorum, finding.Error, "majority"},
+	} {
+		m, b, mux := newMachine(t), rapitest.New(t, 1), http.NewServeMux()
+		api := rapi.New(b, b.Now)
+		mux.Handle("/", api)
+		mux.Handle("/2/status", http.StripPrefix("/2", api)) // a path that it does not have
+		mux.HandleFunc("/ui/status", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"cluster":"lab.test",%s}`, c.page) })
+		rapitest.ServeUnix(t, m.at.MasterdSock(), mux)
+		m.wantStatus(c.code, c.level, c.says)
+	}
+}

@@ -1,0 +1,109 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// NewStatusCommand returns the command status.
+func NewStatusCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:   "status",
+		Short: "Say whether all is well, and if not, what to do",
+		Long: `Prints the verdict of the status page: what the master knows of the nodes, of
+remaining access and of rotations, and what the last verify found. It asks no
+node and changes nothing; gnt-cluster verify checks the nodes anew.
+
+Exit codes: 0 all is well, also during a change that needs no action; 1 there
+is an error, or the daemon is locked or silent; 3 there is a warning, or
+something is not known; 4 the cluster has no master; 5 this machine is in no
+cluster; 11 another node is the master.`,
+		Example: `  gnt-cluster status
+  gnt-cluster status --via node1.example.org
+  gnt-cluster status --json | jq -r '.findings[].code'`,
+		Args: core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error { return showStatus(cmd.Context(), a) },
+	})
+}
+
+// statusReport is the JSON of the command.
+type statusReport struct {
+	OK bool `json:"ok"`
+	wire.Status
+}
+
+func showStatus(ctx context.Context, a *core.App) error {
+	s, err := fetchStatus(ctx, a)
+	code := chooseStatusExit(s.Level)
+	if err != nil {
+		code = core.FindExitCode(err)
+		if s, err = explainMissingStatus(ctx, a, err); err != nil {
+			return err
+		}
+	}
+	if !a.AsJSON {
+		printStatus(ctx, a, s)
+	} else if err := a.PrintJSON(statusReport{code == core.ExitOK, s}); err != nil {
+		return err
+	}
+	if code != core.ExitOK {
+		return &core.ExitError{Code: code}
+	}
+	return nil
+}
+
+func fetchStatus(ctx context.Context, a *core.App) (s wire.Status, err error) {
+	if err = a.Client.Get(ctx, "/2/status", &s); cluster.CodeOf(err) == cluster.CodeNotFound {
+		s, err = fetchOldStatus(ctx, a)
+	}
+	if err == nil && a.GetUnconfirmed() != nil {
+		err = errNoMajority
+	}
+	return s, err
+}
+
+func chooseStatusExit(level finding.Severity) int {
+	switch level {
+	case finding.OK, finding.Busy:
+		return core.ExitOK
+	case finding.Unknown, finding.Warning:
+		return core.ExitPending
+	}
+	return core.ExitFailed
+}
+
+// printStatus does not group the findings again: those that a reader cannot tell apart are still
+// as many as the headline says.
+func printStatus(ctx context.Context, a *core.App, s wire.Status) {
+	a.PrintData("%s", s.Headline)
+	for _, f := range s.Findings {
+		a.PrintFindings(ctx, a.Out, finding.List{f})
+	}
+	if s.Cluster == "" {
+		return
+	}
+	access, verified := "not known", "none; gnt-cluster verify checks more"
+	if s.Remaining != nil {
+		if access = fmt.Sprint(*s.Remaining); *s.Remaining == 0 {
+			access = "none"
+		}
+	}
+	if !s.Verified.IsZero() {
+		verified = output.FormatTime(s.Verified)
+	}
+	a.PrintData("")
+	a.PrintData("Cluster:          %s", s.Cluster)
+	a.PrintData("Master:           %s", s.Master)
+	a.PrintData("Healthy nodes:    %d of %d", s.Healthy, s.Nodes)
+	a.PrintData("Candidates:       %d, including the master", s.Candidates)
+	a.PrintData("Remaining access: %s", access)
+	a.PrintData("Last verify:      %s", verified)
+}

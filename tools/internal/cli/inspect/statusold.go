@@ -1,0 +1,106 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+)
+
+// oldPage is the data of the status page up to release 0.3.0, which has no /2/status.
+type oldPage struct {
+	Cluster  cluster.Name
+	Master   *struct{ Name cluster.Name }
+	Leads    bool
+	Level    string
+	Headline string
+	Problems []oldProblem
+	Nodes    []struct {
+		Role  cluster.Role
+		Level finding.Severity
+	}
+	Verify *struct {
+		Time     time.Time
+		OK       bool
+		Findings []oldProblem
+	}
+	Remaining     []struct{} // nil: the release does not know it
+	MoreRemaining int        `json:"more_remaining"`
+}
+
+type oldProblem struct {
+	Level                finding.Severity
+	Text, Detail, Remedy string
+}
+
+// fetchOldStatus asks for /2/info first, because the page's refusals have no code.
+func fetchOldStatus(ctx context.Context, a *core.App) (s wire.Status, err error) {
+	var page oldPage
+	if err = a.Client.Get(ctx, "/2/info", nil); err == nil {
+		err = a.Client.Get(ctx, "/ui/status", &page)
+	}
+	switch {
+	case cluster.CodeOf(err) == cluster.CodeNotFound:
+		return s, cluster.Errorf(cluster.CodeUnavailable, "the master daemon's release has no status").WithHint("use gnt-cluster verify")
+	case err != nil:
+		return s, err
+	case page.Master == nil:
+		return s, errNoMajority
+	case !page.Leads:
+		return s, apiclient.NotMasterError(string(page.Master.Name))
+	}
+	return page.convertToStatus(), nil
+}
+
+func (p *oldPage) convertToStatus() wire.Status {
+	s := wire.Status{Level: finding.Severity(p.Level), Headline: p.Headline, Findings: p.listFindings(), Cluster: p.Cluster, Master: p.Master.Name, Nodes: len(p.Nodes)}
+	if p.Level == "partial" {
+		s.Level = finding.Unknown
+	}
+	if len(s.Findings) > 0 {
+		s.Level, s.Headline = append(finding.List{{Severity: s.Level}}, s.Findings...).FindWorst(), "The cluster needs attention."
+	}
+	for _, n := range p.Nodes {
+		if n.Role.Candidate() {
+			s.Candidates++
+		}
+		if n.Level == finding.OK {
+			s.Healthy++
+		}
+	}
+	if p.Remaining != nil {
+		s.Remaining = new(len(p.Remaining) + p.MoreRemaining)
+	}
+	if p.Verify != nil {
+		s.Verified = p.Verify.Time
+	}
+	return s
+}
+
+// listFindings adds what the page's verdict ignores.
+func (p *oldPage) listFindings() finding.List {
+	problems, list := p.Problems, finding.List{}
+	if p.Verify != nil && p.Verify.OK {
+		for _, problem := range p.Verify.Findings {
+			if problem.Text += " (last verify)"; problem.Level == finding.Warning {
+				problems = append(problems, problem)
+			}
+		}
+	}
+	if p.Remaining == nil {
+		problems = append(problems, oldProblem{Level: finding.Unknown, Text: "the master's release does not track remaining access", Remedy: "upgrade it"})
+	}
+	for _, problem := range problems {
+		list = append(list, finding.Finding{
+			Code: "reported-by-old-master", Severity: problem.Level, Text: strings.TrimRight(problem.Text+" "+problem.Detail, ". "),
+			Remedies: []finding.Remedy{finding.GiveAdvice(cmp.Or(problem.Remedy, "gnt-cluster verify says more"))},
+		})
+	}
+	return list
+}
