@@ -160,11 +160,11 @@ func cureNode(t *testing.T, master, m *machines.Machine) {
 	if len(reply.Findings) != 1 || !strings.Contains(reply.Findings[0].Text, "ssh-ed25519") {
 		t.Fatalf("without Ed25519: %+v", reply)
 	}
-	if r := run(t, master, reply.Findings[0].Remedy); r.Code != 0 && r.Code != 3 {
+	if r := run(t, master, reply.Findings[0].Remedy); r.Code != 0 {
 		t.Fatalf("%s: %+v", reply.Findings[0].Remedy, r)
 	}
 	m.Await(t, "noded check")
-	master.Must(t, "ssh-keygen -qt ed25519 -N '' -f alice; gnt-cluster admin add alice --ssh-key alice.pub || [ $? = 3 ]")
+	master.Must(t, "ssh-keygen -qt ed25519 -N '' -f alice; gnt-cluster admin add alice --ssh-key alice.pub")
 	m.Await(t, "noded check | grep 'a key of administrator alice does not work'")
 	m.Must(t, "rm "+sshdDropIn+"; systemctl restart ssh")
 }
@@ -186,12 +186,13 @@ func copyHostKeys(t *testing.T, from, to *machines.Machine, kinds string) {
 	to.Must(t, "base64 -d | tar xC /etc/ssh; systemctl reset-failed; systemctl restart ssh", from.Must(t, "cd /etc/ssh; tar c ssh_host_"+kinds+"_key* | base64"))
 }
 
-// runHostKeyRemedy runs on node2 what verify advises, and waits until verify is content.
+// runHostKeyRemedy runs on node2 what verify advises, after which verify must be clean.
 func runHostKeyRemedy(t *testing.T, master, m *machines.Machine) (remedy string) {
 	t.Helper()
 	remedy = master.Await(t, `rolekey cluster verify -v | grep -A1 'node2.*each could impersonate' | sed -n 's/.*remedy: on node2.example.com: //p' | grep -m1 .`)
 	m.Must(t, remedy)
-	master.Await(t, "rolekey node accept-host-keys --force node2.example.com; "+strings.ReplaceAll(verifyClean, "gnt-", "rolekey ")+" && ssh node2 true")
+	master.MustWhenIdle(t, "rolekey node accept-host-keys --force node2.example.com")
+	master.MustWhenIdle(t, strings.ReplaceAll(verifyClean, "gnt-", "rolekey ")+" && ssh node2 true")
 	return remedy
 }
 

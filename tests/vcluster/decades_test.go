@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/jobs"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -255,13 +254,11 @@ func (l *life25) fresh() {
 	if left := time.Until(ca.NotAfter); left < pki.LifetimeCA/3 {
 		l.t.Errorf("the authority ends in %v", left)
 	}
-	wait := waittest.Wait{Limit: 5 * time.Minute, Every: time.Minute} // gossip reaches the last nodes a little later
-	wait.Until(l.t, "a clean verify", func() error {
-		if text := l.found(); text != "" {
-			return fmt.Errorf("verify finds:\n%s", text)
-		}
-		return nil
-	})
+	l.Await(5*time.Minute, l.checkNothingPending)
+	if text := l.found(); text != "" {
+		l.t.Errorf("verify finds:
+%s", text)
+	}
 	pins := map[cluster.Digest]bool{}
 	for _, p := range l.pins() {
 		if pins[p] {

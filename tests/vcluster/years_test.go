@@ -162,12 +162,11 @@ func TestExpiredNodeReturns(t *testing.T) {
 				c.Must(Candidate(c.other(), false))
 				c.Must(Candidate(c.Node(5), true))
 				c.Settle()
-				c.Await(Limit, func() error { // a newly promoted candidate may not have the whole log yet
-					if left := c.found(); left != "" {
-						return errors.New("verify: " + left)
-					}
-					return nil
-				})
+				c.Await(3*time.Minute, c.checkNothingPending)
+				if left := c.found(); left != "" {
+					t.Errorf("verify finds:
+%s", left)
+				}
 			})
 		})
 	}
