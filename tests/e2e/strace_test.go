@@ -109,10 +109,7 @@ func TestG7FullDisk(t *testing.T) {
 	i := kit.Inject(t, node5.PIDs.Noded, "fsync,fdatasync,rename,renameat,renameat2:error=ENOSPC")
 	r, err := w.tryAdmin("gnt-node", "modify", "-C", "no", "node4")
 	w.must(err)
-	t.Logf("exit code %d: %s", r.Code, strings.TrimSpace(r.Stderr))
-	if r.Code != 0 && r.Code != 3 {
-		t.Errorf("exit code %d", r.Code)
-	}
+	w.must(r.Want(3))
 	a, err := l.Caller(l.Candidate).Call(w.ctx, w.Noded(node5), http.MethodGet, "/v1/state", nil, nil)
 	if err != nil || a.Code != "not_in_map" {
 		t.Errorf("node5 with a full disk answers the demoted node: %s, %v", a, err)

@@ -90,7 +90,7 @@ var ofMaps = []fault{
 			if code, err := w.deliver("node5", env); err != nil || code != "" {
 				return fmt.Errorf("forged map: %q, %w", code, err)
 			}
-			return w.modify("node4", "-D", "yes")
+			return w.command(3, "gnt-node", "modify", full("node4"), "-D", "yes")
 		},
 		remedy: func(w *world, f finding) error {
 			return errors.Join(w.readd("node5", f), w.modify("node4", "-D", "no"))
@@ -143,7 +143,7 @@ var ofMaps = []fault{
 		name: "a renewal has not reached a node", node: "node4", cure: byRemedy, alone: silent,
 		says: []say{{code: "ECLUSTERCERT", node: "node4", text: "the renewal of", warn: true}, {code: "ENODERPC", node: "node4", text: "while contacting node"}},
 		inject: func(w *world) error {
-			return errors.Join(w.Kill(w.ctx, "node4", "noded"), w.command(0, "gnt-cluster", "renew-crypto", "--new-node-certificates", "--node", full("node4")))
+			return errors.Join(w.Kill(w.ctx, "node4", "noded"), w.command(3, "gnt-cluster", "renew-crypto", "--new-node-certificates", "--node", full("node4")))
 		},
 		remedy: func(w *world, _ finding) error { return w.Start(w.ctx, "node4") },
 	},

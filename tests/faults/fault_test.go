@@ -163,8 +163,8 @@ func (w *world) asSaid(f finding, begins string) error {
 	return w.command(0, strings.Fields(begins+rest[:end])...)
 }
 
-// command runs a command on the master, which must end with the code. While the cluster has
-// faults, they may keep a node from confirming a change, which is exit code 3 instead of 0.
+// command runs a command on the master, which must end with the code. If faults are combined,
+// another one may keep a node from confirming the change, which is exit code 3 instead of 0.
 func (w *world) command(code int, args ...string) error {
 	if slices.Contains([]string{"renew-crypto", "accept-host-keys"}, args[1]) {
 		args = append(args, "-f")
@@ -174,7 +174,7 @@ func (w *world) command(code int, args ...string) error {
 		return err
 	}
 	r, err := w.Sh(w.ctx, master, args...)
-	if err == nil && (code != 0 || r.Code != 3 || !w.faulty) {
+	if err == nil && (code != 0 || r.Code != 3 || !w.combined) {
 		err = r.Want(code)
 	}
 	return err

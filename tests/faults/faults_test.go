@@ -19,7 +19,7 @@ import (
 // Daemons that have just started, and nodes that were just lost, take a moment.
 func (w *world) suffer(faults []fault) *report {
 	w.t.Helper()
-	w.faulty = true
+	w.combined = len(faults) > 1
 	for _, f := range faults {
 		if f.asRoot && os.Geteuid() != 0 {
 			w.t.Skip("only root can do this: " + f.name)
@@ -95,7 +95,7 @@ func (w *world) heal(faults []fault, r *report) {
 			healed = false
 		}
 	}
-	if w.faulty = false; !healed {
+	if w.combined = false; !healed {
 		w.clean()
 	}
 	rested = !w.t.Failed()

@@ -65,7 +65,7 @@ type world struct {
 	edited map[string]*os.File // by editors that are open
 
 	granting bool // services get something
-	faulty   bool // the test has put faults into the cluster, and not healed them yet
+	combined bool // the test has put several faults into the cluster, and not healed them yet
 }
 
 // rested tells that a test has just left the cluster as the next one needs it.

@@ -25,15 +25,15 @@ secret = "token"
 
 // grant describes served and more, and waits until the nodes have it. After the test, services
 // get nothing.
-func (w *world) grant(more string) error {
+func (w *world) grant(code int, more string) error {
 	if !w.granting {
 		w.granting = true
-		w.t.Cleanup(func() { w.must(errors.Join(w.describe("# none\n"), w.dismissCertificates())) })
-		if err := errors.Join(w.describe(served), w.secret("token")); err != nil {
+		w.t.Cleanup(func() { w.must(errors.Join(w.describe(0, "# none\n"), w.dismissCertificates())) })
+		if err := errors.Join(w.describe(0, served), w.secret("token")); err != nil {
 			return err
 		}
 	}
-	return w.describe(served + more)
+	return w.describe(code, served+more)
 }
 
 // dismissCertificates takes the revoked certificates off the list of remaining access.
@@ -54,9 +54,9 @@ func (w *world) dismissCertificates() error {
 	return w.command(0, append([]string{"gnt-cluster", "remaining", "dismiss"}, ids...)...)
 }
 
-func (w *world) describe(text string) error {
+func (w *world) describe(code int, text string) error {
 	path := filepath.Join(w.t.TempDir(), "grants.toml")
-	return errors.Join(os.WriteFile(path, []byte(text), 0o644), w.command(0, "gnt-cluster", "grants", "apply", path))
+	return errors.Join(os.WriteFile(path, []byte(text), 0o644), w.command(code, "gnt-cluster", "grants", "apply", path))
 }
 
 // secret gives a secret a value.
@@ -75,7 +75,7 @@ func meddled(name, node, command, text string) fault {
 	return fault{
 		name: name, node: node, cure: byRepair, says: []say{{code: "ENODEGRANT", node: node, text: text}},
 		inject: func(w *world) error {
-			if err := w.grant(""); err != nil {
+			if err := w.grant(0, ""); err != nil {
 				return err
 			}
 			cmd := exec.CommandContext(w.ctx, "sh", "-euc", command)
@@ -96,25 +96,25 @@ var ofServices = []fault{
 		name: "a grant names a group that a node does not have", node: "node5", cure: byRemedy,
 		says: []say{{code: "ENODEGRANT", node: "node5", text: "grant mail: cannot be given to group rolekey-nobody"}},
 		inject: func(w *world) error {
-			return w.grant("[grant.mail]\nto = [\"node:" + full("node5") + "\"]\nsecret = \"token\"\ngroup = \"rolekey-nobody\"\n")
+			return w.grant(3, "[grant.mail]\nto = [\"node:"+full("node5")+"\"]\nsecret = \"token\"\ngroup = \"rolekey-nobody\"\n")
 		},
-		remedy: func(w *world, _ finding) error { return w.grant("") }, // "or name another group"
+		remedy: func(w *world, _ finding) error { return w.grant(0, "") }, // "or name another group"
 	},
 	{
 		name: "a secret has no value", cure: byRemedy,
 		says: []say{{code: "ECLUSTERGRANT", text: "secret late has no value, so these grants give nothing: late"}},
 		inject: func(w *world) error {
-			return w.grant("[grant.late]\nto = [\"node:" + full("node4") + "\"]\nsecret = \"late\"\n")
+			return w.grant(0, "[grant.late]\nto = [\"node:"+full("node4")+"\"]\nsecret = \"late\"\n")
 		},
 		remedy: func(w *world, _ finding) error {
-			return errors.Join(w.secret("late"), w.grant(""), w.command(0, "gnt-cluster", "secret", "remove", "late"))
+			return errors.Join(w.secret("late"), w.grant(0, ""), w.command(0, "gnt-cluster", "secret", "remove", "late"))
 		},
 	},
 	{
 		name: "a service is not reloaded", node: "node4", cure: byRemedy,
 		says: []say{{code: "ENODEGRANT", node: "node4", text: "unit web.service is not reloaded since"}},
 		inject: func(w *world) error {
-			return errors.Join(w.systemctl("node4", "exit 1"), w.grant("[grant.reloaded]\nto = [\"node:"+full("node4")+"\"]\nsecret = \"token\"\nreload = \"web.service\"\n"))
+			return errors.Join(w.systemctl("node4", "exit 1"), w.grant(3, "[grant.reloaded]\nto = [\"node:"+full("node4")+"\"]\nsecret = \"token\"\nreload = \"web.service\"\n"))
 		},
 		remedy: func(w *world, _ finding) error { return w.systemctl("node4", "") },
 	},
@@ -130,9 +130,9 @@ func (w *world) systemctl(node, does string) error {
 // TestGrantsLeaveNothing: after the last grant is removed, no node has files for services.
 func TestGrantsLeaveNothing(t *testing.T) {
 	w := open(t)
-	w.must(w.grant(""))
+	w.must(w.grant(0, ""))
 	w.clean()
-	w.must(errors.Join(w.describe("# none\n"), w.dismissCertificates()))
+	w.must(errors.Join(w.describe(0, "# none\n"), w.dismissCertificates()))
 	w.clean()
 	for _, node := range []string{"node1", "node4"} {
 		if list, err := os.ReadDir(w.layout(node).GrantsDir()); err != nil || len(list) > 0 {

@@ -35,21 +35,14 @@ func (w *world) wantRefusals(t *testing.T, from *machines.Machine, key string) {
 // grantSecret gives all candidates a secret.
 func (w *world) grantSecret(t *testing.T) {
 	t.Helper()
-	changeCluster(t, w.master, "rolekey cluster --on-master secret set token", "for candidates only")
-	changeCluster(t, w.master, "rolekey cluster --on-master grants apply /dev/stdin", "[grant.token]\nto = [\"role:candidate\"]\nsecret = \"token\"\n")
+	Must(t, w.master, "rolekey cluster --on-master secret set token", "for candidates only")
+	Must(t, w.master, "rolekey cluster --on-master grants apply /dev/stdin", "[grant.token]\nto = [\"role:candidate\"]\nsecret = \"token\"\n")
 	w.confirmGrants(t)
 }
 
 func (w *world) confirmGrants(t *testing.T) {
 	t.Helper()
-	changeCluster(t, w.master, "rolekey cluster --on-master grants confirm")
-}
-
-// changeCluster runs a command of Rolekey whose effect the test awaits. So it accepts exit code 3,
-// which says that a slow node has yet to confirm the change.
-func changeCluster(t *testing.T, m *machines.Machine, command string, input ...string) {
-	t.Helper()
-	Must(t, m, command+" || [ $? = 3 ]", input...)
+	Must(t, w.master, "rolekey cluster --on-master grants confirm")
 }
 
 // access is what a candidate has, and must lose with its role: a copy of its key, an open session

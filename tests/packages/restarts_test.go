@@ -44,17 +44,17 @@ ExecReload=/bin/kill -HUP $MAINPID`,
 	"idle": "ExecStart=/bin/sleep infinity",
 }
 
-// applyGrant makes the secret token the only grant. The exit codes 0 and 3 both mean that it is applied.
-func applyGrant(t *testing.T, master *machines.Machine, name, to, key string) {
+// applyGrant makes the secret token the only grant. The command must end with the code.
+func applyGrant(t *testing.T, master *machines.Machine, code int, name, to, key string) {
 	t.Helper()
 	text := fmt.Sprintf("[grant.%s]\nto = [%q]\nsecret = \"token\"\n%s = \"%[1]s.service\"\n", name, to, key)
 	master.Write(t, "/root/grants.toml", text, 0o600)
-	master.Must(t, "gnt-cluster grants apply /root/grants.toml || [ $? = 3 ]")
+	master.Must(t, fmt.Sprintf("code=0; gnt-cluster grants apply /root/grants.toml || code=$?; [ $code = %d ]", code))
 }
 
 func checkRestartsInTurn(t *testing.T, s *machines.Set) {
 	master := s.Machines[0]
-	applyGrant(t, master, "slow", "all", "restart")
+	applyGrant(t, master, 0, "slow", "all", "restart")
 	master.Must(t, "gnt-cluster secret set token", "first")
 	type start struct{ began, ready int64 } // the machines share the monotonic clock
 	var starts []start
@@ -77,7 +77,7 @@ func checkRestartsInTurn(t *testing.T, s *machines.Set) {
 	if starts[0].ready > starts[1].began || starts[1].ready > starts[2].began {
 		t.Errorf("the starts overlap: %v", starts)
 	}
-	applyGrant(t, master, "idle", "all", "restart")
+	applyGrant(t, master, 0, "idle", "all", "restart")
 	master.Await(t, "gnt-cluster grants status")
 	for _, m := range s.Machines {
 		m.Must(t, "grep -x first /var/lib/rolekey/grants/idle/secret && ! systemctl is-active idle && systemctl is-active slow")
@@ -85,7 +85,7 @@ func checkRestartsInTurn(t *testing.T, s *machines.Set) {
 }
 
 func checkDeathByReload(t *testing.T, master, node *machines.Machine) {
-	applyGrant(t, master, "fragile", "node:"+node.Name+".example.com", "reload")
+	applyGrant(t, master, 3, "fragile", "node:"+node.Name+".example.com", "reload")
 	node.Await(t, "! systemctl is-active fragile")
 	node.Must(t, "systemctl kill -s KILL rolekey-noded")
 	master.Await(t, "gnt-cluster verify 2>&1 | grep 'ERROR.*fragile.service'")
@@ -94,12 +94,12 @@ func checkDeathByReload(t *testing.T, master, node *machines.Machine) {
 }
 
 func checkStartConfirms(t *testing.T, master, node *machines.Machine) {
-	applyGrant(t, master, "deaf", "node:"+node.Name+".example.com", "reload")
+	applyGrant(t, master, 3, "deaf", "node:"+node.Name+".example.com", "reload")
 	for n, startUnit := range []func(){
 		func() { node.Must(t, "systemctl restart deaf") },
 		func() { node.Reboot(t) },
 	} {
-		master.Must(t, "gnt-cluster secret set token || [ $? = 3 ]", strings.Repeat("x", n+1))
+		master.Must(t, "code=0; gnt-cluster secret set token || code=$?; [ $code = 3 ]", strings.Repeat("x", n+1))
 		node.Must(t, "systemctl restart rolekey-noded")
 		master.Await(t, "gnt-cluster grants status | grep 'deaf.service.*no ExecReload'")
 		startUnit()

@@ -39,6 +39,27 @@ type world struct {
 	ctx   context.Context
 	moved []string // the page's addresses, each with the one here
 	desk  string   // the node that stands for the administrator's workstation
+
+	runbook string // the title of the one that the test follows
+}
+
+// incomplete has, for some runbooks, a part of the command that must end with 3, because it cannot
+// reach a node that is still down.
+var incomplete = map[string]string{
+	"lost majority":       "--readd node1",
+	"all candidates lost": "--readd node2",
+	"after a break-in":    "admin remove mallory",
+}
+
+// movesBeforeOthers matches a change of address after which other nodes have yet to get theirs.
+var movesBeforeOthers = regexp.MustCompile(`modify --address \S+ node[12]\.`)
+
+// expectsCode reports whether a command of the runbook may end with the code.
+func (w *world) expectsCode(command string, code int) bool {
+	if part, ok := incomplete[w.runbook]; ok && strings.Contains(command, part) {
+		return code == 3
+	}
+	return code == 0 || code == 3 && movesBeforeOthers.MatchString(command) // that depends on which node was elected
 }
 
 // up brings a healthy cluster up. The tests run side by side.
@@ -111,8 +132,8 @@ type pause struct {
 	do     func()
 }
 
-// follow runs the commands of a runbook one after another. Each must succeed. Exit code
-// 3, which reports nodes that are down, counts as success.
+// follow runs the commands of a runbook one after another. Each must end with 0, except those
+// that incomplete lists.
 func (w *world) follow(title string, pauses ...pause) {
 	w.t.Helper()
 	steps, err := parse(page(w.t), title)
@@ -122,7 +143,12 @@ func (w *world) follow(title string, pauses ...pause) {
 			pauses[0].do()
 			pauses = pauses[1:]
 		}
+		w.runbook = title // a pause may have followed another one
 		w.t.Logf("%s# %s", s.Where, s.Command)
+		if s.Command == "gnt-cluster verify" && s.Repeat { // repeating it could hide a false error
+			w.must(w.AwaitIdle(w.ctx, limit))
+			s.Repeat = false
+		}
 		w.await(s.Command, s.Repeat, func() error { return w.do(s) })
 	}
 	if len(pauses) > 0 {
@@ -192,7 +218,7 @@ func (w *world) run(s kit.Step, where, command, input string, out *string) error
 	if out != nil {
 		*out = r.Stdout
 	}
-	if said := r.Stdout + r.Stderr; r.Code != 0 && r.Code != 3 || s.Says != "" && !strings.Contains(said, strings.Trim(s.Says, `"`)) {
+	if said := r.Stdout + r.Stderr; !w.expectsCode(command, r.Code) || s.Says != "" && !strings.Contains(said, strings.Trim(s.Says, `"`)) {
 		return fmt.Errorf("on %s: %s: exit code %d: %s", node, command, r.Code, strings.TrimSpace(said))
 	}
 	return nil

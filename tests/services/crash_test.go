@@ -125,10 +125,7 @@ func TestFullDiskKeepsNoKey(t *testing.T) {
 	i := kit.Inject(t, w.node(client).PIDs.Noded, "fsync,fdatasync,rename,renameat,renameat2,mkdirat,linkat,symlinkat:error=ENOSPC")
 	r, err := w.Sh(w.ctx, master, "gnt-node", "remove-tags", client, "app")
 	w.must(err)
-	t.Logf("exit code %d: %s", r.Code, r.Stderr)
-	if r.Code != 0 && r.Code != 3 {
-		t.Errorf("exit code %d", r.Code)
-	}
+	w.must(r.Want(3))
 	w.gone(client, "app")
 	i.End()
 	if i.Hits(t) == 0 {

@@ -174,9 +174,7 @@ func (w *world) join(node string, options ...string) {
 	w.must(err)
 	r, err := w.Sh(w.ctx, name, append([]string{"gnt-node", "add", w.node(node).Name}, options...)...)
 	w.must(err)
-	if r.Code != 3 {
-		w.must(r.Want(0))
-	}
+	w.must(r.Want(0))
 	r, err = w.Feed(w.ctx, node, r.Stdout, "noded", "join", "-")
 	w.must(err)
 	w.must(r.Want(0))

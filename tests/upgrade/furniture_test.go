@@ -60,7 +60,7 @@ func (c *lab) furnish() {
 	c.store("secret", "token", "s3cret")
 	c.store("file", "motd", "welcome\n")
 	c.wants("gnt-cluster", "grants", "apply", c.file("all.toml", []byte(allGrants)))
-	c.wants("gnt-cluster", "modify", "--autolock=yes", "--identity", p.identityFile)
+	c.commits("gnt-cluster", "modify", "--autolock=yes", "--identity", p.identityFile) // from 0.3.0 on, a rotation waits
 }
 
 // store sets a secret or a file.

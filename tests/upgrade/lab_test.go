@@ -192,7 +192,7 @@ func (c *lab) try(args ...string) error {
 }
 
 // wants runs a command that must succeed on the master. It gives the command again only while there
-// is no master to decide, or while nodes have yet to follow the change.
+// is no master to decide.
 func (c *lab) wants(args ...string) {
 	c.t.Helper()
 	c.await(strings.Join(args, " "), func() error { return c.failIfRefused(c.try(args...)) })
@@ -216,7 +216,7 @@ func (c *lab) failIfRefused(err error) error {
 // isRefusal reports whether a command failed for a reason that waiting does not end.
 func isRefusal(err error) bool {
 	exit, ok := errors.AsType[*exec.ExitError](err)
-	return ok && !slices.Contains([]int{cli.ExitPending, cli.ExitNoQuorum, cli.ExitNotMaster}, exit.ExitCode()) &&
+	return ok && !slices.Contains([]int{cli.ExitNoQuorum, cli.ExitNotMaster}, exit.ExitCode()) &&
 		!strings.Contains(err.Error(), "Cannot communicate") && !strings.Contains(err.Error(), "try again in a moment")
 }
 

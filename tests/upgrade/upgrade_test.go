@@ -3,8 +3,10 @@ package upgrade
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -13,6 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/waittest"
+	"rolekey/tools/cli"
 )
 
 // levels are the newest feature levels that the releases know.
@@ -114,7 +117,7 @@ func (c *lab) downgrade(node string) {
 
 // committed returns nil for a change that is in force on all nodes that can follow it.
 func committed(err error) error {
-	if err != nil && strings.Contains(err.Error(), "is committed") {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == cli.ExitPending {
 		return nil
 	}
 	return err
