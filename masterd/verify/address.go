@@ -19,7 +19,8 @@ func (c *check) checkAddress() {
 			c.reportNode(n, CodeNodeNet, "the master node does not know the cluster address %s yet", want.Address)
 		case got == nil:
 		case got.Problem != "":
-			c.reportNode(n, CodeNodeNet, "cluster address: %s", got.Problem)
+			c.reportNode(n, CodeNodeNet, "cluster address: %s", got.Problem).
+				setCause("cannot manage the cluster address", got.Problem)
 		case master && (!got.Held || got.Address != want.Address.String() || got.Netdev != want.Netdev):
 			c.reportNode(n, CodeNodeNet, "the master node does not have the cluster address %s on %s", want.Address, want.Netdev)
 		case !master && got.Held:

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -24,41 +26,52 @@ func (c *check) checkFacts(ctx context.Context) {
 		if !ok {
 			return
 		}
-		for _, m := range f.Modes {
-			f := c.reportNode(n, CodeNodeFileCheck, "%s", m)
-			if f.setRemedy(RepairNode, "gnt-cluster verify --repair"); strings.HasSuffix(m, rpc.SymbolicLink) {
-				f.setRemedy(RepairNone, "on %s: replace the link by the file itself, with owner root and mode 0600", n.Name) // noded does not follow links
-			}
-		}
+		c.reportModes(n, f)
 		if len(f.Unsaved) > 0 { // all of them have the same cause, the disk
 			c.reportNode(n, CodeNodeMap, "uses its candidate map but cannot save it: %s: after a restart it would use an older one", f.Unsaved[0]).
+				setCause("cannot save the candidate map, and would use an older one after a restart", f.Unsaved[0]).
 				setRemedy(RepairNone, diskRemedy, n.Name)
 		}
 		for _, d := range f.Derived {
 			if c.keyless[n.UUID] {
 				break // ssh's configuration names its key
 			}
-			c.reportNode(n, CodeNodeSSH, "%s", d).setRemedy(RepairNode, "gnt-cluster verify --repair")
+			c.reportNode(n, CodeNodeSSH, "%s", d).
+				groupUnder("files for ssh differ from the roster").setRemedies(RepairNode, repairRemedy)
 		}
 		for _, p := range f.Plain {
 			if len(f.Derived) == 0 && !c.keyless[n.UUID] { // otherwise the missing key is the reason
 				c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), p).
-					setRemedy(RepairNone, "on %s: do what the line says, and try: ssh NODE true; gnt-cluster ssh %s works all the same, and so do command and copyfile", n.Name, n.Name)
+					groupUnder("plain ssh to other nodes may fail").
+					setRemedies(RepairNone,
+						giveAdvice("correct ssh's configuration on the node; gnt-cluster ssh, command and copyfile work all the same"))
 			}
 		}
 		for _, k := range f.Shut {
-			f := c.reportNode(n, CodeNodeSSH, "does not accept the SSH key of %s from %s: %s", c.nameNode(k.Node), k.Address, k.Why)
-			f.setRemedy(RepairNode, "gnt-cluster verify --repair")
-			c.noteCause(f, refused, n.UUID, k.Node)
+			f := c.reportNode(n, CodeNodeSSH, "does not accept the SSH key of %s from %s: %s", c.nameNode(k.Node), k.Address, k.Why).
+				groupUnder("a line in authorized_keys refuses a master candidate")
+			f.setRemedies(RepairNode, repairRemedy)
+			c.noteCause(f, fault.LoginRefused, n.UUID, k.Node)
 		}
 		c.reportMachine(n, a, f)
 		c.reportKeyCopies(n, f)
 		if len(f.Unsearched) > 0 {
-			c.writeLine(fmt.Sprintf("  - NOTICE: node %s: too many files to search all of them for private keys: %s.", n.Name, sanitizeText(strings.Join(f.Unsearched, ", "))))
+			c.reportNodeNotice(n, "has too many files to search all of them for private keys", strings.Join(f.Unsearched, ", "))
 		}
 	})
 	c.checkGossip(found)
 	c.compareFiles(found)
+}
+
+func (c *check) reportModes(n *state.Node, facts rpc.NodeFacts) {
+	for _, m := range facts.ListModeFaults() {
+		f := c.reportNode(n, CodeNodeFileCheck, "%s", m.Text)
+		if m.Code == fault.SymbolicLink { // noded does not follow links
+			f.groupUnder("files are replaced by links").setRemedy(RepairNone, "replace the link by the file itself, with owner root and mode 0600")
+		} else {
+			f.groupUnder("files have a wrong mode or owner").setRemedies(RepairNode, repairRemedy)
+		}
+	}
 }
 
 // diskRemedy is the advice for a node that cannot save its map.
@@ -154,7 +167,8 @@ func (c *check) reportFactsErrors(failed map[cluster.NodeID]error) {
 		case cluster.CodeOf(err) == cluster.CodeNotFound:
 			c.addFinding("WARNING", CodeNodeVersion, "node", string(n.Name), "its release cannot report its files; upgrade it")
 		default:
-			c.reportNode(n, CodeNodeRPC, "while asking for its files: %v", err)
+			c.reportNode(n, CodeNodeRPC, "while asking for its files: %s", describeError(err)).
+				setCause("noded does not report its files", describeError(err))
 		}
 	})
 }
@@ -169,15 +183,20 @@ func (c *check) reportKeyCopies(n *state.Node, f rpc.NodeFacts) {
 				owner = string(e.Name)
 			}
 		}
-		f := c.reportNode(n, CodeNodeKey, "A copy of the private SSH key of %s (%s) is in %s: remove it, and replace the key with 'gnt-cluster renew-crypto --new-ssh-keys'", owner, sshkeys.Fingerprint(k.Key), k.Path)
+		f := c.reportNode(n, CodeNodeKey, "A copy of the private SSH key of %s (%s) is in %s: remove it, and replace the key with 'gnt-cluster renew-crypto --new-ssh-keys'", owner, sshkeys.Fingerprint(k.Key), k.Path).
+			setCause("has a copy of a candidate's private SSH key", k.Path+" is the key of "+owner)
 		if slices.Contains(c.answers[n.UUID].KeyFiles, k.Path) { // noded destroys this one
-			f.setRemedy(RepairKeys, "gnt-cluster verify --repair")
-			f.addManualStep("gnt-cluster renew-crypto --new-ssh-keys, because whoever put the key there may have a copy")
+			f.setRemedies(RepairKeys, repairRemedy)
+			f.addManualStep(newSSHKeysRemedy, "whoever put the key there may have a copy")
 			continue
 		}
-		f.setRemedy(RepairNone, "on %s: shred -u %s; on the master: gnt-cluster renew-crypto --new-ssh-keys", n.Name, quoteWord(k.Path))
+		f.setRemedies(RepairNone,
+			runOnNode(n.Name, "shred -u %s", quoteWord(k.Path)).WithCondition("to destroy the copy"),
+			newSSHKeysRemedy.WithCondition("then"))
 	}
 }
+
+const kindFile finding.Kind = "file"
 
 // compareFiles compares the files that must be equal on all nodes.
 func (c *check) compareFiles(found map[cluster.NodeID]rpc.NodeFacts) {
@@ -231,7 +250,8 @@ func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFact
 		}
 	})
 	if len(missing) > 0 {
-		c.reportError(CodeClusterFileCheck, "cluster", "", "File %s is missing from node(s) %s", name, joinNames(missing)).setRemedy(RepairPush, "gnt-cluster redist-conf")
+		c.reportError(CodeClusterFileCheck, "cluster", "", "File %s is missing from node(s) %s", name, joinNames(missing)).
+			addSubjects(kindFile, name).setCause("missing from some nodes", joinNames(missing)).setRemedies(RepairPush, pushRemedy)
 	}
 	if len(holders) < 2 {
 		return
@@ -242,12 +262,13 @@ func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFact
 	}) {
 		variants = append(variants, fmt.Sprintf("variant %d on %s", len(variants)+1, joinNames(holders[d])))
 	}
-	c.reportError(CodeClusterFileCheck, "cluster", "", "File %s found with %d different checksums (%s)", name, len(holders), strings.Join(variants, "; ")).setRemedy(RepairPush, "gnt-cluster redist-conf")
+	c.reportError(CodeClusterFileCheck, "cluster", "", "File %s found with %d different checksums (%s)", name, len(holders), strings.Join(variants, "; ")).
+		addSubjects(kindFile, name).setCause("not the same on all nodes", strings.Join(variants, "; ")).setRemedies(RepairPush, pushRemedy)
 }
 
 // reportJoinTokens reports join tokens with which machines can still join.
 func (c *check) reportJoinTokens() {
 	for _, r := range c.s.LiveAdmissions(c.now) {
-		c.writeLine(fmt.Sprintf("  - NOTICE: an admission string for %s is valid until %s ('gnt-node tokens list').", r.Name, r.Expires.UTC().Format(time.RFC3339)))
+		c.reportNotice(fmt.Sprintf("an admission string for %s is valid until %s ('gnt-node tokens list').", r.Name, r.Expires.UTC().Format(time.RFC3339)))
 	}
 }

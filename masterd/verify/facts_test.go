@@ -253,6 +253,7 @@ func TestGossipByWhatIsMissing(t *testing.T) {
 		var said []string
 		c.out = func(line string) { said = append(said, line) }
 		c.checkGossip(found)
+		c.writePending()
 		if len(said) != 1 || !strings.HasPrefix(said[0], "  - WARNING:ENODENET:node:node4.lab.test:gossip does not reach node2.lab.test: ") {
 			t.Errorf("%q", said)
 		}

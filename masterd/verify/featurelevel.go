@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/newer"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
@@ -30,19 +31,22 @@ func (c *check) askVersions(ctx context.Context, failed map[cluster.NodeID]error
 func (c *check) reportOutdated(n *state.Node) bool {
 	v, answered := c.versions[n.UUID]
 	var f *Finding
-	otherwise := ""
+	remedies := []finding.Remedy{giveAdvice("upgrade %s: %s", n.Name, newer.Hint)}
 	switch knows, masterd := max(v.Features, v.Knows), c.answers[n.UUID].MasterdNeedsUpgrade; {
 	case answered && knows < c.s.FeatureLevel:
 		f = c.reportNode(n, CodeNodeVersion, "its release, %.60s, knows feature level %d, and the cluster is at level %d: %s", v.Software, knows, c.s.FeatureLevel, newer.Advice)
 	case v.NeedsUpgrade:
 		f = c.reportNode(n, CodeNodeVersion, "its candidate map or roster is from a newer release than its own, %.60s: %s", v.Software, newer.Advice)
 	case masterd != "":
-		f = c.reportNode(n, CodeNodeVersion, "its masterd does not run: %s", masterd)
-		otherwise = fmt.Sprintf("; if it runs that release already: gnt-node demote %s, then gnt-node promote %s", n.Name, n.Name)
+		f = c.reportNode(n, CodeNodeVersion, "its masterd does not run: %s", masterd).
+			setCause("its masterd does not run", masterd)
+		remedies = append(remedies,
+			runInCluster("gnt-node demote %s", n.Name).WithCondition("if it runs that release already"),
+			runInCluster("gnt-node promote %s", n.Name).WithCondition("then"))
 	default:
 		return false
 	}
-	f.setRemedy(RepairNone, "upgrade %s: %s%s", n.Name, newer.Hint, otherwise)
+	f.setRemedies(RepairNone, remedies...)
 	c.outdated[n.UUID], c.rejectedByPeers[n.UUID] = true, true
 	return true
 }
@@ -65,13 +69,16 @@ func (c *check) reportHolds() {
 	}
 	const file = "/etc/rolekey/hold-feature-level"
 	if c.s.FeatureLevel >= cluster.FeatureLevel {
-		c.writeLine("  - NOTICE: " + file + " on " + joinNames(holders) + " holds the feature level after the next upgrade.")
+		c.reportNotice(file + " on " + joinNames(holders) + " holds the feature level after the next upgrade.")
 		return
 	}
-	remedy := "when no rollback is needed any more, on each of them: rm " + file
+	var remedies []finding.Remedy
+	for _, name := range holders[:min(len(holders), finding.MaxNamed)] {
+		remedies = append(remedies, runOnNode(name, "rm %s", file).WithCondition("when no rollback is needed any more"))
+	}
 	if len(silent) > 0 {
-		remedy += "; for a node that stays down: gnt-node remove-tags " + silent[0] + " " + state.HoldTag
+		remedies = append(remedies, runInCluster("gnt-node remove-tags %s %s", silent[0], state.HoldTag).WithCondition("for a node that stays down"))
 	}
 	c.addFinding("WARNING", CodeNodeVersion, "cluster", "", fmt.Sprintf("the feature level is held at %d by %s on %s; this release knows level %d",
-		c.s.FeatureLevel, file, joinNames(holders), cluster.FeatureLevel)).setRemedy(RepairNone, "%s", remedy)
+		c.s.FeatureLevel, file, joinNames(holders), cluster.FeatureLevel)).setRemedies(RepairNone, remedies...)
 }

@@ -1,12 +1,13 @@
 package verify
 
 import (
-	"fmt"
+	"slices"
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
-	"rolekey/masterd/state"
 )
 
 // Repair is a safe way to repair a finding. A finding has none if the repair could be
@@ -26,7 +27,8 @@ const (
 	RepairLock    Repair = "lock"     // a job renews keys that were readable on a disk
 )
 
-// Finding is an error or a warning of a report.
+// Finding is an error or a warning of a report, as one row in Ganeti's form. Many rows may have one
+// cause.
 type Finding struct {
 	Severity string // ERROR, or WARNING
 	Code     string
@@ -37,15 +39,31 @@ type Finding struct {
 	Remedy   string // what to do, for people: never empty
 	Repair   Repair
 	Rest     string // what remains to be done by hand after the repair
+
+	typed *finding.Finding // nil if Run did not make it
+}
+
+// AsFinding returns the finding in the form that jobs store. Those of one cause differ only in
+// subjects, people and remedies.
+func (f *Finding) AsFinding() finding.Finding {
+	if f.typed == nil {
+		return f.makeRow().AsFinding()
+	}
+	return *f.typed
+}
+
+func (f *Finding) makeRow() legacy.VerifyRow {
+	return legacy.VerifyRow{Level: f.Severity, Code: f.Code, Object: f.Kind, Name: f.Name, Text: f.Text, Remedy: f.Remedy}
 }
 
 // Error reports whether the finding is an error, which makes verify fail.
-func (f *Finding) Error() bool { return f.Severity == "ERROR" }
+func (f *Finding) Error() bool { return f.Severity == legacy.VerifyError }
 
 // Report is the result of verify.
 type Report struct {
 	Findings  []*Finding
 	Remaining remaining.List // the list of remaining access; each entry is a finding, too
+	Notices   finding.List   // what is no fault, and the summary
 	codes     bool
 }
 
@@ -61,98 +79,62 @@ func (r Report) OK() bool {
 
 // Line returns a line of the report in the form that the opcode requested.
 func (r Report) Line(severity, code, kind, name, text string) string {
-	return formatLine(r.codes, severity, code, kind, name, text)
-}
-
-func formatLine(codes bool, severity, code, kind, name, text string) string {
-	if !codes {
-		return fmt.Sprintf("  - %s: %s %s: %s", severity, kind, name, text)
-	}
-	if name == "" {
-		name = "None"
-	}
-	return fmt.Sprintf("  - %s:%s:%s:%s:%s", severity, code, kind, name, text)
+	return legacy.VerifyRow{Level: severity, Code: code, Object: kind, Name: name, Text: text}.FormatLine(r.codes)
 }
 
 // RemedyMark begins the line with the remedy, which follows a finding in the report.
-const RemedyMark = "    remedy: "
+const RemedyMark = legacy.VerifyRemedyPrefix
 
-// setRemedy sets the repair and the remedy of a finding if they differ from the defaults for
-// its code.
-func (f *Finding) setRemedy(r Repair, format string, args ...any) {
-	f.Repair, f.Remedy = r, replaceUnprintable(fmt.Sprintf(format, args...))
-	if len(f.Remedy) > maxRemedy { // a cut command would be useless
-		f.Remedy = "the node reports too much to repeat here: check it yourself"
-	}
-}
-
-// addManualStep sets what remains to be done by hand after the repair.
-func (f *Finding) addManualStep(format string, args ...any) {
-	f.Rest = replaceUnprintable(fmt.Sprintf(format, args...))
-	f.Remedy += "; then, by hand: " + f.Rest
-}
-
-// remedies holds the default remedy for each code. NAME stands for the node.
-var remedies = map[string]string{
-	CodeClusterConfig:    "the master corrects this by itself within seconds; if the error stays for a minute, masterd's log on the master says why",
-	CodeClientCert:       "gnt-cluster renew-crypto --new-node-certificates --node NAME",
-	CodeClusterCert:      "gnt-cluster renew-crypto --new-node-certificates --node NAME",
-	CodeNodeRPC:          "on NAME: systemctl restart rolekey-noded; if the machine is gone: gnt-node modify -O yes NAME",
-	CodeNodeNet:          "noded on NAME tries again by itself; its log says what prevents it",
-	CodeNodeSSH:          "on NAME: correct what the line says; then on the master: gnt-cluster redist-conf",
-	CodeNodeTime:         "set the clock of NAME, and synchronize it by NTP: chronyc makestep",
-	CodeNodeMap:          "gnt-cluster redist-conf",
-	CodeNodeKey:          "gnt-cluster verify --repair",
-	CodeNodeGate:         "gnt-node modify -O yes NAME; find out which program runs there instead of the other nodes' noded; then add the node again: gnt-node add --readd NAME",
-	CodeNodeHooks:        "run the script by hand on NAME, and correct it",
-	CodeNodeGrant:        "gnt-cluster verify --repair",
-	CodeClusterGrant:     "gnt-cluster grants edit",
-	CodeClusterFileCheck: "gnt-cluster redist-conf",
-	CodeNodeFileCheck:    "gnt-cluster verify --repair",
-	CodeNodeVersion:      "install the master's release on NAME",
-}
-
-// addFinding records a finding and writes its line. The remedy can still be changed until the
-// next line is written. After maxFindings, it only counts.
+// addFinding records a finding, whose text is also its cause. Cause and remedies can be changed until
+// the next finding or line. After maxFindings, it only counts.
 func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
+	c.writePending()
+	if slices.Contains(c.opts.IgnoreErrors, code) {
+		severity = legacy.VerifyWarning
+	}
+	f := &Finding{Severity: severity, Code: code, Kind: kind, Name: name, Text: sanitizeText(text)}
+	f.typed = new(f.makeRow().AsFinding())
+	f.setRemedies(RepairNone, listDefaultRemedies(code, name)...)
 	about := strings.TrimSpace(severity + " " + kind + " " + name)
 	if c.counts[about]++; c.counts[about] > maxFindings {
-		return &Finding{}
+		return f
 	}
-	text = sanitizeText(text)
-	f := &Finding{Severity: severity, Code: code, Kind: kind, Name: name, Text: text}
-	f.Remedy = strings.ReplaceAll(remedies[code], "NAME", name)
 	if n := c.s.NodeByName(cluster.Name(name)); n != nil && kind == "node" {
 		f.Node = n.UUID
 	}
-	c.writeLine(formatLine(c.opts.ErrorCodes, severity, code, kind, name, text))
 	c.findings, c.pending = append(c.findings, f), f
 	return f
 }
 
-// writeLine writes a line of the report, after the remedy of the last finding.
-func (c *check) writeLine(text string) {
-	c.writeRemedy()
-	c.out(replaceUnprintable(text))
+// setCause states the cause in words that hold for all its subjects, and what holds for this one.
+func (f *Finding) setCause(text, detail string) *Finding {
+	f.typed.Text = sanitizeText(text)
+	if len(f.typed.Subjects) > 0 {
+		f.typed.Subjects[0].Detail = sanitizeText(detail)
+	}
+	return f
 }
 
-func (c *check) writeRemedy() {
-	f := c.pending
-	if c.pending = nil; f != nil && (c.opts.Verbose || c.opts.Remedies) {
-		c.out(RemedyMark + f.Remedy)
-	}
+// groupUnder is setCause with the whole text of the row as the detail.
+func (f *Finding) groupUnder(text string) *Finding { return f.setCause(text, f.Text) }
+
+// joinCause makes the finding a part of another, which explains it. Its row stays.
+func (f *Finding) joinCause(cause *Finding) {
+	f.setCause(cause.typed.Text, "")
+	f.typed.Code, f.typed.Severity, f.typed.Remedies = cause.typed.Code, cause.typed.Severity, cause.typed.Remedies
 }
 
-// setRekeyRemedy sets the remedy for a candidate that needs new keys. A job can do that,
-// except for the master, which would lose its role, and in a cluster that locks its data.
-func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
-	if n.UUID == c.s.Master {
-		f.setRemedy(RepairNone, "gnt-cluster master-failover --to ANOTHER; then on that node: gnt-cluster verify --repair")
-		return
-	}
-	if c.s.Lock.On {
-		c.setLostKeysRemedy(f, n)
-		return
-	}
-	f.setRemedy(RepairRekey, "gnt-cluster verify --repair")
+// adoptFinding takes code, words and remedies from a finding that other displays show, too.
+func (f *Finding) adoptFinding(shared finding.Finding) {
+	shared.Severity, shared.Advisory = f.typed.Severity, f.typed.Advisory
+	f.typed = &shared
+}
+
+func (f *Finding) addSubjects(kind finding.Kind, names ...string) *Finding {
+	f.typed.Subjects = append(f.typed.Subjects, finding.About(kind, names...)...)
+	return f
+}
+
+func (f *Finding) addPeople(names ...string) *Finding {
+	return f.addSubjects(finding.KindPerson, names...)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -12,7 +13,7 @@ import (
 // maxReportAge is three times the interval at which sync stores a report.
 const maxReportAge = 15 * time.Minute
 
-const syncRemedy = "on Ganeti's master: rolekey ganeti sync"
+var syncRemedy = runOnNode("", "rolekey ganeti sync").WithCondition("on Ganeti's master")
 
 // checkGaneti reports what the record of Ganeti shows, and what the last report found on the machines.
 func (c *check) checkGaneti() {
@@ -26,39 +27,51 @@ func (c *check) checkGaneti() {
 		})
 	}
 	for _, n := range c.s.SortedNodes() {
-		if f, ok := compareGanetiRole(c.s, n); ok {
-			c.reportGaneti(f)
+		if f, remedies := compareGanetiRole(c.s, n); remedies != nil {
+			c.reportGaneti(f).setRemedies(RepairNone, remedies...)
 		} else if n.Ganeti.Held {
-			c.writeLine("  - NOTICE: sync does not promote node " + string(n.Name) + " until root has, so it cannot serve as Ganeti's master.")
+			c.reportNotice("sync does not promote node " + string(n.Name) + " until root has, so it cannot serve as Ganeti's master.")
 		}
 	}
 	c.reportStoredFindings()
 	c.checkReportAge()
 }
 
-// compareGanetiRole returns how a member differs from Ganeti's stored roles.
-func compareGanetiRole(s *state.State, n *state.Node) (f state.GanetiFinding, differs bool) {
-	f = state.GanetiFinding{Code: string(wire.GanetiRoleDiffers), Node: n.Name, Remedy: syncRemedy}
+// compareGanetiRole returns how a member differs from Ganeti's stored roles. There are no remedies
+// if it does not.
+func compareGanetiRole(s *state.State, n *state.Node) (f state.GanetiFinding, remedies []finding.Remedy) {
+	f = state.GanetiFinding{Code: string(wire.GanetiRoleDiffers), Node: n.Name}
+	remedies = []finding.Remedy{syncRemedy}
+	remove := runInCluster("rolekey node remove %s", n.Name)
 	switch role, isCandidate := n.Ganeti.Role, n.Flags.MasterCandidate; {
 	case role == cluster.GanetiRemoved:
 		f.Code, f.Text = string(wire.GanetiNodeRemoved), "Ganeti has removed the node, and it is still a member of this cluster"
-		f.Remedy = "on Rolekey's master, as root: rolekey node remove " + string(n.Name)
+		remedies = []finding.Remedy{remove.WithCondition(asRootOnMaster)}
 	case isCandidate && role != cluster.GanetiCandidate:
 		f.Text = "is a master candidate here, but not in Ganeti"
 	case role == "":
 		f.Warning, f.Text = true, "is a member of this cluster, but no node of Ganeti"
-		f.Remedy = "if it belongs in Ganeti, add it with Ganeti's /usr/sbin/gnt-node add; if it is not in use: rolekey node remove " + string(n.Name)
+		remedies = []finding.Remedy{giveAdvice("if it belongs in Ganeti, add it with Ganeti's /usr/sbin/gnt-node add"), remove.WithCondition("if it is not in use")}
 	case isCandidate || role == cluster.GanetiRegular:
-		return f, false
+		return f, nil
 	case n.IsHeldFromSync():
 		f.Warning, f.Text = true, "is a master candidate in Ganeti, but lost that role here, so it cannot serve as Ganeti's master"
-		f.Remedy = "demote it with Ganeti's /usr/sbin/gnt-node modify; or " + state.FormatHeldRemedy(n)
+		remedies = append(advisePromotion(n), giveAdvice("demote it with Ganeti's /usr/sbin/gnt-node modify").WithCondition("or"))
 	case !s.Params.RAPIMayPromote:
-		f.Text, f.Remedy = "is a master candidate in Ganeti, but sync may not promote it (rapi-may-promote=no)", state.FormatHeldRemedy(n)
+		f.Text, remedies = "is a master candidate in Ganeti, but sync may not promote it (rapi-may-promote=no)", advisePromotion(n)
 	default:
 		f.Text = "is a master candidate in Ganeti, but not here"
 	}
-	return f, true
+	return f, remedies
+}
+
+const asRootOnMaster = "on Rolekey's master, as root"
+
+func advisePromotion(n *state.Node) (steps []finding.Remedy) {
+	if !n.Flags.MasterCapable {
+		steps = append(steps, runInCluster("rolekey node modify --master-capable=yes %s", n.Name).WithCondition(asRootOnMaster))
+	}
+	return append(steps, runInCluster("rolekey node modify --master-candidate=yes %s", n.Name).WithCondition(asRootOnMaster))
 }
 
 // reportStoredFindings leaves out what the record has shown already. The record also knows which
@@ -77,7 +90,6 @@ func (c *check) reportStoredFindings() {
 func (c *check) checkReportAge() {
 	f := state.GanetiFinding{
 		Code: string(wire.GanetiUnchecked), Text: "there is no report on Ganeti's keys, hooks and certificates",
-		Remedy: syncRemedy + "; systemctl status rolekey-ganeti.timer rolekey-ganeti.service",
 	}
 	if at := c.s.Ganeti.Report.Time; !at.IsZero() {
 		if c.clock().Sub(at) <= maxReportAge {
@@ -85,18 +97,22 @@ func (c *check) checkReportAge() {
 		}
 		f.Text = "the last report on Ganeti is of " + at.Format(time.RFC3339) + ", so sync may not be running"
 	}
-	c.reportGaneti(f)
+	c.reportGaneti(f).setRemedies(RepairNone, syncRemedy,
+		runOnNode("", "systemctl status rolekey-ganeti.timer rolekey-ganeti.service").WithCondition(syncRemedy.Condition))
 }
 
-func (c *check) reportGaneti(f state.GanetiFinding) {
+// reportGaneti shows a stored remedy as advice, because the master has not built it.
+func (c *check) reportGaneti(f state.GanetiFinding) *Finding {
 	severity, kind := "ERROR", "node"
-	if f.Warning || slices.Contains(c.opts.IgnoreErrors, f.Code) {
+	if f.Warning {
 		severity = "WARNING"
 	}
 	if f.Node == "" {
 		kind = "cluster"
 	}
-	c.addFinding(severity, f.Code, kind, string(f.Node), f.Text).setRemedy(RepairNone, "%s", f.Remedy)
+	found := c.addFinding(severity, f.Code, kind, string(f.Node), f.Text)
+	found.setRemedy(RepairNone, "%s", f.Remedy)
+	return found
 }
 
 func listGanetiCodes() (codes []string) {

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -56,19 +59,49 @@ func (c *check) reportUnreachable(ctx context.Context, n *state.Node, err error)
 	}
 	if cluster.CodeOf(err) == cluster.CodeNoMap {
 		c.reportNode(n, CodeNodeMap, "has no candidate map, so it refuses all calls: %v", err).
-			setRemedy(RepairNone, "on %s, as root: noded trust %s", n.Name, c.held.Hash)
+			setCause("has no candidate map, so it refuses all calls", "").
+			setRemedies(RepairNone, runOnNode(n.Name, "noded trust %s", c.held.Hash))
 		return
 	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		at := netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)
-		c.reportNode(n, CodeNodeRPC, "while contacting node: no answer from %s", at).
-			setRemedy(RepairNone, "let the candidates reach %s, if a firewall does not; or on %s: systemctl restart rolekey-noded; if the machine is gone: gnt-node modify -O yes %s", at, n.Name, n.Name)
-		return
+	c.reportSilence(n, err)
+}
+
+// reportSilence reports a node whose noded gives no answer.
+func (c *check) reportSilence(n *state.Node, err error) {
+	var f *Finding
+	switch why := describeError(err); {
+	case cluster.CodeOf(err) == cluster.CodeIdentityMismatch:
+		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("the machine at its address has another identity", why)
+		f.setRemedies(RepairNone,
+			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if its files were restored from a backup"),
+			giveAdvice("find out which machine answers at its address").WithCondition("if not"))
+	case hasTimedOut(err):
+		f = c.reportNode(n, CodeNodeRPC, "while contacting node: no answer from %s", netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)).
+			setCause("noded does not answer ("+why+")", "")
+		firewall := giveAdvice("let the candidates reach port %d, if a firewall does not", n.Ports.Noded)
+		f.setRemedies(RepairNone, append([]finding.Remedy{firewall}, f.typed.Remedies...)...)
+	case errors.As(err, new(syscall.Errno)):
+		text := "noded does not answer (" + why + ")"
+		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %s", text).setCause(text, "")
+	default:
+		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("noded does not answer", why)
 	}
-	f := c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err)
-	if cluster.CodeOf(err) == cluster.CodeIdentityMismatch {
-		f.setRemedy(RepairNone, "if the files of %s were restored from a backup: gnt-node add --readd %s; if not, another machine answers at its address", n.Name, n.Name)
+	c.silent[n.UUID] = f
+}
+
+func hasTimedOut(err error) bool {
+	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// describeError returns why a call failed, without the operations that the error has passed.
+func describeError(err error) string {
+	if hasTimedOut(err) {
+		return "timed out"
 	}
+	if errno, ok := errors.AsType[syscall.Errno](err); ok {
+		return errno.Error()
+	}
+	return extractMessage(err)
 }
 
 // haveNewestMap reports whether every answer is based on the newest map.

@@ -25,5 +25,6 @@ func BenchmarkGossip(b *testing.B) {
 	}
 	for b.Loop() {
 		c.checkGossip(found)
+		c.writePending()
 	}
 }

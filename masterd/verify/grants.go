@@ -75,7 +75,7 @@ func (c *check) checkGrants(r *grantReports) {
 	c.checkRotations()
 	c.checkGrantValues()
 	for _, line := range c.s.DescribeMissingNodes() {
-		c.reportGrants("WARNING", line).setRemedy(RepairNone, "if the node was renamed or removed: gnt-cluster grants edit")
+		c.reportGrants("WARNING", line).setRemedies(RepairNone, editGrantsRemedy.WithCondition("if the node was renamed or removed"))
 	}
 	latest, _ := c.view()
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
@@ -83,7 +83,8 @@ func (c *check) checkGrants(r *grantReports) {
 		switch err := r.answers[n.UUID].Err; {
 		case !ok, latest.Node(n.UUID) == nil, buildSettleRequest(latest, n.UUID) != asked: // changed meanwhile
 		case err != nil:
-			c.reportNode(n, CodeNodeRPC, "while asking what its services have: %v", err)
+			c.reportNode(n, CodeNodeRPC, "while asking what its services have: %s", describeError(err)).
+				setCause("noded does not report what its services have", describeError(err))
 		default:
 			c.checkServices(n, asked, r.answers[n.UUID].Value)
 		}
@@ -108,15 +109,12 @@ func (c *check) checkGrantValues() {
 		}
 		for _, name := range names {
 			c.reportGrants("ERROR", fmt.Sprintf("%s %s has no value, so these grants give nothing: %s", kind, name, joinNames(users[name]))).
-				setRemedy(RepairNone, "gnt-cluster %s set %s <FILE", kind, name)
+				setRemedies(RepairNone, runInCluster("gnt-cluster %s set %s <FILE", kind, name))
 		}
 	}
 }
 
 func (c *check) reportGrants(severity, text string) *Finding {
-	if severity == "ERROR" {
-		return c.reportError(CodeClusterGrant, "cluster", "", "%s", text)
-	}
 	return c.addFinding(severity, CodeClusterGrant, "cluster", "", text)
 }
 
@@ -127,13 +125,15 @@ func (c *check) reportUnconfirmed() {
 		switch {
 		case !n.HeldGrants.IsZero():
 			c.reportNode(n, CodeNodeGrant, "keeps what its services had before the recovery, and renews nothing, until root confirms what it gets: %s", joinGrantNames(c.s.GrantsOf(n.UUID))).
-				setRemedy(RepairNone, "if that is right: gnt-cluster grants confirm %s", n.Name)
+				setCause("renews nothing for its services until root confirms what it gets after the recovery", joinGrantNames(c.s.GrantsOf(n.UUID))).
+				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		case len(names) > 0:
 			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "it was changed over the remote API, so it does not get these grants until root confirms them: "+joinNames(names)).
-				setRemedy(RepairNone, "if that is right: gnt-cluster grants confirm %s", n.Name)
+				setCause("gets some grants only when root confirms a change over the remote API", joinNames(names)).
+				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		case renamed:
 			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "its name or addresses were changed over the remote API, so its certificates have the former ones until root confirms that").
-				setRemedy(RepairNone, "if that is right: gnt-cluster grants confirm %s", n.Name)
+				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		}
 	}
 }
@@ -143,7 +143,7 @@ func (c *check) reportWithheldScopes() {
 	for _, n := range c.s.SortedNodes() {
 		if selectors := c.s.ListWithheldSelectors(n); len(selectors) > 0 {
 			c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "it was changed over the remote API, so scopes with these selectors give no access there until root confirms it: "+joinNames(selectors)).
-				setRemedy(RepairNone, "if that is right: gnt-cluster grants confirm %s", n.Name)
+				setRemedies(RepairNone, runInCluster("gnt-cluster grants confirm %s", n.Name).WithCondition("if that is right"))
 		}
 	}
 }

@@ -2,6 +2,7 @@ package verify
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"rolekey/cluster"
@@ -53,10 +54,13 @@ func (c *check) reportHook(r hooks.Result) {
 	name := string(r.Node)
 	switch {
 	case r.Unasked != "":
-		c.reportError(CodeNodeHooks, "node", name, "Hooks could not be run: %s", r.Unasked)
+		c.reportError(CodeNodeHooks, "node", name, "Hooks could not be run: %s", r.Unasked).
+			setCause("hooks could not be run", r.Unasked)
 	case r.Status == rpc.HookRefused:
-		c.reportError(CodeNodeHooks, "node", name, "Hook script %s was not run: %s", r.Script, r.Reason)
+		c.reportError(CodeNodeHooks, "node", name, "Hook script %s was not run: %s", r.Script, r.Reason).
+			setCause("a hook script was not run", r.Script+": "+r.Reason)
 	case r.Status != rpc.HookSucceeded:
-		c.reportError(CodeNodeHooks, "node", name, "Hook script %s failed (%s), output: %s", r.Script, r.Reason, r.Output)
+		c.reportError(CodeNodeHooks, "node", name, "Hook script %s failed (%s), output: %s", r.Script, r.Reason, r.Output).
+			setCause("a hook script failed", fmt.Sprintf("%s (%s): %s", r.Script, r.Reason, r.Output))
 	}
 }

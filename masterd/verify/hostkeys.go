@@ -1,12 +1,15 @@
 package verify
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -35,15 +38,19 @@ func (c *check) checkHostKeys() {
 			return // already reported
 		}
 		if k, owner := c.findClonedKey(n, a.HostKeys); owner != nil {
-			f := c.reportNode(n, CodeNodeSSH, "its sshd has the host key %s of node %s: each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name)
+			f := c.reportNode(n, CodeNodeSSH, "its sshd has the host key %s of node %s: each could impersonate the other, and ssh from other nodes refuses it", sshkeys.Fingerprint(k), owner.Name).
+				setCause("shares a host key with another node, so ssh refuses it", sshkeys.Fingerprint(k)+" of "+string(owner.Name))
 			c.setSharedKeysRemedy(f, n, a.HostKeys)
-			c.noteCause(f, unknownHostKey, n.UUID, cluster.NodeID{})
+			c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 			return
 		}
 		f := c.reportNode(n, CodeNodeSSH, "its sshd has the host keys %s, but the roster has %s: noded there reports them to the master within a minute after sshd uses them; if not, its log says why. If the machine was installed again, add it again: gnt-node add --readd %s",
-			joinFingerprints(a.HostKeys), joinFingerprints(n.HostKeys), n.Name)
-		f.setRemedy(RepairNone, "on %s: systemctl restart ssh; if the machine was installed again: gnt-node add --readd %s", n.Name, n.Name)
-		c.noteCause(f, unknownHostKey, n.UUID, cluster.NodeID{})
+			joinFingerprints(a.HostKeys), joinFingerprints(n.HostKeys), n.Name).
+			setCause("sshd has other host keys than the roster; noded reports them within a minute", joinFingerprints(a.HostKeys))
+		f.setRemedies(RepairNone,
+			runOnNode(n.Name, "systemctl restart ssh"),
+			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if the machine was installed again"))
+		c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	})
 	c.reportClones()
 }
@@ -54,11 +61,14 @@ func (c *check) reportPendingHostKeys(n *state.Node, p *state.PendingHostKeys) {
 		what = "still has host keys that were rejected"
 	}
 	f := c.reportNode(n, CodeNodeSSH, "%s: %s, port %d, instead of %s, port %d; ssh from other nodes refuses it until then: gnt-node accept-host-keys %s",
-		what, joinFingerprints(p.Keys), p.Port, joinFingerprints(n.HostKeys), n.Ports.SSH, n.Name)
-	f.setRemedy(RepairNone, "if you changed them on that machine: gnt-node accept-host-keys %s; if nobody did, add --reject", n.Name)
-	c.noteCause(f, unknownHostKey, n.UUID, cluster.NodeID{})
+		what, joinFingerprints(p.Keys), p.Port, joinFingerprints(n.HostKeys), n.Ports.SSH, n.Name).
+		setCause(what, fmt.Sprintf("%s, port %d", joinFingerprints(p.Keys), p.Port))
+	f.setRemedies(RepairNone,
+		runInCluster("gnt-node accept-host-keys %s", n.Name).WithCondition("if you changed them on that machine"),
+		runInCluster("gnt-node accept-host-keys --reject %s", n.Name).WithCondition("if nobody did"))
+	c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	if p.Port != n.Ports.SSH {
-		c.noteCause(f, unreachable, n.UUID, cluster.NodeID{})
+		c.noteCause(f, fault.Unreachable, n.UUID, cluster.NodeID{})
 	}
 }
 
@@ -87,7 +97,7 @@ func (c *check) setSharedKeysRemedy(f *Finding, n *state.Node, keys []cluster.SS
 	case len(ed25519) == 0:
 		command = makeEd25519 + " && " + useEd25519
 	}
-	f.setRemedy(RepairNone, "on %s: %s", n.Name, command)
+	f.setRemedies(RepairNone, finding.RunOnNode(n.Name, command).WithCondition("to replace the shared keys"))
 }
 
 // findClonedKey returns a key that the roster lists for another node, and that node.
@@ -108,7 +118,8 @@ func (c *check) reportClones() {
 	for _, n := range c.s.SortedNodes() {
 		for _, k := range n.HostKeys {
 			if other, ok := holder[string(k.Blob)]; ok {
-				f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), "has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+", too: each could impersonate the other; verify -v prints the remedy")
+				f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), "has the host key "+sshkeys.Fingerprint(k)+" of node "+string(other)+", too: each could impersonate the other; verify -v prints the remedy").
+					setCause("shares a host key with another node: each could impersonate the other", sshkeys.Fingerprint(k)+" of "+string(other))
 				c.setSharedKeysRemedy(f, n, n.HostKeys)
 				continue
 			}

@@ -14,6 +14,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/internal/required"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -72,7 +73,7 @@ func newField(t *testing.T) *field {
 		t: t, lab: lab, errs: map[cluster.NodeID]error{}, opts: `{"error_codes":true}`,
 		logins: func(cluster.NodeID, cluster.NodeID) string { return "" },
 	}
-	f.substitute = &substitute{view: func() (*state.State, *candmap.Verified) { return f.lab.S, f.held }, now: func() time.Time { return f.lab.Now }}
+	f.substitute = &substitute{Missing: required.Missing{State: func() *state.State { return f.lab.S }, Now: func() time.Time { return f.lab.Now }}}
 	ca, err := pki.NewCA(cluster.UUID{1}, "lab.test", lab.Now)
 	if err != nil {
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
@@ -33,7 +34,7 @@ func (c *check) checkLocks(ctx context.Context) {
 		if a.MasterdLocked {
 			c.rejectedByPeers[n.UUID] = true
 			c.reportNode(n, CodeNodeKey, "Its keys are locked since it was started, so it is no master candidate until somebody unlocks it").
-				setRemedy(RepairNone, "on a workstation: gnt-cluster unlock %s --identity FILE", n.Name)
+				setRemedies(RepairNone, finding.RunOnWorkstation("gnt-cluster unlock "+string(n.Name)+" --identity FILE"))
 		}
 	})
 	usable := c.checkRecipients()
@@ -47,17 +48,22 @@ func (c *check) checkLocks(ctx context.Context) {
 		switch reply, err := replies[n.UUID].LockReply, replies[n.UUID].err; {
 		case slices.Contains(c.s.Lock.Exposed, n.UUID) && (!answers || a.MasterdLocked || err != nil):
 			c.reportNode(n, CodeNodeKey, "Its disk is readable, with the keys that make it a master candidate%s", formatReason(err)).
-				setRemedy(RepairNone, "bring %s back, then the master renews these keys; if its disk is lost: gnt-node modify --offline=yes %s", n.Name, n.Name)
+				setRemedies(RepairNone,
+					giveAdvice("bring %s back, then the master renews these keys", n.Name),
+					runInCluster("gnt-node modify --offline=yes %s", n.Name).WithCondition("if its disk is lost"))
 		case slices.Contains(c.s.Lock.Exposed, n.UUID):
 			c.reportNode(n, CodeNodeKey, "Its disk may still hold readable keys of the cluster, because it was locked after they were made").
-				setRemedy(RepairLock, "gnt-cluster verify --repair; or: gnt-cluster modify --autolock=yes")
+				setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))
 		case !answers || a.MasterdLocked || c.rejectedByPeers[n.UUID] || cluster.CodeOf(err) == cluster.CodeUnavailable || c.isLockListed(n): // reported elsewhere
 		case errors.Is(err, context.DeadlineExceeded):
 			c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), "it has not told in time whether it uses the newest data keys").
-				setRemedy(RepairNone, "it may have just started: verify again; if it stays, the log of rolekey-masterd on %s says why", n.Name)
+				setRemedies(RepairNone, giveAdvice("it may have just started: verify again"), adviseJournal(n.Name, "rolekey-masterd"))
 		case err != nil:
 			c.reportNode(n, CodeNodeKey, "Its data is still encrypted with older keys%s", formatReason(err)).
-				setRemedy(RepairNone, "on %s: the log of rolekey-masterd says why; if it is nothing there: systemctl restart rolekey-masterd", n.Name)
+				setCause("its data is still encrypted with older keys", describeError(err)).
+				setRemedies(RepairNone,
+					adviseJournal(n.Name, "rolekey-masterd"),
+					runOnNode(n.Name, "systemctl restart rolekey-masterd").WithCondition("if the log shows nothing"))
 		default:
 			c.reportMissingRecipients(n, usable, reply)
 		}
@@ -69,7 +75,7 @@ func formatReason(err error) string {
 	if err == nil {
 		return ""
 	}
-	return fmt.Sprintf(": %v", err)
+	return ": " + describeError(err)
 }
 
 // reportMissingRecipients reports people who cannot unlock a candidate although they should.
@@ -77,7 +83,8 @@ func (c *check) reportMissingRecipients(n *state.Node, usable []string, reply rp
 	missing := slices.DeleteFunc(slices.Clone(usable), func(name string) bool { return slices.Contains(reply.Recipients, name) })
 	if len(missing) > 0 {
 		c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), "these people cannot unlock it: "+strings.Join(missing, ", ")).
-			setRemedy(RepairNone, "on %s: the log of rolekey-masterd says why", n.Name)
+			setCause("these people cannot unlock the node", "").addPeople(missing...).
+			setRemedies(RepairNone, adviseJournal(n.Name, "rolekey-masterd"))
 	}
 }
 
@@ -87,24 +94,26 @@ func (c *check) checkRecipients() (usable []string) {
 	for _, r := range c.s.Recipients() {
 		key, err := recipients.Load(r.Key, c.now)
 		a := c.s.Admin(r.Name)
-		another := fmt.Sprintf("gnt-cluster admin modify %s --recipient KEY", r.Name)
+		another := runInCluster("gnt-cluster admin modify %s --recipient KEY", r.Name)
 		if a == nil {
-			another = "gnt-cluster unlock-key new"
+			another = runInCluster("gnt-cluster unlock-key new")
 		}
 		switch {
 		case err != nil:
-			c.reportError(CodeClusterConfig, "administrator", r.Name, "The recipient key cannot be used: %v", err).setRemedy(RepairNone, "%s", another)
+			c.reportError(CodeClusterConfig, "administrator", r.Name, "The recipient key cannot be used: %v", err).setRemedies(RepairNone, another)
 			continue
 		case a != nil && a.Expired(c.now):
 			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name, "the access has expired, and the recipient key can still decrypt").
-				setRemedy(RepairNone, "the master removes the key within a minute, unless it is the last one: give another person one first, with gnt-cluster admin modify ANOTHER --recipient KEY")
+				setRemedies(RepairNone,
+					giveAdvice("the master removes the key within a minute, unless it is the last one"),
+					runInCluster("gnt-cluster admin modify ANOTHER --recipient KEY").WithCondition("to give another person one"))
 		case !key.Expires.IsZero() && key.Expires.Sub(c.now) < recipientWarning:
-			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name, "the recipient key expires at "+key.Expires.UTC().Format(time.RFC3339)).setRemedy(RepairNone, "%s", another)
+			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name, "the recipient key expires at "+key.Expires.UTC().Format(time.RFC3339)).setRemedies(RepairNone, another)
 		}
 		usable = append(usable, r.Name)
 	}
 	if c.s.Lock.On {
-		c.writeLine(fmt.Sprintf("  - NOTICE: the disks of master candidates are locked; they can be unlocked by: %s.", strings.Join(usable, ", ")))
+		c.reportNotice(fmt.Sprintf("the disks of master candidates are locked; they can be unlocked by: %s.", strings.Join(usable, ", ")), usable...)
 	}
 	return usable
 }
@@ -135,6 +144,8 @@ func (c *check) askLocks(ctx context.Context) map[cluster.NodeID]lockAnswer {
 // thief with its disk and the network could have made it lose them, to get others. So only
 // an administrator gives it others, and by name.
 func (c *check) setLostKeysRemedy(f *Finding, n *state.Node) {
-	f.setRemedy(RepairNone, "if you know why, because the disk is new or the machine was set up anew: gnt-node modify --offline=yes --auto-promote %s, then gnt-node modify --offline=no %s; "+
-		"if you do not, the disk may be stolen: gnt-node remove %s", n.Name, n.Name, n.Name)
+	f.setRemedies(RepairNone,
+		runInCluster("gnt-node modify --offline=yes --auto-promote %s", n.Name).WithCondition("if the disk is new, or the machine was set up anew"),
+		runInCluster("gnt-node modify --offline=no %s", n.Name).WithCondition("then"),
+		runInCluster("gnt-node remove %s", n.Name).WithCondition("if you do not know why, the disk may be stolen"))
 }

@@ -73,7 +73,7 @@ func TestLocks(t *testing.T) {
 
 	f = lockedField(t)
 	f.lockErrs[statetest.ID(3)] = errors.New("no space left on device")
-	f.wantOne("Its data is still encrypted with older keys", "the log of rolekey-masterd", RepairNone)
+	f.wantOne("Its data is still encrypted with older keys", "journalctl --unit=rolekey-masterd", RepairNone)
 
 	f.lockErrs[statetest.ID(3)] = cluster.Errorf(cluster.CodeUnavailable, "connection refused")
 	if _, lines := f.run(); len(lines) > 0 {

@@ -13,20 +13,23 @@ import (
 
 // checkEnrollment reports a candidate whose TPM would not unlock it after a reboot.
 func (c *check) checkEnrollment(n *state.Node, s rpc.TPMState) {
-	const stale = "Its TPM does not unlock it, so it stays locked after the next reboot: %s"
+	const stale = "Its TPM does not unlock it, so it stays locked after the next reboot"
 	switch s.Status {
 	case "", rpc.TPMUnlocks:
 	case rpc.TPMStale:
-		c.reportNode(n, CodeNodeKey, stale, s.Problem).
-			setRemedy(RepairNone, "on %s: gnt-cluster unlock --enroll-tpm; or, to do without the TPM: rm %s", n.Name, tpm.CredentialPath(paths.Layout{}))
+		c.reportNode(n, CodeNodeKey, "%s: %s", stale, s.Problem).setCause(stale, s.Problem).
+			setRemedies(RepairNone,
+				runOnNode(n.Name, "gnt-cluster unlock --enroll-tpm"),
+				runOnNode(n.Name, "rm %s", tpm.CredentialPath(paths.Layout{})).WithCondition("or, to do without the TPM"))
 	case rpc.TPMNoHelper:
-		c.reportNode(n, CodeNodeKey, stale, s.Problem).setRemedy(RepairNone, "on %s: systemctl restart %s", n.Name, tpm.SocketUnit)
+		c.reportNode(n, CodeNodeKey, "%s: %s", stale, s.Problem).setCause(stale, s.Problem).setRemedies(RepairNone, runOnNode(n.Name, "systemctl restart %s", tpm.SocketUnit))
 	default:
-		f := c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), strings.TrimSuffix("it is unknown whether a TPM unlocks it: "+s.Problem, ": "))
+		f := c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), strings.TrimSuffix("it is unknown whether a TPM unlocks it: "+s.Problem, ": ")).
+			setCause("it is unknown whether a TPM unlocks it", s.Problem)
 		if s.Problem == "" {
-			f.setRemedy(RepairNone, "its TPM has not answered in time: verify again; if it stays, journalctl -u 'rolekey-tpm@*' on %s says why", n.Name)
+			f.setRemedies(RepairNone, giveAdvice("its TPM has not answered in time: verify again"), adviseJournal(n.Name, "'rolekey-tpm@*'"))
 		} else {
-			f.setRemedy(RepairNone, "on %s: systemctl restart %s", n.Name, tpm.SocketUnit)
+			f.setRemedies(RepairNone, runOnNode(n.Name, "systemctl restart %s", tpm.SocketUnit))
 		}
 	}
 }
@@ -41,6 +44,6 @@ func (c *check) reportEnrolled(replies map[cluster.NodeID]lockAnswer) {
 		}
 	}
 	if len(names) > 0 {
-		c.writeLine(fmt.Sprintf("  - NOTICE: these master candidates unlock themselves with their TPM: %s.", strings.Join(names, ", ")))
+		c.reportNotice(fmt.Sprintf("these master candidates unlock themselves with their TPM: %s.", strings.Join(names, ", ")))
 	}
 }

@@ -5,17 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
-)
-
-// What to do about logins that fail.
-const (
-	sshRemedy     = "on %s: systemctl restart ssh; sshd -t and sshd -T check and show its configuration, and journalctl -u ssh says why it refused"
-	commandRemedy = "on %s: chage -l root (an expired password: passwd root), getent passwd root (its shell), and sshd -T -C user=root,host=localhost,addr=127.0.0.1 (ForceCommand) show why"
-	slowRemedy    = "on %s: uptime shows whether the machine is overloaded; if it is not, look for what a login waits for: DNS (UseDNS), PAM, an AuthorizedKeysCommand, a ForceCommand or root's shell; then run verify again"
-	blockedRemedy = "wait, and run verify again: after failed logins sshd blocks an address, by default for up to 10 minutes; on %s, journalctl -u ssh shows the penalty, or that too many connections wait (MaxStartups); PerSourcePenaltyExemptList in sshd_config exempts addresses"
-	sourceRemedy  = "other candidates can log in. On %s: gnt-cluster ssh %s shows the error; check the node's own address and firewalls"
 )
 
 // reportLogins reports the results of the logins. It reports each fault once, for the node that
@@ -45,7 +38,7 @@ func (c *check) reportLogins(a *attempts) {
 		default:
 			for _, l := range t.failed {
 				switch {
-				case l.hasFailedOnTarget() || classifyProblem(l.problem) == blocked:
+				case l.hasFailedOnTarget() || l.obstacle == fault.Blocked:
 					c.reportFailedLogins(to, []*login{l})
 				case !c.reportKnownCause([]*login{l}):
 					lonely[l.from] = append(lonely[l.from], l)
@@ -58,7 +51,8 @@ func (c *check) reportLogins(a *attempts) {
 	for _, from := range c.listSources() {
 		if all := lonely[from]; len(all) > 0 {
 			c.reportNode(from, CodeNodeSSH, "ssh communication with %s: %s; other candidates can log in there", joinTargets(all), all[0].problem).
-				setRemedy(RepairNone, sourceRemedy, from.Name, all[0].to.Name)
+				setCause("cannot log in where other candidates can", joinTargets(all)+": "+cutToReason(all[0].problem)).
+				setRemedies(RepairNone, adviseOnSource(all[0])...)
 		}
 	}
 }
@@ -77,7 +71,8 @@ func (c *check) reportUntried(all []*login) {
 	for _, n := range c.listSources() {
 		i := slices.IndexFunc(all, func(l *login) bool { return l.from == n && l.err != nil })
 		if i >= 0 && !c.keyless[n.UUID] {
-			c.reportNode(n, CodeNodeSSH, "could not test its SSH logins: %s", joinLines(all[i].err.Error()))
+			c.reportNode(n, CodeNodeSSH, "could not test its SSH logins: %s", describeError(all[i].err)).
+				setCause("could not test its SSH logins", describeError(all[i].err))
 		}
 	}
 }
@@ -87,7 +82,7 @@ func (c *check) reportUntried(all []*login) {
 func (c *check) reportLoneSource(all []*login) bool {
 	var failed []*login
 	for _, l := range all {
-		if l.problem == "" || l.err != nil || classifyProblem(l.problem) == blocked {
+		if l.problem == "" || l.err != nil || l.obstacle == fault.Blocked {
 			return false
 		}
 		if l.address == 0 {
@@ -99,7 +94,8 @@ func (c *check) reportLoneSource(all []*login) bool {
 	}
 	if !c.reportKnownCause(failed) {
 		c.reportNode(failed[0].from, CodeNodeSSH, "ssh communication with %s: %s", joinTargets(failed), failed[0].problem).
-			setRemedy(RepairNone, "on %s: gnt-cluster ssh %s shows the error; check the node's own address and firewalls", failed[0].from.Name, failed[0].to.Name)
+			setCause("cannot log in to any node", cutToReason(failed[0].problem)).
+			setRemedies(RepairNone, adviseOnSource(failed[0])...)
 	}
 	return true
 }
@@ -111,18 +107,18 @@ func (c *check) reportFailedLogins(to *state.Node, failed []*login) {
 	}
 	var who []string
 	for _, l := range failed {
-		if l.problem != noAnswer {
+		if !l.skipped {
 			who = append(who, string(l.from.Name))
 		}
 	}
-	c.reportNode(to, CodeNodeSSH, "ssh communication with node '%s': %s (%s tried)", to.Name, c.explainProblem(failed[0]), joinNames(who)).setRemedy(RepairNone, "%s", failed[0].chooseRemedy())
+	c.reportNode(to, CodeNodeSSH, "ssh communication with node '%s': %s (%s tried)", to.Name, c.explainProblem(failed[0]), joinNames(who)).
+		setCause(c.describeFailure(failed[0])).setRemedies(RepairNone, adviseOnLogin(to, failed[0].obstacle)...)
 }
 
 // hasFailedOnTarget reports whether a login failed while the target worked on it, so that neither the
 // candidate's key nor a firewall is the cause.
 func (l *login) hasFailedOnTarget() bool {
-	o := classifyProblem(l.problem)
-	return o == noCommand || o == tooSlow
+	return l.obstacle == fault.NoCommand || l.obstacle == fault.TooSlow
 }
 
 // explainProblem returns the setting of sshd that causes a problem, if known.
@@ -142,7 +138,10 @@ func (c *check) reportKnownCause(failed []*login) bool {
 			return false
 		}
 	}
-	c.writeLine(fmt.Sprintf("  - NOTICE: %s cannot log in to %s, because of a finding above: %s", failed[0].from.Name, joinTargets(failed[:1]), why))
+	const remark = "%s cannot log in to %s, because of a finding above: %s"
+	if c.admitLine(remark) {
+		c.writeRemark(fmt.Sprintf(remark, failed[0].from.Name, joinTargets(failed[:1]), why))
+	}
 	return true
 }
 
@@ -151,7 +150,8 @@ func (c *check) reportOtherAddresses(to *state.Node, all []*login) {
 	for _, l := range all {
 		if l.to == to && l.address > 0 && l.err == nil && l.problem != "" && !c.noLogin[to.UUID] {
 			c.addFinding("WARNING", CodeNodeSSH, "node", string(to.Name), fmt.Sprintf("at its further address %s: ssh communication with node '%s': %s (%s tried)", to.Addresses[l.address], to.Name, l.problem, l.from.Name)).
-				setRemedy(RepairNone, "%s", l.chooseRemedy())
+				setCause("logins fail at a further address", to.Addresses[l.address].String()+": "+cutToReason(l.problem)).
+				setRemedies(RepairNone, adviseOnLogin(to, l.obstacle)...)
 			return
 		}
 	}
@@ -167,30 +167,83 @@ func (c *check) checkUnknownKey(to *state.Node, all []*login) {
 		case !c.acceptsAnyKey[to.UUID]:
 			c.acceptsAnyKey[to.UUID] = true
 			c.reportNode(to, CodeNodeSSH, "node '%s' says that it could log in here as root with a key that nobody authorized", l.from.Name).
-				setRemedy(RepairNone, anyKeyRemedy, to.Name, l.from.Name)
+				setCause(anyKeyCause, "according to "+string(l.from.Name)).
+				setRemedies(RepairNone, adviseOnAnyKey(to)...)
 		}
 	}
 }
 
-const anyKeyRemedy = "on %s: sshd -T -C user=root,host=localhost,addr=127.0.0.1 shows its configuration: check AuthorizedKeysCommand, TrustedUserCAKeys and PermitEmptyPasswords; if none of these allows the login, check which programs run on %s, which reported it"
+const (
+	anyKeyCause    = "sshd lets root log in with a key that nobody authorized"
+	showSSHDConfig = "sshd -T -C user=root,host=localhost,addr=127.0.0.1"
+)
 
-// chooseRemedy returns the advice for a failed login. A wrong host key is also reported for the
-// node itself.
-func (l *login) chooseRemedy() string {
-	switch classifyProblem(l.problem) {
-	case unknownHostKey:
-		changed := "its noded reports that to the master within a minute: then run verify again, and decide with accept-host-keys"
-		if l.to.PendingHostKeys != nil {
-			changed = "gnt-node accept-host-keys " + string(l.to.Name)
-		}
-		return fmt.Sprintf("if the administrator of %s has changed them, %s; if nobody has, another machine answers at this address", l.to.Name, changed)
-	case blocked:
-		return fmt.Sprintf(blockedRemedy, l.to.Name)
-	case tooSlow:
-		return fmt.Sprintf(slowRemedy, l.to.Name)
-	case noCommand:
-		return strings.ReplaceAll(commandRemedy, "%s", string(l.to.Name))
+// describeFailure returns the cause of a failed login, and its detail.
+func (c *check) describeFailure(l *login) (text, detail string) {
+	switch l.obstacle {
+	case fault.UnknownHostKey:
+		return "sshd has a host key that is not in the roster", ""
+	case fault.LoginRefused:
+		return "sshd refuses the keys of the master candidates", ""
+	case fault.NoCommand:
+		return "SSH logins run no command", c.explainProblem(l)
+	case fault.TooSlow:
+		return "SSH logins take too long", c.explainProblem(l)
+	case fault.Blocked:
+		return "sshd blocks a master candidate temporarily", string(l.from.Name)
 	default:
-		return fmt.Sprintf(sshRemedy, l.to.Name)
+		return "sshd does not answer", cutToReason(l.problem)
+	}
+}
+
+// cutToReason returns the last part of a chain of errors, for display.
+func cutToReason(problem string) string {
+	parts := strings.Split(problem, ": ")
+	return parts[len(parts)-1]
+}
+
+func adviseOnAnyKey(n *state.Node) []finding.Remedy {
+	return []finding.Remedy{
+		runOnNode(n.Name, showSSHDConfig),
+		giveAdvice("check AuthorizedKeysCommand, TrustedUserCAKeys and PermitEmptyPasswords in the output"),
+		giveAdvice("check which programs run on the node that reported it").WithCondition("if none of these allows the login"),
+	}
+}
+
+func adviseOnSource(l *login) []finding.Remedy {
+	return []finding.Remedy{runOnNode(l.from.Name, "gnt-cluster ssh %s true", l.to.Name), giveAdvice("check the candidate's own address and firewalls")}
+}
+
+// adviseOnLogin returns the remedies for a failed login to a node. A wrong host key is also
+// reported for the node itself.
+func adviseOnLogin(n *state.Node, o fault.Code) []finding.Remedy {
+	journal := runOnNode(n.Name, "journalctl --unit=ssh --unit=sshd --lines=50")
+	switch o {
+	case fault.UnknownHostKey:
+		changed := giveAdvice("noded reports that within a minute; then run verify again, and decide with accept-host-keys")
+		if n.PendingHostKeys != nil {
+			changed = runInCluster("gnt-node accept-host-keys %s", n.Name)
+		}
+		return []finding.Remedy{
+			changed.WithCondition("if its administrator has changed the host keys"),
+			giveAdvice("find out which machine answers at this address").WithCondition("if nobody has"),
+		}
+	case fault.Blocked:
+		return []finding.Remedy{
+			giveAdvice("wait for up to 10 minutes, and verify again; PerSourcePenaltyExemptList in sshd_config exempts addresses"),
+			journal.WithCondition("to see the penalty, or whether too many connections wait (MaxStartups)"),
+		}
+	case fault.TooSlow:
+		return []finding.Remedy{
+			runOnNode(n.Name, "uptime"),
+			giveAdvice("check UseDNS, PAM, AuthorizedKeysCommand, ForceCommand and root's shell").WithCondition("if the machine is not overloaded"),
+		}
+	case fault.NoCommand:
+		return []finding.Remedy{
+			runOnNode(n.Name, "chage -l root"), runOnNode(n.Name, "getent passwd root"), runOnNode(n.Name, showSSHDConfig),
+			giveAdvice("look for an expired password, a wrong shell or a ForceCommand in the output"),
+		}
+	default:
+		return []finding.Remedy{runOnNode(n.Name, "systemctl restart ssh"), journal.WithCondition("to see why")}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -17,22 +18,20 @@ const (
 	probeTimeout = 5 * time.Minute                  // for all probes together
 	oneProbe     = rpc.MaxSSHProbeTime + askTimeout // for one probe, including the call to the node
 	unanswered   = askTimeout - time.Second/2       // after this time a node counts as not answering
-	noAnswer     = "it did not answer in time, so there was no other attempt"
-	witnesses    = 3 // candidates that must fail before a node is reported as closed
+	loginsToFail = 3                                // candidates that must fail before a node is reported as closed
 )
 
 // login is an attempt of a candidate to log in to one address of a node.
 type login struct {
 	from, to   *state.Node
-	address    int    // index of to's addresses
-	problem    string // "": it worked
-	err        error  // why from made no attempt
+	address    int        // index of to's addresses
+	problem    string     // "": it worked
+	obstacle   fault.Code // the kind of the problem
+	err        error      // why from made no attempt
+	skipped    bool       // after another attempt had no answer
 	unknownKey rpc.LoginOutcome
 	ownKey     rpc.LoginOutcome // only if the map forbids the login
 }
-
-// sourceGone is the reason to skip all attempts of a node that cannot make any.
-const sourceGone = "the node cannot make attempts"
 
 // runCount counts the runs, so that each run uses other candidates than the last. It starts
 // with a random number, so that a new master does not repeat the same pairs.
@@ -76,7 +75,7 @@ func (c *check) planFurtherLogins(made []*login) (next []*login) {
 	sources := c.listSources()
 	for _, to := range c.listAnswering() {
 		t := groupLogins(to, made)
-		want := witnesses - len(t.failed)
+		want := loginsToFail - len(t.failed)
 		if len(t.failed) == 0 {
 			want = min(1, t.unmade)
 		}
@@ -153,8 +152,8 @@ func (c *check) makeLoginAttempts(ctx context.Context, all []*login) []attempt {
 		list = append(list, attempt{
 			kind: authorized, from: l.from.UUID, to: l.to.UUID,
 			run: func() verdict { return c.tryLogin(ctx, l) },
-			skip: func(why string) {
-				if l.problem = why; why == sourceGone {
+			skip: func(why skipReason) {
+				if l.problem, l.obstacle, l.skipped = why.String(), fault.Unreachable, true; why == sourceGone {
 					l.err = cluster.Errorf(cluster.CodeUnavailable, "%s", why)
 				}
 			},
@@ -205,12 +204,12 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 		l.err = err
 		return verdict{fromGone: sourceGone}
 	case len(reply.Results) != 1 || reply.Results[0].Node != l.to.UUID:
-		l.problem = "there was no attempt"
+		l.problem, l.obstacle = "there was no attempt", fault.Unreachable
 	default:
 		l.problem, l.unknownKey = joinLines(reply.Results[0].Error), reply.Results[0].Stranger
-		l.ownKey = reply.Results[0].Forbidden
+		l.ownKey, l.obstacle = reply.Results[0].Forbidden, reply.Results[0].ClassifyError()
 	}
-	if isTimeout(l.problem, time.Since(began)) {
+	if l.isTimeout(time.Since(began)) {
 		c.silentSSHD.addNode(l.to.UUID)
 		return verdict{toGone: noAnswer}
 	}
@@ -218,7 +217,6 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 }
 
 // isTimeout reports whether a login failed for lack of an answer. A late refusal is an answer.
-func isTimeout(problem string, took time.Duration) bool {
-	o := classifyProblem(problem)
-	return problem != "" && took >= unanswered && (o == unreachable || o == tooSlow)
+func (l *login) isTimeout(took time.Duration) bool {
+	return l.problem != "" && took >= unanswered && (l.obstacle == fault.Unreachable || l.obstacle == fault.TooSlow)
 }

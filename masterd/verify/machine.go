@@ -23,6 +23,7 @@ func (c *check) reportMachine(n *state.Node, a rpc.NodeState, f rpc.NodeFacts) {
 		if found.Severity == rpc.CheckWarning || found.Check == rpc.CheckPorts {
 			severity = "WARNING"
 		}
-		c.addFinding(severity, code, "node", string(n.Name), found.Text).setRemedy(RepairNone, "on %s: noded check prints the remedy", n.Name)
+		c.addFinding(severity, code, "node", string(n.Name), found.Text).groupUnder("noded check finds a problem").
+			setRemedies(RepairNone, runOnNode(n.Name, "noded check").WithCondition("to see the remedy"))
 	}
 }

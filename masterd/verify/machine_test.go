@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
@@ -26,8 +27,8 @@ func TestSharedHostKeysBesideGaneti(t *testing.T) {
 	} {
 		s, id := newField(t).lab.S, statetest.ID(4)
 		check := &check{s: s, answers: map[cluster.NodeID]rpc.NodeState{id: {NoGaneti: c.noGaneti}}}
-		var f Finding
-		if check.setSharedKeysRemedy(&f, s.Node(id), c.keys); f.Remedy != "on node4.lab.test: "+c.want {
+		f := Finding{typed: new(finding.Finding)}
+		if check.setSharedKeysRemedy(&f, s.Node(id), c.keys); f.Remedy != "to replace the shared keys, on node4.lab.test: "+c.want {
 			t.Errorf("%s: %s", name, f.Remedy)
 		}
 	}

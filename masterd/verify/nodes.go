@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -22,14 +23,15 @@ func (c *check) checkMaps() {
 		case c.outdated[n.UUID]: // already reported
 			return
 		case a.Version != c.held.At():
-			c.reportNode(n, CodeNodeMap, "enforces candidate map %s instead of %s", a.Version, c.held.At()).setRemedy(RepairPush, "gnt-cluster redist-conf")
+			c.reportNode(n, CodeNodeMap, "enforces candidate map %s instead of %s", a.Version, c.held.At()).
+				setCause("does not enforce the newest candidate map", fmt.Sprintf("%s instead of %s", a.Version, c.held.At())).setRemedies(RepairPush, pushRemedy)
 		case a.Hash != c.held.Hash:
 			c.reportOtherMap(n, "enforces another candidate map %s: hash %s instead of %s", a.Version, a.Hash.Short(), c.held.Hash.Short())
 		case a.Roster != c.held.Roster:
-			c.reportNode(n, CodeNodeMap, "uses an older roster than map %s names", a.Version).setRemedy(RepairPush, "gnt-cluster redist-conf")
+			c.reportNode(n, CodeNodeMap, "uses an older roster than map %s names", a.Version).setRemedies(RepairPush, pushRemedy)
 		}
 		if a.LeaseSeconds != c.held.LeaseSeconds || a.Policy != c.held.Policy {
-			c.reportNode(n, CodeNodeMap, "has lease %d s and policy %s instead of %d s and %s", a.LeaseSeconds, a.Policy, c.held.LeaseSeconds, c.held.Policy).setRemedy(RepairPush, "gnt-cluster redist-conf")
+			c.reportNode(n, CodeNodeMap, "has lease %d s and policy %s instead of %d s and %s", a.LeaseSeconds, a.Policy, c.held.LeaseSeconds, c.held.Policy).setRemedies(RepairPush, pushRemedy)
 		}
 		fork := a.Version == c.held.At() && a.Hash != c.held.Hash // it refuses our beacons
 		if !a.Fresh && !fork && !c.isClockAhead(n, a.Time) {      // its clock is already reported
@@ -37,7 +39,10 @@ func (c *check) checkMaps() {
 		}
 		if a.Overruled != nil {
 			c.reportNode(n, CodeNodeMap, "%s", a.Overruled).
-				setRemedy(RepairNone, "repeat those removals, demotions and promotions that were right; then: gnt-cluster command noded trust --yes HASH, with the hash that gnt-cluster map shows")
+				groupUnder("knew a newer map than the recovery").
+				setRemedies(RepairNone,
+					giveAdvice("repeat those removals, demotions and promotions that were right"),
+					runOnNode(c.nameNode(c.s.Master), "gnt-cluster command noded trust --yes HASH").WithCondition("then, with the hash that gnt-cluster map shows"))
 		}
 		if a.Forks > 0 {
 			c.reportForkEvidence(n, fmt.Sprintf("%d signed map(s)", a.Forks))
@@ -101,7 +106,8 @@ func (c *check) checkClock(n *state.Node, at time.Time) {
 		if c.isClockAhead(n, at) {
 			so = ", so that its candidate map is stale there"
 		}
-		c.reportNode(n, CodeNodeTime, "Node time diverges by at least %.1fs from master node time%s", diff.Seconds(), so)
+		c.reportNode(n, CodeNodeTime, "Node time diverges by at least %.1fs from master node time%s", diff.Seconds(), so).
+			setCause("the clock differs from the master's", fmt.Sprintf("by at least %.1fs%s", diff.Seconds(), so))
 	}
 }
 
@@ -125,7 +131,7 @@ func (c *check) checkCertificates() {
 		for _, d := range a.Client {
 			if other, ok := users[d]; ok && c.held.ByClient(d) == nil { // for a certificate in the map, reportForeignCertificate names the owner
 				c.reportNode(n, CodeClientCert, "uses the same candidate certificate as node %s", other).
-					setRemedy(RepairNone, "gnt-cluster renew-crypto --new-node-certificates --node %s", other)
+					setRemedies(RepairNone, runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", other))
 			}
 			users[d] = n.Name
 		}
@@ -147,20 +153,23 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 	isCandidate := n.Flags.MasterCandidate
 	switch {
 	case isCandidate && entry == nil:
-		c.reportNode(n, CodeClientCert, "The master candidate '%s' does not have an entry in the map of candidate certificates.", n.Name).setRemedy(RepairPush, "gnt-cluster redist-conf")
+		c.reportNode(n, CodeClientCert, "The master candidate '%s' does not have an entry in the map of candidate certificates.", n.Name).
+			setCause("is a master candidate, but not in the candidate map", "").setRemedies(RepairPush, pushRemedy)
 	case !isCandidate && entry != nil:
-		c.reportNode(n, CodeClientCert, "Node '%s' is not a master candidate, but still listed in the map of master candidate certificates.", n.Name).setRemedy(RepairPush, "gnt-cluster redist-conf")
+		c.reportNode(n, CodeClientCert, "Node '%s' is not a master candidate, but still listed in the map of master candidate certificates.", n.Name).
+			setCause("is in the candidate map, but no master candidate", "").setRemedies(RepairPush, pushRemedy)
 	case entry == nil || foreign || slices.ContainsFunc(a.Client, func(d cluster.Digest) bool { return slices.Contains(entry.Client, d) }):
 	case a.MasterdLocked, c.outdated[n.UUID]: // reported elsewhere
 		c.rejectedByPeers[n.UUID] = true
 	case len(a.Client) == 0 && a.MasterKeys: // its files exist, but masterd does not report them
 		c.rejectedByPeers[n.UUID] = true
 		c.reportNode(n, CodeClusterConfig, "Its master daemon does not answer noded there").
-			setRemedy(RepairNone, "on %s: systemctl restart rolekey-masterd; its log says why it stopped", n.Name)
+			setRemedies(RepairNone, runOnNode(n.Name, "systemctl restart rolekey-masterd"), adviseJournal(n.Name, "rolekey-masterd"))
 	case len(a.Client) == 0: // it has no keys at all, which is already reported
 	default:
 		c.rejectedByPeers[n.UUID] = true
-		c.setRekeyRemedy(c.reportNode(n, CodeClientCert, "Client certificate digest of master candidate '%s' does not match its entry in the candidate map. Expected: %s", n.Name, entry.Client[0]), n)
+		c.setRekeyRemedy(c.reportNode(n, CodeClientCert, "Client certificate digest of master candidate '%s' does not match its entry in the candidate map. Expected: %s", n.Name, entry.Client[0]).
+			setCause("its candidate certificate is not the one in the candidate map", ""), n)
 	}
 }
 
@@ -174,9 +183,10 @@ func (c *check) reportForeignCertificate(n *state.Node, owner *candmap.Candidate
 		c.setRekeyRemedy(f, n)
 	} else {
 		f = c.reportNode(n, CodeClientCert, "Node '%s' is not a master candidate and is incorrectly using a certificate of another node which is master candidate %s.", n.Name, owner.Name)
-		f.setRemedy(RepairKeys, "gnt-cluster verify --repair")
+		f.setRemedies(RepairKeys, repairRemedy)
 	}
-	f.addManualStep("gnt-cluster renew-crypto --new-node-certificates --node %s, because %s has its key", owner.Name, n.Name)
+	f.setCause("uses the certificate of master candidate "+string(owner.Name), "")
+	f.addManualStep(runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", owner.Name), string(n.Name)+" has its key")
 }
 
 // checkKeys checks that only candidates have private keys, and that the nodes authorize
@@ -188,20 +198,24 @@ func (c *check) checkKeys() {
 		case entry != nil:
 		case len(a.KeyFiles) > 0:
 			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has these key files: %s", n.Name, strings.Join(a.KeyFiles, ", ")).
-				setRemedy(RepairKeys, "gnt-cluster verify --repair; or on %s: rm %s", n.Name, quoteWords(a.KeyFiles))
+				setCause("is no master candidate, but has candidate keys", strings.Join(a.KeyFiles, ", ")).
+				setRemedies(RepairKeys, repairRemedy)
 		case a.MasterKeys:
-			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has candidate keys", n.Name).setRemedy(RepairKeys, "gnt-cluster verify --repair")
+			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has candidate keys", n.Name).
+				setCause("is no master candidate, but has candidate keys", "").setRemedies(RepairKeys, repairRemedy)
 		}
 		if entry != nil && !a.MasterKeys && !a.MasterdLocked {
 			c.rejectedByPeers[n.UUID] = true
-			c.setRekeyRemedy(c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no candidate keys", n.Name), n)
+			c.setRekeyRemedy(c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no candidate keys", n.Name).
+				setCause("has no candidate keys", ""), n)
 		}
 		if !c.s.Params.SSHSetup || !a.SSHSetup {
 			return
 		}
 		switch {
 		case entry == nil && a.PrivateKey && len(a.KeyFiles) == 0: // otherwise the file is reported
-			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has root's private cluster key", n.Name).setRemedy(RepairKeys, "gnt-cluster verify --repair")
+			c.reportNode(n, CodeNodeKey, "Node '%s' is not a master candidate, but has root's private cluster key", n.Name).
+				setCause("is no master candidate, but has root's private cluster key", "").setRemedies(RepairKeys, repairRemedy)
 		case entry != nil && !a.PrivateKey && a.MasterdLocked: // it gets one when it is unlocked
 			c.keyless[n.UUID] = true
 		case entry != nil && !a.PrivateKey && c.ask.IsUnlocking(n.UUID):
@@ -210,14 +224,17 @@ func (c *check) checkKeys() {
 				setRemedy(RepairSSHKeys, "the master gives it one by itself within a minute")
 		case entry != nil && !a.PrivateKey:
 			c.keyless[n.UUID] = true
-			c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no private cluster SSH key", n.Name).setRemedy(RepairSSHKeys, sshKeysRemedy)
+			c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no private cluster SSH key", n.Name).
+				setCause("has no private cluster SSH key", "").setRemedies(RepairSSHKeys, sshKeysRemedy)
 		case entry != nil && a.PublicKey == nil:
 			c.keyless[n.UUID] = true
-			c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no readable private cluster SSH key", n.Name).setRemedy(RepairSSHKeys, sshKeysRemedy)
+			c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no readable private cluster SSH key", n.Name).
+				setCause("has no readable private cluster SSH key", "").setRemedies(RepairSSHKeys, sshKeysRemedy)
 		case entry != nil && !slices.ContainsFunc(entry.SSH, a.PublicKey.Equal):
-			f := c.reportNode(n, CodeNodeSSH, "The SSH key of master candidate '%s' is not the one in the candidate map", n.Name)
-			f.setRemedy(RepairSSHKeys, sshKeysRemedy)
-			c.noteCause(f, refused, cluster.NodeID{}, n.UUID)
+			f := c.reportNode(n, CodeNodeSSH, "The SSH key of master candidate '%s' is not the one in the candidate map", n.Name).
+				setCause("its SSH key is not the one in the candidate map", "")
+			f.setRemedies(RepairSSHKeys, sshKeysRemedy)
+			c.noteCause(f, fault.LoginRefused, cluster.NodeID{}, n.UUID)
 		}
 		c.checkAuthorizedKeys(n, a)
 	})
@@ -230,12 +247,17 @@ func (c *check) reportOutdatedSSHKeys() {
 	behind, _ := roles.SSHBehind(c.s)
 	for _, id := range behind {
 		if n := c.s.Node(id); n != nil {
-			c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), "its SSH key is not of the kind in the cluster's settings; the master replaces it as soon as it can").setRemedy(RepairSSHKeys, sshKeysRemedy)
+			c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), "its SSH key is not of the kind in the cluster's settings; the master replaces it as soon as it can").setRemedies(RepairSSHKeys, sshKeysRemedy)
 		}
 	}
 }
 
-const sshKeysRemedy = "the master orders new keys within a minute; to do it at once: gnt-cluster verify --repair"
+var sshKeysRemedy = repairRemedy.WithCondition("the master orders new keys within a minute; to do it at once")
+
+const (
+	missingKeyCause = "authorized_keys lacks keys that the map lists"
+	extraKeyCause   = "authorized_keys has keys that the map does not list for the node"
+)
 
 // checkAuthorizedKeys compares a node's authorized keys with those of the map.
 func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
@@ -248,9 +270,10 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 		want = append(want, e.SSH...)
 		for _, k := range e.SSH {
 			if !slices.ContainsFunc(a.Authorized, k.Equal) && !unread {
-				f := c.reportNode(n, CodeNodeSSH, "A SSH key of master candidate '%s' (UUID: '%s') is not in the 'authorized_keys' file of node '%s'.", e.Name, e.UUID, n.Name)
-				f.setRemedy(RepairNode, "gnt-cluster verify --repair")
-				c.noteCause(f, refused, n.UUID, e.UUID)
+				f := c.reportNode(n, CodeNodeSSH, "A SSH key of master candidate '%s' (UUID: '%s') is not in the 'authorized_keys' file of node '%s'.", e.Name, e.UUID, n.Name).
+					setCause(missingKeyCause, "the key of "+string(e.Name))
+				f.setRemedies(RepairNode, repairRemedy)
+				c.noteCause(f, fault.LoginRefused, n.UUID, e.UUID)
 			}
 		}
 	}
@@ -261,7 +284,8 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 	for _, k := range a.Authorized {
 		if !slices.ContainsFunc(want, k.Equal) && !c.isKeyListed(n, k) {
 			c.reportNode(n, CodeNodeSSH, "The SSH key %s of %s is in the 'authorized_keys' file of node '%s'.", sshkeys.Fingerprint(k), whose, n.Name).
-				setRemedy(RepairNode, "gnt-cluster verify --repair")
+				setCause(extraKeyCause, sshkeys.Fingerprint(k)).
+				setRemedies(RepairNode, repairRemedy)
 		}
 	}
 	if !unread {
@@ -269,10 +293,10 @@ func (c *check) checkAuthorizedKeys(n *state.Node, a rpc.NodeState) {
 	}
 	for _, f := range a.Foreign {
 		c.reportNode(n, CodeNodeSSH, "A line that Rolekey did not write contains the cluster key %s in the 'authorized_keys' file of node '%s'.", f, n.Name).
-			setRemedy(RepairNone, "on %s, as root: ssh-keygen -lf ~/.ssh/authorized_keys shows the fingerprints line by line; remove the line with %s outside of the ROLEKEY block", n.Name, f)
+			setCause("a cluster key is in a line of authorized_keys that Rolekey did not write", f).
+			setRemedies(RepairNone,
+				runOnNode(n.Name, "ssh-keygen -lf ~/.ssh/authorized_keys").WithCondition("to see the fingerprint of each line"),
+				giveAdvice("remove the line with that key outside of the ROLEKEY block"))
 	}
-	for _, p := range a.BlockProblems {
-		c.reportBlockProblem(n, p)
-	}
-	c.reportRefusedPeople(n, a)
+	c.reportRefusedPeople(n, a, c.reportBlockProblems(n, a))
 }

@@ -20,13 +20,16 @@ func (c *check) reportForbiddenLogins(all []*login) {
 			c.count.refusedLogins++
 		case rpc.LoginAdmitted:
 			c.reportNode(l.to, CodeNodeSSH, "node '%s' says that it can log in here as root, although ssh_reach is none", l.from.Name).
-				setRemedy(RepairNone, "gnt-cluster admin found lists the other lines and sources of keys on %s; remove the one with the key of %s", l.to.Name, l.from.Name)
+				setCause("a node can log in as root, although ssh_reach is none", "according to "+string(l.from.Name)).
+				setRemedies(RepairNone,
+					runInCluster("gnt-cluster admin found").WithCondition("to list the other lines and sources of keys"),
+					giveAdvice("remove the one with the key of %s", l.from.Name))
 		default:
 			undecided++
 		}
 	}
 	if undecided > 0 {
-		c.writeLine("  - NOTICE: " + formatCount(undecided, "login") + " between nodes could not be tried, for example because of a firewall or an unknown host key. ssh_reach=none needs neither.")
+		c.reportNotice(formatCount(undecided, "login") + " between nodes could not be tried, for example because of a firewall or an unknown host key. ssh_reach=none needs neither.")
 	}
 }
 
@@ -35,7 +38,7 @@ func (c *check) reportForbiddenLogins(all []*login) {
 func (c *check) noteHostKeyChanges() {
 	for _, n := range c.s.SortedNodes() {
 		if p := n.PendingHostKeys; p != nil && !p.Rejected {
-			c.writeLine("  - NOTICE: " + string(n.Name) + " has new host keys; gnt-cluster ssh-config prints them after: gnt-node accept-host-keys " + string(n.Name))
+			c.reportNotice(string(n.Name) + " has new host keys; gnt-cluster ssh-config prints them after: gnt-node accept-host-keys " + string(n.Name))
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -43,10 +44,12 @@ func (c *check) checkMasterLogin() {
 	const text = "no administrator can log in to the master: "
 	if slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return len(a.SSH) > 0 && a.Scope == nil }) {
 		c.reportError(CodeClusterConfig, "cluster", "", text+"the SSH keys for all nodes have expired, are suspended, or have no place to be used from").
-			setRemedy(RepairNone, "gnt-cluster admin list shows the limits; change them, or give another person access: gnt-cluster admin")
+			setRemedies(RepairNone,
+				runInCluster("gnt-cluster admin list").WithCondition("to see the limits"),
+				giveAdvice("change them, or give another person access"))
 		return
 	}
-	c.writeLine("  - NOTICE: " + text + "none has an SSH key for all nodes.")
+	c.reportNotice(text + "none has an SSH key for all nodes.")
 }
 
 // checkPeopleKeys compares the keys of people on a node with those that the map admits there.
@@ -61,15 +64,17 @@ func (c *check) checkPeopleKeys(n *state.Node, a rpc.NodeState) {
 		for _, k := range p.SSH {
 			if !slices.ContainsFunc(a.People, k.Equal) && !rpc.IsDenied(a.Denied, sshkeys.Fingerprint(k)) {
 				c.reportNode(n, CodeNodeSSH, "An SSH key of administrator '%s' is not in the 'authorized_keys' file of node '%s'.", p.Name, n.Name).
-					setRemedy(RepairNode, "gnt-cluster verify --repair")
+					setCause(missingKeyCause, "").addPeople(p.Name).
+					setRemedies(RepairNode, repairRemedy)
 			}
 		}
 	}
 	for _, k := range a.People {
 		if !slices.ContainsFunc(listed, k.Equal) && !c.isKeyListed(n, k) {
-			owner, note := describeKeyOwner(c.held.Map, k)
+			owner, note, people := describeKeyOwner(c.held.Map, k)
 			c.reportNode(n, CodeNodeSSH, "The SSH key %s of %s is in the 'authorized_keys' file of node '%s'%s.", sshkeys.Fingerprint(k), owner, n.Name, note).
-				setRemedy(RepairNode, "gnt-cluster verify --repair")
+				setCause(extraKeyCause, "a key of "+owner+note).addPeople(people...).
+				setRemedies(RepairNode, repairRemedy)
 		}
 	}
 }
@@ -83,15 +88,13 @@ func (c *check) checkKeyOptions(n *state.Node, p candmap.Person, lines []rpc.Sec
 		fingerprint, want := k.Fingerprint(), p.Options.Find(k)
 		if i := slices.IndexFunc(lines, func(l rpc.SecurityKeyLine) bool { return l.Fingerprint == fingerprint && l.KeyOptions != want }); i >= 0 {
 			c.reportNode(n, CodeNodeSSH, "The SSH key %s of administrator '%s' has the options '%s' instead of '%s' in the 'authorized_keys' file of node '%s'.",
-				fingerprint, p.Name, lines[i].KeyOptions, want, n.Name).setRemedy(RepairNode, "gnt-cluster verify --repair")
+				fingerprint, p.Name, lines[i].KeyOptions, want, n.Name).
+				setCause("a security key has wrong options in authorized_keys", fmt.Sprintf("'%s' instead of '%s'", lines[i].KeyOptions, want)).addPeople(p.Name).setRemedies(RepairNode, repairRemedy)
 		}
 	}
 }
 
 func (c *check) reportPerson(severity, name, text string) *Finding {
-	if severity == "ERROR" {
-		return c.reportError(CodeClusterConfig, "administrator", name, "%s", text)
-	}
 	return c.addFinding(severity, CodeClusterConfig, "administrator", name, text)
 }
 
@@ -111,10 +114,14 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 	}
 	f := c.reportPerson(severity, p.Name, text)
 	if p.Expired(c.clock()) {
-		f.setRemedy(RepairNone, "if the person has left: gnt-cluster admin remove %s; or to give access again: gnt-cluster admin modify %s --until never", p.Name, p.Name)
+		f.setRemedies(RepairNone,
+			runInCluster("gnt-cluster admin remove %s", quoteWord(p.Name)).WithCondition("if the person has left"),
+			runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name)).WithCondition("or to give access again"))
 		return
 	}
-	f.setRemedy(RepairNone, "if the person is to keep the access: gnt-cluster admin modify %s --until never, or another time; or give somebody else access, too: gnt-cluster admin", p.Name)
+	f.setRemedies(RepairNone,
+		runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name)).WithCondition("if the person is to keep the access"),
+		giveAdvice("set another time, or give somebody else access, too").WithCondition("or"))
 }
 
 // listLastKeyKinds returns which kinds of keys nobody has when the access of a person expires.
@@ -146,5 +153,6 @@ func (c *check) checkOrigins(p *state.Admin) {
 	if !losses.HasPlace(c.s, p) {
 		text += "; there is no other place, so the SSH keys open nothing"
 	}
-	c.reportPerson("WARNING", p.Name, text).setRemedy(RepairNone, "gnt-cluster admin modify %s --from PLACE, once for each place that remains", p.Name)
+	c.reportPerson("WARNING", p.Name, text).setRemedies(RepairNone,
+		runInCluster("gnt-cluster admin modify %s --from PLACE", quoteWord(p.Name)).WithCondition("with --from for each place that remains"))
 }

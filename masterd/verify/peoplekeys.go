@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -131,19 +132,23 @@ func (c *check) reportStrayLines(lines []strayLine) {
 	}
 }
 
-// describeLines says where the lines with one key are.
-func describeLines(lines []strayLine) string {
+// reportLines reports the lines with one key of a person.
+func (c *check) reportLines(severity, text string, lines []strayLine) *Finding {
 	var places []string
 	for _, l := range lines {
 		places = append(places, l.place+" on "+l.node)
 	}
-	return sshkeys.Fingerprint(lines[0].key) + " is in lines that Rolekey did not write: " + joinNames(places)
+	const foreign = "in lines that Rolekey did not write: "
+	f := c.reportPerson(severity, lines[0].name, text+". "+sshkeys.Fingerprint(lines[0].key)+" is "+foreign+joinNames(places)).
+		setCause(text, foreign+joinFirst(places, finding.MaxNamed))
+	f.setRemedies(RepairNone, giveAdvice("remove these lines on the nodes"), runInCluster("gnt-cluster admin found").WithCondition("to list all of them"))
+	return f
 }
 
 // reportHiddenShell reports the lines because of which the key of a person opens no shell.
 func (c *check) reportHiddenShell(lines []strayLine) {
 	if len(lines) > 0 {
-		c.reportPerson("ERROR", lines[0].name, "an SSH key opens no shell, because sshd first finds a line that forces a command. "+describeLines(lines)).
+		c.reportLines("ERROR", "an SSH key opens no shell, because sshd first finds a line that forces a command", lines).
 			setRemedy(RepairNone, "remove these lines on the nodes, or move them below the line END ROLEKEY")
 	}
 }
@@ -157,8 +162,7 @@ func (c *check) bypassesPIN(l strayLine) bool {
 // reportMissingPIN reports the lines by which sshd may accept a security key without its PIN.
 func (c *check) reportMissingPIN(lines []strayLine) {
 	if len(lines) > 0 {
-		c.reportPerson("ERROR", lines[0].name, "a security key may log in without its PIN, because lines lack verify-required. "+describeLines(lines)).
-			setRemedy(RepairNone, "remove these lines on the nodes; gnt-cluster admin found lists all of them")
+		c.reportLines("ERROR", "a security key may log in without its PIN, because lines lack verify-required", lines)
 	}
 }
 
@@ -171,13 +175,12 @@ func (c *check) reportStrayKey(lines []strayLine) {
 	if p := c.s.Admin(name); p != nil && p.IsLimited() {
 		text += ", and is not limited by --from and --until"
 	}
-	c.reportPerson("WARNING", name, text+". "+describeLines(lines)).
-		setRemedy(RepairNone, "remove these lines on the nodes; gnt-cluster admin found lists all of them")
+	c.reportLines("WARNING", text, lines)
 }
 
 // reportUnknownLines names the nodes whose keys are not all known.
 func (c *check) reportUnknownLines(k *strayKeys) {
 	if len(k.silent) > 0 {
-		c.writeLine("  - NOTICE: it is not known whether other lines for root's account contain keys of people, on: " + joinNames(k.silent))
+		c.reportNotice("it is not known whether other lines for root's account contain keys of people, on: " + joinNames(k.silent))
 	}
 }

@@ -61,18 +61,22 @@ func (c *check) reportRejections(a *attempts) {
 	}
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		for _, f := range a.own.found[n.UUID] {
-			c.reportNode(n, f.code, "%s", f.text)
+			text := "does not refuse what it must"
+			if f.code == CodeNodeRPC {
+				text = "noded does not answer the test of its refusals"
+			}
+			c.reportNode(n, f.code, "%s", f.text).groupUnder(text)
 		}
 	})
 	if n := c.count; n.refusedCalls+n.refusedLogins > 0 {
-		c.writeLine("  - NOTICE: " + formatCount(n.refusedCalls, "unauthorized call") + " and " + formatCount(n.refusedLogins, "unauthorized login") +
+		c.writeRemark(formatCount(n.refusedCalls, "unauthorized call") + " and " + formatCount(n.refusedLogins, "unauthorized login") +
 			" were rejected; the nodes' audit logs show the calls with request id " + c.id + ".")
 	}
 	if n := c.count.earlier; n > 0 {
-		c.writeLine("  - NOTICE: Of these logins " + strconv.Itoa(n) + " were rejected in an earlier run, less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
+		c.writeRemark("Of these logins " + strconv.Itoa(n) + " were rejected in an earlier run, less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
 	}
 	if n := c.count.cutOff; n > 0 {
-		c.writeLine("  - NOTICE: " + strconv.Itoa(n) + " attempts between nodes that are not candidates did not arrive, because of a firewall (which is allowed) or a network problem.")
+		c.reportNotice(strconv.Itoa(n) + " attempts between nodes that are not candidates did not arrive, because of a firewall (which is allowed) or a network problem.")
 	}
 }
 
@@ -82,7 +86,7 @@ type peerProbe struct {
 	login    bool // it also tries to log in
 	reply    rpc.ProbeReply
 	err      error
-	skipped  string
+	skipped  skipReason
 }
 
 // makeProbeAttempts makes regular nodes try a call, and some of them a login.
@@ -92,7 +96,7 @@ func (c *check) makeProbeAttempts(ctx context.Context, all []*peerProbe) []attem
 		list = append(list, attempt{
 			kind: unauthorized, from: p.from.UUID, to: p.to.UUID,
 			run:  func() verdict { return c.runProbe(ctx, p) },
-			skip: func(why string) { p.skipped = why },
+			skip: func(why skipReason) { p.skipped = why },
 		})
 	}
 	return list
@@ -134,7 +138,7 @@ func (c *check) runProbe(ctx context.Context, p *peerProbe) verdict {
 	case p.err != nil && cluster.CodeOf(p.err) == cluster.CodeNotFound:
 		return verdict{fromGone: unknownProbe}
 	case p.err != nil && (slow || cluster.CodeOf(p.err) == cluster.CodeUnavailable):
-		return verdict{fromGone: "the node no longer answers"}
+		return verdict{fromGone: sourceSilent}
 	case slow && !isAnswered(p.reply):
 		return verdict{toGone: noAnswer}
 	}
@@ -150,25 +154,27 @@ func isAnswered(r rpc.ProbeReply) bool {
 	})
 }
 
-const unknownProbe = "its release cannot make such attempts; upgrade it"
+const untestedCause = "some unauthorized attempts could not be made"
 
 // reportProbe reports the result of one attempt. refuses says whether the other node
 // refused everything that this node tried.
 func (c *check) reportProbe(p *peerProbe, old map[cluster.NodeID]bool, refuses bool) {
-	warn := func(code, text string) { c.addFinding("WARNING", code, "node", string(p.from.Name), text) }
+	warn := func(code, text string) {
+		c.addFinding("WARNING", code, "node", string(p.from.Name), text).groupUnder(untestedCause)
+	}
 	about := "could not test what node '" + string(p.to.Name) + "' refuses: "
 	switch {
 	case p.skipped == unknownProbe || cluster.CodeOf(p.err) == cluster.CodeNotFound && p.err != nil:
 		if !old[p.from.UUID] {
-			warn(CodeNodeVersion, unknownProbe)
+			warn(CodeNodeVersion, unknownProbe.String())
 		}
 		old[p.from.UUID] = true
 	case p.skipped == noAnswer:
 		c.count.cutOff++
-	case p.skipped != "":
-		warn(CodeNodeRPC, about+p.skipped)
+	case p.skipped != 0:
+		warn(CodeNodeRPC, about+p.skipped.String())
 	case p.err != nil:
-		warn(CodeNodeRPC, about+joinLines(p.err.Error()))
+		warn(CodeNodeRPC, about+describeError(p.err))
 	default:
 		c.reportProbeCalls(p, about, warn, refuses)
 		c.reportProbeLogins(p, about, warn, refuses)
@@ -224,15 +230,13 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 	case rpc.LoginAdmitted:
 		if !c.acceptsAnyKey[p.to.UUID] {
 			c.acceptsAnyKey[p.to.UUID] = true
-			c.reportPeerClaim(p, CodeNodeSSH, "could log in here as root with a key that nobody authorized", refuses).setRemedy(RepairNone, anyKeyRemedy, p.to.Name, p.from.Name)
+			c.reportPeerClaim(p, CodeNodeSSH, "could log in here as root with a key that nobody authorized", refuses).
+				setCause(anyKeyCause, "according to "+string(p.from.Name)).setRemedies(RepairNone, adviseOnAnyKey(p.to)...)
 		}
 	default:
-		remedy := sshRemedy
-		if classifyProblem(r.Error) == blocked {
-			remedy = blockedRemedy
-		}
 		if !c.noLogin[p.to.UUID] { // it refuses candidates, too, which is already reported
-			c.addFinding("WARNING", CodeNodeSSH, "node", string(p.from.Name), about+joinLines(r.Error)).setRemedy(RepairNone, remedy, p.to.Name)
+			c.addFinding("WARNING", CodeNodeSSH, "node", string(p.from.Name), about+joinLines(r.Error)).
+				setCause(untestedCause, "a login to "+string(p.to.Name)+": "+cutToReason(r.Error)).setRemedies(RepairNone, adviseOnLogin(p.to, r.ClassifyError())...)
 		}
 	}
 }
@@ -244,9 +248,13 @@ func (c *check) reportPeerClaim(p *peerProbe, code, what string, refuses bool) *
 	if refuses {
 		own = "the master's own attempts there were refused"
 	}
-	f := c.reportNode(p.to, code, "node '%s' says that it %s; %s", p.from.Name, what, own)
-	f.setRemedy(RepairNone, "either %s or %s is compromised or defective: compare their programs with those of the other nodes; the audit log of %s shows with request id %s what it refused; then, if it is %s: gnt-node modify -O yes %s; and gnt-node add --readd %s; or the same with %s",
-		p.to.Name, p.from.Name, p.to.Name, c.id, p.to.Name, p.to.Name, p.to.Name, p.from.Name)
+	f := c.reportNode(p.to, code, "node '%s' says that it %s; %s", p.from.Name, what, own).
+		groupUnder("another node says that it does not refuse what it must")
+	f.setRemedies(RepairNone,
+		giveAdvice("either %s or %s is compromised or defective: compare their programs with those of the other nodes", p.to.Name, p.from.Name),
+		giveAdvice("the audit log of %s shows with request id %s what it refused", p.to.Name, c.id),
+		runInCluster("gnt-node modify --offline=yes NODE").WithCondition("with the one that is at fault"),
+		runInCluster("gnt-node add --readd NODE").WithCondition("after a new installation"))
 	return f
 }
 
@@ -314,7 +322,7 @@ func checkRejection(what string, err error, want ...cluster.Code) []probeFailure
 	case slices.Contains(want, code):
 		return nil
 	case code == cluster.CodeUnavailable || code == cluster.CodeBusy || code == "":
-		return []probeFailure{{CodeNodeRPC, "while offering it " + what + ": " + joinLines(err.Error())}}
+		return []probeFailure{{CodeNodeRPC, "while offering it " + what + ": " + describeError(err)}}
 	default:
 		return []probeFailure{{CodeNodeGate, "it refused " + what + " with '" + string(code) + "' instead of '" + string(want[0]) + "'"}}
 	}

@@ -283,7 +283,7 @@ func TestBrokenSSHDIsToldOnce(t *testing.T) {
 	if ok || len(got) != 5 || slices.ContainsFunc(got, func(l string) bool { return strings.Contains(l, "could not test") }) {
 		t.Errorf("%t, %q", ok, got)
 	}
-	if f.report.Findings[0].Remedy == sshRemedy || !strings.Contains(f.report.Findings[0].Remedy, "accept-host-keys") {
+	if strings.Contains(f.report.Findings[0].Remedy, "restart ssh") || !strings.Contains(f.report.Findings[0].Remedy, "accept-host-keys") {
 		t.Errorf("what to do about another host key: %s", f.report.Findings[0].Remedy)
 	}
 }
@@ -361,7 +361,7 @@ func TestSummary(t *testing.T) {
 	f.at(4).Time, f.at(6).Time, f.at(6).PrivateKey = f.lab.Now.Add(time.Hour), f.lab.Now.Add(time.Hour), true
 	f.run()
 	got := f.lines[slices.Index(f.lines, "* Summary")+1:]
-	if len(got) != 3 || got[0] != "  3 errors on 2 nodes: node4.lab.test, node6.lab.test." ||
+	if len(got) != 3 || got[0] != "  2 errors." ||
 		!strings.HasPrefix(got[1], "  Worst: node node6.lab.test: Node 'node6.lab.test' is not a master candidate, but has root's private cluster key") ||
 		!strings.HasPrefix(got[2], "  What to do: gnt-cluster verify --repair") {
 		t.Errorf("%q", got)

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -42,7 +43,10 @@ func (c *check) reportReturned(r *state.Returned) {
 	}
 	revoke, confirm := c.s.AdviseOnReturned(r)
 	c.reportError(CodeClusterConfig, kind, c.s.NameHolder(r), "%s", c.s.DescribeReturned(r)).
-		setRemedy(RepairNone, "if that map was right: %s; if not: %s", revoke, confirm)
+		groupUnder("the recovery may have undone a revocation").
+		setRemedies(RepairNone,
+			finding.GiveAdvice(revoke).WithCondition("if that map was right"),
+			finding.GiveAdvice(confirm).WithCondition("if not"))
 }
 
 func (c *check) reportUnheard(isUnheard func(*state.Node) bool) {
@@ -74,7 +78,7 @@ func (c *check) examineClaims(ctx context.Context, claims map[cluster.NodeID]rpc
 		}
 		found, proven, err := ExamineClaim(ctx, c.ask, c.s, n, claim)
 		if err != nil {
-			c.reportNode(n, CodeNodeMap, "does not send map %s, which the recovery did not know: %v", claim.Version, err)
+			c.reportNode(n, CodeNodeMap, "does not send map %s, which the recovery did not know: %s", claim.Version, describeError(err))
 		}
 		examined[claim.Hash] = proven && !trusts
 		for _, r := range found {

@@ -2,39 +2,49 @@ package verify
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
-// keyTypeRemedy matches the only remedy that is taken from a node. Any other text stays a part
-// of its problem, so that a node cannot have verify recommend a command.
-var keyTypeRemedy = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^gnt-cluster modify --ssh-key-type=(ed25519|ecdsa|rsa)( --ssh-key-bits=[0-9]{3,4})?$`)
-})
+// reportBlockProblems reports why a node's sshd does not honour the cluster's keys. It returns the
+// findings by their reason.
+func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*Finding {
+	known := map[string]*Finding{}
+	for _, p := range a.ListBlockFaults() {
+		f := c.reportNode(n, CodeNodeSSH, "%s", p.Text).groupUnder(describeBlockFault(p))
+		if command := p.FormatKeyChange(); command != "" {
+			f.groupUnder("sshd refuses the type of the cluster's keys").setRemedies(RepairNone, finding.RunInCluster(command))
+		}
+		obstacle := fault.LoginRefused
+		if p.Code == fault.NoCommand {
+			obstacle = p.Code
+		}
+		c.noteCause(f, obstacle, n.UUID, cluster.NodeID{})
+		known[p.Text] = f
+	}
+	return known
+}
 
-// reportBlockProblem reports a reason why a node's sshd does not honour the cluster's keys.
-func (c *check) reportBlockProblem(n *state.Node, problem string) {
-	text, remedy, _ := strings.Cut(problem, rpc.RemedyMark)
-	if !keyTypeRemedy().MatchString(remedy) {
-		text, remedy = problem, ""
+func describeBlockFault(p fault.Fault) string {
+	switch {
+	case p.Code == fault.KeyFile:
+		return "noded cannot maintain root's authorized keys"
+	case p.Setting != "":
+		return "sshd's setting " + p.Setting + " prevents logins of root"
 	}
-	f := c.reportNode(n, CodeNodeSSH, "%s", text)
-	if remedy != "" {
-		f.setRemedy(RepairNone, "%s", remedy)
-	}
-	c.noteCause(f, classifySetting(text), n.UUID, cluster.NodeID{})
+	return "sshd may not accept the keys that the cluster authorizes"
 }
 
 // reportRefusedPeople reports administrators whose keys a node's sshd refuses. It is an error if
-// none of their keys is left.
-func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState) {
+// none of their keys is left. known holds the findings about the node's sshd, by their reason.
+func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState, known map[string]*Finding) {
 	for _, p := range c.held.ListPeopleOn(n.UUID) {
 		var prints, reasons []string
 		for _, k := range p.SSH {
@@ -46,12 +56,21 @@ func (c *check) reportRefusedPeople(n *state.Node, a rpc.NodeState) {
 			continue
 		}
 		why := strings.Join(slices.Compact(slices.Sorted(slices.Values(reasons))), "; ")
+		change := giveAdvice("change that setting of sshd")
+		var f *Finding
 		if len(prints) == len(p.SSH) {
-			c.reportNode(n, CodeNodeSSH, "Administrator '%s' cannot log in: %s", p.Name, why).
-				setRemedy(RepairNone, "change that setting on %s; or, if it is about the key, add one that sshd accepts: gnt-cluster admin modify %s --add-ssh-key FILE", n.Name, p.Name)
-			continue
+			f = c.reportNode(n, CodeNodeSSH, "Administrator '%s' cannot log in: %s", p.Name, why).setCause("sshd refuses all keys of these people", why)
+			f.setRemedies(RepairNone, change,
+				runInCluster("gnt-cluster admin modify %s --add-ssh-key FILE", quoteWord(p.Name)).WithCondition("or, if it is about the key, add one that sshd accepts"))
+		} else {
+			f = c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), fmt.Sprintf("Administrator '%s' cannot log in with %s: %s", p.Name, joinNames(prints), why)).
+				setCause("sshd refuses some keys of these people", why)
+			f.setRemedies(RepairNone, change,
+				runInCluster("gnt-cluster admin modify %s --remove-ssh-key %s", quoteWord(p.Name), prints[0]).WithCondition("or remove the key"))
 		}
-		c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), fmt.Sprintf("Administrator '%s' cannot log in with %s: %s", p.Name, joinNames(prints), why)).
-			setRemedy(RepairNone, "change that setting on %s; or remove the key: gnt-cluster admin modify %s --remove-ssh-key %s", n.Name, p.Name, prints[0])
+		f.addPeople(p.Name)
+		if len(reasons) > 0 && !slices.ContainsFunc(reasons, func(r string) bool { return known[r] == nil }) {
+			f.joinCause(known[reasons[0]])
+		}
 	}
 }

@@ -32,7 +32,8 @@ func (c *check) reportRemaining() {
 	if len(list) > 0 {
 		c.writeSection("Verifying revocations")
 	}
-	for _, e := range list {
+	shared := list.ListFindings()
+	for i, e := range list {
 		code, kind, name := classifyEntry(e)
 		var f *Finding
 		if e.Severity.IsDismissible() {
@@ -41,6 +42,7 @@ func (c *check) reportRemaining() {
 			f = c.reportError(code, kind, name, "%s", e)
 		}
 		f.setRemedy(RepairNone, "%s", e.Remedy)
+		f.adoptFinding(shared[i])
 	}
 	c.forEachAnswer(c.reportDenials)
 }
@@ -69,11 +71,15 @@ func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
 	for _, d := range a.Denied[:min(len(a.Denied), maxFindings+1)] {
 		name := quoteWord(d.Name)
 		f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
-			fmt.Sprintf("it has refused the SSH keys of %s since %s, because root there ran noded deny", name, d.Since.UTC().Format(time.RFC3339)))
+			fmt.Sprintf("it has refused the SSH keys of %s since %s, because root there ran noded deny", name, d.Since.UTC().Format(time.RFC3339))).
+			setCause("root has denied access with noded deny", "").addPeople(sanitizeText(d.Name))
 		if c.s.Admin(d.Name) == nil {
-			f.setRemedy(RepairNone, "%s is no administrator, so the denial can go; on %s: noded deny --undo %s", name, n.Name, name)
+			f.setRemedies(RepairNone,
+				runOnNode(n.Name, "noded deny --undo %s", name).WithCondition("the person is no administrator, so the denial can go"))
 		} else {
-			f.setRemedy(RepairNone, "if the person is to lose all access: gnt-cluster admin remove %s; or to give the access back, on %s: noded deny --undo %s", name, n.Name, name)
+			f.setRemedies(RepairNone,
+				runInCluster("gnt-cluster admin remove %s", name).WithCondition("if the person is to lose all access"),
+				runOnNode(n.Name, "noded deny --undo %s", name).WithCondition("or to give the access back"))
 		}
 	}
 }

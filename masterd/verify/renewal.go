@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 	"rolekey/pki"
 )
@@ -12,18 +13,22 @@ import (
 // checkExpiry reports a certificate that expires soon, and returns the finding, or nil if it is
 // still good for long.
 func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Finding {
-	verb := " expires "
-	if !c.clock().Before(ends) {
-		verb = " expired "
+	left, severity := ends.Sub(c.clock()), "WARNING"
+	if left >= certWarning {
+		return nil
 	}
-	text := what + verb + ends.UTC().Format(time.RFC3339)
-	switch left := ends.Sub(c.clock()); {
-	case left < certError:
-		return c.reportError(code, kind, name, "%s", text)
-	case left < certWarning:
-		return c.addFinding("WARNING", code, kind, name, text)
+	if left < certError {
+		severity = "ERROR"
 	}
-	return nil
+	verb, cause := " expires ", "certificates expire soon"
+	if left <= 0 {
+		verb, cause = " expired ", "certificates have expired"
+	}
+	f := c.addFinding(severity, code, kind, name, what+verb+formatTime(ends))
+	if name != "" {
+		f.groupUnder(cause)
+	}
+	return f
 }
 
 // checkIssued checks the certificates in the state, whether or not their nodes answer, and
@@ -37,7 +42,7 @@ func (c *check) checkIssued() {
 		c.reportMissedRenewal(n)
 		if n.Keys != nil && n.Keys.RenewSigning {
 			c.addFinding("WARNING", CodeNodeMap, "node", string(n.Name), "a renewal of signing keys has not reached it: its old key still signs maps").
-				setRemedy(RepairNone, "start it, and the master replaces its key within seconds; if it does not come back: gnt-node remove %s", n.Name)
+				setRemedies(RepairNone, giveAdvice("start it, and the master replaces its key within seconds"), adviseRemoval(n))
 		}
 	}
 	if block, _ := pem.Decode(c.s.RAPI.Cert); block != nil {
@@ -63,13 +68,21 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 	switch limit, now := ends.Add(pki.Grace), c.clock(); {
 	case now.After(limit):
 		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s, too long ago for a renewal", ends.UTC().Format(time.RFC3339)).
-			setRemedy(RepairNone, "add it again: gnt-node add --readd %s, and on the node noded leave --yes and noded join -; if it does not come back: gnt-node remove %s", n.Name, n.Name)
+			setCause("certificates expired too long ago for a renewal", formatTime(ends)).
+			setRemedies(RepairNone,
+				runInCluster("gnt-node add --readd %s", n.Name).WithCondition("to add it again"),
+				runOnNode(n.Name, "noded leave --yes").WithCondition("then"),
+				runOnNode(n.Name, "noded join -").WithCondition("then, with the admission string"),
+				adviseRemoval(n))
 	case now.After(ends):
 		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s", ends.UTC().Format(time.RFC3339)).
-			setRemedy(RepairNone, "start it before %s, and it renews them by itself within minutes; if it does not come back: gnt-node remove %s", limit.UTC().Format(time.RFC3339), n.Name)
+			groupUnder("certificates have expired").
+			setRemedies(RepairNone,
+				giveAdvice("start it before %s, and it renews them by itself within minutes", formatTime(limit)),
+				adviseRemoval(n))
 	default:
 		if f := c.checkExpiry(CodeClusterCert, "node", string(n.Name), "the first of its certificates", ends); f != nil {
-			f.setRemedy(RepairNone, "start it, and it renews them by itself; if it does not come back: gnt-node remove %s", n.Name)
+			f.setRemedies(RepairNone, giveAdvice("start it, and it renews them by itself"), adviseRemoval(n))
 		}
 	}
 }
@@ -79,7 +92,12 @@ func (c *check) reportMissedRenewal(n *state.Node) {
 		return
 	}
 	c.addFinding("WARNING", CodeClusterCert, "node", string(n.Name), "the renewal of "+n.RenewBefore.UTC().Format(time.RFC3339)+" has not reached it: its old certificates are still accepted").
-		setRemedy(RepairNone, "start it, and the master renews them within seconds; if it does not come back: gnt-node remove %s", n.Name)
+		setRemedies(RepairNone, giveAdvice("start it, and the master renews them within seconds"), adviseRemoval(n))
+}
+
+var rapiRemedies = []finding.Remedy{
+	runInCluster("gnt-cluster renew-crypto --rapi-certificate FILE"),
+	runInCluster("gnt-cluster renew-crypto --new-rapi-certificate").WithCondition("or, for one from the cluster's CA"),
 }
 
 // checkRAPICertificate checks the administrator's own certificate, which is not renewed
@@ -88,10 +106,10 @@ func (c *check) checkRAPICertificate(der []byte) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		c.reportError(CodeClusterCert, "cluster", "", "the remote API's own certificate is not readable: %v", err).
-			setRemedy(RepairNone, "gnt-cluster renew-crypto --rapi-certificate FILE, or --new-rapi-certificate")
+			setRemedies(RepairNone, rapiRemedies...)
 		return
 	}
 	if f := c.checkExpiry(CodeClusterCert, "cluster", "", "the remote API's own certificate", cert.NotAfter); f != nil {
-		f.setRemedy(RepairNone, "gnt-cluster renew-crypto --rapi-certificate FILE, or --new-rapi-certificate")
+		f.setRemedies(RepairNone, rapiRemedies...)
 	}
 }

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/health"
 )
@@ -9,17 +10,37 @@ import (
 func (c *check) checkRotations() {
 	if !c.s.Grants.Held.IsZero() && len(c.s.Grants.Authorities) == 0 {
 		c.reportGrants("ERROR", "the cluster was recovered from a state without authorities for services, so the nodes keep those that they trust, and get no new certificates").
-			setRemedy(RepairNone, "describe the grants again: gnt-cluster grants apply FILE")
+			setRemedies(RepairNone, runInCluster("gnt-cluster grants apply FILE").WithCondition("describe the grants again"))
 	}
+	var running []grants.Rotation
 	for _, r := range c.ask.Rotations() {
-		switch health.RateRotation(r, c.now) {
-		case health.Error:
-			c.reportGrants("ERROR", describeRotation(r)).setRemedy(RepairNone, "%s", r.DescribeRemedy())
-		case health.Warning:
-			c.reportGrants("WARNING", describeRotation(r)).setRemedy(RepairNone, "%s", r.DescribeRemedy())
-		default:
-			c.writeLine("  - NOTICE: " + sanitizeText(describeRotation(r)) + ". The rotation continues by itself.")
+		shared, severity := health.DescribeRotation(r, c.now), "ERROR"
+		if shared.Severity == finding.Busy {
+			shared.Advisory = true
+			running, c.notices = append(running, r), append(c.notices, shared)
+			continue
 		}
+		if shared.Severity == finding.Warning {
+			severity = "WARNING"
+		}
+		f := c.reportGrants(severity, describeRotation(r))
+		f.setRemedy(RepairNone, "%s", r.DescribeRemedy())
+		f.adoptFinding(shared)
+	}
+	c.writeRunningRotations(running)
+}
+
+// writeRunningRotations writes one line for all rotations that need nothing.
+func (c *check) writeRunningRotations(running []grants.Rotation) {
+	var names []string
+	for _, r := range running {
+		names = append(names, r.Authority)
+	}
+	switch {
+	case len(running) == 1:
+		c.writeRemark(sanitizeText(describeRotation(running[0])) + ". The rotation continues by itself.")
+	case len(running) > 1:
+		c.writeRemark("the rotations of these authorities continue by themselves: " + joinNames(names) + ".")
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 )
@@ -40,23 +41,8 @@ func replaceUnprintable(text string) string {
 
 func joinLines(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-var shellWords = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+:,@%-]+$`) })
-
-// quoteWord quotes a path from a node for a command that the user may copy.
-func quoteWord(path string) string {
-	if path = replaceUnprintable(path); shellWords().MatchString(path) && path[0] != '-' {
-		return path
-	}
-	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
-}
-
-func quoteWords(paths []string) string {
-	var words []string
-	for _, p := range paths[:min(len(paths), maxFiles)] {
-		words = append(words, quoteWord(p))
-	}
-	return strings.Join(words, " ")
-}
+// quoteWord quotes a name or a path for a command that the user may copy.
+func quoteWord(word string) string { return finding.QuoteWord(replaceUnprintable(word)) }
 
 var derivedName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^ssconf_[a-z_]{1,64}$`) })
 
@@ -74,9 +60,16 @@ func selectDerivedFiles(f rpc.NodeFacts) map[string]cluster.Digest {
 
 // reportOmitted reports how many findings were omitted for each object.
 func (c *check) reportOmitted() {
+	const text = "some findings are not shown, because there are too many about one node or person"
+	omitted := false
 	for _, about := range slices.Sorted(maps.Keys(c.counts)) {
 		if n := c.counts[about] - maxFindings; n > 0 {
-			c.writeLine("  - NOTICE: " + strconv.Itoa(n) + " more of '" + about + "' are not shown.")
+			if omitted = true; c.admitLine(text) {
+				c.writeRemark(strconv.Itoa(n) + " more of '" + about + "' are not shown.")
+			}
 		}
+	}
+	if omitted {
+		c.notices = append(c.notices, makeNotice(text))
 	}
 }

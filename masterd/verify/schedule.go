@@ -29,13 +29,32 @@ type attempt struct {
 	kind     kind
 	from, to cluster.NodeID
 	run      func() verdict
-	skip     func(why string) // called if the attempt is skipped
+	skip     func(why skipReason) // called if the attempt is skipped
+}
+
+// skipReason says why an attempt is not made.
+type skipReason int
+
+const (
+	noAnswer skipReason = iota + 1
+	sourceGone
+	sourceSilent
+	unknownProbe
+)
+
+func (r skipReason) String() string {
+	return map[skipReason]string{
+		noAnswer:     "it did not answer in time, so there was no other attempt",
+		sourceGone:   "the node cannot make attempts",
+		sourceSilent: "the node no longer answers",
+		unknownProbe: "its release cannot make such attempts; upgrade it",
+	}[r]
 }
 
 // verdict tells what the result of an attempt means for later ones of its kind.
 type verdict struct {
-	fromGone string // why to skip all other attempts of from, or ""
-	toGone   string // why to skip all other attempts with to, or ""
+	fromGone skipReason // why to skip all other attempts of from, or zero
+	toGone   skipReason // why to skip all other attempts with to, or zero
 }
 
 // runAttempts makes all attempts, as many at the same time as the limits allow, and returns
@@ -76,12 +95,12 @@ type scheduler struct {
 
 // endpoint is a node as the source or the target of attempts.
 type endpoint struct {
-	room  int           // how many more may run
-	queue []int         // attempts that wait for room
-	gone  [kinds]string // why attempts are skipped
+	room  int               // how many more may run
+	queue []int             // attempts that wait for room
+	gone  [kinds]skipReason // why attempts are skipped
 }
 
-func (p *endpoint) releaseSlot(k kind, gone string) {
+func (p *endpoint) releaseSlot(k kind, gone skipReason) {
 	p.room++
 	p.gone[k] = cmp.Or(p.gone[k], gone)
 }
@@ -114,7 +133,7 @@ func (s *scheduler) resumeQueue(p *endpoint) {
 func (s *scheduler) tryAttempt(i int) {
 	a := s.list[i]
 	from, to := s.findEndpoints(i)
-	if gone := cmp.Or(from.gone[a.kind], to.gone[a.kind]); gone != "" {
+	if gone := cmp.Or(from.gone[a.kind], to.gone[a.kind]); gone != 0 {
 		a.skip(gone)
 		return
 	}

@@ -28,7 +28,7 @@ func TestScheduleKeepsItsBounds(t *testing.T) {
 				if s == n {
 					continue
 				}
-				a := attempt{from: id(s), to: id(n), skip: func(string) { r.Errorf("skipped") }}
+				a := attempt{from: id(s), to: id(n), skip: func(skipReason) { r.Errorf("skipped") }}
 				a.run = func() verdict {
 					mu.Lock()
 					from[a.from]++
@@ -96,7 +96,7 @@ func TestScheduleGivesUp(t *testing.T) {
 						time.Sleep(askTimeout)
 						return verdict{toGone: noAnswer}
 					},
-					skip: func(why string) {
+					skip: func(why skipReason) {
 						if why != noAnswer || j != 1 {
 							t.Errorf("%d to %d is skipped: %s", i, j, why)
 						}
@@ -137,7 +137,7 @@ func TestScheduleKeepsKindsApart(t *testing.T) {
 						}
 						return verdict{}
 					},
-					skip: func(string) {
+					skip: func(skipReason) {
 						if k == authorized {
 							t.Error("skipped because of others")
 						}

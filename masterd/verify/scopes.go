@@ -32,13 +32,13 @@ func listScopes(m *candmap.Map) []scopeSet {
 }
 
 // describeKeyOwner says whose key a node has in the cluster's lines although it must not.
-func describeKeyOwner(m *candmap.Map, k cluster.SSHKey) (owner, note string) {
+func describeKeyOwner(m *candmap.Map, k cluster.SSHKey) (owner, note string, people []string) {
 	for _, p := range m.ScopedPeople {
 		if slices.ContainsFunc(p.SSH, k.Equal) {
-			return "administrator '" + p.Name + "'", ", which is outside the person's scope"
+			return "administrator '" + p.Name + "'", ", which is outside the person's scope", []string{p.Name}
 		}
 	}
-	return "a former administrator", ""
+	return "a former administrator", "", nil
 }
 
 // reportLinesOutsideScope reports the lines that give one key access to nodes that its owner's
@@ -46,8 +46,7 @@ func describeKeyOwner(m *candmap.Map, k cluster.SSHKey) (owner, note string) {
 func (c *check) reportLinesOutsideScope(lines []strayLine) {
 	lines = slices.DeleteFunc(lines, func(l strayLine) bool { return l.line.Refuses || c.isLineListed(l) })
 	if len(lines) > 0 {
-		c.reportPerson("ERROR", lines[0].name, "an SSH key opens nodes outside the person's scope. "+describeLines(lines)).
-			setRemedy(RepairNone, "remove these lines on the nodes; gnt-cluster admin found lists all of them")
+		c.reportLines("ERROR", "an SSH key opens nodes outside the person's scope", lines)
 	}
 }
 

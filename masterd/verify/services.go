@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
@@ -27,10 +28,10 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 	}
 	if r.Trust != want.Trust { // after what may prevent it
 		c.reportNode(n, CodeNodeGrant, "its services do not have the newest certificates of the authorities, and the newest lists of revoked certificates").
-			setRemedy(RepairNode, "gnt-cluster verify --repair; if that does not help, the log of rolekey-noded on %s says why", n.Name)
+			setRemedies(RepairNode, repairRemedy, adviseJournal(n.Name, "rolekey-noded").WithCondition("if that does not help"))
 	}
 	if r.List != want.List && r.Trust == want.Trust && len(c.findings) == told {
-		c.reportNode(n, CodeNodeGrant, "its services follow an older list of grants").setRemedy(RepairNode, "gnt-cluster verify --repair")
+		c.reportNode(n, CodeNodeGrant, "its services follow an older list of grants").setRemedies(RepairNode, repairRemedy)
 	}
 	for _, u := range r.Units {
 		if !restarts.HasDied(&r, u.Unit) {
@@ -39,7 +40,9 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 	}
 	for _, unit := range restarts.ListDead(list, &r) {
 		c.reportNode(n, CodeNodeGrant, "%s", restarts.DescribeDeath(unit)).
-			setRemedy(RepairNone, "on %s: systemctl start %s; if a reload ends the program, write restart instead of reload in the grant", n.Name, quoteWord(unit))
+			setRemedies(RepairNone,
+				runOnNode(n.Name, "systemctl start %s", quoteWord(unit)),
+				giveAdvice("write restart instead of reload in the grant").WithCondition("if a reload ends the program"))
 	}
 }
 
@@ -47,7 +50,8 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 func (c *check) reportStrayGrants(n *state.Node, list *grants.List, r rpc.GrantsReport) {
 	for _, g := range r.Grants {
 		if list.Item(g.Name) == nil {
-			c.reportNode(n, CodeNodeGrant, "still has files of grant %s, which it does not get", g.Name).setRemedy(RepairNode, "gnt-cluster verify --repair")
+			c.reportNode(n, CodeNodeGrant, "still has files of grant %s, which it does not get", g.Name).
+				setCause("still has files of grants that it does not get", g.Name).setRemedies(RepairNode, repairRemedy)
 		}
 	}
 }
@@ -58,7 +62,8 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 		return // checkGrantValues reports it
 	}
 	if err := c.s.CheckIssuable(c.s.GrantsOf(n.UUID), i); err != nil {
-		c.reportNode(n, CodeNodeGrant, "grant %s: it can get no certificate: %v", i.Name, err).setRemedy(RepairNone, "gnt-cluster grants edit; or rename the node")
+		c.reportNode(n, CodeNodeGrant, "grant %s: it can get no certificate: %v", i.Name, err).
+			setCause("grant "+i.Name+": it can get no certificate", err.Error()).setRemedies(RepairNone, editGrantsRemedy, giveAdvice("rename the node").WithCondition("or"))
 		return
 	}
 	at := slices.IndexFunc(r.Grants, func(g rpc.GrantReport) bool { return g.Name == i.Name })
@@ -80,15 +85,18 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 		c.checkGrantExpiry(n, &g, true)
 		return
 	}
+	cause := "grant " + i.Name + ": " + text
 	if g.Problem != "" {
 		text += ": " + g.Problem
 	}
-	f := c.reportNode(n, CodeNodeGrant, "grant %s: %s", i.Name, text)
+	f := c.reportNode(n, CodeNodeGrant, "grant %s: %s", i.Name, text).setCause(cause, g.Problem)
 	switch g.Cause {
 	case rpc.GrantCauseGroup:
-		f.setRemedy(RepairNone, "on %s: groupadd --system %s; or name another group: gnt-cluster grants edit", n.Name, i.Group)
+		f.setRemedies(RepairNone,
+			runOnNode(n.Name, "groupadd --system %s", quoteWord(i.Group)),
+			editGrantsRemedy.WithCondition("or name another group"))
 	default:
-		f.setRemedy(RepairNode, "gnt-cluster verify --repair; if that does not help, the log of rolekey-noded on %s says why", n.Name)
+		f.setRemedies(RepairNode, repairRemedy, adviseJournal(n.Name, "rolekey-noded").WithCondition("if that does not help"))
 	}
 }
 
@@ -101,16 +109,20 @@ func (c *check) checkGrantExpiry(n *state.Node, g *rpc.GrantReport, renews bool)
 	if g.Ends.IsZero() {
 		return
 	}
-	remedy := "noded tries again by itself; its log on %s says what prevents it"
+	const overdue = "the renewal of certificates for services is late"
+	remedies := []finding.Remedy{giveAdvice("noded tries again by itself"), adviseJournal(n.Name, "rolekey-noded")}
 	window, late := g.Ends.Sub(g.Renews), c.now.Sub(g.Renews)
 	switch {
 	case !c.now.Before(g.Ends):
-		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate expired %s", g.Name, formatTime(g.Ends)).setRemedy(RepairNode, remedy, n.Name)
+		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate expired %s", g.Name, formatTime(g.Ends)).
+			groupUnder("certificates for services have expired").setRemedies(RepairNode, remedies...)
 	case !renews || g.Renews.IsZero() || late < min(renewalGrace, window/4):
 	case late < window/2:
-		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "grant "+g.Name+": its certificate should have been renewed "+formatTime(g.Renews)+", and expires "+formatTime(g.Ends)).setRemedy(RepairNode, remedy, n.Name)
+		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), "grant "+g.Name+": its certificate should have been renewed "+formatTime(g.Renews)+", and expires "+formatTime(g.Ends)).
+			groupUnder(overdue).setRemedies(RepairNode, remedies...)
 	default:
-		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate should have been renewed %s, and expires %s", g.Name, formatTime(g.Renews), formatTime(g.Ends)).setRemedy(RepairNode, remedy, n.Name)
+		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate should have been renewed %s, and expires %s", g.Name, formatTime(g.Renews), formatTime(g.Ends)).
+			groupUnder(overdue).setRemedies(RepairNode, remedies...)
 	}
 }
 
@@ -124,7 +136,7 @@ const (
 // reportUnit reports a unit that still uses what it had before.
 func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 	if u.Manual {
-		c.writeLine("  - NOTICE: node " + string(n.Name) + " does not run systemd, so reload this service yourself after each change: " + sanitizeText(u.Unit) + ".")
+		c.reportNodeNotice(n, "does not run systemd, so reload this service yourself after each change", u.Unit)
 		return
 	}
 	action, patience := "reload", reloadGrace
@@ -132,14 +144,26 @@ func (c *check) reportUnit(n *state.Node, u rpc.UnitReport) {
 		action, patience = "restart", restartGrace
 	}
 	text := fmt.Sprintf("unit %s is not %sed since %s, so it uses former files: %s", u.Unit, action, formatTime(u.Since), cmp.Or(u.Problem, "it is due"))
+	cause, detail := "services use former files until their "+action, u.Unit+": "+cmp.Or(u.Problem, "it is due")
 	switch {
 	case u.Blocked:
-		c.reportNode(n, CodeNodeGrant, "%s", text).
-			setRemedy(RepairNone, "start the unit on the other node, or set that node offline; or: gnt-cluster grants allow-restart %s", quoteWord(u.Unit))
+		c.reportNode(n, CodeNodeGrant, "%s", text).setCause(cause, detail).
+			setRemedies(RepairNone, giveAdvice("start the unit on the other node, or set that node offline"), c.adviseRestart(n, u.Unit))
 	case restarts.IsPending(u) && c.now.Sub(u.Since).Abs() < patience:
-		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), text).setRemedy(RepairNone, "the %s is under way; gnt-cluster grants status shows it", action)
+		c.addFinding("WARNING", CodeNodeGrant, "node", string(n.Name), text).setCause(cause, detail).
+			setRemedies(RepairNone, runInCluster("gnt-cluster grants status").WithCondition("the "+action+" is under way; to follow it"))
 	default:
-		c.reportNode(n, CodeNodeGrant, "%s", text).
-			setRemedy(RepairNode, "on %s: systemctl status %s; noded repeats the %s until it works", n.Name, quoteWord(u.Unit), action)
+		c.reportNode(n, CodeNodeGrant, "%s", text).setCause(cause, detail).
+			setRemedies(RepairNode,
+				runOnNode(n.Name, "systemctl status %s", quoteWord(u.Unit)),
+				giveAdvice("noded repeats the %s until it works", action))
 	}
+}
+
+// adviseRestart names a unit that a node reports only if one of its grants has that unit.
+func (c *check) adviseRestart(n *state.Node, unit string) finding.Remedy {
+	if !slices.ContainsFunc(c.s.GrantsOf(n.UUID).Items, func(i *grants.Item) bool { return i.Unit() == unit }) {
+		return runInCluster("gnt-cluster grants status")
+	}
+	return runInCluster("gnt-cluster grants allow-restart %s", quoteWord(unit)).WithCondition("or, to restart it all the same")
 }

@@ -25,7 +25,8 @@ func (c *check) diagnoseStaleMap(ctx context.Context, n *state.Node) {
 		c.reportForkEvidence(n, "signed maps")
 	case cluster.CodeTrustExpired, cluster.CodeMapUnconfirmed, cluster.CodeBadSignature, cluster.CodeMapOlder:
 		c.reportNode(n, CodeNodeMap, "its candidate map is stale, because it refuses map %s: %s", c.held.At(), extractMessage(err)).
-			setRemedy(RepairNone, "on %s, as root: noded trust %s", n.Name, c.held.Hash)
+			setCause("its candidate map is stale, because it refuses the newest one", extractMessage(err)).
+			setRemedies(RepairNone, runOnNode(n.Name, "noded trust %s", c.held.Hash))
 	default:
 		c.reportStaleMap(n)
 	}
@@ -44,17 +45,24 @@ func extractMessage(err error) string {
 // policy strict it refuses the question, under best_effort it says so in its answer.
 func (c *check) reportStaleMap(n *state.Node) {
 	c.reportNode(n, CodeNodeMap, "its candidate map is stale, because no beacon arrived in time").
-		setRemedy(RepairPush, "gnt-cluster redist-conf; if the map stays stale, check firewalls and the clock of %s", n.Name)
+		setRemedies(RepairPush, pushRemedy, giveAdvice("check firewalls and the node's clock").WithCondition("if the map stays stale"))
 }
 
 // reportOtherMap reports a node with another map of the newest version.
 func (c *check) reportOtherMap(n *state.Node, format string, args ...any) {
 	c.reportNode(n, CodeNodeMap, format, args...).
-		setRemedy(RepairNone, "keep its folder map/ as evidence, then add the node again: gnt-node add --readd %s; if it is a voter, first run on the other voters: gnt-cluster evict %s", n.Name, n.Name)
+		groupUnder("enforces another candidate map of the same version").
+		setRemedies(RepairNone,
+			giveAdvice("keep its folder map/ as evidence"),
+			runOnNode("", "gnt-cluster evict %s", n.Name).WithCondition("if it is a voter, on each of the other voters"),
+			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("then, to add the node again"))
 }
 
 // reportForkEvidence reports a node that has seen two signed maps of one version.
 func (c *check) reportForkEvidence(n *state.Node, of string) {
 	c.reportNode(n, CodeNodeMap, "has evidence of %s that contradict another map of the same version: signing keys were misused, or a voter's disk was copied", of).
-		setRemedy(RepairNone, "read the files in map/evidence on %s, which name the signers; run gnt-cluster renew-crypto --new-signing-keys, then remove these files and restart noded there", n.Name)
+		setRemedies(RepairNone,
+			giveAdvice("read the files in map/evidence on the node, which name the signers"),
+			runInCluster("gnt-cluster renew-crypto --new-signing-keys").WithCondition("then"),
+			giveAdvice("remove these files, and restart noded there").WithCondition("then"))
 }

@@ -5,27 +5,37 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 )
 
-// writeSummary ends the report with the most important results.
+// writeSummary ends the report with the number of causes, and the worst error.
 func (c *check) writeSummary() {
-	c.writeSection("Summary")
+	var all finding.List
 	var errs []*Finding
 	for _, f := range c.findings {
-		if f.Error() {
+		if all = append(all, f.AsFinding()); f.Error() {
 			errs = append(errs, f)
 		}
 	}
-	warnings := len(c.findings) - len(errs)
-	if len(errs) == 0 {
-		c.writeLine(fmt.Sprintf("  No errors%s. %s answered; %s succeeded; %s rejected.",
-			formatWarnings(warnings), formatCount(len(c.answers), "node"), formatCount(c.count.logins, "login"), describeAttempts(c.count.refusedCalls+c.count.refusedLogins)))
-		return
+	causes := map[finding.Severity]int{}
+	for _, f := range all.GroupByCause() {
+		causes[f.Severity]++
 	}
-	c.writeLine(fmt.Sprintf("  %s%s%s.", formatCount(len(errs), "error"), locateErrors(errs), formatWarnings(warnings)))
-	f := slices.MinFunc(errs, func(a, b *Finding) int { return slices.Index(worst, a.Code) - slices.Index(worst, b.Code) })
-	c.writeLine("  Worst: " + strings.TrimSpace(f.Kind+" "+f.Name) + ": " + f.Text)
-	c.writeLine("  What to do: " + f.Remedy)
+	result := formatCount(causes[finding.Error], "error") + formatWarnings(causes[finding.Warning]) + "."
+	if len(errs) == 0 {
+		result = fmt.Sprintf("No errors%s. %s answered; %s succeeded; %s rejected.", formatWarnings(causes[finding.Warning]),
+			formatCount(len(c.answers), "node"), formatCount(c.count.logins, "login"), describeAttempts(c.count.refusedCalls+c.count.refusedLogins))
+	}
+	c.notices = append(c.notices, legacy.MakeVerifySummary(result))
+	c.writeLine(legacy.VerifySummaryTitle)
+	c.writeLine("  " + result)
+	if len(errs) > 0 {
+		f := slices.MinFunc(errs, func(a, b *Finding) int { return slices.Index(worst, a.Code) - slices.Index(worst, b.Code) })
+		c.writeLine(legacy.VerifyWorstPrefix + f.makeRow().Describe())
+		c.writeLine(legacy.VerifyAdvicePrefix + f.Remedy)
+	}
 }
 
 func describeAttempts(n int) string {
@@ -35,35 +45,15 @@ func describeAttempts(n int) string {
 	return formatCount(n, "unauthorized attempt") + " were"
 }
 
-// locateErrors returns the names of the nodes with errors.
-func locateErrors(errs []*Finding) string {
-	var nodes []string
-	whole := false
-	for _, f := range errs {
-		if f.Kind != "node" {
-			whole = true
-		} else if !slices.Contains(nodes, f.Name) {
-			nodes = append(nodes, f.Name)
-		}
-	}
-	slices.Sort(nodes)
-	names := formatCount(len(nodes), "node") + ": " + joinNames(nodes)
-	switch {
-	case len(nodes) == 0:
-		return " of the cluster"
-	case whole:
-		return " of the cluster and on " + names
-	}
-	return " on " + names
-}
-
 // mostNames limits the number of names in a line.
 const mostNames = 20
 
 // joinNames joins names, and counts those beyond the limit.
-func joinNames(names []string) string {
-	if more := len(names) - mostNames; more > 0 {
-		return strings.Join(names[:mostNames], ", ") + " and " + strconv.Itoa(more) + " more"
+func joinNames(names []string) string { return joinFirst(names, mostNames) }
+
+func joinFirst(names []string, limit int) string {
+	if more := len(names) - limit; more > 0 {
+		return strings.Join(names[:limit], ", ") + " and " + strconv.Itoa(more) + " more"
 	}
 	return strings.Join(names, ", ")
 }

@@ -10,11 +10,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/task"
 	"rolekey/masterd/hooks"
@@ -91,20 +91,24 @@ type check struct {
 
 // reported holds the findings so far.
 type reported struct {
-	findings []*Finding
-	pending  *Finding       // the last one, until its remedy is written
-	counts   map[string]int // findings, by severity and object
-	causes   []cause
+	findings  []*Finding
+	pending   *Finding       // the last one, until its lines are written
+	counts    map[string]int // findings, by severity and object
+	causes    []cause
+	notices   finding.List
+	repeats   map[string]int // lines, by cause
+	unwritten finding.List   // findings beyond maxRepeats
 }
 
 // faults are nodes that were reported, or about which no more is to be reported.
 type faults struct {
-	noLogin         map[cluster.NodeID]bool // no candidate could log in
-	silentSSHD      nodeSet                 // its sshd did not even answer a candidate
-	rejectedByPeers map[cluster.NodeID]bool // others refuse calls of its masterd
-	keyless         map[cluster.NodeID]bool // it has no SSH key to log in with
-	acceptsAnyKey   map[cluster.NodeID]bool // its sshd takes any key
-	outdated        map[cluster.NodeID]bool // its release is too old for the cluster's state
+	silent          map[cluster.NodeID]*Finding // its noded does not answer
+	noLogin         map[cluster.NodeID]bool     // no candidate could log in
+	silentSSHD      nodeSet                     // its sshd did not even answer a candidate
+	rejectedByPeers map[cluster.NodeID]bool     // others refuse calls of its masterd
+	keyless         map[cluster.NodeID]bool     // it has no SSH key to log in with
+	acceptsAnyKey   map[cluster.NodeID]bool     // its sshd takes any key
+	outdated        map[cluster.NodeID]bool     // its release is too old for the cluster's state
 }
 
 // span holds the times of a question and its answer.
@@ -129,6 +133,7 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 	for _, m := range []*map[cluster.NodeID]bool{&c.noLogin, &c.rejectedByPeers, &c.keyless, &c.acceptsAnyKey, &c.outdated} {
 		*m = map[cluster.NodeID]bool{}
 	}
+	c.silent = map[cluster.NodeID]*Finding{}
 	c.refreshState()
 	if err := json.Unmarshal(op, &c.opts); err != nil {
 		return Report{}, &roles.PrereqError{Class: roles.WrongInput, Msg: "The opcode is not readable"}
@@ -156,9 +161,10 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 		func() { c.checkHooks(ctx) },
 	)
 	c.reportMissing(missing)
+	c.writeRepeats()
 	c.reportOmitted()
 	c.writeSummary()
-	return Report{Findings: c.findings, Remaining: c.remaining, codes: c.opts.ErrorCodes}, ctx.Err()
+	return Report{Findings: c.findings, Remaining: c.remaining, Notices: c.notices, codes: c.opts.ErrorCodes}, ctx.Err()
 }
 
 // checkConsistency compares the nodes with the replicated state.
@@ -167,17 +173,9 @@ func (c *check) checkConsistency(ctx context.Context) {
 	c.runEach(c.checkMaps, c.checkCertificates, c.checkKeys, func() { c.checkLocks(ctx) }, func() { c.checkFacts(ctx) }, c.checkHostKeys)
 }
 
-func (c *check) writeSection(format string, args ...any) {
-	c.writeLine("* " + fmt.Sprintf(format, args...))
-}
-
 // reportError records an error, or a warning if its code is to be ignored.
 func (c *check) reportError(code, kind, name, format string, args ...any) *Finding {
-	severity := "ERROR"
-	if slices.Contains(c.opts.IgnoreErrors, code) {
-		severity = "WARNING"
-	}
-	return c.addFinding(severity, code, kind, name, fmt.Sprintf(format, args...))
+	return c.addFinding("ERROR", code, kind, name, fmt.Sprintf(format, args...))
 }
 
 func (c *check) reportNode(n *state.Node, code, format string, args ...any) *Finding {
@@ -190,22 +188,25 @@ func (c *check) checkConfig(ctx context.Context) {
 	c.awaitPublished(ctx)
 	if c.s.Role(c.s.Master) != cluster.RoleMaster || c.s.Node(c.s.Master) == nil || !c.s.Node(c.s.Master).Flags.MasterCandidate {
 		c.reportError(CodeClusterConfig, "cluster", "", "Master node is not a master candidate").
-			setRemedy(RepairNone, "gnt-cluster master-failover --to NODE, a master candidate")
+			setRemedies(RepairNone, runInCluster("gnt-cluster master-failover --to CANDIDATE"))
 	}
 	if p := roles.Pool(c.s); p.Now < p.Should {
 		c.reportError(CodeClusterConfig, "cluster", "", "Not enough master candidates: actual %d, target %d", p.Now, p.Should).
-			setRemedy(RepairPool, "gnt-cluster verify --repair; or: gnt-node modify -C yes NODE")
+			setRemedies(RepairPool,
+				repairRemedy,
+				runInCluster("gnt-node modify --master-candidate=yes NODE").WithCondition("or, to choose the node"))
 	} else if m, ok := roles.StayOutNotice(c.s); ok {
-		c.writeLine("  - NOTICE: " + m.Text)
+		c.reportNotice(m.Text)
 	}
 	if head := c.s.Head(); head.Hash != c.held.Hash {
 		c.reportError(CodeClusterConfig, "cluster", "", "The newest committed candidate map is %s, the newest published one is %s", head.Version, c.held.At()).
-			setRemedy(RepairPush, "gnt-cluster redist-conf")
+			setRemedies(RepairPush, pushRemedy)
 	}
 	for _, n := range c.s.SortedNodes() {
 		if !n.Flags.Valid() {
 			c.reportError(CodeClusterConfig, "node", string(n.Name), "Node %s state is invalid: master_candidate=%t, drain=%t, offline=%t", n.Name, n.Flags.MasterCandidate, n.Flags.Drained, n.Flags.Offline).
-				setRemedy(RepairNone, "if the node is to be in service: gnt-node modify -D no -O no %s", n.Name)
+				setRemedies(RepairNone,
+					runInCluster("gnt-node modify --drained=no --offline=no %s", n.Name).WithCondition("if the node is to be in service"))
 		}
 	}
 }
@@ -236,17 +237,17 @@ func (c *check) writeNotes() {
 		}
 	}
 	if offline > 0 {
-		c.writeLine(fmt.Sprintf("  - NOTICE: %d offline node(s) found.", offline))
+		c.reportNotice(fmt.Sprintf("%d offline node(s) found.", offline))
 	}
 	if drained > 0 {
-		c.writeLine(fmt.Sprintf("  - NOTICE: %d drained node(s) found.", drained))
+		c.reportNotice(fmt.Sprintf("%d drained node(s) found.", drained))
 	}
 	c.reportJoinTokens()
 	c.reportHolds()
 	if c.s.Params.SSHReach == cluster.ReachCandidates && c.s.Params.SSHSetup {
-		c.writeLine("  - NOTICE: the SSH key of every master candidate opens every node (ssh_reach=candidates).")
+		c.reportNotice("the SSH key of every master candidate opens every node (ssh_reach=candidates).")
 	}
 	if c.s.Params.Policy == cluster.PolicyBestEffort {
-		c.writeLine("  - NOTICE: nodes that get no updates keep working (policy best_effort): there is no time limit for revoking a node that cannot be reached.")
+		c.reportNotice("nodes that get no updates keep working (policy best_effort): there is no time limit for revoking a node that cannot be reached.")
 	}
 }

@@ -32,10 +32,16 @@ func (c *check) checkVoters(ctx context.Context) {
 		case c.rejectedByPeers[id]: // already reported
 		case v.Trouble != nil && v.Trouble(id) != "":
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It cannot vote: %s", v.Trouble(id)).
+				setCause("cannot vote", v.Trouble(id)).
 				setRemedy(RepairNone, diskRemedy, c.nameNode(id))
 		case !v.Reachable(id):
-			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its master daemon has not answered recently").
-				setRemedy(RepairNone, "on %s: systemctl restart rolekey-masterd", c.nameNode(id))
+			f := c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its master daemon has not answered recently")
+			f.setRemedies(RepairNone, runOnNode(c.nameNode(id), "systemctl restart rolekey-masterd"))
+			if cause := c.silent[id]; cause != nil {
+				own := f.typed.Remedies
+				f.joinCause(cause)
+				f.setCause(cause.typed.Text, "masterd does not answer either").typed.Remedies = own
+			}
 		case slices.Contains(v.RaftNonvoters, id) && !v.CaughtUp(id):
 			c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its copy of the raft log is not up to date")
 		}
@@ -52,9 +58,9 @@ func (c *check) checkVoters(ctx context.Context) {
 		if c.s.Recovery.Threshold == 0 {
 			then = "no other node can become master, because there is no recovery key"
 		}
-		c.writeLine("  - NOTICE: only one node votes: if it is lost, " + then + ".")
+		c.reportNotice("only one node votes: if it is lost, " + then + ".")
 	case v.Spare() < 1:
-		c.writeLine("  - NOTICE: no other voter may fail: without a majority of the voters, nothing can be changed.")
+		c.reportNotice("no other voter may fail: without a majority of the voters, nothing can be changed.")
 	}
 }
 

@@ -103,8 +103,10 @@ var ofMaps = []fault{
 			return errors.Join(w.Kill(w.ctx, "node5", "noded"), os.WriteFile(w.layout("node5").CurrentMap(), []byte("{"), 0o600), w.Start(w.ctx, "node5"))
 		},
 		remedy: func(w *world, f finding) error {
-			_, command, _ := strings.Cut(f.Remedy, "as root: ")
-			_, err := w.Must(w.ctx, 0, full("node5"), append(strings.Fields(command), "--yes")...)
+			if len(f.commands) == 0 {
+				return fmt.Errorf("remedy %q", f.Remedy)
+			}
+			_, err := w.Must(w.ctx, 0, f.commands[0].Node, append(strings.Fields(f.commands[0].Command), "--yes")...)
 			return err
 		},
 	},

@@ -75,6 +75,13 @@ func (f fault) is(x finding) bool {
 func (f fault) first(r *report) (finding, bool) {
 	for _, x := range r.all() {
 		if f.says[0].is(x) {
+			for _, cause := range r.Findings {
+				for _, remedy := range cause.Remedies {
+					if remedy.Command != "" && strings.Contains(x.Remedy, remedy.Command) {
+						x.commands = append(x.commands, remedy)
+					}
+				}
+			}
 			return x, true
 		}
 	}
@@ -152,15 +159,12 @@ func (w *world) restarted(node, daemon string) error {
 // asSaid runs the first command in the remedy that begins with the given text, on the
 // master. It adds the option that skips questions.
 func (w *world) asSaid(f finding, begins string) error {
-	_, rest, ok := strings.Cut(f.Remedy, begins)
-	if !ok {
-		return fmt.Errorf("remedy %q does not say %q", f.Remedy, begins)
+	for _, remedy := range f.commands {
+		if strings.HasPrefix(remedy.Command, begins) {
+			return w.command(0, strings.Fields(remedy.Command)...)
+		}
 	}
-	end := strings.IndexAny(rest, ";,&")
-	if end < 0 {
-		end = len(rest)
-	}
-	return w.command(0, strings.Fields(begins+rest[:end])...)
+	return fmt.Errorf("remedy %q has no command %q", f.Remedy, begins)
 }
 
 // command runs a command on the master, which must end with the code. If faults are combined,

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	typed "rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/testing/lab"
 	"rolekey/tests/kit"
@@ -159,6 +160,8 @@ func (w *world) until(what string, question func(context.Context) error) time.Du
 // finding is what verify --json says of an error or a warning.
 type finding struct {
 	Level, Code, Object, Name, Text, Remedy string
+
+	commands []typed.Remedy // the parts of Remedy that a terminal shows on lines of their own
 }
 
 type report struct {
@@ -166,6 +169,7 @@ type report struct {
 	Errors, Warnings, Repaired []finding
 	Lines                      []string
 	Remaining                  remaining.List
+	Findings                   typed.List
 }
 
 func (r *report) all() []finding { return append(append([]finding(nil), r.Errors...), r.Warnings...) }

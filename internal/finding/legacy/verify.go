@@ -17,12 +17,12 @@ const (
 	VerifyRepaired = "REPAIRED"
 	VerifyNotice   = "NOTICE"
 
-	VerifySectionMark  = "* "
-	VerifyNoticeMark   = "  - NOTICE: "
-	VerifyRemedyMark   = "    remedy: "
-	VerifySummaryTitle = "* Summary"
-	VerifyWorstMark    = "  Worst: "
-	VerifyAdviceMark   = "  What to do: "
+	VerifySectionPrefix = "* "
+	VerifyNoticePrefix  = "  - NOTICE: "
+	VerifyRemedyPrefix  = "    remedy: "
+	VerifySummaryTitle  = "* Summary"
+	VerifyWorstPrefix   = "  Worst: "
+	VerifyAdvicePrefix  = "  What to do: "
 )
 
 // The codes of verify's findings of severity OK. The others have its error codes, such as ENODESSH.
@@ -51,13 +51,16 @@ func (r VerifyRow) FormatLine(codes bool) string {
 }
 
 // AsFinding returns what the row says. Its remedy is advice, because it mixes commands and prose.
+// Even an error is advisory: a verification is complete, whatever it finds.
 func (r VerifyRow) AsFinding() finding.Finding {
-	f := finding.Finding{Code: finding.Code(r.Code), Severity: finding.Error, Text: r.Text}
+	f := finding.Finding{Code: finding.Code(r.Code), Severity: finding.Error, Advisory: true, Text: r.Text}
 	switch r.Level {
 	case VerifyWarning:
-		f.Severity, f.Advisory = finding.Warning, true
+		f.Severity = finding.Warning
+	case VerifyNotice:
+		f.Code, f.Severity = CodeVerifyNotice, finding.OK
 	case VerifyRepaired:
-		f.Code, f.Severity, f.Advisory = CodeVerifyRepaired, finding.OK, true
+		f.Code, f.Severity = CodeVerifyRepaired, finding.OK
 	}
 	switch {
 	case r.Name == "" || r.Name == "None":
@@ -91,10 +94,10 @@ func (l *VerifyLog) AddLine(line string) bool {
 		l.Rows = append(l.Rows, VerifyRow{Level: m[1], Code: m[2], Object: m[3] + m[5], Name: m[4] + m[6], Text: strings.TrimSpace(m[7])})
 		return true
 	}
-	switch remedy, isRemedy := strings.CutPrefix(line, VerifyRemedyMark); {
+	switch remedy, isRemedy := strings.CutPrefix(line, VerifyRemedyPrefix); {
 	case isRemedy && len(l.Rows) > 0:
 		l.Rows[len(l.Rows)-1].Remedy = remedy
-	case strings.HasPrefix(line, VerifySectionMark):
+	case strings.HasPrefix(line, VerifySectionPrefix):
 		l.InSummary, l.result = line == VerifySummaryTitle, ""
 	case l.InSummary:
 		l.addSummaryLine(line)
@@ -105,10 +108,10 @@ func (l *VerifyLog) AddLine(line string) bool {
 // addSummaryLine also gives the worst row its remedy, which a log may have nowhere else.
 func (l *VerifyLog) addSummaryLine(line string) {
 	l.Summary, l.result = append(l.Summary, strings.TrimSpace(line)), cmp.Or(l.result, strings.TrimSpace(line))
-	if worst, ok := strings.CutPrefix(line, VerifyWorstMark); ok {
+	if worst, ok := strings.CutPrefix(line, VerifyWorstPrefix); ok {
 		l.worst = worst
 	}
-	advice, ok := strings.CutPrefix(line, VerifyAdviceMark)
+	advice, ok := strings.CutPrefix(line, VerifyAdvicePrefix)
 	for i, r := range l.Rows {
 		if ok && r.Remedy == "" && r.Describe() == l.worst {
 			l.Rows[i].Remedy = advice

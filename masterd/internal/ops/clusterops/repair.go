@@ -4,49 +4,60 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/fault"
+	"rolekey/internal/finding/legacy"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/internal/ops/nodeops"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
-	"rolekey/rpc"
 )
 
 // repairFindings repairs what can be repaired safely, and says for everything else what the
-// administrator has to do. It returns whether no error is left. It notes no steps: the
-// next master verifies again, and every repair may be repeated.
-func repairFindings(ctx context.Context, r *engine.Run, report verify.Report) (bool, error) {
-	r.Log("* Repairing")
+// administrator has to do. It returns whether no error is left, and findings for what is left and what
+// was repaired. It notes no steps: the next master verifies again, and every repair may be repeated.
+func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report verify.Report) (bool, finding.List, error) {
+	r.Log(legacy.VerifySectionPrefix + "Repairing")
 	if err := r.FlushLog(ctx); err != nil {
-		return false, err
+		return false, nil, err
 	}
-	m := repairer{r: r, report: report, done: map[string]error{}}
-	whole, put := true, 0
+	m := repairer{r: r, op: op, report: report, done: map[string]error{}, lines: map[string]int{}}
+	var cured, left finding.List
+	whole := true
 	for _, f := range report.Findings {
 		if ctx.Err() != nil {
-			return false, context.Cause(ctx)
+			return false, nil, context.Cause(ctx)
 		}
-		cured := m.repairFinding(ctx, f)
-		whole = whole && (cured || !f.Error())
-		if cured {
-			put++
+		if m.repairFinding(ctx, f) {
+			cured = append(cured, f.AsFinding())
+		} else {
+			left, whole = append(left, f.AsFinding()), whole && !f.Error()
 		}
 		if err := r.FlushLog(ctx); err != nil {
-			return false, err
+			return false, nil, err
 		}
 	}
+	found := slices.Concat(left, m.outcomes, report.Notices)
 	if !r.DryRun {
-		r.Log("* Summary")
-		r.Log("  " + summarizeRepairs(put, len(report.Findings)))
+		put := len(cured.GroupByCause())
+		summary := summarizeRepairs(put, put+len(left.GroupByCause()))
+		r.Log(legacy.VerifySummaryTitle)
+		r.Log("  " + summary)
+		found = slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Code == legacy.CodeVerifySummary })
+		found = append(found, legacy.MakeVerifySummary(summary))
 	}
-	return whole, r.FlushLog(ctx)
+	return whole, found, r.FlushLog(ctx)
 }
 
 // summarizeRepairs returns the summary of a repair.
@@ -54,20 +65,44 @@ func summarizeRepairs(put, all int) string {
 	if put == all {
 		return fmt.Sprintf("Repaired: all of %d. Run gnt-cluster verify again when the jobs that follow have finished.", all)
 	}
-	return fmt.Sprintf("Repaired: %d of %d. What is left to do by hand is said above.", put, all)
+	return fmt.Sprintf("Repaired: %d of %d. The rest is left to do by hand.", put, all)
 }
 
 // repairer makes the repairs of one report, each once.
 type repairer struct {
-	r      *engine.Run
-	report verify.Report
-	done   map[string]error // by kind of repair, and by node if it concerns one
+	r        *engine.Run
+	report   verify.Report
+	done     map[string]error // by kind of repair, and by node if it concerns one
+	op       wire.Verify
+	lines    map[string]int // by level and cause
+	outcomes finding.List
+}
+
+// maxRepeats is the number of lines of one level that a cause gets in a report for people.
+const maxRepeats = 10
+
+// logRow writes a line about the object of a finding.
+func (m *repairer) logRow(level string, f *verify.Finding, text string) {
+	cause := level + f.AsFinding().Text
+	switch m.lines[cause]++; {
+	case m.lines[cause] <= maxRepeats || m.op.ErrorCodes || m.op.Verbose || m.op.Remedies:
+		m.r.Log(m.report.Line(level, f.Code, f.Kind, f.Name, text))
+	case m.lines[cause] == maxRepeats+1:
+		m.r.Log(m.report.Line(level, f.Code, "cluster", "", "further lines of this kind are left out"))
+	}
+}
+
+// addOutcome records what a repair has come to for the object of a finding.
+func (m *repairer) addOutcome(level string, f *verify.Finding, text string, remedies ...finding.Remedy) {
+	outcome := legacy.VerifyRow{Level: level, Code: f.Code, Object: f.Kind, Name: f.Name, Text: safetext.Shorten(text, state.MaxLogText)}.AsFinding()
+	outcome.Remedies = remedies
+	m.outcomes = append(m.outcomes, outcome)
 }
 
 // repairFinding repairs one finding and reports whether that worked.
 func (m *repairer) repairFinding(ctx context.Context, f *verify.Finding) bool {
 	if f.Repair == verify.RepairNone {
-		m.r.Log(m.report.Line("NOTICE", f.Code, f.Kind, f.Name, "not repaired: "+f.Remedy))
+		m.logRow(legacy.VerifyNotice, f, "not repaired: "+f.Remedy)
 		return false
 	}
 	what, do := m.planRepair(f)
@@ -79,6 +114,7 @@ func (m *repairer) repairFinding(ctx context.Context, f *verify.Finding) bool {
 	if !again {
 		if m.r.DryRun {
 			m.r.LogDryRun("see to it that " + what + " (" + nameSubject(f) + ")")
+			m.addOutcome(legacy.VerifyNotice, f, "a repair would see to it that "+what)
 		} else {
 			err = do(ctx)
 		}
@@ -89,14 +125,19 @@ func (m *repairer) repairFinding(ctx context.Context, f *verify.Finding) bool {
 		return false
 	case err != nil:
 		if !again {
-			m.r.Log(m.report.Line("WARNING", f.Code, f.Kind, f.Name, fmt.Sprintf("not repaired: %s: %v", what, err)))
+			text := fmt.Sprintf("not repaired: %s: %v", what, err)
+			m.logRow(legacy.VerifyWarning, f, text)
+			m.addOutcome(legacy.VerifyWarning, f, text)
 		}
 		return false
 	case !again:
-		m.r.Log(m.report.Line("REPAIRED", f.Code, f.Kind, f.Name, what))
+		m.logRow(legacy.VerifyRepaired, f, what)
 	}
+	m.addOutcome(legacy.VerifyRepaired, f, "repaired: "+what)
 	if f.Rest != "" {
-		m.r.Log(m.report.Line("NOTICE", f.Code, f.Kind, f.Name, "left to do by hand: "+f.Rest))
+		m.logRow(legacy.VerifyNotice, f, "left to do by hand: "+f.Rest)
+		remedies := f.AsFinding().Remedies // the last one is that step
+		m.addOutcome(legacy.VerifyWarning, f, "a step is left to do by hand after the repair", remedies[max(len(remedies)-1, 0):]...)
 	}
 	return true
 }
@@ -147,8 +188,12 @@ func (m *repairer) pushMap(ctx context.Context, f *verify.Finding) error {
 		return err
 	}
 	m.r.ReportSpread(spread)
-	// Problems of sshd are findings of their own.
-	problems := slices.DeleteFunc(slices.Clone(spread.Problems), func(p string) bool { return strings.Contains(p, ": "+rpc.SSHDProblem) })
+	var problems []string
+	for _, node := range slices.Sorted(maps.Keys(spread.Faults)) {
+		if faults := spread.Faults[node].OmitCode(fault.SSHDRefuses); len(faults) > 0 { // those are findings of their own
+			problems = append(problems, string(node)+": "+faults.JoinTexts())
+		}
+	}
 	if len(problems) > 0 {
 		return errors.New(strings.Join(problems, "; "))
 	}

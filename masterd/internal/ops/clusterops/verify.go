@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -36,16 +37,20 @@ func verifyCluster(ctx context.Context, r *engine.Run, op wire.Verify) (json.Raw
 	if err != nil {
 		return nil, err
 	}
-	ok := report.OK()
+	ok, found := report.OK(), finding.List{}
+	for _, f := range report.Findings {
+		found = append(found, f.AsFinding())
+	}
+	found = append(found, report.Notices...)
 	if op.Repair && len(report.Findings) > 0 {
 		if !r.DryRun {
 			r.Update.Data = noteRepairing
 		}
-		ok, err = repairFindings(ctx, r, report)
+		if ok, found, err = repairFindings(ctx, r, op, report); err != nil {
+			return nil, err
+		}
 	}
-	if err != nil {
-		return nil, err
-	}
+	r.RecordFindings(found)
 	if err := r.Update.SetRemaining(report.Remaining, r.State().FeatureLevel); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,106 @@
+package verify
+
+import (
+	"fmt"
+	"slices"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
+	"rolekey/masterd/state"
+)
+
+// The remedies of many findings.
+var (
+	repairRemedy     = runInCluster("gnt-cluster verify --repair")
+	pushRemedy       = runInCluster("gnt-cluster redist-conf")
+	editGrantsRemedy = runInCluster("gnt-cluster grants edit")
+	newSSHKeysRemedy = runInCluster("gnt-cluster renew-crypto --new-ssh-keys")
+)
+
+func runInCluster(format string, args ...any) finding.Remedy {
+	return finding.RunInCluster(fmt.Sprintf(format, args...))
+}
+
+func runOnNode[T ~string](node T, format string, args ...any) finding.Remedy {
+	return finding.RunOnNode(node, fmt.Sprintf(format, args...))
+}
+
+func giveAdvice(format string, args ...any) finding.Remedy {
+	return finding.GiveAdvice(fmt.Sprintf(format, args...))
+}
+
+func adviseJournal[T ~string](node T, unit string) finding.Remedy {
+	return runOnNode(node, "journalctl --unit=%s --lines=50", unit).WithCondition("to see why")
+}
+
+func adviseRemoval(n *state.Node) finding.Remedy {
+	return runInCluster("gnt-node remove %s", n.Name).WithCondition("if it does not come back")
+}
+
+// listDefaultRemedies returns the remedies of a finding that sets none. node is empty for the cluster.
+func listDefaultRemedies(code, node string) []finding.Remedy {
+	offline := runInCluster("gnt-node modify --offline=yes %s", node)
+	switch code {
+	case CodeClientCert, CodeClusterCert:
+		if node == "" {
+			return []finding.Remedy{runInCluster("gnt-cluster renew-crypto --new-cluster-certificate").WithCondition("to replace the CA")}
+		}
+		return []finding.Remedy{runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", node)}
+	case CodeNodeRPC:
+		return []finding.Remedy{runOnNode(node, "systemctl restart rolekey-noded"), offline.WithCondition("if the machine is gone")}
+	case CodeNodeNet:
+		return []finding.Remedy{giveAdvice("noded tries again by itself"), adviseJournal(node, "rolekey-noded")}
+	case CodeNodeSSH:
+		return []finding.Remedy{runOnNode(node, "noded check").WithCondition("to see what to correct"), pushRemedy.WithCondition("after the correction")}
+	case CodeNodeTime:
+		return []finding.Remedy{runOnNode(node, "chronyc makestep").WithCondition("to set the clock by NTP")}
+	case CodeNodeMap, CodeClusterFileCheck:
+		return []finding.Remedy{pushRemedy}
+	case CodeNodeKey, CodeNodeGrant, CodeNodeFileCheck:
+		return []finding.Remedy{repairRemedy}
+	case CodeNodeGate:
+		return []finding.Remedy{
+			offline.WithCondition("to isolate the node"), giveAdvice("find out which program runs there instead of the other nodes' noded"),
+			runInCluster("gnt-node add --readd %s", node).WithCondition("after a new installation"),
+		}
+	case CodeNodeHooks:
+		return []finding.Remedy{giveAdvice("run the script by hand on the node, and correct it")}
+	case CodeClusterGrant:
+		return []finding.Remedy{editGrantsRemedy}
+	case CodeNodeVersion:
+		return []finding.Remedy{giveAdvice("install the master's release on %s", node)}
+	}
+	return []finding.Remedy{giveAdvice("the master corrects this by itself within seconds; if the error stays for a minute, masterd's log on the master says why")}
+}
+
+// setRemedies replaces the repair and the default remedies of a finding.
+func (f *Finding) setRemedies(r Repair, remedies ...finding.Remedy) {
+	if len(legacy.FormatRemedies(remedies)) > maxRemedy { // a cut command would be useless
+		remedies = []finding.Remedy{giveAdvice("the node reports too much to repeat here: check it yourself")}
+	}
+	f.Repair, f.typed.Remedies, f.Remedy = r, remedies, replaceUnprintable(legacy.FormatRemedies(remedies))
+}
+
+// setRemedy is setRemedies for advice that has no command.
+func (f *Finding) setRemedy(r Repair, format string, args ...any) {
+	f.setRemedies(r, finding.GiveAdvice(replaceUnprintable(fmt.Sprintf(format, args...))))
+}
+
+// addManualStep adds, as the last remedy, what remains to be done by hand after the repair.
+func (f *Finding) addManualStep(step finding.Remedy, reason string) {
+	f.Rest = step.Command + ", because " + reason
+	f.setRemedies(f.Repair, append(slices.Clone(f.typed.Remedies), step.WithCondition("then, because "+reason))...)
+}
+
+// setRekeyRemedy sets the remedy for a candidate that needs new keys. A job can do that,
+// except for the master, which would lose its role, and in a cluster that locks its data.
+func (c *check) setRekeyRemedy(f *Finding, n *state.Node) {
+	switch {
+	case n.UUID == c.s.Master:
+		f.setRemedies(RepairNone, runInCluster("gnt-cluster master-failover --to ANOTHER"), repairRemedy.WithCondition("then, with the new master"))
+	case c.s.Lock.On:
+		c.setLostKeysRemedy(f, n)
+	default:
+		f.setRemedies(RepairRekey, repairRemedy)
+	}
+}
