@@ -104,6 +104,9 @@ func (l *Leader) askLevels(ctx context.Context, st *state.State) (answers []leve
 	defer cancel()
 	return task.Map(answers, task.Unlimited, func(a levelAnswer) levelAnswer {
 		a.knows, a.holds = l.askLevel(ctx, rpc.Target{Node: a.node.UUID, Daemon: a.daemon})
+		if a.daemon == rpc.Noded && a.knows > 0 {
+			l.access.updateAnswers(a.node, func(heard *accessAnswers) { heard.features = a.knows })
+		}
 		return a
 	})
 }

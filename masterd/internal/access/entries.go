@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -21,7 +23,7 @@ const (
 	maxNames   = 10
 )
 
-// cause is what the findings of one entry have in common.
+// cause is what the exposures of one entry have in common.
 type cause struct {
 	holder remaining.Holder
 	node   cluster.NodeID
@@ -31,8 +33,8 @@ type cause struct {
 	class remaining.Credential
 }
 
-// finding is one way in which one revoked credential may still work.
-type finding struct {
+// exposure is one way in which one revoked credential may still work.
+type exposure struct {
 	cause
 	name       cluster.Name // of the node
 	severity   remaining.Severity
@@ -42,7 +44,9 @@ type finding struct {
 	revocation revocation
 	until      time.Time // zero: it does not end by itself
 	detail     string
-	remedy     string // ID stands for the entry's ID, as in "dismiss ID"
+	remedies   []finding.Remedy
+	nodes      []cluster.Name // if it is about several
+	people     []string       // whom it names besides the holder
 }
 
 // revocation tells one revocation from the next for the ID of an entry.
@@ -64,9 +68,9 @@ func (r revocation) replaces(o revocation) bool {
 	return r.version.Newer(o.version) || r.version == o.version && r.number > o.number
 }
 
-// describeKey returns a finding about a revoked key, without the place.
-func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) finding {
-	f := finding{
+// describeKey returns an exposure about a revoked key, without the place.
+func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) exposure {
+	f := exposure{
 		cause: cause{holder: k.Holder, reason: reason, class: credential}, credential: credential, record: k,
 		revocation: revocation{version: k.Version, routine: k.Renewed},
 	}
@@ -76,23 +80,23 @@ func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remain
 	return f
 }
 
-// entries collects findings by their cause.
-type entries map[cause][]finding
+// entries collects exposures by their cause.
+type entries map[cause][]exposure
 
-func (e entries) add(f finding) { e[f.cause] = append(e[f.cause], f) }
+func (e entries) add(f exposure) { e[f.cause] = append(e[f.cause], f) }
 
 func (e entries) list() remaining.List {
 	list := make(remaining.List, 0, len(e))
-	for _, findings := range e {
-		list = append(list, mergeFindings(findings))
+	for _, exposures := range e {
+		list = append(list, mergeExposures(exposures))
 	}
 	return list
 }
 
-// mergeFindings makes one entry of the findings with one cause. Keys that still work describe it,
+// mergeExposures makes one entry of the exposures with one cause. Keys that still work describe it,
 // if there are any, and not the connections that expired ones may have left.
-func mergeFindings(all []finding) remaining.Entry {
-	lead := slices.DeleteFunc(slices.Clone(all), func(f finding) bool { return f.credential != f.class })
+func mergeExposures(all []exposure) remaining.Entry {
+	lead := slices.DeleteFunc(slices.Clone(all), func(f exposure) bool { return f.credential != f.class })
 	if len(lead) == 0 {
 		lead = all
 	}
@@ -101,24 +105,41 @@ func mergeFindings(all []finding) remaining.Entry {
 		ID: computeID(all), Holder: f.holder, Credential: f.credential, Node: f.name,
 		Reason: f.reason, Severity: f.severity, Until: findEnd(lead),
 	}
-	var details, remedies []string
+	var details []string
 	for _, f := range lead {
-		details, remedies = appendNew(details, f.detail), appendNew(remedies, f.remedy)
+		details = appendNew(details, f.detail)
 	}
 	for _, f := range all {
-		e.Keys = append(e.Keys, f.keys...)
+		e.Keys, e.Nodes, e.People = append(e.Keys, f.keys...), append(e.Nodes, f.nodes...), append(e.People, f.people...)
 	}
 	slices.Sort(e.Keys)
-	e.Keys = slices.Compact(e.Keys)
+	slices.Sort(e.Nodes)
+	e.Keys, e.Nodes = slices.Compact(e.Keys), slices.Compact(e.Nodes)
 	e.Detail = safetext.Line(joinSome(details, maxDetails, "; "))
-	e.Remedy = safetext.Line(strings.ReplaceAll(joinSome(remedies, maxDetails, "; "), dismissCommand+" ID", dismissCommand+" "+e.ID))
+	e.Remedies = mergeRemedies(lead, e.ID)
+	e.Remedy = safetext.Line(legacy.FormatRemedies(e.Remedies))
 	return e
 }
 
-// dismissCommand takes an entry off the list.
-const dismissCommand = "gnt-cluster remaining dismiss"
+// mergeRemedies returns the remedies of the first exposures that differ in them, and completes the
+// dismissal with the entry's ID. A step that several have in common comes once, after the others.
+func mergeRemedies(all []exposure, id string) (merged []finding.Remedy) {
+	isNew := func(r finding.Remedy) bool { return !slices.Contains(merged, r) }
+	for i, taken := 0, 0; i < len(all) && taken < maxDetails; i++ {
+		if own := all[i].remedies; slices.ContainsFunc(own, isNew) {
+			merged = append(slices.DeleteFunc(merged, func(r finding.Remedy) bool { return slices.Contains(own, r) }), own...)
+			taken++
+		}
+	}
+	for i, r := range merged {
+		if r == adviseDismissal(r.Condition) {
+			merged[i].Command = remaining.FormatDismissal(id)
+		}
+	}
+	return merged
+}
 
-func computeID(all []finding) string {
+func computeID(all []exposure) string {
 	c, r := all[0].cause, all[0].revocation
 	for _, f := range all {
 		if f.revocation.replaces(r) {
@@ -129,12 +150,12 @@ func computeID(all []finding) string {
 	return hex.EncodeToString(sum[:idBytes])
 }
 
-// findEnd returns when the last of the findings ends; nil if one does not.
-func findEnd(all []finding) *time.Time {
-	if slices.ContainsFunc(all, func(f finding) bool { return f.until.IsZero() }) {
+// findEnd returns when the last of the exposures ends; nil if one does not.
+func findEnd(all []exposure) *time.Time {
+	if slices.ContainsFunc(all, func(f exposure) bool { return f.until.IsZero() }) {
 		return nil
 	}
-	return new(slices.MaxFunc(all, func(a, b finding) int { return a.until.Compare(b.until) }).until.UTC())
+	return new(slices.MaxFunc(all, func(a, b exposure) int { return a.until.Compare(b.until) }).until.UTC())
 }
 
 func appendNew(list []string, s string) []string {
@@ -145,11 +166,15 @@ func appendNew(list []string, s string) []string {
 }
 
 // joinSome joins the first texts, and counts the others.
-func joinSome(texts []string, limit int, separator string) string {
-	if more := len(texts) - limit; more > 0 {
-		return fmt.Sprintf("%s%sand %d more", strings.Join(texts[:limit], separator), separator, more)
+func joinSome[T ~string](texts []T, limit int, separator string) string {
+	var parts []string
+	for _, text := range texts[:min(len(texts), limit)] {
+		parts = append(parts, string(text))
 	}
-	return strings.Join(texts, separator)
+	if more := len(texts) - limit; more > 0 {
+		parts = append(parts, fmt.Sprintf("and %d more", more))
+	}
+	return strings.Join(parts, separator)
 }
 
 // quote bounds a text from a node.

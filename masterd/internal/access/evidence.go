@@ -6,7 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -34,10 +36,11 @@ func (m *member) checkLines() {
 		if line.ForcesCommand() {
 			f.detail += ", for a forced command"
 		}
-		f.remedy = m.adviseDeletion(k, line)
+		remedy := m.adviseDeletion(k, line)
 		if line.Skipped == "" && !line.ForcesCommand() {
-			f.remedy = cmp.Or(m.adviseOption(k, "--unmanaged-too"), f.remedy)
+			remedy = cmp.Or(m.adviseOption(k, "--unmanaged-too"), remedy)
 		}
+		f.remedies = []finding.Remedy{remedy}
 		m.add(f)
 	}
 }
@@ -66,7 +69,7 @@ func (m *member) checkSharedFiles() {
 			if m.State.GivesKey(file.Nodes[i], k.Fingerprint) {
 				f.detail = fmt.Sprintf("%s also writes %s, and is in the person's scope", other, quote(file.File))
 			}
-			f.remedy = fmt.Sprintf("on %s: noded check, which prints the steps that give the node a key file of its own", m.node.Name)
+			f.remedies = []finding.Remedy{finding.RunOnNode(m.node.Name, "noded check").WithCondition("for the steps to a key file of its own")}
 			m.add(f)
 		}
 	}
@@ -116,15 +119,25 @@ func (m *member) addDoubtful(keys []*state.RevokedKey, c rpc.SSHConnection, text
 
 // addConnection lists a connection, unless k is nil or the report is older than the revocation.
 func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason remaining.Reason, text string) {
-	if k == nil || !m.isSettled(k) {
+	if k == nil || !m.isSettled(k) || m.outlivesRenewal(k, c) {
 		return
 	}
 	f := describeKey(k, reason, remaining.Connection)
 	f.detail = fmt.Sprintf("the connection from %s since %s %s", quote(c.From.String()), c.Since.UTC().Format(time.RFC3339), text)
-	if f.remedy = m.adviseInquiry(); reason != remaining.Unidentified && !k.Renewed {
-		f.remedy = m.adviseKill(c)
+	if f.remedies = m.adviseInquiry(); reason != remaining.Unidentified && !k.Renewed {
+		f.remedies = []finding.Remedy{m.adviseKill(c)}
 	}
 	m.add(f)
+}
+
+// outlivesRenewal reports whether a connection is one that a renewal leaves open on purpose: it comes
+// from a candidate that had the old key and has the new one. A shared key is also renewed at a
+// demotion, and the connections of the demoted node must end.
+func (a *assessment) outlivesRenewal(k *state.RevokedKey, c rpc.SSHConnection) bool {
+	return k.Renewed && slices.ContainsFunc(a.State.HeadMap().Candidates, func(candidate candmap.Candidate) bool {
+		n := a.State.Node(candidate.UUID)
+		return n != nil && (k.Node == n.UUID || k.Holder == remaining.SharedSSHKey) && slices.Contains(n.Addresses, c.From.Addr().Unmap().WithZone(""))
+	})
 }
 
 // addUnlisted lists the people whose connections a node of an earlier release does not report.
@@ -137,7 +150,7 @@ func (m *member) addUnlisted(silence string) {
 		}
 		f := describeKey(k, remaining.Unidentified, remaining.Connection)
 		f.detail = "the node's release can miss an idle shared connection, and does not list connections"
-		f.remedy = fmt.Sprintf("upgrade rolekey on %s; then gnt-cluster remaining names the connections", m.node.Name)
+		f.remedies = []finding.Remedy{m.adviseUpgrade(), finding.RunInCluster("gnt-cluster remaining").WithCondition("then")}
 		if f.severity = remaining.Waiting; silence != "" {
 			f.severity, f.detail = "", "sshd does not report the keys of connections, and the node's release does not list them: "+quote(silence)
 		}
@@ -154,7 +167,7 @@ func (m *member) checkLeftovers() {
 		}
 		f := describeKey(k, remaining.LeftRunning, remaining.Process)
 		f.detail = fmt.Sprintf("session %s has left processes running: %s", quote(l.Session), describeProcesses(l.Processes))
-		f.remedy = cmp.Or(m.adviseOption(k, "--kill-processes"), fmt.Sprintf("on %s: %s", m.node.Name, adviseStop(l)))
+		f.remedies = []finding.Remedy{cmp.Or(m.adviseOption(k, "--kill-processes"), adviseStop(m.node.Name, l))}
 		m.add(f)
 	}
 }

@@ -1,18 +1,49 @@
 package access
 
 import (
+	"net/netip"
+	"slices"
 	"testing"
 
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
 
 func TestRemedySparesGaneti(t *testing.T) {
 	l := rpc.Leftover{Session: "7", Processes: []rpc.LeftoverProcess{{PID: 40}, {PID: -1}, {PID: 1}, {PID: 41}}}
-	if got := adviseStop(l); got != "for p in 40 41; do grep -qsF /session-7.scope /proc/$p/cgroup && systemctl stop session-7.scope; done" {
+	if got := adviseStop("node4", l).Command; got != "for p in 40 41; do grep -qsF /session-7.scope /proc/$p/cgroup && systemctl stop session-7.scope; done" {
 		t.Errorf("without Ganeti: %q", got)
 	}
 	l.HasGaneti = true
-	if got := adviseStop(l); got != "for p in 40 41; do grep -qsF /session-7.scope /proc/$p/cgroup && kill -KILL $p; done" {
+	if got := adviseStop("node4", l).Command; got != "for p in 40 41; do grep -qsF /session-7.scope /proc/$p/cgroup && kill -KILL $p; done" {
 		t.Errorf("with Ganeti: %q", got)
+	}
+}
+
+func TestSessionMayOutliveARenewal(t *testing.T) {
+	w := newWorld(t, state.LevelKeyLimits)
+	old := w.S.HeadMap().Candidates[1].SSH[0].Fingerprint()
+	w.renewKey(2, 1)
+	listWith := func(from int, holder remaining.Holder) remaining.List {
+		w.hear(1, 2, 3)
+		c := rpc.SSHConnection{PID: 50, Key: old, From: netip.AddrPortFrom(w.S.Node(statetest.ID(from)).Addresses[0], 50000)}
+		w.report(4, rpc.AccessReport{Logins: rpc.LoginsReport{Connections: []rpc.SSHConnection{c}}})
+		in := w.observe()
+		in.Revocations.Keys = slices.Clone(in.Revocations.Keys)
+		in.Revocations.Keys[0].Holder = holder
+		return ListRemaining(in)
+	}
+	own := remaining.Holder{Kind: remaining.Node, Name: string(statetest.Name(2))}
+	if list := slices.Concat(listWith(2, own), listWith(3, remaining.SharedSSHKey)); len(list) > 0 {
+		t.Errorf("from a holder of the new key: %v", list)
+	}
+	if !listWith(3, own).IsPending() || !listWith(4, remaining.SharedSSHKey).IsPending() {
+		t.Error("a connection from another node is not open")
+	}
+	w.setFlags(2, state.FlagPatch{Drained: new(true), MasterCandidate: new(false)})
+	if !listWith(2, own).IsPending() {
+		t.Error("the connection of a demoted node is not open")
 	}
 }

@@ -24,10 +24,10 @@ func (in Input) addKnownRoots(out entries) {
 		if !r.Exposed {
 			continue
 		}
-		out.add(finding{
+		out.add(exposure{
 			cause:    cause{holder: remaining.Holder{Kind: remaining.Authority, Name: r.Authority}, reason: remaining.KnownRoot, class: remaining.RootKey},
 			severity: remaining.Listed, credential: remaining.RootKey, revocation: revocation{version: in.findLastLoss(), number: r.Since.Unix()},
-			detail: "somebody who is no master candidate may know it, and " + r.SummarizeWait(), remedy: r.DescribeRemedy(),
+			detail: "somebody who is no master candidate may know it, and " + r.SummarizeWait(), remedies: r.ListRemedies(),
 		})
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -65,7 +67,7 @@ func (m *member) checkLimits() {
 		switch {
 		case !m.hasEnforced(l.key):
 			m.addUnconfirmed(l.key)
-			f := &m.findings[len(m.findings)-1]
+			f := &m.exposures[len(m.exposures)-1]
 			f.detail = l.describeExcess() + "; " + f.detail
 		case l.losesPlaces && !m.reported.Covers(l.key):
 			m.addUnknown(l.key, "the node enforces the narrower --from, but has not reported its connections: "+m.explainMissingReport())
@@ -104,41 +106,44 @@ func (l *limit) describeExcess() string {
 }
 
 // addOtherSources lists the revoked keys of people if an sshd accepts keys that no file lists.
-// No report can close such an entry, so it is no finding of a member, and root dismisses it once
+// No report can close such an entry, so it is no exposure of a member, and root dismisses it once
 // for all nodes.
 func (a *assessment) addOtherSources(out entries) {
 	nodes := a.listNodesWithOtherKeys()
 	if len(nodes) == 0 {
 		return
 	}
-	details := map[string]string{} // by the nodes of a record
+	names := map[string][]cluster.Name{} // by the nodes of a record
 	for _, k := range a.keys {
 		reach := fmt.Sprint(k.Scoped, string(k.Bits))
-		if _, ok := details[reach]; !ok {
-			details[reach] = a.describeOtherSources(nodes, k)
+		if _, ok := names[reach]; !ok {
+			names[reach] = a.selectNodesOfKey(nodes, k)
 		}
-		if detail := details[reach]; detail != "" && k.Holder.Kind == remaining.Person && k.Credential == remaining.SSHKey {
-			f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
-			f.severity, f.detail = remaining.Waiting, detail
-			f.remedy = "revoke the key in the sources that gnt-cluster admin found names; then: " + dismissCommand + " ID"
-			out.add(f)
+		if len(names[reach]) > 0 && k.Holder.Kind == remaining.Person && k.Credential == remaining.SSHKey {
+			out.add(describeOtherSource(k, names[reach]))
 		}
 	}
 }
 
-// describeOtherSources names those of the nodes that had a key; "" if there are none.
-func (a *assessment) describeOtherSources(nodes []*state.Node, k *state.RevokedKey) string {
-	var names []string
+// selectNodesOfKey returns the names of those of the nodes that had a key.
+func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) (names []cluster.Name) {
 	for _, n := range nodes {
 		if a.hadKey(n.UUID, k) {
-			names = append(names, string(n.Name))
+			names = append(names, n.Name)
 		}
 	}
-	if len(names) == 0 {
-		return ""
+	return names
+}
+
+func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name) exposure {
+	f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
+	f.severity, f.nodes = remaining.Waiting, nodes
+	f.detail = "on " + joinSome(nodes, maxNames, ", ") + ", sshd has an AuthorizedKeysCommand or TrustedUserCAKeys, whose keys Rolekey cannot see"
+	f.remedies = []finding.Remedy{
+		finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the sources"),
+		adviseDismissal("when none of them has a revoked key"),
 	}
-	return fmt.Sprintf("on %s, sshd also accepts the keys of an AuthorizedKeysCommand or the certificates of TrustedUserCAKeys, which Rolekey cannot see",
-		joinSome(names, maxNames, ", "))
+	return f
 }
 
 func (a *assessment) listNodesWithOtherKeys() (nodes []*state.Node) {

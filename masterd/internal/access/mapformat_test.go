@@ -17,6 +17,10 @@ func TestOfflineNodeMayNeedAnUpgrade(t *testing.T) {
 		w.give("dana", func(a *state.Admin) { a.Recipient, a.Scope = "", scope })
 		w.take("bob")
 		w.hear(1, 2, 3)
+		if list := w.list(); len(list) != 1 || strings.Contains(list[0].String(), "release") || strings.Contains(list[0].Remedy, "upgrade") {
+			t.Errorf("scope %v, on a node of this release: %+v", scope, list)
+		}
+		w.edit(4, func(n *Node) { n.Report.Partial = true })
 		if list := w.list(); len(list) != 1 || strings.Contains(list[0].Remedy, "upgrade rolekey") != (scope != nil) {
 			t.Errorf("scope %v: %+v", scope, list)
 		}

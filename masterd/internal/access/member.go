@@ -2,11 +2,11 @@ package access
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -15,14 +15,14 @@ import (
 // member is the assessment of one node of the cluster.
 type member struct {
 	*assessment
-	node     *state.Node
-	heard    Node
-	cleared  state.Clearance     // what it had completed earlier
-	reported state.Clearance     // the revocations that its report speaks about
-	pending  []*state.RevokedKey // those that cleared does not cover
-	narrowed []*limit            // the narrower --from that cleared does not cover
-	findings []finding
-	doubts   map[*state.RevokedKey]int // the number of doubtful connections among the findings
+	node      *state.Node
+	heard     Node
+	cleared   state.Clearance     // what it had completed earlier
+	reported  state.Clearance     // the revocations that its report speaks about
+	pending   []*state.RevokedKey // those that cleared does not cover
+	narrowed  []*limit            // the narrower --from that cleared does not cover
+	exposures []exposure
+	doubts    map[*state.RevokedKey]int // the number of doubtful connections among the exposures
 }
 
 // examine finds the ways in which revoked keys may still work on a node.
@@ -87,9 +87,9 @@ func (m *member) explainMissingReport() string {
 // addUnconfirmed lists a key that the node may accept by an older map. When the key has expired
 // there, the connections that it opened remain.
 func (m *member) addUnconfirmed(k *state.RevokedKey) {
-	reason, detail, remedy := m.explainUnconfirmed()
+	reason, detail, remedies := m.explainUnconfirmed()
 	f := describeKey(k, reason, k.Credential)
-	f.detail, f.remedy, f.until = detail, remedy, m.findExpiry(k)
+	f.detail, f.remedies, f.until = detail, remedies, m.findExpiry(k)
 	if m.hasPassed(f.until) {
 		if k.Credential == remaining.Certificate {
 			return
@@ -103,33 +103,23 @@ func (m *member) addUnconfirmed(k *state.RevokedKey) {
 	if r := m.heard.Report; r != nil && rpc.IsDenied(r.Denied, k.Fingerprint) {
 		f.detail += ". At its last report the node refused the key by noded deny, which root there can undo"
 	} else if k.Holder.Kind == remaining.Person && reason != remaining.NotEnforced && (leftScope || m.isRemoved(k.Holder)) {
-		f.remedy = fmt.Sprintf("on %s: noded deny %s; %s", m.node.Name, k.Holder.Name, remedy)
+		deny := finding.RunOnNode(m.node.Name, "noded deny "+finding.QuoteWord(k.Holder.Name))
+		f.remedies = append(remedies, deny.WithCondition("if noded runs but cannot reach the master"))
 	}
 	m.add(f)
 }
 
-func (m *member) explainUnconfirmed() (reason remaining.Reason, detail, remedy string) {
-	name, isFormat4 := m.node.Name, m.State.HeadMap().NeedsFormat4()
+func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, remedies []finding.Remedy) {
 	switch {
-	case isFormat4 && m.node.Flags.Offline && (!m.heard.Answers || m.heard.Report != nil && m.heard.Report.Partial):
-		return remaining.Offline, "the node is set offline and has not confirmed the revocation; release 0.2.0 and older cannot read the map",
-			fmt.Sprintf("if %s runs such a release, upgrade rolekey there; %s", name, m.adviseContact())
+	case m.node.Flags.Offline && m.heard.lacksScopes() && m.State.HeadMap().NeedsFormat4():
+		return remaining.Offline, "the node is set offline and runs release 0.2.0 or older, which cannot read the map",
+			append([]finding.Remedy{m.adviseUpgrade()}, m.adviseContact()...)
 	case m.heard.Answers && m.heard.Problem != "":
-		return remaining.NotEnforced, "the node answers, but does not enforce the revocation: " + quote(m.heard.Problem),
-			fmt.Sprintf("on %s: noded check, and correct what it reports; then on the master: gnt-cluster redist-conf", name)
+		return remaining.NotEnforced, "the node answers, but does not enforce the revocation: " + quote(m.heard.Problem), m.adviseCheck("gnt-cluster redist-conf")
 	case m.node.Flags.Offline:
 		return remaining.Offline, "the node is set offline and has not confirmed the revocation", m.adviseContact()
 	}
 	return remaining.Unreachable, "the node has not confirmed the revocation", m.adviseContact()
-}
-
-// adviseContact returns the remedy for a node that does not answer.
-func (m *member) adviseContact() string {
-	name := m.node.Name
-	if m.node.Flags.Offline {
-		return fmt.Sprintf("let %s reach the master, and run there: systemctl restart rolekey-noded; if the machine is off for good: %s ID", name, dismissCommand)
-	}
-	return fmt.Sprintf("let %s reach the master, and run there: systemctl restart rolekey-noded; if the machine is gone: gnt-node modify -O yes %s", name, name)
 }
 
 // findExpiry returns when the node stops accepting a key whose revocation it lacks; zero: never.
@@ -146,9 +136,9 @@ func (m *member) findExpiry(k *state.RevokedKey) time.Time {
 
 func (m *member) addUnknown(k *state.RevokedKey, detail string) {
 	f := describeKey(k, remaining.Unknown, remaining.SSHKey)
-	f.detail, f.remedy = detail, fmt.Sprintf("on %s: noded check, and correct what it reports; then on the master: gnt-cluster remaining", m.node.Name)
+	f.detail, f.remedies = detail, m.adviseCheck("gnt-cluster remaining")
 	if !m.heard.Answers {
-		f.remedy = m.adviseContact()
+		f.remedies = m.adviseContact()
 	}
 	m.add(f)
 }
@@ -185,13 +175,13 @@ func (a *assessment) isRemoved(h remaining.Holder) bool {
 	return h.Kind == remaining.Person && a.State.Admin(h.Name) == nil && a.State.RAPI.AdminNamed(h.Name) == nil
 }
 
-func (m *member) add(f finding) {
+func (m *member) add(f exposure) {
 	f.node, f.name, f.severity = m.node.UUID, m.node.Name, cmp.Or(f.severity, chooseSeverity(m.node))
-	m.findings = append(m.findings, f)
+	m.exposures = append(m.exposures, f)
 }
 
 func (m *member) addEntries(out entries) {
-	for _, f := range m.findings {
+	for _, f := range m.exposures {
 		out.add(f)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 )
@@ -30,20 +31,20 @@ func (a *assessment) isErased(d state.Disk) bool {
 	return !d.Left.IsZero() && !d.Left.Newer(a.Nodes[d.Node].Erased)
 }
 
-func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) finding {
+func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposure {
 	n := a.State.Node(d.Node)
-	f := finding{
+	f := exposure{
 		cause: cause{k.Holder, d.Node, remaining.OldLock, remaining.RecipientKey}, name: d.Name, severity: chooseSeverity(n),
 		credential: remaining.RecipientKey, revocation: revocation{version: k.Version, number: int64(k.Generation)},
 	}
 	if n != nil {
 		f.name = n.Name
 	}
-	f.detail, f.remedy = a.explainDisk(d, n)
+	f.detail, f.remedies = a.explainDisk(d, n)
 	return f
 }
 
-func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail, remedy string) {
+func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail string, remedies []finding.Remedy) {
 	const former = "the machine was a master candidate, and has not confirmed that it destroyed its keys, so its disk may open with the key"
 	switch {
 	case n == nil:
@@ -51,10 +52,14 @@ func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail, remedy st
 	case !d.Left.IsZero():
 		return former, a.describeMember(n).adviseContact()
 	case a.Nodes[d.Node].Ack.MasterdLocked:
-		return "the candidate is locked, so its disk still opens with the key", fmt.Sprintf("on a workstation: gnt-cluster unlock %s --identity FILE", n.Name)
+		return "the candidate is locked, so its disk still opens with the key",
+			[]finding.Remedy{finding.RunOnWorkstation("gnt-cluster unlock " + string(n.Name) + " --identity FILE")}
 	}
-	return "the candidate has not confirmed a new lock, so its disk may open with the key",
-		fmt.Sprintf("on %s, while the other candidates run and are unlocked: systemctl restart rolekey-masterd, and unlock it if it asks; if the machine is gone: gnt-node modify -O yes %s", n.Name, n.Name)
+	return "the candidate has not confirmed a new lock, so its disk may open with the key", []finding.Remedy{
+		finding.RunOnNode(n.Name, "systemctl restart rolekey-masterd").WithCondition("while the other candidates run and are unlocked"),
+		finding.GiveAdvice("unlock the node if it asks").WithCondition("then"),
+		adviseOnLoss(n),
+	}
 }
 
 // addMachines lists the keys that removed machines still accept.
@@ -75,11 +80,11 @@ func (a *assessment) addMachines(out entries) {
 	}
 }
 
-// describeMachine returns the finding about the machine as a whole.
-func describeMachine(m *state.RemovedMachine) finding {
-	return finding{
+// describeMachine returns the exposure about the machine as a whole.
+func describeMachine(m *state.RemovedMachine) exposure {
+	return exposure{
 		cause:      cause{holder: remaining.Holder{Kind: remaining.Node, Name: string(m.Name)}, reason: remaining.RemovedMachine, class: remaining.SSHKey},
-		credential: remaining.SSHKey, keys: m.Keys, revocation: revocation{version: m.Version}, until: m.Expiry.People,
+		credential: remaining.SSHKey, keys: m.Keys, people: m.People, revocation: revocation{version: m.Version}, until: m.Expiry.People,
 		detail: "the machine was removed from the cluster, and still accepts the SSH keys of its last map, among them those of " + joinSome(m.People, maxNames, ", "),
 	}
 }
@@ -98,8 +103,8 @@ func (a *assessment) addMachineKey(out entries, m *state.RemovedMachine, k *stat
 	out.add(a.placeOnMachine(m, f))
 }
 
-func (a *assessment) placeOnMachine(m *state.RemovedMachine, f finding) finding {
-	f.node, f.name, f.severity, f.remedy = m.Node, m.Name, remaining.Listed, a.adviseLeave(m.Node, m.Name)
+func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposure {
+	f.node, f.name, f.severity, f.remedies = m.Node, m.Name, remaining.Listed, a.adviseLeave(m.Node, m.Name)
 	return f
 }
 
@@ -113,11 +118,11 @@ func (a *assessment) addGrants(out entries) {
 		if len(g.Grants) > 0 {
 			what = "the revoked certificates of grant " + joinSome(g.Grants, maxNames, ", ")
 		}
-		out.add(finding{
+		out.add(exposure{
 			cause: cause{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate}, severity: remaining.Listed,
 			credential: remaining.Certificate, revocation: revocation{version: g.Version, number: g.Expires.Unix()}, until: g.Expires,
-			detail: "programs that do not read the newest crl.pem accept " + what,
-			remedy: "if all programs read it, or no copy of the key exists: " + dismissCommand + " ID",
+			detail:   "programs that do not read the newest crl.pem accept " + what,
+			remedies: []finding.Remedy{adviseDismissal("if all programs read it, or no copy of the key exists")},
 		})
 	}
 }
@@ -125,11 +130,11 @@ func (a *assessment) addGrants(out entries) {
 // addForgotten says that the list may be incomplete because the record has reached a limit.
 func (a *assessment) addForgotten(out entries) {
 	if n := a.Revocations.Forgotten; n > 0 {
-		out.add(finding{
+		out.add(exposure{
 			cause: cause{holder: remaining.Forgotten, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
 			credential: remaining.SSHKey, revocation: revocation{number: int64(n)},
-			detail: fmt.Sprintf("the record of revocations is full, and has dropped its %d oldest items", n),
-			remedy: "check the keys that gnt-cluster admin found lists; then: " + dismissCommand + " ID",
+			detail:   fmt.Sprintf("the record of revocations is full, and has dropped its %d oldest items", n),
+			remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster admin found").WithCondition("to check the keys in other lines"), adviseDismissal("then")},
 		})
 	}
 }

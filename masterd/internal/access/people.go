@@ -1,6 +1,7 @@
 package access
 
 import (
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 )
@@ -14,12 +15,15 @@ func (a *assessment) addPersonCertificates(out entries) {
 	}
 }
 
-func (a *assessment) describePersonCertificate(c *state.PersonCertificate) finding {
-	f := finding{
+func (a *assessment) describePersonCertificate(c *state.PersonCertificate) exposure {
+	f := exposure{
 		cause:    cause{holder: remaining.Holder{Kind: remaining.Person, Name: c.Person}, reason: remaining.OnlyExpires, class: remaining.Certificate},
 		severity: remaining.Listed, credential: remaining.Certificate, revocation: revocation{number: c.Revoked.UnixMilli()}, until: c.Until,
 		detail: "programs that read no revocation list, such as Kubernetes, accept the revoked certificates of grant " + c.Grant,
-		remedy: "wait, or replace the root with gnt-cluster renew-crypto --new-service-authorities; if all programs read the list: " + dismissCommand + " ID",
+		remedies: []finding.Remedy{
+			finding.RunInCluster("gnt-cluster renew-crypto --new-service-authorities").WithCondition("if you cannot wait, replace the root"),
+			adviseDismissal("if all programs read the list"),
+		},
 	}
 	switch {
 	case a.State.Grants.CheckRevocable() != nil:

@@ -37,7 +37,7 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 		for id, n := range in.State.Nodes {
 			m := a.examine(n)
 			fresh := m.heard.Report == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)
-			if fresh || len(m.findings) > 0 {
+			if fresh || len(m.exposures) > 0 {
 				out[id] = Questions{Report: true, Fresh: fresh}
 			}
 		}
@@ -50,7 +50,7 @@ func ListQuestions(in Input) map[cluster.NodeID]Questions {
 			out[d.Node] = q
 		}
 	}
-	a.visitStaleServices(func(f finding) {
+	a.visitStaleServices(func(f exposure) {
 		q := out[f.node]
 		q.Services = true
 		out[f.node] = q
@@ -124,9 +124,9 @@ func (m *member) computeClearance() state.Clearance {
 }
 
 // listOpenKeys returns the sorted fingerprints of the keys that c would cover although they have
-// a finding.
+// an exposure.
 func (m *member) listOpenKeys(c state.Clearance) (open []string) {
-	for _, f := range m.findings {
+	for _, f := range m.exposures {
 		if c.Covers(f.record) {
 			open = append(open, f.keys...)
 		}

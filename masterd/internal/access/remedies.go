@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -28,47 +29,81 @@ var (
 // maxPIDs limits the processes that one command names.
 const maxPIDs = 64
 
-// adviseDeletion says how to delete a line that has a revoked key.
-func (m *member) adviseDeletion(k *state.RevokedKey, line rpc.RootKey) string {
-	remedy := fmt.Sprintf("on %s: delete the line with the key %s", m.node.Name, k.Fingerprint)
-	if plainPath().MatchString(line.File) {
-		remedy += " from " + quote(line.File)
+// adviseDismissal returns a remedy to which mergeRemedies adds the entry's ID.
+func adviseDismissal(condition string) finding.Remedy {
+	return finding.RunInCluster(remaining.FormatDismissal()).WithCondition(condition)
+}
+
+func adviseOnNode(name cluster.Name, advice string) finding.Remedy {
+	return finding.Remedy{Where: finding.Node, Node: string(name), Advice: advice}
+}
+
+// adviseOnLoss returns the remedy for a member whose machine will not answer again.
+func adviseOnLoss(n *state.Node) finding.Remedy {
+	if n.Flags.Offline {
+		return adviseDismissal("if the machine is off for good")
 	}
-	return remedy
+	return finding.RunInCluster("gnt-node modify --offline=yes " + string(n.Name)).WithCondition("if the machine is gone")
+}
+
+// adviseContact returns the remedies for a node that does not answer. They need no running noded.
+func (m *member) adviseContact() []finding.Remedy {
+	return []finding.Remedy{finding.RunOnNode(m.node.Name, "systemctl restart rolekey-noded").WithCondition("if the machine runs"), adviseOnLoss(m.node)}
+}
+
+// adviseCheck returns the remedies for a fault of the machine, after which a command must run.
+func (m *member) adviseCheck(command string) []finding.Remedy {
+	return []finding.Remedy{
+		finding.RunOnNode(m.node.Name, "noded check").WithCondition("to find the cause"),
+		finding.RunInCluster(command).WithCondition("when it is corrected"),
+	}
+}
+
+func (m *member) adviseUpgrade() finding.Remedy { return adviseOnNode(m.node.Name, "upgrade rolekey") }
+
+// adviseDeletion says how to delete a line that has a revoked key.
+func (m *member) adviseDeletion(k *state.RevokedKey, line rpc.RootKey) finding.Remedy {
+	advice := "delete the line with the key " + k.Fingerprint
+	if plainPath().MatchString(line.File) {
+		advice += " from " + quote(line.File)
+	}
+	return adviseOnNode(m.node.Name, advice)
 }
 
 // adviseOption returns the command that applies an option to the revoked keys of a person, and
 // takes nothing else away. It is empty if the node or the key is not one that the option works for.
-func (m *member) adviseOption(k *state.RevokedKey, option string) string {
+func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy {
 	switch {
 	case k.Holder.Kind != remaining.Person || m.heard.Report.Partial || m.node.Flags.Offline:
-		return ""
+		return finding.Remedy{}
 	case m.isRemoved(k.Holder):
-		return fmt.Sprintf("gnt-cluster admin remove %s", k.Holder.Name) + " " + option
+		return finding.RunInCluster("gnt-cluster admin remove " + finding.QuoteWord(k.Holder.Name) + " " + option)
 	case !k.Ends.IsZero(): // the map still lists an expired key, so the option would need a removal
-		return ""
+		return finding.Remedy{}
 	}
-	return fmt.Sprintf("gnt-cluster admin modify %s", k.Holder.Name) + " " + option
+	return finding.RunInCluster("gnt-cluster admin modify " + finding.QuoteWord(k.Holder.Name) + " " + option)
 }
 
-// adviseInquiry returns the remedy for connections that may be legitimate. It has no command that ends one.
-func (m *member) adviseInquiry() string {
-	return fmt.Sprintf("such a connection may be a colleague's, your own or a node's. gnt-cluster sessions lists all with address and PID: "+
-		"let their owners close those on %s, and end only the ones that nobody claims", m.node.Name)
+// adviseInquiry returns the remedies for connections that may be legitimate. No command ends one.
+func (m *member) adviseInquiry() []finding.Remedy {
+	return []finding.Remedy{
+		finding.RunInCluster("gnt-cluster sessions").WithCondition("to list the connections, which may be a colleague's, your own or a node's"),
+		adviseOnNode(m.node.Name, "let their owners close them, and end only the ones that nobody claims").WithCondition("then"),
+	}
 }
 
 // adviseKill says how to end a connection, if its process still serves it.
-func (m *member) adviseKill(c rpc.SSHConnection) string {
+func (m *member) adviseKill(c rpc.SSHConnection) finding.Remedy {
 	if c.PID <= 1 || !c.From.IsValid() {
-		return fmt.Sprintf("on %s: end the sshd process that ss -tp shows for the connection", m.node.Name)
+		return adviseOnNode(m.node.Name, "end the sshd process that ss -tp shows for the connection")
 	}
 	from := netip.AddrPortFrom(c.From.Addr().Unmap().WithZone(""), c.From.Port())
-	return fmt.Sprintf("on %s: ss -Htnp dst '%s' | grep -q pid=%d, && kill %[3]d", m.node.Name, from, c.PID)
+	return finding.RunOnNode(m.node.Name, fmt.Sprintf("ss -Htnp dst '%s' | grep -q pid=%d, && kill %[2]d", from, c.PID)).WithCondition("to end the connection")
 }
 
 // adviseStop says how to end what a session has left running, and nothing of Ganeti's. The command
 // acts only on reported processes that are still in the session.
-func adviseStop(l rpc.Leftover) string {
+func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
 	var pids []string
 	for _, p := range l.Processes[:min(len(l.Processes), maxPIDs)] {
 		if p.PID > 1 { // other numbers mean init, or groups of processes
@@ -76,24 +111,30 @@ func adviseStop(l rpc.Leftover) string {
 		}
 	}
 	if len(pids) == 0 || !sessionID().MatchString(l.Session) {
-		return "end the processes that loginctl session-status shows for the session, except Ganeti's"
+		return adviseOnNode(node, "end the processes that loginctl session-status shows for the session, except Ganeti's")
 	}
 	scope := "session-" + l.Session + ".scope"
 	end := "systemctl stop " + scope
 	if l.HasGaneti {
 		end = "kill -KILL $p"
 	}
-	return fmt.Sprintf("for p in %s; do grep -qsF /%s /proc/$p/cgroup && %s; done", strings.Join(pids, " "), scope, end)
+	command := fmt.Sprintf("for p in %s; do grep -qsF /%s /proc/$p/cgroup && %s; done", strings.Join(pids, " "), scope, end)
+	return finding.RunOnNode(node, command).WithCondition("to end the processes")
 }
 
 // adviseLeave returns the remedy for a removed machine. If its name or address leads to a member,
 // the command would take that member out of the cluster.
-func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) string {
+func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding.Remedy {
 	if n := a.findSuccessor(id, name); n != nil {
-		return fmt.Sprintf("the member %s has the machine's name or address, and must not leave. "+
-			"If it is the same machine, or when the former one has left the cluster or is erased: %s ID", n.Name, dismissCommand)
+		return []finding.Remedy{
+			finding.GiveAdvice("the member " + string(n.Name) + " has the machine's name or address, and must not leave"),
+			adviseDismissal("if it is the same machine, or the former one has left the cluster or is erased"),
+		}
 	}
-	return fmt.Sprintf("on %s, if root has another way to log in there: noded leave --yes --delete-admin-keys; then on the master: %s ID", name, dismissCommand)
+	return []finding.Remedy{
+		finding.RunOnNode(name, "noded leave --yes --delete-admin-keys").WithCondition("if root has another way to log in there"),
+		adviseDismissal("then"),
+	}
 }
 
 // findSuccessor returns a member that has the name or an address of a removed machine, or nil.

@@ -1,13 +1,16 @@
 package access
 
 import (
+	"encoding/json"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 
+	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -86,5 +89,53 @@ func TestRemedyMakesNoMemberLeave(t *testing.T) {
 	w.Do(state.KindNodeAddress, state.NodeAddress{Node: statetest.ID(5), Name: new(statetest.Name(4))})
 	if list := w.list(); len(list) != 1 || strings.Contains(list[0].Remedy, "noded leave") {
 		t.Errorf("%+v", list)
+	}
+}
+
+func TestOneSourceOfKeysIsOneFinding(t *testing.T) {
+	w := newWorld(t, state.LevelKeyLimits)
+	people := []string{"bob", "carol", "dana", "erin", "frank"}
+	for _, name := range people[1:] {
+		w.give(name)
+	}
+	for _, name := range people {
+		w.take(name)
+	}
+	for i := 1; i <= 4; i++ {
+		w.report(i, rpc.AccessReport{RootKeys: rpc.RootKeysReply{OtherKeys: i > 2}})
+	}
+	list, dismissal := w.list(), "gnt-cluster remaining dismiss"
+	groups := list.ListFindings().GroupByCause()
+	hidden, err := json.Marshal(list.HidePeople().ListFindings())
+	for _, e := range list {
+		if dismissal += " " + e.ID; !strings.HasSuffix(e.Remedy, "dismiss "+e.ID) {
+			t.Errorf("the entry's own remedy is %q", e.Remedy)
+		}
+		if err != nil || strings.Contains(string(hidden), e.ID) || strings.Contains(string(hidden), e.Holder.Name) {
+			t.Errorf("a reader sees %s, %v", hidden, err)
+		}
+	}
+	if len(groups) != 1 || !slices.Equal(groups[0].ListPeople(), people) || len(groups.ListNames(finding.KindNode)) != 2 ||
+		len(groups[0].Remedies) != 2 || groups[0].Remedies[1].Command != dismissal {
+		t.Errorf("%+v", groups)
+	}
+}
+
+func TestFirstRemedyNeedsNoNoded(t *testing.T) {
+	w := newWorld(t, state.LevelKeyLimits)
+	w.silence(4)
+	w.take("bob")
+	w.hear(1, 2, 3)
+	if e := w.listBob()[0]; e.Remedies[0].Command != "systemctl restart rolekey-noded" || !strings.Contains(e.Remedy, "noded deny bob") {
+		t.Error(e.Remedy)
+	}
+}
+
+func TestRemovedMachineNamesItsPeople(t *testing.T) {
+	w := newWorld(t, state.LevelKeyLimits)
+	w.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
+	shown, hidden := w.list()[0].AsFinding(), w.list().HidePeople()[0].AsFinding()
+	if !slices.Contains(shown.ListPeople(), "bob") || strings.Contains(fmt.Sprint(hidden), "bob") {
+		t.Errorf("shown: %+v, hidden: %+v", shown, hidden)
 	}
 }

@@ -23,9 +23,18 @@ type Node struct {
 	ReportError string  // why the last request for a report failed
 
 	Services Services
+	Features int // the newest feature level that its noded knew when the master last asked; 0: not known
 
 	Generation uint64          // of the lock that it has confirmed
 	Erased     cluster.Version // of a map under which it had no keys of a candidate
+}
+
+// lacksScopes reports whether the node is known to run a release that cannot read a map with scopes.
+func (n Node) lacksScopes() bool {
+	if n.Report != nil {
+		return n.Report.Partial
+	}
+	return n.Features > 0 && n.Features < state.LevelScopes
 }
 
 // Report is a node's report together with the revocations that it speaks about.

@@ -1,9 +1,9 @@
 package access
 
 import (
-	"fmt"
 	"slices"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 )
@@ -67,23 +67,25 @@ func (a *assessment) addReturned(out entries) {
 	}
 }
 
-// describeKeptFiles returns the finding about a node that keeps the files of grants that it lost.
-func (a *assessment) describeKeptFiles(n *state.Node) finding {
-	return finding{
+// describeKeptFiles returns the exposure about a node that keeps the files of grants that it lost.
+func (a *assessment) describeKeptFiles(n *state.Node) exposure {
+	return exposure{
 		cause: cause{remaining.Holder{Kind: remaining.Node, Name: string(n.Name)}, n.UUID, remaining.Recovered, remaining.Grant},
 		name:  n.Name, severity: chooseSeverity(n), credential: remaining.Grant, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
 		detail: "the node keeps the files of grants that it has lost, because since the recovery it may have the only copy of a newer secret",
-		remedy: fmt.Sprintf("copy what you need from /var/lib/rolekey/grants on %s; then on the master: gnt-cluster grants confirm %s", n.Name, n.Name),
+		remedies: []finding.Remedy{
+			adviseOnNode(n.Name, "copy what you need from /var/lib/rolekey/grants"),
+			finding.RunInCluster("gnt-cluster grants confirm " + string(n.Name)).WithCondition("then"),
+		},
 	}
 }
 
-func (a *assessment) describeReturned(r *state.Returned, credential remaining.Credential) finding {
+func (a *assessment) describeReturned(r *state.Returned, credential remaining.Credential) exposure {
 	holder := remaining.Holder{Kind: remaining.HolderKind(r.Kind.Holder()), Name: a.State.NameHolder(r)}
-	revoke, confirm := a.State.AdviseOnReturned(r)
-	f := finding{
+	f := exposure{
 		cause: cause{holder: holder, reason: remaining.Recovered, class: credential}, severity: remaining.Open,
 		credential: credential, revocation: revocation{version: r.Map},
-		detail: a.State.DescribeReturned(r), remedy: fmt.Sprintf("%s (to keep it: %s)", revoke, confirm),
+		detail: a.State.DescribeReturned(r), remedies: a.adviseOnReturned(r),
 	}
 	if r.Kind == state.ReturnedSSHKey {
 		f.keys = []string{r.Value}
@@ -91,22 +93,36 @@ func (a *assessment) describeReturned(r *state.Returned, credential remaining.Cr
 	return f
 }
 
+// adviseOnReturned says how to revoke a credential again, and how to keep it.
+func (a *assessment) adviseOnReturned(r *state.Returned) []finding.Remedy {
+	revoke, confirm := a.State.AdviseOnReturned(r)
+	toRevoke, toKeep := finding.RunInCluster(revoke), finding.RunInCluster(confirm)
+	switch r.Kind {
+	case state.ReturnedGrants, state.ReturnedPersonGrant, state.ReturnedScope, state.ReturnedOptions: // no single command does it
+		toRevoke = finding.GiveAdvice(revoke)
+	}
+	if !a.State.HasRecoveryRecord() {
+		toKeep = finding.GiveAdvice(confirm)
+	}
+	return []finding.Remedy{toRevoke.WithCondition("to revoke it"), toKeep.WithCondition("to keep it")}
+}
+
 // addUnheard says that the list may be incomplete, because nodes may know of revocations that the
 // last recovery undid.
 func (a *assessment) addUnheard(out entries) {
 	if unheard := append(a.State.ListUnheard(), a.Unrecorded.Unheard...); len(unheard) > 0 {
-		out.add(finding{
+		out.add(exposure{
 			cause: cause{holder: remaining.Recovery, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
 			credential: remaining.SSHKey, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
-			detail: "revocations may have been lost in the recovery, and these nodes have not been heard since: " + joinSome(unheard, maxNames, ", "),
-			remedy: "bring them back; or review gnt-cluster admin list, rapi-user list and grants show, and then: " + a.adviseOnUnheard(),
+			detail:   "revocations may have been lost in the recovery, and these nodes have not been heard since: " + joinSome(unheard, maxNames, ", "),
+			remedies: []finding.Remedy{finding.GiveAdvice("bring them back, or review gnt-cluster admin list, rapi-user list and grants show"), a.adviseOnUnheard()},
 		})
 	}
 }
 
-func (a *assessment) adviseOnUnheard() string {
+func (a *assessment) adviseOnUnheard() finding.Remedy {
 	if a.State.FeatureLevel < state.LevelVerbatim {
-		return "remove them, or add them again"
+		return finding.GiveAdvice("remove them, or add them again").WithCondition("after the review")
 	}
-	return dismissCommand + " ID"
+	return adviseDismissal("after the review")
 }

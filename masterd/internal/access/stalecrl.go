@@ -1,12 +1,11 @@
 package access
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/restarts"
@@ -33,7 +32,7 @@ func NewServices(list *grants.List, r *rpc.GrantsReport) Services {
 
 // visitStaleServices finds the services that may accept revoked certificates because a revocation
 // restarts nothing.
-func (a *assessment) visitStaleServices(visit func(finding)) {
+func (a *assessment) visitStaleServices(visit func(exposure)) {
 	ends := a.findRevokedEnds()
 	if len(ends) == 0 {
 		return
@@ -72,15 +71,17 @@ func (a *assessment) findRevokedEnds() map[string]time.Time {
 	return ends
 }
 
-func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time, known bool) finding {
+func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time, known bool) exposure {
 	authority := a.State.Grants.Authority(i.Authority())
-	f := finding{
+	f := exposure{
 		cause: cause{remaining.Holder{Kind: remaining.Authority, Name: authority.Name}, n.UUID, remaining.StaleCRL, remaining.Certificate},
 		name:  n.Name, severity: remaining.Listed, credential: remaining.Certificate, until: end,
 		revocation: revocation{number: int64(authority.Number)},
 		detail:     i.Restart + " has run since before the last revocation, which restarts nothing",
-		remedy: fmt.Sprintf("on %s, while the unit runs on its other nodes: systemctl try-restart %s; if the program reads the list by itself: %s ID",
-			n.Name, strings.ReplaceAll(i.Restart, `\`, `\\`), dismissCommand),
+		remedies: []finding.Remedy{
+			finding.RunOnNode(n.Name, "systemctl try-restart "+finding.QuoteWord(i.Restart)).WithCondition("while the unit runs on its other nodes"),
+			adviseDismissal("if the program reads the list by itself"),
+		},
 	}
 	if !known {
 		f.detail = "the node has not confirmed that " + i.Restart + " has loaded the newest list of revoked certificates"
