@@ -5,10 +5,12 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
@@ -112,19 +114,19 @@ func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 }
 
 // readCheckedStatus is readStatus with a key file that noded cannot write among the problems.
-func (d *Daemon) readCheckedStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
-	s, err := d.readStatus(ctx)
+func (d *Daemon) readCheckedStatus(ctx context.Context) (s rpc.LocalStatusReply, found finding.List, err error) {
+	if s, err = d.readStatus(ctx); s.Problem != "" {
+		found = describeErrors("node-problem", s.Problem)
+	}
 	m := d.runningMember()
 	if err != nil || m == nil || s.State != "member" {
-		return s, err
+		return s, found, err
 	}
 	if err := m.checkKeyFiles(ctx); err != nil {
-		if s.Problem != "" {
-			s.Problem += "; also, "
-		}
-		s.Problem += err.Error() + "; noded check prints the remedy"
+		found = append(found, describeError("cannot-write", err.Error(), finding.RunOnNode("", "noded check").WithCondition("for the remedy")))
+		s.Problem = strings.Join(formatProblems(found), "; also, ")
 	}
-	return s, nil
+	return s, found, nil
 }
 
 // checkKeyFiles returns an error if noded cannot write root's authorized keys, or if its last

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/pending"
 	"rolekey/internal/task"
 	"rolekey/noded/internal/deny"
@@ -42,7 +43,7 @@ func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 		wg.Go(func() { r.Pending = d.listPending(ctx) })
 	}
 	var err error
-	r.LocalStatusReply, err = d.readCheckedStatus(ctx)
+	r.LocalStatusReply, r.Findings, err = d.readCheckedStatus(ctx)
 	wg.Wait()
 	if m := d.runningMember(); m != nil {
 		r.ClusterName, r.Denied = readClusterName(m.view()), m.denied.List()
@@ -84,7 +85,7 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 	m.logins.RevokePeople([]sshkeys.Person{{Name: r.Name, Keys: keys}}, nil)
 	problems := m.enforceDenials(ctx)
 	if err := m.denied.Save(); err != nil {
-		problems = append(problems, "the denial is not on the disk, so it ends when noded restarts: "+err.Error())
+		problems = append(problems, describeError("denial-unsaved", "the denial is not on the disk, so it ends when noded restarts: "+err.Error()))
 	}
 	denial, _ := m.denied.Find(r.Name)
 	return m.describeDenials(changed, append(problems, m.findAccessDespite(ctx, denial)...)), nil
@@ -97,7 +98,7 @@ func (m *member) undoDenial(ctx context.Context, name string) (rpc.DenyReply, er
 	}
 	m.log.Warn("root has ended the denial of a person", zap.String("name", name))
 	problems := m.enforceDenials(ctx)
-	return m.describeDenials(true, append(problems, m.findUnrestored(ctx, denial)...)), nil
+	return m.describeDenials(true, append(problems, describeErrors("not-restored", m.findUnrestored(ctx, denial)...)...)), nil
 }
 
 // findUnrestored names the keys of a denial that has ended which the map allows here, and which no key
@@ -140,8 +141,8 @@ func hasKey(people []sshkeys.Person, k cluster.SSHKey) bool {
 	return slices.ContainsFunc(people, func(p sshkeys.Person) bool { return slices.ContainsFunc(p.Keys, k.Equal) })
 }
 
-func (m *member) describeDenials(changed bool, problems []string) rpc.DenyReply {
-	return rpc.DenyReply{Denied: append([]rpc.Denial{}, m.denied.List()...), Changed: changed, Problems: append([]string{}, problems...)}
+func (m *member) describeDenials(changed bool, problems finding.List) rpc.DenyReply {
+	return rpc.DenyReply{Denied: append([]rpc.Denial{}, m.denied.List()...), Changed: changed, Problems: formatProblems(problems), Findings: problems}
 }
 
 // findKeysToDeny returns the keys that the map lists for a person, also outside the person's scope,
@@ -182,39 +183,42 @@ func (m *member) checkOtherPeople(ctx context.Context, v *candmap.View, name str
 }
 
 // enforceDenials makes the key files and the sessions follow the denials, and returns what failed.
-func (m *member) enforceDenials(ctx context.Context) []string {
+func (m *member) enforceDenials(ctx context.Context) finding.List {
 	defer m.changed()
 	if m.view().Map == nil {
 		return nil
 	}
 	// In this order: a login between the two fails, or is found.
 	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.Settle(ctx)); err != nil {
-		return strings.Split(err.Error(), "\n")
+		return describeErrors("not-enforced", strings.Split(err.Error(), "\n")...)
 	}
 	return nil
 }
 
 // findAccessDespite lists the ways in which denied keys may still work on this node.
-func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) []string {
+func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) finding.List {
 	files := m.listRootKeys(ctx)
-	problems := files.Problems
+	problems := describeErrors("not-listed", files.Problems...)
 	for _, k := range files.Keys {
 		if slices.Contains(d.Keys, sshkeys.Fingerprint(k.Key)) && !k.Refuses {
-			problems = append(problems, fmt.Sprintf("a key of %s is in line %d of %q, which Rolekey did not write: delete that line, then repeat this command", d.Name, k.Line, k.File))
+			problems = append(problems, describeError("unmanaged-line", fmt.Sprintf("a key of %s is in line %d of %q, which Rolekey did not write", d.Name, k.Line, k.File),
+				finding.GiveAdvice("delete that line"), finding.RunOnNode("", "noded deny "+finding.QuoteWord(d.Name)).WithCondition("then")))
 		}
 	}
 	logins := m.reportLogins(ctx)
 	for _, c := range logins.Connections {
 		if mayBeDenied(c, d) {
-			problems = append(problems, fmt.Sprintf("the connection from %s may be %s's, or somebody else's; if you know that it is that person's, kill %d ends it", c.From, d.Name, c.PID))
+			problems = append(problems, describeError("open-connection", fmt.Sprintf("the connection from %s may be %s's, or somebody else's", c.From, d.Name),
+				finding.RunOnNode("", fmt.Sprint("kill ", c.PID)).WithCondition("if you know that it is that person's")))
 		}
 	}
 	for _, l := range logins.Leftovers {
 		if slices.Contains(d.Keys, l.Key) {
-			problems = append(problems, fmt.Sprintf("a session of %s has left %d processes running: %s ends them", d.Name, len(l.Processes), adviseStop(l)))
+			problems = append(problems, describeError("left-running", fmt.Sprintf("a session of %s has left %d processes running", d.Name, len(l.Processes)),
+				finding.RunOnNode("", adviseStop(l)).WithCondition("to end them")))
 		}
 	}
-	return append(problems, logins.Problems...)
+	return append(problems, describeErrors("not-listed", logins.Problems...)...)
 }
 
 // adviseStop returns the command that ends what a session has left running, and nothing of Ganeti's.

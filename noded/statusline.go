@@ -29,7 +29,7 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 		if m := d.runningMember(); m != nil {
 			news = m.news.Wait()
 		}
-		if reply, err := d.readCheckedStatus(ctx); err != nil {
+		if reply, _, err := d.readCheckedStatus(ctx); err != nil {
 			d.log.Warn("cannot find out where this node stands", zap.Error(err))
 		} else if line := statusLine(reply); line != shown {
 			shown = line

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"rolekey/internal/finding/fault"
 	"rolekey/sshkeys"
 )
 
@@ -47,13 +48,14 @@ func (c *Command) findHiding(ctx context.Context) (problem, err error) {
 // explainHiding says why sshd hides keys under a configuration, and what cures that.
 func (c *Command) explainHiding(ctx context.Context, conf sshkeys.Config) error {
 	path := c.cfg.Paths.SSHDAuthInfo()
+	cause := fault.Fault{Code: fault.SSHDSetup, Text: conf.HidesKeys(), Setting: "ExposeAuthInfo", Place: conf.At("ExposeAuthInfo")}
 	switch {
 	case !conf.KnowsAuthInfo():
 		return errNoAuthInfo
 	case conf.At("ExposeAuthInfo") != "":
-		return fmt.Errorf("%s: change that to yes", conf.HidesKeys())
+		return fmt.Errorf("%w: change that to yes", cause)
 	case c.lacksInclude(ctx) || c.includes(path):
-		return fmt.Errorf("%s: put this line at the beginning of sshd_config: ExposeAuthInfo yes", conf.HidesKeys())
+		return fmt.Errorf("%w: put this line at the beginning of sshd_config: ExposeAuthInfo yes", cause)
 	}
-	return fmt.Errorf("%s, and %w", conf.HidesKeys(), c.explainUnread(ctx, path))
+	return fmt.Errorf("%w, and %w", cause, c.explainUnread(ctx, path))
 }

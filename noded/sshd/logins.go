@@ -52,9 +52,6 @@ func (l *Logins) ListPossibleFiles() []string {
 	return list
 }
 
-// LacksPlainFile reports whether one of Refusals is about an AuthorizedKeysFile with only patterns.
-func (l *Logins) LacksPlainFile(refusal string) bool { return slices.Contains(l.unplaced, refusal) }
-
 // read notes the files that sshd reads under a configuration. The file that noded.toml
 // names, if it names one, goes before them.
 func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, named string) error {

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/paths"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
@@ -43,8 +44,8 @@ func TestEnds(t *testing.T) {
 // TestRefusalsNameWhom: a reason that holds for some only says for whom.
 func TestRefusalsNameWhom(t *testing.T) {
 	l := Logins{verdicts: []verdict{
-		{peer: peer{node: cluster.NewUUID(), name: "a"}, heard: true, refused: []string{"x", "y"}},
-		{peer: peer{node: cluster.NewUUID(), name: "b"}, heard: true, refused: []string{"x"}, unread: sshkeys.ErrNoAuthorizedKeysFile},
+		{peer: peer{node: cluster.NewUUID(), name: "a"}, heard: true, refused: fault.MakeList(fault.LoginRefused, "x", "y")},
+		{peer: peer{node: cluster.NewUUID(), name: "b"}, heard: true, refused: fault.MakeList(fault.LoginRefused, "x"), unread: fault.MakeList(fault.LoginRefused, sshkeys.ErrNoAuthorizedKeysFile.Error())},
 	}}
 	want := []string{"x", "y; that holds for logins from a", "sshd reads no authorized_keys file; that holds for logins from b"}
 	if got := l.Refusals(false); !slices.Equal(got, want) {

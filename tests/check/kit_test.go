@@ -42,7 +42,7 @@ func cure(t *testing.T, m *machines.Machine, check rpc.CheckName, text string) {
 	found, done := false, map[string]bool{}
 	for _, f := range reply.Findings {
 		found = found || f.Check == check && strings.Contains(f.Text, text)
-		if !strings.Contains(printed, "  remedy: "+f.Remedy+"\n") {
+		if command, _, _ := strings.Cut(f.Remedy, "  # "); !strings.Contains(printed, "\n    "+command+"\n") {
 			t.Errorf("the remedy %q is not printed in\n%s", f.Remedy, printed)
 		}
 		if !done[f.Remedy] {

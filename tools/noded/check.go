@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
@@ -62,15 +63,17 @@ func fetchCheck(ctx context.Context, root string, req rpc.CheckRequest) (rpc.Che
 }
 
 func printCheck(w io.Writer, r rpc.CheckReply) {
+	if r.OK {
+		fmt.Fprintln(w, "No problems found.")
+	} else {
+		fmt.Fprintln(w, "This machine needs attention.")
+	}
+	checkreport.PrintFaults(w, r)
 	for _, name := range r.Passed {
 		fmt.Fprintf(w, "ok: %s\n", safetext.Line(string(name)))
 	}
 	for _, s := range r.Skipped {
 		fmt.Fprintf(w, "skipped: %s: %s\n", safetext.Line(string(s.Check)), safetext.Line(s.Reason))
-	}
-	checkreport.PrintFaults(w, r)
-	if r.OK {
-		fmt.Fprintln(w, "No problems found.")
 	}
 }
 
@@ -82,11 +85,10 @@ func warnAfterJoin(ctx context.Context, root string, before rpc.CheckReply, w io
 		after = checkreport.DescribeFailure(err)
 	}
 	if slices.Contains(after.Passed, rpc.CheckSharing) && !before.Member {
-		for _, f := range before.Findings {
-			if f.Check == rpc.CheckSharing {
-				f.Text, f.Remedy = "before the join, "+f.Text, "If this machine was a node of this cluster before, nothing is wrong. Otherwise give it a key file of its own."
-				after.Findings = append(after.Findings, f)
-			}
+		for _, f := range before.Report.SelectCode(finding.Code("check-" + rpc.CheckSharing)) {
+			f.Text = "before the join, " + f.Text
+			f.Remedies = []finding.Remedy{finding.GiveAdvice("give it a key file of its own").WithCondition("unless this machine was a node of this cluster before")}
+			after.Report = append(after.Report, f)
 		}
 	}
 	checkreport.Warn(w, after)

@@ -52,7 +52,7 @@ func TestCheckPrintsTextOnly(t *testing.T) {
 		}, nil
 	})
 	r := runWith(t, "", "check", "--root", serveSocket(t, mux))
-	if r.code != exitFailed || strings.Count(r.out, "\n") != 3 || strings.Contains(r.out, "\x1b") || !strings.HasSuffix(r.out, "  remedy: true\nnot checked: sshd: silent\n") {
+	if r.code != exitFailed || strings.Count(r.out, "\n") != 5 || strings.Contains(r.out, "\x1b") || !strings.HasSuffix(r.out, "  Remedy:\n    true\nUNKNOWN: check sshd: not checked: silent\n") {
 		t.Errorf("%+v", r)
 	}
 }

@@ -232,8 +232,7 @@ that this machine's daemons have yet to do.`,
 			if asJSON {
 				return printJSON(std.out, s)
 			}
-			printStatus(std.out, s.LocalStatusReply)
-			printDenials(std.out, "denied:   ", s.Denied)
+			printStatus(std.out, s)
 			if s.State == "none" {
 				return cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster").
 					WithHint("create one with gnt-cluster init NAME, or join one with noded join -")
@@ -245,7 +244,7 @@ that this machine's daemons have yet to do.`,
 	return cmd
 }
 
-func printStatus(w io.Writer, s rpc.LocalStatusReply) {
+func printStatus(w io.Writer, s rpc.StatusReply) {
 	fmt.Fprintf(w, "state:    %s\n", s.State)
 	if s.State == "member" || s.State == "removed" {
 		freshness := "stale"
@@ -255,8 +254,9 @@ func printStatus(w io.Writer, s rpc.LocalStatusReply) {
 		fmt.Fprintf(w, "node:     %s (%s)\ncluster:  %s\nrole:     %s\nmaster:   %s\nmap:      %s, %s\n",
 			s.Name, s.Node, s.Cluster, s.Role, s.Master, s.Version, freshness)
 	}
+	printDenials(w, "denied:   ", s.Denied)
 	if s.Problem != "" {
-		fmt.Fprintf(w, "problem:  %s\n", safetext.Line(s.Problem))
+		printProblems(w, s.Findings, s.Problem)
 	}
 }
 

@@ -12,8 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/safetext"
+	"rolekey/internal/finding"
 	"rolekey/rpc"
+	"rolekey/tools/internal/checkreport"
 )
 
 // errIncomplete is the error of a change that is made, but not completely in force.
@@ -92,13 +93,21 @@ func printDenyReply(std streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSO
 	if req.Name != "" && !req.Undo {
 		fmt.Fprintf(std.err, "warning: this does not cover other nodes, the remote API, or the unlocking of candidates. When the cluster has a master: gnt-cluster admin remove %s\n", req.Name)
 	}
-	for _, p := range reply.Problems {
-		fmt.Fprintln(std.err, "problem:", safetext.Line(p))
-	}
+	printProblems(std.err, reply.Findings, reply.Problems...)
 	if len(reply.Problems) > 0 {
 		return fmt.Errorf("deny: %w", errIncomplete)
 	}
 	return nil
+}
+
+// printProblems prints findings, or the texts that a daemon up to release 0.3.0 sends in their place.
+func printProblems(w io.Writer, list finding.List, texts ...string) {
+	if len(list) == 0 {
+		for _, text := range texts {
+			list = append(list, finding.Finding{Severity: finding.Error, Text: text})
+		}
+	}
+	checkreport.PrintFindings(w, list)
 }
 
 func printDenials(w io.Writer, prefix string, list []rpc.Denial) {

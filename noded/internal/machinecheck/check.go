@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/paths"
 	"rolekey/rpc"
 )
@@ -53,7 +54,7 @@ var checks = []check{
 func Run(ctx context.Context, m *Machine, names ...rpc.CheckName) rpc.CheckReply {
 	reply := rpc.CheckReply{
 		Member: m.isMember(), Passed: []rpc.CheckName{}, Findings: []rpc.CheckFinding{},
-		Unchecked: []rpc.CheckOmission{}, Skipped: []rpc.CheckOmission{},
+		Unchecked: []rpc.CheckOmission{}, Skipped: []rpc.CheckOmission{}, Report: finding.List{},
 	}
 	for _, c := range checks {
 		if len(names) > 0 && !slices.Contains(names, c.name) {
@@ -73,23 +74,23 @@ func Run(ctx context.Context, m *Machine, names ...rpc.CheckName) rpc.CheckReply
 // RefuseEntry returns an error if the machine cannot work as a node at all.
 func RefuseEntry(ctx context.Context, m Machine) error {
 	m.SSH = nil // no fault of SSH is fatal
-	var texts, remedies []string
+	var texts, hints []string
 	for _, f := range Run(ctx, &m, rpc.CheckFiles, rpc.CheckPorts).Findings {
 		if f.Severity != rpc.CheckFatal {
 			continue
 		}
-		if texts = append(texts, f.Text); !slices.Contains(remedies, f.Remedy) {
-			remedies = append(remedies, f.Remedy)
+		if texts = append(texts, f.Text); !slices.Contains(hints, f.Remedy) {
+			hints = append(hints, f.Remedy)
 		}
 	}
 	if len(texts) == 0 {
 		return nil
 	}
-	if len(remedies) > 1 {
-		remedies[0] = "noded check  # prints a remedy for each fault"
+	if len(hints) > 1 {
+		hints[0] = "noded check  # prints a remedy for each fault"
 	}
 	return cluster.Errorf(cluster.CodeConflict, "this machine cannot be a node, and nothing was changed: %s", strings.Join(texts, "; ")).
-		WithHint("%s", remedies[0])
+		WithHint("%s", hints[0])
 }
 
 // result collects what one check finds.
@@ -99,11 +100,23 @@ type result struct {
 	noted bool
 }
 
-func (r *result) addFinding(severity rpc.CheckSeverity, text, remedy string) {
-	f := rpc.CheckFinding{Check: r.name, Severity: severity, Text: text, Remedy: remedy}
-	if r.noted = true; !slices.Contains(r.reply.Findings, f) {
-		r.reply.Findings = append(r.reply.Findings, f)
+// addFinding reports a fault, and derives the released form. people are those whom it names.
+func (r *result) addFinding(severity rpc.CheckSeverity, text string, cure remedies, people ...string) {
+	row := rpc.CheckFinding{Check: r.name, Severity: severity, Text: text, Remedy: cure.formatLine()}
+	if r.noted = true; slices.Contains(r.reply.Findings, row) {
+		return
 	}
+	f := finding.Finding{
+		Code: finding.Code("check-" + r.name), Severity: finding.Error, Subjects: finding.About("check", r.name),
+		Text: text, People: people, Remedies: cure,
+	}
+	switch severity {
+	case rpc.CheckWarning:
+		f.Severity = finding.Warning
+	case rpc.CheckFatal:
+		f.Subjects[0].Detail = "this machine cannot become a node"
+	}
+	r.reply.Findings, r.reply.Report = append(r.reply.Findings, row), append(r.reply.Report, f)
 }
 
 // addUnchecked names something that applies to this machine and could not be checked.

@@ -10,29 +10,30 @@ import (
 	"strings"
 	"syscall"
 
+	"rolekey/internal/finding"
 	"rolekey/sshkeys"
 )
 
 // adviseOnKeyFile returns the remedy for an error of ProbeKeyFile.
-func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) string {
+func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
 	dir := filepath.Dir(f.Path)
 	if !errors.Is(err, sshkeys.ErrUnsafe) {
 		if errors.Is(err, fs.ErrNotExist) {
-			return "install -d -m 755 " + quoteWord(dir)
+			return runHere("install -d -m 755 " + finding.QuoteWord(dir))
 		}
 		return m.adviseOnWrite(dir, err)
 	}
 	for _, path := range []string{dir, f.Path} {
 		if info, err := os.Lstat(path); err == nil && info.Mode()&fs.ModeSymlink != 0 {
-			link, copied := quoteWord(path), quoteWord(path+".copy")
-			return joinCommands("cp -RL "+link+" "+copied, "chmod go-rwx "+copied, "rm "+link, "mv "+copied+" "+link) + "  # replaces the link by a copy"
+			link, copied := finding.QuoteWord(path), finding.QuoteWord(path+".copy")
+			return runHere("cp -RL "+link+" "+copied, "chmod go-rwx "+copied, "rm "+link, "mv "+copied+" "+link).addCondition("to replace the link by a copy")
 		}
 	}
 	if folders := listUnsafeFolders(f); len(folders) > 0 {
 		words := strings.Join(folders, " ")
-		return joinCommands("chown "+quoteWord(f.Account.Name)+" "+words, "chmod go-w "+words)
+		return runHere("chown "+finding.QuoteWord(f.Account.Name)+" "+words, "chmod go-w "+words)
 	}
-	return "Make " + f.Path + " a regular file."
+	return giveAdvice("make " + f.Path + " a regular file")
 }
 
 // listUnsafeFolders returns, quoted, the folders above a key file that sshd refuses.
@@ -41,7 +42,7 @@ func listUnsafeFolders(f sshkeys.File) (words []string) {
 		if info, err := os.Stat(dir); err == nil {
 			st, _ := info.Sys().(*syscall.Stat_t)
 			if info.Mode().Perm()&0o022 != 0 || st != nil && st.Uid != 0 && int(st.Uid) != f.Account.UID {
-				words = append(words, quoteWord(dir))
+				words = append(words, finding.QuoteWord(dir))
 			}
 		}
 		if dir == f.Account.Home || dir == filepath.Dir(dir) {
@@ -51,33 +52,33 @@ func listUnsafeFolders(f sshkeys.File) (words []string) {
 }
 
 // adviseOnWrite returns the remedy for an error of a write in a folder.
-func (m *Machine) adviseOnWrite(dir string, err error) string {
+func (m *Machine) adviseOnWrite(dir string, err error) remedies {
 	var attribute *attributeError
 	var at *fs.PathError
 	switch {
 	case errors.As(err, &attribute):
-		return "chattr -" + attribute.flag + " " + quoteWord(attribute.path)
+		return runHere("chattr -" + attribute.flag + " " + finding.QuoteWord(attribute.path))
 	case errors.Is(err, errMountPoint) && errors.As(err, &at):
-		file, copied := quoteWord(at.Path), quoteWord(at.Path+".copy")
-		return joinCommands("cp -p "+file+" "+copied, "umount "+file, "mv -b "+copied+" "+file, restartNoded) + "  # and do not mount it again"
+		file, copied := finding.QuoteWord(at.Path), finding.QuoteWord(at.Path+".copy")
+		return runHere("cp -p "+file+" "+copied, "umount "+file, "mv -b "+copied+" "+file, restartNoded).addCondition("if you will not mount it again")
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return "Free space or inodes on the file system of " + findExisting(dir) + "; df and df -i show which."
+		return giveAdvice("free space or inodes on the file system of " + findExisting(dir) + "; df and df -i show which")
 	case errors.Is(err, syscall.EROFS):
 		return m.adviseOnReadOnly(dir)
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
-		return "Let noded change " + dir + ". If SELinux or AppArmor denies it, journalctl -g denied names the rule."
+		return giveAdvice("let noded change " + dir + ". If SELinux or AppArmor denies it, journalctl -g denied names the rule")
 	}
-	return "Correct what the error says about " + dir + "."
+	return giveAdvice("correct what the error says about " + dir)
 }
 
 // adviseOnReadOnly tells a read-only file system from a sandbox that makes it look so.
-func (m *Machine) adviseOnReadOnly(dir string) string {
+func (m *Machine) adviseOnReadOnly(dir string) remedies {
 	outside, _ := readMounts(systemMounts) // if it cannot be read, the sandbox is the likely cause
 	switch holder := outside.findHolder(resolvePath(dir)); {
 	case slices.Contains(holder.options, "ro"):
-		return joinCommands("mount -o remount,rw "+quoteWord(holder.point), restartNoded) + "  # unless dmesg shows that the disk fails"
+		return runHere("mount -o remount,rw "+finding.QuoteWord(holder.point), restartNoded).addCondition("unless dmesg shows that the disk fails")
 	case holder.readOnly:
-		return joinCommands("mount -o remount,bind,rw "+quoteWord(holder.point), restartNoded)
+		return runHere("mount -o remount,bind,rw "+finding.QuoteWord(holder.point), restartNoded)
 	}
 	return m.openSandbox(dir)
 }
@@ -86,10 +87,10 @@ const dropIns = "/systemd/system/rolekey-noded.service.d"
 
 // openSandbox returns commands that let the unit write a folder. The drop-in has a name that
 // makes it the last one.
-func (m *Machine) openSandbox(dir string) string {
+func (m *Machine) openSandbox(dir string) remedies {
 	var commands []string
 	if findExisting(dir) != dir {
-		commands = append(commands, "mkdir -p -m 700 "+quoteWord(dir))
+		commands = append(commands, "mkdir -p -m 700 "+finding.QuoteWord(dir))
 	}
 	commands = append(commands, m.disableRestrictions(dir)...)
 	lines := []string{"[Service]", "ReadWritePaths=-" + dir}
@@ -100,7 +101,7 @@ func (m *Machine) openSandbox(dir string) string {
 		lines = append(lines, "ProtectHome=no")
 	}
 	folder := m.Paths.In("/etc" + dropIns)
-	return joinCommands(append(commands, "mkdir -p "+quoteWord(folder), appendLines(filepath.Join(folder, "zz-writable.conf"), lines...),
+	return runHere(append(commands, "mkdir -p "+finding.QuoteWord(folder), appendLines(filepath.Join(folder, "zz-writable.conf"), lines...),
 		"systemctl daemon-reload", restartNoded)...)
 }
 
@@ -113,7 +114,7 @@ func (m *Machine) disableRestrictions(dir string) (commands []string) {
 			text, _ := os.ReadFile(file)
 			for i, line := range strings.Split(string(text), "\n") {
 				if restrictsFolder(line, dir) {
-					commands = append(commands, fmt.Sprintf("sed -i '%ds/^/#/' %s", i+1, quoteWord(file)))
+					commands = append(commands, fmt.Sprintf("sed -i '%ds/^/#/' %s", i+1, finding.QuoteWord(file)))
 				}
 			}
 		}

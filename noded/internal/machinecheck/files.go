@@ -66,9 +66,9 @@ func checkOwnFolders(m *Machine, r *result) {
 
 // checkModes checks that other users cannot reach the node's keys.
 func checkModes(_ context.Context, m *Machine, r *result) {
-	remedy := "systemd-tmpfiles --create rolekey.conf"
+	remedy := runHere("systemd-tmpfiles --create rolekey.conf")
 	if m.isMember() {
-		remedy = "gnt-cluster verify --repair  # on the master"
+		remedy = runOnMaster("gnt-cluster verify --repair")
 	}
 	for _, fault := range report.WrongModes(m.Paths) {
 		r.addFinding(rpc.CheckError, fault, remedy)

@@ -36,7 +36,7 @@ func TestImmutableKeyFile(t *testing.T) {
 		if err == nil {
 			t.Fatalf("%s is immutable, and nothing is found", path)
 		}
-		runShell(t, m.adviseOnKeyFile(f, err))
+		runShell(t, m.adviseOnKeyFile(f, err).formatLine())
 		if err := ProbeKeyFile(f); err != nil {
 			t.Error(err)
 		}
@@ -52,7 +52,7 @@ func TestFullDiskIsFound(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, syscall.MNT_DETACH) })
 	writeFile(t, f.Path, "keys\n")
-	if err := ProbeKeyFile(f); err == nil || !strings.Contains(m.adviseOnKeyFile(f, err), "Free space") {
+	if err := ProbeKeyFile(f); err == nil || !strings.Contains(m.adviseOnKeyFile(f, err).formatLine(), "free space") {
 		t.Errorf("%v", err)
 	}
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {

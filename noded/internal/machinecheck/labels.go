@@ -33,6 +33,6 @@ func checkLabels(ctx context.Context, m *Machine, r *result) {
 		severity = rpc.CheckError
 	}
 	for _, p := range problems {
-		r.addFinding(severity, p.Text, p.Remedy)
+		r.addFinding(severity, p.Text, runHere(p.Remedy))
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"rolekey/internal/finding"
 )
 
 // move gives a setting another port.
@@ -49,27 +51,27 @@ func (e endpoint) hasSetting(o endpoint) bool { return e.daemon == o.daemon && e
 
 // adviseOnPort returns the remedy for a conflict. The ports in [ports] count only when the
 // machine becomes a node; one command moves all of them.
-func (m *Machine) adviseOnPort(c conflict, moves []move) string {
+func (m *Machine) adviseOnPort(c conflict, moves []move) remedies {
 	switch {
 	case c.key == metricsKey:
 		return m.moveMetrics(moves[slices.IndexFunc(moves, func(to move) bool { return to.hasSetting(c.endpoint) })])
 	case !m.isMember():
 		return m.movePorts(slices.DeleteFunc(slices.Clone(moves), func(to move) bool { return to.key == metricsKey }))
 	case c.ganeti || c.holder.pid <= 1:
-		return "Free the port, or give this node others: gnt-node remove on the master (not if this machine is a copy of a node that runs), noded leave --yes and the remedy of noded check here, then add it again."
+		return giveAdvice("free the port, or give this node others: gnt-node remove on the master (not if this machine is a copy of a node that runs), noded leave --yes and the remedy of noded check here, then add it again")
 	}
-	return fmt.Sprintf("ps -f -p %d  # if that program can be stopped, stop it and give it another port: a node keeps those with which it joined", c.holder.pid)
+	return runHere(fmt.Sprint("ps -f -p ", c.holder.pid)).addCondition("a node keeps its ports, so give this program another one if it can be stopped")
 }
 
 // moveMetrics puts the setting into the first line, which is before every table.
-func (m *Machine) moveMetrics(to move) string {
+func (m *Machine) moveMetrics(to move) remedies {
 	file, restart := m.findConfig(to.daemon)
 	setting := fmt.Sprintf("%s = %q", metricsKey, netip.AddrPortFrom(to.addresses[0], to.to))
-	commands := []string{fmt.Sprintf("sed -i -e '1i %s' -e '/^ *%s *=/d' %s", setting, metricsKey, quoteWord(file)), restart}
+	commands := []string{fmt.Sprintf("sed -i -e '1i %s' -e '/^ *%s *=/d' %s", setting, metricsKey, finding.QuoteWord(file)), restart}
 	if info, err := os.Stat(file); err != nil || info.Size() == 0 {
-		commands = append([]string{"echo >>" + quoteWord(file), "chmod a+r " + quoteWord(file)}, commands...)
+		commands = append([]string{"echo >>" + finding.QuoteWord(file), "chmod a+r " + finding.QuoteWord(file)}, commands...)
 	}
-	return joinCommands(commands...)
+	return runHere(commands...)
 }
 
 // otherTableForm matches the forms of the table ports that movePorts cannot edit.
@@ -78,7 +80,7 @@ var otherTableForm = sync.OnceValue(func() *regexp.Regexp {
 })
 
 // movePorts returns commands that may be repeated.
-func (m *Machine) movePorts(moves []move) string {
+func (m *Machine) movePorts(moves []move) remedies {
 	file := m.Paths.NodedConfig()
 	var settings, edits []string
 	for _, to := range moves {
@@ -86,19 +88,19 @@ func (m *Machine) movePorts(moves []move) string {
 		edits = append(edits, fmt.Sprintf(`-e '/^\s*%s\s*=/d' -e '/^\[ports]/a %s = %d'`, to.key, to.key, to.to))
 	}
 	if text, _ := os.ReadFile(file); otherTableForm().Match(text) {
-		return fmt.Sprintf("Set %s in the table ports of %s, then: %s", strings.Join(settings, " and "), file, restartNoded)
+		return giveAdvice(fmt.Sprintf("set %s in the table ports of %s", strings.Join(settings, " and "), file)).addStep(restartNoded)
 	}
-	return fmt.Sprintf(`f=%s; grep -qs '^\[ports]' "$f" || printf '\n[ports]\n' >>"$f"; sed -i %s "$f" && %s`, quoteWord(file), strings.Join(edits, " "), restartNoded)
+	return runHere(fmt.Sprintf(`f=%s; grep -qs '^\[ports]' "$f" || printf '\n[ports]\n' >>"$f"; sed -i %s "$f" && %s`, finding.QuoteWord(file), strings.Join(edits, " "), restartNoded))
 }
 
 // adviseOnAddress returns the remedy for an address that the machine does not have.
-func (m *Machine) adviseOnAddress(e endpoint) string {
+func (m *Machine) adviseOnAddress(e endpoint) remedies {
 	file, restart := m.findConfig(e.daemon)
 	key := "addresses"
 	if e.key == metricsKey {
 		key = metricsKey
 	}
-	return fmt.Sprintf("Set %s in %s to what this machine has (see ip address), then: %s", key, file, restart)
+	return giveAdvice(fmt.Sprintf("set %s in %s to what this machine has (see ip address)", key, file)).addStep(restart)
 }
 
 // findConfig returns the configuration file of a daemon, and the command that makes it read it.

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshfiles"
 	"rolekey/rpc"
@@ -61,7 +62,7 @@ func checkAccounts(ctx context.Context, m *Machine, set *sshd.Settings, path str
 	if setting != "" {
 		text += " (" + setting + ")"
 	}
-	r.addFinding(rpc.CheckWarning, text, fmt.Sprintf("Name the file only in a block \"Match User %s\" at the end of sshd_config, then: %s", set.Account.Name, m.restartSSHD()))
+	r.addFinding(rpc.CheckWarning, text, giveAdvice(fmt.Sprintf("name the file only in a block \"Match User %s\" at the end of sshd_config", set.Account.Name)).addStep(m.restartSSHD()))
 }
 
 // checkMarks reports the first key file that other nodes of the cluster have marked as theirs.
@@ -145,18 +146,18 @@ func (m mount) sharesTree(path string, o mount, other string) bool {
 
 // adviseOnSharing has sshd read a copy of the key files that is this machine's own. That works
 // for every kind of mount, and nobody loses access.
-func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) string {
+func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) remedies {
 	own := m.Paths.In("/etc/ssh/" + set.Account.Name + "_authorized_keys")
 	if slices.Contains(set.Reads(), own) || m.SSH.NamedKeyFile {
-		return "Put " + shared + " on a file system of this machine alone."
+		return giveAdvice("put " + shared + " on a file system of this machine alone")
 	}
 	read := "grep -hs ''"
 	for _, path := range set.Reads() {
-		read += " " + quoteWord(path)
+		read += " " + finding.QuoteWord(path)
 	}
-	return joinCommands(
-		"{ "+read+" || true; } >"+quoteWord(own), "chmod 600 "+quoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
-	) + "  # sshd then reads that copy alone"
+	return runHere(
+		"{ "+read+" || true; } >"+finding.QuoteWord(own), "chmod 600 "+finding.QuoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
+	).addCondition("to have sshd read only a copy")
 }
 
 var blockBegin = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^[ \t]*# BEGIN ROLEKEY (\S+)`) })
@@ -172,7 +173,7 @@ func listBlocks(text []byte) (list []cluster.UUID) {
 }
 
 // removeBlock keeps the lines of people, because one of them may be root's last key.
-func removeBlock(path string, id cluster.UUID) string {
-	return fmt.Sprintf(`sed -i '/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{/ROLEKEY %[1]s/d;/ rolekey:[^:]*$/d}' %s`, id, quoteWord(path)) +
-		"  # keys of people stay; if the lines come back, the file is shared"
+func removeBlock(path string, id cluster.UUID) remedies {
+	return runHere(fmt.Sprintf(`sed -i '/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{/ROLEKEY %[1]s/d;/ rolekey:[^:]*$/d}' %s`, id, finding.QuoteWord(path))).
+		addCondition("to remove all but the keys of people; if the lines come back, the file is shared")
 }

@@ -72,7 +72,7 @@ func TestRemoveBlockLocksNobodyOut(t *testing.T) {
 	if got := listBlocks([]byte(text)); len(got) != 1 || got[0] != id {
 		t.Errorf("blocks of %v", got)
 	}
-	runShell(t, removeBlock(file, id))
+	runShell(t, removeBlock(file, id).formatLine())
 	if got, err := os.ReadFile(file); err != nil || string(got) != kept {
 		t.Errorf("left %q, %v", got, err)
 	}

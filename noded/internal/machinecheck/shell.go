@@ -1,9 +1,10 @@
 package machinecheck
 
 import (
-	"regexp"
 	"strings"
-	"sync"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 )
 
 const (
@@ -11,24 +12,45 @@ const (
 	restartMasterd = "systemctl restart rolekey-masterd"
 )
 
-var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+:,@%-]+$`) })
+// remedies cure one finding.
+type remedies []finding.Remedy
 
-// quoteWord returns a text as one word of the shell.
-func quoteWord(text string) string {
-	if plainWord().MatchString(text) {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+// runHere returns commands for this machine, as one line that ends at the first failure.
+func runHere(commands ...string) remedies {
+	return remedies{finding.RunOnNode("", strings.Join(commands, " && "))}
 }
 
-// joinCommands returns one line that ends at the first command that fails.
-func joinCommands(commands ...string) string { return strings.Join(commands, " && ") }
+func runOnMaster(command string) remedies {
+	return remedies{finding.RunInCluster(command).WithCondition("on the master")}
+}
+
+func giveAdvice(advice string) remedies { return remedies{finding.GiveAdvice(advice)} }
+
+// addCondition says when or why to choose the last remedy.
+func (r remedies) addCondition(condition string) remedies {
+	r[len(r)-1].Condition = condition
+	return r
+}
+
+// addStep adds a command for this machine.
+func (r remedies) addStep(command string) remedies {
+	return append(r, runHere(command)...).addCondition("then")
+}
+
+// formatLine returns rpc.CheckFinding.Remedy. Scripts pass a single command to a shell, so its
+// condition becomes a comment.
+func (r remedies) formatLine() string {
+	if len(r) == 1 && r[0].Command != "" && r[0].Condition != "" {
+		return r[0].Command + "  # " + r[0].Condition
+	}
+	return legacy.FormatRemedies(r)
+}
 
 // appendLines returns a command that appends lines to a file.
 func appendLines(file string, lines ...string) string {
 	command := `printf '%s\n'`
 	for _, l := range lines {
-		command += " " + quoteWord(l)
+		command += " " + finding.QuoteWord(l)
 	}
-	return command + " >>" + quoteWord(file)
+	return command + " >>" + finding.QuoteWord(file)
 }

@@ -2,14 +2,16 @@ package machinecheck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/fault"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -44,11 +46,11 @@ func DescribeKey(spec cluster.SSHKeySpec) cluster.SSHKey {
 func checkSSHD(ctx context.Context, m *Machine, r *result) {
 	set, err := m.SSH.Server.Current(ctx)
 	if err != nil {
-		r.addFinding(rpc.CheckError, err.Error(), adviseOnSilence)
+		r.addFinding(rpc.CheckError, err.Error(), silenceRemedies)
 		return
 	}
 	if problem := m.SSH.Server.Problem(); problem != "" {
-		r.addFinding(rpc.CheckError, problem, adviseOnSilence)
+		r.addFinding(rpc.CheckError, problem, silenceRemedies)
 		return
 	}
 	if !set.Told() {
@@ -56,28 +58,23 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 		return
 	}
 	if len(set.HostKeys) == 0 && !m.SSH.NoReach {
-		r.addFinding(rpc.CheckError, "sshd has no host key that Rolekey can use", joinCommands("ssh-keygen -A", m.restartSSHD()))
+		r.addFinding(rpc.CheckError, "sshd has no host key that Rolekey can use", runHere("ssh-keygen -A", m.restartSSHD()))
 	}
-	refusals := set.Refusals(m.SSH.AsksNoded)
+	refusals := set.ListFaults(m.SSH.AsksNoded)
 	if len(m.SSH.Keys) > 0 { // no candidates are known, so this machine stands for them
-		own, err := m.SSH.Server.JudgeLogin(ctx, m.SSH.Address, m.SSH.Keys)
+		own, err := m.SSH.Server.ListLoginFaults(ctx, m.SSH.Address, m.SSH.Keys)
 		if err != nil {
 			r.addUnchecked("%v", err)
 		}
 		refusals = append(refusals, own...)
 	}
 	for _, why := range refusals {
-		if set.LacksPlainFile(why) { // other keys may depend on the patterns
-			r.addFinding(rpc.CheckError, why, "Add a plain file, such as .ssh/authorized_keys, to the end of that setting, then: "+m.restartSSHD())
-			continue
-		}
-		why, _, _ = strings.Cut(why, rpc.RemedyMark)
-		r.addFinding(rpc.CheckError, why, m.adviseOnRefusal(ctx, set.Account, why))
+		r.addFinding(rpc.CheckError, why.Text, m.adviseOnRefusal(ctx, set.Account, why))
 	}
 	checkPeople(ctx, m, r)
 }
 
-const adviseOnSilence = "Install openssh-server, and correct what sshd -t reports. If sshd is not /usr/sbin/sshd, set sshd in [ssh] of noded.toml."
+var silenceRemedies = giveAdvice("install openssh-server, and correct what sshd -t reports. If sshd is not /usr/sbin/sshd, set sshd in [ssh] of noded.toml")
 
 // checkPeople checks the keys of the administrators.
 func checkPeople(ctx context.Context, m *Machine, r *result) {
@@ -89,7 +86,8 @@ func checkPeople(ctx context.Context, m *Machine, r *result) {
 		}
 		for _, why := range refusals {
 			r.addFinding(rpc.CheckError, fmt.Sprintf("a key of administrator %s does not work: %s", p.Name, why),
-				fmt.Sprintf("On the master, replace the key by one that this sshd accepts: gnt-cluster admin modify %s --add-ssh-key FILE --remove-ssh-key FINGERPRINT", p.Name))
+				runOnMaster("gnt-cluster admin modify "+finding.QuoteWord(p.Name)+" --add-ssh-key FILE --remove-ssh-key FINGERPRINT").
+					addCondition("on the master, with a key that this sshd accepts"), p.Name)
 		}
 	}
 }
@@ -113,6 +111,7 @@ func checkSessions(ctx context.Context, m *Machine, r *result) {
 		return
 	}
 	if err := m.SSH.CheckSessions(ctx); err != nil {
-		r.addFinding(rpc.CheckError, "noded cannot end the sessions of people who lose their access: "+err.Error(), m.adviseOnRefusal(ctx, set.Account, err.Error()))
+		cause, _ := errors.AsType[fault.Fault](err)
+		r.addFinding(rpc.CheckError, "noded cannot end the sessions of people who lose their access: "+err.Error(), m.adviseOnRefusal(ctx, set.Account, cause))
 	}
 }

@@ -12,16 +12,14 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/fault"
 	"rolekey/sshkeys"
 )
 
-// A refusal names its setting, and the file and line if sshd logs them.
 var (
-	settingName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`its configuration says (\w+) `) })
-	settingPlace = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`its configuration says .*? \((/[^():]+):(\d+)[,)]`)
-	})
-	matchLine = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^\s*match\s`) })
+	settingPlace = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(/[^():]+):(\d+)(,|$)`) })
+	matchLine    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^\s*match\s`) })
 )
 
 // workingValues are the values that Rolekey needs.
@@ -37,11 +35,10 @@ type setting struct {
 	line int
 }
 
-func parseSetting(refusal string) (s setting) {
-	if match := settingName().FindStringSubmatch(refusal); match != nil {
-		s.name = match[1]
-	}
-	if match := settingPlace().FindStringSubmatch(refusal); match != nil {
+// locateSetting returns the first line of the setting that causes a refusal.
+func locateSetting(refusal fault.Fault) setting {
+	s := setting{name: refusal.Setting}
+	if match := settingPlace().FindStringSubmatch(refusal.Place); match != nil {
 		s.file = match[1]
 		s.line, _ = strconv.Atoi(match[2])
 	}
@@ -57,28 +54,30 @@ func (s setting) followsMatch() bool {
 
 // adviseOnRefusal returns the remedy for a finding that names a setting of sshd. It changes
 // nothing for other accounts, unless the setting is in a Match block that covers them.
-func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusal string) string {
-	s := parseSetting(refusal)
+func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusal fault.Fault) remedies {
+	s := locateSetting(refusal)
 	value, known := workingValues[s.name]
 	switch {
 	case s.name == "PubkeyAcceptedAlgorithms" || s.name == "RequiredRSASize":
 		return m.adviseOnKeyType(ctx)
 	case s.name == "UsePAM":
-		return "usermod -p '*' " + quoteWord(a.Name)
-	case strings.Contains(refusal, "which noded.toml names"):
-		return joinCommands(`sed -i '/^\s*authorized_keys\s*=/d' `+quoteWord(m.Paths.NodedConfig()), restartNoded)
+		return runHere("usermod -p '*' " + finding.QuoteWord(a.Name))
+	case refusal.Code == fault.NoPlainFile: // other keys may depend on the patterns
+		return giveAdvice("add a plain file, such as .ssh/authorized_keys, to the end of that setting").addStep(m.restartSSHD())
+	case refusal.Code == fault.UnusedFile:
+		return runHere(`sed -i '/^\s*authorized_keys\s*=/d' `+finding.QuoteWord(m.Paths.NodedConfig()), restartNoded)
 	case s.file != "" && (s.name == "AllowUsers" || s.name == "AllowGroups" && a.GID == 0):
-		return joinCommands(fmt.Sprintf("sed -i '%da %s %s' %s", s.line, s.name, a.Name, quoteWord(s.file)), m.restartSSHD())
+		return runHere(fmt.Sprintf("sed -i '%da %s %s' %s", s.line, s.name, a.Name, finding.QuoteWord(s.file)), m.restartSSHD())
 	case known && s.file != "" && s.followsMatch():
-		return joinCommands(fmt.Sprintf("sed -i '%dc %s %s' %s", s.line, s.name, value, quoteWord(s.file)), m.restartSSHD())
+		return runHere(fmt.Sprintf("sed -i '%dc %s %s' %s", s.line, s.name, value, finding.QuoteWord(s.file)), m.restartSSHD())
 	case known:
-		return joinCommands(m.setForAccount(a.Name, s.name, value), m.restartSSHD())
+		return runHere(m.setForAccount(a.Name, s.name, value), m.restartSSHD())
 	}
-	return "Change what the finding names, then: " + m.restartSSHD()
+	return giveAdvice("change what the finding names").addStep(m.restartSSHD())
 }
 
 // adviseOnKeyType names a kind of key that sshd accepts.
-func (m *Machine) adviseOnKeyType(ctx context.Context) string {
+func (m *Machine) adviseOnKeyType(ctx context.Context) remedies {
 	for _, spec := range []cluster.SSHKeySpec{{Type: "ed25519"}, {Type: "ecdsa", Bits: 256}, {Type: "ecdsa", Bits: 384}, {Type: "ecdsa", Bits: 521}, {Type: "rsa"}} {
 		if refusals, err := m.judgeKeys(ctx, []cluster.SSHKey{DescribeKey(spec)}); err != nil || len(refusals) > 0 {
 			continue
@@ -89,12 +88,13 @@ func (m *Machine) adviseOnKeyType(ctx context.Context) string {
 		} else if spec.Bits > 256 {
 			kind += fmt.Sprintf(" --ssh-key-bits=%d", spec.Bits)
 		}
+		modify := runOnMaster("gnt-cluster modify --ssh-key-type=" + kind)
 		if m.isMember() {
-			return fmt.Sprintf("gnt-cluster modify --ssh-key-type=%s  # on the master", kind)
+			return modify
 		}
-		return fmt.Sprintf("Create the cluster with the option --ssh-key-type=%s. If it exists, run on its master: gnt-cluster modify --ssh-key-type=%s", kind, kind)
+		return append(giveAdvice("create the cluster with the option --ssh-key-type="+kind), modify...).addCondition("if it exists, on its master")
 	}
-	return "Add ssh-ed25519 or ecdsa-sha2-nistp256 to PubkeyAcceptedAlgorithms, then: " + m.restartSSHD()
+	return giveAdvice("add ssh-ed25519 or ecdsa-sha2-nistp256 to PubkeyAcceptedAlgorithms").addStep(m.restartSSHD())
 }
 
 // setForAccount returns a command that overrides a global setting of sshd for one account.

@@ -63,7 +63,7 @@ func TestReadOnlyRoot(t *testing.T) {
 			t.Errorf("%s does not give the whole hint:\n%s", command, said)
 		}
 	}
-	m.Must(t, m.Must(t, "noded check | sed -n 's/^ *remedy: //p' | grep -m 1 ReadWritePaths"))
+	m.Must(t, m.Must(t, "noded check | sed -n 's/^    //p' | grep -m 1 ReadWritePaths"))
 	m.MustWhenIdle(t, "gnt-cluster verify")
 	m.Must(t, "ssh -F /dev/null -o BatchMode=yes -i alice node1.example.com true")
 }

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/safetext"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 	"rolekey/rpc"
 )
 
@@ -18,11 +20,33 @@ type Call func(verb, path string, req, resp any) error
 // Fetch has the running daemon check its machine.
 func Fetch(req rpc.CheckRequest, call Call) (reply rpc.CheckReply, err error) {
 	err = call(http.MethodPost, rpc.LocalCheck, req, &reply)
-	if cluster.CodeOf(err) == cluster.CodeUnavailable && strings.Contains(err.Error(), "unexpected answer with status 404") {
+	if cluster.CodeOf(err) == cluster.CodeUnavailable && legacy.IsUnknownLocalCall(err) {
 		err = cluster.Errorf(cluster.CodeUnavailable, "the noded that runs is of an older release, which has no checks").
 			WithHint("systemctl restart rolekey-noded rolekey-masterd; then: noded check")
 	}
+	if reply.Report == nil {
+		reply.Report = convertReleased(reply.Findings)
+	}
 	return reply, err
+}
+
+// convertReleased returns the findings of a daemon of release 0.3.0, which does not tell commands
+// from advice.
+func convertReleased(rows []rpc.CheckFinding) finding.List {
+	list := finding.List{}
+	for _, row := range rows {
+		f := describeCheck(row.Check, finding.Error, row.Text)
+		if row.Severity == rpc.CheckWarning {
+			f.Severity = finding.Warning
+		}
+		f.Remedies = []finding.Remedy{finding.RunOnNode("", row.Remedy).WithCondition("remedy")}
+		list = append(list, f)
+	}
+	return list
+}
+
+func describeCheck(name rpc.CheckName, severity finding.Severity, text string) finding.Finding {
+	return finding.Finding{Code: finding.Code("check-" + name), Severity: severity, Subjects: finding.About("check", name), Text: text}
 }
 
 // DescribeFailure returns the result of checks that did not run.
@@ -33,27 +57,32 @@ func DescribeFailure(err error) rpc.CheckReply {
 	}
 	return rpc.CheckReply{
 		Passed: []rpc.CheckName{}, Findings: []rpc.CheckFinding{}, Skipped: []rpc.CheckOmission{},
-		Unchecked: []rpc.CheckOmission{{Check: "all", Reason: reason}},
+		Unchecked: []rpc.CheckOmission{{Check: "all", Reason: reason}}, Report: finding.List{},
 	}
 }
 
-// PrintFaults prints the findings, and what could not be checked. A remedy follows the last of
-// the findings that it cures.
+// PrintFaults prints the findings, and what could not be checked.
 func PrintFaults(w io.Writer, r rpc.CheckReply) {
-	for i, f := range r.Findings {
-		fmt.Fprintln(w, safetext.Line(fmt.Sprintf("%s: %s: %s", f.Severity, f.Check, f.Text)))
-		if i+1 == len(r.Findings) || r.Findings[i+1].Remedy != f.Remedy {
-			fmt.Fprintln(w, "  remedy:", safetext.Line(f.Remedy))
-		}
-	}
+	list := slices.Clone(r.Report)
 	for _, u := range r.Unchecked {
-		fmt.Fprintln(w, safetext.Line(fmt.Sprintf("not checked: %s: %s", u.Check, u.Reason)))
+		list = append(list, describeCheck(u.Check, finding.Unknown, "not checked: "+u.Reason))
+	}
+	PrintFindings(w, list)
+}
+
+// PrintFindings prints findings about this machine. A remedy follows the last of those that it cures.
+func PrintFindings(w io.Writer, list finding.List) {
+	for i, f := range list {
+		if i+1 < len(list) && slices.Equal(list[i+1].Remedies, f.Remedies) {
+			f.Remedies = nil
+		}
+		fmt.Fprintln(w, strings.Join(finding.Reader{}.FormatLines(f), "\n"))
 	}
 }
 
 // Warn prints the faults of a machine that has just become a node, if it has any.
 func Warn(w io.Writer, r rpc.CheckReply) {
-	if len(r.Findings)+len(r.Unchecked) > 0 {
+	if len(r.Report)+len(r.Unchecked) > 0 {
 		fmt.Fprintln(w, "Warning: this machine is a node, but noded check reports:")
 		PrintFaults(w, r)
 	}
