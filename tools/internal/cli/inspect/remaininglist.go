@@ -17,26 +17,32 @@ import (
 
 // NewRemainingCommand returns the command remaining.
 func NewRemainingCommand(a *core.App) *cobra.Command {
+	var showEntries bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "remaining",
 		Short: "List the revoked credentials that may still work",
 		Long: `Asks the nodes, and lists every revoked credential that may still work: whose it is, on
 which node, why, until when, and what closes it. What is not known counts as open.
+Entries with the same cause are one finding.
 
 Exit code 3 means that an entry is on a node of the cluster. Entries for removed machines,
 and for certificates that can only expire, do not change the exit code.`,
-		Example: "  gnt-cluster remaining\n  gnt-cluster remaining --json | jq '.remaining[] | select(.holder.name == \"bob\")'",
+		Example: "  gnt-cluster remaining\n  gnt-cluster remaining --entries\n  gnt-cluster remaining --json | jq '.remaining[] | select(.holder.name == \"bob\")'",
 		Args:    core.ExactArgs(0),
-		RunE:    func(cmd *cobra.Command, _ []string) error { return listRemaining(cmd.Context(), a) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return listRemaining(cmd.Context(), a, showEntries) },
 	})
+	cmd.Flags().BoolVar(&showEntries, "entries", false, "print every entry with its ID and keys")
 	cmd.AddCommand(newDismissCommand(a))
 	return cmd
 }
 
-func listRemaining(ctx context.Context, a *core.App) error {
+func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 	var r wire.Remaining
 	if err := a.Client.Get(ctx, "/2/remaining", &r); err != nil {
 		return err
+	}
+	if r.Findings == nil { // a master of release 0.3.0
+		r.Findings = r.Remaining.ListFindings().GroupByCause()
 	}
 	switch {
 	case a.AsJSON:
@@ -45,13 +51,26 @@ func listRemaining(ctx context.Context, a *core.App) error {
 		}
 	case len(r.Remaining) == 0:
 		a.PrintData("No remaining access.")
-	default:
+	case showEntries:
 		printEntries(a, r.Remaining)
+	default:
+		a.PrintData("%s", summarizeRemaining(r.Remaining))
+		a.PrintFindings(ctx, a.Out, r.Findings)
+		if len(r.Findings) < len(r.Remaining) {
+			a.PrintData("The option --entries shows each of the %d entries.", len(r.Remaining))
+		}
 	}
 	if r.Remaining.IsPending() {
 		return &core.ExitError{Code: core.ExitPending, Text: ""}
 	}
 	return nil
+}
+
+func summarizeRemaining(list remaining.List) string {
+	if list.IsPending() {
+		return "Revoked access may still work on nodes of the cluster."
+	}
+	return "No removal waits for a node, but revoked access may still work in other ways."
 }
 
 func printEntries(a *core.App, list remaining.List) {
