@@ -74,7 +74,7 @@ func cureFaults(t *testing.T, _, m *machines.Machine) {
 	}
 	for _, settings := range []string{"ReadOnlyPaths=/root/.ssh", "ProtectHome=yes", "InaccessiblePaths=/root"} {
 		restrict(t, m, settings)
-		m.Must(t, "! noded check | grep 'warning: sharing'") // these mounts are the sandbox's
+		m.Must(t, "! noded check | grep 'check sharing:'") // these mounts are the sandbox's
 		cure(t, m, rpc.CheckFiles, "noded cannot write /root/.ssh/authorized_keys")
 	}
 	m.Must(t, "systemctl stop rolekey-noded")
@@ -87,7 +87,7 @@ func cureFaults(t *testing.T, _, m *machines.Machine) {
 const listState = "find /var/lib/rolekey /root/.ssh /etc/ssh -printf '%p %T@\\n' 2>&1 | sort"
 
 // statusNamesKeys may fail at first: noded status waits 200 ms for its probe, and then shows the previous result.
-const statusNamesKeys = "noded status >said && grep 'problem: .*noded cannot write /root/.ssh/authorized_keys' said"
+const statusNamesKeys = "noded status >said && grep 'ERROR: .*noded cannot write /root/.ssh/authorized_keys' said"
 
 // initWithFaults: init refuses taken ports, and warns of a key file that noded cannot write.
 func initWithFaults(t *testing.T, m, _ *machines.Machine) {
@@ -108,7 +108,7 @@ func initWithFaults(t *testing.T, m, _ *machines.Machine) {
 	}
 	m.Await(t, statusNamesKeys)
 	cure(t, m, rpc.CheckFiles, "read-only file system")
-	m.MustWhenIdle(t, "grep -q rolekey: /root/.ssh/authorized_keys && gnt-cluster verify && ! noded status | grep problem")
+	m.MustWhenIdle(t, "grep -q rolekey: /root/.ssh/authorized_keys && gnt-cluster verify && ! noded status | grep ERROR")
 }
 
 // joinWithFaults: a refused join leaves the admission string good.
@@ -204,5 +204,5 @@ func initWithoutSSH(t *testing.T, _, m *machines.Machine) {
 	if r := run(t, m, initCluster+" --no-ssh-setup"); r.Code != 0 || r.Stderr != "" {
 		t.Errorf("init: %+v", r)
 	}
-	m.Must(t, "noded check && ! noded status | grep problem")
+	m.Must(t, "noded check && ! noded status | grep ERROR")
 }

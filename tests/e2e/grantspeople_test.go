@@ -52,6 +52,6 @@ printf '[authority.kube]\n[grant.kubectl]\nto = ["admin:erin"]\ncertificate = "k
 		t.Errorf("after her removal: %v: exit code %d", err, r.Code)
 	}
 	w.script(w.master(), `echo '# none' | gnt-cluster grants apply -
-gnt-cluster remaining | sed -n 's/^.*Remedy.*replace the root.*remaining dismiss //p' | xargs gnt-cluster remaining dismiss`)
+gnt-cluster remaining --entries | sed -n 's/^.*Remedy.*replace the root.*remaining dismiss //p' | xargs gnt-cluster remaining dismiss`)
 	w.clean()
 }
