@@ -4,7 +4,7 @@
 //
 // Results are printed to standard output, and everything else to standard error. Every
 // command that prints results can also print JSON. exit.go defines the exit codes, which
-// are the same for all commands. Error texts are Ganeti's where it has one.
+// are the same for all commands. In pipes, error texts are Ganeti's where it has one.
 //
 // This package assembles the programs and reads their command lines. The commands are in the
 // packages below tools/internal/cli, one for each subject.

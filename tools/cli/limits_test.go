@@ -17,10 +17,10 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/pki"
 	"rolekey/tools/internal/apiclient"
-	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/keys"
 	"rolekey/tools/internal/cli/nodes"
 	"rolekey/tools/internal/cli/people"
+	"rolekey/tools/internal/output"
 )
 
 func formatBytes(n int) string {
@@ -31,7 +31,7 @@ func formatBytes(n int) string {
 }
 
 func formatRange(least, most time.Duration) string {
-	return flagvalue.FormatDuration(least) + " to " + flagvalue.FormatDuration(most)
+	return output.FormatDuration(least) + " to " + output.FormatDuration(most)
 }
 
 // limits are the true values of the rows in docs/reference.rst.

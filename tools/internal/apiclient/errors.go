@@ -35,16 +35,25 @@ const ErrNotRoot = UsageError("This command must be run as root.\nhint: " + work
 
 const errNotRemote = UsageError("This command works only on a node of the cluster, not over the remote API or with --via.")
 
-// ErrSilent is Ganeti's text for a daemon that does not answer.
-var ErrSilent = cluster.Errorf(cluster.CodeUnavailable,
+// errSilent is Ganeti's text for a daemon that does not answer.
+var errSilent = cluster.Errorf(cluster.CodeUnavailable,
 	"Cannot communicate with the master daemon.\nIs the process running and listening for connections?")
+
+// silentError marks the error for a daemon that does not answer.
+type silentError struct{ error }
+
+// Unwrap returns the cause for errors.As.
+func (e *silentError) Unwrap() error { return e.error }
+
+// IsSilent reports whether an error means that masterd on this machine does not answer.
+func IsSilent(err error) bool { return errors.As(err, new(*silentError)) }
 
 // explainSilentDaemons returns the error that names the daemons which do not answer.
 func explainSilentDaemons(both bool) error {
 	if both {
-		return ErrSilent.WithHint("noded does not answer either: systemctl start rolekey-noded rolekey-masterd")
+		return &silentError{errSilent.WithHint("noded does not answer either: systemctl start rolekey-noded rolekey-masterd")}
 	}
-	return ErrSilent.WithHint("systemctl start rolekey-masterd; journalctl -u rolekey-masterd says why it does not run")
+	return &silentError{errSilent.WithHint("systemctl start rolekey-masterd; journalctl -u rolekey-masterd says why it does not run")}
 }
 
 // NotMasterError returns Ganeti's error for a command on another node than the master,

@@ -40,7 +40,7 @@ func (c *Client) dialLocal(ctx context.Context, socket string) (net.Conn, error)
 func (c *Client) FetchNodeStatus(ctx context.Context) (s rpc.LocalStatusReply, err error) {
 	_ = Retry(ctx, func(bool) error {
 		if s, err = c.fetchStatusOnce(ctx); err == nil && s.State == "member" && s.Role == "" && s.Problem == "" {
-			return &retryableError{ErrSilent, SilenceLimit, false}
+			return &retryableError{errSilent, SilenceLimit, false}
 		}
 		return nil
 	})

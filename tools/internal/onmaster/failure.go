@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 )
 
 const (
@@ -35,10 +36,10 @@ func explainFailure(host string, exit int, said string) error {
 
 // explainLogin says why the relay has not run after a login.
 func explainLogin(host, said string) error {
-	if strings.Contains(said, `unknown command "`+RelayCommand+`"`) {
+	if legacy.IsUnknownCommand(said, RelayCommand) {
 		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s runs a release of Rolekey before 0.3.0, which does not serve --on-master", host).
 			WithHint("upgrade it, or log in to the master and run the command there")
 	}
 	return cluster.Errorf(cluster.CodeConflict, "The login to %s worked, but rolekey %s did not run: %s", host, RelayCommand, cmp.Or(said, "it gives no reason")).
-		WithHint("check that rolekey 0.3.0 or later is in root's PATH there, sshd's ForceCommand, and root's shell")
+		WithHint("the login must be root's; check that rolekey is in root's PATH there, sshd's ForceCommand, and root's shell")
 }

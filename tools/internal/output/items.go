@@ -3,6 +3,7 @@ package output
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"rolekey/internal/safetext"
@@ -16,7 +17,7 @@ type Item struct {
 }
 
 // WriteItems prints a description.
-func WriteItems(w io.Writer, items []Item) { writeIndented(w, items, "") }
+func WriteItems(w io.Writer, items []Item) { writeIndented(w, adaptItems(w, items), "") }
 
 func writeIndented(w io.Writer, items []Item, indent string) {
 	for _, i := range items {
@@ -48,7 +49,36 @@ func formatItemValue(v any, indent string) string {
 func WriteList(w io.Writer, list [][]Item) {
 	for _, items := range list {
 		var text strings.Builder
-		writeIndented(&text, items, "  ")
+		writeIndented(&text, adaptItems(w, items), "  ")
 		fmt.Fprint(w, "- "+strings.TrimPrefix(text.String(), "  "))
 	}
+}
+
+// adaptItems applies AdaptProse to the values that are sentences. A single word is data, such as a tag.
+func adaptItems(w io.Writer, items []Item) []Item {
+	if !IsTerminal(w) {
+		return items
+	}
+	adapt := func(value string) string {
+		if !strings.Contains(value, " ") {
+			return value
+		}
+		return simplifyProse(value)
+	}
+	adapted := slices.Clone(items)
+	for i, item := range items {
+		switch v := item.Value.(type) {
+		case string:
+			adapted[i].Value = adapt(v)
+		case []Item:
+			adapted[i].Value = adaptItems(w, v)
+		case []string:
+			values := make([]string, len(v))
+			for j := range v {
+				values[j] = adapt(v[j])
+			}
+			adapted[i].Value = values
+		}
+	}
+	return adapted
 }

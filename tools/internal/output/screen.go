@@ -19,6 +19,7 @@ import (
 type Screen struct {
 	out   io.Writer
 	width func() int // width of the terminal in characters; nil: not a terminal
+	prose bool       // the output is a terminal, if only a dumb one: see AdaptProse
 	shown int        // length of the current status line
 }
 
@@ -27,12 +28,12 @@ func NewScreen(out io.Writer) *Screen {
 	if f, ok := safetext.Raw(out).(*os.File); ok && os.Getenv("TERM") != "dumb" && terminalWidth(f) > 0 {
 		return NewTerminal(out, func() int { return terminalWidth(f) })
 	}
-	return &Screen{out: safetext.Plain(out)}
+	return &Screen{out: safetext.Plain(out), prose: IsTerminal(out)}
 }
 
 // NewTerminal returns a screen with a status line of the given width.
 func NewTerminal(out io.Writer, width func() int) *Screen {
-	return &Screen{out: safetext.Plain(out), width: width} // it moves the cursor itself, and escapes what it is given
+	return &Screen{out: safetext.Plain(out), width: width, prose: IsTerminal(out)} // it moves the cursor itself, and escapes what it is given
 }
 
 // IsTerminal reports whether w writes to a terminal.
@@ -62,6 +63,9 @@ func (s *Screen) IsTerminal() bool { return s.width != nil }
 // PrintLine prints a permanent line.
 func (s *Screen) PrintLine(text string) {
 	s.ClearStatus()
+	if s.prose {
+		text = simplifyProse(text)
+	}
 	fmt.Fprintln(s.out, EscapeBlock(text))
 }
 
@@ -71,7 +75,7 @@ func (s *Screen) SetStatus(text string) {
 	if !s.IsTerminal() {
 		return
 	}
-	text = truncateText(safetext.Line(JoinLines(text)), s.width()-1)
+	text = truncateText(safetext.Line(JoinLines(simplifyProse(text))), s.width()-1)
 	n := utf8.RuneCountInString(text)
 	fmt.Fprint(s.out, "\r"+text+s.makeBlanks(s.shown-n)+"\r")
 	s.shown = n

@@ -2,7 +2,13 @@
 package termtest
 
 import (
+	"fmt"
+	"io"
+	"os"
 	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // Render returns what a terminal shows after these bytes. A carriage return goes back to the
@@ -33,4 +39,27 @@ func Render(text string, width int) []string {
 		out[i] = strings.TrimRight(string(l), " ")
 	}
 	return out
+}
+
+// Capture calls write with a pseudo terminal, and returns the lines that the terminal shows. They
+// must fit into its buffer.
+func Capture(t *testing.T, write func(tty *os.File)) string {
+	t.Helper()
+	check := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	defer screen.Close()
+	check(unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
+	check(err)
+	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	write(tty)
+	check(tty.Close())
+	text, _ := io.ReadAll(screen) // after the last byte, Linux reports EIO instead of EOF
+	return strings.Join(Render(string(text), len(text)), "\n")
 }

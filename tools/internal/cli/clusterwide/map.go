@@ -88,7 +88,7 @@ func listFormat4Items(m wire.Map) []output.Item {
 	if m.MinRSABits == 0 {
 		return nil
 	}
-	items := []output.Item{{Key: "Format", Value: "4, which needs release 0.3.0"}, {Key: "Least RSA bits", Value: m.MinRSABits}}
+	items := []output.Item{{Key: "Format", Value: "4"}, {Key: "Least RSA bits", Value: m.MinRSABits}}
 	if m.Scopes == nil {
 		return items
 	}

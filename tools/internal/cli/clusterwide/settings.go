@@ -163,7 +163,7 @@ func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
 	case settings.Duration:
 		item.Value = flagvalue.FormatSeconds(uint32(v.Number))
 	case settings.Days:
-		item.Value = flagvalue.FormatDuration(v.Duration())
+		item.Value = output.FormatDuration(v.Duration())
 	case settings.Switch:
 		item.Value = core.YesNo(v.Word == settings.Yes)
 	case settings.Text:

@@ -51,7 +51,7 @@ func (a *App) PrintFindings(ctx context.Context, w io.Writer, list finding.List)
 	reader := a.DescribeReader(ctx)
 	for _, f := range list.GroupByCause() {
 		for _, line := range reader.FormatLines(f) {
-			fmt.Fprintln(w, line)
+			fmt.Fprintln(w, output.AdaptProse(w, line))
 		}
 	}
 }

@@ -21,7 +21,9 @@ import (
 //	PrintNote     standard error   only if the command fails  the same
 
 // PrintData prints the data that a command returns.
-func (a *App) PrintData(format string, args ...any) { printLine(a.Out, format, args) }
+func (a *App) PrintData(format string, args ...any) {
+	fmt.Fprintf(a.Out, format+"\n", safetext.Args(args)...)
+}
 
 // PrintResult prints what a command has done or would do, if the exit code does not say all of it.
 func (a *App) PrintResult(format string, args ...any) {
@@ -29,19 +31,19 @@ func (a *App) PrintResult(format string, args ...any) {
 		a.PrintNote(format, args...)
 		return
 	}
-	printLine(a.Err, format, args)
+	printProse(a.Err, format, args)
 }
 
 // PrintWarning prints what the user must know although the command succeeds: anything that concerns
 // security, and that a result is incomplete.
-func (a *App) PrintWarning(format string, args ...any) { printLine(a.Err, format, args) }
+func (a *App) PrintWarning(format string, args ...any) { printProse(a.Err, format, args) }
 
 // PrintNote prints progress, hints and confirmations. Scripts do not get them, because cron and monitoring treat
 // any text on standard error as a failure.
-func (a *App) PrintNote(format string, args ...any) { printLine(a.Notes, format, args) }
+func (a *App) PrintNote(format string, args ...any) { printProse(a.Notes, format, args) }
 
-func printLine(w io.Writer, format string, args []any) {
-	fmt.Fprintf(w, format+"\n", safetext.Args(args)...)
+func printProse(w io.Writer, format string, args []any) {
+	fmt.Fprintln(w, output.AdaptProse(w, fmt.Sprintf(format, safetext.Args(args)...)))
 }
 
 // PrintJSON prints a value as indented JSON.

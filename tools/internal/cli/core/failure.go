@@ -1,0 +1,126 @@
+package core
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"strings"
+	"syscall"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/output"
+)
+
+// ganetiClass maps error codes to Ganeti's error classes. Errors without a class happened
+// during the execution.
+var ganetiClass = map[cluster.Code]string{
+	cluster.CodeNotFound:          "unknown_entity",
+	cluster.CodeAlreadyExists:     "already_exists",
+	cluster.CodeConflict:          "wrong_state",
+	cluster.CodeBadFormat:         "wrong_input",
+	cluster.CodeTooLarge:          "wrong_input",
+	cluster.CodeUnsupportedFormat: "wrong_input",
+	cluster.CodeNotMaster:         "wrong_input",
+	cluster.CodeNoMap:             "environment_error",
+	cluster.CodeBusy:              "temp_insufficient_resources",
+}
+
+// Ganeti's texts, which scripts search for.
+const (
+	plainPreamble     = "Failure: "
+	executionPreamble = "Failure: command execution error:\n"
+	prereqPreamble    = "Failure: prerequisites not met for this operation:\nerror type: %s, error details:\n"
+	drainedText       = "the job queue is marked for drain and doesn't accept new requests"
+)
+
+// failure is an error in the parts that are printed.
+type failure struct {
+	preamble   string // in pipes
+	text, hint string
+}
+
+// PrintError prints why a command failed: in Ganeti's form in a pipe, and briefly on a terminal.
+func PrintError(w io.Writer, err error) {
+	if exit, ok := errors.AsType[*ExitError](err); ok {
+		if exit.Text != "" {
+			fmt.Fprintln(w, output.AdaptProse(w, exit.Text))
+		}
+		return
+	}
+	if errors.Is(err, context.Canceled) {
+		fmt.Fprintln(w, "Aborted.")
+		return
+	}
+	f := describeFailure(err)
+	if output.IsTerminal(w) {
+		f.preamble, f.text = "Error: ", shortenCallError(f.text, err)
+	}
+	fmt.Fprintln(w, f.preamble+output.AdaptProse(w, f.text))
+	if hint := strings.TrimSpace(f.hint); hint != "" {
+		fmt.Fprintf(w, "hint: %s\n", output.AdaptProse(w, output.EscapeBlock(hint)))
+	}
+}
+
+func describeFailure(err error) failure {
+	var misuse UsageError
+	var clientMisuse apiclient.UsageError
+	var unknownField *output.UnknownFieldError
+	var prereq *PrereqError
+	var veto HooksError
+	var coded *cluster.Error
+	switch {
+	case errors.As(err, &misuse):
+		return failure{text: misuse.Error()}
+	case errors.As(err, &clientMisuse):
+		return failure{text: clientMisuse.Error()}
+	case errors.As(err, &unknownField):
+		return failure{text: unknownField.Error()}
+	case errors.As(err, &prereq):
+		return failure{fmt.Sprintf(prereqPreamble, prereq.Class), output.EscapeBlock(prereq.Text), prereq.Hint}
+	case errors.As(err, &veto):
+		return failure{plainPreamble, output.EscapeBlock(string(veto)), ""}
+	case !errors.As(err, &coded):
+		return failure{executionPreamble, output.EscapeBlock(err.Error()), ""}
+	case coded.Code == cluster.CodeHooksFailed:
+		return failure{plainPreamble, output.EscapeBlock(coded.Message), ""}
+	case apiclient.IsSilent(err):
+		return failure{"", coded.Message, coded.Hint}
+	case coded.Code == cluster.CodeQueueDrained:
+		return failure{plainPreamble, drainedText, coded.Hint}
+	}
+	f := failure{executionPreamble, output.EscapeBlock(ExtractMessage(err, coded)), coded.Hint}
+	if class := ganetiClass[coded.Code]; class != "" {
+		f.preamble = fmt.Sprintf(prereqPreamble, class)
+	}
+	return f
+}
+
+// shortenCallError replaces a failed HTTP call in the text of err with its cause.
+func shortenCallError(text string, err error) string {
+	call, ok := errors.AsType[*url.Error](err)
+	if !ok {
+		return text
+	}
+	cause := call.Err.Error()
+	switch errno, isErrno := errors.AsType[syscall.Errno](call); {
+	case call.Timeout():
+		cause = output.TimedOut
+	case errors.Is(call, io.EOF), errors.Is(call, io.ErrUnexpectedEOF):
+		cause = "the connection was closed"
+	case errors.Is(call, fs.ErrNotExist):
+		cause = "the daemon is not running"
+	case isErrno:
+		cause = errno.Error()
+	}
+	return strings.Replace(text, call.Error(), output.EscapeBlock(cause), 1)
+}
+
+// ExtractMessage returns the message of a coded error, with what was added to it on the way, such
+// as the name of a file.
+func ExtractMessage(err error, coded *cluster.Error) string {
+	return strings.Replace(err.Error(), coded.Error(), coded.Message, 1)
+}
