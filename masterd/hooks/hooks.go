@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
@@ -219,7 +220,7 @@ func (r Result) said() string {
 	switch {
 	case r.Output == "":
 		return r.Reason
-	case r.Reason == "", strings.HasPrefix(r.Reason, "exit code"):
+	case r.Reason == "", legacy.IsExitCodeReason(r.Reason):
 		return r.Output
 	}
 	return r.Reason + ": " + r.Output

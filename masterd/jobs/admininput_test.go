@@ -49,13 +49,13 @@ func TestAdminIsWarnedOfOtherLines(t *testing.T) {
 	key := personalKey(t)
 	w.at(2).foreign = []rpc.RootKey{{Key: key, File: "/k", Line: 7}}
 	w.at(3).foreign = []rpc.RootKey{{Key: key, File: "/k", Line: 1, Options: []string{"command"}, Refuses: true, First: true}}
-	const limits, noShell = "The limits of alice (--from, --until) do not hold on node node2.lab.test", "opens no shell on node node3.lab.test"
+	const limits, noShell = "person alice: node node2.lab.test: the limits (--from, --until) do not hold", "node3.lab.test: a key opens no shell"
 	if log := w.runAdmin(t, "alice", `"new":true,"ssh":`+keyJSON(t, key)); strings.Contains(log, "limits") || !strings.Contains(log, noShell) {
 		t.Errorf("without limits: %s", log)
 	}
 	const from = `"from":["192.0.2.0/24"]`
 	for _, fields := range []string{from + `,"dry_run":true`, from, from, `"from":[],"until":"2199-01-01T00:00:00Z"`} {
-		if log := w.runAdmin(t, "alice", fields); strings.Count(log, "The limits") != 1 || !strings.Contains(log, limits) {
+		if log := w.runAdmin(t, "alice", fields); strings.Count(log, "the limits") != 1 || !strings.Contains(log, limits) {
 			t.Errorf("%s: %s", fields, log)
 		}
 	}

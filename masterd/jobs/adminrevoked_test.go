@@ -20,7 +20,7 @@ func TestAdminIsWarnedOfRevokedKey(t *testing.T) {
 		{"alice", `"dry_run":true,"add_ssh":`},
 		{"mallory", `"new":true,"ssh":`},
 	} {
-		if log := w.runAdmin(t, c[0], c[1]+keyJSON(t, key)); !strings.Contains(log, "WARNING: The SSH key "+key.Fingerprint()+revoked+"eve at 2") {
+		if log := w.runAdmin(t, c[0], c[1]+keyJSON(t, key)); !strings.Contains(log, "gets this access: the SSH key "+key.Fingerprint()+revoked+"eve at 2") {
 			t.Errorf("%s:\n%s", c, log)
 		}
 	}

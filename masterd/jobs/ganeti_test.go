@@ -140,6 +140,6 @@ func TestJobsSayWhatTheyMeanForGaneti(t *testing.T) {
 		w.runAs(rootActor, rename(4, "web.lab.test"), state.JobError, "must keep the name")
 		w.runAs(rootActor, setCluster(`"ssh_lease_seconds":3600`), state.JobSuccess, "Ganeti's ssh will stop working 1h0m0s after")
 		w.runAs(rootActor, modify(4, toCandidate), state.JobSuccess, "the next sync demotes it")
-		w.runAs(rootActor, remove(5), state.JobSuccess, "Ganeti still has node node5")
+		w.runAs(rootActor, remove(5), state.JobSuccess, "node5.lab.test: Ganeti still has the node")
 	})
 }

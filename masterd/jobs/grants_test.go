@@ -145,7 +145,7 @@ func TestServicesThatDoNotFollow(t *testing.T) {
 				if last := j.Progress[len(j.Progress)-1].Text; last != "services: 3 of 4 nodes; node2.lab.test" {
 					t.Errorf("progress %q", last)
 				}
-				if !strings.Contains(logOf(j), "services on these nodes accept the revoked certificates, which expire at 20") {
+				if !strings.Contains(logOf(j), "services on these nodes accept the revoked certificates. This ends by 20") {
 					t.Errorf("log %q", logOf(j))
 				}
 			})
@@ -162,11 +162,11 @@ func TestServicesWithoutSystemd(t *testing.T) {
 		w.at(4).services.spoil = func(r *rpc.GrantsReport) {
 			r.Units = []rpc.UnitReport{{Unit: "x.service", Problem: "no systemd", Manual: true}}
 		}
-		const why = "Reload these services yourself, because their nodes do not run systemd"
+		const why = "service x.service on node4.lab.test: reload these services yourself, because their nodes do not run systemd"
 		for op, told := range map[string]string{
-			modify(2, `"master_candidate":false,"auto_promote":true`): "WARNING: " + why + ". Until then they accept the revoked certificates: x.service on node4.lab.test",
-			bringGrants: "NOTICE: " + why + ": x.service on node4.lab.test",
-			`{"OP_ID":"OP_CLUSTER_GRANTS","revoked":true}`:                               "WARNING: " + why + ". Until then they accept the revoked certificates: x.service on node4.lab.test",
+			modify(2, `"master_candidate":false,"auto_promote":true`): "WARNING: " + why + "; until then they accept the revoked certificates",
+			bringGrants: "NOTICE: " + why,
+			`{"OP_ID":"OP_CLUSTER_GRANTS","revoked":true}`:                               "WARNING: " + why + "; until then they accept the revoked certificates",
 			tagOp(opcode.TagsSet, "node", string(statetest.Name(1)), `"tags":["other"]`): "",
 		} {
 			began := time.Now()
@@ -225,7 +225,7 @@ func TestG10RAPIGivesNoGrant(t *testing.T) {
 	w := newWorld(t, 4, 3)
 	w.grant()
 	j := w.finish(w.submit(tagNode(opcode.TagsSet, 4, `,"rapi":true`)))
-	want := "Node node4.lab.test gets this only after root on the master has confirmed it: grants db. The command is: gnt-cluster grants confirm node4.lab.test"
+	want := "node node4.lab.test: gets this only after root on the master has confirmed it: grants db. Remedy: if the change is intended, on node1.lab.test: gnt-cluster grants confirm node4.lab.test"
 	if !strings.Contains(logOf(j), want) || w.State().GrantsOf(statetest.ID(4)).Item("db") != nil {
 		t.Errorf("log %q", logOf(j))
 	}
@@ -265,7 +265,7 @@ func TestGrantsReachTheNodes(t *testing.T) {
 		w.at(4).services.spoil = func(r *rpc.GrantsReport) { r.Grants = []rpc.GrantReport{{Name: "token", Missing: true}} }
 		j = w.finish(w.submit(bringGrants))
 		wantSuccess(t, j, `null`)
-		if line := "The secret token has no value yet, and these nodes wait for it: node4.lab.test. Set it: gnt-cluster secret set token <FILE"; !strings.Contains(logOf(j), line) {
+		if line := "node node4.lab.test: the secret token has no value yet. Remedy: gnt-cluster secret set token <FILE"; !strings.Contains(logOf(j), line) {
 			t.Errorf("%q is not in the log %q", line, logOf(j))
 		}
 		why := "it does not have grant all: there is no group web; its files of grant role are outdated: disk full"

@@ -188,9 +188,9 @@ func TestG4HooksFollowTheRevocation(t *testing.T) {
 		t.Errorf("job is %s, calls %q", j.Status, w.calls)
 	}
 	for _, line := range []string{
-		" - WARNING: Hooks were not run on node node3.lab.test: no route to host",
-		" - WARNING: On node node1.lab.test hook script check failed (exit code 1), output: too late",
-		" - WARNING: Hooks were not run on node node2.lab.test: no route to host",
+		" - WARNING: node node3.lab.test: hooks were not run: no route to host",
+		" - WARNING: node node1.lab.test: hook script check failed: exit code 1, output: too late",
+		" - WARNING: node node2.lab.test: hooks were not run: no route to host",
 	} {
 		if !strings.Contains(logOf(j), line+"\n") {
 			t.Errorf("log %q lacks %q", logOf(j), line)

@@ -139,7 +139,7 @@ func TestPoolSkipsWhoDoesNotAnswer(t *testing.T) {
 	if w.node(4).Flags.MasterCandidate || !w.node(5).Flags.MasterCandidate {
 		t.Error("the dead node was promoted, or the living one was not")
 	}
-	if j.Status != state.JobSuccess || !strings.Contains(logOf(j), "WARNING: Node node4.lab.test was not promoted") {
+	if j.Status != state.JobSuccess || !strings.Contains(logOf(j), "WARNING: node node4.lab.test: was not promoted") {
 		t.Errorf("job is %s, log %q", j.Status, logOf(j))
 	}
 }

@@ -157,7 +157,7 @@ func TestAutolockNamesWhoIsAway(t *testing.T) {
 		w.at(3).up = false
 		j := w.finish(w.submit(autolock))
 		wantSuccess(t, j, `[["not_locked","node3.lab.test"]]`)
-		if log := logOf(j); !strings.Contains(log, "WARNING: The disk of node node3.lab.test is readable") || !strings.Contains(log, "no route to host") {
+		if log := logOf(j); !strings.Contains(log, "WARNING: node node3.lab.test: the disk is readable") || !strings.Contains(log, "no route to host") {
 			t.Errorf("log %s", log)
 		}
 		if got := w.State().Lock.Exposed; !slices.Equal(got, []cluster.NodeID{statetest.ID(3)}) {
@@ -225,7 +225,7 @@ func TestRelockNamesWhoCanStillBeRead(t *testing.T) {
 		j := w.finish(w.submit(`{"OP_ID":"OP_CLUSTER_LOCK","shared":"age1other"}`))
 		wantSuccess(t, j, `[["not_locked","node2.lab.test"]]`)
 		log := logOf(j)
-		for _, says := range []string{"node2.lab.test has not encrypted its data with new keys yet: it waits for somebody to unlock it", "gnt-cluster renew-crypto", "Repeat that when all candidates have new data keys"} {
+		for _, says := range []string{"node2.lab.test: has not encrypted its data with new keys yet: it waits for somebody to unlock it", "gnt-cluster renew-crypto", "when all candidates have new data keys: repeat that"} {
 			if !strings.Contains(log, says) {
 				t.Errorf("%q is not in %s", says, log)
 			}
@@ -246,7 +246,7 @@ func TestNewPersonCanUnlock(t *testing.T) {
 		w.at(2).lock.ignores = "carol"
 		j := w.finish(w.submit(admin("carol", `"new":true,"recipient":"`+key+`"`)))
 		wantSuccess(t, j, `[["until","never"],["recipient","`+key+`"],["not_locked","node2.lab.test"]]`)
-		if !slices.Contains(w.at(3).lock.now.Recipients, "carol") || !strings.Contains(logOf(j), "node2.lab.test cannot be unlocked with the new key yet") {
+		if !slices.Contains(w.at(3).lock.now.Recipients, "carol") || !strings.Contains(logOf(j), "node2.lab.test: cannot be unlocked with the new key yet") {
 			t.Errorf("node3 can be unlocked by %v; log %s", w.at(3).lock.now.Recipients, logOf(j))
 		}
 	})

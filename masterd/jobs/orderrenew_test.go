@@ -128,9 +128,9 @@ func (w *queueWorld) checkAllNew(before *state.State) error {
 // role, or carol when she was removed. A warning is enough only if the new authority issued already.
 func (w *queueWorld) checkNothingKnown(known *state.State, renewal *state.Job) error {
 	s, n := w.State(), w.node(3)
-	loss := "node3.lab.test has lost its role"
+	loss := "node3.lab.test: has lost its role"
 	if s.Admin("carol") == nil {
-		loss = "person carol was revoked"
+		loss = "person carol: access was revoked"
 	}
 	warned := strings.Contains(logOf(renewal), loss+" during this renewal") && isIncomplete(renewal)
 	isGossipKey := func(k cluster.Secret) bool { return slices.Equal(k.Reveal(), s.Gossip.Reveal()) }

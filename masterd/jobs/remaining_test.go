@@ -155,7 +155,7 @@ func TestRemovalClosesAccess(t *testing.T) {
 		if len(disabled) != 2 || len(selectResults(t, j, opcode.ResultLineSkipped)) != 1 || len(ended) != 1 || strings.ContainsAny(disabled[1]+ended[0], "\n\x1b") {
 			t.Errorf("dry run %t: %s", dry, j.OpResult[0])
 		}
-		if !strings.Contains(logOf(j), "--unmanaged-too is not complete on node node4.lab.test") {
+		if !strings.Contains(logOf(j), "node4.lab.test: --unmanaged-too is not complete") {
 			t.Errorf("dry run %t: log %q", dry, logOf(j))
 		}
 		if unchanged := len(w.at(2).foreign) == 1 && len(w.at(3).leftovers) == 1; unchanged != dry || (len(w.audited) == 2) == dry {
@@ -180,7 +180,7 @@ func TestHostileReplyHidesNoOtherNode(t *testing.T) {
 func TestRemovalNamesKeySources(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	w.keySources = []cluster.Name{"b.test", "a.test"}
-	const warning = "keys that Rolekey cannot see, on a.test, b.test"
+	const warning = "a.test, b.test: sshd also accepts keys that Rolekey cannot see"
 	if j := w.finish(w.submit(admin("bob", `"new":true,"ssh":`+keyJSON(t, personalKey(t))))); strings.Contains(logOf(j), warning) {
 		t.Errorf("log of the addition: %q", logOf(j))
 	}

@@ -19,7 +19,7 @@ func TestRenameNamesGrants(t *testing.T) {
 	}})
 	for _, dry := range []string{"true", "false"} {
 		log := logOf(w.finish(w.submit(`{"OP_ID":"OP_NODE_RENAME","node_name":"node3","new_name":"db.lab.test","dry_run":` + dry + `}`)))
-		for _, want := range []string{"WARNING: With the new name, node node3.lab.test loses these grants and their files: old.", "select node node3.lab.test: new"} {
+		for _, want := range []string{"WARNING: node node3.lab.test: with the new name, it loses these grants and their files: old.", "it gets these grants: new"} {
 			if !strings.Contains(log, want) {
 				t.Errorf("dry run %s: no %q in %s", dry, want, log)
 			}
@@ -33,7 +33,7 @@ func TestOnlineOverRAPIWarnsOfGrants(t *testing.T) {
 	w.grant()
 	w.finish(w.submit(modify(4, `"offline":true,"rapi":true`)))
 	log := logOf(w.finish(w.submit(modify(4, `"offline":false,"rapi":true`))))
-	if !strings.Contains(log, " - WARNING: Node node4.lab.test gets this only after root on the master has confirmed it: grants all") {
+	if !strings.Contains(log, " - WARNING: node node4.lab.test: gets this only after root on the master has confirmed it: grants all") {
 		t.Error(log)
 	}
 }
@@ -58,7 +58,7 @@ func TestRenameWarnsOfLongSubject(t *testing.T) {
 	}
 	w.describe(*config)
 	log := logOf(w.finish(w.submit(`{"OP_ID":"OP_NODE_RENAME","node_name":"node3","new_name":"` + strings.Repeat("a", 60) + `.test","dry_run":true}`)))
-	if !strings.Contains(log, "node node3.lab.test gets no further certificate for grant kubelet: grant.kubelet.common_name") {
+	if !strings.Contains(log, "node node3.lab.test: with the new name, it gets no further certificate for grant kubelet: grant.kubelet.common_name") {
 		t.Error(log)
 	}
 }

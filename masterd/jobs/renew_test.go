@@ -175,7 +175,7 @@ func TestRenewalWaitsForNobody(t *testing.T) {
 		w.at(3).up = false
 		old := w.oldKeys()
 		j := w.finish(w.submit(renew(`"new_ssh_keys":true`)))
-		if j.Status != state.JobSuccess || len(j.Unreachable) != 1 || !strings.Contains(logOf(j), "Node node3.lab.test has no SSH key until it answers") {
+		if j.Status != state.JobSuccess || len(j.Unreachable) != 1 || !strings.Contains(logOf(j), "node node3.lab.test: has no SSH key until it answers") {
 			t.Errorf("job is %s, %v: %s", j.Status, j.Unreachable, logOf(j))
 		}
 		if err := w.gone(old); err != nil {

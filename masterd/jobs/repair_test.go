@@ -29,8 +29,8 @@ func (w *world) Repair(ctx context.Context, node cluster.NodeID) (reply rpc.Repa
 	return reply, err
 }
 
-// fault is a finding about node i, or about the cluster.
-func fault(i int, severity string, r verify.Repair) *verify.Finding {
+// makeFault is a finding about node i, or about the cluster.
+func makeFault(i int, severity string, r verify.Repair) *verify.Finding {
 	f := &verify.Finding{Severity: severity, Code: "EX", Kind: "cluster", Text: "x", Remedy: "do it", Repair: r}
 	if i > 0 {
 		f.Kind, f.Name, f.Node = "node", string(statetest.Name(i)), statetest.ID(i)
@@ -50,37 +50,37 @@ func TestRepair(t *testing.T) {
 		says     []string
 	}{
 		"push": {
-			[]*verify.Finding{fault(2, "ERROR", verify.RepairPush), fault(0, "ERROR", verify.RepairPush)},
+			[]*verify.Finding{makeFault(2, "ERROR", verify.RepairPush), makeFault(0, "ERROR", verify.RepairPush)},
 			nil, `true`,
 			[]string{"redistribute"},
 			[]string{"  - REPAIRED: node " + name(2) + ": map and roster were delivered anew"},
 		},
 		"node": {
-			[]*verify.Finding{fault(2, "ERROR", verify.RepairNode), fault(2, "ERROR", verify.RepairNode), fault(3, "WARNING", verify.RepairNode)},
+			[]*verify.Finding{makeFault(2, "ERROR", verify.RepairNode), makeFault(2, "ERROR", verify.RepairNode), makeFault(3, "WARNING", verify.RepairNode)},
 			nil, `true`,
 			[]string{"repair " + name(2), "repair " + name(3)},
 			[]string{"  - REPAIRED: node " + name(2) + ": it put", "  - REPAIRED: node " + name(3) + ": it put"},
 		},
 		"a node fails": {
-			[]*verify.Finding{fault(2, "ERROR", verify.RepairNode), fault(3, "ERROR", verify.RepairNode)},
+			[]*verify.Finding{makeFault(2, "ERROR", verify.RepairNode), makeFault(3, "ERROR", verify.RepairNode)},
 			func(w *world) { w.at(3).up = false; w.at(2).problems = []string{"read-only"} }, `false`,
 			[]string{"repair " + name(2), "repair " + name(3)},
 			[]string{name(2) + ": not repaired: it put its own files right: read-only", name(3) + ": not repaired"},
 		},
 		"keys": {
-			[]*verify.Finding{fault(4, "ERROR", verify.RepairKeys)},
+			[]*verify.Finding{makeFault(4, "ERROR", verify.RepairKeys)},
 			nil, `true`,
 			[]string{"destroy " + name(4)},
 			[]string{"  - REPAIRED: node " + name(4) + ": its keys"},
 		},
 		"pool": {
-			[]*verify.Finding{fault(0, "ERROR", verify.RepairPool)}, func(w *world) {
+			[]*verify.Finding{makeFault(0, "ERROR", verify.RepairPool)}, func(w *world) {
 				w.lab.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{CandidatePoolSize: new(4)}})
 			}, `true`, nil, []string{"the candidate pool was filled"},
 		},
-		"only a warning is left": {[]*verify.Finding{fault(2, "WARNING", verify.RepairNone)}, nil, `true`, nil, []string{"  - NOTICE: node " + name(2) + ": not repaired: do it"}},
-		"not safe":               {[]*verify.Finding{fault(2, "ERROR", verify.RepairNone)}, nil, `false`, nil, []string{"  - NOTICE: node " + name(2) + ": not repaired: do it"}},
-		"an unknown one":         {[]*verify.Finding{fault(2, "ERROR", "magic")}, nil, `false`, nil, []string{"not known"}},
+		"only a warning is left": {[]*verify.Finding{makeFault(2, "WARNING", verify.RepairNone)}, nil, `true`, nil, []string{"  - NOTICE: node " + name(2) + ": not repaired: do it"}},
+		"not safe":               {[]*verify.Finding{makeFault(2, "ERROR", verify.RepairNone)}, nil, `false`, nil, []string{"  - NOTICE: node " + name(2) + ": not repaired: do it"}},
+		"an unknown one":         {[]*verify.Finding{makeFault(2, "ERROR", "magic")}, nil, `false`, nil, []string{"not known"}},
 	} {
 		w := newWorld(t, 4, 3)
 		w.findings = c.findings
@@ -105,11 +105,11 @@ func TestRepair(t *testing.T) {
 
 // TestRepairSaysWhatItComesTo: and what a repair leaves to do by hand.
 func TestRepairSaysWhatItComesTo(t *testing.T) {
-	rest := fault(2, "ERROR", verify.RepairNode)
+	rest := makeFault(2, "ERROR", verify.RepairNode)
 	rest.Rest = "replace the key"
 	for want, findings := range map[string][]*verify.Finding{
-		"Repaired: all of 1.":         {fault(2, "ERROR", verify.RepairNode)},
-		"Repaired: 1 of 2.":           {fault(2, "ERROR", verify.RepairNode), fault(3, "ERROR", verify.RepairNone)},
+		"Repaired: all of 1.":         {makeFault(2, "ERROR", verify.RepairNode)},
+		"Repaired: 1 of 2.":           {makeFault(2, "ERROR", verify.RepairNode), makeFault(3, "ERROR", verify.RepairNone)},
 		"left to do by hand: replace": {rest},
 	} {
 		w := newWorld(t, 4, 3)
@@ -123,7 +123,7 @@ func TestRepairSaysWhatItComesTo(t *testing.T) {
 // TestRepairQueuesJobs: what takes a job of its own is queued once, and done.
 func TestRepairQueuesJobs(t *testing.T) {
 	w := newWorld(t, 4, 3)
-	w.findings = []*verify.Finding{fault(2, "ERROR", verify.RepairRekey), fault(2, "ERROR", verify.RepairRekey), fault(3, "ERROR", verify.RepairSSHKeys)}
+	w.findings = []*verify.Finding{makeFault(2, "ERROR", verify.RepairRekey), makeFault(2, "ERROR", verify.RepairRekey), makeFault(3, "ERROR", verify.RepairSSHKeys)}
 	before := w.node(2).Keys.Client
 	id := w.submit(repairOp)
 	wantSuccess(t, w.finish(id), `true`)
@@ -143,7 +143,7 @@ func TestRepairQueuesJobs(t *testing.T) {
 // TestRepairDryRun says what would be done, and does nothing.
 func TestRepairDryRun(t *testing.T) {
 	w := newWorld(t, 4, 3)
-	w.findings = []*verify.Finding{fault(4, "ERROR", verify.RepairKeys)}
+	w.findings = []*verify.Finding{makeFault(4, "ERROR", verify.RepairKeys)}
 	j := w.finish(w.submit(`{"OP_ID":"OP_CLUSTER_VERIFY","repair":true,"dry_run":true}`))
 	wantSuccess(t, j, `false`)
 	if !strings.Contains(logOf(j), "Dry run: would see to it that its keys") || slices.ContainsFunc(w.calls, func(s string) bool { return strings.HasPrefix(s, "destroy") }) {
@@ -155,7 +155,7 @@ func TestRepairDryRun(t *testing.T) {
 func TestRepairNeedsTheLevel(t *testing.T) {
 	w := newWorld(t, 2, 2)
 	w.lab.S.FeatureLevel = state.LevelRepair - 1
-	w.findings = []*verify.Finding{fault(2, "ERROR", verify.RepairNode)}
+	w.findings = []*verify.Finding{makeFault(2, "ERROR", verify.RepairNode)}
 	j := w.finish(w.submit(repairOp))
 	wantSuccess(t, j, `false`)
 	if !strings.Contains(logOf(j), "feature level") || slices.ContainsFunc(w.calls, func(s string) bool { return strings.HasPrefix(s, "repair") }) {

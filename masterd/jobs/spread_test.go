@@ -11,11 +11,11 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/internal/ops/nodeops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
-	"rolekey/rpc"
 )
 
 func (w *world) Confirm(ctx context.Context) (Spread, error) {
@@ -29,7 +29,8 @@ func (w *world) spread() Spread {
 	s := Spread{PeopleUntil: w.people}
 	if w.trialAnswers > 0 {
 		w.trialAnswers--
-		s.NotAsking, s.NotAskingNodes = []string{rpc.SSHTrialProblem}, []cluster.Name{"slow.test"}
+		s.Faults = map[cluster.Name]fault.List{"slow.test": {{Code: fault.SSHDTrial, Text: "any words"}}}
+		s.NotAskingNodes = []cluster.Name{"slow.test"}
 	}
 	for _, n := range w.lab.S.SortedNodes() {
 		if n.Flags.Offline {
@@ -192,7 +193,7 @@ func TestSwitchWaitsForTrials(t *testing.T) {
 					w.submit(setCluster(`"lease_seconds":77`))
 				}
 				j := w.finish(id)
-				if strings.Contains(string(j.OpResult[0]), "slow.test") != c.incomplete || strings.Contains(logOf(j), rpc.SSHTrialProblem) != c.incomplete {
+				if strings.Contains(string(j.OpResult[0]), "slow.test") != c.incomplete || strings.Contains(logOf(j), "does not ask noded: any words") != c.incomplete {
 					t.Errorf("result %s, log %q", j.OpResult[0], logOf(j))
 				}
 			})

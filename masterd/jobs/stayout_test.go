@@ -31,7 +31,7 @@ func TestDemotedNodeStaysOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, c.nodes, 3)
-			w.findings = []*verify.Finding{fault(0, "ERROR", verify.RepairPool)}
+			w.findings = []*verify.Finding{makeFault(0, "ERROR", verify.RepairPool)}
 			for _, op := range []string{demoted, c.before, c.then} {
 				if op == "" {
 					continue

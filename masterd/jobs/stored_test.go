@@ -124,7 +124,7 @@ func TestRemovalOfSecondReleaseResumes(t *testing.T) {
 	data := `{"op":0,"steps":[{"Kind":"relock"},{"Kind":"farewell"},{"Kind":"hooks"}],"results":[["recipient","none"]],"person":"bob","admin":{"name":"bob"}}`
 	j := w.resumeStored(admin("bob", `"remove":true`), data)
 	wantSuccess(t, j, `[["recipient","none"]]`)
-	if !strings.Contains(logOf(j), "With the recipient key of bob") || !slices.Equal(phases, []string{rpc.HooksPost}) {
+	if !strings.Contains(logOf(j), "person bob: with the recipient key") || !slices.Equal(phases, []string{rpc.HooksPost}) {
 		t.Errorf("log %q and hooks %v", logOf(j), phases)
 	}
 }

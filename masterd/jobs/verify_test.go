@@ -29,7 +29,7 @@ func TestVerificationIsNotBegunAnew(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 4, 3)
-			w.findings = []*verify.Finding{fault(2, "ERROR", verify.RepairNode), fault(0, "ERROR", verify.RepairPush)}
+			w.findings = []*verify.Finding{makeFault(2, "ERROR", verify.RepairNode), makeFault(0, "ERROR", verify.RepairPush)}
 			w.after = c.after
 			w.onCall = func(what string) {
 				if what == c.dieAt && w.dieAt < 0 {

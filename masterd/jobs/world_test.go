@@ -444,6 +444,7 @@ func (w *world) finish(id int64) *state.Job {
 	if err := w.reign(id); err != nil {
 		w.t.Fatalf("the master stopped: %v", err)
 	}
+	w.checkFindings(w.job(id))
 	return w.job(id)
 }
 

@@ -26,7 +26,7 @@ func (t *teamPlanner) planMember(p teamfile.Person) error {
 	}
 	hasCert := t.s.RAPI.AdminNamed(p.Name) != nil
 	if old == nil && !hasCert && len(p.Keys) == 0 && p.Recipient == "" {
-		t.addMessage(warning("%s has neither a key in force nor a certificate, and is not added", teamfile.Place{Name: p.Name}))
+		t.addMessage(warnOfFile("%s has neither a key in force nor a certificate, and is not added", teamfile.Place{Name: p.Name}))
 		return nil
 	}
 	if isSameTable(p, present) {
@@ -106,7 +106,7 @@ func (t *teamPlanner) chooseRecipient(p, present teamfile.Person) string {
 func (t *teamPlanner) resolveRemoved(name string, list, present []string) (kept []string) {
 	for _, text := range list {
 		if gone, ok := t.findRemovedNode(text); ok {
-			t.addMessage(warning("%s names node %s, which is no longer in the cluster", teamfile.Place{Name: name}, gone))
+			t.addMessage(warnOfFile("%s names node %s, which is no longer in the cluster", teamfile.Place{Name: name}, gone))
 			text = removedNode + string(gone)
 		}
 		if !isRemovedNode(text) || slices.Contains(present, text) {

@@ -89,9 +89,10 @@ func originNotices(s *state.State, n *state.Node) (out []Message) {
 		switch {
 		case !slices.Contains(a.FromNodes, n.UUID):
 		case !losses.HasPlace(after, &a):
-			out = append(out, warning("%s can log in only from node %s, and so loses all SSH access. To allow other places: gnt-cluster admin modify %s --from PLACE", a.Name, n.Name, a.Name))
+			out = append(out, warnOfPerson("last-origin-lost", a.Name, "can log in only from node "+string(n.Name)+", and so loses all SSH access",
+				adviseModify("to allow other places", a.Name, "--from PLACE")))
 		default:
-			out = append(out, warning("%s can no longer log in from node %s", a.Name, n.Name))
+			out = append(out, warnOfPerson("origin-lost", a.Name, "can no longer log in from node "+string(n.Name)))
 		}
 	}
 	return out

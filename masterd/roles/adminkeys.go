@@ -72,10 +72,10 @@ func (p *AdminPlan) compareOptions(next *state.Admin) {
 		}
 		p.Results = append(p.Results, [2]string{"ssh_key_options", k.Fingerprint() + " " + cmp.Or(is.String(), "none")})
 		if was.VerifyRequired && !is.VerifyRequired {
-			p.Messages = append(p.Messages, warning("The SSH key %s of %s loses verify-required, so it logs in without its PIN", k.Fingerprint(), next.Name))
+			p.Messages = append(p.Messages, warnOfPerson("key-option-lost", next.Name, "the SSH key "+k.Fingerprint()+" loses verify-required, so it logs in without its PIN"))
 		}
 		if was.NoTouchRequired && !is.NoTouchRequired {
-			p.Messages = append(p.Messages, warning("The SSH key %s of %s loses no-touch-required, so it logs in only with a touch", k.Fingerprint(), next.Name))
+			p.Messages = append(p.Messages, warnOfPerson("key-option-lost", next.Name, "the SSH key "+k.Fingerprint()+" loses no-touch-required, so it logs in only with a touch"))
 		}
 	}
 }

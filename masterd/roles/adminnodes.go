@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 )
@@ -71,7 +72,8 @@ func listExcluded(matches []state.ScopeMatch) (list []ExcludedNode) {
 // warnOfIdleSelectors names the tags that no node has, which are often misspelled.
 func warnOfIdleSelectors(s *state.State, a *state.Admin, matches []state.ScopeMatch) []Message {
 	if len(matches) == 0 {
-		return []Message{warning("The scope of %s (%s) selects no node, so the keys open nothing. To see the tags: gnt-node list -o name,tags", a.Name, FormatScope(s, a.Scope))}
+		return []Message{warnOfPerson("scope-empty", a.Name, "the scope ("+FormatScope(s, a.Scope)+") selects no node, so the keys open nothing",
+			finding.RunInCluster("gnt-node list --output name,tags").WithCondition("to see the tags"))}
 	}
 	var idle []string
 	for _, tag := range a.Scope.Tags {
@@ -82,7 +84,7 @@ func warnOfIdleSelectors(s *state.State, a *state.Admin, matches []state.ScopeMa
 	if len(idle) == 0 {
 		return nil
 	}
-	return []Message{warning("In the scope of %s, no node matches %s", a.Name, joinFirst(idle))}
+	return []Message{warnOfPerson("selector-unused", a.Name, "in the scope, no node matches "+joinFirst(idle))}
 }
 
 func warnOfExcluded(s *state.State, name string, list []ExcludedNode) (out []Message) {
@@ -91,11 +93,12 @@ func warnOfExcluded(s *state.State, name string, list []ExcludedNode) (out []Mes
 		if n.Name == s.Node(s.Master).Name {
 			first = ", make another node the master, and then run"
 		}
-		out = append(out, warning("%s gets no access to node %s, although %s selects it (%s). To change that%s: %s",
-			name, n.Name, n.Selector, n.Reason.Describe(), first, n.Reason.FormatRemedy(n.Name)))
+		out = append(out, warnOfPerson("scope-excludes-node", name, fmt.Sprintf("gets no access to node %s, although %s selects it (%s)", n.Name, n.Selector, n.Reason.Describe()),
+			finding.RunInCluster(n.Reason.FormatRemedy(n.Name)).WithCondition("to change that"+first)))
 	}
 	if len(list) > maxNamed {
-		out = append(out, warning("%s gets no access to %d more selected nodes. To see all: gnt-cluster admin show %s", name, len(list)-maxNamed, name))
+		out = append(out, warnOfPerson("scope-excludes-node", name, fmt.Sprintf("gets no access to %d more selected nodes", len(list)-maxNamed),
+			finding.RunInCluster("gnt-cluster admin show "+finding.QuoteWord(name)).WithCondition("to see all")))
 	}
 	return out
 }
@@ -107,8 +110,10 @@ func (c *NodeAccess) describeScope(s *state.State, a *state.Admin) []Message {
 	}
 	out := []Message{info("With the scope %s, %s is root on %d of %d nodes: %s", FormatScope(s, a.Scope), a.Name, c.After, len(s.Nodes), joinFirst(c.Nodes))}
 	for names := range slices.Chunk(c.Grants, maxNamed) {
-		m := info("As root on the nodes of the scope, %s can read the keys, secrets and files of these grants: %s", a.Name, joinFirst(names))
-		m.Warning = len(c.Gained) > 0 // scripts get warnings only
+		m := warnOfPerson("scope-reads-grants", a.Name, "as root on the nodes of the scope, can read the keys, secrets and files of these grants: "+joinFirst(names))
+		if len(c.Gained) == 0 { // scripts get warnings only
+			m = Message{Text: m.Text}
+		}
 		out = append(out, m)
 	}
 	return out
@@ -120,14 +125,15 @@ func (c *NodeAccess) warnOfFormerAccess(s *state.State, old *state.Admin, was []
 		return nil
 	}
 	if old.Scope == nil {
-		return []Message{warning("%s was root on the master candidates, and a scope does not take back the keys and secrets that root could copy. "+
-			"If you do not trust %[1]s with them, follow the runbook \"somebody left with a key\"", old.Name)}
+		return []Message{warnOfPerson("secrets-known", old.Name, "was root on the master candidates, and a scope does not take back the keys and secrets that root could copy",
+			finding.GiveAdvice(`follow the runbook "somebody left with a key"`).WithCondition("if you do not trust the person with them"))}
 	}
 	lost := slices.DeleteFunc(s.ListGrantsOn(was), func(name string) bool { return slices.Contains(c.Grants, name) })
 	if len(lost) == 0 {
 		return nil
 	}
-	return []Message{warning("On the lost nodes, %s could read the keys and secrets of these grants: %s. To replace a secret: gnt-cluster secret set NAME <FILE", old.Name, joinFirst(lost))}
+	return []Message{warnOfPerson("secrets-known", old.Name, "on the lost nodes, could read the keys and secrets of these grants: "+joinFirst(lost),
+		finding.RunInCluster("gnt-cluster secret set NAME <FILE").WithCondition("to replace a secret"))}
 }
 
 // warnOfOtherPowers names what has the name of a scoped person, and is not limited by the scope.
@@ -139,10 +145,13 @@ func warnOfOtherPowers(s *state.State, name string) (out []Message) {
 		}
 	}
 	if len(named) > 0 {
-		out = append(out, warning("The scope does not limit the grants that name admin:%s: %s. To change them: gnt-cluster grants edit", name, joinFirst(named)))
+		out = append(out, warnOfPerson("beyond-scope", name, "the scope does not limit the grants that name admin:"+name+": "+joinFirst(named),
+			finding.RunInCluster("gnt-cluster grants edit").WithCondition("to change them")))
 	}
 	if u := s.RAPI.User(name); u != nil && u.Permission != cluster.PermissionRead {
-		out = append(out, warning("The scope does not limit the user %s of the remote API, who has a password and the permission %s. If it is the same person: gnt-cluster rapi-user remove %s", name, u.Permission, name))
+		out = append(out, warnOfPerson("beyond-scope", name,
+			fmt.Sprintf("the scope does not limit the user %s of the remote API, who has a password and the permission %s", name, u.Permission),
+			finding.RunInCluster("gnt-cluster rapi-user remove "+finding.QuoteWord(name)).WithCondition("if it is the same person")))
 	}
 	return out
 }

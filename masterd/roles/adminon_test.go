@@ -159,7 +159,7 @@ func TestPlanDescribesNodes(t *testing.T) {
 			"root on 1 of 4 nodes: node2.lab.test", "these grants: dbpass\n",
 		}},
 		{on("tag:web", "tag:wbe"), "[[on tag:wbe, tag:web] [nodes_gained 1] [nodes_lost 1]]", []string{
-			"no node matches tag:wbe", "WARNING: As root on the nodes of the scope, dana can read the keys, secrets and files of these grants: webpass\n", "could read the keys and secrets of these grants: dbpass.",
+			"no node matches tag:wbe", "WARNING: person dana: as root on the nodes of the scope, can read the keys, secrets and files of these grants: webpass\n", "could read the keys and secrets of these grants: dbpass.",
 		}},
 		{on("node:node1"), "[[on node:node1.lab.test] [nodes_lost 1]]", []string{"make another node the master", "root on no node"}},
 		{on("none"), "[[on none]]", []string{"(none) selects no node"}},

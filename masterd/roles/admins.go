@@ -100,8 +100,8 @@ func PlanAdmin(s *state.State, r AdminRequest, cert bool, now time.Time) (AdminP
 	}
 	p.Next, p.Lost = &next, WithoutSSHKeys(p.Old.SSH, next.SSH)
 	if next.Expired(now) {
-		p.Messages = append(p.Messages, warning("The access of %s expired at %s, so the keys open nothing. To give access again: gnt-cluster admin modify %s --until never",
-			r.Name, next.Until.Format(time.RFC3339), r.Name))
+		p.Messages = append(p.Messages, warnOfPerson("access-expired", r.Name, "access expired at "+next.Until.Format(time.RFC3339)+", so the keys open nothing",
+			adviseModify("to give access again", r.Name, "--until never")))
 	}
 	p.Nodes = CompareNodeAccess(s, old, &next, now)
 	p.Messages = append(p.Messages, p.Nodes.Messages...)
@@ -132,7 +132,7 @@ func (p *AdminPlan) warnOfEnd(s *state.State, now time.Time) {
 			last = a.Until
 		}
 	}
-	p.Messages = append(p.Messages, warning("From %s on, no administrator can log in by SSH with a key of the cluster's list", last.Format(time.RFC3339)))
+	p.Messages = append(p.Messages, makeWarning("last-login-expires", nil, "From "+last.Format(time.RFC3339)+" on, no administrator can log in by SSH with a key of the cluster's list"))
 }
 
 // planFarewell plans the removal of a person.

@@ -113,7 +113,7 @@ func TestPlaceOfRemovedNode(t *testing.T) {
 	carol := state.Admin{Name: "carol", SSH: []cluster.SSHKey{personKey(5)}, FromNodes: alice.FromNodes, From: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/32")}}
 	l.Do(state.KindAdmin, state.AdminChange{Name: "carol", Set: &carol})
 	p, err := roles.PlanRemove(l.S, "node3")
-	if err != nil || len(p.Messages) != 2 || !strings.Contains(p.Messages[0].Text, "alice can log in only from node node3.lab.test") {
+	if err != nil || len(p.Messages) != 2 || !strings.Contains(p.Messages[0].Text, "alice: can log in only from node node3.lab.test") {
 		t.Errorf("the removal says %v: %v", p.Messages, err)
 	}
 	l.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(3)})

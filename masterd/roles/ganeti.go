@@ -1,9 +1,11 @@
 package roles
 
 import (
+	"fmt"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 )
 
@@ -35,7 +37,8 @@ func (m *modification) planHold(p *Plan) {
 			p.Held = new(false)
 		}
 		if m.n.Ganeti.Role != cluster.GanetiCandidate && m.s.Ganeti.Serial > 0 {
-			p.Messages = append(p.Messages, warning("Node %s is no master candidate in Ganeti, so the next sync demotes it. Promote it with Ganeti's /usr/sbin/gnt-node modify", m.n.Name))
+			p.Messages = append(p.Messages, makeWarning("ganeti-role-differs", finding.AboutNode(m.n.Name, ""), "is no master candidate in Ganeti, so the next sync demotes it",
+				finding.GiveAdvice("promote it with Ganeti's /usr/sbin/gnt-node modify")))
 		}
 	case held && !p.NewFlags.MasterCandidate && (is(asked.Drained, false) || is(asked.Offline, false)):
 		p.Messages = append(p.Messages, warnOfHold(m.n))
@@ -43,7 +46,8 @@ func (m *modification) planHold(p *Plan) {
 }
 
 func warnOfHold(n *state.Node) Message {
-	return warning("Node %s cannot serve as Ganeti's master: it stays demoted, whatever its role in Ganeti, until root runs rolekey node modify --master-candidate=yes %s", n.Name, n.Name)
+	return makeWarning("ganeti-hold", finding.AboutNode(n.Name, ""), "cannot serve as Ganeti's master: it stays demoted, whatever its role in Ganeti",
+		finding.RunInCluster("rolekey node modify --master-candidate=yes "+string(n.Name)).WithCondition("if you trust it again"))
 }
 
 // listGanetiRemovalWarnings warns of the removal of a node that Ganeti has. A revocation is never refused.
@@ -51,23 +55,25 @@ func listGanetiRemovalWarnings(s *state.State, n *state.Node) []Message {
 	if s.GanetiMode() != cluster.GanetiFull || !n.IsInGanetiCluster() {
 		return nil
 	}
-	return []Message{warning("Ganeti still has node %s, and Ganeti's ssh cannot log in to it without this cluster's keys. Remove it with Ganeti's /usr/sbin/gnt-node remove, or let it join again", n.Name)}
+	return []Message{makeWarning("ganeti-keeps-node", finding.AboutNode(n.Name, ""), "Ganeti still has the node, and Ganeti's ssh cannot log in to it without this cluster's keys",
+		finding.GiveAdvice("remove it with Ganeti's /usr/sbin/gnt-node remove, or let it join again"))}
 }
 
 // ListGanetiWarnings warns of settings that are allowed beside Ganeti, but make it less available.
 func ListGanetiWarnings(s *state.State, next state.Params) (out []Message) {
 	old := s.Params
 	if s.GanetiMode() == cluster.GanetiPeopleOnly && next.MasterAddress != nil && next.MasterAddress != old.MasterAddress {
-		out = append(out, warning("The cluster address must differ from Ganeti's, because the two masters can be on different nodes"))
+		out = append(out, makeWarning("ganeti-address", nil, "The cluster address must differ from Ganeti's, because the two masters can be on different nodes"))
 	}
 	if s.GanetiMode() != cluster.GanetiFull {
 		return out
 	}
 	if lease := findSSHGrace(next); lease < findSSHGrace(old) {
-		out = append(out, warning("Ganeti's ssh will stop working %s after this cluster has lost its majority, instead of %s", lease, findSSHGrace(old)))
+		out = append(out, makeWarning("ganeti-ssh-lease", nil,
+			fmt.Sprintf("Ganeti's ssh will stop working %s after this cluster has lost its majority, instead of %s", lease, findSSHGrace(old))))
 	}
 	if next.SSH().Storage == cluster.StorageAgent && old.SSH().Storage != cluster.StorageAgent {
-		out = append(out, warning("%s", GanetiAgentWarning))
+		out = append(out, makeWarning("ganeti-agent", nil, GanetiAgentWarning))
 	}
 	return out
 }

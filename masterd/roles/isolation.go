@@ -1,6 +1,9 @@
 package roles
 
-import "rolekey/masterd/state"
+import (
+	"rolekey/internal/finding"
+	"rolekey/masterd/state"
+)
 
 // StepIsolation asks the node for the answer that its isolation waits for; see state.NodeIsolation.
 const StepIsolation StepKind = "isolation"
@@ -34,6 +37,6 @@ func (m *modification) planIsolation(p *Plan) {
 	}
 	p.Isolate = is(m.req.MasterCapable, false) && m.n.Isolation != state.IsolationComplete
 	if p.Unmark = m.unmarks(); p.Unmark {
-		p.Messages = append(p.Messages, warning("Node %s %s", m.n.Name, DescribeMark))
+		p.Messages = append(p.Messages, makeWarning("was-scoped", finding.AboutNode(m.n.Name, ""), DescribeMark))
 	}
 }

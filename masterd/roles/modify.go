@@ -227,7 +227,7 @@ func (m *modification) plan() (Plan, error) {
 	}
 	p.OldRole, p.NewRole = p.OldFlags.Role(isMaster), p.NewFlags.Role(isMaster)
 	if p.OldFlags.Offline && !p.NewFlags.Offline {
-		p.Messages = append(p.Messages, warning("Transitioning node from offline to online state without using re-add. Please make sure the node is healthy!"))
+		p.Messages = append(p.Messages, makeWarning("online-without-readd", nil, "Transitioning node from offline to online state without using re-add. Please make sure the node is healthy!"))
 	}
 	p.Results = results(m.req, p.OldFlags, p.NewFlags)
 	m.keepOut(&p)

@@ -1,11 +1,13 @@
 package roles
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/settings"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
@@ -99,8 +101,8 @@ func ListReachWarnings(s *state.State, next state.Params, now time.Time) []Messa
 	if losses.CanAnybodyLogIn(s, now) || !next.SSHSetup || next.SSHReach != cluster.ReachNone || s.Params.SSHReach == cluster.ReachNone {
 		return nil
 	}
-	return []Message{warning("No administrator can log in to all nodes, so only keys that Rolekey does not manage will open them. " +
-		"To add one: gnt-cluster admin add NAME --ssh-key FILE")}
+	return []Message{makeWarning("no-login", nil, "No administrator can log in to all nodes, so only keys that Rolekey does not manage will open them",
+		finding.RunInCluster("gnt-cluster admin add NAME --ssh-key FILE").WithCondition("to add one"))}
 }
 
 // mayLeaveSSH refuses to leave root's SSH files alone while people log in with keys there.
@@ -128,14 +130,15 @@ func ParamsNotices(old, next state.Params) []Message {
 			continue
 		}
 		if text, ok := s.Warnings[v.Word]; ok {
-			out = append(out, warning("%s", text))
+			out = append(out, makeWarning("risky-setting", nil, text))
 		}
 		if text, ok := s.Notes[v.Word]; ok {
 			out = append(out, info("%s", text))
 		}
 	}
 	if bits := next.LeastRSABits(); bits < min(old.LeastRSABits(), cluster.DefaultMinRSABits) {
-		out = append(out, warning("Administrators can have RSA keys of only %d bits, which are weaker than all other keys that the cluster accepts", bits))
+		out = append(out, makeWarning("risky-setting", nil,
+			fmt.Sprintf("Administrators can have RSA keys of only %d bits, which are weaker than all other keys that the cluster accepts", bits)))
 	}
 	return append(out, sshNotices(old, next)...)
 }
@@ -146,11 +149,11 @@ func sshNotices(old, next state.Params) []Message {
 	var out []Message
 	shared := next.SSHSetup && next.SSHKeyMode == cluster.KeyShared
 	if shared && (old.SSHKeyMode != next.SSHKeyMode || !old.SSHSetup) {
-		out = append(out, warning("All master candidates will have the same SSH key. A former candidate's copy works until the key is replaced, "+
+		out = append(out, makeWarning("risky-setting", nil, "All master candidates will have the same SSH key. A former candidate's copy works until the key is replaced, "+
 			"which happens at every loss of the role, unless --no-rotate forbids it"))
 	}
 	if shared && next.SSHReach == cluster.ReachMaster && (old.SSHReach != next.SSHReach || old.SSHKeyMode != next.SSHKeyMode) {
-		out = append(out, warning("With a shared key, nodes can distinguish the master from other candidates only by its addresses"))
+		out = append(out, makeWarning("risky-setting", nil, "With a shared key, nodes can distinguish the master from other candidates only by its addresses"))
 	}
 	if next.SSHSetup && next.SSHKeyStorage == cluster.StorageAgent && old.SSHKeyStorage != next.SSHKeyStorage {
 		out = append(out, info("Keys will be only in noded's memory: after a restart of its noded, a candidate has no key until the master gives it a new one"))

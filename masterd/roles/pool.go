@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 	"rolekey/masterd/state"
 )
 
@@ -125,6 +127,8 @@ func StayNotice(s *state.State, size int) (m Message, ok bool) {
 type Message struct {
 	Warning bool
 	Text    string
+	// Finding is what a job reports for a warning. It may be nil.
+	Finding *finding.Finding
 }
 
 // String returns the line in Ganeti's form.
@@ -137,6 +141,27 @@ func (m Message) String() string {
 
 func info(format string, args ...any) Message { return Message{Text: fmt.Sprintf(format, args...)} }
 
-func warning(format string, args ...any) Message {
+// makeWarning returns a warning that leaves nothing open. Its Text has all of the finding in one line.
+func makeWarning(code finding.Code, about []finding.Subject, text string, remedies ...finding.Remedy) Message {
+	f := finding.Finding{Code: code, Severity: finding.Warning, Subjects: about, Text: text, Advisory: true, Remedies: remedies}
+	line := f.Summarize()
+	if len(remedies) > 0 {
+		line += ". Remedy: " + legacy.FormatRemedies(remedies)
+	}
+	return Message{Warning: true, Text: line, Finding: &f}
+}
+
+// warnOfPerson returns a warning about one person.
+func warnOfPerson(code finding.Code, name, text string, remedies ...finding.Remedy) Message {
+	return makeWarning(code, finding.About(finding.KindPerson, name), text, remedies...)
+}
+
+// adviseModify returns the remedy that changes a person.
+func adviseModify(condition, name, options string) finding.Remedy {
+	return finding.RunInCluster("gnt-cluster admin modify " + finding.QuoteWord(name) + " " + options).WithCondition(condition)
+}
+
+// warnOfFile returns a warning about a list of administrators. Its plan shows it, and no job.
+func warnOfFile(format string, args ...any) Message {
 	return Message{Warning: true, Text: fmt.Sprintf(format, args...)}
 }

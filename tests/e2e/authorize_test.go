@@ -217,7 +217,7 @@ func TestCommandLeavesForeignSettings(t *testing.T) {
 		a.opens(a.master, name)
 	}
 	again := a.admin(3, "gnt-cluster", "modify", "--ssh-authorize=command")
-	says(t, again.Stdout+again.Stderr, "sshd on node4.example does not ask noded", "sshd on node5.example does not ask noded")
+	says(t, again.Stdout+again.Stderr, "node4.example, node5.example: sshd does not ask noded")
 	r := a.admin(1, "gnt-cluster", "verify")
 	says(t, r.Stdout, "sshd_config has an AuthorizedKeysCommand of its own (/bin/false)", "sshd_config does not include", "authorized_keys stays in use")
 	if b, err := os.ReadFile(foreign); err != nil || string(b) != text {

@@ -61,7 +61,7 @@ func TestHooksVeto(t *testing.T) {
 	w.admin(0, "gnt-node", "modify", "-D", "yes", "node4")
 	w.must(os.Chmod(path, 0o777))
 	r = w.admin(0, "gnt-node", "modify", "-D", "no", "node4")
-	says(t, r.Stderr, "On node node4.example hook script check was not run: is writable by others than its owner")
+	says(t, r.Stderr, "node4.example: hook script check was not run", "is writable by others than its owner")
 }
 
 // TestG4HooksThatHang: scripts that hang are killed. They do not delay a demotion.
@@ -131,7 +131,7 @@ func TestHooksReportOnly(t *testing.T) {
 	w.hook("node5", "node-modify-pre.d", "check", "exit 1")
 	w.must(w.Kill(w.ctx, "node5.example", lab.Noded))
 	r := w.admin(3, "gnt-node", "modify", "-D", "no", "node5") // committed, and node5 does not know yet
-	says(t, r.Stderr, "hook script tell failed (exit code 1), output: the pager is broken", "Hooks were not run on node node5.example")
+	says(t, r.Stderr, "hook script tell failed", "exit code 1, output: the pager is broken", "node5.example: hooks were not run")
 	w.must(w.Start(w.ctx, "node5.example"))
 	w.settle()
 	w.hook("node2", "cluster-verify-post.d", "disk", "echo the disk is full; exit 1")

@@ -39,7 +39,7 @@ func TestCloudInitLine(t *testing.T) {
 	if r := w.admin(1, "gnt-cluster", "verify"); !strings.Contains(r.Stdout, "an SSH key opens no shell") {
 		t.Errorf("verify:\n%s", r.Stdout)
 	}
-	if r := w.admin(0, "gnt-cluster", "admin", "modify", "alice", "--until", "90d"); !strings.Contains(r.Stdout+r.Stderr, "opens no shell on node node5") {
+	if r := w.admin(0, "gnt-cluster", "admin", "modify", "alice", "--until", "90d"); !strings.Contains(r.Stdout+r.Stderr, "node5.example; person alice: a key opens no shell") {
 		t.Errorf("admin modify: %+v", r)
 	}
 	move(false)

@@ -83,7 +83,7 @@ func TestMachinesNeverLockedOut(t *testing.T) {
 				missed = strings.Contains(string(text), "ecdsa-sha2-")
 			}
 			if c.kill && missed {
-				says(t, r.Stdout+r.Stderr, "Node node3.example may accept none but the SSH keys that were replaced")
+				says(t, r.Stdout+r.Stderr, "node3.example: may accept none but the SSH keys that were replaced")
 			}
 			enter(c.what+", after "+strings.Join(change[1:], " "), missed)
 			w.must(w.Start(w.ctx, n.Name))

@@ -66,7 +66,7 @@ gnt-cluster admin remove bob`)
 	reboot()
 
 	chip.SetFault(func(context.Context, string) error { return errors.New("I/O error") })
-	if out := w.script(master.Name, "gnt-cluster admin remove carol 2>&1"); !strings.Contains(out, "WARNING: The TPM of node node2") {
+	if out := w.script(master.Name, "gnt-cluster admin remove carol 2>&1"); !strings.Contains(out, "WARNING: node2.example: the TPM does not unlock") {
 		t.Errorf("the removal says %s", out)
 	}
 	expect(master.Name, "gnt-cluster verify", "Its TPM does not unlock it")

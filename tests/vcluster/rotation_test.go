@@ -225,7 +225,7 @@ func TestRotationOfManualAuthority(t *testing.T) {
 		m.wantWaiting(grants.PhaseIssue, time.Second)
 		m.giveUp(stuck)
 		log, waiting := m.renewAuthorities("step", "now")
-		m.wantText(log, "are cut off", "mesh.service on node4.vc.test}")
+		m.wantText(log, "are cut off", "mesh.service on node4.vc.test:")
 		m.wantText(waiting, "no service trusts its former root", "systemctl restart mesh.service")
 		stuck.Systemd.Start(meshUnit)
 		m.awaitFinished()
@@ -242,7 +242,7 @@ func TestRotationNowNamesWhoIsCutOff(t *testing.T) {
 		for _, flags := range [][]string{{"now", "dry_run"}, {"now"}} {
 			c.must(m.checkPhase(grants.PhaseTrust))
 			log, _ := m.renewAuthorities(flags...)
-			m.wantText(log, "cut off until you restart them", "mesh.service on node4.vc.test}")
+			m.wantText(log, "cut off until you restart them", "mesh.service on node4.vc.test:")
 		}
 		c.must(errors.Join(m.checkPhase(grants.PhaseDrop), c.none(known, c.serviceRoots)))
 		away.Start()

@@ -111,7 +111,7 @@ func TestListUnderAutolock(t *testing.T) {
 		c.Settle()
 		alice.Name, carl.Until = "alicia", time.Now().Add(time.Minute)
 		plan, j := c.applyTeam(list(alice), carl)
-		if log := fmt.Sprint(j.Log); !plan.Rekeys || !strings.Contains(log, "With the recipient key of bob, backups") || strings.Contains(string(j.OpResult[0]), "not_locked") {
+		if log := fmt.Sprint(j.Log); !plan.Rekeys || !strings.Contains(log, "person bob: with the recipient key, earlier backups") || strings.Contains(string(j.OpResult[0]), "not_locked") {
 			t.Errorf("%+v, %s, %s", plan, log, j.OpResult[0])
 		}
 		c.Await(3*time.Minute, func() error {

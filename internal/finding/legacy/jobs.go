@@ -73,3 +73,9 @@ func ReplaceLineText(line, text string) string {
 	}
 	return prefix + text
 }
+
+// TrimNotePrefix returns the text of one of the notes of jobs.Spread.
+func TrimNotePrefix(note string) string { return strings.TrimPrefix(note, "warning: ") }
+
+// IsExitCodeReason reports whether a node says of a failed hook only that it exited with an error.
+func IsExitCodeReason(reason string) bool { return strings.HasPrefix(reason, "exit code") }

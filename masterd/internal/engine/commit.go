@@ -91,7 +91,7 @@ func (r *Run) DryRunCluster(kind string, left *Checkpoint, body any) (json.RawMe
 	if err := r.CheckCommand(kind, body); err != nil {
 		return nil, ops.AsPrereq(err)
 	}
-	r.LogDryRun("change the cluster, and publish a new map if that says something else")
+	r.LogDryRun("change the cluster, and send the change to the nodes if it concerns them")
 	for _, s := range left.Steps {
 		if step, _ := r.table.findStep(s.Kind); step.DryRun != "" {
 			r.LogDryRun(step.DryRun)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
@@ -78,11 +79,11 @@ func (r *Run) runPreHooks(ctx context.Context, n *state.Node, loses bool) error 
 	}
 	veto := report.Veto()
 	if veto != nil && r.Job.IsSyncDemotion() {
-		r.Log(" - WARNING: Ganeti has demoted the node already, so no hook can stop that: " + veto.Error())
+		r.ReportWarning("veto-ignored", nil, "Ganeti has demoted the node already, so no hook can stop that: "+veto.Error())
 		return nil
 	}
 	if veto == nil {
-		r.logHookWarnings(report)
+		r.reportHooks(report)
 	}
 	return veto
 }
@@ -102,11 +103,19 @@ func (r *Run) RunPostHooks(ctx context.Context, n *state.Node) {
 			c.After = hooks.NodeNow(now)
 		}
 	}
-	r.logHookWarnings(r.Master.Hooks(ctx, c))
+	r.reportHooks(r.Master.Hooks(ctx, c))
 }
 
-func (r *Run) logHookWarnings(report hooks.Report) {
-	for _, w := range report.Warnings() {
-		r.Log(" - WARNING: " + w)
+func (r *Run) reportHooks(results hooks.Report) {
+	for _, one := range results {
+		switch {
+		case one.Warning() == "":
+		case one.Unasked != "":
+			r.ReportWarning("hooks-not-run", finding.AboutNode(one.Node, one.Unasked), "hooks were not run")
+		case one.Status == rpc.HookRefused:
+			r.ReportWarning("hook-refused", finding.AboutNode(one.Node, one.Reason), "hook script "+one.Script+" was not run")
+		default:
+			r.ReportWarning("hook-failed", finding.AboutNode(one.Node, one.Reason+", output: "+one.Output), "hook script "+one.Script+" failed")
+		}
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
@@ -26,13 +25,6 @@ func (r *Run) LogOnce(line string) {
 	if !slices.Contains(r.warned, line) {
 		r.warned = append(r.warned, line)
 		r.Log(line)
-	}
-}
-
-// WarnOfError logs an error that does not fail the job, unless the job is being stopped.
-func (r *Run) WarnOfError(ctx context.Context, err error) {
-	if err != nil && ctx.Err() == nil {
-		r.Log(fmt.Sprintf(" - WARNING: %v", err))
 	}
 }
 
@@ -68,15 +60,6 @@ func (r *Run) ClearUpdate() {
 
 // MaxNamed is the number of nodes that a result names as incomplete.
 const MaxNamed = 40
-
-// MarkIncomplete notes that a part of the running operation is not done on a node. That does
-// not affect the exit code of a role change.
-func (r *Run) MarkIncomplete(node cluster.Name) {
-	if r.Incomplete == nil {
-		r.Incomplete = map[int][]string{}
-	}
-	r.Incomplete[r.Index] = append(r.Incomplete[r.Index], string(node))
-}
 
 // LimitNames returns the first names of nodes, and then the number of the others.
 func LimitNames(names []string, limit int) []string {

@@ -73,7 +73,7 @@ func (r *Run) CancelOvertaken(ctx context.Context) error {
 		if r.DryRun {
 			r.LogOnce(" - INFO: Dry run: would cancel " + job)
 		} else {
-			r.Log(" - WARNING: Canceled " + job)
+			r.ReportWarning("job-canceled", nil, "Canceled "+job)
 		}
 	}
 	if len(list) == 0 || r.DryRun {
@@ -130,6 +130,6 @@ func (r *Run) checkSubmitter() error {
 		r.State().LookUpPermission(j.Actor).Allows(cluster.PermissionWrite) {
 		return nil
 	}
-	r.Log(" - WARNING: This job is canceled, because its submitter has lost the permission for it")
+	r.ReportWarning("submitter-revoked", nil, "This job is canceled, because its submitter has lost the permission for it")
 	return ErrCanceled
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,36 +12,66 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/roles"
 )
 
-// Limits of what a finding quotes, in bytes, so that no node or script can displace other findings.
-const (
-	maxFindingText = 2 << 10
-	maxDetail      = 2 << 10
-)
+// maxFindingText limits each text of a finding, in bytes, so that no node or script can displace others.
+const maxFindingText = 3 << 10
 
 // report is a finding of the running job.
 type report struct {
 	finding.Finding
-	op     int              // the operation that it belongs to
-	ofStep bool             // it was reported after the commit, so the next master decides it again
-	access *remaining.Entry // the entry that it stands for, if any
+	op     int       // the operation that it belongs to
+	ofStep bool      // it was reported after the commit, so the next master decides it again
+	result [2]string // its pair in the result of the operation; zero: see listResults
 }
 
 // reportState is what the engine knows of the job's findings.
 type reportState struct {
 	reports []report
 	known   map[string]int // indexes in reports, by identifyFinding
+	advised []string       // nodes whose remaining access says how to make them follow the map
 }
 
 // Report is how a job warns, or says that something is not done. Unless the finding is Advisory, the
 // job is incomplete and commands exit with 3; see ops.CompletesLater for the exception. A dry run
 // leaves nothing open. The severity defaults to Warning. Reporting a finding again adds nothing.
-func (r *Run) Report(f finding.Finding) {
+func (r *Run) Report(f finding.Finding) { r.ReportWithResult(f, "", "") }
+
+// ReportWarning reports a finding that leaves nothing open.
+func (r *Run) ReportWarning(code finding.Code, about []finding.Subject, text string, remedies ...finding.Remedy) {
+	r.Report(finding.Finding{Code: code, Subjects: about, Text: text, Advisory: true, Remedies: remedies})
+}
+
+// ReportError warns of an error that does not fail the job, unless the job is being stopped.
+func (r *Run) ReportError(ctx context.Context, code finding.Code, err error) {
+	if err != nil && ctx.Err() == nil {
+		r.ReportWarning(code, nil, err.Error())
+	}
+}
+
+// ReportMessages reports the warnings among the messages of a plan, and logs the others.
+func (r *Run) ReportMessages(messages ...roles.Message) {
+	for _, m := range messages {
+		switch {
+		case m.Finding != nil:
+			r.Report(*m.Finding)
+		case m.Warning:
+			r.ReportWarning("warning", nil, m.Text)
+		default:
+			r.Log(m.String())
+		}
+	}
+}
+
+// ReportWithResult is Report for the findings that release 0.3.0 expects as a certain pair in the
+// result. New kinds of findings do not need it.
+func (r *Run) ReportWithResult(f finding.Finding, kind, value string) {
 	f = limitTexts(f)
 	f.Severity = cmp.Or(f.Severity, finding.Warning)
 	f.Advisory = f.Advisory || r.DryRun || ops.Lookup(r.Body()).Has(ops.CompletesLater)
-	if r.addReport(report{Finding: f, op: r.Index, ofStep: !f.Advisory && r.HasCommitted()}) {
+	if r.addReport(report{Finding: f, op: r.Index, ofStep: !f.Advisory && r.HasCommitted(), result: [2]string{kind, value}}) {
 		r.Log(legacy.FormatJobLine(f, describeFinding(f)))
 	}
 }
@@ -54,12 +85,18 @@ func (r *Run) RecordFindings(list finding.List) {
 	}
 }
 
-// RecordAccess stores an entry of the job's remaining access as a finding of an operation. It has no
-// line in the log, because older commands print that list.
-func (r *Run) RecordAccess(op int, e remaining.Entry, open bool) {
-	f := e.AsFinding()
-	f.Advisory = !open
-	r.addReport(report{Finding: f, op: op, access: &e})
+// RecordAccess stores remaining access as findings of an operation. An entry is open if it is pending
+// and the operation awaits it; awaits may be nil. The log gets no line, because older commands print
+// the job's list of remaining access.
+func (r *Run) RecordAccess(op int, list remaining.List, awaits func(remaining.Entry) bool) {
+	for i, f := range list.ListFindings() {
+		e := list[i]
+		f.Advisory = f.Advisory || awaits == nil || !awaits(e)
+		r.addReport(report{Finding: f, op: op, result: [2]string{opcode.ResultIncomplete, cmp.Or(string(e.Node), WholeCluster)}})
+		if e.Reason == remaining.Unreachable {
+			r.advised = append(r.advised, string(e.Node))
+		}
+	}
 }
 
 // addReport reports whether the finding is new. One that is known becomes open if this one is.
@@ -101,15 +138,9 @@ func (r *Run) listInterimFindings() (list finding.List) {
 
 // listFinalFindings returns the findings to store with the end of the job.
 func (r *Run) listFinalFindings() (list finding.List) {
-	advised := map[string]bool{} // nodes whose remaining access says what to do
-	for _, p := range r.reports {
-		if p.access != nil && (p.access.Reason == remaining.Unreachable || p.access.Reason == remaining.NotEnforced) {
-			advised[string(p.access.Node)] = true
-		}
-	}
 	for _, u := range r.ListUnreachable() {
 		f := describeUnconfirmed(u)
-		if advised[u.Node] {
+		if slices.Contains(r.advised, u.Node) {
 			f.Remedies = nil
 		}
 		list = append(list, f)
@@ -122,12 +153,23 @@ func (r *Run) listFinalFindings() (list finding.List) {
 
 // limitTexts makes the texts of a finding printable and short.
 func limitTexts(f finding.Finding) finding.Finding {
-	f.Text = safetext.Shorten(safetext.Line(f.Text), maxFindingText)
+	f.Text = limitText(f.Text)
 	f.Subjects = slices.Clone(f.Subjects)
 	for i, s := range f.Subjects {
-		f.Subjects[i].Detail = safetext.Shorten(safetext.Line(strings.ReplaceAll(strings.TrimSpace(s.Detail), "\n", "; ")), maxDetail)
+		f.Subjects[i].Detail = limitText(s.Detail)
 	}
 	return f
+}
+
+func limitText(text string) string {
+	return safetext.Shorten(safetext.Line(strings.ReplaceAll(strings.TrimSpace(text), "\n", "; ")), maxFindingText)
+}
+
+func joinSubjects(names []string) string {
+	if more := len(names) - MaxNamed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:MaxNamed], ", "), more)
+	}
+	return strings.Join(names, ", ")
 }
 
 // describeFinding returns a finding as one line, without its people. It names more subjects than a
@@ -138,7 +180,7 @@ func describeFinding(f finding.Finding) string {
 	for _, s := range f.Subjects {
 		if !named[s.Kind] {
 			named[s.Kind] = true
-			parts = append(parts, string(s.Kind)+" "+JoinNodes(f.ListNames(s.Kind)))
+			parts = append(parts, string(s.Kind)+" "+joinSubjects(f.ListNames(s.Kind)))
 		}
 	}
 	parts = append(parts, f.Text)

@@ -1,27 +1,19 @@
 package engine
 
 import (
-	"cmp"
 	"encoding/json"
 	"slices"
 
 	"rolekey/internal/finding"
-	"rolekey/internal/finding/legacy"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
 
 // Commands up to 0.3.0, and all commands below state.LevelFindings, take their exit code from the
-// pairs in the results of a job. An open finding becomes opcode.ResultIncomplete for each of its
-// nodes, or else for the cluster. Only these codes have another released form.
-const (
-	CodeNotLocked     finding.Code = "not-locked"     // opcode.ResultNotLocked for each node
-	CodeRotationWaits finding.Code = "rotation-waits" // opcode.ResultRotationWaits for each detail
-	CodeKeysKnown     finding.Code = "keys-known"     // people are incomplete, too
-)
+// pairs in the results of a job.
 
-// wholeCluster is incomplete if a finding names no node.
-const wholeCluster = "the cluster"
+// WholeCluster is incomplete if a finding names no node.
+const WholeCluster = "the cluster"
 
 // addOpenResults adds the open findings to the results of the operations that have succeeded.
 func (r *Run) addOpenResults() {
@@ -42,33 +34,23 @@ func (r *Run) addOpenResults() {
 		}
 		values[opcode.ResultIncomplete] = slices.DeleteFunc(values[opcode.ResultIncomplete], func(node string) bool { return unreachable[node] })
 		for _, kind := range []string{opcode.ResultRotationWaits, opcode.ResultNotLocked, opcode.ResultIncomplete} {
-			slices.Sort(values[kind])
 			list := slices.Compact(values[kind])
-			if kind == opcode.ResultIncomplete { // there are few candidates and authorities
-				list = LimitNames(list, MaxNamed)
+			if kind == opcode.ResultIncomplete { // the callers limit the other kinds
+				slices.Sort(list)
+				list = LimitNames(slices.Compact(list), MaxNamed)
 			}
 			r.AppendResults(op, kind, list)
 		}
 	}
 }
 
-// listResults returns the pairs of an open finding.
+// listResults returns the pairs of an open finding. By default its nodes are incomplete.
 func (p report) listResults() (kind string, values []string) {
-	values = p.ListNames(finding.KindNode)
-	switch {
-	case p.access != nil: // its holder may be a node, too
-		values = []string{cmp.Or(string(p.access.Node), wholeCluster)}
-	case p.Code == CodeNotLocked:
-		return opcode.ResultNotLocked, values
-	case p.Code == CodeRotationWaits:
-		return opcode.ResultRotationWaits, p.ListDetails()
-	case p.Code == CodeKeysKnown:
-		for _, name := range p.ListPeople() {
-			values = append(values, legacy.FormatIncompletePerson(name))
-		}
+	if p.result[0] != "" {
+		return p.result[0], p.result[1:]
 	}
-	if len(values) == 0 {
-		values = []string{wholeCluster}
+	if values = p.ListNames(finding.KindNode); len(values) == 0 {
+		values = []string{WholeCluster}
 	}
 	return opcode.ResultIncomplete, values
 }

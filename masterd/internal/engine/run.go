@@ -27,7 +27,6 @@ type Run struct {
 
 	LastSpread Spread           // as the nodes last reported it
 	Late       []cluster.NodeID // nodes that have used up their time in this job
-	Incomplete map[int][]string // by operation: nodes on which a part of it is not done
 	Preview    remaining.List   // the access that would remain after a dry run
 
 	operationState

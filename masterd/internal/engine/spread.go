@@ -23,7 +23,7 @@ type Spread struct {
 	Unreachable []state.Unreachable
 	Unsaved     []string // warnings about nodes that confirmed it and cannot store it
 	Problems    []string // of nodes that confirmed it, as "node: text"
-	Notes       []string // other lines for the job's log
+	Notes       []string // warnings about maps that a recovery has overruled
 	NotAsking   []string // warnings about nodes whose sshd does not follow ssh_authorize=command
 
 	NotAskingNodes []cluster.Name // the nodes of NotAsking
@@ -116,11 +116,11 @@ func (r *Run) recordUnreachable(s Spread) {
 	}
 	r.Update.Unreachable, r.counted = &list, true
 	for _, text := range s.Unsaved {
-		r.LogOnce(" - WARNING: " + text)
+		r.ReportWarning("cannot-store", nil, text)
 	}
 	r.LastSpread = s
 	for _, note := range s.Notes {
-		r.LogOnce(note)
+		r.ReportWarning("overruled", nil, legacy.TrimNotePrefix(note))
 	}
 }
 

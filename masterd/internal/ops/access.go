@@ -26,7 +26,7 @@ var errLoginsForbidden = forbid("users, administrators and the certificate of th
 var ClusterAdmin = declare(Job[AdminRequest]{
 	Info: Info{
 		ID: opcode.ClusterAdmin, Needs: Needs{state.LevelPeople, cluster.PermissionAdmin}, Forbidden: errLoginsForbidden,
-		Revokes: opcode.Request.IsRevocation, Traits: InForce | NamesIncomplete | OnlyReportsAfterCommit,
+		Revokes: opcode.Request.IsRevocation, Traits: InForce | OnlyReportsAfterCommit,
 	},
 	Preview: previewAdmin,
 	About:   func(r AdminRequest) string { return r.Name },
@@ -63,7 +63,7 @@ var RepeatLock = LockRequest{On: new(true), repeated: true}
 // ClusterLock locks or unlocks the data of the candidates, or replaces the cluster's own unlock key.
 var ClusterLock = declare(Job[LockRequest]{
 	Info: Info{
-		ID: opcode.ClusterLock, Needs: Needs{state.LevelPeople, cluster.PermissionAdmin}, Traits: NamesIncomplete,
+		ID: opcode.ClusterLock, Needs: Needs{state.LevelPeople, cluster.PermissionAdmin},
 		Forbidden: forbid("the locks of master candidates are not changed over the remote API", "gnt-cluster modify --autolock, gnt-cluster unlock-key new"),
 	},
 	About: func(r LockRequest) string {

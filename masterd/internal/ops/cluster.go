@@ -23,7 +23,7 @@ func describeMasterHook[R any](hook string) func(*state.State, R, *state.Node) h
 var ClusterSetParams = declare(Job[wire.ClusterModify]{
 	Info: Info{
 		ID: opcode.ClusterSetParams, Needs: Needs{state.LevelSettings, cluster.PermissionWrite}, OverRAPI: true,
-		Revokes: opcode.Request.IsRevocation, Traits: InForce | NamesIncomplete,
+		Revokes: opcode.Request.IsRevocation, Traits: InForce,
 	},
 	Raise: func(m wire.ClusterModify) Needs { return Needs{Level: settings.FindLevel(&m)} },
 	Hook:  describeMasterHook[wire.ClusterModify](rpc.HookClusterModify),
@@ -46,7 +46,7 @@ var ClusterRedistConf = declare(Job[wire.Redistribute]{
 
 // ClusterVerify checks the cluster, and repairs it on request. Its hook is one of the checks.
 var ClusterVerify = declare(Job[wire.Verify]{
-	Info: Info{ID: opcode.ClusterVerify, Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, Traits: Yields},
+	Info: Info{ID: opcode.ClusterVerify, Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, Traits: Yields | CompletesLater},
 	Raise: func(v wire.Verify) (n Needs) {
 		if v.Repair {
 			n.Permission = cluster.PermissionAdmin

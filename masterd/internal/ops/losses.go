@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
@@ -46,16 +47,17 @@ func previewAddresses(s *state.State, r NodeModifyRequest, _ time.Time) *state.S
 
 // DescribeLastKeys returns the warnings and results of a job that takes the last key of a kind.
 func DescribeLastKeys(c losses.Change) (warnings []roles.Message, results []roles.Flag) {
-	add := func(result, text string) {
-		warnings, results = append(warnings, roles.Message{Warning: true, Text: text}), append(results, roles.Flag{Name: result, Value: true})
+	add := func(result string, code finding.Code, text string, remedy finding.Remedy) {
+		f := finding.Finding{Code: code, Text: text, Advisory: true, Remedies: []finding.Remedy{remedy}}
+		warnings, results = append(warnings, roles.Message{Warning: true, Text: text, Finding: &f}), append(results, roles.Flag{Name: result, Value: true})
 	}
 	if c.LastLogin {
-		add(opcode.ResultLastLogin, "This change takes the last SSH login: after it, no administrator can log in to the master. "+
-			"To give access, run there as root: gnt-cluster admin add NAME --ssh-key FILE")
+		add(opcode.ResultLastLogin, "last-login", "This change takes the last SSH login: after it, no administrator can log in to the master",
+			finding.RunOnNode("", "gnt-cluster admin add NAME --ssh-key FILE").WithCondition("to give access, as root on the master"))
 	}
 	if c.LastRecipient {
-		add(opcode.ResultLastRecipient, "This change takes the last recipient key: after it, secrets can be encrypted to no administrator. "+
-			"To give one: gnt-cluster admin add NAME --recipient KEY")
+		add(opcode.ResultLastRecipient, "last-recipient", "This change takes the last recipient key: after it, secrets can be encrypted to no administrator",
+			finding.RunInCluster("gnt-cluster admin add NAME --recipient KEY").WithCondition("to give one"))
 	}
 	return warnings, results
 }

@@ -30,7 +30,7 @@ type NodeModifyRequest struct {
 var NodeSetParams = declare(Job[NodeModifyRequest]{
 	Info: Info{
 		ID: opcode.NodeSetParams, Needs: Needs{1, cluster.PermissionWrite}, OverRAPI: true, ForGanetiSync: true,
-		Revokes: opcode.Request.IsRevocation, Traits: InForce | NamesIncomplete,
+		Revokes: opcode.Request.IsRevocation, Traits: InForce,
 		Denied: cluster.Errorf(cluster.CodeForbidden, "changing where a node is needs the permission admin"),
 	},
 	Raise: func(r NodeModifyRequest) Needs {
@@ -89,7 +89,7 @@ func addNewName(op hooks.Op, text string) hooks.Op {
 
 // NodeAdd follows the first contact of an admitted node. The master submits it.
 var NodeAdd = declare(Job[NodeRequest]{
-	Info:  Info{ID: opcode.NodeAdd, Needs: Needs{1, cluster.PermissionAdmin}, Traits: FollowsChange},
+	Info:  Info{ID: opcode.NodeAdd, Needs: Needs{1, cluster.PermissionAdmin}, Traits: FollowsChange | CompletesLater},
 	About: NodeRequest.nameNode,
 	Hook:  describeAddHook,
 })
@@ -98,7 +98,7 @@ var NodeAdd = declare(Job[NodeRequest]{
 var NodeReadd = declare(Job[NodeRequest]{
 	Info: Info{
 		ID: opcode.NodeReadd, Needs: Needs{state.LevelSettings, cluster.PermissionAdmin}, OverRAPI: true,
-		Revokes: opcode.Request.TakesRole, Traits: InForce,
+		Revokes: opcode.Request.TakesRole, Traits: InForce | CompletesLater,
 	},
 	About: NodeRequest.nameNode,
 	Hook:  describeAddHook,
@@ -120,7 +120,7 @@ type NodeRemoveRequest struct {
 var NodeRemove = declare(Job[NodeRemoveRequest]{
 	Info: Info{
 		ID: opcode.NodeRemove, Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true,
-		Revokes: opcode.Request.TakesRole, Traits: InForce | NamesIncomplete,
+		Revokes: opcode.Request.TakesRole, Traits: InForce,
 	},
 	About: NodeRemoveRequest.nameNode,
 	Hook: func(s *state.State, _ NodeRemoveRequest, n *state.Node) hooks.Op {
@@ -130,7 +130,7 @@ var NodeRemove = declare(Job[NodeRemoveRequest]{
 
 // NodeRekey gives a candidate new keys after it has lost its own. The master submits it.
 var NodeRekey = declare(Job[NodeRequest]{
-	Info:  Info{ID: opcode.NodeRekey, Needs: Needs{1, cluster.PermissionAdmin}},
+	Info:  Info{ID: opcode.NodeRekey, Needs: Needs{1, cluster.PermissionAdmin}, Traits: CompletesLater},
 	About: NodeRequest.nameNode,
 })
 
@@ -168,7 +168,7 @@ var TagsSet = declare(Job[wire.Tags]{
 var TagsDel = declare(Job[wire.Tags]{
 	Info: Info{
 		ID: opcode.TagsDel, Needs: Needs{state.LevelSettings, cluster.PermissionWrite}, OverRAPI: true,
-		Revokes: opcode.Request.IsRevocation, Traits: ServicesFollow | NamesIncomplete,
+		Revokes: opcode.Request.IsRevocation, Traits: ServicesFollow,
 	},
 	About: nameTagged,
 })

@@ -80,8 +80,6 @@ const (
 	InForce Trait = 1 << iota
 	// ServicesFollow means the same for the services of the nodes alone. InForce includes it.
 	ServicesFollow
-	// NamesIncomplete means that the result names the nodes on which a part is not done.
-	NamesIncomplete
 	// CompletesLater means that no finding which the operation reports makes it incomplete, because the
 	// master does the rest by itself. Nodes that have not confirmed the map still do.
 	CompletesLater

@@ -24,7 +24,7 @@ const maxAbout = 200
 var ClusterRenewCrypto = declare(Job[RenewRequest]{
 	Info: Info{
 		ID: opcode.ClusterRenewCrypto, Needs: Needs{state.LevelSSH, cluster.PermissionAdmin}, OverRAPI: true,
-		Traits: InForce | NamesIncomplete | RollsBack,
+		Traits: InForce | RollsBack,
 	},
 	About: func(r RenewRequest) string {
 		switch {
@@ -40,11 +40,11 @@ var ClusterRenewCrypto = declare(Job[RenewRequest]{
 
 // ClusterRenewDue renews certificates that are due or were missed. The master submits it.
 var ClusterRenewDue = declare(Job[NoRequest]{
-	Info: Info{ID: opcode.ClusterRenewDue, Needs: Needs{state.LevelRenew, cluster.PermissionAdmin}},
+	Info: Info{ID: opcode.ClusterRenewDue, Needs: Needs{state.LevelRenew, cluster.PermissionAdmin}, Traits: CompletesLater},
 })
 
 // ClusterSSHKeys replaces the candidates' SSH keys where the settings want others. The master
 // submits it.
 var ClusterSSHKeys = declare(Job[NoRequest]{
-	Info: Info{ID: opcode.ClusterSSHKeys, Needs: Needs{state.LevelSSH, cluster.PermissionAdmin}},
+	Info: Info{ID: opcode.ClusterSSHKeys, Needs: Needs{state.LevelSSH, cluster.PermissionAdmin}, Traits: CompletesLater},
 })

@@ -29,7 +29,7 @@ type TeamRequest struct {
 var ClusterAdminApply = declare(Job[TeamRequest]{
 	Info: Info{
 		ID: opcode.ClusterAdminApply, Needs: Needs{state.LevelScopes, cluster.PermissionAdmin}, Forbidden: errLoginsForbidden,
-		Revokes: opcode.Request.IsRevocation, Traits: InForce | NamesIncomplete | OnlyReportsAfterCommit,
+		Revokes: opcode.Request.IsRevocation, Traits: InForce | OnlyReportsAfterCommit,
 	},
 	Hook: describeMasterHook[TeamRequest](rpc.HookClusterModify),
 })

@@ -29,9 +29,9 @@ func (f Filter) HideInFindings(list finding.List) finding.List {
 // findings. Of the change of a person they show only those, and the remaining access.
 func (f Filter) hideInJobFindings(j *state.Job) finding.List {
 	var shown, hidden finding.List
-	isAccess := map[finding.Code]bool{}
-	for _, access := range j.ListRemaining().ListFindings() {
-		isAccess[access.Code] = true
+	isAccess, hasAccess := map[finding.Code]bool{}, map[string]bool{}
+	for _, e := range j.ListRemaining() {
+		isAccess[e.AsFinding().Code], hasAccess[string(e.Node)] = true, true
 	}
 	secret := changesPerson(j)
 	for _, one := range j.Findings {
@@ -41,7 +41,8 @@ func (f Filter) hideInJobFindings(j *state.Job) finding.List {
 			shown = append(shown, one)
 			continue
 		case !one.Advisory || isAccess[one.Code]:
-			rest.Subjects = finding.About(finding.KindNode, one.ListNames(finding.KindNode)...)
+			nodes := slices.DeleteFunc(one.ListNames(finding.KindNode), func(node string) bool { return isAccess[one.Code] && !hasAccess[node] })
+			rest.Subjects = finding.About(finding.KindNode, nodes...)
 		case secret:
 			continue
 		}

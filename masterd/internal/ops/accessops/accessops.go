@@ -48,7 +48,7 @@ func makeAdminStep(kind roles.StepKind, do func(context.Context, *engine.Run, *a
 		req, err := ops.ClusterAdmin.Decode(r.Body())
 		note, noteErr := engine.ReadNote[accessNote](left)
 		if err != nil || noteErr != nil || note.Admin == nil {
-			r.WarnOfError(ctx, ops.ErrUnreadable)
+			r.ReportError(ctx, "step-skipped", ops.ErrUnreadable)
 			return nil
 		}
 		do(ctx, r, &adminRequest{req, note.Admin}, left)

@@ -54,9 +54,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 	if r.DryRun { // nobody gets the certificate of a dry run
 		p.Results = slices.DeleteFunc(p.Results, func(c [2]string) bool { return strings.HasPrefix(c[1], "-----BEGIN ") })
 	}
-	for _, m := range p.Messages {
-		r.Log(m.String())
-	}
+	r.ReportMessages(p.Messages...)
 	p.Results = append(p.Results, announceLastKeys(r, lost)...)
 	warnOfPersonGrants(r, &op)
 	warnOfRevokedKeys(r, &p)
@@ -82,9 +80,7 @@ func changeAdmin(ctx context.Context, r *engine.Run, req ops.AdminRequest) (json
 // announceLastKeys warns if a change takes the last key of a kind, and returns the results that say so.
 func announceLastKeys(r *engine.Run, lost losses.Change) (results [][2]string) {
 	warnings, flags := ops.DescribeLastKeys(lost)
-	for _, m := range warnings {
-		r.Log(m.String())
-	}
+	r.ReportMessages(warnings...)
 	for _, f := range flags {
 		results = append(results, f.Pair())
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -19,13 +20,14 @@ func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 	s := r.State()
 	for _, u := range s.RAPI.Users {
 		if op.Remove && strings.EqualFold(u.Name, op.Name) {
-			r.Log(fmt.Sprintf(" - WARNING: The RAPI user %s (permission %s) stays, and can log in with a password. If that is the same person: gnt-cluster rapi-user remove %[1]s",
-				u.Name, u.Permission))
+			r.ReportWarning("rapi-user-stays", finding.About(finding.KindPerson, op.Name),
+				fmt.Sprintf("the RAPI user %s (permission %s) stays, and can log in with a password", u.Name, u.Permission),
+				finding.RunInCluster("gnt-cluster rapi-user remove "+finding.QuoteWord(u.Name)).WithCondition("if that is the same person"))
 		}
 	}
 	if names := listSecrets(s); names != "" && hadSSH {
-		r.Log(fmt.Sprintf(" - WARNING: As root on the nodes, whoever had the SSH keys of %s could read the secrets of services. To replace them: gnt-cluster secret set NAME <FILE, for each of: %s",
-			op.Name, names))
+		r.ReportWarning("secrets-known", []finding.Subject{{Kind: finding.KindPerson, Name: op.Name, Detail: names}},
+			"whoever had the SSH keys could read the secrets of services", replaceSecrets)
 	}
 }
 
@@ -37,8 +39,8 @@ func warnOfKeySources(r *engine.Run) {
 		nodes = append(nodes, string(name))
 	}
 	if slices.Sort(nodes); len(nodes) > 0 {
-		r.LogOnce(" - WARNING: sshd also accepts keys that Rolekey cannot see, on " + engine.JoinNodes(nodes) +
-			". Revoke the person there, too. gnt-cluster admin found names the settings")
+		r.ReportWarning("other-key-sources", finding.About(finding.KindNode, nodes...), "sshd also accepts keys that Rolekey cannot see, so revoke the person there, too",
+			finding.RunInCluster("gnt-cluster admin found").WithCondition("to see the settings"))
 	}
 }
 
@@ -51,10 +53,12 @@ func warnOfPersonGrants(r *engine.Run, op *adminRequest) {
 		}
 	}
 	if op.Remove && len(names) > 0 {
-		r.Log(fmt.Sprintf(" - WARNING: These grants still name admin:%s, so whoever is added under that name can fetch them: %s. To change that: gnt-cluster grants edit",
-			op.Name, engine.JoinNodes(names)))
+		r.ReportWarning("grants-name-person", []finding.Subject{{Kind: finding.KindPerson, Name: op.Name, Detail: engine.JoinNodes(names)}},
+			"grants still name admin:"+op.Name+", so whoever is added under that name can fetch them", finding.RunInCluster("gnt-cluster grants edit").WithCondition("to change that"))
 	}
 }
+
+var replaceSecrets = finding.RunInCluster("gnt-cluster secret set NAME <FILE").WithCondition("to replace each secret")
 
 // listSecrets names the secrets of services. The cluster cannot replace them by itself.
 func listSecrets(s *state.State) string {

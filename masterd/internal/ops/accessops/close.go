@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
@@ -63,7 +64,7 @@ func closeAccess(ctx context.Context, r *engine.Run, op *adminRequest, lost []st
 	for _, c := range options {
 		results = append(results, [2]string{opcode.ResultOption, c.option})
 		if len(keys.all) == 0 {
-			r.Log(fmt.Sprintf(" - WARNING: --%s does nothing, because the cluster knows no revoked SSH key of %s", c.option, op.Name))
+			r.ReportWarning("option-without-effect", finding.About(finding.KindPerson, op.Name), "--"+c.option+" does nothing, because the cluster knows no revoked SSH key")
 			continue
 		}
 		results = append(results, closeOnNodes(ctx, r, c, op.Name, keys)...)
@@ -76,6 +77,7 @@ func closeAccess(ctx context.Context, r *engine.Run, op *adminRequest, lost []st
 func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person string, keys revokedKeys) [][2]string {
 	var items [][][2]string
 	var missed []string
+	var open []finding.Subject
 	total := 0
 	order := func(ctx context.Context, node cluster.NodeID) (closingResult, error) {
 		if len(keys.listOn(node)) == 0 {
@@ -89,33 +91,32 @@ func closeOnNodes(ctx context.Context, r *engine.Run, c closingOption, person st
 		}
 		if a.Err != nil || len(a.Reply.problems) > 0 {
 			missed = append(missed, string(a.Node.Name))
-			r.MarkIncomplete(a.Node.Name)
-			warnOfMissed(r, c, a, len(missed))
+			open = append(open, finding.AboutNode(a.Node.Name, explainMissed(a))...)
 		} else if a.Reply.done == len(a.Reply.items) {
 			dropFromPreview(r, a.Node.Name, c.closes)
 		}
 		items, total = append(items, labelItems(a.Node.Name, a.Reply.items)), total+a.Reply.done
 	}
 	if len(missed) > 0 {
-		r.Log(fmt.Sprintf(" - WARNING: The cluster does not repeat --%s by itself. Repeat the command when these nodes can follow it: %s",
-			c.option, engine.JoinNodes(missed)))
+		r.Report(finding.Finding{
+			Code: "option-incomplete", Subjects: open, Text: "--" + c.option + " is not complete",
+			Remedies: []finding.Remedy{finding.GiveAdvice("repeat the command, because the cluster does not repeat --" + c.option + " by itself").WithCondition("when these nodes can follow it")},
+		})
 	}
 	auditClosing(r, c, person, total, missed)
 	return limitItems(items)
 }
 
-// warnOfMissed says why the nth node has not carried out an option completely.
-func warnOfMissed(r *engine.Run, c closingOption, a engine.Answer[closingResult], n int) {
+// explainMissed says why a node has not carried out an option completely.
+func explainMissed(a engine.Answer[closingResult]) string {
 	why := strings.Join(a.Reply.problems, "; ")
 	switch {
-	case n > engine.MaxNamed:
-		return
 	case cluster.CodeOf(a.Err) == cluster.CodeNotFound:
 		why = "its release does not have this option"
 	case a.Err != nil:
 		why = a.Err.Error()
 	}
-	r.Log(fmt.Sprintf(" - WARNING: --%s is not complete on node %s: %s", c.option, a.Node.Name, safetext.Shorten(safetext.Line(why), maxItemText)))
+	return safetext.Shorten(safetext.Line(why), maxItemText)
 }
 
 // dropFromPreview removes from the list of a dry run what an option would close.

@@ -8,10 +8,10 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/rotateops"
-	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 )
@@ -39,7 +39,7 @@ func changeLock(ctx context.Context, r *engine.Run, op ops.LockRequest) (json.Ra
 	if op.On != nil && *op.On {
 		rotateops.NoteExposedKeys(r, left)
 		if n := len(s.Candidates()); n < fewCandidates {
-			r.Log(fmt.Sprintf(" - WARNING: The cluster has %d master candidate(s): after a reboot it may have no master until somebody unlocks one", n))
+			r.ReportWarning("few-candidates", nil, fmt.Sprintf("The cluster has %d master candidate(s): after a reboot it may have no master until somebody unlocks one", n))
 		}
 	}
 	return r.CommitCluster(ctx, state.KindLock, left, func(u *state.JobUpdate) any {
@@ -66,9 +66,8 @@ func lockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error
 	s := r.State()
 	for _, n := range s.Candidates() {
 		if slices.Contains(s.Lock.Exposed, n.UUID) {
-			left.Results = append(left.Results, [2]string{opcode.ResultNotLocked, string(n.Name)})
-			r.Log(fmt.Sprintf(" - WARNING: The disk of node %s is readable, with the keys that make the node a master candidate: %s. "+
-				"If the disk is lost, make these keys worthless: gnt-node modify --offline=yes %s", n.Name, explainMissedLock(missed[n.UUID]), n.Name))
+			reportNotLocked(r, n, "the disk is readable, with the keys of a master candidate", missed[n.UUID],
+				finding.RunInCluster("gnt-node modify --offline=yes "+string(n.Name)).WithCondition("if the disk is lost"))
 		}
 	}
 	return nil
@@ -84,8 +83,7 @@ func explainMissedLock(err error) string {
 // awaitUnlocked waits until the candidates store their data keys readable again.
 func awaitUnlocked(ctx context.Context, r *engine.Run) error {
 	for id, err := range awaitAllLocks(ctx, r) {
-		r.Log(fmt.Sprintf(" - WARNING: Node %s still locks its data: %v", r.NameNode(id), err))
-		r.MarkIncomplete(r.NameNode(id))
+		r.Report(finding.Finding{Code: "still-locked", Subjects: finding.AboutNode(r.NameNode(id), err.Error()), Text: "still locks its data", Remedies: adviseUnlock(r.NameNode(id), err)})
 	}
 	r.Log(" - INFO: The disks of master candidates are readable: whoever steals one has the keys of the cluster")
 	return ctx.Err()
@@ -99,7 +97,7 @@ func keepInMemory(ctx context.Context, r *engine.Run) error {
 	}
 	r.Log(" - INFO: Master candidates keep their SSH keys in memory (ssh_key_storage=agent)")
 	if r.State().GanetiMode() == cluster.GanetiFull {
-		r.Log(" - WARNING: " + roles.GanetiAgentWarning)
+		r.ReportWarning("ganeti-agent", nil, roles.GanetiAgentWarning)
 	}
 	_, err := r.CommitPhase(ctx, state.KindParamsChange, func(u *state.JobUpdate) any {
 		return state.ParamsChange{Params: state.ParamsPatch{SSHKeyStorage: new(cluster.StorageAgent)}, Job: u}
@@ -127,7 +125,7 @@ func renewExposed(ctx context.Context, r *engine.Run, left *engine.Checkpoint, m
 		return errors.Join(failed, context.Cause(ctx))
 	}
 	if names := listSecrets(s); names != "" {
-		r.Log(fmt.Sprintf(" - WARNING: These secrets of services were readable on the disks: %s. Replace each one: gnt-cluster secret set NAME <FILE", names))
+		r.ReportWarning("secrets-known", nil, "These secrets of services were readable on the disks: "+names, replaceSecrets)
 	}
 	_, err := r.CommitPhase(ctx, state.KindLock, func(u *state.JobUpdate) any { return state.LockChange{Exposed: &exposed, Job: u} })
 	return err

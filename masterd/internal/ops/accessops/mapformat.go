@@ -3,6 +3,7 @@ package accessops
 import (
 	"slices"
 
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
 )
@@ -21,8 +22,8 @@ func WarnOfMapFormat(r *engine.Run, command func() (kind string, body any)) {
 	if kind, body := command(); kind == state.KindNodeChange || !r.SimulateCommand(kind, body).HeadMap().NeedsFormat4() {
 		return
 	}
-	r.LogOnce(" - WARNING: This change needs map format 4, which release 0.2.0 and older cannot read. An offline node that runs such a release keeps its old map, " +
-		"and misses this and all later removals. Upgrade rolekey on these nodes before they return: " + engine.JoinNodes(offline))
+	r.ReportWarning("map-format", finding.About(finding.KindNode, offline...), "this change needs map format 4, and the release of an offline node is not known",
+		finding.GiveAdvice("upgrade rolekey there, or they may miss this and all later removals").WithCondition("before they return"))
 }
 
 func listOfflineNodes(s *state.State) (names []string) {

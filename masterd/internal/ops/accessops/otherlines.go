@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -69,38 +69,42 @@ func warnOfOtherLinesOf(ctx context.Context, r *engine.Run, people []keyedPerson
 func judgeOtherLines(r *engine.Run, p keyedPerson, a engine.Answer[rpc.RootKeysReply]) {
 	inScope := r.State().IsInScope(p.Admin, a.Node)
 	if p.narrowed && inScope && errors.Is(a.Err, engine.ErrOffline) {
-		r.Log(fmt.Sprintf(" - WARNING: Node %s is offline, so the new limits of %s may not hold there until it is back", a.Node.Name, p.Name))
-		r.MarkIncomplete(a.Node.Name)
+		r.Report(finding.Finding{
+			Code: "limits-offline", Subjects: append(finding.AboutNode(a.Node.Name, ""), finding.About(finding.KindPerson, p.Name)...),
+			Text: "the new limits may not hold on an offline node until it is back",
+		})
 	}
 	for _, k := range a.Reply.Keys {
-		if text := judgeOtherLine(p.Admin, a.Node.Name, inScope, k); text != "" {
-			r.Log(" - WARNING: " + text)
+		if !roles.HasSSHKey(p.SSH, k.Key) {
+			continue
 		}
-		if (p.narrowed || p.repeated) && roles.HasSSHKey(p.SSH, k.Key) && !k.Refuses {
-			r.MarkIncomplete(a.Node.Name)
+		open := (p.narrowed || p.repeated) && !k.Refuses
+		text, advice := judgeOtherLine(p.Admin, inScope, k)
+		if text == "" && !open {
+			continue
 		}
+		place := fmt.Sprintf("the key %s is in line %d of %.200q, which Rolekey did not write", sshkeys.Fingerprint(k.Key), k.Line, k.File)
+		r.Report(finding.Finding{
+			Code: "other-line", Subjects: append(finding.AboutNode(a.Node.Name, place), finding.About(finding.KindPerson, p.Name)...),
+			Text: cmp.Or(text, "the new limits may not hold"), Advisory: !open, Remedies: []finding.Remedy{finding.GiveAdvice(advice)},
+		})
 	}
 }
 
-// judgeOtherLine returns the warning for one line, or "".
-func judgeOtherLine(p *state.Admin, node cluster.Name, inScope bool, k rpc.RootKey) string {
-	if !roles.HasSSHKey(p.SSH, k.Key) {
-		return ""
-	}
-	key, place := sshkeys.Fingerprint(k.Key), fmt.Sprintf("line %d of %.200q, which Rolekey did not write", k.Line, k.File)
+// judgeOtherLine returns the harm that a line with a key of the person does, or "", and how to end it.
+func judgeOtherLine(p *state.Admin, inScope bool, k rpc.RootKey) (text, advice string) {
 	switch {
 	case !inScope && k.Refuses:
 	case !inScope:
-		return fmt.Sprintf("The scope of %s does not hold on node %s%s: the key %s is in %s. Remove that line", p.Name, node, describeForced(k), key, place)
+		text = "the scope does not hold" + describeForced(k)
 	case p.IsLimited() && !k.Refuses:
-		return fmt.Sprintf("The limits of %s (--from, --until) do not hold on node %s%s: the key %s is also in %s. Remove that line", p.Name, node, describeForced(k), key, place)
+		text = "the limits (--from, --until) do not hold" + describeForced(k)
 	case p.Options.Find(k.Key).VerifyRequired && !k.Refuses:
-		return fmt.Sprintf("The options of the key %s of %s may not hold on node %s: it is also in %s. Remove that line", key, p.Name, node, place)
+		text = "the options of a key may not hold"
 	case k.HidesShell():
-		return fmt.Sprintf("The key %s of %s opens no shell on node %s: sshd first finds it in %s, and that line forces a command. Remove the line, or move it below the line END ROLEKEY",
-			key, p.Name, node, place)
+		return "a key opens no shell, because sshd first finds it in a line that forces a command", "remove that line, or move it below the line END ROLEKEY"
 	}
-	return ""
+	return text, "remove that line"
 }
 
 // describeForced qualifies what a line opens, if that is no shell.

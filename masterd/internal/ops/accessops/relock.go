@@ -2,11 +2,12 @@ package accessops
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
@@ -32,48 +33,58 @@ func relockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) err
 	if err != nil {
 		return err
 	}
-	old, again := describeFormerKey(note.Person), ""
+	text, again := "has not encrypted its data with new keys yet", false
+	if note.Person == "" {
+		text = "cannot be unlocked with the new key yet"
+	}
 	if r.State().Lock.On {
 		missed := awaitAllLocks(ctx, r)
 		for _, n := range r.State().Candidates() {
 			if err := missed[n.UUID]; err != nil {
-				left.Results = append(left.Results, [2]string{opcode.ResultNotLocked, string(n.Name)})
-				r.Log(describeMissedLock(n, old, err))
-				again = ". Repeat that when all candidates have new data keys: until then that key also opens what they store"
+				reportNotLocked(r, n, text, err)
+				again = true
 			}
 		}
 	}
-	if old != "" {
-		renew := renewKnown
-		if names := listSecrets(r.State()); names != "" {
-			renew += "; gnt-cluster secret set NAME <FILE, for each of: " + names
-		}
-		r.Log(fmt.Sprintf(" - WARNING: With %s, backups, recovery files and copies of disks from before this change can still be decrypted. "+
-			"If somebody may have them, renew what they hold: %s%s", old, renew, again))
+	if note.Person != "" {
+		warnOfOldCopies(r, note.Person, again)
 	}
 	return nil
 }
 
-// describeFormerKey describes the key that opens nothing any more; "" if there is none.
-func describeFormerKey(person string) string {
-	switch person {
-	case "":
-		return ""
-	case state.SharedRecipient:
-		return "the earlier unlock key"
+// warnOfOldCopies says what a removed key still decrypts. owners is accessNote.Person, and again
+// says that a candidate keeps its old data keys.
+func warnOfOldCopies(r *engine.Run, owners string, again bool) {
+	key, about := "the earlier unlock key", []finding.Subject(nil)
+	if owners != state.SharedRecipient {
+		key, about = "the recipient key", finding.About(finding.KindPerson, owners)
 	}
-	return "the recipient key of " + person
+	const condition = "if somebody may have them"
+	remedies := []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --all").WithCondition(condition), finding.RunInCluster("gnt-cluster recovery-key new").WithCondition(condition)}
+	if names := listSecrets(r.State()); names != "" {
+		remedies = append(remedies, replaceSecrets.WithCondition("then, for each of "+names))
+	}
+	if again {
+		remedies = append(remedies, finding.GiveAdvice("repeat that, because until then the key also opens what they store").WithCondition("when all candidates have new data keys"))
+	}
+	r.ReportWarning("old-copies", about, "with "+key+", earlier backups, recovery files and copies of disks can still be decrypted", remedies...)
 }
 
-func describeMissedLock(n *state.Node, old string, err error) string {
-	if old == "" {
-		return fmt.Sprintf(" - WARNING: Node %s cannot be unlocked with the new key yet: %v", n.Name, err)
-	}
-	return fmt.Sprintf(" - INFO: Node %s has not encrypted its data with new keys yet: %v", n.Name, err) // the remaining access warns of it
+// reportNotLocked reports a candidate whose disk does not follow a change of the locks.
+func reportNotLocked(r *engine.Run, n *state.Node, text string, why error, remedies ...finding.Remedy) {
+	r.ReportWithResult(finding.Finding{
+		Code: "not-locked", Subjects: finding.AboutNode(n.Name, explainMissedLock(why)), Text: text, Remedies: append(adviseUnlock(n.Name, why), remedies...),
+	}, opcode.ResultNotLocked, string(n.Name))
 }
 
-// renewKnown are the commands that replace all that a person with a recipient key could read.
-const renewKnown = "gnt-cluster renew-crypto --all; gnt-cluster recovery-key new"
+var errAwaitsUnlock = errors.New("it waits for somebody to unlock it")
+
+func adviseUnlock(node cluster.Name, why error) []finding.Remedy {
+	if !errors.Is(why, errAwaitsUnlock) {
+		return nil
+	}
+	return []finding.Remedy{finding.RunInCluster("gnt-cluster unlock " + string(node))}
+}
 
 // awaitAllLocks waits until the keyring of every candidate follows the state. It returns why
 // others do not.
@@ -104,8 +115,8 @@ func awaitAllLocks(ctx context.Context, r *engine.Run) map[cluster.NodeID]error 
 func warnOfCredentials(r *engine.Run, nodes []*state.Node, credentials []rpc.TPMState) {
 	for i, n := range nodes {
 		if credentials[i].Broken() {
-			r.Log(fmt.Sprintf(" - WARNING: The TPM of node %s does not unlock it, so it stays locked after the next reboot: %s. "+
-				"On that node: gnt-cluster unlock --enroll-tpm", n.Name, safetext.Shorten(safetext.Line(credentials[i].Problem), maxTPMProblem)))
+			r.ReportWarning("tpm-broken", finding.AboutNode(n.Name, safetext.Shorten(safetext.Line(credentials[i].Problem), maxTPMProblem)),
+				"the TPM does not unlock the node, so it stays locked after the next reboot", finding.RunOnNode(n.Name, "gnt-cluster unlock --enroll-tpm"))
 		}
 	}
 }
@@ -143,7 +154,7 @@ func explainIfLocked(ctx context.Context, r *engine.Run, n *state.Node, err erro
 		return err
 	}
 	if s, serr := r.Master.Inspect(ctx, n.UUID); serr == nil && s.MasterdLocked {
-		return fmt.Errorf("it waits for somebody to unlock it: gnt-cluster unlock %s", n.Name)
+		return errAwaitsUnlock
 	}
 	return err
 }

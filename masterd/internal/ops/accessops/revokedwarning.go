@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/engine"
@@ -26,8 +27,15 @@ func warnOfRevokedKeys(r *engine.Run, p *roles.AdminPlan) {
 	records := r.State().ListRevocations()
 	revoked := ops.IndexRevokedKeys(&records, r.Now())
 	warn := func(kind, fingerprint string, was wire.Revocation) {
-		r.Log(fmt.Sprintf(" - WARNING: The %s key %s was revoked from %s at %s. Whoever has it gets the access of administrator '%s'",
-			kind, fingerprint, describeHolder(was.Holder), was.Time.UTC().Format(time.RFC3339), p.Next.Name))
+		detail := fmt.Sprintf("the %s key %s was revoked from %s at %s", kind, fingerprint, describeHolder(was.Holder), was.Time.UTC().Format(time.RFC3339))
+		f := finding.Finding{
+			Code: "revoked-key-returns", Subjects: []finding.Subject{{Kind: finding.KindPerson, Name: p.Next.Name, Detail: detail}},
+			Text: "whoever has a revoked key gets this access", Advisory: true,
+		}
+		if was.Holder.Kind == remaining.Person {
+			f.People = []string{was.Holder.Name}
+		}
+		r.Report(f)
 	}
 	for _, k := range added {
 		if was, ok := revoked[k.Fingerprint()]; ok {

@@ -3,14 +3,14 @@ package clusterops
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
-	"rolekey/rpc"
 )
 
 // A node acknowledges a switch to --ssh-authorize=command before a slow trial has ended. The job
@@ -27,11 +27,11 @@ func checkAuthorizeCommand(ctx context.Context, r *engine.Run) {
 		return
 	}
 	s := awaitTrials(ctx, r, r.LastSpread)
-	for _, text := range s.NotAsking {
-		r.LogOnce(" - WARNING: " + text)
-	}
 	for _, name := range s.NotAskingNodes {
-		r.MarkIncomplete(name)
+		r.Report(finding.Finding{
+			Code: "sshd-not-asking", Subjects: finding.AboutNode(name, s.Faults[name].JoinTexts()), Text: "sshd does not ask noded",
+			Remedies: []finding.Remedy{finding.RunOnNode(name, "noded check")},
+		})
 	}
 }
 
@@ -52,7 +52,7 @@ func awaitTrials(ctx context.Context, r *engine.Run, s engine.Spread) engine.Spr
 }
 
 func hasTrials(s engine.Spread) bool {
-	return slices.ContainsFunc(s.NotAsking, func(text string) bool { return strings.Contains(text, rpc.SSHTrialProblem) })
+	return slices.ContainsFunc(s.NotAskingNodes, func(n cluster.Name) bool { return s.Faults[n].HasCode(fault.SSHDTrial) })
 }
 
 func hasOthersWaiting(r *engine.Run) bool {

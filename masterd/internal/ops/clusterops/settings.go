@@ -29,13 +29,11 @@ func setParams(ctx context.Context, r *engine.Run, op wire.ClusterModify) (json.
 	if after.CandidatePoolSize != s.Params.CandidatePoolSize {
 		left.AddStep(roles.StepPool)
 		if m, ok := roles.StayNotice(s, after.CandidatePoolSize); ok {
-			r.Log(m.String())
+			r.ReportMessages(m)
 		}
 	}
 	rotateops.FollowSettings(left, s, after)
-	for _, m := range slices.Concat(roles.ParamsNotices(s.Params, after), roles.ListReachWarnings(s, after, r.Now()), roles.ListGanetiWarnings(s, after)) {
-		r.Log(m.String())
-	}
+	r.ReportMessages(slices.Concat(roles.ParamsNotices(s.Params, after), roles.ListReachWarnings(s, after, r.Now()), roles.ListGanetiWarnings(s, after))...)
 	return r.CommitCluster(ctx, state.KindParamsChange, left, func(u *state.JobUpdate) any {
 		return state.ParamsChange{Params: patch, Job: u}
 	})

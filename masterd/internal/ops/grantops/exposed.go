@@ -3,9 +3,9 @@ package grantops
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
 	"rolekey/internal/slack"
@@ -22,7 +22,7 @@ import (
 // exposedLimit is how long such a job asks the nodes. Their answers only refine its text.
 const exposedLimit = 100 * time.Millisecond
 
-// ReportExposed logs and returns the remaining access by roots that the job's former candidate knows.
+// ReportExposed reports and returns the remaining access by roots that the job's former candidate knows.
 func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
 	s := r.State()
 	if r.DryRun || len(rotation.ListAuthorities(s)) == 0 || !exposesRoots(r, s) {
@@ -30,7 +30,7 @@ func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
 	}
 	ctx, cancel := slack.WithTimeout(ctx, exposedLimit)
 	defer cancel()
-	return warnOfKnownRoots(r, s, r.Master.RefreshRotations(ctx), "The ")
+	return warnOfKnownRoots(r, s, r.Master.RefreshRotations(ctx), "")
 }
 
 // DryRunExposed does the same for the command of a dry run that takes the role away.
@@ -41,7 +41,7 @@ func DryRunExposed(ctx context.Context, r *engine.Run, kind string, body any) {
 	next := r.SimulateCommand(kind, body)
 	ctx, cancel := slack.WithTimeout(ctx, exposedLimit)
 	defer cancel()
-	r.Preview = append(r.Preview, warnOfKnownRoots(r, next, r.Master.PreviewRotations(ctx, next), "After this change, the ")...)
+	r.Preview = append(r.Preview, warnOfKnownRoots(r, next, r.Master.PreviewRotations(ctx, next), "after this change, ")...)
 }
 
 // exposesRoots reports whether the job has taken the role from a candidate, or repeats a demotion
@@ -74,8 +74,20 @@ func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation
 	if len(list) == 0 {
 		return nil
 	}
+	var automatic []string
 	for _, e := range list {
-		r.Log(" - WARNING: " + opening + e.String())
+		if slices.ContainsFunc(rotations, func(w grants.Rotation) bool { return w.Authority == e.Holder.Name && !w.NeedsStep }) {
+			automatic = append(automatic, e.Holder.Name)
+			continue
+		}
+		f := e.AsFinding()
+		f.Code, f.Text = "root-needs-step", opening+f.Text
+		r.Report(f)
+	}
+	if len(automatic) > 0 {
+		r.ReportWarning("roots-rotating", finding.About(finding.KindAuthority, automatic...),
+			opening+"an old root key may still work until its rotation ends, which continues by itself",
+			finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what it waits for"))
 	}
 	adviseManual(r, &s.Grants.Config, rotations)
 	if slices.ContainsFunc(s.Grants.Values, func(v state.GrantValue) bool { return v.Kind == state.ValueSecret }) {
@@ -88,17 +100,20 @@ func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation
 // which scripts get too, unless root has chosen that for each of them.
 func adviseManual(r *engine.Run, config *grants.Config, rotations []grants.Rotation) {
 	var names []string
-	mark := " - INFO: "
+	severity := finding.OK
 	for _, w := range rotations {
 		if config.ResolveRenewMode(w.Authority) == grants.RenewManual {
 			continue
 		}
 		if names = append(names, w.Authority); config.Renew[w.Authority] == "" {
-			mark = " - WARNING: "
+			severity = finding.Warning
 		}
 	}
 	if len(names) > 0 {
-		r.Log(mark + `An authority with clients outside the cluster needs renew = "manual" in gnt-cluster grants edit. ` +
-			"These rotate without waiting for such clients: " + strings.Join(names, ", "))
+		r.Report(finding.Finding{
+			Code: "outside-clients", Severity: severity, Subjects: finding.About(finding.KindAuthority, names...), Advisory: true,
+			Text:     "the rotation waits for no client outside the cluster",
+			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster grants edit").WithCondition(`an authority with such clients needs renew = "manual"`)},
+		})
 	}
 }

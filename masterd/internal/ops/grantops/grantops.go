@@ -3,14 +3,16 @@
 package grantops
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
@@ -51,14 +53,13 @@ func awaitGrants(ctx context.Context, r *engine.Run, op opcode.Grants) (json.Raw
 	g.reportMissed(nodes)
 	g.reportManual(op.Revoked)
 	g.reportUnits(op.Revoked)
-	for _, line := range listMissingValues(r.State()) {
-		r.Log(" - WARNING: " + line)
-	}
+	warnOfMissingValues(r)
 	return result, nil
 }
 
-// listMissingValues names the secrets and files that grants need and nobody has set.
-func listMissingValues(s *state.State) (lines []string) {
+// warnOfMissingValues names the secrets and files that grants need and nobody has set.
+func warnOfMissingValues(r *engine.Run) {
+	s := r.State()
 	type need struct{ kind, name string }
 	nodes := map[need][]cluster.Name{}
 	for _, n := range s.SortedNodes() {
@@ -72,24 +73,9 @@ func listMissingValues(s *state.State) (lines []string) {
 			}
 		}
 	}
-	for v, waiting := range nodes {
-		lines = append(lines, fmt.Sprintf("The %s %s has no value yet, and %s. Set it: gnt-cluster %s set %s <FILE", v.kind, v.name, describeWaiting(waiting), v.kind, v.name))
+	byName := func(a, b need) int { return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.name, b.name)) }
+	for _, v := range slices.SortedFunc(maps.Keys(nodes), byName) {
+		r.ReportWarning("value-missing", finding.About(finding.KindNode, slices.Compact(nodes[v])...), fmt.Sprintf("the %s %s has no value yet", v.kind, v.name),
+			finding.RunInCluster(fmt.Sprintf("gnt-cluster %s set %s <FILE", v.kind, finding.QuoteWord(v.name))))
 	}
-	slices.Sort(lines)
-	return lines
-}
-
-// describeWaiting says which nodes wait for something.
-func describeWaiting(nodes []cluster.Name) string {
-	nodes = slices.Compact(nodes) // a node may have two grants with one secret
-	const most = 5
-	var names []string
-	for _, n := range nodes[:min(most, len(nodes))] {
-		names = append(names, string(n))
-	}
-	text := strings.Join(names, ", ")
-	if len(nodes) > most {
-		text += fmt.Sprintf(" and %d more nodes", len(nodes)-most)
-	}
-	return "these nodes wait for it: " + text
 }

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/engine"
-	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
 
@@ -21,8 +21,8 @@ func WarnOfLostFiles(r *engine.Run, command func() (kind string, body any)) {
 	next := r.SimulateCommand(command())
 	warnOfKeptFiles(r, s, next)
 	for _, n := range s.ListLosingFiles(next) {
-		r.LogOnce(fmt.Sprintf("%s%s deletes or overwrites the files of %s. Since the recovery, it may have the only copy of a newer secret, in /var/lib/rolekey/grants",
-			opcode.LostFilesMark, n.Name, describeGrants(s.GrantsOf(n.UUID))))
+		r.ReportWarning("lost-files", finding.AboutNode(n.Name, "since the recovery, it may have the only copy of a newer secret, in /var/lib/rolekey/grants"),
+			"deletes or overwrites the files of "+describeGrants(s.GrantsOf(n.UUID)))
 	}
 }
 
@@ -30,8 +30,8 @@ func warnOfKeptFiles(r *engine.Run, s, next *state.State) {
 	for _, n := range next.SortedNodes() {
 		old := s.Node(n.UUID)
 		if next.KeepsRevokedFiles(n) && (!old.KeepsRevoked || len(next.GrantsOf(n.UUID).Items) < len(s.GrantsOf(n.UUID).Items)) {
-			r.LogOnce(fmt.Sprintf(" - WARNING: Node %s keeps the files of all its grants, also of those that it loses: since the recovery, it may have the only copy of a newer secret. To delete them: gnt-cluster grants confirm %s",
-				n.Name, n.Name))
+			r.ReportWarning("files-kept", finding.AboutNode(n.Name, "since the recovery, it may have the only copy of a newer secret"),
+				"keeps the files of all its grants, also of those that it loses", finding.RunInCluster("gnt-cluster grants confirm "+string(n.Name)).WithCondition("to delete them"))
 		}
 	}
 }

@@ -1,10 +1,10 @@
 package grantops
 
 import (
-	"fmt"
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/state"
@@ -21,11 +21,11 @@ func WarnOfGrantsByName(r *engine.Run, n *state.Node, name cluster.Name) {
 	online.Offline = false // an offline node would miss the grants when it returns
 	was, is := grants.FactsOf(n.Name, n.Addresses, online, n.Tags), grants.FactsOf(name, n.Addresses, online, n.Tags)
 	if lost := listOnlyFor(s, &was, &is); lost != "" {
-		r.Log(fmt.Sprintf(" - WARNING: With the new name, node %s loses these grants and their files: %s. They are for %s%s. "+
-			"To keep them, add %s%s to them: gnt-cluster grants edit", n.Name, lost, grants.ToNode, n.Name, grants.ToNode, name))
+		r.ReportWarning("rename-loses-grants", finding.AboutNode(n.Name, lost), "with the new name, it loses these grants and their files",
+			finding.RunInCluster("gnt-cluster grants edit").WithCondition("to keep them, add "+grants.ToNode+string(name)+" to them"))
 	}
 	if got := listOnlyFor(s, &is, &was); got != "" {
-		r.Log(fmt.Sprintf(" - WARNING: With the new name, these grants for %s%s select node %s: %s", grants.ToNode, name, n.Name, got))
+		r.ReportWarning("rename-gains-grants", finding.AboutNode(n.Name, got), "with the new name, it gets these grants")
 	}
 	warnOfUnissuable(r, s, n, name, &is)
 }
@@ -36,7 +36,7 @@ func warnOfUnissuable(r *engine.Run, s *state.State, n *state.Node, name cluster
 	renamed := &grants.List{Node: n.UUID, Name: name, Addresses: has.Addresses, Items: has.Items}
 	for _, i := range has.Items {
 		if err := s.CheckIssuable(renamed, i); err != nil && is.Selects(s.Grants.Config.Grant(i.Name).To) {
-			r.Log(fmt.Sprintf(" - WARNING: With the new name, node %s gets no further certificate for grant %s: %v", n.Name, i.Name, err))
+			r.ReportWarning("rename-stops-certificate", finding.AboutNode(n.Name, err.Error()), "with the new name, it gets no further certificate for grant "+i.Name)
 		}
 	}
 }

@@ -2,12 +2,12 @@ package grantops
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
@@ -84,8 +84,10 @@ func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 		list = addUnreachable(list, s.Node(id), "its services keep the revocation lists from before the recovery", nil, now)
 	}
 	r.Update.Unreachable = &list
-	r.Log(fmt.Sprintf(" - WARNING: Since the recovery, no revocation reaches the services. They accept the revoked certificates until %s, "+
-		"or until the authorities are replaced: gnt-cluster renew-crypto --new-service-authorities --now", engine.FormatExpiry(&until)))
+	r.Report(finding.Finding{
+		Code: "revocations-held", Text: "since the recovery, no revocation reaches the services, so they accept the revoked certificates", Until: &until, Advisory: true,
+		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --new-service-authorities --now").WithCondition("to replace the authorities, which interrupts the services")},
+	})
 }
 
 // reportManual names the services that only root can reload, because their nodes do not run
@@ -96,19 +98,16 @@ func (g *servicesWait) reportManual(revoked bool) {
 		if report := g.reports[n.UUID]; report != nil {
 			for _, u := range report.Units {
 				if u.Manual {
-					manual = append(manual, fmt.Sprintf("%s on %s", u.Unit, n.Name))
+					manual = append(manual, nameService(u.Unit, n))
 				}
 			}
 		}
 	}
-	if len(manual) == 0 {
-		return
-	}
-	text := " - NOTICE: Reload these services yourself, because their nodes do not run systemd: "
+	f := finding.Finding{Code: "reload-by-hand", Severity: finding.OK, Text: "reload these services yourself, because their nodes do not run systemd"}
 	if revoked {
-		text = " - WARNING: Reload these services yourself, because their nodes do not run systemd. Until then they accept the revoked certificates: "
+		f.Severity, f.Text = finding.Warning, f.Text+"; until then they accept the revoked certificates"
 	}
-	g.Log(text + strings.Join(manual, ", "))
+	g.reportServices(manual, f)
 }
 
 // reportMissed adds the nodes whose services do not follow to those that are unreachable.
@@ -121,7 +120,10 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 		until := FindLastExpiry(n, g.Now())
 		if n.Flags.Offline {
 			if open && until != nil {
-				g.Log(fmt.Sprintf(" - WARNING: Node %s is offline and has not confirmed that its services lost their certificates. These expire at %s", n.Name, engine.FormatExpiry(until)))
+				g.Report(finding.Finding{
+					Code: "certificates-kept", Subjects: finding.AboutNode(n.Name, ""), Until: until, Advisory: true,
+					Text: "is offline and has not confirmed that its services lost their certificates",
+				})
 			}
 			continue
 		}
@@ -188,8 +190,10 @@ func (g *servicesWait) warnOfAccepting(before *state.State) {
 		names = append(names, string(g.NameNode(id)))
 	}
 	slices.Sort(names)
-	g.Log(fmt.Sprintf(" - WARNING: Until they follow, services on these nodes accept the revoked certificates, which expire at %s: %s",
-		engine.FormatExpiry(&until), strings.Join(names, ", ")))
+	g.Report(finding.Finding{
+		Code: "revoked-accepted", Subjects: finding.About(finding.KindNode, names...), Until: &until, Advisory: true,
+		Text: "until they follow, services on these nodes accept the revoked certificates",
+	})
 }
 
 // FindRevokedExpiry returns when the last certificate expires by itself that was revoked between two
@@ -241,8 +245,8 @@ func warnOfWithheld(r *engine.Run, before, s *state.State) {
 			what = append(what, "its new name and addresses in certificates")
 		}
 		if len(what) > 0 {
-			r.Log(fmt.Sprintf(" - WARNING: Node %s gets this only after root on the master has confirmed it: %s. The command is: gnt-cluster grants confirm %s",
-				n.Name, strings.Join(what, "; "), n.Name))
+			r.ReportWarning("grants-withheld", finding.AboutNode(n.Name, strings.Join(what, "; ")), "gets this only after root on the master has confirmed it",
+				finding.RunOnNode(s.NameOf(s.Master), "gnt-cluster grants confirm "+string(n.Name)).WithCondition("if the change is intended"))
 		}
 	}
 }

@@ -2,20 +2,16 @@ package grantops
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
-
-// maxNamedUnits is how many services one line of a job's log names.
-const maxNamedUnits = 10
 
 // isRestartWaiting reports whether a unit is due for a restart that has not failed. No job waits
 // for that.
@@ -44,23 +40,27 @@ func (g *servicesWait) reportUnits(revoked bool) {
 			stale = append(stale, nameService(i.Unit(), n))
 		}
 	}
-	g.logServices(" - ERROR: These services ended at their last reload or restart, and do not run: %s", dead)
-	g.logServices(" - NOTICE: These services restart in turn, and use their former files until then: %s. See gnt-cluster grants status", waiting)
+	status := []finding.Remedy{finding.RunInCluster("gnt-cluster grants status").WithCondition("for details")}
+	g.reportServices(dead, finding.Finding{Code: "service-dead", Severity: finding.Error, Text: "ended at the last reload or restart, and not running", Remedies: status})
+	g.reportServices(waiting, finding.Finding{Code: "restart-waits", Severity: finding.Busy, Text: "will restart in turn, and use the former files until then", Remedies: status})
 	if revoked {
-		g.logServices(" - WARNING: A revocation restarts nothing, so these services may accept revoked certificates until you restart them: %s. See gnt-cluster remaining", stale)
+		g.reportServices(stale, finding.Finding{
+			Code: "restart-needed", Text: "a revocation restarts nothing, so these services may accept revoked certificates until you restart them",
+			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details")},
+		})
 	}
 }
 
 func nameService(unit string, n *state.Node) string { return unit + " on " + string(n.Name) }
 
-func (g *servicesWait) logServices(format string, services []string) {
-	slices.Sort(services)
-	services = slices.Compact(services)
-	if more := len(services) - maxNamedUnits; more > 0 {
-		services = append(services[:maxNamedUnits], fmt.Sprintf("and %d more", more))
-	}
-	if len(services) > 0 {
-		g.Log(fmt.Sprintf(format, strings.Join(services, ", ")))
+// KindService is the subject for a unit or a grant, with its node.
+const KindService finding.Kind = "service"
+
+// reportServices reports a finding about services, if there are any. No job waits for them.
+func (g *servicesWait) reportServices(services []string, f finding.Finding) {
+	if slices.Sort(services); len(services) > 0 {
+		f.Subjects, f.Advisory = finding.About(KindService, slices.Compact(services)...), true
+		g.Report(f)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/internal/ops"
@@ -51,7 +52,8 @@ func warnOfLostAddresses(r *engine.Run, n *state.Node, addrs []netip.Addr) {
 	lost := losses.Compare(s, losses.PreviewNode(s, n.UUID, &moved), r.Now())
 	for _, a := range s.Admins {
 		if lost.SumTaken(a.Name) != 0 {
-			r.Log(fmt.Sprintf(" - WARNING: Afterwards, administrator '%s' can log in from node %s only if the connection comes from %s", a.Name, n.Name, joinAddrs(addrs)))
+			r.ReportWarning("origin-moves", finding.About(finding.KindPerson, a.Name),
+				fmt.Sprintf("afterwards can log in from node %s only if the connection comes from %s", n.Name, joinAddrs(addrs)))
 		}
 	}
 }

@@ -21,14 +21,14 @@ import (
 func runDestroyStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	warning := destroyKeys(ctx, r, left)
 	err := awaitVoteLoss(ctx, r, left.Node.Name)
-	r.WarnOfError(ctx, warning)
+	r.ReportError(ctx, "cleanup-failed", warning)
 	return err
 }
 
 func runLeaveStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	warning := errors.Join(rotateops.RotateGossip(ctx, r), dismissNode(ctx, r, &left.Node))
 	err := awaitVoteLoss(ctx, r, left.Node.Name)
-	r.WarnOfError(ctx, warning)
+	r.ReportError(ctx, "cleanup-failed", warning)
 	return err
 }
 
@@ -105,7 +105,7 @@ func awaitVoteLoss(ctx context.Context, r *engine.Run, node cluster.Name) error 
 	case err == nil || ctx.Err() != nil:
 		return nil
 	case r.Rejoining == "":
-		r.Log(fmt.Sprintf(" - WARNING: %v", err))
+		r.ReportError(ctx, "voters-behind", err)
 		return nil
 	}
 	p := ops.Prereq(roles.WrongState, "Node %s has lost its role, but cannot be added again yet: %v", node, err)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/roles"
@@ -38,10 +39,10 @@ func completeIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 		return
 	}
 	if n.Isolation == state.IsolationConfirmed {
-		r.Log(fmt.Sprintf(" - WARNING: Node %s cannot be in a scope yet, and the master tries again: %v", n.Name, err))
-		if len(r.State().ListScopedAccess(n)) > 0 {
-			r.MarkIncomplete(n.Name)
-		}
+		r.Report(finding.Finding{
+			Code: "isolation-pending", Subjects: finding.AboutNode(n.Name, fmt.Sprint(err)), Text: "cannot be in a scope yet, and the master tries again",
+			Advisory: len(r.State().ListScopedAccess(n)) == 0,
+		})
 	}
 	logScopedAccess(r, n, r.State().ListScopedAccess(n))
 }
@@ -62,17 +63,18 @@ func endIsolation(ctx context.Context, r *engine.Run, n *state.Node) {
 
 func promoteUnmarked(ctx context.Context, r *engine.Run, n *state.Node) {
 	if refused := checkScopedAccess(ctx, r, n.UUID); refused != nil {
-		r.Log(describeRefusedPromotion(refused).String())
-		r.MarkIncomplete(n.Name)
+		r.Report(describeNotPromoted(n.Name, refused))
 		return
 	}
 	r.Log(" - INFO: Auto-promoting node to master candidate")
-	r.WarnOfError(ctx, promoteNode(ctx, r, n.UUID))
+	r.ReportError(ctx, codeNotPromoted, promoteNode(ctx, r, n.UUID))
 }
 
 func warnOfEnding(r *engine.Run, n *state.Node, why error) {
-	r.Log(fmt.Sprintf(" - WARNING: Node %s cannot be a master candidate until it confirms that the sessions of scoped people have ended: %v", n.Name, why))
-	r.MarkIncomplete(n.Name)
+	r.Report(finding.Finding{
+		Code: "scoped-sessions", Subjects: finding.AboutNode(n.Name, fmt.Sprint(why)),
+		Text: "cannot be a master candidate until it confirms that the sessions of scoped people have ended",
+	})
 }
 
 // reportIsolation ends a request about master_capable that has no step of isolation, because it is
@@ -163,8 +165,9 @@ func logScopedAccess(r *engine.Run, n *state.Node, list []state.ScopedAccess) {
 		if a.Excluded == "" {
 			r.Log(fmt.Sprintf(" - INFO: %s %s administrator '%s' root on node %s", a.Selector, verb, a.Admin.Name, n.Name))
 		} else {
-			r.Log(fmt.Sprintf(" - WARNING: %s %s administrator '%s' no access to node %s: %s. To change that, run on the master, as root: %s",
-				a.Selector, verb, a.Admin.Name, n.Name, a.Excluded.Describe(), a.Excluded.FormatRemedy(n.Name)))
+			r.ReportWarning("scope-excludes-node", []finding.Subject{{Kind: finding.KindPerson, Name: a.Admin.Name, Detail: a.Excluded.Describe()}},
+				fmt.Sprintf("%s %s no access to node %s", a.Selector, verb, n.Name),
+				finding.RunOnNode(r.NameNode(r.State().Master), a.Excluded.FormatRemedy(n.Name)).WithCondition("to change that"))
 		}
 	}
 }

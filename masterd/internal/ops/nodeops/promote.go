@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/opcode"
@@ -23,13 +24,13 @@ type promotionNote struct {
 func runInstallStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
 	note, err := engine.ReadNote[promotionNote](left)
 	if err == nil {
-		r.WarnOfError(ctx, installKeys(ctx, r, &left.Node, note.Cert))
+		r.ReportError(ctx, "candidate-not-ready", installKeys(ctx, r, &left.Node, note.Cert))
 	}
 	return err
 }
 
 func runPoolStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
-	r.WarnOfError(ctx, FillPool(ctx, r, left.Node.UUID))
+	r.ReportError(ctx, codeNotPromoted, FillPool(ctx, r, left.Node.UUID))
 	return nil
 }
 
@@ -38,7 +39,7 @@ func runPoolStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) er
 func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
 	ids, want := roles.PlanPool(r.State(), left)
 	if want > 0 && !roles.MayPromote(r.State(), r.RAPI) {
-		r.Log(roles.NoPromotionNotice(want).String())
+		r.ReportMessages(roles.NoPromotionNotice(want))
 		want = 0
 	}
 	var promoted []cluster.Name
@@ -47,19 +48,19 @@ func FillPool(ctx context.Context, r *engine.Run, left cluster.NodeID) error {
 			break
 		}
 		if err := promoteNode(ctx, r, id); err != nil {
-			r.Log(fmt.Sprintf(" - WARNING: Node %s was not promoted: %v", r.NameNode(id), err))
+			r.ReportWarning(codeNotPromoted, finding.AboutNode(r.NameNode(id), err.Error()), "was not promoted")
 			continue
 		}
 		promoted = append(promoted, r.NameNode(id))
 	}
 	if len(promoted) > 0 {
-		r.Log(roles.PromotedNotice(promoted).String())
+		r.ReportMessages(roles.PromotedNotice(promoted))
 	}
 	if m, ok := roles.SurplusNotice(r.State()); ok {
-		r.Log(m.String())
+		r.ReportMessages(m)
 	}
 	if m, ok := roles.StayOutNotice(r.State()); ok {
-		r.Log(m.String())
+		r.ReportMessages(m)
 	}
 	return nil
 }
@@ -93,9 +94,7 @@ func runPromotion(ctx context.Context, r *engine.Run, id cluster.NodeID) error {
 		return err
 	}
 	r.ReportSpread(spread)
-	if err := installKeys(ctx, r, n, der); err != nil {
-		r.Log(fmt.Sprintf(" - WARNING: %v", err)) // it is a candidate in any case
-	}
+	r.ReportError(ctx, "candidate-not-ready", installKeys(ctx, r, n, der)) // it is a candidate in any case
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
@@ -82,11 +83,11 @@ func rekeyNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.Raw
 		},
 	}
 	p.NewFlags.MasterCandidate = false
-	r.Log(fmt.Sprintf(" - WARNING: Node %s has lost its candidate keys and gets new ones", n.Name))
+	r.ReportWarning("candidate-keys-lost", finding.AboutNode(n.Name, ""), "has lost its candidate keys and gets new ones")
 	return runPlan(ctx, r, p)
 }
 
 func runPromoteStep(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error {
-	r.WarnOfError(ctx, promoteNode(ctx, r, left.Node.UUID))
+	r.ReportError(ctx, codeNotPromoted, promoteNode(ctx, r, left.Node.UUID))
 	return nil
 }

@@ -34,9 +34,7 @@ func changeRole(ctx context.Context, r *engine.Run, plan func(*state.State) (rol
 // runPlan runs the steps of a plan up to its commit. The commit notes the others, and
 // the engine runs them.
 func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage, error) {
-	for _, m := range p.Messages {
-		r.Log(m.String())
-	}
+	r.ReportMessages(p.Messages...)
 	left := engine.Checkpoint{Op: r.Index, Results: listPairs(p.Results)}
 	if n := r.State().Node(p.Node); n != nil {
 		left.Node = *n

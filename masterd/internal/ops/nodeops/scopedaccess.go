@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
@@ -47,7 +48,7 @@ func planAllowedChange(ctx context.Context, r *engine.Run, s *state.State, req r
 	}
 	req.NoPromotion = true
 	p, err = roles.PlanModify(s, req)
-	p.Messages = append(p.Messages, describeRefusedPromotion(refused))
+	p.Messages = append(p.Messages, describeRefusedPromotion(p.Name, refused))
 	return p, err
 }
 
@@ -58,11 +59,22 @@ func planAllowedJoin(ctx context.Context, r *engine.Run, id cluster.NodeID) (rol
 		return p, err
 	}
 	if refused := checkScopedAccess(ctx, r, id); refused != nil {
-		p.NewFlags, p.NewRole, p.Steps, p.Messages = p.OldFlags, p.OldRole, nil, []roles.Message{describeRefusedPromotion(refused)}
+		p.NewFlags, p.NewRole, p.Steps, p.Messages = p.OldFlags, p.OldRole, nil, []roles.Message{describeRefusedPromotion(p.Name, refused)}
 	}
 	return p, nil
 }
 
-func describeRefusedPromotion(refused error) roles.Message {
-	return roles.Message{Warning: true, Text: refused.Error()}
+func describeRefusedPromotion(node cluster.Name, refused error) roles.Message {
+	f := describeNotPromoted(node, refused)
+	f.Advisory = true
+	return roles.Message{Warning: true, Text: refused.Error(), Finding: &f}
+}
+
+const codeNotPromoted finding.Code = "not-promoted"
+
+func describeNotPromoted(node cluster.Name, why error) finding.Finding {
+	return finding.Finding{
+		Code: codeNotPromoted, Subjects: finding.AboutNode(node, why.Error()), Text: "was not promoted",
+		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("to see what is open there")},
+	}
 }

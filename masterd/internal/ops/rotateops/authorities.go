@@ -190,7 +190,7 @@ func makeRotationCommit(r *engine.Run) rotator.Commit {
 // behind first.
 func commitRotation(ctx context.Context, r *engine.Run, planned rotation.Change, command state.AuthoritiesChange) error {
 	if len(planned.Skipped) > 0 {
-		warnOfServices(r, "These services have not confirmed the phase, and are cut off until they load their files", planned.Skipped)
+		warnOfServices(r, "services-cut-off", "these services have not confirmed the phase, and are cut off until they load their files", planned.Skipped)
 		if err := r.FlushLog(ctx); err != nil {
 			return err
 		}
@@ -235,11 +235,9 @@ func reportRotations(r *engine.Run, left *checkpoint, waiting []grants.Rotation)
 	warnOfUnprovable(r, left.Renew, waiting)
 	for i, w := range waiting {
 		line := safetext.Shorten(w.String(), state.MaxLogText)
-		if i == maxWaiting {
-			line = fmt.Sprintf("%d more authorities wait: gnt-cluster grants status", len(waiting)-i)
+		if i >= maxWaiting {
+			line = fmt.Sprintf("%d more authorities wait: gnt-cluster grants status", len(waiting)-maxWaiting)
 		}
-		if i <= maxWaiting {
-			left.Results = append(left.Results, [2]string{opcode.ResultRotationWaits, line})
-		}
+		r.ReportWithResult(describeWaiting(w), opcode.ResultRotationWaits, line)
 	}
 }

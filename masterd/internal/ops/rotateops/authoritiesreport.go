@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/ops/grantops"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/state"
 )
@@ -22,9 +24,8 @@ var stepTexts = map[string]string{
 	state.AuthoritiesAdopt:   "the recovered state has the roots and revocations that the nodes have",
 }
 
-// warnOfServices warns about services, in one line for each unit or grant.
-func warnOfServices(r *engine.Run, text string, list []grants.Awaited) {
-	r.Log(" - WARNING: " + text + ":")
+// warnOfServices warns about services, with one subject for each unit or grant.
+func warnOfServices(r *engine.Run, code finding.Code, text string, list []grants.Awaited) {
 	var order []grants.Awaited
 	nodes := map[grants.Awaited][]string{}
 	for _, a := range list {
@@ -34,18 +35,20 @@ func warnOfServices(r *engine.Run, text string, list []grants.Awaited) {
 		}
 		nodes[key] = append(nodes[key], string(a.Node))
 	}
+	var services []string
 	for _, key := range order {
-		r.Log(" - WARNING:   " + key.NameService() + " on " + engine.JoinNodes(nodes[key]))
+		services = append(services, key.NameService()+" on "+engine.JoinNodes(nodes[key]))
 	}
+	r.ReportWarning(code, finding.About(grantops.KindService, services...), text)
 }
 
 // warnOfCutOff names the services that lose their connections if the roots are replaced at once.
 func warnOfCutOff(r *engine.Run, in rotation.Input, names []string) {
 	for _, name := range names {
-		r.Log(fmt.Sprintf(" - WARNING: Authority %s gets a new root at once. Its services refuse one another until they have loaded "+
-			"their new files, and clients outside the cluster need the new ca.pem", name))
+		const effect = "services refuse one another until they have loaded their new files, and clients outside the cluster need the new ca.pem"
+		r.ReportWarning("root-replaced", []finding.Subject{{Kind: finding.KindAuthority, Name: name, Detail: effect}}, "gets a new root at once")
 		if list := rotation.ListCutOff(in, name); len(list) > 0 {
-			warnOfServices(r, "These services are cut off until you restart them", list)
+			warnOfServices(r, "services-cut-off", "these services are cut off until you restart them", list)
 		}
 	}
 }
@@ -60,7 +63,7 @@ func warnOfVouched(r *engine.Run, in rotation.Input, names []string) bool {
 		}
 	}
 	if len(list) > 0 {
-		warnOfServices(r, "Rolekey cannot know what these services have loaded, and takes this command as your confirmation for them. "+
+		warnOfServices(r, "services-unconfirmed", "Rolekey cannot know what these services have loaded, and takes this command as your confirmation for them. "+
 			"One that reads ca.pem only once is cut off until you restart it", list)
 	}
 	return len(list) > 0
@@ -71,8 +74,9 @@ func warnOfUnrecorded(r *engine.Run, names []string) {
 	s := r.State()
 	for _, name := range names {
 		if a := s.Grants.Authority(name); a != nil && s.FeatureLevel < state.LevelServices && (a.Next || !a.HasRoom()) {
-			r.Log(fmt.Sprintf(" - WARNING: Below feature level %d, authority %s gets a further root only after its present rotation has moved on. "+
-				"If the master changes before that, repeat this command", state.LevelServices, name))
+			r.ReportWarning("order-not-stored", finding.About(finding.KindAuthority, name),
+				fmt.Sprintf("below feature level %d, it gets a further root only after its present rotation has moved on", state.LevelServices),
+				finding.GiveAdvice("repeat this command").WithCondition("if the master changes before that"))
 		}
 	}
 }
@@ -89,7 +93,7 @@ func warnOfUnprovable(r *engine.Run, n *renewal, waiting []grants.Rotation) {
 		}
 	}
 	if len(list) > 0 {
-		warnOfServices(r, "These services accept the former root until they read ca.pem again, so restart them", list)
+		warnOfServices(r, "former-root-trusted", "these services accept the former root until they read ca.pem again, so restart them", list)
 	}
 }
 
@@ -132,7 +136,25 @@ func dryRunStep(r *engine.Run, in rotation.Input, order *rotationOrder) {
 		}
 		r.LogDryRun(fmt.Sprintf("take this step of authority %s: %s", w.Authority, stepTexts[change.Step]))
 		if len(change.Skipped) > 0 {
-			warnOfServices(r, "These services have not confirmed the phase, and would be cut off until they load their files", change.Skipped)
+			warnOfServices(r, "services-cut-off", "these services have not confirmed the phase, and would be cut off until they load their files", change.Skipped)
 		}
+	}
+}
+
+// describeWaiting returns the finding for a rotation that a renewal leaves unfinished. Only one that
+// needs root offers its command, because that of the others cuts services off.
+func describeWaiting(w grants.Rotation) finding.Finding {
+	text, remedy := "the renewal is not finished, and needs a step by root", finding.RunInCluster(w.Command)
+	switch {
+	case !w.NeedsStep:
+		text, remedy = "the renewal is not finished, and continues by itself", finding.RunInCluster("gnt-cluster grants status").WithCondition("to follow it")
+	case w.Recovered:
+		remedy.Condition = "to replace the roots, after which you must restart the services"
+	default:
+		remedy.Condition = "when all services and clients have loaded their new files"
+	}
+	return finding.Finding{
+		Code: "rotation-waits", Subjects: []finding.Subject{{Kind: finding.KindAuthority, Name: w.Authority, Detail: w.DescribeWait()}},
+		Text: text, Remedies: []finding.Remedy{remedy},
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/caupdate"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
@@ -38,13 +41,31 @@ func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 
 // warnOfWorkstations names the clients of the remote API that need the new authority, and their commands.
 func warnOfWorkstations(r *engine.Run) {
-	s := r.State()
-	advice := s.AdviseCAUpdate(s.Nodes[s.Master].Name, r.Now())
-	if len(advice) > 0 {
-		r.Log(" - WARNING: The remote API has a certificate of the new authority, so its clients refuse it until they know that authority:")
+	s, now := r.State(), r.Now()
+	if len(s.RAPI.Cert) > 0 {
+		return
 	}
-	for _, line := range advice {
-		r.Log(" - WARNING: " + line)
+	const (
+		text     = "the remote API has a certificate of the new authority, which "
+		file     = "NAME.pem"
+		withFile = "with the file of --cert as " + file
+	)
+	master := string(s.NameOf(s.Master))
+	source := caupdate.Source() + " of " + master
+	for _, c := range s.RAPI.Admins {
+		switch a, about := s.Admin(c.Name), finding.About(finding.KindPerson, c.Name); {
+		case !now.Before(c.NotAfter), a != nil && a.Expired(now):
+		case a != nil && s.LogsIn(a, now):
+			r.ReportWarning("client-needs-ca", about, text+"workstations must fetch",
+				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, caupdate.FormatFetch(master))).WithCondition(withFile))
+		default:
+			r.ReportWarning("client-needs-ca", about, text+"people without a login must be given", finding.GiveAdvice("get "+source+" from an administrator"),
+				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, "cat ca.pem")).WithCondition("then, "+withFile))
+		}
+	}
+	for _, u := range s.RAPI.Users {
+		r.ReportWarning("client-needs-ca", finding.About(finding.Kind(remaining.RAPIUser), u.Name), text+"clients refuse until they know it",
+			finding.GiveAdvice("replace the client's CA certificate by "+source))
 	}
 }
 
@@ -151,7 +172,8 @@ func retireCA(ctx context.Context, r *engine.Run) error {
 		return nil
 	}
 	if names := listHolders(r, s); len(names) > 0 {
-		r.Log(fmt.Sprintf(" - WARNING: The previous authority stays trusted for at most %d days, until these nodes are renewed: %s", RenewLimit/(24*time.Hour), names))
+		r.ReportWarning("former-ca-trusted", finding.About(finding.KindNode, names...),
+			fmt.Sprintf("the previous authority stays trusted for at most %d days, until these nodes are renewed", RenewLimit/(24*time.Hour)))
 		return nil
 	}
 	err := commitCAChange(ctx, r, state.CAChange{Step: state.CARetire})

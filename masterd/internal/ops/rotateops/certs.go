@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
@@ -313,14 +313,15 @@ func (g *certRotation) reportResult() {
 		if n.RenewBefore.IsZero() {
 			continue
 		}
-		if open++; !n.Flags.Offline {
-			g.MarkIncomplete(n.Name)
-		}
+		open++
 		why := "it has not confirmed them"
 		if err := g.missed[n.UUID]; err != nil {
-			why = strings.ReplaceAll(err.Error(), "\n", "; ")
+			why = err.Error()
 		}
-		g.Log(fmt.Sprintf(" - WARNING: Node %s keeps its old certificates until it answers, within %d days: %s", n.Name, RenewLimit/(24*time.Hour), why))
+		g.Report(finding.Finding{
+			Code: "old-certificates", Subjects: finding.AboutNode(n.Name, why), Advisory: n.Flags.Offline,
+			Text: fmt.Sprintf("keeps its old certificates until it answers, within %d days", RenewLimit/(24*time.Hour)),
+		})
 	}
 	g.Log(fmt.Sprintf(" - INFO: %d of %d nodes have new certificates", all-open, all))
 }

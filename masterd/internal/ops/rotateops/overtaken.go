@@ -2,12 +2,13 @@ package rotateops
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
@@ -26,7 +27,7 @@ import (
 // exposure says who can read the new keys of a part, and which option replaces them.
 type exposure struct {
 	option  string
-	readers insight
+	readers keyAccess
 }
 
 // exposures leaves out the nodes where their revocation replaces the keys: the loss of the role
@@ -46,7 +47,7 @@ var exposures = map[roles.StepKind]exposure{
 func isStateKnown(r *engine.Run) bool {
 	s := r.State()
 	j := s.Jobs[r.Job.ID]
-	return j != nil && findWitnesses(s, j, j.Start, r.Now()).includes(readsState)
+	return j != nil && findFormerReaders(s, j, j.Start, r.Now()).includes(readsState)
 }
 
 // dropKnownCA drops a next authority whose key may be known. It waits until raft has removed former
@@ -89,13 +90,11 @@ func warnOfKnownKeys(r *engine.Run, stored *engine.Checkpoint) error {
 	if len(begun) == 0 {
 		return nil
 	}
-	w := findWitnesses(s, r.Job, findFirstKeyTime(s, r.Job, left), r.Now())
+	w := findFormerReaders(s, r.Job, findFirstKeyTime(s, r.Job, left), r.Now())
 	for _, h := range w.sortHolders() {
 		known := slices.DeleteFunc(slices.Clone(begun), func(part roles.StepKind) bool { return exposures[part].readers&w[h] == 0 })
 		if len(known) > 0 {
-			name, loss := describeWitness(h, w[h])
-			r.MarkIncomplete(cluster.Name(name))
-			r.Log(fmt.Sprintf(" - WARNING: %s during this renewal, and new keys may be known: repeat %s", loss, formatCommand(op, known)))
+			reportKnownKeys(r, h, w[h], formatCommand(op, known))
 		}
 	}
 	return nil
@@ -143,20 +142,23 @@ func findFirstKeyTime(s *state.State, j *state.Job, left *checkpoint) time.Time 
 	return j.Start
 }
 
-// describeWitness returns the name for the job's result, and what has happened. Package redact
-// recognises both forms of a person.
-func describeWitness(h remaining.Holder, i insight) (name, loss string) {
+// reportKnownKeys reports somebody who may know new keys, with the command that replaces them.
+func reportKnownKeys(r *engine.Run, h remaining.Holder, i keyAccess, command string) {
+	about, result, loss := finding.AboutNode(h.Name, ""), h.Name, "has lost its SSH access"
 	switch {
 	case h.Kind == remaining.Person:
-		return opcode.IncompletePerson + h.Name, "Access of person " + h.Name + " was revoked"
+		about, result, loss = finding.About(finding.KindPerson, h.Name), legacy.FormatIncompletePerson(h.Name), "access was revoked"
 	case h.Kind != remaining.Node:
-		return "the cluster", "The shared SSH key has lost its reach"
+		about, result, loss = nil, engine.WholeCluster, "The shared SSH key has lost its reach"
 	case i&asCandidate != 0:
-		return h.Name, "Node " + h.Name + " has lost its role"
+		loss = "has lost its role"
 	case i&asOfflineNode != 0:
-		return h.Name, "Node " + h.Name + " was set offline"
+		loss = "was set offline"
 	}
-	return h.Name, "Node " + h.Name + " has lost its SSH access"
+	r.ReportWithResult(finding.Finding{
+		Code: "keys-known", Subjects: about, Text: loss + " during this renewal, and new keys may be known",
+		Remedies: []finding.Remedy{finding.RunInCluster(command).WithCondition("repeat the renewal")},
+	}, opcode.ResultIncomplete, result)
 }
 
 // formatCommand returns the command that repeats these parts of a renewal.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -97,7 +98,8 @@ func RenewExposedKeys(ctx context.Context, r *engine.Run, stored *engine.Checkpo
 	}
 	for _, kind := range LockRenews {
 		if kind == stepRenewRAPI && len(s.RAPI.Cert) > 0 {
-			r.Log(" - WARNING: The key of your own certificate for the remote API was readable on the disks: replace it with gnt-cluster renew-crypto --rapi-certificate FILE")
+			r.ReportWarning("rapi-key-known", nil, "The key of your own certificate for the remote API was readable on the disks",
+				finding.RunInCluster("gnt-cluster renew-crypto --rapi-certificate FILE").WithCondition("to replace it"))
 		} else if findPart(kind).checkRenewable(s, cluster.NodeID{}) == nil {
 			err = errors.Join(err, renewOnePart(ctx, r, left, kind))
 		}

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
@@ -69,11 +70,13 @@ func replaceSigning(ctx context.Context, r *engine.Run, left *checkpoint, marked
 		if err := commitSigning(ctx, r, fresh, missed, marked); err != nil {
 			return err
 		}
-		for _, m := range describeMissed(r, missed) {
-			r.Log(fmt.Sprintf(" - WARNING: Node %s; it keeps its old signing key until it answers and the master has replaced it", m))
-		}
-		for id := range missed {
-			r.MarkIncomplete(r.NameNode(id))
+		for _, n := range r.State().SortedNodes() {
+			if err, ok := missed[n.UUID]; ok {
+				r.Report(finding.Finding{
+					Code: "old-signing-key", Subjects: finding.AboutNode(n.Name, fmt.Sprint(err)),
+					Text: "keeps its old signing key until it answers and the master has replaced it",
+				})
+			}
 		}
 	}
 	return retireSigning(ctx, r, left)

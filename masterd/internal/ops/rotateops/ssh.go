@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
@@ -220,8 +221,8 @@ func (g *SSHRotation) retireKeys(ctx context.Context) error {
 		return err
 	}
 	for _, u := range spread.Unreachable {
-		g.Log(fmt.Sprintf(" - WARNING: Node %s may accept none but the SSH keys that were replaced: until its node daemon answers, "+
-			"it takes a key of your own to log in to it", u.Node))
+		g.ReportWarning("only-old-ssh-keys", finding.AboutNode(u.Node, ""), "may accept none but the SSH keys that were replaced",
+			finding.GiveAdvice("log in to it with a key of your own").WithCondition("until its node daemon answers"))
 	}
 	return nil
 }
@@ -303,15 +304,12 @@ func (g *SSHRotation) reportResult() {
 	s := g.State()
 	for _, n := range s.Candidates() {
 		err := g.missed[n.UUID]
-		if err != nil {
-			g.MarkIncomplete(n.Name)
-		}
 		switch {
 		case err == nil:
 		case g.shared != nil || len(n.Keys.SSH) == 0:
-			g.Log(fmt.Sprintf(" - WARNING: Node %s has no SSH key until it answers and the master has given it the new one: %v", n.Name, err))
+			g.Report(finding.Finding{Code: "no-ssh-key", Subjects: finding.AboutNode(n.Name, err.Error()), Text: "has no SSH key until it answers and the master has given it the new one"})
 		default:
-			g.Log(fmt.Sprintf(" - WARNING: Node %s keeps its old SSH key until it answers and the master has given it a new one: %v", n.Name, err))
+			g.Report(finding.Finding{Code: "old-ssh-key", Subjects: finding.AboutNode(n.Name, err.Error()), Text: "keeps its old SSH key until it answers and the master has given it a new one"})
 		}
 	}
 	switch {

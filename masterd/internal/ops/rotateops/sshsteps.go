@@ -3,9 +3,9 @@ package rotateops
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/roles"
@@ -26,8 +26,8 @@ func AddSharedKeyStep(r *engine.Run, left *engine.Checkpoint) {
 	case !isSharing(r):
 		return
 	case r.NoRotate:
-		r.Log(fmt.Sprintf(" - WARNING: Node %s knows the SSH key that the master candidates share, and this key is not replaced: "+
-			"anybody with this key and the address of a candidate can still log in to every node", left.Node.Name))
+		r.ReportWarning("shared-key-known", finding.AboutNode(left.Node.Name, "anybody with this key and the address of a candidate can still log in to every node"),
+			"knows the SSH key that the master candidates share", finding.RunInCluster("gnt-cluster renew-crypto --new-ssh-keys").WithCondition("to replace it"))
 		return
 	}
 	RetireSharedKeys(left, roles.SharedSSHKeys(r.State()))

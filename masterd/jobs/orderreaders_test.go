@@ -81,8 +81,8 @@ func addDana(fields string) func(*queueWorld) {
 
 func setParams(fields string) func(*queueWorld) { return func(w *queueWorld) { w.setUp(fields) } }
 
-// witnessCase is a revocation at one point of a renewal, and what the renewal must say.
-type witnessCase struct {
+// readerCase is a revocation at one point of a renewal, and what the renewal must say.
+type readerCase struct {
 	setUp      func(*queueWorld)
 	renewal    string
 	when       func(before, now *state.State) bool
@@ -91,7 +91,7 @@ type witnessCase struct {
 	repeat     string
 }
 
-var witnessCases = map[string]witnessCase{
+var readerCases = map[string]readerCase{
 	"person, nothing made":    {nil, renewAllOp, atOnce, removeCarol, "", ""},
 	"person, next authority":  {nil, renewAllOp, hasNextCA, removeCarol, "", ""},
 	"person, new authority":   {nil, renewCA, hasSwitchedCA, removeCarol, "person carol", "--new-cluster-certificate"},
@@ -140,7 +140,7 @@ func addExpiredDana(w *queueWorld) {
 
 // TestG4RenewalNamesWhoMayKnowItsKeys, and nobody else.
 func TestG4RenewalNamesWhoMayKnowItsKeys(t *testing.T) {
-	for name, c := range witnessCases {
+	for name, c := range readerCases {
 		t.Run(name, func(t *testing.T) {
 			inQueueWorld(t, func(t *testing.T, w *queueWorld) {
 				if w.gossips(); c.setUp != nil {
@@ -160,7 +160,7 @@ func (w *queueWorld) expectNamed(renewal int64, named, repeat string) {
 	w.t.Helper()
 	w.expect(renewal, state.JobSuccess)
 	log, got := w.logOf(renewal), strings.Join(listIncomplete(w.job(renewal)), ", ")
-	if got != named || named != "" && !strings.Contains(log, "repeat gnt-cluster renew-crypto "+repeat+"\n") {
+	if got != named || named != "" && !strings.Contains(log, "repeat the renewal: gnt-cluster renew-crypto "+repeat+"\n") {
 		w.t.Errorf("it names %q, want %q and %q:\n%s", got, named, repeat, log)
 	}
 }

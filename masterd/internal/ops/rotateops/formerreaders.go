@@ -12,26 +12,26 @@ import (
 	"rolekey/masterd/state"
 )
 
-// insight is a set of the ways in which somebody could read new keys.
-type insight uint8
+// keyAccess is a set of the ways in which somebody could read new keys.
+type keyAccess uint8
 
 const (
-	asCandidate    insight = 1 << iota // a node that had the replicated state
-	asRootNode                         // a node whose SSH key opened other nodes
-	asOfflineNode                      // a node that was set offline, and is not removed
-	asPerson                           // root on the candidates, or a recipient key for their disks
-	asScopedPerson                     // root on normal nodes only
+	asCandidate    keyAccess = 1 << iota // a node that had the replicated state
+	asRootNode                           // a node whose SSH key opened other nodes
+	asOfflineNode                        // a node that was set offline, and is not removed
+	asPerson                             // root on the candidates, or a recipient key for their disks
+	asScopedPerson                       // root on normal nodes only
 
 	readsState = asCandidate | asRootNode | asPerson
 )
 
-// witnesses has those who have lost access during a renewal, with what they could read until then.
-type witnesses map[remaining.Holder]insight
+// formerReaders has those who have lost access during a renewal, with what they could read until then.
+type formerReaders map[remaining.Holder]keyAccess
 
-// findWitnesses returns those who have lost access to the keys of a renewal since a time. The record
+// findFormerReaders returns those who have lost access to the keys of a renewal since a time. The record
 // counts whole seconds, so it may also name one who lost it just before.
-func findWitnesses(s *state.State, job *state.Job, since, now time.Time) witnesses {
-	w, record, since := witnesses{}, s.ListRevocations(), candmap.Stamp(since)
+func findFormerReaders(s *state.State, job *state.Job, since, now time.Time) formerReaders {
+	w, record, since := formerReaders{}, s.ListRevocations(), candmap.Stamp(since)
 	places := record.Nodes.IndexPlaces()
 	for _, k := range slices.Concat(record.Keys, record.Partial, listNewLimits(s, &record, since)) {
 		if !k.Time.Before(since) && k.IsRevoked(now) && (k.Expires.IsZero() || k.Expires.After(since)) {
@@ -49,18 +49,18 @@ func findWitnesses(s *state.State, job *state.Job, since, now time.Time) witness
 	return w
 }
 
-func (w witnesses) add(h remaining.Holder, i insight) {
+func (w formerReaders) add(h remaining.Holder, i keyAccess) {
 	if i != 0 {
 		w[h] |= i
 	}
 }
 
-// includes reports whether anybody had one of these insights.
-func (w witnesses) includes(wanted insight) bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(w)), func(i insight) bool { return i&wanted != 0 })
+// includes reports whether anybody had one of these kinds of access.
+func (w formerReaders) includes(wanted keyAccess) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(w)), func(i keyAccess) bool { return i&wanted != 0 })
 }
 
-func (w witnesses) sortHolders() []remaining.Holder {
+func (w formerReaders) sortHolders() []remaining.Holder {
 	return slices.SortedFunc(maps.Keys(w), func(a, b remaining.Holder) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
 	})
@@ -68,7 +68,7 @@ func (w witnesses) sortHolders() []remaining.Holder {
 
 // judgeKey returns what the holder of a revoked key could read with it. A candidate's SSH key counts
 // also if it opened nodes only while that candidate was the master, because the master may have changed.
-func judgeKey(s *state.State, places state.NodePlaces, k *state.RevokedKey) insight {
+func judgeKey(s *state.State, places state.NodePlaces, k *state.RevokedKey) keyAccess {
 	opens := func(n *state.Node) bool { return k.Has(places.Find(n.UUID)) }
 	isPerson := k.Holder.Kind == remaining.Person
 	switch {
