@@ -128,7 +128,7 @@ func removeBesideOfflineNode(w *world) {
 	w.master()
 	again := w.takeAccess(3, "gnt-cluster admin remove bob --unmanaged-too")
 	w.wantEntry(again, "bob", remaining.Offline)
-	says(w.t, again.stderr, "--unmanaged-too is not complete on node node3.example: it is offline")
+	says(w.t, again.stderr, "node3.example: --unmanaged-too is not complete", "it is offline")
 
 	w.must(w.Start(w.ctx, "node3"))
 	w.admin(0, "gnt-node", "modify", "-O", "no", "node3")

@@ -94,7 +94,7 @@ func (c *lab) scopeWithout(node, erin string) (dana string) {
 	c.t.Helper()
 	dana = c.newSSHKey()
 	out, err := c.onMaster("gnt-cluster", "admin", "add", "dana", "--ssh-key", c.file("dana.pub", []byte(dana)), "--on", "tag:db")
-	c.check(cmp.Or(committed(err), lacks(out, "needs map format 4", "before they return: "+node+".example")))
+	c.check(cmp.Or(committed(err), lacks(out, node+".example: this change needs map format 4", "upgrade rolekey there")))
 	out, err = c.onMaster("gnt-cluster", "admin", "remove", "erin")
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != cli.ExitPending {
 		c.t.Errorf("the removal must exit with %d: %v\n%s", cli.ExitPending, err, out)

@@ -117,7 +117,10 @@ func TestLossOfRoleNamesRotations(t *testing.T) {
 					}
 					j, log := w.runJob(c.verb, path+query, c.body)
 					w.wantTexts(path+query, log, "authority outside waits", "grant db"+on, "--step --authority outside",
-						"authority inside waits", "web.service"+on, "--now --step --authority inside", `needs renew = "manual"`, "such clients: inside\n")
+						"authority inside: ", "continues by itself", `needs renew = "manual"`, "authority inside: the rotation waits for no client")
+					if strings.Contains(log, "--now") {
+						t.Errorf("%s offers to cut services off:\n%s", path+query, log)
+					}
 					if names := listKnownRoots(j.ListRemaining()); !slices.Equal(names, []string{"inside", "outside"}) {
 						t.Errorf("%s: the job lists %q", path+query, names)
 					}
