@@ -22,6 +22,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/internal/leavetext"
+	"rolekey/tools/internal/output"
 )
 
 // maxToken limits the size of an input with an admission string.
@@ -177,7 +178,7 @@ whose ssh stops working there.
 			}
 			var preview rpc.LeaveReply
 			if errors.Is(err, errDeclined) && call(cmd.Context(), *root, http.MethodGet, rpc.LocalLeave, nil, &preview) == nil {
-				fmt.Fprint(std.err, leavetext.Forecast(preview, deleteKeys))
+				fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.Forecast(preview, deleteKeys)))
 			}
 			return err
 		},
@@ -204,7 +205,7 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, std st
 		return err
 	}
 	fmt.Fprintln(std.out, "This machine has left its cluster.")
-	fmt.Fprint(std.err, leavetext.Warning(left))
+	fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.Warning(left)))
 	return uninstallGaneti(ctx, root)
 }
 

@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
+	"rolekey/tools/internal/output"
 )
 
 // errIncomplete is the error of a change that is made, but not completely in force.
@@ -112,7 +113,7 @@ func printProblems(w io.Writer, list finding.List, texts ...string) {
 
 func printDenials(w io.Writer, prefix string, list []rpc.Denial) {
 	for _, d := range list {
-		fmt.Fprintf(w, "%s%s, since %s: %s\n", prefix, d.Name, d.Since.UTC().Format(time.RFC3339), strings.Join(d.Keys, " "))
+		fmt.Fprintf(w, "%s%s, since %s: %s\n", prefix, d.Name, output.AdaptProse(w, d.Since.UTC().Format(time.RFC3339)), strings.Join(d.Keys, " "))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
 	"rolekey/rpc"
+	"rolekey/tools/internal/output"
 )
 
 // Call makes one call on noded's socket.
@@ -76,7 +77,7 @@ func PrintFindings(w io.Writer, list finding.List) {
 		if i+1 < len(list) && slices.Equal(list[i+1].Remedies, f.Remedies) {
 			f.Remedies = nil
 		}
-		fmt.Fprintln(w, strings.Join(finding.Reader{}.FormatLines(f), "\n"))
+		fmt.Fprintln(w, output.AdaptProse(w, strings.Join(finding.Reader{}.FormatLines(f), "\n")))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/leavetext"
+	"rolekey/tools/internal/output"
 )
 
 // NewQueueCommand returns the command queue.
@@ -111,7 +112,7 @@ first.
 			var left rpc.LeaveReply
 			if !yes {
 				if node.Do(cmd.Context(), http.MethodGet, rpc.LocalLeave, nil, &left) == nil {
-					fmt.Fprint(a.Err, leavetext.Forecast(left, deleteKeys))
+					fmt.Fprint(a.Err, output.AdaptProse(a.Err, leavetext.Forecast(left, deleteKeys)))
 				}
 				return core.UsageErrorf("You cannot undo the destruction of a cluster. To confirm it, give --yes-do-it")
 			}
@@ -119,7 +120,7 @@ first.
 				return fmt.Errorf("destroy cluster: %w", err)
 			}
 			a.PrintNote("Cluster %s is destroyed.", i.Name)
-			fmt.Fprint(a.Err, leavetext.Warning(left))
+			fmt.Fprint(a.Err, output.AdaptProse(a.Err, leavetext.Warning(left)))
 			return nil
 		},
 	}

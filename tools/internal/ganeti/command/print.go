@@ -30,7 +30,7 @@ func printLine(w io.Writer, format string, args []any) {
 // printFindings prints each cause once.
 func printFindings(w io.Writer, reader finding.Reader, list finding.List) {
 	for _, f := range list.GroupByCause() {
-		fmt.Fprintln(w, strings.Join(reader.FormatLines(f), "\n"))
+		fmt.Fprintln(w, output.AdaptProse(w, strings.Join(reader.FormatLines(f), "\n")))
 	}
 }
 
