@@ -159,7 +159,7 @@ END`)
 		name          string
 		width, height int64
 		dark          bool
-	}{{"light", 1440, 900, false}, {"dark", 1440, 900, true}, {"phone", 390, 844, false}, {"readme", 1200, 740, false}} {
+	}{{"light", 1440, 900, false}, {"dark", 1440, 900, true}, {"phone", 390, 844, false}, {"readme", 1200, 900, false}} {
 		w.dark(look.dark)
 		w.do(chromedp.EmulateViewport(look.width, look.height))
 		if wide := ask[int](w.browser, `document.documentElement.scrollWidth - innerWidth`); wide > 0 {
@@ -176,6 +176,7 @@ END`)
 	}
 	w.says("#problems", "node5.example: does not answer")
 	w.says("#problems", "systemctl restart rolekey-noded")
+	w.admin("sh", "-c", `gnt-cluster verify; gnt-cluster status | grep -x "1 problem needs attention."`)
 	w.admin("sh", "-c", `gnt-node list --no-headers --separator : -o name,health | grep -x node5.example:unreachable`)
 	w.admin("gnt-node", "modify", "--submit", "-C", "no", "node4")
 	w.says("#jobs", "node5.example has not confirmed")

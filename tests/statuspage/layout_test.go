@@ -61,7 +61,8 @@ func TestLongWordsFit(t *testing.T) {
 	b.do(chromedp.Navigate(s.url))
 	b.until("the warning is shown", `document.querySelector("#problems").innerText.includes("would outlast")`)
 	b.checkLayout("long-words")
-	if got, want := b.text("#problems .command"), "ssh root@node3.lab.test systemctl restart rolekey-noded"; got != want {
+	const copied = `(getSelection().selectAllChildren(document.querySelector("#problems .command")), getSelection().toString())`
+	if got, want := ask[string](b, copied), "ssh root@node3.lab.test systemctl restart rolekey-noded"; got != want {
 		t.Errorf("the first command is %q, want %q", got, want)
 	}
 }

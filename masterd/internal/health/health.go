@@ -67,6 +67,9 @@ const (
 	MasterdStuck // it answers, but does not store raft's log
 )
 
+// CodeReturned is the code of findings about what Assessment.Returned counts.
+const CodeReturned finding.Code = "returned-access"
+
 // Assessment is the health of a cluster.
 type Assessment struct {
 	Facts

@@ -29,12 +29,6 @@ func DescribeRotation(r grants.Rotation, now time.Time) finding.Finding {
 	return f
 }
 
-// The levels of a rotation that needs attention.
-const (
-	Warning = finding.Warning
-	Error   = finding.Error
-)
-
 // RateRotation returns the level of an unfinished rotation. Verify gives it the same.
 func RateRotation(r grants.Rotation, now time.Time) finding.Severity {
 	switch {

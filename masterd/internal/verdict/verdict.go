@@ -15,10 +15,7 @@ import (
 	"rolekey/masterd/internal/redact"
 )
 
-const (
-	codeReturned finding.Code = "returned-access"
-	codeExpired  finding.Code = "service-certificates-expired"
-)
+const codeExpired finding.Code = "service-certificates-expired"
 
 // Verdict is the state of a cluster as a whole.
 type Verdict struct {
@@ -97,7 +94,7 @@ func listConditions(h *health.Assessment) (list finding.List) {
 func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List) {
 	if h.Returned > 0 {
 		list = append(list, finding.Finding{
-			Code: codeReturned, Severity: finding.Error, Text: "a recovery gave back access that had been revoked; root must confirm or remove it",
+			Code: health.CodeReturned, Severity: finding.Error, Text: "a recovery gave back access that had been revoked; root must confirm or remove it",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to list it")},
 		})
 	}

@@ -46,6 +46,7 @@ func (w *world) addVerify(ok bool, found ...finding.Finding) {
 func TestVerdict(t *testing.T) {
 	warning := finding.Finding{Code: "ENODETIME", Severity: finding.Warning, Subjects: finding.AboutNode("old", ""), Text: "is late"}
 	silent := finding.Finding{Code: "unreachable", Severity: finding.Error, Subjects: finding.AboutNode(statetest.Name(3), ""), Text: "is silent"}
+	refusing := finding.Finding{Code: "sshd-refuses", Severity: finding.Error, Subjects: silent.Subjects, Text: "refuses"}
 	for name, c := range map[string]struct {
 		edit  func(*world)
 		level finding.Severity
@@ -65,6 +66,11 @@ func TestVerdict(t *testing.T) {
 			w.addVerify(false, silent)
 			w.Contacts[statetest.ID(3)] = health.Contact{Failed: true}
 		}, finding.Error, []string{"node3.lab.test: does not answer"}},
+		"only verify knows of sshd": {func(w *world) { w.addVerify(false, refusing) }, finding.Error, []string{"node3.lab.test: refuses (last verify)"}},
+		"both know of sshd": {func(w *world) {
+			w.addVerify(false, refusing)
+			w.Contacts[statetest.ID(3)] = health.Contact{Version: w.State.Head().Version, Fresh: true, Refusal: "no"}
+		}, finding.Error, []string{"node3.lab.test: has an sshd that refuses keys of the cluster"}},
 		"never heard":    {func(w *world) { delete(w.Contacts, statetest.ID(3)) }, finding.Unknown, []string{"node3.lab.test: is in an unknown state"}},
 		"not the master": {func(w *world) { w.Leads, w.Contacts = false, nil }, finding.Unknown, nil},
 		"automatic rotations": {func(w *world) {

@@ -35,7 +35,7 @@ func findLastVerify(h *health.Assessment) *Verify {
 		}
 		switch opcode.ID(j.Ops[0]) {
 		case opcode.ClusterVerify:
-			return readVerify(j, h.Now, removed)
+			return readVerify(j, h, removed)
 		case opcode.NodeRemove:
 			if op := opcode.ParseRequest(j.Ops[0]); !op.DryRun && h.State.NodeByName(cluster.Name(op.Node)) == nil {
 				removed = append(removed, op.Node)
@@ -45,7 +45,7 @@ func findLastVerify(h *health.Assessment) *Verify {
 	return nil
 }
 
-func readVerify(j *state.Job, now time.Time, removed []string) *Verify {
+func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 	showJob := fmt.Sprintf("gnt-job info %d", j.ID)
 	v, found := &Verify{Job: j.ID, Time: j.End, Summary: "see " + showJob}, listVerifyFindings(j)
 	if len(j.OpResult) == 0 || json.Unmarshal(j.OpResult[0], &v.OK) != nil {
@@ -60,7 +60,7 @@ func readVerify(j *state.Job, now time.Time, removed []string) *Verify {
 		repaired := v.OK && f.Severity == finding.Error
 		if f.Code == legacy.CodeVerifySummary {
 			v.Summary = safetext.Line(f.Text) + "."
-		} else if f.Severity.Rank() > finding.Busy.Rank() && !repaired && !isWatched(f) && !isOver(f, now, removed) {
+		} else if f.Severity.Rank() > finding.Busy.Rank() && !repaired && !isWatched(f, h) && !isOver(f, h.Now, removed) {
 			f.Text += " (last verify)"
 			v.Open = append(v.Open, f)
 		}
@@ -80,10 +80,17 @@ func listVerifyFindings(j *state.Job) finding.List {
 	return legacy.ParseVerifyLog(lines)
 }
 
-// isWatched reports whether the assessment has a finding of verify for as long as it holds.
-func isWatched(f finding.Finding) bool {
+// isWatched reports whether the assessment stands for a finding of verify. Verify learns more about
+// sshd than the master does, so such a finding does not end with the node's condition.
+func isWatched(f finding.Finding, h *health.Assessment) bool {
+	if c := health.Condition(f.Code); c == health.SSHDRefuses || c == health.CannotWrite {
+		return f.Omitted == 0 && !slices.ContainsFunc(f.ListNames(finding.KindNode), func(name string) bool {
+			n := h.State.NodeByName(cluster.Name(name))
+			return n == nil || !h.FindNode(n.UUID).Has(c)
+		})
+	}
 	family, _, _ := strings.Cut(string(f.Code), "-")
-	return health.IsCondition(f.Code) || f.Code == health.CodeRotation || f.Code == codeReturned || family == "remaining"
+	return health.IsCondition(f.Code) || f.Code == health.CodeRotation || f.Code == health.CodeReturned || family == "remaining"
 }
 
 // isOver reports whether a finding has expired, or is only about nodes that have been removed.
