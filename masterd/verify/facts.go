@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -29,6 +30,7 @@ func (c *check) checkFacts(ctx context.Context) {
 		c.reportModes(n, f)
 		if len(f.Unsaved) > 0 { // all of them have the same cause, the disk
 			c.reportNode(n, CodeNodeMap, "uses its candidate map but cannot save it: %s: after a restart it would use an older one", f.Unsaved[0]).
+				setCondition(health.CannotStore).
 				setCause("cannot save the candidate map, and would use an older one after a restart", f.Unsaved[0]).
 				setRemedy(RepairNone, diskRemedy, n.Name)
 		}

@@ -8,6 +8,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
 )
 
 // Repair is a safe way to repair a finding. A finding has none if the repair could be
@@ -112,6 +113,15 @@ func (f *Finding) setCause(text, detail string) *Finding {
 	if len(f.typed.Subjects) > 0 {
 		f.typed.Subjects[0].Detail = sanitizeText(detail)
 	}
+	return f
+}
+
+// setCondition gives the stored finding the code under which the master watches the same fault. The
+// status then shows it once, and only while it lasts. The row keeps its error code.
+func (f *Finding) setCondition(c health.Condition) *Finding { return f.setCode(finding.Code(c)) }
+
+func (f *Finding) setCode(code finding.Code) *Finding {
+	f.typed.Code = code
 	return f
 }
 

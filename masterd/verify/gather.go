@@ -14,6 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -86,7 +87,7 @@ func (c *check) reportSilence(n *state.Node, err error) {
 	default:
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("noded does not answer", why)
 	}
-	c.silent[n.UUID] = f
+	c.silent[n.UUID] = f.setCondition(health.Unreachable)
 }
 
 func hasTimedOut(err error) bool {

@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -34,6 +35,7 @@ func (c *check) checkLocks(ctx context.Context) {
 		if a.MasterdLocked {
 			c.rejectedByPeers[n.UUID] = true
 			c.reportNode(n, CodeNodeKey, "Its keys are locked since it was started, so it is no master candidate until somebody unlocks it").
+				setCondition(health.Locked).
 				setRemedies(RepairNone, finding.RunOnWorkstation("gnt-cluster unlock "+string(n.Name)+" --identity FILE"))
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -24,11 +25,12 @@ func (c *check) checkMaps() {
 			return
 		case a.Version != c.held.At():
 			c.reportNode(n, CodeNodeMap, "enforces candidate map %s instead of %s", a.Version, c.held.At()).
+				setCondition(health.Behind).
 				setCause("does not enforce the newest candidate map", fmt.Sprintf("%s instead of %s", a.Version, c.held.At())).setRemedies(RepairPush, pushRemedy)
 		case a.Hash != c.held.Hash:
 			c.reportOtherMap(n, "enforces another candidate map %s: hash %s instead of %s", a.Version, a.Hash.Short(), c.held.Hash.Short())
 		case a.Roster != c.held.Roster:
-			c.reportNode(n, CodeNodeMap, "uses an older roster than map %s names", a.Version).setRemedies(RepairPush, pushRemedy)
+			c.reportNode(n, CodeNodeMap, "uses an older roster than map %s names", a.Version).setCondition(health.Behind).setRemedies(RepairPush, pushRemedy)
 		}
 		if a.LeaseSeconds != c.held.LeaseSeconds || a.Policy != c.held.Policy {
 			c.reportNode(n, CodeNodeMap, "has lease %d s and policy %s instead of %d s and %s", a.LeaseSeconds, a.Policy, c.held.LeaseSeconds, c.held.Policy).setRemedies(RepairPush, pushRemedy)
@@ -39,6 +41,7 @@ func (c *check) checkMaps() {
 		}
 		if a.Overruled != nil {
 			c.reportNode(n, CodeNodeMap, "%s", a.Overruled).
+				setCondition(health.Overruled).
 				groupUnder("knew a newer map than the recovery").
 				setRemedies(RepairNone,
 					giveAdvice("repeat those removals, demotions and promotions that were right"),
@@ -164,6 +167,7 @@ func (c *check) checkClientCertificate(n *state.Node, a rpc.NodeState) {
 	case len(a.Client) == 0 && a.MasterKeys: // its files exist, but masterd does not report them
 		c.rejectedByPeers[n.UUID] = true
 		c.reportNode(n, CodeClusterConfig, "Its master daemon does not answer noded there").
+			setCondition(health.MasterdDown).
 			setRemedies(RepairNone, runOnNode(n.Name, "systemctl restart rolekey-masterd"), adviseJournal(n.Name, "rolekey-masterd"))
 	case len(a.Client) == 0: // it has no keys at all, which is already reported
 	default:
@@ -225,6 +229,7 @@ func (c *check) checkKeys() {
 		case entry != nil && !a.PrivateKey:
 			c.keyless[n.UUID] = true
 			c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no private cluster SSH key", n.Name).
+				setCondition(health.NoSSHKey).
 				setCause("has no private cluster SSH key", "").setRemedies(RepairSSHKeys, sshKeysRemedy)
 		case entry != nil && a.PublicKey == nil:
 			c.keyless[n.UUID] = true

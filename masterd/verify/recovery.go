@@ -8,6 +8,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -42,7 +43,7 @@ func (c *check) reportReturned(r *state.Returned) {
 		kind = "administrator"
 	}
 	revoke, confirm := c.s.AdviseOnReturned(r)
-	c.reportError(CodeClusterConfig, kind, c.s.NameHolder(r), "%s", c.s.DescribeReturned(r)).
+	c.reportError(CodeClusterConfig, kind, c.s.NameHolder(r), "%s", c.s.DescribeReturned(r)).setCode(health.CodeReturned).
 		groupUnder("the recovery may have undone a revocation").
 		setRemedies(RepairNone,
 			finding.GiveAdvice(revoke).WithCondition("if that map was right"),

@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -18,7 +19,10 @@ import (
 func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*Finding {
 	known := map[string]*Finding{}
 	for _, p := range a.ListBlockFaults() {
-		f := c.reportNode(n, CodeNodeSSH, "%s", p.Text).groupUnder(describeBlockFault(p))
+		f := c.reportNode(n, CodeNodeSSH, "%s", p.Text).groupUnder(describeBlockFault(p)).setCondition(health.SSHDRefuses)
+		if p.Code == fault.KeyFile {
+			f.setCondition(health.CannotWrite)
+		}
 		if command := p.FormatKeyChange(); command != "" {
 			f.groupUnder("sshd refuses the type of the cluster's keys").setRemedies(RepairNone, finding.RunInCluster(command))
 		}

@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -72,7 +73,7 @@ func (c *check) reportDenials(n *state.Node, a rpc.NodeState) {
 		name := quoteWord(d.Name)
 		f := c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
 			fmt.Sprintf("it has refused the SSH keys of %s since %s, because root there ran noded deny", name, d.Since.UTC().Format(time.RFC3339))).
-			setCause("root has denied access with noded deny", "").addPeople(sanitizeText(d.Name))
+			setCause("root has denied access with noded deny", "").setCondition(health.Denying).addPeople(sanitizeText(d.Name))
 		if c.s.Admin(d.Name) == nil {
 			f.setRemedies(RepairNone,
 				runOnNode(n.Name, "noded deny --undo %s", name).WithCondition("the person is no administrator, so the denial can go"))

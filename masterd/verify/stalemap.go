@@ -6,6 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -45,6 +46,7 @@ func extractMessage(err error) string {
 // policy strict it refuses the question, under best_effort it says so in its answer.
 func (c *check) reportStaleMap(n *state.Node) {
 	c.reportNode(n, CodeNodeMap, "its candidate map is stale, because no beacon arrived in time").
+		setCondition(health.Stale).
 		setRemedies(RepairPush, pushRemedy, giveAdvice("check firewalls and the node's clock").WithCondition("if the map stays stale"))
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 )
 
@@ -35,7 +36,7 @@ func (c *check) checkVoters(ctx context.Context) {
 				setCause("cannot vote", v.Trouble(id)).
 				setRemedy(RepairNone, diskRemedy, c.nameNode(id))
 		case !v.Reachable(id):
-			f := c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its master daemon has not answered recently")
+			f := c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its master daemon has not answered recently").setCondition(health.MasterdDown)
 			f.setRemedies(RepairNone, runOnNode(c.nameNode(id), "systemctl restart rolekey-masterd"))
 			if cause := c.silent[id]; cause != nil {
 				own := f.typed.Remedies
