@@ -658,6 +658,18 @@ paths:
               schema: {$ref: "#/components/schemas/FoundKeys"}
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
+  /2/status:
+    get:
+      summary: "Whether all is well, and if not, what to do; only the master answers. It asks no node, and hides people from callers without permission admin"
+      x-permission: read
+      responses:
+        "200":
+          description: "The answer."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ClusterStatus"}
+        "304": {$ref: "#/components/responses/Same"}
+        default: {$ref: "#/components/responses/Refusal"}
   /2/remaining:
     get:
       summary: "Revoked credentials that may still work; only the master answers. It asks the nodes first for callers with permission admin, and hides people from all others"
@@ -1874,6 +1886,55 @@ components:
         detail: {type: string}
         until: {type: string, format: date-time, nullable: true, description: "when it expires"}
         remedy: {type: string}
+    ClusterStatus:
+      type: object
+      additionalProperties: false
+      required: [level, headline, findings, healthy, remaining]
+      properties:
+        level: {type: string, enum: [ok, busy, unknown, warning, error]}
+        headline: {type: string}
+        findings: {type: array, description: "One for each cause, the most urgent first.", items: {$ref: "#/components/schemas/Finding"}}
+        cluster: {type: string}
+        master: {type: string}
+        nodes: {type: integer}
+        candidates: {type: integer, description: "Including the master."}
+        healthy: {type: integer, description: "The number of nodes without any condition."}
+        remaining: {type: integer, nullable: true, description: "The number of entries of remaining access; null: not known."}
+        last_verify: {type: string, format: date-time}
+    Finding:
+      type: object
+      description: "One cause, with all that it affects. Decide by code, severity, subjects and advisory; texts may change."
+      additionalProperties: false
+      required: [code, severity, text]
+      properties:
+        code: {type: string}
+        severity: {type: string, enum: [ok, busy, unknown, warning, error]}
+        subjects:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [kind, name]
+            properties:
+              kind: {type: string}
+              name: {type: string}
+              detail: {type: string}
+        omitted: {type: integer, description: "Further subjects for which there was no room."}
+        people: {type: array, items: {type: string}}
+        text: {type: string}
+        until: {type: string, format: date-time, description: "When it ends without any action."}
+        advisory: {type: boolean, description: "True if it leaves nothing open."}
+        remedies:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            properties:
+              condition: {type: string}
+              where: {type: string, enum: [cluster, node, workstation]}
+              node: {type: string}
+              command: {type: string}
+              advice: {type: string}
     Remaining:
       type: object
       additionalProperties: false
