@@ -256,8 +256,7 @@ func (l *life25) fresh() {
 	}
 	l.Await(5*time.Minute, l.checkNothingPending)
 	if text := l.found(); text != "" {
-		l.t.Errorf("verify finds:
-%s", text)
+		l.t.Errorf("verify finds:\n%s", text)
 	}
 	pins := map[cluster.Digest]bool{}
 	for _, p := range l.pins() {

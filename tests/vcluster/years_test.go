@@ -164,8 +164,7 @@ func TestExpiredNodeReturns(t *testing.T) {
 				c.Settle()
 				c.Await(3*time.Minute, c.checkNothingPending)
 				if left := c.found(); left != "" {
-					t.Errorf("verify finds:
-%s", left)
+					t.Errorf("verify finds:\n%s", left)
 				}
 			})
 		})
