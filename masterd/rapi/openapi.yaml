@@ -1707,6 +1707,7 @@ components:
         progress: {type: array, items: {$ref: "#/components/schemas/Progress"}}
         unreachable: {type: array, items: {$ref: "#/components/schemas/Unreachable"}}
         remaining: {type: array, items: {$ref: "#/components/schemas/RemainingEntry"}, description: "what remained of the access that the job took away, when it finished"}
+        findings: {type: array, nullable: true, items: {$ref: "#/components/schemas/Finding"}, description: "all that the job has found or left open; null if it has not ended, or stores none"}
     JobHead:
       description: "JobHead is a job in a list."
       type: object
@@ -1941,6 +1942,7 @@ components:
       required: [remaining]
       properties:
         remaining: {type: array, items: {$ref: "#/components/schemas/RemainingEntry"}}
+        findings: {type: array, nullable: true, items: {$ref: "#/components/schemas/Finding"}, description: "the same entries, grouped by cause"}
     RemainingDismiss:
       type: object
       additionalProperties: false
@@ -2773,6 +2775,7 @@ components:
         notes: {type: array, items: {type: string}}
         unreachable: {type: array, items: {$ref: "#/components/schemas/Unreachable"}, description: "empty if there is a job, which has the list"}
         remaining: {type: array, items: {$ref: "#/components/schemas/RemainingEntry"}, description: "likewise"}
+        findings: {type: array, nullable: true, items: {$ref: "#/components/schemas/Finding"}, description: "the remaining access as findings"}
     TeamChange:
       type: object
       additionalProperties: false
