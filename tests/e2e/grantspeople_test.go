@@ -42,7 +42,7 @@ printf '[authority.kube]\n[grant.kubectl]\nto = ["admin:erin"]\ncertificate = "k
 	wantVerdict(": OK")
 
 	r := w.admin(0, "gnt-cluster", "admin", "remove", "erin")
-	for _, says := range []string{"certificate of person erin may still work", "It expires at", "still name admin:erin"} {
+	for _, says := range []string{"person erin: a revoked certificate may still work", "This ends by", "still name admin:erin"} {
 		if !strings.Contains(r.Stdout+r.Stderr, says) {
 			t.Errorf("the removal does not say %q:\n%s%s", says, r.Stdout, r.Stderr)
 		}

@@ -58,7 +58,7 @@ func (w *world) takeAccess(code int, command string) (out removal) {
 	return out
 }
 
-// convertToUTC rewrites the local times that a command has printed as Entry.String has them.
+// convertToUTC rewrites the local times that a command has printed in RFC 3339 and UTC.
 func convertToUTC(text string) string {
 	return regexp.MustCompile(`[-\d]{10} [:\d]{8} [+-]\d{4}`).ReplaceAllStringFunc(text, func(local string) string {
 		t, _ := time.Parse(usertext.TimeLayout, local) // the zero time matches no entry
@@ -72,10 +72,20 @@ func (w *world) wantEntry(r removal, holder string, reason remaining.Reason) rem
 	i := slices.IndexFunc(r.Remaining, func(e remaining.Entry) bool {
 		return e.Holder.Name == holder && e.Reason == reason && string(e.Node) == w.node("node3").Name
 	})
-	if i < 0 || !strings.Contains(convertToUTC(r.stderr), r.Remaining[i].String()) {
+	if i < 0 {
 		w.t.Fatalf("no entry of %s with the reason %s in %+v", holder, reason, r)
 	}
+	w.wantWarning(r.stderr, r.Remaining[i])
 	return r.Remaining[i]
+}
+
+// wantWarning checks that a command has printed an entry.
+func (w *world) wantWarning(stderr string, e remaining.Entry) {
+	w.t.Helper()
+	says(w.t, stderr, e.Holder.Name, string(e.Node), e.AsFinding().Text, e.Detail)
+	if e.Until != nil {
+		says(w.t, convertToUTC(stderr), e.Until.UTC().Format(time.RFC3339))
+	}
 }
 
 // wantNothingLeft repeats a removal until it is complete, and tries a login.
@@ -121,7 +131,7 @@ func removeBesideOfflineNode(w *world) {
 	}
 	w.comesIn(bob, "node2", "node3")
 	w.admin(3, "gnt-job", "wait", first.Job.String())
-	says(w.t, convertToUTC(w.admin(3, "gnt-job", "watch", first.Job.String()).Stderr), first.Remaining[0].String())
+	w.wantWarning(w.admin(3, "gnt-job", "watch", first.Job.String()).Stderr, first.Remaining[0])
 
 	w.admin(0, "gnt-job", "autoarchive", "all")
 	w.must(errors.Join(w.Stop(w.ctx, "node1"), w.Start(w.ctx, "node1")))

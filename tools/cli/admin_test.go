@@ -75,7 +75,7 @@ func TestAdminCommands(t *testing.T) {
 	u.Unreachable = &[]state.Unreachable{{Node: "node2.lab.test", SSHUntil: &end}}
 	m.ends(u)
 	r := m.run(Cluster, "admin", "remove", "alice", "--yes-do-it")
-	if r.code != ExitPending || r.out != "" || !strings.Contains(r.err, "node2.lab.test: earlier SSH access expires at the latest: ") {
+	if r.code != ExitPending || r.out != "" || !strings.Contains(r.err, "node2.lab.test: RPC trust expires: no bound; SSH trust expires: 2026") {
 		t.Errorf("remove: %+v", r)
 	}
 	s, err := m.b.State()

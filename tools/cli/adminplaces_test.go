@@ -116,5 +116,5 @@ func TestLastLoginIsInJSON(t *testing.T) {
 		}
 	}
 	m.ends(succeeds(`[["incomplete","node1.lab.test"]]`))
-	m.fail(ExitPending, "not complete on: node1.lab.test", Node, "remove", "node2")
+	m.fail(ExitPending, "not complete on node1.lab.test", Node, "remove", "node2")
 }

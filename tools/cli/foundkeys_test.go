@@ -71,7 +71,7 @@ func TestAdminFound(t *testing.T) {
 	}
 	delete(m.b.Found, statetest.ID(2))
 	r := m.run(Cluster, "admin", "found", "--json")
-	if r.code != ExitPending || !strings.Contains(r.err, "node2.lab.test: the node does not answer") || !strings.Contains(r.out, `"node": "node2.lab.test"`) {
+	if r.code != ExitPending || !strings.Contains(r.err, "node2.lab.test: keys may be missing\n  - the node does not answer") || !strings.Contains(r.out, `"node": "node2.lab.test"`) {
 		t.Errorf("a silent node: %+v", r)
 	}
 }

@@ -19,7 +19,7 @@ func TestNodesThatAnswerAreNotUnreachable(t *testing.T) {
 	m.ends(u)
 	r := m.run(Node, "modify", "-O", "yes", "node2")
 	for _, want := range []string{
-		"not yet in force on 3 nodes:", "node7.lab.test: RPC trust expires: no bound; SSH trust expires: no bound; it does not answer\n",
+		"not yet in force on 3 nodes.", "node7.lab.test: RPC trust expires: no bound; SSH trust expires: no bound; it does not answer\n",
 		"no bound; it answers: apply: no space left on device\n", "no bound; it refuses: too many calls (busy)\n",
 	} {
 		if r.code != ExitPending || !strings.Contains(r.err, want) {

@@ -41,11 +41,11 @@ func TestCommandsShowRemainingAccess(t *testing.T) {
 			Job       json.Number
 			Remaining remaining.List
 		}
-		if err := json.Unmarshal([]byte(r.out), &out); err != nil || len(out.Remaining) != 1 || r.code != c.code || !strings.Contains(r.err, entry.String()) {
+		if err := json.Unmarshal([]byte(r.out), &out); err != nil || len(out.Remaining) != 1 || r.code != c.code || !strings.Contains(r.err, entry.AsFinding().Text) {
 			t.Errorf("%s: %+v, %v", c.command, r, err)
 		}
 		watch, wait, info := m.script(Job, "watch", out.Job.String()), m.script(Job, "wait", out.Job.String()), m.script(Job, "info", out.Job.String())
-		if watch.code != c.code || wait.code != c.code || !strings.Contains(watch.err, entry.String()) || !strings.Contains(info.out, "may still work") {
+		if watch.code != c.code || wait.code != c.code || !strings.Contains(watch.err, entry.AsFinding().Text) || !strings.Contains(info.out, "may still work") {
 			t.Errorf("%s: watch %+v, wait %+v, info %+v", c.command, watch, wait, info)
 		}
 	}
@@ -56,7 +56,7 @@ func TestRenewalNamesPeople(t *testing.T) {
 	m := peopleMaster(t)
 	m.ends(succeeds(`[["incomplete","person bob"]]`))
 	r := m.script(Cluster, "renew-crypto", "--all", "--force")
-	if r.code != ExitPending || !strings.Contains(r.err, "may know new keys: bob") || strings.Contains(r.err, "not complete on") || strings.Contains(r.err, "have been replaced") {
+	if r.code != ExitPending || !strings.Contains(r.err, "person bob: lost access during the renewal, and may know new keys") || strings.Contains(r.err, "not complete on") || strings.Contains(r.err, "have been replaced") {
 		t.Errorf("%+v", r)
 	}
 	r = m.script(Cluster, "renew-crypto", "--all", "--force", "--json")

@@ -241,8 +241,8 @@ func TestG4UnreachableNodesAreNamed(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	for _, line := range []string{
-		"  node8.lab.test: RPC trust expires: 2026-11-22 15:03:12 +0100; SSH trust expires: 2026-11-22 15:03:12 +0100; it does not answer\n",
-		"  node9.lab.test: RPC trust expires: no bound; SSH trust expires: no bound; it does not answer\n",
+		"  - node8.lab.test: RPC trust expires: 2026-11-22 15:03:12 +0100; SSH trust expires: 2026-11-22 15:03:12 +0100; it does not answer\n",
+		"  - node9.lab.test: RPC trust expires: no bound; SSH trust expires: no bound; it does not answer\n",
 	} {
 		if !strings.Contains(r.err, line) {
 			t.Errorf("%q is missing in\n%s", line, r.err)

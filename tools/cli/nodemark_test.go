@@ -55,7 +55,7 @@ func TestMarkedNodeBecomesCapableAfterAQuestion(t *testing.T) {
 func TestPendingIsolationIsNamed(t *testing.T) {
 	m := master(t, 2)
 	m.ends(succeeds(`[["master_capable","False"],["incomplete","node2.lab.test"]]`))
-	if r := m.run(Node, "modify", "--master-capable=no", "node2"); r.code != ExitPending || !strings.Contains(r.err, "not complete on: node2.lab.test") {
+	if r := m.run(Node, "modify", "--master-capable=no", "node2"); r.code != ExitPending || !strings.Contains(r.err, "not complete on node2.lab.test") {
 		t.Errorf("%+v", r)
 	}
 	r := m.run(Node, "modify", "--master-capable=no", "--json", "node2")

@@ -146,7 +146,7 @@ func TestWatchPrintsJSON(t *testing.T) {
 	if len(lines) != 3 || r.code != ExitOK {
 		t.Fatalf("%+v", r)
 	}
-	for i, want := range []string{`^{"job":1,"time":"2026-[^"]*Z","text":"a\\nb"}$`, `^{"job":1,"time":"2026-[^"]*Z","text":"1 of 2 .*"}$`, `^{"job":1,"status":"success","unreachable":\[\],"error":null,"remaining":\[\]}$`} {
+	for i, want := range []string{`^{"job":1,"time":"2026-[^"]*Z","text":"a\\nb"}$`, `^{"job":1,"time":"2026-[^"]*Z","text":"1 of 2 .*"}$`, `^{"job":1,"status":"success","unreachable":\[\],"error":null,"remaining":\[\],"findings":\[\]}$`} {
 		if !regexp.MustCompile(want).MatchString(lines[i]) {
 			t.Errorf("line %d: %s", i, lines[i])
 		}

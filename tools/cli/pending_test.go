@@ -24,7 +24,7 @@ func removeWithNodeDown(t *testing.T) state.JobUpdate {
 	u.Unreachable = &[]state.Unreachable{{Node: "node2.lab.test", RPCUntil: &until, SSHUntil: &until}}
 	err := u.SetRemaining(remaining.List{{
 		Holder: remaining.Holder{Kind: remaining.Person, Name: "bob"}, Credential: remaining.SSHKey, Node: "node2.lab.test",
-		Severity: remaining.Open, Detail: "the node is down", Until: &until, Remedy: "noded deny bob",
+		Reason: remaining.Unreachable, Severity: remaining.Open, Detail: "the node is down", Until: &until, Remedy: "noded deny bob",
 	}}, cluster.FeatureLevel)
 	if err != nil {
 		t.Fatal(err)
@@ -32,12 +32,16 @@ func removeWithNodeDown(t *testing.T) state.JobUpdate {
 	return u
 }
 
-func TestRemovalWithNodeDownPrintsThreeLines(t *testing.T) {
+func TestRemovalWithNodeDownIsOnePoint(t *testing.T) {
 	m := peopleMaster(t)
 	m.ends(removeWithNodeDown(t))
-	const want = `WARNING: ssh-key of person bob may still work on node2.lab.test: the node is down. It expires at 2026-11-22 15:03:12 +0100. To close it: noded deny bob
-Removed administrator bob (SSH key SHA256:x, certificate, recipient key)
-The change is committed, but not yet in force on node2.lab.test: it does not answer. The cluster keeps trying; you need not repeat the command.
+	const want = `Removed administrator bob (SSH key SHA256:x, certificate, recipient key). Revoked access may still work on node2.lab.test.
+ERROR: node2.lab.test; person bob: a revoked SSH key may still work on a node that does not answer
+  - node2.lab.test: RPC trust expires: 2026-11-22 15:03:12 +0100; SSH trust expires: 2026-11-22 15:03:12 +0100; it does not answer
+  - the node is down
+  This ends by 2026-11-22 15:03:12 +0100.
+  Advice: noded deny bob.
+The cluster keeps trying; you need not repeat the command.
 `
 	for _, run := range []func(Program, ...string) result{m.run, m.script} {
 		if r := run(Cluster, "admin", "remove", "bob"); r.code != ExitPending || r.err != want {
@@ -52,7 +56,7 @@ func TestSpreadIsNotLost(t *testing.T) {
 	m, u := peopleMaster(t), removeWithNodeDown(t)
 	u.Progress = []string{strings.Replace(utcSpread, "nodes;", "nodes that are online; offline and not counted: node3;", 1)}
 	m.ends(u)
-	if r := m.script(Cluster, "admin", "remove", "bob"); !strings.Contains(r.err, "not counted: node3;") || regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`).MatchString(r.err) {
+	if r := m.script(Cluster, "admin", "remove", "bob"); !strings.Contains(r.err, "not counted: node3\n") || regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`).MatchString(r.err) {
 		t.Errorf("with an offline node:\n%s", r.err)
 	}
 	m.ends(state.JobUpdate{Status: state.JobError, Error: new("it broke"), Progress: []string{utcSpread}})

@@ -11,7 +11,7 @@ import (
 // TestScriptsSeeResultsAndWarnings: only progress depends on a terminal.
 func TestScriptsSeeResultsAndWarnings(t *testing.T) {
 	m := master(t, 4)
-	lasting := []string{"WARNING: a key still works", "RESULT: replace the secrets", "INFO: Dry run: would remove"}
+	lasting := []string{"RESULT: replace the secrets", "INFO: Dry run: would remove", "WARNING: a key still works"}
 	log := []state.LogLine{{Text: " - INFO: progress"}}
 	for _, text := range lasting {
 		log = append(log, state.LogLine{Text: " - " + text})
@@ -21,7 +21,7 @@ func TestScriptsSeeResultsAndWarnings(t *testing.T) {
 	if r.err != strings.Join(lasting, "\n")+"\n" {
 		t.Errorf("standard output %q, standard error %q", r.out, r.err)
 	}
-	if r := m.script(Node, "remove", "node3", "--json"); !json.Valid([]byte(r.out)) || !strings.Contains(r.err, lasting[0]) {
+	if r := m.script(Node, "remove", "node3", "--json"); !json.Valid([]byte(r.out)) || !strings.Contains(r.err, lasting[2]) {
 		t.Errorf("--json: standard output %q, standard error %q", r.out, r.err)
 	}
 }

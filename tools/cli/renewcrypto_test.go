@@ -124,7 +124,7 @@ func TestRenewCryptoInstallsOwnCertificate(t *testing.T) {
 	} {
 		var out map[string]any
 		m.wantJSON(&out, Cluster, append([]string{"renew-crypto", "--json"}, args...)...)
-		if want := map[string]any{"job": nil, "rapi_certificate_installed": true, "unreachable": []any{}, "remaining": []any{}}; !reflect.DeepEqual(out, want) {
+		if want := map[string]any{"job": nil, "rapi_certificate_installed": true, "unreachable": []any{}, "remaining": []any{}, "findings": []any{}}; !reflect.DeepEqual(out, want) {
 			t.Errorf("%v: %v", args, out)
 		}
 		s, err := m.b.State()

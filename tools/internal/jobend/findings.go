@@ -57,12 +57,20 @@ func (j *Job) listUnconfirmed() (list finding.List) {
 		}
 	}
 	for _, u := range j.Unreachable {
+		if j.OnlyServices {
+			remedies[u.Node] = []finding.Remedy{AdviseGrantsStatus()}
+		}
 		list = append(list, finding.Finding{
-			Code: CodeUnconfirmed, Severity: finding.Warning, Subjects: finding.AboutNode(u.Node, j.DescribeTrust(u)),
+			Code: CodeUnconfirmed, Severity: finding.Warning, Subjects: finding.AboutNode(u.Node, j.describeTrust(u)),
 			Text: "the change is not confirmed", Remedies: remedies[u.Node],
 		})
 	}
 	return list
+}
+
+// AdviseGrantsStatus returns the remedy for nodes whose services may lack a change.
+func AdviseGrantsStatus() finding.Remedy {
+	return finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what the nodes have")
 }
 
 // deriveAccess returns the remaining access. An entry is open only where the job says that it is
@@ -124,8 +132,8 @@ func ConvertWarnings(texts ...string) (list finding.List) {
 	return list
 }
 
-// DescribeTrust says how long a node may trust the old map, and why it does not have the new one.
-func (j *Job) DescribeTrust(n wire.Unreachable) string {
+// describeTrust says how long a node may trust the old map, and why it does not have the new one.
+func (j *Job) describeTrust(n wire.Unreachable) string {
 	text := "it does not answer"
 	switch {
 	case n.Answer != "" && n.Code != "":

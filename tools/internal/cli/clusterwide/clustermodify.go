@@ -15,6 +15,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/cli/keys"
+	"rolekey/tools/internal/jobend"
 )
 
 // clusterChange holds the flags of gnt-cluster modify.
@@ -119,14 +120,8 @@ type clusterModified struct {
 
 // changeCluster submits a job that changes the whole cluster.
 func changeCluster(ctx context.Context, a *core.App, s jobrun.Submission, path string, body any) error {
-	id, state, ok, err := jobrun.RunJob(ctx, a, s, http.MethodPut, path, body)
-	if !ok {
-		return err
-	}
-	if a.AsJSON {
-		if err := a.PrintJSON(clusterModified{jobrun.ClusterChanged{Job: id, Unreachable: state.Unreachable, Incomplete: state.ListIncomplete()}, state.Remaining}); err != nil {
-			return err
-		}
-	}
-	return jobrun.ReportPending(a, state)
+	return jobrun.RunJob(ctx, a, s, http.MethodPut, path, body, func(e *jobend.Ending) error {
+		e.JSON = clusterModified{jobrun.DescribeClusterChange(e.Job), e.Job.Remaining}
+		return nil
+	})
 }

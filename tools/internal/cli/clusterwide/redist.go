@@ -7,6 +7,7 @@ import (
 
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 )
 
 // NewRedistConfCommand returns the command redist-conf.
@@ -27,18 +28,10 @@ once a minute. The command shows that all of them have done it.`,
 			if force {
 				path = jobrun.AppendQuery(path, "even-if-drained=1")
 			}
-			id, state, ok, err := jobrun.RunJob(cmd.Context(), a, s, http.MethodPut, path, nil)
-			if !ok {
-				return err
-			}
-			if a.AsJSON {
-				if err := a.PrintJSON(struct {
-					Job int64 `json:"job"`
-				}{id}); err != nil {
-					return err
-				}
-			}
-			return jobrun.ReportUnreachable(a, state.Unreachable)
+			return jobrun.RunJob(cmd.Context(), a, s, http.MethodPut, path, nil, func(e *jobend.Ending) error {
+				e.JSON = jobrun.DescribeClusterChange(e.Job)
+				return nil
+			})
 		},
 	})
 	s.AddFlags(cmd)

@@ -22,7 +22,6 @@ type App struct {
 	Out, Err io.Writer       // these escape control characters: see safetext
 	Notes    io.Writer       // for people: err, or held
 	held     bytes.Buffer
-	Spread   string // a line of progress that is held back: see deferSpread
 	Now      func() time.Time
 	Args     []string // the command line, without the program's name
 	Root     string
@@ -64,7 +63,6 @@ func (a *App) OpenOutput(ctx context.Context, stdout, stderr io.Writer) {
 func (a *App) FinishRun(ctx context.Context, err error) int {
 	err = a.preferUpgrade(ctx, preferTunnelError(err))
 	a.closeLink()
-	a.FlushSpread()
 	if err == nil {
 		err = safetext.Lost(a.Out)
 	}
@@ -72,7 +70,9 @@ func (a *App) FinishRun(ctx context.Context, err error) int {
 		err = a.checkConfirmed()
 	}
 	if err != nil {
-		_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // it is escaped already
+		if FindExitCode(err) != ExitPending { // End has said all, and progress would bury it
+			_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // it is escaped already
+		}
 		PrintError(a.Err, err)
 		a.printAdvice(err)
 	}

@@ -85,9 +85,6 @@ func (a *App) IsInteractive() bool { return output.IsTerminal(a.Err) }
 // ShowWait shows on a terminal what the command is waiting for, until stop is called.
 func (a *App) ShowWait(what string) (stop func()) { return output.NewScreen(a.Notes).ShowWait(what) }
 
-// FormatBound formats the time at which a node's trust expires.
-func FormatBound(t *time.Time) string { return output.FormatTimeOr(t, "no bound") }
-
 // SelectRawOutput returns standard output for the output of programs on nodes. On a terminal it is
 // escaped. In a pipe or a file it is unchanged.
 func (a *App) SelectRawOutput() io.Writer {
@@ -128,14 +125,6 @@ func OrNone(v any) any {
 		return "none"
 	}
 	return v
-}
-
-// FlushSpread prints the line that is held back, because no report has replaced it.
-func (a *App) FlushSpread() {
-	if a.Spread != "" {
-		a.PrintNote("%s", a.Spread)
-		a.Spread = ""
-	}
 }
 
 // ListNames prints a line with names, if there are any.

@@ -1,51 +1,26 @@
 package jobrun
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
-	"rolekey/masterd/rapi/wire"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
+	"rolekey/internal/slack"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/jobend"
 )
 
-// State holds the fields of a job that commands need.
-type State struct {
-	Status      string
-	Result      []json.RawMessage // of the opcodes
-	progress    []wire.Progress
-	Unreachable []wire.Unreachable
-	Err         *string
-	Remaining   remaining.List // nil: the master's release does not record it
-}
-
-// jobFields are the names of these fields in RAPI. Releases up to 0.2.0 refuse the last one.
-var jobFields = []string{"status", "opresult", "progress", "unreachable", "error", "remaining"}
-
-func (j *State) decodeFields(info []json.RawMessage) error {
-	*j = State{}
-	into := []any{&j.Status, &j.Result, &j.progress, &j.Unreachable, &j.Err, &j.Remaining}
-	if len(info) != len(into) && len(info) != len(into)-1 {
-		return fmt.Errorf("read job: %d fields, want %d", len(info), len(into))
-	}
-	for i, field := range info {
-		if err := json.Unmarshal(field, into[i]); err != nil {
-			return fmt.Errorf("read job: %w", err)
-		}
-	}
-	return nil
-}
-
-// IsFinished reports whether the job has ended.
-func (j *State) IsFinished() bool {
-	return j.Status == "success" || j.Status == "error" || j.Status == "canceled"
-}
+// State is a job that a command follows.
+type State struct{ jobend.Job }
 
 // Submission holds the flags of commands that submit a job.
 type Submission struct {
@@ -78,14 +53,17 @@ func (s Submission) ChooseWording(was, would string) string {
 	return was
 }
 
-// RunJob submits a job and waits until it succeeds. Some nodes may not have confirmed the
-// change yet; see ReportPending. ok is false if the job was only submitted.
-func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, body any) (id int64, state State, ok bool, err error) {
-	if err = a.Client.Call(ctx, verb, s.AddQuery(path), body, &id); err != nil {
-		return 0, state, false, err
+// Describer adds a command's JSON and result to the ending of a job that has succeeded, and prints
+// what belongs on standard output. The ending has the job, and so all that it leaves open.
+type Describer func(*jobend.Ending) error
+
+// RunJob submits a job, waits for it, and ends the command.
+func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe Describer) error {
+	var id int64
+	if err := a.Client.Call(ctx, verb, s.AddQuery(path), body, &id); err != nil {
+		return err
 	}
-	state, ok, err = FollowJob(ctx, a, s, id)
-	return id, state, ok, err
+	return FollowJob(ctx, a, s, id, describe)
 }
 
 // AddQuery adds the flags that are parameters of the request to its path.
@@ -103,24 +81,41 @@ func (s Submission) AddQuery(path string) string {
 }
 
 // FollowJob is the part of RunJob that follows the submission.
-func FollowJob(ctx context.Context, a *core.App, s Submission, id int64) (state State, ok bool, err error) {
+func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describe Describer) error {
 	switch {
 	case s.Submit && a.AsJSON:
-		return state, false, a.PrintJSON(struct {
+		return a.PrintJSON(struct {
 			Job int64 `json:"job"`
 		}{id})
 	case s.Submit:
 		fmt.Fprintf(a.Out, "JobID: %d\n", id)
-		return state, false, nil
+		return nil
 	case s.PrintID:
 		fmt.Fprintln(a.Out, id)
 	}
-	if state, err = AwaitJob(ctx, a, id, NewOwnFollower(a, id)); err != nil {
-		return state, false, err
+	state, err := AwaitJob(ctx, a, id, NewOwnFollower(a, id))
+	e := jobend.Ending{Job: state.Job, DryRun: s.DryRun}
+	if err = cmp.Or(err, state.DecodeError(id)); err == nil {
+		err = describe(&e)
 	}
-	WarnOfRemaining(a, state.Remaining.OmitReason(remaining.KnownRoot), s.DryRun) // the job's log has these
-	err = state.DecodeError(id)
-	return state, err == nil, err
+	if err != nil {
+		return a.EndWithError(ctx, e, err)
+	}
+	if list := e.Job.ListFindings(); list.LeavesOpen() && len(list.ListNames(finding.KindNode)) > 1 {
+		e.Nodes = countNodes(ctx, a)
+	}
+	return a.End(ctx, e)
+}
+
+// countNodes returns the size of the cluster, or 0. The job may have taken the caller's own access away.
+func countNodes(ctx context.Context, a *core.App) int {
+	ctx, cancel := slack.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var nodes []struct{}
+	if a.Client.Get(ctx, "/2/nodes", &nodes) != nil {
+		return 0
+	}
+	return len(nodes)
 }
 
 // AppendQuery adds a query parameter to a path that may already have some.
@@ -129,18 +124,6 @@ func AppendQuery(path, param string) string {
 		return path + "&" + param
 	}
 	return path + "?" + param
-}
-
-// DecodeChanges decodes Ganeti's list of changed settings.
-func (j *State) DecodeChanges(id int64) ([][2]string, error) {
-	list := [][2]string{}
-	if len(j.Result) == 0 {
-		return list, nil
-	}
-	if err := json.Unmarshal(j.Result[0], &list); err != nil {
-		return nil, fmt.Errorf("read the result of job %d: %w", id, err)
-	}
-	return list, nil
 }
 
 // DecodeError returns why the job did not succeed, or nil.
@@ -174,11 +157,7 @@ func decodeFailure(result json.RawMessage, text string) error {
 		return nil
 	}
 	msg := fmt.Sprint(args[0])
-	hint, more := strings.CutPrefix(text, msg)
-	if !more {
-		hint = ""
-	}
-	hint = strings.TrimPrefix(strings.TrimSpace(hint), "hint: ")
+	hint := legacy.ParseJobHint(text, msg)
 	if kind == "OpPrereqError" && len(args) == 2 {
 		return &core.PrereqError{Class: fmt.Sprint(args[1]), Text: msg, Hint: hint}
 	}

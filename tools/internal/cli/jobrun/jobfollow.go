@@ -4,13 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -18,38 +17,45 @@ import (
 type Follower struct {
 	Line     func(wire.LogEntry)
 	Progress func(wire.Progress)
-	Update   func(*State) // called after the others; may be nil
-	own      bool         // this command has submitted it, so it exists
+	Update   func(*State)   // called after the others; may be nil
+	own      bool           // this command has submitted it, so it exists
+	screen   *output.Screen // has the status line; may be nil
 }
 
-// AwaitJob waits until a job has finished.
+// AwaitJob waits until a job has finished. A command that changes something uses RunJob or
+// FollowJob, which also report what the job leaves open.
 func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, error) {
-	req := wire.WaitRequest{Fields: jobFields}
-	var state State
+	fields := jobend.ListFields()
+	req := wire.WaitRequest{Fields: fields[0]}
+	state := State{jobend.Job{ID: id}}
 	shown := 0
 	for {
 		var reply *wire.WaitReply // nil: there are none yet
 		err := a.Client.PollJob(ctx, fmt.Sprintf("/2/jobs/%d/wait", id), req, &reply, f.own)
-		if cluster.CodeOf(err) == cluster.CodeBadFormat && len(req.Fields) == len(jobFields) {
-			req.Fields, req.PreviousJobInfo = jobFields[:len(jobFields)-1], nil
+		if cluster.CodeOf(err) == cluster.CodeBadFormat && len(fields) > 1 {
+			fields = fields[1:]
+			req.Fields, req.PreviousJobInfo = fields[0], nil
 			continue
 		}
 		if err != nil {
+			if f.screen != nil {
+				f.screen.ClearStatus()
+			}
 			return state, explainDetach(a, id, err)
 		}
 		if reply == nil {
 			continue
 		}
-		if err := state.decodeFields(reply.JobInfo); err != nil {
+		if err := state.DecodeFields(reply.JobInfo); err != nil {
 			return state, err
 		}
 		req.PreviousJobInfo = reply.JobInfo
 		for _, l := range reply.LogEntries {
-			req.PreviousLogSerial = &l.Serial
+			req.PreviousLogSerial, state.Log = &l.Serial, append(state.Log, l.Text)
 			f.Line(l)
 		}
-		for ; shown < len(state.progress); shown++ {
-			f.Progress(state.progress[shown])
+		for ; shown < len(state.Progress); shown++ {
+			f.Progress(state.Progress[shown])
 		}
 		if f.Update != nil {
 			f.Update(&state)
@@ -77,25 +83,20 @@ func explainDetach(a *core.App, id int64, err error) error {
 	return fmt.Errorf("wait for job %d: %w", id, err)
 }
 
-// NewOwnFollower returns a follower that prints the messages of this command's job to standard
-// error. Warnings and results are printed once and without a time, also for scripts.
+// NewOwnFollower returns a follower that prints the progress of this command's job as notes. It
+// leaves warnings and results to App.End or App.EndWithError, one of which must follow.
 func NewOwnFollower(a *core.App, id int64) Follower {
-	a.FlushSpread()
 	s := output.NewScreen(a.Notes)
 	f := buildFollower(s, id, func(text string) {
-		if s.ClearStatus(); !deferSpread(a, text) {
+		if s.ClearStatus(); !jobend.IsKeptForEnd(text) {
 			s.PrintLine(text)
 		}
 	})
 	f.own = true
-	printLogLine, seen := f.Line, map[string]bool{}
+	printLogLine := f.Line
 	f.Line = func(l wire.LogEntry) {
-		if isProgress(l.Text) {
+		if !jobend.IsKeptForEnd(l.Text) {
 			printLogLine(l)
-		} else if !seen[l.Text] {
-			seen[l.Text] = true
-			s.ClearStatus()
-			a.PrintWarning("%s", strings.TrimPrefix(l.Text, " - "))
 		}
 	}
 	return f
@@ -108,16 +109,17 @@ func NewFollower(s *output.Screen, id int64) Follower { return buildFollower(s, 
 // buildFollower is NewFollower with a function that prints the lines of progress that stay.
 func buildFollower(s *output.Screen, id int64, printProgress func(string)) Follower {
 	return Follower{
-		Line: func(l wire.LogEntry) { s.PrintLine(FormatLogTime(l.Time) + " " + l.Text) },
+		screen: s,
+		Line:   func(l wire.LogEntry) { s.PrintLine(FormatLogTime(l.Time) + " " + l.Text) },
 		Progress: func(p wire.Progress) {
 			if !s.IsTerminal() {
-				printProgress(LocalizeSpread(p.Text))
+				printProgress(jobend.LocalizeTimes(p.Text))
 			}
 		},
 		Update: func(j *State) {
 			text := ""
-			if n := len(j.progress); n > 0 {
-				text = LocalizeSpread(j.progress[n-1].Text)
+			if n := len(j.Progress); n > 0 {
+				text = jobend.LocalizeTimes(j.Progress[n-1].Text)
 			}
 			switch {
 			case !j.IsFinished() && text == "":
@@ -135,12 +137,3 @@ func buildFollower(s *output.Screen, id int64, printProgress func(string)) Follo
 
 // FormatLogTime formats a time as Ganeti does before a job's messages.
 func FormatLogTime(t wire.Time) string { return t.Time().Local().Format("Mon Jan _2 15:04:05 2006") }
-
-// lastingMarks begin the lines of a job's log that are not progress: warnings, results, and the
-// plan of a dry run.
-var lastingMarks = []string{" - WARNING: ", " - RESULT: ", " - INFO: Dry run: ", "warning: "}
-
-// isProgress reports whether a line of a job's log is only a note.
-func isProgress(line string) bool {
-	return !slices.ContainsFunc(lastingMarks, func(mark string) bool { return strings.HasPrefix(line, mark) })
-}

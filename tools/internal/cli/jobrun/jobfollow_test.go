@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 	"rolekey/tools/internal/termtest"
 )
@@ -16,13 +17,13 @@ func TestFollowOnATerminal(t *testing.T) {
 	var b bytes.Buffer
 	s := output.NewTerminal(&b, func() int { return 60 })
 	f := NewFollower(s, 7)
-	j := &State{Status: "queued"}
+	j := &State{jobend.Job{Status: "queued"}}
 	f.Update(j)
 	j.Status = "running"
 	for i := range 3 {
 		f.Line(wire.LogEntry{Text: fmt.Sprintf("line %d", i)})
-		j.progress = append(j.progress, wire.Progress{Text: fmt.Sprintf("effective on %d of 3 nodes", i+1)})
-		f.Progress(j.progress[i])
+		j.Progress = append(j.Progress, wire.Progress{Text: fmt.Sprintf("effective on %d of 3 nodes", i+1)})
+		f.Progress(j.Progress[i])
 		f.Update(j)
 		got := termtest.Render(b.String(), 60)
 		if last := got[len(got)-1]; last != fmt.Sprintf("Job 7: running: effective on %d of 3 nodes", i+1) {

@@ -1,18 +1,21 @@
 package jobs
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
-	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -25,6 +28,7 @@ type Report struct {
 	Progress    []wire.Progress    `json:"progress"`
 	Unreachable []wire.Unreachable `json:"unreachable"`
 	Remaining   remaining.List     `json:"remaining"`
+	Findings    finding.List       `json:"findings"`
 	Error       *string            `json:"error"`
 	OpStatus    []string           `json:"opstatus"`
 	OpResult    []json.RawMessage  `json:"opresult"`
@@ -48,6 +52,8 @@ func BuildReport(j wire.Job) Report {
 		ID: j.ID, Status: j.Status, Summary: j.Summary, Ops: j.Ops, Progress: j.Progress, Unreachable: j.Unreachable, Remaining: j.Remaining,
 		Error: j.Error, OpStatus: j.OpStatus, OpResult: j.OpResult, Log: []logLine{}, Actor: j.Actor, Person: j.Person, RequestID: j.RequestID,
 	}
+	job := jobend.ConvertJob(j)
+	r.Findings = job.ListFindings()
 	for _, op := range j.OpLog {
 		for _, l := range op {
 			r.Log = append(r.Log, logLine{l.Time.Time(), l.Text})
@@ -84,11 +90,10 @@ func NewJobInfoCommand(a *core.App) *cobra.Command {
 			if a.AsJSON {
 				return a.PrintJSON(list)
 			}
-			items := make([][]output.Item, len(list))
-			for i, r := range list {
-				items[i] = r.ListItems()
+			for _, r := range list {
+				output.WriteList(a.Out, [][]output.Item{r.ListItems()})
+				r.PrintFindings(cmd.Context(), a, "  ")
 			}
-			output.WriteList(a.Out, items)
 			return nil
 		},
 	})
@@ -139,11 +144,24 @@ func (r Report) ListItems() []output.Item {
 		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimSpace(l.Text))
 	}
 	for _, p := range r.Progress {
-		progress = append(progress, output.FormatTime(p.Time)+" "+jobrun.LocalizeSpread(p.Text))
+		progress = append(progress, output.FormatTime(p.Time)+" "+jobend.LocalizeTimes(p.Text))
 	}
-	for _, u := range r.Unreachable {
-		missing = append(missing, u.Node+": "+jobrun.DescribeTrust(u))
+	for _, f := range r.Findings.SelectCode(jobend.CodeUnconfirmed) {
+		for _, node := range f.Subjects {
+			missing = append(missing, node.Name+": "+node.Detail)
+		}
 	}
-	out = append(out, output.Item{Key: "Opcodes", Value: ops}, output.Item{Key: "Log", Value: log}, output.Item{Key: "Progress", Value: progress}, output.Item{Key: "Unreachable", Value: missing})
-	return append(out, jobrun.ItemizeRemaining(r.Remaining)...)
+	return append(out, output.Item{Key: "Opcodes", Value: ops}, output.Item{Key: "Log", Value: log}, output.Item{Key: "Progress", Value: progress}, output.Item{Key: "Unreachable", Value: missing})
+}
+
+// PrintFindings prints the findings that ListItems lacks, with all their subjects.
+func (r Report) PrintFindings(ctx context.Context, a *core.App, indent string) {
+	list := slices.DeleteFunc(slices.Clone(r.Findings), func(f finding.Finding) bool { return f.Code == jobend.CodeUnconfirmed })
+	if len(list) == 0 {
+		return
+	}
+	a.PrintData("%sFindings: |", indent)
+	for _, line := range jobend.FormatInFull(list, a.DescribeReader(ctx)) {
+		a.PrintData("%s  %s", indent, line)
+	}
 }

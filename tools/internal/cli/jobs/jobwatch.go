@@ -13,6 +13,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -52,7 +53,11 @@ func watchJob(ctx context.Context, a *core.App, id int64, f jobrun.Follower) err
 	if err != nil {
 		return err
 	}
-	return jobrun.ReportEnd(a, id, state)
+	e := jobend.Ending{Job: state.Job, View: jobend.ShowAfterLog}
+	if err := state.DecodeError(id); err != nil {
+		return a.EndWithError(ctx, e, err)
+	}
+	return a.End(ctx, e)
 }
 
 // awaitKnown is await for a job that may not exist.
@@ -136,5 +141,5 @@ func waitSilently(ctx context.Context, a *core.App, id int64) error {
 	case state.Status != "success":
 		return &core.ExitError{Code: core.ExitFailed, Text: ""}
 	}
-	return jobrun.ReportPending(a, state)
+	return a.End(ctx, jobend.Ending{Job: state.Job, View: jobend.ShowOpen})
 }

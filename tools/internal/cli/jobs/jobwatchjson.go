@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
@@ -25,6 +26,7 @@ type watchedEnd struct {
 	Unreachable []wire.Unreachable `json:"unreachable"` // nodes that have not confirmed the change
 	Error       *string            `json:"error"`
 	Remaining   remaining.List     `json:"remaining"`
+	Findings    finding.List       `json:"findings"`
 }
 
 // followJSON returns a follower that prints each message of a job as an object in a line
@@ -35,7 +37,7 @@ func followJSON(a *core.App, id int64) jobrun.Follower {
 		Progress: func(p wire.Progress) { printLine(a, watchedLine{id, p.Time.UTC(), p.Text}) },
 		Update: func(j *jobrun.State) {
 			if j.IsFinished() {
-				printLine(a, watchedEnd{id, j.Status, append([]wire.Unreachable{}, j.Unreachable...), j.Err, j.Remaining})
+				printLine(a, watchedEnd{id, j.Status, append([]wire.Unreachable{}, j.Unreachable...), j.Err, j.Remaining, j.ListFindings()})
 			}
 		},
 	}

@@ -20,6 +20,7 @@ import (
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/keyboard"
 )
 
@@ -80,17 +81,10 @@ func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFla
 
 // putLock submits the job, and lists the nodes whose disks do not follow yet.
 func putLock(ctx context.Context, a *core.App, s jobrun.Submission, body wire.LockSet) error {
-	id, state, ok, err := jobrun.RunJob(ctx, a, s, http.MethodPut, "/2/lock", body)
-	if !ok {
-		return err
-	}
-	out := lockChanged{jobrun.ClusterChanged{Job: id, Unreachable: state.Unreachable, Incomplete: state.ListIncomplete()}, jobrun.ListNotLocked(state), state.Remaining, state.ListWaiting()}
-	if a.AsJSON {
-		if err := a.PrintJSON(out); err != nil {
-			return err
-		}
-	}
-	return jobrun.ReportPending(a, state)
+	return jobrun.RunJob(ctx, a, s, http.MethodPut, "/2/lock", body, func(e *jobend.Ending) error {
+		e.JSON = lockChanged{jobrun.DescribeClusterChange(e.Job), jobrun.ListNotLocked(e.Job), e.Job.Remaining, e.Job.ListWaiting()}
+		return nil
+	})
 }
 
 // provenBy returns a code that only somebody who can unlock candidates can read.

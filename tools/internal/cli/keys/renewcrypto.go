@@ -13,6 +13,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 )
 
 // renewFlags are the flags of gnt-cluster renew-crypto.
@@ -186,7 +187,6 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		}
 	}
 	out := RenewReport{Own: own != nil && !f.DryRun, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{}}
-	var ended jobrun.State
 	switch {
 	case own != nil && f.DryRun:
 		if err := checkOwnCertificate(ctx, a, own); err != nil {
@@ -199,24 +199,26 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		}
 		a.PrintResult("The certificate of %s is installed for the remote API, on all master candidates.", f.certFile)
 	}
-	if f.Any() {
-		id, state, ok, err := jobrun.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew)
-		if !ok {
-			return err
+	if !f.Any() {
+		return a.End(ctx, jobend.Ending{JSON: out, Result: f.describeSuccess(), Quiet: true})
+	}
+	return jobrun.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobend.Ending) error {
+		out.Job, out.Unreachable, out.Remaining = &e.Job.ID, e.Job.Unreachable, e.Job.Remaining
+		out.Incomplete, out.Waiting = e.Job.ListIncomplete(), e.Job.ListWaiting()
+		e.JSON = out
+		if !e.Job.ListFindings().LeavesOpen() {
+			e.Result, e.Quiet = f.describeSuccess(), true
 		}
-		out.Job, out.Unreachable, out.Incomplete, out.Remaining, ended = &id, state.Unreachable, state.ListIncomplete(), state.Remaining, state
-		out.Waiting = state.ListWaiting()
+		return nil
+	})
+}
+
+// describeSuccess returns the result of a renewal that leaves nothing open.
+func (f *renewFlags) describeSuccess() string {
+	if f.DryRun || f.Step {
+		return ""
 	}
-	if a.AsJSON {
-		if err := a.PrintJSON(out); err != nil {
-			return err
-		}
-	}
-	err := jobrun.ReportPending(a, ended)
-	if err == nil && !f.DryRun && !f.Step {
-		a.PrintNote("All requested certificates and keys have been replaced.")
-	}
-	return err
+	return "All requested certificates and keys have been replaced."
 }
 
 // checkOwnCertificate asks the master whether it would install a certificate. Below

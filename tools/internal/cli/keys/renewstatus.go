@@ -11,6 +11,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/cli/jobs"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -50,6 +51,7 @@ func showRenewalStatus(ctx context.Context, a *core.App) error {
 		}{r, left})
 	}
 	output.WriteItems(a.Out, append(r.ListItems(), listLaggingNodes(left)...))
+	r.PrintFindings(ctx, a, "")
 	return nil
 }
 
@@ -75,7 +77,7 @@ func listLaggingNodes(left wire.Renewals) []output.Item {
 // fetchRunningRenewal returns the newest renewal, which must still be running.
 func fetchRunningRenewal(ctx context.Context, a *core.App) (wire.Job, error) {
 	j, err := fetchNewestRenewal(ctx, a)
-	if state := (jobrun.State{Status: j.Status}); err == nil && state.IsFinished() {
+	if state := (jobend.Job{Status: j.Status}); err == nil && state.IsFinished() {
 		err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("No renewal is running: the newest, job %d, has finished: %s", j.ID, j.Status)}
 	}
 	return j, err
@@ -94,15 +96,13 @@ func abortRenewal(ctx context.Context, a *core.App) error {
 	}
 	state, err := jobrun.AwaitJob(ctx, a, j.ID, jobrun.NewOwnFollower(a, j.ID))
 	switch {
-	case err != nil:
-		return err
-	case state.Status == "canceled":
-		return nil
+	case err != nil || state.Status == "canceled":
 	case state.Status == "success":
-		a.PrintWarning("Job %d was too far to return to the old keys, and has finished.", j.ID)
-		return &core.ExitError{Code: core.ExitFailed, Text: ""}
+		err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Job %d was too far to return to the old keys, and has finished.", j.ID)}
+	default:
+		err = state.DecodeError(j.ID)
 	}
-	return state.DecodeError(j.ID)
+	return a.EndWithError(ctx, jobend.Ending{Job: state.Job}, err) // nil if the job is canceled, as the command asked
 }
 
 // resumeRenewal waits for the renewal, and returns its exit code.
@@ -111,9 +111,5 @@ func resumeRenewal(ctx context.Context, a *core.App) error {
 	if err != nil {
 		return err
 	}
-	state, err := jobrun.AwaitJob(ctx, a, j.ID, jobrun.NewOwnFollower(a, j.ID))
-	if err != nil {
-		return err
-	}
-	return jobrun.ReportEnd(a, j.ID, state)
+	return jobrun.FollowJob(ctx, a, jobrun.Submission{}, j.ID, func(*jobend.Ending) error { return nil })
 }

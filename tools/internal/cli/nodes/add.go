@@ -19,6 +19,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -123,21 +124,26 @@ func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.A
 			return err
 		}
 	}
-	var open []wire.Unreachable
-	var left remaining.List
+	admit := func(e *jobend.Ending) error { return printAdmission(ctx, a, req, e) }
 	if req.Readd {
-		_, state, _, err := jobrun.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{})
-		if err != nil {
-			return err
-		}
-		open, left = state.Unreachable, state.Remaining
+		return jobrun.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{}, admit)
 	}
+	var e jobend.Ending
+	if err := admit(&e); err != nil {
+		return err
+	}
+	return a.End(ctx, e)
+}
+
+// printAdmission asks for an admission string, and prints it or adds it to the JSON.
+func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.Ending) error {
 	var r wire.Admitted
 	if err := a.Client.Call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
 		return err
 	}
 	if a.AsJSON {
-		return errors.Join(a.PrintJSON(AddReport{r.Token, r.Admission, open, left}), jobrun.ReportUnreachable(a, open))
+		e.JSON = AddReport{r.Token, r.Admission, e.Job.Unreachable, e.Job.Remaining}
+		return nil
 	}
 	fmt.Fprintln(a.Out, r.Token)
 	a.PrintNote("Give this string to  noded join -  on %s, before %s.", req.Name, output.FormatTime(r.Admission.Expires))
@@ -148,7 +154,7 @@ func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.A
 		a.PrintNote("%s is or was in a scope, so it joins with master_capable=no.", req.Name)
 	}
 	warnOfTwo(a, r.Outlook, req.Name)
-	return jobrun.ReportUnreachable(a, open)
+	return nil
 }
 
 // checkKnown checks the request against the existing nodes, with Ganeti's error texts. It

@@ -1,7 +1,6 @@
 package nodes
 
 import (
-	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -58,21 +58,15 @@ signed them. Each change is in the audit log.`,
 }
 
 func decideHostKeys(a *core.App, cmd *cobra.Command, s jobrun.Submission, node string, d wire.HostKeysDecision) error {
-	id, state, ok, err := jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(node, "/host-keys"), d)
-	if !ok {
+	return jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(node, "/host-keys"), d, func(e *jobend.Ending) error {
+		out, err := decodeNodeChange(e.Job, node)
+		if e.JSON = out; !a.AsJSON {
+			for _, c := range out.Changes {
+				a.PrintData(" - %s -> %s", c[0], c[1])
+			}
+		}
 		return err
-	}
-	out := ModifyReport{Job: id, Node: node, Unreachable: state.Unreachable}
-	if out.Changes, err = state.DecodeChanges(id); err != nil {
-		return err
-	}
-	if a.AsJSON {
-		return errors.Join(a.PrintJSON(out), jobrun.ReportUnreachable(a, out.Unreachable))
-	}
-	for _, c := range out.Changes {
-		a.PrintData(" - %s -> %s", c[0], c[1])
-	}
-	return jobrun.ReportUnreachable(a, out.Unreachable)
+	})
 }
 
 // buildHostKeysQuestion returns the question with the keys to decide on.

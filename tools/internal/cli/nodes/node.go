@@ -2,7 +2,6 @@ package nodes
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"slices"
 
@@ -14,6 +13,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 )
 
 // NewModifyCommand returns the command modify.
@@ -82,26 +82,25 @@ type roleChanged struct {
 	jobrun.LastKeys
 }
 
+func decodeNodeChange(job jobend.Job, node string) (ModifyReport, error) {
+	changes, err := job.DecodeChanges()
+	changes = slices.DeleteFunc(changes, func(c [2]string) bool { return c[0] == opcode.ResultIncomplete })
+	return ModifyReport{job.ID, node, changes, job.Unreachable}, err
+}
+
 func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node string, m wire.NodeModify) error {
-	id, state, ok, err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m)
-	if !ok {
-		return err
-	}
-	out := ModifyReport{Job: id, Node: node, Unreachable: state.Unreachable}
-	if out.Changes, err = state.DecodeChanges(id); err != nil {
-		return err
-	}
-	out.Changes = slices.DeleteFunc(out.Changes, func(c [2]string) bool { return c[0] == opcode.ResultIncomplete })
-	if a.AsJSON {
-		return errors.Join(a.PrintJSON(roleChanged{ModifyReport: out, Remaining: state.Remaining, Incomplete: state.ListIncomplete()}), jobrun.ReportPending(a, state))
-	}
-	if len(out.Changes) > 0 {
+	return jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, func(e *jobend.Ending) error {
+		out, err := decodeNodeChange(e.Job, node)
+		e.JSON = roleChanged{ModifyReport: out, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
+		if a.AsJSON || len(out.Changes) == 0 {
+			return err
+		}
 		a.PrintData("%s node %s", s.ChooseWording("Modified", "Would modify"), node)
-	}
-	for _, c := range out.Changes {
-		a.PrintData(" - %-5s -> %s", c[0], c[1])
-	}
-	return jobrun.ReportPending(a, state)
+		for _, c := range out.Changes {
+			a.PrintData(" - %-5s -> %s", c[0], c[1])
+		}
+		return nil
+	})
 }
 
 // NewRemoveCommand returns the command remove.
@@ -126,16 +125,15 @@ command needs --yes-do-it. gnt-node modify --offline=yes revokes the node's keys
 			if force {
 				path = jobrun.AppendQuery(path, "force=1")
 			}
-			id, state, ok, err := jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil)
-			if !ok {
-				return err
-			}
-			if a.AsJSON {
-				err = a.PrintJSON(roleChanged{ModifyReport{id, args[0], [][2]string{}, state.Unreachable}, state.Remaining, state.ListIncomplete(), jobrun.DecodeLastKeys(state)})
-			} else if !s.DryRun {
-				a.PrintNote("Node %s is removed. If its machine still runs, run there:  noded leave --yes", args[0])
-			}
-			return errors.Join(err, jobrun.ReportPending(a, state))
+			return jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
+				job := e.Job
+				e.JSON = roleChanged{ModifyReport{job.ID, args[0], [][2]string{}, job.Unreachable}, job.Remaining, job.ListIncomplete(), jobrun.DecodeLastKeys(job)}
+				if !s.DryRun {
+					e.Result, e.Quiet = "Node "+args[0]+" is removed.", true
+					e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
+				}
+				return nil
+			})
 		},
 	})
 	cmd.Flags().BoolVar(&force, "yes-do-it", false, "proceed even if no administrator can log in to the master afterwards")

@@ -64,8 +64,10 @@ func forEachNode(ctx context.Context, a *core.App, nodes []string, do func(node 
 		if err == nil {
 			continue
 		}
-		a.PrintWarning("Node %s:", node)
-		core.PrintError(a.Err, err)
+		if core.FindExitCode(err) != core.ExitPending { // that has been reported
+			a.PrintWarning("Node %s:", node)
+			core.PrintError(a.Err, err)
+		}
 		if code == core.ExitOK || code == core.ExitPending {
 			code = core.FindExitCode(err)
 		}

@@ -1,7 +1,6 @@
 package nodes
 
 import (
-	"errors"
 	"net/http"
 
 	"github.com/spf13/cobra"
@@ -10,6 +9,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 )
 
 // NewRenameCommand returns the command rename.
@@ -29,20 +29,13 @@ own host name yourself.`,
 			if err != nil {
 				return err
 			}
-			id, state, ok, err := jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(args[0], "/rename"), wire.NodeRename{NewName: string(to)})
-			if !ok {
+			return jobrun.RunJob(cmd.Context(), a, s, http.MethodPost, core.BuildNodePath(args[0], "/rename"), wire.NodeRename{NewName: string(to)}, func(e *jobend.Ending) error {
+				out, err := decodeNodeChange(e.Job, args[0])
+				if e.JSON = out; !a.AsJSON && len(out.Changes) > 0 {
+					a.PrintData("%s node %s to %s", s.ChooseWording("Renamed", "Would rename"), args[0], to)
+				}
 				return err
-			}
-			out := ModifyReport{Job: id, Node: args[0], Unreachable: state.Unreachable}
-			if out.Changes, err = state.DecodeChanges(id); err != nil {
-				return err
-			}
-			if a.AsJSON {
-				err = a.PrintJSON(out)
-			} else if len(out.Changes) > 0 {
-				a.PrintData("%s node %s to %s", s.ChooseWording("Renamed", "Would rename"), args[0], to)
-			}
-			return errors.Join(err, jobrun.ReportUnreachable(a, out.Unreachable))
+			})
 		},
 	})
 	s.AddFlags(cmd)

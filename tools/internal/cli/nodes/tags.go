@@ -2,7 +2,6 @@ package nodes
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"regexp"
@@ -13,9 +12,9 @@ import (
 
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/remaining"
-	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 )
 
 // tagTarget is a kind of object with tags.
@@ -67,20 +66,14 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short string) *
 			if err != nil {
 				return err
 			}
-			id, state, ok, err := jobrun.ChangeNode(cmd.Context(), a, s, verb, of.path(args), tags)
-			if !ok {
-				return err
-			}
-			if a.AsJSON {
-				err = a.PrintJSON(struct {
-					Job         int64              `json:"job"`
-					Tags        []string           `json:"tags"`
-					Unreachable []wire.Unreachable `json:"unreachable"`
-					Incomplete  []string           `json:"incomplete,omitempty"`
-					Remaining   remaining.List     `json:"remaining,omitempty"`
-				}{id, tags, state.Unreachable, state.ListIncomplete(), state.Remaining})
-			}
-			return errors.Join(err, jobrun.ReportPending(a, state))
+			return jobrun.ChangeNode(cmd.Context(), a, s, verb, of.path(args), tags, func(e *jobend.Ending) error {
+				e.JSON = struct {
+					jobrun.ClusterChanged
+					Tags      []string       `json:"tags"`
+					Remaining remaining.List `json:"remaining,omitempty"`
+				}{jobrun.DescribeClusterChange(e.Job), tags, e.Job.Remaining}
+				return nil
+			})
 		},
 	})
 	cmd.Flags().StringVar(&from, "from", "", "read more tags from this file, one on each line; - is standard input")

@@ -17,6 +17,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/cli/services"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -100,7 +101,7 @@ earlier certificate of the same person is refused from then on.`,
 			if err := confirmPlaces(cmd.Context(), a, &f, args[0], body.From); err != nil {
 				return err
 			}
-			return changeAccess(cmd.Context(), a, &f, args[0], "Added", body)
+			return changeAccess(cmd.Context(), a, &f, args[0], wire.TeamAdd, body)
 		},
 	})
 	f.addFlags(cmd)
@@ -122,12 +123,12 @@ func issueCertificate(ctx context.Context, a *core.App, name string, f *accessFl
 	if err := printCertified(a, got); err != nil {
 		return err
 	}
-	return services.AwaitRevoked(ctx, a, got.Revoked)
+	return services.AwaitRevoked(ctx, a, got)
 }
 
 func printCertified(a *core.App, got wire.AdministratorCert) error {
 	if a.AsJSON {
-		return a.PrintJSON(got)
+		return nil // the JSON follows with the findings
 	}
 	for _, der := range [][]byte{got.Certificate, got.CA} {
 		if err := pem.Encode(a.Out, &pem.Block{Type: "CERTIFICATE", Bytes: der}); err != nil {
@@ -176,7 +177,7 @@ has lost, by this command or earlier.`,
 			if err := confirmPlaces(cmd.Context(), a, &f, args[0], body.From); err != nil {
 				return err
 			}
-			return changeAccess(cmd.Context(), a, &f, args[0], "Modified", body)
+			return changeAccess(cmd.Context(), a, &f, args[0], wire.TeamModify, body)
 		},
 	})
 	f.addFlags(cmd)
@@ -231,7 +232,7 @@ because a session may have started a service, or a tmux that others use.`,
 			if level < state.LevelPeople {
 				return removeCertificate(cmd.Context(), a, args[0], &f)
 			}
-			return changeAccess(cmd.Context(), a, &f, args[0], "Removed", nil)
+			return changeAccess(cmd.Context(), a, &f, args[0], wire.TeamRemove, nil)
 		},
 	})
 	f.s.AddFlags(cmd)
@@ -252,7 +253,7 @@ func removeCertificate(ctx context.Context, a *core.App, name string, f *accessF
 		err = jobrun.ChangeLogin(ctx, a, http.MethodDelete, buildAdminPath(name), nil)
 	}
 	if err == nil && a.AsJSON {
-		return a.PrintJSON(accessChanged{Name: name, Changes: [][2]string{{"certificate", "none"}}, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{}})
+		return a.End(ctx, jobend.Ending{JSON: accessChanged{Name: name, Changes: [][2]string{{"certificate", "none"}}, Unreachable: []wire.Unreachable{}, Remaining: remaining.List{}}})
 	}
 	if err == nil && f.s.DryRun {
 		a.PrintResult("Dry run: would remove administrator %s", name)

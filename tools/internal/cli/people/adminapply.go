@@ -5,17 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/input/teamfile"
 	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 )
 
 // maxTeamPlans is how often a file is planned while other jobs change the list first.
@@ -116,20 +117,23 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 	}
 	for plans := 1; ; plans++ {
 		out, err := submit(ctx, a, f, file)
-		if err == nil && out.Job == 0 {
-			return errors.Join(reportUnchangedTeam(a, out, f.s), reportKeptAccess(a, out.NotRevoked, f.s))
+		isApplied := false
+		switch {
+		case err != nil:
+		case out.Job == 0:
+			return reportUnchangedTeam(ctx, a, out, f.s)
+		case f.s.Submit:
+			return reportSubmittedTeam(ctx, a, out, f.s)
+		default:
+			err = jobrun.FollowJob(ctx, a, f.s, out.Job, func(e *jobend.Ending) error {
+				isApplied = true
+				return describeTeamJob(a, e, out, f.s)
+			})
 		}
-		if err == nil {
-			var job jobrun.State
-			var ok bool
-			if job, ok, err = followTeamJob(ctx, a, f.s, out); ok {
-				return errors.Join(reportTeam(a, out, job, f.s), reportKeptAccess(a, out.NotRevoked, f.s))
-			}
-			if f.s.Submit {
-				return errors.Join(err, reportKeptAccess(a, out.NotRevoked, f.s))
-			}
+		if isApplied {
+			return err
 		}
-		if !strings.Contains(err.Error(), state.AdminsChanged) || f.version != "" || plans == maxTeamPlans {
+		if !legacy.IsTeamOutdated(err.Error()) || f.version != "" || plans == maxTeamPlans {
 			return explainRefusedTeam(ctx, a, file, err)
 		}
 		a.PrintNote("Another job has changed the list first. The file is compared with it again.")
@@ -150,12 +154,4 @@ func submitTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.F
 func sendTeam(ctx context.Context, a *core.App, f *teamFlags, body wire.TeamApply) (plan wire.TeamPlan, err error) {
 	err = a.Client.Call(ctx, http.MethodPut, f.s.AddQuery(f.addQuery(teamPath)), body, &plan)
 	return plan, err
-}
-
-// followTeamJob is FollowJob, but --submit also prints the plan.
-func followTeamJob(ctx context.Context, a *core.App, s jobrun.Submission, plan teamApplied) (_ jobrun.State, ok bool, err error) {
-	if s.Submit && a.AsJSON {
-		return jobrun.State{}, false, a.PrintJSON(plan)
-	}
-	return jobrun.FollowJob(ctx, a, s, plan.Job)
 }

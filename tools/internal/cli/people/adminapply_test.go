@@ -24,7 +24,7 @@ func TestUnchangedTeamNamesWhatIsOpen(t *testing.T) {
 	} {
 		var out strings.Builder
 		a := &core.App{Out: &out, Err: &out, Notes: &out, Now: time.Now}
-		if err := reportUnchangedTeam(a, teamApplied{TeamPlan: c.plan}, jobrun.Submission{}); (err != nil) != c.pending {
+		if err := reportUnchangedTeam(t.Context(), a, teamApplied{TeamPlan: c.plan}, jobrun.Submission{}); (err != nil) != c.pending {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

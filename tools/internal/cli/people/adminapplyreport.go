@@ -2,17 +2,18 @@ package people
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 )
 
 // teamApplied is the JSON of admin apply.
@@ -26,48 +27,60 @@ type teamApplied struct {
 }
 
 // reportUnchangedTeam reports a plan without a job.
-func reportUnchangedTeam(a *core.App, out teamApplied, s jobrun.Submission) error {
+func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jobrun.Submission) error {
 	plan := out.TeamPlan
-	jobrun.WarnOfRemaining(a, plan.Remaining.OmitReason(remaining.KnownRoot), false)
 	for _, e := range plan.Remaining {
 		isLate := slices.ContainsFunc(plan.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
 		if (remaining.List{e}).IsPending() && !isLate {
-			out.Incomplete = append(out.Incomplete, cmp.Or(string(e.Node), "the cluster"))
+			out.Incomplete = append(out.Incomplete, cmp.Or(string(e.Node), legacy.WholeCluster))
 		}
 	}
 	out.Incomplete = slices.Compact(slices.Sorted(slices.Values(out.Incomplete)))
-	err := printTeam(a, out, s)
-	if s.DryRun {
-		return err
+	e := jobend.Ending{Job: jobend.Job{Findings: plan.Remaining.ListFindings()}, DryRun: s.DryRun}
+	if s.DryRun { // it leaves nothing open
+		for i := range e.Job.Findings {
+			e.Job.Findings[i].Advisory = true
+		}
+	} else {
+		e.Job.Unreachable = plan.Unreachable
 	}
-	pending := jobrun.ReportLateAccess(a, jobrun.State{Unreachable: plan.Unreachable, Remaining: plan.Remaining}, true)
-	if len(out.Incomplete) > 0 {
-		pending = &core.ExitError{Code: core.ExitPending, Text: "Revoked access remains on: " + strings.Join(out.Incomplete, ", ")}
-	}
-	return errors.Join(err, pending)
+	describeTeam(a, &e, out, s)
+	return a.End(ctx, e)
 }
 
-// reportTeam reports a plan whose job has succeeded.
-func reportTeam(a *core.App, out teamApplied, job jobrun.State, s jobrun.Submission) error {
-	plan := out.TeamPlan
-	done, err := decodeAccessChange(plan.Job, "", job)
+// reportSubmittedTeam reports a plan whose job the command does not wait for.
+func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s jobrun.Submission) error {
+	if !a.AsJSON {
+		a.PrintData("JobID: %d", out.Job)
+	}
+	return a.End(ctx, jobend.Ending{
+		JSON: out, Findings: convertKeptAccess(out.NotRevoked, s), Printed: jobend.ConvertWarnings(out.Warnings...),
+		Verdict: "The job does not take all access that the file takes away.",
+	})
+}
+
+// describeTeamJob describes a plan whose job has succeeded.
+func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) error {
+	job := e.Job
+	done, err := decodeAccessChange(job, "")
 	if err != nil {
 		return err
 	}
 	out.Incomplete, out.Canceled, out.LastKeys = done.Incomplete, done.Canceled, done.LastKeys
 	out.Unreachable, out.Remaining = append(out.Unreachable, job.Unreachable...), append(out.Remaining, job.Remaining...)
 	out.Results = slices.DeleteFunc(done.Changes, func(c [2]string) bool { return c[0] == opcode.ResultPeopleChanged })
-	err = printTeam(a, out, s)
-	onlyAdds := !slices.ContainsFunc(plan.People, func(c wire.TeamChange) bool { return c.Action != wire.TeamAdd })
-	return errors.Join(err, cmp.Or(jobrun.ReportLateAccess(a, job, onlyAdds), jobrun.ReportIncomplete(a, job)))
+	describeTeam(a, e, out, s)
+	return nil
 }
 
-func printTeam(a *core.App, out teamApplied, s jobrun.Submission) error {
-	for _, text := range out.Warnings {
-		a.PrintWarning("WARNING: %s", text)
+// describeTeam adds the plan to the ending, and prints it unless the JSON has it.
+func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) {
+	e.JSON, e.Findings = out, append(convertKeptAccess(out.NotRevoked, s), jobend.ConvertWarnings(out.Warnings...)...)
+	if len(out.NotRevoked) > 0 {
+		e.Verdict = "Not all access that the file takes away was taken."
 	}
 	if a.AsJSON {
-		return a.PrintJSON(out)
+		return
 	}
 	for _, c := range out.People {
 		printTeamChange(a, c, s)
@@ -87,7 +100,6 @@ func printTeam(a *core.App, out teamApplied, s jobrun.Submission) error {
 	case s.DryRun:
 		a.PrintData("To apply this plan only while the list is unchanged: --if-version %s", out.Version)
 	}
-	return nil
 }
 
 // teamVerbs has the words for an action: done, and in a dry run.

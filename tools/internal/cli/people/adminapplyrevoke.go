@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/input/teamfile"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
@@ -57,14 +57,15 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 	return out, refusal
 }
 
-// reportKeptAccess names what --revoke-only has left.
-func reportKeptAccess(a *core.App, list []keptAccess, s jobrun.Submission) error {
-	if len(list) == 0 {
-		return nil
+// convertKeptAccess returns what --revoke-only has left. Each person is a cause of its own, so that
+// all commands are displayed. These have the options that reach the cluster already.
+func convertKeptAccess(kept []keptAccess, s jobrun.Submission) (list finding.List) {
+	for _, k := range kept {
+		list = append(list, finding.Finding{
+			Code: "access-kept", Severity: finding.Warning, People: []string{k.Name}, Advisory: s.DryRun,
+			Text:     k.Name + " still has what the file takes away: " + k.Access,
+			Remedies: []finding.Remedy{{Condition: "if the file is right", Command: k.Command}},
+		})
 	}
-	fmt.Fprintln(a.Err, formatKeptAccess(list))
-	if s.DryRun {
-		return nil
-	}
-	return &core.ExitError{Code: core.ExitPending, Text: "Not all access that the file takes away was taken."}
+	return list
 }

@@ -10,11 +10,13 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 )
 
 // accessChanged is the JSON of a change of a person's access.
@@ -32,31 +34,25 @@ type accessChanged struct {
 	jobrun.LastKeys
 }
 
-// changeAccess submits a change of a person's access, and reports the result. Without a body
-// it removes the person.
-func changeAccess(ctx context.Context, a *core.App, f *accessFlags, name, done string, body any) error {
+// changeAccess submits a change of a person's access, and reports the result. action is a key of
+// teamVerbs.
+func changeAccess(ctx context.Context, a *core.App, f *accessFlags, name, action string, body any) error {
 	verb := http.MethodPut
-	if body == nil {
+	if action == wire.TeamRemove {
 		verb = http.MethodDelete
 	}
-	id, state, ok, err := jobrun.RunJob(ctx, a, f.s, verb, f.buildPath(name), body)
-	if !ok {
-		return err
-	}
-	out, err := decodeAccessChange(id, name, state)
-	if err != nil {
-		return err
-	}
-	if a.AsJSON {
-		err = a.PrintJSON(out)
-	} else {
-		printAccessChange(a, out, f.s.ChooseWording(done, "Would change"))
-	}
-	pending := cmp.Or(f.checkCarriedOut(state), jobrun.ReportLateAccess(a, state, done == "Added"), jobrun.ReportIncomplete(a, state))
-	if body == nil && pending == nil {
-		printNothingRemains(a, out, f.s)
-	}
-	return errors.Join(err, pending)
+	return jobrun.RunJob(ctx, a, f.s, verb, f.buildPath(name), body, func(e *jobend.Ending) error {
+		out, err := decodeAccessChange(e.Job, name)
+		if err != nil {
+			return err
+		}
+		e.JSON, e.Findings = out, f.listIgnoredOptions(e.Job)
+		describeAccessChange(a, e, out, action, f.s)
+		if action == wire.TeamRemove {
+			confirmNothingRemains(e, name, f.s)
+		}
+		return nil
+	})
 }
 
 // buildPath returns the path of the request, with the flags that are parameters of it.
@@ -75,22 +71,25 @@ func (f *accessFlags) addQuery(path string) string {
 	return path
 }
 
-// checkCarriedOut returns an error if the master has ignored a flag.
-func (f *accessFlags) checkCarriedOut(state jobrun.State) error {
+// listIgnoredOptions returns a finding for each option that the master has not carried out.
+func (f *accessFlags) listIgnoredOptions(job jobend.Job) (list finding.List) {
 	for _, option := range f.listClosing() {
-		if !slices.Contains(state.SelectResults(opcode.ResultOption), option) {
-			return &core.ExitError{Code: core.ExitPending, Text: fmt.Sprintf("The master runs a release without --%s, and has ignored it.\nhint: upgrade rolekey there, and repeat the command", option)}
+		if !slices.Contains(job.SelectResults(opcode.ResultOption), option) {
+			list = append(list, finding.Finding{
+				Code: "option-ignored", Severity: finding.Warning, Text: "the master runs a release without --" + option + ", and has ignored it",
+				Remedies: []finding.Remedy{finding.GiveAdvice("upgrade rolekey there, and repeat the command")},
+			})
 		}
 	}
-	return nil
+	return list
 }
 
-func decodeAccessChange(id int64, name string, state jobrun.State) (accessChanged, error) {
+func decodeAccessChange(job jobend.Job, name string) (accessChanged, error) {
 	out := accessChanged{
-		Job: id, Name: name, Changes: [][2]string{}, Unreachable: state.Unreachable, Incomplete: state.ListIncomplete(), Remaining: state.Remaining,
-		LastKeys: jobrun.DecodeLastKeys(state),
+		Job: job.ID, Name: name, Changes: [][2]string{}, Unreachable: job.Unreachable, Incomplete: job.ListIncomplete(), Remaining: job.Remaining,
+		LastKeys: jobrun.DecodeLastKeys(job),
 	}
-	list, err := state.DecodeChanges(id)
+	list, err := job.DecodeChanges()
 	for _, c := range list {
 		switch {
 		case c[0] == "certificate" && strings.HasPrefix(c[1], "-----"):
@@ -118,25 +117,31 @@ var accessWords = map[string]string{
 	opcode.ResultNotShown: "more that are not shown",
 }
 
-// printAccessChange prints what has changed. Certificates go to standard output, alone.
-func printAccessChange(a *core.App, out accessChanged, done string) {
-	printf := a.PrintData
-	if out.Certificate != "" {
+// describeAccessChange says what has changed. That goes to standard output, except for a removal,
+// and if a certificate or JSON must be alone there.
+func describeAccessChange(a *core.App, e *jobend.Ending, out accessChanged, action string, s jobrun.Submission) {
+	if !a.AsJSON && out.Certificate != "" {
 		fmt.Fprint(a.Out, out.Certificate, out.CA)
-		printf = a.PrintNote
 	}
-	changes, credentials := out.Changes, ""
-	if done == "Removed" {
-		printf = a.PrintResult
+	changes, credentials, isRemoval := out.Changes, "", action == wire.TeamRemove && !s.DryRun
+	if isRemoval {
 		credentials, changes = summarizeRemoval(changes)
 	}
-	if len(out.Changes) == 0 {
-		a.PrintNote("Nothing had to be changed.")
-		return
-	}
-	printf("%s administrator %s%s", done, out.Name, credentials)
+	lines := []string{s.ChooseWording(teamVerbs[action][0], teamVerbs[action][1]) + " administrator " + out.Name + credentials}
 	for _, c := range changes {
-		printf(" - %s: %s", cmp.Or(accessWords[c[0]], c[0]), core.LocalizeTime(c[1]))
+		lines = append(lines, fmt.Sprintf(" - %s: %s", cmp.Or(accessWords[c[0]], c[0]), core.LocalizeTime(c[1])))
+	}
+	switch {
+	case len(out.Changes) == 0:
+		e.Result, e.Quiet = "Nothing had to be changed.", true
+	case a.AsJSON:
+		e.Result = lines[0]
+	case isRemoval || out.Certificate != "":
+		e.Result, e.Details, e.Quiet = lines[0], lines[1:], !isRemoval
+	default:
+		for _, line := range lines {
+			a.PrintData("%s", line)
+		}
 	}
 }
 
@@ -159,12 +164,15 @@ func summarizeRemoval(changes [][2]string) (credentials string, others [][2]stri
 	return " (" + strings.Join(names, ", ") + ")", others
 }
 
-// printNothingRemains confirms a removal whose list of remaining access is empty.
-func printNothingRemains(a *core.App, out accessChanged, s jobrun.Submission) {
+// confirmNothingRemains says so if a removal leaves no access, or if that is not known.
+func confirmNothingRemains(e *jobend.Ending, name string, s jobrun.Submission) {
 	switch {
-	case out.Remaining == nil:
-		a.PrintWarning("WARNING: The master runs a release that does not list remaining access. Run gnt-cluster verify")
-	case len(out.Remaining) == 0 && !a.AsJSON:
-		a.PrintResult("Remaining access of %s: %s", out.Name, s.ChooseWording("none", "none is expected"))
+	case e.Job.Remaining == nil:
+		e.Findings = append(e.Findings, finding.Finding{
+			Code: "access-unlisted", Severity: finding.Warning, Advisory: true, Text: "the master runs a release that does not list remaining access",
+			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify")},
+		})
+	case len(e.Job.Remaining) == 0 && !e.Findings.LeavesOpen() && !e.Job.ListFindings().LeavesOpen():
+		e.Details, e.Quiet = append(e.Details, "Remaining access of "+name+": "+s.ChooseWording("none", "none is expected")), false
 	}
 }

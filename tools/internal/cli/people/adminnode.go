@@ -7,11 +7,12 @@ import (
 	"strconv"
 	"strings"
 
-	"rolekey/internal/safetext"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -28,19 +29,22 @@ func listRootAccess(ctx context.Context, a *core.App, node string, format output
 	if err := a.Client.Get(ctx, path, &got); err != nil {
 		return core.ExplainUnknownPath(err, "admin list --node")
 	}
-	err := printRootAccess(a, got, format)
-	if err != nil || got.Current {
+	e := jobend.Ending{Verdict: "The list may not hold on " + string(got.Node) + "."}
+	if a.AsJSON && format.Fields == "" {
+		e.JSON = got
+	} else if err := printRootAccess(a, got, format); err != nil {
 		return err
 	}
-	return &core.ExitError{Code: core.ExitPending, Text: safetext.Line("The list may not hold on " + string(got.Node) + ": " + got.Problem)}
+	if !got.Current {
+		e.Findings = finding.List{{
+			Code: "map-unconfirmed", Severity: finding.Unknown, Subjects: finding.AboutNode(got.Node, got.Problem), Text: "not known to enforce the newest map",
+		}}
+	}
+	return a.End(ctx, e)
 }
 
 func printRootAccess(a *core.App, got wire.RootAccess, format output.Format) error {
-	t := newRootTable(format)
-	if a.AsJSON && t.Fields == "" {
-		return a.PrintJSON(got)
-	}
-	if err := core.PrintTable(a, t, got.Entries); err != nil {
+	if err := core.PrintTable(a, newRootTable(format), got.Entries); err != nil {
 		return err
 	}
 	for _, e := range got.Entries {

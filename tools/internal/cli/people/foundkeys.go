@@ -3,7 +3,6 @@ package people
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,10 +10,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -47,13 +48,11 @@ Exit code 3 means that some nodes did not answer.`,
 			if err != nil {
 				return err
 			}
-			if a.AsJSON {
-				err = a.PrintJSON(r)
-			} else {
+			if !a.AsJSON {
 				printSources(a, r.Sources)
 				printFound(a, r)
 			}
-			return errors.Join(err, reportUnaskedNodes(a, r.FoundKeys))
+			return a.End(cmd.Context(), jobend.Ending{JSON: r, Findings: listUnaskedNodes(r.FoundKeys), Verdict: "The list may be incomplete."})
 		},
 	})
 }
@@ -202,17 +201,13 @@ func commentOf(k wire.FoundKey) (comment string) {
 	return comment
 }
 
-// reportUnaskedNodes names the nodes whose keys are not known.
-func reportUnaskedNodes(a *core.App, r wire.FoundKeys) error {
-	if len(r.Offline) > 0 {
-		a.PrintWarning("Left out, because offline: %s", strings.Join(core.ToStrings(r.Offline), ", "))
-	}
-	if len(r.Problems) == 0 {
-		return nil
-	}
-	a.PrintWarning("The list may be incomplete:")
+// listUnaskedNodes returns the nodes whose keys are not known.
+func listUnaskedNodes(r wire.FoundKeys) (list finding.List) {
 	for _, p := range r.Problems {
-		a.PrintWarning("  %s: %s", p.Node, p.Problem)
+		list = append(list, finding.Finding{Code: "keys-unknown", Severity: finding.Unknown, Subjects: finding.AboutNode(p.Node, p.Problem), Text: "keys may be missing"})
 	}
-	return &core.ExitError{Code: core.ExitPending, Text: ""}
+	for _, node := range r.Offline {
+		list = append(list, finding.Finding{Code: "node-offline", Severity: finding.Unknown, Subjects: finding.AboutNode(node, ""), Text: "left out, because offline", Advisory: true})
+	}
+	return list
 }

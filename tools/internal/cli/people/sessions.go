@@ -1,14 +1,12 @@
 package people
 
 import (
-	"errors"
-	"strings"
-
 	"github.com/spf13/cobra"
 
-	"rolekey/internal/safetext"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -29,15 +27,17 @@ Exit code 3 means that the list is incomplete; the nodes are named on standard e
 			if err := a.Client.Get(cmd.Context(), "/2/sessions", &list); err != nil {
 				return err
 			}
-			return errors.Join(printSessions(a, list), explainMissingSessions(list.Problems))
+			if !a.AsJSON {
+				if err := printSessions(a, list); err != nil {
+					return err
+				}
+			}
+			return a.End(cmd.Context(), jobend.Ending{JSON: list, Findings: listMissingSessions(list.Problems), Verdict: "The list is incomplete."})
 		},
 	})
 }
 
 func printSessions(a *core.App, list wire.Sessions) error {
-	if a.AsJSON {
-		return a.PrintJSON(list)
-	}
 	lines := [][]string{{"Node", "Who", "Key", "From", "Since", "PID"}}
 	for _, s := range list.Sessions {
 		lines = append(lines, []string{string(s.Node), s.DescribeOwner(), s.DescribeKey(), s.From.Addr().String(), output.FormatTime(s.Since), output.FormatValue(s.PID)})
@@ -45,14 +45,10 @@ func printSessions(a *core.App, list wire.Sessions) error {
 	return output.WriteLines(a.Out, lines, "")
 }
 
-// explainMissingSessions returns an error that names the nodes whose connections may be missing.
-func explainMissingSessions(problems []wire.SessionsProblem) error {
-	if len(problems) == 0 {
-		return nil
-	}
-	lines := []string{"The list is incomplete:"}
+// listMissingSessions returns the nodes whose connections may be missing.
+func listMissingSessions(problems []wire.SessionsProblem) (list finding.List) {
 	for _, p := range problems {
-		lines = append(lines, "  "+safetext.Line(string(p.Node)+": "+p.Problem))
+		list = append(list, finding.Finding{Code: "sessions-unknown", Severity: finding.Unknown, Subjects: finding.AboutNode(p.Node, p.Problem), Text: "connections may be missing"})
 	}
-	return &core.ExitError{Code: core.ExitPending, Text: strings.Join(lines, "\n")}
+	return list
 }

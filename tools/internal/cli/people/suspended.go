@@ -7,9 +7,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 )
 
 // NewSuspendedCommand returns the command suspended.
@@ -37,25 +39,29 @@ func listSuspended(ctx context.Context, a *core.App) error {
 	if err := a.Client.Get(ctx, "/2/suspended", &got); err != nil {
 		return err
 	}
-	if err := printSuspended(a, got); err != nil {
-		return err
+	if !a.AsJSON {
+		printSuspended(a, got)
+	}
+	e := jobend.Ending{JSON: got, Verdict: "Revocations may have been lost in the recovery."}
+	for _, entry := range got.Entries {
+		e.Printed = append(e.Printed, finding.Finding{
+			Code: "returned-access", Severity: finding.Warning, Text: "access that a recovery gave back awaits a decision",
+			Subjects: []finding.Subject{{Kind: finding.Kind(entry.Holder), Name: entry.Name, Detail: entry.Detail}},
+		})
+	}
+	for _, node := range got.Unheard {
+		e.Findings = append(e.Findings, finding.Finding{Code: "node-unheard", Severity: finding.Unknown, Subjects: finding.AboutNode(node, ""), Text: "not heard since the recovery"})
 	}
 	if !got.Recorded {
-		a.PrintWarning("The last recovery took place below feature level 7, so nothing is suspended: gnt-cluster verify names what came back.")
+		e.Findings = append(e.Findings, finding.Finding{
+			Code: "recovery-unrecorded", Severity: finding.Warning, Advisory: true, Text: "the last recovery took place below feature level 7, so nothing is suspended",
+			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to see what came back")},
+		})
 	}
-	if len(got.Unheard) > 0 {
-		a.PrintWarning("Revocations may have been lost in the recovery. These nodes have not been heard since: %s", strings.Join(got.Unheard, ", "))
-	}
-	if len(got.Entries)+len(got.Unheard) > 0 {
-		return &core.ExitError{Code: core.ExitPending, Text: ""}
-	}
-	return nil
+	return a.End(ctx, e)
 }
 
-func printSuspended(a *core.App, s wire.Suspended) error {
-	if a.AsJSON {
-		return a.PrintJSON(s)
-	}
+func printSuspended(a *core.App, s wire.Suspended) {
 	for _, e := range s.Entries {
 		status := "IN FORCE"
 		if e.Suspended {
@@ -66,7 +72,6 @@ func printSuspended(a *core.App, s wire.Suspended) error {
 	if len(s.Entries) == 0 {
 		a.PrintNote("Nothing is suspended.")
 	}
-	return nil
 }
 
 func newSuspendedConfirmCommand(a *core.App) *cobra.Command {

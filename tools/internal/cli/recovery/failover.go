@@ -3,11 +3,11 @@ package recovery
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
@@ -83,7 +83,7 @@ func runFailover(ctx context.Context, a *core.App, to string) error {
 // convertToGanetiError gives the refusal of a node that is the master already Ganeti's error class.
 func convertToGanetiError(err error) error {
 	var e *cluster.Error
-	if errors.As(err, &e) && e.Code == cluster.CodeConflict && strings.HasSuffix(e.Message, "is already the master") {
+	if errors.As(err, &e) && e.Code == cluster.CodeConflict && legacy.IsAlreadyMaster(e.Message) {
 		return &core.PrereqError{Class: "wrong_input", Text: e.Message}
 	}
 	return err

@@ -16,10 +16,12 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/finding"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/internal/jobend"
 )
 
 // newKeyFlags are the flags of gnt-cluster recovery-key new.
@@ -183,15 +185,12 @@ func putRecoveryKey(ctx context.Context, a *core.App, next candmap.Recovery, old
 			return err
 		}
 	}
-	if a.AsJSON {
-		if err := a.PrintJSON(done); err != nil {
-			return err
-		}
+	e := jobend.Ending{JSON: done, Result: fmt.Sprintf("Map %s contains the new recovery key.", done.Version)}
+	for _, node := range done.Missed {
+		e.Findings = append(e.Findings, finding.Finding{
+			Code: jobend.CodeUnconfirmed, Severity: finding.Warning, Subjects: finding.AboutNode(node, "it does not answer"), Text: "the old recovery key is still accepted",
+			Remedies: []finding.Remedy{finding.GiveAdvice("keep the old key until gnt-cluster map shows the new map on all nodes")},
+		})
 	}
-	a.PrintResult("Map %s contains the new recovery key.", done.Version)
-	if len(done.Missed) > 0 {
-		a.ListNames("These nodes did not answer, and believe the old one until they do:", done.Missed)
-		return &core.ExitError{Code: core.ExitPending, Text: ""}
-	}
-	return nil
+	return a.End(ctx, e)
 }

@@ -3,7 +3,6 @@ package services
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -11,11 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/input/usertext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -115,59 +116,29 @@ func followGrants(ctx context.Context, a *core.App, s jobrun.Submission, t *outp
 	return awaitGrants(ctx, a, s, plan)
 }
 
+// awaitGrants ends a change whose plan is printed, unless the command prints JSON.
 func awaitGrants(ctx context.Context, a *core.App, s jobrun.Submission, plan wire.GrantsPlan) error {
-	out := GrantsChanged{plan, []wire.Unreachable{}}
-	var late error
-	switch {
-	case plan.Job == 0 && len(plan.Nodes) > 0 && !s.DryRun: // a warning says why no job waits
-		late = &core.ExitError{Code: core.ExitPending, Text: ""}
-	case plan.Job == 0:
-	case s.Submit && !a.AsJSON:
-		fmt.Fprintf(a.Out, "JobID: %d\n", plan.Job)
-	case !s.Submit:
-		if s.PrintID {
-			fmt.Fprintln(a.Out, plan.Job)
+	out, warnings := GrantsChanged{plan, []wire.Unreachable{}}, jobend.ConvertWarnings(plan.Warnings...)
+	if plan.Job == 0 || s.Submit && a.AsJSON {
+		e := jobend.Ending{JSON: out, Printed: warnings}
+		if plan.Job == 0 && len(plan.Nodes) > 0 && !s.DryRun { // a warning says why no job waits
+			e.Findings = finding.List{describeMissingJob()}
 		}
-		state, err := jobrun.AwaitJob(ctx, a, plan.Job, jobrun.NewOwnFollower(a, plan.Job))
-		if err == nil {
-			err = state.DecodeError(plan.Job)
-		}
-		if err != nil {
-			return err
-		}
-		out.Unreachable = append(out.Unreachable, state.Unreachable...)
-		late = reportLateGrants(a, state.Unreachable)
+		return a.End(ctx, e)
 	}
-	if a.AsJSON {
-		return errors.Join(a.PrintJSON(out), late)
-	}
-	return late
+	return jobrun.FollowJob(ctx, a, s, plan.Job, func(e *jobend.Ending) error {
+		out.Unreachable = append(out.Unreachable, e.Job.Unreachable...)
+		e.JSON, e.Printed, e.Job.OnlyServices = out, warnings, true
+		return nil
+	})
 }
 
-// reportLateGrants lists the nodes that have not confirmed a change of grants, those with the same
-// reason together. It returns nil if there are none.
-func reportLateGrants(a *core.App, nodes []wire.Unreachable) error {
-	if len(nodes) == 0 {
-		return nil
+// describeMissingJob returns the finding for a change that no job brings to the nodes.
+func describeMissingJob() finding.Finding {
+	return finding.Finding{
+		Code: "not-awaited", Severity: finding.Unknown, Text: "no job checks that the nodes get the change",
+		Remedies: []finding.Remedy{jobend.AdviseGrantsStatus()},
 	}
-	a.PrintNote("The change is committed, but %d node(s) do not have what they should have:", len(nodes))
-	var reasons []string
-	names := map[string][]string{}
-	for _, n := range nodes {
-		text := jobrun.DescribeAnswer(n)
-		if n.GrantsUntil != nil {
-			text += "; its certificates for services expire at " + output.FormatTime(*n.GrantsUntil)
-		}
-		if names[text] == nil {
-			reasons = append(reasons, text)
-		}
-		names[text] = append(names[text], n.Node)
-	}
-	for _, text := range reasons {
-		a.PrintNote("  %s: %s", strings.Join(names[text], ", "), text)
-	}
-	a.PrintNote("They keep trying; you need not repeat the command. See gnt-cluster grants status")
-	return &core.ExitError{Code: core.ExitPending, Text: ""}
 }
 
 // newPlanTable shows what a change of grants means for the nodes.

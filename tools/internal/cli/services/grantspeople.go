@@ -1,6 +1,7 @@
 package services
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -82,24 +84,22 @@ func ListGrantItems(held []wire.PersonGrant) []output.Item {
 	return []output.Item{{Key: "Grants", Value: lines}}
 }
 
-// AwaitRevoked waits until the nodes have the revocation lists that follow from a change of an
-// administrator's certificate. r is nil if that has revoked nothing.
-func AwaitRevoked(ctx context.Context, a *core.App, r *wire.PeopleRevoked) error {
-	if r == nil {
-		return nil
+// AwaitRevoked ends a command that has issued an administrator's certificate. If that revokes
+// certificates of grants, it waits until the nodes have the revocation lists.
+func AwaitRevoked(ctx context.Context, a *core.App, got wire.AdministratorCert) error {
+	e := jobend.Ending{JSON: got}
+	if got.Revoked == nil {
+		return a.End(ctx, e)
 	}
-	for _, w := range r.Warnings {
-		a.PrintWarning("WARNING: %s", w)
+	id := got.Revoked.Job
+	e.Findings = jobend.ConvertWarnings(got.Revoked.Warnings...)
+	if id == 0 { // a warning says why
+		e.Findings = append(e.Findings, describeMissingJob())
+		return a.End(ctx, e)
 	}
-	if r.Job == 0 { // a warning says why
-		return &core.ExitError{Code: core.ExitPending, Text: ""}
-	}
-	state, err := jobrun.AwaitJob(ctx, a, r.Job, jobrun.NewOwnFollower(a, r.Job))
-	if err == nil {
-		err = state.DecodeError(r.Job)
-	}
-	if err != nil {
-		return err
-	}
-	return reportLateGrants(a, state.Unreachable)
+	state, err := jobrun.AwaitJob(ctx, a, id, jobrun.NewOwnFollower(a, id))
+	err = cmp.Or(err, state.DecodeError(id))
+	state.OnlyServices = true
+	e.Job, e.Failed = state.Job, err != nil
+	return cmp.Or(err, a.End(ctx, e)) // the JSON has the only copy of the certificate, also if the job fails
 }
