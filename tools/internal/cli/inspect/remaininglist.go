@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
 )
 
@@ -60,10 +61,7 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 			a.PrintData("The option --entries shows each of the %d entries.", len(r.Remaining))
 		}
 	}
-	if r.Remaining.IsPending() {
-		return &core.ExitError{Code: core.ExitPending, Text: ""}
-	}
-	return nil
+	return a.End(ctx, jobend.Ending{Printed: r.Remaining.ListFindings()})
 }
 
 func summarizeRemaining(list remaining.List) string {
