@@ -41,7 +41,11 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 	}
 	if err != nil {
 		st := s.master.State()
-		return rpc.AdmitReply{}, st.Advise(st.Admissions[body.Record], err)
+		record := st.Admissions[body.Record]
+		if cluster.CodeOf(err) == cluster.CodeTokenNodeMismatch { // the next string is for the name that the machine wants
+			record.Name = body.Name
+		}
+		return rpc.AdmitReply{}, st.Advise(record, err)
 	}
 	return s.welcome(body, req.Pin)
 }

@@ -3,22 +3,21 @@ package state
 import (
 	"errors"
 	"fmt"
-	"regexp"
-	"sync"
+	"slices"
 
 	"rolekey/cluster"
 	"rolekey/pki"
 )
 
-// adding finds the command for a new admission string in a hint.
-var adding = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`-node add ([a-z0-9][a-z0-9.-]*)`) })
+// needsNewString lists the refusals whose hint is to make another admission string.
+var needsNewString = []cluster.Code{cluster.CodeTokenUnknown, cluster.CodeTokenUsed, cluster.CodeTokenExpired, cluster.CodeTokenNodeMismatch}
 
 // Advise adapts the hint of a refused admission to this state. A node that is in the
 // cluster can only be added with --readd, which revokes its keys; one that is not cannot be
 // removed, and neither is possible for the master.
 func (s *State) Advise(r pki.Record, refused error) error {
 	var e *cluster.Error
-	if !errors.As(refused, &e) || !adding().MatchString(e.Hint) {
+	if !errors.As(refused, &e) || !slices.Contains(needsNewString, e.Code) {
 		return refused
 	}
 	n := s.Node(r.Node)
@@ -29,9 +28,8 @@ func (s *State) Advise(r pki.Record, refused error) error {
 		return e.WithHint("%s is the master. To make a machine another node, create a string for another name: gnt-node add NAME", n.Name)
 	case e.Code == cluster.CodeTokenUsed:
 		return e.WithHint("%s. If you did not use the string, somebody else has it: gnt-node remove %s", adviseOnMember(n.Name), n.Name)
-	}
-	if name := cluster.Name(adding().FindStringSubmatch(e.Hint)[1]); s.NodeByName(name) != nil {
-		return e.WithHint("%s", adviseOnMember(name))
+	case s.NodeByName(r.Name) != nil:
+		return e.WithHint("%s", adviseOnMember(r.Name))
 	}
 	return refused
 }

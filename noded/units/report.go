@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/grants"
 	"rolekey/internal/slack"
 	"rolekey/internal/unitctl"
@@ -47,7 +48,7 @@ func (r *Reloader) listUnloaded() []rpc.UnitReport {
 	for _, name := range slices.Sorted(maps.Keys(r.units)) {
 		switch u := r.units[name]; {
 		case u.needsReload():
-			list = append(list, u.describeActivity(&u.reload, "it is due"))
+			list = append(list, u.describeActivity(&u.reload, legacy.UnitDue))
 		case r.needsRestart(u):
 			list = append(list, u.describeRestart())
 		}
@@ -66,7 +67,7 @@ func (u *unit) describeRestart() rpc.UnitReport {
 	if u.restarting {
 		return rpc.UnitReport{Unit: u.name, Since: u.Since, Problem: "it is being restarted", Pending: true, Restart: true}
 	}
-	report := u.describeActivity(&u.restart, cmp.Or(u.turn.reason, "it is due"))
+	report := u.describeActivity(&u.restart, cmp.Or(u.turn.reason, legacy.UnitDue))
 	report.Restart, report.Blocked = true, report.Pending && u.turn.blocked
 	return report
 }

@@ -20,6 +20,7 @@ const (
 	LoginNoCommand   = "no command runs"
 	LoginTooSlow     = "sshd answers too slowly"
 	LoginBlocked     = "sshd blocks this client"
+	UnitDue          = "it is due"
 	UnexpectedStatus = "unexpected answer with status %d"
 )
 
@@ -118,3 +119,6 @@ func ParseLoginError(text string) fault.Code {
 func IsUnknownLocalCall(err error) bool {
 	return strings.Contains(err.Error(), fmt.Sprintf(UnexpectedStatus, 404))
 }
+
+// IsUnitDue reports whether the problem of a unit says that its reload has not failed.
+func IsUnitDue(problem string) bool { return problem == UnitDue }

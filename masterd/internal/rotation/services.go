@@ -6,6 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
@@ -142,9 +143,6 @@ func judgeFiles(s service, r *rpc.GrantsReport, unpublished bool) service {
 	return s.withProgress(pending, "it does not have its files yet")
 }
 
-// dueBefore030 is how releases before 0.3.0 say that a reload has not failed.
-const dueBefore030 = "it is due"
-
 // judgeUnit says whether a service has loaded the files that it has.
 func judgeUnit(s service, r *rpc.GrantsReport) service {
 	if s.Unit == "" {
@@ -165,7 +163,7 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 		return s.withProgress(failed, "its restart waits: "+quoteNode(u.Problem))
 	case u.Pending && u.Restart:
 		return s.withProgress(queued, "its restart is under way")
-	case u.Pending || u.Problem == dueBefore030:
+	case u.Pending || legacy.IsUnitDue(u.Problem):
 		return s.withProgress(pending, "its reload is under way")
 	}
 	return s.withProgress(failed, "it has not loaded its files: "+quoteNode(u.Problem))
