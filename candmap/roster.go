@@ -16,14 +16,14 @@ type Settings struct {
 	CA     [][]byte             `json:"ca,omitempty"`     // DER certificates of the trusted authorities; the first one issues certificates
 	Gossip []cluster.Digest     `json:"gossip,omitempty"` // SHA-256 of the gossip keys; nodes send with the first one
 	// These exist from feature level 4 on. Only a recovery reads them.
-	Access []byte `json:"access,omitempty"` // a mark of MarkSize bytes for each person or user with access
+	Access []byte `json:"access,omitempty"` // a hash of MarkSize bytes for each person or user with access
 	Lock   *Lock  `json:"lock,omitempty"`   // nil: the candidates never locked their data
 	// Grants exists from feature level 5 on: the hash of what nodes know of the authorities
 	// for services; zero if there are none.
 	Grants cluster.Digest `json:"grants,omitzero"`
 }
 
-// MarkSize is the size of one mark in Settings.Access.
+// MarkSize is the size of one hash in Settings.Access.
 const MarkSize = 16
 
 // Lock says whether the candidates lock their data, and how often that has changed.

@@ -46,7 +46,7 @@ type conn struct {
 	calls     int       // in flight; none begins once it is revoked or closed
 	first     *Request  // list of them
 	idleSince time.Time // when the last one ended
-	spared    int       // of them, those that Revoke does not wait for
+	exempt    int       // of them, those that Revoke does not wait for
 	drained   chan struct{}
 }
 
@@ -189,8 +189,8 @@ func (c *conn) end(q *Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.unlink(q)
-	if q.spared {
-		c.spared--
+	if q.exempt {
+		c.exempt--
 	}
 	c.signal()
 	c.forget()
@@ -201,12 +201,12 @@ func (c *conn) end(q *Request) {
 func (c *conn) spare() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.spared++
+	c.exempt++
 	c.signal()
 }
 
 func (c *conn) signal() {
-	if c.drained != nil && c.calls == c.spared {
+	if c.drained != nil && c.calls == c.exempt {
 		close(c.drained)
 		c.drained = nil
 	}
@@ -217,7 +217,7 @@ var errDrain = errors.New("calls that began under the old map are still running"
 // wait returns when no call is in flight except the exempt ones.
 func (c *conn) wait(limit <-chan struct{}) error {
 	c.mu.Lock()
-	if c.calls == c.spared {
+	if c.calls == c.exempt {
 		c.mu.Unlock()
 		return nil
 	}
@@ -238,7 +238,7 @@ func (c *conn) wait(limit <-chan struct{}) error {
 func (c *conn) sparing() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.spared > 0
+	return c.exempt > 0
 }
 
 // isRevoked reports whether a newer view revoked the connection.

@@ -317,7 +317,7 @@ type RefusedKey struct {
 }
 
 // RemedyMark stands between one of a node's BlockProblems and its remedy.
-const RemedyMark = legacy.NodeRemedyMark
+const RemedyMark = legacy.NodeRemedyPrefix
 
 // HeldSSHKey is an SSH key of root whose private half is on a node, and where it
 // is.

@@ -37,7 +37,7 @@ type Request struct {
 	method *Method
 	srv    *Server
 	conn   *conn
-	spared bool
+	exempt bool
 	slot   slotKey // of a call that holds memory
 
 	deadline   time.Time
@@ -77,8 +77,8 @@ func (q *Request) Decode(v any) error {
 	if err != nil {
 		return err
 	}
-	if q.method.Delivers && !q.spared {
-		q.spared = true
+	if q.method.Delivers && !q.exempt {
+		q.exempt = true
 		q.conn.spare()
 	}
 	return nil
@@ -306,7 +306,7 @@ var emptyJSON = []byte("{}")
 // partingHeader makes http close a revoked connection after the answer, if it
 // stayed open only for that.
 func (s *Server) partingHeader(w http.ResponseWriter, q *Request) {
-	if q.spared && q.conn.isRevoked() {
+	if q.exempt && q.conn.isRevoked() {
 		w.Header().Set("Connection", "close")
 	}
 }

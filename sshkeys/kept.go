@@ -10,10 +10,10 @@ import (
 	"rolekey/cluster"
 )
 
-// keptMark is the first line of a kept block: one that a cluster has left behind, with the lines of
+// keptComment is the first line of a kept block: one that a cluster has left behind, with the lines of
 // its administrators, because the account has no other key. The Debian package writes the same
 // block when it is purged.
-const keptMark = "# ROLEKEY KEPT: this machine has left the cluster; these lines stay until they expire"
+const keptComment = "# ROLEKEY KEPT: this machine has left the cluster; these lines stay until they expire"
 
 // PersonLine is the line of a person's key in a cluster's block.
 type PersonLine struct {
@@ -67,21 +67,21 @@ func KeptBlock(id cluster.UUID, people []PersonLine) Block {
 	}
 	b.sort()
 	if len(b.lines) > 0 {
-		b.lines = slices.Insert(b.lines, 0, blockLine{text: keptMark})
+		b.lines = slices.Insert(b.lines, 0, blockLine{text: keptComment})
 	}
 	return b
 }
 
 // KeptClusters returns the clusters that have left a block behind in authorized_keys.
 func KeptClusters(content []byte) []cluster.UUID {
-	if !bytes.Contains(content, []byte(keptMark)) {
+	if !bytes.Contains(content, []byte(keptComment)) {
 		return nil
 	}
 	var found []cluster.UUID
 	var before string
 	for raw := range bytes.Lines(content) {
 		text := string(bytes.Trim(raw, blanks))
-		if id, ok := parseMarker(before, beginPrefix); ok && text == keptMark && !slices.Contains(found, id) {
+		if id, ok := parseMarker(before, beginPrefix); ok && text == keptComment && !slices.Contains(found, id) {
 			found = append(found, id)
 		}
 		before = text

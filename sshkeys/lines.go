@@ -79,7 +79,7 @@ func parseLine(raw []byte, ours cluster.UUID, kind fileKind) line {
 		}
 		return l
 	}
-	if text == keptMark {
+	if text == keptComment {
 		l.kind = keyLine // it goes with its block, as a disabled line does
 	} else if key, ok := parseOwn(text, kind); ok {
 		l.kind, l.key = keyLine, key

@@ -59,14 +59,14 @@ type Signer struct {
 	cfg Config
 
 	mu   sync.Mutex
-	last mark
+	last lastSigned
 
 	newest atomic.Pointer[cluster.Version] // of last; readers must not wait while mu is held for the disk
 }
 
 // New makes a signer that knows what was signed before, according to the store.
 func New(cfg Config) (*Signer, error) {
-	last, err := readMark(cfg.Store)
+	last, err := readLastSigned(cfg.Store)
 	if err != nil {
 		return nil, err
 	}
@@ -227,8 +227,8 @@ func (s *Signer) remember(e state.ChainEntry) error {
 	case c <= 0:
 		return nil
 	}
-	next := mark{e.Version, e.Hash}
-	if err := writeMark(s.cfg.Store, next); err != nil {
+	next := lastSigned{e.Version, e.Hash}
+	if err := writeLastSigned(s.cfg.Store, next); err != nil {
 		return err
 	}
 	s.last = next

@@ -162,7 +162,7 @@ func TestG3DamagedNoteStopsTheSigner(t *testing.T) {
 	lab := statetest.New(t)
 	k := newVoterKit(t, lab)
 	for name, b := range map[string]string{"junk": "x", "empty": "", "another shape": "[]", "no version": "{}"} {
-		if err := k.disk.InmemStore.Set(markKey, []byte(b)); err != nil {
+		if err := k.disk.InmemStore.Set(lastSignedKey, []byte(b)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := New(Config{Raft: k.raft, Self: statetest.ID(1), Store: k.disk, Now: time.Now}); err == nil {

@@ -46,9 +46,9 @@ func (a Access) Without(b Access) Access {
 	return out
 }
 
-// setAccess adds the marks of all access and the lock to the settings.
+// setAccess adds the hashes of all access and the lock to the settings.
 func (s *State) setAccess(out *candmap.Settings) {
-	out.Access = append(joinMarks(s.listMarked()...), s.joinGrantMarks()...)
+	out.Access = append(joinHashes(s.listAccessItems()...), s.joinGrantHashes()...)
 	if s.Lock.Generation > 0 {
 		out.Lock = &candmap.Lock{On: s.Lock.On, Generation: s.Lock.Generation}
 	}
@@ -63,10 +63,10 @@ func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 		return
 	}
 	d.FeatureLevel = max(d.FeatureLevel, LevelPeople)
-	old, known := *d.State, readMarks(set)
+	old, known := *d.State, readHashes(set)
 	d.Admins, d.RAPI.Admins = nil, nil
 	for _, name := range old.AdminNames() {
-		d.adoptPerson(old.markPerson(name, findPerson(m, name) != nil), m, known)
+		d.adoptPerson(old.describeAccess(name, findPerson(m, name) != nil), m, known)
 	}
 	for _, p := range m.ListAllPeople() {
 		if d.Admin(p.Name) == nil {
@@ -75,11 +75,11 @@ func (d *draft) adoptAccess(m *candmap.Map, set *candmap.Settings) {
 	}
 	slices.SortFunc(d.Admins, func(a, b Admin) int { return strings.Compare(a.Name, b.Name) })
 	d.dropScopedPowers()
-	d.RAPI.Users = notEmpty(slices.DeleteFunc(slices.Clone(d.RAPI.Users), func(u RAPIUser) bool { return !known.has(marked{User: &u}) }))
-	if !known.has(marked{Shared: d.Lock.Shared}) {
+	d.RAPI.Users = notEmpty(slices.DeleteFunc(slices.Clone(d.RAPI.Users), func(u RAPIUser) bool { return !known.has(accessItem{User: &u}) }))
+	if !known.has(accessItem{Shared: d.Lock.Shared}) {
 		d.Lock.Shared = ""
 	}
-	d.suspendUnmarkedGrants(m, known)
+	d.suspendUnconfirmedGrants(m, known)
 	d.adoptSwitches(known)
 	d.adoptLock(set.Lock)
 }
@@ -88,8 +88,8 @@ func (d *draft) makeAdmin(p *candmap.Person, scope *Scope) Admin {
 	return Admin{Name: p.Name, SSH: p.SSH, From: notEmpty(p.From), Until: p.Until, Changed: d.now, Scope: scope, Options: p.Options}
 }
 
-// adoptPerson keeps those parts of a person's access that the marks of the newest map confirm.
-func (d *draft) adoptPerson(p personMarks, m *candmap.Map, known markSet) {
+// adoptPerson keeps those parts of a person's access that the hashes of the newest map confirm.
+func (d *draft) adoptPerson(p personAccess, m *candmap.Map, known hashSet) {
 	old, certified := p.whole.Admin, p.whole.Cert != nil && known.has(p.whole, p.cert)
 	if certified {
 		d.RAPI.Admins = append(d.RAPI.Admins, *p.whole.Cert)

@@ -13,7 +13,7 @@ import (
 // Limits of the certificates of people. Each one is a commit, a record, and perhaps an entry in a
 // revocation list. The limits follow from the state, so they do not begin anew with a new master.
 const (
-	MaxPersonGrants       = 512 // pairs of a person and a grant; each has a mark in the roster's index
+	MaxPersonGrants       = 512 // pairs of a person and a grant; each has a hash in the roster's index
 	MaxPersonCertificates = 64  // valid ones of a person by one grant
 	MaxPersonIssues       = 60  // to a person within personIssueWindow
 	personIssueWindow     = time.Minute

@@ -9,10 +9,10 @@ import (
 	"rolekey/candmap"
 )
 
-// No node gets a grant for people, so the roster has a mark for each person and grant instead. By
+// No node gets a grant for people, so the roster has a hash for each person and grant instead. By
 // these an older state finds out which grants were taken away or changed since.
 
-func (p PersonGrant) computeMark() []byte {
+func (p PersonGrant) computeHash() []byte {
 	terms := p.DigestTerms()
 	return terms[:candmap.MarkSize]
 }
@@ -32,20 +32,20 @@ func (s *State) isGrantSuspended(p PersonGrant) bool {
 	})
 }
 
-// joinGrantMarks returns the marks of the grants for people that are not suspended.
-func (s *State) joinGrantMarks() (marks []byte) {
+// joinGrantHashes returns the hashes of the grants for people that are not suspended.
+func (s *State) joinGrantHashes() (hashes []byte) {
 	for _, p := range s.ListPersonGrants() {
 		if !s.isGrantSuspended(p) {
-			marks = append(marks, p.computeMark()...)
+			hashes = append(hashes, p.computeHash()...)
 		}
 	}
-	return marks
+	return hashes
 }
 
-// listCarriedGrants returns the grants for people as a recovery carries them over.
-func (s *State) listCarriedGrants() (out []Returned) {
+// listRestoredGrants returns the grants for people as a recovery restores them.
+func (s *State) listRestoredGrants() (out []Returned) {
 	for _, p := range s.ListPersonGrants() {
-		out = append(out, Returned{Kind: ReturnedPersonGrant, Name: p.Person, Value: p.formatValue(), Marks: p.computeMark()})
+		out = append(out, Returned{Kind: ReturnedPersonGrant, Name: p.Person, Value: p.formatValue(), Marks: p.computeHash()})
 	}
 	return out
 }
@@ -67,10 +67,10 @@ func (r *Returned) describePersonGrant() string {
 	return fmt.Sprintf("map %s did not give the grant %s, or with another subject or authority; the recovery undid that, and %s", r.Map, r.nameGrant(), status)
 }
 
-// suspendUnmarkedGrants suspends the grants for people that a newer map does not confirm.
-func (d *draft) suspendUnmarkedGrants(newest *candmap.Map, known markSet) {
+// suspendUnconfirmedGrants suspends the grants for people that a newer map does not confirm.
+func (d *draft) suspendUnconfirmedGrants(newest *candmap.Map, known hashSet) {
 	open := indexReturned(d.ListReturned())
-	for _, r := range d.listCarriedGrants() {
+	for _, r := range d.listRestoredGrants() {
 		if _, isOpen := open[r.id()]; isOpen || known.hasAny(r.Marks) {
 			continue
 		}

@@ -154,12 +154,12 @@ func (d *draft) followLostRoles(before *State) {
 		}
 	}
 	if known {
-		d.markKnown(lost...)
+		d.recordExposure(lost...)
 	}
 }
 
-// markKnown marks all authorities: somebody who is no candidate knows their keys.
-func (d *draft) markKnown(lost ...LostRole) {
+// recordExposure marks all authorities: somebody who is no candidate knows their keys.
+func (d *draft) recordExposure(lost ...LostRole) {
 	if d.Grants == nil || len(d.Grants.Authorities) == 0 {
 		return
 	}

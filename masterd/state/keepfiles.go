@@ -72,7 +72,7 @@ func (d *draft) decideKeepsRevoked(before *State, old, n *Node) bool {
 	case !old.Flags.Offline && hasMore(d.GrantsOf(n.UUID), before.GrantsOf(n.UUID)):
 		return false
 	}
-	return n.KeepsRevoked || !old.Flags.Offline && d.mayLoseGrants(before, old, n) && before.hasCarriedGrants(n.UUID)
+	return n.KeepsRevoked || !old.Flags.Offline && d.mayLoseGrants(before, old, n) && before.hasRestoredGrants(n.UUID)
 }
 
 // mayLoseGrants counts every lost selector, because a grant of a newer map may have it.
@@ -96,8 +96,8 @@ func hasMore(list, before *grants.List) bool {
 	})
 }
 
-// hasCarriedGrants reports whether a node gets what it got at the recovery.
-func (s *State) hasCarriedGrants(id cluster.NodeID) bool {
+// hasRestoredGrants reports whether a node gets what it got at the recovery.
+func (s *State) hasRestoredGrants(id cluster.NodeID) bool {
 	return slices.ContainsFunc(s.Recovered.Carried, func(r Returned) bool {
 		return r.Kind == ReturnedGrants && r.Node == id && !r.Regiven && r.Grants == s.digestGrantsAsRecovered(id)
 	})

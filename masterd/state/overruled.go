@@ -72,27 +72,27 @@ func (s *State) VerifyOverruled(at cluster.Version, hash cluster.Digest, envs []
 
 // Why access that has returned is not suspended.
 const (
-	sparedLastKey  = "no other SSH key is certain to work"
-	sparedRegiven  = "root gave or changed it after the recovery"
-	sparedLockKey  = "that would change the lock keys"
-	sparedDecision = "only root decides on it"
-	sparedNoRoster = "the roster of that map is missing, so that it is not proven"
-	sparedNoRecord = "the recovery took place below feature level 7"
-	sparedEarlier  = "there has been another recovery since"
+	exemptLastKey  = "no other SSH key is certain to work"
+	exemptRegiven  = "root gave or changed it after the recovery"
+	exemptLockKey  = "that would change the lock keys"
+	exemptDecision = "only root decides on it"
+	exemptNoRoster = "the roster of that map is missing, so that it is not proven"
+	exemptNoRecord = "the recovery took place below feature level 7"
+	exemptEarlier  = "there has been another recovery since"
 )
 
-// FindReturned returns the access that a recovery carried over, and that an overruled map had
+// FindReturned returns the access that a recovery restored, and that an overruled map had
 // revoked. That of people comes first.
 func (s *State) FindReturned(o *Overruled) (found []Returned) {
 	c := newComparison(o, s.indexRecoveredNodes())
-	carried, spared := s.listComparable(o)
-	for _, r := range carried {
+	restored, exemption := s.listComparable(o)
+	for _, r := range restored {
 		if !c.findRevoked(&r) || s.isSettled(&r) {
 			continue
 		}
 		r.Map, r.Marks, r.Listed = o.Map.At(), nil, r.Kind.Holder() == HolderPerson && findPerson(o.Map.Map, r.Name) != nil
 		if r.Spared == "" {
-			r.Spared = spared
+			r.Spared = exemption
 		}
 		found = append(found, r)
 	}
@@ -101,28 +101,28 @@ func (s *State) FindReturned(o *Overruled) (found []Returned) {
 
 // listComparable returns the access to compare with a map, and why none of it can be suspended.
 // Without a record that is all access which root has not changed since the recovery.
-func (s *State) listComparable(o *Overruled) (carried []Returned, spared string) {
+func (s *State) listComparable(o *Overruled) (restored []Returned, exemption string) {
 	first := s.FindRecovery(o.Map.Epoch)
 	isLater := func(r Returned) bool { return s.findChanged(&r).After(first.Issued) }
 	switch {
 	case !s.HasRecoveryRecord():
-		return slices.DeleteFunc(s.listCarried(s.indexRecoveredNodes()), isLater), sparedNoRecord
+		return slices.DeleteFunc(s.listRestored(s.indexRecoveredNodes()), isLater), exemptNoRecord
 	case first.Epoch != s.Recovered.Epoch:
-		return slices.Clone(s.Recovered.Carried), sparedEarlier
+		return slices.Clone(s.Recovered.Carried), exemptEarlier
 	}
-	carried = slices.Clone(s.Recovered.Carried)
+	restored = slices.Clone(s.Recovered.Carried)
 	for _, r := range s.Recovered.Returned {
 		if r.isLimit() && r.IsSuspended() { // this map may have narrower ones
-			carried = slices.Insert(carried, 0, r)
+			restored = slices.Insert(restored, 0, r)
 		}
 	}
-	return carried, ""
+	return restored, ""
 }
 
 // comparison compares access with an overruled map.
 type comparison struct {
 	*Overruled
-	marks    markSet
+	hashes   hashSet
 	settings safeguards
 	reach    mapReach
 }
@@ -132,7 +132,7 @@ func newComparison(o *Overruled, places NodePlaces) comparison {
 	if o.Roster != nil {
 		set = o.Roster.Settings()
 	}
-	return comparison{o, readMarks(set), readSafeguards(o.Map.Map, set), places.readReach(o.Map.Map)}
+	return comparison{o, readHashes(set), readSafeguards(o.Map.Map, set), places.readReach(o.Map.Map)}
 }
 
 // findRevoked reports whether the map does not give r, and sets the limits of r to the map's.
@@ -145,7 +145,7 @@ func (c comparison) findRevoked(r *Returned) bool {
 	case ReturnedRecoveryKey:
 		return identifyRecovery(c.Map.Recovery) != r.Value
 	case ReturnedCandidate:
-		return c.Map.Candidate(r.Node) == nil && !c.marks.hasAny(r.Marks)
+		return c.Map.Candidate(r.Node) == nil && !c.hashes.hasAny(r.Marks)
 	case ReturnedSetting:
 		g, known := c.settings[r.Name]
 		stricter := known && g.laxity < r.Laxity
@@ -153,13 +153,13 @@ func (c comparison) findRevoked(r *Returned) bool {
 		return stricter
 	}
 	if c.Roster == nil {
-		r.Spared, r.Grants = sparedNoRoster, cluster.Digest{}
+		r.Spared, r.Grants = exemptNoRoster, cluster.Digest{}
 		return r.Kind != ReturnedMember
 	}
 	if r.Kind.Holder() == HolderNode {
 		return findRevokedOfNode(r, c.Roster.Node(r.Node))
 	}
-	return c.Map.People != nil && !c.marks.hasAny(r.Marks) // a map without people has no marks
+	return c.Map.People != nil && !c.hashes.hasAny(r.Marks) // a map without people has no hashes
 }
 
 func findRevokedOfNode(r *Returned, n *candmap.RosterNode) bool {

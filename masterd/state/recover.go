@@ -58,7 +58,7 @@ func Recover(s *State, r Revival) (*State, error) {
 	if err := d.followGrants(s); err != nil {
 		return nil, fmt.Errorf("recover state: %w", err)
 	}
-	d.markKnown() // the other candidates lose their role, and copies of the state may be anywhere
+	d.recordExposure() // the other candidates lose their role, and copies of the state may be anywhere
 	d.recordRecovery(r, newest)
 	m, roster, err := Derive(d.State, r.Issued)
 	if err != nil {

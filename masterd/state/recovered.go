@@ -10,11 +10,6 @@ import (
 	"rolekey/cluster"
 )
 
-// A recovery continues from the newest map that it finds. A node that it did not reach may hold
-// a newer one, which is then overruled: what that map had revoked is valid again. So the recovery
-// records all access that it carries over, and the master compares this record with the map of
-// each node that returns.
-
 // Recovered is what the state knows about the last recovery. It is immutable.
 type Recovered struct {
 	Epoch uint64    `json:"epoch"` // that the recovery began
@@ -90,20 +85,20 @@ func (k ReturnedKind) IsPersonal() bool {
 	return k.Holder() == HolderPerson || k.Holder() == HolderUser
 }
 
-// Returned is one piece of access that a recovery carried over.
+// Returned is one piece of access that a recovery restored.
 type Returned struct {
 	Kind ReturnedKind   `json:"kind"`
 	Name string         `json:"name,omitempty"` // of a person, user, key or setting
 	Node cluster.NodeID `json:"node,omitzero"`
 	// Value identifies the credential, as identify returns it.
 	Value string `json:"value,omitempty"`
-	// Marks has the marks by which a roster confirms it; one is enough.
+	// Marks has the access hashes by which a roster confirms it; one is enough.
 	Marks []byte `json:"marks,omitempty"`
 	// Regiven is set if root has removed or changed it since the recovery. If it exists
 	// nevertheless, root gave it.
 	Regiven bool `json:"regiven,omitempty"`
 
-	// While it is carried, these are its limits at the recovery. When it has returned, they are
+	// In Carried, these are its limits at the recovery. When it has returned, they are
 	// those of the overruled map.
 	From    []netip.Prefix     `json:"from,omitempty"`
 	Until   time.Time          `json:"until,omitzero"`

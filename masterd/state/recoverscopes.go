@@ -65,12 +65,12 @@ func (d *draft) listLaterMaps() (list []*candmap.Map) {
 
 // adoptScope returns the scope of a person whose record has changed since an older state, which
 // may lack the person. It is nil only if the newest map gives the person all nodes.
-func adoptScope(m *candmap.Map, name string, old *Admin, known markSet) *Scope {
+func adoptScope(m *candmap.Map, name string, old *Admin, known hashSet) *Scope {
 	p := m.FindScopedPerson(name)
 	switch {
 	case p == nil:
 		return nil
-	case old != nil && old.Scope != nil && known.has(markScope(old)):
+	case old != nil && old.Scope != nil && known.has(describeScopeAccess(old)):
 		return old.Scope
 	}
 	return &Scope{Nodes: m.ListNodesOf(p)}
@@ -78,8 +78,8 @@ func adoptScope(m *candmap.Map, name string, old *Admin, known markSet) *Scope {
 
 // adoptUnlistedScope is adoptScope for a person whom the newest map does not list. The scope limits
 // the keys that root adds later, so one that has changed becomes the scope without nodes.
-func adoptUnlistedScope(old *Admin, known markSet) *Scope {
-	if old.Scope == nil || known.has(markScope(old)) {
+func adoptUnlistedScope(old *Admin, known hashSet) *Scope {
+	if old.Scope == nil || known.has(describeScopeAccess(old)) {
 		return old.Scope
 	}
 	return new(Scope)

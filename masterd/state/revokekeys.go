@@ -120,7 +120,7 @@ func scheduleEnd(k listedKey, old *listedKey, next *candmap.Map, e Expiry) Revok
 }
 
 // replaceKeys drops the records of keys that were given, and appends the changed ones. A node
-// may have missed the earlier record of a key as well, so its expiry carries over.
+// may have missed the earlier record of a key as well, so its expiry restores.
 func (r *Revocations) replaceKeys(given map[string]bool, changed []RevokedKey) {
 	// A renewed certificate expires within a lease, and the renewal's job reports the nodes that lag.
 	changed = dropRecords(changed, func(k RevokedKey) bool { return k.Renewed && k.Credential == remaining.Certificate })

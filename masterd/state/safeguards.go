@@ -34,16 +34,16 @@ func addMembers[T any](g safeguards, doc *T) {
 	}
 }
 
-func markSwitch(s *settings.Setting, v settings.Value) marked {
-	return marked{Setting: s.Flag + "=" + v.Word}
+func describeSwitch(s *settings.Setting, v settings.Value) accessItem {
+	return accessItem{Setting: s.Flag + "=" + v.Word}
 }
 
-// markSwitches returns the marks of the settings that only a mark proves.
-func (p Params) markSwitches() (marks []marked) {
+// listSwitchItems returns the settings that only a hash proves.
+func (p Params) listSwitchItems() (items []accessItem) {
 	for _, s := range settings.ListIn(settings.InMarks) {
-		marks = append(marks, markSwitch(s, settings.ReadOrDefault(s, &p)))
+		items = append(items, describeSwitch(s, settings.ReadOrDefault(s, &p)))
 	}
-	return marks
+	return items
 }
 
 // strictValue returns the value of a switch that allows less.
@@ -66,10 +66,10 @@ func (g safeguards) addRoster(set *candmap.Settings) {
 	if set.SSH != nil {
 		addMembers(g, set.SSH)
 	}
-	known := readMarks(set)
+	known := readHashes(set)
 	for _, s := range settings.ListIn(settings.InMarks) {
 		for _, v := range []settings.Value{settings.FromWord(s.Lax), strictValue(s)} {
-			if known.has(markSwitch(s, v)) {
+			if known.has(describeSwitch(s, v)) {
 				g.add(s, v)
 			}
 		}
@@ -87,9 +87,9 @@ func (s *State) readSafeguards() safeguards {
 }
 
 // adoptSwitches takes the values of the newest roster's switches, if they allow less.
-func (d *draft) adoptSwitches(known markSet) {
+func (d *draft) adoptSwitches(known hashSet) {
 	for _, s := range settings.ListIn(settings.InMarks) {
-		if v := strictValue(s); known.has(markSwitch(s, v)) {
+		if v := strictValue(s); known.has(describeSwitch(s, v)) {
 			settings.Write(s, &d.Params, v)
 		}
 	}

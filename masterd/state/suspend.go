@@ -56,15 +56,15 @@ func (d *draft) copyRecovered() *Recovered {
 // suspended. It returns that.
 func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 	rec := d.Recovered
-	carried, open, taken := indexReturned(rec.Carried), indexReturned(rec.Returned), map[returnedID]bool{}
+	restored, open, taken := indexReturned(rec.Carried), indexReturned(rec.Returned), map[returnedID]bool{}
 	for _, r := range found {
-		at, isCarried := carried[r.id()]
+		at, isRestored := restored[r.id()]
 		_, isOpen := open[r.id()]
 		switch {
 		case taken[r.id()] || d.isSettled(&r):
 			continue
-		case isCarried:
-			r.Spared = cmp.Or(r.Spared, d.findReasonToSpare(&rec.Carried[at]))
+		case isRestored:
+			r.Spared = cmp.Or(r.Spared, d.findExemption(&rec.Carried[at]))
 		case (r.Kind == ReturnedClaim || r.Kind == ReturnedMark) && !isOpen, r.isLimit() && isOpen:
 		default:
 			continue // it is known, or root has decided on it
@@ -83,16 +83,16 @@ func (d *draft) suspendOthers(found []Returned) (logins []Returned) {
 	return logins
 }
 
-// findReasonToSpare says why carried access must not be suspended, or returns "".
-func (d *draft) findReasonToSpare(r *Returned) string {
+// findExemption says why restored access must not be suspended, or returns "".
+func (d *draft) findExemption(r *Returned) string {
 	switch r.Kind {
 	case ReturnedRecipient, ReturnedUnlockKey:
-		return sparedLockKey
+		return exemptLockKey
 	case ReturnedMember, ReturnedCandidate, ReturnedRecoveryKey, ReturnedSetting:
-		return sparedDecision
+		return exemptDecision
 	}
 	if r.Regiven || d.isChangedByRoot(r) {
-		return sparedRegiven
+		return exemptRegiven
 	}
 	return ""
 }
@@ -109,12 +109,12 @@ func (d *draft) isChangedByRoot(r *Returned) bool {
 		n := d.Nodes[r.Node]
 		return n.HeldGrants.IsZero() && !n.KeepsRevoked && d.digestGrantsAsRecovered(r.Node) != r.Grants
 	case ReturnedFrom, ReturnedUntil:
-		return slices.ContainsFunc(d.Admin(r.Name).SSH, func(k cluster.SSHKey) bool { return !d.isCarriedKey(r.Name, k) })
+		return slices.ContainsFunc(d.Admin(r.Name).SSH, func(k cluster.SSHKey) bool { return !d.isRestoredKey(r.Name, k) })
 	}
 	return false
 }
 
-func (d *draft) isCarriedKey(name string, k cluster.SSHKey) bool {
+func (d *draft) isRestoredKey(name string, k cluster.SSHKey) bool {
 	id := returnedID{kind: ReturnedSSHKey, name: name, value: sshkeys.Fingerprint(k)}
 	isKey := func(r Returned) bool { return r.id() == id && !r.Regiven }
 	return slices.ContainsFunc(d.Recovered.Carried, isKey) || slices.ContainsFunc(d.Recovered.Returned, isKey)
@@ -146,11 +146,11 @@ func (s *State) IsInForce(r *Returned) bool {
 }
 
 // suspendLogins suspends SSH keys and applies limits, but leaves somebody who is certain to be
-// able to log in. It spares first the people whom the overruled map still lists.
+// able to log in. It exempts first the people whom the overruled map still lists.
 func (d *draft) suspendLogins(found []Returned) {
 	before := d.Recovered.Returned
 	hadLogin := slices.ContainsFunc(d.Admins, func(a Admin) bool { return d.LogsIn(&a, d.now) })
-	for _, spares := range []func(*Returned) bool{
+	for _, isExempt := range []func(*Returned) bool{
 		func(*Returned) bool { return false },
 		(*Returned).isLimit,
 		func(r *Returned) bool { return r.Listed },
@@ -158,8 +158,8 @@ func (d *draft) suspendLogins(found []Returned) {
 	} {
 		d.Recovered.Returned = slices.Clone(before)
 		for _, r := range found {
-			if spares(&r) && d.Admin(r.Name).Scope == nil { // a scoped person is never the last one
-				r.Spared = sparedLastKey
+			if isExempt(&r) && d.Admin(r.Name).Scope == nil { // a scoped person is never the last one
+				r.Spared = exemptLastKey
 			}
 			d.Recovered.Returned = append(d.Recovered.Returned, r)
 		}

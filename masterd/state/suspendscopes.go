@@ -9,11 +9,11 @@ import (
 	"rolekey/cluster"
 )
 
-// sparedCandidate says why the mark of an overruled map is not taken over yet.
-const sparedCandidate = "the node is a master candidate"
+// exemptCandidate says why the mark of an overruled map is not taken over yet.
+const exemptCandidate = "the node is a master candidate"
 
-// listCarriedLimits returns the scope of a listed person, and the options of the security keys.
-func (s *State) listCarriedLimits(a *Admin, p *candmap.Person, places NodePlaces) []Returned {
+// listRestoredLimits returns the scope of a listed person, and the options of the security keys.
+func (s *State) listRestoredLimits(a *Admin, p *candmap.Person, places NodePlaces) []Returned {
 	out := []Returned{{Kind: ReturnedScope, Name: a.Name}}
 	if nodes, scoped := s.ResolveNodes(a); scoped {
 		out[0].Reach = places.makeReach(nodes)
@@ -65,17 +65,17 @@ func (r *Returned) nameKey() string {
 
 // findNarrowerScope reports whether the map gives a person fewer nodes, and sets those of r to the map's.
 func (c comparison) findNarrowerScope(r *Returned) bool {
-	carried := r.Reach
+	restored := r.Reach
 	r.Reach = c.reach[r.Name]
-	return !r.covers(carried)
+	return !r.covers(restored)
 }
 
 // findStricterOptions reports whether a person's entry demands more of a key, and sets the options
 // of r to the entry's.
 func findStricterOptions(r *Returned, p *candmap.Person) bool {
-	carried := r.Options
+	restored := r.Options
 	r.Options = p.Options[r.nameKey()]
-	return hasKey(p.SSH, r.nameKey()) && demandsMore(r.Options, carried)
+	return hasKey(p.SSH, r.nameKey()) && demandsMore(r.Options, restored)
 }
 
 // restrictOptions returns the options of a person with all that r demands of its key.
@@ -155,13 +155,13 @@ func (s *State) findLostMarks(o *Overruled) (found []Returned) {
 	if err != nil { // the chain has dropped it
 		basis = first
 	}
-	spared := sparedCandidate // until takeOverMarks finds that it is none
+	exemption := exemptCandidate // until takeOverMarks finds that it is none
 	if !s.HasRecoveryRecord() {
-		spared = sparedNoRecord
+		exemption = exemptNoRecord
 	}
 	for _, id := range o.Map.ScopeNodes {
 		if n := s.Nodes[id]; n != nil && !n.WasScoped && !first.IsScopeNode(id) && !basis.IsScopeNode(id) {
-			found = append(found, Returned{Kind: ReturnedMark, Node: id, Value: identifyOfNode(n, ReturnedMark), Map: o.Map.At(), Spared: spared})
+			found = append(found, Returned{Kind: ReturnedMark, Node: id, Value: identifyOfNode(n, ReturnedMark), Map: o.Map.At(), Spared: exemption})
 		}
 	}
 	return found
@@ -172,7 +172,7 @@ func (s *State) findLostMarks(o *Overruled) (found []Returned) {
 func (d *draft) takeOverMarks(found []Returned) {
 	for i, r := range found {
 		old := d.Nodes[r.Node]
-		if r.Kind != ReturnedMark || r.Spared != sparedCandidate || old == nil || old.Flags.MasterCandidate {
+		if r.Kind != ReturnedMark || r.Spared != exemptCandidate || old == nil || old.Flags.MasterCandidate {
 			continue
 		}
 		n := *old
@@ -189,7 +189,7 @@ func (d *draft) takeOverMarks(found []Returned) {
 // followLostMarks takes over the marks that are due. That changes roles, so it must run before
 // the grants follow the nodes.
 func (d *draft) followLostMarks() {
-	if slices.ContainsFunc(d.ListReturned(), func(r Returned) bool { return r.Spared == sparedCandidate }) {
+	if slices.ContainsFunc(d.ListReturned(), func(r Returned) bool { return r.Spared == exemptCandidate }) {
 		d.takeOverMarks(d.copyRecovered().Returned)
 	}
 }

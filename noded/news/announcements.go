@@ -75,7 +75,7 @@ func (f *Feed) fetchAnnouncedMaps(ctx context.Context) error {
 		if held == nil || !wanted.Newer(held.At()) {
 			continue
 		}
-		f.askWitnesses(ctx, wanted)
+		f.askPeers(ctx, wanted)
 		pause = f.computeFetchPause(pause)
 		changed, err := f.awaitOtherMap(ctx, pause/2+rand.N(pause), held)
 		if err != nil {
@@ -125,21 +125,21 @@ func (f *Feed) awaitOtherMap(ctx context.Context, d time.Duration, held *candmap
 	}
 }
 
-// askWitnesses asks one node after another, until this node holds the wanted map or a
+// askPeers asks one node after another, until this node holds the wanted map or a
 // newer one. Nodes that lie or are silent do not keep the others from being asked.
-func (f *Feed) askWitnesses(ctx context.Context, wanted cluster.Version) {
+func (f *Feed) askPeers(ctx context.Context, wanted cluster.Version) {
 	ctx, cancel := context.WithTimeout(ctx, fetchRound)
 	defer cancel()
 	held, nodes := f.cfg.Keeper.View().At(), f.chooseSources()
-	askInTurn(ctx, nodes, f.askWitness, func(error) bool { return !wanted.Newer(f.cfg.Keeper.View().At()) })
+	askInTurn(ctx, nodes, f.askPeer, func(error) bool { return !wanted.Newer(f.cfg.Keeper.View().At()) })
 	if now := f.cfg.Keeper.View().At(); now.Newer(held) {
 		f.log.Info("asked other nodes for a map that gossip told of", zap.Stringer("before", held), zap.Stringer("version", now))
 	}
 }
 
-// askWitness fetches the maps after the one in force. What the node says about this one's
+// askPeer fetches the maps after the one in force. What the node says about this one's
 // membership does not count, because it may be no candidate.
-func (f *Feed) askWitness(ctx context.Context, node cluster.NodeID) error {
+func (f *Feed) askPeer(ctx context.Context, node cluster.NodeID) error {
 	var got rpc.MapPull
 	if err := f.callNoded(ctx, node, rpc.MethodMapGet, f.cfg.Keeper.View().At().String(), &got); err != nil {
 		return err

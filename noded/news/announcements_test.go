@@ -83,7 +83,7 @@ func TestOtherNodesHaveTheMap(t *testing.T) {
 		if _, err := other.Deliver(t.Context(), &rpc.MapDelivery{Maps: []candmap.Envelope{ct.Seal(m, 1)}}); err != nil {
 			t.Fatal(err)
 		}
-		n.askWitnesses(t.Context(), m.At())
+		n.askPeers(t.Context(), m.At())
 		if v := n.cfg.Keeper.View(); v.At() != m.At() {
 			t.Errorf("it holds %s", v.At())
 		}

@@ -38,8 +38,8 @@ func (s *Server) Files(set *Settings) []string {
 	return files
 }
 
-// optionsMark separates the files in a stamp from the options of the sshd that runs.
-const optionsMark = "\x00"
+// optionsSeparator separates the files in a stamp from the options of the sshd that runs.
+const optionsSeparator = "\x00"
 
 // newStamp returns a text that changes with sshd, its configuration and its host keys. The
 // drop-ins that noded itself writes do not count.
@@ -63,7 +63,7 @@ func (s *Server) newStamp() string {
 			fmt.Fprintf(&b, "%s %d %d\n", path, info.Size(), info.ModTime().UnixNano())
 		}
 	}
-	return fmt.Sprint(b.String(), optionsMark, s.runningOptions())
+	return fmt.Sprint(b.String(), optionsSeparator, s.runningOptions())
 }
 
 // runningOptions returns the options on the command line of the sshd that runs. They are

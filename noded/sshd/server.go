@@ -134,7 +134,7 @@ func (s *Server) read(ctx context.Context) error {
 		}
 		s.answers++
 		next.Answer = s.answers
-		next.Stamp, _, _ = strings.Cut(stamp, optionsMark)
+		next.Stamp, _, _ = strings.Cut(stamp, optionsSeparator)
 		s.found, s.stamp, s.judged = next, stamp, false
 		if s.newStamp() == stamp { // the answer named no further files to watch
 			break

@@ -109,7 +109,7 @@ func TestLinkedAndSharedFilesAreNotChanged(t *testing.T) {
 		"symbolic link": os.Symlink,
 		"hard links":    os.Link,
 		"is shared": func(old, name string) error {
-			return errors.Join(os.Rename(old, name), os.WriteFile(mark{name, ct.Cluster, ct.NodeID(2)}.path(), nil, 0o600))
+			return errors.Join(os.Rename(old, name), os.WriteFile(presenceFile{name, ct.Cluster, ct.NodeID(2)}.path(), nil, 0o600))
 		},
 	} {
 		m, line := newMachine(t), keyLine(bob.SSH[0])+"\n"

@@ -42,13 +42,13 @@ type Files struct {
 	history func() *keyhistory.History // opens it at the first call
 	places  func() *keyPlaces          // likewise
 
-	mu      sync.Mutex
-	marker  marker
-	repairs repairs
-	keys    keyFiles
-	client  clientFiles
-	said    said
-	filter  func([]sshkeys.Person) []sshkeys.Person // nil: all people of the map are admitted
+	mu             sync.Mutex
+	presenceKeeper presenceKeeper
+	repairs        repairs
+	keys           keyFiles
+	client         clientFiles
+	said           said
+	filter         func([]sshkeys.Person) []sshkeys.Person // nil: all people of the map are admitted
 }
 
 // said is what sshd said when authorized_keys was written last.
@@ -62,7 +62,7 @@ type said struct {
 func New(cfg Config) *Files {
 	f := &Files{cfg: cfg, repairs: repairs{now: cfg.Now, audit: cfg.Audit}}
 	f.history, f.places = sync.OnceValue(f.openHistory), sync.OnceValue(f.openPlaces)
-	f.marker = marker{cfg: &f.cfg, renewed: map[string]time.Time{}, seen: map[mark]sighting{}}
+	f.presenceKeeper = presenceKeeper{cfg: &f.cfg, renewed: map[string]time.Time{}, seen: map[presenceFile]sighting{}}
 	return f
 }
 

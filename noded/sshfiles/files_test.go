@@ -139,8 +139,8 @@ func TestKeyFileNamedInTheConfiguration(t *testing.T) {
 	m.cfg.SSHD = sshd.New(sshd.Config{Paths: m.cfg.Paths, Overrides: overrides, Log: m.cfg.Log})
 	m.Files = New(m.cfg)
 	m.follow(alice)
-	marks, _ := filepath.Glob(filepath.Join(filepath.Dir(own), ".*"))
-	if m.read(m.keys) != "" || !strings.Contains(m.read(own), "person:alice") || len(marks) != 1 || !strings.Contains(marks[0], "rolekey_keys") {
-		t.Errorf("marks %q; the first file has\n%s\nand the second\n%s", marks, m.read(m.keys), m.read(own))
+	presenceFiles, _ := filepath.Glob(filepath.Join(filepath.Dir(own), ".*"))
+	if m.read(m.keys) != "" || !strings.Contains(m.read(own), "person:alice") || len(presenceFiles) != 1 || !strings.Contains(presenceFiles[0], "rolekey_keys") {
+		t.Errorf("marks %q; the first file has\n%s\nand the second\n%s", presenceFiles, m.read(m.keys), m.read(own))
 	}
 }

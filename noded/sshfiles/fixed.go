@@ -16,8 +16,8 @@ func (f *Files) explainFixed(file sshkeys.File) string {
 		return "the file is linked: " + why
 	}
 	dir := filepath.Dir(file.Path)
-	if marks, _ := listForeignMarks(dir, f.cfg.Node); len(marks) > 0 { // RootKeys reports the error
-		return "the file is shared: node " + marks[0].node.String() + " writes to its folder, too"
+	if presenceFiles, _ := listForeignPresence(dir, f.cfg.Node); len(presenceFiles) > 0 { // RootKeys reports the error
+		return "the file is shared: node " + presenceFiles[0].node.String() + " writes to its folder, too"
 	}
 	if isOnNetwork(dir) && !isOnSameDevice(dir, f.cfg.Paths.NodeDir()) {
 		return "the file may be shared: it is on a file system that several machines can mount"

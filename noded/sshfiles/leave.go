@@ -52,7 +52,7 @@ func (f *Files) Leave(ctx context.Context, deleteAdminKeys bool) (rpc.LeaveReply
 		_, err := f.put(ctx, set, sshkeys.KeptBlock(f.cfg.Cluster, kept))
 		return err
 	})
-	f.marker.deleteMarks(holders, nil)
+	f.presenceKeeper.deletePresence(holders, nil)
 	return reply, errors.Join(err, f.deleteWithheld(holders), writePatiently(ctx, func() error { return f.removeClient(set, f.cfg.Cluster) }))
 }
 

@@ -53,9 +53,9 @@ func (f *Files) put(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (m
 	f.places().replace(slices.DeleteFunc(all, func(path string) bool { return slices.Contains(done, path) }))
 
 	for _, path := range p.marked {
-		f.marker.keepMark(path, !slices.Contains(before, path))
+		f.presenceKeeper.keepPresence(path, !slices.Contains(before, path))
 	}
-	f.marker.deleteMarks(before, p.marked)
+	f.presenceKeeper.deletePresence(before, p.marked)
 	return p.reports, err
 }
 

@@ -28,7 +28,7 @@ type withheldNote struct {
 }
 
 func (f *Files) locateWithheld(keyFile string) string {
-	return f.marker.describeOwn(keyFile).path() + "-denied"
+	return f.presenceKeeper.describeOwn(keyFile).path() + "-denied"
 }
 
 // loadWithheld reads the note of an earlier run, once. Without it the keys wait for the cluster.

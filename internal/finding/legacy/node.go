@@ -14,7 +14,7 @@ const (
 	NodeUnfinished   = "apply: not finished yet"
 	NodeSSHDPrefix   = "sshd: "
 	NodeSSHDTrial    = "authorized_keys stays in use until noded has tested that sshd asks it"
-	NodeRemedyMark   = ". Remedy: "
+	NodeRemedyPrefix = ". Remedy: "
 	NodeSymbolicLink = " is a symbolic link"
 	LoginHostKey     = "host key"
 	LoginNoCommand   = "no command runs"
@@ -69,7 +69,7 @@ func ParseAckProblem(text string) fault.Fault {
 func FormatBlockProblems(faults fault.List) (problems []string) {
 	for _, f := range faults {
 		if command := f.FormatKeyChange(); command != "" {
-			f.Text += NodeRemedyMark + command
+			f.Text += NodeRemedyPrefix + command
 		}
 		problems = append(problems, f.Text)
 	}
@@ -78,7 +78,7 @@ func FormatBlockProblems(faults fault.List) (problems []string) {
 
 // ParseBlockProblem reads one of these problems. Any other remedy than a change of the keys stays text.
 func ParseBlockProblem(problem string) fault.Fault {
-	text, remedy, _ := strings.Cut(problem, NodeRemedyMark)
+	text, remedy, _ := strings.Cut(problem, NodeRemedyPrefix)
 	keyType, bits, _ := strings.Cut(strings.TrimPrefix(remedy, "gnt-cluster modify --ssh-key-type="), " --ssh-key-bits=")
 	f := fault.Fault{Code: fault.LoginRefused, Text: text, KeyType: keyType}
 	if f.KeyBits, _ = strconv.Atoi(bits); remedy == "" || f.FormatKeyChange() != remedy {

@@ -26,7 +26,7 @@ const (
 	// seipd2Mark ends the text if the key announces version 2 of encrypted data. Release
 	// 0.2.0 panics when it encrypts to such a key, and may run on another candidate or after a
 	// rollback. With the mark it cannot read the key, and leaves out only this recipient.
-	seipd2Mark = ":seipd2"
+	seipd2Suffix = ":seipd2"
 )
 
 // isBinaryPGP reports whether the text is the output of gpg --export without --armor. It
@@ -73,7 +73,7 @@ func parseLine(word string) (Recipient, error) {
 // readLine reads the Text of a Recipient.
 func readLine(word string) (pgpKey, error) {
 	// Word has removed the padding.
-	packets, err := base64.RawStdEncoding.DecodeString(strings.TrimSuffix(strings.TrimPrefix(word, pgpPrefix), seipd2Mark))
+	packets, err := base64.RawStdEncoding.DecodeString(strings.TrimSuffix(strings.TrimPrefix(word, pgpPrefix), seipd2Suffix))
 	if err != nil {
 		return pgpKey{}, errors.New("the OpenPGP key is damaged or not complete")
 	}
@@ -144,7 +144,7 @@ func (k pgpKey) makeRecipient() (Recipient, error) {
 	}
 	r.Text += base64.RawStdEncoding.EncodeToString(b.Bytes())
 	if k.subkeys[0].PrimarySelfSignature.SEIPDv2 {
-		r.Text += seipd2Mark
+		r.Text += seipd2Suffix
 	}
 	r.Expires = findLongest(k.subkeys).end
 	if k.name != nil {

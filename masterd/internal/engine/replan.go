@@ -44,7 +44,7 @@ func (r *Run) runPlans(ctx context.Context, op Operation) (json.RawMessage, erro
 // MarkOutdated has the operation planned again if its plan fails before the commit.
 func (r *Run) MarkOutdated() { r.outdated = true }
 
-// noteRefusal marks the plan as outdated if the premise of its command does not hold. Other conflicts
+// noteRefusal marks the plan as outdated if the precondition of its command does not hold. Other conflicts
 // fail the job, because a second plan could undo what an administrator has done meanwhile.
 func (r *Run) noteRefusal(err error) {
 	if errors.Is(err, state.ErrOutdated) {

@@ -27,7 +27,7 @@ func checkSharing(ctx context.Context, m *Machine, r *result) {
 		r.addUnchecked(UnknownKeyFiles)
 		return
 	}
-	if !checkMarks(m, set, r) {
+	if !checkPresenceFiles(m, set, r) {
 		checkMounts(m, set, r)
 	}
 	texts, err := sshfiles.Texts(set)
@@ -65,8 +65,8 @@ func checkAccounts(ctx context.Context, m *Machine, set *sshd.Settings, path str
 	r.addFinding(rpc.CheckWarning, text, giveAdvice(fmt.Sprintf("name the file only in a block \"Match User %s\" at the end of sshd_config", set.Account.Name)).addStep(m.restartSSHD()))
 }
 
-// checkMarks reports the first key file that other nodes of the cluster have marked as theirs.
-func checkMarks(m *Machine, set *sshd.Settings, r *result) (found bool) {
+// checkPresenceFiles reports the first key file that other nodes of the cluster have marked as theirs.
+func checkPresenceFiles(m *Machine, set *sshd.Settings, r *result) (found bool) {
 	if !m.isMember() {
 		return false
 	}

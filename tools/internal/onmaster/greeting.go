@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// greetingMark begins the line of the greeting. What precedes that line is the output of a login.
-	greetingMark = "rolekey-dial-stdio/1 "
-	maxGreeting  = 1 << 20 // bytes, with that output
+	// greetingPrefix begins the line of the greeting. What precedes that line is the output of a login.
+	greetingPrefix = "rolekey-dial-stdio/1 "
+	maxGreeting    = 1 << 20 // bytes, with that output
 )
 
 // greeting is what a node says about itself. Its names are checked when they are decoded.
@@ -56,7 +56,7 @@ func inspectNode(ctx context.Context, here *apiclient.Client) (greeting, error) 
 func writeGreeting(w io.Writer, g greeting) error {
 	text, err := json.Marshal(g)
 	if err == nil {
-		_, err = fmt.Fprintf(w, "\n%s%s\n", greetingMark, text)
+		_, err = fmt.Fprintf(w, "\n%s%s\n", greetingPrefix, text)
 	}
 	return err
 }
@@ -70,7 +70,7 @@ func readGreeting(r io.Reader) (g greeting, err error) {
 		if err != nil {
 			return g, io.EOF
 		}
-		if text, ok := bytes.CutPrefix(line, []byte(greetingMark)); ok {
+		if text, ok := bytes.CutPrefix(line, []byte(greetingPrefix)); ok {
 			err := json.Unmarshal(text, &g)
 			return g, err
 		}

@@ -50,14 +50,14 @@ func runPlan(ctx context.Context, r *engine.Run, p roles.Plan) (json.RawMessage,
 		}
 		return endUnchanged(ctx, r, p.Node, left.Results)
 	}
-	change := roleChange{plan: p, premise: r.Planned.MakePremise(p.Node)}
+	change := roleChange{plan: p, precondition: r.Planned.MakePremise(p.Node)}
 	if p.Demotes() {
 		v, err := checkLoss(ctx, r, p.Node)
 		if err != nil {
 			return nil, err
 		}
 		change.voters = roles.VotersAfterLoss(v.MapVoters, p.Node, v.Leader, v.Reachable)
-		change.premise.MapVoters, change.premise.RaftVoters = v.MapVoters, v.RaftVoters
+		change.precondition.MapVoters, change.precondition.RaftVoters = v.MapVoters, v.RaftVoters
 	}
 	if r.DryRun {
 		return dryRunCommand(ctx, r, change, left.Results)
@@ -101,24 +101,24 @@ func probeNode(ctx context.Context, r *engine.Run, p roles.Plan) error {
 
 // roleChange is a plan, with what its first steps have found out.
 type roleChange struct {
-	plan    roles.Plan
-	premise *state.Premise
-	voters  []cluster.NodeID // the map's voters after a loss of role; nil: as before
-	keys    *state.CandidateKeys
-	cert    []byte // of a promotion
+	plan         roles.Plan
+	precondition *state.Premise
+	voters       []cluster.NodeID // the map's voters after a loss of role; nil: as before
+	keys         *state.CandidateKeys
+	cert         []byte // of a promotion
 }
 
 // makeCommand is the engine.Command that makes the change.
 func (c roleChange) makeCommand(u *state.JobUpdate) (string, any) {
 	if c.plan.Remove {
-		body := state.NodeRemove{Node: c.plan.Node, Job: u, Premise: c.premise}
+		body := state.NodeRemove{Node: c.plan.Node, Job: u, Premise: c.precondition}
 		if c.voters != nil {
 			body.Voters = &c.voters
 		}
 		return state.KindNodeRemove, body
 	}
 	body := c.plan.Change(c.voters)
-	body.Keys, body.Candidate, body.Job, body.Premise = c.keys, c.cert, u, c.premise
+	body.Keys, body.Candidate, body.Job, body.Premise = c.keys, c.cert, u, c.precondition
 	return state.KindNodeChange, body
 }
 

@@ -16,8 +16,8 @@ import (
 const (
 	// protocol changes if a release gives a call another meaning. Releases with the same one work together.
 	protocol = 1
-	// answerMark begins the line of the answer. Root's shell may print other lines.
-	answerMark = "\nrolekey-answer "
+	// answerPrefix begins the line of the answer. Root's shell may print other lines.
+	answerPrefix = "\nrolekey-answer "
 )
 
 // method is a method of ganeti.Machine.
@@ -90,7 +90,7 @@ func ServeCall(ctx context.Context, m ganeti.Machine, in io.Reader, out io.Write
 	a.Version = buildinfo.Version()
 	text, err := json.Marshal(a)
 	if err == nil {
-		_, err = fmt.Fprintf(out, "%s%s\n", answerMark, text)
+		_, err = fmt.Fprintf(out, "%s%s\n", answerPrefix, text)
 	}
 	return err
 }

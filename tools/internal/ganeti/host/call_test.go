@@ -30,7 +30,7 @@ func TestServeCallPassesArguments(t *testing.T) {
 	}{
 		{request{Method: inspect}, func(a answer) bool { return a.Facts.Name == m.Name && len(a.Facts.Authorized) == 3 }},
 		{request{Method: readConfig}, func(a answer) bool { return showJSON(a.Config) == showJSON(c.Config) }},
-		{request{Method: runRolekey, Input: []byte(answerMark), Args: []string{"a b", "$c"}}, func(a answer) bool { return a.Result == ganeti.Result{Stdout: answerMark, Stderr: "a b|$c", Code: 3} }},
+		{request{Method: runRolekey, Input: []byte(answerPrefix), Args: []string{"a b", "$c"}}, func(a answer) bool { return a.Result == ganeti.Result{Stdout: answerPrefix, Stderr: "a b|$c", Code: 3} }},
 		{request{Method: prepareJoin}, func(answer) bool { return m.Prepared }},
 		{request{Method: offerOwnKey, Value: true}, func(answer) bool { return m.OffersOwnKey }},
 		{request{Method: install, Mode: cluster.GanetiFull}, func(answer) bool { return m.Facts.Installed == cluster.GanetiFull }},

@@ -75,7 +75,7 @@ func isLoginRefused(r ganeti.Result) bool {
 }
 
 func decodeAnswer(node cluster.Name, r ganeti.Result) (a answer, err error) {
-	_, rest, found := strings.Cut(r.Stdout, answerMark)
+	_, rest, found := strings.Cut(r.Stdout, answerPrefix)
 	line, _, whole := strings.Cut(rest, "\n")
 	switch {
 	case !found || !whole:

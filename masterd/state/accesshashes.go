@@ -9,16 +9,14 @@ import (
 	"rolekey/cluster"
 )
 
-// The map lists the SSH keys of people. Of all other access the roster has only marks, so
-// that it stays small. An older state can thus find out which of its credentials are still
-// valid, and which were removed or changed since.
+// The package comment explains access hashes.
 //
-// Up to feature level 6 one mark covers all of a person. From level 7 on, the record, the
+// Up to feature level 6 one hash covers all of a person. From level 7 on, the record, the
 // scope, the recipient key and the certificate have one each, and so have the settings that no map
 // contains, and the nodes that wait to become candidates again.
 
-// marked is what a mark stands for. It contains no secret.
-type marked struct {
+// accessItem is what a hash stands for. It contains no secret.
+type accessItem struct {
 	User      *RAPIUser      `json:"user,omitempty"`
 	Admin     *Admin         `json:"admin,omitempty"`
 	Cert      *RAPIAdmin     `json:"cert,omitempty"`
@@ -31,57 +29,57 @@ type marked struct {
 	Scope     *Scope         `json:"scope,omitempty"`
 }
 
-func markScope(a *Admin) marked { return marked{Scoped: a.Name, Scope: a.Scope} }
+func describeScopeAccess(a *Admin) accessItem { return accessItem{Scoped: a.Name, Scope: a.Scope} }
 
-type mark [candmap.MarkSize]byte
+type accessHash [candmap.MarkSize]byte
 
-func (m marked) computeMark() mark {
+func (m accessItem) computeHash() accessHash {
 	text, _ := json.Marshal(m) // plain values marshal
 	sum := cluster.DigestOf(text)
-	return mark(sum[:candmap.MarkSize])
+	return accessHash(sum[:candmap.MarkSize])
 }
 
-// markSet holds the marks of a roster.
-type markSet map[mark]bool
+// hashSet holds the hashes of a roster.
+type hashSet map[accessHash]bool
 
-func readMarks(set *candmap.Settings) markSet {
-	known := markSet{}
+func readHashes(set *candmap.Settings) hashSet {
+	known := hashSet{}
 	if set != nil {
 		for c := range slices.Chunk(set.Access, candmap.MarkSize) {
-			known[mark(c)] = true
+			known[accessHash(c)] = true
 		}
 	}
 	return known
 }
 
-// hasAny reports whether the set has one of the marks in a list that joinMarks made.
-func (k markSet) hasAny(list []byte) bool {
+// hasAny reports whether the set has one of the hashes in a list that joinHashes made.
+func (k hashSet) hasAny(list []byte) bool {
 	for c := range slices.Chunk(list, candmap.MarkSize) {
-		if len(c) == candmap.MarkSize && k[mark(c)] {
+		if len(c) == candmap.MarkSize && k[accessHash(c)] {
 			return true
 		}
 	}
 	return false
 }
 
-func (k markSet) has(all ...marked) bool { return k.hasAny(joinMarks(all...)) }
+func (k hashSet) has(all ...accessItem) bool { return k.hasAny(joinHashes(all...)) }
 
-func joinMarks(all ...marked) (list []byte) {
+func joinHashes(all ...accessItem) (list []byte) {
 	for _, m := range all {
-		sum := m.computeMark()
+		sum := m.computeHash()
 		list = append(list, sum[:]...)
 	}
 	return list
 }
 
-// personMarks are the forms in which a roster can confirm the access of a person.
-type personMarks struct{ whole, record, recipient, cert marked }
+// personAccess are the forms in which a roster can confirm the access of a person.
+type personAccess struct{ whole, record, recipient, cert accessItem }
 
-// markPerson returns the forms for a person. If the map lists the person, it says when the
-// access ends. Otherwise the marks do.
-func (s *State) markPerson(name string, listed bool) personMarks {
+// describeAccess returns the forms for a person. If the map lists the person, it says when the
+// access ends. Otherwise the hashes do.
+func (s *State) describeAccess(name string, listed bool) personAccess {
 	a, c := s.Admin(name), s.RAPI.AdminNamed(name)
-	p := personMarks{whole: marked{Admin: a, Cert: c}, record: marked{Admin: a}, cert: marked{Cert: c}}
+	p := personAccess{whole: accessItem{Admin: a, Cert: c}, record: accessItem{Admin: a}, cert: accessItem{Cert: c}}
 	if a == nil {
 		return p
 	}
@@ -100,48 +98,48 @@ func (s *State) isListed(name string) (listed bool) {
 	return listed
 }
 
-// listMarked returns what the roster confirms: people, then users of the remote API, each by
+// listAccessItems returns what the roster confirms: people, then users of the remote API, each by
 // name, then the unlock key, the settings and the waiting nodes. It leaves out what is suspended.
-func (s *State) listMarked() (out []marked) {
+func (s *State) listAccessItems() (out []accessItem) {
 	for _, name := range s.AdminNames() {
-		out = append(out, s.listMarkedOf(name)...)
+		out = append(out, s.listAccessItemsOf(name)...)
 	}
 	for i, u := range s.RAPI.Users {
 		if !s.IsSuspended(ReturnedPassword, u.Name) {
-			out = append(out, marked{User: &s.RAPI.Users[i]})
+			out = append(out, accessItem{User: &s.RAPI.Users[i]})
 		}
 	}
 	if s.Lock.Shared != "" {
-		out = append(out, marked{Shared: s.Lock.Shared})
+		out = append(out, accessItem{Shared: s.Lock.Shared})
 	}
 	if s.FeatureLevel >= LevelVerbatim {
-		out = append(out, s.Params.markSwitches()...)
-		out = append(out, s.listMarkedWaiting()...)
+		out = append(out, s.Params.listSwitchItems()...)
+		out = append(out, s.listWaitingItems()...)
 	}
 	return out
 }
 
-// listMarkedWaiting returns the nodes that wait to become candidates again. The size of the
+// listWaitingItems returns the nodes that wait to become candidates again. The size of the
 // roster's index is limited, so their number is too; the others count as demoted.
-func (s *State) listMarkedWaiting() (out []marked) {
+func (s *State) listWaitingItems() (out []accessItem) {
 	waiting := s.sortedIDs(func(n *Node) bool { return n.WasCandidate })
 	for _, n := range waiting[:min(len(waiting), candmap.MaxCandidates)] {
-		out = append(out, marked{Waiting: n.UUID})
+		out = append(out, accessItem{Waiting: n.UUID})
 	}
 	return out
 }
 
-func (s *State) listMarkedOf(name string) (out []marked) {
-	p := s.markPerson(name, s.isListed(name))
+func (s *State) listAccessItemsOf(name string) (out []accessItem) {
+	p := s.describeAccess(name, s.isListed(name))
 	if s.FeatureLevel < LevelVerbatim {
-		return []marked{p.whole}
+		return []accessItem{p.whole}
 	}
 	a := s.Admin(name)
 	if a != nil && len(s.ListSuspended(HolderPerson, name)) == 0 {
 		out = append(out, p.record)
 	}
 	if a != nil && a.Scope != nil && !s.IsSuspended(ReturnedScope, name) {
-		out = append(out, markScope(a))
+		out = append(out, describeScopeAccess(a))
 	}
 	if a != nil && a.Recipient != "" {
 		out = append(out, p.recipient)

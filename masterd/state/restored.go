@@ -13,7 +13,7 @@ import (
 	"rolekey/sshkeys"
 )
 
-// recordRecovery records what a recovery carries over. What an earlier one has suspended stays so.
+// recordRecovery records what a recovery restores. What an earlier one has suspended stays so.
 func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	if d.FeatureLevel < LevelVerbatim {
 		return
@@ -29,7 +29,7 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 		}
 	}
 	open := indexReturned(next.Returned)
-	next.Carried = slices.DeleteFunc(d.listCarried(next.Nodes.IndexPlaces()), func(c Returned) bool {
+	next.Carried = slices.DeleteFunc(d.listRestored(next.Nodes.IndexPlaces()), func(c Returned) bool {
 		_, known := open[c.id()]
 		return known || r.Replace != nil && c.Node == r.Self // no earlier map knows the new machine
 	})
@@ -39,13 +39,13 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	d.settleReturned()
 }
 
-// requireListing drops the marks of the nodes that were candidates until this recovery. They only
+// requireListing drops the hashes of the nodes that were candidates until this recovery. They only
 // wait because of it, so a map in which they wait has taken their role.
-func (d *draft) requireListing(carried []Returned, newest *candmap.Map) {
-	for i, c := range carried {
+func (d *draft) requireListing(restored []Returned, newest *candmap.Map) {
+	for i, c := range restored {
 		listed := slices.ContainsFunc(newest.Candidates, func(e candmap.Candidate) bool { return e.UUID == c.Node })
 		if c.Kind == ReturnedCandidate && listed && !d.Nodes[c.Node].Flags.Offline {
-			carried[i].Marks = nil
+			restored[i].Marks = nil
 		}
 	}
 }
@@ -58,17 +58,17 @@ func indexReturned(list []Returned) map[returnedID]int {
 	return index
 }
 
-// listCarried returns all access that the state gives. That of people comes first.
-func (s *State) listCarried(places NodePlaces) (out []Returned) {
+// listRestored returns all access that the state gives. That of people comes first.
+func (s *State) listRestored(places NodePlaces) (out []Returned) {
 	for _, name := range s.AdminNames() {
-		out = append(out, s.listCarriedOf(name, places)...)
+		out = append(out, s.listRestoredOf(name, places)...)
 	}
-	out = append(out, s.listCarriedGrants()...)
+	out = append(out, s.listRestoredGrants()...)
 	for i, u := range s.RAPI.Users {
-		out = append(out, Returned{Kind: ReturnedPassword, Name: u.Name, Marks: joinMarks(marked{User: &s.RAPI.Users[i]})})
+		out = append(out, Returned{Kind: ReturnedPassword, Name: u.Name, Marks: joinHashes(accessItem{User: &s.RAPI.Users[i]})})
 	}
 	out = append(out,
-		Returned{Kind: ReturnedUnlockKey, Name: string(ReturnedUnlockKey), Marks: joinMarks(marked{Shared: s.Lock.Shared})},
+		Returned{Kind: ReturnedUnlockKey, Name: string(ReturnedUnlockKey), Marks: joinHashes(accessItem{Shared: s.Lock.Shared})},
 		Returned{Kind: ReturnedRecoveryKey, Name: string(ReturnedRecoveryKey)})
 	settings := s.readSafeguards()
 	for _, option := range slices.Sorted(maps.Keys(settings)) {
@@ -87,32 +87,32 @@ func (s *State) listCarried(places NodePlaces) (out []Returned) {
 }
 
 // describeRole returns the candidate role of a node. No map lists a node that waits to get the role
-// again, so a mark confirms that.
+// again, so a hash confirms that.
 func describeRole(n *Node) Returned {
 	r := Returned{Kind: ReturnedCandidate, Node: n.UUID}
 	if n.WasCandidate {
-		r.Marks = joinMarks(marked{Waiting: n.UUID})
+		r.Marks = joinHashes(accessItem{Waiting: n.UUID})
 	}
 	return r
 }
 
-func (s *State) listCarriedOf(name string, places NodePlaces) (out []Returned) {
+func (s *State) listRestoredOf(name string, places NodePlaces) (out []Returned) {
 	if a := s.Admin(name); a != nil {
 		if p, listed := s.makeEntry(a); listed {
 			for _, k := range p.SSH {
 				out = append(out, Returned{Kind: ReturnedSSHKey, Name: name, Value: sshkeys.Fingerprint(k)})
 			}
 			out = append(out, Returned{Kind: ReturnedFrom, Name: name, From: p.From}, Returned{Kind: ReturnedUntil, Name: name, Until: p.Until})
-			out = append(out, s.listCarriedLimits(a, &p, places)...)
+			out = append(out, s.listRestoredLimits(a, &p, places)...)
 		}
 	}
-	listed, unlisted := s.markPerson(name, true), s.markPerson(name, false)
+	listed, unlisted := s.describeAccess(name, true), s.describeAccess(name, false)
 	if !s.isListed(name) {
 		listed = unlisted
 	}
 	return append(out,
-		Returned{Kind: ReturnedRecipient, Name: name, Marks: joinMarks(listed.whole, listed.recipient, unlisted.recipient)},
-		Returned{Kind: ReturnedCertificate, Name: name, Marks: joinMarks(listed.whole, listed.cert, unlisted.cert)})
+		Returned{Kind: ReturnedRecipient, Name: name, Marks: joinHashes(listed.whole, listed.recipient, unlisted.recipient)},
+		Returned{Kind: ReturnedCertificate, Name: name, Marks: joinHashes(listed.whole, listed.cert, unlisted.cert)})
 }
 
 // identify returns what identifies the credential that the holder has in the place of r, or ""

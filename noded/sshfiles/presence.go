@@ -20,43 +20,43 @@ import (
 	"rolekey/rpc"
 )
 
-// A node that has keys in a file puts a mark beside it: an empty file whose name says which file,
-// cluster and node. Whoever sees the mark of another node shares the folder with it.
+// A node that has keys in a file puts a presence file beside it: an empty file whose name says which file,
+// cluster and node. Whoever sees the presence file of another node shares the folder with it.
 //
-// A mark may be left over, for example in a copy of the folder. So nodes that see each other's
-// marks renew their own, and delete those that nobody renews. Each compares only times of its own
-// clock. A node that is alone writes its mark once.
+// A presence file may be left over, for example in a copy of the folder. So nodes that see each other's
+// presence files renew their own, and delete those that nobody renews. Each compares only times of its own
+// clock. A node that is alone writes its presence file once.
 const (
-	markRenewal = time.Minute
-	markLife    = 5 * time.Minute // longer than a renewal and the attribute cache of NFS
+	presenceRenewal = time.Minute
+	presenceLife    = 5 * time.Minute // longer than a renewal and the attribute cache of NFS
 )
 
-var markName = sync.OnceValue(func() *regexp.Regexp {
+var presenceName = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\.(.+)\.rolekey-([0-9a-f-]{36})-([0-9a-f-]{36})$`)
 })
 
-// mark says that a node writes a key file.
-type mark struct {
+// presenceFile says that a node writes a key file.
+type presenceFile struct {
 	file          string
 	cluster, node cluster.UUID
 }
 
-func (m mark) path() string {
+func (m presenceFile) path() string {
 	return filepath.Join(filepath.Dir(m.file), fmt.Sprintf(".%s.rolekey-%s-%s", filepath.Base(m.file), m.cluster, m.node))
 }
 
-// listForeignMarks returns the marks of other nodes than own in a folder.
-func listForeignMarks(dir string, own cluster.NodeID) (list []mark, err error) {
+// listForeignPresence returns the presence files of other nodes than own in a folder.
+func listForeignPresence(dir string, own cluster.NodeID) (list []presenceFile, err error) {
 	entries, err := os.ReadDir(dir)
 	if isMissing(err) {
 		return nil, nil
 	}
 	for _, e := range entries {
-		if part := markName().FindStringSubmatch(e.Name()); part != nil {
+		if part := presenceName().FindStringSubmatch(e.Name()); part != nil {
 			id, errID := cluster.ParseUUID(part[2])
 			node, errNode := cluster.ParseUUID(part[3])
 			if errID == nil && errNode == nil && node != own {
-				list = append(list, mark{filepath.Join(dir, part[1]), id, node})
+				list = append(list, presenceFile{filepath.Join(dir, part[1]), id, node})
 			}
 		}
 	}
@@ -89,8 +89,8 @@ func listOtherWriters(path string, id cluster.UUID, own cluster.NodeID) (nodes [
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
-	marks, err := listForeignMarks(filepath.Dir(path), own)
-	for _, m := range marks {
+	presenceFiles, err := listForeignPresence(filepath.Dir(path), own)
+	for _, m := range presenceFiles {
 		if m.file == path && m.cluster == id {
 			nodes = append(nodes, m.node)
 		}
@@ -98,27 +98,29 @@ func listOtherWriters(path string, id cluster.UUID, own cluster.NodeID) (nodes [
 	return nodes, err
 }
 
-// marker keeps the marks of this node.
-type marker struct {
+// presenceKeeper keeps the presence files of this node.
+type presenceKeeper struct {
 	cfg     *Config
-	renewed map[string]time.Time // by key file
-	seen    map[mark]sighting    // marks of others
+	renewed map[string]time.Time      // by key file
+	seen    map[presenceFile]sighting // presence files of others
 }
 
-// sighting is the modification time of a mark, and since when this node has seen it.
+// sighting is the modification time of a presence file, and since when this node has seen it.
 type sighting struct{ modified, since time.Time }
 
-func (k *marker) describeOwn(file string) mark { return mark{file, k.cfg.Cluster, k.cfg.Node} }
+func (k *presenceKeeper) describeOwn(file string) presenceFile {
+	return presenceFile{file, k.cfg.Cluster, k.cfg.Node}
+}
 
-// keepMark marks a file. first says that this node has not written the file before: it then deletes
-// the marks that it finds, which may be those of its former identity. Nodes that share the folder
+// keepPresence puts a presence file beside a key file. first says that this node has not written the file before: it then deletes
+// the presence files that it finds, which may be those of its former identity. Nodes that share the folder
 // put theirs back.
-func (k *marker) keepMark(file string, first bool) {
-	others, _ := listForeignMarks(filepath.Dir(file), k.cfg.Node) // RootKeys reports the error
+func (k *presenceKeeper) keepPresence(file string, first bool) {
+	others, _ := listForeignPresence(filepath.Dir(file), k.cfg.Node) // RootKeys reports the error
 	k.deleteUnrenewed(others, first)
 	path, now := k.describeOwn(file).path(), k.cfg.Now()
 	_, err := os.Lstat(path)
-	if due := len(others) > 0 && now.Sub(k.renewed[file]).Abs() >= markRenewal; err == nil && !due {
+	if due := len(others) > 0 && now.Sub(k.renewed[file]).Abs() >= presenceRenewal; err == nil && !due {
 		return
 	}
 	k.renewed[file] = now
@@ -136,9 +138,9 @@ func touchFile(path string, now time.Time) error {
 	return errors.Join(h.Close(), os.Chtimes(path, now, now))
 }
 
-// deleteUnrenewed deletes the marks that have not changed for markLife, or all of them.
-func (k *marker) deleteUnrenewed(marks []mark, all bool) {
-	for _, m := range marks {
+// deleteUnrenewed deletes the presence files that have not changed for presenceLife, or all of them.
+func (k *presenceKeeper) deleteUnrenewed(presenceFiles []presenceFile, all bool) {
+	for _, m := range presenceFiles {
 		info, err := os.Lstat(m.path())
 		if err != nil {
 			continue
@@ -146,15 +148,15 @@ func (k *marker) deleteUnrenewed(marks []mark, all bool) {
 		if !k.seen[m].modified.Equal(info.ModTime()) {
 			k.seen[m] = sighting{info.ModTime(), k.cfg.Now()}
 		}
-		if all || k.cfg.Now().Sub(k.seen[m].since) >= markLife {
-			_ = os.Remove(m.path()) // a mark that stays is reported
+		if all || k.cfg.Now().Sub(k.seen[m].since) >= presenceLife {
+			_ = os.Remove(m.path()) // a presence file that stays is reported
 			delete(k.seen, m)
 		}
 	}
 }
 
-// deleteMarks deletes this node's marks of the files, except those in keep.
-func (k *marker) deleteMarks(files, keep []string) {
+// deletePresence deletes this node's presence files of the files, except those in keep.
+func (k *presenceKeeper) deletePresence(files, keep []string) {
 	for _, file := range files {
 		if !slices.Contains(keep, file) {
 			_ = os.Remove(k.describeOwn(file).path()) // mostly there is none

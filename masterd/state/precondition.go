@@ -6,7 +6,7 @@ import (
 	"rolekey/cluster"
 )
 
-// ErrOutdated says that the premise of a command does not hold any more.
+// ErrOutdated says that the precondition of a command does not hold any more.
 var ErrOutdated = cluster.Errorf(cluster.CodeConflict, "the node, the voters or the feature level have changed since the change was planned").
 	WithHint("nothing was changed; repeat the command")
 
@@ -21,7 +21,7 @@ type Premise struct {
 	MapVoters, RaftVoters []cluster.NodeID
 }
 
-// MakePremise returns the premise of a plan for a node, without the voters.
+// MakePremise returns the precondition of a plan for a node, without the voters.
 func (s *State) MakePremise(node cluster.NodeID) *Premise {
 	p := &Premise{Node: node, FeatureLevel: s.FeatureLevel}
 	if n := s.Node(node); n != nil {
@@ -30,7 +30,7 @@ func (s *State) MakePremise(node cluster.NodeID) *Premise {
 	return p
 }
 
-// FindPremise returns the premise of a command's body, or nil.
+// FindPremise returns the precondition of a command's body, or nil.
 func FindPremise(body any) *Premise {
 	switch c := body.(type) {
 	case NodeChange:

@@ -38,7 +38,7 @@ func TestSharedKeyFile(t *testing.T) {
 	one.Files = New(one.cfg)
 	two := one.share()
 	pass := func(running ...*machine) {
-		for end := now.Add(markLife + 2*markRenewal); now.Before(end); now = now.Add(25 * time.Second) {
+		for end := now.Add(presenceLife + 2*presenceRenewal); now.Before(end); now = now.Add(25 * time.Second) {
 			for _, m := range running {
 				m.follow(alice)
 			}
@@ -69,8 +69,8 @@ func TestSharedKeyFile(t *testing.T) {
 func TestKeyFilesInOneFolder(t *testing.T) {
 	m := newMachine(t)
 	m.follow(alice)
-	m.write(mark{m.keys + "2", ct.Cluster, ct.NodeID(2)}.path(), "")
-	m.write(mark{m.keys, ct.NodeID(9), ct.NodeID(3)}.path(), "") // of another cluster
+	m.write(presenceFile{m.keys + "2", ct.Cluster, ct.NodeID(2)}.path(), "")
+	m.write(presenceFile{m.keys, ct.NodeID(9), ct.NodeID(3)}.path(), "") // of another cluster
 	m.wantSharedWith()
 }
 
