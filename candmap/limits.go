@@ -64,6 +64,8 @@ const (
 // CheckLeases returns why a cluster should not be given these leases, or nil. A map may
 // contain a lease shorter than LeastLease, but then the master loses its office again and
 // again if the voters' clocks differ by as much as MaxSkew.
+//
+// Deprecated: Rolekey does not use it.
 func CheckLeases(lease, sshLease time.Duration) error {
 	switch {
 	case lease < LeastLease || lease > MaxLease:

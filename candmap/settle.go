@@ -14,6 +14,8 @@ import (
 
 // Unfinished is the problem in an acknowledgement that was sent before the view was
 // applied.
+//
+// Deprecated: Use the codes in Ack.Faults.
 const Unfinished = legacy.NodeUnfinished
 
 // done records which parts of the view have reached the files. Whatever differs from the

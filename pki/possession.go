@@ -9,6 +9,8 @@ import (
 )
 
 // GenerateSigningKey returns a new Ed25519 key for signing maps.
+//
+// Deprecated: Use [ed25519.GenerateKey].
 func GenerateSigningKey() (ed25519.PublicKey, ed25519.PrivateKey, error) {
 	return ed25519.GenerateKey(nil)
 }

@@ -14,6 +14,8 @@ import (
 
 // ParseIdentities reads the private keys that open files encrypted with age. The
 // text is a file of age identities, or an ssh private key without a passphrase.
+//
+// Deprecated: Rolekey does not use it.
 func ParseIdentities(text []byte) ([]age.Identity, error) { return recipients.Identities(text, nil) }
 
 // OpenRecovery returns the private half of a recovery key. file is the file that

@@ -157,6 +157,8 @@ func ProbeConfig(ctx context.Context, path string, l Login, args ...string) (Con
 }
 
 // CheckConfig has sshd check its configuration and host keys.
+//
+// Deprecated: Use [SSHD.Check].
 func CheckConfig(ctx context.Context, sshd string, args ...string) error {
 	return SSHD{Path: sshd, Args: args}.Check(ctx)
 }

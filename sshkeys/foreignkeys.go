@@ -29,6 +29,8 @@ func (k ForeignKey) HasExpired(now time.Time) bool {
 
 // ForeignKeys returns the keys in an authorized_keys file that do not stand in the block
 // of this cluster. They open the account whatever the candidate map says.
+//
+// Deprecated: Use [Owner.ListForeignKeys].
 func ForeignKeys(content []byte, id cluster.UUID) []ForeignKey {
 	return Owner{Cluster: id}.ListForeignKeys(content, nil)
 }

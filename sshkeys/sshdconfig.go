@@ -98,6 +98,8 @@ type KeySource struct {
 
 // ProbeKeySource asks sshd where it gets the keys for logins to the account, with
 // the drop-in or as if that did not exist. args go before the other arguments.
+//
+// Deprecated: Use the methods of [SSHD].
 func ProbeKeySource(ctx context.Context, sshd, account string, dropIn bool, args ...string) (KeySource, error) {
 	l := Login{User: account}
 	if !dropIn {

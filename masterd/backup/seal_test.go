@@ -107,7 +107,7 @@ func TestEveryAdministratorOpens(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ids, err := pki.ParseIdentities(run(message, "--decrypt"))
+	ids, err := recipients.Identities(run(message, "--decrypt"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -105,6 +105,8 @@ func (s *Snapshots) verifySnapshot(id string) error {
 
 // Audit decrypts every record and every snapshot, and counts them by the key that sealed
 // them. An old key that is not in the result is no longer needed.
+//
+// Deprecated: Rolekey does not use it.
 func Audit(store *Store, snapshots *Snapshots) (map[seal.KeyID]int, error) {
 	counts := make(map[seal.KeyID]int)
 	err := containDamage(func() error { return store.countKeyUses(counts) })

@@ -1,7 +1,7 @@
 // Package jobs runs the replicated jobs of the cluster on the elected master. A Runner belongs to
 // one term of one master; Run is called once.
 //
-// The package keeps a released API for other programs. Rolekey's own master uses
+// Deprecated: The package only keeps a released API for other programs. Rolekey's own master uses
 // masterd/internal/engine and the operations below masterd/internal/ops directly.
 package jobs
 

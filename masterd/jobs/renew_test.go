@@ -148,7 +148,7 @@ func TestRenewalGoesBack(t *testing.T) {
 				switch now := w.oldKeys(); j.Status {
 				case state.JobCanceled:
 					back++
-					same := slices.EqualFunc(now, old, roles.SameSSHKey) && w.State().Params.SSH().KeySpec() == kind
+					same := slices.EqualFunc(now, old, cluster.SSHKey.Equal) && w.State().Params.SSH().KeySpec() == kind
 					if !same && !strings.Contains(name, "RAPI") && old != nil {
 						t.Errorf("%s, canceled at %d: it is not as it was", name, at)
 					}
@@ -195,7 +195,7 @@ func TestRenewalOfOneNode(t *testing.T) {
 			t.Fatal(j.Error)
 		}
 		for i := 1; i <= 3; i++ {
-			if same := roles.SameSSHKey(before[i], w.node(i).Keys.SSH[0]); same != (i != 2) {
+			if same := cluster.SSHKey.Equal(before[i], w.node(i).Keys.SSH[0]); same != (i != 2) {
 				t.Errorf("node %d: the same key: %v", i, same)
 			}
 		}

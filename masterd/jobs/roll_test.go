@@ -233,7 +233,7 @@ func masterIsNotLockedOut(t *testing.T) {
 		if j.Status != state.JobError || !strings.Contains(j.Error, "not replaced yet") {
 			t.Errorf("%s: job is %s: %s", name, j.Status, j.Error)
 		}
-		if now := w.State().Node(w.State().Master).Keys.SSH; !slices.EqualFunc(now, before, roles.SameSSHKey) {
+		if now := w.State().Node(w.State().Master).Keys.SSH; !slices.EqualFunc(now, before, cluster.SSHKey.Equal) {
 			t.Errorf("%s: the master's entry has changed", name)
 		}
 		w.at(1).ssh.full = false

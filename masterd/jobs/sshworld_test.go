@@ -51,7 +51,7 @@ func (m *machine) holds(list []cluster.SSHKey) bool {
 func (m *machine) sshKey(t *testing.T, s *state.State, n *state.Node, o *rpc.SSHKeyOrder, keys *rpc.CandidateKeys) error {
 	t.Helper()
 	for _, h := range m.ssh.held {
-		shared := o.Shared != nil && roles.SameSSHKey(h.public, *o.Shared)
+		shared := o.Shared != nil && cluster.SSHKey.Equal(h.public, *o.Shared)
 		if (shared || o.Shared == nil && sshkeys.IsOf(h.public, o.SSHKeySpec)) && h.storage == o.Storage && !roles.HasSSHKey(o.Avoid, h.public) {
 			keys.SSH = []cluster.SSHKey{h.public}
 			return nil

@@ -51,8 +51,12 @@ const (
 )
 
 // IncompletePerson begins a value of ResultIncomplete that is no node. The name of a person follows.
+//
+// Deprecated: Use the subjects of the job's findings.
 const IncompletePerson = "person "
 
 // LostFilesMark begins the line of a job's log about a node that destroys files of grants which a
 // recovery did not know. The name of the node follows.
+//
+// Deprecated: Use the codes of the job's findings.
 const LostFilesMark = " - WARNING: With this change, node "

@@ -22,6 +22,8 @@ func HashHA1(ha1 string) (cluster.Secret, error) { return rapiusers.HashHA1(ha1)
 func CheckHash(kept cluster.Secret) error { return rapiusers.CheckHash(kept) }
 
 // ParseUsers is ReadUsers without the warnings.
+//
+// Deprecated: Use [ReadUsers].
 func ParseUsers(text []byte) (users []state.RAPIUser, problems []string) {
 	users, _, problems = ReadUsers(text)
 	return users, problems

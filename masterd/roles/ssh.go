@@ -10,6 +10,8 @@ import (
 )
 
 // SameSSHKey is the older name of cluster.SSHKey.Equal.
+//
+// Deprecated: Use that method.
 func SameSSHKey(a, b cluster.SSHKey) bool { return a.Equal(b) }
 
 // HasSSHKey reports whether a list contains a key.

@@ -24,6 +24,8 @@ var ErrNoSystemd = unitctl.ErrNoSystemd
 
 // Systemctl has systemd reload a unit. A unit that does not run needs no reload, because it
 // reads its files when it starts.
+//
+// Deprecated: Rolekey does not use it.
 func Systemctl(ctx context.Context, unit string) error { return In(paths.Layout{})(ctx, unit) }
 
 // In returns Systemctl for a machine whose files are below another root, such as a node of a

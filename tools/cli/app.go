@@ -26,6 +26,8 @@ type app struct{ run core.App }
 type Program func(*app) *cobra.Command
 
 // Main runs a program with the process's arguments and returns its exit code.
+//
+// Deprecated: Use [Start].
 func Main(program Program) int { return Start(program, os.Args[1:]) }
 
 // Start runs a program with the process's standard files and returns its exit code.
