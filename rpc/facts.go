@@ -21,6 +21,8 @@ type FactsRequest struct {
 
 // SymbolicLink is the end of an entry in NodeFacts.Modes for a link in the place of
 // a file. No repair follows the link.
+//
+// Deprecated: Use the codes and facts of the faults that the node reports.
 const SymbolicLink = legacy.NodeSymbolicLink
 
 // NodeFacts is what a node finds out about its disk and its surroundings.

@@ -64,9 +64,13 @@ func (d MapDelivery) encode() ([]byte, error) {
 
 // SSHDProblem is the prefix of problems that do not weaken the map: sshd lets in
 // fewer keys than it should.
+//
+// Deprecated: Use the codes and facts of the faults that the node reports.
 const SSHDProblem = legacy.NodeSSHDPrefix
 
 // SSHTrialProblem is the problem of a node that is still testing whether its sshd asks noded.
+//
+// Deprecated: Use the codes and facts of the faults that the node reports.
 const SSHTrialProblem = legacy.NodeSSHDTrial
 
 // MapAck says what the node enforces after it got a map or a beacon.
@@ -317,6 +321,8 @@ type RefusedKey struct {
 }
 
 // RemedyMark stands between one of a node's BlockProblems and its remedy.
+//
+// Deprecated: Use the codes and facts of the faults that the node reports.
 const RemedyMark = legacy.NodeRemedyPrefix
 
 // HeldSSHKey is an SSH key of root whose private half is on a node, and where it
