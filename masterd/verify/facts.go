@@ -46,7 +46,7 @@ func (c *check) checkFacts(ctx context.Context) {
 				c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name), p).
 					groupUnder("plain ssh to other nodes may fail").
 					setRemedies(RepairNone,
-						giveAdvice("correct ssh's configuration on the node; gnt-cluster ssh, command and copyfile work all the same"))
+						giveAdvice("correct ssh's configuration on the node; the cluster's own commands ssh, command and copyfile are not affected"))
 			}
 		}
 		for _, k := range f.Shut {

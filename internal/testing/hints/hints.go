@@ -138,10 +138,13 @@ func split(cmd *cobra.Command, words []string) (args []string, prose bool, err e
 		if !strings.HasPrefix(w, "--") {
 			flag = cmd.Flags().ShorthandLookup(name)
 		}
-		if flag == nil && name != "help" {
+		if name == "help" { // it needs no arguments
+			return nil, true, nil
+		}
+		if flag == nil {
 			return nil, false, fmt.Errorf("there is no flag %s", w)
 		}
-		if flag != nil && !hasValue && flag.NoOptDefVal == "" {
+		if !hasValue && flag.NoOptDefVal == "" {
 			i++
 		}
 	}

@@ -77,11 +77,11 @@ func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy
 	case k.Holder.Kind != remaining.Person || m.heard.Report.Partial || m.node.Flags.Offline:
 		return finding.Remedy{}
 	case m.isRemoved(k.Holder):
-		return finding.RunInCluster("gnt-cluster admin remove " + finding.QuoteWord(k.Holder.Name) + " " + option)
+		return finding.RunInCluster(strings.Join([]string{"gnt-cluster admin remove", finding.QuoteWord(k.Holder.Name), option}, " "))
 	case !k.Ends.IsZero(): // the map still lists an expired key, so the option would need a removal
 		return finding.Remedy{}
 	}
-	return finding.RunInCluster("gnt-cluster admin modify " + finding.QuoteWord(k.Holder.Name) + " " + option)
+	return finding.RunInCluster(strings.Join([]string{"gnt-cluster admin modify", finding.QuoteWord(k.Holder.Name), option}, " "))
 }
 
 // adviseInquiry returns the remedies for connections that may be legitimate. No command ends one.
