@@ -36,7 +36,11 @@ func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 		}
 	}
 	out.Incomplete = slices.Compact(slices.Sorted(slices.Values(out.Incomplete)))
-	e := jobend.Ending{Job: jobend.Job{Findings: plan.Remaining.ListFindings()}, DryRun: s.DryRun}
+	e := jobend.Ending{Job: jobend.Job{Findings: plan.Findings}, DryRun: s.DryRun}
+	if plan.Findings == nil { // a master of an earlier release
+		e.Job.Findings = plan.Remaining.ListFindings()
+	}
+	out.Findings = nil // the ending writes this member
 	if s.DryRun { // it leaves nothing open
 		for i := range e.Job.Findings {
 			e.Job.Findings[i].Advisory = true
