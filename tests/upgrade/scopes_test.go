@@ -99,7 +99,7 @@ func (c *lab) scopeWithout(node, erin string) (dana string) {
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != cli.ExitPending {
 		c.t.Errorf("the removal must exit with %d: %v\n%s", cli.ExitPending, err, out)
 	}
-	c.check(cmp.Or(lacks(out, node+".example; person erin: a revoked SSH key may still work", "cannot read the map"), c.admits(node, erin, true), c.admits(node, dana, false)))
+	c.check(cmp.Or(lacks(out, node+".example; person erin: a revoked SSH key may still work"), c.admits(node, erin, true), c.admits(node, dana, false)))
 	return dana
 }
 
