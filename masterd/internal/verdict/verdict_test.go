@@ -108,3 +108,18 @@ func TestReadersGetTheLevelWithoutPeople(t *testing.T) {
 		}
 	}
 }
+
+func TestOneCureIsShownOnce(t *testing.T) {
+	a, b, c := finding.RunInCluster("a"), finding.RunInCluster("b"), finding.RunInCluster("c")
+	var list finding.List
+	for _, remedies := range [][]finding.Remedy{{a, b, c}, {a, b}, {a, b}, {a, c}} {
+		list = append(list, finding.Finding{Remedies: remedies})
+	}
+	var got []string
+	for _, f := range arrangeFindings(list) {
+		got = append(got, f.Remedies[0].Command)
+	}
+	if want := []string{"a", "", "", "a"}; !slices.Equal(got, want) {
+		t.Errorf("the first commands are %q, want %q", got, want)
+	}
+}
