@@ -54,6 +54,7 @@ type field struct {
 	noProbes    map[cluster.NodeID]bool                            // cannot make attempts to log in
 	takesAll    map[cluster.NodeID]bool                            // their sshd accepts every login
 	rootKeys    map[cluster.NodeID][]rpc.RootKey                   // keys in lines of others
+	otherKeys   bool                                               // each sshd has an AuthorizedKeysCommand
 	privateKeys map[cluster.NodeID][]rpc.KeyCopy
 }
 

@@ -26,7 +26,7 @@ func (f *field) Remaining() remaining.List {
 			if f.lockErrs[id] == nil {
 				n.Generation = s.Lock.Generation
 			}
-			n.Report = access.NewReport(n, rpc.AccessReport{Version: n.Ack.Version, RootKeys: rpc.RootKeysReply{Keys: f.rootKeys[id]}}, in.Now)
+			n.Report = access.NewReport(n, rpc.AccessReport{Version: n.Ack.Version, RootKeys: rpc.RootKeysReply{Keys: f.rootKeys[id], OtherKeys: f.otherKeys}}, in.Now)
 			in.Nodes[id] = n
 		}
 	}
@@ -63,5 +63,19 @@ func TestRemainingAccess(t *testing.T) {
 		if len(f.report.Remaining) != len(f.Remaining()) {
 			t.Errorf("%s: the report has the list %v", name, f.report.Remaining)
 		}
+	}
+}
+
+func TestKeysCommandIsOneCause(t *testing.T) {
+	f := newField(t)
+	f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelVerbatim})
+	for _, name := range []string{"bob", "carol", "dana"} {
+		f.admit(name, func(*state.Admin) {})
+		f.lab.Do(state.KindAdmin, state.AdminChange{Name: name})
+	}
+	f.publish()
+	f.otherKeys = true
+	if _, rows := f.run(); len(rows) != 3 || !strings.HasPrefix(f.lines[len(f.lines)-1], "  No errors, 1 warning. ") {
+		t.Errorf("%q", f.lines)
 	}
 }
