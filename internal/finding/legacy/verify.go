@@ -105,6 +105,9 @@ func (l *VerifyLog) AddLine(line string) bool {
 	return false
 }
 
+// IsAtSummaryTitle reports whether the last line was the title of a summary.
+func (l *VerifyLog) IsAtSummaryTitle() bool { return l.InSummary && l.result == "" }
+
 // addSummaryLine also gives the worst row its remedy, which a log may have nowhere else.
 func (l *VerifyLog) addSummaryLine(line string) {
 	l.Summary, l.result = append(l.Summary, strings.TrimSpace(line)), cmp.Or(l.result, strings.TrimSpace(line))

@@ -1,16 +1,18 @@
 package inspect
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
@@ -18,18 +20,8 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// remedyMark begins the line with the remedy for the finding before it.
-const remedyMark = "    remedy: "
-
-// VerifyRow is an error or a warning that verify reported.
-type VerifyRow struct {
-	Level  string `json:"level"` // ERROR or WARNING
-	Code   string `json:"code"`
-	Object string `json:"object"` // such as node
-	Name   string `json:"name"`
-	Text   string `json:"text"`
-	Remedy string `json:"remedy"` // what to do
-}
+// VerifyRow is an error, a warning or a repair in the form of --error-codes.
+type VerifyRow = legacy.VerifyRow
 
 // VerifyReport is the JSON of gnt-cluster verify.
 type VerifyReport struct {
@@ -41,64 +33,31 @@ type VerifyReport struct {
 	Repaired []VerifyRow `json:"repaired"`
 	// Remaining is the list of remaining access; null if the master's release has none.
 	Remaining remaining.List `json:"remaining"`
+	Summary   []string       `json:"summary"`
+	Findings  finding.List   `json:"findings"` // one for each cause
 
-	last      *VerifyRow // the last finding, whose remedy may follow
-	inSummary bool
-	Summary   []string `json:"summary"` // the summary of the report
+	log    legacy.VerifyLog
+	result finding.List // the finding with the summary, if there is one
 }
 
-var (
-	findingLine  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*- (ERROR|WARNING):`) })
-	quietLine    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\s*- (ERROR|WARNING|REPAIRED):`) })
-	repairedLine = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^\s*- REPAIRED:([A-Z0-9_-]+):([^:]*):([^:]*):(.*)$`)
-	})
-	parseable = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^\s*- (ERROR|WARNING):([A-Z0-9_-]+):([^:]*):([^:]*):(.*)$`)
-	})
-)
-
-// summaryTitle is the title of the last section.
-const summaryTitle = "* Summary"
-
-// trackSummary reports whether a line belongs to the summary.
-func (r *VerifyReport) trackSummary(text string) bool {
-	if strings.HasPrefix(text, "* ") {
-		r.inSummary = text == summaryTitle
+// addOutcome completes the report when the job has ended. The lists of rows repeat its log, which
+// also has what a repair has ended. They decide nothing if the job stores findings.
+func (r *VerifyReport) addOutcome(j *jobrun.State, repaired bool) {
+	found := j.Findings
+	if found == nil {
+		found = legacy.ParseVerifyLog(r.Lines)
 	}
-	return r.inSummary
+	if r.result = found.SelectCode(legacy.CodeVerifySummary); len(r.result) == 0 { // the list is shortened
+		r.result = legacy.ParseVerifyLog(r.Lines).SelectCode(legacy.CodeVerifySummary)
+	}
+	r.Findings = slices.DeleteFunc(found.GroupByCause(), func(f finding.Finding) bool { return f.Code == legacy.CodeVerifySummary })
+	r.OK = !hasVerifyErrors(j) && (repaired || found.FindWorst() != finding.Error)
+	r.Errors, r.Warnings, r.Repaired = r.selectRows(legacy.VerifyError), r.selectRows(legacy.VerifyWarning), r.selectRows(legacy.VerifyRepaired)
+	r.Remaining, r.Summary = j.Remaining, append([]string{}, r.log.Summary...)
 }
 
-func (r *VerifyReport) addLine(text string) {
-	r.Lines = append(r.Lines, text)
-	if r.trackSummary(text) && text != summaryTitle {
-		r.Summary = append(r.Summary, strings.TrimSpace(text))
-	}
-	if remedy, ok := strings.CutPrefix(text, remedyMark); ok {
-		if r.last != nil {
-			r.last.Remedy = remedy
-		}
-		return
-	}
-	if m := repairedLine().FindStringSubmatch(text); m != nil {
-		r.Repaired = append(r.Repaired, VerifyRow{Level: "REPAIRED", Code: m[1], Object: m[2], Name: m[3], Text: m[4]})
-		return
-	}
-	level := findingLine().FindStringSubmatch(text)
-	if level == nil {
-		return
-	}
-	f := VerifyRow{Level: level[1], Text: strings.TrimSpace(text)}
-	if m := parseable().FindStringSubmatch(text); m != nil {
-		f = VerifyRow{m[1], m[2], m[3], m[4], strings.TrimSpace(m[5]), ""}
-	}
-	if f.Level == "ERROR" {
-		r.Errors = append(r.Errors, f)
-		r.last = &r.Errors[len(r.Errors)-1]
-	} else {
-		r.Warnings = append(r.Warnings, f)
-		r.last = &r.Warnings[len(r.Warnings)-1]
-	}
+func (r *VerifyReport) selectRows(level string) []VerifyRow {
+	return slices.DeleteFunc(append([]VerifyRow{}, r.log.Rows...), func(row VerifyRow) bool { return row.Level != level })
 }
 
 // hasVerifyErrors reports whether the result of verify contains errors.
@@ -121,8 +80,8 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 		Short: "Check the whole cluster",
 		Long: `Compares maps, certificates, keys and files on all nodes. One candidate logs in to each
 node by SSH; the next run uses another candidate. The command also checks that nodes
-reject unauthorized access. The last lines summarize the result and say what to do. Exit code 1 means
-that an error was found.`,
+reject unauthorized access. On a terminal it prints the result, and then each cause with what to do.
+In a pipe it prints Ganeti's lines, and the result last. Exit code 1 means that an error was found.`,
 		Example: "  gnt-cluster verify\n  gnt-cluster verify --quiet    # from cron: prints nothing if all is well\n  gnt-cluster verify --error-codes -I ENODETIME\n  gnt-cluster verify --json | jq '.errors[]'",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return verifyCluster(a, cmd, body, quiet) },
@@ -132,7 +91,7 @@ that an error was found.`,
 	f.StringArrayVarP(&body.IgnoreErrors, "ignore-errors", "I", []string{}, "report errors of this code as warnings (repeatable)")
 	f.BoolVar(&body.Repair, "repair", false, "repair what can be repaired safely, and say what to do about the rest")
 	f.BoolVar(&body.DryRun, "dry-run", false, "with --repair: only say what the command would repair")
-	f.BoolVarP(&body.Verbose, "verbose", "v", false, "name each node that is checked")
+	f.BoolVarP(&body.Verbose, "verbose", "v", false, "name each node that is checked, and print every finding with its remedy")
 	f.BoolVar(&body.AllPairs, "all-pairs", false, "let every candidate log in to every node, and let every regular node attempt unauthorized access to all others")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print errors and warnings only, and nothing if there are none")
 	cmd.MarkFlagsMutuallyExclusive("quiet", "verbose")
@@ -147,61 +106,78 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 	}
 	refreshGanetiReport(cmd.Context(), a)
 	body.ErrorCodes, body.Remedies = body.ErrorCodes || a.AsJSON, a.AsJSON
-	r := VerifyReport{Errors: []VerifyRow{}, Warnings: []VerifyRow{}, Repaired: []VerifyRow{}, Lines: []string{}, Summary: []string{}}
+	r := VerifyReport{Lines: []string{}}
 	if err := a.Client.Call(cmd.Context(), http.MethodPost, "/2/verify", body, &r.Job); err != nil {
 		return err
 	}
-	if !quiet && a.IsInteractive() { // held back, these lines would follow the summary
+	brief := output.IsTerminal(a.Out) && !quiet && !body.Verbose && !body.ErrorCodes
+	var held strings.Builder // the lines, for a job that stores no findings
+	var lines io.Writer = &held
+	if !brief {
+		lines = a.Out
+	}
+	if !quiet && !brief && a.IsInteractive() { // held back, these lines would follow the summary
 		a.PrintNote("Submitted jobs %d\nWaiting for job %d ...", r.Job, r.Job)
 	}
 	now := output.NewScreen(a.Notes)
 	state, err := jobrun.AwaitJob(cmd.Context(), a, r.Job, jobrun.Follower{
 		Line: func(l wire.LogEntry) {
 			now.ClearStatus()
-			r.addLine(l.Text)
-			printVerifyLine(a, &r, l, quiet)
+			r.Lines = append(r.Lines, l.Text)
+			if isRow := r.log.AddLine(l.Text); !a.AsJSON && (isRow || !quiet) {
+				fmt.Fprintln(lines, output.EscapeBlock(r.formatLine(l, quiet)))
+			}
 		},
 		Progress: func(wire.Progress) {},
 		Update:   jobrun.NewFollower(now, r.Job).Update,
 	})
+	if err == nil {
+		err = state.DecodeError(r.Job)
+	}
+	if err != nil || state.Findings == nil {
+		fmt.Fprint(a.Out, held.String())
+		brief = false
+	}
 	if err != nil {
 		return err
 	}
-	if err := state.DecodeError(r.Job); err != nil {
-		return err
-	}
-	r.OK, r.Remaining = !hasVerifyErrors(&state), state.Remaining
-	if !body.Repair {
-		r.OK = r.OK && len(r.Errors) == 0
+	r.addOutcome(&state, body.Repair)
+	return r.printOutcome(cmd.Context(), a, brief, quiet)
+}
+
+// printOutcome prints what follows the lines of the log, or if brief replaces them. Its error has the
+// exit code.
+func (r *VerifyReport) printOutcome(ctx context.Context, a *core.App, brief, quiet bool) error {
+	if brief {
+		for _, f := range r.result {
+			fmt.Fprintln(a.Out, f.Summarize()+".")
+		}
+		a.PrintFindings(ctx, a.Out, r.Findings)
 	}
 	if a.AsJSON {
 		if err := a.PrintJSON(r); err != nil {
 			return err
 		}
 	}
-	if !r.OK && quiet {
-		return &core.ExitError{Code: core.ExitFailed, Text: ""}
+	switch {
+	case r.OK:
+		return nil
+	case brief || quiet:
+		return &core.ExitError{Code: core.ExitFailed}
 	}
-	if !r.OK {
-		return &core.ExitError{Code: core.ExitFailed, Text: "1 job(s) failed while verifying the cluster."}
-	}
-	return nil
+	return &core.ExitError{Code: core.ExitFailed, Text: "1 job(s) failed while verifying the cluster."}
 }
 
-// printVerifyLine prints a line of the report. The summary at the end has no times, so that it
+// formatLine formats the newest line of the log. The summary at the end has no times, so that it
 // is easy to read.
-func printVerifyLine(a *core.App, r *VerifyReport, l wire.LogEntry, quiet bool) {
+func (r *VerifyReport) formatLine(l wire.LogEntry, quiet bool) string {
 	switch {
-	case a.AsJSON:
 	case quiet:
-		if quietLine().MatchString(l.Text) {
-			fmt.Fprintln(a.Out, output.EscapeBlock(strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(l.Text), "-"))))
-		}
-	case l.Text == summaryTitle:
-		fmt.Fprintln(a.Out)
-	case r.inSummary:
-		fmt.Fprintln(a.Out, output.EscapeBlock(strings.TrimSpace(l.Text)))
-	default:
-		fmt.Fprintf(a.Out, "%s %s\n", jobrun.FormatLogTime(l.Time), output.EscapeBlock(l.Text))
+		return strings.TrimLeft(strings.TrimSpace(l.Text), "- ")
+	case r.log.IsAtSummaryTitle():
+		return ""
+	case r.log.InSummary:
+		return strings.TrimSpace(l.Text)
 	}
+	return jobrun.FormatLogTime(l.Time) + " " + l.Text
 }
