@@ -75,11 +75,13 @@ func TestEndings(t *testing.T) {
 		"canceled by another": {Ending{Job: Job{Status: "canceled", Findings: finding.List{}, Log: []string{" - WARNING: by job 8"}}}, 0, "WARNING: by job 8\n"},
 		"printed":             {Ending{Printed: finding.List{{}}}, 3, ""},
 		"unknown code": {
-			Ending{View: ShowOpen, Job: Job{Findings: finding.List{{Code: "later", Text: "a\nb"}}}}, 3,
+			Ending{View: ShowOpen, Job: Job{Findings: finding.List{{Code: "later", Text: "a\nb"}}}},
+			3,
 			"The change is committed, but not complete.\nERROR: a\\nb\n",
 		},
 		"only the results say it": {
-			Ending{Job: Job{Findings: finding.List{}, Result: makeResult(`[["incomplete","n4"],["incomplete","7 more nodes"]]`)}}, 3,
+			Ending{Job: Job{Findings: finding.List{}, Result: makeResult(`[["incomplete","n4"],["incomplete","7 more nodes"]]`)}},
+			3,
 			"The change is committed, but not complete.\nWARNING: n4; 7 others: a part of the change is not done\n",
 		},
 	} {

@@ -41,7 +41,7 @@ func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jo
 		e.Job.Findings = plan.Remaining.ListFindings()
 	}
 	out.Findings = nil // the ending writes this member
-	if s.DryRun { // it leaves nothing open
+	if s.DryRun {      // it leaves nothing open
 		for i := range e.Job.Findings {
 			e.Job.Findings[i].Advisory = true
 		}
