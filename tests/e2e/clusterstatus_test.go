@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 // when it is back. Other nodes say how to ask the master.
 func TestClusterStatus(t *testing.T) {
 	w := rested(t)
+	w.dismissLeftovers()
 	w.clean()
 	master, other := w.master(), w.pickOtherCandidate().Name
 	w.expect(0, "All is well", master, "", "gnt-cluster", "status")
@@ -34,4 +36,13 @@ func TestClusterStatus(t *testing.T) {
 	}
 	w.must(w.Start(w.ctx, "node5"))
 	awaitExit(0)
+}
+
+// dismissLeftovers dismisses what earlier tests have left of removed machines and old certificates.
+func (w *world) dismissLeftovers() {
+	var list struct{ Remaining []struct{ ID string } }
+	w.must(json.Unmarshal([]byte(w.admin(0, "gnt-cluster", "remaining", "--json").Stdout), &list))
+	for _, e := range list.Remaining {
+		w.admin(0, "gnt-cluster", "remaining", "dismiss", e.ID)
+	}
 }
