@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/audit"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
@@ -13,6 +14,7 @@ import (
 // auditLine is what the page reads of a line of the audit log.
 type auditLine struct {
 	Event
+	Act    audit.Act         `json:"act"`
 	Remote string            `json:"remote"`
 	Before map[string]string `json:"before"`
 	After  map[string]string `json:"after"`
@@ -32,6 +34,7 @@ func listEvents(lines []json.RawMessage, s *state.State, self cluster.Name) []Ev
 		if e.Text = line.composeSentence(s, self); e.Text == "" {
 			continue
 		}
+		e.Act = string(line.Act)
 		for _, text := range []*string{&e.Act, &e.Outcome, &e.Actor, &e.Person, &e.Op, &e.Target, &e.Change, &e.Text} {
 			*text = safetext.Line(*text)
 		}

@@ -118,7 +118,7 @@ func (l *auditLine) findJob(s *state.State) *state.Job {
 }
 
 func (l *auditLine) chooseSentence(j *state.Job) string {
-	act, ok := audit.Act(l.Act), l.Outcome == string(audit.OK)
+	act, ok := l.Act, l.Outcome == string(audit.OK)
 	if sentence, known := actSentences[act]; known {
 		return sentence
 	}
@@ -142,7 +142,7 @@ func (l *auditLine) chooseSentence(j *state.Job) string {
 	case act == audit.RAPICalled:
 		return "the remote API did not serve a request of {who} for {target}"
 	}
-	return "{who}: " + strings.ReplaceAll(l.Act, "_", " ") + " {target} (" + l.Outcome + ")"
+	return "{who}: " + strings.ReplaceAll(string(act), "_", " ") + " {target} (" + l.Outcome + ")"
 }
 
 func (l *auditLine) chooseChangeSentence() string {
