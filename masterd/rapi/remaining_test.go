@@ -81,7 +81,7 @@ func TestRemainingOverNetwork(t *testing.T) {
 		user, isAdmin := string(p), p == cluster.PermissionAdmin
 		r.user(user, "a password", p)
 		got := r.call("GET", "/2/remaining", "", user, "a password")
-		if text := got.Body.String(); got.Code != http.StatusOK || strings.Contains(text, "bob") != isAdmin || strings.Count(text, "node2") != 3 || (b.refreshed > 0) != isAdmin {
+		if text := got.Body.String(); got.Code != http.StatusOK || strings.Contains(text, "bob") != isAdmin || strings.Count(text, `"node":"node2`) != 3 || (b.refreshed > 0) != isAdmin {
 			t.Errorf("%s: %d refreshes, status %d: %s", p, b.refreshed, got.Code, text)
 		}
 		if got := r.call("POST", "/2/remaining/dismiss", `{"ids":["listed"]}`, user, "a password"); got.Code != http.StatusForbidden {
