@@ -7,7 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
+	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -42,12 +42,12 @@ func (c *check) reportReturned(r *state.Returned) {
 	if r.Kind.Holder() == state.HolderPerson {
 		kind = "administrator"
 	}
-	revoke, confirm := c.s.AdviseOnReturned(r)
+	remedies := access.AdviseOnReturned(c.s, r)
 	c.reportError(CodeClusterConfig, kind, c.s.NameHolder(r), "%s", c.s.DescribeReturned(r)).setCode(health.CodeReturned).
 		groupUnder("the recovery may have undone a revocation").
 		setRemedies(RepairNone,
-			finding.GiveAdvice(revoke).WithCondition("if that map was right"),
-			finding.GiveAdvice(confirm).WithCondition("if not"))
+			remedies[0].WithCondition("if that map was right"),
+			remedies[1].WithCondition("if not"))
 }
 
 func (c *check) reportUnheard(isUnheard func(*state.Node) bool) {

@@ -85,7 +85,7 @@ func (a *assessment) describeReturned(r *state.Returned, credential remaining.Cr
 	f := exposure{
 		cause: cause{holder: holder, reason: remaining.Recovered, class: credential}, severity: remaining.Open,
 		credential: credential, revocation: revocation{version: r.Map},
-		detail: a.State.DescribeReturned(r), remedies: a.adviseOnReturned(r),
+		detail: a.State.DescribeReturned(r), remedies: AdviseOnReturned(a.State, r),
 	}
 	if r.Kind == state.ReturnedSSHKey {
 		f.keys = []string{r.Value}
@@ -93,15 +93,15 @@ func (a *assessment) describeReturned(r *state.Returned, credential remaining.Cr
 	return f
 }
 
-// adviseOnReturned says how to revoke a credential again, and how to keep it.
-func (a *assessment) adviseOnReturned(r *state.Returned) []finding.Remedy {
-	revoke, confirm := a.State.AdviseOnReturned(r)
+// AdviseOnReturned says how to revoke again what a recovery gave back, and how to keep it.
+func AdviseOnReturned(s *state.State, r *state.Returned) []finding.Remedy {
+	revoke, confirm := s.AdviseOnReturned(r)
 	toRevoke, toKeep := finding.RunInCluster(revoke), finding.RunInCluster(confirm)
 	switch r.Kind {
-	case state.ReturnedGrants, state.ReturnedPersonGrant, state.ReturnedScope, state.ReturnedOptions: // no single command does it
+	case state.ReturnedGrants, state.ReturnedPersonGrant, state.ReturnedScope, state.ReturnedOptions, state.ReturnedClaim: // no single command does it
 		toRevoke = finding.GiveAdvice(revoke)
 	}
-	if !a.State.HasRecoveryRecord() {
+	if !s.HasRecoveryRecord() {
 		toKeep = finding.GiveAdvice(confirm)
 	}
 	return []finding.Remedy{toRevoke.WithCondition("to revoke it"), toKeep.WithCondition("to keep it")}
