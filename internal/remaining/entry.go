@@ -111,6 +111,7 @@ type Entry struct {
 
 	// The master that computes an entry adds these parts for its finding. They are neither stored nor sent.
 	Remedies []finding.Remedy `json:"-"` // from which Remedy is derived
+	Brief    *string          `json:"-"` // Detail without what the reason and the nodes say; nil: all of it
 	Nodes    []cluster.Name   `json:"-"` // of an entry about several nodes
 	People   []string         `json:"-"` // whom it names besides the holder
 }

@@ -62,6 +62,9 @@ func (e Entry) isAboutMachine() bool {
 
 // listSubjects returns the nodes and the holder. The nodes have the detail, or else the holder.
 func (e Entry) listSubjects() (subjects []finding.Subject) {
+	if e.Brief != nil {
+		e.Detail = *e.Brief
+	}
 	holder := finding.Subject{Kind: finding.Kind(e.Holder.Kind), Name: e.Holder.Name, Detail: e.Detail}
 	if e.Holder.Kind == Node || e.Holder.Kind == Cluster {
 		holder.Kind = kindHolder

@@ -20,7 +20,7 @@ func (l List) HidePeople() List {
 		} else if e.Reason != RemovedMachine { // its entry says whose keys it accepts
 			continue
 		}
-		e.Keys, e.Detail, e.Remedy = nil, string(e.Reason), "on the master: gnt-cluster remaining"
+		e.Keys, e.Brief, e.Detail, e.Remedy = nil, nil, string(e.Reason), "on the master: gnt-cluster remaining"
 		e.Nodes, e.People = nil, nil
 		e.Remedies = []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details, with the permission admin")}
 		out[i] = e

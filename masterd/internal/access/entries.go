@@ -44,6 +44,7 @@ type exposure struct {
 	revocation revocation
 	until      time.Time // zero: it does not end by itself
 	detail     string
+	brief      *string // see remaining.Entry
 	remedies   []finding.Remedy
 	nodes      []cluster.Name // if it is about several
 	people     []string       // whom it names besides the holder
@@ -116,6 +117,9 @@ func mergeExposures(all []exposure) remaining.Entry {
 	slices.Sort(e.Nodes)
 	e.Keys, e.Nodes = slices.Compact(e.Keys), slices.Compact(e.Nodes)
 	e.Detail = safetext.Line(joinSome(details, maxDetails, "; "))
+	if f.brief != nil && len(details) == 1 {
+		e.Brief = new(safetext.Line(*f.brief))
+	}
 	e.Remedies = mergeRemedies(lead, e.ID)
 	e.Remedy = safetext.Line(legacy.FormatRemedies(e.Remedies))
 	return e

@@ -138,7 +138,8 @@ func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) 
 func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name) exposure {
 	f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
 	f.severity, f.nodes = remaining.Waiting, nodes
-	f.detail = "on " + joinSome(nodes, maxNames, ", ") + ", sshd has an AuthorizedKeysCommand or TrustedUserCAKeys, whose keys Rolekey cannot see"
+	f.brief = new("sshd has an AuthorizedKeysCommand or TrustedUserCAKeys, whose keys Rolekey cannot see")
+	f.detail = "on " + joinSome(nodes, maxNames, ", ") + ", " + *f.brief
 	f.remedies = []finding.Remedy{
 		finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the sources"),
 		adviseDismissal("when none of them has a revoked key"),

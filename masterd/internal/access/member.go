@@ -106,6 +106,9 @@ func (m *member) addUnconfirmed(k *state.RevokedKey) {
 		deny := finding.RunOnNode(m.node.Name, "noded deny "+finding.QuoteWord(k.Holder.Name))
 		f.remedies = append(remedies, deny.WithCondition("if noded runs but cannot reach the master"))
 	}
+	if reason == remaining.Unreachable && f.detail == detail { // the reason says it all
+		f.brief = new("")
+	}
 	m.add(f)
 }
 
