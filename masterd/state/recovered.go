@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 )
 
 // Recovered is what the state knows about the last recovery. It is immutable.
@@ -240,7 +241,7 @@ func (r *Returned) describeDecision() string {
 
 // AdviseOnReturned returns the command that revokes the access again, and the one that confirms it.
 func (s *State) AdviseOnReturned(r *Returned) (revoke, confirm string) {
-	name := s.NameHolder(r)
+	name := finding.QuoteWord(s.NameHolder(r))
 	confirm = fmt.Sprintf("gnt-cluster suspended confirm %s:%s", r.Kind.Holder(), name)
 	if !s.HasRecoveryRecord() {
 		if confirm = "gnt-cluster command noded trust --yes HASH"; r.Kind.IsPersonal() {
@@ -274,10 +275,10 @@ func (s *State) AdviseOnReturned(r *Returned) (revoke, confirm string) {
 }
 
 func (s *State) adviseOnPerson(r *Returned) string {
-	modify := "gnt-cluster admin modify " + r.Name
+	modify := "gnt-cluster admin modify " + finding.QuoteWord(r.Name)
 	switch {
 	case !r.Listed:
-		return "gnt-cluster admin remove " + r.Name
+		return "gnt-cluster admin remove " + finding.QuoteWord(r.Name)
 	case r.Kind == ReturnedSSHKey:
 		return modify + " --remove-ssh-key " + r.Value
 	case r.Kind == ReturnedFrom:
