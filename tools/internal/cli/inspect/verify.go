@@ -125,7 +125,7 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 			now.ClearStatus()
 			r.Lines = append(r.Lines, l.Text)
 			if isRow := r.log.AddLine(l.Text); !a.AsJSON && (isRow || !quiet) {
-				fmt.Fprintln(lines, output.EscapeBlock(r.formatLine(l, quiet)))
+				fmt.Fprintln(lines, output.AdaptProse(a.Out, output.EscapeBlock(r.formatLine(l, quiet))))
 			}
 		},
 		Progress: func(wire.Progress) {},
