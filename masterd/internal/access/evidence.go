@@ -33,7 +33,7 @@ func (m *member) checkLines() {
 		place := fmt.Sprintf("line %d of %s", line.Line, quote(line.File))
 		f := describeKey(k, remaining.UnmanagedLine, remaining.SSHKey)
 		f.until, f.detail = line.Expires, fmt.Sprintf("the key %s is in %s, which Rolekey did not write", k.Fingerprint, place)
-		f.brief = new("it is in " + place)
+		f.brief = new(k.Fingerprint + " is in " + place)
 		if line.ForcesCommand() {
 			f.detail, f.brief = f.detail+", for a forced command", nil
 		}
