@@ -16,15 +16,15 @@ func (a *App) End(ctx context.Context, e jobend.Ending) error {
 	}
 	e.Quiet = e.Quiet || a.AsJSON
 	out, err := jobend.Render(e, reader)
-	if a.AsJSON && out.JSON != nil {
-		err = a.PrintJSON(out.JSON)
-	}
 	for _, line := range out.Lines {
 		if line.IsNote {
 			a.PrintNote("%s", line.Text)
 		} else {
 			a.PrintWarning("%s", line.Text)
 		}
+	}
+	if a.AsJSON && out.JSON != nil { // last, for scripts that join both streams
+		err = a.PrintJSON(out.JSON)
 	}
 	if err != nil || out.ExitCode == ExitOK {
 		return err
