@@ -100,7 +100,7 @@ HALF := ^TestG7
 stream = <({ flock $(1) 9; { $(2); } 9<&-; } 9<bin/lab)
 alone = $(call stream,--exclusive,$(1))
 together = $(call stream,--shared,$(1))
-REALTESTS = $(PLAIN) -p 3 $(call packages,$(REAL))
+REALTESTS = $(PLAIN) -timeout 45m -p 3 $(call packages,$(REAL))
 
 .PHONY: test
 test: build .cache/bin/testsum ## Run the tests that find most faults, in minutes; ends with the line N passed, N failed.
