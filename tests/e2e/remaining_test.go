@@ -82,11 +82,8 @@ func (w *world) wantEntry(r removal, holder string, reason remaining.Reason) rem
 // wantWarning checks that a command has printed an entry.
 func (w *world) wantWarning(stderr string, e remaining.Entry) {
 	w.t.Helper()
-	switch e.Reason { // the finding leaves out what its first line says
-	case remaining.UnmanagedLine:
+	if e.Reason == remaining.UnmanagedLine { // the finding leaves out what its first line says
 		e.Detail = e.Keys[0] + " is in line "
-	case remaining.Unreachable:
-		e.Detail = "it does not answer"
 	}
 	says(w.t, stderr, e.Holder.Name, string(e.Node), e.AsFinding().Text, e.Detail)
 	if e.Until != nil {
