@@ -74,7 +74,7 @@ func cureFaults(t *testing.T, _, m *machines.Machine) {
 	}
 	for _, settings := range []string{"ReadOnlyPaths=/root/.ssh", "ProtectHome=yes", "InaccessiblePaths=/root"} {
 		restrict(t, m, settings)
-		m.Must(t, "! noded check | grep 'check sharing:'") // these mounts are the sandbox's
+		m.Must(t, "! noded check | grep 'WARNING: check sharing:'") // these mounts are the sandbox's
 		cure(t, m, rpc.CheckFiles, "noded cannot write /root/.ssh/authorized_keys")
 	}
 	m.Must(t, "systemctl stop rolekey-noded")

@@ -46,9 +46,10 @@ type world struct {
 // incomplete has, for some runbooks, a part of the command that must end with 3, because it cannot
 // reach a node that is still down.
 var incomplete = map[string]string{
-	"lost majority":       "--readd node1",
-	"all candidates lost": "--readd node2",
-	"after a break-in":    "admin remove mallory",
+	"lost majority":                  "--readd node1",
+	"all candidates lost":            "--readd node2",
+	"hostile master":                 "admin remove mallory",
+	"candidate that was broken into": "admin remove mallory",
 }
 
 // movesBeforeOthers matches a change of address after which other nodes have yet to get theirs.
@@ -138,12 +139,14 @@ func (w *world) follow(title string, pauses ...pause) {
 	w.t.Helper()
 	steps, err := parse(page(w.t), title)
 	w.must(err)
+	if title != "after a break-in" { // it continues the runbook that leads to it
+		w.runbook = title
+	}
 	for _, s := range steps {
 		for len(pauses) > 0 && strings.Contains(s.Command, pauses[0].before) {
 			pauses[0].do()
 			pauses = pauses[1:]
 		}
-		w.runbook = title // a pause may have followed another one
 		w.t.Logf("%s# %s", s.Where, s.Command)
 		if s.Command == "gnt-cluster verify" && s.Repeat { // repeating it could hide a false error
 			w.must(w.AwaitIdle(w.ctx, limit))
