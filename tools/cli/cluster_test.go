@@ -317,7 +317,7 @@ func TestVerify(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.out), &rep); err != nil || r.code != ExitFailed || rep.OK {
 		t.Fatalf("%v: %+v", err, r)
 	}
-	if want := (inspect.VerifyRow{"ERROR", "ENODESSH", "node", "node2.lab.test", "it: broke", "mend it"}); len(rep.Errors) != 1 || rep.Errors[0] != want || len(rep.Repaired) != 1 || rep.Repaired[0].Name != "node3.lab.test" {
+	if want := (inspect.VerifyRow{Level: "ERROR", Code: "ENODESSH", Object: "node", Name: "node2.lab.test", Text: "it: broke", Remedy: "mend it"}); len(rep.Errors) != 1 || rep.Errors[0] != want || len(rep.Repaired) != 1 || rep.Repaired[0].Name != "node3.lab.test" {
 		t.Errorf("findings: %+v", rep.Errors)
 	}
 }

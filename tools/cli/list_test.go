@@ -116,7 +116,7 @@ func TestListFields(t *testing.T) {
 		t.Errorf("%s", got)
 	}
 	var list []listing.FieldReport
-	if m.wantJSON(&list, Node, "list-fields", "--json", "tags"); len(list) != 1 || list[0] != (listing.FieldReport{"tags", "other", "Tags", "Tags"}) {
+	if m.wantJSON(&list, Node, "list-fields", "--json", "tags"); len(list) != 1 || list[0] != (listing.FieldReport{Name: "tags", Type: "other", Title: "Tags", Description: "Tags"}) {
 		t.Errorf("%v", list)
 	}
 	r := m.run(Job, "list-fields", "--no-headers", "--separator=|", "colour")
