@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	//lint:ignore SA1019 the package that replaces it is internal to masterd
 	"rolekey/masterd/jobs"
 	"rolekey/masterd/opcode"
 )

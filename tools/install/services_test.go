@@ -19,7 +19,6 @@ func serve(t *testing.T) {
 	changed, err := s.Put("app", "app", map[string][]byte{"secret": []byte("the secret\n")})
 	fmt.Println("grant: changed", changed, err)
 	for _, unit := range []string{"running", "slow", "stopped", "failed", "broken", "without-reload", "missing"} {
-		//lint:ignore SA1019 the released function must keep working
 		said, _, _ := strings.Cut(fmt.Sprint(units.Systemctl(t.Context(), unit+".service")), ": exit status")
 		fmt.Printf("reload %s: %s\n", unit, said)
 	}
