@@ -111,7 +111,7 @@ test: build .cache/bin/testsum ## Run the tests that find most faults, in minute
 test-all: build .cache/bin/testsum ## Run all tests, most with the race detector; CI does.
 	@$(GANETI); $(SSHD); set -x; .cache/bin/testsum \
 	$(call alone,$(REALTESTS)) \
-	$(call together,$(NICE) $(GOTEST) $(RACE) $(TESTFLAGS) -skip '$(SLOW)' $(call packages,$(UNRACED) $(REAL),-v) || true; \
+	$(call together,$(NICE) $(GOTEST) -trimpath $(RACE) $(TESTFLAGS) -skip '$(SLOW)' $(call packages,$(UNRACED) $(REAL),-v) || true; \
 	$(NICE) $(PLAIN) -run '$(SLOW)' $(SLOWIN) || true; $(NICE) $(PLAIN) $(call packages,$(filter-out tests/vcluster,$(UNRACED)))) \
 	$(call together,$(LAST) -run '$(HALF)' ./tests/vcluster) $(call together,$(LAST) -skip '$(HALF)' ./tests/vcluster)
 
