@@ -188,7 +188,7 @@ func (w *ward) checkFault(f healthFault) {
 	began := time.Now()
 	w.Await(f.within, func() error { return master.checkListed(n, f.health) })
 	w.t.Logf("known after %s", time.Since(began))
-	w.Await(time.Second, func() error { return master.checkPage(f.level, string(n.Name)+" "+f.page) })
+	w.Await(time.Second, func() error { return master.checkPage(f.level, string(n.Name)+": "+f.page) })
 	w.checkVerify(n, f.verify)
 	samples := w.recordAlerts(f.name, f.alerts...)
 	if strings.Contains(fmt.Sprint(samples), "bob") {
