@@ -279,7 +279,14 @@ func TestG4RemainingAfterRecovery(t *testing.T) {
 			}
 		}
 		c.Heal()
-		c.goOn(left, id)
+		recovered := c.goOn(left, id).Version
+		c.Await(Limit, func() error { // until then, node4 is rightly listed
+			s, err := c.Node(4).Status()
+			if err == nil && s.Version.Epoch != recovered.Epoch {
+				err = fmt.Errorf("node4 holds map %s", s.Version)
+			}
+			return err
+		})
 		got := summarizeEntries(c.readRemaining())
 		if !slices.Contains(got, "alice ssh-key node5 unreachable open") || slices.ContainsFunc(got, func(e string) bool { return strings.Contains(e, " node4 ") }) {
 			t.Errorf("got %q", got)
