@@ -36,23 +36,23 @@ func (f *Feed) Undecided() *cluster.Error {
 }
 
 // settleDoubt asks other nodes if this one was away, and follows the branch that most of
-// them hold. offered are maps that somebody delivers. It reports whether anything changed.
-func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) bool {
+// them hold. offered are maps that somebody delivers.
+func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) {
 	before := f.cfg.Keeper.Doubt()
 	if before == candmap.Sure {
-		return false
+		return
 	}
 	select {
 	case f.away.turn <- struct{}{}:
 	case <-ctx.Done():
-		return false
+		return
 	}
 	defer func() { <-f.away.turn }()
 	if now := f.cfg.Keeper.Doubt(); now == candmap.Sure || now < before {
-		return true // another call has settled it
+		return // another call has settled it
 	}
 	if time.Since(f.away.tried) < pollPause {
-		return false
+		return
 	}
 	held := f.cfg.Keeper.View()
 	err := f.askOthers(ctx, held, offered)
@@ -64,7 +64,6 @@ func (f *Feed) settleDoubt(ctx context.Context, offered []candmap.Envelope) bool
 		f.away.noteError(err)
 	}
 	f.cfg.Changed()
-	return err == nil || f.cfg.Keeper.View().Map != held.Map
 }
 
 // askOthers asks other nodes once, and does what most of them say.
@@ -106,7 +105,8 @@ func (a *away) noteError(err error) {
 // deliverMaps has the keeper accept maps. If this node was away, it asks others first.
 func (f *Feed) deliverMaps(ctx context.Context, maps []candmap.Envelope, docs [][]byte) (candmap.Ack, error) {
 	ack, err := f.cfg.Keeper.Deliver(ctx, maps, docs)
-	if cluster.CodeOf(err) == cluster.CodeMapUnconfirmed && f.settleDoubt(ctx, maps) {
+	if cluster.CodeOf(err) == cluster.CodeMapUnconfirmed {
+		f.settleDoubt(ctx, maps) // another call may have settled it since the refusal
 		ack, err = f.cfg.Keeper.Deliver(ctx, maps, docs)
 	}
 	if cluster.CodeOf(err) == cluster.CodeMapUnconfirmed && f.Undecided() == nil {

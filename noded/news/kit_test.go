@@ -31,6 +31,15 @@ type fleet struct {
 	calls  func(to cluster.NodeID) // is told of each call; may be nil
 	denies func() bool             // whether a node does not know the caller; may be nil
 	silent map[cluster.NodeID]bool // nodes that never answer
+
+	onClock func() // is called when a keeper reads the clocks; may be nil
+}
+
+func (f *fleet) readClocks() candmap.Clocks {
+	if f.onClock != nil {
+		f.onClock()
+	}
+	return f.clock.Now()
 }
 
 func newFleet(t *testing.T) *fleet {
@@ -43,7 +52,7 @@ func newFleet(t *testing.T) *fleet {
 func (f *fleet) add(n int) *Feed {
 	f.t.Helper()
 	store, changes := &ct.Store{}, &wake.Bell{}
-	keeper, err := candmap.NewKeeper(candmap.KeeperConfig{Store: store, Clocks: f.clock.Now, Polls: true, OnChange: func(*candmap.View) { changes.Ring() }})
+	keeper, err := candmap.NewKeeper(candmap.KeeperConfig{Store: store, Clocks: f.readClocks, Polls: true, OnChange: func(*candmap.View) { changes.Ring() }})
 	if err != nil {
 		f.t.Fatal(err)
 	}
