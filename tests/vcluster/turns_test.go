@@ -273,7 +273,7 @@ func TestG5RevocationRestartsNothing(t *testing.T) {
 		c.Await(Limit, func() error { return client.has("client", true) })
 		var job int64
 		c.must(q.callMaster(http.MethodDelete, "/2/nodes/node4/tags", []string{"client"}, &job))
-		if j := c.Job(job); len(j.Unreachable) > 0 || !strings.Contains(fmt.Sprint(j.Log), "until you restart them: etcd.service on node1") {
+		if j := c.Job(job); len(j.Unreachable) > 0 || !strings.Contains(fmt.Sprint(j.Log), "etcd.service on node1.vc.test, etcd.service on node2.vc.test: a revocation restarts nothing") {
 			t.Errorf("unreachable %v, log %v", j.Unreachable, j.Log)
 		}
 		wantStale := func(nodes ...*Node) {
