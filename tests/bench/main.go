@@ -150,6 +150,9 @@ func run(ctx context.Context, only string, p plan) int {
 	case p.machines < 4 || p.machines > 32:
 		return failed(fmt.Errorf("-machines %d: want 4 to 32", p.machines))
 	}
+	if err := evictProgram(); err != nil {
+		return failed(err)
+	}
 	fmt.Print(machine(), "\n\n")
 	if err := runStages(ctx, listStages(p)); err != nil {
 		return failed(err)

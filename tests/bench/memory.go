@@ -2,8 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"rolekey/internal/testing/lab"
 )
@@ -16,6 +21,16 @@ const idle = 5 * time.Second
 func readOwnMemory(pid int) (float64, error) {
 	kib, err := readNumber(fmt.Sprintf("/proc/%d/status", pid), "RssAnon")
 	return kib / 1024, err
+}
+
+// evictProgram removes the program from the page cache, so that it is read as after a boot. The
+// kernel keeps a file that the linker has just written in larger pieces, and maps each as a whole.
+func evictProgram() error {
+	f, err := os.Open(filepath.Join(lab.FindBin(), "rolekey"))
+	if err != nil {
+		return fmt.Errorf("%w; run make build", err)
+	}
+	return errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 }
 
 // memory measures the daemons of all nodes at rest.
