@@ -30,7 +30,8 @@ GANETI = tools/install/fetch-ganeti-client.sh >/dev/null || true
 # These go without the race detector. The first are pure and start no goroutines. In the others,
 # virtual time with thousands of goroutines now and then breaks the detector's own runtime
 # ("ThreadSanitizer: CHECK failed").
-UNRACED := internal/input/recipients masterd/state masterd/roles candmap/gossip tests/chaos tests/scale tests/vcluster \
+UNRACED := internal/input/recipients masterd/state masterd/roles $(addprefix masterd/internal/,access losses restarts rotation) \
+	candmap/gossip tests/chaos tests/scale tests/vcluster \
 	tools/internal/ganeti/release tools/internal/ganeti/rolesync
 # These run clusters of real daemons, which are built without the race detector and mostly wait.
 REAL := tests/ansible tests/check tests/e2e tests/faults tests/firststeps tests/ganeti tests/machines tests/packages tests/runbooks tests/services tests/statuspage tests/upgrade tools/devcluster tools/rolekey
