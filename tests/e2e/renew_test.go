@@ -68,11 +68,12 @@ func (t *traffic) every(pace time.Duration, what string, count *int, do func() e
 		case <-t.over:
 			return
 		}
+		began := time.Now()
 		err := do()
 		t.mu.Lock()
 		*count++
 		if err != nil {
-			t.failed = append(t.failed, fmt.Sprintf("%s %s: %v", time.Now().Format("05.000"), what, err))
+			t.failed = append(t.failed, fmt.Sprintf("%s at %s, after %s: %v", what, began.Format("15:04:05.000"), time.Since(began), err))
 		}
 		t.mu.Unlock()
 	}
@@ -164,10 +165,6 @@ func TestRenewalInterruptsNothing(t *testing.T) {
 	w := rested(t)
 	w.lengthenLease()
 	for _, part := range []string{"--new-ssh-keys", "--new-gossip-key", "--new-signing-keys", "--new-rapi-certificate", "--new-node-certificates", "--new-cluster-certificate"} {
-		if r := w.admin2("gnt-cluster", "renew-crypto", part, "-f", "--dry-run"); strings.Contains(r.Stderr, "This release does not renew") {
-			t.Logf("%s: not in this release", part)
-			continue
-		}
 		old := w.material()
 		load := w.begin()
 		w.until("there is traffic", load.more(100, 12))

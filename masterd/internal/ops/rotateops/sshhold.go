@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/engine"
 	"rolekey/rpc"
@@ -70,7 +71,7 @@ func (g *SSHRotation) holdOldKeys(ctx context.Context, spread engine.Spread) (er
 // limitHold returns a context that ends after OverlapHold, or when the renewal is
 // canceled. stop ends the goroutine behind it and waits for it.
 func (g *SSHRotation) limitHold(ctx context.Context) (limit context.Context, stop func()) {
-	limit, cancel := context.WithTimeout(ctx, OverlapHold)
+	limit, cancel := slack.WithTimeout(ctx, OverlapHold)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
