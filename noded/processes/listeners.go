@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -29,6 +30,32 @@ func (d Dir) Listeners() ([]Listener, error) {
 		return nil, err
 	}
 	return append(tcp, udp...), nil
+}
+
+// ListeningSockets lists those of a process's sockets at which it accepts TCP connections.
+func (d Dir) ListeningSockets(pid int) (links []string) {
+	own := d.Sockets(pid)
+	if len(own) == 0 {
+		return nil
+	}
+	for _, l := range d.listTCPListenersBeside(pid) {
+		if slices.Contains(own, l.Link()) {
+			links = append(links, l.Link())
+		}
+	}
+	return links
+}
+
+// listTCPListenersBeside lists those of the network namespace of a process. sock_diag is many times
+// faster than the files, but knows only the namespace of this program.
+func (d Dir) listTCPListenersBeside(pid int) []Listener {
+	if d == System && d.findOtherNetwork(pid) == "" {
+		if list, err := diagListeners(); err == nil {
+			return list
+		}
+	}
+	list, _ := Dir(d.File(pid, "")).readListenerFiles("tcp", "tcp6") // none, if the process has ended
+	return list
 }
 
 // readListenerFiles reads files in net of proc(5). Those of TCP also list every connection.

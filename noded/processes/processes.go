@@ -228,18 +228,3 @@ func (d Dir) Sockets(pid int) []string {
 	}
 	return found
 }
-
-// ListeningSockets lists those of a process's sockets at which it accepts TCP connections.
-func (d Dir) ListeningSockets(pid int) (links []string) {
-	own := d.Sockets(pid)
-	open, err := d.ConnectionsOf(pid, Filter{All: true})
-	if err != nil {
-		return nil
-	}
-	for _, c := range open {
-		if c.Listens && slices.Contains(own, c.Link()) {
-			links = append(links, c.Link())
-		}
-	}
-	return links
-}
