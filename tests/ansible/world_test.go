@@ -16,11 +16,14 @@ import (
 // limit ends a run that would never end. It is far above what a busy machine needs.
 const limit = 10 * time.Minute
 
-// settings are those of Ansible. Known hosts are not the subject of the test.
+// settings are those of Ansible. Known hosts are not the subject of the test. Modules that are
+// not compressed and a longer poll interval save processor time.
 const settings = `[defaults]
 inventory = inventory.yml
 interpreter_python = /usr/bin/python3
 host_key_checking = false
+module_compression = ZIP_STORED
+internal_poll_interval = 0.01
 [ssh_connection]
 pipelining = true
 `

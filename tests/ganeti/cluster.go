@@ -70,6 +70,9 @@ func (c *Cluster) prepareMachines(t testing.TB) {
 	key := Must(t, c.Node(1), "ssh-keygen -q -t ed25519 -N '' -C admin@workstation -f "+AdminKey+" && cat "+AdminKey)
 	for _, m := range c.Machines {
 		m.Write(t, AdminKey, key, 0o600)
+		if testing.Testing() { // Ganeti logs in very often, and the default of OpenSSH 9 is slow. Benchmarks keep it.
+			m.Write(t, "/etc/ssh/ssh_config.d/key-exchange.conf", "KexAlgorithms ecdh-sha2-nistp256\n", 0o644)
+		}
 		Must(t, m, fmt.Sprintf("ADMIN_KEY=%s CLUSTER='192.0.2.250 %s' bash -s", AdminKey, Name), prepareScript)
 	}
 	c.writeRecoveryKey(t)

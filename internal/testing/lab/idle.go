@@ -3,10 +3,14 @@ package lab
 import (
 	"context"
 	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"slices"
-	"strings"
 	"time"
 
+	"rolekey/internal/paths"
+	"rolekey/internal/pending"
 	"rolekey/internal/testing/pendingtest"
 	"rolekey/internal/testing/waittest"
 )
@@ -29,11 +33,27 @@ func (c *Cluster) checkIdle(ctx context.Context) error {
 		return err
 	}
 	nodes = slices.DeleteFunc(nodes, func(n Node) bool { return n.PIDs.Noded == 0 })
-	return pendingtest.CheckIdle(nodes, func(n Node) (string, error) {
-		r, err := c.Exec(ctx, n.Name, strings.Fields(pendingtest.Command)...)
-		if err == nil && r.Code != 0 {
-			err = fmt.Errorf("on %s: %s: exit code %d: %s", n.Name, pendingtest.Command, r.Code, r.Stderr)
-		}
-		return r.Stdout, err
-	})
+	return pendingtest.CheckIdle(nodes, func(n Node) (string, error) { return fetchStatus(ctx, n) })
+}
+
+// fetchStatus returns what pendingtest.Command prints. It asks noded's socket, because a process
+// for each question would take the processors from the daemons that the test waits for.
+func fetchStatus(ctx context.Context, n Node) (string, error) {
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return paths.DialUnix(ctx, paths.Layout{Root: n.Root}.NodedSock())
+	}}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://noded/local/v1/status?"+pending.Query+"=1", nil)
+	if err != nil {
+		return "", err
+	}
+	resp, err := transport.RoundTrip(req)
+	if err != nil {
+		return "", fmt.Errorf("ask noded on %s for its status: %w", n.Name, err)
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("ask noded on %s for its status: %s: %s", n.Name, resp.Status, body)
+	}
+	return string(body), err
 }

@@ -148,5 +148,5 @@ func machineSSHD(port int, pam bool) string {
 		"MaxStartups 200:30:400",
 		"Subsystem sftp internal-sftp",
 	}
-	return strings.Join(lines, "\n") + "\n"
+	return strings.Join(lines, "\n") + "\n" + chooseKeyExchange()
 }

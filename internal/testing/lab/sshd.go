@@ -123,7 +123,7 @@ func writeHostKey(path, comment string, priv crypto.PrivateKey, pub crypto.Publi
 }
 
 // sshdConfig returns the sshd_config of a node. It differs from that of a real node only in
-// the user, the paths and the port, and in StrictModes if State.Lax says so.
+// the user, the paths, the port and the key exchange, and in StrictModes if State.Lax says so.
 func sshdConfig(n Node, path string, strict bool) string {
 	q := func(s string) string { return `"` + s + `"` }
 	lines := []string{
@@ -146,7 +146,17 @@ func sshdConfig(n Node, path string, strict bool) string {
 		"Subsystem sftp internal-sftp",
 		"SetEnv " + q("ROLEKEY_ROOT="+n.Root) + " " + q("HOME="+filepath.Join(n.Root, "root")) + " " + q("PATH="+path),
 	}
-	return strings.Join(lines, "\n") + "\n"
+	return strings.Join(lines, "\n") + "\n" + chooseKeyExchange()
+}
+
+// chooseKeyExchange returns a line for sshd_config in tests. With the default key exchange of
+// OpenSSH 9 a login takes several times the processor time, and many at once take seconds. The
+// benchmarks and the tests on Debian's own systems keep the default.
+func chooseKeyExchange() string {
+	if testing.Testing() {
+		return "KexAlgorithms ecdh-sha2-nistp256\n"
+	}
+	return ""
 }
 
 // sshConfig replaces /etc/ssh/ssh_config and ~/.ssh/config for root on a node. Its Host
