@@ -1,6 +1,7 @@
 package vcluster
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -8,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"rolekey/internal/paths"
 )
 
 // stop ends the daemons like a service manager.
@@ -143,7 +146,21 @@ func copyTree(from, to string) error {
 	if err != nil {
 		return fmt.Errorf("copy %s: %w", from, err)
 	}
-	return nil
+	return moveKeyFileList(from, to)
+}
+
+// moveKeyFileList adapts noded's list of key files to the copy of a disk. On a real machine the
+// paths stay the same. Here noded would take the old ones for files that sshd may still read.
+func moveKeyFileList(from, to string) error {
+	path := filepath.Join(paths.Layout{Root: to}.NodeDir(), "authorized_keys_files")
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, bytes.ReplaceAll(text, []byte(from+"/"), []byte(to+"/")), 0o600)
 }
 
 func copyFile(from, to string, info fs.FileInfo) (err error) {
