@@ -35,7 +35,7 @@ type shownRemedy struct {
 func (s *Status) showVerdict(v verdict.Verdict) {
 	s.Level, s.Headline = cmp.Or(levels[v.Level], s.Level), cmp.Or(v.Headline, s.Headline)
 	s.Findings, s.Problems, s.Verify, s.Expiry = []shownFinding{}, listProblems(v.Findings), describeVerify(v.Verify), (*Expiry)(v.Expiry)
-	for _, f := range v.Findings[:min(len(v.Findings), mostFindings)] {
+	for _, f := range v.Findings[:min(len(v.Findings), mostFindings)].OmitRepeatedRemedies() {
 		s.Findings = append(s.Findings, showFinding(f))
 	}
 	if rest := v.Findings[len(s.Findings):]; len(rest) > 0 {

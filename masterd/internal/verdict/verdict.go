@@ -45,7 +45,7 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 		public.Verify.Open = hideDetails(redact.NewFilter(h.State).HideInFindings(v.Open))
 		whole.Findings, public.Findings = append(whole.Findings, v.Open...), append(public.Findings, public.Verify.Open...)
 	}
-	whole.Findings, public.Findings = arrangeFindings(whole.Findings), arrangeFindings(public.Findings)
+	whole.Findings, public.Findings = sortFindings(whole.Findings), sortFindings(public.Findings)
 	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings)
 	public.Level, public.Headline = whole.Level, whole.Headline
 	return whole, public
@@ -59,16 +59,9 @@ func groupFindings(list finding.List) finding.List {
 	return list.GroupByCause()
 }
 
-// arrangeFindings puts the most urgent first. Findings in a row often have one cure, such as those
-// about a silent node; only the first spells it out. The result is never nil, so that JSON has a list.
-func arrangeFindings(list finding.List) finding.List {
+// sortFindings puts the most urgent first. The result is never nil, so that JSON has a list.
+func sortFindings(list finding.List) finding.List {
 	slices.SortStableFunc(list, func(a, b finding.Finding) int { return b.Severity.Rank() - a.Severity.Rank() })
-	for i := len(list) - 1; i > 0; i-- {
-		isNew := func(r finding.Remedy) bool { return !slices.Contains(list[i-1].Remedies, r) }
-		if len(list[i].Remedies) > 1 && !slices.ContainsFunc(list[i].Remedies, isNew) {
-			list[i].Remedies = []finding.Remedy{finding.GiveAdvice("see the commands above")}
-		}
-	}
 	return append(finding.List{}, list...)
 }
 

@@ -109,17 +109,13 @@ func TestReadersGetTheLevelWithoutPeople(t *testing.T) {
 	}
 }
 
-func TestOneCureIsShownOnce(t *testing.T) {
-	a, b, c := finding.RunInCluster("a"), finding.RunInCluster("b"), finding.RunInCluster("c")
-	var list finding.List
-	for _, remedies := range [][]finding.Remedy{{a, b, c}, {a, b}, {a, b}, {a, c}} {
-		list = append(list, finding.Finding{Remedies: remedies})
-	}
-	var got []string
-	for _, f := range arrangeFindings(list) {
-		got = append(got, f.Remedies[0].Command)
-	}
-	if want := []string{"a", "", "", "a"}; !slices.Equal(got, want) {
-		t.Errorf("the first commands are %q, want %q", got, want)
+// Programs read the verdict, so each finding has its own commands.
+func TestFindingsKeepTheirRemedies(t *testing.T) {
+	w := newWorld(t)
+	cure := []finding.Remedy{finding.RunInCluster("a"), finding.RunInCluster("b")}
+	w.addVerify(true, finding.Finding{Severity: finding.Warning, Text: "one", Remedies: cure}, finding.Finding{Severity: finding.Warning, Text: "two", Remedies: cure})
+	v, _ := Judge(health.Assess(w.Facts))
+	if len(v.Findings) != 2 || !slices.Equal(v.Findings[1].Remedies, cure) {
+		t.Errorf("the findings are %+v", v.Findings)
 	}
 }

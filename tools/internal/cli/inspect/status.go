@@ -84,7 +84,7 @@ func chooseStatusExit(level finding.Severity) int {
 // as many as the headline says.
 func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	a.PrintData("%s", s.Headline)
-	for _, f := range s.Findings {
+	for _, f := range s.Findings.OmitRepeatedRemedies() {
 		a.PrintFindings(ctx, a.Out, finding.List{f})
 	}
 	if s.Cluster == "" {
