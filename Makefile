@@ -21,20 +21,26 @@ BUILD := $(ALIKE) $(GO) build
 
 # The race detector needs cgo, and that a C compiler.
 RACE := $(shell command -v gcc >/dev/null 2>&1 && [ "$$($(GO) env CGO_ENABLED)" = 1 ] && echo -race)
+# The arithmetic of these libraries would take most of the detector's time, so it leaves them out. It
+# checks no use of package unsafe either, which only libraries make.
+ARITHMETIC := $(addprefix crypto/internal/fips140/,edwards25519/... nistec/... bigmod mlkem) \
+	$(addprefix golang.org/x/crypto/,blowfish scrypt argon2) encoding/base64
+RACEFLAGS = $(if $(RACE),$(RACE) -gcflags=all=-d=checkptr=0 $(ARITHMETIC:%=-gcflags=%=-race=false))
 # The last folder has what fetch-sshd unpacked because the system lacks it.
 export PATH := $(PATH):$(CURDIR)/.cache/openssh/usr/bin
 SSHD = ROLEKEY_SSHD="$$(tools/install/fetch-sshd.sh)"; export ROLEKEY_SSHD
 # The tests that use Ganeti's client run where there is no network to fetch it by.
 GANETI = tools/install/fetch-ganeti-client.sh >/dev/null || true
 
-# These go without the race detector. The first are pure and start no goroutines. In the others,
-# virtual time with thousands of goroutines now and then breaks the detector's own runtime
-# ("ThreadSanitizer: CHECK failed").
+# These go without the race detector. The first are pure and start no goroutines, or test scripts and
+# texts. In the others, virtual time with thousands of goroutines now and then breaks the detector's
+# own runtime ("ThreadSanitizer: CHECK failed").
 UNRACED := internal/input/recipients masterd/state masterd/roles $(addprefix masterd/internal/,access losses restarts rotation) \
-	candmap/gossip tests/chaos tests/scale tests/vcluster \
+	tests/docs tests/floors tools/install candmap/gossip tests/chaos tests/scale tests/vcluster \
 	tools/internal/ganeti/release tools/internal/ganeti/rolesync
-# These run clusters of real daemons, which are built without the race detector and mostly wait.
-REAL := tests/ansible tests/check tests/e2e tests/faults tests/firststeps tests/ganeti tests/machines tests/packages tests/runbooks tests/services tests/statuspage tests/upgrade tools/devcluster tools/rolekey
+# These run clusters of real daemons, which are built without the race detector and mostly wait. The
+# longest start first.
+REAL := $(addprefix tests/,e2e ansible faults ganeti upgrade packages services runbooks check firststeps statuspage machines) tools/devcluster tools/rolekey
 # make test leaves out what runs clusters, real or in virtual time.
 CLUSTERS := internal/testing/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster
 # It leaves out these slow tests, too; the list at the end of a run shows candidates. They do the
@@ -77,12 +83,17 @@ DESTDIR ?=
 # Tests with real daemons run bin/lab/rolekey, whose short time limits are longer by this much.
 LAB_SLACK := 3s
 
-.PHONY: build
-build: ## Build all programs into bin/, static.
-	@mkdir -p bin/lab
+# An installation needs no more than these.
+.PHONY: programs
+programs:
 	$(BUILD) -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS:%=./tools/%)
+	@for name in $(DAEMONS) $(COMMANDS); do ln -sfn rolekey bin/$$name; done
+
+.PHONY: build
+build: programs ## Build all programs into bin/, static.
+	@mkdir -p bin/lab
 	@$(BUILD) -ldflags '$(LDFLAGS) -X rolekey/internal/slack.linked=$(LAB_SLACK)' -o bin/lab/ ./tools/rolekey
-	@for name in $(DAEMONS) $(COMMANDS); do ln -sfn rolekey bin/$$name; ln -sfn rolekey bin/lab/$$name; done
+	@for name in $(DAEMONS) $(COMMANDS); do ln -sfn rolekey bin/lab/$$name; done
 	@ln -sfn ../devcluster bin/lab/devcluster
 
 # Tests wait more than they compute, so many run at the same time. make lint vets. Nobody debugs
@@ -93,15 +104,16 @@ PLAIN = env CGO_ENABLED=0 $(GOTEST) -trimpath $(TESTFLAGS)
 # What needs the processors collects less garbage, and is nice to other work.
 NICE := nice env GOGC=400 GORACE=atexit_sleep_ms=50
 # Virtual time passes however slow the machine is, so these clusters take what the others leave.
-# Each does one thing after the other, so their tests run in two halves side by side.
-LAST = nice -n 19 env GOGC=400 $(PLAIN) -timeout 1h
+# Each does one thing after the other, so their tests run in two halves side by side, with one
+# thread each: waking a second one costs more than it gains.
+LAST = nice -n 19 env GOGC=1000 GOMEMLIMIT=3GiB GOMAXPROCS=1 GODEBUG=gcshrinkstackoff=1 $(PLAIN) -timeout 1h
 HALF := ^TestG7
 # Real daemons have time limits, so their tests never run beside others. $(call alone,COMMANDS) and
 # $(call together,COMMANDS) are streams of results for testsum; a lock makes the two kinds take turns.
 stream = <({ flock $(1) 9; { $(2); } 9<&-; } 9<bin/lab)
 alone = $(call stream,--exclusive,$(1))
 together = $(call stream,--shared,$(1))
-REALTESTS = $(PLAIN) -timeout 45m -p 3 $(call packages,$(REAL))
+REALTESTS = $(PLAIN) -timeout 45m -p 3 $(REAL:%=./%)
 
 .PHONY: test
 test: build .cache/bin/testsum ## Run the tests that find most faults, in minutes; ends with the line N passed, N failed.
@@ -112,7 +124,7 @@ test: build .cache/bin/testsum ## Run the tests that find most faults, in minute
 test-all: build .cache/bin/testsum ## Run all tests, most with the race detector; CI does.
 	@$(GANETI); $(SSHD); set -x; .cache/bin/testsum \
 	$(call alone,$(REALTESTS)) \
-	$(call together,$(NICE) $(GOTEST) -trimpath $(RACE) $(TESTFLAGS) -skip '$(SLOW)' $(call packages,$(UNRACED) $(REAL),-v) || true; \
+	$(call together,$(NICE) $(GOTEST) -trimpath $(RACEFLAGS) $(TESTFLAGS) -skip '$(SLOW)' $(call packages,$(UNRACED) $(REAL),-v) || true; \
 	$(NICE) $(PLAIN) -run '$(SLOW)' $(SLOWIN) || true; $(NICE) $(PLAIN) $(call packages,$(filter-out tests/vcluster,$(UNRACED)))) \
 	$(call together,$(LAST) -run '$(HALF)' ./tests/vcluster) $(call together,$(LAST) -skip '$(HALF)' ./tests/vcluster)
 
@@ -228,7 +240,7 @@ $(NFPM):
 STAGE := bin/stage
 
 .PHONY: stage
-stage: build
+stage: programs
 	@rm -rf $(STAGE)
 	install -d $(foreach d,$(PREFIX)/sbin $(SYSCONFDIR)/rolekey $(UNITDIR) $(PREFIX)/lib/sysusers.d $(PREFIX)/lib/tmpfiles.d $(SYSCONFDIR)/logrotate.d $(DOCDIR)/man,"$(STAGE)$(d)")
 	install -m 755 bin/rolekey "$(STAGE)$(PREFIX)/sbin/"

@@ -36,7 +36,7 @@ if [ -e "$dest$prefix/sbin/noded" ]; then upgrade=yes; fi
 placed=()
 # place FILE PATH: PATH is where it belongs.
 place() {
-	install -d "$(dirname "$dest$2")"
+	[ -d "$dest${2%/*}" ] || install -d "$dest${2%/*}"
 	cp -P --preserve=mode "$stage$1" "$dest$2.new"
 	mv -fT "$dest$2.new" "$dest$2"
 	[[ $2 == "$etc"/* ]] || placed+=("$2")
@@ -44,7 +44,7 @@ place() {
 
 # In reverse order the program comes before the links to it.
 while IFS= read -r file; do
-	name=$(basename "$file")
+	name=${file##*/}
 	name=${name#_} name=${name%.*}
 	if [[ $file == "$etc"/* && -e $dest$file ]]; then
 		continue
