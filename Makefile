@@ -45,8 +45,8 @@ REAL := $(addprefix tests/,e2e ansible faults ganeti upgrade packages services r
 CLUSTERS := internal/testing/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster
 # It leaves out these slow tests, too; the list at the end of a run shows candidates. They do the
 # same very often, so test-all runs them without the race detector.
-SLOW := ^(TestRealSSHKeys|TestG7.*SurvivesItsMaster|TestTrust(NobodyAnswers|WithNothingLeft|RenewedCertificates)|TestG7.*MasterDiesAtAnyPoint|TestRollWaitsForNobody|TestG4RevocationFitsEveryState|TestG4RevocationPassesEveryRenewal|TestImportedUsers|TestMinorityCannotMislead|TestG3NoForgeryIsAccepted)$$
-SLOWIN := ./candmap ./masterd/jobs ./noded ./sshkeys ./tools/cli
+SLOW := ^(TestRealSSHKeys|TestG7.*SurvivesItsMaster|TestTrust(NobodyAnswers|WithNothingLeft|RenewedCertificates)|TestG7.*MasterDiesAtAnyPoint|TestRollWaitsForNobody|TestG4RevocationFitsEveryState|TestG4RevocationPassesEveryRenewal|TestImportedUsers|TestMinorityCannotMislead|TestG3NoForgeryIsAccepted|TestRotationsCutNobodyOffAndEnd|TestAdminLimits|TestG7RenewalMasterDies|TestRenewalGoesBack|TestFailureAtEveryCall|TestG6LockCrashes|TestLogStoreModel)$$
+SLOWIN := ./candmap $(addprefix ./masterd/,consensus internal/rotator jobs vault) ./noded ./sshkeys ./tools/cli ./tools/internal/ganeti/adopt
 # Function of such lists: the packages, or with -v all others. tests/systems and tests/kubernetes have
 # targets of their own.
 unexport ROLEKEY_SYSTEMS
@@ -118,7 +118,7 @@ REALTESTS = $(PLAIN) -timeout 45m -p 3 $(REAL:%=./%)
 .PHONY: test
 test: build .cache/bin/testsum ## Run the tests that find most faults, in minutes; ends with the line N passed, N failed.
 	@$(GANETI); $(SSHD); set -x; .cache/bin/testsum \
-	$(call together,$(NICE) $(PLAIN) -short -skip '$(SLOW)' $(TESTS)) $(call alone,$(PLAIN) -run '$(STORY)' ./tests/e2e)
+	$(call together,$(NICE) $(PLAIN) -p 3 -short -skip '$(SLOW)' $(TESTS)) $(call alone,$(PLAIN) -run '$(STORY)' ./tests/e2e)
 
 .PHONY: test-all
 test-all: build .cache/bin/testsum ## Run all tests, most with the race detector; CI does.
