@@ -21,8 +21,8 @@ BUILD := $(ALIKE) $(GO) build
 
 # The race detector needs cgo, and that a C compiler.
 RACE := $(shell command -v gcc >/dev/null 2>&1 && [ "$$($(GO) env CGO_ENABLED)" = 1 ] && echo -race)
-# The arithmetic of these libraries would take most of the detector's time, so it leaves them out. It
-# checks no use of package unsafe either, which only libraries make.
+# To save time, the race detector does not check these libraries, which only compute. Its checks of
+# unsafe pointers are off, too: the product's own packages do not import unsafe.
 ARITHMETIC := $(addprefix crypto/internal/fips140/,edwards25519/... nistec/... bigmod mlkem) \
 	$(addprefix golang.org/x/crypto/,blowfish scrypt argon2) encoding/base64
 RACEFLAGS = $(if $(RACE),$(RACE) -gcflags=all=-d=checkptr=0 $(ARITHMETIC:%=-gcflags=%=-race=false))
@@ -38,8 +38,8 @@ GANETI = tools/install/fetch-ganeti-client.sh >/dev/null || true
 UNRACED := internal/input/recipients masterd/state masterd/roles $(addprefix masterd/internal/,access losses restarts rotation) \
 	tests/docs tests/floors tools/install candmap/gossip tests/chaos tests/scale tests/vcluster \
 	tools/internal/ganeti/release tools/internal/ganeti/rolesync
-# These run clusters of real daemons, which are built without the race detector and mostly wait. The
-# longest start first.
+# These run clusters of real daemons, which are built without the race detector. The packages that
+# take longest come first.
 REAL := $(addprefix tests/,e2e ansible faults ganeti upgrade packages services runbooks check firststeps statuspage machines) tools/devcluster tools/rolekey
 # make test leaves out what runs clusters, real or in virtual time.
 CLUSTERS := internal/testing/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster

@@ -151,7 +151,7 @@ func sshdConfig(n Node, path string, strict bool) string {
 
 // chooseKeyExchange returns a line for sshd_config in tests. With the default key exchange of
 // OpenSSH 9 a login takes several times the processor time, and many at once take seconds. The
-// benchmarks and the tests on Debian's own systems keep the default.
+// benchmarks and the tests on whole Debian systems keep the default, except those with Ganeti.
 func chooseKeyExchange() string {
 	if testing.Testing() {
 		return "KexAlgorithms ecdh-sha2-nistp256\n"
