@@ -60,4 +60,6 @@ type CheckReply struct {
 	Skipped   []CheckOmission `json:"skipped"`   // they do not apply to this machine
 	// Report has one item for each of Findings, in the common form. Releases up to 0.3.0 send none.
 	Report finding.List `json:"report"`
+	// Inventory names sshd's listeners and root's SSH sessions on a node, for people.
+	Inventory []string `json:"inventory,omitempty"`
 }

@@ -11,6 +11,8 @@ type LeaveReply struct {
 	File string    `json:"file,omitempty"`
 	// Deleted are the keys of administrators whose lines are gone.
 	Deleted []KeptKey `json:"deleted,omitempty"`
+	// Sessions describe root's SSH connections and what ended ones left running. Leaving ends none.
+	Sessions []string `json:"sessions,omitempty"`
 }
 
 // KeptKey is an administrator's SSH key on a machine that leaves its cluster.

@@ -11,12 +11,24 @@ type LoginsReport struct {
 	Connections []SSHConnection `json:"connections"`
 	Leftovers   []Leftover      `json:"leftovers,omitempty"`
 	Problems    []string        `json:"problems,omitempty"` // for people: why the lists may be incomplete
+
+	// Release 0.3.0 reports none of the following.
+
+	// Unknown has the left-behind sessions whose key is not known. Their Key is empty.
+	Unknown []Leftover `json:"unknown,omitempty"`
+	// Unfinished has the logins that may have passed with a revoked key, and that sshd has not decided
+	// because it demands several methods. Possible has those keys.
+	Unfinished []SSHConnection `json:"unfinished,omitempty"`
+	// Ended counts the connections that this run of noded has ended, by the fingerprint of the revoked key.
+	Ended map[string]int `json:"ended,omitempty"`
+	// Boot identifies the start of the machine, after which PIDs and IDs of sessions are used again.
+	Boot string `json:"boot,omitempty"`
 }
 
 // SSHConnection is an authenticated connection to root's account, with or without a session.
 type SSHConnection struct {
-	PID   int            `json:"pid"` // of the sshd process that serves it
-	From  netip.AddrPort `json:"from"`
+	PID   int            `json:"pid"`  // of the sshd process that serves it
+	From  netip.AddrPort `json:"from"` // zero: it did not come by TCP
 	Since time.Time      `json:"since"`
 	// Key is the SHA256 fingerprint of the key or certificate that opened it. It is empty
 	// unless sshd identifies the connection exactly.
@@ -28,6 +40,14 @@ type SSHConnection struct {
 	Possible []string `json:"possible,omitempty"`
 }
 
+// DescribeOrigin returns where the connection comes from, for people.
+func (c SSHConnection) DescribeOrigin() string {
+	if !c.From.IsValid() {
+		return "a local socket"
+	}
+	return c.From.String()
+}
+
 // Leftover is a logind session that has processes although its connection has ended.
 type Leftover struct {
 	Session   string            `json:"session"` // logind's ID
@@ -37,6 +57,9 @@ type Leftover struct {
 	// HasGaneti says that the scope also has daemons or instances of Ganeti, so that it must not
 	// be stopped. Processes leaves them out.
 	HasGaneti bool `json:"has_ganeti,omitempty"`
+	// HasPanes says that some processes are in the scopes that tmux makes for its panes. Whoever attaches
+	// to that tmux can open one, so they may be a colleague's.
+	HasPanes bool `json:"has_panes,omitempty"`
 }
 
 // maxKilled limits the PIDs in a command. A node lists no more for one session.

@@ -279,9 +279,11 @@ type NodeState struct {
 	BlockProblems []string         `json:"block_problems"`           // why sshd would not honour the block
 	SSHUntil      time.Time        `json:"ssh_until"`
 	SSHSetup      bool             `json:"ssh_setup"`
-	SSHCommand    bool             `json:"ssh_command,omitempty"`    // sshd asks noded at each login
-	MasterAddress *AddressState    `json:"master_address,omitempty"` // absent: the cluster has none
-	Refusals      map[string]int64 `json:"refusals"`                 // by reason, since start
+	SSHCommand    bool             `json:"ssh_command,omitempty"` // sshd asks noded at each login
+	// StrictPenalties says that sshd would block an address for the failed logins of verify.
+	StrictPenalties bool             `json:"strict_penalties,omitempty"`
+	MasterAddress   *AddressState    `json:"master_address,omitempty"` // absent: the cluster has none
+	Refusals        map[string]int64 `json:"refusals"`                 // by reason, since start
 
 	BlockFaults fault.List `json:"block_faults,omitempty"` // BlockProblems with codes; read it with ListBlockFaults
 

@@ -92,7 +92,7 @@ var (
 
 // The methods of noded that find and close remaining access.
 var (
-	MethodAccess        = Method{Name: "access", Verb: http.MethodGet, Path: "/v1/access", Tier: TierMaster, MaxReply: 8 << 20, Timeout: slowCall}
+	MethodAccess        = Method{Name: "access", Verb: http.MethodGet, Path: "/v1/access", Query: "search", Tier: TierMaster, MaxReply: 8 << 20, Timeout: slowCall}
 	MethodDisableLines  = Method{Name: "disable-lines", Verb: http.MethodPost, Path: "/v1/access/disable-lines", Tier: TierMaster, Mutating: true, MaxBody: deliveryBody, MaxReply: 4 << 20, Timeout: slowCall}
 	MethodKillLeftovers = Method{Name: "kill-leftovers", Verb: http.MethodPost, Path: "/v1/access/kill-leftovers", Tier: TierMaster, Mutating: true, MaxBody: smallBody, MaxReply: 4 << 20, Timeout: slowCall}
 )

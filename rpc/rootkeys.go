@@ -29,8 +29,13 @@ type RootKeysReply struct {
 	// Sources names, for people, the settings by which sshd accepts keys that no file lists,
 	// such as an AuthorizedKeysCommand of the site. They are no evidence that a key works.
 	Sources []string `json:"sources,omitempty"`
-	// OtherKeys says that an AuthorizedKeysCommand or TrustedUserCAKeys is among them.
+	// OtherKeys says that an AuthorizedKeysCommand, TrustedUserCAKeys or an sshd with an unknown
+	// configuration is among them.
 	OtherKeys bool `json:"other_keys,omitempty"`
+	// SourcesDigest changes with these settings, also with the arguments that Sources leaves out.
+	SourcesDigest cluster.Digest `json:"sources_digest,omitzero"`
+	// NoLogin says, for people, why sshd lets root in with no key at all. Empty: it may let root in.
+	NoLogin string `json:"no_login,omitempty"`
 	// Private lists the private keys in root's folder .ssh by their public halves. Only a node that
 	// is or has been in a scope reports them, and only for MethodRootKeys.
 	Private []KeyCopy `json:"private,omitempty"`

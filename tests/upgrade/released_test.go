@@ -67,7 +67,9 @@ func TestReleasedCalls(t *testing.T) {
 	var have []string
 	for daemon, methods := range map[string][]rpc.Method{"noded": rpc.NodedMethods(), "masterd": rpc.MasterdMethods()} {
 		for _, m := range methods {
-			have = append(have, fmt.Sprintf("%s %s %s %s, query %q, for tier %v, stale %t", daemon, m.Name, m.Verb, m.Path, m.Query, m.Tier, m.Stale))
+			for _, query := range []string{m.Query, ""} { // a caller may leave it out
+				have = append(have, fmt.Sprintf("%s %s %s %s, query %q, for tier %v, stale %t", daemon, m.Name, m.Verb, m.Path, query, m.Tier, m.Stale))
+			}
 		}
 	}
 	released(t, "rpc", have)
