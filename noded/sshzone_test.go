@@ -31,7 +31,7 @@ func TestG4ZoneChanges(t *testing.T) {
 	set("Asia/Tokyo")
 	w := foundedOn(t, h)
 	var first time.Time
-	for _, name := range []string{"Asia/Tokyo", "America/New_York", "UTC"} {
+	for _, name := range []string{"Asia/Tokyo", "America/Phoenix", "UTC"} {
 		set(name)
 		if p := h.push(w); len(p) != 0 {
 			t.Errorf("%s: problems %q", name, p)

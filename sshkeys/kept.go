@@ -53,7 +53,7 @@ func parseExpiry(text string, zone *time.Location) (time.Time, bool) {
 	if utc {
 		zone = time.UTC
 	}
-	t, err := time.ParseInLocation("20060102150405", text, cmp.Or(zone, time.Local))
+	t, err := parseStandardTime("20060102150405", text, cmp.Or(zone, time.Local))
 	return t, err == nil
 }
 

@@ -108,8 +108,7 @@ func (e keyEntry) findExpiry(zone *time.Location) (first time.Time) {
 // expiryLayouts are the forms of expiry-time, by their length.
 var expiryLayouts = map[int]string{8: "20060102", 12: "200601021504", 14: "20060102150405"}
 
-// parseAnyExpiry reads each form of expiry-time. Some versions of sshd take a local time for
-// standard time even in summer, so the result is the later of the two readings.
+// parseAnyExpiry reads each form of expiry-time.
 func parseAnyExpiry(text string, zone *time.Location) (time.Time, bool) {
 	for _, suffix := range []string{"Z", "UTC"} {
 		if digits, ok := strings.CutSuffix(strings.ToUpper(text), suffix); ok {
@@ -118,9 +117,6 @@ func parseAnyExpiry(text string, zone *time.Location) (time.Time, bool) {
 		}
 	}
 	layout, ok := expiryLayouts[len(text)]
-	t, err := time.ParseInLocation(layout, text, zone)
-	if t.IsDST() {
-		t = t.Add(time.Hour)
-	}
+	t, err := parseStandardTime(layout, text, zone)
 	return t, ok && err == nil
 }

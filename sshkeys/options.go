@@ -17,8 +17,7 @@ type Options struct {
 	// keys of a stale map without limit, which verify must report.
 	NoExpiry bool
 	// Location is the time zone of sshd for the form without Z; nil means that of
-	// this process. When clocks are set back, an hour repeats. sshd may read an
-	// expiry in it up to an hour early or late; Unrepeated finds a time outside it.
+	// this process. sshd reads that form as standard time, also in summer.
 	Location *time.Location
 	// MinRSABits is the least size of people's RSA keys; see CheckPersonKey.
 	MinRSABits int
@@ -62,5 +61,5 @@ func (o Options) expiryOption(expires time.Time) (string, error) {
 	if loc == nil {
 		loc = time.Local
 	}
-	return `,expiry-time="` + expires.In(loc).Format(layout) + `"`, nil
+	return `,expiry-time="` + expires.In(findStandardZone(expires.In(loc))).Format(layout) + `"`, nil
 }

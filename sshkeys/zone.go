@@ -50,9 +50,31 @@ func ZoneOf(tz string) (*time.Location, error) {
 	return nil, fmt.Errorf("time zone %.60q is not known", tz)
 }
 
+// findStandardZone returns the standard time of t's zone. Without a Z, sshd reads expiry-time in it.
+func findStandardZone(t time.Time) *time.Location {
+	for range 4 { // a summer time may have several periods
+		if start, _ := t.ZoneBounds(); t.IsDST() && !start.IsZero() {
+			t = start.Add(-time.Second)
+		}
+	}
+	return time.FixedZone(t.Zone())
+}
+
+// parseStandardTime reads a time without a zone as sshd does.
+func parseStandardTime(layout, text string, zone *time.Location) (time.Time, error) {
+	near, err := time.ParseInLocation(layout, text, zone)
+	if err != nil || zone == time.UTC {
+		return near, err
+	}
+	t, err := time.ParseInLocation(layout, text, findStandardZone(near))
+	return t.In(zone), err
+}
+
 // Unrepeated returns the nearest times to t, one not after and one not before it,
 // whose text in local time is unambiguous. Both are t, except in the two hours that
 // have the same text when clocks are set back.
+//
+// Deprecated: Expiry times are written in standard time, in which no hour repeats.
 func Unrepeated(t time.Time, zone *time.Location) (before, after time.Time) {
 	start, end := t.In(zone).ZoneBounds()
 	for _, change := range []time.Time{start, end} {

@@ -110,7 +110,7 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 		return blockErr
 	}
 	block.Former = f.keys.former
-	block, peopleErr := withPeople(block, people, options)
+	block, peopleErr := block.WithPeople(people, options)
 	err = f.write(ctx, set, block, until, keys)
 	noteErr := f.recordWithheld(holders, allowed, people, err == nil)
 	if err == nil || lease.After(f.keys.lease) {
@@ -175,7 +175,6 @@ func (f *Files) expiry(v *candmap.View, set *sshd.Settings, t Trust, changed boo
 	until := expiry(v.Map.Map, f.keys.until, now, t, changed)
 	if !options.ExpiryZ {
 		options.Location = f.cfg.SSHD.Zone()
-		until = unambiguous(until, options.Location, v.Map.SSHLease(), now, t)
 	}
 	return until, options
 }

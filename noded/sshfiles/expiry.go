@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"rolekey/candmap"
-	"rolekey/sshkeys"
 )
 
 // Trust says how recent the map is. The expiry time of the keys depends on it.
@@ -36,15 +35,4 @@ func renew(lease, least time.Duration, until, now time.Time, t Trust, changed bo
 		return bound
 	}
 	return until
-}
-
-// unambiguous returns a time near until that the zone's clocks show only once: when they are
-// set back they repeat an hour. The result is earlier than until, unless little of a fresh
-// lease would be left.
-func unambiguous(until time.Time, zone *time.Location, lease time.Duration, now time.Time, t Trust) time.Time {
-	before, after := sshkeys.Unrepeated(until, zone)
-	if t.Fresh && before.Sub(now) < lease/2 {
-		return after
-	}
-	return before
 }

@@ -6,30 +6,7 @@ import (
 	"time"
 
 	ct "rolekey/candmap/candmaptest"
-	"rolekey/sshkeys"
 )
-
-// TestG4ExpiryWhenClocksAreSetBack: no expiry is later than the lease for a stale
-// node, and no key of a fresh one ends at once.
-func TestG4ExpiryWhenClocksAreSetBack(t *testing.T) {
-	zone, err := sshkeys.ZoneOf("Europe/Berlin")
-	if err != nil {
-		t.Skip("SKIP:", err)
-	}
-	change := time.Date(2026, 10, 25, 1, 0, 0, 0, time.UTC)
-	for _, lease := range []time.Duration{time.Minute, time.Hour, 24 * time.Hour} {
-		for now := change.Add(-26 * time.Hour); now.Before(change.Add(3 * time.Hour)); now = now.Add(7 * time.Minute) {
-			until := now.Add(lease)
-			if at := unambiguous(until, zone, lease, now, Trust{Fresh: false}); at.After(until) {
-				t.Errorf("%s, stale: %s instead of %s", now, at, until)
-			}
-			at := unambiguous(until, zone, lease, now, Trust{Fresh: true})
-			if left := at.Sub(now); left < lease/2 || left > lease+2*time.Hour {
-				t.Errorf("%s, fresh: %s are left of %s", now, left, lease)
-			}
-		}
-	}
-}
 
 // The expiry of authorized keys: a stale node never prolongs trust.
 func TestG4Expiry(t *testing.T) {

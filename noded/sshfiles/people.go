@@ -116,14 +116,3 @@ func admitted(people []candmap.Person, lease, now, last time.Time) []sshkeys.Per
 	}
 	return slices.DeleteFunc(list, func(p sshkeys.Person) bool { return !now.Before(p.Until) })
 }
-
-// withPeople adds their lines to a block.
-func withPeople(b sshkeys.Block, list []sshkeys.Person, o sshkeys.Options) (sshkeys.Block, error) {
-	if !o.ExpiryZ {
-		list = slices.Clone(list)
-		for i := range list {
-			list[i].Until, _ = sshkeys.Unrepeated(list[i].Until, o.Location)
-		}
-	}
-	return b.WithPeople(list, o)
-}
