@@ -102,11 +102,24 @@ func (c Config) keyRefusals(keys []cluster.SSHKey) (list fault.List) {
 	for _, k := range keys {
 		list = append(list, c.listKindFaults(k)...)
 	}
-	if path := c.one("RevokedKeys"); path != "" && path != "none" {
+	for _, path := range c.listRevocationFiles() {
 		list = append(list, c.revocations(path, keys)...)
 	}
 	slices.SortFunc(list, func(a, b fault.Fault) int { return strings.Compare(a.Text, b.Text) })
 	return slices.Compact(list)
+}
+
+// listRevocationFiles returns the files of RevokedKeys. From OpenSSH 10.3 on there may be several, and
+// sshd prints them like one name with blanks.
+func (c Config) listRevocationFiles() []string {
+	value := c.one("RevokedKeys")
+	switch {
+	case value == "none":
+		return nil
+	case exists(value):
+		return []string{value}
+	}
+	return strings.Fields(value)
 }
 
 // KindRefusals returns the reasons that depend on the type and size of a key.

@@ -122,6 +122,9 @@ func ParsePublicLine(line []byte) (cluster.SSHKey, error) {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: more than %d bytes", 3*maxBlob)
 	}
 	pub, _, options, _, err := ssh.ParseAuthorizedKey(line)
+	if kind, _, _ := strings.Cut(string(line), " "); err != nil && strings.HasPrefix(kind, "ssh-mldsa") {
+		return cluster.SSHKey{}, fmt.Errorf("parse public key line: Rolekey does not use keys of type %.60q", kind)
+	}
 	if err != nil {
 		return cluster.SSHKey{}, fmt.Errorf("parse public key line: %w", err)
 	}

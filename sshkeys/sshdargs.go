@@ -13,18 +13,30 @@ var sshdTitle = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile
 
 // RunningOptions returns the options -o and -p from the command line of a running
 // sshd, as proc(5) shows it. They override its configuration.
-func RunningOptions(cmdline string) (args []string) {
+func RunningOptions(cmdline string) (args []string) { return selectOptions(cmdline, "op") }
+
+// FindConfigFile returns the file that such a command line names with -f, or "".
+func FindConfigFile(cmdline string) string {
+	args := append([]string{""}, selectOptions(cmdline, "f")...)
+	return args[len(args)-1]
+}
+
+// sshdSwitches are sshd's options without a value. Another option may follow them in one word.
+const sshdSwitches = "46DdeGiqTtV"
+
+// selectOptions returns the options with these letters, each followed by its value.
+func selectOptions(cmdline, letters string) (args []string) {
 	text := strings.TrimSpace(strings.ReplaceAll(cmdline, "\x00", " "))
 	if m := sshdTitle().FindStringSubmatch(text); m != nil {
 		text = m[1]
 	}
 	words := strings.Fields(text)
 	for i := 1; i < len(words); i++ {
-		option, value := words[i], ""
-		if !strings.HasPrefix(option, "-o") && !strings.HasPrefix(option, "-p") {
+		word, isOption := strings.CutPrefix(words[i], "-")
+		if word = strings.TrimLeft(word, sshdSwitches); !isOption || word == "" || !strings.Contains(letters, word[:1]) {
 			continue
 		}
-		option, value = option[:2], option[2:]
+		option, value := "-"+word[:1], word[1:]
 		// The title does not quote, so a value ends at the next option.
 		for i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
 			i++

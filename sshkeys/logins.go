@@ -1,0 +1,53 @@
+package sshkeys
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// DemandsSeveralMethods reports whether a login may need more than one method, such as a key and a
+// password. sshd then logs only the last.
+func (c Config) DemandsSeveralMethods() bool {
+	return strings.Contains(c.one("AuthenticationMethods"), ",")
+}
+
+// Penalties are the settings by which sshd blocks the addresses of clients that fail. The zero value
+// blocks nobody.
+type Penalties struct {
+	Failure time.Duration // that a failed login adds
+	Least   time.Duration // that an address must have before it is blocked
+	Bits    int           // of an IPv4 address that sshd tells clients apart by
+}
+
+// ReadPenalties returns what PerSourcePenalties and PerSourceNetBlockSize say.
+func (c Config) ReadPenalties() Penalties {
+	values := map[string]time.Duration{}
+	for word := range strings.FieldsSeq(c.one("PerSourcePenalties")) {
+		name, seconds, _ := strings.Cut(word, ":")
+		values[name], _ = time.ParseDuration(seconds + "s") // some values are words
+	}
+	if values["authfail"] == 0 {
+		return Penalties{}
+	}
+	text, _, _ := strings.Cut(c.one("PerSourceNetBlockSize"), ":")
+	bits, _ := strconv.Atoi(text) // then all clients may count as one
+	return Penalties{values["authfail"], values["min"], bits}
+}
+
+// ClassifyAccount returns a text that is the same for all accounts that no Match line distinguishes.
+func (c Config) ClassifyAccount(name string, groups []string) string {
+	var b strings.Builder
+	for _, m := range c.from.criteria {
+		for p := range strings.SplitSeq(m.patterns, ",") {
+			switch pattern := []string{strings.TrimPrefix(p, "!")}; m.on {
+			case "user":
+				fmt.Fprint(&b, anyGlob(pattern, []string{name}), " ")
+			case "group":
+				fmt.Fprint(&b, anyGlob(pattern, groups), " ")
+			}
+		}
+	}
+	return b.String()
+}
