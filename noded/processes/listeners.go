@@ -34,16 +34,19 @@ func (d Dir) Listeners() ([]Listener, error) {
 
 // ListeningSockets lists those of a process's sockets at which it accepts TCP connections.
 func (d Dir) ListeningSockets(pid int) (links []string) {
+	for _, l := range d.ListListenersOf(pid) {
+		links = append(links, l.Link())
+	}
+	return links
+}
+
+// ListListenersOf returns the TCP sockets at which a process listens.
+func (d Dir) ListListenersOf(pid int) []Listener {
 	own := d.Sockets(pid)
 	if len(own) == 0 {
 		return nil
 	}
-	for _, l := range d.listTCPListenersBeside(pid) {
-		if slices.Contains(own, l.Link()) {
-			links = append(links, l.Link())
-		}
-	}
-	return links
+	return slices.DeleteFunc(d.listTCPListenersBeside(pid), func(l Listener) bool { return !slices.Contains(own, l.Link()) })
 }
 
 // listTCPListenersBeside lists those of the network namespace of a process. sock_diag is many times

@@ -101,7 +101,7 @@ func (d Dir) SSHDListeners() (pids []int) {
 	for _, p := range list {
 		copied := slices.ContainsFunc(list, func(parent Process) bool { return parent.PID == p.Parent })
 		theirs, err := os.Readlink(d.File(p.PID, "ns/pid"))
-		if err == nil && theirs == own && !copied && d.RunsSSHD(p.PID) && len(d.ListeningSockets(p.PID)) > 0 {
+		if err == nil && theirs == own && !copied && d.IsTrusted(p.PID) && d.RunsSSHD(p.PID) && len(d.ListeningSockets(p.PID)) > 0 {
 			pids = append(pids, p.PID)
 		}
 	}

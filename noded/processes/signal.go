@@ -1,0 +1,23 @@
+package processes
+
+import (
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// SendSignal signals a process unless it has ended, and reports whether it did. With a pidfd
+// (Linux 5.3) the signal cannot reach a later process that has the same PID.
+func (d Dir) SendSignal(p Process, sig syscall.Signal) bool {
+	fd, err := unix.PidfdOpen(p.PID, 0)
+	if err == nil {
+		defer func() { _ = unix.Close(fd) }()
+	}
+	if _, began := d.Stat(p.PID); began != p.Began || p.PID <= 1 {
+		return false
+	}
+	if err != nil {
+		return syscall.Kill(p.PID, sig) == nil
+	}
+	return unix.PidfdSendSignal(fd, sig, nil, 0) == nil
+}
