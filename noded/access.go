@@ -2,19 +2,51 @@ package noded
 
 import (
 	"context"
+	"slices"
 
+	"rolekey/internal/task"
+	"rolekey/noded/internal/keysearch"
 	"rolekey/noded/report"
 	"rolekey/rpc"
+	"rolekey/sshkeys"
 )
 
 // serveAccess reports the ways into root's account that the map does not control.
-func (m *member) serveAccess(ctx context.Context, _ *rpc.Request) (any, error) {
+func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
+	return m.reportAccess(ctx, q.Arg() == rpc.SearchAgain), nil
+}
+
+// reportAccess takes the inventory by which the master, noded deny and noded check judge.
+func (m *member) reportAccess(ctx context.Context, searchAgain bool) rpc.AccessReport {
 	// The version comes first, so that the report is at least as new as it says.
 	out := rpc.AccessReport{Version: m.view().At()}
 	out.RootKeys = m.listRootKeys(ctx)
 	out.Logins = m.reportLogins(ctx)
 	out.Denied = m.denied.List()
-	return out, nil
+	out.Search = m.searchKeys(ctx, searchAgain)
+	return out
+}
+
+// searchKeys asks sshd about lost keys, and looks for the keys of people in other accounts.
+func (m *member) searchKeys(ctx context.Context, again bool) *rpc.KeySearch {
+	v, out := m.view(), &rpc.KeySearch{}
+	set, err := m.sshd.Settings(ctx)
+	if err != nil || v.Map == nil || m.cfg.simulated {
+		return out // the list of root's keys has the error
+	}
+	lost := m.ssh.ListLostKeys(v, m.trust())
+	var offers task.Fanout
+	offers.Go(func() { out.Offers, out.Notes = m.offers.Ask(ctx, m.sshd, lost, again) })
+	accounts, notes := m.accounts.Search(ctx, keysearch.Query{
+		Paths: m.cfg.Paths, Root: set.Account, Lost: lost, IsPersonKey: m.ssh.IsPersonKey, Connections: m.logins.ListOtherAccounts(ctx), Again: again,
+		ListFiles: func(ctx context.Context, a sshkeys.Account, groups []string) ([]string, error) {
+			files, err := m.sshd.ListKeyFilesOf(ctx, a, groups)
+			return slices.DeleteFunc(files, func(path string) bool { return slices.Contains(set.Reads(), path) }), err
+		},
+	})
+	offers.Wait()
+	out.Accounts, out.Notes = accounts, slices.Concat(out.Notes, notes)
+	return out
 }
 
 // serveRootKeys reports which keys open root's account apart from the map, and on a node in a scope

@@ -35,7 +35,11 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 		return nil, cluster.Errorf(cluster.CodeBadFormat, "%v", err)
 	}
 	if m := d.runningMember(); m != nil && m.view().Map != nil {
-		return machinecheck.Run(ctx, m.describeNode(ctx, m.view())), nil
+		reply := machinecheck.Run(ctx, m.describeNode(ctx, m.view()))
+		if sshd.Managed(m.view()) {
+			m.addInventory(ctx, &reply)
+		}
+		return reply, nil
 	}
 	id, err := identity.Read(d.cfg.Paths.NodeDir())
 	if err != nil {

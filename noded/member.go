@@ -22,6 +22,7 @@ import (
 	"rolekey/noded/hostkeys"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/deny"
+	"rolekey/noded/internal/keysearch"
 	"rolekey/noded/logins"
 	"rolekey/noded/masterip"
 	"rolekey/noded/news"
@@ -69,6 +70,9 @@ type member struct {
 	keyHealth keyHealth
 	denied    *deny.Denials
 	denying   sync.Mutex // held while a denial changes
+
+	offers   keysearch.Offers
+	accounts keysearch.Accounts
 }
 
 // newMember opens what the node folder holds, and listens. Its end is close, or that of

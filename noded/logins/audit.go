@@ -1,8 +1,8 @@
 package logins
 
 import (
-	"context"
 	"fmt"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -73,17 +73,14 @@ func (q loginQuotas) dropIdle(now time.Time) {
 }
 
 // auditLogin writes a line for a login to the account. Only followJournal calls it.
-func (s *Sessions) auditLogin(ctx context.Context, e systemd.Login) {
-	if d, err := s.cfg.SSHD(ctx); err == nil && e.Account != d.Account && !sameAccount(e.Account, d.Account) {
-		return
-	}
+func (s *Sessions) auditLogin(e systemd.Login) {
 	owner := s.findOwner(e.Key)
 	omitted, ok := s.quotas.admitLine(e, owner, time.Now())
 	if !ok {
 		return
 	}
 	event := audit.Event{
-		Act: audit.SSHLogin, Caller: audit.Caller{Person: owner.Person, Remote: e.From.String()},
+		Act: audit.SSHLogin, Caller: audit.Caller{Person: owner.Person, Remote: formatRemote(e.From)},
 		Op: e.Method, Target: fmt.Sprintf("pid %d", e.PID), Count: omitted, Time: e.Time,
 	}
 	if e.Key != "" {
@@ -114,7 +111,7 @@ func (s *Sessions) findOwner(key string) (owner Owner) {
 func (s *Sessions) auditEnd(l *login, v verdict) {
 	for _, p := range l.serves {
 		e := audit.Event{
-			Act: audit.SessionsEnded, Caller: audit.Caller{Remote: l.conn.Remote.String()}, Op: string(v.cause),
+			Act: audit.SessionsEnded, Caller: audit.Caller{Remote: formatRemote(l.conn.Remote)}, Op: string(v.cause),
 			Target: fmt.Sprintf("pid %d", p.PID), Before: audit.Values{"process": p.Title},
 		}
 		switch keys := l.listCertainKeys(); {
@@ -130,4 +127,12 @@ func (s *Sessions) auditEnd(l *login, v verdict) {
 		}
 		s.cfg.Audit.Write(e)
 	}
+}
+
+// formatRemote returns "" for a login without an address.
+func formatRemote(from netip.AddrPort) string {
+	if !from.IsValid() {
+		return ""
+	}
+	return from.String()
 }

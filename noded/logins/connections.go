@@ -16,11 +16,13 @@ import (
 
 // login is a connection to the account.
 type login struct {
-	conn   processes.Connection
-	serves []processes.Process // the processes of sshd that serve it
+	conn   processes.Connection // zero: it did not come by TCP
+	serves []processes.Process  // the processes of sshd that serve it
 	auth   authInfo
 	logged *systemd.Login // sshd's entry in the journal; nil: none
 	id     identity
+
+	several bool // sshd may have demanded several methods
 }
 
 // began returns when the first process that serves a login started, counted from
@@ -50,6 +52,7 @@ func (s *Sessions) logins(d SSHD) (found []*login, err error) {
 	if err != nil {
 		return nil, err
 	}
+	found, serve = s.findLoginsWithoutTCP(serve)
 	at := map[string]*login{}
 	for _, p := range serve {
 		served := incoming(s.proc.Sockets(p.PID), open)
@@ -68,6 +71,19 @@ func (s *Sessions) logins(d SSHD) (found []*login, err error) {
 		}
 	}
 	return found, nil
+}
+
+// findLoginsWithoutTCP returns those logins, and the processes that serve others. Where nodes share a
+// machine, only an address tells whose a login is.
+func (s *Sessions) findLoginsWithoutTCP(serve []processes.Process) (found []*login, rest []processes.Process) {
+	rest = slices.Clone(serve)
+	for _, p := range serve {
+		if len(s.cfg.Local) == 0 && s.proc.ServesWithoutTCP(p) && s.proc.SharesRoot(p) {
+			l := &login{serves: append([]processes.Process{p}, processes.Descendants(p.PID, serve)...)}
+			found, rest = append(found, l), slices.DeleteFunc(rest, func(p processes.Process) bool { return l.isServedBy(p.PID) })
+		}
+	}
+	return found, rest
 }
 
 // here reports whether a connection came to this node.

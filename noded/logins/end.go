@@ -34,6 +34,7 @@ type verdict struct {
 // counts those about which sshd is about to tell more.
 func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey) (found int) {
 	defer s.record.save()
+	defer s.watchUnfinished(v)
 	if len(v.logins) == 0 || revoked.empty() && !s.record.hasDoubts() {
 		return v.dying
 	}
@@ -185,9 +186,10 @@ func removeFiles(v survey, ending map[*login]verdict) {
 // started, as if a terminal was closed. Ganeti's daemons and instances get no signal.
 func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 	s.cfg.Log.Warn("ending an SSH session that lost its authorization",
-		zap.Int("pid", l.first().PID), zap.String("title", l.first().Title), zap.Stringer("from", l.conn.Remote),
+		zap.Int("pid", l.first().PID), zap.String("title", l.first().Title), zap.String("from", formatRemote(l.conn.Remote)),
 		zap.String("told_by", string(why.cause)), zap.String("key", why.key))
 	s.auditEnd(l, why)
+	s.countEnded(why.key)
 	s.ended[l.name()], s.lastEnd = true, time.Now()
 	for _, p := range l.serves {
 		for _, child := range s.proc.OmitGaneti(s.root, processes.Descendants(p.PID, list)) {
@@ -195,8 +197,8 @@ func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 			if processes.IsSSHD(child.Title) {
 				sig = syscall.SIGKILL
 			}
-			_ = syscall.Kill(child.PID, sig) // it may have ended by itself
+			s.proc.SendSignal(child, sig)
 		}
-		_ = syscall.Kill(p.PID, syscall.SIGKILL)
+		s.proc.SendSignal(p, syscall.SIGKILL)
 	}
 }

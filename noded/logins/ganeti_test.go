@@ -48,7 +48,7 @@ func TestEndSparesGaneti(t *testing.T) {
 }
 
 func TestLeftoverTellsOfGaneti(t *testing.T) {
-	if !describeLeftover(systemd.Session{HasGaneti: true}, systemd.Login{}).HasGaneti {
+	if !describeLeftover(systemd.Session{HasGaneti: true}).HasGaneti {
 		t.Error("the report lets the master advise stopping a scope with Ganeti")
 	}
 }

@@ -40,6 +40,9 @@ func (l *login) deriveIdentity() identity {
 	if l.auth.own == nil {
 		keys = union(keys, byFiles.keys)
 	}
+	if l.several && byFiles.certainty == unidentified { // another key may have come before this one
+		return identity{keys: keys}
+	}
 	if len(keys) > 1 {
 		return identity{certainty: narrowed, keys: keys}
 	}

@@ -70,7 +70,7 @@ func (t *loginTable) findEntry(l *login) (first *systemd.Login) {
 	defer t.mu.Unlock()
 	for _, p := range l.serves {
 		for _, e := range t.entries[p.PID] {
-			if !isBefore(e, p.Began) && e.From == l.conn.Remote && (first == nil || e.Monotonic < first.Monotonic) {
+			if !isBefore(e, p.Began) && (e.From == l.conn.Remote || !e.From.IsValid() || !l.conn.Remote.IsValid()) && (first == nil || e.Monotonic < first.Monotonic) {
 				first = &e
 			}
 		}
@@ -112,6 +112,7 @@ func (s *Sessions) findReplayStart() time.Time {
 
 // loadBacklog looks up the connections that are open already. They may be months old.
 func (s *Sessions) loadBacklog(ctx context.Context) {
+	defer wake.Poke(s.loggedIn)
 	defer s.Wake()
 	defer s.backlogRead()
 	list, err := s.proc.List("")
@@ -144,10 +145,14 @@ func (s *Sessions) awaitBacklog(ctx context.Context) {
 
 func (s *Sessions) noteLogin(ctx context.Context, e systemd.Login) {
 	s.logged.addEntry(e)
+	if d, err := s.cfg.SSHD(ctx); err == nil && !d.isNamed(e.Account) {
+		return
+	}
+	wake.Poke(s.loggedIn)
 	if s.record.hasDoubts() {
 		s.Wake()
 	}
 	if e.Monotonic > s.record.lastAudited() {
-		s.auditLogin(ctx, e)
+		s.auditLogin(e)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -40,20 +39,17 @@ type sessionID struct {
 	began time.Duration
 }
 
-// listLeftovers returns the exactly identified sessions that have processes but no connection.
-// With open it also returns those that still have one.
+// listLeftovers returns the sessions that have processes but no connection: once for each of their keys,
+// and with an empty key if they may have an unknown one. With open it also returns the others.
 func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (list []rpc.Leftover, problems []string) {
 	if s.cfg.Logind == nil {
 		return nil, nil
 	}
-	sessions, err := s.awaitNoSessions(ctx, v.sshd.UID, time.Until(v.lastEnd.Add(hangupWait)), func(one systemd.Session) bool {
-		return !slices.ContainsFunc(one.Processes, v.mayServeOpenLogin)
-	})
-	if open && err == nil {
-		sessions, err = s.cfg.Logind.ListSessions(v.sshd.UID)
-	}
+	isLeft := func(one systemd.Session) bool { return !slices.ContainsFunc(one.Processes, v.mayServeOpenLogin) }
+	sessions, err := s.awaitNoSessions(ctx, v.sshd.UID, time.Until(v.lastEnd.Add(hangupWait)), isLeft)
 	if err == nil {
-		list, err = s.identifySessions(ctx, sessions)
+		s.forgetEndedSessions(v, sessions)
+		list, err = s.identifySessions(ctx, v, slices.DeleteFunc(sessions, func(one systemd.Session) bool { return !open && !isLeft(one) }))
 	}
 	if err != nil {
 		problems = append(problems, "cannot list what SSH sessions left running: "+safetext.Line(err.Error()))
@@ -70,47 +66,76 @@ func (v survey) mayServeOpenLogin(p processes.Process) bool {
 	return p.ServesConnection() && (p.Began >= v.taken || slices.ContainsFunc(v.logins, func(l *login) bool { return l.isServedBy(p.PID) }))
 }
 
-// awaitNoSessions waits until no session is selected, or the time is over. It returns the selected ones.
+// awaitNoSessions waits until no session is selected, or the time is over. It returns all sessions.
 func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Duration, selected func(systemd.Session) bool) ([]systemd.Session, error) {
 	limit, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for {
 		list, err := s.cfg.Logind.ListSessions(uid)
-		list = slices.DeleteFunc(list, func(one systemd.Session) bool { return !selected(one) })
-		if err != nil || len(list) == 0 || wake.Pause(limit, lookPause, nil) != nil {
+		if err != nil || !slices.ContainsFunc(list, selected) || wake.Pause(limit, lookPause, nil) != nil {
 			return list, err
 		}
 	}
 }
 
-// identifySessions describes the sessions whose key the journal has. It remembers the answers,
-// because each one costs two runs of journalctl.
-func (s *Sessions) identifySessions(ctx context.Context, sessions []systemd.Session) (list []rpc.Leftover, err error) {
+// forgetEndedSessions drops the logins from the record whose connection and session have ended.
+func (s *Sessions) forgetEndedSessions(v survey, sessions []systemd.Session) {
+	s.record.dropLogins(func(name string, k knownLogin) bool {
+		return k.Session != "" && k.Latest < v.started && !slices.ContainsFunc(sessions, k.hasOpened) &&
+			!slices.ContainsFunc(v.logins, func(l *login) bool { return l.name() == name })
+	})
+}
+
+// identifySessions describes sessions by the record, or else by the journal.
+func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []systemd.Session) (list []rpc.Leftover, err error) {
 	s.identifying.Lock()
 	defer s.identifying.Unlock()
-	openers := map[sessionID]systemd.Login{}
+	defer s.record.save()
+	unlogged := map[sessionID]bool{}
 	for _, one := range sessions {
-		id := sessionID{one.ID, one.Began}
-		opener, known := s.openers[id]
-		if !known {
-			if opener, known, err = s.cfg.Logind.FindSessionLogin(ctx, one); err != nil {
-				maps.Copy(s.openers, openers)
+		left, id := describeLeftover(one), sessionID{one.ID, one.Began}
+		if len(left.Processes) == 0 {
+			continue
+		}
+		opener, known := s.record.findOpener(one)
+		if !known && !s.unlogged[id] { // each answer costs two runs of journalctl
+			if opener, known, err = s.lookUpOpener(ctx, v.sshd, one); err != nil {
 				return list, err
 			}
 		}
-		if known || systemd.ReadMonotonic()-one.Began > loginWindow { // until then the entry may come
-			openers[id] = opener
+		unlogged[id] = !known && systemd.ReadMonotonic()-one.Began > loginWindow // until then the entry may come
+		// A later session is that of a login which the survey has not seen, and which may be open.
+		if (!known || opener.Partial) && one.Began <= v.started {
+			list = append(list, left)
 		}
-		if left := describeLeftover(one, opener); opener.Key != "" && len(left.Processes) > 0 {
+		for _, left.Key = range opener.Keys {
 			list = append(list, left)
 		}
 	}
-	s.openers = openers
+	s.unlogged = unlogged
 	return list, nil
 }
 
-func describeLeftover(one systemd.Session, opener systemd.Login) rpc.Leftover {
-	left := rpc.Leftover{Session: one.ID, Key: opener.Key, Since: opener.Time.UTC(), HasGaneti: one.HasGaneti}
+// lookUpOpener asks the journal for the login of a session, and records it.
+func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session) (k knownLogin, ok bool, err error) {
+	e, ok, err := s.cfg.Logind.FindSessionLogin(ctx, one)
+	if !ok || err != nil {
+		return k, false, err
+	}
+	k = knownLogin{Method: e.Method, Session: one.ID, Earliest: one.Began, Latest: one.Began}
+	if k.Partial = d.SeveralMethods || e.Method == "publickey" && e.Key == ""; e.Key != "" {
+		k.Keys = []string{e.Key}
+	}
+	s.record.setLogin(fmt.Sprintf("session %s of %d", one.ID, one.Began.Milliseconds()), k)
+	return k, true, nil
+}
+
+func describeLeftover(one systemd.Session) rpc.Leftover {
+	since := time.Now().Add(one.Began - systemd.ReadMonotonic())
+	if one.Began == 0 && len(one.Processes) > 0 {
+		since = clockTime(one.Processes[0].Began)
+	}
+	left := rpc.Leftover{Session: one.ID, Since: since.UTC().Truncate(time.Second), HasGaneti: one.HasGaneti, HasPanes: one.HasPanes}
 	for _, p := range one.Processes {
 		if !p.ServesConnection() && len(left.Processes) < maxProcesses {
 			left.Processes = append(left.Processes, rpc.LeftoverProcess{PID: p.PID, Name: safetext.Line(p.ProgramName())})
@@ -130,7 +155,8 @@ func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversReque
 		return out
 	}
 	list, problems := s.listLeftovers(ctx, v, req.DryRun)
-	list = slices.DeleteFunc(list, func(l rpc.Leftover) bool { return !slices.Contains(req.Keys, l.Key) })
+	list = slices.DeleteFunc(list, func(l rpc.Leftover) bool { return l.Key == "" || !slices.Contains(req.Keys, l.Key) })
+	list = slices.CompactFunc(list, func(a, b rpc.Leftover) bool { return a.Session == b.Session })
 	if !req.DryRun && len(list) > 0 {
 		if list, err = s.stopLeftovers(ctx, v.sshd.UID, list); err != nil {
 			problems = append(problems, safetext.Line(err.Error()))
@@ -170,7 +196,9 @@ func (s *Sessions) signalSessions(ctx context.Context, uid int, ids []string, se
 		return ids, err
 	}
 	for _, one := range sessions {
-		left = append(left, one.ID)
+		if slices.Contains(ids, one.ID) {
+			left = append(left, one.ID)
+		}
 	}
 	return left, sendErr
 }

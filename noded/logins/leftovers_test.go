@@ -63,6 +63,7 @@ func TestLeftovers(t *testing.T) {
 			}
 		}
 		expect("reported", s.Report(t.Context()).Leftovers, "colleague", "plain", "stubborn", "stuck")
+		expect("unknown", s.Report(t.Context()).Unknown, "unknown")
 		if s.Report(t.Context()); logind.lookups != 3 {
 			t.Errorf("%d lookups for three sessions", logind.lookups)
 		}

@@ -26,6 +26,8 @@ type recordFile struct {
 	// Doubts has the keys that were revoked while an unidentified connection was open, by the
 	// name of the connection. It ends if it turns out to have one of them.
 	Doubts map[string]owners `json:"doubts,omitempty"`
+	// Logins says how logins were authenticated, by the name of the connection or of the session.
+	Logins map[string]knownLogin `json:"logins,omitempty"`
 }
 
 // record is what noded remembers about logins across its restarts. A reboot ends all
@@ -42,7 +44,7 @@ type record struct {
 }
 
 func (r *record) load() {
-	r.data = recordFile{Format: recordFormat, Boot: systemd.ReadBootID(), Doubts: map[string]owners{}}
+	r.data = recordFile{Format: recordFormat, Boot: systemd.ReadBootID(), Doubts: map[string]owners{}, Logins: map[string]knownLogin{}}
 	if r.path == "" {
 		return
 	}
@@ -55,6 +57,7 @@ func (r *record) load() {
 	if r.found = found; stored.Boot == r.data.Boot {
 		r.data.Audited = stored.Audited
 		maps.Copy(r.data.Doubts, stored.Doubts)
+		maps.Copy(r.data.Logins, stored.Logins)
 	}
 }
 

@@ -4,37 +4,107 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/wake"
+	"rolekey/noded/processes"
 	"rolekey/rpc"
 )
 
 // Bounds of a report.
 const (
 	maxConnections = 2048
+	maxCountedKeys = 256
 	maxPossible    = 32 // keys of one connection; with more it counts as unidentified
 )
 
 // Report lists the account's authenticated connections, and what ended ones left running. Before
 // that it ends those that turn out to have a revoked key.
 func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
-	out := rpc.LoginsReport{Connections: []rpc.SSHConnection{}}
+	out := s.makeReport(ctx)
+	if s.noteUnknown(out.Unknown) && wake.Pause(ctx, hangupWait, nil) == nil { // a colleague may be logging out
+		out = s.makeReport(ctx)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	out.Ended = maps.Clone(s.endedByKey)
+	return out
+}
+
+// noteUnknown reports whether a session is unknown that the last report did not have.
+func (s *Sessions) noteUnknown(list []rpc.Leftover) (isNew bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	earlier := s.unknown
+	s.unknown = nil
+	for _, l := range list {
+		s.unknown, isNew = append(s.unknown, l.Session), isNew || !slices.Contains(earlier, l.Session)
+	}
+	return isNew
+}
+
+// countEnded counts a connection that is ended because of a key.
+func (s *Sessions) countEnded(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.endedByKey) >= maxCountedKeys {
+		clear(s.endedByKey)
+	}
+	if key != "" {
+		s.endedByKey[key]++
+	}
+}
+
+// ListOtherAccounts returns the keys of the open connections to other accounts, as the journal has them.
+func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey) {
+	d, err := s.cfg.SSHD(ctx)
+	if err != nil {
+		return nil // Report names it
+	}
+	s.logged.mu.Lock()
+	entries := slices.Concat(slices.Collect(maps.Values(s.logged.entries))...)
+	s.logged.mu.Unlock()
+	for _, e := range entries {
+		if e.Key == "" || d.isNamed(e.Account) {
+			continue
+		}
+		if p := s.proc.Describe(processes.ID{PID: e.PID}); p.ServesConnection() && !isBefore(e, p.Began) && s.proc.SharesRoot(p) {
+			list = append(list, rpc.AccountKey{Account: e.Account, Key: e.Key, PID: e.PID})
+		}
+	}
+	slices.SortFunc(list, func(a, b rpc.AccountKey) int { return a.PID - b.PID })
+	return list
+}
+
+func (s *Sessions) makeReport(ctx context.Context) rpc.LoginsReport {
+	out := rpc.LoginsReport{Connections: []rpc.SSHConnection{}, Boot: s.record.data.Boot}
 	v, err := s.surveyOpen(ctx)
 	if err != nil {
 		out.Problems = []string{"cannot list SSH connections: " + safetext.Line(err.Error())}
 		return out
 	}
 	for _, l := range v.logins {
-		if l.passed() || l.logged != nil {
+		if !l.isUnfinished() {
 			out.Connections = append(out.Connections, l.describeConnection())
 		}
 	}
 	slices.SortFunc(out.Connections, func(a, b rpc.SSHConnection) int { return cmp.Or(a.Since.Compare(b.Since), a.PID-b.PID) })
-	out.Leftovers, out.Problems = s.listLeftovers(ctx, v, false)
+	if v.sshd.SeveralMethods {
+		out.Unfinished = s.listUnfinished(v)
+	}
+	var left []rpc.Leftover
+	left, out.Problems = s.listLeftovers(ctx, v, false)
+	for _, l := range left {
+		if l.Key == "" {
+			out.Unknown = append(out.Unknown, l)
+		} else {
+			out.Leftovers = append(out.Leftovers, l)
+		}
+	}
 	if n := len(out.Connections); n > maxConnections {
 		out.Connections = out.Connections[:maxConnections]
 		out.Problems = append(out.Problems, fmt.Sprintf("only the oldest %d of %d SSH connections are listed", maxConnections, n))

@@ -52,6 +52,11 @@ func (s *Sessions) Revoke(old, next []sshkeys.Authorized) bool {
 func (s *Sessions) forgive(keys []cluster.SSHKey) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.endedByKey) > 0 {
+		for _, k := range keys {
+			delete(s.endedByKey, sshkeys.Fingerprint(k))
+		}
+	}
 	s.pending.Keys = slices.DeleteFunc(s.pending.Keys, func(text string) bool {
 		return slices.ContainsFunc(keys, func(k cluster.SSHKey) bool { return keyText(k) == text })
 	})

@@ -9,13 +9,17 @@ import (
 
 // serves reports whether a process of sshd serves the account, also before it is let in.
 // The account may have several names. If the title names none, the user of the process decides.
+// The processes of other users do not count, whatever their titles claim.
 func (d SSHD) serves(p processes.Process, proc processes.Dir) bool {
 	if name := p.TitledAccount(); name != "" {
-		return name == d.Account || sameAccount(name, d.Account)
+		return d.isNamed(name) && (proc.IsTrusted(p.PID) || d.owns(p, proc))
 	}
-	if !p.ServesChannels() {
-		return false
-	}
+	return p.ServesChannels() && d.owns(p, proc)
+}
+
+func (d SSHD) isNamed(name string) bool { return name == d.Account || sameAccount(name, d.Account) }
+
+func (d SSHD) owns(p processes.Process, proc processes.Dir) bool {
 	uid, ok := proc.User(p.PID)
 	return ok && uid == d.UID
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -33,6 +34,8 @@ type SSHD struct {
 	UID     int
 	Port    uint16 // where other nodes reach sshd; it may be a gateway's port
 	Tells   bool   // sshd tells by which keys sessions were made
+	// SeveralMethods says that a login may need more than one method. The journal has only the last.
+	SeveralMethods bool
 }
 
 // Config is what Sessions needs.
@@ -62,11 +65,13 @@ type Sessions struct {
 	turn chan struct{} // held by the caller of Await whose turn it is
 	wake chan struct{} // wakes Run
 
+	loggedIn   chan struct{} // wakes recordLogins
+	watchUntil atomic.Int64  // see watchUnfinished; a time since the start of the machine
+
 	sweeping sync.Mutex
-	others   map[int]uint64      // inodes of the processes that do not serve the account, by PID; under sweeping
-	known    map[string]identity // the exact ones, by the login's name; under sweeping
-	ended    map[string]bool     // the names of logins that were killed; under sweeping
-	lastEnd  time.Time           // under sweeping
+	others   map[int]uint64  // inodes of the processes that do not serve the account, by PID; under sweeping
+	ended    map[string]bool // the names of logins that were killed; under sweeping
+	lastEnd  time.Time       // under sweeping
 
 	record      record
 	logged      loginTable
@@ -75,7 +80,7 @@ type Sessions struct {
 	backlogRead func()        // sweeps need not wait for the journal any more
 
 	identifying sync.Mutex
-	openers     map[sessionID]systemd.Login // the zero Login: the journal has none; under identifying
+	unlogged    map[sessionID]bool // the journal does not have their logins; under identifying
 
 	filing sync.Mutex
 	filed  revocation // what the file holds; under filing
@@ -86,6 +91,9 @@ type Sessions struct {
 	clean   int        // how many sweeps in a row found nothing
 	last    time.Time  // when the last of them was
 	former  owners     // of the keys that were revoked during this run
+
+	endedByKey map[string]int // the number of connections that were ended, by fingerprint; under mu
+	unknown    []string       // the sessions without a known key in the last report; under mu
 }
 
 // New returns the sessions of this machine. It loads what an earlier run left to
@@ -99,9 +107,9 @@ func New(cfg Config) *Sessions {
 func newSessions(cfg Config) *Sessions {
 	s := &Sessions{
 		cfg: cfg, proc: processes.System, root: "/", turn: make(chan struct{}, 1), wake: make(chan struct{}, 1),
-		known: map[string]identity{}, ended: map[string]bool{}, former: owners{}, quotas: loginQuotas{},
+		loggedIn: make(chan struct{}, 1), endedByKey: map[string]int{}, ended: map[string]bool{}, former: owners{}, quotas: loginQuotas{},
 		record: record{path: cfg.Record, log: cfg.Log}, logged: loginTable{proc: processes.System, entries: map[int][]systemd.Login{}},
-		backlog: make(chan struct{}), openers: map[sessionID]systemd.Login{},
+		backlog: make(chan struct{}),
 	}
 	s.backlogRead = sync.OnceFunc(func() { close(s.backlog) })
 	s.record.load()
@@ -148,6 +156,7 @@ func (s *Sessions) Run(ctx context.Context) error {
 	g := task.New(ctx)
 	g.Go("sweeps", s.repeatSweeps)
 	g.Go("journal", s.followJournal)
+	g.Go("records", s.recordLogins)
 	return g.Wait()
 }
 
@@ -190,6 +199,9 @@ func (s *Sessions) round(ctx context.Context) time.Duration {
 		if err := s.save(); err != nil {
 			s.cfg.Log.Warn("the revoked SSH sessions have ended, but the file that lists them cannot be removed", zap.Error(err))
 			return fileRetry
+		}
+		if s.isWatching() {
+			return watchPause
 		}
 		return time.Hour
 	}

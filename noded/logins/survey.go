@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
 
@@ -17,6 +18,7 @@ type survey struct {
 	others  []*login            // of nodes that share this machine, and perhaps its /tmp
 	list    []processes.Process // all processes; empty if there are no logins
 	taken   time.Duration       // shortly before the logins were listed, counted from the start of the machine
+	started time.Duration       // the same moment, by CLOCK_MONOTONIC
 	lastEnd time.Time           // when a login was last ended
 }
 
@@ -26,7 +28,7 @@ func (s *Sessions) takeSurvey(ctx context.Context) (v survey, err error) {
 		return v, err
 	}
 	listed := time.Now()
-	v.taken = processes.SinceBoot() - startSlack
+	v.taken, v.started = processes.SinceBoot()-startSlack, systemd.ReadMonotonic()
 	all, err := s.logins(v.sshd)
 	if err != nil {
 		return v, err
@@ -50,7 +52,7 @@ func (s *Sessions) forgetClosed(logins []*login) {
 	for _, l := range logins {
 		open[l.name()] = true
 	}
-	maps.DeleteFunc(s.known, func(name string, _ identity) bool { return !open[name] })
+	s.record.dropLogins(func(name string, k knownLogin) bool { return !open[name] && k.Session == "" })
 	maps.DeleteFunc(s.ended, func(name string, _ bool) bool { return !open[name] })
 	s.record.keepDoubts(open)
 }
@@ -86,7 +88,10 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 	s.readAuthInfo(all, v.list, v.sshd.UID)
 	s.findPossibleFiles(all, v.sshd.UID, listed)
 	for _, l := range v.logins {
-		l.id = s.recallIdentity(l)
+		l.several = v.sshd.SeveralMethods
+		if l.id = s.recallIdentity(l); l.id.certainty == exact {
+			s.recordLogin(l)
+		}
 	}
 }
 
@@ -94,15 +99,12 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 // the files later, unless the journal or the session contradicts it.
 func (s *Sessions) recallIdentity(l *login) identity {
 	id := l.deriveIdentity()
-	known, ok := s.known[l.name()]
+	k, ok := s.record.findLogin(l.name())
 	switch {
-	case ok && (l.logged == nil || l.logged.Key == "" || slices.Contains(known.keys, l.logged.Key)):
-		if l.auth.own == nil || slices.Equal(id.keys, known.keys) || l.logged != nil {
-			return known
-		}
-		return identity{keys: union(id.keys, known.keys)}
-	case id.certainty == exact:
-		s.known[l.name()] = id
+	case !ok || l.logged != nil && l.logged.Key != "" && !slices.Contains(k.Keys, l.logged.Key):
+		return id
+	case l.auth.own == nil || slices.Equal(id.keys, k.Keys) || l.logged != nil:
+		return identity{exact, k.Keys, k.Method}
 	}
-	return id
+	return identity{keys: union(id.keys, k.Keys)}
 }

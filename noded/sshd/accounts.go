@@ -23,7 +23,7 @@ func (s *Server) FindOtherAccount(ctx context.Context, set *Settings, path strin
 	for _, a := range sampleAccounts(set.Account, func(a sshkeys.Account) bool { return mayRead(a, path) }) {
 		for _, q := range s.Questions() {
 			q.Login.User = a.Name
-			c, err := s.askAboutAccount(ctx, q.Login)
+			c, err := s.askAboutAccount(ctx, q.Login, groupsOf(a))
 			if err != nil {
 				return "", "", fmt.Errorf("ask sshd for which accounts it reads %s: %w", path, err)
 			}
@@ -38,14 +38,17 @@ func (s *Server) FindOtherAccount(ctx context.Context, set *Settings, path strin
 }
 
 // askAboutAccount keeps its answers with those for people, and does not hold up a map while sshd runs.
-func (s *Server) askAboutAccount(ctx context.Context, l sshkeys.Login) (sshkeys.Config, error) {
+func (s *Server) askAboutAccount(ctx context.Context, l sshkeys.Login, groups []string) (sshkeys.Config, error) {
+	s.askingAboutAccounts.Lock()
+	defer s.askingAboutAccounts.Unlock()
 	s.mu.Lock()
-	kind, answers, program := l.User+":"+s.found.conf.Alike(l), s.askedForPeople, s.program(ctx)
+	kind, answers := s.found.conf.ClassifyAccount(l.User, groups)+":"+s.found.conf.Alike(l), s.askedForPeople
 	c, ok := answers[kind]
 	s.mu.Unlock()
 	if ok {
 		return c, nil
 	}
+	program := s.Program(ctx)
 	c, err := program.Ask(ctx, l)
 	if err == nil {
 		s.mu.Lock()

@@ -69,8 +69,8 @@ func (s *Server) newStamp() string {
 // runningOptions returns the options on the command line of the sshd that runs. They are
 // known only if it has a pid file.
 func (s *Server) runningOptions() []string {
-	if s.found == nil {
-		return nil
+	if s.options != nil || s.found == nil {
+		return s.options
 	}
 	if pid, ok := listener(s.found.PidFile()); ok {
 		if text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline")); err == nil {

@@ -2,6 +2,7 @@ package sshd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"path/filepath"
@@ -16,22 +17,55 @@ type KeySources struct {
 	Files       []string // of AuthorizedKeysFile
 	Authorities []string // files of TrustedUserCAKeys
 	Commands    []string // AuthorizedKeysCommand, unless it is noded's
+	Unknown     []string // endpoints of an sshd that does not tell its configuration
+	NoLogin     string   // why the sshd for which noded writes keys accepts none at all; empty: it may
 }
 
-// ListKeySources returns the sources for logins from anywhere. Match blocks may give people other
-// ones than the candidates, for whom set names the files. With an error some may be missing.
+// ListKeySources returns the sources of every sshd of this machine, for logins from anywhere. Match
+// blocks may give people other ones than the candidates, for whom set names the files. With an error
+// some may be missing.
 func (s *Server) ListKeySources(ctx context.Context, set *Settings) (KeySources, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	out := KeySources{Files: set.Reads()}
 	if !set.Told() {
 		return out, nil
 	}
+	err := errors.Join(s.addOwnSources(ctx, set, &out), s.addOtherSources(ctx, set, &out))
+	return out, err
+}
+
+func (s *Server) addOwnSources(ctx context.Context, set *Settings, out *KeySources) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	answers, err := s.askAboutAnybody(ctx, set)
 	for _, c := range answers {
-		s.addSources(&out, c, set.Account, set.version)
+		s.noteMethods(c)
+		s.addSources(out, c, set.Account, set.version)
 	}
-	return out, err
+	mayAdmit := func(c sshkeys.Config) bool { return len(c.Refusals(set.Account)) == 0 }
+	if s.options == nil && err == nil && !slices.ContainsFunc(answers, mayAdmit) {
+		out.NoLogin = answers[0].Refusals(set.Account)[0]
+	}
+	return err
+}
+
+// ListKeyFilesOf returns the key files that any sshd reads for another account. It may look into the
+// account's home, and so may block. sshd is asked once for accounts that it treats alike.
+func (s *Server) ListKeyFilesOf(ctx context.Context, a sshkeys.Account, groups []string) (files []string, err error) {
+	for _, server := range append(s.others.list(), s) {
+		set, _ := server.Settings(ctx) // ListKeySources reports the error
+		if set == nil || !set.Told() {
+			continue
+		}
+		ends := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port)}
+		for _, l := range set.conf.SampleLogins(a.Name, append(ends, set.conf.Listen...)) {
+			c, err := server.askAboutAccount(ctx, l, groups)
+			if err != nil {
+				return nil, err
+			}
+			files = appendNew(files, c.FindKeyFiles(a, set.version)...)
+		}
+	}
+	return slices.DeleteFunc(files, func(path string) bool { return !mayRead(a, path) }), nil
 }
 
 // askAboutAnybody returns the configuration for each kind of login to the account. With an error

@@ -6,16 +6,22 @@ import (
 	"reflect"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/noded/internal/systemd"
 	"rolekey/sshkeys"
 )
 
 // Server is this machine's sshd. Its settings are read when they are first needed, and
 // read again after a failure and after a change of sshd or its configuration.
 type Server struct {
-	cfg Config
+	cfg     Config
+	host    *systemd.Host // nil: systemd does not run
+	others  otherServers
+	options []string    // of the command line; nil: those of the process in the pid file
+	several atomic.Bool // during this run, a login to the account has needed several methods
 
 	mu      sync.Mutex
 	found   *Settings // the newest ones; nil: none yet
@@ -30,10 +36,14 @@ type Server struct {
 	answers int
 
 	askedForPeople map[string]sshkeys.Config
+
+	askingAboutAccounts sync.Mutex // is taken before mu
 }
 
 // New returns the sshd that cfg describes. It asks sshd nothing yet.
-func New(cfg Config) *Server { return &Server{cfg: cfg} }
+func New(cfg Config) *Server {
+	return &Server{cfg: cfg, host: systemd.Open(cfg.Paths), others: otherServers{byArgs: map[string]*Server{}}}
+}
 
 // Settings returns the settings as they were read last. It reads them first if that has
 // not succeeded yet, or after Forget.
@@ -132,6 +142,7 @@ func (s *Server) read(ctx context.Context) error {
 		if s.found != nil {
 			next.Logins = s.found.Logins
 		}
+		s.noteMethods(next.conf)
 		s.answers++
 		next.Answer = s.answers
 		next.Stamp, _, _ = strings.Cut(stamp, optionsSeparator)
@@ -141,4 +152,11 @@ func (s *Server) read(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// noteMethods is never undone, because sessions outlast a change of the configuration.
+func (s *Server) noteMethods(c sshkeys.Config) {
+	if c.DemandsSeveralMethods() {
+		s.several.Store(true)
+	}
 }

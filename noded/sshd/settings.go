@@ -5,6 +5,7 @@ import (
 	"context"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -39,6 +40,13 @@ func (s *Settings) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 
 // OffersHostKey reports whether sshd's configuration lets it use a host key.
 func (s *Settings) OffersHostKey(k cluster.SSHKey) bool { return s.conf.OffersHostKey(k) }
+
+// HasStrictPenalties reports whether sshd would block a node for the logins of verify that must fail.
+// A node makes at most two of them in 15 seconds.
+func (s *Settings) HasStrictPenalties() bool {
+	p := s.conf.ReadPenalties()
+	return p.Failure > 0 && (2*p.Failure >= min(p.Least, 15*time.Second) || p.Bits < 32)
+}
 
 // Told reports whether sshd has told its configuration. If not, noded.toml has what is needed.
 func (s *Settings) Told() bool { return s.conf.Answered() }

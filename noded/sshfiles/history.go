@@ -1,6 +1,8 @@
 package sshfiles
 
 import (
+	"slices"
+
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
@@ -11,7 +13,7 @@ import (
 )
 
 func (f *Files) openHistory() *keyhistory.History {
-	h, err := keyhistory.Open(f.cfg.Paths, f.cfg.Cluster)
+	h, err := keyhistory.Open(f.cfg.Paths, f.cfg.Cluster, f.cfg.Node)
 	if err != nil {
 		f.cfg.Log.Warn("only the keys of the stored maps are recognised outside the cluster's markers", zap.Error(err))
 	}
@@ -48,3 +50,18 @@ func (f *Files) saveHistory() {
 	}
 	f.keys.unsaved = err != nil
 }
+
+// ListLostKeys returns the keys with which people could log in to this node and must not any more,
+// the latest first.
+func (f *Files) ListLostKeys(v *candmap.View, t Trust) []cluster.SSHKey {
+	admitted := map[string]bool{}
+	for _, p := range f.People(v, t) {
+		for _, k := range p.Keys {
+			admitted[string(k.Blob)] = true
+		}
+	}
+	return slices.DeleteFunc(f.history().ListGivenKeys(), func(k cluster.SSHKey) bool { return admitted[string(k.Blob)] })
+}
+
+// IsPersonKey reports whether a map that this node has held lists a key for a person.
+func (f *Files) IsPersonKey(k cluster.SSHKey) bool { return f.history().HasPersonKey(k) }

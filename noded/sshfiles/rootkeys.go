@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/cluster"
 	"rolekey/internal/safetext"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -44,7 +45,10 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	}
 	found, err := f.cfg.SSHD.ListKeySources(ctx, set)
 	out := rpc.RootKeysReply{Sources: describeUnlisted(set, found), Problems: appendProblem(nil, err)}
-	out.OtherKeys = len(found.Commands)+len(found.Authorities) > 0
+	out.NoLogin = found.NoLogin
+	if unlisted := slices.Concat(found.Commands, found.Authorities, found.Unknown); len(unlisted) > 0 {
+		out.OtherKeys, out.SourcesDigest = true, cluster.DigestOf(fmt.Appendf(nil, "%q", slices.Sorted(slices.Values(unlisted))))
+	}
 	for _, s := range f.describeSources(set, found) {
 		text, err := readKeys(s.file.Path)
 		out.Problems = appendProblem(out.Problems, err)
@@ -76,6 +80,9 @@ func describeUnlisted(set *sshd.Settings, found sshd.KeySources) (list []string)
 	}
 	for _, path := range found.Authorities {
 		list = append(list, "sshd also accepts the certificates that the keys in "+path+" have signed (TrustedUserCAKeys)")
+	}
+	for _, endpoint := range found.Unknown {
+		list = append(list, "another sshd listens at "+endpoint+", and its configuration cannot be read")
 	}
 	return list
 }

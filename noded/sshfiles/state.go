@@ -39,7 +39,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 		block = sshkeys.Block{}
 	}
 	block.Former, block.Listed = f.listForbiddenKeys(v), f.history().HasKey
-	out.PeopleUntil = f.keys.lease
+	out.PeopleUntil, out.StrictPenalties = f.keys.lease, set.HasStrictPenalties()
 	out.SSHVerdicts = set.Verdicts(f.said.asks)
 	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.ListPeopleOn(v.Map.Map, f.cfg.Node, f.cfg.Now())); err != nil {
 		out.AddBlockFaults(fault.Fault{Code: fault.SSHDSetup, Text: err.Error()})

@@ -24,6 +24,7 @@ var readsOtherText = map[string]string{
 	"masterd/signer/lastsigned.go":                 "errors of raft's stores",
 	"masterd/state/actors.go":                      "the stored format of actors",
 	"noded/internal/systemd/entry.go":              "sshd",
+	"noded/internal/systemd/sockets.go":            "systemctl",
 	"noded/processes/sshd.go":                      "sshd",
 	"noded/sshcommand/prove.go":                    "errors of x/crypto/ssh",
 	"noded/sshprobe/login.go":                      "errors of x/crypto/ssh",

@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
+	"rolekey/tools/internal/output"
 )
 
 func checkCommand(root *string, std streams) *cobra.Command {
@@ -74,6 +75,9 @@ func printCheck(w io.Writer, r rpc.CheckReply) {
 	}
 	for _, s := range r.Skipped {
 		fmt.Fprintf(w, "skipped: %s: %s\n", safetext.Line(string(s.Check)), safetext.Line(s.Reason))
+	}
+	for _, line := range r.Inventory {
+		fmt.Fprintln(w, output.AdaptProse(w, "note: "+safetext.Line(line)))
 	}
 }
 

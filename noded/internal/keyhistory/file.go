@@ -30,8 +30,8 @@ type document struct {
 
 // Open reads the history, and adds the keys of the stored maps: the file may be missing or out of
 // date after an upgrade, a crash or a full disk. The history is usable even after an error.
-func Open(at paths.Layout, id cluster.UUID) (*History, error) {
-	h := &History{cluster: id, file: filepath.Join(at.NodeDir(), fileName), records: map[cluster.Digest]record{}}
+func Open(at paths.Layout, id cluster.UUID, node cluster.NodeID) (*History, error) {
+	h := &History{cluster: id, node: node, file: filepath.Join(at.NodeDir(), fileName), records: map[cluster.Digest]record{}}
 	err := h.readFile()
 	for _, m := range candmap.ReadStoredMaps(at.MapDir(), storedMaps) {
 		h.RecordMap(m)
@@ -83,7 +83,7 @@ func (h *History) takeUnsaved() (d document, due bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if due, h.unsaved = h.unsaved, false; due {
-		d = document{Format: fileFormat, Cluster: h.cluster, Keys: h.sortRecords()}
+		d = document{Format: fileFormat, Cluster: h.cluster, Keys: limitPublicKeys(h.sortRecords())}
 	}
 	return d, due
 }

@@ -34,11 +34,16 @@ type record struct {
 	Key    cluster.Digest  `json:"key"` // of its blob
 	Origin origin          `json:"origin"`
 	Listed cluster.Version `json:"listed"` // the newest map that is known to list it
+	// Given is the newest map that is known to let a person in with it on this node. Public is the key
+	// itself, so that noded can offer it to sshd after the revocation. The file has it of the latest keys.
+	Given  cluster.Version `json:"given,omitzero"`
+	Public *cluster.SSHKey `json:"public,omitempty"`
 }
 
 // History is the set of keys. All methods may be called concurrently.
 type History struct {
 	cluster cluster.UUID
+	node    cluster.NodeID
 	file    string
 
 	mu      sync.Mutex // never held during I/O
@@ -59,6 +64,11 @@ func (h *History) RecordMap(m *candmap.Map) {
 	for _, p := range m.ListAllPeople() {
 		h.addKeys(p.SSH, ofPerson, m.At())
 	}
+	for _, p := range m.ListPeopleOn(h.node) {
+		if p.Until.IsZero() || p.Until.After(m.Issued) {
+			h.noteGiven(p.SSH, m.At())
+		}
+	}
 	h.dropSurplus()
 }
 
@@ -78,7 +88,7 @@ func (h *History) addKeys(keys []cluster.SSHKey, from origin, at cluster.Version
 		if known && old.Origin != ofBlock && (from == ofBlock || old.Listed.Newer(at)) {
 			continue
 		}
-		h.records[digest] = record{Key: digest, Origin: from, Listed: at}
+		h.records[digest] = record{Key: digest, Origin: from, Listed: at, Given: old.Given, Public: old.Public}
 		h.unsaved = h.unsaved || old.Origin != from
 	}
 }

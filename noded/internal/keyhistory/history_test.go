@@ -26,7 +26,7 @@ func must(t *testing.T, err error) {
 
 func open(t *testing.T, at paths.Layout) *History {
 	t.Helper()
-	h, err := Open(at, ct.Cluster)
+	h, err := Open(at, ct.Cluster, cluster.NodeID{})
 	must(t, err)
 	return h
 }
@@ -90,7 +90,7 @@ func TestStoredMapsReplaceADamagedFile(t *testing.T) {
 	must(t, store.SaveLink(candmap.Link{At: maps[0].At(), Hash: old.Hash()}, old))
 	must(t, store.SaveCurrent(ct.Seal(maps[1], 1)))
 	must(t, os.WriteFile(filepath.Join(at.NodeDir(), fileName), []byte("{"), 0o600))
-	h, err := Open(at, ct.Cluster)
+	h, err := Open(at, ct.Cluster, cluster.NodeID{})
 	if err == nil || !h.HasPersonKey(personKey(0)) || !h.HasPersonKey(personKey(1)) {
 		t.Errorf("%v, %v", err, h.records)
 	}

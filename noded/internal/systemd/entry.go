@@ -17,9 +17,9 @@ type Login struct {
 	Monotonic time.Duration // when journald received it, by CLOCK_MONOTONIC
 	Time      time.Time     // the same, by the wall clock
 	Account   string
-	From      netip.AddrPort
-	Method    string // the last one, if sshd requires several
-	Key       string // SHA256 fingerprint; empty for other methods, and with "FingerprintHash md5"
+	From      netip.AddrPort // zero: the connection did not come by TCP
+	Method    string         // the last one, if sshd requires several
+	Key       string         // SHA256 fingerprint; empty for other methods, and with "FingerprintHash md5"
 }
 
 // entry is a line of "journalctl --output=json". journald sets the fields that start with an
@@ -87,6 +87,9 @@ func isRelayed(message string) bool {
 
 // parseEndpoint returns an address as the kernel lists connections: without zone or mapping.
 func parseEndpoint(host, port string) (netip.AddrPort, bool) {
+	if host == "UNKNOWN" {
+		return netip.AddrPort{}, true
+	}
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"
 	}

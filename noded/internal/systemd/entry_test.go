@@ -41,6 +41,7 @@ func TestParseLogin(t *testing.T) {
 		"mapped address": {fields: replace("192.0.2.7", "::ffff:192.0.2.7")},
 		"certificate":    {fields: fields{"MESSAGE": strings.Replace(accepted, "ED25519", "ED25519-CERT", 1) + " ID x ssh2: RSA " + otherKey + " (serial 1) CA RSA " + otherKey}},
 		"zone":           {replace("192.0.2.7", "fe80::1%eth0"), func(l *Login) { l.From = netip.MustParseAddrPort("[fe80::1]:4000") }},
+		"unix socket":    {replace("192.0.2.7", "UNKNOWN"), func(l *Login) { l.From = netip.AddrPort{} }},
 		"md5":            {replace(ownKey, "MD5:00:11"), func(l *Login) { l.Key = "" }},
 		"a host's key":   {replace("publickey", "hostbased"), func(l *Login) { l.Method, l.Key = "hostbased", "" }},
 		"pam": {
@@ -71,7 +72,7 @@ func TestParseLoginRefuses(t *testing.T) {
 		"in a second line":   {"MESSAGE": "Invalid user x\n" + accepted},
 		"from the child":     {"MESSAGE": accepted + " ID x [preauth]"},
 		"a refusal":          {"MESSAGE": strings.Replace(accepted, "Accepted", "Failed", 1)},
-		"a name, no address": {"MESSAGE": strings.Replace(accepted, "192.0.2.7", "UNKNOWN", 1)},
+		"a name, no address": {"MESSAGE": strings.Replace(accepted, "192.0.2.7", "host.example", 1)},
 	} {
 		if got, ok := parseLogin(encodeEntry(f), "b1"); ok {
 			t.Errorf("%s: %+v", name, got)

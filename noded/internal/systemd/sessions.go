@@ -2,6 +2,7 @@ package systemd
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"os"
 	"regexp"
@@ -20,6 +21,7 @@ type Session struct {
 	Began     time.Duration       // by CLOCK_MONOTONIC; an ID may be used again
 	Processes []processes.Process // without Ganeti's
 	HasGaneti bool                // its scope also has processes of Ganeti, and must not be stopped
+	HasPanes  bool                // some processes are in the scopes of tmux
 }
 
 // sessionsDir has a file for each session. sd-login(3) reads the same files.
@@ -33,20 +35,31 @@ var sessionScope = sync.OnceValue(func() *regexp.Regexp {
 // ListSessions returns the SSH sessions of a user, sorted by ID. It leaves out those that have
 // only Ganeti's processes.
 func (h *Host) ListSessions(uid int) (list []Session, err error) {
-	began := h.readSessionFiles(uid)
-	if len(began) == 0 {
-		return nil, nil
-	}
-	members, err := h.groupBySession()
+	began, err := h.readSessionFiles(uid)
 	if err != nil {
 		return nil, err
 	}
+	found, err := h.groupByScope()
+	if err != nil {
+		return nil, err
+	}
+	h.assignPanes(found, began, uid)
 	for _, id := range slices.Sorted(maps.Keys(began)) {
-		if others, hasGaneti := h.omitGaneti(members[id]); len(others) > 0 {
-			list = append(list, Session{id, began[id], others, hasGaneti})
+		panes := h.listPaneProcesses(found, id)
+		if others, hasGaneti := h.omitGaneti(append(found.sessions[id], panes...)); len(others) > 0 {
+			list = append(list, Session{id, began[id], others, hasGaneti, len(panes) > 0})
 		}
 	}
 	return list, nil
+}
+
+// FindSessionID returns the session in whose scope a process runs, or "".
+func FindSessionID(proc processes.Dir, pid int) string {
+	groups, _ := os.ReadFile(proc.File(pid, "cgroup")) // the process may have ended
+	if m := sessionScope().FindSubmatch(groups); m != nil {
+		return string(m[1])
+	}
+	return ""
 }
 
 // omitGaneti returns the processes that are not Ganeti's, and whether there were any that are.
@@ -56,21 +69,24 @@ func (h *Host) omitGaneti(members []processes.Process) (others []processes.Proce
 }
 
 // readSessionFiles returns when the SSH sessions of a user began, by ID.
-func (h *Host) readSessionFiles(uid int) map[string]time.Duration {
+func (h *Host) readSessionFiles(uid int) (map[string]time.Duration, error) {
 	began := map[string]time.Duration{}
 	files, _ := os.ReadDir(h.at.In(sessionsDir)) // without logind there are none
 	for _, f := range files {
-		if !f.Type().IsRegular() { // logind keeps FIFOs there, too
+		if !f.Type().IsRegular() || strings.HasPrefix(f.Name(), ".") { // logind keeps FIFOs and unfinished files there, too
 			continue
 		}
 		text, _ := os.ReadFile(h.at.In(sessionsDir + f.Name())) // the session may have ended
 		values := parseValues(string(text))
+		if len(text) > 0 && values["UID"] == "" {
+			return nil, fmt.Errorf("%s%s has an unknown format", sessionsDir, f.Name())
+		}
 		micros, err := strconv.ParseInt(values["MONOTONIC"], 10, 64)
-		if err == nil && values["UID"] == strconv.Itoa(uid) && strings.HasPrefix(values["SERVICE"], "sshd") {
+		if err == nil && values["UID"] == strconv.Itoa(uid) && strings.Contains(values["SERVICE"], "sshd") {
 			began[f.Name()] = time.Duration(micros) * time.Microsecond
 		}
 	}
-	return began
+	return began, nil
 }
 
 func parseValues(text string) map[string]string {
@@ -82,19 +98,31 @@ func parseValues(text string) map[string]string {
 	return values
 }
 
-// groupBySession lists the running processes in the scopes of sessions, by the sessions' IDs.
-func (h *Host) groupBySession() (map[string][]processes.Process, error) {
+// scopes are the running processes in the scopes of sessions and of tmux.
+type scopes struct {
+	sessions map[string][]processes.Process // by ID
+	panes    map[pane][]processes.Process
+}
+
+func (h *Host) groupByScope() (scopes, error) {
 	all, err := h.proc.IDs()
-	members := map[string][]processes.Process{}
+	found := scopes{map[string][]processes.Process{}, map[pane][]processes.Process{}}
 	for _, id := range all {
 		groups, _ := os.ReadFile(h.proc.File(id.PID, "cgroup")) // the process may have ended
-		if m := sessionScope().FindSubmatch(groups); m != nil {
-			if p := h.proc.Describe(id); p.IsRunning() {
-				members[string(m[1])] = append(members[string(m[1])], p)
-			}
+		inSession, inPane := sessionScope().FindStringSubmatch(string(groups)), paneScope().FindStringSubmatch(string(groups))
+		if inSession == nil && inPane == nil {
+			continue
+		}
+		switch p := h.proc.Describe(id); {
+		case !p.IsRunning():
+		case inSession != nil:
+			found.sessions[inSession[1]] = append(found.sessions[inSession[1]], p)
+		default:
+			at := pane{uid: inPane[1], id: inPane[2]}
+			found.panes[at] = append(found.panes[at], p)
 		}
 	}
-	return members, err
+	return found, err
 }
 
 // sessionStarted is the MESSAGE_ID with which logind logs a new session.

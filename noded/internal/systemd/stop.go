@@ -11,36 +11,38 @@ import (
 	"rolekey/noded/processes"
 )
 
-// killRounds is how often a scope with Ganeti is searched for processes that forked meanwhile.
+// killRounds is how often the scopes are searched for processes that forked meanwhile.
 const killRounds = 8
 
 // StopSessions sends SIGTERM to the processes of the sessions except Ganeti's, and does not wait.
 // "loginctl terminate-session" does nothing to a session whose leader has ended.
 func (h *Host) StopSessions(ctx context.Context, ids []string) error {
-	whole, _, err := h.signalBesideGaneti(ids, syscall.SIGTERM)
+	whole, _, err := h.signalOneByOne(ids, syscall.SIGTERM)
 	return errors.Join(err, h.controlScopes(ctx, whole, "stop", "--no-block"))
 }
 
 // KillSessions sends SIGKILL to the processes of the sessions except Ganeti's.
 func (h *Host) KillSessions(ctx context.Context, ids []string) error {
-	whole, signaled, err := h.signalBesideGaneti(ids, syscall.SIGKILL)
+	whole, signaled, err := h.signalOneByOne(ids, syscall.SIGKILL)
 	for round := 1; round < killRounds && signaled > 0 && err == nil; round++ {
-		_, signaled, err = h.signalBesideGaneti(ids, syscall.SIGKILL)
+		_, signaled, err = h.signalOneByOne(ids, syscall.SIGKILL)
 	}
 	return errors.Join(err, h.controlScopes(ctx, whole, "kill", "--signal=SIGKILL"))
 }
 
-// signalBesideGaneti signals the other processes in the scopes that have some of Ganeti's, and
-// counts them. It returns the remaining sessions, whose scopes systemd may end as a whole.
-func (h *Host) signalBesideGaneti(ids []string, sig syscall.Signal) (whole []string, signaled int, err error) {
-	members, err := h.groupBySession()
+// signalOneByOne signals the processes in panes, and those in the scopes that also have some of
+// Ganeti's, and counts them. It returns the sessions whose scopes systemd may end as a whole.
+func (h *Host) signalOneByOne(ids []string, sig syscall.Signal) (whole []string, signaled int, err error) {
+	found, err := h.groupByScope()
 	if err != nil {
 		return nil, 0, err
 	}
 	for _, id := range ids {
-		if others, hasGaneti := h.omitGaneti(members[id]); hasGaneti {
+		inPanes, _ := h.omitGaneti(h.listPaneProcesses(found, id))
+		signaled += h.signalProcesses(inPanes, sig)
+		if others, hasGaneti := h.omitGaneti(found.sessions[id]); hasGaneti {
 			signaled += h.signalProcesses(others, sig)
-		} else {
+		} else if len(others) > 0 {
 			whole = append(whole, id)
 		}
 	}
@@ -50,7 +52,7 @@ func (h *Host) signalBesideGaneti(ids []string, sig syscall.Signal) (whole []str
 // signalProcesses signals the processes that still exist, and returns their number.
 func (h *Host) signalProcesses(list []processes.Process, sig syscall.Signal) (signaled int) {
 	for _, p := range list {
-		if _, began := h.proc.Stat(p.PID); began == p.Began && syscall.Kill(p.PID, sig) == nil {
+		if h.proc.SendSignal(p, sig) {
 			signaled++
 		}
 	}

@@ -1,5 +1,6 @@
-// Package systemd reads sshd's logins from the journal, and lists and stops the sessions of
-// logind. It runs journalctl and systemctl, because the program is built without cgo.
+// Package systemd reads sshd's logins from the journal, lists and stops the sessions of
+// logind, and lists the sockets for which systemd starts sshd.
+// It runs journalctl and systemctl, because the program is built without cgo.
 package systemd
 
 import (
@@ -19,6 +20,9 @@ type Host struct {
 	at   paths.Layout
 	proc processes.Dir
 	boot string
+
+	panes   paneOwners
+	sockets socketCache
 }
 
 // Open returns the machine whose files are below a root, or nil if systemd does not run there;

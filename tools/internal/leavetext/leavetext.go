@@ -48,13 +48,20 @@ func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	return b.String()
 }
 
-// Warning returns lines that say whose keys were deleted, and how root can still log in if root has
-// no key of its own.
+// Warning returns lines that say whose keys were deleted, which sessions go on, and how root can still
+// log in if root has no key of its own.
 func Warning(r rpc.LeaveReply) string {
-	if len(r.Deleted) == 0 {
-		return describeLastKeys(r)
+	var b strings.Builder
+	if len(r.Deleted) > 0 {
+		fmt.Fprintf(&b, "The cluster's lines with the SSH keys of these administrators are deleted from this machine: %s\n", joinNames(r.Deleted))
 	}
-	return "The cluster's lines with the SSH keys of these administrators are deleted from this machine: " + joinNames(r.Deleted) + "\n" + describeLastKeys(r)
+	if len(r.Sessions) > 0 {
+		b.WriteString("These SSH sessions of root go on, and the cluster cannot end them:\n")
+	}
+	for _, line := range r.Sessions {
+		fmt.Fprintf(&b, "  %s\n", safetext.Line(line))
+	}
+	return b.String() + describeLastKeys(r)
 }
 
 func joinNames(keys []rpc.KeptKey) string {

@@ -1,0 +1,103 @@
+package keysearch
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"syscall"
+
+	"rolekey/internal/paths"
+	"rolekey/noded/processes"
+	"rolekey/noded/sshd"
+	"rolekey/sshkeys"
+)
+
+// target is an endpoint of sshd to which keys can be offered.
+type target struct {
+	name, user string
+	connect    func(context.Context) (net.Conn, error)
+}
+
+// listTargets also returns a note for each endpoint that is no target.
+func listTargets(ctx context.Context, server *sshd.Server) (targets []target, notes []string) {
+	set, err := server.Settings(ctx)
+	var endpoints []sshd.Endpoint
+	if err == nil {
+		endpoints, err = server.ListEndpoints(ctx, set)
+	}
+	if err != nil {
+		notes = append(notes, "not every sshd was asked: "+err.Error())
+	}
+	for _, e := range endpoints {
+		t := target{name: e.Name, user: set.Account.Name}
+		switch {
+		case slices.ContainsFunc(endpoints, e.IsTwinOf):
+			continue
+		case e.Path != "":
+			t.connect = func(ctx context.Context) (net.Conn, error) { return connectUnix(ctx, e.Path) }
+		case e.Address.IsValid():
+			penalties, known := server.FindPenalties(ctx, e)
+			t.connect = func(ctx context.Context) (net.Conn, error) { return connectTCP(ctx, e.Address, penalties, known) }
+		default:
+			notes = append(notes, describeUnasked(e.Name, errors.New("noded cannot connect to such a socket")))
+			continue
+		}
+		targets = append(targets, t)
+	}
+	return targets, notes
+}
+
+func connectUnix(ctx context.Context, path string) (net.Conn, error) {
+	conn, err := paths.DialUnix(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	if uid, err := paths.PeerUID(conn); err != nil || uid != 0 {
+		return nil, errors.Join(errors.New("the socket is not root's"), conn.Close())
+	}
+	return conn, nil
+}
+
+var errPenalty = errors.New("a refused key could make it block an address that is in use (PerSourcePenalties)")
+
+// connectTCP connects from an address that nobody else uses, because sshd and fail2ban block clients
+// that fail. IPv6 has no such address, but a socket for all its addresses may serve IPv4, too.
+func connectTCP(ctx context.Context, at netip.AddrPort, p sshkeys.Penalties, known bool) (net.Conn, error) {
+	blocks := p != sshkeys.Penalties{}
+	if at.Addr().Is4() || at.Addr().IsUnspecified() {
+		if blocks && p.Bits <= 8 { // all loopback addresses count as one
+			return nil, errPenalty
+		}
+		conn, err := connectIPv4(ctx, at)
+		if at.Addr().Is4() || !errors.Is(err, syscall.ECONNREFUSED) {
+			return conn, err
+		}
+		at = netip.AddrPortFrom(netip.IPv6Loopback(), at.Port())
+	}
+	if blocks || !known {
+		return nil, errPenalty
+	}
+	return new(net.Dialer).DialContext(ctx, "tcp", at.String())
+}
+
+func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
+	if at.Addr().IsUnspecified() {
+		at = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
+	}
+	sockets, err := processes.System.Listeners()
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range sockets { // any user can take the port of an sshd that listens for IPv6 only
+		reached := l.Local == at || l.Local.Port() == at.Port() && l.Local.Addr() == netip.IPv4Unspecified()
+		if l.Network == "tcp" && reached && l.UID != 0 && int(l.UID) != os.Geteuid() {
+			return nil, syscall.ECONNREFUSED
+		}
+	}
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 254, rand.N[byte](255), 1+rand.N[byte](254))}}
+	return dialer.DialContext(ctx, "tcp", at.String())
+}

@@ -1,0 +1,127 @@
+package noded
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"rolekey/internal/finding"
+	"rolekey/rpc"
+)
+
+// noded deny, noded check and noded leave work without a master, so they read the node's report
+// themselves.
+
+// findAccessDespite lists the ways in which denied keys may still work on this node.
+func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) finding.List {
+	r := m.reportAccess(ctx, true)
+	return slices.Concat(findDeniedKeys(r, d), findDeniedSessions(r.Logins, d), describeErrors("not-listed", slices.Concat(r.RootKeys.Problems, r.Logins.Problems)...))
+}
+
+func findDeniedKeys(r rpc.AccessReport, d rpc.Denial) (problems finding.List) {
+	again := finding.RunOnNode("", "noded deny "+finding.QuoteWord(d.Name)).WithCondition("then")
+	for _, k := range r.RootKeys.Keys {
+		if slices.Contains(d.Keys, k.Key.Fingerprint()) && !k.Refuses {
+			problems = append(problems, describeError("unmanaged-line", fmt.Sprintf("a key of %s is in line %d of %q, which Rolekey did not write", d.Name, k.Line, k.File),
+				finding.GiveAdvice("delete that line"), again))
+		}
+	}
+	for _, o := range r.ListUnexplainedOffers() {
+		if slices.Contains(d.Keys, o.Key) {
+			problems = append(problems, describeError("sshd-accepts", fmt.Sprintf("sshd at %s still accepts a key of %s", o.AcceptedBy, d.Name), adviseOnAccepted, again))
+		}
+	}
+	for _, source := range r.RootKeys.Sources {
+		if r.RootKeys.OtherKeys {
+			problems = append(problems, describeError("other-source", source, finding.GiveAdvice("revoke "+d.Name+" there, too")))
+		}
+	}
+	for _, k := range r.Search.Accounts {
+		if slices.Contains(d.Keys, k.Key) && k.Privilege != "" {
+			problems = append(problems, describeError("other-account", k.Describe(), finding.GiveAdvice("take the key out of that account, and end its sessions"), again))
+		}
+	}
+	return problems
+}
+
+var adviseOnAccepted = finding.GiveAdvice("reload that sshd if its configuration has changed, or take the key out of its AuthorizedKeysCommand")
+
+func findDeniedSessions(r rpc.LoginsReport, d rpc.Denial) (problems finding.List) {
+	for _, c := range slices.Concat(r.Connections, r.Unfinished) {
+		if mayBeDenied(c, d) {
+			problems = append(problems, describeError("open-connection", fmt.Sprintf("the connection from %s may be %s's, or somebody else's", c.DescribeOrigin(), d.Name),
+				finding.RunOnNode("", fmt.Sprint("kill ", c.PID)).WithCondition("if you know that it is that person's")))
+		}
+	}
+	for _, l := range r.Leftovers {
+		if slices.Contains(d.Keys, l.Key) {
+			problems = append(problems, describeError("left-running", fmt.Sprintf("a session of %s has left %d processes running", d.Name, len(l.Processes)),
+				finding.RunOnNode("", adviseStop(l)).WithCondition("to end them")))
+		}
+	}
+	for _, l := range r.Unknown {
+		if !l.Since.After(d.Since) {
+			problems = append(problems, describeError("unknown-session", fmt.Sprintf("session %s has left %d processes running, and may be %s's, or somebody else's", l.Session, len(l.Processes), d.Name),
+				finding.RunOnNode("", adviseStop(l)).WithCondition("if you know that it is that person's")))
+		}
+	}
+	return problems
+}
+
+// addInventory adds sshd's listeners and root's sessions to the result of noded check. A lost key that
+// sshd accepts for an unknown reason is a fault.
+func (m *member) addInventory(ctx context.Context, reply *rpc.CheckReply) {
+	set, err := m.sshd.Settings(ctx)
+	if err != nil {
+		return // the reply has it
+	}
+	r := m.reportAccess(ctx, true)
+	endpoints, _ := m.sshd.ListEndpoints(ctx, set) // the report has the error
+	for _, e := range endpoints {
+		reply.Inventory = append(reply.Inventory, "sshd listens at "+e.Name)
+	}
+	reply.Inventory = slices.Concat(reply.Inventory, r.RootKeys.Sources, r.RootKeys.Problems, m.describeSessions(r.Logins), r.Search.Notes)
+	for _, o := range r.ListUnexplainedOffers() {
+		f := describeError("check-sshd", fmt.Sprintf("sshd at %s accepts the revoked key %s", o.AcceptedBy, o.Key), adviseOnAccepted)
+		reply.OK, reply.Passed = false, slices.DeleteFunc(reply.Passed, func(c rpc.CheckName) bool { return c == rpc.CheckSSHD })
+		reply.Report = append(reply.Report, f)
+		reply.Findings = append(reply.Findings, rpc.CheckFinding{Check: rpc.CheckSSHD, Severity: rpc.CheckError, Text: f.Text, Remedy: adviseOnAccepted.Advice})
+	}
+}
+
+// describeSessions returns a line for each connection of root, and for each session that has outlived its own.
+func (m *member) describeSessions(r rpc.LoginsReport) (lines []string) {
+	describeOwner := func(key, method string) string {
+		o := findKeyOwner(m.view(), key)
+		return cmp.Or(o.Person, string(o.Node), key, method, "unknown key")
+	}
+	for _, c := range slices.Concat(r.Connections, r.Unfinished) {
+		lines = append(lines, fmt.Sprintf("connection from %s since %s, process %d: %s", c.DescribeOrigin(), c.Since.Format(time.RFC3339), c.PID, describeOwner(c.Key, c.Method)))
+	}
+	for _, l := range slices.Concat(r.Leftovers, r.Unknown) {
+		lines = append(lines, fmt.Sprintf("processes of session %s since %s: %s", l.Session, l.Since.Format(time.RFC3339), describeOwner(l.Key, "")))
+	}
+	return append(lines, r.Problems...)
+}
+
+// adviseStop returns the command that ends what a session has left running, and nothing of Ganeti's.
+func adviseStop(l rpc.Leftover) string {
+	if l.HasGaneti || l.HasPanes {
+		return l.FormatKill()
+	}
+	return "systemctl stop session-" + l.Session + ".scope"
+}
+
+// mayBeDenied reports whether a connection may have been made with a denied key. One that began
+// after the denial counts if sshd names the key: another line may have let it in.
+func mayBeDenied(c rpc.SSHConnection, d rpc.Denial) bool {
+	switch {
+	case c.Key != "" || c.Method != "":
+		return slices.Contains(d.Keys, c.Key)
+	case len(c.Possible) > 0:
+		return slices.ContainsFunc(c.Possible, func(k string) bool { return slices.Contains(d.Keys, k) })
+	}
+	return !c.Since.After(d.Since)
+}

@@ -1,0 +1,78 @@
+package sshd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"rolekey/noded/internal/systemd"
+	"rolekey/noded/processes"
+)
+
+// Endpoint is a place at which an sshd of this machine takes connections.
+type Endpoint struct {
+	Name string // for people
+	// Either Address or Path says how this program reaches it. Without both it cannot.
+	Address netip.AddrPort
+	Path    string
+	// Persistent says that one sshd sees all connections, so that it can block a client.
+	Persistent bool
+
+	command string // sshd's command line
+}
+
+// ListEndpoints returns those of all running sshd, and those for which systemd starts one. Only
+// root's count. With an error some may be missing.
+func (s *Server) ListEndpoints(ctx context.Context, set *Settings) ([]Endpoint, error) {
+	if s.cfg.Paths.Root != "" { // other nodes share the machine
+		if pid, ok := listener(set.PidFile()); ok {
+			return describeProcess(pid, ""), nil
+		}
+		return nil, nil
+	}
+	running, err := processes.System.ListOwnSSHDs()
+	var list []Endpoint
+	for _, p := range running {
+		list = append(list, describeProcess(p.PID, p.Title)...)
+	}
+	if s.host == nil {
+		return list, err
+	}
+	sockets, socketErr := s.host.ListSSHSockets(ctx)
+	for _, unit := range sockets {
+		for _, address := range unit.Addresses {
+			// A running sshd may have got this socket, and knows its options better than the unit does.
+			if e := describeSocket(unit, address); !slices.ContainsFunc(list, func(o Endpoint) bool { return o.Name == e.Name }) {
+				list = append(list, e)
+			}
+		}
+	}
+	return list, errors.Join(err, socketErr)
+}
+
+func describeProcess(pid int, command string) (list []Endpoint) {
+	for _, l := range processes.System.ListListenersOf(pid) {
+		e := Endpoint{Name: l.Local.String(), Address: l.Local, Persistent: true, command: command}
+		if processes.System.IsInOtherNetwork(pid) {
+			e.Name, e.Address = fmt.Sprintf("%s in the network namespace of process %d", e.Name, pid), netip.AddrPort{}
+		}
+		list = append(list, e)
+	}
+	return list
+}
+
+func describeSocket(unit systemd.SSHSocket, address string) Endpoint {
+	e := Endpoint{Name: address, Persistent: !unit.Accepts, command: unit.Command}
+	if e.Address, _ = netip.ParseAddrPort(address); strings.HasPrefix(address, "/") {
+		e.Path = address
+	}
+	return e
+}
+
+// IsTwinOf reports whether an endpoint for IPv6 has the same sshd and port as one for IPv4.
+func (e Endpoint) IsTwinOf(o Endpoint) bool {
+	return e.Address.Addr().Is6() && o.Address.Addr().Is4() && e.Address.Port() == o.Address.Port() && e.command == o.command
+}
