@@ -8,6 +8,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/audit"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi"
@@ -111,6 +112,9 @@ func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResu
 		return rapi.AdmitResult{}, err
 	}
 	rec.Remote = spec.Remote && m.node.State().FeatureLevel >= state.LevelGrants
+	if m.node.State().FeatureLevel >= state.LevelInventory {
+		rec.Person = audit.CallerOf(ctx).Person
+	}
 	if _, err := m.Change(ctx, state.KindAdmissionCreate, state.AdmissionCreate{Record: rec}, spec.Actor, spec.Request); err != nil {
 		return rapi.AdmitResult{}, err
 	}

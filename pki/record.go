@@ -42,6 +42,8 @@ type Record struct {
 	Remote bool `json:"remote,omitempty"` // somebody asked for it over the remote API; from feature level 5 on
 
 	Tags []string `json:"tags,omitempty"` // that the node gets, sorted; from feature level 7 on
+
+	Person string `json:"person,omitempty"` // behind the actor, if known; from feature level 8 on
 }
 
 // Wishes are settings that the administrator chose for the new node, besides its

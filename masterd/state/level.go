@@ -58,6 +58,9 @@ const LevelKeyLimits = 8
 // LevelFindings is the level from which jobs store findings.
 const LevelFindings = 8
 
+// LevelInventory stores who has made an admission string, and when keys end on a removed machine.
+const LevelInventory = 8
+
 // LevelHookTags is the level from which hooks receive the tags.
 const LevelHookTags = 4
 
@@ -101,6 +104,9 @@ func (c *SetMaster) level() int {
 func (c *ClusterChange) level() int { return LevelSettings }
 
 func (c *AdmissionCreate) level() int {
+	if c.Record.Person != "" {
+		return LevelInventory
+	}
 	if len(c.Record.Tags) > 0 {
 		return LevelScopes
 	}

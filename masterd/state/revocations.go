@@ -91,6 +91,13 @@ type RemovedMachine struct {
 	People    []string        `json:"people,omitempty"` // who could log in to it
 	Keys      []string        `json:"keys,omitempty"`   // fingerprints of all SSH keys that it may accept
 	Expiry    Expiry          `json:"expiry"`
+	// Ends has the keys that end there before Expiry, by their owner's until. From LevelInventory on.
+	Ends map[string]time.Time `json:"ends,omitempty"`
+}
+
+// FindExpiry returns when the machine stops accepting a key. Zero means never.
+func (m *RemovedMachine) FindExpiry(k *RevokedKey) time.Time {
+	return chooseEarlier(m.Expiry.SelectTime(k), m.Ends[k.Fingerprint])
 }
 
 // Disk is the disk of a candidate in a cluster that locks, or of a former candidate that has not

@@ -57,6 +57,39 @@ func (r *Revocations) followMachines(before, after *State) {
 		m := RemovedMachine{Node: n.UUID, Name: n.Name, Addresses: n.Addresses, Version: after.headMap.At()}
 		m.Expiry = computeExpiry(before.headMap, after.headMap.Issued, before.Params.SSH().Authorize)
 		r.addMachine(m, after.headMap, listScopedOn(before.headMap, n.UUID), after.headMap.Issued)
+		if last := len(r.Machines) - 1; after.FeatureLevel >= LevelInventory && last >= 0 && r.Machines[last].Version == m.Version && r.Machines[last].Node == m.Node {
+			r.noteEnds(&r.Machines[last])
+		}
+	}
+}
+
+// noteEnds completes a new record with the ends that the machine's last map gives to keys. It drops a
+// key that has ended if the machine has confirmed that nothing of it is left.
+func (r *Revocations) noteEnds(m *RemovedMachine) {
+	cleared := r.FindClearance(m.Node)
+	for i := range r.Keys {
+		k := &r.Keys[i]
+		at, accepts := slices.BinarySearch(m.Keys, k.Fingerprint)
+		if !accepts || k.Ends.IsZero() || slices.Contains(cleared.Except, k.Fingerprint) { // another line may have it
+			continue
+		}
+		end := k.Ends
+		if k.Version.Newer(cleared.Version) { // its last map may be one without this end
+			end = chooseLater(end, r.FindExpiry(k, cleared.Version))
+		}
+		switch {
+		case cleared.Covers(k):
+			m.Keys = slices.Delete(m.Keys, at, at+1)
+			m.People = dropRecords(m.People, func(name string) bool { return name == k.Holder.Name })
+		case !end.IsZero() && end.Before(m.Expiry.People):
+			if m.Ends == nil {
+				m.Ends = map[string]time.Time{}
+			}
+			m.Ends[k.Fingerprint] = end
+		}
+	}
+	if len(m.Keys) == 0 {
+		m.Keys = nil
 	}
 }
 
