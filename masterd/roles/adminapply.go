@@ -71,6 +71,7 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 	t.planRemovals()
 	slices.SortFunc(t.plan.People, func(a, b MemberPlan) int { return strings.Compare(a.Name, b.Name) })
 	t.noteRenames()
+	t.warnOfPassedKeys()
 	t.warnOfSuspended()
 	if err := t.checkReadmitted(); err != nil {
 		return TeamPlan{}, err
@@ -129,6 +130,19 @@ func (t *teamPlanner) noteRenames() {
 		if c := t.s.RAPI.AdminNamed(from.Name); c != nil {
 			t.addMessage(warnOfFile("The certificate of %s has that name in it, so the remote API refuses it after the rename. For another one: gnt-cluster admin modify %s --csr FILE --permission %s",
 				from.Name, to.Name, c.Permission))
+		}
+	}
+}
+
+// warnOfPassedKeys names the SSH keys that one person loses and another gets, except by a rename.
+func (t *teamPlanner) warnOfPassedKeys() {
+	for _, from := range t.plan.People {
+		for _, k := range from.Lost {
+			for _, to := range t.plan.People {
+				if isRename := to.Rename != nil && to.Rename.Old.Name == from.Name; to.Next != nil && !isRename && HasSSHKey(to.Next.SSH, k) {
+					t.addMessage(warnOfFile("The SSH key %s of %s passes to %s. It is not revoked, and goes on working", k.Fingerprint(), from.Name, to.Name))
+				}
+			}
 		}
 	}
 }

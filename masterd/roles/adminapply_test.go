@@ -260,3 +260,14 @@ func TestTeamWithOpenPGPRecipient(t *testing.T) {
 		t.Errorf("the recipient key is %q", got)
 	}
 }
+
+func TestPlanSaysThatAKeyPasses(t *testing.T) {
+	m := newTeam(t)
+	m.apply(present + "[admin.carol]\nssh_keys = [K2]\n")
+	if p := m.apply(present + "[admin.dana]\nssh_keys = [K2]\n"); strings.Contains(fmt.Sprint(p.Messages), "passes") {
+		t.Errorf("a rename says %v", p.Messages)
+	}
+	if p := m.apply(strings.Replace(present, "K1]", "K1, K2]", 1)); !strings.Contains(fmt.Sprint(p.Messages), "of dana passes to alice") {
+		t.Errorf("the plan says %v", p.Messages)
+	}
+}
