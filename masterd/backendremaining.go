@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi"
@@ -12,6 +13,7 @@ import (
 
 var (
 	_ rapi.RemainingLister = (*Daemon)(nil)
+	_ rapi.SearchDescriber = (*Daemon)(nil)
 	_ rapi.MapConfirmer    = (*Daemon)(nil)
 )
 
@@ -53,6 +55,15 @@ func (d *Daemon) Remaining() (remaining.List, error) {
 		return nil, err
 	}
 	return l.Remaining(), nil
+}
+
+// DescribeSearch implements rapi.SearchDescriber.
+func (d *Daemon) DescribeSearch() finding.List {
+	l, err := d.findLeader()
+	if err != nil {
+		return finding.List{{Code: remaining.CodeNotSearched, Severity: finding.OK, Advisory: true, Text: "it is not known what the nodes have searched: " + err.Error()}}
+	}
+	return l.DescribeSearch(nil)
 }
 
 // ConfirmMap implements rapi.MapConfirmer.

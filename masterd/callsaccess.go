@@ -20,3 +20,10 @@ func (c calls) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.Kil
 	err := c.order(ctx, node, rpc.MethodKillLeftovers, r, &reply)
 	return reply, err
 }
+
+// SearchAccess is FetchAccess with a new search for keys. Release 0.3.0 ignores the argument.
+func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error) {
+	var reply rpc.AccessReport
+	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, rpc.SearchAgain, nil, &reply)
+	return reply, err
+}

@@ -67,7 +67,9 @@ const (
 	UnmanagedLine  Reason = "unmanaged-line"  // the key is in a line that Rolekey did not write
 	SharedFile     Reason = "shared-file"     // another node writes the same key file
 	OtherSource    Reason = "other-source"    // sshd also accepts keys that no file lists
-	Unidentified   Reason = "unidentified"    // sshd does not report the key of a connection
+	SSHDAccepts    Reason = "sshd-accepts"    // sshd says so, and no known file explains it
+	OtherAccount   Reason = "other-account"   // the key opens another account than root's
+	Unidentified   Reason = "unidentified"    // sshd does not report the key of a connection or session
 	LeftRunning    Reason = "left-running"    // processes outlived their session
 	OldLock        Reason = "old-lock"        // the node's disk is still locked to the key
 	RemovedMachine Reason = "removed-machine" // the machine is not a member, and gets no maps
@@ -84,9 +86,9 @@ type Severity string
 const (
 	// Open entries make a person's removal exit with 3, and are errors in verify.
 	Open Severity = "open"
-	// Waiting entries are on members that are set offline, run an earlier release, or have other
-	// sources of keys. They make a person's removal exit with 3, are warnings in verify, and can be
-	// dismissed.
+	// Waiting entries are on members that are set offline, run an earlier release, or have what
+	// only root can judge, such as another source of keys. They make a person's removal exit with 3,
+	// are warnings in verify, and can be dismissed.
 	Waiting Severity = "waiting"
 	// Listed entries change no exit code, are warnings in verify, and can be dismissed.
 	Listed Severity = "listed"
@@ -114,6 +116,9 @@ type Entry struct {
 	Brief    *string          `json:"-"` // Detail without what the reason and the nodes say; nil: all of it
 	Nodes    []cluster.Name   `json:"-"` // of an entry about several nodes
 	People   []string         `json:"-"` // whom it names besides the holder
+	// Causes are the IDs of the sessions, sources of keys, accounts or machines behind the entry. Root
+	// can dismiss each of them for all entries, also later ones.
+	Causes []string `json:"-"`
 }
 
 // String returns the entry as one line for people, with its time in UTC.

@@ -28,6 +28,8 @@ var reasonPhrases = map[Reason]string{
 	SharedFile:     " through a shared key file",
 	OtherSource:    " through another source of keys",
 	Unidentified:   ", because not all connections are identified",
+	SSHDAccepts:    ", because sshd says that it accepts the key",
+	OtherAccount:   " for another account",
 	LeftRunning:    " after its session",
 	OldLock:        " for unlocking the disk",
 	RemovedMachine: " on a removed machine",
@@ -45,6 +47,9 @@ func (e Entry) AsFinding() finding.Finding {
 	}
 	if e.isAboutMachine() {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
+	}
+	if e.Reason == Unidentified && e.Credential == Process {
+		f.Text = "a process of a revoked key may still run, because not all sessions are identified"
 	}
 	if len(f.Remedies) == 0 && e.Remedy != "" {
 		f.Remedies = []finding.Remedy{finding.GiveAdvice(e.Remedy)}

@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/ops/accessops"
 	"rolekey/masterd/opcode"
@@ -25,6 +26,8 @@ func (w *world) Remaining() remaining.List { return w.remaining }
 func (w *world) RefreshRemaining(context.Context) remaining.List { return w.remaining }
 
 func (w *world) Audit(e audit.Event) { w.audited = append(w.audited, e) }
+
+func (w *world) DescribeSearch([]string) finding.List { return nil }
 
 func (w *world) PreviewRemaining(context.Context, *state.State) remaining.List { return w.remaining }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"
@@ -156,6 +157,11 @@ func (l *Leader) PreviewRemaining(ctx context.Context, next *state.State) remain
 	return access.ListRemaining(l.observeAccess().AssumeEnforced(next))
 }
 
+// DescribeSearch implements access.Lister.
+func (l *Leader) DescribeSearch(people []string) finding.List {
+	return access.DescribeSearch(l.observeAccess(), people)
+}
+
 // NodeReport is the last access report of a node.
 type NodeReport struct {
 	rpc.AccessReport
@@ -204,3 +210,9 @@ func (v verifier) Remaining() remaining.List { return worker(v).Remaining() }
 func (v verifier) PreviewRemaining(ctx context.Context, next *state.State) remaining.List {
 	return v.l.PreviewRemaining(ctx, next)
 }
+
+// DescribeSearch implements access.Lister.
+func (w worker) DescribeSearch(people []string) finding.List { return w.l.DescribeSearch(people) }
+
+// DescribeSearch implements access.Lister.
+func (v verifier) DescribeSearch(people []string) finding.List { return v.l.DescribeSearch(people) }

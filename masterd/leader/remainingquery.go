@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/access"
+	"rolekey/masterd/internal/required"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -30,7 +32,7 @@ func (l *Leader) askAboutAccess(ctx context.Context, in access.Input, everybody 
 	questions := access.ListQuestions(in)
 	for id := range in.State.Nodes {
 		if q := questions[id]; everybody {
-			q.Report = true
+			q.Report, q.Search = true, true
 			questions[id] = q
 		}
 	}
@@ -64,7 +66,7 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 	defer cancel()
 	var all task.Fanout
 	if q.Report {
-		all.Go(func() { l.askReport(ctx, n, a.number) })
+		all.Go(func() { l.askReport(ctx, n, a.number, q.Search) })
 	}
 	if q.Lock && !l.push.contacts.getContact(n.UUID).Ack.MasterdLocked {
 		all.Go(func() { l.askLock(ctx, n, st.Lock) })
@@ -94,9 +96,9 @@ func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	return err == nil
 }
 
-func (l *Leader) askReport(ctx context.Context, n *state.Node, number int) {
+func (l *Leader) askReport(ctx context.Context, n *state.Node, number int, search bool) {
 	before, asked := l.observeNode(n, l.getPublishedMap().At()), l.now()
-	reply, partial, err := l.fetchAccess(ctx, n.UUID)
+	reply, partial, err := l.fetchAccess(ctx, n.UUID, search)
 	if err != nil {
 		l.access.updateAnswers(n, func(a *accessAnswers) { a.reportError = sanitizeText(err.Error()) })
 		return
@@ -119,9 +121,15 @@ func (l *Leader) askReport(ctx context.Context, n *state.Node, number int) {
 
 // fetchAccess gets a node's report. A node of 0.2.0 lists only its other lines, and one of 0.1.0,
 // which knows no people, nothing; then partial is true.
-func (l *Leader) fetchAccess(ctx context.Context, node cluster.NodeID) (reply rpc.AccessReport, partial bool, err error) {
+func (l *Leader) fetchAccess(ctx context.Context, node cluster.NodeID, search bool) (reply rpc.AccessReport, partial bool, err error) {
 	if l.cfg.Access != nil {
-		if reply, err = l.cfg.Access.FetchAccess(ctx, node); cluster.CodeOf(err) != cluster.CodeNotFound {
+		if search {
+			reply, err = l.calls.SearchAccess(ctx, node)
+		}
+		if !search || errors.Is(err, required.ErrMissing) {
+			reply, err = l.cfg.Access.FetchAccess(ctx, node)
+		}
+		if cluster.CodeOf(err) != cluster.CodeNotFound {
 			return reply, false, err
 		}
 	}

@@ -20,7 +20,7 @@ func (w worker) RefreshScopedAccess(ctx context.Context, n *state.Node) (remaini
 		return nil, nil
 	}
 	last := l.access.getAnswers(n).number
-	l.askNodes(ctx, l.cfg.Raft.State(), map[cluster.NodeID]access.Questions{n.UUID: {Report: true}})
+	l.askNodes(ctx, l.cfg.Raft.State(), map[cluster.NodeID]access.Questions{n.UUID: {Report: true, Search: true}})
 	a, list := l.access.getAnswers(n), access.ListScopedAccess(l.observeAccess(), n)
 	if a.stored <= last {
 		return list, errors.New(cmp.Or(a.reportError, "it does not answer"))

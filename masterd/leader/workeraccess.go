@@ -5,6 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/masterd/internal/access"
 	"rolekey/rpc"
 )
 
@@ -19,14 +20,7 @@ func (w worker) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.Ki
 }
 
 // ListKeySources implements engine.Master. It uses the reports that the master has.
-func (w worker) ListKeySources() (nodes []cluster.Name) {
-	for _, n := range w.State().Nodes {
-		if r := w.l.access.getAnswers(n).report; r != nil && len(r.RootKeys.Sources) > 0 {
-			nodes = append(nodes, n.Name)
-		}
-	}
-	return nodes
-}
+func (w worker) ListKeySources() []cluster.Name { return access.ListKeySources(w.l.observeAccess()) }
 
 // Audit implements engine.Master.
 func (w worker) Audit(e audit.Event) { w.l.cfg.Audit.Write(e) }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/rapi/wire"
@@ -19,6 +20,11 @@ type RemainingLister interface {
 	Remaining() (remaining.List, error)
 }
 
+// SearchDescriber is a RemainingLister that also says what the nodes have not asked or searched.
+type SearchDescriber interface {
+	DescribeSearch() finding.List
+}
+
 // listRemaining answers the list of remaining access. Only administrators make the master ask
 // the nodes, and only they learn who the people are.
 func (a *api) listRemaining(r *http.Request) (any, error) {
@@ -30,7 +36,24 @@ func (a *api) listRemaining(r *http.Request) (any, error) {
 	if !isAdmin {
 		list = list.HidePeople()
 	}
-	return wire.Remaining{Remaining: list, Findings: list.ListFindings().GroupByCause()}, nil
+	return wire.Remaining{Remaining: list, Findings: append(list.ListFindings().GroupByCause(), a.describeSearch(isAdmin)...)}, nil
+}
+
+// describeSearch gives details only to administrators, because the names of accounts are those of people.
+func (a *api) describeSearch(isAdmin bool) finding.List {
+	b, ok := a.b.(SearchDescriber)
+	if !ok {
+		return nil
+	}
+	list := b.DescribeSearch()
+	for _, f := range list {
+		for i := range f.Subjects {
+			if !isAdmin {
+				f.Subjects[i].Detail = ""
+			}
+		}
+	}
+	return list
 }
 
 func (a *api) readRemaining(ctx context.Context, refresh bool) (remaining.List, error) {

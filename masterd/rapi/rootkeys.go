@@ -30,7 +30,7 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 		return nil, err
 	}
 	records := s.ListRevocations()
-	f := finding{s: s, revoked: ops.IndexRevokedKeys(&records, a.now()), out: wire.FoundKeys{
+	f := nodeKeys{s: s, revoked: ops.IndexRevokedKeys(&records, a.now()), out: wire.FoundKeys{
 		Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{},
 		Administrators: s.AdminNames(), Removed: ops.ListRemovedPeople(s, &records),
 	}}
@@ -49,14 +49,14 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 	return f.sortKeys(), nil
 }
 
-// finding collects the answers of the nodes.
-type finding struct {
+// nodeKeys collects the answers of the nodes.
+type nodeKeys struct {
 	s       *state.State
 	revoked map[string]wire.Revocation // by fingerprint
 	out     wire.FoundKeys
 }
 
-func (f *finding) addReply(node cluster.Name, reply rpc.RootKeysReply, err error) {
+func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err error) {
 	problems := reply.Problems
 	switch {
 	case cluster.CodeOf(err) == cluster.CodeNotFound:
@@ -83,7 +83,7 @@ func (f *finding) addReply(node cluster.Name, reply rpc.RootKeysReply, err error
 }
 
 // describeKey says whose key it is, and whether it can be a person's.
-func (f *finding) describeKey(k cluster.SSHKey) wire.FoundKey {
+func (f *nodeKeys) describeKey(k cluster.SSHKey) wire.FoundKey {
 	out := wire.FoundKey{Key: publicLine(k), Fingerprint: sshkeys.Fingerprint(k)}
 	if was, ok := f.revoked[out.Fingerprint]; ok {
 		out.Revoked = &was
@@ -108,7 +108,7 @@ func (f *finding) describeKey(k cluster.SSHKey) wire.FoundKey {
 }
 
 // sortKeys returns the keys by comment, and their lines and the problems by node.
-func (f *finding) sortKeys() wire.FoundKeys {
+func (f *nodeKeys) sortKeys() wire.FoundKeys {
 	for _, k := range f.out.Keys {
 		slices.SortFunc(k.Lines, func(a, b wire.FoundLine) int {
 			return cmp.Or(compareNames(a.Node, b.Node), cmp.Compare(a.File, b.File), a.Line-b.Line)

@@ -117,7 +117,7 @@ func (p *pageSource) listConnections(s *state.State) *ui.Connections {
 	}
 	out := &ui.Connections{List: []ui.Connection{}, Unknown: []cluster.Name{}, More: max(0, len(all.Sessions)-pageConnections), AsOf: oldest.UTC()}
 	for _, c := range all.Sessions[:len(all.Sessions)-out.More] {
-		out.List = append(out.List, ui.Connection{Node: c.Node, Who: c.DescribeOwner(), From: c.From.Addr().String(), Since: c.Since})
+		out.List = append(out.List, ui.Connection{Node: c.Node, Who: c.DescribeOwner(), From: c.DescribeOrigin(), Since: c.Since})
 	}
 	for _, problem := range all.Problems {
 		out.Unknown = append(out.Unknown, problem.Node)

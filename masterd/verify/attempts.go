@@ -27,7 +27,7 @@ func (c *check) startAttempts(ctx context.Context) *attempts {
 	a := &attempts{probes: c.planProbes()}
 	switch {
 	case c.forbidsReach(): // each failed login counts against the address at sshd, so one is enough
-		a.logins = slices.DeleteFunc(c.planLogins(int(runCount.Add(1))), func(l *login) bool { return l.address > 0 })
+		a.logins = slices.DeleteFunc(c.planLogins(int(runCount.Add(1))), func(l *login) bool { return l.address > 0 || c.hasStrictPenalties(l.to) })
 	case c.s.Params.SSHSetup:
 		turn := int(runCount.Add(1))
 		a.logins = c.planLogins(turn)
@@ -56,7 +56,7 @@ func (c *check) chooseLoginProbes(a *attempts, turn int) {
 	n := (len(c.answers) + nodesPerLogin - 1) / nodesPerLogin
 	for i, p := range a.probes {
 		p.login = c.opts.AllPairs || !tried[p.to] || (i-turn*n%len(a.probes)+len(a.probes))%len(a.probes) < n
-		tried[p.to] = true
+		p.login, tried[p.to] = p.login && !c.hasStrictPenalties(p.to), true
 	}
 }
 
@@ -78,3 +78,6 @@ func (m *nodeSet) hasNode(id cluster.NodeID) bool {
 	_, ok := m.nodes.Load(id)
 	return ok
 }
+
+// hasStrictPenalties reports whether a login that must fail would get its node blocked by an sshd.
+func (c *check) hasStrictPenalties(n *state.Node) bool { return c.answers[n.UUID].StrictPenalties }

@@ -2,10 +2,12 @@ package verify
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"rolekey/cluster"
 	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
 )
 
 // A penalty of sshd is reported for the node that imposes it, and not blamed on the network.
@@ -41,5 +43,23 @@ func TestHintIsNotCutInMidWord(t *testing.T) {
 		if text := f.report.Findings[0].Text; strings.Contains(text, "; s") || !strings.HasSuffix(text, " …") {
 			t.Errorf("room for %d bytes: %q", room, text[len(text)-40:])
 		}
+	}
+}
+
+func TestNoLoginFailsUnderStrictPenalties(t *testing.T) {
+	f := newField(t)
+	f.opts = `{"all_pairs":true}`
+	f.at(2).StrictPenalties = true
+	var others atomic.Int32
+	f.strangers = func(_ cluster.NodeID, reply *rpc.ProbeReply) error {
+		for _, l := range reply.Logins {
+			if others.Add(1); l.Node == statetest.ID(2) {
+				t.Error("a login that must fail is tried on the node with strict penalties")
+			}
+		}
+		return nil
+	}
+	if ok, bad := f.run(); !ok || others.Load() == 0 {
+		t.Errorf("verdict %t after %d logins: %q", ok, others.Load(), bad)
 	}
 }

@@ -75,6 +75,9 @@ func (c *check) reportRejections(a *attempts) {
 	if n := c.count.earlier; n > 0 {
 		c.writeRemark("Of these logins " + strconv.Itoa(n) + " were rejected in an earlier run, less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
 	}
+	if strict := slices.DeleteFunc(c.listAnswering(), func(n *state.Node) bool { return !c.hasStrictPenalties(n) }); len(strict) > 0 && c.s.Params.SSHSetup {
+		c.reportNotice("No login that must fail was tried on " + formatCount(len(strict), "node") + ", because sshd would block the address that it came from (PerSourcePenalties).")
+	}
 	if n := c.count.cutOff; n > 0 {
 		c.reportNotice(strconv.Itoa(n) + " attempts between nodes that are not candidates did not arrive, because of a firewall (which is allowed) or a network problem.")
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/state"
@@ -32,6 +33,9 @@ func (f *field) Remaining() remaining.List {
 	}
 	return access.ListRemaining(in)
 }
+
+// DescribeSearch implements access.Lister.
+func (f *field) DescribeSearch([]string) finding.List { return nil }
 
 // PreviewRemaining implements access.Lister.
 func (f *field) PreviewRemaining(context.Context, *state.State) remaining.List { return nil }

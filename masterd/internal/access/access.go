@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -24,6 +25,8 @@ type Lister interface {
 	// PreviewRemaining asks the nodes, and returns the list as it would be after a change that
 	// all nodes that answer have enforced.
 	PreviewRemaining(ctx context.Context, next *state.State) remaining.List
+	// DescribeSearch is [DescribeSearch] for the reports that the master has.
+	DescribeSearch(people []string) finding.List
 }
 
 // Input is all that the list depends on.
@@ -52,20 +55,7 @@ func ListRemaining(in Input) remaining.List {
 	a.addKnownRoots(out)
 	a.addForgotten(out)
 	a.addReturned(out)
-	list := dropDismissed(out.list(), in.Revocations.Dismissed)
-	slices.SortFunc(list, compareEntries)
-	return list
-}
-
-func dropDismissed(list remaining.List, ids []string) remaining.List {
-	if len(list) == 0 {
-		return list
-	}
-	dismissed := make(map[string]bool, len(ids))
-	for _, id := range ids {
-		dismissed[id] = true
-	}
-	return slices.DeleteFunc(list, func(e remaining.Entry) bool { return e.Severity.IsDismissible() && dismissed[e.ID] })
+	return out.list(a.dismissed)
 }
 
 func compareEntries(a, b remaining.Entry) int {
@@ -89,6 +79,7 @@ type assessment struct {
 	fallback state.Clearance // of the nodes that are not in stored
 	beyond   map[position][]*state.RevokedKey
 
+	dismissed  map[string]bool                // IDs of entries and of causes
 	successors map[cluster.NodeID]*state.Node // see findSuccessor
 }
 
@@ -101,7 +92,7 @@ type position struct {
 func newAssessment(in Input) *assessment {
 	a := &assessment{
 		Input: in, byPrint: map[string]*state.RevokedKey{}, partial: map[string][]*state.RevokedKey{}, places: in.Revocations.Nodes.IndexPlaces(),
-		stored: map[cluster.NodeID]state.Clearance{}, beyond: map[position][]*state.RevokedKey{},
+		stored: map[cluster.NodeID]state.Clearance{}, beyond: map[position][]*state.RevokedKey{}, dismissed: in.indexDismissed(),
 	}
 	for i := range in.Revocations.Keys {
 		if k := &in.Revocations.Keys[i]; k.IsRevoked(in.Now) {

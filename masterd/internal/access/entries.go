@@ -23,19 +23,20 @@ const (
 	maxNames   = 10
 )
 
-// cause is what the exposures of one entry have in common.
-type cause struct {
+// entryKey is what the exposures of one entry have in common.
+type entryKey struct {
 	holder remaining.Holder
 	node   cluster.NodeID
 	reason remaining.Reason
 	// class keeps certificates, keys and connections apart. It does not change when a key
 	// expires and only its connections remain.
-	class remaining.Credential
+	class   remaining.Credential
+	account string // another one than root's, with what makes it privileged
 }
 
 // exposure is one way in which one revoked credential may still work.
 type exposure struct {
-	cause
+	entryKey
 	name       cluster.Name // of the node
 	severity   remaining.Severity
 	credential remaining.Credential
@@ -48,6 +49,7 @@ type exposure struct {
 	remedies   []finding.Remedy
 	nodes      []cluster.Name // if it is about several
 	people     []string       // whom it names besides the holder
+	cause      string         // see makeCauseID; empty: it has none that root can dismiss
 }
 
 // revocation tells one revocation from the next for the ID of an entry.
@@ -72,7 +74,7 @@ func (r revocation) replaces(o revocation) bool {
 // describeKey returns an exposure about a revoked key, without the place.
 func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) exposure {
 	f := exposure{
-		cause: cause{holder: k.Holder, reason: reason, class: credential}, credential: credential, record: k,
+		entryKey: entryKey{holder: k.Holder, reason: reason, class: credential}, credential: credential, record: k,
 		revocation: revocation{version: k.Version, routine: k.Renewed},
 	}
 	if k.Credential == remaining.SSHKey {
@@ -81,20 +83,27 @@ func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remain
 	return f
 }
 
-// entries collects exposures by their cause.
-type entries map[cause][]exposure
+// entries collects exposures by their entry.
+type entries map[entryKey][]exposure
 
-func (e entries) add(f exposure) { e[f.cause] = append(e[f.cause], f) }
+func (e entries) add(f exposure) { e[f.entryKey] = append(e[f.entryKey], f) }
 
-func (e entries) list() remaining.List {
+// list returns the entries, sorted, without what root has dismissed.
+func (e entries) list(dismissed map[string]bool) remaining.List {
 	list := make(remaining.List, 0, len(e))
 	for _, exposures := range e {
-		list = append(list, mergeExposures(exposures))
+		if exposures = slices.DeleteFunc(exposures, func(f exposure) bool { return dismissed[f.cause] }); len(exposures) == 0 {
+			continue
+		}
+		if entry := mergeExposures(exposures); !entry.Severity.IsDismissible() || !dismissed[entry.ID] {
+			list = append(list, entry)
+		}
 	}
+	slices.SortFunc(list, compareEntries)
 	return list
 }
 
-// mergeExposures makes one entry of the exposures with one cause. Keys that still work describe it,
+// mergeExposures makes one entry of the exposures with one key. Keys that still work describe it,
 // if there are any, and not the connections that expired ones may have left.
 func mergeExposures(all []exposure) remaining.Entry {
 	lead := slices.DeleteFunc(slices.Clone(all), func(f exposure) bool { return f.credential != f.class })
@@ -112,6 +121,9 @@ func mergeExposures(all []exposure) remaining.Entry {
 	}
 	for _, f := range all {
 		e.Keys, e.Nodes, e.People = append(e.Keys, f.keys...), append(e.Nodes, f.nodes...), append(e.People, f.people...)
+		if f.cause != "" {
+			e.Causes = appendNew(e.Causes, f.cause)
+		}
 	}
 	slices.Sort(e.Keys)
 	slices.Sort(e.Nodes)
@@ -144,13 +156,23 @@ func mergeRemedies(all []exposure, id string) (merged []finding.Remedy) {
 }
 
 func computeID(all []exposure) string {
-	c, r := all[0].cause, all[0].revocation
+	c, r := all[0].entryKey, all[0].revocation
 	for _, f := range all {
 		if f.revocation.replaces(r) {
 			r = f.revocation
 		}
 	}
-	sum := cluster.DigestOf(fmt.Appendf(nil, "%s %s %s %s %s %s %d", c.holder.Kind, c.holder.Name, c.node, c.reason, c.class, r.version, r.number))
+	text := fmt.Sprintf("%s %s %s %s %s %s %d%s", c.holder.Kind, c.holder.Name, c.node, c.reason, c.class, r.version, r.number, c.account)
+	if c.reason == remaining.Unidentified && c.class == remaining.Process { // a dismissal must not hide another session
+		for _, f := range all {
+			text += f.cause
+		}
+	}
+	return shortenToID(text)
+}
+
+func shortenToID(text string) string {
+	sum := cluster.DigestOf([]byte(text))
 	return hex.EncodeToString(sum[:idBytes])
 }
 

@@ -93,13 +93,20 @@ func (m *member) checkConnections() {
 			m.addDoubtful(m.pending, c, "began while the key was accepted, and sshd does not report its key")
 			m.addDoubtful(excluded, c, "began before --from excluded that place, and sshd does not report its key")
 		case c.Method == "":
-			possible := slices.DeleteFunc(slices.Concat(m.pending, excluded), func(k *state.RevokedKey) bool { return !slices.Contains(c.Possible, k.Fingerprint) })
-			m.addDoubtful(possible, c, "may have the key, and the node has not ended it")
+			m.addDoubtful(m.listPossibleKeys(c), c, "may have the key, and the node has not ended it")
 		}
+	}
+	for _, c := range r.Logins.Unfinished {
+		m.addDoubtful(m.listPossibleKeys(c), c, "may have passed with the key, and sshd waits for a further method")
 	}
 	if r.Partial {
 		m.addUnlisted(r.RootKeys.Sessions)
 	}
+}
+
+// listPossibleKeys returns the revoked keys among those that a connection may have.
+func (m *member) listPossibleKeys(c rpc.SSHConnection) []*state.RevokedKey {
+	return slices.DeleteFunc(slices.Concat(m.pending, m.listExcludedKeys(c)), func(k *state.RevokedKey) bool { return !slices.Contains(c.Possible, k.Fingerprint) })
 }
 
 // maxDoubts limits the doubtful connections that are counted for one key on one node. Each
@@ -109,13 +116,20 @@ const maxDoubts = 50
 // addDoubtful lists a connection for each person whose key sshd accepted when it began. Nodes'
 // keys are left out: they work only from the node's addresses, by which noded ends connections.
 func (m *member) addDoubtful(keys []*state.RevokedKey, c rpc.SSHConnection, text string) {
-	refused := m.heard.Report.refused[connection{c.PID, c.From}]
+	for _, k := range m.selectDoubtful(keys, m.identifyConnection(c), m.heard.Report.refused[connection{c.PID, c.From}]) {
+		m.addConnection(k, c, remaining.Unidentified, text)
+	}
+}
+
+// selectDoubtful returns those of the keys for which a connection or session is listed, and counts it.
+func (m *member) selectDoubtful(keys []*state.RevokedKey, cause string, refused state.Clearance) (list []*state.RevokedKey) {
 	for _, k := range keys {
-		if k.Holder.Kind == remaining.Person && m.doubts[k] < maxDoubts && m.isSettled(k) && !refused.Covers(k) {
+		if k.Holder.Kind == remaining.Person && m.doubts[k] < maxDoubts && m.isSettled(k) && !refused.Covers(k) && !m.dismissed[cause] {
 			m.doubts[k]++
-			m.addConnection(k, c, remaining.Unidentified, text)
+			list = append(list, k)
 		}
 	}
+	return list
 }
 
 // addConnection lists a connection, unless k is nil or the report is older than the revocation.
@@ -124,9 +138,12 @@ func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason 
 		return
 	}
 	f := describeKey(k, reason, remaining.Connection)
-	f.detail = fmt.Sprintf("the connection from %s since %s %s", quote(c.From.String()), c.Since.UTC().Format(time.RFC3339), text)
+	f.detail = fmt.Sprintf("the connection from %s since %s %s", quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), text)
 	if f.remedies = m.adviseInquiry(); reason != remaining.Unidentified && !k.Renewed {
 		f.remedies = []finding.Remedy{m.adviseKill(c)}
+	} else if reason == remaining.Unidentified {
+		f.cause = m.identifyConnection(c)
+		f.remedies = append(f.remedies, adviseDismissalOf(f.cause, fmt.Sprintf("if the one of process %d may stay", c.PID)))
 	}
 	m.add(f)
 }
@@ -168,8 +185,30 @@ func (m *member) checkLeftovers() {
 		}
 		f := describeKey(k, remaining.LeftRunning, remaining.Process)
 		f.detail = fmt.Sprintf("session %s has left processes running: %s", quote(l.Session), describeProcesses(l.Processes))
+		if l.HasPanes {
+			f.detail += "; panes of its tmux may be a colleague's"
+		}
 		f.remedies = []finding.Remedy{cmp.Or(m.adviseOption(k, "--kill-processes"), adviseStop(m.node.Name, l))}
 		m.add(f)
+	}
+}
+
+// checkUnknownSessions lists the left-behind sessions without a known key for each person whose key
+// sshd may have accepted when they began.
+func (m *member) checkUnknownSessions() {
+	r := m.heard.Report
+	for _, l := range r.Logins.Unknown {
+		cause := m.identifySession(l.Session)
+		for _, k := range m.selectDoubtful(m.pending, cause, r.refusedSessions[l.Session]) {
+			f := describeKey(k, remaining.Unidentified, remaining.Process)
+			f.severity, f.cause = remaining.Waiting, cause
+			f.detail = fmt.Sprintf("session %s, whose key is not known, has left processes running: %s", quote(l.Session), describeProcesses(l.Processes))
+			f.remedies = []finding.Remedy{
+				adviseStop(m.node.Name, l).WithCondition("if you know that no colleague needs the processes"),
+				adviseDismissal("or once for all people, if they may stay"),
+			}
+			m.add(f)
+		}
 	}
 }
 

@@ -1,8 +1,6 @@
 package access
 
 import (
-	"slices"
-
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
 )
@@ -12,9 +10,7 @@ import (
 func ListKnownRoots(in Input) remaining.List {
 	out := entries{}
 	in.addKnownRoots(out)
-	list := dropDismissed(out.list(), in.Revocations.Dismissed)
-	slices.SortFunc(list, compareEntries)
-	return list
+	return out.list(in.indexDismissed())
 }
 
 // addKnownRoots lists the authorities whose services may accept a root that an outsider can sign
@@ -25,7 +21,7 @@ func (in Input) addKnownRoots(out entries) {
 			continue
 		}
 		out.add(exposure{
-			cause:    cause{holder: remaining.Holder{Kind: remaining.Authority, Name: r.Authority}, reason: remaining.KnownRoot, class: remaining.RootKey},
+			entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Authority, Name: r.Authority}, reason: remaining.KnownRoot, class: remaining.RootKey},
 			severity: remaining.Listed, credential: remaining.RootKey, revocation: revocation{version: in.findLastLoss(), number: r.Since.Unix()},
 			detail: "somebody who is no master candidate may know it, and " + r.SummarizeWait(), remedies: r.ListRemedies(),
 		})

@@ -2,14 +2,10 @@ package access
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 
-	"rolekey/cluster"
-	"rolekey/internal/finding"
-	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -103,56 +99,4 @@ func (l *limit) describeExcess() string {
 		logins = append(logins, "from places that --from does not allow any more")
 	}
 	return cmp.Or(strings.Join(logins, ", or "), "beyond the person's --until")
-}
-
-// addOtherSources lists the revoked keys of people if an sshd accepts keys that no file lists.
-// No report can close such an entry, so it is no exposure of a member, and root dismisses it once
-// for all nodes.
-func (a *assessment) addOtherSources(out entries) {
-	nodes := a.listNodesWithOtherKeys()
-	if len(nodes) == 0 {
-		return
-	}
-	names := map[string][]cluster.Name{} // by the nodes of a record
-	for _, k := range a.keys {
-		reach := fmt.Sprint(k.Scoped, string(k.Bits))
-		if _, ok := names[reach]; !ok {
-			names[reach] = a.selectNodesOfKey(nodes, k)
-		}
-		if len(names[reach]) > 0 && k.Holder.Kind == remaining.Person && k.Credential == remaining.SSHKey {
-			out.add(describeOtherSource(k, names[reach]))
-		}
-	}
-}
-
-// selectNodesOfKey returns the names of those of the nodes that had a key.
-func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) (names []cluster.Name) {
-	for _, n := range nodes {
-		if a.hadKey(n.UUID, k) {
-			names = append(names, n.Name)
-		}
-	}
-	return names
-}
-
-func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name) exposure {
-	f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
-	f.severity, f.nodes = remaining.Waiting, nodes
-	f.brief = new("sshd has an AuthorizedKeysCommand or TrustedUserCAKeys, whose keys Rolekey cannot see")
-	f.detail = "on " + joinSome(nodes, maxNames, ", ") + ", " + *f.brief
-	f.remedies = []finding.Remedy{
-		finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the sources"),
-		adviseDismissal("when none of them has a revoked key"),
-	}
-	return f
-}
-
-func (a *assessment) listNodesWithOtherKeys() (nodes []*state.Node) {
-	for id, n := range a.State.Nodes {
-		if r := a.Nodes[id].Report; r != nil && r.RootKeys.OtherKeys {
-			nodes = append(nodes, n)
-		}
-	}
-	slices.SortFunc(nodes, func(x, y *state.Node) int { return cmp.Compare(x.Name, y.Name) })
-	return nodes
 }

@@ -22,6 +22,7 @@ type member struct {
 	pending   []*state.RevokedKey // those that cleared does not cover
 	narrowed  []*limit            // the narrower --from that cleared does not cover
 	exposures []exposure
+	listed    []exposure                // that any user can cause, and that hold up nothing
 	doubts    map[*state.RevokedKey]int // the number of doubtful connections among the exposures
 }
 
@@ -41,6 +42,9 @@ func (a *assessment) examine(n *state.Node) *member {
 		m.checkSharedFiles()
 		m.checkConnections()
 		m.checkLeftovers()
+		m.checkUnknownSessions()
+		m.checkOffers()
+		m.checkAccounts()
 		m.checkCompleteness()
 	}
 	return m
@@ -178,13 +182,17 @@ func (a *assessment) isRemoved(h remaining.Holder) bool {
 	return h.Kind == remaining.Person && a.State.Admin(h.Name) == nil && a.State.RAPI.AdminNamed(h.Name) == nil
 }
 
+// add leaves out an exposure whose cause is dismissed, so that the node can complete the revocation.
 func (m *member) add(f exposure) {
+	if m.dismissed[f.cause] {
+		return
+	}
 	f.node, f.name, f.severity = m.node.UUID, m.node.Name, cmp.Or(f.severity, chooseSeverity(m.node))
 	m.exposures = append(m.exposures, f)
 }
 
 func (m *member) addEntries(out entries) {
-	for _, f := range m.exposures {
+	for _, f := range slices.Concat(m.exposures, m.listed) {
 		out.add(f)
 	}
 }

@@ -34,11 +34,13 @@ func (a *assessment) isErased(d state.Disk) bool {
 func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposure {
 	n := a.State.Node(d.Node)
 	f := exposure{
-		cause: cause{k.Holder, d.Node, remaining.OldLock, remaining.RecipientKey}, name: d.Name, severity: chooseSeverity(n),
+		entryKey: entryKey{holder: k.Holder, node: d.Node, reason: remaining.OldLock, class: remaining.RecipientKey}, name: d.Name, severity: chooseSeverity(n),
 		credential: remaining.RecipientKey, revocation: revocation{version: k.Version, number: int64(k.Generation)},
 	}
 	if n != nil {
 		f.name = n.Name
+	} else {
+		f.cause = identifyMachine(d.Node)
 	}
 	f.detail, f.remedies = a.explainDisk(d, n)
 	return f
@@ -83,7 +85,7 @@ func (a *assessment) addMachines(out entries) {
 // describeMachine returns the exposure about the machine as a whole.
 func describeMachine(m *state.RemovedMachine) exposure {
 	return exposure{
-		cause:      cause{holder: remaining.Holder{Kind: remaining.Node, Name: string(m.Name)}, reason: remaining.RemovedMachine, class: remaining.SSHKey},
+		entryKey:   entryKey{holder: remaining.Holder{Kind: remaining.Node, Name: string(m.Name)}, reason: remaining.RemovedMachine, class: remaining.SSHKey},
 		credential: remaining.SSHKey, keys: m.Keys, people: m.People, revocation: revocation{version: m.Version}, until: m.Expiry.People,
 		detail: "the machine was removed from the cluster, and still accepts the SSH keys of its last map, among them those of " + joinSome(m.People, maxNames, ", "),
 	}
@@ -93,9 +95,9 @@ func describeMachine(m *state.RemovedMachine) exposure {
 // connections of a person remain after that.
 func (a *assessment) addMachineKey(out entries, m *state.RemovedMachine, k *state.RevokedKey) {
 	f := describeKey(k, remaining.RemovedMachine, remaining.SSHKey)
-	f.until, f.detail = m.Expiry.SelectTime(k), "the machine was removed from the cluster, so it hears of no revocation"
+	f.until, f.detail = m.FindExpiry(k), "the machine was removed from the cluster, so it hears of no revocation"
 	if a.hasPassed(f.until) {
-		if k.Holder.Kind != remaining.Person || slices.MaxFunc([]time.Time{k.Time, k.Ends}, time.Time.Compare).After(f.until) {
+		if k.Holder.Kind != remaining.Person || slices.MaxFunc([]time.Time{k.Time, k.Ends}, time.Time.Compare).After(m.Expiry.People) {
 			return
 		}
 		f.credential, f.until, f.detail = remaining.Connection, time.Time{}, f.detail+". The key has expired there, but its connections may be open"
@@ -105,6 +107,7 @@ func (a *assessment) addMachineKey(out entries, m *state.RemovedMachine, k *stat
 
 func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposure {
 	f.node, f.name, f.severity, f.remedies = m.Node, m.Name, remaining.Listed, a.adviseLeave(m.Node, m.Name)
+	f.cause = identifyMachine(m.Node)
 	return f
 }
 
@@ -119,7 +122,7 @@ func (a *assessment) addGrants(out entries) {
 			what = "the revoked certificates of grant " + joinSome(g.Grants, maxNames, ", ")
 		}
 		out.add(exposure{
-			cause: cause{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate}, severity: remaining.Listed,
+			entryKey: entryKey{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate}, severity: remaining.Listed,
 			credential: remaining.Certificate, revocation: revocation{version: g.Version, number: g.Expires.Unix()}, until: g.Expires,
 			detail:   "programs that do not read the newest crl.pem accept " + what,
 			remedies: []finding.Remedy{adviseDismissal("if all programs read it, or no copy of the key exists")},
@@ -131,7 +134,7 @@ func (a *assessment) addGrants(out entries) {
 func (a *assessment) addForgotten(out entries) {
 	if n := a.Revocations.Forgotten; n > 0 {
 		out.add(exposure{
-			cause: cause{holder: remaining.Forgotten, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
+			entryKey: entryKey{holder: remaining.Forgotten, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
 			credential: remaining.SSHKey, revocation: revocation{number: int64(n)},
 			detail:   fmt.Sprintf("the record of revocations is full, and has dropped its %d oldest items", n),
 			remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster admin found").WithCondition("to check the keys in other lines"), adviseDismissal("then")},

@@ -17,7 +17,7 @@ func (a *assessment) addPersonCertificates(out entries) {
 
 func (a *assessment) describePersonCertificate(c *state.PersonCertificate) exposure {
 	f := exposure{
-		cause:    cause{holder: remaining.Holder{Kind: remaining.Person, Name: c.Person}, reason: remaining.OnlyExpires, class: remaining.Certificate},
+		entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Person, Name: c.Person}, reason: remaining.OnlyExpires, class: remaining.Certificate},
 		severity: remaining.Listed, credential: remaining.Certificate, revocation: revocation{number: c.Revoked.UnixMilli()}, until: c.Until,
 		detail: "programs that read no revocation list, such as Kubernetes, accept the revoked certificates of grant " + c.Grant,
 		remedies: []finding.Remedy{

@@ -16,6 +16,7 @@ import (
 // Questions are what the master must ask a node to settle an entry.
 type Questions struct {
 	Report   bool // its access report
+	Search   bool // with a new search for keys, in place of the node's last one
 	Lock     bool // the generation of its lock
 	Keys     bool // whether it still has keys of a candidate
 	Services bool // which revocation lists its services have loaded

@@ -36,7 +36,7 @@ func ListScopedAccess(in Input, n *state.Node) remaining.List {
 		if e.Reason == remaining.OtherSource { // it is about several nodes
 			return !hadNode || report == nil || !report.RootKeys.OtherKeys
 		}
-		return !isScoped || e.Node != n.Name
+		return !isScoped || e.Node != n.Name || e.Reason == remaining.OtherAccount && e.Severity == remaining.Listed
 	})
 }
 

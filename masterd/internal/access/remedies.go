@@ -95,7 +95,7 @@ func (m *member) adviseInquiry() []finding.Remedy {
 // adviseKill says how to end a connection, if its process still serves it.
 func (m *member) adviseKill(c rpc.SSHConnection) finding.Remedy {
 	if c.PID <= 1 || !c.From.IsValid() {
-		return adviseOnNode(m.node.Name, "end the sshd process that ss -tp shows for the connection")
+		return adviseOnNode(m.node.Name, "end the sshd process that gnt-cluster sessions shows for the connection")
 	}
 	from := netip.AddrPortFrom(c.From.Addr().Unmap().WithZone(""), c.From.Port())
 	return finding.RunOnNode(m.node.Name, fmt.Sprintf("ss -Htnp dst '%s' | grep -q pid=%d, && kill %[2]d", from, c.PID)).WithCondition("to end the connection")
@@ -115,10 +115,14 @@ func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
 	}
 	scope := "session-" + l.Session + ".scope"
 	end := "systemctl stop " + scope
-	if l.HasGaneti {
+	if l.HasGaneti || l.HasPanes {
 		end = "kill -KILL $p"
 	}
-	command := fmt.Sprintf("for p in %s; do grep -qsF /%s /proc/$p/cgroup && %s; done", strings.Join(pids, " "), scope, end)
+	patterns := "/" + scope
+	if l.HasPanes {
+		patterns = "-e /tmux-spawn- -e " + patterns
+	}
+	command := fmt.Sprintf("for p in %s; do grep -qsF %s /proc/$p/cgroup && %s; done", strings.Join(pids, " "), patterns, end)
 	return finding.RunOnNode(node, command).WithCondition("to end the processes")
 }
 
@@ -128,12 +132,12 @@ func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding
 	if n := a.findSuccessor(id, name); n != nil {
 		return []finding.Remedy{
 			finding.GiveAdvice("the member " + string(n.Name) + " has the machine's name or address, and must not leave"),
-			adviseDismissal("if it is the same machine, or the former one has left the cluster or is erased"),
+			adviseDismissalOf(identifyMachine(id), "if it is the same machine, or the former one has left the cluster or is erased"),
 		}
 	}
 	return []finding.Remedy{
 		finding.RunOnNode(name, "noded leave --yes --delete-admin-keys").WithCondition("if root has another way to log in there"),
-		adviseDismissal("then"),
+		adviseDismissalOf(identifyMachine(id), "when that is done and its sessions have ended, or if the machine is erased"),
 	}
 }
 

@@ -108,7 +108,7 @@ func TestOneSourceOfKeysIsOneFinding(t *testing.T) {
 	groups := list.ListFindings().GroupByCause()
 	hidden, err := json.Marshal(list.HidePeople().ListFindings())
 	for _, e := range list {
-		if dismissal += " " + e.ID; !strings.HasSuffix(e.Remedy, "dismiss "+e.ID) {
+		if dismissal += " " + e.ID; !strings.Contains(e.Remedy, "dismiss "+e.ID+";") {
 			t.Errorf("the entry's own remedy is %q", e.Remedy)
 		}
 		if err != nil || strings.Contains(string(hidden), e.ID) || strings.Contains(string(hidden), e.Holder.Name) {
@@ -116,7 +116,7 @@ func TestOneSourceOfKeysIsOneFinding(t *testing.T) {
 		}
 	}
 	if len(groups) != 1 || !slices.Equal(groups[0].ListPeople(), people) || len(groups.ListNames(finding.KindNode)) != 2 ||
-		len(groups[0].Remedies) != 2 || groups[0].Remedies[1].Command != dismissal {
+		len(groups[0].Remedies) != 3 || groups[0].Remedies[1].Command != dismissal {
 		t.Errorf("%+v", groups)
 	}
 }

@@ -50,6 +50,8 @@ type Report struct {
 	enforced cluster.Version // the map whose keys sshd had, at the least
 	// refused says for each connection which keys sshd is known to have refused when it began.
 	refused map[connection]state.Clearance
+	// refusedSessions says the same for each unknown session, by its ID.
+	refusedSessions map[string]state.Clearance
 }
 
 // connection identifies an SSH connection across reports without relying on clocks.
@@ -89,11 +91,36 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 			r.refused[id] = since
 		}
 	}
+	r.refusedSessions = last.followUnknownSessions(r.Logins.Unknown, since)
 	return r
 }
 
+// followUnknownSessions returns refusedSessions for the next report. A new session began after this
+// report, unless it is that of a connection whose key was not known.
+func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearance) map[string]state.Clearance {
+	isInexact := func(c rpc.SSHConnection) bool { return c.Key == "" && c.Method == "" }
+	if r.Search == nil || len(r.Logins.Unfinished) > 0 || slices.ContainsFunc(r.Logins.Connections, isInexact) {
+		since = state.Clearance{}
+	}
+	since.Except = slices.Clone(since.Except)
+	for _, c := range r.Logins.Connections { // noded may have lost its record
+		since.Except = append(since.Except, c.Key)
+	}
+	for _, l := range r.Logins.Leftovers {
+		since.Except = append(since.Except, l.Key)
+	}
+	refused := map[string]state.Clearance{}
+	for _, l := range next {
+		if refused[l.Session] = since; slices.ContainsFunc(r.Logins.Unknown, func(o rpc.Leftover) bool { return o.Session == l.Session }) {
+			refused[l.Session] = r.refusedSessions[l.Session]
+		}
+	}
+	return refused
+}
+
 func (r *Report) hasConnection(id connection) bool {
-	return slices.ContainsFunc(r.Logins.Connections, func(c rpc.SSHConnection) bool { return id == connection{c.PID, c.From} })
+	isSame := func(c rpc.SSHConnection) bool { return id == connection{c.PID, c.From} }
+	return slices.ContainsFunc(r.Logins.Connections, isSame) || slices.ContainsFunc(r.Logins.Unfinished, isSame)
 }
 
 // listRefused returns the keys with which no connection can have begun after the report.
@@ -106,6 +133,9 @@ func (r *Report) listRefused() state.Clearance {
 		if !line.Refuses {
 			c.Except = append(c.Except, sshkeys.Fingerprint(line.Key))
 		}
+	}
+	for _, o := range r.ListUnexplainedOffers() {
+		c.Except = append(c.Except, o.Key)
 	}
 	return c
 }
@@ -123,7 +153,12 @@ func limitReport(r rpc.AccessReport) rpc.AccessReport {
 	}
 	logins.Connections = cutList(logins.Connections, maxConnections, &logins.Problems)
 	logins.Leftovers = cutList(logins.Leftovers, maxLeftovers, &logins.Problems)
-	r.Denied = cutList(r.Denied, maxDenials, nil)
+	logins.Unknown = cutList(logins.Unknown, maxLeftovers, &logins.Problems)
+	logins.Unfinished = cutList(logins.Unfinished, maxConnections, &logins.Problems)
+	if len(logins.Ended) > maxConnections {
+		logins.Ended = nil
+	}
+	r.Denied, r.Search = cutList(r.Denied, maxDenials, nil), limitSearch(r.Search)
 	return r
 }
 

@@ -70,8 +70,8 @@ func (a *assessment) addReturned(out entries) {
 // describeKeptFiles returns the exposure about a node that keeps the files of grants that it lost.
 func (a *assessment) describeKeptFiles(n *state.Node) exposure {
 	return exposure{
-		cause: cause{remaining.Holder{Kind: remaining.Node, Name: string(n.Name)}, n.UUID, remaining.Recovered, remaining.Grant},
-		name:  n.Name, severity: chooseSeverity(n), credential: remaining.Grant, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
+		entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)}, node: n.UUID, reason: remaining.Recovered, class: remaining.Grant},
+		name:     n.Name, severity: chooseSeverity(n), credential: remaining.Grant, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
 		detail: "the node keeps the files of grants that it has lost, because since the recovery it may have the only copy of a newer secret",
 		remedies: []finding.Remedy{
 			adviseOnNode(n.Name, "copy what you need from /var/lib/rolekey/grants"),
@@ -83,7 +83,7 @@ func (a *assessment) describeKeptFiles(n *state.Node) exposure {
 func (a *assessment) describeReturned(r *state.Returned, credential remaining.Credential) exposure {
 	holder := remaining.Holder{Kind: remaining.HolderKind(r.Kind.Holder()), Name: a.State.NameHolder(r)}
 	f := exposure{
-		cause: cause{holder: holder, reason: remaining.Recovered, class: credential}, severity: remaining.Open,
+		entryKey: entryKey{holder: holder, reason: remaining.Recovered, class: credential}, severity: remaining.Open,
 		credential: credential, revocation: revocation{version: r.Map},
 		detail: a.State.DescribeReturned(r), remedies: AdviseOnReturned(a.State, r),
 	}
@@ -112,7 +112,7 @@ func AdviseOnReturned(s *state.State, r *state.Returned) []finding.Remedy {
 func (a *assessment) addUnheard(out entries) {
 	if unheard := append(a.State.ListUnheard(), a.Unrecorded.Unheard...); len(unheard) > 0 {
 		out.add(exposure{
-			cause: cause{holder: remaining.Recovery, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
+			entryKey: entryKey{holder: remaining.Recovery, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
 			credential: remaining.SSHKey, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
 			detail:   "revocations may have been lost in the recovery, and these nodes have not been heard since: " + joinSome(unheard, maxNames, ", "),
 			remedies: []finding.Remedy{finding.GiveAdvice("bring them back, or review gnt-cluster admin list, rapi-user list and grants show"), a.adviseOnUnheard()},

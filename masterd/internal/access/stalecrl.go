@@ -74,8 +74,8 @@ func (a *assessment) findRevokedEnds() map[string]time.Time {
 func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time, known bool) exposure {
 	authority := a.State.Grants.Authority(i.Authority())
 	f := exposure{
-		cause: cause{remaining.Holder{Kind: remaining.Authority, Name: authority.Name}, n.UUID, remaining.StaleCRL, remaining.Certificate},
-		name:  n.Name, severity: remaining.Listed, credential: remaining.Certificate, until: end,
+		entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Authority, Name: authority.Name}, node: n.UUID, reason: remaining.StaleCRL, class: remaining.Certificate},
+		name:     n.Name, severity: remaining.Listed, credential: remaining.Certificate, until: end,
 		revocation: revocation{number: int64(authority.Number)},
 		detail:     i.Restart + " has run since before the last revocation, which restarts nothing",
 		remedies: []finding.Remedy{

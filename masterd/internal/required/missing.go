@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/access"
@@ -32,6 +33,11 @@ func (Missing) FetchOverruledClaim(context.Context, cluster.NodeID) (rpc.Overrul
 // FetchOverruledProof returns [ErrMissing].
 func (Missing) FetchOverruledProof(context.Context, cluster.NodeID) (rpc.OverruledProof, error) {
 	return rpc.OverruledProof{}, ErrMissing
+}
+
+// SearchAccess returns [ErrMissing].
+func (Missing) SearchAccess(context.Context, cluster.NodeID) (rpc.AccessReport, error) {
+	return rpc.AccessReport{}, ErrMissing
 }
 
 // DisableLines returns [ErrMissing].
@@ -87,6 +93,9 @@ func (m Missing) RefreshRemaining(context.Context) remaining.List { return m.Rem
 func (m Missing) PreviewRemaining(_ context.Context, st *state.State) remaining.List {
 	return access.ListRemaining(access.Input{State: st, Revocations: st.ListRevocations(), Now: m.Now()})
 }
+
+// DescribeSearch implements access.Lister.
+func (Missing) DescribeSearch([]string) finding.List { return nil }
 
 // Rotations implements rotation.Lister.
 func (m Missing) Rotations() []grants.Rotation {

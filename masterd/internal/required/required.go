@@ -22,6 +22,8 @@ var ErrMissing = cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot mak
 // ByLeader is what the leader needs beyond leader.Nodes.
 type ByLeader interface {
 	OverruledFetcher
+	// SearchAccess gets a node's report with a new search for keys.
+	SearchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error)
 	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)
 	KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error)
 	// HasLostConnection reports, without a call, that a connection to noded has ended.

@@ -62,3 +62,11 @@ func (s Session) DescribeOwner() string {
 
 // DescribeKey returns the fingerprint, the method of a login without a key, or "unknown".
 func (s Session) DescribeKey() string { return cmp.Or(s.Key, s.Method, "unknown") }
+
+// DescribeOrigin returns the client's address, or "local" if it did not come by TCP.
+func (s Session) DescribeOrigin() string {
+	if !s.From.IsValid() {
+		return "local"
+	}
+	return s.From.Addr().String()
+}

@@ -23,6 +23,10 @@ func (e Ending) formatText(list finding.List, reader finding.Reader) (lines []Li
 		}
 	}
 	add(e.Quiet, e.formatHeadline(open))
+	for _, receipt := range list.SelectCode(remaining.CodeReceipt) {
+		add(e.Quiet || e.Result == "", receipt.Text)
+	}
+	list = slices.DeleteFunc(list, func(f finding.Finding) bool { return f.Code == remaining.CodeReceipt })
 	add(e.Quiet, e.Details...)
 	if e.View == ShowAll {
 		add(false, e.Job.listResultLines()...)
@@ -34,7 +38,8 @@ func (e Ending) formatText(list finding.List, reader finding.Reader) (lines []Li
 			p.Text = "after this change, " + p.Text
 		}
 		isNotice := p.Severity.Rank() <= finding.Busy.Rank()
-		add(isNotice, slices.Insert(reader.FormatLines(p.Finding), 1, formatSubjects(p.late)...)...)
+		limitsResult := p.Code == remaining.CodeNotSearched && !e.Quiet && e.Result != ""
+		add(isNotice && !limitsResult, slices.Insert(reader.FormatLines(p.Finding), 1, formatSubjects(p.late)...)...)
 		isCut = isCut || !isNotice && p.late == nil && exceedsDisplay(p.Finding)
 	}
 	if isCut && e.Job.ID != 0 {

@@ -2,6 +2,7 @@ package accessops
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -9,13 +10,14 @@ import (
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
+	"rolekey/pki"
 )
 
 // stepAdvise follows the removal of a person or of SSH keys. Jobs are stored with this name.
 const stepAdvise roles.StepKind = "farewell"
 
 // adviseAfterRemoval names what only the administrator can judge after a person has lost access: a RAPI
-// user of the same name, and the secrets that the person could read.
+// user of the same name, open admission strings, and the secrets that the person could read.
 func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 	s := r.State()
 	for _, u := range s.RAPI.Users {
@@ -25,9 +27,25 @@ func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 				finding.RunInCluster("gnt-cluster rapi-user remove "+finding.QuoteWord(u.Name)).WithCondition("if that is the same person"))
 		}
 	}
+	if op.Remove {
+		warnOfAdmissions(r, op.Name)
+	}
 	if names := listSecrets(s); names != "" && hadSSH {
 		r.ReportWarning("secrets-known", []finding.Subject{{Kind: finding.KindPerson, Name: op.Name, Detail: names}},
 			"whoever had the SSH keys could read the secrets of services", replaceSecrets)
+	}
+}
+
+// warnOfAdmissions names the admission strings that a person has made, and that a machine can still use.
+func warnOfAdmissions(r *engine.Run, person string) {
+	for _, a := range slices.SortedFunc(maps.Values(r.State().Admissions), func(a, b pki.Record) int { return a.Created.Compare(b.Created) }) {
+		if a.Person == person && a.State == pki.RecordOpen && r.Now().Before(a.Expires) {
+			r.Report(finding.Finding{
+				Code: "admission-open", Subjects: []finding.Subject{{Kind: finding.KindPerson, Name: person, Detail: "for " + string(a.Name)}},
+				Text: "a machine can still join with an admission string that the person has made", Until: new(a.Expires), Advisory: true,
+				Remedies: []finding.Remedy{finding.RunInCluster("gnt-node tokens revoke " + a.ID.String())},
+			})
+		}
 	}
 }
 

@@ -179,5 +179,9 @@ func describeLeftover(l rpc.Leftover) string {
 	for _, p := range l.Processes {
 		processes = append(processes, fmt.Sprintf("%s (%d)", p.Name, p.PID))
 	}
-	return fmt.Sprintf("session %s, %d process(es): %s", l.Session, len(processes), strings.Join(processes, ", "))
+	panes := ""
+	if l.HasPanes {
+		panes = " (panes of its tmux may be a colleague's)"
+	}
+	return fmt.Sprintf("session %s%s, %d process(es): %s", l.Session, panes, len(processes), strings.Join(processes, ", "))
 }

@@ -28,6 +28,9 @@ func RecordRemaining(ctx context.Context, r *engine.Run, _ error) error {
 		if len(opcode.ParseRequest(raw).ListRemovedPeople()) > 0 {
 			warnOfKeySources(r)
 		}
+		if opcode.ChangesPeople(opcode.ID(raw)) {
+			reportReceipt(r, opcode.ParseRequest(raw))
+		}
 	}
 	return r.Update.SetRemaining(list, r.State().FeatureLevel)
 }
@@ -46,4 +49,24 @@ func recordSelection(ctx context.Context, r *engine.Run, op int) (entries remain
 	entries = slices.DeleteFunc(slices.Clone(entries), func(e remaining.Entry) bool { return !part.covers(e) })
 	r.RecordAccess(op, entries, part.awaits)
 	return entries
+}
+
+// reportReceipt says what the nodes have done about the SSH keys that an operation has taken away.
+func reportReceipt(r *engine.Run, request opcode.Request) {
+	people, record := request.ListRemovedPeople(), r.State().Revocations
+	for _, k := range slices.Concat(record.Keys, record.Partial) {
+		isAffected := request.Name == "" || k.Holder.Name == request.Name
+		if k.Holder.Kind == remaining.Person && k.Ends.IsZero() && isAffected && r.HasCommitted() && !k.Time.Before(r.Job.Received) {
+			people = append(people, k.Holder.Name)
+		}
+	}
+	if len(people) == 0 {
+		return
+	}
+	for _, f := range r.Master.DescribeSearch(people) {
+		if f.Code == remaining.CodeNotSearched { // the names of accounts are those of people
+			f.People = people
+		}
+		r.Report(f)
+	}
 }

@@ -31,29 +31,42 @@ func ResolveHolder(s *state.State, ref string) (state.ReturnedConfirm, error) {
 	return state.ReturnedConfirm{}, cluster.Errorf(cluster.CodeConflict, "several holders have the name %.80q", ref).WithHint("give one of %s", strings.Join(words, ", "))
 }
 
-// PlanDismissal plans to take the entries with these IDs off a list, and returns them. It leaves
-// out those that are dismissed already.
+// PlanDismissal plans to take entries off a list, and returns them. An ID is that of an entry, or of
+// a cause of entries. It leaves out those that are dismissed already.
 func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Command, remaining.List, error) {
-	chosen, err := chooseDismissed(s, list, ids)
 	var change state.RemainingDismiss
-	for _, e := range chosen {
-		change.IDs, change.Entries = append(change.IDs, e.ID), append(change.Entries, e.String())
-	}
-	return ops.RemainingDismiss.MakeCommand(change), chosen, err
-}
-
-func chooseDismissed(s *state.State, list remaining.List, ids []string) (remaining.List, error) {
-	chosen := remaining.List{}
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-		switch i := slices.IndexFunc(list, func(e remaining.Entry) bool { return e.ID == id }); {
-		case i >= 0 && list[i].Severity.IsDismissible():
-			chosen = append(chosen, list[i])
-		case i >= 0:
-			return nil, cluster.Errorf(cluster.CodeConflict, "entry %s is on node %s, which is a member and not offline, so it cannot be dismissed", id, list[i].Node).
-				WithHint("%s", list[i].Remedy)
-		case !slices.Contains(s.Revocations.Dismissed, id):
-			return nil, cluster.Errorf(cluster.CodeNotFound, "the list of remaining access has no entry %.64q", id).WithHint("gnt-cluster remaining shows the IDs")
+		stored, err := resolveDismissal(s, list, id)
+		if err != nil {
+			return ops.Command{}, nil, err
+		}
+		change.IDs = append(change.IDs, stored...)
+	}
+	isDismissed := func(id string) bool { return slices.Contains(change.IDs, id) }
+	chosen := remaining.List{}
+	for _, e := range list {
+		if isDismissed(e.ID) || slices.ContainsFunc(e.Causes, isDismissed) {
+			chosen, change.Entries = append(chosen, e), append(change.Entries, e.String())
 		}
 	}
-	return chosen, nil
+	return ops.RemainingDismiss.MakeCommand(change), chosen, nil
+}
+
+// resolveDismissal returns the IDs that the state stores for one. Whoever dismisses the entry of a
+// session or an account has judged that session or account.
+func resolveDismissal(s *state.State, list remaining.List, id string) ([]string, error) {
+	i := slices.IndexFunc(list, func(e remaining.Entry) bool { return e.ID == id || slices.Contains(e.Causes, id) })
+	switch {
+	case i < 0 && slices.Contains(s.Revocations.Dismissed, id):
+		return nil, nil
+	case i < 0:
+		return nil, cluster.Errorf(cluster.CodeNotFound, "the list of remaining access has no entry %.64q", id).WithHint("gnt-cluster remaining shows the IDs")
+	case list[i].ID != id:
+	case !list[i].Severity.IsDismissible():
+		return nil, cluster.Errorf(cluster.CodeConflict, "entry %s is on node %s, which is a member and not offline, so it cannot be dismissed", id, list[i].Node).
+			WithHint("%s", list[i].Remedy)
+	case list[i].Reason == remaining.Unidentified || list[i].Reason == remaining.OtherAccount:
+		return append([]string{id}, list[i].Causes...), nil
+	}
+	return []string{id}, nil
 }

@@ -52,8 +52,10 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 		}
 	case len(r.Remaining) == 0:
 		a.PrintData("No remaining access.")
+		a.PrintFindings(ctx, a.Out, r.Findings)
 	case showEntries:
 		printEntries(a, r.Remaining)
+		a.PrintFindings(ctx, a.Out, r.Findings.SelectCode(remaining.CodeNotSearched))
 	default:
 		a.PrintData("%s", summarizeRemaining(r.Remaining))
 		a.PrintFindings(ctx, a.Out, r.Findings)
@@ -98,8 +100,11 @@ func newDismissCommand(a *core.App) *cobra.Command {
 		Short: "Take entries off the list of remaining access",
 		Long: `Records that you have dealt with entries: for example, that a machine is switched off for
 good, or that noded leave has run there. It closes nothing. It works for entries on offline
-nodes and on removed machines, and for certificates that can only expire. A later
-revocation gets a new entry.
+nodes and on removed machines, for unknown sessions, other accounts and other sources of keys,
+and for certificates that can only expire. A later revocation gets a new entry.
+
+Some remedies name the ID of a cause, which begins with session-, source- or machine-. That
+dismisses the cause for all people, also for later revocations.
 
 Only root on the master can do this, and the audit log records it.`,
 		Example: "  gnt-cluster remaining dismiss 3f9c2a71d04e",

@@ -40,7 +40,7 @@ Exit code 3 means that the list is incomplete; the nodes are named on standard e
 func printSessions(a *core.App, list wire.Sessions) error {
 	lines := [][]string{{"Node", "Who", "Key", "From", "Since", "PID"}}
 	for _, s := range list.Sessions {
-		lines = append(lines, []string{string(s.Node), s.DescribeOwner(), s.DescribeKey(), s.From.Addr().String(), output.FormatTime(s.Since), output.FormatValue(s.PID)})
+		lines = append(lines, []string{string(s.Node), s.DescribeOwner(), s.DescribeKey(), s.DescribeOrigin(), output.FormatTime(s.Since), output.FormatValue(s.PID)})
 	}
 	return output.WriteLines(a.Out, lines, "")
 }

@@ -1,0 +1,68 @@
+package access
+
+import (
+	"fmt"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/rpc"
+)
+
+// An entry's ID changes with each revocation. But root can say of some things once that they give nobody
+// access: a session, a source of keys, a removed machine. Such a cause has an ID of its own, which the
+// state stores among the dismissed ones.
+
+// causeKind begins the ID of a cause.
+type causeKind string
+
+const (
+	causeSession causeKind = "session"
+	causeSource  causeKind = "source"
+	causeMachine causeKind = "machine"
+	causeAccount causeKind = "account" // with one revoked key
+)
+
+func makeCauseID(kind causeKind, parts ...string) string {
+	return string(kind) + "-" + shortenToID(strings.Join(parts, "\x00"))
+}
+
+func identifyMachine(node cluster.NodeID) string { return makeCauseID(causeMachine, node.String()) }
+
+// identifySources returns the same ID for all nodes with the same settings. Release 0.3.0 sends no digest.
+func identifySources(r *rpc.RootKeysReply) string {
+	return makeCauseID(causeSource, append([]string{r.SourcesDigest.String()}, r.Sources...)...)
+}
+
+func (m *member) identifySession(name string) string {
+	return makeCauseID(causeSession, m.node.UUID.String(), m.heard.Report.Logins.Boot, name)
+}
+
+func (m *member) identifyConnection(c rpc.SSHConnection) string {
+	return m.identifySession(fmt.Sprint(c.PID, " ", c.From))
+}
+
+func adviseDismissalOf(cause, condition string) finding.Remedy {
+	return finding.RunInCluster(remaining.FormatDismissal(cause)).WithCondition(condition)
+}
+
+func (in Input) indexDismissed() map[string]bool {
+	dismissed := make(map[string]bool, len(in.Revocations.Dismissed))
+	for _, id := range in.Revocations.Dismissed {
+		dismissed[id] = true
+	}
+	return dismissed
+}
+
+// ListKeySources returns the nodes whose sshd may accept keys that no file lists, unless root has
+// dismissed their sources.
+func ListKeySources(in Input) (nodes []cluster.Name) {
+	dismissed := in.indexDismissed()
+	for id, n := range in.State.Nodes {
+		if r := in.Nodes[id].Report; r != nil && len(r.RootKeys.Sources) > 0 && !dismissed[identifySources(&r.RootKeys)] {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,163 @@
+package access
+
+import (
+	"testing"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
+	"rolekey/rpc"
+)
+
+func reportSearch(s rpc.KeySearch) rpc.AccessReport { return rpc.AccessReport{Search: &s} }
+
+func reportUnknown(sessions ...string) rpc.AccessReport {
+	r := reportSearch(rpc.KeySearch{})
+	for _, id := range sessions {
+		r.Logins.Unknown = append(r.Logins.Unknown, rpc.Leftover{Session: id})
+	}
+	return r
+}
+
+// takeWith removes a person, after which only node 4 reports something.
+func (w *world) takeWith(name string, r rpc.AccessReport) {
+	w.take(name)
+	w.hear(1, 2, 3)
+	w.report(4, r)
+	w.confirm()
+}
+
+func (w *world) wantList(t *testing.T, when, want string) {
+	t.Helper()
+	if got := summarize(w.list()); got != want {
+		t.Errorf("%s: the list is %q, want %q", when, got, want)
+	}
+}
+
+func (w *world) dismissCause() {
+	w.Do(state.KindRemainingDismiss, state.RemainingDismiss{IDs: w.list()[0].Causes})
+}
+
+func TestG4Inventory(t *testing.T) {
+	bob := makeFingerprint("bob")
+	accepted := reportSearch(rpc.KeySearch{Offers: []rpc.KeyOffer{{Key: bob, AcceptedBy: "0.0.0.0:22"}}})
+	message, refused := accepted, reportSearch(rpc.KeySearch{Offers: []rpc.KeyOffer{{Key: bob, Refused: true}}})
+	message.RootKeys.Keys, refused.RootKeys.Keys = []rpc.RootKey{{Key: makeKey("bob"), Refuses: true}}, []rpc.RootKey{{Key: makeKey("bob")}}
+	account := func(k rpc.AccountKey) rpc.AccessReport {
+		return reportSearch(rpc.KeySearch{Accounts: []rpc.AccountKey{k}})
+	}
+	const unknown = "bob ssh-key node4 unknown open"
+	for name, c := range map[string]struct {
+		report          rpc.AccessReport
+		want, ifUnheard string
+	}{
+		"sshd accepts":             {accepted, "bob ssh-key node4 sshd-accepts open", unknown},
+		"cloud-init's message":     {message, "", ""},
+		"a refusal closes nothing": {refused, "bob ssh-key node4 unmanaged-line open", unknown},
+		"not asked":                {reportSearch(rpc.KeySearch{Offers: []rpc.KeyOffer{{Key: bob}}, Notes: []string{"vsock"}}), "", ""},
+		"unknown session":          {reportUnknown("7"), "bob process node4 unidentified waiting", unknown},
+		"unfinished login":         {rpc.AccessReport{Logins: rpc.LoginsReport{Unfinished: []rpc.SSHConnection{{Possible: []string{bob}}}}}, "bob connection node4 unidentified open", unknown},
+		"account with sudo":        {account(rpc.AccountKey{Key: bob, File: "/f", Privilege: "group sudo"}), "bob ssh-key node4 other-account waiting", unknown},
+		"plain account":            {account(rpc.AccountKey{Key: bob, PID: 7}), "bob connection node4 other-account listed", ""},
+		"a colleague's account":    {account(rpc.AccountKey{Key: makeFingerprint("alice"), File: "/f", Privilege: "uid 0"}), "", ""},
+	} {
+		w := newWorld(t, state.LevelInventory)
+		w.takeWith("bob", c.report)
+		w.wantList(t, name, c.want)
+		w.changeMaster()
+		w.wantList(t, name+", under a master that has not heard the node", c.ifUnheard)
+	}
+}
+
+func TestCauseIsDismissedOnce(t *testing.T) {
+	source := func(setting string) rpc.AccessReport {
+		return rpc.AccessReport{RootKeys: rpc.RootKeysReply{OtherKeys: true, SourcesDigest: cluster.DigestOf([]byte(setting))}}
+	}
+	rebooted := reportUnknown("7")
+	rebooted.Logins.Boot = "next"
+	for name, c := range map[string][2]rpc.AccessReport{
+		"session":    {reportUnknown("7"), reportUnknown("7", "8")},
+		"reboot":     {reportUnknown("7"), rebooted},
+		"connection": {reportConnections(rpc.SSHConnection{PID: 7}), reportConnections(rpc.SSHConnection{PID: 8})},
+		"source":     {source("a"), source("b")},
+	} {
+		w := newWorld(t, state.LevelInventory)
+		w.give("carol")
+		w.give("dana")
+		w.takeWith("bob", c[0])
+		w.dismissCause()
+		w.changeMaster()
+		w.takeWith("carol", c[0])
+		w.wantList(t, name, "")
+		if w.takeWith("dana", c[1]); !w.list().IsPending() {
+			t.Errorf("%s: the dismissal hides another cause", name)
+		}
+	}
+}
+
+func TestLaterSessionIsNotBlamed(t *testing.T) {
+	w := newWorld(t, state.LevelInventory)
+	w.takeWith("bob", reportUnknown("7"))
+	w.report(4, reportUnknown("8"))
+	w.wantList(t, "it began after the refusal", "")
+
+	w = newWorld(t, state.LevelInventory)
+	connected := reportUnknown()
+	connected.Logins.Connections = []rpc.SSHConnection{{PID: 7}}
+	w.takeWith("bob", connected)
+	w.report(4, reportUnknown("8"))
+	w.wantList(t, "an unidentified connection may have left it", "bob process node4 unidentified waiting")
+}
+
+func TestMachineIsGoneForGood(t *testing.T) {
+	w := newWorld(t, state.LevelInventory)
+	w.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
+	w.dismissCause()
+	w.take("bob")
+	w.hear(1, 2, 3)
+	w.wantList(t, "after a later removal", "")
+}
+
+func TestKeyEndsOnRemovedMachine(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after time.Duration // the removal of the machine
+		want          string
+	}{
+		"ended and confirmed": {2 * time.Hour, 0, ""},
+		"ends afterwards":     {0, 2 * time.Hour, "dana connection node4 removed-machine listed"},
+	} {
+		w := newWorld(t, state.LevelInventory)
+		w.give("dana", func(a *state.Admin) { a.Until = w.Now.Add(time.Hour).Truncate(time.Second) })
+		w.Now = w.Now.Add(c.before)
+		w.hear(1, 2, 3, 4)
+		w.confirm()
+		w.Do(state.KindNodeRemove, state.NodeRemove{Node: statetest.ID(4)})
+		w.Now = w.Now.Add(c.after)
+		w.hear(1, 2, 3)
+		if got := summarize(w.listDana()); got != c.want {
+			t.Errorf("%s: the list is %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestReceipt(t *testing.T) {
+	bob := makeFingerprint("bob")
+	done := reportSearch(rpc.KeySearch{Offers: []rpc.KeyOffer{{Key: bob, Refused: true}}})
+	done.Logins.Ended = map[string]int{bob: 1, makeFingerprint("alice"): 5}
+	w := newWorld(t, state.LevelInventory)
+	wantReceipt := func(want string) {
+		t.Helper()
+		if got := DescribeSearch(w.observe(), []string{"bob"}); len(got) != 1 || got[0].Text != want || got.LeavesOpen() {
+			t.Errorf("the receipt is %+v, want %q", got, want)
+		}
+	}
+	w.take("bob")
+	w.report(1, done)
+	w.report(2, done)
+	w.hear(3) // of release 0.3.0
+	wantReceipt("3 of 4 nodes: key removed, sshd refuses it on 2, sshd not asked on 1, 2 sessions ended")
+	w.report(3, done)
+	w.report(4, done)
+	wantReceipt("4 of 4 nodes: key removed, sshd refuses it, 4 sessions ended")
+}

@@ -1,0 +1,69 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+)
+
+// addOtherSources lists the revoked keys of people if an sshd accepts keys that no file lists.
+// No report can close such an entry, so it is no exposure of a member. Root dismisses it for one
+// person, or its sources for all.
+func (a *assessment) addOtherSources(out entries) {
+	bySources := map[string][]*state.Node{}
+	for _, n := range a.listNodesWithOtherKeys() {
+		cause := identifySources(&a.Nodes[n.UUID].Report.RootKeys)
+		bySources[cause] = append(bySources[cause], n)
+	}
+	for _, cause := range slices.Sorted(maps.Keys(bySources)) {
+		names := map[string][]cluster.Name{} // by the nodes of a record
+		for _, k := range a.keys {
+			reach := fmt.Sprint(k.Scoped, string(k.Bits))
+			if _, ok := names[reach]; !ok {
+				names[reach] = a.selectNodesOfKey(bySources[cause], k)
+			}
+			if len(names[reach]) > 0 && k.Holder.Kind == remaining.Person && k.Credential == remaining.SSHKey {
+				out.add(describeOtherSource(k, names[reach], cause))
+			}
+		}
+	}
+}
+
+// selectNodesOfKey returns the names of those of the nodes that had a key.
+func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) (names []cluster.Name) {
+	for _, n := range nodes {
+		if a.hadKey(n.UUID, k) {
+			names = append(names, n.Name)
+		}
+	}
+	return names
+}
+
+func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string) exposure {
+	f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
+	f.severity, f.nodes, f.cause = remaining.Waiting, nodes, cause
+	f.brief = new("sshd has an AuthorizedKeysCommand, TrustedUserCAKeys or an unknown configuration, whose keys Rolekey cannot see")
+	f.detail = "on " + joinSome(nodes, maxNames, ", ") + ", " + *f.brief
+	f.remedies = []finding.Remedy{
+		finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the sources"),
+		adviseDismissal("when none of them has a revoked key"),
+		adviseDismissalOf(cause, "or once for all removals, if they have no keys of people"),
+	}
+	return f
+}
+
+func (a *assessment) listNodesWithOtherKeys() (nodes []*state.Node) {
+	for id, n := range a.State.Nodes {
+		if r := a.Nodes[id].Report; r != nil && r.RootKeys.OtherKeys {
+			nodes = append(nodes, n)
+		}
+	}
+	slices.SortFunc(nodes, func(x, y *state.Node) int { return cmp.Compare(x.Name, y.Name) })
+	return nodes
+}
