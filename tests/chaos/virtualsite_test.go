@@ -77,8 +77,8 @@ func (v virtualSite) restoreBackup(node int, plain []byte, withMaps bool) error 
 	return nil
 }
 
-// readMaps reads what restore --maps takes from the map folder of a node: the maps that changed the
-// authority, the newest map, and its roster.
+// readMaps reads what restore --maps takes from the map folder of a node: all maps, and the roster
+// of the newest.
 func readMaps(n *vcluster.Node) (maps []candmap.Envelope, docs [][]byte, err error) {
 	store, err := candmap.NewFileStore(n.Paths().MapDir())
 	if err != nil {
@@ -97,7 +97,7 @@ func readMaps(n *vcluster.Node) (maps []candmap.Envelope, docs [][]byte, err err
 		return nil, nil, err
 	}
 	for _, l := range slices.SortedFunc(slices.Values(saved.Links), func(x, y candmap.Link) int { return x.At.Compare(y.At) }) {
-		if env, err := store.Link(l); err == nil && l.Authority && newest.At().Newer(l.At) {
+		if env, err := store.Link(l); err == nil && newest.At().Newer(l.At) {
 			maps = append(maps, env)
 		}
 	}

@@ -58,9 +58,11 @@ func TestAllCandidatesLost(t *testing.T) {
 }
 
 // TestG3RestoreKeepsWhoWasRemovedOut: node4 was removed after the backup, and only node5
-// knows that.
+// knows that. So was a person whom the backup does not have.
 func TestG3RestoreKeepsWhoWasRemovedOut(t *testing.T) {
 	w := withBackup(t, 5)
+	w.must1(w.Must(w.ctx, 0, "node1", "bash", "-ec",
+		"ssh-keygen -q -t ed25519 -N '' -f ~/guest; gnt-cluster admin add guest --ssh-key ~/guest.pub; gnt-cluster admin remove guest --yes-do-it"))
 	w.await("the removal", true, func() error {
 		_, err := w.Must(w.ctx, 0, "node1", "gnt-node", "remove", "node4.example")
 		return err
@@ -97,4 +99,7 @@ func TestG3RestoreKeepsWhoWasRemovedOut(t *testing.T) {
 		_, err := w.Must(w.ctx, 0, "node5", "bash", "-c", "noded status | grep -q 'map: *2[.].*fresh'")
 		return err
 	})
+	if r, err := w.Sh(w.ctx, "node1", "gnt-cluster", "remaining", "--entries"); err != nil || !strings.Contains(r.Stdout, "person guest") {
+		t.Errorf("the lost candidates may have the key of guest, but the list is:\n%s%s (%v)", r.Stdout, r.Stderr, err)
+	}
 }

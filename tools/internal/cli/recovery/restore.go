@@ -233,17 +233,27 @@ func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
 	if err != nil {
 		return nil, nil, explainMissingDocuments(err)
 	}
-	links := slices.DeleteFunc(saved.Links, func(l candmap.Link) bool { return !l.Authority || !newest.At().Newer(l.At) })
+	links := slices.DeleteFunc(saved.Links, func(l candmap.Link) bool { return !newest.At().Newer(l.At) })
 	slices.SortFunc(links, func(x, y candmap.Link) int { return x.At.Compare(y.At) })
 	var maps []candmap.Envelope
-	for _, l := range links[max(0, len(links)-candmap.MaxChain+1):] {
-		env, err := store.Link(l)
-		if err != nil {
+	for _, l := range limitLinks(links) {
+		if env, err := store.Link(l); err == nil {
+			maps = append(maps, env)
+		} else if l.Authority { // a node does not sync the others, and the newest map does not need them
 			return nil, nil, err
 		}
-		maps = append(maps, env)
 	}
 	return append(maps, current), roster, nil
+}
+
+// limitLinks returns as many maps as masterd follows at once. Each may show a key that was revoked
+// later, but those that change the voters are needed to verify the rest, and so go first.
+func limitLinks(links []candmap.Link) []candmap.Link {
+	for len(links) >= candmap.MaxChain {
+		oldest := max(slices.IndexFunc(links, func(l candmap.Link) bool { return !l.Authority }), 0)
+		links = slices.Delete(links, oldest, oldest+1)
+	}
+	return links
 }
 
 // explainMissingDocuments adds a hint to the error if documents are missing. A node writes documents that
