@@ -65,6 +65,7 @@ var alone = []struct {
 	run  func(ctx context.Context, rounds int) error
 }{
 	{"growth", growth},
+	{"release", compareWithRelease},
 	{"sessions", insideEach("sessions", 8, 32)},
 	{"reach", insideEach("reach", 8)},
 	{"rapi", remoteAPI},
@@ -85,6 +86,7 @@ var usualRounds = map[string]int{
 	"people":    5,
 	"rapi":      5,
 	"reach":     6,
+	"release":   20,
 	"sessions":  3,
 	"thousand":  6,
 	"verify":    5,
