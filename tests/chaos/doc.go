@@ -10,4 +10,5 @@
 // After each event, Play reads the list of remaining access and tries the revoked credentials.
 // TestRemovalsVirtual and TestRemovalsMachines play random scripts in the same two worlds.
 // TestScopesVirtual and TestScopesMachines do that with scripts about people who are root on some nodes only.
+// TestRemovalsSystemd removes people who have other ways to root on Debian 13, such as tmux or a second sshd.
 package chaos

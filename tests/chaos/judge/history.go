@@ -97,6 +97,7 @@ const (
 	Service = "service"
 	Session = "open session"
 	Shared  = "idle shared connection" // a new session in it
+	Process = "process"                // that a session has left running
 	Unlock  = "recipient key"          // against a locked disk
 )
 

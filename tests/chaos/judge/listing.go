@@ -36,6 +36,7 @@ type Entry struct {
 const (
 	KindSSHKey       = "ssh-key"
 	KindConnection   = "connection"
+	KindProcess      = "process"
 	KindRecipientKey = "recipient-key"
 )
 
@@ -51,6 +52,7 @@ var kindsOf = map[string][]string{
 	SSH:     {KindSSHKey},
 	Session: {KindSSHKey, KindConnection},
 	Shared:  {KindSSHKey, KindConnection},
+	Process: {KindProcess},
 	Unlock:  {KindRecipientKey},
 }
 

@@ -1,0 +1,242 @@
+package packages
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"rolekey/tests/machines"
+	"rolekey/tests/systems"
+)
+
+// site is a node on which alice works while one person after another is removed.
+type site struct {
+	*machines.Machine
+	t      *testing.T
+	person string // who is removed; commands have the name in $p
+}
+
+// TestG4NoneIsProved: each way in which a removed person keeps root is closed or listed, and an
+// ordinary machine has no entry.
+func TestG4NoneIsProved(t *testing.T) {
+	t.Parallel()
+	m := startSite(t, machines.Debian13)
+	for i, c := range []struct {
+		name string
+		run  func(site)
+	}{
+		{"ordinary machine", site.removeAmongColleagues},
+		{"unix socket", site.useUnixSocket},
+		{"second sshd", site.useSecondSSHD},
+		{"configuration not reloaded", site.useEarlierConfiguration},
+		{"source of keys", site.useKeyCommand},
+		{"lost journal", site.loseJournal},
+		{"tmux", site.useTmux},
+		{"other accounts", site.useOtherAccounts},
+		{"admission string", site.makeAdmission},
+		{"strict penalties", site.setStrictPenalties},
+		{"sshd that cannot be asked", site.demandPasswordFirst},
+		{"second factor", site.awaitSecondFactor},
+		{"root cannot log in", site.forbidRoot},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := site{m, t, fmt.Sprint("leaver", i)}
+			s.addPerson()
+			c.run(s)
+			s.want(0, "gnt-cluster admin remove $p && pgrep -fx 'sleep 7000'", "Remaining access of "+s.person+": none")
+		})
+	}
+	site{m, t, ""}.want(0, "noded leave --yes-do-it", "sessions of root go on", ": alice")
+}
+
+// TestG4NoneIsProvedOnDebian12, whose sshd has other processes and no unix socket.
+func TestG4NoneIsProvedOnDebian12(t *testing.T) {
+	if !systems.Requested() {
+		t.Skip("make test-systems runs this")
+	}
+	t.Parallel()
+	s := site{startSite(t, machines.Debian12), t, "leaver"}
+	s.addPerson()
+	s.removeAmongColleagues()
+}
+
+func startSite(t *testing.T, system machines.System) *machines.Machine {
+	deb := machines.Deb(t)
+	m := system.With("cron", "dbus-user-session", "sudo", "tmux").Start(t, "node1").Machines[0]
+	m.Install(t, deb)
+	m.Must(t, "rolekey cluster init cluster.example.com --no-recovery-key")
+	site{m, t, "alice"}.addPerson()
+	m.Must(t, sshAs("alice")+"-f sleep 7000 >/dev/null 2>&1")
+	return m
+}
+
+func (s site) addPerson() {
+	s.want(0, "ssh-keygen -q -t ed25519 -N '' -f $p && gnt-cluster admin add $p --ssh-key $p.pub")
+}
+
+// shell defines what the commands use. configure replaces sshd's own drop-in, and restarts it.
+const shell = `exec 2>&1
+ssh="ssh -o BatchMode=yes -o IdentitiesOnly=yes -o StrictHostKeyChecking=no -o LogLevel=ERROR -i $p"
+configure() { printf '%s\n' "$@" >/etc/ssh/sshd_config.d/10-site.conf && systemctl reset-failed ssh && systemctl restart ssh; }
+dismiss() { $(gnt-cluster remaining | grep -o "gnt-cluster remaining dismiss $1.*" | tail -n 1); }
+`
+
+// want runs a command, which must end with the code and say all of the texts.
+func (s site) want(code int, command string, texts ...string) {
+	s.t.Helper()
+	r, err := s.Run(s.t.Context(), "p="+s.person+"\n"+shell+command)
+	if err != nil || r.Code != code {
+		s.t.Fatalf("%s\nexit code %d, want %d (%v)\n%s", command, r.Code, code, err, r.Stdout)
+	}
+	for _, text := range texts {
+		if !strings.Contains(r.Stdout, text) {
+			s.t.Errorf("%s\ndoes not say %q:\n%s", command, text, r.Stdout)
+		}
+	}
+}
+
+// container runs an sshd with files of its own, in the machine's network. It accepts the key in $1.
+const container = `set -e; mkdir -p /srv/box; mount -t tmpfs -o mode=755 tmpfs /srv/box; cd /srv/box
+mkdir -p usr dev proc tmp run/sshd; cp -a /etc /bin /lib* .; mount --rbind /usr usr; mount --rbind /dev dev
+install -D -m 600 "$1" root/.ssh/authorized_keys
+exec chroot . /usr/sbin/sshd -D -f /dev/null -p 2200
+`
+
+// removeAmongColleagues: alice logs in and out all the time and has left a job, a scanner is connected,
+// and a user imitates sshd. root has a console login and a job of cron, and the person is logged in to a
+// container. sshd blocks the address of the idle connections after two minutes.
+// make test-systems removes a hundred times.
+func (s site) removeAmongColleagues() {
+	s.want(0, sshAs("alice")+`'nohup sleep 7001 >/dev/null 2>&1 &'
+systemd-run -qu colleague -d sh -c 'while :; do `+sshAs("alice")+`sleep 0.1; done'
+systemd-run -qu scanner bash -c 'exec sleep 7002 3<>/dev/tcp/192.0.2.11/22'
+systemd-run -qu imitator --uid nobody bash -c 'exec -a "sshd-session: root@pts/9" cat </dev/tcp/192.0.2.11/22'`)
+	defer s.want(0, "systemctl stop 'colleague*' 'scanner*' 'imitator*' 'box*'")
+	s.Write(s.t, "box", container, 0o600)
+	s.want(0, `systemd-run -qu box unshare -mpf bash /root/box /root/$p.pub &&
+systemd-run -qu console -p PAMName=login -p User=root sleep 7010 &&
+echo '@reboot root sleep 7011' >/etc/cron.d/job && rm -f /run/crond.reboot && systemctl restart cron`)
+	s.Await(s.t, `grep session- /proc/$(systemctl show -P MainPID console)/cgroup && pgrep -fx 'sleep 7011' && ss -Hltn sport 2200 | grep .`)
+	s.want(0, "$ssh -p 2200 -M -S box.sock -N -f 127.0.0.1 >/dev/null 2>&1")
+	removals := 3
+	if systems.Requested() {
+		removals = 100
+	}
+	for range removals {
+		s.want(0, "gnt-cluster admin add $p --ssh-key $p.pub && $ssh -N -f 127.0.0.1 >/dev/null 2>&1")
+		s.want(0, "gnt-cluster admin remove $p", "1 of 1 nodes: key removed, sshd refuses it, 1 session ended", ": none")
+	}
+	s.want(0, "ssh -S box.sock -o ProxyCommand=false x true && noded check", "sshd listens at 0.0.0.0:22", ": alice")
+}
+
+func (s site) useUnixSocket() {
+	s.want(0, "$ssh -M -S $p.sock -N -f root@.host >/dev/null 2>&1 && ssh -S $p.sock x true")
+	s.want(0, "gnt-cluster sessions | grep $p", "local")
+	s.want(0, "noded check", "sshd listens at /run/ssh-unix-local/socket")
+	s.want(0, "gnt-cluster admin remove $p", "1 session ended")
+	s.want(255, "ssh -S $p.sock -o ProxyCommand=false x true")
+	awaitAudit(s.t, s.Machine, "ssh_login", s.person)
+}
+
+// useSecondSSHD: no offer finds the line, because it has from=.
+func (s site) useSecondSSHD() {
+	s.want(0, `echo "from=\"192.0.2.11\" $(cat $p.pub)" >/etc/ssh/rescue_keys
+printf 'Port 2222\nUsePAM yes\nPidFile none\nAuthorizedKeysFile /etc/ssh/rescue_keys\n' >/etc/ssh/rescue
+systemd-run -qu second -p Type=notify /usr/sbin/sshd -Df /etc/ssh/rescue`)
+	defer s.want(0, "systemctl stop second")
+	s.want(3, "gnt-cluster admin remove $p", "line 1 of /etc/ssh/rescue_keys")
+	s.want(0, "$ssh -p 2222 192.0.2.11 true")
+	s.want(0, "gnt-cluster admin remove $p --unmanaged-too")
+	s.want(255, "$ssh -p 2222 192.0.2.11 true")
+}
+
+// useEarlierConfiguration: only the running sshd still knows the file.
+func (s site) useEarlierConfiguration() {
+	s.want(0, `cp $p.pub /etc/ssh/old_keys && configure 'AuthorizedKeysFile .ssh/authorized_keys /etc/ssh/old_keys' && rm /etc/ssh/sshd_config.d/10-site.conf`)
+	defer s.want(0, "configure")
+	s.want(3, "gnt-cluster admin remove $p", "sshd accepts it", "sshd at 0.0.0.0:22 accepts")
+	s.want(1, "gnt-cluster verify", "accepts the key")
+	s.want(0, "$ssh 127.0.0.1 true && ! noded check", "accepts the revoked key")
+}
+
+// useKeyCommand: root's word about a source holds until the setting changes, and never against sshd's.
+func (s site) useKeyCommand() {
+	s.want(0, `touch /etc/ssh/printed && configure 'AuthorizedKeysCommand /bin/cat /etc/ssh/printed' 'AuthorizedKeysCommandUser nobody'`)
+	defer s.want(0, "configure")
+	s.want(3, "noded deny $p", "AuthorizedKeysCommand")
+	s.want(0, "noded deny --undo $p && dismiss source- && gnt-cluster admin remove $p", ": none")
+	s.want(3, "cat $p.pub >/etc/ssh/printed && gnt-cluster remaining", "sshd says that it accepts")
+	s.want(3, `configure 'AuthorizedKeysCommand /bin/cat /dev/null' 'AuthorizedKeysCommandUser nobody' && gnt-cluster remaining`, "another source of keys")
+}
+
+// loseJournal: noded has seen the first session, and has never seen the second.
+func (s site) loseJournal() {
+	s.want(0, `$ssh 127.0.0.1 'nohup sleep 7003 >/dev/null 2>&1 &'`)
+	s.Await(s.t, `grep -F "$(ssh-keygen -lf `+s.person+`.pub | cut -d' ' -f2)" /var/lib/rolekey/node/logins.json`)
+	s.want(0, `systemctl stop rolekey-noded && $ssh 127.0.0.1 'nohup sleep 7004 >/dev/null 2>&1 &' &&
+journalctl --sync && journalctl -q --rotate --vacuum-size=1 && systemctl start rolekey-noded`)
+	s.AwaitIdle(s.t)
+	s.want(3, "gnt-cluster admin remove $p --kill-processes", "whose key is not known")
+	s.want(0, "! pgrep -fx 'sleep 7003' && pgrep -fx 'sleep 7004' && pgrep -fx 'sleep 7001'")
+	s.want(0, "dismiss") // it goes on during the later removals
+}
+
+func (s site) useTmux() {
+	s.want(0, `$ssh 127.0.0.1 "tmux new -d && tmux send-keys '(trap \"\" TERM; nohup sleep 7005 >/dev/null 2>&1 &)' Enter"`)
+	s.Await(s.t, "grep tmux-spawn /proc/$(pgrep -fx 'sleep 7005')/cgroup")
+	s.want(0, "gnt-cluster admin remove $p --kill-processes --dry-run", "sleep (", "may be a colleague's")
+	s.want(3, "gnt-cluster admin remove $p", "sleep (")
+	s.want(0, "pgrep -fx 'sleep 7005' && gnt-cluster admin remove $p --kill-processes && ! pgrep -fx 'sleep 7005'")
+}
+
+func (s site) useOtherAccounts() {
+	s.want(0, `set -e; for a in own plain odd; do useradd -m $a; install -d -o $a /home/$a/.ssh; done
+install -o plain $p.pub /home/plain/.ssh/authorized_keys
+mkfifo /home/odd/.ssh/authorized_keys; ln -s /root/$p.pub /home/odd/.ssh/authorized_keys2; usermod -G sudo odd`)
+	s.want(0, "gnt-cluster admin remove $p", "account plain has the key in line 1 of /home/plain/.ssh/authorized_keys")
+	s.want(0, `dismiss && install -o own $p.pub /home/own/.ssh/authorized_keys && echo 'own ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/own`)
+	s.want(0, "$ssh -M -S $p.sock -N -f own@127.0.0.1 >/dev/null 2>&1 && ssh -S $p.sock x sudo id", "uid=0")
+	s.want(3, "gnt-cluster admin remove $p --unmanaged-too --kill-processes", "/home/own/.ssh/authorized_keys, and can become root", "own has a connection")
+	s.want(0, "cmp $p.pub /home/own/.ssh/authorized_keys && ssh -S $p.sock x true && dismiss")
+}
+
+func (s site) makeAdmission() {
+	s.want(0, "$ssh 127.0.0.1 gnt-node add node9.example.com >/dev/null")
+	s.want(0, "$(gnt-cluster admin remove $p 2>&1 | grep -o 'gnt-node tokens revoke .*') && ! gnt-node tokens list | grep -w open")
+}
+
+func (s site) setStrictPenalties() {
+	s.want(0, "configure 'PerSourcePenalties authfail:300 noauth:300'")
+	defer s.want(0, "configure")
+	for range 2 {
+		s.want(0, "gnt-cluster admin remove $p", "sshd refuses it")
+	}
+	s.want(0, "gnt-cluster verify", "PerSourcePenalties")
+	s.want(0, "for to in 127.0.0.1 ::1 192.0.2.11; do $ssh -i alice $to true || exit; done")
+}
+
+func (s site) demandPasswordFirst() {
+	s.want(0, "configure 'AuthenticationMethods password,publickey' 'PermitRootLogin yes'")
+	defer s.want(0, "configure")
+	s.want(0, "gnt-cluster admin remove $p", "sshd not asked", "no key as the first method")
+	s.want(0, "gnt-cluster remaining && gnt-cluster remaining --json", "No remaining access", `"not-searched"`)
+}
+
+// awaitSecondFactor: the key has passed before the removal, and sshd logs nothing.
+func (s site) awaitSecondFactor() {
+	s.want(0, `echo root:second | chpasswd && configure 'AuthenticationMethods publickey,password' 'PermitRootLogin yes' 'LogLevel ERROR' &&
+mkfifo answer && printf '#!/bin/sh\ntouch /root/asked; cat /root/answer\n' >askpass && chmod +x askpass &&
+systemd-run -qu late -d -E SSH_ASKPASS=/root/askpass -E SSH_ASKPASS_REQUIRE=force ssh -v -E late.log -i $p 127.0.0.1 sleep 7006`)
+	defer s.want(0, "configure")
+	s.Await(s.t, "test -e asked")
+	s.want(3, "gnt-cluster admin remove $p", "waits for a further method")
+	s.want(0, "echo second >answer")
+	s.Await(s.t, "! systemctl is-active late")
+	s.want(0, "grep 'Authenticated to' late.log && gnt-cluster admin remove $p --kill-processes")
+}
+
+func (s site) forbidRoot() {
+	s.want(0, "configure 'PermitRootLogin no'")
+	defer s.want(0, "configure")
+	s.want(0, "gnt-cluster admin add $p --ssh-key $p.pub", "root cannot log in with any key", "PermitRootLogin")
+}
