@@ -66,6 +66,8 @@ type GrantsSettleRequest struct {
 	Units string `json:"units,omitempty"`
 	// SendTrust asks for GrantsReport.Authorities. Releases before 0.3.0 refuse a request that has it.
 	SendTrust bool `json:"send_trust,omitempty"`
+	// Check asks for GrantReport.Presented. Releases before 0.4.0 refuse a request that has it.
+	Check bool `json:"check,omitempty"`
 }
 
 // MaxAskedUnits is how many units GrantsSettleRequest.Units may name.
@@ -100,6 +102,10 @@ type GrantReport struct {
 	Cause    string    `json:"cause,omitempty"`   // what Problem is about; empty: something else
 	// Value is the grants.Commitment of the secret or file that the node has.
 	Value cluster.Digest `json:"value,omitzero"`
+	// Presented is the serial number of the certificate at the address in the grant's key check.
+	// Unchecked says why there is none. Both are empty while the unit is loading its files.
+	Presented string `json:"presented,omitempty"`
+	Unchecked string `json:"unchecked,omitempty"`
 }
 
 // What GrantReport.Problem is about.
@@ -109,7 +115,7 @@ const (
 )
 
 // RootsReport says which roots the files of one grant have. The grant's service uses them if its
-// unit is not in GrantsReport.Units of the same report.
+// unit is not in GrantsReport.Units of the same report, and has no ServiceReport.Unopened.
 type RootsReport struct {
 	Grant   string           `json:"grant"`
 	Trusted []cluster.Digest `json:"trusted"`         // of the certificates in ca.pem, in DER
@@ -137,7 +143,33 @@ type ServiceReport struct {
 	// StaleCRL names the grants whose revocation lists changed after the unit started. A changed
 	// list alone restarts nothing.
 	StaleCRL []string `json:"stale_crl,omitempty"`
+
+	// Releases before 0.4.0 send none of the following.
+
+	Failed     bool `json:"failed,omitempty"`      // it is stopped because it has failed
+	StartLimit bool `json:"start_limit,omitempty"` // systemd refuses to start it so often
+	Watched    bool `json:"watched,omitempty"`     // the node reports Unopened
+	// Unopened has the changes for which the unit was reloaded, without evidence that it uses them.
+	Unopened []UnopenedPart `json:"unopened,omitempty"`
 }
+
+// UnopenedPart is a changed part of a grant that its unit has not confirmed by opening a file.
+type UnopenedPart struct {
+	Grant string        `json:"grant"`
+	Part  grants.Part   `json:"part"`
+	State UnopenedState `json:"state"`
+	Since time.Time     `json:"since"` // of the first such change
+}
+
+// UnopenedState says what a missing confirmation means.
+type UnopenedState string
+
+// The states.
+const (
+	UnopenedLoading     UnopenedState = "loading"     // the reload may still be under way
+	UnopenedUnconfirmed UnopenedState = "unconfirmed" // the unit may read the part on demand, or not at all
+	UnopenedStale       UnopenedState = "stale"       // the unit has read the part at its start, so it uses the former one
+)
 
 // RestartTurnRequest asks the master whether this node may restart a unit. The turn lasts until
 // the node reports the unit as active and no longer lists it in GrantsReport.Units.

@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -101,7 +102,19 @@ func (g *Grant) check(authorities []string) error {
 	if err := checkKeys(at); err != nil {
 		return err
 	}
-	return g.checkContent(authorities, at)
+	return cmp.Or(g.checkContent(authorities, at), g.checkAlsoTrust(authorities, at), g.checkEndpoint(at))
+}
+
+func (g *Grant) checkAlsoTrust(authorities []string, at keyPath) error {
+	switch {
+	case g.AlsoTrust == "":
+		return nil
+	case g.Authority() == "":
+		return wrong(at(keyAlsoTrust), "this key needs a certificate or trust")
+	case g.AlsoTrust == g.Authority():
+		return wrong(at(keyAlsoTrust), "the grant trusts its own authority anyway: name the other one, or remove this line")
+	}
+	return checkAuthority(g.AlsoTrust, authorities, at(keyAlsoTrust))
 }
 
 // checkNodeKeys checks who reads the files, and what follows a change.
@@ -143,7 +156,7 @@ func (g *Grant) checkContent(authorities []string, at keyPath) error {
 	case len(kinds) == 0:
 		return wrong(at(), "say what the nodes get: certificate, trust, secret or file")
 	case len(kinds) > 1 && kinds[1] == keyTrust:
-		return wrong(at(keyTrust), "a certificate comes with the roots of its authority: make another grant to trust another one")
+		return wrong(at(keyTrust), "a certificate comes with the roots of its authority: write also_trust, or make another grant to trust another one")
 	case len(kinds) > 1:
 		return wrong(at(kinds[1]), "the grant has a %s already: make another grant for the %s", kinds[0], kinds[1])
 	case g.Certificate != nil:

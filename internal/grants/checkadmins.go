@@ -42,8 +42,8 @@ func (g *Grant) checkPersonKeys(at keyPath) error {
 	if kinds := g.listKinds(); g.Certificate == nil {
 		return wrong(at(kinds[:min(1, len(kinds))]...), "people get only certificates: write %s", `certificate = "AUTHORITY"`)
 	}
-	keys := []string{keyGroup, keyReload, keyRestart, keyNames, keyPKCS12}
-	isSet := []bool{g.Group != "", g.Reload != "", g.Restart != "", len(g.Certificate.Names) > 0, g.Certificate.PKCS12}
+	keys := []string{keyGroup, keyReload, keyRestart, keyNames, keyPKCS12, keyAlsoTrust, keyCheck}
+	isSet := []bool{g.Group != "", g.Reload != "", g.Restart != "", len(g.Certificate.Names) > 0, g.Certificate.PKCS12, g.AlsoTrust != "", g.Check != ""}
 	if i := slices.Index(isSet, true); i >= 0 {
 		return wrong(at(keys[i]), "this key is for nodes, and the grant is for people")
 	}

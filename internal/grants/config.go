@@ -39,18 +39,25 @@ type Grant struct {
 	Trust       string       `json:"trust,omitempty"`    // authority whose roots and revocation lists the nodes get
 	// ShortName is set if {short_name}, too, is replaced in File. It takes templates = true, because
 	// files that were stored for releases before 0.3.0 may contain that text.
-	ShortName bool `json:"short_name,omitempty"`
+	ShortName bool   `json:"short_name,omitempty"`
+	AlsoTrust string `json:"also_trust,omitempty"` // a second authority whose roots and revocation lists are in the files
+	Check     string `json:"check,omitempty"`      // HOST:PORT at which the service presents the certificate
 }
 
 // Unit returns the systemd unit that the grant reloads or restarts, or "".
 func (g *Grant) Unit() string { return cmp.Or(g.Reload, g.Restart) }
 
-// Authority returns the authority whose roots are among the grant's files, or "".
+// Authority returns the authority that the key certificate or trust names, or "".
 func (g *Grant) Authority() string {
 	if g.Certificate != nil {
 		return g.Certificate.Authority
 	}
 	return g.Trust
+}
+
+// Trusts reports whether the roots of an authority are among the grant's files.
+func (g *Grant) Trusts(authority string) bool {
+	return authority != "" && (g.Authority() == authority || g.AlsoTrust == authority)
 }
 
 // IsForPeople reports whether people get the grant. Such a grant selects no node.
@@ -113,7 +120,7 @@ func (c *Config) ResolveRenewMode(authority string) RenewMode {
 		return mode
 	}
 	for i := range c.Grants {
-		if g := &c.Grants[i]; g.Authority() == authority && g.Unit() == "" && !g.IsForPeople() {
+		if g := &c.Grants[i]; g.Trusts(authority) && g.Unit() == "" && !g.IsForPeople() {
 			return RenewManual
 		}
 	}

@@ -33,26 +33,29 @@ const (
 	keyTrust         = "trust"
 	keyCommonName    = "common_name"
 	keyOrganizations = "organizations"
+	keyAlsoTrust     = "also_trust"
+	keyCheck         = "check"
 )
 
 // grantTable is the TOML table of a grant, before it is validated.
 type grantTable struct {
 	to, use, names, organizations                      []string
 	certificate, secret, file, group, reload, lifetime string
-	restart, trust, commonName                         string
+	restart, trust, commonName, alsoTrust, check       string
 	pkcs12, templates                                  bool
 
 	keys []string // that are set
 }
 
 // certificateKeys are the keys that only grants with certificates have.
-var certificateKeys = []string{keyUse, keyNames, keyLifetime, keyPKCS12, keyCommonName, keyOrganizations}
+var certificateKeys = []string{keyUse, keyNames, keyLifetime, keyPKCS12, keyCommonName, keyOrganizations, keyCheck}
 
 func (e *grantTable) fields() map[string]any {
 	return map[string]any{
 		keyTo: &e.to, keyCertificate: &e.certificate, keySecret: &e.secret, keyFile: &e.file, keyGroup: &e.group, keyReload: &e.reload,
 		keyUse: &e.use, keyNames: &e.names, keyLifetime: &e.lifetime, keyPKCS12: &e.pkcs12, keyTemplates: &e.templates,
 		keyRestart: &e.restart, keyTrust: &e.trust, keyCommonName: &e.commonName, keyOrganizations: &e.organizations,
+		keyAlsoTrust: &e.alsoTrust, keyCheck: &e.check,
 	}
 }
 
@@ -98,7 +101,7 @@ func texts(value any) (out []string) {
 func (e *grantTable) grant(name string) (*Grant, error) {
 	at := locateGrant(name)
 	g := &Grant{Name: name, To: unique(e.to, canonicalSelector), Secret: e.secret, File: e.file, Group: e.group, Reload: e.reload}
-	g.Restart, g.Trust = e.restart, e.trust
+	g.Restart, g.Trust, g.AlsoTrust, g.Check = e.restart, e.trust, e.alsoTrust, e.check
 	if slices.Contains(e.keys, keyTemplates) {
 		if e.file == "" {
 			return nil, wrong(at(keyTemplates), "this key needs a file")

@@ -23,6 +23,9 @@ type Item struct {
 	Restart     string         `json:"restart,omitempty"`
 	Trust       string         `json:"trust,omitempty"`
 	ShortName   bool           `json:"short_name,omitempty"`
+	AlsoTrust   string         `json:"also_trust,omitempty"`
+	Check       string         `json:"check,omitempty"`
+	Renewal     uint64         `json:"renewal,omitempty"` // changes when root orders new certificates
 
 	digest cluster.Digest
 }
@@ -30,12 +33,17 @@ type Item struct {
 // Unit returns the systemd unit that the item reloads or restarts, or "".
 func (i *Item) Unit() string { return cmp.Or(i.Reload, i.Restart) }
 
-// Authority returns the authority whose roots are among the item's files, or "".
+// Authority returns the authority that the key certificate or trust names, or "".
 func (i *Item) Authority() string {
 	if i.Certificate != nil {
 		return i.Certificate.Authority
 	}
 	return i.Trust
+}
+
+// ListAuthorities returns those whose roots are among the item's files, its own first.
+func (i *Item) ListAuthorities() []string {
+	return slices.DeleteFunc([]string{i.Authority(), i.AlsoTrust}, func(name string) bool { return name == "" })
 }
 
 // LacksValue reports whether the item is a secret or a file that nobody has set yet.
@@ -86,6 +94,11 @@ func (l *List) Item(name string) *Item {
 		return nil
 	}
 	return l.Items[i]
+}
+
+// HasCheck reports whether an item has the key check.
+func (l *List) HasCheck() bool {
+	return slices.ContainsFunc(l.Items, func(i *Item) bool { return i.Check != "" })
 }
 
 // SaltSize is the number of random bytes beside each secret or file. They keep others from

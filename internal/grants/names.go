@@ -2,6 +2,8 @@ package grants
 
 import (
 	"fmt"
+	"path"
+	"slices"
 	"strings"
 
 	"rolekey/cluster"
@@ -58,6 +60,8 @@ func CheckUnit(name string) error {
 		return fmt.Errorf("unit %.80q: character %q is not allowed", name, i)
 	case !strings.Contains(letters+digits+"_", name[:1]):
 		return fmt.Errorf("unit %.80q: begin with a letter, a digit or _", name)
+	case slices.Contains([]string{".target", ".socket", ".timer", ".path", ".mount"}, path.Ext(name)):
+		return fmt.Errorf("unit %.80q: only services can be reloaded or restarted; name the service that reads the files", name)
 	case !isService:
 		return fmt.Errorf("unit %.80q: only services can be reloaded or restarted; did you mean %.80s%s?", name, name, unitService)
 	case strings.HasSuffix(base, "@"):

@@ -102,3 +102,13 @@ func (i *Item) named(l *List) string {
 	}
 	return ""
 }
+
+// HasSameContent reports whether the files of an item in a list say what those of a former one do,
+// as long as its authorities do not change.
+func (i *Item) HasSameContent(l *List, former *Item, formerList *List) bool {
+	reduce := func(i Item) cluster.Digest {
+		i.Group, i.Reload, i.Restart, i.Check = "", "", "", ""
+		return i.Sealed().digest
+	}
+	return (i.digest == former.digest || reduce(*i) == reduce(*former)) && i.named(l) == former.named(formerList)
+}

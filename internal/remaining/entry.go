@@ -23,6 +23,8 @@ const (
 	Cluster HolderKind = "cluster"
 	// Authority stands for an authority's roots, and for its certificates whose holders are not known.
 	Authority HolderKind = "authority"
+	// Secret stands for a secret of grants, by its name.
+	Secret HolderKind = "secret"
 )
 
 // The holders of kind Cluster.
@@ -53,6 +55,7 @@ const (
 	Grant        Credential = "grant"    // the files that the services of a node have
 	RecoveryKey  Credential = "recovery-key"
 	RootKey      Credential = "root-key" // signs the certificates of an authority for services
+	SecretValue  Credential = "value"    // of a secret
 )
 
 // Reason says why a credential may still work.
@@ -75,6 +78,7 @@ const (
 	RemovedMachine Reason = "removed-machine" // the machine is not a member, and gets no maps
 	StaleCRL       Reason = "stale-crl"       // a service has not loaded the newest revocation list
 	KnownRoot      Reason = "known-root"      // services may accept a root whose key a former candidate knows
+	KnownSecret    Reason = "known-secret"    // a former candidate knows a secret that was not set again
 	OnlyExpires    Reason = "can-only-expire" // whoever checks the credential reads no map
 	Recovered      Reason = "recovery"        // a recovery undid the revocation, or delays it
 )

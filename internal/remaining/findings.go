@@ -16,6 +16,7 @@ const kindHolder finding.Kind = "holder"
 var credentialNames = map[Credential]string{
 	SSHKey: "a revoked SSH key", Connection: "a connection of a revoked key", Process: "a process of a revoked key",
 	RecipientKey: "a removed recipient key", RecoveryKey: "a removed recovery key", RootKey: "an old root key",
+	SecretValue: "a secret that a former master candidate knows",
 }
 
 // reasonPhrases follow the words "may still work".

@@ -48,6 +48,9 @@ func revealRoots(roots []NewRoot) (out []newRootWire) {
 func (c GrantsChange) wire() any { return grantsWire{c.Text, c.Config, revealRoots(c.New), c.Was} }
 
 func (c *grantsWire) level() int {
+	if slices.ContainsFunc(c.Config.Grants, func(g grants.Grant) bool { return g.AlsoTrust != "" || g.Check != "" }) {
+		return LevelEvidence
+	}
 	if c.Config.IsExtended() {
 		return LevelServices
 	}
@@ -77,6 +80,7 @@ func (c *grantsWire) apply(d *draft) error {
 	g := d.Grants
 	g.move(&c.Config, d.lastEnd(), d.now)
 	g.Text, g.Config, g.catalog, d.mapped = c.Text, c.Config, nil, true
+	g.Renewals = dropRecords(g.Renewals, func(r GrantRenewal) bool { return g.Config.Grant(r.Grant) == nil })
 	if err := g.followAuthorities(c.New, d.now); err != nil {
 		return err
 	}

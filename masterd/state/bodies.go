@@ -49,6 +49,7 @@ const (
 	KindGrantIssue         = "grant-issue"
 	KindPersonIssue        = "person-issue"
 	KindGrantsConfirm      = "grants-confirm"
+	KindGrantRenewal       = "grant-renewal"
 	KindRestartTurn        = "restart-turn"
 	KindRestartOverride    = "restart-override"
 	KindAuthorities        = "grant-authorities"
@@ -101,6 +102,7 @@ var kinds = map[string]func([]byte) (body, error){
 	KindGrantIssue:         reader[GrantIssue](),
 	KindPersonIssue:        reader[PersonIssue](),
 	KindGrantsConfirm:      reader[GrantsConfirm](),
+	KindGrantRenewal:       reader[GrantRenewal](),
 	KindRestartTurn:        reader[RestartTurnChange](),
 	KindRestartOverride:    reader[RestartOverrideChange](),
 	KindAuthorities:        reader[authoritiesWire](),

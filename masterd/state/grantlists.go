@@ -41,7 +41,9 @@ func (s *State) rosterGrants(n *Node) cluster.Digest {
 func (g *Grants) item(c *grants.Grant) *grants.Item {
 	item := &grants.Item{Name: c.Name, Group: c.Group, Reload: c.Reload, Certificate: c.Certificate, Secret: c.Secret, File: c.File, Verbatim: c.Verbatim}
 	item.Restart, item.Trust, item.ShortName = c.Restart, c.Trust, c.ShortName
+	item.AlsoTrust, item.Check = c.AlsoTrust, c.Check
 	if c.Certificate != nil {
+		item.Renewal = g.CountRenewals(c.Name)
 		if a := g.Authority(c.Certificate.Authority); a != nil {
 			item.Issuer = cluster.DigestOf(a.Roots[0].Cert)
 		}

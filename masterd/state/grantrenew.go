@@ -45,6 +45,9 @@ func (c AuthoritiesChange) wire() any {
 }
 
 func (c *authoritiesWire) level() int {
+	if c.Only != nil && len(c.Only.LeftBehind) > 0 {
+		return LevelEvidence
+	}
 	if c.Only != nil || c.Newest != nil {
 		return LevelServices
 	}

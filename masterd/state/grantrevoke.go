@@ -23,6 +23,7 @@ func (d *draft) followGrants(before *State) error {
 		return err
 	}
 	if d.ownsGrants {
+		d.shareRevocations()
 		d.Grants.trust = d.Grants.Trust().Digest()
 	}
 	return d.checkRevoked(before)
@@ -114,6 +115,29 @@ func (d *draft) revoke(authority string, serials []Revoked) {
 	a.bump(d.FeatureLevel, d.now)
 }
 
+// shareRevocations adds what an authority has revoked to the list of each one whose grants also trust it.
+// crl.der holds a single list, and must not let a revoked certificate of the other authority in.
+func (d *draft) shareRevocations() {
+	for again := true; again; {
+		again = false
+		for _, g := range d.Grants.Config.Grants {
+			own, other := d.Grants.Authority(g.Authority()), d.Grants.Authority(g.AlsoTrust)
+			if own == nil || other == nil {
+				continue
+			}
+			missing := selectRecords(other.Revoked, func(r Revoked) bool { return d.now.Before(r.Until) && !own.HasRevoked(r.Serial) })
+			d.revoke(own.Name, missing)
+			again = again || len(missing) > 0
+		}
+	}
+}
+
+// HasRevoked reports whether the authority's list has a certificate.
+func (a *GrantAuthority) HasRevoked(serial grants.Serial) bool {
+	_, ok := slices.BinarySearchFunc(a.Revoked, serial, func(r Revoked, s grants.Serial) int { return slices.Compare(r.Serial[:], s[:]) })
+	return ok
+}
+
 // bump marks a new list of revoked certificates.
 func (a *GrantAuthority) bump(level int, now time.Time) {
 	if level >= LevelVerbatim {
@@ -131,4 +155,15 @@ func (i *Issued) serials(node cluster.NodeID, grant string, now time.Time) (out 
 		}
 	}
 	return out
+}
+
+// FindIssue returns the number of the issue by which the node got the certificate of a grant with this
+// serial number, or 0.
+func (n *Node) FindIssue(grant, serial string) uint64 {
+	for next, number := n.NextIssue(), n.NextIssue()-1; number > 0 && next-number <= maxLive; number-- {
+		if grants.SerialOf(n.UUID, n.Incarnation, number, grant).String() == serial {
+			return number
+		}
+	}
+	return 0
 }

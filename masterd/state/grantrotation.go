@@ -54,6 +54,26 @@ type OneAuthority struct {
 	Stage cluster.Digest `json:"stage"` // as DigestStage returned it when the step was planned
 	// Rotation is recorded if the authority has none. For AuthoritiesRequest, it is the order.
 	Rotation GrantRotation `json:"rotation"`
+	// LeftBehind has the services that the step cuts off. It needs LevelEvidence.
+	LeftBehind []LeftBehind `json:"left_behind,omitempty"`
+}
+
+// LeftBehind is a service that had not confirmed a phase when the next one began.
+type LeftBehind struct {
+	Node  cluster.NodeID `json:"node"`
+	Grant string         `json:"grant"`
+	Time  time.Time      `json:"time"`
+}
+
+// MaxLeftBehind limits the records of one authority.
+const MaxLeftBehind = 1024
+
+// noteLeftBehind keeps the last record of each service.
+func (a *GrantAuthority) noteLeftBehind(list []LeftBehind) {
+	a.LeftBehind = append(selectRecords(a.LeftBehind, func(old LeftBehind) bool {
+		return !slices.ContainsFunc(list, func(l LeftBehind) bool { return l.Node == old.Node && l.Grant == old.Grant })
+	}), list...)
+	keepNewest(&a.LeftBehind, MaxLeftBehind)
 }
 
 // DigestStage identifies the roots of the authority, their parts, and who knows their keys. A step
@@ -81,7 +101,7 @@ func (c *authoritiesWire) changeOne(d *draft) error {
 	switch {
 	case a == nil || a.DigestStage() != c.Only.Stage:
 		return conflict("authority %.80q was changed meanwhile", c.Only.Name)
-	case !validTime(c.Only.Rotation.Since) || len(c.Only.Rotation.Lost) > MaxNodes:
+	case !validTime(c.Only.Rotation.Since) || len(c.Only.Rotation.Lost) > MaxNodes || len(c.Only.LeftBehind) > MaxLeftBehind:
 		return badFormat("authority %s: the rotation is not well formed", a.Name)
 	case a.Rotation == nil:
 		a.Rotation = &c.Only.Rotation
@@ -100,6 +120,7 @@ func (c *authoritiesWire) changeOne(d *draft) error {
 	if !d.Grants.Held.IsZero() {
 		return conflict("since a recovery it is not sure what the nodes trust")
 	}
+	a.noteLeftBehind(c.Only.LeftBehind)
 	return c.change(a, d.FeatureLevel, d.lastEnd(), d.now)
 }
 
@@ -120,6 +141,7 @@ func (d *draft) finishRotation(a *GrantAuthority) error {
 	if len(a.Roots) > 1 || a.Known || a.Rotation.Requested {
 		return conflict("authority %s is being renewed", a.Name)
 	}
+	a.LeftBehind = dropRecords(a.LeftBehind, func(l LeftBehind) bool { return l.Time.Before(a.Rotation.Since) })
 	a.Rotation = nil
 	d.forgetFormerRoots(a)
 	return nil
@@ -158,12 +180,17 @@ func (d *draft) followLostRoles(before *State) {
 	}
 }
 
-// recordExposure marks all authorities: somebody who is no candidate knows their keys.
+// recordExposure marks all authorities and secrets: somebody who is no candidate knows them.
 func (d *draft) recordExposure(lost ...LostRole) {
-	if d.Grants == nil || len(d.Grants.Authorities) == 0 {
+	if d.Grants == nil {
 		return
 	}
 	d.ownGrants()
+	for i, v := range d.Grants.Values {
+		if v.Kind == ValueSecret && d.FeatureLevel >= LevelEvidence {
+			d.Grants.Values[i].Exposed = d.now
+		}
+	}
 	for i := range d.Grants.Authorities {
 		a := &d.Grants.Authorities[i]
 		if a.Known = true; d.FeatureLevel < LevelServices {

@@ -21,6 +21,8 @@ type Grants struct {
 	// Moved lists grants that got another authority while certificates of the one before are
 	// still valid.
 	Moved []MovedGrant `json:"moved,omitempty"`
+	// Renewals has the grants for which root has ordered new certificates.
+	Renewals []GrantRenewal `json:"renewals,omitempty"`
 	// Held is set after a recovery that did not know the newest revocations: the nodes keep
 	// what they trust until the master has learned them, or has replaced the authorities.
 	Held cluster.Digest `json:"held,omitzero"`
@@ -43,6 +45,8 @@ type GrantAuthority struct {
 	Known bool `json:"known,omitempty"`
 	// Rotation is set, from LevelServices on, until no service trusts a root that is being replaced.
 	Rotation *GrantRotation `json:"rotation,omitempty"`
+	// LeftBehind has the services without which the last rotation has gone on.
+	LeftBehind []LeftBehind `json:"left_behind,omitempty"`
 }
 
 // GrantRoot is one certificate of an authority, with its key.
@@ -66,6 +70,8 @@ type GrantValue struct {
 	Changed time.Time      `json:"changed"`
 	Digest  cluster.Digest `json:"digest"` // grants.Commitment
 	Content cluster.Secret `json:"-"`      // the salt, and after it the value
+	// Exposed is when a node that knows the secret last lost the role of a candidate.
+	Exposed time.Time `json:"exposed,omitzero"`
 }
 
 // Kinds of GrantValue.

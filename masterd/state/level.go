@@ -61,6 +61,10 @@ const LevelFindings = 8
 // LevelInventory stores who has made an admission string, and when keys end on a removed machine.
 const LevelInventory = 8
 
+// LevelEvidence is the level from which grants can have check and also_trust, and be renewed on request.
+// The state then also stores the secrets that others know, and the services that a rotation left behind.
+const LevelEvidence = 8
+
 // LevelHookTags is the level from which hooks receive the tags.
 const LevelHookTags = 4
 

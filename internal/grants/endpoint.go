@@ -1,0 +1,40 @@
+package grants
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+)
+
+// ResolveCheck returns the address that the key check names on a node with the address own. It
+// resolves no name, so that nothing can direct noded to another machine.
+func ResolveCheck(check string, own netip.Addr) (netip.AddrPort, error) {
+	text, host := check, netip.Addr{}
+	for name, address := range map[string]netip.Addr{"localhost": netip.AddrFrom4([4]byte{127, 0, 0, 1}), TemplateName: own} {
+		if port, ok := strings.CutPrefix(check, name+":"); ok {
+			text, host = "0.0.0.0:"+port, address
+		}
+	}
+	at, err := netip.ParseAddrPort(text)
+	if host.IsValid() {
+		at = netip.AddrPortFrom(host, at.Port())
+	}
+	if err != nil || at.Port() == 0 || at.Addr().IsUnspecified() || at.Addr().Zone() != "" {
+		return at, fmt.Errorf("%.80q: want HOST:PORT, where HOST is localhost, %s, or an IP address of the node", check, TemplateName)
+	}
+	return at, nil
+}
+
+func (g *Grant) checkEndpoint(at keyPath) error {
+	if g.Check == "" {
+		return nil
+	}
+	if g.Certificate == nil || !slices.Contains(g.Certificate.Use, UseServer) {
+		return wrong(at(keyCheck), "this key needs a certificate with the use server")
+	}
+	if _, err := ResolveCheck(g.Check, netip.IPv6Loopback()); err != nil {
+		return wrong(at(keyCheck), "%v", err)
+	}
+	return nil
+}
