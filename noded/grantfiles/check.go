@@ -43,7 +43,7 @@ func access(info os.FileInfo, gid int, mode os.FileMode) string {
 }
 
 // wrong says what is wrong with a file of a generation, apart from its content, or "".
-func (f folder) wrong(path string, gid int) string {
+func (f folder) wrong(path string, who readers) string {
 	info, err := f.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -55,7 +55,10 @@ func (f folder) wrong(path string, gid int) string {
 	case int(info.Sys().(*syscall.Stat_t).Nlink) > f.names(info, filepath.Base(path)):
 		return "has a hard link elsewhere"
 	}
-	return access(info, gid, fileMode)
+	if info.Mode().Perm() == fileMode { // release 0.3.0 gives every secret this mode, which Ready corrects
+		return access(info, who.gid, fileMode)
+	}
+	return access(info, who.gid, who.chooseMode(filepath.Base(path)))
 }
 
 // names counts in how many generations a file is.
@@ -69,7 +72,7 @@ func (f folder) names(info os.FileInfo, name string) (n int) {
 }
 
 // problems says what differs from the state in which publish left the folder.
-func (f folder) problems(gid int) (list []string) {
+func (f folder) problems(who readers) (list []string) {
 	add := func(name, what string) {
 		if name == "." {
 			name = "the folder"
@@ -86,7 +89,7 @@ func (f folder) problems(gid int) (list []string) {
 		if info, err := f.Lstat(name); err != nil || !info.IsDir() {
 			add(name, "is not a folder")
 		} else {
-			add(name, access(info, gid, folderMode))
+			add(name, access(info, who.gid, folderMode))
 		}
 	}
 	files, err := f.read(live)
@@ -98,7 +101,7 @@ func (f folder) problems(gid int) (list []string) {
 	}
 	names, _ := f.list(live)
 	for _, name := range slices.Sorted(slices.Values(names)) {
-		add(name, f.wrong(filepath.Join(live, name), gid))
+		add(name, f.wrong(filepath.Join(live, name), who))
 	}
 	return slices.Concat(list, changed(files), f.strays(names))
 }

@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	current    = ".current" // leads to the generation that is in force
-	folderMode = 0o750
-	fileMode   = 0o640
+	current     = ".current" // leads to the generation that is in force
+	folderMode  = 0o750
+	fileMode    = 0o640
+	privateMode = 0o600 // of a secret without a group; ssh ignores a key with any other
 )
 
 // generations are the two folders that .current leads to in turn.
@@ -77,8 +78,12 @@ func (f folder) read(generation string) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, name := range names {
 		path := filepath.Join(generation, name)
-		if info, lookErr := f.Lstat(path); lookErr != nil || !info.Mode().IsRegular() {
+		info, lookErr := f.Lstat(path)
+		if lookErr != nil || !info.Mode().IsRegular() {
 			continue // Problems reports it
+		}
+		if link, err := f.Lstat(filepath.Join(other(generation), name)); err == nil && os.SameFile(info, link) {
+			path = filepath.Join(other(generation), name) // see LocateCurrent
 		}
 		b, readErr := f.root.ReadFile(path)
 		files[name], err = b, errors.Join(err, readErr)
@@ -88,16 +93,16 @@ func (f folder) read(generation string) (map[string][]byte, error) {
 
 // publish puts files in force. done is true from the moment at which services see them,
 // even if an error follows.
-func (f folder) publish(files map[string][]byte, gid int) (done bool, err error) {
+func (f folder) publish(files map[string][]byte, who readers) (done bool, err error) {
 	files = maps.Clone(files)
 	files[sums] = sumsOf(files)
 	next := other(f.live())
 	for _, g := range generations {
-		if err := f.own(g, gid, folderMode); err != nil {
+		if err := f.own(g, who.gid, folderMode); err != nil {
 			return false, err
 		}
 	}
-	if err := f.fill(next, files, gid); err != nil {
+	if err := f.fill(next, files, who); err != nil {
 		return false, err
 	}
 	if err := f.expose(next); err != nil {
@@ -110,11 +115,11 @@ func (f folder) publish(files map[string][]byte, gid int) (done bool, err error)
 }
 
 // fill makes a generation hold exactly these files, on disk.
-func (f folder) fill(generation string, files map[string][]byte, gid int) error {
+func (f folder) fill(generation string, files map[string][]byte, who readers) error {
 	var written []string
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		path := filepath.Join(generation, name)
-		if f.intact(path, files[name], gid) {
+		if f.intact(path, files[name], who) {
 			continue
 		}
 		if info, err := f.Lstat(path); err == nil && info.IsDir() {
@@ -122,7 +127,7 @@ func (f folder) fill(generation string, files map[string][]byte, gid int) error 
 				return err
 			}
 		}
-		if err := atomicfile.Write(path, files[name], atomicfile.Options{Mode: fileMode, UID: -1, GID: gid, FS: f.tree}); err != nil {
+		if err := atomicfile.Write(path, files[name], atomicfile.Options{Mode: who.chooseMode(name), UID: -1, GID: who.gid, FS: f.tree}); err != nil {
 			return err
 		}
 		written = append(written, path)
@@ -139,8 +144,8 @@ func (f folder) fill(generation string, files map[string][]byte, gid int) error 
 }
 
 // intact reports whether a file is as it should be, so that it need not be written.
-func (f folder) intact(path string, data []byte, gid int) bool {
-	if f.wrong(path, gid) != "" {
+func (f folder) intact(path string, data []byte, who readers) bool {
+	if f.wrong(path, who) != "" {
 		return false
 	}
 	b, err := f.root.ReadFile(path)

@@ -3,10 +3,13 @@ package grantfiles
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/user"
+	"path/filepath"
 	"strconv"
 
 	"rolekey/cluster"
+	"rolekey/internal/grants"
 )
 
 // systemGroup looks up a group of this machine.
@@ -20,4 +23,37 @@ func systemGroup(name string) (gid int, err error) {
 		return 0, fmt.Errorf("look up group %q: %w", name, err)
 	}
 	return strconv.Atoi(g.Gid)
+}
+
+// readers says who may read the files of a grant.
+type readers struct {
+	gid      int
+	onlyRoot bool // the grant names no group, and gid is root's
+}
+
+func (s *Store) findReaders(group string) (readers, error) {
+	if group == "" {
+		return readers{os.Getegid(), true}, nil
+	}
+	if err := grants.CheckGroup(group); err != nil {
+		return readers{}, err
+	}
+	gid, err := s.cfg.Group(group)
+	return readers{gid: gid}, err
+}
+
+func (r readers) chooseMode(file string) os.FileMode {
+	if r.onlyRoot && file == grants.SecretFile {
+		return privateMode
+	}
+	return fileMode
+}
+
+// restrictSecret gives a secret the private mode. The file stays the same, so nothing is reloaded.
+func (t tree) restrictSecret(grant string) error {
+	path := filepath.Join(grant, current, grants.SecretFile)
+	if info, err := t.Lstat(path); err == nil && info.Mode() == fileMode {
+		return t.do("chmod "+path, func() error { return t.root.Chmod(path, privateMode) })
+	}
+	return nil
 }

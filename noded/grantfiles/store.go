@@ -117,12 +117,12 @@ func (s *Store) Put(grant, group string, files map[string][]byte) (changed bool,
 			return false, err
 		}
 	}
-	gid, err := s.gid(group)
+	who, err := s.findReaders(group)
 	if err != nil {
 		return false, err
 	}
 	err = s.locked(grant, func(all tree) (err error) {
-		if changed, err = all.put(grant, gid, files); err != nil {
+		if changed, err = all.put(grant, who, files); err != nil {
 			return errors.Join(err, all.recover(grant))
 		}
 		return nil
@@ -133,11 +133,11 @@ func (s *Store) Put(grant, group string, files map[string][]byte) (changed bool,
 	return changed, nil
 }
 
-func (t tree) put(grant string, gid int, files map[string][]byte) (changed bool, err error) {
-	if t.holds(grant, gid, files) {
+func (t tree) put(grant string, who readers, files map[string][]byte) (changed bool, err error) {
+	if t.holds(grant, who, files) {
 		return false, nil
 	}
-	if err := t.own(grant, gid, folderMode); err != nil {
+	if err := t.own(grant, who.gid, folderMode); err != nil {
 		return false, err
 	}
 	f, err := t.enter(grant)
@@ -149,7 +149,7 @@ func (t tree) put(grant string, gid int, files map[string][]byte) (changed bool,
 	if fresh {
 		selinux.LabelNew(f.root.Name()) // the files inherit it
 	}
-	changed, err = f.publish(files, gid)
+	changed, err = f.publish(files, who)
 	if err == nil && fresh {
 		err = t.sync(".")
 	}
@@ -157,19 +157,23 @@ func (t tree) put(grant string, gid int, files map[string][]byte) (changed bool,
 }
 
 // holds reports whether a grant has exactly these files, and no problem.
-func (t tree) holds(grant string, gid int, files map[string][]byte) bool {
+func (t tree) holds(grant string, who readers, files map[string][]byte) bool {
 	f, err := t.enter(grant)
 	if err != nil {
 		return false
 	}
 	defer f.close()
-	return len(f.problems(gid)) == 0 && f.has(files)
+	return len(f.problems(who)) == 0 && f.has(files)
 }
 
 // Ready reports whether the group of a grant exists. If it does not, its number may soon be that of
 // another group. So only root can read the files of the grant until Put finds the group.
+// Without a group, it corrects the mode of a secret.
 func (s *Store) Ready(grant, group string) error {
-	_, err := s.gid(group)
+	if group == "" {
+		return s.locked(grant, func(all tree) error { return all.restrictSecret(grant) })
+	}
+	_, err := s.findReaders(group)
 	if cluster.CodeOf(err) != cluster.CodeNotFound {
 		return err
 	}
@@ -183,17 +187,6 @@ func (s *Store) Ready(grant, group string) error {
 		return fmt.Errorf("%w; its number may get another group, which can read the files: %w", err, closeErr)
 	}
 	return err
-}
-
-// gid returns the group that may read; root's own for "".
-func (s *Store) gid(group string) (int, error) {
-	if group == "" {
-		return os.Getegid(), nil
-	}
-	if err := grants.CheckGroup(group); err != nil {
-		return 0, err
-	}
-	return s.cfg.Group(group)
 }
 
 // Remove deletes a grant's folder with all that is in it. It is no error if there is none.
@@ -243,6 +236,10 @@ func (s *Store) Files(grant string) (files map[string][]byte, err error) {
 	return files, err
 }
 
+// LocateCurrent returns the folder in which services open the files of a grant. The Store reads them
+// by their links in the other generation, so that a watch of this folder sees only others.
+func (s *Store) LocateCurrent(grant string) string { return filepath.Join(s.cfg.Dir, grant, current) }
+
 // Names lists the grants that have a folder, even if it is incomplete.
 func (s *Store) Names() ([]string, error) {
 	all, err := s.open()
@@ -261,7 +258,7 @@ func (s *Store) Names() ([]string, error) {
 
 // Problems says what is wrong with the files of a grant, one line each. Put repairs it.
 func (s *Store) Problems(grant, group string) (list []string) {
-	gid, err := s.gid(group)
+	who, err := s.findReaders(group)
 	if err == nil {
 		err = s.locked(grant, func(all tree) error {
 			f, err := all.enter(grant)
@@ -273,7 +270,7 @@ func (s *Store) Problems(grant, group string) (list []string) {
 				return err
 			}
 			defer f.close()
-			list = f.problems(gid)
+			list = f.problems(who)
 			return nil
 		})
 	}

@@ -252,3 +252,21 @@ func TestBadNames(t *testing.T) {
 		t.Errorf("left: %v", left)
 	}
 }
+
+// TestSecretIsPrivate: the mode that release 0.3.0 gave it is corrected without a change of the files.
+func TestSecretIsPrivate(t *testing.T) {
+	s := open(t, Config{Group: func(string) (int, error) { return os.Getegid(), nil }})
+	for _, step := range []struct {
+		group   string
+		changes bool
+		mode    os.FileMode
+	}{{"", true, 0o600}, {"root", true, 0o640}, {"", false, 0o600}} {
+		changed, err := s.Put("key", step.group, map[string][]byte{"secret": []byte("x")})
+		if err := errors.Join(err, s.Ready("key", step.group)); err != nil || changed != step.changes || len(s.Problems("key", step.group)) > 0 {
+			t.Fatalf("%+v: changed %t, %v", step, changed, err)
+		}
+		if mode := stat(t, s, "key/.current/secret").Mode(); mode != step.mode {
+			t.Errorf("%+v: the mode is %v", step, mode)
+		}
+	}
+}
