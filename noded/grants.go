@@ -41,7 +41,7 @@ func (m *member) prepareGrants() {
 	}
 	m.reloads, err = units.Open(units.Config{
 		File: m.file(unitsFile), Reload: m.cfg.ReloadUnit, Log: m.log, Now: m.cfg.now,
-		Manager: m.cfg.Units, AskTurn: m.askRestartTurn, Place: m.findPlace,
+		Manager: m.cfg.Units, AskTurn: m.askRestartTurn, Place: m.findPlace, Locate: files.LocateCurrent,
 	})
 	if err != nil {
 		m.log.Warn("the units to reload are not noted", zap.Error(err))

@@ -19,6 +19,8 @@ type Manager interface {
 	ShowUnits(ctx context.Context, units ...string) ([]Status, error)
 	// ReloadUnit returns when a unit is reloaded.
 	ReloadUnit(ctx context.Context, unit string) error
+	// ResetUnit makes the earlier starts of a unit not count towards its start limit.
+	ResetUnit(ctx context.Context, unit string) error
 	// RestartUnit restarts a unit if it runs, and returns when it has started.
 	RestartUnit(ctx context.Context, unit string) error
 	// ReadBootID returns the ID of this boot, or "" if it is not known.
@@ -43,10 +45,12 @@ const (
 type Status struct {
 	State        State
 	Started      time.Duration // when its last start began; 0: not known
+	Activated    time.Duration // when a start last ended; 0: not known
 	CannotReload bool
 	Busy         bool // a start, stop or reload runs or is queued
 	Stopping     bool // its processes are ending
 	Failed       bool // it is stopped because it has failed
+	StartLimit   bool // it has failed because it was started too often
 }
 
 // IsIdle reports whether the unit reads its files before it serves again.

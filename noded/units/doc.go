@@ -2,10 +2,11 @@
 //
 // A Reloader remembers on disk which changes each unit has not loaded. A unit has loaded a change
 // if a reload or a start began after it, or if the unit is stopped. The order is that of
-// CLOCK_MONOTONIC within one boot, so the wall clock does not matter.
+// CLOCK_MONOTONIC within one boot, so the wall clock does not matter. After a reload it also
+// reports whether the new files were opened.
 //
-// It runs "systemctl show", "reload" and "try-restart", and no other command. So it never starts
-// or stops a unit. It restarts a unit with a turn from the master, or if no master answers and the
+// It runs "systemctl show", "reload", "reset-failed" and "try-restart", and no other command. So it
+// never starts or stops a unit. It restarts a unit with a turn from the master, or if no master answers and the
 // certificate that the unit has loaded is about to expire.
 //
 // To miss no change, also not by a crash, announce it first:

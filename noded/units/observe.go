@@ -26,11 +26,15 @@ func (r *Reloader) inspectUnits(ctx context.Context, names ...string) ([]unitctl
 	r.mu.Unlock()
 	list, err := showUnits(ctx, r.cfg.Manager, names...)
 	r.update(func() {
+		r.collectOpens()
 		for n, name := range names {
 			if u := r.units[name]; u != nil && asked > u.seen {
 				u.status, u.seen = list[n], asked
 				r.noteLoading(u)
 				r.noteDeath(u)
+				for _, g := range r.selectWatched(name) {
+					g.noteStatus(u.status, asked, r.readClock())
+				}
 			}
 		}
 	})

@@ -77,6 +77,9 @@ func (r *Reloader) finishReload(u *unit, began time.Duration, err error) {
 	switch {
 	case err == nil:
 		r.dropChanges(u, covered)
+		for _, g := range r.selectWatched(u.name) {
+			g.noteReload(began, r.readClock())
+		}
 	case !u.Backlog.hasKind(kindReload): // it has started meanwhile
 	case slices.ContainsFunc(u.Backlog, func(c change) bool { return c.Kind == kindReload && !covered(c) }):
 		r.noteProblem(u, &u.reload, err) // the later change gets its own attempt at once

@@ -109,7 +109,9 @@ func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceRep
 			s = u.status // it may be newer
 		}
 		report.Died, report.StaleCRL = u.Died != 0, u.Backlog.listGrants(kindCRL)
+		report.Unopened = r.listUnopened(u)
 	}
 	report.State, report.CannotReload = rpc.ServiceState(s.State), s.CannotReload
+	report.Failed, report.StartLimit, report.Watched = s.Failed, s.StartLimit, r.cfg.Locate != nil
 	return report
 }

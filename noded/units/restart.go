@@ -112,6 +112,9 @@ func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Stat
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	r.cfg.Log.Info("A unit is restarted, because its files have changed", zap.String("unit", u.name))
+	if err := r.cfg.Manager.ResetUnit(ctx, u.name); err != nil { // the limit is seldom near, so the restart goes on
+		r.cfg.Log.Warn("The start limit of a unit cannot be reset", zap.String("unit", u.name), zap.Error(err))
+	}
 	if err := r.touchUnit(u, kindRestart, func() error { return r.cfg.Manager.RestartUnit(ctx, u.name) }); err != nil {
 		_, _ = r.inspectUnit(ctx, u) // if it has died, that is the problem
 		return err

@@ -57,6 +57,8 @@ func (r *Reloader) noteProblem(u *unit, a *activity, err error) {
 func (r *Reloader) Run(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
+	r.update(r.resumeWatching)
+	running.Go(func() { r.followOpens(ctx) })
 	for ctx.Err() == nil {
 		news := r.news.Wait()
 		_ = wake.Pause(ctx, r.startAttempts(ctx, &running), news) // the loop looks at ctx

@@ -141,6 +141,7 @@ func (r *Reloader) moveTimes(to time.Duration) {
 		if g.Revised = min(g.Revised, to); g.Changed != noFiles {
 			g.Changed = to
 		}
+		g.moveChanges(to)
 	}
 }
 

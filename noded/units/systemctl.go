@@ -56,13 +56,18 @@ func showUnits(ctx context.Context, m unitctl.Manager, units ...string) ([]unitc
 // systemctl is a unitctl.Manager that runs the program of that name.
 type systemctl struct{ at paths.Layout }
 
-const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,InactiveExitTimestampMonotonic"
+const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,Result,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic"
 
 func (systemctl) ReadBootID() string           { return systemd.ReadBootID() }
 func (systemctl) ReadMonotonic() time.Duration { return systemd.ReadMonotonic() }
 
 func (c systemctl) ReloadUnit(ctx context.Context, unit string) error {
 	_, err := c.runCommand(ctx, []string{"reload"}, unit)
+	return err
+}
+
+func (c systemctl) ResetUnit(ctx context.Context, unit string) error {
+	_, err := c.runCommand(ctx, []string{"reset-failed"}, unit)
 	return err
 }
 
@@ -92,8 +97,8 @@ func parseStatus(block string) unitctl.Status {
 		key, value, _ := strings.Cut(line, "=")
 		p[key] = value
 	}
-	micros, _ := strconv.ParseUint(p["InactiveExitTimestampMonotonic"], 10, 53)
-	s := unitctl.Status{Started: time.Duration(micros) * time.Microsecond, CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
+	s := unitctl.Status{CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
+	s.Started, s.Activated = parseMicroseconds(p["InactiveExitTimestampMonotonic"]), parseMicroseconds(p["ActiveEnterTimestampMonotonic"])
 	switch active := p["ActiveState"]; {
 	case active == "active":
 		s.State = unitctl.Active
@@ -111,8 +116,14 @@ func parseStatus(block string) unitctl.Status {
 		s.State, s.Stopping = unitctl.Starting, true
 	default:
 		s.State, s.Failed = unitctl.Stopped, active == "failed"
+		s.StartLimit = s.Failed && p["Result"] == "start-limit-hit"
 	}
 	return s
+}
+
+func parseMicroseconds(text string) time.Duration {
+	micros, _ := strconv.ParseUint(text, 10, 53) // 0 stands for an unknown time
+	return time.Duration(micros) * time.Microsecond
 }
 
 // findProgram returns the path of systemctl, or "" if systemd does not run; see sd_booted(3).

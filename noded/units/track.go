@@ -22,6 +22,10 @@ type Change struct {
 	Content  bool     `json:"content,omitempty"` // something changes that needs a restart
 	CRL      bool     `json:"crl,omitempty"`     // the lists of revoked certificates change
 	Replaced Validity `json:"replaced,omitzero"` // of the certificate that goes; zero: none does
+	// These say which parts of earlier files are replaced; see grants.Part.
+	Roots       bool `json:"roots,omitempty"`
+	Certificate bool `json:"certificate,omitempty"`
+	Value       bool `json:"value,omitempty"`
 }
 
 // grant is what is remembered about a Grant. The times are by the monotonic clock.
@@ -31,6 +35,7 @@ type grant struct {
 	Changed time.Duration `json:"changed"`           // the last Change with Content
 	Revised time.Duration `json:"revised"`           // the last Change with CRL
 	Writing *Change       `json:"writing,omitempty"` // announced, and not complete
+	evidence
 }
 
 // TrackGrants says which grants this node has. It must be called before their files are written
@@ -50,6 +55,7 @@ func (r *Reloader) TrackGrants(list ...Grant) {
 	for _, g := range list {
 		r.trackGrant(g)
 	}
+	r.watchGrants()
 	for _, u := range r.units {
 		if !r.hasGrant(u, func(g *grant) bool { return g.Restart }) {
 			r.dropChanges(u, func(c change) bool { return c.Kind != kindReload })
@@ -76,7 +82,7 @@ func (r *Reloader) trackGrant(next Grant) {
 		return
 	}
 	r.releaseGrant(next.Name, g)
-	g.Unit, g.Restart = next.Unit, next.Restart
+	g.Unit, g.Restart, g.evidence = next.Unit, next.Restart, evidence{}
 	switch {
 	case !next.HasFiles:
 		g.Changed = noFiles
@@ -133,6 +139,7 @@ func (r *Reloader) needsRestart(u *unit) bool {
 func (r *Reloader) AnnounceChanges(changes ...Change) (finish func(changed ...string), err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.collectOpens()
 	restarts := false
 	for _, c := range changes {
 		if g := r.grants[c.Grant]; g != nil {
@@ -154,6 +161,8 @@ func (r *Reloader) AnnounceChanges(changes ...Change) (finish func(changed ...st
 }
 
 func (r *Reloader) finishChanges(changes []Change, changed []string) {
+	r.watchGrants()
+	r.collectOpens() // these may be of the former files
 	for _, c := range changes {
 		if g := r.grants[c.Grant]; g != nil {
 			if slices.Contains(changed, c.Grant) {
@@ -174,6 +183,9 @@ func (r *Reloader) completeChange(g *grant, c Change, at time.Duration) {
 	}
 	if g.Restart {
 		r.addChanges(g, c)
+	}
+	if r.needsEvidence(g) {
+		g.noteChange(c, at, r.cfg.Now().UTC())
 	}
 }
 

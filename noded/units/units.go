@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/paths"
 	"rolekey/internal/unitctl"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/filewatch"
 	"rolekey/rpc"
 )
 
@@ -29,13 +30,16 @@ type Config struct {
 	AskTurn func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error)
 	// Place is from 0 to 1 and differs between nodes. It orders restarts without a master. nil: 0.
 	Place func() float64
+	// Locate returns the folder in which services open the files of a grant, and this program does
+	// not. nil: reloads are not confirmed.
+	Locate func(grant string) string
 }
 
 func (c *Config) setDefaults() {
 	switch {
 	case c.Manager != nil:
 	case c.Reload != nil:
-		c.Manager = noManager{}
+		c.Manager, c.Locate = noManager{}, nil
 	default:
 		c.Manager = NewManager(paths.Layout{})
 	}
@@ -65,6 +69,8 @@ func (noManager) ShowUnits(context.Context, ...string) ([]unitctl.Status, error)
 	return nil, ErrNoSystemd
 }
 
+func (noManager) ResetUnit(context.Context, string) error { return ErrNoSystemd }
+
 func (noManager) RestartUnit(context.Context, string) error { return ErrNoSystemd }
 
 // Reloader knows which units must be reloaded or restarted. Run does that.
@@ -79,6 +85,7 @@ type Reloader struct {
 	paused int             // how many callers of PauseRestarts have not resumed
 	clock  time.Duration   // the last result of readClock
 	files  files
+	opens  filewatch.Opens
 }
 
 // unit is a unit that a grant names, or that has not loaded a change.
@@ -97,6 +104,7 @@ type unit struct {
 	survived   bool          // it has run for cleanExitTime after Touched
 	process    time.Duration // when the process started that was reloaded; 0: not known
 	turn       turnWait
+	opened     time.Duration // when one of its files was last seen to be opened
 }
 
 // Open reads which units are due since an earlier run. If the file is damaged, it is

@@ -70,7 +70,7 @@ var inside = map[string]map[string][]string{
 		"noded/sshdtest":              {},
 		"noded/sshfiles":              {"noded/internal/keyhistory", "noded/sshcommand", "noded/sshd"},
 		"noded/sshprobe":              {},
-		"noded/units":                 {"noded/internal/systemd"},
+		"noded/units":                 {"noded/internal/filewatch", "noded/internal/systemd"},
 		"noded/upkeep":                {"noded/internal/filewatch", "noded/logins", "noded/sshd", "noded/sshfiles"},
 	},
 	"masterd": {
@@ -87,8 +87,8 @@ var inside = map[string]map[string][]string{
 		"masterd/internal/ops":            {"masterd/hooks", "masterd/internal/losses", "masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state"},
 		"masterd/internal/required":       {"masterd/hooks", "masterd/internal/access", "masterd/internal/rotation", "masterd/state"},
 		"masterd/internal/restarts":       {"masterd/state"},
-		"masterd/internal/rotation":       {"masterd/state"},
-		"masterd/internal/rotator":        {"masterd/internal/rotation", "masterd/opcode", "masterd/roles", "masterd/state"},
+		"masterd/internal/rotation":       {"masterd/internal/restarts", "masterd/state"},
+		"masterd/internal/rotator":        {"masterd/internal/restarts", "masterd/internal/rotation", "masterd/opcode", "masterd/roles", "masterd/state"},
 		"masterd/internal/sessions":       {"masterd/rapi/wire", "masterd/state"},
 		"masterd/internal/engine": {
 			"masterd/hooks", "masterd/internal/access", "masterd/internal/ops", "masterd/internal/rotation",
@@ -120,7 +120,7 @@ var inside = map[string]map[string][]string{
 		},
 		"masterd/internal/ops/rotateops": {
 			"masterd/internal/engine", "masterd/internal/ops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
-			"masterd/internal/rotation", "masterd/internal/rotator", "masterd/opcode", "masterd/rapi/wire",
+			"masterd/internal/restarts", "masterd/internal/rotation", "masterd/internal/rotator", "masterd/opcode", "masterd/rapi/wire",
 			"masterd/roles", "masterd/state",
 		},
 		"masterd/internal/jobtable": {

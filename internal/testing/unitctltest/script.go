@@ -13,7 +13,7 @@ import (
 )
 
 // Script is a systemctl in sh for a node whose files are below Root, such as one of a development
-// cluster. It ignores Unit.Load, and a service that dies does so at once.
+// cluster. It ignores Unit.Load, Reload and StartLimit, and a service that dies does so at once.
 type Script struct{ Root string }
 
 // program keeps the files UNIT.conf, .state, .started and .calls in its folder. /proc/uptime counts
@@ -48,6 +48,7 @@ fi
 load "$1"
 case $verb in
 start) start "$1" ;;
+reset-failed) ;;
 stop) enter "$1" inactive ;;
 try-restart) [ "$state" != active ] || { echo restart >>"$1.calls"; start "$1"; } ;;
 reload)

@@ -21,6 +21,8 @@ type Unit struct {
 	DiesOnStart  bool          // it fails DeathDelay after it has become active
 	StartTime    time.Duration // until it is active
 	ReloadTime   time.Duration
+	StartLimit   int    // of starts without a reset, beyond which it fails; 0: none
+	Reload       func() // takes the place of Load for a reload
 	Load         func() // is called when it reads its files; it must not call the Systemd
 }
 
@@ -47,16 +49,17 @@ type service struct {
 	ends              time.Time // zero: never
 	fails             bool      // when it ends
 	reloads, restarts int
+	starts            int // since the last reset
 }
 
 func (v *service) readStatus() unitctl.Status {
 	if v == nil {
 		return unitctl.Status{State: unitctl.Absent}
 	}
-	s, now := unitctl.Status{State: unitctl.Active, Started: v.started, CannotReload: v.CannotReload}, time.Now()
+	s, now := unitctl.Status{State: unitctl.Active, Started: v.started, Activated: v.started + v.StartTime, CannotReload: v.CannotReload}, time.Now()
 	switch {
 	case !v.ends.IsZero() && !now.Before(v.ends):
-		s.State, s.Failed = unitctl.Stopped, v.fails
+		s.State, s.Failed, s.StartLimit = unitctl.Stopped, v.fails, v.exceedsLimit()
 	case now.Before(v.ready):
 		s.State, s.Busy = unitctl.Starting, true
 	default:
@@ -64,6 +67,8 @@ func (v *service) readStatus() unitctl.Status {
 	}
 	return s
 }
+
+func (v *service) exceedsLimit() bool { return v.StartLimit > 0 && v.starts > v.StartLimit }
 
 func (v *service) loadFiles() {
 	if v.Load != nil {
@@ -86,6 +91,10 @@ func (s *Systemd) advanceClock() time.Duration {
 }
 
 func (s *Systemd) startService(v *service) {
+	if v.starts++; v.exceedsLimit() {
+		v.ends, v.fails = time.Now(), true
+		return
+	}
 	v.started, v.ready, v.reloaded, v.ends = s.advanceClock(), time.Now().Add(v.StartTime), time.Time{}, time.Time{}
 	if v.DiesOnStart {
 		v.ends, v.fails = v.ready.Add(DeathDelay), true
@@ -203,8 +212,20 @@ func (s *Systemd) ReloadUnit(ctx context.Context, name string) error {
 		if v.DiesOnReload {
 			v.ends, v.fails = v.reloaded.Add(DeathDelay), false
 		}
-		v.loadFiles()
+		if v.Reload != nil {
+			v.Reload()
+		} else {
+			v.loadFiles()
+		}
 		return v.reloaded, nil
+	})
+}
+
+// ResetUnit implements unitctl.Manager.
+func (s *Systemd) ResetUnit(ctx context.Context, name string) error {
+	return s.runJob(ctx, name, func(v *service, _ unitctl.Status) (time.Time, error) {
+		v.starts = 0
+		return time.Time{}, nil
 	})
 }
 

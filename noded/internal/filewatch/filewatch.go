@@ -1,6 +1,6 @@
-// Package filewatch reports soon after files may have changed.
+// Package filewatch reports soon after files may have changed, and which ones were opened.
 //
-// It watches the folder of each file, because programs replace files by renaming them. It
+// A Watcher watches the folder of each file, because programs replace files by renaming them. It
 // also watches the parent folder, because folders can be replaced or created, too.
 //
 // Changes may be missed: the kernel's queue can overflow, its limits

@@ -1,0 +1,117 @@
+package filewatch
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sys/unix"
+)
+
+// Opens tells which files were opened in some folders, by whatever process. An open by a hard link in
+// another folder does not count. fsnotify does not offer these events. The zero value is ready to use,
+// by one goroutine at a time.
+type Opens struct {
+	queue   int // of inotify, if watches is not nil
+	watches map[string]openWatch
+	closed  bool
+}
+
+type openWatch struct {
+	path string
+	id   int
+}
+
+// SetFolders replaces the watched folders, each of which has a name. It follows symbolic links, and
+// leaves out missing folders.
+func (o *Opens) SetFolders(paths map[string]string) (err error) {
+	if o.closed || o.watches == nil && len(paths) == 0 {
+		return nil
+	}
+	if o.watches == nil {
+		if o.queue, err = unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC); err != nil {
+			return fmt.Errorf("inotify: %w", err)
+		}
+		o.watches = map[string]openWatch{}
+	}
+	for name := range o.watches {
+		if paths[name] == "" {
+			o.removeWatch(name)
+		}
+	}
+	for name, path := range paths {
+		err = cmp.Or(err, o.renewWatch(name, path))
+	}
+	return err
+}
+
+// renewWatch watches the folder to which a path leads at present.
+func (o *Opens) renewWatch(name, path string) error {
+	// Without IN_MASK_ADD, the kernel drops the events that come while it replaces the mask.
+	id, err := unix.InotifyAddWatch(o.queue, path, unix.IN_OPEN|unix.IN_ONLYDIR|unix.IN_MASK_ADD)
+	if o.IsWatching(name) && o.watches[name].id != id {
+		o.removeWatch(name)
+	}
+	switch {
+	case err == nil:
+		o.watches[name] = openWatch{path, id}
+	case !errors.Is(err, unix.ENOENT):
+		return fmt.Errorf("watch %s: %w", path, err)
+	}
+	return nil
+}
+
+func (o *Opens) removeWatch(name string) {
+	_, _ = unix.InotifyRmWatch(o.queue, uint32(o.watches[name].id)) // the folder may be gone
+	delete(o.watches, name)
+}
+
+// IsWatching reports whether the folder with this name is watched.
+func (o *Opens) IsWatching(name string) bool { return o.watches[name].path != "" }
+
+// TakeOpens returns the files that were opened since its last call, by the name of their folder. It
+// leaves out hidden files, and those of a folder to which its path does not lead any more.
+func (o *Opens) TakeOpens() map[string][]string {
+	if len(o.watches) == 0 {
+		return nil
+	}
+	byID, found := o.readQueue(), map[string][]string{}
+	for name, w := range o.watches {
+		if files := byID[w.id]; len(files) > 0 && o.renewWatch(name, w.path) == nil && o.watches[name] == w {
+			found[name] = files
+		}
+	}
+	return found
+}
+
+// maxReads is enough for a full queue of the default size.
+const maxReads = 256
+
+func (o *Opens) readQueue() map[int][]string {
+	byID := map[int][]string{}
+	var buffer [4096]byte
+	for range maxReads {
+		n, err := unix.Read(o.queue, buffer[:])
+		if err != nil {
+			break // it is empty
+		}
+		for rest := buffer[:n]; len(rest) >= unix.SizeofInotifyEvent; {
+			id, end := int(int32(binary.NativeEndian.Uint32(rest))), unix.SizeofInotifyEvent+binary.NativeEndian.Uint32(rest[12:])
+			if file := unix.ByteSliceToString(rest[unix.SizeofInotifyEvent:end]); file != "" && file[0] != '.' && !slices.Contains(byID[id], file) {
+				byID[id] = append(byID[id], file)
+			}
+			rest = rest[end:]
+		}
+	}
+	return byID
+}
+
+// Close ends the watching for good.
+func (o *Opens) Close() {
+	if o.watches != nil {
+		_ = unix.Close(o.queue)
+	}
+	o.watches, o.closed = nil, true
+}
