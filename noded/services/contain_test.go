@@ -20,11 +20,11 @@ func TestPanicFailsOneGrant(t *testing.T) {
 		w.change(func() { w.grants = []grants.Grant{certGrant("db"), certGrant("web")} })
 		synctest.Wait()
 		reports := n.Certificates()
-		if n.d.file("web", certFile) == "" || len(reports) != 2 || !strings.Contains(reports[0].Problem, "internal error") {
+		if n.d.file("web", grants.CertFile) == "" || len(reports) != 2 || !strings.Contains(reports[0].Problem, "internal error") {
 			t.Errorf("reports: %+v", reports)
 		}
 		n.d.setStep(func(string) error { return nil })
-		if n.settled(t); n.d.file("db", certFile) == "" {
+		if n.settled(t); n.d.file("db", grants.CertFile) == "" {
 			t.Error("db has no certificate")
 		}
 	})

@@ -31,7 +31,7 @@ func (d *disk) whole(t *testing.T) {
 	names, _ := d.Names()
 	for _, name := range names {
 		files, _ := d.Files(name)
-		if p := readPair(files); files[keyFile] != nil && (p == nil || string(files[bothFile]) != string(files[certFile])+string(files[keyFile])) {
+		if p := readPair(files); files[grants.KeyFile] != nil && (p == nil || string(files[grants.BothFile]) != string(files[grants.CertFile])+string(files[grants.KeyFile])) {
 			t.Errorf("the pair of %s does not match", name)
 		}
 	}
@@ -62,8 +62,8 @@ func TestG7CrashAnywhere(t *testing.T) {
 			if names, _ := node.d.Names(); !slices.Equal(names, []string{"app", "db", "list", "other"}) || r.Problem != "" {
 				t.Errorf("step %d: %v, %q", n, names, r.Problem)
 			}
-			if node.d.file("app", secretFile) != "new" || node.d.file("list", "hosts") != "db2.example" {
-				t.Errorf("step %d: %q, %q", n, node.d.file("app", secretFile), node.d.file("list", "hosts"))
+			if node.d.file("app", grants.SecretFile) != "new" || node.d.file("list", "hosts") != "db2.example" {
+				t.Errorf("step %d: %q, %q", n, node.d.file("app", grants.SecretFile), node.d.file("list", "hosts"))
 			}
 			for unit, unread := range node.d.unread {
 				if unread {
@@ -90,12 +90,12 @@ func TestCrashBeforeNote(t *testing.T) {
 		w.change(func() { w.values["token"] = "new" })
 		n.settled(t)
 		n.stop()
-		if err := os.WriteFile(n.note, noted, 0o600); err != nil || n.d.file("app", secretFile) != "new" {
+		if err := os.WriteFile(n.note, noted, 0o600); err != nil || n.d.file("app", grants.SecretFile) != "new" {
 			t.Fatal(err)
 		}
 		w.change(func() { w.values["token"] = "old" })
 		n.start()
-		if n.settled(t); n.d.file("app", secretFile) != "old" {
+		if n.settled(t); n.d.file("app", grants.SecretFile) != "old" {
 			t.Error("the node has a secret that it does not get")
 		}
 	})
@@ -110,11 +110,11 @@ func TestRestoredFiles(t *testing.T) {
 		})
 		n.settled(t)
 		n.d.mu.Lock()
-		n.d.files["app"][secretFile], n.d.files["list"]["hosts"] = []byte("old"), []byte("old")
+		n.d.files["app"][grants.SecretFile], n.d.files["list"]["hosts"] = []byte("old"), []byte("old")
 		n.d.mu.Unlock()
 		time.Sleep(lookEvery + time.Minute)
-		if n.d.file("app", secretFile) != "new" || n.d.file("list", "hosts") != "db1.example" {
-			t.Errorf("%q, %q", n.d.file("app", secretFile), n.d.file("list", "hosts"))
+		if n.d.file("app", grants.SecretFile) != "new" || n.d.file("list", "hosts") != "db1.example" {
+			t.Errorf("%q, %q", n.d.file("app", grants.SecretFile), n.d.file("list", "hosts"))
 		}
 	})
 }
@@ -124,7 +124,7 @@ func TestFullDisk(t *testing.T) {
 	inTime(t, func(t *testing.T, w *world, n *node) {
 		w.change(func() { before(w) })
 		n.settled(t)
-		cert := n.d.file("db", certFile)
+		cert := n.d.file("db", grants.CertFile)
 		full := true
 		n.d.setStep(func(what string) error {
 			if full && (what == "hold" || what == "need" || what[:3] == "put") {
@@ -137,12 +137,12 @@ func TestFullDisk(t *testing.T) {
 		if w.issues != 2 {
 			t.Errorf("%d issues, want the first one, and one that waits for room", w.issues)
 		}
-		if names, _ := n.d.Names(); slices.Contains(names, "web") || n.d.file("db", certFile) != cert || n.Report().Problem == "" {
+		if names, _ := n.d.Names(); slices.Contains(names, "web") || n.d.file("db", grants.CertFile) != cert || n.Report().Problem == "" {
 			t.Errorf("on a full disk: %v, %q", names, n.Report().Problem)
 		}
 		full = false
 		n.settled(t)
-		if n.d.unread["web.service"] || n.d.file("db", certFile) == cert {
+		if n.d.unread["web.service"] || n.d.file("db", grants.CertFile) == cert {
 			t.Error("it did not go on when there was room")
 		}
 	})
@@ -155,17 +155,17 @@ func TestClock(t *testing.T) {
 		w.change(func() { w.grants = []grants.Grant{certGrant("db")} })
 		n.settled(t)
 		n.stop()
-		good, key := n.cfg, n.d.file("db", keyFile)
+		good, key := n.cfg, n.d.file("db", grants.KeyFile)
 		wrong := good
 		wrong.Now = func() time.Time { return time.Now().AddDate(1, 0, 0) }
 		n.run(wrong)
 		time.Sleep(2 * time.Hour)
-		if n.d.file("db", keyFile) != key || w.issues > 4 || n.Report().Grants[0].Problem == "" {
+		if n.d.file("db", grants.KeyFile) != key || w.issues > 4 || n.Report().Grants[0].Problem == "" {
 			t.Errorf("a clock that is a year ahead: %d issues, %+v", w.issues, n.Report())
 		}
 		n.stop()
 		n.run(good)
-		if r := n.settled(t); r.Grants[0].Problem != "" || n.d.file("db", keyFile) != key {
+		if r := n.settled(t); r.Grants[0].Problem != "" || n.d.file("db", grants.KeyFile) != key {
 			t.Errorf("a right clock: %+v", r)
 		}
 	})
@@ -201,14 +201,14 @@ func TestDamage(t *testing.T) {
 		w.change(func() { before(w) })
 		n.settled(t)
 		n.d.mu.Lock()
-		n.d.files["db"][keyFile], n.d.files["app"][secretFile] = []byte("?"), []byte("?")
+		n.d.files["db"][grants.KeyFile], n.d.files["app"][grants.SecretFile] = []byte("?"), []byte("?")
 		n.d.damaged["db"], n.d.damaged["app"] = true, true
 		delete(n.d.files, "web")
 		n.d.mu.Unlock()
 		time.Sleep(lookEvery + time.Minute)
 		n.d.whole(t)
-		if n.d.file("app", secretFile) != "old" || n.d.file("web", certFile) == "" {
-			t.Errorf("%q, %q", n.d.file("app", secretFile), n.d.file("web", certFile))
+		if n.d.file("app", grants.SecretFile) != "old" || n.d.file("web", grants.CertFile) == "" {
+			t.Errorf("%q, %q", n.d.file("app", grants.SecretFile), n.d.file("web", grants.CertFile))
 		}
 	})
 }

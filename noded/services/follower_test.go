@@ -24,13 +24,13 @@ func TestGrantsArrive(t *testing.T) {
 		if len(r.Grants) != 4 || r.Problem != "" || slices.ContainsFunc(r.Grants, func(g rpc.GrantReport) bool { return g.Missing || g.Outdated || g.Problem != "" }) {
 			t.Errorf("report %+v", r)
 		}
-		for _, f := range []string{certFile, keyFile, bothFile, rootFile, crlFile} {
-			if n.d.file("db", f) == "" || f != rootFile && f != crlFile && n.d.file("db", f) == n.d.file("web", f) {
+		for _, f := range []string{grants.CertFile, grants.KeyFile, grants.BothFile, grants.RootFile, grants.CRLFile} {
+			if n.d.file("db", f) == "" || f != grants.RootFile && f != grants.CRLFile && n.d.file("db", f) == n.d.file("web", f) {
 				t.Errorf("%s is missing, or that of another grant", f)
 			}
 		}
-		if n.d.file("app", secretFile) != "hush" || n.d.file("list", "hosts") != "allow db1.example 192.0.2.1" {
-			t.Errorf("values: %q, %q", n.d.file("app", secretFile), n.d.file("list", "hosts"))
+		if n.d.file("app", grants.SecretFile) != "hush" || n.d.file("list", "hosts") != "allow db1.example 192.0.2.1" {
+			t.Errorf("values: %q, %q", n.d.file("app", grants.SecretFile), n.d.file("list", "hosts"))
 		}
 		time.Sleep(24 * time.Hour)
 		n.start()
@@ -88,13 +88,13 @@ func TestRevocationIsAtOnce(t *testing.T) {
 	inTime(t, func(t *testing.T, w *world, n *node) {
 		w.change(func() { w.grants = []grants.Grant{certGrant("db")} })
 		n.settled(t)
-		cert, crl := n.d.file("db", certFile), n.d.file("db", crlFile)
+		cert, crl := n.d.file("db", grants.CertFile), n.d.file("db", grants.CRLFile)
 		before := time.Now()
 		w.change(func() {
 			w.revoked["ca"].Serials, w.revoked["ca"].Number = []grants.Serial{{0x40, 1}}, 2
 		})
 		n.settled(t)
-		if n.d.file("db", certFile) != cert || n.d.file("db", crlFile) == crl || time.Since(before) > 0 || n.d.due["db.service"] != 2 {
+		if n.d.file("db", grants.CertFile) != cert || n.d.file("db", grants.CRLFile) == crl || time.Since(before) > 0 || n.d.due["db.service"] != 2 {
 			t.Errorf("after %s, reloads %v", time.Since(before), n.d.due)
 		}
 	})
@@ -138,17 +138,17 @@ func TestRenewal(t *testing.T) {
 	inTime(t, func(t *testing.T, w *world, n *node) {
 		w.change(func() { w.grants = []grants.Grant{certGrant("db")} })
 		first := n.settled(t).Grants[0]
-		key := n.d.file("db", keyFile)
+		key := n.d.file("db", grants.KeyFile)
 		time.Sleep(time.Until(first.Renews) - time.Hour)
 		w.change(func() { w.down = true })
 		time.Sleep(9 * 24 * time.Hour)
 		r := n.Report()
-		if got := r.Grants[0]; got.Serial != first.Serial || got.Missing || r.Problem == "" || n.d.file("db", keyFile) != key {
+		if got := r.Grants[0]; got.Serial != first.Serial || got.Missing || r.Problem == "" || n.d.file("db", grants.KeyFile) != key {
 			t.Errorf("without a master: %+v", r)
 		}
 		w.change(func() { w.down = false })
 		time.Sleep(2 * retryLast)
-		if got := n.settled(t).Grants[0]; got.Serial == first.Serial || got.Problem != "" || n.d.file("db", keyFile) == key || w.issues != 2 {
+		if got := n.settled(t).Grants[0]; got.Serial == first.Serial || got.Problem != "" || n.d.file("db", grants.KeyFile) == key || w.issues != 2 {
 			t.Errorf("with a master: %+v, %d issues", got, w.issues)
 		}
 	})
@@ -165,7 +165,7 @@ func TestOffPastExpiry(t *testing.T) {
 		w.change(func() { w.down = true })
 		n.start()
 		time.Sleep(time.Hour)
-		if g := n.Report().Grants[0]; g.Serial != first.Serial || !g.Outdated || n.d.file("db", certFile) == "" {
+		if g := n.Report().Grants[0]; g.Serial != first.Serial || !g.Outdated || n.d.file("db", grants.CertFile) == "" {
 			t.Errorf("before: %+v", g)
 		}
 		w.change(func() { w.down, w.want.Caller = false, cluster.Digest{1} })
@@ -192,15 +192,15 @@ func TestAuthorityIsReplaced(t *testing.T) {
 	inTime(t, func(t *testing.T, w *world, n *node) {
 		w.change(func() { w.grants = []grants.Grant{certGrant("db")} })
 		n.settled(t)
-		cert, roots := n.d.file("db", certFile), n.d.file("db", rootFile)
+		cert, roots := n.d.file("db", grants.CertFile), n.d.file("db", grants.RootFile)
 		w.change(func() { w.addRoot("ca") })
 		n.settled(t)
-		if both := n.d.file("db", rootFile); n.d.file("db", certFile) != cert || len(both) <= len(roots) || w.issues != 1 {
+		if both := n.d.file("db", grants.RootFile); n.d.file("db", grants.CertFile) != cert || len(both) <= len(roots) || w.issues != 1 {
 			t.Error("the second root is not trusted, or the certificate was replaced")
 		}
 		w.change(func() { slices.Reverse(w.roots["ca"]) })
 		n.settled(t)
-		if n.d.file("db", certFile) == cert || w.issues != 2 {
+		if n.d.file("db", grants.CertFile) == cert || w.issues != 2 {
 			t.Error("the new root has not issued")
 		}
 	})
@@ -220,11 +220,11 @@ func TestFormerAuthorityIsNotTrusted(t *testing.T) {
 		inTime(t, func(t *testing.T, w *world, n *node) {
 			w.change(func() { w.grants = []grants.Grant{certGrant("db")} })
 			n.settled(t)
-			key, former := n.d.file("db", keyFile), n.d.file("db", rootFile)
+			key, former := n.d.file("db", grants.KeyFile), n.d.file("db", grants.RootFile)
 			w.change(func() { change(w); w.refuses = true })
 			want := w.wanted()
 			r := n.Settle(t.Context(), rpc.GrantsSettleRequest{List: want.List, Trust: want.Trust})
-			if n.d.file("db", rootFile) == former || n.d.file("db", keyFile) != key || !r.Grants[0].Outdated {
+			if n.d.file("db", grants.RootFile) == former || n.d.file("db", grants.KeyFile) != key || !r.Grants[0].Outdated {
 				t.Errorf("%s: the former one is trusted, or the pair is gone: %+v", what, r)
 			}
 			w.change(func() { w.refuses = false })
@@ -242,7 +242,7 @@ func TestOtherKind(t *testing.T) {
 		n.settled(t)
 		w.change(func() { w.grants, w.refuses = []grants.Grant{certGrant("app")}, true })
 		time.Sleep(time.Hour)
-		if n.d.file("app", secretFile) != "" || n.d.due["app.service"] != 2 {
+		if n.d.file("app", grants.SecretFile) != "" || n.d.due["app.service"] != 2 {
 			t.Error("a node without the secret keeps it")
 		}
 		w.change(func() { w.refuses = false })
@@ -255,11 +255,11 @@ func TestOtherKind(t *testing.T) {
 		})
 		w.change(func() { w.grants = []grants.Grant{secret} })
 		time.Sleep(time.Hour)
-		if n.d.file("app", keyFile) != "" {
+		if n.d.file("app", grants.KeyFile) != "" {
 			t.Error("a node without the certificate keeps its key")
 		}
 		n.d.setStep(failing(-1))
-		if n.settled(t); n.d.file("app", secretFile) != "hush" {
+		if n.settled(t); n.d.file("app", grants.SecretFile) != "hush" {
 			t.Error("the secret did not return")
 		}
 	})
@@ -270,19 +270,19 @@ func TestBadAnswers(t *testing.T) {
 	inTime(t, func(t *testing.T, w *world, n *node) {
 		w.change(func() { w.grants = []grants.Grant{certGrant("db")} })
 		n.settled(t)
-		cert := n.d.file("db", certFile)
+		cert := n.d.file("db", grants.CertFile)
 		w.mu.Lock()
 		w.grants = append(w.grants, certGrant("evil")) // the map does not say so
 		w.want.Trust = cluster.Digest{7}
 		w.mu.Unlock()
 		n.Look()
 		time.Sleep(time.Hour)
-		if names, _ := n.d.Names(); len(names) != 1 || n.d.file("db", certFile) != cert {
+		if names, _ := n.d.Names(); len(names) != 1 || n.d.file("db", grants.CertFile) != cert {
 			t.Errorf("taken: %v", names)
 		}
 		w.change(func() { w.grants, w.ahead = []grants.Grant{certGrant("db"), certGrant("new")}, 40*24*time.Hour })
 		time.Sleep(time.Hour)
-		if r := n.Report(); n.d.file("db", certFile) != cert || n.d.file("new", certFile) != "" || !r.Grants[1].Missing || r.Grants[1].Problem == "" {
+		if r := n.Report(); n.d.file("db", grants.CertFile) != cert || n.d.file("new", grants.CertFile) != "" || !r.Grants[1].Missing || r.Grants[1].Problem == "" {
 			t.Errorf("a certificate of the future is used: %+v", r)
 		}
 		w.change(func() { w.ahead = 0 })
@@ -302,7 +302,7 @@ func TestUnreadableGrant(t *testing.T) {
 		w.change(func() { w.grants = []grants.Grant{certGrant("bad"), certGrant("new")} })
 		time.Sleep(time.Hour)
 		r := n.Report()
-		if n.d.file("lost", keyFile) != "" || n.d.file("new", keyFile) == "" || r.Grants[0].Problem == "" || r.List == w.wanted().List || w.issues != 2 {
+		if n.d.file("lost", grants.KeyFile) != "" || n.d.file("new", grants.KeyFile) == "" || r.Grants[0].Problem == "" || r.List == w.wanted().List || w.issues != 2 {
 			t.Errorf("%+v, %d issues", r, w.issues)
 		}
 		n.d.mu.Lock()
@@ -333,8 +333,8 @@ func TestMissingGroup(t *testing.T) {
 		n.d.noGroup = ""
 		n.d.mu.Unlock()
 		before := time.Now()
-		if n.settled(t); time.Since(before) > time.Minute || n.d.file("app", secretFile) != "hush" {
-			t.Errorf("after %s: secret %q", time.Since(before), n.d.file("app", secretFile))
+		if n.settled(t); time.Since(before) > time.Minute || n.d.file("app", grants.SecretFile) != "hush" {
+			t.Errorf("after %s: secret %q", time.Since(before), n.d.file("app", grants.SecretFile))
 		}
 		n.d.mu.Lock()
 		n.d.noGroup = "later"
@@ -371,7 +371,7 @@ func TestOneBadGrant(t *testing.T) {
 		n.d.mu.Unlock()
 		w.change(func() { w.grants = append(w.grants, certGrant("new")) })
 		time.Sleep(time.Hour)
-		if r := n.Report(); n.d.file("new", certFile) == "" || r.List == w.wanted().List || strings.Count(r.Problem, "nobody-has-it") != 1 {
+		if r := n.Report(); n.d.file("new", grants.CertFile) == "" || r.List == w.wanted().List || strings.Count(r.Problem, "nobody-has-it") != 1 {
 			t.Errorf("%+v", r)
 		}
 	})

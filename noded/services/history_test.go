@@ -105,7 +105,7 @@ func (n *node) differs(t *testing.T) string {
 		}
 		names = slices.DeleteFunc(names, func(name string) bool { return name == i.Name })
 		switch {
-		case i.Secret != "" && string(files[secretFile]) != n.w.values["token"]:
+		case i.Secret != "" && string(files[grants.SecretFile]) != n.w.values["token"]:
 			return "the secret of " + i.Name
 		case i.File != "" && string(files["hosts"]) != string(n.w.name):
 			return "the file of " + i.Name
@@ -122,7 +122,7 @@ func (n *node) differs(t *testing.T) string {
 				return "the certificate of " + i.Name
 			}
 			crl, err := root.CRL(*n.w.revoked["ca"], time.Time{})
-			if err != nil || !strings.Contains(string(files[crlFile]), string(services.PEM(services.PEMCRL, crl))) {
+			if err != nil || !strings.Contains(string(files[grants.CRLFile]), string(services.PEM(services.PEMCRL, crl))) {
 				return "the revoked certificates of " + i.Name
 			}
 		}

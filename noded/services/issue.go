@@ -134,7 +134,7 @@ func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time) (m
 		return nil, errors.New("it would have to be renewed at once: check the clocks of this node and the master")
 	}
 	a, _ := k.issuer(i)
-	return next.files(a, i.Certificate.PKCS12)
+	return next.files(k.addTrusted(a, i), i.Certificate.PKCS12)
 }
 
 // renewed writes down that a grant has a new certificate. The next one needs another key.

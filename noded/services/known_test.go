@@ -99,7 +99,7 @@ func FuzzAnswer(f *testing.F) {
 		}
 		disk, values := map[string]held{}, map[cluster.Digest][]byte{}
 		for _, i := range k.List.Items {
-			disk[i.Name], values[i.Value] = held{files: map[string][]byte{certFile: text}}, text
+			disk[i.Name], values[i.Value] = held{files: map[string][]byte{grants.CertFile: text}}, text
 		}
 		if _, err := k.cut(disk); err != nil {
 			t.Error(err)
@@ -142,7 +142,7 @@ func TestPlanAsksForWhatIsMissing(t *testing.T) {
 	i := k.List.Items[0]
 	had := k.madeOf(i)
 	had.Sum = cluster.DigestOf([]byte("hush"))
-	disk := map[string]held{"app": {files: map[string][]byte{secretFile: []byte("hush")}, made: had}}
+	disk := map[string]held{"app": {files: map[string][]byte{grants.SecretFile: []byte("hush")}, made: had}}
 	p := k.plan(disk, nil, time.Now())
 	if !slices.Equal(p.absent, []cluster.Digest{k.List.Items[2].Value}) || len(p.values) > 0 || len(p.due) != 1 {
 		t.Errorf("absent %v, values %d, due %d", p.absent, len(p.values), len(p.due))

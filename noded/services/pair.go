@@ -14,17 +14,6 @@ import (
 	"rolekey/rpc"
 )
 
-// The files of a certificate, beside those of its authority.
-const (
-	certFile = "cert.pem"
-	keyFile  = "key.pem"
-	bothFile = "both.pem" // certificate and key, for programs that must never see two that do not match
-	p12File  = "bundle.p12"
-)
-
-// secretFile has the value of a secret.
-const secretFile = "secret"
-
 // pair is a certificate with its key.
 type pair struct {
 	cert *x509.Certificate
@@ -33,8 +22,8 @@ type pair struct {
 
 // readPair returns the pair in the files of a grant, or nil if there is none, or it is damaged.
 func readPair(files map[string][]byte) *pair {
-	cert, _ := pem.Decode(files[certFile])
-	key, _ := pem.Decode(files[keyFile])
+	cert, _ := pem.Decode(files[grants.CertFile])
+	key, _ := pem.Decode(files[grants.KeyFile])
 	if cert == nil || key == nil {
 		return nil
 	}
@@ -72,9 +61,9 @@ func (p *pair) files(a *authority, pkcs12 bool) (map[string][]byte, error) {
 		return nil, err
 	}
 	cert := services.PEM(services.PEMCertificate, p.cert.Raw)
-	files[certFile], files[keyFile], files[bothFile] = cert, key, slices.Concat(cert, key)
+	files[grants.CertFile], files[grants.KeyFile], files[grants.BothFile] = cert, key, slices.Concat(cert, key)
 	if pkcs12 {
-		if files[p12File], err = services.PKCS12(p.key, p.cert.Raw, a.Roots); err != nil {
+		if files[grants.P12File], err = services.PKCS12(p.key, p.cert.Raw, a.Roots); err != nil {
 			return nil, err
 		}
 	}

@@ -32,7 +32,8 @@ type made struct {
 	Name      cluster.Name   `json:"name,omitempty"` // replaces the template in a file
 	Addresses []netip.Addr   `json:"addresses,omitempty"`
 	ShortName bool           `json:"short_name,omitempty"`
-	Sum       cluster.Digest `json:"sum,omitzero"` // of the content that this makes
+	Sum       cluster.Digest `json:"sum,omitzero"`      // of the content that this makes
+	Renewal   uint64         `json:"renewal,omitempty"` // of the item when its certificate was issued
 }
 
 // change is a new set of files for a grant.
@@ -102,11 +103,11 @@ func (k *known) revise(i *grants.Item, have held) (*change, error) {
 	if a == nil {
 		return nil, nil
 	}
-	files, err := pair.files(a, i.Certificate.PKCS12)
+	files, err := pair.files(k.addTrusted(a, i), i.Certificate.PKCS12)
 	if err != nil {
 		return nil, fmt.Errorf("grant %s: %w", i.Name, err)
 	}
-	return &change{i, files, k.madeOf(i)}, nil
+	return &change{i, files, k.describeKeptPair(i, have)}, nil
 }
 
 // plan is what the map adds.
@@ -169,7 +170,7 @@ func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 	}
 	if err := i.CheckFit(&k.List); err != nil { // the master would refuse it
 		if pair != nil {
-			r, p.right[i.Name] = pair.report(i.Name), k.madeOf(i)
+			r, p.right[i.Name] = pair.report(i.Name), k.describeKeptPair(i, have)
 		}
 		r.Outdated, r.Problem = pair != nil, "it can get no certificate: "+err.Error()
 		return
@@ -178,8 +179,11 @@ func (p *plan) certificate(k *known, i *grants.Item, have held, now time.Time) {
 		p.due, p.urgent = append(p.due, i), true
 		return
 	}
-	r, p.right[i.Name] = pair.report(i.Name), k.madeOf(i)
+	r, p.right[i.Name] = pair.report(i.Name), k.describeKeptPair(i, have)
 	err := pair.check(k, i, now)
+	if err == nil && have.made.Renewal != i.Renewal {
+		err = errors.New("root has ordered its renewal")
+	}
 	if err != nil {
 		r.Outdated, r.Problem, p.urgent = true, err.Error(), true
 	}
@@ -237,16 +241,23 @@ func noValue(i *grants.Item) string {
 // valueFile returns the name of the file with a value.
 func valueFile(i *grants.Item) string {
 	if i.Secret != "" {
-		return secretFile
+		return grants.SecretFile
 	}
 	return i.File
 }
 
 func (k *known) madeOf(i *grants.Item) made {
-	m := made{Reload: i.Reload, Value: i.Value}
+	m := made{Reload: i.Reload, Value: i.Value, Renewal: i.Renewal}
 	if i.HasTemplates() {
 		m.Name, m.Addresses, m.ShortName = k.List.Name, k.List.Addresses, i.ShortName
 	}
+	return m
+}
+
+// describeKeptPair is madeOf for files that keep the certificate on the disk.
+func (k *known) describeKeptPair(i *grants.Item, have held) made {
+	m := k.madeOf(i)
+	m.Renewal = have.made.Renewal
 	return m
 }
 

@@ -24,7 +24,11 @@ func (f *Follower) Settle(ctx context.Context, r rpc.GrantsSettleRequest) rpc.Gr
 		f.awaitReloads(ctx, r.Full)
 	}
 	further := strings.Fields(r.Units)
-	return f.buildReport(further[:min(len(further), rpc.MaxAskedUnits)])
+	report := f.buildReport(further[:min(len(further), rpc.MaxAskedUnits)])
+	if r.Check {
+		f.addPresented(context.WithoutCancel(ctx), &report)
+	}
+	return report
 }
 
 func (f *Follower) awaitFiles(ctx context.Context, r rpc.GrantsSettleRequest) (follow bool) {
@@ -86,6 +90,8 @@ func lacking(r rpc.GrantsReport) (lacks []string) {
 	for _, s := range r.Services {
 		if s.Died {
 			lacks = append(lacks, s.Unit+" has ended after its reload or restart")
+		} else if s.Failed {
+			lacks = append(lacks, s.Unit+" has failed, and noded starts no unit")
 		}
 	}
 	return lacks

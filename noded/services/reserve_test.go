@@ -27,13 +27,13 @@ func TestG4RevocationOnFullDisk(t *testing.T) {
 			return nil
 		})
 		for number := range byte(2) {
-			crl, reloads := n.d.file("db", crlFile), n.d.due["db.service"]
+			crl, reloads := n.d.file("db", grants.CRLFile), n.d.due["db.service"]
 			w.change(func() {
 				list := w.revoked["ca"]
 				list.Serials, list.Number = append(list.Serials, grants.Serial{0x40, number}), list.Number+1
 			})
 			synctest.Wait()
-			if n.d.file("db", crlFile) == crl || n.d.due["db.service"] != reloads+1 || n.Report().Problem != "" {
+			if n.d.file("db", grants.CRLFile) == crl || n.d.due["db.service"] != reloads+1 || n.Report().Problem != "" {
 				t.Fatalf("revocation %d has not reached the service: %q", number, n.Report().Problem)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"rolekey/cluster"
+	"rolekey/internal/grants"
 	"rolekey/rpc"
 )
 
@@ -18,9 +19,9 @@ func (f *Follower) readRoots(k *known) (list []rpc.RootsReport) {
 		if k != nil && k.List.Item(name) != nil && k.List.Item(name).Authority() == "" {
 			continue // a file of root's may have the name ca.pem
 		}
-		if files, err := f.cfg.Files.Files(name); err == nil && files[rootFile] != nil {
-			roots := parseCertificates(files[rootFile])
-			r := rpc.RootsReport{Grant: name, Trusted: []cluster.Digest{}, Issuer: f.signatures.findIssuer(name, files[certFile], roots)}
+		if files, err := f.cfg.Files.Files(name); err == nil && files[grants.RootFile] != nil {
+			roots := parseCertificates(files[grants.RootFile])
+			r := rpc.RootsReport{Grant: name, Trusted: []cluster.Digest{}, Issuer: f.signatures.findIssuer(name, files[grants.CertFile], roots)}
 			for _, root := range roots {
 				r.Trusted = append(r.Trusted, cluster.DigestOf(root.Raw))
 			}

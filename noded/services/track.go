@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"rolekey/internal/grants"
 	"rolekey/noded/units"
 	"rolekey/rpc"
 )
@@ -105,7 +106,7 @@ func selectUnits(byGrant map[string]string, changes []change) (names []string) {
 }
 
 // laterFormats have what other files of the grant have, too. Release 0.2.0 does not write them.
-var laterFormats = []string{crlDERFile, trustP12File}
+var laterFormats = []string{grants.CRLDERFile, grants.TrustP12File}
 
 // classifyEffect says what a change means to a service that has read the files before.
 func (c *change) classifyEffect(before map[string][]byte) units.Change {
@@ -115,17 +116,26 @@ func (c *change) classifyEffect(before map[string][]byte) units.Change {
 		switch {
 		case had && bytes.Equal(old, data):
 		case c.item.Authority() == "":
-			e.Content = true
-		case name == crlFile:
+			noteContent(&e, name, had)
+		case name == grants.CRLFile:
 			e.CRL = had
-		case name != p12File && !slices.Contains(laterFormats, name): // these follow from the others
-			e.Content = true
+		case name != grants.P12File && !slices.Contains(laterFormats, name): // these follow from the others
+			noteContent(&e, name, had)
 		}
 	}
-	if old := readPair(before); old != nil && !bytes.Equal(before[certFile], c.files[certFile]) {
+	if old := readPair(before); old != nil && !bytes.Equal(before[grants.CertFile], c.files[grants.CertFile]) {
 		e.Replaced = units.Validity{NotBefore: old.cert.NotBefore, NotAfter: old.cert.NotAfter}
 	}
 	return e
+}
+
+// noteContent adds a file to a change. Only one that replaces another can leave a service with former content.
+func noteContent(e *units.Change, file string, replaces bool) {
+	part := grants.FindPart(file)
+	e.Content = true
+	e.Roots = e.Roots || replaces && part == grants.PartRoots
+	e.Certificate = e.Certificate || replaces && part == grants.PartCertificate
+	e.Value = e.Value || replaces && part == grants.PartValue
 }
 
 // addsFormatsOnly reports whether a change adds laterFormats and leaves all other files as they are.

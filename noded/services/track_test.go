@@ -153,7 +153,7 @@ func TestUpgradeTouchesNoUnit(t *testing.T) {
 			maps.DeleteFunc(h.d.files["db"], func(name string, _ []byte) bool { return slices.Contains(laterFormats, name) })
 			h.startDaemon()
 			r := h.changeWorld(nil)
-			if h.d.file("db", crlDERFile) == "" || len(r.Units)+len(r.Services[0].StaleCRL)+h.systemd.CountRestarts(dbUnit)+h.systemd.CountReloads(dbUnit) > 0 {
+			if h.d.file("db", grants.CRLDERFile) == "" || len(r.Units)+len(r.Services[0].StaleCRL)+h.systemd.CountRestarts(dbUnit)+h.systemd.CountReloads(dbUnit) > 0 {
 				t.Errorf("report %+v", r)
 			}
 		})

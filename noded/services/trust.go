@@ -3,19 +3,11 @@ package services
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"rolekey/internal/grants"
 	"rolekey/pki/services"
 	"rolekey/rpc"
-)
-
-// The files of an authority. A grant of a certificate has them beside its pair, a grant of trust
-// has only these.
-const (
-	rootFile     = "ca.pem"
-	crlFile      = "crl.pem"
-	crlDERFile   = "crl.der"
-	trustP12File = "trust.p12"
 )
 
 // encodeFiles returns the files of the authority. A file in DER holds one list, so crl.der is that
@@ -26,14 +18,29 @@ func (a *authority) encodeFiles() (map[string][]byte, error) {
 		return nil, err
 	}
 	return map[string][]byte{
-		rootFile: services.PEM(services.PEMCertificate, a.Roots...), trustP12File: store,
-		crlFile: services.PEM(services.PEMCRL, a.crls...), crlDERFile: a.crls[0],
+		grants.RootFile: services.PEM(services.PEMCertificate, a.Roots...), grants.TrustP12File: store,
+		grants.CRLFile: services.PEM(services.PEMCRL, a.crls...), grants.CRLDERFile: a.crls[0],
 	}, nil
+}
+
+// addTrusted returns an authority with the further roots and lists that an item with also_trust has. While
+// the item waits for the certificate of another issuer, a is not its own authority.
+func (k *known) addTrusted(a *authority, i *grants.Item) *authority {
+	if i.AlsoTrust == "" {
+		return a
+	}
+	all := &authority{new(*a.Authority), a.crls}
+	for _, name := range i.ListAuthorities() {
+		if other := k.authority(func(o *grants.Authority) bool { return o.Name == name }); other != nil && name != a.Name {
+			all.Roots, all.crls = slices.Concat(all.Roots, other.Roots), slices.Concat(all.crls, other.crls)
+		}
+	}
+	return all
 }
 
 // hasTrustOnly reports whether these are the files of a grant of trust.
 func (h *held) hasTrustOnly() bool {
-	return h.files[rootFile] != nil && h.files[crlFile] != nil && h.files[certFile] == nil && h.files[keyFile] == nil
+	return h.files[grants.RootFile] != nil && h.files[grants.CRLFile] != nil && h.files[grants.CertFile] == nil && h.files[grants.KeyFile] == nil
 }
 
 var errNoAuthority = errors.New("the master did not send its authority")
@@ -44,7 +51,7 @@ func (k *known) makeTrustChange(i *grants.Item) (*change, error) {
 	if a == nil {
 		return nil, errNoAuthority
 	}
-	files, err := a.encodeFiles()
+	files, err := k.addTrusted(a, i).encodeFiles()
 	if err != nil {
 		return nil, fmt.Errorf("authority %s: %w", a.Name, err)
 	}

@@ -62,11 +62,11 @@ func TestTrustFollowsAuthority(t *testing.T) {
 func (n *node) checkAuthorityFiles(t *testing.T, grant string) {
 	t.Helper()
 	roots := n.w.roots["ca"]
-	store, err := pkcs12.DecodeTrustStore([]byte(n.d.file(grant, trustP12File)), "")
+	store, err := pkcs12.DecodeTrustStore([]byte(n.d.file(grant, grants.TrustP12File)), "")
 	if err != nil || len(store) != len(roots) || !store[len(store)-1].Equal(roots[len(roots)-1].Cert) {
 		t.Errorf("trust.p12 has %d roots: %v", len(store), err)
 	}
-	list, err := x509.ParseRevocationList([]byte(n.d.file(grant, crlDERFile)))
+	list, err := x509.ParseRevocationList([]byte(n.d.file(grant, grants.CRLDERFile)))
 	if err != nil || list.CheckSignatureFrom(roots[0].Cert) != nil || len(list.RevokedCertificateEntries) != len(n.w.revoked["ca"].Serials) {
 		t.Errorf("crl.der is not the whole list of the issuing root: %v", err)
 	}
@@ -83,7 +83,7 @@ func TestTrustChangesKind(t *testing.T) {
 		}{
 			{certGrant("x"), certFiles},
 			{trustGrant("x"), trustFiles},
-			{grants.Grant{Name: "x", Secret: "token"}, secretFile},
+			{grants.Grant{Name: "x", Secret: "token"}, grants.SecretFile},
 			{trustGrant("x"), trustFiles},
 			{certGrant("x"), certFiles},
 			{trustGrant("x"), trustFiles},
