@@ -22,7 +22,7 @@ func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.Gra
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	return calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{})
+	return calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Check: m.node.State().GrantsOf(node).HasCheck()})
 }
 
 // RefreshRotations implements rapi.RotationLister.

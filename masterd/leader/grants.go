@@ -33,6 +33,9 @@ func (l *Leader) commitRotation(ctx context.Context, planned rotation.Change, co
 	}
 	l.wakeReconciler()
 	log := l.cfg.Log.With(zap.String("step", planned.Step), zap.String("authorities", strings.Join(planned.Authorities, ",")))
+	if len(planned.Unconfirmed) > 0 {
+		log = log.With(zap.String("unconfirmed", grants.JoinAwaited(planned.Unconfirmed)))
+	}
 	if len(planned.Skipped) > 0 {
 		log.Warn("a rotation has continued without some services", zap.String("services", grants.JoinAwaited(planned.Skipped)))
 	} else {

@@ -69,7 +69,12 @@ func (l *Leader) GiveRestartTurn(ctx context.Context, node cluster.NodeID, req r
 		return rpc.RestartTurnReply{Reason: "this node has had many turns lately"}, nil
 	}
 	s := restarts.Situation{State: l.cfg.Raft.State(), Unit: req.Unit, Seen: q.seen, Now: l.now()}
-	reply, err := l.decideRestart(ctx, q, s, q.NoteRequest(s.State.FindRestarts(s.Unit).Turn, node, req.Urgent, s.Now))
+	r := q.NoteRequest(s.State.FindRestarts(s.Unit).Turn, node, req.Urgent, s.Now)
+	reply, err := l.decideRestart(ctx, q, s, r)
+	if _, isTaken := s.CheckTurn(r); reply.Blocked && !isTaken && l.rotator.ClaimLastTurn(node, s.Unit) {
+		r.Urgent = true
+		reply, err = l.decideRestart(ctx, q, s, r)
+	}
 	if err != nil || !reply.Granted {
 		return reply, err
 	}

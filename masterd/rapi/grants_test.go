@@ -267,6 +267,7 @@ func TestG10GrantsAreLocal(t *testing.T) {
 		{"PUT", "/2/grants/values/file/a", valueBody("a")},
 		{"DELETE", "/2/grants/values/file/a", ""},
 		{"POST", "/2/grants/confirm", `{}`},
+		{"POST", "/2/grants/renew", `{"grant":"web"}`},
 		{"POST", "/2/grants/allow-restart", `{"unit":"etcd"}`},
 	} {
 		if got := r.call(c[0], c[1], c[2], "amy", "a good password"); got.Code != http.StatusForbidden || !strings.Contains(got.Body.String(), "on the master, as root") {

@@ -84,6 +84,18 @@ func (a *api) confirmGrants(r *http.Request) (any, error) {
 	return a.changeGrants(r, s, c)
 }
 
+func (a *api) renewGrant(r *http.Request) (any, error) {
+	s, err := a.guardWrite(r, ops.GrantRenew.Info)
+	if err != nil {
+		return nil, err
+	}
+	var body wire.GrantRenew
+	if err := decodeBody(r, &body); err != nil {
+		return nil, err
+	}
+	return a.changeGrants(r, s, directops.PlanRenewal(s, body))
+}
+
 // changeGrants commits a change, and has a job bring it to the nodes. It answers with what
 // the change means for them.
 func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsChange) (any, error) {
@@ -92,6 +104,7 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 	if err != nil {
 		return nil, err
 	}
+	e.WarnOfMove(r.Context(), a.findUnitsAsker(), s)
 	if !c.DryRun && !c.Made {
 		if err := a.commitCommand(r, c.Command); err != nil {
 			return nil, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/ops/directops"
@@ -74,6 +75,7 @@ func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *stat
 		case errors.Is(err, context.DeadlineExceeded):
 			out.Error = "it does not answer"
 		}
+		out.Error += describeLeftBehind(s, n)
 		return out
 	}
 	for _, u := range report.Units {
@@ -118,7 +120,7 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport) (out
 			g.Problem = "it has no value yet: " + directops.FormatSetCommand(item.Secret, item.File)
 		}
 		g.Outdated = g.Outdated || !g.Value.IsZero() && g.Value != item.Value // a held node follows another list
-		out = append(out, addUnit(judgeGrant(item, &g, follows, trusts), item, report))
+		out = append(out, addUnit(judgeGrant(item, &g, follows, trusts), s, restarts.Service{Node: n, Item: item, Report: report}))
 	}
 	for i := range left { // the node still has what it should no longer have
 		if left[i].Missing || !n.HeldGrants.IsZero() {
@@ -132,15 +134,36 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport) (out
 }
 
 // addUnit adds what is known of the service that uses a grant.
-func addUnit(g wire.GrantState, item *grants.Item, report *rpc.GrantsReport) wire.GrantState {
-	g.Unit, g.LoadedUnknown = item.Unit(), item.Unit() == ""
-	if restarts.HasDied(report, g.Unit) {
-		g.Problem = strings.TrimPrefix(g.Problem+"; "+restarts.DescribeDeath(g.Unit), "; ")
-		if g.Status == wire.GrantOK {
+func addUnit(g wire.GrantState, s *state.State, service restarts.Service) wire.GrantState {
+	g.Unit = service.Item.Unit()
+	g.LoadedUnknown = g.Unit == ""
+	list := service.ListFindings(s.Grants)
+	if restarts.HasDied(service.Report, g.Unit) {
+		list = append(list, finding.Finding{Severity: finding.Error, Text: restarts.DescribeDeath(service.Report, g.Unit)})
+	}
+	if service.NameUnopened(rpc.UnopenedLoading) != "" {
+		g.Unconfirmed = "unit " + g.Unit + " may still be loading its files"
+	}
+	for _, f := range list {
+		if f.Severity == finding.OK {
+			g.Unconfirmed = strings.TrimPrefix(g.Unconfirmed+"; "+f.Text, "; ")
+			continue
+		}
+		if g.Problem = strings.TrimPrefix(g.Problem+"; "+f.Text, "; "); g.Status == wire.GrantOK {
 			g.Status = wire.GrantProblem
 		}
 	}
 	return g
+}
+
+// describeLeftBehind completes the error of a node that does not say what its services have.
+func describeLeftBehind(s *state.State, n *state.Node) (text string) {
+	for _, i := range s.GrantsOf(n.UUID).Items {
+		if authority, at := restarts.FindLeftBehind(s.Grants, n, i); authority != "" {
+			text += "; the rotation of authority " + authority + " cut off its grant " + i.Name + " at " + at.UTC().Format(time.RFC3339)
+		}
+	}
+	return text
 }
 
 // judgeGrant compares a grant with the node's report of it. follows is true if the node has

@@ -906,6 +906,24 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/GrantsPlan"}
         default: {$ref: "#/components/responses/Refusal"}
+  /2/grants/renew:
+    post:
+      summary: "Have the nodes renew the certificates of one grant; refused unless it came by the socket"
+      x-permission: admin
+      parameters:
+        - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/GrantRenew"}
+      responses:
+        "200":
+          description: "What the change means for the nodes."
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/GrantsPlan"}
+        default: {$ref: "#/components/responses/Refusal"}
   /2/grants/allow-restart:
     post:
       summary: "Let the due restarts of a unit go on although it is down on other nodes; refused unless it came by the socket"
@@ -2369,6 +2387,25 @@ components:
         warnings: {type: array, items: {type: string}}
         job: {type: integer, description: "brings the change to the nodes; 0: none, or a dry run"}
         losses: {type: array, items: {type: string}, description: "those of the warnings that name files which only a node has, and which it overwrites or deletes"}
+        units: {type: array, items: {$ref: "#/components/schemas/GrantsUnitPlan"}, description: "that the change reloads or restarts where they run"}
+        cut_off: {type: array, items: {type: string}, description: "grants whose services refuse others after the change, for a time or for good"}
+    GrantsUnitPlan:
+      description: "GrantsUnitPlan says where a change reloads or restarts a unit."
+      type: object
+      additionalProperties: false
+      required: [unit, restart, nodes]
+      properties:
+        unit: {type: string}
+        restart: {type: boolean}
+        nodes: {type: array, items: {type: string}}
+    GrantRenew:
+      description: "GrantRenew asks for new certificates on all nodes that have a grant."
+      type: object
+      additionalProperties: false
+      required: [grant]
+      properties:
+        grant: {type: string}
+        dry_run: {type: boolean}
     GrantsNodePlan:
       description: "GrantsNodePlan names the grants of one node that a change adds, changes and removes."
       type: object
@@ -2521,6 +2558,7 @@ components:
         problem: {type: string}
         unit: {type: string, description: "that is reloaded or restarted after a change"}
         loaded_unknown: {type: boolean, description: "the grant names no unit, so the status says nothing of what the service has loaded"}
+        unconfirmed: {type: string, description: "why it is not known whether the service uses its newest files"}
     AllowRestart:
       description: "AllowRestart asks that the due restarts of a unit go on although it is down or unknown on other nodes."
       type: object

@@ -141,6 +141,7 @@ func (a *api) listGrantRoutes() []route {
 		{"GET", "/2/grants", a.getGrants, forReaders},
 		{"PUT", "/2/grants", a.putGrants, ops.GrantsApply.Info},
 		{"POST", "/2/grants/confirm", a.confirmGrants, ops.GrantsConfirm.Info},
+		{"POST", "/2/grants/renew", a.renewGrant, ops.GrantRenew.Info},
 		{"POST", "/2/grants/allow-restart", a.allowRestart, ops.RestartAllow.Info},
 		{"GET", "/2/grants/status", a.getGrantsStatus, forReaders},
 		{"GET", value, a.getGrantFile, forReaders},

@@ -77,6 +77,7 @@ var changeSentences = map[string]string{
 	state.KindGrantValue:       "changed the {target}",
 	state.KindPersonIssue:      "issued a certificate to {target}",
 	state.KindGrantsConfirm:    "confirmed the grants of {target}",
+	state.KindGrantRenewal:     "renewed the certificates of grant {target}",
 	state.KindRestartOverride:  "allowed a restart of {target}",
 	state.KindAuthorities:      "changed an authority for services",
 	state.KindRemainingDismiss: "dismissed remaining access",

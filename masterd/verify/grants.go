@@ -55,7 +55,7 @@ func (c *check) askGrants(ctx context.Context) *grantReports {
 
 // buildSettleRequest asks whether the services of a node have what the roster says.
 func buildSettleRequest(s *state.State, id cluster.NodeID) rpc.GrantsSettleRequest {
-	req := rpc.GrantsSettleRequest{Full: true, WaitMS: grantsWait.Milliseconds()}
+	req := rpc.GrantsSettleRequest{Full: true, WaitMS: grantsWait.Milliseconds(), Check: s.GrantsOf(id).HasCheck()}
 	if set := s.Roster().Settings(); set != nil {
 		req.Trust = set.Grants
 	}

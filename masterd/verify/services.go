@@ -20,6 +20,7 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 		c.reportStrayGrants(n, list, r)
 		for _, i := range list.Items {
 			c.checkGrant(n, i, r)
+			c.reportEvidence(restarts.Service{Node: n, Item: i, Report: &r})
 		}
 	} else {
 		for i := range r.Grants {
@@ -39,10 +40,24 @@ func (c *check) checkServices(n *state.Node, want rpc.GrantsSettleRequest, r rpc
 		}
 	}
 	for _, unit := range restarts.ListDead(list, &r) {
-		c.reportNode(n, CodeNodeGrant, "%s", restarts.DescribeDeath(unit)).
+		c.reportNode(n, CodeNodeGrant, "%s", restarts.DescribeDeath(&r, unit)).
 			setRemedies(RepairNone,
-				runOnNode(n.Name, "systemctl start %s", quoteWord(unit)),
+				finding.RunOnNode(n.Name, restarts.FormatStart(&r, unit)),
 				giveAdvice("write restart instead of reload in the grant").WithCondition("if a reload ends the program"))
+	}
+}
+
+// reportEvidence reports what speaks against a service using its files.
+func (c *check) reportEvidence(s restarts.Service) {
+	for _, f := range s.ListFindings(c.s.Grants) {
+		switch text := "grant " + s.Item.Name + ": " + f.Text; f.Severity {
+		case finding.OK:
+			c.reportNodeNotice(s.Node, "it is not known whether a service uses its newest files", text)
+		case finding.Warning:
+			c.addFinding("WARNING", CodeNodeGrant, "node", string(s.Node.Name), text).setRemedies(RepairNone, f.Remedies...)
+		default:
+			c.reportNode(s.Node, CodeNodeGrant, "%s", text).setRemedies(RepairNone, f.Remedies...)
+		}
 	}
 }
 

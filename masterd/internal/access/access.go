@@ -53,6 +53,7 @@ func ListRemaining(in Input) remaining.List {
 	a.addPersonCertificates(out)
 	a.visitStaleServices(out.add)
 	a.addKnownRoots(out)
+	a.addKnownSecrets(out)
 	a.addForgotten(out)
 	a.addReturned(out)
 	return out.list(a.dismissed)

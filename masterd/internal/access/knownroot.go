@@ -2,6 +2,7 @@ package access
 
 import (
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 )
 
@@ -37,4 +38,24 @@ func (in Input) findLastLoss() (last cluster.Version) {
 		}
 	}
 	return last
+}
+
+// addKnownSecrets lists the secrets that a former candidate knows.
+func (in Input) addKnownSecrets(out entries) {
+	if in.State.Grants == nil {
+		return
+	}
+	for _, v := range in.State.Grants.Values {
+		if v.Exposed.IsZero() {
+			continue
+		}
+		out.add(exposure{
+			entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Secret, Name: v.Name}, reason: remaining.KnownSecret, class: remaining.SecretValue},
+			severity: remaining.Listed, credential: remaining.SecretValue, revocation: revocation{number: v.Exposed.UnixMilli()},
+			detail: "a former master candidate knows it, and Rolekey replaces no secret", brief: new(""),
+			remedies: []finding.Remedy{
+				finding.RunInCluster("gnt-cluster secret set " + v.Name + " <FILE").WithCondition("to set another value"), adviseDismissal("or if you trust that machine"),
+			},
+		})
+	}
 }

@@ -80,7 +80,7 @@ func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time,
 		detail:     i.Restart + " has run since before the last revocation, which restarts nothing",
 		remedies: []finding.Remedy{
 			finding.RunOnNode(n.Name, "systemctl try-restart "+finding.QuoteWord(i.Restart)).WithCondition("while the unit runs on its other nodes"),
-			adviseDismissal("if the program reads the list by itself"),
+			adviseDismissal("if the program reads the list by itself, or reads none, as Kubernetes does"),
 		},
 	}
 	if !known {

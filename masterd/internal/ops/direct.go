@@ -102,6 +102,7 @@ var (
 	GrantsConfirm    = declareCommand(confirmationRecord, describeGrantsChange("GRANTS_CONFIRM", state.LevelGrants))
 	GrantValueSet    = declareCommand(valueRecord, describeGrantsChange("GRANT_VALUE_SET", state.LevelGrants))
 	GrantValueRemove = declareCommand(valueRecord, describeGrantsChange("GRANT_VALUE_REMOVE", state.LevelGrants))
+	GrantRenew       = declareCommand(renewalRecord, describeGrantsChange("GRANT_RENEW", state.LevelEvidence))
 	RestartAllow     = declareCommand(restartRecord, describeGrantsChange("RESTART_ALLOW", state.LevelServices))
 )
 

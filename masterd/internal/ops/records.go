@@ -61,6 +61,11 @@ var (
 		},
 	}
 
+	renewalRecord = record[state.GrantRenewal]{
+		kind:     state.KindGrantRenewal,
+		describe: func(e *audit.Event, _ Commit, b state.GrantRenewal) { e.Target = b.Grant },
+	}
+
 	valueRecord = record[state.GrantValueChange]{
 		kind: state.KindGrantValue,
 		describe: func(e *audit.Event, c Commit, b state.GrantValueChange) {

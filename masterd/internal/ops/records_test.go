@@ -28,6 +28,7 @@ func TestRecordsKeepTheirForm(t *testing.T) {
 		state.KindRemainingDismiss: {state.RemainingDismiss{IDs: []string{"a", "b"}, Entries: []string{"x", "y"}}, "change_committed|remaining-dismiss|a,b|map[a:x b:y]|map[]"},
 		state.KindGrants:           {state.GrantsChange{}, "change_committed|grants||map[]|map[]"},
 		state.KindGrantsConfirm:    {state.GrantsConfirm{Nodes: nodes}, "change_committed|grants-confirm|node1.lab.test|map[]|map[]"},
+		state.KindGrantRenewal:     {state.GrantRenewal{Grant: "web"}, "change_committed|grant-renewal|web|map[]|map[]"},
 		state.KindGrantValue:       {state.GrantValueChange{Kind: state.ValueSecret, Name: "a", Content: secret}, "change_committed|grant-value|secret a|map[]|map[]"},
 		state.KindRestartOverride:  {state.RestartOverrideChange{Unit: "a.service", Override: state.RestartOverride{Ignored: nodes}}, "change_committed|restart-override|a.service|map[]|map[ignored:node1.lab.test nodes:]"},
 		state.KindPersonIssue:      {state.PersonIssue{Certificate: person}, "change_committed|person-issue|amy|map[]|map[authority:db grant:g not_after:2030-01-02T00:00:00Z serial:" + person.Serial.String() + "]"},

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
@@ -82,9 +83,32 @@ func ListDead(list *grants.List, r *rpc.GrantsReport) (units []string) {
 	return units
 }
 
-// DescribeDeath says that a unit has died.
-func DescribeDeath(unit string) string {
+// DescribeDeath says that a unit has died or failed.
+func DescribeDeath(r *rpc.GrantsReport, unit string) string {
+	if FindService(r, unit).StartLimit {
+		return "unit " + unit + " has reached its start limit (StartLimitBurst), and stays down until: " + FormatStart(r, unit)
+	}
+	if !HasDied(r, unit) {
+		return "unit " + unit + " has failed, and Rolekey starts no unit"
+	}
 	return "unit " + unit + " ended at its last reload or restart, and does not run"
+}
+
+// FormatStart returns the command that starts a unit on its node.
+func FormatStart(r *rpc.GrantsReport, unit string) string {
+	start := "systemctl start " + finding.QuoteWord(unit)
+	if FindService(r, unit).StartLimit {
+		return "systemctl reset-failed " + finding.QuoteWord(unit) + " && " + start
+	}
+	return start
+}
+
+// FindService returns what a report says about a unit.
+func FindService(r *rpc.GrantsReport, unit string) rpc.ServiceReport {
+	if i := slices.IndexFunc(r.Services, func(s rpc.ServiceReport) bool { return s.Unit == unit }); i >= 0 && unit != "" {
+		return r.Services[i]
+	}
+	return rpc.ServiceReport{}
 }
 
 // ListStale returns the grants whose unit runs with an earlier list of revoked certificates.

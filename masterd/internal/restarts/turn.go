@@ -103,6 +103,11 @@ func (s Situation) Decide(r Request) rpc.RestartTurnReply {
 	return rpc.RestartTurnReply{Granted: true}
 }
 
+// IsBlocked reports whether the state of the unit on other nodes keeps a node from getting the turn.
+func (s Situation) IsBlocked(node cluster.NodeID) bool {
+	return slices.ContainsFunc(s.listObstacles(), func(id cluster.NodeID) bool { return id != node })
+}
+
 // PlanTurn returns the command that gives a node the turn.
 func (s Situation) PlanTurn(node cluster.NodeID) state.RestartTurnChange {
 	return state.RestartTurnChange{Unit: s.Unit, Node: node, Due: s.Seen[node].Since, After: s.findTurn().Number}

@@ -15,10 +15,11 @@ type course struct {
 	in        *Input
 	record    state.GrantRotation
 	phase     grants.Phase
-	newest    cluster.Digest // of the root that the services must come to trust and use
-	wantsRoot bool           // even the newest root must be replaced
-	open      []service      // that have not confirmed the phase
-	givenUp   []service      // likewise, on nodes that have lost the role and used up their time
+	newest    cluster.Digest   // of the root that the services must come to trust and use
+	wantsRoot bool             // even the newest root must be replaced
+	open      []service        // that have not confirmed the phase
+	givenUp   []service        // likewise, on nodes that have lost the role and used up their time
+	silent    []grants.Awaited // that are unconfirmed
 }
 
 // listCourses returns the rotations that are not finished.
@@ -44,7 +45,9 @@ func newCourse(in *Input, a *state.GrantAuthority, record state.GrantRotation) *
 	for _, s := range listServices(in.State, a.Name) {
 		switch s = c.judgeService(s); {
 		case s.progress == confirmed:
-		case c.hasLostRole(s.node) && in.Waited[s.node.UUID] >= LostPatience && s.progress != unprovable:
+		case s.progress == unconfirmed:
+			c.silent = append(c.silent, s.Awaited)
+		case c.isOverdue(s) && !c.awaitsLastTurn(s):
 			c.givenUp = append(c.givenUp, s)
 		default:
 			c.open = append(c.open, s)
@@ -161,6 +164,9 @@ func (c *course) listUnsettled() (nodes []cluster.NodeID) {
 	for _, s := range c.open {
 		if s.Grant != "" && (s.progress != unprovable || s.Unit != "") {
 			nodes = append(nodes, s.node.UUID)
+		}
+		if s.blocked && c.hasLostRole(s.node) { // awaitsLastTurn believes only the others
+			nodes = append(nodes, c.describeUnit(s.Unit).ListNodes()...)
 		}
 	}
 	return nodes

@@ -37,6 +37,8 @@ type Input struct {
 	Notes map[string]state.GrantRotation
 	// Waited says how long each node that has lost the candidate role was awaited.
 	Waited map[cluster.NodeID]time.Duration
+	// WaitedEarlier has Waited as it was when the present phase began, by authority.
+	WaitedEarlier map[string]map[cluster.NodeID]time.Duration
 	// Newest is what the nodes trust after a recovery, as one of them has handed it over.
 	Newest *grants.Trust
 	// Overheard is set while a former candidate still gets the log, and would learn a new key.
@@ -78,6 +80,8 @@ type Change struct {
 	Shared      bool     // the step concerns all authorities at once
 	// Skipped has the services that have not confirmed the phase that the step ends.
 	Skipped []grants.Awaited
+	// Unconfirmed has those that were reloaded for it, and of which nothing more is known.
+	Unconfirmed []grants.Awaited
 }
 
 // The commands that continue a rotation.

@@ -58,7 +58,7 @@ var endings = map[grants.Phase]string{
 func (c *course) planStep() *Change {
 	switch {
 	case c.isReady():
-		return &Change{Step: endings[c.phase], Authorities: []string{c.Name}, Skipped: c.listSkipped()}
+		return &Change{Step: endings[c.phase], Authorities: []string{c.Name}, Skipped: c.listSkipped(), Unconfirmed: c.silent}
 	case c.canPrepare() && !c.in.Overheard:
 		return &Change{Step: state.AuthoritiesPrepare, Authorities: []string{c.Name}, Fresh: []string{c.Name}}
 	}
@@ -78,7 +78,7 @@ func planShared(in *Input, courses []*course) *Change {
 	if len(group) > 0 && (isExpiring || !slices.ContainsFunc(group, func(c *course) bool { return !c.isReady() })) {
 		change := &Change{Step: endings[group[0].phase], Authorities: listNames(group), Shared: true}
 		for _, c := range group {
-			change.Skipped = append(change.Skipped, c.listSkipped()...)
+			change.Skipped, change.Unconfirmed = append(change.Skipped, c.listSkipped()...), append(change.Unconfirmed, c.silent...)
 		}
 		return change
 	}

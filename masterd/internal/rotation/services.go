@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -17,17 +18,19 @@ import (
 type progress int
 
 const (
-	confirmed  progress = iota
-	unprovable          // it has the files, and only root can know whether it has loaded them
-	pending             // nothing has failed
-	queued              // its restart waits for its turn, or runs
-	failed              // or its node does not answer
+	confirmed   progress = iota
+	unconfirmed          // it was reloaded and has not opened the files, which it may not need yet; no phase waits for it
+	unprovable           // it has the files, and only root can know whether it has loaded them
+	pending              // nothing has failed
+	queued               // its restart waits for its turn, or runs
+	failed               // or its node does not answer
 )
 
 // service is one grant on one node.
 type service struct {
 	grants.Awaited
 	node     *state.Node
+	item     *grants.Item // nil: the grants of the node are not known
 	progress progress
 	remedy   string         // the command that lets it confirm; empty: there is none
 	restart  finding.Remedy // the same, if it runs on the node
@@ -51,8 +54,8 @@ func listServices(s *state.State, authority string) (list []service) {
 			list = append(list, service{Awaited: grants.Awaited{Node: n.Name}, node: n})
 		default:
 			for _, i := range s.GrantsOf(n.UUID).Items {
-				if i.Authority() == authority {
-					list = append(list, service{Awaited: grants.Awaited{Node: n.Name, Grant: i.Name, Unit: i.Unit()}, node: n})
+				if slices.Contains(i.ListAuthorities(), authority) {
+					list = append(list, service{Awaited: grants.Awaited{Node: n.Name, Grant: i.Name, Unit: i.Unit()}, node: n, item: i})
 				}
 			}
 		}
@@ -86,7 +89,7 @@ func (c *course) judgeReport(s service, r *rpc.GrantsReport) service {
 	case files.Missing && (files.Cause == rpc.GrantCauseGroup || barred != nil) && c.isCurrent(s, r):
 		return s // it has no files, and gets none
 	case c.hasFiles(s, r):
-		return judgeUnit(s, r)
+		return c.judgeEvidence(judgeUnit(s, r), r)
 	case barred != nil && c.phase != grants.PhaseTrust:
 		return s.withProgress(failed, "it cannot get a certificate: "+quoteNode(barred.Error()))
 	}
@@ -118,7 +121,7 @@ func (c *course) hasFiles(s service, r *rpc.GrantsReport) bool {
 	if c.isUnpublished() || r.List != roster.Node(s.node.UUID).Grants {
 		return false
 	}
-	certified := c.phase != grants.PhaseTrust && c.in.State.GrantsOf(s.node.UUID).Item(s.Grant).Certificate != nil
+	certified := c.phase != grants.PhaseTrust && c.issuesFor(s)
 	at := slices.IndexFunc(r.Roots, func(roots rpc.RootsReport) bool { return roots.Grant == s.Grant })
 	if at < 0 { // releases before 0.3.0 tell only which lists they follow
 		files := findGrant(r, s.Grant)
@@ -126,7 +129,40 @@ func (c *course) hasFiles(s service, r *rpc.GrantsReport) bool {
 	}
 	roots := r.Roots[at]
 	return slices.Contains(roots.Trusted, c.newest) && (!certified || roots.Issuer == c.newest) &&
-		(c.phase != grants.PhaseDrop || len(roots.Trusted) == 1)
+		(c.phase != grants.PhaseDrop || !slices.ContainsFunc(roots.Trusted, func(root cluster.Digest) bool { return !c.isPublished(s, root) }))
+}
+
+func (c *course) issuesFor(s service) bool {
+	return s.item.Certificate != nil && s.item.Certificate.Authority == c.Name
+}
+
+// isPublished reports whether a root belongs into the files of a service.
+func (c *course) isPublished(s service, root cluster.Digest) bool {
+	return slices.ContainsFunc(s.item.ListAuthorities(), func(name string) bool {
+		return slices.ContainsFunc(c.in.State.Grants.Authority(name).Roots, func(r state.GrantRoot) bool { return cluster.DigestOf(r.Cert) == root })
+	})
+}
+
+// judgeEvidence says whether a service uses the files of the phase, once its reload or restart has ended.
+// The certificate that it presents says nothing about the roots that it trusts.
+func (c *course) judgeEvidence(s service, r *rpc.GrantsReport) service {
+	seen, part := restarts.Service{Node: s.node, Item: s.item, Report: r}, grants.PartRoots
+	if c.phase == grants.PhaseIssue {
+		part = grants.PartCertificate
+	}
+	const ways = "; restart it, or give the grant the key restart"
+	switch state := seen.FindUnopened(part).State; {
+	case s.progress != confirmed && s.progress != unprovable:
+	case c.phase == grants.PhaseIssue && seen.JudgePresented() == restarts.PresentsEarlier:
+		return s.withProgress(failed, "it presents an earlier certificate"+ways)
+	case state == rpc.UnopenedLoading:
+		return s.withProgress(pending, "it has not confirmed its reload yet")
+	case state == rpc.UnopenedStale:
+		return s.withProgress(failed, "it reads "+part.NameFile()+" when it starts, but has not done so for its reload"+ways)
+	case state == rpc.UnopenedUnconfirmed:
+		return s.withProgress(unconfirmed, "it has not opened "+part.NameFile()+" since its reload")
+	}
+	return s
 }
 
 // judgeFiles says why a service does not have the files of the phase.
@@ -148,13 +184,13 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 	if s.Unit == "" {
 		return s.withProgress(unprovable, "the grant names no unit, so make sure that the service has loaded its files")
 	}
+	s.remedy = "systemctl restart " + s.Unit + " (on " + string(s.Node) + ")"
+	s.restart = finding.RunOnNode(s.Node, "systemctl restart "+finding.QuoteWord(s.Unit))
 	at := slices.IndexFunc(r.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Unit })
 	if at < 0 {
 		return s
 	}
 	u := r.Units[at]
-	s.remedy = "systemctl restart " + s.Unit + " (on " + string(s.Node) + ")"
-	s.restart = finding.RunOnNode(s.Node, "systemctl restart "+finding.QuoteWord(s.Unit))
 	switch {
 	case u.Manual:
 		return s.withProgress(unprovable, "the node does not run systemd, so reload the service yourself")

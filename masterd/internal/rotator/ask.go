@@ -2,6 +2,7 @@ package rotator
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -39,7 +40,7 @@ func (d *Driver) askNodes(ctx context.Context, nodes []cluster.NodeID) map[clust
 func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer {
 	ctx, cancel := slack.WithTimeout(ctx, answerLimit)
 	defer cancel()
-	report, err := d.c.GrantsSettle(ctx, id, d.makeRequest())
+	report, err := d.c.GrantsSettle(ctx, id, d.makeRequest(id))
 	if err != nil {
 		return rotation.Answer{Silent: true}
 	}
@@ -47,8 +48,10 @@ func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer
 }
 
 // makeRequest also asks for what the nodes trust, if a recovered state lacks that.
-func (d *Driver) makeRequest() (r rpc.GrantsSettleRequest) {
+func (d *Driver) makeRequest(id cluster.NodeID) (r rpc.GrantsSettleRequest) {
 	s := d.c.State()
+	isIssuing := func(a state.GrantAuthority) bool { return !a.Next && len(a.Roots) > 1 }
+	r.Check = s.GrantsOf(id).HasCheck() && slices.ContainsFunc(s.Grants.Authorities, isIssuing)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if s.Grants != nil && !s.Grants.Held.IsZero() && s.FeatureLevel >= state.LevelServices && d.newest == nil {

@@ -41,6 +41,7 @@ type Driver struct {
 	newest  *grants.Trust
 	notes   map[string]state.GrantRotation
 	delays  delays
+	phases  map[string]phaseRecord // by authority
 }
 
 var _ rotation.Lister = (*Driver)(nil)
@@ -58,6 +59,7 @@ func (d *Driver) observe() rotation.Input {
 	d.notes = in.Notes
 	d.delays.follow(&in)
 	in.Waited = d.delays.list(in.Now)
+	d.followPhases(&in)
 	return in
 }
 

@@ -6,12 +6,14 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/state"
 )
 
-// loadTime is how long a phase lasts after its last confirmation, if units are reloaded. systemctl
-// returns when it has sent a signal, and programs such as nginx read their files afterwards.
+// loadTime is how long a phase lasts after its last confirmation, if units are reloaded on nodes of
+// release 0.3.0. These do not report whether the files were opened, and programs such as nginx read
+// them after systemctl has returned.
 const loadTime = time.Second
 
 // loading has the authorities whose confirmed phase lasts for loadTime, by name.
@@ -33,7 +35,7 @@ func (l loading) follow(in rotation.Input) loading {
 		}
 		if stage := a.DigestStage(); l[a.Name].stage == stage {
 			next[a.Name] = l[a.Name]
-		} else if hasReloads(in.State, a.Name) && needsLoadedFiles(rotation.PlanAuthority(in, a.Name)) {
+		} else if hasUnwatchedReloads(in, a.Name) && needsLoadedFiles(rotation.PlanAuthority(in, a.Name)) {
 			next[a.Name] = confirmation{stage, time.Now()}
 		}
 	}
@@ -67,8 +69,11 @@ func needsLoadedFiles(step *rotation.Change) bool {
 	return step != nil && (step.Step == state.AuthoritiesSwitch || step.Step == state.AuthoritiesRetire)
 }
 
-func hasReloads(s *state.State, authority string) bool {
-	return slices.ContainsFunc(s.SortedNodes(), func(n *state.Node) bool {
-		return slices.ContainsFunc(s.GrantsOf(n.UUID).Items, func(i *grants.Item) bool { return i.Reload != "" && i.Authority() == authority })
+func hasUnwatchedReloads(in rotation.Input, authority string) bool {
+	return slices.ContainsFunc(in.State.SortedNodes(), func(n *state.Node) bool {
+		report := in.Answers[n.UUID].Report
+		return slices.ContainsFunc(in.State.GrantsOf(n.UUID).Items, func(i *grants.Item) bool {
+			return i.Reload != "" && slices.Contains(i.ListAuthorities(), authority) && (report == nil || !restarts.FindService(report, i.Reload).Watched)
+		})
 	})
 }

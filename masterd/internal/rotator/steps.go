@@ -123,10 +123,21 @@ func (d *Driver) carryOut(ctx context.Context, in *rotation.Input, change rotati
 		return err
 	}
 	if !change.Shared {
-		command.Only = &state.OneAuthority{Name: first.Name, Stage: first.DigestStage(), Rotation: record}
+		command.Only = &state.OneAuthority{Name: first.Name, Stage: first.DigestStage(), Rotation: record, LeftBehind: listLeftBehind(in, &change)}
 	}
 	defer d.clearRequests(in.State) // also after an error, which may be that of the publication
 	return commit(ctx, change, command)
+}
+
+// listLeftBehind returns the records of the services that a step cuts off.
+func listLeftBehind(in *rotation.Input, step *rotation.Change) (list []state.LeftBehind) {
+	if in.State.FeatureLevel < state.LevelEvidence || !needsLoadedFiles(step) {
+		return nil
+	}
+	for _, s := range step.Skipped[:min(len(step.Skipped), state.MaxLeftBehind)] {
+		list = append(list, state.LeftBehind{Node: in.State.Find(string(s.Node)).UUID, Grant: s.Grant, Time: in.Now.UTC()})
+	}
+	return list
 }
 
 func makeCommand(in *rotation.Input, change rotation.Change) (state.AuthoritiesChange, error) {

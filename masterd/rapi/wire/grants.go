@@ -44,6 +44,23 @@ type GrantsPlan struct {
 	// Losses are those of the warnings that name files which only a node has, and which it
 	// overwrites or deletes.
 	Losses []string `json:"losses,omitempty"`
+	// Units are those that the change reloads or restarts where they run.
+	Units []GrantsUnitPlan `json:"units,omitempty"`
+	// CutOff names the grants whose services refuse others after the change, for a time or for good.
+	CutOff []string `json:"cut_off,omitempty"`
+}
+
+// GrantsUnitPlan says where a change reloads or restarts a unit.
+type GrantsUnitPlan struct {
+	Unit    string   `json:"unit"`
+	Restart bool     `json:"restart"`
+	Nodes   []string `json:"nodes"`
+}
+
+// GrantRenew asks for new certificates on all nodes that have a grant.
+type GrantRenew struct {
+	Grant  string `json:"grant"`
+	DryRun bool   `json:"dry_run,omitempty"`
 }
 
 // GrantsNodePlan names the grants of one node that a change adds, changes and removes.
@@ -110,6 +127,8 @@ type GrantState struct {
 	Unit    string     `json:"unit,omitempty"` // that is reloaded or restarted after a change
 	// LoadedUnknown is set for a grant without a unit: Status says nothing of what the service has loaded.
 	LoadedUnknown bool `json:"loaded_unknown,omitempty"`
+	// Unconfirmed says, for people, why it is not known whether the service uses its newest files.
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 }
 
 // GrantReload is a unit that was not reloaded or restarted yet.

@@ -41,6 +41,7 @@ func (c GrantsChange) PlanEffect(s *state.State, ask AskNode, now time.Time) (Ef
 	}
 	plan := planForNodes(ask, s, next, explain)
 	addScopedPeople(&plan, s, next)
+	plan.Units = planUnits(s, next)
 	plan.Warnings = append(plan.Warnings, c.listWarnings(s, next, now)...)
 	return Effect{GrantsPlan: plan, Next: next, Follow: next.Head().Version != s.Head().Version, Revokes: revokesCertificates(s, next)}, nil
 }
@@ -48,8 +49,9 @@ func (c GrantsChange) PlanEffect(s *state.State, ask AskNode, now time.Time) (Ef
 // revokesCertificates reports whether the change from one state to the next revokes certificates.
 func revokesCertificates(s, next *state.State) bool {
 	return next.Grants != nil && slices.ContainsFunc(next.Grants.Authorities, func(a state.GrantAuthority) bool {
-		old := s.Grants.Authority(a.Name)
-		return slices.ContainsFunc(a.Revoked, func(r state.Revoked) bool { return old == nil || !slices.Contains(old.Revoked, r) })
+		return slices.ContainsFunc(a.Revoked, func(r state.Revoked) bool {
+			return s.Grants == nil || !slices.ContainsFunc(s.Grants.Authorities, func(old state.GrantAuthority) bool { return old.HasRevoked(r.Serial) })
+		})
 	})
 }
 
@@ -134,6 +136,12 @@ func PlanConfirmation(s *state.State, req wire.GrantsConfirm) (GrantsChange, err
 	}
 	ids := listUnconfirmed(s, nodes)
 	return GrantsChange{Command: ops.GrantsConfirm.MakeCommand(state.GrantsConfirm{Nodes: ids}), DryRun: req.DryRun, Made: len(ids) == 0}, nil
+}
+
+// PlanRenewal plans that the nodes replace the certificates of a grant.
+func PlanRenewal(s *state.State, req wire.GrantRenew) GrantsChange {
+	order := state.GrantRenewal{Grant: req.Grant, Number: s.Grants.CountRenewals(req.Grant) + 1}
+	return GrantsChange{Command: ops.GrantRenew.MakeCommand(order), DryRun: req.DryRun}
 }
 
 // FindNodes returns the nodes with these names; none: all.

@@ -158,7 +158,7 @@ func listProblems(want rpc.GrantsSettleRequest, list *grants.List, r rpc.GrantsR
 	}
 	if list != nil {
 		for _, unit := range restarts.ListDead(list, &r) {
-			why = append(why, restarts.DescribeDeath(unit))
+			why = append(why, restarts.DescribeDeath(&r, unit))
 		}
 	}
 	switch {

@@ -11,7 +11,6 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"
-	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -25,9 +24,10 @@ const exposedLimit = 100 * time.Millisecond
 // ReportExposed reports and returns the remaining access by roots that the job's former candidate knows.
 func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
 	s := r.State()
-	if r.DryRun || len(rotation.ListAuthorities(s)) == 0 || !exposesRoots(r, s) {
+	if r.DryRun || s.Grants == nil || !exposesRoots(r, s) {
 		return nil
 	}
+	defer warnOfKnownSecrets(r, s)
 	ctx, cancel := slack.WithTimeout(ctx, exposedLimit)
 	defer cancel()
 	return warnOfKnownRoots(r, s, r.Master.RefreshRotations(ctx), "")
@@ -35,10 +35,11 @@ func ReportExposed(ctx context.Context, r *engine.Run) remaining.List {
 
 // DryRunExposed does the same for the command of a dry run that takes the role away.
 func DryRunExposed(ctx context.Context, r *engine.Run, kind string, body any) {
-	if len(rotation.ListAuthorities(r.State())) == 0 {
+	if r.State().Grants == nil {
 		return
 	}
 	next := r.SimulateCommand(kind, body)
+	defer warnOfKnownSecrets(r, next)
 	ctx, cancel := slack.WithTimeout(ctx, exposedLimit)
 	defer cancel()
 	r.Preview = append(r.Preview, warnOfKnownRoots(r, next, r.Master.PreviewRotations(ctx, next), "after this change, ")...)
@@ -90,10 +91,22 @@ func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation
 			finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what it waits for"))
 	}
 	adviseManual(r, &s.Grants.Config, rotations)
-	if slices.ContainsFunc(s.Grants.Values, func(v state.GrantValue) bool { return v.Kind == state.ValueSecret }) {
-		r.Log(" - INFO: A former master candidate also knows the secrets for services. If somebody may misuse them, set others. This shows their names: gnt-cluster secret list")
-	}
 	return list
+}
+
+// warnOfKnownSecrets names the secrets that a former candidate knows. Only from state.LevelEvidence on
+// does the state remember them.
+func warnOfKnownSecrets(r *engine.Run, s *state.State) {
+	var names []string
+	for _, v := range s.Grants.Values {
+		if v.Kind == state.ValueSecret && (!v.Exposed.IsZero() || s.FeatureLevel < state.LevelEvidence) {
+			names = append(names, v.Name)
+		}
+	}
+	if len(names) > 0 {
+		r.ReportWarning("secrets-known", finding.About(finding.Kind(remaining.Secret), names...), "a former master candidate knows the value, and Rolekey replaces no secret",
+			finding.RunInCluster("gnt-cluster secret set NAME <FILE").WithCondition("unless you trust that machine"))
+	}
 }
 
 // adviseManual names the authorities that wait for no client outside the cluster. It is a warning,

@@ -36,6 +36,7 @@ func (g *servicesWait) reportUnits(revoked bool) {
 				waiting = append(waiting, nameService(i.Restart, n))
 			}
 		}
+		g.reportFailed(s, n, report)
 		for _, i := range restarts.ListStale(list, report) {
 			stale = append(stale, nameService(i.Unit(), n))
 		}
@@ -48,6 +49,20 @@ func (g *servicesWait) reportUnits(revoked bool) {
 			Code: "restart-needed", Text: "a revocation restarts nothing, so these services may accept revoked certificates until you restart them",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details")},
 		})
+	}
+}
+
+// reportFailed names the units that have failed by themselves, such as for want of the files that they
+// get by this job.
+func (g *servicesWait) reportFailed(s *state.State, n *state.Node, report *rpc.GrantsReport) {
+	named := map[string]bool{}
+	for _, i := range s.GrantsOf(n.UUID).Items {
+		for _, f := range (restarts.Service{Node: n, Item: i, Report: report}).ListFindings(s.Grants).SelectCode(restarts.CodeFailed) {
+			if f.Severity, f.Advisory = finding.Warning, true; !named[i.Unit()] {
+				g.Report(f)
+			}
+			named[i.Unit()] = true
+		}
 	}
 }
 

@@ -20,7 +20,7 @@ var stepTexts = map[string]string{
 	state.AuthoritiesSwitch:  "the next root issues",
 	state.AuthoritiesRetire:  "the former root leaves ca.pem",
 	state.AuthoritiesReplace: "a new root replaces all others",
-	state.AuthoritiesFinish:  "no service trusts the former root",
+	state.AuthoritiesFinish:  "the rotation is finished",
 	state.AuthoritiesAdopt:   "the recovered state has the roots and revocations that the nodes have",
 }
 

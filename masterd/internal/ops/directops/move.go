@@ -1,0 +1,87 @@
+package directops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/internal/grants"
+	"rolekey/internal/slack"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// revokingLimit takes the place of reloadCheckLimit before a change that revokes certificates.
+const revokingLimit = 100 * time.Millisecond
+
+// WarnOfMove names the services that a change of their authorities cuts off. It must be called before
+// the commit, because it asks the nodes whether they have loaded the present files.
+func (e *Effect) WarnOfMove(ctx context.Context, ask AskUnits, s *state.State) {
+	if s.Grants == nil || s.GrantsText() == e.Next.GrantsText() {
+		return
+	}
+	holders := map[string][]string{} // by grant
+	for _, n := range s.SortedNodes() {
+		for _, i := range s.GrantsOf(n.UUID).Items {
+			holders[i.Name] = append(holders[i.Name], string(n.Name))
+		}
+	}
+	warn := func(text string, names []string) {
+		var services []string
+		for _, name := range names {
+			g := s.Grants.Config.Grant(name)
+			services = append(services, fmt.Sprintf("%s (%s)", name, strings.TrimSpace(g.Unit()+" on "+cmp.Or(joinFirstNodes(holders[name]), "people's workstations"))))
+		}
+		if len(names) > 0 {
+			e.Warnings = append(e.Warnings, text+": "+strings.Join(services, "; "))
+			e.CutOff = slices.Compact(slices.Sorted(slices.Values(append(e.CutOff, names...))))
+		}
+	}
+	m := grants.PlanMove(&s.Grants.Config, &e.Next.Grants.Config, func(g *grants.Grant) bool { return g.IsForPeople() || len(holders[g.Name]) > 0 })
+	warn("the services of these grants are cut off until they and their clients have loaded the new files", m.Interrupted)
+	warn("some of these grants stop accepting each other's certificates, so their services are cut off if they connect to each other", m.Separated)
+	if len(m.Interrupted) > 0 {
+		e.Warnings = append(e.Warnings, fmt.Sprintf("to avoid that, apply three edits to all grants that connect to each other, and wait after each until gnt-cluster grants status shows nothing due: "+
+			"1. add also_trust = %[2]q; 2. change the authority to %[2]q, and also_trust to %[1]q; 3. remove also_trust", m.From, m.To))
+	}
+	warn("these grants have not confirmed the previous change, so their services may be cut off until they have loaded their files", e.listUnloaded(ctx, ask, s, m.Prepared))
+}
+
+// listUnloaded returns those of the grants of which a node does not say that its service has the present files.
+func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State, names []string) []string {
+	if ask == nil || len(names) == 0 {
+		return names
+	}
+	limit := reloadCheckLimit
+	if e.Revokes {
+		limit = revokingLimit
+	}
+	ctx, cancel := slack.WithTimeout(ctx, limit)
+	defer cancel()
+	found := task.Map(s.SortedNodes(), MaxAsked, func(n *state.Node) (unloaded []string) {
+		list := s.GrantsOf(n.UUID)
+		items := slices.DeleteFunc(slices.Clone(list.Items), func(i *grants.Item) bool { return !slices.Contains(names, i.Name) })
+		if len(items) == 0 {
+			return nil
+		}
+		report, err := ask(ctx, n.UUID, "")
+		for _, i := range items {
+			if err != nil || report.List != list.Digest() || isUnloaded(restarts.Service{Node: n, Item: i, Report: &report}) {
+				unloaded = append(unloaded, i.Name)
+			}
+		}
+		return unloaded
+	})
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(found...))))
+}
+
+func isUnloaded(s restarts.Service) bool {
+	return s.NameUnopened(rpc.UnopenedLoading)+s.NameUnopened(rpc.UnopenedStale) != "" ||
+		slices.ContainsFunc(s.Report.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Item.Unit() && !u.Manual }) ||
+		slices.ContainsFunc(s.Report.Grants, func(g rpc.GrantReport) bool { return g.Name == s.Item.Name && g.Outdated })
+}
