@@ -19,7 +19,7 @@ func TestGrantsStatusOfRotations(t *testing.T) {
 	m := granting(t)
 	m.want(Cluster, "grants", "apply", file(t, "[authority.etcd]\n[authority.web]\n[grant.tls]\nto = ['tag:none']\ncertificate = 'etcd'\n"))
 	m.b.Services = map[cluster.NodeID]rpc.GrantsReport{statetest.ID(1): {}}
-	if r := m.run(Cluster, "grants", "status", "node1"); r.code != ExitOK || !strings.Contains(r.err, "Authority etcd has renew = \"manual\".\nAuthority web has renew = \"automatic\".\n") {
+	if r := m.run(Cluster, "grants", "status", "node1"); r.code != ExitOK || !strings.Contains(r.err, "Authorities with renew = \"automatic\": web\nAuthorities with renew = \"manual\": etcd\n") {
 		t.Errorf("%+v", r)
 	}
 	if r := m.script(Cluster, "grants", "status", "node1"); r.code != ExitOK || r.err != "" {

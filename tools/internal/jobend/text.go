@@ -47,8 +47,8 @@ func (e Ending) formatText(list finding.List, reader finding.Reader) (lines []Li
 	} else if isCut && e.JSON != nil {
 		add(false, "--json lists all of them.")
 	}
-	// The cluster does not repeat options such as --kill-processes.
-	if !e.Failed && awaitsOnlyNodes(open) && len(e.Job.SelectResults(opcode.ResultOption)) == 0 {
+	// The cluster starts no unit, and does not repeat options such as --kill-processes.
+	if !e.Failed && awaitsOnlyNodes(open) && len(list.SelectCode("service-dead")) == 0 && len(e.Job.SelectResults(opcode.ResultOption)) == 0 {
 		add(false, "The cluster keeps trying; you need not repeat the command.")
 	}
 	return lines

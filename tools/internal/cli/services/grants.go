@@ -36,7 +36,7 @@ Only root on the master can change grants.`,
   gnt-cluster secret set app-token <token.txt
   gnt-cluster grants status`,
 	}
-	cmd.AddCommand(newGrantsEditCommand(a), newGrantsApplyCommand(a), newGrantsShowCommand(a), newGrantsStatusCommand(a), newGrantsConfirmCommand(a), newGrantsAllowRestartCommand(a), newFetchCommand(a))
+	cmd.AddCommand(newGrantsEditCommand(a), newGrantsApplyCommand(a), newGrantsShowCommand(a), newGrantsStatusCommand(a), newGrantsConfirmCommand(a), newGrantsRenewCommand(a), newGrantsAllowRestartCommand(a), newFetchCommand(a))
 	return cmd
 }
 
@@ -173,6 +173,13 @@ func printPlan(a *core.App, t *output.Table[wire.GrantsNodePlan], p wire.GrantsP
 		err = core.PrintTable(a, t, p.Nodes)
 	} else {
 		a.PrintNote("This changes nothing for the nodes.")
+	}
+	for _, u := range p.Units {
+		if u.Restart {
+			a.PrintWarning("This restarts %s, one node at a time: %s", u.Unit, strings.Join(u.Nodes, ", "))
+		} else {
+			a.PrintWarning("This reloads %s: %s", u.Unit, strings.Join(u.Nodes, ", "))
+		}
 	}
 	for _, w := range p.Warnings {
 		a.PrintWarning("WARNING: %s", w)

@@ -1,6 +1,8 @@
 package services
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"rolekey/internal/grants"
@@ -14,8 +16,14 @@ const mostAwaited = 20
 
 // printAuthorities says how each authority is renewed. Scripts get only the rotations.
 func printAuthorities(a *core.App, list []wire.AuthorityStatus) {
+	names := map[grants.RenewMode][]string{}
 	for _, s := range list {
-		a.PrintNote("Authority %s has renew = %q.", s.Name, s.Renew)
+		names[s.Renew] = append(names[s.Renew], s.Name)
+	}
+	for _, mode := range slices.Sorted(maps.Keys(names)) {
+		a.PrintNote("Authorities with renew = %q: %s", mode, strings.Join(names[mode], ", "))
+	}
+	for _, s := range list {
 		if s.Rotation != nil {
 			printRotation(a, *s.Rotation)
 		}

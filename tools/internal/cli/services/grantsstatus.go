@@ -22,10 +22,10 @@ func newGrantsStatusCommand(a *core.App) *cobra.Command {
 		Short: "Show what the nodes' services have, and what is wrong",
 		Long: `Asks the nodes (default: all) what their services have. The status of a grant is:
 
-  ok        the files are in place and up to date
+  ok        the files are in place and up to date; the line says if the unit is unconfirmed
   missing   the node has nothing of it yet
   outdated  the files do not follow the last change yet
-  problem   something is wrong with the files, or the unit has died; the line says what
+  problem   the files are wrong, or the unit has failed or uses former ones; see the line
   unknown   the node does not answer; its last certificate expires at the time that is shown
   withheld  the node does not get it before root confirms it; see gnt-cluster grants confirm
   suspended the node keeps what it has since a recovery; see gnt-cluster suspended
@@ -143,7 +143,7 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 		add("-", "withheld", nil, "after a recovery, the node keeps what it has; gnt-cluster grants confirm "+n.Node)
 	}
 	for _, g := range n.Grants {
-		add(g.Name, g.Status, g.Ends, g.Problem)
+		add(g.Name, g.Status, g.Ends, cmp.Or(g.Problem, g.Unconfirmed))
 	}
 	for _, name := range n.Withheld {
 		add(name, "withheld", nil, "if its change over the remote API was right: gnt-cluster grants confirm "+n.Node)

@@ -1,0 +1,36 @@
+package services
+
+import (
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+func newGrantsRenewCommand(a *core.App) *cobra.Command {
+	var s jobrun.Submission
+	t := newPlanTable()
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "renew GRANT",
+		Short: "Replace the certificates and keys of one grant",
+		Long: `Each node that has the grant makes a new key, gets a certificate for it, and reloads or
+restarts the grant's unit. The former certificates are not revoked.
+
+Exit code 3 means that a node has not done it yet. It does so when it is back.`,
+		Example: "  gnt-cluster grants renew web",
+		Args:    core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var plan wire.GrantsPlan
+			if err := a.Client.Call(cmd.Context(), http.MethodPost, "/2/grants/renew", wire.GrantRenew{Grant: args[0], DryRun: s.DryRun}, &plan); err != nil {
+				return err
+			}
+			return followGrants(cmd.Context(), a, s, t, plan)
+		},
+	})
+	s.AddFlags(cmd)
+	addPlanFlags(cmd, t)
+	return cmd
+}
