@@ -21,7 +21,7 @@ func TestRotationIsQuick(t *testing.T) {
 		if j := c.Must(Candidate(c.other(), false)); len(j.Unreachable) > 0 {
 			t.Errorf("the demotion is not complete: %+v", j.Unreachable)
 		}
-		m.watch(3*time.Second, m.checkFinished)
+		m.watch(5*time.Second, m.checkFinished) // each phase lasts a second after the last open
 	})
 }
 

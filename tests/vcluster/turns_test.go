@@ -71,10 +71,10 @@ func newQuorum(c *Cluster, startTime time.Duration, members ...*Node) *quorum {
 	return q
 }
 
-func (q *quorum) callMaster(verb, path string, body, reply any) error {
-	client := rpc.NewLocalClient(q.Master().dialMasterd)
+func (c *Cluster) callMaster(verb, path string, body, reply any) error {
+	client := rpc.NewLocalClient(c.Master().dialMasterd)
 	defer client.Close()
-	return client.Do(q.t.Context(), verb, path, body, reply)
+	return client.Do(c.t.Context(), verb, path, body, reply)
 }
 
 func (q *quorum) changeFiles(secret string) {

@@ -1,0 +1,132 @@
+package vcluster
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"rolekey/internal/grants"
+	"rolekey/internal/remaining"
+	"rolekey/internal/testing/unitctltest"
+	"rolekey/masterd/rapi/wire"
+)
+
+func (c *Cluster) fetchGrantsStatus() (status wire.GrantsStatus) {
+	c.t.Helper()
+	c.Await(Limit, func() error { return c.callMaster(http.MethodGet, "/2/grants/status", nil, &status) })
+	return status
+}
+
+// describeWeb returns what the status says about the grant web on a node.
+func (m *mesh) describeWeb(n *Node) string {
+	for _, node := range m.fetchGrantsStatus().Nodes {
+		if strings.HasPrefix(node.Node, n.Short()+".") {
+			return fmt.Sprintf("%+v", node.Grants)
+		}
+	}
+	return ""
+}
+
+// TestRotationWaitsForIgnoredReload, also if root has asked for it, and after a restart of noded, a
+// reboot and a failover. The master asks all the time, so noded reads the files again and again.
+func TestRotationWaitsForIgnoredReload(t *testing.T) {
+	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
+		m, deaf := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4)
+		m.install(deaf, unitctltest.Unit{Reload: func() {}})
+		_, waiting := m.renewAuthorities()
+		m.wantText(waiting, "mesh.service on node4", "reads ca.pem when it starts", "the key restart", "--step")
+		m.wantText(m.describeWeb(deaf), "Status:problem", "not done so for its reload")
+		deaf.Stop()
+		deaf.Start()
+		m.moveMaster()
+		m.wantWaiting(grants.PhaseTrust, 8*time.Second)
+		deaf.Stop()
+		deaf.Systemd.Reboot()
+		deaf.Start()
+		m.wantWaiting(grants.PhaseIssue, 8*time.Second)
+		c.must(c.callMaster(http.MethodPut, "/2/grants", wire.GrantsPut{Text: meshRestarted}, new(wire.GrantsPlan)))
+		m.awaitFinished()
+	})
+}
+
+// TestRotationNamesIdleUnit: a unit that reads its files on demand holds up no phase.
+func TestRotationNamesIdleUnit(t *testing.T) {
+	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+		m, idle := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(3)
+		m.giveUp(idle)
+		c.Pass(2 * time.Second)
+		idle.Systemd.Install(meshUnit, unitctltest.Unit{})
+		idle.Systemd.Start(meshUnit)
+		log, _ := m.renewAuthorities()
+		m.wantText(log, "unconfirmed", "mesh.service on node3")
+		c.must(m.checkFinished())
+		m.wantText(m.describeWeb(idle), "Status:ok", "is unconfirmed")
+		c.Pass(10 * time.Second) // or it would have died of its reload
+		idle.Systemd.Crash(meshUnit)
+		m.wantText(m.describeWeb(idle), "Status:problem", "has failed")
+	})
+}
+
+// TestFormerCandidateGetsItsTurns: its restarts are blocked, because the unit is a stopped standby elsewhere.
+func TestFormerCandidateGetsItsTurns(t *testing.T) {
+	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+		m, only := newMesh(c, meshRestarted, unitctltest.Unit{StartTime: 2 * time.Second}), c.other()
+		for _, n := range c.Nodes {
+			if n != only {
+				n.Systemd.Stop(meshUnit)
+				m.giveUp(n)
+			}
+		}
+		m.demoteOne()
+		m.awaitFinished()
+		a, err := m.readAuthority()
+		if c.must(err); only.Systemd.CountRestarts(meshUnit) != 3 || len(a.LeftBehind) > 0 {
+			t.Errorf("%d restarts; left behind: %v", only.Systemd.CountRestarts(meshUnit), a.LeftBehind)
+		}
+	})
+}
+
+func TestLeftBehindIsNamedAsCutOff(t *testing.T) {
+	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+		m, lost := newMesh(c, meshReloaded, unitctltest.Unit{}), c.other()
+		m.install(lost, failingReload)
+		m.giveUp(m.demoteOne())
+		m.awaitFinished()
+		m.wantText(m.describeWeb(lost), "mesh.service is cut off")
+		lost.Systemd.Start(meshUnit)
+		m.wantText(m.describeWeb(lost), "Status:ok")
+	})
+}
+
+func TestDemotionNamesSecrets(t *testing.T) {
+	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+		findEntry := func(when string, want bool) (ids []string) {
+			var list wire.Remaining
+			c.must(c.callMaster(http.MethodGet, "/2/remaining", nil, &list))
+			for _, e := range slices.DeleteFunc(list.Remaining, func(e remaining.Entry) bool { return e.Reason != remaining.KnownSecret }) {
+				ids = append(ids, e.ID)
+			}
+			if len(ids) > 0 != want {
+				t.Fatalf("%s: the entries are %v", when, ids)
+			}
+			return ids
+		}
+		n := c.other()
+		c.setSecret("first")
+		j := c.Must(Candidate(n, false))
+		if list, _ := j.ListFindings(); list.LeavesOpen() || !strings.Contains(fmt.Sprint(list.SelectCode("secrets-known")), "token") {
+			t.Errorf("the demotion says %+v", list)
+		}
+		c.must(c.callMaster(http.MethodPost, "/2/remaining/dismiss", wire.RemainingDismiss{IDs: findEntry("demoted", true)}, new(wire.RemainingDismissed)))
+		findEntry("dismissed", false)
+		c.Pass(time.Second)
+		c.Must(Candidate(n, true))
+		c.Must(Candidate(n, false))
+		findEntry("demoted again", true)
+		c.setSecret("second")
+		findEntry("set again", false)
+	})
+}
