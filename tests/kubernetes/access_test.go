@@ -18,6 +18,10 @@ func (w *world) setUpKubernetes(t *testing.T) {
 	w.followSection(t, sectionWorkers)
 	w.admitAlice(t)
 	w.hasKubernetes = true
+	own, _ := w.readCertificates(t, holder{"node1", "apiserver"})
+	for _, name := range []string{"kubernetes", "kubernetes.default", "kubernetes.default.svc.cluster.local"} {
+		check(t, own.VerifyHostname(name))
+	}
 
 	w.wantFailure(t, "node2", "sed s/node2/node3/ node.yaml | "+asKubelet+"create --validate=false -f -", `node "node2.example.com" is not allowed to modify node "node3.example.com"`)
 	w.wantFailure(t, "node2", asKubelet+"get secrets", "Forbidden")
@@ -44,8 +48,7 @@ func (w *world) admitAlice(t *testing.T) {
 func (w *world) wantClientsWork(t *testing.T) {
 	t.Helper()
 	w.must(t, "node2", asKubelet+"get node node2.example.com")
-	got := w.must(t, "node1", "kubectl --kubeconfig /dev/null --server https://"+apiServer.address+
-		" --certificate-authority "+grantsDir+"kube-admin/ca.pem --token $(cat robot.token) auth whoami")
+	got := w.must(t, "node1", formatWhoami("robot.token"))
 	if !strings.Contains(got, "system:serviceaccount:default:robot") {
 		t.Errorf("the token belongs to:\n%s", got)
 	}
@@ -87,4 +90,39 @@ func (w *world) removeAlice(t *testing.T) {
 	if r := w.run(t, "node1", "gnt-cluster remaining"); !strings.Contains(r.Stdout, "alice") {
 		t.Errorf("the list of remaining access lacks Alice: %s", formatResult(r))
 	}
+}
+
+func formatWhoami(tokenFile string) string {
+	return "kubectl --kubeconfig /dev/null --server https://" + apiServer.address + " --certificate-authority " + grantsDir + "kube-admin/ca.pem --token $(cat " + tokenFile + ") auth whoami"
+}
+
+// forgetRoots: a kubelet may not read metrics, so 403 means that its certificate is accepted.
+func (w *world) forgetRoots(t *testing.T, formerKubelet credential) {
+	awaitAnswers := func(c credential, status string) {
+		for _, port := range []string{"10257", "10259"} {
+			w.at["node1"].Await(t, `printf 'GET /metrics HTTP/1.0\r\n\r\n' | openssl s_client -quiet -verify_return_error -CAfile `+grantsDir+
+				"kube-admin/ca.pem -cert "+string(c)+" -connect node1.example.com:"+port+" | grep '^HTTP.* "+status+" '")
+		}
+	}
+	awaitAnswers(formerKubelet, "403")
+	w.followSection(t, sectionForget)
+	awaitAnswers(formerKubelet, "401")
+	awaitAnswers(grantsDir+"kube-admin/both.pem", "200")
+	w.at["node1"].Await(t, `kubectl get configmap kube-root-ca.crt -o 'jsonpath={.data.ca\.crt}' | cmp - `+grantsDir+"kube-admin/ca.pem")
+}
+
+// replaceTokenKey: a token of the former key works until the last command.
+func (w *world) replaceTokenKey(t *testing.T) {
+	actions := listActions(t, sectionTokens)
+	for _, a := range actions[:len(actions)-1] {
+		if w.followAction(t, a); a.Repeat {
+			w.awaitServer(t)
+			w.wantClientsWork(t)
+		}
+	}
+	w.must(t, "node1", "kubectl create token robot >next.token")
+	w.followAction(t, actions[len(actions)-1])
+	w.awaitUnits(t)
+	w.awaitServer(t)
+	w.must(t, "node1", formatWhoami("next.token")+" && ! "+formatWhoami("robot.token"))
 }

@@ -29,11 +29,19 @@ func TestKubernetesGuide(t *testing.T) {
 	laterEtcd, laterKubelet := w.copyClients(t)
 	runPart(t, "rotate without a noded", func(t *testing.T) { w.rotateWithoutNoded(t, client) })
 	client.awaitWrite(t)
+	unmovedEtcd, _ := w.copyClients(t)
+	runPart(t, "another authority", w.moveEtcd)
+	client.awaitWrite(t)
 	t.Run("quorum", func(t *testing.T) { w.wantQuorumKept(t, began) })
 	t.Run("former roots", func(t *testing.T) {
 		w.wantRootsRefused(t, formerEtcd, formerKubelet)
 		w.wantRootsRefused(t, laterEtcd, laterKubelet)
+		w.wantMembersAnswer(t, unmovedEtcd, refusedRoot)
 	})
+	if w.hasKubernetes {
+		t.Run("former roots in the API", func(t *testing.T) { w.forgetRoots(t, formerKubelet) })
+		t.Run("key for service accounts", w.replaceTokenKey)
+	}
 	t.Run("revoke a client", w.revokeClient)
 	t.Run("remove Alice", w.removeAlice)
 	t.Run("writes", func(t *testing.T) { w.wantWritesKept(t, client) })
@@ -145,6 +153,27 @@ func (w *world) rotateWithoutNoded(t *testing.T, client *writer) {
 		w.must(t, workstation, getNodes)
 		w.wantClientsWork(t)
 	}
+}
+
+// moveEtcd gives etcd and its clients another authority, by the three edits of docs/grants.rst.
+func (w *world) moveEtcd(t *testing.T) {
+	began := time.Now()
+	text := w.must(t, "node1", "cat grants.toml") + "[authority.next]\nrenew = 'automatic'\n"
+	apply := func(options, lines string) string {
+		return w.must(t, "node1", "gnt-cluster grants apply "+options+" - 2>&1", strings.ReplaceAll(text, `certificate = "etcd"`, lines))
+	}
+	plan := apply("--dry-run", "certificate = 'next'")
+	if t.Log(plan); !strings.Contains(plan, "cut off") || !strings.Contains(plan, `also_trust = "next"`) {
+		t.Error("the dry run of a direct change does not warn")
+	}
+	for _, lines := range []string{"certificate = 'etcd'\nalso_trust = 'next'", "certificate = 'next'\nalso_trust = 'etcd'", "certificate = 'next'"} {
+		if plan := apply("", lines); strings.Contains(plan, "cut off") || !strings.Contains(plan, "restarts etcd.service") {
+			t.Errorf("%s:\n%s", lines, plan)
+		}
+		w.awaitUnits(t)
+	}
+	w.wantAllServed(t)
+	w.wantRestarts(t, began, 3)
 }
 
 // wantWaiting checks that not even root's step ends a phase that node3 has not confirmed.

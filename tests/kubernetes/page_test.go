@@ -14,19 +14,21 @@ import (
 const (
 	sectionGrants  = "1. Describe who gets what"
 	sectionEtcd    = "2. Start etcd"
-	sectionServer  = "3. Start the API server"
+	sectionServer  = "3. Start the control plane"
 	sectionWorkers = "4. Add the workers"
 	sectionAlice   = "5. Let Alice in"
 	sectionRenew   = "Renew the certificates"
 	sectionDemote  = "Demote a candidate"
 	sectionSteps   = "Continue a manual rotation"
+	sectionForget  = "Remove former roots from the API"
+	sectionTokens  = "Replace the key for service accounts"
 	sectionRotate  = "Rotate the authorities"
 	sectionRevoke  = "Take access away"
 )
 
 var sections = []string{
 	sectionGrants, sectionEtcd, sectionServer, sectionWorkers, sectionAlice,
-	sectionRenew, sectionDemote, sectionSteps, sectionRotate, sectionRevoke,
+	sectionRenew, sectionDemote, sectionSteps, sectionForget, sectionTokens, sectionRotate, sectionRevoke,
 }
 
 const directive = ".. code-block:: "

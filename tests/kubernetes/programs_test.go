@@ -11,9 +11,9 @@ import (
 
 const kubernetesVersion = "1.34.3"
 
-var errNoKubernetes = errors.New("no Kubernetes: install micromamba, or set ROLEKEY_KUBERNETES to a folder with kube-apiserver and kubectl")
+var errNoKubernetes = errors.New("no Kubernetes: install micromamba, or set ROLEKEY_KUBERNETES to a folder with the programs of the guide")
 
-// findKubernetes returns the folder with kube-apiserver and kubectl.
+// findKubernetes returns the folder with the programs of the guide.
 func findKubernetes() (string, error) {
 	if dir := os.Getenv("ROLEKEY_KUBERNETES"); dir != "" {
 		return dir, nil
@@ -53,7 +53,9 @@ func (w *world) installKubernetes(t *testing.T) {
 		t.Skipf("SKIP: %v", err)
 	}
 	check(t, err)
-	for program, places := range map[string][]string{"kube-apiserver": {"node1"}, "kubectl": {"node1", "node2", workstation}} {
+	for program, places := range map[string][]string{
+		"kube-apiserver": {"node1"}, "kube-scheduler": {"node1"}, "kube-controller-manager": {"node1"}, "kubectl": {"node1", "node2", workstation},
+	} {
 		content, err := os.ReadFile(filepath.Join(dir, program))
 		check(t, err)
 		for _, where := range places {

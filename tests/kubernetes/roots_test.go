@@ -29,7 +29,8 @@ func (w *world) watchRotations(t *testing.T) (etcd, kubernetes rotation) {
 		return etcd, rotation{world: w}
 	}
 	etcd.holders = append(etcd.holders, holder{"node1", "apiserver-etcd"})
-	return etcd, w.watchRotation(t, holder{"node1", "apiserver"}, holder{"node1", "kube-admin"}, holder{"node2", "kubelet"}, holder{"node3", "kubelet"})
+	return etcd, w.watchRotation(t, holder{"node1", "apiserver"}, holder{"node1", "kube-admin"}, holder{"node1", "scheduler"},
+		holder{"node1", "controller-manager"}, holder{"node2", "kubelet"}, holder{"node3", "kubelet"})
 }
 
 func (w *world) watchRotation(t *testing.T, holders ...holder) rotation {

@@ -57,7 +57,7 @@ func (w *world) showServices(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for _, name := range members {
-		r, _ := w.at[name].Run(ctx, "gnt-cluster grants status; for u in etcd kube-apiserver; do journalctl -o short-precise -n 25 -u $u; done | cut -c -400")
+		r, _ := w.at[name].Run(ctx, "gnt-cluster grants status; for u in etcd kube-apiserver kube-scheduler kube-controller-manager; do journalctl -o short-precise -n 25 -u $u; done | cut -c -400")
 		t.Logf("services of %s:\n%s%s", name, r.Stdout, r.Stderr)
 	}
 }
