@@ -12,7 +12,7 @@ import (
 // parts build on each other.
 func TestPrograms(t *testing.T) {
 	systems.Require(t)
-	w := startWorld(t)
+	w := startWorld(t, system, clients)
 	for _, part := range []struct {
 		name string
 		run  func(*testing.T)

@@ -74,7 +74,7 @@ func (w *world) readRoots(t *testing.T) []string {
 // checkRotated waits until a root is gone, and checks that its client is refused.
 func (w *world) checkRotated(t *testing.T, root, former string) {
 	t.Helper()
-	for m, folder := range map[*machines.Machine]string{w.client: current, w.server: w.findProgram("Java").findFolder()} {
+	for m, folder := range map[*machines.Machine]string{w.client: current, w.server: w.programs[0].findFolder()} {
 		await(t, "the former root has left "+m.Name, func(context.Context) error {
 			if text := m.Must(t, "cat "+folder+"/ca.pem"); strings.Contains(text, root) {
 				return fmt.Errorf("ca.pem is\n%s", text)

@@ -25,11 +25,11 @@ type world struct {
 }
 
 // readPrograms returns the programs with what the page says about them.
-func readPrograms(t *testing.T) []program {
+func readPrograms(t *testing.T, chosen []program) []program {
 	page := readPage(t)
-	rows, list := page.readTable(t), slices.Clone(clients)
-	if len(rows) != len(list) {
-		t.Fatalf("the table has %d programs, and the test %d", len(rows), len(list))
+	rows, list := page.readTable(t), slices.Clone(chosen)
+	if all := len(clients) + len(silentClients); len(rows) != all {
+		t.Fatalf("the table has %d programs, and the test %d", len(rows), all)
 	}
 	for i := range list {
 		p := &list[i]
@@ -41,8 +41,8 @@ func readPrograms(t *testing.T) []program {
 	return list
 }
 
-func startWorld(t *testing.T) *world {
-	programs, deb := readPrograms(t), machines.Deb(t)
+func startWorld(t *testing.T, system machines.System, chosen []program) *world {
+	programs, deb := readPrograms(t, chosen), machines.Deb(t)
 	s := system.Start(t, "node1", "node2", "node3")
 	w := &world{master: s.Machines[0], server: s.Machines[1], client: s.Machines[2], programs: programs}
 	for _, p := range programs {
