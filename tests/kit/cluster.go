@@ -115,8 +115,8 @@ func (r *Run) Want(code int) error {
 		return nil
 	}
 	said := strings.TrimSpace(r.Stderr)
-	if said == "" {
-		said = strings.TrimSpace(r.Stdout)
+	if said == "" || r.Code != 0 { // a failed verify has its findings in standard output
+		said = strings.TrimSpace(r.Stdout + "\n" + said)
 	}
 	return fmt.Errorf("%s: exit code %d, want %d: %s", strings.Join(r.Args, " "), r.Code, code, said)
 }
