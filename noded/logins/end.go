@@ -190,8 +190,9 @@ func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 		zap.String("told_by", string(why.cause)), zap.String("key", why.key))
 	s.auditEnd(l, why)
 	s.countEnded(why.key)
-	s.ended[l.name()], s.lastEnd = true, time.Now()
+	s.lastEnd = time.Now()
 	for _, p := range l.serves {
+		s.ended[p.Name()] = true
 		for _, child := range s.proc.OmitGaneti(s.root, processes.Descendants(p.PID, list)) {
 			sig := syscall.SIGHUP
 			if processes.IsSSHD(child.Title) {
@@ -201,4 +202,10 @@ func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 		}
 		s.proc.SendSignal(p, syscall.SIGKILL)
 	}
+}
+
+// isDying reports whether all processes of a login were killed. They exit in any order, and the login's
+// name changes with the first.
+func (s *Sessions) isDying(l *login) bool {
+	return !slices.ContainsFunc(l.serves, func(p processes.Process) bool { return !s.ended[p.Name()] })
 }

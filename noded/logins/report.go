@@ -131,7 +131,7 @@ func (s *Sessions) endAndSurvey(ctx context.Context) (survey, error) {
 	v, err := s.takeSurvey(ctx)
 	if err == nil {
 		s.endRevoked(ctx, s.revoked(), v)
-		v.logins = slices.DeleteFunc(v.logins, func(l *login) bool { return s.ended[l.name()] })
+		v.logins = slices.DeleteFunc(v.logins, s.isDying)
 		v.dying, v.lastEnd = len(s.ended), s.lastEnd
 	}
 	return v, err

@@ -70,7 +70,7 @@ type Sessions struct {
 
 	sweeping sync.Mutex
 	others   map[int]uint64  // inodes of the processes that do not serve the account, by PID; under sweeping
-	ended    map[string]bool // the names of logins that were killed; under sweeping
+	ended    map[string]bool // the names of the processes of sshd that were killed; under sweeping
 	lastEnd  time.Time       // under sweeping
 
 	record      record

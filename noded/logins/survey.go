@@ -34,7 +34,7 @@ func (s *Sessions) takeSurvey(ctx context.Context) (v survey, err error) {
 		return v, err
 	}
 	s.forgetClosed(all)
-	v.logins = slices.DeleteFunc(slices.Clone(all), func(l *login) bool { return s.ended[l.name()] })
+	v.logins = slices.DeleteFunc(slices.Clone(all), s.isDying)
 	if v.dying = len(all) - len(v.logins); len(v.logins) == 0 {
 		return v, nil
 	}
@@ -48,12 +48,15 @@ func (s *Sessions) takeSurvey(ctx context.Context) (v survey, err error) {
 
 // forgetClosed drops what is remembered about connections that do not exist any more.
 func (s *Sessions) forgetClosed(logins []*login) {
-	open := map[string]bool{}
+	open, running := map[string]bool{}, map[string]bool{}
 	for _, l := range logins {
 		open[l.name()] = true
+		for _, p := range l.serves {
+			running[p.Name()] = true
+		}
 	}
 	s.record.dropLogins(func(name string, k knownLogin) bool { return !open[name] && k.Session == "" })
-	maps.DeleteFunc(s.ended, func(name string, _ bool) bool { return !open[name] })
+	maps.DeleteFunc(s.ended, func(name string, _ bool) bool { return !running[name] })
 	s.record.keepDoubts(open)
 }
 
