@@ -75,9 +75,11 @@ func (s site) addPerson() {
 }
 
 // shell defines what the commands use. configure replaces sshd's own drop-in, and restarts it.
+// accepts needs no session, which noded ends if it begins just after the removal.
 const shell = `exec 2>&1
 ssh="ssh -o BatchMode=yes -o IdentitiesOnly=yes -o StrictHostKeyChecking=no -o LogLevel=ERROR -i $p"
 configure() { printf '%s\n' "$@" >/etc/ssh/sshd_config.d/10-site.conf && systemctl reset-failed ssh && systemctl restart ssh; }
+accepts() { $ssh -v "$@" true 2>&1 | grep '^Authenticated to'; }
 dismiss() { $(gnt-cluster remaining | grep -o "gnt-cluster remaining dismiss $1.*" | tail -n 1); }
 `
 
@@ -126,6 +128,7 @@ echo '@reboot root sleep 7011' >/etc/cron.d/job && rm -f /run/crond.reboot && sy
 		s.want(0, "gnt-cluster admin add $p --ssh-key $p.pub && $ssh -N -f 127.0.0.1 >/dev/null 2>&1")
 		s.want(0, "gnt-cluster admin remove $p", "1 of 1 nodes: key removed, sshd refuses it, 1 session ended", ": none")
 	}
+	s.want(1, `journalctl -u rolekey-noded | grep '"told_by":"doubtful"'`)
 	s.want(0, "ssh -S box.sock -o ProxyCommand=false x true && noded check", "sshd listens at 0.0.0.0:22", ": alice")
 }
 
@@ -145,9 +148,9 @@ printf 'Port 2222\nUsePAM yes\nPidFile none\nAuthorizedKeysFile /etc/ssh/rescue_
 systemd-run -qu second -p Type=notify /usr/sbin/sshd -Df /etc/ssh/rescue`)
 	defer s.want(0, "systemctl stop second")
 	s.want(3, "gnt-cluster admin remove $p", "line 1 of /etc/ssh/rescue_keys")
-	s.want(0, "$ssh -p 2222 192.0.2.11 true")
+	s.want(0, "accepts -p 2222 192.0.2.11")
 	s.want(0, "gnt-cluster admin remove $p --unmanaged-too")
-	s.want(255, "$ssh -p 2222 192.0.2.11 true")
+	s.want(255, "$ssh -p 2222 192.0.2.11 true", "Permission denied")
 }
 
 // useEarlierConfiguration: only the running sshd still knows the file.
@@ -156,7 +159,7 @@ func (s site) useEarlierConfiguration() {
 	defer s.want(0, "configure")
 	s.want(3, "gnt-cluster admin remove $p", "sshd accepts it", "sshd at 0.0.0.0:22 accepts")
 	s.want(1, "gnt-cluster verify", "accepts the key")
-	s.want(0, "$ssh 127.0.0.1 true && ! noded check", "accepts the revoked key")
+	s.want(0, "accepts 127.0.0.1 && ! noded check", "accepts the revoked key")
 }
 
 // useKeyCommand: root's word about a source holds until the setting changes, and never against sshd's.
