@@ -87,6 +87,7 @@ func (s *State) FindReturned(o *Overruled) (found []Returned) {
 	c := newComparison(o, s.indexRecoveredNodes())
 	restored, exemption := s.listComparable(o)
 	for _, r := range restored {
+		r.OtherSelectors = r.Kind == ReturnedScope && s.hadOtherSelectors(c, r.Name)
 		if !c.findRevoked(&r) || s.isSettled(&r) {
 			continue
 		}

@@ -112,6 +112,8 @@ type Returned struct {
 	Map cluster.Version `json:"map,omitzero"` // the overruled map
 	// Listed is set if that map still lists the person.
 	Listed bool `json:"listed,omitempty"`
+	// OtherSelectors is set if the roster of that map proves that the person's scope was another one.
+	OtherSelectors bool `json:"other_selectors,omitempty"`
 	// Spared says why it is not suspended; empty: it is.
 	Spared string `json:"spared,omitempty"`
 }
@@ -222,6 +224,9 @@ func (r *Returned) describeDecision() string {
 	case ReturnedUntil:
 		return "let the access expire at " + r.Until.UTC().Format(time.RFC3339)
 	case ReturnedScope:
+		if r.OtherSelectors {
+			return "allowed logins to fewer nodes, or by other selectors"
+		}
 		return "allowed logins to fewer nodes"
 	case ReturnedOptions:
 		return "demanded a touch or a verification for the SSH key " + r.nameKey()
@@ -285,6 +290,8 @@ func (s *State) adviseOnPerson(r *Returned) string {
 		return modify + " --from PLACE"
 	case r.Kind == ReturnedUntil:
 		return modify + " --until " + r.Until.UTC().Format(time.RFC3339)
+	case r.OtherSelectors:
+		return modify + " --on SELECTOR"
 	case r.Kind == ReturnedScope:
 		return modify + " --on SELECTOR, or repeat the changes of tags"
 	case r.Kind == ReturnedOptions:

@@ -23,7 +23,12 @@ type OverruledReport struct {
 	Heard    []cluster.NodeID `json:"heard,omitempty"`
 }
 
-func (c *OverruledReport) level() int { return LevelVerbatim }
+func (c *OverruledReport) level() int {
+	if slices.ContainsFunc(c.Found, func(r Returned) bool { return r.OtherSelectors }) {
+		return LevelInventory
+	}
+	return LevelVerbatim
+}
 
 func (c *OverruledReport) apply(d *draft) error {
 	switch {

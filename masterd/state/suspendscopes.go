@@ -63,11 +63,18 @@ func (r *Returned) nameKey() string {
 	return key
 }
 
-// findNarrowerScope reports whether the map gives a person fewer nodes, and sets those of r to the map's.
+// findNarrowerScope reports whether the map may give a person fewer nodes, and sets those of r to the map's.
 func (c comparison) findNarrowerScope(r *Returned) bool {
 	restored := r.Reach
 	r.Reach = c.reach[r.Name]
-	return !r.covers(restored)
+	return !r.covers(restored) || r.OtherSelectors
+}
+
+// hadOtherSelectors reports whether root had changed the scope of a person. Even if the nodes are the
+// same, a selector that root had taken away may open one later.
+func (s *State) hadOtherSelectors(c comparison, name string) bool {
+	a := s.Admin(name)
+	return s.FeatureLevel >= LevelInventory && a != nil && a.Scope != nil && c.Roster != nil && c.reach[name].Scoped && !c.hashes.has(describeScopeAccess(a))
 }
 
 // findStricterOptions reports whether a person's entry demands more of a key, and sets the options
@@ -130,7 +137,7 @@ func (s *State) listReached(r Reach) (nodes []cluster.NodeID) {
 // isScopeRepeated reports whether a person's own scope has no node that the overruled map did not give.
 func (s *State) isScopeRepeated(r *Returned) bool {
 	a := s.Admin(r.Name)
-	if a.Scope == nil {
+	if a.Scope == nil || r.OtherSelectors {
 		return false
 	}
 	places := s.indexRecoveredNodes()
