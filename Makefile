@@ -171,7 +171,7 @@ bench: build deb ## Measure speed and memory, also beside Ganeti and Ansible; PA
 
 SIZES ?= 100 200 1000 2000 4000
 RENEWALS ?= 100 1000
-RUNNERS := TestVirtual TestMachines TestRemovalsVirtual TestRemovalsMachines TestRemovalsSystemd
+RUNNERS := TestVirtual TestMachines TestRemovalsVirtual TestRemovalsMachines TestRemovalsSystemd TestScopesVirtual TestScopesMachines
 # A wrong value for one of the next three targets ends make before it builds anything.
 ifneq ($(filter chaos scale soak,$(MAKECMDGOALS)),)
 nodigits = $(subst 0,,$(subst 1,,$(subst 2,,$(subst 3,,$(subst 4,,$(subst 5,,$(subst 6,,$(subst 7,,$(subst 8,,$(subst 9,,$1))))))))))

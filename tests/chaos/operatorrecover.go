@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"
 )
 
@@ -65,7 +67,7 @@ func (o *operator) recoverCluster(ctx context.Context, e Event) error {
 	if err := second(); err != nil {
 		return err
 	}
-	return o.continueFromOlderState(ctx, func() error {
+	return o.continueFromOlderState(ctx, e, func() error {
 		return o.within(recovery, func() error { return o.site.Recover(node) }) // it refuses while it knows a leader
 	})
 }
@@ -93,7 +95,7 @@ func (o *operator) restoreCluster(ctx context.Context, e Event) error {
 	if err := o.cutOff(e.Node); err != nil {
 		return err
 	}
-	return o.continueFromOlderState(ctx, func() error { return o.insistOnRestore(restore, e) })
+	return o.continueFromOlderState(ctx, e, func() error { return o.insistOnRestore(restore, e) })
 }
 
 // insistOnRestore repeats a restore that fails, without the maps: the node has been erased for it.
@@ -120,13 +122,40 @@ func (o *operator) revokeAndInspect(ctx context.Context, e Event) (err error) {
 
 // continueFromOlderState runs a recovery or a restore, and lets the other nodes return. Until they have,
 // the cluster cannot know what they had revoked.
-func (o *operator) continueFromOlderState(ctx context.Context, command func() error) error {
-	defer o.beginOpening("")()
+func (o *operator) continueFromOlderState(ctx context.Context, e Event, command func() error) error {
+	endOpening := o.beginOpening("")
 	if err := errors.Join(command(), o.mendAll(ctx)); err != nil {
 		return err
 	}
+	returned, err := o.awaitHeard(ctx)
 	o.awaitListed(ctx, func() {})
-	return nil
+	endOpening()
+	// These scopes no longer follow their tags, and the cluster says so. Root then sets them again.
+	isSuspended := slices.ContainsFunc(returned, func(r wire.ReturnedAccess) bool { return r.Name == e.Person && r.Kind == "scope" })
+	if err != nil || e.On == nil || !isSuspended && e.Kind != RestoreWithMaps {
+		return err
+	}
+	o.inspect(ctx, recentKeys)
+	return o.setScope(ctx, e.Person, e.On)
+}
+
+// awaitHeard waits until the master has compared the maps of all nodes, and returns what it has found.
+// Without scopes, awaitListed sees when that is done.
+func (o *operator) awaitHeard(ctx context.Context) ([]wire.ReturnedAccess, error) {
+	if len(o.scopes) == 0 {
+		return nil, nil
+	}
+	var s wire.Suspended
+	err := o.within(patience, func() error {
+		if no := o.ask(ctx, &request{verb: http.MethodGet, path: "/2/suspended", id: rpc.NewRequestID(), out: &s}); no != nil {
+			return no
+		}
+		if len(s.Unheard) > 0 {
+			return fmt.Errorf("the master has not heard %v", s.Unheard)
+		}
+		return o.world.Check()
+	})
+	return s.Entries, err
 }
 
 // settleCandidate demotes a node whose role a recovery gave back, or confirms the role if that fails,

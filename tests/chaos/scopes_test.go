@@ -56,3 +56,19 @@ func TestG4ScopesOverRAPI(t *testing.T) {
 		t.Error("no list had an entry")
 	}
 }
+
+// TestG4RecoveryRevivesNoSelector: the selector opens no node when root takes it away, so no map differs
+// in its people. After a recovery that has missed this, a node gets the tag.
+func TestG4RecoveryRevivesNoSelector(t *testing.T) {
+	const web = scriptPool + 1
+	p := newScopePlan(1)
+	s := NewScopeScript(p, 0)
+	s.Random, s.Events = false, append(s.Events,
+		Event{Kind: RemoveTag, Node: web, Tag: "web"},
+		Event{Kind: SetScope, Person: "dana", On: []string{"tag:db", "tag:web"}},
+		Event{Kind: RecoverMinority, Person: "dana", On: []string{"tag:db"}},
+		Event{Kind: AddTag, Node: web, Tag: "web"},
+	)
+	r, err := playVirtual(t, p, s)
+	judgeScript(t, r, err)
+}
