@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -126,20 +125,6 @@ func parseMicroseconds(text string) time.Duration {
 	return time.Duration(micros) * time.Microsecond
 }
 
-// findProgram returns the path of systemctl, or "" if systemd does not run; see sd_booted(3).
-func (c systemctl) findProgram() string {
-	if _, err := os.Lstat(c.at.In("/run/systemd/system")); err != nil {
-		return ""
-	}
-	for _, dir := range []string{"/usr/sbin", "/usr/bin", "/sbin", "/bin"} {
-		path := c.at.In(dir + "/systemctl")
-		if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Mode()&0o111 != 0 {
-			return path
-		}
-	}
-	return ""
-}
-
 // maxOutput is how much of systemctl's output is kept for each unit.
 const maxOutput = 1000
 
@@ -148,7 +133,7 @@ func (c systemctl) runCommand(ctx context.Context, args []string, units ...strin
 	if err := checkUnits(units); err != nil {
 		return "", err
 	}
-	program := c.findProgram()
+	program := systemd.FindProgram(c.at, "systemctl")
 	if program == "" {
 		return "", ErrNoSystemd
 	}

@@ -28,11 +28,8 @@ type Host struct {
 // Open returns the machine whose files are below a root, or nil if systemd does not run there;
 // see sd_booted(3). The Host runs only programs that are below that root.
 func Open(at paths.Layout) *Host {
-	if _, err := os.Lstat(at.In("/run/systemd/system")); err != nil {
-		return nil
-	}
 	h := &Host{at: at, proc: processes.System, boot: ReadBootID()}
-	if h.boot == "" || h.findProgram("journalctl") == "" {
+	if h.boot == "" || FindProgram(h.at, "journalctl") == "" {
 		return nil
 	}
 	return h
@@ -49,10 +46,13 @@ func ReadBootID() string {
 	return strings.ReplaceAll(strings.TrimSpace(string(text)), "-", "")
 }
 
-// findProgram returns the path of one of systemd's programs, or "".
-func (h *Host) findProgram(name string) string {
-	for _, dir := range []string{"/usr/bin/", "/bin/"} {
-		if path, err := exec.LookPath(h.at.In(dir + name)); err == nil {
+// FindProgram returns the path of one of systemd's programs, or "" if systemd does not run; see sd_booted(3).
+func FindProgram(at paths.Layout, name string) string {
+	if _, err := os.Lstat(at.In("/run/systemd/system")); err != nil {
+		return ""
+	}
+	for _, dir := range []string{"/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"} {
+		if path, err := exec.LookPath(at.In(dir + name)); err == nil {
 			return path
 		}
 	}
@@ -60,7 +60,7 @@ func (h *Host) findProgram(name string) string {
 }
 
 func (h *Host) newCommand(ctx context.Context, program string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, h.findProgram(program), args...)
+	cmd := exec.CommandContext(ctx, FindProgram(h.at, program), args...)
 	cmd.Env, cmd.Dir, cmd.WaitDelay = []string{"PATH=/usr/bin:/bin", "LC_ALL=C"}, "/", slack.Add(time.Second)
 	return cmd
 }
