@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -109,6 +110,7 @@ func TestG4SecondFactor(t *testing.T) {
 	c := o.login("alice")
 	entry := o.newEntry(c, "alice")
 	entry.Method, entry.Key = "password", ""
+	o.s.cfg.Record = filepath.Join(t.TempDir(), "logins.json") // the former record has the key
 	_ = os.Remove(o.findFile("alice"))
 	o.startWithJournal(entry)
 	if got := o.find(c); !isUnidentified(got) {
