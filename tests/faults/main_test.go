@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -190,6 +192,11 @@ func (w *world) verify(args ...string) (*report, error) {
 	}
 	if (run.Code == 0) != r.OK {
 		return nil, fmt.Errorf("exit code %d, ok %t", run.Code, r.OK)
+	}
+	for _, e := range r.Remaining { // several faults and remedies demote a candidate, which knows the secret of others
+		if e.Reason == remaining.KnownSecret {
+			r.Warnings = slices.DeleteFunc(r.Warnings, func(f finding) bool { return strings.Contains(f.Text, e.ID) })
+		}
 	}
 	return r, nil
 }

@@ -1,11 +1,13 @@
 package ganeti
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
+	"rolekey/internal/remaining"
 	"rolekey/tests/machines"
 )
 
@@ -76,8 +78,24 @@ func (w *world) completeDistribution(t *testing.T) {
 func (w *world) verifyRolekey(t *testing.T) {
 	t.Helper()
 	w.master.AwaitIdle(t)
-	if r := Run(t, w.findRolekeyMaster(t), "rolekey cluster verify --quiet 2>&1"); r.Code != 0 || r.Stdout != "" {
+	master := w.findRolekeyMaster(t)
+	dismissKnownSecrets(t, master)
+	if r := Run(t, master, "rolekey cluster verify --quiet 2>&1"); r.Code != 0 || r.Stdout != "" {
 		t.Fatalf("Rolekey's verify, exit code %d:\n%s", r.Code, r.Stdout)
+	}
+}
+
+// dismissKnownSecrets does what root does after the demotion of a trusted machine.
+func dismissKnownSecrets(t *testing.T, master *machines.Machine) {
+	t.Helper()
+	var list struct{ Remaining remaining.List }
+	if err := json.Unmarshal([]byte(Run(t, master, "rolekey cluster remaining --json").Stdout), &list); err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range list.Remaining {
+		if e.Reason == remaining.KnownSecret {
+			Must(t, master, "rolekey cluster remaining dismiss "+e.ID)
+		}
 	}
 }
 
