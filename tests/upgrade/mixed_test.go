@@ -61,7 +61,7 @@ func (c *lab) checkRemovals(mixture, bin string) {
 	c.check(cmp.Or(os.Remove(folder), os.Rename(folder+".real", folder)))
 	c.must("start", "node2")
 	c.await("node2 is fresh", func() error { return c.fresh("node2") })
-	c.wants("gnt-cluster", "remaining")
+	c.shows("gnt-cluster remaining") // a node can have the map before the master has its confirmation
 }
 
 // checkOpenRemoval removes a person. The command and verify must both name node2.
