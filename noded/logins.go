@@ -20,7 +20,8 @@ const loginsFile = "logins.json"
 
 func (m *member) newSessions() *logins.Sessions {
 	cfg := logins.Config{
-		SSHD: m.watched, File: m.file(sweepFile), Step: m.step, Log: m.log, Audit: m.audit,
+		RefreshSSHD: func(ctx context.Context) { m.ssh.RootKeys(ctx) }, // it finds each sshd, and asks it
+		SSHD:        m.watched, File: m.file(sweepFile), Step: m.step, Log: m.log, Audit: m.audit,
 		Record: m.file(loginsFile), FindOwner: func(key string) logins.Owner { return findKeyOwner(m.view(), key) },
 		Admits: func(ctx context.Context) logins.Access {
 			v := m.keeper.View()

@@ -55,6 +55,10 @@ func (s *Sessions) recordLogins(ctx context.Context) error {
 
 // recordOpenLogins reports whether there is nothing to wait for. Reports name its errors.
 func (s *Sessions) recordOpenLogins(ctx context.Context) bool {
+	// The journal has only the last method. A record that takes it for the only one would hide a key.
+	if s.cfg.RefreshSSHD != nil {
+		s.cfg.RefreshSSHD(ctx)
+	}
 	v, err := s.endAndSurvey(ctx)
 	if err != nil {
 		return true

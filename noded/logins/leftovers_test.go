@@ -77,3 +77,18 @@ func TestLeftovers(t *testing.T) {
 		}
 	})
 }
+
+// TestG4RecordKnowsOfSeveralMethods: the login follows a change of sshd's configuration at once.
+func TestG4RecordKnowsOfSeveralMethods(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, known := newSweeper(t, nil), SSHD{}
+		s.proc, s.cfg.Logind = processes.Dir(t.TempDir()), &fakeLogind{ids: []string{"colleague"}}
+		s.cfg.SSHD = func(context.Context) (SSHD, error) { return known, nil }
+		s.cfg.RefreshSSHD = func(context.Context) { known.SeveralMethods = true }
+		s.recordOpenLogins(t.Context())
+		s.cfg.RefreshSSHD(t.Context())
+		if unknown := s.Report(t.Context()).Unknown; len(unknown) != 1 {
+			t.Errorf("the unknown sessions are %+v", unknown)
+		}
+	})
+}

@@ -55,6 +55,9 @@ type Config struct {
 	Logind    Logind
 
 	settleLimit time.Duration // replaces the constant, for tests on busy machines
+
+	// RefreshSSHD makes SSHD know the present configuration of every sshd; may be nil.
+	RefreshSSHD func(context.Context)
 }
 
 // Sessions are the logins of one account. All methods may be called concurrently.
