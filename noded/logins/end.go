@@ -189,7 +189,7 @@ func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 		zap.Int("pid", l.first().PID), zap.String("title", l.first().Title), zap.String("from", formatRemote(l.conn.Remote)),
 		zap.String("told_by", string(why.cause)), zap.String("key", why.key))
 	s.auditEnd(l, why)
-	s.countEnded(why.key)
+	s.countEnded(why.key, l.conn)
 	s.lastEnd = time.Now()
 	for _, p := range l.serves {
 		s.ended[p.Name()] = true

@@ -3,6 +3,7 @@ package logins
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -91,4 +92,13 @@ func TestG4RecordKnowsOfSeveralMethods(t *testing.T) {
 			t.Errorf("the unknown sessions are %+v", unknown)
 		}
 	})
+}
+
+func TestConnectionIsCountedOnce(t *testing.T) {
+	s := newSweeper(t, nil)
+	conn := processes.Connection{Remote: netip.MustParseAddrPort("192.0.2.1:4000")}
+	s.countEnded("alice", conn)
+	if s.countEnded("alice", conn); s.endedByKey["alice"] != 1 {
+		t.Errorf("%v", s.endedByKey)
+	}
 }

@@ -47,10 +47,15 @@ func (s *Sessions) noteUnknown(list []rpc.Leftover) (isNew bool) {
 	return isNew
 }
 
-// countEnded counts a connection that is ended because of a key.
-func (s *Sessions) countEnded(key string) {
+// countEnded counts a connection that is ended because of a key. It may be ended twice: sshd can start
+// a process between the survey and the signal.
+func (s *Sessions) countEnded(key string, conn processes.Connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if conn.Remote.IsValid() && slices.Contains(s.counted, conn.Link()) {
+		return
+	}
+	s.counted = append(s.counted[max(0, len(s.counted)-maxConnections):], conn.Link())
 	if len(s.endedByKey) >= maxCountedKeys {
 		clear(s.endedByKey)
 	}

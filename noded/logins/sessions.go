@@ -96,6 +96,7 @@ type Sessions struct {
 	former  owners     // of the keys that were revoked during this run
 
 	endedByKey map[string]int // the number of connections that were ended, by fingerprint; under mu
+	counted    []string       // the sockets of the latest of them; under mu
 	unknown    []string       // the sessions without a known key in the last report; under mu
 }
 
