@@ -102,3 +102,12 @@ func TestConnectionIsCountedOnce(t *testing.T) {
 		t.Errorf("%v", s.endedByKey)
 	}
 }
+
+func TestNewUnknownConnectionIsLookedAtAgain(t *testing.T) {
+	s := newSweeper(t, nil)
+	s.cfg.Journal = &systemd.Host{}
+	known, unknown := rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 7, Key: "bob"}}}, rpc.LoginsReport{Connections: []rpc.SSHConnection{{PID: 8}}}
+	if got := []bool{s.noteUnknown(known), s.noteUnknown(unknown), s.noteUnknown(unknown)}; !slices.Equal(got, []bool{false, true, false}) {
+		t.Error(got)
+	}
+}

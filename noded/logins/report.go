@@ -26,7 +26,7 @@ const (
 // that it ends those that turn out to have a revoked key.
 func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
 	out := s.makeReport(ctx)
-	if s.noteUnknown(out.Unknown) && wake.Pause(ctx, hangupWait, nil) == nil { // a colleague may be logging out
+	if s.noteUnknown(out) && wake.Pause(ctx, hangupWait, nil) == nil { // a colleague may be logging in or out
 		out = s.makeReport(ctx)
 	}
 	s.mu.Lock()
@@ -35,16 +35,22 @@ func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
 	return out
 }
 
-// noteUnknown reports whether a session is unknown that the last report did not have.
-func (s *Sessions) noteUnknown(list []rpc.Leftover) (isNew bool) {
+// noteUnknown reports whether a session is unknown that the last report did not have, or a connection of which the
+// journal may yet tell.
+func (s *Sessions) noteUnknown(r rpc.LoginsReport) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	earlier := s.unknown
 	s.unknown = nil
-	for _, l := range list {
-		s.unknown, isNew = append(s.unknown, l.Session), isNew || !slices.Contains(earlier, l.Session)
+	for _, l := range r.Unknown {
+		s.unknown = append(s.unknown, l.Session)
 	}
-	return isNew
+	for _, c := range r.Connections {
+		if s.cfg.Journal != nil && c.Key == "" && c.Method == "" {
+			s.unknown = append(s.unknown, fmt.Sprint("process ", c.PID))
+		}
+	}
+	return slices.ContainsFunc(s.unknown, func(name string) bool { return !slices.Contains(earlier, name) })
 }
 
 // countEnded counts a connection that is ended because of a key. It may be ended twice: sshd can start

@@ -97,7 +97,7 @@ type Sessions struct {
 
 	endedByKey map[string]int // the number of connections that were ended, by fingerprint; under mu
 	counted    []string       // the sockets of the latest of them; under mu
-	unknown    []string       // the sessions without a known key in the last report; under mu
+	unknown    []string       // the sessions and connections without a known key in the last report; under mu
 }
 
 // New returns the sessions of this machine. It loads what an earlier run left to
