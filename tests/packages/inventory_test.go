@@ -185,7 +185,9 @@ journalctl --sync && journalctl -q --rotate --vacuum-size=1 && systemctl start r
 }
 
 func (s site) useTmux() {
-	s.want(0, `$ssh 127.0.0.1 "tmux new -d && tmux send-keys '(trap \"\" TERM; nohup sleep 7005 >/dev/null 2>&1 &)' Enter"`)
+	s.want(0, "$ssh 127.0.0.1 tmux new -d")
+	s.Await(s.t, "grep tmux-spawn /proc/$(tmux display -p '#{pane_pid}')/cgroup") // systemd moves the shell after its start
+	s.want(0, `tmux send-keys '(trap "" TERM; nohup sleep 7005 >/dev/null 2>&1 &)' Enter`)
 	s.Await(s.t, "grep tmux-spawn /proc/$(pgrep -fx 'sleep 7005')/cgroup")
 	s.want(0, "gnt-cluster admin remove $p --kill-processes --dry-run", "sleep (", "may be a colleague's")
 	s.want(3, "gnt-cluster admin remove $p", "sleep (")
