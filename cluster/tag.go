@@ -13,8 +13,8 @@ func CheckTag(tag string) error {
 	if tag == "" || len(tag) > MaxTag {
 		return fmt.Errorf("tag %.40q: want 1 to %d characters", tag, MaxTag)
 	}
-	for _, c := range []byte(tag) {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune(".+*/:@-_", rune(c)) {
+	for _, c := range tag {
+		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune(".+*/:@-_", c) {
 			return fmt.Errorf("tag %.40q: character %q is not allowed", tag, c)
 		}
 	}

@@ -89,9 +89,9 @@ func (c Config) withDefaults() Config {
 
 // file is masterd.toml.
 type file struct {
-	Addresses []netip.Addr `toml:"addresses"`
-	LogLevel  string       `toml:"log_level"`
-	Metrics   *string      `toml:"metrics_address"`
+	Addresses strictoml.Addresses `toml:"addresses"`
+	LogLevel  string              `toml:"log_level"`
+	Metrics   *string             `toml:"metrics_address"`
 }
 
 // LoadConfig reads masterd.toml below the root. A missing file means the

@@ -78,11 +78,11 @@ type SSHConfig struct {
 
 // file is noded.toml.
 type file struct {
-	Addresses []netip.Addr `toml:"addresses"`
-	LogLevel  string       `toml:"log_level"`
-	Metrics   *string      `toml:"metrics_address"`
-	Ports     filePorts    `toml:"ports"`
-	SSH       SSHConfig    `toml:"ssh"`
+	Addresses strictoml.Addresses `toml:"addresses"`
+	LogLevel  string              `toml:"log_level"`
+	Metrics   *string             `toml:"metrics_address"`
+	Ports     filePorts           `toml:"ports"`
+	SSH       SSHConfig           `toml:"ssh"`
 }
 
 type filePorts struct {

@@ -1,7 +1,9 @@
 package roles
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -57,16 +59,14 @@ type teamPlanner struct {
 }
 
 // PlanTeam plans the change to a list of administrators. The error is a *PrereqError. If it is about
-// a part of the list, its text begins with the teamfile.Place.
+// a part of the list, each line of its text begins with the teamfile.Place.
 func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 	t := teamPlanner{TeamRequest: r, s: s, now: now}
 	if err := t.checkList(); err != nil {
 		return TeamPlan{}, err
 	}
-	for _, p := range r.People {
-		if err := t.planMember(p); err != nil {
-			return TeamPlan{}, err
-		}
+	if err := t.planMembers(); err != nil {
+		return TeamPlan{}, err
 	}
 	t.planRemovals()
 	slices.SortFunc(t.plan.People, func(a, b MemberPlan) int { return strings.Compare(a.Name, b.Name) })
@@ -80,6 +80,37 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 		return TeamPlan{}, err
 	}
 	return t.plan, nil
+}
+
+// maxRefusals limits the lines of one error.
+const maxRefusals = 100
+
+// planMembers returns one error with all refusals that have the class and the hint of the first.
+func (t *teamPlanner) planMembers() error {
+	var first *PrereqError
+	var lines []string
+	refused := 0
+	for _, p := range t.People {
+		err := t.planMember(p)
+		if err == nil {
+			continue
+		}
+		refusal, ok := errors.AsType[*PrereqError](err)
+		if !ok {
+			return err
+		}
+		first, refused = cmp.Or(first, refusal), refused+1
+		if refusal.Class == first.Class && refusal.Hint == first.Hint && len(lines) < maxRefusals {
+			lines = append(lines, refusal.Msg)
+		}
+	}
+	if refused == 0 {
+		return nil
+	}
+	if refused > 1 {
+		lines = append(lines, fmt.Sprintf("The tables of %d people have an error", refused))
+	}
+	return &PrereqError{Class: first.Class, Msg: strings.Join(lines, "\n"), Hint: first.Hint}
 }
 
 func (t *teamPlanner) isListed(name string) bool {

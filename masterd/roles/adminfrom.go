@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
@@ -36,6 +37,9 @@ func (r AdminRequest) from(s *state.State, a *state.Admin) error {
 			return err
 		}
 		a.From = appendNew(a.From, p)
+	}
+	if len(a.From) > candmap.MaxFrom {
+		return refuse(WrongInput, "%s would have %d source networks, the limit is %d", r.Name, len(a.From), candmap.MaxFrom)
 	}
 	return nil
 }

@@ -48,8 +48,11 @@ func (c *JobSubmit) check(maxSummary int) error {
 		return badFormat("job: person over %d bytes", MaxActor)
 	}
 	for i, op := range c.Ops {
-		if len(op) > limitOp(op) || !bytes.HasPrefix(op, []byte("{")) {
-			return badFormat("job: opcode %d is not an object of at most %d bytes", i, limitOp(op))
+		if len(op) > limitOp(op) {
+			return badFormat("the request has %d bytes, the limit is %d", len(op), limitOp(op))
+		}
+		if !bytes.HasPrefix(op, []byte("{")) {
+			return badFormat("job: opcode %d is not an object", i)
 		}
 		if len(c.Summary[i]) > maxSummary {
 			return badFormat("job: summary over %d bytes", maxSummary)

@@ -22,6 +22,7 @@ import (
 
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/footprint"
+	"rolekey/internal/input/strictoml"
 	"rolekey/internal/paths"
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/wake"
@@ -69,8 +70,14 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 				return serveTPM(cmd.Context(), at)
 			}
 			cfg, err := configure(at)
-			if err != nil || check {
+			if err != nil {
 				return err
+			}
+			if check {
+				for _, warning := range strictoml.ListWarnings(at.MasterdConfig()) {
+					fmt.Fprintln(stderr, "warning:", warning)
+				}
+				return nil
 			}
 			return serve(cmd.Context(), cfg, stderr)
 		},
@@ -111,6 +118,9 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 	log := newLog(stderr, cfg.LogLevel)
 	cfg.Log = log
 	log.Info("starting", zap.String("version", buildinfo.Version()))
+	for _, warning := range strictoml.ListWarnings(cfg.Paths.MasterdConfig()) {
+		log.Warn(warning)
+	}
 	d := masterd.New(cfg)
 	defer hearHangups(log, d.Reload)()
 	err := d.Run(ctx, func() { ready(log) })

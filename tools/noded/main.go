@@ -23,6 +23,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/footprint"
+	"rolekey/internal/input/strictoml"
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
 	"rolekey/internal/sdnotify"
@@ -124,8 +125,14 @@ on this machine.`,
 				return err
 			}
 			cfg, err := noded.LoadConfig(at)
-			if err != nil || check {
+			if err != nil {
 				return err
+			}
+			if check {
+				for _, warning := range strictoml.ListWarnings(at.NodedConfig()) {
+					fmt.Fprintln(std.err, "warning:", warning)
+				}
+				return nil
 			}
 			return serve(cmd.Context(), cfg, std.err)
 		},
@@ -164,6 +171,9 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 	footprint.StartEarlyCollection()
 	cfg.Log, cfg.Program = newLogger(log, cfg.LogLevel), ownLink()
 	defer func() { _ = cfg.Log.Sync() }() // stderr may not be syncable
+	for _, warning := range strictoml.ListWarnings(cfg.Paths.NodedConfig()) {
+		cfg.Log.Warn(warning)
+	}
 	d, err := noded.New(cfg)
 	if err != nil {
 		return err

@@ -10,7 +10,10 @@ import (
 
 // ParseOptions returns the options of a person's key. Only verify-required and no-touch-required
 // are accepted, and only before a security key. The error says what the loss of others would mean.
-func (k Key) ParseOptions() (o cluster.KeyOptions, err error) {
+func (k Key) ParseOptions() (cluster.KeyOptions, error) { return k.ParseOptionsWith("--") }
+
+// ParseOptionsWith is ParseOptions whose error has a prefix before the settings from and until.
+func (k Key) ParseOptionsWith(prefix string) (o cluster.KeyOptions, err error) {
 	var others []string
 	for _, option := range k.Options {
 		switch strings.ToLower(option) {
@@ -23,7 +26,7 @@ func (k Key) ParseOptions() (o cluster.KeyOptions, err error) {
 		}
 	}
 	if len(others) > 0 {
-		return cluster.KeyOptions{}, explainOptions(others)
+		return cluster.KeyOptions{}, explainOptions(others, prefix)
 	}
 	if key := (cluster.SSHKey{Type: k.Public.Type()}); len(k.Options) > 0 && !key.IsSecurityKey() {
 		return cluster.KeyOptions{}, fmt.Errorf("%s is only for security keys (sk-...); for a key of type %s, sshd would ignore it", o, key.Type)
@@ -35,12 +38,12 @@ func (k Key) ParseOptions() (o cluster.KeyOptions, err error) {
 var optionEffects = map[string]string{
 	"command":        "command= limits the key to one command; as an administrator's key it would open a full root shell on every node",
 	"cert-authority": "cert-authority marks a key that signs certificates; as an administrator's key it would log in itself, and its certificates would not",
-	"from":           "--from replaces from=",
-	"expiry-time":    "--until replaces expiry-time=",
+	"from":           "from replaces from=",
+	"expiry-time":    "until replaces expiry-time=",
 }
 
 // explainOptions says what the loss of each option before a key would mean.
-func explainOptions(options []string) error {
+func explainOptions(options []string, prefix string) error {
 	var effects []string
 	advice := "Give the key without these options only if that is what you want; verify-required and no-touch-required can stay"
 	for _, option := range options {
@@ -53,6 +56,8 @@ func explainOptions(options []string) error {
 			effect = "other words before the key's type would have no effect"
 		case name != "from" && name != "expiry-time":
 			advice = "To keep that rule, leave the line in authorized_keys on the nodes, and do not add this key"
+		default:
+			effect = prefix + effect
 		}
 		if !slices.Contains(effects, effect) {
 			effects = append(effects, effect)

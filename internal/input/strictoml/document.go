@@ -3,6 +3,7 @@ package strictoml
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/BurntSushi/toml"
 )
@@ -24,7 +25,7 @@ func Parse(path, text string) (*Document, error) {
 	d := &Document{text: text}
 	meta, err := toml.Decode(d.text, &d.root)
 	if err != nil {
-		return nil, syntaxError(path, err)
+		return nil, explainSyntax(path, text, err)
 	}
 	for _, k := range meta.Keys() {
 		d.Keys = append(d.Keys, k)
@@ -53,7 +54,7 @@ func (d *Document) Line(key ...string) int {
 	if !errors.As(refuse(d.text, d.Keys[i]), &at) {
 		return 0
 	}
-	return at.Position.Line
+	return strings.Count(d.text[:min(at.Position.Start, len(d.text))], "\n") + 1 // Line is where a string ends
 }
 
 // refuser accepts no value.

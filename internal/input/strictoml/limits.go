@@ -34,7 +34,7 @@ func DecodeKnownKeys(path string, into any) error {
 		return err
 	}
 	if _, err := toml.Decode(text, into); err != nil {
-		return syntaxError(path, err)
+		return explainSyntax(path, text, err)
 	}
 	return nil
 }
@@ -53,7 +53,7 @@ func prepareText(path, text string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
 	}
-	text = string(decoded)
+	text = strings.ReplaceAll(string(decoded), "\n\ufeff", "\n") // cat joins files with their byte order marks
 	if at := findExcessDepth(text); at >= 0 {
 		return "", fmt.Errorf("%s:%d: more than %d nested tables, lists or parts of a key", path, strings.Count(text[:at], "\n")+1, maxDepth)
 	}

@@ -4,13 +4,10 @@
 package strictoml
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/BurntSushi/toml"
-
-	"rolekey/internal/safetext"
 )
 
 // Decode decodes text, the content of the file at path, into a struct. The text may have
@@ -23,35 +20,13 @@ func Decode(path, text string, into any) error {
 	}
 	meta, err := toml.Decode(text, into)
 	if err != nil {
-		return syntaxError(path, err)
+		return explainSyntax(path, text, err)
 	}
 	if unknown := meta.Undecoded(); len(unknown) > 0 {
 		return unknownKey(path, text, unknown[0])
 	}
 	return nil
 }
-
-// syntaxError returns the parser's error with the path and, if known, the line and the key.
-func syntaxError(path string, err error) error {
-	var perr toml.ParseError
-	if !errors.As(err, &perr) {
-		return fmt.Errorf("%s: %s", path, plainKinds.Replace(err.Error()))
-	}
-	where := path + ": "
-	if perr.Position.Line > 0 {
-		where = fmt.Sprintf("%s:%d: ", path, perr.Position.Line)
-	}
-	if perr.LastKey != "" {
-		where += perr.LastKey + ": "
-	}
-	return errors.New(safetext.Line(where + perr.Message))
-}
-
-// plainKinds rephrases the parser's error about a value of the wrong type.
-var plainKinds = strings.NewReplacer(
-	"toml: line ", "line ", "incompatible types: TOML value has type string", "a text in quotes", "incompatible types: TOML value has type ", "of the kind ",
-	"destination has type slice", "want a list: [\"…\"]", "destination has type string", "want a text in quotes", "destination has type ", "want ",
-)
 
 // unknownKey returns the error for an unknown key, with its line.
 func unknownKey(path, text string, key toml.Key) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/BurntSushi/toml"
 
@@ -22,6 +23,8 @@ const maxUnread = 20
 type File struct {
 	People []Person // in the order of the text; at least one
 	Unread []string // people whose tables have an error
+	// Warnings are about text that gives the intended access, but is probably not meant.
+	Warnings []string
 
 	path  string
 	lines []string
@@ -49,7 +52,10 @@ func Parse(path string, text []byte) (*File, error) {
 	if i := slices.IndexFunc(f.lines, func(l string) bool { return pubkeys.IsPrivate([]byte(l)) }); i >= 0 {
 		private = fmt.Errorf("%s:%d: %w. Give the public key, and make a new pair if others may have seen this file", path, i+1, pubkeys.ErrPrivate)
 	}
-	if f.doc, err = strictoml.Parse(path, string(decoded)); err != nil {
+	if f.doc, err = strictoml.Parse(path, string(decoded)); errors.Is(err, strictoml.ErrOtherFormat) {
+		err = fmt.Errorf("%w, with a table for each person:\n[admin.alice]\nssh_keys = [\"ssh-ed25519 AAAA...\"]", err)
+	}
+	if err != nil {
 		return nil, cmp.Or(private, err)
 	}
 	err = cmp.Or(private, f.readPeople())
@@ -62,13 +68,14 @@ func Parse(path string, text []byte) (*File, error) {
 	return nil, &PartialError{err, f}
 }
 
-// readPeople reads all tables that it can, and returns the first error.
-func (f *File) readPeople() (first error) {
-	seen, unread := map[string]bool{}, map[string]bool{}
+// readPeople reads all tables that it can, and returns the first error of each.
+func (f *File) readPeople() error {
+	var errs []error
+	seen, unread, told := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, key := range f.doc.Keys {
 		err := f.checkKey(key)
-		if err != nil && first == nil {
-			first = errors.New(safetext.Line(fmt.Sprintf("%s: %v", f.nameLine(f.doc.Line(key...)), err)))
+		if owner := toml.Key(key[:min(len(key), 2)]).String(); err != nil && !told[owner] && len(errs) < maxUnread {
+			told[owner], errs = true, append(errs, errors.New(safetext.Line(fmt.Sprintf("%s: %v", f.nameLine(f.doc.Line(key...)), err))))
 		}
 		if len(key) < 2 || key[0] != table {
 			continue
@@ -78,19 +85,20 @@ func (f *File) readPeople() (first error) {
 		}
 	}
 	if len(f.People) == 0 {
-		return cmp.Or(first, fmt.Errorf("%s: the file lists nobody: want a table [admin.NAME] for each person", f.path))
+		return cmp.Or(errors.Join(errs...), fmt.Errorf("%s: the file lists nobody: want a table [admin.NAME] for each person", f.path))
 	}
 	for i := range f.People {
 		p := &f.People[i]
-		err := first
-		if !unread[p.Name] && len(f.Unread) < maxUnread {
-			err = f.readPerson(p)
-		}
-		if first = cmp.Or(first, err); err != nil {
+		if unread[p.Name] || len(f.Unread) >= maxUnread {
 			f.Unread = append(f.Unread, p.Name)
+		} else if err := f.readPerson(p); err != nil {
+			f.Unread, errs = append(f.Unread, p.Name), append(errs, err)
 		}
 	}
-	return first
+	if len(f.Unread) > maxUnread {
+		errs = append(errs, fmt.Errorf("%s: %d more tables were not checked", f.path, len(f.Unread)-maxUnread))
+	}
+	return errors.Join(errs...)
 }
 
 // mayHidePerson reports whether a key may belong to a person whose table has a wrong heading, or none.
@@ -142,6 +150,15 @@ func (f *File) Locate(message string) string {
 	return f.path
 }
 
+// AddLines puts the result of Locate before each line of an error of the master.
+func (f *File) AddLines(message string) string {
+	lines := strings.Split(message, "\n")
+	for i, line := range lines {
+		lines[i] = f.Locate(line) + ": " + line
+	}
+	return strings.Join(lines, "\n")
+}
+
 func listPlaces(p Person) []Place {
 	places := []Place{{Name: p.Name}}
 	for _, field := range Fields {
@@ -187,5 +204,11 @@ func (f *File) findLine(at Place) int {
 
 // isQuoted reports whether a line has a text as a whole string.
 func isQuoted(line, text string) bool {
-	return strings.Contains(line, quoteText(text)) || strings.Contains(line, "'"+text+"'")
+	return strings.Contains(line, quoteText(text)) || strings.Contains(line, "'"+text+"'") || isEscaped(line, text)
+}
+
+// isEscaped reports whether a line has a text up to its first control character, and then an escape.
+func isEscaped(line, text string) bool {
+	i := strings.IndexFunc(text, unicode.IsControl)
+	return i > 0 && strings.Contains(line, `"`+text[:i]+`\`)
 }

@@ -96,6 +96,17 @@ func TestErrorsNameTheLine(t *testing.T) {
 		{"[admin.a]\nssh_keys = [\n'" + plainKey + "',\n# 'ssh-ed25519 AAAA'\n'ssh-ed25519 AAAB']", "team.toml:5: admin.a.ssh_keys[2]: "},
 		{"[admin.a]\nssh_keys = [\n'" + plainKey + "',\n'" + plainKey[:40] + "']", "team.toml:4: admin.a.ssh_keys[2]: "},
 		{"[admin.a]\nssh_keys = ['command=\"x\" " + plainKey + "']", "team.toml:2: admin.a.ssh_keys[1]: options before the key"},
+		{"[admin.ops]\n[admin.alice@example.com]", `team.toml:2: this name needs quotes, as in [admin."alice@example.com"]`},
+		{"[admin.ops]\n[admin.josé]", "team.toml:2: this name needs quotes"},
+		{"[admin.a]\nssh_keys = [\n\"" + plainKey + ` corp\nina@PC"]`, "team.toml:3: admin.a.ssh_keys[1]: the text has a line break"},
+		{"[admin.a]\nssh_keys = [\"" + plainKey + ` corp\alice@PC"]`, "use single quotes"},
+		{"[admin.a]\nssh_keys = [\"" + plainKey + "”]\n", "typographic quote"},
+		{"admin:\n  alice:\n", "team.toml:1: the file must be TOML"},
+		{"```toml\n[admin.a]\n```", "team.toml:1: the file must be TOML"},
+		{plainKey, "team.toml:1: the file must be TOML"},
+		{"[admin.a]\nssh_keys = ['from=\"10.0.0.0/8\" " + plainKey + "']", "the person's key from replaces from="},
+		{"[admin.a]\nssh_keys = \"\"\"\nx\ny\n\"\"\"", "team.toml:2: admin.a.ssh_keys: want a list"},
+		{"[admin.a]\non = []\n[admin.b]\non = []", "\nteam.toml:4: admin.b.on: "},
 		{"[admin.a]\non = []", "team.toml:2: admin.a.on: the list is empty"},
 		{"[admin.a]\nfrom = [1]", "team.toml:2: admin.a.from: want a list"},
 		{"[admin.a]\nuntil = '90d'", "team.toml:2: admin.a.until: a duration would mean"},
@@ -112,6 +123,13 @@ func TestErrorsNameTheLine(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "QQQQSECRET") {
 			t.Errorf("%q: %v, want %s", c.text, err, c.want)
 		}
+	}
+}
+
+func TestEscapeInCommentIsAWarning(t *testing.T) {
+	f := mustParse(t, "[admin.a]\nssh_keys = [\""+plainKey+` corp\bob@PC"]`)
+	if len(f.Warnings) != 1 || !strings.HasPrefix(f.Warnings[0], "team.toml:2: admin.a.ssh_keys[1]: ") || mustParse(t, sample).Warnings != nil {
+		t.Errorf("%q", f.Warnings)
 	}
 }
 

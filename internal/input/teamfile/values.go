@@ -5,12 +5,17 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	"unicode"
 
 	"rolekey/cluster"
 	"rolekey/internal/input/pubkeys"
 	"rolekey/internal/input/recipients"
+	"rolekey/internal/input/strictoml"
 	"rolekey/internal/input/usertext"
 )
+
+// maxComment is more than a cluster keeps of the comment of a key, in bytes.
+const maxComment = 1024
 
 // lastYear is the last year that a cluster can store.
 const lastYear = 2199
@@ -19,8 +24,10 @@ const lastYear = 2199
 var earliestEnd = time.Date(2000, 1, 2, 0, 0, 0, 0, time.UTC)
 
 var (
-	errList = errors.New(`want a list of texts in quotes: ["…"]`)
-	errTime = errors.New("want a date such as 2027-03-01, or a time such as 2027-03-01T18:00:00+01:00")
+	errLineBreak = errors.New("the text has a line break, and must be one key; " + strictoml.AdviceOnBackslash)
+	errControl   = errors.New("the comment has a control character, which is not kept; " + strictoml.AdviceOnBackslash)
+	errList      = errors.New(`want a list of texts in quotes: ["…"]`)
+	errTime      = errors.New("want a date such as 2027-03-01, or a time such as 2027-03-01T18:00:00+01:00")
 )
 
 func (f *File) readPerson(p *Person) (err error) {
@@ -78,8 +85,14 @@ func (f *File) readKeys(name string) (keys []Key, err error) {
 	lines, err := readValue(f, Place{Name: name, Field: FieldKeys}, parseList)
 	for i, line := range lines {
 		key, err := parseKey(line)
-		if err != nil {
-			return nil, f.refuse(Place{name, FieldKeys, i + 1}, err)
+		at := Place{name, FieldKeys, i + 1}
+		switch {
+		case err != nil && strings.ContainsAny(strings.TrimSpace(line), "\n\r"):
+			return nil, f.refuse(at, errLineBreak)
+		case err != nil:
+			return nil, f.refuse(at, err)
+		case strings.ContainsFunc(key.Comment, unicode.IsControl) && len(f.Warnings) < maxUnread:
+			f.Warnings = append(f.Warnings, f.refuse(at, errControl).Error())
 		}
 		keys = append(keys, key)
 	}
@@ -94,8 +107,8 @@ func parseKey(text string) (Key, error) {
 	if err != nil {
 		return Key{}, err
 	}
-	options, err := k.ParseOptions()
-	return Key{cluster.SSHKey{Type: k.Public.Type(), Blob: k.Public.Marshal()}, options, k.Comment}, err
+	options, err := k.ParseOptionsWith("the person's key ")
+	return Key{cluster.SSHKey{Type: k.Public.Type(), Blob: k.Public.Marshal()}, options, strings.ToValidUTF8(k.Comment[:min(len(k.Comment), maxComment)], "")}, err
 }
 
 func parseRecipient(raw any) (string, error) {

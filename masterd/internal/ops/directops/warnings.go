@@ -37,6 +37,9 @@ func listAllWarnings(s *state.State, now time.Time) []string {
 // findVariables returns a warning for each grant that replaces what looks like a variable.
 func findVariables(s *state.State) (out []string) {
 	for _, g := range s.Grants.Config.Grants {
+		if c := g.Certificate; c != nil && strings.Contains(fmt.Sprint(c.CommonName, c.Organizations), "${") {
+			out = append(out, fmt.Sprintf("grant %s: the subject keeps the dollar sign before its template. Write {name}, not ${name}", g.Name))
+		}
 		v := s.Grants.Value(state.ValueFile, g.File)
 		if v == nil || g.Verbatim {
 			continue

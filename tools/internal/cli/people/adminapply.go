@@ -93,6 +93,9 @@ func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) 
 	if err != nil {
 		return explainRefusedTeam(ctx, a, file, err)
 	}
+	for _, warning := range file.Warnings {
+		a.PrintWarning("Warning: %s", warning)
+	}
 	if err := confirmTeamPlaces(ctx, a, &f.accessFlags, file.People); err != nil {
 		return err
 	}
@@ -145,7 +148,7 @@ func submitTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.F
 	out.TeamPlan, err = sendTeam(ctx, a, f, wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed})
 	if refusal, ok := errors.AsType[*cluster.Error](err); ok && refusal.Code == cluster.CodeConflict {
 		located := *refusal
-		located.Message = file.Locate(refusal.Message) + ": " + refusal.Message
+		located.Message = file.AddLines(refusal.Message)
 		return out, &located
 	}
 	return out, err

@@ -1,0 +1,58 @@
+package strictoml
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"strings"
+
+	"github.com/BurntSushi/toml"
+)
+
+// ListWarnings says what is doubtful in the configuration file of a daemon. Release 0.3.0 starts with
+// such a file, so it is not refused.
+func ListWarnings(path string) (warnings []string) {
+	text, err := readFile(path)
+	if target, linkErr := os.Readlink(path); linkErr == nil && errors.Is(err, fs.ErrNotExist) {
+		return []string{fmt.Sprintf("%s is a link to %q, which is missing, so the defaults apply and the daemon listens on all addresses", path, target)}
+	}
+	doc, err := Parse(path, text)
+	if err != nil {
+		return nil // DecodeFile reports it
+	}
+	seen := map[string]string{}
+	for _, key := range doc.Keys {
+		name := toml.Key(key).String()
+		if other, ok := seen[strings.ToLower(name)]; ok {
+			warnings = append(warnings, fmt.Sprintf("%s:%d: %q and %q are the same key, and either may be used; delete one", path, doc.Line(key...), name, other))
+		}
+		seen[strings.ToLower(name)] = name
+	}
+	return warnings
+}
+
+// Addresses is a list of IP addresses whose errors are in plain words.
+type Addresses []netip.Addr
+
+// UnmarshalTOML implements toml.Unmarshaler.
+func (a *Addresses) UnmarshalTOML(value any) error {
+	items, ok := value.([]any)
+	if !ok {
+		return errors.New(`want a list: ["192.0.2.11"]`)
+	}
+	*a = Addresses{}
+	for _, item := range items {
+		text := fmt.Sprint(item)
+		if network, err := netip.ParsePrefix(text); err == nil {
+			return fmt.Errorf("%q has the length of a network; write %q", text, network.Addr())
+		}
+		address, err := netip.ParseAddr(text)
+		if err != nil {
+			return fmt.Errorf("%.80q is no IP address; want one such as 192.0.2.11, without a name or a port", text)
+		}
+		*a = append(*a, address)
+	}
+	return nil
+}
