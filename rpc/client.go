@@ -63,6 +63,7 @@ type ClientConfig struct {
 	Log         *zap.Logger                                                                     // nil: none
 	Now         func() time.Time                                                                // nil: time.Now
 	NoSecrets   bool                                                                            // no call and no reply has a secret, so the cheapest key exchange will do
+	Instance    cluster.UUID                                                                    // of the noded that calls; zero: none
 }
 
 const defaultDialTimeout = 5 * time.Second
@@ -198,7 +199,7 @@ func (c *Client) call(ctx context.Context, to Target, m Method, arg string, req,
 	if err != nil {
 		return fmt.Errorf("call %s: %w", m.Name, err)
 	}
-	if m.Mutating {
+	if out.instance = c.cfg.Instance; m.Mutating {
 		out.stamp = c.stamp(ctx)
 	}
 	err = c.send(ctx, to, out)

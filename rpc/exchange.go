@@ -18,15 +18,16 @@ import (
 
 // outgoing is a call that a client makes. It may be sent several times.
 type outgoing struct {
-	method *Method
-	path   string
-	query  string
-	body   []byte
-	stream io.Reader // instead of body; sent once
-	raw    bool
-	stamp  Stamp
-	id     string
-	resp   any
+	method   *Method
+	path     string
+	query    string
+	body     []byte
+	stream   io.Reader // instead of body; sent once
+	raw      bool
+	stamp    Stamp
+	id       string
+	resp     any
+	instance cluster.UUID
 }
 
 func newOutgoing(ctx context.Context, m *Method, arg string, req, resp any) (*outgoing, error) {
@@ -103,6 +104,9 @@ func (o *outgoing) request(ctx context.Context, host string) *http.Request {
 		if o.raw {
 			r.Header["Content-Type"] = contentRaw
 		}
+	}
+	if !o.instance.IsZero() {
+		r.Header[instanceHeader] = []string{o.instance.String()}
 	}
 	if o.method.Mutating {
 		r.Header[StampHeader] = []string{o.stamp.String()}

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,17 +25,20 @@ type peer struct {
 	key    peerKey
 	host   string
 
-	mu   sync.Mutex
-	cur  *link
-	dial *dialing // nil: none under way
-	good int      // index of the address that answered last
+	mu    sync.Mutex
+	cur   *link
+	dial  *dialing      // nil: none under way
+	view  *candmap.View // from which addrs are
+	addrs []netip.AddrPort
+	good  int // index of the address that answered last
 }
 
 // dialing is an attempt to connect. Any number of calls can wait for it.
 type dialing struct {
-	done chan struct{}
-	link *link
-	err  error // set before done is closed
+	done  chan struct{}
+	moved chan struct{} // is closed if the peer gets other addresses meanwhile
+	link  *link
+	err   error // set before done is closed
 }
 
 // link is an open connection to a peer.
@@ -64,6 +69,8 @@ func (p *peer) acquire(ctx context.Context) (l *link, reused bool, err error) {
 		}
 		select {
 		case <-d.done:
+		case <-d.moved:
+			continue
 		case <-ctx.Done():
 			return nil, false, context.Cause(ctx)
 		}
@@ -100,6 +107,7 @@ func (p *peer) linkOrDial() (*link, *dialing, error) {
 	view := p.client.cfg.View()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.followAddresses(view)
 	if l := p.cur; l != nil {
 		if err := p.vouch(l, view); err != nil {
 			p.disown(l, err)
@@ -111,13 +119,34 @@ func (p *peer) linkOrDial() (*link, *dialing, error) {
 		}
 	}
 	if p.dial == nil {
-		d := &dialing{done: make(chan struct{})}
+		d := &dialing{done: make(chan struct{}), moved: make(chan struct{})}
 		if !p.client.goDial(func(ctx context.Context) { p.run(ctx, d, own) }) {
 			return nil, nil, errClosed
 		}
 		p.dial = d
 	}
 	return nil, p.dial, nil
+}
+
+// followAddresses gives up the connection and the attempt to connect if the peer has lost an address. They
+// may lead there, and calls would wait for their time limits.
+func (p *peer) followAddresses(view *candmap.View) {
+	if view == p.view {
+		return
+	}
+	before := p.addrs
+	p.view = view
+	p.addrs, _ = addressesOf(view, p.key, nil) // vouch refuses a peer without any
+	if len(p.addrs) == 0 || !slices.ContainsFunc(before, func(a netip.AddrPort) bool { return !slices.Contains(p.addrs, a) }) {
+		return
+	}
+	if p.cur != nil {
+		p.retire(p.cur)
+	}
+	if p.dial != nil {
+		close(p.dial.moved)
+		p.dial = nil
+	}
 }
 
 // goDial runs f in a goroutine. Close waits for it.
@@ -141,6 +170,12 @@ func (p *peer) run(ctx context.Context, d *dialing, own *tls.Certificate) {
 	l, err := p.open(ctx, own)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.dial != d {
+		if err == nil {
+			l.abort()
+		}
+		return
+	}
 	d.link, d.err = l, err
 	if err == nil {
 		p.cur = l

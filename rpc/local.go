@@ -100,6 +100,8 @@ type JoinReply struct {
 	Name    cluster.Name    `json:"name"`
 	Version cluster.Version `json:"version"`
 	Lacks   string          `json:"lacks,omitempty"` // what the services of the node should have and have not, and why; one per line
+	// Unreached is where the master has not reached the node in time; zero: it has.
+	Unreached netip.AddrPort `json:"unreached,omitzero"`
 }
 
 // TrustRequest names a map that local root trusts, by the hash of its payload. The
@@ -151,6 +153,8 @@ type LocalStatusReply struct {
 
 	MasterdLocked bool `json:"masterd_locked,omitempty"` // somebody must unlock this candidate
 	NeedsUpgrade  bool `json:"needs_upgrade,omitempty"`  // a daemon has met state of a newer release; Problem names it
+
+	MasterAddress netip.Addr `json:"master_address,omitzero"` // the first one
 }
 
 // LocalViewReply is what masterd needs to know about the cluster. noded, which runs
@@ -227,6 +231,8 @@ type LocalKeysReply struct {
 	NeedsUpgrade string `json:"needs_upgrade,omitempty"` // for people: the state of a newer release that masterd has met
 
 	Pending []pending.Work `json:"pending,omitempty"` // only if the request has the parameter pending=1
+
+	Damage string `json:"damage,omitempty"` // for people: why raft's files cannot be used
 }
 
 // FailoverRequest moves the master role while the cluster works. Sent to a voter

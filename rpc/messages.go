@@ -24,6 +24,8 @@ type VersionReply struct {
 	Knows      int  `json:"knows,omitempty"` // the highest feature level that noded knows; 0: Features
 	// NeedsUpgrade is true if noded has met a map or a roster of a newer release.
 	NeedsUpgrade bool `json:"needs_upgrade,omitempty"`
+	// Instance is the ID of this start of noded. Only nodes are told.
+	Instance cluster.UUID `json:"instance,omitzero"`
 }
 
 // HealthReply answers MethodHealth. It has nothing that helps a stranger.
@@ -112,6 +114,10 @@ type MapAck struct {
 	KeysProblem string `json:"keys_problem,omitempty"`
 	// Denied names the people whom local root denies. It is sent only to candidates.
 	Denied []string `json:"denied,omitempty"`
+
+	// Only candidates are told these. Instance has the age of its start, a caller that of its last call.
+	Instance Instance   `json:"instance,omitzero"`
+	Callers  []Instance `json:"callers,omitempty"`
 }
 
 // Resources describe a machine. Memory and disk are in MiB; 0 means unknown.
@@ -304,7 +310,9 @@ type NodeState struct {
 	GossipKeys []cluster.Digest `json:"gossip_keys,omitempty"` // of the keys that it understands; it sends with the first
 	Roots      []cluster.Digest `json:"roots,omitempty"`       // SHA-256 of the certificates of the authorities that it trusts
 
-	NoGaneti bool `json:"no_ganeti,omitempty"` // Ganeti is not installed; absent: it is, or that is not known
+	NoGaneti      bool     `json:"no_ganeti,omitempty"`      // Ganeti is not installed; absent: it is, or that is not known
+	MasterdDamage string   `json:"masterd_damage,omitempty"` // LocalKeysReply.Damage
+	SSHPorts      []uint16 `json:"ssh_ports,omitempty"`      // where sshd listens, if that is not the port in the roster
 }
 
 // SSHVerdict says what a node's sshd does, according to its configuration, when a

@@ -173,6 +173,9 @@ func (s *Server) serve(m *Method, h Handler, w http.ResponseWriter, r *http.Requ
 		s.refuse(w, q, e)
 		return
 	}
+	if s.cfg.Called != nil {
+		s.cfg.Called(q)
+	}
 	if m.holds(q.Grant.Tier) {
 		key, ok := s.slots.take(c, &q.Grant)
 		if !ok {

@@ -38,6 +38,7 @@ type ServerConfig struct {
 	Node        func() cluster.Name              // this node's name, for refusals; nil: ""
 	Now         func() time.Time                 // nil: time.Now
 	Limits      Limits                           // zero fields: DefaultLimits
+	Called      func(*Request)                   // called for each call that the gate allows; must return at once; may be nil
 }
 
 // Listen opens TCP listeners for a ServerConfig. If one address fails, it opens
