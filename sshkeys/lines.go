@@ -283,9 +283,9 @@ func isHostPattern(s string) bool {
 		}
 		s = host
 	}
-	if _, err := cluster.ParseName(s); err == nil {
-		return true
+	if a, err := netip.ParseAddr(s); err == nil { // first, because the error about a name is costly
+		return cluster.CheckAddr(a) == nil
 	}
-	a, err := netip.ParseAddr(s)
-	return err == nil && cluster.CheckAddr(a) == nil
+	_, err := cluster.ParseName(s)
+	return err == nil
 }

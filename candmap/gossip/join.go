@@ -35,6 +35,14 @@ func (j joins) due(id cluster.NodeID, now time.Time) bool {
 	return true
 }
 
+// spreadFirst delays the first attempt by a time that grows with the living members. All of them miss a new
+// node at the same moment, and each attempt exchanges the whole list of members. Few need to try.
+func (j joins) spreadFirst(id cluster.NodeID, now time.Time, alive int) {
+	if _, known := j[id]; !known {
+		j[id] = attempt{next: now.Add(jitter(min(maxBackoff, time.Duration(alive)*joinShare)) - tickEvery)}
+	}
+}
+
 // joinMissing tries to join a few nodes of the roster that are not members. It returns
 // how many other nodes are expected.
 func (i *instance) joinMissing(now time.Time) (others int) {
@@ -48,7 +56,7 @@ func (i *instance) joinMissing(now time.Time) (others int) {
 		if tries == joinsAtOnce {
 			break
 		}
-		if i.joins.due(node.UUID, now) {
+		if i.joins.spreadFirst(node.UUID, now, others+1-len(missing)); i.joins.due(node.UUID, now) {
 			tries++
 			i.work.Go(func() { i.join(node) })
 		}

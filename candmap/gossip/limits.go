@@ -57,6 +57,7 @@ const (
 	minBackoff  = time.Second // of joining one node, and of opening the sockets
 	maxBackoff  = 30 * time.Second
 	joinsAtOnce = 3
+	joinShare   = tickEvery / 8          // so eight members try a missing node in the first tick
 	metaEvery   = 10 * time.Second       // at most, plus as much by chance
 	metaShare   = 700 * time.Millisecond // of each member, if that is longer
 	reportEvery = time.Minute
