@@ -18,6 +18,7 @@ import (
 	"rolekey/internal/newer"
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/task"
+	"rolekey/masterd/consensus"
 	"rolekey/masterd/lock"
 	"rolekey/masterd/peers"
 	"rolekey/masterd/recovery"
@@ -136,8 +137,10 @@ func (d *Daemon) follow(ctx context.Context) error {
 			}
 			d.log.Warn("candidate is not running; trying again", zap.Error(err))
 			d.setProblem(err)
-			_ = task.Pause(ctx, retryStart)
-			continue
+			if d.describeDamage() == "" { // that does not pass by itself
+				_ = task.Pause(ctx, retryStart)
+				continue
+			}
 		}
 		select {
 		case <-d.changed:
@@ -256,6 +259,16 @@ func (d *Daemon) setProblem(err error) {
 	d.problem = err
 }
 
+// describeDamage returns why raft's files keep the candidate from running, or "".
+func (d *Daemon) describeDamage() string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if damage, ok := errors.AsType[*consensus.DamageError](d.problem); ok && !isNewer(d.problem) {
+		return damage.Part + " cannot be read"
+	}
+	return ""
+}
+
 // running returns the candidate, or the reason why there is none.
 func (d *Daemon) running() (*candidate, error) {
 	d.mu.Lock()
@@ -269,6 +282,9 @@ func (d *Daemon) running() (*candidate, error) {
 		return m, nil
 	case cluster.CodeOf(problem) == cluster.CodeLocked:
 		return nil, problem
+	case errors.As(problem, new(*consensus.DamageError)):
+		return nil, cluster.Errorf(cluster.CodeUnavailable, "the raft state of this candidate is damaged: %v", problem).
+			WithHint("for the remedy, run on the master: gnt-cluster verify")
 	case problem != nil:
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "this candidate is not running: %v", problem)
 	case !d.noded.Told():

@@ -6,7 +6,6 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
-	"rolekey/internal/footprint"
 	"rolekey/masterd/standing"
 )
 
@@ -28,10 +27,7 @@ func (d *Daemon) Revoke(_ context.Context, old, next *candmap.View) {
 }
 
 // Apply implements candmap.Effects. masterd writes no files by the map.
-func (d *Daemon) Apply(context.Context, *candmap.View) error {
-	footprint.CollectSoon()
-	return nil
-}
+func (d *Daemon) Apply(context.Context, *candmap.View) error { return nil }
 
 // EvictionsChanged implements standing.Daemon: it closes the connections of the evicted.
 func (d *Daemon) EvictionsChanged() {

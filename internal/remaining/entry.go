@@ -76,6 +76,7 @@ const (
 	LeftRunning    Reason = "left-running"    // processes outlived their session
 	OldLock        Reason = "old-lock"        // the node's disk is still locked to the key
 	RemovedMachine Reason = "removed-machine" // the machine is not a member, and gets no maps
+	CopiedMachine  Reason = "copied-machine"  // a second machine has the identity of a member
 	StaleCRL       Reason = "stale-crl"       // a service has not loaded the newest revocation list
 	KnownRoot      Reason = "known-root"      // services may accept a root whose key a former candidate knows
 	KnownSecret    Reason = "known-secret"    // a former candidate knows a secret that was not set again

@@ -34,6 +34,7 @@ var reasonPhrases = map[Reason]string{
 	LeftRunning:    " after its session",
 	OldLock:        " for unlocking the disk",
 	RemovedMachine: " on a removed machine",
+	CopiedMachine:  " on a copy of the machine",
 	StaleCRL:       " for a service with an old revocation list",
 	OnlyExpires:    " until it expires",
 	Recovered:      " since the recovery",
@@ -63,7 +64,7 @@ func (e Entry) AsFinding() finding.Finding {
 
 // isAboutMachine reports whether the entry is about the keys that a removed machine accepts.
 func (e Entry) isAboutMachine() bool {
-	return e.Reason == RemovedMachine && e.Credential == SSHKey && e.Holder == Holder{Node, string(e.Node)}
+	return (e.Reason == RemovedMachine || e.Reason == CopiedMachine) && e.Credential == SSHKey && e.Holder == Holder{Node, string(e.Node)}
 }
 
 // listSubjects returns the nodes and the holder. The nodes have the detail, or else the holder.

@@ -174,12 +174,21 @@ func publishStore(db *bolt.DB, temp, path string) error {
 }
 
 func openDB(path string, timeout time.Duration) (db *bolt.DB, err error) {
+	var opened *os.File // bbolt leaves it open, mapped and locked if it panics
+	openFile := func(name string, flag int, mode os.FileMode) (_ *os.File, err error) {
+		opened, err = os.OpenFile(name, flag, mode)
+		return opened, err
+	}
 	err = containDamage(func() (err error) {
 		db, err = bolt.Open(path, 0o600, &bolt.Options{
-			Timeout: timeout, FreelistType: bolt.FreelistMapType, InitialMmapSize: mapSize, NoStatistics: true,
+			Timeout: timeout, FreelistType: bolt.FreelistMapType, InitialMmapSize: mapSize, NoStatistics: true, OpenFile: openFile,
 		})
+		opened = nil
 		return err
 	})
+	if opened != nil {
+		err = errors.Join(err, syscall.Flock(int(opened.Fd()), syscall.LOCK_UN), opened.Close())
+	}
 	var (
 		sys    syscall.Errno // no space, no permission: the file may be good
 		damage *DamageError

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -11,6 +12,8 @@ import (
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/callerror"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -36,6 +39,7 @@ type Contact struct {
 	refused  bool      // the last attempt failed at once, because nothing listened
 	Err      string
 	code     cluster.Code // of Err
+	silence  health.Silence
 
 	leaseUntil time.Time // Ack.LeaseUntil as the node says it, without a limit
 }
@@ -69,6 +73,7 @@ func newContactTable() *contactTable { return &contactTable{nodes: map[cluster.N
 // lease that has expired counts as expiring now.
 func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Time, slow time.Duration) {
 	ack.Problems = legacy.FormatAckProblems(ack.Faults) // these are bounded
+	ack.Callers = slices.Clone(ack.Callers[:min(len(ack.Callers), rpc.MaxCallers)])
 	claimed := ack.LeaseUntil
 	ack.LeaseUntil = pickEarlier(ack.LeaseUntil, now.Add(candmap.MaxLease))
 	if ack.SSHUntil = pickEarlier(ack.SSHUntil, now.Add(candmap.MaxLease+candmap.MaxSSHLease)); !ack.SSHUntil.IsZero() {
@@ -98,7 +103,7 @@ func (r *contactTable) noteFailure(id cluster.NodeID, err error, now time.Time) 
 	defer r.mu.Unlock()
 	c := r.nodes[id]
 	c.Failures++
-	c.asked, c.refused = now, false
+	c.asked, c.refused, c.silence = now, false, callerror.ClassifyError(err)
 	c.Err, c.code = sanitizeText(err.Error()), cluster.CodeOf(err)
 	r.nodes[id] = c
 }

@@ -41,7 +41,7 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 		if seen.answering && now.Sub(seen.raftChanged) > storingWithin && l.cfg.Raft.Stuck(l.findServerID(id)) {
 			out.Masterd = health.MasterdStuck
 		}
-		out.Unlocking = st.Lock.On && seen.isUnlocking(now)
+		out.Silence, out.Unlocking = c.silence, st.Lock.On && seen.isUnlocking(now)
 		contacts[id] = out
 	}
 	return contacts, l.watch.began

@@ -70,6 +70,8 @@ type Leader struct {
 
 	restarts restartQueues
 	workLocks
+	admissions admissions
+	signing    atomic.Int32 // counts the changes that collect the signatures of their maps
 	reconcilerState
 }
 
@@ -77,6 +79,7 @@ type Leader struct {
 // them.
 type workLocks struct {
 	publishing chan struct{} // collect signatures of maps
+	delivering chan struct{} // deliver the map of a new node
 	moving     chan struct{} // give and take votes
 	pinning    chan struct{} // change the pins of certificates
 	admitting  chan struct{} // run the hooks for a new node
@@ -84,7 +87,7 @@ type workLocks struct {
 
 func newLocks() workLocks {
 	one := func() chan struct{} { return make(chan struct{}, 1) }
-	return workLocks{one(), one(), one(), one()}
+	return workLocks{one(), one(), one(), one(), one()}
 }
 
 // reconcilerState is what the reconciler remembers of its rounds.

@@ -30,6 +30,11 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 	if err := l.checkClock(ctx); err != nil {
 		return state.Result{}, Outcome{}, err
 	}
+	before := l.cfg.Keeper.View().Roster
+	if addsNewNode(body) {
+		l.admissions.waiting.Add(1)
+		defer l.admissions.waiting.Add(-1)
+	}
 	result, err := l.commitCommand(ctx, kind, body, meta)
 	if err != nil {
 		return result, Outcome{}, err
@@ -38,7 +43,7 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 		return result, Outcome{}, nil
 	}
 	l.push.startBackground(func() { l.cfg.Raft.AnnounceCommit(l.term) }) // a voter signs only what it has applied
-	o, err := l.publishMap(ctx, result.Version, meta.RequestID)
+	o, err := l.publishMap(ctx, result.Version, meta.RequestID, addsNewNode(body), before)
 	return result, o, err
 }
 
@@ -60,18 +65,22 @@ func (l *Leader) checkClock(ctx context.Context) error {
 // the newest to all nodes. It returns when every node that answers holds it, or when the
 // caller's context ends; then the publication goes on. The deliveries carry the ID of the
 // request.
-func (l *Leader) publishMap(ctx context.Context, v cluster.Version, request string) (Outcome, error) {
+func (l *Leader) publishMap(ctx context.Context, v cluster.Version, request string, admission bool, before *candmap.Roster) (Outcome, error) {
 	var o Outcome
 	var err error
 	ended := make(chan struct{})
+	l.signing.Add(1)
 	if !l.push.startBackground(func() {
 		defer close(ended)
 		term := rpc.WithRequestID(l.term, request)
 		var d delivery
-		if d, err = l.signMaps(term, v); err == nil {
+		d, err = l.signMaps(term, v)
+		if l.signing.Add(-1); err == nil && admission {
+			o = l.deliverAdmission(term, v, before)
+		} else if err == nil {
 			o = l.push.deliverToAll(term, d, nil)
 		}
-		if len(o.missed) > 0 {
+		if slices.ContainsFunc(o.missed, l.mayBeServing) {
 			l.requestBeacon() // others may reach these nodes, by gossip
 		}
 	}) {
@@ -83,6 +92,12 @@ func (l *Leader) publishMap(ctx context.Context, v cluster.Version, request stri
 	case <-ctx.Done():
 		return Outcome{}, context.Cause(ctx)
 	}
+}
+
+// mayBeServing is false for a new node that still waits for the answer to its admission.
+func (l *Leader) mayBeServing(id cluster.NodeID) bool {
+	n := l.cfg.Raft.State().Node(id)
+	return n == nil || n.Joined || n.Incarnation > 1 || !l.push.contacts.getContact(id).At.IsZero()
 }
 
 // signMaps collects the signatures for all committed maps up to v, and returns the newest,

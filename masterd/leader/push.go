@@ -52,8 +52,9 @@ type pusher struct {
 	largeSlots  chan struct{} // held while a node gets a large map
 	deltas      deltaCache
 	mu          sync.Mutex
-	closed      bool           // startBackground refuses
-	pending     sync.WaitGroup // deliveries that nobody waited for
+	delivering  map[cluster.NodeID]int // counts the publications that are on their way to each node
+	closed      bool                   // startBackground refuses
+	pending     sync.WaitGroup         // deliveries that nobody waited for
 }
 
 // errClosing refuses work after the end of the term.
@@ -223,14 +224,33 @@ type answer struct {
 // startDelivery delivers to one node in the background. After the end of the term it returns false
 // instead.
 func (p *pusher) startDelivery(ctx context.Context, n cluster.NodeID, at cluster.Version, what rpc.MapDelivery, answers chan<- answer) bool {
+	p.countDelivery(n, 1)
 	return p.startBackground(func() {
 		var ack rpc.MapAck
 		err := task.Contain(func() (err error) {
 			ack, err = p.deliverToNode(ctx, n, what)
 			return err
 		})
+		p.countDelivery(n, -1)
 		answers <- answer{n, ack, err == nil && !at.Newer(ack.Version) && ack.EnforcesMap()}
 	})
+}
+
+func (p *pusher) countDelivery(n cluster.NodeID, change int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.delivering == nil {
+		p.delivering = map[cluster.NodeID]int{}
+	}
+	if p.delivering[n] += change; p.delivering[n] == 0 {
+		delete(p.delivering, n)
+	}
+}
+
+func (p *pusher) isDelivering(n cluster.NodeID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.delivering[n] > 0
 }
 
 // deliverToNode delivers one map to one node. A node that cannot verify the map has missed a change

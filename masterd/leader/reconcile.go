@@ -49,7 +49,7 @@ func (l *Leader) ensureCredentials(ctx context.Context) {
 // publishHead publishes the newest committed map if the call that committed it ended before
 // it could.
 func (l *Leader) publishHead(ctx context.Context) {
-	if !l.hasUnpublished() {
+	if !l.hasUnpublished() || l.signing.Load() > 0 || l.admissions.waiting.Load() > 0 { // they would all deliver it
 		return
 	}
 	head := l.cfg.Raft.State().Head().Version
@@ -73,6 +73,9 @@ func (l *Leader) updateLagging(ctx context.Context) {
 		waited := l.now().Sub(c.asked)
 		if !c.isBehind(held.At()) || waited < c.choosePause() || n.Flags.Offline && waited < pushTimeout {
 			continue
+		}
+		if c.Failures == 0 && (l.push.isDelivering(n.UUID) || l.admissions.waiting.Load() > 0 && !c.At.IsZero()) {
+			continue // a second call would only make a busy node slower
 		}
 		l.push.contacts.noteAttempt(n.UUID, l.now())
 		if c.isGivenUp() || n.Flags.Offline {

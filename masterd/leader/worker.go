@@ -150,6 +150,9 @@ func (w worker) AnswersAt(ctx context.Context, node cluster.NodeID, addr netip.A
 	ctx, cancel := slack.WithTimeout(ctx, pushTimeout)
 	defer cancel()
 	_, err := w.VersionAt(ctx, makeTarget(n, addr))
+	if err == nil {
+		w.l.Expect(node)
+	}
 	return err
 }
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -73,20 +73,17 @@ func (c *check) reportSilence(n *state.Node, err error) {
 	switch why := describeError(err); {
 	case cluster.CodeOf(err) == cluster.CodeIdentityMismatch:
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("the machine at its address has another identity", why)
-		f.setRemedies(RepairNone,
-			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if its files were restored from a backup"),
-			giveAdvice("find out which machine answers at its address").WithCondition("if not"))
 	case hasTimedOut(err):
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: no answer from %s", netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)).
 			setCause("noded does not answer ("+why+")", "")
-		firewall := giveAdvice("let the candidates reach port %d, if a firewall does not", n.Ports.Noded)
-		f.setRemedies(RepairNone, append([]finding.Remedy{firewall}, f.typed.Remedies...)...)
 	case errors.As(err, new(syscall.Errno)):
 		text := "noded does not answer (" + why + ")"
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %s", text).setCause(text, "")
 	default:
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("noded does not answer", why)
 	}
+	gone := runInCluster("gnt-node modify --offline=yes %s", n.Name).WithCondition("if the machine is gone")
+	f.setRemedies(RepairNone, append(callerror.ClassifyError(err).ListRemedies(n), gone)...)
 	c.silent[n.UUID] = f.setCondition(health.Unreachable)
 }
 

@@ -105,6 +105,11 @@ func (c *check) reportFailedLogins(to *state.Node, failed []*login) {
 	if c.reportKnownCause(failed) {
 		return
 	}
+	if ports := c.answers[to.UUID].SSHPorts; len(ports) > 0 {
+		c.reportNode(to, CodeNodeSSH, "its sshd listens at port %d, not at %d", ports[0], to.Ports.SSH).groupUnder("sshd listens at another port").
+			setRemedies(RepairNone, runInCluster("gnt-node modify --node-parameters ssh_port=%d %s", ports[0], to.Name))
+		return
+	}
 	var who []string
 	for _, l := range failed {
 		if !l.skipped {

@@ -31,6 +31,10 @@ func (c *check) checkVoters(ctx context.Context) {
 		case !slices.Contains(inRaft, id):
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a master candidate, but not a member of raft: it receives no changes")
 		case c.rejectedByPeers[id]: // already reported
+		case c.answers[id].MasterdDamage != "" && c.s.Node(id) != nil:
+			f := c.reportError(CodeClusterConfig, "node", c.nameNode(id), "Its raft state is damaged: %s", c.answers[id].MasterdDamage).
+				setCondition(health.MasterdDown).setCause("its raft state is damaged", c.answers[id].MasterdDamage)
+			c.setRekeyRemedy(f, c.s.Node(id))
 		case v.Trouble != nil && v.Trouble(id) != "":
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It cannot vote: %s", v.Trouble(id)).
 				setCause("cannot vote", v.Trouble(id)).

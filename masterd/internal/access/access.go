@@ -49,6 +49,7 @@ func ListRemaining(in Input) remaining.List {
 	a.addOtherSources(out)
 	a.addDisks(out)
 	a.addMachines(out)
+	a.addCopies(out)
 	a.addGrants(out)
 	a.addPersonCertificates(out)
 	a.visitStaleServices(out.add)

@@ -48,7 +48,7 @@ func adviseOnLoss(n *state.Node) finding.Remedy {
 
 // adviseContact returns the remedies for a node that does not answer. They need no running noded.
 func (m *member) adviseContact() []finding.Remedy {
-	return []finding.Remedy{finding.RunOnNode(m.node.Name, "systemctl restart rolekey-noded").WithCondition("if the machine runs"), adviseOnLoss(m.node)}
+	return append(m.heard.Silence.ListRemedies(m.node), adviseOnLoss(m.node))
 }
 
 // adviseCheck returns the remedies for a fault of the machine, after which a command must run.

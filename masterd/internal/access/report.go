@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -27,6 +28,9 @@ type Node struct {
 
 	Generation uint64          // of the lock that it has confirmed
 	Erased     cluster.Version // of a map under which it had no keys of a candidate
+
+	Heard   time.Time      // when Ack came
+	Silence health.Silence // of the last delivery
 }
 
 // lacksScopes reports whether the node is known to run a release that cannot read a map with scopes.

@@ -33,8 +33,9 @@ type Facts struct {
 // Contact is what the master knows of a node. The zero value means that it knows nothing.
 // Each text is one bounded line.
 type Contact struct {
-	Failed bool   // the last call failed
-	Error  string // why
+	Failed  bool   // the last call failed
+	Error   string // why
+	Silence Silence
 
 	// These are from the node's last answer.
 	Version    cluster.Version // of its map; zero: it has not answered

@@ -35,7 +35,11 @@ func (f *Facts) assessNode(n *state.Node) Node {
 	slices.SortStableFunc(list, func(a, b symptom) int { return a.Condition.rank() - b.Condition.rank() })
 	node := Node{ID: n.UUID, Name: n.Name, Voter: n.Voter, VoterDown: n.Voter && c.Masterd == MasterdSilent && (c.Failed || !c.Locked)}
 	for _, s := range slices.CompactFunc(list, func(a, b symptom) bool { return a.Condition == b.Condition }) {
-		node.Findings = append(node.Findings, s.Condition.makeFinding(n.Name, s.Detail))
+		found := s.Condition.makeFinding(n.Name, s.Detail)
+		if s.Condition == Unreachable {
+			found.Remedies = append(c.Silence.ListRemedies(n), found.Remedies...)
+		}
+		node.Findings = append(node.Findings, found)
 	}
 	return node
 }

@@ -17,7 +17,7 @@ func (c Condition) listRemedies(node cluster.Name) []finding.Remedy {
 	type list = []finding.Remedy
 	switch c {
 	case Unreachable:
-		return list{onNode("if the machine runs", "systemctl restart rolekey-noded"), inCluster("if the machine is gone", "gnt-node modify --offline=yes "+name)}
+		return list{inCluster("if the machine is gone", "gnt-node modify --offline=yes "+name)}
 	case CannotWrite, NotEnforcing, SSHDRefuses:
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:

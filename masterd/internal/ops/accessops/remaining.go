@@ -63,6 +63,11 @@ func reportReceipt(r *engine.Run, request opcode.Request) {
 	if len(people) == 0 {
 		return
 	}
+	for _, e := range r.Master.Remaining() {
+		if e.Reason == remaining.CopiedMachine {
+			r.Report(e.AsFinding())
+		}
+	}
 	for _, f := range r.Master.DescribeSearch(people) {
 		if f.Code == remaining.CodeNotSearched { // the names of accounts are those of people
 			f.People = people

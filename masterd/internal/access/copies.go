@@ -1,0 +1,45 @@
+package access
+
+import (
+	"encoding/binary"
+	"time"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/rpc"
+)
+
+// ageError is more than an acknowledgement may take to arrive.
+const ageError = 5 * time.Second
+
+// addCopies lists the nodes of which a second noded has called a candidate.
+func (a *assessment) addCopies(out entries) {
+	for _, candidate := range a.State.Candidates() {
+		witness := a.Nodes[candidate.UUID]
+		for _, caller := range witness.Ack.Callers {
+			n := a.State.Node(caller.Node)
+			if n == nil || !witness.Answers || !a.Nodes[n.UUID].hasRunBeside(caller, witness.dateInstance(caller)) {
+				continue
+			}
+			out.add(exposure{
+				entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)}, node: n.UUID, reason: remaining.CopiedMachine, class: remaining.SSHKey},
+				name:     n.Name, severity: remaining.Listed, credential: remaining.SSHKey, revocation: revocation{number: int64(binary.BigEndian.Uint32(caller.ID[:]))},
+				detail: "a second noded has this node's identity; it learns of revocations late, and confirms none",
+				remedies: []finding.Remedy{
+					finding.GiveAdvice("run noded status on the machines that were made from its disk; on the copy it says what to do"), adviseDismissal("or if the copy is off"),
+				},
+			})
+		}
+	}
+}
+
+func (n Node) dateInstance(i rpc.Instance) time.Time {
+	return n.Heard.Add(-time.Duration(i.AgeMS) * time.Millisecond)
+}
+
+// hasRunBeside reports whether the noded at the node's address is another one, and has run both before
+// and after a call. So a restart is no copy.
+func (n Node) hasRunBeside(caller rpc.Instance, at time.Time) bool {
+	own := n.Ack.Instance
+	return !own.ID.IsZero() && own.ID != caller.ID && at.Sub(n.dateInstance(own)) > ageError && n.Heard.After(at)
+}

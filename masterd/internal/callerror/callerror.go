@@ -1,0 +1,25 @@
+// Package callerror classifies the error of a call to a node, for package health, which knows no system errors.
+package callerror
+
+import (
+	"context"
+	"errors"
+	"os"
+	"syscall"
+
+	"rolekey/cluster"
+	"rolekey/masterd/internal/health"
+)
+
+// ClassifyError says how a call has failed.
+func ClassifyError(err error) health.Silence {
+	switch {
+	case cluster.CodeOf(err) == cluster.CodeIdentityMismatch:
+		return health.OtherMachine
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return health.NothingListens
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
+		return health.PacketsLost
+	}
+	return health.Unexplained
+}
