@@ -47,6 +47,9 @@ func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
 	wg.Wait()
 	if m := d.runningMember(); m != nil {
 		r.ClusterName, r.Denied = readClusterName(m.view()), m.denied.List()
+		if rpc.LocalQuery(ctx, "compare") != "" { // it may take a second, and all commands read the status
+			r.Findings = append(r.Findings, m.guessMove(ctx)...)
+		}
 	}
 	return r, err
 }

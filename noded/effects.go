@@ -8,9 +8,9 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
-	"rolekey/internal/footprint"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/burst"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
 )
@@ -41,7 +41,6 @@ func (m *member) Revoke(ctx context.Context, old, next *candmap.View) {
 // the change may want to log in next. The files of services follow in the
 // background, however many they are, unless the node departs.
 func (m *member) Apply(ctx context.Context, next *candmap.View) error {
-	defer footprint.CollectSoon()
 	m.evicted.Follow(next)
 	rootsErr := m.followRoots(next) // masterd is told of them, too
 	var wg task.Fanout
@@ -59,10 +58,16 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 	} // else followMasterd tells it
 	wg.Wait()
 	m.overruled.SaveProof()
-	if err := task.Contain(func() error { return m.ssh.Derive(ctx, next, false) }); err != nil {
-		m.log.Warn("SSH's client files do not follow the roster", zap.Error(err))
+	if m.ssh.FindClientDelay(next) == 0 { // else upkeep does it
+		m.deriveClientFiles(ctx, next)
 	}
 	return errors.Join(m.finishRevoke(next), rootsErr, keysErr, sessionsErr, masterdErr, grantsErr)
+}
+
+func (m *member) deriveClientFiles(ctx context.Context, v *candmap.View) {
+	if err := task.Contain(func() error { return m.ssh.Derive(ctx, v, false) }); err != nil {
+		m.log.Warn("SSH's client files do not follow the roster", zap.Error(err))
+	}
 }
 
 // isDeparting reports whether a view has removed this node, admitted it anew or set it
@@ -100,6 +105,7 @@ const (
 // beacons, freshness, and all of it to a masterd that was just started.
 func (m *member) followMasterd(ctx context.Context) error {
 	var told uint64
+	var pacer burst.Pacer
 	for {
 		news := m.news.Wait()
 		serial, v := m.serial.Load(), m.keeper.View()
@@ -117,7 +123,7 @@ func (m *member) followMasterd(ctx context.Context) error {
 			return err
 		}
 		if m.serial.Load() != serial && m.masterd.Idle() && !m.candidate(m.keeper.View()) {
-			if err := pause(ctx, masterdRest, nil); err != nil {
+			if err := pause(ctx, pacer.ChoosePause(v, masterdRest), nil); err != nil {
 				return err
 			}
 		}

@@ -3,10 +3,12 @@ package noded
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
 	"rolekey/noded/entry"
 	"rolekey/rpc"
 )
@@ -37,10 +39,13 @@ func inTurn[T, R any](d *Daemon, phase string, h func(context.Context, *T) (R, e
 // contactLimit bounds how long a join waits for the keyserver to hear of it.
 const contactLimit = 5 * time.Second
 
+// reachLimit bounds how long a join waits for a call of the master.
+const reachLimit = 15 * time.Second
+
 // join returns when the keyserver knows that this node has joined, so that the
 // administrator's next change waits for this node too, and the services of this
 // node have their grants. If that takes longer it goes on by itself: the node is a
-// member already.
+// member already. With the parameter await it also waits for a call of the master.
 func (d *Daemon) join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply, error) {
 	reply, err := d.entry.Join(ctx, r)
 	m := d.runningMember()
@@ -50,8 +55,13 @@ func (d *Daemon) join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply, e
 	if reply.Version.IsZero() { // it had joined before
 		reply.Version = m.keeper.View().At()
 	}
+	reach, cancel := slack.WithTimeout(ctx, reachLimit)
+	defer cancel()
 	m.awaitContact(ctx)
 	reply.Lacks = strings.Join(m.awaitGrants(ctx), "\n")
+	if n := m.self(); n != nil && rpc.LocalQuery(ctx, "await") != "" && !m.isMaster() && !m.callers.awaitReached(reach, m.readLease()) {
+		reply.Unreached = netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded)
+	}
 	return reply, nil
 }
 

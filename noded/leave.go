@@ -146,7 +146,7 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	}
 	s.Hash, s.MasterdLocked = v.Map.Hash, m.masterdLocked()
 	if c := v.Map.Candidate(v.Map.Master); c != nil {
-		s.Master = c.Name
+		s.Master, s.MasterAddress = c.Name, c.Addresses[0]
 	}
 	if n := m.self(); n != nil {
 		s.Role = n.Flags.Role(v.Map.Master == n.UUID).String()

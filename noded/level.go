@@ -14,10 +14,13 @@ import (
 // so that no restart is needed.
 func (m *machine) holdsLevel() bool { return atomicfile.Exists(m.cfg.Paths.HoldFeatureLevel()) }
 
-func (m *member) serveVersion(context.Context, *rpc.Request) (any, error) {
+func (m *member) serveVersion(_ context.Context, q *rpc.Request) (any, error) {
 	v := rpc.VersionReply{
 		Software: buildinfo.Version(), Features: cluster.FeatureLevel, Daemon: "noded",
 		HoldsLevel: m.holdsLevel(), NeedsUpgrade: m.keeper.NeedsUpgrade() != nil,
+	}
+	if q.Grant.Tier > rpc.TierOpen {
+		v.Instance = m.instance.id
 	}
 	if v.HoldsLevel {
 		v.Features, v.Knows = heldLevel(m.view()), cluster.FeatureLevel

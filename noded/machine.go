@@ -3,10 +3,12 @@ package noded
 import (
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
 
+	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/noded/identity"
 	"rolekey/noded/localmasterd"
@@ -18,17 +20,19 @@ import (
 
 // machine is what noded uses of this machine, in a cluster or not.
 type machine struct {
-	cfg     *Config
-	log     *zap.Logger
-	sshd    *sshd.Server
-	command *sshcommand.Command
-	keys    *rootkey.Set // of root
-	masterd *localmasterd.Masterd
-	crash   func(step string) error // nil, or a test's failure before a step
+	cfg      *Config
+	log      *zap.Logger
+	sshd     *sshd.Server
+	command  *sshcommand.Command
+	keys     *rootkey.Set // of root
+	masterd  *localmasterd.Masterd
+	crash    func(step string) error // nil, or a test's failure before a step
+	instance instance
 }
 
 func newMachine(cfg *Config) *machine {
 	m := &machine{cfg: cfg, log: cfg.Log, sshd: sshd.New(cfg.sshd()), masterd: localmasterd.New(cfg.Paths, cfg.DialLocal)}
+	m.instance = instance{cluster.NewUUID(), time.Now()}
 	m.command = sshcommand.New(sshcommand.Config{
 		SSHD: m.sshd, Paths: cfg.Paths, Program: cfg.Program, From: cfg.bindAddress(), DialSSH: cfg.DialSSH,
 		Reload: cfg.ReloadSSHD, Now: cfg.now, Log: m.log, Step: m.step,

@@ -73,12 +73,13 @@ type member struct {
 
 	offers   keysearch.Offers
 	accounts keysearch.Accounts
+	callers  callers
 }
 
 // newMember opens what the node folder holds, and listens. Its end is close, or that of
 // run.
 func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, error) {
-	m := &member{machine: d.machine, standing: standing{id: id, began: d.cfg.now()}}
+	m := &member{machine: d.machine, standing: standing{id: id, began: d.cfg.now()}, callers: callers{self: id.Node}}
 	m.audit = d.audit.With(func() string { return string(m.name()) }, func() cluster.Version { return m.view().At() })
 	if err := m.openDenials(); err != nil {
 		return nil, err
@@ -175,7 +176,7 @@ func (m *member) serve(ctx context.Context) error {
 	}
 	m.server, err = rpc.NewServer(rpc.ServerConfig{
 		Listeners: listeners, Certificate: m.certs.Server.TLS, Roots: m.certs.Roots, View: m.view, Fresh: m.keeper.Fresh, Evicted: m.evicted.Has,
-		Terms: m.terms, Log: m.log, Node: m.name, Refused: rpc.AuditTo(m.audit), Served: m.auditServed, Now: m.cfg.now,
+		Terms: m.terms, Log: m.log, Node: m.name, Refused: rpc.AuditTo(m.audit), Served: m.auditServed, Called: m.callers.noteCall, Now: m.cfg.now,
 	})
 	return err
 }
@@ -183,7 +184,7 @@ func (m *member) serve(ctx context.Context) error {
 // connect makes a client that knows other nodes by the view given.
 func (m *member) connect(view func() *candmap.View, hints *news.Hints) (*rpc.Client, error) {
 	return rpc.NewClient(rpc.ClientConfig{
-		Certificate: m.certs.Caller.TLS, Roots: m.certs.Roots, View: view, Hints: hints.Of,
+		Certificate: m.certs.Caller.TLS, Roots: m.certs.Roots, View: view, Hints: hints.Of, Instance: m.instance.id,
 		LocalAddr: m.cfg.bindAddress(), Dial: m.cfg.Dial, Log: m.log, Now: m.cfg.now,
 	})
 }
@@ -249,6 +250,7 @@ func (m *member) run(ctx context.Context) error {
 	g.Go("renewal", m.certs.Renew)
 	g.Go("cluster address", m.address.Run)
 	g.Go("own entry", m.followSelf)
+	g.Go("copy", m.callIfUnreached)
 	g.Go("host keys", m.hosts.Run)
 	g.Go("grants", m.grants.Run)
 	g.Go("reloads", m.reloads.Run)

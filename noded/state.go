@@ -39,7 +39,7 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	m.ssh.State(ctx, v, &s)
 	s.Denied = m.denied.List()
 	m.stateOfAsking(v, &s)
-	s.HostKeys = m.hosts.Seen()
+	s.HostKeys, s.SSHPorts = m.hosts.Seen(), m.listOtherSSHPorts(ctx)
 	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)
 	s.GossipKeys = m.feed.GossipKeys()
 	s.Roots = m.certs.RootDigests()
@@ -68,7 +68,7 @@ func (m *member) stateOfKeys(ctx context.Context, s *rpc.NodeState) {
 		held.Present = len(files) > 0 || lookErr != nil
 	}
 	s.MasterKeys, s.Client, s.MasterdLocked = held.Present, held.Client, held.Locked
-	s.MasterdNeedsUpgrade = held.NeedsUpgrade
+	s.MasterdNeedsUpgrade, s.MasterdDamage = held.NeedsUpgrade, held.Damage
 	candidate := m.candidate(m.keeper.View())
 	if !candidate {
 		s.KeyFiles = append(m.role.Files(), m.keys.Strays()...)
@@ -86,6 +86,9 @@ func (m *member) serveFacts(ctx context.Context, q *rpc.Request) (any, error) {
 	}
 	if err := m.facts.CatchUp(); err != nil { // verify reports the files that differ
 		m.log.Warn("ssconf files do not follow the map", zap.Error(err))
+	}
+	if v := m.view(); m.ssh.FindClientDelay(v) > 0 {
+		m.deriveClientFiles(ctx, v)
 	}
 	f := rpc.NodeFacts{Files: m.facts.Digests(), ModeFaults: report.ListModeFaults(m.cfg.Paths), Gossip: []cluster.NodeID{}, Unsaved: m.keeper.Unsaved()}
 	f.Modes = f.ModeFaults.ListTexts()

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/burst"
 	"rolekey/rpc"
 )
 
@@ -23,10 +24,12 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return nil
 	}
+	var pacer burst.Pacer
 	for shown := ""; ; {
 		changed := d.changed.Wait()
 		var news <-chan struct{}
-		if m := d.runningMember(); m != nil {
+		m := d.runningMember()
+		if m != nil {
 			news = m.news.Wait()
 		}
 		if reply, _, err := d.readCheckedStatus(ctx); err != nil {
@@ -35,19 +38,20 @@ func (d *Daemon) showStatus(ctx context.Context) error {
 			shown = line
 			_ = sdnotify.Status("%s", line) // it only informs people
 		}
-		if err := awaitStatusChange(ctx, changed, news); err != nil {
+		rest := func() time.Duration { return pacer.ChoosePause(m.view(), statusRest) }
+		if err := awaitStatusChange(ctx, changed, news, rest); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitStatusChange returns when the daemon's state has changed, or statusRest after news.
-func awaitStatusChange(ctx context.Context, changed, news <-chan struct{}) error {
+// awaitStatusChange returns when the daemon's state has changed, or after news and a rest.
+func awaitStatusChange(ctx context.Context, changed, news <-chan struct{}, rest func() time.Duration) error {
 	select {
 	case <-changed:
 		return nil
 	case <-news:
-		return wake.Pause(ctx, statusRest, changed)
+		return wake.Pause(ctx, rest(), changed)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

@@ -36,7 +36,7 @@ func TestStatusLagsOnlyBehindNews(t *testing.T) {
 			{"both", rung, rung, 0},
 		} {
 			began := time.Now()
-			if err := awaitStatusChange(t.Context(), c.changed, c.news); err != nil || time.Since(began) != c.want {
+			if err := awaitStatusChange(t.Context(), c.changed, c.news, func() time.Duration { return statusRest }); err != nil || time.Since(began) != c.want {
 				t.Errorf("%s: waited %v, want %v; %v", c.name, time.Since(began), c.want, err)
 			}
 		}

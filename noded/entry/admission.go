@@ -57,7 +57,11 @@ func (i *Installer) newAdmission(ctx context.Context, t pki.TokenFields, addrs [
 		Server: a.server.DER, Identity: a.caller.DER, Software: buildinfo.Version(), Features: cluster.FeatureLevel,
 	}
 	a.body.HostKeys, a.body.Ports, a.needHostKeys = i.sshd(ctx)
-	a.client, err = rpc.NewClient(rpc.ClientConfig{LocalAddr: addrs[0], Dial: i.cfg.World.Dial, Log: i.cfg.Log})
+	from := addrs[0]
+	if i.mustHave(ctx, addrs[:1]) != nil { // it is behind NAT
+		from = netip.Addr{}
+	}
+	a.client, err = rpc.NewClient(rpc.ClientConfig{LocalAddr: from, Dial: i.cfg.World.Dial, Log: i.cfg.Log})
 	return a, err
 }
 

@@ -2,6 +2,7 @@ package ssconf
 
 import (
 	"context"
+	"maps"
 	"sync"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/pending"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/burst"
 )
 
 // Pauses of Follow. Nobody waits for the files, and many changes may come at once.
@@ -59,8 +61,9 @@ func (f *Files) CatchUp() error {
 // writeView needs the lock. It reads the view under it, so that of two concurrent calls the last
 // one writes the newest view.
 func (f *Files) writeView(check bool) error {
+	before := f.shown
 	f.shown = f.view()
-	texts := Render(f.shown, buildinfo.Version())
+	texts := f.renderChanges(before)
 	if check {
 		f.wrote = nil
 	}
@@ -72,10 +75,21 @@ func (f *Files) writeView(check bool) error {
 	return err
 }
 
+// renderChanges reuses the texts about the roster, which most maps leave as it is.
+func (f *Files) renderChanges(before *candmap.View) map[string]string {
+	if f.wrote == nil || f.shown.Map == nil || f.shown.Roster != before.Roster {
+		return Render(f.shown, buildinfo.Version())
+	}
+	texts := maps.Clone(f.wrote)
+	renderMap(texts, f.shown.Map.Map)
+	return texts
+}
+
 // Follow updates the files whenever changes rings, and once a minute repairs files that
 // others changed, until ctx ends.
 func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger) error {
 	var due time.Time // the time of the next check of all files
+	var pacer burst.Pacer
 	for {
 		news := changes.Wait()
 		check := !time.Now().Before(due)
@@ -88,7 +102,7 @@ func (f *Files) Follow(ctx context.Context, changes *wake.Bell, log *zap.Logger)
 		if err := wake.Pause(ctx, time.Until(due), news); err != nil {
 			return err
 		}
-		if err := wake.Pause(ctx, min(rest, max(0, time.Until(due))), nil); err != nil {
+		if err := wake.Pause(ctx, min(pacer.ChoosePause(f.view(), rest), max(0, time.Until(due))), nil); err != nil {
 			return err
 		}
 	}

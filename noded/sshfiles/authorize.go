@@ -159,7 +159,8 @@ func (f *Files) hear(set *sshd.Settings) {
 	if p := f.cfg.SSHD.Problem(); p != "" { // this has to be mended first
 		f.said.refusals = fault.MakeList(fault.SSHDSetup, p)
 	}
-	f.said.files = append([]string{set.KnownHosts.Path, f.cfg.Paths.SSHDropIn()}, f.cfg.SSHD.Files(set)...)
+	f.said.client = []string{set.KnownHosts.Path, f.cfg.Paths.SSHDropIn()}
+	f.said.files = slices.Concat(f.said.client, f.cfg.SSHD.Files(set))
 	if earlier := f.listEarlier(set); len(earlier) > 0 {
 		f.said.files = appendMissing(f.said.files, earlier...)
 		if pid := set.PidFile(); pid != "" { // a reload writes it

@@ -6,10 +6,13 @@ import (
 	"errors"
 	"net/netip"
 	"reflect"
+	"slices"
+	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/noded/internal/burst"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -18,6 +21,7 @@ import (
 type clientFiles struct {
 	wrote map[string]string // the content that was written last, by path
 	from  *clientFacts      // what it was made from; nil: the files may be wrong
+	since time.Time         // when from has changed
 }
 
 // clientFacts are what the files are made from.
@@ -25,6 +29,41 @@ type clientFacts struct {
 	hosts  []sshkeys.Host
 	config sshkeys.ClientConfig // without Bind, because functions cannot be compared
 	own    []netip.Addr         // addresses to connect from
+}
+
+func (c clientFacts) equals(o *clientFacts) bool {
+	return o != nil && reflect.DeepEqual(c.config, o.config) && slices.Equal(c.own, o.own) && slices.EqualFunc(c.hosts, o.hosts, isSameHost)
+}
+
+func isSameHost(a, b sshkeys.Host) bool {
+	return a.Node == b.Node && a.Name == b.Name && a.Port == b.Port && slices.Equal(a.Addresses, b.Addresses) && slices.EqualFunc(a.Keys, b.Keys, cluster.SSHKey.Equal)
+}
+
+// FindClientDelay returns how long Derive may be put off. In a burst of joins it may, if this node has no key
+// with which to log in, and the files only lack new nodes.
+func (f *Files) FindClientDelay(v *candmap.View) time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	from := f.client.from
+	if from == nil || v.Roster == nil || !sshd.Managed(v) || sshd.ForbidsReach(v) || len(from.config.Identities) > 0 || v.Map.Candidate(f.cfg.Node) != nil {
+		return 0
+	}
+	delay := burst.ChooseInterval(len(from.hosts)) - time.Since(f.client.since)
+	if delay <= 0 || !onlyAddsHosts(from.hosts, Hosts(v.Roster)) {
+		return 0
+	}
+	return delay
+}
+
+// onlyAddsHosts needs lists of the same order.
+func onlyAddsHosts(old, next []sshkeys.Host) bool {
+	kept := 0
+	for _, h := range next {
+		if kept < len(old) && isSameHost(h, old[kept]) {
+			kept++
+		}
+	}
+	return kept == len(old) && len(next) > kept
 }
 
 // Derive makes known_hosts and the drop-in of ssh_config follow the roster. With check it
@@ -47,7 +86,9 @@ func (f *Files) Derive(ctx context.Context, v *candmap.View, check bool) error {
 		return f.removeClient(set, v.Map.Cluster)
 	}
 	from, fromErr := f.clientFacts(set, v)
-	if !check && fromErr == nil && reflect.DeepEqual(f.client.from, &from) {
+	if !from.equals(f.client.from) {
+		f.client.since = time.Now()
+	} else if !check && fromErr == nil {
 		return nil
 	}
 	block, blockErr := sshkeys.KnownHostsBlock(v.Map.Cluster, from.hosts)
@@ -88,7 +129,7 @@ func (f *Files) noteClient(path, text string, changed bool, err error) {
 
 // Hosts returns the nodes of the roster for known_hosts.
 func Hosts(r *candmap.Roster) []sshkeys.Host {
-	var hosts []sshkeys.Host
+	hosts := slices.Grow([]sshkeys.Host(nil), len(r.Nodes()))
 	for _, n := range r.Nodes() {
 		hosts = append(hosts, sshkeys.Host{Node: n.UUID, Name: n.Name, Addresses: n.Addresses, Port: n.Ports.SSH, Keys: n.HostKeys})
 	}

@@ -56,6 +56,7 @@ type said struct {
 	asks     bool       // it asks noded at each login
 	refusals fault.List // why it refuses candidates
 	files    []string   // patterns of the files that matter
+	client   []string   // those of them that ssh reads
 }
 
 // New returns the files. It changes nothing yet.
@@ -98,6 +99,13 @@ func (f *Files) Watched() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.said.files
+}
+
+// ListClientPaths returns those of the watched files that Derive writes.
+func (f *Files) ListClientPaths() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.said.client
 }
 
 // Revoked remembers the keys that a newer map no longer has. If they stand in lines that

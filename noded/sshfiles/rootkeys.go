@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/safetext"
@@ -118,6 +119,9 @@ func isReadFirst(set *sshd.Settings, path string) bool {
 
 // listUnmanaged returns the lines of others in the text of a file.
 func (f *Files) listUnmanaged(s keySource, text []byte) (list []unmanagedLine) {
+	if len(s.owner.ListForeignKeys(text, time.UTC)) == 0 {
+		return nil // finding sshd's time zone reads a dozen files
+	}
 	for _, k := range s.owner.ListForeignKeys(text, f.cfg.SSHD.Zone()) {
 		if !k.HasExpired(f.cfg.Now()) {
 			list = append(list, unmanagedLine{s.describeKey(k), k.Unrestricted && !s.authority})

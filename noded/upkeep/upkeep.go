@@ -6,6 +6,7 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -157,23 +158,35 @@ func (u *Upkeep) maintain(ctx context.Context) error {
 	for onlyNews := false; ; {
 		news, repairs := u.cfg.News.Wait(), u.cfg.Files.Repairs()
 		v := u.cfg.View()
-		check := u.lookNow.Swap(false) || !onlyNews || u.followed.Load() == nil
+		all := u.lookNow.Swap(false) || u.followed.Load() == nil || !onlyNews && !time.Now().Before(due)
+		check := all || !onlyNews
+		delay := u.cfg.Files.FindClientDelay(v)
 		if v.Map != nil {
-			if err := u.follow(ctx, v, check); err != nil || !calm.hasEvents() {
+			err := u.followKeys(ctx, v, check)
+			if delay == 0 || all {
+				err, delay = errors.Join(err, u.followRoster(ctx, v, check && u.haveClientFilesChanged() || all)), 0
+			}
+			if err != nil || !calm.hasEvents() && delay == 0 {
 				u.progress.Finish(news, err)
 			}
 			if u.cfg.Files.Repairs() != repairs {
 				calm.answered()
 			}
 		}
-		if check {
+		if all {
 			due = time.Now().Add(wake.Align(chooseRound(v)))
 		}
 		var err error
-		if onlyNews, err = calm.wait(ctx, min(time.Until(due), u.untilNextEnd(v)), news); err != nil {
+		if onlyNews, err = calm.wait(ctx, min(time.Until(due), cmp.Or(delay, round), u.untilNextEnd(v)), news); err != nil {
 			return err
 		}
 	}
+}
+
+// haveClientFilesChanged reports whether an event was about ssh's files. They grow with the roster, and
+// most events are noded's own writes to authorized_keys.
+func (u *Upkeep) haveClientFilesChanged() bool {
+	return u.watch == nil || u.watch.PopChanged(u.cfg.Files.ListClientPaths()...)
 }
 
 // chooseRound returns the longest time until all files are read again.
@@ -184,24 +197,28 @@ func chooseRound(v *candmap.View) time.Duration {
 	return min(round, v.Map.SSHLease()/8)
 }
 
-// follow makes SSH's files follow a view. Without check it does not read them again, and writes
-// only what has not been written for this view.
-func (u *Upkeep) follow(ctx context.Context, v *candmap.View, check bool) error {
-	var keysErr error
+// followKeys makes authorized_keys and the sessions follow a view. Without check it does not read the file
+// again, and writes only what has not been written for this view.
+func (u *Upkeep) followKeys(ctx context.Context, v *candmap.View, check bool) (keysErr error) {
 	if f := u.followed.Load(); check || f == nil || *f != (followed{v, u.cfg.Trust().Fresh}) {
 		if keysErr = task.Contain(func() error { return u.Authorize(ctx) }); keysErr != nil && ctx.Err() == nil {
 			u.cfg.Log.Warn("SSH's files are not up to date", zap.Error(keysErr))
 		}
 	}
-	err := task.Contain(func() error { return u.cfg.Files.Derive(ctx, v, check) })
-	if err != nil && ctx.Err() == nil {
-		u.cfg.Log.Warn("SSH's client files do not follow the roster", zap.Error(err))
-	}
 	u.endExpired(v)
 	if u.watch != nil {
 		u.watch.Set(u.cfg.Files.Watched())
 	}
-	return errors.Join(keysErr, err)
+	return keysErr
+}
+
+// followRoster does the same for the files of ssh.
+func (u *Upkeep) followRoster(ctx context.Context, v *candmap.View, check bool) error {
+	err := task.Contain(func() error { return u.cfg.Files.Derive(ctx, v, check) })
+	if err != nil && ctx.Err() == nil {
+		u.cfg.Log.Warn("SSH's client files do not follow the roster", zap.Error(err))
+	}
+	return err
 }
 
 // untilNextEnd returns how long it takes until the next person's access ends.

@@ -21,7 +21,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/footprint"
 	"rolekey/internal/input/strictoml"
 	"rolekey/internal/paths"
 	"rolekey/internal/sdnotify"
@@ -114,7 +113,6 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 		return err
 	}
 	wake.StartTicks()
-	footprint.StartEarlyCollection()
 	log := newLog(stderr, cfg.LogLevel)
 	cfg.Log = log
 	log.Info("starting", zap.String("version", buildinfo.Version()))

@@ -64,7 +64,7 @@ func fetchCheck(ctx context.Context, root string, req rpc.CheckRequest) (rpc.Che
 }
 
 func printCheck(w io.Writer, r rpc.CheckReply) {
-	if r.OK {
+	if r.OK && len(r.Report) == 0 {
 		fmt.Fprintln(w, "No problems found.")
 	} else {
 		fmt.Fprintln(w, "This machine needs attention.")

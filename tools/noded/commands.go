@@ -65,6 +65,9 @@ the command line, because every local user can see that. If join was interrupted
 run it again with the same string. join waits up to 15 s for what the node's services
 get by grants, and lists what is missing.
 
+join exits with 3 if the master has not reached the node within 15 s. The node stays
+admitted, and the same command checks again. Behind 1:1 NAT, give the public --address.
+
 join refuses, and the string stays valid, if the machine cannot work as a node, as when
 a port is taken. It warns of all else that noded check finds.
 
@@ -95,13 +98,13 @@ without a terminal. --node-name confirms the other name.`,
 			}
 			before, _ := fetchCheck(cmd.Context(), *root, rpc.CheckRequest{}) // the calls that follow report an error
 			var reply rpc.JoinReply
-			if err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalJoin, req, &reply); err != nil {
+			if err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalJoin+"?await=1", req, &reply); err != nil {
 				return fmt.Errorf("join: %w", err)
 			}
 			fmt.Fprintf(std.out, "%s is now a node of cluster %s (map version %s)\n", reply.Name, reply.Cluster, reply.Version)
 			printLacks(std.err, reply.Lacks)
 			warnAfterJoin(cmd.Context(), *root, before, std.err)
-			return nil
+			return explainUnreached(reply)
 		},
 	}
 	cmd.Flags().StringVar(&tokenFile, "token-file", "", "file with the admission string")
@@ -214,7 +217,8 @@ func statusCommand(root *string, std streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show whether this machine is a member, and whether its map is fresh",
-		Long: `status shows whether this machine is a member, and whether its map is fresh.
+		Long: `status shows whether this machine is a member, and whether its map is fresh. It warns
+if the machine has probably moved, or is a copy of the node.
 
 Scripts use --json, which exits with 0 in every state. Its member state is none,
 initializing, joining, member or removed. cluster and cluster_name say which cluster it
@@ -223,9 +227,9 @@ that this machine's daemons have yet to do.`,
 		Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s rpc.StatusReply
-			path := rpc.LocalStatus
+			path := rpc.LocalStatus + "?compare=1"
 			if asJSON {
-				path += "?" + pending.Query + "=1"
+				path += "&" + pending.Query + "=1"
 			}
 			if err := call(cmd.Context(), *root, http.MethodGet, path, nil, &s); err != nil {
 				return err
@@ -236,7 +240,7 @@ that this machine's daemons have yet to do.`,
 			printStatus(std.out, s)
 			if s.State == "none" {
 				return cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster").
-					WithHint("create one with gnt-cluster init NAME, or join one with noded join -")
+					WithHint("create one with gnt-cluster init NAME, or join one with noded join -; if it was a node before it was installed again, run on the master: gnt-node add --readd NAME")
 			}
 			return nil
 		},
@@ -256,10 +260,22 @@ func printStatus(w io.Writer, s rpc.StatusReply) {
 			s.Name, s.Node, s.Cluster, s.Role, s.Master, s.Version, freshness)
 	}
 	printDenials(w, "denied:   ", s.Denied)
-	if s.Problem != "" {
+	if s.Problem != "" || len(s.Findings) > 0 {
 		printProblems(w, s.Findings, s.Problem)
 	}
 }
 
 // isRefused reports whether no process listens on the socket.
 func isRefused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
+
+var errUnreached = errors.New("the node is admitted")
+
+// explainUnreached returns nil if the master has reached the node that has joined.
+func explainUnreached(r rpc.JoinReply) error {
+	if !r.Unreached.IsValid() {
+		return nil
+	}
+	return fmt.Errorf("join: %w, but %w", errUnreached, cluster.Errorf(cluster.CodeUnavailable, "the master has not reached it at %s", r.Unreached).
+		WithHint("open TCP port %d for the master candidates. Behind 1:1 NAT, run on the master: gnt-node modify --address PUBLIC %s. "+
+			"Then repeat this command. A node that they cannot reach is not supported", r.Unreached.Port(), r.Name))
+}

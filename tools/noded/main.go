@@ -2,7 +2,8 @@
 // of the same machine: they join and leave a cluster, accept a map, deny a person, check the machine,
 // and show the node's state. The package noded at the top of the module does the work.
 //
-// Exit codes: 0 done; 1 failed; 3 a denial is not completely in force; 5 this machine is in no cluster; 13 not confirmed.
+// Exit codes: 0 done; 1 failed; 3 a denial is not completely in force, or the master does not reach a new node;
+// 5 this machine is in no cluster; 13 not confirmed.
 package noded
 
 import (
@@ -22,7 +23,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/buildinfo"
-	"rolekey/internal/footprint"
 	"rolekey/internal/input/strictoml"
 	"rolekey/internal/paths"
 	"rolekey/internal/safetext"
@@ -86,7 +86,7 @@ func run(ctx context.Context, args []string, std streams) int {
 		fmt.Fprintln(std.err, "hint:", safetext.Line(hint))
 	}
 	switch {
-	case errors.Is(err, errIncomplete):
+	case errors.Is(err, errIncomplete), errors.Is(err, errUnreached):
 		return exitIncomplete
 	case errors.Is(err, errDeclined):
 		return exitDeclined
@@ -168,7 +168,6 @@ func serve(ctx context.Context, cfg noded.Config, log io.Writer) error {
 		runtime.GOMAXPROCS(1)
 	}
 	wake.StartTicks()
-	footprint.StartEarlyCollection()
 	cfg.Log, cfg.Program = newLogger(log, cfg.LogLevel), ownLink()
 	defer func() { _ = cfg.Log.Sync() }() // stderr may not be syncable
 	for _, warning := range strictoml.ListWarnings(cfg.Paths.NodedConfig()) {

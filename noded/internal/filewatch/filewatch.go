@@ -14,6 +14,7 @@ package filewatch
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -40,11 +41,12 @@ type Watcher struct {
 
 	mu    sync.Mutex
 	files []string
+	quiet map[string]bool // files that have had no event since PopChanged asked about them
 }
 
 // New returns a watcher without files.
 func New(log *zap.Logger) *Watcher {
-	return &Watcher{log: log, news: make(chan struct{}, 1), set: make(chan struct{}, 1), open: fsnotify.NewWatcher, wait: again}
+	return &Watcher{log: log, news: make(chan struct{}, 1), set: make(chan struct{}, 1), open: fsnotify.NewWatcher, wait: again, quiet: map[string]bool{}}
 }
 
 // Set replaces the list of watched files. The paths must be absolute. Neither the files
@@ -63,6 +65,24 @@ func (w *Watcher) Set(files []string) {
 // News receives a signal after a change of one of the files. One signal may stand for
 // several changes. Changes by this process count, too.
 func (w *Watcher) News() <-chan struct{} { return w.news }
+
+// PopChanged reports whether one of the files may have changed since the last call about it.
+func (w *Watcher) PopChanged(files ...string) (changed bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, f := range files {
+		changed, w.quiet[f] = changed || !w.quiet[f], true
+	}
+	return changed
+}
+
+// reportChange reports an event of a file, or of all files in a folder; "" stands for all.
+func (w *Watcher) reportChange(path string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	maps.DeleteFunc(w.quiet, func(f string, _ bool) bool { return f == path || strings.HasPrefix(f, path+"/") })
+	poke(w.news)
+}
 
 // Run watches until ctx ends.
 func (w *Watcher) Run(ctx context.Context) error {
@@ -112,7 +132,7 @@ func (w *Watcher) watch(ctx context.Context) (err error) {
 			return err
 		}
 		if added {
-			poke(w.news) // earlier changes there were not reported
+			w.reportChange("") // earlier changes there were not reported
 		}
 		select {
 		case e, ok := <-n.Events:
@@ -120,11 +140,11 @@ func (w *Watcher) watch(ctx context.Context) (err error) {
 				return errors.New("the kernel's queue was closed")
 			}
 			if w.concerns(e.Name) {
-				poke(w.news)
+				w.reportChange(e.Name)
 			}
 			s.happened(e)
 		case err := <-n.Errors:
-			poke(w.news) // events were lost
+			w.reportChange("") // events were lost
 			if !errors.Is(err, fsnotify.ErrEventOverflow) {
 				return err
 			}
@@ -156,7 +176,9 @@ func (w *Watcher) wanted() map[string]id {
 	for _, f := range w.list() {
 		n := 0
 		for dir := filepath.Dir(f); n < 2; dir = filepath.Dir(dir) {
-			if i, ok := identify(dir); ok {
+			if _, ok := found[dir]; ok {
+				n++
+			} else if i, ok := identify(dir); ok {
 				found[dir] = i
 				n++
 			}

@@ -1,0 +1,138 @@
+package noded
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/slack"
+	"rolekey/noded/sshd"
+	"rolekey/rpc"
+)
+
+// instanceLimit is how long another noded may take to answer.
+const instanceLimit = time.Second
+
+// readLease returns a time in which the master calls a node three times.
+func (m *member) readLease() time.Duration {
+	if v := m.view(); v.Map != nil {
+		return v.Map.Lease()
+	}
+	return 0
+}
+
+func (m *member) isMaster() bool {
+	v := m.view()
+	return v.Map != nil && v.Map.Master == m.id.Node
+}
+
+// hasAddress reports whether this machine has one of the addresses. In doubt it has.
+func (m *machine) hasAddress(list ...netip.Addr) bool {
+	if m.cfg.simulated {
+		return true
+	}
+	own, err := m.cfg.machine()
+	return err != nil || slices.ContainsFunc(list, func(a netip.Addr) bool { return a.IsLoopback() || slices.Contains(own, a) })
+}
+
+// listHints returns where masterd finds nodes. Behind NAT it must not call its own noded at the node's
+// address, because many routers do not send such packets back.
+func (m *member) listHints() map[cluster.NodeID][]netip.Addr {
+	hints := map[cluster.NodeID][]netip.Addr{}
+	if n := m.self(); n != nil && m.candidate(m.view()) && !m.hasAddress(n.Addresses...) {
+		hints[n.UUID] = []netip.Addr{cmp.Or(m.cfg.bindAddress(), netip.MustParseAddr("127.0.0.1"))}
+	}
+	maps.Copy(hints, m.feed.Hints().All())
+	return hints
+}
+
+// callIfUnreached lets the master notice a copy. Gossip keeps its map fresh, so it would call only after a change.
+func (m *member) callIfUnreached(ctx context.Context) error {
+	for !m.cfg.simulated {
+		if err := pause(ctx, cmp.Or(m.readLease(), time.Minute), nil); err != nil {
+			return err
+		}
+		_, lately := m.callers.findReached(m.readLease())
+		if n, others := m.self(), m.feed.Sources(); !lately && n != nil && len(others) > 0 && !m.hasAddress(n.Addresses...) {
+			_, _ = m.askInstance(ctx, others[0]) // the call itself is the message
+		}
+	}
+	return nil
+}
+
+func (m *member) askInstance(ctx context.Context, node cluster.NodeID) (cluster.UUID, error) {
+	ctx, cancel := slack.WithTimeout(ctx, instanceLimit)
+	defer cancel()
+	var reply rpc.VersionReply
+	err := m.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodVersion, "", nil, &reply)
+	return reply.Instance, err
+}
+
+// compareWithRoster returns the warnings of noded check about this machine.
+func (m *member) compareWithRoster(ctx context.Context) finding.List {
+	list := m.guessMove(ctx)
+	if ports := m.listOtherSSHPorts(ctx); len(ports) > 0 {
+		list = append(list, finding.Finding{
+			Code: "ssh-port", Severity: finding.Warning, Advisory: true, Text: fmt.Sprintf("sshd listens at port %d, and the cluster lists another one", ports[0]),
+			Remedies: []finding.Remedy{finding.RunInCluster(fmt.Sprintf("gnt-node modify --node-parameters ssh_port=%d %s", ports[0], m.name())).WithCondition("unless a router forwards that port, on the master")},
+		})
+	}
+	return list
+}
+
+// guessMove compares this machine with its entry in the roster. The result changes no exit code.
+func (m *member) guessMove(ctx context.Context) finding.List {
+	n := m.self()
+	if n == nil || m.hasAddress(n.Addresses...) {
+		return nil
+	}
+	if local, lately := m.callers.findReached(m.readLease()); (lately || m.isMaster()) && m.hasAddress(local) { // behind NAT
+		return nil
+	}
+	other, err := m.askInstance(ctx, n.UUID)
+	leave := finding.RunOnNode("", "noded leave --yes").WithCondition("if it is a copy")
+	if m.candidate(m.view()) {
+		leave = finding.RunOnNode("", "noded leave --yes-do-it").WithCondition("only if it is a copy, and the original runs")
+	}
+	f := finding.Finding{Severity: finding.Warning, Advisory: true}
+	switch {
+	case err != nil:
+		f.Code, f.Text = "moved", fmt.Sprintf("this machine has probably moved: it lacks the node's address %s, and the master has not reached it lately", n.Addresses[0])
+		f.Remedies = []finding.Remedy{leave, finding.GiveAdvice(fmt.Sprintf("forward TCP port %d", n.Ports.Noded)).WithCondition("if it is behind NAT")}
+		if now := m.guessAddress(); now.IsValid() {
+			move := finding.RunInCluster(fmt.Sprintf("gnt-node modify --address %s %s", now, n.Name))
+			f.Remedies = slices.Insert(f.Remedies, 0, move.WithCondition("if it has moved, on the master"))
+		}
+	case other == m.instance.id:
+		return nil
+	default:
+		f.Code, f.Text = "copy", fmt.Sprintf("this machine is probably a copy of %s: another noded answers with the same keys at %s", n.Name, n.Addresses[0])
+		f.Remedies = []finding.Remedy{leave}
+	}
+	return finding.List{f}
+}
+
+// listOtherSSHPorts returns the ports of sshd, unless the roster has one of them.
+func (m *member) listOtherSSHPorts(ctx context.Context) (ports []uint16) {
+	set, err := m.sshd.Settings(ctx)
+	n := m.self()
+	if err != nil || n == nil || m.cfg.simulated || !sshd.Managed(m.view()) {
+		return nil
+	}
+	endpoints, _ := m.sshd.ListEndpoints(ctx, set) // the access report has the error
+	for _, e := range endpoints {
+		if e.Address.Port() == n.Ports.SSH {
+			return nil
+		}
+		if e.Address.IsValid() {
+			ports = append(ports, e.Address.Port())
+		}
+	}
+	return ports
+}
