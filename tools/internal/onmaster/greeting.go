@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
@@ -26,7 +27,8 @@ type greeting struct {
 	Cluster    cluster.UUID   `json:"cluster"`
 	Node       cluster.NodeID `json:"node"`
 	Name       cluster.Name   `json:"name,omitempty"`
-	Master     cluster.Name   `json:"master,omitempty"`     // by the node's verified map
+	Master     cluster.Name   `json:"master,omitempty"` // by the node's verified map
+	Address    netip.Addr     `json:"master_address,omitzero"`
 	Candidates []cluster.Name `json:"candidates,omitempty"` // only candidates name them
 	InOffice   bool           `json:"in_office"`            // the map names it as master, and it is the leader
 	Problem    string         `json:"problem,omitempty"`    // why the node cannot tell any of this
@@ -43,7 +45,7 @@ func inspectNode(ctx context.Context, here *apiclient.Client) (greeting, error) 
 	case apiclient.IsInNoCluster(s):
 		return greeting{}, apiclient.NoClusterError()
 	}
-	g := greeting{Cluster: s.Cluster, Node: s.Node, Name: s.Name, Master: s.Master, isCandidate: apiclient.IsCandidate(s.Role)}
+	g := greeting{Cluster: s.Cluster, Node: s.Node, Name: s.Name, Master: s.Master, Address: s.MasterAddress, isCandidate: apiclient.IsCandidate(s.Role)}
 	var info wire.Info
 	ask := apiclient.Request{Method: http.MethodGet, Path: "/2/info", Out: &info, ID: rpc.NewRequestID()}
 	if g.isCandidate && here.CallOnce(ctx, &ask) == nil {

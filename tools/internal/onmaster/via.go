@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -93,6 +95,9 @@ func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net
 		if v.recordGreeting(host, g); conn != nil {
 			return conn, nil
 		}
+		if _, err := netip.ParseAddr(host); err == nil && cluster.CheckAddr(g.Address) == nil && v.aliases[g.Master] == "" && !canResolve(ctx, g.Master) {
+			v.aliases[g.Master] = g.Address.WithZone("").String()
+		}
 		host = v.findHost(g.Master)
 	}
 	return nil, nil
@@ -121,3 +126,18 @@ func (v *viaSearch) listHosts() []string {
 
 // findHost returns the name by which ssh knows a node.
 func (v *viaSearch) findHost(node cluster.Name) string { return cmp.Or(v.aliases[node], string(node)) }
+
+// canResolve reports whether ssh finds a node by its name: through its configuration, or through the resolver.
+func canResolve(ctx context.Context, node cluster.Name) bool {
+	out, _ := exec.CommandContext(ctx, "ssh", "-G", "--", string(node)).Output() // the login reports an error
+	config := map[string]string{}
+	for line := range strings.Lines(string(out)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		config[key] = value
+	}
+	if config["hostname"] != string(node) || config["proxyjump"] != "" || config["proxycommand"] != "" {
+		return true
+	}
+	_, err := net.DefaultResolver.LookupHost(ctx, string(node))
+	return err == nil
+}
