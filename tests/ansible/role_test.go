@@ -94,7 +94,7 @@ func (w *world) changeEverything(t *testing.T) {
 		t.Errorf("before the check:\n%s\nafter it:\n%s", before, after)
 	}
 
-	w.failOverBefore(t, w.nodes[1], "cluster admin apply", "node4")
+	w.failOverBefore(t, w.nodes[1], "cluster admin apply", "node4", "")
 	run := w.runPlaybook(t, "site.yml"+noInstall).wantSuccess().
 		wantOutput("Run rolekey node promote node3", "Move the master role to node2", "Run rolekey node demote node1")
 	if said, done := check.listChangedTasks(), run.listChangedTasks(); !slices.Equal(said, done) || !slices.Contains(done, "Apply grants.toml") {
@@ -136,9 +136,11 @@ func (w *world) joinWithLimit(t *testing.T) {
 	w.write(t, "next.toml", w.formatPerson("alice")+"from = ['node:node1']\n")
 	w.write(t, "next.yml", strings.Replace(w.admin.Must(t, "cat site.yml"), "team.toml", "next.toml", 1))
 	w.runPlaybook(t, "next.yml --check --limit 'node1*' -e rolekey_fail_on_pending=false"+noInstall).wantSuccess().wantOutput("would join", "The plan assumes")
-	w.failOverBefore(t, w.nodes[3], "node add", "node2")
+	w.failOverBefore(t, w.nodes[3], "node add", "node2", `/usr/sbin/rolekey "$@" >/dev/null; exit 4`)                                   // committed, and not confirmed
+	w.nodes[0].Write(t, "/usr/local/sbin/noded", "#!/bin/sh -e\n/usr/sbin/noded \"$@\"\n[ $1 != join ] || { rm $0; exit 3; }\n", 0o755) // as if the master had not called
 	w.runPlaybook(t, "site.yml --limit 'node1*' -vvv -e rolekey_fail_on_pending=false -e rolekey_master_capable=true"+noInstall).
-		wantSuccess().wantChanged("node1").wantOutput("Apply grants.toml", "node1.example.com is or was in a scope", "Set rolekey_master_capable: false")
+		wantSuccess().wantChanged("node1").wantOutput("Apply grants.toml", "node1.example.com is or was in a scope", "Set rolekey_master_capable: false").
+		wantOutput("Report what is not in force", "noded join", "has exited with 3")
 	w.nodes[1].Must(t, "gnt-cluster master-ping")
 	w.wantNodes(t, "node1 false false [db]", "node2 true true []", "node3 true true [app]", "node4 true true []")
 }

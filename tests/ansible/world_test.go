@@ -148,14 +148,15 @@ func (w *world) wantLogin(t *testing.T, person, node string, want bool) {
 }
 
 // failOverBefore makes the master give its role away just before the role runs a command. It does
-// so once, by a program that comes first in the PATH.
-func (w *world) failOverBefore(t *testing.T, master *machines.Machine, command, to string) {
+// so once, by a program that comes first in the PATH. That runs the shell command then in between.
+func (w *world) failOverBefore(t *testing.T, master *machines.Machine, command, to, then string) {
 	t.Helper()
 	master.Write(t, "/usr/local/sbin/rolekey", fmt.Sprintf(`#!/bin/sh -e
 case "$*" in %q*)
 	rm "$0"
 	/usr/sbin/rolekey cluster master-failover --to %s </dev/null >/root/failover 2>&1
+	%s
 esac
 exec /usr/sbin/rolekey "$@"
-`, command, to), 0o755)
+`, command, to, then), 0o755)
 }

@@ -8,16 +8,15 @@
 # next. Their standard error never has any part of it, so other tasks can show that.
 - when: not ansible_check_mode
   block:
-    # Without --master-capable, a node is master capable unless its name was in a scope.
-    - ansible.builtin.import_tasks: run.yml
+    - ansible.builtin.import_tasks: admit.yml
       vars:
-        _rolekey_title: Make an admission string
-        _rolekey_argv: >-
-          {{ _rolekey_node + ['add', '--on-master', '--ttl=10m', _rolekey_self.name] + _rolekey_self.address_option
-          + ([] if _rolekey_self.master_capable else ['--master-capable=no'])
-          + (['--tags=' ~ _rolekey_self.tags | join(',')] if _rolekey_self.tags else []) }}
-        _rolekey_changed: "{{ _rolekey_succeeded }}"
-        _rolekey_secret: true
+        _rolekey_required: false
+
+    # The master may have lost its role during the command. The next one waits for the election, and
+    # its string supersedes the first.
+    - name: Try once more
+      ansible.builtin.include_tasks: admit.yml
+      when: not _rolekey_succeeded
 
     - ansible.builtin.import_tasks: run.yml
       vars:
@@ -25,8 +24,16 @@
         _rolekey_argv: "{{ ['noded', 'join', '-', '--node-name', _rolekey_self.name] + _rolekey_self.address_option }}"
         _rolekey_input: "{{ _rolekey_result.stdout }}"
         _rolekey_on: "{{ inventory_hostname }}"
+        _rolekey_codes: [0, 3]
         _rolekey_changed: "{{ _rolekey_succeeded }}"
         _rolekey_secret: true
+
+    - ansible.builtin.import_tasks: pending.yml
+
+    - name: Note that the master does not reach the node
+      ansible.builtin.set_fact:
+        _rolekey_self: "{{ _rolekey_self | combine({'unreached': true}) }}"
+      when: _rolekey_code | int == 3
 
     - name: Show the warnings of the join
       ansible.builtin.debug:

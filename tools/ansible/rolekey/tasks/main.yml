@@ -46,4 +46,4 @@
     others: >-
       {{ 'The run has failed for ' ~ _rolekey_failed_hosts | join(', ') ~ '.' if _rolekey_failed
       else 'Something is pending; see above. rolekey_fail_on_pending decides whether that fails the run.' }}
-  when: _rolekey_failed or (hostvars[ansible_play_batch[0]]._rolekey_pending | length > 0 and rolekey_fail_on_pending | bool)
+  when: _rolekey_failed or (ansible_play_batch | map('extract', hostvars, '_rolekey_pending') | select | list | length > 0 and rolekey_fail_on_pending | bool)
