@@ -40,7 +40,7 @@ UNRACED := internal/input/recipients masterd/state masterd/roles $(addprefix mas
 	tools/internal/ganeti/release tools/internal/ganeti/rolesync
 # These run clusters of real daemons, which are built without the race detector. The packages that
 # take longest come first.
-REAL := $(addprefix tests/,e2e ansible faults ganeti upgrade packages services runbooks check firststeps statuspage machines) tools/devcluster tools/rolekey
+REAL := $(addprefix tests/,e2e ansible faults ganeti upgrade packages services moves runbooks check firststeps statuspage machines) tools/devcluster tools/rolekey
 # make test leaves out what runs clusters, real or in virtual time.
 CLUSTERS := internal/testing/lab $(filter-out tests/upgrade tools/%,$(REAL)) tests/chaos tests/scale tests/vcluster
 # It leaves out these slow tests, too; the list at the end of a run shows candidates. They do the

@@ -1,8 +1,10 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,17 +28,11 @@ func (c *Cluster) form(ctx context.Context, cfg Config, nodes []Node) error {
 	if _, err := c.step(ctx, first, "", initCommand(cfg, first)...); err != nil {
 		return c.explain(err, first)
 	}
-	for _, n := range nodes[1:] {
-		fmt.Fprintf(c.progress, "%s: join\n", n.Name)
-		if err := c.admit(ctx, first, n); err != nil {
-			return c.explain(err, first, n)
-		}
+	pool := cmp.Or(cfg.CandidatePoolSize, defaultPool)
+	if err := c.admitAll(ctx, nodes, max(pool, joinsAtOnce)); err != nil {
+		return err
 	}
 	fmt.Fprintf(c.progress, "waiting for one map on all nodes\n")
-	pool := cfg.CandidatePoolSize
-	if pool == 0 {
-		pool = defaultPool
-	}
 	uuids, err := c.converge(ctx, first, len(nodes), min(len(nodes), pool))
 	if err != nil {
 		return c.explain(err, nodes[:min(3, len(nodes))]...)
@@ -61,14 +57,66 @@ func initCommand(cfg Config, first Node) []string {
 	return append(argv, cfg.InitArgs...)
 }
 
-// admit adds node n with an admission string from the first node.
-func (c *Cluster) admit(ctx context.Context, first, n Node) error {
-	token, err := c.step(ctx, first, "", "gnt-node", "add", n.Name)
-	if err != nil {
-		return err
+// joinsAtOnce is how many nodes of a large cluster join at the same time, as they do with Ansible's forks.
+const joinsAtOnce = 10
+
+// admitAll adds the first nodes one after another, so that they become the candidates.
+func (c *Cluster) admitAll(ctx context.Context, nodes []Node, inOrder int) error {
+	groups := slices.Collect(slices.Chunk(nodes[1:min(inOrder, len(nodes))], 1))
+	for _, group := range slices.AppendSeq(groups, slices.Chunk(nodes[min(inOrder, len(nodes)):], joinsAtOnce)) {
+		if err := c.admitGroup(ctx, nodes[0], group); err != nil {
+			return c.explain(err, nodes[0], group[0])
+		}
 	}
-	_, err = c.step(ctx, n, token, "noded", "join", "-")
-	return err
+	return nil
+}
+
+// admitGroup makes the admission strings on the master, and then lets the nodes join at the same time.
+func (c *Cluster) admitGroup(ctx context.Context, first Node, group []Node) (err error) {
+	tokens := map[string]string{}
+	for _, n := range group {
+		fmt.Fprintf(c.progress, "%s: join\n", n.Name)
+		if tokens[n.Name], err = c.stepOnMaster(ctx, first, "gnt-node", "add", n.Name); err != nil {
+			return err
+		}
+	}
+	return errors.Join(task.Map(group, task.Unlimited, func(n Node) error {
+		_, err := c.step(ctx, n, tokens[n.Name], "noded", "join", "-")
+		return err
+	})...)
+}
+
+// The exit codes of a command that has not reached a master in office.
+const (
+	exitNoQuorum  = 4
+	exitNotMaster = 11
+)
+
+type stepError struct {
+	error
+	code int
+}
+
+// stepOnMaster is step for a command that may be repeated. It begins at a node, and follows the master's role.
+func (c *Cluster) stepOnMaster(ctx context.Context, on Node, argv ...string) (out string, err error) {
+	ended := task.Retry(ctx, task.Backoff{First: 20 * time.Millisecond, Max: time.Second}, func() (bool, error) {
+		out, err = c.step(ctx, on, "", argv...)
+		if failed, _ := errors.AsType[stepError](err); failed.code != exitNoQuorum && failed.code != exitNotMaster {
+			return true, nil
+		}
+		on = c.findMaster(ctx, on)
+		return false, nil
+	})
+	return out, errors.Join(err, ended)
+}
+
+// findMaster returns the master that a node names, or else that node.
+func (c *Cluster) findMaster(ctx context.Context, ask Node) Node {
+	name, _ := c.step(ctx, ask, "", "gnt-cluster", "getmaster")
+	if master, err := c.Node(ctx, strings.TrimSpace(name)); err == nil {
+		return master
+	}
+	return ask
 }
 
 // step runs one command, which must succeed. It does not show the input, which may be an
@@ -79,7 +127,7 @@ func (c *Cluster) step(ctx context.Context, n Node, input string, argv ...string
 		return "", fmt.Errorf("on %s: %w", n.Name, err)
 	}
 	if r.Code != 0 {
-		return "", fmt.Errorf("on %s: %s: exit code %d: %s", n.Name, strings.Join(argv, " "), r.Code, strings.TrimSpace(r.Stderr))
+		return "", stepError{fmt.Errorf("on %s: %s: exit code %d: %s", n.Name, strings.Join(argv, " "), r.Code, strings.TrimSpace(r.Stderr)), r.Code}
 	}
 	return r.Stdout, nil
 }
@@ -157,7 +205,7 @@ func (c *Cluster) converge(ctx context.Context, on Node, nodes, candidates int) 
 		if err == nil {
 			uuids = m.uuids()
 		} else if ctx.Err() == nil {
-			last = err
+			last, on = err, c.findMaster(ctx, on) // only it knows the maps of all nodes
 		}
 		return err == nil, nil
 	})
