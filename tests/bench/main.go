@@ -66,6 +66,7 @@ var alone = []struct {
 }{
 	{"growth", growth},
 	{"release", compareWithRelease},
+	{"hundred", measureHundred},
 	{"sessions", insideEach("sessions", 8, 32)},
 	{"reach", insideEach("reach", 8)},
 	{"rapi", remoteAPI},
@@ -82,6 +83,7 @@ var usualRounds = map[string]int{
 	"failover":  20,
 	"ganeti":    3,
 	"growth":    4,
+	"hundred":   5,
 	"jobs":      6,
 	"people":    5,
 	"rapi":      5,

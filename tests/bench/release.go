@@ -21,11 +21,17 @@ type contender struct {
 	refused, wall []float64
 }
 
+func buildLastRelease(ctx context.Context) (version, bin string, err error) {
+	releases := upgrade.Releases()
+	version = releases[len(releases)-1].Version
+	err = machines.RunProgram(ctx, os.Stderr, func(t testing.TB) { bin = upgrade.Programs(t, filepath.Dir(lab.FindBin()), version) })
+	return version, bin, err
+}
+
 // compareWithRelease removes a person from two clusters of 8 nodes in turns. One runs the last release.
 func compareWithRelease(ctx context.Context, rounds int) (err error) {
-	releases := upgrade.Releases()
-	last, bin := releases[len(releases)-1].Version, ""
-	if err := machines.RunProgram(ctx, os.Stderr, func(t testing.TB) { bin = upgrade.Programs(t, filepath.Dir(lab.FindBin()), last) }); err != nil {
+	last, bin, err := buildLastRelease(ctx)
+	if err != nil {
 		return err
 	}
 	old, present := &contender{name: last}, &contender{name: "this code"}
