@@ -117,6 +117,7 @@ func (w *world) demoteCandidate(t *testing.T) {
 // takeSteps leads a manual rotation to its end.
 func (r rotation) takeSteps(t *testing.T, withAlice bool) {
 	next := []grants.Phase{grants.PhaseIssue, grants.PhaseDrop}
+	r.awaitAutomaticRotations(t)
 	r.awaitPhase(t, grants.PhaseTrust)
 	for _, a := range listActions(t, sectionSteps) {
 		switch {

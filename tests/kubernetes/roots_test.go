@@ -115,6 +115,20 @@ func (w *world) awaitUnits(t *testing.T) {
 	})
 }
 
+// awaitAutomaticRotations waits for their end. Each of their phases restarts the only API server, and
+// between two phases no restart is due.
+func (w *world) awaitAutomaticRotations(t *testing.T) {
+	t.Helper()
+	awaitCondition(t, func() string {
+		for _, a := range w.readStatus(t).Authorities {
+			if a.Renew == grants.RenewAutomatic && a.Rotation != nil {
+				return fmt.Sprintf("%s: %+v", a.Name, *a.Rotation)
+			}
+		}
+		return ""
+	})
+}
+
 // awaitBlocked waits until the master has refused a node its turn to restart etcd.
 func (w *world) awaitBlocked(t *testing.T, node string) {
 	t.Helper()
