@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"rolekey/internal/finding"
+	"rolekey/noded/identity"
+	"rolekey/noded/internal/keysearch"
 	"rolekey/rpc"
 )
 
@@ -124,4 +126,23 @@ func mayBeDenied(c rpc.SSHConnection, d rpc.Denial) bool {
 		return slices.ContainsFunc(c.Possible, func(k string) bool { return slices.Contains(d.Keys, k) })
 	}
 	return !c.Since.After(d.Since)
+}
+
+// serveLocalRootKeys answers "rolekey ganeti", which asks before the machine has joined, too.
+func (d *Daemon) serveLocalRootKeys(ctx context.Context, r *rpc.LocalRootKeysRequest) (any, error) {
+	ctx, cancel := detachCheck(ctx)
+	defer cancel()
+	set, err := d.sshd.Current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	files := d.sshFiles(identity.Identity{}, d.audit)
+	if m := d.runningMember(); m != nil {
+		files = m.ssh
+	}
+	reply := rpc.LocalRootKeysReply{RootKeysReply: files.RootKeys(ctx), Files: set.ReadOrder(), Offers: keysearch.OfferOnce(ctx, d.sshd, r.Offer)}
+	for _, f := range set.Targets {
+		reply.Written = append(reply.Written, f.Path)
+	}
+	return reply, nil
 }

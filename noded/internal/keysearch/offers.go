@@ -65,6 +65,15 @@ func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost []cluster.SS
 	return offers, notes
 }
 
+// OfferOnce returns sshd's answer about each key, and keeps none.
+func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) (offers []rpc.KeyOffer) {
+	for some := range slices.Chunk(keys, repeatedKeys) {
+		answers, _ := new(Offers).offerKeys(ctx, server, some) // a key without an answer is neither accepted nor refused
+		offers = append(offers, answers...)
+	}
+	return offers
+}
+
 // offerKeys returns one item for each key. An endpoint that has accepted a key and does not answer
 // counts as accepting it.
 func (o *Offers) offerKeys(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) (offers []rpc.KeyOffer, notes []string) {
