@@ -177,4 +177,6 @@ say_ganeti_needs_keys() {
 	echo "Ganeti's ssh depends on Rolekey here. It stops working for this node when the SSH lease ends, or"
 	echo "at once if the package is purged. To give Ganeti its own keys back, install the package again, and"
 	echo "run on Ganeti's master:  rolekey ganeti release"
+	echo "After a purge, only the emergency key opens this node, so add:  --identity FILE"
+	echo "The release then names the command that takes the node out of Rolekey's cluster."
 }

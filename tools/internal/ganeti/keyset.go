@@ -28,24 +28,28 @@ type KeySet struct {
 	origins  map[string]KeyOrigin // by fingerprint, as the candidates tell
 	claimed  map[string]KeyOrigin // as the other nodes tell
 	comments map[string]bool
+	machine  map[string]bool // the fingerprints of machine keys
 }
 
 // CollectKeys returns the keys of Ganeti that the facts of the nodes show. Nodes may be missing.
 // The word of a regular node counts only for lines with the comment root@NODE. Otherwise it could
 // have a person's key retired on all nodes.
 func CollectKeys(cfg Config, facts map[cluster.Name]Facts) KeySet {
-	comments := map[string]bool{}
+	comments, machine := map[string]bool{}, map[string]bool{}
 	var candidates, regular []Facts
 	for _, n := range cfg.Nodes {
 		short, _, _ := strings.Cut(string(n.Name), ".")
 		comments["root@"+string(n.Name)], comments["root@"+short] = true, true
+		for _, id := range ListIdentities(n, facts[n.Name]) {
+			machine[id.Key.Fingerprint()] = true
+		}
 		if n.Candidate {
 			candidates = append(candidates, facts[n.Name])
 		} else {
 			regular = append(regular, facts[n.Name])
 		}
 	}
-	return KeySet{indexOrigins(candidates), indexOrigins(regular), comments}
+	return KeySet{indexOrigins(candidates), indexOrigins(regular), comments, machine}
 }
 
 // indexOrigins returns the most certain origin of each key.
@@ -58,7 +62,7 @@ func indexOrigins(facts []Facts) map[string]KeyOrigin {
 			}
 		}
 	}
-	add(KeyRetired, func(f Facts) []string { return ListFingerprints(f.Retired) })
+	add(KeyRetired, func(f Facts) []string { return append(ListFingerprints(f.Retired), f.RetiredEarlier...) })
 	add(KeyOnNode, func(f Facts) []string { return f.OwnKeys })
 	add(KeyListed, func(f Facts) []string { return f.ListedKeys })
 	return origins
@@ -91,6 +95,16 @@ func (s KeySet) SplitLines(lines []KeyLine) (ganeti, others []KeyLine) {
 		}
 	}
 	return ganeti, others
+}
+
+// IsMachineKey reports whether root's ssh on a node offers a key by default.
+func (s KeySet) IsMachineKey(fingerprint string) bool { return s.machine[fingerprint] }
+
+// ListEmergencyKeys returns the fingerprints of the keys by which a person opens a node without Rolekey. The
+// keys of Rolekey's administrators end with a lease, and options may force a command, so neither counts.
+func (s KeySet) ListEmergencyKeys(f Facts) []string {
+	_, kept := s.SplitLines(f.ListKeyLines())
+	return ListFingerprints(slices.DeleteFunc(kept, func(l KeyLine) bool { return l.HasOptions || s.IsMachineKey(l.Fingerprint) }))
 }
 
 // ListFingerprints returns the distinct fingerprints of lines, sorted.

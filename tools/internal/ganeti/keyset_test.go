@@ -15,17 +15,17 @@ func TestKeySetTellsGanetisLinesFromOthers(t *testing.T) {
 		"node3.example.com": {OwnKeys: []string{"claimed"}},
 	})
 	for line, want := range map[KeyLine]KeyOrigin{
-		{"claimed", "ssh-rsa", "root@node3", false}:                   KeyOnNode,
-		{"claimed", "ssh-rsa", "alice", false}:                        "",
-		{"listed", "ssh-rsa", "alice", true}:                          KeyListed,
-		{"own", "ssh-rsa", "", false}:                                 KeyOnNode,
-		{"retired", "ssh-rsa", "", false}:                             KeyRetired,
-		{"x", "ssh-rsa", "root@node1", false}:                         KeyNamedAfterNode,
-		{"x", "ecdsa-sha2-nistp256", "root@node1.example.com", false}: KeyNamedAfterNode,
-		{"x", "ssh-rsa", "root@node1", true}:                          "",
-		{"x", "ssh-ed25519", "root@node1", false}:                     "",
-		{"x", "ssh-rsa", "root@backup", false}:                        "",
-		{"x", "ssh-rsa", "alice@node1", false}:                        "",
+		{Fingerprint: "claimed", Type: "ssh-rsa", Comment: "root@node3"}:                   KeyOnNode,
+		{Fingerprint: "claimed", Type: "ssh-rsa", Comment: "alice"}:                        "",
+		{Fingerprint: "listed", Type: "ssh-rsa", Comment: "alice", HasOptions: true}:       KeyListed,
+		{Fingerprint: "own", Type: "ssh-rsa", Comment: ""}:                                 KeyOnNode,
+		{Fingerprint: "retired", Type: "ssh-rsa", Comment: ""}:                             KeyRetired,
+		{Fingerprint: "x", Type: "ssh-rsa", Comment: "root@node1"}:                         KeyNamedAfterNode,
+		{Fingerprint: "x", Type: "ecdsa-sha2-nistp256", Comment: "root@node1.example.com"}: KeyNamedAfterNode,
+		{Fingerprint: "x", Type: "ssh-rsa", Comment: "root@node1", HasOptions: true}:       "",
+		{Fingerprint: "x", Type: "ssh-ed25519", Comment: "root@node1"}:                     "",
+		{Fingerprint: "x", Type: "ssh-rsa", Comment: "root@backup"}:                        "",
+		{Fingerprint: "x", Type: "ssh-rsa", Comment: "alice@node1"}:                        "",
 	} {
 		if got := keys.FindOrigin(line); got != want {
 			t.Errorf("%+v: %q, want %q", line, got, want)

@@ -24,6 +24,15 @@ type Machine interface {
 	ReadConfig(ctx context.Context) (Config, error)
 	// RunRolekey runs "rolekey ARGS". An exit code other than 0 is not an error.
 	RunRolekey(ctx context.Context, input []byte, args ...string) (Result, error)
+	// PredictPins returns what would keep Rolekey's keys and pins from working. It changes nothing.
+	PredictPins(ctx context.Context) ([]Obstacle, error)
+	// AskSSHD offers public keys to the machine's sshd. The result says by fingerprint whether it would
+	// accept them for root, and lacks the keys about which it gave no answer.
+	AskSSHD(ctx context.Context, keys []cluster.SSHKey) (map[string]bool, error)
+	// StoreRecord replaces the machine's copy of the record.
+	StoreRecord(ctx context.Context, r Record) error
+	// ClearRecord deletes it, and archives the retired lines, so that no later release puts them back.
+	ClearRecord(ctx context.Context) error
 	// PrepareJoin restricts noded to the machine's own Ed25519 host key.
 	PrepareJoin(ctx context.Context) error
 	// OfferOwnKey makes root's ssh offer Ganeti's key to the nodes even beside Rolekey's drop-in, which
@@ -40,6 +49,8 @@ type Machine interface {
 	ProveLogins(ctx context.Context, with KeyOwner, to []Node) ([]LoginFailure, error)
 	// RetireKeys moves the lines with these fingerprints from authorized_keys to the file of retired lines.
 	RetireKeys(ctx context.Context, fingerprints []string) error
+	// RestoreRetired puts the retired lines back into their files, and offers the keys as OfferOwnKey does.
+	RestoreRetired(ctx context.Context) error
 	// EnsureKeys makes the key pair of root that Ganeti expects and its host keys, if they are missing.
 	EnsureKeys(ctx context.Context, keyType string, bits int) (OwnKeys, error)
 	// RestoreKeys writes the files with which Ganeti's own keys work, and offers Ganeti's key as
@@ -68,7 +79,7 @@ type Facts struct {
 	ListedKeys []string `json:"listed_keys"`
 	// Listed has the lines of that file by the UUID of their node.
 	Listed map[string]string `json:"listed"`
-	// Authorized has the lines of root's authorized_keys that Rolekey does not manage.
+	// Authorized has the lines that Rolekey does not manage in the files from which it retires keys.
 	Authorized []KeyLine `json:"authorized"`
 	Retired    []KeyLine `json:"retired"`
 	// CandidateCerts is ssconf_master_candidates_certs, in the form of Config.CandidateCerts.
@@ -78,6 +89,53 @@ type Facts struct {
 	Defects   []string           `json:"defects"`
 	// OffersOwnKey is what OfferOwnKey or RestoreKeys set last.
 	OffersOwnKey bool `json:"offers_own_key"`
+
+	// KeepsRecord is false for release 0.3.0, which has none of the following.
+	KeepsRecord    bool       `json:"keeps_record"`
+	Record         Record     `json:"record,omitzero"`
+	RetiredEarlier []string   `json:"retired_earlier"` // fingerprints of the archived lines
+	Identities     []Identity `json:"identities"`
+	KeyFiles       *KeyFiles  `json:"key_files"`   // nil: noded does not tell
+	KnownHosts     []string   `json:"known_hosts"` // the lines of Ganeti's known_hosts, on its master
+}
+
+// KeyFiles is what noded knows of the files in which sshd looks for root's keys.
+type KeyFiles struct {
+	Paths    []string  `json:"paths"`    // in sshd's order
+	Written  []string  `json:"written"`  // those that get Rolekey's lines
+	Lines    []KeyLine `json:"lines"`    // that Rolekey does not manage
+	Problems []string  `json:"problems"` // why lines may be missing
+	// HasOtherSource says that sshd may accept keys that are in no file, as with AuthorizedKeysCommand.
+	HasOtherSource bool `json:"has_other_source"`
+}
+
+// ListKeyLines returns the lines that sshd reads for root, and that Rolekey does not manage.
+func (f Facts) ListKeyLines() []KeyLine {
+	if f.KeyFiles == nil {
+		return f.Authorized
+	}
+	return f.KeyFiles.Lines
+}
+
+// NameSiteFile returns a file in which the site can authorize a key.
+func (f Facts) NameSiteFile() string {
+	for _, line := range f.ListKeyLines() {
+		if !line.IsAuthority && line.File != "" {
+			return line.File
+		}
+	}
+	if f.KeyFiles == nil || len(f.KeyFiles.Paths) == 0 {
+		return "/root/.ssh/authorized_keys"
+	}
+	return f.KeyFiles.Paths[0]
+}
+
+// Obstacle is a fault of a machine that an adoption would meet.
+type Obstacle struct {
+	Text   string `json:"text"`
+	Remedy string `json:"remedy"`
+	// Uncertain says that the adoption may work nevertheless.
+	Uncertain bool `json:"uncertain"`
 }
 
 // KeyLine is a line of authorized_keys. The comment is untrusted text.
@@ -86,6 +144,8 @@ type KeyLine struct {
 	Type        string `json:"type"`
 	Comment     string `json:"comment"`
 	HasOptions  bool   `json:"has_options"`
+	IsAuthority bool   `json:"is_authority,omitempty"` // the key signs certificates
+	File        string `json:"file,omitempty"`
 }
 
 // Result is what a command printed, and its exit code.
@@ -104,12 +164,22 @@ const (
 	RolekeyKeys KeyOwner = "rolekey"
 	// GanetiKeys is root's key pair that Ganeti made, with Ganeti's known_hosts.
 	GanetiKeys KeyOwner = "ganeti"
+	// SiteKeys is all machine keys, with Ganeti's known_hosts.
+	SiteKeys KeyOwner = "site"
+	// AnyKeys adds the key of Rolekey to those. It tests known_hosts while the other keys are retired.
+	AnyKeys KeyOwner = "any"
 )
+
+// NameOwner returns the word before "keys" in a message.
+func (o KeyOwner) NameOwner() string {
+	return map[KeyOwner]string{RolekeyKeys: "Rolekey's", GanetiKeys: "Ganeti's", SiteKeys: "the site's", AnyKeys: "any"}[o]
+}
 
 // LoginFailure is a login that did not work.
 type LoginFailure struct {
-	To     cluster.Name `json:"to"`
-	Reason string       `json:"reason"`
+	To          cluster.Name `json:"to"`
+	Reason      string       `json:"reason"`
+	UnknownHost bool         `json:"unknown_host,omitempty"` // ssh has refused the host key
 }
 
 // OwnKeys has the public keys of one machine that Ganeti uses, each as a line of a .pub file.
@@ -122,5 +192,7 @@ type OwnKeys struct {
 type Restoration struct {
 	Listed     map[string]string `json:"listed"`      // ganeti_pub_keys: root's key by the UUID of each node
 	Authorize  []string          `json:"authorize"`   // lines that authorized_keys must have
-	KnownHosts []string          `json:"known_hosts"` // the lines of Ganeti's known_hosts
+	KnownHosts []string          `json:"known_hosts"` // lines that Ganeti's known_hosts must have
+	// MasterHosts has the lines of that file on the master. They come first, so that all nodes get the same file.
+	MasterHosts []string `json:"master_hosts"`
 }

@@ -1,8 +1,8 @@
 // Package adopt takes a live Ganeti's nodes into a cluster of Rolekey.
 //
-// No file records the progress. Each run surveys both clusters and derives the steps that are
-// still needed, so any run can finish an interrupted one. Ganeti's own keys keep working until
-// every login that Ganeti needs has been proved without them.
+// The record says what was found, but not the progress. Each run surveys both clusters and derives
+// the steps that are still needed, so any run can finish an interrupted one.
+// Ganeti's own keys keep working until every login that Ganeti needs has been proved without them.
 package adopt
 
 import (

@@ -5,24 +5,26 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/ganeti"
 )
 
-var noPersonKey = Problem{
-	Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended",
-	Remedy: "add the same line without options to root's authorized_keys on each node, outside Rolekey's block: " +
-		"/usr/sbin/gnt-cluster command \"echo 'PUBLIC KEY' >>/root/.ssh/authorized_keys\"",
+// explainNoPersonKey names a file that sshd reads on this machine.
+func (s *survey) explainNoPersonKey() Problem {
+	return Problem{
+		Text: "No person's key opens all nodes by itself, so nobody could log in after Rolekey's leases have ended. A key that root's ssh on a node offers does not count",
+		Remedy: "authorize the same key, without options, on each node: with the program that distributes your keys, or with /usr/sbin/gnt-cluster command " +
+			finding.QuoteWord(`echo "PUBLIC KEY" >>`+finding.QuoteWord(s.findNode(s.self).facts.NameSiteFile())),
+	}
 }
 
-// hasPersonKey reports whether one key that stays opens all inspected nodes without Rolekey. The keys
-// of Rolekey's administrators end with a lease, and options may force a command, so neither counts.
+// hasPersonKey reports whether one emergency key opens all inspected nodes.
 func (s *survey) hasPersonKey() bool {
 	nodes, count := s.selectNodes(node.hasFacts), map[string]int{}
 	for _, n := range nodes {
-		_, kept := s.keys.SplitLines(n.facts.Authorized)
-		for _, key := range ganeti.ListFingerprints(slices.DeleteFunc(kept, func(l ganeti.KeyLine) bool { return l.HasOptions })) {
+		for _, key := range s.keys.ListEmergencyKeys(n.facts) {
 			if count[key]++; count[key] == len(nodes) {
 				return true
 			}
@@ -35,7 +37,7 @@ func (s *survey) hasPersonKey() bool {
 func (s *survey) checkPersonKey() []Problem {
 	retires := !s.hasTakenOver() || slices.ContainsFunc(s.nodes, func(n node) bool { return n.facts.OffersOwnKey })
 	if s.want.Mode == cluster.GanetiFull && retires && !s.hasPersonKey() {
-		return []Problem{noPersonKey}
+		return []Problem{s.explainNoPersonKey()}
 	}
 	return nil
 }
@@ -62,7 +64,7 @@ func (s *survey) checkCluster() []Problem {
 	case s.stateErr != nil:
 		l.addIf(true, "Rolekey's master does not answer: "+s.stateErr.Error(), "start a majority of its voters; without one, rolekey ganeti release gives Ganeti its keys back")
 	case s.hasCluster():
-		return slices.Concat(s.checkSettings(), s.checkMode(), s.checkMembers(), s.ownLogins)
+		return slices.Concat(s.checkSettings(), s.checkMode(), s.checkMembers())
 	case own.hasFacts() && own.statusErr == nil:
 		l.addIf(len(s.want.Recipients) == 0, "Nobody is named who can save the cluster when a majority of its voters is lost",
 			"give --recovery-recipient FILE.pub; your public SSH key will do")

@@ -21,7 +21,7 @@ func (s *survey) listProblems() (problems []Problem) {
 	for _, n := range s.nodes {
 		problems = append(problems, s.checkNode(n)...)
 	}
-	return slices.Concat(problems, s.checkPersonKey(), s.checkAdmin(), s.checkCluster())
+	return slices.Concat(problems, s.checkPersonKey(), s.checkAdmin(), s.checkCluster(), s.checkWayBack(), s.ownLogins)
 }
 
 // problemList collects the problems of one node, or of the cluster.
@@ -58,6 +58,11 @@ func (s *survey) checkSoftware(n node) []Problem {
 	l.addIf(s.want.Mode == cluster.GanetiFull && !canPin(n.facts.OpenSSHVersion),
 		fmt.Sprintf("its OpenSSH has the version %q, and pinned host keys need %d.%d", n.facts.OpenSSHVersion, leastSSHMajor, leastSSHMinor),
 		"upgrade OpenSSH, or adopt with --people-only")
+	l.addIf(s.want.Mode == cluster.GanetiFull && n.statusErr == nil && n.facts.KeepsRecord && n.facts.KeyFiles == nil,
+		"its noded does not tell which key files sshd reads", "see rolekey noded check on the node; after an upgrade, restart rolekey-noded")
+	for _, o := range n.obstacles {
+		l.addIf(!o.Uncertain, o.Text, o.Remedy)
+	}
 	for _, obstacle := range n.facts.Obstacles {
 		text, remedy := legacy.ParseObstacle(obstacle)
 		isNew := n.statusErr == nil && n.status.State != stateRemoved // otherwise checkMembership has it
@@ -111,13 +116,21 @@ func (s *survey) checkMembership(n node) []Problem {
 	return l.problems
 }
 
-// checkCandidateCount applies only before an adoption: Ganeti passes through states with fewer
-// candidates, and an adoption that has taken over must be able to finish.
+// describeOneVoter returns "" if Ganeti has enough candidates for three voters.
+func (s *survey) describeOneVoter() string {
+	count := len(s.selectNodes(func(n node) bool { return n.Candidate }))
+	return describeIf(count < leastCandidates,
+		"Ganeti has %d master candidates. With fewer than %d, Rolekey has one voter, and can change and revoke nothing while that node is down", count, leastCandidates)
+}
+
+// checkCandidateCount applies only before a full adoption, after which Ganeti's ssh needs Rolekey's majority.
+// Ganeti passes through states with fewer candidates, and an adoption that has taken over must be able to finish.
 func (s *survey) checkCandidateCount() []Problem {
 	var l problemList
-	count := len(s.selectNodes(func(n node) bool { return n.Candidate }))
-	l.addIf(count < leastCandidates && !s.hasTakenOver(),
-		fmt.Sprintf("Ganeti has %d master candidates; with fewer than %d, Rolekey would not survive the loss of one", count, leastCandidates),
-		"promote nodes: /usr/sbin/gnt-node modify --master-candidate=yes NODE")
+	text, remedy := s.describeOneVoter(), "promote nodes: /usr/sbin/gnt-node modify --master-candidate=yes NODE"
+	if len(s.nodes) < leastCandidates {
+		remedy = "add nodes, or adopt with --people-only"
+	}
+	l.addIf(text != "" && s.want.Mode == cluster.GanetiFull && !s.hasTakenOver(), text, remedy)
 	return l.problems
 }

@@ -43,6 +43,13 @@ var newFaults = faults{
 	"No person's key":                           func(w *world, _ *Adopter) { w.replacePersonKey(4, ganetitest.MakeKey("bob")) },
 	"No person's key opens":                     func(w *world, _ *Adopter) { w.replacePersonKey(4, `command="true" `+personKey) },
 	"No person's key opens all":                 func(w *world, _ *Adopter) { w.node(2).Listed["former"] = personKey },
+	"on a node offers does not count":           func(w *world, _ *Adopter) { w.node(4).OtherKeys = []string{personKey} },
+	"ssh_key_type is dsa":                       func(w *world, _ *Adopter) { w.Config.SSHKeyType = "dsa" },
+	"have the same one":                         func(w *world, _ *Adopter) { w.node(2).RootKey = w.node(1).RootKey },
+	"with the site's keys":                      func(w *world, _ *Adopter) { w.ShareKey(personKey); w.node(3).RootKey = "" },
+	"lacks an Include": func(w *world, _ *Adopter) {
+		w.node(2).Obstacles = []ganeti.Obstacle{{Text: "lacks an Include", Remedy: "add it"}}
+	},
 	"is one of Ganeti's": func(w *world, a *Adopter) {
 		a.Admin = &Admin{Name: "root", Fingerprints: []string{ganetitest.DescribeLine(w.node(1).RootKey).Fingerprint}}
 	},

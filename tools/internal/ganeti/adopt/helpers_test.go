@@ -6,6 +6,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
 )
 
@@ -37,6 +38,7 @@ func (w *world) release() {
 	for _, n := range w.Config.Nodes {
 		m := w.Machine(n.Name)
 		m.Authorized, m.Facts.Installed, m.Pinned = append(m.Authorized, m.Retired...), "", false
+		m.Facts.Record = ganeti.Record{}
 	}
 	w.Config.ModifySSHSetup, w.state.Record, w.state.Info.Rolekey.SSHReach = true, wire.Ganeti{}, cluster.ReachNone
 }
@@ -56,7 +58,7 @@ func (w *world) setRole(i int, candidate bool) {
 // listChanges returns the calls since a mark that change a machine.
 func (w *world) listChanges(mark int) []ganetitest.Call {
 	return slices.DeleteFunc(w.ListCalls()[mark:], func(c ganetitest.Call) bool {
-		return slices.Contains([]string{"Inspect", "ReadConfig", "RunRolekey", "ProveLogins"}, c.Method)
+		return slices.Contains([]string{"Inspect", "ReadConfig", "RunRolekey", "ProveLogins", "PredictPins", "AskSSHD"}, c.Method)
 	})
 }
 

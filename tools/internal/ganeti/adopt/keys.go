@@ -58,10 +58,7 @@ func (r *run) clearFlag(ctx context.Context) error {
 }
 
 func (s *survey) listNodesWithOldKeys() []node {
-	return s.selectNodes(func(n node) bool {
-		gone, _ := s.splitLines(n)
-		return len(gone) > 0
-	})
+	return s.selectNodes(func(n node) bool { return len(s.listRetiredLines(n)) > 0 })
 }
 
 func (s *survey) describeRetirement() string {
@@ -70,8 +67,7 @@ func (s *survey) describeRetirement() string {
 
 func (r *run) retireKeys(ctx context.Context) error {
 	return visitNodes(r.listNodesWithOldKeys(), func(n node) error {
-		gone, _ := r.splitLines(n)
-		return n.machine.RetireKeys(ctx, ganeti.ListFingerprints(gone))
+		return n.machine.RetireKeys(ctx, ganeti.ListFingerprints(r.listRetiredLines(n)))
 	})
 }
 

@@ -9,19 +9,22 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/machinekeys"
 )
 
 // Plan is what an adoption would do.
 type Plan struct {
-	Mode     cluster.GanetiMode `json:"mode"`
-	Cluster  cluster.Name       `json:"cluster"` // Rolekey's
-	Problems []Problem          `json:"problems"`
-	Notes    []string           `json:"notes"`
-	Nodes    []NodePlan         `json:"nodes"`
-	Steps    []string           `json:"steps"` // empty if there are problems, or if nothing is left to do
+	Mode        cluster.GanetiMode `json:"mode"`
+	Cluster     cluster.Name       `json:"cluster"` // Rolekey's
+	Problems    []Problem          `json:"problems"`
+	Notes       []string           `json:"notes"`
+	Warnings    []string           `json:"warnings"`
+	MachineKeys []machinekeys.Key  `json:"machine_keys"`
+	Nodes       []NodePlan         `json:"nodes"`
+	Steps       []string           `json:"steps"` // empty if there are problems, or if nothing is left to do
 }
 
-// NodePlan has the lines of root's authorized_keys on one node that Rolekey does not manage.
+// NodePlan has the lines of root's key files on one node that Rolekey does not manage.
 type NodePlan struct {
 	Name      cluster.Name     `json:"name"`
 	Candidate bool             `json:"candidate"`
@@ -80,7 +83,9 @@ func (a *Adopter) MakePlan(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
+	found := s.findMachineKeys(ctx)
 	p := Plan{
+		Warnings: s.listWarnings(found), MachineKeys: found.Keys,
 		Mode: a.Mode, Cluster: s.chooseName(), Problems: append([]Problem{}, slices.Concat(s.listProblems(), s.checkCandidateCount())...),
 		Notes: s.listNotes(), Nodes: []NodePlan{}, Steps: []string{},
 	}
@@ -96,7 +101,8 @@ func (a *Adopter) MakePlan(ctx context.Context) (Plan, error) {
 }
 
 func (s *survey) planNode(n node) NodePlan {
-	gone, kept := s.splitLines(n)
+	gone := s.listRetiredLines(n)
+	kept := slices.DeleteFunc(slices.Clone(n.facts.ListKeyLines()), func(l ganeti.KeyLine) bool { return slices.Contains(gone, l) })
 	p := NodePlan{Name: n.Name, Candidate: n.Candidate, Retire: []RetiredLine{}, Keep: append([]ganeti.KeyLine{}, kept...)}
 	for _, line := range gone {
 		p.Retire = append(p.Retire, RetiredLine{line, s.keys.FindOrigin(line)})
@@ -106,6 +112,7 @@ func (s *survey) planNode(n node) NodePlan {
 
 // listNotes returns what the administrator should know although it stops nothing.
 func (s *survey) listNotes() []string {
+	noPersonKey := s.explainNoPersonKey()
 	guessed := s.selectNodes(func(n node) bool {
 		return slices.ContainsFunc(s.planNode(n).Retire, func(l RetiredLine) bool { return l.Origin == ganeti.KeyNamedAfterNode })
 	})
@@ -115,4 +122,28 @@ func (s *survey) listNotes() []string {
 		describeIf(s.hasTakenOver() && !s.hasPersonKey(), "%s. To change that, %s", noPersonKey.Text, noPersonKey.Remedy),
 		describeFor("On %s, a line counts as Ganeti's only by its comment root@NODE. To keep such a line, change its comment", guessed),
 	}, func(note string) bool { return note == "" })
+}
+
+// listWarnings returns what weakens the adoption, or may make it fail.
+func (s *survey) listWarnings(found machinekeys.Result) []string {
+	warnings := []string{}
+	for _, k := range found.Keys {
+		if !k.Dismissed {
+			warnings = append(warnings, k.Describe())
+		}
+	}
+	for _, n := range s.nodes {
+		if why := found.Unknown[n.Name]; why != "" {
+			warnings = append(warnings, fmt.Sprintf("it is not known whether the keys of other nodes open %s: %s", n.Name, why))
+		}
+		for _, o := range n.obstacles {
+			if o.Uncertain {
+				warnings = append(warnings, fmt.Sprintf("the adoption may fail on %s: %s. Remedy: %s", n.Name, o.Text, o.Remedy))
+			}
+		}
+	}
+	if text := s.describeOneVoter(); text != "" && len(s.checkCandidateCount()) == 0 {
+		warnings = append(warnings, text)
+	}
+	return warnings
 }

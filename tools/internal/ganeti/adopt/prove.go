@@ -84,6 +84,7 @@ func (s *survey) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []nod
 	remedy := map[ganeti.KeyOwner]string{
 		ganeti.RolekeyKeys: "see rolekey cluster verify --all-pairs, and rolekey noded check on both nodes",
 		ganeti.GanetiKeys:  "Ganeti depends on Rolekey's keys, so adopt it without --people-only",
+		ganeti.SiteKeys:    "a release needs the login from each candidate to each node with the site's keys; distribute them, or adopt with --people-only",
 	}[with]
 	found := make([][]Problem, len(from))
 	task.ForEach(from, maxParallel, func(i int, n node) {
@@ -92,7 +93,7 @@ func (s *survey) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []nod
 			found[i] = []Problem{{n.Name, "its logins could not be tried: " + err.Error(), remedy}}
 		}
 		for _, f := range failures {
-			found[i] = append(found[i], Problem{n.Name, fmt.Sprintf("it cannot log in to %s with the key of %s: %s", f.To, with, f.Reason), remedy})
+			found[i] = append(found[i], Problem{n.Name, fmt.Sprintf("it cannot log in to %s with %s keys: %s", f.To, with.NameOwner(), f.Reason), remedy})
 		}
 	})
 	return slices.Concat(found...)
@@ -101,7 +102,7 @@ func (s *survey) tryLogins(ctx context.Context, with ganeti.KeyOwner, from []nod
 // removePins follows a proof that has failed while Ganeti still has its keys: a pin may be the
 // cause, and would break Ganeti's ssh. This machine is first, because its pins apply to the calls.
 func (r *run) removePins(ctx context.Context) error {
-	if r.hasTakenOver() || slices.ContainsFunc(r.nodes, func(n node) bool { return n.facts.Installed == cluster.GanetiFull }) {
+	if r.isProved() {
 		return nil
 	}
 	remove := func(n node) error {

@@ -34,6 +34,7 @@ func listSteps(mode cluster.GanetiMode) []step {
 		return []step{found, join, settings, record, roles, confirm, admin, install, recheck}
 	}
 	return []step{
+		{describe: (*survey).describeNodeRecords, take: (*run).storeNodeRecords},
 		{describe: (*survey).describeOffer, take: (*run).offerOwnKeys},
 		found, join, settings, record, roles, confirm, admin,
 		{describe: (*survey).describeSSH, take: (*run).turnSSHOn},

@@ -11,6 +11,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/machinekeys"
 )
 
 // The states of a node daemon.
@@ -30,7 +31,8 @@ type survey struct {
 	keys     ganeti.KeySet
 	state    State // zero while this machine is in no cluster
 	stateErr error
-	// ownLogins has the logins that fail with Ganeti's keys. They are tried only if Rolekey's keys go.
+	// ownLogins has the logins that fail with Ganeti's keys. They are tried if Rolekey's keys go,
+	// and if a release would need the site's keys.
 	ownLogins []Problem
 }
 
@@ -43,6 +45,7 @@ type node struct {
 	err        error // there are no facts
 	statusErr  error // there is no status
 	versionErr error
+	obstacles  []ganeti.Obstacle // to a full adoption
 }
 
 // takeSurvey changes nothing. Only the nodes of a current configuration are asked.
@@ -53,12 +56,15 @@ func (a *Adopter) takeSurvey(ctx context.Context) (*survey, error) {
 	}
 	s := &survey{want: a.Options, self: a.Self, cfg: cfg, machines: a.Connect(cfg), nodes: make([]node, len(cfg.Nodes))}
 	task.ForEach(cfg.Nodes, maxParallel, func(i int, n ganeti.Node) { s.nodes[i] = a.inspectNode(ctx, n, s.machines[n.Name]) })
-	s.collectKeys()
+	s.keys = ganeti.CollectKeys(cfg, s.indexFacts())
 	if s.findNode(a.Self).isMember() {
 		s.state, s.stateErr = a.Master.ReadState(ctx, cfg)
 	}
 	if s.want.Mode == cluster.GanetiPeopleOnly && s.hasCluster() && s.state.Info.Rolekey.SSHReach != cluster.ReachNone && !s.isFull() {
-		s.ownLogins = s.tryLogins(ctx, ganeti.GanetiKeys, s.selectNodes(func(n node) bool { return n.Candidate }))
+		s.ownLogins = s.tryLogins(ctx, ganeti.GanetiKeys, s.listProvers())
+	}
+	if s.beginsTakeover() && !cfg.ModifySSHSetup && len(s.indexFacts()) == len(s.nodes) {
+		s.ownLogins = s.tryLogins(ctx, ganeti.SiteKeys, s.listProvers())
 	}
 	return s, ctx.Err()
 }
@@ -85,6 +91,9 @@ func (a *Adopter) inspectNode(ctx context.Context, of ganeti.Node, m ganeti.Mach
 	if n.facts, n.err = m.Inspect(ctx); n.err != nil {
 		return n
 	}
+	if a.Mode == cluster.GanetiFull && n.facts.Installed != cluster.GanetiFull && n.facts.KeepsRecord && canPin(n.facts.OpenSSHVersion) {
+		n.obstacles, n.err = m.PredictPins(ctx)
+	}
 	n.versionErr = a.CheckVersion(n.facts.GanetiVersion)
 	text, err := runRolekey(ctx, m, nil, "noded", "status", "--json")
 	if n.statusErr = err; err == nil {
@@ -95,12 +104,20 @@ func (a *Adopter) inspectNode(ctx context.Context, of ganeti.Node, m ganeti.Mach
 	return n
 }
 
-func (s *survey) collectKeys() {
+func (s *survey) indexFacts() map[cluster.Name]ganeti.Facts {
 	facts := map[cluster.Name]ganeti.Facts{}
-	for _, n := range s.nodes {
+	for _, n := range s.selectNodes(node.hasFacts) {
 		facts[n.Name] = n.facts
 	}
-	s.keys = ganeti.CollectKeys(s.cfg, facts)
+	return facts
+}
+
+// findMachineKeys returns none for an adoption of people, which promises nothing about Ganeti's ssh.
+func (s *survey) findMachineKeys(ctx context.Context) machinekeys.Result {
+	if s.want.Mode != cluster.GanetiFull {
+		return machinekeys.Result{Keys: []machinekeys.Key{}}
+	}
+	return machinekeys.Find(ctx, s.cfg, s.indexFacts(), s.machines)
 }
 
 func (n node) hasFacts() bool { return !n.Offline && n.err == nil }
@@ -143,18 +160,24 @@ func (s *survey) isSSHOn() bool {
 	return s.isFull() && s.state.Info.ModifySSHSetup && s.state.Info.Rolekey.SSHReach == cluster.ReachCandidates
 }
 
-// hasTakenOver reports whether an earlier run has passed the point at which Ganeti stops to manage keys.
-func (s *survey) hasTakenOver() bool { return s.isSSHOn() && !s.cfg.ModifySSHSetup }
+// isProved reports whether an earlier run has proved Rolekey's keys and pins. It installs the hooks only then.
+func (s *survey) isProved() bool {
+	return slices.ContainsFunc(s.nodes, func(n node) bool { return n.Candidate && n.facts.Installed == cluster.GanetiFull })
+}
+
+// hasTakenOver reports whether Ganeti's ssh may depend on Rolekey. The flag alone does not tell, because it
+// is also off where the site manages the keys.
+func (s *survey) hasTakenOver() bool { return s.isSSHOn() && s.isProved() && !s.cfg.ModifySSHSetup }
 
 // isHeld reports whether root has demoted a node in Rolekey.
 func (s *survey) isHeld(name cluster.Name) bool {
 	return slices.ContainsFunc(s.state.Record.Nodes, func(n wire.GanetiNode) bool { return n.Name == name && n.Held })
 }
 
-// splitLines returns the lines of a node's authorized_keys that go, and those that stay.
-func (s *survey) splitLines(n node) (gone, kept []ganeti.KeyLine) {
-	if s.want.Mode != cluster.GanetiFull {
-		return nil, n.facts.Authorized
+// listRetiredLines returns the lines of a node's authorized_keys that go.
+func (s *survey) listRetiredLines(n node) (gone []ganeti.KeyLine) {
+	if s.want.Mode == cluster.GanetiFull {
+		gone, _ = s.keys.SplitLines(n.facts.Authorized)
 	}
-	return s.keys.SplitLines(n.facts.Authorized)
+	return gone
 }

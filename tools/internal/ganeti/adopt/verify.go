@@ -3,11 +3,14 @@ package adopt
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 
 	"rolekey/cluster"
 	"rolekey/internal/finding/legacy"
+	"rolekey/internal/task"
+	"rolekey/tools/internal/ganeti/machinekeys"
 )
 
 // Result is what an adoption has done.
@@ -20,6 +23,10 @@ type Result struct {
 	PeopleLeaseSeconds uint32             `json:"people_lease_seconds"`
 	Open               []string           `json:"open"` // what sync has left open, and the errors of verify
 	Warnings           []string           `json:"warnings"`
+	// DemotionEndsSSH says that no machine key opens another node, as far as all nodes could tell.
+	DemotionEndsSSH bool              `json:"demotion_ends_ssh"`
+	MachineKeys     []machinekeys.Key `json:"machine_keys,omitempty"`
+	Advice          []string          `json:"advice,omitempty"` // lines for the administrator
 }
 
 // verifyReport is the part of "rolekey cluster verify --json" that counts here.
@@ -46,6 +53,9 @@ func (r *run) verifyCluster(ctx context.Context) error {
 	r.result.Cluster, r.result.UUID = info.Name, info.UUID
 	r.result.SSHLeaseSeconds, r.result.PeopleLeaseSeconds = info.Rolekey.SSHLeaseSeconds, info.Rolekey.PeopleLease
 	r.result.Open = append(r.result.Open, r.openRoles...)
+	if err := r.reportMachineKeys(ctx); err != nil {
+		return err
+	}
 	if err := r.Master.StoreReport(ctx, r.cfg); err != nil {
 		return fmt.Errorf("store the report for verify: %w", err)
 	}
@@ -73,4 +83,20 @@ func (s *survey) fetchVerifyReport(ctx context.Context) (report verifyReport, er
 		return verifyReport{}, explainExit(result, args)
 	}
 	return report, nil
+}
+
+// reportMachineKeys inspects the nodes once more, and adds the keys that no demotion revokes to the result.
+func (r *run) reportMachineKeys(ctx context.Context) error {
+	if r.Mode != cluster.GanetiFull {
+		return nil
+	}
+	errs := make([]error, len(r.nodes))
+	task.ForEach(r.nodes, maxParallel, func(i int, n node) { r.nodes[i].facts, errs[i] = n.machine.Inspect(ctx) })
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	found := r.findMachineKeys(ctx)
+	r.result.MachineKeys, r.result.Advice = found.Keys, found.ListAdvice(r.cfg, r.indexFacts(), r.planRecord().KeysBy)
+	r.result.DemotionEndsSSH = len(found.Keys)+len(found.Unknown) == 0
+	return nil
 }

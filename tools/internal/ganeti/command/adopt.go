@@ -25,8 +25,11 @@ key. It proves every login that Ganeti needs before it sets Ganeti's modify_ssh_
 and retires Ganeti's keys. Hooks and a timer keep the roles equal from then on.
 
 Ganeti's ssh then depends on Rolekey's SSH lease, which is set to 30 days. So one key of a
-person must be in root's authorized_keys on all nodes, outside Rolekey's block and without
+person must be authorized for root on all nodes, outside Rolekey's block and without
 options. With it, rolekey ganeti release works when Rolekey has lost its majority.
+
+Any other key by which root's ssh on one node opens another stays, and no demotion revokes
+it. The command warns of each, and names the lines that you can drop.
 
 With --people-only, Ganeti keeps its keys and none of its files changes. Rolekey adds people
 and grants, and the timer copies the roles. A later run without the option takes over.

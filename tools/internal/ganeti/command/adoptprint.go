@@ -36,6 +36,9 @@ func (a *app) showAdoptionPlan(p adopt.Plan, asks, dryRun bool) {
 	for _, note := range p.Notes {
 		printLine(w, "Note: %s", []any{note})
 	}
+	for _, warning := range p.Warnings {
+		printLine(w, "WARNING: %s", []any{warning})
+	}
 	switch {
 	case len(p.Problems) > 0:
 	case len(p.Steps) == 0:
@@ -51,7 +54,7 @@ func (a *app) showAdoptionPlan(p adopt.Plan, asks, dryRun bool) {
 func printKeyLines(w io.Writer, nodes []adopt.NodePlan) {
 	for _, n := range nodes {
 		if len(n.Retire)+len(n.Keep) > 0 {
-			printLine(w, "root's authorized_keys on %s:", []any{n.Name})
+			printLine(w, "root's authorized keys on %s:", []any{n.Name})
 		}
 		for _, line := range n.Retire {
 			printLine(w, "  goes   %s (%s)", []any{formatKeyLine(line.KeyLine), originTexts[line.Origin]})
@@ -66,6 +69,9 @@ func formatKeyLine(line ganeti.KeyLine) string {
 	text := strings.TrimSpace(fmt.Sprintf("%s %s %s", line.Type, line.Fingerprint, line.Comment))
 	if line.HasOptions {
 		text += ", with options"
+	}
+	if line.File != "" && !strings.HasSuffix(line.File, "/.ssh/authorized_keys") {
+		text += ", in " + line.File
 	}
 	return text
 }
@@ -96,16 +102,27 @@ func (a *app) showAdoptionResult(r adopt.Result) {
 	}
 	switch {
 	case a.asJSON:
+		return
+	case r.DemotionEndsSSH:
+		a.printData(fullPromise+fullLimits, r.Cluster, formatLease(r.SSHLeaseSeconds))
 	case r.Mode == cluster.GanetiFull:
-		a.printData(fullPromise, r.Cluster, formatLease(r.SSHLeaseSeconds))
+		a.printData(noPromise+fullLimits, r.Cluster, formatLease(r.SSHLeaseSeconds))
 	default:
 		a.printData(peopleOnlyPromise, r.Cluster)
+	}
+	for _, line := range r.Advice {
+		a.printData("%s", line)
 	}
 }
 
 const fullPromise = `Rolekey's cluster %s has taken over root's SSH keys and host keys from Ganeti.
 While Rolekey has its majority, a node that Ganeti demotes loses SSH access, running sessions
-and grants on all reachable nodes before Ganeti's command returns. No more is promised:
+and grants on all reachable nodes before Ganeti's command returns. No more is promised:`
+
+const noPromise = `Ganeti's ssh uses the keys of Rolekey's cluster %s, but a node that Ganeti
+demotes may stay root on other nodes with a key of its own; see rolekey ganeti status. Also:`
+
+const fullLimits = `
   - Ganeti's own RPC still makes each of its candidates root on all nodes.
   - Whoever can promote a node in Ganeti gets all of Rolekey's secrets.
   - Ganeti's shared secrets stay on all nodes, so nobody can be root on only some.

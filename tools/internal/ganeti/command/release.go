@@ -26,9 +26,13 @@ func (a *app) newReleaseCommand() *cobra.Command {
 	var identity string
 	cmd := &cobra.Command{
 		Use:   "release",
-		Short: "Give root's SSH keys back to Ganeti, and end the adoption",
-		Long: `Run it on Ganeti's master. It rebuilds Ganeti's keys from the current roles, proves all
-logins with these keys alone, and lets Ganeti manage them again. Then it sets
+		Short: "Give root's SSH keys back, and end the adoption",
+		Long: `Run it on Ganeti's master. Root's keys return to whoever managed them before the adoption.
+If that was Ganeti, the command rebuilds its keys from the current roles, and sets its
+modify_ssh_setup to true. If it was the site, the command puts the retired lines back, names
+each node that regains access, and says what the site must add.
+
+When all logins are proved without Rolekey's keys, it sets
 --ssh-reach=none and removes the hooks, the timer and the pins. The Rolekey cluster stays,
 with its people and grants, unless you give --leave.
 
@@ -39,6 +43,9 @@ If Rolekey's keys have expired, give a person's key: --identity FILE, or your SS
 		Example: "  rolekey ganeti release --dry-run\n  rolekey ganeti release --identity /root/emergency",
 		Args:    refuseArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if c.Flags().Changed("keys-by") && opts.KeysBy != ganeti.ManagedByGaneti && opts.KeysBy != ganeti.ManagedBySite {
+				return usageErrorf("--keys-by: want ganeti or site, not %q", opts.KeysBy)
+			}
 			login, err := a.findPersonLogin(identity, c.Flags().Changed("identity"))
 			if err != nil {
 				return err
@@ -49,6 +56,8 @@ If Rolekey's keys have expired, give a person's key: --identity FILE, or your SS
 	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "say what would be done, and change nothing")
 	cmd.Flags().StringVar(&identity, "identity", "", "also log in with the private SSH key in this `FILE`")
 	cmd.Flags().BoolVar(&opts.Leave, "leave", false, "also make all nodes leave the Rolekey cluster; asks first")
+	cmd.Flags().BoolVarP(&opts.Force, "force", "f", false, "do not ask")
+	cmd.Flags().StringVar((*string)(&opts.KeysBy), "keys-by", "", "`WHO` manages root's keys afterwards: ganeti or site (default: as before the adoption)")
 	return cmd
 }
 
@@ -108,6 +117,9 @@ func formatReleaseCommand(opts release.Options, identity string) string {
 	command := "rolekey ganeti release"
 	if identity != "" {
 		command += fmt.Sprintf(" --identity '%s'", strings.ReplaceAll(identity, "'", `'\''`))
+	}
+	if opts.KeysBy != "" {
+		command += " --keys-by=" + string(opts.KeysBy)
 	}
 	if opts.Leave {
 		command += " --leave"

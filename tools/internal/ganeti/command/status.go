@@ -13,6 +13,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/cli"
 	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/internal/ganeti/machinekeys"
 	"rolekey/tools/internal/ganeti/rolesync"
 	"rolekey/tools/internal/ganeti/status"
 	"rolekey/tools/internal/output"
@@ -29,6 +30,7 @@ type statusReport struct {
 	Serial        int64                `json:"serial_no"` // of Ganeti's configuration; 0: it was not read
 	Nodes         []status.NodeRoles   `json:"nodes"`
 	Findings      []wire.GanetiFinding `json:"findings"`
+	MachineKeys   []machinekeys.Key    `json:"machine_keys,omitempty"` // dismissed ones, too
 }
 
 func (a *app) newStatusCommand() *cobra.Command {
@@ -36,9 +38,9 @@ func (a *app) newStatusCommand() *cobra.Command {
 		Use:   "status [--json]",
 		Short: "Compare Rolekey with Ganeti on all nodes",
 		Long: `Reads the configuration on Ganeti's master, and inspects all nodes over Ganeti's ssh. It
-reports roles that differ, nodes that only one cluster has, keys of Ganeti that are still
-authorized, stale lists of Ganeti's candidate certificates, and missing hooks, timers and
-pins. It changes nothing. Run it on a master candidate.
+reports roles that differ, nodes that only one cluster has, keys that no demotion revokes,
+stale lists of Ganeti's candidate certificates, a single voter, and missing hooks, timers,
+pins and emergency keys. It changes nothing. Run it on a master candidate.
 
 Exit codes: 0 all is known and well; 1 an error was found, or the command failed; 3 there
 are only warnings, or nodes that could not be checked; 4 Rolekey has no majority; 5 this
@@ -81,7 +83,7 @@ func (a *app) checkStatus(ctx context.Context) (status.Report, error) {
 func (a *app) printStatus(r status.Report, self cluster.Name) error {
 	out := statusReport{
 		OK: len(r.Findings) == 0, Mode: r.View.Record.Mode, GanetiMaster: r.Config.Master, RolekeyMaster: r.View.Master,
-		Serial: r.Config.Serial, Nodes: r.ListRoles(), Findings: r.ListRecords(),
+		Serial: r.Config.Serial, Nodes: r.ListRoles(), Findings: r.ListRecords(), MachineKeys: r.MachineKeys.Keys,
 	}
 	if !a.asJSON {
 		a.printStatusFindings(r, self)
@@ -103,8 +105,15 @@ func isKnownError(f finding.Finding) bool {
 }
 
 func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
+	nothing := "nothing"
+	for _, k := range r.MachineKeys.Keys {
+		if k.Dismissed {
+			nothing = "nothing else"
+			a.printData("Dismissed: %s.", k.Describe())
+		}
+	}
 	if len(r.Findings) == 0 {
-		a.printData("All nodes were checked, and nothing was found.")
+		a.printData("All nodes were checked, and %s was found.", nothing)
 		return
 	}
 	reader := finding.Reader{Node: string(self)}

@@ -120,14 +120,18 @@ func (s *syncRun) printChanges(r rolesync.Result) {
 	s.printNodes("Demoted %s.", r.Demoted)
 }
 
+func newUpkeep(node rolesync.Node, c *rolesync.Conn) (status.Upkeep, error) {
+	src, err := status.NewSource(node.Options, node.Observe)
+	return status.Upkeep{Source: src, Lock: node.Lock, Store: c.StoreReport, Installed: node.ReadInstalled, RunDir: node.Options.Layout.RunDir()}, err
+}
+
 func (s *syncRun) runUpkeep(ctx context.Context, cfg ganeti.Config) error {
 	c := rolesync.Dial(cfg, s.node.Options, rolesync.AsSync)
 	defer c.Close()
-	src, err := status.NewSource(s.node.Options, s.node.Observe)
+	u, err := newUpkeep(s.node, c)
 	if err != nil {
 		return err
 	}
-	u := status.Upkeep{Source: src, Lock: s.node.Lock, Store: c.StoreReport, Installed: s.node.ReadInstalled, RunDir: s.layout.RunDir()}
 	if v, err := s.node.Observe(ctx); err != nil || s.timer && !u.IsDue(cfg, v, time.Now()) {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"slices"
 	"strings"
+	"sync"
 
 	"golang.org/x/crypto/ssh"
 
@@ -16,12 +17,18 @@ import (
 // MakeKey returns a public key as "TYPE BASE64". Equal seeds give equal keys.
 func MakeKey(seed string) string {
 	sum := sha256.Sum256([]byte(seed))
-	key, err := ssh.NewPublicKey(ed25519.NewKeyFromSeed(sum[:]).Public())
+	signer, err := ssh.NewSignerFromKey(ed25519.NewKeyFromSeed(sum[:]))
 	if err != nil {
 		panic(err)
 	}
-	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
+	signers.Store(ssh.FingerprintSHA256(signer.PublicKey()), signer)
+	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))
 }
+
+// signers has the private halves of those keys, by fingerprint.
+var signers sync.Map
+
+const hostKeyRefused = "Host key verification failed."
 
 // DescribeLine returns what Inspect reports of a line of authorized_keys. It panics if the line has no key.
 func DescribeLine(line string) ganeti.KeyLine {
@@ -60,7 +67,7 @@ func (m *Machine) authorizeLine(line string) {
 // reaches reports whether Ganeti's ssh logs in to another machine.
 func (m *Machine) reaches(to *Machine) bool {
 	offered := m.OffersOwnKey || m.c.RolekeyOffersKey == nil || !m.c.RolekeyOffersKey(m.Name)
-	return (m.Pinned || m.knowsHost(to)) && (m.isAdmittedByRolekey(to) || offered && hasKey(to.Authorized, m.RootKey))
+	return (m.Pinned || m.knowsHost(to)) && (m.isAdmittedByRolekey(to) || offered && m.opensWithOwnKey(to))
 }
 
 func (m *Machine) isAdmittedByRolekey(to *Machine) bool {
@@ -80,9 +87,10 @@ func (m *Machine) explainRefusal(with ganeti.KeyOwner, to *Machine) string {
 	switch {
 	case to == nil || to.Down:
 		return "No route to host"
-	case with == ganeti.RolekeyKeys && !m.Pinned, with == ganeti.GanetiKeys && !m.knowsHost(to):
-		return "Host key verification failed."
-	case with == ganeti.RolekeyKeys && !m.isAdmittedByRolekey(to), with == ganeti.GanetiKeys && !hasKey(to.Authorized, m.RootKey):
+	case with == ganeti.RolekeyKeys && !m.Pinned, with != ganeti.RolekeyKeys && !m.knowsHost(to):
+		return hostKeyRefused
+	case with == ganeti.RolekeyKeys && !m.isAdmittedByRolekey(to), with == ganeti.GanetiKeys && !hasKey(to.Authorized, m.RootKey),
+		with == ganeti.SiteKeys && !m.opensWithOwnKey(to):
 		return "Permission denied (publickey)."
 	}
 	return ""

@@ -26,6 +26,10 @@ type Machine struct {
 	Listed       map[string]string // ganeti_pub_keys
 	Authorized   []string          // the lines of authorized_keys that Rolekey does not manage
 	Retired      []string
+	OtherKeys    []string // further machine keys; MakeKey must have made them
+	SiteLines    []string // the lines of SiteFile
+	CommandKeys  []string // the keys that an AuthorizedKeysCommand prints
+	Obstacles    []ganeti.Obstacle
 	Prepared     bool // by PrepareJoin
 	Pinned       bool
 	OffersOwnKey bool // ssh offers RootKey in spite of Rolekey's drop-in
@@ -41,7 +45,7 @@ func newMachine(c *Cluster, name cluster.Name) *Machine {
 		KnownHosts: []string{string(c.Config.Name) + " " + c.Config.HostKeys[0]},
 		Facts: ganeti.Facts{
 			Name: name, ClusterName: c.Config.Name, GanetiVersion: "3.0.2", RolekeyVersion: buildinfo.Version(),
-			OpenSSHVersion: "9.2", HostKey: MakeKey("host " + string(name)),
+			KeepsRecord: true, OpenSSHVersion: "9.2", HostKey: MakeKey("host " + string(name)),
 		},
 	}
 }
@@ -95,6 +99,9 @@ func (m *Machine) collectFacts() ganeti.Facts {
 	}
 	f.Listed = maps.Clone(m.Listed)
 	f.Authorized, f.Retired, f.OffersOwnKey = describeLines(m.Authorized), describeLines(m.Retired), m.OffersOwnKey
+	if f.KeepsRecord {
+		m.addSiteFacts(&f)
+	}
 	return f
 }
 
@@ -144,7 +151,7 @@ func (m *Machine) ProveLogins(ctx context.Context, with ganeti.KeyOwner, to []ga
 	err = m.change(ctx, "ProveLogins", func() {
 		for _, n := range to {
 			if reason := m.explainRefusal(with, m.c.machines[n.Name]); reason != "" {
-				failures = append(failures, ganeti.LoginFailure{To: n.Name, Reason: reason})
+				failures = append(failures, ganeti.LoginFailure{To: n.Name, Reason: reason, UnknownHost: reason == hostKeyRefused})
 			}
 		}
 	})
@@ -183,7 +190,8 @@ func (m *Machine) EnsureKeys(ctx context.Context, _ string, _ int) (keys ganeti.
 // RestoreKeys implements ganeti.Machine.
 func (m *Machine) RestoreKeys(ctx context.Context, r ganeti.Restoration) error {
 	return m.change(ctx, "RestoreKeys", func() {
-		m.Listed, m.KnownHosts, m.OffersOwnKey = maps.Clone(r.Listed), slices.Clone(r.KnownHosts), true
+		m.Listed, m.OffersOwnKey = maps.Clone(r.Listed), true
+		m.KnownHosts = appendMissing(nil, slices.Concat(r.MasterHosts, r.KnownHosts, m.KnownHosts))
 		for _, line := range r.Authorize {
 			m.authorizeLine(line)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -46,24 +47,36 @@ func (l *Local) listAuthorized() (lines []ganeti.KeyLine, err error) {
 	owner, err := l.findOwner()
 	for _, name := range l.listAuthorizedFiles() {
 		text, readErr := readOptional(l.inRootSSH(name))
-		lines, err = append(lines, describeLines(owner, text)...), errors.Join(err, readErr)
+		lines, err = append(lines, describeLines(owner, l.inRootSSH(name), text)...), errors.Join(err, readErr)
 	}
 	return lines, err
 }
 
-func (l *Local) listRetired() ([]ganeti.KeyLine, error) {
-	text, err := readOptional(l.inState(retiredFile))
-	return describeLines(sshkeys.Owner{}, text), err
+// listSaved describes the lines in files of the state.
+func (l *Local) listSaved(names ...string) (lines []ganeti.KeyLine, err error) {
+	for _, name := range names {
+		text, readErr := readOptional(l.inState(name))
+		lines, err = append(lines, describeLines(sshkeys.Owner{}, "", text)...), errors.Join(err, readErr)
+	}
+	return lines, err
 }
 
-func describeLines(owner sshkeys.Owner, text []byte) (lines []ganeti.KeyLine) {
+func describeLines(owner sshkeys.Owner, file string, text []byte) (lines []ganeti.KeyLine) {
 	for _, k := range owner.ListForeignKeys(text, nil) {
-		lines = append(lines, ganeti.KeyLine{
-			Fingerprint: k.Key.Fingerprint(), Type: k.Key.Type, HasOptions: len(k.Options) > 0,
-			Comment: strings.ToValidUTF8(k.Comment[:min(len(k.Comment), maxComment)], ""),
-		})
+		lines = append(lines, describeLine(k.Key, k.Options, k.Comment, file))
 	}
 	return lines
+}
+
+// describeLine follows symbolic links in the file's path, so that each file has one name.
+func describeLine(key cluster.SSHKey, options []string, comment, file string) ganeti.KeyLine {
+	if target, err := filepath.EvalSymlinks(file); err == nil && file != "" {
+		file = target
+	}
+	return ganeti.KeyLine{
+		Fingerprint: key.Fingerprint(), Type: key.Type, HasOptions: len(options) > 0, IsAuthority: slices.Contains(options, "cert-authority"),
+		Comment: strings.ToValidUTF8(comment[:min(len(comment), maxComment)], ""), File: file,
+	}
 }
 
 // RetireKeys implements ganeti.Machine.
@@ -73,11 +86,11 @@ func (l *Local) RetireKeys(ctx context.Context, fingerprints []string) error {
 		if err != nil {
 			return err
 		}
-		retire := func(text []byte) ([]byte, error) {
-			kept, retired := splitLines(owner, text, fingerprints)
-			return kept, l.saveRetired(retired)
-		}
 		for _, name := range l.listAuthorizedFiles() {
+			retire := func(text []byte) ([]byte, error) {
+				kept, retired := splitLines(owner, text, fingerprints)
+				return kept, l.saveLines(retiredFiles[name], slices.Concat(retired...))
+			}
 			err = errors.Join(err, l.editAuthorized(ctx, name, retire))
 		}
 		return err
@@ -106,23 +119,6 @@ func endLine(text []byte) []byte {
 		return text
 	}
 	return append(slices.Clip(text), '\n')
-}
-
-func (l *Local) saveRetired(lines [][]byte) error {
-	if len(lines) == 0 {
-		return nil
-	}
-	path := l.inState(retiredFile)
-	text, err := readOptional(path)
-	if err != nil {
-		return err
-	}
-	for _, line := range lines {
-		if !slices.ContainsFunc(slices.Collect(bytes.Lines(text)), func(have []byte) bool { return bytes.Equal(have, line) }) {
-			text = append(endLine(text), line...)
-		}
-	}
-	return writeOwnFile(path, text, 0o600, nil)
 }
 
 // appendLines adds the lines whose keys no line of others lets in without restrictions.

@@ -37,6 +37,11 @@ const (
 	ensureKeys        method = "ensure-keys"
 	restoreKeys       method = "restore-keys"
 	setModifySSHSetup method = "set-modify-ssh-setup"
+	predictPins       method = "predict-pins"
+	askSSHD           method = "ask-sshd"
+	storeRecord       method = "store-record"
+	clearRecord       method = "clear-record"
+	restoreRetired    method = "restore-retired"
 )
 
 func (m method) limitTime() time.Duration {
@@ -60,6 +65,8 @@ type request struct {
 	KeyType      string             `json:"key_type,omitzero"`
 	KeyBits      int                `json:"key_bits,omitzero"`
 	Restoration  ganeti.Restoration `json:"restoration,omitzero"`
+	Offer        []cluster.SSHKey   `json:"offer,omitzero"`
+	Record       ganeti.Record      `json:"record,omitzero"`
 }
 
 // answer has the results of all methods.
@@ -72,6 +79,8 @@ type answer struct {
 	Result      ganeti.Result         `json:"result,omitzero"`
 	Failures    []ganeti.LoginFailure `json:"failures,omitzero"`
 	Keys        ganeti.OwnKeys        `json:"keys,omitzero"`
+	Obstacles   []ganeti.Obstacle     `json:"obstacles,omitzero"`
+	Accepted    map[string]bool       `json:"accepted,omitzero"`
 }
 
 // ServeCall reads one call of a Remote, passes it to m, and writes the answer. An error of m is part of the
@@ -126,6 +135,16 @@ func dispatchCall(ctx context.Context, m ganeti.Machine, q request) (a answer, e
 		err = m.RestoreKeys(ctx, q.Restoration)
 	case setModifySSHSetup:
 		err = m.SetModifySSHSetup(ctx, q.Value)
+	case predictPins:
+		a.Obstacles, err = m.PredictPins(ctx)
+	case askSSHD:
+		a.Accepted, err = m.AskSSHD(ctx, q.Offer)
+	case storeRecord:
+		err = m.StoreRecord(ctx, q.Record)
+	case clearRecord:
+		err = m.ClearRecord(ctx)
+	case restoreRetired:
+		err = m.RestoreRetired(ctx)
 	default:
 		a.Unsupported = true
 	}

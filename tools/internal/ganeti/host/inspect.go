@@ -4,10 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"os"
+	"slices"
+	"strings"
 
+	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/finding/legacy"
@@ -22,12 +26,14 @@ func (l *Local) Inspect(ctx context.Context) (ganeti.Facts, error) {
 	f := ganeti.Facts{
 		RolekeyVersion: buildinfo.Version(), OpenSSHVersion: readOpenSSHVersion(ctx), HostKey: l.readHostKey(),
 		OwnKeys: l.listOwnKeys(), Installed: l.ReadInstalled(), OffersOwnKey: atomicfile.Exists(l.layout.In(offerFile)),
+		KeepsRecord: true, KeyFiles: l.askKeyFiles(ctx),
 	}
 	f.Defects = l.listDefects(ctx, f.Installed)
-	err := errors.Join(l.inspectGaneti(&f), l.inspectKeys(&f), l.inspectNoded(ctx, &f), context.Cause(ctx))
+	err := errors.Join(l.inspectGaneti(&f), l.inspectKeys(&f), l.inspectKnownHosts(&f), l.inspectNoded(ctx, &f), context.Cause(ctx))
 	if err != nil {
 		return ganeti.Facts{}, fmt.Errorf("inspect the machine: %w", err)
 	}
+	f.Identities = l.listIdentities(ctx, f.Name)
 	return f, nil
 }
 
@@ -55,10 +61,53 @@ func (l *Local) inspectKeys(f *ganeti.Facts) error {
 			f.ListedKeys = append(f.ListedKeys, k.Key.Fingerprint())
 		}
 	}
-	var authorizedErr, retiredErr error
+	var authorizedErr, retiredErr, recordErr error
 	f.Authorized, authorizedErr = l.listAuthorized()
-	f.Retired, retiredErr = l.listRetired()
-	return errors.Join(err, authorizedErr, retiredErr)
+	f.Retired, retiredErr = l.listSaved(slices.Sorted(maps.Values(retiredFiles))...)
+	f.Record, recordErr = l.readRecord()
+	earlier, earlierErr := l.listSaved(archiveFile)
+	f.RetiredEarlier = ganeti.ListFingerprints(earlier)
+	return errors.Join(err, authorizedErr, retiredErr, recordErr, earlierErr)
+}
+
+// inspectKnownHosts reads the file on Ganeti's master only, which copies it to all nodes.
+func (l *Local) inspectKnownHosts(f *ganeti.Facts) error {
+	if f.Name != f.Master {
+		return nil
+	}
+	text, err := readOptional(l.inGaneti(knownHostsFile))
+	for line := range strings.Lines(string(text)) {
+		f.KnownHosts = append(f.KnownHosts, strings.TrimSuffix(line, "\n"))
+	}
+	return err
+}
+
+// askKeyFiles returns nil if noded does not tell.
+func (l *Local) askKeyFiles(ctx context.Context) *ganeti.KeyFiles {
+	var reply rpc.LocalRootKeysReply
+	if l.callNoded(ctx, http.MethodPost, rpc.LocalRootKeys, rpc.LocalRootKeysRequest{}, &reply) != nil {
+		return nil
+	}
+	files := &ganeti.KeyFiles{Paths: reply.Files, Written: reply.Written, Problems: reply.Problems, HasOtherSource: reply.OtherKeys}
+	for _, k := range reply.Keys {
+		if !k.Refuses {
+			files.Lines = append(files.Lines, describeLine(k.Key, k.Options, k.Comment, k.File))
+		}
+	}
+	return files
+}
+
+// AskSSHD implements ganeti.Machine.
+func (l *Local) AskSSHD(ctx context.Context, keys []cluster.SSHKey) (map[string]bool, error) {
+	var reply rpc.LocalRootKeysReply
+	err := l.callNoded(ctx, http.MethodPost, rpc.LocalRootKeys, rpc.LocalRootKeysRequest{Offer: keys}, &reply)
+	accepted := map[string]bool{}
+	for _, o := range reply.Offers {
+		if o.Refused || o.AcceptedBy != "" {
+			accepted[o.Key] = !o.Refused
+		}
+	}
+	return accepted, err
 }
 
 // inspectNoded asks for the membership. Only a machine that has yet to join is checked for obstacles.
@@ -84,9 +133,7 @@ func (l *Local) inspectNoded(ctx context.Context, f *ganeti.Facts) error {
 }
 
 func (l *Local) listObstacles(ctx context.Context) (obstacles []string) {
-	reply, err := checkreport.Fetch(rpc.CheckRequest{}, func(verb, path string, req, resp any) error {
-		return l.callNoded(ctx, verb, path, req, resp)
-	})
+	reply, err := l.runNodedCheck(ctx)
 	if err != nil {
 		return []string{"noded check: " + checkreport.DescribeFailure(err).Unchecked[0].Reason}
 	}
@@ -96,6 +143,12 @@ func (l *Local) listObstacles(ctx context.Context) (obstacles []string) {
 		}
 	}
 	return obstacles
+}
+
+func (l *Local) runNodedCheck(ctx context.Context) (rpc.CheckReply, error) {
+	return checkreport.Fetch(rpc.CheckRequest{}, func(verb, path string, req, resp any) error {
+		return l.callNoded(ctx, verb, path, req, resp)
+	})
 }
 
 func (l *Local) callNoded(ctx context.Context, verb, path string, req, resp any) error {

@@ -72,7 +72,7 @@ func TestPinsMatchOnlyNodes(t *testing.T) {
 	m.write("/empty", "")
 	for host, pinned := range map[string]bool{
 		"node2.example.com": true, "node2": true, "2001:db8::2": true, "192.0.2.2": true, "198.51.100.2": true,
-		"node2.example.org": false, "192.0.2.22": false, testCluster: false,
+		"node2.example.org": false, "192.0.2.22": false, "cluster.example.org": false,
 	} {
 		got, err := evaluateConfig(t.Context(), append(m.selectConfig(), host)...)
 		plain, plainErr := evaluateConfig(t.Context(), "-F", m.layout.In("/empty"), host)

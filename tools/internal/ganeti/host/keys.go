@@ -88,7 +88,7 @@ func (l *Local) ensureHostKeys(ctx context.Context) ([]string, error) {
 	if missing {
 		_, _ = l.runSystemctl(ctx, "reload", "sshd.service") // without it, the other key is used
 	}
-	if own := l.readHostKey(); own != "" && !l.showsHostKey(ctx, line) {
+	if own := l.readHostKey(); own != "" && l.checkHostKey(ctx, line) != nil {
 		return []string{line, own}, nil
 	}
 	return []string{line}, nil

@@ -51,7 +51,7 @@ func TestRetireKeys(t *testing.T) {
 		m.expectFile(retiredPath, strings.Join(goes, "")+"\n")
 	}
 	f, err := m.Inspect(t.Context())
-	if err != nil || len(f.Authorized) != 1 || f.Authorized[0].Fingerprint != listFingerprints(keyC)[0] || len(f.Retired) != 3 || !f.Retired[1].HasOptions {
+	if err != nil || len(f.Authorized) != 1 || f.Authorized[0].Fingerprint != listFingerprints(keyC)[0] || len(f.Retired) != 4 || !f.Retired[1].HasOptions {
 		t.Errorf("facts: %+v, %v", f, err)
 	}
 	if info, err := os.Stat(m.layout.In(authorizedPath)); err != nil || info.Mode() != 0o640 {
@@ -84,7 +84,7 @@ func TestRestoreKeys(t *testing.T) {
 	for range 2 {
 		must(t, m.RestoreKeys(t.Context(), r))
 		m.expectFile(authorizedPath, before+"\n"+keyA+" root@a\n"+keyB+" root@b\n")
-		m.expectFile("/var/lib/ganeti/known_hosts", r.KnownHosts[0]+"\n")
+		m.expectFile("/var/lib/ganeti/known_hosts", r.KnownHosts[0]+"\nold\n")
 	}
 	if f, err := m.Inspect(t.Context()); err != nil || showJSON(f.Listed) != showJSON(r.Listed) || !slices.Equal(f.ListedKeys, listFingerprints(keyA, keyB)) || !f.OffersOwnKey {
 		t.Errorf("facts: %+v, %v", f, err)

@@ -117,10 +117,15 @@ func (l *Local) RefreshPins(ctx context.Context) error {
 	})
 }
 
+// hasUnprovedPins reports whether an adoption has ended between the pins and their proof.
+func (l *Local) hasUnprovedPins() bool {
+	return l.ReadInstalled() != cluster.GanetiFull && atomicfile.Exists(l.layout.In(pinsFile)) && atomicfile.Exists(l.layout.In(offerFile))
+}
+
 func (l *Local) writePins(ctx context.Context) error {
 	pins, err := l.listPins()
 	if err == nil {
-		err = writeOwnFile(l.layout.In(pinsFile), renderPins(pins), 0o644, func(temp string) error { return checkPins(ctx, temp, pins) })
+		err = writeOwnFile(l.layout.In(pinsFile), l.appendClusterName(renderPins(pins), pins), 0o644, func(temp string) error { return checkPins(ctx, temp, pins) })
 	}
 	if err != nil {
 		return fmt.Errorf("pin host keys: %w", err)
@@ -159,7 +164,8 @@ func (l *Local) listPinDefects(ctx context.Context) (defects []string) {
 			defects = append(defects, fmt.Sprintf("%s has no Ed25519 host key to pin", p.node))
 		}
 	}
-	if !isInPlace(l.layout.In(pinsFile), renderPins(pins), 0o644) {
+	// After an upgrade, the part for the cluster's name is missing until the timer has run.
+	if path, text := l.layout.In(pinsFile), renderPins(pins); !isInPlace(path, l.appendClusterName(text, pins), 0o644) && !isInPlace(path, text, 0o644) {
 		return append(defects, "the pinned host keys in "+pinsFile+" are missing or differ from the roster")
 	}
 	if i := slices.IndexFunc(pins, func(p pin) bool { return len(p.keys) > 0 }); i >= 0 {

@@ -22,7 +22,7 @@ const (
 
 // ProveLogins implements ganeti.Machine.
 func (l *Local) ProveLogins(ctx context.Context, with ganeti.KeyOwner, to []ganeti.Node) (failures []ganeti.LoginFailure, err error) {
-	if with != ganeti.RolekeyKeys && with != ganeti.GanetiKeys {
+	if !slices.Contains([]ganeti.KeyOwner{ganeti.RolekeyKeys, ganeti.GanetiKeys, ganeti.SiteKeys, ganeti.AnyKeys}, with) {
 		return nil, fmt.Errorf("prove logins: unknown kind of keys %.20q", with)
 	}
 	name, err := l.readName("cluster_name")
@@ -31,7 +31,7 @@ func (l *Local) ProveLogins(ctx context.Context, with ganeti.KeyOwner, to []gane
 	}
 	for i, err := range task.Map(to, parallelLogins, func(n ganeti.Node) error { return l.proveLogin(ctx, name, with, n) }) {
 		if err != nil {
-			failures = append(failures, ganeti.LoginFailure{To: to[i].Name, Reason: err.Error()})
+			failures = append(failures, ganeti.LoginFailure{To: to[i].Name, Reason: err.Error(), UnknownHost: errors.As(err, new(hostKeyError))})
 		}
 	}
 	return failures, context.Cause(ctx)
@@ -53,13 +53,19 @@ func (l *Local) proveLogin(ctx context.Context, name cluster.Name, with ganeti.K
 		return err
 	}
 	return checkLogin(ctx, slices.Concat(
-		[]string{"-F", os.DevNull, "-oIdentitiesOnly=yes", "-oPreferredAuthentications=publickey"}, options, sessionOptions,
+		[]string{"-F", os.DevNull, explainOption, "-oIdentitiesOnly=yes", "-oPreferredAuthentications=publickey"}, options, sessionOptions,
 		settings.listOptions("proxycommand", "bindinterface", "pubkeyauthentication", "pubkeyacceptedalgorithms"), keys, destination,
 	))
 }
 
+// hostKeyError is the error of a login at which ssh has refused the host key.
+type hostKeyError struct{ error }
+
 func checkLogin(ctx context.Context, args []string) error {
 	r, err := runProgram(ctx, "ssh", append(args, "echo "+proof)...)
+	if isHostKeyRefused(r) {
+		return hostKeyError{err}
+	}
 	if err == nil && !strings.Contains(r.Stdout, proof) {
 		return errors.New("the login ran another command than the given one")
 	}
@@ -67,30 +73,55 @@ func checkLogin(ctx context.Context, args []string) error {
 }
 
 func (l *Local) selectKeys(with ganeti.KeyOwner, s sshSettings) ([]string, error) {
-	if with == ganeti.RolekeyKeys {
+	switch with {
+	case ganeti.RolekeyKeys:
 		return l.selectRolekeyKeys(s)
+	case ganeti.SiteKeys:
+		return l.selectSiteKeys(s)
+	case ganeti.AnyKeys:
+		others, _ := l.selectSiteKeys(s) // a node may have Rolekey's key alone
+		return append(l.listRolekeyOptions(s), others...), nil
 	}
 	return l.selectGanetiKeys(s)
 }
 
-func (l *Local) selectRolekeyKeys(s sshSettings) ([]string, error) {
-	var args []string
+// listRolekeyOptions returns the options with which ssh offers Rolekey's key, or none.
+func (l *Local) listRolekeyOptions(s sshSettings) (args []string) {
 	for _, file := range s["identityfile"] {
-		if strings.HasPrefix(file, l.layout.SSHDir()+"/") {
+		if l.isRolekeyKey(file) {
 			args = append(args, "-oIdentityFile="+quoteValue(file))
 		}
 	}
+	if len(args) == 0 {
+		return nil
+	}
+	agent := "none"
+	if len(s["identityagent"]) > 0 {
+		agent = quoteValue(s["identityagent"][0])
+	}
+	return slices.Concat(args, s.listOptions("hostname", "bindaddress"), []string{"-oIdentityAgent=" + agent})
+}
+
+func (l *Local) selectRolekeyKeys(s sshSettings) ([]string, error) {
+	args := l.listRolekeyOptions(s)
 	if len(args) == 0 {
 		return nil, errors.New("root's ssh offers no key of Rolekey's to this node; see \"noded status\" and " + l.layout.SSHDropIn())
 	}
 	if !s.hasValue("hostkeyalgorithms", pinnedType) || len(s["knownhostscommand"]) == 0 {
 		return nil, errors.New(notPinned)
 	}
-	agent := "none"
-	if len(s["identityagent"]) > 0 {
-		agent = quoteValue(s["identityagent"][0])
+	return append(args, s.listOptions("hostkeyalgorithms", "knownhostscommand")...), nil
+}
+
+// selectSiteKeys returns the machine keys. Like selectGanetiKeys, it uses nothing that a release removes.
+func (l *Local) selectSiteKeys(s sshSettings) (args []string, err error) {
+	for _, file := range l.listIdentityFiles(s) {
+		args = append(args, "-oIdentityFile="+quotePath(file))
 	}
-	return slices.Concat(args, s.listOptions("hostname", "bindaddress", "hostkeyalgorithms", "knownhostscommand"), []string{"-oIdentityAgent=" + agent}), nil
+	if len(args) == 0 {
+		return nil, errors.New("root has no private key but Rolekey's")
+	}
+	return slices.Concat(args, s.listOptions("certificatefile"), []string{"-oIdentityAgent=none"}), nil
 }
 
 // selectGanetiKeys returns those of Ganeti's keys that ssh offers. It uses no pin and no address of

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"rolekey/cluster"
@@ -66,8 +67,19 @@ func (r *Remote) call(ctx context.Context, q request) (answer, error) {
 	return decodeAnswer(r.node.Name, result)
 }
 
+// runSSH tries again without the pins while they are not proved. A wrong pin of an interrupted adoption
+// would otherwise keep a release from removing it.
 func (r *Remote) runSSH(ctx context.Context, opts SSHOptions, input []byte) (ganeti.Result, error) {
-	return captureOutput(ctx, newCommand(ctx, "ssh", append(ListSSHArgs(r.cluster, r.node, opts), remoteCommand)...), input)
+	args := slices.Concat([]string{explainOption}, ListSSHArgs(r.cluster, r.node, opts), []string{remoteCommand})
+	result, err := captureOutput(ctx, newCommand(ctx, "ssh", args...), input)
+	if isHostKeyRefused(result) && (&Local{layout: opts.Layout}).hasUnprovedPins() {
+		return captureOutput(ctx, newCommand(ctx, "ssh", slices.Concat(unpinnedOptions, args)...), input)
+	}
+	return result, err
+}
+
+func isHostKeyRefused(r ganeti.Result) bool {
+	return r.Code == exitSSHFailed && (strings.Contains(r.Stderr, hostKeyRefused) || strings.Contains(r.Stderr, "no matching host key type"))
 }
 
 func isLoginRefused(r ganeti.Result) bool {

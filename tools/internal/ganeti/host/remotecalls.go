@@ -81,3 +81,30 @@ func (r *Remote) RestoreKeys(ctx context.Context, restoration ganeti.Restoration
 func (r *Remote) SetModifySSHSetup(ctx context.Context, value bool) error {
 	return r.sendChange(ctx, request{Method: setModifySSHSetup, Value: value})
 }
+
+// PredictPins implements ganeti.Machine.
+func (r *Remote) PredictPins(ctx context.Context) ([]ganeti.Obstacle, error) {
+	a, err := r.call(ctx, request{Method: predictPins})
+	return a.Obstacles, err
+}
+
+// AskSSHD implements ganeti.Machine.
+func (r *Remote) AskSSHD(ctx context.Context, keys []cluster.SSHKey) (map[string]bool, error) {
+	a, err := r.call(ctx, request{Method: askSSHD, Offer: keys})
+	return a.Accepted, err
+}
+
+// StoreRecord implements ganeti.Machine.
+func (r *Remote) StoreRecord(ctx context.Context, record ganeti.Record) error {
+	return r.sendChange(ctx, request{Method: storeRecord, Record: record})
+}
+
+// ClearRecord implements ganeti.Machine.
+func (r *Remote) ClearRecord(ctx context.Context) error {
+	return r.sendChange(ctx, request{Method: clearRecord})
+}
+
+// RestoreRetired implements ganeti.Machine.
+func (r *Remote) RestoreRetired(ctx context.Context) error {
+	return r.sendChange(ctx, request{Method: restoreRetired})
+}

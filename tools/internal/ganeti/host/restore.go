@@ -1,25 +1,19 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"slices"
 	"strings"
-	"time"
 
-	"golang.org/x/crypto/ssh"
-
-	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti"
 )
 
 const (
-	listedFile       = "ganeti_pub_keys"
-	handshakeTimeout = 20 * time.Second
+	listedFile     = "ganeti_pub_keys"
+	knownHostsFile = "known_hosts"
 )
 
 // RestoreKeys implements ganeti.Machine.
@@ -33,7 +27,7 @@ func (l *Local) RestoreKeys(ctx context.Context, r ganeti.Restoration) error {
 			// A later run recognises the authorized keys by this list.
 			func() error { return writeOthersFile(l.inGaneti(listedFile), renderListed(r.Listed), 0o600, nil) },
 			func() error { return l.authorizeLines(ctx, r.Authorize) },
-			func() error { return writeOthersFile(l.inGaneti("known_hosts"), joinLines(r.KnownHosts), 0o644, nil) },
+			func() error { return l.extendKnownHosts(r) },
 		)
 	})
 }
@@ -87,32 +81,11 @@ func (l *Local) authorizeLines(ctx context.Context, lines []string) error {
 	return l.editAuthorized(ctx, authorizedFile, func(text []byte) ([]byte, error) { return appendLines(owner, text, lines), nil })
 }
 
-// showsHostKey reports whether this machine's sshd shows an RSA key at the address and port that Ganeti uses.
-func (l *Local) showsHostKey(ctx context.Context, line string) (shown bool) {
-	want, _ := parsePlainKey(line)
-	conn, err := l.dialOwnSSHD(ctx)
+// extendKnownHosts removes no line, because the site may have written it.
+func (l *Local) extendKnownHosts(r ganeti.Restoration) error {
+	own, err := readOptional(l.inGaneti(knownHostsFile))
 	if err != nil {
-		return false
+		return err
 	}
-	defer func() { _ = conn.Close() }()
-	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
-	_, _, _, _ = ssh.NewClientConn(conn, "", &ssh.ClientConfig{
-		HostKeyAlgorithms: []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256},
-		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
-			shown = sshkeys.KeyOf(key).Equal(want.Key)
-			return errors.New("no login is wanted")
-		},
-	})
-	return shown
-}
-
-func (l *Local) dialOwnSSHD(ctx context.Context) (net.Conn, error) {
-	self, _, namesErr := l.ReadNames()
-	nodes, nodesErr := l.readAddresses()
-	ports, portsErr := readPairs(l.inGaneti("ssconf_ssh_ports"), "=")
-	if err := errors.Join(namesErr, nodesErr, portsErr); err != nil || len(nodes[self]) == 0 {
-		return nil, cmp.Or(err, ErrNoGaneti)
-	}
-	dialer := net.Dialer{Timeout: handshakeTimeout}
-	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(nodes[self][0].String(), cmp.Or(indexPairs(ports)[string(self)], "22")))
+	return writeOthersFile(l.inGaneti(knownHostsFile), appendMissingLines(joinLines(r.MasterHosts), slices.Concat(joinLines(r.KnownHosts), own)), 0o644, nil)
 }

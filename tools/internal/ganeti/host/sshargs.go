@@ -36,6 +36,12 @@ var sessionOptions = []string{
 	"-oClearAllForwardings=yes", "-oServerAliveInterval=10", "-oServerAliveCountMax=6",
 }
 
+// explainOption makes ssh say why it could not agree with sshd. It must come before sessionOptions.
+const explainOption = "-oLogLevel=INFO"
+
+// unpinnedOptions override the pins, so that Ganeti's known_hosts decides.
+var unpinnedOptions = []string{"-oHostKeyAlgorithms=+" + pinnedType, "-oKnownHostsCommand=none"}
+
 // ListSSHArgs returns the options and the destination with which ssh reaches a node as Ganeti does.
 // Ganeti's key is offered beside Rolekey's, so they work at every step of an adoption and of a release.
 func ListSSHArgs(name cluster.Name, node ganeti.Node, opts SSHOptions) []string {
@@ -49,7 +55,7 @@ func ListSSHArgs(name cluster.Name, node ganeti.Node, opts SSHOptions) []string 
 // listGanetiOptions returns the options of Ganeti's SshRunner in batch mode, except -q.
 func (l *Local) listGanetiOptions(name cluster.Name, node ganeti.Node) []string {
 	args := []string{
-		"-oEscapeChar=none", "-oHashKnownHosts=no", "-oGlobalKnownHostsFile=" + quoteValue(l.inGaneti("known_hosts")),
+		"-oEscapeChar=none", "-oHashKnownHosts=no", "-oGlobalKnownHostsFile=" + quoteValue(l.inGaneti(knownHostsFile)),
 		"-oUserKnownHostsFile=/dev/null", "-oCheckHostIp=no", "-oConnectTimeout=10", "-oHostKeyAlias=" + string(name),
 		"-oBatchMode=yes", "-oStrictHostKeyChecking=yes",
 	}
@@ -104,7 +110,7 @@ func (l *Local) selectConfig() []string {
 	if l.layout.Root == "" {
 		return nil
 	}
-	return []string{"-F", l.layout.In("/etc/ssh/ssh_config")}
+	return []string{"-F", l.layout.In(clientConfigFile)}
 }
 
 var valueEscapes = strings.NewReplacer(`\`, `\\`, `"`, `\"`)

@@ -15,7 +15,10 @@ func (r *run) checkClusters() error {
 	if err := cmp.Or(r.checkMaster(), r.checkRecord()); err != nil || !r.needsKeys() {
 		return err
 	}
-	return cmp.Or(r.checkReach(), r.checkHeld(), r.checkRecorded())
+	if r.returnsToSite() { // its keys follow no roles
+		return cmp.Or(r.checkReach(), r.checkFlagIsOff())
+	}
+	return cmp.Or(r.checkReach(), r.checkHeld(), r.checkRecorded(), r.checkGanetiKeys())
 }
 
 // checkRecord refuses a configuration of another cluster, or one with outdated roles.

@@ -87,14 +87,13 @@ func planKeys(cfg ganeti.Config, present map[cluster.Name]nodeKeys, former map[s
 	return p, p.checkDistinct()
 }
 
-// checkDistinct refuses if a candidate's key is also on a regular node, as on a cloned machine.
+// checkDistinct refuses if a candidate's key is also on another node, as on a cloned machine.
 func (p keyPlan) checkDistinct() error {
 	for _, candidate := range selectNodes(p.nodes, func(n ganeti.Node) bool { return n.Candidate }) {
 		key, ok := p.listed[candidate.UUID]
 		for _, n := range p.nodes {
-			if ok && !n.Candidate && p.listed[n.UUID].fingerprint == key.fingerprint {
-				return cluster.Errorf(cluster.CodeConflict, "the regular node %s has root's key of the candidate %s (%s)", n.Name, candidate.Name, key.fingerprint).
-					WithHint("move that key pair out of /root/.ssh on both nodes, because other logins may need it; the next run makes new ones")
+			if ok && n != candidate && p.listed[n.UUID].fingerprint == key.fingerprint {
+				return refuseSharedKey([]cluster.Name{candidate.Name, n.Name})
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package release
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"rolekey/tools/internal/ganeti"
@@ -11,11 +10,17 @@ import (
 )
 
 // printPlan says what a run would do.
-func (r *run) printPlan() {
+func (r *run) printPlan(ctx context.Context) error {
 	if r.needsKeys() {
-		r.printKeyPlan()
+		if r.printManager(); !r.returnsToSite() {
+			r.printKeyPlan()
+		} else if err := r.previewSite(ctx); err != nil {
+			return err
+		}
 	}
 	switch {
+	case len(r.open) > 0:
+		r.Print("Would leave Rolekey's part on, because not all logins work without it")
 	case len(r.missing) > 0:
 		r.Print("Would leave Rolekey's part on, because not all nodes answer")
 	case r.isFinished():
@@ -29,6 +34,7 @@ func (r *run) printPlan() {
 		r.Print("The Rolekey cluster would keep its people and grants")
 	}
 	r.Print("Dry run; nothing was changed")
+	return nil
 }
 
 func (r *run) printKeyPlan() {
@@ -38,7 +44,7 @@ func (r *run) printKeyPlan() {
 		if n.Candidate {
 			opens = "all nodes"
 		}
-		if len(r.facts[n.Name].OwnKeys) == 0 {
+		if f := r.facts[n.Name]; !f.HasGanetiKey(r.cfg) && (f.KeepsRecord || len(f.OwnKeys) == 0) {
 			made = "new "
 		}
 		r.Print("  %s: its %skey opens %s", n.Name, made, opens)
@@ -64,8 +70,7 @@ func (r *run) printLosses(ctx context.Context) {
 func (s *survey) listNodesWithoutOwnKey() (names []string) {
 	known := ganeti.CollectKeys(s.cfg, s.facts)
 	for _, n := range s.listReached() {
-		_, others := known.SplitLines(s.facts[n.Name].Authorized)
-		if !slices.ContainsFunc(others, func(line ganeti.KeyLine) bool { return !line.HasOptions }) {
+		if len(known.ListEmergencyKeys(s.facts[n.Name])) == 0 {
 			names = append(names, string(n.Name))
 		}
 	}

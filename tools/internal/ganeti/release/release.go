@@ -1,7 +1,7 @@
-// Package release ends an adoption: it gives root's SSH keys back to Ganeti, and then turns off what
-// Rolekey did in their place.
+// Package release ends an adoption: it gives root's SSH keys back to whoever managed them, Ganeti
+// or the site, and then turns off what Rolekey did in their place.
 //
-// A run stores nothing of its own. It finds what is left to do on the machines and in the cluster's
+// A run stores no progress. It finds what is left to do on the machines and in the cluster's
 // record, so a second run finishes an interrupted one. Both kinds of keys work until every login is
 // proved with Ganeti's keys alone.
 package release
@@ -50,7 +50,9 @@ type Env struct {
 // Options are the options of the command.
 type Options struct {
 	DryRun bool
-	Leave  bool // all nodes leave the Rolekey cluster
+	Leave  bool              // all nodes leave the Rolekey cluster
+	Force  bool              // without the question for Leave
+	KeysBy ganeti.KeyManager // empty: whoever managed them before the adoption
 }
 
 // Open is something that a release could not finish.
@@ -79,7 +81,7 @@ func Run(ctx context.Context, env Env, opts Options) ([]Open, error) {
 	}
 	var err error
 	if r.DryRun {
-		r.printPlan()
+		err = r.printPlan(ctx)
 	} else {
 		err = r.release(ctx)
 	}
@@ -92,14 +94,14 @@ func (r *run) prepare(ctx context.Context) error {
 	if err := r.inspectClusters(ctx); err != nil {
 		return err
 	}
-	if r.recordErr != nil && r.record.Mode == "" && r.needsKeys() {
+	if r.recordErr != nil && r.record.Mode == "" && r.needsKeys() && !r.returnsToSite() {
 		r.Print("Warning: Rolekey's record cannot be read. Each candidate of Ganeti gets its keys, also one that root has demoted or removed in Rolekey.")
 	}
 	if !r.Leave || r.facts[r.Self].Member == "" {
 		return nil
 	}
 	r.printLosses(ctx)
-	if r.DryRun {
+	if r.DryRun || r.Force {
 		return nil
 	}
 	return r.Confirm("All nodes leave the Rolekey cluster, which destroys its keys and its state. Continue?")
@@ -114,7 +116,7 @@ func (r *run) release(ctx context.Context) error {
 			return err
 		}
 	}
-	if len(r.missing) > 0 {
+	if len(r.missing)+len(r.open) > 0 {
 		return ctx.Err()
 	}
 	return r.turnOff(ctx)

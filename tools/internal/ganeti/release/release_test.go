@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
@@ -220,7 +221,11 @@ func TestRestoredConfiguration(t *testing.T) {
 func TestClonedKeyIsRefused(t *testing.T) {
 	w := newAdoptedWorld(t)
 	w.Machine(node4).RootKey = w.Machine(node2).RootKey
-	w.requireError("has root's key of the candidate node2")
+	w.Machine(node1).Facts.Record = ganeti.Record{KeysBy: ganeti.ManagedByGaneti}.MakeSuccessor(w.Config, time.Now())
+	w.requireError("node2.example.com, node4.example.com share root's key")
+	w.requireOnlyCalls()
+	w.Machine(node4).Facts.KeepsRecord = false // release 0.3.0 tells its key only later
+	w.requireError("node2.example.com, node4.example.com share root's key")
 	w.requireOnlyCalls("EnsureKeys")
 }
 

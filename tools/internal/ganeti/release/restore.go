@@ -17,9 +17,21 @@ const maxRounds = 5
 // maxFailuresShown limits the failed logins in an error.
 const maxFailuresShown = 20
 
-// returnKeys makes Ganeti work with its own keys, and manage them again. Ganeti ignores role changes
-// until its flag is set, so the keys are right only if the roles were the same before and after that.
+// returnKeys makes Ganeti's ssh work without Rolekey.
 func (r *run) returnKeys(ctx context.Context) error {
+	r.printManager()
+	if err := r.storeManager(ctx); err != nil {
+		return err
+	}
+	if r.returnsToSite() {
+		return r.returnKeysToSite(ctx)
+	}
+	return r.returnKeysToGaneti(ctx)
+}
+
+// returnKeysToGaneti makes Ganeti work with its own keys, and manage them again. Ganeti ignores role changes
+// until its flag is set, so the keys are right only if the roles were the same before and after that.
+func (r *run) returnKeysToGaneti(ctx context.Context) error {
 	for range maxRounds {
 		if err := r.runRound(ctx); err != nil {
 			return err
@@ -67,7 +79,9 @@ func (r *run) restoreKeys(ctx context.Context) error {
 	for _, isMaster := range []bool{true, false} {
 		nodes := selectNodes(r.listReached(), func(n ganeti.Node) bool { return (n.Name == r.Self) == isMaster })
 		err := r.changeNodes(ctx, nodes, func(n ganeti.Node, m ganeti.Machine) error {
-			return m.RestoreKeys(ctx, plan.buildRestoration(n.Name))
+			files := plan.buildRestoration(n.Name)
+			files.MasterHosts = r.facts[r.Self].KnownHosts
+			return m.RestoreKeys(ctx, files)
 		})
 		if err != nil {
 			return err
@@ -109,16 +123,21 @@ func (r *run) removeUnwanted(ctx context.Context, plan keyPlan) error {
 
 // proveLogins logs in from each candidate to each node with Ganeti's keys alone.
 func (r *run) proveLogins(ctx context.Context) error {
-	nodes := r.listReached()
-	candidates := selectNodes(nodes, func(n ganeti.Node) bool { return n.Candidate })
-	failed, err := collectAnswers(ctx, r, candidates, func(_ ganeti.Node, m ganeti.Machine) ([]ganeti.LoginFailure, error) {
-		return m.ProveLogins(ctx, ganeti.GanetiKeys, nodes)
-	})
+	nodes, candidates := r.listReached(), r.listReachedCandidates()
+	failed, err := r.tryLogins(ctx, ganeti.GanetiKeys)
 	if err := cmp.Or(err, explainFailures(candidates, failed)); err != nil {
 		return err
 	}
 	r.Print("Proved %d logins with Ganeti's keys alone", len(failed)*len(nodes))
 	return nil
+}
+
+// tryLogins returns the failures of each candidate.
+func (r *run) tryLogins(ctx context.Context, with ganeti.KeyOwner) (map[cluster.Name][]ganeti.LoginFailure, error) {
+	nodes := r.listReached()
+	return collectAnswers(ctx, r, r.listReachedCandidates(), func(_ ganeti.Node, m ganeti.Machine) ([]ganeti.LoginFailure, error) {
+		return m.ProveLogins(ctx, with, nodes)
+	})
 }
 
 func explainFailures(candidates []ganeti.Node, failed map[cluster.Name][]ganeti.LoginFailure) error {

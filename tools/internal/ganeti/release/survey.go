@@ -110,6 +110,10 @@ func (s *survey) listReached() []ganeti.Node {
 	return selectNodes(s.cfg.Nodes, func(n ganeti.Node) bool { return s.missing[n.Name] == nil })
 }
 
+func (s *survey) listReachedCandidates() []ganeti.Node {
+	return selectNodes(s.listReached(), func(n ganeti.Node) bool { return n.Candidate })
+}
+
 func selectNodes(nodes []ganeti.Node, keep func(ganeti.Node) bool) []ganeti.Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n ganeti.Node) bool { return !keep(n) })
 }
@@ -157,5 +161,5 @@ func (s *survey) needsKeys() bool {
 
 // isAdopted reports whether there is any trace of an adoption.
 func (s *survey) isAdopted() bool {
-	return s.record.Mode != "" || s.needsKeys() || s.hasMachine(func(f ganeti.Facts) bool { return f.Installed != "" })
+	return s.record.Mode != "" || s.needsKeys() || s.hasMachine(func(f ganeti.Facts) bool { return f.Installed != "" || f.Record.IsStored() })
 }

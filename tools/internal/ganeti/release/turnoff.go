@@ -97,6 +97,10 @@ func (r *run) stopSSH(ctx context.Context) error {
 		return err
 	}
 	for _, name := range pending {
+		if f, known := r.facts[name]; known && f.Member == "" {
+			r.addOpen(name, "on Rolekey's master: rolekey node remove "+string(name), "is a node of Rolekey's cluster, but the machine has lost that identity, as after a purge")
+			continue
+		}
 		r.addOpen(name, "start rolekey-noded there; if the node is gone for good: rolekey node remove "+string(name),
 			"has not confirmed --ssh-reach=none, so Rolekey's keys may still work there")
 	}
@@ -152,7 +156,10 @@ func (r *run) cleanMachine(ctx context.Context, m ganeti.Machine, f ganeti.Facts
 	if err := m.Uninstall(ctx); err != nil {
 		return err
 	}
-	return m.OfferOwnKey(ctx, false)
+	if err := m.OfferOwnKey(ctx, false); err != nil || !f.KeepsRecord || !r.keysReturned && !f.Record.IsStored() {
+		return err
+	}
+	return m.ClearRecord(ctx)
 }
 
 func leaveCluster(ctx context.Context, m ganeti.Machine) error {

@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/machinekeys"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
@@ -26,10 +27,11 @@ const (
 
 // Survey is what is known of both clusters at one time.
 type Survey struct {
-	Config   ganeti.Config // of Ganeti's master
-	View     rolesync.View
-	Facts    map[cluster.Name]ganeti.Facts
-	Failures map[cluster.Name]string // why a node of Ganeti has no facts
+	Config      ganeti.Config // of Ganeti's master
+	View        rolesync.View
+	Facts       map[cluster.Name]ganeti.Facts
+	Failures    map[cluster.Name]string // why a node of Ganeti has no facts
+	MachineKeys machinekeys.Result      // of a full adoption
 	// Changing is set if Ganeti's candidates have changed during every attempt to read all nodes.
 	Changing bool
 }
@@ -50,7 +52,9 @@ func Compare(s Survey) finding.List {
 		c.checkMember(m)
 	}
 	c.checkFlag()
+	c.checkVoters()
 	c.checkNodes()
+	c.findings = append(c.findings, s.MachineKeys.ListFindings(s.Config.Master)...)
 	slices.SortStableFunc(c.findings, func(a, b finding.Finding) int { return cmp.Compare(rankFinding(a), rankFinding(b)) })
 	return c.findings
 }
@@ -133,7 +137,18 @@ func (c *comparison) checkFlag() {
 	}
 }
 
-func (c *comparison) isFull() bool { return c.View.Record.Mode == cluster.GanetiFull }
+// checkVoters is silent in a cluster that has too few nodes for more voters.
+func (c *comparison) checkVoters() {
+	const enough = 3
+	candidates := len(rolesync.ListRoles(c.Config).Candidates)
+	if candidates < enough && len(c.Config.Nodes) >= enough {
+		c.addWarning(wire.GanetiRoleDiffers, nil,
+			fmt.Sprintf("Ganeti has fewer than %d master candidates, as after a drain, so Rolekey has one voter. While %s is down, no change of roles or people takes effect", enough, c.View.Master),
+			finding.GiveAdvice("end the drain, or promote another node with "+gntNode+" modify --master-candidate=yes; until then, keep that node running"))
+	}
+}
+
+func (s Survey) isFull() bool { return s.View.Record.Mode == cluster.GanetiFull }
 
 // adviseFinish returns the remedies for what an interrupted adoption or release leaves.
 func (c *comparison) adviseFinish() []finding.Remedy {

@@ -12,9 +12,6 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
-// maxNamedKeys is the number of fingerprints that a finding names.
-const maxNamedKeys = 4
-
 func (c *comparison) checkNodes() {
 	keys := ganeti.CollectKeys(c.Config, c.Facts)
 	for _, n := range c.Config.Nodes {
@@ -50,15 +47,21 @@ func (c *comparison) addUnknown(n ganeti.Node) {
 
 func (c *comparison) checkKeys(n ganeti.Node, facts ganeti.Facts, keys ganeti.KeySet) {
 	lines, _ := keys.SplitLines(facts.Authorized)
-	if !c.isFull() || len(lines) == 0 {
+	if !c.isFull() {
 		return
 	}
-	named := ganeti.ListFingerprints(lines)
-	if more := len(named) - maxNamedKeys; more > 0 {
-		named = append(named[:maxNamedKeys], fmt.Sprintf("and %d more", more))
+	if len(lines) > 0 {
+		remedies := c.adviseFinish()
+		if ganeti.FindRecord(c.Config, c.Facts).KeysBy == ganeti.ManagedBySite {
+			remedies = slices.Insert(remedies, 0, finding.GiveAdvice("if a program such as Puppet puts these lines back, first drop them from its data"))
+		}
+		c.addError(wire.GanetiKeyAuthorized, finding.AboutNode(n.Name, ganeti.JoinFirst(ganeti.ListFingerprints(lines))),
+			"root's authorized_keys has keys of Ganeti, which no demotion revokes", remedies...)
 	}
-	c.addError(wire.GanetiKeyAuthorized, finding.AboutNode(n.Name, strings.Join(named, ", ")),
-		"root's authorized_keys has keys of Ganeti, which no demotion revokes", c.adviseFinish()...)
+	if facts.KeyFiles != nil && c.View.FindMember(n.Name).Joined && len(keys.ListEmergencyKeys(facts)) == 0 {
+		c.addWarning(wire.GanetiSetupDeficient, finding.AboutNode(n.Name, ""), "it has no emergency key, so nobody could log in or release it after Rolekey's leases have ended",
+			finding.GiveAdvice(fmt.Sprintf("authorize a person's key there, without options, for example in %.200s", facts.NameSiteFile())))
+	}
 }
 
 func (c *comparison) checkCerts(n ganeti.Node, certs map[string]string) {

@@ -96,9 +96,12 @@ func TestFindings(t *testing.T) {
 			func(w *world) { w.Config.Nodes, w.view.Record.Nodes = w.Config.Nodes[:3], w.view.Record.Nodes[:3] },
 			[]string{"warning EGANETIROLE node4: /usr/sbin/gnt-node add node4"},
 		},
-		"only in Ganeti": {func(w *world) { w.AddNode(5, false) }, []string{"error EGANETIROLE node5: rolekey node add node5"}},
+		"no emergency key": {func(w *world) { w.findMachine(4).Authorized = nil }, []string{"warning EGANETISETUP node4: no emergency key"}},
+		"only in Ganeti":   {func(w *world) { w.AddNode(5, false) }, []string{"error EGANETIROLE node5: rolekey node add node5"}},
 		"key": {
-			func(w *world) { w.findMachine(4).Authorized = w.retired[ganetitest.NameNode(4)] },
+			func(w *world) {
+				w.findMachine(4).Authorized = append(w.findMachine(4).Authorized, w.retired[ganetitest.NameNode(4)]...)
+			},
 			[]string{"error EGANETIKEY node4: SHA256:"},
 		},
 		"keys with people only": {func(w *world) {

@@ -12,6 +12,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/host"
+	"rolekey/tools/internal/ganeti/machinekeys"
 	"rolekey/tools/internal/ganeti/rolesync"
 )
 
@@ -118,5 +119,8 @@ func (s *Survey) inspectNodes(ctx context.Context, machines map[cluster.Name]gan
 		} else {
 			s.Facts[r.Item] = r.Value
 		}
+	}
+	if s.isFull() {
+		s.MachineKeys = machinekeys.Find(ctx, s.Config, s.Facts, machines)
 	}
 }

@@ -38,7 +38,9 @@ type Upkeep struct {
 // IsDue reports whether the stored report is old, or was made before a change of nodes or roles.
 // A report of a node that is not set up is always due: verify renews the report, but sets nothing up.
 func (u Upkeep) IsDue(cfg ganeti.Config, v rolesync.View, now time.Time) bool {
-	if slices.ContainsFunc(v.Record.Report.Findings, func(f wire.GanetiFinding) bool { return f.Code == wire.GanetiSetupDeficient && f.Node != "" }) {
+	if slices.ContainsFunc(v.Record.Report.Findings, func(f wire.GanetiFinding) bool {
+		return f.Code == wire.GanetiSetupDeficient && f.Node != "" && !f.Warning
+	}) {
 		return true
 	}
 	limit := cleanReportAge
@@ -76,6 +78,9 @@ func (u Upkeep) Run(ctx context.Context) (setUp []cluster.Name, open []rolesync.
 	}
 	if err == nil {
 		err = u.Store(ctx, r.ListRecords())
+	}
+	if err == nil {
+		err = u.spreadRecord(ctx, r.Survey, nil)
 	}
 	if err == nil {
 		err = atomicfile.Write(u.locateStamp(), []byte(makeStamp(r.Config, r.View)), atomicfile.Derived(0o600))

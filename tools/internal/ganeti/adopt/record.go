@@ -1,0 +1,75 @@
+package adopt
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/ganeti"
+)
+
+// beginsTakeover reports whether no full adoption has changed a key, or Ganeti's flag. Then the flag shows who
+// manages the keys, and a record on a node is that of an earlier attempt.
+func (s *survey) beginsTakeover() bool {
+	return s.want.Mode == cluster.GanetiFull && !s.isFull() && !s.isProved()
+}
+
+// planRecord returns the record that all nodes must have. There is none if release 0.3.0 has taken over.
+func (s *survey) planRecord() ganeti.Record {
+	stored := ganeti.FindRecord(s.cfg, s.indexFacts())
+	next := stored.MakeSuccessor(s.cfg, time.Now())
+	switch {
+	case s.cfg.ModifySSHSetup:
+		next.KeysBy = ganeti.ManagedByGaneti
+	case !s.isProved() && (s.beginsTakeover() || !stored.IsStored()):
+		next.KeysBy = ganeti.ManagedBySite
+	}
+	if next.KeysBy == stored.KeysBy {
+		return stored
+	}
+	return next
+}
+
+func (s *survey) listUnrecorded(record ganeti.Record) []node {
+	return s.selectNodes(func(n node) bool { return record.IsStored() && !n.facts.Record.Changed.Equal(record.Changed) })
+}
+
+func (s *survey) describeNodeRecords() string {
+	record := s.planRecord()
+	what := map[ganeti.KeyManager]string{
+		ganeti.ManagedByGaneti: "that Ganeti manages root's keys (modify_ssh_setup is true)",
+		ganeti.ManagedBySite:   "that the site manages root's keys (modify_ssh_setup is false)",
+		"":                     "what the adoption has found",
+	}[record.KeysBy]
+	return describeIf(len(s.listUnrecorded(record)) > 0, "Record on each node, for a release, %s", what)
+}
+
+// storeNodeRecords archives the lines of an earlier adoption, which a release of this one must not put back.
+func (r *run) storeNodeRecords(ctx context.Context) error {
+	record := r.planRecord()
+	return visitNodes(r.listUnrecorded(record), func(n node) error {
+		if r.beginsTakeover() && len(n.facts.Retired) > 0 {
+			if err := n.machine.ClearRecord(ctx); err != nil {
+				return err
+			}
+		}
+		return n.machine.StoreRecord(ctx, record)
+	})
+}
+
+// checkWayBack finds what would keep a release from giving the keys back to Ganeti. Where the site
+// manages them, the survey has tried the logins instead.
+func (s *survey) checkWayBack() []Problem {
+	const renew = "/usr/sbin/gnt-cluster renew-crypto --new-ssh-keys"
+	if !s.beginsTakeover() || !s.cfg.ModifySSHSetup {
+		return nil
+	}
+	var l problemList
+	l.addIf(s.cfg.SSHKeyType == "dsa", "Ganeti's ssh_key_type is dsa. OpenSSH has dropped that type, so a release could not make Ganeti's keys",
+		"change the type first: "+renew+" --ssh-key-type=rsa --ssh-key-bits=3072")
+	sharing := ganeti.FindSharedKey(s.cfg, s.indexFacts())
+	l.addIf(len(sharing) > 0, fmt.Sprintf("Ganeti manages root's keys, but %s have the same one, so a release could not give the keys back", ganeti.JoinFirst(sharing)),
+		"give each node its own key first: "+renew)
+	return l.problems
+}

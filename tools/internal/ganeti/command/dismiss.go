@@ -1,0 +1,53 @@
+package command
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/tools/internal/ganeti/release"
+	"rolekey/tools/internal/ganeti/rolesync"
+)
+
+func init() { subcommands = append(subcommands, (*app).newDismissCommand) }
+
+func (a *app) newDismissCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "dismiss FINGERPRINT...",
+		Short: "End the warning about a machine key that is meant to stay",
+		Long: `Run it on Ganeti's master. A machine key is one that root's ssh on a node offers by default.
+If it opens another node, status and verify warn, because no demotion revokes it. This
+command ends that warning until the cluster is released. The key keeps working.`,
+		Example: "  rolekey ganeti dismiss SHA256:5Gm0P3yUWYk1bXzQ9sL7cJd2hNf8TaRvE4oKi6uBqwA",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return usageErrorf("Give the fingerprint of a key; rolekey ganeti status names it\nusage: %s", cmd.UseLine())
+			}
+			return a.runDismissal(cmd.Context(), args)
+		},
+	}
+}
+
+func (a *app) runDismissal(ctx context.Context, fingerprints []string) error {
+	node, err := rolesync.OpenNode(a.layout)
+	if err != nil {
+		return err
+	}
+	if node.Self != node.Master {
+		return release.NotMasterError(node.Master)
+	}
+	cfg, err := node.ReadConfig(ctx)
+	if err != nil {
+		return err
+	}
+	c := rolesync.Dial(cfg, node.Options, rolesync.AsSync)
+	defer c.Close()
+	u, err := newUpkeep(node, c)
+	if err == nil {
+		err = u.Dismiss(ctx, fingerprints)
+	}
+	if err == nil {
+		a.printData("Dismissed. A node with such a key keeps its access after a demotion.")
+	}
+	return err
+}

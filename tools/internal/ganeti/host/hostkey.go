@@ -1,0 +1,66 @@
+package host
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"rolekey/internal/finding/legacy"
+	"rolekey/sshkeys"
+)
+
+const handshakeTimeout = 20 * time.Second
+
+var errOtherHostKey = errors.New("it has another key of that type, or none")
+
+// checkHostKey returns nil if this machine's sshd presents a key at the address and port that Ganeti uses.
+func (l *Local) checkHostKey(ctx context.Context, line string) error {
+	want, _ := parsePlainKey(line)
+	algorithms := []string{want.Key.Type}
+	if want.Key.Type == ssh.KeyAlgoRSA {
+		algorithms = []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
+	}
+	conn, err := l.dialOwnSSHD(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	_ = conn.SetDeadline(time.Now().Add(handshakeTimeout))
+	var shown atomic.Bool
+	_, _, _, err = ssh.NewClientConn(conn, "", &ssh.ClientConfig{
+		HostKeyAlgorithms: algorithms,
+		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
+			shown.Store(sshkeys.KeyOf(key).Equal(want.Key))
+			return errOtherHostKey // no login is wanted
+		},
+	})
+	if shown.Load() {
+		return nil
+	}
+	if e, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok && e.What == legacy.LoginHostKey || errors.Is(err, errOtherHostKey) {
+		return errOtherHostKey
+	}
+	return err
+}
+
+// dialOwnSSHD connects from an address that nobody else uses, because sshd and fail2ban block clients
+// that do not log in. IPv6 has no such address.
+func (l *Local) dialOwnSSHD(ctx context.Context) (net.Conn, error) {
+	self, _, namesErr := l.ReadNames()
+	nodes, nodesErr := l.readAddresses()
+	ports, portsErr := readPairs(l.inGaneti("ssconf_ssh_ports"), "=")
+	if err := errors.Join(namesErr, nodesErr, portsErr); err != nil || len(nodes[self]) == 0 {
+		return nil, cmp.Or(err, ErrNoGaneti)
+	}
+	dialer := net.Dialer{Timeout: handshakeTimeout}
+	if nodes[self][0].Is4() {
+		dialer.LocalAddr = &net.TCPAddr{IP: net.IPv4(127, 254, rand.N[byte](255), 1+rand.N[byte](254))}
+	}
+	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(nodes[self][0].String(), cmp.Or(indexPairs(ports)[string(self)], "22")))
+}

@@ -1,0 +1,55 @@
+package machinekeys
+
+import (
+	"strings"
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/ganetitest"
+)
+
+var extra = ganetitest.MakeKey("extra")
+
+type world struct{ *ganetitest.Cluster }
+
+func (w world) getNode(i int) *ganetitest.Machine { return w.Machine(ganetitest.NameNode(i)) }
+
+func (w world) findKeys(t *testing.T) Result {
+	facts := map[cluster.Name]ganeti.Facts{}
+	for name, m := range w.ListMachines() {
+		if f, err := m.Inspect(t.Context()); err == nil {
+			facts[name] = f
+		}
+	}
+	return Find(t.Context(), w.Config, facts, w.ListMachines())
+}
+
+func TestFind(t *testing.T) {
+	claim := func(w world, i, signedFor int) {
+		w.getNode(i).Facts.Identities = []ganeti.Identity{ganetitest.MakeIdentity(ganetitest.NameNode(signedFor), extra, "id")}
+		w.getNode(2).SiteLines = []string{extra}
+	}
+	for name, c := range map[string]struct {
+		change func(w world)
+		want   string
+	}{
+		"only keys that are retired":              {func(world) {}, ""},
+		"a key that opens only its own node":      {func(w world) { claim(w, 2, 2) }, ""},
+		"a regular node with a signature":         {func(w world) { claim(w, 4, 4) }, "in id on node4.example.com, and it is authorized in /etc/ssh/userkeys/root on node2.example.com"},
+		"a regular node with another's signature": {func(w world) { claim(w, 4, 3) }, ""},
+		"a candidate needs no signature":          {func(w world) { claim(w, 1, 3) }, "in id on node1.example.com"},
+		"Ganeti's key in another file":            {func(w world) { w.getNode(2).SiteLines = []string{w.getNode(1).RootKey} }, "authorized in /etc/ssh/userkeys/root on node2"},
+		"AuthorizedKeysCommand":                   {func(w world) { w.getNode(1).CommandKeys = []string{w.getNode(4).RootKey} }, "by AuthorizedKeysCommand"},
+		"a node of release 0.3.0":                 {func(w world) { w.getNode(3).Facts.KeepsRecord = false }, "it is not known"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := world{ganetitest.NewCluster(4, 3)}
+			c.change(w)
+			list := w.findKeys(t).ListFindings(w.Config.Master)
+			if len(list) != min(len(c.want), 1) || len(list) > 0 && !strings.Contains(list[0].Text, c.want) {
+				t.Errorf("found %+v, want %q", list, c.want)
+			}
+		})
+	}
+}

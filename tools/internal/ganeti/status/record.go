@@ -1,0 +1,82 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/tools/internal/ganeti"
+	"rolekey/tools/internal/ganeti/machinekeys"
+)
+
+// Dismiss ends the warnings about machine keys, and stores a report without them.
+func (u Upkeep) Dismiss(ctx context.Context, fingerprints []string) error {
+	r, err := u.Check(ctx)
+	if err != nil {
+		return err
+	}
+	for _, key := range fingerprints {
+		if !slices.ContainsFunc(r.MachineKeys.Keys, func(k machinekeys.Key) bool { return k.Fingerprint == key }) {
+			return cluster.Errorf(cluster.CodeNotFound, "%.60q is not the fingerprint of a machine key that opens another node", key).WithHint("%s names those keys", statusCommand)
+		}
+	}
+	if err := u.spreadRecord(ctx, r.Survey, fingerprints); err != nil {
+		return err
+	}
+	if r, err = u.Check(ctx); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(r.MachineKeys.Keys, func(k machinekeys.Key) bool { return !k.Dismissed && slices.Contains(fingerprints, k.Fingerprint) }) {
+		return cluster.Errorf(cluster.CodeConflict, "the dismissal was not stored, because the adoption is unfinished or has changed meanwhile").WithHint("see %s, and repeat the command", statusCommand)
+	}
+	return u.Store(ctx, r.ListRecords())
+}
+
+// planRecord returns the record with the present machine keys, and with further dismissals. It forgets
+// a key only if all nodes have told what opens them.
+func (s Survey) planRecord(dismissed []string) ganeti.Record {
+	stored := ganeti.FindRecord(s.Config, s.Facts)
+	next := stored.MakeSuccessor(s.Config, time.Now())
+	next.Dismissed = slices.Compact(slices.Sorted(slices.Values(append(next.Dismissed, dismissed...))))
+	if next.MachineKeys = s.MachineKeys.IndexByHolder(); len(s.Failures)+len(s.MachineKeys.Unknown) > 0 && len(stored.MachineKeys) > 0 {
+		next.MachineKeys = maps.Clone(stored.MachineKeys)
+		maps.Copy(next.MachineKeys, s.MachineKeys.IndexByHolder())
+	}
+	if slices.Equal(next.Dismissed, stored.Dismissed) && reflect.DeepEqual(next.MachineKeys, stored.MachineKeys) {
+		return stored
+	}
+	return next
+}
+
+// spreadRecord gives the record of a full adoption to the nodes that lack it, such as new ones.
+func (u Upkeep) spreadRecord(ctx context.Context, s Survey, dismissed []string) error {
+	record := s.planRecord(dismissed)
+	lacking := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Facts)), func(n cluster.Name) bool {
+		return !s.Facts[n].KeepsRecord || s.Facts[n].Record.Changed.Equal(record.Changed)
+	})
+	if !s.isFull() || !record.IsStored() || len(lacking) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*inspectLimit)
+	defer cancel()
+	unlock, err := u.Lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	machines := u.Connect(s.Config)
+	own, err := machines[s.Config.Master].Inspect(ctx) // a release or a dismissal may have come between
+	if err != nil || own.Installed != cluster.GanetiFull || !own.Record.Changed.Equal(s.Facts[s.Config.Master].Record.Changed) {
+		return err
+	}
+	if err := errors.Join(task.Map(lacking, maxParallel, func(n cluster.Name) error { return machines[n].StoreRecord(ctx, record) })...); err != nil {
+		return fmt.Errorf("store the record of the adoption: %w", err)
+	}
+	return nil
+}
