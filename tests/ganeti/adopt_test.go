@@ -45,6 +45,7 @@ func (w *world) wantAdopted(t *testing.T) {
 	}
 	scenario.WantRefusal(t, w.Node(3), onlyKey+ganetiKey+" node4")
 	wantLogin(t, w.Node(4), AdminKey, w.master)
+	w.wantClusterName(t)
 	w.grantSecret(t)
 	w.verifyRolekey(t)
 	Must(t, w.findRolekeyMaster(t), "systemctl start rolekey-verify.service")
@@ -112,4 +113,16 @@ func (w *world) adoptPeopleOnly(t *testing.T) {
 	w.master.Await(t, isCandidate)
 	w.modifyNode(t, "-C no node4")
 	w.master.Await(t, "! "+isCandidate)
+}
+
+// wantClusterName checks that a script on a candidate reaches Ganeti's master by the cluster's name and address.
+func (w *world) wantClusterName(t *testing.T) {
+	t.Helper()
+	for _, from := range w.nodes[:2] {
+		for _, host := range []string{Name, "192.0.2.250"} {
+			if got := Must(t, from, "ssh -o BatchMode=yes "+host+" hostname -s 2>&1"); got != w.master.Name+"\n" {
+				t.Errorf("%s reaches %q as %s", from.Name, got, host)
+			}
+		}
+	}
 }

@@ -34,6 +34,10 @@ type Spec struct {
 	System machines.System
 	Nodes  int // of Ganeti; node1 is the master, and the first three are candidates
 	Spares int // further machines, with both packages, that belong to no cluster
+	// Prepare sets the machines up as a site does before it founds the cluster. It may be nil.
+	Prepare func(testing.TB, *Cluster)
+	// NoSSHInit leaves root's keys and the host keys to Prepare.
+	NoSSHInit bool
 }
 
 // Cluster is a running cluster of Ganeti that Rolekey has not adopted.
@@ -48,7 +52,10 @@ func Start(t testing.TB, spec Spec) *Cluster {
 	deb := machines.Deb(t)
 	c := &Cluster{Machines: spec.System.With("curl", "ganeti").Start(t, listNames(spec.Nodes+spec.Spares)...).Machines}
 	c.prepareMachines(t)
-	c.foundCluster(t, spec.Nodes)
+	if spec.Prepare != nil {
+		spec.Prepare(t, c)
+	}
+	c.foundCluster(t, spec)
 	for _, m := range c.Machines {
 		m.Install(t, deb)
 	}
@@ -88,12 +95,15 @@ func (c *Cluster) writeRecoveryKey(t testing.TB) {
 	c.Recipient = identity.Recipient().String()
 }
 
-func (c *Cluster) foundCluster(t testing.TB, nodes int) {
+func (c *Cluster) foundCluster(t testing.TB, spec Spec) {
 	t.Helper()
-	master := c.Node(1)
+	master, options := c.Node(1), ""
+	if spec.NoSSHInit {
+		options = "--no-ssh-init "
+	}
 	Must(t, master, "gnt-cluster init --enabled-hypervisors=fake --enabled-disk-templates=diskless --no-etc-hosts "+
-		"--master-netdev=eth0 --nic-parameters=mode=routed,link=100 --candidate-pool-size=3 "+Name)
-	for _, m := range c.Machines[1:nodes] {
+		"--master-netdev=eth0 --nic-parameters=mode=routed,link=100 --candidate-pool-size=3 "+options+Name)
+	for _, m := range c.Machines[1:spec.Nodes] {
 		Must(t, master, WithAdminKey("gnt-node add --no-ssh-key-check "+FullName(m)))
 	}
 	Must(t, master, AddInstance(Instance, "192.0.2.100"))

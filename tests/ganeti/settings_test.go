@@ -26,6 +26,7 @@ func (w *world) authorizeByCommand(t *testing.T) {
 // There is no file to copy, so the session uses the agent.
 func (w *world) keepKeysInAgent(t *testing.T) {
 	Must(t, w.master, "rolekey cluster modify --ssh-key-storage=agent && test ! -e /var/lib/rolekey/ssh/id")
+	w.wantClusterName(t)
 	w.demoteWithSession(t)
 }
 
