@@ -16,7 +16,7 @@ import (
 	"rolekey/rpc"
 )
 
-// formatSize writes the limit of a body as docs/rpc.rst does.
+// formatSize writes the limit of a body as rpc/README.rst does.
 func formatSize(n int64) string {
 	for _, unit := range []struct {
 		name string
@@ -45,12 +45,12 @@ func TestRPCMethodsAreListed(t *testing.T) {
 		servedStale := m.Stale || m.Tier < rpc.TierCandidate
 		want = append(want, strings.Join([]string{m.Name, m.Verb + " " + path, m.Tier.String(), formatYes(servedStale), formatYes(m.Mutating), formatSize(m.MaxBody)}, " | "))
 	}
-	for _, row := range methodRow.FindAllStringSubmatch(read(t, root+"/docs/rpc.rst"), -1) {
+	for _, row := range methodRow.FindAllStringSubmatch(read(t, root+"/rpc/README.rst"), -1) {
 		got = append(got, strings.Join(row[1:], " | "))
 	}
 	for _, row := range want {
 		if !slices.Contains(got, row) {
-			t.Errorf("docs/rpc.rst lacks the row %s", row)
+			t.Errorf("rpc/README.rst lacks the row %s", row)
 		}
 	}
 	for _, row := range got {
@@ -87,7 +87,7 @@ func findSections(t *testing.T, text, first, next string) string {
 
 // Readers refuse unknown members, so the specification must name every one.
 func TestDocumentMembersAreSpecified(t *testing.T) {
-	text := read(t, root+"/docs/candidate-map.rst")
+	text := read(t, root+"/candmap/README.rst")
 	roster := findSections(t, text, "The roster", "Files")
 	for path, section := range map[string]string{
 		"candmap/map.go":          findSections(t, text, "The map, format 1", "The beacon, format 1"),
@@ -104,15 +104,15 @@ func TestDocumentMembersAreSpecified(t *testing.T) {
 		}
 		for _, name := range members {
 			if !strings.Contains(section, "``"+name+"``") && !strings.Contains(section, `"`+name+`"`) {
-				t.Errorf("docs/candidate-map.rst does not name the member %s of %s", name, path)
+				t.Errorf("candmap/README.rst does not name the member %s of %s", name, path)
 			}
 		}
 	}
 }
 
 func TestFeatureLevelsAreListed(t *testing.T) {
-	rows := regexp.MustCompile(`(?m)^   \* - \d+$`).FindAllString(read(t, root+"/docs/formats.rst"), -1)
+	rows := regexp.MustCompile(`(?m)^   \* - \d+$`).FindAllString(read(t, root+"/cluster/README.rst"), -1)
 	if len(rows) != cluster.FeatureLevel {
-		t.Errorf("docs/formats.rst has %d levels, want %d", len(rows), cluster.FeatureLevel)
+		t.Errorf("cluster/README.rst has %d levels, want %d", len(rows), cluster.FeatureLevel)
 	}
 }
