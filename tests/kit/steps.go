@@ -10,44 +10,51 @@ import (
 type Step struct {
 	Where   string // node2, master or admin
 	Command string
+	Output  string // the lines that the page shows below it, without the last newline
 	Repeat  bool   // until it works
 	Says    string // and prints this; empty: anything
 }
 
 var (
-	prompt = regexp.MustCompile(`^ {4}(node[0-9]+|master|admin)[#$] (.*)$`)
-	repeat = regexp.MustCompile(`^repeat until it (works|says (.+))$`)
+	prompt = regexp.MustCompile(`^(node[0-9]+|master|admin)[#$] (.*)$`)
+	// otherPrompt keeps a command with a mistyped prompt from passing as output.
+	otherPrompt = regexp.MustCompile(`^([\w.-]+#|[\w.-]*\$) `)
+	// element matches a directive for tests, or a console block with its indented lines.
+	element = regexp.MustCompile(`(?m)^\.\. (?:test:(.*)|code-block:: console\n((?:(?: .*)?\n)*))`)
+	repeat  = regexp.MustCompile(`^ repeat "(.+)" until it (?:works|says "(.+)")$`)
 )
 
 // Commands returns the commands in one section of a page. They are in blocks of console
-// text, and the prompt tells where to run them.
+// text, and the prompt tells where to run them. Lines without a prompt are output.
+//
+// Comments of these forms, one to a line, apply to every command of the next console block
+// that begins with PREFIX:
+//
+//	.. test: repeat "PREFIX" until it works
+//	.. test: repeat "PREFIX" until it says "WORDS"
 func Commands(page, title string) ([]Step, error) {
 	section, err := Section(page, title)
 	if err != nil {
 		return nil, err
 	}
 	var steps []Step
-	console := false
-	for line := range strings.Lines(section) {
-		line = strings.TrimRight(line, "\n")
-		switch {
-		case strings.HasPrefix(line, ".. code-block:: console"):
-			console = true
-		case line != "" && line[0] != ' ':
-			console = false
-		}
-		m := prompt.FindStringSubmatch(line)
-		if !console || m == nil {
-			if console && strings.HasPrefix(line, "    ") {
-				return nil, fmt.Errorf("section %q: no prompt in %q", title, line)
-			}
+	var directives []string
+	for _, m := range element.FindAllStringSubmatch(section+"\n", -1) {
+		if strings.HasPrefix(m[0], ".. test:") {
+			directives = append(directives, m[1])
 			continue
 		}
-		s, err := parseStep(m[1], m[2])
+		block, err := parseConsole(m[2])
+		if err == nil {
+			err = applyDirectives(block, directives)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("section %q: %w", title, err)
 		}
-		steps = append(steps, s)
+		steps, directives = append(steps, block...), nil
+	}
+	if len(directives) > 0 {
+		return nil, fmt.Errorf("section %q: no console block follows the directive%s", title, directives[0])
 	}
 	if len(steps) == 0 {
 		return nil, fmt.Errorf("section %q has no commands", title)
@@ -55,19 +62,46 @@ func Commands(page, title string) ([]Step, error) {
 	return steps, nil
 }
 
-func parseStep(where, text string) (Step, error) {
-	s := Step{Where: where}
-	command, comment, ok := strings.Cut(text, "  # ")
-	s.Command = strings.TrimSpace(command)
-	if comment = strings.TrimSpace(comment); !ok || !strings.HasPrefix(comment, "repeat") {
-		return s, nil
+func parseConsole(block string) (steps []Step, err error) {
+	for line := range strings.SplitSeq(strings.Trim(block, "\n"), "\n") {
+		line = strings.TrimPrefix(line, "    ")
+		m := prompt.FindStringSubmatch(line)
+		if m == nil {
+			if len(steps) == 0 || otherPrompt.MatchString(line) {
+				return nil, fmt.Errorf("no known prompt in %q", line)
+			}
+			steps[len(steps)-1].Output += line + "\n"
+			continue
+		}
+		command, remark, _ := strings.Cut(m[2], "  # ")
+		if strings.HasPrefix(strings.TrimSpace(remark), "repeat") {
+			return nil, fmt.Errorf(`%q: write ".. test: repeat" before the block instead`, line)
+		}
+		steps = append(steps, Step{Where: m[1], Command: strings.TrimSpace(command)})
 	}
-	m := repeat.FindStringSubmatch(comment)
-	if m == nil {
-		return s, fmt.Errorf("comment %q: want \"repeat until it works\" or \"repeat until it says WORDS\"", comment)
+	for i := range steps {
+		steps[i].Output = strings.TrimRight(steps[i].Output, "\n")
 	}
-	s.Repeat, s.Says = true, m[2]
-	return s, nil
+	return steps, nil
+}
+
+func applyDirectives(steps []Step, directives []string) error {
+	for _, directive := range directives {
+		m := repeat.FindStringSubmatch(directive)
+		if m == nil {
+			return fmt.Errorf(`directive%s: want repeat "PREFIX" until it works, or until it says "WORDS"`, directive)
+		}
+		matched := false
+		for i := range steps {
+			if strings.HasPrefix(steps[i].Command, m[1]) {
+				steps[i].Repeat, steps[i].Says, matched = true, m[2], true
+			}
+		}
+		if !matched {
+			return fmt.Errorf("directive%s: matches no command of the next console block", directive)
+		}
+	}
+	return nil
 }
 
 // Section returns the text below a heading, up to the next one.
