@@ -1,0 +1,46 @@
+// Package helptext holds the long description of every command, for --help and for the man pages.
+//
+// In the text files, a line "== COMMAND PATH" begins the description of a command, and a line
+// "== PROGRAM: TITLE" begins a further section of the program's man page. Blank lines separate
+// paragraphs, "- " begins an item of a list, and indented lines are shown as they are.
+package helptext
+
+import (
+	"embed"
+	"strings"
+)
+
+//go:embed *.txt
+var files embed.FS
+
+// Entry is one text.
+type Entry struct {
+	Command string // such as "gnt-cluster admin add"
+	Section string // title in the man page; empty for the command's description
+	Text    string
+}
+
+// List returns all texts, in the order of the files.
+func List() []Entry {
+	var entries []Entry
+	names, _ := files.ReadDir(".") // embedded files are always readable
+	for _, name := range names {
+		content, _ := files.ReadFile(name.Name())
+		for _, part := range strings.Split("\n"+string(content), "\n== ")[1:] {
+			head, text, _ := strings.Cut(part, "\n")
+			command, section, _ := strings.Cut(head, ": ")
+			entries = append(entries, Entry{command, section, strings.Trim(text, "\n")})
+		}
+	}
+	return entries
+}
+
+// Find returns the description of a command, or "" if it has none.
+func Find(commandPath string) string {
+	for _, e := range List() {
+		if e.Command == commandPath && e.Section == "" {
+			return e.Text
+		}
+	}
+	return ""
+}
