@@ -72,7 +72,6 @@ NFPM := .cache/bin/nfpm-$(NFPM_VERSION)
 
 UNITS := rolekey-noded.service rolekey-masterd.service rolekey-verify.service rolekey-verify.timer rolekey-tpm.socket rolekey-tpm@.service \
 	rolekey-ganeti.service rolekey-ganeti.timer rolekey-ganeti.path
-EXAMPLES := tools/monitoring/rolekey.rules.yml tools/monitoring/rolekey.dashboard.json $(wildcard tools/install/firewall/*)
 
 PREFIX ?= /usr
 SYSCONFDIR ?= /etc
@@ -237,13 +236,17 @@ $(NFPM):
 	@mkdir -p $(@D)
 	@$(BUILD) -o $@ ./tools/testsum
 
+.PHONY: reference
+reference: ## Generate man/ and docs/reference/ from the code.
+	$(ALIKE) $(GO) run ./tools/refgen
+
 # All files of an installation are put together here first, and those of a package.
 STAGE := bin/stage
 
 .PHONY: stage
 stage: programs
 	@rm -rf $(STAGE)
-	install -d $(foreach d,$(PREFIX)/sbin $(SYSCONFDIR)/rolekey $(UNITDIR) $(PREFIX)/lib/sysusers.d $(PREFIX)/lib/tmpfiles.d $(SYSCONFDIR)/logrotate.d $(DOCDIR)/man,"$(STAGE)$(d)")
+	install -d $(foreach d,$(PREFIX)/sbin $(SYSCONFDIR)/rolekey $(UNITDIR) $(PREFIX)/lib/sysusers.d $(PREFIX)/lib/tmpfiles.d $(SYSCONFDIR)/logrotate.d,"$(STAGE)$(d)")
 	install -m 755 bin/rolekey "$(STAGE)$(PREFIX)/sbin/"
 	for name in $(DAEMONS) $(COMMANDS); do ln -s rolekey "$(STAGE)$(PREFIX)/sbin/$$name"; done
 	install -m 644 $(UNITS:%=tools/install/%) "$(STAGE)$(UNITDIR)/"
@@ -253,10 +256,9 @@ stage: programs
 	install -m 644 $(DAEMONS:%=tools/install/%.toml) "$(STAGE)$(SYSCONFDIR)/rolekey/"
 	install -D -m 644 tools/install/rolekey.cil "$(STAGE)$(PREFIX)/share/selinux/packages/rolekey.cil"
 	install -m 644 tools/install/logrotate.conf "$(STAGE)$(SYSCONFDIR)/logrotate.d/rolekey"
-	install -m 644 *.rst LICENSE docs/* $(EXAMPLES) "$(STAGE)$(DOCDIR)/"
-	sed -i -E 's,(<|image:: )(\.\./|docs/),\1,g; s,`([^`<]+) <tests/README.rst>`__,\1 (in the source: tests/README.rst),g' "$(STAGE)$(DOCDIR)"/*.rst
+	tools/install/pages.sh "$(STAGE)$(DOCDIR)"
 	cd tools/ansible && find rolekey -type f -exec install -D -m 644 {} "$(abspath $(STAGE))$(PREFIX)/share/ansible/roles/{}" \;
-	tools/install/manpages.sh man "$(STAGE)$(PREFIX)/share/man" "$(STAGE)$(DOCDIR)/man" '$(VERSION)'
+	tools/install/manpages.sh man "$(STAGE)$(PREFIX)/share/man" '$(VERSION)'
 	tools/install/completions.sh bin "$(STAGE)$(PREFIX)/share" rolekey $(COMMANDS)
 
 .PHONY: install

@@ -10,7 +10,7 @@ import (
 // TestManPagesRender: man shows the pages without warnings.
 func TestManPagesRender(t *testing.T) {
 	dir := t.TempDir()
-	if out, err := exec.Command("./manpages.sh", "../../man", dir, dir+"/doc", "1.2.3~dev.4").CombinedOutput(); err != nil {
+	if out, err := exec.Command("./manpages.sh", "../../man", dir, "1.2.3~dev.4").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	pages, err := filepath.Glob(dir + "/man*/*")
