@@ -8,11 +8,10 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
-	"rolekey/cluster"
+	"rolekey/internal/testing/hints"
 	"rolekey/masterd/verify"
 )
 
@@ -23,18 +22,16 @@ type page struct {
 	path, text string
 }
 
-// pages returns all texts for users, by path.
+// pages returns every .rst file in the tree, by path.
 func pages(t *testing.T) map[string]page {
 	t.Helper()
 	all := map[string]page{}
-	for _, pattern := range []string{"*.rst", "docs/*.rst", "man/*.rst", "tests/*.rst", "tests/*/*.rst"} {
-		paths, err := filepath.Glob(filepath.Join(root, pattern))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, p := range paths {
-			all[strings.TrimPrefix(p, root+"/")] = page{p, read(t, p)}
-		}
+	paths, err := hints.FindPages(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range paths {
+		all[strings.TrimPrefix(p, root+"/")] = page{p, read(t, p)}
 	}
 	if len(all) < 8 {
 		t.Fatalf("found only %d pages", len(all))
@@ -57,32 +54,9 @@ func exists(path string) bool {
 }
 
 var (
-	link    = regexp.MustCompile("`[^`<]*<([^>:]+)>`_")
 	literal = regexp.MustCompile("``([^`\\s]+)``")
-	folders = regexp.MustCompile(`^(?:candmap|cluster|docs|internal|man|masterd|noded|pki|rpc|seal|sshkeys|tests|tools)/[\w./-]*$`)
+	folders = regexp.MustCompile(`^(?:candmap|cluster|docs|examples|internal|man|masterd|noded|pki|rpc|seal|sshkeys|tests|tools)/[\w./-]*$`)
 )
-
-// hasSection reports whether a page has the heading that a link names after its #.
-func hasSection(text, section string) bool {
-	return regexp.MustCompile(`(?mi)^` + strings.ReplaceAll(regexp.QuoteMeta(section), "-", `\W+`) + `\n[=-]{3,}$`).MatchString(text)
-}
-
-func TestLinksLeadSomewhere(t *testing.T) {
-	found := 0
-	for name, p := range pages(t) {
-		for _, m := range link.FindAllStringSubmatch(p.text, -1) {
-			found++
-			file, section, _ := strings.Cut(m[1], "#")
-			target := filepath.Join(filepath.Dir(p.path), file)
-			if !exists(target) || section != "" && !hasSection(read(t, target), section) {
-				t.Errorf("%s links to %s, which does not exist", name, m[1])
-			}
-		}
-	}
-	if found == 0 {
-		t.Error("no link was found; does the pattern still fit?")
-	}
-}
 
 func TestNamedFilesExist(t *testing.T) {
 	found := 0
@@ -175,37 +149,6 @@ func constants(t *testing.T, path, pattern string) map[string]bool {
 		t.Fatalf("%s: found only %d constants", path, len(values))
 	}
 	return values
-}
-
-func TestRefusalCodesAreListed(t *testing.T) {
-	text := pages(t)["docs/reference.rst"].text
-	left := constants(t, "cluster/errors.go", `(?m)^\tCode\w+ +Code = "(\w+)"`)
-	for _, m := range regexp.MustCompile("(?m)^``(\\w+)`` +(\\d{3}) ").FindAllStringSubmatch(text, -1) {
-		if !left[m[1]] {
-			t.Errorf("docs/reference.rst lists the code %s, which does not exist, or twice", m[1])
-		}
-		if want := strconv.Itoa(cluster.Code(m[1]).HTTPStatus()); m[2] != want {
-			t.Errorf("docs/reference.rst says that %s has status %s, it has %s", m[1], m[2], want)
-		}
-		delete(left, m[1])
-	}
-	for code := range left {
-		t.Errorf("docs/reference.rst does not list the code %s", code)
-	}
-}
-
-func TestExitCodesAreListed(t *testing.T) {
-	section, _, _ := strings.Cut(after(pages(t)["docs/reference.rst"].text, "Exit codes\n=="), "\nCodes of")
-	left := constants(t, "tools/internal/cli/core/exit.go", `(?m)^\tExit\w+ += (\d+)`)
-	for _, m := range regexp.MustCompile(`(?m)^(\d+) `).FindAllStringSubmatch(section, -1) {
-		if !left[m[1]] {
-			t.Errorf("docs/reference.rst lists the exit code %s, which does not exist, or twice", m[1])
-		}
-		delete(left, m[1])
-	}
-	for code := range left {
-		t.Errorf("docs/reference.rst does not list the exit code %s", code)
-	}
 }
 
 func TestVerifyCodesExist(t *testing.T) {

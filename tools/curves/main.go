@@ -1,5 +1,5 @@
-// Command curves puts the results of `make scale` into docs/scale.rst: it draws the pictures
-// and writes the tables.
+// Command curves puts the results of `make scale` into tests/scale/README.rst: it draws the
+// pictures and writes the tables.
 //
 //	curves RESULTS.json FOLDER
 package main
@@ -81,7 +81,7 @@ func run(from, to string) error {
 			return err
 		}
 	}
-	page := filepath.Join(to, "scale.rst")
+	page := filepath.Join(to, "README.rst")
 	if text, err = os.ReadFile(page); err != nil { // #nosec G304 -- the user names it
 		return err
 	}

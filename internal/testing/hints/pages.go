@@ -2,6 +2,7 @@ package hints
 
 import (
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,20 +15,37 @@ var (
 	quoted      = regexp.MustCompile(`"[^"]*"`)
 )
 
+// FindPages returns the paths of all .rst files below root, except those in hidden directories,
+// in test data and in the results of a build.
+func FindPages(root string) (paths []string, err error) {
+	err = filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || path == root {
+			return err
+		}
+		name := d.Name()
+		if d.IsDir() && (strings.HasPrefix(name, ".") || name == "bin" || name == "testdata" || name == "vendor") {
+			return fs.SkipDir
+		}
+		if filepath.Ext(name) == ".rst" {
+			paths = append(paths, path)
+		}
+		return nil
+	})
+	return paths, err
+}
+
 // Pages returns the command lines in the examples of the documentation.
 func Pages(root string) (all []Text, err error) {
-	for _, pattern := range []string{"*.rst", "docs/*.rst", "man/*.rst", "tests/*.rst"} {
-		paths, err := filepath.Glob(filepath.Join(root, pattern))
+	paths, err := FindPages(root)
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
 		if err != nil {
 			return nil, err
 		}
-		for _, path := range paths {
-			text, err := os.ReadFile(path)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, examples(path, string(text))...)
-		}
+		all = append(all, examples(path, string(text))...)
 	}
 	return all, nil
 }
