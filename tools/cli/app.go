@@ -15,6 +15,7 @@ import (
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/optionrules"
 	"rolekey/tools/internal/sessionkey"
 )
@@ -66,6 +67,15 @@ func Run(ctx context.Context, program Program, args []string, stdout, stderr io.
 	return a.run.FinishRun(ctx, err)
 }
 
+// BuildTree returns the commands of a program, for generating documentation. They cannot be run.
+func BuildTree(program Program) *cobra.Command {
+	a := &app{}
+	a.run.OpenOutput(context.Background(), io.Discard, io.Discard)
+	cmd := program(a)
+	a.prepareProgram(cmd)
+	return cmd
+}
+
 // prepareProgram adds what all programs have: --root, --version, and no error output by cobra.
 func (a *app) prepareProgram(cmd *cobra.Command) {
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
@@ -99,5 +109,6 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 		return errors.Join(c.Help(), &core.ExitError{Code: ExitFailed, Text: ""})
 	}
 	a.prepareCommands(cmd)
-	strictHelp(cmd)
+	help.AcceptYes(cmd)
+	help.Install(cmd, unknownCommand)
 }

@@ -419,7 +419,7 @@ func TestHelp(t *testing.T) {
 		if out := m.want(p, "completion", "bash"); !strings.Contains(out, name) {
 			t.Errorf("completion: %.80q", out)
 		}
-		m.fail(ExitFailed, "Available Commands", p)
+		m.fail(ExitFailed, "Usage:", p)
 		m.fail(ExitFailed, "unknown command \"nosuch\"", p, "nosuch")
 		m.fail(ExitFailed, "unknown flag: --nosuch", p, "--nosuch")
 		checkHelp(t, p(&app{}))

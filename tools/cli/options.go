@@ -11,6 +11,7 @@ import (
 
 	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/help"
 )
 
 // allowAbbreviations lets users shorten the options of the command in args, if the shortened name
@@ -58,7 +59,7 @@ func explainFlagError(c *cobra.Command, err error) error {
 			return core.UsageErrorf("ambiguous option --%s: it could be --%s", unknown.GetSpecifiedName(), strings.Join(all, ", --"))
 		}
 	}
-	return core.UsageErrorf("%v\nSee '%s --help'", err, c.CommandPath())
+	return core.UsageErrorf("%v", help.ExplainFlagError(c, err))
 }
 
 // explainValue says what the value of an option must be.
@@ -85,11 +86,7 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	case known:
 		return core.UsageErrorf("unknown command %q: Ganeti has it, Rolekey does not; %s", args[0], instead)
 	}
-	c.SuggestionsMinimumDistance = 2
-	if like := c.SuggestionsFor(args[0]); len(like) > 0 {
-		return core.UsageErrorf("unknown command %q; did you mean %s?\nSee '%s --help'", args[0], strings.Join(like, " or "), c.CommandPath())
-	}
-	return core.UsageErrorf("unknown command %q\nSee '%s --help'", args[0], c.CommandPath())
+	return core.UsageErrorf("%v", help.RefuseCommand(c, args))
 }
 
 // prepareCommands adds to all commands of a program what they have in common.
@@ -117,22 +114,5 @@ func (a *app) prepareCommands(cmd *cobra.Command) {
 			return c.Help()
 		}
 		return run(c, given)
-	}
-}
-
-// strictHelp makes the command help refuse the names of commands that do not exist.
-func strictHelp(program *cobra.Command) {
-	program.InitDefaultHelpCmd()
-	help, _, err := program.Find([]string{"help"})
-	if err != nil || help.Run == nil {
-		return
-	}
-	show := help.Run
-	help.Run, help.RunE = nil, func(c *cobra.Command, args []string) error {
-		if of, rest, err := program.Find(args); err == nil && len(rest) > 0 {
-			return unknownCommand(of, rest)
-		}
-		show(c, args)
-		return nil
 	}
 }

@@ -18,6 +18,7 @@ import (
 
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/testing/lab"
+	"rolekey/tools/internal/devcluster"
 )
 
 // programEnv is the variable with the program that this test binary replaces: devcluster or a
@@ -139,13 +140,13 @@ func TestLifeOfACluster(t *testing.T) {
 	b.want(0, "kill", "--signal", "STOP", "node1", "masterd")
 	b.want(0, "kill", "node1", "masterd", "--signal", "CONT")
 	b.want(0, "stop", "node1,node2")
-	b.want(exitFailed, "kill", "node1", "init")
-	b.want(exitFailed, "stop", "node7")
+	b.want(devcluster.ExitFailed, "kill", "node1", "init")
+	b.want(devcluster.ExitFailed, "stop", "node7")
 	b.want(0, "down")
 	if _, err := os.Stat(filepath.Join(b.dir, "node1")); err != nil {
 		t.Errorf("down without --purge: %v", err)
 	}
-	b.want(exitNoCluster, "status")
+	b.want(devcluster.ExitNoCluster, "status")
 	b.want(0, "down", "--purge")
 	if _, err := os.Stat(b.dir); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("down --purge left the folder: %v", err)
@@ -170,9 +171,9 @@ func TestExecPassesEverything(t *testing.T) {
 			t.Errorf("%q: got %q, %q, %d", tc.args, out, errOut, code)
 		}
 	}
-	b.want(exitNotFound, "exec", "node1", "--", "no-such-command")
-	b.want(exitExecFailed, "exec", "node5", "--", "true")
-	b.want(exitFailed, "exec", "node1")
+	b.want(devcluster.ExitNotFound, "exec", "node1", "--", "no-such-command")
+	b.want(devcluster.ExitExecFailed, "exec", "node5", "--", "true")
+	b.want(devcluster.ExitFailed, "exec", "node1")
 }
 
 func TestExecPassesSignals(t *testing.T) {
@@ -211,7 +212,7 @@ func TestPartitionOrSkipped(t *testing.T) {
 	b.up("--nodes", "2")
 	out, _ := b.want(0, "status")
 	if strings.Contains(out, "no partitions:") {
-		_, stderr := b.want(exitSkipped, "partition", "node1")
+		_, stderr := b.want(devcluster.ExitSkipped, "partition", "node1")
 		if !strings.HasPrefix(stderr, "SKIPPED: ") {
 			t.Errorf("stderr: %q", stderr)
 		}
@@ -231,7 +232,7 @@ func TestPartitionOrSkipped(t *testing.T) {
 func TestMachines(t *testing.T) {
 	b := newBed(t)
 	_, stderr, code := b.run("", "up", "--bare", "--bin", b.bin, "--isolation", "netns", "--nodes", "2")
-	if code == exitSkipped || os.Geteuid() != 0 {
+	if code == devcluster.ExitSkipped || os.Geteuid() != 0 {
 		t.Skip(stderr)
 	}
 	if code != 0 {
@@ -247,27 +248,27 @@ func TestMachines(t *testing.T) {
 		t.Errorf("host name %q", out)
 	}
 	b.want(9, "exec", "node2", "--", "sh", "-c", "exit 9")
-	b.want(exitNotFound, "exec", "node1", "--", "no-such-command")
+	b.want(devcluster.ExitNotFound, "exec", "node1", "--", "no-such-command")
 	b.want(0, "partition", "node1")
 	b.want(0, "heal")
 	b.want(0, "kill", "node1", "all")
 	b.want(0, "start", "node1")
 	b.want(0, "down")
-	b.want(exitNoCluster, "status")
+	b.want(devcluster.ExitNoCluster, "status")
 }
 
 func TestRefusals(t *testing.T) {
 	b := newBed(t)
-	if _, stderr := b.want(exitFailed, "up", "--isolation", "moon"); !strings.Contains(stderr, "want loopback or netns") {
+	if _, stderr := b.want(devcluster.ExitFailed, "up", "--isolation", "moon"); !strings.Contains(stderr, "want loopback or netns") {
 		t.Errorf("unknown isolation: %q", stderr)
 	}
 	if os.Geteuid() != 0 {
-		if _, stderr := b.want(exitFailed, "up", "--isolation", "netns"); !strings.Contains(stderr, "needs root") || !strings.Contains(stderr, "use isolation loopback") {
+		if _, stderr := b.want(devcluster.ExitFailed, "up", "--isolation", "netns"); !strings.Contains(stderr, "needs root") || !strings.Contains(stderr, "use isolation loopback") {
 			t.Errorf("netns: %q", stderr)
 		}
 	}
-	b.want(exitNoCluster, "down")
-	b.want(exitFailed, "kill", "--signal", "NOPE", "node1", "noded")
+	b.want(devcluster.ExitNoCluster, "down")
+	b.want(devcluster.ExitFailed, "kill", "--signal", "NOPE", "node1", "noded")
 	if out, _ := b.want(0, "--version"); !strings.HasPrefix(out, "devcluster ") {
 		t.Errorf("version: %q", out)
 	}

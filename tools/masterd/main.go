@@ -26,6 +26,7 @@ import (
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/wake"
 	"rolekey/masterd"
+	"rolekey/tools/internal/help"
 )
 
 // Main runs the program with the process's standard files and returns its exit code.
@@ -83,12 +84,18 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	}
 	cmd.SetOut(stdout)
 	cmd.SetErr(stderr)
-	cmd.Flags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "work below this folder instead of / (ROLEKEY_ROOT)")
+	cmd.Flags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "work below this folder instead of / (default: $ROLEKEY_ROOT)")
 	cmd.Flags().BoolVarP(&version, "version", "v", false, "version for masterd") // cobra's makes the program larger
 	cmd.Flags().BoolVar(&check, "check-config", false, "read the configuration, report errors, and exit")
 	cmd.Flags().BoolVar(&helper, "tpm-helper", false, "seal or unseal the lock key once for the daemon; rolekey-tpm.socket runs this")
+	cmd.Flags().Lookup("tpm-helper").Hidden = true
+	cmd.SetFlagErrorFunc(help.ExplainFlagError)
+	help.Install(cmd, help.RefuseCommand)
 	return cmd
 }
+
+// BuildTree returns the program's command, for generating documentation.
+func BuildTree() *cobra.Command { return command(io.Discard, io.Discard) }
 
 func findRoot(root string) (paths.Layout, error) {
 	if root == "" {

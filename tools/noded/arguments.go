@@ -4,6 +4,9 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"rolekey/tools/internal/help"
+	"rolekey/tools/internal/suggest"
 )
 
 // arguments checks the number of arguments. Its errors repeat none of them, because one may be
@@ -16,7 +19,7 @@ func arguments(least, most int) cobra.PositionalArgs {
 		case len(args) <= most:
 			return nil
 		case cmd.HasSubCommands():
-			return misused(cmd, "there is no such command")
+			return refuseCommand(cmd, args)
 		}
 		return misused(cmd, "there are too many arguments")
 	}
@@ -26,7 +29,6 @@ func misused(cmd *cobra.Command, fault string) error {
 	return fmt.Errorf("%s\nusage: %s\nSee '%s --help'", fault, cmd.UseLine(), cmd.CommandPath())
 }
 
-// flagError adds to an error in an option where to read about the options.
-func flagError(cmd *cobra.Command, err error) error {
-	return fmt.Errorf("%w\nSee '%s --help'", err, cmd.CommandPath())
+func refuseCommand(parent *cobra.Command, words []string) error {
+	return misused(parent, "there is no such command"+suggest.FormatQuestion(help.SuggestCommands(parent, words[0])))
 }

@@ -26,8 +26,9 @@ const askPause = 20 * time.Millisecond
 
 func authorizedKeysCommand(root *string, std streams) *cobra.Command {
 	return &cobra.Command{
-		Use:   "authorized-keys USER TYPE KEY",
-		Short: "Tell sshd whether a key may log in to an account",
+		Use:    "authorized-keys USER TYPE KEY",
+		Hidden: true, // sshd runs it
+		Short:  "Tell sshd whether a key may log in to an account",
 		Long: `This command is for sshd, not for people. With --ssh-authorize=command it is sshd's
 AuthorizedKeysCommand. It asks the daemon, and prints the key's line of
 authorized_keys if the cluster's candidate map authorizes the key now. If the daemon

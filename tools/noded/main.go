@@ -31,6 +31,7 @@ import (
 	"rolekey/internal/wake"
 	"rolekey/noded"
 	"rolekey/rpc"
+	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/optionrules"
 	"rolekey/tools/internal/sessionkey"
@@ -137,14 +138,19 @@ on this machine.`,
 			return serve(cmd.Context(), cfg, std.err)
 		},
 	}
-	cmd.PersistentFlags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "work below this folder instead of / (default $ROLEKEY_ROOT)")
+	cmd.PersistentFlags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "work below this folder instead of / (default: $ROLEKEY_ROOT)")
 	cmd.Flags().BoolVar(&check, "check-config", false, "check noded.toml and exit")
 	cmd.Flags().BoolVarP(&version, "version", "v", false, "version for noded") // cobra's makes the program larger
-	cmd.SetFlagErrorFunc(flagError)
+	cmd.SetFlagErrorFunc(help.ExplainFlagError)
 	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), denyCommand(&root, std),
 		statusCommand(&root, std), checkCommand(&root, std), authorizedKeysCommand(&root, std))
+	help.AcceptYes(cmd)
+	help.Install(cmd, refuseCommand)
 	return cmd
 }
+
+// BuildTree returns the program's commands, for generating documentation. They cannot be run.
+func BuildTree() *cobra.Command { return rootCommand(streams{}) }
 
 func layout(root string) (paths.Layout, error) {
 	if root == "" {

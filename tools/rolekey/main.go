@@ -5,6 +5,10 @@
 // Exit codes: those of the program that it runs; 1 if there is no such program.
 package main
 
-import "os"
+import (
+	"os"
 
-func main() { os.Exit(run(os.Args)) }
+	"rolekey/tools/internal/dispatch"
+)
+
+func main() { os.Exit(dispatch.Run(os.Args)) }

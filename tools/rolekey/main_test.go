@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"rolekey/tools/internal/dispatch"
 )
 
 // playEnv makes this test binary act as rolekey.
@@ -15,7 +17,7 @@ const playEnv = "ROLEKEY_TEST_PLAY"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(playEnv) != "" {
-		os.Exit(run(os.Args))
+		os.Exit(dispatch.Run(os.Args))
 	}
 	os.Exit(m.Run())
 }
@@ -52,13 +54,15 @@ var completionLine = regexp.MustCompile(`(?m)^  completion .*\n`)
 // TestBothNames: a program does the same under its own name and behind rolekey.
 func TestBothNames(t *testing.T) {
 	exe := own(t)
-	for _, p := range programs {
+	for _, p := range []struct{ word, link string }{
+		{"cluster", "gnt-cluster"}, {"node", "gnt-node"}, {"job", "gnt-job"}, {"noded", "noded"}, {"masterd", "masterd"},
+	} {
 		for _, args := range [][]string{{"--version"}, {"--help"}, {"--nosuch"}, {"help"}, {"list"}, {"__complete", "l"}} {
 			short := call(t, exe, append([]string{"/usr/sbin/" + p.link}, args...)...)
 			long := call(t, exe, append([]string{"rolekey", p.word}, args...)...)
-			want := result{short.code, longNames(completionLine.ReplaceAllString(short.out, "")), longNames(short.err)}
+			want := result{short.code, dispatch.ExpandNames(completionLine.ReplaceAllString(short.out, "")), dispatch.ExpandNames(short.err)}
 			if p.word == p.link {
-				want.out = longNames(short.out)
+				want.out = dispatch.ExpandNames(short.out)
 			}
 			if long != want {
 				t.Errorf("rolekey %s %v: %+v, want %+v", p.word, args, long, want)
@@ -77,12 +81,27 @@ func TestWords(t *testing.T) {
 		code     int
 		out, err string // parts
 	}{
-		{"", 1, "", "Available Commands:"},
+		{"", 1, "", "Everyday tasks:"},
 		{"--help", 0, "rolekey cluster verify", ""},
 		{"--version", 0, "rolekey ", ""},
 		{"nod", 1, "", `unknown command "nod"`},
 		{"--nosuch", 1, "", "unknown flag: --nosuch"},
 		{"help node add", 0, "rolekey node add --readd", ""},
+		{"admin list", 5, "", "rolekey cluster init NAME"},
+		{"grants status", 5, "", "rolekey cluster init NAME"},
+		{"help admin add", 0, "--ssh-key KEY", ""},
+		{"__complete grants ed", 0, "edit\t", ""},
+		{"help exit-codes", 0, "no quorum", ""},
+		{"noded help exit-codes", 0, "no quorum", ""},
+		{"ganeti help exit-codes", 0, "no quorum", ""},
+		{"help nosuch", 1, "", "unknown command"},
+		{"nosuch --help", 1, "", "unknown command"},
+		{"verify --json", 1, "", "did you mean rolekey cluster verify?"},
+		{"join", 1, "", "did you mean rolekey noded join?"},
+		{"noded jion", 1, "", "did you mean join?"},
+		{"noded status --jsno", 1, "", "did you mean --json?"},
+		{"masterd --check", 1, "", "did you mean --check-config?"},
+		{"ganeti adopt --dryrun", 1, "", "did you mean --dry-run?"},
 		{"status", 5, "rolekey cluster status --via HOST", ""},
 		{"help status", 0, "rolekey cluster status --json", ""},
 		{"__complete status --js", 0, "--json\t", ""},
@@ -91,9 +110,9 @@ func TestWords(t *testing.T) {
 		{"__complete no", 0, "node\tManage nodes", ""},
 		{"__complete node mod", 0, "modify\t", ""},
 		{"__complete noded jo", 0, "join\t", ""},
-		{"ganeti", 1, "", "rolekey ganeti [command]"},
+		{"ganeti", 1, "", "rolekey ganeti [COMMAND]"},
 		{"ganeti --version", 0, "rolekey ganeti (Rolekey) ", ""},
-		{"ganeti adop", 1, "", `unknown command "adop" for "rolekey ganeti"`},
+		{"ganeti adop", 1, "", `unknown command "adop"; did you mean adopt?`},
 		{"ganeti adopt --nosuch", 1, "", "See 'rolekey ganeti adopt --help'"},
 		{"help ganeti adopt", 0, "rolekey ganeti adopt --recovery-recipient KEY", ""},
 		{"help ganeti nosuch", 1, "", "unknown command"},
@@ -119,7 +138,7 @@ func TestLongNames(t *testing.T) {
 		"gnt-node.example.com is down; my-gnt-job x":       "gnt-node.example.com is down; my-gnt-job x",
 		"gnt-instance list is Ganeti's, noded join is not": "gnt-instance list is Ganeti's, noded join is not",
 	} {
-		if got := longNames(text); got != want {
+		if got := dispatch.ExpandNames(text); got != want {
 			t.Errorf("%q: %q, want %q", text, got, want)
 		}
 	}

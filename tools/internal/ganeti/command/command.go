@@ -22,6 +22,7 @@ import (
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
 	"rolekey/tools/cli"
+	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/keyboard"
 	"rolekey/tools/internal/optionrules"
 	"rolekey/tools/internal/sessionkey"
@@ -79,21 +80,25 @@ gnt-cluster and gnt-node are Ganeti's programs.`,
 	cmd.SetOut(a.out)
 	cmd.SetErr(a.err)
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return usageErrorf("%v\nSee '%s --help'", err, c.CommandPath())
+		return usageErrorf("%v", help.ExplainFlagError(c, err))
 	})
 	for _, newCommand := range subcommands {
 		cmd.AddCommand(newCommand(a))
 	}
-	cmd.SetHelpCommand(newHelpCommand())
+	help.AcceptYes(cmd)
+	help.Install(cmd, explainUnknownCommand)
 	return cmd
 }
+
+// BuildTree returns the commands, for generating documentation. They cannot be run.
+func BuildTree() *cobra.Command { return new(app).newRootCommand() }
 
 // Summary describes "rolekey ganeti" in one line.
 const Summary = "Run beside a live Ganeti on the same machines"
 
 func (a *app) runRootCommand(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return explainUnknownCommand(cmd, args[0])
+		return explainUnknownCommand(cmd, args)
 	}
 	if version, _ := cmd.Flags().GetBool("version"); version {
 		a.printData("rolekey ganeti (Rolekey) %s", buildinfo.Version())
@@ -101,21 +106,6 @@ func (a *app) runRootCommand(cmd *cobra.Command, args []string) error {
 	}
 	cmd.SetOut(a.err)
 	return errors.Join(cmd.Help(), &exitError{cli.ExitFailed, ""})
-}
-
-// newHelpCommand returns a command help that refuses the names of commands that do not exist.
-func newHelpCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "help [command]", Short: "Help about any command",
-		RunE: func(c *cobra.Command, args []string) error {
-			of, rest, err := c.Root().Find(args)
-			if err != nil || len(rest) > 0 {
-				return explainUnknownCommand(c.Root(), args[len(args)-1])
-			}
-			of.InitDefaultHelpFlag()
-			return of.Help()
-		},
-	}
 }
 
 // checkOptions refuses options that would be ignored, and makes the root folder absolute.

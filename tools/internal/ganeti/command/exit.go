@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/tools/cli"
+	"rolekey/tools/internal/help"
 )
 
 // exitError ends the command with an exit code. The text may already be printed.
@@ -44,6 +45,6 @@ func refuseArgs(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-func explainUnknownCommand(cmd *cobra.Command, word string) error {
-	return usageErrorf("unknown command %q for %q\nSee '%s --help'", word, cmd.CommandPath(), cmd.CommandPath())
+func explainUnknownCommand(cmd *cobra.Command, words []string) error {
+	return usageErrorf("%v", help.RefuseCommand(cmd, words))
 }

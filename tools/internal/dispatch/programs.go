@@ -1,4 +1,5 @@
-package main
+// Package dispatch selects the program that rolekey runs, by the name of its file or by its first argument.
+package dispatch
 
 import (
 	"path/filepath"
@@ -20,7 +21,7 @@ type program struct {
 var programs = []program{
 	{"cluster", "gnt-cluster", "Manage the cluster as a whole", commands(cli.Cluster)},
 	{"node", "gnt-node", "Manage nodes and their roles", commands(cli.Node)},
-	{"job", "gnt-job", "Look at jobs", commands(cli.Job)},
+	{"job", "gnt-job", "Show, follow and cancel jobs", commands(cli.Job)},
 	{"noded", "noded", "Run the node daemon, or talk to the one on this machine", noded.Main},
 	{"masterd", "masterd", "Run the master daemon", func(args []string, _ func(string) string) int { return masterd.Main(args) }},
 }
@@ -34,8 +35,8 @@ func commands(p cli.Program) func([]string, func(string) string) int {
 	}
 }
 
-// run runs the program by whose name it was called.
-func run(argv []string) int {
+// Run runs the program by whose name it was called.
+func Run(argv []string) int {
 	if len(argv) == 0 {
 		argv = []string{"rolekey"}
 	}

@@ -1,4 +1,4 @@
-package main
+package devcluster
 
 import (
 	"context"
@@ -149,7 +149,7 @@ func execCommand(dir *string) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			code, err := execOn(cmd.Context(), *dir, lab.Cmd{Node: args[0], Args: args[1:]})
 			if errors.Is(err, lab.ErrNotFound) {
-				code = exitNotFound
+				code = ExitNotFound
 			}
 			if err != nil {
 				fmt.Fprintln(os.Stderr, "devcluster:", err)
@@ -168,7 +168,7 @@ func execCommand(dir *string) *cobra.Command {
 func execOn(ctx context.Context, dir string, cmd lab.Cmd) (int, error) {
 	c, err := lab.Open(ctx, dir)
 	if err != nil {
-		return exitExecFailed, err
+		return ExitExecFailed, err
 	}
 	if cmd.Args[0] == "--" {
 		cmd.Args = cmd.Args[1:]
@@ -181,7 +181,7 @@ func execOn(ctx context.Context, dir string, cmd lab.Cmd) (int, error) {
 	defer signal.Stop(signals)
 	p, err := c.SpawnFiles(context.WithoutCancel(ctx), cmd, os.Stdin, os.Stdout, os.Stderr)
 	if err != nil {
-		return exitExecFailed, err
+		return ExitExecFailed, err
 	}
 	go func() {
 		for s := range signals {
@@ -190,7 +190,7 @@ func execOn(ctx context.Context, dir string, cmd lab.Cmd) (int, error) {
 	}()
 	code, err := p.Wait()
 	if err != nil {
-		return exitExecFailed, err
+		return ExitExecFailed, err
 	}
 	return code, nil
 }

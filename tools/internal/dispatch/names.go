@@ -1,4 +1,4 @@
-package main
+package dispatch
 
 import (
 	"os"
@@ -14,8 +14,8 @@ var shortNames = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(^|[^\w./-])gnt-(cluster|node|job)(\s+[a-z\[-])`)
 })
 
-// longNames has the command lines in a text begin with rolekey.
-func longNames(text string) string {
+// ExpandNames has the command lines in a text begin with rolekey.
+func ExpandNames(text string) string {
 	if !strings.Contains(text, "gnt-") {
 		return text
 	}
@@ -32,7 +32,7 @@ func (p *program) names() func(string) string {
 		if !strings.Contains(text, "gnt-") || !foreign("gnt-cluster") {
 			return text
 		}
-		return longNames(text)
+		return ExpandNames(text)
 	}
 }
 

@@ -1,0 +1,100 @@
+package help
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"rolekey/tools/internal/suggest"
+)
+
+// commandSynonyms has sets of words that other programs use for the same thing.
+var commandSynonyms = []string{
+	"list ls", "show info get describe", "remove rm delete del revoke", "add create new init set",
+	"modify edit update change set", "status health", "verify check", "admin user users people",
+}
+
+// optionSynonyms maps the options of other programs to ours. None leads to an option that passes a guard.
+var optionSynonyms = map[string]string{
+	"format": "json", "output": "json", "o": "json", "yaml": "json", "fields": "output", "columns": "output",
+	"yes": YesOption, "force": YesOption, "f": YesOption, "check": "dry-run", "n": "dry-run",
+	"expires": "until", "pubkey": "ssh-key", "scope": "on",
+}
+
+// SuggestCommands returns the commands that a wrong word below parent may stand for.
+func SuggestCommands(parent *cobra.Command, typed string) []string {
+	var names, synonyms, longer, deeper []string
+	for _, c := range listVisible(parent) {
+		names = append(names, c.Name())
+		if areSynonyms(typed, c.Name()) {
+			synonyms = append(synonyms, c.Name())
+		}
+		if len(typed) > 1 && strings.Contains("-"+c.Name(), "-"+typed) {
+			longer = append(longer, c.Name())
+		}
+		if slices.ContainsFunc(listVisible(c), func(below *cobra.Command) bool { return below.Name() == typed }) {
+			deeper = append(deeper, c.Name()+" "+typed)
+		}
+	}
+	if !parent.HasParent() && strings.HasPrefix(typed, "exit") {
+		return []string{"help " + exitCodesTopic}
+	}
+	return pickFirst(slices.Concat(longer, deeper), synonyms, suggest.FindNearest(typed, names))
+}
+
+func areSynonyms(a, b string) bool {
+	return slices.ContainsFunc(commandSynonyms, func(set string) bool {
+		words := strings.Fields(set)
+		return slices.Contains(words, a) && slices.Contains(words, b)
+	})
+}
+
+func pickFirst(lists ...[]string) []string {
+	for _, list := range lists {
+		if len(list) > 0 {
+			return list
+		}
+	}
+	return nil
+}
+
+// RefuseCommand returns the error for words that are no command below parent.
+func RefuseCommand(parent *cobra.Command, words []string) error {
+	return fmt.Errorf("unknown command %q%s\nSee '%s --help'", words[0], suggest.FormatQuestion(SuggestCommands(parent, words[0])), parent.CommandPath())
+}
+
+// ExplainFlagError adds to an error in an option what may have been meant, and where to read more.
+func ExplainFlagError(cmd *cobra.Command, err error) error {
+	var like []string
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		typed := unknown.GetSpecifiedName()
+		if word := unknown.GetSpecifiedShortnames(); len(word) > 1 { // a long option with one hyphen
+			typed = word
+		}
+		for _, name := range suggestOptions(cmd, typed) {
+			like = append(like, "--"+name)
+		}
+	}
+	return fmt.Errorf("%w%s\nSee '%s --help'", err, suggest.FormatQuestion(like), cmd.CommandPath())
+}
+
+func suggestOptions(cmd *cobra.Command, typed string) []string {
+	var names, longer []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		names = append(names, f.Name)
+		if len(typed) > 2 && strings.Contains("-"+f.Name, "-"+typed) {
+			longer = append(longer, f.Name)
+		}
+	})
+	if ours := optionSynonyms[typed]; slices.Contains(names, ours) {
+		return []string{ours}
+	}
+	return pickFirst(longer, suggest.FindNearest(typed, names))
+}

@@ -1,0 +1,87 @@
+package help
+
+import (
+	"regexp"
+	"strings"
+	"sync"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+)
+
+// Width is the number of columns into which all help fits.
+const Width = 80
+
+// measureText returns the columns that a text needs when gnt-node is printed as rolekey node.
+func measureText(text string) int {
+	return utf8.RuneCountInString(strings.ReplaceAll(text, "gnt-", "rolekey "))
+}
+
+// wrapWords fills lines with words. The first line begins with first, and the others with indent
+// blanks. All lines but the last end with mark.
+func wrapWords(first string, words []string, indent int, mark string) string {
+	if len(words) == 0 {
+		return ""
+	}
+	text, line := "", first+words[0]
+	for _, word := range words[1:] {
+		if measureText(line+" "+word+mark) <= Width {
+			line += " " + word
+			continue
+		}
+		text, line = text+line+mark+"\n", strings.Repeat(" ", indent)+word
+	}
+	return text + line + "\n"
+}
+
+func wrapText(first, text string, indent int) string {
+	return wrapWords(first, strings.Fields(text), indent, "")
+}
+
+// formatEntry prints a term, and its description from a column on. A long term gets its own line.
+func formatEntry(term, text string, column int) string {
+	term = "  " + term
+	if len(term)+2 > column {
+		return term + "\n" + wrapText(strings.Repeat(" ", column), text, column)
+	}
+	return wrapText(term+strings.Repeat(" ", column-len(term)), text, column)
+}
+
+// reflowParagraphs wraps paragraphs and the items of lists. Other indented lines stay as they are.
+func reflowParagraphs(text string) (out string) {
+	open, indent := "", 0
+	for line := range strings.Lines(strings.Trim(strings.ReplaceAll(text, "\t", "  "), "\n")) {
+		switch line = strings.TrimRight(line, " \n"); {
+		case strings.HasPrefix(line, "- "):
+			out, open, indent = out+wrapText("", open, indent), line, 2
+		case line == "" || line[0] == ' ' && indent == 0:
+			out, open, indent = out+wrapText("", open, indent)+line+"\n", "", 0
+		default:
+			open += " " + line
+		}
+	}
+	return out + wrapText("", open, indent)
+}
+
+// shellPiece matches what stays on one line: a word with its quotations, after the option or the
+// pipe that it belongs to.
+var shellPiece = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?:--[a-z-]+ [^-|\s'"]|\| |'[^']*'|"[^"]*"|\S)+`)
+})
+
+// FormatExamples returns the examples of a command. Long lines are continued with a backslash, so
+// that they can still be pasted into a shell.
+func FormatExamples(cmd *cobra.Command) (text string) {
+	for line := range strings.Lines(cmd.Example) {
+		if line = strings.TrimSuffix(line, "\n"); measureText(line) <= Width {
+			text += line + "\n"
+			continue
+		}
+		command, comment, found := strings.Cut(line, " # ")
+		if found {
+			text += "  # " + comment + "\n"
+		}
+		text += wrapWords("  ", shellPiece().FindAllString(command, -1), 6, ` \`)
+	}
+	return text
+}

@@ -1,0 +1,22 @@
+// Package trees builds the commands of all programs without running them, for the generator of the
+// man pages and for tests.
+package trees
+
+import (
+	"github.com/spf13/cobra"
+
+	"rolekey/tools/cli"
+	"rolekey/tools/internal/devcluster"
+	"rolekey/tools/internal/dispatch"
+	"rolekey/tools/internal/ganeti/command"
+	"rolekey/tools/masterd"
+	"rolekey/tools/noded"
+)
+
+// BuildAll returns the root command of every program.
+func BuildAll() []*cobra.Command {
+	return []*cobra.Command{
+		dispatch.BuildTree(), cli.BuildTree(cli.Cluster), cli.BuildTree(cli.Node), cli.BuildTree(cli.Job),
+		noded.BuildTree(), masterd.BuildTree(), command.BuildTree(), devcluster.BuildTree(),
+	}
+}
