@@ -6,31 +6,41 @@ import (
 	"strings"
 )
 
-// check looks whether a command did what the guide says of it.
-func (n *newcomer) check(command, out string) {
+// checkChapter looks whether a chapter did what the guide says of it.
+func (n *newcomer) checkChapter(title string) {
 	n.Helper()
-	switch command {
-	case "gnt-cluster verify":
-		n.want(out, "No errors. 3 nodes answered")
-		if strings.Contains(out, "WARNING") {
-			n.Errorf("verify warns:\n%s", out)
-		}
-	case "gnt-cluster backup cluster.backup --recipient alice.pub":
-		n.at["admin"].Must(n.T, "ssh -o BatchMode=yes root@node2.example.com true") // by the cluster's line alone
-	case "gnt-cluster rapi-user add alice":
+	laptop := n.at["admin"]
+	switch title {
+	case "Give the team access":
+		laptop.Must(n.T, "systemd-run --unit bob "+asBob+"'touch /run/bob; exec sleep infinity'")
+		n.at["node3"].Await(n.T, "test -e /run/bob")
+	case "Check the cluster":
+		n.refused("node1", "ssh -o BatchMode=yes -o StrictHostKeyChecking=accept-new node2.example.com true")
 		n.opensStatusPage()
-	case "gnt-node demote node3":
-		n.at["node2"].Must(n.T, "ssh -o BatchMode=yes node3 true")
-		n.refused("node3", "ssh -o BatchMode=yes node2 true")
-	case "gnt-cluster admin add bob --ssh-key bob.pub":
-		n.at["node1"].Must(n.T, asBob)
-	case "gnt-cluster admin remove bob":
-		n.refused("node1", asBob)
+		laptop.Must(n.T, "systemctl is-active bob")
+	case "Remove a person":
+		laptop.Await(n.T, "! systemctl is-active bob")
+		n.refused("admin", asBob+"true")
+	case "Save the recovery key and a backup":
+		n.allowSSHBetweenNodes()
+	case "End the trial":
+		n.nothingIsLeft()
 	}
 }
 
+// allowSSHBetweenNodes gives the other answer to the guide's first question. Then a node is root on the
+// others exactly while it is a candidate.
+func (n *newcomer) allowSSHBetweenNodes() {
+	n.Helper()
+	n.at["node1"].Must(n.T, "gnt-cluster modify --ssh-reach=candidates && gnt-node demote node3")
+	n.at["node2"].Must(n.T, "ssh -o BatchMode=yes node3 true")
+	n.refused("node3", "ssh -o BatchMode=yes node2 true")
+	n.at["node1"].Must(n.T, "gnt-node promote node3")
+	n.at["node3"].Must(n.T, "ssh -o BatchMode=yes node2 true")
+}
+
 // asBob logs in with Bob's key, and with no other.
-const asBob = "ssh -F /dev/null -i bob -o BatchMode=yes -o StrictHostKeyChecking=accept-new root@node3.example.com true"
+const asBob = "ssh -F /dev/null -i /root/bob -o BatchMode=yes root@node3.example.com "
 
 func (n *newcomer) want(out, text string) {
 	n.Helper()
@@ -49,7 +59,7 @@ func (n *newcomer) refused(where, command string) {
 
 func (n *newcomer) opensStatusPage() {
 	n.Helper()
-	login := base64.StdEncoding.EncodeToString([]byte("alice:" + password))
+	login := base64.StdEncoding.EncodeToString([]byte("viewer:" + password))
 	got := n.at["node1"].Must(n.T, "openssl s_client -quiet -verify_return_error -CAfile /var/lib/rolekey/node/ca.pem -connect node1.example.com:5080",
 		fmt.Sprintf("GET /ui/ HTTP/1.0\r\nHost: node1.example.com\r\nAuthorization: Basic %s\r\n\r\n", login))
 	n.want(got, "200 OK")

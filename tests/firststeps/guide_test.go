@@ -16,9 +16,9 @@ import (
 
 // chapters are the sections of the guide that have commands, in their order.
 var chapters = []string{
-	"1. Install", "2. Create the cluster", "3. Add the other machines", "4. See that all is well",
-	"5. Promote and demote a node", "6. Set up an emergency key", "7. Add and remove a person",
-	"8. Keep two files elsewhere", "Get rid of it",
+	"Install the package", "Create the cluster", "Add the other machines", "Set up an emergency key",
+	"Give the team access", "Check the cluster", "Remove a person", "Save the recovery key and a backup",
+	"End the trial",
 }
 
 const password = "a long enough password"
@@ -34,8 +34,9 @@ const (
 // newcomer is Alice, who follows the guide.
 type newcomer struct {
 	*testing.T
-	at     map[string]*machines.Machine // by prompt
-	string string                       // the newest admission string
+	at    map[string]*machines.Machine // by prompt
+	token string                       // the newest join token
+	keys  *strings.Replacer            // completes the public keys that the guide shortens
 }
 
 func TestGettingStarted(t *testing.T) {
@@ -53,11 +54,14 @@ func testGettingStarted(t *testing.T, system machines.System) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if team, err := kit.Block(string(page), title, "toml"); err == nil {
+			n.at["admin"].Write(t, "/root/team.toml", n.keys.Replace(team), 0o644)
+		}
 		for len(steps) > 0 {
 			steps = n.follow(steps)
 		}
+		n.checkChapter(title)
 	}
-	n.nothingIsLeft()
 }
 
 // follow does the next step, and returns those after it. The same command on other machines belongs
@@ -80,8 +84,14 @@ func (n *newcomer) follow(steps []kit.Step) []kit.Step {
 	}
 	for i, s := range steps[:same] {
 		n.Logf("%s# %s    (%.1f s)\n%s", s.Where, command, time.Since(began).Seconds(), out[i])
+		if s.Output != "" && !matchesOutput(s.Output, out[i]) {
+			// Fail at the end, so that one run finds all outdated output.
+			n.Cleanup(func() { n.Errorf("%s printed\n%s\nbut the guide shows\n%s", command, out[i], s.Output) })
+		}
 	}
-	n.check(command, out[0])
+	if command == "gnt-cluster verify" && strings.Contains(out[0], "WARNING") {
+		n.Errorf("verify warns:\n%s", out[0])
+	}
 	return steps[same:]
 }
 
@@ -107,7 +117,7 @@ func TestNoChapterIsLeftOut(t *testing.T) {
 // begin gives Alice what the guide expects: machines to which she can log in, a package on each,
 // and the public keys of hers and of Bob's.
 func begin(t *testing.T, system machines.System) *newcomer {
-	pkg := machines.Deb(t)
+	pkg, client := machines.Deb(t), machines.ClientDeb(t)
 	s := system.Start(t, "node1", "node2", "node3", "laptop")
 	n := &newcomer{T: t, at: map[string]*machines.Machine{"admin": s.Machines[3]}}
 	laptop := s.Machines[3]
@@ -120,7 +130,11 @@ func begin(t *testing.T, system machines.System) *newcomer {
 		m.Write(t, "/root/"+filepath.Base(pkg), read(t, pkg), 0o644)
 		m.Write(t, "/root/.ssh/authorized_keys", alice, 0o600)
 	}
-	n.at["node1"].Must(t, `ssh-keygen -q -t ed25519 -N "" -C bob@laptop -f bob`)
+	laptop.Write(t, "/root/"+filepath.Base(client), read(t, client), 0o644)
+	bob := laptop.Must(t, `ssh-keygen -q -t ed25519 -N "" -C bob@laptop -f bob && cat bob.pub`)
+	n.keys = strings.NewReplacer(
+		"ssh-ed25519 AAAA... alice@laptop", strings.TrimSpace(alice),
+		"ssh-ed25519 AAAA... bob@laptop", strings.TrimSpace(bob))
 	return n
 }
 
@@ -134,9 +148,9 @@ func read(t *testing.T, path string) string {
 }
 
 var (
-	admission = regexp.MustCompile(`rk1\.[\w-]+`)
+	joinToken = regexp.MustCompile(`rk1\.[\w-]+`)
 	answers   = map[string]func(*newcomer) string{
-		"noded join -":          func(n *newcomer) string { return n.string + "\n" }, // and Ctrl-D
+		"noded join -":          func(n *newcomer) string { return n.token + "\n" }, // and Ctrl-D
 		"gnt-cluster rapi-user": func(*newcomer) string { return password + "\n" + password + "\n" },
 	}
 )
@@ -158,10 +172,10 @@ func (n *newcomer) types(where, command string) string {
 		line = confirmApt + line
 	}
 	out := n.at[where].Must(n.T, line, answer)
-	if s := admission.FindString(out); s != "" {
-		n.string = s
+	if s := joinToken.FindString(out); s != "" {
+		n.token = s
 	}
-	return out
+	return renderScreen(out)
 }
 
 func quoted(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
