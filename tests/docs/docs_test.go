@@ -118,12 +118,13 @@ func TestNamedTestsExist(t *testing.T) {
 // Every guarantee, and every weakness of Ganeti, has tests with its number in their
 // names.
 func TestGuaranteesAreTested(t *testing.T) {
-	text, all := pages(t)["docs/security.rst"].text, tests(t)
-	for _, kind := range []string{"G", "W"} {
+	all := tests(t)
+	for kind, name := range map[string]string{"G": "docs/security.rst", "W": "tests/guarantees.rst"} {
+		text := read(t, filepath.Join(root, name))
 		for n := 1; n <= 10; n++ {
 			number := fmt.Sprint(kind, n)
 			if !strings.Contains(text, "* - "+number+"\n") {
-				t.Errorf("docs/security.rst has no row %s", number)
+				t.Errorf("%s has no row %s", name, number)
 			}
 			bears := regexp.MustCompile("^Test" + number + "[A-Z]")
 			if !slices.ContainsFunc(slices.Collect(maps.Keys(all)), bears.MatchString) {
