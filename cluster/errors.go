@@ -11,40 +11,89 @@ type Code string
 
 // Refusals of the RPC gate, of documents, and of admission.
 const (
-	CodeNoCertificate     Code = "no_certificate"
-	CodeNotInRoster       Code = "not_in_roster"
-	CodeNotInMap          Code = "not_in_map"
-	CodeIdentityMismatch  Code = "identity_mismatch"
-	CodeNotMaster         Code = "not_master"
-	CodeEvicted           Code = "evicted"
-	CodeTokenUnknown      Code = "token_unknown"
-	CodeTokenUsed         Code = "token_used"
-	CodeTokenExpired      Code = "token_expired"
+	// The caller presented no certificate of this cluster. Check whether the caller is a node at all.
+	CodeNoCertificate Code = "no_certificate"
+	// The caller is not a node of the cluster. A machine that was removed must join again.
+	CodeNotInRoster Code = "not_in_roster"
+	// The caller is not a master candidate. This is expected after a demotion; otherwise run "gnt-cluster
+	// verify".
+	CodeNotInMap Code = "not_in_map"
+	// The caller's certificate does not match what the cluster has recorded for that node. The cause may be a
+	// copied disk or an attack; run "gnt-cluster verify".
+	CodeIdentityMismatch Code = "identity_mismatch"
+	// Only the master may do this. Run the command on the master, or add --on-master.
+	CodeNotMaster Code = "not_master"
+	// Root on the called node has evicted the caller. "gnt-cluster evict --list" on that node shows the
+	// evictions.
+	CodeEvicted Code = "evicted"
+	// The join token does not exist or was revoked. Create a new one with "gnt-node add".
+	CodeTokenUnknown Code = "token_unknown"
+	// A machine with another key has already used the join token. If that machine is not yours, remove it with
+	// "gnt-node remove".
+	CodeTokenUsed Code = "token_used"
+	// The join token has expired. Create a new one with "gnt-node add".
+	CodeTokenExpired Code = "token_expired"
+	// The join token was created for another node name or address. Use it on the intended machine.
 	CodeTokenNodeMismatch Code = "token_node_mismatch"
-	CodeNotFound          Code = "not_found"
-	CodeMapOlder          Code = "map_older"
-	CodeMapFork           Code = "map_fork"
-	CodeTermOlder         Code = "term_older"
-	CodeConflict          Code = "conflict"
-	CodeAlreadyExists     Code = "already_exists"
-	CodeKeysLost          Code = "keys_lost"
-	CodeHooksFailed       Code = "hooks_failed"
-	CodeTooLarge          Code = "too_large"
-	CodeBadSignature      Code = "bad_signature"
-	CodeBadFormat         Code = "bad_format"
+	// The node, job or other object does not exist. Check the name.
+	CodeNotFound Code = "not_found"
+	// The request is based on an older candidate map than the node has. No action is needed.
+	CodeMapOlder Code = "map_older"
+	// Two different signed candidate maps have the same version, which indicates an attack or a copied disk.
+	// See docs/troubleshooting.rst#damaged-or-conflicting-maps.
+	CodeMapFork Code = "map_fork"
+	// The request came from a former master. No action is needed.
+	CodeTermOlder Code = "term_older"
+	// The request is not possible in the present state of the cluster. The message gives the reason.
+	CodeConflict Code = "conflict"
+	// The name is already in use. To bring back a reinstalled machine, use "gnt-node add --readd".
+	CodeAlreadyExists Code = "already_exists"
+	// A master candidate has lost its keys, or has other keys than the candidate map lists. The master
+	// replaces them automatically; if that fails, demote the node and promote it again.
+	CodeKeysLost Code = "keys_lost"
+	// One of your hook scripts refused the change before it began. Read the script's output, and see
+	// docs/scripting.rst#hooks.
+	CodeHooksFailed Code = "hooks_failed"
+	// The request or document exceeds a size limit. Report a bug if your input is within
+	// docs/reference/limits.rst.
+	CodeTooLarge Code = "too_large"
+	// The signature of a document or proof is not valid. See
+	// docs/troubleshooting.rst#damaged-or-conflicting-maps.
+	CodeBadSignature Code = "bad_signature"
+	// The request is malformed. Check that both sides run the same release.
+	CodeBadFormat Code = "bad_format"
+	// The data has a format that this release cannot read. Upgrade the node with the older release.
 	CodeUnsupportedFormat Code = "unsupported_format"
-	CodeTrustExpired      Code = "trust_expired"
-	CodeMapUnconfirmed    Code = "map_unconfirmed"
-	CodeBusy              Code = "busy"
-	CodeInternal          Code = "internal"
-	CodeMapStale          Code = "map_stale"
-	CodeNoMap             Code = "no_map"
-	CodeNoQuorum          Code = "no_quorum"
-	CodeUnavailable       Code = "unavailable"
-	CodeLocked            Code = "locked"
-	CodeQueueDrained      Code = "queue_drained"
-	CodeUnauthorized      Code = "unauthorized" // remote API: the client is not authenticated
-	CodeForbidden         Code = "forbidden"    // remote API: the user may not do that
+	// The node was off for more than 30 days while the voters changed, so it cannot verify the current
+	// candidate map. Run "noded trust" on it.
+	CodeTrustExpired Code = "trust_expired"
+	// The node was out of contact, and the other nodes have not yet confirmed the newer candidate map to it.
+	// If the error persists, run "noded trust" on the node.
+	CodeMapUnconfirmed Code = "map_unconfirmed"
+	// Too many connections or jobs are open. Try again, and find out which client causes the load.
+	CodeBusy Code = "busy"
+	// The daemon had an unexpected error. Search its log for the request ID.
+	CodeInternal Code = "internal"
+	// The node has not heard from the cluster within the map lease. Check the network, the master and the
+	// clocks.
+	CodeMapStale Code = "map_stale"
+	// The machine has no candidate map, because it has not joined a cluster or its stored map is damaged.
+	// "noded trust" replaces a damaged map.
+	CodeNoMap Code = "no_map"
+	// No majority of the voters is reachable. See docs/troubleshooting.rst#there-is-no-master.
+	CodeNoQuorum Code = "no_quorum"
+	// A daemon is starting or does not answer, or a master is being elected. Try again, and check that the
+	// daemon runs.
+	CodeUnavailable Code = "unavailable"
+	// The keys of this master candidate are locked, usually after a reboot. Run "gnt-cluster unlock".
+	CodeLocked Code = "locked"
+	// The job queue accepts no new jobs. Run "gnt-cluster queue undrain".
+	CodeQueueDrained Code = "queue_drained"
+	// The remote API does not know the user, password or certificate. Check "gnt-cluster rapi-user list" and
+	// "gnt-cluster admin list".
+	CodeUnauthorized Code = "unauthorized"
+	// The user of the remote API lacks the permission for this request.
+	CodeForbidden Code = "forbidden"
 )
 
 // httpStatus is the one place where codes become HTTP statuses.

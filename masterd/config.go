@@ -89,9 +89,14 @@ func (c Config) withDefaults() Config {
 
 // file is masterd.toml.
 type file struct {
+	// The IP addresses on which the daemon listens and from which it connects. By default it listens on all
+	// addresses.
 	Addresses strictoml.Addresses `toml:"addresses"`
-	LogLevel  string              `toml:"log_level"`
-	Metrics   *string             `toml:"metrics_address"`
+	// How much the daemon logs: "debug", "info" (the default), "warn" or "error".
+	LogLevel string `toml:"log_level"`
+	// The address and port at which the daemon serves /metrics, /healthz and /readyz. An empty string turns
+	// these pages off. By default they are served on the loopback address; see docs/reference.rst#ports.
+	Metrics *string `toml:"metrics_address"`
 }
 
 // LoadConfig reads masterd.toml below the root. A missing file means the

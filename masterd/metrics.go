@@ -12,37 +12,40 @@ import (
 	"rolekey/rpc"
 )
 
-// The metrics that only masterd has. Except for the first four, they exist only while the
-// node is a candidate.
+// Metrics of masterd on every node.
 var (
-	metricCandidate = monitor.Gauge("rolekey_candidate", "Whether masterd takes part as a candidate.")
-	metricLocked    = monitor.Gauge("rolekey_locked", "Whether this candidate waits for somebody to unlock its keys.")
-	metricEnrolled  = monitor.Gauge("rolekey_tpm_enrolled", "Whether this candidate is meant to unlock itself with its TPM.")
-	metricStale     = monitor.Gauge("rolekey_tpm_stale", "Whether this candidate is enrolled, but its TPM would not unlock it.")
-	metricMaster    = monitor.Gauge("rolekey_master", "Whether this node is the active master.")
-	metricRaftState = monitor.Gauge("rolekey_raft_state", "1 for the state that raft is in.", "state")
-	metricTerm      = monitor.Gauge("rolekey_raft_term", "Raft's term.")
-	metricLast      = monitor.Gauge("rolekey_raft_last_index", "Newest entry of the log.")
-	metricCommit    = monitor.Gauge("rolekey_raft_commit_index", "Newest entry known to be committed.")
-	metricApplied   = monitor.Gauge("rolekey_raft_applied_index", "Newest entry applied.")
-	metricVoters    = monitor.Gauge("rolekey_raft_voters", "Voters in raft's configuration.")
-	metricLeader    = monitor.Gauge("rolekey_raft_leader_known", "Whether raft has a leader, as far as is known here.")
-	metricConfirmed = monitor.Gauge("rolekey_state_confirmed", "Whether what this candidate knows of the cluster is confirmed; what follows is told only then.")
-	metricLevel     = monitor.Gauge("rolekey_feature_level", "Feature level of the cluster.")
-	metricNodes     = monitor.Gauge("rolekey_nodes", "Nodes, by role.", "role")
-	metricUnacked   = monitor.Gauge("rolekey_nodes_unacknowledged", "On the master: nodes, but for offline ones, that have not confirmed the newest map.")
-	metricJobs      = monitor.Gauge("rolekey_jobs", "Jobs that are kept, by status.", "status")
+	metricCandidate = monitor.Gauge("rolekey_candidate", "1 if masterd is working as a master candidate.")
+	metricLocked    = monitor.Gauge("rolekey_locked", "1 if this candidate waits for somebody to unlock its keys.")
+	metricEnrolled  = monitor.Gauge("rolekey_tpm_enrolled", "1 if this candidate is set up to unlock itself with its TPM.")
+	metricStale     = monitor.Gauge("rolekey_tpm_stale", "1 if this candidate is set up to unlock itself with its TPM, but the last trial decryption failed.")
 )
 
-// The metrics of the assessment of health, which only the master has.
+// Metrics of masterd on master candidates.
 var (
-	metricHealth     = monitor.Gauge("rolekey_health", "1 for the level of the cluster's health.", "level")
-	metricConditions = monitor.Gauge("rolekey_nodes_in_condition", "Nodes, by condition.", "condition")
-	metricUnhealthy  = monitor.Gauge("rolekey_node_unhealthy", "1 for each condition of a node that is not healthy.", "node", "condition", "level")
-	metricVoterDown  = monitor.Gauge("rolekey_voter_down", "Whether the masterd of a voter is silent, and is not known to be locked.", "node")
-	metricRemaining  = monitor.Gauge("rolekey_remaining_access", "Revoked credentials that may still work.", "severity", "reason")
-	metricReturned   = monitor.Gauge("rolekey_returned_access", "Access that a recovery gave back, and on which root has not decided.")
-	metricRotation   = monitor.Gauge("rolekey_rotation_wait_seconds", "How long the rotation of an authority for services has lasted; 0: there is none.", "authority")
+	metricMaster    = monitor.Gauge("rolekey_master", "1 if this node is the active master.")
+	metricRaftState = monitor.Gauge("rolekey_raft_state", "1 for this node's state in the Raft consensus protocol: follower, candidate, leader or shutdown.", "state")
+	metricTerm      = monitor.Gauge("rolekey_raft_term", "Current Raft term, which each election raises.")
+	metricLast      = monitor.Gauge("rolekey_raft_last_index", "Index of the newest entry in the Raft log.")
+	metricCommit    = monitor.Gauge("rolekey_raft_commit_index", "Index of the newest Raft log entry that is known to be committed.")
+	metricApplied   = monitor.Gauge("rolekey_raft_applied_index", "Index of the newest Raft log entry that this node has applied.")
+	metricVoters    = monitor.Gauge("rolekey_raft_voters", "Number of voters in the Raft configuration.")
+	metricLeader    = monitor.Gauge("rolekey_raft_leader_known", "1 if this node knows of a Raft leader.")
+	metricConfirmed = monitor.Gauge("rolekey_state_confirmed", "1 if this candidate's copy of the cluster state is known to be current. Otherwise it omits the metrics on the feature level, nodes and jobs.")
+	metricLevel     = monitor.Gauge("rolekey_feature_level", "Feature level of the cluster.")
+	metricNodes     = monitor.Gauge("rolekey_nodes", "Number of nodes in each role.", "role")
+	metricJobs      = monitor.Gauge("rolekey_jobs", "Number of stored jobs in each status.", "status")
+)
+
+// Metrics of masterd on the master.
+var (
+	metricUnacked    = monitor.Gauge("rolekey_nodes_unacknowledged", "Number of nodes that have not confirmed the newest candidate map, not counting offline nodes.")
+	metricHealth     = monitor.Gauge("rolekey_health", "1 for the current level of the cluster's health.", "level")
+	metricConditions = monitor.Gauge("rolekey_nodes_in_condition", "Number of nodes in each health condition.", "condition")
+	metricUnhealthy  = monitor.Gauge("rolekey_node_unhealthy", "1 for each condition of an unhealthy node; a healthy node has no series.", "node", "condition", "level")
+	metricVoterDown  = monitor.Gauge("rolekey_voter_down", "1 if the masterd of a voter does not answer and is not known to be locked.", "node")
+	metricRemaining  = monitor.Gauge("rolekey_remaining_access", "Number of revoked credentials that may still work. No label identifies a person.", "severity", "reason")
+	metricReturned   = monitor.Gauge("rolekey_returned_access", "Number of revocations that a recovery has undone and that await root's decision.")
+	metricRotation   = monitor.Gauge("rolekey_rotation_wait_seconds", "How long the current rotation of a CA for services has lasted; 0 if none is in progress.", "authority")
 )
 
 var metricDescs = []monitor.Desc{

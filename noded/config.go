@@ -67,30 +67,51 @@ type Config struct {
 
 // SSHConfig says where SSH's files are, if not where sshd itself says.
 type SSHConfig struct {
-	AuthorizedKeys string   `toml:"authorized_keys"` // empty: ask sshd
-	KnownHosts     string   `toml:"known_hosts"`     // empty: .ssh/known_hosts in the home
-	User           string   `toml:"user"`            // empty: root, or the daemon's own user
-	Home           string   `toml:"home"`            // empty: the user's
-	HostKeys       []string `toml:"host_keys"`       // files with public keys; empty: ask sshd
-	SSHD           string   `toml:"sshd"`            // empty: /usr/sbin/sshd
-	SSHDConfig     string   `toml:"sshd_config"`     // empty: sshd's own default
+	// The file in which noded maintains root's authorized keys. By default noded asks sshd which file it
+	// reads.
+	AuthorizedKeys string `toml:"authorized_keys"`
+	// The file in which noded maintains the host keys of the nodes. The default is ".ssh/known_hosts" in the
+	// account's home directory.
+	KnownHosts string `toml:"known_hosts"`
+	// The account whose SSH files noded maintains. The default is root, or the daemon's own user if it does
+	// not run as root, as in a test cluster.
+	User string `toml:"user"`
+	// The home directory of that account, if it differs from the one in the user database.
+	Home string `toml:"home"`
+	// The files that hold sshd's public host keys. By default noded asks sshd.
+	HostKeys []string `toml:"host_keys"`
+	// The path of the sshd program. The default is /usr/sbin/sshd.
+	SSHD string `toml:"sshd"`
+	// The configuration file of sshd, if it is not sshd's default.
+	SSHDConfig string `toml:"sshd_config"`
 }
 
 // file is noded.toml.
 type file struct {
+	// The IP addresses on which the daemon listens and from which it connects. By default it listens on all
+	// addresses. When the machine becomes a node, the cluster records these addresses unless you give
+	// --address, and other nodes accept the node's SSH key only from the recorded addresses.
 	Addresses strictoml.Addresses `toml:"addresses"`
-	LogLevel  string              `toml:"log_level"`
-	Metrics   *string             `toml:"metrics_address"`
-	Ports     filePorts           `toml:"ports"`
-	SSH       SSHConfig           `toml:"ssh"`
+	// How much the daemon logs: "debug", "info" (the default), "warn" or "error".
+	LogLevel string `toml:"log_level"`
+	// The address and port at which the daemon serves /metrics, /healthz and /readyz. An empty string turns
+	// these pages off. By default they are served on the loopback address; see docs/reference.rst#ports.
+	Metrics *string   `toml:"metrics_address"`
+	Ports   filePorts `toml:"ports"`
+	SSH     SSHConfig `toml:"ssh"`
 }
 
 type filePorts struct {
-	Noded   uint16 `toml:"noded"`
+	// The TCP port of noded.
+	Noded uint16 `toml:"noded"`
+	// The TCP port on which masterd serves other nodes.
 	Masterd uint16 `toml:"masterd"`
-	Gossip  uint16 `toml:"gossip"`
-	RAPI    uint16 `toml:"rapi"`
-	SSH     uint16 `toml:"ssh"`
+	// The TCP and UDP port on which nodes tell each other about new candidate maps.
+	Gossip uint16 `toml:"gossip"`
+	// The TCP port of the remote API.
+	RAPI uint16 `toml:"rapi"`
+	// The TCP port of sshd. If the key is not set, noded first asks sshd.
+	SSH uint16 `toml:"ssh"`
 }
 
 // LoadConfig reads noded.toml below the root. A missing file means the

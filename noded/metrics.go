@@ -11,24 +11,24 @@ import (
 	"rolekey/rpc"
 )
 
-// What noded tells beside what both daemons do.
+// Metrics of noded.
 var (
-	metricMember    = monitor.Gauge("rolekey_node_member", "Whether the node serves a cluster.")
-	metricCandidate = monitor.Gauge("rolekey_node_candidate", "Whether the map names the node as a candidate.")
-	metricMaster    = monitor.Gauge("rolekey_node_master", "Whether the map names the node as the master.")
-	metricAddress   = monitor.Gauge("rolekey_node_holds_cluster_address", "Whether the node holds the cluster address.")
-	metricAddressNo = monitor.Gauge("rolekey_node_cluster_address_problem", "Whether the cluster address is not as it should be on this node.")
-	metricKeyFiles  = monitor.Gauge("rolekey_node_keys_unwritable", "Whether noded cannot write root's authorized keys.")
-	metricLease     = monitor.Gauge("rolekey_map_lease_seconds", "Lease of the map in force.")
-	metricSkew      = monitor.Gauge("rolekey_clock_skew_seconds", "How far the clock is ahead of the signers'.")
-	metricSSH       = monitor.Gauge("rolekey_ssh_expiry_timestamp_seconds", "Until when sshd honours the authorized keys; 0: none.")
-	metricGrantEnd  = monitor.Gauge("rolekey_grant_expiry_timestamp_seconds", "When the certificate of a grant expires; 0: there is none.", "grant")
-	metricGrantDue  = monitor.Gauge("rolekey_grant_renewal_timestamp_seconds", "When the certificate of a grant is renewed; 0: there is none.", "grant")
-	metricGrantFail = monitor.Counter("rolekey_grant_failures_total", "Attempts to give services what the map says that failed.")
-	metricReloads   = monitor.Gauge("rolekey_units_not_reloaded", "Units that do not use their new files yet, or have died of a reload or restart.")
-	metricReceived  = monitor.Counter("rolekey_gossip_received_total", "Announcements received.")
-	metricNews      = monitor.Counter("rolekey_gossip_news_total", "Announcements that were new to this node, and passed on.")
-	metricDropped   = monitor.Counter("rolekey_gossip_dropped_total", "What gossip did not take, by reason.", "reason")
+	metricMember    = monitor.Gauge("rolekey_node_member", "1 if this machine is a node of a cluster.")
+	metricCandidate = monitor.Gauge("rolekey_node_candidate", "1 if the candidate map lists this node as a master candidate.")
+	metricMaster    = monitor.Gauge("rolekey_node_master", "1 if the candidate map lists this node as the master.")
+	metricAddress   = monitor.Gauge("rolekey_node_holds_cluster_address", "1 if this node holds the cluster address.")
+	metricAddressNo = monitor.Gauge("rolekey_node_cluster_address_problem", "1 if noded cannot add or remove the cluster address; its log gives the reason.")
+	metricKeyFiles  = monitor.Gauge("rolekey_node_keys_unwritable", "1 if noded cannot write root's authorized keys.")
+	metricLease     = monitor.Gauge("rolekey_map_lease_seconds", "Length of the map lease.")
+	metricSkew      = monitor.Gauge("rolekey_clock_skew_seconds", "How far this node's clock is ahead of the voters' clocks; negative if it is behind.")
+	metricSSH       = monitor.Gauge("rolekey_ssh_expiry_timestamp_seconds", "When the cluster's keys in authorized_keys expire; 0 if there are none.")
+	metricGrantEnd  = monitor.Gauge("rolekey_grant_expiry_timestamp_seconds", "When the certificate of a grant expires; 0 without a certificate.", "grant")
+	metricGrantDue  = monitor.Gauge("rolekey_grant_renewal_timestamp_seconds", "When noded will renew the certificate of a grant; 0 without a certificate.", "grant")
+	metricGrantFail = monitor.Counter("rolekey_grant_failures_total", "Failed attempts to update the files of grants; noded's log gives the reasons.")
+	metricReloads   = monitor.Gauge("rolekey_units_not_reloaded", "Number of systemd units that have not loaded their new files, or that failed on a reload or restart.")
+	metricReceived  = monitor.Counter("rolekey_gossip_received_total", "Gossip announcements received from other nodes.")
+	metricNews      = monitor.Counter("rolekey_gossip_news_total", "Gossip announcements that were new to this node and that it passed on.")
+	metricDropped   = monitor.Counter("rolekey_gossip_dropped_total", "Gossip messages dropped, by reason. An attack raises malformed, unproven, forked, too_large, stranger, stream, packet or rumour; rumour also grows while this node is behind. The other reasons are no_map, old, unread and refused.", "reason")
 )
 
 var metricDescs = []monitor.Desc{

@@ -1,78 +1,194 @@
 package audit
 
-// Act is a kind of event. docs/audit.rst lists all of them.
+// Act is a kind of event. docs/reference/audit-events.rst is generated from the comments below.
 type Act string
 
-// Acts of both daemons.
+// Events of both daemons.
 const (
+	// The daemon started; "op" is its version. A start without a preceding stop indicates a crash.
 	DaemonStarted Act = "daemon_started"
+	// The daemon stopped cleanly; "op" is its version.
 	DaemonStopped Act = "daemon_stopped"
-	RPCRefused    Act = "rpc_refused"
-	RPCServed     Act = "rpc_served" // a call that changes a node
-	LinesLost     Act = "lines_lost"
-	LinesLeftOut  Act = "lines_left_out" // of those that strangers can cause
+	// The daemon refused a call. "op" is the method, or "handshake" if TLS failed, and "code" is the reason.
+	// "gnt-cluster verify" causes some refusals on purpose.
+	RPCRefused Act = "rpc_refused"
+	// This node changed something at the master's request. "op" is the method, and map_version is the version
+	// on which the request was based.
+	RPCServed Act = "rpc_served"
+	// A recovery or restore continued from an older candidate map than a node held. "before" has the "version"
+	// and "hash" of the node's map, and "knew" lists its candidates and the present nodes that it lacked. Both
+	// the node and the master log the event; on the master, "target" is the node.
+	MapOverruled Act = "map_overruled"
+	// Lines before this one could not be written; "count" is their number.
+	LinesLost Act = "lines_lost"
+	// Lines about refused calls were omitted because of the rate limit; "count" is their number.
+	LinesLeftOut Act = "lines_left_out"
 )
 
-// Acts of noded.
+// Events of noded.
 const (
-	MapAccepted        Act = "map_accepted"
-	MapFork            Act = "map_fork"
-	MapStale           Act = "map_stale"
-	MapFresh           Act = "map_fresh"
-	MapTrusted         Act = "map_trusted"
-	MapOverruled       Act = "map_overruled"    // a recovery did not know a map that this node held
-	AccessSuspended    Act = "access_suspended" // an overruled map had revoked it
-	AccessReturned     Act = "access_returned"  // likewise, and it is in force
-	KeysCreated        Act = "keys_created"
-	KeysDestroyed      Act = "keys_destroyed"
-	KeysRepaired       Act = "authorized_keys_repaired"
-	KeyLineDisabled    Act = "key_line_disabled"
-	SessionsEnded      Act = "sessions_ended"
-	SSHLogin           Act = "ssh_login"
-	ProcessesEnded     Act = "processes_ended" // that a session of a revoked key left running
-	PersonChanged      Act = "person_changed"  // by a new map
-	HostKeysChanged    Act = "host_keys_changed"
+	// A newer candidate map is in force. "before" and "after" have "version", "hash" and "master", and any
+	// candidates_removed and candidates_added. peer_node only delivered the map, and need not be its author.
+	MapAccepted Act = "map_accepted"
+	// The node saw two different signed maps with the same version, which indicates an attack. "before" and
+	// "after" have their hashes, and the maps are kept in /var/lib/rolekey/map/evidence/.
+	MapFork Act = "map_fork"
+	// The map lease expired without word from the master. A node is also stale when it starts.
+	MapStale Act = "map_stale"
+	// The node heard from the master, and trusts its candidate map again.
+	MapFresh Act = "map_fresh"
+	// Root ran "noded trust"; "target" is the hash of the map.
+	MapTrusted Act = "map_trusted"
+	// The node has the keys of a master candidate. The event can appear more than once, because the master may
+	// repeat its request.
+	KeysCreated Act = "keys_created"
+	// The node destroyed its candidate keys; "count" is the number of files.
+	KeysDestroyed Act = "keys_destroyed"
+	// noded undid somebody else's change to Rolekey's block in authorized_keys or known_hosts, to a mode or
+	// owner, or to its ssh drop-in file. "target" is the file, and "count" the number of repairs. Each file
+	// gets at most one line a minute.
+	KeysRepaired Act = "authorized_keys_repaired"
+	// noded commented out a key line that Rolekey did not write, because of --unmanaged-too. "target" is the
+	// file, and "before" has the "line", the fingerprint ("key") and the "comment".
+	KeyLineDisabled Act = "key_line_disabled"
+	// noded closed an SSH connection from the address "remote"; each sshd process gets a line. If "op" is
+	// "key", the connection used a revoked key ("before.key") of "person". If it is "doubtful", the connection
+	// may have used one, and "before" has possible_key and possible_person. If it is "address", the connection
+	// came from a node that lost its access.
+	SessionsEnded Act = "sessions_ended"
+	// Somebody logged in as root from the address "remote". "op" is the authentication method, "target" the
+	// sshd process, and "after.key" the fingerprint. The key's owner is in "person", or in "actor" for a node;
+	// a key that all candidates share is attributed to the first of them. Logins can be missed: see
+	// docs/audit.rst#what-you-can-rely-on.
+	SSHLogin Act = "ssh_login"
+	// noded stopped the leftover processes of the logind session "target", because of --kill-processes.
+	// "before" has the "key" and the "processes". "person" is the key's owner, unless noded was restarted
+	// after the removal.
+	ProcessesEnded Act = "processes_ended"
+	// A new candidate map changed the access of "person" to this node. "op" is "added", "removed" or
+	// "changed"; a person is also removed when the node leaves their scope. "before" and "after" have the
+	// fingerprints ("key1", "key2" and so on), key1_options, "from", "until" and "scoped". A node that missed
+	// several maps logs only the overall difference.
+	PersonChanged Act = "person_changed"
+	// The cluster recorded new SSH host keys or a new SSH port for the node "target". "before" and "after"
+	// have the fingerprints and the port.
+	HostKeysChanged Act = "host_keys_changed"
+	// The node renewed one of its certificates. "op" is the kind, and "before" and "after" have not_after.
 	CertificateRenewed Act = "certificate_renewed"
-	ClusterInit        Act = "cluster_init"
-	ClusterJoin        Act = "cluster_join"
-	ClusterLeave       Act = "cluster_leave"
-	HookRun            Act = "hook_run"
-	AddressTaken       Act = "address_taken"
-	AddressReleased    Act = "address_released"
-	GrantReceived      Act = "grant_received" // a service has new files
-	GrantLost          Act = "grant_lost"     // its files are removed
+	// Root ran "noded deny" for the person "target". After --undo, "after.denied" is "false".
+	Deny Act = "deny"
+	// Root ran "gnt-cluster evict" for the node "target". After --undo, "after.evicted" is "false".
+	Evict Act = "evict"
+	// Root ran "gnt-cluster recover" on this node. "target" is the version of the recovered map.
+	Recover Act = "recover"
+	// Root ran "gnt-cluster restore" on this machine.
+	Restore Act = "restore"
+	// Root created a cluster on this machine. "after" has the UUIDs of the cluster and the node, and the
+	// version of the first map.
+	ClusterInit Act = "cluster_init"
+	// Root ran "noded join". "after" has the same fields as for cluster_init.
+	ClusterJoin Act = "cluster_join"
+	// Root made this machine leave its cluster.
+	ClusterLeave Act = "cluster_leave"
+	// The master asked this node to run the hook script "target". "op" is the hook and its phase, such as
+	// "node-modify pre". The outcome is "refused" if noded must not run the script, and "failed" if the script
+	// failed or was killed.
+	HookRun Act = "hook_run"
+	// The node took the cluster address "target" on the device "after.netdev".
+	AddressTaken Act = "address_taken"
+	// The node released the cluster address "target". Nothing is logged if the kernel removes the address
+	// while noded is not running.
+	AddressReleased Act = "address_released"
+	// The node wrote new files for the grant "target". "after" has the "serial" and not_after of a
+	// certificate, or the names of the other "files".
+	GrantReceived Act = "grant_received"
+	// The node deleted the files of the grant "target".
+	GrantLost Act = "grant_lost"
 )
 
-// Acts of masterd.
+// Events of masterd.
 const (
-	MasterBegan      Act = "master_began"
-	MasterEnded      Act = "master_ended"
-	ChangeCommitted  Act = "change_committed"
-	JobSubmitted     Act = "job_submitted"
-	JobEnded         Act = "job_ended"
-	JobCanceled      Act = "job_canceled"
+	// This node became the master; "op" is the Raft term.
+	MasterBegan Act = "master_began"
+	// This node stopped being the master; "op" is the Raft term.
+	MasterEnded Act = "master_ended"
+	// The state of the cluster changed. "op" is the kind of change, such as "node-remove", "params-change" or
+	// "set-voters", and "before" and "after" show what changed.
+	//
+	//   - "node-change" shows a node's role and flags, including "held".
+	//   - "host-keys-claim" shows the host keys that a node announced, and "host-keys-decide" your decision
+	//     on them.
+	//   - "admin" shows a person's SSH keys, scope ("on"), "from", "until", recipient key and certificate.
+	//     "after.administrator" says if the person was "added" or "removed".
+	//   - "grants" lists the changed grants, "grant-value" the name and a salted digest of a secret or file,
+	//     and "grants-confirm" the confirmed nodes.
+	//   - "grant-issue" precedes a grants_issued event. "person-issue" records a certificate for the person
+	//     "target", with "grant", "authority", "serial" and not_after.
+	//   - "restart-turn" shows a unit and the node that may restart it. "restart-override" shows the nodes
+	//     that root allowed to restart it, and the nodes that they ignore.
+	//   - "ganeti" shows the UUID and mode of an adopted Ganeti cluster, and "ganeti-roles" its serial
+	//     number and the changed roles. "ganeti-report" shows the number of findings whenever their codes,
+	//     nodes or severities change.
+	ChangeCommitted Act = "change_committed"
+	// A job was submitted. "target" is "job ID", and "op" its summary. "after.ignore_hooks" is "true" if root
+	// gave --ignore-hooks.
+	JobSubmitted Act = "job_submitted"
+	// The job "target" finished. The outcome is "failed" if it ended with an error.
+	JobEnded Act = "job_ended"
+	// The job "target" was canceled. If a revocation canceled it, "actor" and request_id are those of the
+	// revocation.
+	JobCanceled Act = "job_canceled"
+	// A join token was created.
 	AdmissionCreated Act = "admission_created"
-	AdmissionUsed    Act = "admission_used"
-	AdmissionSpent   Act = "admission_spent"
+	// A machine presented a valid join token and became a node.
+	AdmissionUsed Act = "admission_used"
+	// A new node used its certificate for the first time, which makes its join token invalid.
+	AdmissionSpent Act = "admission_spent"
+	// A machine was not allowed to join. "target" is the name that it claimed.
 	AdmissionRefused Act = "admission_refused"
+	// A join token was revoked.
 	AdmissionRevoked Act = "admission_revoked"
-	RAPICalled       Act = "rapi_called"
-	SignRefused      Act = "sign_refused"
-	TermRefused      Act = "term_refused" // a voter claims a raft term that is too far ahead
-	LogRefused       Act = "log_refused"  // a leader would change what this voter has committed
-	HostKeysRefused  Act = "host_keys_refused"
-	GrantsIssued     Act = "grants_issued"   // a node got certificates for its services
-	GrantsRefused    Act = "grants_refused"  // a node asked for something for its services that it does not get
-	ExpiredRenewed   Act = "expired_renewed" // a node that was away asks for certificates
-	Deny             Act = "deny"
-	AccessClosed     Act = "access_closed" // admin remove --unmanaged-too or --kill-processes
-	Evict            Act = "evict"
-	Recover          Act = "recover"
-	Failover         Act = "failover"
-	Backup           Act = "backup"
-	Restore          Act = "restore"
-	Unlock           Act = "unlock" // somebody brings the key of a locked candidate
-	EnrollTPM        Act = "enroll_tpm"
+	// The remote API received a request for a change, or refused any other request. "op" is the HTTP method,
+	// and "target" the path. The lines with the same request_id show the result of the change.
+	RAPICalled Act = "rapi_called"
+	// This voter refused to sign a candidate map or a renewal of its lease. Requests that the master canceled
+	// are not logged.
+	SignRefused Act = "sign_refused"
+	// The voter "target" claimed a Raft term ("op") more than 1,048,576 ahead of this node's. The claim was
+	// ignored, because using up all terms would make elections impossible.
+	TermRefused Act = "term_refused"
+	// The voter "target" sent data that would overwrite committed changes; "op" says how. This node ignores
+	// that voter for a while. Examine the machine, because it runs from an old copy of its disk or somebody
+	// else controls it.
+	LogRefused Act = "log_refused"
+	// The master rejected the SSH host keys that the node "target" announced.
+	HostKeysRefused Act = "host_keys_refused"
+	// The node "target" received new certificates for its services. "after" has the serial number for each
+	// grant, up to 30 in one line.
+	GrantsIssued Act = "grants_issued"
+	// The master refused a request of the node "target" for its grants or their certificates. "op" is the
+	// call.
+	GrantsRefused Act = "grants_refused"
+	// The node "target" used an expired certificate to ask for a new one, as nodes do after a long downtime.
+	// "op" is the kind of certificate.
+	ExpiredRenewed Act = "expired_renewed"
+	// A recovery had undone a revocation for "target", and the master has suspended that access.
+	// "after.finding" describes the access.
+	AccessSuspended Act = "access_suspended"
+	// A recovery has undone a revocation for "target", and that access works again. "after.finding" describes
+	// it. If root confirms the access, a change_committed with the "op" "returned-confirm" follows.
+	AccessReturned Act = "access_returned"
+	// The master carried out "unmanaged-too" or "kill-processes" ("op") for the person "target". "after" has
+	// the number of lines or sessions, and the nodes where the work is incomplete.
+	AccessClosed Act = "access_closed"
+	// Somebody asked to move the master role, as with "gnt-cluster master-failover".
+	Failover Act = "failover"
+	// Root ran "gnt-cluster backup" on this node.
+	Backup Act = "backup"
+	// Somebody supplied a key to unlock the candidate "target".
+	Unlock Act = "unlock"
+	// Root told the candidate "target" to seal its lock key with its TPM.
+	EnrollTPM Act = "enroll_tpm"
 )
 
 // Outcome is the result of an act.

@@ -76,28 +76,50 @@ func (e Event) Of(err error) Event {
 	return e
 }
 
-// line is the written form of an event; docs/audit.rst describes the fields.
+// line is the written form of an event. Its comments appear in docs/reference/audit-events.rst.
 type line struct {
-	Time       time.Time    `json:"time"`
-	Node       string       `json:"node"`
-	Daemon     string       `json:"daemon"`
-	Act        Act          `json:"act"`
-	Outcome    Outcome      `json:"outcome"`
-	Code       cluster.Code `json:"code,omitempty"`
-	Actor      string       `json:"actor,omitempty"`
-	Person     string       `json:"person,omitempty"`
-	UID        *uint32      `json:"uid,omitempty"`
-	PeerNode   string       `json:"peer_node,omitempty"`
-	PeerDigest string       `json:"peer_digest,omitempty"`
-	Remote     string       `json:"remote,omitempty"`
-	Op         string       `json:"op,omitempty"`
-	Target     string       `json:"target,omitempty"`
-	Before     Values       `json:"before,omitempty"`
-	After      Values       `json:"after,omitempty"`
-	MapVersion string       `json:"map_version,omitempty"`
-	RequestID  string       `json:"request_id,omitempty"`
-	Count      int64        `json:"count,omitempty"`
-	Cut        bool         `json:"cut,omitempty"`
+	// The time by this machine's clock, as RFC 3339 in UTC.
+	Time time.Time `json:"time"`
+	// The name of this node, or the host name if the machine is in no cluster.
+	Node string `json:"node"`
+	// The daemon that wrote the line: "noded" or "masterd".
+	Daemon string `json:"daemon"`
+	// The kind of event.
+	Act Act `json:"act"`
+	// The result: "ok", "refused" (a rule forbids the action) or "failed" (it could not be done).
+	Outcome Outcome `json:"outcome"`
+	// The reason for a refusal or failure; see docs/reference/error-codes.rst.
+	Code cluster.Code `json:"code,omitempty"`
+	// Who made the request: "root (local socket)", "uid 996 (local socket)", a user of the remote API, "node
+	// NAME", "ganeti sync (RAPI)", or "masterd" for the master's automatic actions.
+	Actor string `json:"actor,omitempty"`
+	// The administrator whose SSH session or certificate made the request, or whom the event concerns. Root on
+	// the machine where the command ran can forge this name.
+	Person string `json:"person,omitempty"`
+	// The user ID of the local process that made the request.
+	UID *uint32 `json:"uid,omitempty"`
+	// The UUID of the calling node, as proved by its certificate.
+	PeerNode string `json:"peer_node,omitempty"`
+	// The SHA-256 digest of the calling node's certificate.
+	PeerDigest string `json:"peer_digest,omitempty"`
+	// The address and port from which the request came. With --on-master, the node where the command ran.
+	Remote string `json:"remote,omitempty"`
+	// The call, command or job; its meaning depends on the event.
+	Op string `json:"op,omitempty"`
+	// The node, job, file or other object that was acted on.
+	Target string `json:"target,omitempty"`
+	// An object with the old values of what changed.
+	Before Values `json:"before,omitempty"`
+	// An object with the new values of what changed.
+	After Values `json:"after,omitempty"`
+	// The candidate map that was in force or that the event concerns, as EPOCH.VERSION.
+	MapVersion string `json:"map_version,omitempty"`
+	// An ID that is the same in all lines that one request caused, on all nodes.
+	RequestID string `json:"request_id,omitempty"`
+	// A number that depends on the event. For rate-limited events, it is the number of omitted lines.
+	Count int64 `json:"count,omitempty"`
+	// True if a text was truncated, or if "before" and "after" were omitted because of their size.
+	Cut bool `json:"cut,omitempty"`
 }
 
 // outcome returns Outcome, or the outcome that follows from the code.

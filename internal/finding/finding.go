@@ -16,8 +16,8 @@ import (
 	"time"
 )
 
-// Code names a kind of finding, in lower case with hyphens. It is declared in the file that reports
-// it, and does not change after a release. A reader need not know a code to display the finding or
+// Code names a kind of finding, in lower case with hyphens. Package catalog describes each code.
+// A code does not change after a release. A reader need not know a code to display the finding or
 // to derive an exit code.
 type Code string
 

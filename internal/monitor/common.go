@@ -8,18 +8,22 @@ import (
 	"rolekey/internal/buildinfo"
 )
 
-// What both daemons tell.
+// Public metrics of both daemons.
 var (
-	buildInfo   = Gauge("rolekey_build_info", "1; the label is the version of the program.", "version")
-	features    = Gauge("rolekey_features", "Highest feature level that the program knows.")
-	mapEpoch    = Gauge("rolekey_map_epoch", "Epoch of the candidate map in force; 0: none.")
-	mapVersion  = Gauge("rolekey_map_version", "Version of the candidate map in force; 0: none.")
-	mapFresh    = Gauge("rolekey_map_fresh", "Whether the map is fresh.")
-	mapAge      = Gauge("rolekey_map_age_seconds", "Age of the newest signed word that the map is current.")
-	mapForks    = Gauge("rolekey_map_forks", "Proofs of an attack that are kept.")
-	refusals    = Counter("rolekey_rpc_refusals_total", "Calls refused, by the code of the reason.", "reason")
-	certificate = Gauge("rolekey_certificate_expiry_timestamp_seconds", "When a certificate in use expires.", "kind")
-	goroutines  = Gauge("rolekey_goroutines", "Goroutines that run in the program.")
+	mapEpoch   = Gauge("rolekey_map_epoch", "Epoch of the candidate map in force, which each recovery raises; 0 without a map.")
+	mapVersion = Gauge("rolekey_map_version", "Version of the candidate map in force; 0 without a map.")
+	mapFresh   = Gauge("rolekey_map_fresh", "1 while the map lease is valid, 0 if the candidate map is stale.")
+)
+
+// Other metrics of both daemons.
+var (
+	buildInfo   = Gauge("rolekey_build_info", "Always 1; the label is the version of the program.", "version")
+	features    = Gauge("rolekey_features", "Highest feature level that this program supports.")
+	mapAge      = Gauge("rolekey_map_age_seconds", "Time since the voters last confirmed the candidate map; normally at most a third of the map lease.")
+	mapForks    = Gauge("rolekey_map_forks", "Number of stored pairs of conflicting candidate maps, which are evidence of an attack.")
+	refusals    = Counter("rolekey_rpc_refusals_total", "Calls refused since the daemon started, by error code.", "reason")
+	certificate = Gauge("rolekey_certificate_expiry_timestamp_seconds", "When a certificate in use expires. The kinds are server and identity on noded, and candidate and ca on masterd.", "kind")
+	goroutines  = Gauge("rolekey_goroutines", "Number of goroutines in the daemon, which should stay about constant.")
 	auditLost   = Counter("rolekey_audit_lines_lost_total", "Lines of the audit log that could not be written.")
 )
 

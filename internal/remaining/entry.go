@@ -63,25 +63,75 @@ type Reason string
 
 // The reasons.
 const (
-	Unreachable    Reason = "unreachable"     // the node has not confirmed the revocation
-	Offline        Reason = "offline"         // likewise, and it is set offline
-	NotEnforced    Reason = "not-enforced"    // the node answers, but cannot enforce it
-	Unknown        Reason = "unknown"         // the node's report is missing or incomplete
-	UnmanagedLine  Reason = "unmanaged-line"  // the key is in a line that Rolekey did not write
-	SharedFile     Reason = "shared-file"     // another node writes the same key file
-	OtherSource    Reason = "other-source"    // sshd also accepts keys that no file lists
-	SSHDAccepts    Reason = "sshd-accepts"    // sshd says so, and no known file explains it
-	OtherAccount   Reason = "other-account"   // the key opens another account than root's
-	Unidentified   Reason = "unidentified"    // sshd does not report the key of a connection or session
-	LeftRunning    Reason = "left-running"    // processes outlived their session
-	OldLock        Reason = "old-lock"        // the node's disk is still locked to the key
-	RemovedMachine Reason = "removed-machine" // the machine is not a member, and gets no maps
-	CopiedMachine  Reason = "copied-machine"  // a second machine has the identity of a member
-	StaleCRL       Reason = "stale-crl"       // a service has not loaded the newest revocation list
-	KnownRoot      Reason = "known-root"      // services may accept a root whose key a former candidate knows
-	KnownSecret    Reason = "known-secret"    // a former candidate knows a secret that was not set again
-	OnlyExpires    Reason = "can-only-expire" // whoever checks the credential reads no map
-	Recovered      Reason = "recovery"        // a recovery undid the revocation, or delays it
+	// The node has not confirmed the revocation. The entry stays after the key has expired there, because
+	// connections made with the key may still be open. Restart noded on the node, or set the node offline if
+	// the machine is gone. If noded runs but cannot reach the master, run "noded deny NAME" there.
+	Unreachable Reason = "unreachable"
+	// The node is set offline and has not confirmed the revocation. Bring the node back, or dismiss the entry
+	// if the machine is off for good.
+	Offline Reason = "offline"
+	// The node answers, but it rejects the candidate map, cannot write its key file, or has not closed a
+	// connection. "noded check" on the node reports the cause.
+	NotEnforced Reason = "not-enforced"
+	// The node refuses the key, but its report on unmanaged key lines and open connections is missing or
+	// incomplete. Run "noded check" on the node.
+	Unknown Reason = "unknown"
+	// The key is in an authorized_keys line that Rolekey did not write. Delete the line, or run "gnt-cluster
+	// admin remove NAME --unmanaged-too".
+	UnmanagedLine Reason = "unmanaged-line"
+	// Another node writes to the same key file and has not confirmed the revocation. Give each node its own
+	// file; see docs/ssh.rst#shared-key-files.
+	SharedFile Reason = "shared-file"
+	// sshd has an AuthorizedKeysCommand or TrustedUserCAKeys of yours, or a configuration that noded cannot
+	// read, so Rolekey cannot tell whether the key still works. Revoke the key in that source and dismiss the
+	// entry. If the source never holds keys of people, dismiss the source itself once.
+	OtherSource Reason = "other-source"
+	// sshd answers that it would accept the key, although no known file contains it. Reload sshd if its
+	// configuration has changed, or remove the key from its AuthorizedKeysCommand.
+	SSHDAccepts Reason = "sshd-accepts"
+	// An account other than root has the key in a key file, or an open connection made with it. Rolekey does
+	// not change other accounts, so remove the key and close the connection yourself, or dismiss the entry.
+	// The account counts as able to become root if it has UID 0, appears in sudoers, or is in the group sudo,
+	// wheel, admin, docker, lxd or incus-admin.
+	OtherAccount Reason = "other-account"
+	// A connection or leftover session began before the revocation, and noded does not know which key it used.
+	// It may be a colleague's or your own. Find it with "gnt-cluster sessions", and either end it or dismiss
+	// the entry.
+	Unidentified Reason = "unidentified"
+	// A session made with the key has left processes running, such as tmux. Stop them with "gnt-cluster admin
+	// remove NAME --kill-processes".
+	LeftRunning Reason = "left-running"
+	// A removed recipient key or unlock key can still decrypt the data on a present or former master
+	// candidate. Start the node and unlock it.
+	OldLock Reason = "old-lock"
+	// A machine that was removed from the cluster receives no more revocations, so it accepts the keys that it
+	// last knew until they expire. Run "noded leave --yes --delete-admin-keys" there, unless the machine has
+	// joined again. Then dismiss the entry, because the master cannot see that you did so.
+	RemovedMachine Reason = "removed-machine"
+	// A second machine runs noded with this node's identity. The copy learns of revocations late and confirms
+	// none. The entry does not affect the exit status. Dismiss it, or see
+	// docs/nodes.rst#clear-a-cloned-machine.
+	CopiedMachine Reason = "copied-machine"
+	// A revocation does not restart services, so a service whose grant uses "restart" may still have an old
+	// certificate revocation list. Run "systemctl try-restart UNIT" on one node at a time, or dismiss the
+	// entry if the program rereads the list automatically, as etcd does. The entry expires with the last
+	// revoked certificate.
+	StaleCRL Reason = "stale-crl"
+	// A former master candidate, or anybody with a copy of its disk, may know the private key of a CA that
+	// your services still trust. The entry lists the services that the CA's rotation waits for and the command
+	// that continues it, and disappears when the rotation is complete. Even if you dismiss it, "gnt-cluster
+	// verify" fails and the alert fires after a day of waiting.
+	KnownRoot Reason = "known-root"
+	// A node that lost the candidate role, also through a recovery, knows a secret that grants distribute. Set
+	// a new value with "gnt-cluster secret set NAME", or dismiss the entry.
+	KnownSecret Reason = "known-secret"
+	// A certificate of a service or person is revoked, but programs that do not read crl.pem accept it until
+	// it expires or its CA has been rotated. Wait, or dismiss the entry if all your programs read the
+	// revocation list.
+	OnlyExpires Reason = "can-only-expire"
+	// A recovery has undone the revocation, or a node keeps the files of a lost grant because they may be the
+	// only copy of a secret. See docs/backup.rst#access-that-a-recovery-gives-back.
+	Recovered Reason = "recovery"
 )
 
 // Severity says what an entry means for exit codes and for verify.

@@ -19,7 +19,7 @@ security:
 paths:
   /:
     get:
-      summary: "Nothing; as Ganeti"
+      summary: "Returns no data; exists for compatibility with Ganeti"
       x-permission: read
       responses:
         "200":
@@ -31,7 +31,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2:
     get:
-      summary: "Nothing; as Ganeti"
+      summary: "Returns no data; exists for compatibility with Ganeti"
       x-permission: read
       responses:
         "200":
@@ -55,7 +55,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/features:
     get:
-      summary: "What the server can do beyond version 2"
+      summary: "The optional features that the server supports"
       x-permission: read
       responses:
         "200":
@@ -67,7 +67,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/openapi.yaml:
     get:
-      summary: "This document"
+      summary: "The OpenAPI description of this API"
       x-permission: read
       responses:
         "200":
@@ -79,7 +79,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/info:
     get:
-      summary: "The cluster"
+      summary: "The name, master and settings of the cluster"
       x-permission: read
       responses:
         "200":
@@ -278,7 +278,7 @@ paths:
     parameters:
       - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
     post:
-      summary: "Take a node's power before it is admitted again"
+      summary: "Revoke a node's keys before it joins again"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
@@ -295,7 +295,7 @@ paths:
     parameters:
       - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
     post:
-      summary: "Accept or reject a candidate's changed SSH host keys; the job is refused unless it came by the socket"
+      summary: "Accept or reject a candidate's changed SSH host keys; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
@@ -365,7 +365,7 @@ paths:
     parameters:
       - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
     get:
-      summary: "What the node says of itself now"
+      summary: "The current state of a node, as the node reports it"
       x-permission: read
       responses:
         "200":
@@ -379,7 +379,7 @@ paths:
     parameters:
       - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
     get:
-      summary: "What the cluster knows of a node beyond Ganeti's object"
+      summary: "The details of a node that Ganeti's API does not have"
       x-permission: read
       responses:
         "200":
@@ -508,7 +508,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "Cancel a job; the answer says whether, and why"
+      summary: "Cancel a job; the answer says whether it was canceled, and why"
       x-permission: write
       responses:
         "200":
@@ -537,7 +537,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/jobs/archive:
     post:
-      summary: "Forget jobs that have finished"
+      summary: "Delete the records of finished jobs"
       x-permission: write
       requestBody:
         required: true
@@ -648,7 +648,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/root-keys:
     get:
-      summary: "SSH keys that open root's account although Rolekey did not write their lines; only the master answers"
+      summary: "Authorized keys of root that Rolekey does not manage; only the master answers"
       x-permission: admin
       responses:
         "200":
@@ -684,7 +684,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/remaining/dismiss:
     post:
-      summary: "Take entries of severity waiting or listed off the list; only root on the master may"
+      summary: "Dismiss entries of remaining access that have the severity waiting or listed; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would be dismissed.", schema: {type: integer}}
@@ -749,7 +749,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/admissions:
     get:
-      summary: "Admission records that can still be used"
+      summary: "Join tokens that can still be used, without their secrets"
       x-permission: admin
       responses:
         "200":
@@ -760,7 +760,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     post:
-      summary: "Make an admission string, which is shown once"
+      summary: "Create a join token, which is shown once"
       x-permission: admin
       requestBody:
         required: true
@@ -778,7 +778,7 @@ paths:
     parameters:
       - {name: id, in: path, required: true, description: "UUID of an admission record.", schema: {type: string}}
     delete:
-      summary: "Revoke an admission string"
+      summary: "Revoke a join token"
       x-permission: admin
       responses:
         "200":
@@ -789,7 +789,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/renew-crypto:
     get:
-      summary: "What renewals have left to be done"
+      summary: "The unfinished work of key and certificate renewals"
       x-permission: read
       responses:
         "200":
@@ -818,7 +818,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/rapi-certificate:
     put:
-      summary: "Install a certificate for the servers of this API; refused unless it came by the socket"
+      summary: "Install a certificate for the servers of this API; local socket only"
       x-permission: admin
       requestBody:
         required: true
@@ -834,7 +834,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/lock:
     put:
-      summary: "A job that locks or unlocks the data of the master candidates, or replaces the cluster's own unlock key; refused unless it came by the socket"
+      summary: "A job that locks or unlocks the data of the master candidates, or replaces the cluster's own unlock key; local socket only"
       x-permission: admin
       requestBody:
         required: true
@@ -850,7 +850,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/lock/proof:
     post:
-      summary: "Messages by which somebody proves to be able to unlock master candidates; refused unless it came by the socket"
+      summary: "Encrypted challenges with which an administrator proves that they can unlock master candidates; local socket only"
       x-permission: admin
       responses:
         "200":
@@ -861,7 +861,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/grants:
     get:
-      summary: "What the nodes get for their services"
+      summary: "The grants: which nodes get which certificates, secrets and files"
       x-permission: read
       responses:
         "200":
@@ -872,7 +872,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Replace the description of the grants; refused unless it came by the socket"
+      summary: "Replace the description of the grants; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
@@ -890,7 +890,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/grants/confirm:
     post:
-      summary: "Give nodes the grants that changes over the remote API did not give them; refused unless it came by the socket"
+      summary: "Confirm grants that were withheld after a change over the remote API; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
@@ -908,7 +908,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/grants/renew:
     post:
-      summary: "Have the nodes renew the certificates of one grant; refused unless it came by the socket"
+      summary: "Have the nodes renew the certificates of one grant; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
@@ -926,7 +926,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/grants/allow-restart:
     post:
-      summary: "Let the due restarts of a unit go on although it is down on other nodes; refused unless it came by the socket"
+      summary: "Let the due restarts of a unit go on although it is down on other nodes; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say which restarts would go on.", schema: {type: integer}}
@@ -955,7 +955,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Adopt a Ganeti, or change the mode; refused unless it came by the socket"
+      summary: "Adopt a Ganeti, or change the mode; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
@@ -972,7 +972,7 @@ paths:
               schema: {nullable: true, enum: [null]}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "End the adoption; refused unless it came by the socket"
+      summary: "End the adoption of a Ganeti cluster; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
@@ -985,7 +985,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/ganeti/roles:
     put:
-      summary: "Store the roles of one configuration of Ganeti; refused unless it came by the socket"
+      summary: "Store the roles of one configuration of Ganeti; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
@@ -1003,7 +1003,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/ganeti/report:
     put:
-      summary: "Store what rolekey ganeti status found; refused unless it came by the socket"
+      summary: "Store what rolekey ganeti status found; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
@@ -1033,7 +1033,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/suspended/confirm:
     post:
-      summary: "Keep what a recovery gave back to one holder; refused unless it came by the socket"
+      summary: "Keep the access that a recovery gave back to a person, user or node; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would be confirmed.", schema: {type: integer}}
@@ -1082,7 +1082,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/grants/status:
     get:
-      summary: "What the services of the nodes have; only the master can ask them"
+      summary: "The status of the grants on each node; only the master answers"
       x-permission: read
       parameters:
         - {name: node, in: query, description: "Only of this node; repeatable.", schema: {type: array, items: {type: string}}}
@@ -1110,7 +1110,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Store a secret or a file; refused unless it came by the socket"
+      summary: "Store a secret or a file; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
@@ -1127,7 +1127,7 @@ paths:
               schema: {$ref: "#/components/schemas/GrantsPlan"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "Remove a secret or a file that no grant uses; refused unless it came by the socket"
+      summary: "Remove a secret or a file that no grant uses; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
@@ -1142,7 +1142,7 @@ paths:
     parameters:
       - {name: authority, in: path, required: true, description: "Name of the authority.", schema: {type: string}}
     get:
-      summary: "The certificates of an authority for services, in PEM"
+      summary: "The certificates of a CA for services, in PEM"
       x-permission: none
       security: []
       responses:
@@ -1156,7 +1156,7 @@ paths:
     parameters:
       - {name: authority, in: path, required: true, description: "Name of the authority.", schema: {type: string}}
     get:
-      summary: "The revoked certificates of an authority for services, in PEM; valid for a week"
+      summary: "The revoked certificates of a CA for services, in PEM; valid for a week"
       x-permission: none
       security: []
       responses:
@@ -1170,7 +1170,7 @@ paths:
     parameters:
       - {name: authority, in: path, required: true, description: "Name of the authority.", schema: {type: string}}
     get:
-      summary: "The same revoked certificates as one list in DER, signed by the root that issues"
+      summary: "The revoked certificates of a CA for services as one list in DER, signed by its current key"
       x-permission: none
       security: []
       responses:
@@ -1184,7 +1184,7 @@ paths:
     parameters:
       - {name: authority, in: path, required: true, description: "Name of the authority.", schema: {type: string}}
     get:
-      summary: "The certificates of an authority for services, as a trust store for Java"
+      summary: "The certificates of a CA for services, as a trust store for Java"
       x-permission: none
       security: []
       responses:
@@ -1210,7 +1210,7 @@ paths:
     parameters:
       - {name: name, in: path, required: true, description: "Name of the user or administrator.", schema: {type: string}}
     put:
-      summary: "Add or change a user; refused unless it came by the socket"
+      summary: "Add or change a user; local socket only"
       x-permission: admin
       requestBody:
         required: true
@@ -1225,7 +1225,7 @@ paths:
               schema: {$ref: "#/components/schemas/CanceledJobs"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "Remove a user; refused unless it came by the socket"
+      summary: "Remove a user; local socket only"
       x-permission: admin
       responses:
         "200":
@@ -1250,7 +1250,7 @@ paths:
     parameters:
       - {name: name, in: path, required: true, description: "Name of the user or administrator.", schema: {type: string}}
     put:
-      summary: "Issue an administrator's certificate; refused unless it came by the socket"
+      summary: "Issue an administrator's certificate; local socket only"
       x-permission: admin
       requestBody:
         required: true
@@ -1265,7 +1265,7 @@ paths:
               schema: {$ref: "#/components/schemas/AdministratorCert"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "Remove all access of a person, by a job, and answer after its commit; refused unless it came by the socket"
+      summary: "Remove all access of a person, by a job, and answer after its commit; local socket only"
       x-permission: admin
       parameters:
         - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
@@ -1281,7 +1281,7 @@ paths:
     parameters:
       - {name: name, in: path, required: true, description: "Name of an administrator who has a scope.", schema: {type: string}}
     get:
-      summary: "The nodes that a person's scope opens and excludes, and the grants on them"
+      summary: "The nodes that a person's scope includes and excludes, and the grants on them"
       x-permission: admin
       responses:
         "200":
@@ -1295,7 +1295,7 @@ paths:
     parameters:
       - {name: name, in: path, required: true, description: "Name of the person.", schema: {type: string}}
     put:
-      summary: "Change the access of a person; refused unless it came by the socket"
+      summary: "Change the access of a person; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
@@ -1316,7 +1316,7 @@ paths:
               schema: {$ref: "#/components/schemas/JobID"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "Remove all access of a person, by a job; refused unless it came by the socket"
+      summary: "Remove all access of a person, by a job; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
@@ -1344,7 +1344,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Replace the list of administrators, by a job if there is something to do; refused unless it came by the socket"
+      summary: "Replace the list of administrators, by a job if there is something to do; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
@@ -1399,7 +1399,7 @@ components:
     SSHKeyMode: {type: string, enum: [per-candidate, shared]}
     SSHKeyStorage: {type: string, enum: [file, agent]}
     SSHAuthorize: {type: string, enum: [file, command]}
-    Code: {type: string, description: "Stable word for the reason; docs/reference.rst lists them."}
+    Code: {type: string, description: "Stable word for the reason; docs/reference/error-codes.rst lists them."}
     Time: {type: array, minItems: 2, maxItems: 2, items: {type: integer}, description: "Seconds since 1970, and microseconds."}
     LogEntry: {type: array, minItems: 4, maxItems: 4, items: {nullable: true}, description: "Serial number, Time, type, text."}
     QueryCell: {type: array, minItems: 2, maxItems: 2, items: {nullable: true}, description: "Status (0 normal, 1 unknown field, 2 no data, 3 unavailable, 4 offline) and value."}

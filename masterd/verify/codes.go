@@ -10,23 +10,50 @@ import (
 
 // The error codes, Ganeti's where it has one for the matter.
 const (
+	// The cluster's configuration is inconsistent, or a candidate's masterd does not answer. The code also
+	// covers the access of people: no administrator can log in to the master, a person's access expires soon
+	// or still works after its expiry, or a key that Rolekey does not manage leads out of a scope.
 	CodeClusterConfig = "ECLUSTERCFG"
-	CodeClientCert    = "ECLUSTERCLIENTCERT"
-	CodeClusterCert   = "ECLUSTERCERT"
-	CodeNodeRPC       = "ENODERPC"
-	CodeNodeNet       = "ENODENET"
-	CodeNodeSSH       = "ENODESSH"
-	CodeNodeTime      = "ENODETIME"
-	CodeNodeMap       = "ENODEMAP"  // Rolekey's own: the candidate map on a node
-	CodeNodeKey       = "ENODEKEY"  // Rolekey's own: private keys on a node
-	CodeNodeGate      = "ENODEGATE" // Rolekey's own: a node did not refuse what it must
-	CodeNodeHooks     = "ENODEHOOKS"
-	CodeNodeGrant     = "ENODEGRANT"    // Rolekey's own: what services on a node have
-	CodeClusterGrant  = "ECLUSTERGRANT" // Rolekey's own: what services on all nodes get
+	// A master candidate's certificate differs from the one in the candidate map, or was found on another
+	// node.
+	CodeClientCert = "ECLUSTERCLIENTCERT"
+	// The certificate of the cluster's CA or of a node expires soon, or is not the one that the cluster has
+	// recorded.
+	CodeClusterCert = "ECLUSTERCERT"
+	// A node does not answer, or another machine answers at its address.
+	CodeNodeRPC = "ENODERPC"
+	// The wrong node holds the cluster address, gossip does not reach a node, or another program uses one of
+	// Rolekey's ports.
+	CodeNodeNet = "ENODENET"
+	// An SSH login that should work failed or could not run a command, a login that should fail succeeded, or
+	// an SSH file is wrong.
+	CodeNodeSSH = "ENODESSH"
+	// A node's clock is off by more than 2 seconds.
+	CodeNodeTime = "ENODETIME"
+	// A node has a different or stale candidate map, or has stored evidence of an attack.
+	CodeNodeMap = "ENODEMAP"
+	// A node has private keys that it must not have, or lacks keys that it needs.
+	CodeNodeKey = "ENODEKEY"
+	// A node accepted something that it must refuse: a call from a regular node, an unlisted certificate, or a
+	// forged or old candidate map.
+	CodeNodeGate = "ENODEGATE"
+	// One of your hook scripts failed.
+	CodeNodeHooks = "ENODEHOOKS"
+	// A node's services lack what their grants specify: files are missing, outdated or modified, a certificate
+	// was not renewed, a unit was not reloaded, or a grant awaits your confirmation.
+	CodeNodeGrant = "ENODEGRANT"
+	// A secret or file that a grant uses has no value, or the rotation of a CA for services is unfinished. A
+	// rotation is a warning while it waits for you or a former candidate may know the CA's key, and an error
+	// after a day.
+	CodeClusterGrant = "ECLUSTERGRANT"
 
+	// A file that must be the same on all nodes differs or is missing.
 	CodeClusterFileCheck = "ECLUSTERFILECHECK"
-	CodeNodeFileCheck    = "ENODEFILECHECK"
-	CodeNodeVersion      = "ENODEVERSION"
+	// A file has the wrong mode, owner or SELinux label, or noded cannot write it.
+	CodeNodeFileCheck = "ENODEFILECHECK"
+	// Nodes run different releases, a node's release is too old for the cluster, or
+	// /etc/rolekey/hold-feature-level holds an upgrade back. See docs/upgrade.rst.
+	CodeNodeVersion = "ENODEVERSION"
 )
 
 // Codes lists every code that a report can contain, the worst first.

@@ -13,7 +13,7 @@ import (
 	"rolekey/rpc"
 )
 
-// File is the name of the file in the node folder; docs/reference.rst lists it.
+// File is the name of the file in the node folder; noded/identity/README.rst lists it.
 const File = "evicted.json"
 
 // format is the number of the file's format.

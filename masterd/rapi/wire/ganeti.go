@@ -75,12 +75,22 @@ type GanetiCode string
 
 // The codes of findings.
 const (
-	GanetiRoleDiffers    GanetiCode = "EGANETIROLE"    // a node has another role in Ganeti, or is in only one cluster
-	GanetiNodeRemoved    GanetiCode = "EGANETIREMOVED" // Ganeti removed a node that is still a member
-	GanetiKeyAuthorized  GanetiCode = "EGANETIKEY"     // a key of Ganeti's is still authorized
-	GanetiCertsStale     GanetiCode = "EGANETICERTS"   // a node's list of Ganeti's candidate certificates is stale
-	GanetiSetupDeficient GanetiCode = "EGANETISETUP"   // a hook, the timer or a pin is missing, or the adoption is unfinished
-	GanetiUnchecked      GanetiCode = "EGANETIUNKNOWN" // a node or Ganeti's master could not be checked
+	// A node has different roles in Ganeti and Rolekey, or is in only one of the two clusters. This is only a
+	// warning if you demoted the node in Rolekey, or if Ganeti has not added it yet.
+	GanetiRoleDiffers GanetiCode = "EGANETIROLE"
+	// Ganeti has removed a node that is still in the Rolekey cluster.
+	GanetiNodeRemoved GanetiCode = "EGANETIREMOVED"
+	// One of Ganeti's SSH keys, or another key of a machine that no demotion revokes, is still authorized
+	// after a full adoption.
+	GanetiKeyAuthorized GanetiCode = "EGANETIKEY"
+	// A node has an outdated list of Ganeti's candidate certificates.
+	GanetiCertsStale GanetiCode = "EGANETICERTS"
+	// A hook, the timer or a pinned host key is missing, a setting does not suit Ganeti, or the adoption is
+	// unfinished.
+	GanetiSetupDeficient GanetiCode = "EGANETISETUP"
+	// A node could not be compared with Ganeti, or the last report of "rolekey ganeti sync" is missing or more
+	// than 15 minutes old.
+	GanetiUnchecked GanetiCode = "EGANETIUNKNOWN"
 )
 
 // GanetiCodes lists the codes of findings, the worst first.

@@ -19,7 +19,7 @@ import (
 	"rolekey/sshkeys"
 )
 
-// File is the name of the file in the node folder; docs/reference.rst lists it.
+// File is the name of the file in the node folder; noded/identity/README.rst lists it.
 const File = "denied.json"
 
 // format is the number of the file's format.
