@@ -95,7 +95,9 @@ func (a *app) prepareProgram(cmd *cobra.Command) {
 		if err := optionrules.Check(c, a.run.Args); err != nil {
 			return core.UsageErrorf("%v", err)
 		}
+		a.run.IgnoresYes = help.IgnoresYes(c)
 		if err := a.run.CreateClient(); err != nil {
+			a.suggestKeyOption(c)
 			return err
 		}
 		return a.run.CheckOnMaster(c)

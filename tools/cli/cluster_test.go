@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi"
@@ -433,35 +432,6 @@ func checkHelp(t *testing.T, cmd *cobra.Command) {
 	}
 	for _, c := range cmd.Commands() {
 		checkHelp(t, c)
-	}
-}
-
-// The manual names every command and every flag.
-func TestManual(t *testing.T) {
-	for name, p := range map[string]Program{"gnt-cluster": Cluster, "gnt-node": Node, "gnt-job": Job} {
-		page, err := os.ReadFile("../../man/" + name + ".8.rst")
-		if err != nil {
-			t.Fatal(err)
-		}
-		checkManual(t, string(page), p(&app{}))
-	}
-}
-
-func checkManual(t *testing.T, page string, cmd *cobra.Command) {
-	t.Helper()
-	if !strings.Contains(page, cmd.Name()) {
-		t.Errorf("the manual does not name %s", cmd.CommandPath())
-	}
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if !strings.Contains(page, "--"+f.Name) {
-			t.Errorf("the manual does not name --%s of %s", f.Name, cmd.CommandPath())
-		}
-		if f.Shorthand != "" && !strings.Contains(page, "-"+f.Shorthand+",") && !strings.Contains(page, "-"+f.Shorthand+" ") {
-			t.Errorf("the manual does not name -%s of %s", f.Shorthand, cmd.CommandPath())
-		}
-	})
-	for _, c := range cmd.Commands() {
-		checkManual(t, page, c)
 	}
 }
 

@@ -89,12 +89,16 @@ func unknownCommand(c *cobra.Command, args []string) error {
 	return core.UsageErrorf("%v", help.RefuseCommand(c, args))
 }
 
+// aliases has the names that other programs have for the same commands.
+var aliases = map[string]string{"list": "ls", "remove": "rm delete", "show": "info"}
+
 // prepareCommands adds to all commands of a program what they have in common.
 func (a *app) prepareCommands(cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
 		a.prepareCommands(c)
 	}
 	if !cmd.HasSubCommands() {
+		cmd.Aliases = append(cmd.Aliases, strings.Fields(aliases[cmd.Name()])...)
 		addGanetis(cmd)
 		complete.AddCompletion(&a.run, cmd)
 		return
@@ -114,5 +118,18 @@ func (a *app) prepareCommands(cmd *cobra.Command) {
 			return c.Help()
 		}
 		return run(c, given)
+	}
+}
+
+// suggestKeyOption helps a user who has taken --key, which is for the remote API, for the command's own key.
+func (a *app) suggestKeyOption(c *cobra.Command) {
+	if a.run.Remote.Key == "" || a.run.Remote.URL+a.run.Remote.Cert != "" {
+		return
+	}
+	for _, name := range []string{"add-ssh-key", "ssh-key", "recovery-key", "identity", "recovery-recipient"} {
+		if c.Flags().Lookup(name) != nil {
+			a.run.AddAdvice("hint: did you mean --%s?", name)
+			return
+		}
 	}
 }

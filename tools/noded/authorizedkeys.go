@@ -26,13 +26,9 @@ const askPause = 20 * time.Millisecond
 
 func authorizedKeysCommand(root *string, std streams) *cobra.Command {
 	return &cobra.Command{
-		Use:    "authorized-keys USER TYPE KEY",
-		Hidden: true, // sshd runs it
-		Short:  "Tell sshd whether a key may log in to an account",
-		Long: `This command is for sshd, not for people. With --ssh-authorize=command it is sshd's
-AuthorizedKeysCommand. It asks the daemon, and prints the key's line of
-authorized_keys if the cluster's candidate map authorizes the key now. If the daemon
-does not answer, the command fails, and sshd accepts only the keys in its files.`,
+		Use:     "authorized-keys USER TYPE KEY",
+		Hidden:  true, // sshd runs it
+		Short:   "Tell sshd whether a key may log in to an account",
 		Example: "  noded authorized-keys root ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAA...",
 		Args:    arguments(3, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -23,13 +23,6 @@ func checkCommand(root *string, std streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check",
 		Short: "Check that this machine can work as a node",
-		Long: `check has the running daemon test this machine from within its sandbox: it can write
-its files, the ports are free, sshd reads the key file, accepts the keys and reports
-the keys of sessions, SELinux labels are right, and no other node has the same key
-file. It changes nothing, and works before the machine is in a cluster.
-
-Each finding has a remedy. The exit code is 0 only if every check that applies ran
-and found nothing. On a member, the cluster's settings override the options for SSH.`,
 		Example: `  noded check
   noded check --json
   noded check --no-ssh-setup    # before gnt-cluster init with that option`,

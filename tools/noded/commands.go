@@ -1,6 +1,7 @@
 package noded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"rolekey/cluster"
 	"rolekey/internal/input/usertext"
@@ -21,6 +21,7 @@ import (
 	"rolekey/internal/pending"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
+	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/leavetext"
 	"rolekey/tools/internal/output"
 )
@@ -56,23 +57,10 @@ func call(ctx context.Context, root, verb, path string, req, resp any) error {
 func joinCommand(root *string, std streams) *cobra.Command {
 	var tokenFile, node string
 	var addresses []string
+	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "join {-|--token-file FILE}",
 		Short: "Make this machine a node of a cluster",
-		Long: `join makes this machine a node, with the admission string that gnt-node add printed
-on the master. It reads the string from standard input or from a file, never from
-the command line, because every local user can see that. If join was interrupted,
-run it again with the same string. join waits up to 15 s for what the node's services
-get by grants, and lists what is missing.
-
-join exits with 3 if the master has not reached the node within 15 s. The node stays
-admitted, and the same command checks again. Behind 1:1 NAT, give the public --address.
-
-join refuses, and the string stays valid, if the machine cannot work as a node, as when
-a port is taken. It warns of all else that noded check finds.
-
-If the string is for a node of another name than this machine's, join asks, or fails
-without a terminal. --node-name confirms the other name.`,
 		Example: `  noded join --token-file /root/token
   noded join -    # then paste the string that gnt-node add printed`,
 		Args: arguments(0, 1),
@@ -93,7 +81,7 @@ without a terminal. --node-name confirms the other name.`,
 			if req.Addresses, err = parseAddresses(addresses); err != nil {
 				return err
 			}
-			if f, ok := safetext.Raw(std.err).(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+			if output.IsTerminal(std.err) {
 				fmt.Fprintln(std.err, "Joining the cluster; that takes a few seconds.")
 			}
 			before, _ := fetchCheck(cmd.Context(), *root, rpc.CheckRequest{}) // the calls that follow report an error
@@ -101,16 +89,36 @@ without a terminal. --node-name confirms the other name.`,
 			if err := call(cmd.Context(), *root, http.MethodPost, rpc.LocalJoin+"?await=1", req, &reply); err != nil {
 				return fmt.Errorf("join: %w", err)
 			}
-			fmt.Fprintf(std.out, "%s is now a node of cluster %s (map version %s)\n", reply.Name, reply.Cluster, reply.Version)
+			if err := printJoined(cmd.Context(), *root, reply, asJSON, std); err != nil {
+				return err
+			}
 			printLacks(std.err, reply.Lacks)
 			warnAfterJoin(cmd.Context(), *root, before, std.err)
 			return explainUnreached(reply)
 		},
 	}
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().StringVar(&tokenFile, "token-file", "", "file with the admission string")
 	cmd.Flags().StringVar(&node, "node-name", "", "name of the node, if this machine has another name")
 	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this node's address (repeatable; default: from noded.toml, or the machine's only address)")
 	return cmd
+}
+
+// printJoined says which cluster the node has joined. Scripts get its UUID, and people its name.
+func printJoined(ctx context.Context, root string, r rpc.JoinReply, asJSON bool, std streams) error {
+	var s rpc.StatusReply
+	switch {
+	case asJSON:
+		return printJSON(std.out, r)
+	case !output.IsTerminal(std.out) || call(ctx, root, http.MethodGet, rpc.LocalStatus, nil, &s) != nil || s.ClusterName == "":
+		fmt.Fprintf(std.out, "%s is now a node of cluster %s (map version %s)\n", r.Name, r.Cluster, r.Version)
+	default:
+		fmt.Fprintf(std.out, "%s is now a node of cluster %s.\n", r.Name, s.ClusterName)
+	}
+	if output.IsTerminal(std.err) && !r.Unreached.IsValid() {
+		fmt.Fprintf(std.err, "Next, check its role and health on %s:  gnt-node info %s\n", cmp.Or(s.Master, "the master"), r.Name)
+	}
+	return nil
 }
 
 // printLacks tells what the services of a new node should have and have not.
@@ -156,28 +164,16 @@ func parseAddresses(texts []string) ([]netip.Addr, error) {
 }
 
 func leaveCommand(root *string, std streams) *cobra.Command {
-	var yes, certain, deleteKeys bool
+	var yes, certain, deleteKeys, asJSON bool
 	cmd := &cobra.Command{
-		Use:   "leave --yes",
-		Short: "Take this machine out of its cluster",
-		Long: `leave destroys all keys and certificates of the cluster on this machine, and removes
-the cluster's lines from root's SSH files. You cannot undo this; you can only join
-again. The cluster is neither asked nor told, so run gnt-node remove on the master
-first, unless this machine is a copy of a node that stays in the cluster. leave also
-gives up an interrupted init or join.
-
-A master candidate has a copy of the cluster's state. If the newest map that this
-node can get lists it as a candidate, leave says what would be lost and does nothing.
---yes-do-it destroys it all the same. It is also needed on a node of an adopted Ganeti,
-whose ssh stops working there.
-
-` + leavetext.Help,
+		Use:     "leave --yes",
+		Short:   "Take this machine out of its cluster",
 		Example: `  noded leave --yes    # after gnt-node remove on the master`,
 		Args:    arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := fmt.Errorf("leave destroys this node's keys: %w; give --yes", errDeclined)
 			if yes || certain {
-				err = leaveCluster(cmd.Context(), *root, rpc.LeaveRequest{Certain: certain, DeleteAdminKeys: deleteKeys}, std)
+				err = leaveCluster(cmd.Context(), *root, rpc.LeaveRequest{Certain: certain, DeleteAdminKeys: deleteKeys}, asJSON, std)
 			}
 			var preview rpc.LeaveReply
 			if errors.Is(err, errDeclined) && call(cmd.Context(), *root, http.MethodGet, rpc.LocalLeave, nil, &preview) == nil {
@@ -186,14 +182,22 @@ whose ssh stops working there.
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "confirm")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the keys of this node are to be destroyed")
+	help.OfferYes(cmd, &yes)
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	cmd.Flags().BoolVar(&certain, "yes-do-it", false, "confirm, also if this node is a master candidate and its copy of the cluster's state is lost")
 	cmd.Flags().BoolVar(&deleteKeys, leavetext.Option, false, leavetext.OptionHelp)
 	return cmd
 }
 
+// leaveReport is the JSON of noded leave.
+type leaveReport struct {
+	Left bool `json:"left"`
+	rpc.LeaveReply
+}
+
 // leaveCluster makes noded leave. A guard's refusal is errDeclined.
-func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, std streams) error {
+func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, asJSON bool, std streams) error {
 	if !req.Certain {
 		if err := checkGanetiLeave(ctx, root); err != nil {
 			return fmt.Errorf("%w: %w", errDeclined, err)
@@ -207,9 +211,13 @@ func leaveCluster(ctx context.Context, root string, req rpc.LeaveRequest, std st
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(std.out, "This machine has left its cluster.")
+	if asJSON {
+		err = printJSON(std.out, leaveReport{true, left})
+	} else {
+		fmt.Fprintln(std.out, "This machine has left its cluster.")
+	}
 	fmt.Fprint(std.err, output.AdaptProse(std.err, leavetext.Warning(left)))
-	return uninstallGaneti(ctx, root)
+	return errors.Join(err, uninstallGaneti(ctx, root))
 }
 
 func statusCommand(root *string, std streams) *cobra.Command {
@@ -217,14 +225,7 @@ func statusCommand(root *string, std streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show whether this machine is a member, and whether its map is fresh",
-		Long: `status shows whether this machine is a member, and whether its map is fresh. It warns
-if the machine has probably moved, or is a copy of the node.
-
-Scripts use --json, which exits with 0 in every state. Its member state is none,
-initializing, joining, member or removed. cluster and cluster_name say which cluster it
-is; role and master are those of the node's newest map. pending lists the work
-that this machine's daemons have yet to do.`,
-		Args: arguments(0, 0),
+		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s rpc.StatusReply
 			path := rpc.LocalStatus + "?compare=1"
@@ -256,8 +257,12 @@ func printStatus(w io.Writer, s rpc.StatusReply) {
 		if s.Fresh {
 			freshness = "fresh"
 		}
+		name := s.Cluster.String()
+		if s.ClusterName != "" && output.IsTerminal(w) {
+			name = fmt.Sprintf("%s (%s)", s.ClusterName, s.Cluster)
+		}
 		fmt.Fprintf(w, "node:     %s (%s)\ncluster:  %s\nrole:     %s\nmaster:   %s\nmap:      %s, %s\n",
-			s.Name, s.Node, s.Cluster, s.Role, s.Master, s.Version, freshness)
+			s.Name, s.Node, name, s.Role, s.Master, s.Version, freshness)
 	}
 	printDenials(w, "denied:   ", s.Denied)
 	if s.Problem != "" || len(s.Findings) > 0 {

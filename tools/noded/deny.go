@@ -21,30 +21,12 @@ import (
 // errIncomplete is the error of a change that is made, but not completely in force.
 var errIncomplete = errors.New("not completely in force")
 
-const denyHelp = `deny makes this node refuse the SSH keys of the administrator NAME at once, and ends
-the sessions that were made with them. It needs no master, so use it while gnt-cluster
-admin remove cannot work. Run it on every node, on the master candidates first,
-because root on a candidate can log in to the other nodes.
-
-The denial binds to the keys that the map lists for NAME, also if they get another
-name. It lasts until --undo, also after a restart and after NAME was removed. It does
-not cover the remote API, nor the unlocking of candidates. Without NAME the command
-lists the denials.
-
---undo needs no master either. It restores the keys that the newest map which this
-node has enforced allows, with their limits and expiry.
-
-Exit codes: 0 done; 1 failed; 3 the keys may still work in the ways that the command
-names, or --undo could not restore a key; 5 this machine is in no cluster; 13 NAME is
-the last person who can log in here.`
-
 func denyCommand(root *string, std streams) *cobra.Command {
 	var req rpc.DenyRequest
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "deny [NAME] [--undo]",
 		Short:   "Make this node refuse a person, without the cluster",
-		Long:    denyHelp,
 		Example: "  noded deny bob\n  noded deny\n  noded deny --undo bob",
 		Args:    arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -117,7 +99,7 @@ func printDenials(w io.Writer, prefix string, list []rpc.Denial) {
 	}
 }
 
-func printJSON[T rpc.DenyReply | rpc.StatusReply](w io.Writer, reply T) error {
+func printJSON[T rpc.DenyReply | rpc.StatusReply | rpc.JoinReply | leaveReport](w io.Writer, reply T) error {
 	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
 	return enc.Encode(reply)

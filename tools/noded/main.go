@@ -104,9 +104,6 @@ func rootCommand(std streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "noded",
 		Short: "Rolekey's node daemon",
-		Long: `noded runs as root on every node of a cluster. Without a command it is the daemon:
-it runs until SIGTERM and logs to standard error. The commands talk to the daemon
-on this machine.`,
 		Example: `  noded --check-config
   noded check
   noded join --token-file /root/token

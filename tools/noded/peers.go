@@ -17,12 +17,6 @@ func peersCommand(root *string, std streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "peers [NODE=ADDRESS[,ADDRESS]...]",
 		Short: "Tell this node the new addresses of nodes that have moved",
-		Long: `peers tells this node the addresses of others, when machines have moved and the
-candidate map still has the old ones. A change of the map needs a majority of the
-voters, and they must find each other first. The node tries these addresses before
-those in the map. They give nobody any rights, because nodes recognise each other by
-the keys in the map. An address is forgotten when the map has it. Without a node, the
-command lists these addresses.`,
 		Example: `  noded peers node2.example.com=192.0.2.12 node3.example.com=192.0.2.13
   noded peers
   noded peers --clear`,

@@ -18,23 +18,8 @@ import (
 func trustCommand(root *string, std streams) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "trust HASH [--yes]",
-		Short: "Accept a candidate map whose hash you have compared",
-		Long: `trust makes this node accept the candidate map with the hash HASH. From then on the
-node follows its cluster by itself again. Use it for a node that was off for more
-than 30 days while the voters changed ("trust_expired"), or whose map was damaged on
-disk. Signatures alone prove nothing to such a node.
-
-Take all 64 digits of HASH from gnt-cluster map on the master. Do not take them from
-this machine or from a message, because an attacker with stolen keys has a hash, too.
-
-The node fetches the map from the nodes that it knows. If all of them have new keys,
-it waits 15 seconds for the master to deliver the map. The map must be newer than
-every map that this node ever had. Without --yes the command asks whether you
-compared the hash.
-
-Exit codes: 0 the map is in force and on disk; 1 failed; 5 this machine is in no
-cluster; 13 not confirmed.`,
+		Use:     "trust HASH [--yes]",
+		Short:   "Accept a candidate map whose hash you have compared",
 		Example: `  noded trust 5feceb66ffc86f38d952786c6d696c79c2dbc239dd4e91b46729d73a27fb57e9`,
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {

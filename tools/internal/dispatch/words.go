@@ -39,9 +39,6 @@ func rootCommand(code *int) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rolekey",
 		Short: "Control who is root on a cluster of Linux machines",
-		Long: `rolekey is all programs of Rolekey in one. Each has a name of its own, too: gnt-node
-list is the same as rolekey node list. If Ganeti is installed on a machine, the names
-gnt-cluster, gnt-node and gnt-job may be Ganeti's there; those behind rolekey never are.`,
 		Example: `  rolekey status
   rolekey admin add alice --ssh-key alice.pub
   rolekey node list

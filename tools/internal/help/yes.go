@@ -22,3 +22,9 @@ func AcceptYes(cmd *cobra.Command) {
 		AcceptYes(below)
 	}
 }
+
+// IgnoresYes reports whether -y was given to a command in which it has no effect.
+func IgnoresYes(cmd *cobra.Command) bool {
+	f := cmd.Flags().Lookup(YesOption)
+	return f != nil && f.Hidden && f.Changed
+}

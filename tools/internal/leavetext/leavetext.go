@@ -19,14 +19,6 @@ const (
 	OptionHelp = "delete the SSH keys of the administrators even if root has no other key"
 )
 
-// Help is a paragraph for the help of both commands.
-const Help = `The SSH keys of the cluster's administrators are deleted from authorized_keys, and the
-command says whose they are. Without the confirming option it says so beforehand. To keep
-them, see --authorized-keys of gnt-cluster admin export.
-
-If root has no other SSH key without restrictions, these keys stay until they expire, and
-the command lists them. --delete-admin-keys deletes them.`
-
 // Forecast returns lines that say whose keys would go, from noded's preview. It is empty if the
 // machine has no keys of administrators.
 func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"rolekey/tools/internal/suggest"
 )
 
 // Format holds the options that all lists have.
@@ -56,4 +58,16 @@ func CompleteFields(names []string, typed string) []string {
 		}
 	}
 	return out
+}
+
+// SuggestField returns the end of a message about an unknown field: what may have been meant, or "".
+// In many other programs, -o selects a format.
+func SuggestField(typed string, known []string) string {
+	switch strings.ToLower(typed) {
+	case "json", "yaml":
+		return suggest.FormatQuestion([]string{"--json"})
+	case "csv", "tsv":
+		return suggest.FormatQuestion([]string{"--separator"})
+	}
+	return suggest.FormatQuestion(suggest.FindNearest(typed, known))
 }

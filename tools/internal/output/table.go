@@ -39,7 +39,7 @@ type UnknownFieldError struct {
 
 // Error implements error.
 func (e *UnknownFieldError) Error() string {
-	return fmt.Sprintf("Unknown field '%s'\nKnown fields: %s", e.Name, strings.Join(e.Known, ", "))
+	return fmt.Sprintf("Unknown field '%s'%s\nKnown fields: %s", e.Name, SuggestField(e.Name, e.Known), strings.Join(e.Known, ", "))
 }
 
 // AddFlags adds the options of the table to a command.

@@ -12,6 +12,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/leavetext"
 	"rolekey/tools/internal/output"
 )
@@ -19,10 +20,8 @@ import (
 // NewQueueCommand returns the command queue.
 func NewQueueCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
-		Use:   "queue drain|undrain|info",
-		Short: "Make the job queue refuse new jobs, or accept them again",
-		Long: `A drained queue accepts no new jobs. Queued jobs still run, and so do the cluster's
-own. The flag stays when the master changes.`,
+		Use:       "queue drain|undrain|info",
+		Short:     "Make the job queue refuse new jobs, or accept them again",
 		Example:   "  gnt-cluster queue drain\n  gnt-cluster queue info",
 		ValidArgs: []string{"drain", "undrain", "info"},
 		Args:      core.ExactArgs(1),
@@ -56,11 +55,8 @@ func NewRenameClusterCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var force bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "rename NAME",
-		Short: "Change the cluster's name",
-		Long: `Changes the name of the cluster. People, ssconf files and hooks use this name. Trust
-depends on the cluster's UUID, which stays, so nothing is interrupted. To change the
-address that the master holds, use gnt-cluster modify --master-ip.`,
+		Use:     "rename NAME",
+		Short:   "Change the cluster's name",
 		Example: "  gnt-cluster rename cluster2.example.org",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -76,7 +72,8 @@ address that the master holds, use gnt-cluster modify --master-ip.`,
 			return changeCluster(cmd.Context(), a, s, "/2/name", wire.ClusterRename{Name: name})
 		},
 	})
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
+	help.OfferYes(cmd, &force)
 	s.AddFlags(cmd)
 	return cmd
 }
@@ -85,13 +82,8 @@ address that the master holds, use gnt-cluster modify --master-ip.`,
 func NewDestroyCommand(a *core.App) *cobra.Command {
 	var yes, deleteKeys bool
 	cmd := &cobra.Command{
-		Use:   "destroy --yes-do-it",
-		Short: "Destroy a cluster that has only the master left",
-		Long: `Removes the last node, the master, and so ends the cluster. This destroys all of its
-keys and its whole state; only a backup can bring them back. Remove the other nodes
-first.
-
-` + leavetext.Help,
+		Use:     "destroy --yes-do-it",
+		Short:   "Destroy a cluster that has only the master left",
 		Example: "  gnt-cluster destroy --yes-do-it",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -126,6 +118,7 @@ first.
 	}
 	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "confirm the destruction")
 	cmd.Flags().BoolVar(&yes, "ya-rly", false, "same as --yes-do-it, as in Ganeti")
+	cmd.Flags().Lookup("ya-rly").Hidden = true
 	cmd.Flags().BoolVar(&deleteKeys, leavetext.Option, false, leavetext.OptionHelp)
 	return cmd
 }

@@ -32,20 +32,6 @@ func NewModifyClusterCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "modify",
 		Short: "Change the cluster's parameters",
-		Long: `Changes parameters of the cluster, and waits until all nodes that answer have the new
-candidate map. Exit code 3 means that some did not answer, or cannot follow the change;
-the command names them.
-
-A larger candidate pool is filled at once. A smaller one demotes nobody: the command
-names the nodes that stay candidates.
-
-With --autolock=yes, master candidates encrypt their data with keys that are locked to the
-administrators' recipient keys. After a reboot, a candidate waits until somebody unlocks
-it (gnt-cluster unlock). First you prove that you can: --identity names your private key.
-Without it, the command prints messages for gpg or age, and takes the code in one of them.
-Then all keys are renewed that were readable on a disk, and SSH keys are kept in memory
-(--ssh-key-storage=agent). If a node does not answer, the master finishes when it is back;
-so does the same command.`,
 		Example: `  gnt-cluster modify --candidate-pool-size=7
   gnt-cluster modify --ssh-reach=master --map-lease=1m
   gnt-cluster modify --ssh-key-type=ecdsa --ssh-key-bits=384

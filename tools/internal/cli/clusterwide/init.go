@@ -1,6 +1,7 @@
 package clusterwide
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/cluster"
 	"rolekey/internal/settings"
 	"rolekey/internal/task"
 	"rolekey/masterd/rapi/wire"
@@ -43,18 +45,6 @@ func NewInitCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "init NAME",
 		Short: "Create a cluster with this node as its master",
-		Long: `Creates a cluster with this node as its only node and master. Both noded and masterd
-must be running.
-
-The recovery key saves the cluster when a majority of its voters is lost. Its private
-half is written once, encrypted to the recipients: age, ssh or OpenPGP public keys, or
-files of such keys. Without a recovery key, such a cluster is lost. So you must choose
-between --recovery-recipient and --no-recovery-key.
-
-The command refuses, and changes nothing, if the machine cannot work as a node, as when
-a port is taken. It warns of all else that noded check finds.
-
-If the command was interrupted, run it again: it finishes what it began.`,
 		Example: `  gnt-cluster init cluster.example.org --recovery-recipient alice.pub
   gnt-cluster init lab.test --node-name node1.lab.test --address 192.0.2.1 --no-recovery-key --map-lease 3s`,
 		Args: core.ExactArgs(1),
@@ -135,9 +125,20 @@ func initCluster(ctx context.Context, a *core.App, req rpc.InitRequest, to keyin
 	if a.AsJSON {
 		return a.PrintJSON(reply)
 	}
-	a.PrintNote("Cluster %s is created, and %s is its master.", req.Cluster, req.Node)
-	a.PrintNote("To add another machine:  gnt-node add NAME")
+	noteNextSteps(a, req)
 	return nil
+}
+
+func noteNextSteps(a *core.App, req rpc.InitRequest) {
+	a.PrintNote("Created cluster %s with %s as its master.", req.Cluster, req.Node)
+	if req.SSHSetup && cmp.Or(req.SSHReach, cluster.ReachCandidates) == cluster.ReachCandidates {
+		a.PrintNote("The first nodes become master candidates, which can log in to all nodes as root.\n" +
+			"To prevent these logins: gnt-cluster modify --ssh-reach=none")
+	}
+	a.PrintNote(`Next steps:
+  Add a machine:      gnt-node add NAME
+  Add a person:       gnt-cluster admin add NAME --ssh-key FILE
+  Check the cluster:  gnt-cluster status`)
 }
 
 // AwaitReady asks masterd, at growing intervals, until it is the master.

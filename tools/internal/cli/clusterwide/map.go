@@ -20,11 +20,6 @@ func NewMapCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "map",
 		Short: "Show the candidate map, and which nodes have it",
-		Long: `Shows the newest candidate map, which lists who may act in the cluster, and the
-version that each node last confirmed to the master. Only the master knows what the
-other nodes have confirmed.
-
-With --no-headers, --separator or --output it prints only the list of the nodes.`,
 		Example: `  gnt-cluster map
   gnt-cluster map --no-headers -o name,holds
   gnt-cluster map --json | jq -r '.nodes[] | select(.fresh | not) | .name'`,

@@ -15,12 +15,8 @@ func NewRedistConfCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var force bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "redist-conf",
-		Short: "Send map and roster to all nodes again, and have them rewrite the files that depend on these",
-		Long: `Sends the newest candidate map and roster to all nodes, also to those that have them
-already. The nodes then write the files that depend on these again: ssconf files,
-known_hosts and ssh's configuration. Nodes also do so by themselves, at every change and
-once a minute. The command shows that all of them have done it.`,
+		Use:     "redist-conf",
+		Short:   "Send map and roster to all nodes again, and have them rewrite the files that depend on these",
 		Example: "  gnt-cluster redist-conf",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -17,21 +17,22 @@ import (
 
 // App is one run of a command.
 type App struct {
-	In       io.Reader       // nil: standard input
-	Done     <-chan struct{} // closed when the program is interrupted
-	Out, Err io.Writer       // these escape control characters: see safetext
-	Notes    io.Writer       // for people: err, or held
-	held     bytes.Buffer
-	Now      func() time.Time
-	Args     []string // the command line, without the program's name
-	Root     string
-	Remote   remoteFlags
-	AsJSON   bool
-	Exec     func(path string, argv []string) error // nil: become another program
-	Client   *apiclient.Client
-	link     *onmaster.Link // nil: the client uses no SSH
-	advice   []string       // printed after an error
-	Deniable []string       // people whose SSH access the command takes away: see printAdvice
+	In         io.Reader       // nil: standard input
+	Done       <-chan struct{} // closed when the program is interrupted
+	Out, Err   io.Writer       // these escape control characters: see safetext
+	Notes      io.Writer       // for people: err, or held
+	held       bytes.Buffer
+	Now        func() time.Time
+	Args       []string // the command line, without the program's name
+	Root       string
+	Remote     remoteFlags
+	AsJSON     bool
+	IgnoresYes bool                                   // -y is given, but the questions of this command are guards
+	Exec       func(path string, argv []string) error // nil: become another program
+	Client     *apiclient.Client
+	link       *onmaster.Link // nil: the client uses no SSH
+	advice     []string       // printed after an error
+	Deniable   []string       // people whose SSH access the command takes away: see printAdvice
 }
 
 // AddJSONFlag adds the flag --json to a command.

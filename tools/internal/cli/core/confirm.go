@@ -20,6 +20,9 @@ func (a *App) RequireConfirmation(question string) error {
 // AskQuestion asks a question on standard error. Everything except y or yes means no.
 func (a *App) AskQuestion(in io.Reader, question string) bool {
 	_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // the question may be about these notes
+	if a.IgnoresYes {
+		fmt.Fprintln(a.Err, "The next question is a safety check, so -y does not answer it.")
+	}
 	fmt.Fprintf(a.Err, "%s\ny/[n]: ", question)
 	line, err := bufio.NewReader(io.LimitReader(in, 1<<10)).ReadString('\n')
 	if err != nil {

@@ -79,6 +79,12 @@ func PrintColumns[T any](a *App, f output.Format, columns []output.Column[T], ro
 	return a.PrintJSON(objects)
 }
 
+// WantsOverview reports whether a table is for a person at a terminal. Scripts rely on the default
+// columns, so only then may they differ.
+func (a *App) WantsOverview(f output.Format) bool {
+	return !a.AsJSON && !f.IsCustom() && output.IsTerminal(a.Out)
+}
+
 // IsInteractive reports whether standard error is a terminal.
 func (a *App) IsInteractive() bool { return output.IsTerminal(a.Err) }
 

@@ -20,14 +20,8 @@ import (
 func NewRemainingCommand(a *core.App) *cobra.Command {
 	var showEntries bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "remaining",
-		Short: "List the revoked credentials that may still work",
-		Long: `Asks the nodes, and lists every revoked credential that may still work: whose it is, on
-which node, why, until when, and what closes it. What is not known counts as open.
-Entries with the same cause are one finding.
-
-Exit code 3 means that an entry is on a node of the cluster. Entries for removed machines,
-and for certificates that can only expire, do not change the exit code.`,
+		Use:     "remaining",
+		Short:   "List the revoked credentials that may still work",
 		Example: "  gnt-cluster remaining\n  gnt-cluster remaining --entries\n  gnt-cluster remaining --json | jq '.remaining[] | select(.holder.name == \"bob\")'",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return listRemaining(cmd.Context(), a, showEntries) },
@@ -96,17 +90,8 @@ func printEntries(a *core.App, list remaining.List) {
 func newDismissCommand(a *core.App) *cobra.Command {
 	var dryRun bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "dismiss ID...",
-		Short: "Take entries off the list of remaining access",
-		Long: `Records that you have dealt with entries: for example, that a machine is switched off for
-good, or that noded leave has run there. It closes nothing. It works for entries on offline
-nodes and on removed machines, for unknown sessions, other accounts and other sources of keys,
-and for certificates that can only expire. A later revocation gets a new entry.
-
-Some remedies name the ID of a cause, which begins with session-, source- or machine-. That
-dismisses the cause for all people, also for later revocations.
-
-Only root on the master can do this, and the audit log records it.`,
+		Use:     "dismiss ID...",
+		Short:   "Take entries off the list of remaining access",
 		Example: "  gnt-cluster remaining dismiss 3f9c2a71d04e",
 		Args:    core.ArgsBetween(1, math.MaxInt),
 		RunE:    func(cmd *cobra.Command, ids []string) error { return dismissEntries(cmd.Context(), a, ids, dryRun) },

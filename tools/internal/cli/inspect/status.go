@@ -18,14 +18,6 @@ func NewStatusCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:   "status",
 		Short: "Say whether all is well, and if not, what to do",
-		Long: `Prints the verdict of the status page: what the master knows of the nodes, of
-remaining access and of rotations, and what the last verify found. It asks no
-node and changes nothing; gnt-cluster verify checks the nodes anew.
-
-Exit codes: 0 all is well, also during a change that needs no action; 1 there
-is an error, or the daemon is locked or silent; 3 there is a warning, or
-something is not known; 4 the cluster has no master; 5 this machine is in no
-cluster; 11 another node is the master.`,
 		Example: `  gnt-cluster status
   gnt-cluster status --via node1.example.org
   gnt-cluster status --json | jq -r '.findings[].code'`,

@@ -76,12 +76,8 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 	var body wire.Verify
 	var quiet bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "verify",
-		Short: "Check the whole cluster",
-		Long: `Compares maps, certificates, keys and files on all nodes. One candidate logs in to each
-node by SSH; the next run uses another candidate. The command also checks that nodes
-reject unauthorized access. On a terminal it prints the result, and then each cause with what to do.
-In a pipe it prints Ganeti's lines, and the result last. Exit code 1 means that an error was found.`,
+		Use:     "verify",
+		Short:   "Check the whole cluster",
 		Example: "  gnt-cluster verify\n  gnt-cluster verify --quiet    # from cron: prints nothing if all is well\n  gnt-cluster verify --error-codes -I ENODETIME\n  gnt-cluster verify --json | jq '.errors[]'",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return verifyCluster(a, cmd, body, quiet) },

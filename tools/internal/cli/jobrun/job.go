@@ -169,11 +169,3 @@ func decodeFailure(result json.RawMessage, text string) error {
 	}
 	return nil
 }
-
-// RotationHelp ends the help of each command that can take the candidate role away.
-const RotationHelp = `
-
-A former candidate knows the keys of the authorities for services, so the master replaces
-their roots. The command does not wait for that. It names each authority, the services
-that the rotation waits for, and the command that continues it; so does gnt-cluster grants
-status. An authority with clients outside the cluster needs renew = "manual".`

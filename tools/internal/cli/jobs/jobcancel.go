@@ -16,6 +16,7 @@ import (
 	"rolekey/masterd/query"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/help"
 )
 
 // cancelGroups is the number of groups in jobGroups whose jobs can be canceled together.
@@ -26,10 +27,8 @@ func NewCancelCommand(a *core.App) *cobra.Command {
 	var force bool
 	groups := make([]bool, cancelGroups)
 	cmd := &cobra.Command{
-		Use:   "cancel ID... | --pending | --queued | --waiting",
-		Short: "Cancel jobs that have not changed anything yet",
-		Long: `Cancels jobs that have not changed anything yet: those with these numbers, or, after a
-question, all with a status. Jobs that have changed something continue.`,
+		Use:     "cancel ID... | --pending | --queued | --waiting",
+		Short:   "Cancel jobs that have not changed anything yet",
 		Example: "  gnt-job cancel 17\n  gnt-job cancel --pending --force",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			filter := inGroups(groups)
@@ -49,7 +48,8 @@ question, all with a status. Jobs that have changed something continue.`,
 	for i := range groups {
 		cmd.Flags().BoolVar(&groups[i], jobGroups[i].flag, false, "cancel "+jobGroups[i].help)
 	}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask")
+	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
+	help.OfferYes(cmd, &force)
 	return cmd
 }
 
@@ -134,10 +134,8 @@ func archiveJobs(ctx context.Context, a *core.App, which wire.Archive) (wire.Arc
 // NewAutoarchiveCommand returns the command autoarchive.
 func NewAutoarchiveCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
-		Use:   "autoarchive AGE|all",
-		Short: "Forget jobs that finished some time ago",
-		Long: `Forgets all jobs that finished at least that long ago. The age is a number of seconds, or
-has a unit: s, m, h, d or w. Rolekey itself keeps the last 1000 finished jobs.`,
+		Use:     "autoarchive AGE|all",
+		Short:   "Forget jobs that finished some time ago",
 		Example: "  gnt-job autoarchive 2w\n  gnt-job autoarchive all",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

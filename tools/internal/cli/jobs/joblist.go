@@ -28,7 +28,7 @@ var jobGroups = []struct {
 
 // NewListJobsCommand returns the command list.
 func NewListJobsCommand(a *core.App) *cobra.Command {
-	l := &listing.Options[wire.JobHead]{Table: query.Jobs, Defaults: []string{"id", "status", "summary"}}
+	l := &listing.Options[wire.JobHead]{Table: query.Jobs, Defaults: []string{"id", "status", "summary"}, Overview: listOverviewColumns()}
 	for _, f := range query.Jobs.Fields {
 		l.Object = append(l.Object, f.Name)
 	}
@@ -36,9 +36,6 @@ func NewListJobsCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "list [ID...]",
 		Short: "List jobs",
-		Long: `Lists all jobs that the cluster keeps, or those with these numbers. With several of
---pending, --queued, --waiting, --running, --error and --finished, it lists the jobs of
-all of them.`,
 		Example: "  gnt-job list\n  gnt-job list --running --pending\n  gnt-job list -o +received_ts,end_ts\n" +
 			"  gnt-job list -F 'summary =~ m/node3/ and end_ts > \"2026-11-22T00:00:00Z\"'",
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -20,11 +20,8 @@ import (
 // NewWatchCommand returns the command watch.
 func NewWatchCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
-		Use:   "watch ID...",
-		Short: "Show the progress of jobs until they have finished, and exit with their result",
-		Long: `Shows the messages of jobs, one job after the other, until they have finished. On a
-terminal, the last line shows the progress and is updated. With --json, each message is
-an object in a line of its own, and the last one has the status.`,
+		Use:     "watch ID...",
+		Short:   "Show the progress of jobs until they have finished, and exit with their result",
 		Example: "  gnt-job watch 17\n  gnt-job watch 17 --json | jq -r .text",
 		Args:    core.AtLeastOne,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -99,11 +96,8 @@ func forEachJob(a *core.App, ids []int64, do func(id int64) error) error {
 func NewWaitCommand(a *core.App) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
-		Use:   "wait ID...",
-		Short: "Wait until jobs have finished, silently",
-		Long: `Waits until all of the jobs have finished. Prints nothing, except why it cannot wait. The
-exit code is 0 if all succeeded, 1 if one failed or was canceled, and 3 if a change is
-not yet in force on all nodes, or a removed person had access left when the job finished.`,
+		Use:     "wait ID...",
+		Short:   "Wait until jobs have finished, silently",
 		Example: "  gnt-job wait 17\n  gnt-job wait --timeout 5m 17 18",
 		Args:    core.AtLeastOne,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -30,16 +30,6 @@ func NewUnlockKeyCommand(a *core.App) *cobra.Command {
 	cmd.AddCommand(&cobra.Command{
 		Use:   "new",
 		Short: "Make a new unlock key, and print it once",
-		Long: `Makes an age identity that unlocks every master candidate, like the key of an
-administrator, and prints it once to standard output. The cluster stores only its public
-half. Print the key on paper, or encrypt it, and keep it in a safe outside the cluster.
-
-The key replaces the previous one. Then master candidates that lock their data encrypt it
-with new keys, which the old unlock key does not open. If the key cannot be written,
-nothing is changed.
-
-Run the command on the master, as root. To use the key, give it to gnt-cluster unlock with
---identity.`,
 		Example: `  gnt-cluster unlock-key new | lpr
   gnt-cluster unlock-key new | age -p >unlock-key.age`,
 		Args: core.ExactArgs(0),

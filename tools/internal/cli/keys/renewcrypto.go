@@ -13,6 +13,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/jobend"
 )
 
@@ -33,19 +34,6 @@ func NewRenewCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "renew-crypto",
 		Short: "Replace keys and certificates while the cluster works",
-		Long: `Replaces keys and certificates without an interruption. All nodes first accept the new
-ones beside the old, then use the new ones, and then accept only these. Nodes that do
-not answer delay nothing: they follow when they return. Exit code 3 means that such a
-node, or a master candidate that is locked, keeps its old keys until then.
-
-An authority for services is replaced in three phases, and each waits for the services.
-Exit code 3 also means that such a rotation still waits. It continues by itself, or
-with --step if the authority is renewed manually. --now cuts off the services that do
-not follow, and names them first.
-
-If the master dies, the next one continues the job. --status shows the newest renewal,
-and --resume waits for it. --abort returns to the old keys and certificates; those that
-are replaced already stay new.`,
 		Example: `  gnt-cluster renew-crypto --new-ssh-keys --ssh-key-type=ed25519
   gnt-cluster renew-crypto --new-node-certificates --node node3.example.org
   gnt-cluster renew-crypto --rapi-certificate /root/rapi.pem
@@ -77,7 +65,8 @@ func (f *renewFlags) addRenewFlags(cmd *cobra.Command) {
 	s.BoolVar(&f.Step, "step", false, "with --new-service-authorities: advance waiting rotations to their next phase")
 	s.BoolVar(&f.Now, "now", false, "with --new-service-authorities or --all: wait for no service")
 	s.StringVar(&f.Authority, "authority", "", "with --new-service-authorities: only this authority")
-	s.BoolVarP(&f.force, "force", "f", false, "do not ask")
+	s.BoolVarP(&f.force, "force", "f", false, "do not ask for confirmation")
+	help.OfferYes(cmd, &f.force)
 	s.BoolVarP(&f.verbose, "verbose", "v", false, "say what will be replaced")
 	s.BoolVar(&f.status, "status", false, "show the newest renewal")
 	s.BoolVar(&f.abort, "abort", false, "return the running renewal to the old keys")
@@ -180,7 +169,7 @@ type RenewReport struct {
 }
 
 func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICertificate) error {
-	a.PrintNote(`Updating certificates now. Running "gnt-cluster verify"  is recommended after this operation.`)
+	a.PrintNote("%s", f.ChooseWording("Replacing the selected keys. Run gnt-cluster verify afterwards.", "Checking what would be replaced."))
 	if f.verbose {
 		for _, part := range f.listParts() {
 			a.PrintNote("To be replaced: %s", part)

@@ -28,22 +28,6 @@ func NewUnlockCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unlock {NODE... [--identity FILE] [--as NAME] | --sealed NAME | - | --enroll-tpm [NODE...]}",
 		Short: "Unlock master candidates after a reboot",
-		Long: `Unlocks the master candidates NODE, one after another. Run it on your workstation: it
-needs no daemon, but ssh, and root's access to the nodes. It fetches each node's lock
-key, which is encrypted to the cluster's administrators, decrypts it here with your
-private key, and sends it back. --identity is your age identity or ssh private key.
-Without it, gpg decrypts.
-
-The next two forms run on the locked node itself, as root. --sealed prints the
-encrypted lock key, and - reads the decrypted one from standard input. So any program
-can decrypt it.
-
---enroll-tpm makes candidates unlock themselves with their TPM: the nodes NODE through
-ssh, or this node. They must be unlocked. Each one seals its lock key, decrypts it on
-trial, and does the same with every later key. To end that, remove the file
-/etc/credstore.encrypted/rolekey-lock on the node.
-
-Exit codes: 0 all nodes are unlocked, or enrolled; 1 at least one is not.`,
 		Example: `  gnt-cluster unlock node1.example.com node2.example.com --identity ~/.ssh/id_ed25519
   ssh root@node1 gnt-cluster unlock --sealed alice | gpg -d | ssh root@node1 gnt-cluster unlock -
   gnt-cluster unlock --enroll-tpm node1.example.com node2.example.com`,

@@ -27,12 +27,14 @@ type Options[T any] struct {
 	// Readable replaces the text of fields that have a value. It is for terminals only, because
 	// scripts read the released form.
 	Readable map[string]func(T) string
+	// Overview replaces Defaults on a terminal, unless an option asks for a certain table.
+	Overview []output.Column[T]
 }
 
 // AddFlags adds the flags to a command.
 func (l *Options[T]) AddFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVarP(&l.Filter, "filter", "F", "", "list only what matches this filter, such as 'role == \"C\" and not voter'")
+	f.StringVarP(&l.Filter, "filter", "F", "", "list only what matches this filter; list-fields shows the fields")
 	f.BoolVarP(&l.verbose, "verbose", "v", false, "print (offline), (nodata), (unavail) and (unknown) instead of *, ?, - and ??")
 	l.format.AddFlags(cmd, l.Table.Names())
 }
@@ -93,6 +95,9 @@ func (l *Options[T]) checkFilter(f *query.Filter) error {
 // PrintRows prints the rows. For unknown fields it prints a mark and returns a special exit
 // code. With --json it prints nothing in that case.
 func (l *Options[T]) PrintRows(a *core.App, rows []T) error {
+	if l.Overview != nil && a.WantsOverview(l.format) {
+		return core.PrintColumns(a, l.format, l.Overview, rows)
+	}
 	usual := l.Defaults
 	if a.AsJSON {
 		usual = l.Object
@@ -100,12 +105,23 @@ func (l *Options[T]) PrintRows(a *core.App, rows []T) error {
 	columns, unknown := l.selectColumns(usual)
 	var err error
 	if len(unknown) > 0 {
-		err = &core.ExitError{Code: core.ExitUnknownField, Text: "Warning: Queried for unknown fields " + strings.Join(unknown, ", ")}
+		err = explainUnknown(unknown, l.Table.Names())
 	}
-	if a.AsJSON && err != nil {
+	if err != nil && (a.AsJSON || len(unknown) == len(columns) && output.IsTerminal(a.Out)) {
 		return err
 	}
 	return errors.Join(core.PrintColumns(a, l.format, columns, rows), err)
+}
+
+// explainUnknown returns Ganeti's warning about unknown fields, with a hint below it.
+func explainUnknown(unknown, known []string) error {
+	text := "Warning: Queried for unknown fields " + strings.Join(unknown, ", ")
+	for _, name := range unknown {
+		if question := output.SuggestField(name, known); question != "" {
+			text += "\nhint: " + name + " is not a field" + question
+		}
+	}
+	return &core.ExitError{Code: core.ExitUnknownField, Text: text}
 }
 
 // marks are the short and the verbose texts for missing values.
@@ -148,11 +164,9 @@ func NewListFieldsCommand[T any](a *core.App, table *query.Table[T], what string
 	var noHeaders bool
 	var separator string
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "list-fields [FIELD...]",
-		Short: "List the fields that can be shown for a " + what,
-		Long: "Lists the fields that list -o can show and a filter can name, or those that are\n" +
-			"given. If a field is not known, the exit code is 14.",
-		Example:           fmt.Sprintf("  gnt-%s list-fields\n  gnt-%s list-fields --no-headers --separator : ctime", what, what),
+		Use:               "list-fields [FIELD...]",
+		Short:             "List the fields that can be shown for a " + what,
+		Example:           fmt.Sprintf("  gnt-%s list-fields\n  gnt-%s list-fields --no-headers --separator : %s", what, what, table.Names()[0]),
 		ValidArgsFunction: cobra.FixedCompletions(table.Names(), cobra.ShellCompDirectiveNoFileComp),
 		RunE: func(_ *cobra.Command, names []string) error {
 			if len(names) == 0 {
@@ -189,7 +203,7 @@ func listFields[T any](a *core.App, table *query.Table[T], names []string, noHea
 		err = output.WriteLines(a.Out, lines, separator)
 	}
 	if len(unknown) > 0 {
-		err = errors.Join(err, &core.ExitError{Code: core.ExitUnknownField, Text: "Warning: Queried for unknown fields " + strings.Join(unknown, ", ")})
+		err = errors.Join(err, explainUnknown(unknown, table.Names()))
 	}
 	return err
 }

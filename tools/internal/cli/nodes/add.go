@@ -32,16 +32,6 @@ func NewAddCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "add NAME",
 		Short: "Print an admission string, with which a machine can join",
-		Long: `Prints an admission string, and nothing else, to standard output. The machine of that
-name joins with it:  noded join -
-
-The string works once, for one node, until it expires. Never give it as an argument,
-because all users can see arguments.
-
-With --readd the node is in the cluster already, and its machine was installed again or
-lost its disk. A master candidate is set offline first, so that its old keys open
-nothing. When the node has joined, its old identity is refused, too. The node keeps its
-UUID and tags. The master cannot be added again.` + jobrun.RotationHelp,
 		Example: `  gnt-node add node2.example.org    # then paste the string on node2: noded join -
   gnt-node add node3.example.org --address 192.0.2.3 --ttl 24h >node3.join
   gnt-node add db1.example.org --master-capable=no --tags db,prod
@@ -146,7 +136,8 @@ func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.
 		return nil
 	}
 	fmt.Fprintln(a.Out, r.Token)
-	a.PrintNote("Give this string to  noded join -  on %s, before %s.", req.Name, output.FormatTime(r.Admission.Expires))
+	a.PrintNote("This join token works once, and expires at %s.", output.FormatTime(r.Admission.Expires))
+	a.PrintNote("Next, run this as root on %s and paste the token:  noded join -", req.Name)
 	if req.Readd {
 		a.PrintNote("If that machine still has its old identity, run  noded leave --yes  there first.")
 	}

@@ -21,15 +21,8 @@ func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var reject, force bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "accept-host-keys NODE",
-		Short: "Accept or reject SSH host keys of a master candidate that have changed",
-		Long: `Shows the old and the new host keys and port of a master candidate's sshd, asks, and
-puts the new ones into the roster. Until then root's ssh on all nodes expects the old
-ones and refuses the node. Compare the fingerprints with those on the machine itself:
-for f in /etc/ssh/ssh_host_*.pub; do ssh-keygen -lf $f; done
-
-New host keys of other nodes are accepted automatically if the node's own identity has
-signed them. Each change is in the audit log.`,
+		Use:     "accept-host-keys NODE",
+		Short:   "Accept or reject SSH host keys of a master candidate that have changed",
 		Example: "  gnt-node accept-host-keys node2\n  gnt-node accept-host-keys --reject node2",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -24,17 +24,6 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "modify NODE",
 		Short: "Change a node's role, capabilities or addresses",
-		Long: `Changes flags or addresses of a node, and waits until all nodes that answer have the new
-candidate map. Exit code 3 means that the change is committed, but some nodes have not
-confirmed it. The command names these nodes, and the times at which their trust in the
-old map expires. If a role is taken away, it also names the offline nodes that
-may still accept its keys; these do not change the exit code.
-
-A new address is accepted only if the node answers there. To move a node, give its
-machine the new address beside the old one, name both here, and later the new one alone.
-
-A node can be in a scope only after root on the master has given --master-capable=no, even
-if the flag is no already. Only root there can undo that for a node that was in a scope.` + jobrun.RotationHelp,
 		Example: `  gnt-node modify --master-candidate=yes node2
   gnt-node modify -O yes --auto-promote node2
   gnt-node modify --address 192.0.2.12 --address 198.51.100.2 node2`,
@@ -108,16 +97,8 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	var force bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "remove NODE",
-		Short: "Remove a node from the cluster",
-		Long: `Removes a node: all other nodes refuse it from then on. The node itself may be down. The
-command says which keys its machine still accepts, and until when. There,
-noded leave --yes  deletes what is left of the cluster; with --delete-admin-keys, also
-the keys of administrators.
-
-People who log in from the node (--from node:NAME) lose that place, and the exit code is 3
-while their access remains. If no administrator could log in to the master afterwards, the
-command needs --yes-do-it. gnt-node modify --offline=yes revokes the node's keys without that.` + jobrun.RotationHelp,
+		Use:     "remove NODE",
+		Short:   "Remove a node from the cluster",
 		Example: "  gnt-node remove node4 && ssh node4 noded leave --yes",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -30,7 +30,8 @@ type nodeReport struct {
 
 // NewNodeInfoCommand returns the command info.
 func NewNodeInfoCommand(a *core.App) *cobra.Command {
-	return a.AddJSONFlag(&cobra.Command{
+	var verbose bool
+	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "info [NODE...]",
 		Aliases: []string{"show"},
 		Short:   "Show details of nodes, including what they report themselves",
@@ -44,14 +45,21 @@ func NewNodeInfoCommand(a *core.App) *cobra.Command {
 			if a.AsJSON {
 				return a.PrintJSON(reports)
 			}
+			describe := nodeReport.listItems
+			if !verbose && output.IsTerminal(a.Out) {
+				describe = nodeReport.listOverview
+				defer a.PrintNote("Add --verbose for keys, leases and all other details.")
+			}
 			list := make([][]output.Item, len(reports))
 			for i, r := range reports {
-				list[i] = r.listItems()
+				list[i] = describe(r)
 			}
 			output.WriteList(a.Out, list)
 			return nil
 		},
 	})
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show all details on a terminal, as in a pipe")
+	return cmd
 }
 
 // inspectNodes asks several nodes at the same time.

@@ -28,16 +28,6 @@ func NewListNodesCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "list [NODE...]",
 		Short: "List nodes",
-		Long: `Lists all nodes, or the named ones. In a name, * stands for any characters and ? for one
-character. Map versions are those that the nodes last confirmed to the master. If there
-is no value, the list shows ? (not known now), * (the node is offline), - (no such value
-here) or ?? (no such field).
-
-The field health is the worst condition of a node, such as unreachable or locked, or ok.
-On a terminal, a note below the list names the nodes that are not ok.
-
-A single argument that cannot be a name is a filter, as with -F. The command inserts the
-words in $GNT_NODE_LIST before its arguments.`,
 		Example: "  gnt-node list\n  gnt-node list -o +health\n  gnt-node list --no-headers -o name,role\n" +
 			"  gnt-node list -F 'role == \"C\" and not fresh' -o +fresh,reachable\n" +
 			"  gnt-node list --json | jq -r '.[] | select(.voter) | .name'",

@@ -13,10 +13,8 @@ import (
 // NewPromoteCommand returns the command promote.
 func NewPromoteCommand(a *core.App) *cobra.Command {
 	return newRoleCommand(a, true, &cobra.Command{
-		Use:   "promote NODE...",
-		Short: "Make nodes master candidates",
-		Long: `Makes nodes master candidates, one after the other. It is short for
-gnt-node modify --master-candidate=yes NODE.`,
+		Use:     "promote NODE...",
+		Short:   "Make nodes master candidates",
 		Example: "  gnt-node promote node2 node3",
 	})
 }
@@ -24,12 +22,8 @@ gnt-node modify --master-candidate=yes NODE.`,
 // NewDemoteCommand returns the command demote.
 func NewDemoteCommand(a *core.App) *cobra.Command {
 	return newRoleCommand(a, false, &cobra.Command{
-		Use:   "demote NODE...",
-		Short: "Make master candidates regular nodes",
-		Long: `Makes master candidates regular nodes, one after the other. All other nodes refuse their
-keys from then on. It is short for gnt-node modify --master-candidate=no NODE.
-
-If one node cannot be demoted, the others are still demoted.` + jobrun.RotationHelp,
+		Use:     "demote NODE...",
+		Short:   "Make master candidates regular nodes",
 		Example: "  gnt-node demote --auto-promote node2",
 	})
 }

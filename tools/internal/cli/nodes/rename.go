@@ -16,12 +16,8 @@ import (
 func NewRenameCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "rename NODE NEW-NAME",
-		Short: "Give a node another name",
-		Long: `Changes the name of a node in the candidate map, in the roster, and in SSH's files on
-all nodes. The node renews its certificates by itself and needs no restart. Its UUID,
-which identifies it, stays. Rolekey does not look up names: change DNS and the machine's
-own host name yourself.`,
+		Use:     "rename NODE NEW-NAME",
+		Short:   "Give a node another name",
 		Example: "  gnt-node rename node2.example.org web2.example.org",
 		Args:    core.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
@@ -38,13 +39,13 @@ func NewClusterTagCommands(a *core.App) []*cobra.Command {
 
 func newTagCommands(a *core.App, of tagTarget) []*cobra.Command {
 	return []*cobra.Command{
-		newChangeTagsCommand(a, of, http.MethodPut, "add-tags", "Add tags"),
-		newChangeTagsCommand(a, of, http.MethodDelete, "remove-tags", "Remove tags"),
+		newChangeTagsCommand(a, of, http.MethodPut, "add-tags", "Add tags", "Added tags to %s: %s"),
+		newChangeTagsCommand(a, of, http.MethodDelete, "remove-tags", "Remove tags", "Removed tags from %s: %s"),
 		newListTagsCommand(a, of),
 	}
 }
 
-func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short string) *cobra.Command {
+func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done string) *cobra.Command {
 	var s jobrun.Submission
 	var from string
 	example := strings.TrimSuffix(of.program+" "+word+" "+strings.ToLower(of.args), "node ")
@@ -67,6 +68,9 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short string) *
 				return err
 			}
 			return jobrun.ChangeNode(cmd.Context(), a, s, verb, of.path(args), tags, func(e *jobend.Ending) error {
+				if !a.AsJSON && !s.DryRun {
+					a.PrintNote(done, cmp.Or(strings.Join(args[:of.named], ""), "the cluster"), strings.Join(tags, ", "))
+				}
 				e.JSON = struct {
 					jobrun.ClusterChanged
 					Tags      []string       `json:"tags"`
@@ -142,7 +146,6 @@ func newSearchTagsCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "search-tags PATTERN",
 		Short:   "Find tags of the cluster and of nodes by a regular expression",
-		Long:    "Prints the objects that have a tag which matches, and the tag. Exit code 1 says\nthat there is none.",
 		Example: "  gnt-cluster search-tags '^rack:'",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

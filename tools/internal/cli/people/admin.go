@@ -26,16 +26,6 @@ func NewAdminCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "admin",
 		Short: "Manage administrators: their SSH keys, certificates and recipient keys",
-		Long: `An administrator is a person with access to the cluster: by SSH as root to all nodes or to
-those that --on selects, and with a certificate to the remote API. Nobody distributes or
-removes keys by hand: the nodes take them from the candidate map, and a removed person is
-refused as soon as the command has finished.
-
-For the remote API, administrators make a key and a certificate request on a workstation,
-and root on the master signs the request. Then the gnt commands work from that
-workstation, with --rapi, --cert and --key.
-
-Only root on the master can change administrators.`,
 		Example: `  gnt-cluster admin add alice --ssh-key alice.pub
   gnt-cluster admin add bob --ssh-key bob.pub --from 192.0.2.0/24 --until 90d
   gnt-cluster admin add carol --csr carol.csr >carol.pem
@@ -54,22 +44,6 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "add NAME",
 		Short: "Give a person access to the cluster",
-		Long: `Gives a person access by SSH (--ssh-key), to the remote API (--csr), or to encrypted
-secrets (--recipient), and waits until all nodes that answer have the new candidate map.
-Exit code 3 means that some did not answer; the command names them. If the person exists
-and the command limits the access further, it exits as admin modify does.
-
---ssh-key takes a public key, or a file of such keys: as ssh-keygen or PuTTY saves them, or
-an authorized_keys file. Of its options, only verify-required and no-touch-required are
-accepted. The private key stays with its owner.
-
---on gives the person a scope: the keys open only the selected nodes, and of those only the
-ones that root has set to --master-capable=no. The command names the others. A person with
-a scope has no recipient key, and at most the permission read.
-
---csr signs the key of a certificate request (PKCS#10, PEM or DER). The command prints the
-certificate, and then the CA certificate that verifies the cluster's own servers. An
-earlier certificate of the same person is refused from then on.`,
 		Example: `  gnt-cluster admin add alice --ssh-key alice.pub
   gnt-cluster admin add bob --ssh-key - --from node:bastion --until "2027-03-01 18:00" <bob.pub
   gnt-cluster admin add dana --ssh-key dana.pub --on tag:db --on node:backup1
@@ -146,11 +120,6 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "modify NAME",
 		Short: "Change the access of a person",
-		Long: `Changes only what the options name; --on replaces the whole scope. The command waits as
-admin add does.
-If it takes a key away or limits the access, it lists what remains and exits with 3, as
-admin remove does. --unmanaged-too and --kill-processes act on the keys that the person
-has lost, by this command or earlier.`,
 		Example: `  gnt-cluster admin modify alice --add-ssh-key laptop.pub
   gnt-cluster admin modify alice --remove-ssh-key laptop.pub
   gnt-cluster admin modify alice --remove-ssh-key SHA256:uNiVztksCsDhcc0u9e8BgrJXVGDQyGoS7MRTHeBbVEM
@@ -207,18 +176,6 @@ func newAdminRemoveCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "remove NAME",
 		Short: "Remove a person, who is refused everywhere from then on",
-		Long: `Removes all access of a person. When the command has finished, all nodes that answered
-refuse the person's SSH keys and have ended their sessions, and the remote API refuses the
-certificate.
-
-The command lists the access that remains: on which node, why, until when, and the command
-that closes it. The exit code is 3 while something remains on a node of the cluster, such
-as one that is offline, a line in authorized_keys that Rolekey did not write, or a locked
-disk that the person's recipient key opens. Repeat the command to see the present list.
-
---unmanaged-too and --kill-processes also work after the removal. They act once: repeat
-them for nodes that the command names as not reached. Try them with --dry-run first,
-because a session may have started a service, or a tmux that others use.`,
 		Example: `  gnt-cluster admin remove alice
   gnt-cluster admin remove alice --unmanaged-too --kill-processes --dry-run
   gnt-cluster admin remove alice --json | jq '.remaining[]'`,

@@ -37,26 +37,6 @@ func newAdminApplyCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "apply FILE",
 		Short: "Make the administrators those that a file lists",
-		Long: `FILE (-: standard input) is the whole list: whoever is not in it is removed, as by admin
-remove. One job applies all of it, or nothing. People who stay keep their certificates.
-
-  [admin.dana]
-  ssh_keys = ["ssh-ed25519 AAAA... dana@laptop"]
-  on = ["tag:db"]
-  from = ["node:bastion"]
-  until = 2027-03-01
-
-A person can also have a recipient key, as recipient = "age1...". A time without an offset
-is in UTC. admin export prints the present list.
-
-Access that was removed or has expired returns only with --readmit, so that an old file
-brings nobody back. The exit code is 3 while revoked access remains or a node lacks the
-newest map, also if nothing had to be changed.
-
-If the file is refused, the command names who still has the access that it takes away, and
-the commands that take it. --revoke-only leaves each person what both the cluster and the
-file allow: it removes people and keys and narrows limits, but adds and widens nothing. So
-a replaced key is removed, and the new one is not added.`,
 		Example: `  gnt-cluster admin apply team.toml --dry-run
   gnt-cluster admin apply team.toml --json | jq .changed
   gnt-cluster admin apply team.toml --readmit bob

@@ -22,17 +22,6 @@ func newAdminExportCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "export",
 		Short: "Print the administrators as a file for admin apply, or as authorized_keys",
-		Long: `Prints the list of administrators as a file. Applying that file changes nothing.
-A person who has only a certificate for the remote API gets an empty table.
-
---authorized-keys prints lines for root's authorized_keys instead, for a machine that
-stops using Rolekey: the valid SSH keys of the people without a scope, or with --node of
-all people who are root on that node. The lines keep from=, the expiry and the options
-of security keys. A key that expires has a second line for sshd before 9.1, which may
-end up to 26 hours early. The command names the keys that it leaves out. Only the master
-answers.
-
-Rolekey does not manage such lines: they keep working after a person is removed.`,
 		Example: `  gnt-cluster admin export >team.toml
   gnt-cluster admin export --authorized-keys --node node3 >node3.keys`,
 		Args: core.ExactArgs(0),

@@ -24,15 +24,8 @@ func newAdminListCommand(a *core.App) *cobra.Command {
 	t := newAdminTable(a)
 	var node string
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "list",
-		Short: "List the administrators, or who is root on a node",
-		Long: `Lists the administrators. If somebody has a scope, the list also has the scopes and the
-number of nodes that each person's keys open.
-
-With --node it lists who is root on that node and why: people, master candidates, and the
-people who are not root there although their scope selects it. Exit code 3 means that the
-node is not known to enforce the newest map. The fields are then name, kind, root, reason,
-selector, from, until and detail.`,
+		Use:     "list",
+		Short:   "List the administrators, or who is root on a node",
 		Example: "  gnt-cluster admin list\n  gnt-cluster admin list --node db1",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -49,6 +42,9 @@ selector, from, until and detail.`,
 			if slices.ContainsFunc(list, func(p wire.Person) bool { return len(p.On) > 0 }) {
 				t.Defaults = append(t.Defaults, "on", "node_count")
 			}
+			if a.WantsOverview(t.Format) {
+				t.Defaults = selectOverview(list)
+			}
 			defer noteRecipients(a, list)
 			return core.PrintTable(a, t, list)
 		},
@@ -56,6 +52,15 @@ selector, from, until and detail.`,
 	t.AddFlags(cmd)
 	cmd.Flags().StringVar(&node, "node", "", "list who is root on this node, and why")
 	return cmd
+}
+
+// selectOverview returns the columns for a terminal. Those of certificates appear only if somebody has one.
+func selectOverview(list []wire.Person) []string {
+	fields := []string{"name", "on", "node_count", "from", "until", "ssh"}
+	if slices.ContainsFunc(list, func(p wire.Person) bool { return p.Permission != nil }) {
+		fields = append(fields, "permission", "not_after")
+	}
+	return fields
 }
 
 // noteRecipients names those who can unlock. Scripts rely on the default columns, so it is not one.

@@ -27,20 +27,8 @@ type foundReport struct {
 
 func newAdminFoundCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
-		Use:   "found",
-		Short: "List the SSH keys that open root's account although Rolekey did not write them",
-		Long: `Asks all nodes for the keys in the files that sshd reads for root, except those in
-Rolekey's own lines. These keys work whatever the candidate map says. Of a revoked key,
-the command says whose it was, when it was revoked, and how to disable its lines.
-
-For each person in the comments, a command follows that adds the keys to the list of
-administrators. First find out whose keys they are: everybody can write any comment, and
-an administrator's key opens all nodes. Limits such as from= are not taken over; see
---from of gnt-cluster admin add. When the person can log in by the list, remove the lines
-yourself. No command adds a revoked key, or a key whose comment names a removed person,
-contains "emergency", or is that of Rolekey's own lines.
-
-Exit code 3 means that some nodes did not answer.`,
+		Use:     "found",
+		Short:   "List the SSH keys that open root's account although Rolekey did not write them",
 		Example: "  gnt-cluster admin found\n  gnt-cluster admin found --json | jq '.keys[] | select(.administrator == \"\")'",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -31,13 +31,6 @@ func NewRAPIUserCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rapi-user",
 		Short: "Manage the users of the remote API",
-		Long: `Users log in to the remote API (HTTPS, port 5080 of every master candidate) by name and
-password. With the permission read they can look, with write also change roles and tags,
-and with admin also add, rename, move and remove nodes. Only root on the master can
-change users and the other settings that give the API more privileges.
-
-The command reads a password from the terminal or from a file, never from an argument.
-The cluster stores a bcrypt hash of it.`,
 		Example: `  gnt-cluster rapi-user add dashboard --permission read
   gnt-cluster rapi-user import /var/lib/ganeti/rapi/users`,
 	}
@@ -54,9 +47,15 @@ func buildUserPath(name string) string { return "/2/users/" + url.PathEscape(nam
 // passwordFile says how to give a password.
 const passwordFile = "--password-file FILE, or type it when the command asks"
 
+// addedUser is the JSON of rapi-user add.
+type addedUser struct {
+	Name       string             `json:"name"`
+	Permission cluster.Permission `json:"permission"`
+}
+
 func newRAPIUserAddCommand(a *core.App) *cobra.Command {
 	var file, permission string
-	cmd := &cobra.Command{
+	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "add NAME",
 		Short:   "Add a user",
 		Example: "  gnt-cluster rapi-user add ansible --permission write --password-file ansible.pw",
@@ -76,9 +75,13 @@ func newRAPIUserAddCommand(a *core.App) *cobra.Command {
 				return err
 			}
 			warnOfSimilarUsers(a, append(listUserNames(users), args[0]))
+			if a.AsJSON {
+				return a.PrintJSON(addedUser{args[0], cluster.Permission(permission)})
+			}
+			a.PrintNote("Added user %s with the permission %s.", args[0], permission)
 			return nil
 		},
-	}
+	})
 	permission = string(cluster.PermissionRead)
 	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords}, "permission", "what the user may do")
 	addPasswordFlag(cmd, &file)

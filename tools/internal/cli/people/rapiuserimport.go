@@ -22,18 +22,8 @@ const MaxUsersFile = 4 << 20
 
 func newRAPIUserImportCommand(a *core.App) *cobra.Command {
 	return &cobra.Command{
-		Use:   "import FILE",
-		Short: "Import the users of Ganeti's users file",
-		Long: `Reads Ganeti's users file for the remote API, with name, password and options on each
-line. Cleartext passwords and {HA1} hashes become bcrypt hashes; the options read and
-write become permissions. The command checks all lines first. If it cannot import one,
-it changes nothing, and prints each reason. It accepts a password that is too short for
-a new user, with a warning. It replaces users who exist already.
-
-Once it has begun to store users, a signal does not stop it. If the cluster loses its master
-meanwhile, the command names the lines that it has stored; repeat it then.
-
-The command does not change the file. Cleartext passwords in it are still valid here.`,
+		Use:     "import FILE",
+		Short:   "Import the users of Ganeti's users file",
 		Example: "  gnt-cluster rapi-user import /var/lib/ganeti/rapi/users",
 		Args:    core.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return importUsers(cmd.Context(), a, args[0]) },

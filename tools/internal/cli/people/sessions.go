@@ -13,13 +13,8 @@ import (
 // NewSessionsCommand returns the command sessions.
 func NewSessionsCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
-		Use:   "sessions",
-		Short: "List root's SSH connections on all nodes",
-		Long: `Asks all nodes for the SSH connections to root's account, with or without a shell, and names
-the person or node whose key opened each. The name is "unknown" if the key is not the cluster's,
-if there was none, or if sshd does not report it. Root on a node can falsify what that node reports.
-
-Exit code 3 means that the list is incomplete; the nodes are named on standard error.`,
+		Use:     "sessions",
+		Short:   "List root's SSH connections on all nodes",
 		Example: "  gnt-cluster sessions\n  gnt-cluster sessions --json | jq '.sessions[] | select(.kind == \"unknown\")'",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

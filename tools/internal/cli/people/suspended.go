@@ -17,15 +17,8 @@ import (
 // NewSuspendedCommand returns the command suspended.
 func NewSuspendedCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "suspended",
-		Short: "List and confirm access that a recovery gave back",
-		Long: `A recovery or a restore undoes revocations that it did not know. When a node returns with
-a newer map whose signatures verify, the master suspends what that map had revoked: SSH
-keys, certificates, users of the remote API and grants. This command lists that, and what
-came back and is not suspended. Decide on each entry: revoke it with the usual command, or
-keep it with the subcommand confirm.
-
-Exit codes: 0 nothing awaits a decision, and all nodes have reported; 3 otherwise.`,
+		Use:     "suspended",
+		Short:   "List and confirm access that a recovery gave back",
 		Example: "  gnt-cluster suspended\n  gnt-cluster suspended confirm bob",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return listSuspended(cmd.Context(), a) },
@@ -77,14 +70,8 @@ func printSuspended(a *core.App, s wire.Suspended) {
 func newSuspendedConfirmCommand(a *core.App) *cobra.Command {
 	var dryRun bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "confirm NAME",
-		Short: "Keep all access of a person, user or node that a recovery gave back",
-		Long: `Ends the suspension of a person or a user of the remote API, or accepts a node or a setting
-as it is. No map from before the recovery suspends that access again. If several have the
-name, give person:NAME, rapi-user:NAME, node:NAME or cluster:NAME.
-
-Confirm the suspended grants of a node with gnt-cluster grants confirm, which shows the
-files that change.`,
+		Use:     "confirm NAME",
+		Short:   "Keep all access of a person, user or node that a recovery gave back",
 		Example: "  gnt-cluster suspended confirm bob\n  gnt-cluster suspended confirm rapi-user:monitor",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -29,21 +29,6 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "backup {FILE|-} [--recipient KEY]",
 		Short: "Write the state of the cluster into one encrypted file",
-		Long: `Writes the whole replicated state into one file, encrypted to all administrators who
-have a recipient key. The command lists them. Or name the recipients: age, ssh or OpenPGP
-public keys, or files of such keys. The file has mode 0600, and appears when it is complete.
-It contains the CA's private key. So keep it, and the keys that open it, away from the
-cluster and from the recovery key.
-
-Every candidate that is up to date can write a backup, also when the voters have no
-majority.
-
-With --verify the command reads a backup to its end, and describes it. That needs no
-cluster. It asks for the passphrase of the identity; for an OpenPGP key, gpg decrypts. It
-also reads what age -d has made of a backup.
-
-If your OpenPGP key is on another machine, --sealed-key prints a message, which gpg -d
-turns into an identity for this one backup or recovery key.`,
 		Example: `  gnt-cluster backup /mnt/cluster.backup
   gnt-cluster backup /mnt/cluster.backup --recipient age1qqlongkeyofyours
   gnt-cluster backup - --recipient /root/recovery.pub | ssh vault 'cat > cluster.backup'
@@ -105,6 +90,9 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 	if about.Readers == nil {
 		about.Readers = &rpc.BackupReaders{Names: to.ListNames(), Left: []string{}}
 	}
+	if path != "-" && !a.AsJSON {
+		a.PrintNote("Wrote %s.", path)
+	}
 	return printBackup(a, about, path == "-")
 }
 
@@ -118,7 +106,7 @@ func printBackup(a *core.App, about rpc.BackupReply, piped bool) error {
 	if piped {
 		print = a.PrintWarning // who can read a backup concerns security
 	}
-	a.PrintNote("Backup of map %s (hash %s), raft index %d.", about.Version, about.Hash, about.Index)
+	a.PrintNote("The backup contains map %s (hash %s).", about.Version, about.Hash)
 	if to := about.Readers; to != nil {
 		for _, r := range to.Names {
 			print("Encrypted to %s", r)

@@ -23,17 +23,6 @@ func NewEvictCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "evict {NODE [--undo] | --list}",
 		Short: "Make this voter refuse a candidate, to replace a master that you no longer trust",
-		Long: `Makes this voter refuse the candidate NODE: it rejects NODE's raft messages and
-requests, votes for another candidate, and signs nothing for NODE. When a majority of
-the voters has done so, they elect another master within seconds, and NODE can no
-longer change anything. So run the command as root on every voter except NODE. It says
-how many voters there are, and what remains to be done. Then run on the new master:
-gnt-node modify --offline=yes --auto-promote NODE
-
-A minority cannot replace the master; it only stops working with NODE. An
-eviction survives restarts. It ends by itself when NODE is no longer a candidate.
-
-Exit codes: 0 done on this node; 1 failed; 5 this machine is in no cluster.`,
 		Example: `  gnt-cluster evict node1.example.com
   gnt-cluster evict --list
   gnt-cluster evict --undo node1.example.com`,

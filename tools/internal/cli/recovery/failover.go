@@ -22,15 +22,6 @@ func NewFailoverCommand(a *core.App) *cobra.Command {
 		Use:     "master-failover [--to NODE]",
 		Aliases: []string{"masterfailover"},
 		Short:   "Make this node the master, or give the role to another candidate",
-		Long: `Moves the master role while the master works. A dead master is replaced automatically.
-As in Ganeti, run the command on the candidate that shall be master. A candidate
-without a vote, such as the second of two nodes, cannot take the role by itself. For
-such a candidate, run the command on the master with --to, which gives the candidate a
-vote first. Jobs continue under the new master. The command returns when the new master
-works and its candidate map is in force.
-
-Exit codes: 0 the node is the master; 1 failed; 4 no majority of the voters; 5 this
-machine is in no cluster; 11 --to was given, and this node is not the master.`,
 		Example: `  gnt-cluster master-failover
   gnt-cluster master-failover --to node2.example.com`,
 		Args: core.ExactArgs(0),
@@ -45,6 +36,9 @@ machine is in no cluster; 11 --to was given, and this node is not the master.`,
 	cmd.Flags().BoolVar(&noVoting, "no-voting", false, "refused: Rolekey always needs a majority")
 	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "accepted as in Ganeti, without effect")
 	cmd.Flags().BoolVar(&ignoreOffline, "ignore-offline-nodes", false, "accepted as in Ganeti, without effect")
+	for _, ganetis := range []string{"no-voting", "yes-do-it", "ignore-offline-nodes"} {
+		cmd.Flags().Lookup(ganetis).Hidden = true
+	}
 	return cmd
 }
 
@@ -115,10 +109,8 @@ func mayTakeOver(ctx context.Context, a *core.App) error {
 // NewMasterPingCommand returns the command master-ping.
 func NewMasterPingCommand(a *core.App) *cobra.Command {
 	return &cobra.Command{
-		Use:   "master-ping",
-		Short: "Exit with 0 if this node is the master and its daemon works",
-		Long: `Prints nothing. Exits with 0 if this node is the master and its daemon answers, and
-with 1 otherwise.`,
+		Use:     "master-ping",
+		Short:   "Exit with 0 if this node is the master and its daemon works",
 		Example: "  gnt-cluster master-ping && echo here",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

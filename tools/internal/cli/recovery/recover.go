@@ -32,29 +32,6 @@ func NewRecoverCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "recover --recovery-key FILE [--identity FILE]",
 		Short: "Continue with this candidate alone after a majority of the voters is lost",
-		Long: `Makes the cluster work again after a majority of its voters is lost for good. This
-master candidate becomes the only candidate and the master, in the next epoch of the
-candidate map. If the lost voters come back, no node that has heard of the new epoch
-obeys them. Run the command as root, on one node only: on two nodes that cannot reach
-each other, it would make two clusters.
-
-The command asks all nodes that answer for the newest candidate map, and takes from it
-what this node's state lacks. It says what will happen, and asks. Old candidates that
-return become regular nodes. Ordinary jobs then promote them again, with new keys. Jobs
-that had not finished fail.
-
-A node that does not answer may hold a newer map. What that map revoked is valid again
-until the node returns; then the master suspends it: see gnt-cluster suspended.
-
-The recovery keys stay in this process: the daemons get only their signatures. The
-command asks for the passphrase of the identity; for an OpenPGP key, gpg decrypts. To
-keep your private key on your workstation, decrypt there with age -d or gpg -d:
-  age -d -i KEY FILE | ssh root@NODE gnt-cluster recover --recovery-key - --yes-do-it
-
-A node that hears of the recovery only after 30 days needs noded trust HASH.
-
-Exit codes: 0 this node is the master; 1 failed, and you can run the command again; 5
-this machine is in no cluster; 13 not confirmed.`,
 		Example: `  gnt-cluster recover --dry-run
   gnt-cluster recover --recovery-key /mnt/recovery.age --identity /mnt/age.key
   gnt-cluster recover --recovery-key /mnt/recovery.age --identity ~/.ssh/id_ed25519 --yes-do-it`,

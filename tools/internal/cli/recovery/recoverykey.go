@@ -48,22 +48,8 @@ func NewRecoveryKeyCommand(a *core.App) *cobra.Command {
 func newRecoveryKeyNewCommand(a *core.App) *cobra.Command {
 	var f newKeyFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "new --recovery-recipient KEY --recovery-key FILE [--identity FILE]",
-		Short: "Make a new recovery key, for other people or because others may know the old one",
-		Long: `Makes a new recovery key, which replaces all recovery keys of the cluster. Its private
-half is written only once, encrypted to the recipients. The command asks whether a copy
-of that file is stored outside this cluster. Only then does it change the candidate map.
-
-The old recovery key must sign the change: give it with --recovery-key, as for
-gnt-cluster recover. A cluster without a recovery key needs no such signature. The keys
-stay in this process: the daemons get only their signatures.
-
-Run the command on the master, as root. A node that does not answer accepts the old key
-until it hears of the new map. So keep the old key until gnt-cluster map shows the new
-map on all nodes.
-
-Exit codes: 0 done on all nodes; 3 done, but some nodes did not answer; 1 failed; 13 not
-confirmed, and nothing was changed.`,
+		Use:     "new --recovery-recipient KEY --recovery-key FILE [--identity FILE]",
+		Short:   "Make a new recovery key, for other people or because others may know the old one",
 		Example: `  gnt-cluster recovery-key new --recovery-recipient /root/recovery.pub --recovery-key /mnt/recovery.age --identity /mnt/age.key`,
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

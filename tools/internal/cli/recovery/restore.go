@@ -40,30 +40,6 @@ func NewRestoreCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "restore {FILE|-} --recovery-key FILE [--identity FILE]",
 		Short: "Make this machine the first node of the cluster in a backup",
-		Long: `Makes this machine the first node and the master of the cluster in a backup. The machine
-must be in no cluster. The cluster keeps its CA, name, parameters, tags and nodes, and
-continues in the next epoch of the candidate map. Use the command only when no candidate
-is left: otherwise gnt-cluster recover on a candidate loses less.
-
-With --node-name the machine takes the place of the node with that name, whose old keys
-become worthless. If the backup has no such node, the machine is a new node. All other
-nodes are regular at first. Those that still have their keys follow by themselves when
-they hear of the new map. Add the others again.
-
-All changes after the backup are undone, so a node that was removed since then would
-return. Therefore the command asks all nodes which map they have. If one has a newer map
-than the backup, copy /var/lib/rolekey/map from it and give that folder with --maps:
-nodes that were removed or demoted by then stay so.
-
-The command asks for the passphrase of the identity; for an OpenPGP key, gpg decrypts. To
-keep your private key on your workstation, decrypt the backup and the recovery key there
-with age -d or gpg -d, and give the results.
-
-If the cluster has no recovery key, --no-recovery-key restores it all the same. Then no
-node follows by itself: add each one again, or run noded trust HASH on it.
-
-Exit codes: 0 this node is the master; 1 failed, and you can run the command again; 13
-not confirmed, and nothing was changed.`,
 		Example: `  gnt-cluster restore /mnt/cluster.backup --identity /mnt/age.key --recovery-key /mnt/recovery.age --node-name node1.example.com
   gnt-cluster restore /mnt/cluster.backup --identity /mnt/age.key --recovery-key /mnt/recovery.age --maps /mnt/map-of-node7`,
 		Args: core.ExactArgs(1),

@@ -25,13 +25,6 @@ func NewGrantsCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "grants",
 		Short: "Give the nodes' services certificates, secrets and files",
-		Long: `A grant says which nodes get a certificate, a secret or a file for one of their services.
-One text describes all grants. The nodes follow it by themselves: they renew certificates,
-reload services, and delete what they should no longer have.
-
-On a node, the files of a grant are in /var/lib/rolekey/grants/GRANT.
-
-Only root on the master can change grants.`,
 		Example: `  gnt-cluster grants edit
   gnt-cluster secret set app-token <token.txt
   gnt-cluster grants status`,
@@ -46,10 +39,6 @@ func newGrantsApplyCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "apply FILE",
 		Short: "Replace the description of the grants by a file",
-		Long: `Replaces the whole description by FILE (-: standard input), and prints what each node gets
-(+), gets anew (~) and loses (-). The command waits until all nodes have what they get, and
-nothing of what they lose. Exit code 3 means that some do not; the command names them, and
-says why.`,
 		Example: `  gnt-cluster grants apply --dry-run grants.toml
   gnt-cluster grants show | sed s/30d/10d/ | gnt-cluster grants apply -`,
 		Args: core.ExactArgs(1),
@@ -203,10 +192,8 @@ func formatChanges(n wire.GrantsNodePlan) string {
 
 func newGrantsShowCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
-		Use:   "show",
-		Short: "Print the description of the grants as it was written",
-		Long: `Prints the description exactly as it was written. With --json, it also describes the
-authorities, secrets and files, but not the contents of secrets and files.`,
+		Use:     "show",
+		Short:   "Print the description of the grants as it was written",
 		Example: "  gnt-cluster grants show >grants.toml",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -233,17 +220,8 @@ func newGrantsConfirmCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	t := newPlanTable()
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "confirm [NODE...]",
-		Short: "Give nodes the grants and scopes that need your consent",
-		Long: `A change over the remote API never gives a node a grant or another name in its
-certificates. If somebody adds a tag there, for example, the node gets the grants for this
-tag only when root has confirmed it. gnt-cluster grants status lists such grants. The same
-holds for scopes: the command names the people who become root on a node.
-
-The command confirms the nodes as they are now; without NODE, all of them. See first with
---dry-run what they would get. After a recovery of the cluster from a backup, it also lets
-the nodes follow the recovered description. If a node would then overwrite a secret or
-delete files, the command names them and asks.`,
+		Use:     "confirm [NODE...]",
+		Short:   "Give nodes the grants and scopes that need your consent",
 		Example: "  gnt-cluster grants confirm --dry-run\n  gnt-cluster grants confirm node4",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -17,6 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/keyboard"
 )
 
@@ -65,17 +66,14 @@ const exampleGrants = `# What the nodes of this cluster get for their services. 
 func newGrantsEditCommand(a *core.App) *cobra.Command {
 	yes := false
 	cmd := &cobra.Command{
-		Use:   "edit",
-		Short: "Edit the description of the grants",
-		Long: `Opens the description of the grants in your editor ($VISUAL, $EDITOR, or the system's).
-When you leave the editor, the command prints what each node gets (+), gets anew (~) and
-loses (-), and asks before it changes anything. If the text has an error, you can edit it
-again. A text that is not applied stays in a file, whose name is printed.`,
+		Use:     "edit",
+		Short:   "Edit the description of the grants",
 		Example: "  gnt-cluster grants edit\n  EDITOR='code --wait' gnt-cluster grants edit",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return editGrants(cmd.Context(), a, yes) },
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask before the change")
+	cmd.Flags().BoolVar(&yes, "yes", false, "apply the edited text without asking")
+	help.OfferYes(cmd, &yes)
 	return cmd
 }
 

@@ -21,15 +21,6 @@ func newFetchCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "fetch GRANT {--dir DIR | --kubectl [--dir DIR]}",
 		Short: "Get your certificate of a grant for people, on a workstation",
-		Long: `Makes a key on this machine, and gets a client certificate for it. The grant must have
-"admin:NAME" in its "to" list. Your administrator's certificate proves who you are, so the
-command needs --profile, or --rapi, --cert and --key. It writes cert.pem, key.pem, both.pem
-and the authority's ca.pem into DIR. Only you can read them.
-
-With --kubectl, the command is a credential plugin: it prints an ExecCredential and nothing
-else. It keeps the certificate in DIR (default: a folder in ~/.cache/rolekey), and asks the
-cluster at each call whether to replace it. If no master candidate answers, it uses the
-stored certificate until it expires.`,
 		Example: `  gnt-cluster --profile prod grants fetch postgres --dir ~/.postgresql/prod
   kubectl config set-credentials alice --exec-command gnt-cluster \
     --exec-api-version client.authentication.k8s.io/v1 --exec-interactive-mode Never \

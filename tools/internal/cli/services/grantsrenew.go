@@ -14,12 +14,8 @@ func newGrantsRenewCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	t := newPlanTable()
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "renew GRANT",
-		Short: "Replace the certificates and keys of one grant",
-		Long: `Each node that has the grant makes a new key, gets a certificate for it, and reloads or
-restarts the grant's unit. The former certificates are not revoked.
-
-Exit code 3 means that a node has not done it yet. It does so when it is back.`,
+		Use:     "renew GRANT",
+		Short:   "Replace the certificates and keys of one grant",
 		Example: "  gnt-cluster grants renew web",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

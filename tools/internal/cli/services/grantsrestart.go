@@ -15,17 +15,8 @@ import (
 func newGrantsAllowRestartCommand(a *core.App) *cobra.Command {
 	var dryRun bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "allow-restart UNIT",
-		Short: "Allow pending restarts although the unit is down on another node",
-		Long: `Nodes restart the unit of a grant one at a time. To protect the service's quorum, a restart
-is blocked while another node that has the unit is offline, or the unit is down or in an
-unknown state there.
-
-This command releases the pending restarts of UNIT, and names the nodes that no longer
-block them. The restarts still run one at a time. Later restarts can be blocked again,
-but an offline node that was named here is ignored for as long as it stays offline.
-
-The command does not wait for the restarts: gnt-cluster grants status shows them.`,
+		Use:     "allow-restart UNIT",
+		Short:   "Allow pending restarts although the unit is down on another node",
 		Example: "  gnt-cluster grants allow-restart --dry-run etcd.service\n  gnt-cluster grants allow-restart etcd",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -18,35 +18,8 @@ import (
 func newGrantsStatusCommand(a *core.App) *cobra.Command {
 	t := newGrantTable()
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "status [NODE...]",
-		Short: "Show what the nodes' services have, and what is wrong",
-		Long: `Asks the nodes (default: all) what their services have. The status of a grant is:
-
-  ok        the files are in place and up to date; the line says if the unit is unconfirmed
-  missing   the node has nothing of it yet
-  outdated  the files do not follow the last change yet
-  problem   the files are wrong, or the unit has failed or uses former ones; see the line
-  unknown   the node does not answer; its last certificate expires at the time that is shown
-  withheld  the node does not get it before root confirms it; see gnt-cluster grants confirm
-  suspended the node keeps what it has since a recovery; see gnt-cluster suspended
-
-It also shows services that have not loaded their files after a change:
-
-  reload    the reload failed, or is due; noded tries again until it works
-  restart   the restart failed, runs, or waits for its turn
-  blocked   the restart waits because the unit is down or unknown on another node;
-            to go on regardless: gnt-cluster grants allow-restart UNIT
-  manual    the node does not run systemd, so you must reload the service after each change
-
-People are listed as admin:NAME. Each one has fetched a valid certificate, may fetch one, or
-is refused. That does not change the exit code.
-
-For a grant without a unit, Rolekey knows the files, but not what the service has loaded.
-
-Each authority is listed with its "renew" setting. While its root is replaced, the command
-names the services that the rotation waits for, and the command that continues it.
-
-Exit codes: 0 all is as it should be; 1 something is not, or a rotation has waited for a day.`,
+		Use:     "status [NODE...]",
+		Short:   "Show what the nodes' services have, and what is wrong",
 		Example: "  gnt-cluster grants status\n  gnt-cluster grants status --json | jq '.nodes[].grants[] | select(.status != \"ok\")'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {

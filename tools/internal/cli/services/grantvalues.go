@@ -20,32 +20,17 @@ import (
 
 // valueKind is a kind of content that grants give to nodes.
 type valueKind struct {
-	word         string // secret or file, as in the API
-	short, about string
-	set, example string
+	word           string // secret or file, as in the API
+	short, example string
 }
 
 var secretValue = valueKind{
 	word: "secret", short: "Manage the secrets that grants give to nodes",
-	about: `A secret is a password or token that a grant gives to the services of some nodes. It is
-stored encrypted, and only the nodes that get it can read it. No command shows it again.`,
-	set: `Reads the secret from standard input, or asks for it at a terminal. It is never an argument,
-because other users of this machine could read it there.
-
-If the secret is one line of text, the line break at its end is removed: editors and echo add
-it, and most services would take it for a part of the secret. --exact keeps that, too. All other
-secrets, such as private keys and binary keys, are stored as they are.`,
 	example: "  gnt-cluster secret set app-token <token.txt\n  openssl rand -hex 32 | gnt-cluster secret set app-token",
 }
 
 var fileValue = valueKind{
 	word: "file", short: "Manage the files that grants give to nodes",
-	about: `A file is a text that a grant gives to some nodes, such as a list of hosts. On each node,
-{name} and {addresses} in it are replaced by the node's own, unless the grant says
-templates = false. With templates = true, so is {short_name}. Whoever may read the remote API
-can read files, so use gnt-cluster secret for secrets.`,
-	set: `Reads the text from FILE or from standard input. It is stored as UTF-8, with line ends as on
-Unix. --exact keeps every byte.`,
 	example: "  gnt-cluster file set allowed-hosts hosts.txt\n  gnt-cluster file set allowed-hosts <hosts.txt",
 }
 
@@ -67,7 +52,6 @@ func newGrantValueCommand(a *core.App, k valueKind) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     k.word,
 		Short:   k.short,
-		Long:    k.about + "\n\nOnly root on the master can change it.",
 		Example: k.example + "\n  gnt-cluster " + k.word + " list",
 	}
 	cmd.AddCommand(newValueSetCommand(a, k), newValueListCommand(a, k), newValueRemoveCommand(a, k))
@@ -82,12 +66,8 @@ func newValueSetCommand(a *core.App, k valueKind) *cobra.Command {
 	t := newPlanTable()
 	exact := false
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "set NAME",
-		Short: "Store a " + k.word + ", and give it to the nodes that need it",
-		Long: k.set + `
-
-The command waits until all nodes have it. Exit code 3 means that some do not; the
-command names them, and says why.`,
+		Use:     "set NAME",
+		Short:   "Store a " + k.word + ", and give it to the nodes that need it",
 		Example: k.example,
 		Args:    core.NameOnly("secret", "gnt-cluster secret set NAME <FILE"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -40,13 +40,6 @@ func NewCommandCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "command [-n NODE]... [--tag TAG]... [-M] [--failure-only] COMMAND...",
 		Short: "Run a command on all nodes, by ssh",
-		Long: `Runs a command as root on all nodes that are not offline, or on those that --node
-and --tag select, by ssh(1) with this node's key. It prints the results in the
-order of the names, the master's last. The words of the command are joined with
-spaces, and root's shell on each node interprets them once more. Output of sshd and
-of the login that comes before the command's own is left out. A node that runs
-something else has failed. ssh does not read its own configuration. The exit code is 1
-if the command failed on any node. If ssh itself fails, the return code is 255.`,
 		Example: `  gnt-cluster command uptime
   gnt-cluster command -n node2 -n node3 systemctl is-active ntp
   gnt-cluster command --tag db --parallel 1 systemctl restart postgresql

@@ -39,13 +39,8 @@ func NewCopyfileCommand(a *core.App) *cobra.Command {
 	var targets sshTargets
 	var second bool
 	cmd := a.AddJSONFlag(&cobra.Command{
-		Use:   "copyfile [-n NODE]... [--tag TAG]... FILE",
-		Short: "Copy a file to the same place on all nodes, by ssh",
-		Long: `Copies a file of this node to the same absolute path on all other nodes that are not
-offline, or on those that --node and --tag select, by ssh(1) with this node's key.
-Mode and owner (by number) stay. At any time each node has either the old file or
-the complete new one. Files of Rolekey's own state are refused, because they differ
-from node to node.`,
+		Use:     "copyfile [-n NODE]... [--tag TAG]... FILE",
+		Short:   "Copy a file to the same place on all nodes, by ssh",
 		Example: "  gnt-cluster copyfile /etc/motd\n  gnt-cluster copyfile -n node2 -n node3 /etc/rolekey/hooks/node-add-post.d/notify",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -21,14 +21,6 @@ func NewSSHCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ssh [-t] NODE [-- COMMAND...]",
 		Short: "Log in to a node as root, by ssh, with the right keys",
-		Long: `Runs ssh(1) with this node's key for the cluster. NODE's address, port and host keys come
-from the signed roster on this node. So the command needs no configuration of ssh, no
-master daemon, and no DNS. NODE is a name, its first label, a UUID, or an address; ssh
-connects to that address.
-
-It works where the map authorizes this node's key: on the master, and with
-ssh_reach=candidates on every candidate; with ssh_reach=none nowhere. The exit code is that
-of COMMAND, or ssh's 255.`,
 		Example: `  gnt-cluster ssh node2
   gnt-cluster ssh node2 -- systemctl status rolekey-noded
   gnt-cluster ssh -t 192.0.2.12 -- top`,

@@ -34,14 +34,6 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "ssh-config [--known-hosts] [--jump NODE] [--user NAME]",
 		Short: "Print the ssh configuration with which a workstation reaches every node",
-		Long: `Prints a configuration for ssh(1) with every node by its full and short name: address,
-port, and where its host keys are. With --known-hosts it prints these host keys. Save both
-outputs in ~/.ssh, under the names that the first lines of the configuration say, and
-include the configuration in the first line of ~/.ssh/config. ssh then accepts no other
-host keys for the nodes. Repeat the commands when nodes were added or moved.
-
---jump reaches all other nodes through this one (ProxyJump). All nodes must accept your
-SSH key; gnt-cluster admin gives access.`,
 		Example: `  gnt-cluster ssh-config >~/.ssh/cluster.example.com.conf
   gnt-cluster ssh-config --known-hosts >~/.ssh/cluster.example.com.known_hosts
   gnt-cluster ssh-config --jump node1`,

@@ -18,35 +18,11 @@ import (
 
 func init() { subcommands = append(subcommands, (*app).newAdoptCommand) }
 
-const adoptHelp = `Run it on Ganeti's master, with the same package of Rolekey on all nodes. The command checks
-all nodes, lists the lines of root's authorized_keys that go and stay, and asks. Then it founds
-a cluster, joins the nodes over Ganeti's ssh, copies the roles, and pins each node's own host
-key. It proves every login that Ganeti needs before it sets Ganeti's modify_ssh_setup to false
-and retires Ganeti's keys. Hooks and a timer keep the roles equal from then on.
-
-Ganeti's ssh then depends on Rolekey's SSH lease, which is set to 30 days. So one key of a
-person must be authorized for root on all nodes, outside Rolekey's block and without
-options. With it, rolekey ganeti release works when Rolekey has lost its majority.
-
-Any other key by which root's ssh on one node opens another stays, and no demotion revokes
-it. The command warns of each, and names the lines that you can drop.
-
-With --people-only, Ganeti keeps its keys and none of its files changes. Rolekey adds people
-and grants, and the timer copies the roles. A later run without the option takes over.
-
-If the command is interrupted, Ganeti keeps working, and a second run finishes. A run after a
-finished adoption repairs what is missing. If this machine is in a cluster of Rolekey, as after
-a release, that cluster is used, and keeps its recovery key.
-
-Exit codes: 0 adopted and verified; 1 failed, or a check failed; 3 adopted, but something is
-open; 4 no majority of the voters; 11 this is not Ganeti's master; 13 declined.`
-
 func (a *app) newAdoptCommand() *cobra.Command {
 	var f adoptFlags
 	cmd := &cobra.Command{
 		Use:   "adopt --recovery-recipient KEY",
 		Short: "Take over root's SSH keys and host keys from Ganeti",
-		Long:  adoptHelp,
 		Example: `  rolekey ganeti adopt --recovery-recipient alice.pub --dry-run
   rolekey ganeti adopt --recovery-recipient alice.pub
   rolekey ganeti adopt --recovery-recipient alice.pub --people-only --admin alice --ssh-key alice.pub`,

@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/input/recipients"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti/adopt"
+	"rolekey/tools/internal/help"
 )
 
 const maxAdminKeys = 256 << 10
@@ -30,7 +31,8 @@ func (f *adoptFlags) addFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.BoolVar(&f.dryRun, "dry-run", false, "check everything and say what would be done, but change nothing")
 	s.BoolVar(&f.peopleOnly, "people-only", false, "add people and grants, and leave Ganeti its keys")
-	s.BoolVarP(&f.force, "force", "f", false, "do not ask")
+	s.BoolVarP(&f.force, "force", "f", false, "do not ask for confirmation")
+	help.OfferYes(cmd, &f.force)
 	s.StringVar(&f.name, "name", "", "name of Rolekey's cluster (default: that of Ganeti's)")
 	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, ssh or OpenPGP public key, or a file of such keys, to encrypt the recovery key to (repeatable)")
 	s.StringArrayVar(&f.admins, "admin", nil, "name of a first administrator; add others with rolekey cluster admin")

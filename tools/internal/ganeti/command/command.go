@@ -61,12 +61,9 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 
 func (a *app) newRootCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:         "ganeti",
-		Annotations: map[string]string{cobra.CommandDisplayNameAnnotation: "rolekey ganeti"},
-		Short:       Summary,
-		Long: `Ganeti keeps the virtual machines and decides the roles of the nodes. Rolekey takes over
-root's SSH keys and host keys, and adds people and grants. In the texts of these commands,
-gnt-cluster and gnt-node are Ganeti's programs.`,
+		Use:               "ganeti",
+		Annotations:       map[string]string{cobra.CommandDisplayNameAnnotation: "rolekey ganeti"},
+		Short:             Summary,
 		Args:              cobra.ArbitraryArgs,
 		SilenceUsage:      true,
 		SilenceErrors:     true,

@@ -13,11 +13,8 @@ func init() { subcommands = append(subcommands, (*app).newDismissCommand) }
 
 func (a *app) newDismissCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "dismiss FINGERPRINT...",
-		Short: "End the warning about a machine key that is meant to stay",
-		Long: `Run it on Ganeti's master. A machine key is one that root's ssh on a node offers by default.
-If it opens another node, status and verify warn, because no demotion revokes it. This
-command ends that warning until the cluster is released. The key keeps working.`,
+		Use:     "dismiss FINGERPRINT...",
+		Short:   "End the warning about a machine key that is meant to stay",
 		Example: "  rolekey ganeti dismiss SHA256:5Gm0P3yUWYk1bXzQ9sL7cJd2hNf8TaRvE4oKi6uBqwA",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {

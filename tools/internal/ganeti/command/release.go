@@ -25,21 +25,8 @@ func (a *app) newReleaseCommand() *cobra.Command {
 	var opts release.Options
 	var identity string
 	cmd := &cobra.Command{
-		Use:   "release",
-		Short: "Give root's SSH keys back, and end the adoption",
-		Long: `Run it on Ganeti's master. Root's keys return to whoever managed them before the adoption.
-If that was Ganeti, the command rebuilds its keys from the current roles, and sets its
-modify_ssh_setup to true. If it was the site, the command puts the retired lines back, names
-each node that regains access, and says what the site must add.
-
-When all logins are proved without Rolekey's keys, it sets
---ssh-reach=none and removes the hooks, the timer and the pins. The Rolekey cluster stays,
-with its people and grants, unless you give --leave.
-
-If a node does not answer or Rolekey has no majority, Ganeti gets its keys on the nodes
-that answer, and exit code 3 names the rest. Run the command again to finish.
-
-If Rolekey's keys have expired, give a person's key: --identity FILE, or your SSH agent.`,
+		Use:     "release",
+		Short:   "Give root's SSH keys back, and end the adoption",
 		Example: "  rolekey ganeti release --dry-run\n  rolekey ganeti release --identity /root/emergency",
 		Args:    refuseArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

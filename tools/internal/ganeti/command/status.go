@@ -35,16 +35,8 @@ type statusReport struct {
 
 func (a *app) newStatusCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "status [--json]",
-		Short: "Compare Rolekey with Ganeti on all nodes",
-		Long: `Reads the configuration on Ganeti's master, and inspects all nodes over Ganeti's ssh. It
-reports roles that differ, nodes that only one cluster has, keys that no demotion revokes,
-stale lists of Ganeti's candidate certificates, a single voter, and missing hooks, timers,
-pins and emergency keys. It changes nothing. Run it on a master candidate.
-
-Exit codes: 0 all is known and well; 1 an error was found, or the command failed; 3 there
-are only warnings, or nodes that could not be checked; 4 Rolekey has no majority; 5 this
-machine is in no cluster.`,
+		Use:     "status [--json]",
+		Short:   "Compare Rolekey with Ganeti on all nodes",
 		Example: "  rolekey ganeti status\n  rolekey ganeti status --json | jq '.findings[]'",
 		Args:    refuseArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return a.runStatus(cmd.Context()) },

@@ -35,17 +35,8 @@ type syncRun struct {
 func (a *app) newSyncCommand() *cobra.Command {
 	s := &syncRun{app: a}
 	cmd := &cobra.Command{
-		Use:   "sync [--dry-run]",
-		Short: "Give the nodes the roles that they have in Ganeti",
-		Long: `Copies the roles from the configuration on Ganeti's master: it promotes nodes, moves
-Rolekey's master if Ganeti has demoted that, and demotes nodes. It returns when the
-demotions are in force. It never admits a machine, and never promotes a node that was
-demoted in Rolekey. Then it sets up new nodes, and stores the report for verify.
-
-On other nodes it only refreshes the pinned host keys. Ganeti's hooks and a timer run it.
-
-Exit codes: 0 done; 1 failed; 3 something is open, and the last line names it; 4 Rolekey
-has no majority; 5 this machine is in no cluster.`,
+		Use:     "sync [--dry-run]",
+		Short:   "Give the nodes the roles that they have in Ganeti",
 		Example: "  rolekey ganeti sync --dry-run",
 		Args:    refuseArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return s.runSync(cmd.Context()) },
