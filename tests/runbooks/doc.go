@@ -5,6 +5,5 @@
 // A runbook is a section named "Runbook: …". Its commands are in blocks of console text,
 // and the prompt tells where to run them: node2# is that node, master# is the current
 // master, and admin$ is the administrator's own machine, which can log in to every node
-// with its own key. A comment after a command may say what to wait for: repeat it until
-// it works, or until it prints a word.
+// with its own key. A comment before a block may say what to wait for; see kit.Commands.
 package runbooks

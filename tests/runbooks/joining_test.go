@@ -13,7 +13,7 @@ import (
 	"rolekey/tests/kit"
 )
 
-// TestWaysToJoin adds machines to a new cluster in every way that docs/admission.rst
+// TestWaysToJoin adds machines to a new cluster in every way that docs/nodes.rst
 // describes, with the text on that page. tests/ansible has the way with Ansible.
 func TestWaysToJoin(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 5, Bare: true})
@@ -22,7 +22,7 @@ func TestWaysToJoin(t *testing.T) {
 	_, err = w.Must(w.ctx, 0, "node1", "gnt-cluster", "init", "cluster.example", "--node-name", "node1.example", "--address", first.Address,
 		"--map-lease", "6s", "--no-recovery-key")
 	w.must(err)
-	p := read(t, "admission.rst")
+	p := read(t, "nodes.rst")
 	w.pasted(p)
 	w.byUser(p)
 	w.inFile(p)
@@ -95,15 +95,15 @@ func (w *world) byCloudInit(page string) {
 	for _, args := range config.Run {
 		w.feed("node5", strings.ReplaceAll(strings.Join(args, " "), "/root/", "~/"), "")
 	}
-	if _, err := os.Stat(w.file("node5", "root/admission")); err == nil {
-		w.t.Error("the string is left on the disk")
+	if _, err := os.Stat(w.file("node5", "root/join-token")); err == nil {
+		w.t.Error("the token is left on the disk")
 	}
 }
 
-// code reads the YAML of a section, with the admission string in its place.
+// code reads the YAML of a section, with the join token in its place.
 func (w *world) code(page, heading, token string, into any) {
 	w.t.Helper()
 	text, err := kit.Block(page, heading, "yaml")
 	w.must(err)
-	w.must(yaml.Unmarshal([]byte(strings.Replace(text, "STRING", strings.TrimSpace(token), 1)), into))
+	w.must(yaml.Unmarshal([]byte(strings.Replace(text, "TOKEN", strings.TrimSpace(token), 1)), into))
 }

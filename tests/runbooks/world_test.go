@@ -221,7 +221,7 @@ func (w *world) run(s kit.Step, where, command, input string, out *string) error
 	if out != nil {
 		*out = r.Stdout
 	}
-	if said := r.Stdout + r.Stderr; !w.expectsCode(command, r.Code) || s.Says != "" && !strings.Contains(said, strings.Trim(s.Says, `"`)) {
+	if said := r.Stdout + r.Stderr; !w.expectsCode(command, r.Code) || s.Says != "" && !strings.Contains(said, s.Says) {
 		return fmt.Errorf("on %s: %s: exit code %d: %s", node, command, r.Code, strings.TrimSpace(said))
 	}
 	return nil
