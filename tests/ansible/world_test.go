@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"rolekey/tests/kit"
 	"rolekey/tests/machines"
 )
 
@@ -51,13 +50,8 @@ func startWorld(t *testing.T) *world {
 		m.Write(t, ".ssh/authorized_keys", w.keys["alice"]+"\n", 0o600)
 	}
 	w.write(t, "ansible.cfg", settings)
-	page := readFile(t, "../../docs/automation.rst")
-	for file, heading := range map[string]string{"inventory.yml": "The inventory", "site.yml": "The playbook", "cleanup.yml": "Move from authorized_key"} {
-		text, err := kit.Block(page, heading, "yaml")
-		if err != nil {
-			t.Fatal(err)
-		}
-		w.write(t, file, text)
+	for _, file := range []string{"inventory.yml", "site.yml", "cleanup.yml"} {
+		w.write(t, file, readFile(t, "../../examples/ansible/"+file))
 	}
 	return w
 }

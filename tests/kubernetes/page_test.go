@@ -1,13 +1,12 @@
 package kubernetes
 
 import (
-	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
-	"rolekey/tests/kit"
+	"rolekey/tests/internal/example"
 )
 
 // The sections of the guide that have files or commands.
@@ -26,87 +25,48 @@ const (
 	sectionRevoke  = "Take access away"
 )
 
-var sections = []string{
-	sectionGrants, sectionEtcd, sectionServer, sectionWorkers, sectionAlice,
-	sectionRenew, sectionDemote, sectionSteps, sectionForget, sectionTokens, sectionRotate, sectionRevoke,
-}
+const (
+	exampleDir = "../../examples/kubernetes/"
+	setupPage  = exampleDir + "README.rst"
+	guidePage  = "../../docs/kubernetes.rst"
+)
 
-const directive = ".. code-block:: "
-
-// fileHeading is the first line of a file: its path, and the prompts of its machines.
-var fileHeading = regexp.MustCompile(`^# (\S+) on (.+)\n`)
-
-// action is a command of the guide, or a file that it tells to write.
-type action struct {
-	kit.Step
-	path, text string // of a file; then Command is empty
-}
-
-func readPage(t *testing.T) string {
-	t.Helper()
-	page, err := os.ReadFile("../../docs/kubernetes.rst")
-	check(t, err)
-	return string(page)
-}
-
-// listBlocks returns the code blocks of a section, each from its language on.
-func listBlocks(t *testing.T, title string) []string {
-	t.Helper()
-	section, err := kit.Section(readPage(t), title)
-	check(t, err)
-	return strings.Split(section, directive)[1:]
-}
+var (
+	setupSections = []string{sectionGrants, sectionEtcd, sectionServer, sectionWorkers, sectionAlice}
+	guideSections = []string{sectionRenew, sectionDemote, sectionSteps, sectionForget, sectionTokens, sectionRotate, sectionRevoke}
+)
 
 // listActions returns what a section tells to do, in its order.
-func listActions(t *testing.T, title string) (actions []action) {
+func listActions(t *testing.T, title string) []example.Action {
 	t.Helper()
-	for _, block := range listBlocks(t, title) {
-		language, _, _ := strings.Cut(block, "\n")
-		page := title + "\n===\n" + directive + block
-		if language == "console" {
-			actions = append(actions, parseCommands(t, page, title)...)
-		} else {
-			actions = append(actions, parseFile(t, page, title, language)...)
+	if slices.Contains(setupSections, title) {
+		return example.ListActions(t, setupPage, title)
+	}
+	return example.ListActions(t, guidePage, title)
+}
+
+// TestNothingIsLeftOut: each file and command is in a section that the test follows.
+func TestNothingIsLeftOut(t *testing.T) {
+	commands, installed := 0, map[string]bool{}
+	for _, title := range slices.Concat(setupSections, guideSections) {
+		for _, a := range listActions(t, title) {
+			if a.Command != "" {
+				commands++
+			} else {
+				installed[a.Text] = true
+			}
 		}
 	}
-	return actions
-}
-
-func parseCommands(t *testing.T, page, title string) (actions []action) {
-	t.Helper()
-	steps, err := kit.Commands(page, title)
+	pages := example.ReadText(t, setupPage) + example.ReadText(t, guidePage)
+	if all := len(regexp.MustCompile(`(?m)^ +\w*[#$] `).FindAllString(pages, -1)); all != commands {
+		t.Errorf("the pages have %d commands, and %d are tested", all, commands)
+	}
+	files, err := filepath.Glob(exampleDir + "*")
 	check(t, err)
-	for _, s := range steps {
-		actions = append(actions, action{Step: s})
-	}
-	return actions
-}
-
-func parseFile(t *testing.T, page, title, language string) (actions []action) {
-	t.Helper()
-	text, err := kit.Block(page, title, language)
-	check(t, err)
-	heading := fileHeading.FindStringSubmatch(text)
-	if heading == nil {
-		t.Fatalf("section %q: a file does not begin with \"# PATH on MACHINE, ...\":\n%s", title, text)
-	}
-	for where := range strings.SplitSeq(heading[2], ", ") {
-		actions = append(actions, action{Step: kit.Step{Where: where}, path: heading[1], text: text})
-	}
-	return actions
-}
-
-// TestNoBlockIsLeftOut: each file and command of the guide is in a section that the test follows.
-func TestNoBlockIsLeftOut(t *testing.T) {
-	tested := 0
-	for _, title := range sections {
-		tested += len(listBlocks(t, title))
-		if !slices.ContainsFunc(listActions(t, title), func(a action) bool { return a.Command != "" }) {
-			t.Errorf("section %q has no command", title)
+	for _, file := range files {
+		if file != setupPage && !installed[example.ReadText(t, file)] {
+			t.Errorf("no section installs %s", file)
 		}
-	}
-	if all := strings.Count(readPage(t), directive); all != tested {
-		t.Errorf("the guide has %d blocks of code, and %d are tested", all, tested)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
+	"rolekey/tests/internal/example"
 	"rolekey/tests/machines"
 )
 
@@ -42,6 +43,7 @@ func startWorld(t *testing.T) *world {
 	}
 	t.Cleanup(func() { w.showServices(t) })
 	w.at[workstation].Must(t, "systemctl stop etcd && useradd -m -s /bin/bash alice")
+	w.at[workstation].Must(t, "ln -s /usr/sbin/rolekey /usr/bin/gnt-cluster") // where rolekey-client has it
 	w.must(t, "node1", "gnt-cluster init cluster.example.com --node-name node1.example.com --no-recovery-key")
 	for _, name := range members[1:] {
 		w.must(t, name, "noded join -", w.must(t, "node1", "gnt-node add "+name+".example.com"))
@@ -119,10 +121,10 @@ func (w *world) followSection(t *testing.T, title string) {
 }
 
 // followAction writes a file or runs a command. Only a rotation may end with another code than 0.
-func (w *world) followAction(t *testing.T, a action) (r lab.Result) {
+func (w *world) followAction(t *testing.T, a example.Action) (r lab.Result) {
 	t.Helper()
-	if a.path != "" {
-		w.must(t, a.Where, "mkdir -p "+path.Dir(a.path)+" && cat >"+a.path, a.text)
+	if a.Path != "" {
+		w.must(t, a.Where, "mkdir -p "+path.Dir(a.Path)+" && cat >"+a.Path, a.Text)
 		return r
 	}
 	began := time.Now()

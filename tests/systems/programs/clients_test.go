@@ -27,7 +27,6 @@ const curl = "curl -sS --fail -o /dev/null --cert cert.pem --key key.pem --cacer
 const virsh = `d=$(mktemp -d) && cp ca.pem $d/cacert.pem && cp cert.pem $d/clientcert.pem && cp key.pem $d/clientkey.pem &&
 	virsh -c "test+tls://node2.example.com/default?pkipath=$d" list`
 
-// clients has PostgreSQL first, because its recipe defines the authority.
 var clients = []program{
 	{name: "PostgreSQL", hello: "5432 -starttls postgres", connect: "psql -c 'select 1' " +
 		"'host=node2.example.com dbname=postgres user=app sslmode=verify-full sslcert=cert.pem sslkey=key.pem sslrootcert=ca.pem'"},

@@ -15,8 +15,6 @@ var silentClients = []program{
 	{name: "Postfix", hello: "25 -starttls smtp", connect: "curl -sS --ssl-reqd -X NOOP --cert cert.pem --key key.pem --cacert ca.pem smtp://node2.example.com"},
 }
 
-const clientGrant = "[authority.services]\nrenew = 'automatic'\n[grant.app]\nto = ['tag:app']\ncertificate = 'services'\nuse = ['client']\n"
-
 // TestEvidence runs Docker, Postfix and slapd with the units of Debian 13. The parts build on each other.
 func TestEvidence(t *testing.T) {
 	systems.Require(t)

@@ -1,11 +1,12 @@
 package programs
 
 import (
-	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"rolekey/tests/internal/example"
 	"rolekey/tests/kit"
 )
 
@@ -16,7 +17,7 @@ const (
 	yes          answer = "yes"
 	no           answer = "no"
 	afterRestart answer = "after a restart"
-	noRoot       answer = "no root" // the grant is a secret
+	noRoot       answer = "no CA" // the grant is a secret
 )
 
 // row is a line of the table.
@@ -25,46 +26,45 @@ type row struct {
 	renewal, revocation, rotation answer
 }
 
-// file is a block of code whose first line says where it belongs.
-type file struct {
-	path, text string
-	isAdded    bool
-	element    string // of XML, to which it is added
-}
-
-// recipe is what the page says to do for a program.
+// recipe is what an example says to do for a program.
 type recipe struct {
 	grant string // TOML
-	files []file
+	files []example.File
 	steps []kit.Step
 }
 
-// The sections of the tutorial.
-const (
-	tutorialGrants = "1. Describe who gets what"
-	tutorialServer = "2. Configure PostgreSQL"
-)
+const docs = "../../../docs/"
+
+// clientGrant is the authority and the client that the test shares among all programs, so that one
+// rotation or revocation reaches them all.
+const clientGrant = `[authority.services]
+renew = "automatic"
+
+[grant.app]
+to = ["tag:app"]
+certificate = "services"
+use = ["client"]
+`
 
 var (
-	rowPattern  = regexp.MustCompile("(?m)^`(\\w+)`_ +(``.*?) +(yes|no) +(yes|no|after a restart) +(yes|no|no root)$")
-	filePattern = regexp.MustCompile(`(?m)^\.\. code-block:: \w+\n\n    (?:#|<!--) (add to )?(?:<(\w+)> in )?(/\S+).*\n((?:    .*\n|\n)+)`)
-	indentation = regexp.MustCompile(`(?m)^    `)
+	rowPattern   = regexp.MustCompile("(?m)^`(\\w+)`_ +(``.*?) +(yes|no) +(yes|no|after a restart) +(yes|no|no CA)$")
+	serverGrant  = regexp.MustCompile(`(?m)^\[grant\..*\n(?:.+\n)+`)
+	ownAuthority = regexp.MustCompile(`(?m)^certificate = .*`)
+	ownClient    = regexp.MustCompile(grantsFolder + `\w+-client`)
 )
 
-// page is the text of docs/grants.rst.
+// page is the text of docs/recipes.rst.
 type page string
 
 func readPage(t *testing.T) page {
 	t.Helper()
-	text, err := os.ReadFile("../../../docs/grants.rst")
-	check(t, err)
-	return page(text)
+	return page(example.ReadText(t, docs+"recipes.rst"))
 }
 
 // readTable returns the rows by program.
 func (p page) readTable(t *testing.T) map[string]row {
 	t.Helper()
-	section, err := kit.Section(string(p), "Recipes")
+	section, err := kit.Section(string(p), "Programs")
 	check(t, err)
 	rows := map[string]row{}
 	for _, m := range rowPattern.FindAllStringSubmatch(section, -1) {
@@ -76,25 +76,43 @@ func (p page) readTable(t *testing.T) map[string]row {
 	return rows
 }
 
-// readRecipe returns the recipe of a program. That of PostgreSQL is the tutorial, whose grants
-// also have the authority and the client.
+// readRecipe returns the example to which the table links, with the authority and client of clientGrant.
 func (p page) readRecipe(t *testing.T, program string) (r recipe) {
 	t.Helper()
-	grants, server := program, program
-	if program == "PostgreSQL" {
-		grants, server = tutorialGrants, tutorialServer
+	target := regexp.MustCompile(`(?m)^\.\. _` + program + `: (.+)$`).FindStringSubmatch(string(p))
+	if target == nil {
+		t.Fatalf("the table links to no example for %s", program)
 	}
-	var err error
-	r.grant, err = kit.Block(string(p), grants, "toml")
-	check(t, err)
-	r.steps, err = kit.Commands(string(p), server)
-	check(t, err)
-	section, err := kit.Section(string(p), server)
-	check(t, err)
-	for _, m := range filePattern.FindAllStringSubmatch(section, -1) {
-		r.files = append(r.files, file{path: m[3], text: indentation.ReplaceAllString(m[4], ""), isAdded: m[1] != "", element: m[2]})
+	readme := docs + target[1]
+	for _, a := range example.ListActions(t, readme, "Apply the grants") {
+		if a.Path != "" {
+			r.grant = ownAuthority.ReplaceAllString(serverGrant.FindString(a.Text), `certificate = "services"`)
+		} else if strings.Contains(a.Command, "secret set") { // the test tags and applies for all programs at once
+			r.steps = append(r.steps, a.Step)
+		}
+	}
+	actions := example.ListActions(t, readme, "Configure the server")
+	if program == "nginx" { // tests/services runs PostgreSQL's section
+		actions = append(actions, example.ListActions(t, readme, "Connect")...)
+	}
+	for _, a := range actions {
+		if a.Path != "" {
+			r.files = append(r.files, a.File)
+		} else {
+			a.Command = ownClient.ReplaceAllString(a.Command, current)
+			r.steps = append(r.steps, a.Step)
+		}
 	}
 	return r
+}
+
+// TestTableDescribesTheExamples needs no machines, so it runs without `make test-systems`, too.
+func TestTableDescribesTheExamples(t *testing.T) {
+	for _, p := range readPrograms(t, slices.Concat(clients, silentClients)) {
+		if p.findUnit() == "" {
+			t.Errorf("the first grant of %s has no unit:\n%s", p.name, p.grant)
+		}
+	}
 }
 
 // readSetting returns the value of the first line of the grant with one of these keys, and its key.
@@ -110,7 +128,7 @@ func (r recipe) readSetting(keys string) (key, value string) {
 func (r recipe) summarize() string {
 	key, _ := r.readSetting("reload|restart")
 	for _, f := range r.files {
-		if strings.HasPrefix(f.path, "/etc/systemd/") {
+		if strings.HasPrefix(f.Path, "/etc/systemd/") {
 			return "``" + key + "``, with a drop-in"
 		}
 	}

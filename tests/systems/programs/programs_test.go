@@ -33,6 +33,7 @@ func TestPrograms(t *testing.T) {
 
 func (w *world) followRecipes(t *testing.T) {
 	var text strings.Builder
+	text.WriteString(clientGrant)
 	for _, p := range w.programs {
 		text.WriteString(p.grant)
 		_, selector := p.readSetting("to")

@@ -144,7 +144,7 @@ func (w *world) visitServer(ctx context.Context, t *testing.T, p program) {
 func (w *world) removeDropIn(t *testing.T) {
 	redis, former, root := w.findProgram("Redis"), w.copyClient(t, "held"), w.readRoots(t)
 	dropIn := redis.files[len(redis.files)-1]
-	w.server.Must(t, "rm "+dropIn.path+" && systemctl daemon-reload")
+	w.server.Must(t, "rm "+dropIn.Path+" && systemctl daemon-reload")
 	wantWords(t, w.wantExit(t, 0, "gnt-cluster grants apply --dry-run -", w.grants), redis.findUnit())
 	wantWords(t, w.wantExit(t, 3, renew), redis.findUnit())
 	for _, p := range w.programs {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/internal/example"
 	"rolekey/tests/internal/scenario"
 	"rolekey/tests/kit"
 	"rolekey/tests/machines"
@@ -92,16 +93,16 @@ func runSteps(t *testing.T, p program, node string, m *machines.Machine) {
 	}
 }
 
-func writeFile(t *testing.T, m *machines.Machine, f file) {
+func writeFile(t *testing.T, m *machines.Machine, f example.File) {
 	t.Helper()
 	switch {
-	case f.element != "":
-		end := "</" + f.element + ">"
-		m.Must(t, "cat >"+f.path, strings.Replace(m.Must(t, "cat "+f.path), end, f.text+end, 1))
-	case f.isAdded:
-		m.Must(t, "test -f "+f.path+" && cat >>"+f.path, f.text)
+	case f.Element != "":
+		end := "</" + f.Element + ">"
+		m.Must(t, "cat >"+f.Path, strings.Replace(m.Must(t, "cat "+f.Path), end, f.Text+end, 1))
+	case f.IsAdded:
+		m.Must(t, "test -f "+f.Path+" && cat >>"+f.Path, f.Text)
 	default:
-		m.Write(t, f.path, f.text, 0o644)
+		m.Write(t, f.Path, f.Text, 0o644)
 	}
 }
 

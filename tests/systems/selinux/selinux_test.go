@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/internal/example"
 	"rolekey/tests/systems/qemu"
 )
 
@@ -63,7 +64,7 @@ func (n node) testWrongSSHLabel(t *testing.T) {
 func (n node) testGrant(t *testing.T) {
 	version := strings.TrimSpace(n.Must(t, "ls /etc/postgresql"))
 	n.applyGrant(t, "postgres", "group = 'postgres'\nreload = 'postgresql@"+version+"-main.service'\n")
-	n.Write(t, "/etc/postgresql/"+version+"/main/conf.d/tls.conf", readBlock(t, "grants.rst", "2. Configure PostgreSQL", "ini"), 0o644)
+	n.Write(t, "/etc/postgresql/"+version+"/main/conf.d/tls.conf", example.ReadText(t, "../../../examples/postgresql/tls.conf"), 0o644)
 	n.Must(t, restartPostgres)
 	n.Must(t, "ps -o label= -C postgres | grep :postgresql_t: && "+servesGrant)
 

@@ -1,0 +1,57 @@
+package services
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"rolekey/tests/internal/example"
+	"rolekey/tests/internal/scenario"
+	debian "rolekey/tests/machines"
+)
+
+// TestNginxGuide follows the walk-through of docs/grants.rst as printed, on Debian 13 with the
+// package. Then nginx must present a renewed certificate.
+func TestNginxGuide(t *testing.T) {
+	actions := example.ListActions(t, "../../docs/grants.rst", "Give nginx a certificate")
+	set := debian.Debian13.With("curl", "nginx").Start(t, "node1", "node2", "node3")
+	at := map[string]*debian.Machine{}
+	for _, m := range set.Machines {
+		at[m.Name] = m
+		m.Install(t, debian.Deb(t))
+	}
+	scenario.FoundCluster(t, set)
+	for _, a := range actions {
+		followAction(t, at[a.Where], a)
+	}
+
+	certificate := grantDir("web") + "/cert.pem"
+	at["node2"].Must(t, "cp "+certificate+" before.pem")
+	at["node1"].Must(t, "gnt-cluster grants renew web")
+	at["node2"].Must(t, "! cmp before.pem "+certificate)
+	at["node2"].Await(t, "openssl s_client -connect 127.0.0.1:443 </dev/null | openssl x509 | cmp - <(openssl x509 <"+certificate+")")
+	at["node3"].Must(t, "curl -sS --fail --cacert "+grantDir("web-ca")+"/ca.pem https://192.0.2.12/")
+	at["node1"].MustWhenIdle(t, "gnt-cluster grants status && gnt-cluster verify")
+}
+
+// varying matches what differs between two runs: times, and the width of columns.
+var varying = regexp.MustCompile(`[+-]?\b\d[\d:TZ-]*| `)
+
+// followAction installs a file, or runs a command that must print the lines that the page shows.
+func followAction(t *testing.T, m *debian.Machine, a example.Action) {
+	t.Helper()
+	if a.Path != "" {
+		m.Write(t, a.Path, a.Text, 0o644)
+		return
+	}
+	if a.Repeat {
+		m.Await(t, a.Command)
+	}
+	output := m.Must(t, a.Command+" 2>&1")
+	t.Logf("%s# %s\n%s", a.Where, a.Command, output)
+	for line := range strings.Lines(a.Output) {
+		if !strings.Contains(varying.ReplaceAllString(output, ""), varying.ReplaceAllString(line, "")) {
+			t.Errorf("%s does not print %q", a.Command, line)
+		}
+	}
+}
