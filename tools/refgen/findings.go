@@ -1,0 +1,55 @@
+package main
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"rolekey/internal/finding/catalog"
+)
+
+func buildFindings(src source) *page {
+	p := startReference("findings", "Finding codes", `A finding is a problem, warning or notice that a command
+reports. With --json, commands list them in the field "findings". Scripts can rely on a finding's "code",
+"severity" and "subjects", but not on its text. After a successful job, a command exits with status 3 if
+it has a finding in which "advisory" is not true.
+
+Three families of codes are described elsewhere:
+
+- The health conditions of a node, such as "unreachable", are in docs/monitoring.rst#health.
+- "remaining-REASON" reports remaining access; see docs/reference/remaining-reasons.rst.
+- "check-NAME" comes from one of the checks that "noded check --help" lists.`)
+	p.addHeading("Error codes of verify", "=")
+	p.addText(`"gnt-cluster verify --error-codes" prints these codes, and its option --ignore-errors accepts them.`)
+	codes := p.requireEntries(src.listConstants("masterd/rapi/wire", "GanetiCode"))
+	for _, v := range src.listValues("masterd/verify") {
+		if strings.HasPrefix(v.name, "Code") {
+			codes = append(codes, entry{readString(v.expr), v.comment})
+		}
+	}
+	p.addDefinitions(sortEntries(codes))
+	p.addCatalog(src, catalog.Topics)
+	return p
+}
+
+// addCatalog adds the topics, which must describe exactly the codes that the source reports.
+func (p *page) addCatalog(src source, topics []catalog.Topic) {
+	reported := findReportedCodes(src)
+	for _, condition := range src.listConstants("masterd/internal/health", "Condition") {
+		delete(reported, condition.name)
+	}
+	for _, topic := range topics {
+		p.addHeading(topic.Title, "=")
+		for _, code := range slices.Sorted(maps.Keys(topic.Meanings)) {
+			name := string(code)
+			if !reported[name] {
+				p.reportDefect(name + " is never reported, or is described twice")
+			}
+			delete(reported, name)
+			p.addDefinition(entry{name, topic.Meanings[code]}, "")
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(reported)) {
+		p.reportDefect(name + " has no description in internal/finding/catalog")
+	}
+}

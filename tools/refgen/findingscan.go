@@ -1,0 +1,78 @@
+package main
+
+import (
+	"go/ast"
+	"go/types"
+	"maps"
+	"regexp"
+	"slices"
+)
+
+const codeType = "finding.Code"
+
+var codeSyntax = regexp.MustCompile(`^[a-z]+(-[a-z]+)*$`)
+
+// findReportedCodes returns the string literals that the source uses as codes of findings. It goes
+// by syntax, because type-checking the whole module would make the test slow.
+func findReportedCodes(src source) map[string]bool {
+	functions, codes := map[string]int{}, map[string]bool{}
+	files := slices.Concat(slices.Collect(maps.Values(src))...)
+	for _, f := range listNodes[*ast.FuncDecl](files) {
+		noteCodeParameter(functions, f.Name.Name, f.Type)
+	}
+	for _, e := range src.listConstants("internal/finding", "Code") {
+		codes[e.name] = true
+	}
+	for _, file := range files {
+		parameters := maps.Clone(functions) // closures count only in their own file
+		for n := range ast.Preorder(file) {
+			if a, ok := n.(*ast.AssignStmt); ok {
+				if closure, ok := a.Rhs[0].(*ast.FuncLit); ok {
+					noteCodeParameter(parameters, readName(a.Lhs[0]), closure.Type)
+				}
+			}
+			if code := readString(selectCode(n, parameters)); codeSyntax.MatchString(code) {
+				codes[code] = true
+			}
+		}
+	}
+	return codes
+}
+
+// selectCode returns the part of a node that holds a code, or nil.
+func selectCode(n ast.Node, parameters map[string]int) ast.Expr {
+	switch n := n.(type) {
+	case *ast.ValueSpec: // const c finding.Code = "x"
+		if len(n.Values) > 0 && types.ExprString(n.Type) == codeType {
+			return n.Values[0]
+		}
+	case *ast.KeyValueExpr: // Code: "x"
+		if readName(n.Key) == "Code" {
+			return n.Value
+		}
+	case *ast.AssignStmt: // f.Code = "x"
+		if readName(n.Lhs[0]) == "Code" {
+			return n.Rhs[0]
+		}
+	case *ast.CompositeLit: // {"x", finding.Error}
+		if len(n.Elts) > 1 && slices.Contains([]string{"finding.Error", "finding.Warning", "finding.Unknown"}, types.ExprString(n.Elts[1])) {
+			return n.Elts[0]
+		}
+	case *ast.CallExpr: // report("x")
+		if i, ok := parameters[readName(n.Fun)]; ok && i < len(n.Args) {
+			return n.Args[i]
+		}
+	}
+	return nil
+}
+
+// noteCodeParameter records the position of a function's code, if it takes one.
+func noteCodeParameter(positions map[string]int, name string, function *ast.FuncType) {
+	position := 0
+	for _, field := range function.Params.List {
+		if types.ExprString(field.Type) == codeType {
+			positions[name] = position
+		}
+		position += len(field.Names)
+	}
+}

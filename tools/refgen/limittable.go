@@ -1,0 +1,85 @@
+package main
+
+import "strconv"
+
+// limit selects a constant that users can run into.
+type limit struct {
+	label    string
+	constant string // DIRECTORY.NAME; it need not be exported
+	format   func(int) string
+}
+
+var limitGroups = []struct {
+	title  string
+	limits []limit
+}{
+	{"Nodes and jobs", []limit{
+		{"Nodes in a cluster", "masterd/state.MaxNodes", strconv.Itoa},
+		{"Master candidates", "internal/settings.MaxPool", strconv.Itoa},
+		{"Voters", "candmap.MaxVoters", strconv.Itoa},
+		{"Addresses of a node", "candmap.MaxAddresses", strconv.Itoa},
+		{"SSH host keys of a node", "candmap.MaxHostKeys", strconv.Itoa},
+		{"Characters in a node name", "cluster.maxName", strconv.Itoa},
+		{"Characters between two dots of a node name", "cluster.maxLabel", strconv.Itoa},
+		{"Tags of a node or of the cluster", "masterd/state.MaxTags", strconv.Itoa},
+		{"Characters in a tag", "cluster.MaxTag", strconv.Itoa},
+		{"Join tokens", "pki.maxRecords", strconv.Itoa},
+		{"Waiting and running jobs", "masterd/state.MaxActiveJobs", strconv.Itoa},
+		{"Additional jobs that take a role away", "masterd/state.MaxRevocations", strconv.Itoa},
+		{"Nodes that --parallel works on at once", "tools/internal/cli/shell.maxParallel", strconv.Itoa},
+		{"Size of a filter", "masterd/query.MaxText", formatBytes},
+		{"Findings in a stored report on Ganeti, errors first", "masterd/state.MaxGanetiFindings", strconv.Itoa},
+		{"Text of a finding on Ganeti", "masterd/state.MaxGanetiText", formatBytes},
+		{"Remedy of a finding on Ganeti", "masterd/state.MaxGanetiRemedy", formatBytes},
+	}},
+	{"People", []limit{
+		{"Administrators with SSH or recipient keys, including expired ones", "candmap.MaxAllPeople", strconv.Itoa},
+		{"Characters in an administrator's name", "candmap.MaxPersonName", strconv.Itoa},
+		{"SSH keys of an administrator", "candmap.MaxPersonKeys", strconv.Itoa},
+		{"Size of an SSH key (an RSA key of 16000 bits fits)", "candmap.MaxSSHBlob", formatBytes},
+		{"All SSH keys of administrators (an Ed25519 key takes 51 bytes, RSA-3072 407, RSA-4096 535)", "masterd/state.MaxPeopleKeys", formatBytes},
+		{"Comment of an SSH key; the rest is dropped", "masterd/state.MaxKeyComment", formatBytes},
+		{"Sources in --from", "candmap.MaxFrom", strconv.Itoa},
+		{"Latest year in --until", "tools/internal/cli/people.LastYear", strconv.Itoa},
+		{"Different scopes; several people can share one", "masterd/state.MaxScopes", strconv.Itoa},
+		{"Tags in a scope", "masterd/state.MaxScopeTags", strconv.Itoa},
+		{"Candidate map with all people and scopes, including room reserved for candidates and revocations", "candmap.MaxMapPayload", formatBytes},
+		{"Size of a recipient key, as stored", "masterd/state.MaxRecipient", formatBytes},
+		{"Recipients that you can give for a backup or recovery key", "internal/input/recipients.MaxKeys", strconv.Itoa},
+		{"Users of the remote API, and separately certificates of administrators", "internal/input/rapiusers.MaxUsers", strconv.Itoa},
+		{"Characters in a user's name", "internal/input/rapiusers.MaxName", strconv.Itoa},
+		{"Shortest password", "internal/input/rapiusers.minPassword", formatBytes},
+		{"Longest password", "internal/input/rapiusers.maxPassword", formatBytes},
+	}},
+	{"Grants", []limit{
+		{"Grants", "internal/grants.MaxGrants", strconv.Itoa},
+		{"CAs for services", "internal/grants.MaxAuthorities", strconv.Itoa},
+		{"Characters in the name of a grant, CA, secret or file", "internal/grants.MaxNameLength", strconv.Itoa},
+		{"Selectors of a grant", "internal/grants.MaxSelectors", strconv.Itoa},
+		{"Names in a certificate", "internal/grants.MaxNames", strconv.Itoa},
+		{"Characters in a common name or organization, after templates are expanded", "internal/grants.MaxSubjectPart", strconv.Itoa},
+		{"Organizations in a certificate", "internal/grants.MaxOrganizations", strconv.Itoa},
+		{"People in grants, counted once for each grant", "masterd/state.MaxPersonGrants", strconv.Itoa},
+		{"Valid certificates of one person for one grant", "masterd/state.MaxPersonCertificates", strconv.Itoa},
+		{"Certificates issued to one person in a minute", "masterd/state.MaxPersonIssues", strconv.Itoa},
+		{"Size of a secret or file, as stored", "internal/grants.MaxValue", formatBytes},
+		{"Secret typed at a terminal, including the newline", "tools/internal/cli/services.maxTyped", formatBytes},
+		{"All secrets and files together", "internal/grants.MaxValues", formatBytes},
+	}},
+	{"Input files", []limit{
+		{"Team file", "internal/input/teamfile.MaxFile", formatBytes},
+		{"Grants file", "internal/grants.MaxText", formatBytes},
+		{"Configuration file of a daemon", "internal/input/strictoml.MaxFile", formatBytes},
+		{"Nesting depth of tables, lists and keys in TOML", "internal/input/strictoml.maxDepth", strconv.Itoa},
+		{"File for --ssh-key", "tools/internal/cli/people.MaxPublicKeys", formatBytes},
+		{"File for --recipient or --recovery-recipient", "internal/input/recipients.MaxText", formatBytes},
+		{"File for --identity or --recovery-key", "internal/input/recipients.MaxIdentity", formatBytes},
+		{"File for --csr", "tools/internal/cli/people.MaxCSR", formatBytes},
+		{"Certificate, key or profile for the remote API", "tools/internal/apiclient.MaxPEM", formatBytes},
+		{"File for --password-file", "tools/internal/cli/people.MaxPasswordFile", formatBytes},
+		{"Imported file of remote API users", "tools/internal/cli/people.MaxUsersFile", formatBytes},
+		{"File of tags", "tools/internal/cli/nodes.MaxTagFile", formatBytes},
+		{"Decrypted lock key", "tools/internal/cli/keys.MaxLockKey", formatBytes},
+		{"File with a join token", "tools/noded.maxToken", formatBytes},
+	}},
+}
