@@ -134,11 +134,6 @@ func TestGuaranteesAreTested(t *testing.T) {
 	}
 }
 
-func after(text, mark string) string {
-	_, rest, _ := strings.Cut(text, mark)
-	return rest
-}
-
 // constants returns the values of a file's constants.
 func constants(t *testing.T, path, pattern string) map[string]bool {
 	t.Helper()
