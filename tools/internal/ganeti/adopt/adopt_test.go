@@ -245,7 +245,7 @@ func TestOnlyTheFirstCandidatesAreConfirmed(t *testing.T) {
 
 func TestVerifyDecidesTheResult(t *testing.T) {
 	w := newWorld(t, 3)
-	w.verify = verifyReport{Errors: []verifyRow{{"ENODETIME", "node2", "the clock is wrong", "set it"}}, Warnings: []verifyRow{{Code: "EX", Text: "odd"}}}
+	w.verify = verifyReport{Errors: []verifyRow{{"ENODETIME", "node", "node2", "the clock is wrong", "set it"}}, Warnings: []verifyRow{{Code: "EX", Text: "odd"}}}
 	if r := w.adopt(full); !slices.Equal(r.Open, []string{"ENODETIME node2: the clock is wrong; remedy: set it"}) || !slices.Equal(r.Warnings, []string{"EX: odd"}) {
 		t.Errorf("%+v", r)
 	}

@@ -16,7 +16,7 @@ const sshLeaseOption = "--ssh-lease=30d"
 func (s *survey) chooseName() cluster.Name { return cmp.Or(s.state.Info.Name, s.want.Name, s.cfg.Name) }
 
 func (s *survey) describeFounding() string {
-	return describeIf(!s.hasCluster(), "Found the cluster %s on %s, with a recovery key and without a pool of candidates to fill", s.chooseName(), s.self)
+	return describeIf(!s.hasCluster(), "Create the cluster %s on %s, with a recovery key and without a pool of candidates to fill", s.chooseName(), s.self)
 }
 
 // foundCluster also completes an interrupted init, because it has the same arguments.

@@ -137,8 +137,9 @@ func (s *survey) listWarnings(found machinekeys.Result) []string {
 			warnings = append(warnings, fmt.Sprintf("it is not known whether the keys of other nodes open %s: %s", n.Name, why))
 		}
 		for _, o := range n.obstacles {
-			if o.Uncertain {
-				warnings = append(warnings, fmt.Sprintf("the adoption may fail on %s: %s. Remedy: %s", n.Name, o.Text, o.Remedy))
+			affected := slices.DeleteFunc(slices.Clone(s.nodes), func(other node) bool { return !slices.Contains(other.obstacles, o) })
+			if o.Uncertain && affected[0].Name == n.Name {
+				warnings = append(warnings, fmt.Sprintf("on %s: %s. Remedy: %s", joinNames(affected), o.Text, o.Remedy))
 			}
 		}
 	}

@@ -38,12 +38,16 @@ type verifyReport struct {
 
 type verifyRow struct {
 	Code   string `json:"code"`
+	Object string `json:"object"`
 	Name   string `json:"name"`
 	Text   string `json:"text"`
 	Remedy string `json:"remedy"`
 }
 
 func (f verifyRow) String() string {
+	if f.Object == "cluster" {
+		f.Name = "" // Ganeti's format has "None" there
+	}
 	return legacy.FormatObstacle(strings.TrimSpace(f.Code+" "+f.Name)+": "+f.Text, f.Remedy)
 }
 
