@@ -1,6 +1,7 @@
 package install
 
 import (
+	"os"
 	"path"
 	"regexp"
 	"strings"
@@ -8,6 +9,12 @@ import (
 )
 
 var docReference = regexp.MustCompile("<([^>:#\\s]+)(?:#[^>]*)?>`_|\\.\\. image:: (\\S+)")
+
+// has reports whether a file or a directory is installed.
+func (i *installation) has(name string) bool {
+	_, err := os.Stat(path.Join(i.dir, name))
+	return err == nil
+}
 
 func TestInstalledDocsHaveTheirLinksAndPictures(t *testing.T) {
 	i := newInstallation(t)
@@ -19,9 +26,14 @@ func TestInstalledDocsHaveTheirLinksAndPictures(t *testing.T) {
 		}
 		for _, m := range docReference.FindAllStringSubmatch(text, -1) {
 			found++
-			if target := path.Join(path.Dir(name), m[1]+m[2]); files[target] == "" {
+			if target := path.Join(path.Dir(name), m[1]+m[2]); !i.has(target) {
 				t.Errorf("%s refers to %s, which is not installed", name, target)
 			}
+		}
+	}
+	for _, name := range []string{"README.rst", "unlock.rst", "openapi.yaml", "rolekey.rules.yml", "rolekey.dashboard.json", "rolekey.nft", "rolekey.ufw", "examples"} {
+		if !i.has("/usr/share/doc/rolekey/" + name) {
+			t.Errorf("the documentation lacks %s", name)
 		}
 	}
 	if found < 100 {

@@ -12,13 +12,15 @@ source_only=$(ls -A | grep -vxE 'docs|man|examples|LICENSE|.*\.rst' | grep -xE '
 
 # adapt_links PAGE prints the page with the links for its new place.
 adapt_links() {
-	local from=${1//[^\/]/} to
-	from=${from//\//../} to=$from # the way to the top, before and after
-	[[ $1 != docs/* ]] || to=${from#../}
-	from=${from//./\\.}
-	sed -zE "s,<${from}tools/[a-z/]+/($loose)>\`_,<${from//\\/}\1>\`_,g
-		s,\`([^\`<]+)<$from(($source_only)(/[^>#]*)?)(#[^>]*)?>\`__?,\1(in the source: \`\`\2\`\`),g
-		s,(<|image:: |figure:: )$from(docs/)?,\1$to,g" "$1"
+	local up=${1//[^\/]/} top old new pad
+	up=${up//\//../} # the way to the top of the source
+	top=${up//./\\.}
+	if [[ $1 == docs/* ]]; then old=$top new=${up#../} pad='   '; else old=${top}docs/ new=$up pad='     '; fi
+	# In a table, spaces make up for a shorter link, so that the columns stay in place.
+	sed -zE "s,<${top}tools/[a-z/]+/($loose)>\`_,<$up\1>\`_,g
+		s,\`([^\`<]+)<$top(($source_only)(/[^>#]*)?)(#[^>]*)?>\`__?,\1(in the source: \`\`\2\`\`),g" "$1" |
+		sed -E "/^ *(=+ +=|\+-)/,/^\$/s,<$old([^ ]*) ,<$new\1 $pad,g
+			s,(<|image:: |figure:: )$old,\1$new,g"
 }
 
 shopt -s globstar nullglob
