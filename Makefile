@@ -4,6 +4,8 @@ SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := build
 .DELETE_ON_ERROR:
+# Targets share their stage, and Go uses all processors anyway.
+.NOTPARALLEL:
 
 PROGRAMS := rolekey devcluster
 # The program rolekey answers to these names, too. Ganeti has those of the commands.
@@ -13,9 +15,10 @@ COMMANDS := gnt-cluster gnt-node gnt-job
 GO ?= go
 # Of the programs, the manuals and the packages. It comes from internal/buildinfo/VERSION.
 override VERSION := $(or $(VERSION),$(shell tools/install/package/version.sh),$(error the version of this source is unknown))
-LDFLAGS := -s -w -X rolekey/internal/buildinfo.version=$(VERSION)
-# Whatever compiles does it in this way, because Go then compiles each library once. Nothing here
-# depends on GOFLAGS of the machine.
+LINK := -s -w -X rolekey/internal/buildinfo.version=$(VERSION)
+# It builds the programs, and honours GOFLAGS, LDFLAGS and CGO_ENABLED.
+GOBUILD := tools/install/gobuild.sh
+# Tools and tests compile as the programs do by default, because Go then compiles each library once.
 ALIKE := env CGO_ENABLED=0 GOFLAGS='-buildvcs=false -trimpath'
 BUILD := $(ALIKE) $(GO) build
 
@@ -85,13 +88,13 @@ LAB_SLACK := 3s
 # An installation needs no more than these.
 .PHONY: programs
 programs:
-	$(BUILD) -ldflags '$(LDFLAGS)' -o bin/ $(PROGRAMS:%=./tools/%)
+	$(GOBUILD) '$(LINK)' -o bin/ $(PROGRAMS:%=./tools/%)
 	@for name in $(DAEMONS) $(COMMANDS); do ln -sfn rolekey bin/$$name; done
 
 .PHONY: build
 build: programs ## Build all programs into bin/, static.
 	@mkdir -p bin/lab
-	@$(BUILD) -ldflags '$(LDFLAGS) -X rolekey/internal/slack.linked=$(LAB_SLACK)' -o bin/lab/ ./tools/rolekey
+	@$(GOBUILD) '$(LINK) -X rolekey/internal/slack.linked=$(LAB_SLACK)' -o bin/lab/ ./tools/rolekey
 	@for name in $(DAEMONS) $(COMMANDS); do ln -sfn rolekey bin/lab/$$name; done
 	@ln -sfn ../devcluster bin/lab/devcluster
 
@@ -140,7 +143,7 @@ test-kubernetes: .cache/bin/testsum ## As root, follow docs/kubernetes.rst with 
 
 # Each program that test-systems needs, with Debian's package.
 SYSTEM_TOOLS := mmdebstrap:mmdebstrap systemd-nspawn:systemd-container ip:iproute2 nsenter:util-linux ssh:openssh-client \
-	rst2man:python3-docutils qemu-system-x86_64:qemu-system-x86 swtpm:swtpm mke2fs:e2fsprogs
+	sphinx-build:python3-sphinx qemu-system-x86_64:qemu-system-x86 swtpm:swtpm mke2fs:e2fsprogs
 SYSTEMS = ROLEKEY_SYSTEMS=1 $(PLAIN) -timeout 3h -p 1
 
 .PHONY: test-systems
@@ -149,7 +152,7 @@ test-systems: .cache/bin/testsum ## As root, run the tests on older, upgraded an
 	[ "$$(id -u)" = 0 ] || { echo "only root can start the systems"; exit 1; }; \
 	tools/install/need.sh $(SYSTEM_TOOLS); "$(MAKE_COMMAND)" -s deb deb-client; .cache/bin/testsum \
 	<($(SYSTEMS) -run /debian11 ./tests/firststeps ./tests/packages || true; $(SYSTEMS) -run NoneIsProved ./tests/packages || true; \
-	$(SYSTEMS) ./tests/systems/... ./tests/ganeti); \
+	$(SYSTEMS) -run ReleaseIsReproducible ./tools/install || true; $(SYSTEMS) ./tests/systems/... ./tests/ganeti); \
 	} | tools/install/noskips.sh
 
 .PHONY: cross
@@ -209,7 +212,7 @@ lint: $(LINTERS) ## Check vet, staticcheck, formatting and shell scripts.
 	$(ALIKE) .cache/bin/staticcheck ./...
 	@bad="$$(git ls-files -co --exclude-standard '*.go' | xargs -d '\n' .cache/bin/gofumpt -l)"; \
 	if [ -n "$$bad" ]; then echo "run .cache/bin/gofumpt -w on:"; echo "$$bad"; exit 1; fi
-	@for f in tools/install/*.sh tests/machines/*.sh .ci/run; do bash -n "$$f"; done
+	@for f in tools/install/{,package/}*.sh tests/machines/*.sh .ci/run; do bash -n "$$f"; done
 
 .cache/bin/gofumpt-$(GOFUMPT_VERSION):
 	$(ALIKE) GOBIN=$(CURDIR)/.cache/bin $(GO) install mvdan.cc/gofumpt@$(GOFUMPT_VERSION)
@@ -228,7 +231,7 @@ $(APIDIFF):
 	@mv .cache/bin/apidiff $@
 
 $(NFPM):
-	$(ALIKE) GOBIN=$(CURDIR)/.cache/bin $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
+	$(ALIKE) GOARCH= GOBIN=$(CURDIR)/.cache/bin $(GO) install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 	@mv .cache/bin/nfpm $@
 
 .PHONY: .cache/bin/testsum
@@ -239,6 +242,17 @@ $(NFPM):
 .PHONY: reference
 reference: ## Generate man/ and docs/reference/ from the code.
 	$(ALIKE) $(GO) run ./tools/refgen
+
+# With an empty value, packages and installations have no HTML manual.
+SPHINX ?= sphinx-build
+SITECACHE := .cache/site
+# Whether the stage gets the HTML manual. make install does without it where Sphinx is missing.
+SITE = $(shell command -v '$(SPHINX)')
+
+.PHONY: docs
+docs: ## Build the manual in bin/html with Sphinx; a warning or a broken link is an error.
+	@tools/install/site.sh --strict '$(SPHINX)' $(SITECACHE) bin/html
+	@echo bin/html/index.html
 
 # All files of an installation are put together here first, and those of a package.
 STAGE := bin/stage
@@ -257,6 +271,7 @@ stage: programs
 	install -D -m 644 tools/install/rolekey.cil "$(STAGE)$(PREFIX)/share/selinux/packages/rolekey.cil"
 	install -m 644 tools/install/logrotate.conf "$(STAGE)$(SYSCONFDIR)/logrotate.d/rolekey"
 	tools/install/pages.sh "$(STAGE)$(DOCDIR)"
+	$(if $(SITE),tools/install/site.sh '$(SPHINX)' $(SITECACHE) "$(STAGE)$(DOCDIR)/html")
 	cd tools/ansible && find rolekey -type f -exec install -D -m 644 {} "$(abspath $(STAGE))$(PREFIX)/share/ansible/roles/{}" \;
 	tools/install/manpages.sh man "$(STAGE)$(PREFIX)/share/man" '$(VERSION)'
 	tools/install/completions.sh bin "$(STAGE)$(PREFIX)/share" rolekey $(COMMANDS)
@@ -267,15 +282,41 @@ install: stage ## Install below DESTDIR; PREFIX is /usr. Files of other programs
 	@rm -rf $(STAGE)
 
 # The stage is made with programs for this machine, because they print their completions.
+PACKAGING := bin/packaging
+# Function of the value for SPHINX.
+stage_package = $(MAKE) -s stage VERSION='$(VERSION)' STAGE=$(PACKAGING)/stage SPHINX='$(1)' SITE='$(1)' GOARCH= \
+	PREFIX=/usr SYSCONFDIR=/etc UNITDIR=/usr/lib/systemd/system DOCDIR=/usr/share/doc/rolekey >&2
+# Function of the package's name, its format, the architecture and the directory for the result.
+build_package = GOARCH=$(3) $(GOBUILD) '$(LINK)' -o $(PACKAGING)/$(3)/rolekey ./tools/rolekey; \
+	tools/install/package/build.sh $(1) $(2) $(PACKAGING) $(3) $(NFPM) '$(VERSION)' $(4)
+
 .PHONY: deb rpm deb-client rpm-client
 deb: $(NFPM) ## Build the Debian package in bin/packages, for GOARCH.
 rpm: $(NFPM) ## Build the RPM package there.
 deb-client: $(NFPM) ## Build the Debian package for workstations there.
 rpm-client: $(NFPM) ## Build the RPM package for workstations there.
 deb rpm deb-client rpm-client:
-	@$(MAKE) -s stage VERSION='$(VERSION)' STAGE=bin/packages/stage GOARCH= PREFIX=/usr SYSCONFDIR=/etc UNITDIR=/usr/lib/systemd/system DOCDIR=/usr/share/doc/rolekey >&2
-	@$(BUILD) -ldflags '$(LDFLAGS)' -o bin/packages/stage/usr/sbin/rolekey ./tools/rolekey
-	@tools/install/package/build.sh rolekey$(findstring -client,$@) $(@:-client=) bin/packages/stage "$$($(GO) env GOARCH)" $(NFPM) '$(VERSION)'
+	@$(call stage_package,$(if $(findstring -client,$@),,$(SPHINX)))
+	@arch=$$($(GO) env GOARCH); $(call build_package,rolekey$(findstring -client,$@),$(@:-client=),$$arch,bin/packages)
+
+.PHONY: lintian
+lintian: deb deb-client ## Build the Debian packages, and fail if lintian warns of anything.
+	lintian --fail-on error,warning bin/packages/rolekey{,-client}_'$(VERSION)'_"$$($(GO) env GOARCH)".deb
+
+ARCHES := amd64 arm64
+
+.PHONY: release
+release: committed docs $(NFPM) ## Build all packages for ARCHES, the source archive and checksums in bin/release.
+	@rm -rf bin/release
+	@$(call stage_package,$(SPHINX))
+	@for arch in $(ARCHES); do for name in rolekey rolekey-client; do for format in deb rpm; do \
+	$(call build_package,$$name,$$format,$$arch,bin/release); done; done; done
+	@tools/install/package/release.sh bin/release '$(VERSION)' $(ARCHES:%=$(PACKAGING)/%/rolekey)
+
+.PHONY: committed
+committed:
+	@[ -e .git ] && [ -z "$$(git status --porcelain)" ] || \
+	{ echo "A release needs a git clone without uncommitted changes, so that its packages match its source archive." >&2; exit 1; }
 
 .PHONY: uninstall
 uninstall: ## Remove what make install installed; configuration, keys and logs stay.

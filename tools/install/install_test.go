@@ -28,7 +28,7 @@ func newInstallation(t *testing.T) *installation {
 
 // make runs a target of the Makefile without building the programs again.
 func (i *installation) make(target string) (string, error) {
-	cmd := exec.Command("make", "-s", "-C", "../..", "-o", "programs", target, "DESTDIR="+i.dir, "STAGE="+i.stage)
+	cmd := exec.Command("make", "-s", "-C", "../..", "-o", "programs", target, "SPHINX=", "DESTDIR="+i.dir, "STAGE="+i.stage)
 	out, err := cmd.CombinedOutput()
 	return strings.ReplaceAll(string(out), i.dir, ""), err
 }

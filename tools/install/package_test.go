@@ -29,7 +29,7 @@ func requirePackaging(t *testing.T) string {
 	if _, err := os.Stat("../../.git"); testing.Short() || err != nil {
 		t.Skip("SKIP: takes long, and needs git's data")
 	}
-	for _, program := range []string{"git", "rst2man", "dpkg-deb"} {
+	for _, program := range []string{"git", "rst2man", "sphinx-build", "dpkg-deb"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip("SKIP:", err)
 		}
@@ -47,36 +47,6 @@ func fetchSource(t *testing.T, root, script string) string {
 }
 
 const cloneScript = `git clone -q "file://$1" .`
-
-// TestPackageFromClone: two clones in different folders make the same package, byte for byte.
-// What it contains, and what `make install` installs, runs without the clone.
-func TestPackageFromClone(t *testing.T) {
-	root := requirePackaging(t)
-	installed, unpacked := t.TempDir(), t.TempDir()
-	var first []byte
-	var version string
-	for _, mask := range []string{"022", "077"} {
-		clone := fetchSource(t, root, cloneScript)
-		deb := filepath.Join(clone, in(t, clone, "sh", "-c", "umask "+mask+"; make -s deb PROGRAMS=rolekey"))
-		content, err := os.ReadFile(deb)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if first == nil {
-			first, version = content, in(t, clone, "dpkg-deb", "-f", deb, "Version")
-			in(t, clone, "make", "-s", "install", "PROGRAMS=rolekey", "DESTDIR="+installed)
-			in(t, clone, "dpkg-deb", "-x", deb, unpacked)
-		} else if !bytes.Equal(first, content) {
-			t.Error("two clones make different packages")
-		}
-		if err := os.RemoveAll(clone); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, dir := range []string{installed, unpacked} {
-		checkInstalledVersion(t, dir, version)
-	}
-}
 
 // TestPackageWithoutGit: a source without git's data makes packages, in which everything has the
 // same version.
@@ -135,7 +105,7 @@ func checkInstalledVersion(t *testing.T, dir, want string) {
 // TestPackageRefusesVersion: no package is made with a version that its format does not allow.
 func TestPackageRefusesVersion(t *testing.T) {
 	for _, c := range [][2]string{{"deb", "v1.2"}, {"deb", "1.2-"}, {"deb", "1.2_3"}, {"rpm", "1.2-3"}} {
-		out, err := exec.Command("package/build.sh", "rolekey", c[0], t.TempDir(), "amd64", "false", c[1]).CombinedOutput()
+		out, err := exec.Command("package/build.sh", "rolekey", c[0], t.TempDir(), "amd64", "false", c[1], t.TempDir()).CombinedOutput()
 		if err == nil || !strings.Contains(string(out), "VERSION="+c[1]+": the version of a package") {
 			t.Errorf("%s of version %s: %v\n%s", c[0], c[1], err, out)
 		}

@@ -33,7 +33,7 @@ func purge(t *testing.T, keys string) string {
 mount --make-rprivate /
 for dir in /root /etc/ssh /etc/systemd /var/lib /var/log /run; do mount -t tmpfs tmpfs $dir; done
 mkdir -p /root/.ssh /var/lib/rolekey/node /etc/ssh/sshd_config.d /etc/ssh/ssh_config.d
-if [ -d /etc/ganeti ]; then mount -t tmpfs tmpfs /etc/ganeti; fi
+for dir in /etc/ganeti /etc/rolekey /etc/credstore.encrypted; do [ ! -d $dir ] || mount -t tmpfs tmpfs $dir; done
 touch /etc/ssh/ssh_config.d/51-rolekey-ganeti.conf /etc/ssh/ssh_config.d/52-rolekey-ganeti-key.conf
 touch /var/lib/rolekey/node/node.key /var/lib/rolekey/recovery-1.age /etc/ssh/sshd_config.d/50-rolekey.conf
 printf %s '` + keys + `' >/root/.ssh/authorized_keys

@@ -7,11 +7,12 @@ here=$(dirname "$0")
 names=(cluster node job)
 
 # arrange_node gives other names to what is named gnt-…, because Ganeti has files of these names.
-# functions.sh offers them under the old names, as alternatives. The place on Ansible's path of roles
+# names.sh offers them under the old names, as alternatives. The place on Ansible's path of roles
 # is that of rolekey-client.
 arrange_node() {
 	mkdir "$share/rolekey"
 	mv "$share/ansible" "$share/rolekey/"
+	mv "$stage"/etc/rolekey/*.toml "$share/rolekey/" # the templates for configuration.sh
 	for name in "${names[@]}"; do
 		rm "$stage/usr/sbin/gnt-$name"
 		mv "$share/man/man8/gnt-$name.8" "$share/man/man8/rolekey-$name.8"
@@ -32,10 +33,22 @@ arrange_client() {
 	mv "$all"/usr/share/doc/rolekey/{LICENSE,CHANGELOG.rst} "$share/doc/$package/"
 	for name in "${names[@]}"; do
 		ln -s rolekey "$stage/usr/bin/gnt-$name"
-		sed -E '/^\.TH /s/ "?8"? / 1 /' "$all/usr/share/man/man8/gnt-$name.8" >"$share/man/man1/gnt-$name.1"
 		mv "$all/usr/share/$completions/gnt-$name" "$share/$completions/gnt-$name.bash"
 	done
+	for name in rolekey "${names[@]/#/gnt-}"; do
+		sed -E '/^\.TH /s/ "?8"? / 1 /' "$all/usr/share/man/man8/$name.8" >"$share/man/man1/$name.1"
+	done
 	rm -r "$all"
+}
+
+# print_overrides prints what lintian is to accept, with the reasons.
+print_overrides() {
+	echo "# One package serves all releases of Debian, so the program needs no library."
+	echo "$package: statically-linked-binary"
+	[ -d "$doc/html" ] || return 0
+	echo "# The search index works only with the scripts of the Sphinx that wrote it, which"
+	echo "# libjs-sphinxdoc of another release of Debian does not have."
+	echo "$package: embedded-javascript-library please use sphinx *"
 }
 
 if [ ! -d "$share/man/man8" ]; then
@@ -52,7 +65,6 @@ if [ "$format" = deb ]; then
 	printf '%s (%s) unstable; urgency=medium\n\n  * See CHANGELOG.rst.\n\n -- %s  %s\n' \
 		"$package" "$VERSION" "$(sed -n 's/^maintainer: //p' "$here/common.yaml")" "$(LC_ALL=C date -uRd "@$SOURCE_DATE_EPOCH")" |
 		gzip -9n >"$doc/changelog.gz"
-	# Go programs are.
 	mkdir -p "$share/lintian/overrides"
-	echo "$package: statically-linked-binary" >"$share/lintian/overrides/$package"
+	print_overrides >"$share/lintian/overrides/$package"
 fi

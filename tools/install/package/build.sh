@@ -1,9 +1,10 @@
 #!/bin/bash
-# build.sh NAME deb|rpm STAGE ARCH NFPM VERSION: makes the package NAME of the files below STAGE and prints its path.
+# build.sh NAME deb|rpm WORK ARCH NFPM VERSION DIR: makes the package NAME in DIR, of the files below
+# WORK/stage and the program WORK/ARCH/rolekey, and prints its path.
 # Nothing in it depends on the time or the place of the build.
 set -euo pipefail
-name=$1 format=$2 stage=$3 nfpm=$5
-here=$(dirname "$0") out=bin/packages
+name=$1 format=$2 work=$3 nfpm=$5 out=$7
+here=$(dirname "$0") stage=$work/root
 ARCH=$4 VERSION=$6 SOURCE_DATE_EPOCH=$("$here/sourcetime.sh")
 export ARCH VERSION SOURCE_DATE_EPOCH
 
@@ -15,15 +16,19 @@ if ! [[ $VERSION =~ $form ]]; then
 	exit 1
 fi
 
-"$here/arrange.sh" "$name" "$format" "$stage"
+rm -rf "$stage" "$stage.all"
+cp -r "$work/stage" "$stage"
+cp "$work/$ARCH/rolekey" "$stage/usr/sbin/"
+GOARCH=$ARCH "$here/arrange.sh" "$name" "$format" "$stage"
 
-mkdir -p $out/scripts
+mkdir -p "$out" "$work/scripts"
 for script in "$here/$format"/*; do
 	parts=("$here/functions.sh" "$here/../selinux.sh")
 	# These run before the new files are there.
 	[[ $script != */pre?(inst) ]] || parts+=("$here/../common.sh" "$here/existing.sh")
-	[[ $script != */post?(inst) ]] || parts+=("$here/../ports.sh")
-	cat "${parts[@]}" "$script" >"$out/scripts/${script##*/}"
+	[[ $script != */post?(inst) ]] || parts+=("$here/../ports.sh" "$here/configuration.sh")
+	[[ $script != */@(post|postinst|preun|prerm) ]] || parts+=("$here/names.sh")
+	cat "${parts[@]}" "$script" >"$work/scripts/${script##*/}"
 done
 
 {
@@ -40,7 +45,9 @@ done
 		esac
 		echo "- {$entry}"
 	done
-} >$out/nfpm.yaml
+	# The scripts create these. Unless the package owns them, rpm deletes them in an upgrade from 0.3.0.
+	if [ "$name.$format" = rolekey.rpm ]; then printf -- '- {dst: /etc/rolekey/%s.toml, type: ghost}\n' masterd noded; fi
+} >"$work/nfpm.yaml"
 
 case $format-$ARCH in
 deb-*) package=$out/${name}_${VERSION}_$ARCH.deb ;;
@@ -50,6 +57,6 @@ rpm-*) package=$out/$name-$VERSION.$ARCH.rpm ;;
 esac
 chmod -R u=rwX,go=rX "$stage"
 find "$stage" -exec touch -hd "@$SOURCE_DATE_EPOCH" {} +
-"$nfpm" package --config $out/nfpm.yaml --packager "$format" --target "$package" >&2
-rm -r "$stage" $out/scripts $out/nfpm.yaml
+"$nfpm" package --config "$work/nfpm.yaml" --packager "$format" --target "$package" >&2
+rm -r "$stage" "$work/scripts" "$work/nfpm.yaml"
 echo "$package"

@@ -7,12 +7,15 @@ cat <<'END'
 Rolekey is copyright of its authors, and free software under the Apache License 2.0. Debian has
 that licence in /usr/share/common-licenses/Apache-2.0.
 
+Where the HTML manual is included, its scripts and styles come from Sphinx (BSD-2-Clause) and from
+the theme Alabaster (BSD-3-Clause). Their notices are in html/_static.
+
 The program contains Go's standard library and other people's modules. These are their licences.
 END
 
 licences() {
 	printf 'Go\t%s\n' "$($GO env GOROOT)"
-	$GO list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}{{"\t"}}{{.Dir}}{{end}}{{end}}' ./tools/rolekey | LC_ALL=C sort -u
+	$GO list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}{{"\t"}}{{or .Dir (print "vendor/" .Path)}}{{end}}{{end}}' ./tools/rolekey | LC_ALL=C sort -u
 }
 
 # Modules with the same text share it.

@@ -21,8 +21,8 @@ remove_installed() {
 	for prefix in /usr /usr/local; do
 		list=$prefix/share/rolekey/installed
 		{ cat $list 2>/dev/null || former_files $prefix; } | while read -r file; do
-			case $file in
-			/usr/sbin/rolekey | /usr/sbin/noded | /usr/sbin/masterd | /usr/lib/*) ;;
+			case ${file#/usr/} in
+			sbin/rolekey | sbin/noded | sbin/masterd | lib/*) ;;
 			*) foreign "$file" || rm -f "$file" ;;
 			esac
 		done

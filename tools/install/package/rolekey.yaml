@@ -25,16 +25,16 @@ overrides:
     suggests:
       - logrotate
     scripts:
-      preinstall: bin/packages/scripts/preinst
-      postinstall: bin/packages/scripts/postinst
-      preremove: bin/packages/scripts/prerm
-      postremove: bin/packages/scripts/postrm
+      preinstall: bin/packaging/scripts/preinst
+      postinstall: bin/packaging/scripts/postinst
+      preremove: bin/packaging/scripts/prerm
+      postremove: bin/packaging/scripts/postrm
   rpm:
     recommends:
       - openssh-server
       - logrotate
     scripts:
-      preinstall: bin/packages/scripts/pre
-      postinstall: bin/packages/scripts/post
-      preremove: bin/packages/scripts/preun
-      postremove: bin/packages/scripts/postun
+      preinstall: bin/packaging/scripts/pre
+      postinstall: bin/packaging/scripts/post
+      preremove: bin/packaging/scripts/preun
+      postremove: bin/packaging/scripts/postun

@@ -1,0 +1,67 @@
+package install
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// TestReleaseIsReproducible: two clones in different folders make the same release, byte for byte,
+// each with a site of its own. What it contains, and what `make install` installs, runs without the
+// clone. Compiling for a second architecture takes minutes, so only `make test-systems` does that.
+func TestReleaseIsReproducible(t *testing.T) {
+	root := requirePackaging(t)
+	arches := []string{runtime.GOARCH}
+	if os.Getenv("ROLEKEY_SYSTEMS") == "1" {
+		arches = []string{"amd64", "arm64"}
+	}
+	build := "make -s release PROGRAMS=rolekey ARCHES='" + strings.Join(arches, " ") + "'"
+	first, second := fetchSource(t, root, cloneScript), fetchSource(t, root, "umask 077; "+cloneScript)
+	in(t, first, "sh", "-c", build)
+	in(t, second, "sh", "-c", "umask 077; TZ=Asia/Tokyo "+build+" SITECACHE=bin/sites")
+	in(t, first, "diff", "-r", "bin/release", filepath.Join(second, "bin/release"))
+
+	version := in(t, first, versionScript)
+	checkRelease(t, filepath.Join(first, "bin/release"), version, arches)
+	installed, unpacked := t.TempDir(), t.TempDir()
+	in(t, first, "make", "-s", "install", "PROGRAMS=rolekey", "DESTDIR="+installed)
+	in(t, first, "dpkg-deb", "-x", "bin/release/rolekey_"+version+"_"+runtime.GOARCH+".deb", unpacked)
+	if err := os.RemoveAll(first); err != nil {
+		t.Fatal(err)
+	}
+	for _, dir := range []string{installed, unpacked} {
+		checkInstalledVersion(t, dir, version)
+		in(t, filepath.Join(dir, "usr/share/doc/rolekey"), "ls", "html/index.html", "html/searchindex.js")
+	}
+}
+
+// checkRelease checks that a release is complete, and that each package has the program for its
+// architecture.
+func checkRelease(t *testing.T, dir, version string, arches []string) {
+	t.Helper()
+	if got, want := in(t, dir, "sha256sum", "-c", "SHA256SUMS"), 4*len(arches)+2; strings.Count(got, "\n")+1 != want {
+		t.Errorf("want checksums of %d files:\n%s", want, got)
+	}
+	in(t, dir, "tar", "-tf", "rolekey-"+version+".tar.gz", "rolekey-"+version+"/go.mod")
+	if got := in(t, dir, "cat", "modules.txt"); !strings.Contains(got, "\ngolang.org/x/crypto v") || !strings.Contains(got, "\nstd go1.") {
+		t.Errorf("the modules are\n%s", got)
+	}
+	for _, arch := range arches {
+		unpacked := t.TempDir()
+		in(t, dir, "dpkg-deb", "-x", "rolekey_"+version+"_"+arch+".deb", unpacked)
+		if got := in(t, ".", "go", "version", "-m", filepath.Join(unpacked, "usr/sbin/rolekey")); !strings.Contains(got, "GOARCH="+arch+"\n") {
+			t.Errorf("the package for %s has this program:\n%s", arch, got)
+		}
+	}
+}
+
+func TestReleaseRefusesUncommittedChanges(t *testing.T) {
+	clone := fetchSource(t, requirePackaging(t), cloneScript+"; echo >>README.rst")
+	out, err := exec.Command("make", "-C", clone, "release").CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "without uncommitted changes") {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
