@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -115,6 +116,9 @@ func check(program *cobra.Command, line string) error {
 	args, prose, err := split(cmd, words)
 	if err != nil || prose {
 		return err
+	}
+	if strings.HasSuffix(cmd.Name(), "-tags") && slices.Contains(words, "--from") {
+		args = append(args, "TAG") // the file supplies the tags
 	}
 	return cmd.ValidateArgs(args)
 }
