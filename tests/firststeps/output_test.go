@@ -10,8 +10,9 @@ var (
 	// overwritten matches a line of progress that the program has erased.
 	overwritten = regexp.MustCompile(`(?m)^.*\r`)
 	escape      = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
-	// varying matches what differs between runs: addresses, times, and versions of the map.
-	varying = regexp.MustCompile(`\d+(\.\d+)+|\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?( [A-Z]{3,5}| [+-]\d{4})?`)
+	// varying matches what differs between runs: addresses, versions of the map, times, and the number
+	// of verify's attempts.
+	varying = regexp.MustCompile(`\d+(\.\d+)+|\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?( [A-Z]{3,5}| [+-]\d{4})?|\d+ unauthorized`)
 )
 
 // renderScreen returns the text that a terminal shows for this output.
