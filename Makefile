@@ -194,9 +194,9 @@ chaos-release: deb ## As root, check that the judge of make chaos catches the kn
 	@$(SSHD); ROLEKEY_CHAOS_RELEASE=0.2.0 $(ALIKE) $(GO) test -count=1 -timeout 30m -v -run TestReleaseIsCaught ./tests/chaos
 
 .PHONY: scale
-scale: ## Measure clusters of SIZES and renewals of RENEWALS nodes in virtual time, for docs/scale.rst.
+scale: ## Measure clusters of SIZES and renewals of RENEWALS nodes in virtual time, for tests/scale/README.rst.
 	ROLEKEY_SCALE='$(SIZES)' ROLEKEY_SCALE_RENEWAL='$(RENEWALS)' ROLEKEY_SCALE_FILE=results.json $(GO) test -buildvcs=false -count=1 -timeout 3h -run TestMeasure -v ./tests/scale
-	$(GO) run -buildvcs=false ./tools/curves tests/scale/results.json docs
+	$(GO) run -buildvcs=false ./tools/curves tests/scale/results.json tests/scale
 
 .PHONY: soak
 soak: build ## Change a role a second for SECONDS in a real cluster, and fail if its daemons grow.

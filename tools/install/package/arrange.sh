@@ -23,14 +23,15 @@ arrange_node() {
 	if [ "$format" = deb ]; then mv "$share/zsh/site-functions" "$share/zsh/vendor-completions"; fi
 }
 
-# arrange_client keeps the commands, their manuals and bash's completions, the role for Ansible, and the licence.
+# arrange_client keeps the commands, their manuals and bash's completions, the role for Ansible, the
+# examples and the licence.
 arrange_client() {
 	local all=$stage.all completions=bash-completion/completions
 	mv "$stage" "$all"
 	mkdir -p "$stage/usr/bin" "$share/man/man1" "$share/$completions" "$share/doc/$package"
 	mv "$all/usr/sbin/rolekey" "$stage/usr/bin/"
 	mv "$all/usr/share/ansible" "$share/"
-	mv "$all"/usr/share/doc/rolekey/{LICENSE,CHANGELOG.rst} "$share/doc/$package/"
+	mv "$all"/usr/share/doc/rolekey/{LICENSE,CHANGELOG.rst,examples} "$share/doc/$package/"
 	for name in "${names[@]}"; do
 		ln -s rolekey "$stage/usr/bin/gnt-$name"
 		mv "$all/usr/share/$completions/gnt-$name" "$share/$completions/gnt-$name.bash"

@@ -35,7 +35,7 @@ done
 	cat "$here/common.yaml" "$here/$name.yaml"
 	echo contents:
 	# Of the folders, only those of its own belong to the package.
-	(cd "$stage" && find . \( ! -type d -o -name "$name" -o -path '*/rolekey/*' \) -printf '%y %P\n' | LC_ALL=C sort -k 2) | while read -r kind file; do
+	(cd "$stage" && find . \( ! -type d -o -name "$name" -o -path '*/rolekey*/*' \) -printf '%y %P\n' | LC_ALL=C sort -k 2) | while read -r kind file; do
 		entry="dst: \"/$file\""
 		case $kind/$file in
 		d/*) entry+=", type: dir" ;;
