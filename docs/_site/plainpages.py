@@ -40,11 +40,11 @@ def list_generated_pages(app, page, text):
 
 
 def note_page(app, doctree):
-    """Records a page's anchors. Examples and pages such as README need no place in a toctree."""
+    """Records a page's anchors. Examples and pages for developers need no place in a toctree."""
     page = app.env.docname
     metadata = app.env.metadata[page]
     metadata["anchors"] = {i for node in doctree.findall(nodes.Element) for i in node["ids"]}
-    if page.startswith("examples/") or page.isupper():
+    if page.startswith("examples/") or page.isupper() or page == "architecture":
         metadata["orphan"] = ""
 
 

@@ -20,7 +20,7 @@ adapt_links() {
 	sed -zE "s,<${top}tools/[a-z/]+/($loose)>\`_,<$up\1>\`_,g
 		s,\`([^\`<]+)<$top(($source_only)(/[^>#]*)?)(#[^>]*)?>\`__?,\1(in the source: \`\`\2\`\`),g" "$1" |
 		sed -E "/^ *(=+ +=|\+-)/,/^\$/s,<$old([^ ]*) ,<$new\1 $pad,g
-			s,(<|image:: |figure:: )$old,\1$new,g"
+			s,(<|image:: |figure:: |^\.\. _[^:]+: )$old,\1$new,g"
 }
 
 shopt -s globstar nullglob

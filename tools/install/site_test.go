@@ -13,7 +13,7 @@ func TestSiteConvertsAndChecksLinks(t *testing.T) {
 	}
 	source := &installation{t: t, dir: t.TempDir()}
 	in(t, "../..", "cp", "-r", "--parents", "docs/conf.py", "docs/_site", versionFile, "tools/install/pages.sh", "tools/install/site.sh", source.dir)
-	const index = "Start\n=====\n\n.. toctree::\n\n   man/tool.8\n\n" +
+	const index = "Start\n=====\n\n`g`_\n\n.. _g: ../man/tool.8.rst\n\n.. toctree::\n\n   man/tool.8\n\n" +
 		"`a <../man/tool.8.rst#admin-remove>`__ `b <../examples/web>`__ `c <../examples/web/a.conf>`__\n" +
 		"`d <api.yaml>`__ `the\nformat <../internal/README.rst#x>`__\n"
 	source.write("docs/index.rst", index)
