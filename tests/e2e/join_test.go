@@ -178,7 +178,7 @@ func joinErrors(w *world) {
 	if m := w.readMap(); len(m.Nodes) != 1 {
 		w.t.Errorf("%d nodes after failed joins", len(m.Nodes))
 	}
-	w.expect(1, "other users can see an admission string on the command line", "node2", "", "noded", "join", good)
+	w.expect(1, "other users can see a join token on the command line", "node2", "", "noded", "join", good)
 	w.expect(1, "already", "node1", "", "gnt-node", "add", "node1.example")
 }
 

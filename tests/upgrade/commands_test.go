@@ -4,6 +4,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -45,8 +46,9 @@ func help(bin string, words []string) (string, error) {
 }
 
 var (
-	below = regexp.MustCompile(`(?m)^  ([a-z][a-z-]*) +\S`)
-	flag  = regexp.MustCompile(`(?m)^ +(?:-(\w), )?--([a-z][a-z-]*)(?: (\S+))?  +\S`)
+	// below matches a command among the completions, which unlike help have one form in all releases.
+	below = regexp.MustCompile(`(?m)^([a-z][a-z-]*)\t`)
+	flag  = regexp.MustCompile(`(?m)^(?:  -(\w), |      )--([a-z][a-z-]*)(?: (\S+))?(?:  +\S|\n {28}\S)`)
 )
 
 // commands lists a command and those below it, with a value for each flag.
@@ -68,11 +70,16 @@ func commands(t *testing.T, bin, path string) []string {
 		}
 	}
 	out := []string{line}
-	if _, list, ok := strings.Cut(text, "Available Commands:\n"); ok {
-		list, _, _ = strings.Cut(list, "\n\n")
-		for _, c := range below.FindAllStringSubmatch(list, -1) {
-			out = append(out, commands(t, bin, path+" "+c[1])...)
-		}
+	if !strings.Contains(strings.ToLower(text), "\n  "+path+" [command]") || strings.HasSuffix(path, " help") {
+		return out
+	}
+	words := strings.Fields(path)
+	list, err := exec.Command(filepath.Join(bin, words[0]), slices.Concat([]string{"__complete"}, words[1:], []string{""})...).Output()
+	if err != nil {
+		t.Fatalf("complete %s: %v", path, err)
+	}
+	for _, c := range below.FindAllStringSubmatch(string(list), -1) {
+		out = append(out, commands(t, bin, path+" "+c[1])...)
 	}
 	return out
 }
@@ -84,9 +91,9 @@ func sample(kind string) string {
 		return ""
 	case "string", "stringArray", "strings":
 		return "=x"
-	case "int", "uint", "int64", "uint16":
+	case "int", "uint", "int64", "uint16", "N":
 		return "=1"
-	case "duration":
+	case "duration", "DURATION":
 		return "=1h"
 	default:
 		return "=" + first

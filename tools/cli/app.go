@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
+	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/help"
@@ -80,10 +81,11 @@ func BuildTree(program Program) *cobra.Command {
 func (a *app) prepareProgram(cmd *cobra.Command) {
 	cmd.SilenceUsage, cmd.SilenceErrors = true, true
 	// cobra's own flag would link text/template, which makes the program 3 MB larger.
-	version := cmd.Flags().BoolP("version", "v", false, "version for "+cmd.Name())
+	version := cmd.Flags().BoolP("version", "v", false, "print the version")
 	cmd.SetOut(a.run.Out)
 	cmd.SetErr(a.run.Err)
 	a.run.AddConnectionFlags(cmd.PersistentFlags())
+	_ = cmd.RegisterFlagCompletionFunc("profile", complete.ListProfiles) // the flag is there, and has none yet
 	cmd.SetFlagErrorFunc(explainFlagError)
 	cmd.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		if *version {

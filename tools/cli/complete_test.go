@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"os"
 	"strings"
 	"testing"
+	"testing/fstest"
 
+	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -13,6 +16,10 @@ func TestCompletion(t *testing.T) {
 	m := threeNodes(t)
 	m.b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), AddTags: []string{"rack:1"}})
 	m.submitted()
+	t.Setenv("XDG_CONFIG_HOME", m.at.Root)
+	if err := os.CopyFS(m.at.Root, fstest.MapFS{"rolekey/prod.toml": {}, "rolekey/prod.pem": {}}); err != nil {
+		t.Fatal(err)
+	}
 	for _, tc := range []struct {
 		p    Program
 		line string
@@ -33,6 +40,13 @@ func TestCompletion(t *testing.T) {
 		{Cluster, "modify --failover-by ", "voters master "},
 		{Node, "tokens revoke ", ""},
 		{Node, "add ", ""},
+		{Node, "list --profile ", "prod "},
+		{Job, "cancel 1 ", "1 "},
+		{Cluster, "remaining dismiss ", ""},
+		{Cluster, "grants renew ", ""},
+		{Cluster, "command --tag ", "rack:1 "},
+		{Cluster, "verify -I ", strings.Join(wire.VerifyCodes, " ") + " "},
+		{Cluster, "admin add bob --on ", "all node:node1.lab.test node:node2.lab.test node:node3.lab.test none tag:rack:1 "},
 		{Node, "add --readd ", "node1.lab.test node2.lab.test node3.lab.test "},
 	} {
 		got := ""

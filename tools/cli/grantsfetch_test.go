@@ -190,7 +190,7 @@ func TestFetchRefusesMisuse(t *testing.T) {
 	w.must(os.WriteFile(filepath.Join(w.dir, "key.pem"), []byte("her own"), 0o600))
 	w.wantRefusal("did not write it", "--dir", w.dir)
 	w.must(os.WriteFile(filepath.Join(w.dir, "fetch.json"), []byte(`{"format":1,"grant":"other"}`), 0o600))
-	w.wantRefusal("a folder of its own", "--dir", w.dir)
+	w.wantRefusal("a directory of its own", "--dir", w.dir)
 	w.must(os.Chmod(w.dir, 0o777))
 	w.wantRefusal("everybody can write", "--dir", w.dir)
 	if w.readFile("key.pem") != "her own" || w.countIssued() != 0 {

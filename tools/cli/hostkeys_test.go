@@ -29,13 +29,13 @@ func TestAcceptHostKeys(t *testing.T) {
 	}
 	for answer, want := range map[string]int{"\n": ExitDeclined, "no\n": ExitDeclined, "yes\n": ExitOK} {
 		var out, errs bytes.Buffer
-		code := m.runAs(func(a *app) { a.run.In = strings.NewReader(answer) }, &out, &errs, Node, "accept-host-keys", "node1")
+		code := m.runAs(func(a *app) { a.run.In = strings.NewReader(answer) }, &out, &errs, Node, "accept-host-keys", "-y", "node1") // -y must not answer
 		if code != want || (out.String() != "") != (want == ExitOK) {
 			t.Errorf("%q: exit code %d, %q", answer, code, out.String())
 		}
 		for _, says := range []string{
 			"It had:\n  " + sshkeys.Fingerprint(statetest.SSHKey(1, "host")) + "\nIt has:\n  " + sshkeys.Fingerprint(statetest.SSHKey(1, "new")) + "\n  port 2222\n",
-			"Accept them on all nodes?",
+			"Accept them on all nodes?", "-y does not answer it",
 		} {
 			if !strings.Contains(errs.String(), says) {
 				t.Errorf("%q lacks %q", errs.String(), says)

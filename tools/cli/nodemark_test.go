@@ -39,7 +39,7 @@ func TestMarkedNodeBecomesCapableAfterAQuestion(t *testing.T) {
 	}
 	for answer, want := range map[string]int{"": ExitDeclined, "yes\n": ExitOK} {
 		var out, errs bytes.Buffer
-		code := m.runAs(func(a *app) { a.run.In = strings.NewReader(answer) }, &out, &errs, Node, "modify", "--master-capable=yes", "node2")
+		code := m.runAs(func(a *app) { a.run.In = strings.NewReader(answer) }, &out, &errs, Node, "modify", "--master-capable=yes", "-y", "node2") // -y must not answer
 		if code != want || !strings.Contains(errs.String(), "is or was in a scope") {
 			t.Errorf("%q: exit code %d, %q", answer, code, errs.String())
 		}

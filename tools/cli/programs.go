@@ -20,10 +20,12 @@ import (
 func Cluster(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gnt-cluster",
-		Short: "Manage the cluster as a whole",
-		Example: `  gnt-cluster init cluster.example.org --recovery-recipient "$(cat root.pub)"
-  gnt-cluster map
-  gnt-cluster verify`,
+		Short: "Manage people, services, keys and cluster settings",
+		Example: `  gnt-cluster init cluster.example.org --recovery-recipient alice.pub
+  gnt-cluster admin add alice --ssh-key alice.pub
+  gnt-cluster admin apply team.toml --via node1.example.org
+  gnt-cluster admin remove bob
+  gnt-cluster status`,
 	}
 	cmd.AddCommand(
 		clusterwide.NewInitCommand(&a.run),
@@ -69,7 +71,7 @@ func Cluster(a *app) *cobra.Command {
 func Job(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "gnt-job",
-		Short:   "Show jobs, wait for them, and cancel them",
+		Short:   "Show, follow and cancel jobs",
 		Example: "  gnt-job list --running\n  gnt-job info 17 --json",
 	}
 	cmd.AddCommand(
@@ -90,9 +92,9 @@ func Node(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gnt-node",
 		Short: "Manage nodes and their roles",
-		Example: `  gnt-node add node2.example.org    # then paste the string on node2: noded join -
+		Example: `  gnt-node add node2.example.org    # then paste the token on node2: noded join -
   gnt-node list
-  gnt-node modify --master-candidate=yes node2`,
+  gnt-node promote node2`,
 	}
 	cmd.AddCommand(
 		listing.NewListFieldsCommand(&a.run, query.Nodes, "node"),

@@ -84,8 +84,8 @@ func command(stdout, stderr io.Writer) *cobra.Command {
 	}
 	cmd.SetOut(stdout)
 	cmd.SetErr(stderr)
-	cmd.Flags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "work below this folder instead of / (default: $ROLEKEY_ROOT)")
-	cmd.Flags().BoolVarP(&version, "version", "v", false, "version for masterd") // cobra's makes the program larger
+	cmd.Flags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
+	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version") // cobra's makes the program larger
 	cmd.Flags().BoolVar(&check, "check-config", false, "read the configuration, report errors, and exit")
 	cmd.Flags().BoolVar(&helper, "tpm-helper", false, "seal or unseal the lock key once for the daemon; rolekey-tpm.socket runs this")
 	cmd.Flags().Lookup("tpm-helper").Hidden = true
@@ -103,7 +103,7 @@ func findRoot(root string) (paths.Layout, error) {
 	}
 	abs, err := filepath.Abs(root)
 	if err != nil {
-		return paths.Layout{}, fmt.Errorf("find root folder: %w", err)
+		return paths.Layout{}, fmt.Errorf("find root directory: %w", err)
 	}
 	return paths.Layout{Root: abs}, nil
 }
@@ -134,7 +134,7 @@ func serve(ctx context.Context, cfg masterd.Config, stderr io.Writer) error {
 		return nil
 	}
 	if err == nil {
-		return errors.New("the daemon ended by itself")
+		return errors.New("the daemon stopped unexpectedly")
 	}
 	return err
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // arguments checks the number of arguments. Its errors repeat none of them, because one may be
-// an admission string.
+// a join token.
 func arguments(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch {

@@ -46,9 +46,9 @@ func checkCommand(root *string, std streams) *cobra.Command {
 			return fmt.Errorf("check: %d found, %d not checked", len(reply.Findings), len(reply.Unchecked))
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	cmd.Flags().BoolVar(&req.NoSSHSetup, "no-ssh-setup", false, "check for a cluster that does not manage SSH")
-	cmd.Flags().StringVar(&req.SSHKeyType, "ssh-key-type", "", "check for a cluster with these keys: ed25519 (the default), ecdsa or rsa")
+	cmd.Flags().StringVar(&req.SSHKeyType, "ssh-key-type", "", "check for a cluster with this type of SSH key: `ed25519|ecdsa|rsa` (default: ed25519)")
 	return cmd
 }
 

@@ -26,7 +26,7 @@ import (
 	"rolekey/tools/internal/output"
 )
 
-// maxToken limits the size of an input with an admission string.
+// maxToken limits the size of an input with a join token.
 const maxToken = 64 << 10
 
 // daemon returns a client of the noded on this machine.
@@ -60,13 +60,13 @@ func joinCommand(root *string, std streams) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "join {-|--token-file FILE}",
-		Short: "Make this machine a node of a cluster",
+		Short: "Join a cluster with a join token",
 		Example: `  noded join --token-file /root/token
-  noded join -    # then paste the string that gnt-node add printed`,
+  noded join -    # then paste the token that gnt-node add printed`,
 		Args: arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if tokenFile == "" && len(args) == 1 && atTerminal(std.in) {
-				fmt.Fprintln(std.err, "Paste the admission string, then press Enter and Ctrl-D.")
+				fmt.Fprintln(std.err, "Paste the join token, then press Enter and Ctrl-D.")
 			}
 			token, err := readToken(std.in, tokenFile, args)
 			if err != nil {
@@ -97,9 +97,9 @@ func joinCommand(root *string, std streams) *cobra.Command {
 			return explainUnreached(reply)
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.Flags().StringVar(&tokenFile, "token-file", "", "file with the admission string")
-	cmd.Flags().StringVar(&node, "node-name", "", "name of the node, if this machine has another name")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	cmd.Flags().StringVar(&tokenFile, "token-file", "", "read the join token from FILE")
+	cmd.Flags().StringVar(&node, "node-name", "", "confirm the node name in the token when it differs from this machine's host name")
 	cmd.Flags().StringArrayVar(&addresses, "address", nil, "this node's address (repeatable; default: from noded.toml, or the machine's only address)")
 	return cmd
 }
@@ -132,12 +132,12 @@ func printLacks(w io.Writer, lacks string) {
 	}
 }
 
-// readToken reads the admission string. Its errors do not contain the input, because a
+// readToken reads the join token. Its errors do not contain the input, because a
 // string in the wrong place must not reach the terminal or a log.
 func readToken(in io.Reader, file string, args []string) (string, error) {
 	switch {
 	case len(args) == 1 && args[0] != "-":
-		return "", errors.New("other users can see an admission string on the command line: make a new one, and use noded join - or --token-file")
+		return "", errors.New("other users can see a join token on the command line: make a new one, and use noded join - or --token-file")
 	case len(args) == 1 && file != "", len(args) == 0 && file == "":
 		return "", errors.New("give either - for standard input, or --token-file FILE")
 	case file == "":
@@ -145,7 +145,7 @@ func readToken(in io.Reader, file string, args []string) (string, error) {
 	}
 	text, err := usertext.Read(file, in, maxToken)
 	if err != nil {
-		return "", fmt.Errorf("read admission string: %w", err)
+		return "", fmt.Errorf("read join token: %w", err)
 	}
 	defer clear(text)
 	return usertext.Word(text), nil
@@ -184,8 +184,8 @@ func leaveCommand(root *string, std streams) *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that the keys of this node are to be destroyed")
 	help.OfferYes(cmd, &yes)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.Flags().BoolVar(&certain, "yes-do-it", false, "confirm, also if this node is a master candidate and its copy of the cluster's state is lost")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
+	cmd.Flags().BoolVar(&certain, "yes-do-it", false, "leave even if this node is a master candidate, whose copy of the cluster's state is then lost, or belongs to an adopted Ganeti cluster")
 	cmd.Flags().BoolVar(&deleteKeys, leavetext.Option, false, leavetext.OptionHelp)
 	return cmd
 }
@@ -224,7 +224,7 @@ func statusCommand(root *string, std streams) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show whether this machine is a member, and whether its map is fresh",
+		Short: "Show this node's cluster, role and candidate map",
 		Args:  arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s rpc.StatusReply
@@ -246,7 +246,7 @@ func statusCommand(root *string, std streams) *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 

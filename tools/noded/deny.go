@@ -26,7 +26,7 @@ func denyCommand(root *string, std streams) *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
 		Use:     "deny [NAME] [--undo]",
-		Short:   "Make this node refuse a person, without the cluster",
+		Short:   "Lock a person out of this node, even without a master",
 		Example: "  noded deny bob\n  noded deny\n  noded deny --undo bob",
 		Args:    arguments(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -52,9 +52,10 @@ func denyCommand(root *string, std streams) *cobra.Command {
 			return printDenyReply(std, req, reply, asJSON)
 		},
 	}
-	cmd.Flags().BoolVar(&req.Undo, "undo", false, "end the denial")
+	cmd.ValidArgsFunction = completePerson(root, &req.Undo)
+	cmd.Flags().BoolVar(&req.Undo, "undo", false, "let the person log in to this node again")
 	cmd.Flags().BoolVar(&req.Certain, "yes-do-it", false, "proceed even if no other person can log in to this node")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 

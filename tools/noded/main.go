@@ -103,11 +103,11 @@ func rootCommand(std streams) *cobra.Command {
 	var check, version bool
 	cmd := &cobra.Command{
 		Use:   "noded",
-		Short: "Rolekey's node daemon",
+		Short: "Run the node daemon, or talk to the one on this machine",
 		Example: `  noded --check-config
   noded check
   noded join --token-file /root/token
-  noded join -    # then paste the string that gnt-node add printed
+  noded join -    # then paste the token that gnt-node add printed
   noded status
   noded leave --yes`,
 		Args:          arguments(0, 0),
@@ -135,9 +135,9 @@ func rootCommand(std streams) *cobra.Command {
 			return serve(cmd.Context(), cfg, std.err)
 		},
 	}
-	cmd.PersistentFlags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "work below this folder instead of / (default: $ROLEKEY_ROOT)")
+	cmd.PersistentFlags().StringVar(&root, "root", os.Getenv("ROLEKEY_ROOT"), "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
 	cmd.Flags().BoolVar(&check, "check-config", false, "check noded.toml and exit")
-	cmd.Flags().BoolVarP(&version, "version", "v", false, "version for noded") // cobra's makes the program larger
+	cmd.Flags().BoolVarP(&version, "version", "v", false, "print the version") // cobra's makes the program larger
 	cmd.SetFlagErrorFunc(help.ExplainFlagError)
 	cmd.AddCommand(joinCommand(&root, std), leaveCommand(&root, std), trustCommand(&root, std), peersCommand(&root, std), denyCommand(&root, std),
 		statusCommand(&root, std), checkCommand(&root, std), authorizedKeysCommand(&root, std))

@@ -87,7 +87,7 @@ func TestTokens(t *testing.T) {
 		args []string
 		want string
 	}{
-		"argument":   {[]string{"join", token}, "other users can see an admission string on the command line"},
+		"argument":   {[]string{"join", token}, "other users can see a join token on the command line"},
 		"nothing":    {[]string{"join"}, "give either"},
 		"both":       {[]string{"join", "-", "--token-file", file}, "give either"},
 		"stdin":      {[]string{"join", "-"}, "checksum is wrong"},

@@ -19,7 +19,7 @@ func trustCommand(root *string, std streams) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:     "trust HASH [--yes]",
-		Short:   "Accept a candidate map whose hash you have compared",
+		Short:   "Accept a candidate map whose hash you have verified",
 		Example: `  noded trust 5feceb66ffc86f38d952786c6d696c79c2dbc239dd4e91b46729d73a27fb57e9`,
 		Args:    arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {

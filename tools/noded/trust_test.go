@@ -23,6 +23,7 @@ func TestTrust(t *testing.T) {
 		"confirmed":     {"y\n", []string{someHash}, exitNoCluster, "show this hash?"},
 		"declined":      {"n\n", []string{someHash}, exitDeclined, "show this hash?"},
 		"no answer":     {"", []string{someHash}, exitDeclined, "give --yes"},
+		"-y":            {"", []string{someHash, "-y"}, exitDeclined, "show this hash?"},
 		"other answer":  {"yonder\n", []string{someHash}, exitDeclined, "give --yes"},
 		"short hash":    {"", []string{someHash[:12], "--yes"}, exitFailed, "digest"},
 		"no hash":       {"", []string{"--yes"}, exitFailed, "an argument is missing\n  usage: noded trust HASH"},

@@ -12,7 +12,7 @@ import (
 	"rolekey/tools/internal/keyboard"
 )
 
-// rightNode refuses an admission string for another machine. It compares the node's name
+// rightNode refuses a join token for another machine. It compares the node's name
 // in the string with the given name, or with this machine's. At a terminal it asks.
 func rightNode(token, given string, std streams) error {
 	parsed, err := pki.ParseToken(token)
@@ -27,7 +27,7 @@ func rightNode(token, given string, std streams) error {
 	if err != nil || anonymous(host) || strings.EqualFold(label(host), label(name)) {
 		return nil
 	}
-	reason := fmt.Sprintf("this machine is called %s, but the admission string is for the node %s", host, name)
+	reason := fmt.Sprintf("this machine is called %s, but the join token is for the node %s", host, name)
 	if atTerminal(std.in) {
 		fmt.Fprintf(std.err, "Note: %s.\nMake this machine that node? [y/N] ", reason)
 		answer, _ := bufio.NewReader(std.in).ReadString('\n') // no answer means no
@@ -37,7 +37,7 @@ func rightNode(token, given string, std streams) error {
 	}
 	return &cluster.Error{
 		Code: cluster.CodeConflict, Message: reason,
-		Hint: fmt.Sprintf("use the string for this machine; or, to make this machine %s, add --node-name %s to the command", name, name),
+		Hint: fmt.Sprintf("use the token for this machine; or, to make this machine %s, add --node-name %s to the command", name, name),
 	}
 }
 
@@ -51,7 +51,7 @@ func givenNode(given, name string) error {
 	if string(want) == name || string(want) == label(name) {
 		return nil
 	}
-	return cluster.Errorf(cluster.CodeConflict, "the admission string is for the node %s, not for %s", name, want)
+	return cluster.Errorf(cluster.CodeConflict, "the join token is for the node %s, not for %s", name, want)
 }
 
 // anonymous reports whether a machine has no host name of its own.

@@ -168,7 +168,7 @@ func TestNextToGaneti(t *testing.T) {
 		if err := c.make(); err != nil {
 			t.Fatal(err)
 		}
-		if r := call(t, exe, "noded", "--help"); !strings.Contains(r.out, "string that "+c.want) {
+		if r := call(t, exe, "noded", "--help"); !strings.Contains(r.out, "token that "+c.want) {
 			t.Errorf("want %q: %+v", c.want, r)
 		}
 	}

@@ -77,7 +77,7 @@ func formerMasterError() error {
 // NoClusterError returns the error for a machine that belongs to no cluster.
 func NoClusterError() error {
 	return cluster.Errorf(cluster.CodeNoMap, "Cluster not initialized or this machine is not part of a cluster").
-		WithHint("gnt-cluster init NAME creates a cluster; noded join -, with the string that gnt-node add printed on the master, joins one; " + workstationHint)
+		WithHint("gnt-cluster init NAME creates a cluster; noded join -, with the token that gnt-node add printed on the master, joins one; " + workstationHint)
 }
 
 // decodeRefusal decodes an error response. If it says to try again, the result is retryable.

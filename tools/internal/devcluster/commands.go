@@ -22,7 +22,7 @@ func upCommand(dir *string) *cobra.Command {
 	cfg := lab.Config{Detach: true, Progress: os.Stderr}
 	cmd := &cobra.Command{
 		Use:   "up --nodes N",
-		Short: "Start a cluster, and wait until all nodes have the same fresh map",
+		Short: "Start a cluster and wait until it is ready",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg.Dir = *dir
@@ -35,11 +35,11 @@ func upCommand(dir *string) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.IntVar(&cfg.Nodes, "nodes", 3, "number of nodes")
-	f.StringVar(&cfg.Isolation, "isolation", lab.IsolationLoopback, "how nodes are separated: loopback, or netns (root only)")
+	f.StringVar(&cfg.Isolation, "isolation", lab.IsolationLoopback, "how to separate the nodes: `loopback|netns`; netns needs root")
 	f.IntVar(&cfg.CandidatePoolSize, "candidate-pool-size", 0, "wanted number of candidates (default: as gnt-cluster init)")
 	f.DurationVar(&cfg.MapLease, "map-lease", 0, "lease of the candidate map, such as 3s (default: as gnt-cluster init)")
-	f.StringArrayVar(&cfg.InitArgs, "init-arg", nil, "another argument for gnt-cluster init (repeatable)")
-	f.StringVar(&cfg.Bin, "bin", "", "folder of the programs (default: that of devcluster)")
+	f.StringArrayVar(&cfg.InitArgs, "init-arg", nil, "pass `ARG` to gnt-cluster init (repeatable)")
+	f.StringVar(&cfg.Bin, "bin", "", "directory of the programs (default: that of devcluster)")
 	f.BoolVar(&cfg.Bare, "bare", false, "start only the daemons, without creating a cluster")
 	f.BoolVar(&cfg.NoNamespaces, "no-namespaces", false, "use the host's loopback; no partitions")
 	return cmd
@@ -62,7 +62,7 @@ func downCommand(dir *string) *cobra.Command {
 	var purge bool
 	cmd := &cobra.Command{
 		Use:   "down",
-		Short: "End all processes of the cluster, and keep its files",
+		Short: "Stop the cluster and keep its files",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := takeDown(cmd.Context(), *dir)
@@ -144,7 +144,7 @@ func pid(n int) string {
 func execCommand(dir *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "exec NODE -- CMD...",
-		Short: "Run a command on a node, and exit with its exit code",
+		Short: "Run a command on a node and return its exit status",
 		Args:  cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			code, err := execOn(cmd.Context(), *dir, lab.Cmd{Node: args[0], Args: args[1:]})
@@ -199,7 +199,7 @@ func killCommand(dir *string) *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
 		Use:       "kill NODE noded|masterd|sshd|all",
-		Short:     "Send SIGKILL, or --signal, to a daemon or to all processes of a node",
+		Short:     "Send a signal to one daemon or all processes of a node",
 		Args:      cobra.ExactArgs(2),
 		ValidArgs: []string{lab.Noded, lab.Masterd, lab.SSHD, lab.All},
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -214,7 +214,7 @@ func killCommand(dir *string) *cobra.Command {
 			return c.Signal(cmd.Context(), args[0], args[1], sig)
 		},
 	}
-	cmd.Flags().StringVar(&name, "signal", "KILL", "the signal; STOP pauses and CONT resumes")
+	cmd.Flags().StringVar(&name, "signal", "KILL", "send `SIGNAL`; STOP pauses and CONT resumes")
 	return cmd
 }
 
@@ -240,13 +240,13 @@ func nodeNames(args []string) []string {
 }
 
 func partitionCommand(dir *string) *cobra.Command {
-	return nodeCommand(dir, "partition", "Cut nodes off from all others, in addition to earlier partitions; packets are dropped silently", (*lab.Cluster).Partition)
+	return nodeCommand(dir, "partition", "Cut nodes off from the rest by dropping their packets", (*lab.Cluster).Partition)
 }
 
 func healCommand(dir *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "heal",
-		Short: "End all partitions",
+		Short: "Remove all network partitions",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			c, err := lab.Open(cmd.Context(), *dir)

@@ -46,7 +46,7 @@ func Run(ctx context.Context, args []string) int {
 	}
 	fmt.Fprintln(os.Stderr, "devcluster:", err)
 	if errors.Is(err, lab.ErrNotRunning) {
-		fmt.Fprintln(os.Stderr, "hint: start one with devcluster up --nodes 3, or name its folder with --dir")
+		fmt.Fprintln(os.Stderr, "hint: start one with devcluster up --nodes 3, or name its directory with --dir")
 		return ExitNoCluster
 	}
 	return ExitFailed
@@ -69,7 +69,7 @@ func BuildTree() *cobra.Command {
 	cmd.PersistentFlags().Lookup("root").DefValue = ""
 	cmd.AddCommand(
 		upCommand(dir), downCommand(dir), statusCommand(dir), execCommand(dir), killCommand(dir),
-		nodeCommand(dir, "stop", "Shut nodes down: send SIGTERM to all daemons, and wait until they have ended", (*lab.Cluster).Stop),
+		nodeCommand(dir, "stop", "Shut down the daemons of nodes with SIGTERM", (*lab.Cluster).Stop),
 		nodeCommand(dir, "start", "Start the daemons of nodes that are not running", (*lab.Cluster).Start),
 		partitionCommand(dir), healCommand(dir),
 	)

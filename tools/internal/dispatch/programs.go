@@ -19,7 +19,7 @@ type program struct {
 }
 
 var programs = []program{
-	{"cluster", "gnt-cluster", "Manage the cluster as a whole", commands(cli.Cluster)},
+	{"cluster", "gnt-cluster", "Manage people, services, keys and cluster settings", commands(cli.Cluster)},
 	{"node", "gnt-node", "Manage nodes and their roles", commands(cli.Node)},
 	{"job", "gnt-job", "Show, follow and cancel jobs", commands(cli.Job)},
 	{"noded", "noded", "Run the node daemon, or talk to the one on this machine", noded.Main},

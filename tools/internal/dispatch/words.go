@@ -47,7 +47,7 @@ func rootCommand(code *int) *cobra.Command {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	version := cmd.Flags().BoolP("version", "v", false, "version for rolekey") // cobra's makes the program larger
+	version := cmd.Flags().BoolP("version", "v", false, "print the version") // cobra's makes the program larger
 	cmd.Run = func(*cobra.Command, []string) {
 		if *version {
 			fmt.Fprintln(cmd.OutOrStdout(), "rolekey", buildinfo.Version())

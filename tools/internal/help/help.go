@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Install gives a program its help pages and, if it has commands, the command help. refuse returns
+// Install gives a program its help pages, its remaining completions and, if it has commands, the command help. refuse returns
 // the error for words that are no command below parent.
 func Install(program *cobra.Command, refuse func(parent *cobra.Command, words []string) error) {
 	program.SetHelpFunc(func(c *cobra.Command, _ []string) { fmt.Fprint(c.OutOrStdout(), FormatPage(c)) })
@@ -30,6 +30,7 @@ func Install(program *cobra.Command, refuse func(parent *cobra.Command, words []
 		},
 	})
 	program.InitDefaultHelpCmd()
+	addCompletions(program)
 }
 
 func completeTopic(c *cobra.Command, words []string, _ string) (topics []string, _ cobra.ShellCompDirective) {

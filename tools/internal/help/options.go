@@ -25,7 +25,7 @@ var valueNames = []struct{ name, options string }{
 	{"HOST", "via"},
 	{"INTERFACE", "master-netdev"},
 	{"KEY", "ssh-key add-ssh-key remove-ssh-key recipient recovery-recipient"},
-	{"NAME", "name node-name assume-node authority user admin profile"},
+	{"NAME", "name node-name assume-node user admin profile"},
 	{"NODE", "node to jump"},
 	{"PERSON", "as sealed readmit"},
 	{"SCOPE", "on"},

@@ -23,7 +23,7 @@ func explainFailure(host string, exit int, said string) error {
 	case exit != sshFailed && exit != sshKilled:
 		return explainLogin(host, said)
 	case strings.Contains(said, "Permission denied"), strings.Contains(said, "Too many authentication failures"):
-		return failed.WithHint("the key must open that node as root: a removed or replaced key does not, " +
+		return failed.WithHint("the key must give root access to that node: a removed or replaced key does not, " +
 			"nor that of a person with a scope (--on) or from another place (--from); see gnt-cluster admin list")
 	case strings.Contains(said, "Host key verification failed"), strings.Contains(said, "Could not resolve hostname"):
 		return failed.WithHint(configHint)

@@ -19,9 +19,9 @@ type Format struct {
 // AddFlags adds the options to a command. names are the fields that the shell completes.
 func (f *Format) AddFlags(cmd *cobra.Command, names []string) {
 	flags := cmd.Flags()
-	flags.BoolVar(&f.NoHeaders, "no-headers", false, "do not print the titles")
-	flags.StringVar(&f.Separator, "separator", "", "print this between fields instead of aligning them")
-	flags.StringVarP(&f.Fields, "output", "o", "", "fields to print, separated by commas; +FIELDS adds to the usual ones")
+	flags.BoolVar(&f.NoHeaders, "no-headers", false, "do not print the column headers")
+	flags.StringVar(&f.Separator, "separator", "", "separate the columns with TEXT instead of aligning them")
+	flags.StringVarP(&f.Fields, "output", "o", "", "fields to print, separated by commas; +FIELDS adds to the default fields")
 	// This cannot fail, because the flag exists and has no completion yet.
 	_ = cmd.RegisterFlagCompletionFunc("output", func(_ *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		return CompleteFields(names, typed), cobra.ShellCompDirectiveNoSpace | cobra.ShellCompDirectiveNoFileComp

@@ -16,6 +16,17 @@ type Item struct {
 	Value any // a text, []Item, or []string
 }
 
+// Switch is a value that a terminal shows as users type it, and a pipe gets as Ganeti prints it.
+type Switch bool
+
+// String implements fmt.Stringer.
+func (s Switch) String() string {
+	if s {
+		return "True"
+	}
+	return "False"
+}
+
 // WriteItems prints a description.
 func WriteItems(w io.Writer, items []Item) { writeIndented(w, adaptItems(w, items), "") }
 
@@ -68,6 +79,8 @@ func adaptItems(w io.Writer, items []Item) []Item {
 	adapted := slices.Clone(items)
 	for i, item := range items {
 		switch v := item.Value.(type) {
+		case Switch:
+			adapted[i].Value = map[Switch]string{true: "yes", false: "no"}[v]
 		case string:
 			adapted[i].Value = adapt(v)
 		case []Item:

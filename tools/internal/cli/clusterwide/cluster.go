@@ -63,7 +63,7 @@ func listInfoItems(i wire.Info) []output.Item {
 			{Key: "locked master candidates", Value: core.ToStrings(r.Locked)},
 			{Key: "feature level", Value: r.FeatureLevel},
 			{Key: "feature level held by", Value: core.ToStrings(r.LevelHeldBy)},
-			{Key: "job queue drained", Value: core.YesNo(r.QueueDrained)},
+			{Key: "job queue drained", Value: output.Switch(r.QueueDrained)},
 		}...)},
 	}, describeGanetiMode(r.Ganeti)...)
 }

@@ -21,7 +21,7 @@ import (
 func NewQueueCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:       "queue drain|undrain|info",
-		Short:     "Make the job queue refuse new jobs, or accept them again",
+		Short:     "Stop or resume accepting new jobs",
 		Example:   "  gnt-cluster queue drain\n  gnt-cluster queue info",
 		ValidArgs: []string{"drain", "undrain", "info"},
 		Args:      core.ExactArgs(1),

@@ -31,7 +31,7 @@ func NewModifyClusterCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "modify",
-		Short: "Change the cluster's parameters",
+		Short: "Change the cluster's settings",
 		Example: `  gnt-cluster modify --candidate-pool-size=7
   gnt-cluster modify --ssh-reach=master --map-lease=1m
   gnt-cluster modify --ssh-key-type=ecdsa --ssh-key-bits=384
@@ -66,7 +66,7 @@ func NewModifyClusterCommand(a *core.App) *cobra.Command {
 
 func (c *clusterChange) addFlags(cmd *cobra.Command) {
 	c.settings = addSettingFlags(cmd, settings.ListIn(settings.InParams), false)
-	cmd.Flags().BoolVar(&c.m.NoMasterAddress, "no-master-ip", false, "remove the address that the master holds")
+	cmd.Flags().BoolVar(&c.m.NoMasterAddress, "no-master-ip", false, "remove the IP address that moves with the master")
 }
 
 // parseFlags converts the flags to a request.

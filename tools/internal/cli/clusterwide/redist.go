@@ -16,7 +16,7 @@ func NewRedistConfCommand(a *core.App) *cobra.Command {
 	var force bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "redist-conf",
-		Short:   "Send map and roster to all nodes again, and have them rewrite the files that depend on these",
+		Short:   "Send the configuration to all nodes again",
 		Example: "  gnt-cluster redist-conf",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -165,7 +165,7 @@ func DescribeSetting(s *settings.Setting, i *wire.Info) output.Item {
 	case settings.Days:
 		item.Value = output.FormatDuration(v.Duration())
 	case settings.Switch:
-		item.Value = core.YesNo(v.Word == settings.Yes)
+		item.Value = output.Switch(v.Word == settings.Yes)
 	case settings.Text:
 		item.Value = cmp.Or(v.Word, "none")
 	}

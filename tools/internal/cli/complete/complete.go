@@ -2,6 +2,7 @@ package complete
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -12,41 +13,41 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/help"
 )
 
 // completeLimit limits how long a shell waits for completions.
 const completeLimit = 2 * time.Second
 
-// AddCompletion adds shell completion for the options and arguments of a command.
+// sources says where the values of options and arguments come from, by their names in the help.
+var sources = map[string]func(context.Context, *core.App) []string{
+	"NODE": FetchNodeNames, "ID": fetchJobNumbers, "TAG": fetchTags, "PERSON": FetchAdminNames,
+	"SCOPE": fetchScopes, "GRANT": fetchGrantNames, "UNIT": fetchRestartedUnits, "CA": fetchAuthorityNames,
+}
+
+// AddCompletion completes the options and arguments of a command with values from the cluster.
 func AddCompletion(a *core.App, cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		words := FromCluster(a, FetchNodeNames)
-		if kind := f.Value.Type(); strings.Contains(kind, "|") {
-			words = cobra.FixedCompletions(strings.Split(kind, "|"), cobra.ShellCompDirectiveNoFileComp)
-		} else if f.Name != "node" && f.Name != "to" && f.Name != "jump" {
-			return
+		if fetch := sources[help.NameValue(f)]; fetch != nil {
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, FromCluster(a, fetch)) // the flag is there, and has none yet
 		}
-		_ = cmd.RegisterFlagCompletionFunc(f.Name, words) // the flag is there, and has none yet
 	})
 	completeArguments(a, cmd)
 }
 
-// completeArguments completes nodes, jobs and tags, according to the usage line.
+// completeArguments completes the arguments with which the usage line begins.
 func completeArguments(a *core.App, cmd *cobra.Command) {
-	var kinds []string
-	for _, word := range strings.Fields(cmd.Use)[1:] {
-		kinds = append(kinds, strings.Trim(word, "[.]"))
-	}
-	if cmd.ValidArgsFunction != nil || len(kinds) == 0 {
+	words := strings.Fields(cmd.Use)[1:]
+	if cmd.ValidArgsFunction != nil || len(words) == 0 || sources[strings.Trim(words[0], "[.]")] == nil {
 		return
 	}
-	find := map[string]func(context.Context, *core.App) []string{"NODE": FetchNodeNames, "ID": fetchJobNumbers, "TAG": fetchTags}
 	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		of := find[kinds[min(len(args), len(kinds)-1)]]
-		if of == nil || len(args) >= len(kinds) && !strings.HasSuffix(strings.TrimSuffix(cmd.Use, "]"), "...") {
-			return nil, cobra.ShellCompDirectiveDefault
+		for i, word := range words {
+			if fetch := sources[strings.Trim(word, "[.]")]; fetch != nil && (i == len(args) || i < len(args) && strings.Contains(word, "...")) {
+				return FromCluster(a, fetch)(cmd, args, typed)
+			}
 		}
-		return FromCluster(a, of)(cmd, args, typed)
+		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
@@ -100,7 +101,7 @@ func fetchJobNumbers(ctx context.Context, a *core.App) (ids []string) {
 	return ids
 }
 
-// FetchAdmissionIDs returns the ids of open admission strings with their nodes.
+// FetchAdmissionIDs returns the ids of open join tokens with their nodes.
 func FetchAdmissionIDs(ctx context.Context, a *core.App) (ids []string) {
 	var list []wire.Admission
 	_ = a.Client.Get(ctx, "/2/admissions", &list) // no answer, no strings
@@ -116,5 +117,7 @@ func fetchTags(ctx context.Context, a *core.App) (tags []string) {
 	for _, n := range nodes {
 		tags = append(tags, n.Tags...)
 	}
-	return tags
+	return sortUnique(tags)
 }
+
+func sortUnique(words []string) []string { return slices.Compact(slices.Sorted(slices.Values(words))) }

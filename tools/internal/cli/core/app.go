@@ -37,7 +37,7 @@ type App struct {
 
 // AddJSONFlag adds the flag --json to a command.
 func (a *App) AddJSONFlag(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().BoolVar(&a.AsJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&a.AsJSON, "json", false, "print the result as JSON")
 	return cmd
 }
 

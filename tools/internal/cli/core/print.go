@@ -100,14 +100,6 @@ func (a *App) SelectRawOutput() io.Writer {
 	return safetext.Plain(a.Out)
 }
 
-// YesNo formats a switch.
-func YesNo(b bool) string {
-	if b {
-		return "True"
-	}
-	return "False"
-}
-
 // ToStrings converts names to strings.
 func ToStrings[T ~string](list []T) []string {
 	out := make([]string, len(list))

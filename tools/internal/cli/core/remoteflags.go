@@ -20,12 +20,12 @@ type remoteFlags struct {
 }
 
 func (f *remoteFlags) addFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&f.URL, "rapi", "", "work over the remote API at this URL, https://NAME:5080 (needs --cert and --key)")
+	fs.StringVar(&f.URL, "rapi", "", "use the remote API at URL, such as https://node1:5080 (needs --cert and --key)")
 	fs.StringVar(&f.Cert, "cert", "", "with --rapi: your certificate, which gnt-cluster admin add printed")
-	fs.StringVar(&f.Key, "key", "", "with --rapi: its private key")
+	fs.StringVar(&f.Key, "key", "", "with --rapi: the private key of your certificate")
 	fs.StringVar(&f.Profile, "profile", "", "read --rapi, --cert, --key and --via from ~/.config/rolekey/NAME.toml (default: $ROLEKEY_PROFILE)")
 	fs.BoolVar(&f.OnMaster, "on-master", false, "send the command's requests to the current master, and follow a change of master")
-	fs.StringVar(&f.Via, "via", "", "--on-master over your own SSH login: ask this node, [USER@]HOST, for the master (several: with commas)")
+	fs.StringVar(&f.Via, "via", "", "reach the master over your own SSH login, asking [USER@]HOST which node that is; separate alternative hosts with commas")
 }
 
 // SelectServer returns the selected server, or nil for this machine.
@@ -59,7 +59,7 @@ func (a *App) CreateClient() error {
 	if at.Root != "" {
 		root, err := filepath.Abs(at.Root)
 		if err != nil {
-			return fmt.Errorf("find root folder: %w", err)
+			return fmt.Errorf("find root directory: %w", err)
 		}
 		at.Root = root
 	}
@@ -95,6 +95,6 @@ func (a *App) selectClient(at paths.Layout, server *apiclient.Server) (*apiclien
 
 // AddConnectionFlags adds the flags that select the cluster.
 func (a *App) AddConnectionFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&a.Root, "root", "", "work below this folder instead of / (default: $ROLEKEY_ROOT)")
+	fs.StringVar(&a.Root, "root", "", "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
 	a.Remote.addFlags(fs)
 }

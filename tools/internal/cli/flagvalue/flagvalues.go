@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/settings"
 	"rolekey/masterd/query"
 	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/suggest"
 )
 
 // Switch is a flag with the values yes and no, as in Ganeti.
@@ -78,7 +79,7 @@ func (v Word) checkWord() error {
 		return nil
 	}
 	last := len(words) - 1
-	return fmt.Errorf("want %s or %s", strings.Join(words[:last], ", "), words[last])
+	return fmt.Errorf("want %s or %s%s", strings.Join(words[:last], ", "), words[last], suggest.FormatQuestion(suggest.FindNearest(*v.To, words)))
 }
 
 // CheckWords checks the words that were given to a command.

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/jobend"
 	"rolekey/tools/internal/output"
@@ -91,12 +92,13 @@ func newDismissCommand(a *core.App) *cobra.Command {
 	var dryRun bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "dismiss ID...",
-		Short:   "Take entries off the list of remaining access",
+		Short:   "Remove entries that you have dealt with from the list",
 		Example: "  gnt-cluster remaining dismiss 3f9c2a71d04e",
 		Args:    core.ArgsBetween(1, math.MaxInt),
 		RunE:    func(cmd *cobra.Command, ids []string) error { return dismissEntries(cmd.Context(), a, ids, dryRun) },
 	})
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only say what the command would dismiss")
+	cmd.ValidArgsFunction = complete.FromCluster(a, complete.FetchRemainingIDs)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be dismissed, but change nothing")
 	return cmd
 }
 

@@ -17,7 +17,7 @@ import (
 func NewStatusCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:   "status",
-		Short: "Say whether all is well, and if not, what to do",
+		Short: "Show whether the cluster is healthy, and what to do if not",
 		Example: `  gnt-cluster status
   gnt-cluster status --via node1.example.org
   gnt-cluster status --json | jq -r '.findings[].code'`,

@@ -77,18 +77,19 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 	var quiet bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "verify",
-		Short:   "Check the whole cluster",
+		Short:   "Check every node in depth and report what is wrong",
 		Example: "  gnt-cluster verify\n  gnt-cluster verify --quiet    # from cron: prints nothing if all is well\n  gnt-cluster verify --error-codes -I ENODETIME\n  gnt-cluster verify --json | jq '.errors[]'",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return verifyCluster(a, cmd, body, quiet) },
 	})
 	f := cmd.Flags()
-	f.BoolVar(&body.ErrorCodes, "error-codes", false, "print errors in a format for programs")
+	f.BoolVar(&body.ErrorCodes, "error-codes", false, "print errors in a machine-readable format")
 	f.StringArrayVarP(&body.IgnoreErrors, "ignore-errors", "I", []string{}, "report errors of this code as warnings (repeatable)")
+	_ = cmd.RegisterFlagCompletionFunc("ignore-errors", cobra.FixedCompletions(wire.VerifyCodes, cobra.ShellCompDirectiveNoFileComp)) // it has none yet
 	f.BoolVar(&body.Repair, "repair", false, "repair what can be repaired safely, and say what to do about the rest")
-	f.BoolVar(&body.DryRun, "dry-run", false, "with --repair: only say what the command would repair")
-	f.BoolVarP(&body.Verbose, "verbose", "v", false, "name each node that is checked, and print every finding with its remedy")
-	f.BoolVar(&body.AllPairs, "all-pairs", false, "let every candidate log in to every node, and let every regular node attempt unauthorized access to all others")
+	f.BoolVar(&body.DryRun, "dry-run", false, "with --repair: show what would be repaired, but change nothing")
+	f.BoolVarP(&body.Verbose, "verbose", "v", false, "list each node that is checked, and print every finding with its remedy")
+	f.BoolVar(&body.AllPairs, "all-pairs", false, "test every pair of nodes: master candidates must be able to log in, and regular nodes must be refused")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print errors and warnings only, and nothing if there are none")
 	cmd.MarkFlagsMutuallyExclusive("quiet", "verbose")
 	return cmd

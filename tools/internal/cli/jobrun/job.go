@@ -34,14 +34,14 @@ type Submission struct {
 
 // AddFlags adds the flags to a command.
 func (s *Submission) AddFlags(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.Submit, "submit", false, "print the job's id, and do not wait for the job")
-	cmd.Flags().BoolVar(&s.PrintID, "print-jobid", false, "print the job's id first")
-	cmd.Flags().BoolVar(&s.DryRun, "dry-run", false, "check everything and say what would be done, but change nothing")
+	cmd.Flags().BoolVar(&s.Submit, "submit", false, "print the job ID and return without waiting")
+	cmd.Flags().BoolVar(&s.PrintID, "print-jobid", false, "print the job ID before waiting for the job")
+	cmd.Flags().BoolVar(&s.DryRun, "dry-run", false, "run the checks and show what would be done, but change nothing")
 }
 
 // AddRotateFlag adds --no-rotate and --ignore-hooks to a command that can take a role away.
 func (s *Submission) AddRotateFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.NoRotate, "no-rotate", false, "keep the SSH key that all candidates share, although this node knows it")
+	cmd.Flags().BoolVar(&s.NoRotate, "no-rotate", false, "do not replace the candidates' shared SSH key, although the node that loses its role knows it")
 	s.AddHooksFlag(cmd)
 }
 

@@ -14,7 +14,7 @@ import (
 
 // AddHooksFlag adds --ignore-hooks to a command that can take access away.
 func (s *Submission) AddHooksFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&s.IgnoreHooks, "ignore-hooks", false, "run no hooks, so that none can veto or delay a revocation; for root on the master, and audited")
+	cmd.Flags().BoolVar(&s.IgnoreHooks, "ignore-hooks", false, "skip hooks, so that none can veto or delay a revocation (only for root on the master; recorded in the audit log)")
 }
 
 // ChangeLogin changes or removes a user or a certificate of the remote API, and names the waiting

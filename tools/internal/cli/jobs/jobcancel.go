@@ -93,7 +93,7 @@ func CancelJob(ctx context.Context, a *core.App, id int64) error {
 func NewArchiveCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "archive ID...",
-		Short:   "Forget jobs that have finished",
+		Short:   "Delete finished jobs from the job list",
 		Example: "  gnt-job archive 17 18",
 		Args:    core.AtLeastOne,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -135,7 +135,7 @@ func archiveJobs(ctx context.Context, a *core.App, which wire.Archive) (wire.Arc
 func NewAutoarchiveCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "autoarchive AGE|all",
-		Short:   "Forget jobs that finished some time ago",
+		Short:   "Delete finished jobs that are older than a given age",
 		Example: "  gnt-job autoarchive 2w\n  gnt-job autoarchive all",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

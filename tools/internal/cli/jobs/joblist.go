@@ -18,12 +18,12 @@ var jobGroups = []struct {
 	statuses []string
 	help     string
 }{
-	{"pending", []string{"queued", "waiting", "canceling"}, "those that have not begun, or are being canceled"},
-	{"queued", []string{"queued"}, "those that are queued"},
-	{"waiting", []string{"waiting"}, "those that wait for something"},
-	{"running", []string{"running"}, "those that are running"},
-	{"error", []string{"error"}, "those that have failed"},
-	{"finished", []string{"success", "error", "canceled"}, "those that have finished"},
+	{"pending", []string{"queued", "waiting", "canceling"}, "the jobs that have not begun, or are being canceled"},
+	{"queued", []string{"queued"}, "the jobs that are queued"},
+	{"waiting", []string{"waiting"}, "the jobs that wait for something"},
+	{"running", []string{"running"}, "the jobs that are running"},
+	{"error", []string{"error"}, "the jobs that have failed"},
+	{"finished", []string{"success", "error", "canceled"}, "the jobs that have finished"},
 }
 
 // NewListJobsCommand returns the command list.

@@ -72,7 +72,7 @@ func NewJobInfoCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "info ID...",
 		Aliases: []string{"show"},
-		Short:   "Show jobs, their progress, and the nodes that have not confirmed the change",
+		Short:   "Show the details, log and result of jobs",
 		Example: "  gnt-job info 17\n  gnt-job info 17 --json | jq '.unreachable[]'",
 		Args:    core.AtLeastOne,
 		RunE: func(cmd *cobra.Command, args []string) error {

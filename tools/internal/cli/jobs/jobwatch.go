@@ -21,7 +21,7 @@ import (
 func NewWatchCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "watch ID...",
-		Short:   "Show the progress of jobs until they have finished, and exit with their result",
+		Short:   "Follow the progress of jobs until they finish",
 		Example: "  gnt-job watch 17\n  gnt-job watch 17 --json | jq -r .text",
 		Args:    core.AtLeastOne,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -97,7 +97,7 @@ func NewWaitCommand(a *core.App) *cobra.Command {
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:     "wait ID...",
-		Short:   "Wait until jobs have finished, silently",
+		Short:   "Wait for jobs to finish without printing progress",
 		Example: "  gnt-job wait 17\n  gnt-job wait --timeout 5m 17 18",
 		Args:    core.AtLeastOne,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -121,7 +121,7 @@ func NewWaitCommand(a *core.App) *cobra.Command {
 			return err
 		},
 	}
-	cmd.Flags().Var(flagvalue.Duration{To: &timeout}, "timeout", "wait no longer than this, such as 30s or 5m; 0: without limit")
+	cmd.Flags().Var(flagvalue.Duration{To: &timeout}, "timeout", "give up after this time, such as 30s or 5m (default: no limit)")
 	return cmd
 }
 

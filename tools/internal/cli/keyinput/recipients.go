@@ -103,8 +103,8 @@ func NoteRecoveryReaders(a *core.App, keys RecipientKeys, path string) {
 	switch pgp {
 	case 0:
 	case len(keys):
-		a.PrintWarning("The file is an OpenPGP message: gpg -d opens it.")
+		a.PrintWarning("The file is an OpenPGP message: gpg -d decrypts it.")
 	default:
-		a.PrintWarning("With an OpenPGP key, this prints the identity that opens it: gnt-cluster backup --sealed-key %s | gpg -d", core.QuoteWord(path))
+		a.PrintWarning("With an OpenPGP key, this prints the identity that decrypts it: gnt-cluster backup --sealed-key %s | gpg -d", core.QuoteWord(path))
 	}
 }

@@ -34,8 +34,8 @@ type LockFlags struct {
 func (f *LockFlags) AddFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
 	s.Var(flagvalue.Switch{To: &f.On}, settings.Autolock.Flag, settings.Autolock.Help)
-	s.StringVar(&f.identity, "identity", "", "with --autolock=yes: your age identity or ssh private key, to prove that you can unlock (-: standard input)")
-	s.StringVar(&f.proof, "proof", "", "with --autolock=yes: the code that you decrypted (-: standard input)")
+	s.StringVar(&f.identity, "identity", "", "with --autolock=yes: your age identity or SSH private key, to prove that you can unlock (- for standard input)")
+	s.StringVar(&f.proof, "proof", "", "with --autolock=yes: the code that you decrypted (- for standard input)")
 }
 
 // CheckFlags refuses flags that do not belong together. others says whether the command changes

@@ -22,23 +22,26 @@ import (
 func NewUnlockKeyCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "unlock-key",
-		Short:   "Manage the emergency key that unlocks all master candidates",
+		Short:   "Manage the shared key that unlocks all master candidates",
 		Example: "  gnt-cluster unlock-key new --help",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(&cobra.Command{
+	var dryRun bool
+	create := &cobra.Command{
 		Use:   "new",
-		Short: "Make a new unlock key, and print it once",
+		Short: "Create a new unlock key and print it once",
 		Example: `  gnt-cluster unlock-key new | lpr
   gnt-cluster unlock-key new | age -p >unlock-key.age`,
 		Args: core.ExactArgs(0),
-		RunE: func(cmd *cobra.Command, _ []string) error { return newUnlockKey(cmd.Context(), a) },
-	})
+		RunE: func(cmd *cobra.Command, _ []string) error { return newUnlockKey(cmd.Context(), a, dryRun) },
+	}
+	create.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be done, but create no key and change nothing")
+	cmd.AddCommand(create)
 	return cmd
 }
 
-func newUnlockKey(ctx context.Context, a *core.App) error {
+func newUnlockKey(ctx context.Context, a *core.App, dryRun bool) error {
 	var info wire.Info
 	var usable wire.LockProof
 	err := a.Client.Get(ctx, "/2/info", &info)
@@ -47,6 +50,10 @@ func newUnlockKey(ctx context.Context, a *core.App) error {
 	}
 	if err != nil {
 		return err
+	}
+	if dryRun {
+		a.PrintResult("Dry run: would create an unlock key for %s, which replaces any earlier one.", info.Name)
+		return nil
 	}
 	key, err := age.GenerateX25519Identity()
 	if err != nil {

@@ -33,7 +33,7 @@ func NewRenewCommand(a *core.App) *cobra.Command {
 	var f renewFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "renew-crypto",
-		Short: "Replace keys and certificates while the cluster works",
+		Short: "Replace keys and certificates without stopping the cluster",
 		Example: `  gnt-cluster renew-crypto --new-ssh-keys --ssh-key-type=ed25519
   gnt-cluster renew-crypto --new-node-certificates --node node3.example.org
   gnt-cluster renew-crypto --rapi-certificate /root/rapi.pem
@@ -49,27 +49,27 @@ func NewRenewCommand(a *core.App) *cobra.Command {
 
 func (f *renewFlags) addRenewFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
-	s.BoolVar(&f.ClusterCertificate, "new-cluster-certificate", false, "a new certificate authority, and new certificates for all nodes")
-	s.BoolVar(&f.NodeCertificates, "new-node-certificates", false, "new certificates for the nodes, with new keys")
-	s.BoolVar(&f.SSHKeys, "new-ssh-keys", false, "new SSH keys for the master candidates")
+	s.BoolVar(&f.ClusterCertificate, "new-cluster-certificate", false, "replace the cluster's certificate authority and the certificates of all nodes")
+	s.BoolVar(&f.NodeCertificates, "new-node-certificates", false, "replace the certificates and keys of the nodes")
+	s.BoolVar(&f.SSHKeys, "new-ssh-keys", false, "replace the SSH keys of the master candidates")
 	s.Var(flagvalue.Word{To: &f.kind, Words: flagvalue.JoinWords(settings.SSHKeyType)}, "ssh-key-type", "with --new-ssh-keys: type of the keys")
-	s.IntVar(&f.bits, "ssh-key-bits", 0, "with --new-ssh-keys: bits of the keys")
-	s.BoolVar(&f.RAPICertificate, "new-rapi-certificate", false, "new certificates for the remote API, issued by the cluster")
+	s.IntVar(&f.bits, "ssh-key-bits", 0, "with --new-ssh-keys: key size in bits")
+	s.BoolVar(&f.RAPICertificate, "new-rapi-certificate", false, "replace the remote API's certificates with new ones from the cluster's CA")
 	s.StringVar(&f.certFile, "rapi-certificate", "", "install your own certificate for the remote API: a PEM file with its chain and key")
-	s.StringVar(&f.keyFile, "rapi-key", "", "the key of that certificate, if it is in a separate file")
-	s.BoolVar(&f.GossipKey, "new-gossip-key", false, "a new key that encrypts gossip")
-	s.BoolVar(&f.SigningKeys, "new-signing-keys", false, "new keys with which the voters sign candidate maps")
-	s.BoolVar(&f.Authorities, "new-service-authorities", false, "new roots of the authorities for services, and new certificates for all services")
+	s.StringVar(&f.keyFile, "rapi-key", "", "with --rapi-certificate: the private key, if it is in a separate file")
+	s.BoolVar(&f.GossipKey, "new-gossip-key", false, "replace the key that encrypts gossip between nodes")
+	s.BoolVar(&f.SigningKeys, "new-signing-keys", false, "replace the keys with which the voters sign candidate maps")
+	s.BoolVar(&f.Authorities, "new-service-authorities", false, "replace the service CAs and the certificates of all services")
 	s.BoolVar(&f.all, "all", false, "replace all keys and certificates")
-	s.StringVar(&f.Node, "node", "", "only for this node")
+	s.StringVar(&f.Node, "node", "", "replace only the keys of NODE")
 	s.BoolVar(&f.Step, "step", false, "with --new-service-authorities: advance waiting rotations to their next phase")
-	s.BoolVar(&f.Now, "now", false, "with --new-service-authorities or --all: wait for no service")
-	s.StringVar(&f.Authority, "authority", "", "with --new-service-authorities: only this authority")
+	s.BoolVar(&f.Now, "now", false, "with --new-service-authorities or --all: do not wait for services to load the new CA")
+	s.StringVar(&f.Authority, "authority", "", "with --new-service-authorities: replace only this `CA`")
 	s.BoolVarP(&f.force, "force", "f", false, "do not ask for confirmation")
 	help.OfferYes(cmd, &f.force)
-	s.BoolVarP(&f.verbose, "verbose", "v", false, "say what will be replaced")
-	s.BoolVar(&f.status, "status", false, "show the newest renewal")
-	s.BoolVar(&f.abort, "abort", false, "return the running renewal to the old keys")
+	s.BoolVarP(&f.verbose, "verbose", "v", false, "show what will be replaced")
+	s.BoolVar(&f.status, "status", false, "show the progress of the latest renewal")
+	s.BoolVar(&f.abort, "abort", false, "abort the running renewal and go back to the old keys")
 	s.BoolVar(&f.resume, "resume", false, "wait for the running renewal")
 	f.AddFlags(cmd)
 }

@@ -52,10 +52,10 @@ func NewUnlockCommand(a *core.App) *cobra.Command {
 		ValidArgsFunction: complete.FromCluster(a, complete.FetchNodeNames),
 	}
 	f := cmd.Flags()
-	f.StringVar(&u.identity, "identity", "", "your age identity or ssh private key (-: standard input; default: gpg decrypts)")
-	f.StringVar(&u.as, "as", "", "your name among the administrators (default: try the keys of all)")
+	f.StringVar(&u.identity, "identity", "", "your age identity or SSH private key (- for standard input; default: gpg decrypts)")
+	f.StringVar(&u.as, "as", "", "your administrator name (default: try every administrator)")
 	f.StringVar(&sealed, "sealed", "", "on the locked node: print its lock key, encrypted to this administrator ('*': to each)")
-	f.BoolVar(&enroll, "enroll-tpm", false, "make these nodes, or this one, unlock themselves with their TPM")
+	f.BoolVar(&enroll, "enroll-tpm", false, "make the given nodes, or this node, unlock automatically with their TPM")
 	return cmd
 }
 

@@ -132,7 +132,7 @@ func splitArmoredFiles(text string) (files []string) {
 
 // openWithGPG has gpg decrypt the file that is for one of the user's keys.
 func openWithGPG(ctx context.Context, a *core.App, files []string) (cluster.Secret, error) {
-	said := "its lock key is not encrypted to an OpenPGP key: give --identity FILE, your age identity or ssh private key"
+	said := "its lock key is not encrypted to an OpenPGP key: give --identity FILE, your age identity or SSH private key"
 	for _, file := range files {
 		if !keyinput.IsPGP(file) {
 			continue

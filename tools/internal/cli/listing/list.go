@@ -175,8 +175,8 @@ func NewListFieldsCommand[T any](a *core.App, table *query.Table[T], what string
 			return listFields(a, table, names, noHeaders, separator)
 		},
 	})
-	cmd.Flags().BoolVar(&noHeaders, "no-headers", false, "do not print the titles")
-	cmd.Flags().StringVar(&separator, "separator", "", "print this between columns instead of aligning them")
+	cmd.Flags().BoolVar(&noHeaders, "no-headers", false, "do not print the column headers")
+	cmd.Flags().StringVar(&separator, "separator", "", "separate the columns with TEXT instead of aligning them")
 	return cmd
 }
 

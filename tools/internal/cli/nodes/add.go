@@ -31,8 +31,8 @@ func NewAddCommand(a *core.App) *cobra.Command {
 	ttl := time.Hour
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "add NAME",
-		Short: "Print an admission string, with which a machine can join",
-		Example: `  gnt-node add node2.example.org    # then paste the string on node2: noded join -
+		Short: "Create a join token for a new or reinstalled machine",
+		Example: `  gnt-node add node2.example.org    # then paste the token on node2: noded join -
   gnt-node add node3.example.org --address 192.0.2.3 --ttl 24h >node3.join
   gnt-node add db1.example.org --master-capable=no --tags db,prod
   gnt-node add --readd node2.example.org`,
@@ -57,12 +57,13 @@ func NewAddCommand(a *core.App) *cobra.Command {
 		},
 	})
 	f := cmd.Flags()
-	at.addFlags(f, "accept the node only from this address, and only with it (repeatable)")
-	f.Var(flagvalue.Duration{To: &ttl}, "ttl", "how long the string is valid, at most 7d")
-	f.BoolVar(&req.Readd, "readd", false, "the node is in the cluster, and its machine was installed again")
+	at.addFlags(f, "require the node to join from this address and to use it (repeatable)")
+	f.Var(flagvalue.Duration{To: &ttl}, "ttl", "how long the join token is valid, at most 7d")
+	f.BoolVar(&req.Readd, "readd", false, "add a node again after its machine was reinstalled; this revokes the node's old keys")
 	f.Var(flagvalue.Switch{To: &req.MasterCapable}, "master-capable", "whether the node may become a master candidate")
-	f.Var(flagvalue.Switch{To: &req.VMCapable}, "vm-capable", "whether the node may host instances")
+	f.Var(flagvalue.Switch{To: &req.VMCapable}, "vm-capable", "whether the node may host virtual machines (a flag for Ganeti's tools)")
 	f.StringSliceVar(&req.Tags, "tags", nil, "tags that the node gets when it joins, separated by commas (repeatable)")
+	f.BoolVar(&s.DryRun, "dry-run", false, "check the name and show what would be done, but create no token and change nothing")
 	s.AddRotateFlag(cmd)
 	return cmd
 }
@@ -114,6 +115,9 @@ func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.A
 			return err
 		}
 	}
+	if s.DryRun {
+		return previewAdmission(a, req)
+	}
 	admit := func(e *jobend.Ending) error { return printAdmission(ctx, a, req, e) }
 	if req.Readd {
 		return jobrun.RunJob(ctx, a, s, http.MethodPost, core.BuildNodePath(string(req.Name), "/readd"), struct{}{}, admit)
@@ -125,7 +129,25 @@ func admitNode(ctx context.Context, a *core.App, s jobrun.Submission, req wire.A
 	return a.End(ctx, e)
 }
 
-// printAdmission asks for an admission string, and prints it or adds it to the JSON.
+// addPreview is the JSON of gnt-node add --dry-run.
+type addPreview struct {
+	Name   cluster.Name `json:"name"`
+	Readd  bool         `json:"readd"`
+	DryRun bool         `json:"dry_run"`
+}
+
+func previewAdmission(a *core.App, req wire.Admit) error {
+	if a.AsJSON {
+		return a.PrintJSON(addPreview{req.Name, req.Readd, true})
+	}
+	a.PrintResult("Dry run: would create a join token for %s.", req.Name)
+	if req.Readd {
+		a.PrintResult("If the node is a master candidate, it would first be set offline and lose its keys and its vote.")
+	}
+	return nil
+}
+
+// printAdmission asks for a join token, and prints it or adds it to the JSON.
 func printAdmission(ctx context.Context, a *core.App, req wire.Admit, e *jobend.Ending) error {
 	var r wire.Admitted
 	if err := a.Client.Call(ctx, http.MethodPost, "/2/admissions", req, &r); err != nil {
@@ -221,20 +243,20 @@ func warnOfTwo(a *core.App, o wire.VoterOutlook, joining cluster.Name) {
 func NewTokensCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "tokens",
-		Short:   "List and revoke admission strings",
+		Short:   "List and revoke join tokens",
 		Args:    core.AtLeastOne,
 		Example: "  gnt-node tokens list\n  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
 	}
 	cmd.AddCommand(newListTokensCommand(a), &cobra.Command{
 		Use:               "revoke ID",
-		Short:             "Revoke an admission string",
+		Short:             "Revoke a join token",
 		Example:           "  gnt-node tokens revoke 1f0e6a9c-6f5c-4f6e-9d2b-0b8f5c0d7a11",
 		Args:              core.ExactArgs(1),
 		ValidArgsFunction: complete.FromCluster(a, complete.FetchAdmissionIDs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := cluster.ParseUUID(args[0])
 			if err != nil {
-				return core.UsageErrorf("%.64q is not the ID of an admission string: want a UUID, as gnt-node tokens list shows it", args[0])
+				return core.UsageErrorf("%.64q is not the ID of a join token: want a UUID, as gnt-node tokens list shows it", args[0])
 			}
 			if err := a.Client.Call(cmd.Context(), http.MethodDelete, "/2/admissions/"+id.String(), nil, nil); err != nil {
 				return err
@@ -261,7 +283,7 @@ func newListTokensCommand(a *core.App) *cobra.Command {
 	t.JSONDefaults, t.Defaults = t.ListNames(), t.ListNames()[:5]
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "list",
-		Short:   "List admission strings that can still be used",
+		Short:   "List join tokens that can still be used",
 		Example: "  gnt-node tokens list\n  gnt-node tokens list --json",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

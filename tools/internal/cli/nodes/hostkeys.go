@@ -22,7 +22,7 @@ func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
 	var reject, force bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "accept-host-keys NODE",
-		Short:   "Accept or reject SSH host keys of a master candidate that have changed",
+		Short:   "Accept or reject a master candidate's changed SSH host keys",
 		Example: "  gnt-node accept-host-keys node2\n  gnt-node accept-host-keys --reject node2",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -44,8 +44,8 @@ func NewAcceptHostKeysCommand(a *core.App) *cobra.Command {
 		},
 	})
 	f := cmd.Flags()
-	f.BoolVar(&reject, "reject", false, "reject these keys, also if the node reports them again")
-	f.BoolVarP(&force, "force", "f", false, "do not ask")
+	f.BoolVar(&reject, "reject", false, "reject the new keys, even if the node reports them again")
+	f.BoolVarP(&force, "force", "f", false, "do not ask whether you have compared the fingerprints")
 	s.AddFlags(cmd)
 	return cmd
 }

@@ -2,11 +2,13 @@ package nodes
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
@@ -25,7 +27,7 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 		Use:   "modify NODE",
 		Short: "Change a node's role, capabilities or addresses",
 		Example: `  gnt-node modify --master-candidate=yes node2
-  gnt-node modify -O yes --auto-promote node2
+  gnt-node modify --offline=yes --auto-promote node2
   gnt-node modify --address 192.0.2.12 --address 198.51.100.2 node2`,
 		Args: core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,9 +48,9 @@ func NewModifyCommand(a *core.App) *cobra.Command {
 	f.VarP(flagvalue.Switch{To: &m.Drained}, "drained", "D", "set or unset the drained flag")
 	f.VarP(flagvalue.Switch{To: &m.Offline}, "offline", "O", "set or unset the offline flag")
 	f.Var(flagvalue.Switch{To: &m.MasterCapable}, "master-capable", "whether the node may become a master candidate")
-	f.Var(flagvalue.Switch{To: &m.VMCapable}, "vm-capable", "whether the node may host instances")
+	f.Var(flagvalue.Switch{To: &m.VMCapable}, "vm-capable", "whether the node may host virtual machines (a flag for Ganeti's tools)")
 	f.BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
-	at.addFlags(f, "the node's addresses, instead of those it has; the first is the primary one (repeatable)")
+	at.addFlags(f, "replace the node's addresses; the first is the primary one (repeatable)")
 	f.BoolVarP(&m.Force, "force", "f", false, "accept new addresses although the node does not answer there; do not ask before a node that was in a scope becomes master capable")
 	s.AddFlags(cmd)
 	s.AddRotateFlag(cmd)
@@ -78,7 +80,7 @@ func decodeNodeChange(job jobend.Job, node string) (ModifyReport, error) {
 }
 
 func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node string, m wire.NodeModify) error {
-	return jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, func(e *jobend.Ending) error {
+	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, func(e *jobend.Ending) error {
 		out, err := decodeNodeChange(e.Job, node)
 		e.JSON = roleChanged{ModifyReport: out, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
 		if a.AsJSON || len(out.Changes) == 0 {
@@ -90,6 +92,16 @@ func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node stri
 		}
 		return nil
 	})
+	if refusal, ok := errors.AsType[*core.PrereqError](err); ok && refusal.Hint == "" && demotesMaster(ctx, a, node, m) {
+		refusal.Hint = "move the master role to another candidate first: gnt-cluster master-failover --to NODE"
+	}
+	return err
+}
+
+func demotesMaster(ctx context.Context, a *core.App, node string, m wire.NodeModify) bool {
+	var n wire.Node
+	demotes := m.MasterCandidate != nil && !*m.MasterCandidate || m.Offline != nil && *m.Offline || m.Drained != nil && *m.Drained
+	return demotes && a.Client.Get(ctx, core.BuildNodePath(node, ""), &n) == nil && n.RoleName == cluster.RoleMaster
 }
 
 // NewRemoveCommand returns the command remove.

@@ -21,7 +21,7 @@ type addressOptions struct {
 func (p *addressOptions) addFlags(f *pflag.FlagSet, address string) {
 	f.StringArrayVar(&p.addresses, "address", nil, address)
 	f.StringVarP(&p.secondary, "secondary-ip", "s", "", "the node's second address")
-	f.StringVar(&p.parameters, "node-parameters", "", "parameters of the node: ssh_port=N")
+	f.StringVar(&p.parameters, "node-parameters", "", "set a node parameter as `NAME=VALUE`; the only one is ssh_port")
 }
 
 // fillRequest checks the flags and copies them into a request.

@@ -14,7 +14,7 @@ import (
 func NewPromoteCommand(a *core.App) *cobra.Command {
 	return newRoleCommand(a, true, &cobra.Command{
 		Use:     "promote NODE...",
-		Short:   "Make nodes master candidates",
+		Short:   "Promote regular nodes to master candidates",
 		Example: "  gnt-node promote node2 node3",
 	})
 }
@@ -23,7 +23,7 @@ func NewPromoteCommand(a *core.App) *cobra.Command {
 func NewDemoteCommand(a *core.App) *cobra.Command {
 	return newRoleCommand(a, false, &cobra.Command{
 		Use:     "demote NODE...",
-		Short:   "Make master candidates regular nodes",
+		Short:   "Demote master candidates to regular nodes",
 		Example: "  gnt-node demote --auto-promote node2",
 	})
 }

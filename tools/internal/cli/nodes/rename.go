@@ -17,7 +17,7 @@ func NewRenameCommand(a *core.App) *cobra.Command {
 	var s jobrun.Submission
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "rename NODE NEW-NAME",
-		Short:   "Give a node another name",
+		Short:   "Rename a node",
 		Example: "  gnt-node rename node2.example.org web2.example.org",
 		Args:    core.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {

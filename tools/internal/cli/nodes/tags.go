@@ -80,7 +80,7 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 			})
 		},
 	})
-	cmd.Flags().StringVar(&from, "from", "", "read more tags from this file, one on each line; - is standard input")
+	cmd.Flags().StringVar(&from, "from", "", "read more tags from `FILE`, one per line (- for standard input)")
 	s.AddFlags(cmd)
 	return cmd
 }
@@ -114,7 +114,7 @@ func newListTagsCommand(a *core.App, of tagTarget) *cobra.Command {
 	}
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     strings.TrimSpace("list-tags " + of.args),
-		Short:   "List tags, one on each line",
+		Short:   "List tags, one per line",
 		Example: "  " + example,
 		Args:    core.ExactArgs(of.named),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -145,7 +145,7 @@ type foundTag struct {
 func newSearchTagsCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "search-tags PATTERN",
-		Short:   "Find tags of the cluster and of nodes by a regular expression",
+		Short:   "Search cluster and node tags with a regular expression",
 		Example: "  gnt-cluster search-tags '^rack:'",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

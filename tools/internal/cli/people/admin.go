@@ -25,7 +25,7 @@ import (
 func NewAdminCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "admin",
-		Short: "Manage administrators: their SSH keys, certificates and recipient keys",
+		Short: "Manage the people who have access",
 		Example: `  gnt-cluster admin add alice --ssh-key alice.pub
   gnt-cluster admin add bob --ssh-key bob.pub --from 192.0.2.0/24 --until 90d
   gnt-cluster admin add carol --csr carol.csr >carol.pem
@@ -80,7 +80,7 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 	})
 	f.addFlags(cmd)
 	f.addForceFlag(cmd)
-	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or a file of such keys; they open root's account on the nodes (repeatable; -: standard input)")
+	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or a file of keys, to authorize for root on the nodes (repeatable; - for standard input)")
 	return cmd
 }
 
@@ -119,7 +119,7 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 	var f accessFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "modify NAME",
-		Short: "Change the access of a person",
+		Short: "Change a person's keys, scope or expiry",
 		Example: `  gnt-cluster admin modify alice --add-ssh-key laptop.pub
   gnt-cluster admin modify alice --remove-ssh-key laptop.pub
   gnt-cluster admin modify alice --remove-ssh-key SHA256:uNiVztksCsDhcc0u9e8BgrJXVGDQyGoS7MRTHeBbVEM
@@ -151,8 +151,8 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 	})
 	f.addFlags(cmd)
 	s := cmd.Flags()
-	s.StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or a file of such keys, instead of the present ones (repeatable; -: standard input)")
-	s.StringArrayVar(&f.addKeys, "add-ssh-key", nil, "one more public SSH key, or a file of such keys (repeatable; -: standard input)")
+	s.StringArrayVar(&f.keys, "ssh-key", nil, "replace all of the person's SSH keys with this public key or file of keys (repeatable; - for standard input)")
+	s.StringArrayVar(&f.addKeys, "add-ssh-key", nil, "add a public SSH key, or a file of keys (repeatable; - for standard input)")
 	s.StringArrayVar(&f.removeKeys, "remove-ssh-key", nil, "SSH key to remove: its SHA256 or MD5 fingerprint, the public key, its file, or all (repeatable)")
 	f.addForceFlag(cmd)
 	f.addClosingFlags(cmd)
@@ -175,7 +175,7 @@ func newAdminRemoveCommand(a *core.App) *cobra.Command {
 	var f accessFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "remove NAME",
-		Short: "Remove a person, who is refused everywhere from then on",
+		Short: "Remove a person and revoke their access on all nodes",
 		Example: `  gnt-cluster admin remove alice
   gnt-cluster admin remove alice --unmanaged-too --kill-processes --dry-run
   gnt-cluster admin remove alice --json | jq '.remaining[]'`,

@@ -34,27 +34,27 @@ type accessFlags struct {
 
 func (f *accessFlags) addFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
-	s.StringVar(&f.csr, "csr", "", "certificate request to sign, for the remote API (-: standard input)")
+	s.StringVar(&f.csr, "csr", "", "certificate request to sign, for the remote API (- for standard input)")
 	f.permission = string(cluster.PermissionAdmin)
-	s.Var(flagvalue.Word{To: &f.permission, Words: flagvalue.PermissionWords}, "permission", "what the certificate allows")
+	s.Var(flagvalue.Word{To: &f.permission, Words: flagvalue.PermissionWords}, "permission", "with --csr: the certificate's permission in the remote API")
 	s.IntVar(&f.days, "days", 365, "how many days the certificate is valid, at most 1825")
-	s.StringArrayVar(&f.from, "from", nil, "where the SSH keys may be used from: a network, an address, or node:NAME for a node's addresses (repeatable; default: anywhere)")
-	s.StringArrayVar(&f.on, "on", nil, "the nodes that the SSH keys open: tag:TAG, node:NAME, all or none (repeatable; default for a new person: all)")
+	s.StringArrayVar(&f.from, "from", nil, "allow SSH logins only from `SOURCE`: a network, an address, or node:NAME (repeatable; default: anywhere)")
+	s.StringArrayVar(&f.on, "on", nil, "the nodes on which the person is root: tag:TAG, node:NAME, all or none (repeatable; default for a new person: all)")
 	s.StringVar(&f.until, "until", "", "when all access expires: a time such as 2027-03-01 or \"2027-03-01 18:00\" (local), a duration such as 90d or 12h, or never")
-	s.StringVar(&f.recipient, "recipient", "", "public key to which secrets are encrypted for this person: an age, ssh or OpenPGP key, or a file with one; none removes it")
+	s.StringVar(&f.recipient, "recipient", "", "public key to which secrets are encrypted for this person: an age, SSH or OpenPGP key, or a file with one; none removes it")
 	f.s.AddFlags(cmd)
 }
 
 func (f *accessFlags) addForceFlag(cmd *cobra.Command) {
 	f.s.AddHooksFlag(cmd)
-	cmd.Flags().BoolVar(&f.force, "yes-do-it", false, "proceed even if no administrator can log in to the master or has a recipient key afterwards; do not ask")
+	cmd.Flags().BoolVar(&f.force, "yes-do-it", false, "proceed without asking, even if afterwards no administrator can log in to the master or has a recipient key")
 }
 
 // addClosingFlags adds the flags that close what the revocation of SSH keys leaves open.
 func (f *accessFlags) addClosingFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
-	s.BoolVar(&f.unmanagedToo, opcode.UnmanagedToo, false, "comment out the lines with the person's revoked SSH keys that Rolekey did not write")
-	s.BoolVar(&f.killProcesses, opcode.KillProcesses, false, "end the processes that sessions of the person's revoked SSH keys left running")
+	s.BoolVar(&f.unmanagedToo, opcode.UnmanagedToo, false, "also comment out the revoked keys in authorized_keys lines that Rolekey did not write")
+	s.BoolVar(&f.killProcesses, opcode.KillProcesses, false, "also kill processes left running by sessions of the revoked SSH keys")
 }
 
 // listClosing returns the names of these flags that are set.

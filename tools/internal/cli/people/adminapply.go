@@ -36,7 +36,7 @@ func newAdminApplyCommand(a *core.App) *cobra.Command {
 	var f teamFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "apply FILE",
-		Short: "Make the administrators those that a file lists",
+		Short: "Add, change and remove administrators to match a team file",
 		Example: `  gnt-cluster admin apply team.toml --dry-run
   gnt-cluster admin apply team.toml --json | jq .changed
   gnt-cluster admin apply team.toml --readmit bob
@@ -47,10 +47,10 @@ func newAdminApplyCommand(a *core.App) *cobra.Command {
 	f.s.AddFlags(cmd)
 	f.addForceFlag(cmd)
 	f.addClosingFlags(cmd)
-	cmd.Flags().StringArrayVar(&f.readmit, "readmit", nil, "person who may get back a key that was removed, or access that has expired (repeatable)")
-	cmd.Flags().StringArrayVar(&f.assumed, "assume-node", nil, "with --dry-run: full name of a node that the file may name although it has yet to join (repeatable)")
-	cmd.Flags().BoolVar(&f.revokeOnly, "revoke-only", false, "apply only what takes access away, and give nobody anything")
-	cmd.Flags().StringVar(&f.version, "if-version", "", "fail unless the cluster's list still has this version, which a dry run prints")
+	cmd.Flags().StringArrayVar(&f.readmit, "readmit", nil, "let PERSON get back a removed key or expired access (repeatable)")
+	cmd.Flags().StringArrayVar(&f.assumed, "assume-node", nil, "with --dry-run: assume that the node with this full name has already joined (repeatable)")
+	cmd.Flags().BoolVar(&f.revokeOnly, "revoke-only", false, "apply only the changes that take access away")
+	cmd.Flags().StringVar(&f.version, "if-version", "", "fail unless the list of administrators is still at `VERSION`, which a dry run prints")
 	return cmd
 }
 

@@ -21,7 +21,7 @@ func newAdminExportCommand(a *core.App) *cobra.Command {
 	var node string
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "export",
-		Short: "Print the administrators as a file for admin apply, or as authorized_keys",
+		Short: "Print the administrators as a team file or authorized_keys",
 		Example: `  gnt-cluster admin export >team.toml
   gnt-cluster admin export --authorized-keys --node node3 >node3.keys`,
 		Args: core.ExactArgs(0),
@@ -38,7 +38,7 @@ func newAdminExportCommand(a *core.App) *cobra.Command {
 		},
 	})
 	cmd.Flags().BoolVar(&asKeys, "authorized-keys", false, "print the valid SSH keys as lines for root's authorized_keys")
-	cmd.Flags().StringVar(&node, "node", "", "with --authorized-keys: the keys that open this node, also those of people with a scope")
+	cmd.Flags().StringVar(&node, "node", "", "with --authorized-keys: print the keys authorized on NODE, including those of people with a scope")
 	return cmd
 }
 

@@ -50,7 +50,7 @@ func newAdminListCommand(a *core.App) *cobra.Command {
 		},
 	})
 	t.AddFlags(cmd)
-	cmd.Flags().StringVar(&node, "node", "", "list who is root on this node, and why")
+	cmd.Flags().StringVar(&node, "node", "", "list who is root on NODE, and why")
 	return cmd
 }
 
@@ -146,7 +146,7 @@ type shownPerson struct {
 func newAdminShowCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "show NAME",
-		Short:   "Show all access of a person",
+		Short:   "Show a person's keys and access",
 		Example: "  gnt-cluster admin show alice",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -28,7 +28,7 @@ type foundReport struct {
 func newAdminFoundCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "found",
-		Short:   "List the SSH keys that open root's account although Rolekey did not write them",
+		Short:   "List root's authorized keys that Rolekey does not manage",
 		Example: "  gnt-cluster admin found\n  gnt-cluster admin found --json | jq '.keys[] | select(.administrator == \"\")'",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -3,10 +3,12 @@ package people
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -57,7 +59,7 @@ func newRAPIUserAddCommand(a *core.App) *cobra.Command {
 	var file, permission string
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "add NAME",
-		Short:   "Add a user",
+		Short:   "Add a user of the remote API",
 		Example: "  gnt-cluster rapi-user add ansible --permission write --password-file ansible.pw",
 		Args:    core.NameOnly("password", passwordFile),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -108,7 +110,7 @@ func warnOfSimilarUsers(a *core.App, names []string) {
 }
 
 func addPasswordFlag(cmd *cobra.Command, file *string) {
-	cmd.Flags().StringVar(file, "password-file", "", "read the password from the first line of this file (-: standard input) instead of the terminal")
+	cmd.Flags().StringVar(file, "password-file", "", "read the password from the first line of this file (- for standard input) instead of the terminal")
 }
 
 func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
@@ -119,27 +121,32 @@ func newRAPIUserPasswdCommand(a *core.App) *cobra.Command {
 		Example: "  gnt-cluster rapi-user passwd ansible\n  gnt-cluster rapi-user passwd ansible --permission read",
 		Args:    core.NameOnly("password", passwordFile),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var users []wire.User
-			if err := a.Client.Get(cmd.Context(), "/2/users", &users); err != nil {
+			u, err := fetchUser(cmd.Context(), a, args[0])
+			if err != nil {
 				return err
 			}
-			for _, u := range users {
-				if u.Name != args[0] {
-					continue
-				}
-				p := cmp.Or(cluster.Permission(permission), u.Permission)
-				if permission == "" || file != "" {
-					return setUser(a, cmd, u.Name, p, file)
-				}
-				return jobrun.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: p})
+			p := cmp.Or(cluster.Permission(permission), u.Permission)
+			if permission == "" || file != "" {
+				return setUser(a, cmd, u.Name, p, file)
 			}
-			return cluster.Errorf(cluster.CodeNotFound, "there is no user %s of the remote API", args[0]).
-				WithHint("gnt-cluster rapi-user list shows all")
+			return jobrun.ChangeLogin(cmd.Context(), a, http.MethodPut, buildUserPath(u.Name), wire.UserSet{Permission: p})
 		},
 	}
 	cmd.Flags().Var(flagvalue.Word{To: &permission, Words: flagvalue.PermissionWords, Empty: true}, "permission", "change the permission; the password too, if --password-file is given")
 	addPasswordFlag(cmd, &file)
 	return cmd
+}
+
+func fetchUser(ctx context.Context, a *core.App, name string) (wire.User, error) {
+	var users []wire.User
+	if err := a.Client.Get(ctx, "/2/users", &users); err != nil {
+		return wire.User{}, err
+	}
+	if i := slices.Index(listUserNames(users), name); i >= 0 {
+		return users[i], nil
+	}
+	return wire.User{}, cluster.Errorf(cluster.CodeNotFound, "there is no user %s of the remote API", name).
+		WithHint("gnt-cluster rapi-user list shows all")
 }
 
 func setUser(a *core.App, cmd *cobra.Command, name string, p cluster.Permission, file string) error {
@@ -220,15 +227,25 @@ func passwordIn(text []byte) ([]byte, error) {
 }
 
 func newRAPIUserRemoveCommand(a *core.App) *cobra.Command {
-	return &cobra.Command{
+	var dryRun bool
+	cmd := &cobra.Command{
 		Use:     "remove NAME",
-		Short:   "Remove a user, whose logins are refused from then on",
+		Short:   "Remove a user of the remote API",
 		Example: "  gnt-cluster rapi-user remove dashboard",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return jobrun.ChangeLogin(cmd.Context(), a, http.MethodDelete, buildUserPath(args[0]), nil)
+			if !dryRun {
+				return jobrun.ChangeLogin(cmd.Context(), a, http.MethodDelete, buildUserPath(args[0]), nil)
+			}
+			u, err := fetchUser(cmd.Context(), a, args[0])
+			if err == nil {
+				a.PrintResult("Dry run: would remove user %s, who has the permission %s.", u.Name, u.Permission)
+			}
+			return err
 		},
 	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which user would be removed, but change nothing")
+	return cmd
 }
 
 func newRAPIUserListCommand(a *core.App) *cobra.Command {
@@ -241,7 +258,7 @@ func newRAPIUserListCommand(a *core.App) *cobra.Command {
 	t.Defaults, t.JSONDefaults = t.ListNames()[:3], t.ListNames()
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "list",
-		Short:   "List the users",
+		Short:   "List the users of the remote API",
 		Example: "  gnt-cluster rapi-user list",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -23,7 +23,7 @@ const MaxUsersFile = 4 << 20
 func newRAPIUserImportCommand(a *core.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "import FILE",
-		Short:   "Import the users of Ganeti's users file",
+		Short:   "Import users from a Ganeti users file",
 		Example: "  gnt-cluster rapi-user import /var/lib/ganeti/rapi/users",
 		Args:    core.ExactArgs(1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return importUsers(cmd.Context(), a, args[0]) },

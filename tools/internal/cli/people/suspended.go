@@ -9,6 +9,7 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/jobend"
@@ -18,7 +19,7 @@ import (
 func NewSuspendedCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "suspended",
-		Short:   "List and confirm access that a recovery gave back",
+		Short:   "Review revoked access that a recovery brought back",
 		Example: "  gnt-cluster suspended\n  gnt-cluster suspended confirm bob",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return listSuspended(cmd.Context(), a) },
@@ -71,14 +72,15 @@ func newSuspendedConfirmCommand(a *core.App) *cobra.Command {
 	var dryRun bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "confirm NAME",
-		Short:   "Keep all access of a person, user or node that a recovery gave back",
+		Short:   "Let a person, user or node keep the recovered access",
 		Example: "  gnt-cluster suspended confirm bob\n  gnt-cluster suspended confirm rapi-user:monitor",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return confirmSuspended(cmd.Context(), a, args[0], jobrun.Submission{DryRun: dryRun})
 		},
 	})
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say what would be confirmed, but change nothing")
+	cmd.ValidArgsFunction = complete.FromCluster(a, complete.FetchSuspendedNames)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be confirmed, but change nothing")
 	return cmd
 }
 

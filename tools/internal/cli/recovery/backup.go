@@ -28,7 +28,7 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 	var verify, sealedKey bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "backup {FILE|-} [--recipient KEY]",
-		Short: "Write the state of the cluster into one encrypted file",
+		Short: "Write an encrypted backup of the cluster's state",
 		Example: `  gnt-cluster backup /mnt/cluster.backup
   gnt-cluster backup /mnt/cluster.backup --recipient age1qqlongkeyofyours
   gnt-cluster backup - --recipient /root/recovery.pub | ssh vault 'cat > cluster.backup'
@@ -54,10 +54,10 @@ func NewBackupCommand(a *core.App) *cobra.Command {
 		},
 	})
 	s := cmd.Flags()
-	s.StringArrayVar(&recipients, "recipient", nil, "age, ssh or OpenPGP public key, or a file of such keys, to encrypt to (repeatable; default: all administrators)")
-	s.BoolVar(&sealedKey, "sealed-key", false, "print what gpg -d turns into the identity that opens this backup or recovery key")
+	s.StringArrayVar(&recipients, "recipient", nil, "age, SSH or OpenPGP public key, or a file of such keys, to encrypt to (repeatable; default: all administrators)")
+	s.BoolVar(&sealedKey, "sealed-key", false, "print the age identity for this backup or recovery key, as a message to decrypt with gpg -d")
 	s.BoolVar(&verify, "verify", false, "read and check a backup instead of writing one")
-	s.StringArrayVar(&f.Identities, "identity", nil, "with --verify: file with the age identity or ssh private key that opens it; - for standard input (repeatable; default: gpg decrypts)")
+	s.StringArrayVar(&f.Identities, "identity", nil, "with --verify: file with the age identity or SSH private key that decrypts it; - for standard input (repeatable; default: gpg decrypts)")
 	return cmd
 }
 

@@ -22,7 +22,7 @@ func NewEvictCommand(a *core.App) *cobra.Command {
 	var list, undo bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "evict {NODE [--undo] | --list}",
-		Short: "Make this voter refuse a candidate, to replace a master that you no longer trust",
+		Short: "Make this voter reject an untrusted master or candidate",
 		Example: `  gnt-cluster evict node1.example.com
   gnt-cluster evict --list
   gnt-cluster evict --undo node1.example.com`,

@@ -21,7 +21,7 @@ func NewFailoverCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "master-failover [--to NODE]",
 		Aliases: []string{"masterfailover"},
-		Short:   "Make this node the master, or give the role to another candidate",
+		Short:   "Move the master role to this node or another candidate",
 		Example: `  gnt-cluster master-failover
   gnt-cluster master-failover --to node2.example.com`,
 		Args: core.ExactArgs(0),
@@ -32,7 +32,7 @@ func NewFailoverCommand(a *core.App) *cobra.Command {
 			return runFailover(cmd.Context(), a, to)
 		},
 	})
-	cmd.Flags().StringVar(&to, "to", "", "on the master: the candidate that shall be master")
+	cmd.Flags().StringVar(&to, "to", "", "hand the role to this master candidate (run it on the master)")
 	cmd.Flags().BoolVar(&noVoting, "no-voting", false, "refused: Rolekey always needs a majority")
 	cmd.Flags().BoolVar(&yes, "yes-do-it", false, "accepted as in Ganeti, without effect")
 	cmd.Flags().BoolVar(&ignoreOffline, "ignore-offline-nodes", false, "accepted as in Ganeti, without effect")
@@ -110,7 +110,7 @@ func mayTakeOver(ctx context.Context, a *core.App) error {
 func NewMasterPingCommand(a *core.App) *cobra.Command {
 	return &cobra.Command{
 		Use:     "master-ping",
-		Short:   "Exit with 0 if this node is the master and its daemon works",
+		Short:   "Test whether this node is the working master",
 		Example: "  gnt-cluster master-ping && echo here",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -31,7 +31,7 @@ func NewRecoverCommand(a *core.App) *cobra.Command {
 	var f recoverFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "recover --recovery-key FILE [--identity FILE]",
-		Short: "Continue with this candidate alone after a majority of the voters is lost",
+		Short: "Recover the cluster after losing a majority of the voters",
 		Example: `  gnt-cluster recover --dry-run
   gnt-cluster recover --recovery-key /mnt/recovery.age --identity /mnt/age.key
   gnt-cluster recover --recovery-key /mnt/recovery.age --identity ~/.ssh/id_ed25519 --yes-do-it`,
@@ -41,8 +41,8 @@ func NewRecoverCommand(a *core.App) *cobra.Command {
 		},
 	})
 	f.AddFlags(cmd)
-	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only say what would happen; needs no key, and checks those that are given")
-	cmd.Flags().BoolVar(&f.yes, "yes-do-it", false, "do not ask")
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would happen, but change nothing; keys are optional, and are checked if given")
+	cmd.Flags().BoolVar(&f.yes, "yes-do-it", false, "confirm that a majority of the voters is permanently lost, and that nobody else is recovering the cluster")
 	return cmd
 }
 

@@ -60,7 +60,7 @@ func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.R
 		printf("%d jobs fail with the error \"interrupted by recovery\".", r.Jobs)
 	}
 	if r.Strings > 0 {
-		printf("%d admission strings that are not known to be used are revoked.", r.Strings)
+		printf("%d join tokens that are not known to be used are revoked.", r.Strings)
 	}
 }
 

@@ -36,7 +36,7 @@ type newKeyFlags struct {
 func NewRecoveryKeyCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "recovery-key",
-		Short:   "Replace the key that saves a cluster after the loss of a majority of its voters",
+		Short:   "Manage the key that authorizes a recovery or restore",
 		Example: "  gnt-cluster recovery-key new --help",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -49,7 +49,7 @@ func newRecoveryKeyNewCommand(a *core.App) *cobra.Command {
 	var f newKeyFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "new --recovery-recipient KEY --recovery-key FILE [--identity FILE]",
-		Short:   "Make a new recovery key, for other people or because others may know the old one",
+		Short:   "Replace the recovery key",
 		Example: `  gnt-cluster recovery-key new --recovery-recipient /root/recovery.pub --recovery-key /mnt/recovery.age --identity /mnt/age.key`,
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -58,8 +58,8 @@ func newRecoveryKeyNewCommand(a *core.App) *cobra.Command {
 	})
 	f.AddFlags(cmd)
 	s := cmd.Flags()
-	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, ssh or OpenPGP public key, or a file of such keys, to encrypt the new key to (repeatable)")
-	s.StringVar(&f.output, "output", "", "file for the encrypted new key (default: in /var/lib/rolekey)")
+	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, SSH or OpenPGP public key, or a file of such keys, to encrypt the new key to (repeatable)")
+	s.StringVar(&f.output, "output", "", "write the encrypted new key to `FILE` (default: in /var/lib/rolekey)")
 	s.BoolVar(&f.yes, "yes-do-it", false, "do not ask whether a copy of the new key is stored elsewhere")
 	return cmd
 }

@@ -39,7 +39,7 @@ func NewRestoreCommand(a *core.App) *cobra.Command {
 	var f restoreFlags
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "restore {FILE|-} --recovery-key FILE [--identity FILE]",
-		Short: "Make this machine the first node of the cluster in a backup",
+		Short: "Restore the cluster from a backup onto this machine",
 		Example: `  gnt-cluster restore /mnt/cluster.backup --identity /mnt/age.key --recovery-key /mnt/recovery.age --node-name node1.example.com
   gnt-cluster restore /mnt/cluster.backup --identity /mnt/age.key --recovery-key /mnt/recovery.age --maps /mnt/map-of-node7`,
 		Args: core.ExactArgs(1),
@@ -49,12 +49,12 @@ func NewRestoreCommand(a *core.App) *cobra.Command {
 	})
 	f.AddFlags(cmd)
 	s := cmd.Flags()
-	s.StringVar(&f.node, "node-name", "", "which node this machine will be (default: the one with its name)")
+	s.StringVar(&f.node, "node-name", "", "the node whose place this machine takes (default: the node with this machine's name)")
 	s.StringArrayVar(&f.addresses, "address", nil, "this node's address (repeatable; default: from noded.toml, or the machine's only address)")
 	s.StringVar(&f.maps, "maps", "", "copy of /var/lib/rolekey/map from a node with a newer map than the backup")
 	s.BoolVar(&f.ignoreNewer, "ignore-newer", false, "restore although a node says that it has a newer map")
-	s.BoolVar(&f.noRecovery, "no-recovery-key", false, "the cluster has no recovery key; you will add all nodes again")
-	s.BoolVar(&f.yes, "yes-do-it", false, "do not ask")
+	s.BoolVar(&f.noRecovery, "no-recovery-key", false, "restore a cluster that has no recovery key; the other nodes must then be added again")
+	s.BoolVar(&f.yes, "yes-do-it", false, "confirm that all master candidates are lost, and accept losing the changes made after the backup")
 	return cmd
 }
 
@@ -239,7 +239,7 @@ func explainMissingDocuments(err error) error {
 		return err
 	}
 	return cluster.Errorf(cluster.CodeNotFound, "%v", err).
-		WithHint("the folder was copied before the node had written its newest roster: copy it again. If the error stays, copy the folder of another node")
+		WithHint("the directory was copied before the node had written its newest roster: copy it again. If the error stays, copy the directory of another node")
 }
 
 // printRestore prints what the restore will do.
@@ -267,6 +267,6 @@ func printRestore(a *core.App, b *backup.Backup, req rpc.RestoreRequest, plan rp
 			strings.Join(advice, "\n  "))
 	}
 	if plan.Recovery.Threshold == 0 {
-		a.PrintWarning("The cluster has no recovery key, so no node follows by itself. Add each one again, or run noded trust HASH on it.")
+		a.PrintWarning("The cluster has no recovery key, so no node follows automatically. Add each one again, or run noded trust HASH on it.")
 	}
 }

@@ -24,7 +24,7 @@ import (
 func NewGrantsCommand(a *core.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "grants",
-		Short: "Give the nodes' services certificates, secrets and files",
+		Short: "Deliver certificates, secrets and files to services",
 		Example: `  gnt-cluster grants edit
   gnt-cluster secret set app-token <token.txt
   gnt-cluster grants status`,
@@ -38,7 +38,7 @@ func newGrantsApplyCommand(a *core.App) *cobra.Command {
 	t := newPlanTable()
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "apply FILE",
-		Short: "Replace the description of the grants by a file",
+		Short: "Replace the grant definitions with those in a file",
 		Example: `  gnt-cluster grants apply --dry-run grants.toml
   gnt-cluster grants show | sed s/30d/10d/ | gnt-cluster grants apply -`,
 		Args: core.ExactArgs(1),
@@ -193,7 +193,7 @@ func formatChanges(n wire.GrantsNodePlan) string {
 func newGrantsShowCommand(a *core.App) *cobra.Command {
 	return a.AddJSONFlag(&cobra.Command{
 		Use:     "show",
-		Short:   "Print the description of the grants as it was written",
+		Short:   "Print the grant definitions",
 		Example: "  gnt-cluster grants show >grants.toml",
 		Args:    core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -221,7 +221,7 @@ func newGrantsConfirmCommand(a *core.App) *cobra.Command {
 	t := newPlanTable()
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "confirm [NODE...]",
-		Short:   "Give nodes the grants and scopes that need your consent",
+		Short:   "Approve grants and scopes that await root's confirmation",
 		Example: "  gnt-cluster grants confirm --dry-run\n  gnt-cluster grants confirm node4",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -67,7 +67,7 @@ func newGrantsEditCommand(a *core.App) *cobra.Command {
 	yes := false
 	cmd := &cobra.Command{
 		Use:     "edit",
-		Short:   "Edit the description of the grants",
+		Short:   "Edit the grant definitions in your editor",
 		Example: "  gnt-cluster grants edit\n  EDITOR='code --wait' gnt-cluster grants edit",
 		Args:    core.ExactArgs(0),
 		RunE:    func(cmd *cobra.Command, _ []string) error { return editGrants(cmd.Context(), a, yes) },

@@ -20,10 +20,11 @@ func newFetchCommand(a *core.App) *cobra.Command {
 	var kubectl bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "fetch GRANT {--dir DIR | --kubectl [--dir DIR]}",
-		Short: "Get your certificate of a grant for people, on a workstation",
+		Short: "Fetch your personal certificate to a workstation",
 		Example: `  gnt-cluster --profile prod grants fetch postgres --dir ~/.postgresql/prod
   kubectl config set-credentials alice --exec-command gnt-cluster \
-    --exec-api-version client.authentication.k8s.io/v1 --exec-interactive-mode Never \
+    --exec-api-version client.authentication.k8s.io/v1 \
+    --exec-interactive-mode Never \
     --exec-arg=--profile=prod,grants,fetch,kubectl,--kubectl`,
 		Args: core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -36,7 +37,7 @@ func newFetchCommand(a *core.App) *cobra.Command {
 			return fetchFiles(cmd.Context(), a, args[0], dir)
 		},
 	})
-	cmd.Flags().StringVar(&dir, "dir", "", "folder for certificate, key and authority; it is created if necessary")
+	cmd.Flags().StringVar(&dir, "dir", "", "directory for certificate, key and CA certificate; it is created if necessary")
 	cmd.Flags().BoolVar(&kubectl, "kubectl", false, "print an ExecCredential for kubectl, and reuse the certificate until it is due for renewal")
 	return cmd
 }

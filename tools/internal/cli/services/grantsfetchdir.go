@@ -67,11 +67,11 @@ type fetchFolder struct {
 // lockFetchFolder creates the folder if necessary, and waits until no other command uses it.
 func lockFetchFolder(ctx context.Context, path, grant, url string) (*fetchFolder, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("create folder: %w", err)
+		return nil, fmt.Errorf("create directory: %w", err)
 	}
 	dir, err := os.Open(path)
 	if err != nil {
-		return nil, fmt.Errorf("open folder: %w", err)
+		return nil, fmt.Errorf("open directory: %w", err)
 	}
 	f := &fetchFolder{dir: dir, record: fetchRecord{Format: fetchFormat, Grant: grant, URL: url}}
 	if err = f.checkOwner(); err == nil {
@@ -94,10 +94,10 @@ func (f *fetchFolder) locateFile(name string) string { return filepath.Join(f.di
 func (f *fetchFolder) checkOwner() error {
 	info, err := f.dir.Stat()
 	if err != nil {
-		return fmt.Errorf("check folder: %w", err)
+		return fmt.Errorf("check directory: %w", err)
 	}
 	if owner, ok := info.Sys().(*syscall.Stat_t); !ok || int(owner.Uid) != os.Geteuid() || info.Mode()&0o002 != 0 {
-		return fmt.Errorf("the folder %s belongs to another user, or everybody can write to it: give a folder of your own", f.dir.Name())
+		return fmt.Errorf("the directory %s belongs to another user, or everybody can write to it: give a directory of your own", f.dir.Name())
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (f *fetchFolder) awaitLock(ctx context.Context) error {
 		case err == nil:
 			return nil
 		case !errors.Is(err, syscall.EWOULDBLOCK):
-			return fmt.Errorf("lock folder %s: %w", f.dir.Name(), err)
+			return fmt.Errorf("lock directory %s: %w", f.dir.Name(), err)
 		}
 		select {
 		case <-time.After(10 * time.Millisecond):
@@ -123,11 +123,11 @@ func (f *fetchFolder) readRecord() error {
 	var stored fetchRecord
 	switch exists, err := atomicfile.ReadFormat(f.locateFile(fetchRecordFile), fetchFormat, &stored); {
 	case err != nil:
-		return fmt.Errorf("read what the folder is for: %w", err)
+		return fmt.Errorf("read what the directory is for: %w", err)
 	case !exists:
 		return f.checkUnused()
 	case stored.Grant != f.record.Grant:
-		return fmt.Errorf("the folder %s has the files of grant %.80q: give each grant a folder of its own", f.dir.Name(), stored.Grant)
+		return fmt.Errorf("the directory %s has the files of grant %.80q: give each grant a directory of its own", f.dir.Name(), stored.Grant)
 	case stored.URL == f.record.URL:
 		f.record, f.isKnown = stored, true
 	}
@@ -137,7 +137,7 @@ func (f *fetchFolder) readRecord() error {
 func (f *fetchFolder) checkUnused() error {
 	for _, name := range []string{fetchBothFile, fetchKeyFile, fetchCertFile, fetchRootsFile} {
 		if atomicfile.Exists(f.locateFile(name)) {
-			return fmt.Errorf("%s exists, and this command did not write it: give another folder", f.locateFile(name))
+			return fmt.Errorf("%s exists, and this command did not write it: give another directory", f.locateFile(name))
 		}
 	}
 	return nil

@@ -61,7 +61,7 @@ func buildExecCredential(version string, c *personCredential, now time.Time) Exe
 func locateCache(a *core.App, grant string) (string, error) {
 	base, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("find a folder for the certificate: %w; give --dir DIR", err)
+		return "", fmt.Errorf("find a directory for the certificate: %w; give --dir DIR", err)
 	}
 	far, err := a.Remote.SelectServer()
 	if err != nil {
@@ -69,7 +69,7 @@ func locateCache(a *core.App, grant string) (string, error) {
 	}
 	login, err := filepath.Abs(far.Cert)
 	if err != nil {
-		return "", fmt.Errorf("find a folder for the certificate: %w", err)
+		return "", fmt.Errorf("find a directory for the certificate: %w", err)
 	}
 	id := cluster.DigestOf([]byte(a.Client.URL() + " " + login))
 	return filepath.Join(base, "rolekey", fmt.Sprintf("%s-%x", grant, id[:8])), nil

@@ -16,7 +16,7 @@ func newGrantsAllowRestartCommand(a *core.App) *cobra.Command {
 	var dryRun bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "allow-restart UNIT",
-		Short:   "Allow pending restarts although the unit is down on another node",
+		Short:   "Allow pending restarts while the unit is down elsewhere",
 		Example: "  gnt-cluster grants allow-restart --dry-run etcd.service\n  gnt-cluster grants allow-restart etcd",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -31,7 +31,7 @@ func newGrantsAllowRestartCommand(a *core.App) *cobra.Command {
 			return nil
 		},
 	})
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "say which restarts would be allowed, but change nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show which restarts would be allowed, but change nothing")
 	return cmd
 }
 

@@ -19,7 +19,7 @@ func newGrantsStatusCommand(a *core.App) *cobra.Command {
 	t := newGrantTable()
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "status [NODE...]",
-		Short:   "Show what the nodes' services have, and what is wrong",
+		Short:   "Show which grants each node has, and any problems",
 		Example: "  gnt-cluster grants status\n  gnt-cluster grants status --json | jq '.nodes[].grants[] | select(.status != \"ok\")'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -87,7 +87,7 @@ func newValueSetCommand(a *core.App, k valueKind) *cobra.Command {
 		cmd.Use, cmd.Args = "set NAME [FILE]", core.ArgsBetween(1, 2)
 	}
 	cmd.ValidArgsFunction = fetchValueNames(a, k)
-	cmd.Flags().BoolVar(&exact, "exact", false, "keep every byte")
+	cmd.Flags().BoolVar(&exact, "exact", false, "store the input byte for byte, without changing line endings")
 	s.AddFlags(cmd)
 	addPlanFlags(cmd, t)
 	return cmd

@@ -39,7 +39,7 @@ func NewCommandCommand(a *core.App) *cobra.Command {
 	p := &commandPrinter{a: a}
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "command [-n NODE]... [--tag TAG]... [-M] [--failure-only] COMMAND...",
-		Short: "Run a command on all nodes, by ssh",
+		Short: "Run a command on all or selected nodes over SSH",
 		Example: `  gnt-cluster command uptime
   gnt-cluster command -n node2 -n node3 systemctl is-active ntp
   gnt-cluster command --tag db --parallel 1 systemctl restart postgresql

@@ -40,7 +40,7 @@ func NewCopyfileCommand(a *core.App) *cobra.Command {
 	var second bool
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:     "copyfile [-n NODE]... [--tag TAG]... FILE",
-		Short:   "Copy a file to the same place on all nodes, by ssh",
+		Short:   "Copy a file to all or selected nodes over SSH",
 		Example: "  gnt-cluster copyfile /etc/motd\n  gnt-cluster copyfile -n node2 -n node3 /etc/rolekey/hooks/node-add-post.d/notify",
 		Args:    core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -146,7 +146,7 @@ func openCopy(at paths.Layout, path string) (*copyFile, error) {
 		if isInside(own, real) || isInside(own, path) {
 			return nil, &core.PrereqError{
 				Class: "wrong_input", Text: fmt.Sprintf("File %s is this node's own state: keys and certificates are never copied", path),
-				Hint: "a node that lacks a key gets a new one by itself; see gnt-cluster verify",
+				Hint: "a node that lacks a key gets a new one automatically; see gnt-cluster verify",
 			}
 		}
 	}
@@ -191,7 +191,7 @@ func (c *copyFile) newReader() io.Reader { return io.NewSectionReader(c.File, 0,
 
 // copyScript receives a file on standard input. It compares size and checksum, because a
 // broken connection looks like the end of the file.
-const copyScript = `umask 077; f=$1; test -d "$f" && { echo "$f is a folder there"; exit 1; }; ` +
+const copyScript = `umask 077; f=$1; test -d "$f" && { echo "$f is a directory there"; exit 1; }; ` +
 	`t=$(mktemp "$(dirname "$f")/.rolekey-copy.XXXXXXXX") || exit 1; trap "rm -f \"\$t\"" EXIT; trap "exit 1" HUP INT TERM PIPE; ` +
 	`cat >"$t" || exit 1; test "$(wc -c <"$t")" -eq "$4" || { echo "the file has not arrived whole"; exit 1; }; ` +
 	`if command -v sha256sum >/dev/null; then set -- "$@" $(sha256sum <"$t"); test "$6" = "$5" || { echo "the file has changed on its way"; exit 1; }; fi; ` +

@@ -20,7 +20,7 @@ func NewSSHCommand(a *core.App) *cobra.Command {
 	var tty bool
 	cmd := &cobra.Command{
 		Use:   "ssh [-t] NODE [-- COMMAND...]",
-		Short: "Log in to a node as root, by ssh, with the right keys",
+		Short: "Log in to a node as root with the cluster's SSH keys",
 		Example: `  gnt-cluster ssh node2
   gnt-cluster ssh node2 -- systemctl status rolekey-noded
   gnt-cluster ssh -t 192.0.2.12 -- top`,

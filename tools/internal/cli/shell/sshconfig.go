@@ -33,7 +33,7 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 	var c sshConfig
 	cmd := &cobra.Command{
 		Use:   "ssh-config [--known-hosts] [--jump NODE] [--user NAME]",
-		Short: "Print the ssh configuration with which a workstation reaches every node",
+		Short: "Print an SSH client configuration for all nodes",
 		Example: `  gnt-cluster ssh-config >~/.ssh/cluster.example.com.conf
   gnt-cluster ssh-config --known-hosts >~/.ssh/cluster.example.com.known_hosts
   gnt-cluster ssh-config --jump node1`,
@@ -62,7 +62,7 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.BoolVar(&known, "known-hosts", false, "print the host keys of the nodes instead")
-	f.StringVar(&jump, "jump", "", "reach the other nodes through this one")
+	f.StringVar(&jump, "jump", "", "use NODE as the jump host for the other nodes")
 	f.StringVar(&c.user, "user", "root", "log in as this user")
 	return cmd
 }

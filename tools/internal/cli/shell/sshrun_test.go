@@ -53,7 +53,7 @@ func TestCopyfileTakesAllOrNothing(t *testing.T) {
 		t.Errorf("%+v: %q, %v", got, text, err)
 	}
 	c.path = filepath.Dir(path)
-	if err := runInParallel(t.Context(), []sshTask{{to: "node2", command: c.buildCommand(), stdin: strings.NewReader("")}}, 1, func(d sshResult) { got = d }); err != nil || !strings.HasSuffix(copyFailure(got), "is a folder there") {
+	if err := runInParallel(t.Context(), []sshTask{{to: "node2", command: c.buildCommand(), stdin: strings.NewReader("")}}, 1, func(d sshResult) { got = d }); err != nil || !strings.HasSuffix(copyFailure(got), "is a directory there") {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

@@ -28,7 +28,7 @@ type sshTargets struct {
 func (t *sshTargets) addFlags(f *pflag.FlagSet, action string) {
 	f.StringArrayVarP(&t.refs, "node", "n", nil, action+" this node (repeatable; default: all)")
 	f.StringArrayVar(&t.tags, "tag", nil, action+" the nodes with this tag, if root has confirmed it (repeatable)")
-	f.IntVar(&t.parallel, "parallel", defaultParallel, "reach this many nodes at once")
+	f.IntVar(&t.parallel, "parallel", defaultParallel, "connect to N nodes at a time")
 }
 
 func (t *sshTargets) checkFlags() error {

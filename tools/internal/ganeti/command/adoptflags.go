@@ -29,14 +29,14 @@ type adoptFlags struct {
 
 func (f *adoptFlags) addFlags(cmd *cobra.Command) {
 	s := cmd.Flags()
-	s.BoolVar(&f.dryRun, "dry-run", false, "check everything and say what would be done, but change nothing")
-	s.BoolVar(&f.peopleOnly, "people-only", false, "add people and grants, and leave Ganeti its keys")
+	s.BoolVar(&f.dryRun, "dry-run", false, "run the checks and show what would be done, but change nothing")
+	s.BoolVar(&f.peopleOnly, "people-only", false, "manage only people and grants; Ganeti keeps managing its own SSH keys")
 	s.BoolVarP(&f.force, "force", "f", false, "do not ask for confirmation")
 	help.OfferYes(cmd, &f.force)
 	s.StringVar(&f.name, "name", "", "name of Rolekey's cluster (default: that of Ganeti's)")
-	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, ssh or OpenPGP public key, or a file of such keys, to encrypt the recovery key to (repeatable)")
+	s.StringArrayVar(&f.recipients, "recovery-recipient", nil, "age, SSH or OpenPGP public key, or a file of such keys, to encrypt the recovery key to (repeatable)")
 	s.StringArrayVar(&f.admins, "admin", nil, "name of a first administrator; add others with rolekey cluster admin")
-	s.StringArrayVar(&f.sshKeys, "ssh-key", nil, "public SSH key of that administrator, or a file of such keys (repeatable)")
+	s.StringArrayVar(&f.sshKeys, "ssh-key", nil, "with --admin: the administrator's public SSH key, or a file of keys (repeatable)")
 }
 
 // readOptions reads all keys, so that a wrong one is refused before anything changes.

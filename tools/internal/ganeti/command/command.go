@@ -71,8 +71,8 @@ func (a *app) newRootCommand() *cobra.Command {
 		RunE:              a.runRootCommand,
 		PersistentPreRunE: func(c *cobra.Command, _ []string) error { return a.checkOptions(c) },
 	}
-	cmd.Flags().BoolP("version", "v", false, "version for rolekey ganeti")
-	cmd.PersistentFlags().StringVar(&a.layout.Root, "root", "", "work below this folder instead of / (default: $ROLEKEY_ROOT)")
+	cmd.Flags().BoolP("version", "v", false, "print the version")
+	cmd.PersistentFlags().StringVar(&a.layout.Root, "root", "", "look for Rolekey's files and sockets below DIR instead of / (default: $ROLEKEY_ROOT)")
 	cmd.SetIn(a.in)
 	cmd.SetOut(a.out)
 	cmd.SetErr(a.err)
@@ -91,7 +91,7 @@ func (a *app) newRootCommand() *cobra.Command {
 func BuildTree() *cobra.Command { return new(app).newRootCommand() }
 
 // Summary describes "rolekey ganeti" in one line.
-const Summary = "Run beside a live Ganeti on the same machines"
+const Summary = "Manage SSH access on an existing Ganeti cluster"
 
 func (a *app) runRootCommand(cmd *cobra.Command, args []string) error {
 	if len(args) > 0 {
@@ -112,7 +112,7 @@ func (a *app) checkOptions(cmd *cobra.Command) (err error) {
 	}
 	if root := cmp.Or(a.layout.Root, os.Getenv("ROLEKEY_ROOT")); root != "" {
 		if a.layout.Root, err = filepath.Abs(root); err != nil {
-			return fmt.Errorf("find root folder: %w", err)
+			return fmt.Errorf("find root directory: %w", err)
 		}
 	}
 	return nil

@@ -14,7 +14,7 @@ func init() { subcommands = append(subcommands, (*app).newDismissCommand) }
 func (a *app) newDismissCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "dismiss FINGERPRINT...",
-		Short:   "End the warning about a machine key that is meant to stay",
+		Short:   "Stop warning about a machine key that you want to keep",
 		Example: "  rolekey ganeti dismiss SHA256:5Gm0P3yUWYk1bXzQ9sL7cJd2hNf8TaRvE4oKi6uBqwA",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {

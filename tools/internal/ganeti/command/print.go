@@ -36,7 +36,7 @@ func printFindings(w io.Writer, reader finding.Reader, list finding.List) {
 
 // addJSONFlag adds the flag --json to a command.
 func (a *app) addJSONFlag(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&a.asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&a.asJSON, "json", false, "print the result as JSON")
 }
 
 // printJSON prints a value as indented JSON.

@@ -26,7 +26,7 @@ func (a *app) newReleaseCommand() *cobra.Command {
 	var identity string
 	cmd := &cobra.Command{
 		Use:     "release",
-		Short:   "Give root's SSH keys back, and end the adoption",
+		Short:   "Hand root's SSH keys back to Ganeti or to your own tools",
 		Example: "  rolekey ganeti release --dry-run\n  rolekey ganeti release --identity /root/emergency",
 		Args:    refuseArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -40,11 +40,11 @@ func (a *app) newReleaseCommand() *cobra.Command {
 			return a.runRelease(c.Context(), opts, login)
 		},
 	}
-	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "say what would be done, and change nothing")
+	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "show what would be done, and change nothing")
 	cmd.Flags().StringVar(&identity, "identity", "", "also log in with the private SSH key in this `FILE`")
 	cmd.Flags().BoolVar(&opts.Leave, "leave", false, "also make all nodes leave the Rolekey cluster; asks first")
-	cmd.Flags().BoolVarP(&opts.Force, "force", "f", false, "do not ask")
-	cmd.Flags().StringVar((*string)(&opts.KeysBy), "keys-by", "", "`WHO` manages root's keys afterwards: ganeti or site (default: as before the adoption)")
+	cmd.Flags().BoolVarP(&opts.Force, "force", "f", false, "do not ask for confirmation")
+	cmd.Flags().StringVar((*string)(&opts.KeysBy), "keys-by", "", "who manages root's keys afterwards: `ganeti|site` (default: as before the adoption)")
 	return cmd
 }
 

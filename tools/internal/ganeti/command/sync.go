@@ -36,13 +36,13 @@ func (a *app) newSyncCommand() *cobra.Command {
 	s := &syncRun{app: a}
 	cmd := &cobra.Command{
 		Use:     "sync [--dry-run]",
-		Short:   "Give the nodes the roles that they have in Ganeti",
+		Short:   "Copy the roles of the nodes from Ganeti",
 		Example: "  rolekey ganeti sync --dry-run",
 		Args:    refuseArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return s.runSync(cmd.Context()) },
 	}
 	f := cmd.Flags()
-	f.BoolVar(&s.dryRun, "dry-run", false, "say which roles would change, but change nothing")
+	f.BoolVar(&s.dryRun, "dry-run", false, "show which roles would change, but change nothing")
 	f.BoolVar(&s.hook, "hook", false, "for Ganeti's hooks: do only what a change of roles needs")
 	f.BoolVar(&s.timer, "timer", false, "for the timer: print only changes, and inspect the nodes only when the report is due")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "hook", "timer")

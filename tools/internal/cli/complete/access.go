@@ -1,0 +1,98 @@
+package complete
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/grants"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+)
+
+// ListProfiles completes the names of the user's profiles.
+func ListProfiles(*cobra.Command, []string, string) (names []string, _ cobra.ShellCompDirective) {
+	if dir, err := os.UserConfigDir(); err == nil {
+		files, _ := os.ReadDir(filepath.Join(dir, "rolekey")) // no directory, no profiles
+		for _, f := range files {
+			if name, ok := strings.CutSuffix(f.Name(), ".toml"); ok {
+				names = append(names, name)
+			}
+		}
+	}
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
+
+func fetchScopes(ctx context.Context, a *core.App) []string {
+	scopes := []string{"all", "none"}
+	nodes, _ := a.FetchNodes(ctx, nil)
+	for _, n := range nodes {
+		scopes = append(scopes, "node:"+string(n.Name))
+		for _, tag := range n.Tags {
+			scopes = append(scopes, "tag:"+tag)
+		}
+	}
+	return sortUnique(scopes)
+}
+
+// FetchRemainingIDs returns the entries of the list of remaining access.
+func FetchRemainingIDs(ctx context.Context, a *core.App) (ids []string) {
+	var r wire.Remaining
+	_ = a.Client.Get(ctx, "/2/remaining", &r) // no answer, no entries
+	for _, e := range r.Remaining {
+		if e.ID != "" {
+			ids = append(ids, e.ID+"\t"+e.Holder.Name+" "+string(e.Node))
+		}
+	}
+	return ids
+}
+
+// FetchSuspendedNames returns those whose access awaits a decision after a recovery.
+func FetchSuspendedNames(ctx context.Context, a *core.App) (names []string) {
+	var s wire.Suspended
+	_ = a.Client.Get(ctx, "/2/suspended", &s) // no answer, no names
+	for _, e := range s.Entries {
+		names = append(names, e.Name)
+	}
+	return sortUnique(names)
+}
+
+func fetchAuthorityNames(ctx context.Context, a *core.App) (names []string) {
+	var g wire.Grants
+	_ = a.Client.Get(ctx, "/2/grants", &g) // no answer, no names
+	for _, ca := range g.Authorities {
+		names = append(names, ca.Name)
+	}
+	return names
+}
+
+func fetchGrants(ctx context.Context, a *core.App) []grants.Grant {
+	var g wire.Grants
+	_ = a.Client.Get(ctx, "/2/grants", &g) // no answer, no text
+	config, err := grants.Parse("grants", g.Text)
+	if err != nil {
+		return nil
+	}
+	return config.Grants
+}
+
+func fetchGrantNames(ctx context.Context, a *core.App) (names []string) {
+	for _, g := range fetchGrants(ctx, a) {
+		if g.Certificate != nil { // the others can be neither renewed nor fetched
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+func fetchRestartedUnits(ctx context.Context, a *core.App) (units []string) {
+	for _, g := range fetchGrants(ctx, a) {
+		if g.Restart != "" {
+			units = append(units, g.Restart)
+		}
+	}
+	return sortUnique(units)
+}
