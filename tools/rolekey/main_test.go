@@ -114,7 +114,7 @@ func TestWords(t *testing.T) {
 		{"ganeti --version", 0, "rolekey ganeti (Rolekey) ", ""},
 		{"ganeti adop", 1, "", `unknown command "adop"; did you mean adopt?`},
 		{"ganeti adopt --nosuch", 1, "", "See 'rolekey ganeti adopt --help'"},
-		{"help ganeti adopt", 0, "rolekey ganeti adopt --recovery-recipient KEY", ""},
+		{"help ganeti adopt", 0, "rolekey ganeti adopt [OPTIONS] --recovery-recipient KEY", ""},
 		{"help ganeti nosuch", 1, "", "unknown command"},
 		{"__complete ganeti ad", 0, "adopt\t", ""},
 		{"__complete ganeti adopt --peo", 0, "--people-only\t", ""},

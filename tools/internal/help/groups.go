@@ -60,7 +60,7 @@ const DefaultGroup = "Commands"
 func ListGroups(cmd *cobra.Command) (all []Group) {
 	rest := slices.DeleteFunc(listVisible(cmd), isBuiltIn)
 	for _, g := range groups {
-		if g.parent != cmd.CommandPath() {
+		if g.parent != cmd.CommandPath() || !cmd.HasSubCommands() {
 			continue
 		}
 		group := Group{Title: g.title}

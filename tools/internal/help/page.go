@@ -19,8 +19,8 @@ const (
 // remain on the screen.
 func FormatPage(cmd *cobra.Command) string {
 	description := helptext.Find(cmd.CommandPath())
-	if description == "" {
-		description = cmd.Long // of cobra's command completion
+	if cmd.HasParent() && cmd.Parent().Name() == "completion" {
+		description = "Prints the script to standard output. Load it from your shell's startup file, or save it in the shell's directory for completions."
 	}
 	parts := []string{
 		wrapText("", cmd.Short+".", 0),
