@@ -64,10 +64,9 @@ func TestDataComesAsJSON(t *testing.T) {
 	m.want(Node, "add", "node9.lab.test")
 	var tokens []struct{ ID string }
 	m.wantJSON(&tokens, Node, "tokens", "list", "--json")
-	password := m.file("pw", "a good password\n")
+	m.want(Cluster, "rapi-user", "add", "amy", "--password-file", m.file("pw", "a good password\n"))
 	for _, silent := range []struct{ command, args string }{
 		{"gnt-node tokens revoke", tokens[0].ID},
-		{"gnt-cluster rapi-user add", "amy --password-file " + password},
 		{"gnt-cluster rapi-user passwd", "amy --permission read"},
 		{"gnt-cluster rapi-user import", m.file("users", "zoe {cleartext}secretpassword write\n")},
 		{"gnt-cluster rapi-user remove", "amy"},
