@@ -14,7 +14,7 @@
 //
 // Envelopes follow DSSE v1 (https://github.com/secure-systems-lab/dsse), signatures are
 // Ed25519 (RFC 8032), and the authority changes by the rule of TUF's root role.
-// docs/candidate-map.rst specifies the formats; testdata has test vectors.
+// candmap/README.rst specifies the formats; testdata has test vectors.
 //
 // Documents, Verified, Roster, View and Lease are immutable values and safe for
 // concurrent use. All methods of Keeper are safe for concurrent use, too. Only FileStore

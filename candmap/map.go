@@ -21,7 +21,7 @@ const (
 )
 
 // Map is one version of the candidate map: the nodes that may act. The fields are in the
-// order of the encoding; see docs/candidate-map.rst.
+// order of the encoding; see candmap/README.rst.
 type Map struct {
 	Cluster         cluster.UUID     `json:"cluster"`
 	Epoch           uint64           `json:"epoch"`

@@ -22,7 +22,7 @@ func (m *candidate) serveRAPI(ctx context.Context) error {
 
 // forLogins returns the state that tells who may log in to the remote API. A candidate
 // that is cut off may not have heard that somebody was removed. So it lets nobody in
-// once its map is stale, as the gate of RPC does (docs/candidate-map.rst).
+// once its map is stale, as the gate of RPC does (candmap/README.rst).
 func (m *candidate) forLogins() (*state.State, error) {
 	if v := m.keeper.View(); !m.keeper.Fresh() && v.Map != nil && v.Map.Policy == cluster.PolicyStrict {
 		return nil, cluster.Errorf(cluster.CodeMapStale, "this candidate has heard nothing from the cluster in time, and does not know who may use the remote API").

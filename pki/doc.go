@@ -1,5 +1,5 @@
 // Package pki makes and checks the cluster's certificates, admission strings
-// and proofs of possession. Formats are specified in docs/admission.rst.
+// and proofs of possession. Formats are specified in pki/README.rst.
 //
 // It guarantees:
 //   - a certificate says only what its issuer wrote; of a certificate request

@@ -57,7 +57,7 @@ func (p Pair) TLS() tls.Certificate {
 
 // Files is a pair on disk: Dir/Name.pem, Dir/Name.key, and Dir/Name.key.next while
 // a replacement is under way. The rename of the certificate commits a replacement.
-// If a crash interrupts one, the next load finishes it (see docs/admission.rst,
+// If a crash interrupts one, the next load finishes it (see pki/README.rst,
 // "Files of a pair").
 type Files struct {
 	Dir  string

@@ -15,7 +15,7 @@ import (
 // RecordState is the state of an admission record.
 type RecordState string
 
-// The states. docs/admission.rst shows which follows which.
+// The states. pki/README.rst shows which follows which.
 const (
 	RecordOpen    RecordState = "open"
 	RecordBound   RecordState = "bound"

@@ -1,6 +1,6 @@
 // Package rpc carries the calls between the daemons: mutual TLS 1.3 (RFC 8446)
 // with HTTP/2 (RFC 9113) and JSON. The candidate map decides who may call what.
-// The protocol is specified in docs/rpc.rst.
+// The protocol is specified in rpc/README.rst.
 //
 // It guarantees:
 //   - a certificate alone gives no access: the server checks every request against

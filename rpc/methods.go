@@ -114,7 +114,7 @@ var (
 	MethodSeen        = Method{Name: "seen", Verb: http.MethodGet, Path: "/v1/seen", Query: "node", Tier: TierCandidate, Stale: true, Timeout: quickCall}
 )
 
-// NodedMethods are all methods of noded, in the order of docs/rpc.rst.
+// NodedMethods are all methods of noded, in the order of rpc/README.rst.
 func NodedMethods() []Method {
 	return []Method{
 		MethodVersion, MethodHealth, MethodMapPut, MethodBeaconPut, MethodMapGet,

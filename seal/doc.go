@@ -3,7 +3,7 @@
 // A Keyring holds this node's data keys. With it, Seal and Open turn bytes
 // into a self-describing record and back, NewStreamWriter and NewStreamReader
 // do the same for content of any length, and SealFile and OpenFile for whole
-// small files. The formats are specified in docs/at-rest.rst.
+// small files. The formats are specified in seal/README.rst.
 //
 // # Guarantees
 //

@@ -17,7 +17,7 @@ const (
 	maxKeys        = 16
 )
 
-// Lines of the keyring file; docs/at-rest.rst specifies all of it.
+// Lines of the keyring file; seal/README.rst specifies all of it.
 const (
 	keyringTitle = "rolekey keyring "
 	openHead     = "1\nkek none\n" // of a keyring that is not locked

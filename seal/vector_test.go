@@ -25,7 +25,7 @@ func (h *hexBytes) UnmarshalText(b []byte) (err error) {
 	return err
 }
 
-// vector is an example of docs/at-rest.rst. The plaintext is Plaintext, repeated
+// vector is an example of seal/README.rst. The plaintext is Plaintext, repeated
 // Repeat times. For a long sealed form it has only the hash.
 type vector struct {
 	Name        string       `json:"name"`

@@ -10,7 +10,7 @@ import (
 	"rolekey/cluster"
 )
 
-// sealDomain begins the info of every sealed key; docs/architecture-ssh.rst specifies it.
+// sealDomain begins the info of every sealed key; sshkeys/README.rst specifies it.
 const sealDomain = "rolekey shared ssh key v1"
 
 // SealContext says what a sealed key is, and for which node. The ciphertext is

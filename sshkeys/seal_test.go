@@ -61,7 +61,7 @@ func TestSealedKey(t *testing.T) {
 	}
 }
 
-// TestSealInfo checks the example in docs/architecture-ssh.rst.
+// TestSealInfo checks the example in sshkeys/README.rst.
 func TestSealInfo(t *testing.T) {
 	c := SealContext{Cluster: cluster.UUID{0xaa}, Node: cluster.NodeID{0xbb}, Incarnation: 7, Key: cluster.SSHKey{Type: "ssh-ed25519", Blob: []byte("blob")}}
 	const want = "00000019" + "726f6c656b65792073686172656420737368206b6579207631" +
@@ -72,7 +72,7 @@ func TestSealInfo(t *testing.T) {
 	}
 }
 
-// sealVector is a sealed key with all inputs; docs/architecture-ssh.rst explains
+// sealVector is a sealed key with all inputs; sshkeys/README.rst explains
 // them.
 type sealVector struct {
 	Cluster     cluster.UUID   `json:"cluster"`

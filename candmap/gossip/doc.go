@@ -17,6 +17,6 @@
 // nothing, and Members is for display only. A node is refused, even with the key, if the
 // roster does not contain it at its address.
 //
-// docs/gossip.rst specifies the protocol. All methods of Gossip are safe for concurrent
+// candmap/gossip/README.rst specifies the protocol. All methods of Gossip are safe for concurrent
 // use. The package never resolves a name.
 package gossip

@@ -1,5 +1,5 @@
 // Package backup is the format of backups: the replicated state and the signed
-// maps, to be encrypted by age. See docs/backup.rst.
+// maps, to be encrypted by age. See masterd/backup/README.rst.
 //
 // Its functions may be called concurrently. They hold the whole state in memory,
 // as masterd does.

@@ -5,7 +5,7 @@
 //
 // Store is raft's log store and stable store in one bbolt file. Snapshots is its snapshot
 // store in one folder. Every record is sealed with the node's own data key (package seal;
-// docs/at-rest.rst has the formats). raft, the transport and the state machine see
+// seal/README.rst has the formats). raft, the transport and the state machine see
 // plaintext. So each node has its own key, and can still install a snapshot from another
 // node.
 //

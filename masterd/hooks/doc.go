@@ -1,5 +1,5 @@
 // Package hooks has the administrator's scripts run on the nodes before and
-// after operations, as docs/hooks.rst tells.
+// after operations, as docs/scripting.rst tells.
 //
 // Guarantees: nodes are asked in parallel and within Limit; a node that is
 // offline or that lately did not answer is not waited for, and no node that

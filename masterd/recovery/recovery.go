@@ -5,7 +5,7 @@
 // Both take two calls. The first computes the next state and returns its map, which
 // the recovery keys must sign. The second brings the signatures and commits. The
 // committed map is kept until noded holds it, and this node does not act by an older
-// one meanwhile. See docs/candidate-map.rst.
+// one meanwhile. See candmap/README.rst.
 package recovery
 
 import (

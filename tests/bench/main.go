@@ -9,7 +9,7 @@
 // All nodes share this machine's processors and disk. So compare figures only with those of the
 // same machine and layout. If a part cannot be measured, the others go on; the end of the output
 // gives the reason, and the exit status is 1. A missed target is shown, but is not an error.
-// docs/performance.rst explains each figure.
+// tests/bench/README.rst explains each figure.
 package main
 
 import (

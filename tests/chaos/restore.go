@@ -44,7 +44,7 @@ func (r *Run) restore(ctx context.Context, f Fault) (end func()) {
 			return
 		}
 		if alone {
-			return // the copy may lead itself: see "After an absence" in docs/candidate-map.rst
+			return // the copy may lead itself: see "After an absence" in candmap/README.rst
 		}
 		r.restored = append(r.restored, restored{n, newest.At(), entryOf(newest, n) != nil, identity(n) != before})
 		r.record.restore(judge.Restore{Node: n.Short(), From: from, At: r.world.Now()})

@@ -80,7 +80,7 @@ func TestG4HooksThatHang(t *testing.T) {
 	w.admin(0, "gnt-node", "modify", "-O", "no", "node4")
 }
 
-// TestHooksEnvironment: the environment is exactly that in docs/hooks.rst.
+// TestHooksEnvironment: the environment is exactly that in docs/scripting.rst.
 func TestHooksEnvironment(t *testing.T) {
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-D", "yes", "node5")

@@ -12,7 +12,7 @@ import (
 	"rolekey/candmap"
 )
 
-// gossipLabel begins every packet of the cluster's gossip; see docs/gossip.rst.
+// gossipLabel begins every packet of the cluster's gossip; see candmap/gossip/README.rst.
 const gossipLabel = "1"
 
 // Rumour sends messages to the gossip port of each node, with the stolen gossip

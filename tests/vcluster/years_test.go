@@ -25,7 +25,7 @@ const (
 )
 
 // off switches all machines off for a while, at a moment in which all hold the newest map. A node
-// that misses a change of the voters would trust no map after a long time (docs/candidate-map.rst,
+// that misses a change of the voters would trust no map after a long time (candmap/README.rst,
 // "The long-range rule"). For the same reason each is cut off from all others before the first one stops.
 func (c *Cluster) off(d time.Duration) {
 	c.t.Helper()

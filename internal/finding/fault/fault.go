@@ -11,7 +11,7 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Code names a kind of fault. docs/rpc.rst lists the codes.
+// Code names a kind of fault. rpc/README.rst lists the codes.
 type Code string
 
 // The codes in the acknowledgement of a map.

@@ -94,7 +94,7 @@ func checkUnprotected(s *state.State, verb string, ids ...int64) error {
 	return nil
 }
 
-// MasterFailover makes another candidate the master. It is not a job; docs/rapi.rst says why.
+// MasterFailover makes another candidate the master. It is not a job; masterd/rapi/README.rst says why.
 var MasterFailover = declareCall(Call[wire.Failover]{
 	Info:      Info{ID: "MASTER_FAILOVER", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true, ForGanetiSync: true, Act: audit.Failover},
 	CheckSync: checkSyncFailover,

@@ -9,7 +9,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// What the audit log records of the direct operations; docs/audit.rst specifies it.
+// What the audit log records of the direct operations; docs/reference/audit-events.rst specifies it.
 var (
 	userRecord = record[state.RAPIUserChange]{
 		kind: state.KindRAPIUser,

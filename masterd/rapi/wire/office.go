@@ -20,7 +20,7 @@ type FailoverDone struct {
 	Steps      []string     `json:"steps"` // for people: what was done
 }
 
-// AuditLine is a line of an audit log, as docs/audit.rst describes it.
+// AuditLine is a line of an audit log, as docs/reference/audit-events.rst describes it.
 type AuditLine = json.RawMessage
 
 // Audit is the end of a node's audit log, the oldest line first.

@@ -30,7 +30,7 @@ const (
 
 // certRotation replaces certificates of nodes in phases. Each phase follows from the state
 // and the answers of the nodes, so a renewal is resumed by starting it again. See
-// docs/architecture-renewal.rst.
+// masterd/internal/ops/rotateops/README.rst.
 type certRotation struct {
 	*engine.Run
 	since  time.Time      // replace certificates issued before; zero: only those that are due

@@ -1,5 +1,5 @@
 // Package rotateops has the plans and steps that replace keys and certificates. Each rotation has
-// safety rules of its own; see docs/architecture-renewal.rst.
+// safety rules of its own; see masterd/internal/ops/rotateops/README.rst.
 package rotateops
 
 import (
