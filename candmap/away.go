@@ -69,7 +69,7 @@ func (k *Keeper) Resolve(ctx context.Context, seen *View, v Verdict) (Ack, error
 	return k.Ack(), nil
 }
 
-const howToConfirm = "the node asks again by itself; if that does not help, compare the hash that gnt-cluster map shows on the master, and run: noded trust HASH"
+const howToConfirm = "the node asks again automatically; if that does not help, compare the hash that gnt-cluster map shows on the master, and run: noded trust HASH"
 
 // believe lets news count for one lease, and applies the beacon that waited for it.
 func (k *Keeper) believe(left Doubt) {

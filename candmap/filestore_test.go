@@ -220,7 +220,7 @@ func TestFileStoreReportsErrors(t *testing.T) {
 		"SaveRoster": s.SaveRoster(r.Hash(), r.Docs()), "SaveEvidence": evidence, "Load": load,
 	} {
 		if err == nil {
-			t.Errorf("%s without its folder reports success", name)
+			t.Errorf("%s without its directory reports success", name)
 		}
 	}
 	if _, err := candmap.NewFileStore(filepath.Join(string([]byte{0}), "x")); err == nil || !strings.Contains(err.Error(), "map store") {

@@ -10,7 +10,7 @@ import (
 )
 
 // Join accepts the first map of a node that is admitted: the map whose hash is in the
-// admission string, and the maps that follow from it. The string proves that the map is
+// join token, and the maps that follow from it. The string proves that the map is
 // trusted today, so its age does not matter. Check Durable in the acknowledgement before
 // you rely on it.
 func (k *Keeper) Join(ctx context.Context, pinned Envelope, pin cluster.Digest, chain []Envelope, docs [][]byte) (Ack, error) {

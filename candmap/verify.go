@@ -77,7 +77,7 @@ func (f *ForkError) Error() string { return f.err.Error() }
 func (f *ForkError) Unwrap() error { return f.err }
 
 // Genesis verifies a first map. Its hash must be pin, which comes from a trusted source
-// (an admission string or local root), and a majority of its own voters must have signed
+// (a join token or local root), and a majority of its own voters must have signed
 // it.
 func Genesis(env Envelope, pin cluster.Digest) (*Verified, error) {
 	if err := env.checkMap(); err != nil {

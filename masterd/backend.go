@@ -134,7 +134,7 @@ func mayAdmit(ctx context.Context, l *leader.Leader, spec rapi.AdmitSpec) error 
 	return l.MayAdmit(ctx, spec.Name, addresses, flags)
 }
 
-// anchor returns the hash that an admission string pins: that of the newest published
+// anchor returns the hash that a join token pins: that of the newest published
 // map that changed the authority. Candidates keep such maps for ever, and the maps that
 // follow it, up to the day when the node joins, are signed by that authority. Not all
 // candidates have a map that was replaced.
@@ -147,7 +147,7 @@ func anchor(s *state.State, held *candmap.Verified) cluster.Digest {
 	return held.Hash
 }
 
-// maxDoors is how many candidates an admission string names.
+// maxDoors is how many candidates a join token names.
 const maxDoors = 3
 
 // doors returns the addresses at which a new node can ask for admission, the master's

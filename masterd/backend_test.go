@@ -12,7 +12,7 @@ import (
 	"rolekey/masterd/state/statetest"
 )
 
-// TestAnchorIsKeptForEver: an admission string must work after many other
+// TestAnchorIsKeptForEver: a join token must work after many other
 // changes, so it pins a map that no candidate forgets.
 func TestAnchorIsKeptForEver(t *testing.T) {
 	lab := statetest.New(t)

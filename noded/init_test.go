@@ -158,7 +158,7 @@ func TestG7InitCrash(t *testing.T) {
 				t.Errorf("status %+v", s)
 			}
 			if h.interrupted() {
-				t.Error("the temporary folder is still there")
+				t.Error("the temporary directory is still there")
 			}
 			if !exists(reply.RecoveryFile) {
 				t.Error("no recovery file")

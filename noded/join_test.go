@@ -82,7 +82,7 @@ func TestG7JoinCrash(t *testing.T) {
 				t.Errorf("status %+v", s)
 			}
 			if h.interrupted() {
-				t.Error("the temporary folder is still there")
+				t.Error("the temporary directory is still there")
 			}
 		})
 	}

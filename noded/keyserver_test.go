@@ -52,7 +52,7 @@ func (w *world) serveAs(f *fakeMasterd) {
 	})
 }
 
-// token makes an admission string for a node.
+// token makes a join token for a node.
 func (w *world) token(name cluster.Name) string {
 	w.t.Helper()
 	return w.tokenAt(name, netip.AddrPortFrom(w.first.h.addr(), cluster.DefaultPorts.Masterd))

@@ -153,7 +153,7 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 	}
 	switch {
 	case m.feed.Removed():
-		s.State, s.Problem = "removed", "the cluster no longer lists this node: run noded leave --yes, and noded join - with a new admission string to come back"
+		s.State, s.Problem = "removed", "the cluster no longer lists this node: run noded leave --yes, and noded join - with a new join token to come back"
 	case m.masterdLocked(): // if all candidates are, nothing else helps
 		s.Problem = fmt.Sprintf("this master candidate is locked: on your workstation, run gnt-cluster unlock %s --identity FILE", s.Name)
 	case !s.Fresh && m.certs.Lapsed() != "":

@@ -75,7 +75,7 @@ func (d *Daemon) Run(ctx context.Context, ready func()) error {
 	defer d.keys.Wait()
 	for _, dir := range []string{d.cfg.Paths.StateDir(), d.cfg.Paths.RunDir()} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
-			return fmt.Errorf("make folder: %w", err)
+			return fmt.Errorf("make directory: %w", err)
 		}
 	}
 	l, err := d.cfg.ListenLocal(d.cfg.Paths.NodedSock(), 0o600)

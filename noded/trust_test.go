@@ -101,7 +101,7 @@ func TestG3LongSleep(t *testing.T) {
 	if err := s.w.call(m.id.Node, rpc.MethodBeaconPut, "", s.w.beacon(), nil); err != nil {
 		t.Fatal(err)
 	}
-	await(t, m, "the next map arrives by itself", func() bool { return m.keeper.View().At() == s.w.at() && m.keeper.Fresh() })
+	await(t, m, "the next map arrives automatically", func() bool { return m.keeper.View().At() == s.w.at() && m.keeper.Fresh() })
 }
 
 func TestTrustNobodyAnswers(t *testing.T) {

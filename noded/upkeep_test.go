@@ -38,11 +38,11 @@ func TestG8ManagerRewrites(t *testing.T) {
 		"replaced": func() error {
 			return errors.Join(os.WriteFile(keys+".new", []byte(foreign), 0o600), os.Rename(keys+".new", keys), os.Remove(known), os.Remove(dropIn))
 		},
-		"another folder": func() error {
+		"another directory": func() error {
 			dir := filepath.Dir(keys)
 			return errors.Join(os.Rename(dir, dir+".old"), os.Mkdir(dir, 0o700), os.WriteFile(keys, []byte(foreign), 0o600), os.RemoveAll(dir+".old"))
 		},
-		"no folder": func() error { return os.RemoveAll(filepath.Dir(keys)) },
+		"no directory": func() error { return os.RemoveAll(filepath.Dir(keys)) },
 	} {
 		h.editFiles(func() {
 			if err := change(); err != nil {
@@ -52,7 +52,7 @@ func TestG8ManagerRewrites(t *testing.T) {
 		eventually(t, what, func() bool {
 			return h.hasBlock(keys) && h.hasBlock(known) && strings.Contains(h.read(dropIn), "Match localuser")
 		})
-		if what != "no folder" && !strings.Contains(h.read(keys), foreign) {
+		if what != "no directory" && !strings.Contains(h.read(keys), foreign) {
 			t.Errorf("%s: the manager's line is gone:\n%s", what, h.read(keys))
 		}
 	}

@@ -1,4 +1,4 @@
-// Package pki makes and checks the cluster's certificates, admission strings
+// Package pki makes and checks the cluster's certificates, join tokens
 // and proofs of possession. Formats are specified in pki/README.rst.
 //
 // It guarantees:
@@ -6,7 +6,7 @@
 //     the public key alone is used (RFC 2986, RFC 5280);
 //   - a certificate is valid for one kind of use, and Identify and VerifyChain
 //     refuse it for every other;
-//   - an admission string with a typing error is refused, and no error or
+//   - a join token with a typing error is refused, and no error or
 //     formatted value contains a secret part of it;
 //   - every signature covers the purpose that it is for (RFC 8032, RFC 8446 §7.5),
 //     so none can be used for another one;

@@ -17,7 +17,7 @@ const (
 	maxRecords     = 256
 	maxActor       = 256
 	maxRecipients  = recipients.MaxKeys
-	maxCandidates  = 3 // addresses in an admission string
+	maxCandidates  = 3 // addresses in a join token
 	maxCommonName  = 64
 	rootCertsBytes = maxRoots * maxPEMFile
 	maxHosts       = 32 << 10 // JSON of a statement of host keys

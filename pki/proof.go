@@ -16,7 +16,7 @@ const (
 	ExporterSize = 32
 )
 
-// Claim is what a new node signs with the seed of its admission string.
+// Claim is what a new node signs with the seed of its join token.
 type Claim struct {
 	Cluster  cluster.UUID
 	Record   cluster.UUID

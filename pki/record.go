@@ -23,7 +23,7 @@ const (
 	RecordRevoked RecordState = "revoked"
 )
 
-// Record is what the cluster keeps about an admission string. It is a value: its
+// Record is what the cluster keeps about a join token. It is a value: its
 // methods return the next record and do not change this one.
 type Record struct {
 	ID        cluster.UUID      `json:"id"`
@@ -81,7 +81,7 @@ type RecordSpec struct {
 	Wishes
 }
 
-// NewRecord makes an open record, and the seed for its admission string. The
+// NewRecord makes an open record, and the seed for its join token. The
 // cluster does not keep the seed.
 func NewRecord(spec RecordSpec, now time.Time) (Record, cluster.Secret, error) {
 	seed := make([]byte, ed25519.SeedSize)
@@ -172,17 +172,17 @@ func (r Record) Check(now time.Time, name cluster.Name, remote netip.Addr, key c
 	case r.State == RecordRevoked:
 		return r.revoked()
 	case name != r.Name:
-		return cluster.Errorf(cluster.CodeTokenNodeMismatch, "this admission string is for node %s, not for %s", r.Name, name).
+		return cluster.Errorf(cluster.CodeTokenNodeMismatch, "this join token is for node %s, not for %s", r.Name, name).
 			WithHint("Use it on %s, or make one for %s: gnt-node add %s", r.Name, name, name)
 	case !r.allows(remote):
-		return cluster.Errorf(cluster.CodeTokenNodeMismatch, "this admission string is bound to addresses %v; the request came from %s", r.Addresses, remote).
-			WithHint("Join from one of these addresses, or make a string with the right one: gnt-node add %s --address ADDRESS", r.Name)
+		return cluster.Errorf(cluster.CodeTokenNodeMismatch, "this join token is bound to addresses %v; the request came from %s", r.Addresses, remote).
+			WithHint("Join from one of these addresses, or make a token with the right one: gnt-node add %s --address ADDRESS", r.Name)
 	case r.State == RecordSpent:
-		return r.used("node %s has joined with this admission string, and each string works only once", r.Name)
+		return r.used("node %s has joined with this join token, and each token works only once", r.Name)
 	case r.State == RecordBound && key != r.Bound:
-		return r.used("this admission string was already used with another key")
+		return r.used("this join token was already used with another key")
 	case !now.Before(r.Expires):
-		return cluster.Errorf(cluster.CodeTokenExpired, "this admission string expired at %s", r.Expires.Format(time.RFC3339)).
+		return cluster.Errorf(cluster.CodeTokenExpired, "this join token expired at %s", r.Expires.Format(time.RFC3339)).
 			WithHint("Make a new one on the master: gnt-node add %s", r.Name)
 	case r.State != RecordOpen && r.State != RecordBound:
 		return cluster.Errorf(cluster.CodeInternal, "admission record in an unknown state")
@@ -201,11 +201,11 @@ func (r Record) Allows(a netip.Addr) bool {
 
 func (r Record) used(format string, args ...any) error {
 	return cluster.Errorf(cluster.CodeTokenUsed, format, args...).
-		WithHint("If you did not do that, somebody else has the string: remove the node with gnt-node remove %s. Otherwise make a new string: gnt-node add %s", r.Name, r.Name)
+		WithHint("If you did not do that, somebody else has the token: remove the node with gnt-node remove %s. Otherwise make a new token: gnt-node add %s", r.Name, r.Name)
 }
 
 func (r Record) revoked() error {
-	return cluster.Errorf(cluster.CodeTokenUnknown, "this admission string was revoked").
+	return cluster.Errorf(cluster.CodeTokenUnknown, "this join token was revoked").
 		WithHint("Make a new one on the master: gnt-node add %s", r.Name)
 }
 
@@ -232,7 +232,7 @@ func (r Record) Spend(key cluster.Digest) (Record, error) {
 	case r.State != RecordBound:
 		return r, cluster.Errorf(cluster.CodeConflict, "no key is bound to admission record %s", r.ID)
 	case key != r.Bound:
-		return r, r.used("this admission string was used with another key")
+		return r, r.used("this join token was used with another key")
 	}
 	r.State = RecordSpent
 	return r, nil
@@ -242,7 +242,7 @@ func (r Record) Spend(key cluster.Digest) (Record, error) {
 // it: then the node must be removed.
 func (r Record) Revoke() (Record, error) {
 	if r.State == RecordSpent {
-		return r, cluster.Errorf(cluster.CodeConflict, "node %s has joined with this admission string", r.Name).
+		return r, cluster.Errorf(cluster.CodeConflict, "node %s has joined with this join token", r.Name).
 			WithHint("To undo that, remove the node: gnt-node remove %s", r.Name)
 	}
 	r.State = RecordRevoked

@@ -27,7 +27,7 @@ const (
 // one text.
 var tokenBase64 = base64.RawURLEncoding.Strict()
 
-// TokenFields are the contents of an admission string.
+// TokenFields are the contents of a join token.
 type TokenFields struct {
 	Cluster    cluster.UUID
 	Record     cluster.UUID
@@ -37,14 +37,14 @@ type TokenFields struct {
 	Seed       cluster.Secret   // 32 bytes
 }
 
-// Token is a valid admission string. Printing it does not show the string; Encode
+// Token is a valid join token. Printing it does not show the string; Encode
 // returns it.
 type Token struct{ f TokenFields }
 
 // NewToken checks the fields.
 func NewToken(f TokenFields) (Token, error) {
 	if err := f.check(); err != nil {
-		return Token{}, fmt.Errorf("make admission string: %w", err)
+		return Token{}, fmt.Errorf("make join token: %w", err)
 	}
 	f.Candidates = slices.Clone(f.Candidates)
 	return Token{f}, nil
@@ -60,7 +60,7 @@ func (t Token) Fields() TokenFields {
 // Format implements fmt.Formatter for every verb.
 func (t Token) Format(s fmt.State, _ rune) { _, _ = s.Write([]byte("[redacted]")) }
 
-// String implements fmt.Stringer. It does not return the admission string; Encode
+// String implements fmt.Stringer. It does not return the join token; Encode
 // does.
 func (t Token) String() string { return "[redacted]" }
 
@@ -93,7 +93,7 @@ func (f TokenFields) check() error {
 	return nil
 }
 
-// Encode returns the admission string, which is a secret. For the zero Token it
+// Encode returns the join token, which is a secret. For the zero Token it
 // returns "".
 func (t Token) Encode() string {
 	if t.f.Record.IsZero() {
@@ -128,7 +128,7 @@ func (f TokenFields) payload() []byte {
 	return b
 }
 
-// ParseToken reads an admission string; whitespace around it is ignored.
+// ParseToken reads a join token; whitespace around it is ignored.
 // Errors are *cluster.Error and contain no part of it.
 func ParseToken(text string) (Token, error) {
 	s := strings.Trim(text, whitespace)
@@ -165,7 +165,7 @@ func checkTokenText(s string) error {
 		return badToken("it is too long")
 	case !strings.HasPrefix(s, tokenPrefix):
 		if otherFormat(s) {
-			return fmt.Errorf("admission string: %w", newer.Errorf("it"))
+			return fmt.Errorf("join token: %w", newer.Errorf("it"))
 		}
 		return badToken("it must begin with rk1.")
 	case len(s) < len(tokenPrefix)+tokenSumChars:
@@ -177,7 +177,7 @@ func checkTokenText(s string) error {
 	return nil
 }
 
-// otherFormat reports whether s begins like an admission string of another format:
+// otherFormat reports whether s begins like a join token of another format:
 // with rk, a number and a dot.
 func otherFormat(s string) bool {
 	rest, ok := strings.CutPrefix(s, "rk")
@@ -186,8 +186,8 @@ func otherFormat(s string) bool {
 }
 
 func badToken(why string) error {
-	return cluster.Errorf(cluster.CodeBadFormat, "admission string: %s", why).
-		WithHint("Copy the whole line that gnt-node add printed, or make a new string.")
+	return cluster.Errorf(cluster.CodeBadFormat, "join token: %s", why).
+		WithHint("Copy the whole line that gnt-node add printed, or make a new token.")
 }
 
 // parsePayload splits the payload into its fields. NewToken checks them.

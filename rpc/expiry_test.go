@@ -103,7 +103,7 @@ func TestWhatTheExpiredAreTold(t *testing.T) {
 	w := newWorld(t)
 	srv := w.serve(4, nil)
 	end := w.peer(pki.KindIdentity, 5).Identity.NotAfter
-	for over, want := range map[time.Duration]string{time.Hour: "renews it by itself", pki.Grace + time.Hour: "--readd"} {
+	for over, want := range map[time.Duration]string{time.Hour: "renews it automatically", pki.Grace + time.Hour: "--readd"} {
 		w.clock(end.Add(over))
 		m := MethodState
 		if over > pki.Grace {

@@ -205,7 +205,7 @@ func (l *link) mayAsk(daemon Daemon, m *Method, now time.Time) error {
 		return nil
 	}
 	return cluster.Errorf(cluster.CodeIdentityMismatch, "the server's certificate expired on %s", id.NotAfter.UTC().Format(time.RFC3339)).
-		WithHint("the node renews it by itself; if not, check its clock and its log")
+		WithHint("the node renews it automatically; if not, check its clock and its log")
 }
 
 // retire takes a link out of use. The calls in flight on it go on.

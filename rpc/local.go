@@ -87,7 +87,7 @@ type InitReply struct {
 	Completed    bool            `json:"completed"`     // an interrupted init was finished
 }
 
-// JoinRequest carries the admission string that gnt-node add printed.
+// JoinRequest carries the join token that gnt-node add printed.
 type JoinRequest struct {
 	Token     string       `json:"token"`
 	Addresses []netip.Addr `json:"addresses"` // empty: from noded.toml

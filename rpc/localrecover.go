@@ -130,7 +130,7 @@ type Revived struct {
 	Removed []cluster.Name `json:"removed"`         // nodes of the state that the newest roster does not have
 	Again   []cluster.Name `json:"again"`           // candidates that will be promoted again; if Locks, by root
 	Jobs    int            `json:"jobs"`            // that end with an error
-	Strings int            `json:"strings"`         // open admission strings that are revoked
+	Strings int            `json:"strings"`         // open join tokens that are revoked
 	Locks   bool           `json:"locks,omitempty"` // the candidates lock their data
 	// Unlocks is set if they locked their data and no longer do, because nobody has a
 	// recipient key.

@@ -351,7 +351,7 @@ type AddressState struct {
 }
 
 // AdmitRequest asks for admission to the cluster. The first call of a new node only
-// names the map that its admission string pins. With the reply the node can
+// names the map that its join token pins. With the reply the node can
 // authenticate the server before it sends anything else.
 type AdmitRequest struct {
 	Pin     cluster.Digest  `json:"pin"`

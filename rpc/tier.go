@@ -139,7 +139,7 @@ func (g *Grant) refuse(m *Method) *cluster.Error {
 
 var (
 	errExpired = cluster.Errorf(cluster.CodeNoCertificate, "the caller's certificate has expired").
-			WithHint("the node renews it by itself; if not, check its clock and its log")
+			WithHint("the node renews it automatically; if not, check its clock and its log")
 	errLapsed = cluster.Errorf(cluster.CodeNoCertificate, "the caller's certificate expired more than %d days ago, so it cannot be renewed", pki.Grace/(24*time.Hour)).
 			WithHint(readdUnlessCopy)
 )

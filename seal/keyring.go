@@ -240,7 +240,7 @@ func lockFolder(path string) (unlock func(), err error) {
 		return nil, err
 	}
 	if err := syscall.Flock(int(d.Fd()), syscall.LOCK_EX); err != nil {
-		return nil, errors.Join(fmt.Errorf("lock folder %s: %w", d.Name(), err), d.Close())
+		return nil, errors.Join(fmt.Errorf("lock directory %s: %w", d.Name(), err), d.Close())
 	}
 	return func() { _ = d.Close() }, nil // closing unlocks
 }

@@ -154,7 +154,7 @@ func TestEnsureRefusesToOrphan(t *testing.T) {
 		}
 	}
 	if _, err := Ensure(path, ours, db, snaps); err != nil {
-		t.Fatalf("an empty folder holds nothing sealed: %v", err)
+		t.Fatalf("an empty directory holds nothing sealed: %v", err)
 	}
 }
 

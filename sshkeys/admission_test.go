@@ -163,7 +163,7 @@ func TestNoRunDir(t *testing.T) {
 	}
 	c, err := SSHD{Path: path, Version: Version{9, 3}}.Ask(t.Context(), Login{})
 	if _, there := os.Stat(run); err != nil || !c.UseDNS() || there == nil {
-		t.Errorf("version 9.3: %v, %v, folder %v", c.UseDNS(), err, there)
+		t.Errorf("version 9.3: %v, %v, directory %v", c.UseDNS(), err, there)
 	}
 	for _, ask := range []func() error{
 		func() error { _, err := SSHD{Path: path, Version: Version{9, 2}}.Ask(t.Context(), Login{}); return err },
@@ -173,7 +173,7 @@ func TestNoRunDir(t *testing.T) {
 			t.Error(err)
 		}
 		if info, err := os.Stat(run); err != nil || info.Mode().Perm() != 0o755 {
-			t.Errorf("folder: %v, %v", info, err)
+			t.Errorf("directory: %v, %v", info, err)
 		}
 		if err := os.Remove(run); err != nil {
 			t.Error(err)

@@ -66,7 +66,7 @@ func prefixLines(content []byte, numbers []int) (out []byte) {
 // returns "". Replacing such a file would change more than this account's keys, or nothing.
 func (f File) ExplainLinks() string {
 	if f.checkFolders() != nil {
-		return "its folder " + filepath.Dir(f.Path) + " is reached by a symbolic link"
+		return "its directory " + filepath.Dir(f.Path) + " is reached by a symbolic link"
 	}
 	var st unix.Statx_t
 	switch err := unix.Statx(unix.AT_FDCWD, f.Path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_TYPE|unix.STATX_NLINK, &st); {

@@ -349,6 +349,6 @@ func (c faultCase) healed(t *testing.T, f File, b Block, n int) {
 	}
 	entries, err := os.ReadDir(filepath.Dir(f.Path))
 	if err != nil || len(entries) != 1 {
-		t.Errorf("operation %d: healed, and the folder holds %v, %v", n, entries, err)
+		t.Errorf("operation %d: healed, and the directory holds %v, %v", n, entries, err)
 	}
 }

@@ -215,10 +215,10 @@ func (f File) checkFolders() error {
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("check folder: %w", err)
+			return fmt.Errorf("check directory: %w", err)
 		}
 		if !info.IsDir() {
-			return fmt.Errorf("check folder %s: %w: it is not a folder", dir, ErrUnsafe)
+			return fmt.Errorf("check directory %s: %w: it is not a directory", dir, ErrUnsafe)
 		}
 	}
 	return nil
@@ -276,7 +276,7 @@ func (f File) makeFolders() error {
 			err = atomicfile.SyncDirOn(f.on(), filepath.Dir(dir))
 		}
 		if err != nil {
-			return fmt.Errorf("make folder for %s: %w", f.Path, err)
+			return fmt.Errorf("make directory for %s: %w", f.Path, err)
 		}
 	}
 	return nil

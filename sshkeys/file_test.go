@@ -38,7 +38,7 @@ func TestApplyCreatesAndRemoves(t *testing.T) {
 		t.Error("an empty block changed something")
 	}
 	if _, err := os.Lstat(filepath.Dir(f.Path)); err == nil {
-		t.Error("an empty block made a folder")
+		t.Error("an empty block made a directory")
 	}
 	b := block(t, entry(nodeA, fixedKey(1)))
 	if r := apply(t, f, b); !r.Changed || len(r.Repaired)+len(r.Unsafe) != 0 {
@@ -142,7 +142,7 @@ func TestApplyRepairsNothingElsewhere(t *testing.T) {
 	}
 	f.Path = filepath.Join(elsewhere, "root")
 	if f.Fit() == nil {
-		t.Error("a folder that others may write is fit")
+		t.Error("a directory that others may write is fit")
 	}
 	if r := apply(t, f, block(t, entry(nodeA, fixedKey(1)))); len(r.Unsafe) == 0 || !strings.HasPrefix(r.Unsafe[0], elsewhere) || len(r.Repaired) != 0 {
 		t.Errorf("report %+v", r)
@@ -163,7 +163,7 @@ func TestApplyRefusesLinksAndOddFiles(t *testing.T) {
 		"dangling link":  func(f File) error { return os.Symlink(target+"x", f.Path) },
 		"folder":         func(f File) error { return os.Mkdir(f.Path, 0o700) },
 		"pipe":           func(f File) error { return syscall.Mkfifo(f.Path, 0o600) },
-		"linked folder": func(f File) error {
+		"linked directory": func(f File) error {
 			return errors.Join(os.Remove(filepath.Dir(f.Path)), os.Symlink(filepath.Dir(target), filepath.Dir(f.Path)))
 		},
 	}

@@ -96,7 +96,7 @@ func TestG10HostsFailClosed(t *testing.T) {
 
 // awkward is the name of a folder, as long and odd as that of a test cluster may
 // be.
-var awkward = strings.Repeat("long folder ", 9) + "50%h 'q' #x"
+var awkward = strings.Repeat("long directory ", 9) + "50%h 'q' #x"
 
 func currentUser(t testing.TB) *user.User {
 	t.Helper()

@@ -143,7 +143,7 @@ func (d KeyDir) ensureFolder() error {
 	}
 	dir, err := unix.Open(d.Path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return fmt.Errorf("open folder %s: %w", d.Path, err)
+		return fmt.Errorf("open directory %s: %w", d.Path, err)
 	}
 	return errors.Join(unix.Fchmod(dir, 0o700), unix.Close(dir))
 }

@@ -121,7 +121,7 @@ func TestKeyDirLife(t *testing.T) {
 		t.Fatalf("Load before Ensure: %v", err)
 	}
 	if removed, err := d.Destroy(); err != nil || len(removed) != 0 {
-		t.Fatalf("Destroy without folder: %v, %v", removed, err)
+		t.Fatalf("Destroy without directory: %v, %v", removed, err)
 	}
 	k, created, err := d.Ensure(node)
 	if err != nil || !created {
@@ -202,13 +202,13 @@ func TestDestroyFollowsNoLink(t *testing.T) {
 	}
 	writeFile(t, filepath.Join(base, "id"), "mine")
 	if _, err := link.Destroy(); err == nil {
-		t.Error("Destroy followed a linked folder")
+		t.Error("Destroy followed a linked directory")
 	}
 	if _, _, err := link.Ensure(cluster.NewUUID()); err == nil {
-		t.Error("Ensure followed a linked folder")
+		t.Error("Ensure followed a linked directory")
 	}
 	if readFile(t, filepath.Join(base, "id")) != "mine" {
-		t.Error("a file behind the linked folder changed")
+		t.Error("a file behind the linked directory changed")
 	}
 }
 

@@ -298,7 +298,7 @@ func TestTidy(t *testing.T) {
 		"garbage as id": func() error {
 			return errors.Join(os.Rename(d.PrivateFile(), next), os.WriteFile(d.PrivateFile(), []byte("x"), 0o600))
 		},
-		"a folder as id": func() error {
+		"a directory as id": func() error {
 			return errors.Join(os.Rename(d.PrivateFile(), next), os.Mkdir(d.PrivateFile(), 0o700))
 		},
 		"a leftover": func() error { return os.Link(d.PrivateFile(), atomicfile.TempName(d.PrivateFile())) },
@@ -318,7 +318,7 @@ func TestTidy(t *testing.T) {
 		checkPublics(t, d, name, true)
 	}
 	if err := (KeyDir{Path: filepath.Join(t.TempDir(), "none")}).Tidy(nodeA); err != nil {
-		t.Errorf("no folder: %v", err)
+		t.Errorf("no directory: %v", err)
 	}
 }
 

@@ -58,7 +58,7 @@ func (f File) Fit() error {
 	}
 	if _, below := f.folders(); !below {
 		if _, err := os.Stat(filepath.Dir(f.Path)); err != nil {
-			return fmt.Errorf("check folder: %w", err)
+			return fmt.Errorf("check directory: %w", err)
 		}
 	}
 	var r Report

@@ -87,7 +87,7 @@ func startNodeIn(t *testing.T, zone string) *node {
 	me := currentUser(t)
 	base, err := os.MkdirTemp(me.HomeDir, ".rolekey-test-")
 	if err != nil {
-		t.Skip("SKIP: cannot make a folder beneath the home folder:", err)
+		t.Skip("SKIP: cannot make a directory beneath the home directory:", err)
 	}
 	t.Cleanup(func() {
 		if err := os.RemoveAll(base); err != nil {

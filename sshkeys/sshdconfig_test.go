@@ -86,7 +86,7 @@ func wrapped(t *testing.T, sshd string) string {
 // account, stops when the file is removed, and does not apply when sshd is asked
 // what else is configured.
 func TestDropInRealSSHD(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "a folder")
+	dir := filepath.Join(t.TempDir(), "a directory")
 	mkdir(t, dir, 0o755)
 	sshd := wrapped(t, findSSHD(t))
 	hostKey := KeyDir{Path: filepath.Join(dir, "hostkey")}

@@ -154,10 +154,10 @@ func SyncDir(dir string) error { return SyncDirOn(OS{}, dir) }
 func SyncDirOn(on FS, dir string) error {
 	d, err := on.OpenFile(dir, os.O_RDONLY, 0)
 	if err != nil {
-		return fmt.Errorf("sync folder: %w", err)
+		return fmt.Errorf("sync directory: %w", err)
 	}
 	if err := errors.Join(d.Sync(), d.Close()); err != nil {
-		return fmt.Errorf("sync folder %s: %w", dir, err)
+		return fmt.Errorf("sync directory %s: %w", dir, err)
 	}
 	return nil
 }

@@ -111,7 +111,7 @@ func TestFailedRenameLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Write(path, []byte("x"), Durable(0o600)); err == nil {
-		t.Fatal("a file replaced a folder")
+		t.Fatal("a file replaced a directory")
 	}
 	checkNames(t, dir, "f")
 }
@@ -177,7 +177,7 @@ func TestRemove(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Remove(path); err == nil {
-		t.Error("Remove of a folder that is not empty succeeded")
+		t.Error("Remove of a directory that is not empty succeeded")
 	}
 }
 

@@ -23,12 +23,12 @@ func Erase(dir string, names ...string) (removed []string, remains []error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, []error{fmt.Errorf("remove files: open folder %s: %w", dir, err)}
+		return nil, []error{fmt.Errorf("remove files: open directory %s: %w", dir, err)}
 	}
 	defer func() { _ = d.Close() }()
 	left, err := leftovers(d)
 	if err != nil {
-		remains = append(remains, fmt.Errorf("remove files: list folder %s: %w", dir, err))
+		remains = append(remains, fmt.Errorf("remove files: list directory %s: %w", dir, err))
 	}
 	for _, name := range slices.Concat(names, left) {
 		path := filepath.Join(dir, name)
@@ -42,7 +42,7 @@ func Erase(dir string, names ...string) (removed []string, remains []error) {
 	// The folder is synced even if nothing was removed, because an earlier call may have
 	// been interrupted before its sync.
 	if err := d.Sync(); err != nil {
-		remains = append(remains, fmt.Errorf("remove files: sync folder %s: %w", dir, err))
+		remains = append(remains, fmt.Errorf("remove files: sync directory %s: %w", dir, err))
 	}
 	return removed, remains
 }
@@ -114,7 +114,7 @@ func empty(d *os.File) error {
 // explain adds the reason why even root cannot remove a file.
 func explain(err error) error {
 	if errors.Is(err, unix.EPERM) && os.Geteuid() == 0 {
-		return fmt.Errorf("%w (if lsattr shows it or its folder as immutable: chattr -i)", err)
+		return fmt.Errorf("%w (if lsattr shows it or its directory as immutable: chattr -i)", err)
 	}
 	return err
 }

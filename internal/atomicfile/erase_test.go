@@ -18,16 +18,16 @@ func TestG5Erase(t *testing.T) {
 	precious := filepath.Join(outside, "precious")
 	put(t, precious)
 	for kind, plant := range map[string]func(path string) error{
-		"file":           func(p string) error { return os.WriteFile(p, []byte("x"), 0o600) },
-		"file of no one": func(p string) error { return os.WriteFile(p, nil, 0) },
-		"link":           func(p string) error { return os.Symlink(precious, p) },
-		"link to folder": func(p string) error { return os.Symlink(outside, p) },
-		"link to itself": func(p string) error { return os.Symlink(p, p) },
-		"dangling link":  func(p string) error { return os.Symlink("nothing", p) },
-		"hard link":      func(p string) error { return os.Link(precious, p) },
-		"pipe":           func(p string) error { return unix.Mkfifo(p, 0o600) },
-		"empty folder":   func(p string) error { return os.Mkdir(p, 0o700) },
-		"full folder": func(p string) error {
+		"file":              func(p string) error { return os.WriteFile(p, []byte("x"), 0o600) },
+		"file of no one":    func(p string) error { return os.WriteFile(p, nil, 0) },
+		"link":              func(p string) error { return os.Symlink(precious, p) },
+		"link to directory": func(p string) error { return os.Symlink(outside, p) },
+		"link to itself":    func(p string) error { return os.Symlink(p, p) },
+		"dangling link":     func(p string) error { return os.Symlink("nothing", p) },
+		"hard link":         func(p string) error { return os.Link(precious, p) },
+		"pipe":              func(p string) error { return unix.Mkfifo(p, 0o600) },
+		"empty directory":   func(p string) error { return os.Mkdir(p, 0o700) },
+		"full directory": func(p string) error {
 			return errors.Join(os.MkdirAll(filepath.Join(p, "a", "b"), 0o700), os.Symlink(outside, filepath.Join(p, "a", "out")),
 				os.WriteFile(filepath.Join(p, "a", "b", "c"), nil, 0o400))
 		},
@@ -74,7 +74,7 @@ func TestEraseFollowsNoFolder(t *testing.T) {
 		t.Errorf("removed %q, remains %v", removed, remains)
 	}
 	if removed, remains := Erase(filepath.Join(folder, "none"), "id"); len(removed)+len(remains) > 0 {
-		t.Errorf("without a folder: removed %q, remains %v", removed, remains)
+		t.Errorf("without a directory: removed %q, remains %v", removed, remains)
 	}
 }
 

@@ -59,6 +59,6 @@ func TestTail(t *testing.T) {
 		}
 	}
 	if _, _, err := Tail(t.TempDir(), 1, time.Time{}); err == nil {
-		t.Error("a folder is read")
+		t.Error("a directory is read")
 	}
 }

@@ -46,9 +46,9 @@ func (r Rotation) String() string {
 	case r.NeedsStep:
 		return text + ". Root continues it with: " + r.Command
 	case r.Phase == PhaseDrop:
-		return text + ". It ends by itself, or after: " + r.Command
+		return text + ". It ends automatically, or after: " + r.Command
 	}
-	return text + ". It continues by itself. This cuts the awaited services off: " + r.Command
+	return text + ". It continues automatically. This cuts the awaited services off: " + r.Command
 }
 
 func (r Rotation) describePhase() string {

@@ -43,7 +43,7 @@ func (r Rotation) describeCondition() string {
 	case r.Phase == PhaseDrop:
 		return "wait for these services; if they will not follow"
 	}
-	return "wait, because the rotation continues by itself, or cut the awaited services off"
+	return "wait, because the rotation continues automatically, or cut the awaited services off"
 }
 
 // groupAwaited names the first few services, each with its first few nodes.

@@ -187,7 +187,7 @@ func TestDialErrors(t *testing.T) {
 		}
 	}
 	if _, err := ListenUnix(filepath.Join(dir, "no", "s"), 0o600); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("listen in a missing folder: %v", err)
+		t.Errorf("listen in a missing directory: %v", err)
 	}
 }
 

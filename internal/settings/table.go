@@ -159,7 +159,7 @@ var (
 		Level: 1, Lax: Yes,
 		Warnings: map[string]string{Yes: "A RAPI user with write access can make any master capable node a candidate, which has root's keys"},
 		Notes: map[string]string{
-			No: "Nodes that join with older admission strings from RAPI can still become candidates: gnt-node tokens list shows these strings, gnt-node tokens revoke ID revokes one",
+			No: "Nodes that join with older join tokens from RAPI can still become candidates: gnt-node tokens list shows these tokens, gnt-node tokens revoke ID revokes one",
 		},
 	})
 	// Only a node that is master capable can become a master candidate.

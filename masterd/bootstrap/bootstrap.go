@@ -49,7 +49,7 @@ func Open(at paths.Layout, v *vault.Vault, self seal.Context) error {
 	err := v.Open(self)
 	if errors.Is(err, seal.ErrKeyringForeign) || errors.Is(err, seal.ErrKeyringMissing) {
 		return cluster.Errorf(cluster.CodeConflict, "masterd already holds keys or state of another cluster or node in %s", at.MasterdDir()).
-			WithHint("it may be the last copy of a cluster's state: move the files in that folder elsewhere, and run this command again")
+			WithHint("it may be the last copy of a cluster's state: move the files in that directory elsewhere, and run this command again")
 	}
 	return err
 }

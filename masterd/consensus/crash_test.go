@@ -231,7 +231,7 @@ func TestG7FullDiskSnapshot(t *testing.T) {
 		t.Fatalf("close: got %v", err)
 	}
 	if got := fileNames(t, s.dir); len(got) != 1 || got[0] != id+snapshotSuffix {
-		t.Fatalf("in the folder: %v", got)
+		t.Fatalf("in the directory: %v", got)
 	}
 	if _, got, err := readSnapshot(s, id); err != nil || len(got) != 300_000 {
 		t.Fatalf("the older snapshot: %d bytes, %v", len(got), err)

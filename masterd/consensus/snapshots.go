@@ -56,7 +56,7 @@ var _ raft.SnapshotStore = (*Snapshots)(nil)
 // OpenSnapshots opens the folder and removes temporary files of a crash.
 func OpenSnapshots(cfg SnapshotsConfig) (*Snapshots, error) {
 	if cfg.Keyring == nil || cfg.Dir == "" {
-		return nil, errors.New("open snapshots: folder and keyring must be set")
+		return nil, errors.New("open snapshots: directory and keyring must be set")
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now

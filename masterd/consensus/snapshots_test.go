@@ -116,7 +116,7 @@ func TestSnapshotRetention(t *testing.T) {
 		}
 	}
 	if got := fileNames(t, s.dir); len(got) != retained {
-		t.Errorf("in the folder: %v", got)
+		t.Errorf("in the directory: %v", got)
 	}
 	if got := listIDs(t, d.snapshots(t)); len(got) != 2 || got[0] != ids[4] {
 		t.Errorf("after a restart: %v", got)
@@ -238,7 +238,7 @@ func TestG7SnapshotLeftovers(t *testing.T) {
 	want := []string{"-1-9-8.snap", "01-9-8.snap", "1-9-8.snap.x", id + ".snap", "README"}
 	slices.Sort(want)
 	if got := fileNames(t, s.dir); !reflect.DeepEqual(got, want) {
-		t.Errorf("in the folder: %v, want %v", got, want)
+		t.Errorf("in the directory: %v, want %v", got, want)
 	}
 }
 

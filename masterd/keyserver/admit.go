@@ -33,7 +33,7 @@ func (s *Server) Admit(ctx context.Context, call Call, req rpc.AdmitRequest) (rp
 	}
 	if level := s.master.State().FeatureLevel; max(body.Features, 1) < level {
 		return rpc.AdmitReply{}, cluster.Errorf(cluster.CodeUnsupportedFormat, "rolekey %.60s on %s knows feature level %d, and the cluster is at level %d",
-			body.Software, body.Name, body.Features, level).WithHint("upgrade rolekey on that node, and join again with the same string")
+			body.Software, body.Name, body.Features, level).WithHint("upgrade rolekey on that node, and join again with the same token")
 	}
 	a, err := s.prepare(call, body)
 	if err == nil {
@@ -61,8 +61,8 @@ func (s *Server) introduce(pin cluster.Digest) (rpc.AdmitReply, error) {
 		}
 	}
 	if len(maps) == 0 {
-		return rpc.AdmitReply{}, cluster.Errorf(cluster.CodeTokenUnknown, "no map of this cluster has the hash that the admission string pins").
-			WithHint("the string is of another cluster or too old; make a new one on the master: gnt-node add NAME")
+		return rpc.AdmitReply{}, cluster.Errorf(cluster.CodeTokenUnknown, "no map of this cluster has the hash that the join token pins").
+			WithHint("the token is of another cluster or too old; make a new one on the master: gnt-node add NAME")
 	}
 	return rpc.AdmitReply{Maps: maps}, nil
 }
@@ -87,7 +87,7 @@ func decodeBody(raw json.RawMessage) (rpc.AdmitBody, error) {
 	return body, nil
 }
 
-// checkProof verifies that the caller has the admission string. It comes before all
+// checkProof verifies that the caller has the join token. It comes before all
 // answers about the record, so nobody else learns anything about it.
 func (s *Server) checkProof(call Call, body rpc.AdmitBody, req rpc.AdmitRequest) error {
 	st := s.master.State()

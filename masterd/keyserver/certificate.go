@@ -52,12 +52,12 @@ func (s *Server) mayReturn(call Call, req rpc.CertificateRequest) error {
 		return cluster.Errorf(cluster.CodeNoCertificate, "the identity certificate of node %s has expired: it can only be used for renewal", n.Name)
 	case n.Flags.Offline:
 		return cluster.Errorf(cluster.CodeConflict, "node %s is offline, and its certificates have expired", n.Name).
-			WithHint("if you trust the machine, set it online, and it renews them by itself: gnt-node modify --offline=no %s", n.Name)
+			WithHint("if you trust the machine, set it online, and it renews them automatically: gnt-node modify --offline=no %s", n.Name)
 	}
 	return nil
 }
 
-// firstContact marks the admission record as used, so that the admission string becomes
+// firstContact marks the admission record as used, so that the join token becomes
 // invalid.
 func (s *Server) firstContact(ctx context.Context, call Call) error {
 	st := s.master.State()
@@ -172,7 +172,7 @@ func (s *Server) mayRenew(call Call, n *state.Node, kind pki.Kind, pins []cluste
 	now := s.now()
 	if age := now.Sub(id.Issued()); age.Abs() < renewPause {
 		return cluster.Errorf(cluster.CodeBusy, "the %s certificate of node %s was renewed %s ago", kind, n.Name, age.Round(time.Second)).
-			WithHint("one renewal an hour is enough; the node asks again by itself")
+			WithHint("one renewal an hour is enough; the node asks again automatically")
 	}
 	if due := id.RenewAt(); now.Before(due) && !now.Before(id.NotBefore) && inUse(call, kind, pins) {
 		return cluster.Errorf(cluster.CodeBusy, "the %s certificate of node %s is not due before %s", kind, n.Name, due.UTC().Format(time.RFC3339)).

@@ -41,13 +41,13 @@ func (s *Server) grantee(call Call) (*state.State, *state.Node, error) {
 			WithHint("if you trust the machine, set it online: gnt-node modify --offline=no %s", n.Name)
 	case st.IsUnheard(n.UUID):
 		return nil, nil, cluster.Errorf(cluster.CodeUnavailable, "node %s has not told the master yet which map it held before the recovery", n.Name).
-			WithHint("the master asks it by itself; the node asks again")
+			WithHint("the master asks it automatically; the node asks again")
 	case !n.HeldGrants.IsZero():
 		return nil, nil, cluster.Errorf(cluster.CodeConflict, "since a recovery it is not sure what node %s gets for its services", n.Name).
 			WithHint("check it with gnt-cluster grants status, then run gnt-cluster grants confirm %s", n.Name)
 	case st.Grants != nil && !st.Grants.Held.IsZero() && slices.ContainsFunc(st.GrantsOf(n.UUID).Items, certified):
 		return nil, nil, cluster.Errorf(cluster.CodeUnavailable, "since a recovery it is not sure which certificates of services were revoked").
-			WithHint("the master replaces all authorities for services by itself; the node asks again")
+			WithHint("the master replaces all authorities for services automatically; the node asks again")
 	}
 	return st, n, nil
 }

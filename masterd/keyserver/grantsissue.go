@@ -161,11 +161,11 @@ func revocable(i *state.Issued, life time.Duration) bool {
 }
 
 var errClock = cluster.Errorf(cluster.CodeUnavailable, "the master's clock has changed while it issued certificates").
-	WithHint("the node asks again by itself; check the clock of the master")
+	WithHint("the node asks again automatically; check the clock of the master")
 
 func errListChanged(n *state.Node) error {
 	return cluster.Errorf(cluster.CodeConflict, "the grants of node %s were changed meanwhile", n.Name).
-		WithHint("the node asks again by itself, once it has the newest map")
+		WithHint("the node asks again automatically, once it has the newest map")
 }
 
 // answers reports whether the node's newest issue was for this very order. After half of a

@@ -49,7 +49,7 @@ func (s *Server) HostKeys(ctx context.Context, call Call, req pki.SignedHosts) (
 	}
 	if !s.claims.take(n.UUID, s.now()) {
 		return rpc.HostKeysReply{}, cluster.Errorf(cluster.CodeBusy, "node %s has changed its host keys %d times in %s", n.Name, claimsAtOnce, claimsPeriod).
-			WithHint("the node tells its host keys again by itself")
+			WithHint("the node tells its host keys again automatically")
 	}
 	_, err = s.master.Change(ctx, state.KindHostKeysClaim, claim, "node "+string(n.Name), call.Request)
 	return rpc.HostKeysReply{Verdict: string(verdict)}, err

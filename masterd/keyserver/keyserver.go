@@ -2,7 +2,7 @@
 // from the replicated state alone, and commits every decision as one command, so that a
 // new master can continue.
 //
-// Guarantees: only the holder of the admission string can request an admission, and only
+// Guarantees: only the holder of the join token can request an admission, and only
 // over the connection on which it proved that. A string can be used for one key only; it
 // is bound to that key by compare-and-set after all other checks. If a reply is lost, the
 // node can repeat the request with the same key. The keyserver never receives a private

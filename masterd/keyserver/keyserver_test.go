@@ -48,7 +48,7 @@ func TestAdmit(t *testing.T) {
 	}
 }
 
-// TestAdmitRefusals: each refusal has its error code. None uses up the admission string,
+// TestAdmitRefusals: each refusal has its error code. None uses up the join token,
 // which still works with a correct request.
 func TestAdmitRefusals(t *testing.T) {
 	other := statetest.ID(77)
@@ -123,7 +123,7 @@ func TestAdmitRefusals(t *testing.T) {
 	}
 }
 
-// TestStrangersLearnNothing: without the admission string all records give the same answer.
+// TestStrangersLearnNothing: without the join token all records give the same answer.
 func TestStrangersLearnNothing(t *testing.T) {
 	var first string
 	for name, prepare := range map[string]func(n *newcomer){
@@ -180,7 +180,7 @@ func TestStringBindsOneKey(t *testing.T) {
 }
 
 // TestAdmitAfterRemoval: a removed node returns with the same UUID and the next
-// incarnation. Its old admission string is invalid.
+// incarnation. Its old join token is invalid.
 func TestAdmitAfterRemoval(t *testing.T) {
 	o := newOffice(t)
 	former := newcomerOf(t, o, 2, pki.RecordSpec{})
@@ -295,7 +295,7 @@ func TestIntroduction(t *testing.T) {
 }
 
 // TestIntroductionOutlivesManyMaps: the maps that changed the authority are kept for
-// ever, so an admission string that pins one of them stays valid.
+// ever, so a join token that pins one of them stays valid.
 func TestIntroductionOutlivesManyMaps(t *testing.T) {
 	n := newcomerOf(t, newOffice(t), 2, pki.RecordSpec{})
 	for i := range 2 * state.ChainRecent {

@@ -75,7 +75,7 @@ func (o *office) Chain(from cluster.Version) []candmap.Envelope {
 	return out
 }
 
-// newcomer is a new node with its admission string.
+// newcomer is a new node with its join token.
 type newcomer struct {
 	t                *testing.T
 	o                *office

@@ -57,7 +57,7 @@ func (l *Leader) runFailoverHooks(ctx context.Context, old cluster.NodeID) {
 	}
 }
 
-// MayAdmit runs the pre phase of node-add, before the admission string is made. It runs one
+// MayAdmit runs the pre phase of node-add, before the join token is made. It runs one
 // call at a time, because a node runs the scripts of few calls at once.
 func (l *Leader) MayAdmit(ctx context.Context, name cluster.Name, addresses []netip.Addr, flags cluster.Flags) error {
 	if err := l.cfg.Raft.State().RoomFor(name); err != nil {

@@ -60,7 +60,7 @@ func (l *Lock) lock(ring *seal.Keyring, o rpc.LockOrder) error {
 // those of the key before it remain until then. The same holds for the TPM's credential.
 func (l *Lock) renew(ring *seal.Keyring, o rpc.LockOrder) error {
 	dir := l.cfg.Paths.NextUnlockDir()
-	if err := l.cfg.Step("make folder"); err != nil {
+	if err := l.cfg.Step("make directory"); err != nil {
 		return err
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -133,7 +133,7 @@ func (l *Lock) adopt(id seal.KeyID) error {
 	if err := l.remove(dir); err != nil {
 		return err
 	}
-	if err := l.cfg.Step("rename folder"); err != nil {
+	if err := l.cfg.Step("rename directory"); err != nil {
 		return err
 	}
 	if err := os.Rename(next, dir); err != nil {
@@ -147,7 +147,7 @@ func (l *Lock) remove(dir string) error {
 	if atomicfile.Missing(dir) {
 		return nil
 	}
-	if err := l.cfg.Step("remove folder"); err != nil {
+	if err := l.cfg.Step("remove directory"); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(dir); err != nil {

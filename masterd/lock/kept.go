@@ -22,7 +22,7 @@ func (l *Lock) keep(ctx seal.Context, keys ...seal.LockKey) error {
 	if !l.cfg.InMemory(filepath.Dir(path)) {
 		if !l.told {
 			l.told = true
-			l.cfg.Log.Warn("the lock key is not kept, because this folder is not in memory: somebody must unlock this node after each restart of masterd",
+			l.cfg.Log.Warn("the lock key is not kept, because this directory is not in memory: somebody must unlock this node after each restart of masterd",
 				zap.String("folder", filepath.Dir(path)))
 		}
 		return nil

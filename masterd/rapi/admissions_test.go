@@ -10,7 +10,7 @@ import (
 	"rolekey/masterd/state/statetest"
 )
 
-// TestRAPIAdmissionsPromoteNobody: where RAPI may not promote, no admission string
+// TestRAPIAdmissionsPromoteNobody: where RAPI may not promote, no join token
 // made over it leads to a candidate, nor changes what may be one.
 func TestRAPIAdmissionsPromoteNobody(t *testing.T) {
 	rapi.FastHashes(t)

@@ -36,9 +36,9 @@ type Backend interface {
 	DrainQueue(ctx context.Context, drained bool, actor, request string) error
 	// Change commits a change without a job.
 	Change(ctx context.Context, kind string, body any, actor, request string) error
-	// Admit makes an admission string.
+	// Admit makes a join token.
 	Admit(ctx context.Context, spec AdmitSpec) (AdmitResult, error)
-	// RevokeAdmission revokes an admission string.
+	// RevokeAdmission revokes a join token.
 	RevokeAdmission(ctx context.Context, id cluster.UUID, actor, request string) error
 	// Failover makes another candidate the master, and returns when that one is in
 	// office.
@@ -85,7 +85,7 @@ func (s AdmitSpec) Record() pki.RecordSpec {
 	return pki.RecordSpec{Name: s.Name, Addresses: s.Addresses, Node: s.Node, TTL: s.TTL, Actor: s.Actor, Tags: s.Tags, Wishes: s.Wishes}
 }
 
-// AdmitResult is an admission string and its record.
+// AdmitResult is a join token and its record.
 type AdmitResult struct {
 	Token  pki.Token
 	Record pki.Record

@@ -1509,7 +1509,7 @@ components:
         ssh_port: {type: integer, minimum: 0}
         tags: {type: array, items: {type: string}}
     Admit:
-      description: "Admit is the body of a request for an admission string."
+      description: "Admit is the body of a request for a join token."
       type: object
       additionalProperties: false
       required: [name]
@@ -1524,7 +1524,7 @@ components:
         ssh_port: {nullable: true, type: integer, minimum: 0}
         tags: {type: array, items: {type: string}, description: "Tags that the node gets when it joins. Over the network they give no grant and no access until root confirms the node."}
     Admitted:
-      description: "Admitted carries an admission string, which is shown once."
+      description: "Admitted carries a join token, which is shown once."
       type: object
       additionalProperties: false
       required: [token, admission, outlook]
@@ -2749,7 +2749,7 @@ components:
         type: {type: string}
         blob: {type: string, format: byte, nullable: true}
     Renewals:
-      description: "Renewals tells what renewals have left to be done. The master does it by itself when the nodes answer."
+      description: "Renewals tells what renewals have left to be done. The master does it automatically when the nodes answer."
       type: object
       additionalProperties: false
       required: [behind, authorities]

@@ -94,7 +94,7 @@ func (r *Recovery) Settle(held *candmap.Verified) {
 	}
 	r.Forget()
 	if err := os.RemoveAll(r.Paths.RecoveryDir()); err != nil {
-		r.Log.Warn("a folder of the recovery cannot be removed; it has no effect", zap.Error(err))
+		r.Log.Warn("a directory of the recovery cannot be removed; it has no effect", zap.Error(err))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 // TestAdviceFitsTheState: the commands in a refusal's hint work in the state that caused it.
 func TestAdviceFitsTheState(t *testing.T) {
 	master, member := &state.Node{UUID: cluster.NodeID{1}, Name: "node1"}, &state.Node{UUID: cluster.NodeID{2}, Name: "node2"}
-	const isMember = "node2 is in the cluster, so another machine needs a string for another name: gnt-node add NAME. " +
+	const isMember = "node2 is in the cluster, so another machine needs a token for another name: gnt-node add NAME. " +
 		"Only if this machine replaces node2: gnt-node add --readd node2"
 	s := state.New()
 	s.Master = master.UUID
@@ -22,9 +22,9 @@ func TestAdviceFitsTheState(t *testing.T) {
 		name             cluster.Name
 		hint, wantedHint string
 	}{
-		{cluster.CodeTokenUsed, member.UUID, "node2", "gnt-node remove node2. Otherwise: gnt-node add node2", isMember + ". If you did not use the string, somebody else has it: gnt-node remove node2"},
+		{cluster.CodeTokenUsed, member.UUID, "node2", "gnt-node remove node2. Otherwise: gnt-node add node2", isMember + ". If you did not use the token, somebody else has it: gnt-node remove node2"},
 		{cluster.CodeTokenUsed, cluster.NodeID{3}, "node3", "gnt-node remove node3. Otherwise: gnt-node add node3", "Make a new one on the master: gnt-node add node3"},
-		{cluster.CodeTokenUsed, master.UUID, "node1", "gnt-node add node1", "node1 is the master. To make a machine another node, create a string for another name: gnt-node add NAME"},
+		{cluster.CodeTokenUsed, master.UUID, "node1", "gnt-node add node1", "node1 is the master. To make a machine another node, create a token for another name: gnt-node add NAME"},
 		{cluster.CodeTokenExpired, member.UUID, "node2", "gnt-node add node2", isMember},
 		{cluster.CodeTokenExpired, cluster.NodeID{3}, "node3", "gnt-node add node3", "gnt-node add node3"},
 		{cluster.CodeConflict, member.UUID, "node2", "try again", "try again"},

@@ -135,7 +135,7 @@ func (c *NodeAdmit) apply(d *draft) error {
 	old := d.Nodes[r.Node]
 	if before.State == pki.RecordBound {
 		if old == nil || !slices.Contains(old.Identity, c.Identity) {
-			return cluster.Errorf(cluster.CodeTokenUsed, "node %s was admitted with this string and is no longer a member", r.Name).
+			return cluster.Errorf(cluster.CodeTokenUsed, "node %s was admitted with this token and is no longer a member", r.Name).
 				WithHint("Make a new one on the master: gnt-node add %s", r.Name)
 		}
 		return nil // the reply was lost, and the node repeats the request
@@ -149,8 +149,8 @@ func (c *NodeAdmit) apply(d *draft) error {
 func (c *NodeAdmit) checkAddresses(r pki.Record) error {
 	for _, a := range c.Addresses {
 		if !r.Allows(a) {
-			return cluster.Errorf(cluster.CodeTokenNodeMismatch, "this admission string is bound to addresses %v; node %s claims %s", r.Addresses, c.Name, a).
-				WithHint("Join with these addresses, or make a string with the right ones: gnt-node add %s --address ADDRESS", c.Name)
+			return cluster.Errorf(cluster.CodeTokenNodeMismatch, "this join token is bound to addresses %v; node %s claims %s", r.Addresses, c.Name, a).
+				WithHint("Join with these addresses, or make a token with the right ones: gnt-node add %s --address ADDRESS", c.Name)
 		}
 		if (a.IsLoopback() || a.IsLinkLocalUnicast()) && !c.Remote.IsLoopback() {
 			return badFormat("node %s cannot have address %s: other nodes do not reach it there", c.Name, a)
@@ -229,7 +229,7 @@ func (s *State) ByIdentity(pin cluster.Digest) (*Node, *Tombstone) {
 	return nil, nil
 }
 
-// LiveAdmissions returns the records of admission strings that can still be used, the
+// LiveAdmissions returns the records of join tokens that can still be used, the
 // oldest first.
 func (s *State) LiveAdmissions(now time.Time) []pki.Record {
 	return slices.DeleteFunc(s.Admissions.List(), func(r pki.Record) bool {

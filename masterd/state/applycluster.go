@@ -89,7 +89,7 @@ func (c *FeatureLevel) apply(d *draft) error {
 	return nil
 }
 
-// doubtOpen marks the open admission strings of earlier levels. Their records do not say
+// doubtOpen marks the open join tokens of earlier levels. Their records do not say
 // whether somebody asked for them over the remote API, so root confirms what such nodes get.
 func (d *draft) doubtOpen() {
 	table := maps.Clone(d.Admissions)

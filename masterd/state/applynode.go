@@ -218,7 +218,7 @@ func (c *NodeRemove) apply(d *draft) error {
 	return d.linkJob(c.Job)
 }
 
-// revokeAdmissions revokes the admission strings of a removed node, so that a delayed
+// revokeAdmissions revokes the join tokens of a removed node, so that a delayed
 // request cannot add it again.
 func (d *draft) revokeAdmissions(n *Node) {
 	table := maps.Clone(d.Admissions)

@@ -194,7 +194,7 @@ type AdmissionCreate struct {
 	Record pki.Record `json:"record"`
 }
 
-// AdmissionRevoke revokes an admission string.
+// AdmissionRevoke revokes a join token.
 type AdmissionRevoke struct {
 	ID cluster.UUID `json:"id"`
 }

@@ -36,7 +36,7 @@ func (l isolationLab) submitRemote() *state.JobUpdate {
 	return &state.JobUpdate{ID: id, Status: state.JobSuccess}
 }
 
-// admit makes an admission string for node i, and uses it. Like the master, it asks for a master
+// admit makes a join token for node i, and uses it. Like the master, it asks for a master
 // capable node unless the record or the former node says otherwise.
 func (l isolationLab) admit(i int, edit func(*pki.Record)) error {
 	r := l.Record(i)

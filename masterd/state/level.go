@@ -58,7 +58,7 @@ const LevelKeyLimits = 8
 // LevelFindings is the level from which jobs store findings.
 const LevelFindings = 8
 
-// LevelInventory stores who has made an admission string, and when keys end on a removed machine.
+// LevelInventory stores who has made a join token, and when keys end on a removed machine.
 const LevelInventory = 8
 
 // LevelEvidence is the level from which grants can have check and also_trust, and be renewed on request.

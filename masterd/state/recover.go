@@ -32,7 +32,7 @@ type Revival struct {
 
 	// Replace is the entry of Self if it is on a new machine; nil: the existing entry.
 	Replace *Node
-	// Old revokes the open admission strings even if the state contains the newest map,
+	// Old revokes the open join tokens even if the state contains the newest map,
 	// because the state is an old copy.
 	Old bool
 }
@@ -225,7 +225,7 @@ func (d *draft) adoptNode(r candmap.RosterNode, m *candmap.Map) {
 	d.Nodes[n.UUID] = n
 }
 
-// revokeOpen revokes all admission strings that are not known to be used, because they
+// revokeOpen revokes all join tokens that are not known to be used, because they
 // may have been used or revoked since. A string that is bound to a key remains valid for
 // that node only.
 func (d *draft) revokeOpen() {

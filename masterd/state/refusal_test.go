@@ -142,7 +142,7 @@ func TestSmallChanges(t *testing.T) {
 }
 
 // TestManyNodesJoinInADay: records of nodes that have joined make room for others. Records of
-// valid admission strings stay.
+// valid join tokens stay.
 func TestManyNodesJoinInADay(t *testing.T) {
 	l := statetest.New(t)
 	for i := 2; i < 310; i++ {

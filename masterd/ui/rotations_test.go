@@ -18,7 +18,7 @@ func TestRotationOnPage(t *testing.T) {
 		level    Level
 		text     string
 	}{
-		"by itself":        {grants.Rotation{}, time.Hour, LevelBusy, "authority etcd: the rotation continues by itself"},
+		"automatically":    {grants.Rotation{}, time.Hour, LevelBusy, "authority etcd: the rotation continues automatically"},
 		"manual":           {grants.Rotation{NeedsStep: true}, time.Hour, LevelWarning, "authority etcd: the rotation is not finished"},
 		"after a demotion": {grants.Rotation{Exposed: true}, time.Hour, LevelWarning, "authority etcd: the rotation is not finished"},
 		"for a day":        {grants.Rotation{}, grants.RotationOverdue, LevelError, "authority etcd: the rotation has waited for more than a day"},

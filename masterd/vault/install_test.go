@@ -31,7 +31,7 @@ func TestVaultTellsThatKeysAreLost(t *testing.T) {
 		code  cluster.Code
 	}{
 		"nothing is missing":         {func(paths.Layout) error { return nil }, ""},
-		"the whole folder":           {func(at paths.Layout) error { return os.RemoveAll(at.MasterdDir()) }, cluster.CodeKeysLost},
+		"the whole directory":        {func(at paths.Layout) error { return os.RemoveAll(at.MasterdDir()) }, cluster.CodeKeysLost},
 		"the keyring":                {func(at paths.Layout) error { return os.Remove(at.Keyring()) }, cluster.CodeKeysLost},
 		"the signing key":            {func(at paths.Layout) error { return os.Remove(at.SigningKey()) }, cluster.CodeKeysLost},
 		"the client key":             {func(at paths.Layout) error { return os.Remove(at.CandidateKey()) }, cluster.CodeKeysLost},

@@ -145,7 +145,7 @@ func TestVaultFilesArePrivate(t *testing.T) {
 	}
 	info, err := os.Stat(at.MasterdDir())
 	if err != nil || info.Mode().Perm() != 0o700 {
-		t.Errorf("folder: %v, %v", info.Mode(), err)
+		t.Errorf("directory: %v, %v", info.Mode(), err)
 	}
 }
 
@@ -263,7 +263,7 @@ func TestVaultDestroy(t *testing.T) {
 		t.Fatal(err)
 	}
 	if none := v.Destroy(); len(none.Problems) > 0 {
-		t.Errorf("without a folder: %v", none.Problems)
+		t.Errorf("without a directory: %v", none.Problems)
 	}
 }
 

@@ -77,7 +77,7 @@ func (c *check) reportModes(n *state.Node, facts rpc.NodeFacts) {
 }
 
 // diskRemedy is the advice for a node that cannot save its map.
-const diskRemedy = "on %s: free space for /var/lib/rolekey, or mount its disk writable (see df, dmesg); the node then continues by itself"
+const diskRemedy = "on %s: free space for /var/lib/rolekey, or mount its disk writable (see df, dmesg); the node then continues automatically"
 
 // Nodes write derived files soon after they enforce a map, and gossip hears of a node that
 // has just started a moment later. So what differs is looked at again.
@@ -271,6 +271,6 @@ func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFact
 // reportJoinTokens reports join tokens with which machines can still join.
 func (c *check) reportJoinTokens() {
 	for _, r := range c.s.LiveAdmissions(c.now) {
-		c.reportNotice(fmt.Sprintf("an admission string for %s is valid until %s ('gnt-node tokens list').", r.Name, r.Expires.UTC().Format(time.RFC3339)))
+		c.reportNotice(fmt.Sprintf("a join token for %s is valid until %s ('gnt-node tokens list').", r.Name, r.Expires.UTC().Format(time.RFC3339)))
 	}
 }

@@ -225,7 +225,7 @@ func (c *check) checkKeys() {
 		case entry != nil && !a.PrivateKey && c.ask.IsUnlocking(n.UUID):
 			c.keyless[n.UUID] = true
 			c.addFinding("WARNING", CodeNodeKey, "node", string(n.Name), "it was unlocked a moment ago, and has no SSH key yet").
-				setRemedy(RepairSSHKeys, "the master gives it one by itself within a minute")
+				setRemedy(RepairSSHKeys, "the master gives it one automatically within a minute")
 		case entry != nil && !a.PrivateKey:
 			c.keyless[n.UUID] = true
 			c.reportNode(n, CodeNodeKey, "Master candidate '%s' has no private cluster SSH key", n.Name).

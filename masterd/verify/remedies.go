@@ -49,7 +49,7 @@ func listDefaultRemedies(code, node string) []finding.Remedy {
 	case CodeNodeRPC:
 		return []finding.Remedy{runOnNode(node, "systemctl restart rolekey-noded"), offline.WithCondition("if the machine is gone")}
 	case CodeNodeNet:
-		return []finding.Remedy{giveAdvice("noded tries again by itself"), adviseJournal(node, "rolekey-noded")}
+		return []finding.Remedy{giveAdvice("noded tries again automatically"), adviseJournal(node, "rolekey-noded")}
 	case CodeNodeSSH:
 		return []finding.Remedy{runOnNode(node, "noded check").WithCondition("to see what to correct"), pushRemedy.WithCondition("after the correction")}
 	case CodeNodeTime:
@@ -70,7 +70,7 @@ func listDefaultRemedies(code, node string) []finding.Remedy {
 	case CodeNodeVersion:
 		return []finding.Remedy{giveAdvice("install the master's release on %s", node)}
 	}
-	return []finding.Remedy{giveAdvice("the master corrects this by itself within seconds; if the error stays for a minute, masterd's log on the master says why")}
+	return []finding.Remedy{giveAdvice("the master corrects this automatically within seconds; if the error stays for a minute, masterd's log on the master says why")}
 }
 
 // setRemedies replaces the repair and the default remedies of a finding.

@@ -72,17 +72,17 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 			setRemedies(RepairNone,
 				runInCluster("gnt-node add --readd %s", n.Name).WithCondition("to add it again"),
 				runOnNode(n.Name, "noded leave --yes").WithCondition("then"),
-				runOnNode(n.Name, "noded join -").WithCondition("then, with the admission string"),
+				runOnNode(n.Name, "noded join -").WithCondition("then, with the join token"),
 				adviseRemoval(n))
 	case now.After(ends):
 		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s", ends.UTC().Format(time.RFC3339)).
 			groupUnder("certificates have expired").
 			setRemedies(RepairNone,
-				giveAdvice("start it before %s, and it renews them by itself within minutes", formatTime(limit)),
+				giveAdvice("start it before %s, and it renews them automatically within minutes", formatTime(limit)),
 				adviseRemoval(n))
 	default:
 		if f := c.checkExpiry(CodeClusterCert, "node", string(n.Name), "the first of its certificates", ends); f != nil {
-			f.setRemedies(RepairNone, giveAdvice("start it, and it renews them by itself"), adviseRemoval(n))
+			f.setRemedies(RepairNone, giveAdvice("start it, and it renews them automatically"), adviseRemoval(n))
 		}
 	}
 }

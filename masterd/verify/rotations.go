@@ -38,9 +38,9 @@ func (c *check) writeRunningRotations(running []grants.Rotation) {
 	}
 	switch {
 	case len(running) == 1:
-		c.writeRemark(sanitizeText(describeRotation(running[0])) + ". The rotation continues by itself.")
+		c.writeRemark(sanitizeText(describeRotation(running[0])) + ". The rotation continues automatically.")
 	case len(running) > 1:
-		c.writeRemark("the rotations of these authorities continue by themselves: " + joinNames(names) + ".")
+		c.writeRemark("the rotations of these authorities continue automatically: " + joinNames(names) + ".")
 	}
 }
 

@@ -33,7 +33,7 @@ func TestRotationFindings(t *testing.T) {
 		waited   time.Duration
 		want     string
 	}{
-		"by itself":          {grants.Rotation{}, time.Hour, "NOTICE"},
+		"automatically":      {grants.Rotation{}, time.Hour, "NOTICE"},
 		"manual":             {grants.Rotation{NeedsStep: true}, time.Hour, "WARNING"},
 		"after a demotion":   {grants.Rotation{Exposed: true}, grants.RotationOverdue - time.Second, "WARNING"},
 		"for a day":          {grants.Rotation{}, grants.RotationOverdue, "ERROR"},

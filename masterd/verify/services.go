@@ -125,7 +125,7 @@ func (c *check) checkGrantExpiry(n *state.Node, g *rpc.GrantReport, renews bool)
 		return
 	}
 	const overdue = "the renewal of certificates for services is late"
-	remedies := []finding.Remedy{giveAdvice("noded tries again by itself"), adviseJournal(n.Name, "rolekey-noded")}
+	remedies := []finding.Remedy{giveAdvice("noded tries again automatically"), adviseJournal(n.Name, "rolekey-noded")}
 	window, late := g.Ends.Sub(g.Renews), c.now.Sub(g.Renews)
 	switch {
 	case !c.now.Before(g.Ends):

@@ -55,7 +55,7 @@ func (c *check) reportOtherMap(n *state.Node, format string, args ...any) {
 	c.reportNode(n, CodeNodeMap, format, args...).
 		groupUnder("enforces another candidate map of the same version").
 		setRemedies(RepairNone,
-			giveAdvice("keep its folder map/ as evidence"),
+			giveAdvice("keep its directory map/ as evidence"),
 			runOnNode("", "gnt-cluster evict %s", n.Name).WithCondition("if it is a voter, on each of the other voters"),
 			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("then, to add the node again"))
 }

@@ -136,7 +136,7 @@ func (a *admission) ask(ctx context.Context, to netip.AddrPort) (*welcome, []net
 	}
 	if w.newest.ManagesSSH() && preventsSetup(a.needHostKeys, w.newest.SSHReach == cluster.ReachNone) {
 		return nil, nil, cluster.Errorf(cluster.CodeUnavailable, "SSH cannot be set up on this node: %v", a.needHostKeys).
-			WithHint("install and configure sshd, or write [ssh] into noded.toml; the admission string is still good")
+			WithHint("install and configure sshd, or write [ssh] into noded.toml; the join token is still good")
 	}
 	err = a.apply(ctx, conn, w)
 	switch cluster.CodeOf(err) {
@@ -174,15 +174,15 @@ func (a *admission) meet(ctx context.Context, conn *rpc.AdmissionConn, to netip.
 }
 
 func impostor(to netip.AddrPort, err error) error {
-	return cluster.Errorf(cluster.CodeIdentityMismatch, "the server at %s is not a candidate of the cluster that the admission string names: %v", to, err).
-		WithHint("an impostor may be at that address; nothing secret was told. Find out who answers there; the admission string is still good")
+	return cluster.Errorf(cluster.CodeIdentityMismatch, "the server at %s is not a candidate of the cluster that the join token names: %v", to, err).
+		WithHint("an impostor may be at that address; nothing secret was told. Find out who answers there; the join token is still good")
 }
 
 // follow verifies the maps of a reply from the pinned one on.
 func (w *welcome) follow(t pki.TokenFields) error {
 	at := slices.IndexFunc(w.reply.Maps, func(e candmap.Envelope) bool { return e.Hash() == t.MapPin })
 	if at < 0 {
-		return errors.New("it does not show the map that the string pins")
+		return errors.New("it does not show the map that the token pins")
 	}
 	first, err := candmap.Genesis(w.reply.Maps[at], t.MapPin)
 	if err != nil {
@@ -280,7 +280,7 @@ func (a *admission) check(w *welcome, server []*x509.Certificate) error {
 	}
 	if err != nil {
 		return cluster.Errorf(cluster.CodeIdentityMismatch, "the CA that was sent is not the one that issued the master's certificate: %v", err).
-			WithHint("nothing was installed; the admission string is still good for this node")
+			WithHint("nothing was installed; the join token is still good for this node")
 	}
 	return nil
 }

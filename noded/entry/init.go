@@ -154,7 +154,7 @@ func (i *Installer) beginInit(r rpc.InitRequest) (f founding, completed bool, er
 	}
 	f = founding{Cluster: cluster.NewUUID(), Node: cluster.NewUUID(), Init: r}
 	if err := os.MkdirAll(i.initDir(), 0o700); err != nil {
-		return f, false, fmt.Errorf("make folder: %w", err)
+		return f, false, fmt.Errorf("make directory: %w", err)
 	}
 	if err := i.cfg.Step("request"); err != nil {
 		return f, false, err

@@ -111,7 +111,7 @@ func (in *installation) write(tmp string, roots *pki.Roots) error {
 // no use.
 func (i *Installer) installMap(ctx context.Context, in installation) error {
 	if err := os.RemoveAll(i.cfg.Paths.MapDir()); err != nil {
-		return fmt.Errorf("clear map folder: %w", err)
+		return fmt.Errorf("clear map directory: %w", err)
 	}
 	store, err := candmap.NewFileStore(i.cfg.Paths.MapDir())
 	if err != nil {
@@ -143,7 +143,7 @@ func (i *Installer) commit(tmp string) error {
 		return err
 	}
 	if err := unix.Rename(tmp, i.cfg.Paths.NodeDir()); err != nil {
-		return fmt.Errorf("install node folder %s: %w", i.cfg.Paths.NodeDir(), err)
+		return fmt.Errorf("install node directory %s: %w", i.cfg.Paths.NodeDir(), err)
 	}
 	if err := atomicfile.SyncDir(i.cfg.Paths.StateDir()); err != nil {
 		return err

@@ -145,7 +145,7 @@ func (i *Installer) noCandidateFiles() error {
 		return err
 	}
 	return cluster.Errorf(cluster.CodeConflict, "masterd already holds keys or state of a cluster in %s", i.cfg.Paths.MasterdDir()).
-		WithHint("it may be the last copy of that cluster's state: move the files in that folder elsewhere, and run this command again")
+		WithHint("it may be the last copy of that cluster's state: move the files in that directory elsewhere, and run this command again")
 }
 
 // sshd returns sshd's host keys and the node's ports. The ports are known even if

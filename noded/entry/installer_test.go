@@ -121,7 +121,7 @@ func TestErase(t *testing.T) {
 		}
 	}
 	if atomicfile.Exists(at.NodeDir()) || !atomicfile.Exists(neighbour) {
-		t.Error("the node folder is left, or more is gone")
+		t.Error("the node directory is left, or more is gone")
 	}
 	if err := i.mayEnter(); err != nil {
 		t.Error(err)

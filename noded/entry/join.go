@@ -22,7 +22,7 @@ type joining struct {
 	Name    cluster.Name `json:"name"`
 }
 
-// Join makes this machine a node by an admission string. The keys are kept until
+// Join makes this machine a node by a join token. The keys are kept until
 // it is one, so that a second run with the same string gets the same answer. The
 // reply has no version if the string made this machine a node before.
 func (i *Installer) Join(ctx context.Context, r *rpc.JoinRequest) (rpc.JoinReply, error) {
@@ -72,10 +72,10 @@ func (i *Installer) beginJoin(t pki.TokenFields) error {
 		return nil
 	}
 	if err := os.RemoveAll(i.joinDir()); err != nil {
-		return fmt.Errorf("clear folder: %w", err)
+		return fmt.Errorf("clear directory: %w", err)
 	}
 	if err := os.MkdirAll(i.joinDir(), 0o700); err != nil {
-		return fmt.Errorf("make folder: %w", err)
+		return fmt.Errorf("make directory: %w", err)
 	}
 	if err := i.cfg.Step("request"); err != nil {
 		return err
@@ -130,5 +130,5 @@ func unreachable(tried []netip.AddrPort, reasons []string) error {
 		at = append(at, a.String())
 	}
 	return cluster.Errorf(cluster.CodeUnavailable, "no master of the cluster could be reached at %s: %s", strings.Join(at, ", "), strings.Join(reasons, "; ")).
-		WithHint("check the network and the firewall between this node and these addresses; the admission string is still good")
+		WithHint("check the network and the firewall between this node and these addresses; the join token is still good")
 }

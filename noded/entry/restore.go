@@ -78,7 +78,7 @@ func (i *Installer) beginRestore(r *rpc.RestoreRequest) (restoring, error) {
 		return want, err
 	}
 	if err := os.MkdirAll(i.restoreDir(), 0o700); err != nil {
-		return want, fmt.Errorf("make folder: %w", err)
+		return want, fmt.Errorf("make directory: %w", err)
 	}
 	return want, atomicfile.WriteJSON(path, want)
 }

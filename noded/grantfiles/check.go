@@ -75,7 +75,7 @@ func (f folder) names(info os.FileInfo, name string) (n int) {
 func (f folder) problems(who readers) (list []string) {
 	add := func(name, what string) {
 		if name == "." {
-			name = "the folder"
+			name = "the directory"
 		}
 		if what != "" {
 			list = append(list, name+" "+what)
@@ -87,7 +87,7 @@ func (f folder) problems(who readers) (list []string) {
 	}
 	for _, name := range append([]string{"."}, generations[:]...) {
 		if info, err := f.Lstat(name); err != nil || !info.IsDir() {
-			add(name, "is not a folder")
+			add(name, "is not a directory")
 		} else {
 			add(name, access(info, who.gid, folderMode))
 		}

@@ -26,7 +26,7 @@ var generations = [2]string{".a", ".b"}
 // folder holds the files of one grant.
 type folder struct{ tree }
 
-var errNoFolder = errors.New("is not a folder")
+var errNoFolder = errors.New("is not a directory")
 
 // enter opens the folder of a grant. It follows no link.
 func (t tree) enter(grant string) (folder, error) {

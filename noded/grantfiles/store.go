@@ -79,16 +79,16 @@ func (s *Store) lock(grant string) (unlock func()) {
 func (s *Store) open() (tree, error) {
 	at, err := os.OpenRoot(filepath.Dir(s.cfg.Dir))
 	if err != nil {
-		return tree{}, fmt.Errorf("open folder of grants: %w", err)
+		return tree{}, fmt.Errorf("open directory of grants: %w", err)
 	}
 	defer func() { _ = at.Close() }()
 	name := filepath.Base(s.cfg.Dir)
 	if info, err := at.Lstat(name); err == nil && !info.IsDir() {
-		return tree{}, cluster.Errorf(cluster.CodeConflict, "%s is not a folder", s.cfg.Dir).
+		return tree{}, cluster.Errorf(cluster.CodeConflict, "%s is not a directory", s.cfg.Dir).
 			WithHint("move it away; to keep grants on another disk, mount that there")
 	}
 	if err := (tree{at, s.cfg.Step}).own(name, os.Getegid(), 0o711); err != nil {
-		return tree{}, fmt.Errorf("make folder of grants: %w", err)
+		return tree{}, fmt.Errorf("make directory of grants: %w", err)
 	}
 	root, err := at.OpenRoot(name)
 	return tree{root, s.cfg.Step}, err

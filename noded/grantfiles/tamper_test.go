@@ -11,36 +11,36 @@ import (
 // others are things that somebody else may do to a grant, by hand or with an old backup. $V is
 // a folder outside with the same files; a command runs in the grant's folder.
 var others = map[string]string{
-	"readable by all":         "chmod 644 key.pem",
-	"folder open":             "chmod 755 .",
-	"generation closed":       "chmod 700 .current/",
-	"edited":                  "echo x >>key.pem",
-	"truncated":               ": >.current/cert.pem",
-	"link missing":            "rm key.pem",
-	"file missing":            "rm .current/key.pem",
-	"link to elsewhere":       "ln -sfn $V/key.pem key.pem",
-	"file instead of a link":  "rm key.pem; echo x >key.pem",
-	"folder instead of link":  "rm key.pem; mkdir -p key.pem/x; ln -s $V key.pem/x/v",
-	"symlink in generation":   "ln -sfn $V/key.pem .current/key.pem",
-	"hard link from outside":  "ln -f $V/key.pem .current/key.pem",
-	"hard link to outside":    "ln .current/key.pem $V/stolen",
-	"pipe":                    "rm .current/key.pem; mkfifo .current/key.pem",
-	"foreign file":            "echo x >key.pem.bak",
-	"foreign hidden file":     "echo x >.key.pem.swp",
-	"foreign folder":          "mkdir old; ln -s $V old/v",
-	"file in generation":      "echo x >.current/extra",
-	"file in old generation":  "echo x >.a/extra; echo x >.b/extra",
-	"generations elsewhere":   "rm -r .a .b; ln -s $V .a; ln -s $V .b",
-	"current elsewhere":       "ln -sfn $V .current",
-	"current to another":      "mkdir ../other; ln -sfn ../other .current",
-	"current is a folder":     "rm .current; mkdir .current; cp $V/* .current",
-	"no current":              "rm .current",
-	"half written":            "echo x >.b/.key.pem.rolekey-tmp; ln -s $V .key.pem.rolekey-tmp",
-	"copied back":             "cd ..; cp -a web web2; rm -r web; cp -a --no-preserve=links web2 web; rm -r web2; chmod 750 web",
-	"folder elsewhere":        "cd ..; rm -r web; ln -s $V web",
-	"folder is a file":        "cd ..; rm -r web; echo x >web",
-	"all gone":                "cd ..; rm -r ../grants",
-	"all gone and made again": "cd ..; rm -r ../grants; mkdir -m 700 ../grants",
+	"readable by all":           "chmod 644 key.pem",
+	"directory open":            "chmod 755 .",
+	"generation closed":         "chmod 700 .current/",
+	"edited":                    "echo x >>key.pem",
+	"truncated":                 ": >.current/cert.pem",
+	"link missing":              "rm key.pem",
+	"file missing":              "rm .current/key.pem",
+	"link to elsewhere":         "ln -sfn $V/key.pem key.pem",
+	"file instead of a link":    "rm key.pem; echo x >key.pem",
+	"directory instead of link": "rm key.pem; mkdir -p key.pem/x; ln -s $V key.pem/x/v",
+	"symlink in generation":     "ln -sfn $V/key.pem .current/key.pem",
+	"hard link from outside":    "ln -f $V/key.pem .current/key.pem",
+	"hard link to outside":      "ln .current/key.pem $V/stolen",
+	"pipe":                      "rm .current/key.pem; mkfifo .current/key.pem",
+	"foreign file":              "echo x >key.pem.bak",
+	"foreign hidden file":       "echo x >.key.pem.swp",
+	"foreign directory":         "mkdir old; ln -s $V old/v",
+	"file in generation":        "echo x >.current/extra",
+	"file in old generation":    "echo x >.a/extra; echo x >.b/extra",
+	"generations elsewhere":     "rm -r .a .b; ln -s $V .a; ln -s $V .b",
+	"current elsewhere":         "ln -sfn $V .current",
+	"current to another":        "mkdir ../other; ln -sfn ../other .current",
+	"current is a directory":    "rm .current; mkdir .current; cp $V/* .current",
+	"no current":                "rm .current",
+	"half written":              "echo x >.b/.key.pem.rolekey-tmp; ln -s $V .key.pem.rolekey-tmp",
+	"copied back":               "cd ..; cp -a web web2; rm -r web; cp -a --no-preserve=links web2 web; rm -r web2; chmod 750 web",
+	"directory elsewhere":       "cd ..; rm -r web; ln -s $V web",
+	"directory is a file":       "cd ..; rm -r web; echo x >web",
+	"all gone":                  "cd ..; rm -r ../grants",
+	"all gone and made again":   "cd ..; rm -r ../grants; mkdir -m 700 ../grants",
 }
 
 // TestOthersChanges: Problems tells what others did, and Put repairs it. Neither changes
@@ -97,7 +97,7 @@ func TestRemoveFollowsNoLink(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 		if _, err := os.Lstat(filepath.Join(s.cfg.Dir, "web")); !os.IsNotExist(err) {
-			t.Errorf("%s: the folder is left: %v", name, err)
+			t.Errorf("%s: the directory is left: %v", name, err)
 		}
 		if got := shell(t, s.cfg.Dir, outside, "cat $V/key.pem $V/cert.pem"); got != "own\nown\n" {
 			t.Errorf("%s: outside is %q", name, got)

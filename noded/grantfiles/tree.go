@@ -52,7 +52,7 @@ func (t tree) Lstat(name string) (os.FileInfo, error) { return t.root.Lstat(name
 
 // Mkdir implements atomicfile.FS.
 func (t tree) Mkdir(name string, perm os.FileMode) error {
-	return t.do("make folder "+name, func() error { return t.root.Mkdir(name, perm) })
+	return t.do("make directory "+name, func() error { return t.root.Mkdir(name, perm) })
 }
 
 // Lchown implements atomicfile.FS.

@@ -84,11 +84,11 @@ func TestHooksThatOthersCouldWriteAreRefused(t *testing.T) {
 		spoil func(h *Runner, dir string) error
 		want  string
 	}{
-		"file for all":   {func(_ *Runner, dir string) error { return os.Chmod(filepath.Join(dir, "a"), 0o757) }, "is writable by others than its owner"},
-		"file for group": {func(_ *Runner, dir string) error { return os.Chmod(filepath.Join(dir, "a"), 0o775) }, "is writable by others than its owner"},
-		"folder":         {func(_ *Runner, dir string) error { return os.Chmod(dir, 0o777) }, "is writable by others than its owner"},
-		"folder above":   {func(h *Runner, _ string) error { return os.Chmod(h.above[0], 0o777) }, "is writable by others than its owner"},
-		"owner":          {func(h *Runner, _ string) error { h.owners = nil; return nil }, "is not owned by root"},
+		"file for all":    {func(_ *Runner, dir string) error { return os.Chmod(filepath.Join(dir, "a"), 0o757) }, "is writable by others than its owner"},
+		"file for group":  {func(_ *Runner, dir string) error { return os.Chmod(filepath.Join(dir, "a"), 0o775) }, "is writable by others than its owner"},
+		"folder":          {func(_ *Runner, dir string) error { return os.Chmod(dir, 0o777) }, "is writable by others than its owner"},
+		"directory above": {func(h *Runner, _ string) error { return os.Chmod(h.above[0], 0o777) }, "is writable by others than its owner"},
+		"owner":           {func(h *Runner, _ string) error { h.owners = nil; return nil }, "is not owned by root"},
 		"symbolic link": {func(_ *Runner, dir string) error {
 			return errors.Join(os.Rename(filepath.Join(dir, "a"), filepath.Join(filepath.Dir(dir), "a")), os.Symlink("../a", filepath.Join(dir, "a")))
 		}, "is not a regular file"},
@@ -146,7 +146,7 @@ func TestHooksStartByTheMap(t *testing.T) {
 	never := errors.New("no longer the master")
 	refuse := func(func() error) error { return never }
 	if reply, err := h.run(t.Context(), hookstest.PreModify, refuse); err != nil || len(reply.Results) > 0 || !reply.NoPost {
-		t.Errorf("empty folder: %v, %v", reply, err)
+		t.Errorf("empty directory: %v, %v", reply, err)
 	}
 	post := filepath.Join(filepath.Dir(dir), "node-modify-post.d")
 	if err := os.Mkdir(post, 0o755); err != nil {

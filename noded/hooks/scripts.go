@@ -47,8 +47,8 @@ func (h *Runner) find(folder string) []script {
 		return []script{{folder, fmt.Sprintf("cannot be read: %v", err)}}
 	}
 	for _, d := range append([]string{dir, h.dir}, h.above...) {
-		if reason := h.unsafe(d, fs.FileMode.IsDir, "a folder"); reason != "" {
-			return []script{{folder, fmt.Sprintf("folder %s %s", d, reason)}}
+		if reason := h.unsafe(d, fs.FileMode.IsDir, "a directory"); reason != "" {
+			return []script{{folder, fmt.Sprintf("directory %s %s", d, reason)}}
 		}
 	}
 	var found []script

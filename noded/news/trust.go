@@ -145,7 +145,7 @@ func tooOld(at, newest cluster.Version) error {
 }
 
 // comeBack is the advice that works in every case.
-const comeBack = "take this node out and back in: gnt-node remove NAME on the master (not if this machine is a copy of a node that runs), noded leave --yes here, and noded join - with a new admission string"
+const comeBack = "take this node out and back in: gnt-node remove NAME on the master (not if this machine is a copy of a node that runs), noded leave --yes here, and noded join - with a new join token"
 
 // newMapSearch prepares a search with the given view, which is the one in force or what
 // remains of it.

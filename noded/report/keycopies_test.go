@@ -99,7 +99,7 @@ func TestKeyCopies(t *testing.T) {
 		return found
 	}
 	if got := search(key); len(got) != 0 {
-		t.Errorf("the node's own folder: %+v", got)
+		t.Errorf("the node's own directory: %+v", got)
 	}
 	places := []string{"/root/backup.key", "/tmp/a/b/key", "/var/tmp/key", "/var/backups/root/key", "/etc/ssh/key"}
 	for i, path := range places {

@@ -62,7 +62,7 @@ func (k *known) units() (names []string) {
 }
 
 var errOtherMap = cluster.Errorf(cluster.CodeConflict, "the master's answer is not what this node's map says").
-	WithHint("the next map may be on its way; the node tries again by itself")
+	WithHint("the next map may be on its way; the node tries again automatically")
 
 // complete computes the hashes, and checks all content. The hashes must be those that the map
 // says. want may be nil if they were checked before.

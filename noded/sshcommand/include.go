@@ -49,7 +49,7 @@ func (c *Command) makeFolder(dropIn string) (exists bool, err error) {
 	}
 	dir := filepath.Dir(dropIn)
 	if err := os.Mkdir(dir, 0o755); err != nil {
-		return false, fmt.Errorf("make the folder that sshd_config includes: %w", err)
+		return false, fmt.Errorf("make the directory that sshd_config includes: %w", err)
 	}
 	selinux.LabelNew(dir)
 	return true, os.Chmod(dir, 0o755) // whatever the umask says

@@ -17,7 +17,7 @@ func (f *Files) explainFixed(file sshkeys.File) string {
 	}
 	dir := filepath.Dir(file.Path)
 	if presenceFiles, _ := listForeignPresence(dir, f.cfg.Node); len(presenceFiles) > 0 { // RootKeys reports the error
-		return "the file is shared: node " + presenceFiles[0].node.String() + " writes to its folder, too"
+		return "the file is shared: node " + presenceFiles[0].node.String() + " writes to its directory, too"
 	}
 	if isOnNetwork(dir) && !isOnSameDevice(dir, f.cfg.Paths.NodeDir()) {
 		return "the file may be shared: it is on a file system that several machines can mount"

@@ -52,7 +52,7 @@ func TestRootKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := m.RootKeys(t.Context()); len(got.Keys) != 1 || len(got.Problems) != 1 {
-		t.Errorf("a folder: %+v", got)
+		t.Errorf("a directory: %+v", got)
 	}
 }
 

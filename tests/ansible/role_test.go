@@ -59,7 +59,7 @@ func (w *world) buildCluster(t *testing.T) {
 	}
 	for _, m := range w.nodes {
 		if admissionString.MatchString(m.Must(t, "journalctl --no-pager")) {
-			t.Errorf("the journal of %s has an admission string", m.Name)
+			t.Errorf("the journal of %s has a join token", m.Name)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func (w *world) formatPerson(name string) string {
 	return fmt.Sprintf("[admin.%s]\nssh_keys = [%q]\n", name, w.keys[name])
 }
 
-// runPlaybook runs ansible-playbook. No run may print an admission string, however verbose it is.
+// runPlaybook runs ansible-playbook. No run may print a join token, however verbose it is.
 func (w *world) runPlaybook(t *testing.T, args string) run {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -93,7 +93,7 @@ func (w *world) runPlaybook(t *testing.T, args string) run {
 		t.Fatalf("ansible-playbook %s: %v\n%s", args, err, r.Stdout)
 	}
 	if admissionString.MatchString(r.Stdout) {
-		t.Errorf("ansible-playbook %s has printed an admission string", args)
+		t.Errorf("ansible-playbook %s has printed a join token", args)
 	}
 	return run{t: t, args: args, output: r.Stdout, code: r.Code}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // readd adds a node again, as after a new installation: the cluster takes its role, the machine
-// forgets the cluster, and joins it with an admission string. One client does it at a time.
+// forgets the cluster, and joins it with a join token. One client does it at a time.
 func (c *client) readd(ctx context.Context, n Node) {
 	if !c.readding.TryLock() {
 		return

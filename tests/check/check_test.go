@@ -111,7 +111,7 @@ func initWithFaults(t *testing.T, m, _ *machines.Machine) {
 	m.MustWhenIdle(t, "grep -q rolekey: /root/.ssh/authorized_keys && gnt-cluster verify && ! noded status | grep ERROR")
 }
 
-// joinWithFaults: a refused join leaves the admission string good.
+// joinWithFaults: a refused join leaves the join token good.
 func joinWithFaults(t *testing.T, master, m *machines.Machine) {
 	restrict(t, m, "")
 	token := master.Must(t, "gnt-node add node2.example.com")

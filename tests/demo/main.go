@@ -35,7 +35,7 @@ const (
 
 func main() {
 	lab.Main(map[string]lab.Helper{"story": story})
-	dir := flag.String("dir", "", "folder of the cluster; default: a temporary one")
+	dir := flag.String("dir", "", "directory of the cluster; default: a temporary one")
 	host := flag.Bool("no-namespaces", false, "use the host's loopback even where namespaces work")
 	verbose := flag.Bool("v", false, "tell how the cluster is brought up")
 	flag.Parse()

@@ -36,7 +36,7 @@ func newTeller(ctx context.Context, dir string, out io.Writer) (*teller, error) 
 	}
 	work, err := os.MkdirTemp("", "rolekey-demo-")
 	if err != nil {
-		return nil, fmt.Errorf("make folder for loot: %w", err)
+		return nil, fmt.Errorf("make directory for loot: %w", err)
 	}
 	t := &teller{c: c, out: out, work: work, loot: map[string]*kit.Loot{}}
 	t.master, _, err = c.AwaitMaster(ctx, patience, "")

@@ -19,7 +19,7 @@ import (
 
 func (t *teller) silence(ctx context.Context) {
 	if t.claim("node5, cut off, refuses even candidates once its lease is over", func() (string, error) { return t.cutOff(ctx) }) {
-		t.claim("the cut healed, it serves again by itself", func() (string, error) {
+		t.claim("the cut healed, it serves again automatically", func() (string, error) {
 			if err := t.c.Heal(ctx); err != nil {
 				return "", err
 			}

@@ -58,7 +58,7 @@ func TestG6NothingSecretLeaks(t *testing.T) {
 	w.settle()
 	token := w.token("node9.example")
 	t.Cleanup(func() { w.revokeTokens("node9.example") })
-	secrets := map[string][]byte{"an admission string": []byte(token), "a private key": []byte("PRIVATE KEY")}
+	secrets := map[string][]byte{"a join token": []byte(token), "a private key": []byte("PRIVATE KEY")}
 	for _, n := range w.nodes() {
 		l := w.rob(n.Name)
 		secrets["the gossip key"] = l.Gossip

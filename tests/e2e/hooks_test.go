@@ -139,7 +139,7 @@ func TestHooksReportOnly(t *testing.T) {
 	says(t, r.Stdout, "* Hooks Results", "ERROR:ENODEHOOKS:node:node2.example:Hook script disk failed (exit code 1), output: the disk is full")
 }
 
-// TestHooksOfAnAdmission: a script on any node can prevent a new admission string.
+// TestHooksOfAnAdmission: a script on any node can prevent a new join token.
 func TestHooksOfAnAdmission(t *testing.T) {
 	w := rested(t)
 	w.hook("node4", "node-add-pre.d", "check", `echo "no $GANETI_NODE_NAME $GANETI_NODE_PIP here"; exit 1`)

@@ -24,7 +24,7 @@ import (
 func TestFoundAndJoin(t *testing.T) {
 	w := small(t)
 	if n := len(w.Dir()); n < 120 || !strings.Contains(w.Dir(), " ") {
-		t.Fatalf("the folder %q has %d characters", w.Dir(), n)
+		t.Fatalf("the directory %q has %d characters", w.Dir(), n)
 	}
 	var short shortString
 	for _, step := range []struct {
@@ -49,7 +49,7 @@ func TestFoundAndJoin(t *testing.T) {
 	}
 }
 
-// shortString is an admission string with the shortest life, which passes during other steps.
+// shortString is a join token with the shortest life, which passes during other steps.
 type shortString struct {
 	token   string
 	expired time.Time
@@ -107,7 +107,7 @@ func initOnce(w *world) {
 	}
 }
 
-// token makes an admission string.
+// token makes a join token.
 func (w *world) token(args ...string) string {
 	w.t.Helper()
 	r := w.admin(0, append([]string{"gnt-node", "add"}, args...)...)
@@ -118,7 +118,7 @@ func (w *world) token(args ...string) string {
 	return token
 }
 
-// revokeTokens revokes the admission strings of a node.
+// revokeTokens revokes the join tokens of a node.
 func (w *world) revokeTokens(name string) {
 	w.t.Helper()
 	var list []struct {
@@ -133,7 +133,7 @@ func (w *world) revokeTokens(name string) {
 	}
 }
 
-// altered returns the admission string with changed fields.
+// altered returns the join token with changed fields.
 func (w *world) altered(token string, alter func(*pki.TokenFields)) string {
 	w.t.Helper()
 	parsed, err := pki.ParseToken(token)
@@ -186,7 +186,7 @@ func joinBinds(w *world) {
 	token := w.token("node2.example")
 	w.expect(0, "is now a node", "node2", token, "noded", "join", "-")
 	w.expect(0, "is now a node", "node2", token, "noded", "join", "-") // the first answer may have been lost
-	r := w.expect(1, "has joined with this admission string", "node3", token, "noded", "join", "-")
+	r := w.expect(1, "has joined with this join token", "node3", token, "noded", "join", "-")
 	// The hint is a command that works as it stands there, for a node2 that was set up again.
 	again := strings.Fields(regexp.MustCompile(`gnt-node add --readd [a-z0-9.]*[a-z]`).FindString(r.Stderr))
 	token = w.expect(0, "rk1.", "node1", "", again...).Stdout

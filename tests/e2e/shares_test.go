@@ -164,7 +164,7 @@ func (s *share) bringUp(ctx context.Context, base string) (large, small *lab.Clu
 		return err
 	})
 	if s.both {
-		narrow := filepath.Join(base, "a folder ")
+		narrow := filepath.Join(base, "a directory ")
 		narrow += strings.Repeat("x", 120-len(narrow))
 		g.Go(func() (err error) {
 			small, err = lab.Up(ctx, lab.Config{Nodes: 3, Dir: narrow, Bare: true})

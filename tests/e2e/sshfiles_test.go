@@ -33,7 +33,7 @@ func TestG8OthersRewriteFiles(t *testing.T) {
 		{"authorized_keys is rewritten", func() error { return os.WriteFile(keys, []byte("# mine\n"), 0o600) }, true},
 		{"authorized_keys is removed", func() error { return os.Remove(keys) }, true},
 		{"others may write it", func() error { return errors.Join(os.Chmod(keys, 0o666), os.Chmod(filepath.Dir(keys), 0o777)) }, false},
-		{"the folder is removed", func() error { return os.RemoveAll(filepath.Dir(keys)) }, true},
+		{"the directory is removed", func() error { return os.RemoveAll(filepath.Dir(keys)) }, true},
 	} {
 		w.must(c.change())
 		if c.gone && exists(keys) && login(t.Context()) == nil {
@@ -49,7 +49,7 @@ func TestG8OthersRewriteFiles(t *testing.T) {
 		}
 		return nil
 	}
-	w.until("known_hosts is back in the new folder", back) // noded writes it after authorized_keys
+	w.until("known_hosts is back in the new directory", back) // noded writes it after authorized_keys
 	w.must(errors.Join(os.Truncate(known, 0), os.Remove(dropIn)))
 	t.Logf("known_hosts and the drop-in: %s", w.until("known_hosts and the drop-in are back", back))
 }

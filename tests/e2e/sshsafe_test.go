@@ -58,10 +58,10 @@ func TestMachinesNeverLockedOut(t *testing.T) {
 		kill                bool
 		changes             [][]string
 	}{
-		{"root's folder is full", full("/root/.ssh"), unmount("/root/.ssh"), false, append(slices.Clone(changes), newKeys("ecdsa"))},
-		{"root's folder is full, and noded dies", full("/root/.ssh"), unmount("/root/.ssh"), true, changes},
-		{"its own folder is full, and noded dies", full("/var/lib/rolekey/map"), unmount("/var/lib/rolekey/map"), true, changes},
-		{"root's folder is read-only, and noded dies", "mount --bind /root/.ssh /root/.ssh && mount -o remount,bind,ro /root/.ssh", unmount("/root/.ssh"), true, changes},
+		{"root's directory is full", full("/root/.ssh"), unmount("/root/.ssh"), false, append(slices.Clone(changes), newKeys("ecdsa"))},
+		{"root's directory is full, and noded dies", full("/root/.ssh"), unmount("/root/.ssh"), true, changes},
+		{"its own directory is full, and noded dies", full("/var/lib/rolekey/map"), unmount("/var/lib/rolekey/map"), true, changes},
+		{"root's directory is read-only, and noded dies", "mount --bind /root/.ssh /root/.ssh && mount -o remount,bind,ro /root/.ssh", unmount("/root/.ssh"), true, changes},
 		{"noded dies", "true", "true", true, append(slices.Clone(changes), newKeys("ed25519"))},
 	} {
 		sh(c.before)

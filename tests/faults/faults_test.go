@@ -289,8 +289,8 @@ func TestRemediesAreSaid(t *testing.T) {
 	w.clean()
 }
 
-// TestOpenString: an admission string is a notice, and no fault.
-func TestOpenString(t *testing.T) {
+// TestOpenToken: a join token is a notice, and no fault.
+func TestOpenToken(t *testing.T) {
 	w := open(t)
 	master, err := w.awaitMaster()
 	w.must(err)
@@ -298,7 +298,7 @@ func TestOpenString(t *testing.T) {
 	w.must(err)
 	r, err := w.verify()
 	w.must(err)
-	if !r.OK || len(r.all()) > 0 || !strings.Contains(strings.Join(r.Lines, "\n"), "NOTICE: an admission string for "+full("node9")+" is valid until ") {
+	if !r.OK || len(r.all()) > 0 || !strings.Contains(strings.Join(r.Lines, "\n"), "NOTICE: a join token for "+full("node9")+" is valid until ") {
 		t.Errorf("%+v", r)
 	}
 }

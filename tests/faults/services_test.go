@@ -89,8 +89,8 @@ var ofServices = []fault{
 	meddled("a service's certificate was removed", "node4", "rm web/.current/cert.pem", "grant web: its files are not as they should be: cert.pem is missing"),
 	meddled("others may read a service's secret", "node5", "chmod 644 token/secret", "grant token: its files are not as they should be: secret has mode 0644"),
 	meddled("a service's secret was changed", "node3", "echo mine >token/secret", "grant token: its files are not as they should be: secret was changed"),
-	meddled("a service's group cannot enter the folder with its files", "node4", "chmod 700 token", "grant token: its files are not as they should be: the folder has mode 0700"),
-	meddled("the folder of a grant is gone", "node5", "rm -r web", "grant web: its files are not as they should be: the files are missing"),
+	meddled("a service's group cannot enter the directory with its files", "node4", "chmod 700 token", "grant token: its files are not as they should be: the directory has mode 0700"),
+	meddled("the directory of a grant is gone", "node5", "rm -r web", "grant web: its files are not as they should be: the files are missing"),
 	meddled("files that the node must no longer have were restored", "node2", "cp -a token former", "still has files of grant former"),
 	{
 		name: "a grant names a group that a node does not have", node: "node5", cure: byRemedy,

@@ -38,7 +38,7 @@ var elsewhere = []proved{
 	{"a node has an old list of revoked certificates", "ENODEGRANT", byRepair, grantsTest, "old CRL"},
 	{"root must confirm what services of a node get", "ENODEGRANT", byRemedy, grantsTest, "TestG5UnconfirmedGrants"},
 	{"the rotation of an authority waits", "ECLUSTERGRANT", byRemedy, "masterd/verify/rotations_test.go", "TestRotationFindings"},
-	{"an admission string is open", "none: a notice", "none needed", faultsTest, "TestOpenString"},
+	{"a join token is open", "none: a notice", "none needed", faultsTest, "TestOpenToken"},
 }
 
 // table renders the catalogue as it stands in README.rst.

@@ -188,7 +188,7 @@ func judgeInside(from, to string, test bool) string {
 	case test && strings.HasSuffix(to, "test"), slices.Contains(allowed, to):
 		return ""
 	case to == folder:
-		return "the packages of a folder do not know the one that connects them"
+		return "the packages of a directory do not know the one that connects them"
 	}
 	return "the list named inside in tests/floors/rules.go does not allow it"
 }
@@ -260,9 +260,9 @@ func judge(from, to string, test bool) string {
 	toLevel, toOK := levelOf(to)
 	switch {
 	case !fromOK:
-		return "its folder belongs to no floor; see tests/floors/rules.go"
+		return "its directory belongs to no floor; see tests/floors/rules.go"
 	case !toOK:
-		return "the imported folder belongs to no floor; see tests/floors/rules.go"
+		return "the imported directory belongs to no floor; see tests/floors/rules.go"
 	case toTop == "internal":
 		return ""
 	case fromTop == toTop:

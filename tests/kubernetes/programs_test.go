@@ -11,7 +11,7 @@ import (
 
 const kubernetesVersion = "1.34.3"
 
-var errNoKubernetes = errors.New("no Kubernetes: install micromamba, or set ROLEKEY_KUBERNETES to a folder with the programs of the guide")
+var errNoKubernetes = errors.New("no Kubernetes: install micromamba, or set ROLEKEY_KUBERNETES to a directory with the programs of the guide")
 
 // findKubernetes returns the folder with the programs of the guide.
 func findKubernetes() (string, error) {

@@ -33,7 +33,7 @@ func TestG4NoneIsProved(t *testing.T) {
 		{"lost journal", site.loseJournal},
 		{"tmux", site.useTmux},
 		{"other accounts", site.useOtherAccounts},
-		{"admission string", site.makeAdmission},
+		{"join token", site.makeAdmission},
 		{"strict penalties", site.setStrictPenalties},
 		{"sshd that cannot be asked", site.demandPasswordFirst},
 		{"second factor", site.awaitSecondFactor},

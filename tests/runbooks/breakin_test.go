@@ -110,7 +110,7 @@ func (in *breakIn) checkServiceRoot() {
 	}
 }
 
-// listTokens returns the IDs of the intruder's admission strings that are good.
+// listTokens returns the IDs of the intruder's join tokens that are good.
 func (in *breakIn) listTokens() (ids []string) {
 	in.t.Helper()
 	var list []struct{ ID, Name string }
@@ -169,7 +169,7 @@ func (in *breakIn) tryAll() map[string]bool {
 		"copied password":             in.isAccepted("-u 'deploy:old password'"),
 		"added certificate":           in.isAccepted("--cert mallory.pem --key mallory.key"),
 		"certificate in alice's name": in.isAccepted("--cert forged.pem --key forged.key"),
-		"admission string":            len(in.listTokens()) > 0,
+		"join token":                  len(in.listTokens()) > 0,
 		"added grant":                 readOrEmpty(in.locateGrant("node2", "copy/secret")) != "",
 		"added tag":                   readOrEmpty(in.locateGrant("node2", "db/secret")) != "",
 		"copied secret":               readOrEmpty(in.locateGrant("node4", "db/secret")) != "new secret",

@@ -149,7 +149,7 @@ func (c *lab) root(node string) string {
 			return at
 		}
 	}
-	c.t.Fatalf("%s has no folder", node)
+	c.t.Fatalf("%s has no directory", node)
 	return ""
 }
 

@@ -90,10 +90,10 @@ func TestNewerState(t *testing.T) {
 	c.checkLaterInput(token)
 }
 
-// admit returns an admission string.
+// admit returns a join token.
 func (c *lab) admit() (token string) {
 	c.t.Helper()
-	c.await("an admission string", func() error {
+	c.await("a join token", func() error {
 		out, err := c.onMaster("gnt-node", "add", "spare.example")
 		token = regexp.MustCompile(`rk1\.\S+`).FindString(out)
 		return err
@@ -140,12 +140,12 @@ func (c *lab) checkAdvice(s laterState, input, command string) (advice error) {
 	return advice
 }
 
-// checkLaterInput tries an admission string and backups of a later release.
+// checkLaterInput tries a join token and backups of a later release.
 func (c *lab) checkLaterInput(token string) {
 	c.t.Helper()
 	out, _ := c.pipe(strings.Replace(token, "rk1.", "rk9.", 1), "node3", "noded", "join", "-")
 	if err := saysUpgrade(out); err != nil {
-		c.t.Errorf("a later admission string: %v", err)
+		c.t.Errorf("a later join token: %v", err)
 	}
 	plain := c.openBackup(c.backUp("backup"))
 	level := fmt.Sprintf(`"feature_level":%d,"software"`, cluster.FeatureLevel)

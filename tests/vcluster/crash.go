@@ -140,7 +140,7 @@ func copyTree(from, to string) error {
 			to, err := os.Readlink(path)
 			return errors.Join(err, os.Symlink(to, target))
 		default:
-			return fmt.Errorf("%s is no file, folder or link", path)
+			return fmt.Errorf("%s is no file, directory or link", path)
 		}
 	})
 	if err != nil {

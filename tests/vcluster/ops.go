@@ -37,7 +37,7 @@ func (c *Cluster) Init(n *Node) {
 	}
 }
 
-// Token creates an admission string on the master.
+// Token creates a join token on the master.
 func (c *Cluster) Token(name cluster.Name) (string, error) {
 	m, err := c.one()
 	if err != nil {

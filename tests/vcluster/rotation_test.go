@@ -200,7 +200,7 @@ func TestRotationTakesCommandAsConfirmation(t *testing.T) {
 		c.Node(4).Stop()
 		log, waiting := m.renewAuthorities()
 		m.wantText(log, "takes this command as your confirmation", "grant web on node1.vc.test, node2")
-		m.wantText(waiting, "node4", "continues by itself")
+		m.wantText(waiting, "node4", "continues automatically")
 		m.moveMaster()
 		c.Node(4).Start()
 		m.awaitFinished()

@@ -117,7 +117,7 @@ func TestLossOfRoleNamesRotations(t *testing.T) {
 					}
 					j, log := w.runJob(c.verb, path+query, c.body)
 					w.wantTexts(path+query, log, "authority outside waits", "grant db"+on, "--step --authority outside",
-						"authority inside: ", "continues by itself", `needs renew = "manual"`, "authority inside: the rotation waits for no client")
+						"authority inside: ", "continues automatically", `needs renew = "manual"`, "authority inside: the rotation waits for no client")
 					if strings.Contains(log, "--now") {
 						t.Errorf("%s offers to cut services off:\n%s", path+query, log)
 					}

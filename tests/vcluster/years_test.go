@@ -231,7 +231,7 @@ func TestTrustAfterExpiry(t *testing.T) {
 		c.Must(Candidate(c.other(), false))
 		c.sleepOf(away, 9*year/2)
 		if !c.wake(away) {
-			t.Error("it crossed a change of voters by itself")
+			t.Error("it crossed a change of voters automatically")
 		}
 	})
 }

@@ -71,7 +71,7 @@ type fullDisk struct{}
 
 func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
 
-// TestLostOutputIsAnError: an admission string or a configuration that did not reach its file
+// TestLostOutputIsAnError: a join token or a configuration that did not reach its file
 // is no success.
 func TestLostOutputIsAnError(t *testing.T) {
 	m := rapiMaster(t, 2)

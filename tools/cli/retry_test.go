@@ -49,7 +49,7 @@ func TestLostAnswer(t *testing.T) {
 }
 
 // TestLostAnswerOfNoJob: the command does not repeat a request that creates no job, because
-// that would make a second admission string.
+// that would make a second join token.
 func TestLostAnswerOfNoJob(t *testing.T) {
 	m, sent := losing(t)
 	m.fail(ExitFailed, "the answer was lost, so the command may or may not have been carried out", Node, "add", "node7.lab.test")

@@ -149,7 +149,7 @@ func TestLifeOfACluster(t *testing.T) {
 	b.want(devcluster.ExitNoCluster, "status")
 	b.want(0, "down", "--purge")
 	if _, err := os.Stat(b.dir); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("down --purge left the folder: %v", err)
+		t.Errorf("down --purge left the directory: %v", err)
 	}
 }
 

@@ -129,7 +129,7 @@ func TestLeaveKeepsWhatPurgeKeeps(t *testing.T) {
 // root has no others: then people can log in until their access expires.
 func TestPurgeLocksNobodyOut(t *testing.T) {
 	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", "/etc/systemd").Run() != nil {
-		t.Skip("SKIP: needs root, and folders of its own")
+		t.Skip("SKIP: needs root, and directories of its own")
 	}
 	for name, c := range purgeCases(t) {
 		want := "/var/lib/rolekey/recovery-1.age\n" + c.left

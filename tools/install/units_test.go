@@ -24,7 +24,7 @@ func TestMissingFolders(t *testing.T) {
 	for _, unit := range []string{"rolekey-noded.service", "rolekey-masterd.service"} {
 		text := read(t, unit)
 		if !strings.Contains(text, "\nExecStartPre=-+/bin/systemd-tmpfiles --create rolekey.conf\n") {
-			t.Errorf("%s does not make its folders", unit)
+			t.Errorf("%s does not make its directories", unit)
 		}
 		for line := range strings.Lines(text) {
 			key, value, _ := strings.Cut(strings.TrimSpace(line), "=")

@@ -75,7 +75,7 @@ func TestWithoutCluster(t *testing.T) {
 	}
 }
 
-// Admission strings are never printed, and never accepted as arguments.
+// Join tokens are never printed, and never accepted as arguments.
 func TestTokens(t *testing.T) {
 	root := startDaemon(t)
 	const token = "rk1.c2VjcmV0c2VjcmV0c2VjcmV0"

@@ -16,7 +16,7 @@ import (
 func Open(ctx context.Context, dir string) (*Cluster, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
-		return nil, fmt.Errorf("resolve cluster folder: %w", err)
+		return nil, fmt.Errorf("resolve cluster directory: %w", err)
 	}
 	c := &Cluster{dir: dir}
 	if _, err := c.State(ctx); err != nil {

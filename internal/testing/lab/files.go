@@ -29,7 +29,7 @@ func removeRunFiles(n Node) {
 // purgeDir removes the cluster's files from dir, and dir itself if it is then empty.
 func purgeDir(dir string) error {
 	if _, err := os.Stat(privateDir(dir)); err != nil {
-		return fmt.Errorf("%s is not a cluster's folder: %w", dir, err)
+		return fmt.Errorf("%s is not a cluster's directory: %w", dir, err)
 	}
 	err := removeFiles(dir)
 	_ = os.Remove(dir) // not empty: the rest is somebody else's

@@ -71,7 +71,7 @@ func (c *Cluster) admitAll(ctx context.Context, nodes []Node, inOrder int) error
 	return nil
 }
 
-// admitGroup makes the admission strings on the master, and then lets the nodes join at the same time.
+// admitGroup makes the join tokens on the master, and then lets the nodes join at the same time.
 func (c *Cluster) admitGroup(ctx context.Context, first Node, group []Node) (err error) {
 	tokens := map[string]string{}
 	for _, n := range group {
@@ -120,7 +120,7 @@ func (c *Cluster) findMaster(ctx context.Context, ask Node) Node {
 }
 
 // step runs one command, which must succeed. It does not show the input, which may be an
-// admission string.
+// join token.
 func (c *Cluster) step(ctx context.Context, n Node, input string, argv ...string) (string, error) {
 	r, err := c.Run(ctx, Cmd{Node: n.Name, Args: argv, Stdin: strings.NewReader(input)})
 	if err != nil {

@@ -166,7 +166,7 @@ func (h *holder) settleMachines() (err error) {
 	h.cut = routeCutter{h.ip}
 	h.pam, h.usePAM = findPAM(h.tools)
 	if err := os.MkdirAll(filepath.Join(privateDir(h.spec.Dir), "over"), 0o755); err != nil {
-		return fmt.Errorf("create folder for mounts: %w", err)
+		return fmt.Errorf("create directory for mounts: %w", err)
 	}
 	h.accounts, err = readAccounts()
 	return err
@@ -176,7 +176,7 @@ func (h *holder) settleMachines() (err error) {
 func lockDir(dir string) (*os.File, error) {
 	f, err := os.OpenFile(filepath.Join(privateDir(dir), "lock"), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("lock cluster folder: %w", err)
+		return nil, fmt.Errorf("lock cluster directory: %w", err)
 	}
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		f.Close()

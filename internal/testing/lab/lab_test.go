@@ -60,7 +60,7 @@ func TestShutdownKeepsFilesAndUpReplacesThem(t *testing.T) {
 	c, err := Up(testContext(t), Config{Nodes: 1, Dir: dir, Bin: bin, Bare: true})
 	must(t, err)
 	if _, err := Up(testContext(t), Config{Nodes: 1, Dir: dir, Bin: bin, Bare: true}); err == nil {
-		t.Error("Up in the folder of a running cluster succeeded")
+		t.Error("Up in the directory of a running cluster succeeded")
 	}
 	must(t, c.Shutdown(testContext(t)))
 	if _, err := os.Stat(filepath.Join(dir, "node1/var/log/rolekey/noded.log")); err != nil {
@@ -87,7 +87,7 @@ func TestPurgeRefusesForeignFolder(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "cluster.json"), nil, 0o644))
 	if err := Purge(dir); err == nil {
-		t.Error("Purge of a folder without a cluster succeeded")
+		t.Error("Purge of a directory without a cluster succeeded")
 	}
 	if _, err := os.Stat(filepath.Join(dir, "cluster.json")); err != nil {
 		t.Error(err)
@@ -161,10 +161,10 @@ func TestUpShowsLogsOfFailedStep(t *testing.T) {
 
 func TestUpRefusesBadConfig(t *testing.T) {
 	for name, cfg := range map[string]Config{
-		"no nodes":          {},
-		"too many":          {Nodes: MaxNodes + 1},
-		"unknown isolation": {Nodes: 1, Isolation: "moon"},
-		"quote in folder":   {Nodes: 1, Dir: filepath.Join(t.TempDir(), `a"b`)},
+		"no nodes":           {},
+		"too many":           {Nodes: MaxNodes + 1},
+		"unknown isolation":  {Nodes: 1, Isolation: "moon"},
+		"quote in directory": {Nodes: 1, Dir: filepath.Join(t.TempDir(), `a"b`)},
 	} {
 		cfg.Bin = t.TempDir()
 		if _, err := Up(testContext(t), cfg); err == nil {

@@ -23,22 +23,22 @@ func prepareDir(dir string) (string, error) {
 		err = os.MkdirAll(dir, 0o755)
 	}
 	if err != nil {
-		return "", fmt.Errorf("create cluster folder: %w", err)
+		return "", fmt.Errorf("create cluster directory: %w", err)
 	}
 	if dir, err = filepath.Abs(dir); err == nil {
 		dir, err = filepath.EvalSymlinks(dir)
 	}
 	if err != nil {
-		return "", fmt.Errorf("resolve cluster folder: %w", err)
+		return "", fmt.Errorf("resolve cluster directory: %w", err)
 	}
 	if err := os.Chmod(dir, 0o755); err != nil {
-		return "", fmt.Errorf("protect cluster folder: %w", err)
+		return "", fmt.Errorf("protect cluster directory: %w", err)
 	}
 	if err := clearDir(dir); err != nil {
 		return "", err
 	}
 	if err := os.MkdirAll(privateDir(dir), 0o755); err != nil {
-		return "", fmt.Errorf("create cluster folder: %w", err)
+		return "", fmt.Errorf("create cluster directory: %w", err)
 	}
 	return dir, nil
 }
@@ -52,7 +52,7 @@ func clearDir(dir string) error {
 	}
 	if _, err := os.Stat(privateDir(dir)); err != nil {
 		if len(old) > 0 {
-			return fmt.Errorf("%s contains %s, which does not belong to a cluster: choose another folder", dir, filepath.Base(old[0]))
+			return fmt.Errorf("%s contains %s, which does not belong to a cluster: choose another directory", dir, filepath.Base(old[0]))
 		}
 		return nil
 	}

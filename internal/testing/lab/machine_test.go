@@ -250,9 +250,9 @@ func pinNamespace(t *testing.T, pid int, kind string) string {
 func TestMachinesLeaveNothing(t *testing.T) {
 	before := look(t)
 	for name, end := range map[string]func(*Cluster, *State){
-		"down":           func(c *Cluster, _ *State) { must(t, c.Down(testContext(t))) },
-		"holder killed":  func(_ *Cluster, st *State) { must(t, syscall.Kill(st.Holder, syscall.SIGKILL)) },
-		"folder removed": func(_ *Cluster, st *State) { must(t, os.RemoveAll(st.Dir)) },
+		"down":              func(c *Cluster, _ *State) { must(t, c.Down(testContext(t))) },
+		"holder killed":     func(_ *Cluster, st *State) { must(t, syscall.Kill(st.Holder, syscall.SIGKILL)) },
+		"directory removed": func(_ *Cluster, st *State) { must(t, os.RemoveAll(st.Dir)) },
 	} {
 		dir := filepath.Join(t.TempDir(), "c")
 		c := machines(t, Config{Nodes: 2, Dir: dir})

@@ -244,7 +244,7 @@ func (s *machineSpec) installPrograms() error {
 		return nil
 	}
 	if err := os.MkdirAll("/var/empty", 0o755); err != nil { // upstream's builds have it for /run/sshd
-		return fmt.Errorf("create sshd's privilege separation folder: %w", err)
+		return fmt.Errorf("create sshd's privilege separation directory: %w", err)
 	}
 	lib := ""
 	if s.Tools.SSHDLib != "" {

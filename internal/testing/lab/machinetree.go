@@ -51,10 +51,10 @@ func (h *holder) makeMachineTree(n Node) error {
 	for _, d := range installedDirs {
 		path := filepath.Join(n.Root, d.path)
 		if err := os.MkdirAll(path, 0o755); err != nil {
-			return fmt.Errorf("create folder of %s: %w", n.Name, err)
+			return fmt.Errorf("create directory of %s: %w", n.Name, err)
 		}
 		if err := h.own(path, d.masterd, d.mode); err != nil {
-			return fmt.Errorf("create folder of %s: %w", n.Name, err)
+			return fmt.Errorf("create directory of %s: %w", n.Name, err)
 		}
 	}
 	audit := filepath.Join(n.Root, masterdAudit)

@@ -187,7 +187,7 @@ func tempFile(content string) (*os.File, error) {
 func bindFile(dir, path string, content []byte) error {
 	own := filepath.Join(privateDir(dir), "etc", filepath.Base(path))
 	if err := os.MkdirAll(filepath.Dir(own), 0o755); err != nil {
-		return fmt.Errorf("create folder: %w", err)
+		return fmt.Errorf("create directory: %w", err)
 	}
 	if err := os.WriteFile(own, content, 0o644); err != nil {
 		return fmt.Errorf("write private copy of %s: %w", path, err)

@@ -287,7 +287,7 @@ func TestWithoutNamespaces(t *testing.T) {
 	st, err := lax.State(ctx)
 	must(t, err)
 	if !strings.Contains(st.Lax, "is writable") {
-		t.Errorf("StrictModes below a folder of everybody: %q", st.Lax)
+		t.Errorf("StrictModes below a directory of everybody: %q", st.Lax)
 	}
 	authorize(t, st.Nodes[0], st.Nodes[1])
 	if r, err := lax.Exec(ctx, "node1", "ssh", "node2.example", "exit 3"); err != nil || r.Code != 3 {

@@ -63,11 +63,11 @@ func makeTree(n Node, st *State, tools *sshTools) error {
 	for _, d := range treeDirs {
 		path := filepath.Join(n.Root, d.path)
 		if err := os.MkdirAll(path, 0o755); err != nil {
-			return fmt.Errorf("create folder of %s: %w", n.Name, err)
+			return fmt.Errorf("create directory of %s: %w", n.Name, err)
 		}
 		// Set the mode independently of the umask.
 		if err := os.Chmod(path, d.mode); err != nil {
-			return fmt.Errorf("create folder of %s: %w", n.Name, err)
+			return fmt.Errorf("create directory of %s: %w", n.Name, err)
 		}
 	}
 	if err := newHostKey(n.HostKey(), "root@"+n.Name); err != nil {
@@ -153,7 +153,7 @@ func shellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''
 // for a quotation mark, and they expand % and $.
 func checkDir(dir string) error {
 	if i := strings.IndexAny(dir, "\"'\\%$*?[]:\n\r\t#"); i >= 0 {
-		return fmt.Errorf("cluster folder %q: sshd's configuration cannot contain the character %q", dir, dir[i])
+		return fmt.Errorf("cluster directory %q: sshd's configuration cannot contain the character %q", dir, dir[i])
 	}
 	return nil
 }

@@ -101,17 +101,17 @@ func TestStrictModesRefuse(t *testing.T) {
 	must(t, os.MkdirAll(dir, 0o755))
 	must(t, os.Chmod(home, 0o755))
 	if why := strictModesRefuse(dir, home, os.Getuid()); why != "" {
-		t.Errorf("private folders up to home: %s", why)
+		t.Errorf("private directories up to home: %s", why)
 	}
 	must(t, os.Chmod(open, 0o775))
 	if why := strictModesRefuse(dir, home, os.Getuid()); !strings.Contains(why, open+" is writable") {
-		t.Errorf("a folder of the group: %q", why)
+		t.Errorf("a directory of the group: %q", why)
 	}
 	if why := strictModesRefuse(dir, dir, os.Getuid()); why != "" {
 		t.Errorf("the same above home: %s", why)
 	}
 	if why := strictModesRefuse(dir, home, 4242); os.Getuid() != 0 && !strings.Contains(why, "belongs to") {
-		t.Errorf("another user's folder: %q", why)
+		t.Errorf("another user's directory: %q", why)
 	}
 }
 

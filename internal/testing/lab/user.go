@@ -163,7 +163,7 @@ func (u *labUser) preparePrivsep() error {
 		return nil
 	}
 	if err := os.MkdirAll(privsepDir, 0o755); err != nil {
-		return fmt.Errorf("create sshd's privilege separation folder: %w", err)
+		return fmt.Errorf("create sshd's privilege separation directory: %w", err)
 	}
 	b, err := os.ReadFile("/etc/passwd")
 	if err != nil {

@@ -112,7 +112,7 @@ func toWire(err error) *labError {
 func viaDir(path string) (short string, dir *os.File, err error) {
 	dir, err = os.OpenFile(filepath.Dir(path), syscall.O_DIRECTORY, 0)
 	if err != nil {
-		return "", nil, fmt.Errorf("open socket folder: %w", err)
+		return "", nil, fmt.Errorf("open socket directory: %w", err)
 	}
 	return fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)), dir, nil
 }

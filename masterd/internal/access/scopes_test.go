@@ -104,7 +104,7 @@ func TestG4ScopesOnSilentNodes(t *testing.T) {
 		"master capable": {func(w *world) {
 			w.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(4), Flags: &state.FlagPatch{MasterCapable: new(true)}, Unmark: true})
 		}, describeUnreachable(4)},
-		"ends by itself": {func(w *world) {
+		"ends automatically": {func(w *world) {
 			w.giveDana(func(a *state.Admin) { a.Until = w.Now.Add(day).Truncate(day) })
 			w.tag(6, "db")
 			w.untag(4, "db")

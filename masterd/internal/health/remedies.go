@@ -39,7 +39,7 @@ func (c Condition) listRemedies(node cluster.Name) []finding.Remedy {
 	case Denying:
 		return list{inCluster("if the person is to lose all access", "gnt-cluster admin remove NAME"), onNode("if the denial is over", "noded deny --undo NAME")}
 	case NotJoined:
-		return list{onNode("with the string that gnt-node add printed", "noded join -"), inCluster("if it will not join", "gnt-node remove "+name)}
+		return list{onNode("with the token that gnt-node add printed", "noded join -"), inCluster("if it will not join", "gnt-node remove "+name)}
 	case Offline:
 		return list{inCluster("when it is back, and if you trust it", "gnt-node modify --offline=no "+name), inCluster("if it is gone", "gnt-node remove "+name)}
 	}

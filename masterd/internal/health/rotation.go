@@ -16,7 +16,7 @@ func DescribeRotation(r grants.Rotation, now time.Time) finding.Finding {
 	f := finding.Finding{Code: CodeRotation, Severity: RateRotation(r, now), Subjects: finding.About(finding.KindAuthority, r.Authority)}
 	switch {
 	case f.Severity == finding.Busy:
-		f.Text, f.Advisory = "the rotation continues by itself", true
+		f.Text, f.Advisory = "the rotation continues automatically", true
 		return f
 	case r.IsOverdue(now):
 		f.Text = "the rotation has waited for more than a day"

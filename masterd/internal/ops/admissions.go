@@ -9,13 +9,13 @@ import (
 	"rolekey/pki"
 )
 
-// AdmissionCreate makes an admission string. The state checks that a node that is added again has
+// AdmissionCreate makes a join token. The state checks that a node that is added again has
 // lost its role.
 var AdmissionCreate = declareCall(Call[wire.Admit]{
 	Info: admissionRecord.attachTo(Info{ID: "ADMISSION_CREATE", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true}),
 	Validate: func(r wire.Admit) error {
 		if r.TTLSeconds < 0 || r.TTLSeconds > int64(pki.MaxTTL/time.Second) {
-			return RefuseInput("An admission string is valid for at most %d days", pki.MaxTTL/(24*time.Hour))
+			return RefuseInput("A join token is valid for at most %d days", pki.MaxTTL/(24*time.Hour))
 		}
 		for _, tag := range r.Tags {
 			if err := cluster.CheckTag(tag); err != nil {
@@ -42,7 +42,7 @@ var AdmissionCreate = declareCall(Call[wire.Admit]{
 	},
 })
 
-// AdmissionRevoke revokes the admission string with an ID.
+// AdmissionRevoke revokes the join token with an ID.
 var AdmissionRevoke = declareCall(Call[cluster.UUID]{
 	Info: revokedAdmissionRecord.attachTo(Info{ID: "ADMISSION_REVOKE", Needs: Needs{1, cluster.PermissionAdmin}, OverRAPI: true}),
 })

@@ -57,7 +57,7 @@ func (w *world) drawEvent(t *rapid.T, known *[]cluster.Digest) {
 		before := listRoots(w.lab.S.Grants.Authority("b"))[0]
 		w.advance(event == "step")
 		if event != "step" && w.lab.S.Grants.Config.Grant("b").Reload == "" && listRoots(w.lab.S.Grants.Authority("b"))[0] != before {
-			t.Fatal("a manual authority has moved by itself")
+			t.Fatal("a manual authority has moved automatically")
 		}
 	case "others":
 		for other := range w.machines {

@@ -75,7 +75,7 @@ func TestVerdict(t *testing.T) {
 		"not the master": {func(w *world) { w.Leads, w.Contacts = false, nil }, finding.Unknown, nil},
 		"automatic rotations": {func(w *world) {
 			w.Rotations = []grants.Rotation{{Authority: "db", Since: w.Now}, {Authority: "web", Since: w.Now, Phase: grants.PhaseIssue}}
-		}, finding.Busy, []string{"authorities db, web: the rotation continues by itself"}},
+		}, finding.Busy, []string{"authorities db, web: the rotation continues automatically"}},
 	} {
 		w := newWorld(t)
 		c.edit(w)

@@ -268,7 +268,7 @@ type Redistribute struct {
 	EvenIfDrained bool `json:"even_if_drained,omitempty"` // the queue takes it in any case
 }
 
-// Admit is the body of a request for an admission string.
+// Admit is the body of a request for a join token.
 type Admit struct {
 	Name       cluster.Name `json:"name"`
 	Addresses  []netip.Addr `json:"addresses"`
@@ -282,7 +282,7 @@ type Admit struct {
 	Tags          []string    `json:"tags,omitempty"` // that the node gets when it joins
 }
 
-// Admitted carries an admission string, which is shown once.
+// Admitted carries a join token, which is shown once.
 type Admitted struct {
 	Token     string       `json:"token"`
 	Admission Admission    `json:"admission"`

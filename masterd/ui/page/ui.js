@@ -317,7 +317,7 @@ function showVerify() {
 
 function showGrants() {
   const list = data.grants.map((g) => [g.name, g.kind, count.format(g.nodes)]);
-  const next = data.expiry ? make("p", "note", `The next certificates expire on ${data.expiry.node}: `, ends(data.expiry.at), ". Nodes renew them by themselves.") : null;
+  const next = data.expiry ? make("p", "note", `The next certificates expire on ${data.expiry.node}: `, ends(data.expiry.at), ". Nodes renew them automatically.") : null;
   fill("grants", [data.grants, data.expiry], list.length ? table("grants", ["Grant", "What", "Nodes"], list) : note("None."), next);
 }
 

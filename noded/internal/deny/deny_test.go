@@ -84,7 +84,7 @@ func TestUnwritableDiskOnlyPreventsTheUndo(t *testing.T) {
 	d := openDenials(t, filepath.Join(t.TempDir(), "missing"), testCluster)
 	denyKeys(t, d, "bob", "b")
 	if d.Save() == nil || d.Remove("bob") == nil {
-		t.Error("a write succeeded without a folder")
+		t.Error("a write succeeded without a directory")
 	}
 	if got := d.Filter([]sshkeys.Person{{Name: "bob", Keys: makeKeys("b")}}); len(got) > 0 {
 		t.Errorf("admitted %v", got)

@@ -142,7 +142,7 @@ func TestFolders(t *testing.T) {
 	dir := filepath.Join(home, ".ssh")
 	path := filepath.Join(dir, "file")
 	w := start(t, path)
-	until(t, w, "folder and file", func() error {
+	until(t, w, "directory and file", func() error {
 		return errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700), put(path, "a")())
 	})
 	for range 3 {
@@ -150,7 +150,7 @@ func TestFolders(t *testing.T) {
 		if err := errors.Join(os.Rename(dir, dir+".old"), os.Mkdir(dir, 0o700)); err != nil {
 			t.Fatal(err)
 		}
-		until(t, w, "another folder of the name", func() error { return nil })
+		until(t, w, "another directory of the name", func() error { return nil })
 		drain(w)
 		until(t, w, "a file in it", put(path, "b"))
 		if err := os.RemoveAll(dir + ".old"); err != nil {
@@ -158,7 +158,7 @@ func TestFolders(t *testing.T) {
 		}
 	}
 	w.Set([]string{filepath.Join(home, "far", "away", "file")})
-	until(t, w, "the first folder of the way", func() error {
+	until(t, w, "the first directory of the way", func() error {
 		return errors.Join(os.RemoveAll(filepath.Join(home, "far")), os.Mkdir(filepath.Join(home, "far"), 0o700))
 	})
 }
@@ -182,8 +182,8 @@ func TestFolderOfTheSameNumber(t *testing.T) {
 		t.Fatal(err)
 	}
 	if now, _ := identify(dir); now != old {
-		t.Skip("SKIP: this file system gives a new folder a new number")
+		t.Skip("SKIP: this file system gives a new directory a new number")
 	}
 	drain(w)
-	until(t, w, "a file in the new folder", put(path, "b"))
+	until(t, w, "a file in the new directory", put(path, "b"))
 }

@@ -17,7 +17,7 @@ import (
 const stepAdvise roles.StepKind = "farewell"
 
 // adviseAfterRemoval names what only the administrator can judge after a person has lost access: a RAPI
-// user of the same name, open admission strings, and the secrets that the person could read.
+// user of the same name, open join tokens, and the secrets that the person could read.
 func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 	s := r.State()
 	for _, u := range s.RAPI.Users {
@@ -36,13 +36,13 @@ func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 	}
 }
 
-// warnOfAdmissions names the admission strings that a person has made, and that a machine can still use.
+// warnOfAdmissions names the join tokens that a person has made, and that a machine can still use.
 func warnOfAdmissions(r *engine.Run, person string) {
 	for _, a := range slices.SortedFunc(maps.Values(r.State().Admissions), func(a, b pki.Record) int { return a.Created.Compare(b.Created) }) {
 		if a.Person == person && a.State == pki.RecordOpen && r.Now().Before(a.Expires) {
 			r.Report(finding.Finding{
 				Code: "admission-open", Subjects: []finding.Subject{{Kind: finding.KindPerson, Name: person, Detail: "for " + string(a.Name)}},
-				Text: "a machine can still join with an admission string that the person has made", Until: new(a.Expires), Advisory: true,
+				Text: "a machine can still join with a join token that the person has made", Until: new(a.Expires), Advisory: true,
 				Remedies: []finding.Remedy{finding.RunInCluster("gnt-node tokens revoke " + a.ID.String())},
 			})
 		}

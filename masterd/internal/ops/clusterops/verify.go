@@ -14,7 +14,7 @@ import (
 // errInterrupted ends a verification that an earlier master began. Verifying is work for
 // all nodes. If that load cost the master its leadership, repeating it could cost the
 // next master the same.
-var errInterrupted = errors.New("the master changed while it verified the cluster, and the new one does not repeat that by itself; " +
+var errInterrupted = errors.New("the master changed while it verified the cluster, and the new one does not repeat that automatically; " +
 	"nothing was changed: run the command again")
 
 // These notes tell the next master whether the verification had begun to repair. If so,

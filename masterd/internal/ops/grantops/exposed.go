@@ -87,7 +87,7 @@ func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation
 	}
 	if len(automatic) > 0 {
 		r.ReportWarning("roots-rotating", finding.About(finding.KindAuthority, automatic...),
-			opening+"an old root key may still work until its rotation ends, which continues by itself",
+			opening+"an old root key may still work until its rotation ends, which continues automatically",
 			finding.RunInCluster("gnt-cluster grants status").WithCondition("to see what it waits for"))
 	}
 	adviseManual(r, &s.Grants.Config, rotations)

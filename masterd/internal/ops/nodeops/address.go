@@ -42,7 +42,7 @@ func renameNode(ctx context.Context, r *engine.Run, op ops.NodeRenameRequest) (j
 	}
 	for _, rec := range s.LiveAdmissions(r.Now()) {
 		if rec.Name == name && rec.Node != n.UUID {
-			p := ops.Prereq(roles.WrongState, "There is an admission string for %s", name)
+			p := ops.Prereq(roles.WrongState, "There is a join token for %s", name)
 			p.Hint = "revoke it first: gnt-node tokens revoke " + rec.ID.String()
 			return nil, p
 		}

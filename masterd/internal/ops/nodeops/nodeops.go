@@ -57,7 +57,7 @@ func modifyNode(ctx context.Context, r *engine.Run, op ops.NodeModifyRequest) (j
 }
 
 // addNode runs after the first contact of an admitted node. The pre phase of its hooks
-// ran when the node's admission string was made.
+// ran when the node's join token was made.
 func addNode(ctx context.Context, r *engine.Run, op ops.NodeRequest) (json.RawMessage, error) {
 	n, err := roles.Find(r.State(), op.Node)
 	if err != nil {

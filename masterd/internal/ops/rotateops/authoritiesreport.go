@@ -147,7 +147,7 @@ func describeWaiting(w grants.Rotation) finding.Finding {
 	text, remedy := "the renewal is not finished, and needs a step by root", finding.RunInCluster(w.Command)
 	switch {
 	case !w.NeedsStep:
-		text, remedy = "the renewal is not finished, and continues by itself", finding.RunInCluster("gnt-cluster grants status").WithCondition("to follow it")
+		text, remedy = "the renewal is not finished, and continues automatically", finding.RunInCluster("gnt-cluster grants status").WithCondition("to follow it")
 	case w.Recovered:
 		remedy.Condition = "to replace the roots, after which you must restart the services"
 	default:

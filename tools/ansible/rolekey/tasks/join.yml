@@ -4,7 +4,7 @@
   changed_when: true
   when: ansible_check_mode
 
-# The admission string is only in the standard output of one command and the standard input of the
+# The join token is only in the standard output of one command and the standard input of the
 # next. Their standard error never has any part of it, so other tasks can show that.
 - when: not ansible_check_mode
   block:

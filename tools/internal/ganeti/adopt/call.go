@@ -21,7 +21,7 @@ const (
 const maxComplaint = 2000
 
 // runRolekey runs a command of Rolekey and returns its standard output. An error has the standard
-// error only, because the output may be an admission string.
+// error only, because the output may be a join token.
 func runRolekey(ctx context.Context, m ganeti.Machine, input []byte, args ...string) (string, error) {
 	r, err := m.RunRolekey(ctx, input, args...)
 	if err != nil || r.Code == 0 || r.Code == exitPending {

@@ -57,7 +57,7 @@ func (r *run) joinNodes(ctx context.Context) error {
 	return r.refreshState(ctx)
 }
 
-// joinNode passes the admission string from one command's output to the other's input. A new
+// joinNode passes the join token from one command's output to the other's input. A new
 // string replaces that of an interrupted run.
 func (s *survey) joinNode(ctx context.Context, n node) error {
 	if err := n.machine.PrepareJoin(ctx); err != nil {

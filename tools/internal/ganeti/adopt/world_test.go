@@ -102,7 +102,7 @@ func (w *world) findMember(name cluster.Name) *wire.Node {
 func (w *world) runCommand(m *ganetitest.Machine, input []byte, args []string) ganeti.Result {
 	command := strings.Join(args, " ")
 	if strings.Contains(command, tokenPrefix) {
-		w.t.Errorf("an admission string is an argument: %s", command)
+		w.t.Errorf("a join token is an argument: %s", command)
 	}
 	if w.before != nil {
 		if text := w.before(command); text != "" {

@@ -84,7 +84,7 @@ type answer struct {
 }
 
 // ServeCall reads one call of a Remote, passes it to m, and writes the answer. An error of m is part of the
-// answer. Its own errors do not quote the call, which can hold an admission string.
+// answer. Its own errors do not quote the call, which can hold a join token.
 func ServeCall(ctx context.Context, m ganeti.Machine, in io.Reader, out io.Writer) error {
 	var q request
 	if err := json.NewDecoder(io.LimitReader(in, maxOutput)).Decode(&q); err != nil {

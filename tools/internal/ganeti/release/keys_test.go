@@ -87,6 +87,6 @@ func TestCheckIdentity(t *testing.T) {
 		}
 	}
 	if CheckIdentity(t.TempDir()) == nil || CheckIdentity("") == nil {
-		t.Error("a folder or an empty name is accepted")
+		t.Error("a directory or an empty name is accepted")
 	}
 }

@@ -32,7 +32,7 @@ func (c *comparison) checkMembership(n ganeti.Node) {
 	if !c.View.FindMember(n.Name).Joined {
 		c.addError(wire.GanetiRoleDiffers, finding.AboutNode(n.Name, ""), "it is a node of Ganeti, but not of Rolekey",
 			finding.RunInCluster("rolekey node add "+finding.QuoteWord(string(n.Name))),
-			finding.RunOnNode(n.Name, "rolekey noded join -").WithCondition("then, with the string that this prints"))
+			finding.RunOnNode(n.Name, "rolekey noded join -").WithCondition("then, with the token that this prints"))
 	}
 }
 
