@@ -12,7 +12,7 @@ var (
 	escape      = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
 	// varying matches what differs between runs: addresses, versions of the map, times, and the number
 	// of verify's attempts.
-	varying = regexp.MustCompile(`\d+(\.\d+)+|\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?( [A-Z]{3,5}| [+-]\d{4})?|\d+ unauthorized`)
+	varying = regexp.MustCompile(`\b\d+(\.\d+)+|\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?( [A-Z]{3,5}| [+-]\d{4})?|\d+ unauthorized`)
 )
 
 // renderScreen returns the text that a terminal shows for this output.
