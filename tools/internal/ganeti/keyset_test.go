@@ -31,7 +31,11 @@ func TestKeySetTellsGanetisLinesFromOthers(t *testing.T) {
 			t.Errorf("%+v: %q, want %q", line, got, want)
 		}
 	}
-	lines := []KeyLine{{"x", "ssh-rsa", "copy", false}, {"y", "ssh-rsa", "alice", false}, {"x", "ssh-rsa", "root@node1", false}}
+	lines := []KeyLine{
+		{Fingerprint: "x", Type: "ssh-rsa", Comment: "copy"},
+		{Fingerprint: "y", Type: "ssh-rsa", Comment: "alice"},
+		{Fingerprint: "x", Type: "ssh-rsa", Comment: "root@node1"},
+	}
 	if gone, kept := keys.SplitLines(lines); !slices.Equal(ListFingerprints(gone), []string{"x"}) || len(gone) != 2 || !slices.Equal(kept, lines[1:2]) {
 		t.Errorf("%v go, %v stay", gone, kept)
 	}
