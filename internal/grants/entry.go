@@ -76,7 +76,7 @@ func (e *grantTable) set(key string, value any) error {
 		}
 	case *[]string:
 		if *to = texts(value); len(*to) == 0 {
-			return errors.New(`want a list of texts: ["…"]`)
+			return errors.New(`want a list of quoted strings: ["…"]`)
 		}
 	default:
 		return fmt.Errorf("unknown key; %s", hint(key, slices.Sorted(maps.Keys(fields))...))

@@ -40,7 +40,7 @@ func likelySelector(wrong string) string {
 		return "did you mean " + ToRegular + "?"
 	}
 	if !found && isTag {
-		return "did you mean " + ToTag + name + "?"
+		return "did you mean " + ToTag + name + "? To select one node, write " + ToNode + "NAME"
 	}
 	return "want " + strings.Join([]string{ToAll, ToCandidates, ToRegular, ToTag + "…", ToNode + "…", ToAdmin + "…"}, ", ")
 }

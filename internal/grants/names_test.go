@@ -52,7 +52,7 @@ func TestSelectorHints(t *testing.T) {
 		"rolle:regular": "role:regular", "online": "tag:online",
 	} {
 		_, err := grants.Parse("f", "[grant.x]\nsecret = \"a\"\nto = [\""+wrong+"\"]")
-		if err == nil || !strings.HasSuffix(err.Error(), "did you mean "+want+"?") {
+		if err == nil || !strings.Contains(err.Error(), "did you mean "+want+"?") {
 			t.Errorf("%s: %v, want a hint at %s", wrong, err, want)
 		}
 	}

@@ -88,7 +88,7 @@ func TestParseExtendedMistakes(t *testing.T) {
 		forNodes + "common_name = '1234" + long + "{name}'":      `f:5: grant.x.common_name: "1234` + long + `{name}" has more than 64 characters with every name`,
 		forNodes + `common_name = "a\u0000b"`:                    `f:5: grant.x.common_name: "a\x00b" has a character that is not printable`,
 		forNodes + "common_name = 'a '":                          `f:5: grant.x.common_name: "a " begins or ends with a space`,
-		forNodes + "organizations = 'a'":                         `f:5: grant.x.organizations: want a list of texts`,
+		forNodes + "organizations = 'a'":                         `f:5: grant.x.organizations: want a list of quoted strings`,
 		forNodes + "organizations = ['']":                        `f:5: grant.x.organizations: it is empty`,
 		forNodes + "lifetime = '5m'":                             `f:5: grant.x.lifetime: want 1h to 366d`,
 		forTrust + "secret = 'a'":                                `f:5: grant.x.secret: the grant has a trust already`,

@@ -31,7 +31,6 @@ var reasonPhrases = map[Reason]string{
 	Unidentified:   ", because not all connections are identified",
 	SSHDAccepts:    ", because sshd says that it accepts the key",
 	OtherAccount:   " for another account",
-	LeftRunning:    " after its session",
 	OldLock:        " for unlocking the disk",
 	RemovedMachine: " on a removed machine",
 	CopiedMachine:  " on a copy of the machine",
@@ -49,6 +48,9 @@ func (e Entry) AsFinding() finding.Finding {
 	}
 	if e.isAboutMachine() {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
+	}
+	if e.Reason == LeftRunning {
+		f.Text = "processes that were started with a revoked key are still running"
 	}
 	if e.Reason == Unidentified && e.Credential == Process {
 		f.Text = "a process of a revoked key may still run, because not all sessions are identified"

@@ -144,12 +144,12 @@ func TestWhereCommandsDoNotWork(t *testing.T) {
 		newMachine(t).fail(ExitNoCluster, "Cluster not initialized", Node, "list")
 	})
 	t.Run("workstation", func(t *testing.T) {
-		newMachine(t).fail(ExitNoCluster, "on a workstation, give --profile NAME", Cluster, "info")
+		newMachine(t).fail(ExitNoCluster, "on a workstation, add --via HOST", Cluster, "info")
 	})
 	t.Run("no cluster", func(t *testing.T) {
 		m := newMachine(t)
 		m.serveNoded(rpc.LocalStatusReply{State: "none"})
-		m.fail(ExitNoCluster, "hint: gnt-cluster init", Node, "list")
+		m.fail(ExitNoCluster, "on a server, gnt-cluster init", Node, "list")
 	})
 	t.Run("removed", func(t *testing.T) {
 		m := newMachine(t)

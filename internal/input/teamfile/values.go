@@ -26,7 +26,7 @@ var earliestEnd = time.Date(2000, 1, 2, 0, 0, 0, 0, time.UTC)
 var (
 	errLineBreak = errors.New("the text has a line break, and must be one key; " + strictoml.AdviceOnBackslash)
 	errControl   = errors.New("the comment has a control character, which is not kept; " + strictoml.AdviceOnBackslash)
-	errList      = errors.New(`want a list of texts in quotes: ["…"]`)
+	errList      = errors.New(`want a list of quoted strings: ["…"]`)
 	errTime      = errors.New("want a date such as 2027-03-01, or a time such as 2027-03-01T18:00:00+01:00")
 )
 

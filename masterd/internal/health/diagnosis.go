@@ -28,7 +28,9 @@ func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 	case NothingListens:
 		return []finding.Remedy{restart, readd}
 	case PacketsLost:
-		return []finding.Remedy{finding.GiveAdvice(fmt.Sprintf("let the candidates reach port %d through firewalls and NAT; a node that they cannot reach is not supported", n.Ports.Noded)), moved, restart.WithCondition("if noded hangs")}
+		reconnect := fmt.Sprintf("start or reconnect the machine; it then catches up automatically. If it is running, let the candidates "+
+			"reach port %d through firewalls and NAT; a node that they can never reach is not supported", n.Ports.Noded)
+		return []finding.Remedy{finding.GiveAdvice(reconnect), moved, restart.WithCondition("if noded hangs")}
 	case OtherMachine:
 		return []finding.Remedy{readd, moved, finding.GiveAdvice("find out which machine answers at its address").WithCondition("if neither")}
 	}

@@ -37,7 +37,10 @@ func (c Condition) listRemedies(node cluster.Name) []finding.Remedy {
 	case CannotStore:
 		return list{finding.GiveAdvice("free or repair the disk of /var/lib/rolekey")}
 	case Denying:
-		return list{inCluster("if the person is to lose all access", "gnt-cluster admin remove NAME"), onNode("if the denial is over", "noded deny --undo NAME")}
+		return list{
+			inCluster("to remove the person, unless you have done so", "gnt-cluster admin remove NAME"),
+			onNode("to end the denial, which gives a removed person no access", "noded deny --undo NAME"),
+		}
 	case NotJoined:
 		return list{onNode("with the token that gnt-node add printed", "noded join -"), inCluster("if it will not join", "gnt-node remove "+name)}
 	case Offline:

@@ -28,7 +28,7 @@ func (e UsageError) Error() string { return string(e) }
 func usageErrorf(format string, args ...any) error { return UsageError(fmt.Sprintf(format, args...)) }
 
 // workstationHint says what a command needs on a machine that is not a node.
-const workstationHint = "on a workstation, give --profile NAME, or --rapi URL --cert FILE --key FILE, or --via HOST"
+const workstationHint = "on a workstation, add --via HOST with the name of any node, or --profile NAME, or --rapi URL --cert FILE --key FILE"
 
 // ErrNotRoot is returned if the user may not open a daemon's socket.
 const ErrNotRoot = UsageError("This command must be run as root.\nhint: " + workstationHint)
@@ -77,7 +77,7 @@ func formerMasterError() error {
 // NoClusterError returns the error for a machine that belongs to no cluster.
 func NoClusterError() error {
 	return cluster.Errorf(cluster.CodeNoMap, "Cluster not initialized or this machine is not part of a cluster").
-		WithHint("gnt-cluster init NAME creates a cluster; noded join -, with the token that gnt-node add printed on the master, joins one; " + workstationHint)
+		WithHint(workstationHint + "; on a server, gnt-cluster init NAME creates a cluster; noded join -, with the token that gnt-node add printed on the master, joins one")
 }
 
 // decodeRefusal decodes an error response. If it says to try again, the result is retryable.

@@ -16,13 +16,14 @@ import (
 var commandSynonyms = []string{
 	"list ls", "show info get describe", "remove rm delete del revoke", "add create new init set",
 	"modify edit update change set", "status health", "verify check", "admin user users people",
+	"add join", "grants cert certs certificate certificates",
 }
 
 // optionSynonyms maps the options of other programs to ours. None leads to an option that passes a guard.
 var optionSynonyms = map[string]string{
 	"format": "json", "output": "json", "o": "json", "yaml": "json", "fields": "output", "columns": "output",
 	"yes": YesOption, "force": YesOption, "f": YesOption, "check": "dry-run", "n": "dry-run",
-	"expires": "until", "pubkey": "ssh-key", "scope": "on",
+	"expires": "until", "pubkey": "ssh-key", "scope": "on", "host": "via", "server": "via",
 }
 
 // SuggestCommands returns the commands that a wrong word below parent may stand for.

@@ -108,7 +108,7 @@ func describeOwner(k wire.FoundKey) string {
 	case k.Administrator != "" && refusesAll(k):
 		return k.Administrator + ", an administrator; the lines give no access"
 	case k.Administrator != "":
-		return k.Administrator + ", an administrator; the lines outlast a removal from the list"
+		return k.Administrator + ", an administrator; these lines would still work after a removal"
 	case k.Node != "":
 		return "master candidate " + k.Node
 	case why != "":

@@ -84,7 +84,7 @@ func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStat
 		return err
 	}
 	if names := listUnitless(s); len(names) > 0 {
-		a.PrintNote("These grants name no unit, so Rolekey cannot know what their services have loaded: %s", strings.Join(names, ", "))
+		a.PrintNote("These grants have no \"reload\" or \"restart\", so Rolekey cannot know what their services have loaded: %s", strings.Join(names, ", "))
 	}
 	printAuthorities(a, s.Authorities)
 	return nil
