@@ -126,7 +126,7 @@ const fullLimits = `
   - Ganeti's own RPC still makes each of its candidates root on all nodes.
   - Whoever can promote a node in Ganeti gets all of Rolekey's secrets.
   - Ganeti's shared secrets stay on all nodes, so nobody can be root on only some.
-  - Ganeti's ssh stops when Rolekey has had no majority for its SSH lease of %s.
+  - Ganeti's ssh can stop when Rolekey has had no majority for half its SSH lease of %s.
     With a person's key, rolekey ganeti release gives Ganeti its keys back even then.`
 
 const peopleOnlyPromise = `Rolekey's cluster %s manages people and grants beside Ganeti, and its timer
