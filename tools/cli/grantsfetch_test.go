@@ -182,7 +182,7 @@ func TestFetchWritesFiles(t *testing.T) {
 
 func TestFetchRefusesMisuse(t *testing.T) {
 	w := newWorkstation(t)
-	w.fail(ExitFailed, "also for root", Cluster, "grants", "fetch", "kubectl", "--dir", w.dir)
+	w.fail(ExitFailed, "even if you are root", Cluster, "grants", "fetch", "kubectl", "--dir", w.dir)
 	w.wantRefusal("--dir DIR or --kubectl")
 	w.wantRefusal("leave --json out", "--kubectl", "--json")
 	w.wantRefusal("empty value", "--kubectl", "--dir", "")

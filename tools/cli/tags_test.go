@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"rolekey/masterd/state"
@@ -32,6 +33,11 @@ func TestTags(t *testing.T) {
 	m.want(Cluster, "remove-tags", "--dry-run", "x")
 	if got := fmt.Sprint(op); got != "map[OP_ID:OP_TAGS_DEL dry_run:true kind:cluster name: tags:[x]]" {
 		t.Errorf("opcode: %s", got)
+	}
+	for first, warns := range map[string]bool{"node2": true, "node2.lab.test": true, "node": false} {
+		if r := m.run(Cluster, "add-tags", first, "web"); r.code != ExitOK || strings.Contains(r.err, "gnt-node add-tags") != warns {
+			t.Errorf("%s as a tag of the cluster: %+v", first, r)
+		}
 	}
 	m.fail(ExitFailed, "usage: gnt-node add-tags NODE TAG...", Node, "add-tags", "node2")
 	m.fail(ExitFailed, "usage: gnt-cluster remove-tags TAG...", Cluster, "remove-tags")

@@ -16,7 +16,7 @@ import (
 var commandSynonyms = []string{
 	"list ls", "show info get describe", "remove rm delete del revoke", "add create new init set",
 	"modify edit update change set", "status health", "verify check", "admin user users people",
-	"add join", "grants cert certs certificate certificates",
+	"grants cert certs certificate certificates",
 }
 
 // optionSynonyms maps the options of other programs to ours. None leads to an option that passes a guard.
@@ -43,6 +43,9 @@ func SuggestCommands(parent *cobra.Command, typed string) []string {
 	}
 	if !parent.HasParent() && strings.HasPrefix(typed, "exit") {
 		return []string{"help " + exitCodesTopic}
+	}
+	if !parent.HasParent() && (typed == "join" || typed == "leave") {
+		return []string{"noded " + typed}
 	}
 	return pickFirst(slices.Concat(longer, deeper), synonyms, suggest.FindNearest(typed, names))
 }

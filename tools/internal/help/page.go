@@ -22,6 +22,9 @@ func FormatPage(cmd *cobra.Command) string {
 	if cmd.HasParent() && cmd.Parent().Name() == "completion" {
 		description = "Prints the script to standard output. Load it from your shell's startup file, or save it in the shell's directory for completions."
 	}
+	if strings.Contains(description, "docs/") {
+		description = strings.TrimRight(description, "\n") + "\n\nThe nodes have the pages of docs/ in /usr/share/doc/rolekey."
+	}
 	parts := []string{
 		wrapText("", cmd.Short+".", 0),
 		addTitle("Usage", wrapText("  ", FormatUsage(cmd), 6)),

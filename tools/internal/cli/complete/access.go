@@ -81,7 +81,17 @@ func fetchGrants(ctx context.Context, a *core.App) []grants.Grant {
 
 func fetchGrantNames(ctx context.Context, a *core.App) (names []string) {
 	for _, g := range fetchGrants(ctx, a) {
-		if g.Certificate != nil { // the others can be neither renewed nor fetched
+		if g.Certificate != nil { // the others cannot be renewed
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+// FetchPersonalGrants returns the grants that people fetch.
+func FetchPersonalGrants(ctx context.Context, a *core.App) (names []string) {
+	for _, g := range fetchGrants(ctx, a) {
+		if g.IsForPeople() {
 			names = append(names, g.Name)
 		}
 	}

@@ -50,6 +50,7 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 		a.PrintFindings(ctx, a.Out, r.Findings)
 	case showEntries:
 		printEntries(a, r.Remaining)
+		a.PrintNote("Without --entries, the remedies are printed as commands that you can paste.")
 		a.PrintFindings(ctx, a.Out, r.Findings.SelectCode(remaining.CodeNotSearched))
 	default:
 		a.PrintData("%s", summarizeRemaining(r.Remaining))

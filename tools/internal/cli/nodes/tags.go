@@ -71,6 +71,10 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 				if !a.AsJSON && !s.DryRun {
 					a.PrintNote(done, cmp.Or(strings.Join(args[:of.named], ""), "the cluster"), strings.Join(tags, ", "))
 				}
+				if of.named == 0 && len(args) > 1 && isNodeName(cmd.Context(), a, args[0]) {
+					e.Findings = append(e.Findings, jobend.ConvertWarnings(
+						args[0]+" is a node, but this command changes the tags of the cluster. For those of a node: gnt-node "+word+" NODE TAG")...)
+				}
 				e.JSON = struct {
 					jobrun.ClusterChanged
 					Tags      []string       `json:"tags"`
@@ -83,6 +87,17 @@ func newChangeTagsCommand(a *core.App, of tagTarget, verb, word, short, done str
 	cmd.Flags().StringVar(&from, "from", "", "read more tags from `FILE`, one per line (- for standard input)")
 	s.AddFlags(cmd)
 	return cmd
+}
+
+// isNodeName reports whether a word is the full or the short name of a node.
+func isNodeName(ctx context.Context, a *core.App, word string) bool {
+	nodes, _ := a.FetchNodes(ctx, nil) // only a warning depends on it
+	for _, n := range nodes {
+		if strings.HasPrefix(string(n.Name)+".", word+".") {
+			return true
+		}
+	}
+	return false
 }
 
 // MaxTagFile limits the size of a file with tags. A job accepts no more.

@@ -11,6 +11,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/output"
 )
@@ -26,7 +27,8 @@ func newFetchCommand(a *core.App) *cobra.Command {
     --exec-api-version client.authentication.k8s.io/v1 \
     --exec-interactive-mode Never \
     --exec-arg=--profile=prod,grants,fetch,kubectl,--kubectl`,
-		Args: core.ExactArgs(1),
+		Args:              core.ExactArgs(1),
+		ValidArgsFunction: complete.FromCluster(a, complete.FetchPersonalGrants),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkFetch(a, args[0], dir, kubectl); err != nil {
 				return err
@@ -51,7 +53,7 @@ func checkFetch(a *core.App, grant, dir string, kubectl bool) error {
 	case kubectl && a.AsJSON:
 		return core.UsageErrorf("--kubectl prints JSON of its own: leave --json out")
 	case !a.Client.IsRemote():
-		return core.UsageErrorf("Only your administrator's certificate fetches a grant, also for root: give --profile NAME, or --rapi URL --cert FILE --key FILE")
+		return core.UsageErrorf("This command needs your administrator's certificate, even if you are root: give --profile NAME, or --rapi URL --cert FILE --key FILE")
 	}
 	return nil
 }
