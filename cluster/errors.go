@@ -23,8 +23,8 @@ const (
 	CodeIdentityMismatch Code = "identity_mismatch"
 	// Only the master may do this. Run the command on the master, or add --on-master.
 	CodeNotMaster Code = "not_master"
-	// Root on the called node has evicted the caller. "gnt-cluster evict --list" on that node shows the
-	// evictions.
+	// Root on the called node has blocked the calling node with "gnt-cluster evict". "gnt-cluster evict
+	// --list" on that node shows the evictions.
 	CodeEvicted Code = "evicted"
 	// The join token does not exist or was revoked. Create a new one with "gnt-node add".
 	CodeTokenUnknown Code = "token_unknown"
@@ -62,13 +62,13 @@ const (
 	CodeBadSignature Code = "bad_signature"
 	// The request is malformed. Check that both sides run the same release.
 	CodeBadFormat Code = "bad_format"
-	// The data has a format that this release cannot read. Upgrade the node with the older release.
+	// The data has a format that this release cannot read. Upgrade the node that runs the older release.
 	CodeUnsupportedFormat Code = "unsupported_format"
 	// The node was off for more than 30 days while the voters changed, so it cannot verify the current
 	// candidate map. Run "noded trust" on it.
 	CodeTrustExpired Code = "trust_expired"
-	// The node was out of contact, and the other nodes have not yet confirmed the newer candidate map to it.
-	// If the error persists, run "noded trust" on the node.
+	// The node was out of contact, and the other nodes have not yet confirmed that the newer candidate map
+	// that it received is genuine. If the error persists, run "noded trust" on the node.
 	CodeMapUnconfirmed Code = "map_unconfirmed"
 	// Too many connections or jobs are open. Try again, and find out which client causes the load.
 	CodeBusy Code = "busy"

@@ -76,7 +76,7 @@ type SSHConfig struct {
 	// The account whose SSH files noded maintains. The default is root, or the daemon's own user if it does
 	// not run as root, as in a test cluster.
 	User string `toml:"user"`
-	// The home directory of that account, if it differs from the one in the user database.
+	// The home directory of the account in "ssh.user", if it differs from the one in the user database.
 	Home string `toml:"home"`
 	// The files that hold sshd's public host keys. By default noded asks sshd.
 	HostKeys []string `toml:"host_keys"`
@@ -110,7 +110,8 @@ type filePorts struct {
 	Gossip uint16 `toml:"gossip"`
 	// The TCP port of the remote API.
 	RAPI uint16 `toml:"rapi"`
-	// The TCP port of sshd. If the key is not set, noded first asks sshd.
+	// The TCP port of sshd. If you do not set it, noded asks sshd for its port before falling back to the
+	// default.
 	SSH uint16 `toml:"ssh"`
 }
 

@@ -16,7 +16,7 @@ var (
 	metricMember    = monitor.Gauge("rolekey_node_member", "1 if this machine is a node of a cluster.")
 	metricCandidate = monitor.Gauge("rolekey_node_candidate", "1 if the candidate map lists this node as a master candidate.")
 	metricMaster    = monitor.Gauge("rolekey_node_master", "1 if the candidate map lists this node as the master.")
-	metricAddress   = monitor.Gauge("rolekey_node_holds_cluster_address", "1 if this node holds the cluster address.")
+	metricAddress   = monitor.Gauge("rolekey_node_holds_cluster_address", "1 if this node holds the cluster address, the master's extra IP address.")
 	metricAddressNo = monitor.Gauge("rolekey_node_cluster_address_problem", "1 if noded cannot add or remove the cluster address; its log gives the reason.")
 	metricKeyFiles  = monitor.Gauge("rolekey_node_keys_unwritable", "1 if noded cannot write root's authorized keys.")
 	metricLease     = monitor.Gauge("rolekey_map_lease_seconds", "Length of the map lease.")
@@ -26,9 +26,9 @@ var (
 	metricGrantDue  = monitor.Gauge("rolekey_grant_renewal_timestamp_seconds", "When noded will renew the certificate of a grant; 0 without a certificate.", "grant")
 	metricGrantFail = monitor.Counter("rolekey_grant_failures_total", "Failed attempts to update the files of grants; noded's log gives the reasons.")
 	metricReloads   = monitor.Gauge("rolekey_units_not_reloaded", "Number of systemd units that have not loaded their new files, or that failed on a reload or restart.")
-	metricReceived  = monitor.Counter("rolekey_gossip_received_total", "Gossip announcements received from other nodes.")
+	metricReceived  = monitor.Counter("rolekey_gossip_received_total", "Announcements about the candidate map (gossip) received from other nodes.")
 	metricNews      = monitor.Counter("rolekey_gossip_news_total", "Gossip announcements that were new to this node and that it passed on.")
-	metricDropped   = monitor.Counter("rolekey_gossip_dropped_total", "Gossip messages dropped, by reason. An attack raises malformed, unproven, forked, too_large, stranger, stream, packet or rumour; rumour also grows while this node is behind. The other reasons are no_map, old, unread and refused.", "reason")
+	metricDropped   = monitor.Counter("rolekey_gossip_dropped_total", "Gossip messages dropped, by reason. An attack increases the counts for the reasons malformed, unproven, forked, too_large, stranger, stream, packet or rumour; rumour also grows while this node's map is out of date. The other reasons are no_map, old, unread and refused.", "reason")
 )
 
 var metricDescs = []monitor.Desc{

@@ -13,11 +13,11 @@ const (
 	// "gnt-cluster verify" causes some refusals on purpose.
 	RPCRefused Act = "rpc_refused"
 	// This node changed something at the master's request. "op" is the method, and map_version is the version
-	// on which the request was based.
+	// of the candidate map on which the request was based.
 	RPCServed Act = "rpc_served"
 	// A recovery or restore continued from an older candidate map than a node held. "before" has the "version"
-	// and "hash" of the node's map, and "knew" lists its candidates and the present nodes that it lacked. Both
-	// the node and the master log the event; on the master, "target" is the node.
+	// and "hash" of the node's map, and "knew" lists that map's candidates and any current nodes that were not
+	// in that map. Both the node and the master log the event; on the master, "target" is the node.
 	MapOverruled Act = "map_overruled"
 	// Lines before this one could not be written; "count" is their number.
 	LinesLost Act = "lines_lost"
@@ -33,20 +33,20 @@ const (
 	// The node saw two different signed maps with the same version, which indicates an attack. "before" and
 	// "after" have their hashes, and the maps are kept in /var/lib/rolekey/map/evidence/.
 	MapFork Act = "map_fork"
-	// The map lease expired without word from the master. A node is also stale when it starts.
+	// The map lease expired without word from the master. The map also counts as stale when noded starts.
 	MapStale Act = "map_stale"
 	// The node heard from the master, and trusts its candidate map again.
 	MapFresh Act = "map_fresh"
-	// Root ran "noded trust"; "target" is the hash of the map.
+	// Root ran "noded trust" to make the node accept a candidate map; "target" is the hash of the map.
 	MapTrusted Act = "map_trusted"
-	// The node has the keys of a master candidate. The event can appear more than once, because the master may
-	// repeat its request.
+	// At the master's request, the node set up the keys that it needs as a master candidate. The event can
+	// appear more than once, because the master may repeat its request.
 	KeysCreated Act = "keys_created"
 	// The node destroyed its candidate keys; "count" is the number of files.
 	KeysDestroyed Act = "keys_destroyed"
-	// noded undid somebody else's change to Rolekey's block in authorized_keys or known_hosts, to a mode or
-	// owner, or to its ssh drop-in file. "target" is the file, and "count" the number of repairs. Each file
-	// gets at most one line a minute.
+	// noded undid somebody else's change to Rolekey's block in authorized_keys or known_hosts, to the mode or
+	// owner of an SSH file, or to Rolekey's drop-in configuration file for ssh. "target" is the file, and
+	// "count" the number of repairs. Each file gets at most one line a minute.
 	KeysRepaired Act = "authorized_keys_repaired"
 	// noded commented out a key line that Rolekey did not write, because of --unmanaged-too. "target" is the
 	// file, and "before" has the "line", the fingerprint ("key") and the "comment".
@@ -67,17 +67,21 @@ const (
 	ProcessesEnded Act = "processes_ended"
 	// A new candidate map changed the access of "person" to this node. "op" is "added", "removed" or
 	// "changed"; a person is also removed when the node leaves their scope. "before" and "after" have the
-	// fingerprints ("key1", "key2" and so on), key1_options, "from", "until" and "scoped". A node that missed
-	// several maps logs only the overall difference.
+	// fingerprints ("key1", "key2" and so on), each key's options (such as key1_options), the allowed source
+	// addresses ("from"), the expiry ("until"), and whether the person has a scope ("scoped"). A node that
+	// missed several maps logs only the overall difference.
 	PersonChanged Act = "person_changed"
 	// The cluster recorded new SSH host keys or a new SSH port for the node "target". "before" and "after"
 	// have the fingerprints and the port.
 	HostKeysChanged Act = "host_keys_changed"
-	// The node renewed one of its certificates. "op" is the kind, and "before" and "after" have not_after.
+	// The node renewed one of its certificates. "op" is the kind of certificate, and "before" and "after" have
+	// the expiry time (not_after).
 	CertificateRenewed Act = "certificate_renewed"
-	// Root ran "noded deny" for the person "target". After --undo, "after.denied" is "false".
+	// Root ran "noded deny" to lock the person "target" out of this node. After --undo, "after.denied" is
+	// "false".
 	Deny Act = "deny"
-	// Root ran "gnt-cluster evict" for the node "target". After --undo, "after.evicted" is "false".
+	// Root ran "gnt-cluster evict" to make this node refuse the node "target". After --undo, "after.evicted"
+	// is "false".
 	Evict Act = "evict"
 	// Root ran "gnt-cluster recover" on this node. "target" is the version of the recovered map.
 	Recover Act = "recover"
@@ -94,7 +98,8 @@ const (
 	// "node-modify pre". The outcome is "refused" if noded must not run the script, and "failed" if the script
 	// failed or was killed.
 	HookRun Act = "hook_run"
-	// The node took the cluster address "target" on the device "after.netdev".
+	// The node added the cluster address "target" (the master's extra IP address) to the network device
+	// "after.netdev".
 	AddressTaken Act = "address_taken"
 	// The node released the cluster address "target". Nothing is logged if the kernel removes the address
 	// while noded is not running.
@@ -108,27 +113,30 @@ const (
 
 // Events of masterd.
 const (
-	// This node became the master; "op" is the Raft term.
+	// This node became the master; "op" is the Raft term, a number that increases with each election.
 	MasterBegan Act = "master_began"
 	// This node stopped being the master; "op" is the Raft term.
 	MasterEnded Act = "master_ended"
 	// The state of the cluster changed. "op" is the kind of change, such as "node-remove", "params-change" or
 	// "set-voters", and "before" and "after" show what changed.
 	//
-	//   - "node-change" shows a node's role and flags, including "held".
+	//   - "node-change" shows a node's role and flags. The flag "held" means that "rolekey ganeti sync" must
+	//     not promote the node, because it was demoted in Rolekey.
 	//   - "host-keys-claim" shows the host keys that a node announced, and "host-keys-decide" your decision
 	//     on them.
-	//   - "admin" shows a person's SSH keys, scope ("on"), "from", "until", recipient key and certificate.
-	//     "after.administrator" says if the person was "added" or "removed".
+	//   - "admin" shows a person's SSH keys, scope ("on"), allowed source addresses ("from"), expiry
+	//     ("until"), recipient key and certificate. "after.administrator" says if the person was "added" or
+	//     "removed".
 	//   - "grants" lists the changed grants, "grant-value" the name and a salted digest of a secret or file,
-	//     and "grants-confirm" the confirmed nodes.
+	//     and "grants-confirm" the nodes whose grants root confirmed.
 	//   - "grant-issue" precedes a grants_issued event. "person-issue" records a certificate for the person
-	//     "target", with "grant", "authority", "serial" and not_after.
-	//   - "restart-turn" shows a unit and the node that may restart it. "restart-override" shows the nodes
-	//     that root allowed to restart it, and the nodes that they ignore.
-	//   - "ganeti" shows the UUID and mode of an adopted Ganeti cluster, and "ganeti-roles" its serial
-	//     number and the changed roles. "ganeti-report" shows the number of findings whenever their codes,
-	//     nodes or severities change.
+	//     "target", with its "grant", CA ("authority"), serial number ("serial") and expiry (not_after).
+	//   - "restart-turn" shows a systemd unit and the node whose turn it is to restart that unit.
+	//     "restart-override" shows the nodes that root allowed to restart the unit although it is down
+	//     elsewhere, and the nodes that they need not wait for.
+	//   - "ganeti" shows the UUID and mode of an adopted Ganeti cluster, and "ganeti-roles" the serial number
+	//     of Ganeti's configuration and the changed node roles. "ganeti-report" shows the number of findings
+	//     whenever their codes, nodes or severities change.
 	ChangeCommitted Act = "change_committed"
 	// A job was submitted. "target" is "job ID", and "op" its summary. "after.ignore_hooks" is "true" if root
 	// gave --ignore-hooks.
@@ -172,14 +180,14 @@ const (
 	// The node "target" used an expired certificate to ask for a new one, as nodes do after a long downtime.
 	// "op" is the kind of certificate.
 	ExpiredRenewed Act = "expired_renewed"
-	// A recovery had undone a revocation for "target", and the master has suspended that access.
-	// "after.finding" describes the access.
+	// A recovery had undone a revocation for "target", and the master has blocked that access until root
+	// confirms or removes it. "after.finding" describes the access.
 	AccessSuspended Act = "access_suspended"
 	// A recovery has undone a revocation for "target", and that access works again. "after.finding" describes
 	// it. If root confirms the access, a change_committed with the "op" "returned-confirm" follows.
 	AccessReturned Act = "access_returned"
 	// The master carried out "unmanaged-too" or "kill-processes" ("op") for the person "target". "after" has
-	// the number of lines or sessions, and the nodes where the work is incomplete.
+	// the number of disabled key lines or stopped sessions, and the nodes where the work is incomplete.
 	AccessClosed Act = "access_closed"
 	// Somebody asked to move the master role, as with "gnt-cluster master-failover".
 	Failover Act = "failover"
@@ -187,7 +195,8 @@ const (
 	Backup Act = "backup"
 	// Somebody supplied a key to unlock the candidate "target".
 	Unlock Act = "unlock"
-	// Root told the candidate "target" to seal its lock key with its TPM.
+	// Root told the candidate "target" to protect the key to its data with its TPM, so that it can unlock
+	// itself after a reboot.
 	EnrollTPM Act = "enroll_tpm"
 )
 

@@ -112,7 +112,8 @@ type line struct {
 	Before Values `json:"before,omitempty"`
 	// An object with the new values of what changed.
 	After Values `json:"after,omitempty"`
-	// The candidate map that was in force or that the event concerns, as EPOCH.VERSION.
+	// The candidate map that was in force or that the event concerns, as EPOCH.VERSION. Each recovery of the
+	// cluster starts a new epoch.
 	MapVersion string `json:"map_version,omitempty"`
 	// An ID that is the same in all lines that one request caused, on all nodes.
 	RequestID string `json:"request_id,omitempty"`

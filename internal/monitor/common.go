@@ -10,7 +10,7 @@ import (
 
 // Public metrics of both daemons.
 var (
-	mapEpoch   = Gauge("rolekey_map_epoch", "Epoch of the candidate map in force, which each recovery raises; 0 without a map.")
+	mapEpoch   = Gauge("rolekey_map_epoch", "Epoch of the candidate map in force, a number that increases with each recovery of the cluster; 0 without a map.")
 	mapVersion = Gauge("rolekey_map_version", "Version of the candidate map in force; 0 without a map.")
 	mapFresh   = Gauge("rolekey_map_fresh", "1 while the map lease is valid, 0 if the candidate map is stale.")
 )
@@ -18,7 +18,7 @@ var (
 // Other metrics of both daemons.
 var (
 	buildInfo   = Gauge("rolekey_build_info", "Always 1; the label is the version of the program.", "version")
-	features    = Gauge("rolekey_features", "Highest feature level that this program supports.")
+	features    = Gauge("rolekey_features", "Highest feature level (set of data formats) that this program supports.")
 	mapAge      = Gauge("rolekey_map_age_seconds", "Time since the voters last confirmed the candidate map; normally at most a third of the map lease.")
 	mapForks    = Gauge("rolekey_map_forks", "Number of stored pairs of conflicting candidate maps, which are evidence of an attack.")
 	refusals    = Counter("rolekey_rpc_refusals_total", "Calls refused since the daemon started, by error code.", "reason")

@@ -70,21 +70,22 @@ const (
 	// The node is set offline and has not confirmed the revocation. Bring the node back, or dismiss the entry
 	// if the machine is off for good.
 	Offline Reason = "offline"
-	// The node answers, but it rejects the candidate map, cannot write its key file, or has not closed a
-	// connection. "noded check" on the node reports the cause.
+	// The node answers, but it rejects the candidate map, cannot write root's authorized_keys, or has not
+	// closed a connection made with the revoked key. "noded check" on the node reports the cause.
 	NotEnforced Reason = "not-enforced"
-	// The node refuses the key, but its report on unmanaged key lines and open connections is missing or
-	// incomplete. Run "noded check" on the node.
+	// The node refuses the key, but its report on open connections and on authorized_keys lines that Rolekey
+	// did not write is missing or incomplete. Run "noded check" on the node.
 	Unknown Reason = "unknown"
 	// The key is in an authorized_keys line that Rolekey did not write. Delete the line, or run "gnt-cluster
 	// admin remove NAME --unmanaged-too".
 	UnmanagedLine Reason = "unmanaged-line"
-	// Another node writes to the same key file and has not confirmed the revocation. Give each node its own
-	// file; see docs/ssh.rst#shared-key-files.
+	// Another node writes to the same authorized_keys file and has not confirmed the revocation. Give each
+	// node its own file; see docs/ssh.rst#shared-key-files.
 	SharedFile Reason = "shared-file"
 	// sshd has an AuthorizedKeysCommand or TrustedUserCAKeys of yours, or a configuration that noded cannot
 	// read, so Rolekey cannot tell whether the key still works. Revoke the key in that source and dismiss the
-	// entry. If the source never holds keys of people, dismiss the source itself once.
+	// entry. If the source never holds keys of people, dismiss the source itself, so that later revocations do
+	// not list it.
 	OtherSource Reason = "other-source"
 	// sshd answers that it would accept the key, although no known file contains it. Reload sshd if its
 	// configuration has changed, or remove the key from its AuthorizedKeysCommand.
@@ -98,11 +99,11 @@ const (
 	// It may be a colleague's or your own. Find it with "gnt-cluster sessions", and either end it or dismiss
 	// the entry.
 	Unidentified Reason = "unidentified"
-	// A session made with the key has left processes running, such as tmux. Stop them with "gnt-cluster admin
-	// remove NAME --kill-processes".
+	// An SSH session opened with the revoked key has left processes running, such as tmux. Stop them with
+	// "gnt-cluster admin remove NAME --kill-processes".
 	LeftRunning Reason = "left-running"
 	// A removed recipient key or unlock key can still decrypt the data on a present or former master
-	// candidate. Start the node and unlock it.
+	// candidate. Start the node and run "gnt-cluster unlock", so that the node can apply the removal.
 	OldLock Reason = "old-lock"
 	// A machine that was removed from the cluster receives no more revocations, so it accepts the keys that it
 	// last knew until they expire. Run "noded leave --yes --delete-admin-keys" there, unless the machine has
@@ -120,17 +121,18 @@ const (
 	// A former master candidate, or anybody with a copy of its disk, may know the private key of a CA that
 	// your services still trust. The entry lists the services that the CA's rotation waits for and the command
 	// that continues it, and disappears when the rotation is complete. Even if you dismiss it, "gnt-cluster
-	// verify" fails and the alert fires after a day of waiting.
+	// verify" fails and the Prometheus alert fires once the rotation has waited for a day.
 	KnownRoot Reason = "known-root"
-	// A node that lost the candidate role, also through a recovery, knows a secret that grants distribute. Set
-	// a new value with "gnt-cluster secret set NAME", or dismiss the entry.
+	// A former master candidate knows a secret that grants distribute. This includes a node that lost the role
+	// in a recovery. Set a new value with "gnt-cluster secret set NAME", or dismiss the entry.
 	KnownSecret Reason = "known-secret"
 	// A certificate of a service or person is revoked, but programs that do not read crl.pem accept it until
 	// it expires or its CA has been rotated. Wait, or dismiss the entry if all your programs read the
 	// revocation list.
 	OnlyExpires Reason = "can-only-expire"
-	// A recovery has undone the revocation, or a node keeps the files of a lost grant because they may be the
-	// only copy of a secret. See docs/backup.rst#access-that-a-recovery-gives-back.
+	// A recovery has undone the revocation, or a node keeps the files of a grant that does not apply to it any
+	// more, because the files may be the only copy of a secret. See
+	// docs/backup.rst#access-that-a-recovery-gives-back.
 	Recovered Reason = "recovery"
 )
 

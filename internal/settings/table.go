@@ -18,8 +18,8 @@ var addressMembers = []string{"master_address", "no_master_address"}
 
 // The settings, in the order of gnt-cluster info. In the reference, each comment follows the Help.
 var (
-	// A shorter lease makes a revocation take effect sooner on unreachable nodes, but nodes then become stale
-	// during shorter outages of the master. See docs/concepts.rst#leases.
+	// A shorter lease makes a revocation take effect sooner on unreachable nodes, but a shorter outage of the
+	// master is then enough to make the nodes' maps stale. See docs/concepts.rst#leases.
 	MapLease = declare(Setting{
 		Flag: "map-lease", Member: "lease_seconds", Label: "lease", In: InParams | InInit | InMap,
 		Help: "how long nodes trust a candidate map without hearing from the cluster",
@@ -122,8 +122,8 @@ var (
 			"none": "No node's SSH key will open another node, and sessions with these keys end. gnt-cluster ssh will be refused; command and copyfile will need keys that Rolekey does not manage",
 		},
 	})
-	// With "command", authorized_keys contains no keys of candidates, so only people can log in to a node
-	// whose noded is stopped or whose map lease has expired. A node whose sshd already has another
+	// With "command", authorized_keys contains no keys of candidates, so only administrators can log in to a
+	// node whose noded is stopped or whose map lease has expired. A node whose sshd already has another
 	// AuthorizedKeysCommand keeps using the file, and "gnt-cluster verify" reports it.
 	SSHAuthorize = declare(Setting{
 		Flag: "ssh-authorize", Member: "ssh_authorize", Alias: "authorize", In: InParams | InInit | InRoster,
@@ -149,9 +149,9 @@ var (
 		Kind: Days, Default: FromDuration(DefaultPeopleLease), Min: FromDuration(day), Max: FromDuration(366 * day),
 		Level: 4,
 	})
-	// With "no", the remote API cannot enlarge the candidate pool, a candidate that it removes is not
-	// replaced, and nodes that join with its tokens are not master capable. Join tokens that were created
-	// earlier stay valid; "gnt-node tokens list" shows them.
+	// With "no", the remote API cannot enlarge the candidate pool, a candidate that is removed through the API
+	// is not replaced, and nodes that join with a token created through the API cannot become candidates. Join
+	// tokens that were created earlier stay valid; "gnt-node tokens list" shows them.
 	RAPIMayPromote = declare(Setting{
 		Flag: "rapi-may-promote", Member: "rapi_may_promote", In: InParams | InMarks,
 		Help: "whether remote API users with write access can make nodes candidates",

@@ -129,7 +129,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/queue:
     get:
-      summary: "Whether the queue of jobs is drained"
+      summary: "Whether the job queue is drained, which means that it refuses new jobs"
       x-permission: read
       responses:
         "200":
@@ -140,7 +140,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Drain or undrain the queue of jobs"
+      summary: "Make the job queue refuse new jobs, or accept them again"
       x-permission: write
       requestBody:
         required: true
@@ -236,7 +236,7 @@ paths:
     parameters:
       - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
     post:
-      summary: "Change flags or addresses of a node; addresses need admin"
+      summary: "Change flags or addresses of a node; changing addresses needs the admin permission"
       x-permission: write
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
@@ -467,7 +467,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/redistribute-config:
     put:
-      summary: "Deliver map and roster to all nodes again"
+      summary: "Deliver the candidate map and the list of nodes to all nodes again"
       x-permission: write
       parameters:
         - {name: even-if-drained, in: query, description: "1: also if the queue is drained.", schema: {type: integer}}
@@ -497,7 +497,7 @@ paths:
     parameters:
       - {name: job, in: path, required: true, description: "Number of a job.", schema: {type: integer, minimum: 0}}
     get:
-      summary: "A job; nulls if there is none of that number"
+      summary: "One job; the fields are null if no job has that number"
       x-permission: read
       responses:
         "200":
@@ -612,7 +612,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/ssh-hosts:
     get:
-      summary: "How ssh reaches every node, and its host keys"
+      summary: "The SSH connection details and host keys of every node"
       x-permission: read
       responses:
         "200":
@@ -660,7 +660,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/status:
     get:
-      summary: "Whether all is well, and if not, what to do; only the master answers. It asks no node, and hides people from callers without permission admin"
+      summary: "Whether all is well, and if not, what to do; only the master answers. The master does not query the nodes for this request. Only callers with the admin permission see which people are concerned"
       x-permission: read
       responses:
         "200":
@@ -672,7 +672,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/remaining:
     get:
-      summary: "Revoked credentials that may still work; only the master answers. It asks the nodes first for callers with permission admin, and hides people from all others"
+      summary: "Revoked credentials that may still work; only the master answers. If the caller has the admin permission, the master queries the nodes first. Other callers do not see which people are concerned"
       x-permission: read
       responses:
         "200":
@@ -684,7 +684,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/remaining/dismiss:
     post:
-      summary: "Dismiss entries of remaining access that have the severity waiting or listed; local socket only"
+      summary: "Dismiss entries of remaining access whose severity is 'waiting' or 'listed'; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would be dismissed.", schema: {type: integer}}
@@ -718,7 +718,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/failover:
     post:
-      summary: "Make another candidate the master; answers when it works as master"
+      summary: "Make another candidate the master; the response is sent once the new master is working"
       x-permission: admin
       requestBody:
         required: true
@@ -834,7 +834,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/lock:
     put:
-      summary: "A job that locks or unlocks the data of the master candidates, or replaces the cluster's own unlock key; local socket only"
+      summary: "Start a job that turns autolock of the master candidates' data on or off, or replaces the cluster's own unlock key; local socket only"
       x-permission: admin
       requestBody:
         required: true
@@ -872,7 +872,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Replace the description of the grants; local socket only"
+      summary: "Replace the definitions of all grants; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
@@ -890,7 +890,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/grants/confirm:
     post:
-      summary: "Confirm grants that were withheld after a change over the remote API; local socket only"
+      summary: "Confirm the grants that nodes gained through a change over the remote API, so that the nodes receive them; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
@@ -926,7 +926,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/grants/allow-restart:
     post:
-      summary: "Let the due restarts of a unit go on although it is down on other nodes; local socket only"
+      summary: "Let nodes carry out pending restarts of a systemd unit although the unit is down on other nodes; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say which restarts would go on.", schema: {type: integer}}
@@ -944,7 +944,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/ganeti:
     get:
-      summary: "The record of the Ganeti on the same machines"
+      summary: "What Rolekey has stored about the Ganeti cluster that runs on the same machines"
       x-permission: read
       responses:
         "200":
@@ -955,7 +955,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Adopt a Ganeti, or change the mode; local socket only"
+      summary: "Adopt a Ganeti cluster (follow its node roles), or change whether Rolekey also replaces its SSH keys; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
@@ -985,7 +985,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/ganeti/roles:
     put:
-      summary: "Store the roles of one configuration of Ganeti; local socket only"
+      summary: "Store the node roles from one version of Ganeti's configuration; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
@@ -1053,7 +1053,7 @@ paths:
     parameters:
       - {name: grant, in: path, required: true, description: "A grant that names the caller as admin:NAME.", schema: {type: string}}
     get:
-      summary: "Whether the caller should keep a certificate of a grant for people; refused without an administrator's certificate"
+      summary: "Whether the caller should keep using a personal certificate from this grant; the caller must authenticate with an administrator's certificate"
       x-permission: read
       parameters:
         - {name: serial, in: query, description: "Of the certificate: 32 lower-case hex digits. Without it, the status is void.", schema: {type: string}}
@@ -1066,7 +1066,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     post:
-      summary: "Issue a certificate to the caller; refused without an administrator's certificate, and with 429 at a limit"
+      summary: "Issue a certificate from this grant to the caller, who must authenticate with an administrator's certificate; the status is 429 if the caller has requested too many"
       x-permission: read
       requestBody:
         required: true
@@ -1099,7 +1099,7 @@ paths:
       - {name: kind, in: path, required: true, description: "What it is.", schema: {type: string, enum: [secret, file]}}
       - {name: name, in: path, required: true, description: "Its name.", schema: {type: string}}
     get:
-      summary: "The text of a file; secrets are refused"
+      summary: "The contents of a file that grants distribute; secrets cannot be read"
       x-permission: read
       responses:
         "200":
@@ -1265,7 +1265,7 @@ paths:
               schema: {$ref: "#/components/schemas/AdministratorCert"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "Remove all access of a person, by a job, and answer after its commit; local socket only"
+      summary: "Start a job that removes all access of a person, and answer once the removal is stored; local socket only"
       x-permission: admin
       parameters:
         - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
@@ -1316,7 +1316,7 @@ paths:
               schema: {$ref: "#/components/schemas/JobID"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "Remove all access of a person, by a job; local socket only"
+      summary: "Start a job that removes all access of a person; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
@@ -1344,7 +1344,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Replace the list of administrators, by a job if there is something to do; local socket only"
+      summary: "Replace the list of administrators, which starts a job if anything has to change; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}

@@ -12,7 +12,8 @@ import (
 const (
 	// The cluster's configuration is inconsistent, or a candidate's masterd does not answer. The code also
 	// covers the access of people: no administrator can log in to the master, a person's access expires soon
-	// or still works after its expiry, or a key that Rolekey does not manage leads out of a scope.
+	// or still works after its expiry, or a key that Rolekey does not manage lets a person reach nodes outside
+	// their scope.
 	CodeClusterConfig = "ECLUSTERCFG"
 	// A master candidate's certificate differs from the one in the candidate map, or was found on another
 	// node.
@@ -22,8 +23,8 @@ const (
 	CodeClusterCert = "ECLUSTERCERT"
 	// A node does not answer, or another machine answers at its address.
 	CodeNodeRPC = "ENODERPC"
-	// The wrong node holds the cluster address, gossip does not reach a node, or another program uses one of
-	// Rolekey's ports.
+	// The wrong node holds the cluster address (--master-ip), announcements of new maps (gossip) do not reach
+	// a node, or another program uses one of Rolekey's ports.
 	CodeNodeNet = "ENODENET"
 	// An SSH login that should work failed or could not run a command, a login that should fail succeeded, or
 	// an SSH file is wrong.
@@ -42,9 +43,9 @@ const (
 	// A node's services lack what their grants specify: files are missing, outdated or modified, a certificate
 	// was not renewed, a unit was not reloaded, or a grant awaits your confirmation.
 	CodeNodeGrant = "ENODEGRANT"
-	// A secret or file that a grant uses has no value, or the rotation of a CA for services is unfinished. A
-	// rotation is a warning while it waits for you or a former candidate may know the CA's key, and an error
-	// after a day.
+	// A secret or file that a grant uses has no value, or the rotation of a CA for services is unfinished. An
+	// unfinished rotation (replacement of the CA's key) is a warning while it waits for you or a former
+	// candidate may know the CA's key, and an error after a day.
 	CodeClusterGrant = "ECLUSTERGRANT"
 
 	// A file that must be the same on all nodes differs or is missing.

@@ -35,7 +35,8 @@ codes. They appear in HTTP error responses, in --json output, in the audit log, 
 func buildReasons(src source) *page {
 	p := startReference("remaining-reasons", "Reasons for remaining access", `Remaining access is a revoked key,
 certificate or secret that may still work somewhere. Each entry that "gnt-cluster remaining" lists has
-one of these reasons. For the procedure, see docs/remaining-access.rst#close-remaining-access.`)
+one of these reasons. To dismiss an entry means to take it off the list, without closing the access, with
+"gnt-cluster remaining dismiss". For the procedure, see docs/remaining-access.rst#close-remaining-access.`)
 	p.addDefinitions(src.listConstants("internal/remaining", "Reason"))
 	return p
 }

@@ -7,7 +7,7 @@ import (
 
 func buildMetrics(src source) *page {
 	p := startReference("metrics", "Metrics", `Both daemons serve these Prometheus metrics at /metrics, along
-with the usual "process_*" metrics. A request from another machine gets only the public ones. For
+with the usual "process_*" metrics. A request from another machine gets only those listed as public. For
 addresses and scraping, see docs/monitoring.rst#metrics-and-health-checks.`)
 	for _, dir := range []string{"internal/monitor", "noded", "masterd"} {
 		group := ""

@@ -19,7 +19,7 @@ type resource struct{ Get, Put, Post, Patch, Delete *operation }
 func buildRoutes() *page {
 	p := startReference("routes", "Routes of the remote API", `Each route is listed with the permission that
 the caller needs. Routes marked as local socket only are refused over the network; root on the master
-uses them through the commands. For authentication and examples, see docs/rapi.rst.`)
+uses them through commands such as gnt-cluster. For authentication and examples, see docs/rapi.rst.`)
 	p.addBlock("Parameters and responses are specified in `openapi.yaml <../openapi.yaml>`__.")
 	var api struct{ Paths map[string]resource }
 	text, err := os.ReadFile("masterd/rapi/openapi.yaml")

@@ -80,16 +80,16 @@ const (
 	GanetiRoleDiffers GanetiCode = "EGANETIROLE"
 	// Ganeti has removed a node that is still in the Rolekey cluster.
 	GanetiNodeRemoved GanetiCode = "EGANETIREMOVED"
-	// One of Ganeti's SSH keys, or another key of a machine that no demotion revokes, is still authorized
-	// after a full adoption.
+	// Rolekey has taken over SSH between Ganeti's nodes, but root still accepts one of Ganeti's SSH keys, or
+	// another key of a node that demoting the node would not revoke.
 	GanetiKeyAuthorized GanetiCode = "EGANETIKEY"
 	// A node has an outdated list of Ganeti's candidate certificates.
 	GanetiCertsStale GanetiCode = "EGANETICERTS"
-	// A hook, the timer or a pinned host key is missing, a setting does not suit Ganeti, or the adoption is
-	// unfinished.
+	// Something that "rolekey ganeti adopt" sets up is missing (a hook, the systemd timer or a recorded SSH
+	// host key), that command did not finish, or a Rolekey setting does not suit Ganeti.
 	GanetiSetupDeficient GanetiCode = "EGANETISETUP"
-	// A node could not be compared with Ganeti, or the last report of "rolekey ganeti sync" is missing or more
-	// than 15 minutes old.
+	// Rolekey could not compare a node's state with Ganeti's configuration, or the last report of "rolekey
+	// ganeti sync" is missing or more than 15 minutes old.
 	GanetiUnchecked GanetiCode = "EGANETIUNKNOWN"
 )
 
