@@ -24,12 +24,12 @@ const (
 	// Only the master may do this. Run the command on the master, or add --on-master.
 	CodeNotMaster Code = "not_master"
 	// Root on the called node has blocked the calling node with "gnt-cluster evict". "gnt-cluster evict
-	// --list" on that node shows the evictions.
+	// --list" on that node lists the blocked nodes.
 	CodeEvicted Code = "evicted"
 	// The join token does not exist or was revoked. Create a new one with "gnt-node add".
 	CodeTokenUnknown Code = "token_unknown"
-	// A machine with another key has already used the join token. If that machine is not yours, remove it with
-	// "gnt-node remove".
+	// Another machine (one with a different key) has already used the join token. If that machine is not
+	// yours, remove it with "gnt-node remove".
 	CodeTokenUsed Code = "token_used"
 	// The join token has expired. Create a new one with "gnt-node add".
 	CodeTokenExpired Code = "token_expired"
@@ -54,10 +54,10 @@ const (
 	// One of your hook scripts refused the change before it began. Read the script's output, and see
 	// docs/scripting.rst#hooks.
 	CodeHooksFailed Code = "hooks_failed"
-	// The request or document exceeds a size limit. Report a bug if your input is within
+	// The request or document exceeds a size limit. Report a bug if your input is within the limits in
 	// docs/reference/limits.rst.
 	CodeTooLarge Code = "too_large"
-	// The signature of a document or proof is not valid. See
+	// The signature on a candidate map or other signed data is not valid. See
 	// docs/troubleshooting.rst#damaged-or-conflicting-maps.
 	CodeBadSignature Code = "bad_signature"
 	// The request is malformed. Check that both sides run the same release.
@@ -65,10 +65,11 @@ const (
 	// The data has a format that this release cannot read. Upgrade the node that runs the older release.
 	CodeUnsupportedFormat Code = "unsupported_format"
 	// The node was off for more than 30 days while the voters changed, so it cannot verify the current
-	// candidate map. Run "noded trust" on it.
+	// candidate map. Run "noded trust" on the node to make it accept that map.
 	CodeTrustExpired Code = "trust_expired"
-	// The node was out of contact, and the other nodes have not yet confirmed that the newer candidate map
-	// that it received is genuine. If the error persists, run "noded trust" on the node.
+	// The node received a newer candidate map after being out of contact, and is waiting for other nodes to
+	// confirm that the map is genuine. If the error persists, confirm the map yourself with "noded trust" on
+	// the node.
 	CodeMapUnconfirmed Code = "map_unconfirmed"
 	// Too many connections or jobs are open. Try again, and find out which client causes the load.
 	CodeBusy Code = "busy"
@@ -85,7 +86,8 @@ const (
 	// A daemon is starting or does not answer, or a master is being elected. Try again, and check that the
 	// daemon runs.
 	CodeUnavailable Code = "unavailable"
-	// The keys of this master candidate are locked, usually after a reboot. Run "gnt-cluster unlock".
+	// This master candidate cannot use its keys until somebody decrypts them, usually because it rebooted with
+	// the autolock setting on. Run "gnt-cluster unlock".
 	CodeLocked Code = "locked"
 	// The job queue accepts no new jobs. Run "gnt-cluster queue undrain".
 	CodeQueueDrained Code = "queue_drained"

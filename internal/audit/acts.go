@@ -10,14 +10,15 @@ const (
 	// The daemon stopped cleanly; "op" is its version.
 	DaemonStopped Act = "daemon_stopped"
 	// The daemon refused a call. "op" is the method, or "handshake" if TLS failed, and "code" is the reason.
-	// "gnt-cluster verify" causes some refusals on purpose.
+	// "gnt-cluster verify" causes some of these events, because it tests that nodes refuse forbidden calls.
 	RPCRefused Act = "rpc_refused"
 	// This node changed something at the master's request. "op" is the method, and map_version is the version
 	// of the candidate map on which the request was based.
 	RPCServed Act = "rpc_served"
-	// A recovery or restore continued from an older candidate map than a node held. "before" has the "version"
-	// and "hash" of the node's map, and "knew" lists that map's candidates and any current nodes that were not
-	// in that map. Both the node and the master log the event; on the master, "target" is the node.
+	// The cluster was recovered or restored from an old state, and a node had a newer candidate map than that
+	// state. "before" has the "version" and "hash" of the node's map, and the field "knew", which lists that
+	// map's candidates and any current nodes that the map lacked. Both the node and the master log the event;
+	// on the master, "target" is the node.
 	MapOverruled Act = "map_overruled"
 	// Lines before this one could not be written; "count" is their number.
 	LinesLost Act = "lines_lost"
@@ -27,8 +28,9 @@ const (
 
 // Events of noded.
 const (
-	// A newer candidate map is in force. "before" and "after" have "version", "hash" and "master", and any
-	// candidates_removed and candidates_added. peer_node only delivered the map, and need not be its author.
+	// A newer candidate map is in force. "before" and "after" have the "version", "hash" and "master" of the
+	// old and the new map. If the candidates changed, they are listed in candidates_removed and
+	// candidates_added. peer_node is the node that passed the map on, which need not be the master.
 	MapAccepted Act = "map_accepted"
 	// The node saw two different signed maps with the same version, which indicates an attack. "before" and
 	// "after" have their hashes, and the maps are kept in /var/lib/rolekey/map/evidence/.
@@ -46,24 +48,25 @@ const (
 	KeysDestroyed Act = "keys_destroyed"
 	// noded undid somebody else's change to Rolekey's block in authorized_keys or known_hosts, to the mode or
 	// owner of an SSH file, or to Rolekey's drop-in configuration file for ssh. "target" is the file, and
-	// "count" the number of repairs. Each file gets at most one line a minute.
+	// "count" the number of repairs. The event is logged at most once a minute for each file.
 	KeysRepaired Act = "authorized_keys_repaired"
-	// noded commented out a key line that Rolekey did not write, because of --unmanaged-too. "target" is the
-	// file, and "before" has the "line", the fingerprint ("key") and the "comment".
+	// noded commented out an authorized_keys line that Rolekey did not write, because root revoked the key
+	// with --unmanaged-too. "target" is the file, and "before" has the "line", the fingerprint ("key") and the
+	// "comment".
 	KeyLineDisabled Act = "key_line_disabled"
-	// noded closed an SSH connection from the address "remote"; each sshd process gets a line. If "op" is
-	// "key", the connection used a revoked key ("before.key") of "person". If it is "doubtful", the connection
-	// may have used one, and "before" has possible_key and possible_person. If it is "address", the connection
-	// came from a node that lost its access.
+	// noded closed an SSH connection from the address "remote"; the event is logged once for each sshd process
+	// of the connection. If "op" is "key", the connection used a revoked key ("before.key") of "person". If it
+	// is "doubtful", the connection may have used one, and "before" has possible_key and possible_person. If
+	// it is "address", the connection came from a node that lost its access.
 	SessionsEnded Act = "sessions_ended"
 	// Somebody logged in as root from the address "remote". "op" is the authentication method, "target" the
 	// sshd process, and "after.key" the fingerprint. The key's owner is in "person", or in "actor" for a node;
-	// a key that all candidates share is attributed to the first of them. Logins can be missed: see
-	// docs/audit.rst#what-you-can-rely-on.
+	// a key that all candidates share is attributed to the first of them. noded may fail to notice a login;
+	// see docs/audit.rst#what-you-can-rely-on.
 	SSHLogin Act = "ssh_login"
-	// noded stopped the leftover processes of the logind session "target", because of --kill-processes.
-	// "before" has the "key" and the "processes". "person" is the key's owner, unless noded was restarted
-	// after the removal.
+	// noded stopped the leftover processes of the logind session "target", because root revoked a person's key
+	// with --kill-processes. "before" has the "key" and the "processes". "person" identifies the key's owner
+	// only if noded has not restarted since the revocation.
 	ProcessesEnded Act = "processes_ended"
 	// A new candidate map changed the access of "person" to this node. "op" is "added", "removed" or
 	// "changed"; a person is also removed when the node leaves their scope. "before" and "after" have the
@@ -95,8 +98,8 @@ const (
 	// Root made this machine leave its cluster.
 	ClusterLeave Act = "cluster_leave"
 	// The master asked this node to run the hook script "target". "op" is the hook and its phase, such as
-	// "node-modify pre". The outcome is "refused" if noded must not run the script, and "failed" if the script
-	// failed or was killed.
+	// "node-modify pre". The outcome is "refused" if noded declined to run the script, and "failed" if the
+	// script failed or was killed.
 	HookRun Act = "hook_run"
 	// The node added the cluster address "target" (the master's extra IP address) to the network device
 	// "after.netdev".
@@ -104,8 +107,8 @@ const (
 	// The node released the cluster address "target". Nothing is logged if the kernel removes the address
 	// while noded is not running.
 	AddressReleased Act = "address_released"
-	// The node wrote new files for the grant "target". "after" has the "serial" and not_after of a
-	// certificate, or the names of the other "files".
+	// The node wrote new files for the grant "target". For a certificate, "after" has the serial number
+	// ("serial") and expiry (not_after); otherwise it has the file names ("files").
 	GrantReceived Act = "grant_received"
 	// The node deleted the files of the grant "target".
 	GrantLost Act = "grant_lost"
@@ -122,21 +125,23 @@ const (
 	//
 	//   - "node-change" shows a node's role and flags. The flag "held" means that "rolekey ganeti sync" must
 	//     not promote the node, because it was demoted in Rolekey.
-	//   - "host-keys-claim" shows the host keys that a node announced, and "host-keys-decide" your decision
-	//     on them.
+	//   - "host-keys-claim" shows the host keys that a node announced, and "host-keys-decide" shows whether
+	//     root accepted them.
 	//   - "admin" shows a person's SSH keys, scope ("on"), allowed source addresses ("from"), expiry
 	//     ("until"), recipient key and certificate. "after.administrator" says if the person was "added" or
 	//     "removed".
-	//   - "grants" lists the changed grants, "grant-value" the name and a salted digest of a secret or file,
-	//     and "grants-confirm" the nodes whose grants root confirmed.
-	//   - "grant-issue" precedes a grants_issued event. "person-issue" records a certificate for the person
-	//     "target", with its "grant", CA ("authority"), serial number ("serial") and expiry (not_after).
+	//   - "grants" lists the changed grants. "grant-value" shows the name and a salted digest of a secret or
+	//     file. "grants-confirm" lists the nodes for which root approved grants gained over the remote API.
+	//   - "grant-issue" records certificates for a node's services, and is followed by a grants_issued event.
+	//     "person-issue" records a certificate for the person "target", with its "grant", CA ("authority"),
+	//     serial number ("serial") and expiry (not_after).
 	//   - "restart-turn" shows a systemd unit and the node whose turn it is to restart that unit.
-	//     "restart-override" shows the nodes that root allowed to restart the unit although it is down
-	//     elsewhere, and the nodes that they need not wait for.
-	//   - "ganeti" shows the UUID and mode of an adopted Ganeti cluster, and "ganeti-roles" the serial number
-	//     of Ganeti's configuration and the changed node roles. "ganeti-report" shows the number of findings
-	//     whenever their codes, nodes or severities change.
+	//     "restart-override" shows the nodes that root allowed to restart the unit without waiting for it to
+	//     come back up on other nodes, and also lists those other nodes.
+	//   - "ganeti" shows the UUID and mode of the Ganeti cluster whose node roles Rolekey follows.
+	//     "ganeti-roles" shows the serial number of Ganeti's configuration and the changed node roles.
+	//     "ganeti-report" shows how many problems Rolekey's check of Ganeti found, and is logged when their
+	//     codes, nodes or severities change.
 	ChangeCommitted Act = "change_committed"
 	// A job was submitted. "target" is "job ID", and "op" its summary. "after.ignore_hooks" is "true" if root
 	// gave --ignore-hooks.
@@ -156,8 +161,8 @@ const (
 	AdmissionRefused Act = "admission_refused"
 	// A join token was revoked.
 	AdmissionRevoked Act = "admission_revoked"
-	// The remote API received a request for a change, or refused any other request. "op" is the HTTP method,
-	// and "target" the path. The lines with the same request_id show the result of the change.
+	// The remote API received a request for a change, or it refused a read-only request. "op" is the HTTP
+	// method, and "target" the path. The lines with the same request_id show the result of the change.
 	RAPICalled Act = "rapi_called"
 	// This voter refused to sign a candidate map or a renewal of its lease. Requests that the master canceled
 	// are not logged.
@@ -166,8 +171,8 @@ const (
 	// ignored, because using up all terms would make elections impossible.
 	TermRefused Act = "term_refused"
 	// The voter "target" sent data that would overwrite committed changes; "op" says how. This node ignores
-	// that voter for a while. Examine the machine, because it runs from an old copy of its disk or somebody
-	// else controls it.
+	// that voter for a while. Examine that voter, because either it runs from an old copy of its disk or
+	// somebody else controls it.
 	LogRefused Act = "log_refused"
 	// The master rejected the SSH host keys that the node "target" announced.
 	HostKeysRefused Act = "host_keys_refused"
@@ -180,23 +185,24 @@ const (
 	// The node "target" used an expired certificate to ask for a new one, as nodes do after a long downtime.
 	// "op" is the kind of certificate.
 	ExpiredRenewed Act = "expired_renewed"
-	// A recovery had undone a revocation for "target", and the master has blocked that access until root
-	// confirms or removes it. "after.finding" describes the access.
+	// The cluster was recovered from a state in which the access of "target" was not yet revoked. The master
+	// blocks that access until root decides to keep or remove it. "after.finding" describes the access.
 	AccessSuspended Act = "access_suspended"
-	// A recovery has undone a revocation for "target", and that access works again. "after.finding" describes
-	// it. If root confirms the access, a change_committed with the "op" "returned-confirm" follows.
+	// The cluster was recovered from a state in which the access of "target" was not yet revoked, and that
+	// access works again. "after.finding" describes it. If root decides to keep the access, the master logs a
+	// change_committed event whose "op" is "returned-confirm".
 	AccessReturned Act = "access_returned"
-	// The master carried out "unmanaged-too" or "kill-processes" ("op") for the person "target". "after" has
-	// the number of disabled key lines or stopped sessions, and the nodes where the work is incomplete.
+	// The master had the nodes disable hand-added authorized_keys lines of the person "target" ("op" is
+	// "unmanaged-too"), or stop that person's processes ("kill-processes"). "after" has the number of disabled
+	// key lines or stopped sessions, and the nodes where the work is incomplete.
 	AccessClosed Act = "access_closed"
 	// Somebody asked to move the master role, as with "gnt-cluster master-failover".
 	Failover Act = "failover"
 	// Root ran "gnt-cluster backup" on this node.
 	Backup Act = "backup"
-	// Somebody supplied a key to unlock the candidate "target".
+	// Somebody supplied a key to decrypt the data of the candidate "target", as with "gnt-cluster unlock".
 	Unlock Act = "unlock"
-	// Root told the candidate "target" to protect the key to its data with its TPM, so that it can unlock
-	// itself after a reboot.
+	// Root set up the candidate "target" to decrypt its data automatically after a reboot, using its TPM.
 	EnrollTPM Act = "enroll_tpm"
 )
 

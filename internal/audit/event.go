@@ -102,9 +102,10 @@ type line struct {
 	PeerNode string `json:"peer_node,omitempty"`
 	// The SHA-256 digest of the calling node's certificate.
 	PeerDigest string `json:"peer_digest,omitempty"`
-	// The address and port from which the request came. With --on-master, the node where the command ran.
+	// The address and port from which the request came. For a command that --on-master forwarded to the
+	// master, it is the node where the command was typed.
 	Remote string `json:"remote,omitempty"`
-	// The call, command or job; its meaning depends on the event.
+	// The operation, such as a call, command or job. Each event below says what it puts here.
 	Op string `json:"op,omitempty"`
 	// The node, job, file or other object that was acted on.
 	Target string `json:"target,omitempty"`
@@ -117,9 +118,11 @@ type line struct {
 	MapVersion string `json:"map_version,omitempty"`
 	// An ID that is the same in all lines that one request caused, on all nodes.
 	RequestID string `json:"request_id,omitempty"`
-	// A number that depends on the event. For rate-limited events, it is the number of omitted lines.
+	// A number that depends on the event. If a rate limit kept lines out of the log, it is the number of those
+	// lines.
 	Count int64 `json:"count,omitempty"`
-	// True if a text was truncated, or if "before" and "after" were omitted because of their size.
+	// True if a long value in this line was truncated, or if "before" and "after" were omitted because of
+	// their size.
 	Cut bool `json:"cut,omitempty"`
 }
 

@@ -65,7 +65,8 @@ type Reason string
 const (
 	// The node has not confirmed the revocation. The entry stays after the key has expired there, because
 	// connections made with the key may still be open. Restart noded on the node, or set the node offline if
-	// the machine is gone. If noded runs but cannot reach the master, run "noded deny NAME" there.
+	// the machine is gone. If noded runs but cannot reach the master, run "noded deny NAME" there to lock the
+	// person out locally.
 	Unreachable Reason = "unreachable"
 	// The node is set offline and has not confirmed the revocation. Bring the node back, or dismiss the entry
 	// if the machine is off for good.
@@ -73,8 +74,8 @@ const (
 	// The node answers, but it rejects the candidate map, cannot write root's authorized_keys, or has not
 	// closed a connection made with the revoked key. "noded check" on the node reports the cause.
 	NotEnforced Reason = "not-enforced"
-	// The node refuses the key, but its report on open connections and on authorized_keys lines that Rolekey
-	// did not write is missing or incomplete. Run "noded check" on the node.
+	// The node has applied the revocation. However, it has not fully reported whether the key is still used by
+	// open connections or by authorized_keys lines that Rolekey did not write. Run "noded check" on the node.
 	Unknown Reason = "unknown"
 	// The key is in an authorized_keys line that Rolekey did not write. Delete the line, or run "gnt-cluster
 	// admin remove NAME --unmanaged-too".
@@ -82,57 +83,60 @@ const (
 	// Another node writes to the same authorized_keys file and has not confirmed the revocation. Give each
 	// node its own file; see docs/ssh.rst#shared-key-files.
 	SharedFile Reason = "shared-file"
-	// sshd has an AuthorizedKeysCommand or TrustedUserCAKeys of yours, or a configuration that noded cannot
-	// read, so Rolekey cannot tell whether the key still works. Revoke the key in that source and dismiss the
-	// entry. If the source never holds keys of people, dismiss the source itself, so that later revocations do
-	// not list it.
+	// Rolekey cannot tell whether the key still works, because sshd has another source of keys (your own
+	// AuthorizedKeysCommand or TrustedUserCAKeys), or because noded cannot read sshd's configuration. Revoke
+	// the key in that source and dismiss the entry. If the source never holds keys of people, dismiss the
+	// source's ID instead of the entry's, so that later revocations do not list that source.
 	OtherSource Reason = "other-source"
-	// sshd answers that it would accept the key, although no known file contains it. Reload sshd if its
-	// configuration has changed, or remove the key from its AuthorizedKeysCommand.
+	// A test by noded shows that sshd would accept the revoked key, although noded found the key in no file.
+	// Reload sshd if its configuration has changed, or remove the key from its AuthorizedKeysCommand.
 	SSHDAccepts Reason = "sshd-accepts"
-	// An account other than root has the key in a key file, or an open connection made with it. Rolekey does
-	// not change other accounts, so remove the key and close the connection yourself, or dismiss the entry.
-	// The account counts as able to become root if it has UID 0, appears in sudoers, or is in the group sudo,
-	// wheel, admin, docker, lxd or incus-admin.
+	// An account other than root has the revoked key in its authorized keys, or has an open connection that
+	// was made with that key. Rolekey does not change other accounts, so remove the key and close the
+	// connection yourself, or dismiss the entry. Rolekey assumes that the account can become root if it has
+	// UID 0, appears in sudoers, or is in the group sudo, wheel, admin, docker, lxd or incus-admin.
 	OtherAccount Reason = "other-account"
 	// A connection or leftover session began before the revocation, and noded does not know which key it used.
-	// It may be a colleague's or your own. Find it with "gnt-cluster sessions", and either end it or dismiss
-	// the entry.
+	// The session may therefore be a colleague's or your own. Find it with "gnt-cluster sessions", and either
+	// end it or dismiss the entry.
 	Unidentified Reason = "unidentified"
 	// An SSH session opened with the revoked key has left processes running, such as tmux. Stop them with
 	// "gnt-cluster admin remove NAME --kill-processes".
 	LeftRunning Reason = "left-running"
-	// A removed recipient key or unlock key can still decrypt the data on a present or former master
-	// candidate. Start the node and run "gnt-cluster unlock", so that the node can apply the removal.
+	// The data on a present or former master candidate can still be decrypted with a key that you removed: a
+	// person's recipient key, or the cluster's own unlock key. Start the node and run "gnt-cluster unlock", so
+	// that the node can stop accepting that key.
 	OldLock Reason = "old-lock"
 	// A machine that was removed from the cluster receives no more revocations, so it accepts the keys that it
 	// last knew until they expire. Run "noded leave --yes --delete-admin-keys" there, unless the machine has
-	// joined again. Then dismiss the entry, because the master cannot see that you did so.
+	// joined again. Then dismiss the entry, because the master cannot see that you ran the command.
 	RemovedMachine Reason = "removed-machine"
-	// A second machine runs noded with this node's identity. The copy learns of revocations late and confirms
-	// none. The entry does not affect the exit status. Dismiss it, or see
-	// docs/nodes.rst#clear-a-cloned-machine.
+	// A second machine runs noded with this node's identity. That machine receives revocations late and never
+	// confirms them to the master. This entry does not make a revoking command exit with status 3. Dismiss it,
+	// or see docs/nodes.rst#clear-a-cloned-machine.
 	CopiedMachine Reason = "copied-machine"
-	// A revocation does not restart services, so a service whose grant uses "restart" may still have an old
-	// certificate revocation list. Run "systemctl try-restart UNIT" on one node at a time, or dismiss the
-	// entry if the program rereads the list automatically, as etcd does. The entry expires with the last
-	// revoked certificate.
+	// A revocation does not restart services, so a service that needs a restart to load new files ("restart"
+	// in its grant) may still have an old certificate revocation list. Run "systemctl try-restart UNIT" on one
+	// node at a time, or dismiss the entry if the program rereads the list automatically, as etcd does. The
+	// entry disappears when all the revoked certificates have expired.
 	StaleCRL Reason = "stale-crl"
 	// A former master candidate, or anybody with a copy of its disk, may know the private key of a CA that
-	// your services still trust. The entry lists the services that the CA's rotation waits for and the command
-	// that continues it, and disappears when the rotation is complete. Even if you dismiss it, "gnt-cluster
-	// verify" fails and the Prometheus alert fires once the rotation has waited for a day.
+	// your services still trust. The entry disappears when the replacement of that key (a rotation) is
+	// complete. Until then, it shows which services delay the rotation and which command to run next. Even if
+	// you dismiss the entry, "gnt-cluster verify" fails and the Prometheus alert fires once the rotation has
+	// waited for a day.
 	KnownRoot Reason = "known-root"
-	// A former master candidate knows a secret that grants distribute. This includes a node that lost the role
-	// in a recovery. Set a new value with "gnt-cluster secret set NAME", or dismiss the entry.
+	// A former master candidate knows a secret that grants distribute. This also applies if the node stopped
+	// being a candidate through "gnt-cluster recover". Set a new value with "gnt-cluster secret set NAME", or
+	// dismiss the entry.
 	KnownSecret Reason = "known-secret"
-	// A certificate of a service or person is revoked, but programs that do not read crl.pem accept it until
-	// it expires or its CA has been rotated. Wait, or dismiss the entry if all your programs read the
-	// revocation list.
+	// A certificate of a service or person is revoked, but programs that do not read the revocation list
+	// (crl.pem) accept the certificate until it expires or its CA's key is replaced. Wait, or dismiss the
+	// entry if all your programs read the revocation list.
 	OnlyExpires Reason = "can-only-expire"
-	// A recovery has undone the revocation, or a node keeps the files of a grant that does not apply to it any
-	// more, because the files may be the only copy of a secret. See
-	// docs/backup.rst#access-that-a-recovery-gives-back.
+	// The cluster was recovered from a state that predates the revocation. This reason also appears if, after
+	// a recovery, a node keeps the files of a grant that it has lost, because they may be the only copy of a
+	// secret. See docs/backup.rst#access-that-a-recovery-gives-back.
 	Recovered Reason = "recovery"
 )
 

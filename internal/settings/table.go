@@ -70,9 +70,9 @@ var (
 			No: "The nodes will remove the cluster's keys and entries from root's SSH files. Make sure that your own entries there are enough to reach the nodes by SSH",
 		},
 	})
-	// When you change the type, size, mode or storage, the candidates get new keys while logins keep working.
-	// An unreachable candidate gets its key later, and a node whose noded is stopped accepts only the old keys
-	// until noded runs again.
+	// When you change this setting, --ssh-key-bits, --ssh-key-mode or --ssh-key-storage, the candidates get
+	// new keys while logins keep working. An unreachable candidate gets its key later, and a node whose noded
+	// is stopped accepts only the old keys until noded runs again.
 	SSHKeyType = declare(Setting{
 		Flag: "ssh-key-type", Member: "ssh_key_type", Alias: "key_type", Groups: []string{"ssh_key"}, Label: "ssh_key_type", In: InParams | InInit | InRoster,
 		Help: "type of the candidates' SSH keys",
@@ -89,7 +89,7 @@ var (
 	// role. See docs/ssh.rst#ssh-between-nodes.
 	SSHKeyMode = declare(Setting{
 		Flag: "ssh-key-mode", Member: "ssh_key_mode", Alias: "key_mode", In: InParams | InInit | InRoster,
-		Help: "SSH keys of the candidates: each has its own (per-candidate), or all have one (shared)",
+		Help: "SSH keys of the candidates: each has its own (per-candidate), or all use the same key (shared)",
 		Kind: Word, Default: FromWord(cluster.DefaultSSHSettings.KeyMode), Words: listWords(cluster.KeyPerCandidate, cluster.KeyShared), MayBeEmpty: true,
 		Level: 3, Lax: "shared",
 	})
@@ -100,11 +100,11 @@ var (
 		Kind: Word, Default: FromWord(cluster.DefaultSSHSettings.Storage), Words: listWords(cluster.StorageFile, cluster.StorageAgent), MayBeEmpty: true,
 		Level: 3, Lax: "file",
 	})
-	// A master that has failed is replaced automatically with either value. With "master", use "gnt-cluster
-	// evict" to replace a master that hangs.
+	// A master that has failed is replaced automatically with either value. If the value is "master" and the
+	// master hangs, run "gnt-cluster evict" on the other voters to make them elect a new one.
 	FailoverBy = declare(Setting{
 		Flag: "failover-by", Member: "failover_by", In: InParams | InInit | InMap,
-		Help: "who may move the master role: voters (any of them takes it), or master (only the master hands it over)",
+		Help: "who may move the master role: any voter, by taking over (voters), or only the master, by handing over (master)",
 		Kind: Word, Default: FromWord(cluster.FailoverByVoters), Words: listWords(cluster.FailoverByVoters, cluster.FailoverByMaster),
 		Level: 6, Lax: "voters",
 		Warnings: map[string]string{"voters": "Root on any voter will be able to take the master role"},
@@ -149,9 +149,9 @@ var (
 		Kind: Days, Default: FromDuration(DefaultPeopleLease), Min: FromDuration(day), Max: FromDuration(366 * day),
 		Level: 4,
 	})
-	// With "no", the remote API cannot enlarge the candidate pool, a candidate that is removed through the API
-	// is not replaced, and nodes that join with a token created through the API cannot become candidates. Join
-	// tokens that were created earlier stay valid; "gnt-node tokens list" shows them.
+	// With "no", the remote API cannot raise the number of candidates, a candidate that is removed through the
+	// API is not replaced, and nodes that join with a token created through the API cannot become candidates.
+	// Join tokens that were created earlier stay valid; "gnt-node tokens list" shows them.
 	RAPIMayPromote = declare(Setting{
 		Flag: "rapi-may-promote", Member: "rapi_may_promote", In: InParams | InMarks,
 		Help: "whether remote API users with write access can make nodes candidates",
@@ -162,10 +162,10 @@ var (
 			No: "Nodes that join with older join tokens from RAPI can still become candidates: gnt-node tokens list shows these tokens, gnt-node tokens revoke ID revokes one",
 		},
 	})
-	// Only a node that is master capable can become a master candidate.
+	// Only a node with this flag can become a master candidate.
 	RAPIMaySetCapable = declare(Setting{
 		Flag: "master-capability-rapi-modifiable", Member: "master_capability_rapi_modifiable", In: InParams | InMarks,
-		Help: "whether remote API users can change which nodes are master capable",
+		Help: "whether remote API users can change a node's master-capable flag",
 		Kind: Switch, Default: FromBool(false),
 		Level: 1, Lax: Yes,
 		Warnings: map[string]string{Yes: "A RAPI user with write access can make any node master capable"},
@@ -181,7 +181,7 @@ var (
 	// unlocking. See docs/unlock.rst#turn-on-autolock.
 	Autolock = declare(Setting{ // a job of its own changes it, because it needs a proof and renews keys
 		Flag: "autolock", Member: "autolock", In: InRoster,
-		Help: "whether master candidates lock their data, so that a stolen disk reveals no key",
+		Help: "whether master candidates encrypt the key that protects their data, so that a stolen disk reveals no key",
 		Kind: Switch, Default: FromBool(false),
 		Level: 4, Lax: No,
 	})

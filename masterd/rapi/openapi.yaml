@@ -278,7 +278,7 @@ paths:
     parameters:
       - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
     post:
-      summary: "Revoke a node's keys before it joins again"
+      summary: "Revoke a node's keys so that the machine can join again, for example after a reinstallation"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}
@@ -379,7 +379,7 @@ paths:
     parameters:
       - {name: node, in: path, required: true, description: "Node name, the first labels of one, or UUID.", schema: {type: string, maxLength: 253}}
     get:
-      summary: "The details of a node that Ganeti's API does not have"
+      summary: "Additional fields of a node, beyond those in Ganeti's API"
       x-permission: read
       responses:
         "200":
@@ -636,7 +636,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/authorized-keys:
     get:
-      summary: "The valid SSH keys of the people without a scope, as lines of authorized_keys; only the master answers"
+      summary: "The valid SSH keys of the people whose access is not limited to a scope, as lines of authorized_keys; only the master answers"
       x-permission: admin
       responses:
         "200":
@@ -660,7 +660,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/status:
     get:
-      summary: "Whether all is well, and if not, what to do; only the master answers. The master does not query the nodes for this request. Only callers with the admin permission see which people are concerned"
+      summary: "The health of the cluster, and what to do about any problem; only the master answers. The master does not query the nodes for this request. Only callers with the admin permission see people's names in the response"
       x-permission: read
       responses:
         "200":
@@ -672,7 +672,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/remaining:
     get:
-      summary: "Revoked credentials that may still work; only the master answers. If the caller has the admin permission, the master queries the nodes first. Other callers do not see which people are concerned"
+      summary: "Revoked credentials that may still work; only the master answers. If the caller has the admin permission, the master queries the nodes first. Callers without that permission do not see people's names"
       x-permission: read
       responses:
         "200":
@@ -684,7 +684,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/remaining/dismiss:
     post:
-      summary: "Dismiss entries of remaining access whose severity is 'waiting' or 'listed'; local socket only"
+      summary: "Take entries off the list of remaining access, which is allowed if their severity field is 'waiting' or 'listed'; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would be dismissed.", schema: {type: integer}}
@@ -734,7 +734,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/audit:
     get:
-      summary: "The end of this candidate's audit log"
+      summary: "The latest entries in the audit log of the candidate that answers"
       x-permission: admin
       parameters:
         - {name: lines, in: query, description: "At most so many, the newest.", schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
@@ -789,7 +789,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/renew-crypto:
     get:
-      summary: "The unfinished work of key and certificate renewals"
+      summary: "The steps that remain to finish replacing keys and certificates"
       x-permission: read
       responses:
         "200":
@@ -834,7 +834,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/lock:
     put:
-      summary: "Start a job that turns autolock of the master candidates' data on or off, or replaces the cluster's own unlock key; local socket only"
+      summary: "Start a job that turns autolock (protection of the candidates' data against disk theft) on or off, or replaces the cluster's own key for unlocking that data; local socket only"
       x-permission: admin
       requestBody:
         required: true
@@ -850,7 +850,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/lock/proof:
     post:
-      summary: "Encrypted challenges with which an administrator proves that they can unlock master candidates; local socket only"
+      summary: "Create a test message for each recipient key. By decrypting one, an administrator proves that they could unlock a candidate's encrypted data; local socket only"
       x-permission: admin
       responses:
         "200":
@@ -890,7 +890,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/grants/confirm:
     post:
-      summary: "Confirm the grants that nodes gained through a change over the remote API, so that the nodes receive them; local socket only"
+      summary: "Approve pending grants. If a change over the remote API makes a node match a grant, the node gets the files only after this approval; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
@@ -955,7 +955,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Adopt a Ganeti cluster (follow its node roles), or change whether Rolekey also replaces its SSH keys; local socket only"
+      summary: "Make Rolekey follow the node roles of a Ganeti cluster, or change whether Rolekey's SSH keys replace Ganeti's; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
@@ -972,7 +972,7 @@ paths:
               schema: {nullable: true, enum: [null]}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "End the adoption of a Ganeti cluster; local socket only"
+      summary: "Make Rolekey stop following the node roles of a Ganeti cluster; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
@@ -1003,7 +1003,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/ganeti/report:
     put:
-      summary: "Store what rolekey ganeti status found; local socket only"
+      summary: "Store the problems that the command 'rolekey ganeti status' found; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only check the request.", schema: {type: integer}}
@@ -1021,7 +1021,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/suspended:
     get:
-      summary: "Access that a recovery gave back although a newer map had revoked it"
+      summary: "Revoked access that came back because the cluster was recovered from an older state"
       x-permission: admin
       responses:
         "200":
@@ -1033,7 +1033,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/suspended/confirm:
     post:
-      summary: "Keep the access that a recovery gave back to a person, user or node; local socket only"
+      summary: "Let a person, API user or node keep revoked access that came back when the cluster was recovered; local socket only"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would be confirmed.", schema: {type: integer}}
@@ -1333,7 +1333,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/team:
     get:
-      summary: "All administrators, in the form that PUT takes"
+      summary: "All administrators, in the format that a PUT to this route accepts"
       x-permission: admin
       responses:
         "200":

@@ -31,21 +31,22 @@ const (
 	CodeNodeSSH = "ENODESSH"
 	// A node's clock is off by more than 2 seconds.
 	CodeNodeTime = "ENODETIME"
-	// A node has a different or stale candidate map, or has stored evidence of an attack.
+	// A node's candidate map is stale or differs from the master's, or the node has stored evidence of an
+	// attack.
 	CodeNodeMap = "ENODEMAP"
 	// A node has private keys that it must not have, or lacks keys that it needs.
 	CodeNodeKey = "ENODEKEY"
-	// A node accepted something that it must refuse: a call from a regular node, an unlisted certificate, or a
-	// forged or old candidate map.
+	// A node accepted something that it must refuse: a call from a regular node, a certificate that is not in
+	// the candidate map, or a forged or old candidate map.
 	CodeNodeGate = "ENODEGATE"
 	// One of your hook scripts failed.
 	CodeNodeHooks = "ENODEHOOKS"
 	// A node's services lack what their grants specify: files are missing, outdated or modified, a certificate
 	// was not renewed, a unit was not reloaded, or a grant awaits your confirmation.
 	CodeNodeGrant = "ENODEGRANT"
-	// A secret or file that a grant uses has no value, or the rotation of a CA for services is unfinished. An
-	// unfinished rotation (replacement of the CA's key) is a warning while it waits for you or a former
-	// candidate may know the CA's key, and an error after a day.
+	// A grant uses a secret or file that has not been set, or the key replacement (rotation) of a CA for
+	// services is unfinished. Verify warns if the rotation needs a command from you, or if a former candidate
+	// may know the old key. After a day, the warning becomes an error.
 	CodeClusterGrant = "ECLUSTERGRANT"
 
 	// A file that must be the same on all nodes differs or is missing.

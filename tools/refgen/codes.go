@@ -12,7 +12,7 @@ func buildExitCodes() *page {
 command gives a status a more specific meaning, its help says so.`)
 	p.addExitCodes(help.ExitCodes)
 	p.addText(`After status 3, the cluster keeps delivering the change, and the output says whether you
-must do anything. To see whether it has reached all nodes, run "gnt-cluster status".`)
+must do anything. To see whether the change has reached all nodes, run "gnt-cluster status".`)
 	return p
 }
 
@@ -35,8 +35,8 @@ codes. They appear in HTTP error responses, in --json output, in the audit log, 
 func buildReasons(src source) *page {
 	p := startReference("remaining-reasons", "Reasons for remaining access", `Remaining access is a revoked key,
 certificate or secret that may still work somewhere. Each entry that "gnt-cluster remaining" lists has
-one of these reasons. To dismiss an entry means to take it off the list, without closing the access, with
-"gnt-cluster remaining dismiss". For the procedure, see docs/remaining-access.rst#close-remaining-access.`)
+one of these reasons. You can dismiss an entry with "gnt-cluster remaining dismiss", which takes it off the list but does not
+end the access. For the procedure, see docs/remaining-access.rst#close-remaining-access.`)
 	p.addDefinitions(src.listConstants("internal/remaining", "Reason"))
 	return p
 }

@@ -80,8 +80,8 @@ const (
 	GanetiRoleDiffers GanetiCode = "EGANETIROLE"
 	// Ganeti has removed a node that is still in the Rolekey cluster.
 	GanetiNodeRemoved GanetiCode = "EGANETIREMOVED"
-	// Rolekey has taken over SSH between Ganeti's nodes, but root still accepts one of Ganeti's SSH keys, or
-	// another key of a node that demoting the node would not revoke.
+	// Rolekey has taken over SSH between Ganeti's nodes, but a node's key that Rolekey does not manage, such
+	// as one of Ganeti's, still allows root logins. Demoting the node would not revoke that key.
 	GanetiKeyAuthorized GanetiCode = "EGANETIKEY"
 	// A node has an outdated list of Ganeti's candidate certificates.
 	GanetiCertsStale GanetiCode = "EGANETICERTS"

@@ -25,7 +25,7 @@ var ExitCodes = []ExitCode{
 	{5, "This machine does not belong to a cluster."},
 	{11, "This node is not the master. The message says which node is."},
 	{13, "The command needed a confirmation and did not get it."},
-	{14, "A field in --output, --filter or list-fields does not exist."},
+	{14, "A field name that you gave to --output, --filter or the list-fields command does not exist."},
 }
 
 // DevclusterExitCodes are the exit statuses of devcluster.
