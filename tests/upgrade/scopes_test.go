@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"strings"
 
 	"golang.org/x/crypto/ssh"
@@ -75,8 +76,11 @@ func (c *lab) describeAccess(master string) string {
 	info, err4 := c.on(master, "gnt-cluster", "info")
 	c.check(errors.Join(err1, err2, err3, err4, lacks(info, "Cluster parameters:")))
 	_, params, _ := strings.Cut(info, "Cluster parameters:")
-	return fmt.Sprintf("%s%s%d jobs that add nodes%s", people, nodes, strings.Count(jobs, "ADD("), params)
+	return lockedLines.ReplaceAllString(fmt.Sprintf("%s%s%d jobs that add nodes%s", people, nodes, strings.Count(jobs, "ADD("), params), "")
 }
+
+// lockedLines change without a command: the master learns of an unlock from the node's answer to the next beacon.
+var lockedLines = regexp.MustCompile(`(?m)^(\S+ is locked, .*\n|  locked master candidates:.*\n(    - .*\n)*)`)
 
 // leaveBehind takes a node of the old release offline, so that the level can rise without it. The
 // node keeps running. It returns the SSH key of erin, whom the node admits.
