@@ -15,8 +15,8 @@ const (
 	CodeNoCertificate Code = "no_certificate"
 	// The caller is not a node of the cluster. A machine that was removed must join again.
 	CodeNotInRoster Code = "not_in_roster"
-	// The caller is not a master candidate. This is expected after a demotion; otherwise run "gnt-cluster
-	// verify".
+	// The caller is not a master candidate. This is expected after a demotion. If the caller was not demoted,
+	// run "gnt-cluster verify".
 	CodeNotInMap Code = "not_in_map"
 	// The caller's certificate does not match what the cluster has recorded for that node. The cause may be a
 	// copied disk or an attack; run "gnt-cluster verify".
@@ -24,7 +24,7 @@ const (
 	// Only the master may do this. Run the command on the master, or add --on-master.
 	CodeNotMaster Code = "not_master"
 	// Root on the called node has blocked the calling node with "gnt-cluster evict". "gnt-cluster evict
-	// --list" on that node lists the blocked nodes.
+	// --list" on the called node lists the blocked nodes.
 	CodeEvicted Code = "evicted"
 	// The join token does not exist or was revoked. Create a new one with "gnt-node add".
 	CodeTokenUnknown Code = "token_unknown"
@@ -86,8 +86,8 @@ const (
 	// A daemon is starting or does not answer, or a master is being elected. Try again, and check that the
 	// daemon runs.
 	CodeUnavailable Code = "unavailable"
-	// This master candidate cannot use its keys until somebody decrypts them, usually because it rebooted with
-	// the autolock setting on. Run "gnt-cluster unlock".
+	// This master candidate cannot use its keys until somebody decrypts them. This usually happens after a
+	// reboot, if the autolock setting is on. Run "gnt-cluster unlock".
 	CodeLocked Code = "locked"
 	// The job queue accepts no new jobs. Run "gnt-cluster queue undrain".
 	CodeQueueDrained Code = "queue_drained"

@@ -17,13 +17,13 @@ var (
 	metricCandidate = monitor.Gauge("rolekey_candidate", "1 if masterd is working as a master candidate.")
 	metricLocked    = monitor.Gauge("rolekey_locked", "1 if this candidate waits for somebody to decrypt its keys with gnt-cluster unlock.")
 	metricEnrolled  = monitor.Gauge("rolekey_tpm_enrolled", "1 if this candidate is set up to unlock itself with its TPM.")
-	metricStale     = monitor.Gauge("rolekey_tpm_stale", "1 if this candidate is set up to unlock itself with its TPM, but the TPM failed the last test of this.")
+	metricStale     = monitor.Gauge("rolekey_tpm_stale", "1 if this candidate is set up to unlock itself with its TPM, but the last trial decryption with the TPM failed.")
 )
 
 // Metrics of masterd on master candidates.
 var (
 	metricMaster    = monitor.Gauge("rolekey_master", "1 if this node is the active master.")
-	metricRaftState = monitor.Gauge("rolekey_raft_state", "1 for this node's state in the Raft consensus protocol: follower, candidate, leader or shutdown.", "state")
+	metricRaftState = monitor.Gauge("rolekey_raft_state", "This node's state in the Raft consensus protocol: follower, candidate, leader or shutdown. The series for the current state has the value 1.", "state")
 	metricTerm      = monitor.Gauge("rolekey_raft_term", "Current Raft term, a number that increases with each election.")
 	metricLast      = monitor.Gauge("rolekey_raft_last_index", "Index of the newest entry in the Raft log.")
 	metricCommit    = monitor.Gauge("rolekey_raft_commit_index", "Index of the newest Raft log entry that is known to be committed.")
@@ -42,7 +42,7 @@ var (
 	metricHealth     = monitor.Gauge("rolekey_health", "Overall health of the cluster, as in gnt-cluster status: the series whose label is the current level has the value 1.", "level")
 	metricConditions = monitor.Gauge("rolekey_nodes_in_condition", "Number of nodes in each health condition, such as unreachable.", "condition")
 	metricUnhealthy  = monitor.Gauge("rolekey_node_unhealthy", "1 for each problem (condition) that a node has; a healthy node has no series.", "node", "condition", "level")
-	metricVoterDown  = monitor.Gauge("rolekey_voter_down", "1 if the masterd of a voter does not answer, unless that voter is known to be waiting for gnt-cluster unlock.", "node")
+	metricVoterDown  = monitor.Gauge("rolekey_voter_down", "1 if the masterd of a voter does not answer. A voter that is known to be waiting for gnt-cluster unlock does not count as down.", "node")
 	metricRemaining  = monitor.Gauge("rolekey_remaining_access", "Number of revoked credentials that may still work. No label identifies a person.", "severity", "reason")
 	metricReturned   = monitor.Gauge("rolekey_returned_access", "Number of cases in which a recovery of the cluster brought back revoked access, and root has not yet decided whether to keep it.")
 	metricRotation   = monitor.Gauge("rolekey_rotation_wait_seconds", "How long the key replacement (rotation) of a CA for services has been in progress; 0 if there is none.", "authority")

@@ -71,7 +71,7 @@ type SSHConfig struct {
 	// reads.
 	AuthorizedKeys string `toml:"authorized_keys"`
 	// The file in which noded maintains the host keys of the nodes. The default is ".ssh/known_hosts" in the
-	// account's home directory.
+	// home directory of "ssh.user".
 	KnownHosts string `toml:"known_hosts"`
 	// The account whose SSH files noded maintains. The default is root, or the daemon's own user if it does
 	// not run as root, as in a test cluster.
@@ -89,8 +89,9 @@ type SSHConfig struct {
 // file is noded.toml.
 type file struct {
 	// The IP addresses on which the daemon listens and from which it connects. By default it listens on all
-	// addresses. When the machine becomes a node, the cluster records these addresses unless you give
-	// --address, and other nodes accept the node's SSH key only from the recorded addresses.
+	// addresses. When the machine becomes a node, the cluster records these addresses as the node's, unless
+	// you specify others with --address. Other nodes accept the node's SSH key only from the recorded
+	// addresses.
 	Addresses strictoml.Addresses `toml:"addresses"`
 	// How much the daemon logs: "debug", "info" (the default), "warn" or "error".
 	LogLevel string `toml:"log_level"`
@@ -110,8 +111,8 @@ type filePorts struct {
 	Gossip uint16 `toml:"gossip"`
 	// The TCP port of the remote API.
 	RAPI uint16 `toml:"rapi"`
-	// The TCP port of sshd. If you do not set it, noded asks sshd for its port before falling back to the
-	// default.
+	// The TCP port of sshd. If you do not set it, noded asks sshd for its port, and uses the default only if
+	// that fails.
 	SSH uint16 `toml:"ssh"`
 }
 

@@ -16,8 +16,8 @@ const (
 	// of the candidate map on which the request was based.
 	RPCServed Act = "rpc_served"
 	// The cluster was recovered or restored from an old state, and a node had a newer candidate map than that
-	// state. "before" has the "version" and "hash" of the node's map, and the field "knew", which lists that
-	// map's candidates and any current nodes that the map lacked. Both the node and the master log the event;
+	// state. "before" has the "version" and "hash" of the node's map. "before.knew" lists that map's
+	// candidates, and any current nodes that were missing from it. Both the node and the master log the event;
 	// on the master, "target" is the node.
 	MapOverruled Act = "map_overruled"
 	// Lines before this one could not be written; "count" is their number.
@@ -46,33 +46,33 @@ const (
 	KeysCreated Act = "keys_created"
 	// The node destroyed its candidate keys; "count" is the number of files.
 	KeysDestroyed Act = "keys_destroyed"
-	// noded undid somebody else's change to Rolekey's block in authorized_keys or known_hosts, to the mode or
-	// owner of an SSH file, or to Rolekey's drop-in configuration file for ssh. "target" is the file, and
-	// "count" the number of repairs. The event is logged at most once a minute for each file.
+	// noded undid somebody else's change to one of the following: Rolekey's block in authorized_keys or
+	// known_hosts, the mode or owner of an SSH file, or Rolekey's drop-in configuration file for ssh. "target"
+	// is the file, and "count" the number of repairs. The event is logged at most once a minute for each file.
 	KeysRepaired Act = "authorized_keys_repaired"
 	// noded commented out an authorized_keys line that Rolekey did not write, because root revoked the key
 	// with --unmanaged-too. "target" is the file, and "before" has the "line", the fingerprint ("key") and the
 	// "comment".
 	KeyLineDisabled Act = "key_line_disabled"
 	// noded closed an SSH connection from the address "remote"; the event is logged once for each sshd process
-	// of the connection. If "op" is "key", the connection used a revoked key ("before.key") of "person". If it
-	// is "doubtful", the connection may have used one, and "before" has possible_key and possible_person. If
-	// it is "address", the connection came from a node that lost its access.
+	// of the connection. If "op" is "key", the connection used a revoked key ("before.key") of "person". If
+	// "op" is "doubtful", the connection may have used a revoked key, and "before" has possible_key and
+	// possible_person. If "op" is "address", the connection came from a node that lost its access.
 	SessionsEnded Act = "sessions_ended"
 	// Somebody logged in as root from the address "remote". "op" is the authentication method, "target" the
-	// sshd process, and "after.key" the fingerprint. The key's owner is in "person", or in "actor" for a node;
-	// a key that all candidates share is attributed to the first of them. noded may fail to notice a login;
-	// see docs/audit.rst#what-you-can-rely-on.
+	// sshd process, and "after.key" the fingerprint. The key's owner is in "person" if it is an administrator,
+	// or in "actor" if it is a node. A key that all candidates share is attributed to the first candidate.
+	// noded may fail to notice a login; see docs/audit.rst#what-you-can-rely-on.
 	SSHLogin Act = "ssh_login"
 	// noded stopped the leftover processes of the logind session "target", because root revoked a person's key
 	// with --kill-processes. "before" has the "key" and the "processes". "person" identifies the key's owner
 	// only if noded has not restarted since the revocation.
 	ProcessesEnded Act = "processes_ended"
 	// A new candidate map changed the access of "person" to this node. "op" is "added", "removed" or
-	// "changed"; a person is also removed when the node leaves their scope. "before" and "after" have the
-	// fingerprints ("key1", "key2" and so on), each key's options (such as key1_options), the allowed source
-	// addresses ("from"), the expiry ("until"), and whether the person has a scope ("scoped"). A node that
-	// missed several maps logs only the overall difference.
+	// "changed". A person also counts as removed when their scope stops including this node. "before" and
+	// "after" have the fingerprints ("key1", "key2" and so on), each key's options (such as key1_options), the
+	// allowed source addresses ("from"), the expiry ("until"), and whether the person has a scope ("scoped").
+	// A node that missed several maps logs only the overall difference.
 	PersonChanged Act = "person_changed"
 	// The cluster recorded new SSH host keys or a new SSH port for the node "target". "before" and "after"
 	// have the fingerprints and the port.
@@ -80,11 +80,11 @@ const (
 	// The node renewed one of its certificates. "op" is the kind of certificate, and "before" and "after" have
 	// the expiry time (not_after).
 	CertificateRenewed Act = "certificate_renewed"
-	// Root ran "noded deny" to lock the person "target" out of this node. After --undo, "after.denied" is
-	// "false".
-	Deny Act = "deny"
-	// Root ran "gnt-cluster evict" to make this node refuse the node "target". After --undo, "after.evicted"
+	// Root ran "noded deny" to lock the person "target" out of this node. If root used --undo, "after.denied"
 	// is "false".
+	Deny Act = "deny"
+	// Root ran "gnt-cluster evict" to make this node refuse the node "target". If root used --undo,
+	// "after.evicted" is "false".
 	Evict Act = "evict"
 	// Root ran "gnt-cluster recover" on this node. "target" is the version of the recovered map.
 	Recover Act = "recover"
@@ -131,20 +131,21 @@ const (
 	//     ("until"), recipient key and certificate. "after.administrator" says if the person was "added" or
 	//     "removed".
 	//   - "grants" lists the changed grants. "grant-value" shows the name and a salted digest of a secret or
-	//     file. "grants-confirm" lists the nodes for which root approved grants gained over the remote API.
+	//     file. "grants-confirm" lists the nodes whose new grants root approved. Grants need approval if a
+	//     node gains them through the remote API.
 	//   - "grant-issue" records certificates for a node's services, and is followed by a grants_issued event.
 	//     "person-issue" records a certificate for the person "target", with its "grant", CA ("authority"),
 	//     serial number ("serial") and expiry (not_after).
 	//   - "restart-turn" shows a systemd unit and the node whose turn it is to restart that unit.
-	//     "restart-override" shows the nodes that root allowed to restart the unit without waiting for it to
-	//     come back up on other nodes, and also lists those other nodes.
-	//   - "ganeti" shows the UUID and mode of the Ganeti cluster whose node roles Rolekey follows.
-	//     "ganeti-roles" shows the serial number of Ganeti's configuration and the changed node roles.
-	//     "ganeti-report" shows how many problems Rolekey's check of Ganeti found, and is logged when their
-	//     codes, nodes or severities change.
+	//     "restart-override" shows the nodes that root allowed to restart the unit although it was still down
+	//     elsewhere. It also lists the nodes where the unit was down.
+	//   - "ganeti" shows the UUID of the Ganeti cluster whose node roles Rolekey follows, and the mode ("full"
+	//     if Rolekey also replaces Ganeti's SSH keys). "ganeti-roles" shows the serial number of Ganeti's
+	//     configuration and the changed node roles. "ganeti-report" shows how many problems Rolekey's check of
+	//     Ganeti found, and is logged when their codes, nodes or severities change.
 	ChangeCommitted Act = "change_committed"
-	// A job was submitted. "target" is "job ID", and "op" its summary. "after.ignore_hooks" is "true" if root
-	// gave --ignore-hooks.
+	// A job was submitted. "target" has the form "job ID", and "op" is the job's summary. "after.ignore_hooks"
+	// is "true" if root gave --ignore-hooks.
 	JobSubmitted Act = "job_submitted"
 	// The job "target" finished. The outcome is "failed" if it ended with an error.
 	JobEnded Act = "job_ended"
@@ -164,11 +165,11 @@ const (
 	// The remote API received a request for a change, or it refused a read-only request. "op" is the HTTP
 	// method, and "target" the path. The lines with the same request_id show the result of the change.
 	RAPICalled Act = "rapi_called"
-	// This voter refused to sign a candidate map or a renewal of its lease. Requests that the master canceled
-	// are not logged.
+	// This voter refused to sign a candidate map or a renewal of the map lease. Requests that the master
+	// canceled are not logged.
 	SignRefused Act = "sign_refused"
-	// The voter "target" claimed a Raft term ("op") more than 1,048,576 ahead of this node's. The claim was
-	// ignored, because using up all terms would make elections impossible.
+	// The voter "target" claimed a Raft term (the election number in "op") more than 1,048,576 ahead of this
+	// node's. The claim was ignored, because using up all terms would make elections impossible.
 	TermRefused Act = "term_refused"
 	// The voter "target" sent data that would overwrite committed changes; "op" says how. This node ignores
 	// that voter for a while. Examine that voter, because either it runs from an old copy of its disk or

@@ -103,9 +103,9 @@ type line struct {
 	// The SHA-256 digest of the calling node's certificate.
 	PeerDigest string `json:"peer_digest,omitempty"`
 	// The address and port from which the request came. For a command that --on-master forwarded to the
-	// master, it is the node where the command was typed.
+	// master, this field shows the node where the command was typed.
 	Remote string `json:"remote,omitempty"`
-	// The operation, such as a call, command or job. Each event below says what it puts here.
+	// The operation, such as a call, command or job. Its meaning for each event is described below.
 	Op string `json:"op,omitempty"`
 	// The node, job, file or other object that was acted on.
 	Target string `json:"target,omitempty"`

@@ -75,7 +75,8 @@ const (
 	// closed a connection made with the revoked key. "noded check" on the node reports the cause.
 	NotEnforced Reason = "not-enforced"
 	// The node has applied the revocation. However, it has not fully reported whether the key is still used by
-	// open connections or by authorized_keys lines that Rolekey did not write. Run "noded check" on the node.
+	// open connections, or appears in authorized_keys lines that Rolekey did not write. Run "noded check" on
+	// the node.
 	Unknown Reason = "unknown"
 	// The key is in an authorized_keys line that Rolekey did not write. Delete the line, or run "gnt-cluster
 	// admin remove NAME --unmanaged-too".
@@ -85,8 +86,9 @@ const (
 	SharedFile Reason = "shared-file"
 	// Rolekey cannot tell whether the key still works, because sshd has another source of keys (your own
 	// AuthorizedKeysCommand or TrustedUserCAKeys), or because noded cannot read sshd's configuration. Revoke
-	// the key in that source and dismiss the entry. If the source never holds keys of people, dismiss the
-	// source's ID instead of the entry's, so that later revocations do not list that source.
+	// the key in that source and dismiss the entry. If the source never holds keys of people, you can dismiss
+	// the source itself, so that later revocations do not list it. Use the ID that begins with "source-" in
+	// the output of "gnt-cluster remaining".
 	OtherSource Reason = "other-source"
 	// A test by noded shows that sshd would accept the revoked key, although noded found the key in no file.
 	// Reload sshd if its configuration has changed, or remove the key from its AuthorizedKeysCommand.
@@ -105,29 +107,30 @@ const (
 	LeftRunning Reason = "left-running"
 	// The data on a present or former master candidate can still be decrypted with a key that you removed: a
 	// person's recipient key, or the cluster's own unlock key. Start the node and run "gnt-cluster unlock", so
-	// that the node can stop accepting that key.
+	// that the node can remove that key's access to its data.
 	OldLock Reason = "old-lock"
-	// A machine that was removed from the cluster receives no more revocations, so it accepts the keys that it
-	// last knew until they expire. Run "noded leave --yes --delete-admin-keys" there, unless the machine has
-	// joined again. Then dismiss the entry, because the master cannot see that you ran the command.
+	// A machine that was removed from the cluster receives no more revocations, so it accepts the keys in its
+	// last candidate map until they expire. Run "noded leave --yes --delete-admin-keys" there, unless the
+	// machine has joined again. Then dismiss the entry, because the master cannot see that you ran the
+	// command.
 	RemovedMachine Reason = "removed-machine"
 	// A second machine runs noded with this node's identity. That machine receives revocations late and never
 	// confirms them to the master. This entry does not make a revoking command exit with status 3. Dismiss it,
 	// or see docs/nodes.rst#clear-a-cloned-machine.
 	CopiedMachine Reason = "copied-machine"
-	// A revocation does not restart services, so a service that needs a restart to load new files ("restart"
-	// in its grant) may still have an old certificate revocation list. Run "systemctl try-restart UNIT" on one
-	// node at a time, or dismiss the entry if the program rereads the list automatically, as etcd does. The
-	// entry disappears when all the revoked certificates have expired.
+	// A revocation does not restart services. A service that needs a restart to load new files ("restart" in
+	// its grant) may therefore still use an old certificate revocation list. Run "systemctl try-restart UNIT"
+	// on one node at a time, or dismiss the entry if the program rereads the list automatically, as etcd does.
+	// The entry disappears when all the revoked certificates have expired.
 	StaleCRL Reason = "stale-crl"
 	// A former master candidate, or anybody with a copy of its disk, may know the private key of a CA that
 	// your services still trust. The entry disappears when the replacement of that key (a rotation) is
 	// complete. Until then, it shows which services delay the rotation and which command to run next. Even if
-	// you dismiss the entry, "gnt-cluster verify" fails and the Prometheus alert fires once the rotation has
-	// waited for a day.
+	// you dismiss the entry, "gnt-cluster verify" fails and the Prometheus alert RolekeyRotationOverdue fires
+	// once the rotation has waited for a day.
 	KnownRoot Reason = "known-root"
-	// A former master candidate knows a secret that grants distribute. This also applies if the node stopped
-	// being a candidate through "gnt-cluster recover". Set a new value with "gnt-cluster secret set NAME", or
+	// A former master candidate knows a secret that grants distribute. Former candidates include those that
+	// lost their role during "gnt-cluster recover". Set a new value with "gnt-cluster secret set NAME", or
 	// dismiss the entry.
 	KnownSecret Reason = "known-secret"
 	// A certificate of a service or person is revoked, but programs that do not read the revocation list
@@ -135,8 +138,8 @@ const (
 	// entry if all your programs read the revocation list.
 	OnlyExpires Reason = "can-only-expire"
 	// The cluster was recovered from a state that predates the revocation. This reason also appears if, after
-	// a recovery, a node keeps the files of a grant that it has lost, because they may be the only copy of a
-	// secret. See docs/backup.rst#access-that-a-recovery-gives-back.
+	// a recovery, a node keeps the files of a grant that does not apply to it any more. The node keeps them
+	// because they may be the only copy of a secret. See docs/backup.rst#access-that-a-recovery-gives-back.
 	Recovered Reason = "recovery"
 )
 

@@ -18,8 +18,8 @@ var addressMembers = []string{"master_address", "no_master_address"}
 
 // The settings, in the order of gnt-cluster info. In the reference, each comment follows the Help.
 var (
-	// A shorter lease makes a revocation take effect sooner on unreachable nodes, but a shorter outage of the
-	// master is then enough to make the nodes' maps stale. See docs/concepts.rst#leases.
+	// A shorter lease makes a revocation take effect sooner on unreachable nodes. However, the nodes' maps
+	// also become stale sooner when the master is down. See docs/concepts.rst#leases.
 	MapLease = declare(Setting{
 		Flag: "map-lease", Member: "lease_seconds", Label: "lease", In: InParams | InInit | InMap,
 		Help: "how long nodes trust a candidate map without hearing from the cluster",
@@ -52,8 +52,8 @@ var (
 		Help: "network device for the cluster address",
 		Kind: Text, Level: 2,
 	})
-	// Without a prefix length, it is a single host address. "gnt-cluster modify --no-master-ip" removes it.
-	// See docs/reference.rst#the-cluster-address.
+	// Without a prefix length, it is a single host address. "gnt-cluster modify --no-master-ip" removes the
+	// cluster address. See docs/reference.rst#the-cluster-address.
 	MasterIP = declare(Setting{
 		Flag: "master-ip", Member: "master_ip", Groups: addressMembers, In: InParams | InInit | InRoster,
 		Help: "cluster address: an extra IP address that the master holds, such as 192.0.2.9/24",
@@ -70,9 +70,9 @@ var (
 			No: "The nodes will remove the cluster's keys and entries from root's SSH files. Make sure that your own entries there are enough to reach the nodes by SSH",
 		},
 	})
-	// When you change this setting, --ssh-key-bits, --ssh-key-mode or --ssh-key-storage, the candidates get
-	// new keys while logins keep working. An unreachable candidate gets its key later, and a node whose noded
-	// is stopped accepts only the old keys until noded runs again.
+	// When you change the type, the candidates get new keys while logins keep working. The same happens when
+	// you change --ssh-key-bits, --ssh-key-mode or --ssh-key-storage. An unreachable candidate gets its key
+	// later, and a node whose noded is stopped accepts only the old keys until noded runs again.
 	SSHKeyType = declare(Setting{
 		Flag: "ssh-key-type", Member: "ssh_key_type", Alias: "key_type", Groups: []string{"ssh_key"}, Label: "ssh_key_type", In: InParams | InInit | InRoster,
 		Help: "type of the candidates' SSH keys",
@@ -110,8 +110,8 @@ var (
 		Warnings: map[string]string{"voters": "Root on any voter will be able to take the master role"},
 	})
 	// With "none", only administrators can log in, and Rolekey leaves root's known_hosts and ssh configuration
-	// alone. A change to "none" closes the SSH sessions between nodes and lists any remaining access. See
-	// docs/ssh.rst#no-ssh-between-nodes.
+	// alone. When you switch to "none", Rolekey closes the SSH sessions between nodes and lists any remaining
+	// access. See docs/ssh.rst#no-ssh-between-nodes.
 	SSHReach = declare(Setting{
 		Flag: "ssh-reach", Member: "ssh_reach", In: InParams | InInit | InMap,
 		Help: "which nodes may log in as root on the other nodes: all candidates, only the master, or none",
@@ -124,7 +124,7 @@ var (
 	})
 	// With "command", authorized_keys contains no keys of candidates, so only administrators can log in to a
 	// node whose noded is stopped or whose map lease has expired. A node whose sshd already has another
-	// AuthorizedKeysCommand keeps using the file, and "gnt-cluster verify" reports it.
+	// AuthorizedKeysCommand keeps using the file, and "gnt-cluster verify" reports that node.
 	SSHAuthorize = declare(Setting{
 		Flag: "ssh-authorize", Member: "ssh_authorize", Alias: "authorize", In: InParams | InInit | InRoster,
 		Help: "how sshd learns the cluster's keys: file (from authorized_keys), or command (from noded at each login)",

@@ -521,7 +521,7 @@ paths:
     parameters:
       - {name: job, in: path, required: true, description: "Number of a job.", schema: {type: integer, minimum: 0}}
     get:
-      summary: "Wait up to 10 s for a change of a job; null if there was none. The body is JSON, although the method is GET"
+      summary: "Wait up to 10 s for a job to change; the response is null if it did not. The request body is JSON, although the method is GET"
       x-permission: write
       requestBody:
         required: true
@@ -684,7 +684,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/remaining/dismiss:
     post:
-      summary: "Take entries off the list of remaining access, which is allowed if their severity field is 'waiting' or 'listed'; local socket only"
+      summary: "Take entries off the list of remaining access; local socket only. The severity of each entry must be 'waiting' or 'listed'"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would be dismissed.", schema: {type: integer}}
@@ -834,7 +834,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/lock:
     put:
-      summary: "Start a job that turns autolock (protection of the candidates' data against disk theft) on or off, or replaces the cluster's own key for unlocking that data; local socket only"
+      summary: "Start a job that turns autolock on or off, or replaces the cluster's unlock key; local socket only. Autolock protects the candidates' data against disk theft, and the unlock key decrypts that data"
       x-permission: admin
       requestBody:
         required: true
@@ -850,7 +850,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/lock/proof:
     post:
-      summary: "Create a test message for each recipient key. By decrypting one, an administrator proves that they could unlock a candidate's encrypted data; local socket only"
+      summary: "Create a test message for each recipient key; local socket only. By decrypting one of the messages, an administrator proves that they could unlock a candidate's encrypted data"
       x-permission: admin
       responses:
         "200":
@@ -890,7 +890,7 @@ paths:
         default: {$ref: "#/components/responses/Refusal"}
   /2/grants/confirm:
     post:
-      summary: "Approve pending grants. If a change over the remote API makes a node match a grant, the node gets the files only after this approval; local socket only"
+      summary: "Approve pending grants; local socket only. If a change over the remote API makes a node match a grant, the node gets the files only after this approval"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: only say what would change.", schema: {type: integer}}
@@ -1170,7 +1170,7 @@ paths:
     parameters:
       - {name: authority, in: path, required: true, description: "Name of the authority.", schema: {type: string}}
     get:
-      summary: "The revoked certificates of a CA for services as one list in DER, signed by its current key"
+      summary: "The revoked certificates of a CA for services as one list in DER, signed by the CA's current key"
       x-permission: none
       security: []
       responses:
@@ -1265,7 +1265,7 @@ paths:
               schema: {$ref: "#/components/schemas/AdministratorCert"}
         default: {$ref: "#/components/responses/Refusal"}
     delete:
-      summary: "Start a job that removes all access of a person, and answer once the removal is stored; local socket only"
+      summary: "Start a job that removes all access of a person; local socket only. The response is sent once the removal is stored"
       x-permission: admin
       parameters:
         - {name: ignore-hooks, in: query, description: "On the master's socket only, for a revocation. 1: no hooks run.", schema: {type: integer}}
@@ -1281,7 +1281,7 @@ paths:
     parameters:
       - {name: name, in: path, required: true, description: "Name of an administrator who has a scope.", schema: {type: string}}
     get:
-      summary: "The nodes that a person's scope includes and excludes, and the grants on them"
+      summary: "The nodes that a person's scope includes and excludes, and the grants on those nodes"
       x-permission: admin
       responses:
         "200":
@@ -1344,7 +1344,7 @@ paths:
         "304": {$ref: "#/components/responses/Same"}
         default: {$ref: "#/components/responses/Refusal"}
     put:
-      summary: "Replace the list of administrators, which starts a job if anything has to change; local socket only"
+      summary: "Replace the list of administrators; local socket only. A job is started if anything has to change"
       x-permission: admin
       parameters:
         - {name: dry-run, in: query, description: "1: the job says what it would do, and does nothing.", schema: {type: integer}}

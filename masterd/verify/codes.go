@@ -10,10 +10,10 @@ import (
 
 // The error codes, Ganeti's where it has one for the matter.
 const (
-	// The cluster's configuration is inconsistent, or a candidate's masterd does not answer. The code also
-	// covers the access of people: no administrator can log in to the master, a person's access expires soon
-	// or still works after its expiry, or a key that Rolekey does not manage lets a person reach nodes outside
-	// their scope.
+	// The cluster's configuration is inconsistent, or a candidate's masterd does not answer. Verify also uses
+	// this code if no administrator can log in to the master, if a person's access expires soon or still works
+	// after its expiry, or if a key that Rolekey does not manage lets a person reach nodes outside their
+	// scope.
 	CodeClusterConfig = "ECLUSTERCFG"
 	// A master candidate's certificate differs from the one in the candidate map, or was found on another
 	// node.
@@ -54,7 +54,8 @@ const (
 	// A file has the wrong mode, owner or SELinux label, or noded cannot write it.
 	CodeNodeFileCheck = "ENODEFILECHECK"
 	// Nodes run different releases, a node's release is too old for the cluster, or
-	// /etc/rolekey/hold-feature-level holds an upgrade back. See docs/upgrade.rst.
+	// /etc/rolekey/hold-feature-level stops the cluster from switching to a new release's data formats. See
+	// docs/upgrade.rst.
 	CodeNodeVersion = "ENODEVERSION"
 )
 

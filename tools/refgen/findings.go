@@ -12,7 +12,7 @@ func buildFindings(src source) *page {
 	p := startReference("findings", "Finding codes", `A finding is a problem, warning or notice that a command
 reports. With --json, commands list them in the field "findings". Scripts can rely on a finding's "code",
 "severity" and "subjects", but not on its text. If a command's job succeeds but has findings, the command
-exits with status 3, unless the field "advisory" is true in all of them.
+exits with status 3. Findings whose field "advisory" is true do not cause this status.
 
 Three families of codes are described elsewhere:
 

@@ -75,18 +75,18 @@ type GanetiCode string
 
 // The codes of findings.
 const (
-	// A node has different roles in Ganeti and Rolekey, or is in only one of the two clusters. This is only a
-	// warning if you demoted the node in Rolekey, or if Ganeti has not added it yet.
+	// A node has different roles in Ganeti and Rolekey, or is in only one of the two clusters. This is a
+	// warning instead of an error if you demoted the node in Rolekey, or if Ganeti has not added it yet.
 	GanetiRoleDiffers GanetiCode = "EGANETIROLE"
 	// Ganeti has removed a node that is still in the Rolekey cluster.
 	GanetiNodeRemoved GanetiCode = "EGANETIREMOVED"
-	// Rolekey has taken over SSH between Ganeti's nodes, but a node's key that Rolekey does not manage, such
-	// as one of Ganeti's, still allows root logins. Demoting the node would not revoke that key.
+	// Rolekey has taken over SSH between Ganeti's nodes, but a node can still log in as root with a key that
+	// Rolekey does not manage, such as one of Ganeti's. Demoting the node would not revoke that key.
 	GanetiKeyAuthorized GanetiCode = "EGANETIKEY"
 	// A node has an outdated list of Ganeti's candidate certificates.
 	GanetiCertsStale GanetiCode = "EGANETICERTS"
-	// Something that "rolekey ganeti adopt" sets up is missing (a hook, the systemd timer or a recorded SSH
-	// host key), that command did not finish, or a Rolekey setting does not suit Ganeti.
+	// "rolekey ganeti adopt" did not finish, or something that it sets up is missing: a hook, the systemd
+	// timer or a recorded SSH host key. The code also appears if a Rolekey setting does not suit Ganeti.
 	GanetiSetupDeficient GanetiCode = "EGANETISETUP"
 	// Rolekey could not compare a node's state with Ganeti's configuration, or the last report of "rolekey
 	// ganeti sync" is missing or more than 15 minutes old.
