@@ -106,8 +106,8 @@ func (m *member) guessMove(ctx context.Context) finding.List {
 		f.Code, f.Text = "moved", fmt.Sprintf("this machine has probably moved: it lacks the node's address %s, and the master has not reached it lately", n.Addresses[0])
 		f.Remedies = []finding.Remedy{leave, finding.GiveAdvice(fmt.Sprintf("forward TCP port %d", n.Ports.Noded)).WithCondition("if it is behind NAT")}
 		if now := m.guessAddress(); now.IsValid() {
-			move := finding.RunInCluster(fmt.Sprintf("gnt-node modify --address %s %s", now, n.Name))
-			f.Remedies = slices.Insert(f.Remedies, 0, move.WithCondition("if it has moved, on the master"))
+			move := finding.RunInCluster(fmt.Sprintf("gnt-node modify --address %s %s", now, n.Name)).WithCondition("if it has moved and is the original, on the master")
+			f.Remedies = slices.Insert(f.Remedies, 0, move)
 		}
 	case other == m.instance.id:
 		return nil

@@ -241,7 +241,7 @@ func statusCommand(root *string, std streams) *cobra.Command {
 			printStatus(std.out, s)
 			if s.State == "none" {
 				return cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster").
-					WithHint("create one with gnt-cluster init NAME, or join one with noded join -; if it was a node before it was installed again, run on the master: gnt-node add --readd NAME")
+					WithHint("create one with gnt-cluster init NAME, or join one with noded join -; if it was a node before it was installed again, and is not a copy of one, run on the master: gnt-node add --readd NAME")
 			}
 			return nil
 		},
@@ -281,6 +281,6 @@ func explainUnreached(r rpc.JoinReply) error {
 		return nil
 	}
 	return fmt.Errorf("join: %w, but %w", errUnreached, cluster.Errorf(cluster.CodeUnavailable, "the master has not reached it at %s", r.Unreached).
-		WithHint("open TCP port %d for the master candidates. Behind 1:1 NAT, run on the master: gnt-node modify --address PUBLIC %s. "+
+		WithHint("open TCP port %d for the master candidates. Behind 1:1 NAT, unless this machine is a copy of the node, run on the master: gnt-node modify --address PUBLIC %s. "+
 			"Then repeat this command. A node that they cannot reach is not supported", r.Unreached.Port(), r.Name))
 }

@@ -15,9 +15,17 @@ func TestNoHintOnACopyHarmsTheOriginal(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// A remedy has its command and its condition in two texts of one line.
+		findLine := func(where string) string { return where[:strings.LastIndex(where, ":")] }
+		warns := map[string]bool{}
+		for _, text := range texts {
+			if strings.Contains(text.Text, "copy of") || strings.Contains(text.Text, "original") {
+				warns[findLine(text.Where)] = true
+			}
+		}
 		for _, text := range texts {
 			isExample := strings.HasPrefix(text.Text, "  ")
-			if changesNode.MatchString(text.Text) && !isExample && !strings.Contains(text.Text, "copy of") && !strings.Contains(text.Text, "original") {
+			if changesNode.MatchString(text.Text) && !isExample && !warns[findLine(text.Where)] {
 				t.Errorf("%s: %s", text.Where, text.Text)
 			}
 		}
