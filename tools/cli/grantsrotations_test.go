@@ -65,7 +65,7 @@ func TestLossOfRoleNamesRotation(t *testing.T) {
 		if err := json.Unmarshal([]byte(r.out), &out); err != nil || len(out.Remaining) != 1 || r.code != ExitOK || strings.Count(r.err, entry.String()) != 1 {
 			t.Errorf("%s: %v: %+v", command, err, r)
 		}
-		if help := m.want(Node, args[0], "--help"); !regexp.MustCompile(`CAs\s+for\s+services|under\s+"demote"`).MatchString(help) {
+		if help := m.want(Node, args[0], "--help"); !regexp.MustCompile(`grants.rst#rotation|under\s+"demote"`).MatchString(help) {
 			t.Errorf("%s: %s", command, help)
 		}
 	}

@@ -20,7 +20,7 @@ func TestMisuse(t *testing.T) {
 		{Cluster, "evict --list node1", "Want either the name of a candidate, or --list"},
 		{Cluster, "unlock", "Want either the names of nodes"},
 		{Cluster, "stauts", "did you mean status?"},
-		{Node, "join", "did you mean noded join?"},
+		{Node, "join", "did you mean noded join -?"},
 		{Cluster, "cert", "did you mean grants?"},
 		{Cluster, "status --host x", "did you mean --via?"},
 		{Cluster, "failover", "did you mean master-failover?"},

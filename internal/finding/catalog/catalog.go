@@ -77,7 +77,7 @@ var Topics = []Topic{
 		"candidate-not-ready":  "A node became a master candidate, but its keys could not be installed yet.",
 		"cleanup-failed":       "A node was demoted or removed, but a cleanup step failed, such as destroying its candidate keys or telling it of its removal.",
 		"not-promoted":         "A node could not be promoted to master candidate.",
-		"online-without-readd": `An offline node was set online without joining again through "gnt-node add --readd". Make sure that nobody tampered with the machine while it was offline.`,
+		"online-without-readd": `An offline node was set online without joining the cluster again. Make sure that nobody tampered with the machine while it was offline.`,
 		"voters-behind":        "A node's role has changed, but the master could not yet update the set of voters accordingly.",
 		"sshd-not-asking":      "The sshd of a node does not ask noded for keys, although --ssh-authorize=command is set.",
 		"shared-key-known":     "A former master candidate knows the SSH key that all candidates share, and that key was not replaced.",

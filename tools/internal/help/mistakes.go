@@ -44,8 +44,8 @@ func SuggestCommands(parent *cobra.Command, typed string) []string {
 	if !parent.HasParent() && strings.HasPrefix(typed, "exit") {
 		return []string{"help " + exitCodesTopic}
 	}
-	if !parent.HasParent() && (typed == "join" || typed == "leave") {
-		return []string{"noded " + typed}
+	if !parent.HasParent() && typed == "join" {
+		return []string{"noded join -"}
 	}
 	return pickFirst(slices.Concat(longer, deeper), synonyms, suggest.FindNearest(typed, names))
 }
