@@ -27,7 +27,7 @@ var Topics = []Topic{
 		"submitter-revoked": "The job was canceled because its submitter lost the permission for it.",
 		"hook-failed":       "A hook script failed.",
 		"hook-refused":      "A node refused to run a hook script.",
-		"hooks-not-run":     "The hooks were not run on a node.",
+		"hooks-not-run":     "The master could not ask a node to run the hook scripts for this change, for example because the node did not answer.",
 		"risky-setting":     "The new value of a setting weakens security or can lock you out.",
 		"map-format":        "The change needs a newer format of the candidate map, which an offline node may be unable to read.",
 		"option-ignored":    "The master runs an older release, and ignored one of your options.",
