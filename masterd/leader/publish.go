@@ -134,9 +134,23 @@ func (l *Leader) buildDelivery(before *candmap.Roster) delivery {
 	d := delivery{env: held.Envelope, at: held.At()}
 	d.nodes, d.offline, d.docs = l.listTargets(before)
 	roster := l.cfg.Raft.State().Roster()
-	d.change = before.ChangeTo(roster)
+	d.change, d.moved = before.ChangeTo(roster), listMoved(before, roster)
 	l.push.noteRosterChange(roster.Hash(), d.change)
 	return d
+}
+
+// listMoved returns the nodes that have other addresses than in the roster before, which may be nil.
+// A node that is added again is not among them: it answers only after this publication.
+func listMoved(before, after *candmap.Roster) (moved []cluster.NodeID) {
+	if before == nil {
+		return nil
+	}
+	for _, n := range after.Nodes() {
+		if old := before.Node(n.UUID); old != nil && old.Incarnation == n.Incarnation && !slices.Equal(old.Addresses, n.Addresses) {
+			moved = append(moved, n.UUID)
+		}
+	}
+	return moved
 }
 
 // findNextMap returns the oldest committed map to publish after the one that is held, and those

@@ -3,6 +3,7 @@ package leader
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -86,6 +87,7 @@ type Outcome struct {
 type delivery struct {
 	nodes   []cluster.NodeID
 	offline []cluster.NodeID // they get it, too, but are not counted or waited for
+	moved   []cluster.NodeID // they are waited for, whatever has failed at their former addresses
 	env     candmap.Envelope
 	at      cluster.Version
 	docs    [][]byte
@@ -146,7 +148,7 @@ func (p *pusher) deliverToAll(ctx context.Context, d delivery, tell func(done, a
 	what, listed := d.buildMessage(), map[cluster.NodeID]bool{}
 	for _, n := range d.nodes {
 		listed[n] = true
-		if p.startDelivery(ctx, n, d.at, what, answers) && p.contacts.getContact(n).isAwaited() {
+		if p.startDelivery(ctx, n, d.at, what, answers) && (p.contacts.getContact(n).isAwaited() || slices.Contains(d.moved, n)) {
 			waits[n] = true
 		}
 	}
