@@ -70,7 +70,7 @@ func printDenyReply(std streams, req rpc.DenyRequest, reply rpc.DenyReply, asJSO
 	case req.Undo && len(reply.Problems) > 0:
 		fmt.Fprintf(std.out, "The denial of %s has ended, but the keys may not work on this node yet.\n", req.Name)
 	case req.Undo:
-		fmt.Fprintf(std.out, "%s is not denied on this node any more. This gives no access to a person who was removed from the cluster.\n", req.Name)
+		fmt.Fprintf(std.out, "%s is not denied on this node any more. The person can log in again, unless this node has received their removal.\n", req.Name)
 	default:
 		fmt.Fprintf(std.out, "%s is denied on this node, until: noded deny --undo %[1]s\n", req.Name)
 	}

@@ -39,7 +39,7 @@ func (c Condition) listRemedies(node cluster.Name) []finding.Remedy {
 	case Denying:
 		return list{
 			inCluster("to remove the person, unless you have done so", "gnt-cluster admin remove NAME"),
-			onNode("to end the denial, which gives a removed person no access", "noded deny --undo NAME"),
+			onNode("to give the access back, or after this node has confirmed the removal", "noded deny --undo NAME"),
 		}
 	case NotJoined:
 		return list{onNode("with the token that gnt-node add printed", "noded join -"), inCluster("if it will not join", "gnt-node remove "+name)}
