@@ -21,8 +21,8 @@ import (
 //	monitor after it          yes     no       no       passes signals on to its child
 //	server of the channels    no      yes      no       reaps the programs of sessions
 //
-// Two kinds of title count as well, which all releases have in common: "[listener]", and
-// the bare account ("root", "root@pts/0"). No other word in brackets means anything here.
+// Three kinds of title count as well, which all releases have in common: "[listener]", "[accepted]",
+// and the bare account ("root", "root@pts/0"). No other word in brackets means anything here.
 
 var (
 	// sshdTitle matches the title that sshd gives to a process. Since 9.8 sshd consists
@@ -63,14 +63,15 @@ func (p Process) ServesConnection() bool { return p.BelongsToSSHD() && !p.accept
 // ServesChannels reports whether the process serves the sessions and forwardings of a
 // connection, even if there are none. It proves that sshd has authenticated the client.
 func (p Process) ServesChannels() bool {
-	if !p.ServesConnection() || strings.HasPrefix(p.Title, "sshd-auth: ") {
+	// A child that the listener has just forked resets the listener's handlers one by one, that of
+	// SIGCHLD last. Meanwhile only its title tells it from a server of channels.
+	state, ok := ServedBy(p.Title)
+	if !p.ServesConnection() || state == "[accepted]" || strings.HasPrefix(p.Title, "sshd-auth: ") {
 		return false
 	}
-	// A child that the listener has just forked still has its handlers, among them one for SIGHUP.
 	if p.catches(syscall.SIGCHLD) && !p.catches(syscall.SIGALRM) && !p.catches(syscall.SIGHUP) {
 		return true
 	}
-	state, ok := ServedBy(p.Title)
 	return ok && bareAccount().MatchString(state)
 }
 

@@ -49,6 +49,16 @@ func TestRolesWhateverTheTitle(t *testing.T) {
 	}
 }
 
+// TestForkedListenerIsNotAuthenticated follows the order in which sshd resets the listener's handlers.
+func TestForkedListenerIsNotAuthenticated(t *testing.T) {
+	handlers := []syscall.Signal{syscall.SIGHUP, syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGCHLD}
+	for i := range handlers {
+		if p := (Process{Title: "sshd: [accepted]", program: "sshd", caught: catching(handlers[i:]...)}); p.ServesChannels() {
+			t.Errorf("it serves channels while it catches %v", handlers[i:])
+		}
+	}
+}
+
 // TestRolesByTitle: if the signals tell nothing, only the bare account proves a login.
 func TestRolesByTitle(t *testing.T) {
 	for want, titles := range map[string][]string{
