@@ -1,17 +1,9 @@
 package processes
 
 import (
-	"bufio"
-	"encoding/hex"
-	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
-	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
 )
 
 // Connection is a TCP socket.
@@ -45,8 +37,13 @@ func (w Filter) states() uint32 {
 	return 1 << tcpEstablished
 }
 
-func (w Filter) has(c Connection, state uint8) bool {
-	return w.states()&(1<<state) != 0 && (w.Remote == 0 || w.Remote == c.Remote.Port())
+func (w Filter) selectConnections(sockets []socket) (list []Connection) {
+	for _, s := range sockets {
+		if w.states()&(1<<s.state) != 0 && (w.Remote == 0 || w.Remote == s.Remote.Port()) {
+			list = append(list, s.Connection)
+		}
+	}
+	return list
 }
 
 // Connections lists the connections in the network namespace of this program.
@@ -69,51 +66,11 @@ func (d Dir) ConnectionsOf(pid int, w Filter) ([]Connection, error) {
 // has it.
 func readConnections(dir string, w Filter) (list []Connection, err error) {
 	for _, name := range []string{"tcp", "tcp6"} {
-		f, err := os.Open(filepath.Join(dir, name))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // a machine without IPv6
-		}
+		sockets, err := listSocketsInFile(filepath.Join(dir, name))
 		if err != nil {
 			return nil, err
 		}
-		scan := bufio.NewScanner(f)
-		for scan.Scan() {
-			if c, state, ok := parseConnection(scan.Text()); ok && w.has(c, state) {
-				list = append(list, c)
-			}
-		}
-		if err := errors.Join(scan.Err(), f.Close()); err != nil {
-			return nil, err
-		}
+		list = append(list, w.selectConnections(sockets)...)
 	}
 	return list, nil
-}
-
-// parseConnection reads a line of the files tcp and tcp6.
-func parseConnection(line string) (c Connection, state uint8, ok bool) {
-	f := strings.Fields(line)
-	if len(f) < 10 {
-		return c, 0, false
-	}
-	local, ok1 := parseEndpoint(f[1])
-	remote, ok2 := parseEndpoint(f[2])
-	n, err := strconv.ParseUint(f[3], 16, 5)
-	return Connection{local, remote, f[9], n == tcpListen}, uint8(n), ok1 && ok2 && err == nil
-}
-
-// parseEndpoint reads an address and a port. The address consists of words of four
-// bytes in the byte order of the machine, which is little-endian on all machines
-// that this program is built for.
-func parseEndpoint(text string) (netip.AddrPort, bool) {
-	addr, port, ok := strings.Cut(text, ":")
-	b, err := hex.DecodeString(addr)
-	n, perr := strconv.ParseUint(port, 16, 16)
-	if !ok || err != nil || perr != nil || len(b)%4 != 0 {
-		return netip.AddrPort{}, false
-	}
-	for i := 0; i < len(b); i += 4 {
-		slices.Reverse(b[i : i+4])
-	}
-	a, ok := netip.AddrFromSlice(b)
-	return netip.AddrPortFrom(a.Unmap(), uint16(n)), ok
 }

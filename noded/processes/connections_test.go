@@ -3,6 +3,7 @@ package processes
 import (
 	"net"
 	"net/netip"
+	"os"
 	"reflect"
 	"slices"
 	"strconv"
@@ -43,7 +44,9 @@ func TestG4ConnectionsBothWays(t *testing.T) {
 		if err != nil {
 			t.Skipf("no sock_diag here: %v", err)
 		}
-		elsewhere := func(c Connection) bool { return c.Local.Port() != port }
+		// Other tests may have the same port at another address.
+		own := System.Sockets(os.Getpid())
+		elsewhere := func(c Connection) bool { return c.Local.Port() != port || !slices.Contains(own, c.Link()) }
 		read, asked = slices.DeleteFunc(read, elsewhere), slices.DeleteFunc(asked, elsewhere)
 		for _, list := range [][]Connection{read, asked} {
 			slices.SortFunc(list, func(a, b Connection) int { return strings.Compare(a.Inode, b.Inode) })
@@ -71,7 +74,7 @@ func BenchmarkConnections(b *testing.B) {
 	})
 }
 
-func TestParseConnection(t *testing.T) {
+func TestParseSocket(t *testing.T) {
 	for line, want := range map[string]Connection{
 		"   0: 0100007F:0016 0201A8C0:D431 01 00000000:00000000 00:00000000 00000000     0        0 4711 1": {
 			netip.MustParseAddrPort("127.0.0.1:22"), netip.MustParseAddrPort("192.168.1.2:54321"), "4711", false,
@@ -83,9 +86,9 @@ func TestParseConnection(t *testing.T) {
 		"  sl  local_address rem_address   st tx_queue rx_queue":                                         {},
 		"   3: 01:0016 zz:0016 01 0 0 0 0 0 9 1":                                                         {},
 	} {
-		got, state, ok := parseConnection(line)
-		ok = ok && Filter{}.has(got, state)
-		if ok != (want.Inode != "") || ok && got != want {
+		got, ok := parseSocket(line)
+		ok = ok && len(Filter{}.selectConnections([]socket{got})) == 1
+		if ok != (want.Inode != "") || ok && got.Connection != want {
 			t.Errorf("%q: %+v, %v", line, got, ok)
 		}
 	}

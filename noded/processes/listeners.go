@@ -1,15 +1,9 @@
 package processes
 
 import (
-	"bufio"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
 )
 
 // Listener is a TCP socket that listens, or a UDP socket.
@@ -64,26 +58,15 @@ func (d Dir) listTCPListenersBeside(pid int) []Listener {
 // readListenerFiles reads files in net of proc(5). Those of TCP also list every connection.
 func (d Dir) readListenerFiles(names ...string) (list []Listener, err error) {
 	for _, name := range names {
-		some, err := readListeners(filepath.Join(string(d), "net", name), name[:3])
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a machine without IPv6
+		sockets, err := listSocketsInFile(filepath.Join(string(d), "net", name))
+		if err != nil {
 			return nil, fmt.Errorf("list sockets: %w", err)
 		}
-		list = append(list, some...)
-	}
-	return list, nil
-}
-
-func readListeners(file, network string) (list []Listener, err error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	scan := bufio.NewScanner(f)
-	for scan.Scan() {
-		if c, _, ok := parseConnection(scan.Text()); ok && (c.Listens || network == "udp") {
-			uid, _ := strconv.ParseUint(strings.Fields(scan.Text())[7], 10, 32)
-			list = append(list, Listener{c, network, uint32(uid)})
+		for _, s := range sockets {
+			if network := name[:3]; s.Listens || network == "udp" {
+				list = append(list, Listener{s.Connection, network, s.uid})
+			}
 		}
 	}
-	return list, errors.Join(scan.Err(), f.Close())
+	return list, nil
 }

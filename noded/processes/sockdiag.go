@@ -26,22 +26,10 @@ const (
 	diagLimit = time.Second // for each answer; normally the kernel answers at once
 )
 
-// diagSocket is a TCP socket in an answer of sock_diag.
-type diagSocket struct {
-	Connection
-	state uint8
-	uid   uint32
-}
-
 // diagConnections lists connections of this machine.
-func diagConnections(w Filter) (list []Connection, err error) {
+func diagConnections(w Filter) ([]Connection, error) {
 	sockets, err := askDiag(w.states(), w.Remote)
-	for _, s := range sockets {
-		if w.has(s.Connection, s.state) {
-			list = append(list, s.Connection)
-		}
-	}
-	return list, err
+	return w.selectConnections(sockets), err
 }
 
 // diagListeners lists the TCP sockets that listen. The kernel has these in a small table of their own.
@@ -55,7 +43,7 @@ func diagListeners() (list []Listener, err error) {
 
 // askDiag asks for the sockets whose state is in a bit mask, and which have this remote port,
 // unless that is 0.
-func askDiag(states uint32, remote uint16) (list []diagSocket, err error) {
+func askDiag(states uint32, remote uint16) (list []socket, err error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
 		return nil, fmt.Errorf("open sock_diag: %w", err)
@@ -66,12 +54,14 @@ func askDiag(states uint32, remote uint16) (list []diagSocket, err error) {
 		return nil, fmt.Errorf("open sock_diag: %w", err)
 	}
 	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
-		if err := unix.Sendto(fd, diagQuestion(family, states, remote), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
-			return nil, fmt.Errorf("ask sock_diag: %w", err)
-		}
-		part, err := readDiag(fd)
+		part, err := listSockets(func() ([]socket, error) {
+			if err := unix.Sendto(fd, diagQuestion(family, states, remote), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
+				return nil, err
+			}
+			return readDiag(fd)
+		})
 		if err != nil {
-			return nil, fmt.Errorf("read sock_diag: %w", err)
+			return nil, fmt.Errorf("ask sock_diag: %w", err)
 		}
 		list = append(list, part...)
 	}
@@ -92,7 +82,7 @@ func diagQuestion(family byte, states uint32, remote uint16) []byte {
 }
 
 // readDiag reads the answer to one request to its end.
-func readDiag(fd int) (list []diagSocket, err error) {
+func readDiag(fd int) (list []socket, err error) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, _, flags, from, err := unix.Recvmsg(fd, buf, nil, 0)
@@ -120,7 +110,7 @@ func readDiag(fd int) (list []diagSocket, err error) {
 }
 
 // parseDiag reads one message of an answer. done is true for the last one.
-func parseDiag(m syscall.NetlinkMessage) (s diagSocket, done bool, err error) {
+func parseDiag(m syscall.NetlinkMessage) (s socket, done bool, err error) {
 	switch {
 	case m.Header.Flags&unix.NLM_F_DUMP_INTR != 0:
 		return s, false, errors.New("the list changed while it was made")

@@ -1,0 +1,101 @@
+package processes
+
+import (
+	"bufio"
+	"encoding/hex"
+	"errors"
+	"io/fs"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// socket is an entry in one of the kernel's tables of sockets.
+type socket struct {
+	Connection
+	state uint8
+	uid   uint32
+}
+
+// socketsPerPart is a number of entries that always fit into the first part of a table.
+const socketsPerPart = 16
+
+// listSockets returns each socket of a table once.
+//
+// The kernel returns a long table in parts, and resumes at a position. If other sockets open or close
+// between two parts, it repeats or omits an entry, and reports no error. So a long table is read twice.
+// A socket is missing only if both readings omit the same one.
+func listSockets(readTable func() ([]socket, error)) ([]socket, error) {
+	list, err := readTable()
+	if err != nil {
+		return nil, err
+	}
+	if len(list) > socketsPerPart {
+		again, err := readTable()
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, again...)
+	}
+	seen := make(map[Connection]bool, len(list))
+	return slices.DeleteFunc(list, func(s socket) bool {
+		repeated := seen[s.Connection]
+		seen[s.Connection] = true
+		return repeated
+	}), nil
+}
+
+// listSocketsInFile lists a table in the directory net of proc(5).
+func listSocketsInFile(path string) ([]socket, error) {
+	return listSockets(func() ([]socket, error) { return readSocketFile(path) })
+}
+
+func readSocketFile(path string) (list []socket, err error) {
+	f, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil // a machine without IPv6
+	}
+	if err != nil {
+		return nil, err
+	}
+	scan := bufio.NewScanner(f)
+	for scan.Scan() {
+		if s, ok := parseSocket(scan.Text()); ok {
+			list = append(list, s)
+		}
+	}
+	return list, errors.Join(scan.Err(), f.Close())
+}
+
+// parseSocket reads a line of the files tcp, tcp6, udp and udp6.
+func parseSocket(line string) (s socket, ok bool) {
+	f := strings.Fields(line)
+	if len(f) < 10 {
+		return s, false
+	}
+	local, ok1 := parseEndpoint(f[1])
+	remote, ok2 := parseEndpoint(f[2])
+	state, err1 := strconv.ParseUint(f[3], 16, 5)
+	uid, err2 := strconv.ParseUint(f[7], 10, 32)
+	s = socket{Connection{local, remote, f[9], state == tcpListen}, uint8(state), uint32(uid)}
+	return s, ok1 && ok2 && err1 == nil && err2 == nil
+}
+
+// parseEndpoint reads an address and a port. The address consists of words of four
+// bytes in the byte order of the machine, which is little-endian on all machines
+// that this program is built for.
+func parseEndpoint(text string) (netip.AddrPort, bool) {
+	addr, port, ok := strings.Cut(text, ":")
+	b, err := hex.DecodeString(addr)
+	n, perr := strconv.ParseUint(port, 16, 16)
+	if !ok || err != nil || perr != nil || len(b)%4 != 0 {
+		return netip.AddrPort{}, false
+	}
+	for i := 0; i < len(b); i += 4 {
+		slices.Reverse(b[i : i+4])
+	}
+	a, ok := netip.AddrFromSlice(b)
+	return netip.AddrPortFrom(a.Unmap(), uint16(n)), ok
+}
