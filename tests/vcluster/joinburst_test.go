@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"rolekey/internal/task"
 	"rolekey/rpc"
@@ -27,6 +28,10 @@ func TestJoinsAtOnce(t *testing.T) {
 			return strings.Count(string(text), `"map_accepted"`)
 		}
 		before, removal := countMaps(), p.submit(remove("bob"))
+		// The first delivery lasts until all are admitted. Otherwise the order of the commits decides
+		// how many maps are overtaken.
+		c.Net.Block(c.Master().Addr, c.Node(3).Addr)
+		time.AfterFunc(200*time.Millisecond, c.Net.Heal)
 		c.must(errors.Join(task.Map(c.Nodes[4:], task.Unlimited, func(n *Node) error {
 			var reply rpc.JoinReply
 			err := n.local.Do(t.Context(), "POST", rpc.LocalJoin+"?await=1", rpc.JoinRequest{Token: tokens[n]}, &reply)
