@@ -131,6 +131,9 @@ func printTeamChange(a *core.App, c wire.TeamChange, s jobrun.Submission) {
 }
 
 func describeNodeCounts(n wire.NodeCounts) string {
+	if n.After == 0 && n.Lost > 0 { // a node that is down may still accept the person
+		return fmt.Sprintf("loses root on %d node(s)", n.Lost)
+	}
 	text := fmt.Sprintf("root on %d node(s)", n.After)
 	if n.Gained > 0 {
 		text += fmt.Sprintf(", %d gained", n.Gained)
