@@ -95,7 +95,7 @@ func (c *check) addFinding(severity, code, kind, name, text string) *Finding {
 	}
 	f := &Finding{Severity: severity, Code: code, Kind: kind, Name: name, Text: sanitizeText(text)}
 	f.typed = new(f.makeRow().AsFinding())
-	f.setRemedies(RepairNone, listDefaultRemedies(code, name)...)
+	f.setRemedies(RepairNone, c.listDefaultRemedies(code, name)...)
 	about := strings.TrimSpace(severity + " " + kind + " " + name)
 	if c.counts[about]++; c.counts[about] > maxFindings {
 		return f

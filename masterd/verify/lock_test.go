@@ -84,7 +84,7 @@ func TestLocks(t *testing.T) {
 	f.lab.Do(state.KindLock, state.LockChange{Exposed: &[]cluster.NodeID{statetest.ID(3)}})
 	f.wantOne("may still hold readable keys", "gnt-cluster verify --repair", RepairLock)
 	f.lockErrs[statetest.ID(3)] = errors.New("no space left on device")
-	f.wantOne("Its disk is readable, with the keys that make it a master candidate: no space", "gnt-node modify --offline=yes node3.lab.test", RepairNone)
+	f.wantOne("Its disk is readable, with the keys that make it a master candidate: no space", "gnt-node modify --offline=yes --auto-promote node3.lab.test", RepairNone)
 }
 
 // TestG9LostKeysAreNoReasonForNewOnes: verify --repair gives nobody the role of candidate

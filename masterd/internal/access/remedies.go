@@ -12,6 +12,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -43,7 +44,7 @@ func adviseOnLoss(n *state.Node) finding.Remedy {
 	if n.Flags.Offline {
 		return adviseDismissal("if the machine is off for good")
 	}
-	return finding.RunInCluster("gnt-node modify --offline=yes " + string(n.Name)).WithCondition("if the machine is gone")
+	return finding.RunInCluster(health.FormatOfflineCommand(n)).WithCondition("if the machine is gone")
 }
 
 // adviseContact returns the remedies for a node that does not answer. They need no running noded.

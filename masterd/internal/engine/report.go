@@ -139,7 +139,7 @@ func (r *Run) listInterimFindings() (list finding.List) {
 // listFinalFindings returns the findings to store with the end of the job.
 func (r *Run) listFinalFindings() (list finding.List) {
 	for _, u := range r.ListUnreachable() {
-		f := describeUnconfirmed(u)
+		f := describeUnconfirmed(r.State(), u)
 		if slices.Contains(r.advised, u.Node) {
 			f.Remedies = nil
 		}

@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
 
@@ -75,15 +76,16 @@ func describeBounds(u state.Unreachable) string {
 }
 
 // describeUnconfirmed returns the finding for a node that does not follow the newest map.
-func describeUnconfirmed(u state.Unreachable) finding.Finding {
+func describeUnconfirmed(s *state.State, u state.Unreachable) finding.Finding {
 	detail := cmp.Or(u.Answer, "it does not answer") + "; " + describeBounds(u)
 	if u.GrantsUntil != nil {
 		detail += "; its certificates for services expire at " + FormatExpiry(u.GrantsUntil)
 	}
 	f := finding.Finding{Code: "node-unconfirmed", Severity: finding.Warning, Subjects: finding.AboutNode(u.Node, detail), Text: "the change is not yet in force"}
 	if u.Answer == "" {
+		n := cmp.Or(s.Find(u.Node), &state.Node{Name: cluster.Name(u.Node)})
 		f.Remedies = []finding.Remedy{
-			finding.RunInCluster("gnt-node modify --offline=yes " + finding.QuoteWord(u.Node)).WithCondition("if the machine is gone"),
+			finding.RunInCluster(health.FormatOfflineCommand(n)).WithCondition("if the machine is gone"),
 		}
 	}
 	return limitTexts(f)

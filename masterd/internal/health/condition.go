@@ -3,8 +3,8 @@ package health
 import (
 	"slices"
 
-	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/masterd/state"
 )
 
 // Condition names what is the matter with a node. Scripts and alerts use these names, and each
@@ -75,10 +75,10 @@ func Descriptions() []Description { return slices.Clone(descriptions) }
 func IsCondition(code finding.Code) bool { return Condition(code).rank() >= 0 }
 
 // makeFinding returns the finding that a node has the condition.
-func (c Condition) makeFinding(node cluster.Name, detail string) finding.Finding {
+func (c Condition) makeFinding(n *state.Node, detail string) finding.Finding {
 	d := c.Describe()
 	return finding.Finding{
-		Code: finding.Code(c), Severity: d.Level, Subjects: finding.AboutNode(node, detail), Text: d.Text, Remedies: c.listRemedies(node),
+		Code: finding.Code(c), Severity: d.Level, Subjects: finding.AboutNode(n.Name, detail), Text: d.Text, Remedies: c.listRemedies(n),
 	}
 }
 

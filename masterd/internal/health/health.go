@@ -140,7 +140,7 @@ func (a *Assessment) FindNode(id cluster.NodeID) Node {
 	if i, ok := a.byID[id]; ok {
 		return a.Nodes[i]
 	}
-	return Node{ID: id, Findings: finding.List{Unknown.makeFinding("", "")}}
+	return Node{ID: id, Findings: finding.List{Unknown.makeFinding(&state.Node{}, "")}}
 }
 
 // ListNodes returns the names of the nodes that have a condition.

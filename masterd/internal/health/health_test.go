@@ -76,6 +76,20 @@ func TestConditionsOfANode(t *testing.T) {
 	}
 }
 
+func TestRemedyReplacesOnlyACandidate(t *testing.T) {
+	for node, want := range map[int]string{
+		2: "gnt-node modify --offline=yes --auto-promote node2.lab.test",
+		3: "gnt-node modify --offline=yes node3.lab.test",
+	} {
+		f, id := newFacts(t), statetest.ID(node)
+		f.Contacts[id] = Contact{Failed: true}
+		a := Assess(f)
+		if got := a.FindNode(id).Findings[0].Remedies; !slices.ContainsFunc(got, func(r finding.Remedy) bool { return r.Command == want }) {
+			t.Errorf("%+v lacks %q", got, want)
+		}
+	}
+}
+
 func TestLevelOfTheCluster(t *testing.T) {
 	for name, tc := range map[string]struct {
 		edit func(*Facts)
@@ -104,7 +118,7 @@ func TestDescriptions(t *testing.T) {
 		t.Error("the conditions are not sorted by their levels")
 	}
 	for _, d := range all {
-		if (d.Condition.listRemedies("node") != nil) != (d.Level.Rank() >= finding.Warning.Rank()) || (d.Level == finding.OK) != (d.Condition == Healthy) {
+		if (d.Condition.listRemedies(&state.Node{Name: "node"}) != nil) != (d.Level.Rank() >= finding.Warning.Rank()) || (d.Level == finding.OK) != (d.Condition == Healthy) {
 			t.Errorf("%+v", d)
 		}
 	}

@@ -35,7 +35,7 @@ func (f *Facts) assessNode(n *state.Node) Node {
 	slices.SortStableFunc(list, func(a, b symptom) int { return a.Condition.rank() - b.Condition.rank() })
 	node := Node{ID: n.UUID, Name: n.Name, Voter: n.Voter, VoterDown: n.Voter && c.Masterd == MasterdSilent && (c.Failed || !c.Locked)}
 	for _, s := range slices.CompactFunc(list, func(a, b symptom) bool { return a.Condition == b.Condition }) {
-		found := s.Condition.makeFinding(n.Name, s.Detail)
+		found := s.Condition.makeFinding(n, s.Detail)
 		if s.Condition == Unreachable {
 			found.Remedies = append(c.Silence.ListRemedies(n), found.Remedies...)
 		}

@@ -1,15 +1,25 @@
 package health
 
 import (
-	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/masterd/state"
 )
 
+// FormatOfflineCommand returns the command that sets a node offline. Without --auto-promote, the master
+// refuses that for a candidate that another node could replace.
+func FormatOfflineCommand(n *state.Node) string {
+	command := "gnt-node modify --offline=yes "
+	if n.Flags.MasterCandidate {
+		command += "--auto-promote "
+	}
+	return command + finding.QuoteWord(string(n.Name))
+}
+
 // listRemedies returns what ends the condition on a node. No command has a word from the node.
-func (c Condition) listRemedies(node cluster.Name) []finding.Remedy {
-	name := finding.QuoteWord(string(node))
+func (c Condition) listRemedies(n *state.Node) []finding.Remedy {
+	name := finding.QuoteWord(string(n.Name))
 	onNode := func(condition, command string) finding.Remedy {
-		return finding.RunOnNode(node, command).WithCondition(condition)
+		return finding.RunOnNode(n.Name, command).WithCondition(condition)
 	}
 	inCluster := func(condition, command string) finding.Remedy {
 		return finding.RunInCluster(command).WithCondition(condition)
@@ -17,7 +27,7 @@ func (c Condition) listRemedies(node cluster.Name) []finding.Remedy {
 	type list = []finding.Remedy
 	switch c {
 	case Unreachable:
-		return list{inCluster("if the machine is gone", "gnt-node modify --offline=yes "+name)}
+		return list{inCluster("if the machine is gone", FormatOfflineCommand(n))}
 	case CannotWrite, NotEnforcing, SSHDRefuses:
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:

@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/grants"
 	"rolekey/internal/safetext"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -71,7 +72,7 @@ func (c *course) judgeService(s service) service {
 		s.remedy = "gnt-cluster grants confirm " + string(s.Node)
 		return s.withProgress(failed, "the node keeps its files from before the recovery until: "+s.remedy)
 	case answer.Silent:
-		s.remedy = "gnt-node modify --offline=yes " + string(s.Node)
+		s.remedy = health.FormatOfflineCommand(s.node)
 		return s.withProgress(failed, "the node does not answer")
 	case answer.Report == nil:
 		return s.withProgress(pending, "the node has not answered yet")

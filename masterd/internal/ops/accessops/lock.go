@@ -10,6 +10,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/roles"
@@ -67,7 +68,7 @@ func lockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error
 	for _, n := range s.Candidates() {
 		if slices.Contains(s.Lock.Exposed, n.UUID) {
 			reportNotLocked(r, n, "the disk is readable, with the keys of a master candidate", missed[n.UUID],
-				finding.RunInCluster("gnt-node modify --offline=yes "+string(n.Name)).WithCondition("if the disk is lost"))
+				finding.RunInCluster(health.FormatOfflineCommand(n)).WithCondition("if the disk is lost"))
 		}
 	}
 	return nil
