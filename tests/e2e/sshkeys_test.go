@@ -287,6 +287,7 @@ func TestSSHSetup(t *testing.T) {
 		return nil
 	})
 	w.clean()
+	w.admin(0, "gnt-cluster", "renew-crypto", "--all", "--dry-run")
 	w.admin(0, "gnt-cluster", "modify", "--ssh-setup=yes")
 	for _, n := range w.others(w.master()) {
 		w.must(w.Login(w.ctx, w.node(w.master()), n))

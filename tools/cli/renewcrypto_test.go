@@ -60,6 +60,22 @@ func TestRenewCryptoAsks(t *testing.T) {
 	}
 }
 
+func TestRenewAllWithoutSSHSetup(t *testing.T) {
+	m := upgraded(t, 1)
+	m.b.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHSetup: new(false)}})
+	m.b.OnSubmit = func(id int64, op map[string]any) {
+		if op["new_ssh_keys"] == true || op["new_cluster_certificate"] != true {
+			t.Errorf("opcode %v", op)
+		}
+		u := succeeds(`[]`)
+		u.ID = id
+		m.b.Do(state.KindJobUpdate, u)
+	}
+	if r := m.run(Cluster, "renew-crypto", "--all", "-f"); r.code != ExitOK {
+		t.Errorf("%+v", r)
+	}
+}
+
 func TestRenewCryptoNamesWhatWaits(t *testing.T) {
 	m := upgraded(t, 1)
 	m.b.OnSubmit = func(id int64, op map[string]any) {

@@ -93,7 +93,26 @@ func renewCrypto(a *core.App, cmd *cobra.Command, f *renewFlags) error {
 	if err := confirmRenewal(a, f); err != nil {
 		return err
 	}
+	if err := omitUnmanagedSSHKeys(cmd.Context(), a, f); err != nil {
+		return err
+	}
 	return renewNow(cmd.Context(), a, f, own)
+}
+
+// omitUnmanagedSSHKeys takes the SSH keys out of --all if the cluster has none, because the master
+// would refuse the whole renewal.
+func omitUnmanagedSSHKeys(ctx context.Context, a *core.App, f *renewFlags) error {
+	if !f.all || f.SSHKeyType != nil || f.SSHKeyBits != nil {
+		return nil
+	}
+	var info wire.Info
+	if err := a.Client.Get(ctx, "/2/info", &info); err != nil {
+		return err
+	}
+	if f.SSHKeys = info.ModifySSHSetup; !f.SSHKeys {
+		a.PrintNote("The cluster does not manage SSH keys, so root's keys are not replaced.")
+	}
+	return nil
 }
 
 // CheckFlags refuses invalid combinations of flags, and sets flags that others imply.
