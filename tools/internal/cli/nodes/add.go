@@ -59,7 +59,7 @@ func NewAddCommand(a *core.App) *cobra.Command {
 	f := cmd.Flags()
 	at.addFlags(f, "require the node to join from this address and to use it (repeatable)")
 	f.Var(flagvalue.Duration{To: &ttl}, "ttl", "how long the join token is valid, at most 7d")
-	f.BoolVar(&req.Readd, "readd", false, "add a node again after its machine was reinstalled; this revokes the node's old keys")
+	f.BoolVar(&req.Readd, "readd", false, "add a node again after its machine was reinstalled; the join replaces the node's old keys")
 	f.Var(flagvalue.Switch{To: &req.MasterCapable}, "master-capable", "whether the node may become a master candidate")
 	f.Var(flagvalue.Switch{To: &req.VMCapable}, "vm-capable", "whether the node may host virtual machines (a flag for Ganeti's tools)")
 	f.StringSliceVar(&req.Tags, "tags", nil, "tags that the node gets when it joins, separated by commas (repeatable)")
