@@ -29,8 +29,8 @@ const (
 // Events of noded.
 const (
 	// A newer candidate map is in force. "before" and "after" have the "version", "hash" and "master" of the
-	// old and the new map. If the candidates changed, they are listed in candidates_removed and
-	// candidates_added. peer_node is the node that passed the map on, which need not be the master.
+	// old and the new map. candidates_removed and candidates_added list the nodes that lost or gained that
+	// role. peer_node is the sender of the map; any node can pass a map on.
 	MapAccepted Act = "map_accepted"
 	// The node saw two different signed maps with the same version, which indicates an attack. "before" and
 	// "after" have their hashes, and the maps are kept in /var/lib/rolekey/map/evidence/.
@@ -59,8 +59,9 @@ const (
 	// "op" is "doubtful", the connection may have used a revoked key, and "before" has possible_key and
 	// possible_person. If "op" is "address", the connection came from a node that lost its access.
 	SessionsEnded Act = "sessions_ended"
-	// Somebody logged in as root from the address "remote". "op" is the authentication method, "target" the
-	// sshd process, and "after.key" the fingerprint. The key's owner is in "person" if it is an administrator,
+	// Somebody logged in as root from the address "remote". "op" is the authentication method, "target" has the
+	// process ID of sshd, and "after.key" is the fingerprint of the key that was used.
+	// The key's owner is in "person" if it is an administrator,
 	// or in "actor" if it is a node. A key that all candidates share is attributed to the first candidate.
 	// noded may fail to notice a login; see docs/audit.rst#what-you-can-rely-on.
 	SSHLogin Act = "ssh_login"
@@ -168,8 +169,9 @@ const (
 	// This voter refused to sign a candidate map or a renewal of the map lease. Requests that the master
 	// canceled are not logged.
 	SignRefused Act = "sign_refused"
-	// The voter "target" claimed a Raft term (the election number in "op") more than 1,048,576 ahead of this
-	// node's. The claim was ignored, because using up all terms would make elections impossible.
+	// A voter claimed a Raft term (an election number) that exceeds this node's term by more than 1,048,576.
+	// "target" names the voter, and "op" has the claimed term.
+	// The claim was ignored, because using up all terms would make elections impossible.
 	TermRefused Act = "term_refused"
 	// The voter "target" sent data that would overwrite committed changes; "op" says how. This node ignores
 	// that voter for a while. Examine that voter, because either it runs from an old copy of its disk or
