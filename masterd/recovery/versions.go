@@ -3,9 +3,11 @@ package recovery
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"rolekey/candmap"
@@ -33,7 +35,7 @@ func (r *Recovery) askVersions(ctx context.Context, a *archive) []rpc.RecoverNod
 			node.Voter = c.Voter
 		}
 		var err error
-		if node.Version, err = askVersion(ctx, client, n); err != nil {
+		if node.Version, err = a.askVersion(ctx, client, n); err != nil {
 			node.Problem = err.Error()
 		}
 		return node
@@ -49,18 +51,54 @@ func (a *archive) known() []candmap.RosterNode {
 	return r.Nodes()
 }
 
-func askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode) (cluster.Version, error) {
+var (
+	errOtherMachine = errors.New("another machine answers at its address")
+	errUnknownKey   = errors.New("its key is newer than the backup, so it follows only with --maps")
+	errUnknownCA    = errors.New("its CA is newer than the backup, so it cannot follow: add it again with gnt-node add --readd")
+)
+
+// askVersion returns the version of a node's map. With a version, the error says why the node will not
+// follow the restored cluster.
+//
+// A node that has renewed its certificate since the backup cannot be authenticated. Its answer counts only
+// if it names a newer map, because that can only make the restore refuse.
+func (a *archive) askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode) (cluster.Version, error) {
 	ctx, cancel := context.WithTimeout(ctx, versionLimit)
 	defer cancel()
+	var presented atomic.Pointer[x509.Certificate]
 	to := rpc.Target{Addr: netip.AddrPortFrom(n.Addresses[0], n.Ports.Noded), Expect: func(cs tls.ConnectionState) error {
-		if len(cs.PeerCertificates) != 1 || !slices.Contains(n.Server, pki.PinOf(cs.PeerCertificates[0])) {
-			return errors.New("another machine answers at its address")
+		if len(cs.PeerCertificates) != 1 {
+			return errOtherMachine
 		}
+		if id, err := pki.Identify(cs.PeerCertificates[0]); err != nil || id.Node != n.UUID {
+			return errOtherMachine
+		}
+		presented.Store(cs.PeerCertificates[0])
 		return nil
 	}}
 	var h rpc.HealthReply
-	err := client.Call(ctx, to, rpc.MethodHealth, "", nil, &h)
-	return h.Version, err
+	if err := client.Call(ctx, to, rpc.MethodHealth, "", nil, &h); err != nil {
+		return cluster.Version{}, err
+	}
+	cert := presented.Load()
+	pinned := cert != nil && slices.Contains(n.Server, pki.PinOf(cert))
+	switch {
+	case cert == nil, !pinned && !h.Version.Newer(a.newest.At()):
+		return cluster.Version{}, errOtherMachine
+	case !a.knowsIssuer(cert):
+		return h.Version, errUnknownCA
+	case !pinned:
+		return h.Version, errUnknownKey
+	}
+	return h.Version, nil
+}
+
+// knowsIssuer reports whether a CA that the restored cluster trusts has signed a certificate.
+func (a *archive) knowsIssuer(cert *x509.Certificate) bool {
+	return slices.ContainsFunc(append([][]byte{a.State.CA.Cert}, a.State.CA.Old...), func(der []byte) bool {
+		ca, err := x509.ParseCertificate(der)
+		return err == nil && cert.CheckSignatureFrom(ca) == nil
+	})
 }
 
 // newerElsewhere refuses if a node holds a newer map than the newest at hand: nodes

@@ -2,12 +2,16 @@ package vcluster
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 
 	"rolekey/cluster"
+	"rolekey/masterd/opcode"
 	"rolekey/rpc"
 )
 
@@ -127,5 +131,72 @@ func TestRestoreIsRefused(t *testing.T) {
 			t.Errorf("given up, and it is %s: %v", s.State, err)
 		}
 		c.Must(Candidate(c.Node(2), true))
+	})
+}
+
+// TestG5RestoreAfterRenewal: the backup does not know the keys of the surviving node. The restore still
+// notices that node's newer map, and with this map a removal stays in force. The node follows, unless
+// the CA is new: then the restore says that it must be added again.
+func TestG5RestoreAfterRenewal(t *testing.T) {
+	for name, renewal := range map[string]Change{
+		"node certificates": {ID: opcode.ClusterRenewCrypto, NewCerts: true},
+		"CA":                {ID: opcode.ClusterRenewCrypto, NewCA: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
+				p := newCrowd(c, "alice", "bob")
+				backup, err := c.Master().ClearBackup(id.(*age.X25519Identity))
+				c.must(err)
+				c.Must(renewal)
+				p.Job(p.submit(remove("bob")))
+				c.Settle()
+				st, err := c.State()
+				c.must(err)
+
+				first := c.Machine()
+				req := rpc.RestoreRequest{Cluster: st.Cluster.UUID, Node: cluster.NewUUID(), Incarnation: 1, Name: first.Name, SSHSetup: true, Backup: backup}
+				c.Await(Limit, func() error {
+					if err = first.local.Do(t.Context(), "POST", rpc.LocalRestore, req, nil); cluster.CodeOf(err) == cluster.CodeUnavailable {
+						return err
+					}
+					return nil
+				})
+				if cluster.CodeOf(err) != cluster.CodeMapOlder {
+					t.Errorf("without the maps: %v", err)
+				}
+				first.PowerOff()
+
+				done := c.restoreOnFresh(id, backup, true)
+				named := slices.ContainsFunc(done.Nodes, func(n rpc.RecoverNode) bool {
+					return n.Name == c.Node(4).Name && strings.Contains(n.Problem, "--readd")
+				})
+				if named != renewal.NewCA {
+					t.Errorf("nodes: %+v", done.Nodes)
+				}
+				if named {
+					c.joinAgain(c.Node(4))
+				}
+				c.Await(Limit, func() error {
+					s, err := c.Node(4).Status()
+					if err == nil && (s.Version.Epoch != done.Version.Epoch || !s.Fresh) {
+						return fmt.Errorf("node4 holds map %s; fresh: %v", s.Version, s.Fresh)
+					}
+					return err
+				})
+				c.Pass(time.Second)
+				p.letIn([]*Node{c.Node(4)}, "alice")
+			})
+		})
+	}
+}
+
+// joinAgain does the same as gnt-node add --readd, noded leave and noded join.
+func (c *Cluster) joinAgain(n *Node) {
+	c.t.Helper()
+	c.Must(Change{ID: opcode.NodeReadd, Node: string(n.Name)})
+	c.must(n.local.Do(c.t.Context(), "POST", rpc.LocalLeave, rpc.LeaveRequest{Certain: true}, nil))
+	token := c.readdToken(n)
+	c.Await(Limit, func() error {
+		return n.local.Do(c.t.Context(), "POST", rpc.LocalJoin, rpc.JoinRequest{Token: token}, &rpc.JoinReply{})
 	})
 }

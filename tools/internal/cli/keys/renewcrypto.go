@@ -189,6 +189,9 @@ type RenewReport struct {
 
 func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICertificate) error {
 	a.PrintNote("%s", f.ChooseWording("Replacing the selected keys. Run gnt-cluster verify afterwards.", "Checking what would be replaced."))
+	if f.ClusterCertificate && !f.DryRun {
+		a.PrintNote("Then make a new backup. After a restore of an earlier one, you would have to add all nodes again.")
+	}
 	if f.verbose {
 		for _, part := range f.listParts() {
 			a.PrintNote("To be replaced: %s", part)
