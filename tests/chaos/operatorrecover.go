@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/internal/pending"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tests/chaos/judge"
@@ -29,12 +30,33 @@ func (o *operator) prepareLoss(ctx context.Context, person string) error {
 	if err := o.ensurePresent(ctx, person); err != nil {
 		return err
 	}
-	return o.within(patience, func() error {
+	return o.within(recovery, func() error {
 		if o.countNodes(o.isVoter) < scriptPool {
 			return errors.New("fewer than three nodes vote")
 		}
-		return o.world.Check()
+		return errors.Join(o.checkNoRenewalOrIsolation(ctx), o.world.Check())
 	})
+}
+
+// checkNoRenewalOrIsolation returns an error while the master has such work left. If a recovery interrupts
+// it, root must add or isolate nodes again, which the operator does not do.
+func (o *operator) checkNoRenewalOrIsolation(ctx context.Context) error {
+	master, err := o.findMaster(ctx)
+	if err != nil {
+		return err
+	}
+	masterd := rpc.NewLocalClient(master.DialMasterd)
+	defer masterd.Close()
+	var reply rpc.LocalKeysReply
+	if err := masterd.Do(ctx, http.MethodGet, rpc.LocalKeysState+"?"+pending.Query+"=1", nil, &reply); err != nil {
+		return err
+	}
+	for _, w := range reply.Pending {
+		if slices.Contains([]pending.Kind{pending.Job, pending.Lock, pending.Certificates, pending.Isolation}, w.Kind) {
+			return fmt.Errorf("the master has pending work: %s", w.Kind)
+		}
+	}
+	return nil
 }
 
 // cutOff cuts a node off from all others until mendAll.
