@@ -91,7 +91,12 @@ func (n *Node) masterStays(ctx context.Context, b ballot) bool {
 }
 
 // measureLeaderless returns how long this node has had no contact with a leader since it started.
-func (n *Node) measureLeaderless() time.Duration { return min(n.measureSilence(), time.Since(n.began)) }
+func (n *Node) measureLeaderless() time.Duration {
+	if n.Leads() { // raft updates the last contact only when the leadership ends
+		return 0
+	}
+	return min(n.measureSilence(), time.Since(n.began))
+}
 
 // findMaster returns the master by the map, or "".
 func (n *Node) findMaster() raft.ServerID {

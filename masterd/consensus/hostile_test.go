@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"rolekey/cluster"
 )
 
 // hostile3 runs f with two voters and a third one that only f speaks for.
@@ -100,6 +102,24 @@ func TestG3VotesAreRationed(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestG3MasterStaysAfterLongOffice: the time in office does not count as time without a leader, after
+// which any voter may be elected.
+func TestG3MasterStaysAfterLongOffice(t *testing.T) {
+	cluster3(t, func(t *testing.T, boxes []*box) {
+		lead, term := boxes[0], boxes[0].node.Term()
+		lead.lan.rules.Store(&Rules{Majority: true, Master: true})
+		lead.lan.master.Store(lead.id)
+		time.Sleep((masterWait + 1) * DefaultTiming.Election) // why-sleep: virtual time
+		if err := boxes[2].node.AskLeader(t.Context(), lead.id); cluster.CodeOf(err) != cluster.CodeConflict {
+			t.Errorf("the request is not refused: %v", err)
+		}
+		time.Sleep(twoElections) // why-sleep: virtual time
+		if !lead.node.Leads() || lead.node.Term() != term {
+			t.Errorf("%s leads in term %d, want %s in term %d", lead.node.Leader(), lead.node.Term(), lead.id, term)
+		}
+	})
 }
 
 // TestG3AnswersAreRationed: root on a voter answers every message with a higher term.
