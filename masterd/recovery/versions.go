@@ -54,7 +54,7 @@ func (a *archive) known() []candmap.RosterNode {
 var (
 	errOtherMachine = errors.New("another machine answers at its address")
 	errUnknownKey   = errors.New("its key is newer than the backup, so it follows only with --maps")
-	errUnknownCA    = errors.New("its CA is newer than the backup, so it cannot follow: add it again with gnt-node add --readd")
+	errUnknownCA    = errors.New("its CA is newer than the backup, so it cannot follow: add it again with gnt-node add --readd NAME")
 )
 
 // askVersion returns the version of a node's map. With a version, the error says why the node will not

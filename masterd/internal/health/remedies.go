@@ -8,11 +8,11 @@ import (
 // FormatOfflineCommand returns the command that sets a node offline. Without --auto-promote, the master
 // refuses that for a candidate that another node could replace.
 func FormatOfflineCommand(n *state.Node) string {
-	command := "gnt-node modify --offline=yes "
+	name := finding.QuoteWord(string(n.Name))
 	if n.Flags.MasterCandidate {
-		command += "--auto-promote "
+		return "gnt-node modify --offline=yes --auto-promote " + name
 	}
-	return command + finding.QuoteWord(string(n.Name))
+	return "gnt-node modify --offline=yes " + name
 }
 
 // listRemedies returns what ends the condition on a node. No command has a word from the node.
