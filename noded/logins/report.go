@@ -25,6 +25,7 @@ const (
 // Report lists the account's authenticated connections, and what ended ones left running. Before
 // that it ends those that turn out to have a revoked key.
 func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
+	s.awaitDecisions(ctx)
 	out := s.makeReport(ctx)
 	if s.noteUnknown(out) && wake.Pause(ctx, hangupWait, nil) == nil { // a colleague may be logging in or out
 		out = s.makeReport(ctx)

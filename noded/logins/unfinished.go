@@ -1,10 +1,13 @@
 package logins
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
 
+	"rolekey/internal/slack"
+	"rolekey/internal/wake"
 	"rolekey/noded/processes"
 	"rolekey/rpc"
 )
@@ -15,6 +18,8 @@ import (
 const (
 	watchPause = 250 * time.Millisecond // between these sweeps
 	watchAfter = 2 * time.Second        // for sshd's file, which follows the decision
+
+	decisionWait = time.Second // the longest time that a report waits for sshd to decide new logins
 )
 
 // isUnfinished reports whether sshd has not decided the login.
@@ -41,4 +46,27 @@ func (s *Sessions) listUnfinished(v survey) (list []rpc.SSHConnection) {
 		}
 	}
 	return list
+}
+
+// awaitDecisions gives sshd a moment to decide the new logins that a report would list as unfinished.
+// Probes, noded's own among them, and the logins of programs look like a login that waits for a second
+// factor, but they end or are identified without anybody's input.
+func (s *Sessions) awaitDecisions(ctx context.Context) {
+	if d, err := s.cfg.SSHD(ctx); err != nil || !d.SeveralMethods || !s.record.hasDoubts() {
+		return
+	}
+	limit, cancel := slack.WithTimeout(ctx, decisionWait)
+	defer cancel()
+	for {
+		v, err := s.endAndSurvey(ctx) // the report names the error
+		if err != nil || !slices.ContainsFunc(v.logins, s.mayBeDecidedSoon) || wake.Pause(limit, personPause, nil) != nil {
+			return
+		}
+	}
+}
+
+// mayBeDecidedSoon reports whether a login is new, is not identified yet, and may have a revoked key.
+func (s *Sessions) mayBeDecidedSoon(l *login) bool {
+	isNew := processes.SinceBoot()-l.began() < slack.Add(withPeople.age)
+	return isNew && (l.isUnfinished() || l.id.certainty == unidentified) && len(s.record.findDoubts(l.name())) > 0
 }
