@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net/netip"
 	"slices"
 	"sync/atomic"
@@ -53,8 +54,8 @@ func (a *archive) known() []candmap.RosterNode {
 
 var (
 	errOtherMachine = errors.New("another machine answers at its address")
-	errUnknownKey   = errors.New("its key is newer than the backup, so it follows only with --maps")
-	errUnknownCA    = errors.New("its CA is newer than the backup, so it cannot follow: add it again with gnt-node add --readd NAME")
+	errUnknownKey   = errors.New("the backup does not know its key, so it follows only with --maps")
+	errUnknownCA    = errors.New("the backup does not know its CA, so it cannot follow: add it again with gnt-node add --readd NAME")
 )
 
 // askVersion returns the version of a node's map. With a version, the error says why the node will not
@@ -77,7 +78,8 @@ func (a *archive) askVersion(ctx context.Context, client *rpc.Client, n candmap.
 		return nil
 	}}
 	var h rpc.HealthReply
-	if err := client.Call(ctx, to, rpc.MethodHealth, "", nil, &h); err != nil {
+	err := client.Call(ctx, to, rpc.MethodHealth, "", nil, &h)
+	if err != nil {
 		return cluster.Version{}, err
 	}
 	cert := presented.Load()
@@ -86,11 +88,14 @@ func (a *archive) askVersion(ctx context.Context, client *rpc.Client, n candmap.
 	case cert == nil, !pinned && !h.Version.Newer(a.newest.At()):
 		return cluster.Version{}, errOtherMachine
 	case !a.knowsIssuer(cert):
-		return h.Version, errUnknownCA
+		err = errUnknownCA
 	case !pinned:
-		return h.Version, errUnknownKey
+		err = errUnknownKey
 	}
-	return h.Version, nil
+	if !pinned {
+		err = fmt.Errorf("this answer is unauthenticated; %w", err)
+	}
+	return h.Version, err
 }
 
 // knowsIssuer reports whether a CA that the restored cluster trusts has signed a certificate.
@@ -106,7 +111,11 @@ func (a *archive) knowsIssuer(cert *x509.Certificate) bool {
 func (a *archive) newerElsewhere(ignore bool) error {
 	for _, n := range a.nodes {
 		if !ignore && n.Version.Newer(a.newest.At()) {
-			return cluster.Errorf(cluster.CodeMapOlder, "%s holds map %s, and the newest at hand is %s: nodes that were removed since would come back", n.Name, n.Version, a.newest.At()).
+			text := fmt.Sprintf("%s holds map %s, and the newest at hand is %s: nodes that were removed since would come back", n.Name, n.Version, a.newest.At())
+			if n.Problem != "" {
+				text += " (" + n.Problem + ")"
+			}
+			return cluster.Errorf(cluster.CodeMapOlder, "%s", text).
 				WithHint("copy /var/lib/rolekey/map from that node and give it with --maps; or, if that node lies, --ignore-newer")
 		}
 	}

@@ -161,7 +161,7 @@ func TestG5RestoreAfterRenewal(t *testing.T) {
 					}
 					return nil
 				})
-				if cluster.CodeOf(err) != cluster.CodeMapOlder {
+				if cluster.CodeOf(err) != cluster.CodeMapOlder || !strings.Contains(err.Error(), "unauthenticated") {
 					t.Errorf("without the maps: %v", err)
 				}
 				first.PowerOff()

@@ -33,8 +33,8 @@ func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.R
 		}
 	}
 	printf("%d of %d other nodes were reached. The others follow when they hear of the new map.", reached, len(r.Nodes))
-	printf("A node cannot follow if its certificates or its CA are newer than the recovered state; add it again.")
 	printf("Until their leases expire, they obey the master that they know.")
+	printf("A node cannot follow if its certificates or its CA are newer than the recovered state; add it again.")
 	if r.Behind {
 		a.PrintWarning("This node's state is older than that map. Facts that are not in the map and its roster, such as tags, come from the old state.")
 		a.PrintWarning("Certificates, passwords and recipient keys that people got since then are lost.")
