@@ -82,7 +82,7 @@ func (c *check) reportSilence(n *state.Node, err error) {
 	default:
 		f = c.reportNode(n, CodeNodeRPC, "while contacting node: %v", err).setCause("noded does not answer", why)
 	}
-	gone := runInCluster("%s", health.FormatOfflineCommand(n)).WithCondition("if the machine is gone")
+	gone := health.AdviseOffline(n, "if the machine is gone")
 	f.setRemedies(RepairNone, append(callerror.ClassifyError(err).ListRemedies(n), gone)...)
 	c.silent[n.UUID] = f.setCondition(health.Unreachable)
 }

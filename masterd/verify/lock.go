@@ -52,7 +52,7 @@ func (c *check) checkLocks(ctx context.Context) {
 			c.reportNode(n, CodeNodeKey, "Its disk is readable, with the keys that make it a master candidate%s", formatReason(err)).
 				setRemedies(RepairNone,
 					giveAdvice("bring %s back, then the master renews these keys", n.Name),
-					runInCluster("%s", health.FormatOfflineCommand(n)).WithCondition("if its disk is lost"))
+					health.AdviseOffline(n, "if its disk is lost"))
 		case slices.Contains(c.s.Lock.Exposed, n.UUID):
 			c.reportNode(n, CodeNodeKey, "Its disk may still hold readable keys of the cluster, because it was locked after they were made").
 				setRemedies(RepairLock, repairRemedy, runInCluster("gnt-cluster modify --autolock=yes").WithCondition("or"))

@@ -40,8 +40,8 @@ func adviseRemoval(n *state.Node) finding.Remedy {
 	return runInCluster("gnt-node remove %s", n.Name).WithCondition("if it does not come back")
 }
 
-func (c *check) adviseOffline(node string) finding.Remedy {
-	return finding.RunInCluster(health.FormatOfflineCommand(cmp.Or(c.s.Find(node), &state.Node{Name: cluster.Name(node)})))
+func (c *check) adviseOffline(node, condition string) finding.Remedy {
+	return health.AdviseOffline(cmp.Or(c.s.Find(node), &state.Node{Name: cluster.Name(node)}), condition)
 }
 
 // listDefaultRemedies returns the remedies of a finding that sets none. node is empty for the cluster.
@@ -53,7 +53,7 @@ func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 		}
 		return []finding.Remedy{runInCluster("gnt-cluster renew-crypto --new-node-certificates --node %s", node)}
 	case CodeNodeRPC:
-		return []finding.Remedy{runOnNode(node, "systemctl restart rolekey-noded"), c.adviseOffline(node).WithCondition("if the machine is gone")}
+		return []finding.Remedy{runOnNode(node, "systemctl restart rolekey-noded"), c.adviseOffline(node, "if the machine is gone")}
 	case CodeNodeNet:
 		return []finding.Remedy{giveAdvice("noded tries again automatically"), adviseJournal(node, "rolekey-noded")}
 	case CodeNodeSSH:
@@ -66,7 +66,7 @@ func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 		return []finding.Remedy{repairRemedy}
 	case CodeNodeGate:
 		return []finding.Remedy{
-			c.adviseOffline(node).WithCondition("to isolate the node"), giveAdvice("find out which program runs there instead of the other nodes' noded"),
+			c.adviseOffline(node, "to isolate the node"), giveAdvice("find out which program runs there instead of the other nodes' noded"),
 			runInCluster("gnt-node add --readd %s", node).WithCondition("after a new installation"),
 		}
 	case CodeNodeHooks:

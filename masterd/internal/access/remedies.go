@@ -44,7 +44,7 @@ func adviseOnLoss(n *state.Node) finding.Remedy {
 	if n.Flags.Offline {
 		return adviseDismissal("if the machine is off for good")
 	}
-	return finding.RunInCluster(health.FormatOfflineCommand(n)).WithCondition("if the machine is gone")
+	return health.AdviseOffline(n, "if the machine is gone")
 }
 
 // adviseContact returns the remedies for a node that does not answer. They need no running noded.

@@ -85,7 +85,7 @@ func describeUnconfirmed(s *state.State, u state.Unreachable) finding.Finding {
 	if u.Answer == "" {
 		n := cmp.Or(s.Find(u.Node), &state.Node{Name: cluster.Name(u.Node)})
 		f.Remedies = []finding.Remedy{
-			finding.RunInCluster(health.FormatOfflineCommand(n)).WithCondition("if the machine is gone"),
+			health.AdviseOffline(n, "if the machine is gone"),
 		}
 	}
 	return limitTexts(f)

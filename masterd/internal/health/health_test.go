@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -84,7 +85,10 @@ func TestRemedyReplacesOnlyACandidate(t *testing.T) {
 		f, id := newFacts(t), statetest.ID(node)
 		f.Contacts[id] = Contact{Failed: true}
 		a := Assess(f)
-		if got := a.FindNode(id).Findings[0].Remedies; !slices.ContainsFunc(got, func(r finding.Remedy) bool { return r.Command == want }) {
+		isWanted := func(r finding.Remedy) bool {
+			return r.Command == want && strings.Contains(r.Condition, "promote another node") == strings.Contains(want, "--auto-promote")
+		}
+		if got := a.FindNode(id).Findings[0].Remedies; !slices.ContainsFunc(got, isWanted) {
 			t.Errorf("%+v lacks %q", got, want)
 		}
 	}

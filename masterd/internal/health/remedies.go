@@ -15,6 +15,15 @@ func FormatOfflineCommand(n *state.Node) string {
 	return "gnt-node modify --offline=yes " + name
 }
 
+// AdviseOffline returns the remedy that sets a node offline under a condition. For a candidate it names
+// the side effect, because a promoted node becomes root on the others.
+func AdviseOffline(n *state.Node, condition string) finding.Remedy {
+	if n.Flags.MasterCandidate {
+		condition += " (this may promote another node to master candidate)"
+	}
+	return finding.RunInCluster(FormatOfflineCommand(n)).WithCondition(condition)
+}
+
 // listRemedies returns what ends the condition on a node. No command has a word from the node.
 func (c Condition) listRemedies(n *state.Node) []finding.Remedy {
 	name := finding.QuoteWord(string(n.Name))
@@ -27,7 +36,7 @@ func (c Condition) listRemedies(n *state.Node) []finding.Remedy {
 	type list = []finding.Remedy
 	switch c {
 	case Unreachable:
-		return list{inCluster("if the machine is gone", FormatOfflineCommand(n))}
+		return list{AdviseOffline(n, "if the machine is gone")}
 	case CannotWrite, NotEnforcing, SSHDRefuses:
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:

@@ -68,7 +68,7 @@ func lockData(ctx context.Context, r *engine.Run, left *engine.Checkpoint) error
 	for _, n := range s.Candidates() {
 		if slices.Contains(s.Lock.Exposed, n.UUID) {
 			reportNotLocked(r, n, "the disk is readable, with the keys of a master candidate", missed[n.UUID],
-				finding.RunInCluster(health.FormatOfflineCommand(n)).WithCondition("if the disk is lost"))
+				health.AdviseOffline(n, "if the disk is lost"))
 		}
 	}
 	return nil
