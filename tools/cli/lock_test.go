@@ -57,7 +57,9 @@ func TestAutolock(t *testing.T) {
 	if jobs := m.jobs(); len(jobs) > 0 {
 		t.Fatalf("jobs %v", jobs)
 	}
-	m.want(Cluster, "modify", "--autolock=yes", "--identity", own)
+	if r := m.run(Cluster, "modify", "--autolock=yes", "--identity", own); r.code != ExitOK || !strings.Contains(r.err, "make a new backup") {
+		t.Fatalf("%+v", r)
+	}
 	m.ends(succeeds(`[["not_locked","node3.lab.test"]]`))
 	r := m.run(Cluster, "modify", "--autolock=no")
 	if r.code != ExitPending || !strings.Contains(r.err, "node3.lab.test") {

@@ -71,7 +71,7 @@ func TestRenewAllWithoutSSHSetup(t *testing.T) {
 		u.ID = id
 		m.b.Do(state.KindJobUpdate, u)
 	}
-	if r := m.run(Cluster, "renew-crypto", "--all", "-f"); r.code != ExitOK {
+	if r := m.script(Cluster, "renew-crypto", "--all", "-f", "--json"); r.code != ExitOK || !strings.Contains(r.err, "root's keys are not replaced") {
 		t.Errorf("%+v", r)
 	}
 }

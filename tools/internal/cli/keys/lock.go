@@ -74,6 +74,9 @@ func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFla
 				return err
 			}
 			body.Proof = code
+			if !s.DryRun {
+				adviseNewBackup(a)
+			}
 		}
 	}
 	return putLock(ctx, a, s, body)

@@ -110,7 +110,7 @@ func omitUnmanagedSSHKeys(ctx context.Context, a *core.App, f *renewFlags) error
 		return err
 	}
 	if f.SSHKeys = info.ModifySSHSetup; !f.SSHKeys {
-		a.PrintNote("The cluster does not manage SSH keys, so root's keys are not replaced.")
+		a.PrintWarning("The cluster does not manage SSH keys, so root's keys are not replaced.")
 	}
 	return nil
 }
@@ -190,7 +190,7 @@ type RenewReport struct {
 func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICertificate) error {
 	a.PrintNote("%s", f.ChooseWording("Replacing the selected keys. Run gnt-cluster verify afterwards.", "Checking what would be replaced."))
 	if f.ClusterCertificate && !f.DryRun {
-		a.PrintNote("Then make a new backup. After a restore of an earlier one, you would have to add all nodes again.")
+		adviseNewBackup(a)
 	}
 	if f.verbose {
 		for _, part := range f.listParts() {
@@ -222,6 +222,11 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		}
 		return nil
 	})
+}
+
+// adviseNewBackup is for commands that replace the cluster's CA.
+func adviseNewBackup(a *core.App) {
+	a.PrintNote("The cluster gets a new CA, so make a new backup afterwards. After a restore of an earlier one, you would have to add all nodes again.")
 }
 
 // describeSuccess returns the result of a renewal that leaves nothing open.
