@@ -43,6 +43,7 @@ type Process struct {
 	Title  string        // its command line, which sshd replaces
 
 	program string // the kernel's name for it
+	script  bool   // it has the name of one of sshd's programs, but an interpreter runs it
 	running bool   // it exists, and is no zombie
 	caught  uint64 // the signals for which it has a handler, one bit for each
 }
@@ -72,6 +73,7 @@ func (d Dir) Describe(n ID) Process { return d.describe(n, d.read(n.PID, "stat")
 func (d Dir) describe(n ID, stat []byte) Process {
 	p := parseStat(stat)
 	p.ID, p.Title = n, d.Title(n.PID)
+	p.script = strings.HasPrefix(p.program, "sshd") && d.isScript(p)
 	return p
 }
 

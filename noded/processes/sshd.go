@@ -48,7 +48,17 @@ func ServedBy(title string) (state string, ok bool) {
 // BelongsToSSHD reports whether the process is one of sshd's. A process that has ended has
 // no title.
 func (p Process) BelongsToSSHD() bool {
-	return IsSSHD(p.Title) || p.Title != "" && sshdProgram().MatchString(p.program)
+	return IsSSHD(p.Title) || p.Title != "" && !p.script && sshdProgram().MatchString(p.program)
+}
+
+// isScript reports whether neither the title nor the executed file names sshd, although the kernel does.
+// The kernel names a script's process after the script, such as /etc/init.d/sshd or sshd-keygen.
+func (d Dir) isScript(p Process) bool {
+	if first, _, _ := strings.Cut(p.Title, " "); strings.Contains(first, "sshd") {
+		return false
+	}
+	exe, err := os.Readlink(d.File(p.PID, "exe"))
+	return err == nil && !strings.Contains(filepath.Base(exe), "sshd")
 }
 
 // acceptsConnections reports whether the process is a listener of sshd, or a copy that a

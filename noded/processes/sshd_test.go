@@ -1,9 +1,14 @@
 package processes
 
 import (
+	"errors"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"syscall"
 	"testing"
+
+	"rolekey/noded/sshdtest"
 )
 
 func catching(signals ...syscall.Signal) (mask uint64) {
@@ -85,5 +90,27 @@ func TestDescribeThisProcess(t *testing.T) {
 	}
 	if uid, ok := System.User(p.PID); !ok || uid != os.Getuid() {
 		t.Errorf("user %d, %v", uid, ok)
+	}
+}
+
+// TestScriptIsNotSSHD: the kernel names a script's process after the script, such as an init script or
+// a wrapper, and a shell catches the same signals as a server of channels.
+func TestScriptIsNotSSHD(t *testing.T) {
+	for _, name := range []string{"sshd", "sshd-keygen"} {
+		path := filepath.Join(t.TempDir(), name)
+		sshdtest.WriteScript(t, path, "#!/bin/sh\ntrap : CHLD; echo; read line\n")
+		cmd := exec.Command(path, "-T")
+		in, errIn := cmd.StdinPipe()
+		out, errOut := cmd.StdoutPipe()
+		if err := errors.Join(errIn, errOut, cmd.Start()); err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { in.Close(); _ = cmd.Wait() })
+		if _, err := out.Read(make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		if p := System.Describe(ID{PID: cmd.Process.Pid}); p.ProgramName() != name || p.BelongsToSSHD() || System.ServesWithoutTCP(p) {
+			t.Errorf("%+v is %s", p, describeRole(p))
+		}
 	}
 }

@@ -41,6 +41,7 @@ func (d Dir) ServesWithoutTCP(p Process) bool {
 			return false
 		}
 	}
+	// Meanwhile it or its parent may have ended, or a script may have executed sshd -T.
 	now := d.Describe(p.ID)
-	return now.ServesConnection() && now.Parent == p.Parent // neither it nor its parent has ended meanwhile
+	return now.ServesConnection() && now.Parent == p.Parent && (IsSSHD(now.Title) || now.ServesChannels())
 }
