@@ -36,8 +36,7 @@ func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
 	return out
 }
 
-// noteUnknown reports whether a session is unknown that the last report did not have, or a connection of which the
-// journal may yet tell.
+// noteUnknown reports whether a session or a connection is not identified that the last report did not have.
 func (s *Sessions) noteUnknown(r rpc.LoginsReport) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -47,7 +46,7 @@ func (s *Sessions) noteUnknown(r rpc.LoginsReport) bool {
 		s.unknown = append(s.unknown, l.Session)
 	}
 	for _, c := range r.Connections {
-		if s.cfg.Journal != nil && c.Key == "" && c.Method == "" {
+		if c.Key == "" && c.Method == "" {
 			s.unknown = append(s.unknown, fmt.Sprint("process ", c.PID))
 		}
 	}
