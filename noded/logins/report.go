@@ -25,10 +25,10 @@ const (
 // Report lists the account's authenticated connections, and what ended ones left running. Before
 // that it ends those that turn out to have a revoked key.
 func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
-	s.awaitDecisions(ctx)
-	out := s.makeReport(ctx)
+	deadline := time.Now().Add(slack.Add(decisionWait))
+	out := s.makeReport(ctx, deadline)
 	if s.noteUnknown(out) && wake.Pause(ctx, hangupWait, nil) == nil { // a colleague may be logging in or out
-		out = s.makeReport(ctx)
+		out = s.makeReport(ctx, deadline)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,9 +91,9 @@ func (s *Sessions) ListOtherAccounts(ctx context.Context) (list []rpc.AccountKey
 	return list
 }
 
-func (s *Sessions) makeReport(ctx context.Context) rpc.LoginsReport {
+func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.LoginsReport {
 	out := rpc.LoginsReport{Connections: []rpc.SSHConnection{}, Boot: s.record.data.Boot}
-	v, err := s.surveyOpen(ctx)
+	v, err := s.surveyDecided(ctx, deadline)
 	if err != nil {
 		out.Problems = []string{"cannot list SSH connections: " + safetext.Line(err.Error())}
 		return out

@@ -48,19 +48,16 @@ func (s *Sessions) listUnfinished(v survey) (list []rpc.SSHConnection) {
 	return list
 }
 
-// awaitDecisions gives sshd a moment to decide the new logins that a report would list as unfinished.
-// Probes, noded's own among them, and the logins of programs look like a login that waits for a second
-// factor, but they end or are identified without anybody's input.
-func (s *Sessions) awaitDecisions(ctx context.Context) {
-	if d, err := s.cfg.SSHD(ctx); err != nil || !d.SeveralMethods || !s.record.hasDoubts() {
-		return
-	}
-	limit, cancel := slack.WithTimeout(ctx, decisionWait)
+// surveyDecided is surveyOpen, but gives sshd until the deadline to decide the new logins that a report
+// would list as unfinished. Probes, noded's own among them, and the logins of programs look like a login
+// that waits for a second factor, but they end or are identified without anybody's input.
+func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (survey, error) {
+	limit, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for {
-		v, err := s.endAndSurvey(ctx) // the report names the error
-		if err != nil || !slices.ContainsFunc(v.logins, s.mayBeDecidedSoon) || wake.Pause(limit, personPause, nil) != nil {
-			return
+		v, err := s.surveyOpen(ctx)
+		if err != nil || !v.sshd.SeveralMethods || !slices.ContainsFunc(v.logins, s.mayBeDecidedSoon) || wake.Pause(limit, personPause, nil) != nil {
+			return v, err
 		}
 	}
 }

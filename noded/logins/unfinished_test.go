@@ -12,7 +12,8 @@ import (
 )
 
 // TestReportWaitsForNewLogins: where sshd demands several methods, a login is under way when alice is
-// removed. The report lists it only if it stays undecided.
+// removed. No sweep has seen it, as if the client had named the account late. The report lists it only
+// if it stays undecided.
 func TestReportWaitsForNewLogins(t *testing.T) {
 	for name, c := range map[string]struct {
 		options                 string
@@ -46,9 +47,6 @@ func TestReportWaitsForNewLogins(t *testing.T) {
 			known.SeveralMethods = true
 			s.cfg.SSHD = func(context.Context) (SSHD, error) { return known, nil }
 			s.RevokePeople([]sshkeys.Person{{Name: "alice", Keys: []cluster.SSHKey{d.Public("alice")}}}, nil)
-			if err := s.Settle(t.Context()); err != nil {
-				t.Fatal(err)
-			}
 			s.cfg.Admits = func(context.Context) Access { // the report has seen the login
 				if !c.stalls {
 					sign()
