@@ -60,19 +60,22 @@ func TestRenewCryptoAsks(t *testing.T) {
 	}
 }
 
-func TestRenewAllWithoutSSHSetup(t *testing.T) {
-	m := upgraded(t, 1)
-	m.b.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHSetup: new(false)}})
-	m.b.OnSubmit = func(id int64, op map[string]any) {
-		if op["new_ssh_keys"] == true || op["new_cluster_certificate"] != true {
-			t.Errorf("opcode %v", op)
+func TestRenewAllFollowsSSHSetup(t *testing.T) {
+	for _, setup := range []bool{false, true} {
+		m := upgraded(t, 1)
+		m.b.Do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{SSHSetup: &setup}})
+		m.b.OnSubmit = func(id int64, op map[string]any) {
+			if (op["new_ssh_keys"] == true) != setup || op["new_cluster_certificate"] != true {
+				t.Errorf("SSH setup %v: opcode %v", setup, op)
+			}
+			u := succeeds(`[]`)
+			u.ID = id
+			m.b.Do(state.KindJobUpdate, u)
 		}
-		u := succeeds(`[]`)
-		u.ID = id
-		m.b.Do(state.KindJobUpdate, u)
-	}
-	if r := m.script(Cluster, "renew-crypto", "--all", "-f", "--json"); r.code != ExitOK || !strings.Contains(r.err, "root's keys are not replaced") {
-		t.Errorf("%+v", r)
+		r := m.script(Cluster, "renew-crypto", "--all", "-f", "--json")
+		if r.code != ExitOK || strings.Contains(r.err, "root's keys are not replaced") == setup {
+			t.Errorf("SSH setup %v: %+v", setup, r)
+		}
 	}
 }
 
