@@ -1,0 +1,137 @@
+package checkout
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"rolekey/internal/testing/suite"
+)
+
+// Artifact is something that the Makefile builds for tests, in a directory of its own below
+// bin/test.
+type Artifact struct {
+	name     string
+	makeArgs []string
+
+	once sync.Once
+	dir  string
+	err  error
+}
+
+// withSlack lengthens the short time limits of the daemons; see package slack.
+const withSlack = "LDFLAGS=-X rolekey/internal/slack.linked=3s"
+
+var (
+	// Programs are the programs as they are shipped.
+	Programs = &Artifact{name: "programs", makeArgs: []string{"programs"}}
+	// LabPrograms have longer time limits, which a busy machine does not reach.
+	LabPrograms = &Artifact{name: "lab", makeArgs: []string{"programs", withSlack}}
+	// RacePrograms are LabPrograms with the race detector, which needs a C compiler.
+	RacePrograms = &Artifact{name: "race", makeArgs: []string{
+		"programs", "PROGRAMS=rolekey", withSlack, "CGO_ENABLED=1", "GOFLAGS=" + strings.Join(ListRaceFlags(), " "),
+	}}
+	// Packages are the two Debian packages, in the subdirectory packages.
+	Packages = &Artifact{name: "debian", makeArgs: []string{"deb", "deb-client", "PROGRAMS=rolekey"}}
+)
+
+// ListRaceFlags returns the options of the go command that turn on the race detector. To save time,
+// it checks neither libraries that only compute, nor unsafe pointers, which the product does not use.
+func ListRaceFlags() []string {
+	flags := []string{"-race", "-gcflags=all=-d=checkptr=0"}
+	for _, library := range []string{
+		"crypto/internal/fips140/edwards25519/...", "crypto/internal/fips140/nistec/...",
+		"crypto/internal/fips140/bigmod", "crypto/internal/fips140/mlkem",
+		"golang.org/x/crypto/blowfish", "golang.org/x/crypto/scrypt", "golang.org/x/crypto/argon2", "encoding/base64",
+	} {
+		flags = append(flags, "-gcflags="+library+"=-race=false")
+	}
+	return flags
+}
+
+// Build returns the directory of the artifact, and builds it first if any file of the tree has
+// changed since the last build. A process looks at the tree only once.
+func (a *Artifact) Build() (string, error) {
+	DisableTestCache()
+	a.once.Do(func() {
+		var root string
+		if root, a.err = FindRoot(); a.err == nil {
+			a.dir, a.err = a.buildIn(root)
+		}
+	})
+	return a.dir, a.err
+}
+
+// MustBuild is Build for a test, which fails on an error.
+func (a *Artifact) MustBuild(t testing.TB) string {
+	t.Helper()
+	suite.RequirePrograms(t, "make")
+	dir, err := a.Build()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func (a *Artifact) buildIn(root string) (string, error) {
+	lock, err := acquireLock(root, a.name)
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	sources, err := hashSources(root)
+	if err != nil {
+		return "", fmt.Errorf("read the source tree: %w", err)
+	}
+	bin := filepath.Join("bin", "test", a.name)
+	dir := filepath.Join(root, bin)
+	stamp := filepath.Join(dir, "sources.sha256")
+	if built, err := os.ReadFile(stamp); err == nil && string(built) == sources {
+		return dir, nil
+	}
+	// Programs are replaced in place, because a running cluster may start them at any time. A
+	// package has its version in its name, so the old one would stay.
+	for _, outdated := range []string{stamp, filepath.Join(dir, "packages")} {
+		if err := os.RemoveAll(outdated); err != nil {
+			return "", err
+		}
+	}
+	cmd := exec.Command("make", slices.Concat([]string{"-s", "BIN=" + bin}, a.makeArgs)...)
+	// The result must not depend on how the test itself was built or started.
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "MAKEFLAGS=", "GOFLAGS=", "LDFLAGS=", "CGO_ENABLED=0", "VERSION=")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s: %w\n%s", bin, err, out)
+	}
+	return dir, os.WriteFile(stamp, []byte(sources), 0o644)
+}
+
+// hashSources returns a hash of Go's version, and of all files of the tree that a build may read.
+func hashSources(root string) (string, error) {
+	sum := sha256.New()
+	fmt.Fprintln(sum, runtime.Version())
+	tree := os.DirFS(root)
+	err := fs.WalkDir(tree, ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if entry.IsDir() && slices.Contains([]string{".git", ".cache", "bin"}, path) {
+			return fs.SkipDir
+		}
+		info, err := fs.Stat(tree, path) // fails for a link that an editor uses as a lock
+		if err != nil || !info.Mode().IsRegular() || strings.HasSuffix(path, "_test.go") {
+			return nil
+		}
+		content, err := fs.ReadFile(tree, path)
+		fmt.Fprintf(sum, "%q %v %x\n", path, info.Mode(), sha256.Sum256(content))
+		return err
+	})
+	return fmt.Sprintf("%x\n", sum.Sum(nil)), err
+}
