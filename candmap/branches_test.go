@@ -10,6 +10,8 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	_ "rolekey/internal/testing/seeded"
+	"rolekey/internal/testing/suite"
 )
 
 // split is a cluster whose voters 1 to 3 were replaced by 4 to 6. A node that was away
@@ -90,6 +92,8 @@ func sameMap(a, b candmap.Envelope) bool { return a.Hash() == b.Hash() }
 // TestMinorityCannotMislead: whatever a minority of those who know more answers, the node
 // follows the true branch.
 func TestMinorityCannotMislead(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	s := newSplit()
 	rapid.Check(t, func(t *rapid.T) {
 		honest := rapid.IntRange(1, 6).Draw(t, "honest nodes with a newer map")

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
+	"rolekey/internal/testing/suite"
 )
 
 // players is the number of nodes. Their keys have the numbers 1 to 12. The recovery keys
@@ -87,6 +88,8 @@ func (h *history) attackers(t *rapid.T) []int {
 }
 
 func TestG3NoForgeryIsAccepted(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	rapid.Check(t, func(t *rapid.T) {
 		h := drawHistory(t)
 		keys := h.attackers(t)

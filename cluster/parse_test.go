@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "rolekey/internal/testing/seeded"
 )
 
 // parsers has the parser of each text form. The table, property and fuzz tests

@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/masterip"
 	"rolekey/rpc"
 )
@@ -117,6 +118,7 @@ func TestClusterAddressFollowsTheMap(t *testing.T) {
 // TestStaleMasterHoldsNoClusterAddress: under best_effort, too, where it goes
 // on to serve: another may be master by now.
 func TestStaleMasterHoldsNoClusterAddress(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	h, k := newHost(t), &wires{}
 	h.cfg.Kernel = k

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/audit"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -16,6 +17,7 @@ import (
 // TestG4RemovalWhileDown: a node that missed a removal ends the person's idle connection,
 // although the file of a colleague's killed sshd makes it doubtful, and audits that.
 func TestG4RemovalWhileDown(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, h, d := administered(t, included, "alice", "bob")
 	id := h.member().id.Node

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -23,6 +24,7 @@ func (h *host) deny(r rpc.DenyRequest) string {
 // TestG4UndoWithoutAMaster: after a restart without news the undo lets a person in again, or says why
 // not. A person who is shut out does not count for the guard.
 func TestG4UndoWithoutAMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, h, d := administered(t, included, "alice", "bob")
 	w.admins(admin(d, "alice"), admin(d, "bob"))

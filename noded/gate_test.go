@@ -14,6 +14,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -116,6 +117,7 @@ func TestG4AckComesLast(t *testing.T) {
 // TestG4HungMasterdIsTold: a masterd that does not confirm is a problem of the
 // acknowledgement, and does not keep it back.
 func TestG4HungMasterdIsTold(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, first := founded(t)
 	hang := make(chan struct{})
@@ -150,6 +152,7 @@ func TestG4BlockProblemIsTold(t *testing.T) {
 // TestG5DemotedLosesKeys: the keys go with the role, those of masterd too, and
 // although the first attempt fails.
 func TestG5DemotedLosesKeys(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, _ := founded(t)
 	second := joined(t, w)

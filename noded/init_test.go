@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -126,6 +127,7 @@ var errCrash = errors.New("crash")
 // TestG7InitCrash crashes before every step; running init again completes it,
 // with the same cluster and node once they were chosen.
 func TestG7InitCrash(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	for _, step := range []string{"request", "keys", "recovery", "bootstrap", "write", "map", "commit"} {
 		t.Run(step, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -54,6 +55,7 @@ func TestJoin(t *testing.T) {
 // TestG7JoinCrash crashes before every step; the same string then completes the
 // join with the same keys.
 func TestG7JoinCrash(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, _ := founded(t)
 	for _, step := range []string{"request", "keys", "admit", "write", "map", "commit"} {

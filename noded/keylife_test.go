@@ -15,6 +15,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -81,6 +82,7 @@ func mustOrder(t *testing.T, w *world, h *host, o rpc.SSHKeyOrder) cluster.SSHKe
 // TestKeyChangeByTheMap follows a candidate through types and storages, by the
 // master's own calls, with a restart of noded in the middle of each change.
 func TestKeyChangeByTheMap(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, _ := founded(t)
 	h := joined(t, w)
@@ -137,6 +139,7 @@ func TestKeyChangeByTheMap(t *testing.T) {
 // TestG7KeyChangeCrash fails before each step of a change, restarts noded, and
 // goes on. At no moment does the node hold none of the keys that the map lists.
 func TestG7KeyChangeCrash(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, _ := founded(t)
 	h := joined(t, w)

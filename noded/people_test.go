@@ -14,6 +14,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
@@ -88,6 +89,7 @@ func TestG4PeopleOfTheMap(t *testing.T) {
 // TestG4PeopleEndByThemselves: a person's time is over while the node hears nothing, or while
 // its noded does not run.
 func TestG4PeopleEndByThemselves(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	for _, restart := range []bool{false, true} {
 		h := newHost(t)
@@ -127,6 +129,7 @@ func TestG4PeopleEndByThemselves(t *testing.T) {
 // TestPeopleInEveryMode: people's keys stand in authorized_keys also if sshd asks noded for
 // those of nodes, and if the map is stale.
 func TestPeopleInEveryMode(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, h, f := foundedWithSSHD(t)
 	key := newSSHKey(t)
@@ -157,6 +160,7 @@ func TestPeopleInEveryMode(t *testing.T) {
 // TestAuthInfoDropIn: noded has sshd tell the keys of sessions, and takes that back with the
 // rest. It reports a setting of the administrator that goes before its own.
 func TestAuthInfoDropIn(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	for options, problem := range map[string]string{
 		included:                         "",

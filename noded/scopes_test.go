@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
@@ -55,6 +56,7 @@ func (n scopeNode) publishScope(nodes ...cluster.NodeID) {
 
 // TestG4NodeLeavesScope: dana's access ends as for a removal, also if noded does not run meanwhile.
 func TestG4NodeLeavesScope(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	for _, restart := range []bool{false, true} {
 		n := newScopeNode(t)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // awaitFailure waits until an attempt has failed, and checks how often sshd was reloaded so far.
@@ -67,6 +68,7 @@ func TestHopelessSwitchReloadsNothing(t *testing.T) {
 // TestSlowSwitchHoldsNoMap: while a login is under way, the node acknowledges the map and keeps the
 // keys in the file. It completes the switch by itself.
 func TestSlowSwitchHoldsNoMap(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, h, f := foundedWithSSHD(t)
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: h.addr().AsSlice()}}

@@ -15,6 +15,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshcommand"
 	"rolekey/rpc"
@@ -119,6 +120,7 @@ func TestLeaveTakesTheDropInAway(t *testing.T) {
 // TestG4AnswersFollowTheLease: a stale map lets nobody in, unless the policy
 // says so.
 func TestG4AnswersFollowTheLease(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, h, f := foundedWithSSHD(t)
 	id, key := h.member().id.Node, h.ownKey()
@@ -239,6 +241,7 @@ func awaitAnswer(t *testing.T, question func() error) {
 // TestG7SwitchCrashes: noded dies at each step of a switch, and at each step
 // before the keys open the node. The next start finishes.
 func TestG7SwitchCrashes(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	for _, way := range []cluster.SSHAuthorize{cluster.AuthorizeCommand, cluster.AuthorizeFile} {
 		for n := 0; ; n++ {

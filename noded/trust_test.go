@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -105,6 +106,8 @@ func TestG3LongSleep(t *testing.T) {
 }
 
 func TestTrustNobodyAnswers(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	t.Parallel()
 	s := newSleeper(t)
 	s.wake()
@@ -119,6 +122,8 @@ func TestTrustNobodyAnswers(t *testing.T) {
 
 // What a node pins when it falls asleep is all that it knows others by.
 func TestTrustRenewedCertificates(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	t.Parallel()
 	w, first := founded(t)
 	h := joined(t, w)
@@ -222,6 +227,8 @@ func TestG7DamagedMap(t *testing.T) {
 }
 
 func TestTrustWithNothingLeft(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	t.Parallel()
 	w, _ := founded(t)
 	h := joined(t, w)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/internal/audit"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/rpc"
 )
@@ -26,6 +27,7 @@ func (h *host) hasBlock(path string) bool {
 // TestG8ManagerRewrites: what a configuration manager does to the files is put
 // right within a few seconds, its own lines stay, and it is written down.
 func TestG8ManagerRewrites(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	_, h := founded(t)
 	keys, known, dropIn := h.cfg.SSH.AuthorizedKeys, h.cfg.SSH.KnownHosts, h.cfg.Paths.SSHDropIn()

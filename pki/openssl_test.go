@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // TestOpenSSLVerifies: clients of the remote API use OpenSSL. It must accept the
@@ -19,7 +20,7 @@ import (
 func TestOpenSSLVerifies(t *testing.T) {
 	openssl, err := exec.LookPath("openssl")
 	if err != nil {
-		t.Skip("there is no openssl here")
+		suite.ReportMissing(t, "%v", err)
 	}
 	const name = cluster.Name("cluster.example")
 	ca := newTestCA(t)

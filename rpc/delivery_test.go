@@ -18,6 +18,7 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/pki"
 )
 
@@ -130,6 +131,7 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 // TestSlowLargeBodyEndsItsTurn: a peer that has its turn and sends nothing is cut
 // off long before the time limit of a body.
 func TestSlowLargeBodyEndsItsTurn(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := newWorld(t)
 	srv := w.serve(4, map[string]Handler{"map-put": func(_ context.Context, q *Request) (any, error) { return nil, q.Decode(new(MapDelivery)) }})
 	c := w.client(pki.KindIdentity, 5, srv)

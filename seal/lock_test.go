@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	_ "rolekey/internal/testing/seeded"
 )
 
 // lockOf returns the lock key whose bytes have all the same value.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // askable returns an sshd that answers questions here, even if this machine has no
@@ -185,7 +186,7 @@ func TestNoRunDir(t *testing.T) {
 func TestRevocationList(t *testing.T) {
 	keygen, err := exec.LookPath("ssh-keygen")
 	if err != nil {
-		t.Skip("SKIP: no ssh-keygen")
+		suite.ReportMissing(t, "%v", err)
 	}
 	dir := t.TempDir()
 	var keys []cluster.SSHKey

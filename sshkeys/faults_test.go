@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/testing/suite"
 )
 
 // faultFS is this machine's file system. Any operation on it can be made to fail.
@@ -217,6 +218,7 @@ func blockOf(lines ...string) string { return begin + strings.Join(lines, "") + 
 // lost, an incomplete revocation must be reported, and the next Apply must repair
 // everything.
 func TestG4FaultAtEveryOperation(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	disks := map[string]func(int, string, string) error{"good": goodDisk, "full": fullDisk}
 	for _, c := range faultCases {
 		for name, disk := range disks {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 func host(name string, port uint16, addrs ...string) Host {
@@ -113,7 +114,7 @@ func sshG(t *testing.T, config string, args ...string) map[string]string {
 	t.Helper()
 	ssh, err := exec.LookPath("ssh")
 	if err != nil {
-		t.Skip("no ssh program here")
+		suite.ReportMissing(t, "%v", err)
 	}
 	out, err := exec.CommandContext(t.Context(), ssh, append([]string{"-F", config, "-G"}, args...)...).CombinedOutput()
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // admits reports whether sshd, according to its manual, accepts a key from an
@@ -149,6 +150,7 @@ func strict(f File) string {
 // TestJudge logs in to a real sshd with many lines, each of which accepts only one
 // thing, and compares the results with admits.
 func TestJudge(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	n := startNode(t)
 	signer, key := newSigner(t)
 	mkdir(t, filepath.Dir(n.authKey.Path), 0o700)

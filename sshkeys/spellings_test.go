@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // spell returns a key with another name before the blob, and with changes in the blob's fields.
@@ -124,6 +125,7 @@ func mustSigner[K crypto.Signer](key K, err error) ssh.Signer {
 // TestSpellingsAgainstSSHD: a key is reported exactly if a real sshd lets it in. Versions of sshd differ
 // in the short names that they read within a blob, so these may be reported in vain.
 func TestSpellingsAgainstSSHD(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	n, now := startNode(t), time.Now()
 	mkdir(t, filepath.Dir(n.authKey.Path), 0o700)
 	ed, _ := newSigner(t)
@@ -177,7 +179,7 @@ func TestAuthorityAgainstSSHD(t *testing.T) {
 func TestSpellingsOfSecurityKeys(t *testing.T) {
 	keygen, err := exec.LookPath("ssh-keygen")
 	if err != nil {
-		t.Skip("SKIP: no ssh-keygen")
+		suite.ReportMissing(t, "%v", err)
 	}
 	point := KeyOf(mustSigner(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)).PublicKey())
 	for kind, k := range map[string]cluster.SSHKey{ssh.KeyAlgoSKED25519: fixedKey(1), ssh.KeyAlgoSKECDSA256: point} {

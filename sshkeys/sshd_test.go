@@ -17,41 +17,21 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
 )
 
 // findSSHD returns the sshd to test against, or skips if none is installed.
 func findSSHD(t *testing.T) string {
 	t.Helper()
-	cached, err := filepath.Abs("../.cache/openssh/usr/sbin/sshd")
-	if err != nil {
-		t.Fatal(err)
+	path := checkout.RequireSSHD(t)
+	if _, err := ProbeSSHD(t.Context(), path); err != nil {
+		t.Fatal("sshd does not start:", err)
 	}
-	for _, path := range []string{os.Getenv("ROLEKEY_SSHD"), "/usr/sbin/sshd", cached} {
-		if _, err := os.Stat(path); path == "" || err != nil && path != os.Getenv("ROLEKEY_SSHD") {
-			continue
-		}
-		if _, err := ProbeSSHD(t.Context(), path); err != nil {
-			t.Fatal("sshd does not start:", err)
-		}
-		if _, err := exec.LookPath("ssh"); err != nil {
-			t.Skip("SKIP: no ssh program for the test against a real sshd")
-		}
-		return path
+	if _, err := exec.LookPath("ssh"); err != nil {
+		suite.ReportMissing(t, "%v", err)
 	}
-	t.Skip("SKIP: no sshd is installed; set ROLEKEY_SSHD, or unpack openssh-server and libwrap0 into .cache/openssh")
-	return ""
-}
-
-// TestMain makes the libraries of an unpacked openssh-server available.
-func TestMain(m *testing.M) {
-	dirs, _ := filepath.Glob("../.cache/openssh/*/lib/*")
-	more, _ := filepath.Glob("../.cache/openssh/lib/*")
-	for _, dir := range append(dirs, more...) {
-		if abs, err := filepath.Abs(dir); err == nil && strings.HasSuffix(dir, "linux-gnu") {
-			_ = os.Setenv("LD_LIBRARY_PATH", abs+":"+os.Getenv("LD_LIBRARY_PATH"))
-		}
-	}
-	os.Exit(m.Run())
+	return path
 }
 
 // An sshd that root runs needs an account "sshd" and /run/sshd, and here a home of
@@ -392,6 +372,7 @@ func TestG4ExpiryInAnyZone(t *testing.T) {
 // TestG4ExpiresByItself: nobody changes the file any more, as if noded were dead.
 // sshd itself refuses the key after the expiry, and not before.
 func TestG4ExpiresByItself(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	n := startNode(t)
 	signer, key := newSigner(t)
 	a := Authorized{Node: nodeB, Keys: []cluster.SSHKey{key}, From: from("127.77.0.9/32")}
@@ -429,7 +410,7 @@ func TestRealSSHChecksHostKey(t *testing.T) {
 func TestRealTools(t *testing.T) {
 	keygen, err := exec.LookPath("ssh-keygen")
 	if err != nil {
-		t.Skip("SKIP: no ssh-keygen program")
+		suite.ReportMissing(t, "%v", err)
 	}
 	d := KeyDir{Path: t.TempDir()}
 	k, _, err := d.Ensure(nodeA)

@@ -6,11 +6,13 @@ import (
 
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
+	"rolekey/internal/testing/suite"
 )
 
 // After a new map all nodes change their metadata. In a large cluster that must not hold up
 // announcements, which tell nodes that missed the next map of it.
 func TestAnnouncementsPassMetadata(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	inBubble(t, 80, func(fl *fleet) {
 		fl.startAll()
 		time.Sleep(2 * time.Minute) // why-sleep: virtual time, until the nodes have met

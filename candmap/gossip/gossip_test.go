@@ -15,6 +15,8 @@ import (
 	"rolekey/internal/testing/memnet"
 )
 
+//testsum:norace thousands of goroutines in virtual time can crash the detector
+
 func TestAnnouncementReachesAll(t *testing.T) {
 	inBubble(t, 20, func(fl *fleet) {
 		fl.startAll()

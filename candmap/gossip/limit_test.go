@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/candmap/gossip"
+	"rolekey/internal/testing/suite"
 )
 
 // MaxMessage is computed from constants of memberlist. This test checks it: a message of
@@ -34,6 +35,7 @@ func TestMaxMessageIsExact(t *testing.T) {
 // TestConvergence measures, in virtual time with one millisecond of latency,
 // how long an announcement takes to reach every node by gossip alone.
 func TestConvergence(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, size := range []int{5, 20, 50} {
 		inBubble(t, size, func(fl *fleet) {
 			start := time.Now()

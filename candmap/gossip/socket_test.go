@@ -10,6 +10,7 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/candmap/gossip"
+	"rolekey/internal/testing/suite"
 )
 
 // freePort returns a port that is free for TCP and UDP on an address.
@@ -66,6 +67,7 @@ func realNode(t *testing.T, env candmap.Envelope, r *candmap.Roster, n int, news
 
 // TestRealSockets uses the sockets of this machine.
 func TestRealSockets(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	var nodes []candmap.RosterNode
 	for i, a := range []string{"127.0.0.1", "127.0.0.2"} {
 		node := ct.RosterNode(i + 1)

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "rolekey/internal/testing/seeded"
 )
 
 // tests/systems/selinux runs the rest of the package on a kernel with SELinux.

@@ -2,7 +2,7 @@
 //
 // It is for limits that only a fault should reach, such as the wait for a daemon on the same
 // machine. A stalled process reaches them without a fault. A test in the same process calls Set.
-// For tests with real daemons, the linker sets the slack of a second program, bin/lab/rolekey.
+// For tests with real daemons, the linker sets the slack of a second program, in bin/test/lab.
 // No option, file or variable of the environment does, so the program that is shipped always has
 // the declared limits.
 package slack
@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// linked is the slack as a duration, such as "3s". The Makefile sets it for bin/lab/rolekey.
+// linked is the slack as a duration, such as "3s". Package checkout has the linker set it.
 var linked string
 
 var extra atomic.Int64

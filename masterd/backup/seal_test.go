@@ -15,6 +15,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/input/recipients"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -24,9 +25,7 @@ import (
 // gpg runs GnuPG with a home folder of its own.
 func gpg(t *testing.T) func(stdin []byte, args ...string) []byte {
 	t.Helper()
-	if _, err := exec.LookPath("gpg"); err != nil {
-		t.Skip("gpg is not installed")
-	}
+	suite.RequirePrograms(t, "gpg")
 	home, err := os.MkdirTemp("", "gpg") // t.TempDir is too long for the agent's socket
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"rolekey/internal/testing/suite"
 )
 
 // sumFSM keeps all applied commands, and signals changes.
@@ -218,6 +220,7 @@ func checkApplied(t *testing.T, got []string, n int) {
 // TestRaftOnTheseStores runs three servers, each with its own data key. A fourth joins by
 // snapshot, and then all of them restart from their files.
 func TestRaftOnTheseStores(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	members := []*member{newMember(t, "n1"), newMember(t, "n2"), newMember(t, "n3")}
 	var servers raft.Configuration
 	for _, m := range members {

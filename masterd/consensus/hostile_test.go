@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // hostile3 runs f with two voters and a third one that only f speaks for.
@@ -80,6 +81,7 @@ const twoElections = 8 * time.Second
 // office sometimes, but not keep the others without a leader. If only the master hands over, it
 // has no effect at all.
 func TestG3VotesAreRationed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, rules := range []Rules{{Majority: true}, {Majority: true, Master: true}} {
 		for _, transfer := range []bool{true, false} {
 			hostile3(t, rules, func(t *testing.T, lead, b *box, hostile raft.ServerID) {

@@ -12,6 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state"
 )
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/seal"
 )
 
@@ -219,6 +220,7 @@ func snapsNewest(t *testing.T, s *Snapshots) string {
 // TestG7ResealBesideRaft changes the key again and again while raft commits commands and
 // takes snapshots. A restart with only the last key finds all commands.
 func TestG7ResealBesideRaft(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	m := newMember(t, "n1")
 	m.start(t)
 	servers := raft.Configuration{Servers: []raft.Server{{ID: m.id, Address: raft.ServerAddress(m.id)}}}

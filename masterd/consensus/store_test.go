@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/seal"
 )
 
@@ -217,6 +218,8 @@ func TestLogStoreKeepsEveryField(t *testing.T) {
 
 // TestLogStoreModel compares random operations and restarts with a map in memory.
 func TestLogStoreModel(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	d := newDisk(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		if err := os.RemoveAll(d.db()); err != nil {

@@ -16,6 +16,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/tpm"
 	"rolekey/internal/tpm/tpmtest"
 	"rolekey/rpc"
@@ -140,6 +141,7 @@ func (m *machine) wantState(status rpc.TPMStatus, problem string) {
 // TestG7TPMUnlocksAfterEachStep stops each change of the lock at each write. With or without a restart
 // of masterd in between, the TPM alone opens the keyring after a reboot, and the change is completed.
 func TestG7TPMUnlocksAfterEachStep(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, c := range map[string]struct{ from, to uint64 }{"renew": {1, 2}, "off": {1, 0}, "on again": {0, 3}} {
 		for _, then := range []string{"reboot", "restart", "retry"} {
 			t.Run(name+"/"+then, func(t *testing.T) {

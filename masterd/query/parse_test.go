@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "rolekey/internal/testing/seeded"
 )
 
 // plain returns the JSON form, without the escapes of < and >.

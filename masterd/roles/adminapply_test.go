@@ -20,6 +20,8 @@ import (
 	"rolekey/masterd/state/statetest"
 )
 
+//testsum:norace the package starts no goroutines
+
 // team is the cluster of people at the newest level. Node 3 can be in a scope, and has the tag db.
 type team struct {
 	*statetest.Lab

@@ -6,6 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state/statetest"
 )

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -15,6 +16,7 @@ import (
 // TestRevocationsStayDeliverable: a description that would revoke too many certificates is
 // refused, and the way that the error names works.
 func TestRevocationsStayDeliverable(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const issues = 500
 	l := granting(t)
 	c := grants.Config{Authorities: []string{"services"}}

@@ -14,6 +14,8 @@ import (
 	"rolekey/masterd/state/statetest"
 )
 
+//testsum:norace the package starts no goroutines
+
 func code(err error) cluster.Code { return cluster.CodeOf(err) }
 
 func snapshot(t statetest.TB, s *state.State) []byte {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 )
 
@@ -31,7 +32,7 @@ func startNginx(t *testing.T, url string) *http.Client {
 	t.Helper()
 	const program = "/usr/sbin/nginx"
 	if _, err := os.Stat(program); err != nil {
-		t.Skip("SKIP: nginx is missing; it is in Debian's package nginx-light")
+		suite.ReportMissing(t, "nginx is missing; it is in Debian's package nginx-light")
 	}
 	dir := t.TempDir()
 	config := filepath.Join(dir, "nginx.conf")

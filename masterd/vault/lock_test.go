@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/input/recipients"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/lock"
 	"rolekey/rpc"
 	"rolekey/seal"
@@ -108,6 +109,8 @@ var errCrash = errors.New("crash")
 // end of the power. The keys open afterwards: without a person after a restart, and by a
 // person's key after a reboot. The next Follow completes the change.
 func TestG6LockCrashes(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	p := newPeople(t, "alice", "bob", "carol")
 	on, off := p.order(1, "alice", "bob"), p.order(3)
 	for name, c := range map[string]struct{ from, to rpc.LockOrder }{

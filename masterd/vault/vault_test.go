@@ -16,6 +16,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state/statetest"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -153,6 +154,7 @@ func TestVaultFilesArePrivate(t *testing.T) {
 // created or destroyed may leave it. A repeated request always works, except when sealed
 // data has lost its keyring; then Destroy helps.
 func TestG7VaultAfterACrash(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const files = 6
 	for mask := range 1 << files {
 		at := layout(t)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // others are things that somebody else may do to a grant, by hand or with an old backup. $V is
@@ -46,6 +48,7 @@ var others = map[string]string{
 // TestOthersChanges: Problems tells what others did, and Put repairs it. Neither changes
 // anything outside of the folder.
 func TestOthersChanges(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, command := range others {
 		t.Run(name, func(t *testing.T) {
 			s, outside := open(t, Config{}), filepath.Join(memory(t), "outside")

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/hookstest"
 	"rolekey/rpc"
 )
@@ -112,6 +113,7 @@ func TestHooksThatOthersCouldWriteAreRefused(t *testing.T) {
 }
 
 func TestHooksAreBounded(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	h, dir := testHooks(t)
 	h.phase = time.Hour
 	alive := hookstest.NewLife(t)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	_ "rolekey/internal/testing/seeded"
 )
 
 // listAssignments returns all ways to give the logins files of their own; -1 is no file.

@@ -12,6 +12,7 @@ import (
 
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 )
@@ -82,6 +83,7 @@ func TestG4PersonForgiven(t *testing.T) {
 // TestG4RealPeople opens sessions on a real sshd. Then alice loses her key, bob may only
 // come from elsewhere, and nothing happens to carol. They share an office.
 func TestG4RealPeople(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, c := range map[string]struct {
 		from, key string
 		options   string

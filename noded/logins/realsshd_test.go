@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
@@ -42,6 +43,7 @@ func prefixes(addrs ...string) (list []netip.Prefix) {
 // key and the address of its node. "peer" is the key of another candidate, and "shared"
 // is one that both nodes had.
 func TestG4RealSessions(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	asks := map[bool]string{true: "ExposeAuthInfo yes", false: "ExposeAuthInfo no"}
 	for name, c := range map[string]struct {
 		hides bool // sshd does not expose keys
@@ -189,7 +191,7 @@ func TestG4RealIPv4Mapped(t *testing.T) {
 func TestG4ControlMaster(t *testing.T) {
 	program, err := exec.LookPath("ssh")
 	if err != nil {
-		t.Skip("SKIP: no ssh")
+		suite.ReportMissing(t, "%v", err)
 	}
 	d := sshdtest.Start(t, sshdtest.OwnAddress(), "", "lost")
 	id := filepath.Join(d.Dir, "id")

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
+	_ "rolekey/internal/testing/seeded"
 )
 
 var (

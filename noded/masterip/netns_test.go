@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 )
 
@@ -28,9 +29,7 @@ type lan struct {
 
 func newLAN(t *testing.T) *lan {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs network namespaces, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
 	if os.Geteuid() != 0 {
 		t.Skip("needs root, to make network namespaces")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -79,6 +80,8 @@ func agentKeys(t *testing.T, root string) *Set {
 // TestRealSSHKeys logs in with keys of every kind, from files and from memory,
 // with OpenSSH on both ends, while one key replaces the other.
 func TestRealSSHKeys(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	d := sshdtest.Start(t, "127.61.7.1", "LogLevel VERBOSE")
 	for _, storage := range []cluster.SSHKeyStorage{cluster.StorageFile, cluster.StorageAgent} {
 		k := agentKeys(t, filepath.Join(t.TempDir(), "a b%d"))

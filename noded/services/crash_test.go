@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 )
 
 // changes is a change of everything at once.
@@ -121,6 +122,7 @@ func TestRestoredFiles(t *testing.T) {
 
 // TestFullDisk keeps what there is, and loses nothing that had to go.
 func TestFullDisk(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	inTime(t, func(t *testing.T, w *world, n *node) {
 		w.change(func() { before(w) })
 		n.settled(t)

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -135,6 +136,7 @@ func TestOwnRevocation(t *testing.T) {
 // TestRenewal: at two thirds of the lifetime, with a new key, and with a master that is away for
 // ten days at the worst moment.
 func TestRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	inTime(t, func(t *testing.T, w *world, n *node) {
 		w.change(func() { w.grants = []grants.Grant{certGrant("db")} })
 		first := n.settled(t).Grants[0]

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 	"rolekey/pki/services"
 )
 
@@ -66,6 +67,7 @@ func failing(left int) func(string) error {
 // TestAnyHistory: whatever happens, the files of the node are in the end what the master grants,
 // and pairs match at any moment.
 func TestAnyHistory(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for seed := range uint64(25) {
 		inTime(t, func(t *testing.T, w *world, n *node) {
 			r := rand.New(rand.NewPCG(seed, 0))

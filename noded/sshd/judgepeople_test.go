@@ -14,6 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 )
@@ -29,6 +30,7 @@ func newPublicKey(t *testing.T, kind string, bits int) cluster.SSHKey {
 
 // TestJudgePeople asks a real sshd. A key counts as refused only if no origin of its owner is left.
 func TestJudgePeople(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	ed, rsa := newPublicKey(t, "ed25519", 0), newPublicKey(t, "rsa", 3072)
 	revoked := filepath.Join(t.TempDir(), "revoked")
 	public, _ := ssh.ParsePublicKey(ed.Blob)

@@ -28,6 +28,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/waittest"
 	"rolekey/sshkeys"
 )
@@ -171,23 +172,11 @@ func (d *Server) Command(more ...string) *exec.Cmd {
 	return exec.Command(args[0], args[1:]...)
 }
 
-// findProgram returns the first sshd that is installed. The one that ROLEKEY_SSHD names must exist.
+// findProgram returns the sshd for tests. One that does not start is a failure.
 func findProgram(t *testing.T) string {
 	t.Helper()
-	path := os.Getenv("ROLEKEY_SSHD")
-	for _, p := range []string{"/usr/sbin/sshd", "../../.cache/openssh/bin/sshd", "../.cache/openssh/bin/sshd"} {
-		if _, err := os.Stat(p); path == "" && err == nil {
-			path = p
-		}
-	}
-	if path == "" {
-		t.Skip("SKIP: no sshd is installed; set ROLEKEY_SSHD")
-	}
-	path, err := filepath.Abs(path)
-	if err == nil {
-		_, err = sshkeys.ProbeSSHD(t.Context(), path)
-	}
-	if err != nil {
+	path := checkout.RequireSSHD(t)
+	if _, err := sshkeys.ProbeSSHD(t.Context(), path); err != nil {
 		t.Fatal("sshd does not start:", err)
 	}
 	return path

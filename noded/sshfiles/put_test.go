@@ -13,6 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshd"
@@ -108,6 +109,7 @@ func (s *served) wantLogin(name string, want bool) {
 // TestG4UnreloadedSSHD: the file that the running sshd reads follows the map, and is searched, until
 // sshd has read the configuration that names another.
 func TestG4UnreloadedSSHD(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, change := range map[string]func(*served){
 		"another file": func(s *served) { s.configure(s.in("new")) },
 		"a file first": func(s *served) { s.configure(s.in("new") + " " + s.in("old")) },

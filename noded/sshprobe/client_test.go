@@ -3,13 +3,13 @@ package sshprobe
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -37,9 +37,7 @@ func TestPlainSSH(t *testing.T) {
 // TestNoSystemConfiguration: a machine without /etc/ssh/ssh_config is told to create it, and
 // the line that it is told to write is enough.
 func TestNoSystemConfiguration(t *testing.T) {
-	if _, err := exec.LookPath("ssh"); err != nil {
-		t.Skip("ssh is not installed")
-	}
+	suite.RequirePrograms(t, "ssh")
 	at := paths.Layout{Root: t.TempDir()}
 	config, dropIn := at.In("/etc/ssh/ssh_config"), at.SSHDropIn()
 	want := rpc.SSHWay{Name: "node2.example", Port: 22, User: "root", Identities: []string{"/var/lib/rolekey/ssh/id"}}

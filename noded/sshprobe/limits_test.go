@@ -16,6 +16,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
@@ -99,9 +100,7 @@ func TestSlowSSHD(t *testing.T) {
 
 // TestSlowSSHIsAskedAgain: an ssh that ran out of time has not refused its configuration.
 func TestSlowSSHIsAskedAgain(t *testing.T) {
-	if _, err := exec.LookPath("ssh"); err != nil {
-		t.Skip("ssh is not installed")
-	}
+	suite.RequirePrograms(t, "ssh")
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	var c Client

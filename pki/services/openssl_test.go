@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rolekey/internal/testing/suite"
 )
 
 // run runs a program in a folder and returns its output.
@@ -18,7 +20,7 @@ func run(t *testing.T, dir, program string, args ...string) (string, error) {
 	t.Helper()
 	path, err := exec.LookPath(program)
 	if err != nil {
-		t.Skipf("there is no %s here", program)
+		suite.ReportMissing(t, "%v", err)
 	}
 	cmd := exec.Command(path, args...)
 	cmd.Dir = dir

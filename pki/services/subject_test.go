@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 )
 
 // TestOpenSSLReadsSubject: organizations are components of their own, and libvirt's demand on the
@@ -142,9 +142,7 @@ public class Trust {
 
 // TestJavaTrustsAllRoots: without a password, and with that of bundle.p12.
 func TestJavaTrustsAllRoots(t *testing.T) {
-	if _, err := exec.LookPath("javac"); err != nil {
-		t.Skip("there is no compiler for Java here")
-	}
+	suite.RequirePrograms(t, "javac")
 	dir, now, roots := t.TempDir(), time.Now(), map[string][]byte{}
 	for _, name := range []string{"first", "second", "foreign"} {
 		root := must(NewRoot("services", "cluster.example", now))(t)

@@ -12,6 +12,8 @@ import (
 	"rolekey/tests/machines"
 )
 
+//testsum:alone these tests start real daemons
+
 // limit ends a run that would never end. It is far above what a busy machine needs.
 const limit = 10 * time.Minute
 

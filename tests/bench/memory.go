@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 )
 
@@ -26,9 +27,13 @@ func readOwnMemory(pid int) (float64, error) {
 // evictProgram removes the program from the page cache, so that it is read as after a boot. The
 // kernel keeps a file that the linker has just written in larger pieces, and maps each as a whole.
 func evictProgram() error {
-	f, err := os.Open(filepath.Join(lab.FindBin(), "rolekey"))
+	bin, err := checkout.Programs.Build()
 	if err != nil {
-		return fmt.Errorf("%w; run make build", err)
+		return err
+	}
+	f, err := os.Open(filepath.Join(bin, "rolekey"))
+	if err != nil {
+		return err
 	}
 	return errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
 }

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"testing"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/tests/machines"
 	"rolekey/tests/upgrade"
@@ -24,7 +24,10 @@ type contender struct {
 func buildLastRelease(ctx context.Context) (version, bin string, err error) {
 	releases := upgrade.Releases()
 	version = releases[len(releases)-1].Version
-	err = machines.RunProgram(ctx, os.Stderr, func(t testing.TB) { bin = upgrade.Programs(t, filepath.Dir(lab.FindBin()), version) })
+	err = machines.RunProgram(ctx, os.Stderr, func(t testing.TB) {
+		checkout.RequireSSHD(t)
+		bin = upgrade.Programs(t, checkout.MustFindRoot(t), version)
+	})
 	return version, bin, err
 }
 
@@ -35,7 +38,7 @@ func compareWithRelease(ctx context.Context, rounds int) (err error) {
 		return err
 	}
 	old, present := &contender{name: last}, &contender{name: "this code"}
-	for c, bin := range map[*contender]string{old: bin, present: lab.FindBin()} {
+	for c, bin := range map[*contender]string{old: bin, present: ""} { // lab.Up builds this code
 		var up *lab.Cluster
 		if up, err = lab.Up(ctx, lab.Config{Nodes: 8, CandidatePoolSize: 3, Bin: bin}); err != nil {
 			return err

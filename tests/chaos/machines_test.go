@@ -17,11 +17,15 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/wake"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 )
+
+//testsum:alone these tests start real daemons
 
 func TestMain(m *testing.M) {
 	lab.Main(nil)
@@ -223,6 +227,8 @@ func (n machineNode) Login(ctx context.Context, at lab.Node, k *Key) bool {
 
 // startMachines starts a cluster, which ends with the test.
 func startMachines(t *testing.T, cfg lab.Config) *machines {
+	suite.Require(t, suite.Slow)
+	checkout.RequireSSHD(t)
 	cfg.Isolation, cfg.MapLease = lab.IsolationNetns, 6*time.Second
 	c, err := lab.Up(t.Context(), cfg)
 	if errors.Is(err, lab.ErrNeedsRoot) || errors.Is(err, lab.ErrNoNamespaces) {
@@ -246,9 +252,7 @@ func startMachines(t *testing.T, cfg lab.Config) *machines {
 
 // TestMachines carries out plans on machines.
 func TestMachines(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts a cluster")
-	}
+	suite.Require(t, suite.Slow)
 	seeds(t, "TestMachines", 1, func(t *testing.T, seed uint64) (*Run, error) {
 		p := NewPlan(seed, 15*time.Second, machineFaults)
 		p.Nodes, p.Rest = 4, 300*time.Millisecond

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/chaos/judge"
 )
 
@@ -13,6 +14,7 @@ func newScopePlan(seed uint64) *Plan {
 
 // TestScopesVirtual carries out random scripts about scopes in virtual time.
 func TestScopesVirtual(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	seeds(t, "TestScopesVirtual", 1, func(t *testing.T, seed uint64) (*Run, error) {
 		p := newScopePlan(seed)
 		return playVirtual(t, p, NewScopeScript(p, 25))
@@ -21,6 +23,7 @@ func TestScopesVirtual(t *testing.T) {
 
 // TestScopesMachines carries them out on machines. Only make chaos runs any.
 func TestScopesMachines(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	seeds(t, "TestScopesMachines", 0, func(t *testing.T, seed uint64) (*Run, error) {
 		p := newScopePlan(seed)
 		return Play(t.Context(), p, NewScopeScript(p, 25), startSizedSite(t, "", p.Nodes))
@@ -30,6 +33,7 @@ func TestScopesMachines(t *testing.T) {
 // TestG4ScopesOverRAPI: requests over the network do not widen a scope, nor promote one of its nodes.
 // They can narrow it, and a node that misses this is in the list of remaining access.
 func TestG4ScopesOverRAPI(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const db, web = scriptPool, scriptPool + 1
 	p := newScopePlan(1)
 	s := NewScopeScript(p, 0)
@@ -60,6 +64,7 @@ func TestG4ScopesOverRAPI(t *testing.T) {
 // TestG4RecoveryRevivesNoSelector: the selector opens no node when root takes it away, so no map differs
 // in its people. After a recovery that has missed this, a node gets the tag.
 func TestG4RecoveryRevivesNoSelector(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const web = scriptPool + 1
 	p := newScopePlan(1)
 	s := NewScopeScript(p, 0)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/chaos/judge"
 )
 
@@ -53,9 +54,7 @@ func judgeScript(t *testing.T, r *Run, err error) {
 
 // TestG4KnownFaults carries out the scripts of the known faults with this checkout.
 func TestG4KnownFaults(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts clusters")
-	}
+	suite.Require(t, suite.Slow)
 	for _, f := range knownFaults {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
@@ -67,6 +66,7 @@ func TestG4KnownFaults(t *testing.T) {
 
 // TestRemovalsVirtual carries out random scripts in virtual time.
 func TestRemovalsVirtual(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	seeds(t, "TestRemovalsVirtual", 1, func(t *testing.T, seed uint64) (*Run, error) {
 		p := newScriptPlan(seed)
 		return playVirtual(t, p, NewScript(p, 20))
@@ -76,6 +76,7 @@ func TestRemovalsVirtual(t *testing.T) {
 // TestG4RemovedMachines removes a node and a person in both orders. The machine goes on accepting the
 // person's key, which the list must say.
 func TestG4RemovedMachines(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for role, node := range map[string]int{"regular": regular, "candidate": standby} {
 		cut, remove := Event{Kind: Break, Fault: Cut, Node: node}, Event{Kind: RemoveNode, Node: node}
 		for name, events := range map[string][]Event{
@@ -97,6 +98,7 @@ func TestG4RemovedMachines(t *testing.T) {
 
 // TestRemovalsMachines carries out random scripts on machines. Only make chaos runs any.
 func TestRemovalsMachines(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	seeds(t, "TestRemovalsMachines", 0, func(t *testing.T, seed uint64) (*Run, error) {
 		p := newScriptPlan(seed)
 		return Play(t.Context(), p, NewScript(p, 25), startMachineSite(t, ""))

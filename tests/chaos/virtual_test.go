@@ -15,6 +15,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/vcluster"
 )
 
@@ -165,6 +166,7 @@ func expired(option string) bool {
 
 // TestVirtual carries out plans in virtual time.
 func TestVirtual(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	seeds(t, "TestVirtual", 2, func(t *testing.T, seed uint64) (r *Run, err error) {
 		p := NewPlan(seed, 30*time.Second, virtualFaults)
 		synctest.Test(t, func(t *testing.T) {

@@ -8,6 +8,8 @@ import (
 	"rolekey/tests/machines"
 )
 
+//testsum:alone these tests start real daemons
+
 // releasedSandbox has the settings of release 0.2, with which systemd 257 leaves /root read-only.
 const releasedSandbox = "ProtectHome=tmpfs\nBindPaths=-/root\nBindReadOnlyPaths=-/home"
 

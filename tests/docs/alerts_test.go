@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit/promql"
 )
 
@@ -116,6 +117,7 @@ func TestQueriesAreUnderstood(t *testing.T) {
 
 // TestAlertsFireInTime: they do not fire in normal operation, and fire well before an outage.
 func TestAlertsFireInTime(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	promtool(t, "test", "rules", filepath.Join(root, "tools/monitoring/rolekey.rules.test.yml"))
 }
 
@@ -123,7 +125,7 @@ func promtool(t *testing.T, args ...string) {
 	t.Helper()
 	program, err := exec.LookPath("promtool")
 	if err != nil {
-		t.Skip("promtool is not installed")
+		suite.ReportMissing(t, "%v", err)
 	}
 	if out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

@@ -15,6 +15,8 @@ import (
 	"rolekey/masterd/verify"
 )
 
+//testsum:norace these tests check texts and scripts
+
 const root = "../.."
 
 // page is one page of the documentation.

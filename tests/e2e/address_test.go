@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestClusterAddress: the master's noded holds the address, a restart leaves it
 // there, and it goes with the role. All nodes share one machine here, so the
 // address is always on the same device; whose it is, their own files tell.
 func TestClusterAddress(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	if st, err := w.State(w.ctx); err != nil || !st.Namespaces {
 		t.Skipf("no network namespaces here, and the machine's own devices are left alone: %v", err)

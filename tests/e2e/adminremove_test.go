@@ -11,11 +11,13 @@ import (
 	"filippo.io/age"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 )
 
 // TestHooksVetoRemovalOnTheSocket: DELETE /2/administrators/NAME obeys a script as gnt-cluster
 // admin remove does, and answers after the commit.
 func TestHooksVetoRemovalOnTheSocket(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	id, err := age.GenerateX25519Identity()
 	w.must(err)

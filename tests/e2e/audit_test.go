@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -83,6 +84,7 @@ func (w *world) audited(n lab.Node, daemon, what string, fits func(auditLine) bo
 // TestAuditTellsADemotion: one request id leads from who asked to what it did
 // on every node.
 func TestAuditTellsADemotion(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.settle()
@@ -173,6 +175,7 @@ func (w *world) monitor(n lab.Node, port uint16, path string) string {
 // TestMonitoring: every daemon says how it is, and a node that hears nothing
 // for a lease says that it is not ready.
 func TestMonitoring(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	for _, n := range w.nodes() {
 		for _, port := range []uint16{nodedMonitor, masterdMonitor} {

@@ -19,6 +19,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
 	"rolekey/tests/kit"
 )
@@ -134,6 +135,7 @@ func (a *asking) shut(what, from string) {
 
 // TestG4CommandFollowsRoles: logins follow the map although no file changes.
 func TestG4CommandFollowsRoles(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	a := asks(t)
 	for _, n := range a.nodes() {
 		if a.blocks(n) != 0 || !a.dropIn(n) {
@@ -162,6 +164,7 @@ func TestG4CommandFollowsRoles(t *testing.T) {
 // TestG4CommandFailsClosed: with a stale map or without noded, sshd refuses the cluster's
 // keys. The administrator's own keys always work.
 func TestG4CommandFailsClosed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	a := asks(t)
 	a.opens(a.master, "node5")
 	a.must(a.Signal(a.ctx, "node5", lab.Noded, syscall.SIGSTOP))
@@ -194,6 +197,7 @@ func TestG4CommandFailsClosed(t *testing.T) {
 // TestCommandLeavesForeignSettings: the administrator's settings are not changed. The
 // node continues with authorized_keys and reports that.
 func TestCommandLeavesForeignSettings(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	if os.Getuid() != 0 {
 		t.Skip("SKIP: sshd runs no command for another user than root")
@@ -242,6 +246,7 @@ func TestCommandLeavesForeignSettings(t *testing.T) {
 // TestSwitchUnderLogins: the master's key works at every moment. While sshd reloads its
 // configuration it does not listen, which ssh can distinguish from a refusal.
 func TestSwitchUnderLogins(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	a := asks(t)
 	ctx, stop := context.WithCancel(a.ctx)
 	var logins, away atomic.Int32
@@ -278,6 +283,7 @@ func TestSwitchUnderLogins(t *testing.T) {
 
 // TestG7SwitchIsResumed kills noded at any moment of a switch.
 func TestG7SwitchIsResumed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	a := asks(t)
 	for round := range 8 {
 		way := []string{"file", "command"}[round%2]

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestClusterStatus: status names a dead node once, also after verify has found it, and forgets it
 // when it is back. Other nodes say how to ask the master.
 func TestClusterStatus(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.dismissLeftovers()
 	w.clean()

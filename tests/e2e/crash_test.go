@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestG7KillAtAnyMoment kills daemons while roles change. Whatever the commands report,
 // the cluster ends in the state that the last one requested, and verify finds no errors.
 func TestG7KillAtAnyMoment(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -57,6 +59,7 @@ func TestG7KillAtAnyMoment(t *testing.T) {
 
 // TestG7PowerLoss kills every daemon of every machine at once.
 func TestG7PowerLoss(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	before := w.readMap()
 	for _, n := range w.nodes() {
@@ -74,6 +77,7 @@ func TestG7PowerLoss(t *testing.T) {
 
 // TestStoppedMasterIsReplaced: a master that hangs loses its office.
 func TestStoppedMasterIsReplaced(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	old := w.master()
 	w.must(w.Signal(w.ctx, old, lab.Masterd, syscall.SIGSTOP))
@@ -97,6 +101,7 @@ func TestStoppedMasterIsReplaced(t *testing.T) {
 // TestNoQuorum: without a majority of the voters nothing changes, and the command gives
 // the reason.
 func TestNoQuorum(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	before := w.readMap()
 	kept := w.master()
@@ -128,6 +133,7 @@ var errNoMaster = errors.New("no candidate of the majority is master yet")
 // TestPartitionHeals: the side with the majority continues, the other stops, and
 // afterwards both agree.
 func TestPartitionHeals(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	old := w.master()
 	if st, err := w.State(w.ctx); err != nil || !st.Namespaces {

@@ -3,9 +3,6 @@
 // of role takes effect everywhere, that a crash at any moment leaves nothing half done
 // (G7), and that none of the weaknesses measured on a real Ganeti (W1-W10) exists here.
 //
-// TestMain starts two clusters with the programs in bin/, and runs the tests inside the
-// namespaces of the first one, where the nodes' addresses exist. With -short all tests
-// are skipped.
-//
-//	make build && go test ./tests/e2e
+// TestMain builds the programs, starts the clusters, and runs the tests inside the namespaces of
+// the first one, where the nodes' addresses exist.
 package e2e

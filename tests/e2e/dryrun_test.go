@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // refusedCommands has bad input for every command with --dry-run, except recover, which needs a
@@ -60,6 +62,7 @@ var refusedCommands = []string{
 
 // TestDryRunRefusesTheSame: a dry run fails as the real command does, with the same cause.
 func TestDryRunRefusesTheSame(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	folder := w.writeBadFiles(w.hire("alice"))
 	fill := strings.NewReplacer("$F", folder, "$MASTER", w.master(), "$ADDRESS4", w.node("node4").Addresses[0])

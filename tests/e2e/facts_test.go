@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 func fact(n lab.Node, name string) (string, error) {
@@ -26,6 +27,7 @@ func fact(n lab.Node, name string) (string, error) {
 // TestSSConf: every node tells other programs the same, and redist-conf shows
 // that it does.
 func TestSSConf(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	master := w.master()
 	same := []string{"cluster_name", "master_node", "master_candidates", "master_candidates_ips", "master_candidates_certs", "node_list", "node_primary_ips", "online_nodes", "offline_nodes", "ssh_ports"}

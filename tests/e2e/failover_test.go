@@ -8,12 +8,14 @@ import (
 	"sync"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestFailoverUnderLoad moves the master role several times while other roles change. No
 // command is lost, and the last one determines the result.
 func TestFailoverUnderLoad(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	ctx, cancel := context.WithCancel(w.ctx)
 	var load sync.WaitGroup
@@ -73,6 +75,7 @@ func (w *world) changed(candidate string) error {
 // TestG3EvictDeposesMaster: two of three voters evict a healthy master. After that it can
 // change nothing, and its key is refused everywhere.
 func TestG3EvictDeposesMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	old := w.master()
 	l := w.rob(old)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -16,6 +17,7 @@ import (
 // command, and started again. The result of the command matches that of its job. If the
 // command says that nothing was done, there is no job.
 func TestCommandOutlivesMasterd(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)

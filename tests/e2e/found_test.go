@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestAdminFound: the command that gnt-cluster admin found prints works as it is, and verify
 // reports a removed key that still opens root's account.
 func TestAdminFound(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	key := filepath.Join(t.TempDir(), "own") // of a person whom no other test of this cluster removes
 	w.must(kit.NewSSHKey(key))

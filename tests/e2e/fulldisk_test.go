@@ -4,12 +4,15 @@ import (
 	"context"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestG7MachinesFullDiskOfVoter fills the disk of one of three voters. A change that needs its
 // vote is refused at once, with the reason. Everything else works, also after a restart
 // of the voter's masterd. With room on the disk, the voter recovers.
 func TestG7MachinesFullDiskOfVoter(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	w.rest("node1", "node2", "node3")
 	others := w.others(w.master())

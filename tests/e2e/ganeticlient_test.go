@@ -6,11 +6,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestGanetiClient: Ganeti's own Python client, taken from Debian's package,
 // works unchanged.
 func TestGanetiClient(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	script, err := filepath.Abs("testdata/ganeti_client.py")
 	if err != nil {
 		t.Fatal(err)

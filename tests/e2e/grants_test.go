@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 )
 
 // TestG10GrantsNeedRoot: whoever has all rights in the remote API gives no node a secret, neither
 // directly nor by a tag. Root does, and takes it away at once.
 func TestG10GrantsNeedRoot(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	master := w.master()
 	home := t.TempDir()

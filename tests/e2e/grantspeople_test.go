@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestPersonFetchesGrant: erin renews by the URL of a former master. When the commands that take
 // her access return, OpenSSL refuses her certificates with the files of a node.
 func TestPersonFetchesGrant(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	first := w.master()
 	home := t.TempDir()

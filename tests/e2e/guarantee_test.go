@@ -13,12 +13,14 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestG4RunningSessionsEnd: the open SSH sessions of a candidate end when it loses its
 // role. Neither expiry nor removing the line in authorized_keys would end them.
 func TestG4RunningSessionsEnd(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.settle()
@@ -53,6 +55,7 @@ func TestG4RunningSessionsEnd(t *testing.T) {
 // TestG6NothingSecretLeaks searches for secrets in logs, in the output of commands, and
 // in the arguments and limits of the daemons.
 func TestG6NothingSecretLeaks(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.settle()
@@ -137,6 +140,7 @@ func forms(secret []byte) [][]byte {
 // TestG8ForeignLinesStay: the administrator's lines in root's files stay unchanged and in
 // place during all changes of roles.
 func TestG8ForeignLinesStay(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	node5 := w.node("node5")
 	before := "# the administrator's\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDummyDummyDummyDummyDummyDummyDummyDummyDumm admin@desk\n\n"

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // hook puts a script on a node for the time of the test.
@@ -36,6 +37,7 @@ func says(t *testing.T, text string, words ...string) {
 // TestHooksVeto: a script on the master, or on a node that gains a role, can stop a
 // change, and then nothing has changed. Scripts on other nodes are not run.
 func TestHooksVeto(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	wantSameMap := w.noteMap()
 	w.hook("node5", "node-modify-pre.d", "check", "exit 1")
@@ -66,6 +68,7 @@ func TestHooksVeto(t *testing.T) {
 
 // TestG4HooksThatHang: scripts that hang are killed. They do not delay a demotion.
 func TestG4HooksThatHang(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	began := filepath.Join(t.TempDir(), "began")
 	w.hook("node4", "node-modify-pre.d", "hangs", "echo >"+began+"; sleep 1000")
@@ -82,6 +85,7 @@ func TestG4HooksThatHang(t *testing.T) {
 
 // TestHooksEnvironment: the environment is exactly that in docs/scripting.rst.
 func TestHooksEnvironment(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-D", "yes", "node5")
 	address := w.node("node5").Address
@@ -123,6 +127,7 @@ func TestHooksEnvironment(t *testing.T) {
 // TestHooksReportOnly: scripts of the post phase and unreachable nodes cannot stop a
 // change.
 func TestHooksReportOnly(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-D", "yes", "node5")
 	for _, n := range []string{"node1", "node2", "node3"} { // whichever is the master
@@ -141,6 +146,7 @@ func TestHooksReportOnly(t *testing.T) {
 
 // TestHooksOfAnAdmission: a script on any node can prevent a new join token.
 func TestHooksOfAnAdmission(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.hook("node4", "node-add-pre.d", "check", `echo "no $GANETI_NODE_NAME $GANETI_NODE_PIP here"; exit 1`)
 	r := w.admin(1, "gnt-node", "add", "vetoed.example", "--address", "192.0.2.9")

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // newHostKeys gives a machine new host keys, as an administrator would, and returns the
@@ -71,6 +72,7 @@ func (w *world) trusts(from, to lab.Node, key string) {
 // the node's identity key signed them. Some versions of sshd use new keys even before a
 // restart.
 func TestMachinesHostKeyOfANormalNode(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master, other, n := w.node("node1"), w.node("node2"), w.node("node3")
 	key := w.newHostKeys(n)
@@ -101,6 +103,7 @@ func TestMachinesHostKeyOfANormalNode(t *testing.T) {
 // TestMachinesHostKeyOfACandidate: ssh refuses the new key until the administrator
 // accepts it. That also applies to the master.
 func TestMachinesHostKeyOfACandidate(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node2")
 	w.settle()
@@ -136,6 +139,7 @@ func TestMachinesHostKeyOfACandidate(t *testing.T) {
 // TestMachinesStolenHostKey: root on a normal node configures its sshd with the host key
 // of another node. The cluster accepts the key for neither of them.
 func TestMachinesStolenHostKey(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master, victim, thief := w.node("node1"), w.node("node2"), w.node("node3")
 	old, err := os.ReadFile(thief.HostKey())

@@ -9,11 +9,14 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestFullDiskIsNotUnreachable: if a node answers but has no room for the key of a new
 // candidate, command and job show its answer.
 func TestFullDiskIsNotUnreachable(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: only root mounts a small disk")

@@ -14,6 +14,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/pki"
 	"rolekey/tests/kit"
 )
@@ -22,6 +23,7 @@ import (
 // has a space and 120 characters, to find paths that are cut, split, or too long for a
 // socket.
 func TestFoundAndJoin(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := small(t)
 	if n := len(w.Dir()); n < 120 || !strings.Contains(w.Dir(), " ") {
 		t.Fatalf("the directory %q has %d characters", w.Dir(), n)
@@ -264,6 +266,7 @@ func removeAndReturn(w *world) {
 // TestG4RemovedNodeIsRefused: all keys and certificates of a removed node are refused. It
 // can return only with a new admission.
 func TestG4RemovedNodeIsRefused(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node5")
 	w.settle()

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
 	"rolekey/tests/kit"
 )
@@ -43,6 +44,7 @@ func copyKey(from, to string) error {
 // TestG4MachinesSortedKeyFile: sort -u runs while noded is stopped, and meanwhile a person and a candidate
 // lose their access.
 func TestG4MachinesSortedKeyFile(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, way := range []string{"file", "command"} {
 		t.Run(way, func(t *testing.T) {
 			w := machines(t)
@@ -76,6 +78,7 @@ func TestG4MachinesSortedKeyFile(t *testing.T) {
 
 // TestG4SortedKeyFile: noded runs while the file is reordered.
 func TestG4SortedKeyFile(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	alice, n := w.hire("alice"), w.node("node5")
 	for _, program := range []string{"sort -u", "tac", "grep -v '^#'"} {
@@ -92,6 +95,7 @@ func TestG4SortedKeyFile(t *testing.T) {
 // TestG4OtherSpelling: a line that calls an RSA key rsa-sha2-512 is found, keeps the removal open, and is
 // commented out on request.
 func TestG4OtherSpelling(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	n, bob := w.node("node5"), keypair{private: filepath.Join(t.TempDir(), "id")}
 	w.hire("alice")
@@ -121,6 +125,7 @@ func TestG4OtherSpelling(t *testing.T) {
 // TestG4SharedKeyFile: two nodes have one /root/.ssh. Verify names it, and a removal stays open on both while
 // one of them lacks the map.
 func TestG4SharedKeyFile(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	one, two := w.node("node4"), w.node("node5")
 	w.hire("alice")

@@ -3,11 +3,14 @@ package e2e
 import (
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestG4LongestName: every change of role works for a node with the longest possible
 // name.
 func TestG4LongestName(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	label := strings.Repeat("n", 63)
 	long := strings.Join([]string{label, label, label, strings.Repeat("p", 61)}, ".")

@@ -12,9 +12,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
+
+//testsum:alone these tests start real daemons
 
 // limit is the time limit for all waits. It is long enough for a busy machine.
 const limit = 60 * time.Second
@@ -42,7 +46,7 @@ func TestMain(m *testing.M) {
 		return code
 	}})
 	flag.Parse()
-	if testing.Short() || flag.Lookup("test.list").Value.String() != "" {
+	if !kit.NeedsCluster(suite.Quick) {
 		os.Exit(m.Run())
 	}
 	code, err := runShares()
@@ -62,11 +66,17 @@ type world struct {
 	earlierAudit map[string][]byte // what earlier tests left in each audit log
 }
 
+// requireCluster skips the test if TestMain could start no cluster. Programs that do not compile
+// are a failure even then.
+func requireCluster(t *testing.T) {
+	t.Helper()
+	checkout.LabPrograms.MustBuild(t)
+	checkout.RequireSSHD(t)
+}
+
 func open(t *testing.T, dir string) *world {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs whole clusters, which -short leaves out")
-	}
+	requireCluster(t)
 	top, _, _ := strings.Cut(t.Name(), "/")
 	if err := os.WriteFile(progressFile, []byte(top), 0o600); err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -65,6 +66,7 @@ func endMachines() error {
 // with both address families, at the real paths and on port 22. Root on other nodes
 // cannot.
 func TestMachinesFollowRoles(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master, other, n := w.node("node1"), w.node("node2"), w.node("node3")
 	w.must(w.logins(master, n, nil))
@@ -119,6 +121,7 @@ func (w *world) logins(from, to lab.Node, judge func(error) error) error {
 // TestMachinesCutOff: a partition blocks both address families silently, and does no harm
 // after it heals.
 func TestMachinesCutOff(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master, n := w.node("node1"), w.node("node3")
 	w.must(w.Partition(w.ctx, n.Name))
@@ -147,9 +150,8 @@ func TestMachinesCutOff(t *testing.T) {
 // TestMachinesLeaveNothing: when the holder ends, in whatever way, everything that it
 // created on this machine is gone.
 func TestMachinesLeaveNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs whole clusters, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
+	requireCluster(t)
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
 	mounts, devices := traces(t)

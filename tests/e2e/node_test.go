@@ -12,11 +12,13 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestNodeCommands tests the administration of nodes except for roles.
 func TestNodeCommands(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, step := range []struct {
 		name string
 		do   func(*world)

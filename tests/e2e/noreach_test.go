@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestMachinesNoReach: with ssh_reach=none sessions of nodes end and those of people go on.
 // Verify tries the candidates' keys, and the commands that use ssh say why they fail.
 func TestMachinesNoReach(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master, n := w.node("node1"), w.node("node3")
 	w.byDefaultAtTheEnd()

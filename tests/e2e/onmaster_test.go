@@ -11,13 +11,16 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestOnMasterFromCandidate: root on a candidate changes the cluster with a file of that node. The
 // records name the node and the person, and the command outlives the master.
 func TestOnMasterFromCandidate(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	master := w.node(w.master())
 	own := w.pickOtherCandidate()
@@ -44,6 +47,7 @@ func TestOnMasterFromCandidate(t *testing.T) {
 // TestOnMasterFromWorkstation: a person reaches the master by way of an ordinary node, although
 // the configuration of ssh asks for a terminal, a command and forwardings.
 func TestOnMasterFromWorkstation(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	alice := w.hire("alice")
 	w.hire("bob")
@@ -79,6 +83,7 @@ func TestOnMasterFromWorkstation(t *testing.T) {
 
 // TestOnMasterOverRAPI: a certificate that is presented to another candidate reaches the master.
 func TestOnMasterOverRAPI(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	home := t.TempDir()
 	w.undo("gnt-cluster admin remove --yes-do-it erin")
@@ -153,7 +158,7 @@ func (w *world) makeWorkstation(k keypair, options string) func(args ...string) 
 	}
 	return func(args ...string) (kit.Run, error) {
 		var stdout, stderr bytes.Buffer
-		cmd := exec.CommandContext(w.ctx, "../../bin/"+args[0], args[1:]...)
+		cmd := exec.CommandContext(w.ctx, filepath.Join(checkout.LabPrograms.MustBuild(w.t), args[0]), args[1:]...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + dir, "ROLEKEY_ROOT=" + dir}, &stdout, &stderr
 		if err := cmd.Run(); cmd.ProcessState == nil {
 			return kit.Run{}, err

@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/openapitest"
 )
 
 // TestOpenAPIOfACluster: what real daemons answer is as openapi.yaml describes it.
 func TestOpenAPIOfACluster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	check, err := openapitest.New()
 	w.must(err)

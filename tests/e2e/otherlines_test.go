@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -19,6 +20,7 @@ const cloudInit = `no-port-forwarding,no-agent-forwarding,no-X11-forwarding,` +
 // TestCloudInitLine: the line that refuses root's login hides a person's shell if sshd reads it
 // first. Otherwise it is harmless, also after the removal of the person.
 func TestCloudInitLine(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	alice, n := w.hire("alice"), w.node("node5")
 	public, err := os.ReadFile(alice.public)
@@ -58,6 +60,7 @@ func TestCloudInitLine(t *testing.T) {
 // TestMachinesKeyFileOfItsOwn follows the recipe for programs that own authorized_keys. They own
 // sshd_config, too, which then has no Include.
 func TestMachinesKeyFileOfItsOwn(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	page, err := os.ReadFile("../../docs/administrators.rst")
 	w.must(err)

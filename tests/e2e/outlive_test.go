@@ -11,12 +11,14 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestMachinesGanetiClientOutlivesMaster: a script with Ganeti's own client uses the cluster
 // address. It continues after the master is killed, if it repeats calls for which the
 // client raises an error.
 func TestMachinesGanetiClientOutlivesMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	script, err := filepath.Abs("testdata/ganeti_outlive.py")
 	if err != nil {
 		t.Fatal(err)

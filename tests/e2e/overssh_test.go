@@ -11,12 +11,14 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestCommandAndCopyfile: from the master to all nodes by real ssh, with the key
 // that the map authorizes, and no password, unknown host key or configuration of
 // ssh in the way.
 func TestCommandAndCopyfile(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	master := w.master()
 	config := filepath.Join(w.node(master).Root, "etc/ssh/ssh_config")
@@ -86,6 +88,7 @@ func TestCommandAndCopyfile(t *testing.T) {
 
 // TestSSH: gnt-cluster ssh needs nothing that was written for plain ssh.
 func TestSSH(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	master := w.node(w.master())
 	at := paths.Layout{Root: master.Root}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -112,6 +113,7 @@ var everyNode = []string{"node1", "node2", "node3", "node4", "node5"}
 // away returns, the sessions by that key have ended, and those of a colleague at the same
 // address have not.
 func TestG4PeopleLogIn(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	alice, bob, second := w.hire("alice"), w.hire("bob"), w.keypair()
 	w.admin(0, "gnt-cluster", "admin", "modify", "alice", "--add-ssh-key", second.public)
@@ -145,6 +147,7 @@ func TestG4PeopleLogIn(t *testing.T) {
 
 // TestG4PeopleFromBastion: keys that are good from one node only.
 func TestG4PeopleFromBastion(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	k := w.hire("alice", "--from", "node:node5")
 	w.comesIn(k, "node5", "node1", "node4")
@@ -153,6 +156,7 @@ func TestG4PeopleFromBastion(t *testing.T) {
 
 // TestG4PeopleUntil: an access ends by itself, and so does the running session.
 func TestG4PeopleUntil(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	const lasts = 8 * time.Second
 	k := w.hire("alice", "--until", "1h") // the login may take any time
@@ -172,6 +176,7 @@ func TestG4PeopleUntil(t *testing.T) {
 // TestG4PeopleInCommandMode: people log in also if sshd asks noded for the keys of nodes, and
 // while noded does not run.
 func TestG4PeopleInCommandMode(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	a := asks(t)
 	k := a.hire("alice")
 	a.comesIn(k, "node5", everyNode[:4]...)

@@ -3,21 +3,22 @@ package e2e
 import (
 	"fmt"
 	"io"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestJobsNameThePerson: a job names the person whose SSH session started it, also if the
 // environment was cleared, and in a tmux that a colleague has started. So does noded's audit log.
 func TestJobsNameThePerson(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	alice, bob, master := w.hire("alice"), w.hire("bob"), w.node(w.master())
-	program, err := filepath.Abs("../../bin/gnt-cluster")
-	w.must(err)
+	program := filepath.Join(checkout.LabPrograms.MustBuild(t), "gnt-cluster")
 	job := program + " redist-conf --root " + master.Root
 	wantPerson := func(how, want string) {
 		t.Helper()
@@ -40,9 +41,7 @@ func TestJobsNameThePerson(t *testing.T) {
 	noded := filepath.Join(filepath.Dir(program), "noded") + " deny --root " + master.Root
 	w.runInSession(alice, master, noded+" bob && "+noded+" --undo bob")
 	w.audited(master, lab.Noded, "who denied bob", func(a auditLine) bool { return a.Act == "deny" && a.Target == "bob" && a.Person == "alice" })
-	if _, err := exec.LookPath("tmux"); err != nil {
-		t.Skip("tmux is not installed")
-	}
+	suite.RequirePrograms(t, "tmux")
 	tmux := "env TERM=xterm tmux -f /dev/null -S " + filepath.Join(t.TempDir(), "tmux")
 	w.runInSession(alice, master, fmt.Sprintf("%[1]s new-session -d '%[1]s wait-for attached; %[2]s'", tmux, job))
 	w.runInSession(bob, master, tmux+` attach \; wait-for -S attached`, "-tt")

@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestRAPI: a user with a password and an administrator with a certificate use the
 // cluster remotely, with exactly the rights that they have at that moment. A candidate
 // that is not the master answers reads, and names the master for changes.
 func TestRAPI(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	master, other := w.master(), ""
 	for _, n := range w.nodes()[:3] {

@@ -14,11 +14,13 @@ import (
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/remaining"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestMachinesRemainingAccess: while a removed person can get root, the removal exits with 3 and
 // lists why. People log in from node2 to node3.
 func TestMachinesRemainingAccess(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dir := startLockable(t, 3, 1).Dir()
 	for _, c := range []struct {
 		name string

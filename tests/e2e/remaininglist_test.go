@@ -8,6 +8,7 @@ import (
 
 	"rolekey/internal/remaining"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // readRemaining runs a command with --json, and returns its list of remaining access.
@@ -26,6 +27,7 @@ func (w *world) readRemaining(code int, command string) remaining.List {
 // TestRemainingIsDismissed: the command and verify show the same entry for an offline node. Root
 // dismisses it, and the audit log keeps its text.
 func TestRemainingIsDismissed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.hire("dora")
 	w.must(w.Kill(w.ctx, "node5", lab.Noded))

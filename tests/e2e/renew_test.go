@@ -15,6 +15,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -162,6 +163,7 @@ func (t *traffic) end(what string) {
 // TestRenewalInterruptsNothing replaces keys of every kind under load: no call and
 // no login fails, verify is content, and what was there before is nowhere.
 func TestRenewalInterruptsNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.lengthenLease()
 	for _, part := range []string{"--new-ssh-keys", "--new-gossip-key", "--new-signing-keys", "--new-rapi-certificate", "--new-node-certificates", "--new-cluster-certificate"} {
@@ -198,6 +200,7 @@ func (w *world) admin2(args ...string) kit.Run {
 
 // TestG7RenewalGoesOnUnderTheNextMaster kills the master's masterd in the middle.
 func TestG7RenewalGoesOnUnderTheNextMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	old := w.material()
 	before := w.master()

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -65,6 +66,7 @@ func (w *world) wantAllRenewed() {
 // TestJoinDuringRenewal: a node joins while certificates, or the authority, are
 // renewed. It has what the others have in the end.
 func TestJoinDuringRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, part := range certParts {
 		t.Run(part[2:], func(t *testing.T) {
 			w := rested(t)
@@ -124,6 +126,7 @@ func isConnectionEnd(err error) bool {
 // is killed in the midst of a renewal of certificates, and of the authority. No
 // call to another node fails.
 func TestG7CertificatesUnderTheNextMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, part := range certParts {
 		for _, victim := range []string{lab.Masterd, lab.Noded} {
 			t.Run(part[2:]+"/"+victim, func(t *testing.T) {
@@ -151,6 +154,7 @@ func TestG7CertificatesUnderTheNextMaster(t *testing.T) {
 // TestNodeMissesRenewal: a node that was off during a renewal is named, and marked
 // until the master's own job has caught it up.
 func TestNodeMissesRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, part := range certParts {
 		t.Run(part[2:], func(t *testing.T) {
 			w := rested(t)
@@ -174,6 +178,7 @@ func TestNodeMissesRenewal(t *testing.T) {
 // TestG7VoterMissedRenewal: a voter was off while the authority was changed, and
 // comes back when the master is dead. The third one is elected with its vote.
 func TestG7VoterMissedRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	old := w.material()
 	master, away := w.master(), w.pickOtherCandidate().Short()
@@ -193,6 +198,7 @@ func TestG7VoterMissedRenewal(t *testing.T) {
 // TestCandidateMissesRenewal: a candidate that was off while signing and SSH keys
 // were replaced is named, and gets new ones from the master's own jobs.
 func TestCandidateMissesRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	old := w.material()
 	away := w.pickOtherCandidate().Short()

@@ -1,10 +1,15 @@
 package e2e
 
-import "testing"
+import (
+	"testing"
+
+	"rolekey/internal/testing/suite"
+)
 
 // TestG4ScopedRoot: dana logs in to the tagged node and to no other. When the command that takes the
 // tag away returns, her session there has ended, and that of a colleague at the same address has not.
 func TestG4ScopedRoot(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	t.Cleanup(func() {
 		if r, err := w.tryAdmin("gnt-node", "modify", "--force", "--master-capable=yes", "node4"); err != nil || r.Code != 0 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestMachinesSessionsEndAnywhere: the sessions of a node that lost its role end
@@ -13,6 +14,7 @@ import (
 // sshd's; and those by its old key when a node hears of the role only after it
 // came back. The master's own session goes on.
 func TestMachinesSessionsEndAnywhere(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master, lost, n := w.node("node1"), w.node("node2"), w.node("node3")
 	second, err := w.Spawn(w.ctx, lab.Cmd{Node: n.Name, Args: []string{"/usr/sbin/sshd", "-D", "-p", "2222", "-o", "PidFile=none"}, Stderr: t.Output()})

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -41,6 +42,9 @@ func deal() ([]*share, error) {
 	run := flag.Lookup("test.run").Value.String()
 	if strings.Contains(run, "/") { // one test is meant, and some of its subtests
 		return []*share{{both: true}}, nil
+	}
+	if !suite.Includes(suite.Slow) { // the few quick tests need only the large cluster
+		return []*share{{}}, nil
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -80,6 +84,10 @@ func runShares() (code int, err error) {
 	all, err := deal()
 	if err != nil {
 		return 1, err
+	}
+	if suite.Includes(suite.Slow) {
+		// There is no network inside the clusters. The tests that need the client report a failure.
+		_ = exec.Command("../../tools/install/fetch-ganeti-client.sh").Run()
 	}
 	for i, s := range all {
 		s.done, s.out = make(chan error, 1), os.Stdout

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -34,6 +35,7 @@ func (w *world) configure(n lab.Node, before, after string) {
 // TestMachinesSSHDThatKnowsTheCandidates: where sshd_config treats the candidates
 // otherwise than the rest, they get in, former ones do not, and verify is content.
 func TestMachinesSSHDThatKnowsTheCandidates(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, more := range []string{"", "AuthorizedKeysFile /etc/ssh/keys_of_candidates"} {
 		t.Run(more, func(t *testing.T) {
 			w := machines(t)
@@ -61,6 +63,7 @@ func TestMachinesSSHDThatKnowsTheCandidates(t *testing.T) {
 
 // TestMachinesVerifyNamesTheLine: of a setting that keeps root out.
 func TestMachinesVerifyNamesTheLine(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, c := range []struct{ line, says string }{
 		{"AllowUsers deploy", "its configuration says AllowUsers deploy (/etc/ssh/sshd_config:1)"},
 		{"AuthenticationMethods publickey,publickey", "AuthenticationMethods publickey,publickey (/etc/ssh/sshd_config:1)"},
@@ -76,6 +79,7 @@ func TestMachinesVerifyNamesTheLine(t *testing.T) {
 // TestMachinesCommandWithMatchLocalPort: how sshd learns the keys can be switched, whatever
 // its Match lines look at.
 func TestMachinesCommandWithMatchLocalPort(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	n := w.node("node3")
 	w.configure(n, "", "Match LocalPort 22 LocalAddress *\nX11Forwarding no")

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // awaitAuthorize switches how sshd learns the keys, and waits until a node follows.
@@ -30,6 +31,7 @@ func (w *world) awaitAuthorize(n lab.Node, way string) {
 // TestMachinesSSHDWithoutEd25519: as in FIPS mode. verify names what is refused and each remedy,
 // sshd can ask noded, and new host keys reach the master.
 func TestMachinesSSHDWithoutEd25519(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	n := w.node("node3")
 	t.Cleanup(func() { w.admin(0, "gnt-cluster", "modify", "--ssh-key-type=ed25519", "--ssh-authorize=file") })
@@ -60,6 +62,7 @@ func (w *world) shell(node, command string) error {
 // TestMachinesSSHDWithoutDropIns: without the folders and the Include line, each way of setting
 // ExposeAuthInfo cures the error. Nobody reloads sshd or noded.
 func TestMachinesSSHDWithoutDropIns(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	n := w.node("node3")
 	w.must(w.shell("node1", "ssh-keygen -q -t ed25519 -N '' -f /tmp/plain-ed"))

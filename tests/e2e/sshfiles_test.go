@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestG8OthersRewriteFiles: whatever others do to root's files on a node, the
 // master enters it again by plain ssh, and so does the node the others.
 // TestG8FilesAreRestoredInTime of tests/vcluster bounds the time.
 func TestG8OthersRewriteFiles(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	master, node5 := w.node(w.master()), w.node("node5")
 	t.Cleanup(func() { // verify rightly complains of a fight for the file, of which this run of noded knows

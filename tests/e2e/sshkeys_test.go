@@ -17,6 +17,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -83,6 +84,7 @@ func secret(n lab.Node) string {
 // TestKeysChangeUnderLogins: mode, type and storage change, and no login of the
 // master's fails at any moment.
 func TestKeysChangeUnderLogins(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := keyed(t)
 	w.underLogins(func() {
 		for _, flags := range []string{
@@ -105,6 +107,7 @@ func TestKeysChangeUnderLogins(t *testing.T) {
 // candidates log in without a pause. No login fails. A node makes the master wait for a
 // login that is under way, but not for later ones.
 func TestRenewalsUnderLogins(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := keyed(t)
 	from, to := w.node("node2"), w.node("node5")
 	slow := w.halfOpen(from, to)
@@ -142,6 +145,7 @@ func (w *world) renewKeys() {
 // TestMachinesRenewalsUnderLogins does the same where each node is a machine of its
 // own, while an open session goes on, and with either storage.
 func TestMachinesRenewalsUnderLogins(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master, candidate, n := w.node("node1"), w.node("node2"), w.node("node3")
 	w.byDefaultAtTheEnd()
@@ -205,6 +209,7 @@ func refused(ctx context.Context, key string, from, to lab.Node) error {
 
 // TestG4SharedKeyOfAFormerCandidate opens nothing, wherever it is tried from.
 func TestG4SharedKeyOfAFormerCandidate(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := keyed(t)
 	w.admin(0, "gnt-cluster", "modify", "--ssh-key-mode=shared")
 	stolen := filepath.Join(t.TempDir(), "stolen")
@@ -240,6 +245,7 @@ func TestG4SharedKeyOfAFormerCandidate(t *testing.T) {
 // TestKeysInMemory: nothing private is on any disk, and a noded that is
 // restarted gets a new key, the master's own too.
 func TestKeysInMemory(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, mode := range []string{"per-candidate", "shared"} {
 		w := keyed(t)
 		w.admin(0, "gnt-cluster", "modify", "--ssh-key-storage=agent", "--ssh-key-mode="+mode)
@@ -266,6 +272,7 @@ func TestKeysInMemory(t *testing.T) {
 // TestSSHSetup: without it nothing of the cluster is in root's SSH files, and
 // with it again everything is, also on a node that was away meanwhile.
 func TestSSHSetup(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := keyed(t)
 	w.must(w.Kill(w.ctx, "node3.example", lab.All))
 	w.admin(3, "gnt-cluster", "modify", "--ssh-setup=no")

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -15,6 +16,7 @@ import (
 // mode, and no login of the master's fails. With ssh_reach=master nobody else gets
 // in once the command is done.
 func TestMachinesReachUnderLogins(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master, candidate, n := w.node("node1"), w.node("node2"), w.node("node3")
 	w.byDefaultAtTheEnd()
@@ -50,6 +52,7 @@ func (w *world) byDefaultAtTheEnd() {
 // new master's key to all nodes with the new map, and that of the old one, which
 // remains a candidate, opens nothing; keys in files and in memory.
 func TestG4MachinesReachOfTheNextMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	w.byDefaultAtTheEnd()
 	for _, name := range []string{"node2", "node3"} {
@@ -87,6 +90,7 @@ func TestG4MachinesReachOfTheNextMaster(t *testing.T) {
 // TestMachinesSource: root's ssh leaves from an address that the others know,
 // whatever the kernel prefers, also where noded.toml names no address.
 func TestMachinesSource(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master := w.node("node1")
 	config := master.File("/etc/rolekey/noded.toml")

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -26,6 +27,7 @@ func (w *world) modify(node string, flags ...string) {
 // TestG4MachinesWaysOut: by whatever way a machine loses the role, the key that it
 // had opens nothing at once, nor when the machine is back.
 func TestG4MachinesWaysOut(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	n := w.node("node2")
 	add := func(flags ...string) {
@@ -111,6 +113,7 @@ func (w *world) tryStolen(key []byte, from, to lab.Node) error {
 // TestMachinesTwoAtOnce: two promotions at the same time, and two demotions; the
 // second map forgets nothing of the first.
 func TestMachinesTwoAtOnce(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	a, b := w.node("node2"), w.node("node3")
 	for _, c := range []struct {
@@ -148,6 +151,7 @@ func TestMachinesTwoAtOnce(t *testing.T) {
 // cluster's keys after the expiry, and not before. The administrator's own opens.
 // It takes a minute, which is the shortest lease.
 func TestG4MachinesExpire(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	master, n := w.node("node1"), w.node("node3")
 	own := w.authorizeOwn(n)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -18,6 +19,7 @@ import (
 // daemons die amid changes: the master, or his own key, enters each node at any
 // time, and when it is over the cluster is as it should be.
 func TestMachinesNeverLockedOut(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := machines(t)
 	w.byDefaultAtTheEnd()
 	master, n := w.node("node1"), w.node("node3")
@@ -99,9 +101,8 @@ func TestMachinesNeverLockedOut(t *testing.T) {
 // TestMachinesLeftAlone: a cluster that is created with --no-ssh-setup touches
 // nothing of SSH's; later it may, and takes everything away again.
 func TestMachinesLeftAlone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs whole clusters, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
+	requireCluster(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*limit)
 	t.Cleanup(cancel)
 	c, err := lab.Up(ctx, lab.Config{Nodes: 2, Isolation: lab.IsolationNetns, Dir: t.TempDir(), Bare: true})

@@ -13,12 +13,14 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestG7KillAtEveryFsync ends daemons at their Nth attempt to make something
 // durable, while a node is promoted.
 func TestG7KillAtEveryFsync(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	for _, victim := range []struct {
 		daemon string
@@ -101,6 +103,7 @@ func (w *world) revive(n lab.Node, daemon string) {
 // TestG7FullDisk: a node whose disk is full enforces a demotion all the same,
 // because enforcing comes before persisting.
 func TestG7FullDisk(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.settle()

@@ -11,12 +11,14 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestStrangersFillNothing: whoever has no login can fill neither the audit log of a
 // candidate nor the memory of noded, and the log says how much there was.
 func TestStrangersFillNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	master := w.master()
 	n := w.node(master)

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestG4OrderGivenTwice: while noded of node5 is down, every order that takes power
 // away names that node, also when it is repeated, and when another master is asked.
 func TestG4OrderGivenTwice(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.rest("node1", "node2", "node3", "node4") // three are left for the election below
 	names := func(code int, args ...string) {

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // TestMachinesUnlock: masterd, which is not root, restarts without a person. After a reboot
 // somebody unlocks it from another machine.
 func TestMachinesUnlock(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := startLockable(t, 2, 2)
 	master, n := w.node("node1"), w.node("node2")
 	w.script(master.Name, `ssh-keygen -q -t ed25519 -N "" -f /root/alice
@@ -45,9 +47,7 @@ gnt-cluster modify --autolock=yes --identity /root/alice`)
 // startLockable starts machines of the test's own, whose candidates may lock their disks.
 func startLockable(t *testing.T, nodes, candidates int) *world {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs whole clusters, which -short leaves out")
-	}
+	requireCluster(t)
 	dir, err := os.MkdirTemp("/dev/shm", "unlock-") // so that /run is in memory, as on a real machine
 	if err != nil {
 		t.Skipf("needs a file system in memory: %v", err)

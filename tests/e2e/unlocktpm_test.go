@@ -9,15 +9,15 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/tpm/tpmtest"
 )
 
 // TestMachinesUnlockWithTPM: an enrolled node needs nobody after a reboot, whatever has changed its
 // lock key. tests/systems/tpm does the same with systemd and swtpm.
 func TestMachinesUnlockWithTPM(t *testing.T) {
-	if testing.Short() {
-		t.Skip("needs whole clusters, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
+	requireCluster(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 3*limit)
 	t.Cleanup(cancel)
 	c, err := lab.Up(ctx, lab.Config{Nodes: 2, Isolation: lab.IsolationNetns, Dir: t.TempDir(), CandidatePoolSize: 2, MapLease: lease})

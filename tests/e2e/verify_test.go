@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // verified is the part of verify's JSON that is looked at.
@@ -28,6 +29,7 @@ func (w *world) verify(code int, args ...string) (v verified) {
 // be refused is refused, and the nodes' audit logs know by which run. A sshd that
 // hangs is reported once, for its node.
 func TestVerifyProbes(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	wantSameMap := w.noteMap()
 	v := w.verify(0, "--all-pairs")

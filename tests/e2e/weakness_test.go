@@ -21,6 +21,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/wake"
 	"rolekey/rpc"
 	"rolekey/tests/kit"
@@ -56,6 +57,7 @@ func left(n lab.Node) error {
 
 // TestW1NoSharedSecrets: on Ganeti every node holds the cluster's private keys.
 func TestW1NoSharedSecrets(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	owner := map[string]string{}
 	for _, n := range w.nodes() {
@@ -207,6 +209,7 @@ func (w *world) drip(c kit.Caller, to netip.AddrPort) <-chan []byte {
 // TestW3MissedDemotion: on Ganeti a node whose noded was down during a demotion
 // went on accepting the certificate, and nobody was told.
 func TestW3MissedDemotion(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.settle()
@@ -281,6 +284,7 @@ func TestW4NoMapNoCalls(t *testing.T) {
 
 // TestW5EveryMethodHasItsTier: on Ganeti any candidate may call everything.
 func TestW5EveryMethodHasItsTier(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	voter, normal := w.voterThatIsNotMaster(), w.rob("node5")
 	at, err := voter.At()
@@ -321,6 +325,7 @@ func TestW5EveryMethodHasItsTier(t *testing.T) {
 // TestW6Certificates: on Ganeti SHA-1 of one shared RSA certificate without
 // names is the identity, and TLS 1.2 is accepted.
 func TestW6Certificates(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	keys := map[string]string{}
 	for _, n := range w.nodes() {
@@ -392,6 +397,7 @@ func TestW7OldSSHKeysAreDead(t *testing.T) {
 // TestW8OfflineLeavesNothing: on Ganeti a candidate that was set offline keeps
 // its copy of everything, also when it returns.
 func TestW8OfflineLeavesNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.settle()
@@ -411,6 +417,7 @@ func TestW8OfflineLeavesNothing(t *testing.T) {
 // TestW8BackWithNewKeys: a candidate that was offline is one again when it is
 // online, and what it had before opens nothing.
 func TestW8BackWithNewKeys(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.settle()
@@ -436,6 +443,7 @@ func TestW8BackWithNewKeys(t *testing.T) {
 
 // TestW9NothingHalf: on Ganeti a change that failed leaves part of it behind.
 func TestW9NothingHalf(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.must(w.Stop(w.ctx, "node4"))
 	before := w.readMap()
@@ -458,6 +466,7 @@ func TestW9NothingHalf(t *testing.T) {
 // TestW10Strangers: on Ganeti every connection costs a fork of 58 MiB before
 // any check. TestW10StrangersDelayNobody of tests/vcluster bounds the time of the calls.
 func TestW10Strangers(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	node5, voter := w.node("node5"), w.voterThatIsNotMaster()
 	before := rss(t, node5.PIDs.Noded)

@@ -10,12 +10,14 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
 // TestWorkstation: with the configuration that gnt-cluster prints, a machine outside the
 // cluster reaches nodes by their names through a jump node, and accepts no other host keys.
 func TestWorkstation(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := rested(t)
 	jump, far := w.node("node2"), w.node("node5")
 	key := filepath.Join(t.TempDir(), "own")

@@ -15,9 +15,13 @@ import (
 
 	typed "rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
+
+//testsum:alone these tests start real daemons
 
 // limit bounds every wait for something that must come.
 const limit = 60 * time.Second
@@ -33,7 +37,7 @@ func TestMain(m *testing.M) {
 		return m.Run()
 	}})
 	flag.Parse()
-	if testing.Short() || flag.Lookup("test.list").Value.String() != "" {
+	if !kit.NeedsCluster(suite.Slow) {
 		os.Exit(m.Run())
 	}
 	code, err := runInside()
@@ -88,9 +92,8 @@ func open(t *testing.T) *world {
 			broken = t.Name()
 		}
 	})
-	if testing.Short() {
-		t.Skip("needs a whole cluster, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
+	checkout.RequireSSHD(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*limit)
 	t.Cleanup(cancel)
 	c, err := kit.Open(ctx, dir)

@@ -14,6 +14,8 @@ import (
 	"rolekey/tests/machines"
 )
 
+//testsum:alone these tests start real daemons
+
 // chapters are the sections of the guide that have commands, in their order.
 var chapters = []string{
 	"Install the package", "Create the cluster", "Add the other machines", "Set up an emergency key",

@@ -8,6 +8,8 @@ import (
 	"testing"
 )
 
+//testsum:norace these tests check texts and scripts
+
 func TestImportsPointDown(t *testing.T) {
 	for _, s := range load(t) {
 		for _, to := range imports(s) {

@@ -3,8 +3,8 @@ package ganeti
 import (
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
-	"rolekey/tests/systems"
 )
 
 // TestAdoptDemoteRelease is the part that CI runs.
@@ -66,7 +66,7 @@ func TestSettings(t *testing.T) {
 // onBothReleases runs steps with Ganeti 3.0 of Debian 12, and with that of Debian 13.
 func onBothReleases(t *testing.T, spares int, steps ...step) {
 	t.Helper()
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	for _, system := range []machines.System{machines.Debian12, machines.Debian13} {
 		t.Run(system.Name, func(t *testing.T) { runSteps(t, system, spares, steps...) })
 	}

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
-	"rolekey/tests/systems"
 )
 
 // replaceCandidate has Ganeti demote node3 and promote node4, while the timer is stopped. The promise
@@ -19,7 +19,7 @@ func (w *world) replaceCandidate(t *testing.T) {
 	out := Must(t, w.master, "gnt-node modify -C no --auto-promote node3 2>&1")
 	if hasFailedHook(out) {
 		t.Logf("the hook leaves something open:\n%s", out)
-		if systems.Requested() {
+		if suite.Includes(suite.Systems) {
 			t.Fail()
 		}
 	}

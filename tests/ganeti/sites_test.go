@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
-	"rolekey/tests/systems"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 // instance must have run without a break.
 func onSite(t *testing.T, spec Spec, packages []string, story func(*world, *testing.T)) {
 	t.Helper()
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	for _, system := range []machines.System{machines.Debian12, machines.Debian13} {
 		t.Run(system.Name, func(t *testing.T) {
 			spec.System, spec.Nodes, spec.Spares = system.With(packages...), 4, 1

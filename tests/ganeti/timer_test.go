@@ -3,8 +3,8 @@ package ganeti
 import (
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
-	"rolekey/tests/systems"
 )
 
 const (
@@ -38,7 +38,7 @@ func (w *world) wantTimers(t *testing.T) {
 func wantSuccess(t *testing.T, m *machines.Machine, command string) {
 	t.Helper()
 	command += " || { journalctl -n 5 -u rolekey-ganeti -u rolekey-verify; exit 1; }"
-	if systems.Requested() {
+	if suite.Includes(suite.Systems) {
 		Must(t, m, command)
 	} else {
 		m.Await(t, command)

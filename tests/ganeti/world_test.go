@@ -11,6 +11,8 @@ import (
 	"rolekey/tests/machines"
 )
 
+//testsum:alone these tests start real daemons
+
 // world is a cluster under test.
 type world struct {
 	*Cluster

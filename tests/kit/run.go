@@ -3,11 +3,26 @@ package kit
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
+
+// NeedsCluster reports whether TestMain must start a cluster for the tests of a suite. Otherwise
+// they are only listed, or skip themselves.
+func NeedsCluster(s suite.Suite) bool {
+	if !suite.Includes(s) || flag.Lookup("test.list").Value.String() != "" {
+		return false
+	}
+	_, noMake := exec.LookPath("make")
+	_, noSSHD := checkout.FindSSHD()
+	return noMake == nil && noSSHD == nil
+}
 
 // Inside runs a helper of this program inside the namespaces of a cluster, with
 // this process's own input and output, and returns its exit code. The helper

@@ -37,7 +37,7 @@ func Inject(t T, pid int, what string) *Injection {
 	t.Helper()
 	path, err := exec.LookPath("strace")
 	if err != nil {
-		t.Skip("strace is not installed")
+		t.Skip("strace is not installed; to run it: sudo make test-tools test-all")
 	}
 	calls, _, _ := strings.Cut(what, ":")
 	i := &Injection{log: filepath.Join(t.TempDir(), "strace"), done: make(chan error, 1)}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 )
 
 // refusedRoot is how a member answers a certificate whose root it does not trust.
@@ -14,6 +15,7 @@ const refusedRoot = "alert unknown ca"
 // TestKubernetesGuide follows the guide from its first line to its last. Each part builds on those
 // before it, so select none with -run.
 func TestKubernetesGuide(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	w := startWorld(t)
 	runPart(t, "etcd", w.setUpEtcd)
 	t.Run("Kubernetes", w.setUpKubernetes) // etcd is judged without it, too
@@ -54,7 +56,7 @@ func runPart(t *testing.T, name string, part func(*testing.T)) {
 	}
 }
 
-// logFigure logs a line that `make test-kubernetes` shows even if the test passes.
+// logFigure logs a measurement, which `go test -v` shows.
 func logFigure(t *testing.T, format string, args ...any) {
 	t.Helper()
 	t.Logf("figure: "+format, args...)

@@ -15,6 +15,8 @@ import (
 	"rolekey/tests/machines"
 )
 
+//testsum:alone these tests start real daemons
+
 const (
 	workstation = "admin" // the prompt of Alice's machine
 	grantsDir   = "/var/lib/rolekey/grants/"

@@ -19,23 +19,6 @@ var bootstrapScript string
 // packages are those of every base system, beyond the essential ones: what a Debian server has.
 const packages = "ca-certificates,dbus,iproute2,iputils-ping,libpam-systemd,logrotate,openssh-server,procps,systemd,systemd-sysv"
 
-// checkout returns the folder of this module.
-func checkout(t testing.TB) string {
-	t.Helper()
-	top, err := filepath.Abs(".")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for top != "/" {
-		if _, err := os.Stat(filepath.Join(top, "go.mod")); err == nil {
-			return top
-		}
-		top = filepath.Dir(top)
-	}
-	t.Fatal("the test does not run in a checkout")
-	return ""
-}
-
 // Base returns the folder with the system's files, and installs them if it is missing. Nobody may
 // change them. The folder is in the user's cache, so that all checkouts share it.
 func (system System) Base(t testing.TB) string {

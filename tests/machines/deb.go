@@ -5,38 +5,31 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/tests/systems"
+	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
 )
 
-// Deb returns the Debian package that `make deb` built last.
+// Deb builds the Debian package from the source tree, and returns its path.
 func Deb(t testing.TB) string {
 	t.Helper()
-	return findNewestDeb(t, "rolekey", "deb")
+	return buildDeb(t, "rolekey")
 }
 
-// ClientDeb returns the Debian package that `make deb-client` built last.
+// ClientDeb is Deb for the package for workstations.
 func ClientDeb(t testing.TB) string {
 	t.Helper()
-	return findNewestDeb(t, "rolekey-client", "deb-client")
+	return buildDeb(t, "rolekey-client")
 }
 
-func findNewestDeb(t testing.TB, name, target string) string {
+func buildDeb(t testing.TB, name string) string {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(checkout(t), "bin", "packages", name+"_*.deb"))
-	if err != nil {
-		t.Fatal(err)
+	need(t)
+	suite.RequirePrograms(t, "rst2man", "sphinx-build")
+	files, err := filepath.Glob(filepath.Join(checkout.Packages.MustBuild(t), "packages", name+"_*.deb"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("want one package %s: %q, %v", name, files, err)
 	}
-	var newest os.FileInfo
-	var path string
-	for _, file := range files {
-		if info, err := os.Stat(file); err == nil && (newest == nil || info.ModTime().After(newest.ModTime())) {
-			newest, path = info, file
-		}
-	}
-	if newest == nil {
-		systems.Missing(t, "make %s has not run", target)
-	}
-	return path
+	return files[0]
 }
 
 // Install copies a package to the machine, as /root/rolekey.deb, and installs it. It returns what

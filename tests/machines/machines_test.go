@@ -2,6 +2,8 @@ package machines
 
 import "testing"
 
+//testsum:alone these tests boot machines
+
 // TestMachines: each machine has its own identity. They reach each other by name, and come back
 // after a reboot with what was written.
 func TestMachines(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"rolekey/tests/systems"
+	"rolekey/internal/testing/suite"
 )
 
 //go:embed host.sh
@@ -55,21 +55,19 @@ func (system System) Start(t testing.TB, names ...string) *Set {
 // need ends the test if this machine cannot run others.
 func need(t testing.TB) {
 	t.Helper()
-	if testing.Testing() && testing.Short() {
-		t.Skip("needs whole machines, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
 	if os.Geteuid() != 0 {
-		systems.Missing(t, "only root can start machines")
+		suite.ReportMissing(t, "only root can start machines")
 	}
 	for program, pkg := range map[string]string{"mmdebstrap": "mmdebstrap", "systemd-nspawn": "systemd-container", "nsenter": "util-linux", "ip": "iproute2"} {
 		if _, err := exec.LookPath(program); err != nil {
-			systems.Missing(t, "%s is missing; it is in Debian's package %s", program, pkg)
+			suite.ReportMissing(t, "%s is missing; it is in Debian's package %s", program, pkg)
 		}
 	}
 	probe := exec.Command("true")
 	probe.SysProcAttr = &syscall.SysProcAttr{Cloneflags: spaces}
 	if err := probe.Run(); err != nil {
-		systems.Missing(t, "the kernel allows no namespaces: %v", err)
+		suite.ReportMissing(t, "the kernel allows no namespaces: %v", err)
 	}
 }
 

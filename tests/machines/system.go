@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"rolekey/tests/systems"
+	"rolekey/internal/testing/suite"
 )
 
 // System is a release of Debian with a choice of packages.
@@ -37,16 +37,12 @@ func (system System) OnDisk() System {
 	return system
 }
 
-// OnSupported runs a test on Debian 12 and 13, as parallel subtests. `make test-systems` adds
-// Debian 11.
+// OnSupported runs a test on all releases, as parallel subtests. CI runs it on Debian 13.
 func OnSupported(t *testing.T, test func(*testing.T, System)) {
 	t.Helper()
-	list := []System{Debian12, Debian13}
-	if systems.Requested() {
-		list = append(list, Debian11)
-	}
-	for _, system := range list {
+	for _, system := range []System{Debian11, Debian12, Debian13} {
 		t.Run(system.Name, func(t *testing.T) {
+			suite.KeepInCI(t, system.Name == Debian13.Name)
 			t.Parallel()
 			test(t, system)
 		})

@@ -15,10 +15,14 @@ import (
 	"rolekey/candmap"
 	"rolekey/internal/finding"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded"
 	"rolekey/tests/kit"
 )
+
+//testsum:alone these tests start real daemons
 
 const limit = 90 * time.Second
 
@@ -55,6 +59,8 @@ type world struct {
 
 // startWorld starts a cluster. The last two machines listen on all addresses, as after an installation.
 func startWorld(t *testing.T, cfg lab.Config) *world {
+	suite.Require(t, suite.Slow)
+	checkout.RequireSSHD(t)
 	t.Parallel()
 	cfg.Isolation, cfg.MapLease = lab.IsolationNetns, 12*time.Second
 	up, err := lab.Up(t.Context(), cfg)

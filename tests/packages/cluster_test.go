@@ -10,6 +10,8 @@ import (
 	"rolekey/tests/machines"
 )
 
+//testsum:alone these tests start real daemons
+
 // TestPackage: three machines get the package and become a cluster, which then lives through
 // upgrades, a reboot, and the removal of the package, and ends. The parts build on each other.
 func TestPackage(t *testing.T) {

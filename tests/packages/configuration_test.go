@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
 	"rolekey/tests/upgrade"
 )
@@ -31,14 +32,17 @@ func TestPackageKeepsConfiguration(t *testing.T) {
 	m.Must(t, purge)
 
 	for _, release := range upgrade.Releases()[1:] { // the first had no package
-		m.Install(t, buildReleasedDeb(t, release, deb))
-		m.Must(t, `sed -i '1i log_level = "debug"' /etc/rolekey/noded.toml && sed -i s/weekly/daily/ /etc/logrotate.d/rolekey`)
-		before := m.Must(t, show)
-		m.Install(t, deb)
-		if after := m.Must(t, show); after != before {
-			t.Errorf("the upgrade from %s changed\n%sinto\n%s", release.Version, before, after)
-		}
-		m.Must(t, purge)
+		t.Run(release.Version, func(t *testing.T) {
+			suite.KeepInCI(t, release.Version == "0.3.0") // the last whose files were conffiles
+			m.Install(t, buildReleasedDeb(t, release, deb))
+			m.Must(t, `sed -i '1i log_level = "debug"' /etc/rolekey/noded.toml && sed -i s/weekly/daily/ /etc/logrotate.d/rolekey`)
+			before := m.Must(t, show)
+			m.Install(t, deb)
+			if after := m.Must(t, show); after != before {
+				t.Errorf("the upgrade from %s changed\n%sinto\n%s", release.Version, before, after)
+			}
+			m.Must(t, purge)
+		})
 	}
 }
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
-	"rolekey/tests/systems"
 )
 
 // site is a node on which alice works while one person after another is removed.
@@ -51,9 +51,7 @@ func TestG4NoneIsProved(t *testing.T) {
 
 // TestG4NoneIsProvedOnDebian12, whose sshd has other processes and no unix socket.
 func TestG4NoneIsProvedOnDebian12(t *testing.T) {
-	if !systems.Requested() {
-		t.Skip("make test-systems runs this")
-	}
+	suite.Require(t, suite.Systems)
 	t.Parallel()
 	s := site{startSite(t, machines.Debian12), t, "leaver"}
 	s.addPerson()
@@ -121,7 +119,7 @@ echo '@reboot root sleep 7011' >/etc/cron.d/job && rm -f /run/crond.reboot && sy
 	s.Await(s.t, `grep session- /proc/$(systemctl show -P MainPID console)/cgroup && pgrep -fx 'sleep 7011' && ss -Hltn sport 2200 | grep .`)
 	s.want(0, "$ssh -p 2200 -M -S box.sock -N -f 127.0.0.1 >/dev/null 2>&1")
 	removals := 3
-	if systems.Requested() {
+	if suite.Includes(suite.Systems) {
 		removals = 100
 	}
 	for range removals {

@@ -2,7 +2,6 @@ package runbooks
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -10,14 +9,13 @@ import (
 
 	"rolekey/internal/input/recipients/keytest"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 func needPrograms(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if _, err := exec.LookPath(name); err != nil {
-			t.Skipf("%s is not installed", name)
-		}
+		suite.RequirePrograms(t, name)
 	}
 }
 

@@ -14,10 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/tests/kit"
 )
+
+//testsum:alone these tests start real daemons
 
 // limit is the time limit for every wait. It is long enough for a busy machine.
 const limit = 90 * time.Second
@@ -67,9 +71,8 @@ func (w *world) expectsCode(command string, code int) bool {
 func up(t *testing.T, cfg lab.Config) *world {
 	t.Helper()
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("needs a whole cluster, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
+	checkout.RequireSSHD(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 4*limit)
 	t.Cleanup(cancel)
 	if cfg.MapLease == 0 {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/vcluster"
 )
 
@@ -20,9 +21,7 @@ const (
 // learn of it by gossip, though they may not know enough of those who signed the announcement. They
 // refuse the former voter long before their lease ends. With ROLEKEY_SCALE it measures more often.
 func TestG4FormerVoter(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs a cluster")
-	}
+	suite.Require(t, suite.Slow)
 	times := 2
 	if os.Getenv("ROLEKEY_SCALE") != "" {
 		times = 12

@@ -1,20 +1,17 @@
 package scale
 
 import (
-	"os"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
 	"testing/synctest"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestG4RenewalDelaysNoRevocation revokes in each phase of a renewal of all certificates. A renewal
 // that made revocations wait would be over before the later phases.
 func TestG4RenewalDelaysNoRevocation(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs a cluster")
-	}
+	suite.Require(t, suite.Slow)
 	got := runRenewal(t, 16)
 	if got.Maps == 0 || got.MasterBytes <= 0 || len(got.Delays) != 2*len(phases) {
 		t.Errorf("%s; want maps, bytes, and two revocations for each phase", got)
@@ -24,17 +21,10 @@ func TestG4RenewalDelaysNoRevocation(t *testing.T) {
 // TestMeasureRenewal measures renewals in clusters of the sizes in ROLEKEY_SCALE_RENEWAL, and writes the
 // results as TestMeasure does.
 func TestMeasureRenewal(t *testing.T) {
-	sizes := strings.Fields(os.Getenv("ROLEKEY_SCALE_RENEWAL"))
-	if len(sizes) == 0 {
-		t.Skip("make scale runs it")
-	}
+	sizes := readSizes(t, "ROLEKEY_SCALE_RENEWAL")
 	var all Results
 	all.read(t)
-	for _, text := range sizes {
-		size, err := strconv.Atoi(text)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, size := range sizes {
 		got := runRenewal(t, size)
 		all.Renewals = append(slices.DeleteFunc(all.Renewals, func(old Renewal) bool { return old.Nodes == size }), got)
 		slices.SortFunc(all.Renewals, func(a, b Renewal) int { return a.Nodes - b.Nodes })

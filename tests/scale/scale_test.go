@@ -12,8 +12,11 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 )
+
+//testsum:norace thousands of goroutines in virtual time can crash the detector
 
 // seed decides which packets are lost.
 const seed = 1
@@ -31,9 +34,7 @@ const scopedNodes = 1000
 // TestScale revokes a role in a cluster of 100 nodes whose network loses packets. It checks what
 // does not depend on the machine. Larger clusters need a little more for each node.
 func TestScale(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs a cluster")
-	}
+	suite.Require(t, suite.Slow)
 	var r Results
 	r.measure(t, 100, []string{byPush}, []float64{0.01}, true)
 	got, size := r.Revocations[0], r.Sizes[0]
@@ -54,20 +55,29 @@ func TestScale(t *testing.T) {
 	}
 }
 
-// TestMeasure measures clusters of the sizes in ROLEKEY_SCALE, and writes the results to the
-// file in ROLEKEY_SCALE_FILE. What the file says of other sizes stays.
-func TestMeasure(t *testing.T) {
-	sizes := strings.Fields(os.Getenv("ROLEKEY_SCALE"))
+// readSizes returns the sizes of clusters in a variable of the environment, or skips the test.
+func readSizes(t *testing.T, variable string) (sizes []int) {
+	t.Helper()
+	for text := range strings.FieldsSeq(os.Getenv(variable)) {
+		size, err := strconv.Atoi(text)
+		if err != nil || size < 1 {
+			t.Fatalf("size %q: want a whole number above 0", text)
+		}
+		sizes = append(sizes, size)
+	}
 	if len(sizes) == 0 {
 		t.Skip("make scale runs it")
 	}
+	return sizes
+}
+
+// TestMeasure measures clusters of the sizes in ROLEKEY_SCALE, and writes the results to the
+// file in ROLEKEY_SCALE_FILE. What the file says of other sizes stays.
+func TestMeasure(t *testing.T) {
+	sizes := readSizes(t, "ROLEKEY_SCALE")
 	var all Results
 	all.read(t)
-	for _, text := range sizes {
-		size, err := strconv.Atoi(text)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, size := range sizes {
 		all.measure(t, size, []string{byPush}, losses, true)
 		if size <= gossips {
 			all.measure(t, size, []string{byGossip, byBoth}, losses, false)
@@ -80,9 +90,7 @@ func TestMeasure(t *testing.T) {
 
 // TestScopedRemoval removes a person from a map at its limits, in a small cluster.
 func TestScopedRemoval(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs a cluster")
-	}
+	suite.Require(t, suite.Slow)
 	var r Results
 	r.measureRemovals(t, 40, []float64{0.01})
 	if got := r.Removals[0]; got.Last <= 0 || got.Last > 3 || got.Map < state.MaxPeopleKeys {

@@ -5,15 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
+
+//testsum:alone these tests start real daemons
 
 // limit is the time limit for all waits. It is long enough for a busy machine.
 const limit = 60 * time.Second
@@ -89,9 +92,8 @@ func up(t *testing.T) *world {
 // start starts the cluster if it does not run.
 func start(t *testing.T, m *machines) *world {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs a whole cluster, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
+	checkout.RequireSSHD(t)
 	needPrograms(t)
 	m.once.Do(func() {
 		m.lab, m.err = lab.Up(context.Background(), lab.Config{
@@ -120,9 +122,7 @@ func start(t *testing.T, m *machines) *world {
 func needPrograms(t *testing.T) {
 	t.Helper()
 	for _, p := range []string{"nginx", "pg_ctlcluster", libpq} {
-		if _, err := exec.LookPath(p); err != nil {
-			t.Skipf("needs Debian's nginx-light and postgresql: %v", err)
-		}
+		suite.RequirePrograms(t, p)
 	}
 }
 

@@ -28,6 +28,10 @@ func main() {
 	seconds := flag.Int("seconds", 3600, "how long it runs")
 	nodes := flag.Int("nodes", 8, "size of the cluster")
 	flag.Parse()
+	if *seconds < 1 {
+		fmt.Fprintf(os.Stderr, "soak: %d seconds: want a whole number above 0\n", *seconds)
+		os.Exit(2)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	code, err := kit.WithCluster(ctx, lab.Config{Nodes: *nodes, CandidatePoolSize: pool}, "soak", strconv.Itoa(*seconds))

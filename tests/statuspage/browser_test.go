@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -29,12 +30,10 @@ type browser struct {
 // open starts chromium with an empty profile.
 func open(t *testing.T, also ...chromedp.ExecAllocatorOption) *browser {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs a browser, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
 	path, err := exec.LookPath("chromium")
 	if err != nil {
-		t.Skipf("needs Debian's chromium: %v", err)
+		suite.ReportMissing(t, "%v", err)
 	}
 	// The profile is chromedp's own, because only then does it end the children that outlive chromium
 	// and write there. ctx limits the start.

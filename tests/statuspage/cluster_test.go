@@ -9,7 +9,9 @@ import (
 	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/chromedp"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
 
@@ -22,9 +24,9 @@ type world struct {
 // enter opens a browser that knows the nodes by name, and logs in as a user who may do this.
 func enter(t *testing.T, permission string) *world {
 	t.Helper()
-	if clusterDir == "" {
-		t.Skip("needs a whole cluster")
-	}
+	suite.Require(t, suite.Slow)
+	suite.RequirePrograms(t, "chromium")
+	checkout.RequireSSHD(t)
 	c, err := kit.Open(t.Context(), clusterDir)
 	if err != nil {
 		t.Fatal(err)

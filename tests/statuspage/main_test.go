@@ -11,8 +11,11 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
 )
+
+//testsum:alone these tests start real daemons
 
 // clusterDir is the folder of the cluster, in the process that runs the tests.
 var clusterDir string
@@ -25,7 +28,7 @@ func TestMain(m *testing.M) {
 	}})
 	flag.Parse()
 	_, missing := exec.LookPath("chromium")
-	if testing.Short() || missing != nil || flag.Lookup("test.list").Value.String() != "" {
+	if missing != nil || !kit.NeedsCluster(suite.Slow) {
 		os.Exit(m.Run())
 	}
 	code, err := runInside()

@@ -7,19 +7,22 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
 )
 
 var programs = []string{"noded", "masterd", "gnt-cluster", "gnt-node", "gnt-job"}
 
 // TestReleasedCommands: every old command still exists with its flags, and the flags
 // accept the same kinds of values. Each line of the list is run with --help at its end.
-func TestReleasedCommands(t *testing.T) { forReleases(t, checkCommands) }
+func TestReleasedCommands(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	forReleases(t, checkCommands)
+}
 
 func checkCommands(t *testing.T, r Release) {
-	bin, err := filepath.Abs("../../bin")
-	if err != nil {
-		t.Fatal(err)
-	}
+	bin := checkout.Programs.MustBuild(t)
 	var have []string
 	if writing() {
 		for _, p := range append(programs, "devcluster") {

@@ -14,8 +14,12 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
 	"rolekey/tools/cli"
 )
+
+//testsum:alone these tests start real daemons
 
 // limit bounds every wait, on a machine that has other things to do.
 const limit = 90 * time.Second
@@ -34,14 +38,10 @@ type lab struct {
 // up brings a cluster of a release up; the zero Release stands for this checkout.
 func up(t *testing.T, from Release, nodes int) *lab {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("needs a whole cluster, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
+	checkout.RequireSSHD(t)
 	t.Parallel()
-	c := &lab{t: t, newBin: filepath.Join(top(t), "bin"), nodes: nodes, from: from}
-	if _, err := os.Stat(filepath.Join(c.newBin, "noded")); err != nil {
-		t.Fatalf("build first: %v", err)
-	}
+	c := &lab{t: t, newBin: checkout.Programs.MustBuild(t), nodes: nodes, from: from}
 	if c.oldBin = c.newBin; from.Version != "" {
 		c.oldBin = Programs(t, top(t), from.Version)
 	}

@@ -15,7 +15,10 @@ rm -rf "$src/tests/upgrade"
 mkdir -p "$lists"
 cp releases release.go {released,commands,exits,rapi}_test.go "$src/tests/upgrade/"
 cp "testdata/$version"/*.toml "$lists/"
+cp -r ../../internal/testing/{checkout,suite} "$src/internal/testing/"
 make -C "$src" build
+# Before 0.5.0, the Makefile builds only into bin.
+grep -q "^BIN :=" "$src/Makefile" || { mkdir "$src/bin/test" && ln -s .. "$src/bin/test/programs"; }
 ROLEKEY_RELEASED=$version go -C "$src" test -vet=off -count=1 -run TestReleased ./tests/upgrade
 cp "$lists"/* "testdata/$version/"
 
@@ -29,5 +32,4 @@ if [ "$(tail -n 1 releases)" = "$version $commit" ]; then
 fi
 
 # What commands print is taken from a cluster of that release.
-make -C ../.. build
 ROLEKEY_RELEASED=$version go test -vet=off -count=1 -run TestRollingUpgrade .

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -18,6 +19,7 @@ import (
 // candidate has lost its role. The change survives, also if only one node votes. While the voters
 // learn again how far their log is committed, no node accepts the keys of that candidate.
 func TestG7AllKilledAtOnce(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, pool := range []int{1, 3} {
 		t.Run(fmt.Sprint("pool ", pool), func(t *testing.T) {
 			Run(t, 4, Options{Pool: pool}, func(t *testing.T, c *Cluster) {

@@ -14,6 +14,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -37,6 +38,7 @@ func (c *Cluster) other() *Node {
 // TestG1CertificateOfTheCA: a thief of the CA's key can issue a certificate for himself, but no
 // node accepts it.
 func TestG1CertificateOfTheCA(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		st, err := c.State()
 		c.must(err)
@@ -60,6 +62,7 @@ func TestG1CertificateOfTheCA(t *testing.T) {
 
 // TestG2HostileCandidate uses a candidate's key for calls that only the master may make.
 func TestG2HostileCandidate(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Reach: cluster.ReachMaster}, func(t *testing.T, c *Cluster) {
 		hostile := c.other()
 		loot := hostile.Steal()
@@ -93,6 +96,7 @@ func TestG2HostileCandidate(t *testing.T) {
 // TestG3HostileCandidate: a candidate asks the voters to sign forged maps, and sends forged maps
 // by RPC.
 func TestG3HostileCandidate(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Reach: cluster.ReachMaster}, func(t *testing.T, c *Cluster) {
 		hostile := c.other()
 		loot := hostile.Steal()
@@ -165,6 +169,7 @@ func (l *Loot) signed(payloadType string, payload []byte) candmap.Envelope {
 // TestG3HostileGossip replaces a candidate's daemons by a gossip member that announces its forged
 // map for the length of a lease.
 func TestG3HostileGossip(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		hostile := c.other()
 		loot := hostile.Steal()
@@ -248,6 +253,7 @@ func (usurper) DeliverBeacon(candmap.Envelope) (bool, error) { return true, nil 
 
 // TestG3HostileStandby: a candidate without a vote cannot disturb raft.
 func TestG3HostileStandby(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		c.Must(Candidate(c.Node(4), true))
 		c.Settle()
@@ -277,6 +283,7 @@ func TestG3HostileStandby(t *testing.T) {
 // TestW2OpenConnections: after its demotion, a candidate can no longer use its open connections,
 // not even for a running call.
 func TestW2OpenConnections(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		target := c.other()
 		loot := target.Steal()

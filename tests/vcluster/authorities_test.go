@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // serviceRoots returns the certificates of the authorities for services that nodes trust.
@@ -24,6 +25,7 @@ func (c *Cluster) serviceRoots() (out []cluster.Digest) {
 // moment after that. The authorities are replaced, and until then the services of all nodes
 // accept one another at every moment.
 func TestG7AuthoritiesAndFailover(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
 		c.offer()
 		for range 4 {

@@ -3,11 +3,14 @@ package vcluster
 import (
 	"testing"
 	"time"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestG4BootAloneExtendsNoLease: a candidate that boots while all others are off hears its last map
 // from its own masterd. That map is fresh for the rest of its lease, as if the node had only been cut off.
 func TestG4BootAloneExtendsNoLease(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const lease = time.Minute
 	Run(t, 4, Options{Lease: lease}, func(t *testing.T, c *Cluster) {
 		master := c.Master()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -117,6 +118,7 @@ func counts(st *state.State, candidates int, kind func(*state.Node) bool, want i
 // TestG7EveryChange disturbs the master during each change that has several steps. A
 // committed change is always completed, by whichever node is then master.
 func TestG7EveryChange(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, s := range manySteps {
 		for what, disturb := range disturbances {
 			t.Run(s.name+"/"+what, func(t *testing.T) {
@@ -135,6 +137,7 @@ func TestG7EveryChange(t *testing.T) {
 // TestChangeOfAnElectedNode repeats each change of a node after that node has become the master,
 // which elections in TestG7EveryChange cause only sometimes.
 func TestChangeOfAnElectedNode(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, s := range manySteps {
 		if s.prepare != nil { // its node is offline, and cannot be elected
 			continue

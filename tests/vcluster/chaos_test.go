@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/state"
 )
@@ -19,6 +20,7 @@ import (
 // must be true at that moment. When all nodes run and are connected again, the cluster
 // must recover.
 func TestG7Chaos(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	rounds := 12
 	if every {
 		rounds = 200
@@ -188,6 +190,7 @@ func (c *Cluster) setOnline(n *Node) {
 // TestOnlineAfterFault: an offline node misses a change of master, and has a fault. As soon as its noded
 // serves, the first command sets it online.
 func TestOnlineAfterFault(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for what, disturb := range disturbances {
 		t.Run(what, func(t *testing.T) {
 			Run(t, 4, Options{}, func(_ *testing.T, c *Cluster) {

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"rolekey/internal/testing/suite"
 )
 
 // wrong is how far the clocks are off in these tests: longer than a lease.
@@ -12,6 +14,7 @@ const wrong = 40 * time.Second
 // TestClocksCorrected: all machines start with clocks that are behind, and a time server corrects
 // them. The master goes on, and all nodes trust it.
 func TestClocksCorrected(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		c.Pass(2 * wrong)
 		for _, n := range c.Nodes {
@@ -35,6 +38,7 @@ func TestClocksCorrected(t *testing.T) {
 // TestClocksWereAhead: the clocks of all voters are ahead for some time. Nodes trust the master
 // again from the first change after the correction on, here a failover, also if all start again.
 func TestClocksWereAhead(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.StepClock(time.Hour)
@@ -62,6 +66,7 @@ func TestClocksWereAhead(t *testing.T) {
 // TestClockWithoutBattery: the master's machine starts with the time of 1970, because its clock has lost
 // power. Another one leads. Later the clock of that one fails while it runs.
 func TestClockWithoutBattery(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	synctest.Test(t, func(t *testing.T) {
 		const years = 365 * 24 * time.Hour
 		time.Sleep(20 * years) // since 2000

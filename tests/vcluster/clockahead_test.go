@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestOnlyVoterWasWrong: the clock of the only voter is wrong while others are to get a vote. They
 // sign no map from the future, and the cluster goes on when the clock is right again.
 func TestOnlyVoterWasWrong(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, by := range map[string]time.Duration{"ahead": time.Hour, "behind": -wrong} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 4, Options{Pool: 1}, func(t *testing.T, c *Cluster) {
@@ -32,6 +35,7 @@ func TestOnlyVoterWasWrong(t *testing.T) {
 // TestClocksCorrectedWithoutChange: after the clocks of all nodes were ahead, the nodes trust the
 // master again although nobody changes anything, even if all were started again in between.
 func TestClocksCorrectedWithoutChange(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, a := range []struct {
 		name  string
 		ahead time.Duration
@@ -66,6 +70,7 @@ func TestClocksCorrectedWithoutChange(t *testing.T) {
 // TestClocksCorrectedDuringChange: a change is committed with a time that the voters do not sign any
 // more, because their clocks were corrected meanwhile. The master goes on, or the next one if it dies.
 func TestClocksCorrectedDuringChange(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, dies := range map[string]bool{"the master lives": false, "the master dies": true} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/jobs"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -40,6 +41,7 @@ type absence struct {
 // for months, roles change and masters die. At the end everything is valid, and no node trusts old
 // keys or certificates.
 func TestDecades(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	histories := 1
 	if every {
 		histories = 4

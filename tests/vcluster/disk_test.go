@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -14,6 +15,7 @@ import (
 // part, and the cluster continues without it. After a demotion and a new promotion it
 // works again.
 func TestG3RestoredDisk(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		n := c.other()
 		backup := n.Backup("backup")
@@ -39,6 +41,7 @@ func TestG3RestoredDisk(t *testing.T) {
 // TestG3RestoredMaster does the same with the master's disk while the other nodes
 // restart. The nodes with newer data win.
 func TestG3RestoredMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		old := c.Master()
 		backup := old.Backup("backup")
@@ -62,6 +65,7 @@ func TestG3RestoredMaster(t *testing.T) {
 // would. Another node becomes master. The delayed messages of the old master have no
 // effect.
 func TestG2PausedMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		for k := range 6 {
 			old, loot, s := c.Master(), c.Master().Steal(), c.stamp()
@@ -112,6 +116,7 @@ func (c *Cluster) bystander() (n *Node, on bool) {
 // TestWrongClockOfOneVoter: a wrong clock affects only its own machine, and only if it is
 // ahead.
 func TestWrongClockOfOneVoter(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, skew := range []time.Duration{-time.Hour, time.Hour} {
 		t.Run(skew.String(), func(t *testing.T) {
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {

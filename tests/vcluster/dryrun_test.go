@@ -6,12 +6,15 @@ import (
 	"time"
 
 	"filippo.io/age"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestRecoverOnlyLooks: a dry run of a recovery does not change a candidate without a majority.
 // If the candidate restarted its raft for the dry run, it would forget which entries were
 // committed, and no other node could tell it.
 func TestRecoverOnlyLooks(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, dry := range map[string]bool{"dry run": true, "declined": false} {
 		t.Run(name, func(t *testing.T) {
 			recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {

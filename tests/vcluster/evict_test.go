@@ -13,6 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/rpc"
 )
@@ -181,6 +182,7 @@ const deposeWithin = 8 * time.Second
 // TestG3EvictHostileMaster: a hostile master that continues its heartbeats rules until a majority
 // of the voters evicts it.
 func TestG3EvictHostileMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, s := range []struct {
 		voters, evict int
 	}{{3, 2}, {5, 3}, {5, 4}} {
@@ -230,6 +232,7 @@ func (u *usurperMaster) stamp(to *Node) rpc.Stamp {
 // TestEvictionByMinority: an eviction by one voter does no harm. That voter just does not take
 // part.
 func TestEvictionByMinority(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		master, alone := c.Master(), c.other()
 		alone.evict(master, false)
@@ -263,6 +266,7 @@ func TestEvictionByMinority(t *testing.T) {
 // TestEvictHonestMaster deposes a master that works correctly. It is restarted, and at the end it
 // is a candidate again.
 func TestEvictHonestMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		old := c.Master()
 		for _, n := range c.Nodes[:3] {
@@ -295,6 +299,7 @@ func TestEvictHonestMaster(t *testing.T) {
 // TestG7EvictDisturbed restarts the evicting nodes at once, and evicts a master that died in the
 // middle of a change. Its committed change is completed, although it mentions the evicted node.
 func TestG7EvictDisturbed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for k := range 12 {
 		if !every && k%4 != 1 {
 			continue

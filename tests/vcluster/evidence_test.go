@@ -10,6 +10,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
 )
@@ -33,6 +34,7 @@ func (m *mesh) describeWeb(n *Node) string {
 // TestRotationWaitsForIgnoredReload, also if root has asked for it, and after a restart of noded, a
 // reboot and a failover. The master asks all the time, so noded reads the files again and again.
 func TestRotationWaitsForIgnoredReload(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m, deaf := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4)
 		m.install(deaf, unitctltest.Unit{Reload: func() {}})
@@ -54,6 +56,7 @@ func TestRotationWaitsForIgnoredReload(t *testing.T) {
 
 // TestRotationNamesIdleUnit: a unit that reads its files on demand holds up no phase.
 func TestRotationNamesIdleUnit(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		m, idle := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(3)
 		m.giveUp(idle)
@@ -72,6 +75,7 @@ func TestRotationNamesIdleUnit(t *testing.T) {
 
 // TestFormerCandidateGetsItsTurns: its restarts are blocked, because the unit is a stopped standby elsewhere.
 func TestFormerCandidateGetsItsTurns(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		m, only := newMesh(c, meshRestarted, unitctltest.Unit{StartTime: 2 * time.Second}), c.other()
 		for _, n := range c.Nodes {
@@ -90,6 +94,7 @@ func TestFormerCandidateGetsItsTurns(t *testing.T) {
 }
 
 func TestLeftBehindIsNamedAsCutOff(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		m, lost := newMesh(c, meshReloaded, unitctltest.Unit{}), c.other()
 		m.install(lost, failingReload)
@@ -102,6 +107,7 @@ func TestLeftBehindIsNamedAsCutOff(t *testing.T) {
 }
 
 func TestDemotionNamesSecrets(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		findEntry := func(when string, want bool) (ids []string) {
 			var list wire.Remaining

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -60,6 +61,7 @@ func (c *Cluster) voters() (voters, standby []*Node) {
 // TestFailoverThereAndBack moves the master role to every voter. Each time, changes are submitted
 // just before. The next master completes the changes that the old one committed but did not finish.
 func TestFailoverThereAndBack(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		for round := range 6 {
 			old, target := c.Master(), c.other()
@@ -99,6 +101,7 @@ func first(voters, _ []*Node) []*Node { return voters }
 // TestFailoverToStandby gives the role to a candidate without a vote. On that candidate itself the
 // command refuses to do so.
 func TestFailoverToStandby(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, n := range []int{2, 4} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			Run(t, n, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
@@ -126,6 +129,7 @@ func TestFailoverToStandby(t *testing.T) {
 // TestFailoverByMaster: with failover_by=master another voter is told what to do instead. The master
 // still hands over, and a dead one is replaced.
 func TestFailoverByMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		c.Must(Change{ID: opcode.ClusterSetParams, FailoverBy: cluster.FailoverByMaster})
 		old, to := c.Master(), c.other()
@@ -147,6 +151,7 @@ func TestFailoverByMaster(t *testing.T) {
 }
 
 func TestFailoverIsRefused(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m := c.Master()
 		_, err := m.failover("")
@@ -173,6 +178,7 @@ func TestFailoverIsRefused(t *testing.T) {
 // TestG7FailoverDisturbed causes faults during failovers to a candidate without a vote. The votes
 // move in several steps. The faults are on the master and on the target.
 func TestG7FailoverDisturbed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for what, disturb := range disturbances {
 		for _, who := range []string{"master", "target"} {
 			t.Run(who+"/"+what, func(t *testing.T) {
@@ -198,6 +204,7 @@ func TestG7FailoverDisturbed(t *testing.T) {
 // TestFailoverWithoutMajority: if too few voters are left, the command changes nothing, and says
 // so.
 func TestFailoverWithoutMajority(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		old, to := c.Master(), c.other()
 		for _, n := range c.Nodes {

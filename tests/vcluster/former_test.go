@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -59,6 +60,7 @@ func (f *formerVoters) lies() (maps []candmap.Envelope, beacon candmap.Envelope)
 // TestG3FormerVoters: a node missed that two of three voters lost their role. It returns, and
 // whoever has their keys is the first to call. The node follows the others, and by itself.
 func TestG3FormerVoters(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 6, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		away := c.Node(6)
 		f := c.retire(away)
@@ -85,6 +87,7 @@ func TestG3FormerVoters(t *testing.T) {
 // TestAllWereAway: all nodes were off for a week, so none knows more than the others. They
 // do not wait for one another, and then follow new voters.
 func TestAllWereAway(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.PowerOff()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 )
 
@@ -14,6 +15,7 @@ import (
 // would have to decide together, so the demotion is refused, as with a dead voter. Other
 // changes work, and the voter with the full disk can be demoted.
 func TestG7FullDisk(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, fail := range map[string]func(*Node) func(){"full": (*Node).Full, "read-only": (*Node).ReadOnly, "hanging": (*Node).Hangs} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 4, Options{Pool: 2, SmallDisks: true}, func(t *testing.T, c *Cluster) {
@@ -54,6 +56,7 @@ func TestG7FullDisk(t *testing.T) {
 // TestG7NoRoomAnywhere: if a majority cannot write, no change is possible. The error
 // names the full disks.
 func TestG7NoRoomAnywhere(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		master := c.Master()
 		var room []func()
@@ -92,6 +95,7 @@ func TestG7NoRoomAnywhere(t *testing.T) {
 // TestG7FullDiskElection: a voter with a full disk waits for its disk when a new term
 // begins, instead of crashing. It then continues by itself, with or without a restart.
 func TestG7FullDiskElection(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, restart := range []bool{false, true} {
 		Run(t, 5, Options{Pool: 5}, func(t *testing.T, c *Cluster) {
 			old := c.Master()
@@ -116,6 +120,7 @@ func TestG7FullDiskElection(t *testing.T) {
 // TestG5FullDiskDemotion: a voter starts on a full disk, and waits for room. Meanwhile it loses its
 // role, and with it its keys.
 func TestG5FullDiskDemotion(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		n := c.other()
 		free := sync.OnceFunc(n.Full())
@@ -129,6 +134,7 @@ func TestG5FullDiskDemotion(t *testing.T) {
 
 // TestG7KilledWhileItsDiskHangs kills a voter whose disk hangs, also while it starts.
 func TestG7KilledWhileItsDiskHangs(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		n := c.other()
 		free := n.Hangs()

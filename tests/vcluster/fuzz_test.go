@@ -9,6 +9,7 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -20,6 +21,7 @@ type routeSeed struct {
 
 // FuzzNodedRoutes makes the calls of strangers and members on a running noded.
 func FuzzNodedRoutes(f *testing.F) {
+	suite.Require(f, suite.Slow)
 	envelope := func(payloadType string) string {
 		return fmt.Sprintf(`{"payloadType":%q,"payload":"$INNER","signatures":$SIGNATURES}`, payloadType)
 	}
@@ -44,6 +46,7 @@ func FuzzNodedRoutes(f *testing.F) {
 
 // FuzzMasterdRoutes makes the calls of strangers and members on a running master.
 func FuzzMasterdRoutes(f *testing.F) {
+	suite.Require(f, suite.Slow)
 	const admission = `{"record":"$RECORD","name":"node3.vc.test","addresses":["10.77.0.3"],"ports":$PORTS,` +
 		`"server":"$CSR","identity":"$OTHERCSR","host_keys":[$HOSTKEY],"software":"0.3.0","features":99}`
 	const statement = `{"Cluster":"$CLUSTER","Node":"$NODE","Incarnation":1,"Issued":"$NOW","Port":2222,"Keys":[$HOSTKEY]}`

@@ -16,6 +16,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -90,6 +91,7 @@ func (c *Cluster) adoptGaneti() {
 }
 
 func TestGanetiRecordSurvivesFailover(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, _ age.Identity) {
 		c.adoptGaneti()
 		first, n4, n5 := c.Master(), c.Node(4), c.Node(5)
@@ -122,6 +124,7 @@ func TestGanetiRecordSurvivesFailover(t *testing.T) {
 }
 
 func TestNodeThatGanetiRemovesLosesItsGrants(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, _ age.Identity) {
 		n4, n5 := c.Node(4), c.Node(5)
 		c.offer(n4, n5)
@@ -140,6 +143,7 @@ func TestNodeThatGanetiRemovesLosesItsGrants(t *testing.T) {
 
 // After a recovery, the former candidates return only as far as Ganeti still wants them.
 func TestRecoveryBesideGaneti(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		c.adoptGaneti()
 		c.Settle()
@@ -160,6 +164,7 @@ func TestRecoveryBesideGaneti(t *testing.T) {
 
 // Sync cannot reach the master while Ganeti's master is no candidate, so nothing may wait for it.
 func TestRecoveryNeedsNoGanetiSync(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 3, Options{}, func(_ *testing.T, c *Cluster, id age.Identity) {
 		c.adoptGaneti()
 		c.Settle()
@@ -174,6 +179,7 @@ func TestRecoveryNeedsNoGanetiSync(t *testing.T) {
 }
 
 func TestRestoreKeepsTheRecordOfGaneti(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	id, err := NewIdentity()
 	if err != nil {
 		t.Fatal(err)
@@ -206,6 +212,7 @@ func TestRestoreKeepsTheRecordOfGaneti(t *testing.T) {
 }
 
 func TestDrainStopsOnlyPromotionsOfSync(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, _ age.Identity) {
 		c.adoptGaneti()
 		demoted := c.other()

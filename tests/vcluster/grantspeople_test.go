@@ -20,6 +20,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -127,6 +128,7 @@ func (c *Cluster) findExpiring(name string) *remaining.Entry {
 // TestPersonIsRemovedAfterFailover: the next master knows the certificates that the first one
 // issued. When the removal ends, every node lists them.
 func TestPersonIsRemovedAfterFailover(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		c.offer()
 		c.offerToPeople(`"admin:alice", "admin:bob"`)
@@ -161,6 +163,7 @@ func TestPersonIsRemovedAfterFailover(t *testing.T) {
 // TestRestoreGivesPeopleNothingBack: since the backup, alice fetched a certificate and was removed,
 // and bob lost the grant.
 func TestRestoreGivesPeopleNothingBack(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		c.offer()
 		c.offerToPeople(`"admin:alice", "admin:bob", "admin:carl"`)

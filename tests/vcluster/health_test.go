@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -162,6 +163,7 @@ func lockNode(w *ward, n *Node) func() {
 // TestHealthOnEverySurface: the status page, the list of nodes, the metrics, the alerts and verify
 // report each fault, and are clean again after its repair.
 func TestHealthOnEverySurface(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	var alerts []alertCase
 	Run(t, 4, Options{Lease: healthLease, Timing: consensus.DefaultTiming}, func(_ *testing.T, c *Cluster) {
 		w := &ward{crowd: newCrowd(c, "alice", "bob")}

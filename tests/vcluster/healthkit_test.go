@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/ui"
 	"rolekey/tests/kit/promql"
@@ -137,7 +138,7 @@ func (a alertCase) format() string {
 func checkAlerts(t *testing.T, cases []alertCase) {
 	program, err := exec.LookPath("promtool")
 	if err != nil {
-		t.Skip("promtool is not installed")
+		suite.ReportMissing(t, "%v", err)
 	}
 	rules, err := filepath.Abs(filepath.Join("../..", promql.Alerts))
 	if err != nil {

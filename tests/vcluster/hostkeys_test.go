@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 )
 
@@ -33,6 +34,7 @@ func (c *Cluster) trusted(key string) error {
 // TestHostKeysSurviveFailover: after a failover, keys still wait for the administrator's decision.
 // New host keys of normal nodes are accepted under both masters.
 func TestHostKeysSurviveFailover(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		first := c.Master()
 		candidate, normal := c.Node(2), c.Node(4)

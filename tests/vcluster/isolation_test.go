@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -62,6 +63,7 @@ func (n *Node) awaitIsolation(want state.Isolation) {
 
 // TestOneJobDemotesAndIsolates, also if the node's masterd cannot help.
 func TestOneJobDemotesAndIsolates(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, disturb := range map[string]func(*Cluster, *Node){
 		"running": func(*Cluster, *Node) {},
 		"stopped": func(_ *Cluster, n *Node) { n.StopMasterd() },
@@ -89,6 +91,7 @@ func TestOneJobDemotesAndIsolates(t *testing.T) {
 
 // TestNextMasterIsolatesANodeThatWasDead, although it is offline.
 func TestNextMasterIsolatesANodeThatWasDead(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 4}, func(_ *testing.T, c *Cluster) {
 		n := c.standby()
 		c.scopeDanaOn(n)
@@ -107,6 +110,7 @@ func TestNextMasterIsolatesANodeThatWasDead(t *testing.T) {
 // TestG7MasterDiesInIsolationStep, while it asks the node, and when it has recorded the answer. The
 // flag is set already, so the job has no map to distribute before that step.
 func TestG7MasterDiesInIsolationStep(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		c.scopeDanaOn(c.Nodes[3:]...)
 		for i, moment := range []state.Isolation{state.IsolationConfirmed, state.IsolationComplete} {
@@ -167,6 +171,7 @@ func (c *Cluster) joinWith(n *Node, req wire.Admit) string {
 }
 
 func TestAdmissionIsolatesAndTags(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 1, Options{}, func(t *testing.T, c *Cluster) {
 		c.scopeDanaOn()
 		c.Pass(time.Second) // a record cannot be dated in the first second of virtual time
@@ -185,6 +190,7 @@ func TestAdmissionIsolatesAndTags(t *testing.T) {
 }
 
 func TestTagsNameWhoBecomesRoot(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 2, Options{Pool: 1}, func(_ *testing.T, c *Cluster) {
 		n := c.Node(2)
 		c.scopeDanaOn()
@@ -197,6 +203,7 @@ func TestTagsNameWhoBecomesRoot(t *testing.T) {
 }
 
 func TestUnmarkedNodeIsPromotedAfterItsAcknowledgement(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 2, Options{}, func(t *testing.T, c *Cluster) {
 		n := c.other()
 		c.scopeDanaOn(n)

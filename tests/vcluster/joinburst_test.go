@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"rolekey/internal/task"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
 // TestJoinsAtOnce: a node gets fewer maps than nodes join, and in the end knows all of them. A removal
 // in the middle reaches every node.
 func TestJoinsAtOnce(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		p, tokens := newCrowd(c, "alice", "bob"), map[*Node]string{}
 		for range 10 {

@@ -15,6 +15,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -23,6 +24,7 @@ import (
 // TestG5RecoveryKeepsFilesOfUnknownGrants: the recovered state has no grants, because all were
 // described on the other side.
 func TestG5RecoveryKeepsFilesOfUnknownGrants(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		n4 := c.Node(4)
 		c.recoverMinority(id, func() {
@@ -48,6 +50,7 @@ func TestG5RecoveryKeepsFilesOfUnknownGrants(t *testing.T) {
 // TestG4RecoveryKeepsNoRevokedFiles: a node was away when it lost its grants, and the recovery
 // knew that. It deletes the files without a confirmation.
 func TestG4RecoveryKeepsNoRevokedFiles(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		n4 := c.Node(4)
 		c.offer(n4)
@@ -72,6 +75,7 @@ var revocationsOfNode4 = [][3]string{
 // TestG5HeldNodeKeepsFilesUntilRootConfirms, whether it loses the grants before or after it is
 // heard. Its certificate is revoked at once, and the files are remaining access.
 func TestG5HeldNodeKeepsFilesUntilRootConfirms(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, request := range revocationsOfNode4 {
 		for _, heard := range []bool{true, false} {
 			t.Run(fmt.Sprint(request[2], " heard ", heard), func(t *testing.T) {
@@ -138,6 +142,7 @@ func (c *Cluster) wantRevokedCertificates() {
 
 // TestG4UnheardNodeWithoutNewerMapDeletesFiles as soon as it is heard, without a confirmation.
 func TestG4UnheardNodeWithoutNewerMapDeletesFiles(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, request := range revocationsOfNode4 {
 		recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 			n4 := c.Node(4)
@@ -153,6 +158,7 @@ func TestG4UnheardNodeWithoutNewerMapDeletesFiles(t *testing.T) {
 
 // TestG5RemovalNamesFilesThatHeldNodeLoses in its dry run.
 func TestG5RemovalNamesFilesThatHeldNodeLoses(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p := newCrowd(c, "alice")
 		c.offer(c.Node(4))
@@ -170,6 +176,7 @@ func TestG5RemovalNamesFilesThatHeldNodeLoses(t *testing.T) {
 // TestG4RecoveryBelowLevelNamesWhoCameBack: nothing is suspended, but verify and the list name bob
 // until he is removed, also after a restart of the master.
 func TestG4RecoveryBelowLevelNamesWhoCameBack(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
 		c.restoreBelowLevel(id)
 		c.Join(c.Machine())

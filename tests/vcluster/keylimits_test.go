@@ -4,11 +4,13 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/roles"
 )
 
 // TestG4KeyReturnsWithLimits: the offline node 5 has missed dana's removal, and her key returns under another name.
 func TestG4KeyReturnsWithLimits(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, c := range map[string]struct {
 		limit func(*roles.AdminRequest)
 		want  string

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 )
 
@@ -23,6 +24,7 @@ func (n *Node) clean() error {
 // TestG5CrashBeforeDestruction kills a node at every moment of its demotion. After its restart its
 // keys are destroyed, even if they were new.
 func TestG5CrashBeforeDestruction(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		target := c.Node(4)
 		for k, over := 0, false; !over; k++ {
@@ -46,6 +48,7 @@ func TestG5CrashBeforeDestruction(t *testing.T) {
 // TestG5InterruptedPromotion interrupts a promotion after the keys are made and before the commit.
 // The keys authorize nothing, and are destroyed after some minutes.
 func TestG5InterruptedPromotion(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 2, Options{Pool: 1, Lease: time.Minute}, func(t *testing.T, c *Cluster) {
 		target := c.Node(2)
 		for k := range moments[true] {
@@ -71,6 +74,7 @@ func TestG5InterruptedPromotion(t *testing.T) {
 // TestG5OfflineCandidate: a candidate is set offline while it is down. Soon after its start it has
 // no keys. It has no rights until it is set online and promoted again.
 func TestG5OfflineCandidate(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		gone := c.Node(3)
 		loot := gone.Steal()
@@ -89,6 +93,7 @@ func TestG5OfflineCandidate(t *testing.T) {
 // TestG5RegainedRole: a candidate that was away gets its role back at the moments when it learns
 // that it had lost it. It never uses its old keys again, and has exactly the right keys at the end.
 func TestG5RegainedRole(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		for k := range 6 {
 			target := c.other()
@@ -113,6 +118,7 @@ func TestG5RegainedRole(t *testing.T) {
 // TestG8SlowLook: if others change the cluster's lines, they are repaired within 30 s, even
 // without reports from the kernel and without news from the cluster.
 func TestG8SlowLook(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		n := c.Node(3)
 		c.Partition(n)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"rolekey/candmap"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -36,6 +37,7 @@ func (c *Cluster) fillMap() {
 // TestLargeMap: such a map passes through an admission, a backup, a restore, and the chain that
 // the old nodes need after it.
 func TestLargeMap(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	id, err := NewIdentity()
 	if err != nil {
 		t.Fatal(err)

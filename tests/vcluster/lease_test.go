@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -31,6 +32,7 @@ func (c *Cluster) stamp() rpc.Stamp {
 // obeys the master exactly until its lease ends. When the network heals, it obeys the new
 // master.
 func TestG4CutOffStrict(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		old, node := c.Master(), c.Node(5)
 		master, s := old.Steal(), c.stamp()
@@ -60,6 +62,7 @@ func TestG4CutOffStrict(t *testing.T) {
 // TestG4CutOffBestEffort: under this policy a node that is cut off continues to serve,
 // and the report of a change shows no time limit for it.
 func TestG4CutOffBestEffort(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Policy: cluster.PolicyBestEffort}, func(t *testing.T, c *Cluster) {
 		master, node := c.Master(), c.Node(5)
 		other := c.Node(3)
@@ -101,6 +104,7 @@ func checkUnreachable(t *testing.T, j *state.Job, n *Node, rpcBound, sshBound bo
 // stops trusting the candidate at the reported time. The one that was down never serves
 // the candidate after its return (W3).
 func TestG4MissedDemotion(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		c.Must(Candidate(c.Node(4), true))
 		c.Settle()
@@ -147,6 +151,7 @@ func (c *Cluster) refusedInTime(j *state.Job, loot *Loot, n *Node) {
 // TestG7YearOff switches all machines off for a year. They start again without help, and
 // renew their certificates in time.
 func TestG7YearOff(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.Crash()
@@ -164,6 +169,7 @@ func TestG7YearOff(t *testing.T) {
 // TestG7YearOffOneByOne is the same, but the machines start one after the other, more than two
 // leases apart.
 func TestG7YearOffOneByOne(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Lease: 2 * time.Minute}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.Crash()

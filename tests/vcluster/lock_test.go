@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/seal"
 )
@@ -36,6 +37,7 @@ func (c *Cluster) following() error {
 // TestG6RebootLocks: after a restart the node goes on by itself, after a reboot it waits for
 // a person. Meanwhile the others go on, and know.
 func TestG6RebootLocks(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		alice, bob := c.Hire("alice"), c.Hire("bob")
 		c.Lock(true)
@@ -74,6 +76,7 @@ func TestG6RebootLocks(t *testing.T) {
 // TestG6LockFollowsTheNewestOrder: a candidate rests before it follows a change. If bob is removed
 // meanwhile, it never encrypts another lock key to him.
 func TestG6LockFollowsTheNewestOrder(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		c.Hire("alice")
 		c.Hire("bob")
@@ -105,6 +108,7 @@ func TestG6LockFollowsTheNewestOrder(t *testing.T) {
 // TestOneKeyStartsEverything: all machines were off for 40 days. Without a person there is no master, and
 // the commands say whom to unlock. One person with one key starts the cluster.
 func TestOneKeyStartsEverything(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		alice := c.Hire("alice")
 		c.Lock(true)
@@ -145,6 +149,7 @@ func TestOneKeyStartsEverything(t *testing.T) {
 // TestG7LockedVoterIsReplaced: a voter that waits for a person answers as a node, but cannot vote. If
 // it kept its vote, one more reboot would stop the cluster although three of four candidates work.
 func TestG7LockedVoterIsReplaced(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
 		alice := c.Hire("alice")
 		c.Lock(true)
@@ -183,6 +188,7 @@ func (c *Cluster) voterBesideMaster() *Node {
 
 // TestLockedNodeIsDemoted, and its next role begins with other keys.
 func TestLockedNodeIsDemoted(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		c.Hire("alice")
 		c.Lock(true)
@@ -209,6 +215,7 @@ func TestLockedNodeIsDemoted(t *testing.T) {
 // TestG7LockInterrupted ends the power of the only candidate before each write of a change of
 // its lock. Raft runs meanwhile. One person starts it again, and it finishes.
 func TestG7LockInterrupted(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, on := range []bool{true, false} {
 		Run(t, 1, Options{}, func(t *testing.T, c *Cluster) {
 			alice, n := c.Hire("alice"), c.Node(1)

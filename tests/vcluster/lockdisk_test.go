@@ -24,6 +24,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -253,6 +254,7 @@ func (f *found) reveals(secrets map[string][]byte) []string {
 // TestG9DiskRevealsNothing: after --autolock=yes, no secret that is still valid is on the
 // disk of a candidate, even for a thief who finds deleted files.
 func TestG9DiskRevealsNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, mode := range []cluster.SSHKeyMode{cluster.KeyPerCandidate, cluster.KeyShared} {
 		t.Run(string(mode), func(t *testing.T) { diskRevealsNothing(t, mode) })
 	}
@@ -304,6 +306,7 @@ func diskRevealsNothing(t *testing.T, mode cluster.SSHKeyMode) {
 // TestG9LateCandidate: a candidate that was away writes the renewed keys to its disk before
 // it locks its data. So the master renews them once more.
 func TestG9LateCandidate(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		alice := c.recipient("alice")
 		late := c.others(1)[0]
@@ -343,6 +346,7 @@ func TestG9LateCandidate(t *testing.T) {
 // it without the locked keys. It gets no others, until an administrator takes the node out
 // and back.
 func TestG9LostKeysNeedAnAdministrator(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		c.recipient("alice")
 		c.Must(Autolock(true))

@@ -8,12 +8,14 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
 // TestG9RecoverLocked: the last candidate was switched off, so somebody must unlock it before
 // the recovery. The old candidates wait for root, because their disks may be stolen.
 func TestG9RecoverLocked(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		alice := c.Hire("alice")
 		c.Lock(true)
@@ -43,6 +45,7 @@ func TestG9RecoverLocked(t *testing.T) {
 // TestG9RecoverLocksAgain: the last candidate was cut off while the others began to lock, and
 // while bob, who had a recipient key, was removed.
 func TestG9RecoverLocksAgain(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		alice, bob := c.Hire("alice"), c.Hire("bob")
 		c.Settle()
@@ -71,6 +74,7 @@ func TestG9RecoverLocksAgain(t *testing.T) {
 // TestG9RestoreLocks: the machine that restores a cluster which locks its disks does so, too. The
 // keys of the backup were readable there, so they are renewed.
 func TestG9RestoreLocks(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	id, err := NewIdentity()
 	if err != nil {
 		t.Fatal(err)

@@ -5,11 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 )
 
 // TestLoginsStayInMemory: the logins of verify never reach this machine's network.
 func TestLoginsStayInMemory(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		refused := 0
 		for _, e := range slices.Concat(c.Do(Change{ID: opcode.ClusterVerify}).Log...) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -83,6 +84,7 @@ func (c *Cluster) trustWhereAsked() int {
 // authority and its arrival on the nodes. The cluster always gets a master. The nodes follow by themselves
 // if a majority can still confirm their map. Otherwise they ask for noded trust, which works.
 func TestLongCutWhileAuthorityChanges(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, cut := range map[string]struct {
 		begin   func(*Cluster)
 		after   time.Duration
@@ -109,6 +111,7 @@ func TestLongCutWhileAuthorityChanges(t *testing.T) {
 // TestTrustMapThatOnlyTheMasterHas: all nodes have refused the master's map, so none offers it. The first
 // noded trust works, also between two deliveries.
 func TestTrustMapThatOnlyTheMasterHas(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
 		c.awaitNewAuthority(stopVoter)
 		c.cutPower(31 * day)
@@ -124,6 +127,7 @@ func TestTrustMapThatOnlyTheMasterHas(t *testing.T) {
 // TestLongCutDuringRenewal cuts the power for half a year while all keys and certificates are replaced.
 // The job continues and completes the renewal.
 func TestLongCutDuringRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	r, parts := everyRenewal["all"], 2
 	if every {
 		parts = 12
@@ -151,6 +155,7 @@ func TestLongCutDuringRenewal(t *testing.T) {
 // TestFailingTermsAreSlow: no voter can begin its term, because all clocks differ. They hand the leadership
 // to one another, but not as fast as they can.
 func TestFailingTermsAreSlow(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		c.powerFails()
 		for i, n := range c.Nodes {

@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // loseRoster is what a power failure can do soon after a change: the map is on the disk, and the
@@ -16,6 +18,7 @@ func (n *Node) loseRoster() {
 
 // TestG7RosterLost: all candidates lose power at the same time, and with it the roster.
 func TestG7RosterLost(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, pool := range []int{1, 3} {
 		t.Run(fmt.Sprint(pool), func(t *testing.T) {
 			Run(t, 4, Options{Pool: pool}, func(t *testing.T, c *Cluster) {
@@ -41,6 +44,7 @@ func TestG7RosterLost(t *testing.T) {
 // TestG7RosterLostBeforeItsMap: the only candidate loses power when a map is committed, and has not
 // arrived yet. The roster that the older map names cannot be made again.
 func TestG7RosterLostBeforeItsMap(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{Pool: 1}, func(t *testing.T, c *Cluster) {
 		n := c.Master()
 		before, err := os.ReadFile(n.at.CurrentMap())
@@ -58,6 +62,7 @@ func TestG7RosterLostBeforeItsMap(t *testing.T) {
 // TestG7RosterLostOffline: an offline node has lost the roster, so it knows no address of the candidates
 // that came since. It follows them as soon as it is back, and takes its role again.
 func TestG7RosterLostOffline(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 2}, func(t *testing.T, c *Cluster) {
 		n := c.other()
 		n.Crash()
@@ -75,6 +80,7 @@ func TestG7RosterLostOffline(t *testing.T) {
 // TestG7RosterLostAfterJoin: a node loses power before the roster of its join is on the disk. It
 // fetches the roster again, although no further map is made.
 func TestG7RosterLostAfterJoin(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 1, Options{Pool: 1}, func(_ *testing.T, c *Cluster) {
 		n := c.Machine()
 		c.Join(n)

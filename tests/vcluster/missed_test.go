@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/jobs"
 	"rolekey/masterd/opcode"
 )
@@ -16,6 +17,7 @@ import (
 // return, the master and others are lost for good, so an election needs these voters. The
 // remaining nodes send them the map, so that they recognise the new keys and certificates.
 func TestG7VoterMissedRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for what, r := range everyRenewal {
 		for voters, away := range map[int]int{3: 1, 5: 2} {
 			t.Run(fmt.Sprintf("%s/%d", what, voters), func(t *testing.T) {
@@ -73,6 +75,7 @@ func (c *Cluster) signed() (keys []cluster.Digest) {
 // After their return they get new keys, also from another master, and also if they are not a
 // majority.
 func TestSigningRenewalMissed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 5}, func(t *testing.T, c *Cluster) {
 		before := c.signed()
 		away := c.Nodes[3:]
@@ -100,6 +103,7 @@ func TestSigningRenewalMissed(t *testing.T) {
 // TestSSHRenewalMissed: a candidate was down during a renewal. Its old SSH key opens nothing, and
 // it gets a new one.
 func TestSSHRenewalMissed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		before, away := c.sshKeys(), c.others(1)[0]
 		away.Crash()
@@ -119,6 +123,7 @@ func TestSSHRenewalMissed(t *testing.T) {
 // TestAuthorityMissed: a candidate was off while the authority was replaced, and for longer than
 // the cluster waits for it. It can be added again.
 func TestAuthorityMissed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		away := c.other()
 		away.Stop()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
@@ -44,6 +45,7 @@ func (n *Node) Peers(r rpc.PeersRequest) rpc.PeersReply {
 // another. On each candidate, root gives the addresses of the others. Then, on the master,
 // root changes the address of each node.
 func TestRunbookChangedAddresses(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			n.Stop()
@@ -85,6 +87,7 @@ func TestRunbookChangedAddresses(t *testing.T) {
 // TestHintsGiveNobodyRights: a wrong address in a hint does not make a node accept another
 // one in its place.
 func TestHintsGiveNobodyRights(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(_ *testing.T, c *Cluster) {
 		for _, n := range c.Nodes[1:] { // hints with wrong addresses; node2 and node3 are exchanged
 			n.Peers(rpc.PeersRequest{Peers: []rpc.PeerHint{{Node: string(c.Node(1).Name), Addresses: []netip.Addr{elsewhere(n), n.Addr}}}})
@@ -101,6 +104,7 @@ func TestHintsGiveNobodyRights(t *testing.T) {
 
 // TestRenamedNodeFollows: the new name is used everywhere, without a restart.
 func TestRenamedNodeFollows(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(_ *testing.T, c *Cluster) {
 		n := c.other()
 		old, name := n.Name, cluster.Name("web.vc.test")
@@ -149,6 +153,7 @@ func knownAs(c *Cluster, old, name cluster.Name) error {
 // TestG1ReaddedNodeReplacesItsFormerLife: a candidate whose machine was installed again gets
 // a new identity. Its old disk still runs elsewhere, but has no rights.
 func TestG1ReaddedNodeReplacesItsFormerLife(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		n := c.other()
 		n.Crash()
@@ -193,6 +198,7 @@ func TestG1ReaddedNodeReplacesItsFormerLife(t *testing.T) {
 // TestReaddedNodeIsWaitedFor: a node was down for long and joins again. The first change
 // after that waits for it, and does not report it as unreachable.
 func TestReaddedNodeIsWaitedFor(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 2}, func(t *testing.T, c *Cluster) {
 		n := c.Node(4)
 		n.Crash()

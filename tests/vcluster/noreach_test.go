@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -43,6 +44,7 @@ func (p *crowd) wantCleanVerify() {
 
 // TestSwitchToNoReach: the switch is a revocation, which a node that is away leaves open.
 func TestSwitchToNoReach(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		p, away := newCrowd(c, "alice", "bob"), c.Node(4)
 		away.PowerOff()
@@ -78,6 +80,7 @@ func TestSwitchToNoReach(t *testing.T) {
 
 // TestNoReachBesideOtherTools: root's files are links as on Proxmox, and host keys are shared or missing.
 func TestNoReachBesideOtherTools(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 2, Options{Reach: cluster.ReachNone, Pool: 1}, func(t *testing.T, c *Cluster) {
 		clone, bare := c.Machine(), c.Machine()
 		shared, err := os.ReadFile(c.Node(1).hostKeyFile())
@@ -103,6 +106,7 @@ func TestNoReachBesideOtherTools(t *testing.T) {
 
 // TestRecoveryKeepsFormat4 recovers on a voter that has missed all of these changes.
 func TestRecoveryKeepsFormat4(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		short, err := ssh.NewPublicKey(&rsa.PublicKey{N: new(big.Int).SetBit(big.NewInt(1), 2047, 1), E: 65537})
 		c.must(err)
@@ -135,6 +139,7 @@ func TestRecoveryKeepsFormat4(t *testing.T) {
 // TestNoReachNeedsNoSSH: a failover, an unlock, grants, a backup and a restore work although no node
 // can log in to another, and none of them brings such access back.
 func TestNoReachNeedsNoSSH(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 3, Options{Reach: cluster.ReachNone, Pool: 4}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p, bob := newCrowd(c, "alice"), c.Hire("bob")
 		c.offer(c.Node(3))

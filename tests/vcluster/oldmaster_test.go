@@ -1,10 +1,15 @@
 package vcluster
 
-import "testing"
+import (
+	"testing"
+
+	"rolekey/internal/testing/suite"
+)
 
 // TestG3OldMasterReturns puts back the disk of a master that was the only voter, and has lost its role. By
 // this copy it still leads. It learns from the other nodes that it does not.
 func TestG3OldMasterReturns(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 1}, func(t *testing.T, c *Cluster) {
 		next := c.Node(5)
 		c.Must(Candidate(next, true))

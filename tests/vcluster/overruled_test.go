@@ -9,6 +9,7 @@ import (
 
 	"filippo.io/age"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -31,6 +32,7 @@ func (c *Cluster) vouch(nodes ...*Node) {
 // side was recovered without this change. Nodes that knew the change do not become candidates
 // again by themselves, and every job reports the change.
 func TestG3OverruledDecisionsAreTold(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		left, gone := c.other(), c.Node(5)
 		c.Partition(left)

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/internal/pending"
 	"rolekey/internal/testing/pendingtest"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -37,6 +38,7 @@ func (c *Cluster) wantDoneWhenIdle(after string) {
 // TestNothingPendingMeansDone: at the first moment without pending work, the cluster is as it
 // should be, and verify is clean.
 func TestNothingPendingMeansDone(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 3}, func(_ *testing.T, c *Cluster) {
 		c.wantDoneWhenIdle("the start")
 		c.Must(pool(5))
@@ -62,6 +64,7 @@ func TestNothingPendingMeansDone(t *testing.T) {
 // TestPendingWorkSaysWhy: the work for a dead node names it and the reason, hides no finding, and
 // ends when the node is offline.
 func TestPendingWorkSaysWhy(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		dead := c.Node(4)
 		dead.Crash()

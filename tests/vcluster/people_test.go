@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -119,6 +120,7 @@ func (p *crowd) known(nodes []*Node, names ...string) error {
 // TestG4RemovedWhileAway: one node is off while alice is removed, and another one is cut off.
 // Both refuse her as soon as they hear of it.
 func TestG4RemovedWhileAway(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		p := newCrowd(c, "alice", "bob")
 		off, apart := c.Node(4), c.other()
@@ -138,6 +140,7 @@ func TestG4RemovedWhileAway(t *testing.T) {
 // TestG4MasterDiesWhileRemoving: the master dies at any moment after it has accepted the
 // removal, also between the commit and the publication. The next one completes it.
 func TestG4MasterDiesWhileRemoving(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		p := newCrowd(c, "alice", "bob")
 		for k := range 6 {
@@ -160,6 +163,7 @@ func TestG4MasterDiesWhileRemoving(t *testing.T) {
 
 // TestG4UntilWithoutNews: a node that is cut off ends a person's access in time.
 func TestG4UntilWithoutNews(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		p := newCrowd(c, "alice", "bob")
 		until := time.Now().Add(5 * time.Minute)
@@ -176,6 +180,7 @@ func TestG4UntilWithoutNews(t *testing.T) {
 // TestPeopleRepairWithoutMaster: without a master, candidates soon lose their access to other
 // nodes. People keep theirs until their lease ends.
 func TestPeopleRepairWithoutMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		p := newCrowd(c, "alice")
 		alone := c.Node(4)
@@ -225,6 +230,7 @@ func (p *crowd) onlyBob(alice, bob, carl cluster.Digest) {
 // TestG4RecoverKeepsPeopleOut: the last candidate was cut off when alice, and carl's
 // certificate, were removed. It learns that from a regular node.
 func TestG4RecoverKeepsPeopleOut(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p := newCrowd(c, "alice", "bob")
 		alice, bob, carl := p.certify("alice"), p.certify("bob"), p.certify("carl")
@@ -250,6 +256,7 @@ func TestG4RecoverKeepsPeopleOut(t *testing.T) {
 // TestG4RestoreKeepsPeopleOut: a backup is older than the removals, and a node that is left
 // has the newest map.
 func TestG4RestoreKeepsPeopleOut(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	id, err := NewIdentity()
 	if err != nil {
 		t.Fatal(err)

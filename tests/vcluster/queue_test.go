@@ -12,6 +12,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -75,6 +76,7 @@ func atLevels(t *testing.T, scenario func(t *testing.T, p *crowd, newest bool)) 
 
 // TestG4DrainStopsRevocationsOnlyIfRootSetIt, whoever drains the queue before or after.
 func TestG4DrainStopsRevocationsOnlyIfRootSetIt(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	atLevels(t, func(t *testing.T, p *crowd, newest bool) {
 		p.setDrained(remoteUser, true)
 		p.wantRevocation("drained over RAPI", true)
@@ -102,6 +104,7 @@ func TestG4DrainStopsRevocationsOnlyIfRootSetIt(t *testing.T) {
 // cut off. Root's removal goes first, and names whose session started it. Then the user's removal
 // cancels and names the jobs.
 func TestG4RevocationPassesFullQueue(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	atLevels(t, func(t *testing.T, p *crowd, newest bool) {
 		p.Nodes[2].PowerOff()
 		var last int64

@@ -3,6 +3,7 @@ package vcluster
 import (
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -10,6 +11,7 @@ import (
 // TestG7NoVoteOutlivesItsRole: once a command has reported that a voter lost its role, the cluster
 // needs only the voters that the map lists. So another one may be lost in the same moment.
 func TestG7NoVoteOutlivesItsRole(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, change := range map[string]func(*Node) Change{
 		"readd":  func(n *Node) Change { return Change{ID: opcode.NodeReadd, Node: string(n.Name)} },
 		"demote": func(n *Node) Change { return Candidate(n, false) },

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -57,6 +58,7 @@ func (c *Cluster) goOn(n *Node, id age.Identity) rpc.RecoverReply {
 }
 
 func TestRecoverLostMajority(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			recoverable(t, size+1, Options{Pool: size}, func(t *testing.T, c *Cluster, id age.Identity) {
@@ -110,6 +112,7 @@ func (c *Cluster) allAgain(size int) {
 // TestRecoverOfTwo: of two candidates only one votes. If it is lost, the other one has the
 // complete state.
 func TestRecoverOfTwo(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 2, Options{Pool: 2}, func(t *testing.T, c *Cluster, id age.Identity) {
 		st, err := c.State()
 		c.must(err)
@@ -138,6 +141,7 @@ func TestRecoverOfTwo(t *testing.T) {
 // other side is recovered. At the end all nodes follow the recovered map, and signatures of
 // the old voters are worthless.
 func TestG3OldMajorityReturns(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		left := c.other()
 		bystander := c.Node(5)
@@ -218,6 +222,7 @@ func mustView(c *Cluster, n *Node) rpc.LocalViewReply {
 // either nothing has changed, or the new state comes into force by itself. Another run
 // completes the recovery.
 func TestG7RecoverAtEveryStep(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, at := range []string{"commit", "exchange snapshots", "exchange raft.db", "answer"} {
 		t.Run(at, func(t *testing.T) {
 			recoverable(t, 3, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
@@ -275,6 +280,7 @@ func TestG7RecoverAtEveryStep(t *testing.T) {
 // TestG3RecoverAsksTheOthers: the surviving candidate was down while a candidate was demoted
 // and a node was removed. It learns this from a regular node.
 func TestG3RecoverAsksTheOthers(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		left, gone := c.other(), c.Node(4)
 		c.Partition(left)
@@ -326,6 +332,7 @@ func TestG3RecoverAsksTheOthers(t *testing.T) {
 // TestRecoverIsRefused: a recovery is refused if the majority works, if the node cannot
 // recover the cluster, and with wrong keys.
 func TestRecoverIsRefused(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		if _, err := c.Master().Recover(id); cluster.CodeOf(err) != cluster.CodeConflict {
 			t.Errorf("on the master: %v", err)
@@ -363,6 +370,7 @@ func TestRecoverIsRefused(t *testing.T) {
 
 // TestRecoverAfterALongSilence: the cluster is recovered two months after the loss.
 func TestRecoverAfterALongSilence(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 3, Options{}, func(_ *testing.T, c *Cluster, id age.Identity) {
 		left, lost := c.lose()
 		left.Stop()

@@ -7,6 +7,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -27,6 +28,7 @@ func (c *Cluster) replaceRecovery(next candmap.Recovery, sign func(payload []byt
 // signature is not lost if the master dies. Afterwards only the new key can recover the
 // cluster.
 func TestG3RecoveryKeyIsReplaced(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		st, err := c.State()
 		c.must(err)

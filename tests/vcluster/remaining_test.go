@@ -17,6 +17,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/backup"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
@@ -102,6 +103,7 @@ func (p *crowd) appendLine(n *Node, name string) {
 // TestG4RemainingOnSilentNode: the entry survives a repeated command, a change of master and a
 // restart with the same ID. An earlier removal that the node had confirmed stays closed.
 func TestG4RemainingOnSilentNode(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		p, away := newCrowd(c, "alice", "bob", "carol", "dave"), c.Node(4)
 		p.change(remove("alice"))
@@ -141,6 +143,7 @@ func TestG4RemainingOnSilentNode(t *testing.T) {
 // TestG4RemainingLines: a line that Rolekey did not write is listed after an expiry, and when
 // it appears long after the removal. Verify has the same list.
 func TestG4RemainingLines(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		p := newCrowd(c, "alice", "bob", "carol")
 		p.appendLine(c.Node(4), "alice")
@@ -165,6 +168,7 @@ func TestG4RemainingLines(t *testing.T) {
 // TestG6RemainingLock: a locked candidate is listed until it has a new lock, and so is a former
 // candidate that could not be told to destroy its keys.
 func TestG6RemainingLock(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 5}, func(t *testing.T, c *Cluster) {
 		alice, bob, carol := c.Hire("alice"), c.Hire("bob"), c.Hire("carol")
 		c.Lock(true)
@@ -200,6 +204,7 @@ func TestG6RemainingLock(t *testing.T) {
 // TestG4RemainingBelowLevel: a cluster that is held at an earlier level stores no record, and
 // still lists what is open, also across the rise of the level.
 func TestG4RemainingBelowLevel(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
 		first := c.restoreBelowLevel(id)
 		for range 3 {
@@ -268,6 +273,7 @@ func (c *Cluster) restoreBelowLevel(id age.Identity) *Node {
 // TestG4RemainingAfterRecovery: the survivor had not heard of the removal, and a node that had
 // not either is still away.
 func TestG4RemainingAfterRecovery(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p, left, away := newCrowd(c, "alice", "bob"), c.other(), c.Node(5)
 		away.PowerOff()

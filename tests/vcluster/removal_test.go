@@ -8,6 +8,7 @@ import (
 
 	"filippo.io/age"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 )
 
@@ -42,11 +43,13 @@ func (p *crowd) removeBesideOffline(listed ...string) {
 // TestG4RemovalAwaitsOfflineNode: a removal is incomplete until an offline node has followed it,
 // whoever is the master.
 func TestG4RemovalAwaitsOfflineNode(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 3}, func(_ *testing.T, c *Cluster) { newCrowd(c, "alice", "bob").removeBesideOffline() })
 }
 
 // TestG4RemovalBelowLevel: the same holds in a cluster that is held at the level of 0.2.0.
 func TestG4RemovalBelowLevel(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 1, Options{Pool: 3}, func(_ *testing.T, c *Cluster, id age.Identity) {
 		c.restoreBelowLevel(id)
 		for range 3 {
@@ -62,6 +65,7 @@ func TestG4RemovalBelowLevel(t *testing.T) {
 // TestG4RoleChangesNameWhatRemains: a demotion names the offline node, and the removal of a node
 // the keys that its machine accepts. Neither is incomplete, nor is a person's removal for that.
 func TestG4RoleChangesNameWhatRemains(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 6, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		p, demoted, away := newCrowd(c, "alice", "bob"), c.other(), c.Node(6)
 		c.Partition(away)

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 )
 
@@ -75,12 +76,14 @@ func disturbRenewal(t *testing.T, ch Change, good func(*Cluster) error) {
 // TestG7GossipKeyChangesAndCrash: after faults on the master or on another node during a
 // change of the gossip key, all nodes have the new key.
 func TestG7GossipKeyChangesAndCrash(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	disturbRenewal(t, Change{NewGossip: true}, (*Cluster).oneGossipKey)
 }
 
 // A gossip key that a removed node knows is replaced automatically. A node that was down
 // meanwhile gets the new one.
 func TestGossipKeyAfterRemoval(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		gone, away := c.Node(5), c.Node(4)
 		before, err := gone.gossipRing()
@@ -114,6 +117,7 @@ func (c *Cluster) oneSigningKey() error {
 
 // Signing keys are replaced repeatedly, and changes of the map still work.
 func TestG3SigningKeysChange(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		known := map[string]bool{}
 		for range 3 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -134,6 +135,7 @@ func inTheMidst(t *testing.T, c *Cluster, r listed, moments int, happen func(c *
 // job ends successfully. Everything old is removed from map, roster and disk, and no prepared
 // key is left.
 func TestG7RenewalAndCrash(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	happens := maps.Clone(disturbances)
 	happens["pause"] = pause
 	happens["failover"] = func(c *Cluster, n *Node) {
@@ -157,6 +159,7 @@ func TestG7RenewalAndCrash(t *testing.T) {
 // TestG7RenewalIsCanceled: a renewal has a fault and is then canceled. It returns to the old
 // keys, or continues to its end. The next renewal is complete.
 func TestG7RenewalIsCanceled(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, r := range everyRenewal {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {

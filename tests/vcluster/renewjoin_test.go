@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -14,6 +15,7 @@ import (
 // TestJoinInTheMidstOfARenewal: a node that joins at any moment of a renewal has only the new
 // keys and certificates at the end, like all others.
 func TestJoinInTheMidstOfARenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, name := range []string{"certificates", "authority", "all"} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) { joinsAtMoments(t, c, everyRenewal[name], c.Node(4)) })

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/waittest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -16,6 +17,7 @@ import (
 
 // TestG4DemotionPassesRenewalOfAll demotes a candidate after each map of a renewal of everything.
 func TestG4DemotionPassesRenewalOfAll(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, shared := range map[string]bool{"own keys": false, "shared key": true} {
 		t.Run(name, func(t *testing.T) {
 			Run(t, 4, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
@@ -95,6 +97,7 @@ func (c *Cluster) checkUnknown(former *Node, known *state.State) error {
 // TestG4RenewalNamesRemovedPerson removes a person after the switch to a new authority, and kills the
 // master. The next one names the person, and the repeated renewal is complete.
 func TestG4RenewalNamesRemovedPerson(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		p, master, all := newCrowd(c, "alice", "carol"), c.Master(), everyRenewal["all"].change
 		all.ID = opcode.ClusterRenewCrypto

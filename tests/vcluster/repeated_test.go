@@ -5,12 +5,14 @@ import (
 	"sync"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
 // TestRequestTwice: a client that got no answer has sent its request again, and the first one arrives, too.
 // There is one job. A client that uses an ID several times gets a job each time.
 func TestRequestTwice(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		m, request := c.Master(), rpc.NewRequestID()
 		submit := func(ch Change) int64 {

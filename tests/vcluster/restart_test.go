@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"rolekey/internal/testing/suite"
 )
 
 // soon is the longest time for which a restarted node may be stale.
@@ -51,6 +53,7 @@ func (c *Cluster) calm() {
 // TestFreshWithinASecond: beacons come every 40 seconds, but a restarted node does not wait
 // for the next one.
 func TestFreshWithinASecond(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Lease: 2 * time.Minute}, func(t *testing.T, c *Cluster) {
 		for _, n := range c.Nodes {
 			c.Must(Offline(c.Node(4), n == c.Node(3))) // no beacon lists this map yet
@@ -76,6 +79,7 @@ func TestFreshWithinASecond(t *testing.T) {
 
 // TestFreshAlone: the only candidate can ask only its own masterd.
 func TestFreshAlone(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 1, Options{Lease: 2 * time.Minute}, func(_ *testing.T, c *Cluster) {
 		c.calm()
 		c.kickNoded(c.Node(1))
@@ -85,6 +89,7 @@ func TestFreshAlone(t *testing.T) {
 // TestG7RestartMovesNoOffice: while another voter is away, nobody can tell a restarted one who was
 // elected before it got its vote. It still follows the master.
 func TestG7RestartMovesNoOffice(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		master, term := c.Master(), c.stamp().Term
 		c.Node(3).Restart()

@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/rpc"
 )
@@ -18,6 +19,7 @@ import (
 // TestG7RestoreAtEveryStep kills the new machine before each step that writes.
 // The same command then completes it, and the old nodes follow.
 func TestG7RestoreAtEveryStep(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, at := range []string{"", "commit", "exchange snapshots", "exchange raft.db", "answer"} {
 		t.Run("at "+at, func(t *testing.T) {
 			id, err := NewIdentity()
@@ -97,6 +99,7 @@ func crashInRestore(t *testing.T, c *Cluster, fresh *Node, req rpc.RestoreReques
 
 // TestRestoreIsRefused where a node knows more, and without the recovery keys.
 func TestRestoreIsRefused(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	id, err := NewIdentity()
 	if err != nil {
 		t.Fatal(err)
@@ -138,6 +141,7 @@ func TestRestoreIsRefused(t *testing.T) {
 // notices that node's newer map, and with this map a removal stays in force. The node follows, unless
 // the CA is new: then the restore says that it must be added again.
 func TestG5RestoreAfterRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, renewal := range map[string]Change{
 		"node certificates": {ID: opcode.ClusterRenewCrypto, NewCerts: true},
 		"CA":                {ID: opcode.ClusterRenewCrypto, NewCA: true},

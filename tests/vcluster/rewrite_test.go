@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rolekey/internal/testing/suite"
 )
 
 // restoredIn bounds how long a node may be without its SSH files, even if the kernel reports no change.
@@ -15,6 +17,7 @@ const restoredIn = 30 * time.Second
 
 // TestG8FilesAreRestoredInTime: whatever others do to root's files, noded undoes it within restoredIn.
 func TestG8FilesAreRestoredInTime(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		n := c.Node(4)
 		keys, known, dropIn := n.AuthorizedKeys(), n.at.In("/root/.ssh/known_hosts"), n.at.SSHDropIn()

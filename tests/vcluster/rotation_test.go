@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/state"
 )
@@ -16,6 +17,7 @@ var failingReload = unitctltest.Unit{FailsReload: true}
 
 // TestRotationIsQuick: services that follow at once are through all phases in seconds.
 func TestRotationIsQuick(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m := newMesh(c, meshReloaded, unitctltest.Unit{})
 		if j := c.Must(Candidate(c.other(), false)); len(j.Unreachable) > 0 {
@@ -28,6 +30,7 @@ func TestRotationIsQuick(t *testing.T) {
 // TestRotationWaitsForUnitThatCannotReload: it waits in each phase until root restarts the unit.
 // Meanwhile jobs run and certificates are revoked.
 func TestRotationWaitsForUnitThatCannotReload(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		m, stuck, db := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(5), c.Node(1)
 		c.change(state.KindNodeChange, state.NodeChange{Node: db.ID, AddTags: []string{"db"}})
@@ -60,6 +63,7 @@ func wantRefused(err error) error {
 // TestRotationWaitsForStoppedNoded: the services of that node go on, so they are awaited until it
 // is back or offline.
 func TestRotationWaitsForStoppedNoded(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, returns := range []bool{true, false} {
 		Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 			m, away := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(5)
@@ -80,6 +84,7 @@ func TestRotationWaitsForStoppedNoded(t *testing.T) {
 
 // TestRotationAwaitsSlowReloads: a reload that still runs has not failed, so the command succeeds.
 func TestRotationAwaitsSlowReloads(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		m := newMesh(c, meshReloaded, unitctltest.Unit{ReloadTime: 4 * time.Second})
 		if _, waiting := m.renewAuthorities(); waiting != "" {
@@ -92,6 +97,7 @@ func TestRotationAwaitsSlowReloads(t *testing.T) {
 // TestRotationWithRestarts: the turns take longer than the demoted node is awaited, and it is not
 // cut off, because that time is not its own.
 func TestRotationWithRestarts(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m := newMesh(c, meshRestarted, unitctltest.Unit{CannotReload: true, StartTime: 8 * time.Second})
 		m.demoteOne()
@@ -101,6 +107,7 @@ func TestRotationWithRestarts(t *testing.T) {
 
 // TestRotationAwaitsFormerCandidateForAMinute in all phases together, also under two masters.
 func TestRotationAwaitsFormerCandidateForAMinute(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m, lost := newMesh(c, meshReloaded, unitctltest.Unit{}), c.other()
 		m.install(lost, failingReload)
@@ -115,6 +122,7 @@ func TestRotationAwaitsFormerCandidateForAMinute(t *testing.T) {
 
 // TestRotationContinuesUnderEachMaster: the master moves while each phase waits.
 func TestRotationContinuesUnderEachMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		m, stuck := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(5)
 		m.install(stuck, failingReload)
@@ -132,6 +140,7 @@ func TestRotationContinuesUnderEachMaster(t *testing.T) {
 // TestRotationAfterSecondDemotion in each phase: in the end, no root is left whose key a former
 // candidate knows.
 func TestRotationAfterSecondDemotion(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	phases := []grants.Phase{grants.PhaseTrust, grants.PhaseIssue, grants.PhaseDrop}
 	for at, roots := range []int{2, 3, 2} {
 		t.Run(string(phases[at]), func(t *testing.T) {
@@ -162,6 +171,7 @@ func TestRotationAfterSecondDemotion(t *testing.T) {
 
 // TestRotationWithoutUnitsTakesSteps: it is manual, and root restarts the services between the steps.
 func TestRotationWithoutUnitsTakesSteps(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m := newMesh(c, meshWithoutUnit, unitctltest.Unit{})
 		m.demoteOne()
@@ -194,6 +204,7 @@ func (m *mesh) takeAllSteps() {
 // TestRotationTakesCommandAsConfirmation for grants without a unit, also after it has returned. Other
 // causes are none.
 func TestRotationTakesCommandAsConfirmation(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m := newMesh(c, meshWithoutUnit, unitctltest.Unit{})
 		m.members = nil
@@ -213,6 +224,7 @@ func TestRotationTakesCommandAsConfirmation(t *testing.T) {
 // TestRotationOfManualAuthority: neither the command nor a step passes a unit that has not confirmed,
 // unless root says --now.
 func TestRotationOfManualAuthority(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m, stuck := newMesh(c, meshManual, unitctltest.Unit{}), c.Node(4)
 		m.install(stuck, failingReload)
@@ -234,6 +246,7 @@ func TestRotationOfManualAuthority(t *testing.T) {
 
 // TestRotationNowNamesWhoIsCutOff, also in the dry run.
 func TestRotationNowNamesWhoIsCutOff(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m, away := newMesh(c, meshManual, unitctltest.Unit{}), c.Node(4)
 		away.Stop()
@@ -253,6 +266,7 @@ func TestRotationNowNamesWhoIsCutOff(t *testing.T) {
 // TestRotationEndsBeforeRootExpires: a manual authority stops waiting when half of the time that was
 // left is over.
 func TestRotationEndsBeforeRootExpires(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		const left = 80 * time.Second
 		m := newMeshSince(c, meshManual, unitctltest.Unit{}, time.Now().Add(left-grants.LifetimeCA))

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -43,6 +44,7 @@ func (m *mesh) wantNoRecord() {
 // TestRotationBelowLevelWaits: the same rules hold, and the next master derives from the maps who has
 // lost the role.
 func TestRotationBelowLevelWaits(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
 		c.holdLevelWithFour(id)
 		m, stuck := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4)
@@ -65,6 +67,7 @@ func TestRotationBelowLevelWaits(t *testing.T) {
 }
 
 func TestRotationBelowLevelTakesSteps(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 1, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
 		c.holdLevelWithFour(id)
 		m := newMesh(c, meshWithoutUnit, unitctltest.Unit{})
@@ -96,6 +99,7 @@ func (m *mesh) restoreAfter(id age.Identity, changes func()) {
 // TestRotationAfterRestoreKeepsRevocations: a certificate that was revoked after the backup stays
 // revoked, and no service is cut off.
 func TestRotationAfterRestoreKeepsRevocations(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		m, n4, n5 := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(4), c.Node(5)
 		var refusesStolen func() error
@@ -125,6 +129,7 @@ func TestRotationAfterRestoreKeepsRevocations(t *testing.T) {
 // TestRotationAfterRestoreWithoutKeysWaitsForRoot: the root that the services trust was made after
 // the backup. They keep their files until root says --now.
 func TestRotationAfterRestoreWithoutKeysWaitsForRoot(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		m := newMesh(c, meshReloaded, unitctltest.Unit{})
 		m.restoreAfter(id, func() { m.renewAuthorities() })

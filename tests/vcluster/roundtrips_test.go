@@ -4,6 +4,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestRemovalRoundTrips counts the round trips from the request until the last node refuses. In virtual
@@ -13,6 +15,7 @@ import (
 // random intervals. If one is under way to both followers, the request first waits for the earlier answer,
 // which takes less than one more round trip.
 func TestRemovalRoundTrips(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const roundTrip = 200 * time.Millisecond
 	Run(t, 5, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		leavers := []string{"bob", "carol", "dana", "erik", "fay"}

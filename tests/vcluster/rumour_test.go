@@ -12,6 +12,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/gossip"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // cut blocks the links between a node and others, in both directions.
@@ -35,6 +36,7 @@ func (c *Cluster) refuses(n *Node, thief *Loot) error {
 // that it knows, one is off, and the other one is a former voter that knows nothing newer. The node
 // refuses that one long before its lease ends.
 func TestG4FormerVoterByGossip(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 6, Options{Pool: 3, Lease: 5 * time.Minute}, func(t *testing.T, c *Cluster) {
 		far, master, gone := c.Node(6), c.Master(), c.others(2)
 		former := gone[0].Steal()
@@ -93,6 +95,7 @@ func (c *Cluster) flood(n *Node) (end func()) {
 // TestG4FormerVoterFloods: a voter announces invented maps, so that a node which the master cannot
 // reach does not notice the real one that takes its role away. The node notices it all the same.
 func TestG4FormerVoterFloods(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 3, Lease: 5 * time.Minute}, func(t *testing.T, c *Cluster) {
 		far, hostile := c.Node(5), c.others(1)[0]
 		loot := hostile.Steal()

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -40,6 +41,7 @@ func (c *Cluster) wantNoPromotion(n *Node, want state.JobStatus, id string, requ
 
 // TestG4NoPromotionWithScopedAccess: node 4 has dana's key in a line that Rolekey did not write.
 func TestG4NoPromotionWithScopedAccess(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, c := range map[string]struct {
 		node  int
 		leave func(*crowd, *Node)
@@ -91,6 +93,7 @@ func (p *crowd) refusePromotions(n *Node) {
 
 // TestG4NoPromotionWithoutReport: the node had no entry when it last answered.
 func TestG4NoPromotionWithoutReport(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		p, n := newDatabaseCrowd(c), c.Node(4)
 		c.wantOpen(c.mustRun(opcode.NodeSetParams, map[string]any{"node_name": n.Name, "master_capable": true, "force": true}))

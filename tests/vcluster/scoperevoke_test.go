@@ -14,6 +14,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
@@ -121,6 +122,7 @@ func (l *laptop) changeTagRemotely(verb string, n *Node) *state.Job {
 
 // TestG4TagRemovedOverRAPI ends dana's access before the job ends. The remote API cannot give it back.
 func TestG4TagRemovedOverRAPI(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 3}, func(_ *testing.T, c *Cluster) {
 		p, l := newDatabaseCrowd(c), c.equipLaptop("alice")
 		c.change(state.KindRAPIAdmin, state.RAPIAdminChange{
@@ -135,6 +137,7 @@ func TestG4TagRemovedOverRAPI(t *testing.T) {
 
 // TestG4ScopeLostOnSilentNodes: node 4 is dead, node 5 is offline, and the dead node 6 has lost dana long before.
 func TestG4ScopeLostOnSilentNodes(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 6, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		p, n4, n5 := newDatabaseCrowd(c), c.Node(4), c.Node(5)
 		const dead, offline = "dana ssh-key node4 unreachable open", "dana ssh-key node5 offline waiting"
@@ -162,6 +165,7 @@ func TestG4ScopeLostOnSilentNodes(t *testing.T) {
 
 // TestG4ScopeLostWithUnmanagedLine: the option closes the line on the node that left the scope, and no other.
 func TestG4ScopeLostWithUnmanagedLine(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		p, n4, n5 := newDatabaseCrowd(c), c.Node(4), c.Node(5)
 		p.appendLine(n4, "dana")
@@ -180,6 +184,7 @@ func TestG4ScopeLostWithUnmanagedLine(t *testing.T) {
 
 // TestG4RecoveryAfterScopeWasNarrowed: the recovery does not know that node 4 lost its tag.
 func TestG4RecoveryAfterScopeWasNarrowed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p := newDatabaseCrowd(c)
 		c.recoverMinority(id, func() { c.changeTag(opcode.TagsDel, c.Node(4)) })
@@ -195,6 +200,7 @@ func TestG4RecoveryAfterScopeWasNarrowed(t *testing.T) {
 
 // TestG4RestoreOfBackupWithWiderScope: the backup has a tag that the newest map's scope does not follow.
 func TestG4RestoreOfBackupWithWiderScope(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{Pool: 3}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p := newDatabaseCrowd(c)
 		backup, err := c.Master().ClearBackup(id.(*age.X25519Identity))

@@ -17,6 +17,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/pki/services"
 	"rolekey/rpc"
@@ -192,6 +193,7 @@ func (c *Cluster) steady(until func() error) {
 // TestRecoverDisturbsNoService: two of three voters are lost and return later. At every moment
 // the services of all nodes accept one another, and nothing needs root.
 func TestRecoverDisturbsNoService(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		c.offer(c.Node(4))
 		left, lost := c.lose()
@@ -228,6 +230,7 @@ func TestRecoverDisturbsNoService(t *testing.T) {
 // and the secret changed. After the recovery node 5 gets neither back, its certificate stays
 // worthless, and node 4 keeps its files until root confirms what it gets.
 func TestG5RecoverGivesNoGrantBack(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 5, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		n4, n5 := c.Node(4), c.Node(5)
 		c.offer(n4, n5)
@@ -287,6 +290,7 @@ func TestG5RecoverGivesNoGrantBack(t *testing.T) {
 // TestRestoreDisturbsNoService: all candidates are lost, and a new machine continues by a backup.
 // The services of the remaining node go on, and the new machine gets what it should have.
 func TestRestoreDisturbsNoService(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	id, err := NewIdentity()
 	if err != nil {
 		t.Fatal(err)

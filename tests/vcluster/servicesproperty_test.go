@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/internal/unitctl"
 	"rolekey/masterd/rapi/wire"
@@ -73,6 +74,7 @@ type deployment struct {
 // TestServicesAreNeverCutOff plays all events in a random order against each kind of service.
 // ROLEKEY_SERVICES_SEED chooses other orders.
 func TestServicesAreNeverCutOff(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	seed, _ := strconv.ParseUint(os.Getenv("ROLEKEY_SERVICES_SEED"), 10, 64) // or 0
 	for i, b := range []behaviour{readsAtStart, readsAtReload, ignoresReload, readsAlways, readsSlowly, hasStartLimit} {
 		t.Run(string(b), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -154,6 +155,7 @@ var sshChanges = []Change{
 // TestG4KeysChangeQuietly: during changes of the keys, losses of a role and promotions, the
 // master can always log in, and normal nodes never can.
 func TestG4KeysChangeQuietly(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		w := c.watchKeys()
 		defer w.stop()
@@ -174,6 +176,7 @@ func TestG4KeysChangeQuietly(t *testing.T) {
 // TestG7KeysChangeAndCrash kills the master, or cuts a candidate off, at every moment of a
 // change. At the end the keys are as required.
 func TestG7KeysChangeAndCrash(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for i, ch := range sshChanges[:4] {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -44,6 +45,7 @@ func (n *Node) read(path string, marked bool) answer {
 // which nodes were removed meanwhile, and has forgotten which entries were committed. It
 // serves no other node, and tells root how old the answer is.
 func TestG4NoAnswerFromOldState(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		jane := state.RAPIAdminChange{Name: "jane", Permission: cluster.PermissionRead, Digest: cluster.DigestOf([]byte("jane")), NotAfter: time.Now().Add(time.Hour)}
 		knows := func(n *Node) (bool, error) {
@@ -91,6 +93,7 @@ func TestG4NoAnswerFromOldState(t *testing.T) {
 // TestCutOffMasterKnowsThat: a master that has lost the others reports that after the time of
 // an election, and still shows root its old data.
 func TestCutOffMasterKnowsThat(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		old := c.Master()
 		c.Partition(old)

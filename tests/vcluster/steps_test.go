@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 )
 
@@ -48,6 +49,7 @@ var disturbances = map[string]func(c *Cluster, n *Node){
 // the changed node and on a voter. The cluster always reaches the committed state by
 // itself, and repeating the command completes the change.
 func TestG7EveryStep(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, who := range []string{"master", "target", "voter"} {
 		for what, disturb := range disturbances {
 			t.Run(who+"/"+what, func(t *testing.T) {
@@ -60,6 +62,7 @@ func TestG7EveryStep(t *testing.T) {
 // TestG7EveryStepOfAVoter demotes and promotes one of three voters. For a while the map
 // then has one voter, while raft still has three.
 func TestG7EveryStepOfAVoter(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for what, disturb := range disturbances {
 		t.Run(what, func(t *testing.T) {
 			Run(t, 3, Options{Pool: 1}, func(_ *testing.T, c *Cluster) {

@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
 // TestW10StrangersDelayNobody: a candidate's call does not wait until silent strangers are cut off.
 func TestW10StrangersDelayNobody(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		target, candidate := c.Node(5), c.other().Steal()
 		for range 400 {

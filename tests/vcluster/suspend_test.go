@@ -20,6 +20,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -135,6 +136,7 @@ func (n *Node) wantSecret(want string) {
 // TestG4RecoverySuspendsWhatWasRevoked: the majority revoked every kind of access, and the
 // recovery on the other side knew nothing of it.
 func TestG4RecoverySuspendsWhatWasRevoked(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p, n4 := newCrowd(c, "alice", "bob", "carl", "dora"), c.Node(4)
 		p.certify("bob")
@@ -190,6 +192,7 @@ func TestG4RecoverySuspendsWhatWasRevoked(t *testing.T) {
 
 // TestG4HostileMapLocksNobodyOut: the majority was hostile, and revoked everything.
 func TestG4HostileMapLocksNobodyOut(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p := newCrowd(c, "alice", "bob")
 		c.Hire("keeper")
@@ -224,6 +227,7 @@ func TestG4HostileMapLocksNobodyOut(t *testing.T) {
 
 // TestG4UnprovenMapSuspendsNothing: a node has a newer map without bob, which nobody has signed.
 func TestG4UnprovenMapSuspendsNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p := newCrowd(c, "alice", "bob")
 		v, err := c.Node(4).View()
@@ -266,6 +270,7 @@ func (c *Cluster) restoreOnFresh(id age.Identity, backup []byte, withMaps bool) 
 // TestG5RestoreRollsNothingBackSilently: a secret, a tag, a setting and a person have changed since the
 // backup. The restore gets the newest map, or the node that has it returns later.
 func TestG5RestoreRollsNothingBackSilently(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, withMaps := range []bool{true, false} {
 		t.Run(fmt.Sprint("maps=", withMaps), func(t *testing.T) {
 			recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
@@ -300,6 +305,7 @@ func TestG5RestoreRollsNothingBackSilently(t *testing.T) {
 
 // TestRecoveryNamesLockedVoters: the other voters are not lost, but wait to be unlocked.
 func TestRecoveryNamesLockedVoters(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 3, Options{}, func(t *testing.T, c *Cluster, _ age.Identity) {
 		keeper := c.Hire("keeper")
 		c.Lock(true)

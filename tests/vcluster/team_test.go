@@ -20,6 +20,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/input/teamfile"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -73,6 +74,7 @@ func (p *crowd) list(name string) teamfile.Person {
 
 // TestG4ListRemovesWhileAway: the same list says that a node is behind until it is back.
 func TestG4ListRemovesWhileAway(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		p, off := newCrowd(c, "alice", "bob", "carl"), c.Node(4)
 		off.PowerOff()
@@ -102,6 +104,7 @@ func TestG4ListRemovesWhileAway(t *testing.T) {
 // TestListUnderAutolock: the candidates get new keys when a list takes a recipient key away, and
 // the master's removal of an expired one changes nothing for the list.
 func TestListUnderAutolock(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		list := func(p *Person) teamfile.Person {
 			return teamfile.Person{Name: p.Name, Recipient: p.id.Recipient().String()}
@@ -136,6 +139,7 @@ func TestListUnderAutolock(t *testing.T) {
 
 // TestG4ListKeepsSuspension: neither the same file nor a rename confirms what a recovery gave back.
 func TestG4ListKeepsSuspension(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		p := newCrowd(c, "alice", "bob")
 		c.recoverMinority(id, func() { p.change(remove("bob")) })
@@ -176,6 +180,7 @@ func makeFullTeam(prefix string) (people []teamfile.Person) {
 
 // TestListAtTheLimits replaces the largest list by another one.
 func TestListAtTheLimits(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 2, Options{}, func(t *testing.T, c *Cluster) {
 		c.applyTeam(makeFullTeam("a")...)
 		people := makeFullTeam("b")
@@ -195,6 +200,7 @@ func TestListAtTheLimits(t *testing.T) {
 // TestListRevokesPersonCertificates: when the job ends, every node lists the certificate of a person
 // whom the list removes.
 func TestListRevokesPersonCertificates(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		c.offer()
 		c.offerToPeople(`"admin:alice", "admin:bob"`)

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/rpc"
 )
@@ -26,6 +27,7 @@ import (
 // TestG7LastTerm: for a second, root on one voter claims the highest possible term in each
 // message that contains one, and then disappears. The other nodes continue.
 func TestG7LastTerm(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{Pool: 3}, func(t *testing.T, c *Cluster) {
 		hostile := c.other()
 		loot := hostile.Steal()
@@ -105,6 +107,7 @@ func (n *Node) lies(answer rpc.SeenReply) (end func()) {
 // signature without proof, keep no node from serving. Claims of a voter are accepted, and the
 // voter is named.
 func TestG7FalseSeen(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
 		st, err := c.State()
 		c.must(err)

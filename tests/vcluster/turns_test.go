@@ -13,6 +13,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/internal/unitctl"
 	"rolekey/masterd/rapi/wire"
@@ -164,6 +165,7 @@ func (q *quorum) allowRestart(want int) {
 
 // TestTurnOutlastsFailover: the next master lets nobody else restart while the holder does.
 func TestTurnOutlastsFailover(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 6, Options{}, func(t *testing.T, c *Cluster) {
 		q := newQuorum(c, 20*time.Second, c.Nodes[3:]...)
 		q.changeFiles("second")
@@ -182,6 +184,7 @@ func TestTurnOutlastsFailover(t *testing.T) {
 
 // TestTurnsAfterRecovery: the restarts go on in turn after the majority of the voters is lost.
 func TestTurnsAfterRecovery(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 6, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		q := newQuorum(c, 30*time.Second, c.Nodes[3:]...)
 		q.changeFiles("second")
@@ -199,6 +202,7 @@ func TestTurnsAfterRecovery(t *testing.T) {
 
 // TestDeadHolderStopsRestarts until root overrides that, also if it is set offline.
 func TestDeadHolderStopsRestarts(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, release := range map[string]func(*quorum, *Node){
 		"offline":  func(q *quorum, n *Node) { q.Must(Offline(n, true)); q.allowRestart(2) },
 		"override": func(q *quorum, _ *Node) { q.allowRestart(2) },
@@ -219,6 +223,7 @@ func TestDeadHolderStopsRestarts(t *testing.T) {
 
 // TestOverrideCoversDueRestarts, and no later ones.
 func TestOverrideCoversDueRestarts(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		q := newQuorum(c, 3*time.Second, c.Nodes...)
 		down, up := c.Node(3), c.Nodes[:2]
@@ -239,6 +244,7 @@ func TestOverrideCoversDueRestarts(t *testing.T) {
 
 // TestFatalFilesStopOneNode: the other nodes keep the service up.
 func TestFatalFilesStopOneNode(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		q := newQuorum(c, time.Second, c.Nodes...)
 		for _, n := range c.Nodes {
@@ -253,6 +259,7 @@ func TestFatalFilesStopOneNode(t *testing.T) {
 // TestExpiryEndsTheWait: blocked restarts take place, in turn, shortly before the loaded
 // certificates end.
 func TestExpiryEndsTheWait(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{Pool: 1, Lease: time.Minute}, func(t *testing.T, c *Cluster) {
 		q := newQuorum(c, 3*time.Second, c.Nodes...)
 		loaded, err := certificates(c.Node(1).given("peer", "cert.pem"))
@@ -267,6 +274,7 @@ func TestExpiryEndsTheWait(t *testing.T) {
 // TestG5RevocationRestartsNothing: the job and the list of remaining access name the services,
 // until they are restarted.
 func TestG5RevocationRestartsNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		q, client := newQuorum(c, time.Second, c.Nodes[:2]...), c.Node(4)
 		c.change(state.KindNodeChange, state.NodeChange{Node: client.ID, AddTags: []string{"client"}})
@@ -297,6 +305,7 @@ func TestG5RevocationRestartsNothing(t *testing.T) {
 // TestTurnRequestsAreChecked: a node gets turns only for its own units, under one name for each,
 // and only so many.
 func TestTurnRequestsAreChecked(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
 		newQuorum(c, time.Second, c.Nodes[:2]...)
 		member, outsider := c.Node(2).Steal(), c.Node(3).Steal()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/pki"
 )
@@ -16,6 +17,7 @@ import (
 // job of the master retires the replaced ones. If both happen at the same time, neither
 // removes the key that the other has just taken into use.
 func TestG7TwoRenewals(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	r, rounds := NewRand(t), 15
 	if every {
 		rounds = 60

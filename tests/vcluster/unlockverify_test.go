@@ -5,11 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestVerifyAfterUnlock: an unlocked candidate gets its SSH key from a job that follows seconds
 // later. Until then no surface reports an error.
 func TestVerifyAfterUnlock(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, pause := range []time.Duration{0, time.Second, 3 * time.Second} {
 		t.Run(fmt.Sprint(pause), func(t *testing.T) {
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {

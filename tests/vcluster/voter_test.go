@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/opcode"
 	"rolekey/rpc"
@@ -41,6 +42,7 @@ func (c *Cluster) reigns(d time.Duration, do func()) (longest time.Duration, mas
 // every answer. With failover_by=master the master stays, and all others obey only it. Otherwise
 // another voter may become master, but the rebel cannot keep the cluster without one.
 func TestG2HostileVoter(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, by := range []cluster.FailoverBy{cluster.FailoverByMaster, cluster.FailoverByVoters} {
 		t.Run(string(by), func(t *testing.T) {
 			Run(t, 4, Options{Reach: cluster.ReachMaster}, func(t *testing.T, c *Cluster) {
@@ -77,6 +79,7 @@ func TestG2HostileVoter(t *testing.T) {
 // TestG3LyingVoter: while the master restarts, root on a voter wins the election by a lie about
 // its log. It can be silent, but not replace what is committed.
 func TestG3LyingVoter(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{Reach: cluster.ReachMaster}, func(t *testing.T, c *Cluster) {
 		master := c.Master()
 		r := c.Rebel(c.other())

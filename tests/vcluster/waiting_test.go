@@ -10,6 +10,7 @@ import (
 
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/suite"
 	"rolekey/internal/testing/unitctltest"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -97,6 +98,7 @@ func (w *waiter) wantTexts(where, text string, wants ...string) {
 
 // TestLossOfRoleNamesRotations: each way to lose the role, and its dry run, names both authorities.
 func TestLossOfRoleNamesRotations(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, c := range map[string]struct {
 		verb, path string
 		body       any
@@ -132,6 +134,7 @@ func TestLossOfRoleNamesRotations(t *testing.T) {
 
 // TestRotationIsNamedOnlyByItsCause: the repeated demotion names it, and other jobs do not.
 func TestRotationIsNamedOnlyByItsCause(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 6, Options{}, func(t *testing.T, c *Cluster) {
 		demote := wire.NodeModify{MasterCandidate: new(false), AutoPromote: true}
 		bare := &waiter{&ward{crowd: &crowd{Cluster: c}}, nil}
@@ -181,6 +184,7 @@ func (w *waiter) awaitKnownRoots(want ...string) {
 // TestDayOfWaiting: a rotation is a warning for a day, also across a restart of all nodes, and then
 // an error and an alert. Its entry lasts until the service has dropped the former root.
 func TestDayOfWaiting(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	var cases []alertCase
 	Run(t, 5, Options{Lease: healthLease, SSHDays: 7}, func(t *testing.T, c *Cluster) {
 		w := newWaiter(c)

@@ -13,6 +13,7 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -144,6 +145,7 @@ func (c *Cluster) wake(away *Node) (trusted bool) {
 // TestExpiredNodeReturns: a node is off for four and a half years. It returns by itself, in
 // every role.
 func TestExpiredNodeReturns(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, role := range []cluster.Role{cluster.RoleRegular, cluster.RoleCandidate, cluster.RoleMaster} {
 		t.Run(role.String(), func(t *testing.T) {
 			Run(t, 5, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
@@ -174,6 +176,7 @@ func TestExpiredNodeReturns(t *testing.T) {
 // TestExpiredOfAFormerAuthority: the authority is changed some days before an expired node
 // returns. The node knows only the old authority, and its own certificate is from that one.
 func TestExpiredOfAFormerAuthority(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		away := c.Node(4)
 		c.sleepOf(away, 9*year/2)
@@ -191,6 +194,7 @@ func TestExpiredOfAFormerAuthority(t *testing.T) {
 // TestExpiredForTooLong: after the grace period, the node and the cluster both say that the
 // node must be added again.
 func TestExpiredForTooLong(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		away := c.Node(4)
 		c.sleepOf(away, pki.LifetimeNode+pki.Grace+day)
@@ -224,6 +228,7 @@ func TestExpiredForTooLong(t *testing.T) {
 // TestTrustAfterExpiry: a node was off for so long that the voters changed, and none of the
 // nodes that it knows still has its old key.
 func TestTrustAfterExpiry(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 		away := c.Node(5)
 		away.Stop()
@@ -240,6 +245,7 @@ func TestTrustAfterExpiry(t *testing.T) {
 // voters do not accept each other. One of them is recovered. The others return as expired
 // nodes, after local root has accepted the map.
 func TestWholeClusterExpired(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	recoverable(t, 4, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 		c.off(9 * year / 2)
 		c.Pass(time.Minute)
@@ -258,6 +264,7 @@ func TestWholeClusterExpired(t *testing.T) {
 // TestSoleVoterExpired: a single voter needs no other node to accept it, so it continues by
 // itself.
 func TestSoleVoterExpired(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	Run(t, 2, Options{Pool: 1}, func(t *testing.T, c *Cluster) {
 		c.off(9 * year / 2)
 		c.Settle()
@@ -284,6 +291,7 @@ func (c *Cluster) found() string {
 // TestWrongClockRenewsNothing: a node's own wrong clock does not decide whether its
 // certificate is due or has expired.
 func TestWrongClockRenewsNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, skew := range []time.Duration{3 * year, 9 * year / 2, 6 * year} {
 		t.Run(skew.String(), func(t *testing.T) {
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {

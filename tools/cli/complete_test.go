@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/fstest"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -13,6 +14,7 @@ import (
 
 // TestCompletion: the shell completes names and values of the cluster.
 func TestCompletion(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	m := threeNodes(t)
 	m.b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(2), AddTags: []string{"rack:1"}})
 	m.submitted()

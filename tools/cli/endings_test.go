@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 var updateEndings = flag.Bool("update-endings", false, "write testdata/endings.txt again")
@@ -98,6 +100,7 @@ var otherEndings = map[string]map[string]cannedMaster{
 // TestReleasedEndings compares the exit code and the JSON of each command, for each way of being
 // incomplete, with the golden file. That file may gain members, but must lose none.
 func TestReleasedEndings(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	var got []string
 	record := func(command string, endings map[string]cannedMaster) {
 		for name, master := range endings {

@@ -20,6 +20,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -256,6 +257,7 @@ func TestKubectlFollowsChanges(t *testing.T) {
 }
 
 func TestKubectlWithoutItsMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	w := newWorkstation(t)
 	w.master.Store(1)
 	first := w.askPlugin("--dir", w.dir)

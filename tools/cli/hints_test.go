@@ -5,12 +5,15 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/hints"
+	"rolekey/internal/testing/suite"
 	"rolekey/tools/internal/cli/core"
 )
 
 // TestHintedCommandsExist: every command in a hint or in the documentation exists, and has
 // the given options and number of arguments.
 func TestHintedCommandsExist(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	texts, err := hints.Texts("../..")
 	if err != nil || len(texts) < 1000 {
 		t.Fatalf("%d texts, %v", len(texts), err)

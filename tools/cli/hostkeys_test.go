@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/sshkeys"
 )
 
 func TestAcceptHostKeys(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	m := master(t, 2)
 	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelSSH})
 	m.fail(ExitFailed, "no new host keys to accept or reject", Node, "accept-host-keys", "-f", "node1")

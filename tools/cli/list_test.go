@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/query"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -126,6 +127,7 @@ func TestListFields(t *testing.T) {
 }
 
 func TestNodeListDefaults(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	m := threeNodes(t)
 	t.Setenv("GNT_NODE_LIST", `--no-headers -o 'name' --separator=" | "`)
 	if got := m.want(Node, "list", "node2"); got != "node2.lab.test\n" {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // An error in a command line names what is wrong, but no secret.
@@ -77,6 +79,7 @@ func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left
 // TestLostOutputIsAnError: a join token or a configuration that did not reach its file
 // is no success.
 func TestLostOutputIsAnError(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	m := rapiMaster(t, 2)
 	m.submitted()
 	for _, c := range []struct {

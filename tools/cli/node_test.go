@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
@@ -375,6 +376,7 @@ func TestTokens(t *testing.T) {
 }
 
 func TestNodeInfo(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	m := threeNodes(t)
 	m.b.Inspected = map[cluster.NodeID]rpc.NodeState{statetest.ID(1): {Software: "v1", Fresh: true, PrivateKey: true, Foreign: []string{"SHA256:x"}}}
 	out := m.want(Node, "info")

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -25,6 +26,7 @@ func (m *machine) isolateNode2() {
 }
 
 func TestMarkedNodeBecomesCapableAfterAQuestion(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	m := master(t, 3)
 	m.isolateNode2()
 	if info := m.want(Node, "info", "node2"); !strings.Contains(info, "isolation: complete") || !strings.Contains(info, "was in a scope: True") {

@@ -6,11 +6,13 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 )
 
 // TestOverviewsAreForTerminalsOnly: pipes, and tables that an option asks for, keep the released form.
 func TestOverviewsAreForTerminalsOnly(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	m := rapiMaster(t, 2)
 	m.submitted()
 	m.b.Do(state.KindJobSubmit, state.JobSubmit{

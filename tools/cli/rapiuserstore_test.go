@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
@@ -45,6 +46,7 @@ func (b *disturbedBackend) Change(ctx context.Context, kind string, body any, ac
 
 // TestImportIsAllOrNothing disturbs the import after its first new user.
 func TestImportIsAllOrNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, c := range map[string]struct {
 		code        cluster.Code // of the master; empty: a signal
 		users, says string

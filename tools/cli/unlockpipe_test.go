@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/lock"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/vault"
@@ -34,9 +35,7 @@ func pipe(t *testing.T, in, name string, args ...string) string {
 // newGPG makes a key in a home folder of GnuPG, and returns its public half.
 func newGPG(t *testing.T) (public string) {
 	t.Helper()
-	if _, err := exec.LookPath("gpg"); err != nil {
-		t.Skip("SKIP: gpg is not installed")
-	}
+	suite.RequirePrograms(t, "gpg")
 	home, err := os.MkdirTemp("", "gpg") // t.TempDir is too long for the agent's socket
 	if err != nil {
 		t.Fatal(err)

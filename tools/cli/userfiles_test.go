@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/tools/internal/cli/clitest"
 )
@@ -28,6 +29,7 @@ func (m *machine) rapiUser(name, password string) *state.RAPIUser {
 }
 
 func TestPasswordFiles(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	m := rapiMaster(t, 1)
 	m.want(Cluster, "rapi-user", "add", "jack", "--password-file", m.file("pw", "another one\n"))
 	set := func(text string) result {
@@ -56,6 +58,8 @@ func TestPasswordFiles(t *testing.T) {
 
 // TestImportedUsers imports a file with everything that Ganeti allows.
 func TestImportedUsers(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	const users = "# looks only\njack abc123\nfred\t{cleartext}foo555 \n\n  zoe  long-enough  read, write\n"
 	m := rapiMaster(t, 1)
 	for form, text := range clitest.EncodeAsEditors(users) {

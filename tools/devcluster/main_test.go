@@ -17,9 +17,12 @@ import (
 	"time"
 
 	"rolekey/internal/sdnotify"
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 	"rolekey/tools/internal/devcluster"
 )
+
+//testsum:norace these tests start their own program many times
 
 // programEnv is the variable with the program that this test binary replaces: devcluster or a
 // daemon.
@@ -56,6 +59,7 @@ type bed struct {
 
 func newBed(t *testing.T) *bed {
 	t.Helper()
+	checkout.RequireSSHD(t)
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 var docReference = regexp.MustCompile("<([^>:#\\s]+)(?:#[^>]*)?>`_|\\.\\. image:: (\\S+)")
@@ -17,6 +19,7 @@ func (i *installation) has(name string) bool {
 }
 
 func TestInstalledDocsHaveTheirLinksAndPictures(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	i := newInstallation(t)
 	i.must("install")
 	files, found := i.files(), 0

@@ -10,7 +10,7 @@ import (
 func TestMakeHonoursFlags(t *testing.T) {
 	const own = "-s -w -X rolekey/internal/buildinfo.version=1.2"
 	dir := t.TempDir()
-	in(t, "../..", "cp", "--parents", "Makefile", "tools/install/gobuild.sh", dir)
+	in(t, "../..", "cp", "--parents", "Makefile", "tools/install/install.mk", "tools/install/gobuild.sh", dir)
 	in(t, dir, "sh", "-c", `mkdir bin; echo 'echo "$CGO_ENABLED|$GOFLAGS|$3"' >go.sh`)
 	for _, c := range []struct{ settings, cgo, goFlags, linkFlags string }{
 		{"", "0", "", ""},

@@ -9,7 +9,17 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
 )
+
+//testsum:norace these tests check texts and scripts
+
+func TestMain(m *testing.M) {
+	checkout.DisableTestCache() // the tests run scripts
+	m.Run()
+}
 
 // installation is a folder with what `make install DESTDIR=…` puts there.
 type installation struct {
@@ -20,15 +30,16 @@ type installation struct {
 
 func newInstallation(t *testing.T) *installation {
 	t.Helper()
-	if _, err := os.Stat("../../bin/rolekey"); err != nil {
-		t.Skip("SKIP: make build has not run")
-	}
 	return &installation{t, t.TempDir(), t.TempDir()}
 }
 
 // make runs a target of the Makefile without building the programs again.
 func (i *installation) make(target string) (string, error) {
-	cmd := exec.Command("make", "-s", "-C", "../..", "-o", "programs", target, "SPHINX=", "DESTDIR="+i.dir, "STAGE="+i.stage)
+	bin, err := filepath.Rel(checkout.MustFindRoot(i.t), checkout.Programs.MustBuild(i.t))
+	if err != nil {
+		return "", err
+	}
+	cmd := exec.Command("make", "-s", "-C", "../..", "-o", "programs", target, "BIN="+bin, "SPHINX=", "DESTDIR="+i.dir, "STAGE="+i.stage)
 	out, err := cmd.CombinedOutput()
 	return strings.ReplaceAll(string(out), i.dir, ""), err
 }
@@ -94,6 +105,7 @@ func (i *installation) same(want map[string]string, when string) {
 var links = []string{"gnt-cluster", "gnt-job", "gnt-node", "masterd", "noded"}
 
 func TestInstall(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	i := newInstallation(t)
 	// The earlier release had separate programs; the administrator has changed a file.
 	for _, name := range links {
@@ -144,6 +156,7 @@ func TestInstall(t *testing.T) {
 
 // TestInstallNextToGaneti: Ganeti keeps its programs, manuals and completions.
 func TestInstallNextToGaneti(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	i := newInstallation(t)
 	for _, name := range []string{"gnt-cluster", "gnt-job", "gnt-node"} {
 		i.write("/usr/sbin/"+name, "#!/usr/bin/python3\n")
@@ -176,6 +189,7 @@ func TestInstallNextToGaneti(t *testing.T) {
 
 // TestInstallOverForeignDaemon: without its daemons Rolekey is not installed at all.
 func TestInstallOverForeignDaemon(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	i := newInstallation(t)
 	i.write("/usr/sbin/noded", "#!/bin/sh\n")
 	before := i.files()
@@ -187,6 +201,7 @@ func TestInstallOverForeignDaemon(t *testing.T) {
 
 // TestInstallOverPackage: dpkg would lose track of its files.
 func TestInstallOverPackage(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	i := newInstallation(t)
 	i.write("/usr/share/rolekey/gnt-node.bash", "")
 	before := i.files()

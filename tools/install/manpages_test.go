@@ -5,17 +5,20 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestManPagesRender: man shows the pages without warnings.
 func TestManPagesRender(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dir := t.TempDir()
 	if out, err := exec.Command("./manpages.sh", "../../man", dir, "1.2.3~dev.4").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	pages, err := filepath.Glob(dir + "/man*/*")
 	if _, missing := exec.LookPath("man"); missing != nil || err != nil || len(pages) == 0 {
-		t.Skip("no man or no rst2man here")
+		suite.ReportMissing(t, "no man or no rst2man here")
 	}
 	for _, page := range pages {
 		cmd := exec.Command("man", "--warnings", "-l", page)

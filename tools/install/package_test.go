@@ -7,6 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
 )
 
 // in runs a command in a folder and returns what it printed.
@@ -23,19 +26,21 @@ func in(t *testing.T, dir, name string, args ...string) string {
 	return strings.TrimSpace(out.String())
 }
 
-// requirePackaging skips the test unless it can build packages, and returns the top of this checkout.
+// requirePackaging skips the test unless it can build packages, and returns a repository whose only
+// commit has the files of this checkout, with the changes that are not committed here.
 func requirePackaging(t *testing.T) string {
 	t.Helper()
-	if _, err := os.Stat("../../.git"); testing.Short() || err != nil {
-		t.Skip("SKIP: takes long, and needs git's data")
+	suite.Require(t, suite.Slow)
+	if _, err := os.Stat("../../.git"); err != nil {
+		t.Skip("needs a git clone")
 	}
-	for _, program := range []string{"git", "rst2man", "sphinx-build", "dpkg-deb"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip("SKIP:", err)
-		}
-	}
-	return in(t, ".", "git", "rev-parse", "--show-toplevel")
+	suite.RequirePrograms(t, "git", "rst2man", "sphinx-build", "dpkg-deb")
+	return fetchSource(t, checkout.MustFindRoot(t), snapshotScript)
 }
+
+// snapshotScript keeps the time of the last commit, which is part of the version.
+const snapshotScript = `mkdir -p "$1/.cache"; git init -q; git --work-tree="$1" add -A
+	GIT_COMMITTER_DATE=$(git -C "$1" log -1 --format=%cI) git -c gc.auto=0 commit -q --no-gpg-sign --no-verify -m snapshot`
 
 // fetchSource runs a script in an empty folder, with the checkout as $1, and returns the folder. The
 // tools that the checkout has built are shared.
@@ -57,6 +62,7 @@ func TestPackageWithoutGit(t *testing.T) {
 		checkDeb(t, fetchSource(t, root, `git -C "$1" archive HEAD | tar -x`), want)
 	})
 	t.Run("copy", func(t *testing.T) {
+		suite.Require(t, suite.Systems)
 		dir := fetchSource(t, root, cloneScript+"; rm -rf .git")
 		checkDeb(t, dir, in(t, dir, versionScript))
 	})

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd"
 	"rolekey/noded"
 )
@@ -13,6 +14,7 @@ import (
 // TestInstallLeavesGanetiItsPorts: only a new installation beside Ganeti gets other ports, and
 // only for settings that the administrator has not made.
 func TestInstallLeavesGanetiItsPorts(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, c := range map[string]struct {
 		files                map[string]string
 		noded, rapi, metrics uint16
@@ -40,6 +42,7 @@ func TestInstallLeavesGanetiItsPorts(t *testing.T) {
 }
 
 func TestUpgradeKeepsPorts(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	i := newInstallation(t)
 	i.must("install")
 	before := i.configuration()

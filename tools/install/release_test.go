@@ -7,17 +7,17 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestReleaseIsReproducible: two clones in different folders make the same release, byte for byte,
 // each with a site of its own. What it contains, and what `make install` installs, runs without the
-// clone. Compiling for a second architecture takes minutes, so only `make test-systems` does that.
+// clone. Compiling for a second architecture takes minutes.
 func TestReleaseIsReproducible(t *testing.T) {
+	suite.Require(t, suite.Systems)
 	root := requirePackaging(t)
-	arches := []string{runtime.GOARCH}
-	if os.Getenv("ROLEKEY_SYSTEMS") == "1" {
-		arches = []string{"amd64", "arm64"}
-	}
+	arches := []string{"amd64", "arm64"}
 	build := "make -s release PROGRAMS=rolekey ARCHES='" + strings.Join(arches, " ") + "'"
 	first, second := fetchSource(t, root, cloneScript), fetchSource(t, root, "umask 077; "+cloneScript)
 	in(t, first, "sh", "-c", build)

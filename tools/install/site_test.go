@@ -1,16 +1,16 @@
 package install
 
 import (
-	"os/exec"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestSiteConvertsAndChecksLinks builds a small manual with one link of each kind.
 func TestSiteConvertsAndChecksLinks(t *testing.T) {
-	if _, err := exec.LookPath("sphinx-build"); err != nil || testing.Short() {
-		t.Skip("SKIP: needs Sphinx, which -short leaves out")
-	}
+	suite.Require(t, suite.Slow)
+	suite.RequirePrograms(t, "sphinx-build")
 	source := &installation{t: t, dir: t.TempDir()}
 	in(t, "../..", "cp", "-r", "--parents", "docs/conf.py", "docs/_site", versionFile, "tools/install/pages.sh", "tools/install/site.sh", source.dir)
 	const index = "Start\n=====\n\n`g`_\n\n.. _g: ../man/tool.8.rst\n\n.. toctree::\n\n   man/tool.8\n\n" +

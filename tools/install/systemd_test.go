@@ -8,6 +8,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
 )
 
 // ours are the lines of folders.sh, among those of systemd.
@@ -20,16 +23,13 @@ func TestUnitsUnderSystemd(t *testing.T) {
 		serve(t)
 		return
 	}
+	suite.Require(t, suite.Slow)
 	_, noSystemd := os.Stat("/lib/systemd/systemd")
-	if testing.Short() || os.Geteuid() != 0 || noSystemd != nil {
+	if os.Geteuid() != 0 || noSystemd != nil {
 		t.Skip("SKIP: needs root and systemd")
 	}
 	programs, dir := t.TempDir(), t.TempDir()
-	build := exec.Command("go", "build", "-buildvcs=false", "-trimpath", "-o", programs, "rolekey/tools/rolekey")
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	in(t, checkout.Programs.MustBuild(t), "cp", "rolekey", programs)
 	if err := os.Link(os.Args[0], filepath.Join(programs, "install.test")); err != nil {
 		t.Fatal(err)
 	}

@@ -6,15 +6,15 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // TestSessionsKeepTheirFiles: the system removes old files from /tmp. noded needs those that
 // say by which keys sessions were made, or sessions of some days would survive the removal of
 // a person.
 func TestSessionsKeepTheirFiles(t *testing.T) {
-	if _, err := exec.LookPath("systemd-tmpfiles"); err != nil {
-		t.Skip("SKIP: no systemd-tmpfiles")
-	}
+	suite.RequirePrograms(t, "systemd-tmpfiles")
 	root := t.TempDir()
 	for name, text := range map[string]string{
 		"etc/tmpfiles.d/rolekey.conf": read(t, "tmpfiles.conf"),

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 func read(t *testing.T, name string) string {
@@ -49,9 +51,7 @@ func TestSyncCanRunKnownHostsCommand(t *testing.T) {
 }
 
 func TestUnitsAreValid(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip("SKIP: no systemd-analyze")
-	}
+	suite.RequirePrograms(t, "systemd-analyze")
 	dir := t.TempDir()
 	args := []string{"verify", "--man=no"}
 	for _, name := range []string{"noded", "masterd"} {

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 const (
@@ -23,16 +25,16 @@ type history struct {
 
 const printVersion = `package main
 
-import "rolekey/internal/buildinfo"
+import (
+	"rolekey/internal/buildinfo"
+)
 
 func main() { println(buildinfo.Version()) }
 `
 
 func newHistory(t *testing.T) history {
 	t.Helper()
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("SKIP:", err)
-	}
+	suite.RequirePrograms(t, "git")
 	t.Setenv("SOURCE_DATE_EPOCH", "")
 	t.Setenv("TZ", "Asia/Tokyo")
 	h := history{t, t.TempDir()}

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/internal/paths"
 	"rolekey/internal/slack"
+	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 )
 
@@ -102,6 +103,7 @@ func TestAuthorizedKeysOfRestartedNoded(t *testing.T) {
 // TestAuthorizedKeysFailsClosed: if noded is absent or hangs, the command fails soon and
 // prints no key.
 func TestAuthorizedKeysFailsClosed(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	root, path := socket(t)
 	if r, took := ask(t, root, "root", "ssh-ed25519", someKey); r.code != exitFailed || r.out != "" || took < rpc.AskRetry {
 		t.Errorf("without noded: %+v after %v", r, took)

@@ -4,11 +4,14 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/hints"
+	"rolekey/internal/testing/suite"
 )
 
 // TestHintedCommandsExist: every noded command in a hint or in the documentation exists, and
 // has the given options and number of arguments.
 func TestHintedCommandsExist(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	texts, err := hints.Texts("../..")
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,8 @@ import (
 	"rolekey/tools/internal/dispatch"
 )
 
+//testsum:norace these tests start their own program many times
+
 // playEnv makes this test binary act as rolekey.
 const playEnv = "ROLEKEY_TEST_PLAY"
 

@@ -86,7 +86,16 @@ func parseRule(line string) (r skipRule, err error) {
 
 // allowsSkip reports whether a test that printed this output may skip.
 func (l *skipList) allowsSkip(pkg, test, output string) bool {
-	return l == nil || slices.ContainsFunc(l.rules, func(r skipRule) bool {
-		return r.test.MatchString(pkg+"/"+test) && r.message.MatchString(output)
+	return l == nil || slices.ContainsFunc(l.rules, func(r skipRule) bool { return r.matchesSkip(pkg, test, output) })
+}
+
+// exemptsTest reports whether every account may skip the test, so that CI need not run it at all.
+func (l *skipList) exemptsTest(pkg, test, output string) bool {
+	return l != nil && slices.ContainsFunc(l.rules, func(r skipRule) bool {
+		return r.who == anybody && r.matchesSkip(pkg, test, output)
 	})
+}
+
+func (r skipRule) matchesSkip(pkg, test, output string) bool {
+	return r.test.MatchString(pkg+"/"+test) && r.message.MatchString(output)
 }

@@ -26,7 +26,7 @@ func TestUnlistedSkipsFail(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out bytes.Buffer
-		if ok, err := run(&out, skips, bytes.NewReader(stream)); ok || err != nil || !strings.HasSuffix(out.String(), want) {
+		if ok, err := sumEvents(&out, skips, bytes.NewReader(stream)); ok || err != nil || !strings.HasSuffix(out.String(), want) {
 			t.Errorf("%s: %v, %v:\n%s", who, ok, err, &out)
 		}
 	}
@@ -65,9 +65,9 @@ func TestListOfCI(t *testing.T) {
 		{user, "SKIP: needs root", true},
 		{root, "SKIP: needs root", false},
 		{root, "promtool is not installed", false},
-		{root, "needs a whole cluster, which -short leaves out", false},
-		{root, "SKIP: no sshd is installed", false},
-		{user, "SKIP: no sshd is installed", false},
+		{root, "make test-systems runs this", false},
+		{root, "sshd is not installed", false},
+		{user, "sshd is not installed", false},
 	} {
 		skips, err := parseSkips("skips", string(text), c.who)
 		if err != nil {

@@ -15,7 +15,7 @@ func TestSlowest(t *testing.T) {
 {"Action":"fail","Package":"m/p","Elapsed":99}
 `
 	var out bytes.Buffer
-	if _, err := run(&out, nil, strings.NewReader(in)); err != nil {
+	if _, err := sumEvents(&out, nil, strings.NewReader(in)); err != nil {
 		t.Fatal(err)
 	}
 	if want := "\nslowest:\n   1m31.5s m/p TestB\n        7s m/p TestA\n"; !strings.Contains(out.String(), want) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -8,6 +9,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
+
+	"rolekey/internal/testing/suite"
 )
 
 // event is one line of `go test -json` (go doc test2json, go help buildjson).
@@ -19,6 +23,7 @@ type event struct {
 	Test        string
 	Elapsed     float64
 	Output      string
+	Key, Value  string // of a test's attribute
 }
 
 // summary is the sum of all runs.
@@ -29,13 +34,15 @@ type summary struct {
 	passed, failed, skipped int
 	failures                []string // names of failed tests, which end prints
 	slowest                 []timing
+	results                 []result
 }
 
 // input collects the events of one run. Two runs may test the same package.
 type input struct {
 	*summary
-	packages map[string]*pkg
-	builds   map[string]*strings.Builder
+	packages  map[string]*pkg
+	builds    map[string]*strings.Builder
+	anyFailed bool // a package of this run has failed
 }
 
 // pkg is a package whose tests are running.
@@ -46,14 +53,46 @@ type pkg struct {
 }
 
 type test struct {
-	output  strings.Builder
-	verdict string // pass, fail, skip, or nothing yet
-	parent  bool   // it has subtests
-	failed  bool   // a subtest failed
+	output    strings.Builder
+	verdict   outcome // passed, failed, skipped, or nothing yet
+	elsewhere outcome // postponed or a suite, if the test has said that another run includes it
+	took      time.Duration
+	parent    bool // it has subtests
+	failed    bool // a subtest failed
 }
 
-func (s *summary) open() *input {
-	return &input{s, map[string]*pkg{}, map[string]*strings.Builder{}}
+// readEvents adds the output of one run to the summary, and reports whether a package of it has
+// failed. It prints each package as soon as it ends. Several runs may be read at the same time.
+func (s *summary) readEvents(events io.Reader) (anyFailed bool, err error) {
+	in := &input{summary: s, packages: map[string]*pkg{}, builds: map[string]*strings.Builder{}}
+	for r := bufio.NewReader(events); err == nil; {
+		var line []byte
+		line, err = r.ReadBytes('\n')
+		s.mu.Lock()
+		in.line(line)
+		if err != nil {
+			in.close()
+		}
+		s.mu.Unlock()
+	}
+	if err != io.EOF {
+		return in.anyFailed, fmt.Errorf("read test output: %w", err)
+	}
+	return in.anyFailed, nil
+}
+
+// listPostponed returns, by package, the tests that need a run without the race detector.
+func (s *summary) listPostponed() map[string][]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	tests := map[string][]string{}
+	for _, r := range s.results {
+		if r.outcome == postponed {
+			top, _, _ := strings.Cut(r.test, "/")
+			tests[r.pkg] = append(tests[r.pkg], top)
+		}
+	}
+	return tests
 }
 
 func (s *summary) printf(format string, args ...any) { fmt.Fprintf(s.out, format, args...) }
@@ -108,7 +147,14 @@ func (p *pkg) test(e event) {
 	case "output":
 		t.output.WriteString(e.Output)
 	case "pass", "fail", "skip":
-		t.verdict = e.Action
+		t.verdict, t.took = outcome(e.Action), seconds(e.Elapsed)
+	case "attr":
+		switch e.Key {
+		case suite.AttrSuite:
+			t.elsewhere = outcome(e.Value)
+		case suite.AttrNoRace:
+			t.elsewhere = postponed
+		}
 	}
 }
 
@@ -117,22 +163,26 @@ func (s *input) finish(e event) {
 	p := s.pkg(e.Package)
 	delete(s.packages, e.Package)
 	p.linkParents()
-	failed := 0
+	failedBefore, ran := s.failed, 0
 	for _, name := range p.order {
-		failed += s.count(e.Package, name, p.tests[name])
-	}
-	if e.Action == "skip" && len(p.order) == 0 {
-		return // no test files
-	}
-	if e.Action == "fail" && failed == 0 {
-		s.failed++
-		s.failures = append(s.failures, e.Package)
+		t := p.tests[name]
+		s.results = append(s.results, result{e.Package, name, s.countTest(e.Package, name, t), t.took})
+		if t.verdict != skipped {
+			ran++
+		}
 	}
 	if e.Action == "fail" {
+		s.anyFailed = true
+		if s.failed == failedBefore {
+			s.addFailure(e.Package)
+		}
 		s.printBuild(e.FailedBuild)
 		s.printf("%s", p.output.String())
+	} else if ran == 0 {
+		return
 	}
-	s.printf("%-4s %s (%d tests, %v)\n", strings.ToUpper(e.Action), e.Package, len(p.order), seconds(e.Elapsed))
+	s.results = append(s.results, result{e.Package, "", outcome(e.Action), seconds(e.Elapsed)})
+	s.printf("%-4s %s (%d tests, %v)\n", strings.ToUpper(e.Action), e.Package, ran, seconds(e.Elapsed))
 }
 
 // printBuild prints a build's errors only once, even if several packages depend on it.
@@ -152,38 +202,73 @@ func (p *pkg) linkParents() {
 			}
 			if parent := p.tests[name[:i]]; parent != nil {
 				parent.parent = true
-				parent.failed = parent.failed || t.verdict == "fail" || t.verdict == ""
+				parent.failed = parent.failed || t.verdict == failed || t.verdict == ""
 			}
 		}
 	}
 }
 
-// count adds a test to the totals, and returns 1 if it failed. A test without a result was
+// countTest adds a test to the totals, and returns its outcome. A test without a verdict was
 // running when its process died.
-func (s *summary) count(pkgName, name string, t *test) int {
-	bad := t.verdict == "fail" || t.verdict == ""
-	if bad {
-		s.printf("--- %s %s\n%s", pkgName, name, indent(t.output.String()))
+func (s *summary) countTest(pkgName, name string, t *test) outcome {
+	switch t.verdict {
+	case passed:
+		if !t.parent {
+			s.passed++
+		}
+		return passed
+	case skipped:
+		return s.countSkip(pkgName, name, t)
 	}
+	s.printf("--- %s %s\n%s", pkgName, name, indent(t.output.String()))
+	if !t.failed {
+		s.addFailure(pkgName + " " + name)
+	}
+	return failed
+}
+
+func (s *summary) countSkip(pkgName, name string, t *test) outcome {
+	output := t.output.String()
 	switch {
-	case bad && !t.failed:
-		s.failed++
-		s.failures = append(s.failures, pkgName+" "+name)
-		return 1
-	case t.verdict == "skip" && !s.skips.allowsSkip(pkgName, name, t.output.String()):
-		s.failed++
-		s.failures = append(s.failures, pkgName+" "+name+" (skipped)")
-		s.printf("--- %s %s\n%s    %s does not allow this skip\n", pkgName, name, indent(t.output.String()), s.skips.path)
-		return 1
-	case t.parent || bad:
-		return 0
-	case t.verdict == "skip":
+	case t.elsewhere == postponed:
+		return postponed
+	case t.elsewhere != "":
 		s.skipped++
-		s.printf("--- %s %s\n%s", pkgName, name, indent(t.output.String()))
-	default:
-		s.passed++
+		return t.elsewhere
+	case !s.skips.allowsSkip(pkgName, name, output):
+		s.addFailure(pkgName + " " + name + " (skipped)")
+		s.printf("--- %s %s\n%s    %s does not allow this skip\n", pkgName, name, indent(output), s.skips.path)
+		return skipped
 	}
-	return 0
+	s.skipped++
+	if s.skips.exemptsTest(pkgName, name, output) {
+		return exempt
+	}
+	return skipped
+}
+
+func (s *summary) addFailure(name string) {
+	s.failed++
+	s.failures = append(s.failures, name)
+}
+
+// printSkips says how many tests were skipped, and what runs them.
+func (s *summary) printSkips() {
+	counts := map[outcome]int{}
+	for _, r := range s.results {
+		counts[r.outcome]++
+	}
+	if s.skipped > 0 {
+		s.printf("\nskipped:\n")
+	}
+	for _, larger := range []suite.Suite{suite.Slow, suite.Systems} {
+		if n := counts[outcome(larger)]; n > 0 {
+			s.printf("  %d that %s runs\n", n, larger.FormatCommand())
+		}
+	}
+	if n := counts[skipped] + counts[exempt]; n > 0 && s.skipped > 0 {
+		s.printf("  %d that need another account, a program or a target of their own; go test -v says which\n", n)
+	}
 }
 
 func indent(s string) string {
@@ -206,10 +291,11 @@ func (s *input) close() {
 // end prints the totals and reports whether all tests succeeded.
 func (s *summary) end() bool {
 	s.printSlowest()
+	s.printSkips()
 	if len(s.failures) > 0 {
 		s.printf("\nfailed:\n  %s\n", strings.Join(s.failures, "\n  "))
 	}
-	if s.passed+s.failed+s.skipped == 0 {
+	if s.passed+s.failed == 0 {
 		s.printf("no test ran\n")
 		s.failed++
 	}

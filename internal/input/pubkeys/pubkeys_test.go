@@ -18,6 +18,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"pgregory.net/rapid"
+
+	_ "rolekey/internal/testing/seeded"
 )
 
 const ageKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"

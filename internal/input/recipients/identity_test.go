@@ -18,6 +18,7 @@ import (
 	"filippo.io/age/armor"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // lockedPEM returns a key in the format of old ssh-keygen versions.
@@ -96,9 +97,8 @@ func TestDecryptWhatPeopleSend(t *testing.T) {
 
 // TestSSHKeygen reads the files of ssh-keygen.
 func TestSSHKeygen(t *testing.T) {
-	if _, err := exec.LookPath("ssh-keygen"); err != nil {
-		t.Skip("ssh-keygen is not installed")
-	}
+	suite.Require(t, suite.Slow)
+	suite.RequirePrograms(t, "ssh-keygen")
 	for _, kind := range []string{"ed25519", "rsa"} {
 		path := filepath.Join(t.TempDir(), "key")
 		if out, err := exec.Command("ssh-keygen", "-q", "-t", kind, "-N", "open sesame", "-C", "alice@desk", "-f", path).CombinedOutput(); err != nil {

@@ -20,6 +20,8 @@ import (
 	"rolekey/cluster"
 )
 
+//testsum:norace the package starts no goroutines
+
 const secret = "rklock1-1b4e28ba-the-secret"
 
 // must returns v, or ends the test.

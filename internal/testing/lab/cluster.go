@@ -8,12 +8,14 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"rolekey/cluster"
 	"rolekey/internal/task"
+	"rolekey/internal/testing/checkout"
 )
 
 // MaxNodes is the size of the largest cluster, which one byte of the address limits.
@@ -29,7 +31,8 @@ type Config struct {
 	// Isolation is IsolationLoopback, the default, or IsolationNetns, which returns
 	// ErrNeedsRoot without root.
 	Isolation string
-	// Bin holds noded, masterd and the commands. The default is that of FindBin.
+	// Bin holds noded, masterd and the commands. By default, Up builds them from the source
+	// tree: for a test with longer time limits (see package slack), and otherwise as they are shipped.
 	Bin string
 	// Ports default to Rolekey's own, and for sshd to 2222 with loopback.
 	Ports cluster.Ports
@@ -90,7 +93,10 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("ports: one is missing or used twice")
 	}
 	if c.Bin == "" {
-		c.Bin = FindBin()
+		var err error
+		if c.Bin, err = preparePrograms(); err != nil {
+			return c, err
+		}
 	}
 	if c.ReadyLimit == 0 {
 		c.ReadyLimit = 30 * time.Second
@@ -102,6 +108,20 @@ func (c Config) withDefaults() (Config, error) {
 		c.Progress = io.Discard
 	}
 	return c, nil
+}
+
+// preparePrograms builds the default programs and returns their folder. It fetches an sshd if the
+// machine has none.
+func preparePrograms() (string, error) {
+	programs := checkout.Programs
+	if testing.Testing() {
+		programs = checkout.LabPrograms
+	}
+	bin, err := programs.Build()
+	if err == nil {
+		_, err = checkout.FindSSHD()
+	}
+	return bin, err
 }
 
 // Up starts a cluster and returns when all nodes have the same fresh map. After an error

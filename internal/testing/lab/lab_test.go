@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 func TestUpFormsClusterAndDownLeavesNothing(t *testing.T) {
@@ -147,6 +149,7 @@ func TestUpExplainsFailureAndCleansUp(t *testing.T) {
 }
 
 func TestUpShowsLogsOfFailedStep(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	bin := fakeBin(t)
 	must(t, os.WriteFile(filepath.Join(bin, "gnt-node"), []byte("#!/bin/sh\necho no quorum >&2; exit 4\n"), 0o755))
 	var progress strings.Builder
@@ -228,6 +231,7 @@ func TestDaemonsDieWithKilledHolderAndSweepCleans(t *testing.T) {
 }
 
 func TestExec(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	c := up(t, Config{Nodes: 2, Bare: true})
 	ctx := testContext(t)
 	for _, tc := range []struct {
@@ -242,7 +246,7 @@ func TestExec(t *testing.T) {
 		{[]string{"sh", "-c", "command -v noded >/dev/null && cat"}, Result{}},
 		{[]string{"sh", "-c", "(sleep 1000 &) ; echo gone"}, Result{Stdout: "gone\n"}},
 	} {
-		if testing.Short() && strings.Contains(tc.argv[len(tc.argv)-1], "sleep") {
+		if !suite.Includes(suite.Slow) && strings.Contains(tc.argv[len(tc.argv)-1], "sleep") {
 			continue // waits for outputDelay
 		}
 		got, err := c.Exec(ctx, "node2", tc.argv...)

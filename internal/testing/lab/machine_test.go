@@ -16,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 )
 
 // machines starts a cluster with isolation netns, or skips the test if that is impossible.
@@ -106,6 +107,7 @@ func authorizeMachine(t *testing.T, from, to Node) {
 }
 
 func TestMachinesNetwork(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	c := machines(t, Config{Nodes: 3})
 	defer func() { must(t, c.Down(testContext(t))) }()
 	ctx := testContext(t)
@@ -248,6 +250,7 @@ func pinNamespace(t *testing.T, pid int, kind string) string {
 }
 
 func TestMachinesLeaveNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	before := look(t)
 	for name, end := range map[string]func(*Cluster, *State){
 		"down":              func(c *Cluster, _ *State) { must(t, c.Down(testContext(t))) },

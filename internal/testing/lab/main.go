@@ -3,6 +3,8 @@ package lab
 import (
 	"fmt"
 	"os"
+
+	"rolekey/internal/testing/checkout"
 )
 
 // Helper is a function of the calling program that runs in its own process inside a
@@ -17,6 +19,7 @@ var mainCalled bool
 // returns at once. helpers may be nil.
 func Main(helpers map[string]Helper) {
 	mainCalled = true
+	checkout.DisableTestCache()
 	if os.Getenv(holderEnv) != "" {
 		os.Unsetenv(holderEnv)
 		os.Exit(holderMain())

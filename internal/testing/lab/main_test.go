@@ -18,6 +18,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/sdnotify"
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/waittest"
 )
 
@@ -187,6 +188,7 @@ func echoClient(args []string) int {
 // fakeBin creates a folder with the fake programs.
 func fakeBin(t *testing.T) string {
 	t.Helper()
+	checkout.RequireSSHD(t)
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

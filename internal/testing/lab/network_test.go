@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/ssh"
+
+	"rolekey/internal/testing/suite"
 )
 
 // authorize allows logins from one node to another, with keys that it writes itself.
@@ -189,6 +191,7 @@ func (e *echo) say(text string) {
 }
 
 func TestPartition(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	c := up(t, Config{Nodes: 3, Bare: true})
 	needNamespaces(t, c)
 	ctx := testContext(t)

@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/ssh"
+
+	"rolekey/internal/testing/checkout"
 )
 
 // sshTools are the OpenSSH programs of a cluster.
@@ -28,14 +30,15 @@ type sshTools struct {
 func findSSH(bin string) (*sshTools, error) {
 	t := &sshTools{Client: map[string]string{}}
 	cache := filepath.Join(filepath.Dir(bin), ".cache/openssh/usr/sbin/sshd")
-	for _, p := range []string{os.Getenv("ROLEKEY_SSHD"), "/usr/sbin/sshd", cache, filepath.Join(repoRoot(), ".cache/openssh/usr/sbin/sshd")} {
+	root, _ := checkout.FindRoot() // devcluster also runs outside the source tree
+	for _, p := range []string{os.Getenv("ROLEKEY_SSHD"), "/usr/sbin/sshd", cache, filepath.Join(root, ".cache/openssh/usr/sbin/sshd")} {
 		if st, err := os.Stat(p); p != "" && filepath.IsAbs(p) && err == nil && st.Mode()&0o111 != 0 {
 			t.SSHD = p
 			break
 		}
 	}
 	if t.SSHD == "" {
-		return nil, errors.New("find sshd: there is none in $ROLEKEY_SSHD (an absolute path), /usr/sbin or .cache/openssh: install openssh-server, or run make in the repository")
+		return nil, errors.New("find sshd: there is none in $ROLEKEY_SSHD (an absolute path), /usr/sbin or .cache/openssh: install openssh-server, or run make demo in the repository")
 	}
 	t.SSHDLib = libraryPath(t.SSHD)
 	for _, name := range []string{"ssh", "scp", "sftp"} {
@@ -64,34 +67,6 @@ func libraryPath(sshd string) string {
 		dirs = append(dirs, found...)
 	}
 	return strings.Join(dirs, ":")
-}
-
-// FindBin returns the folder into which make builds the programs. In a test it returns that of
-// the programs with longer time limits (see package slack). The demo and the benchmarks run the
-// programs that are shipped.
-func FindBin() string {
-	if testing.Testing() {
-		return filepath.Join(repoRoot(), "bin", "lab")
-	}
-	return filepath.Join(repoRoot(), "bin")
-}
-
-// repoRoot finds the root of this module above the working directory. Tests run in the
-// folder of their package.
-func repoRoot() string {
-	dir, err := os.Getwd()
-	if err != nil {
-		return ""
-	}
-	for ; ; dir = filepath.Dir(dir) {
-		b, err := os.ReadFile(filepath.Join(dir, "go.mod"))
-		if err == nil && strings.HasPrefix(string(b), "module rolekey\n") {
-			return dir
-		}
-		if dir == "/" {
-			return ""
-		}
-	}
 }
 
 // newHostKey writes an Ed25519 host key and its public key.

@@ -12,6 +12,8 @@ import (
 	"rolekey/rpc"
 )
 
+//testsum:norace the package starts no goroutines
+
 // TestRemovalOfPerson: bob is removed, nodes 1 to 3 confirm, and node 4 does what the case says.
 // The result is the same with and without a stored record.
 func TestRemovalOfPerson(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/remaining"
+	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -39,9 +40,7 @@ func TestRemedyEndsNoDoubtfulConnection(t *testing.T) {
 
 // TestRemedyKillsOnlyTheServerOfTheConnection runs the remedy with a kill that only prints.
 func TestRemedyKillsOnlyTheServerOfTheConnection(t *testing.T) {
-	if _, err := exec.LookPath("ss"); err != nil {
-		t.Skip(err)
-	}
+	suite.RequirePrograms(t, "ss")
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

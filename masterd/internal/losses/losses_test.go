@@ -12,10 +12,13 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/input/recipients/keytest"
+	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
+
+//testsum:norace the package starts no goroutines
 
 const ageKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 

@@ -9,6 +9,8 @@ import (
 	"rolekey/rpc"
 )
 
+//testsum:norace the package starts no goroutines
+
 // TestCheckSpeaksOnlyForTheCertificate: the disk has issue 2, and the unit has opened no file.
 func TestCheckSpeaksOnlyForTheCertificate(t *testing.T) {
 	n := &state.Node{Issued: &state.Issued{Number: 3}}

@@ -13,6 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
+//testsum:norace the package starts no goroutines
+
 func takeStep(l *statetest.Lab, step string) {
 	only := &state.OneAuthority{Name: "tls", Stage: l.S.Grants.Authority("tls").DigestStage(), Rotation: state.GrantRotation{Since: l.Now}}
 	l.Do(state.KindAuthorities, state.AuthoritiesChange{Step: step, New: makeRoots("new"), Only: only})

@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
+	_ "rolekey/internal/testing/seeded"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -17,6 +19,8 @@ import (
 // change, no service is cut off, except on a node that has lost its role. Once all nodes follow
 // and root takes its steps, every rotation ends, and no known root is trusted anywhere.
 func TestRotationsCutNobodyOffAndEnd(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	rapid.Check(t, func(t *rapid.T) {
 		level := rapid.SampledFrom([]int{state.LevelLeaders, state.LevelServices}).Draw(t, "level")
 		w := newWorld(t, level, rapid.SampledFrom([]string{"b.service", ""}).Draw(t, "unit"))

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
+	_ "rolekey/internal/testing/seeded"
 )
 
 func TestExplainSharing(t *testing.T) {

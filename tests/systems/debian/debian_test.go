@@ -4,15 +4,17 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/internal/scenario"
 	"rolekey/tests/machines"
-	"rolekey/tests/systems"
 )
+
+//testsum:alone these tests start real daemons
 
 // TestDistUpgrade: a voter goes from Debian 12 to 13 while it is a member. It revokes access before
 // and after its reboot, also for a session that the old sshd has opened.
 func TestDistUpgrade(t *testing.T) {
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	deb := machines.Deb(t)
 	s := machines.Debian12.Start(t, "node1", "node2", "node3")
 	for _, m := range s.Machines {
@@ -47,7 +49,7 @@ const readOnlyRoot = "[Service]\nProtectHome=tmpfs\nBindPaths=-/root\n"
 // TestReadOnlyRoot: if the unit keeps noded from writing root's keys, a job and verify say so with a
 // whole hint, and the hint works.
 func TestReadOnlyRoot(t *testing.T) {
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	const dropIn = "/etc/systemd/system/rolekey-noded.service.d/override.conf"
 	const hint = "mount it writable; if only noded sees it so, noded check prints the remedy"
 	deb := machines.Deb(t)

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/kit"
-	"rolekey/tests/systems"
 )
+
+//testsum:alone these tests start real daemons
 
 // limit bounds every wait. It is long enough for a busy machine.
 const limit = time.Minute
@@ -35,7 +37,7 @@ func startCluster(t *testing.T, sshd string) string {
 	t.Setenv("ROLEKEY_SSHD", sshd)
 	c, err := lab.Up(context.Background(), lab.Config{Nodes: 3, Isolation: lab.IsolationNetns, CandidatePoolSize: 1})
 	if errors.Is(err, lab.ErrNeedsRoot) || errors.Is(err, lab.ErrNoNamespaces) {
-		systems.Missing(t, "nodes need namespaces of their own: %v", err)
+		suite.ReportMissing(t, "nodes need namespaces of their own: %v", err)
 	}
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Down(context.Background())) })

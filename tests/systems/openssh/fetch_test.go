@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/tests/systems"
+	"rolekey/internal/testing/suite"
 )
 
 // releases are the oldest and the newest OpenSSH that conda-forge has.
@@ -27,7 +27,7 @@ func fetchSSHD(t *testing.T, release string) string {
 		return sshd
 	}
 	if _, err := exec.LookPath("micromamba"); err != nil {
-		systems.Missing(t, "micromamba fetches OpenSSH %s: %v", release, err)
+		suite.ReportMissing(t, "micromamba fetches OpenSSH %s: %v", release, err)
 	}
 	must(t, os.RemoveAll(prefix))
 	create := exec.CommandContext(t.Context(), "micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--channel", "conda-forge", "openssh="+release)

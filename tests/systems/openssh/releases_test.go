@@ -7,15 +7,15 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
 	"rolekey/tests/kit"
-	"rolekey/tests/systems"
 )
 
 // TestReleases runs one cluster with each release. The parts build on each other.
 func TestReleases(t *testing.T) {
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			dir := startCluster(t, fetchSSHD(t, release))
@@ -102,7 +102,7 @@ func switchAuthorize(w *world) {
 
 // TestOpenConnectionsAreDecided: a renewal and a switch wait for the logins that this lists.
 func TestOpenConnectionsAreDecided(t *testing.T) {
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {
 			t.Setenv("ROLEKEY_SSHD", fetchSSHD(t, release))

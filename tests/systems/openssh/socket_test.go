@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
-	"rolekey/tests/systems"
 )
 
 // onDemand leaves the port to the unit ssh.socket of the system.
@@ -20,7 +20,7 @@ const perConnection = `systemctl disable --now ssh.service
 // TestSocketActivation: systemd listens for sshd, on node1 and node2 by ssh.socket and on node3 with
 // Accept=yes. Debian 11 has that in ssh.socket, too.
 func TestSocketActivation(t *testing.T) {
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	for _, system := range []machines.System{machines.Debian11, machines.Debian13} {
 		t.Run(system.Name, func(t *testing.T) { runOnDemand(t, system) })
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
-	"rolekey/tests/systems"
 )
 
 // silentClients are the programs that open no file when they are reloaded.
@@ -17,7 +17,7 @@ var silentClients = []program{
 
 // TestEvidence runs Docker, Postfix and slapd with the units of Debian 13. The parts build on each other.
 func TestEvidence(t *testing.T) {
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	w := startWorld(t, machines.Debian13.With("curl", "docker.io", "ldap-utils", "openssl", "postfix", "slapd"), silentClients)
 	for _, part := range []struct {
 		name string

@@ -5,13 +5,13 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/tests/systems"
+	"rolekey/internal/testing/suite"
 )
 
 // TestPrograms: all programs of the table run at once, and live through each kind of change. The
 // parts build on each other.
 func TestPrograms(t *testing.T) {
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	w := startWorld(t, system, clients)
 	for _, part := range []struct {
 		name string

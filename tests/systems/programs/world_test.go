@@ -14,6 +14,8 @@ import (
 	"rolekey/tests/machines"
 )
 
+//testsum:alone these tests start real daemons
+
 var system = machines.Debian12.With("curl", "default-jdk-headless", "etcd-client", "etcd-server", "haproxy", "libvirt-clients",
 	"libvirt-daemon-system", "mariadb-server", "munge", "nginx-light", "openssl", "postgresql", "prometheus-node-exporter",
 	"redis-server", "tomcat10")

@@ -15,7 +15,6 @@ import (
 
 	"rolekey/internal/testing/lab"
 	"rolekey/internal/testing/waittest"
-	"rolekey/tests/machines"
 )
 
 // connect logs in as soon as sshd allows it.
@@ -128,15 +127,6 @@ func (m *Machine) Install(t testing.TB, deb string) string {
 	t.Helper()
 	m.Copy(t, deb, "/root/rolekey.deb")
 	return m.Must(t, "dpkg -i rolekey.deb 2>&1")
-}
-
-// Deb returns the Debian package that `make deb` built last. Without one, the test fails.
-func Deb(t testing.TB) string {
-	t.Helper()
-	if files, _ := filepath.Glob(filepath.Join(findCheckout(t), "bin", "packages", "rolekey_*.deb")); len(files) == 0 {
-		t.Fatal("make deb has not run")
-	}
-	return machines.Deb(t)
 }
 
 // Journal returns the newest lines of Rolekey's daemons, and the units that failed.

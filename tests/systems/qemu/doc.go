@@ -1,5 +1,5 @@
 // Package qemu boots Debian with its own kernel, for tests of what containers cannot show: a TPM,
-// SELinux, AppArmor and power cuts. Start skips the test unless ROLEKEY_SYSTEMS is 1; with that,
+// SELinux, AppArmor and power cuts. Start skips the test unless ROLEKEY_SUITE is systems; with that,
 // whatever is missing fails it. It needs root.
 //
 // The processor is emulated, so the host needs no KVM, and the machine is slow: a command of

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"rolekey/internal/testing/checkout"
 )
 
 //go:embed image.sh
@@ -55,7 +57,7 @@ func ensureImage(t testing.TB, o Options) string {
 		t.Fatalf("Debian %d is not supported", o.Debian)
 	}
 	sum := sha256.Sum256([]byte(imageScript + o.listPackages()))
-	dir := filepath.Join(findCheckout(t), ".cache", "qemu", fmt.Sprintf("%s-%x", suite, sum[:6]))
+	dir := filepath.Join(checkout.MustFindRoot(t), ".cache", "qemu", fmt.Sprintf("%s-%x", suite, sum[:6]))
 	must(t, os.MkdirAll(filepath.Dir(dir), 0o700))
 	lock, err := os.Create(dir + ".lock")
 	must(t, err)
@@ -97,20 +99,6 @@ func findMirror() (string, error) {
 		}
 	}
 	return "", errors.New("apt has no mirror of Debian; run apt-get update")
-}
-
-// findCheckout returns the folder of this module.
-func findCheckout(t testing.TB) string {
-	t.Helper()
-	top, err := filepath.Abs(".")
-	must(t, err)
-	for ; top != "/"; top = filepath.Dir(top) {
-		if _, err := os.Stat(filepath.Join(top, "go.mod")); err == nil {
-			return top
-		}
-	}
-	t.Fatal("the test does not run in a checkout")
-	return ""
 }
 
 func must(t testing.TB, err error) {

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/tests/systems"
+	"rolekey/internal/testing/suite"
 )
 
 // limit bounds a boot or a command. It allows for a host that is busy with other tests.
@@ -52,7 +52,7 @@ func Start(t testing.TB, o Options) *Machine {
 // checkHost skips the test unless it was asked for, and fails it if the host cannot run it.
 func checkHost(t testing.TB, o Options) {
 	t.Helper()
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	if os.Geteuid() != 0 {
 		t.Fatal("only root can install the machine's system")
 	}

@@ -2,6 +2,8 @@ package qemu
 
 import "testing"
 
+//testsum:alone these tests boot machines
+
 // A power cut keeps the disk and the TPM, and loses what the kernel had only cached.
 func TestPowerCut(t *testing.T) {
 	m := Start(t, Options{Debian: 13, TPM: true})

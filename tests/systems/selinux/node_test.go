@@ -8,6 +8,7 @@ import (
 
 	"rolekey/rpc"
 	"rolekey/tests/kit"
+	"rolekey/tests/machines"
 	"rolekey/tests/systems/qemu"
 )
 
@@ -25,7 +26,7 @@ func startNode(t *testing.T, o qemu.Options) node {
 			t.Logf("denials:\n%s", n.ReadDenials())
 		}
 	})
-	t.Log(n.Install(t, qemu.Deb(t)))
+	t.Log(n.Install(t, machines.Deb(t)))
 	n.Must(t, "ssh-keygen -q -t ed25519 -N '' -f alice")
 	n.change(t, "gnt-cluster init cluster.example.com --no-recovery-key")
 	n.change(t, "gnt-cluster admin add alice --ssh-key alice.pub")

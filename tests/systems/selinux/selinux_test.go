@@ -10,6 +10,8 @@ import (
 	"rolekey/tests/systems/qemu"
 )
 
+//testsum:alone these tests start real daemons
+
 const (
 	grants = "/var/lib/rolekey/grants"
 	socket = "/run/rolekey/noded.sock"

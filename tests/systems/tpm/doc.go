@@ -1,3 +1,3 @@
 // Package tpm tests the package's unlocking with a TPM, on Debian 12 and 13 under qemu with swtpm.
-// It skips unless ROLEKEY_SYSTEMS is 1.
+// It skips unless ROLEKEY_SUITE is systems.
 package tpm

@@ -5,8 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"rolekey/tests/machines"
 	"rolekey/tests/systems/qemu"
 )
+
+//testsum:alone these tests start real daemons
 
 const (
 	credential = "/etc/credstore.encrypted/rolekey-lock"
@@ -84,7 +87,7 @@ func TestTPM(t *testing.T) {
 }
 
 func (n node) createCluster() {
-	n.Install(n.t, qemu.Deb(n.t))
+	n.Install(n.t, machines.Deb(n.t))
 	n.Must(n.t, makeKeys)
 	n.wantRefusal(enroll, "a cluster that this machine is in")
 	n.change("gnt-cluster init c.example.com --no-recovery-key")

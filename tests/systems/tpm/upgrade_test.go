@@ -6,7 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"rolekey/tests/systems"
+	"rolekey/internal/testing/suite"
+	"rolekey/tests/machines"
 	"rolekey/tests/systems/qemu"
 )
 
@@ -27,7 +28,7 @@ func buildReleased(t *testing.T) string {
 // TestUpgradeAndRollback: the upgrade cures a credential that has gone stale under release 0.2.0, and
 // that release boots with a credential of this one.
 func TestUpgradeAndRollback(t *testing.T) {
-	systems.Require(t)
+	suite.Require(t, suite.Systems)
 	released := buildReleased(t)
 	n := node{qemu.Start(t, qemu.Options{Debian: 12, TPM: true}), t}
 	n.Install(t, released)
@@ -41,7 +42,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 	n.change("gnt-cluster admin remove bob")
 	n.Must(t, "! "+current)
 
-	n.Install(t, qemu.Deb(t))
+	n.Install(t, machines.Deb(t))
 	n.awaitHealthy()
 	n.change("gnt-cluster admin remove carol")
 	n.Await(t, current)

@@ -32,7 +32,7 @@ for script in "$here/$format"/*; do
 done
 
 {
-	cat "$here/common.yaml" "$here/$name.yaml"
+	sed "s|: WORK/|: $work/|" "$here/common.yaml" "$here/$name.yaml"
 	echo contents:
 	# Of the folders, only those of its own belong to the package.
 	(cd "$stage" && find . \( ! -type d -o -name "$name" -o -path '*/rolekey*/*' \) -printf '%y %P\n' | LC_ALL=C sort -k 2) | while read -r kind file; do

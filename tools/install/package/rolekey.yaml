@@ -25,16 +25,16 @@ overrides:
     suggests:
       - logrotate
     scripts:
-      preinstall: bin/packaging/scripts/preinst
-      postinstall: bin/packaging/scripts/postinst
-      preremove: bin/packaging/scripts/prerm
-      postremove: bin/packaging/scripts/postrm
+      preinstall: WORK/scripts/preinst
+      postinstall: WORK/scripts/postinst
+      preremove: WORK/scripts/prerm
+      postremove: WORK/scripts/postrm
   rpm:
     recommends:
       - openssh-server
       - logrotate
     scripts:
-      preinstall: bin/packaging/scripts/pre
-      postinstall: bin/packaging/scripts/post
-      preremove: bin/packaging/scripts/preun
-      postremove: bin/packaging/scripts/postun
+      preinstall: WORK/scripts/pre
+      postinstall: WORK/scripts/post
+      preremove: WORK/scripts/preun
+      postremove: WORK/scripts/postun

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 // GPG is a home folder of GnuPG.
@@ -17,9 +19,7 @@ type GPG struct {
 // NewGPG makes a home folder that lasts until the test ends. It skips the test without gpg.
 func NewGPG(t testing.TB) GPG {
 	t.Helper()
-	if _, err := exec.LookPath("gpg"); err != nil {
-		t.Skip("gpg is not installed")
-	}
+	suite.RequirePrograms(t, "gpg")
 	home, err := os.MkdirTemp("", "gpg") // t.TempDir is too long for the agent's socket
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
@@ -36,6 +37,8 @@ func TestAdoptionTakesThePlannedSteps(t *testing.T) {
 }
 
 func TestFailureAtEveryCall(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	for name, prepare := range starts {
 		for _, mode := range []cluster.GanetiMode{full, peopleOnly} {
 			t.Run(fmt.Sprint(name, "/", mode), func(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"rolekey/internal/testing/suite"
 )
 
 const (
@@ -52,7 +54,7 @@ func newFlagMachine(t *testing.T, fault string) testMachine {
 	t.Parallel()
 	python, err := exec.LookPath("python3")
 	if err != nil {
-		t.Skip("SKIP: no python3")
+		suite.ReportMissing(t, "%v", err)
 	}
 	m := newMachine(t)
 	for name, text := range fakeLibrary {

@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 )
 
 const (
@@ -36,9 +37,7 @@ type testMachine struct {
 
 func newMachine(t *testing.T) testMachine {
 	t.Helper()
-	if _, err := exec.LookPath("ssh"); err != nil {
-		t.Skip("SKIP: no ssh")
-	}
+	suite.RequirePrograms(t, "ssh")
 	m := testMachine{NewLocal(paths.Layout{Root: t.TempDir()}), t}
 	m.write("/proc/sys/kernel/hostname", "localhost\n")
 	m.write("/var/lib/ganeti/ssconf_master_node", "localhost\n")

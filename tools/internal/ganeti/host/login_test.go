@@ -15,6 +15,7 @@ import (
 	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti"
@@ -113,6 +114,7 @@ func (w *loginWorld) callRemote(opts SSHOptions) error {
 }
 
 func TestProofUsesOneKindOfKey(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w := newLoginWorld(t)
 	w.expectProof(ganeti.RolekeyKeys, "offers no key of Rolekey's")
@@ -133,6 +135,7 @@ func TestProofUsesOneKindOfKey(t *testing.T) {
 }
 
 func TestOfferKeepsGanetiWorking(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w := newLoginWorld(t)
 	w.enableRolekeySSH()
@@ -146,6 +149,7 @@ func TestOfferKeepsGanetiWorking(t *testing.T) {
 }
 
 func TestPinsRefuseWrongMachine(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w := newLoginWorld(t)
 	w.enableRolekeySSH()
@@ -166,6 +170,7 @@ func TestPinsRefuseWrongMachine(t *testing.T) {
 }
 
 func TestRemoteFindsHostKeyInRoster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w := newLoginWorld(t)
 	w.write("/var/lib/ganeti/known_hosts", "")
@@ -175,6 +180,7 @@ func TestRemoteFindsHostKeyInRoster(t *testing.T) {
 }
 
 func TestRemoteTakesPersonsKey(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w := newLoginWorld(t)
 	w.enableRolekeySSH()
@@ -202,6 +208,7 @@ func startAgent(t *testing.T, keyFile string) (socket string) {
 }
 
 func TestRemoteExplainsFailures(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w := newLoginWorld(t)
 	_, err := NewRemote(testCluster, w.node, SSHOptions{Layout: w.layout}).ReadConfig(t.Context())

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti"
 	"rolekey/tools/internal/ganeti/ganetitest"
@@ -38,6 +39,7 @@ func TestTrialOfAPin(t *testing.T) {
 }
 
 func TestWrongPinIsPredictedAndCanBeRemoved(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	w, other := newLoginWorld(t), ganetitest.MakeKey("not presented")
 	w.write("/var/lib/ganeti/ssconf_ssh_ports", fmt.Sprintf("localhost=%d\n", w.node.SSHPort))
@@ -59,6 +61,7 @@ func TestWrongPinIsPredictedAndCanBeRemoved(t *testing.T) {
 }
 
 func TestIdentitiesAreFoundWhereverSSHFindsThem(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	m := newMachine(t)
 	m.makeKey("/root/.ssh/id_rsa", "rsa")

@@ -14,6 +14,8 @@ import (
 	"rolekey/tools/internal/ganeti/ganetitest"
 )
 
+//testsum:norace thousands of goroutines in virtual time can crash the detector
+
 var (
 	node1, node2, node3 = ganetitest.NameNode(1), ganetitest.NameNode(2), ganetitest.NameNode(3)
 	node4, node5        = ganetitest.NameNode(4), ganetitest.NameNode(5)

@@ -19,6 +19,8 @@ import (
 	"rolekey/tools/internal/ganeti"
 )
 
+//testsum:norace thousands of goroutines in virtual time can crash the detector
+
 // world is a cluster of real daemons in virtual time, and the configuration of a Ganeti. It is the
 // Machine of Ganeti's master.
 type world struct {

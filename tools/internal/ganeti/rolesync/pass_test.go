@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 	"rolekey/tests/vcluster"
 )
 
 func TestDemotionIsInForceWhenTheHookReturns(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 4, func(t *testing.T, w *world) {
 		w.setCandidates(1, 2, 4)
 		if r := w.runHook(); len(r.Open) > 0 || !slices.Equal(r.Promoted, []cluster.Name{w.Node(4).Name}) || !slices.Equal(r.Demoted, []cluster.Name{w.Node(3).Name}) {
@@ -30,6 +32,7 @@ func TestDemotionIsInForceWhenTheHookReturns(t *testing.T) {
 }
 
 func TestDemotionOfAVoterWaitsForNoTimeout(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 3, func(t *testing.T, w *world) {
 		w.setCandidates(1, 2)
 		began := w.Now()
@@ -51,6 +54,7 @@ func TestUnchangedRolesCostNoCallOfTheMaster(t *testing.T) {
 }
 
 func TestConfigurationIsReadUnderTheLock(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 3, func(_ *testing.T, w *world) {
 		w.onLock = func() { w.setCandidates(1, 2) }
 		w.runHook()
@@ -59,6 +63,7 @@ func TestConfigurationIsReadUnderTheLock(t *testing.T) {
 }
 
 func TestHookGoesOnWithoutTheLock(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 4, func(t *testing.T, w *world) {
 		w.lock <- struct{}{}
 		w.setCandidates(1, 2, 3, 4)
@@ -144,6 +149,7 @@ func TestNoPromotionKeepsADemotionBack(t *testing.T) {
 }
 
 func TestTimerPromotesANodeThatIsBack(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 4, func(t *testing.T, w *world) {
 		w.Node(4).PowerOff()
 		w.setCandidates(1, 2, 3, 4)
@@ -184,6 +190,7 @@ func TestDemotedMasterIsMovedToGanetisMaster(t *testing.T) {
 }
 
 func TestAllCandidatesAreReplaced(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 5, func(t *testing.T, w *world) {
 		w.cfg.Master = w.Node(5).Name
 		w.setCandidates(4, 5)
@@ -195,6 +202,7 @@ func TestAllCandidatesAreReplaced(t *testing.T) {
 }
 
 func TestMasterStaysWithoutASuccessor(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 4, func(_ *testing.T, w *world) {
 		w.runRootJob(http.MethodPut, "/2/modify", map[string]bool{"rapi_may_promote": false})
 		w.cfg.Master = w.Node(4).Name
@@ -205,6 +213,7 @@ func TestMasterStaysWithoutASuccessor(t *testing.T) {
 }
 
 func TestRemovedNodeLosesItsRoleAndStaysAMember(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 4, func(t *testing.T, w *world) {
 		w.cfg.Serial, w.cfg.Nodes = 11, slices.Delete(w.cfg.Nodes, 2, 3)
 		if r := w.runHook(); len(r.Open) > 0 || !slices.Equal(r.Removed, []cluster.Name{w.Node(3).Name}) {
@@ -218,6 +227,7 @@ func TestRemovedNodeLosesItsRoleAndStaysAMember(t *testing.T) {
 }
 
 func TestOnlyOnlineNodesMustConfirm(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 5, func(t *testing.T, w *world) {
 		w.Node(3).PowerOff()
 		w.Node(5).PowerOff()
@@ -236,6 +246,7 @@ func TestOnlyOnlineNodesMustConfirm(t *testing.T) {
 }
 
 func TestWithoutAMajority(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 4, func(t *testing.T, w *world) {
 		w.Node(2).PowerOff()
 		w.Node(3).PowerOff()
@@ -262,6 +273,7 @@ func TestWithoutAMajority(t *testing.T) {
 }
 
 func TestNextPassCompletesOneThatWasKilled(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	runWorld(t, 4, func(t *testing.T, w *world) {
 		for calls, left := 0, -1; left < 0; calls++ {
 			from := slices.Index(w.Nodes, w.Master()) + 1

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"rolekey/cluster"
+	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 )

@@ -9,13 +9,28 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"golang.org/x/sync/errgroup"
 )
 
-// goTest runs `go test -json` on a module made of the given files.
-func goTest(t *testing.T, files map[string]string, args ...string) []byte {
+// sumEvents reads the output of several runs at the same time, and reports whether all tests passed.
+func sumEvents(out io.Writer, skips *skipList, runs ...io.Reader) (bool, error) {
+	s := &summary{out: out, skips: skips}
+	var g errgroup.Group
+	for _, events := range runs {
+		g.Go(func() error {
+			_, err := s.readEvents(events)
+			return err
+		})
+	}
+	err := g.Wait()
+	return s.end(), err
+}
+
+// writeFiles returns a new directory with the given files.
+func writeFiles(t *testing.T, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
-	files["go.mod"] = "module m\n\ngo 1.26\n"
 	for name, text := range files {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -25,8 +40,15 @@ func goTest(t *testing.T, files map[string]string, args ...string) []byte {
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off"}, args...)...)
-	cmd.Dir = dir
+	return dir
+}
+
+// goTest runs `go test -json` on a module made of the given files.
+func goTest(t *testing.T, files map[string]string, args ...string) []byte {
+	t.Helper()
+	files["go.mod"] = "module m\n\ngo 1.26\n"
+	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-trimpath", "-ldflags=-w", "-count=1"}, args...)...)
+	cmd.Dir = writeFiles(t, files)
 	out, _ := cmd.Output() // many test cases fail on purpose
 	return out
 }
@@ -58,7 +80,7 @@ func TestSummaries(t *testing.T) {
 				t.Run("bad", func(t *testing.T) { t.Error("it is wrong") })
 				t.Run("skipped", func(t *testing.T) { t.Skip("no kernel support") })
 			}`)},
-			shows: []string{"it is wrong", "no kernel support", "FAIL m/p", "\nfailed:\n  m/p TestB/bad\n"}, hides: []string{"  m/p TestB\n"},
+			shows: []string{"it is wrong", "FAIL m/p", "\nfailed:\n  m/p TestB/bad\n"}, hides: []string{"  m/p TestB\n", "no kernel support"},
 		},
 		{
 			name: "parent fails itself", last: "1 passed, 1 failed, 0 skipped",
@@ -107,7 +129,7 @@ func TestSummaries(t *testing.T) {
 func check(t *testing.T, stream []byte, last string, wantOK bool, shows, hides []string) {
 	t.Helper()
 	var out bytes.Buffer
-	ok, err := run(&out, nil, bytes.NewReader(stream))
+	ok, err := sumEvents(&out, nil, bytes.NewReader(stream))
 	if err != nil || ok != wantOK {
 		t.Errorf("ok %v, %v, want %v", ok, err, wantOK)
 	}
@@ -161,7 +183,7 @@ func TestTwoRuns(t *testing.T) {
 		second.CloseWithError(errors.Join(err, more))
 	}()
 	var out bytes.Buffer
-	if ok, err := run(&out, nil, first, strings.NewReader(b)); ok || err != nil {
+	if ok, err := sumEvents(&out, nil, first, strings.NewReader(b)); ok || err != nil {
 		t.Errorf("%v, %v", ok, err)
 	}
 	if !strings.HasSuffix(out.String(), "\nfailed:\n  m/p TestB\n1 passed, 1 failed, 0 skipped\n") {

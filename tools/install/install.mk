@@ -1,0 +1,83 @@
+# The part of the Makefile that installs Rolekey and builds its packages.
+
+PREFIX ?= /usr
+SYSCONFDIR ?= /etc
+UNITDIR ?= $(PREFIX)/lib/systemd/system
+DOCDIR ?= $(PREFIX)/share/doc/rolekey
+DESTDIR ?=
+
+UNITS := rolekey-noded.service rolekey-masterd.service rolekey-verify.service rolekey-verify.timer rolekey-tpm.socket rolekey-tpm@.service \
+	rolekey-ganeti.service rolekey-ganeti.timer rolekey-ganeti.path
+
+# Whether the stage gets the HTML manual. make install does without it where Sphinx is missing.
+SITE = $(shell command -v '$(SPHINX)')
+
+##@ Install and package
+
+# All files of an installation are put together here first, and those of a package.
+STAGE := $(BIN)/stage
+
+.PHONY: stage
+stage: programs
+	@rm -rf $(STAGE)
+	install -d $(foreach d,$(PREFIX)/sbin $(SYSCONFDIR)/rolekey $(UNITDIR) $(PREFIX)/lib/sysusers.d $(PREFIX)/lib/tmpfiles.d $(SYSCONFDIR)/logrotate.d,"$(STAGE)$(d)")
+	install -m 755 $(BIN)/rolekey "$(STAGE)$(PREFIX)/sbin/"
+	for name in $(DAEMONS) $(COMMANDS); do ln -s rolekey "$(STAGE)$(PREFIX)/sbin/$$name"; done
+	install -m 644 $(UNITS:%=tools/install/%) "$(STAGE)$(UNITDIR)/"
+	sed -i 's|@SBINDIR@|$(PREFIX)/sbin|' $(UNITS:%="$(STAGE)$(UNITDIR)/%")
+	install -m 644 tools/install/sysusers.conf "$(STAGE)$(PREFIX)/lib/sysusers.d/rolekey.conf"
+	install -m 644 tools/install/tmpfiles.conf "$(STAGE)$(PREFIX)/lib/tmpfiles.d/rolekey.conf"
+	install -m 644 $(DAEMONS:%=tools/install/%.toml) "$(STAGE)$(SYSCONFDIR)/rolekey/"
+	install -D -m 644 tools/install/rolekey.cil "$(STAGE)$(PREFIX)/share/selinux/packages/rolekey.cil"
+	install -m 644 tools/install/logrotate.conf "$(STAGE)$(SYSCONFDIR)/logrotate.d/rolekey"
+	tools/install/pages.sh "$(STAGE)$(DOCDIR)"
+	$(if $(SITE),tools/install/site.sh '$(SPHINX)' $(SITECACHE) "$(STAGE)$(DOCDIR)/html")
+	cd tools/ansible && find rolekey -type f -exec install -D -m 644 {} "$(abspath $(STAGE))$(PREFIX)/share/ansible/roles/{}" \;
+	tools/install/manpages.sh man "$(STAGE)$(PREFIX)/share/man" '$(VERSION)'
+	tools/install/completions.sh $(BIN) "$(STAGE)$(PREFIX)/share" rolekey $(COMMANDS)
+
+.PHONY: install
+install: stage ## Install below DESTDIR; PREFIX is /usr. Files of other programs stay.
+	@tools/install/place.sh $(STAGE) "$(DESTDIR)" "$(PREFIX)" "$(SYSCONFDIR)"
+	@rm -rf $(STAGE)
+
+# The stage is made with programs for this machine, because they print their completions.
+PACKAGING := $(BIN)/packaging
+# Function of the value for SPHINX.
+stage_package = $(MAKE) -s stage VERSION='$(VERSION)' STAGE=$(PACKAGING)/stage SPHINX='$(1)' SITE='$(1)' GOARCH= \
+	PREFIX=/usr SYSCONFDIR=/etc UNITDIR=/usr/lib/systemd/system DOCDIR=/usr/share/doc/rolekey >&2
+# Function of the package's name, its format, the architecture and the directory for the result.
+build_package = GOARCH=$(3) $(GOBUILD) '$(LINK)' -o $(PACKAGING)/$(3)/rolekey ./tools/rolekey; \
+	tools/install/package/build.sh $(1) $(2) $(PACKAGING) $(3) $(NFPM) '$(VERSION)' $(4)
+
+.PHONY: deb rpm deb-client rpm-client
+deb: $(NFPM) ## Build the Debian package in bin/packages, for GOARCH.
+rpm: $(NFPM) ## Build the RPM package there.
+deb-client: $(NFPM) ## Build the Debian package for workstations there.
+rpm-client: $(NFPM) ## Build the RPM package for workstations there.
+deb rpm deb-client rpm-client:
+	@$(call stage_package,$(if $(findstring -client,$@),,$(SPHINX)))
+	@arch=$$($(GO) env GOARCH); $(call build_package,rolekey$(findstring -client,$@),$(@:-client=),$$arch,$(BIN)/packages)
+
+.PHONY: lintian
+lintian: deb deb-client ## Build the Debian packages, and fail if lintian warns of anything.
+	lintian --fail-on error,warning $(BIN)/packages/rolekey{,-client}_'$(VERSION)'_"$$($(GO) env GOARCH)".deb
+
+ARCHES := amd64 arm64
+
+.PHONY: release
+release: committed docs $(NFPM) ## Build all packages for ARCHES, the source archive and checksums in bin/release.
+	@rm -rf bin/release
+	@$(call stage_package,$(SPHINX))
+	@for arch in $(ARCHES); do for name in rolekey rolekey-client; do for format in deb rpm; do \
+	$(call build_package,$$name,$$format,$$arch,bin/release); done; done; done
+	@tools/install/package/release.sh bin/release '$(VERSION)' $(ARCHES:%=$(PACKAGING)/%/rolekey)
+
+.PHONY: committed
+committed:
+	@[ -e .git ] && [ -z "$$(git status --porcelain)" ] || \
+	{ echo "A release needs a git clone without uncommitted changes, so that its packages match its source archive." >&2; exit 1; }
+
+.PHONY: uninstall
+uninstall: ## Remove what make install installed; configuration, keys and logs stay.
+	@tools/install/remove.sh "$(DESTDIR)" "$(PREFIX)"

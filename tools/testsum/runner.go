@@ -1,0 +1,166 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"rolekey/internal/testing/checkout"
+	"rolekey/internal/testing/suite"
+)
+
+// runner runs go test for one suite, and adds the output to its summary.
+type runner struct {
+	*summary
+	suite suite.Suite
+	flags []string // the caller's flags for go test
+}
+
+// batch is one run of go test.
+type batch struct {
+	packages []string
+	flags    []string
+	env      []string
+}
+
+// commonFlags build as the Makefile does, so that Go compiles each library once. Vet is left to make
+// lint. Without tables for a debugger, programs are linked in half the time. Tests wait more than
+// they compute, so several run at a time even on a small machine.
+var commonFlags = []string{"test", "-json", "-buildvcs=false", "-trimpath", "-vet=off", "-ldflags=-w", "-parallel=4"}
+
+// suiteFlags come after commonFlags. Go's cache may answer only for quick tests.
+var suiteFlags = map[suite.Suite][]string{
+	suite.Quick:   {"-timeout=10m", "-p=4"},
+	suite.Slow:    {"-timeout=45m", "-count=1"},
+	suite.Systems: {"-timeout=4h", "-count=1"},
+}
+
+// aloneFlags say how many packages with real daemons run at a time.
+var aloneFlags = map[suite.Suite][]string{suite.Slow: {"-p=3"}, suite.Systems: {"-p=1"}}
+
+// lessGC trades memory for processor time. Real daemons would inherit it, so their tests do not get it.
+const lessGC = "GOGC=400"
+
+// runPackages runs the packages that match the patterns, each as its mode says.
+func (r *runner) runPackages(patterns []string) error {
+	packages, splitTests, err := listPackages(patterns)
+	if err != nil {
+		return err
+	}
+	raced, plain := packages[ordinary], packages[noRace]
+	if !r.usesRaceDetector() {
+		raced, plain = nil, slices.Concat(plain, raced)
+	}
+	var g errgroup.Group
+	g.Go(func() error { return r.runWithRaceDetector(raced) })
+	g.Go(func() error { return r.runBatch(batch{packages: plain, env: []string{lessGC}}) })
+	for _, half := range r.splitBatch(packages[split], splitTests) {
+		g.Go(func() error { return r.runBatch(half) })
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	return r.runBatch(batch{packages: packages[alone], flags: aloneFlags[r.suite]})
+}
+
+// splitBatch returns two batches, each of which leaves out every second test. The quick suite is
+// not worth linking twice.
+func (r *runner) splitBatch(packages, tests []string) []batch {
+	env := []string{"GOMAXPROCS=1", "GOGC=1000", "GOMEMLIMIT=3GiB", "GODEBUG=gcshrinkstackoff=1"}
+	if r.suite == suite.Quick {
+		return []batch{{packages, nil, env}}
+	}
+	var halves [2][]string
+	for i, name := range slices.Compact(slices.Sorted(slices.Values(tests))) {
+		halves[i%2] = append(halves[i%2], name)
+	}
+	var batches []batch
+	for _, half := range halves {
+		// They take the processor time that tests in real time leave.
+		batches = append(batches, batch{packages, []string{"-exec=nice", "-skip=" + formatPattern(half)}, env})
+	}
+	return batches
+}
+
+// formatPattern returns the regular expression that matches exactly these tests.
+func formatPattern(tests []string) string { return "^(" + strings.Join(tests, "|") + ")$" }
+
+func (r *runner) usesRaceDetector() bool {
+	if r.suite == suite.Quick {
+		return false
+	}
+	_, err := exec.LookPath("gcc")
+	if err != nil {
+		r.printf("the race detector is off, because gcc is not installed\n")
+	}
+	return err == nil
+}
+
+// runWithRaceDetector runs packages with the detector, and then without it the tests that have
+// called suite.AvoidRaceDetector.
+func (r *runner) runWithRaceDetector(packages []string) error {
+	env := []string{lessGC, "CGO_ENABLED=1", "GORACE=atexit_sleep_ms=50"}
+	if err := r.runBatch(batch{packages, checkout.ListRaceFlags(), env}); err != nil {
+		return err
+	}
+	postponed := r.listPostponed()
+	for _, name := range slices.Sorted(maps.Keys(postponed)) {
+		tests := "-run=" + formatPattern(postponed[name])
+		if err := r.runBatch(batch{[]string{name}, []string{tests}, []string{lessGC}}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runBatch returns an error only for a failure that the summary does not count.
+func (r *runner) runBatch(b batch) error {
+	if len(b.packages) == 0 {
+		return nil
+	}
+	cmd := exec.Command("go", slices.Concat(commonFlags, suiteFlags[r.suite], b.packages, r.flags, b.flags)...)
+	cmd.Env = slices.Concat(os.Environ(), []string{"CGO_ENABLED=0", suite.Variable + "=" + string(r.suite)}, b.env)
+	cmd.Stderr = os.Stderr
+	events, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return fmt.Errorf("start go test: %w", err)
+	}
+	anyFailed, readErr := r.readEvents(events)
+	if err := cmd.Wait(); err != nil && !anyFailed {
+		return errors.Join(readErr, fmt.Errorf("go test: %w", err))
+	}
+	return readErr
+}
+
+// listPackages returns the packages that match the patterns, by their mode, and the tests of those
+// with the mode split.
+func listPackages(patterns []string) (packages map[mode][]string, splitTests []string, err error) {
+	cmd := exec.Command("go", append([]string{"list", "-buildvcs=false", "-find", "-f={{.ImportPath}} {{.Dir}}"}, patterns...)...)
+	cmd.Stderr = os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return nil, nil, fmt.Errorf("list the packages: %w", err)
+	}
+	packages = map[mode][]string{}
+	for line := range strings.Lines(string(out)) {
+		name, dir, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
+		source, err := readTestSource(dir)
+		if err != nil {
+			return nil, nil, err
+		}
+		packages[source.mode] = append(packages[source.mode], name)
+		if source.mode == split {
+splitTests = append(splitTests, source.tests...)
+}
+	}
+	return packages, splitTests, nil
+}

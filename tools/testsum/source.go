@@ -1,0 +1,101 @@
+package main
+
+import (
+	"fmt"
+	"go/ast"
+	"go/doc"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// mode says how the tests of a package run. The package chooses one with a comment in any of its
+// test files, such as
+//
+//	//testsum:alone it starts real daemons
+//
+// A mode never decides whether a test runs.
+type mode string
+
+const (
+	// ordinary packages run side by side, and with the race detector in all but the quick suite.
+	ordinary mode = ""
+	// noRace packages run beside the ordinary ones, but never with the race detector.
+	noRace mode = "norace"
+	// split is noRace in two processes, each with one thread and half of the tests. In virtual time,
+	// waking a second thread costs more than it gains.
+	split mode = "split"
+	// alone is for packages with real daemons, whose time limits other tests must not use up. They
+	// run after all others, without the race detector.
+	alone mode = "alone"
+)
+
+const modePrefix = "//testsum:"
+
+// testSource is what the test files of one directory declare.
+type testSource struct {
+	mode  mode
+	tests []string // tests, fuzz targets, and examples with output
+}
+
+// testName matches the functions that go test runs, and TestMain.
+var testName = regexp.MustCompile(`^(Test|Fuzz)($|\P{Ll})`)
+
+// readTestSource reads all test files of a directory, even those that a build constraint excludes.
+func readTestSource(dir string) (source testSource, err error) {
+	paths, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
+	if err != nil {
+		return source, err
+	}
+	for _, path := range paths {
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
+			return source, err
+		}
+		if err := source.readMode(file); err != nil {
+			return source, fmt.Errorf("%s: %w", path, err)
+		}
+		source.tests = append(source.tests, listTests(file)...)
+	}
+	return source, nil
+}
+
+func (s *testSource) readMode(file *ast.File) error {
+	for _, group := range file.Comments {
+		for _, comment := range group.List {
+			directive, found := strings.CutPrefix(comment.Text, modePrefix)
+			if !found {
+				continue
+			}
+			if s.mode != ordinary {
+				return fmt.Errorf("the package has more than one %s comment", modePrefix)
+			}
+			name, reason, _ := strings.Cut(directive, " ")
+			s.mode = mode(name)
+			if known := s.mode == noRace || s.mode == split || s.mode == alone; !known || reason == "" {
+				return fmt.Errorf("%s: want %s, %s or %s, and a reason", comment.Text, noRace, split, alone)
+			}
+		}
+	}
+	return nil
+}
+
+func listTests(file *ast.File) (names []string) {
+	for _, decl := range file.Decls {
+		f, ok := decl.(*ast.FuncDecl)
+		if !ok || f.Recv != nil {
+			continue
+		}
+		if name := f.Name.Name; testName.MatchString(name) && name != "TestMain" {
+			names = append(names, name)
+		}
+	}
+	for _, example := range doc.Examples(file) {
+		if example.Output != "" || example.EmptyOutput {
+			names = append(names, "Example"+example.Name)
+		}
+	}
+	return names
+}
