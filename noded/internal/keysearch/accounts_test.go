@@ -95,3 +95,26 @@ func TestHomesHoldUpNothing(t *testing.T) {
 		}
 	})
 }
+
+// The result of an earlier search says nothing about a key that was lost after it.
+func TestNewlyLostKeyIsSearchedAtOnce(t *testing.T) {
+	public := sshdtest.NewKey(t).PublicKey()
+	at := writeFiles(t, map[string]string{"/etc/passwd": formatPasswd("carol"), "/home/carol": ""})
+	synctest.Test(t, func(t *testing.T) {
+		q := Query{Paths: at, Lost: []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}}
+		q.ListFiles = func(_ context.Context, a sshkeys.Account, _ []string) ([]string, error) {
+			return []string{at.In(a.Home)}, nil
+		}
+		var s Accounts
+		if found, notes := s.Search(t.Context(), q); len(found)+len(notes) > 0 {
+			t.Fatalf("in an empty file: %+v, %q", found, notes)
+		}
+		if err := os.WriteFile(at.In("/home/carol"), ssh.MarshalAuthorizedKey(public), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		q.Lost = slices.Insert(q.Lost, 0, sshkeys.KeyOf(public))
+		if found, _ := s.Search(t.Context(), q); len(found) != 1 || found[0].Key != q.Lost[0].Fingerprint() {
+			t.Errorf("found %+v, want the key in carol's file", found)
+		}
+	})
+}
