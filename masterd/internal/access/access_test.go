@@ -63,6 +63,7 @@ func TestRemovalOfPerson(t *testing.T) {
 		"report too long":   {reports(reportConnections(slices.Repeat([]rpc.SSHConnection{{Method: "password"}}, maxConnections+1)...)), "bob ssh-key node4 unknown open"},
 		"line":              {reports(reportLine(rpc.RootKey{Key: makeKey("bob")})), "bob ssh-key node4 unmanaged-line open"},
 		"line that expires": {reports(reportLine(rpc.RootKey{Key: makeKey("bob"), Expires: statetest.Epoch.Add(day)})), "bob ssh-key node4 unmanaged-line open ends"},
+		"line that expired": {reports(reportLine(rpc.RootKey{Key: makeKey("bob"), Expires: statetest.Epoch})), ""},
 		"line that refuses": {reports(reportLine(rpc.RootKey{Key: makeKey("bob"), Refuses: true})), ""},
 		"line of alice":     {reports(reportLine(rpc.RootKey{Key: makeKey("alice")})), ""},
 		"connection":        {reports(reportConnections(rpc.SSHConnection{Key: bob})), "bob connection node4 not-enforced open"},

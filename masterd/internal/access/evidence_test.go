@@ -47,3 +47,15 @@ func TestSessionMayOutliveARenewal(t *testing.T) {
 		t.Error("the connection of a demoted node is not open")
 	}
 }
+
+// A demotion and a promotion also give a candidate a new key, but its old sessions must end.
+func TestG4SecondPromotionIsNoRenewal(t *testing.T) {
+	w := newWorld(t, state.LevelKeyLimits)
+	old := w.S.Node(statetest.ID(2)).Keys.SSH[0].Fingerprint()
+	w.setFlags(2, state.FlagPatch{MasterCandidate: new(false)})
+	w.Promote(2)
+	w.hear(1, 2, 3)
+	c := rpc.SSHConnection{PID: 50, Key: old, From: netip.AddrPortFrom(statetest.Addr(2), 50000)}
+	w.report(4, rpc.AccessReport{Logins: rpc.LoginsReport{Connections: []rpc.SSHConnection{c}}})
+	w.wantList(t, "with a session of the old key", "node2 connection node4 not-enforced open")
+}

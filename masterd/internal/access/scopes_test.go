@@ -260,3 +260,17 @@ func TestG4ListsExactlyTheNodesThatHadTheKey(t *testing.T) {
 		}
 	})
 }
+
+// A node outside the scope that was found to accept the key is judged like one that had it: a report
+// that no longer holds leaves its state unknown.
+func TestOutdatedReportFromOutsideTheScope(t *testing.T) {
+	w := newScopedWorld(t)
+	w.take("dana")
+	w.hear(1, 2, 3, 4, 5)
+	w.report(6, reportConnections(rpc.SSHConnection{Key: makeFingerprint("dana")}))
+	w.confirm()
+	w.wantList(t, "while the report holds", "dana connection node6 not-enforced open")
+	w.edit(6, func(n *Node) { n.Ack.Durable = false })
+	w.silence(6)
+	w.wantList(t, "when the node may have restarted", "dana ssh-key node6 unknown open")
+}

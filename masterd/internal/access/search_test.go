@@ -161,3 +161,25 @@ func TestReceipt(t *testing.T) {
 	w.report(4, done)
 	wantReceipt("4 of 4 nodes: key removed, sshd refuses it, 4 sessions ended")
 }
+
+func TestReceiptCountsOnlyAnswersOfSSHD(t *testing.T) {
+	bob := makeFingerprint("bob")
+	for name, c := range map[string]struct {
+		offer               rpc.KeyOffer
+		refusing, accepting int
+	}{
+		"refused":     {rpc.KeyOffer{Key: bob, Refused: true}, 1, 0},
+		"accepted":    {rpc.KeyOffer{Key: bob, AcceptedBy: "0.0.0.0:22"}, 0, 1},
+		"no answer":   {rpc.KeyOffer{Key: bob}, 0, 0},
+		"another key": {rpc.KeyOffer{Key: makeFingerprint("alice"), Refused: true}, 0, 0},
+	} {
+		w := newWorld(t, state.LevelInventory)
+		w.takeWith("bob", reportSearch(rpc.KeySearch{Offers: []rpc.KeyOffer{c.offer}}))
+		a := newAssessment(w.observe())
+		var got receipt
+		got.countNode(a.describeMember(w.S.Node(statetest.ID(4))), a.selectLatestKeys(nil))
+		if want := (receipt{nodes: 1, removed: 1, refusing: c.refusing, accepting: c.accepting}); got != want {
+			t.Errorf("%s: got %#v, want %#v", name, got, want)
+		}
+	}
+}

@@ -43,6 +43,11 @@ func TestStaleServices(t *testing.T) {
 		"expired":           {func(w *world) { w.revokeClient(); w.reportStale("etcd"); w.Now = w.Now.Add(time.Hour) }, ""},
 		"dismissed":         {func(w *world) { w.revokeClient(); w.dismissAll(); w.reportStale("etcd") }, ""},
 		"revoked once more": {func(w *world) { w.revokeClient(); w.dismissAll(); w.revokeClient(); w.reportStale("etcd") }, stale},
+		"asked about other grants": {func(w *world) {
+			w.revokeClient()
+			w.reportStale()
+			w.edit(2, func(n *Node) { n.Services.List = w.S.GrantsOf(statetest.ID(3)).Digest() })
+		}, unknown},
 	} {
 		w := newWorld(t, state.LevelServices)
 		w.Do(state.KindGrants, state.GrantsChange{
