@@ -119,3 +119,13 @@ func TestFindingsKeepTheirRemedies(t *testing.T) {
 		t.Errorf("the findings are %+v", v.Findings)
 	}
 }
+
+// A finding that names only some of its nodes outlasts the removal of those.
+func TestFindingStaysForOmittedNodes(t *testing.T) {
+	w := newWorld(t)
+	w.addVerify(true, finding.Finding{Code: "ENODETIME", Severity: finding.Warning, Subjects: finding.AboutNode("old", ""), Omitted: 1})
+	w.addJob(`{"OP_ID":"OP_NODE_REMOVE","node_name":"old"}`, true)
+	if v, _ := Judge(health.Assess(w.Facts)); v.Level != finding.Warning || len(v.Findings.SelectCode("ENODETIME")) != 1 {
+		t.Errorf("the level is %s, with the findings %+v", v.Level, v.Findings)
+	}
+}
