@@ -83,3 +83,16 @@ func TestKeysCommandIsOneCause(t *testing.T) {
 		t.Errorf("%q", f.lines)
 	}
 }
+
+// Verify does not report a key again that the list has. That must not hide the key on another node.
+func TestListedKeyConcernsOneNode(t *testing.T) {
+	key := statetest.SSHKey(1, "revoked")
+	c := &check{remaining: remaining.List{
+		{Node: statetest.Name(3), Reason: remaining.NotEnforced, Credential: remaining.SSHKey, Keys: []string{key.Fingerprint()}},
+	}}
+	for node, want := range map[cluster.Name]bool{statetest.Name(3): true, statetest.Name(4): false} {
+		if got := c.isKeyListed(&state.Node{Name: node}, key); got != want {
+			t.Errorf("the key is listed for %s: %t, want %t", node, got, want)
+		}
+	}
+}
