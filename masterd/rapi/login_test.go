@@ -271,6 +271,20 @@ func TestRAPIAdministrator(t *testing.T) {
 	}
 }
 
+// The end in the replicated state holds even if the certificate itself is valid for longer.
+func TestG4CertificateEndsAsListed(t *testing.T) {
+	r := newRemote(t, 2)
+	cert, end := selfSigned(t, r.clock), r.clock.Add(time.Minute).UTC().Truncate(time.Second)
+	r.Do(state.KindRAPIAdmin, state.RAPIAdminChange{Name: "alice", Permission: cluster.PermissionAdmin, Digest: cluster.DigestOf(cert.Raw), NotAfter: end})
+	show := func(req *http.Request) { req.TLS = &tls.ConnectionState{PeerCertificates: []*x509.Certificate{cert}} }
+	for over, want := range map[time.Duration]int{0: http.StatusOK, time.Second: http.StatusUnauthorized} {
+		r.clock = end.Add(over)
+		if got := r.call("GET", "/2/info", "", "", "", show).Code; got != want {
+			t.Errorf("%v after the listed end: status %d, want %d", over, got, want)
+		}
+	}
+}
+
 // TestG4CertificateOfAPerson ends with the person's access, and with the removal at once.
 func TestG4CertificateOfAPerson(t *testing.T) {
 	r := newRemote(t, 2)
