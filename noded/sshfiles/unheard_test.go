@@ -50,3 +50,24 @@ func TestG4UnreadableKeys(t *testing.T) {
 		t.Errorf("alice is locked out:\n%s", text)
 	}
 }
+
+// The map that the disk did not keep had given alice an end. After it, the older map gives her no line.
+func TestG4UnsavedEndHasPassed(t *testing.T) {
+	m := newMachine(t)
+	alice, bob := ct.Person("alice", 1), ct.Person("bob", 2)
+	older := withAdmins(alice, bob)
+	alice.Until = time.Now().Add(time.Hour).UTC().Truncate(time.Second)
+	m.must(m.Authorize(t.Context(), withAdmins(alice, bob), fresh()))
+	for _, over := range []time.Duration{-time.Minute, time.Minute} {
+		cfg := m.cfg
+		cfg.Now = func() time.Time { return alice.Until.Add(over) }
+		restarted := New(cfg)
+		m.must(restarted.Authorize(t.Context(), older, Trust{Last: time.Now()}))
+		lines, err := restarted.readLimits(m.keys)
+		m.must(err)
+		_, hasAlice := lines[alice.SSH[0].Fingerprint()]
+		if _, hasBob := lines[bob.SSH[0].Fingerprint()]; hasAlice != (over < 0) || !hasBob {
+			t.Errorf("%v after her end, alice has a line: %t; bob: %t", over, hasAlice, hasBob)
+		}
+	}
+}
