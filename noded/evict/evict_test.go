@@ -5,6 +5,10 @@ import (
 	"path/filepath"
 	"testing"
 
+	"go.uber.org/zap"
+
+	"rolekey/candmap"
+	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
@@ -37,5 +41,24 @@ func TestDamagedFile(t *testing.T) {
 		if _, err := open(own); err == nil {
 			t.Errorf("%q is read", text)
 		}
+	}
+}
+
+func TestEvictionEndsWithTheIncarnation(t *testing.T) {
+	e, err := Open(Config{Dir: t.TempDir(), Self: identity.Identity{Cluster: ct.Cluster}, Log: zap.NewNop()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := ct.Map(1, 2, 3)
+	evicted := &m.Candidates[2]
+	if _, err := e.add(rpc.Eviction{Node: evicted.UUID, Incarnation: evicted.Incarnation}); err != nil {
+		t.Fatal(err)
+	}
+	if e.Follow(&candmap.View{Map: ct.Verified(m, 1, 2)}); !e.Has(evicted.UUID) {
+		t.Fatal("the eviction ends while the map has the same candidate")
+	}
+	evicted.Incarnation++
+	if e.Follow(&candmap.View{Map: ct.Verified(m, 1, 2)}); e.Has(evicted.UUID) {
+		t.Error("a node that was added again is still evicted")
 	}
 }
