@@ -250,3 +250,16 @@ func TestExpiredAllowIsPure(t *testing.T) {
 		}
 	}
 }
+
+// A certificate that gives no access must not use up the connections that its node may have.
+func TestUselessCertificateCountsAsStranger(t *testing.T) {
+	for age, a := range ages {
+		s := &Server{}
+		s.cfg.Now = func() time.Time { return ct.Epoch0.Add(a.over) }
+		for kind, want := range map[pki.Kind]bool{pki.KindIdentity: !a.lapsed, pki.KindCandidate: !a.ended} {
+			if got := s.counts(&Peer{HasCert: true, Identity: pki.Identity{Kind: kind, NotAfter: ct.Epoch0}}); got != want {
+				t.Errorf("%s, %s: counted under its node: %t, want %t", kind, age, got, want)
+			}
+		}
+	}
+}
