@@ -237,6 +237,17 @@ func TestTableSupersedesByNode(t *testing.T) {
 	}
 }
 
+func TestBindingBelongsToOneNode(t *testing.T) {
+	r := must(bind(0, keyA)(newRecord(t)))(t)
+	tab := Table{r.ID: r}
+	if _, ok := tab.Binding(r.Node, keyA); !ok {
+		t.Error("the binding is not found")
+	}
+	if _, ok := tab.Binding(cluster.NewUUID(), keyA); ok {
+		t.Error("the binding counts for another node")
+	}
+}
+
 // When a node joins again with the key that it kept, the newer record counts.
 func TestBindingIsTheNewest(t *testing.T) {
 	for range 20 { // a map's order is random
