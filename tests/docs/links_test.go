@@ -56,6 +56,16 @@ var releasedPages = map[string][]string{
 	"0.1.0": {"audit.rst", "operations.rst", "rapi.rst"},
 	"0.2.0": {"monitoring.rst", "reference.rst", "unlock.rst"},
 	"0.3.0": {"administrators.rst#configuration-management", "ganeti.rst", "remaining-access.rst", "selinux.rst", "team-file.rst"},
+	"0.4.0": {
+		"administrators.rst", "automation.rst#run-commands-from-any-machine", "backup.rst#access-that-a-recovery-gives-back",
+		"backup.rst#make-a-backup", "ganeti.rst#guarantee-and-limits", "grants.rst", "grants.rst#rotation", "nodes.rst",
+		"rapi.rst#commands-from-a-workstation", "rapi.rst#users-and-administrators", "reference.rst#files",
+		"reference.rst#times-and-durations", "reference/configuration.rst", "reference/error-codes.rst", "reference/findings.rst",
+		"reference/remaining-reasons.rst", "reference/settings.rst", "remaining-access.rst#remove-a-person", "renewal.rst",
+		"runbooks.rst#runbook-all-candidates-lost", "runbooks.rst#runbook-hostile-master", "runbooks.rst#runbook-lost-majority",
+		"runbooks.rst#runbook-new-recovery-key", "scopes.rst", "scopes.rst#promote-a-node-that-has-left-a-scope",
+		"scripting.rst#filters", "team-file.rst#file-format",
+	},
 }
 
 func TestPagesThatReleasesNameExist(t *testing.T) {

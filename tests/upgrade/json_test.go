@@ -28,6 +28,9 @@ var level7Printers = []string{
 	"gnt-cluster grants show --json", "gnt-cluster remaining --json", "gnt-cluster suspended --json", "noded deny --json",
 }
 
+// level8Printers are those of the releases with findings.
+var level8Printers = []string{"gnt-cluster status --json"}
+
 // document finds the JSON behind what is said on standard error.
 var document = regexp.MustCompile(`(?ms)^[[{].*`)
 
@@ -42,9 +45,15 @@ func (c *lab) printed() []string {
 	if c.hasScopes() {
 		commands = slices.Concat(commands, level7Printers)
 	}
+	if levels[c.from.Version] >= 8 {
+		commands = slices.Concat(commands, level8Printers)
+	}
 	for _, command := range commands {
 		c.await(command, func() error {
 			text, err := c.onMaster(strings.Fields(command)...)
+			if slices.Contains(level8Printers, command) {
+				err = committed(err) // they report the rotation that furnish has begun
+			}
 			if err != nil {
 				return err
 			}
