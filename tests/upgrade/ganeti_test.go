@@ -27,7 +27,7 @@ const ganetiUUID = "6a1b0c9e-3f52-4d7a-9c41-0e8d5b27f3a6"
 // node1 has its configuration files, and the test makes the request by which "rolekey ganeti adopt"
 // stores the record. The release's own masterd and sync do the rest.
 func TestUpgradeWithGaneti(t *testing.T) {
-	forReleasesWithScopes(t, func(c *lab) {
+	forReleasesWithLevel(t, 7, func(c *lab) {
 		for _, node := range []string{"node2", "node3", "node4"} {
 			c.wants("gnt-node", "modify", "-C", "yes", node)
 		}

@@ -18,6 +18,7 @@ const holdFile = "etc/rolekey/hold-feature-level"
 func TestRollback(t *testing.T) { forReleases(t, rollBack) }
 
 func rollBack(t *testing.T, from Release) {
+	limitCITo(t, findNewestRelease(cluster.FeatureLevel-1), from) // only a level that could rise can be held
 	c := up(t, from, 4)
 	c.settleRoles()
 	c.furnish()

@@ -15,16 +15,6 @@ import (
 	"rolekey/tools/cli"
 )
 
-// forReleasesWithScopes runs a test on a cluster of four nodes of each release that has feature level 7.
-func forReleasesWithScopes(t *testing.T, test func(*lab)) {
-	t.Helper()
-	for _, r := range Releases() {
-		if levels[r.Version] >= 7 {
-			t.Run(r.Version, func(t *testing.T) { test(up(t, r, 4)) })
-		}
-	}
-}
-
 // team is what a release has made of a team file. bob is root everywhere, and dana on node4. node2
 // denies erin. frank was removed.
 type team struct {
@@ -38,7 +28,7 @@ type team struct {
 // force during the upgrade, after a rollback and after the level has risen. The new release then
 // continues each of them, and restores the old one's backup.
 func TestUpgradeWithTeam(t *testing.T) {
-	forReleasesWithScopes(t, func(c *lab) {
+	forReleasesWithLevel(t, 7, func(c *lab) {
 		c.settleRoles()
 		digest := c.hire("alice")
 		c.furnish() // autolock begins a rotation, which waits because the grant has no unit

@@ -1,0 +1,40 @@
+package upgrade
+
+import (
+	"testing"
+
+	"rolekey/cluster"
+	"rolekey/tests/systems"
+)
+
+// findNewestRelease returns the newest release that knows no higher feature level than this one.
+func findNewestRelease(level int) (newest Release) {
+	for _, r := range Releases() {
+		if levels[r.Version] <= level {
+			newest = r
+		}
+	}
+	return newest
+}
+
+// limitCITo leaves the row of a release to make test-systems, unless it is the chosen one.
+func limitCITo(t *testing.T, chosen, row Release) {
+	t.Helper()
+	if row != chosen {
+		systems.Require(t)
+	}
+}
+
+// forReleasesWithLevel runs a test on a cluster of four nodes of each release that knows a feature
+// level. CI runs it for the newest.
+func forReleasesWithLevel(t *testing.T, level int, test func(*lab)) {
+	t.Helper()
+	for _, r := range Releases() {
+		if levels[r.Version] >= level {
+			t.Run(r.Version, func(t *testing.T) {
+				limitCITo(t, findNewestRelease(cluster.FeatureLevel), r)
+				test(up(t, r, 4))
+			})
+		}
+	}
+}
