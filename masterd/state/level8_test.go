@@ -1,0 +1,43 @@
+package state_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"rolekey/masterd/state/statetest"
+)
+
+// TestLevel8Vector: a log of release 0.4.0 leads from its first snapshot to its second, and both are
+// read whole. That release's code wrote the files, so they must never be written again.
+//
+// The first snapshot is of a recovery that has missed the removal of one of dana's selectors. The log
+// reports that, renews a grant, rotates its authority without node 4, and has a join token of alice's.
+func TestLevel8Vector(t *testing.T) {
+	read := func(name string) []byte {
+		b, err := os.ReadFile(filepath.Join("testdata", "0.4.0", name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	before, after := read("before"), read("after")
+	for _, member := range []string{`"other_selectors":true`, `"renewals":[`, `"left_behind":[`, `"person":"alice"`} {
+		if !bytes.Contains(after, []byte(member)) {
+			t.Errorf("the vector lacks %s", member)
+		}
+	}
+	for name, stored := range map[string][]byte{"before": before, "after": after} {
+		if !bytes.Equal(snapshot(t, mustDecode(t, stored)), stored) {
+			t.Errorf("the snapshot %q changes when it is read and written", name)
+		}
+	}
+	l := &statetest.Lab{TB: t, S: mustDecode(t, before), Term: 1}
+	for command := range bytes.Lines(read("log")) {
+		l.Apply(bytes.TrimSuffix(command, []byte("\n")))
+	}
+	if !bytes.Equal(snapshot(t, l.S), after) {
+		t.Error("the log leads to another state than it did in the release")
+	}
+}
