@@ -69,6 +69,7 @@ func TestJoinDuringRenewal(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, part := range certParts {
 		t.Run(part[2:], func(t *testing.T) {
+			suite.KeepInCI(t, part == "--new-cluster-certificate")
 			w := rested(t)
 			old := w.material()
 			w.admin(0, "gnt-node", "remove", "node5")
@@ -130,6 +131,7 @@ func TestG7CertificatesUnderTheNextMaster(t *testing.T) {
 	for _, part := range certParts {
 		for _, victim := range []string{lab.Masterd, lab.Noded} {
 			t.Run(part[2:]+"/"+victim, func(t *testing.T) {
+				suite.KeepInCI(t, part == "--new-cluster-certificate")
 				w := rested(t)
 				w.lengthenLease()
 				old := w.material()
@@ -157,6 +159,7 @@ func TestNodeMissesRenewal(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, part := range certParts {
 		t.Run(part[2:], func(t *testing.T) {
+			suite.KeepInCI(t, part == "--new-cluster-certificate")
 			w := rested(t)
 			old := w.material()
 			w.must(w.Stop(w.ctx, "node4"))

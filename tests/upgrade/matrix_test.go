@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
-	"rolekey/tests/systems"
+	"rolekey/internal/testing/suite"
 )
 
 // findNewestRelease returns the newest release that knows no higher feature level than this one.
@@ -20,9 +20,7 @@ func findNewestRelease(level int) (newest Release) {
 // limitCITo leaves the row of a release to make test-systems, unless it is the chosen one.
 func limitCITo(t *testing.T, chosen, row Release) {
 	t.Helper()
-	if row != chosen {
-		systems.Require(t)
-	}
+	suite.KeepInCI(t, row == chosen)
 }
 
 // forReleasesWithLevel runs a test on a cluster of four nodes of each release that knows a feature

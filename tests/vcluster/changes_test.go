@@ -122,6 +122,7 @@ func TestG7EveryChange(t *testing.T) {
 	for _, s := range manySteps {
 		for what, disturb := range disturbances {
 			t.Run(s.name+"/"+what, func(t *testing.T) {
+				suite.KeepInCI(t, what == "crash")
 				for k := 0; k < 1 || every && k < 40; k++ {
 					after := time.Duration(NewRand(t).IntN(40)) * step
 					if every {

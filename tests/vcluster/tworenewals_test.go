@@ -18,7 +18,10 @@ import (
 // removes the key that the other has just taken into use.
 func TestG7TwoRenewals(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	r, rounds := NewRand(t), 15
+	r, rounds := NewRand(t), 4
+	if suite.Includes(suite.Systems) {
+		rounds = 15
+	}
 	if every {
 		rounds = 60
 	}

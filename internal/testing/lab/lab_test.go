@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"rolekey/internal/testing/suite"
 )
@@ -153,7 +154,7 @@ func TestUpShowsLogsOfFailedStep(t *testing.T) {
 	bin := fakeBin(t)
 	must(t, os.WriteFile(filepath.Join(bin, "gnt-node"), []byte("#!/bin/sh\necho no quorum >&2; exit 4\n"), 0o755))
 	var progress strings.Builder
-	_, err := Up(testContext(t), Config{Nodes: 2, Bin: bin, Progress: &progress})
+	_, err := Up(testContext(t), Config{Nodes: 2, Bin: bin, Progress: &progress, FormLimit: 20 * time.Second})
 	if err == nil || !strings.Contains(err.Error(), "gnt-node add node2.example: exit code 4: no quorum") {
 		t.Errorf("Up with a failing gnt-node: %v", err)
 	}
