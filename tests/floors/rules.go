@@ -128,6 +128,9 @@ var inside = map[string]map[string][]string{
 		"masterd/internal/jobtable": {
 			"masterd/internal/engine", "masterd/internal/ops/accessops", "masterd/internal/ops/clusterops", "masterd/internal/ops/grantops",
 			"masterd/internal/ops/nodeops", "masterd/internal/ops/rotateops",
+			// For its tests:
+			"masterd/hooks", "masterd/internal/access", "masterd/internal/ops", "masterd/internal/ops/nodekeys", "masterd/internal/rotation",
+			"masterd/internal/rotator", "masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state", "masterd/verify",
 		},
 		"masterd/jobs": {
 			"masterd/internal/jobtable", "masterd/internal/required",
