@@ -64,6 +64,23 @@ func (b *bench) state() *state.State {
 	return s
 }
 
+func TestGrantRenewalIsCommitted(t *testing.T) {
+	b := newGrantsBench(t)
+	b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelEvidence})
+	b.put(wire.GrantsPut{Text: described3})
+	for _, dry := range []bool{true, false} {
+		path, before := "/2/grants/renew", b.state()
+		if dry {
+			path += "?dry-run=1"
+		}
+		var plan wire.GrantsPlan
+		b.want("POST", path, `{"grant":"postgres"}`, &plan)
+		if unchanged := b.state() == before; !plan.Changed || unchanged != dry {
+			t.Errorf("%s: the state is unchanged: %t; plan %+v", path, unchanged, plan)
+		}
+	}
+}
+
 func TestGrantsApplySaysWhetherItChanges(t *testing.T) {
 	b := newGrantsBench(t)
 	for _, text := range []string{described3, described3 + "# no node gets anything else\n"} {
