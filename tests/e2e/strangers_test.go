@@ -90,3 +90,12 @@ func refusalsIn(t *testing.T, path string, from int64) (lines, told int64) {
 		}
 	}
 }
+
+func rss(t *testing.T, pid int) int64 {
+	t.Helper()
+	n, err := kit.RSS(pid)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}

@@ -494,11 +494,3 @@ func TestW10Strangers(t *testing.T) {
 }
 
 // rss is the resident memory of a process.
-func rss(t *testing.T, pid int) int64 {
-	t.Helper()
-	n, err := kit.RSS(pid)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
-}

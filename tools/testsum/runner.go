@@ -159,8 +159,8 @@ func listPackages(patterns []string) (packages map[mode][]string, splitTests []s
 		}
 		packages[source.mode] = append(packages[source.mode], name)
 		if source.mode == split {
-splitTests = append(splitTests, source.tests...)
-}
+			splitTests = append(splitTests, source.tests...)
+		}
 	}
 	return packages, splitTests, nil
 }

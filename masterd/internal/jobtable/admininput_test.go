@@ -11,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
@@ -105,6 +106,8 @@ func TestAdminKeysByNameAndComment(t *testing.T) {
 
 // TestAdminLimits checks the values that the reference states.
 func TestAdminLimits(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	w := newWorld(t, 2, 1)
 	w.refuseAdmin(t, "a", `"new":true,"ssh":`+keyJSON(t, makeRSAKey(t, 16384, 0)), "RSA with 16000 bits")
 	w.runAdmin(t, "a", `"new":true,"dry_run":true,"ssh":`+keyJSON(t, makeRSAKey(t, 16000, 0)))

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/rotateops"
@@ -159,6 +160,8 @@ func TestG5LostCandidateLosesAuthorities(t *testing.T) {
 // TestG7AuthoritiesMasterDiesAtAnyPoint kills the master before and after each commit of a renewal.
 // The next one ends where the first would have: it makes no second root, and takes no second step.
 func TestG7AuthoritiesMasterDiesAtAnyPoint(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	for op, roots := range map[string]int{newAuthorities: 1, replaceAuthorities: 1, stepAuthorities: 2} {
 		prepare := func() *world {
 			w := newWorld(t, 3, 3)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -105,6 +106,8 @@ func TestLostMastershipEndsTheRunner(t *testing.T) {
 // calls, and lets the next one go on: the result is always the same, and as if
 // nothing had happened.
 func TestG7MasterDiesAtAnyPoint(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	for name, c := range map[string]struct {
 		ops   []string
 		check func(w *world) error

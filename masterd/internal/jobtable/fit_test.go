@@ -13,6 +13,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	_ "rolekey/internal/testing/seeded"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -21,6 +23,8 @@ import (
 // TestG4RevocationFitsEveryState: whatever a node is called and has, whatever
 // scripts and nodes say, and however many jobs there are, it can lose its role.
 func TestG4RevocationFitsEveryState(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	rapid.Check(t, func(r *rapid.T) {
 		w := newWorld(t, 4, 3)
 		w.do(state.KindParamsChange, state.ParamsChange{Params: state.ParamsPatch{CandidatePoolSize: new(2)}})

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/masterd/verify"
@@ -116,6 +117,8 @@ func (w *world) kept(old []string) error {
 // TestG7AutolockSurvivesItsMaster kills the master before or after every other one of its
 // calls. In the end all candidates have locked their data, and then got new keys of every kind.
 func TestG7AutolockSurvivesItsMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	synctest.Test(t, func(t *testing.T) {
 		calls := 1
 		for i := -1; i < calls; i += 2 {

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/hooks"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/opcode"
@@ -156,6 +157,7 @@ func TestG4RemovalDoesNotWaitForReport(t *testing.T) {
 
 // TestG4OvertakenJobGivesNothingBack kills the master at each call of the revocation.
 func TestG4OvertakenJobGivesNothingBack(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	rename := `{"OP_ID":"OP_NODE_RENAME","node_name":"node3.lab.test","new_name":"db.lab.test"}`
 	for name, c := range map[string]struct {
 		earlier    []string

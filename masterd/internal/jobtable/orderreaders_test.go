@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -140,6 +141,7 @@ func addExpiredDana(w *queueWorld) {
 
 // TestG4RenewalNamesWhoMayKnowItsKeys, and nobody else.
 func TestG4RenewalNamesWhoMayKnowItsKeys(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, c := range readerCases {
 		t.Run(name, func(t *testing.T) {
 			inQueueWorld(t, func(t *testing.T, w *queueWorld) {

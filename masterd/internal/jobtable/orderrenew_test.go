@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"
@@ -39,6 +40,8 @@ var overtakings = map[string]overtaking{
 
 // TestG4RevocationPassesEveryRenewal revokes before and after each commit of a renewal.
 func TestG4RevocationPassesEveryRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	for name, c := range overtakings {
 		t.Run(name, func(t *testing.T) {
 			for at := int32(1); c.run(t, at, 0) && !t.Failed(); at++ {
@@ -50,6 +53,8 @@ func TestG4RevocationPassesEveryRenewal(t *testing.T) {
 // TestG7OvertakenRenewalSurvivesItsMaster revokes at every fifth moment, and kills the master at every
 // third of the later ones.
 func TestG7OvertakenRenewalSurvivesItsMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	c := overtakings["shared"]
 	for at := int32(4); c.run(t, at, 0); at += 5 {
 		for dies := at + 1; c.run(t, at, dies) && !t.Failed(); dies += 3 {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -57,6 +58,8 @@ var renewCases = map[string]struct {
 // TestG7RenewalSurvivesItsMaster kills the master before and after each of its
 // calls; the next one ends what it began, and the old keys are nowhere.
 func TestG7RenewalSurvivesItsMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	for name, c := range renewCases {
 		synctest.Test(t, func(t *testing.T) {
 			calls := 1
@@ -109,6 +112,8 @@ func (w *world) allGossip(keys []cluster.Digest) bool {
 // TestRenewalGoesBack: canceled at any call, a renewal either leaves all as it
 // was or goes on to its end, with another master too.
 func TestRenewalGoesBack(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	for name, c := range renewCases {
 		synctest.Test(t, func(t *testing.T) {
 			back, on := 0, 0

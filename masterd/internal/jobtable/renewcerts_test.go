@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/internal/ops/rotateops"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -173,6 +174,8 @@ func TestRenewLimit(t *testing.T) {
 
 // TestG7RenewalMasterDies kills the master before and after each of its calls.
 func TestG7RenewalMasterDies(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	for _, op := range []string{renewCerts, renewCA} {
 		for _, after := range []bool{false, true} {
 			for at := 0; ; at++ {
@@ -274,6 +277,7 @@ func TestRenewalWithLiars(t *testing.T) {
 
 // TestNodeJoinsDuringRenewal gets new certificates as well, whenever it comes.
 func TestNodeJoinsDuringRenewal(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for at := range 12 {
 		w := newWorld(t, 3, 3)
 		calls := 0

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/internal/ops/nodekeys"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
@@ -64,6 +65,8 @@ var rollCases = map[string]struct {
 // calls. The next one always arrives at what was wanted, and at no moment can
 // the master not log in: see spreadMap.
 func TestG7RollSurvivesItsMaster(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	for name, c := range rollCases {
 		synctest.Test(t, func(t *testing.T) {
 			whole := newWorld(t, 5, 3).setUp(c.before...)
@@ -102,6 +105,8 @@ func TestG7RollSurvivesItsMaster(t *testing.T) {
 // does not hold it up, and gets its key when it is back. Meanwhile nothing that
 // it holds opens a node that it should not.
 func TestRollWaitsForNobody(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	suite.AvoidRaceDetector(t)
 	for name, c := range rollCases {
 		synctest.Test(t, func(t *testing.T) {
 			for at := range 12 {
