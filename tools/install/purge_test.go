@@ -13,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshdtest"
 	"rolekey/sshkeys"
 )
@@ -128,6 +129,7 @@ func TestLeaveKeepsWhatPurgeKeeps(t *testing.T) {
 // TestPurgeLocksNobodyOut: of the keys that open root's account, those of the cluster go, unless
 // root has no others: then people can log in until their access expires.
 func TestPurgeLocksNobodyOut(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "mount", "-t", "tmpfs", "tmpfs", "/etc/systemd").Run() != nil {
 		t.Skip("SKIP: needs root, and directories of its own")
 	}

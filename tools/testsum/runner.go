@@ -34,9 +34,10 @@ type batch struct {
 // they compute, so several run at a time even on a small machine.
 var commonFlags = []string{"test", "-json", "-buildvcs=false", "-trimpath", "-vet=off", "-ldflags=-w", "-parallel=4"}
 
-// suiteFlags come after commonFlags. Go's cache may answer only for quick tests.
+// suiteFlags come after commonFlags. Go's cache may answer only for quick tests. With -short,
+// property tests try fewer cases.
 var suiteFlags = map[suite.Suite][]string{
-	suite.Quick:   {"-timeout=10m", "-p=4"},
+	suite.Quick:   {"-timeout=10m", "-p=4", "-short"},
 	suite.Slow:    {"-timeout=45m", "-count=1"},
 	suite.Systems: {"-timeout=4h", "-count=1"},
 }
