@@ -34,6 +34,7 @@ type Input struct {
 	State       *state.State
 	Revocations state.Revocations // State.ListRevocations()
 	Nodes       map[cluster.NodeID]Node
+	RootKeys    map[cluster.NodeID]RootKeys // also of removed nodes
 	Unrecorded  Unrecorded
 	Rotations   []grants.Rotation
 	Now         time.Time

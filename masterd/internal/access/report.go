@@ -185,7 +185,7 @@ func chooseOlder(a, b cluster.Version) cluster.Version {
 // enforced that of another state, locked their disks anew, and ended the connections that they
 // can identify.
 func (in Input) AssumeEnforced(next *state.State) Input {
-	out := Input{State: next, Revocations: next.ListRevocations(), Nodes: map[cluster.NodeID]Node{}, Unrecorded: in.Unrecorded, Rotations: in.Rotations, Now: in.Now}
+	out := Input{State: next, Revocations: next.ListRevocations(), Nodes: map[cluster.NodeID]Node{}, RootKeys: in.RootKeys, Unrecorded: in.Unrecorded, Rotations: in.Rotations, Now: in.Now}
 	version := next.Head().Version
 	for id, n := range in.Nodes {
 		if n.Answers && n.Enforces && n.Ack.Version == in.State.Head().Version {
