@@ -27,14 +27,14 @@ func (m *member) reportAccess(ctx context.Context, searchAgain bool) rpc.AccessR
 	return out
 }
 
-// searchKeys asks sshd about lost keys, and looks for the keys of people in other accounts.
+// searchKeys asks sshd about lost keys, and looks for them in other accounts.
 func (m *member) searchKeys(ctx context.Context, again bool) *rpc.KeySearch {
 	v, out := m.view(), &rpc.KeySearch{}
 	set, err := m.sshd.Settings(ctx)
 	if err != nil || v.Map == nil || m.cfg.simulated {
 		return out // the list of root's keys has the error
 	}
-	lost := m.ssh.ListLostKeys(v, m.trust())
+	lost := keysearch.Lost{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust())}
 	var offers task.Fanout
 	offers.Go(func() { out.Offers, out.Notes = m.offers.Ask(ctx, m.sshd, lost, again) })
 	accounts, notes := m.accounts.Search(ctx, keysearch.Query{
@@ -45,7 +45,7 @@ func (m *member) searchKeys(ctx context.Context, again bool) *rpc.KeySearch {
 		},
 	})
 	offers.Wait()
-	out.Accounts, out.Notes = accounts, slices.Concat(out.Notes, notes)
+	out.Accounts, out.Notes, out.NodeKeys = accounts, slices.Concat(out.Notes, notes), true
 	return out
 }
 

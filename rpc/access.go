@@ -39,14 +39,17 @@ const SearchAgain = "again"
 // MaxAccountKeys is the largest number of items in KeySearch.Accounts.
 const MaxAccountKeys = 500
 
-// KeySearch is where a node has found the keys of people, apart from root's key files.
+// KeySearch is where a node has found the keys of people and nodes, apart from root's key files.
 type KeySearch struct {
-	// Offers has sshd's answers about the latest keys that people have lost on this node.
+	// Offers has sshd's answers about the latest keys that people have lost on this node, and then about
+	// those of former candidates. Nodes' lines have from=, so the refusal of a node's key proves nothing.
 	Offers []KeyOffer `json:"offers,omitempty"`
-	// Accounts has keys of other accounts than root's. Those that people have lost come first.
+	// Accounts has keys of other accounts than root's. The lost ones come first.
 	Accounts []AccountKey `json:"accounts,omitempty"`
 	// Notes say, for people, what was not asked or searched.
 	Notes []string `json:"notes,omitempty"`
+	// NodeKeys says that the search covered the keys of nodes. Releases up to 0.4.0 look only for people's.
+	NodeKeys bool `json:"node_keys,omitempty"`
 }
 
 // KeyOffer is the result of offering a public key to all listeners of sshd, for root's account.

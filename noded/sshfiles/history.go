@@ -54,13 +54,34 @@ func (f *Files) saveHistory() {
 // ListLostKeys returns the keys with which people could log in to this node and must not any more,
 // the latest first.
 func (f *Files) ListLostKeys(v *candmap.View, t Trust) []cluster.SSHKey {
+	ofPeople, _ := f.history().ListGivenKeys()
+	return f.omitAdmitted(ofPeople, v, t)
+}
+
+// ListLostNodeKeys returns the keys that nodes had before they lost their role, the latest first. A
+// shared key is among them when it has been replaced.
+func (f *Files) ListLostNodeKeys(v *candmap.View, t Trust) []cluster.SSHKey {
+	_, ofNodes := f.history().ListGivenKeys()
+	return f.omitAdmitted(ofNodes, v, t)
+}
+
+// omitAdmitted deletes the keys of the people who may log in, and those that the map gives to
+// candidates, even if their lines have expired or are not written.
+func (f *Files) omitAdmitted(keys []cluster.SSHKey, v *candmap.View, t Trust) []cluster.SSHKey {
 	admitted := map[string]bool{}
 	for _, p := range f.People(v, t) {
 		for _, k := range p.Keys {
 			admitted[string(k.Blob)] = true
 		}
 	}
-	return slices.DeleteFunc(f.history().ListGivenKeys(), func(k cluster.SSHKey) bool { return admitted[string(k.Blob)] })
+	if v.Map != nil && !sshd.ForbidsReach(v) {
+		for _, c := range v.Map.Candidates {
+			for _, k := range c.SSH {
+				admitted[string(k.Blob)] = true
+			}
+		}
+	}
+	return slices.DeleteFunc(keys, func(k cluster.SSHKey) bool { return admitted[string(k.Blob)] })
 }
 
 // IsPersonKey reports whether a map that this node has held lists a key for a person.

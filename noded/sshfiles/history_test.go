@@ -1,6 +1,7 @@
 package sshfiles
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
+	"rolekey/cluster"
 )
 
 var alice, bob = ct.Person("alice", 1), ct.Person("bob", 2)
@@ -75,6 +77,49 @@ func TestLeaveWithASortedFile(t *testing.T) {
 		m.wantKept(kept)
 		if got := m.read(m.keys); strings.Count(got, "rolekey:") != kept || kept == 0 && got != own {
 			t.Errorf("authorized_keys has\n%s", got)
+		}
+	}
+}
+
+func TestG4LostKeysOfNodes(t *testing.T) {
+	// step is a map: the keys of the nodes 1 and 2, where "-" is no candidate, and a reach.
+	type step struct {
+		keys  string
+		reach cluster.SSHReach
+	}
+	for name, c := range map[string]struct {
+		steps []step
+		want  string
+	}{
+		"demotion":             {[]step{{keys: "ab"}, {keys: "a-"}}, "b"},
+		"renewal":              {[]step{{keys: "ab"}, {keys: "cd"}}, ""},
+		"renewal, demotion":    {[]step{{keys: "ab"}, {keys: "cd"}, {keys: "c-"}}, "db"},
+		"second promotion":     {[]step{{keys: "ab"}, {keys: "a-"}, {keys: "ac"}, {keys: "de"}}, "b"},
+		"shared, renewed":      {[]step{{keys: "aa"}, {keys: "bb"}}, ""},
+		"shared, not replaced": {[]step{{keys: "aa"}, {keys: "a-"}}, ""},
+		"shared, replaced":     {[]step{{keys: "aa"}, {keys: "a-"}, {keys: "b-"}, {keys: "c-"}}, "a"},
+		"only the master":      {[]step{{keys: "ab"}, {"ab", cluster.ReachMaster}}, ""},
+		"no reach":             {[]step{{keys: "a-"}, {"ab", cluster.ReachNone}}, "a"},
+		"reach again":          {[]step{{keys: "ab"}, {"ab", cluster.ReachNone}, {keys: "ab"}, {keys: "cd"}}, ""},
+	} {
+		m, v := newMachine(t), &candmap.View{}
+		for i, s := range c.steps {
+			next := ct.Map(1, 2)
+			next.Version, next.SSHReach = uint64(i+1), cmp.Or(s.reach, next.SSHReach)
+			next.Candidates = next.Candidates[:len(strings.TrimSuffix(s.keys, "-"))]
+			for n := range next.Candidates {
+				next.Candidates[n].SSH = []cluster.SSHKey{ct.SSHKey(s.keys[n:n+1], 1)}
+			}
+			v.Map = &candmap.Verified{Map: next}
+			m.recordMap(v)
+		}
+		var want []cluster.SSHKey
+		for _, key := range c.want {
+			want = append(want, ct.SSHKey(string(key), 1))
+		}
+		stale := Trust{Last: time.Now().Add(-365 * 24 * time.Hour)}
+		if got := m.ListLostNodeKeys(v, stale); !slices.EqualFunc(got, want, func(a, b cluster.SSHKey) bool { return a.Fingerprint() == b.Fingerprint() }) {
+			t.Errorf("%s: %d keys are lost, want %q", name, len(got), c.want)
 		}
 	}
 }

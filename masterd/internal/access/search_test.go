@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
@@ -181,5 +182,59 @@ func TestReceiptCountsOnlyAnswersOfSSHD(t *testing.T) {
 		if want := (receipt{nodes: 1, removed: 1, refusing: c.refusing, accepting: c.accepting}); got != want {
 			t.Errorf("%s: got %#v, want %#v", name, got, want)
 		}
+	}
+}
+
+func TestG4SearchCoversNodes(t *testing.T) {
+	demote := func(w *world) { w.setFlags(2, state.FlagPatch{MasterCandidate: new(false)}) }
+	renew := func(w *world) { w.renewKey(2, 1) }
+	for name, c := range map[string]struct {
+		steps                        []func(*world)
+		offer, privileged, connected string // severities
+	}{
+		"demotion":          {[]func(*world){demote}, "open", "waiting", "waiting"},
+		"renewal":           {[]func(*world){renew}, "listed", "listed", ""},
+		"renewal, demotion": {[]func(*world){renew, demote}, "open", "waiting", "waiting"},
+	} {
+		w := newWorld(t, state.LevelInventory)
+		key := w.S.Node(statetest.ID(2)).Keys.SSH[0].Fingerprint()
+		for _, step := range c.steps {
+			step(w)
+		}
+		w.hear(1, 2, 3)
+		want := func(s rpc.KeySearch, entry, severity string) {
+			t.Helper()
+			s.NodeKeys = true
+			if w.report(4, reportSearch(s)); !w.heard[statetest.ID(4)].Report.Search.NodeKeys {
+				t.Error("the master forgets that the search covered nodes")
+			}
+			if entry += severity; severity == "" {
+				entry = ""
+			}
+			w.wantList(t, name, entry)
+		}
+		want(rpc.KeySearch{Offers: []rpc.KeyOffer{{Key: key, AcceptedBy: "0.0.0.0:22"}}}, "node2 ssh-key node4 sshd-accepts ", c.offer)
+		want(rpc.KeySearch{Accounts: []rpc.AccountKey{{Key: key, File: "/f", Privilege: "group sudo"}}}, "node2 ssh-key node4 other-account ", c.privileged)
+		want(rpc.KeySearch{Accounts: []rpc.AccountKey{{Key: key, PID: 7, Privilege: "group sudo"}}}, "node2 connection node4 other-account ", c.connected)
+		want(rpc.KeySearch{Accounts: []rpc.AccountKey{{Key: key, File: "/f"}}}, "node2 ssh-key node4 other-account ", "listed")
+	}
+}
+
+// The first key is replaced for a demotion, the second one only renewed. The third was in use at a
+// demotion without a rotation.
+func TestSharedKeyIsRoutineWithoutADemotion(t *testing.T) {
+	w := newWorld(t, state.LevelInventory)
+	in := w.observe()
+	record := func(version uint64, h remaining.Holder) state.RevokedKey {
+		return state.RevokedKey{Holder: h, Version: cluster.Version{Epoch: 1, Version: version}, Renewed: h == remaining.SharedSSHKey}
+	}
+	node, shared := remaining.Holder{Kind: remaining.Node, Name: "node2"}, remaining.SharedSSHKey
+	in.Revocations.Keys = []state.RevokedKey{record(5, node), record(6, shared), record(9, shared)}
+	if routine, keys := newAssessment(in).indexRoutineKeys(), in.Revocations.Keys; routine[&keys[1]] || !routine[&keys[2]] {
+		t.Errorf("routine: the first %v, the second %v", routine[&keys[1]], routine[&keys[2]])
+	}
+	in.Revocations.Keys = append(in.Revocations.Keys, record(10, node), record(20, shared))
+	if routine, keys := newAssessment(in).indexRoutineKeys(), in.Revocations.Keys; routine[&keys[2]] || routine[&keys[4]] {
+		t.Errorf("routine: the second %v, the third %v", routine[&keys[2]], routine[&keys[4]])
 	}
 }

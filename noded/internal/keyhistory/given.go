@@ -5,46 +5,88 @@ import (
 	"cmp"
 	"slices"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 )
 
-// maxPublicBytes limits the public keys in the file. maxPublicKeys limits their number.
-const (
-	maxPublicBytes = 256 << 10
-	maxPublicKeys  = 2048
-)
+// budget is an amount of public keys in the file.
+type budget struct{ bytes, keys int }
+
+// publicBudgets are separate for the same reason as limits.
+var publicBudgets = map[origin]budget{ofPerson: {256 << 10, 2048}, ofNode: {128 << 10, 512}}
+
+// holderBytes is the size of one of a record's holders in the file.
+const holderBytes = 40
 
 func (h *History) noteGiven(keys []cluster.SSHKey, at cluster.Version) {
 	for _, k := range keys {
 		if r := h.records[cluster.DigestOf(k.Blob)]; !r.Given.Newer(at) {
-			r.Given, r.Public = at, &k
+			r.Given, r.Public, r.Exposed = at, &k, false
 			h.records[r.Key] = r
 		}
 	}
 }
 
-// ListGivenKeys returns the keys with which people could log in to this node, or still can. Those of
-// the newest maps come first.
-func (h *History) ListGivenKeys() (keys []cluster.SSHKey) {
+// noteHolders records which candidates have which keys, and marks the keys that a former candidate
+// has had. Like the master, it counts a candidate's key as given unless the map forbids all logins
+// between nodes.
+func (h *History) noteHolders(m *candmap.Map) {
+	isCandidate := map[cluster.NodeID]bool{}
+	for _, c := range m.Candidates {
+		if m.SSHReach == cluster.ReachNone {
+			break
+		}
+		isCandidate[c.UUID] = true
+		h.noteGiven(c.SSH, m.At())
+		for _, k := range c.SSH {
+			if r := h.records[cluster.DigestOf(k.Blob)]; !slices.Contains(r.Holders, c.UUID) {
+				r.Holders = append(slices.Clip(r.Holders), c.UUID)
+				h.records[r.Key], h.unsaved = r, true
+			}
+		}
+	}
+	for _, r := range h.records {
+		if !r.Exposed && !r.Given.Newer(m.At()) && slices.ContainsFunc(r.Holders, func(id cluster.NodeID) bool { return !isCandidate[id] }) {
+			r.Exposed = true
+			h.records[r.Key] = r
+		}
+	}
+}
+
+// ListGivenKeys returns the keys with which people could log in to this node, or still can, and the
+// keys that nodes had before they lost their role. A key that candidates have only renewed is not
+// among them. Those of the newest maps come first.
+func (h *History) ListGivenKeys() (ofPeople, ofNodes []cluster.SSHKey) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	list := slices.DeleteFunc(h.sortRecords(), func(r record) bool { return r.Public == nil || r.Origin != ofPerson })
+	var list []record
+	for _, r := range h.records {
+		if r.Public != nil {
+			list = append(list, r)
+		}
+	}
 	slices.SortFunc(list, func(a, b record) int { return cmp.Or(b.Given.Compare(a.Given), bytes.Compare(a.Key[:], b.Key[:])) })
 	for _, r := range list {
-		keys = append(keys, *r.Public)
+		if r.Origin == ofPerson {
+			ofPeople = append(ofPeople, *r.Public)
+		} else if r.Exposed {
+			ofNodes = append(ofNodes, *r.Public)
+		}
 	}
-	return keys
+	return ofPeople, ofNodes
 }
 
 // limitPublicKeys drops the public keys of the last records, so that the file stays small.
 func limitPublicKeys(list []record) []record {
-	size, count := 0, 0
+	used := map[origin]budget{}
 	for i, r := range list {
 		if r.Public == nil {
 			continue
 		}
-		if size, count = size+len(r.Public.Blob), count+1; size > maxPublicBytes || count > maxPublicKeys {
-			list[i].Given, list[i].Public = cluster.Version{}, nil
+		u, limit := used[r.Origin], publicBudgets[r.Origin]
+		u = budget{u.bytes + len(r.Public.Blob) + holderBytes*len(r.Holders), u.keys + 1}
+		if used[r.Origin] = u; u.bytes > limit.bytes || u.keys > limit.keys {
+			list[i] = record{Key: r.Key, Origin: r.Origin, Listed: r.Listed}
 		}
 	}
 	return list

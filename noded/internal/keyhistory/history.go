@@ -1,8 +1,7 @@
 // Package keyhistory remembers the SSH keys that the verified maps of this node have listed.
 //
 // noded needs them to recognise its lines in authorized_keys when another program has moved
-// them out of their markers, and to know which keys of people a map has revoked. The history
-// grants no access.
+// them out of their markers, and to know which keys a map has revoked. The history grants no access.
 package keyhistory
 
 import (
@@ -34,10 +33,13 @@ type record struct {
 	Key    cluster.Digest  `json:"key"` // of its blob
 	Origin origin          `json:"origin"`
 	Listed cluster.Version `json:"listed"` // the newest map that is known to list it
-	// Given is the newest map that is known to let a person in with it on this node. Public is the key
-	// itself, so that noded can offer it to sshd after the revocation. The file has it of the latest keys.
+	// Given is the newest map that is known to give it to a candidate, or to a person for this node. Public is
+	// the key itself, so that noded can offer it to sshd after the revocation. The file has it of the latest keys.
 	Given  cluster.Version `json:"given,omitzero"`
 	Public *cluster.SSHKey `json:"public,omitempty"`
+	// Holders are the nodes that have had it. Exposed says that one of them has lost its role since.
+	Holders []cluster.NodeID `json:"holders,omitempty"`
+	Exposed bool             `json:"exposed,omitempty"`
 }
 
 // History is the set of keys. All methods may be called concurrently.
@@ -69,6 +71,7 @@ func (h *History) RecordMap(m *candmap.Map) {
 			h.noteGiven(p.SSH, m.At())
 		}
 	}
+	h.noteHolders(m)
 	h.dropSurplus()
 }
 
@@ -88,8 +91,9 @@ func (h *History) addKeys(keys []cluster.SSHKey, from origin, at cluster.Version
 		if known && old.Origin != ofBlock && (from == ofBlock || old.Listed.Newer(at)) {
 			continue
 		}
-		h.records[digest] = record{Key: digest, Origin: from, Listed: at, Given: old.Given, Public: old.Public}
 		h.unsaved = h.unsaved || old.Origin != from
+		old.Key, old.Origin, old.Listed = digest, from, at
+		h.records[digest] = old
 	}
 }
 

@@ -36,7 +36,7 @@ type Query struct {
 	Root  sshkeys.Account
 	// ListFiles returns an account's key files. It may block.
 	ListFiles   func(ctx context.Context, a sshkeys.Account, groups []string) ([]string, error)
-	Lost        []cluster.SSHKey
+	Lost        Lost
 	IsPersonKey func(cluster.SSHKey) bool
 	Connections []rpc.AccountKey // the open ones, without their privileges
 	Again       bool
@@ -46,7 +46,7 @@ type Query struct {
 type Accounts struct {
 	mu       sync.Mutex
 	searched time.Time
-	latest   string // the lost key that was the latest then
+	latest   [2]string // the lost keys of a person and of a node that were the latest then
 	found    []rpc.AccountKey
 	notes    []string
 
@@ -54,15 +54,19 @@ type Accounts struct {
 	reading   map[string]bool // accounts whose files are being read
 }
 
-// Search returns the keys of people that other accounts have, and what was not searched. It also
+// Search returns the lost keys that other accounts have, and what was not searched. It also
 // returns some other keys of privileged accounts, which may have been revoked before this node joined.
 func (s *Accounts) Search(ctx context.Context, q Query) (found []rpc.AccountKey, notes []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	rights := readPrivileges(q.Paths)
-	accounts, lost, latest := rights.listAccounts(q.Paths, q.Root), map[string]bool{}, ""
-	for _, k := range q.Lost {
-		lost[k.Fingerprint()], latest = true, cmp.Or(latest, k.Fingerprint())
+	accounts, lost, ofPerson := rights.listAccounts(q.Paths, q.Root), map[string]bool{}, map[string]bool{}
+	var latest [2]string
+	for i, keys := range [][]cluster.SSHKey{q.Lost.People, q.Lost.Nodes} {
+		for _, k := range keys {
+			print := k.Fingerprint()
+			lost[print], ofPerson[print], latest[i] = true, i == 0, cmp.Or(latest[i], print)
+		}
 	}
 	if q.Again || latest != s.latest || time.Since(s.searched) > maxAge {
 		s.found, s.notes = s.searchFiles(ctx, q, accounts, lost)
@@ -76,7 +80,9 @@ func (s *Accounts) Search(ctx context.Context, q Query) (found []rpc.AccountKey,
 		}
 		found = append(found, c)
 	}
-	rank := func(k rpc.AccountKey) int { return 2*rankFirst(lost[k.Key]) + rankFirst(k.Privilege != "") }
+	rank := func(k rpc.AccountKey) int {
+		return 4*rankFirst(lost[k.Key]) + 2*rankFirst(k.Privilege != "") + rankFirst(ofPerson[k.Key])
+	}
 	slices.SortStableFunc(found, func(a, b rpc.AccountKey) int { return rank(a) - rank(b) })
 	if len(found) > rpc.MaxAccountKeys && lost[found[rpc.MaxAccountKeys].Key] {
 		notes = append(slices.Clip(notes), fmt.Sprintf("only %d of the keys in other accounts are listed", rpc.MaxAccountKeys))

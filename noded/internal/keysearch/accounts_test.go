@@ -75,7 +75,7 @@ func TestHomesHoldUpNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	synctest.Test(t, func(t *testing.T) {
-		q := Query{Paths: at, Lost: []cluster.SSHKey{sshkeys.KeyOf(key)}, Again: true}
+		q := Query{Paths: at, Lost: Lost{People: []cluster.SSHKey{sshkeys.KeyOf(key)}}, Again: true}
 		q.ListFiles = func(_ context.Context, a sshkeys.Account, _ []string) ([]string, error) {
 			if strings.HasPrefix(a.Name, "nfs") {
 				<-t.Context().Done()
@@ -101,7 +101,8 @@ func TestNewlyLostKeyIsSearchedAtOnce(t *testing.T) {
 	public := sshdtest.NewKey(t).PublicKey()
 	at := writeFiles(t, map[string]string{"/etc/passwd": formatPasswd("carol"), "/home/carol": ""})
 	synctest.Test(t, func(t *testing.T) {
-		q := Query{Paths: at, Lost: []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}}
+		q := Query{Paths: at, Lost: Lost{People: []cluster.SSHKey{sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())}}}
+		q.IsPersonKey = func(cluster.SSHKey) bool { return false }
 		q.ListFiles = func(_ context.Context, a sshkeys.Account, _ []string) ([]string, error) {
 			return []string{at.In(a.Home)}, nil
 		}
@@ -112,9 +113,14 @@ func TestNewlyLostKeyIsSearchedAtOnce(t *testing.T) {
 		if err := os.WriteFile(at.In("/home/carol"), ssh.MarshalAuthorizedKey(public), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		q.Lost = slices.Insert(q.Lost, 0, sshkeys.KeyOf(public))
-		if found, _ := s.Search(t.Context(), q); len(found) != 1 || found[0].Key != q.Lost[0].Fingerprint() {
-			t.Errorf("found %+v, want the key in carol's file", found)
+		key, earlier := sshkeys.KeyOf(public), q.Lost.People[0]
+		for holder, lost := range map[string]Lost{"person": {People: []cluster.SSHKey{key, earlier}}, "node": {People: q.Lost.People, Nodes: []cluster.SSHKey{key}}} {
+			s.Search(t.Context(), q)
+			next := q
+			next.Lost = lost
+			if found, _ := s.Search(t.Context(), next); len(found) != 1 || found[0].Key != key.Fingerprint() {
+				t.Errorf("found %+v, want the key of the %s in carol's file", found, holder)
+			}
 		}
 	})
 }

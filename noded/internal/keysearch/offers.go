@@ -1,5 +1,5 @@
-// Package keysearch looks for the keys of people where root's key files do not show them: it offers
-// lost keys to every sshd of the machine, and reads the key files of other accounts. It changes nothing.
+// Package keysearch looks for lost keys where root's key files do not show them: it offers
+// them to every sshd of the machine, and reads the key files of other accounts. It changes nothing.
 package keysearch
 
 import (
@@ -18,7 +18,7 @@ import (
 	"rolekey/rpc"
 )
 
-// The budget of the offers. sshd logs each connection.
+// The budget of the offers, for people and for nodes each. sshd logs each connection.
 const (
 	repeatedKeys    = 5  // the latest lost keys, which are offered again on request
 	maxOfferedKeys  = 40 // that are offered once, as after the removal of many people
@@ -26,43 +26,68 @@ const (
 	endpointsAtOnce = 4
 )
 
+// Lost has the keys that must not work any more, each list with the latest first. The two lists have
+// separate budgets, so that neither displaces the other.
+type Lost struct{ People, Nodes []cluster.SSHKey }
+
 // Offers asks sshd about lost keys, and keeps its answers. The zero value is ready to use.
 type Offers struct {
-	mu      sync.Mutex
-	answers map[string]rpc.KeyOffer // by fingerprint
-	notes   []string
+	mu       sync.Mutex
+	answers  map[string]rpc.KeyOffer // by fingerprint
+	notes    []string
+	repeated map[string]rpc.KeyOffer // answers after the last request to ask again
 }
 
 // Ask returns sshd's answers about the latest lost keys, and what was not asked. It offers those that
-// are new or were accepted, and with again the latest ones, too.
-func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost []cluster.SSHKey, again bool) (offers []rpc.KeyOffer, notes []string) {
+// are new or were accepted, and with again the latest ones, too. The first such request after a loss is
+// the proof of that revocation, so it repeats no keys of nodes for a person, nor the reverse.
+func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, again bool) (offers []rpc.KeyOffer, notes []string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	var due []cluster.SSHKey
+	return o.updateAnswers(lost, again, func(due []cluster.SSHKey) ([]rpc.KeyOffer, []string) { return o.offerKeys(ctx, server, due) })
+}
+
+func (o *Offers) updateAnswers(lost Lost, again bool, offer func([]cluster.SSHKey) ([]rpc.KeyOffer, []string)) (offers []rpc.KeyOffer, notes []string) {
+	forPeople, forNodes := o.hasNewLoss(lost.People), o.hasNewLoss(lost.Nodes)
 	answers := map[string]rpc.KeyOffer{}
+	due := slices.Concat(
+		o.selectDue(lost.People, again && (forPeople || !forNodes), answers),
+		o.selectDue(lost.Nodes, again && (forNodes || !forPeople), answers))
+	if len(due) > 0 {
+		var fresh []rpc.KeyOffer
+		fresh, o.notes = offer(due)
+		for _, a := range fresh {
+			answers[a.Key] = a
+		}
+	}
+	if o.answers = answers; again {
+		o.repeated = answers
+	}
+	for _, k := range slices.Concat(lost.People, lost.Nodes) {
+		if a, ok := answers[k.Fingerprint()]; ok {
+			offers, notes = append(offers, a), o.notes
+		}
+	}
+	return offers, notes
+}
+
+// hasNewLoss reports whether the first key was lost after the last request to ask again.
+func (o *Offers) hasNewLoss(lost []cluster.SSHKey) bool {
+	return len(lost) > 0 && o.repeated[lost[0].Fingerprint()].Key == ""
+}
+
+// selectDue returns the keys to offer, and copies the answers that still count to kept.
+func (o *Offers) selectDue(lost []cluster.SSHKey, again bool, kept map[string]rpc.KeyOffer) (due []cluster.SSHKey) {
 	for i, k := range lost {
 		known, ok := o.answers[k.Fingerprint()]
 		switch {
 		case known.AcceptedBy != "", i < maxOfferedKeys && !ok, i < repeatedKeys && again:
 			due = append(due, k)
 		case i < maxOfferedKeys:
-			answers[known.Key] = known
+			kept[known.Key] = known
 		}
 	}
-	if len(due) > 0 {
-		var fresh []rpc.KeyOffer
-		fresh, o.notes = o.offerKeys(ctx, server, due)
-		for _, a := range fresh {
-			answers[a.Key] = a
-		}
-	}
-	o.answers = answers
-	for _, k := range lost {
-		if a, ok := answers[k.Fingerprint()]; ok {
-			offers, notes = append(offers, a), o.notes
-		}
-	}
-	return offers, notes
+	return due
 }
 
 // OfferOnce returns sshd's answer about each key, and keeps none.

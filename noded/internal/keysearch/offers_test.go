@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"slices"
 	"testing"
 
 	"go.uber.org/zap"
@@ -15,6 +16,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
+	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
@@ -63,8 +65,47 @@ func TestG4SilenceOfSSHDIsNoRefusal(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 0) // waiting would change nothing
 	defer cancel()
 	key := sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())
-	offers, notes := new(Offers).Ask(ctx, server, []cluster.SSHKey{key}, false)
+	offers, notes := new(Offers).Ask(ctx, server, Lost{People: []cluster.SSHKey{key}}, false)
 	if len(offers) != 1 || offers[0].Refused || offers[0].AcceptedBy != "" || len(notes) != 1 {
 		t.Errorf("got %+v and %q, want a key that is neither refused nor accepted, and one note", offers, notes)
 	}
+}
+
+func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
+	var o Offers
+	var lost Lost
+	count := 0
+	lose := func(list *[]cluster.SSHKey, kind byte, n int) {
+		for range n {
+			count++
+			*list = slices.Insert(*list, 0, cluster.SSHKey{Blob: []byte{kind, byte(count)}})
+		}
+	}
+	want := func(when string, again bool, people, nodes int) []rpc.KeyOffer {
+		t.Helper()
+		got := map[byte]int{}
+		offers, _ := o.updateAnswers(lost, again, func(due []cluster.SSHKey) (answers []rpc.KeyOffer, _ []string) {
+			for _, k := range due {
+				got[k.Blob[0]]++
+				answers = append(answers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: true})
+			}
+			return answers, nil
+		})
+		if got['p'] != people || got['n'] != nodes {
+			t.Errorf("%s: offered %d keys of people and %d of nodes, want %d and %d", when, got['p'], got['n'], people, nodes)
+		}
+		return offers
+	}
+	lose(&lost.People, 'p', 10)
+	lose(&lost.Nodes, 'n', 100)
+	if offers := want("at first", true, 10, maxOfferedKeys); len(offers) != 10+maxOfferedKeys || offers[0].Key != lost.People[0].Fingerprint() {
+		t.Errorf("%d answers, or people's are not the first", len(offers))
+	}
+	want("in a routine report", false, 0, 0)
+	lose(&lost.People, 'p', 1)
+	want("after a removal", false, 1, 0)
+	want("for its proof", true, repeatedKeys, 0)
+	lose(&lost.Nodes, 'n', 1)
+	want("for the proof of a demotion", true, 0, repeatedKeys)
+	want("for verify", true, repeatedKeys, repeatedKeys)
 }
