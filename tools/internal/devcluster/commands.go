@@ -29,8 +29,11 @@ func upCommand(dir *string) *cobra.Command {
 			if cfg.Bin == "" {
 				cfg.Bin = ownFolder()
 			}
-			_, err := lab.Up(cmd.Context(), cfg)
-			return err
+			c, err := lab.Up(cmd.Context(), cfg)
+			if err != nil || cfg.Isolation != lab.IsolationLoopback {
+				return err
+			}
+			return quietenSSH(cmd.Context(), c)
 		},
 	}
 	f := cmd.Flags()
@@ -43,6 +46,22 @@ func upCommand(dir *string) *cobra.Command {
 	f.BoolVar(&cfg.Bare, "bare", false, "start only the daemons, without creating a cluster")
 	f.BoolVar(&cfg.NoNamespaces, "no-namespaces", false, "use the host's loopback; no partitions")
 	return cmd
+}
+
+// quietenSSH keeps ssh from reporting at each refused login that root has no personal key. A
+// loopback node's ssh_config names that file only so that ssh does not try the user's own keys.
+func quietenSSH(ctx context.Context, c *lab.Cluster) error {
+	nodes, err := c.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		path := filepath.Join(n.Root, "etc/ssh/ssh_config.d/90-devcluster.conf")
+		if err := os.WriteFile(path, []byte("LogLevel ERROR\n"), 0o644); err != nil {
+			return fmt.Errorf("configure ssh of %s: %w", n.Name, err)
+		}
+	}
+	return nil
 }
 
 // ownFolder returns devcluster's own folder if the daemons are in it, too. Otherwise it
