@@ -25,7 +25,8 @@ var (
 )
 
 // Commands returns the commands in one section of a page. They are in blocks of console
-// text, and the prompt tells where to run them. Lines without a prompt are output.
+// text, and the prompt tells where to run them. Lines without a prompt are output, unless
+// they continue a command that ends with a backslash.
 //
 // Comments of these forms, one to a line, apply to every command of the next console block
 // that begins with PREFIX:
@@ -65,6 +66,10 @@ func Commands(page, title string) ([]Step, error) {
 func parseConsole(block string) (steps []Step, err error) {
 	for line := range strings.SplitSeq(strings.Trim(block, "\n"), "\n") {
 		line = strings.TrimPrefix(line, "    ")
+		if last := len(steps) - 1; last >= 0 && steps[last].Output == "" && strings.HasSuffix(steps[last].Command, `\`) {
+			steps[last].Command += "\n" + line
+			continue
+		}
 		m := prompt.FindStringSubmatch(line)
 		if m == nil {
 			if len(steps) == 0 || otherPrompt.MatchString(line) {

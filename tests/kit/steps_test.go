@@ -32,6 +32,8 @@ More.
 
     node2# c
     last
+    node3# e \
+        --f
 
 A flood
 -------
@@ -49,6 +51,7 @@ func TestCommands(t *testing.T) {
 		{Where: "master", Command: "c | d", Repeat: true},
 		{Where: "admin", Command: "ssh node1 e"},
 		{Where: "node2", Command: "c", Output: "last"},
+		{Where: "node3", Command: "e \\\n    --f"},
 	}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%+v, %v", got, err)
