@@ -2,9 +2,10 @@
 name: rolekey
 description: |
   Roles and root access for the nodes of a cluster
-  Rolekey decides which machines and people may act as root on the nodes of a
-  cluster, over RPC and over SSH. Each change of a role takes effect on all nodes
-  within a fraction of a second.
+  Rolekey decides which machines of a cluster may control the others. Every node
+  runs an RPC daemon that checks mutual-TLS client certificates against a signed
+  candidate map, and root's SSH keys follow the nodes' roles. The same map gives
+  people root access, and services their certificates and secrets.
 depends:
   - systemd
 deb:
