@@ -91,14 +91,17 @@ func (r *Run) DryRunCluster(kind string, left *Checkpoint, body any) (json.RawMe
 	if err := r.CheckCommand(kind, body); err != nil {
 		return nil, ops.AsPrereq(err)
 	}
-	r.LogDryRun("change the cluster, and send the change to the nodes if it concerns them")
 	for _, s := range left.Steps {
 		if step, _ := r.table.findStep(s.Kind); step.DryRun != "" {
 			r.LogDryRun(step.DryRun)
 		}
 	}
+	r.LogUnchanged()
 	return json.Marshal(left.Results)
 }
+
+// LogUnchanged ends the plan of a dry run.
+func (r *Run) LogUnchanged() { r.Log(" - INFO: Dry run: nothing was changed.") }
 
 // WarnOfCommand logs the side effects of a command. Commit and CheckCommand call it.
 func (r *Run) WarnOfCommand(command func() (kind string, body any)) {

@@ -90,7 +90,7 @@ func TestNewAuthorities(t *testing.T) {
 	if err := w.newRoots(before); err != nil {
 		t.Error(err)
 	}
-	if !strings.Contains(logOf(j), "The former ones have left ca.pem") || len(j.Unreachable) > 0 {
+	if !strings.Contains(logOf(j), "Renewed the service CA") || len(j.Unreachable) > 0 {
 		t.Errorf("log %q, unreachable %v", logOf(j), j.Unreachable)
 	}
 }

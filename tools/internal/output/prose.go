@@ -37,11 +37,23 @@ func simplifyProse(text string) string {
 	var b strings.Builder
 	for line := range strings.Lines(text) {
 		if !strings.HasPrefix(line, commandIndent) {
-			line = proseToken().ReplaceAllStringFunc(convertLogTime(line), simplifyToken)
+			line = proseToken().ReplaceAllStringFunc(convertLogTime(simplifyDryRun(line)), simplifyToken)
 		}
 		b.WriteString(line)
 	}
 	return b.String()
+}
+
+// TrimInfoLabel returns a line of a job's log without the label that marks it as information.
+func TrimInfoLabel(line string) string { return strings.TrimPrefix(line, " - INFO: ") }
+
+// simplifyDryRun drops the label from a line about a dry run, whose verb says the same.
+func simplifyDryRun(line string) string {
+	rest, ok := strings.CutPrefix(strings.TrimPrefix(line, "INFO: "), "Dry run: ")
+	if !ok || rest == "" || rest[0] < 'a' || rest[0] > 'z' {
+		return line
+	}
+	return strings.ToUpper(rest[:1]) + rest[1:]
 }
 
 // convertLogTime converts the time in Ganeti's form that begins a line of a job's log.

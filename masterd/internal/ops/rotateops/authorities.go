@@ -112,13 +112,14 @@ func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) erro
 	if r.IsCanceling() && !left.Renew.hasBegun(r.State(), old) {
 		return engine.ErrCanceled
 	}
+	found := order.selectRotations(d.Rotations())
 	var err error
 	switch {
 	case len(old) > 0 && order.Now:
 		err = replaceAuthorities(ctx, r, d, old)
 	case len(old) > 0:
 		err = requestRoots(ctx, r, d, old, order)
-	case order.Steps != nil && len(order.selectRotations(d.Rotations())) == 0:
+	case order.Steps != nil && len(found) == 0:
 		r.Log(" - INFO: No authority for services is being renewed, so there is no step to take")
 		return nil
 	}
@@ -127,6 +128,7 @@ func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) erro
 	}
 	waiting, err := accompanyRotations(ctx, r, d, order)
 	if err == nil {
+		left.Renew.logRenewedAuthorities(r, found, waiting)
 		reportRotations(r, left, waiting)
 	}
 	return err
@@ -233,9 +235,6 @@ func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, o
 
 // reportRotations records the rotations that the job leaves waiting.
 func reportRotations(r *engine.Run, left *checkpoint, waiting []grants.Rotation) {
-	if len(waiting) == 0 {
-		r.Log(" - INFO: The services have certificates of the new authorities. The former ones have left ca.pem")
-	}
 	warnOfUnprovable(r, left.Renew, waiting)
 	for i, w := range waiting {
 		line := safetext.Shorten(w.String(), state.MaxLogText)

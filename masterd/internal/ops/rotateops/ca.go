@@ -35,7 +35,7 @@ func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	if err := g.runPasses(ctx); err != nil {
 		return err
 	}
-	g.reportResult()
+	g.reportResult(left.Renew, "the cluster's CA, and the certificates")
 	return retireCA(ctx, r)
 }
 
@@ -178,7 +178,7 @@ func retireCA(ctx context.Context, r *engine.Run) error {
 	}
 	err := commitCAChange(ctx, r, state.CAChange{Step: state.CARetire})
 	if err == nil {
-		r.Log(" - INFO: The nodes trust only the new authority")
+		r.AddProgress("certificate authority: the previous one is retired")
 	}
 	return err
 }

@@ -45,7 +45,7 @@ func renewCertificates(ctx context.Context, r *engine.Run, left *checkpoint) err
 	if err := g.runPasses(ctx); err != nil {
 		return err
 	}
-	g.reportResult()
+	g.reportResult(left.Renew, "the certificates")
 	return nil
 }
 
@@ -302,18 +302,12 @@ func (g *certRotation) reportPhase(phase string, done int, nodes []*state.Node) 
 }
 
 // reportResult reports the result for the nodes.
-func (g *certRotation) reportResult() {
+func (g *certRotation) reportResult(order *renewal, what string) {
 	s := g.State()
-	all, open := 0, 0
 	for _, n := range s.SortedNodes() {
-		if !g.only.IsZero() && n.UUID != g.only {
+		if !order.coversNode(n.UUID) || n.RenewBefore.IsZero() {
 			continue
 		}
-		all++
-		if n.RenewBefore.IsZero() {
-			continue
-		}
-		open++
 		why := "it has not confirmed them"
 		if err := g.missed[n.UUID]; err != nil {
 			why = err.Error()
@@ -323,7 +317,10 @@ func (g *certRotation) reportResult() {
 			Text: fmt.Sprintf("keeps its old certificates until it answers, within %d days", RenewLimit/(24*time.Hour)),
 		})
 	}
-	g.Log(fmt.Sprintf(" - INFO: %d of %d nodes have new certificates", all-open, all))
+	order.logRenewed(g.Run, what, countsNodes, s.SortedNodes(), func(n *state.Node) bool {
+		// A canceled renewal does not mark the nodes that it has missed.
+		return n.RenewBefore.IsZero() && len(g.listDueKinds(s, n))+len(listPendingCerts(n)) == 0
+	})
 }
 
 // listDueKinds returns the kinds of a node's certificates that must be replaced and have no

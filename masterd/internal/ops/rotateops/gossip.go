@@ -34,7 +34,11 @@ func renewGossip(ctx context.Context, r *engine.Run, left *checkpoint) error {
 		var err error
 		switch last := keys[len(keys)-1]; {
 		case len(keys) == 1 && !old(last):
-			return awaitGossipKeys(ctx, r, "retire")
+			followed, err := awaitGossipKeys(ctx, r, "retire")
+			if err == nil {
+				left.Renew.logRenewed(r, "the gossip key", countsNodes, r.State().SortedNodes(), func(n *state.Node) bool { return followed[n.UUID] })
+			}
+			return err
 		case old(keys[0]) && old(last): // there is no new key yet
 			if r.IsCanceling() {
 				return engine.ErrCanceled
@@ -43,7 +47,7 @@ func renewGossip(ctx context.Context, r *engine.Run, left *checkpoint) error {
 		case old(keys[0]):
 			err = switchGossipKey(ctx, r, keys)
 		default:
-			if err = awaitGossipKeys(ctx, r, "switch"); err == nil {
+			if _, err = awaitGossipKeys(ctx, r, "switch"); err == nil {
 				err = setGossipKeys(ctx, r, keys[0])
 			}
 		}
@@ -56,7 +60,7 @@ func renewGossip(ctx context.Context, r *engine.Run, left *checkpoint) error {
 // switchGossipKey has nodes encrypt with the second key once they know it.
 func switchGossipKey(ctx context.Context, r *engine.Run, keys []cluster.Secret) error {
 	if !r.IsCanceling() {
-		if err := awaitGossipKeys(ctx, r, "overlap"); err != nil {
+		if _, err := awaitGossipKeys(ctx, r, "overlap"); err != nil {
 			return err
 		}
 	}
@@ -81,7 +85,7 @@ func setGossipKeys(ctx context.Context, r *engine.Run, keys ...cluster.Secret) e
 }
 
 // awaitGossipKeys waits until the nodes that answer have the present keys.
-func awaitGossipKeys(ctx context.Context, r *engine.Run, phase string) error {
+func awaitGossipKeys(ctx context.Context, r *engine.Run, phase string) (followed map[cluster.NodeID]bool, err error) {
 	var want []cluster.Digest
 	for _, k := range r.State().GossipKeys() {
 		want = append(want, cluster.DigestOf(k.Reveal()))
@@ -91,21 +95,22 @@ func awaitGossipKeys(ctx context.Context, r *engine.Run, phase string) error {
 
 // awaitNodes waits, for a limited time, until the nodes that answer have followed a change,
 // and reports how many have.
-func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.NodeState) bool) error {
+func awaitNodes(ctx context.Context, r *engine.Run, phase string, has func(rpc.NodeState) bool) (followed map[cluster.NodeID]bool, err error) {
 	bounded, cancel := context.WithTimeout(ctx, followLimit)
 	defer cancel()
 	online := slices.DeleteFunc(slices.Clone(r.State().SortedNodes()), func(n *state.Node) bool { return n.Flags.Offline })
 	var missed []string
+	followed = map[cluster.NodeID]bool{}
 	for i, why := range task.Map(online, task.Unlimited, func(n *state.Node) string { return awaitNode(bounded, r, n.UUID, has) }) {
-		if why != "" {
+		if followed[online[i].UUID] = why == ""; why != "" {
 			missed = append(missed, fmt.Sprintf("%s %s", online[i].Name, why))
 		}
 	}
 	if ctx.Err() != nil {
-		return context.Cause(ctx)
+		return nil, context.Cause(ctx)
 	}
 	r.AddPhaseProgress(phase, len(online), missed)
-	return nil
+	return followed, nil
 }
 
 // awaitNode waits for one node, and returns why it stopped waiting.

@@ -159,6 +159,7 @@ func dryRunRenewal(ctx context.Context, r *engine.Run, left *checkpoint) (json.R
 			return nil, err
 		}
 	}
+	r.LogUnchanged()
 	return json.Marshal(left.Results)
 }
 
@@ -200,7 +201,7 @@ func renewOnePart(ctx context.Context, r *engine.Run, left *checkpoint, kind rol
 	if err := p.do(ctx, r, left); err != nil && !errors.Is(err, engine.ErrCanceled) {
 		return fmt.Errorf("%s: %w", p.what, err)
 	} else if err != nil {
-		r.Log(fmt.Sprintf(" - INFO: The job is canceled: %s stay as they were", p.what))
+		r.Log(" - INFO: Canceled the renewal of " + p.what)
 		return err
 	}
 	return nil
@@ -209,18 +210,17 @@ func renewOnePart(ctx context.Context, r *engine.Run, left *checkpoint, kind rol
 // renewRAPI has every candidate make a new certificate for RAPI at once. A certificate
 // that the administrator installed is removed.
 func renewRAPI(ctx context.Context, r *engine.Run, left *checkpoint) error {
-	s := r.State()
-	if !s.RAPI.Since.Before(left.Renew.Since) && len(s.RAPI.Cert) == 0 {
-		return nil // an earlier master has done it
-	}
-	if r.IsCanceling() {
-		return engine.ErrCanceled
-	}
-	r.AddProgress("remote API: every master candidate makes a new certificate")
-	u := r.BuildUpdate()
-	_, err := r.Change(ctx, state.KindRAPICert, state.RAPICertChange{Job: &u})
-	if err == nil {
+	if s := r.State(); s.RAPI.Since.Before(left.Renew.Since) || len(s.RAPI.Cert) > 0 { // else an earlier master has done it
+		if r.IsCanceling() {
+			return engine.ErrCanceled
+		}
+		r.AddProgress("remote API: every master candidate makes a new certificate")
+		u := r.BuildUpdate()
+		if _, err := r.Change(ctx, state.KindRAPICert, state.RAPICertChange{Job: &u}); err != nil {
+			return err
+		}
 		r.ClearUpdate()
 	}
-	return err
+	r.Log(" - INFO: Ordered a new certificate for the remote API on each master candidate") // none confirms it
+	return nil
 }

@@ -25,7 +25,13 @@ import (
 // their keys. When the map is published, the old keys are destroyed. A candidate that
 // does not answer is marked, and gets its new key when it answers.
 func renewSigning(ctx context.Context, r *engine.Run, left *checkpoint) error {
-	return replaceSigning(ctx, r, left, areOthersRenewed(r, left))
+	if err := replaceSigning(ctx, r, left, areOthersRenewed(r, left)); err != nil {
+		return err
+	}
+	left.Renew.logRenewed(r, "the signing key", countsCandidates, r.State().Candidates(), func(n *state.Node) bool {
+		return !slices.Contains(left.Renew.Signing, cluster.DigestOf(n.Keys.Signing))
+	})
+	return nil
 }
 
 // areOthersRenewed reports whether a resumed renewal has replaced keys, and marked all candidates that

@@ -315,9 +315,23 @@ func (g *SSHRotation) reportResult() {
 	switch {
 	case !s.Params.SSHSetup:
 		g.Log(" - INFO: No node accepts SSH keys of the cluster any more")
+	case g.left.Renew != nil:
+		g.logRenewedKeys()
 	case g.shared != nil:
 		g.Log(fmt.Sprintf(" - INFO: All master candidates share one SSH key: %s, %s", s.Params.SSH().KeySpec(), sshkeys.Fingerprint(*g.shared)))
 	default:
 		g.Log(fmt.Sprintf(" - INFO: %d of %d master candidates have SSH keys of their own: %s", len(g.fresh), len(s.Candidates()), s.Params.SSH().KeySpec()))
 	}
+}
+
+// logRenewedKeys counts the candidates that have answered with a new key which the map lists.
+func (g *SSHRotation) logRenewedKeys() {
+	s, what := g.State(), "the SSH key"
+	if g.shared != nil {
+		what = "the shared SSH key"
+	}
+	g.left.Renew.logRenewed(g.Run, fmt.Sprintf("%s (%s)", what, s.Params.SSH().KeySpec()), countsCandidates, s.Candidates(), func(n *state.Node) bool {
+		key, ok := g.fresh[n.UUID]
+		return ok && roles.HasSSHKey(n.Keys.SSH, key)
+	})
 }

@@ -1,0 +1,65 @@
+package rotateops
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/state"
+)
+
+// Each part of a renewal ends with one line in the job's log, which renew-crypto prints. The line
+// counts what the state or the nodes confirm, so a resumed job may repeat it.
+
+// What a part counts.
+const (
+	countsNodes      = "nodes"
+	countsCandidates = "master candidates"
+)
+
+// logRenewed says on how many of the nodes that the renewal concerns something is renewed.
+func (n *renewal) logRenewed(r *engine.Run, what, counted string, nodes []*state.Node, isRenewed func(*state.Node) bool) {
+	done, all := 0, 0
+	for _, node := range nodes {
+		if n.coversNode(node.UUID) {
+			if all++; isRenewed(node) {
+				done++
+			}
+		}
+	}
+	switch {
+	case n.Node.IsZero():
+		r.Log(fmt.Sprintf(" - INFO: Renewed %s on %d of %d %s", what, done, all, counted))
+	case done > 0:
+		r.Log(fmt.Sprintf(" - INFO: Renewed %s on %s", what, r.NameNode(n.Node)))
+	default:
+		r.Log(fmt.Sprintf(" - INFO: Could not renew %s on %s", what, r.NameNode(n.Node)))
+	}
+}
+
+// logRenewedAuthorities names the authorities whose rotation has ended. If the renewal has ordered no
+// new roots, it concerns only the rotations that it found under way.
+func (n *renewal) logRenewedAuthorities(r *engine.Run, found, waiting []grants.Rotation) {
+	has := func(list []grants.Rotation, name string) bool {
+		return slices.ContainsFunc(list, func(w grants.Rotation) bool { return w.Authority == name })
+	}
+	isOld := func(root state.GrantRoot) bool { return slices.Contains(n.Services, cluster.DigestOf(root.Cert)) }
+	var names []string
+	for _, a := range rotation.ListAuthorities(r.State()) {
+		isOrdered := len(n.Services) > 0 && n.Rotation.coversAuthority(a.Name)
+		if (isOrdered || has(found, a.Name)) && !has(waiting, a.Name) && !slices.ContainsFunc(a.Roots, isOld) {
+			names = append(names, a.Name)
+		}
+	}
+	switch len(names) {
+	case 0:
+	case 1:
+		r.Log(" - INFO: Renewed the service CA " + names[0])
+	default:
+		r.Log(" - INFO: Renewed the service CAs " + strings.Join(names, ", "))
+	}
+}
