@@ -74,16 +74,23 @@ func (s *Sessions) untilNext() time.Duration {
 	if s.clean == 0 || s.pending.empty() {
 		return 0
 	}
-	return s.pending.pause() - time.Since(s.last)
+	return s.choosePause() - time.Since(s.last)
 }
 
-// pause returns the time between sweeps that find nothing. A person's login that was under
-// way may have become a session.
-func (r revocation) pause() time.Duration {
-	if r.people {
+// choosePause returns the time between sweeps that find nothing. It is short while sshd may have a
+// connection that passed with a person's key, and that may become a session. The caller holds mu.
+func (s *Sessions) choosePause() time.Duration {
+	if r := s.pending; r.people && (r.refused == 0 || s.oldest <= r.refused) {
 		return personPause
 	}
 	return sweepPause
+}
+
+// noteOldest notes that sshd has no connection that began before a time.
+func (s *Sessions) noteOldest(began time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.oldest = began
 }
 
 // count notes how many logins a sweep found. The search ends after two sweeps in a

@@ -42,6 +42,7 @@ const oldEnough = 10 * time.Second
 // that. To be fast it skips the processes that it knows to do something else; the inode
 // shows that a PID still means the same process.
 func (s *Sessions) serving(d SSHD) (list []processes.Process, err error) {
+	oldest := processes.SinceBoot() - startSlack
 	all, err := s.proc.IDs()
 	if err != nil {
 		return nil, err
@@ -52,13 +53,18 @@ func (s *Sessions) serving(d SSHD) (list []processes.Process, err error) {
 			others[n.PID] = n.Inode
 			continue
 		}
-		if p := s.proc.Describe(n); d.serves(p, s.proc) {
+		p := s.proc.Describe(n)
+		if p.ServesConnection() { // whichever account its title names
+			oldest = min(oldest, p.Began)
+		}
+		if d.serves(p, s.proc) {
 			list = append(list, p)
 		} else if !p.BelongsToSSHD() && p.Began > 0 && processes.SinceBoot()-p.Began > oldEnough {
 			others[n.PID] = n.Inode
 		}
 	}
 	s.others = others
+	s.noteOldest(oldest)
 	return list, nil
 }
 

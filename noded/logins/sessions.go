@@ -22,7 +22,7 @@ import (
 
 const (
 	sweepPause  = time.Second            // between sweeps that find nothing
-	personPause = 100 * time.Millisecond // the same, if people lost access
+	personPause = 100 * time.Millisecond // the same, while a login of a removed person may be under way
 	sweepRetry  = 10 * time.Millisecond  // after a sweep that found logins
 	settleLimit = 2 * time.Second        // the longest time that a new map waits for Settle
 	fileRetry   = 25 * time.Second       // until the file is written again
@@ -90,10 +90,11 @@ type Sessions struct {
 	unread bool       // the file holds something else, which could not be read; under filing
 
 	mu      sync.Mutex
-	pending revocation // what the sweeps look for
-	clean   int        // how many sweeps in a row found nothing
-	last    time.Time  // when the last of them was
-	former  owners     // of the keys that were revoked during this run
+	pending revocation    // what the sweeps look for
+	clean   int           // how many sweeps in a row found nothing
+	last    time.Time     // when the last of them was
+	oldest  time.Duration // no connection of sshd began before it; counted from the start of the machine
+	former  owners        // of the keys that were revoked during this run
 
 	endedByKey map[string]int // the number of connections that were ended, by fingerprint; under mu
 	counted    []string       // the sockets of the latest of them; under mu
@@ -209,7 +210,9 @@ func (s *Sessions) round(ctx context.Context) time.Duration {
 		}
 		return time.Hour
 	}
-	return s.revoked().pause()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.choosePause()
 }
 
 // sweep ends the logins that are revoked, and returns how many it found.

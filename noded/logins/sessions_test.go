@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/testing/waittest"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
 )
@@ -263,4 +265,34 @@ func sweeperOf(t *testing.T, d *sshdtest.Server) *Sessions {
 		return SSHD{Account: d.Account, UID: os.Getuid(), Port: d.Addr.Port()}, nil
 	}
 	return s
+}
+
+// TestSweepsFollowEarlierConnections: after a person's removal, sweeps are frequent only while sshd has a
+// connection that began when it accepted the key, whatever the title says.
+func TestSweepsFollowEarlierConnections(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	s := newSweeper(t, l)
+	s.add(revocation{Keys: []string{"AAAA"}, people: true})
+	check := func(when string, proc processes.Dir, refused, want time.Duration) {
+		t.Helper()
+		s.UseProcesses(proc)
+		s.pending.refused, s.clean = refused, 0
+		if got := s.round(t.Context()); got != want {
+			t.Errorf("%s: the next sweep is in %s, want %s", when, got, want)
+		}
+	}
+	none := processes.Dir(t.TempDir())
+	check("while sshd accepts the key", none, 0, personPause)
+	check("without connections", none, processes.SinceBoot()-time.Second, sweepPause)
+	sshdtest.Pretend(t, l, "sshd: [accepted]", netip.MustParseAddr("127.66.0.1"))
+	waittest.Wait{Limit: patience}.UntilTrue(t, "the process has its title", func() bool {
+		list, _ := processes.System.List("sleep")
+		return slices.ContainsFunc(list, func(p processes.Process) bool { return p.Title == "sshd: [accepted] 600" })
+	})
+	check("with an earlier connection", processes.System, processes.SinceBoot(), personPause)
+	check("with a later connection", processes.System, 1, sweepPause)
 }
