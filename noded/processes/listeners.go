@@ -15,15 +15,23 @@ type Listener struct {
 
 // Listeners lists those of the network namespace of this program.
 func (d Dir) Listeners() ([]Listener, error) {
-	tcp, err := diagListeners()
-	if err != nil { // the kernel has no sock_diag
-		return d.readListenerFiles("tcp", "tcp6", "udp", "udp6")
+	tcp, err := d.ListTCPListeners()
+	if err != nil {
+		return nil, err
 	}
 	udp, err := d.readListenerFiles("udp", "udp6")
 	if err != nil {
 		return nil, err
 	}
 	return append(tcp, udp...), nil
+}
+
+// ListTCPListeners is Listeners without UDP, whose tables take longer to read.
+func (d Dir) ListTCPListeners() ([]Listener, error) {
+	if list, err := diagListeners(); err == nil {
+		return list, nil
+	}
+	return d.readListenerFiles("tcp", "tcp6") // the kernel has no sock_diag
 }
 
 // ListeningSockets lists those of a process's sockets at which it accepts TCP connections.

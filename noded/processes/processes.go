@@ -118,8 +118,10 @@ func appendIDs(list []ID, entries []byte) []ID {
 			break
 		}
 		name, _, _ := bytes.Cut(entries[head:length], []byte{0})
-		if pid, err := strconv.Atoi(string(name)); err == nil {
-			list = append(list, ID{pid, binary.NativeEndian.Uint64(entries)})
+		if len(name) > 0 && name[0] <= '9' { // an error of Atoi costs two allocations
+			if pid, err := strconv.Atoi(string(name)); err == nil {
+				list = append(list, ID{pid, binary.NativeEndian.Uint64(entries)})
+			}
 		}
 		entries = entries[length:]
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -81,9 +82,16 @@ func diagQuestion(family byte, states uint32, remote uint16) []byte {
 	return b
 }
 
+// diagBuffer holds one part of an answer.
+type diagBuffer [64 << 10]byte
+
+var diagBuffers = sync.Pool{New: func() any { return new(diagBuffer) }}
+
 // readDiag reads the answer to one request to its end.
 func readDiag(fd int) (list []socket, err error) {
-	buf := make([]byte, 64<<10)
+	space := diagBuffers.Get().(*diagBuffer)
+	defer diagBuffers.Put(space)
+	buf := space[:]
 	for {
 		n, _, flags, from, err := unix.Recvmsg(fd, buf, nil, 0)
 		if errors.Is(err, unix.EINTR) {

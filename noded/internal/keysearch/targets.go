@@ -88,13 +88,13 @@ func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
 	if at.Addr().IsUnspecified() {
 		at = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), at.Port())
 	}
-	sockets, err := processes.System.Listeners()
+	sockets, err := processes.System.ListTCPListeners()
 	if err != nil {
 		return nil, err
 	}
 	for _, l := range sockets { // any user can take the port of an sshd that listens for IPv6 only
 		reached := l.Local == at || l.Local.Port() == at.Port() && l.Local.Addr() == netip.IPv4Unspecified()
-		if l.Network == "tcp" && reached && l.UID != 0 && int(l.UID) != os.Geteuid() {
+		if reached && l.UID != 0 && int(l.UID) != os.Geteuid() {
 			return nil, syscall.ECONNREFUSED
 		}
 	}
