@@ -86,8 +86,11 @@ func sampleAccounts(own sshkeys.Account, fits func(sshkeys.Account) bool) []sshk
 // of the account that logs in.
 func mayRead(a sshkeys.Account, path string) bool {
 	const read, search = 4, 1
+	if !hasRight(a, path, read) { // first, because most accounts have no key file
+		return false
+	}
 	path, err := filepath.EvalSymlinks(path)
-	ok := err == nil && hasRight(a, path, read)
+	ok := err == nil
 	for ok && path != filepath.Dir(path) {
 		path = filepath.Dir(path)
 		ok = hasRight(a, path, search)

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
@@ -24,9 +25,33 @@ type Endpoint struct {
 	command string // sshd's command line
 }
 
+// listing is the result of the first ListEndpoints with a context of ShareEndpoints.
+type listing struct {
+	once      sync.Once
+	endpoints []Endpoint
+	err       error
+}
+
+type listingKey struct{ *Server }
+
+// ShareEndpoints returns a context for one report. With it ListEndpoints looks at the machine's processes
+// only once, so that all parts of the report are about the same sshd.
+func (s *Server) ShareEndpoints(ctx context.Context) context.Context {
+	return context.WithValue(ctx, listingKey{s}, new(listing))
+}
+
 // ListEndpoints returns those of all running sshd, and those for which systemd starts one. Only
 // root's count. With an error some may be missing.
 func (s *Server) ListEndpoints(ctx context.Context, set *Settings) ([]Endpoint, error) {
+	l, ok := ctx.Value(listingKey{s}).(*listing)
+	if !ok {
+		return s.findEndpoints(ctx, set)
+	}
+	l.once.Do(func() { l.endpoints, l.err = s.findEndpoints(ctx, set) })
+	return slices.Clone(l.endpoints), l.err
+}
+
+func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, error) {
 	if s.cfg.Paths.Root != "" { // other nodes share the machine
 		if pid, ok := listener(set.PidFile()); ok {
 			return describeProcess(pid, ""), nil
@@ -54,9 +79,10 @@ func (s *Server) ListEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 }
 
 func describeProcess(pid int, command string) (list []Endpoint) {
+	elsewhere := processes.System.IsInOtherNetwork(pid)
 	for _, l := range processes.System.ListListenersOf(pid) {
 		e := Endpoint{Name: l.Local.String(), Address: l.Local, Persistent: true, command: command}
-		if processes.System.IsInOtherNetwork(pid) {
+		if elsewhere {
 			e.Name, e.Address = fmt.Sprintf("%s in the network namespace of process %d", e.Name, pid), netip.AddrPort{}
 		}
 		list = append(list, e)
