@@ -137,6 +137,9 @@ func (m *machine) enter() error {
 	if err := unix.Unshare(unix.CLONE_FS); err != nil {
 		return fmt.Errorf("unshare: %w", err)
 	}
+	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, timerSlack, 0, 0, 0); err != nil {
+		return fmt.Errorf("set timer slack: %w", err)
+	}
 	return os.NewSyscallError("setns", unix.Setns(fd, machineSpaces))
 }
 
