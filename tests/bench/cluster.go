@@ -66,20 +66,14 @@ func (b *bench) settle(ctx context.Context) error {
 
 // command runs a program on the master and returns its wall time.
 func (b *bench) command(ctx context.Context, args ...string) (time.Duration, error) {
-	_, took, err := b.output(ctx, args...)
-	return took, err
-}
-
-// output is like command, and also returns the program's output.
-func (b *bench) output(ctx context.Context, args ...string) ([]byte, time.Duration, error) {
 	cmd := exec.CommandContext(ctx, filepath.Join(b.bin, args[0]), args[1:]...)
 	cmd.Env = append(os.Environ(), "ROLEKEY_ROOT="+b.master.Root)
 	start := time.Now()
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		return nil, 0, fmt.Errorf("%v: %w: %s", args, err, out)
+		return 0, fmt.Errorf("%v: %w: %s", args, err, out)
 	}
-	return out, time.Since(start), nil
+	return time.Since(start), nil
 }
 
 // roles promotes and demotes node4.

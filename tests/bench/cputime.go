@@ -53,3 +53,21 @@ func processCPU(pid int) (used float64, err error) {
 	}
 	return used, nil
 }
+
+// msPerTick is the unit of the times in /proc/PID/stat.
+const msPerTick = 10
+
+// readChildrenCPU returns the processor time of a process's children that have ended: cutime and
+// cstime, the fields 16 and 17 in proc_pid_stat(5).
+func readChildrenCPU(pid int) (float64, error) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, fmt.Errorf("read processor time of process %d: %w", pid, err)
+	}
+	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:])) // from field 3 on
+	var user, system float64
+	if _, err := fmt.Sscan(strings.Join(fields[min(13, len(fields)):], " "), &user, &system); err != nil {
+		return 0, fmt.Errorf("read processor time of process %d: %w", pid, err)
+	}
+	return (user + system) * msPerTick, nil
+}

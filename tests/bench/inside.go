@@ -65,7 +65,7 @@ func measure(args []string) int {
 // insideParts lists the parts that are measured inside a cluster.
 func insideParts() map[string]func(b *bench, ctx context.Context) error {
 	all := map[string]func(b *bench, ctx context.Context) error{
-		"sessions": (*bench).sessions, "reach": (*bench).reach, "rapi": (*bench).remoteRoles, "verify": (*bench).verify, "idle": (*bench).idle,
+		"sessions": (*bench).sessions, "reach": (*bench).reach, "rapi": (*bench).remoteRoles, "idle": (*bench).idle,
 	}
 	for _, l := range layouts {
 		for _, p := range l.parts {

@@ -25,6 +25,7 @@ import (
 	"syscall"
 	"time"
 
+	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 )
 
@@ -65,12 +66,11 @@ var alone = []struct {
 	run  func(ctx context.Context, rounds int) error
 }{
 	{"growth", growth},
-	{"release", compareWithRelease},
-	{"hundred", measureHundred},
+	{"release", compareWithRelease(comparedNodes)},
+	{"hundred", compareWithRelease(100)},
 	{"sessions", insideEach("sessions", 8, 32)},
 	{"reach", insideEach("reach", 8)},
 	{"rapi", remoteAPI},
-	{"verify", verifyLayouts},
 	{"idle", insideEach("idle", 8)},
 	{"gate", func(ctx context.Context, _ int) error { return gate(ctx) }},
 }
@@ -83,15 +83,14 @@ var usualRounds = map[string]int{
 	"failover":  20,
 	"ganeti":    3,
 	"growth":    4,
-	"hundred":   5,
+	"hundred":   3,
 	"jobs":      6,
 	"people":    5,
 	"rapi":      5,
 	"reach":     6,
-	"release":   20,
+	"release":   9,
 	"sessions":  3,
 	"thousand":  6,
-	"verify":    5,
 }
 
 // countRounds returns the rounds of a part. asked is the value of -n.
@@ -154,7 +153,11 @@ func run(ctx context.Context, only string, p plan) int {
 	case p.machines < 4 || p.machines > 32:
 		return failed(fmt.Errorf("-machines %d: want 4 to 32", p.machines))
 	}
-	if err := evictProgram(); err != nil {
+	bin, err := checkout.Programs.Build()
+	if err == nil {
+		err = evictProgram(bin)
+	}
+	if err != nil {
 		return failed(err)
 	}
 	fmt.Print(machine(), "\n\n")

@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
 )
 
@@ -26,11 +25,7 @@ func readOwnMemory(pid int) (float64, error) {
 
 // evictProgram removes the program from the page cache, so that it is read as after a boot. The
 // kernel keeps a file that the linker has just written in larger pieces, and maps each as a whole.
-func evictProgram() error {
-	bin, err := checkout.Programs.Build()
-	if err != nil {
-		return err
-	}
+func evictProgram(bin string) error {
 	f, err := os.Open(filepath.Join(bin, "rolekey"))
 	if err != nil {
 		return err

@@ -2,23 +2,44 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"testing"
 
 	"rolekey/internal/testing/checkout"
-	"rolekey/internal/testing/lab"
 	"rolekey/tests/machines"
 	"rolekey/tests/upgrade"
 )
 
-// contender is a cluster of one release, with the milliseconds that its removals took.
-type contender struct {
-	*bench
-	name          string
-	refused, wall []float64
+// Targets of the comparison with the last release.
+const (
+	provedShare     = 0.7 // of its removal, for a demotion and for a removal
+	addedHandshakes = 1   // of verify, for each node
+)
+
+// ganetiDemotion is what the part "ganeti" has measured for Ganeti 3.0.2 on comparedNodes, in milliseconds.
+const ganetiDemotion = 4993
+
+// compareWithRelease returns a part that runs each operation on two clusters in turns. One runs the last release.
+func compareWithRelease(nodes int) func(ctx context.Context, rounds int) error {
+	return func(ctx context.Context, rounds int) error {
+		last, bin, err := buildLastRelease(ctx)
+		if err != nil {
+			return err
+		}
+		old, present := &fleet{name: last}, &fleet{name: "this code"}
+		err = withPeople(rounds, func(people []person) error {
+			return old.keepUp(ctx, nodes, bin, func() error {
+				return present.keepUp(ctx, nodes, "", func() error { return runInTurns(ctx, people, old, present) })
+			})
+		})
+		if err == nil {
+			showComparison(old, present)
+		}
+		return err
+	}
 }
 
 func buildLastRelease(ctx context.Context) (version, bin string, err error) {
@@ -28,69 +49,70 @@ func buildLastRelease(ctx context.Context) (version, bin string, err error) {
 		checkout.RequireSSHD(t)
 		bin = upgrade.Programs(t, checkout.MustFindRoot(t), version)
 	})
+	if err == nil {
+		err = evictProgram(bin)
+	}
 	return version, bin, err
 }
 
-// compareWithRelease removes a person from two clusters of 8 nodes in turns. One runs the last release.
-func compareWithRelease(ctx context.Context, rounds int) (err error) {
-	last, bin, err := buildLastRelease(ctx)
-	if err != nil {
-		return err
-	}
-	old, present := &contender{name: last}, &contender{name: "this code"}
-	for c, bin := range map[*contender]string{old: bin, present: ""} { // lab.Up builds this code
-		var up *lab.Cluster
-		if up, err = lab.Up(ctx, lab.Config{Nodes: 8, CandidatePoolSize: 3, Bin: bin}); err != nil {
-			return err
-		}
-		defer func() { err = errors.Join(err, up.Down(context.WithoutCancel(ctx))) }()
-		if c.bench, err = newBench(ctx, up.Dir(), rounds); err != nil {
-			return err
+// runInTurns makes one round for each person. The order of the fleets changes with each round.
+func runInTurns(ctx context.Context, people []person, fleets ...*fleet) error {
+	for _, f := range fleets {
+		if err := f.employAll(ctx, people); err != nil {
+			return fmt.Errorf("%s: %w", f.name, err)
 		}
 	}
-	if err := withPeople(rounds, func(all []person) error { return removeInTurns(ctx, all, old, present) }); err != nil {
-		return err
-	}
-	var ratios []float64
-	for i := range rounds {
-		ratios = append(ratios, present.refused[i]/old.refused[i])
-	}
-	for _, c := range []*contender{old, present} {
-		show("last of 8 sshd refuses a person: "+c.name, "ms", c.refused, target{})
-	}
-	show("the same in each pair: this code / "+last, "times", ratios, target{})
-	show("admin remove, wall time: "+last, "ms", old.wall, target{})
-	show("admin remove, wall time: this code", "ms", present.wall, atMost(500))
-	return nil
-}
-
-// removeInTurns changes the order of the clusters with each person.
-func removeInTurns(ctx context.Context, people []person, clusters ...*contender) error {
 	for _, p := range people {
-		slices.Reverse(clusters)
-		for _, c := range clusters {
-			if err := c.timeRemovals(ctx, p); err != nil {
-				return fmt.Errorf("%s: %w", c.name, err)
+		for _, s := range listSteps(p) {
+			for _, f := range fleets {
+				if err := f.measureStep(ctx, s); err != nil {
+					return fmt.Errorf("%s: %s: %w", f.name, s.name, err)
+				}
 			}
 		}
+		slices.Reverse(fleets)
 	}
 	return nil
 }
 
-// timeRemovals removes a person twice: by the request, and by the command.
-func (c *contender) timeRemovals(ctx context.Context, p person) error {
-	nodes, err := c.c.Nodes(ctx)
-	if err := errors.Join(err, c.employ(ctx, p), wait(ctx, rest)); err != nil {
-		return err
+func showComparison(old, present *fleet) {
+	wall := func(s sample) float64 { return s.wall }
+	refused := func(s sample) float64 { return s.refused }
+	handshakes := func(s sample) float64 { return s.handshakes }
+	showBoth := func(step, figure, unit string, value func(sample) float64) {
+		for _, f := range []*fleet{old, present} {
+			show(fmt.Sprintf("%s, %s: %s", step, figure, f.name), unit, f.listValues(step, value), target{})
+		}
 	}
-	if nowhere(nodes, p.blob) == nil {
-		return errors.New("no node has the key before the removal")
+	showRatio := func(name, step, oldStep string, value func(sample) float64, most target) {
+		ratios := present.listValues(step, value)
+		for i, by := range old.listValues(oldStep, value) {
+			ratios[i] /= by
+		}
+		show(fmt.Sprintf("%s / %s of %s", name, oldStep, old.name), "times", ratios, most)
 	}
-	refused, err := c.dismiss(ctx, p, nodes)
-	if err := errors.Join(err, c.employ(ctx, p), wait(ctx, rest)); err != nil {
-		return err
+	showBoth(demotion, "until the last node refuses", "ms", refused)
+	for _, step := range []string{demotion, removal, promotion, verification} {
+		showBoth(step, "whole command", "ms", wall)
+		showBoth(step, "SSH handshakes for each node", "", handshakes)
+		showBoth(step, "work of a regular node's daemons", "ms", func(s sample) float64 { return s.daemons })
+		showBoth(step, "work of its sshd", "ms", func(s sample) float64 { return s.sshd })
 	}
-	took, err := c.command(ctx, "gnt-cluster", "admin", "remove", p.name, "--yes-do-it")
-	c.refused, c.wall = append(c.refused, ms(refused)), append(c.wall, ms(took))
-	return errors.Join(err, nowhere(nodes, p.blob))
+	showRatio("demotion until refused", demotion, demotion, refused, atMost(1))
+	showRatio("demotion until proved", demotion, removal, wall, atMost(provedShare))
+	showRatio(removal, removal, removal, wall, atMost(provedShare))
+	showRatio(promotion, promotion, promotion, wall, atMost(1))
+	showRatio(verification, verification, verification, wall, target{})
+	added := present.listValues(verification, handshakes)
+	for i, theirs := range old.listValues(verification, handshakes) {
+		added[i] = math.Round((added[i]-theirs)*float64(old.nodes)) / float64(old.nodes) // exact, for the target
+	}
+	show("verify: more SSH handshakes for each node than "+old.name, "", added, atMost(addedHandshakes))
+	if present.nodes == comparedNodes {
+		show("removal against its limit", "ms", present.listValues(removal, wall), atMost(500))
+		show("verify against its limit", "ms", present.listValues(verification, wall), atMost(450))
+		show("demotion: Ganeti 3.0.2, as recorded from the part ganeti", "ms", []float64{ganetiDemotion}, target{})
+		show("that / demotion until refused", "times", present.listValues(demotion, func(s sample) float64 { return ganetiDemotion / s.refused }), target{})
+		show("that / demotion until proved", "times", present.listValues(demotion, func(s sample) float64 { return ganetiDemotion / s.wall }), target{})
+	}
 }

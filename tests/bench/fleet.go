@@ -1,0 +1,183 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"rolekey/internal/testing/lab"
+	"rolekey/tests/kit"
+	"rolekey/tools/cli"
+)
+
+// The names of the steps.
+const (
+	promotion    = "promotion"
+	demotion     = "demotion"
+	removal      = "removal"
+	verification = "verify"
+)
+
+const (
+	// beaconless is a lease with which no beacon, which is idle work, falls into a measurement.
+	beaconless = time.Hour
+	// changedNode gains and loses the role. The nodes before it are candidates, and those after it are regular.
+	changedNode = 3
+
+	// After a command the nodes do what they have put off, the last of it about a second later.
+	fleetRest   = 1300 * time.Millisecond
+	restPerNode = 15 * time.Millisecond
+)
+
+// step is a command that is measured.
+type step struct {
+	name string
+	args []string
+}
+
+// listSteps returns the steps of the round in which a person is removed.
+func listSteps(p person) []step {
+	node := fmt.Sprint("node", changedNode+1)
+	return []step{
+		{promotion, []string{"gnt-node", "modify", "-C", "yes", node}},
+		{demotion, []string{"gnt-node", "modify", "-C", "no", node}},
+		{removal, []string{"gnt-cluster", "admin", "remove", p.name, "--yes-do-it"}},
+		{verification, []string{"gnt-cluster", "verify"}},
+	}
+}
+
+// fleet is a cluster of machines with real daemons and sshd.
+type fleet struct {
+	*bench
+	name    string
+	members []lab.Node
+	samples map[string][]sample // by the name of the step
+	late    float64             // commands that have exited with 3
+}
+
+// sample is one run of a step. Times are in milliseconds.
+type sample struct {
+	wall    float64
+	refused float64 // from the start of a demotion until the last node refuses
+	work
+}
+
+// work is what the nodes have done.
+type work struct {
+	daemons, sshd float64 // mean processor time on a regular node, with the programs that they have run
+	handshakes    float64 // connections to all sshd; in a sample, divided by their number
+}
+
+// keepUp runs the fleet during a measurement. An empty bin stands for this code.
+func (f *fleet) keepUp(ctx context.Context, nodes int, bin string, measure func() error) (err error) {
+	began := time.Now()
+	up, err := lab.Up(ctx, lab.Config{Nodes: nodes, CandidatePoolSize: changedNode, Isolation: lab.IsolationNetns, Bin: bin, MapLease: beaconless})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, up.Down(context.WithoutCancel(ctx))) }()
+	show(fmt.Sprintf("%d nodes come up: %s", nodes, f.name), "s", []float64{time.Since(began).Seconds()}, atMost(90))
+	if f.bench, err = newBench(ctx, up.Dir(), 0); err != nil {
+		return err
+	}
+	if f.master.Short() != "node1" {
+		return fmt.Errorf("%s: the first master has lost its role", f.name)
+	}
+	if f.members, err = f.c.Nodes(ctx); err != nil {
+		return err
+	}
+	f.samples = map[string][]sample{}
+	err = measure()
+	show("commands that exit with 3: "+f.name, "", []float64{f.late}, target{})
+	return err
+}
+
+// employAll adds people, and returns when the nodes are at rest after this burst of maps.
+func (f *fleet) employAll(ctx context.Context, people []person) error {
+	for _, p := range people {
+		if _, err := f.runCommand(ctx, "gnt-cluster", "admin", "add", p.name, "--ssh-key", p.public); err != nil {
+			return err
+		}
+	}
+	return errors.Join(f.awaitRest(ctx), f.awaitRest(ctx))
+}
+
+func (f *fleet) awaitRest(ctx context.Context) error {
+	return wait(ctx, fleetRest+time.Duration(f.nodes)*restPerNode)
+}
+
+// measureStep adds a sample, and returns when the nodes are at rest.
+func (f *fleet) measureStep(ctx context.Context, s step) (err error) {
+	var siege *kit.Siege
+	switch s.name {
+	case demotion:
+		siege, err = f.watchRefusals(ctx, f.members[changedNode])
+	case verification:
+		err = touchSSHConfigs(f.members)
+	}
+	if err != nil {
+		return err
+	}
+	before, beforeErr := f.readWork()
+	began := time.Now()
+	took, err := f.runCommand(ctx, s.args...)
+	out := sample{wall: ms(took)}
+	if siege != nil {
+		falls, siegeErr := siege.Lift(patience)
+		out.refused, err = ms(kit.Last(falls).Sub(began)), errors.Join(err, siegeErr)
+	}
+	restErr := f.awaitRest(ctx)
+	after, afterErr := f.readWork()
+	out.work = work{after.daemons - before.daemons, after.sshd - before.sshd, (after.handshakes - before.handshakes) / float64(f.nodes)}
+	f.samples[s.name] = append(f.samples[s.name], out)
+	return errors.Join(beforeErr, err, restErr, afterErr)
+}
+
+// touchSSHConfigs makes the nodes run ssh -G again. They keep its answer for ten minutes.
+func touchSSHConfigs(nodes []lab.Node) (err error) {
+	for _, n := range nodes {
+		err = errors.Join(err, os.Chtimes(filepath.Join(n.Root, "etc/ssh/ssh_config"), time.Time{}, time.Now()))
+	}
+	return err
+}
+
+// runCommand counts a command for which a node has confirmed too late, and waits for that node. Each
+// of a hundred machines has only a small share of the processors.
+func (f *fleet) runCommand(ctx context.Context, args ...string) (time.Duration, error) {
+	began := time.Now()
+	_, err := f.command(ctx, args...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == cli.ExitPending {
+		f.late++
+		err = f.settle(ctx)
+	}
+	return time.Since(began), err
+}
+
+// readWork returns the work since the start of the fleet.
+func (f *fleet) readWork() (w work, err error) {
+	for _, n := range f.members {
+		count, logErr := kit.LogSays(n, lab.SSHD, 0, "Connection from ")
+		w.handshakes, err = w.handshakes+float64(count), errors.Join(err, logErr)
+	}
+	regular := f.members[changedNode+1:]
+	for _, n := range regular {
+		for pid, sum := range map[int]*float64{n.PIDs.Noded: &w.daemons, n.PIDs.Masterd: &w.daemons, n.PIDs.SSHD: &w.sshd} {
+			own, ownErr := processCPU(pid)
+			children, childErr := readChildrenCPU(pid)
+			*sum, err = *sum+(own+children)/float64(len(regular)), errors.Join(err, ownErr, childErr)
+		}
+	}
+	return w, err
+}
+
+// listValues returns one figure of each round.
+func (f *fleet) listValues(step string, value func(sample) float64) (values []float64) {
+	for _, s := range f.samples[step] {
+		values = append(values, value(s))
+	}
+	return values
+}
