@@ -3,7 +3,6 @@ package finding
 import (
 	"encoding/json"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -47,10 +46,8 @@ func TestOneCauseIsOneFinding(t *testing.T) {
 	const want = `ERROR: 36 nodes (node0, node1, node2, ...); people alice, bob: sshd refuses root
   - PermitRootLogin no
   This ends by 1970-01-01T00:00:35Z.
-  Run:
-    ssh root@node0 noded check
+  On node0, node1, node2:
     noded check
-    ssh root@node2 noded check
   Then:
     gnt-cluster verify --via gate
 NOTICE: nothing to do`
@@ -68,14 +65,26 @@ func TestGroupWithAnEndlessMemberDoesNotExpire(t *testing.T) {
 	}
 }
 
-// No part of a command for another node may run on the reader's machine.
-func TestCommandReachesTheNodeWhole(t *testing.T) {
-	for _, command := range []string{"noded deny eve", "echo a && echo b", `echo 'a  b' "$HOME" * ~ # c`} {
-		line := Reader{}.FormatCommand(RunOnNode("node2", command))
-		got, err := exec.CommandContext(t.Context(), "sh", "-c", `ssh() { printf %s "$*"; }; `+line).Output()
-		if want := "root@node2 " + command; err != nil || string(got) != want {
-			t.Errorf("%s passes %q to ssh (%v), want %q", line, got, err, want)
-		}
+// No command assumes that the reader's machine may log in to a node, and none is shown under another node.
+func TestHeadingsSayWhereCommandsRun(t *testing.T) {
+	lines := Reader{Node: "n1"}.FormatRemedies([]Remedy{
+		RunOnNode("n2", "a && b"), RunOnNode("n2", "c"), RunOnNode("n3", "c"), RunOnNode("n4", "d"), RunOnNode("", "d"),
+		RunOnNode("n1", "d"), RunOnNode("n2", "d").WithCondition("if it runs"),
+	})
+	const want = `  On n2:
+    a && b
+  On n2, n3:
+    c
+  On n4:
+    d
+  Run:
+    d
+  On this node:
+    d
+  If it runs, on n2:
+    d`
+	if got := strings.Join(lines, "\n"); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 

@@ -11,9 +11,9 @@ import (
 	"rolekey/internal/safetext"
 )
 
-// Reader describes who reads findings, so that commands can be pasted where they are displayed.
+// Reader describes who reads findings, so that commands have the options that they need there.
 type Reader struct {
-	// Node is the name of the reader's machine. Commands for other nodes are wrapped in ssh.
+	// Node is the name of the reader's machine, which headings call "this node".
 	Node string
 	// Options are those with which the reader's commands reach the cluster, such as --via HOST.
 	Options []string
@@ -94,43 +94,74 @@ func (r Reader) formatExpiry(t time.Time) string {
 	return r.FormatTime(t)
 }
 
-// FormatRemedies returns indented lines. Commands that follow each other share an equal heading.
+// FormatRemedies returns indented lines. Each command has a line of its own.
 func (r Reader) FormatRemedies(remedies []Remedy) (lines []string) {
-	previous := ""
-	for _, remedy := range remedies {
-		heading := remedy.FormatHeading()
-		if heading != previous {
-			lines, previous = append(lines, "  "+heading), heading
+	for _, step := range r.ListSteps(remedies) {
+		if step.Heading != "" {
+			lines = append(lines, "  "+step.Heading)
 		}
-		if remedy.Command != "" {
-			lines = append(lines, "    "+r.FormatCommand(remedy))
+		if step.Command != "" {
+			lines = append(lines, "    "+step.Command)
 		}
 	}
 	return lines
 }
 
-// FormatHeading returns the line above a remedy's command, or its advice as a sentence.
-func (r Remedy) FormatHeading() string {
-	if r.Command != "" {
-		if r.Where == Node { // the command names it
-			r.Node = ""
+// Step is a remedy as it is displayed.
+type Step struct {
+	// Heading says when and where to run the command, or gives advice. Empty: that of the step before.
+	Heading string `json:"heading,omitempty"`
+	Command string `json:"command,omitempty"`
+}
+
+// ListSteps returns remedies for display. Remedies in a row that differ only in their node are one step.
+//
+// The heading names the node, and the command is not wrapped in ssh: whether the reader's machine may
+// log in there depends on its role and on the cluster's settings.
+func (r Reader) ListSteps(remedies []Remedy) (steps []Step) {
+	previous := ""
+	for len(remedies) > 0 {
+		var remedy Remedy
+		if remedy, remedies = joinNodes(remedies); remedy.Node != "" && remedy.Node == r.Node {
+			remedy.Node = "this node"
 		}
+		step := Step{formatHeading(remedy), r.FormatCommand(remedy)}
+		if step.Heading == previous {
+			step.Heading = ""
+		} else {
+			previous = step.Heading
+		}
+		steps = append(steps, step)
+	}
+	return steps
+}
+
+// joinNodes returns the first remedy, with the nodes of the equal ones after it, and the rest.
+func joinNodes(remedies []Remedy) (first Remedy, rest []Remedy) {
+	first, rest = remedies[0], remedies[1:]
+	nodes := []string{first.Node}
+	for ; len(rest) > 0 && first.Node != "" && rest[0].Node != ""; rest = rest[1:] {
+		if first.Node = rest[0].Node; first != rest[0] {
+			break
+		}
+		nodes = append(nodes, first.Node)
+	}
+	first.Node = strings.Join(dropDuplicates(nodes), ", ")
+	return first, rest
+}
+
+// formatHeading returns the line above a remedy's command, or its advice as a sentence.
+func formatHeading(r Remedy) string {
+	if r.Command != "" {
 		return safetext.Line(capitalizeText(cmp.Or(r.DescribeUse(), "run")) + ":")
 	}
 	return safetext.Line(capitalizeText(cmp.Or(r.DescribeUse(), "advice")) + ": " + r.Advice + ".")
 }
 
-// FormatCommand returns the command of a remedy in the form that works on the reader's machine.
+// FormatCommand returns the command of a remedy. A command of the cluster gets the reader's options.
 func (r Reader) FormatCommand(remedy Remedy) string {
 	command := remedy.Command
-	switch {
-	case command == "":
-	case remedy.Where == Node && remedy.Node != "" && remedy.Node != r.Node:
-		if strings.ContainsFunc(command, func(c rune) bool { return c != ' ' && needsQuotes(c) }) {
-			command = QuoteWord(command)
-		}
-		command = "ssh " + QuoteWord("root@"+remedy.Node) + " " + command
-	case remedy.Where == Cluster:
+	if command != "" && remedy.Where == Cluster {
 		for _, option := range r.Options {
 			command += " " + QuoteWord(option)
 		}

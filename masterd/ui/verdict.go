@@ -19,16 +19,11 @@ var levels = map[finding.Severity]Level{
 
 // shownFinding is a finding in the words that the commands print.
 type shownFinding struct {
-	Level    Level         `json:"level"`
-	Text     string        `json:"text"`
-	Details  []string      `json:"details,omitempty"`
-	Until    *time.Time    `json:"until,omitempty"`
-	Remedies []shownRemedy `json:"remedies,omitempty"`
-}
-
-type shownRemedy struct {
-	Heading string `json:"heading,omitempty"` // empty: that of the remedy before
-	Command string `json:"command,omitempty"`
+	Level    Level          `json:"level"`
+	Text     string         `json:"text"`
+	Details  []string       `json:"details,omitempty"`
+	Until    *time.Time     `json:"until,omitempty"`
+	Remedies []finding.Step `json:"remedies,omitempty"`
 }
 
 // showVerdict replaces all members that follow from the verdict.
@@ -46,15 +41,10 @@ func (s *Status) showVerdict(v verdict.Verdict) {
 }
 
 func showFinding(f finding.Finding) shownFinding {
-	out := shownFinding{Level: cmp.Or(levels[f.Severity], LevelError), Text: f.Summarize(), Details: f.ListDetails(), Until: f.Until}
-	for i, r := range f.Remedies {
-		shown := shownRemedy{r.FormatHeading(), finding.Reader{}.FormatCommand(r)}
-		if i > 0 && shown.Heading == f.Remedies[i-1].FormatHeading() {
-			shown.Heading = ""
-		}
-		out.Remedies = append(out.Remedies, shown)
+	return shownFinding{
+		Level: cmp.Or(levels[f.Severity], LevelError), Text: f.Summarize(), Details: f.ListDetails(), Until: f.Until,
+		Remedies: finding.Reader{}.ListSteps(f.Remedies),
 	}
-	return out
 }
 
 // listProblems returns the first errors and warnings.

@@ -62,7 +62,7 @@ func TestLongWordsFit(t *testing.T) {
 	b.until("the warning is shown", `document.querySelector("#problems").innerText.includes("would outlast")`)
 	b.checkLayout("long-words")
 	const copied = `(getSelection().selectAllChildren(document.querySelector("#problems .command")), getSelection().toString())`
-	if got, want := ask[string](b, copied), "ssh root@node3.lab.test systemctl restart rolekey-noded"; got != want {
+	if got, want := ask[string](b, copied), "systemctl restart rolekey-noded"; got != want {
 		t.Errorf("the first command is %q, want %q", got, want)
 	}
 }

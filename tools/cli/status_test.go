@@ -54,8 +54,8 @@ func TestClusterStatusOnTheMaster(t *testing.T) {
 	m.wantStatus(ExitFailed, finding.Error, `1 problem needs attention.
 ERROR: node2.lab.test: does not answer
   - connection refused
-  If the machine runs:
-    ssh root@node2.lab.test systemctl restart rolekey-noded
+  If the machine runs, on node2.lab.test:
+    systemctl restart rolekey-noded
 `)
 }
 
@@ -68,8 +68,8 @@ func TestClusterStatusWithoutTheMaster(t *testing.T) {
 		level   finding.Severity
 		says    string
 	}{
-		{cluster.CodeNotMaster, cluster.RoleCandidate, true, ExitNotMaster, finding.Unknown, "\n    gnt-cluster status --on-master"},
-		{cluster.CodeNotMaster, cluster.RoleRegular, true, ExitNotMaster, finding.Unknown, "is node1\n  On your workstation:\n    gnt-cluster status --via node1\n"},
+		{cluster.CodeNotMaster, cluster.RoleCandidate, true, ExitNotMaster, finding.Unknown, "To ask the master, on node1:\n    gnt-cluster status\n"},
+		{cluster.CodeNotMaster, cluster.RoleRegular, true, ExitNotMaster, finding.Unknown, "    gnt-cluster status\n  On your workstation:\n    gnt-cluster status --via node1\n"},
 		{cluster.CodeNotMaster, cluster.RoleRegular, false, ExitNotMaster, finding.Error, "node2: does not trust its map"},
 		{cluster.CodeNoQuorum, cluster.RoleCandidate, false, ExitNoQuorum, finding.Error, "No master"},
 		{cluster.CodeLocked, cluster.RoleCandidate, true, ExitFailed, finding.Error, "\n    gnt-cluster unlock node2 --identity FILE\n"},

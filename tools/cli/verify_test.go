@@ -29,7 +29,7 @@ func storeVerifyFindings(t *testing.T, severity finding.Severity) *machine {
 }
 
 func TestVerifyOnATerminal(t *testing.T) {
-	const want = "The result.\nWARNING: node2, node3: the cause\n  Run:\n    ssh root@node2 noded check\n    ssh root@node3 noded check\n"
+	const want = "The result.\nWARNING: node2, node3: the cause\n  On node2, node3:\n    noded check\n"
 	if got := storeVerifyFindings(t, finding.Warning).runOnTerminal(Cluster, "verify"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}

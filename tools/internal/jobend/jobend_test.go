@@ -46,8 +46,8 @@ func TestResultComesFirstAndEachCauseOnce(t *testing.T) {
 	}})
 	const want = `Removed administrator eve. Revoked access may still work on 2 of 4 nodes.
 WARNING: n3: the key may work
-  - n3: ` + silent + `  Run:
-    ssh root@n3 noded deny eve
+  - n3: ` + silent + `  On n3:
+    noded deny eve
 WARNING: n4: another line has the key
   Run:
     gnt-cluster admin remove eve --unmanaged-too --via n1

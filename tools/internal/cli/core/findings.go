@@ -14,8 +14,7 @@ import (
 // nameLimit limits the wait for this machine's name.
 const nameLimit = time.Second
 
-// DescribeReader returns the reader of this run, for whom remedies can be pasted as they are. If
-// noded does not say which node this is, all commands for nodes go through ssh.
+// DescribeReader returns the reader of this run. Its node is empty if noded does not say which this is.
 func (a *App) DescribeReader(ctx context.Context) finding.Reader {
 	r := finding.Reader{Options: a.listConnectionOptions(), FormatTime: output.FormatTime}
 	if a.Client == nil {

@@ -26,8 +26,8 @@ func TestRemediesFitTheReader(t *testing.T) {
 	rapitest.ServeUnix(t, at.NodedSock(), mux)
 	list := finding.List{{Remedies: []finding.Remedy{finding.RunOnNode("n1.test", "noded check"), finding.RunInCluster("gnt-cluster verify")}}}
 	for want, a := range map[string]*App{
-		"    noded check\n    gnt-cluster verify\n": {Client: apiclient.New(at)},
-		"    ssh root@n1.test noded check\n    gnt-cluster verify --profile lab --on-master\n": {
+		"  On this node:\n    noded check\n  Run:\n    gnt-cluster verify\n": {Client: apiclient.New(at)},
+		"  On n1.test:\n    noded check\n  Run:\n    gnt-cluster verify --profile lab --on-master\n": {
 			Client: apiclient.NewTunneled(at, refusingTunnel{}, nil), Remote: remoteFlags{Profile: "lab", OnMaster: true},
 		},
 	} {

@@ -10,7 +10,6 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
-	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/cli/core"
 )
 
@@ -45,7 +44,7 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 	f := finding.Finding{Code: kind.code, Severity: kind.level, Text: strings.Join(strings.Fields(refusal.Message), " ")}
 	switch code := refusal.Code; {
 	case code == cluster.CodeNotMaster && own.Master != "" && own.Master != own.Name:
-		f = describeOtherNode(f, own)
+		f = describeOtherNode(ctx, a, f, own)
 	case code == cluster.CodeNotMaster && direct && a.Client.IsRemote():
 		f.Remedies = []finding.Remedy{askMaster}
 	case code == cluster.CodeLocked && own.Name != "":
@@ -68,13 +67,15 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 
 var askMaster = finding.RunInCluster("gnt-cluster status --on-master").WithCondition("to ask the master")
 
-// describeOtherNode says how to ask the master. Only a candidate may log in there.
-func describeOtherNode(f finding.Finding, own rpc.LocalStatusReply) finding.Finding {
+// describeOtherNode says how to ask the master. The option --on-master needs a login there, and only
+// noded knows whether this node has one.
+func describeOtherNode(ctx context.Context, a *core.App, f finding.Finding, own rpc.LocalStatusReply) finding.Finding {
 	f.Subjects, f.Text = finding.AboutNode(own.Name, ""), fmt.Sprintf("has the role %s; by its map, the master is %s", own.Role, own.Master)
-	if apiclient.IsCandidate(own.Role) {
-		f.Remedies = []finding.Remedy{askMaster}
+	ask := askMaster
+	if _, err := a.FetchSSHRoute(ctx, string(own.Master)); err != nil {
+		ask = finding.RunOnNode(own.Master, "gnt-cluster status").WithCondition(ask.Condition)
 	}
-	f.Remedies = append(f.Remedies, finding.RunOnWorkstation("gnt-cluster status --via "+finding.QuoteWord(string(own.Master))))
+	f.Remedies = []finding.Remedy{ask, finding.RunOnWorkstation("gnt-cluster status --via " + finding.QuoteWord(string(own.Master)))}
 	return f
 }
 

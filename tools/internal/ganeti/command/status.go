@@ -108,12 +108,27 @@ func (a *app) printStatusFindings(r status.Report, self cluster.Name) {
 		a.printData("All nodes were checked, and %s was found.", nothing)
 		return
 	}
-	reader := finding.Reader{Node: string(self)}
-	if self != r.View.Master {
-		reader.Options = []string{"--on-master"}
-	}
 	a.printData("Problems found: %d.", len(r.Findings.GroupByCause()))
-	printFindings(a.out, reader, r.Findings)
+	list := r.Findings
+	if self != r.View.Master {
+		list = placeOnMaster(list, r.View.Master)
+	}
+	printFindings(a.out, finding.Reader{Node: string(self)}, list)
+}
+
+// placeOnMaster returns findings whose commands of the cluster are run on the master. The option
+// --on-master needs a login there, which not every node and mode has.
+func placeOnMaster(list finding.List, master cluster.Name) finding.List {
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].Remedies = slices.Clone(list[i].Remedies)
+		for j, r := range list[i].Remedies {
+			if r.Where == finding.Cluster {
+				list[i].Remedies[j].Where, list[i].Remedies[j].Node = finding.Node, string(master)
+			}
+		}
+	}
+	return list
 }
 
 func (a *app) printRoles(r statusReport) {

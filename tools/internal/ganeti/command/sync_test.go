@@ -74,7 +74,7 @@ func TestStatusPrintsOneCauseOnce(t *testing.T) {
 	}
 	var out bytes.Buffer
 	(&app{out: &safetext.Writer{Out: &out}}).printStatusFindings(r, "node1")
-	const want = "Problems found: 1.\nERROR: node3, node4: it differs\n  Run:\n    rolekey ganeti sync\n    rolekey cluster verify --on-master\n"
+	const want = "Problems found: 1.\nERROR: node3, node4: it differs\n  On this node:\n    rolekey ganeti sync\n  On node2:\n    rolekey cluster verify\n"
 	if out.String() != want {
 		t.Errorf("got:\n%s", &out)
 	}
