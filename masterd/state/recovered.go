@@ -249,7 +249,7 @@ func (s *State) AdviseOnReturned(r *Returned) (revoke, confirm string) {
 	name := finding.QuoteWord(s.NameHolder(r))
 	confirm = fmt.Sprintf("gnt-cluster suspended confirm %s:%s", r.Kind.Holder(), name)
 	if !s.HasRecoveryRecord() {
-		if confirm = "gnt-cluster command noded trust --yes HASH"; r.Kind.IsPersonal() {
+		if confirm = "run noded trust --yes HASH on every node"; r.Kind.IsPersonal() {
 			confirm = "change it, or remove it and add it again"
 		}
 	}

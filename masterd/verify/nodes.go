@@ -45,7 +45,7 @@ func (c *check) checkMaps() {
 				groupUnder("knew a newer map than the recovery").
 				setRemedies(RepairNone,
 					giveAdvice("repeat those removals, demotions and promotions that were right"),
-					runOnNode(c.nameNode(c.s.Master), "gnt-cluster command noded trust --yes HASH").WithCondition("then, with the hash that gnt-cluster map shows"))
+					runOnNode("", "noded trust --yes HASH").WithCondition("then, on every node, with the hash that gnt-cluster map shows"))
 		}
 		if a.Forks > 0 {
 			c.reportForkEvidence(n, fmt.Sprintf("%d signed map(s)", a.Forks))

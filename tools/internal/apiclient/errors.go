@@ -64,7 +64,7 @@ func NotMasterError(master string) error {
 	}
 	return cluster.Errorf(cluster.CodeNotMaster,
 		"This is not the master node, please connect to node '%s' and rerun the command", master).
-		WithHint("on a master candidate or with --rapi, --on-master sends the command there; from a workstation, --via HOST does; on a regular node, noded status shows the local state")
+		WithHint("from a workstation, --via HOST sends the command there; --on-master does with --rapi, or on a master candidate if the cluster has --ssh-reach=candidates; on a regular node, noded status shows the local state")
 }
 
 // formerMasterError is the error if the map still names this node as master, but it is

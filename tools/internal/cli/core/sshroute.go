@@ -26,11 +26,18 @@ func (a *App) FetchSSHRoute(ctx context.Context, node string) (rpc.SSHWay, error
 	case IsUnanswered(err):
 		return w, ErrNodedSilent
 	case errors.As(err, &coded) && coded.Code == cluster.CodeNotMaster:
-		return w, apiclient.NotMasterError(coded.Node)
+		return w, explainNoLogin(coded.Node)
 	case coded != nil && coded.Code == cluster.CodeNoMap:
 		return w, apiclient.NoClusterError()
 	}
 	return w, err
+}
+
+// explainNoLogin returns the error for a node whose key opens no other. Its hint replaces the usual
+// one, because --on-master needs such a key, too.
+func explainNoLogin(master string) error {
+	refusal, _ := errors.AsType[*cluster.Error](apiclient.NotMasterError(master))
+	return refusal.WithHint("the cluster's --ssh-reach does not let this node log in to others; the master may, and so may you from your workstation")
 }
 
 // BuildRouteOptions returns all options that ssh needs to reach this node and no other machine.

@@ -1,7 +1,6 @@
 package shell
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"rolekey/cluster"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/complete"
 	"rolekey/tools/internal/cli/core"
@@ -58,16 +56,6 @@ func execProgram(a *core.App, path string, argv []string) error {
 		return a.Exec(path, argv)
 	}
 	return syscall.Exec(path, argv, os.Environ())
-}
-
-// explainNoReach says why ssh has failed, if the cluster gives nodes no access to each other.
-func explainNoReach(ctx context.Context, a *core.App, w sshTask) {
-	if w.way == nil {
-		return
-	}
-	if _, err := w.way(ctx, w.to); cluster.CodeOf(err) == cluster.CodeForbidden {
-		a.PrintWarning("WARNING: This cluster gives no node SSH access to another (--ssh-reach=none), so ssh had only root's own keys and configuration.")
-	}
 }
 
 // buildRouteArgs returns the arguments for ssh. They override the ssh configuration, which still

@@ -8,7 +8,6 @@ import (
 	"io"
 	"os/exec"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -43,6 +42,7 @@ type sshResult struct {
 	output    string // standard output and error, mixed
 	truncated bool
 	err       error
+	isBarred  bool // ssh has failed, and the cluster gives this node no login there
 }
 
 func (d *sshResult) hasFailed() bool { return d.err != nil || d.code != 0 }
@@ -83,22 +83,23 @@ func collectSSH(ctx context.Context, results []chan sshResult, report func(sshRe
 // buildSSHArgs returns the arguments for one ssh(1). They contain everything that ssh needs,
 // and ssh reads no configuration files, which could contradict them. If the cluster does
 // not manage SSH, or noded does not answer, ssh uses its own configuration. So it does with
-// ssh_reach=none, except for a recorded port other than 22.
-func buildSSHArgs(ctx context.Context, w sshTask) []string {
-	args := []string{
+// ssh_reach=none, except for a recorded port other than 22. refusal is why noded has given no route.
+func buildSSHArgs(ctx context.Context, w sshTask) (args []string, refusal error) {
+	args = []string{
 		"-o", "BatchMode=yes", "-o", fmt.Sprintf("ConnectTimeout=%d", int(sshConnect.Seconds())),
 		"-o", fmt.Sprintf("ServerAliveInterval=%d", int(sshAlive.Seconds())), "-o", "LogLevel=ERROR", "-T",
 	}
 	if w.way != nil {
 		way, err := w.way(ctx, w.to)
 		if err == nil {
-			return append(append(append([]string{"-F", "none"}, core.BuildRouteOptions(way)...), args...), "--", string(way.Name))
+			return append(append(append([]string{"-F", "none"}, core.BuildRouteOptions(way)...), args...), "--", string(way.Name)), nil
 		}
+		refusal = err
 		if port := w.node.Ports.SSH; cluster.CodeOf(err) == cluster.CodeForbidden && port != 0 && port != cluster.DefaultPorts.SSH {
 			args = append(args, "-o", fmt.Sprintf("Port=%d", port))
 		}
 	}
-	return append(args, "-o", "ControlPath=none", "--", w.to)
+	return append(args, "-o", "ControlPath=none", "--", w.to), refusal
 }
 
 func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
@@ -109,7 +110,8 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 	}
 	var out core.LimitedBuffer
 	begins := newAnswer()
-	cmd := exec.CommandContext(ctx, ssh, append(buildSSHArgs(ctx, w), begins.buildCommand()+"\n"+w.command)...)
+	args, refusal := buildSSHArgs(ctx, w)
+	cmd := exec.CommandContext(ctx, ssh, append(args, begins.buildCommand()+"\n"+w.command)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = w.stdin, &out, &out, core.ProcessWait
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	err := cmd.Run()
@@ -130,7 +132,22 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 	if d.output = strings.ReplaceAll(out.Kept.String(), "\r\n", "\n"); d.err == nil && d.code != sshNoExitCode {
 		d.code, d.err = max(d.code, 1), errNotRun
 	}
+	if why := explainBarredLogin(refusal); why != "" && d.err == nil {
+		d.output, d.isBarred = why+"\nssh has tried root's own keys and configuration instead: "+d.output, true
+	}
 	return d
+}
+
+// explainBarredLogin says that --ssh-reach gives this node no login. It is empty if noded has given a
+// route, or has refused one for another reason.
+func explainBarredLogin(refusal error) string {
+	switch cluster.CodeOf(refusal) {
+	case cluster.CodeForbidden:
+		return "No node may log in to another in this cluster (--ssh-reach=none)."
+	case cluster.CodeNotMaster:
+		return "The cluster's --ssh-reach does not let this node log in to others; the master may."
+	}
+	return ""
 }
 
 // errNotRun is the error if sshd accepted the login but did not run the command.
@@ -146,23 +163,28 @@ func (a loginProof) buildCommand() string { return "echo " + a.first + `""` + a.
 
 func (a loginProof) joinHalves() string { return a.first + a.second }
 
-// runSSHTasks is runInParallel, but also shows for which node it waits.
+const barredAdvice = "WARNING: This node has no SSH access to others (--ssh-reach=none or master). " +
+	"Use ssh or scp from your workstation; gnt-cluster ssh-config prints the configuration."
+
+// runSSHTasks is runInParallel, but also shows for which node it waits, and says what to do if
+// --ssh-reach has prevented a login.
 func runSSHTasks(ctx context.Context, a *core.App, work []sshTask, atOnce int, report func(sshResult)) error {
-	stop, reported := func() {}, 0
-	var explain sync.Once
+	stop, reported, isBarred := func() {}, 0, false
 	next := func() {
 		if reported < len(work) {
 			stop = a.ShowWait(string(work[reported].node.Name))
 		}
 	}
 	next()
-	defer func() { stop() }()
+	defer func() {
+		if stop(); isBarred {
+			a.PrintWarning("%s", barredAdvice)
+		}
+	}()
 	return runInParallel(ctx, work, atOnce, func(d sshResult) {
 		stop()
 		report(d)
-		if d.code == sshNoExitCode {
-			explain.Do(func() { explainNoReach(ctx, a, work[reported]) })
-		}
+		isBarred = isBarred || d.isBarred
 		reported++
 		next()
 	})
