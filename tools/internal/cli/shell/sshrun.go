@@ -133,7 +133,7 @@ func runSSH(ctx context.Context, ssh string, w sshTask) sshResult {
 		d.code, d.err = max(d.code, 1), errNotRun
 	}
 	if why := explainBarredLogin(refusal); why != "" && d.err == nil {
-		d.output, d.isBarred = why+"\nssh has tried root's own keys and configuration instead: "+d.output, true
+		d.output, d.isBarred = why+" With root's own keys, ssh says: "+d.output, true
 	}
 	return d
 }
