@@ -48,6 +48,8 @@ type Ending struct {
 	View   View
 	DryRun bool
 	Failed bool // an error follows, which replaces the verdict and the exit code
+
+	IsTerminal bool // a person reads the text: see condenseDownNodes
 }
 
 // Line is a line for standard error.
@@ -70,7 +72,7 @@ func Render(e Ending, reader finding.Reader) (out Output, err error) {
 	if all.LeavesOpen() {
 		out.ExitCode = ExitOpen
 	}
-	out.Lines = e.formatText(slices.DeleteFunc(list, e.View.hidesFinding), reader)
+	out.Lines = e.formatText(slices.DeleteFunc(list, e.View.hidesFinding), all, reader)
 	if e.JSON != nil {
 		out.JSON, err = e.encodeJSON(all)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // formatText returns the result, the findings that are displayed, and what holds for all of them.
-func (e Ending) formatText(list finding.List, reader finding.Reader) (lines []Line) {
+func (e Ending) formatText(list, all finding.List, reader finding.Reader) (lines []Line) {
 	open := selectOpen(list)
 	add := func(isNote bool, texts ...string) {
 		for _, text := range texts {
@@ -32,7 +32,12 @@ func (e Ending) formatText(list finding.List, reader finding.Reader) (lines []Li
 		add(false, e.Job.listResultLines()...)
 		add(true, e.Job.describeSpread(len(open) > 0))
 	}
-	isCut := false
+	isCut, omitted := false, "all of them"
+	if e.IsTerminal {
+		if list, isCut = e.Job.condenseDownNodes(list, all); isCut {
+			omitted = "all times and remedies"
+		}
+	}
 	for _, p := range listPoints(list) {
 		if e.DryRun && isAccess(p.Finding) {
 			p.Text = "after this change, " + p.Text
@@ -43,9 +48,9 @@ func (e Ending) formatText(list finding.List, reader finding.Reader) (lines []Li
 		isCut = isCut || !isNotice && p.late == nil && exceedsDisplay(p.Finding)
 	}
 	if isCut && e.Job.ID != 0 {
-		add(false, "To see all of them:", "    "+reader.FormatCommand(finding.RunInCluster(fmt.Sprintf("gnt-job info %d", e.Job.ID))))
+		add(false, "To see "+omitted+":", "    "+reader.FormatCommand(finding.RunInCluster(fmt.Sprintf("gnt-job info %d", e.Job.ID))))
 	} else if isCut && e.JSON != nil {
-		add(false, "--json lists all of them.")
+		add(false, "--json lists "+omitted+".")
 	}
 	// The cluster starts no unit, and does not repeat options such as --kill-processes.
 	if !e.Failed && awaitsOnlyNodes(open) && len(list.SelectCode("service-dead")) == 0 && len(e.Job.SelectResults(opcode.ResultOption)) == 0 {

@@ -1,0 +1,133 @@
+package jobend
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/output"
+)
+
+// condenseDownNodes rewrites the displayed findings for a terminal. A node that is down gets one finding
+// with two remedies, and one deadline in the form of a late node. It reports whether there is such a node.
+//
+// The deadlines follow from all findings, also those that are not displayed. If some of them are
+// missing, a deadline could be too early, so the list stays as it is.
+func (j *Job) condenseDownNodes(shown, all finding.List) (list finding.List, isCondensed bool) {
+	if j.OnlyServices || len(all.SelectCode(finding.CodeShortened)) > 0 {
+		return shown, false
+	}
+	byNode := map[string]finding.List{}
+	var nodes []string
+	for _, f := range shown {
+		node := j.findDownNode(f)
+		if node == "" {
+			list = append(list, f)
+			continue
+		}
+		if byNode[node] == nil {
+			nodes = append(nodes, node)
+		}
+		byNode[node] = append(byNode[node], f)
+	}
+	for _, node := range nodes {
+		list = append(list, condenseNode(node, byNode[node], j.findDeadline(node, all))...)
+	}
+	return list, len(nodes) > 0
+}
+
+func (j *Job) findUnreachable(node string) *wire.Unreachable {
+	if i := slices.IndexFunc(j.Unreachable, func(u wire.Unreachable) bool { return u.Node == node }); i >= 0 {
+		return &j.Unreachable[i]
+	}
+	return nil
+}
+
+// findDownNode returns the node whose absence causes a finding, or "". A node that answers is not down.
+func (j *Job) findDownNode(f finding.Finding) string {
+	nodes := f.ListNames(finding.KindNode)
+	if len(nodes) != 1 || f.Omitted > 0 {
+		return ""
+	}
+	isDown := hasReason(f, remaining.Unreachable) || hasReason(f, remaining.Offline)
+	if u := j.findUnreachable(nodes[0]); u != nil {
+		isDown = u.Answer == "" && (isDown || f.Code == CodeUnconfirmed || hasReason(f, remaining.Unknown))
+	}
+	if !isDown {
+		return ""
+	}
+	return nodes[0]
+}
+
+// findDeadline returns the latest of a node's bounds and of the ends of all access that remains there.
+// It is nil if one of them is.
+func (j *Job) findDeadline(node string, all finding.List) *time.Time {
+	var ends []*time.Time
+	if u := j.findUnreachable(node); u != nil {
+		if ends = append(ends, u.RPCUntil, u.SSHUntil); u.GrantsUntil != nil {
+			ends = append(ends, u.GrantsUntil)
+		}
+	}
+	for _, f := range all {
+		if isAccess(f) && slices.Contains(f.ListNames(finding.KindNode), node) {
+			ends = append(ends, f.Until)
+		}
+	}
+	if slices.Contains(ends, nil) {
+		return nil
+	}
+	return slices.MaxFunc(ends, func(a, b *time.Time) int { return a.Compare(*b) })
+}
+
+// condenseNode returns the finding with a node's deadline, and one for all access that remains there.
+func condenseNode(node string, own finding.List, deadline *time.Time) finding.List {
+	access := slices.DeleteFunc(slices.Clone(own), func(f finding.Finding) bool { return !isAccess(f) })
+	if len(access) == 0 {
+		late := own[0]
+		late.Subjects = finding.AboutNode(node, describeDeadline("it does not answer; its trust in the old map", deadline))
+		if len(late.Remedies) > 0 { // the master gives the remedy for a machine that is gone
+			restart := finding.RunOnNode(node, "systemctl restart rolekey-noded").WithCondition("if the machine runs")
+			late.Remedies = selectLikeliest(finding.List{{Remedies: []finding.Remedy{restart}}, late})
+		}
+		return finding.List{late}
+	}
+	merged := finding.Finding{
+		Code: finding.Code(accessCodes + remaining.Unreachable), Severity: access.FindWorst(), Advisory: !own.LeavesOpen(),
+		Text: access[0].Text, Remedies: selectLikeliest(slices.Concat(access, own.SelectCode(CodeUnconfirmed))),
+	}
+	for _, f := range access {
+		if merged.Subjects = append(merged.Subjects, f.Subjects...); f.Text != access[0].Text {
+			merged.Text = "revoked access may still work on a node that does not answer"
+		}
+	}
+	return finding.List{merged, {Code: CodeUnconfirmed, Subjects: finding.AboutNode(node, describeDeadline("revoked access", deadline))}}
+}
+
+func describeDeadline(what string, deadline *time.Time) string {
+	if deadline == nil {
+		return what + " has no bound in time"
+	}
+	return what + " expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
+}
+
+// selectLikeliest returns the remedy that brings a node back and the one that gives it up. The master
+// lists the likeliest way back first, and giving up as the last command of the cluster. For an offline
+// node that is a dismissal, of which each finding has its own.
+func selectLikeliest(list finding.List) (remedies []finding.Remedy) {
+	for _, f := range list {
+		if len(remedies) == 0 && len(f.Remedies) > 0 {
+			remedies = append(remedies, f.Remedies[0])
+		}
+		for _, r := range slices.Backward(f.Remedies) {
+			if r.Where == finding.Cluster {
+				if !slices.Contains(remedies, r) {
+					remedies = append(remedies, r)
+				}
+				break
+			}
+		}
+	}
+	return remedies
+}
