@@ -3,6 +3,7 @@ package rpc
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"rolekey/cluster"
 )
@@ -30,6 +31,12 @@ func (r *AccessReport) ListUnexplainedOffers() (list []KeyOffer) {
 		}
 	}
 	return list
+}
+
+// MayHavePanes reports whether a session has left a tmux server, in which anybody can open a pane. A node
+// sets HasPanes only if systemd has moved the panes into scopes of their own.
+func (l Leftover) MayHavePanes() bool {
+	return l.HasPanes || slices.ContainsFunc(l.Processes, func(p LeftoverProcess) bool { return strings.HasPrefix(p.Name, "tmux") })
 }
 
 // SearchAgain is the argument of MethodAccess that makes a node repeat its KeySearch. Without it, the

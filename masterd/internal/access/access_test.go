@@ -91,7 +91,7 @@ func TestRemovalOfPerson(t *testing.T) {
 			w.report(4, rpc.AccessReport{})
 			w.heard[statetest.ID(4)].Report.Partial = true
 		}, "bob connection node4 unidentified waiting"},
-		"tmux":                   {reports(rpc.AccessReport{Logins: rpc.LoginsReport{Leftovers: []rpc.Leftover{{Session: "7", Key: bob}}}}), "bob process node4 left-running open"},
+		"tmux":                   {reports(rpc.AccessReport{Logins: rpc.LoginsReport{Leftovers: []rpc.Leftover{{Session: "7", Key: bob}}}}), "bob process node4 left-running waiting"},
 		"shared file":            {func(w *world) { w.report(3, shared) }, "bob ssh-key node3 shared-file open; bob ssh-key node4 unreachable open ends"},
 		"shared file, confirmed": {func(w *world) { w.report(3, shared); w.hear(4) }, ""},
 		"removed": {func(w *world) {

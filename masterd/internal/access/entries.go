@@ -163,7 +163,7 @@ func computeID(all []exposure) string {
 		}
 	}
 	text := fmt.Sprintf("%s %s %s %s %s %s %d%s", c.holder.Kind, c.holder.Name, c.node, c.reason, c.class, r.version, r.number, c.account)
-	if c.reason == remaining.Unidentified && c.class == remaining.Process { // a dismissal must not hide another session
+	if c.class == remaining.Process { // a dismissal must not hide another session
 		for _, f := range all {
 			text += f.cause
 		}

@@ -110,12 +110,17 @@ func (a *assessment) indexRoutineKeys() map[*state.RevokedKey]bool {
 		if k.Version != current {
 			previous, current = current, k.Version
 		}
-		// The record of a shared key names a node if that was the only candidate left.
-		if k.Holder == remaining.SharedSSHKey || a.State.Params.SSHKeyMode == cluster.KeyShared {
+		if a.mayBeShared(k) {
 			routine[k] = !lastLoss.Newer(previous)
 		} else {
 			routine[k] = k.Version.Newer(lossOf[k.Node])
 		}
 	}
 	return routine
+}
+
+// mayBeShared reports whether a renewed key may be one that several candidates had. The record of a
+// shared key names a node if that was the only candidate left.
+func (a *assessment) mayBeShared(k *state.RevokedKey) bool {
+	return k.Holder == remaining.SharedSSHKey || a.State.Params.SSHKeyMode == cluster.KeyShared
 }

@@ -180,7 +180,7 @@ func describeLeftover(l rpc.Leftover) string {
 		processes = append(processes, fmt.Sprintf("%s (%d)", p.Name, p.PID))
 	}
 	panes := ""
-	if l.HasPanes {
+	if l.MayHavePanes() {
 		panes = " (panes of its tmux may be a colleague's)"
 	}
 	return fmt.Sprintf("session %s%s, %d process(es): %s", l.Session, panes, len(processes), strings.Join(processes, ", "))

@@ -65,7 +65,7 @@ func resolveDismissal(s *state.State, list remaining.List, id string) ([]string,
 	case !list[i].Severity.IsDismissible():
 		return nil, cluster.Errorf(cluster.CodeConflict, "entry %s is on node %s, which is a member and not offline, so it cannot be dismissed", id, list[i].Node).
 			WithHint("%s", list[i].Remedy)
-	case list[i].Reason == remaining.Unidentified || list[i].Reason == remaining.OtherAccount:
+	case list[i].Reason == remaining.Unidentified || list[i].Reason == remaining.LeftRunning || list[i].Reason == remaining.OtherAccount:
 		return append([]string{id}, list[i].Causes...), nil
 	}
 	return []string{id}, nil

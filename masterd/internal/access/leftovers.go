@@ -1,0 +1,80 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+
+	"rolekey/candmap"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// checkLeftovers lists the processes that the sessions of revoked keys have left running.
+func (m *member) checkLeftovers() {
+	routine, listed := sync.OnceValue(m.indexRoutineKeys), map[remaining.Holder]bool{}
+	for _, l := range m.heard.Report.Logins.Leftovers {
+		k := m.findSSHKey(l.Key)
+		if k == nil || k.Renewed && (m.mayBeShared(k) || routine()[k]) { // any candidate may have used a shared key
+			continue
+		}
+		cause, stop := m.identifySession(l.Session+" "+l.Key), cmp.Or(m.adviseOption(k, "--kill-processes"), adviseStop(m.node.Name, l))
+		remedies := []finding.Remedy{stop.WithCondition("if nobody needs the processes"), adviseDismissal("or if they may stay")}
+		if !m.dismissed[cause] && m.hasAccess(k) { // a cause of its own, so that a removal lists the session again
+			cause = m.identifySession(l.Session + " " + l.Key + " with access")
+			if remedies = []finding.Remedy{stop.WithCondition("or to end them")}; !listed[k.Holder] { // once, so that it stays the first
+				remedies = slices.Insert(remedies, 0, adviseDismissal("if the processes may stay"))
+			}
+		}
+		listed[k.Holder] = listed[k.Holder] || !m.dismissed[cause]
+		m.addLeftover(k, l, remaining.LeftRunning, cause, remedies...)
+	}
+}
+
+// checkUnknownSessions lists the left-behind sessions without a known key for each person whose key
+// sshd may have accepted when they began.
+func (m *member) checkUnknownSessions() {
+	for _, l := range m.heard.Report.Logins.Unknown {
+		cause := m.identifySession(l.Session)
+		for _, k := range m.selectDoubtful(m.pending, cause, m.heard.Report.refusedSessions[l.Session]) {
+			m.addLeftover(k, l, remaining.Unidentified, cause,
+				adviseStop(m.node.Name, l).WithCondition("if you know that no colleague needs the processes"),
+				adviseDismissal("or once for all people, if they may stay"))
+		}
+	}
+}
+
+// addLeftover lists the processes of a session. Only root can judge whether they may stay.
+func (m *member) addLeftover(k *state.RevokedKey, l rpc.Leftover, reason remaining.Reason, cause string, remedies ...finding.Remedy) {
+	f, session := describeKey(k, reason, remaining.Process), quote(l.Session)
+	if reason == remaining.Unidentified {
+		session += ", whose key is not known,"
+	}
+	f.severity, f.cause, f.remedies = remaining.Waiting, cause, remedies
+	f.detail = fmt.Sprintf("session %s has left processes running: %s", session, describeProcesses(l.Processes))
+	if l.MayHavePanes() {
+		f.detail += "; panes of its tmux may be a colleague's"
+	}
+	m.add(f)
+}
+
+// hasAccess reports whether the holder of a revoked key is a candidate, or a person who may log in to
+// the node with another key.
+func (m *member) hasAccess(k *state.RevokedKey) bool {
+	head := m.State.HeadMap()
+	if k.Holder.Kind != remaining.Person {
+		return slices.ContainsFunc(head.Candidates, func(c candmap.Candidate) bool { return c.UUID == k.Node })
+	}
+	return slices.ContainsFunc(head.ListPeopleOn(m.node.UUID), func(p candmap.Person) bool { return p.Name == k.Holder.Name && !m.hasPassed(p.Until) })
+}
+
+func describeProcesses(processes []rpc.LeftoverProcess) string {
+	var names []string
+	for _, p := range processes {
+		names = append(names, fmt.Sprintf("%.32s (%d)", p.Name, p.PID))
+	}
+	return joinSome(names, maxNames, ", ")
+}
