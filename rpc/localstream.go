@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+
+	"rolekey/internal/audit"
 )
 
 // aboutHeader is the header that describes a stream, in JSON.
@@ -18,12 +20,14 @@ const aboutHeader = "Rolekey-About"
 func HandleLocalStream[T any](m *http.ServeMux, verb, path string, h func(ctx context.Context, req *T) (about any, write func(io.Writer) error, err error)) {
 	m.HandleFunc(verb+" "+path, func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, localBody)
+		id := RequestID(r.Header)
+		r.Header.Set(RequestIDHeader, id) // refusals and the audit name the same
 		var req T
 		if err := decodeBody(r, &req); err != nil {
 			refuseLocal(w, r, err)
 			return
 		}
-		about, write, err := h(context.WithValue(r.Context(), localKey{}, r), &req)
+		about, write, err := h(audit.WithCaller(context.WithValue(r.Context(), localKey{}, r), LocalCaller(r, id)), &req)
 		if err != nil {
 			refuseLocal(w, r, err)
 			return
