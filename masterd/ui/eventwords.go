@@ -24,9 +24,6 @@ var actSentences = map[audit.Act]string{
 	audit.MapOverruled:     "{target} knew a newer map than the recovery",
 	audit.AccessSuspended:  "access of {target} was suspended after a recovery",
 	audit.AccessReturned:   "a recovery gave back access of {target}",
-	audit.AccessClosed:     "{who} acted on the remaining access of {target}",
-	audit.AdmissionCreated: "{who} invited a node to join",
-	audit.AdmissionRevoked: "{who} withdrew an invitation to join",
 	audit.AdmissionUsed:    "{target} joined the cluster",
 	audit.AdmissionRefused: "a machine was not allowed to join",
 	audit.TermRefused:      "{self} refused an implausible election by {target}",
@@ -41,14 +38,18 @@ var actSentences = map[audit.Act]string{
 
 // attempts has the acts that may fail: what was done, and what was tried.
 var attempts = map[audit.Act][2]string{
-	audit.Failover:       {"moved the master role", "move the master role"},
-	audit.Backup:         {"made a backup", "make a backup"},
-	audit.Restore:        {"restored a backup", "restore a backup"},
-	audit.Recover:        {"recovered the cluster", "recover the cluster"},
-	audit.Evict:          {"evicted {target}", "evict {target}"},
-	audit.Unlock:         {"unlocked {target}", "unlock {target}"},
-	audit.EnrollTPM:      {"enrolled the TPM of {target}", "enroll the TPM of {target}"},
-	audit.ExpiredRenewed: {"renewed an expired certificate of {target}", "renew an expired certificate of {target}"},
+	audit.Failover:         {"moved the master role", "move the master role"},
+	audit.Backup:           {"made a backup", "make a backup"},
+	audit.Restore:          {"restored a backup", "restore a backup"},
+	audit.Recover:          {"recovered the cluster", "recover the cluster"},
+	audit.Evict:            {"evicted {target}", "evict {target}"},
+	audit.Unlock:           {"unlocked {target}", "unlock {target}"},
+	audit.EnrollTPM:        {"enrolled the TPM of {target}", "enroll the TPM of {target}"},
+	audit.ExpiredRenewed:   {"renewed an expired certificate of {target}", "renew an expired certificate of {target}"},
+	audit.AccessClosed:     {"acted on the remaining access of {target}", "act on the remaining access of {target}"},
+	audit.AdmissionCreated: {"invited a node to join", "invite a node to join"},
+	audit.AdmissionRevoked: {"withdrew an invitation to join", "withdraw an invitation to join"},
+	audit.JobCanceled:      {"canceled {target}", "cancel {target}"},
 }
 
 // changeSentences has what follows the actor for each kind of committed command.
@@ -90,6 +91,13 @@ var changeSentences = map[string]string{
 	state.KindGanetiReport: routine, state.KindJobArchive: routine,
 }
 
+// infinitives has the verbs that begin changeSentences. The line of a refused change does not say
+// whether it would have added or removed its target.
+var infinitives = map[string]string{
+	"{change}": "change", "allowed": "allow", "changed": "change", "confirmed": "confirm", "copied": "copy", "created": "create", "decided": "decide",
+	"dismissed": "dismiss", "issued": "issue", "raised": "raise", "removed": "remove", "renewed": "renew", "replaced": "replace", "reported": "report",
+}
+
 // roleSentences has what follows the actor if a node got a role.
 var roleSentences = map[string]string{
 	cluster.RoleCandidate.String(): "made {target} a master candidate",
@@ -120,6 +128,9 @@ func (l *auditLine) findJob(s *state.State) *state.Job {
 
 func (l *auditLine) chooseSentence(j *state.Job) string {
 	act, ok := l.Act, l.Outcome == string(audit.OK)
+	if act == audit.AdmissionUsed && !ok {
+		act = audit.AdmissionRefused
+	}
 	if sentence, known := actSentences[act]; known {
 		return sentence
 	}
@@ -132,8 +143,8 @@ func (l *auditLine) chooseSentence(j *state.Job) string {
 		return "{who} could not " + words[1]
 	case act == audit.ChangeCommitted && ok:
 		return l.chooseChangeSentence()
-	case act == audit.JobCanceled:
-		return "{who} canceled {target}"
+	case act == audit.ChangeCommitted:
+		return "{who} could not " + l.chooseAttempt()
 	case act == audit.JobEnded && !ok:
 		return "{who} could not {job}"
 	case act == audit.JobEnded && j != nil && len(j.Ops) > 0 && opcode.ID(j.Ops[0]) == opcode.ClusterVerify:
@@ -158,4 +169,14 @@ func (l *auditLine) chooseChangeSentence() string {
 		sentence = cmp.Or(roleSentences[l.After["role"]], sentence)
 	}
 	return "{who} " + sentence
+}
+
+// chooseAttempt says what a refused change would have done, such as "remove node3".
+func (l *auditLine) chooseAttempt() string {
+	kind, _, _ := strings.Cut(l.Op, " ")
+	if kind == state.KindAdmin {
+		return "change the access of {target}"
+	}
+	verb, rest, _ := strings.Cut(cmp.Or(changeSentences[kind], "changed the cluster"), " ")
+	return infinitives[verb] + " " + rest
 }

@@ -111,7 +111,7 @@ func crowd(t *testing.T) string {
 	}
 	lease := time.Now().Add(time.Minute)
 	for i := range 1000 {
-		n := ui.Node{Name: statetest.Name(i + 1), State: "follows", Level: ui.LevelOK, Map: "1.1000", Lease: &lease}
+		n := ui.Node{Name: statetest.Name(i + 1), State: "is up to date", Level: ui.LevelOK, Map: "1.1000", Lease: &lease}
 		if i < 5 {
 			n.Role = cluster.RoleCandidate
 		}

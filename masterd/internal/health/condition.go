@@ -65,7 +65,7 @@ var descriptions = []Description{
 	{Joining, finding.Busy, "is joining"},
 	{Unlocking, finding.Busy, "was unlocked and gets its SSH key"},
 	{Updating, finding.Busy, "gets the newest map"},
-	{Healthy, finding.OK, "follows"},
+	{Healthy, finding.OK, "is up to date"},
 }
 
 // Descriptions returns all conditions, the worst first.

@@ -208,7 +208,7 @@ function row(n) {
     const [role, state, map, lease] = [part("td", "cell"), part("td", "cell", make("span", "state")), part("td", "cell"), part("td", "cell")];
     map.className = "wide time";
     lease.className = "number";
-    lease.dataset.head = "Lease runs";
+    lease.dataset.head = "Lease left";
     r = { tr: part("tr", "row", part("th", "rowheader", n.name), role, state, map, lease), why: make("span", "why") };
     r.detail = part("tr", "row", part("td", "cell", r.why));
     r.detail.className = "detail";
