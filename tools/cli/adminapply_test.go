@@ -24,6 +24,9 @@ func TestAdminApply(t *testing.T) {
 	if out := m.want(Cluster, "admin", "apply", file, "--dry-run"); !strings.HasPrefix(out, "Would add administrator alice: root on 2 node(s), 2 gained\n - SSH key added: "+key.Fingerprint()) {
 		t.Error(out)
 	}
+	if out := m.runOnTerminal(Cluster, "admin", "apply", file, "--dry-run"); !strings.HasPrefix(out, "Would add administrator alice: root on 2 nodes\n") {
+		t.Errorf("on a terminal: %s", out)
+	}
 	if r := m.given(text, Cluster, "admin", "apply", "-", "--dry-run", "--json"); r.code != 0 || !strings.Contains(r.out, `"changed": true`) {
 		t.Errorf("%+v", r)
 	}

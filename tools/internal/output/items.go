@@ -65,7 +65,8 @@ func WriteList(w io.Writer, list [][]Item) {
 	}
 }
 
-// adaptItems applies AdaptProse to the values that are sentences. A single word is data, such as a tag.
+// adaptItems spells switches and empty lists for a terminal, and applies AdaptProse to the values that
+// are sentences. A single word is data, such as a tag.
 func adaptItems(w io.Writer, items []Item) []Item {
 	if !IsTerminal(w) {
 		return items
@@ -90,7 +91,9 @@ func adaptItems(w io.Writer, items []Item) []Item {
 			for j := range v {
 				values[j] = adapt(v[j])
 			}
-			adapted[i].Value = values
+			if adapted[i].Value = values; len(v) == 0 {
+				adapted[i].Value = "none"
+			}
 		}
 	}
 	return adapted

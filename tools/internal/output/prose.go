@@ -20,12 +20,13 @@ const commandIndent = "    "
 var proseToken = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?:--?[a-zA-Z][\w-]*[ =]|= )+(?:"[^"]*"|'[^']*'|\S+)|"[^"]*"|'[^']*'|` +
 		`(?P<socket>(?:dial|read|write) (?:tcp|udp|unix)[46]? \S+: (?:(?:connect|read|write): )?)|` +
-		`(?P<timeout>context deadline exceeded|i/o timeout)|[^\s(]+`)
+		`(?P<timeout>context deadline exceeded|i/o timeout)|` +
+		`(?P<count>\d+ (?:[a-z]+ )?[a-z]+\(s\)(?: have\b)?)|[^\s(]+`)
 })
 
 // AdaptProse returns a message as w should display it. A terminal gets all times in the format of
-// FormatTime, short durations, and network errors without system calls. Pipes get the message
-// unchanged. It is not for data.
+// FormatTime, short durations, "1 node" for "1 node(s)", and network errors without system calls.
+// Pipes get the message unchanged. It is not for data.
 func AdaptProse(w io.Writer, text string) string {
 	if !IsTerminal(w) {
 		return text
@@ -71,6 +72,11 @@ func simplifyToken(token string) string {
 		return ""
 	case parts[proseToken().SubexpIndex("timeout")] != "":
 		return TimedOut
+	case parts[proseToken().SubexpIndex("count")] == "":
+	case strings.HasPrefix(token, "1 "):
+		return strings.NewReplacer("(s) have", " has", "(s)", "").Replace(token)
+	default:
+		return strings.Replace(token, "(s)", "s", 1)
 	}
 	word := strings.TrimRight(token, ".,;:)")
 	if t, err := time.Parse(time.RFC3339, word); err == nil {

@@ -22,6 +22,10 @@ func TestProseIsSimplified(t *testing.T) {
 		"lease 9600h0m0s: want 2s to 1h30m0s":                                     "lease 400d: want 2s to 1h30m",
 		"n3: dial tcp 10.0.0.1:0->10.0.0.3:1811: connect: connection refused":     "n3: connection refused",
 		"n3: dial tcp [fd00::3]:1811: i/o timeout; n4: context deadline exceeded": "n3: timed out; n4: timed out",
+		"failed on 1 of 11 node(s), for 1 master candidate(s).":                   "failed on 1 of 11 nodes, for 1 master candidate.",
+		"1 revoked certificate(s) have not expired; 0 job(s)":                     "1 revoked certificate has not expired; 0 jobs",
+		"node1 lacks file(s) '2 key(s)'":                                          "node1 lacks file(s) '2 key(s)'",
+		"INFO: Dry run: would remove node3":                                       "Would remove node3",
 	} {
 		if got := simplifyProse(text); got != want {
 			t.Errorf("%q: %q, want %q", text, got, want)

@@ -1,6 +1,7 @@
 package clusterwide
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -34,7 +35,11 @@ func NewInfoCommand(a *core.App) *cobra.Command {
 			if a.AsJSON {
 				return a.PrintJSON(i)
 			}
-			output.WriteItems(a.Out, listInfoItems(i))
+			items := listInfoItems(i)
+			if output.IsTerminal(a.Out) {
+				items = simplifyInfoItems(items)
+			}
+			output.WriteItems(a.Out, items)
 			return nil
 		},
 	})
@@ -66,6 +71,20 @@ func listInfoItems(i wire.Info) []output.Item {
 			{Key: "job queue drained", Value: output.Switch(r.QueueDrained)},
 		}...)},
 	}, describeGanetiMode(r.Ganeti)...)
+}
+
+// simplifyInfoItems spells Ganeti's keys like the others, and puts each list of nodes on one line.
+func simplifyInfoItems(items []output.Item) []output.Item {
+	for i, item := range items {
+		items[i].Key = strings.ReplaceAll(item.Key, "_", " ")
+		switch v := item.Value.(type) {
+		case []output.Item:
+			items[i].Value = simplifyInfoItems(v)
+		case []string:
+			items[i].Value = cmp.Or(strings.Join(v, ", "), "none")
+		}
+	}
+	return items
 }
 
 // NewGetMasterCommand returns the command getmaster.

@@ -97,7 +97,11 @@ func NewDestroyCommand(a *core.App) *cobra.Command {
 			case i.Rolekey.Ganeti != "":
 				return &core.PrereqError{Class: "wrong_state", Text: "This cluster runs beside Ganeti, which depends on it.", Hint: "release Ganeti first: rolekey ganeti release"}
 			case i.Rolekey.Nodes > 1:
-				return &core.PrereqError{Class: "wrong_input", Text: fmt.Sprintf("There are still %d node(s) in this cluster.", i.Rolekey.Nodes-1), Hint: "remove them first: gnt-node remove NODE"}
+				form := "There are still %d node(s) in this cluster." // Ganeti's
+				if a.IsInteractive() {
+					form = "The cluster still has %d other node(s)."
+				}
+				return &core.PrereqError{Class: "wrong_input", Text: fmt.Sprintf(form, i.Rolekey.Nodes-1), Hint: "remove them first: gnt-node remove NODE"}
 			}
 			node := a.Client.NewNodedClient()
 			defer node.Close()

@@ -17,6 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/help"
+	"rolekey/tools/internal/output"
 )
 
 // cancelGroups is the number of groups in jobGroups whose jobs can be canceled together.
@@ -68,7 +69,7 @@ func selectJobsToCancel(ctx context.Context, a *core.App, filter *query.Filter, 
 	if len(ids) == 0 || force {
 		return ids, nil
 	}
-	return ids, a.RequireConfirmation(fmt.Sprintf("Cancel %d job(s): %s?", len(ids), joinIDs(ids)))
+	return ids, a.RequireConfirmation(output.AdaptProse(a.Err, fmt.Sprintf("Cancel %d job(s): %s?", len(ids), joinIDs(ids))))
 }
 
 // CancelJob asks the master to cancel a job.

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"rolekey/masterd/opcode"
@@ -19,6 +20,47 @@ func listOverviewColumns() []output.Column[wire.JobHead] {
 		{Title: "Status", Text: func(j wire.JobHead) string { return j.Status }},
 		{Title: "Action", Text: describeAction},
 	}
+}
+
+// listOverview describes a job for a terminal: what it did and how it ended, and no empty lists.
+func (r Report) listOverview() []output.Item {
+	head := wire.JobHead{Ops: r.Ops, Summary: r.Summary}
+	out := []output.Item{{Key: "Job ID", Value: r.ID}, {Key: "action", Value: describeAction(head)}, {Key: "status", Value: r.Status}}
+	if len(r.OpStatus) > 1 {
+		out = append(out, output.Item{Key: "status of each action", Value: strings.Join(r.OpStatus, ", ")})
+	}
+	if r.Error != nil {
+		out = append(out, output.Item{Key: "error", Value: *r.Error})
+	}
+	by := r.Actor
+	if r.Person != nil {
+		by = *r.Person + ", as " + r.Actor
+	}
+	out = append(out, output.Item{Key: "submitted", Value: output.FormatTimeOr(r.Received, "not known")}, output.Item{Key: "submitted by", Value: cmp.Or(by, "not known")})
+	switch {
+	case r.Start != nil && r.End != nil:
+		out = append(out, output.Item{Key: "ended", Value: fmt.Sprintf("%s, after %.2f seconds", output.FormatTime(*r.End), r.End.Sub(*r.Start).Seconds())})
+	case r.End != nil:
+		out = append(out, output.Item{Key: "ended", Value: output.FormatTime(*r.End)})
+	case r.Start != nil:
+		out = append(out, output.Item{Key: "started", Value: output.FormatTime(*r.Start)})
+	}
+	if r.RequestID != "" {
+		out = append(out, output.Item{Key: "request", Value: r.RequestID})
+	}
+	var log []string
+	for _, l := range r.Log {
+		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimLeft(output.TrimInfoLabel(l.Text), " -"))
+	}
+	addList := func(key string, lines []string) {
+		if len(lines) > 0 {
+			out = append(out, output.Item{Key: key, Value: lines})
+		}
+	}
+	addList("log", log)
+	addList("progress", r.listProgress())
+	addList("not confirmed by", r.listUnreachable())
+	return out
 }
 
 func formatSubmission(j wire.JobHead) string {

@@ -91,8 +91,11 @@ func NewJobInfoCommand(a *core.App) *cobra.Command {
 				return a.PrintJSON(list)
 			}
 			for _, r := range list {
-				output.WriteList(a.Out, [][]output.Item{r.ListItems()})
+				output.WriteList(a.Out, [][]output.Item{r.ListItems(a)})
 				r.PrintFindings(cmd.Context(), a, "  ")
+			}
+			if output.IsTerminal(a.Out) {
+				a.PrintNote("Add --json for the parameters and results.")
 			}
 			return nil
 		},
@@ -114,8 +117,11 @@ func getJob(a *core.App, cmd *cobra.Command, arg string, j *wire.Job) error {
 	return nil
 }
 
-// ListItems returns the report in the form for people.
-func (r Report) ListItems() []output.Item {
+// ListItems returns the report as text: an overview on a terminal, and Ganeti's form in a pipe.
+func (r Report) ListItems(a *core.App) []output.Item {
+	if output.IsTerminal(a.Out) {
+		return r.listOverview()
+	}
 	out := []output.Item{{Key: "Job ID", Value: r.ID}, {Key: "Status", Value: r.Status}, {Key: "Summary", Value: strings.Join(r.Summary, ", ")}}
 	for _, t := range []struct {
 		name string
@@ -136,22 +142,32 @@ func (r Report) ListItems() []output.Item {
 	if r.Error != nil {
 		out = append(out, output.Item{Key: "Error", Value: *r.Error})
 	}
-	var ops, log, progress, missing []string
+	var ops, log []string
 	for i, op := range r.Ops {
 		ops = append(ops, fmt.Sprintf("%s: %s", r.OpStatus[i], op))
 	}
 	for _, l := range r.Log {
 		log = append(log, output.FormatTime(l.Time)+" "+strings.TrimSpace(l.Text))
 	}
+	return append(out, []output.Item{
+		{Key: "Opcodes", Value: ops}, {Key: "Log", Value: log}, {Key: "Progress", Value: r.listProgress()}, {Key: "Unreachable", Value: r.listUnreachable()},
+	}...)
+}
+
+func (r Report) listProgress() (lines []string) {
 	for _, p := range r.Progress {
-		progress = append(progress, output.FormatTime(p.Time)+" "+jobend.LocalizeTimes(p.Text))
+		lines = append(lines, output.FormatTime(p.Time)+" "+jobend.LocalizeTimes(p.Text))
 	}
+	return lines
+}
+
+func (r Report) listUnreachable() (lines []string) {
 	for _, f := range r.Findings.SelectCode(jobend.CodeUnconfirmed) {
 		for _, node := range f.Subjects {
-			missing = append(missing, node.Name+": "+node.Detail)
+			lines = append(lines, node.Name+": "+node.Detail)
 		}
 	}
-	return append(out, output.Item{Key: "Opcodes", Value: ops}, output.Item{Key: "Log", Value: log}, output.Item{Key: "Progress", Value: progress}, output.Item{Key: "Unreachable", Value: missing})
+	return lines
 }
 
 // PrintFindings prints the findings that ListItems lacks, with all their subjects.
@@ -160,7 +176,11 @@ func (r Report) PrintFindings(ctx context.Context, a *core.App, indent string) {
 	if len(list) == 0 {
 		return
 	}
-	a.PrintData("%sFindings: |", indent)
+	title := "Findings: |"
+	if output.IsTerminal(a.Out) {
+		title = "findings:"
+	}
+	a.PrintData("%s%s", indent, title)
 	for _, line := range jobend.FormatInFull(list, a.DescribeReader(ctx)) {
 		a.PrintData("%s  %s", indent, line)
 	}

@@ -50,7 +50,7 @@ func showRenewalStatus(ctx context.Context, a *core.App) error {
 			wire.Renewals
 		}{r, left})
 	}
-	output.WriteItems(a.Out, append(r.ListItems(), listLaggingNodes(left)...))
+	output.WriteItems(a.Out, append(r.ListItems(a), listLaggingNodes(left)...))
 	r.PrintFindings(ctx, a, "")
 	return nil
 }

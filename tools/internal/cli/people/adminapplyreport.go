@@ -14,6 +14,7 @@ import (
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/jobrun"
 	"rolekey/tools/internal/jobend"
+	"rolekey/tools/internal/output"
 )
 
 // teamApplied is the JSON of admin apply.
@@ -124,13 +125,21 @@ func printTeamChange(a *core.App, c wire.TeamChange, s jobrun.Submission) {
 	if c.RenamedFrom != "" {
 		name = c.RenamedFrom + " to " + c.Name
 	}
-	a.PrintData("%s administrator %s: %s", s.ChooseWording(verb[0], verb[1]), name, describeNodeCounts(c.Nodes))
+	a.PrintData("%s administrator %s: %s", s.ChooseWording(verb[0], verb[1]), name, describeNodeCounts(a, c))
 	for _, change := range c.Changes {
 		a.PrintData(" - %s: %s", cmp.Or(accessWords[change[0]], change[0]), core.LocalizeTime(change[1]))
 	}
 }
 
-func describeNodeCounts(n wire.NodeCounts) string {
+func describeNodeCounts(a *core.App, c wire.TeamChange) string {
+	n := c.Nodes
+	if c.Action == wire.TeamAdd && output.IsTerminal(a.Out) { // a new person gains all
+		n.Gained = 0
+	}
+	return output.AdaptProse(a.Out, formatNodeCounts(n))
+}
+
+func formatNodeCounts(n wire.NodeCounts) string {
 	if n.After == 0 && n.Lost > 0 { // a node that is down may still accept the person
 		return fmt.Sprintf("loses root on %d node(s)", n.Lost)
 	}

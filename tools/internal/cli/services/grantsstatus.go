@@ -33,7 +33,11 @@ func newGrantsStatusCommand(a *core.App) *cobra.Command {
 			}
 			err := printGrantsStatus(a, t, got)
 			if wrong := wrongGrants(got); err == nil && wrong > 0 {
-				err = &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("%d node(s) do not have what they should have.", wrong)}
+				text := fmt.Sprintf("%d node(s) do not have what they should have.", wrong)
+				if wrong == 1 && a.IsInteractive() {
+					text = "1 node does not have what it should have."
+				}
+				err = &core.ExitError{Code: core.ExitFailed, Text: text}
 			}
 			return cmp.Or(err, checkRotations(got.Authorities))
 		},
@@ -79,7 +83,10 @@ func printGrantsStatus(a *core.App, t *output.Table[grantRow], s wire.GrantsStat
 	if len(rows) == 0 {
 		a.PrintNote("No node gets anything.")
 	}
-	rows = append(rows, listPersonRows(s.People)...)
+	for _, row := range listPersonRows(s.People) {
+		row.problem = output.AdaptProse(a.Out, row.problem)
+		rows = append(rows, row)
+	}
 	if err := core.PrintTable(a, t, rows); err != nil {
 		return err
 	}
