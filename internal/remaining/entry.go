@@ -133,6 +133,9 @@ const (
 	// lost their role during "gnt-cluster recover". Set a new value with "gnt-cluster secret set NAME", or
 	// dismiss the entry.
 	KnownSecret Reason = "known-secret"
+	// A former master candidate knows the SSH key that the candidates share, because that key was not replaced,
+	// for example with --no-rotate. Run "gnt-cluster renew-crypto --new-ssh-keys", or dismiss the entry.
+	KnownSharedKey Reason = "known-shared-key"
 	// A certificate of a service or person is revoked, but programs that do not read the revocation list
 	// (crl.pem) accept the certificate until it expires or its CA's key is replaced. Wait, or dismiss the
 	// entry if all your programs read the revocation list.

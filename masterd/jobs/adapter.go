@@ -48,6 +48,7 @@ func (m master) Confirm(ctx context.Context) (engine.Spread, error) {
 
 type (
 	remainingLister = access.Lister
+	lossProver      = access.Prover
 	rotationLister  = rotation.Lister
 )
 
@@ -61,6 +62,7 @@ type adapter struct {
 	verify.KeyFinder
 	verify.Locker
 	remainingLister
+	lossProver
 	access.ScopeChecker
 	rotationLister
 	driver *rotator.Driver
@@ -71,7 +73,8 @@ func adaptCluster(c Cluster, log *zap.Logger) fullCluster {
 	a := &adapter{
 		Cluster: c, Confirmer: assertOr[Confirmer](c, f), AccessCloser: assertOr[AccessCloser](c, f), Prover: assertOr[nodekeys.Prover](c, f),
 		GrantAsker: assertOr[verify.GrantAsker](c, f), KeyFinder: assertOr[verify.KeyFinder](c, f), Locker: assertOr[verify.Locker](c, f),
-		remainingLister: assertOr[access.Lister](c, f), ScopeChecker: assertOr[access.ScopeChecker](c, f),
+		remainingLister: assertOr[access.Lister](c, f), lossProver: assertOr[access.Prover](c, f),
+		ScopeChecker: assertOr[access.ScopeChecker](c, f),
 	}
 	a.driver = rotator.New(a)
 	a.rotationLister = assertOr[rotation.Lister](c, a.driver)

@@ -102,6 +102,7 @@ type Change struct {
 	Offline         *bool  `json:"offline,omitempty"`
 	AutoPromote     bool   `json:"auto_promote,omitempty"`
 	Force           bool   `json:"force,omitempty"`
+	NoRotate        bool   `json:"no_rotate,omitempty"`
 	NewName         string `json:"new_name,omitempty"`
 
 	Addresses []netip.Addr `json:"addresses,omitempty"`

@@ -33,7 +33,7 @@ var Topics = []Topic{
 		"option-ignored":    "The master runs an older release, and ignored one of your options.",
 	}},
 	{"Administrators", map[finding.Code]string{
-		"receipt":               "A summary of what the nodes did to enforce the removal of a person's SSH keys.",
+		"receipt":               "A summary of what the nodes did to enforce the removal of a person's SSH keys, or a node's loss of its role.",
 		"not-searched":          "The search for remaining access may be incomplete. For example, noded did not test whether an sshd still accepts the revoked key, or did not read the key files of some accounts.",
 		"access-expired":        "The person's expiry time has passed, so their keys do not work.",
 		"access-kept":           "The team file was applied only in part (--revoke-only), and a person still has access that the file does not allow.",
@@ -73,6 +73,8 @@ var Topics = []Topic{
 		"was-scoped":          "The node is or was in a scope, so people with that scope may have been root on it. If the node becomes a master candidate, any back door that they left there gives them root on all nodes.",
 	}},
 	{"Nodes", map[finding.Code]string{
+		"access-summary":       "One line that says what remains of the access of a node that has lost its role, and what was not checked.",
+		"not-checked":          "A check for the remaining access of a node did not run, or cannot see everything, on the listed nodes.",
 		"candidate-keys-lost":  "A master candidate has lost its keys and gets new ones.",
 		"candidate-not-ready":  "A node became a master candidate, but its keys could not be installed yet.",
 		"cleanup-failed":       "A node was demoted or removed, but a cleanup step failed, such as destroying its candidate keys or telling it of its removal.",

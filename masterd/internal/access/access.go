@@ -56,6 +56,7 @@ func ListRemaining(in Input) remaining.List {
 	a.visitStaleServices(out.add)
 	a.addKnownRoots(out)
 	a.addKnownSecrets(out)
+	a.addKnownSharedKeys(out)
 	a.addForgotten(out)
 	a.addReturned(out)
 	return out.list(a.dismissed)
@@ -108,6 +109,7 @@ func newAssessment(in Input) *assessment {
 		a.partial[k.Fingerprint] = append(a.partial[k.Fingerprint], k)
 		a.addKey(k)
 	}
+	a.addUnrecordedKeys()
 	a.addLimits()
 	slices.SortFunc(a.versions, cluster.Version.Compare)
 	for _, g := range in.Revocations.Cleared {

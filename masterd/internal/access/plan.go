@@ -24,10 +24,13 @@ type Questions struct {
 	Fresh bool
 }
 
-// HasRevokedSSHKeys reports whether the list depends on the nodes' reports at all.
+// HasRevokedSSHKeys reports whether the list depends on the nodes' reports at all. A node that has
+// lost its certificate has lost an SSH key, too, even if the state has no record of that.
 func (in Input) HasRevokedSSHKeys() bool {
-	return len(in.Revocations.Partial)+len(in.Revocations.Narrowed) > 0 ||
-		slices.ContainsFunc(in.Revocations.Keys, func(k state.RevokedKey) bool { return k.Credential == remaining.SSHKey && k.IsRevoked(in.Now) })
+	isRevoked := func(k state.RevokedKey) bool {
+		return (k.Credential == remaining.SSHKey || in.State.Params.SSHSetup) && k.IsRevoked(in.Now)
+	}
+	return len(in.Revocations.Partial)+len(in.Revocations.Narrowed) > 0 || slices.ContainsFunc(in.Revocations.Keys, isRevoked)
 }
 
 // ListQuestions returns the questions for the nodes that have something unsettled.

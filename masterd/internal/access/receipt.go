@@ -18,7 +18,7 @@ import (
 func DescribeSearch(in Input, people []string) (list finding.List) {
 	a := newAssessment(in)
 	keys := a.selectLatestKeys(people)
-	if len(keys) == 0 {
+	if len(keys) == 0 && (len(people) > 0 || !in.HasRevokedSSHKeys()) {
 		return nil
 	}
 	var r receipt
@@ -102,10 +102,16 @@ func (r receipt) String() string {
 	addPart(r.refusing, "sshd refuses it")
 	addPart(r.accepting, "sshd accepts it")
 	addPart(r.removed-r.refusing-r.accepting, "sshd not asked")
-	if r.ended == 1 {
-		parts = append(parts, "1 session ended")
-	} else if r.ended > 1 {
-		parts = append(parts, fmt.Sprintf("%d sessions ended", r.ended))
+	return strings.Join(parts, ", ") + formatEnded(r.ended)
+}
+
+// formatEnded returns the last part of a receipt.
+func formatEnded(sessions int) string {
+	switch sessions {
+	case 0:
+		return ""
+	case 1:
+		return ", 1 session ended"
 	}
-	return strings.Join(parts, ", ")
+	return fmt.Sprintf(", %d sessions ended", sessions)
 }

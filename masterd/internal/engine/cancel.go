@@ -40,7 +40,7 @@ func IsCancelPending(j *state.Job) bool { return j.Status == state.JobCanceling 
 var ErrCanceled = errors.New("the job is canceled")
 
 // finishCancellations marks the jobs whose cancellation is pending as canceled, until ctx ends. If one of them is running,
-// watchCancel stops it.
+// RunJob stops it.
 func (r *Runner) finishCancellations(ctx context.Context) error {
 	for {
 		changed := r.master.Watch()
@@ -58,34 +58,9 @@ func (r *Runner) finishCancellations(ctx context.Context) error {
 	}
 }
 
-// watchCancel returns a context that ends when the job is over. stop ends
-// the goroutine behind it and waits for it.
-func (r *Runner) watchCancel(ctx context.Context, id int64) (wanted context.Context, stop func()) {
-	wanted, cancel := context.WithCancelCause(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for {
-			changed := r.master.Watch()
-			if r.isOver(id) {
-				cancel(ErrCanceled)
-			}
-			select {
-			case <-changed:
-			case <-wanted.Done():
-				return
-			}
-		}
-	}()
-	return wanted, func() {
-		cancel(context.Canceled)
-		<-done
-	}
-}
-
 // isOver reports whether a job's cancellation is pending, or the job has ended or does not exist any more.
-func (r *Runner) isOver(id int64) bool {
-	j := r.master.State().Jobs[id]
+func isOver(s *state.State, id int64) bool {
+	j := s.Jobs[id]
 	return j == nil || j.Status.Ended() || IsCancelPending(j)
 }
 

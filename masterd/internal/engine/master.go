@@ -28,6 +28,7 @@ type Master interface {
 type Backend interface {
 	Nodes
 	access.Lister
+	access.Prover
 	access.ScopeChecker
 	rotation.Lister
 	rotator.Owner

@@ -35,7 +35,7 @@ var errSuspended = errors.New("a revocation goes first")
 
 // NextJob returns the job that is to run, or nil.
 func NextJob(s *state.State) *state.Job {
-	active := slices.DeleteFunc(slices.Collect(s.ActiveJobs()), IsCancelPending)
+	active := listQueue(s)
 	if len(active) == 0 {
 		return nil
 	}
@@ -50,6 +50,11 @@ func NextJob(s *state.State) *state.Job {
 		return own[i]
 	}
 	return own[0]
+}
+
+// listQueue returns the jobs that run or wait in the queue, in the order of their numbers.
+func listQueue(s *state.State) []*state.Job {
+	return slices.DeleteFunc(slices.Collect(s.ActiveJobs()), func(j *state.Job) bool { return IsCancelPending(j) || hasLeftQueue(j) })
 }
 
 // chooseBesideSync returns the job that is to run while root revokes nothing.
@@ -92,8 +97,8 @@ func MustYield(s *state.State, running *state.Job) bool {
 	case ops.HasTrait(running, ops.Yields):
 		return true
 	}
-	return slices.ContainsFunc(slices.Collect(s.ActiveJobs()), func(j *state.Job) bool {
-		return j.ID > running.ID && !IsCancelPending(j) && (j.IsRootRevocation() || j.IsSyncDemotion()) && !j.HasOp(func(op opcode.Request) bool { return op.DryRun })
+	return slices.ContainsFunc(listQueue(s), func(j *state.Job) bool {
+		return j.ID > running.ID && (j.IsRootRevocation() || j.IsSyncDemotion()) && !j.HasOp(func(op opcode.Request) bool { return op.DryRun })
 	})
 }
 

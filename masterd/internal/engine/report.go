@@ -27,6 +27,9 @@ type report struct {
 	result [2]string // its pair in the result of the operation; zero: see listResults
 }
 
+// noOperation is the op of a report that adds nothing to any result.
+const noOperation = -1
+
 // reportState is what the engine knows of the job's findings.
 type reportState struct {
 	reports []report
@@ -87,11 +90,18 @@ func (r *Run) RecordFindings(list finding.List) {
 
 // RecordAccess stores remaining access as findings of an operation. An entry is open if it is pending
 // and the operation awaits it; awaits may be nil. The log gets no line, because older commands print
-// the job's list of remaining access.
+// the job's list of remaining access. Only what makes the job incomplete is an error.
 func (r *Run) RecordAccess(op int, list remaining.List, awaits func(remaining.Entry) bool) {
+	isLate := map[string]bool{}
+	for _, u := range r.ListUnreachable() {
+		isLate[u.Node] = true
+	}
 	for i, f := range list.ListFindings() {
 		e := list[i]
 		f.Advisory = f.Advisory || awaits == nil || !awaits(e)
+		if f.Advisory && !r.DryRun && !isLate[string(e.Node)] {
+			f.Severity = finding.Warning
+		}
 		r.addReport(report{Finding: f, op: op, result: [2]string{opcode.ResultIncomplete, cmp.Or(string(e.Node), WholeCluster)}})
 		if e.Reason == remaining.Unreachable {
 			r.advised = append(r.advised, string(e.Node))

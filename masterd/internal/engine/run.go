@@ -28,6 +28,7 @@ type Run struct {
 	LastSpread Spread           // as the nodes last reported it
 	Late       []cluster.NodeID // nodes that have used up their time in this job
 	Preview    remaining.List   // the access that would remain after a dry run
+	Surveyed   time.Time        // when the survey after a loss of role began
 
 	operationState
 	reportState
@@ -57,13 +58,18 @@ func (r *Run) Now() time.Time { return r.Master.Now() }
 // Body returns the running operation as the job stores it.
 func (r *Run) Body() json.RawMessage { return r.Job.Ops[r.Index] }
 
-func (r *Run) runOperations(ctx context.Context) error {
+// restoreResults takes over what the job has stored of its operations.
+func (r *Run) restoreResults() {
 	r.Update.OpStatus = slices.Clone(r.Job.OpStatus)
 	r.Update.OpResult = slices.Clone(r.Job.OpResult)
 	for len(r.Update.OpResult) < len(r.Job.Ops) {
 		r.Update.OpResult = append(r.Update.OpResult, json.RawMessage("null"))
 	}
 	r.restoreFindings()
+}
+
+func (r *Run) runOperations(ctx context.Context) error {
+	r.restoreResults()
 	if err := r.checkSubmitter(); err != nil {
 		return err
 	}
@@ -201,12 +207,7 @@ func (r *Run) IsRemoteJob() bool {
 
 // AreOthersWaiting reports whether other jobs are queued.
 func (r *Run) AreOthersWaiting() bool {
-	for j := range r.State().ActiveJobs() {
-		if j.ID != r.Job.ID && !IsCancelPending(j) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(listQueue(r.State()), func(j *state.Job) bool { return j.ID != r.Job.ID })
 }
 
 // Submit queues a job of one operation for the actor of this job.

@@ -29,6 +29,7 @@ func New(m Master, t *Table, log *zap.Logger) *Runner { return &Runner{master: m
 func (r *Runner) Run(ctx context.Context) error {
 	tasks := task.New(ctx)
 	tasks.Go("run jobs", r.runQueue)
+	tasks.Go("finish surveys", r.finishSurveys)
 	tasks.Go("cancel jobs", r.finishCancellations)
 	if err := tasks.Wait(); err != nil {
 		return err
@@ -51,6 +52,29 @@ func (r *Runner) runQueue(ctx context.Context) error {
 	}
 }
 
+// watchState returns a context that ends with a cause when a condition holds. stop ends the
+// goroutine behind it and waits for it.
+func (r *Runner) watchState(ctx context.Context, cause error, holds func(*state.State) bool) (watched context.Context, stop func()) {
+	watched, cancel := context.WithCancelCause(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for {
+			changed := r.master.Watch()
+			if holds(r.master.State()) {
+				cancel(cause)
+			}
+			if AwaitChannel(watched, changed) != nil {
+				return
+			}
+		}
+	}()
+	return watched, func() {
+		cancel(context.Canceled)
+		<-done
+	}
+}
+
 // withPerson returns a context whose commits name the job's person in the audit log.
 func withPerson(ctx context.Context, j *state.Job) context.Context {
 	return audit.WithCaller(ctx, audit.Caller{Person: j.Person})
@@ -65,7 +89,7 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 	turn, endTurn := r.watchTurn(ctx, j.ID)
 	defer endTurn()
 	run := &Run{Master: r.master, table: r.table, Job: j, Update: state.JobUpdate{ID: j.ID}, Began: findStartState(r.master.State(), j)}
-	wanted, stop := r.watchCancel(turn, j.ID)
+	wanted, stop := r.watchState(turn, ErrCanceled, func(s *state.State) bool { return isOver(s, j.ID) })
 	err := task.Contain(func() error { return run.runOperations(wanted) }) // or every master would resume the job, and fail
 	stop()
 	if ctx.Err() != nil {
@@ -77,20 +101,46 @@ func (r *Runner) RunJob(ctx context.Context, j *state.Job) error {
 	if isLeadershipLost(err) {
 		return fmt.Errorf("run job %d: %w", j.ID, err)
 	}
-	if r.isOver(j.ID) {
+	if isOver(r.master.State(), j.ID) {
 		r.log.Info("job canceled", zap.Int64("job", j.ID), zap.Strings("summary", j.Summary))
 		return nil
 	}
 	if err != nil && run.IsCanceling() && !run.HasCommitted() {
 		err = ErrCanceled
 	}
-	for _, finish := range r.table.Finish {
-		err = errors.Join(err, task.Contain(func() error { return finish(turn, run, err) }))
-	}
+	return r.finishJob(ctx, turn, run, err)
+}
+
+// finishJob does what follows the operations of a job. err is why they have failed.
+func (r *Runner) finishJob(ctx, turn context.Context, run *Run, err error) error {
+	err = errors.Join(err, task.Contain(func() error {
+		r.table.Settle(turn, run, err)
+		return nil
+	}))
 	if isSuspended(turn) {
 		return r.suspendJob(ctx, run)
 	}
-	r.log.Info("job ended", zap.Int64("job", j.ID), zap.Strings("summary", j.Summary), zap.Error(err))
+	complete, surveyErr := r.surveyInQueue(ctx, run)
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err = errors.Join(err, surveyErr); err == nil && !complete { // a failed job ends, and says what it has not checked
+		return r.leaveQueue(ctx, run)
+	}
+	err = errors.Join(err, r.recordAccess(turn, run))
+	if isSuspended(turn) {
+		return r.suspendJob(ctx, run)
+	}
+	return r.endJob(ctx, run, err)
+}
+
+func (r *Runner) recordAccess(ctx context.Context, run *Run) error {
+	return task.Contain(func() error { return r.table.RecordAccess(ctx, run) })
+}
+
+// endJob records how a job has ended.
+func (r *Runner) endJob(ctx context.Context, run *Run, err error) error {
+	r.log.Info("job ended", zap.Int64("job", run.Job.ID), zap.Strings("summary", run.Job.Summary), zap.Error(err))
 	if err := run.recordEnd(ctx, err); ctx.Err() == nil {
 		return err
 	}

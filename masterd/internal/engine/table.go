@@ -80,8 +80,15 @@ type Table struct {
 	CheckOptions func(r *Run) error
 	// WarnOfCommand logs the side effects of a command, before its commit and in a dry run.
 	WarnOfCommand func(r *Run, command func() (kind string, body any))
-	// Finish runs in order before a job ends, so that no operation can forget it.
-	Finish []func(ctx context.Context, r *Run, failed error) error
+
+	// These run in their order before a job ends, so that no operation can forget them.
+
+	// Settle waits until the services follow what the job has changed.
+	Settle func(ctx context.Context, r *Run, failed error)
+	// Survey asks the nodes after a loss of role. It reports nothing, and may be stopped and run again.
+	Survey func(ctx context.Context, r *Run)
+	// RecordAccess reports what remains of the access that the job has taken away.
+	RecordAccess func(ctx context.Context, r *Run) error
 }
 
 func (t *Table) findOperation(id string) (op Operation, ok bool) {

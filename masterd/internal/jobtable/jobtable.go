@@ -3,7 +3,6 @@
 package jobtable
 
 import (
-	"context"
 	"slices"
 
 	"rolekey/masterd/internal/engine"
@@ -24,11 +23,7 @@ var Table = &engine.Table{
 		grantops.WarnOfLostFiles(r, command)
 		accessops.WarnOfMapFormat(r, command)
 	},
-	Finish: []func(context.Context, *engine.Run, error) error{
-		func(ctx context.Context, r *engine.Run, failed error) error {
-			grantops.SettleGrants(ctx, r, failed)
-			return nil
-		},
-		accessops.RecordRemaining,
-	},
+	Settle:       grantops.SettleGrants,
+	Survey:       accessops.SurveyNodes,
+	RecordAccess: accessops.RecordRemaining,
 }

@@ -38,6 +38,15 @@ func (w *world) Audit(e audit.Event) { w.audited = append(w.audited, e) }
 
 func (w *world) DescribeSearch([]string) finding.List { return nil }
 
+func (w *world) SurveyNodes(context.Context, []cluster.NodeID) {}
+
+func (w *world) ProveLoss(loss access.Loss) access.Proof {
+	s := w.State()
+	proof := access.ProveLoss(access.Input{State: s, Revocations: s.ListRevocations()}, loss)
+	proof.Findings = nil // the machines send no reports
+	return proof
+}
+
 func (w *world) PreviewRemaining(context.Context, *state.State) remaining.List { return w.remaining }
 
 func (w *world) ListKeySources() []cluster.Name { return w.keySources }

@@ -97,6 +97,15 @@ func (m Missing) PreviewRemaining(_ context.Context, st *state.State) remaining.
 // DescribeSearch implements access.Lister.
 func (Missing) DescribeSearch([]string) finding.List { return nil }
 
+// SurveyNodes implements access.Prover.
+func (Missing) SurveyNodes(context.Context, []cluster.NodeID) {}
+
+// ProveLoss implements access.Prover.
+func (m Missing) ProveLoss(loss access.Loss) access.Proof {
+	st := m.State()
+	return access.ProveLoss(access.Input{State: st, Revocations: st.ListRevocations(), Now: m.Now()}, loss)
+}
+
 // Rotations implements rotation.Lister.
 func (m Missing) Rotations() []grants.Rotation {
 	return m.PreviewRotations(context.Background(), m.State())

@@ -13,18 +13,21 @@ import (
 
 // RecordRemaining adds to the job's last update what remains of the access that its operations
 // took away, and where they are incomplete. A job that failed may have changed something, too.
-func RecordRemaining(ctx context.Context, r *engine.Run, _ error) error {
+func RecordRemaining(ctx context.Context, r *engine.Run) error {
 	list := slices.Concat(r.Preview, grantops.ReportExposed(ctx, r))
 	r.RecordAccess(r.Index, r.Preview.OmitReason(remaining.KnownRoot), nil) // package grantops has reported those
 	for i, raw := range r.Job.Ops {
-		succeeded := r.Update.OpStatus[i] == state.JobSuccess
-		if succeeded && opcode.ChangesPeople(opcode.ID(raw)) {
+		if r.Update.OpStatus[i] == state.JobSuccess && opcode.ChangesPeople(opcode.ID(raw)) {
 			r.AppendResults(i, opcode.ResultJobCanceled, r.ListCanceled())
 		}
-		if opcode.ParseOptions(raw).DryRun || !succeeded && (i != r.Index || !r.HasCommitted()) {
+		if !isInEffect(r, i) {
 			continue
 		}
-		list = append(list, recordSelection(ctx, r, i)...)
+		entries := recordSelection(ctx, r, i)
+		if opcode.ParseRequest(raw).TakesRole() {
+			entries = mergeEntries(recordProof(r, i), entries)
+		}
+		list = append(list, entries...)
 		if len(opcode.ParseRequest(raw).ListRemovedPeople()) > 0 {
 			warnOfKeySources(r)
 		}
@@ -33,6 +36,21 @@ func RecordRemaining(ctx context.Context, r *engine.Run, _ error) error {
 		}
 	}
 	return r.Update.SetRemaining(list, r.State().FeatureLevel)
+}
+
+// isInEffect reports whether an operation has succeeded, or has failed after its commit.
+func isInEffect(r *engine.Run, op int) bool {
+	hasRun := r.Update.OpStatus[op] == state.JobSuccess || op == r.Index && r.HasCommitted()
+	return hasRun && !opcode.ParseOptions(r.Job.Ops[op]).DryRun
+}
+
+// mergeEntries appends the further entries that a list lacks.
+func mergeEntries(list, further remaining.List) remaining.List {
+	known := map[string]bool{}
+	for _, e := range list {
+		known[e.ID] = true
+	}
+	return append(list, slices.DeleteFunc(further, func(e remaining.Entry) bool { return known[e.ID] })...)
 }
 
 // recordSelection records and returns the entries that concern an operation.

@@ -21,7 +21,8 @@ type selection struct {
 }
 
 // makeSelection returns nil for an operation that takes no access away. It looks at the request and at
-// the record of revocations, so that a repeated command shows the same entries.
+// the record of revocations, so that a repeated command shows the same entries. It leaves the
+// credentials of a node that loses its role to recordProof.
 func makeSelection(s *state.State, raw json.RawMessage) *selection {
 	renew, err := ops.ClusterRenewCrypto.Decode(raw)
 	request := opcode.ParseRequest(raw)
@@ -39,14 +40,8 @@ func makeSelection(s *state.State, raw json.RawMessage) *selection {
 		return &selection{covers: isByNodeKey, awaits: isByNodeKey, fresh: true}
 	case id == opcode.ClusterLock:
 		return &selection{covers: opensDisk, fresh: s.Lock.On}
-	case request.TakesRole() && request.EndsScopes():
-		return makeNodeSelection(resolveNodeName(s, request.Node)).join(makeScopeSelection(s, request.Node))
-	case id == opcode.NodeRemove:
-		return makeNodeSelection(resolveNodeName(s, request.Node)).join(makeBastionSelection(s, request.Node))
-	case request.SetsAddresses():
+	case id == opcode.NodeRemove, request.SetsAddresses():
 		return makeBastionSelection(s, request.Node)
-	case request.TakesRole():
-		return makeNodeSelection(resolveNodeName(s, request.Node))
 	case request.EndsScopes(), id == opcode.TagsDel && request.IsRevocation():
 		return makeScopeSelection(s, request.NodeRef())
 	}
@@ -108,44 +103,37 @@ func makeScopeSelection(s *state.State, ref string) *selection {
 	return &selection{covers: covers, awaits: covers, fresh: true}
 }
 
-// join adds another selection, which may be nil, to one that awaits nothing.
-func (s *selection) join(o *selection) *selection {
-	if o == nil {
-		return s
-	}
-	return &selection{covers: func(e remaining.Entry) bool { return s.covers(e) || o.covers(e) }, awaits: o.awaits, fresh: s.fresh || o.fresh}
-}
-
 // MakePersonHolder returns the holder of a person's credentials.
 func MakePersonHolder(name string) remaining.Holder {
 	return remaining.Holder{Kind: remaining.Person, Name: name}
 }
 
-// resolveNodeName returns the name of a present or removed node.
-func resolveNodeName(s *state.State, ref string) string {
+// resolveNode returns a present or removed node.
+func resolveNode(s *state.State, ref string) (cluster.NodeID, cluster.Name) {
 	if n := s.Find(ref); n != nil {
-		return string(n.Name)
+		return n.UUID, n.Name
 	}
 	removed, _ := nodeops.FindRemoved(s, ref)
-	return string(removed.Name)
+	return removed.UUID, removed.Name
 }
 
-// makeNodeSelection covers the credentials that a node had, and those that still work on it
-// because it gets no maps or has not locked its disk anew. A role change does not wait for the
-// reports of all nodes, so it leaves out the entries that say only that a report is missing.
-func makeNodeSelection(name string) *selection {
+// matchNode returns a test for the credentials that a node had, and those that still work on it
+// because it gets no maps or has not locked its disk anew. It leaves out the entries that say only
+// that a report is missing.
+func matchNode(name cluster.Name) func(remaining.Entry) bool {
 	reasons := []remaining.Reason{remaining.RemovedMachine, remaining.Offline, remaining.OldLock}
-	return &selection{covers: func(e remaining.Entry) bool {
-		had := e.Holder == remaining.Holder{Kind: remaining.Node, Name: name} || e.Holder == remaining.SharedSSHKey
-		return had && e.Reason != remaining.Unknown || string(e.Node) == name && slices.Contains(reasons, e.Reason)
-	}}
+	return func(e remaining.Entry) bool {
+		had := e.Holder == remaining.Holder{Kind: remaining.Node, Name: string(name)} || e.Holder == remaining.SharedSSHKey
+		return had && e.Reason != remaining.Unknown || e.Node == name && slices.Contains(reasons, e.Reason)
+	}
 }
 
 // makeRenewalSelection covers the replaced keys of nodes, and the disks that a revoked key opens.
 // A new authority is incomplete while there is such a disk, because it holds the old one.
 func makeRenewalSelection(s *state.State, op ops.RenewRequest) *selection {
 	if op.Node != "" {
-		return makeNodeSelection(resolveNodeName(s, op.Node))
+		_, name := resolveNode(s, op.Node)
+		return &selection{covers: matchNode(name)}
 	}
 	covers := func(e remaining.Entry) bool {
 		ofNode := e.Holder.Kind == remaining.Node && e.Holder.Name != string(e.Node) || e.Holder == remaining.SharedSSHKey

@@ -26,11 +26,16 @@ func AddSharedKeyStep(r *engine.Run, left *engine.Checkpoint) {
 	case !isSharing(r):
 		return
 	case r.NoRotate:
-		r.ReportWarning("shared-key-known", finding.AboutNode(left.Node.Name, "anybody with this key and the address of a candidate can still log in to every node"),
-			"knows the SSH key that the master candidates share", finding.RunInCluster("gnt-cluster renew-crypto --new-ssh-keys").WithCondition("to replace it"))
+		WarnOfSharedKey(r, left.Node.Name)
 		return
 	}
 	RetireSharedKeys(left, roles.SharedSSHKeys(r.State()))
+}
+
+// WarnOfSharedKey says that a former candidate knows the shared SSH key.
+func WarnOfSharedKey(r *engine.Run, node cluster.Name) {
+	r.ReportWarning("shared-key-known", finding.AboutNode(node, "anybody with this key and the address of a candidate can still log in to every node"),
+		"knows the SSH key that the master candidates share", finding.RunInCluster("gnt-cluster renew-crypto --new-ssh-keys").WithCondition("to replace it"))
 }
 
 // RetireSharedKeys makes the replacement of shared SSH keys the first step. It waits for no login.
