@@ -28,13 +28,13 @@ func (j *Job) listResultLines() (lines []string) {
 	return lines
 }
 
-// describeSpread returns the job's last count of the nodes that have the change. If something is
-// open, that count would read as success, so only the offline nodes are named.
-func (j *Job) describeSpread(isOpen bool) string {
+// describeSpread returns the job's last count of the nodes that have the change. Where that
+// count would read as success, or a receipt has its own, only the offline nodes are named.
+func (j *Job) describeSpread(omitsCount bool) string {
 	for _, p := range slices.Backward(j.Progress) {
 		switch offline, ok := legacy.ParseSpread(p.Text); {
 		case !ok:
-		case !isOpen:
+		case !omitsCount:
 			return LocalizeTimes(p.Text)
 		case offline != "":
 			return "Nodes that are offline and not counted: " + offline

@@ -23,14 +23,15 @@ func (e Ending) formatText(list, all finding.List, reader finding.Reader) (lines
 		}
 	}
 	add(e.Quiet, e.formatHeadline(open))
-	for _, receipt := range list.SelectCode(remaining.CodeReceipt) {
-		add(e.Quiet || e.Result == "", receipt.Text)
+	isProved := len(list.SelectCode(remaining.CodeSummary)) > 0
+	for _, f := range list.SelectCode(remaining.CodeReceipt, remaining.CodeSummary) {
+		add(e.Quiet || e.Result == "" && !isProved, f.Text)
 	}
-	list = slices.DeleteFunc(list, func(f finding.Finding) bool { return f.Code == remaining.CodeReceipt })
+	list = slices.DeleteFunc(list, isPartOfResult)
 	add(e.Quiet, e.Details...)
 	if e.View == ShowAll {
 		add(false, e.Job.listResultLines()...)
-		add(true, e.Job.describeSpread(len(open) > 0))
+		add(true, e.Job.describeSpread(len(open) > 0 || isProved))
 	}
 	isCut, omitted := false, "all of them"
 	if e.IsTerminal {
@@ -57,6 +58,11 @@ func (e Ending) formatText(list, all finding.List, reader finding.Reader) (lines
 		add(false, "The cluster keeps trying; you need not repeat the command.")
 	}
 	return lines
+}
+
+// isPartOfResult reports whether the first lines say what a finding says. The summary names what was not checked.
+func isPartOfResult(f finding.Finding) bool {
+	return f.Code == remaining.CodeReceipt || f.Code == remaining.CodeSummary || f.Code == remaining.CodeNotChecked
 }
 
 func (e Ending) formatHeadline(open finding.List) string {

@@ -83,8 +83,14 @@ func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node stri
 	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, func(e *jobend.Ending) error {
 		out, err := decodeNodeChange(e.Job, node)
 		e.JSON = roleChanged{ModifyReport: out, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
-		if a.AsJSON || len(out.Changes) == 0 {
+		switch {
+		case a.AsJSON || err != nil:
 			return err
+		case len(out.Changes) == 0:
+			a.PrintNote("%s", describeUnchanged(node, m))
+			return nil
+		case wantsSentence(a) && !s.DryRun && describeRoleChange(ctx, a, e, node, out.Changes):
+			return nil
 		}
 		a.PrintData("%s node %s", s.ChooseWording("Modified", "Would modify"), node)
 		for _, c := range out.Changes {
@@ -122,8 +128,7 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 				job := e.Job
 				e.JSON = roleChanged{ModifyReport{job.ID, args[0], [][2]string{}, job.Unreachable}, job.Remaining, job.ListIncomplete(), jobrun.DecodeLastKeys(job)}
 				if !s.DryRun {
-					e.Result, e.Quiet = "Node "+args[0]+" is removed.", true
-					e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
+					describeRemoval(cmd.Context(), a, e, args[0])
 				}
 				return nil
 			})
@@ -133,4 +138,14 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 	s.AddFlags(cmd)
 	s.AddRotateFlag(cmd)
 	return cmd
+}
+
+// describeRemoval sets the result of a removal. Scripts get it only together with the proof.
+func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node string) {
+	e.Result, e.Quiet = "Node "+node+" is removed.", len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0
+	e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
+	if wantsSentence(a) && len(e.Job.Findings.SelectCode(remaining.CodeReceipt)) > 0 { // it was a candidate
+		describeLoss(e, "Removed "+node)
+		noteSingleVoter(e, fetchMap(ctx, a))
+	}
 }

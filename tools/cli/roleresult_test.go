@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/termtest"
+)
+
+func TestRoleChangesReadAsSentences(t *testing.T) {
+	const (
+		receipt = "2 of 2 nodes refuse its certificate and SSH key"
+		summary = "Remaining access of node2: none found; not checked: another source of keys (node3)"
+		demoted = `["master_candidate","False"]`
+		voter   = "Only node1.lab.test votes"
+	)
+	proof := finding.List{
+		{Code: remaining.CodeReceipt, Severity: finding.OK, Advisory: true, Text: receipt},
+		{Code: remaining.CodeNotChecked, Severity: finding.OK, Advisory: true, Text: "not checked: another source of keys"},
+		{Code: remaining.CodeSummary, Severity: finding.OK, Advisory: true, Text: summary},
+	}
+	for _, c := range []struct {
+		command, changes string
+		findings         finding.List
+		want             []string // the beginnings of all lines
+	}{
+		{"demote node2", demoted, proof, []string{"Demoted node2: " + receipt, summary, voter}},
+		{"demote node2", demoted, nil, []string{"Demoted node2", voter}},
+		{"demote node2", "", proof, []string{"Nothing changed: node2 is not a master candidate.", receipt, summary}},
+		{"modify -D yes node2", demoted + `,["drained","True"]`, proof, []string{"Drained node2: " + receipt, summary, voter}},
+		{"modify -O yes node2", `["offline","True"]`, proof, []string{"Set node2 offline: " + receipt, summary}},
+		{"modify -O no node2", `["offline","False"]`, nil, []string{"Modified node node2", " - offline -> False"}},
+		{"remove node2", "", proof, []string{"Removed node2: " + receipt, summary, "If its machine still runs", voter}},
+		{"promote node2", `["master_candidate","True"]`, nil, []string{"Promoted node2: it may call every node, log in there as root", voter}},
+		{"promote node2", "", nil, []string{"Nothing changed: node2 is a master candidate already."}},
+	} {
+		m := threeNodes(t)
+		m.b.OnSubmit = func(id int64, _ map[string]any) {
+			u := succeeds("[" + c.changes + "]")
+			u.ID, u.Findings = id, c.findings
+			m.b.Do(state.KindJobUpdate, u)
+		}
+		m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelEvidence})
+		shown := termtest.Capture(t, func(tty *os.File) {
+			if code := m.runAs(func(*app) {}, tty, tty, Node, strings.Fields(c.command)...); code != ExitOK {
+				t.Errorf("%s: exit code %d", c.command, code)
+			}
+		})
+		lines := strings.Split(strings.TrimSpace(shown), "\n")
+		for i, want := range c.want {
+			if len(lines) != len(c.want) || !strings.HasPrefix(lines[i], want) {
+				t.Errorf("%s: no line %q:\n%s", c.command, want, shown)
+			}
+		}
+		if r := m.script(Node, strings.Fields(c.command)...); strings.HasSuffix(r.err, summary+"\n") != (c.findings != nil) && c.command != "remove node2" {
+			t.Errorf("%s in a script: %+v", c.command, r)
+		}
+	}
+}
