@@ -29,7 +29,7 @@ func (m *member) reportAccess(ctx context.Context, searchAgain bool) rpc.AccessR
 
 // searchKeys asks sshd about lost keys, and looks for them in other accounts.
 func (m *member) searchKeys(ctx context.Context, again bool) *rpc.KeySearch {
-	v, out := m.view(), &rpc.KeySearch{}
+	v, out := m.view(), &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)
 	if err != nil || v.Map == nil || m.cfg.simulated {
 		return out // the list of root's keys has the error
@@ -45,7 +45,7 @@ func (m *member) searchKeys(ctx context.Context, again bool) *rpc.KeySearch {
 		},
 	})
 	offers.Wait()
-	out.Accounts, out.Notes, out.NodeKeys = accounts, slices.Concat(out.Notes, notes), true
+	out.Accounts, out.Notes = accounts, slices.Concat(out.Notes, notes)
 	return out
 }
 
