@@ -18,6 +18,7 @@ func (m *member) serveAccess(ctx context.Context, q *rpc.Request) (any, error) {
 
 // reportAccess takes the inventory by which the master, noded deny and noded check judge.
 func (m *member) reportAccess(ctx context.Context, searchAgain bool) rpc.AccessReport {
+	ctx = m.sshd.ShareEndpoints(ctx)
 	// The version comes first, so that the report is at least as new as it says.
 	out := rpc.AccessReport{Version: m.view().At()}
 	out.RootKeys = m.listRootKeys(ctx)
