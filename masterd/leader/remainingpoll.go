@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"time"
@@ -9,12 +10,15 @@ import (
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/masterd/internal/access"
+	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
 
 // Times of the requests in the background.
 const (
 	accessRound = time.Second
+	// revocationPause is the longest time for which the job of a revocation holds up these requests.
+	revocationPause = 5 * time.Second
 	// A node with something unsettled is asked again after a pause that doubles.
 	minAccessPause = time.Second
 	maxAccessPause = 45 * time.Second
@@ -79,6 +83,9 @@ func (l *Leader) isAccessDue(st *state.State) bool {
 // nothing was unsettled. It leaves silent nodes to the reconciler, which finds out when they
 // are back.
 func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
+	if isRevoking(l.cfg.Raft.State(), l.now()) {
+		return false
+	}
 	in := l.observeAccess()
 	l.access.forgetRemoved(in)
 	open, interval := access.ListQuestions(in), l.choosePollInterval(in)
@@ -99,6 +106,17 @@ func (l *Leader) pollAccess(ctx context.Context) (settled bool) {
 		l.storeConfirmations(ctx)
 	}
 	return len(open) == 0
+}
+
+// isRevoking reports whether a job has just begun to take access away. It asks the nodes itself when
+// all have its map, and each that is asked before that would offer the lost keys to its sshd twice.
+func isRevoking(st *state.State, now time.Time) bool {
+	for j := range st.ActiveJobs() {
+		if now.Sub(cmp.Or(j.Start, j.Received)).Abs() < revocationPause && j.HasOp(opcode.Request.IsRevocation) {
+			return true
+		}
+	}
+	return false
 }
 
 // spreadPolls returns the shortest interval at which that many nodes are asked.
