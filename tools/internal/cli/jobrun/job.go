@@ -27,6 +27,7 @@ type Submission struct {
 	Submit  bool // submit the job and do not wait
 	PrintID bool
 	DryRun  bool // only check and print what would change
+	Plain   bool // the job's log is the command's result: see NewPlainFollower
 
 	NoRotate    bool // keep the shared SSH key although a node loses its role
 	IgnoreHooks bool
@@ -93,7 +94,11 @@ func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describ
 	case s.PrintID:
 		fmt.Fprintln(a.Out, id)
 	}
-	state, err := AwaitJob(ctx, a, id, NewOwnFollower(a, id))
+	newFollower := NewOwnFollower
+	if s.Plain {
+		newFollower = NewPlainFollower
+	}
+	state, err := AwaitJob(ctx, a, id, newFollower(a, id))
 	e := jobend.Ending{Job: state.Job, DryRun: s.DryRun}
 	if err = cmp.Or(err, state.DecodeError(id)); err == nil {
 		err = describe(&e)

@@ -30,7 +30,7 @@ type renewFlags struct {
 
 // NewRenewCommand returns the command renew-crypto.
 func NewRenewCommand(a *core.App) *cobra.Command {
-	var f renewFlags
+	f := renewFlags{Submission: jobrun.Submission{Plain: true}}
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "renew-crypto",
 		Short: "Replace keys and certificates without stopping the cluster",
@@ -188,7 +188,9 @@ type RenewReport struct {
 }
 
 func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICertificate) error {
-	a.PrintNote("%s", f.ChooseWording("Replacing the selected keys. Run gnt-cluster verify afterwards.", "Checking what would be replaced."))
+	if !a.IsInteractive() { // a terminal has the status line
+		a.PrintNote("%s", f.ChooseWording("Replacing the selected keys. Run gnt-cluster verify afterwards.", "Checking what would be replaced."))
+	}
 	if f.ClusterCertificate && !f.DryRun {
 		adviseNewBackup(a)
 	}
@@ -211,13 +213,13 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		a.PrintResult("The certificate of %s is installed for the remote API, on all master candidates.", f.certFile)
 	}
 	if !f.Any() {
-		return a.End(ctx, jobend.Ending{JSON: out, Result: f.describeSuccess(), Quiet: true})
+		return a.End(ctx, jobend.Ending{JSON: out})
 	}
 	return jobrun.RunJob(ctx, a, f.Submission, http.MethodPut, "/2/renew-crypto", f.Renew, func(e *jobend.Ending) error {
 		out.Job, out.Unreachable, out.Remaining = &e.Job.ID, e.Job.Unreachable, e.Job.Remaining
 		out.Incomplete, out.Waiting = e.Job.ListIncomplete(), e.Job.ListWaiting()
 		e.JSON = out
-		if !e.Job.ListFindings().LeavesOpen() {
+		if !jobrun.ShortenEnding(a, e) && !e.Job.ListFindings().LeavesOpen() {
 			e.Result, e.Quiet = f.describeSuccess(), true
 		}
 		return nil
@@ -229,7 +231,7 @@ func adviseNewBackup(a *core.App) {
 	a.PrintNote("The cluster gets a new CA, so make a new backup afterwards. After a restore of an earlier one, you would have to add all nodes again.")
 }
 
-// describeSuccess returns the result of a renewal that leaves nothing open.
+// describeSuccess returns the result of a renewal that leaves nothing open, if its log does not say it.
 func (f *renewFlags) describeSuccess() string {
 	if f.DryRun || f.Step {
 		return ""

@@ -94,7 +94,7 @@ func abortRenewal(ctx context.Context, a *core.App) error {
 			return err
 		}
 	}
-	state, err := jobrun.AwaitJob(ctx, a, j.ID, jobrun.NewOwnFollower(a, j.ID))
+	state, err := jobrun.AwaitJob(ctx, a, j.ID, jobrun.NewPlainFollower(a, j.ID))
 	switch {
 	case err != nil || state.Status == "canceled":
 	case state.Status == "success":
@@ -111,5 +111,8 @@ func resumeRenewal(ctx context.Context, a *core.App) error {
 	if err != nil {
 		return err
 	}
-	return jobrun.FollowJob(ctx, a, jobrun.Submission{}, j.ID, func(*jobend.Ending) error { return nil })
+	return jobrun.FollowJob(ctx, a, jobrun.Submission{Plain: true}, j.ID, func(e *jobend.Ending) error {
+		jobrun.ShortenEnding(a, e)
+		return nil
+	})
 }
