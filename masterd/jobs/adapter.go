@@ -28,7 +28,12 @@ type master struct {
 	c fullCluster
 }
 
-func convertSpread(s Spread, err error) (engine.Spread, error) { return engine.Spread(s), err }
+func convertSpread(s Spread, err error) (engine.Spread, error) {
+	return engine.Spread{
+		Done: s.Done, All: s.All, Unreachable: s.Unreachable, Unsaved: s.Unsaved, Problems: s.Problems, Notes: s.Notes,
+		NotAskingNodes: s.NotAskingNodes, PeopleUntil: s.PeopleUntil, Faults: s.Faults,
+	}, err
+}
 
 func (m master) Change(ctx context.Context, kind string, body any, actor, request string) (engine.Spread, error) {
 	return convertSpread(m.c.Change(ctx, kind, body, actor, request))

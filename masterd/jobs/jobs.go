@@ -32,9 +32,9 @@ type Spread struct {
 	Unsaved     []string // warnings about nodes that confirmed it and cannot store it
 	Problems    []string // of nodes that confirmed it, as "node: text"
 	Notes       []string // other lines for the job's log
-	NotAsking   []string // warnings about nodes whose sshd does not follow ssh_authorize=command
+	NotAsking   []string // not read; jobs describe NotAskingNodes by their Faults
 
-	NotAskingNodes []cluster.Name // the nodes of NotAsking
+	NotAskingNodes []cluster.Name // nodes whose sshd does not follow ssh_authorize=command
 
 	// PeopleUntil says when the SSH keys of people expire on an unreachable node, by its name.
 	PeopleUntil map[string]time.Time

@@ -89,7 +89,7 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 
 func (w worker) summarizeOutcome(o Outcome) engine.Spread {
 	s := engine.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
-	s.NotAsking, s.NotAskingNodes = listNotAsking(w.State(), o.acks)
+	s.NotAskingNodes = listNotAsking(w.State(), o.acks)
 	s.Faults = map[cluster.Name]fault.List{}
 	for id, ack := range o.acks {
 		if len(ack.Faults) > 0 {

@@ -14,6 +14,8 @@ import (
 	"rolekey/masterd/rapi/wire"
 )
 
+//testsum:norace the package starts no goroutines
+
 func must(t *testing.T, text string) *Filter {
 	t.Helper()
 	f, err := Parse(text)
