@@ -87,7 +87,15 @@ func TestG4LaterSession(t *testing.T) {
 	if err := s.Settle(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-before.Exited; err == nil || !after.Alive() {
-		t.Error("the session from before goes on, or the later one does not")
+	select {
+	case err := <-before.Exited:
+		if err == nil {
+			t.Error("the session from before has ended by itself")
+		}
+	case <-time.After(patience):
+		t.Error("the session from before goes on")
+	}
+	if !after.Alive() {
+		t.Error("the later session was ended")
 	}
 }
