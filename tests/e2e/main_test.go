@@ -18,7 +18,7 @@ import (
 	"rolekey/tests/kit"
 )
 
-//testsum:alone these tests start real daemons
+//testsum:long these tests start real daemons
 
 // limit is the time limit for all waits. It is long enough for a busy machine.
 const limit = 60 * time.Second

@@ -10,7 +10,7 @@ import (
 	"rolekey/tests/machines"
 )
 
-//testsum:alone these tests start real daemons
+//testsum:long these tests start real daemons
 
 // TestPackage: three machines get the package and become a cluster, which then lives through
 // upgrades, a reboot, and the removal of the package, and ends. The parts build on each other.

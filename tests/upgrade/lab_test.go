@@ -19,7 +19,7 @@ import (
 	"rolekey/tools/cli"
 )
 
-//testsum:alone these tests start real daemons
+//testsum:long these tests start real daemons
 
 // limit bounds every wait, on a machine that has other things to do.
 const limit = 90 * time.Second

@@ -3,9 +3,9 @@ package main
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -61,30 +61,36 @@ func (r *runner) runPackages(patterns []string) error {
 	var g errgroup.Group
 	g.Go(func() error { return r.runWithRaceDetector(raced) })
 	g.Go(func() error { return r.runBatch(batch{packages: plain, env: []string{lessGC}}) })
-	for _, half := range r.splitBatch(packages[split], splitTests) {
-		g.Go(func() error { return r.runBatch(half) })
+	for _, part := range r.splitBatch(packages[split], splitTests) {
+		g.Go(func() error { return r.runBatch(part) })
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	return r.runBatch(batch{packages: packages[alone], flags: aloneFlags[r.suite]})
+	return r.runBatch(batch{packages: slices.Concat(packages[long], packages[alone]), flags: aloneFlags[r.suite]})
 }
 
-// splitBatch returns two batches, each of which leaves out every second test. The quick suite is
-// not worth linking twice.
+// splitParts is the number of processes for split packages. The parts differ in length, and with more
+// parts than processors none is idle when the first part ends.
+const splitParts = 4
+
+// splitBatch deals the tests out to several batches. The quick suite is not worth linking more than once.
 func (r *runner) splitBatch(packages, tests []string) []batch {
 	env := []string{"GOMAXPROCS=1", "GOGC=1000", "GOMEMLIMIT=3GiB", "GODEBUG=gcshrinkstackoff=1"}
 	if r.suite == suite.Quick {
 		return []batch{{packages, nil, env}}
 	}
-	var halves [2][]string
-	for i, name := range slices.Compact(slices.Sorted(slices.Values(tests))) {
-		halves[i%2] = append(halves[i%2], name)
-	}
+	tests = slices.Compact(slices.Sorted(slices.Values(tests)))
 	var batches []batch
-	for _, half := range halves {
+	for part := range splitParts {
+		var others []string
+		for i, name := range tests {
+			if i%splitParts != part {
+				others = append(others, name)
+			}
+		}
 		// They take the processor time that tests in real time leave.
-		batches = append(batches, batch{packages, []string{"-exec=nice", "-skip=" + formatPattern(half)}, env})
+		batches = append(batches, batch{packages, []string{"-exec=nice", "-skip=" + formatPattern(others)}, env})
 	}
 	return batches
 }
@@ -110,14 +116,14 @@ func (r *runner) runWithRaceDetector(packages []string) error {
 	if err := r.runBatch(batch{packages, checkout.ListRaceFlags(), env}); err != nil {
 		return err
 	}
-	postponed := r.listPostponed()
-	for _, name := range slices.Sorted(maps.Keys(postponed)) {
-		tests := "-run=" + formatPattern(postponed[name])
-		if err := r.runBatch(batch{[]string{name}, []string{tests}, []string{lessGC}}); err != nil {
-			return err
-		}
+	var g errgroup.Group
+	g.SetLimit(runtime.GOMAXPROCS(0))
+	for name, tests := range r.listPostponed() {
+		g.Go(func() error {
+			return r.runBatch(batch{[]string{name}, []string{"-run=" + formatPattern(tests)}, []string{lessGC}})
+		})
 	}
-	return nil
+	return g.Wait()
 }
 
 // runBatch returns an error only for a failure that the summary does not count.

@@ -72,6 +72,18 @@ func TestEachSuiteRunsItsTests(t *testing.T) {
 	}
 }
 
+func TestLongPackagesStartFirst(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	enterModule(t, map[string]string{
+		"a/a_test.go": testFile(modePrefix + "alone for a reason\n\nfunc TestA(*testing.T) {}"),
+		"l/l_test.go": testFile(modePrefix + "long for a reason\n\nfunc TestA(*testing.T) {}"),
+	})
+	out, _ := runSuite(t, suite.Systems) // one package at a time
+	if !strings.HasPrefix(out, "PASS rolekey/l ") || !strings.Contains(out, "PASS rolekey/a ") {
+		t.Error(out)
+	}
+}
+
 func TestDataRaceFails(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	suite.RequirePrograms(t, "gcc")

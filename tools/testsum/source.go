@@ -8,6 +8,7 @@ import (
 	"go/token"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -24,12 +25,15 @@ const (
 	ordinary mode = ""
 	// noRace packages run beside the ordinary ones, but never with the race detector.
 	noRace mode = "norace"
-	// split is noRace in two processes, each with one thread and half of the tests. In virtual time,
-	// waking a second thread costs more than it gains.
+	// split is noRace in several processes, each with one thread and a part of the tests. In virtual
+	// time, waking a second thread costs more than it gains.
 	split mode = "split"
 	// alone is for packages with real daemons, whose time limits other tests must not use up. They
 	// run after all others, without the race detector.
 	alone mode = "alone"
+	// long is alone for packages that take several minutes. They start first, so that none of them is
+	// left to run by itself at the end.
+	long mode = "long"
 )
 
 const modePrefix = "//testsum:"
@@ -74,8 +78,8 @@ func (s *testSource) readMode(file *ast.File) error {
 			}
 			name, reason, _ := strings.Cut(directive, " ")
 			s.mode = mode(name)
-			if known := s.mode == noRace || s.mode == split || s.mode == alone; !known || reason == "" {
-				return fmt.Errorf("%s: want %s, %s or %s, and a reason", comment.Text, noRace, split, alone)
+			if known := []mode{noRace, split, alone, long}; !slices.Contains(known, s.mode) || reason == "" {
+				return fmt.Errorf("%s: want one of %v, and a reason", comment.Text, known)
 			}
 		}
 	}
