@@ -86,6 +86,7 @@ func TestG4RemovedMachines(t *testing.T) {
 			"cut off and locked":    {{Kind: Autolock}, cut, remove, removeBob},
 		} {
 			t.Run(role+", "+name, func(t *testing.T) {
+				suite.KeepInCI(t, role == "candidate" || name == "cut off")
 				r, err := playVirtual(t, newScriptPlan(1), Script{Events: events})
 				judgeScript(t, r, err)
 				if !slices.ContainsFunc(r.History().Calls, func(c judge.Call) bool { return c.Accepted }) {

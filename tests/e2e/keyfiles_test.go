@@ -47,6 +47,7 @@ func TestG4MachinesSortedKeyFile(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, way := range []string{"file", "command"} {
 		t.Run(way, func(t *testing.T) {
+			suite.KeepInCI(t, way == "file")
 			w := machines(t)
 			former, n := w.node("node2"), w.node("node3")
 			t.Cleanup(func() { w.admin(0, "gnt-cluster", "modify", "--ssh-authorize=file") })

@@ -131,7 +131,7 @@ func TestG7CertificatesUnderTheNextMaster(t *testing.T) {
 	for _, part := range certParts {
 		for _, victim := range []string{lab.Masterd, lab.Noded} {
 			t.Run(part[2:]+"/"+victim, func(t *testing.T) {
-				suite.KeepInCI(t, part == "--new-cluster-certificate")
+				suite.KeepInCI(t, part == "--new-cluster-certificate" && victim == lab.Masterd)
 				w := rested(t)
 				w.lengthenLease()
 				old := w.material()

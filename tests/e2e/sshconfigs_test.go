@@ -38,6 +38,7 @@ func TestMachinesSSHDThatKnowsTheCandidates(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, more := range []string{"", "AuthorizedKeysFile /etc/ssh/keys_of_candidates"} {
 		t.Run(more, func(t *testing.T) {
+			suite.KeepInCI(t, more != "")
 			w := machines(t)
 			master, other, n := w.node("node1"), w.node("node2"), w.node("node3")
 			w.admin(0, "gnt-node", "modify", "-C", "yes", other.Name)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,6 +62,7 @@ func TestG4MachinesWaysOut(t *testing.T) {
 		{"added again as a candidate", func() { loseDisk(); w.token("--readd", n.Name) }, func() { add("--readd") }},
 	} {
 		t.Run(strings.ReplaceAll(c.how, " ", "-"), func(t *testing.T) {
+			suite.KeepInCI(t, slices.Contains([]string{"demoted", "set offline while it was dead", "removed"}, c.how))
 			*w = *machines(t)
 			w.modify(n.Name, "-C", "yes")
 			w.settle()

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 )
 
 // suffer puts faults into the cluster, and waits until verify reports exactly these.
@@ -135,10 +136,17 @@ func daemonsFirst(a, b fault) int {
 	return 1
 }
 
-// TestEachFault: verify reports each fault with its code and node, and nothing else.
+// isSameKind reports whether two faults have the same code and the same cure.
+func (f fault) isSameKind(other fault) bool {
+	return f.says[0].code == other.says[0].code && f.cure == other.cure
+}
+
+// TestEachFault: verify reports each fault with its code and node, and nothing else. CI runs the
+// first fault of each kind.
 func TestEachFault(t *testing.T) {
-	for _, f := range catalogue {
+	for i, f := range catalogue {
 		t.Run(f.name, func(t *testing.T) {
+			suite.KeepInCI(t, i == slices.IndexFunc(catalogue, f.isSameKind))
 			w := open(t)
 			one := []fault{f}
 			w.heal(one, w.suffer(one))

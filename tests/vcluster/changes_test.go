@@ -18,6 +18,7 @@ type manyStep struct {
 	prepare func(c *Cluster)
 	change  func(c *Cluster) Change
 	reached func(c *Cluster, st *state.State) error
+	inCI    bool
 }
 
 // pool returns a change of the candidate pool's size.
@@ -27,6 +28,7 @@ func pool(n int) Change { return Change{ID: opcode.ClusterSetParams, Pool: n} }
 var manySteps = []manyStep{
 	{
 		name:   "offline, and another in its place",
+		inCI:   true,
 		change: func(c *Cluster) Change { return Offline(c.other(), true) },
 		reached: func(_ *Cluster, st *state.State) error {
 			return counts(st, 3, func(n *state.Node) bool { return n.Flags.Offline }, 1)
@@ -34,6 +36,7 @@ var manySteps = []manyStep{
 	},
 	{
 		name:    "online, and a candidate again",
+		inCI:    true,
 		prepare: func(c *Cluster) { c.Must(Offline(c.other(), true)); c.Settle() },
 		change: func(c *Cluster) Change {
 			st, err := c.State()
@@ -68,6 +71,7 @@ var manySteps = []manyStep{
 	},
 	{
 		name:   "removed, and another in its place",
+		inCI:   true,
 		change: func(c *Cluster) Change { return Remove(c.other()) },
 		reached: func(_ *Cluster, st *state.State) error {
 			return counts(st, 3, func(*state.Node) bool { return true }, 4)
@@ -122,7 +126,7 @@ func TestG7EveryChange(t *testing.T) {
 	for _, s := range manySteps {
 		for what, disturb := range disturbances {
 			t.Run(s.name+"/"+what, func(t *testing.T) {
-				suite.KeepInCI(t, what == "crash")
+				suite.KeepInCI(t, s.inCI && what == "crash")
 				for k := 0; k < 1 || every && k < 40; k++ {
 					after := time.Duration(NewRand(t).IntN(40)) * step
 					if every {
@@ -144,6 +148,7 @@ func TestChangeOfAnElectedNode(t *testing.T) {
 			continue
 		}
 		t.Run(s.name, func(t *testing.T) {
+			suite.KeepInCI(t, s.inCI)
 			Run(t, 5, Options{}, func(_ *testing.T, c *Cluster) {
 				change, former := s.change(c), c.Master()
 				c.moveMaster(s.name) // to the node of the change

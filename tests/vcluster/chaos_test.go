@@ -193,6 +193,7 @@ func TestOnlineAfterFault(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for what, disturb := range disturbances {
 		t.Run(what, func(t *testing.T) {
+			suite.KeepInCI(t, what == "power")
 			Run(t, 4, Options{}, func(_ *testing.T, c *Cluster) {
 				away := c.other()
 				c.Must(Offline(away, true))

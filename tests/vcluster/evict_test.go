@@ -187,6 +187,7 @@ func TestG3EvictHostileMaster(t *testing.T) {
 		voters, evict int
 	}{{3, 2}, {5, 3}, {5, 4}} {
 		t.Run(fmt.Sprintf("%d of %d", s.evict, s.voters), func(t *testing.T) {
+			suite.KeepInCI(t, s.evict < 4)
 			Run(t, s.voters+1, Options{Pool: s.voters, Reach: cluster.ReachMaster}, func(t *testing.T, c *Cluster) {
 				u := c.Usurp()
 				normal := c.Node(s.voters + 1)

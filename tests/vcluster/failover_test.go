@@ -182,7 +182,7 @@ func TestG7FailoverDisturbed(t *testing.T) {
 	for what, disturb := range disturbances {
 		for _, who := range []string{"master", "target"} {
 			t.Run(who+"/"+what, func(t *testing.T) {
-				suite.KeepInCI(t, what == "crash" || who == "master")
+				suite.KeepInCI(t, what == "crash" || who == "master" && what == "partition")
 				Run(t, 4, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
 					for _, after := range []int{1, 4, 9, 16} {
 						old, to := c.Master(), c.standby()

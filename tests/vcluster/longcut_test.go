@@ -135,6 +135,7 @@ func TestLongCutDuringRenewal(t *testing.T) {
 	r.change.ID = opcode.ClusterRenewCrypto
 	for k := range parts {
 		t.Run(fmt.Sprint(k), func(t *testing.T) {
+			suite.KeepInCI(t, k == 0)
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 				span := c.span(r.change)
 				c.Pass(2 * time.Second) // certificates contain the second of their issue

@@ -21,7 +21,7 @@ func TestG7VoterMissedRenewal(t *testing.T) {
 	for what, r := range everyRenewal {
 		for voters, away := range map[int]int{3: 1, 5: 2} {
 			t.Run(fmt.Sprintf("%s/%d", what, voters), func(t *testing.T) {
-				suite.KeepInCI(t, voters == 3)
+				suite.KeepInCI(t, voters == 3 && (what == "all" || what == "certificates"))
 				Run(t, voters, Options{Pool: voters}, func(t *testing.T, c *Cluster) { missed(t, c, r, away) })
 			})
 		}

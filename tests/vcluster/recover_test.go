@@ -61,6 +61,7 @@ func TestRecoverLostMajority(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, size := range []int{3, 5} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			suite.KeepInCI(t, size == 3)
 			recoverable(t, size+1, Options{Pool: size}, func(t *testing.T, c *Cluster, id age.Identity) {
 				left, lost := c.lose()
 				if len(lost) != size-1 {
@@ -225,6 +226,7 @@ func TestG7RecoverAtEveryStep(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, at := range []string{"commit", "exchange snapshots", "exchange raft.db", "answer"} {
 		t.Run(at, func(t *testing.T) {
+			suite.KeepInCI(t, at == "commit" || at == "exchange raft.db")
 			recoverable(t, 3, Options{}, func(t *testing.T, c *Cluster, id age.Identity) {
 				left, lost := c.lose()
 				c.Await(Limit, func() error {

@@ -53,6 +53,7 @@ func disturbRenewal(t *testing.T, ch Change, good func(*Cluster) error) {
 	ch.ID = opcode.ClusterRenewCrypto
 	for what, disturb := range disturbances {
 		t.Run(what, func(t *testing.T) {
+			suite.KeepInCI(t, what == "crash")
 			Run(t, 4, Options{}, func(_ *testing.T, c *Cluster) {
 				for k := range 8 {
 					c.Settle()

@@ -148,7 +148,7 @@ func TestG7RenewalAndCrash(t *testing.T) {
 	for name, r := range everyRenewal {
 		for what, disturb := range happens {
 			t.Run(name+"/"+what, func(t *testing.T) {
-				suite.KeepInCI(t, what == "crash" || name == "authority")
+				suite.KeepInCI(t, name == "all" && what == "crash" || name == "authority" && (what == "partition" || what == "failover"))
 				Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 					inTheMidst(t, c, r, 2, func(c *Cluster, n *Node, _ int64) { disturb(c, n) }, state.JobSuccess)
 				})
@@ -163,7 +163,7 @@ func TestG7RenewalIsCanceled(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for name, r := range everyRenewal {
 		t.Run(name, func(t *testing.T) {
-			suite.KeepInCI(t, name != "all")
+			suite.KeepInCI(t, name == "authority" || name == "SSH keys")
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 				whole := r
 				whole.whole = func(c *Cluster) error { return c.listedOnce(r.now) }

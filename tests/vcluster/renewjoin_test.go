@@ -18,6 +18,7 @@ func TestJoinInTheMidstOfARenewal(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, name := range []string{"certificates", "authority", "all"} {
 		t.Run(name, func(t *testing.T) {
+			suite.KeepInCI(t, name == "all")
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) { joinsAtMoments(t, c, everyRenewal[name], c.Node(4)) })
 		})
 	}

@@ -22,6 +22,7 @@ func TestG7RestoreAtEveryStep(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, at := range []string{"", "commit", "exchange snapshots", "exchange raft.db", "answer"} {
 		t.Run("at "+at, func(t *testing.T) {
+			suite.KeepInCI(t, at == "" || at == "exchange raft.db")
 			id, err := NewIdentity()
 			if err != nil {
 				t.Fatal(err)

@@ -144,6 +144,7 @@ func TestRotationAfterSecondDemotion(t *testing.T) {
 	phases := []grants.Phase{grants.PhaseTrust, grants.PhaseIssue, grants.PhaseDrop}
 	for at, roots := range []int{2, 3, 2} {
 		t.Run(string(phases[at]), func(t *testing.T) {
+			suite.KeepInCI(t, phases[at] == grants.PhaseIssue)
 			Run(t, 6, Options{}, func(t *testing.T, c *Cluster) {
 				m, stuck := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(6)
 				c.Must(Candidate(c.Node(4), true))

@@ -78,6 +78,7 @@ func TestServicesAreNeverCutOff(t *testing.T) {
 	seed, _ := strconv.ParseUint(os.Getenv("ROLEKEY_SERVICES_SEED"), 10, 64) // or 0
 	for i, b := range []behaviour{readsAtStart, readsAtReload, ignoresReload, readsAlways, readsSlowly, hasStartLimit} {
 		t.Run(string(b), func(t *testing.T) {
+			suite.KeepInCI(t, b == readsAtStart || b == readsAtReload)
 			Run(t, 5, Options{}, func(t *testing.T, c *Cluster) {
 				d := deployService(c, b, rand.New(rand.NewPCG(seed, uint64(i))))
 				events := []func(){d.demoteCandidate, d.demoteCandidate, d.moveMaster, d.changeLifetime, d.renewGrant, d.moveInSteps, d.moveAtOnce, d.revokeClient}

@@ -179,6 +179,7 @@ func TestG7KeysChangeAndCrash(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for i, ch := range sshChanges[:4] {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			suite.KeepInCI(t, i == 0)
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 				for _, before := range sshChanges[:i] {
 					c.Must(before)

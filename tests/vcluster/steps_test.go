@@ -53,7 +53,7 @@ func TestG7EveryStep(t *testing.T) {
 	for _, who := range []string{"master", "target", "voter"} {
 		for what, disturb := range disturbances {
 			t.Run(who+"/"+what, func(t *testing.T) {
-				suite.KeepInCI(t, what == "crash" || who == "master")
+				suite.KeepInCI(t, what == "crash" || who == "master" && what == "partition")
 				Run(t, 4, Options{}, func(_ *testing.T, c *Cluster) { everyStep(c, who, disturb) })
 			})
 		}
@@ -66,6 +66,7 @@ func TestG7EveryStepOfAVoter(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for what, disturb := range disturbances {
 		t.Run(what, func(t *testing.T) {
+			suite.KeepInCI(t, what == "power")
 			Run(t, 3, Options{Pool: 1}, func(_ *testing.T, c *Cluster) {
 				for _, n := range c.Nodes[1:] {
 					c.Must(Candidate(n, true))

@@ -15,6 +15,7 @@ func TestVerifyAfterUnlock(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, pause := range []time.Duration{0, time.Second, 3 * time.Second} {
 		t.Run(fmt.Sprint(pause), func(t *testing.T) {
+			suite.KeepInCI(t, pause == 0)
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 				alice := c.Hire("alice")
 				c.Lock(true)

@@ -110,6 +110,7 @@ func TestLossOfRoleNamesRotations(t *testing.T) {
 		"readd":   {http.MethodPost, "/readd", struct{}{}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			suite.KeepInCI(t, name == "demote" || name == "remove")
 			Run(t, 5, Options{}, func(t *testing.T, cl *Cluster) {
 				w := newWaiter(cl)
 				path, on := "/2/nodes/"+w.findOtherCandidate().Short()+c.path, " on "+string(w.server.Name)

@@ -148,6 +148,7 @@ func TestExpiredNodeReturns(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, role := range []cluster.Role{cluster.RoleRegular, cluster.RoleCandidate, cluster.RoleMaster} {
 		t.Run(role.String(), func(t *testing.T) {
+			suite.KeepInCI(t, role == cluster.RoleCandidate)
 			Run(t, 5, Options{Pool: 4}, func(t *testing.T, c *Cluster) {
 				away := map[cluster.Role]*Node{cluster.RoleRegular: c.Node(5), cluster.RoleCandidate: c.other(), cluster.RoleMaster: c.Master()}[role]
 				c.sleepOf(away, 9*year/2)
@@ -294,6 +295,7 @@ func TestWrongClockRenewsNothing(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for _, skew := range []time.Duration{3 * year, 9 * year / 2, 6 * year} {
 		t.Run(skew.String(), func(t *testing.T) {
+			suite.KeepInCI(t, skew == 9*year/2)
 			Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 				listed := func() []cluster.Digest {
 					pins := c.pins()
