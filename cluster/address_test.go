@@ -7,6 +7,8 @@ import (
 	"rolekey/cluster"
 )
 
+//testsum:norace the package starts no goroutines
+
 func TestMasterAddressCheck(t *testing.T) {
 	for _, c := range []struct {
 		address, netdev string

@@ -10,6 +10,8 @@ import (
 	"rolekey/cluster"
 )
 
+//testsum:norace the package starts no goroutines
+
 func TestCAKeepsItsKey(t *testing.T) {
 	ca := newTestCA(t)
 	key := must(ca.MarshalKey())(t)

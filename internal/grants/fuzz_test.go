@@ -11,6 +11,8 @@ import (
 	"rolekey/internal/grants"
 )
 
+//testsum:norace the package starts no goroutines
+
 // FuzzParse: whatever is accepted can be used in paths, commands and the state, and errors are
 // plain text that begins with the path.
 func FuzzParse(f *testing.F) {

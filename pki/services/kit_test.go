@@ -11,6 +11,8 @@ import (
 	"rolekey/pki"
 )
 
+//testsum:norace the package starts no goroutines
+
 var (
 	testNow   = time.Date(2026, 11, 22, 12, 0, 0, 500, time.UTC)
 	testAddrs = []netip.Addr{netip.MustParseAddr("192.0.2.7"), netip.MustParseAddr("2001:db8::7")}

@@ -17,6 +17,8 @@ import (
 	"rolekey/masterd/state/statetest"
 )
 
+//testsum:norace the package starts no goroutines
+
 func newCluster(t *testing.T, level int) *statetest.Lab {
 	l := statetest.New(t)
 	if level > l.S.FeatureLevel {

@@ -13,6 +13,8 @@ import (
 	"rolekey/tools/internal/cli/clitest"
 )
 
+//testsum:norace each command does one thing at a time, and the story runs them with the detector
+
 // peopleMaster is a master whose cluster can have administrators with SSH keys.
 func peopleMaster(t *testing.T) *machine {
 	t.Helper()

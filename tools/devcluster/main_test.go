@@ -19,6 +19,7 @@ import (
 	"rolekey/internal/sdnotify"
 	"rolekey/internal/testing/checkout"
 	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
 	"rolekey/tools/internal/devcluster"
 )
 
@@ -113,6 +114,7 @@ func (b *bed) up(args ...string) {
 }
 
 func TestLifeOfACluster(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	b := newBed(t)
 	b.up("--nodes", "2")
 	// up has returned, and the cluster continues without it.

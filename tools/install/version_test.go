@@ -136,6 +136,7 @@ func TestVersionOfCopy(t *testing.T) {
 
 // TestVersionWithoutMake: a program from plain go build has the version that make gives it.
 func TestVersionWithoutMake(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	h := newHistory(t)
 	t.Setenv("GOFLAGS", "-trimpath") // as make builds, so that the libraries are there
 	t.Setenv("CGO_ENABLED", "0")

@@ -18,6 +18,8 @@ import (
 	"rolekey/tools/internal/trees"
 )
 
+//testsum:norace the package starts no goroutines
+
 func TestReferenceIsCurrent(t *testing.T) {
 	t.Chdir("../..")
 	pages, err := buildPages()

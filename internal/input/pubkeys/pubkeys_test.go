@@ -22,6 +22,8 @@ import (
 	_ "rolekey/internal/testing/seeded"
 )
 
+//testsum:norace the package starts no goroutines
+
 const ageKey = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
 
 func must[T any](v T, err error) T {

@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+//testsum:norace the package starts no goroutines
+
 const s = time.Second
 
 func at(seconds int) *time.Duration {
