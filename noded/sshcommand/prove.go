@@ -12,6 +12,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
+	"rolekey/internal/spare"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshprobe"
@@ -64,16 +66,29 @@ func (c *Command) Tried(key []byte) bool {
 	return true
 }
 
-// prove offers sshd a key that nobody has, until sshd asks noded about it. sshd may need a
+// prove tests whether sshd asks noded. The test is a login that fails, so it comes from a loopback
+// address. This node's own address is the last resort, for an sshd that admits root only from some.
+func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPort) (conclusive bool, err error) {
+	if from := spare.PickAddress(at.Addr()); from.IsValid() {
+		first, cancel := slack.WithTimeout(ctx, changeTime/2)
+		defer cancel()
+		if _, err := c.proveFrom(first, set, at, from); err == nil {
+			return true, nil
+		}
+	}
+	return c.proveFrom(ctx, set, at, c.cfg.From)
+}
+
+// proveFrom offers sshd a key that nobody has, until sshd asks noded about it. sshd may need a
 // moment to reload, so one refusal without a question proves nothing. Several do: then
 // conclusive is true.
-func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPort) (conclusive bool, err error) {
+func (c *Command) proveFrom(ctx context.Context, set *sshd.Settings, at netip.AddrPort, from netip.Addr) (conclusive bool, err error) {
 	kind, ok := set.AcceptedKeySpec()
 	if !ok {
 		return true, errNoKeyType
 	}
 	for try, refusals, wait := 1, 0, provePause; ; try, wait = try+1, 3*wait {
-		offered, err := c.tryProof(ctx, kind, set, at)
+		offered, err := c.tryProof(ctx, kind, set, at, from)
 		if offered {
 			refusals++
 		}
@@ -87,7 +102,7 @@ func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPo
 }
 
 // tryProof offers one key. offered says that sshd has seen it.
-func (c *Command) tryProof(ctx context.Context, kind cluster.SSHKeySpec, set *sshd.Settings, at netip.AddrPort) (offered bool, err error) {
+func (c *Command) tryProof(ctx context.Context, kind cluster.SSHKeySpec, set *sshd.Settings, at netip.AddrPort, from netip.Addr) (offered bool, err error) {
 	bait, err := sshprobe.NewBaitOf(kind)
 	if err != nil {
 		return false, err
@@ -95,7 +110,7 @@ func (c *Command) tryProof(ctx context.Context, kind cluster.SSHKeySpec, set *ss
 	asked, end := c.baits.expect(bait.Signer.PublicKey().Marshal())
 	defer end()
 	target := rpc.SSHTarget{Address: at.Addr(), Port: at.Port(), Keys: set.HostKeys}
-	err = c.cfg.DialSSH.Offer(ctx, target, set.Account.Name, []ssh.Signer{bait}, c.cfg.From)
+	err = c.cfg.DialSSH.Offer(ctx, target, set.Account.Name, []ssh.Signer{bait}, from)
 	select {
 	case <-asked:
 		return true, nil

@@ -13,30 +13,43 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/slack"
+	"rolekey/internal/spare"
 )
 
 // errShown ends the handshake when the host key is verified.
 var errShown = errors.New("host key shown")
 
 // ShowsKey returns nil if the sshd at an address proves that it has the private half of a
-// host key. It does not log in.
+// host key. It does not log in, so it connects to this machine from a loopback address, unless sshd
+// does not answer that.
 func ShowsKey(ctx context.Context, at netip.AddrPort, want cluster.SSHKey) error {
+	dialer := spare.NewDialer(at.Addr())
+	answered, err := scanHostKey(ctx, dialer, at, want)
+	if !answered && dialer.LocalAddr != nil { // a firewall or hosts.deny may admit only real addresses
+		_, err = scanHostKey(ctx, new(net.Dialer), at, want)
+	}
+	return err
+}
+
+// scanHostKey makes one connection. answered says that sshd has taken part in the key exchange.
+func scanHostKey(ctx context.Context, dialer *net.Dialer, at netip.AddrPort, want cluster.SSHKey) (answered bool, err error) {
 	ctx, cancel := slack.WithTimeout(ctx, callTime)
 	defer cancel()
-	raw, err := new(net.Dialer).DialContext(ctx, "tcp", at.String())
+	raw, err := dialer.DialContext(ctx, "tcp", at.String())
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer raw.Close()
 	if end, ok := ctx.Deadline(); ok {
 		if err := raw.SetDeadline(end); err != nil {
-			return err
+			return false, err
 		}
 	}
-	var shown atomic.Bool
+	var seen, shown atomic.Bool
 	conn, _, _, err := ssh.NewClientConn(raw, at.String(), &ssh.ClientConfig{
 		HostKeyAlgorithms: algorithms([]cluster.SSHKey{want}),
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
+			seen.Store(true)
 			if !bytes.Equal(key.Marshal(), want.Blob) {
 				return fmt.Errorf("it shows %s", ssh.FingerprintSHA256(key))
 			}
@@ -46,9 +59,9 @@ func ShowsKey(ctx context.Context, at netip.AddrPort, want cluster.SSHKey) error
 	})
 	switch {
 	case err == nil:
-		return errors.Join(errors.New("it accepts logins without a key"), conn.Close())
+		return true, errors.Join(ErrNoKeyNeeded, conn.Close())
 	case shown.Load():
-		return nil
+		return true, nil
 	}
-	return err
+	return seen.Load() || errors.As(err, new(*ssh.AlgorithmNegotiationError)), err
 }

@@ -14,6 +14,9 @@ import (
 // keysPerConnection is below sshd's default MaxAuthTries, which it would log as an error.
 const keysPerConnection = 5
 
+// ErrNoKeyNeeded says that an sshd lets a client in before it offers a key.
+var ErrNoKeyNeeded = errors.New("it accepts logins without a key")
+
 // OfferPublicKeys asks an sshd whether it would accept keys, which needs no private half. It returns
 // the answers for the first keys, and an error if those are not all. The caller must know whose socket
 // connect reaches, because the host key is not checked.
@@ -54,7 +57,7 @@ func offerOnOneConnection(ctx context.Context, connect func(context.Context) (ne
 	})
 	switch {
 	case err == nil:
-		return nil, errors.Join(errors.New("it accepts logins without a key"), conn.Close())
+		return nil, errors.Join(ErrNoKeyNeeded, conn.Close())
 	case isRefusal(err) && !baits[0].Offered.Load():
 		return nil, errors.New("it takes no key as the first method")
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"sync/atomic"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/finding/legacy"
+	"rolekey/internal/spare"
 	"rolekey/sshkeys"
 )
 
@@ -49,8 +49,8 @@ func (l *Local) checkHostKey(ctx context.Context, line string) error {
 	return err
 }
 
-// dialOwnSSHD connects from an address that nobody else uses, because sshd and fail2ban block clients
-// that do not log in. IPv6 has no such address.
+// dialOwnSSHD connects from a loopback address, because sshd and fail2ban block clients that do not
+// log in.
 func (l *Local) dialOwnSSHD(ctx context.Context) (net.Conn, error) {
 	self, _, namesErr := l.ReadNames()
 	nodes, nodesErr := l.readAddresses()
@@ -58,9 +58,7 @@ func (l *Local) dialOwnSSHD(ctx context.Context) (net.Conn, error) {
 	if err := errors.Join(namesErr, nodesErr, portsErr); err != nil || len(nodes[self]) == 0 {
 		return nil, cmp.Or(err, ErrNoGaneti)
 	}
-	dialer := net.Dialer{Timeout: handshakeTimeout}
-	if nodes[self][0].Is4() {
-		dialer.LocalAddr = &net.TCPAddr{IP: net.IPv4(127, 254, rand.N[byte](255), 1+rand.N[byte](254))}
-	}
+	dialer := spare.NewDialer(nodes[self][0])
+	dialer.Timeout = handshakeTimeout
 	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(nodes[self][0].String(), cmp.Or(indexPairs(ports)[string(self)], "22")))
 }
