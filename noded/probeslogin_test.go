@@ -3,6 +3,7 @@ package noded
 import (
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/crypto/ssh"
@@ -63,5 +64,22 @@ func TestSSHProbe(t *testing.T) {
 		if got := reply.Results[i]; (want.err == "") != (got.Error == "") || !strings.Contains(got.Error, want.err) || got.Stranger != want.stranger {
 			t.Errorf("target %d: %+v, want %+v", i, got, want)
 		}
+	}
+
+	var refused atomic.Int32
+	counting := sshdtest.Mock(t, hostKey, func(k ssh.PublicKey) bool {
+		ok := sshdtest.Only(*own)(k)
+		if !ok {
+			refused.Add(1)
+		}
+		return ok
+	}, sshdtest.RealShell)
+	req = rpc.SSHProbeRequest{Targets: []rpc.SSHTarget{target(counting, key), target(closed, key)}, OwnKeysOnly: true}
+	reply = rpc.SSHProbeReply{}
+	if err := w.call(id, rpc.MethodSSHProbe, "", req, &reply); err != nil {
+		t.Fatal(err)
+	}
+	if r := reply.Results; r[0] != (rpc.SSHProbeResult{Node: id}) || !strings.Contains(r[1].Error, "unable to authenticate") || refused.Load() > 0 {
+		t.Errorf("with its own keys only: %+v, after %d refused keys", r, refused.Load())
 	}
 }

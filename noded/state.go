@@ -24,7 +24,7 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	s := rpc.NodeState{
 		Node: m.id.Node, Name: m.name(), Software: buildinfo.Version(), Time: m.cfg.now().UTC(),
 		Version: v.At(), Fresh: m.keeper.Fresh(), Forks: m.keeper.Forks(), Refusals: m.server.Refusals(),
-		SSHSetup: sshd.Managed(v), SSHUntil: m.sshUntil(), Overruled: m.overruled.Get(),
+		SSHSetup: sshd.Managed(v), SSHUntil: m.sshUntil(), Overruled: m.overruled.Get(), ProbesOwnSSHD: true,
 	}
 	if v.Map != nil {
 		s.Hash, s.LeaseSeconds, s.Policy = v.Map.Hash, v.Map.LeaseSeconds, v.Map.Policy

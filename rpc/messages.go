@@ -219,6 +219,9 @@ const MaxSSHProbeTime = 30 * time.Second
 // SSHProbeRequest asks a candidate to log in to the targets by SSH.
 type SSHProbeRequest struct {
 	Targets []SSHTarget `json:"targets"`
+	// OwnKeysOnly leaves out all that sshd must refuse. It is only for nodes that report
+	// NodeState.ProbesOwnSSHD. Others refuse it.
+	OwnKeysOnly bool `json:"own_keys_only,omitempty"`
 }
 
 // SSHTarget is an sshd to log in to.
@@ -240,7 +243,8 @@ type SSHProbeResult struct {
 	Node  cluster.NodeID `json:"node"`
 	Error string         `json:"error"`
 	// Stranger is what sshd did with a key that nobody has authorized. The same
-	// connection offers that key first. Empty: it was not offered.
+	// connection offers that key first. Empty: it was not offered. An sshd that
+	// demands no key at all counts as admitting it.
 	Stranger LoginOutcome `json:"stranger,omitempty"`
 	// Forbidden is what sshd did with the node's own keys if the map says ssh_reach=none. Then
 	// the node opens no session.
@@ -313,6 +317,9 @@ type NodeState struct {
 	NoGaneti      bool     `json:"no_ganeti,omitempty"`      // Ganeti is not installed; absent: it is, or that is not known
 	MasterdDamage string   `json:"masterd_damage,omitempty"` // LocalKeysReply.Damage
 	SSHPorts      []uint16 `json:"ssh_ports,omitempty"`      // where sshd listens, if that is not the port in the roster
+
+	// ProbesOwnSSHD says that the node knows ProbeRequest.OwnSSHD and SSHProbeRequest.OwnKeysOnly.
+	ProbesOwnSSHD bool `json:"probes_own_sshd,omitempty"`
 }
 
 // SSHVerdict says what a node's sshd does, according to its configuration, when a

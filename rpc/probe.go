@@ -18,12 +18,30 @@ type ProbeRequest struct {
 	// Logins are nodes whose sshd is offered a new key. The key is deleted
 	// afterwards, so nobody can have authorized it.
 	Logins []cluster.NodeID `json:"logins"`
+	// OwnSSHD is only for nodes that report NodeState.ProbesOwnSSHD. Others refuse it.
+	OwnSSHD *OwnSSHDProbe `json:"own_sshd,omitempty"`
+}
+
+// OwnSSHDProbe asks a node to offer a new key to its own sshd, from a loopback address.
+type OwnSSHDProbe struct {
+	// KeysOf are candidates whose keys it offers, too, unless its map authorizes them.
+	KeysOf []cluster.NodeID `json:"keys_of,omitempty"`
+}
+
+// OwnSSHDResult says what the node's own sshd did.
+type OwnSSHDResult struct {
+	Stranger LoginOutcome `json:"stranger"` // with the new key
+	// Accepted are the candidates of which it would accept a key. It may accept others from their
+	// own addresses.
+	Accepted []cluster.NodeID `json:"accepted,omitempty"`
+	Error    string           `json:"error,omitempty"` // why some keys have no answer
 }
 
 // ProbeReply has one result for each target, in order.
 type ProbeReply struct {
-	Calls  []ProbedCall  `json:"calls"`
-	Logins []ProbedLogin `json:"logins"`
+	Calls   []ProbedCall   `json:"calls"`
+	Logins  []ProbedLogin  `json:"logins"`
+	OwnSSHD *OwnSSHDResult `json:"own_sshd,omitempty"`
 }
 
 // ProbedCall says how a node answered. The code is ProbeServed if it served the

@@ -2903,6 +2903,7 @@ components:
         ignore_errors: {nullable: true, type: array, items: {type: string}}
         verbose: {nullable: true, type: boolean}
         all_pairs: {nullable: true, type: boolean, description: "attempt all that must be refused"}
+        failing_logins: {nullable: true, type: boolean, description: "also try SSH logins between nodes that must fail; sshguard and fail2ban may block nodes for them"}
         remedies: {nullable: true, type: boolean, description: "say after each finding what to do"}
         repair: {nullable: true, type: boolean, description: "repair what can be repaired safely"}
         dry_run: {nullable: true, type: boolean, description: "only say what would be"}

@@ -17,6 +17,7 @@ import (
 type attempts struct {
 	logins  []*login
 	probes  []*peerProbe
+	offers  []*ownOffer
 	own     masterProbes
 	running task.Fanout // the attempts of other nodes
 }
@@ -25,14 +26,10 @@ type attempts struct {
 // these attempts, and do not change the fields of c that they read.
 func (c *check) startAttempts(ctx context.Context) *attempts {
 	a := &attempts{probes: c.planProbes()}
-	switch {
-	case c.forbidsReach(): // each failed login counts against the address at sshd, so one is enough
-		a.logins = slices.DeleteFunc(c.planLogins(int(runCount.Add(1))), func(l *login) bool { return l.address > 0 || c.hasStrictPenalties(l.to) })
-	case c.s.Params.SSHSetup:
-		turn := int(runCount.Add(1))
-		a.logins = c.planLogins(turn)
-		c.chooseLoginProbes(a, turn)
+	if c.s.Params.SSHSetup {
+		c.planSSH(a, int(runCount.Add(1)))
 	}
+	a.running.Go(func() { c.makeOwnOffers(ctx, a.offers) })
 	list := append(c.makeLoginAttempts(ctx, a.logins), c.makeProbeAttempts(rpc.WithRequestID(ctx, c.id), a.probes)...)
 	a.running.Go(func() { // finishAttempts waits for it
 		runAttempts(list)
@@ -42,6 +39,20 @@ func (c *check) startAttempts(ctx context.Context) *attempts {
 		}
 	})
 	return a
+}
+
+// planSSH selects the connections to sshd. Without FailingLogins, each one from a node's address is
+// a login that must succeed.
+func (c *check) planSSH(a *attempts, turn int) {
+	a.offers = c.planOwnOffers(turn)
+	switch {
+	case !c.forbidsReach():
+		if a.logins = c.planLogins(turn); c.opts.FailingLogins {
+			c.chooseLoginProbes(a, turn)
+		}
+	case c.opts.FailingLogins: // each failed login counts against the address at sshd, so one is enough
+		a.logins = slices.DeleteFunc(c.planLogins(turn), func(l *login) bool { return l.address > 0 || c.hasStrictPenalties(l.to) })
+	}
 }
 
 // chooseLoginProbes selects the regular nodes that also try to log in; with AllPairs all of

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -48,13 +49,16 @@ type field struct {
 	lockErrs    map[cluster.NodeID]error // of Lock
 	tpm         map[cluster.NodeID]rpc.TPMState
 	strangers   func(from cluster.NodeID, r *rpc.ProbeReply) error
-	loginsAt    func(from cluster.NodeID, to rpc.SSHTarget) string // used instead of logins, if set
-	gullible    map[cluster.NodeID]bool                            // accept all calls
-	refuses     error                                              // what stale nodes say of the newest map
-	noProbes    map[cluster.NodeID]bool                            // cannot make attempts to log in
-	takesAll    map[cluster.NodeID]bool                            // their sshd accepts every login
-	rootKeys    map[cluster.NodeID][]rpc.RootKey                   // keys in lines of others
-	otherKeys   bool                                               // each sshd has an AuthorizedKeysCommand
+	loginsAt    func(from cluster.NodeID, to rpc.SSHTarget) string                  // used instead of logins, if set
+	gullible    map[cluster.NodeID]bool                                             // accept all calls
+	refuses     error                                                               // what stale nodes say of the newest map
+	noProbes    map[cluster.NodeID]bool                                             // cannot make attempts to log in
+	takesAll    map[cluster.NodeID]bool                                             // their sshd accepts every login
+	rootKeys    map[cluster.NodeID][]rpc.RootKey                                    // keys in lines of others
+	ownSSHD     func(node cluster.NodeID, p rpc.OwnSSHDProbe, r *rpc.OwnSSHDResult) // changes what a node's own sshd answers
+	handshakes  atomic.Int32                                                        // with any sshd
+	failures    atomic.Int32                                                        // keys that an sshd has refused to another node
+	otherKeys   bool                                                                // each sshd has an AuthorizedKeysCommand
 	privateKeys map[cluster.NodeID][]rpc.KeyCopy
 }
 
@@ -138,7 +142,7 @@ func (f *field) clean(n *state.Node) *rpc.NodeState {
 	a := &rpc.NodeState{
 		Node: n.UUID, Name: n.Name, Time: f.lab.Now, Version: f.held.At(), Hash: f.held.Hash, Roster: f.held.Roster,
 		LeaseSeconds: f.held.LeaseSeconds, Policy: f.held.Policy, Fresh: true, Server: n.Server[0], Identity: n.Identity[0],
-		ServerEnds: year, IdentityEnds: year, SSHSetup: true, Authorized: f.authorized(), People: f.people(n),
+		ServerEnds: year, IdentityEnds: year, SSHSetup: true, Authorized: f.authorized(), People: f.people(n), ProbesOwnSSHD: true,
 	}
 	if n.Keys != nil {
 		a.Client, a.MasterKeys, a.PrivateKey, a.PublicKey = n.Keys.Client, true, true, &n.Keys.SSH[0]
@@ -247,6 +251,11 @@ func (f *field) HooksExcept(_ context.Context, idle *hooks.Idle, _ func(cluster.
 // Probe implements Asker. The nodes refuse what they must refuse.
 func (f *field) Probe(_ context.Context, node cluster.NodeID, r rpc.ProbeRequest) (rpc.ProbeReply, error) {
 	var reply rpc.ProbeReply
+	if r.OwnSSHD != nil {
+		return rpc.ProbeReply{OwnSSHD: f.probeOwnSSHD(node, *r.OwnSSHD)}, nil
+	}
+	f.handshakes.Add(int32(len(r.Logins)))
+	f.failures.Add(int32(len(r.Logins)))
 	for _, id := range r.Calls {
 		reply.Calls = append(reply.Calls, rpc.ProbedCall{Node: id, Identity: cluster.CodeNotInMap, Nothing: cluster.CodeNoCertificate})
 	}
@@ -257,6 +266,25 @@ func (f *field) Probe(_ context.Context, node cluster.NodeID, r rpc.ProbeRequest
 		return reply, f.strangers(node, &reply)
 	}
 	return reply, nil
+}
+
+func (f *field) probeOwnSSHD(node cluster.NodeID, p rpc.OwnSSHDProbe) *rpc.OwnSSHDResult {
+	f.wantNewRelease(node)
+	f.handshakes.Add(1)
+	r := &rpc.OwnSSHDResult{Stranger: rpc.LoginRefused}
+	if f.takesAll[node] {
+		r.Stranger = rpc.LoginAdmitted
+	}
+	if f.ownSSHD != nil {
+		f.ownSSHD(node, p, r)
+	}
+	return r
+}
+
+func (f *field) wantNewRelease(node cluster.NodeID) {
+	if !f.answers[node].ProbesOwnSSHD {
+		f.t.Errorf("%s gets a member that its release refuses", f.answers[node].Name)
+	}
 }
 
 // PutMap implements Asker. The nodes verify maps.
@@ -303,14 +331,21 @@ func (f *field) SSHProbe(_ context.Context, node cluster.NodeID, r rpc.SSHProbeR
 		return rpc.SSHProbeReply{}, errors.New("no answer")
 	}
 	var reply rpc.SSHProbeReply
+	ownKeysOnly := r.OwnKeysOnly
 	for _, target := range r.Targets {
-		r := rpc.SSHProbeResult{Node: target.Node, Stranger: rpc.LoginRefused}
+		r := rpc.SSHProbeResult{Node: target.Node}
+		if f.handshakes.Add(1); ownKeysOnly {
+			f.wantNewRelease(node)
+		} else {
+			f.failures.Add(1)
+			r.Stranger = rpc.LoginRefused
+		}
 		if f.loginsAt != nil {
 			r.Error = f.loginsAt(node, target)
 		} else {
 			r.Error = f.logins(node, target.Node)
 		}
-		if f.takesAll[target.Node] {
+		if f.takesAll[target.Node] && !ownKeysOnly {
 			r.Stranger = rpc.LoginAdmitted
 		}
 		reply.Results = append(reply.Results, r)

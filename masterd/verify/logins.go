@@ -181,11 +181,11 @@ func (c *check) listAnswering() []*state.Node {
 }
 
 // listSources returns the candidates that answered and whose key the map authorizes; all of them
-// if it authorizes none.
+// if it authorizes none. An older release offers an unknown key in each login, so it needs FailingLogins.
 func (c *check) listSources() []*state.Node {
 	var list []*state.Node
-	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
-		if c.held.Candidate(n.UUID) != nil && (c.held.SSHReach != cluster.ReachMaster || n.UUID == c.held.Master) {
+	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
+		if (a.ProbesOwnSSHD || c.opts.FailingLogins) && c.held.Candidate(n.UUID) != nil && (c.held.SSHReach != cluster.ReachMaster || n.UUID == c.held.Master) {
 			list = append(list, n)
 		}
 	})
@@ -198,7 +198,7 @@ func (c *check) tryLogin(ctx context.Context, l *login) verdict {
 	defer cancel()
 	began := time.Now()
 	to := rpc.SSHTarget{Node: l.to.UUID, Name: l.to.Name, Address: l.to.Addresses[l.address], Port: l.to.Ports.SSH, Keys: l.to.HostKeys}
-	reply, err := c.ask.SSHProbe(ctx, l.from.UUID, rpc.SSHProbeRequest{Targets: []rpc.SSHTarget{to}})
+	reply, err := c.ask.SSHProbe(ctx, l.from.UUID, rpc.SSHProbeRequest{Targets: []rpc.SSHTarget{to}, OwnKeysOnly: !c.opts.FailingLogins})
 	switch {
 	case err != nil:
 		l.err = err

@@ -13,7 +13,7 @@ import (
 	"rolekey/rpc"
 )
 
-const allPairs = `{"error_codes":true,"all_pairs":true}`
+const allPairs = `{"error_codes":true,"all_pairs":true,"failing_logins":true}`
 
 // TestEveryPairHasItsTurn: one candidate logs in to each node, but never to itself. The next
 // run uses another candidate, so in the end each candidate has tested each node.

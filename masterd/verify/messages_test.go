@@ -48,7 +48,7 @@ func TestHintIsNotCutInMidWord(t *testing.T) {
 
 func TestNoLoginFailsUnderStrictPenalties(t *testing.T) {
 	f := newField(t)
-	f.opts = `{"all_pairs":true}`
+	f.opts = allPairs
 	f.at(2).StrictPenalties = true
 	var others atomic.Int32
 	f.strangers = func(_ cluster.NodeID, reply *rpc.ProbeReply) error {

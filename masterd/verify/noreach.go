@@ -2,6 +2,7 @@ package verify
 
 import (
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/rpc"
 )
 
@@ -21,15 +22,20 @@ func (c *check) reportForbiddenLogins(all []*login) {
 		case rpc.LoginAdmitted:
 			c.reportNode(l.to, CodeNodeSSH, "node '%s' says that it can log in here as root, although ssh_reach is none", l.from.Name).
 				setCause("a node can log in as root, although ssh_reach is none", "according to "+string(l.from.Name)).
-				setRemedies(RepairNone,
-					runInCluster("gnt-cluster admin found").WithCondition("to list the other lines and sources of keys"),
-					giveAdvice("remove the one with the key of %s", l.from.Name))
+				setRemedies(RepairNone, adviseOnNodeKey(l.from.Name)...)
 		default:
 			undecided++
 		}
 	}
 	if undecided > 0 {
 		c.reportNotice(formatCount(undecided, "login") + " between nodes could not be tried, for example because of a firewall or an unknown host key. ssh_reach=none needs neither.")
+	}
+}
+
+func adviseOnNodeKey(owner cluster.Name) []finding.Remedy {
+	return []finding.Remedy{
+		runInCluster("gnt-cluster admin found").WithCondition("to list the other lines and sources of keys"),
+		giveAdvice("remove the one with the key of %s", owner),
 	}
 }
 

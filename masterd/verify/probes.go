@@ -59,6 +59,10 @@ func (c *check) reportRejections(a *attempts) {
 	for _, p := range a.probes {
 		c.reportProbe(p, old, len(a.own.found[p.to.UUID]) == 0)
 	}
+	if c.s.Params.SSHSetup {
+		c.reportOwnOffers(a.offers)
+		c.reportOlderNodes()
+	}
 	c.forEachAnswer(func(n *state.Node, _ rpc.NodeState) {
 		for _, f := range a.own.found[n.UUID] {
 			text := "does not refuse what it must"
@@ -75,7 +79,7 @@ func (c *check) reportRejections(a *attempts) {
 	if n := c.count.earlier; n > 0 {
 		c.writeRemark("Of these logins " + strconv.Itoa(n) + " were rejected in an earlier run, less than 15 s ago, and were not repeated: newer releases of sshd block clients that fail often.")
 	}
-	if strict := slices.DeleteFunc(c.listAnswering(), func(n *state.Node) bool { return !c.hasStrictPenalties(n) }); len(strict) > 0 && c.s.Params.SSHSetup {
+	if strict := slices.DeleteFunc(c.listAnswering(), func(n *state.Node) bool { return !c.hasStrictPenalties(n) }); len(strict) > 0 && c.s.Params.SSHSetup && c.opts.FailingLogins {
 		c.reportNotice("No login that must fail was tried on " + formatCount(len(strict), "node") + ", because sshd would block the address that it came from (PerSourcePenalties).")
 	}
 	if n := c.count.cutOff; n > 0 {

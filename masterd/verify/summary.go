@@ -25,8 +25,12 @@ func (c *check) writeSummary() {
 	}
 	result := formatCount(causes[finding.Error], "error") + formatWarnings(causes[finding.Warning]) + "."
 	if len(errs) == 0 {
-		result = fmt.Sprintf("No errors%s. %s answered; %s succeeded; %s rejected.", formatWarnings(causes[finding.Warning]),
-			formatCount(len(c.answers), "node"), formatCount(c.count.logins, "login"), describeAttempts(c.count.refusedCalls+c.count.refusedLogins))
+		logins := ""
+		if c.count.logins > 0 {
+			logins = formatCount(c.count.logins, "login") + " succeeded; "
+		}
+		result = fmt.Sprintf("No errors%s. %s answered; %s%s rejected.", formatWarnings(causes[finding.Warning]),
+			formatCount(len(c.answers), "node"), logins, describeAttempts(c.count.refusedCalls+c.count.refusedLogins))
 	}
 	c.notices = append(c.notices, legacy.MakeVerifySummary(result))
 	c.writeLine(legacy.VerifySummaryTitle)

@@ -61,6 +61,8 @@ type options struct {
 	Verbose      bool     `json:"verbose"`
 	Remedies     bool     `json:"remedies"` // add a remedy after each finding
 	AllPairs     bool     `json:"all_pairs"`
+	// FailingLogins allows logins from a node's address that must fail.
+	FailingLogins bool `json:"failing_logins"`
 }
 
 // check is one run of verify.

@@ -32,10 +32,10 @@ func TestCleanClusterPasses(t *testing.T) {
 		"* Verifying ssh logins", "* Verifying refusals", "NOTICE: probes", "* Other Notes",
 		"  - NOTICE: 1 offline node(s) found.", "  - NOTICE: 1 drained node(s) found.",
 		"  - NOTICE: the SSH key of every master candidate opens every node (ssh_reach=candidates).",
-		"* Summary", "  No errors. 5 nodes answered; 5 logins succeeded; 29 unauthorized attempts were rejected.",
+		"* Summary", "  No errors. 5 nodes answered; 5 logins succeeded; 28 unauthorized attempts were rejected.",
 	}
 	for i, line := range f.lines {
-		if strings.HasPrefix(line, "  - NOTICE: 23 unauthorized calls and 6 unauthorized logins were rejected; the nodes' audit logs show the calls with request id ") {
+		if strings.HasPrefix(line, "  - NOTICE: 23 unauthorized calls and 5 unauthorized logins were rejected; the nodes' audit logs show the calls with request id ") {
 			f.lines[i] = "NOTICE: probes"
 		}
 	}

@@ -38,7 +38,12 @@ func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	}
 	sources := sshfiles.SourcesOf(r.cfg.Addresses, r.cfg.View().Roster, r.cfg.Self.Node)
 	results := task.Map(req.Targets, probesAtOnce, func(t rpc.SSHTarget) rpc.SSHProbeResult {
-		if sshd.ForbidsReach(r.cfg.View()) {
+		switch forbidden := sshd.ForbidsReach(r.cfg.View()); {
+		case req.OwnKeysOnly && forbidden: // the map has changed since the master asked
+			return rpc.SSHProbeResult{Node: t.Node, Error: "there was no attempt, because ssh_reach is none"}
+		case req.OwnKeysOnly:
+			return r.cfg.DialSSH.TryOwnKeys(ctx, t, set.Account.Name, signers, sources.To(t.Address))
+		case forbidden:
 			p := r.forbidden.Attempt(t.Node, r.cfg.Now(), func() (rpc.LoginOutcome, error) {
 				return r.cfg.DialSSH.TryForbidden(ctx, t, set.Account.Name, signers, sources.To(t.Address))
 			})
@@ -49,14 +54,14 @@ func (r *Reach) ServeLogins(ctx context.Context, q *rpc.Request) (any, error) {
 	return rpc.SSHProbeReply{Results: results}, nil
 }
 
-// ServeForbidden attempts what other nodes must refuse to this one, and tells what
-// they did. Where they are and how to know them says this node's own roster.
+// ServeForbidden attempts what other nodes and its own sshd must refuse to this one, and tells
+// what they did. Where they are and how to know them says this node's own roster.
 func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error) {
 	var req rpc.ProbeRequest
 	if err := q.Decode(&req); err != nil {
 		return nil, err
 	}
-	if len(req.Calls) > rpc.MaxProbeTargets || len(req.Logins) > rpc.MaxProbeTargets {
+	if len(req.Calls) > rpc.MaxProbeTargets || len(req.Logins) > rpc.MaxProbeTargets || req.OwnSSHD != nil && len(req.OwnSSHD.KeysOf) > rpc.MaxProbeTargets {
 		return nil, cluster.Errorf(cluster.CodeTooLarge, "at most %d targets in one probe", rpc.MaxProbeTargets)
 	}
 	stranger, err := r.cfg.Stranger()
@@ -72,6 +77,9 @@ func (r *Reach) ServeForbidden(ctx context.Context, q *rpc.Request) (any, error)
 			reply.Logins[i-len(req.Calls)] = r.probeLogin(ctx, id)
 		}
 	})
+	if req.OwnSSHD != nil {
+		reply.OwnSSHD = r.probeOwnSSHD(ctx, *req.OwnSSHD)
+	}
 	return reply, stranger.Close()
 }
 

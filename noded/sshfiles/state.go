@@ -39,6 +39,9 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 		block = sshkeys.Block{}
 	}
 	block.Former, block.Listed = f.listForbiddenKeys(v), f.history().HasKey
+	for _, c := range v.Map.Candidates { // also those that ssh_reach=master leaves out
+		block.Former = append(block.Former, c.SSH...)
+	}
 	out.PeopleUntil, out.StrictPenalties = f.keys.lease, set.HasStrictPenalties()
 	out.SSHVerdicts = set.Verdicts(f.said.asks)
 	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.ListPeopleOn(v.Map.Map, f.cfg.Node, f.cfg.Now())); err != nil {

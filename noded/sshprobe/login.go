@@ -31,6 +31,29 @@ func (n Network) TryLogin(ctx context.Context, t rpc.SSHTarget, user string, own
 	return tryLogin(ctx, t, user, own, n.dialFrom(from))
 }
 
+// TryOwnKeys is [Network.TryLogin] without the unknown key, so a healthy sshd logs no failure.
+func (n Network) TryOwnKeys(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, from netip.Addr) rpc.SSHProbeResult {
+	ctx, cancel := limitLogin(ctx)
+	defer cancel()
+	r := rpc.SSHProbeResult{Node: t.Node}
+	asked := false // sshd wants a public key
+	keys := ssh.PublicKeysCallback(func() ([]ssh.Signer, error) {
+		asked = true
+		return preferSHA512(own), nil
+	})
+	err := probeWith(ctx, t, user, n.dialFrom(from), keys, func(c *ssh.Client) error {
+		if !asked {
+			r.Stranger = rpc.LoginAdmitted
+			return nil
+		}
+		return answers(c)
+	})
+	if err != nil {
+		r.Error, r.Fault = err.Error(), classifyError(err)
+	}
+	return r
+}
+
 func tryLogin(ctx context.Context, t rpc.SSHTarget, user string, own []ssh.Signer, dial dialer) rpc.SSHProbeResult {
 	ctx, cancel := limitLogin(ctx)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 )
 
 // TestMachinesNoReach: with ssh_reach=none sessions of nodes end and those of people go on.
-// Verify tries the candidates' keys, and the commands that use ssh say why they fail.
+// Verify finds the candidates' keys, and the commands that use ssh say why they fail.
 func TestMachinesNoReach(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
@@ -38,11 +38,12 @@ func TestMachinesNoReach(t *testing.T) {
 	public, err := os.ReadFile(master.File("/var/lib/rolekey/ssh/id.pub"))
 	w.must(err)
 	w.must(w.shell(n.Name, fmt.Sprintf("echo '%s copy' >>/root/.ssh/authorized_keys", strings.Join(strings.Fields(string(public))[:2], " "))))
-	if text := strings.Join(w.verify(1).Lines, "\n"); !strings.Contains(text, "says that it can log in here as root, although ssh_reach is none") {
+	w.wantVerify(1, "A line that Rolekey did not write contains the cluster key")
+	if text := strings.Join(w.verify(1, "--failing-logins").Lines, "\n"); !strings.Contains(text, "says that it can log in here as root, although ssh_reach is none") {
 		t.Errorf("with the master's key in a line of the site:\n%s", text)
 	}
 	w.must(w.shell(n.Name, "sed -i '/ copy$/d' /root/.ssh/authorized_keys"))
-	if text := strings.Join(w.verify(0).Lines, "\n"); !strings.Contains(text, "2 unauthorized logins") || strings.Contains(text, "WARNING") {
+	if text := strings.Join(w.verify(0).Lines, "\n"); !strings.Contains(text, "3 unauthorized logins") || strings.Contains(text, "WARNING") {
 		t.Error(text)
 	}
 

@@ -32,12 +32,12 @@ func TestVerifyProbes(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	wantSameMap := w.noteMap()
-	v := w.verify(0, "--all-pairs")
+	v := w.verify(0, "--all-pairs", "--failing-logins")
 	text := strings.Join(v.Lines, "\n")
 	// 3 candidates to 4 others each; 3 calls of the master to 5 nodes, and 2 nodes
 	// that are none with 2 calls and a login to 4 others each. Each login of a candidate
-	// first offers a key that must be refused.
-	if want := "No errors. 5 nodes answered; 12 logins succeeded; 51 unauthorized attempts were rejected."; !v.OK || len(v.Summary) != 1 || v.Summary[0] != want {
+	// first offers a key that must be refused, and each node offers one to its own sshd.
+	if want := "No errors. 5 nodes answered; 12 logins succeeded; 56 unauthorized attempts were rejected."; !v.OK || len(v.Summary) != 1 || v.Summary[0] != want {
 		t.Errorf("%q\n%s", v.Summary, text)
 	}
 	id := regexp.MustCompile("with request id ([0-9a-f]{16})").FindStringSubmatch(text)

@@ -60,7 +60,7 @@ var inside = map[string]map[string][]string{
 		"noded/news":                  {},
 		"noded/overruled":             {},
 		"noded/processes":             {},
-		"noded/reach":                 {"noded/identity", "noded/rootkey", "noded/sshd", "noded/sshfiles", "noded/sshprobe"},
+		"noded/reach":                 {"noded/identity", "noded/internal/keysearch", "noded/rootkey", "noded/sshd", "noded/sshfiles", "noded/sshprobe"},
 		"noded/report":                {},
 		"noded/rolekeys":              {"noded/identity", "noded/rootkey"},
 		"noded/rootkey":               {},

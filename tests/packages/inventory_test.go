@@ -214,7 +214,8 @@ func (s site) setStrictPenalties() {
 	for range 2 {
 		s.want(0, "gnt-cluster admin remove $p", "sshd refuses it")
 	}
-	s.want(0, "gnt-cluster verify", "PerSourcePenalties")
+	s.want(0, "gnt-cluster verify", "and 1 unauthorized login were")
+	s.want(0, "gnt-cluster verify --failing-logins", "PerSourcePenalties")
 	s.want(0, "for to in 127.0.0.1 ::1 192.0.2.11; do $ssh -i alice $to true || exit; done")
 }
 

@@ -9,6 +9,9 @@ type Verify struct {
 	Remedies     bool     `json:"remedies,omitempty"`  // say after each finding what to do
 	Repair       bool     `json:"repair,omitempty"`    // repair what can be repaired safely
 	DryRun       bool     `json:"dry_run,omitempty"`   // only say what would be repaired
+
+	// FailingLogins adds SSH logins between nodes that must fail. Releases up to 0.4.0 refuse it.
+	FailingLogins bool `json:"failing_logins,omitempty"`
 }
 
 // VerifyCodes lists the codes that may be ignored: all of Ganeti's, of which reports

@@ -90,6 +90,7 @@ func NewVerifyCommand(a *core.App) *cobra.Command {
 	f.BoolVar(&body.DryRun, "dry-run", false, "with --repair: show what would be repaired, but change nothing")
 	f.BoolVarP(&body.Verbose, "verbose", "v", false, "list each node that is checked, and print every finding with its remedy")
 	f.BoolVar(&body.AllPairs, "all-pairs", false, "test every pair of nodes: master candidates must be able to log in, and regular nodes must be refused")
+	f.BoolVar(&body.FailingLogins, "failing-logins", false, "also try SSH logins between nodes that must fail; sshguard and fail2ban may block nodes for them")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print errors and warnings only, and nothing if there are none")
 	cmd.MarkFlagsMutuallyExclusive("quiet", "verbose")
 	return cmd

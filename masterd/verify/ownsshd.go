@@ -1,0 +1,124 @@
+package verify
+
+import (
+	"context"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// ownOffer is a node's offer of keys to its own sshd, which must refuse them. It comes from a loopback
+// address, so that no program blocks a node for it.
+type ownOffer struct {
+	node   *state.Node
+	keysOf []cluster.NodeID // candidates whose keys must not open the node
+	result rpc.OwnSSHDResult
+}
+
+// planOwnOffers selects for each node one candidate whose key must not open it, so that one connection
+// is enough; with AllPairs all of them. Each run selects the next one.
+func (c *check) planOwnOffers(turn int) (all []*ownOffer) {
+	var barred []cluster.NodeID
+	for _, e := range c.held.Candidates {
+		if c.forbidsReach() || c.held.SSHReach == cluster.ReachMaster && e.UUID != c.held.Master {
+			barred = append(barred, e.UUID)
+		}
+	}
+	each := min(len(barred), 1)
+	if c.opts.AllPairs {
+		each = min(len(barred), rpc.MaxProbeTargets)
+	}
+	for i, n := range c.listAnswering() {
+		if !c.answers[n.UUID].ProbesOwnSSHD {
+			continue
+		}
+		o := &ownOffer{node: n}
+		for k := range each {
+			o.keysOf = append(o.keysOf, barred[(turn+i+k)%len(barred)])
+		}
+		all = append(all, o)
+	}
+	return all
+}
+
+// makeOwnOffers asks all nodes at once. Each connects only to itself.
+func (c *check) makeOwnOffers(ctx context.Context, all []*ownOffer) {
+	ctx, cancel := context.WithTimeout(ctx, oneProbe+c.scaleTimeout())
+	defer cancel()
+	task.ForEach(all, task.Unlimited, func(_ int, o *ownOffer) {
+		req := rpc.ProbeRequest{Calls: []cluster.NodeID{}, Logins: []cluster.NodeID{}, OwnSSHD: &rpc.OwnSSHDProbe{KeysOf: o.keysOf}}
+		switch reply, err := c.ask.Probe(ctx, o.node.UUID, req); {
+		case err != nil:
+			o.result.Error = describeError(err)
+		case reply.OwnSSHD == nil:
+			o.result.Error = "there was no attempt"
+		default:
+			o.result = *reply.OwnSSHD
+		}
+	})
+}
+
+// reportOwnOffers reports the keys that were accepted. The refusal of a candidate's key is not counted:
+// a line with from= refuses it only to this client.
+func (c *check) reportOwnOffers(all []*ownOffer) {
+	var unasked []string
+	var why string
+	for _, o := range all {
+		switch n := o.node; {
+		case o.result.Stranger == rpc.LoginAdmitted:
+			if !c.acceptsAnyKey[n.UUID] {
+				c.acceptsAnyKey[n.UUID] = true
+				c.reportNode(n, CodeNodeSSH, "its sshd lets a client log in here as root with a key that nobody authorized").
+					setCause(anyKeyCause, "").setRemedies(RepairNone, adviseOnAnyKey(n)[:2]...)
+			}
+			continue
+		case o.result.Stranger == rpc.LoginRefused:
+			c.count.refusedLogins++
+			c.reportAcceptedCandidates(o)
+			if o.result.Error == "" {
+				continue
+			}
+		case c.noLogin[n.UUID]: // that is already reported
+			continue
+		}
+		if unasked = append(unasked, string(o.node.Name)); len(unasked) == 1 {
+			why = string(o.node.Name) + ": " + sanitizeText(o.result.Error)
+		}
+	}
+	if len(unasked) > 0 {
+		c.reportNotice("Not checked: whether sshd refuses unauthorized keys on " + joinNames(unasked) + " (" + why + ").")
+	}
+}
+
+// reportAcceptedCandidates reports the keys of candidates that sshd accepts, unless a line that is
+// already reported explains it.
+func (c *check) reportAcceptedCandidates(o *ownOffer) {
+	a := c.answers[o.node.UUID]
+	isInFile := func(k cluster.SSHKey) bool {
+		return slices.Contains(a.Foreign, k.Fingerprint()) || slices.ContainsFunc(a.Authorized, k.Equal)
+	}
+	for _, id := range o.keysOf {
+		if e := c.held.Candidate(id); slices.Contains(o.result.Accepted, id) && !slices.ContainsFunc(e.SSH, isInFile) {
+			c.reportNode(o.node, CodeNodeSSH, "its sshd accepts the SSH key of node '%s' for root, although ssh_reach is %s", e.Name, c.held.SSHReach).
+				setCause("sshd accepts the key of a node that ssh_reach excludes", "the key of "+string(e.Name)).
+				setRemedies(RepairNone, adviseOnNodeKey(e.Name)...)
+		}
+	}
+}
+
+// reportOlderNodes names the nodes that can test SSH only with logins that fail.
+func (c *check) reportOlderNodes() {
+	var names []string
+	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
+		if !a.ProbesOwnSSHD {
+			names = append(names, string(n.Name))
+		}
+	})
+	if len(names) > 0 && !c.opts.FailingLogins {
+		c.reportNotice("Not checked on " + joinNames(names) + ": logins from there, and whether sshd refuses unauthorized keys. " +
+			"Releases up to 0.4.0 test these only with --failing-logins.")
+	}
+}

@@ -1,0 +1,49 @@
+package keysearch
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/noded/sshd"
+	"rolekey/noded/sshprobe"
+	"rolekey/rpc"
+)
+
+var errNoListener = errors.New("noded finds no sshd that listens on a TCP port")
+
+// OfferAtPort offers keys to one listener of sshd, preferably at the port that other nodes use. It
+// returns whether sshd accepts each of the first keys, and an error if those are not all.
+func OfferAtPort(ctx context.Context, server *sshd.Server, port uint16, keys []cluster.SSHKey) (accepted []bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, rpc.MaxSSHProbeTime)
+	defer cancel()
+	set, err := server.Settings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	endpoints, err := server.ListEndpoints(ctx, set)
+	e, ok := selectEndpoint(endpoints, port)
+	if !ok {
+		return nil, cmp.Or(err, errNoListener)
+	}
+	penalties, known := server.FindPenalties(ctx, e)
+	connect := func(ctx context.Context) (net.Conn, error) { return connectTCP(ctx, e.Address, penalties, known) }
+	return sshprobe.OfferPublicKeys(ctx, connect, set.Account.Name, keys)
+}
+
+// selectEndpoint prefers the port, and then IPv4, which has addresses to spare.
+func selectEndpoint(all []sshd.Endpoint, port uint16) (e sshd.Endpoint, ok bool) {
+	for _, fits := range []func(sshd.Endpoint) bool{
+		func(e sshd.Endpoint) bool { return e.Address.Port() == port && e.Address.Addr().Is4() },
+		func(e sshd.Endpoint) bool { return e.Address.Port() == port && e.Address.IsValid() },
+		func(e sshd.Endpoint) bool { return e.Address.IsValid() },
+	} {
+		if i := slices.IndexFunc(all, fits); i >= 0 {
+			return all[i], true
+		}
+	}
+	return e, false
+}

@@ -1,0 +1,59 @@
+package e2e
+
+import (
+	"net/netip"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"rolekey/internal/testing/lab"
+	"rolekey/internal/testing/suite"
+)
+
+// failedLogin matches what sshd logs about a refused key, or about a client that has not logged in.
+var failedLogin = regexp.MustCompile(`(?m)^.*Failed \S+ for .*$|^.*\[preauth\].*$`)
+
+// TestVerifyFailsNoLoginFromANode: sshd's logs show refused keys only from 127.254.0.0/16, unless the
+// option asks for more.
+func TestVerifyFailsNoLoginFromANode(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	w := rested(t)
+	w.clean()
+	spare, fromNodes := w.listFailedLogins(func() { w.verify(0, "--all-pairs") })
+	if len(fromNodes) > 0 || len(spare) < len(w.nodes()) {
+		t.Errorf("failed logins from nodes: %q; from loopback: %q", fromNodes, spare)
+	}
+	if _, fromNodes = w.listFailedLogins(func() { w.verify(0, "--failing-logins") }); len(fromNodes) == 0 {
+		t.Error("the logs show no failed login from a node, although the option asks for them")
+	}
+}
+
+// listFailedLogins returns the lines that all sshd log about failures during an action.
+func (w *world) listFailedLogins(action func()) (spare, others []string) {
+	w.t.Helper()
+	readLog := func(n lab.Node) string {
+		text, err := os.ReadFile(n.Log(lab.SSHD))
+		w.must(err)
+		return string(text)
+	}
+	nodes, before := w.nodes(), map[string]int{}
+	for _, n := range nodes {
+		before[n.Name] = len(readLog(n))
+	}
+	action()
+	for _, n := range nodes {
+		for _, line := range failedLogin.FindAllString(readLog(n)[before[n.Name]:], -1) {
+			for word := range strings.FieldsSeq(line) {
+				switch from, err := netip.ParseAddr(word); {
+				case err != nil || strings.Contains(line, "Postponed publickey"): // sshd waits for the signature
+				case netip.MustParsePrefix("127.254.0.0/16").Contains(from):
+					spare = append(spare, line)
+				default:
+					others = append(others, line)
+				}
+			}
+		}
+	}
+	return spare, others
+}
