@@ -56,7 +56,7 @@ type fleet struct {
 	name    string
 	members []lab.Node
 	samples map[string][]sample // by the name of the step
-	late    float64             // commands that have exited with 3
+	late    float64             // commands that have not exited with 0
 }
 
 // sample is one run of a step. Times are in milliseconds.
@@ -84,22 +84,22 @@ func (f *fleet) keepUp(ctx context.Context, nodes int, bin string, measure func(
 	if f.bench, err = newBench(ctx, up.Dir(), 0); err != nil {
 		return err
 	}
-	if f.master.Short() != "node1" {
-		return fmt.Errorf("%s: the first master has lost its role", f.name)
-	}
 	if f.members, err = f.c.Nodes(ctx); err != nil {
 		return err
 	}
 	f.samples = map[string][]sample{}
 	err = measure()
-	show("commands that exit with 3: "+f.name, "", []float64{f.late}, target{})
+	show("commands that do not exit with 0: "+f.name, "", []float64{f.late}, target{})
 	return err
 }
 
 // employAll adds people, and returns when the nodes are at rest after this burst of maps.
 func (f *fleet) employAll(ctx context.Context, people []person) error {
+	if err := f.settle(ctx); err != nil { // the start of the other fleet may have caused an election
+		return err
+	}
 	for _, p := range people {
-		if _, err := f.runCommand(ctx, "gnt-cluster", "admin", "add", p.name, "--ssh-key", p.public); err != nil {
+		if _, err := f.runStep(ctx, step{args: []string{"gnt-cluster", "admin", "add", p.name, "--ssh-key", p.public}}); err != nil {
 			return err
 		}
 	}
@@ -124,7 +124,7 @@ func (f *fleet) measureStep(ctx context.Context, s step) (err error) {
 	}
 	before, beforeErr := f.readWork()
 	began := time.Now()
-	took, err := f.runCommand(ctx, s.args...)
+	took, err := f.runStep(ctx, s)
 	out := sample{wall: ms(took)}
 	if siege != nil {
 		falls, siegeErr := siege.Lift(patience)
@@ -133,8 +133,10 @@ func (f *fleet) measureStep(ctx context.Context, s step) (err error) {
 	restErr := f.awaitRest(ctx)
 	after, afterErr := f.readWork()
 	out.work = work{after.daemons - before.daemons, after.sshd - before.sshd, (after.handshakes - before.handshakes) / float64(f.nodes)}
-	f.samples[s.name] = append(f.samples[s.name], out)
-	return errors.Join(beforeErr, err, restErr, afterErr)
+	if err = errors.Join(beforeErr, err, restErr, afterErr); err == nil {
+		f.samples[s.name] = append(f.samples[s.name], out)
+	}
+	return err
 }
 
 // touchSSHConfigs makes the nodes run ssh -G again. They keep its answer for ten minutes.
@@ -145,12 +147,13 @@ func touchSSHConfigs(nodes []lab.Node) (err error) {
 	return err
 }
 
-// runCommand counts a command for which a node has confirmed too late, and waits for that node. Each
-// of a hundred machines has only a small share of the processors.
-func (f *fleet) runCommand(ctx context.Context, args ...string) (time.Duration, error) {
+// runStep counts a change that a node has confirmed too late, and a verify that finds fault, and waits for
+// all nodes then. Each of a hundred machines has only a small share of the processors.
+func (f *fleet) runStep(ctx context.Context, s step) (time.Duration, error) {
 	began := time.Now()
-	_, err := f.command(ctx, args...)
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == cli.ExitPending {
+	_, err := f.command(ctx, s.args...)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && (exit.ExitCode() == cli.ExitPending || s.name == verification) {
+		fmt.Fprintf(os.Stderr, "bench: %s: %.600s\n", f.name, err)
 		f.late++
 		err = f.settle(ctx)
 	}
@@ -180,4 +183,11 @@ func (f *fleet) listValues(step string, value func(sample) float64) (values []fl
 		values = append(values, value(s))
 	}
 	return values
+}
+
+// keepRounds drops the samples of later rounds.
+func (f *fleet) keepRounds(rounds int) {
+	for step, samples := range f.samples {
+		f.samples[step] = samples[:rounds]
+	}
 }

@@ -35,7 +35,9 @@ func compareWithRelease(nodes int) func(ctx context.Context, rounds int) error {
 				return present.keepUp(ctx, nodes, "", func() error { return runInTurns(ctx, people, old, present) })
 			})
 		})
-		if err == nil {
+		if rounds := min(len(old.samples[verification]), len(present.samples[verification])); rounds > 0 {
+			old.keepRounds(rounds) // the last one may have failed
+			present.keepRounds(rounds)
 			showComparison(old, present)
 		}
 		return err
