@@ -5,9 +5,8 @@ import (
 	"path"
 	"slices"
 
-	"golang.org/x/crypto/ssh"
-
 	"rolekey/cluster"
+	"rolekey/internal/machinekey"
 )
 
 // Identity is a key whose private half root's ssh on a node offers by default: a machine key.
@@ -21,15 +20,13 @@ type Identity struct {
 }
 
 // FormatClaim returns what a node signs to prove that it has a private key. No login signs such a text.
-// It needs no challenge, because a node that could sign it once may have a copy of the key.
+// It has the node's name, because the machine may be in no cluster yet.
 func FormatClaim(node cluster.Name) []byte {
 	return fmt.Appendf(nil, "rolekey machine key 1\x00%s", node)
 }
 
 func (id Identity) isProvedBy(node cluster.Name) bool {
-	var signature ssh.Signature
-	key, err := ssh.ParsePublicKey(id.Key.Blob)
-	return err == nil && ssh.Unmarshal(id.Signature, &signature) == nil && key.Verify(FormatClaim(node), &signature) == nil
+	return machinekey.Verify(id.Key, FormatClaim(node), id.Signature)
 }
 
 // IsAdmittedBy reports whether a line has the key, or the authority of its certificate.

@@ -2,8 +2,6 @@ package host
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -12,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/machinekey"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/ganeti"
 )
@@ -54,14 +53,11 @@ func (l *Local) listIdentities(ctx context.Context, self cluster.Name) (list []g
 
 // readIdentity takes the public half from the .pub file only if the private key does not show it.
 func readIdentity(file string, self cluster.Name) (id ganeti.Identity, ok bool) {
-	text := readThroughLinks(file)
+	text, _ := machinekey.ReadFile(file) // ssh cannot read it either
 	defer clear(text)
-	public := readPublicKey(file + ".pub")
-	signer, err := ssh.ParsePrivateKey(text)
-	if locked, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok && locked.PublicKey != nil {
-		public = locked.PublicKey
-	} else if err == nil {
-		public, id.Signature = signer.PublicKey(), signClaim(signer, self)
+	public, signature := machinekey.Sign(text, ganeti.FormatClaim(self))
+	if public == nil {
+		public = readPublicKey(file + ".pub")
 	}
 	if public == nil || len(text) == 0 {
 		return id, false
@@ -69,22 +65,8 @@ func readIdentity(file string, self cluster.Name) (id ganeti.Identity, ok bool) 
 	if cert, ok := readPublicKey(file + "-cert.pub").(*ssh.Certificate); ok {
 		id.Authority = ssh.FingerprintSHA256(cert.SignatureKey)
 	}
-	id.Key, id.File = sshkeys.KeyOf(public), file
+	id.Key, id.File, id.Signature = sshkeys.KeyOf(public), file, signature
 	return id, true
-}
-
-// signClaim returns nil if the key cannot sign.
-func signClaim(signer ssh.Signer, self cluster.Name) []byte {
-	algorithm := signer.PublicKey().Type()
-	if algorithm == ssh.KeyAlgoRSA {
-		algorithm = ssh.KeyAlgoRSASHA256
-	}
-	if s, ok := signer.(ssh.AlgorithmSigner); ok {
-		if signature, err := s.SignWithAlgorithm(rand.Reader, ganeti.FormatClaim(self), algorithm); err == nil {
-			return ssh.Marshal(signature)
-		}
-	}
-	return nil
 }
 
 // readPublicKey returns nil if the file has none.

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/machinekey"
 	"rolekey/internal/paths"
 	"rolekey/tools/internal/ganeti"
 )
@@ -26,7 +27,7 @@ type SSHOptions struct {
 // offers on a machine without Rolekey.
 var (
 	ganetiKeyFiles  = []string{"id_rsa", "id_ecdsa", "id_dsa"}
-	defaultKeyFiles = append(slices.Clone(ganetiKeyFiles), "id_ed25519")
+	defaultKeyFiles = machinekey.ListDefaultFiles()
 )
 
 // sessionOptions keep root's own configuration from changing a session or from reusing another one, and
