@@ -222,6 +222,16 @@ func (d *Daemon) Inspect(ctx context.Context, node cluster.NodeID) (rpc.NodeStat
 	return calls{m}.State(ctx, node)
 }
 
+// FindMachineKeys asks the nodes for root's default SSH keys, and returns the present and removed
+// nodes that have each key, by fingerprint.
+func (d *Daemon) FindMachineKeys(ctx context.Context) (map[string][]cluster.Name, error) {
+	l, err := d.findLeader()
+	if err != nil {
+		return nil, err
+	}
+	return l.RefreshRootKeys(ctx), nil
+}
+
 // RootKeys implements rapi.KeyFinder.
 func (d *Daemon) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKeysReply, error) {
 	m, err := d.running()

@@ -27,3 +27,10 @@ func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID) (rpc.Acces
 	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, rpc.SearchAgain, nil, &reply)
 	return reply, err
 }
+
+// FetchMachineKeys asks a node to prove which default SSH keys root has.
+func (c calls) FetchMachineKeys(ctx context.Context, node cluster.NodeID) (rpc.MachineKeysReply, error) {
+	var reply rpc.MachineKeysReply
+	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodMachineKeys, "", nil, &reply)
+	return reply, err
+}

@@ -28,6 +28,7 @@ func (m *member) routes() {
 	m.server.Handle(rpc.MethodRootKeys, m.serveRootKeys)
 	m.server.Handle(rpc.MethodDisableLines, m.serveDisableLines)
 	m.server.Handle(rpc.MethodAccess, m.serveAccess)
+	m.server.Handle(rpc.MethodMachineKeys, m.newMachineKeysHandler())
 	m.server.Handle(rpc.MethodKillLeftovers, m.serveKillLeftovers)
 	m.server.Handle(rpc.MethodGrantsSettle, m.settleGrants)
 	m.server.Handle(rpc.MethodOverruled, m.overruled.ServeClaim)

@@ -93,6 +93,7 @@ var (
 // The methods of noded that find and close remaining access.
 var (
 	MethodAccess        = Method{Name: "access", Verb: http.MethodGet, Path: "/v1/access", Query: "search", Tier: TierMaster, MaxReply: 8 << 20, Timeout: slowCall}
+	MethodMachineKeys   = Method{Name: "machine-keys", Verb: http.MethodGet, Path: "/v1/access/machine-keys", Tier: TierMaster, MaxReply: smallBody, Timeout: quickCall}
 	MethodDisableLines  = Method{Name: "disable-lines", Verb: http.MethodPost, Path: "/v1/access/disable-lines", Tier: TierMaster, Mutating: true, MaxBody: deliveryBody, MaxReply: 4 << 20, Timeout: slowCall}
 	MethodKillLeftovers = Method{Name: "kill-leftovers", Verb: http.MethodPost, Path: "/v1/access/kill-leftovers", Tier: TierMaster, Mutating: true, MaxBody: smallBody, MaxReply: 4 << 20, Timeout: slowCall}
 )
@@ -120,7 +121,7 @@ func NodedMethods() []Method {
 		MethodVersion, MethodHealth, MethodMapPut, MethodBeaconPut, MethodMapGet,
 		MethodRosterGet, MethodState, MethodFacts, MethodKeyCreate, MethodKeyDestroy, MethodCertPrepare, MethodCertInstall, MethodRepair, MethodHooks, MethodSSHProbe, MethodSSHSettle, MethodRootKeys, MethodProbe, MethodGrantsSettle,
 		MethodOverruled, MethodOverruledProof,
-		MethodAccess, MethodDisableLines, MethodKillLeftovers,
+		MethodAccess, MethodMachineKeys, MethodDisableLines, MethodKillLeftovers,
 	}
 }
 

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -9,6 +10,9 @@ import (
 
 // MaxRootKeys is the largest number of keys in a RootKeysReply.
 const MaxRootKeys = 500
+
+// MaxFromAddresses is the largest number of addresses in RootKey.From.
+const MaxFromAddresses = 16
 
 // MaxPrivateKeys is the largest number of private keys in a RootKeysReply.
 const MaxPrivateKeys = 64
@@ -56,6 +60,8 @@ type RootKey struct {
 	Line    int            `json:"line"` // from 1
 	Comment string         `json:"comment,omitempty"`
 	Options []string       `json:"options,omitempty"` // names of the options before the key, such as command
+	// From has the only addresses that the line admits. Empty: it may admit any.
+	From []netip.Addr `json:"from,omitempty"`
 	// Refuses says that the options give the key no access, as in the line that cloud-init
 	// writes for disable_root.
 	Refuses bool `json:"refuses,omitempty"`

@@ -2,6 +2,7 @@ package sshkeys
 
 import (
 	"cmp"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -20,6 +21,8 @@ type ForeignKey struct {
 	Expires    time.Time // sshd refuses the line after this time; zero: never, or not known
 	// Unrestricted says that the line is one of those that UnrestrictedKeys counts.
 	Unrestricted bool
+	// From has the addresses of from=, unless it also has a network, a pattern or a name.
+	From []netip.Addr
 }
 
 // HasExpired reports whether sshd refuses the line because of its expiry-time.
@@ -50,7 +53,7 @@ func (o Owner) ListForeignKeys(content []byte, zone *time.Location) (found []For
 			found = append(found, ForeignKey{
 				Line: i + 1, Key: e.key, Comment: e.comment, Options: e.listOptionNames(), Refuses: refusesLogin(e.options),
 				AboveBlock: i < block, InBlock: 0 <= begin && begin < i && i < end,
-				Expires: e.findExpiry(cmp.Or(zone, time.Local)), Unrestricted: e.isUnrestricted(),
+				Expires: e.findExpiry(cmp.Or(zone, time.Local)), Unrestricted: e.isUnrestricted(), From: e.listFromAddresses(),
 			})
 		}
 	}

@@ -3,6 +3,7 @@ package sshkeys
 import (
 	"bytes"
 	"encoding/base64"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -93,6 +94,18 @@ func (e keyEntry) findValue(name string) string {
 		return values[0]
 	}
 	return ""
+}
+
+// listFromAddresses returns the value of from= if that is a list of single addresses.
+func (e keyEntry) listFromAddresses() (list []netip.Addr) {
+	for word := range strings.SplitSeq(e.findValue("from"), ",") {
+		address, err := netip.ParseAddr(word)
+		if err != nil || address.Zone() != "" {
+			return nil
+		}
+		list = append(list, address)
+	}
+	return list
 }
 
 // findExpiry returns a time after which sshd surely refuses the line, or zero.

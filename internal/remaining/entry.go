@@ -118,6 +118,11 @@ const (
 	// confirms them to the master. This entry does not make a revoking command exit with status 3. Dismiss it,
 	// or see docs/nodes.rst#clear-a-cloned-machine.
 	CopiedMachine Reason = "copied-machine"
+	// A machine that was removed or is no longer a master candidate has an SSH key of its own, such as
+	// /root/.ssh/id_ed25519, that opens root's account on this node. Rolekey did not authorize the key, and
+	// does not revoke it. Delete the line and end the connections, or dismiss the entry if the machine may
+	// keep this access. The entry changes no exit status.
+	MachineKey Reason = "machine-key"
 	// A revocation does not restart services. A service that needs a restart to load new files ("restart" in
 	// its grant) may therefore still use an old certificate revocation list. Run "systemctl try-restart UNIT"
 	// on one node at a time, or dismiss the entry if the program rereads the list automatically, as etcd does.

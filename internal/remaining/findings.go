@@ -52,6 +52,12 @@ func (e Entry) AsFinding() finding.Finding {
 	if e.Reason == KnownSharedKey {
 		f.Text = "a former master candidate knows the SSH key that the candidates share"
 	}
+	if e.Reason == MachineKey {
+		f.Text = "a machine that has lost its role can still log in with a key of its own"
+		if e.Credential == Connection {
+			f.Text = "a machine that has lost its role is still logged in with a key of its own"
+		}
+	}
 	if e.Reason == LeftRunning {
 		f.Text = "processes that were started with a revoked key are still running"
 	}

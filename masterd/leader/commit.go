@@ -31,6 +31,9 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 	before := l.cfg.Raft.State()
 	result, err := l.proposeCommand(ctx, kind, body, meta)
 	l.noteRequest(result.Version, meta.RequestID)
+	if !result.Version.IsZero() {
+		wake.Poke(l.rootKeys.changed)
+	}
 	isRepeated := meta.Actor == selfActor || errors.Is(err, state.ErrOutdated) // by masterd itself, if it fails
 	if err == nil || !isRepeated {
 		c := committed{before: before, after: l.cfg.Raft.State(), kind: kind, body: body, result: result}

@@ -54,6 +54,7 @@ type Leader struct {
 	push       *pusher
 	clock      *clock
 	access     *accessWatch
+	rootKeys   *rootKeyWatch
 	rotator    *rotator.Driver
 	unrecorded unrecorded
 	work       func(context.Context) error // runs the jobs
@@ -111,7 +112,7 @@ func New(cfg Config) *Leader {
 		reconcilerState: reconcilerState{promotionQueued: map[cluster.NodeID]time.Time{}, isolationAsked: map[cluster.NodeID]time.Time{}, overruledAudited: map[cluster.NodeID]cluster.Digest{}, believed: map[cluster.NodeID]bool{}},
 	}
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
-	l.push, l.access = newPusher(&l.cfg), newAccessWatch()
+	l.push, l.access, l.rootKeys = newPusher(&l.cfg), newAccessWatch(), newRootKeyWatch()
 	l.rotator = rotator.New(worker{cfg.Nodes, l})
 	l.work = engine.New(worker{cfg.Nodes, l}, jobtable.Table, cfg.Log.Named("jobs")).Run
 	return l
@@ -144,6 +145,7 @@ func (l *Leader) Run(ctx context.Context) error {
 	g.Go("recovery", l.collectOverruled)
 	g.Go("level", l.followLevel)
 	g.Go("access", l.followAccess)
+	g.Go("root keys", l.followRootKeys)
 	g.Go("authorities", l.rotateAuthorities)
 	if !l.former.IsZero() {
 		g.Go("hooks", func(ctx context.Context) error { l.runFailoverHooks(ctx, l.former); return nil })

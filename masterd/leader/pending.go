@@ -26,6 +26,7 @@ func (l *Leader) ListPending() []pending.Work {
 		l.listLevelWork(st),
 		l.listPromotionWork(st),
 		l.listAccessWork(),
+		l.listRootKeyWork(st),
 		l.listRotationWork(),
 		pending.ReportIf(l.cfg.Raft.State().Head().Version != st.Head().Version, pending.Publication),
 	)

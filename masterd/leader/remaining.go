@@ -113,6 +113,7 @@ func (l *Leader) observeAccess() access.Input {
 		in.Nodes[id] = l.observeNode(n, st.Head().Version)
 	}
 	in.Unrecorded, in.Rotations = l.unrecorded.describeRecovery(in), l.Rotations()
+	in.RootKeys = l.rootKeys.copyKeys()
 	l.access.mu.Lock()
 	defer l.access.mu.Unlock()
 	for _, d := range in.Revocations.Disks {
@@ -145,7 +146,7 @@ func (l *Leader) Remaining() remaining.List {
 // RefreshRemaining implements access.Lister.
 func (l *Leader) RefreshRemaining(ctx context.Context) remaining.List {
 	in := l.observeAccess()
-	l.askAboutAccess(ctx, in, in.HasRevokedSSHKeys())
+	l.askAboutAccess(ctx, in, in.NeedsReports())
 	l.queryUnrecordedBriefly(ctx)
 	l.storeConfirmations(ctx)
 	return access.ListRemaining(l.observeAccess())

@@ -130,7 +130,7 @@ func (l *Leader) choosePollInterval(in access.Input) time.Duration {
 	switch least := spreadPolls(len(in.State.Nodes)); {
 	case in.Now.Sub(l.access.reportsRead).Abs() < readerTimeout:
 		return max(reportInterval, least)
-	case in.Now.Sub(l.access.listRead).Abs() < readerTimeout && in.HasRevokedSSHKeys():
+	case in.Now.Sub(l.access.listRead).Abs() < readerTimeout && in.NeedsReports():
 		return max(listInterval, least)
 	}
 	return 0

@@ -2,6 +2,7 @@ package rapi
 
 import (
 	"cmp"
+	"context"
 	"net/http"
 	"slices"
 	"strings"
@@ -14,6 +15,12 @@ import (
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
+
+// machineKeyFinder is a Backend that knows which nodes have which default keys of root.
+type machineKeyFinder interface {
+	// FindMachineKeys returns the names of present and removed nodes by fingerprint.
+	FindMachineKeys(ctx context.Context) (map[string][]cluster.Name, error)
+}
 
 // listRootKeys answers which keys open root's account on nodes although Rolekey did not write
 // them. Only the master may ask the nodes.
@@ -34,6 +41,11 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 		Keys: []wire.FoundKey{}, Problems: []wire.KeysProblem{}, Offline: []cluster.Name{},
 		Administrators: s.AdminNames(), Removed: ops.ListRemovedPeople(s, &records),
 	}}
+	if machines, ok := a.b.(machineKeyFinder); ok {
+		if f.machines, err = machines.FindMachineKeys(r.Context()); err != nil {
+			return nil, err
+		}
+	}
 	var online []*state.Node
 	for _, n := range s.SortedNodes() {
 		if n.Flags.Offline {
@@ -51,9 +63,10 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 
 // nodeKeys collects the answers of the nodes.
 type nodeKeys struct {
-	s       *state.State
-	revoked map[string]wire.Revocation // by fingerprint
-	out     wire.FoundKeys
+	s        *state.State
+	revoked  map[string]wire.Revocation // by fingerprint
+	machines map[string][]cluster.Name  // by fingerprint
+	out      wire.FoundKeys
 }
 
 func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err error) {
@@ -85,6 +98,7 @@ func (f *nodeKeys) addReply(node cluster.Name, reply rpc.RootKeysReply, err erro
 // describeKey says whose key it is, and whether it can be a person's.
 func (f *nodeKeys) describeKey(k cluster.SSHKey) wire.FoundKey {
 	out := wire.FoundKey{Key: publicLine(k), Fingerprint: sshkeys.Fingerprint(k)}
+	out.Machines = f.machines[out.Fingerprint]
 	if was, ok := f.revoked[out.Fingerprint]; ok {
 		out.Revoked = &was
 	}

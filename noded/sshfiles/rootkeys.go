@@ -138,6 +138,9 @@ func (s keySource) describeKey(k sshkeys.ForeignKey) rpc.RootKey {
 	if k.Expires.UTC().Year() < farFuture.Year() { // JSON has no form for some later times
 		out.Expires = k.Expires.UTC()
 	}
+	if len(k.From) <= rpc.MaxFromAddresses {
+		out.From = k.From
+	}
 	if s.authority {
 		out.Options = append(out.Options, "cert-authority")
 	}

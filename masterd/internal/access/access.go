@@ -51,6 +51,7 @@ func ListRemaining(in Input) remaining.List {
 	a.addDisks(out)
 	a.addMachines(out)
 	a.addCopies(out)
+	a.addRootKeys(out)
 	a.addGrants(out)
 	a.addPersonCertificates(out)
 	a.visitStaleServices(out.add)

@@ -149,6 +149,11 @@ func limitReport(r rpc.AccessReport) rpc.AccessReport {
 	keys, logins := &r.RootKeys, &r.Logins
 	keys.Problems, logins.Problems = cutList(keys.Problems, maxProblems, nil), cutList(logins.Problems, maxProblems, nil)
 	keys.Keys = cutList(keys.Keys, rpc.MaxRootKeys, &keys.Problems)
+	for i, line := range keys.Keys {
+		if len(line.From) > rpc.MaxFromAddresses {
+			keys.Keys[i].From = nil
+		}
+	}
 	keys.Shared = cutList(keys.Shared, maxSharedFiles, &keys.Problems)
 	for i := range keys.Shared {
 		nodes := cutList(keys.Shared[i].Nodes, state.MaxNodes, &keys.Problems)

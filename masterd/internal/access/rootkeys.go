@@ -1,11 +1,217 @@
 package access
 
-import "rolekey/cluster"
+import (
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"time"
 
-// RootKeys are the default keys of root that a machine has proved to have.
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/machinekey"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// Limits of a machine's keys.
+const (
+	maxClaims   = 8  // in one reply
+	maxRootKeys = 32 // in one term
+)
+
+// RootKeys are the default keys of root that a machine has proved to have. The machine cannot take
+// one back: it may have a copy, and may be hostile by the time that it loses its role.
 type RootKeys struct {
-	Complete bool // the machine has reported all of them
+	Files    map[string]string // of the private halves, by fingerprint; never modified
+	Complete bool              // its last reply had all its keys
+}
+
+// AddReply returns the keys together with those that a node proves in a reply. It ignores a claim
+// without a valid signature, and does not verify that of a known key.
+func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.MachineKeysReply) RootKeys {
+	out := RootKeys{Files: map[string]string{}, Complete: reply.Problem == "" && len(reply.Keys) <= maxClaims}
+	maps.Copy(out.Files, r.Files)
+	for _, k := range reply.Keys[:min(len(reply.Keys), maxClaims)] {
+		switch fingerprint := k.Key.Fingerprint(); {
+		case out.hasKey(fingerprint):
+		case len(out.Files) == maxRootKeys:
+			out.Complete = false
+		case machinekey.Verify(k.Key, machinekey.FormatClaim(id, node), k.Signature):
+			out.Files[fingerprint] = quote(k.File)
+		}
+	}
+	return out
+}
+
+func (r RootKeys) hasKey(fingerprint string) bool {
+	_, ok := r.Files[fingerprint]
+	return ok
 }
 
 // knowsRootKeys reports whether the master has a report of the default keys of a present or removed node.
 func (in Input) knowsRootKeys(node cluster.NodeID) bool { return in.RootKeys[node].Complete }
+
+// IndexRootKeys returns the sorted names of the present and removed nodes that have each key, by fingerprint.
+func (in Input) IndexRootKeys() map[string][]cluster.Name {
+	holders := map[string][]cluster.Name{}
+	for id, keys := range in.RootKeys {
+		name := in.State.NameOf(id)
+		if in.State.Node(id) == nil {
+			t, ok := in.State.WasRemoved(id)
+			if !ok {
+				continue
+			}
+			name = t.Name
+		}
+		for fingerprint := range keys.Files {
+			holders[fingerprint] = append(holders[fingerprint], name)
+		}
+	}
+	for fingerprint, names := range holders {
+		slices.Sort(names)
+		holders[fingerprint] = slices.Compact(names)
+	}
+	return holders
+}
+
+// lostKey is a default key of a machine that has lost its role.
+type lostKey struct {
+	fingerprint, file string
+	name              cluster.Name // of the machine
+	member            *state.Node  // that the machine is; nil: none
+	revocation        revocation
+}
+
+// NeedsReports reports whether the list depends on the nodes' reports.
+func (in Input) NeedsReports() bool { return in.HasRevokedSSHKeys() || len(in.indexLostKeys()) > 0 }
+
+// indexLostKeys returns the keys of former candidates and of removed nodes, by fingerprint.
+func (in Input) indexLostKeys() map[string][]lostKey {
+	demoted := map[cluster.NodeID]cluster.Version{}
+	for i := range in.Revocations.Keys { // the newest come last
+		if k := &in.Revocations.Keys[i]; k.Holder.Kind == remaining.Node && k.Credential == remaining.Certificate {
+			demoted[k.Node] = k.Version
+		}
+	}
+	lost := map[string][]lostKey{}
+	for _, id := range slices.SortedFunc(maps.Keys(in.RootKeys), state.CompareID) {
+		for fingerprint, file := range in.RootKeys[id].Files {
+			k := lostKey{fingerprint: fingerprint, file: file, member: in.State.Node(id)}
+			if k.member != nil {
+				k.name, k.revocation.version = k.member.Name, demoted[id]
+			} else if t, ok := in.State.WasRemoved(id); ok {
+				k.name, k.revocation.number = t.Name, t.Removed.Unix()
+				if n := in.State.NodeByName(t.Name); n != nil && in.RootKeys[n.UUID].hasKey(fingerprint) {
+					k.member = n // it has joined again
+				}
+			}
+			if k.revocation != (revocation{}) && (k.member == nil || !k.member.Flags.MasterCandidate) {
+				lost[fingerprint] = append(lost[fingerprint], k)
+			}
+		}
+	}
+	return lost
+}
+
+// addRootKeys lists the lines and connections by which machines that have lost their role can
+// still log in with their default keys. A key that the cluster has revoked has its own entries.
+func (a *assessment) addRootKeys(out entries) {
+	lost := a.indexLostKeys()
+	maps.DeleteFunc(lost, func(fingerprint string, _ []lostKey) bool { return a.byPrint[fingerprint] != nil })
+	if len(lost) == 0 {
+		return
+	}
+	s := rootKeySearch{assessment: a, lost: lost, holders: a.IndexRootKeys(), owners: map[netip.Addr]*state.Node{}}
+	for _, n := range a.State.SortedNodes() {
+		for _, address := range n.Addresses {
+			s.owners[address] = n
+		}
+	}
+	for id, n := range a.State.Nodes {
+		if r := a.Nodes[id].Report; r != nil {
+			s.addLines(out, n, r.RootKeys)
+			s.addConnections(out, n, r.Logins.Connections)
+		}
+	}
+}
+
+// rootKeySearch looks for the lost keys in the nodes' reports.
+type rootKeySearch struct {
+	*assessment
+	lost    map[string][]lostKey
+	holders map[string][]cluster.Name
+	owners  map[netip.Addr]*state.Node
+}
+
+func (s rootKeySearch) addLines(out entries, n *state.Node, r rpc.RootKeysReply) {
+	for _, line := range r.Keys {
+		if r.NoLogin != "" || line.Refuses || s.hasPassed(line.Expires) {
+			continue
+		}
+		for _, k := range s.lost[line.Key.Fingerprint()] {
+			if k.member != n && s.mayComeFrom(k, line.From) {
+				out.add(s.describeLine(k, n, line))
+			}
+		}
+	}
+}
+
+// mayComeFrom reports whether a machine may pass a line's from=. A machine can have addresses that
+// the cluster does not know, so only those of other nodes are certainly not its own.
+func (s rootKeySearch) mayComeFrom(k lostKey, from []netip.Addr) bool {
+	return len(from) == 0 || slices.ContainsFunc(from, func(address netip.Addr) bool { return s.findOtherOwner(k, address) == nil })
+}
+
+// findOtherOwner returns the node that has an address, unless that is the machine with the key.
+func (s rootKeySearch) findOtherOwner(k lostKey, address netip.Addr) *state.Node {
+	address = address.Unmap().WithZone("")
+	if k.member != nil && slices.Contains(k.member.Addresses, address) {
+		return nil
+	}
+	return s.owners[address]
+}
+
+func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) exposure {
+	f := k.placeOn(n, remaining.SSHKey)
+	f.until = line.Expires
+	f.detail = fmt.Sprintf("line %d of %s has the key %s, which %s had in %s", line.Line, quote(line.File), k.fingerprint, k.name, k.file)
+	if line.ForcesCommand() {
+		f.detail += ", for a forced command"
+	}
+	deletion := adviseOnNode(n.Name, "delete the line with the key "+k.fingerprint)
+	if plainPath().MatchString(line.File) {
+		deletion.Advice += " from " + quote(line.File)
+	}
+	if others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), func(name cluster.Name) bool { return name == k.name }); len(others) > 0 {
+		f.detail += "; the same key is on " + joinSome(others, maxNames, ", ")
+	}
+	f.remedies = []finding.Remedy{deletion.WithCondition("if nobody needs it"), adviseDismissal("or if the machine may keep this access")}
+	return f
+}
+
+// addConnections leaves out those that come from another node which has the same key.
+func (s rootKeySearch) addConnections(out entries, n *state.Node, connections []rpc.SSHConnection) {
+	for _, c := range connections {
+		for _, k := range s.lost[c.Key] {
+			if other := s.findOtherOwner(k, c.From.Addr()); k.member == n || other != nil && s.RootKeys[other.UUID].hasKey(c.Key) {
+				continue
+			}
+			f := k.placeOn(n, remaining.Connection)
+			f.detail = fmt.Sprintf("the connection from %s since %s has the key %s, which %s had in %s",
+				quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), k.fingerprint, k.name, k.file)
+			f.remedies = []finding.Remedy{s.describeMember(n).adviseKill(c), adviseDismissal("or if the machine may keep this access")}
+			out.add(f)
+		}
+	}
+}
+
+// placeOn returns an exposure on a node. Each key has its own entry, so that a dismissal hides no other key.
+func (k lostKey) placeOn(n *state.Node, credential remaining.Credential) exposure {
+	holder := remaining.Holder{Kind: remaining.Node, Name: string(k.name)}
+	return exposure{
+		entryKey: entryKey{holder: holder, node: n.UUID, reason: remaining.MachineKey, class: credential, account: " " + k.fingerprint},
+		name:     n.Name, severity: remaining.Listed, credential: credential, keys: []string{k.fingerprint}, revocation: k.revocation,
+	}
+}

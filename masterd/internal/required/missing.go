@@ -40,6 +40,11 @@ func (Missing) SearchAccess(context.Context, cluster.NodeID) (rpc.AccessReport, 
 	return rpc.AccessReport{}, ErrMissing
 }
 
+// FetchMachineKeys returns [ErrMissing].
+func (Missing) FetchMachineKeys(context.Context, cluster.NodeID) (rpc.MachineKeysReply, error) {
+	return rpc.MachineKeysReply{}, ErrMissing
+}
+
 // DisableLines returns [ErrMissing].
 func (Missing) DisableLines(context.Context, cluster.NodeID, rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
 	return rpc.DisableLinesReply{}, ErrMissing

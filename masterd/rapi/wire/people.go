@@ -65,6 +65,8 @@ type FoundKey struct {
 	Unfit         string      `json:"unfit"`         // for people: why no administrator can have it; "": one can
 	Lines         []FoundLine `json:"lines"`
 	Revoked       *Revocation `json:"revoked,omitempty"` // set if the key was revoked, or its access has expired
+	// Machines are the present and removed nodes on which root has the private half as a default key.
+	Machines []cluster.Name `json:"machines,omitempty"`
 }
 
 // FoundLine is a line of a file that sshd reads for root.

@@ -16,7 +16,7 @@ func addCommands(r wire.FoundKeys) []string {
 	administrators, of := r.Administrators, map[string][]string{}
 	for _, k := range r.Keys {
 		mayBeRevoked := r.Removed == nil || k.Revoked != nil || findRemovedPerson(k, r.Removed) != nil
-		if mayBeRevoked || k.Administrator != "" || k.Node != "" || explainUnsuitable(k) != "" || isWrittenByRolekey(k) || isEmergencyKey(k) {
+		if mayBeRevoked || k.Administrator != "" || k.Node != "" || len(k.Machines) > 0 || explainUnsuitable(k) != "" || isWrittenByRolekey(k) || isEmergencyKey(k) {
 			continue
 		}
 		name := matchCase(guessName(commentOf(k), k.Fingerprint), slices.Concat(administrators, names))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
@@ -111,6 +112,8 @@ func describeOwner(k wire.FoundKey) string {
 		return k.Administrator + ", an administrator; these lines would still work after a removal"
 	case k.Node != "":
 		return "master candidate " + k.Node
+	case len(k.Machines) > 0:
+		return "a machine's: root on " + joinMachines(k.Machines) + " has the private key, and no change of role revokes it"
 	case why != "":
 		return "nobody's in the list of administrators, and cannot be: " + why
 	case isWrittenByRolekey(k):
@@ -121,6 +124,19 @@ func describeOwner(k wire.FoundKey) string {
 		return "nobody's in the list of administrators; the lines give no access"
 	}
 	return "nobody's in the list of administrators"
+}
+
+// joinMachines names the first machines, and counts the others.
+func joinMachines(machines []cluster.Name) string {
+	const most = 3
+	var names []string
+	for _, name := range machines[:min(len(machines), most)] {
+		names = append(names, string(name))
+	}
+	if len(machines) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(machines)-most)
+	}
+	return strings.Join(names, ", ")
 }
 
 // isWrittenByRolekey reports whether a line with the key has the comment of Rolekey's lines.

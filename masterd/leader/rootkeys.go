@@ -1,0 +1,183 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+
+	"rolekey/cluster"
+	"rolekey/internal/pending"
+	"rolekey/internal/slack"
+	"rolekey/internal/task"
+	"rolekey/internal/wake"
+	"rolekey/masterd/internal/access"
+	"rolekey/masterd/internal/required"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// How long the master waits before it asks a node for root's default keys again.
+const (
+	rootKeysInterval = time.Minute
+	rootKeysRetry    = 10 * time.Second // after a failure
+)
+
+// rootKeyWatch has the default keys of root that the nodes have proved to this master. It collects
+// them in advance, because a node may be dead, hostile or removed when it has lost its role.
+type rootKeyWatch struct {
+	changed chan struct{} // tells that a map was committed
+
+	mu       sync.Mutex
+	keys     map[cluster.NodeID]access.RootKeys
+	requests map[cluster.NodeID]rootKeyRequest
+}
+
+// rootKeyRequest is the last request to a node.
+type rootKeyRequest struct {
+	rootKeyOccasion
+	began   time.Time
+	pause   time.Duration // until the next one; 0: the node's release cannot answer
+	running bool
+}
+
+// rootKeyOccasion is what makes the master ask a node at once when it changes.
+type rootKeyOccasion struct {
+	instance  cluster.UUID // of its noded
+	candidate bool
+}
+
+func newRootKeyWatch() *rootKeyWatch {
+	return &rootKeyWatch{changed: make(chan struct{}, 1), keys: map[cluster.NodeID]access.RootKeys{}, requests: map[cluster.NodeID]rootKeyRequest{}}
+}
+
+func (w *rootKeyWatch) copyKeys() map[cluster.NodeID]access.RootKeys {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.keys)
+}
+
+// findOccasion returns a node's present occasion; ok is false while the node is not known to answer.
+func (l *Leader) findOccasion(n *state.Node) (o rootKeyOccasion, ok bool) {
+	c := l.push.contacts.getContact(n.UUID)
+	return rootKeyOccasion{c.Ack.Instance.ID, n.Flags.MasterCandidate}, !c.At.IsZero() && c.Failures == 0
+}
+
+// followRootKeys asks the nodes whose turn it is. Nothing waits for their answers.
+func (l *Leader) followRootKeys(ctx context.Context) error {
+	for {
+		if due := l.beginDueRequests(l.cfg.Raft.State()); len(due) > 0 {
+			l.push.startBackground(func() {
+				task.ForEach(due, accessAtOnce, func(_ int, id cluster.NodeID) { l.rootKeys.endRequest(id, l.askRootKeys(ctx, id)) })
+			})
+		}
+		if err := wake.Pause(ctx, wake.Align(accessRound), l.rootKeys.changed); err != nil {
+			return err
+		}
+	}
+}
+
+// beginDueRequests returns the nodes to ask, and forgets those of which the state has no record.
+func (l *Leader) beginDueRequests(st *state.State) (due []cluster.NodeID) {
+	w, now := l.rootKeys, l.now()
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id, n := range st.Nodes {
+		o, answers := l.findOccasion(n)
+		last, asked := w.requests[id]
+		isOld := last.pause > 0 && now.Sub(last.began).Abs() >= max(last.pause, spreadPolls(len(st.Nodes)))
+		if answers && !last.running && (!asked || last.rootKeyOccasion != o || isOld) {
+			w.requests[id], due = rootKeyRequest{rootKeyOccasion: o, began: now, running: true}, append(due, id)
+		}
+	}
+	if len(due) > 0 {
+		w.forgetNodes(st)
+	}
+	return due
+}
+
+func (w *rootKeyWatch) forgetNodes(st *state.State) {
+	removed := make(map[cluster.NodeID]bool, len(st.Removed))
+	for _, t := range st.Removed {
+		removed[t.UUID] = true
+	}
+	maps.DeleteFunc(w.keys, func(id cluster.NodeID, _ access.RootKeys) bool { return st.Node(id) == nil && !removed[id] })
+	maps.DeleteFunc(w.requests, func(id cluster.NodeID, r rootKeyRequest) bool { return st.Node(id) == nil && !r.running })
+}
+
+func (w *rootKeyWatch) endRequest(id cluster.NodeID, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	r := w.requests[id]
+	switch r.running = false; {
+	case err == nil:
+		r.pause = rootKeysInterval
+	case cluster.CodeOf(err) != cluster.CodeNotFound && !errors.Is(err, required.ErrMissing):
+		r.pause = rootKeysRetry
+	}
+	w.requests[id] = r
+}
+
+// askRootKeys asks one node, and adds the keys that it proves.
+func (l *Leader) askRootKeys(ctx context.Context, id cluster.NodeID) error {
+	ctx, cancel := slack.WithTimeout(ctx, accessTimeout)
+	defer cancel()
+	reply, err := l.calls.FetchMachineKeys(ctx, id)
+	if err != nil {
+		return err
+	}
+	st := l.cfg.Raft.State()
+	if wasComplete := l.rootKeys.addReply(st.Cluster.UUID, id, reply); wasComplete && reply.Problem != "" {
+		l.cfg.Log.Warn("node cannot read root's default SSH keys", zap.String("node", string(st.NameOf(id))), zap.String("problem", sanitizeText(reply.Problem)))
+	}
+	return nil
+}
+
+// addReply reports whether the node's earlier reply, if it has sent one, was complete. It verifies
+// signatures without the lock, so that a hostile node cannot hold up the list.
+func (w *rootKeyWatch) addReply(clusterID cluster.UUID, id cluster.NodeID, reply rpc.MachineKeysReply) (wasComplete bool) {
+	for {
+		w.mu.Lock()
+		before, known := w.keys[id]
+		w.mu.Unlock()
+		after := before.AddReply(clusterID, id, reply)
+		w.mu.Lock()
+		isUnchanged := len(w.keys[id].Files) == len(before.Files) // keys are only added
+		if isUnchanged {
+			w.keys[id] = after
+		}
+		w.mu.Unlock()
+		if isUnchanged {
+			return before.Complete || !known
+		}
+	}
+}
+
+// RefreshRootKeys asks the nodes that answer for root's default keys. It returns the present and
+// removed nodes that have each key, by fingerprint.
+func (l *Leader) RefreshRootKeys(ctx context.Context) map[string][]cluster.Name {
+	task.ForEach(l.cfg.Raft.State().SortedNodes(), accessAtOnce, func(_ int, n *state.Node) {
+		if l.push.contacts.getContact(n.UUID).Failures == 0 && !n.Flags.Offline {
+			_ = l.askRootKeys(ctx, n.UUID) // its earlier keys count
+		}
+	})
+	return access.Input{State: l.cfg.Raft.State(), RootKeys: l.rootKeys.copyKeys()}.IndexRootKeys()
+}
+
+// listRootKeyWork names the nodes that answer, and that this master has yet to ask for the first time.
+func (l *Leader) listRootKeyWork(st *state.State) (list []pending.Work) {
+	w := l.rootKeys
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, n := range st.SortedNodes() {
+		_, answers := l.findOccasion(n)
+		_, known := w.keys[n.UUID]
+		if last, asked := w.requests[n.UUID]; answers && !known && (!asked || last.running) {
+			list = append(list, pending.Report(pending.Access, n.Name, "")...)
+		}
+	}
+	return list
+}
