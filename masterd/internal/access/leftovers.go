@@ -13,7 +13,8 @@ import (
 	"rolekey/rpc"
 )
 
-// checkLeftovers lists the processes that the sessions of revoked keys have left running.
+// checkLeftovers lists the processes that the sessions of revoked keys have left running. A session
+// without a known key is listed for each person whose key sshd may have accepted when it began.
 func (m *member) checkLeftovers() {
 	routine, listed := sync.OnceValue(m.indexRoutineKeys), map[remaining.Holder]bool{}
 	for _, l := range m.heard.Report.Logins.Leftovers {
@@ -32,11 +33,6 @@ func (m *member) checkLeftovers() {
 		listed[k.Holder] = listed[k.Holder] || !m.dismissed[cause]
 		m.addLeftover(k, l, remaining.LeftRunning, cause, remedies...)
 	}
-}
-
-// checkUnknownSessions lists the left-behind sessions without a known key for each person whose key
-// sshd may have accepted when they began.
-func (m *member) checkUnknownSessions() {
 	for _, l := range m.heard.Report.Logins.Unknown {
 		cause := m.identifySession(l.Session)
 		for _, k := range m.selectDoubtful(m.pending, cause, m.heard.Report.refusedSessions[l.Session]) {

@@ -42,7 +42,6 @@ func (a *assessment) examine(n *state.Node) *member {
 		m.checkSharedFiles()
 		m.checkConnections()
 		m.checkLeftovers()
-		m.checkUnknownSessions()
 		m.checkOffers()
 		m.checkAccounts()
 		m.checkCompleteness()
