@@ -103,7 +103,7 @@ const (
 	// end it or dismiss the entry.
 	Unidentified Reason = "unidentified"
 	// An SSH session opened with the revoked key has left processes running, such as tmux. Stop them with
-	// "gnt-cluster admin remove NAME --kill-processes".
+	// "gnt-cluster admin remove NAME --kill-processes", or dismiss the entry if they may stay.
 	LeftRunning Reason = "left-running"
 	// The data on a present or former master candidate can still be decrypted with a key that you removed: a
 	// person's recipient key, or the cluster's own unlock key. Start the node and run "gnt-cluster unlock", so
