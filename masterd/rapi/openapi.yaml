@@ -2029,6 +2029,7 @@ components:
         unfit: {type: string, description: "for people: why no administrator can have it; empty: one can"}
         lines: {type: array, items: {$ref: "#/components/schemas/FoundLine"}}
         revoked: {$ref: "#/components/schemas/Revocation"}
+        machines: {type: array, items: {$ref: "#/components/schemas/Name"}, description: "present and removed nodes on which root has the private half as a default key"}
     FoundLine:
       description: "FoundLine is a line of a file that sshd reads for root."
       type: object
