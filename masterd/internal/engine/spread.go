@@ -17,17 +17,15 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Spread tells which nodes a change has reached. jobs.Spread is released and has the same fields;
-// apidiff rejects an alias, and the conversion in package jobs keeps the two equal.
+// Spread tells which nodes a change has reached. Package jobs converts its released Spread to this one.
 type Spread struct {
 	Done, All   int // nodes that confirmed it, of those that are not offline
 	Unreachable []state.Unreachable
 	Unsaved     []string // warnings about nodes that confirmed it and cannot store it
 	Problems    []string // of nodes that confirmed it, as "node: text"
 	Notes       []string // warnings about maps that a recovery has overruled
-	NotAsking   []string // warnings about nodes whose sshd does not follow ssh_authorize=command
 
-	NotAskingNodes []cluster.Name // the nodes of NotAsking
+	NotAskingNodes []cluster.Name // nodes whose sshd does not follow ssh_authorize=command
 
 	// PeopleUntil says when the SSH keys of people expire on an unreachable node, by its name.
 	PeopleUntil map[string]time.Time
