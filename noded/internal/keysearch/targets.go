@@ -3,7 +3,6 @@ package keysearch
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"syscall"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/spare"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
@@ -81,7 +81,7 @@ func connectTCP(ctx context.Context, at netip.AddrPort, p sshkeys.Penalties, kno
 	if blocks || !known {
 		return nil, errPenalty
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", at.String())
+	return spare.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
 }
 
 func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
@@ -98,6 +98,5 @@ func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
 			return nil, syscall.ECONNREFUSED
 		}
 	}
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 254, rand.N[byte](255), 1+rand.N[byte](254))}}
-	return dialer.DialContext(ctx, "tcp", at.String())
+	return spare.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
 }
