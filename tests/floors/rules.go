@@ -98,7 +98,7 @@ var inside = map[string]map[string][]string{
 			"masterd/verify",
 		},
 		"masterd/internal/ops/accessops": {
-			"masterd/internal/engine", "masterd/internal/health", "masterd/internal/losses", "masterd/internal/ops", "masterd/internal/ops/directops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
+			"masterd/internal/access", "masterd/internal/engine", "masterd/internal/health", "masterd/internal/losses", "masterd/internal/ops", "masterd/internal/ops/directops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
 			"masterd/internal/ops/nodeops", "masterd/internal/ops/rotateops", "masterd/opcode", "masterd/rapi/wire",
 			"masterd/roles", "masterd/state",
 		},
