@@ -9,9 +9,9 @@ import (
 	"rolekey/internal/finding"
 )
 
-// kindHolder is the subject for a node or the cluster as the holder of a credential. Subjects of
+// KindHolder is the subject for a node or the cluster as the holder of a credential. Subjects of
 // finding.KindNode are where the credential may work.
-const kindHolder finding.Kind = "holder"
+const KindHolder finding.Kind = "holder"
 
 var credentialNames = map[Credential]string{
 	SSHKey: "a revoked SSH key", Connection: "a connection of a revoked key", Process: "a process of a revoked key",
@@ -85,7 +85,7 @@ func (e Entry) listSubjects() (subjects []finding.Subject) {
 	}
 	holder := finding.Subject{Kind: finding.Kind(e.Holder.Kind), Name: e.Holder.Name, Detail: e.Detail}
 	if e.Holder.Kind == Node || e.Holder.Kind == Cluster {
-		holder.Kind = kindHolder
+		holder.Kind = KindHolder
 	}
 	if e.Node != "" {
 		subjects, holder.Detail = finding.AboutNode(e.Node, e.Detail), ""

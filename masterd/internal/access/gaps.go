@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"rolekey/cluster"
-	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -19,14 +18,13 @@ const (
 	gapOtherSource  gap = "another source of keys"
 	gapNotSearched  gap = "an sshd or account that was not searched"
 	gapSharedKey    gap = "leftovers of the shared key"
-	gapRenewedKey   gap = "leftovers of its earlier keys"
 	gapUnknownOwner gap = "leftovers of unidentified sessions"
 	gapForgottenKey gap = "its last SSH key, of which there is no record"
 	gapRootKeys     gap = "root's own SSH keys on that machine"
 )
 
 // gaps has the order in which they are named.
-var gaps = []gap{gapNoSetup, gapNoReport, gapOlderNode, gapOtherSource, gapNotSearched, gapSharedKey, gapRenewedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys}
+var gaps = []gap{gapNoSetup, gapNoReport, gapOlderNode, gapOtherSource, gapNotSearched, gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys}
 
 func (g gap) describe(nodes []cluster.Name) string {
 	if len(nodes) == 0 {
@@ -58,8 +56,7 @@ func (p *prover) noteGaps(m *member) {
 	isOlder := r.Search == nil || !r.Search.NodeKeys
 	note(gapOlderNode, isOlder)
 	note(gapNotSearched, !isOlder && (len(r.Search.Notes) > 0 || slices.ContainsFunc(r.Search.Offers, p.lacksAnswer)))
-	note(gapSharedKey, p.hasLeftovers(m, func(k *state.RevokedKey) bool { return p.hadSharing && k.Holder == remaining.SharedSSHKey }, p.Proof.keys))
-	note(gapRenewedKey, p.hasLeftovers(m, func(k *state.RevokedKey) bool { return k.Node == p.Loss.Node }, nil))
+	note(gapSharedKey, slices.ContainsFunc(r.Logins.Leftovers, p.mayBeOwnLeftover))
 	note(gapUnknownOwner, slices.ContainsFunc(r.Logins.Unknown, func(l rpc.Leftover) bool {
 		mayHaveUsed := func(k *state.RevokedKey) bool { return !r.refusedSessions[l.Session].Covers(k) }
 		return slices.ContainsFunc(p.revoked, mayHaveUsed) && !p.dismissed[m.identifySession(l.Session)]
@@ -70,14 +67,14 @@ func (p *prover) lacksAnswer(o rpc.KeyOffer) bool {
 	return slices.Contains(p.Proof.keys, o.Key) && !o.Refused && o.AcceptedBy == ""
 }
 
-// hasLeftovers reports whether a node has processes that the list leaves out, because their key was
-// only renewed or is still in use. They count if the key's record matches, or it is one of the keys.
-func (p *prover) hasLeftovers(m *member, matches func(*state.RevokedKey) bool, keys []string) bool {
-	return slices.ContainsFunc(m.heard.Report.Logins.Leftovers, func(l rpc.Leftover) bool {
-		k := p.byPrint[l.Key]
-		isListed := k != nil && !k.Renewed
-		return !isListed && (k != nil && matches(k) || slices.Contains(keys, l.Key)) && !p.dismissed[m.identifySession(l.Session)]
-	})
+// mayBeOwnLeftover reports whether a session had a shared key that the node may have had, too. The list
+// leaves out its processes, because they may be any candidate's.
+func (p *prover) mayBeOwnLeftover(l rpc.Leftover) bool {
+	k := p.byPrint[l.Key]
+	if k == nil {
+		return slices.Contains(p.Proof.keys, l.Key)
+	}
+	return p.hadSharing && k.Renewed && p.mayBeShared(k)
 }
 
 // noteOwnGaps notes what the master does not know about the node itself.

@@ -25,7 +25,6 @@ type Prover interface {
 type Loss struct {
 	Node     cluster.NodeID
 	Name     cluster.Name
-	Label    string    // the name for people
 	Surveyed time.Time // earlier reports are no evidence
 }
 
@@ -94,7 +93,7 @@ func ProveLoss(in Input, loss Loss) Proof {
 			p.addFinding(remaining.CodeNotChecked, finding.About(finding.KindNode, nodes...), "not checked: "+string(g))
 		}
 	}
-	p.addFinding(remaining.CodeSummary, nil, "Remaining access of "+loss.Label+": "+p.formatSummary())
+	p.addFinding(remaining.CodeSummary, finding.About(remaining.KindHolder, loss.Name), "Remaining access of "+string(loss.Name)+": "+p.formatSummary())
 	return p.Proof
 }
 

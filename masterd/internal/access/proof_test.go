@@ -44,8 +44,8 @@ func (d *demotion) prove(t *testing.T) (receipt, summary string, opensRoot bool)
 	t.Helper()
 	in := d.observe()
 	in.RootKeys = d.rootKeys
-	proof := ProveLoss(in, Loss{Node: statetest.ID(3), Name: statetest.Name(3), Label: "node3", Surveyed: d.surveyed})
-	summary, ok := strings.CutPrefix(proof.Findings.SelectCode(remaining.CodeSummary)[0].Text, "Remaining access of node3: ")
+	proof := ProveLoss(in, Loss{Node: statetest.ID(3), Name: statetest.Name(3), Surveyed: d.surveyed})
+	summary, ok := strings.CutPrefix(proof.Findings.SelectCode(remaining.CodeSummary)[0].Text, "Remaining access of node3.lab.test: ")
 	if isUnchecked := len(proof.Findings.SelectCode(remaining.CodeNotChecked)) > 0; !ok || proof.Findings.LeavesOpen() || isUnchecked != strings.Contains(summary, "not checked") {
 		t.Errorf("findings: %+v", proof.Findings)
 	}
@@ -166,8 +166,8 @@ func TestProofOfNodeThatNeverWasCandidate(t *testing.T) {
 	w.hear(1, 2, 3)
 	in := w.observe()
 	in.RootKeys = map[cluster.NodeID]RootKeys{statetest.ID(4): {Complete: true}}
-	got := ProveLoss(in, Loss{Node: statetest.ID(4), Name: statetest.Name(4), Label: "node4"}).Findings
-	if len(got) != 1 || got[0].Text != "Remaining access of node4: none" {
+	got := ProveLoss(in, Loss{Node: statetest.ID(4), Name: statetest.Name(4)}).Findings
+	if len(got) != 1 || got[0].Text != "Remaining access of node4.lab.test: none" {
 		t.Errorf("findings: %+v", got)
 	}
 }

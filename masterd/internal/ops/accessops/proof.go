@@ -3,7 +3,6 @@ package accessops
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
@@ -31,13 +30,8 @@ func SurveyNodes(ctx context.Context, r *engine.Run) {
 // recordProof reports what the survey has shown about the node from which an operation has taken a
 // role, and returns the entries that concern that node.
 func recordProof(r *engine.Run, op int) remaining.List {
-	ref := opcode.ParseRequest(r.Job.Ops[op]).Node
-	id, name := resolveNode(r.State(), ref)
-	loss := access.Loss{Node: id, Name: name, Label: string(name), Surveyed: r.Surveyed}
-	if strings.HasPrefix(string(name), ref+".") {
-		loss.Label = ref
-	}
-	proof, concernsNode := r.Master.ProveLoss(loss), matchNode(name)
+	id, name := resolveNode(r.State(), opcode.ParseRequest(r.Job.Ops[op]).Node)
+	proof, concernsNode := r.Master.ProveLoss(access.Loss{Node: id, Name: name, Surveyed: r.Surveyed}), matchNode(name)
 	entries := slices.DeleteFunc(slices.Clone(r.Master.Remaining()), func(e remaining.Entry) bool { return !concernsNode(e) && !proof.IsHeld(e) })
 	r.RecordAccess(op, entries.OmitReason(remaining.KnownSharedKey), proof.OpensRoot)
 	if slices.ContainsFunc(entries, func(e remaining.Entry) bool { return e.Reason == remaining.KnownSharedKey }) {

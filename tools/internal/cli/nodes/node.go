@@ -83,6 +83,7 @@ func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node stri
 	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, func(e *jobend.Ending) error {
 		out, err := decodeNodeChange(e.Job, node)
 		e.JSON = roleChanged{ModifyReport: out, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
+		shortenSummary(a, e, node)
 		switch {
 		case a.AsJSON || err != nil:
 			return err
@@ -144,6 +145,7 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node string) {
 	e.Result, e.Quiet = "Node "+node+" is removed.", len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0
 	e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
+	shortenSummary(a, e, node)
 	if wantsSentence(a) && len(e.Job.Findings.SelectCode(remaining.CodeReceipt)) > 0 { // it was a candidate
 		describeLoss(e, "Removed "+node)
 		noteSingleVoter(e, fetchMap(ctx, a))

@@ -3,6 +3,7 @@ package nodes
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"rolekey/cluster"
@@ -62,6 +63,15 @@ func describeLoss(e *jobend.Ending, done string) {
 	if i := slices.IndexFunc(e.Job.Findings, isReceipt); i >= 0 {
 		e.Result += ": " + e.Job.Findings[i].Text
 		e.Job.Findings = slices.Delete(slices.Clone(e.Job.Findings), i, i+1)
+	}
+}
+
+// shortenSummary makes the summary of remaining access name the node as the user did.
+func shortenSummary(a *core.App, e *jobend.Ending, node string) {
+	for i, f := range e.Job.Findings {
+		if f.Code == remaining.CodeSummary && !a.AsJSON && len(f.Subjects) == 1 {
+			e.Job.Findings[i].Text = strings.Replace(f.Text, f.Subjects[0].Name, node, 1)
+		}
 	}
 }
 
