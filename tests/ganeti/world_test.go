@@ -81,21 +81,21 @@ func (w *world) verifyRolekey(t *testing.T) {
 	t.Helper()
 	w.master.AwaitIdle(t)
 	master := w.findRolekeyMaster(t)
-	dismissKnownSecrets(t, master)
+	dismissTrustedMachines(t, master)
 	if r := Run(t, master, "rolekey cluster verify --quiet 2>&1"); r.Code != 0 || r.Stdout != "" {
 		t.Fatalf("Rolekey's verify, exit code %d:\n%s", r.Code, r.Stdout)
 	}
 }
 
-// dismissKnownSecrets does what root does after the demotion of a trusted machine.
-func dismissKnownSecrets(t *testing.T, master *machines.Machine) {
+// dismissTrustedMachines does what root does after the demotion of a trusted machine.
+func dismissTrustedMachines(t *testing.T, master *machines.Machine) {
 	t.Helper()
 	var list struct{ Remaining remaining.List }
 	if err := json.Unmarshal([]byte(Run(t, master, "rolekey cluster remaining --json").Stdout), &list); err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range list.Remaining {
-		if e.Reason == remaining.KnownSecret {
+		if e.Reason == remaining.KnownSecret || e.Reason == remaining.MachineKey {
 			Must(t, master, "rolekey cluster remaining dismiss "+e.ID)
 		}
 	}

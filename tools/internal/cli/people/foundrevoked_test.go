@@ -1,8 +1,10 @@
 package people
 
 import (
+	"strings"
 	"testing"
 
+	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -14,5 +16,15 @@ func TestAdminFoundWithEarlierMaster(t *testing.T) {
 	}
 	if r.Removed = []wire.Revocation{}; len(addCommands(r)) != 1 {
 		t.Error("a key that is known not to be revoked is not offered")
+	}
+}
+
+func TestMachineKeyIsNotOffered(t *testing.T) {
+	k := wire.FoundKey{Key: "ssh-ed25519 AAAA", Fingerprint: "SHA256:abcdefghijk", Lines: []wire.FoundLine{{Comment: "root@a"}}, Machines: []cluster.Name{"a", "b", "c", "d"}}
+	if got := addCommands(wire.FoundKeys{Keys: []wire.FoundKey{k}, Removed: []wire.Revocation{}}); len(got) != 0 {
+		t.Errorf("%q", got)
+	}
+	if got := describeOwner(k); !strings.Contains(got, "root on a, b, c and 1 more has") {
+		t.Error(got)
 	}
 }
