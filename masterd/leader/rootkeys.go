@@ -32,6 +32,7 @@ type rootKeyWatch struct {
 	changed chan struct{} // tells that a map was committed
 
 	mu       sync.Mutex
+	first    cluster.Version // of a map that names this node master
 	keys     map[cluster.NodeID]access.RootKeys
 	requests map[cluster.NodeID]rootKeyRequest
 }
@@ -60,14 +61,18 @@ func (w *rootKeyWatch) copyKeys() map[cluster.NodeID]access.RootKeys {
 	return maps.Clone(w.keys)
 }
 
-// findOccasion returns a node's present occasion; ok is false while the node is not known to answer.
+// findOccasion returns a node's present occasion; ok is false unless the node answers, and would
+// take the call as its master's. The caller holds the lock.
 func (l *Leader) findOccasion(n *state.Node) (o rootKeyOccasion, ok bool) {
 	c := l.push.contacts.getContact(n.UUID)
-	return rootKeyOccasion{c.Ack.Instance.ID, n.Flags.MasterCandidate}, !c.At.IsZero() && c.Failures == 0
+	return rootKeyOccasion{c.Ack.Instance.ID, n.Flags.MasterCandidate}, c.Failures == 0 && c.Ack.Fresh && !l.rootKeys.first.Newer(c.Ack.Version)
 }
 
 // followRootKeys asks the nodes whose turn it is. Nothing waits for their answers.
 func (l *Leader) followRootKeys(ctx context.Context) error {
+	l.rootKeys.mu.Lock()
+	l.rootKeys.first = l.getPublishedMap().At()
+	l.rootKeys.mu.Unlock()
 	for {
 		if due := l.beginDueRequests(l.cfg.Raft.State()); len(due) > 0 {
 			l.push.startBackground(func() {

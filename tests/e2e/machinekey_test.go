@@ -1,0 +1,90 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"rolekey/internal/remaining"
+	"rolekey/internal/testing/suite"
+)
+
+// wantMachineKey checks which credentials a command lists of a key of node5 on node4, and returns their IDs.
+func (w *world) wantMachineKey(k keypair, command string, want ...remaining.Credential) (ids []string) {
+	w.t.Helper()
+	var out struct{ Remaining remaining.List }
+	r := w.admin(0, strings.Fields(command+" --json")...)
+	w.must(json.Unmarshal([]byte(r.Stdout), &out))
+	var got []remaining.Credential
+	for _, e := range out.Remaining {
+		if e.Reason != remaining.MachineKey {
+			continue
+		}
+		if e.Holder.Name != "node5.example" || e.Node != "node4.example" || !slices.Equal(e.Keys, []string{k.fingerprint}) {
+			w.t.Errorf("%s: %+v", command, e)
+		}
+		got, ids = append(got, e.Credential), append(ids, e.ID)
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		w.t.Fatalf("%s lists %q, want %q:\n%s", command, got, want, r.Stdout)
+	}
+	return ids
+}
+
+// TestOlderRootKeyIsNamed: a key that root on a node had before Rolekey keeps working when the node
+// loses its role. It is listed with its connection, can be dismissed, and is listed again at the removal.
+func TestOlderRootKeyIsNamed(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	w := rested(t)
+	k, own := w.keypair(), filepath.Join(w.node("node5").Root, "root/.ssh/id_ed25519")
+	private, err := os.ReadFile(k.private)
+	w.must(err)
+	w.must(os.WriteFile(own, private, 0o600))
+	t.Cleanup(func() { w.must(os.Remove(own)) })
+	public, err := os.ReadFile(k.public)
+	w.must(err)
+	line := strings.TrimSpace(string(public)) + " root@node5\n"
+	w.allow(w.node("node4"), line)
+	w.allow(w.node("node5"), line)
+	wantNoPerson := func() {
+		t.Helper()
+		if out := w.admin(0, "gnt-cluster", "admin", "found").Stdout; !strings.Contains(out, "root on node5.example has the private key") || strings.Contains(out, "admin add") {
+			t.Errorf("admin found:\n%s", out)
+		}
+	}
+	wantNoPerson()
+	session := w.visit(k, "node5", "node4")
+	w.admin(0, "gnt-node", "modify", "-C", "yes", "node5")
+	w.settle()
+	w.wantMachineKey(k, "gnt-cluster remaining")
+
+	const named = "a machine that has lost its role can still log in"
+	r := w.admin(0, "gnt-node", "modify", "-C", "no", "node5")
+	says(t, r.Stdout+r.Stderr, named)
+	w.settle()
+	w.comesIn(k, "node5", "node4")
+	says(t, w.admin(0, "gnt-cluster", "remaining").Stdout, "delete the line with the key "+k.fingerprint)
+	ids := w.wantMachineKey(k, "gnt-cluster verify", remaining.Connection, remaining.SSHKey)
+	w.admin(0, append([]string{"gnt-cluster", "remaining", "dismiss"}, ids...)...)
+	w.wantMachineKey(k, "gnt-cluster remaining")
+
+	r = w.admin(0, "gnt-node", "remove", "node5")
+	says(t, r.Stdout+r.Stderr, named)
+	if !session.alive() {
+		t.Error("the connection was ended, although the key is only reported")
+	}
+	w.wantMachineKey(k, "gnt-cluster remaining", remaining.Connection, remaining.SSHKey)
+	wantNoPerson()
+
+	w.must(session.Stdin.Close())
+	_, err = session.Wait()
+	w.must(err)
+	strip(t, w.node("node4").AuthorizedKeys(), line, "")
+	w.staysOut(k, "node5", "node4")
+	w.expect(0, "", "node5", "", "noded", "leave", "--yes")
+	w.expect(0, "is now a node", "node5", w.token("node5.example"), "noded", "join", "-")
+	w.settle()
+}
