@@ -83,6 +83,7 @@ func (m *machine) lockedNode(people ...rpc.LockRecipient) *vault.Vault {
 // TestUnlockWithOtherPrograms: age and gpg can decrypt what the node prints, and the node
 // takes what they print.
 func TestUnlockWithOtherPrograms(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	file, alice := person(t)
 	age := filepath.Join(t.TempDir(), "age")
 	build := exec.Command("go", "build", "-trimpath", "-o", age, "filippo.io/age/cmd/age")
