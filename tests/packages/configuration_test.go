@@ -50,8 +50,9 @@ func TestPackageKeepsConfiguration(t *testing.T) {
 // package $3. That saves compiling the release, whose scripts and files are what matters here.
 const packageRelease = `set -euo pipefail; git clone -qsn "$1" .; git checkout -q "$2"; ln -s "$1/.cache" .cache
 	mkdir bin; dpkg-deb --fsys-tarfile "$3" | tar -xO ./usr/sbin/rolekey >bin/rolekey; chmod 755 bin/rolekey
+	install -D bin/rolekey "bin/packaging/$(go env GOARCH)/rolekey"
 	echo '#!/bin/sh' >tools/install/package/copyright.sh
-	MAKEFLAGS= make -s deb BUILD=true SPHINX=; mv bin/packages/*.deb released.deb`
+	MAKEFLAGS= make -s deb BUILD=true GOBUILD=true SPHINX=; mv bin/packages/*.deb released.deb`
 
 func buildReleasedDeb(t *testing.T, release upgrade.Release, current string) string {
 	t.Helper()
