@@ -24,18 +24,18 @@ func (m *member) reportAccess(ctx context.Context, searchAgain bool) rpc.AccessR
 	out.RootKeys = m.listRootKeys(ctx)
 	out.Logins = m.reportLogins(ctx)
 	out.Denied = m.denied.List()
-	out.Search = m.searchKeys(ctx, searchAgain)
+	out.Search = m.searchKeys(ctx, searchAgain, out.RootKeys.OtherKeys)
 	return out
 }
 
 // searchKeys asks sshd about lost keys, and looks for them in other accounts.
-func (m *member) searchKeys(ctx context.Context, again bool) *rpc.KeySearch {
+func (m *member) searchKeys(ctx context.Context, again, hasOtherSource bool) *rpc.KeySearch {
 	v, out := m.view(), &rpc.KeySearch{NodeKeys: true}
 	set, err := m.sshd.Settings(ctx)
 	if err != nil || v.Map == nil || m.cfg.simulated {
 		return out // the list of root's keys has the error
 	}
-	lost := keysearch.Lost{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust())}
+	lost := keysearch.Lost{People: m.ssh.ListLostKeys(v, m.trust()), Nodes: m.ssh.ListLostNodeKeys(v, m.trust()), HasOtherSource: hasOtherSource}
 	var offers task.Fanout
 	offers.Go(func() { out.Offers, out.Notes = m.offers.Ask(ctx, m.sshd, lost, again) })
 	accounts, notes := m.accounts.Search(ctx, keysearch.Query{

@@ -28,7 +28,12 @@ const (
 
 // Lost has the keys that must not work any more, each list with the latest first. The two lists have
 // separate budgets, so that neither displaces the other.
-type Lost struct{ People, Nodes []cluster.SSHKey }
+type Lost struct {
+	People, Nodes []cluster.SSHKey
+	// HasOtherSource says that sshd also takes keys that no file lists. Without such a source, the files
+	// show where a node's key works, and an offer that sshd has refused is not repeated.
+	HasOtherSource bool
+}
 
 // Offers asks sshd about lost keys, and keeps its answers. The zero value is ready to use.
 type Offers struct {
@@ -52,7 +57,7 @@ func (o *Offers) updateAnswers(lost Lost, again bool, offer func([]cluster.SSHKe
 	answers := map[string]rpc.KeyOffer{}
 	due := slices.Concat(
 		o.selectDue(lost.People, again && (forPeople || !forNodes), answers),
-		o.selectDue(lost.Nodes, again && (forNodes || !forPeople), answers))
+		o.selectDue(lost.Nodes, again && (forNodes || !forPeople) && (lost.HasOtherSource || o.lacksAnswer(lost.Nodes)), answers))
 	if len(due) > 0 {
 		var fresh []rpc.KeyOffer
 		fresh, o.notes = offer(due)
@@ -74,6 +79,14 @@ func (o *Offers) updateAnswers(lost Lost, again bool, offer func([]cluster.SSHKe
 // hasNewLoss reports whether the first key was lost after the last request to ask again.
 func (o *Offers) hasNewLoss(lost []cluster.SSHKey) bool {
 	return len(lost) > 0 && o.repeated[lost[0].Fingerprint()].Key == ""
+}
+
+// lacksAnswer reports whether sshd has left the last offer of one of the latest keys unanswered.
+func (o *Offers) lacksAnswer(lost []cluster.SSHKey) bool {
+	return slices.ContainsFunc(lost[:min(len(lost), repeatedKeys)], func(k cluster.SSHKey) bool {
+		known, ok := o.answers[k.Fingerprint()]
+		return ok && !known.Refused && known.AcceptedBy == ""
+	})
 }
 
 // selectDue returns the keys to offer, and copies the answers that still count to kept.

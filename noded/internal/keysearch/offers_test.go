@@ -106,6 +106,10 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 	want("after a removal", false, 1, 0)
 	want("for its proof", true, repeatedKeys, 0)
 	lose(&lost.Nodes, 'n', 1)
-	want("for the proof of a demotion", true, 0, repeatedKeys)
-	want("for verify", true, repeatedKeys, repeatedKeys)
+	want("for the proof of a demotion", true, 0, 1)
+	want("for verify", true, repeatedKeys, 0)
+	o.answers[lost.Nodes[0].Fingerprint()] = rpc.KeyOffer{Key: lost.Nodes[0].Fingerprint()}
+	want("after sshd was silent", true, repeatedKeys, repeatedKeys)
+	lost.HasOtherSource = true
+	want("with another source of keys", true, repeatedKeys, repeatedKeys)
 }
