@@ -51,9 +51,9 @@ func TestGuardsBanNoNode(t *testing.T) {
 			for _, m := range nodes {
 				wantNoNodeBanned(t, m, g)
 			}
-			// A ban keeps verify from ending well.
+			// The control runs in the background, because a ban can make verify hang.
 			master.Must(t, "systemd-run -q -u control sh -c 'while :; do gnt-cluster verify --failing-logins --all-pairs; done'")
-			t.Log(nodes[2].Await(t, g.banned+" | grep -F 192.0.2."))
+			t.Log(nodes[1].Await(t, g.banned+" | grep -F 192.0.2."))
 		})
 	}
 }
@@ -88,7 +88,8 @@ func wantNoNodeBanned(t *testing.T, m *machines.Machine, g guard) {
 		t.Errorf("sshd of %s has logged failures of nodes:\n%s", m.Name, log)
 	}
 	m.Must(t, "ip address add "+marker+"/32 dev lo")
-	fail := "ssh -b " + marker + " -o BatchMode=yes -o ConnectTimeout=2 -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null nobody@" + marker
+	// A ban may drop the packets of an open connection.
+	fail := "timeout 5 ssh -b " + marker + " -o BatchMode=yes -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null unknown@" + marker
 	if banned := m.Await(t, fmt.Sprintf("%s; %s | grep -F %s && %[2]s", fail, g.banned, marker)); strings.Contains(banned, "192.0.2.") {
 		t.Errorf("%s on %s has banned a node:\n%s", g.name, m.Name, banned)
 	}
