@@ -97,22 +97,21 @@ func (n *newcomer) follow(steps []kit.Step) []kit.Step {
 	return steps[same:]
 }
 
-// TestNoChapterIsLeftOut: what the guide tells people to type is tested.
+// TestNoChapterIsLeftOut: what the tutorials tell people to type is tested.
 func TestNoChapterIsLeftOut(t *testing.T) {
-	page, err := os.ReadFile("../../docs/getting-started.rst")
-	if err != nil {
-		t.Fatal(err)
-	}
-	tested := 0
-	for _, title := range chapters {
-		section, err := kit.Section(string(page), title)
-		if err != nil {
-			t.Fatal(err)
+	for name, titles := range map[string][]string{"getting-started.rst": chapters, "try.rst": tryChapters} {
+		page := read(t, "../../docs/"+name)
+		tested := 0
+		for _, title := range titles {
+			section, err := kit.Section(page, title)
+			if err != nil {
+				t.Fatal(err)
+			}
+			tested += strings.Count(section, ".. code-block:: console")
 		}
-		tested += strings.Count(section, ".. code-block:: console")
-	}
-	if all := strings.Count(string(page), ".. code-block:: console"); all != tested {
-		t.Errorf("the guide has %d blocks of commands, and %d are tested", all, tested)
+		if all := strings.Count(page, ".. code-block:: console"); all != tested {
+			t.Errorf("%s has %d blocks of commands, and %d are tested", name, all, tested)
+		}
 	}
 }
 

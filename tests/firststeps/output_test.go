@@ -10,6 +10,8 @@ var (
 	// overwritten matches a line of progress that the program has erased.
 	overwritten = regexp.MustCompile(`(?m)^.*\r`)
 	escape      = regexp.MustCompile(`\x1b\[[0-9;?]*[A-Za-z]`)
+	// lineEnd may have two carriage returns: the terminal's, and one that ssh prints.
+	lineEnd = regexp.MustCompile(`\r+\n`)
 	// varying matches what differs between runs: addresses, versions of the map, times, and the number
 	// of verify's attempts.
 	varying = regexp.MustCompile(`\b\d+(\.\d+)+|\d{4}-\d\d-\d\d \d\d:\d\d(:\d\d)?( [A-Z]{3,5}| [+-]\d{4})?|\d+ unauthorized`)
@@ -17,7 +19,7 @@ var (
 
 // renderScreen returns the text that a terminal shows for this output.
 func renderScreen(out string) string {
-	out = strings.ReplaceAll(escape.ReplaceAllString(out, ""), "\r\n", "\n")
+	out = lineEnd.ReplaceAllString(escape.ReplaceAllString(out, ""), "\n")
 	return overwritten.ReplaceAllString(out, "")
 }
 
@@ -37,7 +39,7 @@ func matchesOutput(shown, screen string) bool {
 }
 
 func TestMatchesOutput(t *testing.T) {
-	screen := renderScreen("waiting\r\x1b[K\x1b[1mAdded\x1b[0m SHA256:abc\r\n3 nodes,   map 1.7\r\n")
+	screen := renderScreen("waiting\r\x1b[K\x1b[1mAdded\x1b[0m SHA256:abc\r\n3 nodes,   map 1.7\r\r\n")
 	for shown, want := range map[string]bool{
 		"Added SHA256:...\n3 nodes, map 1.12": true,
 		"...\n3 nodes, ...":                   true,

@@ -4,7 +4,7 @@
 set -euo pipefail
 
 tools=(make:make git:git ip:iproute2 nft:nftables unshare:util-linux strace:strace runuser:util-linux
-	age:age script:bsdutils openssl:openssl gpg:gpg gpg-agent:gpg-agent rst2man:python3-docutils
+	age:age curl:curl script:bsdutils openssl:openssl gpg:gpg gpg-agent:gpg-agent rst2man:python3-docutils
 	sphinx-build:python3-sphinx lintian:lintian)
 # Tests skip themselves without these, which fails only root's run. The race detector needs gcc.
 if [ "$(id -u)" = 0 ]; then
