@@ -29,8 +29,8 @@ func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID) (rpc.Acces
 }
 
 // FetchMachineKeys asks a node to prove which default SSH keys root has.
-func (c calls) FetchMachineKeys(ctx context.Context, node cluster.NodeID) (rpc.MachineKeysReply, error) {
+func (c calls) FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error) {
 	var reply rpc.MachineKeysReply
-	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodMachineKeys, "", nil, &reply)
+	err := c.client.Call(ctx, to, rpc.MethodMachineKeys, "", nil, &reply)
 	return reply, err
 }

@@ -128,9 +128,21 @@ func (w *rootKeyWatch) endRequest(id cluster.NodeID, err error) {
 
 // askRootKeys asks one node, and adds the keys that it proves.
 func (l *Leader) askRootKeys(ctx context.Context, id cluster.NodeID) error {
+	return l.askRootKeysAt(ctx, id, rpc.Target{Node: id, Daemon: rpc.Noded})
+}
+
+// askRemovedForRootKeys asks a machine that has just answered for the last time. If it is slow, its
+// earlier keys count.
+func (l *Leader) askRemovedForRootKeys(ctx context.Context, gone *state.Node) {
+	ctx, cancel := slack.WithTimeout(ctx, givenUpTimeout)
+	defer cancel()
+	_ = l.askRootKeysAt(ctx, gone.UUID, makeTarget(gone, gone.Addresses[0]))
+}
+
+func (l *Leader) askRootKeysAt(ctx context.Context, id cluster.NodeID, to rpc.Target) error {
 	ctx, cancel := slack.WithTimeout(ctx, accessTimeout)
 	defer cancel()
-	reply, err := l.calls.FetchMachineKeys(ctx, id)
+	reply, err := l.calls.FetchMachineKeys(ctx, to)
 	if err != nil {
 		return err
 	}

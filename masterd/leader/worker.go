@@ -112,6 +112,7 @@ func (w worker) Dismiss(ctx context.Context, gone *state.Node) error {
 	if _, err := w.PutMapAt(told, makeTarget(gone, gone.Addresses[0]), d); err != nil {
 		return cluster.Errorf(cluster.CodeUnavailable, "node %s was not told that it is removed; the other nodes refuse it: %v", gone.Name, err)
 	}
+	defer w.l.askRemovedForRootKeys(ctx, gone)
 	if !gone.Flags.MasterCandidate {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -86,5 +87,26 @@ func TestMachineKeySurvivesFailover(t *testing.T) {
 		}
 		c.Must(Candidate(n, true))
 		c.wantMachineKeys("promoted")
+	})
+}
+
+// TestMachineKeyOfRegularNode: a node that never was a candidate is named, too, even with a key that is
+// newer than the last routine request.
+func TestMachineKeyOfRegularNode(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 3, Options{Pool: 1}, func(t *testing.T, c *Cluster) {
+		c.giveMachineKey(c.Node(2), c.Node(1))
+		c.Pass(62 * time.Second)
+		if proof := readProof(c.Must(Candidate(c.Node(2), false))); proof != "" {
+			t.Errorf("without a loss of role: %s", proof)
+		}
+		c.giveMachineKey(c.Node(3), c.Node(1))
+		for _, change := range []Change{Offline(c.Node(2), true), Remove(c.Node(3))} {
+			if proof := readProof(c.Must(change)); !strings.HasSuffix(proof, ": possible on "+string(c.Node(1).Name)+"\n") {
+				t.Errorf("%s: %s", change.ID, proof)
+			}
+		}
+		c.Must(Offline(c.Node(2), false))
+		c.wantMachineKeys("online again", "node3 ssh-key node1 machine-key listed")
 	})
 }

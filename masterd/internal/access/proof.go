@@ -77,6 +77,9 @@ type prover struct {
 func ProveLoss(in Input, loss Loss) Proof {
 	p := &prover{assessment: newAssessment(in), Loss: loss, Proof: Proof{name: loss.Name}, unchecked: map[gap][]cluster.Name{}}
 	p.findCredentials()
+	if n := in.State.Node(loss.Node); n != nil && p.former.certificate == nil && !isOutOfService(n) {
+		return p.Proof // it has never had a role to lose
+	}
 	for _, n := range in.State.SortedNodes() {
 		if n.UUID != loss.Node {
 			m := p.examine(n)

@@ -87,7 +87,7 @@ type lostKey struct {
 // NeedsReports reports whether the list depends on the nodes' reports.
 func (in Input) NeedsReports() bool { return in.HasRevokedSSHKeys() || len(in.indexLostKeys()) > 0 }
 
-// indexLostKeys returns the keys of former candidates and of removed nodes, by fingerprint.
+// indexLostKeys returns the keys of former candidates, and of drained, offline and removed nodes, by fingerprint.
 func (in Input) indexLostKeys() map[string][]lostKey {
 	demoted := map[cluster.NodeID]cluster.Version{}
 	for i := range in.Revocations.Keys { // the newest come last
@@ -107,13 +107,16 @@ func (in Input) indexLostKeys() map[string][]lostKey {
 					k.member = n // it has joined again
 				}
 			}
-			if k.revocation != (revocation{}) && (k.member == nil || !k.member.Flags.MasterCandidate) {
+			hasLostRole := k.revocation != (revocation{}) || k.member != nil && isOutOfService(k.member)
+			if hasLostRole && (k.member == nil || !k.member.Flags.MasterCandidate) {
 				lost[fingerprint] = append(lost[fingerprint], k)
 			}
 		}
 	}
 	return lost
 }
+
+func isOutOfService(n *state.Node) bool { return n.Flags.Drained || n.Flags.Offline }
 
 // addRootKeys lists the lines and connections by which machines that have lost their role can
 // still log in with their default keys. A key that the cluster has revoked has its own entries.

@@ -41,7 +41,7 @@ func (Missing) SearchAccess(context.Context, cluster.NodeID) (rpc.AccessReport, 
 }
 
 // FetchMachineKeys returns [ErrMissing].
-func (Missing) FetchMachineKeys(context.Context, cluster.NodeID) (rpc.MachineKeysReply, error) {
+func (Missing) FetchMachineKeys(context.Context, rpc.Target) (rpc.MachineKeysReply, error) {
 	return rpc.MachineKeysReply{}, ErrMissing
 }
 

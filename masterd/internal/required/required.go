@@ -24,7 +24,7 @@ type ByLeader interface {
 	OverruledFetcher
 	// SearchAccess gets a node's report with a new search for keys.
 	SearchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error)
-	FetchMachineKeys(ctx context.Context, node cluster.NodeID) (rpc.MachineKeysReply, error)
+	FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error)
 	DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error)
 	KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error)
 	// HasLostConnection reports, without a call, that a connection to noded has ended.
