@@ -20,6 +20,7 @@ func ChangeNode(ctx context.Context, a *core.App, s Submission, verb, path strin
 			return err
 		}
 	}
+	s.Plain = true
 	return RunJob(ctx, a, s, verb, path, body, describe)
 }
 
