@@ -19,12 +19,15 @@ var levels = map[finding.Severity]Level{
 
 // shownFinding is a finding in the words that the commands print.
 type shownFinding struct {
-	Level    Level          `json:"level"`
-	Text     string         `json:"text"`
-	Details  []string       `json:"details,omitempty"`
-	Until    *time.Time     `json:"until,omitempty"`
-	Remedies []finding.Step `json:"remedies,omitempty"`
+	Level    Level         `json:"level"`
+	Text     string        `json:"text"`
+	Details  []string      `json:"details,omitempty"`
+	Until    *time.Time    `json:"until,omitempty"`
+	Remedies []shownRemedy `json:"remedies,omitempty"`
 }
+
+// shownRemedy is a finding.Step. The released Status leads to it, so it stays a type of this package.
+type shownRemedy finding.Step
 
 // showVerdict replaces all members that follow from the verdict.
 func (s *Status) showVerdict(v verdict.Verdict) {
@@ -41,10 +44,11 @@ func (s *Status) showVerdict(v verdict.Verdict) {
 }
 
 func showFinding(f finding.Finding) shownFinding {
-	return shownFinding{
-		Level: cmp.Or(levels[f.Severity], LevelError), Text: f.Summarize(), Details: f.ListDetails(), Until: f.Until,
-		Remedies: finding.Reader{}.ListSteps(f.Remedies),
+	out := shownFinding{Level: cmp.Or(levels[f.Severity], LevelError), Text: f.Summarize(), Details: f.ListDetails(), Until: f.Until}
+	for _, step := range (finding.Reader{}).ListSteps(f.Remedies) {
+		out.Remedies = append(out.Remedies, shownRemedy(step))
 	}
+	return out
 }
 
 // listProblems returns the first errors and warnings.
