@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"go.uber.org/zap"
 
@@ -28,6 +29,8 @@ type labMaster struct {
 }
 
 func (m *labMaster) Watch() <-chan struct{} { return nil }
+
+func (m *labMaster) Now() time.Time { return m.lab.Now }
 
 func (m *labMaster) Republish(context.Context) (Spread, error) { return Spread{}, nil }
 
@@ -72,6 +75,9 @@ func (m *labMaster) runJob(ctx context.Context, t *testing.T, plan, step func(*R
 		}}},
 		CheckOptions:  func(*Run) error { return nil },
 		WarnOfCommand: func(*Run, func() (string, any)) {},
+		Settle:        func(context.Context, *Run, error) {},
+		Survey:        func(context.Context, *Run) {},
+		RecordAccess:  func(context.Context, *Run) error { return nil },
 	}
 	if err := New(m, table, zap.NewNop()).RunJob(ctx, j); !errors.Is(err, ctx.Err()) {
 		t.Fatal(err)
