@@ -12,8 +12,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/loopback"
 	"rolekey/internal/slack"
-	"rolekey/internal/spare"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshprobe"
@@ -69,7 +69,7 @@ func (c *Command) Tried(key []byte) bool {
 // prove tests whether sshd asks noded. The test is a login that fails, so it comes from a loopback
 // address. This node's own address is the last resort, for an sshd that admits root only from some.
 func (c *Command) prove(ctx context.Context, set *sshd.Settings, at netip.AddrPort) (conclusive bool, err error) {
-	if from := spare.PickAddress(at.Addr()); from.IsValid() {
+	if from := loopback.PickAddress(at.Addr()); from.IsValid() {
 		first, cancel := slack.WithTimeout(ctx, changeTime/2)
 		defer cancel()
 		if _, err := c.proveFrom(first, set, at, from); err == nil {

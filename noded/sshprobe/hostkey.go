@@ -12,8 +12,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/loopback"
 	"rolekey/internal/slack"
-	"rolekey/internal/spare"
 )
 
 // errShown ends the handshake when the host key is verified.
@@ -23,7 +23,7 @@ var errShown = errors.New("host key shown")
 // host key. It does not log in, so it connects to this machine from a loopback address, unless sshd
 // does not answer that.
 func ShowsKey(ctx context.Context, at netip.AddrPort, want cluster.SSHKey) error {
-	dialer := spare.NewDialer(at.Addr())
+	dialer := loopback.NewDialer(at.Addr())
 	answered, err := scanHostKey(ctx, dialer, at, want)
 	if !answered && dialer.LocalAddr != nil { // a firewall or hosts.deny may admit only real addresses
 		_, err = scanHostKey(ctx, new(net.Dialer), at, want)

@@ -20,9 +20,9 @@ func TestVerifyFailsNoLoginFromANode(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.clean()
-	spare, fromNodes := w.listFailedLogins(func() { w.verify(0, "--all-pairs") })
-	if len(fromNodes) > 0 || len(spare) < len(w.nodes()) {
-		t.Errorf("failed logins from nodes: %q; from loopback: %q", fromNodes, spare)
+	local, fromNodes := w.listFailedLogins(func() { w.verify(0, "--all-pairs") })
+	if len(fromNodes) > 0 || len(local) < len(w.nodes()) {
+		t.Errorf("failed logins from nodes: %q; from loopback: %q", fromNodes, local)
 	}
 	if _, fromNodes = w.listFailedLogins(func() { w.verify(0, "--failing-logins") }); len(fromNodes) == 0 {
 		t.Error("the logs show no failed login from a node, although the option asks for them")
@@ -30,7 +30,7 @@ func TestVerifyFailsNoLoginFromANode(t *testing.T) {
 }
 
 // listFailedLogins returns the lines that all sshd log about failures during an action.
-func (w *world) listFailedLogins(action func()) (spare, others []string) {
+func (w *world) listFailedLogins(action func()) (local, others []string) {
 	w.t.Helper()
 	readLog := func(n lab.Node) string {
 		text, err := os.ReadFile(n.Log(lab.SSHD))
@@ -48,12 +48,12 @@ func (w *world) listFailedLogins(action func()) (spare, others []string) {
 				switch from, err := netip.ParseAddr(word); {
 				case err != nil || strings.Contains(line, "Postponed publickey"): // sshd waits for the signature
 				case netip.MustParsePrefix("127.254.0.0/16").Contains(from):
-					spare = append(spare, line)
+					local = append(local, line)
 				default:
 					others = append(others, line)
 				}
 			}
 		}
 	}
-	return spare, others
+	return local, others
 }

@@ -34,7 +34,7 @@ func OfferAtPort(ctx context.Context, server *sshd.Server, port uint16, keys []c
 	return sshprobe.OfferPublicKeys(ctx, connect, set.Account.Name, keys)
 }
 
-// selectEndpoint prefers the port, and then IPv4, which has addresses to spare.
+// selectEndpoint prefers the port, and then IPv4, which has many loopback addresses.
 func selectEndpoint(all []sshd.Endpoint, port uint16) (e sshd.Endpoint, ok bool) {
 	for _, fits := range []func(sshd.Endpoint) bool{
 		func(e sshd.Endpoint) bool { return e.Address.Port() == port && e.Address.Addr().Is4() },

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"syscall"
 
+	"rolekey/internal/loopback"
 	"rolekey/internal/paths"
-	"rolekey/internal/spare"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
@@ -81,7 +81,7 @@ func connectTCP(ctx context.Context, at netip.AddrPort, p sshkeys.Penalties, kno
 	if blocks || !known {
 		return nil, errPenalty
 	}
-	return spare.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
+	return loopback.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
 }
 
 func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
@@ -98,5 +98,5 @@ func connectIPv4(ctx context.Context, at netip.AddrPort) (net.Conn, error) {
 			return nil, syscall.ECONNREFUSED
 		}
 	}
-	return spare.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
+	return loopback.NewDialer(at.Addr()).DialContext(ctx, "tcp", at.String())
 }

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/internal/finding/legacy"
-	"rolekey/internal/spare"
+	"rolekey/internal/loopback"
 	"rolekey/sshkeys"
 )
 
@@ -58,7 +58,7 @@ func (l *Local) dialOwnSSHD(ctx context.Context) (net.Conn, error) {
 	if err := errors.Join(namesErr, nodesErr, portsErr); err != nil || len(nodes[self]) == 0 {
 		return nil, cmp.Or(err, ErrNoGaneti)
 	}
-	dialer := spare.NewDialer(nodes[self][0])
+	dialer := loopback.NewDialer(nodes[self][0])
 	dialer.Timeout = handshakeTimeout
 	return dialer.DialContext(ctx, "tcp", net.JoinHostPort(nodes[self][0].String(), cmp.Or(indexPairs(ports)[string(self)], "22")))
 }

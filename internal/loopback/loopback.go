@@ -1,7 +1,7 @@
-// Package spare picks the source address for a connection to this machine's sshd that will not log in.
+// Package loopback picks the source address for a connection to this machine's sshd that will not log in.
 // sshd, sshguard and fail2ban block the addresses of such clients, so it must be one that carries no
 // traffic between machines.
-package spare
+package loopback
 
 import (
 	"math/rand/v2"

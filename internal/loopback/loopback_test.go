@@ -1,4 +1,4 @@
-package spare
+package loopback
 
 import (
 	"net/netip"
