@@ -66,7 +66,9 @@ func (r *Runner) leaveQueue(ctx context.Context, run *Run) error {
 	for i := range run.reports {
 		run.reports[i].ofStep = false
 	}
-	run.Update.Status, run.Update.Step = state.JobRunning, new(stepSurvey)
+	if run.Update.Step = new(stepSurvey); !run.IsCanceling() || !run.HasCommitted() { // a cancellation may have come too late
+		run.Update.Status = state.JobRunning
+	}
 	return r.updateActive(ctx, run.Job, run.BuildUpdate())
 }
 

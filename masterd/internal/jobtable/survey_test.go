@@ -68,6 +68,16 @@ func TestG4NoRevocationWaitsForSurvey(t *testing.T) {
 	}
 }
 
+// TestLateCancellationHoldsUpNoRevocation: the state does not let such a job become running again.
+func TestLateCancellationHoldsUpNoRevocation(t *testing.T) {
+	inSlowSurvey(t, func(t *testing.T, w *queueWorld, demotion int64) {
+		w.do(state.KindJobUpdate, engine.CancelingUpdate(demotion))
+		if took := w.expect(w.ask(rootActor, removeCarol), state.JobSuccess); took > 0 {
+			t.Errorf("the revocation took %s", took)
+		}
+	})
+}
+
 func TestOtherJobsWaitForSurvey(t *testing.T) {
 	inSlowSurvey(t, func(t *testing.T, w *queueWorld, _ int64) {
 		w.ask(rootActor, modify(5, `"drained":true,"auto_promote":true,"dry_run":true`))
