@@ -25,8 +25,7 @@ func TestG4MachinesCopiesOfANodesKey(t *testing.T) {
 			key := secret(w.node("node2"))
 			w.copyRootsKeys()
 			w.admin(0, "gnt-cluster", "renew-crypto", "--new-ssh-keys", "--force")
-			w.wantVerify(0)
-			if w.listOnNode3("gnt-cluster remaining", 0).IsPending() {
+			if w.listOnNode3("gnt-cluster verify", 0).IsPending() {
 				t.Error("a renewal leaves something open")
 			}
 
