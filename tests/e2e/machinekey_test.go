@@ -51,7 +51,7 @@ func TestOlderRootKeyIsNamed(t *testing.T) {
 	w.allow(w.node("node5"), line)
 	wantNoPerson := func() {
 		t.Helper()
-		if out := w.admin(0, "gnt-cluster", "admin", "found").Stdout; !strings.Contains(out, "root on node5.example has the private key") || strings.Contains(out, "admin add") {
+		if out := w.admin(0, "gnt-cluster", "admin", "found").Stdout; !strings.Contains(out, "root on node5.example has the private key") || strings.Contains(out, strings.Fields(line)[1]) {
 			t.Errorf("admin found:\n%s", out)
 		}
 	}

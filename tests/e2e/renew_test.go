@@ -299,8 +299,8 @@ func (w *world) leftOf(part string, old map[string]map[string][]byte) error {
 				return nil
 			}
 			for what, secret := range old[part] {
-				if filepath.Base(path) == "sshd.log" && strings.HasPrefix(what, "the line of ") {
-					continue // which public keys sshd has asked about is history, too
+				if name := filepath.Base(path); (name == "sshd.log" || name == "key_history.json") && strings.HasPrefix(what, "the line of ") {
+					continue // the public keys that sshd has asked about, or that noded may have to offer it, are history, too
 				}
 				if bytes.Contains(text, secret) {
 					return fmt.Errorf("%s holds %s", path, what)
