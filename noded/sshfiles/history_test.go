@@ -91,16 +91,17 @@ func TestG4LostKeysOfNodes(t *testing.T) {
 		steps []step
 		want  string
 	}{
-		"demotion":             {[]step{{keys: "ab"}, {keys: "a-"}}, "b"},
-		"renewal":              {[]step{{keys: "ab"}, {keys: "cd"}}, ""},
-		"renewal, demotion":    {[]step{{keys: "ab"}, {keys: "cd"}, {keys: "c-"}}, "db"},
-		"second promotion":     {[]step{{keys: "ab"}, {keys: "a-"}, {keys: "ac"}, {keys: "de"}}, "b"},
-		"shared, renewed":      {[]step{{keys: "aa"}, {keys: "bb"}}, ""},
-		"shared, not replaced": {[]step{{keys: "aa"}, {keys: "a-"}}, ""},
-		"shared, replaced":     {[]step{{keys: "aa"}, {keys: "a-"}, {keys: "b-"}, {keys: "c-"}}, "a"},
-		"only the master":      {[]step{{keys: "ab"}, {"ab", cluster.ReachMaster}}, ""},
-		"no reach":             {[]step{{keys: "a-"}, {"ab", cluster.ReachNone}}, "a"},
-		"reach again":          {[]step{{keys: "ab"}, {"ab", cluster.ReachNone}, {keys: "ab"}, {keys: "cd"}}, ""},
+		"demotion":              {[]step{{keys: "ab"}, {keys: "a-"}}, "b"},
+		"renewal":               {[]step{{keys: "ab"}, {keys: "cd"}}, ""},
+		"renewal, demotion":     {[]step{{keys: "ab"}, {keys: "cd"}, {keys: "c-"}}, "db"},
+		"second promotion":      {[]step{{keys: "ab"}, {keys: "a-"}, {keys: "ac"}, {keys: "de"}}, "b"},
+		"shared, renewed":       {[]step{{keys: "aa"}, {keys: "bb"}}, ""},
+		"shared, not replaced":  {[]step{{keys: "aa"}, {keys: "a-"}}, ""},
+		"shared, replaced":      {[]step{{keys: "aa"}, {keys: "a-"}, {keys: "b-"}, {keys: "c-"}}, "a"},
+		"only the master":       {[]step{{keys: "ab"}, {"ab", cluster.ReachMaster}}, ""},
+		"no reach":              {[]step{{keys: "a-"}, {"ab", cluster.ReachNone}}, "a"},
+		"demoted without reach": {[]step{{"ab", cluster.ReachNone}, {"a-", cluster.ReachNone}}, "b"},
+		"reach again":           {[]step{{keys: "ab"}, {"ab", cluster.ReachNone}, {keys: "ab"}, {keys: "cd"}}, ""},
 	} {
 		m, v := newMachine(t), &candmap.View{}
 		for i, s := range c.steps {

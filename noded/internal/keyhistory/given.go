@@ -28,26 +28,27 @@ func (h *History) noteGiven(keys []cluster.SSHKey, at cluster.Version) {
 }
 
 // noteHolders records which candidates have which keys, and marks the keys that a former candidate
-// has had. Like the master, it counts a candidate's key as given unless the map forbids all logins
-// between nodes.
+// has had. A map that forbids all logins between nodes also takes away the keys that earlier ones gave.
 func (h *History) noteHolders(m *candmap.Map) {
-	isCandidate := map[cluster.NodeID]bool{}
+	isCandidate, givesKeys := map[cluster.NodeID]bool{}, m.SSHReach != cluster.ReachNone
 	for _, c := range m.Candidates {
-		if m.SSHReach == cluster.ReachNone {
-			break
+		if isCandidate[c.UUID] = true; givesKeys {
+			h.noteGiven(c.SSH, m.At())
 		}
-		isCandidate[c.UUID] = true
-		h.noteGiven(c.SSH, m.At())
 		for _, k := range c.SSH {
 			if r := h.records[cluster.DigestOf(k.Blob)]; !slices.Contains(r.Holders, c.UUID) {
-				r.Holders = append(slices.Clip(r.Holders), c.UUID)
+				r.Holders, r.Public = append(slices.Clip(r.Holders), c.UUID), &k
 				h.records[r.Key], h.unsaved = r, true
 			}
 		}
 	}
 	for _, r := range h.records {
-		if !r.Exposed && !r.Given.Newer(m.At()) && slices.ContainsFunc(r.Holders, func(id cluster.NodeID) bool { return !isCandidate[id] }) {
-			r.Exposed = true
+		if r.Exposed || len(r.Holders) == 0 || r.Listed.Newer(m.At()) {
+			continue
+		}
+		isWithdrawn := !givesKeys && !r.Given.IsZero()
+		if isWithdrawn || slices.ContainsFunc(r.Holders, func(id cluster.NodeID) bool { return !isCandidate[id] }) {
+			r.Exposed, r.Given = true, cmp.Or(r.Given, r.Listed)
 			h.records[r.Key] = r
 		}
 	}
