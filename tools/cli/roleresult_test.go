@@ -61,3 +61,13 @@ func TestRoleChangesReadAsSentences(t *testing.T) {
 		}
 	}
 }
+
+// TestRepeatedDemotionMayReplaceKey: a job that has published a map has changed something.
+func TestRepeatedDemotionMayReplaceKey(t *testing.T) {
+	m, u := threeNodes(t), succeeds(`[]`)
+	u.Progress = []string{"effective on 2 of 2 nodes"}
+	m.ends(u)
+	if r := m.run(Node, "demote", "node2"); !strings.Contains(r.err, "The role and settings of node2 are unchanged.") || strings.Contains(r.err, "Nothing changed") {
+		t.Errorf("%+v", r)
+	}
+}

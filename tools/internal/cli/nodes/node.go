@@ -88,7 +88,7 @@ func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node stri
 		case a.AsJSON || err != nil:
 			return err
 		case len(out.Changes) == 0:
-			a.PrintNote("%s", describeUnchanged(node, m))
+			a.PrintNote("%s", describeUnchanged(e.Job, node, m))
 			return nil
 		case wantsSentence(a) && !s.DryRun && describeRoleChange(ctx, a, e, node, out.Changes):
 			return nil

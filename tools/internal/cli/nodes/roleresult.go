@@ -107,10 +107,12 @@ func fetchMap(ctx context.Context, a *core.App) *wire.Map {
 	return &m
 }
 
-// describeUnchanged says why a command had nothing to do.
-func describeUnchanged(node string, m wire.NodeModify) string {
+// describeUnchanged says why a command has changed no flag.
+func describeUnchanged(job jobend.Job, node string, m wire.NodeModify) string {
 	isOnlyRole := m.MasterCandidate != nil && m.Drained == nil && m.Offline == nil && m.MasterCapable == nil && m.VMCapable == nil && !m.Moves()
 	switch {
+	case len(job.Progress) > 0: // it may have filled the pool, or replaced a shared key
+		return "The role and settings of " + node + " are unchanged."
 	case !isOnlyRole:
 		return "Nothing changed: " + node + " has these settings already."
 	case *m.MasterCandidate:
