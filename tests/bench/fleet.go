@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -115,7 +116,9 @@ func (f *fleet) measureStep(ctx context.Context, s step) (err error) {
 	var siege *kit.Siege
 	switch s.name {
 	case demotion:
-		siege, err = f.watchRefusals(ctx, f.members[changedNode])
+		if siege, err = f.watchRefusals(ctx, f.members[changedNode]); err == nil && f.nodes > comparedNodes {
+			siege.PostponeConnections()
+		}
 	case verification:
 		err = touchSSHConfigs(f.members)
 	}
@@ -128,7 +131,7 @@ func (f *fleet) measureStep(ctx context.Context, s step) (err error) {
 	out := sample{wall: ms(took)}
 	if siege != nil {
 		falls, siegeErr := siege.Lift(patience)
-		out.refused, err = ms(kit.Last(falls).Sub(began)), errors.Join(err, siegeErr)
+		out.refused, err = ms(findLastRefusal(falls).Sub(began)), errors.Join(err, siegeErr)
 	}
 	restErr := f.awaitRest(ctx)
 	after, afterErr := f.readWork()
@@ -190,4 +193,19 @@ func (f *fleet) keepRounds(rounds int) {
 	for step, samples := range f.samples {
 		f.samples[step] = samples[:rounds]
 	}
+}
+
+// findLastRefusal returns when the last node began to refuse. If its next connection is refused at once,
+// that is when it closed the open one.
+func findLastRefusal(falls map[netip.AddrPort]kit.Fall) (last time.Time) {
+	for _, f := range falls {
+		at := f.Closed
+		if f.Served > 1 {
+			at = f.Refused
+		}
+		if at.After(last) {
+			last = at
+		}
+	}
+	return last
 }

@@ -20,7 +20,7 @@ const (
 )
 
 // ganetiDemotion is what the part "ganeti" has measured for Ganeti 3.0.2 on comparedNodes, in milliseconds.
-const ganetiDemotion = 4993
+const ganetiDemotion = 5773
 
 // compareWithRelease returns a part that runs each operation on two clusters in turns. One runs the last release.
 func compareWithRelease(nodes int) func(ctx context.Context, rounds int) error {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rolekey/internal/testing/waittest"
@@ -22,6 +23,9 @@ type Siege struct {
 	gap    time.Duration
 	cancel context.CancelFunc
 	wait   sync.WaitGroup
+
+	postponed atomic.Bool   // new connections wait for lifted
+	lifted    chan struct{} // closed by Lift
 
 	mu   sync.Mutex
 	seen map[netip.AddrPort]Fall
@@ -50,7 +54,7 @@ func WatchRefusals(ctx context.Context, c Caller, servers ...netip.AddrPort) (*S
 }
 
 func laySiege(ctx context.Context, gap time.Duration, c Caller, servers []netip.AddrPort) (*Siege, error) {
-	s := &Siege{gap: gap, seen: map[netip.AddrPort]Fall{}}
+	s := &Siege{gap: gap, lifted: make(chan struct{}), seen: map[netip.AddrPort]Fall{}}
 	ctx, s.cancel = context.WithCancel(ctx)
 	for _, at := range servers {
 		conn, err := c.Open(ctx, at)
@@ -76,7 +80,9 @@ func (s *Siege) besiege(ctx context.Context, c Caller, at netip.AddrPort, conn *
 	defer conn.Close()
 	err := s.cling(ctx, conn, &f)
 	if err == nil {
-		f.Closed = time.Now()
+		if f.Closed = time.Now(); s.postponed.Load() {
+			<-s.lifted
+		}
 		err = s.knock(ctx, c, at, &f)
 	}
 	if err != nil {
@@ -147,9 +153,16 @@ func (s *Siege) put(at netip.AddrPort, f Fall, err error) {
 	}
 }
 
+// PostponeConnections makes the new connections wait for Lift. On a crowded machine, their handshakes
+// would keep this program from noticing when other servers close theirs.
+func (s *Siege) PostponeConnections() { s.postponed.Store(true) }
+
 // Lift waits until all servers have refused, at most for limit, and returns
 // how each went.
 func (s *Siege) Lift(limit time.Duration) (map[netip.AddrPort]Fall, error) {
+	if s.postponed.Swap(false) {
+		close(s.lifted)
+	}
 	timer := time.AfterFunc(limit, s.cancel)
 	s.wait.Wait()
 	timer.Stop()
