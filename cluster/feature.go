@@ -23,4 +23,6 @@ package cluster
 //	   numbers for the daily lists of revoked certificates; records of
 //	   revocations; restarts, rotations, subjects and people in grants
 //	8  the record of revocations compares the limits of people key by key
-const FeatureLevel = 8
+//	9  the voters' clocks may differ by a quarter of the lease; records of
+//	   certificates are pruned by running time, too
+const FeatureLevel = 9

@@ -114,6 +114,8 @@ type MapAck struct {
 	KeysProblem string `json:"keys_problem,omitempty"`
 	// Denied names the people whom local root denies. It is sent only to candidates.
 	Denied []string `json:"denied,omitempty"`
+	// Time is the node's wall clock. It is sent only to candidates, and not by releases before 0.5.0.
+	Time time.Time `json:"time,omitzero"`
 
 	// Only candidates are told these. Instance has the age of its start, a caller that of its last call.
 	Instance Instance   `json:"instance,omitzero"`

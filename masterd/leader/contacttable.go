@@ -27,6 +27,8 @@ type contactTable struct {
 	// until is when the lease of the newest beacon expires. A node that does not answer this
 	// master may have heard that beacon from others.
 	until time.Time
+
+	clocks nodeClocks
 }
 
 // Contact is what a master knows of its last calls to a node.

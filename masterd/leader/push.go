@@ -299,6 +299,9 @@ func (p *pusher) deliverBeacon(parent context.Context, nodes []cluster.NodeID, e
 // noteResult remembers the answer, or the failure. It ignores failures that come from the caller
 // giving up.
 func (p *pusher) noteResult(parent context.Context, node cluster.NodeID, ack rpc.MapAck, err error, took time.Duration) {
+	if err == nil {
+		p.contacts.clocks.noteTime(node, ack.Time, took)
+	}
 	switch {
 	case err == nil && took > slack.Add(p.scaleTimeout(slowAnswer)):
 		p.contacts.noteAnswer(node, ack, p.now(), took)

@@ -199,6 +199,7 @@ func judgeInside(from, to string, test bool) string {
 // pure lists the packages that must not do I/O or read a clock, and the reason.
 var pure = map[string]string{
 	"cluster":                   "the domain's words are values",
+	"internal/clocks":           "every surface blames the same clock",
 	"internal/finding":          "every display shows the same findings",
 	"internal/finding/legacy":   "it converts between findings and text",
 	"internal/grants":           "every replica and every node must derive the same",
