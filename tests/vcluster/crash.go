@@ -71,8 +71,10 @@ func (n *Node) Reboot() {
 	n.Start()
 }
 
-// loseMemory empties the folder that is in memory on a real machine, and starts the services again.
+// loseMemory empties the folder that is in memory on a real machine, and starts the boot clock and the
+// services again.
 func (n *Node) loseMemory() {
+	n.resetBootClock()
 	n.Systemd.Reboot()
 	n.c.must(n.small.prepared(func() error { return os.RemoveAll(n.at.In("/run")) }))
 }

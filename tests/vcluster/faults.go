@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -66,9 +65,6 @@ func (n *Node) Hangs() (free func()) {
 		close(released)
 	})
 }
-
-// StepClock moves the node's wall clock while the daemons run, like a wrong time server.
-func (n *Node) StepClock(by time.Duration) { n.stepped.Add(int64(by)) }
 
 // Reinstall gives a node that is down the disk of a newly installed machine.
 func (n *Node) Reinstall() {

@@ -19,7 +19,6 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/crypto/ssh"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/testing/memnet"
@@ -44,8 +43,8 @@ type Node struct {
 
 	// Skew is the difference of the node's wall clock; positive means ahead. Set it while the
 	// node is down.
-	Skew    time.Duration
-	stepped atomic.Int64 // by StepClock
+	Skew  time.Duration
+	clock *machineClocks
 
 	// Systemd has the node's services. The node has no systemd until the first one is installed.
 	Systemd unitctltest.Systemd
@@ -83,7 +82,7 @@ func (c *Cluster) newNode(i int) *Node {
 	addr := netip.AddrFrom4([4]byte{10, 77, 0, byte(i)})
 	n := &Node{
 		Name: cluster.Name(fmt.Sprintf("node%d.vc.test", i)), Addr: addr, c: c, Host: c.Net.Host(addr),
-		socks: newSockets(c.inner.Host(addr)),
+		socks: newSockets(c.inner.Host(addr)), clock: newMachineClocks(),
 	}
 	n.local = rpc.NewLocalClient(func(ctx context.Context) (net.Conn, error) { return n.socks.dial(ctx, n.socket) })
 	if c.opts.SmallDisks && os.Geteuid() == 0 {
@@ -158,13 +157,6 @@ func hostKey(c *Cluster) []byte {
 	return ssh.MarshalAuthorizedKey(key)
 }
 
-// now returns the time of the node's own wall clock.
-func (n *Node) now() time.Time { return time.Now().Add(n.Skew + time.Duration(n.stepped.Load())) }
-
-func (n *Node) clocks() candmap.Clocks {
-	return candmap.Clocks{Wall: n.now(), Boot: time.Since(n.c.start)}
-}
-
 func (n *Node) listen(_ context.Context, addrs []netip.AddrPort) ([]net.Listener, error) {
 	var list []net.Listener
 	for _, a := range addrs {
@@ -193,7 +185,7 @@ func refuseSSH(_ context.Context, _ netip.Addr, to netip.AddrPort) (net.Conn, er
 
 func (n *Node) nodedConfig() noded.Config {
 	return noded.Config{
-		Paths: n.at, Addresses: []netip.Addr{n.Addr}, Log: n.c.logs.of(n.Short() + " noded"), Now: n.now, Clocks: n.clocks,
+		Paths: n.at, Addresses: []netip.Addr{n.Addr}, Log: n.c.logs.of(n.Short() + " noded"), Now: n.readWallClock, Clocks: n.clocks,
 		Listen: n.listen, Dial: n.dial, DialSSH: refuseSSH, ListenLocal: n.socks.listen, DialLocal: n.socks.dial, Gossip: n.Host, FileTime: n.fileTime(),
 		ShowsHostKeys: func(context.Context, netip.AddrPort, []cluster.SSHKey) error { return nil },
 		Unwatched:     true, // the kernel does not use virtual time
@@ -208,7 +200,7 @@ func (n *Node) nodedConfig() noded.Config {
 
 func (n *Node) masterdConfig() masterd.Config {
 	return masterd.Config{
-		Paths: n.at, Addresses: []netip.Addr{n.Addr}, Log: n.c.logs.of(n.Short() + " masterd"), Now: n.now, Clocks: n.clocks,
+		Paths: n.at, Addresses: []netip.Addr{n.Addr}, Log: n.c.logs.of(n.Short() + " masterd"), Now: n.readWallClock, Clocks: n.clocks,
 		Listen: n.listen, ListenAway: n.listenAway, Dial: n.dial, ListenLocal: n.socks.listen, Timing: n.c.opts.Timing,
 		Crash: n.step, InMemory: func(string) bool { return true }, // PowerOff and Reboot empty the folder
 	}
@@ -356,7 +348,7 @@ func (n *Node) View() (rpc.LocalViewReply, error) {
 	return v, err
 }
 
-// fileTimes gives files a time in virtual time, which the file system does not know. It is
+// fileTimes gives files a time by the node's clock, which the file system does not know. It is
 // the time when the file was first seen in its current form.
 type fileTimes struct {
 	mu   sync.Mutex
@@ -375,20 +367,20 @@ func (n *Node) fileTime() func(path string) (time.Time, error) {
 	at := n.at
 	return func(path string) (time.Time, error) {
 		for _, f := range candidateFiles(at) {
-			_, _ = n.files.of(f, strings.TrimPrefix(f, at.Root)) // the file may not exist
+			_, _ = n.files.of(f, strings.TrimPrefix(f, at.Root), n.now()) // the file may not exist
 		}
-		return n.files.of(path, strings.TrimPrefix(path, at.Root))
+		return n.files.of(path, strings.TrimPrefix(path, at.Root), n.now())
 	}
 }
 
-func (f *fileTimes) of(path, name string) (time.Time, error) {
+func (f *fileTimes) of(path, name string, wall time.Time) (time.Time, error) {
 	info, err := os.Lstat(path)
 	if err != nil {
 		return time.Time{}, err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	now := sighting{info.ModTime(), info.Size(), time.Now()}
+	now := sighting{info.ModTime(), info.Size(), wall}
 	was, ok := f.seen[name]
 	if ok && was.real.Equal(now.real) && was.size == now.size {
 		return was.at, nil
