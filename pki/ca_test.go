@@ -53,9 +53,22 @@ func TestIssueEndsWithCA(t *testing.T) {
 	if !cert.NotAfter.Equal(ca.Cert.NotAfter) {
 		t.Errorf("ends at %s, the CA at %s", cert.NotAfter, ca.Cert.NotAfter)
 	}
-	for _, now := range []time.Time{ca.Cert.NotAfter, ca.Cert.NotBefore.Add(-time.Second)} {
-		if _, err := ca.Issue(r, now); err == nil {
-			t.Errorf("issued at %s, when the CA is not valid", now)
+	if _, err := ca.Issue(r, ca.Cert.NotAfter); err == nil {
+		t.Error("an expired CA issues")
+	}
+}
+
+func TestStartDatesRefuseNobody(t *testing.T) {
+	ca := newTestCA(t)
+	roots, foreign := must(NewRoots(ca.Cert))(t), must(NewRoots(newTestCA(t).Cert))(t)
+	for _, now := range []time.Time{testNow.Add(-8 * time.Hour), testNow.AddDate(-10, 0, 0), time.Unix(0, 0)} {
+		for _, issued := range []time.Time{now, testNow} {
+			chain := []*x509.Certificate{must(ParseCertDER(must(ca.Issue(request(t, KindServer), issued))(t)))(t)}
+			if id, err := VerifyChain(roots, chain, KindServer, now); err != nil || !id.Issued().Equal(issued) {
+				t.Errorf("issued %s, verified %s: dated %s, %v", issued, now, id.Issued(), err)
+			}
+			_, err := VerifyChain(foreign, chain, KindServer, now)
+			wantCode(t, err, cluster.CodeNoCertificate)
 		}
 	}
 }

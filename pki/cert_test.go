@@ -82,7 +82,6 @@ func TestVerifyChainRefuses(t *testing.T) {
 		"other CA":      {[]*x509.Certificate{issue(t, other, request(t, KindServer))}, testNow, cluster.CodeNoCertificate},
 		"the CA itself": {[]*x509.Certificate{ca.Cert}, testNow, cluster.CodeIdentityMismatch},
 		"expired":       {[]*x509.Certificate{good}, later, cluster.CodeNoCertificate},
-		"not yet valid": {[]*x509.Certificate{good}, testNow.Add(-2 * time.Hour), cluster.CodeNoCertificate},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := VerifyChain(roots, c.certs, KindServer, c.now)

@@ -88,12 +88,12 @@ func checkAddresses(addrs []netip.Addr) error {
 }
 
 // Issue signs a certificate and returns it in DER. The certificate ends at the
-// latest with the CA.
+// latest with the CA. A CA that begins in the future issues, too.
 func (ca *CA) Issue(r Request, now time.Time) ([]byte, error) {
 	if err := r.check(); err != nil {
 		return nil, fmt.Errorf("issue certificate: %w", err)
 	}
-	if now.Before(ca.Cert.NotBefore) || !now.Before(ca.Cert.NotAfter) {
+	if !now.Before(ca.Cert.NotAfter) {
 		return nil, fmt.Errorf("issue certificate: the cluster CA is valid only from %s to %s",
 			ca.Cert.NotBefore.Format(time.RFC3339), ca.Cert.NotAfter.Format(time.RFC3339))
 	}

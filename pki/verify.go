@@ -41,8 +41,16 @@ func (r *Roots) add(c *x509.Certificate) error {
 		}
 	}
 	r.certs = append(r.certs, c)
-	r.pool.AddCert(c)
+	r.pool.AddCert(dropStartDate(c))
 	return nil
+}
+
+// dropStartDate returns a copy that crypto/x509 never finds "not yet valid". Signatures are checked
+// over the raw bytes, which stay the same.
+func dropStartDate(c *x509.Certificate) *x509.Certificate {
+	undated := *c
+	undated.NotBefore = time.Time{}
+	return &undated
 }
 
 // ParseRoots reads the PEM text of ca.pem.
@@ -76,8 +84,11 @@ func (r *Roots) Cluster() cluster.UUID {
 }
 
 // VerifyChain checks the certificates of a peer. There must be exactly one, signed
-// by a root, valid now, and of this kind. Errors carry CodeNoCertificate or
+// by a root, not expired, and of this kind. Errors carry CodeNoCertificate or
 // CodeIdentityMismatch, and wrap those of crypto/x509.
+//
+// The certificate and its root may begin in the future. That only shows that a clock is or was
+// wrong; the caller knows the peer by its pin.
 func VerifyChain(roots *Roots, certs []*x509.Certificate, kind Kind, now time.Time) (Identity, error) {
 	return VerifyAny(roots, certs, now, kind)
 }
@@ -109,7 +120,7 @@ func VerifyPast(roots *Roots, certs []*x509.Certificate, now time.Time, allowed 
 	if id.Ended(now) {
 		at = id.NotAfter
 	}
-	_, err = certs[0].Verify(x509.VerifyOptions{
+	_, err = dropStartDate(certs[0]).Verify(x509.VerifyOptions{
 		Roots: roots.pool, CurrentTime: at, KeyUsages: kinds[id.Kind].usages,
 	})
 	if err != nil {

@@ -154,15 +154,19 @@ func TestG4ExpiredAndRemoved(t *testing.T) {
 	wantCode(t, "removed", call(t, c, MethodMapGet), cluster.CodeNotInRoster)
 }
 
-// TestNotYetValid: a certificate that is not valid yet is refused, whichever clock
-// is wrong.
+// TestNotYetValid: a certificate that is not valid yet is accepted as long as it is pinned.
 func TestNotYetValid(t *testing.T) {
 	w := newWorld(t)
 	srv := w.serve(4, nil)
 	w.clock(w.peer(pki.KindIdentity, 5).Identity.NotBefore.Add(-time.Hour))
-	if err := call(t, w.client(pki.KindIdentity, 5, srv), MethodMapGet); err == nil {
-		t.Error("a certificate was taken before its time")
+	c := w.client(pki.KindIdentity, 5, srv)
+	if err := call(t, c, MethodMapGet); err != nil {
+		t.Error(err)
 	}
+	if err := srv.Revoke(w.set(ct.Next(w.m), w.roster(5))); err != nil {
+		t.Fatal(err)
+	}
+	wantCode(t, "removed", call(t, c, MethodMapGet), cluster.CodeNotInRoster)
 }
 
 // TestExpiredServer: a noded with an expired certificate is only sent what brings
