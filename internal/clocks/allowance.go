@@ -23,3 +23,15 @@ func FindAllowance(level int, lease time.Duration) time.Duration {
 	}
 	return min(max(lease/4, MinAllowance), MaxAllowance)
 }
+
+// transit is how long a request for a signature may take to reach a voter.
+const transit = time.Second
+
+// FindMaxAge returns how far a beacon's time may be behind the clock of a voter that signs it. From
+// Level on, the request's way does not count against the allowance: an old time lengthens no lease.
+func FindMaxAge(level int, lease time.Duration) time.Duration {
+	if level < Level {
+		return MinAllowance
+	}
+	return FindAllowance(level, lease) + transit
+}

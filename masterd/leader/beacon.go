@@ -3,11 +3,13 @@ package leader
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
+	"rolekey/internal/clocks"
 	"rolekey/internal/wake"
 	"rolekey/masterd/signer"
 	"rolekey/rpc"
@@ -51,8 +53,10 @@ func (l *Leader) sendBeacon(ctx context.Context, limit time.Duration) error {
 // voters have evicted the master, or signed a newer map that is not published yet. If
 // the wall clock has jumped, the voters decide which time is right.
 func (l *Leader) makeBeacon(ctx context.Context, limit time.Duration) (env candmap.Envelope, err error) {
-	for _, now := range l.clock.listTimes() {
-		env, err = l.makeBeaconAt(ctx, limit, now)
+	times := l.listTimesToConfirm()
+	began := time.Now()
+	for _, now := range times {
+		env, err = l.makeBeaconAt(ctx, limit, now.Add(time.Since(began)))
 		if err == nil || errors.Is(err, signer.ErrClockOnly) {
 			break
 		}
@@ -60,8 +64,20 @@ func (l *Leader) makeBeacon(ctx context.Context, limit time.Duration) (env candm
 	return env, err
 }
 
+// listTimesToConfirm returns the clock's times in the order in which the voters are asked. After a
+// jump so small that a voter may sign both, the wall clock comes first. Otherwise the master would
+// never follow a small correction.
+func (l *Leader) listTimesToConfirm() []time.Time {
+	times := l.clock.listTimes()
+	small := 2 * clocks.FindMaxAge(l.cfg.Raft.State().FeatureLevel, l.getPublishedMap().Lease())
+	if len(times) > 1 && times[0].Sub(times[1]).Abs() <= small {
+		slices.Reverse(times)
+	}
+	return times
+}
+
 func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time.Time) (candmap.Envelope, error) {
-	held := l.getPublishedMap()
+	held, began := l.getPublishedMap(), time.Now()
 	b := candmap.Beacon{Cluster: held.Cluster, Epoch: held.Epoch, Version: held.Version, Map: held.Hash, Time: candmap.Stamp(now)}
 	payload, err := b.Encode()
 	if err != nil {
@@ -74,7 +90,7 @@ func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time
 	defer cancel()
 	env, err = collectSignatures(asking, l.cfg.Nodes.Sign, listVoters(held.Map), []candmap.Authority{held.Authority()}, env, req)
 	if errors.Is(err, signer.ErrClockOnly) || err != nil && l.hasUnpublished() {
-		if err := l.confirmClock(ctx, limit, b.Time); err != nil {
+		if err := l.confirmClock(ctx, limit, b.Time.Add(time.Since(began))); err != nil {
 			return candmap.Envelope{}, err
 		}
 		return candmap.Envelope{}, signer.ErrClockOnly
@@ -82,7 +98,7 @@ func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time
 	if err != nil {
 		return candmap.Envelope{}, err
 	}
-	l.clock.noteConfirmed(b.Time)
+	l.clock.noteConfirmed(b.Time.Add(time.Since(began)))
 	return env, nil
 }
 

@@ -41,7 +41,7 @@ func (c *clock) listTimes() []time.Time {
 	return []time.Time{wall}
 }
 
-// noteConfirmed notes that a majority signed a beacon of this time.
+// noteConfirmed notes that a majority has confirmed a clock that shows t at this moment.
 func (c *clock) noteConfirmed(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -20,7 +20,7 @@ import (
 // master whom they evicted. So they are asked about the newest committed map, and what they
 // sign is not used.
 func (l *Leader) confirmClock(ctx context.Context, limit time.Duration, now time.Time, also ...[]cluster.NodeID) error {
-	st := l.cfg.Raft.State()
+	st, began := l.cfg.Raft.State(), time.Now()
 	head := st.Head()
 	b := candmap.Beacon{Cluster: st.Cluster.UUID, Epoch: head.Version.Epoch, Version: head.Version.Version, Map: head.Hash, Time: candmap.Stamp(now)}
 	payload, err := b.Encode()
@@ -31,7 +31,7 @@ func (l *Leader) confirmClock(ctx context.Context, limit time.Duration, now time
 	if err := l.awaitClockQuorum(ctx, limit, req, append(also, listVoters(l.getPublishedMap().Map), st.Voters())); err != nil {
 		return err
 	}
-	l.clock.noteConfirmed(b.Time)
+	l.clock.noteConfirmed(b.Time.Add(time.Since(began)))
 	return nil
 }
 

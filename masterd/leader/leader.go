@@ -102,14 +102,14 @@ type reconcilerState struct {
 	promotionQueued  map[cluster.NodeID]time.Time      // when a job was last queued to promote a node again
 	isolationAsked   map[cluster.NodeID]time.Time      // when a node was last asked for its isolation
 	overruledAudited map[cluster.NodeID]cluster.Digest // overruled maps that are in the audit log
-	believed         map[cluster.NodeID]bool           // nodes that heard a time in the future
+	believed         map[cluster.NodeID]belief         // nodes that heard a time in the future
 }
 
 // New makes a leader; Run runs it once.
 func New(cfg Config) *Leader {
 	l := &Leader{
 		cfg: cfg, clock: newClock(cfg.Now), ready: make(chan struct{}), wake: make(chan struct{}, 1), sooner: make(chan struct{}, 1), signed: make(chan struct{}, 1), workLocks: newLocks(),
-		reconcilerState: reconcilerState{promotionQueued: map[cluster.NodeID]time.Time{}, isolationAsked: map[cluster.NodeID]time.Time{}, overruledAudited: map[cluster.NodeID]cluster.Digest{}, believed: map[cluster.NodeID]bool{}},
+		reconcilerState: reconcilerState{promotionQueued: map[cluster.NodeID]time.Time{}, isolationAsked: map[cluster.NodeID]time.Time{}, overruledAudited: map[cluster.NodeID]cluster.Digest{}, believed: map[cluster.NodeID]belief{}},
 	}
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
 	l.push, l.access, l.rootKeys = newPusher(&l.cfg), newAccessWatch(), newRootKeyWatch()

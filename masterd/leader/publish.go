@@ -198,7 +198,9 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 			break
 		}
 		l.cfg.Log.Warn("no majority has signed the map yet", zap.Stringer("version", e.Version), zap.Error(err))
-		l.replaceMisdated(ctx)
+		if errors.Is(err, &cluster.Error{Code: cluster.CodeBadFormat}) {
+			l.replaceIfAhead(ctx, minCorrection)
+		}
 		if err := task.Pause(ctx, publishPause); err != nil {
 			return fmt.Errorf("publish map %s: %w", e.Version, err)
 		}

@@ -70,7 +70,7 @@ func (l *Leader) updateLagging(ctx context.Context) {
 	var awaited []*state.Node
 	for _, n := range st.SortedNodes() {
 		c := l.push.contacts.getContact(n.UUID)
-		waited := l.now().Sub(c.asked)
+		waited := l.now().Sub(c.asked).Abs() // the clock may have been set back
 		if !c.isBehind(held.At()) || waited < c.choosePause() || n.Flags.Offline && waited < pushTimeout {
 			continue
 		}

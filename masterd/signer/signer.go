@@ -20,6 +20,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -199,7 +200,7 @@ func (s *Signer) entry(ctx context.Context, v cluster.Version) (state.ChainEntry
 // harm, even if its master is gone or evicted, because it is too old to be trusted.
 func (s *Signer) timely(m *candmap.Map, e state.ChainEntry, leader cluster.NodeID) error {
 	now := s.cfg.Now()
-	if m.Issued.After(now.Add(candmap.MaxSkew)) {
+	if m.Issued.After(now.Add(clocks.FindAllowance(s.cfg.Raft.State().FeatureLevel, m.Lease()))) {
 		return cluster.Errorf(cluster.CodeBadFormat, "map %s is issued %s in this voter's future: compare the clocks", m.At(), m.Issued.Sub(now).Round(time.Millisecond))
 	}
 	if e.Term != s.cfg.Raft.Term() {
@@ -243,17 +244,19 @@ func (s *Signer) signBeacon(keys []ed25519.PrivateKey, req rpc.SignRequest) ([]c
 	}
 	st := s.cfg.Raft.State()
 	e, ok := st.Entry(b.At())
-	switch skew := s.cfg.Now().Sub(b.Time); {
+	switch {
 	case b.Cluster != st.Cluster.UUID || !ok || !bytes.Equal(e.Hash[:], b.Map[:]):
 		return nil, cluster.Errorf(cluster.CodeNotFound, "this voter's log does not hold the map of the beacon")
 	case s.Newest().Newer(b.At()):
 		return nil, cluster.Errorf(cluster.CodeMapOlder, "this voter has signed a newer map than %s", b.At())
-	case skew.Abs() > candmap.MaxSkew:
-		return nil, cluster.Errorf(cluster.CodeBadFormat, "the beacon's time is %s from this voter's clock: compare the clocks", skew.Round(time.Millisecond))
 	}
 	m, err := candmap.DecodeMap(e.Payload)
 	if err != nil {
 		return nil, err
+	}
+	age := s.cfg.Now().Sub(b.Time)
+	if age < -clocks.FindAllowance(st.FeatureLevel, m.Lease()) || age > clocks.FindMaxAge(st.FeatureLevel, m.Lease()) {
+		return nil, cluster.Errorf(cluster.CodeBadFormat, "the beacon's time is %s from this voter's clock: compare the clocks", age.Round(time.Millisecond))
 	}
 	if s.evicted(m.Master) {
 		return nil, ErrClockOnly

@@ -12,6 +12,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	_ "rolekey/internal/testing/seeded"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -379,4 +380,27 @@ func (k *voterKit) randomStep(t *rapid.T, labs []*statetest.Lab, forms map[clust
 
 func drawVersion(t *rapid.T, st *state.State) state.ChainEntry {
 	return st.Chain[rapid.IntRange(0, len(st.Chain)-1).Draw(t, "version")]
+}
+
+// TestG3Allowance: the allowance follows the lease. Only a time in the past may exceed it, by the
+// time that a request takes.
+func TestG3Allowance(t *testing.T) {
+	lab := statetest.New(t)
+	lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: clocks.Level})
+	lease(lab, 60)
+	const allowance = 15 * time.Second
+	for clock, want := range map[time.Duration]struct{ ofMap, ofBeacon cluster.Code }{
+		-allowance - time.Millisecond:              {cluster.CodeBadFormat, cluster.CodeBadFormat},
+		-allowance:                                 {},
+		allowance + time.Second:                    {},
+		allowance + time.Second + time.Millisecond: {"", cluster.CodeBadFormat},
+	} {
+		k := newVoterKit(t, lab)
+		k.now = lab.Now.Add(clock)
+		_, ofMap := k.askMap(lab.S.Head())
+		_, ofBeacon := k.askBeacon(beaconFor(lab.S, lab.S.Head(), lab.Now))
+		if cluster.CodeOf(ofMap) != want.ofMap || cluster.CodeOf(ofBeacon) != want.ofBeacon {
+			t.Errorf("clock at %s: map: %v; beacon: %v; want %q", clock, ofMap, ofBeacon, want)
+		}
+	}
 }

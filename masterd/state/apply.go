@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 )
 
 // Meta describes the origin of a command.
@@ -173,8 +174,12 @@ func (d *draft) deriveMap(before *State) error {
 		}
 		// The time of a map must not decrease because clocks differ slightly. If the
 		// difference is larger, a wrong clock dated the old map, and no voter would sign a
-		// new one before that time.
-		if ahead := before.headMap.Issued.Sub(m.Issued); ahead > 0 && ahead <= candmap.MaxSkew {
+		// new one before that time. A map that is made anew is meant to correct the time.
+		slight := clocks.FindAllowance(before.FeatureLevel, m.Lease())
+		if d.anew {
+			slight = candmap.MaxSkew
+		}
+		if ahead := before.headMap.Issued.Sub(m.Issued); ahead > 0 && ahead <= slight {
 			m.Issued = before.headMap.Issued
 		}
 	}
