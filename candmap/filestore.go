@@ -21,6 +21,7 @@ import (
 //
 //	current.json                     the map in force
 //	last                             the newest verified time
+//	confirmed                        when the map was last confirmed, if that is another time
 //	chain/EPOCH.VERSION-HASH-KIND.json
 //	roster/HASH.json, roster/index   documents, and the hash of the index
 //	evidence/HASH-HASH.json          pairs of contradicting documents
@@ -145,6 +146,31 @@ func (s *FileStore) DropLink(l Link) error {
 // SaveLast implements Store.
 func (s *FileStore) SaveLast(t time.Time) error {
 	return atomicfile.Write(s.in("last"), []byte(t.UTC().Format(timeLayout)+"\n"), atomicfile.Durable(0o600))
+}
+
+// saveTimes implements timeStore. The file confirmed exists only while the two times differ. It
+// repeats the newest time, so that loadConfirmed notices if an older release has run since.
+func (s *FileStore) saveTimes(t savedTimes) error {
+	if t.confirmed.Equal(t.last) {
+		if err := s.SaveLast(t.last); err != nil {
+			return err
+		}
+		return os.RemoveAll(s.in("confirmed"))
+	}
+	text := t.confirmed.UTC().Format(timeLayout) + " " + t.last.UTC().Format(timeLayout) + "\n"
+	if err := atomicfile.Write(s.in("confirmed"), []byte(text), atomicfile.Durable(0o600)); err != nil {
+		return err
+	}
+	return s.SaveLast(t.last)
+}
+
+// loadConfirmed implements timeStore.
+func (s *FileStore) loadConfirmed(last time.Time) (time.Time, bool) {
+	b, _ := readMax(s.in("confirmed"), 128) // after an error nothing parses
+	first, second, _ := strings.Cut(strings.TrimSpace(string(b)), " ")
+	confirmed, err1 := time.Parse(timeLayout, first)
+	lastThen, err2 := time.Parse(timeLayout, second)
+	return confirmed, err1 == nil && err2 == nil && !last.After(lastThen)
 }
 
 // SaveRoster implements Store. It writes the documents before the index that names them,

@@ -99,8 +99,7 @@ func (k *Keeper) load() error {
 	}
 	k.chain.load(saved.Links)
 	k.forks.Store(int64(saved.Forks))
-	lease := Restored(saved.Last)
-	k.lease.Store(&lease)
+	k.restoreLease(saved.Last, time.Time{})
 	if saved.Current == nil {
 		return nil
 	}
@@ -114,10 +113,7 @@ func (k *Keeper) load() error {
 		k.cfg.Log.Error("map on disk is damaged", zap.Error(err))
 		return nil
 	}
-	if m.Issued.After(saved.Last) {
-		lease = Restored(m.Issued)
-		k.lease.Store(&lease)
-	}
+	k.restoreLease(saved.Last, m.Issued)
 	m.by = k.chain.basisOf(m.At())
 	view := &View{Map: m, Roster: k.loadRoster(m, m.Roster)}
 	if view.Roster == nil && saved.Roster != m.Roster && !saved.Roster.IsZero() {
@@ -220,7 +216,22 @@ func (k *Keeper) giveBack(turn chan struct{}) { <-turn }
 // hear renews the lease from a verified time. The caller holds news.
 func (k *Keeper) hear(t time.Time) { k.renew(k.lease.Load().Heard(t, k.cfg.Clocks())) }
 
+// LowerOrigin lowers the learned time, so that Lease.Origin is no later than origin. The caller
+// must have that time from live answers of a majority of the voters of held, because a beacon
+// may have been delayed. It does nothing if another map is in force.
+func (k *Keeper) LowerOrigin(held *Verified, origin time.Time) {
+	k.news.Lock()
+	defer k.news.Unlock()
+	if k.View().Map == held {
+		k.renew(k.lease.Load().lowerOrigin(origin))
+	}
+}
+
+// renew puts a lease in force. The caller holds news.
 func (k *Keeper) renew(l Lease) {
+	if m, now := k.View().Map, k.cfg.Clocks(); m != nil && l.Fresh(m.Lease(), now) {
+		l = l.noteConfirmed(now)
+	}
 	k.lease.Store(&l)
 	select {
 	case k.wake <- struct{}{}:

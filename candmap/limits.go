@@ -54,7 +54,8 @@ const (
 	// of authority. After it, keys of the old authority may have been stolen.
 	TrustPeriod = 30 * 24 * time.Hour
 
-	// MaxSkew is how far a signer's clock may be from the time it signs.
+	// MaxSkew is how far a signer's clock may be from the time it signs, below feature level 9.
+	// The state machine uses it, so it never changes.
 	MaxSkew = 2 * time.Second
 
 	// LeastLease is the shortest map lease that a cluster may be given.

@@ -66,8 +66,8 @@ func (k *Keeper) watchLease(ctx context.Context) {
 	}
 }
 
-// repair repeats failed work until ctx ends. It returns the newest time that it recorded.
-func (k *Keeper) repair(ctx context.Context) (saved time.Time) {
+// repair repeats failed work until ctx ends. It returns the times that it recorded last.
+func (k *Keeper) repair(ctx context.Context) (saved savedTimes) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	soon := true // the timer is due soon; more work does not postpone it
@@ -99,17 +99,19 @@ func (k *Keeper) third() time.Duration {
 	return maxRepair
 }
 
-// saveLast records the newest verified time. Once in a third of a lease is enough,
-// because the clock shows that replays from between are stale. An earlier time than the
-// recorded one is recorded, too: see Lease.Followed.
-func (k *Keeper) saveLast(saved *time.Time, every time.Duration) error {
-	last := k.Lease().Last()
-	if last.IsZero() || last.Sub(*saved).Abs() < every {
+// saveLast records the newest verified time and the time of the last confirmation. Once in a
+// third of a lease is enough, because the clock shows that replays from between are stale. An
+// earlier time than the recorded one is recorded, too: see Lease.followMap.
+func (k *Keeper) saveLast(saved *savedTimes, every time.Duration) error {
+	l := k.Lease()
+	next := savedTimes{last: l.last, confirmed: l.ConfirmedAt(k.cfg.Clocks())}
+	moved := max(next.last.Sub(saved.last).Abs(), next.confirmed.Sub(saved.confirmed).Abs())
+	if next.last.IsZero() || moved < every {
 		return nil
 	}
-	if err := k.cfg.Store.SaveLast(last); err != nil {
+	if err := k.saveTimes(next); err != nil {
 		return fmt.Errorf("save newest time heard: %w", err)
 	}
-	*saved = last
+	*saved = next
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/legacy"
 )
@@ -49,7 +50,8 @@ func (k *Keeper) swap(next *View) {
 	k.news.Lock()
 	defer k.news.Unlock()
 	if old := k.view.Swap(next); old.Map != nil && next.At().Newer(old.At()) {
-		k.renew(k.lease.Load().Followed(next.Map.Issued, k.cfg.Clocks()))
+		allowance := clocks.FindAllowance(clocks.Level, next.Map.Lease())
+		k.renew(k.lease.Load().followMap(next.Map.Issued, allowance, k.cfg.Clocks()))
 	} else {
 		k.hear(next.Map.Issued)
 	}
