@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"net/http"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/pending"
@@ -15,6 +16,7 @@ import (
 func (d *Daemon) localRoutes() http.Handler {
 	top := http.NewServeMux()
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalView, func(ctx context.Context, v *rpc.LocalViewReply) (any, error) {
+		v.Origin, _ = time.Parse(time.RFC3339Nano, rpc.LocalQuery(ctx, "origin")) // an older noded sends none
 		err := d.noded.Take(ctx, v)
 		return rpc.LocalViewAnswer{Recovered: d.recovery.News(v.Map), News: d.newsFor(v), Locked: d.locked(), Starting: d.starting()}, err
 	})

@@ -24,7 +24,7 @@ func (m *member) localView(v, since *candmap.View) rpc.LocalViewReply {
 		CA: m.certs.Roots().Certificates()[0].Raw, Fresh: m.keeper.Fresh(), LastHeard: m.keeper.Lease().Last(),
 		Term: m.terms.Highest().Term, Serial: m.serial.Load(), Evicted: m.evicted.List(),
 	}
-	r.Hints = m.listHints()
+	r.Hints, r.Origin = m.listHints(), m.keeper.Lease().Origin()
 	if all := m.certs.Roots().Certificates(); len(all) > 1 {
 		for _, c := range all {
 			r.CAs = append(r.CAs, c.Raw)

@@ -54,10 +54,14 @@ func (m *machine) step(name string) error {
 
 // sshFiles returns the SSH files of this machine for an identity.
 func (m *machine) sshFiles(id identity.Identity, log *audit.Log) *sshfiles.Files {
-	return sshfiles.New(sshfiles.Config{
+	return sshfiles.New(m.configureSSHFiles(id, log))
+}
+
+func (m *machine) configureSSHFiles(id identity.Identity, log *audit.Log) sshfiles.Config {
+	return sshfiles.Config{
 		Cluster: id.Cluster, Node: id.Node, SSHD: m.sshd, Command: m.command, Paths: m.cfg.Paths, Addresses: m.cfg.Addresses,
 		Identities: m.keys.Identities, Audit: log, Log: m.log, Now: m.cfg.now,
-	})
+	}
 }
 
 // Harden keeps the process's memory, which holds keys, away from disks and

@@ -15,6 +15,9 @@ import (
 func (m *member) serveHealth(_ context.Context, q *rpc.Request) (any, error) {
 	v := m.keeper.View()
 	h := rpc.HealthReply{OK: v.Map != nil, Version: v.At(), Fresh: m.keeper.Fresh(), Time: m.cfg.now().UTC()}
+	if v.Map != nil {
+		h.Hash = v.Map.Hash
+	}
 	h.MasterdLocked = q.Grant.Tier >= rpc.TierCandidate && m.masterdLocked()
 	return h, nil
 }

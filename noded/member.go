@@ -102,7 +102,9 @@ func (d *Daemon) newMember(ctx context.Context, id identity.Identity) (*member, 
 // prepare makes what needs no connection, and looks at the map later.
 func (m *member) prepare() {
 	m.hooks = hooks.New(m.cfg.Paths, m.audit)
-	m.ssh = m.sshFiles(m.id, m.audit)
+	files := m.configureSSHFiles(m.id, m.audit)
+	files.ConfirmedAt = func() time.Time { return m.keeper.Lease().ConfirmedAt(m.cfg.clocks()()) }
+	m.ssh = sshfiles.New(files)
 	m.ssh.FilterPeople(m.denied.Filter)
 	m.facts = ssconf.NewFiles(ssconf.Dir{Path: m.cfg.Paths.SSConf}, m.view)
 	m.keyHealth.wanted = make(chan struct{}, 1)
@@ -195,7 +197,7 @@ func (m *member) newFeed(hints *news.Hints) (*news.Feed, error) {
 		own = n.Addresses[0]
 	}
 	return news.New(news.Config{
-		Cluster: m.id.Cluster, Self: m.id.Node, Keeper: m.keeper, Store: m.store, Client: m.client, Hints: hints,
+		Cluster: m.id.Cluster, Self: m.id.Node, Keeper: m.keeper, Store: m.store, Client: m.client, Hints: hints, Clocks: m.cfg.clocks(),
 		Connect: func(known *candmap.View) (news.Client, error) {
 			return m.connect(func() *candmap.View { return known }, hints)
 		},

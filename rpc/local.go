@@ -181,6 +181,10 @@ type LocalViewReply struct {
 	CAs [][]byte `json:"cas,omitempty"` // DER: all that are trusted, if more than one is
 
 	Whole bool `json:"whole,omitempty"` // Chain has every map that noded holds, and not only the latest ones
+
+	// Origin is candmap.Lease.Origin of noded. It travels in the query parameter origin, because a
+	// masterd of an older release refuses an unknown member.
+	Origin time.Time `json:"-"`
 }
 
 // BootstrapRequest asks masterd to found a cluster with only this node. The same

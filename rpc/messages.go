@@ -33,6 +33,8 @@ type HealthReply struct {
 	OK      bool            `json:"ok"`
 	Version cluster.Version `json:"version"`
 	Fresh   bool            `json:"fresh"`
+	// Hash is that of the map. Releases before 0.5.0 do not report it.
+	Hash cluster.Digest `json:"hash,omitzero"`
 	// Time is the node's clock, by which it decides whether its map is fresh. Zero:
 	// its release does not report it.
 	Time time.Time `json:"time,omitzero"`

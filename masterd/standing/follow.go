@@ -134,6 +134,9 @@ func (f *Follower) take(ctx context.Context, v *rpc.LocalViewReply) error {
 			f.Log.Warn("beacon from noded is refused", zap.Error(err))
 		}
 	}
+	if !v.Origin.IsZero() { // noded asks the voters for both daemons, which have the same boot clock
+		self.Keeper.LowerOrigin(self.Keeper.View().Map, v.Origin)
+	}
 	f.Daemon.ViewTaken(self)
 	return nil
 }

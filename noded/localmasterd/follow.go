@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"syscall"
+	"time"
 
 	"rolekey/candmap"
 	"rolekey/internal/slack"
@@ -55,7 +56,8 @@ func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *c
 	}
 	now := told{socket, v}
 	var answer rpc.LocalViewAnswer
-	err := l.client.Do(ctx, http.MethodPost, rpc.LocalView, reply(l.lastConfirmedView(socket)), &answer)
+	view := reply(l.lastConfirmedView(socket))
+	err := l.client.Do(ctx, http.MethodPost, rpc.LocalView+"?origin="+view.Origin.UTC().Format(time.RFC3339Nano), view, &answer)
 	if err == nil {
 		l.remember(now)
 		l.hear(answer.Locked, answer.Starting)

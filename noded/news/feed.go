@@ -20,7 +20,7 @@ type Client interface {
 	Close() error
 }
 
-// Config configures a Feed. All fields are required.
+// Config configures a Feed. All fields but Clocks are required.
 type Config struct {
 	Cluster cluster.UUID
 	Self    cluster.NodeID
@@ -29,6 +29,9 @@ type Config struct {
 	Store  candmap.Store   // the same store as the keeper's
 	Client Client          // authenticates other nodes with the keeper's view
 	Hints  *Hints
+
+	// Clocks are the keeper's. If it is nil, the node does not ask the voters for the time.
+	Clocks func() candmap.Clocks
 
 	// Connect returns a client that authenticates other nodes with the given view.
 	Connect func(known *candmap.View) (Client, error)
@@ -77,6 +80,7 @@ func (f *Feed) Run(ctx context.Context) error {
 	g.Go("gossip key", f.followKeys)
 	g.Go("pull", f.pullMissing)
 	g.Go("announcements", f.fetchAnnouncedMaps)
+	g.Go("time", f.correctLearnedTime)
 	return g.Wait()
 }
 

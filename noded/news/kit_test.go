@@ -32,6 +32,8 @@ type fleet struct {
 	denies func() bool             // whether a node does not know the caller; may be nil
 	silent map[cluster.NodeID]bool // nodes that never answer
 
+	onHealth func(from cluster.NodeID, h *rpc.HealthReply) // may change the answer; may be nil
+
 	onClock func() // is called when a keeper reads the clocks; may be nil
 }
 
@@ -69,7 +71,7 @@ func (f *fleet) add(n int) *Feed {
 		Cluster: ct.Cluster, Self: ct.NodeID(n), Keeper: keeper, Store: store, Client: f, Hints: OpenHints(dir, log),
 		Connect: func(*candmap.View) (Client, error) { return f, nil },
 		KeyFile: keys, Gossip: gossip.Config{AdvertiseAddr: ct.Addr(n), Port: 1813},
-		Changes: changes, Changed: changes.Ring, Log: log,
+		Changes: changes, Changed: changes.Ring, Clocks: f.readClocks, Log: log,
 	})
 	if err != nil {
 		f.t.Fatal(err)
@@ -110,6 +112,9 @@ func (f *fleet) Call(ctx context.Context, to rpc.Target, m rpc.Method, arg strin
 	switch m.Name {
 	case rpc.MethodHealth.Name:
 		*resp.(*rpc.HealthReply) = rpc.HealthReply{OK: true, Version: keeper.View().At()}
+		if f.onHealth != nil {
+			f.onHealth(to.Node, resp.(*rpc.HealthReply))
+		}
 	case rpc.MethodMapGet.Name:
 		from, err := cluster.ParseVersion(arg)
 		if err != nil {

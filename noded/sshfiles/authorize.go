@@ -173,7 +173,7 @@ func (f *Files) hear(set *sshd.Settings) {
 func (f *Files) expiry(v *candmap.View, set *sshd.Settings, t Trust, changed bool) (time.Time, sshkeys.Options) {
 	now, options := f.cfg.Now(), set.Options
 	options.MinRSABits = v.Map.MinRSABits
-	until := expiry(v.Map.Map, f.keys.until, now, t, changed)
+	until := expiry(v.Map.Map, f.keys.until, now, f.dateByOwnClock(t), changed)
 	if !options.ExpiryZ {
 		options.Location = f.cfg.SSHD.Zone()
 	}

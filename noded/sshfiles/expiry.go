@@ -19,10 +19,20 @@ func expiry(m *candmap.Map, until, now time.Time, t Trust, changed bool) time.Ti
 	return renew(lease, lease/2, until, now, t, changed)
 }
 
+// dateByOwnClock returns t with the time of the last confirmation by this node's clock. Leases
+// count from that time, because sshd compares them with the same clock.
+func (f *Files) dateByOwnClock(t Trust) Trust {
+	if f.cfg.ConfirmedAt != nil {
+		t.Last = f.cfg.ConfirmedAt()
+	}
+	return t
+}
+
 // renew returns the time at which a lease ends. until is the present one. While the map is
 // fresh, a new time is due when the lines change anyway, when less than least is left, and
-// when the lease was shortened. Without a fresh map the time never moves to a later one; if
-// none is known, as after a restart, it follows from t.Last.
+// when the lease was shortened. Without a fresh map the lease never gets longer. It follows
+// from t.Last if until is from before that time: unknown after a restart, or written by a slow
+// clock that has been corrected since.
 func renew(lease, least time.Duration, until, now time.Time, t Trust, changed bool) time.Time {
 	if t.Fresh {
 		if left := until.Sub(now); !changed && left >= least && left <= lease {
@@ -31,7 +41,7 @@ func renew(lease, least time.Duration, until, now time.Time, t Trust, changed bo
 		return now.Add(lease).Truncate(time.Second)
 	}
 	bound := t.Last.Add(lease).Truncate(time.Second)
-	if until.IsZero() || until.After(bound) {
+	if !until.After(t.Last) || until.After(bound) {
 		return bound
 	}
 	return until

@@ -26,6 +26,7 @@ func TestG4Expiry(t *testing.T) {
 		"fresh, lease was shortened": {now.Add(2 * lease), Trust{true, now}, false, now.Add(lease)},
 		"stale, lines change":        {now.Add(time.Minute), Trust{false, now.Add(-time.Hour)}, true, now.Add(time.Minute)},
 		"stale, almost over":         {now.Add(time.Second), Trust{false, now.Add(-time.Hour)}, false, now.Add(time.Second)},
+		"stale, own clock corrected": {now.AddDate(-10, 0, 0), Trust{false, now.Add(-time.Hour)}, false, now.Add(lease - time.Hour)},
 		"stale after a restart":      {time.Time{}, Trust{false, now.Add(-time.Hour)}, true, now.Add(lease - time.Hour)},
 		"stale for longer than it":   {time.Time{}, Trust{false, now.Add(-2 * lease)}, true, now.Add(-lease)},
 		"stale, lease was shortened": {now.Add(2 * lease), Trust{false, now.Add(-time.Hour)}, false, now.Add(lease - time.Hour)},

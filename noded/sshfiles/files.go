@@ -34,6 +34,9 @@ type Config struct {
 	Audit      *audit.Log
 	Log        *zap.Logger
 	Now        func() time.Time
+	// ConfirmedAt returns when the cluster last confirmed the map, by the clock Now. If it is nil,
+	// Trust.Last stands for that time.
+	ConfirmedAt func() time.Time
 }
 
 // Files are the SSH files of this machine. Nothing else in noded writes them.

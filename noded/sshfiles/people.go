@@ -88,7 +88,7 @@ func (f *Files) listAllowed(v *candmap.View, t Trust) ([]sshkeys.Person, time.Ti
 		return nil, time.Time{}
 	}
 	now := f.cfg.Now()
-	lease := peopleLease(v.Map.Map, f.keys.lease, now, t)
+	lease := peopleLease(v.Map.Map, f.keys.lease, now, f.dateByOwnClock(t))
 	return admitted(listed, lease, now, t.Last), lease
 }
 

@@ -1,0 +1,99 @@
+package news
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/clocks"
+	"rolekey/internal/slack"
+	"rolekey/internal/task"
+	"rolekey/rpc"
+)
+
+// timeLimit is how long a node waits for the voters' times. It allows for a new connection on a
+// slow network.
+const timeLimit = 3 * time.Second
+
+// correctLearnedTime asks the voters for their time whenever a beacon or map seems to have arrived
+// late, until ctx ends. Either it was delayed, or this machine's boot clock has gained time. Only
+// answers to the node's own request tell which.
+func (f *Feed) correctLearnedTime(ctx context.Context) error {
+	var askedFor time.Time // the newest verified time at the last request
+	for {
+		news := f.cfg.Changes.Wait()
+		if last := f.cfg.Keeper.Lease().Last(); !last.Equal(askedFor) && f.seemsLate() {
+			askedFor = last
+			f.askVotersForTime(ctx)
+			if err := task.Pause(ctx, pollPause); err != nil {
+				return err
+			}
+		}
+		select {
+		case <-news:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// seemsLate reports whether the newest verified time was older at its arrival, by the learned time,
+// than a difference between the voters' clocks explains.
+func (f *Feed) seemsLate() bool {
+	held, lease := f.cfg.Keeper.View().Map, f.cfg.Keeper.Lease()
+	if held == nil || f.cfg.Clocks == nil {
+		return false
+	}
+	now := f.cfg.Clocks()
+	since, heard := lease.SinceHeard(now)
+	arrived := lease.Origin().Add(now.Boot - since)
+	return heard && arrived.Sub(lease.Last()) > min(held.Lease()/4, clocks.MaxAllowance)
+}
+
+// askVotersForTime lowers the learned time to the earliest time that a majority of the voters has
+// not passed. Each answer counts as given when the request was sent, so a delay gains nothing.
+func (f *Feed) askVotersForTime(ctx context.Context) {
+	ctx, cancel := slack.WithTimeout(ctx, timeLimit)
+	defer cancel()
+	held := f.cfg.Keeper.View().Map
+	voters := slices.DeleteFunc(slices.Clone(held.Candidates), func(c candmap.Candidate) bool { return !c.Voter })
+	majority := len(voters)/2 + 1
+	askVoter := func(ctx context.Context, c candmap.Candidate) (time.Time, error) {
+		return f.fetchOrigin(ctx, c.UUID, held)
+	}
+	var origins []time.Time
+	for answer := range task.Stream(ctx, voters, askVoter) {
+		if answer.Err != nil {
+			continue
+		}
+		if origins = append(origins, answer.Value); len(origins) < majority {
+			continue
+		}
+		slices.SortFunc(origins, time.Time.Compare)
+		f.cfg.Keeper.LowerOrigin(held, origins[majority-1])
+		f.cfg.Changed()
+		if !f.seemsLate() {
+			f.log.Info("the voters' answers have corrected the time that this node had learned", zap.Int("answers", len(origins)))
+			return
+		}
+	}
+}
+
+// fetchOrigin returns the latest time at which this machine can have booted, by the clock of a
+// voter that has its pinned key and holds the same map.
+func (f *Feed) fetchOrigin(ctx context.Context, voter cluster.NodeID, held *candmap.Verified) (time.Time, error) {
+	sent := f.cfg.Clocks().Boot
+	var h rpc.HealthReply
+	if err := f.callNoded(ctx, voter, rpc.MethodHealth, "", &h); err != nil {
+		return time.Time{}, err
+	}
+	holdsMap := h.Version == held.At() && (h.Hash.IsZero() || h.Hash == held.Hash)
+	if !holdsMap || h.Time.IsZero() {
+		return time.Time{}, cluster.Errorf(cluster.CodeConflict, "the voter reports no time for map %s", held.At())
+	}
+	return h.Time.Add(-sent), nil
+}
