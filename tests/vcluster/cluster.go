@@ -299,11 +299,10 @@ func (c *Cluster) one() (*Node, error) {
 // Master waits until there is exactly one master, and returns it.
 func (c *Cluster) Master() *Node {
 	c.t.Helper()
-	c.Await(Limit, func() error {
-		_, err := c.one()
+	var m *Node
+	c.Await(Limit, func() (err error) {
+		m, err = c.one()
 		return err
 	})
-	m, err := c.one()
-	c.must(err)
 	return m
 }

@@ -21,8 +21,11 @@ func (l *Loot) order(to *Node, s rpc.Stamp) error {
 // stamp returns the current stamp of the master's orders.
 func (c *Cluster) stamp() rpc.Stamp {
 	c.t.Helper()
-	st, err := c.State()
-	c.must(err)
+	var st *state.State
+	c.Await(Limit, func() (err error) { // an election may be under way
+		st, err = c.State()
+		return err
+	})
 	v, err := c.Master().View()
 	c.must(err)
 	return rpc.Stamp{Version: st.Head().Version, Term: v.Term}
