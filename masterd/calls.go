@@ -6,6 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/required"
 	"rolekey/masterd/opcode"
@@ -219,6 +220,18 @@ func (m *candidate) clock() time.Time {
 		return l.Now()
 	}
 	return m.d.cfg.Now()
+}
+
+// IsClockAgreed reports whether this node may conclude that a certificate which begins in the future
+// is misdated. Only the master knows the nodes' clocks. Another candidate requires that its clock is
+// not behind the newest map.
+func (m *candidate) IsClockAgreed() bool {
+	now := m.d.cfg.Now()
+	if l := m.office.holder(); l != nil {
+		return l.IsClockAgreed() && now.Sub(l.Now().Round(0)).Abs() <= clocks.MaxAllowance
+	}
+	v := m.view()
+	return v != nil && v.Map != nil && v.Map.Issued.Sub(now) <= clocks.MaxAllowance
 }
 
 // Change implements keyserver.Master.

@@ -39,6 +39,9 @@ func (d *Daemon) localRoutes() http.Handler {
 }
 
 func (d *Daemon) createKeys(_ context.Context, r *rpc.LocalKeysRequest) (any, error) {
+	if err := d.refuseExpired(r.Certificate); err != nil {
+		return nil, err
+	}
 	if err := d.mayReplace(r.Certificate); err != nil {
 		return nil, err
 	}

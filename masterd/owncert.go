@@ -1,6 +1,7 @@
 package masterd
 
 import (
+	"bytes"
 	"context"
 	"time"
 
@@ -27,6 +28,17 @@ func mayServe(m *candmap.Verified, self cluster.NodeID, der []byte, now time.Tim
 	}
 	c := m.Candidate(self)
 	return c != nil && c.Voter
+}
+
+// refuseExpired refuses a new candidate certificate that has expired by this node's clock.
+func (d *Daemon) refuseExpired(der []byte) error {
+	used, now := d.vault.Certificate(), d.cfg.Now()
+	installed := used != nil && bytes.Equal(used.Certificate[0], der)
+	if installed || !pki.Expired(der, now) {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeNoCertificate, "the new candidate certificate has expired by this node's clock, which says %s", now.UTC().Format(time.RFC3339)).
+		WithHint("compare the clocks: gnt-cluster verify")
 }
 
 // ownCert implements leader.OwnCert.

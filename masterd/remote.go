@@ -16,7 +16,7 @@ func (m *candidate) serveRAPI(ctx context.Context) error {
 	logins := rapi.NewLogins(m.forLogins, cfg.Now)
 	return rapiserver.Run(ctx, rapiserver.Config{
 		Handler: rapi.NewRemote(m.d, cfg.Now, logins.Identify, m.d.audit.Write), Self: m.self, Raft: m.node, Known: m.forCertificate(),
-		Addresses: cfg.Addresses, Listen: cfg.listen, ListenAway: cfg.ListenAway, Now: cfg.Now, Log: m.log,
+		Addresses: cfg.Addresses, Listen: cfg.listen, ListenAway: cfg.ListenAway, Now: cfg.Now, IsClockAgreed: m.IsClockAgreed, Log: m.log,
 	})
 }
 

@@ -32,6 +32,12 @@ func (CA) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("CA([redacted])"))
 
 // NewCA makes a cluster CA with a new key.
 func NewCA(id cluster.UUID, name cluster.Name, now time.Time) (*CA, error) {
+	return NewNextCA(id, name, now, nil)
+}
+
+// NewNextCA is NewCA for a CA that replaces the one with the certificate previous, in DER. It does
+// not expire before that one; see Request.Previous.
+func NewNextCA(id cluster.UUID, name cluster.Name, now time.Time, previous []byte) (*CA, error) {
 	if err := name.Check(); err != nil || id.IsZero() {
 		return nil, fmt.Errorf("make CA: cluster %s %q: want a UUID and a host name", id, name)
 	}
@@ -44,7 +50,7 @@ func NewCA(id cluster.UUID, name cluster.Name, now time.Time) (*CA, error) {
 		Subject:               unit(subject(name), authorityUnit),
 		URIs:                  []*url.URL{uuidURI(id)},
 		NotBefore:             now.Add(-backdate),
-		NotAfter:              now.Add(LifetimeCA),
+		NotAfter:              extendEnd(now.Add(LifetimeCA), previous),
 		KeyUsage:              x509.KeyUsageCertSign,
 		BasicConstraintsValid: true,
 		IsCA:                  true,

@@ -102,3 +102,16 @@ func TestNewCARefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestSuccessorsDoNotExpireEarlier(t *testing.T) {
+	ca, r := newTestCA(t), request(t, KindServer)
+	old := issue(t, ca, r)
+	r.Previous = old.Raw
+	for now, longer := range map[time.Time]time.Duration{time.Unix(0, 0): 0, testNow.Add(day): day} {
+		next := must(NewNextCA(testCluster, "cluster.example", now, ca.Cert.Raw))(t)
+		cert := must(ParseCertDER(must(next.Issue(r, now))(t)))(t)
+		if next.Cert.NotAfter.Sub(ca.Cert.NotAfter) != longer || cert.NotAfter.Sub(old.NotAfter) != longer {
+			t.Errorf("made at %s, the CA ends %s and the certificate %s", now, next.Cert.NotAfter, cert.NotAfter)
+		}
+	}
+}

@@ -53,6 +53,9 @@ type Request struct {
 	Name      cluster.Name
 	Addresses []netip.Addr     // may be empty
 	PublicKey crypto.PublicKey // of a CSR that ParseCSR accepted
+	// Previous is an earlier certificate of the node in DER, if any. The new one does not expire
+	// before it, so that it is still valid when a clock that is years behind has been corrected.
+	Previous []byte
 }
 
 // check returns an error for a request whose certificate Identify would refuse.
@@ -106,7 +109,7 @@ func (ca *CA) Issue(r Request, now time.Time) ([]byte, error) {
 
 func (r Request) template(now, latest time.Time) *x509.Certificate {
 	spec := kinds[r.Kind]
-	end := now.Add(spec.life)
+	end := extendEnd(now.Add(spec.life), r.Previous)
 	if end.After(latest) {
 		end = latest
 	}
@@ -126,6 +129,14 @@ func (r Request) template(now, latest time.Time) *x509.Certificate {
 		ExtKeyUsage:           spec.usages,
 		BasicConstraintsValid: true,
 	}
+}
+
+// extendEnd returns end, or the end of the previous certificate if that is later.
+func extendEnd(end time.Time, previous []byte) time.Time {
+	if cert, err := ParseCertDER(previous); err == nil && cert.NotAfter.After(end) {
+		return cert.NotAfter
+	}
+	return end
 }
 
 func kindURI(k Kind) *url.URL { return &url.URL{Scheme: "rolekey", Opaque: "kind:" + string(k)} }

@@ -89,6 +89,9 @@ func adaptCluster(c Cluster, log *zap.Logger) fullCluster {
 // Rotator implements rotator.Owner.
 func (a *adapter) Rotator() *rotator.Driver { return a.driver }
 
+// IsClockAgreed implements engine.Backend. A Cluster knows no node's clock.
+func (*adapter) IsClockAgreed() bool { return false }
+
 // assertOr returns c as a T if it is one, and else the fallback.
 func assertOr[T any](c any, fallback T) T {
 	if t, ok := c.(T); ok {

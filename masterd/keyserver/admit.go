@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
@@ -121,6 +122,9 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 	if err := rec.Check(s.now(), body.Name, call.Remote, identity.Pin); err != nil {
 		return state.NodeAdmit{}, err
 	}
+	if err := checkTokenDate(rec, s.now()); err != nil {
+		return state.NodeAdmit{}, err
+	}
 	a := state.NodeAdmit{
 		Record: body.Record, Remote: call.Remote, Node: rec.Node, Incarnation: st.NextIncarnation(rec.Node),
 		Name: body.Name, HostKeys: body.HostKeys, Server: server.Pin, Identity: identity.Pin, MasterCapable: true, VMCapable: true,
@@ -141,6 +145,20 @@ func (s *Server) prepare(call Call, body rpc.AdmitBody) (state.NodeAdmit, error)
 		return a, nil
 	}
 	return a, s.issueBoth(st, &a, server, identity)
+}
+
+// maxTokenAhead is how far in the future a join token may have been made. It allows for a hardware
+// clock in local time.
+const maxTokenAhead = 24 * time.Hour
+
+// checkTokenDate refuses a token that a wrong clock, then or now, would keep from expiring.
+func checkTokenDate(rec pki.Record, now time.Time) error {
+	if rec.Created.Sub(now) <= maxTokenAhead {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeTokenExpired, "this join token was made at %s, and the master's clock says %s",
+		rec.Created.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339)).
+		WithHint("if the master's clock is right, make a new token there: gnt-node add %s", rec.Name)
 }
 
 func (s *Server) issueBoth(st *state.State, a *state.NodeAdmit, server, identity pki.CSR) error {

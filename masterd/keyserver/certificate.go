@@ -119,7 +119,7 @@ func (s *Server) renew(ctx context.Context, call Call, req rpc.CertificateReques
 	if err != nil {
 		return nil, err
 	}
-	der, err := ca.Issue(pki.Request{Kind: kind, Node: n.UUID, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey}, s.now())
+	der, err := ca.Issue(pki.Request{Kind: kind, Node: n.UUID, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey, Previous: current}, s.now())
 	if err != nil {
 		return nil, err
 	}
@@ -166,19 +166,28 @@ func (s *Server) mayRenew(call Call, n *state.Node, kind pki.Kind, pins []cluste
 	if id.Name != n.Name || !slices.Equal(id.Addresses, n.Addresses) {
 		return nil // the node has a new name or address, which its certificates lack
 	}
-	if !n.RenewBefore.IsZero() && id.Issued().Before(n.RenewBefore) {
+	now := s.now()
+	// A mark in the future would also cover each new certificate. The master's job removes it.
+	if id.Issued().Before(n.RenewBefore) && !n.RenewBefore.After(now) {
 		return nil // a renewal of all certificates has not reached this one
 	}
-	now := s.now()
 	if age := now.Sub(id.Issued()); age.Abs() < renewPause {
 		return cluster.Errorf(cluster.CodeBusy, "the %s certificate of node %s was renewed %s ago", kind, n.Name, age.Round(time.Second)).
 			WithHint("one renewal an hour is enough; the node asks again automatically")
 	}
-	if due := id.RenewAt(); now.Before(due) && !now.Before(id.NotBefore) && inUse(call, kind, pins) {
+	misdated := now.Before(id.NotBefore) && s.isClockAgreed()
+	if due := id.RenewAt(); now.Before(due) && !misdated && inUse(call, kind, pins) {
 		return cluster.Errorf(cluster.CodeBusy, "the %s certificate of node %s is not due before %s", kind, n.Name, due.UTC().Format(time.RFC3339)).
 			WithHint("you need not do anything; if the node asks again and again, check its clock")
 	}
 	return nil
+}
+
+// isClockAgreed reports whether most nodes confirm the master's clock. A Master that does not compare
+// clocks is believed.
+func (s *Server) isClockAgreed() bool {
+	m, compares := s.master.(interface{ IsClockAgreed() bool })
+	return !compares || m.IsClockAgreed()
 }
 
 // inUse reports whether a node is known to use the newest key. A node that lost the new

@@ -226,3 +226,12 @@ func TestHostKeysBelowTheirLevel(t *testing.T) {
 		t.Errorf("%s, %v", v, err)
 	}
 }
+
+func TestHostKeysAfterClocksWereAhead(t *testing.T) {
+	c := tellerOf(t, hostOffice(t), 2)
+	c.o.lab.Do(state.KindHostKeysClaim, state.HostKeysClaim{
+		Node: c.hosts.Node, Incarnation: c.hosts.Incarnation, Issued: c.o.lab.Now.AddDate(3, 0, 0), Port: 22,
+		Keys: []cluster.SSHKey{statetest.SSHKey(2, "ahead")},
+	})
+	c.want(state.HostKeysAccepted)
+}

@@ -73,6 +73,7 @@ func TestAdmitRefusals(t *testing.T) {
 		{name: "another name", code: cluster.CodeTokenNodeMismatch, prepare: func(n *newcomer) { n.body.Name = "evil.lab.test" }},
 		{name: "another address", code: cluster.CodeTokenNodeMismatch, prepare: func(n *newcomer) { n.call.Remote = statetest.Addr(66) }},
 		{name: "expired", code: cluster.CodeTokenExpired, prepare: func(n *newcomer) { n.o.lab.Now = n.rec.Expires }, useless: true},
+		{name: "made in the future", code: cluster.CodeTokenExpired, prepare: func(n *newcomer) { n.o.lab.Now = n.rec.Created.AddDate(0, 0, -2) }, useless: true},
 		{name: "revoked", code: cluster.CodeTokenUnknown, prepare: func(n *newcomer) {
 			n.o.lab.Do(state.KindAdmissionRevoke, state.AdmissionRevoke{ID: n.rec.ID})
 		}, useless: true},

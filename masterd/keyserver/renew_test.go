@@ -83,7 +83,7 @@ func TestRenewalAfterAChange(t *testing.T) {
 }
 
 // TestRenewalOfACertificateFromTheFuture: a master with a wrong clock issued the
-// certificate, so every node refuses it, and it may be renewed.
+// certificate, so it may be renewed.
 func TestRenewalOfACertificateFromTheFuture(t *testing.T) {
 	n := newcomerOf(t, newOffice(t), 2, pki.RecordSpec{})
 	good := n.o.lab.Now

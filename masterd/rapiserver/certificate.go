@@ -22,6 +22,8 @@ type certificates struct {
 	self  *standing.Node
 	now   func() time.Time
 
+	isClockAgreed func() bool // may be nil
+
 	mu    sync.Mutex
 	known *tls.Certificate
 	from  facts
@@ -44,7 +46,7 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	from := facts{string(s.RAPI.Cert), string(s.CA.Cert), s.RAPI.Since, fmt.Sprint(names, addrs)}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.known != nil && c.from == from && c.now().Before(c.until) {
+	if c.known != nil && c.from == from && !c.isDue() {
 		return c.known, nil
 	}
 	made, err := c.make(s, names, addrs)
@@ -54,6 +56,13 @@ func (c *certificates) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c.known, c.from = made, from
 	c.until = pki.RenewAt(made.Leaf.NotBefore, made.Leaf.NotAfter, cluster.DigestOf(made.Certificate[0]))
 	return made, nil
+}
+
+// isDue reports whether the known certificate is old, or was made by a clock that was ahead.
+func (c *certificates) isDue() bool {
+	now := c.now()
+	misdated := now.Before(c.known.Leaf.NotBefore) && c.isClockAgreed != nil && c.isClockAgreed()
+	return misdated || !now.Before(c.until)
 }
 
 // reached lists the names and addresses at which clients reach this candidate.

@@ -28,7 +28,7 @@ type Raft interface {
 	Watch() <-chan struct{}
 }
 
-// Config says what is served, and where. All fields but Addresses are needed.
+// Config says what is served, and where. All fields but Addresses and IsClockAgreed are needed.
 type Config struct {
 	Handler   http.Handler
 	Self      *standing.Node
@@ -40,11 +40,14 @@ type Config struct {
 	ListenAway func(ctx context.Context, addr netip.AddrPort) (net.Listener, error)
 	Now        func() time.Time
 	Log        *zap.Logger
+	// IsClockAgreed reports whether other nodes confirm Now. Only then is a certificate that begins in
+	// the future replaced.
+	IsClockAgreed func() bool
 }
 
 // Run serves until ctx ends. If a port is taken, it tries again.
 func Run(ctx context.Context, cfg Config) error {
-	s := &server{Config: cfg, certs: &certificates{state: cfg.Known, self: cfg.Self, now: cfg.Now}}
+	s := &server{Config: cfg, certs: &certificates{state: cfg.Known, self: cfg.Self, now: cfg.Now, isClockAgreed: cfg.IsClockAgreed}}
 	g := task.New(ctx)
 	g.Go("own addresses", func(ctx context.Context) error {
 		return s.serve(ctx, func() ([]net.Listener, error) { return cfg.Listen(ctx, cfg.Self.Ports.RAPI) })

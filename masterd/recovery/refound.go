@@ -108,7 +108,7 @@ func (a *archive) makeNode(r *rpc.RefoundRequest) error {
 	}
 	a.node, err = bootstrap.FirstNode(ca, &rpc.BootstrapRequest{
 		Node: r.Node, Init: rpc.InitRequest{Node: r.Name, Addresses: r.Addresses}, Ports: r.Ports,
-		Server: r.ServerCSR, Identity: r.NodeCSR, HostKeys: r.HostKeys, SSH: r.SSH, Now: r.Now,
+		Server: r.ServerCSR, Identity: r.NodeCSR, HostKeys: r.HostKeys, SSH: r.SSH, Now: a.chooseIssueTime(r.Now),
 	}, keys)
 	if err != nil {
 		return err
@@ -122,6 +122,17 @@ func (a *archive) makeNode(r *rpc.RefoundRequest) error {
 	local.Certificate = a.node.Certs.Candidate
 	_, err = a.vault.Ensure(local, nil)
 	return err
+}
+
+// chooseIssueTime returns now, or the date of the backup's newest certificate if that is later.
+// Certificates dated by a clock that is years behind would expire when it is corrected.
+func (a *archive) chooseIssueTime(now time.Time) time.Time {
+	for _, n := range a.State.Nodes {
+		if cert, err := pki.ParseCertDER(n.Certs.Identity); err == nil && cert.NotBefore.After(now) {
+			now = cert.NotBefore
+		}
+	}
+	return now
 }
 
 // compute is a computeFunc, so nothing in it may be random.

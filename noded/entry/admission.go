@@ -270,6 +270,11 @@ func (a *admission) check(w *welcome, server []*x509.Certificate) error {
 	if w.newest.ByClient(pki.DigestOf(server[0])) == nil {
 		return cluster.Errorf(cluster.CodeUnavailable, "the master's certificate is replaced at this moment")
 	}
+	if now := a.now(); now.After(server[0].NotAfter) {
+		return cluster.Errorf(cluster.CodeIdentityMismatch, "the master's certificate expires at %s, and this machine's clock says %s",
+			server[0].NotAfter.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339)).
+			WithHint("compare the clocks of this machine and the master; nothing was installed")
+	}
 	w.cas = [][]byte{w.reply.CA}
 	if s := roster.Settings(); s != nil && len(s.CA) > 0 {
 		w.cas = s.CA

@@ -18,6 +18,10 @@ import (
 	"rolekey/sshkeys"
 )
 
+// maxPostdating is how far a statement is dated ahead, so that it follows the last one after the clock
+// was set back. The master refuses more.
+const maxPostdating = 5 * time.Minute
+
 // tell signs a statement and sends it to the master. A change of sshd's configuration counts
 // only after sshd has been restarted with it.
 func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port uint16, same bool) error {
@@ -27,7 +31,7 @@ func (w *Watch) tell(ctx context.Context, n *candmap.RosterNode, own found, port
 		}
 	}
 	now := w.cfg.Now().UTC().Truncate(time.Millisecond)
-	if !now.After(w.issued) {
+	if !now.After(w.issued) && w.issued.Sub(now) < maxPostdating {
 		now = w.issued.Add(time.Millisecond)
 	}
 	w.issued = now

@@ -196,11 +196,11 @@ func (w *Watch) ListPending(ctx context.Context) []pending.Work {
 func (w *Watch) due(what string) bool {
 	now := w.cfg.Now()
 	switch {
-	case what == w.said && now.Sub(w.saidAt) < tellAgain:
+	case what == w.said && now.Sub(w.saidAt).Abs() < tellAgain:
 		return false
 	case what != w.tried:
 		w.tried, w.pause = what, lookEvery
-	case now.Before(w.hold):
+	case now.Before(w.hold) && w.hold.Sub(now) <= askEvery: // longer only if the clock was set back
 		return false
 	}
 	return true

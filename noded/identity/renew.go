@@ -22,7 +22,7 @@ import (
 const (
 	renewFirst = 100 * time.Millisecond // retries double from here
 	renewRetry = time.Minute
-	renewRound = 24 * time.Hour
+	renewRound = time.Minute // timers do not notice when the clock is set
 )
 
 // Renew renews this node's certificates when they are due, until ctx ends. It also tells
@@ -60,7 +60,7 @@ func (c *Certificates) renewDue(ctx context.Context) (time.Duration, error) {
 	if err := c.reportContact(ctx); err != nil {
 		return 0, err
 	}
-	next := renewRound
+	next := wake.Align(renewRound)
 	for _, kind := range []string{rpc.CertServer, rpc.CertIdentity} {
 		id, err := c.pair(kind).Identify()
 		if err != nil {

@@ -36,6 +36,8 @@ type Backend interface {
 	State() *state.State
 	Watch() <-chan struct{}
 	Now() time.Time
+	// IsClockAgreed reports whether the clocks of most nodes are known to agree with Now.
+	IsClockAgreed() bool
 	// Dismiss delivers the newest map to a node that has been removed.
 	Dismiss(ctx context.Context, gone *state.Node) error
 	// Voting returns who votes in the map and in raft, and who answers now.

@@ -155,3 +155,5 @@ func (w *world) renewed() error {
 	}
 	return nil
 }
+
+func (w *world) IsClockAgreed() bool { return true }

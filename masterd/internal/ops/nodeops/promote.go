@@ -138,7 +138,7 @@ func createKeys(ctx context.Context, r *engine.Run, id cluster.NodeID) (*state.C
 	if err != nil {
 		return nil, nil, err
 	}
-	der, err := ca.Issue(pki.Request{Kind: pki.KindCandidate, Node: id, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey}, r.Now())
+	der, err := ca.Issue(pki.Request{Kind: pki.KindCandidate, Node: id, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey, Previous: n.Certs.Identity}, r.Now())
 	if err != nil {
 		return nil, nil, err
 	}

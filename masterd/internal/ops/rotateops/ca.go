@@ -118,11 +118,7 @@ func commitCAChange(ctx context.Context, r *engine.Run, c state.CAChange) error 
 
 func makeCA(r *engine.Run, since time.Time) (*state.NextCA, error) {
 	s := r.State()
-	at := r.Now()
-	if end := computeCutoff(since); at.Before(end) {
-		at = end
-	}
-	ca, err := pki.NewCA(s.Cluster.UUID, s.Cluster.Name, at)
+	ca, err := pki.NewNextCA(s.Cluster.UUID, s.Cluster.Name, chooseIssueTime(since, r.Now()), s.CA.Cert)
 	if err != nil {
 		return nil, err
 	}
@@ -217,7 +213,7 @@ func renewDue(ctx context.Context, r *engine.Run) error {
 			return err
 		}
 	}
-	g := &certRotation{Run: r, onward: true}
+	g := &certRotation{Run: r, onward: true, postdated: r.Master.IsClockAgreed()}
 	if err := g.runPasses(ctx); err != nil {
 		return err
 	}

@@ -37,6 +37,11 @@ type certRotation struct {
 	only   cluster.NodeID // zero: all nodes
 	onward bool           // the renewal cannot be canceled any more
 	missed map[cluster.NodeID]error
+
+	postdated bool // also replace certificates that begin in the future
+	// issued has the certificates that this run has made. Their dates do not show that they are
+	// new if the renewal was dated by a clock that was ahead.
+	issued map[cluster.Digest]bool
 }
 
 // renewCertificates replaces the certificates of one node or of all.
@@ -50,7 +55,7 @@ func renewCertificates(ctx context.Context, r *engine.Run, left *checkpoint) err
 }
 
 func (g *certRotation) runPasses(ctx context.Context) error {
-	g.missed = map[cluster.NodeID]error{}
+	g.missed, g.issued = map[cluster.NodeID]error{}, map[cluster.Digest]bool{}
 	for range certPasses {
 		if err := g.runPass(ctx); err != nil {
 			return err
@@ -152,10 +157,7 @@ func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeI
 	if err != nil {
 		return err
 	}
-	i := issuer{s: s, ca: ca, at: g.Now(), pins: listPins(s)}
-	if end := computeCutoff(g.since); !g.since.IsZero() && i.at.Before(end) {
-		i.at = end // else it would count as issued before the renewal
-	}
+	i := issuer{s: s, ca: ca, at: chooseIssueTime(g.since, g.Now()), pins: listPins(s)}
 	var certs []state.NodeCerts
 	for _, n := range g.listNodes() {
 		if ctx.Err() != nil { // a thousand nodes take half a second, and a revocation may be waiting
@@ -171,6 +173,9 @@ func (g *certRotation) issueCerts(ctx context.Context, answers map[cluster.NodeI
 			continue
 		}
 		certs = append(certs, made...)
+	}
+	for _, c := range certs {
+		g.issued[cluster.DigestOf(c.Cert)] = true
 	}
 	return g.commitInChunks(ctx, state.NodesCerts{Certs: certs})
 }
@@ -276,10 +281,12 @@ func (g *certRotation) retireCerts(ctx context.Context, used map[cluster.NodeID]
 				retired++
 			}
 		}
-		open := len(g.listDueKinds(s, n)) > 0 || len(listPendingCerts(n)) > retired
+		due := g.listDueKinds(s, n)
+		mark := chooseMark(n, due, g.since)
+		open := len(due) > 0 || len(listPendingCerts(n)) > retired
 		switch {
-		case open && n.RenewBefore.Before(g.since) && !g.mustStop():
-			body.Stale = append(body.Stale, state.StaleNode{Node: n.UUID, Since: g.since})
+		case open && n.RenewBefore.Before(mark) && !g.mustStop():
+			body.Stale = append(body.Stale, state.StaleNode{Node: n.UUID, Since: mark})
 		case !open && !n.RenewBefore.IsZero():
 			body.Stale = append(body.Stale, state.StaleNode{Node: n.UUID})
 		}
@@ -330,5 +337,10 @@ func (g *certRotation) listDueKinds(s *state.State, n *state.Node) []string {
 	if since.Before(g.since) && (g.only.IsZero() || n.UUID == g.only) {
 		since = g.since
 	}
-	return listKindsDue(s, n, since, g.Now())
+	now := g.Now()
+	return slices.DeleteFunc(ListCertKinds(n), func(kind string) bool {
+		der := selectCert(n, kind)
+		due := isCertDue(s, n, kind, since, now) || g.postdated && isPostdated(der, now)
+		return !due || g.issued[cluster.DigestOf(der)]
+	})
 }

@@ -52,6 +52,40 @@ func mustReplace(issued, since, now time.Time) bool {
 // whole seconds.
 func computeCutoff(since time.Time) time.Time { return since.Truncate(time.Second).Add(time.Second) }
 
+// chooseIssueTime returns the date for the certificates of a renewal: late enough to count as new,
+// unless the renewal was dated by a clock that was ahead.
+func chooseIssueTime(since, now time.Time) time.Time {
+	if cutoff := computeCutoff(since); now.Before(cutoff) && !mustReplace(cutoff, since, now) {
+		return cutoff
+	}
+	return now
+}
+
+// chooseMark returns RenewBefore for a node whose certificates of these kinds a renewal has missed. It
+// covers them even if the renewal was dated by a clock that is behind.
+func chooseMark(n *state.Node, kinds []string, since time.Time) time.Time {
+	if since.IsZero() {
+		return since
+	}
+	for _, kind := range kinds {
+		if cert, err := pki.ParseCertDER(selectCert(n, kind)); err == nil && pki.IssuedAt(cert).After(since) {
+			since = pki.IssuedAt(cert)
+		}
+	}
+	return since
+}
+
+// isPostdated reports whether a certificate begins in the future.
+func isPostdated(der []byte, now time.Time) bool {
+	cert, err := pki.ParseCertDER(der)
+	return err == nil && now.Before(cert.NotBefore)
+}
+
+// HasPostdatedCert reports whether a certificate of the node begins in the future.
+func HasPostdatedCert(n *state.Node, now time.Time) bool {
+	return slices.ContainsFunc(ListCertKinds(n), func(kind string) bool { return isPostdated(selectCert(n, kind), now) })
+}
+
 func listKindsDue(s *state.State, n *state.Node, since, now time.Time) (kinds []string) {
 	for _, kind := range ListCertKinds(n) {
 		if isCertDue(s, n, kind, since, now) {

@@ -69,7 +69,9 @@ func (i *issuer) issueCert(n *state.Node, req rpc.CertRequest) (state.NodeCerts,
 		return state.NodeCerts{}, fmt.Errorf("it asks for a %s certificate for a key that is in use", req.Kind)
 	}
 	i.pins[csr.Pin] = n.UUID
-	der, err := i.ca.Issue(pki.Request{Kind: certKinds[req.Kind], Node: n.UUID, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey}, i.at)
+	der, err := i.ca.Issue(pki.Request{
+		Kind: certKinds[req.Kind], Node: n.UUID, Name: n.Name, Addresses: n.Addresses, PublicKey: csr.PublicKey, Previous: selectCert(n, req.Kind),
+	}, i.at)
 	if err != nil {
 		return state.NodeCerts{}, err
 	}

@@ -210,7 +210,9 @@ func renewOnePart(ctx context.Context, r *engine.Run, left *checkpoint, kind rol
 // renewRAPI has every candidate make a new certificate for RAPI at once. A certificate
 // that the administrator installed is removed.
 func renewRAPI(ctx context.Context, r *engine.Run, left *checkpoint) error {
-	if s := r.State(); s.RAPI.Since.Before(left.Renew.Since) || len(s.RAPI.Cert) > 0 { // else an earlier master has done it
+	last := r.State().RAPI
+	doneByEarlierMaster := len(last.Cert) == 0 && !last.Since.Before(left.Renew.Since) && !last.Since.After(r.Now())
+	if !doneByEarlierMaster {
 		if r.IsCanceling() {
 			return engine.ErrCanceled
 		}
