@@ -9,6 +9,7 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/clocks"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi"
@@ -186,23 +187,27 @@ func (d *Daemon) Nodes() []rapi.NodeStatus {
 	}
 	now := d.cfg.Now()
 	l := m.office.holder()
+	var margins clocks.Margins
+	if l != nil {
+		margins = l.FindMargins()
+	}
 	var out []rapi.NodeStatus
 	for _, n := range m.node.State().SortedNodes() {
 		if l == nil { // nodes report to the master only
 			out = append(out, rapi.NodeStatus{Node: n.UUID})
 			continue
 		}
-		out = append(out, statusOf(n.UUID, l.Contact(n.UUID), now))
+		out = append(out, statusOf(n.UUID, l.Contact(n.UUID), margins.FindMargin(n.UUID), now))
 	}
 	return out
 }
 
-func statusOf(node cluster.NodeID, c leader.Contact, now time.Time) rapi.NodeStatus {
+func statusOf(node cluster.NodeID, c leader.Contact, m clocks.Margin, now time.Time) rapi.NodeStatus {
 	s := rapi.NodeStatus{Node: node, Reachable: c.Failures == 0 && !c.At.IsZero(), Problem: c.Err}
 	if !c.At.IsZero() {
 		s.Version, s.Hash = c.Ack.Version, c.Ack.Hash
 		s.Age, s.Resources, s.Locked = now.Sub(c.At), c.Ack.Resources, c.Ack.MasterdLocked
-		s.LeaseUntil, s.SSHUntil = c.Ack.LeaseUntil, c.Ack.SSHUntil
+		s.LeaseUntil, s.SSHUntil, s.EndUnknown = m.StateEnd(c.Ack.LeaseUntil), m.StateEnd(c.Ack.SSHUntil), m.Doubt
 		s.Fresh = c.Ack.Fresh && now.Before(c.Ack.LeaseUntil)
 	}
 	return s

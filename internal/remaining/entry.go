@@ -182,6 +182,8 @@ type Entry struct {
 	Detail     string       `json:"detail"` // the reason for people, as one line of printable text
 	Until      *time.Time   `json:"until"`  // when it ends by itself; nil: never, or not known
 	Remedy     string       `json:"remedy"` // the command that closes it, and where to run it
+	// EndUnknown says why Until is not known, if a clock is wrong.
+	EndUnknown string `json:"end_unknown,omitempty"`
 
 	// The master that computes an entry adds these parts for its finding. They are neither stored nor sent.
 	Remedies []finding.Remedy `json:"-"` // from which Remedy is derived
@@ -206,6 +208,8 @@ func (e Entry) Describe(formatTime func(time.Time) string) string {
 	}
 	if e.Until != nil {
 		until = " It expires at " + formatTime(*e.Until) + "."
+	} else if e.EndUnknown != "" {
+		until = " Its end is not known, because " + e.EndUnknown + "."
 	} else if e.Reason == KnownRoot {
 		until = "" // the remedy says whether it does
 	}
@@ -214,6 +218,17 @@ func (e Entry) Describe(formatTime func(time.Time) string) string {
 		what = "the cluster's SSH keys" // that the machine accepts, not its own
 	}
 	return what + " may still work" + where + ": " + e.Detail + "." + until + " To close it: " + e.Remedy
+}
+
+// AppendDoubt adds to a detail why the entry's end is not known, if it is not.
+func (e Entry) AppendDoubt(detail string) string {
+	if e.EndUnknown == "" {
+		return detail
+	}
+	if detail != "" {
+		detail += "; "
+	}
+	return detail + "the end is not known, because " + e.EndUnknown
 }
 
 // List is the remaining access, sorted by holder, node and reason.

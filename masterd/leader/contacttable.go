@@ -44,6 +44,7 @@ type Contact struct {
 	silence  health.Silence
 
 	leaseUntil time.Time // Ack.LeaseUntil as the node says it, without a limit
+	freshAt    time.Time // the node's clock at its last answer with a fresh map
 }
 
 // A node that keeps answering slowly must not delay every publication.
@@ -84,7 +85,10 @@ func (r *contactTable) noteAnswer(id cluster.NodeID, ack rpc.MapAck, now time.Ti
 	ack.PeopleUntil = pickEarlier(ack.PeopleUntil, now.Add(candmap.MaxLease+candmap.MaxPeopleLease))
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c := Contact{Ack: ack, At: now, asked: now, leaseUntil: claimed}
+	c := Contact{Ack: ack, At: now, asked: now, leaseUntil: claimed, freshAt: r.nodes[id].freshAt}
+	if ack.Fresh {
+		c.freshAt = cmp.Or(ack.Time, now)
+	}
 	if last := r.nodes[id]; slow > 0 && now.Add(-slow).Before(last.At) {
 		c.slow = max(last.slow, 1) // calls that waited at the same time count as one
 	} else if slow > 0 {

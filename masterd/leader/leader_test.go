@@ -281,7 +281,7 @@ func TestChangeIsPublishedAndCounted(t *testing.T) {
 			}
 		}
 		u := r.l.listUnreachable(o)
-		if len(u) != 1 || u[0].Node != "node4.lab.test" || u[0].RPCUntil == nil || u[0].RPCUntil.After(r.l.now().Add(120*time.Second)) {
+		if len(u) != 1 || u[0].Node != "node4.lab.test" || u[0].RPCUntil == nil || u[0].RPCUntil.After(r.l.now().Add(120*time.Second+r.l.FindMargins().Common.Allowance)) {
 			t.Errorf("unreachable %+v", u)
 		}
 	})

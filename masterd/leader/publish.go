@@ -244,7 +244,10 @@ func pickLater(a, b time.Time) time.Time {
 // listUnreachable lists the nodes that have not confirmed the map, and until when they may
 // trust an older one.
 func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
-	st := l.cfg.Raft.State()
+	if len(o.missed) == 0 {
+		return nil
+	}
+	st, margins := l.cfg.Raft.State(), l.FindMargins()
 	var out []state.Unreachable
 	records := readLeaseRecords(st, o)
 	for _, id := range o.missed {
@@ -252,6 +255,7 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 			c := l.push.contacts.getContact(id)
 			u := l.push.contacts.describeUnreachable(n, st.Params, l.now())
 			extendSSHExpiry(&u, records.ListLongerLeases(c.Ack.Version))
+			stateEnds(&u, margins.FindMargin(id))
 			u.Code, u.Answer = c.explainLag(l.getPublishedMap().At())
 			out = append(out, u)
 			l.cfg.Log.Warn("a node has not confirmed the map", zap.String("of", string(n.Name)), zap.Stringer("confirmed", c.Ack.Version),

@@ -89,6 +89,9 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 
 func (w worker) summarizeOutcome(o Outcome) engine.Spread {
 	s := engine.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
+	if len(o.missed) > 0 {
+		s.Allowance = w.l.FindMargins().Common.Allowance
+	}
 	s.NotAskingNodes = listNotAsking(w.State(), o.acks)
 	s.Faults = map[cluster.Name]fault.List{}
 	for id, ack := range o.acks {

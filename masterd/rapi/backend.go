@@ -104,5 +104,6 @@ type NodeStatus struct {
 	Problem    string    // why the last call failed
 	LeaseUntil time.Time // zero: unknown
 	SSHUntil   time.Time
+	EndUnknown string         // why these two are zero, if a clock is wrong
 	Resources  *rpc.Resources // nil: not known
 }

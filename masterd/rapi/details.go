@@ -22,7 +22,7 @@ func (a *api) getNodeDetails(r *http.Request) (any, error) {
 	c, head := a.mapNodeStatus()[n.UUID], s.Head().Version
 	d := wire.NodeDetails{
 		Certificates: describeCertificates(n), Client: []cluster.Digest{}, HostKeys: listFingerprints(n.HostKeys), SSHKeys: []string{},
-		HeadEpoch: head.Epoch, HeadVersion: head.Version, RPCUntil: omitZeroTime(c.LeaseUntil), SSHUntil: omitZeroTime(c.SSHUntil), Pending: []string{},
+		HeadEpoch: head.Epoch, HeadVersion: head.Version, RPCUntil: omitZeroTime(c.LeaseUntil), SSHUntil: omitZeroTime(c.SSHUntil), EndUnknown: c.EndUnknown, Pending: []string{},
 	}
 	if n.Keys != nil {
 		d.Client, d.Signing, d.SSHKeys = n.Keys.Client, n.Keys.Signing, listFingerprints(n.Keys.SSH)

@@ -148,7 +148,7 @@ func candidateObject(c *candmap.Candidate) wire.MapCandidate {
 func mapNode(s *state.State, n *state.Node, c NodeStatus) wire.MapNode {
 	out := wire.MapNode{
 		UUID: n.UUID, Name: n.Name, Role: s.Role(n.UUID), Epoch: c.Version.Epoch, Version: c.Version.Version,
-		Fresh: c.Fresh, Reachable: c.Reachable, RPCUntil: omitZeroTime(c.LeaseUntil), SSHUntil: omitZeroTime(c.SSHUntil),
+		Fresh: c.Fresh, Reachable: c.Reachable, RPCUntil: omitZeroTime(c.LeaseUntil), SSHUntil: omitZeroTime(c.SSHUntil), EndUnknown: c.EndUnknown,
 		Problem: c.Problem,
 	}
 	if !c.Version.IsZero() {

@@ -1904,6 +1904,7 @@ components:
         severity: {type: string, enum: [open, waiting, listed]}
         detail: {type: string}
         until: {type: string, format: date-time, nullable: true, description: "when it expires"}
+        end_unknown: {type: string, description: "why until is not known, if a clock is wrong"}
         remedy: {type: string}
     ClusterStatus:
       type: object
@@ -2088,6 +2089,7 @@ components:
         epoch: {type: integer, minimum: 0}
         rpc_until: {type: string, format: date-time, nullable: true, description: "when its trust in the map expires"}
         ssh_until: {type: string, format: date-time, nullable: true}
+        end_unknown: {type: string, description: "why rpc_until and ssh_until are not known, if a clock is wrong"}
         problem: {type: string, description: "why the master's last call to it failed"}
     MapRecovery:
       description: "MapRecovery says which keys may replace a lost majority."
@@ -2187,6 +2189,7 @@ components:
         last_contact: {type: string, format: date-time, nullable: true, description: "with this master; null: none yet"}
         rpc_until: {type: string, format: date-time, nullable: true, description: "when its trust in the map expires"}
         ssh_until: {type: string, format: date-time, nullable: true}
+        end_unknown: {type: string, description: "why rpc_until and ssh_until are not known, if a clock is wrong"}
         pending: {type: array, items: {type: string}, description: "for people: what is not yet as it should be"}
         pending_host_keys: {nullable: true, allOf: [{$ref: "#/components/schemas/PendingHostKeys"}]}
         isolation: {type: string, enum: [confirmed, complete, ending], description: "Only a node with complete can be in a scope."}
@@ -2835,7 +2838,7 @@ components:
             gained: {type: integer}
             lost: {type: integer}
     Unreachable:
-      description: "Unreachable is a node that has not confirmed a change, with the times at which its old trust expires. Null means: no bound. Answer is what it says, if it does answer; Code is that of its refusal."
+      description: "Unreachable is a node that has not confirmed a change, with the times at which its old trust expires. Null means: no bound, or none that is known. Answer is what it says, if it does answer; Code is that of its refusal."
       type: object
       additionalProperties: false
       required: [node, rpc_until, ssh_until]
@@ -2843,6 +2846,7 @@ components:
         node: {type: string}
         rpc_until: {type: string, format: date-time, nullable: true}
         ssh_until: {type: string, format: date-time, nullable: true}
+        end_unknown: {type: string, description: "why rpc_until and ssh_until are not known, if a clock is wrong"}
         code: {type: string}
         answer: {type: string}
         grants_until: {type: string, format: date-time, nullable: true, description: "when its certificates for services expire"}

@@ -252,7 +252,7 @@ func (s *State) SortedJobs() []*Job {
 func stampUnreachable(list []Unreachable) []Unreachable {
 	out := make([]Unreachable, len(list))
 	for i, u := range list {
-		out[i] = Unreachable{Node: clip(u.Node, MaxSummary), Code: clip(u.Code, MaxStep), Answer: clip(u.Answer, MaxAnswer)}
+		out[i] = Unreachable{Node: clip(u.Node, MaxSummary), Code: clip(u.Code, MaxStep), Answer: clip(u.Answer, MaxAnswer), EndUnknown: clip(u.EndUnknown, MaxAnswer)}
 		if u.RPCUntil != nil {
 			out[i].RPCUntil = new(candmap.Stamp(*u.RPCUntil))
 		}

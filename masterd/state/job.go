@@ -110,6 +110,8 @@ type Unreachable struct {
 
 	// GrantsUntil is when the certificates for services end that the node may still have.
 	GrantsUntil *time.Time `json:"grants_until,omitempty"`
+	// EndUnknown says why RPCUntil and SSHUntil are not known, if a clock is wrong. It needs clocks.Level.
+	EndUnknown string `json:"end_unknown,omitempty"`
 }
 
 // remote reports whether somebody asked for the job over the remote API.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/remaining"
 )
 
@@ -24,6 +25,12 @@ const summaryRoom = 2 << 10
 func (u *JobUpdate) SetRemaining(list remaining.List, level int) error {
 	if len(list) == 0 {
 		return nil
+	}
+	if level < clocks.Level {
+		list = slices.Clone(list)
+		for i, e := range list {
+			list[i].Detail, list[i].EndUnknown = e.AppendDoubt(e.Detail), ""
+		}
 	}
 	if level >= LevelVerbatim {
 		u.Remaining = shortenRemaining(list, MaxRemaining)
@@ -44,7 +51,15 @@ func (j *Job) ListRemaining() remaining.List {
 	return list
 }
 
+func (u *JobUpdate) hasUnknownEnd() bool {
+	return slices.ContainsFunc(u.Remaining, func(e remaining.Entry) bool { return e.EndUnknown != "" }) ||
+		u.Unreachable != nil && slices.ContainsFunc(*u.Unreachable, func(n Unreachable) bool { return n.EndUnknown != "" })
+}
+
 func (u *JobUpdate) level() int {
+	if u.hasUnknownEnd() {
+		return clocks.Level
+	}
 	if u.Findings != nil {
 		return LevelFindings
 	}

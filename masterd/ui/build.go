@@ -128,7 +128,7 @@ func listRemaining(h *health.Assessment) (out []Remaining, more int) {
 	for _, e := range entries {
 		out = append(out, Remaining{
 			Level: levels[health.RateRemaining(e)], Holder: e.Holder, Credential: e.Credential, Node: e.Node, Reason: e.Reason,
-			Detail: safetext.Line(e.Detail), Until: e.Until, Remedy: safetext.Line(e.Remedy),
+			Detail: safetext.Line(e.AppendDoubt(e.Detail)), Until: e.Until, Remedy: safetext.Line(e.Remedy),
 		})
 	}
 	return out[:min(len(out), mostRemaining)], max(0, len(out)-mostRemaining)

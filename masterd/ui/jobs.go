@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -48,7 +49,12 @@ func (c confirmations) listWaiting(j *state.Job) []Waiting {
 			break
 		}
 		w := Waiting{Node: safetext.Line(u.Node), Until: lastOf(u.RPCUntil, u.SSHUntil, u.GrantsUntil), Why: safetext.Line(health.ExplainSilence(u.Answer))}
-		if !j.Status.Ended() || w.Until != nil && w.Until.After(c.Now) && c.isUnconfirmed(j, u.Node) {
+		mayTrust := w.Until != nil && w.Until.After(c.Now)
+		if u.EndUnknown != "" {
+			w.Until, mayTrust = nil, true
+			w.Why = cmp.Or(w.Why, "it does not answer") + "; the end of its trust is not known, because " + safetext.Line(u.EndUnknown)
+		}
+		if !j.Status.Ended() || mayTrust && c.isUnconfirmed(j, u.Node) {
 			out = append(out, w)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
@@ -38,6 +39,7 @@ type Input struct {
 	Unrecorded  Unrecorded
 	Rotations   []grants.Rotation
 	Now         time.Time
+	Clocks      clocks.Margins
 }
 
 // ListRemaining returns every revoked credential that may still work, except the entries that
@@ -100,7 +102,7 @@ func newAssessment(in Input) *assessment {
 		stored: map[cluster.NodeID]state.Clearance{}, beyond: map[position][]*state.RevokedKey{}, dismissed: in.indexDismissed(),
 	}
 	for i := range in.Revocations.Keys {
-		if k := &in.Revocations.Keys[i]; k.IsRevoked(in.Now) {
+		if k := &in.Revocations.Keys[i]; k.IsRevoked(in.findLaterTime()) {
 			a.byPrint[k.Fingerprint] = k
 			a.addKey(k)
 		}
@@ -182,8 +184,18 @@ func (a *assessment) listUncovered(node cluster.NodeID, c state.Clearance) []*st
 	return keys
 }
 
-// hasPassed reports whether an end, of which zero means never, is over.
-func (a *assessment) hasPassed(end time.Time) bool { return !end.IsZero() && !a.Now.Before(end) }
+// findLaterTime returns the time by which a person's until ends: the master's, or that of most nodes.
+func (in Input) findLaterTime() time.Time { return in.Now.Add(in.Clocks.Lead) }
+
+// hasPassed reports whether a date that no single node enforces is over. Zero means never.
+func (a *assessment) hasPassed(end time.Time) bool {
+	return clocks.Margin{Lag: a.Clocks.Common.Lag}.HasPassed(end, a.Now)
+}
+
+// hasPassedOn reports whether an expiry is over on a node. Zero means never.
+func (a *assessment) hasPassedOn(node cluster.NodeID, expiry time.Time) bool {
+	return a.Clocks.FindMargin(node).HasPassed(expiry, a.Now)
+}
 
 // chooseSeverity returns the severity of an entry on a node, which is nil if it is no member.
 func chooseSeverity(n *state.Node) remaining.Severity {

@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
@@ -44,12 +46,20 @@ type exposure struct {
 	record     *state.RevokedKey // nil if it is about no single key
 	revocation revocation
 	until      time.Time // zero: it does not end by itself
+	doubt      string    // why until is zero although there is an expiry
 	detail     string
 	brief      *string // see remaining.Entry
 	remedies   []finding.Remedy
 	nodes      []cluster.Name // if it is about several
 	people     []string       // whom it names besides the holder
 	cause      string         // see makeCauseID; empty: it has none that root can dismiss
+}
+
+// setEnd gives the exposure the end that can be promised for an expiry on a node.
+func (f *exposure) setEnd(expiry time.Time, m clocks.Margin) {
+	if !expiry.IsZero() {
+		f.until, f.doubt = m.StateEnd(expiry), m.Doubt
+	}
 }
 
 // revocation tells one revocation from the next for the ID of an entry.
@@ -117,7 +127,7 @@ func mergeExposures(all []exposure) remaining.Entry {
 	}
 	var details []string
 	for _, f := range lead {
-		details = appendNew(details, f.detail)
+		details, e.EndUnknown = appendNew(details, f.detail), cmp.Or(e.EndUnknown, f.doubt)
 	}
 	for _, f := range all {
 		e.Keys, e.Nodes, e.People = append(e.Keys, f.keys...), append(e.Nodes, f.nodes...), append(e.People, f.people...)

@@ -27,12 +27,13 @@ func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
 func (m *member) checkLines() {
 	for _, line := range m.heard.Report.RootKeys.Keys {
 		k := m.findSSHKey(sshkeys.Fingerprint(line.Key))
-		if k == nil || line.Refuses || m.hasPassed(line.Expires) {
+		if k == nil || line.Refuses || m.hasPassedOn(m.node.UUID, line.Expires) {
 			continue
 		}
 		place := fmt.Sprintf("line %d of %s", line.Line, quote(line.File))
 		f := describeKey(k, remaining.UnmanagedLine, remaining.SSHKey)
-		f.until, f.detail = line.Expires, fmt.Sprintf("the key %s is in %s, which Rolekey did not write", k.Fingerprint, place)
+		f.setEnd(line.Expires, m.Clocks.FindMargin(m.node.UUID))
+		f.detail = fmt.Sprintf("the key %s is in %s, which Rolekey did not write", k.Fingerprint, place)
 		f.brief = new(k.Fingerprint + " is in " + place)
 		if line.ForcesCommand() {
 			f.detail, f.brief = f.detail+", for a forced command", nil
@@ -50,7 +51,7 @@ func (m *member) checkLines() {
 // cannot correct.
 func (m *member) checkWritten() {
 	for _, key := range m.heard.Report.Written {
-		if k := m.findSSHKey(sshkeys.Fingerprint(key)); k != nil && k.Ends.IsZero() && !m.hasPassed(k.Expires) && m.isSettled(k) && !m.heard.Enforces {
+		if k := m.findSSHKey(sshkeys.Fingerprint(key)); k != nil && k.Ends.IsZero() && !m.hasPassedOn(m.node.UUID, k.Expires) && m.isSettled(k) && !m.heard.Enforces {
 			m.addUnconfirmed(k)
 		}
 	}

@@ -64,7 +64,9 @@ func (m *member) hasAccess(k *state.RevokedKey) bool {
 	if k.Holder.Kind != remaining.Person {
 		return slices.ContainsFunc(head.Candidates, func(c candmap.Candidate) bool { return c.UUID == k.Node })
 	}
-	return slices.ContainsFunc(head.ListPeopleOn(m.node.UUID), func(p candmap.Person) bool { return p.Name == k.Holder.Name && !m.hasPassed(p.Until) })
+	return slices.ContainsFunc(head.ListPeopleOn(m.node.UUID), func(p candmap.Person) bool {
+		return p.Name == k.Holder.Name && (p.Until.IsZero() || m.findLaterTime().Before(p.Until))
+	})
 }
 
 func describeProcesses(processes []rpc.LeftoverProcess) string {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -54,7 +55,10 @@ func (a *assessment) examine(n *state.Node) *member {
 func (a *assessment) describeMember(n *state.Node) *member {
 	m := &member{assessment: a, node: n, heard: a.Nodes[n.UUID], cleared: a.findStored(n.UUID)}
 	if r := m.heard.Report; r != nil && m.isAckValid() {
-		m.reported = state.Clearance{Version: r.enforced, Time: r.Time}
+		m.reported = state.Clearance{Version: r.enforced, Time: r.Time.Add(a.Clocks.Lead)}
+		if r.Time.After(a.Now.Add(clocks.MaxAllowance)) { // the master's clock has been set back since
+			m.reported.Time = time.Time{}
+		}
 	}
 	if held := m.heard.Ack.Version; !held.IsZero() {
 		m.cleared.Version, m.reported.Version = chooseOlder(m.cleared.Version, held), chooseOlder(m.reported.Version, held)
@@ -78,6 +82,8 @@ func (m *member) checkUnreported(k *state.RevokedKey) {
 	case k.Node == m.node.UUID: // whoever has a node's key is root there
 	case !m.hasEnforced(k):
 		m.addUnconfirmed(k)
+	case !k.Ends.IsZero() && !m.heard.Answers && !m.hasPassedOn(m.node.UUID, k.Ends):
+		m.addUnknown(k, "the node does not answer, and its clock may not have reached the person's --until")
 	case k.Credential == remaining.SSHKey:
 		m.addUnknown(k, "the node refuses the key in Rolekey's lines, but has not reported its other lines and its connections: "+m.explainMissingReport())
 	}
@@ -92,12 +98,14 @@ func (m *member) explainMissingReport() string {
 func (m *member) addUnconfirmed(k *state.RevokedKey) {
 	reason, detail, remedies := m.explainUnconfirmed()
 	f := describeKey(k, reason, k.Credential)
-	f.detail, f.remedies, f.until = detail, remedies, m.findExpiry(k)
-	if m.hasPassed(f.until) {
-		if k.Credential == remaining.Certificate {
-			return
-		}
-		f.credential, f.until, f.detail = remaining.Connection, time.Time{}, detail+". The key has expired there, but its connections may be open"
+	f.detail, f.remedies = detail, remedies
+	switch expiry, margin := m.findExpiry(k), m.findMargin(k); {
+	case !margin.HasPassed(expiry, m.Now):
+		f.setEnd(expiry, margin)
+	case k.Credential == remaining.Certificate:
+		return
+	default:
+		f.credential, f.detail = remaining.Connection, detail+". The key has expired there, but its connections may be open"
 	}
 	leftScope := m.findPartialOn(m.node.UUID, k.Fingerprint) != nil
 	if leftScope {
@@ -126,6 +134,17 @@ func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, r
 		return remaining.Offline, "the node is set offline and has not confirmed the revocation", m.adviseContact()
 	}
 	return remaining.Unreachable, "the node has not confirmed the revocation", m.adviseContact()
+}
+
+// findMargin returns the node's margin for the expiry of a key. The record counts from the date of
+// the revocation, but the node from its own clock at its last news.
+func (m *member) findMargin(k *state.RevokedKey) clocks.Margin {
+	margin, early := m.Clocks.FindMargin(m.node.UUID), m.heard.FreshAt.Sub(k.Time)
+	lacksMap := k.Version.Newer(m.heard.Ack.Version) && !k.Time.IsZero()
+	if lacksMap && early > m.State.HeadMap().Lease()+margin.Allowance {
+		margin.Lag, margin.Doubt = max(margin.Lag, early), cmp.Or(margin.Doubt, "the revocation is dated before the node's last news")
+	}
+	return margin
 }
 
 // findExpiry returns when the node stops accepting a key whose revocation it lacks; zero: never.
@@ -201,7 +220,7 @@ func (a *assessment) mayWriteKey(id cluster.NodeID, k *state.RevokedKey) bool {
 	n, own := a.State.Node(id), a.findKeyOn(id, k.Fingerprint)
 	switch {
 	case n == nil:
-		return !a.hasPassed(k.Expires)
+		return !a.hasPassedOn(id, k.Expires)
 	case own == nil: // the key is revoked on other nodes only
 		return a.State.GivesKey(id, k.Fingerprint)
 	}

@@ -68,7 +68,7 @@ func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail string, re
 func (a *assessment) addMachines(out entries) {
 	for i := range a.Revocations.Machines {
 		m := &a.Revocations.Machines[i]
-		if len(m.People) > 0 && !a.hasPassed(m.Expiry.People) {
+		if len(m.People) > 0 && !a.hasPassedOn(m.Node, m.Expiry.People) {
 			out.add(a.placeOnMachine(m, describeMachine(m)))
 		}
 		for _, fingerprint := range m.Keys {
@@ -96,7 +96,7 @@ func describeMachine(m *state.RemovedMachine) exposure {
 func (a *assessment) addMachineKey(out entries, m *state.RemovedMachine, k *state.RevokedKey) {
 	f := describeKey(k, remaining.RemovedMachine, remaining.SSHKey)
 	f.until, f.detail = m.FindExpiry(k), "the machine was removed from the cluster, so it hears of no revocation"
-	if a.hasPassed(f.until) {
+	if a.hasPassedOn(m.Node, f.until) {
 		if k.Holder.Kind != remaining.Person || slices.MaxFunc([]time.Time{k.Time, k.Ends}, time.Time.Compare).After(m.Expiry.People) {
 			return
 		}
@@ -108,6 +108,7 @@ func (a *assessment) addMachineKey(out entries, m *state.RemovedMachine, k *stat
 func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposure {
 	f.node, f.name, f.severity, f.remedies = m.Node, m.Name, remaining.Listed, a.adviseLeave(m.Node, m.Name)
 	f.cause = identifyMachine(m.Node)
+	f.setEnd(f.until, a.Clocks.FindMargin(m.Node))
 	return f
 }
 

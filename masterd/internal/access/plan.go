@@ -28,7 +28,7 @@ type Questions struct {
 // lost its certificate has lost an SSH key, too, even if the state has no record of that.
 func (in Input) HasRevokedSSHKeys() bool {
 	isRevoked := func(k state.RevokedKey) bool {
-		return (k.Credential == remaining.SSHKey || in.State.Params.SSHSetup) && k.IsRevoked(in.Now)
+		return (k.Credential == remaining.SSHKey || in.State.Params.SSHSetup) && k.IsRevoked(in.findLaterTime())
 	}
 	return len(in.Revocations.Partial)+len(in.Revocations.Narrowed) > 0 || slices.ContainsFunc(in.Revocations.Keys, isRevoked)
 }
@@ -37,7 +37,7 @@ func (in Input) HasRevokedSSHKeys() bool {
 func ListQuestions(in Input) map[cluster.NodeID]Questions {
 	a, out := newAssessment(in), map[cluster.NodeID]Questions{}
 	if in.HasRevokedSSHKeys() {
-		newest := a.normalize(state.Clearance{Version: in.State.Head().Version, Time: in.Now})
+		newest := a.normalize(state.Clearance{Version: in.State.Head().Version, Time: in.findLaterTime()})
 		for id, n := range in.State.Nodes {
 			m := a.examine(n)
 			fresh := m.heard.Report == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)
@@ -119,7 +119,9 @@ func (m *member) computeClearance() state.Clearance {
 		}
 		reached = m.normalize(reached)
 		c.Version = slices.MaxFunc([]cluster.Version{c.Version, reached.Version}, cluster.Version.Compare)
-		c.Time = slices.MaxFunc([]time.Time{c.Time, reached.Time}, time.Time.Compare)
+		if m.Clocks.Common.Doubt == "" { // a wrong date would cover ends that are yet to come
+			c.Time = slices.MaxFunc([]time.Time{c.Time, reached.Time}, time.Time.Compare)
+		}
 	}
 	if c.Except = m.listOpenKeys(c); len(c.Except) > state.MaxExceptions {
 		return state.Clearance{}

@@ -30,6 +30,7 @@ type Node struct {
 	Erased     cluster.Version // of a map under which it had no keys of a candidate
 
 	Heard   time.Time      // when Ack came
+	FreshAt time.Time      // its own clock at its last answer with a fresh map
 	Silence health.Silence // of the last delivery
 }
 
@@ -190,7 +191,7 @@ func chooseOlder(a, b cluster.Version) cluster.Version {
 // enforced that of another state, locked their disks anew, and ended the connections that they
 // can identify.
 func (in Input) AssumeEnforced(next *state.State) Input {
-	out := Input{State: next, Revocations: next.ListRevocations(), Nodes: map[cluster.NodeID]Node{}, RootKeys: in.RootKeys, Unrecorded: in.Unrecorded, Rotations: in.Rotations, Now: in.Now}
+	out := Input{State: next, Revocations: next.ListRevocations(), Nodes: map[cluster.NodeID]Node{}, RootKeys: in.RootKeys, Unrecorded: in.Unrecorded, Rotations: in.Rotations, Now: in.Now, Clocks: in.Clocks}
 	version := next.Head().Version
 	for id, n := range in.Nodes {
 		if n.Answers && n.Enforces && n.Ack.Version == in.State.Head().Version {

@@ -150,7 +150,7 @@ type rootKeySearch struct {
 
 func (s rootKeySearch) addLines(out entries, n *state.Node, r rpc.RootKeysReply) {
 	for _, line := range r.Keys {
-		if r.NoLogin != "" || line.Refuses || s.hasPassed(line.Expires) {
+		if r.NoLogin != "" || line.Refuses || s.hasPassedOn(n.UUID, line.Expires) {
 			continue
 		}
 		for _, k := range s.lost[line.Key.Fingerprint()] {
@@ -178,7 +178,7 @@ func (s rootKeySearch) findOtherOwner(k lostKey, address netip.Addr) *state.Node
 
 func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) exposure {
 	f := k.placeOn(n, remaining.SSHKey)
-	f.until = line.Expires
+	f.setEnd(line.Expires, s.Clocks.FindMargin(n.UUID))
 	f.detail = fmt.Sprintf("line %d of %s has the key %s, which %s had in %s", line.Line, quote(line.File), k.fingerprint, k.name, k.file)
 	if line.ForcesCommand() {
 		f.detail += ", for a forced command"

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/internal/clocks"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/state"
 )
@@ -37,6 +38,11 @@ func (r *Run) BuildUpdate() state.JobUpdate {
 		if r.State().FeatureLevel < state.LevelAnswers {
 			for i := range short {
 				short[i].Code, short[i].Answer = "", ""
+			}
+		}
+		if r.State().FeatureLevel < clocks.Level { // progress and findings have the reason
+			for i := range short {
+				short[i].EndUnknown = ""
 			}
 		}
 		u.Unreachable = &short
@@ -88,7 +94,7 @@ func shortenUnreachable(list []state.Unreachable) []state.Unreachable {
 			rest.GrantsUntil = u.GrantsUntil
 		}
 	}
-	rest.Code, rest.Answer = "", ""
+	rest.Code, rest.Answer, rest.EndUnknown = "", "", ""
 	rest.Node = fmt.Sprintf("%d more nodes", len(list)-at)
 	return append(slices.Clone(list[:at]), rest)
 }

@@ -29,6 +29,8 @@ type Spread struct {
 
 	// PeopleUntil says when the SSH keys of people expire on an unreachable node, by its name.
 	PeopleUntil map[string]time.Time
+	// Allowance is included in the times of Unreachable, but not in PeopleUntil.
+	Allowance time.Duration
 	// Faults are those that nodes have sent with their confirmation.
 	Faults map[cluster.Name]fault.List
 }
@@ -70,6 +72,9 @@ func (r *Run) ReportSpread(s Spread) {
 }
 
 func describeBounds(u state.Unreachable) string {
+	if u.EndUnknown != "" {
+		return "the end of its trust is not known, because " + u.EndUnknown
+	}
 	return fmt.Sprintf("RPC lease expires %s, sshd expiry %s", FormatExpiry(u.RPCUntil), FormatExpiry(u.SSHUntil))
 }
 

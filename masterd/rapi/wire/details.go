@@ -19,7 +19,9 @@ type NodeDetails struct {
 	LastContact  *time.Time        `json:"last_contact"` // with this master; null: none yet
 	RPCUntil     *time.Time        `json:"rpc_until"`    // when it stops trusting the map if it gets no news
 	SSHUntil     *time.Time        `json:"ssh_until"`
-	Pending      []string          `json:"pending"` // for people: what is not yet as it should be
+	// EndUnknown says why RPCUntil and SSHUntil are not known, if a clock is wrong.
+	EndUnknown string   `json:"end_unknown,omitempty"`
+	Pending    []string `json:"pending"` // for people: what is not yet as it should be
 
 	PendingHostKeys *PendingHostKeys `json:"pending_host_keys,omitempty"`
 

@@ -82,7 +82,9 @@ type MapNode struct {
 	Epoch      uint64         `json:"epoch"`
 	RPCUntil   *time.Time     `json:"rpc_until"` // end of its trust in the map without news
 	SSHUntil   *time.Time     `json:"ssh_until"`
-	Problem    string         `json:"problem,omitempty"` // why the master's last call to it failed
+	// EndUnknown says why RPCUntil and SSHUntil are not known, if a clock is wrong.
+	EndUnknown string `json:"end_unknown,omitempty"`
+	Problem    string `json:"problem,omitempty"` // why the master's last call to it failed
 }
 
 // Node is Ganeti's node object. What instances would need is null.
@@ -199,6 +201,8 @@ type Unreachable struct {
 	Answer   string     `json:"answer,omitempty"`
 
 	GrantsUntil *time.Time `json:"grants_until,omitempty"` // when its certificates for services end
+	// EndUnknown says why RPCUntil and SSHUntil are not known, if a clock is wrong.
+	EndUnknown string `json:"end_unknown,omitempty"`
 }
 
 // WaitRequest asks to be told of a change of a job.

@@ -33,7 +33,7 @@ func (j *Job) condenseDownNodes(shown, all finding.List) (list finding.List, isC
 		byNode[node] = append(byNode[node], f)
 	}
 	for _, node := range nodes {
-		list = append(list, condenseNode(node, byNode[node], j.findDeadline(node, all))...)
+		list = append(list, condenseNode(node, byNode[node], j.describeDeadline(node, all))...)
 	}
 	return list, len(nodes) > 0
 }
@@ -82,11 +82,11 @@ func (j *Job) findDeadline(node string, all finding.List) *time.Time {
 }
 
 // condenseNode returns the finding with a node's deadline, and one for all access that remains there.
-func condenseNode(node string, own finding.List, deadline *time.Time) finding.List {
+func condenseNode(node string, own finding.List, deadline string) finding.List {
 	access := slices.DeleteFunc(slices.Clone(own), func(f finding.Finding) bool { return !isAccess(f) })
 	if len(access) == 0 {
 		late := own[0]
-		late.Subjects = finding.AboutNode(node, describeDeadline("it does not answer; its trust in the old map", deadline))
+		late.Subjects = finding.AboutNode(node, "it does not answer; its trust in the old map "+deadline)
 		if len(late.Remedies) > 0 { // the master gives the remedy for a machine that is gone
 			restart := finding.RunOnNode(node, "systemctl restart rolekey-noded").WithCondition("if the machine runs")
 			late.Remedies = selectLikeliest(finding.List{{Remedies: []finding.Remedy{restart}}, late})
@@ -102,14 +102,25 @@ func condenseNode(node string, own finding.List, deadline *time.Time) finding.Li
 			merged.Text = "revoked access may still work on a node that does not answer"
 		}
 	}
-	return finding.List{merged, {Code: CodeUnconfirmed, Subjects: finding.AboutNode(node, describeDeadline("revoked access", deadline))}}
+	return finding.List{merged, {Code: CodeUnconfirmed, Subjects: finding.AboutNode(node, "revoked access "+deadline)}}
 }
 
-func describeDeadline(what string, deadline *time.Time) string {
-	if deadline == nil {
-		return what + " has no bound in time"
+// describeDeadline completes a sentence about what remains on a node.
+func (j *Job) describeDeadline(node string, all finding.List) string {
+	const unknown = "has no known end, because "
+	if u := j.findUnreachable(node); u != nil && u.EndUnknown != "" {
+		return unknown + u.EndUnknown
 	}
-	return what + " expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
+	for _, e := range j.Remaining {
+		if string(e.Node) == node && e.EndUnknown != "" {
+			return unknown + e.EndUnknown
+		}
+	}
+	deadline := j.findDeadline(node, all)
+	if deadline == nil {
+		return "has no bound in time"
+	}
+	return "expires by " + output.FormatTime(*deadline) + "; open connections do not end then"
 }
 
 // selectLikeliest returns the remedy that brings a node back and the one that gives it up. The master

@@ -141,7 +141,9 @@ func (j *Job) describeTrust(n wire.Unreachable) string {
 	case n.Answer != "":
 		text = "it answers: " + n.Answer
 	}
-	if !j.OnlyServices && !hasOnlyLateServices(n) {
+	if n.EndUnknown != "" {
+		text = "the end of its trust is not known, because " + n.EndUnknown + "; " + text
+	} else if !j.OnlyServices && !hasOnlyLateServices(n) {
 		text = fmt.Sprintf("RPC trust expires: %s; SSH trust expires: %s; %s", output.FormatTimeOr(n.RPCUntil, "no bound"), output.FormatTimeOr(n.SSHUntil, "no bound"), text)
 	}
 	if n.GrantsUntil != nil {

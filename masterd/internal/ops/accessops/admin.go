@@ -225,13 +225,13 @@ func (f *formerAccess) adjustExpiry(s engine.Spread) engine.Spread {
 	s.Unreachable = append([]state.Unreachable{}, s.Unreachable...)
 	for i, u := range s.Unreachable {
 		end, ok := s.PeopleUntil[u.Node]
-		if !ok {
+		if !ok || u.EndUnknown != "" {
 			continue
 		}
 		if !f.Ends.IsZero() && f.Ends.Before(end) {
 			end = f.Ends
 		}
-		s.Unreachable[i].SSHUntil = &end
+		s.Unreachable[i].SSHUntil = new(end.Add(s.Allowance))
 	}
 	return s
 }

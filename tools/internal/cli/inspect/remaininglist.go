@@ -75,6 +75,8 @@ func printEntries(a *core.App, list remaining.List) {
 		until := "it does not expire"
 		if e.Until != nil {
 			until = output.FormatTime(*e.Until)
+		} else if e.EndUnknown != "" {
+			until = "not known, because " + e.EndUnknown
 		}
 		items = append(items, []output.Item{
 			{Key: "ID", Value: core.OrNone(e.ID)},

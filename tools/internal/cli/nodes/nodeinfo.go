@@ -122,11 +122,18 @@ func (r nodeReport) listItems() []output.Item {
 		{Key: "map confirmed", Value: formatMapVersion(n)},
 		{Key: "newest map", Value: fmt.Sprintf("%d.%d", d.HeadEpoch, d.HeadVersion)},
 		{Key: "last contact", Value: output.FormatTimeOr(d.LastContact, "none")},
-		{Key: "rpc trust expires", Value: output.FormatTimeOr(d.RPCUntil, "not known")},
-		{Key: "ssh trust expires", Value: output.FormatTimeOr(d.SSHUntil, "not known")},
+		{Key: "rpc trust expires", Value: output.FormatTimeOr(d.RPCUntil, explainUnknown(d.EndUnknown))},
+		{Key: "ssh trust expires", Value: output.FormatTimeOr(d.SSHUntil, explainUnknown(d.EndUnknown))},
 		{Key: "pending", Value: append([]string{}, d.Pending...)},
 	}
 	return append(out, output.Item{Key: "answer", Value: r.describeAnswer()})
+}
+
+func explainUnknown(why string) string {
+	if why == "" {
+		return "not known"
+	}
+	return "not known, because " + why
 }
 
 func formatMapVersion(n wire.Node) string {
