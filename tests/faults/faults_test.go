@@ -79,7 +79,8 @@ func (w *world) heal(faults []fault, r *report) {
 	if len(rest) < len(faults) {
 		done, err := w.verify("--repair")
 		w.must(err)
-		if len(done.Repaired) == 0 && slices.ContainsFunc(faults, done.mustRepair) {
+		hasQueued := strings.Contains(strings.Join(done.Lines, "\n"), "not repaired yet: a job that follows")
+		if len(done.Repaired) == 0 && !hasQueued && slices.ContainsFunc(faults, done.mustRepair) {
 			w.t.Errorf("nothing was repaired: %q", done.Lines)
 		}
 		w.wantOnly(rest)

@@ -126,7 +126,10 @@ func TestRepairQueuesJobs(t *testing.T) {
 	w.findings = []*verify.Finding{makeFault(2, "ERROR", verify.RepairRekey), makeFault(2, "ERROR", verify.RepairRekey), makeFault(3, "ERROR", verify.RepairSSHKeys)}
 	before := w.node(2).Keys.Client
 	id := w.submit(repairOp)
-	wantSuccess(t, w.finish(id), `true`)
+	wantSuccess(t, w.finish(id), `false`)
+	if log := logOf(w.lab.S.Jobs[id]); strings.Contains(log, "REPAIRED") || !strings.Contains(log, "not repaired yet") {
+		t.Errorf("before the jobs have run, the log is %q", log)
+	}
 	var summaries []string
 	for next := id + 1; w.lab.S.Jobs[next] != nil; next++ {
 		summaries = append(summaries, w.lab.S.Jobs[next].Summary...)
@@ -160,5 +163,23 @@ func TestRepairNeedsTheLevel(t *testing.T) {
 	wantSuccess(t, j, `false`)
 	if !strings.Contains(logOf(j), "feature level") || slices.ContainsFunc(w.calls, func(s string) bool { return strings.HasPrefix(s, "repair") }) {
 		t.Errorf("log %q, calls %q", logOf(j), w.calls)
+	}
+}
+
+// TestRepairNeedsItsEffect: a fault that stays, or whose node stops answering, is not repaired.
+func TestRepairNeedsItsEffect(t *testing.T) {
+	silent := makeFault(4, "ERROR", verify.RepairNone)
+	silent.Code = verify.CodeNodeRPC
+	for _, kind := range []verify.Repair{verify.RepairPush, verify.RepairNode, verify.RepairKeys, verify.RepairPool} {
+		f := makeFault(4, "ERROR", kind)
+		for _, after := range []*verify.Finding{f, silent} {
+			w := newWorld(t, 4, 3)
+			w.findings, w.findingsAfter = []*verify.Finding{f}, []*verify.Finding{after}
+			j := w.finish(w.submit(repairOp))
+			wantSuccess(t, j, `false`)
+			if log := logOf(j); strings.Contains(log, "REPAIRED") || !strings.Contains(log, "a second check") {
+				t.Errorf("%s, then %s: %q", kind, after.Code, log)
+			}
+		}
 	}
 }

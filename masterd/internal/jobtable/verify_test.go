@@ -18,14 +18,14 @@ func TestVerificationIsNotBegunAnew(t *testing.T) {
 		dieAt  string // the first of these calls
 		after  bool
 		status state.JobStatus
-		looks  int // verifications in all
+		looks  int // verifications in all, with the one after the repairs
 	}{
 		"before it began":    {verifyOp, "change job-update", false, state.JobSuccess, 1},
 		"it had only begun":  {verifyOp, "change job-update", true, state.JobError, 0},
 		"while it looked":    {verifyOp, "verify", false, state.JobError, 1},
 		"repair that looked": {repairOp, "verify", true, state.JobError, 1},
-		"repair under way":   {repairOp, "repair node2.lab.test", true, state.JobSuccess, 2},
-		"repair with others": {repairOp, "redistribute", false, state.JobSuccess, 2},
+		"repair under way":   {repairOp, "repair node2.lab.test", true, state.JobSuccess, 3},
+		"repair with others": {repairOp, "redistribute", false, state.JobSuccess, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, 4, 3)

@@ -1,6 +1,7 @@
 package jobtable
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"encoding/json"
@@ -70,23 +71,25 @@ type world struct {
 	serving bool // services of the machines connect to each other
 	waits   bool // the hook does, for another call
 
-	lab          *statetest.Lab
-	driver       *rotator.Driver // of the present master
-	changed      chan struct{}
-	machines     map[cluster.NodeID]*machine
-	raft         []cluster.NodeID // servers that raft has and the map has no more
-	votes        []cluster.NodeID // former voters that raft still counts
-	calls        []string
-	report       []string                        // of verify
-	findings     []*verify.Finding               // of verify
-	people       map[string]time.Time            // when their keys expire on unreachable nodes
-	verdict      error                           // of verify
-	untilEnd     bool                            // a verification takes until it is ended
-	scripts      func(c hooks.Call) hooks.Report // nil: no node has hooks
-	remaining    remaining.List
-	keySources   []cluster.Name
-	trialAnswers int // how often a node still reports a trial
-	audited      []audit.Event
+	lab           *statetest.Lab
+	driver        *rotator.Driver // of the present master
+	changed       chan struct{}
+	machines      map[cluster.NodeID]*machine
+	raft          []cluster.NodeID // servers that raft has and the map has no more
+	votes         []cluster.NodeID // former voters that raft still counts
+	calls         []string
+	report        []string             // of verify
+	findings      []*verify.Finding    // of verify
+	people        map[string]time.Time // when their keys expire on unreachable nodes
+	verdict       error                // of verify
+	findingsAfter []*verify.Finding    // of the check after a repair
+	isRepairing   bool
+	untilEnd      bool                            // a verification takes until it is ended
+	scripts       func(c hooks.Call) hooks.Report // nil: no node has hooks
+	remaining     remaining.List
+	keySources    []cluster.Name
+	trialAnswers  int // how often a node still reports a trial
+	audited       []audit.Event
 
 	// The master dies at the call with this number, before its effect or after.
 	dieAt  int
@@ -378,7 +381,7 @@ func (w *world) KeyDestroy(ctx context.Context, node cluster.NodeID) (reply rpc.
 	return reply, err
 }
 
-func (w *world) Verify(ctx context.Context, _ json.RawMessage, tell func(string)) (verify.Report, error) {
+func (w *world) Verify(ctx context.Context, op json.RawMessage, tell func(string)) (verify.Report, error) {
 	err := w.call(ctx, "verify", func() error { return w.verdict })
 	if w.untilEnd {
 		<-ctx.Done()
@@ -387,7 +390,13 @@ func (w *world) Verify(ctx context.Context, _ json.RawMessage, tell func(string)
 	for _, line := range w.report {
 		tell(line)
 	}
-	return verify.Report{Findings: w.findings}, err
+	found := w.findings
+	if bytes.Contains(op, []byte(`"repair":true`)) {
+		w.isRepairing = true
+	} else if w.isRepairing {
+		found = w.findingsAfter
+	}
+	return verify.Report{Findings: found}, err
 }
 
 func (w *world) Hooks(ctx context.Context, c hooks.Call) (report hooks.Report) {

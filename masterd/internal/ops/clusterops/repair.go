@@ -32,14 +32,14 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 	if err := r.FlushLog(ctx); err != nil {
 		return false, nil, err
 	}
-	m := repairer{r: r, op: op, report: report, done: map[string]error{}, lines: map[string]int{}}
+	m := repairer{r: r, op: op, report: report, done: map[string]error{}, said: map[string]bool{}, lines: map[string]int{}}
+	if err := m.makeRepairs(ctx); err != nil {
+		return false, nil, err
+	}
 	var cured, left finding.List
-	whole := true
+	whole := len(m.second.newErrors) == 0
 	for _, f := range report.Findings {
-		if ctx.Err() != nil {
-			return false, nil, context.Cause(ctx)
-		}
-		if m.repairFinding(ctx, f) {
+		if m.reportRepair(f) {
 			cured = append(cured, f.AsFinding())
 		} else {
 			left, whole = append(left, f.AsFinding()), whole && !f.Error()
@@ -48,10 +48,14 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 			return false, nil, err
 		}
 	}
+	for _, f := range m.second.newErrors {
+		m.logRow(f.Severity, f, f.Text)
+		left = append(left, f.AsFinding())
+	}
 	found := slices.Concat(left, m.outcomes, report.Notices)
 	if !r.DryRun {
 		put := len(cured.GroupByCause())
-		summary := summarizeRepairs(put, put+len(left.GroupByCause()))
+		summary := summarizeRepairs(put, put+len(left.GroupByCause()), m.hasQueued)
 		r.Log(legacy.VerifySummaryTitle)
 		r.Log("  " + summary)
 		found = slices.DeleteFunc(found, func(f finding.Finding) bool { return f.Code == legacy.CodeVerifySummary })
@@ -61,9 +65,12 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 }
 
 // summarizeRepairs returns the summary of a repair.
-func summarizeRepairs(put, all int) string {
-	if put == all {
-		return fmt.Sprintf("Repaired: all of %d. Run gnt-cluster verify again when the jobs that follow have finished.", all)
+func summarizeRepairs(put, all int, hasQueued bool) string {
+	switch {
+	case put == all:
+		return fmt.Sprintf("Repaired: all of %d.", all)
+	case hasQueued:
+		return fmt.Sprintf("Repaired: %d of %d. Run gnt-cluster verify again when the jobs that follow have finished.", put, all)
 	}
 	return fmt.Sprintf("Repaired: %d of %d. The rest is left to do by hand.", put, all)
 }
@@ -72,10 +79,14 @@ func summarizeRepairs(put, all int) string {
 type repairer struct {
 	r        *engine.Run
 	report   verify.Report
-	done     map[string]error // by kind of repair, and by node if it concerns one
+	done     map[string]error // by identifyRepair
 	op       wire.Verify
 	lines    map[string]int // by level and cause
 	outcomes finding.List
+
+	said      map[string]bool // outcomes that have a line
+	second    recheck
+	hasQueued bool
 }
 
 // maxRepeats is the number of lines of one level that a cause gets in a report for people.
@@ -99,47 +110,93 @@ func (m *repairer) addOutcome(level string, f *verify.Finding, text string, reme
 	m.outcomes = append(m.outcomes, outcome)
 }
 
-// repairFinding repairs one finding and reports whether that worked.
-func (m *repairer) repairFinding(ctx context.Context, f *verify.Finding) bool {
-	if f.Repair == verify.RepairNone {
-		m.logRow(legacy.VerifyNotice, f, "not repaired: "+f.Remedy)
-		return false
+// identifyRepair returns the kind of a finding's repair, with the node if it concerns only that.
+func identifyRepair(f *verify.Finding) string {
+	if slices.Contains([]verify.Repair{verify.RepairPush, verify.RepairPool, verify.RepairSSHKeys, verify.RepairLock}, f.Repair) {
+		return string(f.Repair)
 	}
-	what, do := m.planRepair(f)
-	key := string(f.Repair)
-	if f.Repair != verify.RepairPush && f.Repair != verify.RepairPool && f.Repair != verify.RepairSSHKeys && f.Repair != verify.RepairLock {
-		key += " " + f.Name
-	}
-	err, again := m.done[key]
-	if !again {
-		if m.r.DryRun {
+	return string(f.Repair) + " " + f.Name
+}
+
+// needsJob reports whether a later job makes the repair, so that this one cannot see its effect.
+func needsJob(r verify.Repair) bool {
+	return r == verify.RepairRekey || r == verify.RepairSSHKeys || r == verify.RepairLock
+}
+
+// makeRepairs makes each repair once, and verifies again if one may have had an effect.
+func (m *repairer) makeRepairs(ctx context.Context) (err error) {
+	hasActed := false
+	for _, f := range m.report.Findings {
+		key := identifyRepair(f)
+		if _, again := m.done[key]; again || f.Repair == verify.RepairNone {
+			continue
+		}
+		if what, do := m.planRepair(f); m.r.DryRun {
 			m.r.LogDryRun("see to it that " + what + " (" + nameSubject(f) + ")")
 			m.addOutcome(legacy.VerifyNotice, f, "a repair would see to it that "+what)
+			m.done[key] = nil
 		} else {
-			err = do(ctx)
+			m.done[key] = do(ctx)
+			hasActed = hasActed || m.done[key] == nil && !needsJob(f.Repair)
 		}
-		m.done[key] = err
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 	}
-	switch {
+	if hasActed {
+		m.second, err = verifyAgain(ctx, m.r, m.op, m.report)
+	}
+	return err
+}
+
+// logOnce is logRow unless the object has that line already, and reports whether it wrote.
+func (m *repairer) logOnce(level string, f *verify.Finding, text string) bool {
+	key := f.Name + " " + text
+	if m.said[key] {
+		return false
+	}
+	m.said[key] = true
+	m.logRow(level, f, text)
+	return true
+}
+
+// reportRepair says what has become of a finding, and reports whether it was seen to be gone.
+func (m *repairer) reportRepair(f *verify.Finding) bool {
+	what, _ := m.planRepair(f)
+	level, failure := legacy.VerifyWarning, ""
+	switch err := m.done[identifyRepair(f)]; {
+	case f.Repair == verify.RepairNone:
+		m.logRow(legacy.VerifyNotice, f, "not repaired: "+f.Remedy)
+		return false
 	case m.r.DryRun:
 		return false
 	case err != nil:
-		if !again {
-			text := fmt.Sprintf("not repaired: %s: %v", what, err)
-			m.logRow(legacy.VerifyWarning, f, text)
-			m.addOutcome(legacy.VerifyWarning, f, text)
+		failure = fmt.Sprintf("not repaired: %s: %v", what, err)
+	case needsJob(f.Repair):
+		level, failure, m.hasQueued = legacy.VerifyNotice, "not repaired yet: "+what, true
+		defer m.reportRest(f)
+	default:
+		failure = m.second.explainFailure(f)
+	}
+	if failure != "" {
+		if m.logOnce(level, f, failure) {
+			m.addOutcome(level, f, failure)
 		}
 		return false
-	case !again:
-		m.logRow(legacy.VerifyRepaired, f, what)
 	}
+	m.logOnce(legacy.VerifyRepaired, f, what)
 	m.addOutcome(legacy.VerifyRepaired, f, "repaired: "+what)
+	m.reportRest(f)
+	return true
+}
+
+// reportRest names the step that a repair leaves to the administrator, if there is one.
+func (m *repairer) reportRest(f *verify.Finding) {
 	if f.Rest != "" {
 		m.logRow(legacy.VerifyNotice, f, "left to do by hand: "+f.Rest)
 		remedies := f.AsFinding().Remedies // the last one is that step
 		m.addOutcome(legacy.VerifyWarning, f, "a step is left to do by hand after the repair", remedies[max(len(remedies)-1, 0):]...)
 	}
-	return true
 }
 
 func nameSubject(f *verify.Finding) string {

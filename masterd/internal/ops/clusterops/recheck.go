@@ -1,0 +1,64 @@
+package clusterops
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/verify"
+)
+
+// recheck compares the findings before and after the repairs.
+type recheck struct {
+	before, after map[topic][]string // causes
+	newErrors     []*verify.Finding  // on topics that had no finding before
+}
+
+// topic is an error code and its object.
+type topic struct{ code, kind, name string }
+
+func findTopic(f *verify.Finding) topic { return topic{f.Code, f.Kind, f.Name} }
+
+func indexCauses(r verify.Report) map[topic][]string {
+	causes := map[topic][]string{}
+	for _, f := range r.Findings {
+		causes[findTopic(f)] = append(causes[findTopic(f)], f.AsFinding().Text)
+	}
+	return causes
+}
+
+// verifyAgain verifies without output, and without the optional logins, whose findings have no repair.
+func verifyAgain(ctx context.Context, r *engine.Run, op wire.Verify, first verify.Report) (recheck, error) {
+	op.Repair, op.AllPairs, op.FailingLogins = false, false, false
+	body, err := json.Marshal(op)
+	if err != nil {
+		return recheck{}, err
+	}
+	second, err := r.Master.Verify(ctx, body, func(string) {})
+	c := recheck{before: indexCauses(first), after: indexCauses(second)}
+	for _, f := range second.Findings {
+		if f.Error() && c.before[findTopic(f)] == nil {
+			c.newErrors = append(c.newErrors, f)
+		}
+	}
+	return c, err
+}
+
+// explainFailure says why a finding does not count as repaired; it returns "" if it does. A new cause
+// on its topic may be the same fault with other values, and a new error may have kept it from being seen.
+func (c recheck) explainFailure(f *verify.Finding) string {
+	before, after := c.before[findTopic(f)], c.after[findTopic(f)]
+	isNew := func(cause string) bool { return !slices.Contains(before, cause) }
+	mayHide := func(e *verify.Finding) bool {
+		return e.Name == f.Name || f.Node.IsZero() && e.Code == verify.CodeNodeRPC
+	}
+	switch {
+	case slices.Contains(after, f.AsFinding().Text):
+		return "not repaired: a second check finds the fault again"
+	case slices.ContainsFunc(after, isNew), slices.ContainsFunc(c.newErrors, mayHide):
+		return "not known to be repaired: a second check finds another fault"
+	}
+	return ""
+}
