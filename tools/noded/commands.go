@@ -17,10 +17,10 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/input/usertext"
-	"rolekey/internal/paths"
 	"rolekey/internal/pending"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
+	"rolekey/tools/internal/daemonsocket"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/leavetext"
 	"rolekey/tools/internal/output"
@@ -35,7 +35,7 @@ func daemon(root string) (*rpc.LocalClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	dial := func(ctx context.Context) (net.Conn, error) { return paths.DialUnix(ctx, at.NodedSock()) }
+	dial := func(ctx context.Context) (net.Conn, error) { return daemonsocket.Dial(ctx, at.NodedSock()) }
 	return rpc.NewLocalClient(dial, 0, uint32(os.Geteuid())), nil
 }
 
@@ -47,6 +47,9 @@ func call(ctx context.Context, root, verb, path string, req, resp any) error {
 	}
 	defer c.Close()
 	err = c.Do(ctx, verb, path, req, resp)
+	if frozen, ok := errors.AsType[*daemonsocket.FrozenError](err); ok {
+		return frozen.Explain()
+	}
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, net.ErrClosed) || isRefused(err) {
 		return cluster.Errorf(cluster.CodeUnavailable, "noded does not run on this machine").
 			WithHint("start it with systemctl start rolekey-noded, then run the command again")

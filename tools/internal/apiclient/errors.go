@@ -17,6 +17,8 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+	"rolekey/tools/internal/daemonsocket"
 )
 
 // UsageError is a mistake of the user. Its text is the whole message.
@@ -150,15 +152,45 @@ func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 		return err
 	}
 	s, err := c.fetchStatusOnce(ctx)
+	frozen, isFrozen := errors.AsType[*daemonsocket.FrozenError](cause)
 	switch {
+	case isFrozen && frozen.Sent:
+		return explainFrozen(frozen, s)
 	case err == nil && IsInNoCluster(s):
 		return NoClusterError()
 	case err == nil && s.State == "member" && s.Role != "" && !IsCandidate(s.Role): // without a role noded is starting
 		return NotMasterError(string(s.Master))
+	case isFrozen:
+		return explainFrozen(frozen, s)
 	case err != nil && c.HasNoMap():
 		return NoClusterError()
 	}
 	return &retryableError{explainSilentDaemons(err != nil), SilenceLimit, !wasNeverSent(cause)}
+}
+
+// frozenError is the explained error for a frozen masterd. It has waited already, and is not retryable.
+type frozenError struct {
+	error
+	node rpc.LocalStatusReply
+}
+
+// Unwrap returns the cause for errors.As.
+func (e *frozenError) Unwrap() error { return e.error }
+
+func explainFrozen(cause *daemonsocket.FrozenError, node rpc.LocalStatusReply) error {
+	e := cause.Explain()
+	if node.Master != "" && node.Master != node.Name {
+		e = e.WithHint("the master is %s; %s", node.Master, e.Hint)
+	}
+	return &frozenError{&silentError{e}, node}
+}
+
+// markSent corrects the error for a frozen masterd if an earlier attempt or request has reached it.
+func markSent(err error) error {
+	if frozen, ok := errors.AsType[*frozenError](err); ok {
+		return explainFrozen(&daemonsocket.FrozenError{Daemon: "masterd", Sent: true}, frozen.node)
+	}
+	return err
 }
 
 // explainLostTunnel returns the error if there is no answer through a tunnel.
@@ -178,6 +210,9 @@ func wasNeverSent(err error) bool {
 // ExplainLocalError explains why a local call failed, for example because the daemon is not
 // running.
 func (c *Client) ExplainLocalError(ctx context.Context, err error) error {
+	if frozen, ok := errors.AsType[*daemonsocket.FrozenError](err); ok {
+		return &silentError{frozen.Explain()}
+	}
 	for _, none := range []error{fs.ErrNotExist, fs.ErrPermission, syscall.ECONNREFUSED} {
 		if errors.Is(err, none) {
 			return c.ExplainSilence(ctx, err)

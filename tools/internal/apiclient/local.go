@@ -9,9 +9,9 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/newer"
-	"rolekey/internal/paths"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
+	"rolekey/tools/internal/daemonsocket"
 )
 
 // NewNodedClient returns a client of the local node daemon.
@@ -32,7 +32,7 @@ func (c *Client) dialLocal(ctx context.Context, socket string) (net.Conn, error)
 	if c.isAway() {
 		return nil, errNotRemote
 	}
-	return paths.DialUnix(ctx, socket)
+	return daemonsocket.Dial(ctx, socket)
 }
 
 // FetchNodeStatus asks noded for the state of this node. It waits while noded is starting,

@@ -86,9 +86,10 @@ func NewRemote(at paths.Layout, r *Server) (*Client, error) {
 	pair.Certificate = pair.Certificate[:1] // the others only verify the server
 	c := &Client{Layout: at, base: "https://" + u.Host, remote: true, server: *r, hasCA: roots != nil}
 	c.http.Transport = &http.Transport{
-		TLSClientConfig:    &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, RootCAs: roots},
-		DialContext:        (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
-		DisableCompression: true, MaxIdleConnsPerHost: 1, ForceAttemptHTTP2: true,
+		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, RootCAs: roots},
+		DialContext:         (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
+		TLSHandshakeTimeout: 20 * time.Second, // the kernel accepts connections for a frozen masterd, too
+		DisableCompression:  true, MaxIdleConnsPerHost: 1, ForceAttemptHTTP2: true,
 	}
 	return c, nil
 }

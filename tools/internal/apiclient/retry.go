@@ -95,6 +95,9 @@ func (c *Client) Call(ctx context.Context, verb, path string, in, out any) error
 	if c.follows && r.repeated && r.submitsJob() && isUnreached(err) {
 		return errAnswerLost.WithHint("gnt-job list on the master shows whether there is a job; the master could not be asked: %v", err)
 	}
+	if r.repeated {
+		return markSent(err)
+	}
 	return err
 }
 
@@ -114,6 +117,8 @@ func (c *Client) PollJob(ctx context.Context, path string, in, out any, own bool
 		err := c.CallOnce(ctx, &r)
 		switch code := cluster.CodeOf(err); {
 		case errors.As(err, new(*TunnelError)): // it has waited already
+		case errors.As(err, new(*frozenError)):
+			return markSent(err)
 		case code == cluster.CodeNoQuorum, code == cluster.CodeUnavailable, own && code == cluster.CodeNotFound:
 			c.switchCandidate()
 			return &retryableError{err, JobLimit, false}

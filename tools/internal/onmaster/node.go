@@ -5,8 +5,8 @@ import (
 	"net"
 
 	"rolekey/cluster"
-	"rolekey/internal/paths"
 	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/daemonsocket"
 )
 
 // RouteFunc returns the options and the destination with which ssh reaches a node from this one.
@@ -39,7 +39,7 @@ func (n nodeSearch) findMaster(ctx context.Context) (net.Conn, error) {
 }
 
 func (n nodeSearch) dialHere(ctx context.Context) (net.Conn, error) {
-	conn, err := paths.DialUnix(ctx, n.here.Layout.MasterdSock())
+	conn, err := daemonsocket.Dial(ctx, n.here.Layout.MasterdSock())
 	if err != nil {
 		return nil, n.here.ExplainSilence(ctx, err)
 	}

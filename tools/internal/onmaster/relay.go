@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/daemonsocket"
 )
 
 // RelayCommand is the word behind rolekey that runs a Relay.
@@ -52,7 +53,7 @@ func (r Relay) openMasterd(ctx context.Context) (greeting, net.Conn) {
 		g.InOffice = false
 		return g, nil
 	}
-	masterd, err := paths.DialUnix(ctx, r.Layout.MasterdSock())
+	masterd, err := daemonsocket.Dial(ctx, r.Layout.MasterdSock())
 	if err != nil {
 		g.InOffice = false
 		return g, nil

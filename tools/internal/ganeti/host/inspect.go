@@ -15,9 +15,9 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/buildinfo"
 	"rolekey/internal/finding/legacy"
-	"rolekey/internal/paths"
 	"rolekey/rpc"
 	"rolekey/tools/internal/checkreport"
+	"rolekey/tools/internal/daemonsocket"
 	"rolekey/tools/internal/ganeti"
 )
 
@@ -154,7 +154,7 @@ func (l *Local) runNodedCheck(ctx context.Context) (rpc.CheckReply, error) {
 func (l *Local) callNoded(ctx context.Context, verb, path string, req, resp any) error {
 	ctx, cancel := context.WithTimeout(ctx, shortCall/2)
 	defer cancel()
-	dial := func(ctx context.Context) (net.Conn, error) { return paths.DialUnix(ctx, l.layout.NodedSock()) }
+	dial := func(ctx context.Context) (net.Conn, error) { return daemonsocket.Dial(ctx, l.layout.NodedSock()) }
 	client := rpc.NewLocalClient(dial, 0, uint32(os.Geteuid()))
 	defer client.Close()
 	return client.Do(ctx, verb, path, req, resp)
