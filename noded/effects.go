@@ -61,7 +61,13 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 	if m.ssh.FindClientDelay(next) == 0 { // else upkeep does it
 		m.deriveClientFiles(ctx, next)
 	}
-	return errors.Join(m.finishRevoke(next), rootsErr, keysErr, sessionsErr, masterdErr, grantsErr)
+	ownErr := errors.Join(m.finishRevoke(next), rootsErr, keysErr, sessionsErr, grantsErr)
+	if ownErr == nil && masterdErr != nil {
+		m.awaitsMasterd.Store(next)
+	} else {
+		m.awaitsMasterd.Store(nil)
+	}
+	return errors.Join(ownErr, masterdErr)
 }
 
 func (m *member) deriveClientFiles(ctx context.Context, v *candmap.View) {

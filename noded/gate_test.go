@@ -125,7 +125,7 @@ func TestG4HungMasterdIsTold(t *testing.T) {
 	t.Cleanup(func() { close(hang) })
 	w.next(func(*candmap.Map) {})
 	ack := w.mustPush(first.member().id.Node)
-	if ack.Version != w.at() || !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.Contains(p, "did not confirm the map") }) {
+	if ack.Version != w.at() || !ack.OnlyMasterdLags || !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.Contains(p, "did not confirm the map") }) {
 		t.Errorf("ack %+v", ack)
 	}
 }

@@ -75,6 +75,9 @@ func (m *member) ack(a candmap.Ack) rpc.MapAck {
 		SSHUntil: m.sshUntil(), SSHMissing: m.role.SSHMissing(), Overruled: m.overruled.Get(), Missing: a.Missing, Enforced: a.Enforced,
 		PeopleUntil: m.ssh.PeopleUntil(), HoldsLevel: m.holdsLevel(),
 	}
+	if v := m.awaitsMasterd.Load(); v != nil {
+		r.OnlyMasterdLags = !a.Enforced && v.At() == a.Version
+	}
 	var problems fault.List
 	r.SSHCommand, problems = m.asked()
 	addFaults(&r, slices.Concat(a.Faults, problems, fault.MakeList(fault.SSHDRefuses, m.ssh.Warnings()...)))

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
@@ -74,6 +75,8 @@ type member struct {
 	offers   keysearch.Offers
 	accounts keysearch.Accounts
 	callers  callers
+
+	awaitsMasterd atomic.Pointer[candmap.View] // a view that is applied, except that masterd has not confirmed it
 }
 
 // newMember opens what the node folder holds, and listens. Its end is close, or that of

@@ -114,6 +114,8 @@ type MapAck struct {
 	// KeysProblem says why the node cannot write root's authorized keys, even if it has nothing
 	// to write at present. It is sent only to candidates.
 	KeysProblem string `json:"keys_problem,omitempty"`
+	// OnlyMasterdLags says that all of the node enforces the map, also sshd, except for its masterd.
+	OnlyMasterdLags bool `json:"only_masterd_lags,omitempty"`
 	// Denied names the people whom local root denies. It is sent only to candidates.
 	Denied []string `json:"denied,omitempty"`
 	// Time is the node's wall clock. It is sent only to candidates, and not by releases before 0.5.0.

@@ -63,6 +63,16 @@ func (c Contact) isAwaited() bool { return !c.isGivenUp() || c.refused && c.slow
 // enforcesMap reports whether the node enforces the whole map that it holds.
 func (c Contact) enforcesMap() bool { return c.Ack.EnforcesMap() }
 
+// enforcesKeys reports whether noded and sshd follow a map or a newer one, whatever masterd does.
+func (c Contact) enforcesKeys(at cluster.Version) bool {
+	return !at.Newer(c.Ack.Version) && (c.enforcesMap() || c.Ack.OnlyMasterdLags)
+}
+
+// lagsOnlyInMasterd reports whether the node has stored a map, and nothing but its masterd lacks it.
+func (c Contact) lagsOnlyInMasterd(at cluster.Version) bool {
+	return c.Ack.OnlyMasterdLags && c.Ack.Durable && !at.Newer(c.Ack.Version)
+}
+
 // isBehind reports whether the node holds an older map, lacks roster documents, or does not enforce
 // all of its map.
 func (c Contact) isBehind(at cluster.Version) bool {
@@ -141,6 +151,8 @@ func (c Contact) explainLag(at cluster.Version) (code, text string) {
 		return string(c.code), c.Err
 	case at.Newer(c.Ack.Version):
 		return "", sanitizeText(strings.Join(append([]string{"it still follows map " + c.Ack.Version.String()}, c.Ack.Faults.ListTexts()...), "; "))
+	case c.Ack.OnlyMasterdLags:
+		return "", "sshd follows the map, but " + describeFaults(c.Ack)
 	}
 	return "", describeFaults(c.Ack)
 }
@@ -298,7 +310,7 @@ func (l *Leader) listPeopleExpiry(o Outcome) map[string]time.Time {
 	st, out := l.cfg.Raft.State(), map[string]time.Time{}
 	records := readLeaseRecords(st, o)
 	for _, id := range o.missed {
-		if n := st.Node(id); n != nil {
+		if n := st.Node(id); n != nil && !l.Contact(id).lagsOnlyInMasterd(l.getPublishedMap().At()) {
 			end := l.push.contacts.findPeopleExpiry(id, st.Params, l.now())
 			for _, longer := range records.ListLongerLeases(l.push.contacts.getContact(id).Ack.Version) {
 				end = pickLater(end, longer.People)

@@ -256,6 +256,9 @@ func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
 			u := l.push.contacts.describeUnreachable(n, st.Params, l.now())
 			extendSSHExpiry(&u, records.ListLongerLeases(c.Ack.Version))
 			stateEnds(&u, margins.FindMargin(id))
+			if c.lagsOnlyInMasterd(l.getPublishedMap().At()) {
+				u.SSHUntil = stampTime(c.At)
+			}
 			u.Code, u.Answer = c.explainLag(l.getPublishedMap().At())
 			out = append(out, u)
 			l.cfg.Log.Warn("a node has not confirmed the map", zap.String("of", string(n.Name)), zap.Stringer("confirmed", c.Ack.Version),

@@ -62,3 +62,20 @@ func TestG4AnswerIsNotEnforcement(t *testing.T) {
 		}
 	})
 }
+
+// A node whose masterd is frozen has not confirmed the map, but its sshd refuses the revoked keys.
+func TestFrozenMasterdLeavesNoKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lab := labOf(t, 1, 120)
+		l, id := newReign(t, lab).l, statetest.ID(2)
+		ack := rpc.MapAck{Version: lab.S.Head().Version, Durable: true, OnlyMasterdLags: true, Faults: fault.MakeList(fault.NotApplied, "no answer")}
+		l.push.contacts.noteAnswer(id, ack, l.now(), 0)
+		if got := l.observeAccess().Nodes[id]; !got.Enforces || got.Problem != "" {
+			t.Errorf("the list takes the node for %+v", got)
+		}
+		s := worker{l: l}.summarizeOutcome(Outcome{missed: []cluster.NodeID{id}})
+		if s.HasConfirmed(id) || len(s.PeopleUntil) > 0 || s.Unreachable[0].SSHUntil.After(l.now()) {
+			t.Errorf("a job is told %+v", s)
+		}
+	})
+}

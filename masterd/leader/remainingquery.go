@@ -84,7 +84,7 @@ func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q 
 // and reports whether the node answers. A node that has failed before gets little time.
 func (l *Leader) contactNode(ctx context.Context, n *state.Node) bool {
 	c, held := l.push.contacts.getContact(n.UUID), l.getPublishedMap()
-	if c.Failures == 0 && !held.At().Newer(c.Ack.Version) && c.enforcesMap() && !c.Ack.MasterdLocked {
+	if c.Failures == 0 && c.enforcesKeys(held.At()) && !c.Ack.MasterdLocked {
 		return true
 	}
 	if c.Failures > 0 || n.Flags.Offline && c.At.IsZero() {

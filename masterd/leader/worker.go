@@ -90,7 +90,7 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 func (w worker) summarizeOutcome(o Outcome) engine.Spread {
 	s := engine.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
 	if len(o.missed) > 0 {
-		s.Allowance = w.l.FindMargins().Common.Allowance
+		s.Allowance, s.HasConfirmed = w.l.FindMargins().Common.Allowance, w.hasConfirmed
 	}
 	s.NotAskingNodes = listNotAsking(w.State(), o.acks)
 	s.Faults = map[cluster.Name]fault.List{}
@@ -100,6 +100,12 @@ func (w worker) summarizeOutcome(o Outcome) engine.Spread {
 		}
 	}
 	return s
+}
+
+// hasConfirmed reports whether a node has stored the newest map and enforces it.
+func (w worker) hasConfirmed(node cluster.NodeID) bool {
+	c := w.l.Contact(node)
+	return c.Ack.Durable && !c.isBehind(w.State().Head().Version)
 }
 
 // Dismiss implements engine.Master. The roster does not list the node any more, so its address

@@ -45,6 +45,8 @@ type operationState struct {
 	Rejoining    string              // the node that is being added again, which may not follow the newest map
 	AdjustSpread func(Spread) Spread // corrects the times in a report; may be nil
 
+	hasSkippedWork bool // unreachable nodes have missed more than the map
+
 	counted bool        // the operation has reported which nodes have the newest map
 	idle    *hooks.Idle // of the pre phase of the hooks; nil: an earlier master ran it
 }

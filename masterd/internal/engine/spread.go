@@ -33,6 +33,8 @@ type Spread struct {
 	Allowance time.Duration
 	// Faults are those that nodes have sent with their confirmation.
 	Faults map[cluster.Name]fault.List
+	// HasConfirmed reports, without I/O, whether a node follows the newest map by now. It may be nil.
+	HasConfirmed func(cluster.NodeID) bool
 }
 
 // ConfirmMap reports the nodes that do not follow the newest map yet.
@@ -126,6 +128,32 @@ func (r *Run) recordUnreachable(s Spread) {
 	r.LastSpread = s
 	for _, note := range s.Notes {
 		r.ReportWarning("overruled", nil, legacy.TrimNotePrefix(note))
+	}
+}
+
+// RecordLateServices replaces the list of unreachable nodes with one that is about their services,
+// too. A later confirmation of the map proves nothing about those.
+func (r *Run) RecordLateServices(list []state.Unreachable) {
+	r.Update.Unreachable, r.hasSkippedWork = &list, true
+}
+
+// ClearConfirmed takes the nodes off the list of unreachable ones that have confirmed the map since,
+// and for which the job has a proof of the effect.
+func (r *Run) ClearConfirmed(isProved func(*state.Node) bool) {
+	if r.LastSpread.HasConfirmed == nil || r.hasSkippedWork {
+		return
+	}
+	left, cleared := []state.Unreachable{}, []string{}
+	for _, u := range r.ListUnreachable() {
+		if n := r.State().NodeByName(cluster.Name(u.Node)); n != nil && r.LastSpread.HasConfirmed(n.UUID) && isProved(n) {
+			cleared = append(cleared, u.Node)
+		} else {
+			left = append(left, u)
+		}
+	}
+	if len(cleared) > 0 {
+		r.Update.Unreachable = &left
+		r.Update.Progress = append(r.Update.Progress, "confirmed at a later attempt: "+strings.Join(LimitNames(cleared, maxOfflineNamed), ", "))
 	}
 }
 

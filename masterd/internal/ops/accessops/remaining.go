@@ -35,7 +35,23 @@ func RecordRemaining(ctx context.Context, r *engine.Run) error {
 			reportReceipt(r, opcode.ParseRequest(raw))
 		}
 	}
+	r.ClearConfirmed(func(n *state.Node) bool { return isProvedOn(r, n, list) })
 	return r.Update.SetRemaining(list, r.State().FeatureLevel)
+}
+
+// isProvedOn reports whether the list of remaining access speaks for all that the job does on a node,
+// and has nothing there. A node that loses a role has more to do than to follow the map.
+func isProvedOn(r *engine.Run, n *state.Node, list remaining.List) bool {
+	for _, raw := range r.Job.Ops {
+		if request := opcode.ParseRequest(raw); request.TakesRole() {
+			if id, _ := resolveNode(r.State(), request.Node); id == n.UUID {
+				return false
+			}
+		} else if !opcode.ChangesPeople(opcode.ID(raw)) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(list, func(e remaining.Entry) bool { return e.Node == n.Name && e.Severity != remaining.Listed })
 }
 
 // isInEffect reports whether an operation has succeeded, or has failed after its commit.

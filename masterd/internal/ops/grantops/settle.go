@@ -83,7 +83,7 @@ func warnOfUnpublished(r *engine.Run, before, s *state.State) {
 	for _, id := range rotation.ListHolders(s) {
 		list = addUnreachable(list, s.Node(id), "its services keep the revocation lists from before the recovery", nil, now)
 	}
-	r.Update.Unreachable = &list
+	r.RecordLateServices(list)
 	r.Report(finding.Finding{
 		Code: "revocations-held", Text: "since the recovery, no revocation reaches the services, so they accept the revoked certificates", Until: &until, Advisory: true,
 		Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster renew-crypto --new-service-authorities --now").WithCondition("to replace the authorities, which interrupts the services")},
@@ -139,7 +139,7 @@ func (g *servicesWait) reportMissed(nodes []*state.Node) {
 		g.AddPhaseProgress("services", asked, missed)
 	}
 	if len(missed) > 0 {
-		g.Update.Unreachable = &list
+		g.RecordLateServices(list)
 	}
 }
 
