@@ -52,6 +52,9 @@ type GrantCSR struct {
 // GrantCertsReply has the certificates in the order of the requests, in DER.
 type GrantCertsReply struct {
 	Certificates [][]byte `json:"certificates"`
+	// Time is that of the master. Releases up to 0.4.0 send none, and answer a repeated request with the
+	// same certificates even if those are dated ahead.
+	Time time.Time `json:"time,omitzero"`
 }
 
 // GrantsSettleRequest asks a node whether its services have what the map says. The node

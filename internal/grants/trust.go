@@ -30,6 +30,14 @@ type Revocations struct {
 	Serials []Serial  `json:"serials"` // sorted
 }
 
+// Backdate is how much earlier than their making certificates and lists become valid. The clocks of
+// some machines are slow, and a server whose list is not yet valid refuses everybody.
+const Backdate = time.Hour
+
+// IsDatedAhead reports whether a certificate or list that was made at a date must be made again,
+// because it is not valid now, or leaves too little of Backdate for slower clocks.
+func IsDatedAhead(made, now time.Time) bool { return made.Sub(now) > Backdate/2 }
+
 var errSerial = errors.New("serial number: want 32 lower-case hex digits")
 
 // Serial is the serial number of a certificate: 16 bytes, whose first bit is zero.

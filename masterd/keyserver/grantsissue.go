@@ -56,7 +56,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 	if repeated {
 		issued = nil
 	}
-	return rpc.GrantCertsReply{Certificates: ders}, issued, err
+	return rpc.GrantCertsReply{Certificates: ders, Time: candmap.Stamp(s.now())}, issued, err
 }
 
 // busy does work that takes the time of a processor. Some of them stay free for raft, whatever
@@ -169,10 +169,11 @@ func errListChanged(n *state.Node) error {
 }
 
 // answers reports whether the node's newest issue was for this very order. After half of a
-// lifetime the same keys get new certificates.
+// lifetime the same keys get new certificates, and also if that issue is dated ahead.
 func (o *order) answers(n *state.Node, now time.Time) bool {
 	i := n.Issued
-	return i != nil && i.Incarnation == n.Incarnation && i.Request == o.digest && i.List == o.listed && now.Sub(i.Time).Abs() < o.shortest/2
+	return i != nil && i.Incarnation == n.Incarnation && i.Request == o.digest && i.List == o.listed &&
+		now.Sub(i.Time) < o.shortest/2 && !grants.IsDatedAhead(i.Time, now)
 }
 
 // sign signs the certificates of the node's newest issue. It reads the state once more: the

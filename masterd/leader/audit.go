@@ -28,6 +28,8 @@ func (c committed) buildEvent() (audit.Event, bool) {
 		return e, recorded
 	}
 	switch b := c.body.(type) {
+	case state.Tick:
+		return e, !c.result.Version.IsZero()
 	case state.AdmissionSpent:
 		e.Act, e.Target = audit.AdmissionSpent, b.ID.String()
 	case state.NodeAdmit:

@@ -69,6 +69,7 @@ type Leader struct {
 
 	newestRequest atomic.Pointer[mapRequest] // of the last map that this master committed
 
+	running  runningClock
 	restarts restartQueues
 	workLocks
 	admissions admissions

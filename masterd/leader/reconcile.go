@@ -21,7 +21,7 @@ const reconcilePause = time.Second
 // older one, and certificates to candidates that lack them.
 func (l *Leader) runReconciler(ctx context.Context) error {
 	for {
-		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.ensureCredentials, l.promoteAgain, l.ensureIsolation, l.archiveJobs)
+		l.runEach(ctx, l.replaceMisdated, l.replaceForNodes, l.publishHead, l.updateLagging, l.commitTick, l.ensureCredentials, l.promoteAgain, l.ensureIsolation, l.archiveJobs)
 		if err := wake.Pause(ctx, l.chooseReconcilePause(), l.wake); err != nil {
 			return err
 		}

@@ -95,7 +95,7 @@ func judgeFreshness(e *state.Entitlement, c *state.PersonCertificate, now time.T
 	isTrusted := slices.ContainsFunc(e.Authority.Roots, func(r state.GrantRoot) bool { return cluster.DigestOf(r.Cert) == c.Root })
 	isOld := c.Until.Sub(now) < life/3 && next.Until.After(c.Until)
 	switch {
-	case !c.IsValid(now) || !isTrusted:
+	case !c.IsValid(now) || !isTrusted || c.Issued.Sub(now) > grants.Backdate:
 		return wire.CertificateVoid
 	case isOld || c.Root != next.Root || life > e.Grant.Certificate.Lifetime():
 		return wire.CertificateDue

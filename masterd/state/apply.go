@@ -18,6 +18,7 @@ type Meta struct {
 	Actor     string
 	Person    string // who is behind the actor; empty: not known
 	RequestID string
+	Running   time.Duration // see RunningTime.Total; zero: that of the state
 }
 
 // Result is the result of a command. It is the same on every replica.
@@ -46,6 +47,9 @@ func Propose(s *State, kind string, body any, meta Meta) (Command, error) {
 	c := Command{
 		V: commandFormat, Kind: kind, Time: candmap.Stamp(meta.Time),
 		Actor: clip(meta.Actor, MaxActor), RequestID: clip(meta.RequestID, MaxRequestID), Body: raw,
+	}
+	if s.FeatureLevel >= clocks.Level {
+		c.Running = meta.Running
 	}
 	d, cerr := s.step(c)
 	if cerr != nil {
@@ -101,9 +105,11 @@ func (s *State) step(c Command) (*draft, *cluster.Error) {
 	}
 	copied := *s
 	d := &draft{State: &copied, now: c.Time, actor: c.Actor, requestID: c.RequestID}
+	d.advanceRunningTime(c.Running)
 	if err := b.apply(d); err != nil {
 		return nil, asError(err)
 	}
+	d.startRunningDate()
 	if err := d.deriveMap(s); err != nil {
 		return nil, asError(err)
 	}

@@ -78,7 +78,7 @@ func (c *grantsWire) apply(d *draft) error {
 	before := *d.State
 	d.ownGrants()
 	g := d.Grants
-	g.move(&c.Config, d.lastEnd(), d.now)
+	d.moveGrants(&c.Config)
 	g.Text, g.Config, g.catalog, d.mapped = c.Text, c.Config, nil, true
 	g.Renewals = dropRecords(g.Renewals, func(r GrantRenewal) bool { return g.Config.Grant(r.Grant) == nil })
 	if err := g.followAuthorities(c.New, d.now); err != nil {
@@ -103,8 +103,9 @@ func (s *State) lastEnd() time.Time {
 	return last
 }
 
-// move remembers the authorities that grants had before, until their last certificate ends.
-func (g *Grants) move(next *grants.Config, until, now time.Time) {
+// moveGrants remembers the authorities that grants had before, until their last certificate ends.
+func (d *draft) moveGrants(next *grants.Config) {
+	g, until, keep := d.Grants, d.lastEnd(), d.findLastKeep()
 	moved := slices.Clone(g.Moved)
 	for _, old := range g.Config.Grants {
 		n := next.Grant(old.Name)
@@ -112,9 +113,9 @@ func (g *Grants) move(next *grants.Config, until, now time.Time) {
 			continue // nothing was moved, or what was issued is revoked
 		}
 		moved = slices.DeleteFunc(moved, func(m MovedGrant) bool { return m.Grant == old.Name && m.Authority == old.Certificate.Authority })
-		moved = append(moved, MovedGrant{old.Name, old.Certificate.Authority, until})
+		moved = append(moved, MovedGrant{old.Name, old.Certificate.Authority, until, keep})
 	}
-	g.Moved = slices.DeleteFunc(moved, func(m MovedGrant) bool { return !now.Before(m.Until) })
+	g.Moved = slices.DeleteFunc(moved, func(m MovedGrant) bool { return d.mayPrune(m.Until, m.Keep, d.now) })
 }
 
 // followAuthorities keeps the authorities that the description names, and adds new ones.
@@ -244,9 +245,10 @@ func (c *GrantIssue) apply(d *draft) error {
 	}
 	next := &Issued{Incarnation: old.Incarnation, Number: c.Number, Time: d.now, Request: c.Request, List: c.List}
 	if old.Issued != nil && old.Issued.Incarnation == old.Incarnation {
-		next.Live = slices.DeleteFunc(slices.Clone(old.Issued.Live), func(s IssuedSpan) bool { return !d.now.Before(s.Until) })
+		next.Live = slices.DeleteFunc(slices.Clone(old.Issued.Live), func(s IssuedSpan) bool { return d.mayPrune(s.Until, s.Keep, d.now) })
 	}
-	next.add(IssuedSpan{c.Number, c.Number, c.Until, c.Until})
+	next.add(IssuedSpan{c.Number, c.Number, c.Until, c.Until, d.computeKeep(c.Until.Sub(d.now))})
+	d.limitIssues(next)
 	if next.live() > maxLive {
 		return cluster.Errorf(cluster.CodeBusy, "node %s has asked for certificates %d times, and those are still valid", old.Name, maxLive).
 			WithHint("it gets more when some of them have expired; look for the reason in the log of its noded")
@@ -278,7 +280,7 @@ func (i *Issued) add(s IssuedSpan) {
 
 // join returns the span of two neighbors.
 func (s IssuedSpan) join(next IssuedSpan) IssuedSpan {
-	out := IssuedSpan{s.From, next.To, s.First, s.Until}
+	out := IssuedSpan{s.From, next.To, s.First, s.Until, joinKeeps(s.Keep, next.Keep)}
 	if next.First.Before(out.First) {
 		out.First = next.First
 	}

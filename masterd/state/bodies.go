@@ -50,6 +50,7 @@ const (
 	KindPersonIssue        = "person-issue"
 	KindGrantsConfirm      = "grants-confirm"
 	KindGrantRenewal       = "grant-renewal"
+	KindTick               = "tick"
 	KindRestartTurn        = "restart-turn"
 	KindRestartOverride    = "restart-override"
 	KindAuthorities        = "grant-authorities"
@@ -103,6 +104,7 @@ var kinds = map[string]func([]byte) (body, error){
 	KindPersonIssue:        reader[PersonIssue](),
 	KindGrantsConfirm:      reader[GrantsConfirm](),
 	KindGrantRenewal:       reader[GrantRenewal](),
+	KindTick:               reader[Tick](),
 	KindRestartTurn:        reader[RestartTurnChange](),
 	KindRestartOverride:    reader[RestartOverrideChange](),
 	KindAuthorities:        reader[authoritiesWire](),

@@ -25,6 +25,7 @@ type Command struct {
 	RequestID string
 	Body      json.RawMessage // canonical; may hold secrets
 	Map       []byte          // payload of the resulting map; empty if the map does not change
+	Running   time.Duration   // see RunningTime.Total
 }
 
 // wireCommand is the encoded form of Command.
@@ -36,6 +37,7 @@ type wireCommand struct {
 	RequestID string          `json:"request_id"`
 	Body      json.RawMessage `json:"body"`
 	Map       []byte          `json:"map"`
+	Running   time.Duration   `json:"running,omitempty"`
 }
 
 // Format implements fmt.Formatter. It omits the body, which may contain secrets.

@@ -25,7 +25,7 @@ func (d *draft) adoptGrants(newest *candmap.Roster) {
 	for _, r := range newest.Nodes() {
 		n := d.Nodes[r.UUID] // a copy, made by adoptNode
 		if d.Grants != nil && (n.Issued == nil || n.Issued.Incarnation != n.Incarnation) {
-			n.Issued = n.skipIssues(until).Issued
+			n.Issued = n.skipIssues(until, d.computeKeep(until.Sub(d.now))).Issued
 		}
 		wasHeld := !n.HeldGrants.IsZero()
 		n.HeldGrants, n.KeepsRevoked = cluster.Digest{}, !r.Grants.IsZero() && (n.KeepsRevoked || r.Flags.Offline)
@@ -66,7 +66,7 @@ func (s *State) skipIssues(now time.Time) *State {
 	out.Grants = s.assumePersonIssues(now)
 	out.Nodes = make(map[cluster.NodeID]*Node, len(s.Nodes))
 	for id, n := range s.Nodes {
-		out.Nodes[id] = n.skipIssues(until)
+		out.Nodes[id] = n.skipIssues(until, s.computeKeep(until.Sub(now)))
 	}
 	return &out
 }
@@ -82,13 +82,13 @@ func (g *Grants) longestEnd(now time.Time) time.Time {
 	return now.Add(longest)
 }
 
-func (n *Node) skipIssues(until time.Time) *Node {
+func (n *Node) skipIssues(until time.Time, keep time.Duration) *Node {
 	next := Issued{Incarnation: n.Incarnation}
 	if n.Issued != nil && n.Issued.Incarnation == n.Incarnation {
 		next = *n.Issued
 		next.Live = slices.Clone(next.Live)
 	}
-	next.add(IssuedSpan{next.Number + 1, next.Number + unknownIssues, until, until})
+	next.add(IssuedSpan{next.Number + 1, next.Number + unknownIssues, until, until, keep})
 	next.Number += unknownIssues
 	next.Request = cluster.Digest{}
 	out := *n

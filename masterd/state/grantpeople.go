@@ -22,6 +22,7 @@ type PersonCertificate struct {
 	Terms   cluster.Digest `json:"terms"` // see PersonGrant
 	Issued  time.Time      `json:"issued"`
 	Until   time.Time      `json:"until"`
+	Keep    time.Duration  `json:"keep,omitempty"` // the same in running time
 	Revoked time.Time      `json:"revoked,omitzero"`
 }
 

@@ -8,6 +8,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
+	"rolekey/internal/grants"
 )
 
 // Limits of the certificates of people. Each one is a commit, a record, and perhaps an entry in a
@@ -43,12 +45,19 @@ func (c *PersonIssue) apply(d *draft) error {
 		return err
 	}
 	d.ownGrants()
-	d.Grants.People = append(selectUnexpired(d.Grants.People, d.now), *cert)
+	d.Grants.People = append(d.prunePeople(), d.addKeep(*cert))
 	return nil
 }
 
-func selectUnexpired(list []PersonCertificate, now time.Time) []PersonCertificate {
-	return selectRecords(list, func(c PersonCertificate) bool { return now.Before(c.Until) })
+// addKeep completes the record of a certificate that is issued now.
+func (s *State) addKeep(c PersonCertificate) PersonCertificate {
+	c.Keep = s.computeKeep(c.Until.Sub(c.Issued))
+	return c
+}
+
+// prunePeople returns a new list of the certificates that may be valid.
+func (d *draft) prunePeople() []PersonCertificate {
+	return selectRecords(d.Grants.People, func(c PersonCertificate) bool { return !d.mayPrune(c.Until, c.Keep, d.now) })
 }
 
 // CheckRevocable fails while revocations cannot reach the nodes.
@@ -83,7 +92,8 @@ func (d *draft) checkPersonLimits(next *PersonCertificate) error {
 		if c.Person != next.Person || c.IsAssumed() {
 			continue
 		}
-		if c.Grant == next.Grant && c.IsValid(d.now) {
+		isNotYetValid := d.FeatureLevel >= clocks.Level && c.Issued.Sub(d.now) > grants.Backdate
+		if c.Grant == next.Grant && c.IsValid(d.now) && !isNotYetValid {
 			ends = append(ends, c.Until)
 		}
 		if d.now.Sub(c.Issued).Abs() < personIssueWindow {
@@ -110,14 +120,14 @@ func (d *draft) followPeople() error {
 	if len(d.Grants.People) == 0 {
 		return nil
 	}
-	people, lost := selectUnexpired(d.Grants.People, d.now), map[string][]Revoked{} // by authority
+	people, lost := d.prunePeople(), map[string][]Revoked{} // by authority
 	for i := range people {
 		c := &people[i]
 		if !c.Revoked.IsZero() || d.mayHold(c) {
 			continue
 		}
 		if c.Revoked = d.now; !c.IsAssumed() {
-			lost[c.Authority] = append(lost[c.Authority], Revoked{c.Serial, c.Until})
+			lost[c.Authority] = append(lost[c.Authority], Revoked{c.Serial, c.Until, c.Keep})
 		}
 	}
 	d.ownGrants()
@@ -128,8 +138,13 @@ func (d *draft) followPeople() error {
 	return nil
 }
 
+// mayHold judges a certificate that has expired by date as of its issue, so a wrong date revokes nothing.
 func (d *draft) mayHold(c *PersonCertificate) bool {
-	e, err := d.FindEntitlement(c.Person, c.Grant, d.now)
+	at := d.now
+	if !at.Before(c.Until) {
+		at = c.Issued
+	}
+	e, err := d.FindEntitlement(c.Person, c.Grant, at)
 	return err == nil && e.allows(c)
 }
 

@@ -90,7 +90,7 @@ func (s *State) assumePersonIssues(now time.Time) *Grants {
 	g.People = slices.Clip(g.People)
 	for _, p := range s.ListPersonGrants() {
 		if e, err := s.FindEntitlement(p.Person, p.Grant.Name, now); err == nil {
-			g.People = append(g.People, e.PlanCertificate(now))
+			g.People = append(g.People, s.addKeep(e.PlanCertificate(now)))
 		}
 	}
 	return &g

@@ -84,7 +84,7 @@ func (c *authoritiesWire) apply(d *draft) error {
 func (c *authoritiesWire) changeAll(d *draft) error {
 	last := d.lastEnd()
 	for i := range d.Grants.Authorities {
-		if err := c.change(&d.Grants.Authorities[i], d.FeatureLevel, last, d.now); err != nil {
+		if err := c.change(d, &d.Grants.Authorities[i], last); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func (c *authoritiesWire) changeAll(d *draft) error {
 
 // change takes a step as LevelGrants defines it. Logs of that level are replayed, so a next root
 // displaces the oldest one if there is no room. The master does not ask for that.
-func (c *authoritiesWire) change(a *GrantAuthority, level int, last, now time.Time) error {
+func (c *authoritiesWire) change(d *draft, a *GrantAuthority, last time.Time) error {
 	a.Roots = slices.Clone(a.Roots)
 	switch c.Step {
 	case AuthoritiesPrepare, AuthoritiesReplace:
@@ -141,6 +141,6 @@ func (c *authoritiesWire) change(a *GrantAuthority, level int, last, now time.Ti
 	default:
 		return badFormat("authorities: unknown step %.40q", c.Step)
 	}
-	a.bump(level, now)
+	d.bumpList(a)
 	return nil
 }

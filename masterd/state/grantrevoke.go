@@ -24,6 +24,7 @@ func (d *draft) followGrants(before *State) error {
 	}
 	if d.ownsGrants {
 		d.shareRevocations()
+		d.limitRevoked()
 		d.Grants.trust = d.Grants.Trust().Digest()
 	}
 	return d.checkRevoked(before)
@@ -32,15 +33,19 @@ func (d *draft) followGrants(before *State) error {
 // checkRevoked refuses a description that would revoke more certificates than nodes can get
 // in one answer. Nothing else may be refused for this reason.
 func (d *draft) checkRevoked(before *State) error {
-	sum := 0
-	for _, a := range d.Grants.Authorities {
-		sum += len(a.Revoked)
-	}
+	sum := d.Grants.countRevoked()
 	if sum <= MaxRevoked || d.GrantsText() == before.GrantsText() {
 		return nil
 	}
 	return conflict("this would revoke %d certificates, and the limit is %d", sum, MaxRevoked).
 		WithHint("also remove the line [authority.NAME]: then all its certificates end at once, and the lists stay short. Other grants need another authority")
+}
+
+func (g *Grants) countRevoked() (sum int) {
+	for _, a := range g.Authorities {
+		sum += len(a.Revoked)
+	}
+	return sum
 }
 
 // revokeLost revokes the certificates of all nodes for grants that they have lost.
@@ -62,7 +67,7 @@ func (d *draft) revokeLost(before *State) {
 			known[s] = items
 		}
 		for _, i := range items {
-			serials := node.Issued.serials(id, i.Name, d.now)
+			serials := d.listSerials(node, i.Name)
 			issuers := d.Grants.issuersOf(i)
 			d.noteLostGrant(node.Name, i.Name, serials, before.Grants.listIssuingRoots(issuers...))
 			for _, name := range issuers {
@@ -107,12 +112,12 @@ func (d *draft) revoke(authority string, serials []Revoked) {
 	}
 	d.ownGrants()
 	a := d.Grants.Authority(authority)
-	all := slices.DeleteFunc(slices.Concat(a.Revoked, serials), func(r Revoked) bool { return !d.now.Before(r.Until) })
+	all := slices.DeleteFunc(slices.Concat(a.Revoked, serials), func(r Revoked) bool { return d.mayPrune(r.Until, r.Keep, d.now) })
 	slices.SortFunc(all, func(x, y Revoked) int { // of equal serials, the one that counts longest comes first
-		return cmp.Or(slices.Compare(x.Serial[:], y.Serial[:]), y.Until.Compare(x.Until))
+		return cmp.Or(slices.Compare(x.Serial[:], y.Serial[:]), y.Until.Compare(x.Until), cmp.Compare(resolveKeep(y.Keep), resolveKeep(x.Keep)))
 	})
 	a.Revoked = slices.CompactFunc(all, func(x, y Revoked) bool { return x.Serial == y.Serial })
-	a.bump(d.FeatureLevel, d.now)
+	d.bumpList(a)
 }
 
 // shareRevocations adds what an authority has revoked to the list of each one whose grants also trust it.
@@ -125,7 +130,7 @@ func (d *draft) shareRevocations() {
 			if own == nil || other == nil {
 				continue
 			}
-			missing := selectRecords(other.Revoked, func(r Revoked) bool { return d.now.Before(r.Until) && !own.HasRevoked(r.Serial) })
+			missing := selectRecords(other.Revoked, func(r Revoked) bool { return !d.mayPrune(r.Until, r.Keep, d.now) && !own.HasRevoked(r.Serial) })
 			d.revoke(own.Name, missing)
 			again = again || len(missing) > 0
 		}
@@ -138,20 +143,25 @@ func (a *GrantAuthority) HasRevoked(serial grants.Serial) bool {
 	return ok
 }
 
-// bump marks a new list of revoked certificates.
-func (a *GrantAuthority) bump(level int, now time.Time) {
-	if level >= LevelVerbatim {
+// bumpList marks a new list of revoked certificates. After a jump ahead, it is dated just after the
+// last one, so that services accept it whichever date is right.
+func (d *draft) bumpList(a *GrantAuthority) {
+	if d.FeatureLevel >= LevelVerbatim {
 		a.Number += dailyLists
 	}
 	a.Number++
-	a.Updated = now.Truncate(time.Second)
+	date := d.now
+	if grants.IsDatedAhead(date, d.LimitDate(date)) {
+		date = chooseEarlier(date, a.Updated.Add(time.Second))
+	}
+	a.Updated = date.Truncate(time.Second)
 }
 
-// serials lists the certificates of a grant that may be valid.
-func (i *Issued) serials(node cluster.NodeID, grant string, now time.Time) (out []Revoked) {
-	for _, span := range i.Live {
-		for n := span.From; n <= span.To && now.Before(span.Until); n++ {
-			out = append(out, Revoked{grants.SerialOf(node, i.Incarnation, n, grant), span.Until})
+// listSerials lists the certificates of a grant that may be valid.
+func (d *draft) listSerials(node *Node, grant string) (out []Revoked) {
+	for _, span := range node.Issued.Live {
+		for n := span.From; n <= span.To && !d.mayPrune(span.Until, span.Keep, d.now); n++ {
+			out = append(out, Revoked{grants.SerialOf(node.UUID, node.Incarnation, n, grant), span.Until, span.Keep})
 		}
 	}
 	return out

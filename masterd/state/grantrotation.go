@@ -121,7 +121,7 @@ func (c *authoritiesWire) changeOne(d *draft) error {
 		return conflict("since a recovery it is not sure what the nodes trust")
 	}
 	a.noteLeftBehind(c.Only.LeftBehind)
-	return c.change(a, d.FeatureLevel, d.lastEnd(), d.now)
+	return c.change(d, a, d.lastEnd())
 }
 
 // makeRoom removes a next root, which has issued nothing. Services may use any other one.

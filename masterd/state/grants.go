@@ -60,6 +60,7 @@ type GrantRoot struct {
 type Revoked struct {
 	Serial grants.Serial `json:"serial"`
 	Until  time.Time     `json:"until"`
+	Keep   time.Duration `json:"keep,omitempty"` // the same in running time
 }
 
 // GrantValue is a secret or a file that grants name.
@@ -82,9 +83,10 @@ const (
 
 // MovedGrant is a grant that had another authority before.
 type MovedGrant struct {
-	Grant     string    `json:"grant"`
-	Authority string    `json:"authority"`
-	Until     time.Time `json:"until"`
+	Grant     string        `json:"grant"`
+	Authority string        `json:"authority"`
+	Until     time.Time     `json:"until"`
+	Keep      time.Duration `json:"keep,omitempty"` // the same in running time
 }
 
 // Issued counts the issues of certificates to a node. One issue covers all certificates that
@@ -100,10 +102,11 @@ type Issued struct {
 
 // IssuedSpan is a row of issues whose last certificate ends at a time.
 type IssuedSpan struct {
-	From  uint64    `json:"from"`
-	To    uint64    `json:"to"`
-	First time.Time `json:"first"` // when the first of its issues ends
-	Until time.Time `json:"until"` // when the last one ends
+	From  uint64        `json:"from"`
+	To    uint64        `json:"to"`
+	First time.Time     `json:"first"`          // when the first of its issues ends
+	Until time.Time     `json:"until"`          // when the last one ends
+	Keep  time.Duration `json:"keep,omitempty"` // the same in running time
 }
 
 // Value returns a secret or file, or nil.

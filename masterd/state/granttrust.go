@@ -40,9 +40,9 @@ func (c *authoritiesWire) adoptTrust(d *draft) error {
 		if theirs := c.Newest.Authority(a.Name); theirs != nil {
 			until := d.now.Add(grants.MaxLifetime) // the lifetimes of the lost history are not known
 			a.adoptRoots(theirs.Roots, until)
-			a.adoptRevoked(theirs.Revoked, until)
-			a.bump(d.FeatureLevel, d.now)
-		} else if err := replace.change(a, d.FeatureLevel, time.Time{}, d.now); err != nil {
+			a.adoptRevoked(theirs.Revoked, until, d.computeKeep(grants.MaxLifetime))
+			d.bumpList(a)
+		} else if err := replace.change(d, a, time.Time{}); err != nil {
 			return err
 		}
 	}
@@ -70,12 +70,12 @@ func (a *GrantAuthority) adoptRoots(trusted [][]byte, ends time.Time) {
 }
 
 // adoptRevoked adds the certificates that the nodes know to be revoked.
-func (a *GrantAuthority) adoptRevoked(theirs grants.Revocations, until time.Time) {
+func (a *GrantAuthority) adoptRevoked(theirs grants.Revocations, until time.Time, keep time.Duration) {
 	bySerial := func(x, y Revoked) int { return slices.Compare(x.Serial[:], y.Serial[:]) }
 	all := slices.Clone(a.Revoked)
 	for _, serial := range theirs.Serials {
 		if _, known := slices.BinarySearchFunc(a.Revoked, Revoked{Serial: serial}, bySerial); !known {
-			all = append(all, Revoked{serial, until})
+			all = append(all, Revoked{serial, until, keep})
 		}
 	}
 	slices.SortFunc(all, bySerial)

@@ -79,6 +79,7 @@ type LostGrant struct {
 	Grants  []string         `json:"grants,omitempty"` // sorted names; empty: not known
 	Version cluster.Version  `json:"version"`
 	Expires time.Time        `json:"expires"`
+	Keep    time.Duration    `json:"keep,omitempty"`  // the same in running time
 	Roots   []IssuingRoot    `json:"roots,omitempty"` // that services may trust; empty: not known
 }
 

@@ -32,7 +32,7 @@ func (d *draft) recordRevocations(before *State) {
 	r.followMachines(before, d.State)
 	r.followDisks(before, d.State)
 	r.followRecipients(before, d.State)
-	r.followGrants(d.lostGrants, d.headMap)
+	r.followGrants(d.lostGrants, d.State)
 }
 
 // listNewMaps returns the maps that an earlier state lacks. Only a recovery adds several.
@@ -273,13 +273,19 @@ func (d *draft) noteLostGrant(node cluster.Name, grant string, serials []Revoked
 		d.lostGrants = map[cluster.Name]LostGrant{}
 	}
 	last := slices.MaxFunc(serials, func(a, b Revoked) int { return a.Until.Compare(b.Until) })
-	d.lostGrants[node] = LostGrant{Holder: describeNode(node), Grants: []string{grant}, Expires: last.Until, Roots: roots}.merge(d.lostGrants[node])
+	for _, r := range serials {
+		last.Keep = joinKeeps(last.Keep, r.Keep)
+	}
+	d.lostGrants[node] = LostGrant{Holder: describeNode(node), Grants: []string{grant}, Expires: last.Until, Keep: last.Keep, Roots: roots}.merge(d.lostGrants[node])
 }
 
 // merge adds the certificates of an earlier record.
 func (g LostGrant) merge(earlier LostGrant) LostGrant {
 	g.Grants = slices.Compact(slices.Sorted(slices.Values(slices.Concat(g.Grants, earlier.Grants))))
 	g.Roots = joinRoots(g.Roots, earlier.Roots)
+	if !earlier.Expires.IsZero() {
+		g.Keep = joinKeeps(g.Keep, earlier.Keep)
+	}
 	if earlier.Expires.After(g.Expires) {
 		g.Expires = earlier.Expires
 	}
@@ -287,20 +293,21 @@ func (g LostGrant) merge(earlier LostGrant) LostGrant {
 }
 
 // followGrants records lost certificates, one record for each node, and forgets expired ones.
-func (r *Revocations) followGrants(lost map[cluster.Name]LostGrant, m *candmap.Map) {
+func (r *Revocations) followGrants(lost map[cluster.Name]LostGrant, s *State) {
 	if len(lost) == 0 {
 		return
 	}
 	r.Grants = selectRecords(r.Grants, func(g LostGrant) bool {
+		matters := !s.mayPrune(g.Expires, g.Keep, s.headMap.Issued)
 		again, ok := lost[cluster.Name(g.Holder.Name)]
-		if ok = ok && again.Holder == g.Holder; ok && g.Expires.After(m.Issued) {
+		if ok = ok && again.Holder == g.Holder; ok && matters {
 			lost[cluster.Name(g.Holder.Name)] = again.merge(g)
 		}
-		return !ok && g.Expires.After(m.Issued)
+		return !ok && matters
 	})
 	for _, name := range slices.Sorted(maps.Keys(lost)) {
 		g := lost[name]
-		g.Version = m.At()
+		g.Version = s.headMap.At()
 		r.Grants = append(r.Grants, g)
 	}
 	r.Forgotten += keepNewest(&r.Grants, maxLostGrants)

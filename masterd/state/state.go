@@ -49,6 +49,8 @@ type State struct {
 	// Restarts is sorted by unit, and empty below LevelServices.
 	Restarts []UnitRestarts `json:"restarts,omitempty"`
 
+	Running RunningTime `json:"running,omitzero"`
+
 	// Recovered is nil unless a recovery took place at feature level 7 or later.
 	Recovered *Recovered `json:"recovered,omitempty"`
 

@@ -87,7 +87,7 @@ var changeSentences = map[string]string{
 	state.KindGanetiRoles:      "copied the roles from Ganeti",
 
 	state.KindSetMaster: routine, state.KindNodeCerts: routine, state.KindNodesCerts: routine, state.KindNodeIsolation: routine,
-	state.KindGrantIssue: routine, state.KindRestartTurn: routine, state.KindRevocationsConfirm: routine, state.KindOverruled: routine,
+	state.KindTick: routine, state.KindGrantIssue: routine, state.KindRestartTurn: routine, state.KindRevocationsConfirm: routine, state.KindOverruled: routine,
 	state.KindGanetiReport: routine, state.KindJobArchive: routine,
 }
 

@@ -68,8 +68,9 @@ type Follower struct {
 	mend    chan chan<- error // asks Run to put the files right
 	mending chan<- error      // waits for the end of this turn; only Run uses it
 
-	known   *known   // nil: not known; only Run uses it
-	pending *pending // certificates that were requested; only Run uses it
+	known    *known   // nil: not known; only Run uses it
+	pending  *pending // certificates that were requested; only Run uses it
+	misdated bool     // the last turn has refused the dates of a certificate; only Run uses it
 
 	status     status
 	signatures signatures
@@ -145,7 +146,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	var pause retry
 	for {
 		look := f.look.Wait()
-		want := f.cfg.Want()
+		want, began := f.cfg.Want(), f.cfg.Now().Round(0)
 		err := f.turn(ctx, want)
 		switch {
 		case ctx.Err() != nil:
@@ -161,7 +162,7 @@ func (f *Follower) Run(ctx context.Context) error {
 		if err != nil {
 			next = pause.next(f.lacks())
 		}
-		changed, restErr := f.rest(ctx, want, next, look)
+		changed, restErr := f.rest(ctx, want, began, next, look)
 		if restErr != nil {
 			return restErr
 		}
@@ -174,14 +175,22 @@ func (f *Follower) Run(ctx context.Context) error {
 // rest waits for d, or until the map says something else, or somebody calls Mend. A new master, or a
 // new certificate of this node, ends the pause only if something is missing. Otherwise all nodes
 // would ask for their renewals when the master returns.
-func (f *Follower) rest(ctx context.Context, was Want, d time.Duration, look <-chan struct{}) (changed bool, err error) {
+//
+// Each beacon is news. The pause ends then if the clock was set back since it showed latest, or if the
+// last turn has refused the dates of a certificate: the master's clock may have been set.
+func (f *Follower) rest(ctx context.Context, was Want, latest time.Time, d time.Duration, look <-chan struct{}) (changed bool, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, d, errRested)
 	defer cancel()
 	over := f.cfg.Now().Round(0).Add(d) // the timer stands still while the machine is suspended
 	for {
 		news, now := f.cfg.News.Wait(), f.cfg.Want()
-		if f.cfg.Now().Round(0).After(over) {
+		switch clock := f.cfg.Now().Round(0); {
+		case latest.Sub(clock) > maxStepBack:
+			return true, nil
+		case clock.After(over):
 			return false, nil
+		case clock.After(latest):
+			latest = clock
 		}
 		if !now.same(&was) || (now.Master != was.Master || now.Caller != was.Caller) && f.lacks() {
 			return true, nil
@@ -190,6 +199,9 @@ func (f *Follower) rest(ctx context.Context, was Want, d time.Duration, look <-c
 		case <-look:
 			look = f.look.Wait()
 		case <-news:
+			if f.misdated {
+				return false, nil
+			}
 		case f.mending = <-f.mend:
 			return false, nil
 		case <-ctx.Done():
@@ -233,7 +245,9 @@ func (f *Follower) finish(err error) {
 	if err != nil {
 		f.failures.Add(1)
 	}
-	if f.status.ended(err) && err != nil {
+	isRepeated := f.misdated && errors.Is(err, errDates) // with other readings of the clocks
+	f.misdated = errors.Is(err, errDates)
+	if f.status.ended(err) && err != nil && !isRepeated {
 		f.cfg.Log.Warn("the services of this node do not have all that the map says; trying again", zap.Error(err), zap.String("hint", cluster.HintOf(err)))
 	}
 }

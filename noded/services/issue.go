@@ -15,7 +15,6 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
 	"rolekey/pki"
-	"rolekey/pki/services"
 	"rolekey/rpc"
 )
 
@@ -79,7 +78,11 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 		return fmt.Errorf("ask the master for certificates: %w", err)
 	}
 	changes, err := f.receive(k, due, reply.Certificates)
-	useless := errors.Is(err, errRevoked) || errors.Is(err, errNotIssued) || err != nil && f.cfg.Now().Sub(f.pending.made).Abs() > pendingTime
+	isOld := err != nil && f.cfg.Now().Sub(f.pending.made).Abs() > pendingTime
+	if errors.Is(err, errDates) && !reply.Time.IsZero() { // other keys would get the same dates
+		isOld, err = false, fmt.Errorf("%w; the master's clock shows %s", err, formatTime(reply.Time))
+	}
+	useless := errors.Is(err, errRevoked) || errors.Is(err, errNotIssued) || isOld
 	if err = errors.Join(err, f.write(ctx, want, changes, f.renewed)); err == nil || useless {
 		f.pending = nil
 	}
@@ -100,7 +103,7 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 	for _, i := range due {
 		var files map[string][]byte
 		err := task.Contain(func() (err error) {
-			files, err = p.accept(k, i, issued[i.Name], f.cfg.Now())
+			files, err = p.accept(k, i, issued[i.Name], f.cfg.Now(), f.lacks())
 			return err
 		})
 		if err != nil {
@@ -118,7 +121,7 @@ func (f *Follower) receive(k *known, due []*grants.Item, ders [][]byte) (out []c
 // no other grant.
 var errNotIssued = errors.New("the master could not issue it")
 
-func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time) (map[string][]byte, error) {
+func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time, urgent bool) (map[string][]byte, error) {
 	if len(der) == 0 {
 		return nil, errNotIssued
 	}
@@ -130,8 +133,8 @@ func (p *pending) accept(k *known, i *grants.Item, der []byte, now time.Time) (m
 	if err := next.check(k, i, now); err != nil {
 		return nil, err
 	}
-	if !now.Before(services.RenewAt(cert)) {
-		return nil, errors.New("it would have to be renewed at once: check the clocks of this node and the master")
+	if err := next.checkFresh(now, urgent); err != nil {
+		return nil, err
 	}
 	a, _ := k.issuer(i)
 	return next.files(k.addTrusted(a, i), i.Certificate.PKCS12)

@@ -97,6 +97,9 @@ func (p *pair) check(k *known, i *grants.Item, now time.Time) error {
 	if a == nil {
 		return errNoIssuer
 	}
+	if err := p.checkDates(now); err != nil {
+		return err
+	}
 	if err := services.Check(p.cert.Raw, root, p.key.Public(), services.RequestFor(&k.List, i), now); err != nil {
 		return err
 	}

@@ -117,8 +117,14 @@ func (f *Follower) buildReport(further []string) rpc.GrantsReport {
 		f.inspect(k, r.Grants)
 	}
 	for n := range r.Grants {
-		if g := &r.Grants[n]; g.Problem == "" && (g.Missing || g.Outdated) {
+		g := &r.Grants[n]
+		if g.Problem == "" && (g.Missing || g.Outdated) {
 			g.Problem = r.Problem
+		}
+		if g.Problem == "" && k != nil && k.List.Item(g.Name) != nil {
+			if err := f.checkFileDates(k, k.List.Item(g.Name)); err != nil {
+				g.Problem = err.Error()
+			}
 		}
 	}
 	r.Grants = append(r.Grants, f.leftovers(k)...)

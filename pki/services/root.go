@@ -19,10 +19,7 @@ import (
 	"rolekey/pki"
 )
 
-// backdate is how much earlier than their making certificates and lists become valid. The
-// clocks of some machines are slow, and a server whose list is not yet valid refuses
-// everybody.
-const backdate = time.Hour
+const backdate = grants.Backdate
 
 const (
 	organization  = "Rolekey"
@@ -43,6 +40,11 @@ func (Root) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("Root([redacted]
 
 // NewRoot makes a root for an authority of a cluster, with a new key.
 func NewRoot(authority string, of cluster.Name, now time.Time) (*Root, error) {
+	return NewRootFrom(authority, of, now.Add(-backdate), now)
+}
+
+// NewRootFrom is NewRoot for a root that is valid from a given time.
+func NewRootFrom(authority string, of cluster.Name, from, now time.Time) (*Root, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("make root of authority %q: %w", authority, err)
@@ -60,7 +62,7 @@ func NewRoot(authority string, of cluster.Name, now time.Time) (*Root, error) {
 		SerialNumber:          new(big.Int).SetBytes(append([]byte{0x40}, id[:15]...)),
 		Subject:               subject,
 		SubjectKeyId:          id,
-		NotBefore:             now.Add(-backdate),
+		NotBefore:             from,
 		NotAfter:              now.Add(grants.LifetimeCA),
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		BasicConstraintsValid: true,

@@ -35,7 +35,7 @@ func listCourses(in *Input) (list []*course) {
 
 func newCourse(in *Input, a *state.GrantAuthority, record state.GrantRotation) *course {
 	c := &course{GrantAuthority: a, in: in, record: record, phase: grants.PhaseDrop, newest: cluster.DigestOf(a.NewestRoot().Cert)}
-	c.wantsRoot = record.Requested || WantsRoot(a, in.Now)
+	c.wantsRoot = record.Requested || WantsRoot(a, in.limitNow())
 	switch {
 	case !a.Next && len(a.Roots) > 1:
 		c.phase = grants.PhaseIssue

@@ -20,7 +20,7 @@ func FollowNotes(notes map[string]state.GrantRotation, s *state.State, now time.
 	for _, a := range ListAuthorities(s) {
 		note, noted := notes[a.Name]
 		switch {
-		case a.Rotation != nil || !noted && len(a.Roots) == 1 && !WantsRoot(&a, now) && s.Grants.Held.IsZero():
+		case a.Rotation != nil || !noted && len(a.Roots) == 1 && !WantsRoot(&a, s.LimitDate(now)) && s.Grants.Held.IsZero():
 			continue
 		case !noted:
 			note = deriveNote(s, &a, now)

@@ -12,7 +12,6 @@ import (
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
-	"rolekey/pki/services"
 )
 
 // Commit commits the command of a planned step, and publishes its map.
@@ -146,7 +145,7 @@ func makeCommand(in *rotation.Input, change rotation.Change) (state.AuthoritiesC
 		command.Newest = in.Newest
 	}
 	for _, name := range change.Fresh {
-		root, err := services.NewRoot(name, in.State.Cluster.Name, in.Now)
+		root, err := rotation.MakeRoot(in.State, name, in.Now)
 		if err != nil {
 			return command, err
 		}

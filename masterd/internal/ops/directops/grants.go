@@ -9,9 +9,9 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/pki/services"
 )
 
 // GrantsChange is a change of what nodes get for their services.
@@ -114,7 +114,7 @@ func generateRoots(s *state.State, names []string, now time.Time) (roots []state
 		if s.Grants.Authority(name) != nil {
 			continue
 		}
-		root, err := services.NewRoot(name, s.Cluster.Name, now)
+		root, err := rotation.MakeRoot(s, name, now)
 		if err != nil {
 			return nil, fmt.Errorf("make authority %s: %w", name, err)
 		}
