@@ -20,7 +20,7 @@ import (
 //
 // Deprecated: The master rotates authorities by other rules.
 func AuthoritiesDue(s *state.State, now time.Time) bool {
-	needsRoot := func(a state.GrantAuthority) bool { return a.Next || rotation.WantsRoot(&a, now) }
+	needsRoot := func(a state.GrantAuthority) bool { return a.Next || rotation.WantsRoot(&a, s.LimitDate(now)) }
 	return rotateops.HasAuthorities(s) && (!s.Grants.Held.IsZero() || slices.ContainsFunc(s.Grants.Authorities, needsRoot))
 }
 

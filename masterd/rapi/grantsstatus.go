@@ -53,14 +53,14 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 		out.Warnings = append(out.Warnings, "this daemon cannot list the rotations of authorities")
 	}
 	task.ForEach(nodes, directops.MaxAsked, func(i int, n *state.Node) {
-		out.Nodes[i] = askGrants(r.Context(), reporter, s, n)
+		out.Nodes[i] = askGrants(r.Context(), reporter, s, n, a.now())
 		out.Nodes[i].Withheld = append([]string{}, withheld[string(n.Name)]...)
 	})
 	background.Wait()
 	return out, err
 }
 
-func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *state.Node) wire.NodeGrants {
+func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *state.Node, now time.Time) wire.NodeGrants {
 	out := wire.NodeGrants{Node: string(n.Name), Ends: omitZeroTime(lastEnd(n)), Held: !n.HeldGrants.IsZero(), Grants: []wire.GrantState{}, Reloads: []wire.GrantReload{}}
 	out.Suspended = s.IsSuspended(state.ReturnedGrants, out.Node)
 	report, err := from.GrantsReport(ctx, n.UUID)
@@ -83,7 +83,7 @@ func askGrants(ctx context.Context, from GrantsReporter, s *state.State, n *stat
 			Unit: u.Unit, Since: u.Since, Problem: u.Problem, Manual: u.Manual, Pending: restarts.IsPending(u), Restart: u.Restart, Blocked: u.Blocked,
 		})
 	}
-	out.Grants = append(out.Grants, compareGrants(s, n, &report)...)
+	out.Grants = append(out.Grants, compareGrants(s, n, &report, now)...)
 	return out
 }
 
@@ -101,7 +101,7 @@ func lastEnd(n *state.Node) (last time.Time) {
 }
 
 // compareGrants says of each grant of a node whether the node has it.
-func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport) (out []wire.GrantState) {
+func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport, now time.Time) (out []wire.GrantState) {
 	list, entry := s.GrantsOf(n.UUID), s.Roster().Node(n.UUID)
 	// A problem with one grant keeps the node from following the whole list. Then the report says
 	// of each other grant whether it is outdated.
@@ -120,6 +120,10 @@ func compareGrants(s *state.State, n *state.Node, report *rpc.GrantsReport) (out
 			g.Problem = "it has no value yet: " + directops.FormatSetCommand(item.Secret, item.File)
 		}
 		g.Outdated = g.Outdated || !g.Value.IsZero() && g.Value != item.Value // a held node follows another list
+		isCurrent := follows && !g.Outdated && g.Problem == "" && n.HeldGrants.IsZero()
+		if err := restarts.CheckDates(s.Grants, item, g.Ends, now); err != nil && isCurrent {
+			g.Problem = err.Error()
+		}
 		out = append(out, addUnit(judgeGrant(item, &g, follows, trusts), s, restarts.Service{Node: n, Item: item, Report: report}))
 	}
 	for i := range left { // the node still has what it should no longer have

@@ -106,6 +106,7 @@ func (s *State) step(c Command) (*draft, *cluster.Error) {
 	copied := *s
 	d := &draft{State: &copied, now: c.Time, actor: c.Actor, requestID: c.RequestID}
 	d.advanceRunningTime(c.Running)
+	d.limitClearances()
 	if err := b.apply(d); err != nil {
 		return nil, asError(err)
 	}

@@ -82,7 +82,7 @@ func (s *State) JudgeHostKeys(c *HostKeysClaim) (HostKeysVerdict, error) {
 		return "", cluster.Errorf(cluster.CodeIdentityMismatch, "the statement is of incarnation %d of node %s, which is in incarnation %d", c.Incarnation, n.Name, n.Incarnation)
 	case !validTime(c.Issued) || c.Port == 0 || len(c.Keys) == 0 || len(c.Keys) > pki.MaxHostKeys:
 		return "", badFormat("host keys of node %s: want a time, a port and 1 to %d keys", n.Name, pki.MaxHostKeys)
-	case !c.Issued.After(n.HostKeysIssued):
+	case !c.Issued.After(n.HostKeysIssued) && !s.isMisdated(n.HostKeysIssued, c.Issued): // the master has checked c.Issued
 		return "", conflict("node %s has said something newer of its host keys, at %s", n.Name, n.HostKeysIssued.Format(time.RFC3339Nano)).
 			WithHint("the node's clock was set back, or an old statement was sent again")
 	}

@@ -41,13 +41,13 @@ func TestLostGrantsOfNode(t *testing.T) {
 	lose := func(version uint64, node cluster.Name, grant string, life time.Duration) {
 		var d draft
 		d.noteLostGrant(node, grant, []Revoked{{Until: now.Add(life)}}, nil)
-		r.followGrants(d.lostGrants, &candmap.Map{Epoch: 1, Version: version, Issued: now})
+		r.followGrants(d.lostGrants, &State{headMap: &candmap.Map{Epoch: 1, Version: version, Issued: now}})
 	}
 	lose(1, "node1", "web", 3*time.Hour)
 	lose(2, "node2", "web", time.Hour)
 	now = now.Add(time.Hour)
 	lose(3, "node1", "db", time.Hour)
-	if got, want := fmt.Sprint(r.Grants), "[{{node node1} [db web] 1.3 2026-01-01 03:00:00 +0000 UTC []}]"; got != want {
+	if got, want := fmt.Sprint(r.Grants), "[{{node node1} [db web] 1.3 2026-01-01 03:00:00 +0000 UTC 0s []}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

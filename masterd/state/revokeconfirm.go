@@ -49,6 +49,18 @@ func (r *Revocations) isClearedEverywhere(k *RevokedKey) bool {
 	return len(r.Cleared) > 0 && !slices.ContainsFunc(r.Cleared, func(g ClearedNodes) bool { return !g.Covers(k) })
 }
 
+// limitClearances withdraws what nodes have confirmed about ends that only a wrong clock had reached.
+// They accept those keys again.
+func (d *draft) limitClearances() {
+	r := &d.Revocations
+	for i, g := range r.Cleared {
+		if d.isMisdated(g.Time, d.now) {
+			r.Cleared = slices.Clone(r.Cleared)
+			r.Cleared[i].Time = d.now
+		}
+	}
+}
+
 // RevocationsConfirm stores what the nodes have confirmed to the master, so that the next master
 // need not doubt old revocations on a node that does not answer.
 type RevocationsConfirm struct {

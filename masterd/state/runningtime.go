@@ -44,6 +44,15 @@ func (d *draft) startRunningDate() {
 // LimitDate returns now, or the latest date that the running time supports if that is earlier.
 func (s *State) LimitDate(now time.Time) time.Time { return chooseEarlier(now, s.Running.Date) }
 
+// maxDateLead is more than a stored date can be ahead of a later command while the clocks are right.
+// Nodes date their statements about host keys, and may be five minutes off either way.
+const maxDateLead = 15 * time.Minute
+
+// isMisdated reports whether a wrong clock has given a stored date. Below clocks.Level, every date counts.
+func (s *State) isMisdated(stored, now time.Time) bool {
+	return s.FeatureLevel >= clocks.Level && stored.Sub(now) > maxDateLead
+}
+
 // computeKeep returns the running time at which a lifetime ends that begins now. Records store it
 // as Keep. It is zero below clocks.Level.
 func (s *State) computeKeep(life time.Duration) time.Duration {

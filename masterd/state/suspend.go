@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
@@ -105,11 +106,12 @@ func (d *draft) findExemption(r *Returned) string {
 // isChangedByRoot reports whether a suspension would take something that root gave after the
 // recovery, although the credential is still the same.
 func (d *draft) isChangedByRoot(r *Returned) bool {
+	isLater := func(changed time.Time) bool { return changed.After(d.Recovered.Time) && !d.isMisdated(changed, d.now) }
 	switch r.Kind {
 	case ReturnedPassword:
-		return d.RAPI.User(r.Name).Changed.After(d.Recovered.Time)
+		return isLater(d.RAPI.User(r.Name).Changed)
 	case ReturnedCertificate:
-		return d.RAPI.AdminNamed(r.Name).Changed.After(d.Recovered.Time)
+		return isLater(d.RAPI.AdminNamed(r.Name).Changed)
 	case ReturnedGrants:
 		n := d.Nodes[r.Node]
 		return n.HeldGrants.IsZero() && !n.KeepsRevoked && d.digestGrantsAsRecovered(r.Node) != r.Grants

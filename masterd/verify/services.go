@@ -86,6 +86,11 @@ func (c *check) checkGrant(n *state.Node, i *grants.Item, r rpc.GrantsReport) {
 		at, r.Grants = 0, []rpc.GrantReport{{Name: i.Name, Missing: true}}
 	}
 	g := r.Grants[at]
+	hasExpired := !g.Ends.IsZero() && !c.now.Before(g.Ends) // checkGrantExpiry reports it
+	isCurrent := !g.Outdated && g.Problem == "" && r.List == c.s.GrantsOf(n.UUID).Digest()
+	if err := restarts.CheckDates(c.s.Grants, i, g.Ends, c.now); err != nil && isCurrent && !hasExpired {
+		g.Problem = err.Error()
+	}
 	text := ""
 	switch {
 	case g.Cause == rpc.GrantCauseGroup:

@@ -149,3 +149,23 @@ func (s Service) isBehindSince(at time.Time) bool {
 	}
 	return slices.ContainsFunc(s.Report.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Item.Unit() && !u.Manual && u.Since.Before(at) })
 }
+
+// CheckDates fails if the item's revocation lists, or its certificate with this end, are not valid by
+// the master's clock. A node with a wrong clock or an older release does not report that.
+func CheckDates(g *state.Grants, i *grants.Item, ends, now time.Time) error {
+	for _, name := range i.ListAuthorities() {
+		if a := g.Authority(name); a != nil && a.Updated.Sub(now) > grants.Backdate {
+			return fmt.Errorf("the revocation list of authority %s is not yet valid: it was made at %s, and the master's clock shows %s",
+				name, a.Updated.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		}
+	}
+	if i.Certificate == nil || ends.IsZero() {
+		return nil
+	}
+	begins := ends.Add(-i.Certificate.Lifetime() - grants.Backdate)
+	if now.Before(begins) || now.After(ends) {
+		return fmt.Errorf("its certificate is valid from %s to %s, and the master's clock shows %s",
+			begins.UTC().Format(time.RFC3339), ends.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+	}
+	return nil
+}

@@ -7,6 +7,7 @@ import (
 	"unicode"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -169,6 +170,28 @@ func TestRecoveredStateCutsNobodyOff(t *testing.T) {
 		in.Newest = c.newest
 		if p := MakePlan(in); summarizePlan(p) != c.want || !p.Rotations[0].Recovered {
 			t.Errorf("%s: %+v, want %s", name, p, c.want)
+		}
+	}
+}
+
+func TestJumpAheadMovesNoRoot(t *testing.T) {
+	for _, steps := range [][]string{nil, {state.AuthoritiesPrepare}, {state.AuthoritiesPrepare, state.AuthoritiesSwitch}} {
+		l := newLab(t, grants.RenewAutomatic, steps...)
+		if l.S.FeatureLevel < clocks.Level {
+			l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: clocks.Level})
+		}
+		const year = 366 * 24 * time.Hour
+		for _, c := range []struct{ jump, ran time.Duration }{{0, time.Second}, {11 * year, time.Minute}, {0, 11 * year}} {
+			l.Now, l.Running = l.Now.Add(c.jump), l.Running+c.ran
+			l.Do(state.KindTick, state.Tick{})
+			p := MakePlan(makeInput(l, withUnit(rpc.UnitReport{Problem: "exit status 1"})))
+			if (p.Change != nil) != (c.ran > year) {
+				t.Errorf("after %q, %+v: %+v", steps, c, p.Change)
+			}
+		}
+		root, err := MakeRoot(l.S, "tls", l.Now)
+		if err != nil || root.Cert.NotBefore.Year() != 1970 || isOld(&state.GrantRoot{Cert: root.Cert.Raw}, l.Now) {
+			t.Errorf("a new root depends on the date, or is old: %v", err)
 		}
 	}
 }

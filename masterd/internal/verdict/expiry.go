@@ -3,18 +3,21 @@ package verdict
 import (
 	"time"
 
+	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 )
 
 // findNextExpiry returns the node whose newest certificates for services end first.
 func findNextExpiry(s *state.State) (next *Expiry) {
 	for _, n := range s.SortedNodes() {
-		if n.Flags.Offline || n.Issued == nil || !hasCertificate(s, n) {
+		life := findLongestLifetime(s, n)
+		if n.Flags.Offline || n.Issued == nil || life == 0 {
 			continue
 		}
 		var last time.Time
 		for _, span := range n.Issued.Live {
-			if span.Until.After(last) {
+			isReplaced := span.To < n.Issued.Number && grants.IsDatedAhead(span.Until.Add(-life), n.Issued.Time)
+			if span.Until.After(last) && !isReplaced {
 				last = span.Until
 			}
 		}
@@ -25,11 +28,11 @@ func findNextExpiry(s *state.State) (next *Expiry) {
 	return next
 }
 
-func hasCertificate(s *state.State, n *state.Node) bool {
+func findLongestLifetime(s *state.State, n *state.Node) (life time.Duration) {
 	for _, item := range s.GrantsOf(n.UUID).Items {
 		if item.Certificate != nil {
-			return true
+			life = max(life, item.Certificate.Lifetime())
 		}
 	}
-	return false
+	return life
 }

@@ -33,12 +33,13 @@ var (
 
 // Lab applies commands to one replica.
 type Lab struct {
-	TB    TB
-	S     *state.State
-	Now   time.Time
-	Index uint64
-	Term  uint64
-	Log   [][]byte // every command applied, encoded
+	TB      TB
+	S       *state.State
+	Now     time.Time
+	Running time.Duration // of the next commands
+	Index   uint64
+	Term    uint64
+	Log     [][]byte // every command applied, encoded
 }
 
 // New creates a cluster with node 1 as its only node.
@@ -76,7 +77,7 @@ func Genesis() state.Genesis {
 func (l *Lab) Try(kind string, body any) (state.Result, error) {
 	l.TB.Helper()
 	l.Now = l.Now.Add(time.Second)
-	c, err := state.Propose(l.S, kind, body, state.Meta{Time: l.Now, Actor: "root@node1", RequestID: "r1"})
+	c, err := state.Propose(l.S, kind, body, state.Meta{Time: l.Now, Running: l.Running, Actor: "root@node1", RequestID: "r1"})
 	if err != nil {
 		return state.Result{}, err
 	}
