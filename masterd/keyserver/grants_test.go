@@ -306,3 +306,16 @@ func FuzzGrantCerts(f *testing.F) {
 		}
 	})
 }
+
+func TestRepeatedRequestGetsNoFutureDate(t *testing.T) {
+	g := newGrantee(t)
+	req, _ := g.request("db")
+	right := g.o.lab.Now
+	g.o.lab.Now = right.Add(2 * time.Hour)
+	g.mustIssue(req)
+	g.o.lab.Now = right
+	ders, _ := g.mustIssue(req)
+	if cert, err := x509.ParseCertificate(ders[0]); err != nil || cert.NotBefore.After(right) {
+		t.Errorf("the certificate is not valid: %v", err)
+	}
+}

@@ -41,7 +41,7 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 	}); err != nil {
 		return rpc.GrantCertsReply{}, nil, err
 	}
-	repeated := o.answers(n, s.now())
+	repeated := o.answers(n) && o.hasUsableDate(n.Issued, s.now())
 	if !repeated {
 		if err := s.commitIssue(ctx, call, n, o); err != nil {
 			return rpc.GrantCertsReply{}, nil, err
@@ -168,12 +168,16 @@ func errListChanged(n *state.Node) error {
 		WithHint("the node asks again automatically, once it has the newest map")
 }
 
-// answers reports whether the node's newest issue was for this very order. After half of a
-// lifetime the same keys get new certificates, and also if that issue is dated ahead.
-func (o *order) answers(n *state.Node, now time.Time) bool {
+// answers reports whether the node's newest issue was for this very order.
+func (o *order) answers(n *state.Node) bool {
 	i := n.Issued
-	return i != nil && i.Incarnation == n.Incarnation && i.Request == o.digest && i.List == o.listed &&
-		now.Sub(i.Time) < o.shortest/2 && !grants.IsDatedAhead(i.Time, now)
+	return i != nil && i.Incarnation == n.Incarnation && i.Request == o.digest && i.List == o.listed
+}
+
+// hasUsableDate reports whether an issue may be repeated. The same keys get new certificates after half
+// of a lifetime, and if the clock was wrong or has jumped during the issue.
+func (o *order) hasUsableDate(i *state.Issued, now time.Time) bool {
+	return revocable(i, o.longest) && now.Sub(i.Time) < o.shortest/2 && !grants.IsDatedAhead(i.Time, now)
 }
 
 // sign signs the certificates of the node's newest issue. It reads the state once more: the
@@ -184,10 +188,10 @@ func (s *Server) sign(node cluster.NodeID, o *order) ([][]byte, Issued, error) {
 	if n == nil {
 		return nil, nil, cluster.Errorf(cluster.CodeNotInRoster, "node %s is not in the cluster", node)
 	}
-	if st.GrantsOf(node).Digest() != o.listed || !o.answers(n, s.now()) {
+	if st.GrantsOf(node).Digest() != o.listed || !o.answers(n) {
 		return nil, nil, errListChanged(n)
 	}
-	if !revocable(n.Issued, o.longest) {
+	if !o.hasUsableDate(n.Issued, s.now()) {
 		return nil, nil, errClock
 	}
 	return o.signLines(st, n)

@@ -14,8 +14,11 @@ import (
 // TestServicesHealAfterJumpAhead: all clocks jump beyond the certificates' lifetime, and back.
 func TestServicesHealAfterJumpAhead(t *testing.T) {
 	suite.Require(t, suite.Slow)
+	Run(t, 2, Options{}, jumpAndRevoke)
+}
+
+func jumpAndRevoke(t *testing.T, c *Cluster) {
 	const jump = 40 * 24 * time.Hour
-	c := New(t, 2, Options{})
 	first, second := c.Node(1), c.Node(2)
 	c.offer(first, second)
 	var old []*x509.Certificate

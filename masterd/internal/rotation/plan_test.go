@@ -177,8 +177,14 @@ func TestRecoveredStateCutsNobodyOff(t *testing.T) {
 func TestJumpAheadMovesNoRoot(t *testing.T) {
 	for _, steps := range [][]string{nil, {state.AuthoritiesPrepare}, {state.AuthoritiesPrepare, state.AuthoritiesSwitch}} {
 		l := newLab(t, grants.RenewAutomatic, steps...)
-		if l.S.FeatureLevel < clocks.Level {
-			l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: clocks.Level})
+		l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: clocks.Level})
+		roots := l.S.Grants.Authority("tls").Roots
+		for i := range roots {
+			root, err := MakeRoot(l.S, "tls", l.Now)
+			if err != nil {
+				t.Fatal(err)
+			}
+			roots[i].Cert = root.Cert.Raw
 		}
 		const year = 366 * 24 * time.Hour
 		for _, c := range []struct{ jump, ran time.Duration }{{0, time.Second}, {11 * year, time.Minute}, {0, 11 * year}} {
