@@ -151,7 +151,7 @@ func (d *draft) bumpList(a *GrantAuthority) {
 	}
 	a.Number++
 	date := d.now
-	if grants.IsDatedAhead(date, d.LimitDate(date)) {
+	if date.After(d.LimitDate(date)) {
 		date = chooseEarlier(date, a.Updated.Add(time.Second))
 	}
 	a.Updated = date.Truncate(time.Second)

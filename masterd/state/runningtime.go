@@ -42,10 +42,16 @@ func (d *draft) startRunningDate() {
 }
 
 // LimitDate returns now, or the latest date that the running time supports if that is earlier.
-func (s *State) LimitDate(now time.Time) time.Time { return chooseEarlier(now, s.Running.Date) }
+func (s *State) LimitDate(now time.Time) time.Time {
+	if s.Running.Date.IsZero() {
+		return now
+	}
+	return chooseEarlier(now, s.Running.Date.Add(maxDateLead))
+}
 
 // maxDateLead is more than a stored date can be ahead of a later command while the clocks are right.
-// Nodes date their statements about host keys, and may be five minutes off either way.
+// Nodes date their statements about host keys, and may be five minutes off either way. It is also
+// more than the time between two Ticks.
 const maxDateLead = 15 * time.Minute
 
 // isMisdated reports whether a wrong clock has given a stored date. Below clocks.Level, every date counts.
