@@ -67,6 +67,9 @@ func (d *Daemon) Change(ctx context.Context, kind string, body any, actor, reque
 	if err != nil {
 		return err
 	}
+	if err := m.checkClocks(ctx); err != nil {
+		return err
+	}
 	_, err = m.Change(ctx, kind, body, actor, request)
 	return err
 }

@@ -1,6 +1,7 @@
 package masterd
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
+	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/state"
 )
 
@@ -54,7 +56,24 @@ func (d *Daemon) Submit(ctx context.Context, ops []json.RawMessage, summary []st
 			return id, nil
 		}
 	}
-	result, err := m.Change(ctx, state.KindJobSubmit, state.JobSubmit{Ops: ops, Summary: summary}, actor, request)
+	// The clocks are read during the commit, so that a revocation takes no further round trip.
+	var check task.Fanout
+	var blocked error
+	check.Go(func() { blocked = m.checkClocks(ctx) })
+	id, err := m.commitJob(ctx, state.JobSubmit{Ops: ops, Summary: summary}, actor, request)
+	check.Wait()
+	if err == nil && blocked != nil {
+		return 0, voterclocks.NameWaitingJob(blocked, id)
+	}
+	return id, err
+}
+
+// commitJob adds a job to the queue, and returns its number.
+func (m *candidate) commitJob(ctx context.Context, job state.JobSubmit, actor, request string) (int64, error) {
+	result, err := m.Change(ctx, state.KindJobSubmit, job, actor, request)
+	if cluster.CodeOf(err) == cluster.CodeUnavailable && m.office.holder() == nil {
+		return 0, cmp.Or(m.checkClocks(ctx), err)
+	}
 	if code := cluster.CodeOf(err); code != cluster.CodeNotMaster && code != cluster.CodeNoQuorum {
 		return result.JobID, err
 	}
@@ -65,10 +84,10 @@ func (d *Daemon) Submit(ctx context.Context, ops []json.RawMessage, summary []st
 	if id != 0 {
 		return id, nil
 	}
-	if err := m.Ready(); err != nil {
+	if err := cmp.Or(m.checkClocks(ctx), m.Ready()); err != nil {
 		return 0, err
 	}
-	return 0, cluster.Errorf(cluster.CodeUnavailable, "this node was not master for a moment, and has not taken the job").WithHint("try again")
+	return 0, cluster.Errorf(cluster.CodeUnavailable, "the master has not taken the job: %v", err).WithHint("%s", cmp.Or(cluster.HintOf(err), "try again"))
 }
 
 // submittedLimit bounds the search for a job that may have been submitted.

@@ -32,8 +32,10 @@ func (d *Daemon) findLeader() (*leader.Leader, error) {
 	if err := m.Ready(); err != nil {
 		return nil, err
 	}
-	return nil, cluster.Errorf(cluster.CodeUnavailable, "this node has just become the master").WithHint("try again")
+	return nil, errJustElected
 }
+
+var errJustElected error = cluster.Errorf(cluster.CodeUnavailable, "this node has just become the master").WithHint("try again")
 
 // RefreshRemaining implements rapi.RemainingLister.
 func (d *Daemon) RefreshRemaining(ctx context.Context) (remaining.List, error) {

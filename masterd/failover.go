@@ -1,6 +1,7 @@
 package masterd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -99,6 +100,9 @@ func (f *failover) takeOver(ctx context.Context) error {
 		return cluster.Errorf(cluster.CodeUnavailable, "this candidate has not received the cluster's state yet").WithHint("try again in a moment")
 	}
 	if err := f.begin(st, self); err != nil {
+		return cmp.Or(m.checkSuccessorClock(ctx, self), err)
+	}
+	if err := m.checkSuccessorClock(ctx, self); err != nil {
 		return err
 	}
 	if st.Params.MovesMaster() == cluster.FailoverByMaster {
@@ -218,7 +222,7 @@ func (f *failover) awaitOffice(ctx context.Context) error {
 func (f *failover) handOver(ctx context.Context, ref string) error {
 	l := f.m.office.holder()
 	if l == nil {
-		return f.m.Ready()
+		return cmp.Or(f.m.checkClocks(ctx), f.m.Ready(), errJustElected)
 	}
 	st := f.m.node.State()
 	to := rapi.Find(st, ref)
@@ -231,6 +235,9 @@ func (f *failover) handOver(ctx context.Context, ref string) error {
 	if !to.Flags.MasterCandidate {
 		return cluster.Errorf(cluster.CodeConflict, "Node %s is not among the nodes marked as master candidates; only these can become master", to.Name).
 			WithHint("gnt-node modify --master-candidate=yes %s", to.Name)
+	}
+	if err := f.m.checkSuccessorClock(ctx, to); err != nil {
+		return err
 	}
 	if err := l.HandOver(ctx, to, f.did); err != nil {
 		return err

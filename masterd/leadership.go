@@ -9,6 +9,8 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/internal/task"
+	"rolekey/masterd/consensus"
+	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/leader"
 )
 
@@ -17,7 +19,9 @@ type office struct {
 	mu sync.Mutex
 	l  *leader.Leader
 
-	handedOn time.Time // when the work failed last; only watchLeadership uses it
+	// Only watchLeadership uses these.
+	handedOn time.Time // when the work failed last
+	refusals int       // see maxRefusals
 }
 
 func (o *office) enter(l *leader.Leader) {
@@ -74,11 +78,12 @@ func (m *candidate) leadOnce(ctx context.Context, leads <-chan bool) {
 			return
 		case err := <-done:
 			m.log.Warn("this node no longer leads", zap.Error(err))
+			m.office.leave()
 			if ctx.Err() != nil || !m.node.Leads() {
 				return
 			}
 			if now := m.node.Term(); now == number {
-				m.handOn(ctx)
+				m.handOn(ctx, err)
 			} else {
 				number = now
 			}
@@ -105,15 +110,54 @@ const (
 	handOnEvery = time.Second            // at most, because the work may fail on every voter
 )
 
-// handOn hands leadership to another voter after the leader's work failed, for example
-// because this node's clock is wrong. It ends with a pause.
-func (m *candidate) handOn(ctx context.Context) {
+// While the voters refuse its clock, a leader reads their clocks every clocksPause. After
+// clocksPatience it tries its work again whatever they show.
+const (
+	clocksPause    = time.Second
+	clocksPatience = 10 * time.Second
+)
+
+// handOn hands leadership to another voter after the leader's work failed. If the clocks are the cause,
+// it chooses one for which a majority would sign. While there is none, this node stays raft's leader,
+// because elections would not help. It ends with a pause.
+func (m *candidate) handOn(ctx context.Context, cause error) {
 	_ = task.Pause(ctx, time.Until(m.office.handedOn.Add(handOnEvery)))
 	m.office.handedOn = time.Now()
+	s := m.readClocks(ctx, m.self.UUID)
 	giving, cancel := context.WithTimeout(ctx, handOnLimit)
 	defer cancel()
-	if err := m.node.Resign(giving); err != nil {
+	var err error
+	switch {
+	case s.IsBlocked(m.self.UUID):
+		m.log.Warn("no voter can work as master", zap.String("clocks", s.Describe()))
+		m.awaitClocks(ctx)
+		m.office.refusals = 0
+	case s.IsRefused(m.self.UUID):
+		to, _ := s.FindSuccessor()
+		if n := m.node.State().Node(to); n != nil {
+			err = m.node.Transfer(giving, consensus.ServerID(to, n.Incarnation))
+		}
+	case voterclocks.IsRefusal(cause) && m.office.refusals < maxRefusals:
+		m.office.refusals++
+	default:
+		m.office.refusals = 0
+		err = m.node.Resign(giving)
+	}
+	if err != nil {
 		m.log.Info("nobody takes leadership over", zap.Error(err))
 	}
 	_ = task.Pause(ctx, handOnPause)
+}
+
+// maxRefusals is how often a leader tries again if voters refuse its clock, and the readings do not
+// show why: a clock has just been set, or a voter's noded is down. Then another voter may try.
+const maxRefusals = 10
+
+// awaitClocks waits until some voter could work as master, or this node does not lead.
+func (m *candidate) awaitClocks(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, clocksPatience)
+	defer cancel()
+	_ = task.Until(ctx, clocksPause, func() (bool, error) {
+		return !m.node.Leads() || !m.readClocks(ctx, m.self.UUID).IsBlocked(m.self.UUID), nil
+	})
 }

@@ -88,7 +88,7 @@ func (l *Leader) makeBeaconAt(ctx context.Context, limit time.Duration, now time
 	req := rpc.SignRequest{PayloadType: candmap.BeaconType, Version: held.At(), Hash: held.Hash, Payload: payload, Term: l.cfg.Raft.Term()}
 	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	env, err = collectSignatures(asking, l.cfg.Nodes.Sign, listVoters(held.Map), []candmap.Authority{held.Authority()}, env, req)
+	env, err = collectSignatures(asking, l.requestSignature, listVoters(held.Map), []candmap.Authority{held.Authority()}, env, req)
 	if errors.Is(err, signer.ErrClockOnly) || err != nil && l.hasUnpublished() {
 		if err := l.confirmClock(ctx, limit, b.Time.Add(time.Since(began))); err != nil {
 			return candmap.Envelope{}, err

@@ -56,7 +56,7 @@ func (l *Leader) awaitClockQuorum(ctx context.Context, limit time.Duration, req 
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	sign := func(ctx context.Context, v cluster.NodeID) ([]candmap.Signature, error) {
-		return l.cfg.Nodes.Sign(ctx, v, req)
+		return l.requestSignature(ctx, v, req)
 	}
 	agreed, errs := map[cluster.NodeID]bool{}, []error{cluster.Errorf(cluster.CodeNoQuorum, "a majority of the voters did not confirm this master's clock")}
 	for a := range task.Stream(ctx, voters, sign) {

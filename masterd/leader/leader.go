@@ -28,6 +28,7 @@ import (
 	"rolekey/masterd/internal/jobtable"
 	"rolekey/masterd/internal/required"
 	"rolekey/masterd/internal/rotator"
+	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -59,13 +60,14 @@ type Leader struct {
 	unrecorded unrecorded
 	work       func(context.Context) error // runs the jobs
 
-	term   context.Context // ends with the term
-	ready  chan struct{}   // closed when this node has named itself master
-	wake   chan struct{}   // starts the next round of the reconciler at once
-	sooner chan struct{}   // asks for a beacon at once
-	signed chan struct{}   // tells that a map was signed
-	former cluster.NodeID  // the previous master, if that was another node
-	watch  nodeWatch
+	term    context.Context // ends with the term
+	ready   chan struct{}   // closed when this node has named itself master
+	wake    chan struct{}   // starts the next round of the reconciler at once
+	sooner  chan struct{}   // asks for a beacon at once
+	signed  chan struct{}   // tells that a map was signed
+	refused chan struct{}   // tells that a voter has refused a time
+	former  cluster.NodeID  // the previous master, if that was another node
+	watch   nodeWatch
 
 	newestRequest atomic.Pointer[mapRequest] // of the last map that this master committed
 
@@ -110,6 +112,7 @@ type reconcilerState struct {
 func New(cfg Config) *Leader {
 	l := &Leader{
 		cfg: cfg, clock: newClock(cfg.Now), ready: make(chan struct{}), wake: make(chan struct{}, 1), sooner: make(chan struct{}, 1), signed: make(chan struct{}, 1), workLocks: newLocks(),
+		refused:         make(chan struct{}, 1),
 		reconcilerState: reconcilerState{promotionQueued: map[cluster.NodeID]time.Time{}, isolationAsked: map[cluster.NodeID]time.Time{}, overruledAudited: map[cluster.NodeID]cluster.Digest{}, believed: map[cluster.NodeID]belief{}},
 	}
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
@@ -131,7 +134,20 @@ func (l *Leader) Ready() bool {
 
 // Run leads until ctx ends or something fails; then raft elects again.
 func (l *Leader) Run(ctx context.Context) error {
-	defer l.push.drainDeliveries()
+	ctx, end := context.WithCancelCause(ctx)
+	var watcher task.Fanout
+	watcher.Go(func() { end(l.watchClocks(ctx)) })
+	defer watcher.Wait()
+	defer end(errClosing)
+	defer l.push.drainDeliveries() // watchClocks ends those that wait for signatures in vain
+	err := l.runTerm(ctx)
+	if cause, ok := errors.AsType[*voterclocks.Error](context.Cause(ctx)); ok {
+		return cause
+	}
+	return err
+}
+
+func (l *Leader) runTerm(ctx context.Context) error {
 	l.term = ctx
 	if err := l.beginTerm(ctx); err != nil {
 		return fmt.Errorf("begin the term as master: %w", err)

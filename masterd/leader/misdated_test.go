@@ -71,3 +71,22 @@ func TestNodeCannotAskForMapsForEver(t *testing.T) {
 		}
 	})
 }
+
+// TestNodeIsBelievedAgain: clocks can be wrong twice in one term.
+func TestNodeIsBelievedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lab := labOf(t, 2, 120)
+		lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
+		r := newReign(t, lab)
+		r.world.up(members(1, 3)...)
+		r.lead()
+		before := r.l.getPublishedMap()
+		for range 2 {
+			r.l.push.contacts.noteAnswer(statetest.ID(2), rpc.MapAck{Enforced: true, Version: r.l.getPublishedMap().At(), LeaseUntil: r.l.now().Add(time.Hour)}, r.l.now(), 0)
+			time.Sleep(before.Lease() + 5*reconcilePause)
+		}
+		if maps := r.l.getPublishedMap().Version - before.Version; maps != 2 {
+			t.Errorf("the master made %d maps", maps)
+		}
+	})
+}

@@ -14,6 +14,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/signer"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -30,6 +31,9 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 	if err := l.checkClock(ctx); err != nil {
 		return state.Result{}, Outcome{}, err
 	}
+	if err := l.checkNextClocks(ctx, kind, body); err != nil {
+		return state.Result{}, Outcome{}, err
+	}
 	before := l.cfg.Keeper.View().Roster
 	if addsNewNode(body) {
 		l.admissions.waiting.Add(1)
@@ -44,7 +48,7 @@ func (l *Leader) Change(ctx context.Context, kind string, body any, meta state.M
 	}
 	l.push.startBackground(func() { l.cfg.Raft.AnnounceCommit(l.term) }) // a voter signs only what it has applied
 	o, err := l.publishMap(ctx, result.Version, meta.RequestID, addsNewNode(body), before)
-	return result, o, err
+	return result, o, voterclocks.SetOutcome(err, "the change is committed, and takes effect when a majority agrees with a master's clock")
 }
 
 // checkClock fails if no majority confirms the clock. It asks the voters only if the last
@@ -193,12 +197,12 @@ func (l *Leader) signMap(ctx context.Context, e state.ChainEntry, replaced []sta
 		if l.cfg.Raft.State().Replaced(e) {
 			return nil
 		}
-		env, err = collectSignatures(ctx, l.cfg.Nodes.Sign, listVoters(signing...), listAuthorities(signing), env, req)
+		env, err = collectSignatures(ctx, l.requestSignature, listVoters(signing...), listAuthorities(signing), env, req)
 		if err == nil {
 			break
 		}
 		l.cfg.Log.Warn("no majority has signed the map yet", zap.Stringer("version", e.Version), zap.Error(err))
-		if errors.Is(err, &cluster.Error{Code: cluster.CodeBadFormat}) {
+		if voterclocks.IsRefusal(err) {
 			l.replaceIfAhead(ctx, minCorrection)
 		}
 		if err := task.Pause(ctx, publishPause); err != nil {

@@ -20,7 +20,7 @@ import (
 // exportAuthorizedKeys answers the SSH keys that open one node, or all nodes, as lines of
 // authorized_keys. Only the master answers, because it alone knows whom the nodes deny.
 func (a *api) exportAuthorizedKeys(r *http.Request) (any, error) {
-	if err := a.b.Ready(); err != nil {
+	if err := a.checkOffice(r); err != nil {
 		return nil, err
 	}
 	s, err := a.b.State()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/rapi/wire"
 )
 
@@ -68,6 +69,7 @@ func errorBody(err error) wire.Error {
 		body.Code, body.Message, body.Reason = coded.Code.HTTPStatus(), coded.Message, coded.Code
 		body.Hint, body.Node = coded.Hint, coded.Node
 		body.Unsure = errors.As(err, new(unsureError))
+		body.ClocksDiffer = errors.As(err, new(*voterclocks.Error))
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		body.Code, body.Message, body.Reason = http.StatusServiceUnavailable, "The master daemon is stopping, or did not answer in time", cluster.CodeUnavailable
 		body.Unsure = true

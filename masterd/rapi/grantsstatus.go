@@ -27,7 +27,7 @@ func (a *api) getGrantsStatus(r *http.Request) (any, error) {
 	if !ok {
 		return nil, errNoGrantsReporter
 	}
-	if err := a.b.Ready(); err != nil {
+	if err := a.checkOffice(r); err != nil {
 		return nil, err
 	}
 	s, err := a.b.State()

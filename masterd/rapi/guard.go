@@ -1,12 +1,14 @@
 package rapi
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
 
 	"rolekey/cluster"
 	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 )
@@ -35,12 +37,29 @@ func (a *api) guardWrite(r *http.Request, op ops.Info) (*state.State, error) {
 	if err := checkCaller(r, op); err != nil {
 		return nil, err
 	}
-	return a.checkMaster(op.Level)
+	return a.checkMaster(r, op.Level)
+}
+
+// officeChecker is a Backend that can find out why there is no master.
+type officeChecker interface {
+	CheckOffice(ctx context.Context) error
+}
+
+// checkOffice returns why this node does not work as master, or nil.
+func (a *api) checkOffice(r *http.Request) error {
+	b, ok := a.b.(officeChecker)
+	switch {
+	case !ok:
+		return a.b.Ready()
+	case r.Method == http.MethodGet:
+		return voterclocks.SetOutcome(b.CheckOffice(r.Context()), "")
+	}
+	return b.CheckOffice(r.Context())
 }
 
 // checkMaster returns the state if this node is the master, and the cluster has a feature level.
-func (a *api) checkMaster(level int) (*state.State, error) {
-	if err := a.b.Ready(); err != nil {
+func (a *api) checkMaster(r *http.Request, level int) (*state.State, error) {
+	if err := a.checkOffice(r); err != nil {
 		return nil, err
 	}
 	s, err := a.b.State()
@@ -60,7 +79,7 @@ func submitJob[R any](a *api, r *http.Request, job *ops.Job[R], req R) (int64, e
 	if id, err := a.findSubmittedJob(r); id != 0 || err != nil { // also a former master answers this
 		return id, err
 	}
-	s, err := a.checkMaster(op.Level)
+	s, err := a.checkMaster(r, op.Level)
 	if err != nil {
 		return 0, err
 	}

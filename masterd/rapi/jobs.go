@@ -12,6 +12,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"rolekey/cluster"
+	"rolekey/masterd/internal/voterclocks"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
 )
@@ -148,8 +149,8 @@ func (a *api) awaitJobChange(r *http.Request) (any, error) {
 		select {
 		case <-changed:
 		case <-look.C:
-			if err := a.b.Ready(); errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {
-				return nil, err
+			if err := a.checkOffice(r); errors.Is(err, &cluster.Error{Code: cluster.CodeNoQuorum}) {
+				return nil, voterclocks.NameWaitingJob(err, j.ID)
 			}
 		case <-limit.C:
 			return nil, nil

@@ -29,7 +29,7 @@ func (a *api) listRootKeys(r *http.Request) (any, error) {
 	if !ok {
 		return nil, cluster.Errorf(cluster.CodeUnavailable, "this daemon cannot ask the nodes for their keys")
 	}
-	if err := a.b.Ready(); err != nil {
+	if err := a.checkOffice(r); err != nil {
 		return nil, err
 	}
 	s, err := a.b.State()

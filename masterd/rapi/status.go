@@ -10,7 +10,7 @@ import (
 
 // getStatus answers the verdict. Only the master has one; it asks no node.
 func (a *api) getStatus(r *http.Request) (any, error) {
-	s, err := a.checkMaster(0)
+	s, err := a.checkMaster(r, 0)
 	if err != nil {
 		return nil, err
 	}

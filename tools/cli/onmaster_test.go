@@ -226,6 +226,9 @@ func TestOnMasterRepeatsOnlyWhatWasRefused(t *testing.T) {
 	noQuorum := func(_ *site, w http.ResponseWriter, _ *http.Request) {
 		refuse(w, wire.Error{Reason: cluster.CodeNoQuorum, Message: "may still take effect"})
 	}
+	clocksDiffer := func(_ *site, w http.ResponseWriter, _ *http.Request) {
+		refuse(w, wire.Error{Reason: cluster.CodeNoQuorum, Message: "the readings", ClocksDiffer: true})
+	}
 	die := func(s *site, _ http.ResponseWriter, r *http.Request) {
 		rapi.New(s.b, s.b.Now).ServeHTTP(httptest.NewRecorder(), r)
 		panic(http.ErrAbortHandler)
@@ -241,6 +244,7 @@ func TestOnMasterRepeatsOnlyWhatWasRefused(t *testing.T) {
 		"refused call":    {sure, Node, noJobArgs, "", 2, 0},
 		"unsure call":     {unsure, Node, noJobArgs, lost, 1, 0},
 		"lost quorum":     {noQuorum, Node, noJobArgs, "may still take effect", 1, 0},
+		"clocks differ":   {clocksDiffer, Node, jobArgs, "the readings", 1, 0},
 		"unanswered job":  {die, Node, jobArgs, "", 2, 1},
 		"unanswered call": {die, Node, noJobArgs, lost, 1, 0},
 		"unanswered PUT":  {die, Cluster, []string{"queue", "drain", "--via", "node1.lab.test"}, lost, 1, 0},

@@ -25,6 +25,9 @@ type Error struct {
 
 	MasterURL string `json:"master_url,omitempty"` // where that serves RAPI, by its name
 	Unsure    bool   `json:"unsure,omitempty"`     // the request may have been carried out
+
+	// ClocksDiffer says that the voters' clocks cause a no_quorum, so that waiting for an election does not help.
+	ClocksDiffer bool `json:"clocks_differ,omitempty"`
 }
 
 // Map is the candidate map, and how far it has spread.

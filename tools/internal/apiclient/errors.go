@@ -82,6 +82,15 @@ func NoClusterError() error {
 		WithHint(workstationHint + "; on a server, gnt-cluster init NAME creates a cluster; noded join -, with the token that gnt-node add printed on the master, joins one")
 }
 
+// clocksError marks a refusal that lasts until somebody sets the voters' clocks.
+type clocksError struct{ error }
+
+// Unwrap returns the cause for errors.As.
+func (e *clocksError) Unwrap() error { return e.error }
+
+// IsCausedByClocks reports whether there is no master because the voters' clocks differ.
+func IsCausedByClocks(err error) bool { return errors.As(err, new(*clocksError)) }
+
 // decodeRefusal decodes an error response. If it says to try again, the result is retryable.
 func (c *Client) decodeRefusal(ctx context.Context, status int, text []byte) error {
 	var e wire.Error
@@ -98,6 +107,8 @@ func (c *Client) decodeRefusal(ctx context.Context, status int, text []byte) err
 	}
 	err := c.explainNotMaster(ctx, &cluster.Error{Code: e.Reason, Message: html.UnescapeString(e.Message), Hint: e.Hint, Node: e.Node})
 	switch {
+	case e.ClocksDiffer:
+		return &clocksError{err}
 	case e.Reason == cluster.CodeNotMaster, e.Reason == cluster.CodeNoQuorum:
 		return &officeError{err, e}
 	case e.Reason != cluster.CodeUnavailable:

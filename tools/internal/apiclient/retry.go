@@ -119,6 +119,7 @@ func (c *Client) PollJob(ctx context.Context, path string, in, out any, own bool
 		case errors.As(err, new(*TunnelError)): // it has waited already
 		case errors.As(err, new(*frozenError)):
 			return markSent(err)
+		case IsCausedByClocks(err): // no election ends it
 		case code == cluster.CodeNoQuorum, code == cluster.CodeUnavailable, own && code == cluster.CodeNotFound:
 			c.switchCandidate()
 			return &retryableError{err, JobLimit, false}

@@ -30,7 +30,7 @@ type greeting struct {
 	Master     cluster.Name   `json:"master,omitempty"` // by the node's verified map
 	Address    netip.Addr     `json:"master_address,omitzero"`
 	Candidates []cluster.Name `json:"candidates,omitempty"` // only candidates name them
-	InOffice   bool           `json:"in_office"`            // the map names it as master, and it is the leader
+	InOffice   bool           `json:"in_office"`            // the map names it as master, and it is the leader; or see isBlockedByClocks
 	Problem    string         `json:"problem,omitempty"`    // why the node cannot tell any of this
 
 	isCandidate bool // by the node's verified map
@@ -51,8 +51,18 @@ func inspectNode(ctx context.Context, here *apiclient.Client) (greeting, error) 
 	if g.isCandidate && here.CallOnce(ctx, &ask) == nil {
 		g.Candidates = info.Rolekey.Candidates
 		g.InOffice = info.Rolekey.Ready && s.Master == s.Name
+		if !info.Rolekey.Ready {
+			g.InOffice = isBlockedByClocks(ctx, here)
+		}
 	}
 	return g, nil
+}
+
+// isBlockedByClocks reports whether the voters' clocks leave the cluster without a master. Then this
+// candidate takes the requests, and refuses them with the readings, because no election would help.
+func isBlockedByClocks(ctx context.Context, here *apiclient.Client) bool {
+	ask := apiclient.Request{Method: http.MethodGet, Path: "/2/status", ID: rpc.NewRequestID()}
+	return apiclient.IsCausedByClocks(here.CallOnce(ctx, &ask))
 }
 
 func writeGreeting(w io.Writer, g greeting) error {
