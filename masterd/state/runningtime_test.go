@@ -143,3 +143,12 @@ func TestFutureClearanceIsWithdrawn(t *testing.T) {
 		t.Errorf("ends until %s count as confirmed", c.Time)
 	}
 }
+
+func TestFutureDateBlocksNoHostKeys(t *testing.T) {
+	l := startRunning(hostLab(t))
+	advanceClocks(l, farAhead, time.Second)
+	l.Do(state.KindHostKeysClaim, hostClaim(l, 2, hostKeyOf(2, "host"), hostKeyOf(2, "new")))
+	advanceClocks(l, -farAhead, time.Second)
+	l.Do(state.KindHostKeysClaim, hostClaim(l, 2, hostKeyOf(2, "host")))
+	shows(t, l, 2, hostKeyOf(2, "host"))
+}

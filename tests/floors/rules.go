@@ -108,7 +108,7 @@ var inside = map[string]map[string][]string{
 			"masterd/internal/ops/rotateops", "masterd/opcode", "masterd/rapi/wire", "masterd/roles",
 			"masterd/state", "masterd/verify",
 		},
-		"masterd/internal/ops/directops": {"masterd/internal/losses", "masterd/internal/ops", "masterd/internal/restarts", "masterd/rapi/wire", "masterd/state"},
+		"masterd/internal/ops/directops": {"masterd/internal/losses", "masterd/internal/ops", "masterd/internal/restarts", "masterd/internal/rotation", "masterd/rapi/wire", "masterd/state"},
 		"masterd/internal/ops/grantops": {
 			"masterd/internal/access", "masterd/internal/engine", "masterd/internal/ops", "masterd/internal/restarts",
 			"masterd/internal/rotation", "masterd/opcode", "masterd/state",
