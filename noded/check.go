@@ -39,6 +39,7 @@ func (d *Daemon) serveCheck(ctx context.Context, r *rpc.CheckRequest) (any, erro
 		if sshd.Managed(m.view()) {
 			m.addInventory(ctx, &reply)
 		}
+		m.addClockFindings(ctx, &reply)
 		reply.Report = append(reply.Report, m.compareWithRoster(ctx)...)
 		return reply, nil
 	}

@@ -158,15 +158,15 @@ func (m *member) status(s *rpc.LocalStatusReply) {
 		s.Problem = fmt.Sprintf("this master candidate is locked: on your workstation, run gnt-cluster unlock %s --identity FILE", s.Name)
 	case !s.Fresh && m.certs.Lapsed() != "":
 		s.Problem = m.certs.Lapsed()
-	case !s.Fresh && m.keeper.Lease().TrustExpired(m.cfg.clocks()()):
-		s.Problem = "nothing was heard for more than 30 days; if the voters changed meanwhile, " + howToTrust
+	case !s.Fresh && m.mayNeedTrust():
+		s.Problem = m.describeStaleMap() + "; if more than 30 days have passed and the voters changed meanwhile, " + howToTrust
 	case m.feed.Undecided() != nil:
 		e := m.feed.Undecided()
 		s.Problem = e.Message + "; " + e.Hint
 	case m.unheard() != "":
 		s.Problem = m.unheard()
 	case !s.Fresh:
-		s.Problem = "the map is stale: no beacon of the master arrives"
+		s.Problem = m.describeStaleMap()
 	}
 	if s.State == "member" && !s.Fresh && !s.MasterdLocked && locks(v) {
 		s.Problem += "; if the master candidates were rebooted, somebody must unlock them first: gnt-cluster unlock"

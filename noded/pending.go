@@ -60,7 +60,7 @@ func (m *member) listMapWork(v *candmap.View) []pending.Work {
 	case len(ack.Problems) > 0:
 		return pending.Report(pending.Map, "", strings.Join(ack.Problems, "; "))
 	case !ack.Fresh:
-		return pending.Report(pending.Map, "", "the map is stale: no beacon of the master arrives")
+		return pending.Report(pending.Map, "", "the map is stale")
 	}
 	return nil
 }

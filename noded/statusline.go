@@ -71,5 +71,8 @@ func statusLine(s rpc.LocalStatusReply) string {
 	if s.Problem != "" {
 		line += "; problem: " + s.Problem
 	}
+	if s.Problem != "" && !s.Fresh && !s.Version.IsZero() { // only news updates this line
+		line += " (noded status shows the current times)"
+	}
 	return line
 }

@@ -13,6 +13,8 @@ import (
 // maxDescribed limits the readings in one message.
 const maxDescribed = 5
 
+const undecided = "the clocks differ, and no majority shows which is wrong: "
+
 // Comparison says which of several clocks are wrong. Its lists are sorted by offset.
 type Comparison struct {
 	Readings []Reading
@@ -81,7 +83,7 @@ func (c Comparison) Describe(now time.Time) string {
 		return ""
 	}
 	if len(c.Wrong) == 0 {
-		return "the clocks differ, and no majority shows which is wrong: " + c.DescribeTimes(now)
+		return undecided + c.DescribeTimes(now)
 	}
 	var parts []string
 	for _, r := range c.Wrong[:min(len(c.Wrong), maxDescribed)] {

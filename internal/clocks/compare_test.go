@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 )
 
 var noon = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -58,6 +59,26 @@ func TestDescribeGivesBothTimes(t *testing.T) {
 		"the clocks differ, and no majority shows which is wrong: n1 shows 2026-03-01T12:00:00Z, n2 shows 2026-03-01T12:00:09Z": makeReadings(0, 9),
 	} {
 		if got := Compare(readings, 5*time.Second).Describe(noon); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestFindingsAreErrorsOnlyBeyondTheAllowance(t *testing.T) {
+	for want, readings := range map[string][]Reading{
+		"":                            makeReadings(0, 1, 2),
+		"warning clocks-differ [n3];": makeReadings(0, 0, 30),
+		"error wrong-clock [n1];":     makeReadings(0, 31, 31),
+		"warning clocks-differ [];":   makeReadings(0, 5, -5),
+		"error clocks-differ [];":     makeReadings(0, 31),
+		"error wrong-clock [n3];warning clocks-differ [];":   makeReadings(0, 9, 99),
+		"error wrong-clock [n5];warning clocks-differ [n4];": makeReadings(0, 0, 0, 9, 99),
+	} {
+		got := ""
+		for _, f := range ListFindings(readings, MaxAllowance, noon) {
+			got += fmt.Sprintf("%s %s %s;", f.Severity, f.Code, f.ListNames(finding.KindNode))
+		}
+		if got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

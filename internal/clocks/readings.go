@@ -40,3 +40,9 @@ func (r Reading) CountAgreeing(readings []Reading, limit time.Duration) int {
 	}
 	return n
 }
+
+// ExplainsStaleMap reports whether a clock is so far ahead of the observer's that the observer's
+// beacons expire too early there. Either clock may be the wrong one.
+func (r Reading) ExplainsStaleMap(level int, lease time.Duration) bool {
+	return r.Offset-r.Error > max(lease/2, 2*FindAllowance(level, lease))
+}

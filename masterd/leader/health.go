@@ -1,10 +1,12 @@
 package leader
 
 import (
+	"context"
 	"strings"
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding/fault"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
@@ -42,15 +44,48 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 			out.Masterd = health.MasterdStuck
 		}
 		out.Silence, out.Unlocking = c.silence, st.Lock.On && seen.isUnlocking(now)
+		out.Clock = l.recallClock(st, n)
 		contacts[id] = out
 	}
 	return contacts, l.watch.began
+}
+
+// recallClock compares a node's wall clock with l.now, which ignores an unconfirmed jump. Readings of
+// one beacon are compared, so that a step of all clocks blames none. If beacons have stopped, this
+// node's clock may be the cause, so it is read again.
+func (l *Leader) recallClock(st *state.State, n *state.Node) clocks.Reading {
+	r, age, _ := l.push.contacts.clocks.findReading(n, l.now())
+	if head := st.HeadMap(); n.UUID == l.cfg.Self && head != nil && age > head.Lease()/2 {
+		return clocks.MakeReading(n.Name, l.cfg.Now(), l.now(), 0)
+	}
+	return r
 }
 
 // IsUnlocking tells verify what health.Contact.Unlocking says.
 func (v verifier) IsUnlocking(node cluster.NodeID) bool {
 	contacts, _ := v.l.describeContacts(v.l.cfg.Raft.State())
 	return contacts[node].Unlocking
+}
+
+// State implements verify.Nodes. It records the node's time, so that the status agrees with verify
+// before the next beacon.
+func (v verifier) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error) {
+	began := time.Now()
+	s, err := v.Nodes.State(ctx, node)
+	if err == nil {
+		v.l.push.contacts.clocks.noteTime(node, s.Time, time.Since(began))
+	}
+	return s, err
+}
+
+// Clock implements verify.ClockReader, and records the time as State does.
+func (v verifier) Clock(ctx context.Context, node cluster.NodeID) (time.Time, error) {
+	began := time.Now()
+	reported, err := v.Nodes.Clock(ctx, node)
+	if err == nil {
+		v.l.push.contacts.clocks.noteTime(node, reported, time.Since(began))
+	}
+	return reported, err
 }
 
 func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {

@@ -29,7 +29,8 @@ const (
 	// An SSH login that should work failed or could not run a command, a login that should fail succeeded, or
 	// an SSH file is wrong.
 	CodeNodeSSH = "ENODESSH"
-	// A node's clock is off by more than 2 seconds.
+	// A node's clock differs from most others, or clocks differ and no majority shows which is wrong. This is a
+	// warning above 2 seconds, and an error above the difference that the cluster allows.
 	CodeNodeTime = "ENODETIME"
 	// A node's candidate map is stale or differs from the master's, or the node has stored evidence of an
 	// attack.
@@ -78,6 +79,6 @@ func checkCodes(codes []string) error {
 
 // worst lists the codes by severity.
 var worst = append([]string{
-	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeSSH, CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeNodeGrant, CodeClusterGrant, CodeClusterCert,
-	CodeNodeTime, CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks,
+	CodeNodeGate, CodeNodeVersion, CodeNodeKey, CodeClientCert, CodeNodeTime, CodeNodeSSH, CodeNodeMap, CodeNodeRPC, CodeClusterConfig, CodeNodeGrant, CodeClusterGrant, CodeClusterCert,
+	CodeNodeNet, CodeClusterFileCheck, CodeNodeFileCheck, CodeNodeHooks,
 }, listGanetiCodes()...)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"
@@ -35,6 +36,7 @@ func (c *check) gatherStates(ctx context.Context) {
 			return
 		}
 	}
+	c.askClocks(ctx, failed)
 	c.askVersions(ctx, failed)
 	for _, n := range c.listOnline() {
 		if err := failed[n.UUID]; !c.reportOutdated(n) && err != nil {
@@ -48,11 +50,8 @@ func (c *check) reportUnreachable(ctx context.Context, n *state.Node, err error)
 	if isMapStale(err) {
 		ctx, cancel := context.WithTimeout(ctx, askTimeout)
 		defer cancel()
-		sent := c.clock()
-		at, err := c.ask.Clock(ctx, n.UUID)
-		c.asked[n.UUID] = span{sent, c.clock()}
-		if err == nil && c.isClockAhead(n, at) {
-			c.checkClock(n, at)
+		if c.isClockAhead(n) {
+			c.reportNodeNotice(n, "is not checked until the clocks agree", "its candidate map is stale")
 			return
 		}
 		c.diagnoseStaleMap(ctx, n)
@@ -132,7 +131,7 @@ func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) 
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
 	var mu sync.Mutex
-	c.answers, c.asked = map[cluster.NodeID]rpc.NodeState{}, map[cluster.NodeID]span{}
+	c.answers, c.readings = map[cluster.NodeID]rpc.NodeState{}, map[cluster.NodeID]clocks.Reading{}
 	failed := map[cluster.NodeID]error{}
 	for _, n := range c.listOnline() {
 		if isSilence(before[n.UUID]) {
@@ -147,7 +146,8 @@ func (c *check) askStates(ctx context.Context, before map[cluster.NodeID]error) 
 		defer mu.Unlock()
 		switch {
 		case err == nil:
-			c.answers[n.UUID], c.asked[n.UUID] = a, span{sent, got}
+			c.answers[n.UUID] = a
+			c.noteClock(n, a.Time, sent, got)
 		case time.Since(began) >= unanswered:
 			failed[n.UUID] = silence{err}
 		default:

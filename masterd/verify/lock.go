@@ -94,7 +94,7 @@ func (c *check) reportMissingRecipients(n *state.Node, usable []string, reply rp
 // the names of those that can be used.
 func (c *check) checkRecipients() (usable []string) {
 	for _, r := range c.s.Recipients() {
-		key, err := recipients.Load(r.Key, c.now)
+		key, err := recipients.Load(r.Key, c.readExpiryClock())
 		a := c.s.Admin(r.Name)
 		another := runInCluster("gnt-cluster admin modify %s --recipient KEY", r.Name)
 		if a == nil {
@@ -104,12 +104,12 @@ func (c *check) checkRecipients() (usable []string) {
 		case err != nil:
 			c.reportError(CodeClusterConfig, "administrator", r.Name, "The recipient key cannot be used: %v", err).setRemedies(RepairNone, another)
 			continue
-		case a != nil && a.Expired(c.now):
+		case a != nil && a.Expired(c.readExpiryClock()):
 			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name, "the access has expired, and the recipient key can still decrypt").
 				setRemedies(RepairNone,
 					giveAdvice("the master removes the key within a minute, unless it is the last one"),
 					runInCluster("gnt-cluster admin modify ANOTHER --recipient KEY").WithCondition("to give another person one"))
-		case !key.Expires.IsZero() && key.Expires.Sub(c.now) < recipientWarning:
+		case !key.Expires.IsZero() && key.Expires.Sub(c.readExpiryClock()) < recipientWarning:
 			c.addFinding("WARNING", CodeClusterConfig, "administrator", r.Name, "the recipient key expires at "+key.Expires.UTC().Format(time.RFC3339)).setRemedies(RepairNone, another)
 		}
 		usable = append(usable, r.Name)

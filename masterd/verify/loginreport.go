@@ -116,8 +116,12 @@ func (c *check) reportFailedLogins(to *state.Node, failed []*login) {
 			who = append(who, string(l.from.Name))
 		}
 	}
+	remedies := adviseOnLogin(to, failed[0].obstacle)
+	if c.isClockAhead(to) { // its sshd may take the keys for expired
+		remedies = []finding.Remedy{giveAdvice("correct the clock that is reported as wrong, and verify again")}
+	}
 	c.reportNode(to, CodeNodeSSH, "ssh communication with node '%s': %s (%s tried)", to.Name, c.explainProblem(failed[0]), joinNames(who)).
-		setCause(c.describeFailure(failed[0])).setRemedies(RepairNone, adviseOnLogin(to, failed[0].obstacle)...)
+		setCause(c.describeFailure(failed[0])).setRemedies(RepairNone, remedies...)
 }
 
 // hasFailedOnTarget reports whether a login failed while the target worked on it, so that neither the

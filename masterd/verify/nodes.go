@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
@@ -36,7 +35,7 @@ func (c *check) checkMaps() {
 			c.reportNode(n, CodeNodeMap, "has lease %d s and policy %s instead of %d s and %s", a.LeaseSeconds, a.Policy, c.held.LeaseSeconds, c.held.Policy).setRemedies(RepairPush, pushRemedy)
 		}
 		fork := a.Version == c.held.At() && a.Hash != c.held.Hash // it refuses our beacons
-		if !a.Fresh && !fork && !c.isClockAhead(n, a.Time) {      // its clock is already reported
+		if !a.Fresh && !fork && !c.isClockAhead(n) {              // checkClocks reports that
 			c.reportStaleMap(n)
 		}
 		if a.Overruled != nil {
@@ -77,10 +76,8 @@ func (c *check) checkNodeStatus() {
 		if c.opts.Verbose {
 			c.writeSection("Verifying node %s (%s)", n.Name, formatRole(c.s.Role(n.UUID)))
 		}
-		if a, ok := c.answers[n.UUID]; ok {
-			c.checkClock(n, a.Time)
-		}
 	}
+	c.checkClocks()
 	c.checkReleases()
 }
 
@@ -96,28 +93,6 @@ func formatRole(r cluster.Role) string {
 	default:
 		return "regular"
 	}
-}
-
-// checkClock compares a node's clock with the master's. The node read its clock at an
-// unknown moment between question and answer, so only times outside of that interval are
-// wrong for certain.
-func (c *check) checkClock(n *state.Node, at time.Time) {
-	asked := c.asked[n.UUID]
-	diff := max(asked.sent.Sub(at), at.Sub(asked.got))
-	if diff > maxSkew {
-		so := ""
-		if c.isClockAhead(n, at) {
-			so = ", so that its candidate map is stale there"
-		}
-		c.reportNode(n, CodeNodeTime, "Node time diverges by at least %.1fs from master node time%s", diff.Seconds(), so).
-			setCause("the clock differs from the master's", fmt.Sprintf("by at least %.1fs%s", diff.Seconds(), so))
-	}
-}
-
-// isClockAhead reports whether a node's clock is so far ahead that every beacon is too old when
-// it arrives.
-func (c *check) isClockAhead(n *state.Node, at time.Time) bool {
-	return !at.IsZero() && at.Sub(c.asked[n.UUID].got) > c.held.Lease()/2
 }
 
 // checkCertificates checks that each node uses its own certificates, and that the map lists

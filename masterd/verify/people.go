@@ -38,7 +38,7 @@ func (c *check) checkPeople(keys *strayKeys) {
 // checkMasterLogin reports it if there are people, and none can log in to the master. That is an error if
 // one has SSH keys for all nodes. Otherwise the site may log in with keys that it manages itself.
 func (c *check) checkMasterLogin() {
-	if len(c.s.Admins) == 0 || !c.s.Params.SSHSetup || losses.CanAnybodyLogIn(c.s, c.clock()) {
+	if len(c.s.Admins) == 0 || !c.s.Params.SSHSetup || losses.CanAnybodyLogIn(c.s, c.readExpiryClock()) {
 		return
 	}
 	const text = "no administrator can log in to the master: "
@@ -55,10 +55,11 @@ func (c *check) checkMasterLogin() {
 // checkPeopleKeys compares the keys of people on a node with those that the map admits there.
 func (c *check) checkPeopleKeys(n *state.Node, a rpc.NodeState) {
 	var listed []cluster.SSHKey
+	latest := c.now.Add(max(c.readings[n.UUID].Offset, 0) + c.findAllowance()) // access ends by the later clock
 	for _, p := range c.held.ListPeopleOn(n.UUID) {
 		listed = append(listed, p.SSH...)
 		c.checkKeyOptions(n, p, a.SecurityKeys)
-		if !p.Until.IsZero() && !c.now.Before(p.Until.Add(-maxSkew)) {
+		if !p.Until.IsZero() && !latest.Before(p.Until) {
 			continue
 		}
 		for _, k := range p.SSH {
@@ -101,11 +102,11 @@ func (c *check) reportPerson(severity, name, text string) *Finding {
 // checkAccessExpiry reports a person whose access expires soon or has expired. It is an error if
 // then no administrator can log in, or none can unlock candidates and backups.
 func (c *check) checkAccessExpiry(p *state.Admin) {
-	if p.Until.IsZero() || p.Until.Sub(c.clock()) > peopleWarning {
+	if p.Until.IsZero() || p.Until.Sub(c.readExpiryClock()) > peopleWarning {
 		return
 	}
 	severity, text := "WARNING", "access expires "
-	if p.Expired(c.clock()) {
+	if p.Expired(c.readExpiryClock()) {
 		text = "access expired "
 	}
 	text += p.Until.UTC().Format(time.RFC3339)
@@ -113,7 +114,7 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 		severity, text = "ERROR", text+", and no other administrator has "+strings.Join(last, " or ")
 	}
 	f := c.reportPerson(severity, p.Name, text)
-	if p.Expired(c.clock()) {
+	if p.Expired(c.readExpiryClock()) {
 		f.setRemedies(RepairNone,
 			runInCluster("gnt-cluster admin remove %s", quoteWord(p.Name)).WithCondition("if the person has left"),
 			runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name)).WithCondition("or to give access again"))
@@ -127,7 +128,7 @@ func (c *check) checkAccessExpiry(p *state.Admin) {
 // listLastKeyKinds returns which kinds of keys nobody has when the access of a person expires.
 func (c *check) listLastKeyKinds(p *state.Admin) (kinds []string) {
 	others := func(has func(a state.Admin) bool) bool {
-		return slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return has(a) && !a.Expired(p.Until) && !a.Expired(c.clock()) })
+		return slices.ContainsFunc(c.s.Admins, func(a state.Admin) bool { return has(a) && !a.Expired(p.Until) && !a.Expired(c.readExpiryClock()) })
 	}
 	if len(p.SSH) > 0 && p.Scope == nil && !others(func(a state.Admin) bool { return losses.CanLogIn(c.s, &a, p.Until) }) {
 		kinds = append(kinds, "SSH access")

@@ -58,8 +58,6 @@ func (c *check) listDefaultRemedies(code, node string) []finding.Remedy {
 		return []finding.Remedy{giveAdvice("noded tries again automatically"), adviseJournal(node, "rolekey-noded")}
 	case CodeNodeSSH:
 		return []finding.Remedy{runOnNode(node, "noded check").WithCondition("to see what to correct"), pushRemedy.WithCondition("after the correction")}
-	case CodeNodeTime:
-		return []finding.Remedy{runOnNode(node, "chronyc makestep").WithCondition("to set the clock by NTP")}
 	case CodeNodeMap, CodeClusterFileCheck:
 		return []finding.Remedy{pushRemedy}
 	case CodeNodeKey, CodeNodeGrant, CodeNodeFileCheck:

@@ -13,7 +13,7 @@ import (
 // checkExpiry reports a certificate that expires soon, and returns the finding, or nil if it is
 // still good for long.
 func (c *check) checkExpiry(code, kind, name, what string, ends time.Time) *Finding {
-	left, severity := ends.Sub(c.clock()), "WARNING"
+	left, severity := ends.Sub(c.readExpiryClock()), "WARNING"
 	if left >= certWarning {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (c *check) checkUnreachableExpiry(n *state.Node) {
 	if ends.IsZero() {
 		return
 	}
-	switch limit, now := ends.Add(pki.Grace), c.clock(); {
+	switch limit, now := ends.Add(pki.Grace), c.readExpiryClock(); {
 	case now.After(limit):
 		c.reportError(CodeClusterCert, "node", string(n.Name), "its certificates expired %s, too long ago for a renewal", ends.UTC().Format(time.RFC3339)).
 			setCause("certificates expired too long ago for a renewal", formatTime(ends)).

@@ -131,9 +131,10 @@ func (c *check) checkGrantExpiry(n *state.Node, g *rpc.GrantReport, renews bool)
 	}
 	const overdue = "the renewal of certificates for services is late"
 	remedies := []finding.Remedy{giveAdvice("noded tries again automatically"), adviseJournal(n.Name, "rolekey-noded")}
-	window, late := g.Ends.Sub(g.Renews), c.now.Sub(g.Renews)
+	now := c.now.Add(-c.masterLead)
+	window, late := g.Ends.Sub(g.Renews), now.Sub(g.Renews)-c.findAllowance()
 	switch {
-	case !c.now.Before(g.Ends):
+	case !now.Before(g.Ends):
 		c.reportNode(n, CodeNodeGrant, "grant %s: its certificate expired %s", g.Name, formatTime(g.Ends)).
 			groupUnder("certificates for services have expired").setRemedies(RepairNode, remedies...)
 	case !renews || g.Renews.IsZero() || late < min(renewalGrace, window/4):

@@ -14,6 +14,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/internal/task"
@@ -49,7 +50,6 @@ type Asker interface {
 const (
 	askTimeout  = 5 * time.Second
 	perNode     = 5 * time.Millisecond // the master speaks with all nodes at once
-	maxSkew     = 2 * time.Second
 	certWarning = 30 * 24 * time.Hour
 	certError   = 7 * 24 * time.Hour
 )
@@ -76,6 +76,9 @@ type check struct {
 	clock func() time.Time
 	now   time.Time // when the nodes were asked
 
+	clockFindings finding.List
+	masterLead    time.Duration // see measureMasterLead
+
 	id    string // the request id of this run in the nodes' audit logs
 	count counted
 	reported
@@ -83,7 +86,7 @@ type check struct {
 
 	answers   map[cluster.NodeID]rpc.NodeState
 	versions  map[cluster.NodeID]rpc.VersionReply
-	asked     map[cluster.NodeID]span
+	readings  map[cluster.NodeID]clocks.Reading
 	remaining remaining.List
 	idle      hooks.Idle // nodes without scripts for verify
 
@@ -112,9 +115,6 @@ type faults struct {
 	acceptsAnyKey   map[cluster.NodeID]bool     // its sshd takes any key
 	outdated        map[cluster.NodeID]bool     // its release is too old for the cluster's state
 }
-
-// span holds the times of a question and its answer.
-type span struct{ sent, got time.Time }
 
 // View returns the replicated state and the newest published map.
 type View func() (*state.State, *candmap.Verified)

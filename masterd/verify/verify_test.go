@@ -91,14 +91,14 @@ func TestG5FaultsAreFound(t *testing.T) {
 			[]string{"ERROR:ENODEMAP:node:" + n4 + ":has evidence of 2 signed map(s) that contradict another map of the same version: signing keys were misused, or a voter's disk was copied"},
 		},
 		{
-			"clock ahead", func(f *field) { f.at(4).Time = f.lab.Now.Add(maxSkew + time.Second) },
-			[]string{"ERROR:ENODETIME:node:" + n4 + ":Node time diverges by at least 3.0s from master node time"},
+			"clock ahead", func(f *field) { f.at(4).Time = f.lab.Now.Add(candmap.MaxSkew + time.Second) },
+			[]string{"ERROR:ENODETIME:node:" + n4 + ":Node time diverges by at least 3.0s from master node time; it is 3s ahead of most others: it shows 2026-11-22T12:00:25Z when they show 2026-11-22T12:00:22Z"},
 		},
 		{
-			"clock behind", func(f *field) { f.at(4).Time = f.lab.Now.Add(-maxSkew - time.Second) },
-			[]string{"ERROR:ENODETIME:node:" + n4 + ":Node time diverges by at least 3.0s from master node time"},
+			"clock behind", func(f *field) { f.at(4).Time = f.lab.Now.Add(-candmap.MaxSkew - time.Second) },
+			[]string{"ERROR:ENODETIME:node:" + n4 + ":Node time diverges by at least 3.0s from master node time; it is 3s behind most others: it shows 2026-11-22T12:00:19Z when they show 2026-11-22T12:00:22Z"},
 		},
-		{"clock within bounds", func(f *field) { f.at(4).Time = f.lab.Now.Add(maxSkew) }, nil},
+		{"clock within bounds", func(f *field) { f.at(4).Time = f.lab.Now.Add(candmap.MaxSkew) }, nil},
 		{
 			"foreign server certificate", func(f *field) { f.at(4).Server = cluster.Digest{1} },
 			[]string{"ERROR:ECLUSTERCERT:node:" + n4 + ":uses a server or identity certificate that the roster does not list"},

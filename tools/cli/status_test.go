@@ -1,13 +1,16 @@
 package cli
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
@@ -109,5 +112,23 @@ func TestClusterStatusOfAnOldMaster(t *testing.T) {
 		mux.HandleFunc("/ui/status", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"cluster":"lab.test",%s}`, c.page) })
 		rapitest.ServeUnix(t, m.at.MasterdSock(), mux)
 		m.wantStatus(c.code, c.level, c.says)
+	}
+}
+
+func TestClocksArePrintedWithoutAMaster(t *testing.T) {
+	m := master(t, 2)
+	m.b.Fail(nil, cluster.Errorf(cluster.CodeNoQuorum, "refused"))
+	mux := http.NewServeMux()
+	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalStatus, func(ctx context.Context, _ *struct{}) (any, error) {
+		s := rpc.StatusReply{LocalStatusReply: rpc.LocalStatusReply{State: "member", Role: cluster.RoleCandidate.String()}}
+		if rpc.LocalQuery(ctx, "clocks") != "" {
+			s.Findings = clocks.ListFindings([]clocks.Reading{{Node: "node1"}, {Node: "node2", Offset: time.Hour}}, time.Minute, time.Now())
+		}
+		return s, nil
+	})
+	rapitest.ServeUnix(t, m.at.NodedSock(), mux)
+	m.wantStatus(ExitNoQuorum, finding.Error, "node2 shows ")
+	if r := m.run(Cluster, "verify"); r.code != ExitNoQuorum || !strings.Contains(r.err, "node2 shows ") {
+		t.Errorf("%+v", r)
 	}
 }

@@ -135,12 +135,12 @@ groups:
       summary: "{{ $labels.instance }} soon accepts no SSH logins of other nodes"
       action: "It hears nothing new from the master: check both."
   - alert: RolekeyClock
-    expr: abs(rolekey_clock_skew_seconds) > 1
+    expr: abs(rolekey_clock_skew_seconds) > 2
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: "The clock of {{ $labels.instance }} is wrong by {{ $value }} s"
-      action: "Synchronize it by NTP: chronyc makestep"
+      summary: "The clock of {{ $labels.instance }} and the voters' time differ by {{ $value | humanizeDuration }}"
+      action: "gnt-cluster status names the clock that is wrong. On that node: chronyc makestep"
   - alert: RolekeyAuditLost
     expr: increase(rolekey_audit_lines_lost_total[10m]) > 0
     labels: {severity: warning}

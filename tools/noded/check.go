@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/safetext"
 	"rolekey/rpc"
@@ -57,9 +58,12 @@ func fetchCheck(ctx context.Context, root string, req rpc.CheckRequest) (rpc.Che
 }
 
 func printCheck(w io.Writer, r rpc.CheckReply) {
-	if r.OK && len(r.Report) == 0 {
+	switch {
+	case r.OK && len(r.Report) == 0:
 		fmt.Fprintln(w, "No problems found.")
-	} else {
+	case r.OK && len(clocks.SelectFindings(r.Report)) == len(r.Report):
+		fmt.Fprintln(w, "A clock in the cluster needs attention.")
+	default:
 		fmt.Fprintln(w, "This machine needs attention.")
 	}
 	checkreport.PrintFaults(w, r)

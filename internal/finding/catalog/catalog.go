@@ -137,6 +137,8 @@ var Topics = []Topic{
 		"recovery-unrecorded": "If the last recovery brought back revoked access, the master does not block that access. The cluster has no record of the recovery, because its Rolekey upgrade was not complete at the time.",
 	}},
 	{"Status and verify", map[finding.Code]string{
+		"clocks-differ":          "Clocks differ by more than 2 seconds. This is an error if they differ by more than the cluster allows and no majority shows which is wrong.",
+		"wrong-clock":            "The node's clock differs from most others by more than the cluster allows.",
 		"no-answer":              "The daemon does not answer, so the state of the cluster is unknown.",
 		"no-cluster":             "This machine is in no cluster.",
 		"no-master":              "No master can be reached.",

@@ -3,6 +3,7 @@ package health
 import (
 	"slices"
 
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 )
@@ -19,6 +20,7 @@ const (
 	NotEnforcing   Condition = "not-enforcing"
 	Behind         Condition = "behind"
 	Stale          Condition = "stale"
+	WrongClock     Condition = Condition(clocks.CodeWrong)
 	GrantsHeld     Condition = "grants-held"
 	Locked         Condition = "locked"
 	CannotStore    Condition = "cannot-store"
@@ -57,6 +59,7 @@ var descriptions = []Description{
 	{GrantsHeld, finding.Error, "renews no grants since a recovery"},
 	{Locked, finding.Error, "is locked"},
 	{CannotStore, finding.Error, "cannot store the cluster's data"},
+	{WrongClock, finding.Error, "has a clock that differs from most others"},
 	{Denying, finding.Warning, "denies people locally"},
 	{GrantsWithheld, finding.Warning, "waits for root to confirm its grants"},
 	{NotJoined, finding.Warning, "has not joined"},

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
@@ -51,6 +52,8 @@ type Contact struct {
 	Refusal    string // why its sshd refuses keys of the cluster
 	Denied     string // the people whom its local root denies
 
+	Clock clocks.Reading // compared with Facts.Now; zero: not known
+
 	Masterd Masterd // of a candidate
 	// Unlocking says that the candidate was locked, or its masterd silent, less than a minute ago.
 	// It has no SSH key until a job has given it one.
@@ -74,10 +77,12 @@ const CodeReturned finding.Code = "returned-access"
 // Assessment is the health of a cluster.
 type Assessment struct {
 	Facts
-	Level finding.Severity // the worst of all nodes, the remaining and the returned access, the rotations, and the office of master
+	Level finding.Severity // the worst of all nodes, the remaining and the returned access, the rotations, the clocks, and the office of master
 	// Returned counts what a recovery gave back, suspended or not, and on which root has not decided.
 	Returned int
 	Nodes    []Node // sorted by name
+	// Clocks has all findings about clocks, including those that Nodes has as WrongClock.
+	Clocks finding.List
 
 	byID map[cluster.NodeID]int
 }
@@ -101,8 +106,14 @@ func Assess(f Facts) *Assessment {
 	for _, r := range f.Rotations {
 		a.Level = PickWorse(a.Level, RateRotation(r, f.Now))
 	}
+	a.Clocks = f.compareClocks()
+	a.Level = PickWorse(a.Level, a.Clocks.FindWorst())
+	wrong := map[cluster.Name]finding.List{}
+	for _, found := range a.Clocks.SelectCode(clocks.CodeWrong) {
+		wrong[cluster.Name(found.Subjects[0].Name)] = finding.List{found}
+	}
 	for i, n := range f.State.SortedNodes() {
-		node := f.assessNode(n)
+		node := f.assessNode(n, wrong[n.Name])
 		a.Nodes, a.byID[n.UUID] = append(a.Nodes, node), i
 		a.Level = PickWorse(a.Level, node.Condition().Describe().Level)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 )
 
@@ -28,15 +29,21 @@ func (list *symptoms) addIf(found bool, c Condition, detail string) {
 	}
 }
 
-func (f *Facts) assessNode(n *state.Node) Node {
+func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 	c := f.Contacts[n.UUID]
 	list := f.examineNode(n, &c)
+	list.addIf(len(wrongClock) > 0, WrongClock, "")
 	list.addIf(len(list) == 0, Healthy, "")
 	slices.SortStableFunc(list, func(a, b symptom) int { return a.Condition.rank() - b.Condition.rank() })
 	node := Node{ID: n.UUID, Name: n.Name, Voter: n.Voter, VoterDown: n.Voter && c.Masterd == MasterdSilent && (c.Failed || !c.Locked)}
 	for _, s := range slices.CompactFunc(list, func(a, b symptom) bool { return a.Condition == b.Condition }) {
 		found := s.Condition.makeFinding(n, s.Detail)
-		if s.Condition == Unreachable {
+		switch {
+		case s.Condition == WrongClock:
+			found = wrongClock[0]
+		case s.Condition == Stale && c.Clock.ExplainsStaleMap(f.State.FeatureLevel, f.readLease()):
+			found.Remedies = []finding.Remedy{awaitClocks}
+		case s.Condition == Unreachable:
 			found.Remedies = append(c.Silence.ListRemedies(n), found.Remedies...)
 		}
 		node.Findings = append(node.Findings, found)

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 )
@@ -44,7 +45,9 @@ func (c Condition) listRemedies(n *state.Node) []finding.Remedy {
 	case Behind:
 		return list{inCluster("", "gnt-cluster redist-conf")}
 	case Stale:
-		return list{onNode("to check its clock", "timedatectl"), onNode("to find another cause", "journalctl --unit=rolekey-noded --lines=20")}
+		return list{onNode("to see its clock and its newest beacon", "noded status"), onNode("to find another cause", "journalctl --unit=rolekey-noded --lines=20")}
+	case WrongClock:
+		return list{clocks.AdviseStep(n.Name)}
 	case NoSSHKey:
 		return list{inCluster("if the master orders none within a minute", "gnt-cluster verify --repair")}
 	case Overruled:

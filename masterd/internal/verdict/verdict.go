@@ -37,9 +37,10 @@ type Expiry struct {
 func Judge(h *health.Assessment) (whole, public Verdict) {
 	whole = Verdict{Verify: findLastVerify(h), Expiry: findNextExpiry(h.State)}
 	access, nodes, others := groupFindings(listRemaining(h)), groupFindings(listConditions(h)), groupFindings(listClusterFindings(h, whole.Expiry))
+	times := groupFindings(slices.Clone(h.Clocks)) // first, because a wrong clock causes other findings
 	public = whole
-	whole.Findings = slices.Concat(access, nodes, others)
-	public.Findings = slices.Concat(hideHolders(access), hideDetails(nodes), others)
+	whole.Findings = slices.Concat(times, access, nodes, others)
+	public.Findings = slices.Concat(times, hideHolders(access), hideDetails(nodes), others)
 	if v := whole.Verify; v != nil {
 		public.Verify = new(*v)
 		public.Verify.Open = hideDetails(redact.NewFilter(h.State).HideInFindings(v.Open))
@@ -84,6 +85,7 @@ func listConditions(h *health.Assessment) (list finding.List) {
 			}
 		}
 	}
+	delete(found, health.WrongClock) // Judge lists the findings about clocks together
 	for _, d := range health.Descriptions() {
 		list = append(list, found[d.Condition]...)
 	}

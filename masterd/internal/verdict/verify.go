@@ -16,7 +16,10 @@ import (
 	"rolekey/masterd/state"
 )
 
-const codeVerifyFailed finding.Code = "verify-failed"
+const (
+	codeVerifyFailed finding.Code = "verify-failed"
+	codeNodeTime     finding.Code = "ENODETIME"
+)
 
 // Verify is the last verification that came to an end.
 type Verify struct {
@@ -89,8 +92,33 @@ func isWatched(f finding.Finding, h *health.Assessment) bool {
 			return n == nil || !h.FindNode(n.UUID).Has(c)
 		})
 	}
+	if f.Code == codeNodeTime {
+		return areClocksKnown(f, h)
+	}
 	family, _, _ := strings.Cut(string(f.Code), "-")
 	return health.IsCondition(f.Code) || f.Code == health.CodeRotation || f.Code == health.CodeReturned || family == "remaining"
+}
+
+// areClocksKnown reports whether the master has readings of all clocks that a finding may be about.
+// Nodes of 0.4.0 report their time only to verify.
+func areClocksKnown(f finding.Finding, h *health.Assessment) bool {
+	names := f.ListNames(finding.KindNode)
+	isAboutAll := len(names) == 0 || f.Omitted > 0
+	if isAboutAll {
+		for _, n := range h.State.Nodes {
+			if n.Joined && !n.Flags.Offline {
+				names = append(names, string(n.Name))
+			}
+		}
+	}
+	return !slices.ContainsFunc(names, func(name string) bool {
+		n := h.State.NodeByName(cluster.Name(name))
+		if n == nil {
+			return true
+		}
+		_, known := h.FindReading(n)
+		return !known
+	})
 }
 
 // isOver reports whether a finding has expired, or is only about nodes that have been removed.

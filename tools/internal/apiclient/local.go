@@ -6,9 +6,13 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
+	"rolekey/internal/finding"
 	"rolekey/internal/newer"
+	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/internal/daemonsocket"
@@ -53,6 +57,26 @@ func (c *Client) fetchStatusOnce(ctx context.Context) (rpc.LocalStatusReply, err
 	var s rpc.LocalStatusReply
 	err := node.Do(ctx, http.MethodGet, rpc.LocalStatus, nil, &s)
 	return s, err
+}
+
+// clocksLimit bounds the wait for a noded that hangs. One that works waits less long for other nodes.
+const clocksLimit = 3 * time.Second
+
+// CompareClocks has this machine's noded compare the clocks of the cluster, which needs no master.
+// It returns nothing if they agree, or if there is no noded to ask.
+func (c *Client) CompareClocks(ctx context.Context) finding.List {
+	if c.IsRemote() {
+		return nil
+	}
+	ctx, cancel := slack.WithTimeout(ctx, clocksLimit)
+	defer cancel()
+	node := c.NewNodedClient()
+	defer node.Close()
+	var s rpc.StatusReply
+	if node.Do(ctx, http.MethodGet, rpc.LocalStatus+"?clocks=1", nil, &s) != nil {
+		return nil
+	}
+	return clocks.SelectFindings(s.Findings).GroupByCause()
 }
 
 // isOutsideCluster asks noded whether this machine belongs to no cluster.

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
@@ -58,6 +59,11 @@ func fetchStatus(ctx context.Context, a *core.App) (s wire.Status, err error) {
 	}
 	if err == nil && a.GetUnconfirmed() != nil {
 		err = errNoMajority
+	}
+	// The master has no readings while it sends no beacons, or from nodes of 0.4.0.
+	isStaleUnexplained := len(s.Findings.SelectCode("stale")) > 0 && len(clocks.SelectFindings(s.Findings)) == 0
+	if err == nil && isStaleUnexplained {
+		s.Findings = append(a.Client.CompareClocks(ctx), s.Findings...)
 	}
 	return s, err
 }

@@ -62,6 +62,7 @@ func explainMissingStatus(ctx context.Context, a *core.App, err error) (wire.Sta
 	if refusal.Code == cluster.CodeNotMaster && (own.Problem != "" || own.Master != "" && !own.Fresh) {
 		list = finding.List{describeOwnProblem(own), f}
 	}
+	list = append(list, a.Client.CompareClocks(ctx)...)
 	return wire.Status{Level: list.FindWorst(), Headline: kind.headline, Findings: list}, nil
 }
 

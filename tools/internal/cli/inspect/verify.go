@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
@@ -106,6 +107,7 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 	body.ErrorCodes, body.Remedies = body.ErrorCodes || a.AsJSON, a.AsJSON
 	r := VerifyReport{Lines: []string{}}
 	if err := a.Client.Call(cmd.Context(), http.MethodPost, "/2/verify", body, &r.Job); err != nil {
+		printClocks(cmd.Context(), a, err)
 		return err
 	}
 	brief := output.IsTerminal(a.Out) && !quiet && !body.Verbose && !body.ErrorCodes
@@ -137,10 +139,19 @@ func verifyCluster(a *core.App, cmd *cobra.Command, body wire.Verify, quiet bool
 		brief = false
 	}
 	if err != nil {
+		printClocks(cmd.Context(), a, err)
 		return err
 	}
 	r.addOutcome(&state, body.Repair)
 	return r.printOutcome(cmd.Context(), a, brief, quiet)
+}
+
+// printClocks prints the clocks that differ if err says that no master has run the job. They may be
+// the cause, and are the one check that needs no master.
+func printClocks(ctx context.Context, a *core.App, err error) {
+	if _, lacksMaster := missingStatus[cluster.CodeOf(err)]; lacksMaster {
+		a.PrintFindings(ctx, a.Notes, a.Client.CompareClocks(ctx))
+	}
 }
 
 // printOutcome prints what follows the lines of the log, or if brief replaces them. Its error has the

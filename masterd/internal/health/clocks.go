@@ -1,0 +1,36 @@
+package health
+
+import (
+	"time"
+
+	"rolekey/internal/clocks"
+	"rolekey/internal/finding"
+	"rolekey/masterd/state"
+)
+
+// awaitClocks replaces the remedies of a fault that a difference of clocks explains.
+var awaitClocks = finding.GiveAdvice("correct the clock that is reported as wrong; this then ends automatically")
+
+func (f *Facts) readLease() time.Duration {
+	if head := f.State.HeadMap(); head != nil {
+		return head.Lease()
+	}
+	return 0
+}
+
+// FindReading compares a node's clock with Now. ok is false if the node is out of service,
+// does not answer, or has not reported its time.
+func (f *Facts) FindReading(n *state.Node) (r clocks.Reading, ok bool) {
+	c := f.Contacts[n.UUID]
+	return c.Clock, c.Clock.Node != "" && !c.Failed && n.Joined && !n.Flags.Offline
+}
+
+func (f *Facts) compareClocks() finding.List {
+	var readings []clocks.Reading
+	for _, n := range f.State.Nodes {
+		if r, ok := f.FindReading(n); ok {
+			readings = append(readings, r)
+		}
+	}
+	return clocks.ListFindings(readings, clocks.FindAllowance(f.State.FeatureLevel, f.readLease()), f.Now)
+}

@@ -1,0 +1,123 @@
+package noded
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/clocks"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
+	"rolekey/internal/task"
+	"rolekey/rpc"
+)
+
+// Limits of a comparison of clocks.
+const (
+	clockPeers = 14                      // how many other nodes are asked
+	clockLimit = 1500 * time.Millisecond // for all answers
+	clockGrace = 200 * time.Millisecond  // for the remaining answers, once most clocks have agreed
+)
+
+const checkClock rpc.CheckName = "clock"
+
+// compareClocks asks other nodes for their time, which needs neither a master nor a fresh map. The
+// result is only displayed. noded does not know the feature level, so it assumes the larger allowance.
+func (m *member) compareClocks(ctx context.Context) finding.List {
+	v := m.view()
+	if v.Map == nil || v.Roster == nil {
+		return nil
+	}
+	readings := m.readClocks(ctx, chooseClockPeers(v, m.id.Node))
+	return clocks.ListFindings(readings, clocks.FindAllowance(clocks.Level, v.Map.Lease()), m.cfg.now())
+}
+
+// chooseClockPeers returns the voters, followed by other nodes that are in service.
+func chooseClockPeers(v *candmap.View, self cluster.NodeID) []candmap.RosterNode {
+	var voters, others []candmap.RosterNode
+	for _, n := range v.Roster.Nodes() {
+		switch c := v.Map.Candidate(n.UUID); {
+		case n.UUID == self || n.Flags.Offline:
+		case c != nil && c.Voter:
+			voters = append(voters, n)
+		default:
+			others = append(others, n)
+		}
+	}
+	peers := slices.Concat(voters, others)
+	return peers[:min(len(peers), clockPeers)]
+}
+
+// readClocks returns the readings of this node and of the peers that answer in time.
+func (m *member) readClocks(ctx context.Context, peers []candmap.RosterNode) []clocks.Reading {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	began, limit := time.Now(), time.AfterFunc(clockLimit, cancel)
+	defer limit.Stop()
+	var mu sync.Mutex
+	readings, majority := []clocks.Reading{{Node: m.name()}}, (len(peers)+1)/2+1
+	task.ForEach(peers, task.Unlimited, func(_ int, n candmap.RosterNode) {
+		var h rpc.HealthReply
+		if m.client.Call(ctx, rpc.Target{Node: n.UUID, Daemon: rpc.Noded}, rpc.MethodHealth, "", nil, &h) != nil || h.Time.IsZero() {
+			return
+		}
+		r := clocks.MakeReading(n.Name, h.Time, m.cfg.now(), time.Since(began))
+		mu.Lock()
+		defer mu.Unlock()
+		if readings = append(readings, r); r.CountAgreeing(readings, clocks.MinAllowance) == majority {
+			limit.Reset(min(clockGrace+time.Since(began), clockLimit-time.Since(began)))
+		}
+	})
+	return readings
+}
+
+// isClockConfirmed reports whether a recent beacon of another node agrees with this node's clock.
+func (m *member) isClockConfirmed() bool {
+	lease, now := m.keeper.Lease(), m.cfg.clocks()()
+	isRecent := m.keeper.Fresh() && lease.Age(now) <= m.readLease()/2
+	return isRecent && !m.isMaster() && lease.Skew(now).Abs() <= clocks.MinAllowance
+}
+
+// addClockFindings completes noded check. It fails only if this node's clock may be the one that is
+// beyond the allowance.
+func (m *member) addClockFindings(ctx context.Context, reply *rpc.CheckReply) {
+	for _, f := range m.compareClocks(ctx) {
+		isAboutOther := len(f.Subjects) > 0 && f.Subjects[0].Name != string(m.name())
+		if isAboutOther || f.Severity != finding.Error {
+			f.Severity, f.Advisory = finding.Warning, true
+		} else {
+			row := rpc.CheckFinding{Check: checkClock, Severity: rpc.CheckError, Text: f.Text, Remedy: legacy.FormatRemedies(f.Remedies)}
+			for _, s := range f.Subjects {
+				row.Text += "; " + s.Detail
+			}
+			reply.OK, reply.Findings = false, append(reply.Findings, row)
+		}
+		reply.Report = append(reply.Report, f)
+	}
+}
+
+// describeStaleMap gives the times from which this node concludes that its map is stale.
+func (m *member) describeStaleMap() string {
+	lease, now := m.keeper.Lease(), m.cfg.clocks()()
+	since, heard := lease.SinceHeard(now)
+	text := "the map is stale: no beacon has been accepted since noded started"
+	switch date := clocks.FormatTime(lease.Last()); {
+	case heard:
+		text = fmt.Sprintf("the map is stale: the newest beacon arrived %s ago and is dated %s", since.Round(time.Second), date)
+	case !lease.Last().IsZero():
+		text += ", and the last stored one is dated " + date
+	}
+	return text + "; this clock shows " + clocks.FormatTime(now.Wall)
+}
+
+// mayNeedTrust reports whether the trust period has ended, and beacons do not arrive either. While
+// they do, the node knows the voters, and noded trust would change nothing.
+func (m *member) mayNeedTrust() bool {
+	lease, now := m.keeper.Lease(), m.cfg.clocks()()
+	since, heard := lease.SinceHeard(now)
+	return lease.TrustExpired(now) && (!heard || since > m.readLease())
+}
