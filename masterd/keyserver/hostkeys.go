@@ -73,10 +73,6 @@ func (s *Server) openClaim(st *state.State, n *state.Node, req pki.SignedHosts) 
 			return state.HostKeysClaim{}, cluster.Errorf(cluster.CodeBadFormat, "host key of node %s: %v", n.Name, err)
 		}
 	}
-	if n.HostKeysIssued.Sub(s.now()) > maxClaimSkew {
-		// The last statement was accepted while the clocks were ahead, and must not block this one.
-		h.Issued = n.HostKeysIssued.Add(time.Millisecond)
-	}
 	return state.HostKeysClaim{Node: n.UUID, Incarnation: h.Incarnation, Issued: h.Issued, Keys: h.Keys, Port: h.Port}, nil
 }
 

@@ -229,6 +229,7 @@ func TestHostKeysBelowTheirLevel(t *testing.T) {
 
 func TestHostKeysAfterClocksWereAhead(t *testing.T) {
 	c := tellerOf(t, hostOffice(t), 2)
+	c.o.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
 	c.o.lab.Do(state.KindHostKeysClaim, state.HostKeysClaim{
 		Node: c.hosts.Node, Incarnation: c.hosts.Incarnation, Issued: c.o.lab.Now.AddDate(3, 0, 0), Port: 22,
 		Keys: []cluster.SSHKey{statetest.SSHKey(2, "ahead")},
