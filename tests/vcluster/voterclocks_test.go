@@ -229,3 +229,36 @@ func TestClocksStepDuringJob(t *testing.T) {
 		}
 	})
 }
+
+// TestAllVotersStartIn1970: their clocks agree, but no map can have that date.
+func TestAllVotersStartIn1970(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	const behind = 30 * 365 * 24 * time.Hour
+	for _, pool := range []int{1, 3} {
+		t.Run(fmt.Sprint(pool, " voters"), func(t *testing.T) {
+			Run(t, 4, Options{Pool: pool}, func(t *testing.T, c *Cluster) {
+				voters := c.Nodes[:pool]
+				for _, n := range voters {
+					n.Crash()
+					n.StepClock(-behind)
+					n.Start()
+				}
+				c.Pass(c.twoElections())
+				elections := c.countElections()
+				c.Pass(c.opts.Lease)
+				for _, n := range voters {
+					_, err := c.SubmitTo(n, Offline(c.Node(4), true))
+					c.requireReadings(err, voters...)
+				}
+				if more := c.countElections() - elections; more > 0 {
+					t.Errorf("%d more elections", more)
+				}
+				for _, n := range voters {
+					n.StepClock(behind)
+				}
+				c.Pass(2 * c.opts.Lease)
+				c.requireAllFresh()
+			})
+		})
+	}
+}

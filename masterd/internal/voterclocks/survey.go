@@ -48,7 +48,7 @@ type Survey struct {
 // be the same. It returns as soon as enough of them agree with the clock of master.
 func (r Reader) ReadClocks(ctx context.Context, master cluster.NodeID, held, next *candmap.Map) Survey {
 	s := Survey{
-		state: r.State, groups: [][]cluster.NodeID{listVoters(held), listVoters(next)},
+		state: r.State, now: r.Now(), groups: [][]cluster.NodeID{listVoters(held), listVoters(next)},
 		allowance: clocks.FindAllowance(r.State.FeatureLevel, next.Lease()),
 		readings:  map[cluster.NodeID]clocks.Reading{r.Self: {Node: r.State.NameOf(r.Self)}},
 	}
@@ -124,8 +124,16 @@ func (s Survey) hasMajorities(holds func(cluster.NodeID) bool) bool {
 	return true
 }
 
+// firstYear is the earliest that a map or a beacon can have.
+const firstYear = 2000
+
+// isTooEarly reports whether no voter would sign what a clock shows, as after a start in 1970.
+func (s Survey) isTooEarly(r clocks.Reading) bool {
+	return s.now.Add(r.Offset+s.allowance).Year() < firstYear
+}
+
 func (s Survey) isSupported(master cluster.NodeID) bool {
-	return s.hasReading(master) && s.hasMajorities(func(id cluster.NodeID) bool {
+	return s.hasReading(master) && !s.isTooEarly(s.readings[master]) && s.hasMajorities(func(id cluster.NodeID) bool {
 		return s.hasReading(id) && !s.readings[id].DiffersFrom(s.readings[master], s.allowance)
 	})
 }
@@ -157,7 +165,11 @@ func (s Survey) IsBlocked(master cluster.NodeID) bool {
 // Describe gives the limit and the readings, and names the voters that did not answer.
 func (s Survey) Describe() string {
 	c := clocks.Compare(slices.Collect(maps.Values(s.readings)), s.allowance)
-	text := fmt.Sprintf("clocks may differ by %s, but %s", s.allowance, c.DescribeTimes(s.now))
+	text := fmt.Sprintf("clocks may differ by %s", s.allowance)
+	if slices.ContainsFunc(c.Readings, s.isTooEarly) {
+		text += fmt.Sprintf(" and must show the year %d or later", firstYear)
+	}
+	text += ", but " + c.DescribeTimes(s.now)
 	if n := len(c.Readings); n > 1 {
 		first, last := c.Readings[0], c.Readings[n-1]
 		text += fmt.Sprintf(" (%s is %s %s)", last.Node, clocks.FormatOffset(last.Offset-first.Offset), first.Node)
