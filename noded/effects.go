@@ -54,7 +54,9 @@ func (m *member) Apply(ctx context.Context, next *candmap.View) error {
 		sessionsErr = m.logins.Settle(ctx)
 	})
 	if m.candidate(next) || !m.masterd.Idle() {
-		wg.Go(func() { masterdErr = m.tellMasterd(ctx, next) })
+		limited, cancel := m.masterd.LimitWait(ctx)
+		defer cancel()
+		wg.Go(func() { masterdErr = m.tellMasterd(limited, next) })
 	} // else followMasterd tells it
 	wg.Wait()
 	m.overruled.SaveProof()

@@ -128,6 +128,11 @@ func TestG4HungMasterdIsTold(t *testing.T) {
 	if ack.Version != w.at() || !ack.OnlyMasterdLags || !slices.ContainsFunc(ack.Problems, func(p string) bool { return strings.Contains(p, "did not confirm the map") }) {
 		t.Errorf("ack %+v", ack)
 	}
+	limited, cancel := first.member().masterd.LimitWait(t.Context())
+	defer cancel()
+	if _, ok := limited.Deadline(); !ok {
+		t.Error("the next acknowledgement would wait as long again")
+	}
 }
 
 // TestG4BlockProblemIsTold: what keeps authorized_keys from following is in

@@ -39,6 +39,15 @@ func (l *Masterd) Tell(ctx context.Context, v *candmap.View, acts bool, current 
 	return err
 }
 
+// LimitWait shortens the time for Tell while masterd is silent. Otherwise the node's acknowledgements
+// would come so late that the master takes noded for dead, too.
+func (l *Masterd) LimitWait(ctx context.Context) (context.Context, context.CancelFunc) {
+	if l.silent.Load() {
+		return context.WithTimeout(ctx, slack.Add(tellTime)/8)
+	}
+	return context.WithCancel(ctx)
+}
+
 func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *candmap.View) rpc.LocalViewReply) error {
 	ctx, cancel := slack.WithTimeout(ctx, tellTime)
 	defer cancel()
@@ -52,12 +61,14 @@ func (l *Masterd) tell(ctx context.Context, v *candmap.View, reply func(since *c
 	if !ok {
 		l.remember(told{})
 		l.hear(false, false)
+		l.silent.Store(false)
 		return nil
 	}
 	now := told{socket, v}
 	var answer rpc.LocalViewAnswer
 	view := reply(l.lastConfirmedView(socket))
 	err := l.client.Do(ctx, http.MethodPost, rpc.LocalView+"?origin="+view.Origin.UTC().Format(time.RFC3339Nano), view, &answer)
+	l.silent.Store(err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded))
 	if err == nil {
 		l.remember(now)
 		l.hear(answer.Locked, answer.Starting)

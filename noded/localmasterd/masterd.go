@@ -42,6 +42,8 @@ type Masterd struct {
 	mu   sync.Mutex    // guards told and acts
 	told told
 	acts bool // it may take this node for a candidate
+
+	silent atomic.Bool // it let the last view time out
 }
 
 // New returns masterd, whose sockets dial connects to.

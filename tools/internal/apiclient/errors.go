@@ -131,7 +131,10 @@ func (c *Client) explainNotMaster(ctx context.Context, err error) error {
 			return NotMasterError(e.Node)
 		}
 		s, err := c.FetchNodeStatus(ctx)
-		switch {
+		switch frozen, isFrozen := errors.AsType[*daemonsocket.FrozenError](err); {
+		case isFrozen:
+			return cluster.Errorf(cluster.CodeNotMaster, "This is not the master node. noded knows which node is, but gives no sign of life").
+				WithHint("%s", frozen.Explain().Hint)
 		case err != nil:
 			return cluster.Errorf(cluster.CodeNotMaster, "This is not the master node. noded knows which node is, but does not answer").
 				WithHint("systemctl start rolekey-noded")
@@ -159,11 +162,13 @@ func (c *Client) ExplainSilence(ctx context.Context, cause error) error {
 	if errors.Is(cause, os.ErrPermission) {
 		return ErrNotRoot
 	}
-	if err := c.CheckRelease(ctx); err != nil {
-		return err
+	frozen, isFrozen := errors.AsType[*daemonsocket.FrozenError](cause)
+	if !isFrozen { // noded would wait for masterd, too
+		if err := c.CheckRelease(ctx); err != nil {
+			return err
+		}
 	}
 	s, err := c.fetchStatusOnce(ctx)
-	frozen, isFrozen := errors.AsType[*daemonsocket.FrozenError](cause)
 	switch {
 	case isFrozen && frozen.Sent:
 		return explainFrozen(frozen, s)

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"rolekey/cluster"
@@ -27,6 +28,10 @@ const (
 	// lifeRequest is answered by net/http itself, in every release, and waits for no lock.
 	lifeRequest = "OPTIONS * HTTP/1.0\r\n\r\n"
 )
+
+// frozenPaths has the sockets that gave no sign of life when last asked, so that a command with
+// several calls waits in full only once.
+var frozenPaths sync.Map
 
 // FrozenError says that a daemon holds its socket open, but does not answer.
 type FrozenError struct {
@@ -85,11 +90,16 @@ func (s socket) isFrozen(ctx context.Context) bool {
 	if _, err := io.WriteString(conn, lifeRequest); err != nil {
 		return false
 	}
-	for range waitSteps {
+	steps := waitSteps
+	if _, ok := frozenPaths.LoadAndDelete(s.path); ok {
+		steps = 1
+	}
+	for range steps {
 		if _, err := readWithin(conn, make([]byte, 1), s.limit/waitSteps); !errors.Is(err, os.ErrDeadlineExceeded) || ctx.Err() != nil {
 			return false
 		}
 	}
+	frozenPaths.Store(s.path, true)
 	return true
 }
 

@@ -32,6 +32,7 @@ func TestFrozenDaemon(t *testing.T) {
 		return &watchedConn{conn, socket{path, time.Second}}, err
 	}
 	for sent, dial := range map[bool]func(context.Context) (net.Conn, error){false: s.dial, true: dialEarlier} {
+		frozenPaths.Clear()
 		err := rpc.NewLocalClient(dial).Do(t.Context(), http.MethodPost, "/", nil, nil)
 		if frozen, ok := errors.AsType[*FrozenError](err); !ok || *frozen != (FrozenError{"masterd", sent}) {
 			t.Errorf("sent %t: %v", sent, err)
