@@ -44,6 +44,27 @@ func (c *chain) add(l Link, env Envelope) {
 	c.unsaved[l.At] = env
 }
 
+// insert stores a link at once. It replaces one of the same version: a node that skipped maps may
+// not have seen that this one changed the authority.
+func (c *chain) insert(l Link, env Envelope) error {
+	if err := c.store.SaveLink(l, env); err != nil {
+		return fmt.Errorf("save map %s: %w", l.At, err)
+	}
+	old, known := c.find(l.At)
+	c.mu.Lock()
+	if i, ok := slices.BinarySearchFunc(c.links, l.At, byVersion); ok {
+		c.links[i] = l
+	} else {
+		c.links = slices.Insert(c.links, i, l)
+	}
+	delete(c.unsaved, l.At)
+	c.mu.Unlock()
+	if known && old != l {
+		return c.store.DropLink(old)
+	}
+	return nil
+}
+
 // unknown removes the maps that this node held before, except for the last map of the
 // list. A sender may push its whole chain, and comparing hashes is cheaper than verifying
 // signatures.

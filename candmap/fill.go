@@ -80,8 +80,8 @@ func (k *Keeper) read(links []Link) (envs []Envelope, whole bool) {
 	return envs, true
 }
 
-// Fill adds earlier maps, as Since returned them, to the chain of a node that became a
-// candidate. The maps are oldest first. Each must follow from the one before, and the
+// Fill adds earlier maps, as Since returned them, to the chain of a node that has not seen
+// them. The maps are oldest first. Each must follow from the one before, and the
 // last must lead to a map of this node's own chain. Invented maps cannot do that.
 func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	if len(envs) > MaxChain {
@@ -95,22 +95,36 @@ func (k *Keeper) Fill(ctx context.Context, envs []Envelope) error {
 	if err != nil || len(walk) == 0 {
 		return wrapCode("fill chain", err)
 	}
-	if err := k.anchored(held, walk[len(walk)-1]); err != nil {
+	anchor, err := k.findAnchor(held, walk[len(walk)-1])
+	if err != nil {
 		return wrapCode("fill chain", err)
 	}
-	if err := k.take(ctx, k.disk); err != nil {
-		return fmt.Errorf("fill chain: %w", err)
-	}
-	defer k.giveBack(k.disk)
-	var prev *Verified
 	for _, v := range walk {
 		if known, ok := k.chain.find(v.At()); ok && known.Hash != v.Hash {
 			return cluster.Errorf(cluster.CodeMapFork, "fill chain: the given map %s differs from the one that this node holds, %s", v.At(), known.Hash.Short())
 		}
-		k.chain.add(Link{At: v.At(), Hash: v.Hash, Authority: v.ChangesAuthority(prev)}, v.Envelope)
-		prev = v
 	}
-	return k.chain.save()
+	walk = append(walk, anchor)
+	for i, v := range slices.Backward(walk) { // so that an interruption leaves no gap
+		link := Link{At: v.At(), Hash: v.Hash, Authority: i == 0 || v.ChangesAuthority(walk[i-1])}
+		if err := k.fillLink(ctx, link, v.Envelope); err != nil {
+			return fmt.Errorf("fill chain: %w", err)
+		}
+	}
+	return nil
+}
+
+// fillLink stores one earlier map. It takes the disk for this map only, so that a revocation does
+// not wait for a whole chain.
+func (k *Keeper) fillLink(ctx context.Context, l Link, env Envelope) error {
+	if known, ok := k.chain.find(l.At); ok && (known.Authority || !l.Authority) {
+		return nil
+	}
+	if err := k.take(ctx, k.disk); err != nil {
+		return err
+	}
+	defer k.giveBack(k.disk)
+	return k.chain.insert(l, env)
 }
 
 // walkBelow verifies maps that are older than held, each by the one before it.
@@ -136,9 +150,9 @@ func walkBelow(held *Verified, envs []Envelope) (walk []*Verified, err error) {
 	return walk, nil
 }
 
-// anchored checks that last leads to this node's own chain: the oldest map of the chain
-// that is not older than last must be last itself or follow from it.
-func (k *Keeper) anchored(held, last *Verified) error {
+// findAnchor returns the oldest map of this node's own chain that is not older than last.
+// It must be last itself or follow from it.
+func (k *Keeper) findAnchor(held, last *Verified) (*Verified, error) {
 	anchor := held.Envelope
 	for _, l := range k.chain.snapshot() {
 		if last.At().Newer(l.At) || !held.At().Newer(l.At) {
@@ -149,8 +163,9 @@ func (k *Keeper) anchored(held, last *Verified) error {
 			break
 		}
 	}
-	if _, err := Follow(last, anchor); err != nil && !errors.Is(err, ErrKnown) {
-		return err
+	next, err := Follow(last, anchor)
+	if errors.Is(err, ErrKnown) {
+		return last, nil
 	}
-	return nil
+	return next, err
 }

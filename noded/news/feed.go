@@ -79,6 +79,7 @@ func (f *Feed) Run(ctx context.Context) error {
 	g.Go("gossip", f.gossip.Run)
 	g.Go("gossip key", f.followKeys)
 	g.Go("pull", f.pullMissing)
+	g.Go("chain", f.keepChain)
 	g.Go("announcements", f.fetchAnnouncedMaps)
 	g.Go("time", f.correctLearnedTime)
 	return g.Wait()

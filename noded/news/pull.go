@@ -33,23 +33,21 @@ const (
 )
 
 // pullMissing fetches from the candidates what this node lacks: beacons while its map is stale,
-// maps that a beacon proves to exist, documents of the roster, and the chain if this node
-// became a candidate. A node that starts is stale, so it pulls at once.
+// maps that a beacon proves to exist, and documents of the roster. A node that starts is stale,
+// so it pulls at once.
 func (f *Feed) pullMissing(ctx context.Context) error {
-	wait, filled := pullFirst, false
+	wait := pullFirst
 	for {
 		news := f.cfg.Changes.Wait()
 		f.warnRemoved()
-		if !f.lacksData() && (filled || !f.isCandidate()) {
+		if !f.lacksData() {
 			wait = pullFirst
 			if err := wake.Pause(ctx, f.chooseIdleTime(ctx), news); err != nil {
 				return err
 			}
 			continue
 		}
-		answered, whole := f.pullRound(ctx, filled)
-		filled = filled || whole
-		if f.lacksData() || !filled && f.isCandidate() {
+		if answered := f.pullRound(ctx); f.lacksData() {
 			if err := wake.Pause(ctx, task.Jitter(wait), f.away.news); err != nil {
 				return err
 			}
@@ -102,27 +100,15 @@ func (f *Feed) Sources() []cluster.NodeID {
 	return list
 }
 
-// pulled is the result of a pull from one candidate.
-type pulled struct {
-	filled bool // this node has the whole chain of that candidate
-	err    error
-}
-
-// pullRound asks one candidate after another until this node lacks nothing. answered
-// reports whether a candidate answered, or whether there was none to ask; whole reports
-// whether the chain is complete.
-func (f *Feed) pullRound(ctx context.Context, filled bool) (answered, whole bool) {
+// pullRound asks one candidate after another until this node lacks nothing. It reports
+// whether a candidate answered, or whether there was none to ask.
+func (f *Feed) pullRound(ctx context.Context) (answered bool) {
 	sources := f.Sources()
-	answered = len(sources) == 0
-	ask := func(ctx context.Context, from cluster.NodeID) pulled {
-		filled, err := f.pullFrom(ctx, from, filled)
-		return pulled{filled, err}
-	}
-	askInTurn(ctx, sources, ask, func(a pulled) bool {
-		answered, whole = answered || a.err == nil, whole || a.filled
+	askInTurn(ctx, sources, f.Ask, func(err error) bool {
+		answered = answered || err == nil
 		return !f.lacksData()
 	})
-	return answered, whole
+	return answered || len(sources) == 0
 }
 
 // askInTurn asks one node after another until enough returns true for an answer, or all
@@ -156,38 +142,22 @@ func askInTurn[T any](ctx context.Context, nodes []cluster.NodeID, ask func(cont
 // Ask pulls from one candidate. It returns an error if the candidate did not answer, and
 // ErrRemoved if the cluster no longer lists this node.
 func (f *Feed) Ask(ctx context.Context, from cluster.NodeID) error {
-	_, err := f.pullFrom(ctx, from, true)
-	return err
-}
-
-// pullFrom pulls everything new from one candidate. It reports whether this node has the
-// whole chain of that candidate. It returns an error if the candidate did not answer.
-func (f *Feed) pullFrom(ctx context.Context, from cluster.NodeID, filled bool) (bool, error) {
-	fill := !filled && f.isCandidate()
 	var got rpc.MapPull
-	if err := f.callNoded(ctx, from, rpc.MethodMapGet, f.pullSince(fill).String(), &got); err != nil {
+	if err := f.callNoded(ctx, from, rpc.MethodMapGet, f.pullSince().String(), &got); err != nil {
 		f.log.Debug("candidate did not send maps", zap.Stringer("from", from), zap.Error(err))
-		return filled, f.noteRefusal(ctx, from, err)
+		return f.noteRefusal(ctx, from, err)
 	}
 	f.refused.Store(false)
 	ctx = audit.WithCaller(ctx, audit.Caller{PeerNode: from})
 	f.Take(ctx, from, &got)
-	if fill && len(got.Maps) > 0 {
-		err := f.cfg.Keeper.Fill(ctx, got.Maps)
-		f.logRefusal(from, "chain", err)
-		filled = err == nil
-	}
-	return filled, nil
+	return nil
 }
 
 // pullSince returns the version after which to ask for maps. A stale node also asks for
 // the map that it already holds, because that map proves a recent time. Otherwise the
 // node would stay stale until the next beacon, which comes every third of a lease.
-func (f *Feed) pullSince(fill bool) cluster.Version {
+func (f *Feed) pullSince() cluster.Version {
 	since := f.cfg.Keeper.View().At()
-	if fill {
-		return cluster.Version{}
-	}
 	if !f.cfg.Keeper.Fresh() && since.Version > 0 {
 		since.Version--
 	}
