@@ -140,6 +140,8 @@ type Revived struct {
 	Lost map[string][]string `json:"lost,omitempty"`
 	// Scopes has warnings about scoped people, and about nodes on which they were root.
 	Scopes []string `json:"scopes,omitempty"`
+	// CAWarnings says what follows if the cluster's CA was replaced after the state was stored.
+	CAWarnings []string `json:"ca_warnings,omitempty"`
 	// Locked names the other voters that are not lost, but wait for somebody to unlock them.
 	Locked []string `json:"locked,omitempty"`
 	// Weakened names the settings that allow more than before, or may do so.

@@ -2,7 +2,8 @@
 // certificate. The job that renews the CA, restore and the workstation's error print the same ones.
 //
 // The commands replace the former certificate. A CA is renewed because its key may be known, so
-// neither a signature by it nor a place beside the next one may keep it trusted.
+// neither a signature by it nor a place beside the next one may keep it trusted. So they take only
+// the first certificate of a node's file, which also has the former CAs that absent nodes need.
 package caupdate
 
 import (
@@ -24,12 +25,12 @@ func FormatFetch(node string) string { return "ssh " + quoteWord("root@"+node) +
 // FormatCertUpdate returns the commands for a file with a person's certificate and the CA certificate.
 // fetch is a command that prints the latter. If it fails, the file stays as it is.
 func FormatCertUpdate(file, fetch string) string {
-	return fmt.Sprintf("openssl x509 -in %[1]s >%[2]s && %[3]s >>%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
+	return fmt.Sprintf("openssl x509 -in %[1]s >%[2]s && %[3]s | openssl x509 >>%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
 }
 
 // FormatCAUpdate is FormatCertUpdate for a file with only the CA certificate.
 func FormatCAUpdate(file, fetch string) string {
-	return fmt.Sprintf("%[3]s >%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
+	return fmt.Sprintf("%[3]s | openssl x509 >%[2]s && mv %[2]s %[1]s", quoteWord(file), quoteWord(file+".new"), fetch)
 }
 
 var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w./@:-]+$`) })

@@ -40,7 +40,8 @@ func (l *Leader) ensureLocks(ctx context.Context) {
 			l.removeRecipient(ctx, st, a)
 		}
 	}
-	if !st.Lock.On || now.Sub(l.locks.queued).Abs() < l.locks.wait || !l.hasLateLock(ctx, st) {
+	wouldFailAgain := l.locks.wait > 0 && len(st.CA.Old) > 0 && !st.HasRoomForCA()
+	if !st.Lock.On || wouldFailAgain || now.Sub(l.locks.queued).Abs() < l.locks.wait || !l.hasLateLock(ctx, st) {
 		return
 	}
 	l.locks.queued, l.locks.wait = now, task.Backoff{First: lockRound, Max: time.Hour}.Next(l.locks.wait)

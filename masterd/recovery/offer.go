@@ -8,6 +8,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/masterd/state"
+	"rolekey/pki"
 )
 
 // The recovery keys must never sign two different payloads for one version. So a map
@@ -60,6 +61,35 @@ func (r *Recovery) offered(compute computeFunc, payload []byte) (*state.State, e
 		err = errChanged
 	}
 	return next, err
+}
+
+// offeredCA is the CA for a recovery from one map. It is only in memory, so after a restart the
+// next offer has another one, and a higher version.
+type offeredCA struct {
+	state.NextCA
+	after cluster.Digest
+}
+
+// offerCA returns a new CA if that of the state was replaced before the newest map, or else nil.
+func (r *Recovery) offerCA(s *state.State, newest *candmap.Verified, roster *candmap.Roster, now time.Time) (*state.NextCA, error) {
+	if !s.IsCAReplaced(newest, roster) {
+		return nil, nil
+	}
+	if made := r.newCA.Load(); made != nil && made.after == newest.Hash {
+		return &made.NextCA, nil
+	}
+	set := roster.Settings()
+	ca, err := pki.NewNextCA(s.Cluster.UUID, set.Name, now, set.CA[0])
+	if err != nil {
+		return nil, err
+	}
+	key, err := ca.MarshalKey()
+	if err != nil {
+		return nil, err
+	}
+	made := &offeredCA{state.NextCA{Cert: ca.Cert.Raw, Key: key}, newest.Hash}
+	r.newCA.Store(made)
+	return &made.NextCA, nil
 }
 
 // errChanged asks for another signature.

@@ -45,6 +45,7 @@ type Config struct {
 type Recovery struct {
 	Config
 	pending atomic.Pointer[recovered]
+	newCA   atomic.Pointer[offeredCA]
 }
 
 // recovered is a map that was committed, and that noded does not hold yet.
@@ -98,5 +99,8 @@ func (r *Recovery) Settle(held *candmap.Verified) {
 	}
 }
 
-// Forget forgets the recovered map.
-func (r *Recovery) Forget() { r.pending.Store(nil) }
+// Forget forgets the recovered map, and the key of its CA.
+func (r *Recovery) Forget() {
+	r.pending.Store(nil)
+	r.newCA.Store(nil)
+}

@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +43,9 @@ func (r *Recovery) Refound(ctx context.Context, req *rpc.RefoundRequest) (rpc.Re
 		}
 		return a.reply(next, &p.delivery), nil
 	}
+	if a.newCA, err = r.offerCA(a.State, a.newest, a.roster, a.chooseIssueTime(req.Now)); err != nil {
+		return rpc.RefoundReply{}, err
+	}
 	if err := a.makeNode(req); err != nil {
 		return rpc.RefoundReply{}, err
 	}
@@ -66,6 +70,7 @@ type archive struct {
 	newest *candmap.Verified
 	maps   []candmap.Envelope
 	roster *candmap.Roster // of newest; nil: the state has it
+	newCA  *state.NextCA   // nil: the backup's stays
 	node   state.Node
 	nodes  []rpc.RecoverNode
 	vault  *vault.Vault
@@ -97,7 +102,8 @@ func openArchive(r *rpc.RefoundRequest, v *vault.Vault) (*archive, error) {
 
 // makeNode makes this machine's candidate keys, and its entry in the state.
 func (a *archive) makeNode(r *rpc.RefoundRequest) error {
-	ca, err := pki.ParseCA(a.State.CA.Cert, a.State.CA.Key)
+	issuer := cmp.Or(a.newCA, &state.NextCA{Cert: a.State.CA.Cert, Key: a.State.CA.Key})
+	ca, err := pki.ParseCA(issuer.Cert, issuer.Key)
 	if err != nil {
 		return err
 	}
@@ -114,7 +120,7 @@ func (a *archive) makeNode(r *rpc.RefoundRequest) error {
 		return err
 	}
 	a.node.Incarnation = r.Incarnation
-	if installed := a.vault.Certificate(); installed != nil { // by the first call: the map that it offered names it
+	if installed := a.vault.Certificate(); installed != nil && isIssuedBy(ca, installed.Certificate[0]) { // by the first call: the map that it offered names it
 		a.node.Certs.Candidate = installed.Certificate[0]
 		a.node.Keys.Client = []cluster.Digest{cluster.DigestOf(a.node.Certs.Candidate)}
 		return nil
@@ -122,6 +128,11 @@ func (a *archive) makeNode(r *rpc.RefoundRequest) error {
 	local.Certificate = a.node.Certs.Candidate
 	_, err = a.vault.Ensure(local, nil)
 	return err
+}
+
+func isIssuedBy(ca *pki.CA, der []byte) bool {
+	cert, err := pki.ParseCertDER(der)
+	return err == nil && cert.CheckSignatureFrom(ca.Cert) == nil
 }
 
 // chooseIssueTime returns now, or the date of the backup's newest certificate if that is later.
@@ -139,7 +150,7 @@ func (a *archive) chooseIssueTime(now time.Time) time.Time {
 func (a *archive) compute(issued time.Time, version uint64) (*state.State, error) {
 	node := a.node
 	r := state.Revival{
-		Self: node.UUID, Roster: a.roster, Issued: issued, Version: version,
+		Self: node.UUID, Roster: a.roster, CA: a.newCA, Issued: issued, Version: version,
 		Term: consensus.AfterTerm(a.Header.Term), Replace: &node, Old: true,
 	}
 	for _, env := range a.maps {

@@ -101,6 +101,7 @@ type basis struct {
 	newest *candmap.Verified
 	roster *candmap.Roster
 	maps   [][]byte
+	newCA  *state.NextCA
 	vault  *vault.Vault
 }
 
@@ -124,6 +125,9 @@ func (r *Recovery) openBasis(v rpc.LocalViewReply, read StateReader) (*basis, er
 	if b.own, b.at, err = read(ring); err == nil && !b.own.Founded() {
 		err = cluster.Errorf(cluster.CodeUnavailable, "this candidate has never received the cluster's state").
 			WithHint("recover the cluster on another candidate, or restore a backup")
+	}
+	if err == nil {
+		b.newCA, err = r.offerCA(b.own, b.newest, b.roster, r.Now())
 	}
 	return b, err
 }
@@ -181,7 +185,7 @@ func (b *basis) checkKeys() error {
 // compute is a computeFunc, so nothing in it may be random.
 func (b *basis) compute(issued time.Time, version uint64) (*state.State, error) {
 	return state.Recover(b.own, state.Revival{
-		Self: b.view.Node, Maps: b.maps, Roster: b.roster, Gossip: b.vault.GossipAfter(b.maps),
+		Self: b.view.Node, Maps: b.maps, Roster: b.roster, CA: b.newCA, Gossip: b.vault.GossipAfter(b.maps),
 		Issued: issued, Version: version, Term: consensus.AfterTerm(b.at.Term),
 	})
 }
@@ -212,6 +216,7 @@ func changes(own *state.State, newest *candmap.Verified, roster *candmap.Roster,
 	r.Locks = next.Lock.On
 	r.Unlocks = !r.Locks && next.Lock.Generation > own.Lock.Generation && len(next.Recipients()) == 0
 	r.Weakened, r.Settings, r.Suspends = own.ListWeakened(next, newest.Map, roster), next.ListSafeguards(), next.HasRecoveryRecord()
+	r.CAWarnings = own.ListCAWarnings(next, newest, roster)
 	r.Scopes = own.ListScopeWarnings(next, newest.Map)
 	r.Lost = own.Access().Without(next.Access())
 	return r

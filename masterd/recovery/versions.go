@@ -55,7 +55,6 @@ func (a *archive) known() []candmap.RosterNode {
 var (
 	errOtherMachine = errors.New("another machine answers at its address")
 	errUnknownKey   = errors.New("the backup does not know its key, so it follows only with --maps")
-	errUnknownCA    = errors.New("the backup does not know its CA, so it cannot follow: add it again with gnt-node add --readd NAME")
 )
 
 // askVersion returns the version of a node's map. With a version, the error says why the node will not
@@ -87,8 +86,6 @@ func (a *archive) askVersion(ctx context.Context, client *rpc.Client, n candmap.
 	switch {
 	case cert == nil, !pinned && !h.Version.Newer(a.newest.At()):
 		return cluster.Version{}, errOtherMachine
-	case !a.knowsIssuer(cert):
-		err = errUnknownCA
 	case !pinned:
 		err = errUnknownKey
 	}
@@ -96,14 +93,6 @@ func (a *archive) askVersion(ctx context.Context, client *rpc.Client, n candmap.
 		err = fmt.Errorf("this answer is unauthenticated; %w", err)
 	}
 	return h.Version, err
-}
-
-// knowsIssuer reports whether a CA that the restored cluster trusts has signed a certificate.
-func (a *archive) knowsIssuer(cert *x509.Certificate) bool {
-	return slices.ContainsFunc(append([][]byte{a.State.CA.Cert}, a.State.CA.Old...), func(der []byte) bool {
-		ca, err := x509.ParseCertificate(der)
-		return err == nil && cert.CheckSignatureFrom(ca) == nil
-	})
 }
 
 // newerElsewhere refuses if a node holds a newer map than the newest at hand: nodes

@@ -103,7 +103,7 @@ func (s *State) check() error {
 	if n := len(s.Voters()); n%2 == 0 || n > candmap.MaxVoters {
 		return fmt.Errorf("%d voters: want an odd number up to %d", n, candmap.MaxVoters)
 	}
-	if err := errors.Join(s.CA.check(), s.checkAdmins()); err != nil {
+	if err := errors.Join(s.checkCA(), s.checkAdmins()); err != nil {
 		return err
 	}
 	return checkShared(s.Shared)

@@ -33,7 +33,7 @@ func (s *State) AdviseCAUpdate(node cluster.Name, now time.Time) (lines []string
 	for _, u := range s.RAPI.Users {
 		users = append(users, "user "+u.Name)
 	}
-	advise(users, "replace the client's CA certificate by "+caupdate.Source()+" of "+string(node))
+	advise(users, "replace the client's CA certificate by the first one in "+caupdate.Source()+" of "+string(node))
 	return lines
 }
 

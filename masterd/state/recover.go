@@ -30,6 +30,8 @@ type Revival struct {
 	Version uint64         // smallest version for the new map; 0: the next one
 	Term    uint64         // the raft term to record for the new map
 
+	// CA is a new CA, for a state whose own one was replaced; see State.IsCAReplaced.
+	CA *NextCA
 	// Replace is the entry of Self if it is on a new machine; nil: the existing entry.
 	Replace *Node
 	// Old revokes the open join tokens even if the state contains the newest map,
@@ -106,6 +108,7 @@ func revive(s *State, r Revival) (*draft, *candmap.Map, error) {
 	d.Nodes, d.ownNodes = maps.Clone(d.Nodes), true
 	if !contained {
 		d.adopt(newest, r.Roster)
+		d.adoptCAs(r)
 	}
 	if !contained || r.Old {
 		d.revokeOpen()

@@ -3,9 +3,11 @@ package state
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 )
 
@@ -62,7 +64,7 @@ func (c *caWire) apply(d *draft) error {
 	ca := &d.CA
 	switch c.Step {
 	case CAPrepare:
-		if ca.Next != nil || len(ca.Old) > 0 {
+		if !d.HasRoomForCA() {
 			return conflict("the CA is being changed already")
 		}
 		if bytes.Equal(c.Cert, ca.Cert) {
@@ -73,7 +75,7 @@ func (c *caWire) apply(d *draft) error {
 		if ca.Next == nil {
 			return conflict("there is no next CA")
 		}
-		ca.Old = [][]byte{ca.Cert}
+		ca.Old = append([][]byte{ca.Cert}, ca.Old...)
 		ca.Cert, ca.Key, ca.Next = ca.Next.Cert, ca.Next.Key, nil
 	case CARetire:
 		if len(ca.Old) == 0 {
@@ -92,9 +94,27 @@ func (c *caWire) apply(d *draft) error {
 	return d.linkJob(c.Job)
 }
 
-func (c *CA) check() error {
-	if len(c.Old) > 1 || c.Next != nil && (len(c.Old) > 0 || len(c.Next.Cert) == 0 || c.Next.Key.IsZero()) {
-		return errors.New("CA: at most one authority is to come or former, with its certificate and key")
+// levelFormerCAs is the level from which the state can have as many authorities as a roster.
+const levelFormerCAs = 9
+
+// limitFormerCAs returns how many authorities can be trusted beside the issuing one.
+func (s *State) limitFormerCAs() int {
+	if s.FeatureLevel < levelFormerCAs {
+		return 1
+	}
+	return candmap.MaxAuthorities - 1
+}
+
+// HasRoomForCA reports whether a next authority can be trusted beside the present ones.
+func (s *State) HasRoomForCA() bool { return s.CA.Next == nil && len(s.CA.Old) < s.limitFormerCAs() }
+
+func (s *State) checkCA() error {
+	c := &s.CA
+	if limit := s.limitFormerCAs(); len(c.Roots())-1 > limit {
+		return fmt.Errorf("CA: more than %d authorities are to come or former", limit)
+	}
+	if c.Next != nil && (len(c.Next.Cert) == 0 || c.Next.Key.IsZero()) {
+		return errors.New("CA: the next authority lacks its certificate or key")
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package vcluster
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -139,8 +138,7 @@ func TestRestoreIsRefused(t *testing.T) {
 }
 
 // TestG5RestoreAfterRenewal: the backup does not know the keys of the surviving node. The restore still
-// notices that node's newer map, and with this map a removal stays in force. The node follows, unless
-// the CA is new: then the restore says that it must be added again.
+// notices that node's newer map, and with this map a removal stays in force. The node follows.
 func TestG5RestoreAfterRenewal(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	for name, renewal := range map[string]Change{
@@ -172,14 +170,8 @@ func TestG5RestoreAfterRenewal(t *testing.T) {
 				first.PowerOff()
 
 				done := c.restoreOnFresh(id, backup, true)
-				named := slices.ContainsFunc(done.Nodes, func(n rpc.RecoverNode) bool {
-					return n.Name == c.Node(4).Name && strings.Contains(n.Problem, "--readd")
-				})
-				if named != renewal.NewCA {
-					t.Errorf("nodes: %+v", done.Nodes)
-				}
-				if named {
-					c.joinAgain(c.Node(4))
+				if named := len(done.CAWarnings) > 0; named != renewal.NewCA {
+					t.Errorf("warnings: %q", done.CAWarnings)
 				}
 				c.Await(Limit, func() error {
 					s, err := c.Node(4).Status()

@@ -57,7 +57,7 @@ func TestAutolock(t *testing.T) {
 	if jobs := m.jobs(); len(jobs) > 0 {
 		t.Fatalf("jobs %v", jobs)
 	}
-	if r := m.run(Cluster, "modify", "--autolock=yes", "--identity", own); r.code != ExitOK || !strings.Contains(r.err, "make a new backup") {
+	if r := m.run(Cluster, "modify", "--autolock=yes", "--identity", own); r.code != ExitOK {
 		t.Fatalf("%+v", r)
 	}
 	m.ends(succeeds(`[["not_locked","node3.lab.test"]]`))

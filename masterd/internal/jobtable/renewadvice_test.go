@@ -32,10 +32,10 @@ func checkCAAdvice(t *testing.T, op string) {
 		log.WriteString(l.Text + "\n")
 	}
 	for text, want := range map[string]bool{
-		"person alice: the remote API has a certificate of the new authority, which workstations": true,
-		"&& ssh root@node1.lab.test cat /var/lib/rolekey/node/ca.pem >>NAME.pem.new &&":           true,
-		"person bob: the remote API has a certificate of the new authority, which people without": true,
-		"get /var/lib/rolekey/node/ca.pem of node1.lab.test from an administrator":                true,
+		"person alice: the remote API has a certificate of the new authority, which workstations":      true,
+		"&& ssh root@node1.lab.test cat /var/lib/rolekey/node/ca.pem | openssl x509 >>NAME.pem.new &&": true,
+		"person bob: the remote API has a certificate of the new authority, which people without":      true,
+		"get /var/lib/rolekey/node/ca.pem of node1.lab.test from an administrator":                     true,
 		"carol": false,
 	} {
 		if strings.Contains(log.String(), text) != want {

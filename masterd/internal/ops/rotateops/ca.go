@@ -26,7 +26,7 @@ import (
 func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 	since := left.Renew.Since
 	if !isCANewer(r.State(), since, r.Now()) {
-		if err := switchCA(ctx, r, since); err != nil {
+		if err := switchCA(ctx, r, left.Renew); err != nil {
 			return err
 		}
 	}
@@ -65,7 +65,7 @@ func warnOfWorkstations(r *engine.Run) {
 	}
 	for _, u := range s.RAPI.Users {
 		r.ReportWarning("client-needs-ca", finding.About(finding.Kind(remaining.RAPIUser), u.Name), text+"clients refuse until they know it",
-			finding.GiveAdvice("replace the client's CA certificate by "+source))
+			finding.GiveAdvice("replace the client's CA certificate by the first one in "+source))
 	}
 }
 
@@ -76,7 +76,7 @@ func isCANewer(s *state.State, since, now time.Time) bool {
 }
 
 // switchCA has all nodes trust the next authority, and then issues certificates with it.
-func switchCA(ctx context.Context, r *engine.Run, since time.Time) error {
+func switchCA(ctx context.Context, r *engine.Run, order *renewal) error {
 	commit := func(c state.CAChange) error { return commitCAChange(ctx, r, c) }
 	if err := dropKnownCA(ctx, r); err != nil {
 		return err
@@ -86,11 +86,11 @@ func switchCA(ctx context.Context, r *engine.Run, since time.Time) error {
 			return engine.ErrCanceled
 		}
 		if len(r.State().CA.Old) > 0 { // an earlier change has not ended
-			if err := finishCAChange(ctx, r); err != nil {
+			if err := finishCAChange(ctx, r, order); err != nil {
 				return err
 			}
 		}
-		next, err := makeCA(r, since)
+		next, err := makeCA(r, order.Since)
 		if err != nil {
 			return err
 		}
@@ -145,9 +145,9 @@ func awaitTrust(ctx context.Context, r *engine.Run) {
 	g.reportPhase("trust in the next authority", len(nodes)-len(g.missed), nodes)
 }
 
-// finishCAChange ends an earlier change of the authority, or says why it cannot: there is never a
-// third authority at the same time.
-func finishCAChange(ctx context.Context, r *engine.Run) error {
+// finishCAChange ends an earlier change of the authority, or says why it cannot. Only the renewal of
+// exposed keys goes on with a third authority, because after a restore it would wait for the lost nodes.
+func finishCAChange(ctx context.Context, r *engine.Run, order *renewal) error {
 	g := &certRotation{Run: r, onward: true}
 	if err := g.runPasses(ctx); err != nil {
 		return err
@@ -155,7 +155,8 @@ func finishCAChange(ctx context.Context, r *engine.Run) error {
 	if err := retireCA(ctx, r); err != nil {
 		return err
 	}
-	if s := r.State(); len(s.CA.Old) > 0 {
+	s := r.State()
+	if mayOverlap := order.Rotation.Exposed && s.HasRoomForCA(); len(s.CA.Old) > 0 && !mayOverlap {
 		return fmt.Errorf("the previous authority is still trusted, because these nodes need it: %s; bring them back, remove them or add them again", listHolders(r, s))
 	}
 	return nil

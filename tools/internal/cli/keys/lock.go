@@ -74,9 +74,6 @@ func ChangeLock(ctx context.Context, a *core.App, s jobrun.Submission, f LockFla
 				return err
 			}
 			body.Proof = code
-			if !s.DryRun {
-				adviseNewBackup(a)
-			}
 		}
 	}
 	return putLock(ctx, a, s, body)

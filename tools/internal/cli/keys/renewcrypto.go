@@ -191,9 +191,6 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 	if !a.IsInteractive() { // a terminal has the status line
 		a.PrintNote("%s", f.ChooseWording("Replacing the selected keys. Run gnt-cluster verify afterwards.", "Checking what would be replaced."))
 	}
-	if f.ClusterCertificate && !f.DryRun {
-		adviseNewBackup(a)
-	}
 	if f.verbose {
 		for _, part := range f.listParts() {
 			a.PrintNote("To be replaced: %s", part)
@@ -224,11 +221,6 @@ func renewNow(ctx context.Context, a *core.App, f *renewFlags, own *wire.RAPICer
 		}
 		return nil
 	})
-}
-
-// adviseNewBackup is for commands that replace the cluster's CA.
-func adviseNewBackup(a *core.App) {
-	a.PrintNote("The cluster gets a new CA, so make a new backup afterwards. After a restore of an earlier one, you would have to add all nodes again.")
 }
 
 // describeSuccess returns the result of a renewal that leaves nothing open, if its log does not say it.

@@ -45,7 +45,7 @@ func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.R
 	for _, line := range r.Weakened {
 		a.PrintWarning("WARNING: a security setting may allow more than before: %s", line)
 	}
-	for _, line := range r.Scopes {
+	for _, line := range append(r.CAWarnings, r.Scopes...) {
 		a.PrintWarning("WARNING: %s", line)
 	}
 	if r.Unlocks {

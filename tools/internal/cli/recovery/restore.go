@@ -262,10 +262,6 @@ func printRestore(a *core.App, b *backup.Backup, req rpc.RestoreRequest, plan rp
 	if access := b.State.Access().Without(plan.Lost); len(access) > 0 {
 		printAccess(a, "So does access of people and of users of the remote API. Check this list, too:", access)
 	}
-	if advice := b.State.AdviseCAUpdate(plan.Node, a.Now()); len(advice) > 0 {
-		a.PrintWarning("The remote API gets the certificate authority of the backup. If it was renewed since, its clients need this one again:\n  %s",
-			strings.Join(advice, "\n  "))
-	}
 	if plan.Recovery.Threshold == 0 {
 		a.PrintWarning("The cluster has no recovery key, so no node follows automatically. Add each one again, or run noded trust HASH on it.")
 	}

@@ -1,0 +1,88 @@
+package state
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/candmap"
+)
+
+// listRosterCAs returns the CAs that a roster trusts, the issuing one first. The roster may be nil.
+func listRosterCAs(r *candmap.Roster) [][]byte {
+	if r == nil || r.Settings() == nil {
+		return nil
+	}
+	return r.Settings().CA
+}
+
+func hasCert(list [][]byte, der []byte) bool {
+	return slices.ContainsFunc(list, func(c []byte) bool { return bytes.Equal(c, der) })
+}
+
+// IsCAReplaced reports whether a map that the state does not contain has another CA. The key of the
+// state's CA may then have leaked, and that of the other one is lost. roster is that of the map.
+func (s *State) IsCAReplaced(newest *candmap.Verified, roster *candmap.Roster) bool {
+	e, ok := s.Entry(newest.At())
+	contained, trusted := ok && e.Hash == newest.Hash, listRosterCAs(roster)
+	return !contained && len(trusted) > 0 && !bytes.Equal(trusted[0], s.CA.Cert)
+}
+
+// adoptCAs trusts the CAs of the newest roster until their certificates are renewed, and no CA that was
+// retired. That gives nobody access, because map and roster pin every key.
+func (d *draft) adoptCAs(r Revival) {
+	trusted, own := listRosterCAs(r.Roster), d.CA.Cert
+	if len(trusted) == 0 {
+		return
+	}
+	replaced := !bytes.Equal(trusted[0], own)
+	needsOwn := r.Replace == nil // Self keeps its certificates
+	switch {
+	case !replaced:
+		d.CA.Old = notEmpty(slices.DeleteFunc(slices.Clone(d.CA.Old), func(der []byte) bool { return !hasCert(trusted, der) }))
+	case r.CA == nil || needsOwn && d.limitFormerCAs() == 1:
+		d.CA.Old = [][]byte{trusted[0]}
+	default:
+		if needsOwn && !hasCert(trusted, own) {
+			trusted = [][]byte{trusted[0], own}
+		}
+		d.CA = CA{Cert: r.CA.Cert, Key: r.CA.Key, Old: slices.Clone(trusted[:min(len(trusted), d.limitFormerCAs())])}
+	}
+	for _, n := range d.Nodes { // copies, made by adoptNode
+		// Without a node's certificates, the master can finish a renewal only by repeating it.
+		inRenewal := len(d.CA.Old) > 0 || len(n.Server) > 1 || len(n.Identity) > 1
+		if replaced || inRenewal && n.Certs.Server == nil {
+			n.RenewBefore = d.now
+		}
+	}
+}
+
+// ListCAWarnings says what root must know about the CA of next, the result of a recovery from s with
+// the newest map and its roster.
+func (s *State) ListCAWarnings(next *State, newest *candmap.Verified, roster *candmap.Roster) (lines []string) {
+	if !s.IsCAReplaced(newest, roster) {
+		return nil
+	}
+	if bytes.Equal(s.CA.Cert, next.CA.Cert) {
+		return []string{fmt.Sprintf("The cluster returns to a CA that it had replaced, and whose key may have leaked. At feature level %d a recovery cannot make a new one. "+
+			"Give it to no client. Remove the lost nodes, and then: gnt-cluster renew-crypto --new-cluster-certificate", next.FeatureLevel)}
+	}
+	text := "The cluster gets a new CA, because the key of its last one is lost."
+	if advice := next.AdviseCAUpdate(next.NameOf(next.Master), next.headMap.Issued); len(advice) > 0 {
+		text += " Clients of the remote API need it"
+		if next.Lock.On {
+			text += ", and again when autolock has renewed the keys"
+		}
+		text += ":\n  " + strings.Join(advice, "\n  ")
+	}
+	lines = append(lines, text)
+	if slices.ContainsFunc(listRosterCAs(roster), func(der []byte) bool { return !hasCert(next.CA.Old, der) }) {
+		lines = append(lines, fmt.Sprintf("A change of the CA was not finished, and at feature level %d the cluster cannot trust all CAs of map %s. "+
+			"Add the nodes again that do not follow: gnt-node add --readd NAME", next.FeatureLevel, newest.At()))
+	}
+	if next.Lock.On && !next.HasRoomForCA() {
+		lines = append(lines, "Autolock cannot renew the CA until every node has answered, or you have removed it or added it again.")
+	}
+	return lines
+}
