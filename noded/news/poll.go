@@ -125,11 +125,51 @@ func (p *poll) buildResult(offered []candmap.Envelope) *candmap.Poll {
 	answers := p.pinned
 	if len(answers) < candmap.PollQuorum(len(p.nodes)) {
 		answers = append(answers, p.other...)
+		r.Others -= p.countLost()
 	}
 	for _, a := range answers {
 		r.Answers = append(r.Answers, a.Maps)
 	}
 	return r
+}
+
+// countLost returns how many of the nodes to ask were the candidates that a recovery replaced. They may
+// be most nodes, and the maps that remove them may follow the change of authority that needs the quorum.
+func (p *poll) countLost() (lost int) {
+	before := p.findMapBeforeRecovery()
+	if before == nil {
+		return 0
+	}
+	for _, n := range p.nodes {
+		isSame := func(c candmap.Candidate) bool { return c.UUID == n.UUID && c.Incarnation == n.Incarnation }
+		if slices.ContainsFunc(before.Candidates, isSame) && p.held.Map.Candidate(n.UUID) == nil {
+			lost++
+		}
+	}
+	return lost
+}
+
+// findMapBeforeRecovery returns a last map of the previous epoch, or nil unless the map in force still
+// has the authority that the recovery keys appointed.
+func (p *poll) findMapBeforeRecovery() *candmap.Map {
+	keeper, first := p.feed.cfg.Keeper, p.held.Map.Map
+	if first.Epoch == 1 {
+		return nil
+	}
+	for _, env := range slices.Backward(keeper.Chain()) {
+		m, err := candmap.DecodeMap(env.Payload)
+		if err != nil || m.Epoch == first.Epoch && !m.Authority().Equal(first.Authority()) {
+			return nil
+		}
+		if m.Epoch < first.Epoch {
+			if last, ok := keeper.FindMap(first.Previous); ok { // it also has later candidates without a vote
+				m, _ = candmap.DecodeMap(last.Payload)
+			}
+			return m
+		}
+		first = m
+	}
+	return nil
 }
 
 // askNode asks one node. If its key was renewed while this node was away, nothing proves who
