@@ -37,6 +37,7 @@ type workstation struct {
 	login  []string
 	down   [2]atomic.Bool
 	master atomic.Int32
+	ahead  time.Duration // of the master's clock
 }
 
 func newWorkstation(t *testing.T) *workstation {
@@ -103,7 +104,8 @@ func (w *workstation) serveCandidate(i int32, port string, c *credential) (url s
 
 func (w *workstation) fetch(args ...string) result {
 	var stdout, stderr bytes.Buffer
-	code := w.runAs(func(a *app) { a.run.Now = w.b.Now }, &stdout, &stderr, Cluster, append(append([]string{"grants", "fetch", "kubectl"}, w.login...), args...)...)
+	now := func() time.Time { return w.b.Now().Add(w.ahead) }
+	code := w.runAs(func(a *app) { a.run.Now = now }, &stdout, &stderr, Cluster, append(append([]string{"grants", "fetch", "kubectl"}, w.login...), args...)...)
 	return result{code, stdout.String(), stderr.String()}
 }
 
@@ -286,3 +288,15 @@ const (
 	kubectlV1       = "client.authentication.k8s.io/v1"
 	kubectlV1Beta1  = "client.authentication.k8s.io/v1beta1"
 )
+
+func TestFetchStoresNoExpiredCertificate(t *testing.T) {
+	w := newWorkstation(t)
+	w.askPlugin("--dir", w.dir)
+	before := w.readFile("both.pem")
+	w.ahead = 400 * 24 * time.Hour
+	w.wantRefusal("this machine's clock shows", "--dir", w.dir)
+	w.wantRefusal("this machine's clock shows", "--dir", w.dir, "--kubectl")
+	if w.readFile("both.pem") != before {
+		t.Error("the certificate was replaced")
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/slack"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/pki"
@@ -29,6 +30,7 @@ type fetcher struct {
 	client *apiclient.Client
 	folder *fetchFolder
 	path   string
+	now    func() time.Time
 }
 
 func openFetcher(ctx context.Context, a *core.App, grant, dir string) (*fetcher, error) {
@@ -36,7 +38,7 @@ func openFetcher(ctx context.Context, a *core.App, grant, dir string) (*fetcher,
 	if err != nil {
 		return nil, err
 	}
-	return &fetcher{a.Client, folder, "/2/grants/certificates/" + grant}, nil
+	return &fetcher{a.Client, folder, "/2/grants/certificates/" + grant, a.Now}, nil
 }
 
 // fetchCredential makes a key, gets its certificate and stores both. It tries for that long.
@@ -61,6 +63,11 @@ func (f *fetcher) fetchCredential(ctx context.Context, limit time.Duration) (*pe
 	c, err := parseCredential(append(services.PEM(services.PEMCertificate, got.Certificate), keyPEM...))
 	if err != nil {
 		return nil, fmt.Errorf("check the certificate that the master sent: %w", err)
+	}
+	if now := f.now(); !now.Before(c.cert.NotAfter) {
+		return nil, cluster.Errorf(cluster.CodeUnavailable, "The new certificate is not stored: it is valid from %s to %s, and this machine's clock shows %s",
+			clocks.FormatTime(c.cert.NotBefore), clocks.FormatTime(c.cert.NotAfter), clocks.FormatTime(now)).
+			WithHint("compare the clocks of this machine and the master: timedatectl")
 	}
 	return c, f.folder.writeFiles(c, got.Roots)
 }
