@@ -2,11 +2,13 @@ package state_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"testing"
 	"time"
 
 	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 )
@@ -151,4 +153,25 @@ func TestFutureDateBlocksNoHostKeys(t *testing.T) {
 	advanceClocks(l, -farAhead, time.Second)
 	l.Do(state.KindHostKeysClaim, hostClaim(l, 2, hostKeyOf(2, "host")))
 	shows(t, l, 2, hostKeyOf(2, "host"))
+}
+
+// TestFullListDropsOnlyExpiredEntries: the limit counts for more than the running time, but not than the date.
+func TestFullListDropsOnlyExpiredEntries(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	l := startRunning(granting(t))
+	full := make([]state.Revoked, state.MaxRevoked)
+	for i := range full {
+		full[i] = state.Revoked{Until: l.Now.Add(farAhead), Keep: farAhead}
+		binary.BigEndian.PutUint32(full[i].Serial[:], uint32(i))
+	}
+	full[0].Until, full[1].Until = l.Now.Add(-time.Hour), l.Now.Add(-2*time.Hour)
+	newer, older := full[0].Serial, full[1].Serial
+	l.S.Grants.Authority("services").Revoked = full
+	if a := issueAndRevoke(l, 2); len(a.Revoked) != state.MaxRevoked || a.HasRevoked(older) || !a.HasRevoked(newer) {
+		t.Errorf("%d entries; want only the oldest one dropped", len(a.Revoked))
+	}
+	issueAndRevoke(l, 3)
+	if a := issueAndRevoke(l, 1); len(a.Revoked) != state.MaxRevoked+1 || a.HasRevoked(newer) {
+		t.Errorf("%d entries; want all that have not expired", len(a.Revoked))
+	}
 }
