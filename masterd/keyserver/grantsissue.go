@@ -9,6 +9,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/clocks"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
 	"rolekey/masterd/state"
@@ -43,6 +44,9 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 	}
 	repeated := o.answers(n) && o.hasUsableDate(n.Issued, s.now())
 	if !repeated {
+		if err := s.checkEarlierDate(st, n); err != nil {
+			return rpc.GrantCertsReply{}, nil, err
+		}
 		if err := s.commitIssue(ctx, call, n, o); err != nil {
 			return rpc.GrantCertsReply{}, nil, err
 		}
@@ -57,6 +61,19 @@ func (s *Server) GrantCerts(ctx context.Context, call Call, req rpc.GrantCertsRe
 		issued = nil
 	}
 	return rpc.GrantCertsReply{Certificates: ders, Time: candmap.Stamp(s.now())}, issued, err
+}
+
+// checkEarlierDate refuses to replace certificates that begin in the future, unless most nodes confirm
+// the master's clock. The new ones might have expired for everybody else. Below clocks.Level, nodes may
+// not report their time.
+func (s *Server) checkEarlierDate(st *state.State, n *state.Node) error {
+	isPostdated := n.Issued != nil && n.Issued.Time.Sub(s.now()) > grants.Backdate
+	if !isPostdated || st.FeatureLevel < clocks.Level || s.isClockAgreed() {
+		return nil
+	}
+	return cluster.Errorf(cluster.CodeUnavailable, "the last certificates were issued at %s, and the master's clock shows %s, which most nodes do not confirm",
+		clocks.FormatTime(n.Issued.Time), clocks.FormatTime(s.now())).
+		WithHint("the node asks again automatically; gnt-cluster status compares the clocks")
 }
 
 // busy does work that takes the time of a processor. Some of them stay free for raft, whatever

@@ -44,6 +44,19 @@ func (p *pair) checkFresh(now time.Time, urgent bool) error {
 	return nil
 }
 
+// markPostdated adds errDates to the failure of a request if a certificate in use begins in the future.
+// The master replaces that as soon as the clocks agree, so the request is repeated after each beacon.
+func (f *Follower) markPostdated(err error, due []*grants.Item) error {
+	now := f.cfg.Now()
+	for _, i := range due {
+		files, _ := f.cfg.Files.Files(i.Name) // a disk that fails is reported by the turns
+		if certs := parseCertificates(files[grants.CertFile]); len(certs) > 0 && now.Before(certs[0].NotBefore) {
+			return fmt.Errorf("%w; %w %s", err, errDates, formatTime(now))
+		}
+	}
+	return err
+}
+
 // checkFileDates fails if the certificate of a grant, or one of its revocation lists, is not valid now.
 func (f *Follower) checkFileDates(k *known, i *grants.Item) error {
 	now := f.cfg.Now()

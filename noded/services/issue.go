@@ -75,7 +75,7 @@ func (f *Follower) issue(ctx context.Context, want Want, k *known, due []*grants
 	}
 	reply, err := f.cfg.Master.Certificates(ctx, want.Master, f.pending.request)
 	if err != nil {
-		return fmt.Errorf("ask the master for certificates: %w", err)
+		return f.markPostdated(fmt.Errorf("ask the master for certificates: %w", err), due)
 	}
 	changes, err := f.receive(k, due, reply.Certificates)
 	isOld := err != nil && f.cfg.Now().Sub(f.pending.made).Abs() > pendingTime
