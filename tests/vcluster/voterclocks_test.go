@@ -3,6 +3,7 @@ package vcluster
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -261,4 +262,25 @@ func TestAllVotersStartIn1970(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestLossOfVoteThatClocksWouldBlock: three of five voters agree, and one of them is to go.
+func TestLossOfVoteThatClocksWouldBlock(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 5, Options{Pool: 5, Lease: votersLease}, func(t *testing.T, c *Cluster) {
+		c.requireMaster(c.Node(1))
+		fast, slow := c.Node(2), c.Node(3)
+		fast.StepClock(2 * votersAllowance)
+		slow.StepClock(-2 * votersAllowance)
+		id, err := c.SubmitTo(c.Node(1), Offline(c.Node(4), true))
+		c.must(err)
+		c.requireReadings(errors.New(c.Job(id).Error), fast, slow)
+		if c.awaitCertState().Node(c.Node(4).ID).Flags.Offline {
+			t.Error("the change was made")
+		}
+		c.Fire(c.Hire("bob"))
+		fast.StepClock(-2 * votersAllowance)
+		slow.StepClock(2 * votersAllowance)
+		c.Must(Offline(c.Node(4), true))
+	})
 }
