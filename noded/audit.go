@@ -115,7 +115,7 @@ func (m *member) auditView(ctx context.Context, old, next *candmap.View) {
 			}
 		}
 		m.audit.Write(e)
-		m.auditPeople(ctx, old, next)
+		m.auditAccessChanges(ctx)
 	}
 	if old.Roster == nil || next.Roster == nil || old.Roster == next.Roster {
 		return

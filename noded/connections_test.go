@@ -92,7 +92,7 @@ func TestKillLeftoversSparesListedKeys(t *testing.T) {
 func TestComparePeople(t *testing.T) {
 	one, two := audit.Values{"key1": "a"}, audit.Values{"key1": "a", "key2": "b"}
 	var got []string
-	for _, e := range comparePeople(map[string]audit.Values{"a": one, "b": one, "c": one}, map[string]audit.Values{"b": one, "c": two, "d": one}) {
+	for _, e := range compareAccess(audit.PersonChanged, map[string]audit.Values{"a": one, "b": one, "c": one}, map[string]audit.Values{"b": one, "c": two, "d": one}) {
 		got = append(got, e.Op+" "+e.Target)
 	}
 	if want := []string{"removed a", "changed c", "added d"}; !slices.Equal(got, want) {

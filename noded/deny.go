@@ -192,6 +192,7 @@ func (m *member) checkOtherPeople(ctx context.Context, v *candmap.View, name str
 // enforceDenials makes the key files and the sessions follow the denials, and returns what failed.
 func (m *member) enforceDenials(ctx context.Context) finding.List {
 	defer m.changed()
+	defer m.auditAccessChanges(ctx)
 	if m.view().Map == nil {
 		return nil
 	}

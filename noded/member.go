@@ -55,6 +55,7 @@ type member struct {
 	standing
 	links
 	audit     *audit.Log
+	logged    loggedAccess
 	ssh       *sshfiles.Files
 	facts     *ssconf.Files
 	address   *masterip.Holder
@@ -111,6 +112,7 @@ func (m *member) prepare() {
 	m.ssh.FilterPeople(m.denied.Filter)
 	m.facts = ssconf.NewFiles(ssconf.Dir{Path: m.cfg.Paths.SSConf}, m.view)
 	m.keyHealth.wanted = make(chan struct{}, 1)
+	m.logged.listed = make(chan struct{}, 1)
 	m.role = m.newRoleKeys()
 	m.prepareGrants()
 	m.logins = m.newSessions()
@@ -248,6 +250,7 @@ func (m *member) run(ctx context.Context) error {
 	g.Go("news", m.feed.Run)
 	g.Go("ssh", m.upkeep.Run)
 	g.Go("key probes", m.answerKeyProbes)
+	g.Go("unmanaged keys", m.auditUnmanagedKeys)
 	g.Go("ssconf", func(ctx context.Context) error { return m.facts.Follow(ctx, &m.news, m.log) })
 	g.Go("sessions", m.logins.Run)
 	g.Go("masterd", m.followMasterd)

@@ -109,6 +109,7 @@ func (d *Daemon) Reload() {
 	d.sshd.Forget()
 	d.command.Recheck()
 	if m := d.runningMember(); m != nil {
+		m.auditAllAccess(false)
 		m.upkeep.Recheck()
 		m.news.Ring()
 		poke(m.hosts.Wake)
@@ -173,7 +174,9 @@ func (d *Daemon) start(ctx context.Context, stop context.CancelFunc) (*running, 
 	if err != nil {
 		return nil, fmt.Errorf("start as %s: %w", id.Name, err)
 	}
-	if n := d.first.Swap(nil); n != nil {
+	n := d.first.Swap(nil)
+	m.auditAllAccess(n != nil)
+	if n != nil {
 		m.feed.DeliverFirst(ctx, n.Map, n.Beacon)
 	}
 	r := &running{member: m, stop: stop, ended: make(chan struct{})}

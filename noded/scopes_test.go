@@ -13,6 +13,7 @@ import (
 	"rolekey/candmap"
 	ct "rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/internal/audit"
 	"rolekey/internal/testing/suite"
 	"rolekey/noded/sshcommand"
 	"rolekey/noded/sshdtest"
@@ -171,7 +172,7 @@ func TestAuditFollowsScope(t *testing.T) {
 	ct.SetScopeNodes(m, ct.NodeID(2), ct.NodeID(3))
 	m.AddScopedPerson(ct.Person("dana", 1), m.ScopeNodes[:1])
 	v := &candmap.View{Map: ct.Verified(m, 1)}
-	events := comparePeople(describePeople(v, ct.NodeID(2)), describePeople(v, ct.NodeID(3)))
+	events := compareAccess(audit.PersonChanged, describePeople(v, ct.NodeID(2)), describePeople(v, ct.NodeID(3)))
 	if len(events) != 1 || events[0].Op != "removed" || events[0].Before["scoped"] != "yes" {
 		t.Errorf("%+v", events)
 	}

@@ -69,10 +69,25 @@ const (
 	// with --kill-processes. "before" has the "key" and the "processes". "person" identifies the key's owner
 	// only if noded has not restarted since the revocation.
 	ProcessesEnded Act = "processes_ended"
-	// A new candidate map changed the access of "person" to this node. "op" is "added", "removed" or
+	// A complete list of who can log in as root follows, and replaces all earlier ones. noded writes it when
+	// the node joins or is restored, and when noded starts or reopens the log. It consists of person_listed,
+	// node_access and unmanaged_key events; a new node has person_changed events instead of person_listed.
+	// The outcome is "failed" if the node has no candidate map.
+	AccessListed Act = "access_listed"
+	// The candidate map lists "person" for this node. "after" is as for person_changed.
+	PersonListed Act = "person_listed"
+	// The SSH keys with which the node "target" can log in to this node. "op" is "listed", "added", "removed"
+	// or "changed", and "before" and "after" have the fingerprints ("keys").
+	NodeAccess Act = "node_access"
+	// Root's account has a key that Rolekey did not install. "target" is the file and line, and "after" has
+	// the fingerprint ("key"), the "comment", the names of its "options" and its expiry ("until"). An event
+	// with the outcome "failed" means that sshd may accept further keys, which noded cannot list.
+	UnmanagedKey Act = "unmanaged_key"
+	// A new map or "noded deny" changed the access of "person" to this node. "op" is "added", "removed" or
 	// "changed". A person also counts as removed when their scope stops including this node. "before" and
 	// "after" have the fingerprints ("key1", "key2" and so on), each key's options (such as key1_options), the
 	// allowed source addresses ("from"), the expiry ("until"), and whether the person has a scope ("scoped").
+	// "denied" names the keys that "noded deny" has locked out, or is "all".
 	// A node that missed several maps logs only the overall difference.
 	PersonChanged Act = "person_changed"
 	// The cluster recorded new SSH host keys or a new SSH port for the node "target". "before" and "after"

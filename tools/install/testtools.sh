@@ -8,7 +8,7 @@ tools=(make:make git:git ip:iproute2 nft:nftables unshare:util-linux strace:stra
 	sphinx-build:python3-sphinx lintian:lintian)
 # Tests skip themselves without these, which fails only root's run. The race detector needs gcc.
 if [ "$(id -u)" = 0 ]; then
-	tools+=(nginx:nginx-light pg_ctlcluster:postgresql promtool:prometheus chromium:chromium
+	tools+=(nginx:nginx-light pg_ctlcluster:postgresql promtool:prometheus jq:jq chromium:chromium
 		mmdebstrap:mmdebstrap systemd-nspawn:systemd-container man:man-db gcc:libc6-dev gcc:gcc
 		tmux:tmux javac:default-jdk-headless chattr:e2fsprogs rpm:rpm ssh:openssh-client)
 fi
