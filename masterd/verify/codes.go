@@ -11,7 +11,7 @@ import (
 // The error codes, Ganeti's where it has one for the matter.
 const (
 	// The cluster's configuration is inconsistent, or a candidate's masterd does not answer. Verify also uses
-	// this code if no administrator can log in to the master, if a person's access expires soon or still works
+	// this code if no administrator can log in to the master, if the last one's access expires soon, if access still works
 	// after its expiry, or if a key that Rolekey does not manage lets a person reach nodes outside their
 	// scope.
 	CodeClusterConfig = "ECLUSTERCFG"

@@ -8,14 +8,15 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/internal/losses"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
-// peopleWarning is how long before the expiry of a person's access verify warns.
-const peopleWarning = 14 * 24 * time.Hour
+// peopleNotice is how long before the expiry of a person's access verify reports it.
+const peopleNotice = 14 * 24 * time.Hour
 
 // checkPeople checks the access of administrators: that it does not expire unnoticed, and that a
 // removal would end it.
@@ -99,30 +100,28 @@ func (c *check) reportPerson(severity, name, text string) *Finding {
 	return c.addFinding(severity, CodeClusterConfig, "administrator", name, text)
 }
 
-// checkAccessExpiry reports a person whose access expires soon or has expired. It is an error if
-// then no administrator can log in, or none can unlock candidates and backups.
+// checkAccessExpiry reports a person whose access expires soon or has expired. That is planned, and
+// so a notice, unless then no administrator can log in, or none can unlock candidates and backups.
 func (c *check) checkAccessExpiry(p *state.Admin) {
-	if p.Until.IsZero() || p.Until.Sub(c.readExpiryClock()) > peopleWarning {
+	if p.Until.IsZero() || p.Until.Sub(c.readExpiryClock()) > peopleNotice {
 		return
 	}
-	severity, text := "WARNING", "access expires "
-	if p.Expired(c.readExpiryClock()) {
-		text = "access expired "
+	until, extend := p.Until.UTC().Format(time.RFC3339), runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name))
+	text, cleanup := "access expires "+until, ""
+	remedies := []finding.Remedy{
+		extend.WithCondition("if the person is to keep the access"),
+		giveAdvice("set another time, or give somebody else access, too").WithCondition("or"),
 	}
-	text += p.Until.UTC().Format(time.RFC3339)
+	if p.Expired(c.readExpiryClock()) {
+		remove := runInCluster("gnt-cluster admin remove %s", quoteWord(p.Name))
+		text, cleanup = "access expired "+until, "; if the person has left: "+remove.Command
+		remedies = []finding.Remedy{remove.WithCondition("if the person has left"), extend.WithCondition("or to give access again")}
+	}
 	if last := c.listLastKeyKinds(p); len(last) > 0 {
-		severity, text = "ERROR", text+", and no other administrator has "+strings.Join(last, " or ")
-	}
-	f := c.reportPerson(severity, p.Name, text)
-	if p.Expired(c.readExpiryClock()) {
-		f.setRemedies(RepairNone,
-			runInCluster("gnt-cluster admin remove %s", quoteWord(p.Name)).WithCondition("if the person has left"),
-			runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name)).WithCondition("or to give access again"))
+		c.reportPerson("ERROR", p.Name, text+", and no other administrator has "+strings.Join(last, " or ")).setRemedies(RepairNone, remedies...)
 		return
 	}
-	f.setRemedies(RepairNone,
-		runInCluster("gnt-cluster admin modify %s --until never", quoteWord(p.Name)).WithCondition("if the person is to keep the access"),
-		giveAdvice("set another time, or give somebody else access, too").WithCondition("or"))
+	c.reportNotice("administrator "+p.Name+": "+text+cleanup, p.Name)
 }
 
 // listLastKeyKinds returns which kinds of keys nobody has when the access of a person expires.

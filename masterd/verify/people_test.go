@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,6 +42,7 @@ func TestPeople(t *testing.T) {
 		return func(a *state.Admin) { a.Until = f.lab.Now.Add(in).UTC() }
 	}
 	const alice, bob = "ECLUSTERCFG:administrator:alice:", "ECLUSTERCFG:administrator:bob:"
+	const notice = "NOTICE: administrator "
 	stray := func(f *field, node int, name string) {
 		line := rpc.RootKey{Key: statetest.SSHKey(1, name), File: "/root/.ssh/authorized_keys", Line: 7}
 		f.rootKeys = map[cluster.NodeID][]rpc.RootKey{statetest.ID(node): {line}}
@@ -50,16 +52,16 @@ func TestPeople(t *testing.T) {
 		want []string // for each line: its beginning, and another part of it
 	}{
 		"well":      {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, 15*day)) }, nil},
-		"ends soon": {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, 13*day)) }, []string{"WARNING:" + bob, "access expires 2026-12-05T"}},
+		"ends soon": {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, 13*day)) }, []string{notice + "bob", "access expires 2026-12-05T"}},
 		"the last":  {func(f *field) { f.admit("alice", ends(f, 13*day)) }, []string{"ERROR:" + alice, "no other administrator has SSH access"}},
 		"the last two": {func(f *field) { f.admit("alice", ends(f, 3*day)); f.admit("bob", ends(f, 13*day)) }, []string{
-			"WARNING:" + alice, "access expires", "ERROR:" + bob, "no other administrator has SSH access",
+			notice + "alice", "access expires", "ERROR:" + bob, "no other administrator has SSH access",
 		}},
 		"the last recipient": {func(f *field) {
 			f.admit("alice", plain)
 			f.admit("bob", func(a *state.Admin) { a.Recipient = ageKey(t); ends(f, day)(a) })
 		}, []string{"ERROR:" + bob, "no other administrator has a recipient key"}},
-		"ended":      {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, -day)) }, []string{"WARNING:" + bob, "access expired 2026-11-21T"}},
+		"ended":      {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, -day)) }, []string{notice + "bob", "access expired 2026-11-21T"}},
 		"a lost key": {func(f *field) { f.admit("alice", plain); stray(f, 4, "alice") }, []string{"WARNING:" + alice, "line 7 of /root/.ssh/authorized_keys on node4.lab.test"}},
 		"a removed key": {func(f *field) {
 			f.admit("alice", plain)
@@ -67,7 +69,7 @@ func TestPeople(t *testing.T) {
 			stray(f, 4, "alice")
 		}, []string{"ERROR:" + alice, "may still work on node4.lab.test: the key"}},
 		"an ended key": {func(f *field) { f.admit("alice", plain); f.admit("bob", ends(f, -day)); stray(f, 4, "bob") }, []string{
-			"WARNING:" + bob, "access expired", "ERROR:" + bob, "may still work on node4.lab.test: the key",
+			notice + "bob", "access expired", "ERROR:" + bob, "may still work on node4.lab.test: the key",
 		}},
 		"a stranger's key": {func(f *field) { f.admit("alice", plain); stray(f, 4, "carol") }, nil},
 		"a removed node": {func(f *field) {
@@ -79,7 +81,8 @@ func TestPeople(t *testing.T) {
 		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
 		c.edit(f)
 		f.publish()
-		_, got := f.run()
+		_, faults := f.run()
+		got := slices.DeleteFunc(f.lines, func(line string) bool { return !slices.Contains(faults, line) && !strings.Contains(line, notice) })
 		if len(got) != len(c.want)/2 {
 			t.Errorf("%s: %q", name, got)
 			continue

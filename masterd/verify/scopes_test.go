@@ -65,7 +65,8 @@ func TestG4ScopesOnNodes(t *testing.T) {
 }
 
 func TestScopedPersonIsNotTheLast(t *testing.T) {
-	if ok, got := newScopedField(t, true).run(); !ok || len(got) != 1 || !strings.Contains(got[0], "access expires") {
-		t.Errorf("%q", got)
+	f := newScopedField(t, true)
+	if ok, got := f.run(); !ok || len(got) != 0 || !strings.Contains(strings.Join(f.lines, "\n"), "access expires") {
+		t.Errorf("%q", f.lines)
 	}
 }
