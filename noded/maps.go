@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/candmap"
+	"rolekey/internal/buildinfo"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/legacy"
 	"rolekey/noded/report"
@@ -99,7 +100,7 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 		return
 	}
 	r.Resources, r.MasterdLocked = report.Resources(m.cfg.Paths.StateDir()), m.masterdLocked()
-	r.Time = m.cfg.now().UTC()
+	r.Time, r.Software = m.cfg.now().UTC(), buildinfo.Version()
 	r.Instance = rpc.Instance{Node: m.id.Node, ID: m.instance.id, AgeMS: time.Since(m.instance.began).Milliseconds()}
 	if m.candidate(m.view()) { // a copy calls once in a lease
 		r.Callers = m.callers.listRecent(3 * m.readLease())

@@ -120,6 +120,8 @@ type MapAck struct {
 	Denied []string `json:"denied,omitempty"`
 	// Time is the node's wall clock. It is sent only to candidates, and not by releases before 0.5.0.
 	Time time.Time `json:"time,omitzero"`
+	// Software is the release of noded. It is sent like Time.
+	Software string `json:"software,omitempty"`
 
 	// Only candidates are told these. Instance has the age of its start, a caller that of its last call.
 	Instance Instance   `json:"instance,omitzero"`

@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -44,7 +45,7 @@ func (l *Leader) describeContacts(st *state.State) (_ map[cluster.NodeID]health.
 			out.Masterd = health.MasterdStuck
 		}
 		out.Silence, out.Unlocking = c.silence, st.Lock.On && seen.isUnlocking(now)
-		out.Clock = l.recallClock(st, n)
+		out.Clock, out.Evicted = l.recallClock(st, n), n.Flags.MasterCandidate && l.isEvicted(id)
 		contacts[id] = out
 	}
 	return contacts, l.watch.began
@@ -66,6 +67,9 @@ func (v verifier) IsUnlocking(node cluster.NodeID) bool {
 	contacts, _ := v.l.describeContacts(v.l.cfg.Raft.State())
 	return contacts[node].Unlocking
 }
+
+// IsEvicted tells verify what health.Contact.Evicted says.
+func (v verifier) IsEvicted(node cluster.NodeID) bool { return v.l.isEvicted(node) }
 
 // State implements verify.Nodes. It records the node's time, so that the status agrees with verify
 // before the next beacon.
@@ -94,6 +98,9 @@ func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
 		Applying: len(ack.Missing) > 0 || ack.Faults.HasCode(fault.Unfinished), Overruled: ack.Overruled != nil,
 		Unwritable: sanitizeText(ack.KeysProblem), Denied: sanitizeText(strings.Join(ack.Denied, ", ")),
 		Refusal: describeFirst(ack.Faults.SelectCode(fault.SSHDRefuses)), Unstored: describeFirst(ack.Faults.SelectUnsaved()),
+	}
+	if isForCandidate := ack.Resources != nil; isForCandidate {
+		c.Release = cmp.Or(sanitizeText(ack.Software), "0.4.0 or older")
 	}
 	if !ack.EnforcesMap() && !ack.Faults.HasCode(fault.Unfinished) {
 		c.Unenforced = describeFaults(*ack)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -104,6 +105,12 @@ func TestNewMapIsNoProblem(t *testing.T) {
 
 // verified records a run of verify with a report.
 func (f *field) verified(ok bool, report ...string) {
+	if f.lab.S.FeatureLevel < state.LevelFindings {
+		f.lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelFindings})
+		for i := range len(f.Contacts) {
+			f.edit(i+1, func(c *Contact) { c.Version = f.lab.S.Head().Version })
+		}
+	}
 	op, err := opcode.New(opcode.ClusterVerify, "")
 	if err != nil {
 		panic(err)
@@ -113,6 +120,7 @@ func (f *field) verified(ok bool, report ...string) {
 	for _, line := range report {
 		u.Log = append(u.Log, state.LogLine{Text: line})
 	}
+	u.Findings = legacy.ParseVerifyLog(report)
 	f.lab.Do(state.KindJobUpdate, u)
 }
 

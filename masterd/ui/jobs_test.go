@@ -51,9 +51,9 @@ func TestSettledJobsStaySettled(t *testing.T) {
 // TestReadersSeeNoNames: no part of the page tells a reader the name or the dates of a person.
 func TestReadersSeeNoNames(t *testing.T) {
 	f := newField(t)
-	f.recordMissedJob()
 	f.verified(false, "  - ERROR: administrator alice: access ends 2031-01-01", "* Summary", "  1 error of the cluster.",
 		"  Worst: administrator alice: access ends 2031-01-01", "  What to do: gnt-cluster admin modify alice")
+	f.recordMissedJob()
 	f.edit(4, func(c *Contact) { c.Version.Version--; c.Reachable, c.Problem = false, "alice" })
 	f.build()
 	f.Health = f.assessHealth()

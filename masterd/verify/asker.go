@@ -27,6 +27,9 @@ type (
 	unlockWatcher interface {
 		IsUnlocking(node cluster.NodeID) bool
 	}
+	evictionWatcher interface {
+		IsEvicted(node cluster.NodeID) bool
+	}
 	accessLister   = access.Lister
 	rotationLister = rotation.Lister
 )
@@ -42,6 +45,7 @@ type completedAsker struct {
 	OverruledAsker
 	versionAsker
 	unlockWatcher
+	evictionWatcher
 	accessLister
 	rotationLister
 }
@@ -66,6 +70,7 @@ func completeAsker(ask Asker, view View, now func() time.Time) (fullAsker, []str
 		findMethods[OverruledAsker](s, s, "overruled maps"),
 		findMethods[versionAsker](s, s, "feature levels"),
 		findMethods[unlockWatcher](s, s, ""),
+		findMethods[evictionWatcher](s, s, ""),
 		findMethods[accessLister](s, s, "remaining access"),
 		findMethods[rotationLister](s, s, "rotations"),
 	}, s.missing

@@ -28,6 +28,9 @@ func (c *check) checkVoters(ctx context.Context) {
 	inRaft := append(slices.Clone(v.RaftVoters), v.RaftNonvoters...)
 	for _, id := range v.Candidates {
 		switch {
+		case c.ask.IsEvicted(id) && c.s.Node(id) != nil:
+			c.reportNode(c.s.Node(id), CodeClusterConfig, "%s", health.Evicted.Describe().Text).
+				setCondition(health.Evicted).setRemedies(RepairNone, health.Evicted.ListRemedies(c.s.Node(id))...)
 		case !slices.Contains(inRaft, id):
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a master candidate, but not a member of raft: it receives no changes")
 		case c.rejectedByPeers[id]: // already reported

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"rolekey/internal/finding"
 	"rolekey/masterd/state"
 )
 
@@ -49,9 +50,11 @@ func (b *browser) checkLayout(name string) {
 // TestLongWordsFit: a fingerprint and long names in a warning of verify, and a node that is silent.
 func TestLongWordsFit(t *testing.T) {
 	s := serve(t, 5)
+	s.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelFindings})
 	id := s.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{[]byte(`{"OP_ID":"OP_CLUSTER_VERIFY"}`)}, Summary: []string{"CLUSTER_VERIFY"}}).JobID
-	s.Do(state.KindJobUpdate, state.JobUpdate{ID: id, Status: state.JobSuccess, OpResult: []json.RawMessage{[]byte("true")}, Log: []state.LogLine{{
-		Text: "  - WARNING: administrator anna-lena: the key SHA256:Bs9XWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmW would outlast a removal on " +
+	s.Do(state.KindJobUpdate, state.JobUpdate{ID: id, Status: state.JobSuccess, OpResult: []json.RawMessage{[]byte("true")}, Findings: finding.List{{
+		Code: "ECLUSTERCFG", Severity: finding.Warning, Subjects: finding.About(finding.KindPerson, "anna-lena"),
+		Text: "the key SHA256:Bs9XWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmWmW would outlast a removal on " +
 			"web-frontend-01.example.com, web-frontend-02.example.com and db-eu-west-1.example.com",
 	}}})
 	nodes := s.well()

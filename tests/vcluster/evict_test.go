@@ -13,8 +13,11 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/consensus"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 )
 
@@ -287,6 +290,14 @@ func TestEvictHonestMaster(t *testing.T) {
 		now := c.Master()
 		if now == old {
 			t.Fatal("the evicted node is master again")
+		}
+		status, err := readJSON[wire.Status](now, "/2/status")
+		c.must(err)
+		for _, found := range []finding.List{status.Findings, c.Do(Change{ID: opcode.ClusterVerify}).Findings} {
+			remedy := "gnt-node modify --offline=yes --auto-promote " + string(old.Name)
+			if f := found.SelectCode("evicted", "masterd-down"); len(f) != 1 || f[0].Remedies[0].Command != remedy {
+				t.Errorf("the findings are %+v", found)
+			}
 		}
 		c.Must(Candidate(c.Node(4), true))
 		c.Must(Offline(old, true))

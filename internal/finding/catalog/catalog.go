@@ -139,6 +139,7 @@ var Topics = []Topic{
 	{"Status and verify", map[finding.Code]string{
 		"clocks-differ":          "Clocks differ by more than 2 seconds. This is an error if they differ by more than the cluster allows and no majority shows which is wrong.",
 		"wrong-clock":            "The node's clock differs from most others by more than the cluster allows.",
+		"mixed-releases":         "These nodes run another release than the master, so an upgrade is not complete.",
 		"no-answer":              "The daemon does not answer, so the state of the cluster is unknown.",
 		"no-cluster":             "This machine is in no cluster.",
 		"no-master":              "No master can be reached.",

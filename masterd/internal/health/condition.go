@@ -14,6 +14,7 @@ type Condition string
 
 // The conditions.
 const (
+	Evicted        Condition = "evicted"
 	Unreachable    Condition = "unreachable"
 	CannotWrite    Condition = "cannot-write"
 	MasterdDown    Condition = "masterd-down"
@@ -47,6 +48,7 @@ type Description struct {
 
 // descriptions lists the conditions, the worst first. Each has the level that verify gives it.
 var descriptions = []Description{
+	{Evicted, finding.Error, "is evicted, but keeps the access of a master candidate"},
 	{Unreachable, finding.Error, "does not answer"},
 	{CannotWrite, finding.Error, "cannot write its SSH keys"},
 	{MasterdDown, finding.Error, "has no working masterd"},
@@ -81,7 +83,7 @@ func IsCondition(code finding.Code) bool { return Condition(code).rank() >= 0 }
 func (c Condition) makeFinding(n *state.Node, detail string) finding.Finding {
 	d := c.Describe()
 	return finding.Finding{
-		Code: finding.Code(c), Severity: d.Level, Subjects: finding.AboutNode(n.Name, detail), Text: d.Text, Remedies: c.listRemedies(n),
+		Code: finding.Code(c), Severity: d.Level, Subjects: finding.AboutNode(n.Name, detail), Text: d.Text, Remedies: c.ListRemedies(n),
 	}
 }
 

@@ -37,6 +37,7 @@ type Contact struct {
 	Failed  bool   // the last call failed
 	Error   string // why
 	Silence Silence
+	Evicted bool // by root on the master
 
 	// These are from the node's last answer.
 	Version    cluster.Version // of its map; zero: it has not answered
@@ -46,6 +47,7 @@ type Contact struct {
 	Locked     bool
 	NoSSHKey   bool
 	Overruled  bool
+	Release    string // of its noded; empty: not known
 	Unwritable string // why it cannot write root's authorized keys
 	Unenforced string // why it does not enforce all of its map
 	Unstored   string // why it cannot store the map
@@ -93,7 +95,7 @@ type Node struct {
 	Name      cluster.Name
 	Findings  finding.List // the worst first; Healthy if there is no other. Details may come from the node, and name people
 	Voter     bool
-	VoterDown bool // it is a voter whose masterd is silent, and is not known to be locked
+	VoterDown bool // it is a voter whose masterd is silent, and is not known to be locked or evicted
 }
 
 // Assess returns the health of the cluster and of each node.

@@ -49,6 +49,7 @@ func TestConditionsOfANode(t *testing.T) {
 		"locked": {func(_ *Facts, _ *state.Node, c *Contact) {
 			c.Locked, c.NoSSHKey, c.Masterd = true, true, MasterdSilent
 		}, []Condition{Locked}, finding.Error},
+		"evicted":         {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd, c.Failed, c.Evicted = MasterdSilent, true, true }, []Condition{Evicted}, finding.Error},
 		"masterd down":    {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdSilent }, []Condition{MasterdDown}, finding.Error},
 		"masterd unknown": {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd = MasterdUnknown }, []Condition{Unknown}, finding.Unknown},
 		"full disk":       {func(_ *Facts, _ *state.Node, c *Contact) { c.Masterd, c.Unstored = MasterdStuck, "a" }, []Condition{CannotStore}, finding.Error},
@@ -122,7 +123,7 @@ func TestDescriptions(t *testing.T) {
 		t.Error("the conditions are not sorted by their levels")
 	}
 	for _, d := range all {
-		if (d.Condition.listRemedies(&state.Node{Name: "node"}) != nil) != (d.Level.Rank() >= finding.Warning.Rank()) || (d.Level == finding.OK) != (d.Condition == Healthy) {
+		if (d.Condition.ListRemedies(&state.Node{Name: "node"}) != nil) != (d.Level.Rank() >= finding.Warning.Rank()) || (d.Level == finding.OK) != (d.Condition == Healthy) {
 			t.Errorf("%+v", d)
 		}
 	}

@@ -32,10 +32,11 @@ func (list *symptoms) addIf(found bool, c Condition, detail string) {
 func (f *Facts) assessNode(n *state.Node, wrongClock finding.List) Node {
 	c := f.Contacts[n.UUID]
 	list := f.examineNode(n, &c)
-	list.addIf(len(wrongClock) > 0, WrongClock, "")
+	list.addIf(len(wrongClock) > 0 && !c.Evicted, WrongClock, "")
 	list.addIf(len(list) == 0, Healthy, "")
 	slices.SortStableFunc(list, func(a, b symptom) int { return a.Condition.rank() - b.Condition.rank() })
-	node := Node{ID: n.UUID, Name: n.Name, Voter: n.Voter, VoterDown: n.Voter && c.Masterd == MasterdSilent && (c.Failed || !c.Locked)}
+	isSilenceExpected := c.Evicted || c.Locked && !c.Failed
+	node := Node{ID: n.UUID, Name: n.Name, Voter: n.Voter, VoterDown: n.Voter && c.Masterd == MasterdSilent && !isSilenceExpected}
 	for _, s := range slices.CompactFunc(list, func(a, b symptom) bool { return a.Condition == b.Condition }) {
 		found := s.Condition.makeFinding(n, s.Detail)
 		switch {
@@ -60,6 +61,8 @@ func (f *Facts) examineNode(n *state.Node, c *Contact) (list symptoms) {
 		return symptoms{{Condition: Joining}}
 	case !n.Joined:
 		return symptoms{{Condition: NotJoined}}
+	case c.Evicted: // the remedies of other conditions would have root log in to it
+		return symptoms{{Condition: Evicted}}
 	case c.Failed:
 		list = symptoms{{Unreachable, ExplainSilence(strings.TrimPrefix(c.Error, string(n.Name)+": "))}}
 	case !f.Leads || c.Version.IsZero():

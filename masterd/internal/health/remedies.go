@@ -25,8 +25,8 @@ func AdviseOffline(n *state.Node, condition string) finding.Remedy {
 	return finding.RunInCluster(FormatOfflineCommand(n)).WithCondition(condition)
 }
 
-// listRemedies returns what ends the condition on a node. No command has a word from the node.
-func (c Condition) listRemedies(n *state.Node) []finding.Remedy {
+// ListRemedies returns what ends the condition on a node. No command has a word from the node.
+func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	name := finding.QuoteWord(string(n.Name))
 	onNode := func(condition, command string) finding.Remedy {
 		return finding.RunOnNode(n.Name, command).WithCondition(condition)
@@ -36,6 +36,11 @@ func (c Condition) listRemedies(n *state.Node) []finding.Remedy {
 	}
 	type list = []finding.Remedy
 	switch c {
+	case Evicted:
+		return list{
+			AdviseOffline(n, "to revoke its keys"),
+			finding.GiveAdvice("run gnt-cluster evict --undo " + name + " on each voter that has evicted it").WithCondition("if the eviction was a mistake"),
+		}
 	case Unreachable:
 		return list{AdviseOffline(n, "if the machine is gone")}
 	case CannotWrite, NotEnforcing, SSHDRefuses:

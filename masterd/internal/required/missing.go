@@ -83,6 +83,9 @@ func (Missing) VersionAt(context.Context, rpc.Target) (rpc.VersionReply, error) 
 	return rpc.VersionReply{}, ErrMissing
 }
 
+// IsEvicted returns false. So an evicted candidate is reported as silent.
+func (Missing) IsEvicted(cluster.NodeID) bool { return false }
+
 // IsUnlocking returns false. So a candidate without an SSH key is always an error.
 func (Missing) IsUnlocking(cluster.NodeID) bool { return false }
 

@@ -43,6 +43,8 @@ type ByVerify interface {
 	HooksExcept(ctx context.Context, idle *hooks.Idle, away func(cluster.NodeID) bool) hooks.Report
 	// VersionAt asks a daemon for its release, which works even without a map.
 	VersionAt(ctx context.Context, to rpc.Target) (rpc.VersionReply, error)
+	// IsEvicted reports whether root on the master has evicted a candidate.
+	IsEvicted(node cluster.NodeID) bool
 	// IsUnlocking reports whether a candidate was unlocked a moment ago.
 	IsUnlocking(node cluster.NodeID) bool
 }

@@ -47,6 +47,7 @@ func TestVerdict(t *testing.T) {
 	warning := finding.Finding{Code: "ENODETIME", Severity: finding.Warning, Subjects: finding.AboutNode("old", ""), Text: "is late"}
 	silent := finding.Finding{Code: "unreachable", Severity: finding.Error, Subjects: finding.AboutNode(statetest.Name(3), ""), Text: "is silent"}
 	refusing := finding.Finding{Code: "sshd-refuses", Severity: finding.Error, Subjects: silent.Subjects, Text: "refuses"}
+	const failed = "there were errors, which may be resolved by now (last verify)"
 	for name, c := range map[string]struct {
 		edit  func(*world)
 		level finding.Severity
@@ -55,8 +56,17 @@ func TestVerdict(t *testing.T) {
 		"a notice of verify":         {func(w *world) { w.addVerify(true, finding.Finding{Severity: finding.OK}) }, finding.OK, nil},
 		"a warning of verify":        {func(w *world) { w.addVerify(true, warning) }, finding.Warning, []string{"old: is late (last verify)"}},
 		"a later verify":             {func(w *world) { w.addVerify(true, warning); w.addVerify(true) }, finding.OK, nil},
-		"a failure without findings": {func(w *world) { w.addVerify(false) }, finding.Error, []string{"there are errors (last verify)"}},
+		"a failure without findings": {func(w *world) { w.addVerify(false) }, finding.Error, []string{failed}},
 		"expired":                    {func(w *world) { w.addVerify(false, finding.Finding{Until: new(w.Now.Add(-time.Second))}) }, finding.OK, nil},
+		"a verify that stored only its log": {func(w *world) {
+			w.addVerify(false)
+			w.State.Jobs[1].FindingsFinal, w.State.Jobs[1].Log = false, [][]state.LogEntry{{{Text: "  - ERROR: administrator bob: may still work"}}}
+		}, finding.Error, []string{failed}},
+		"mixed releases": {func(w *world) {
+			for i, release := range []string{"0.5.0", "", "0.5.1"} {
+				w.Contacts[statetest.ID(i+1)] = health.Contact{Version: w.State.Head().Version, Fresh: true, Masterd: health.MasterdWorks, Release: release}
+			}
+		}, finding.OK, []string{"node3.lab.test: runs another release than the master, which has 0.5.0"}},
 		"the node is removed": {func(w *world) {
 			w.addVerify(true, warning)
 			w.addJob(`{"OP_ID":"OP_NODE_REMOVE","node_name":"old"}`, true)

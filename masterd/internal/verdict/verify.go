@@ -50,13 +50,15 @@ func findLastVerify(h *health.Assessment) *Verify {
 
 func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 	showJob := fmt.Sprintf("gnt-job info %d", j.ID)
-	v, found := &Verify{Job: j.ID, Time: j.End, Summary: "see " + showJob}, listVerifyFindings(j)
+	v := &Verify{Job: j.ID, Time: j.End, Summary: "see " + showJob}
+	found, _ := j.ListFindings() // none below state.LevelFindings
 	if len(j.OpResult) == 0 || json.Unmarshal(j.OpResult[0], &v.OK) != nil {
 		v.OK = false
 	}
 	if !v.OK && found.FindWorst() != finding.Error {
-		found = append(slices.Clone(found), finding.Finding{
-			Code: codeVerifyFailed, Severity: finding.Error, Text: "there are errors", Remedies: []finding.Remedy{finding.RunInCluster(showJob)},
+		found = append(found, finding.Finding{
+			Code: codeVerifyFailed, Severity: finding.Error, Text: "there were errors, which may be resolved by now",
+			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify").WithCondition("to check again"), finding.RunInCluster(showJob).WithCondition("to read them")},
 		})
 	}
 	for _, f := range found {
@@ -70,17 +72,6 @@ func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 	}
 	v.Open = groupFindings(v.Open)
 	return v
-}
-
-func listVerifyFindings(j *state.Job) finding.List {
-	if list, stored := j.ListFindings(); stored {
-		return list
-	}
-	var lines []string
-	for _, e := range slices.Concat(j.Log...) {
-		lines = append(lines, e.Text)
-	}
-	return legacy.ParseVerifyLog(lines)
 }
 
 // isWatched reports whether the assessment stands for a finding of verify. Verify learns more about

@@ -1,0 +1,25 @@
+package verdict
+
+import (
+	"rolekey/internal/finding"
+	"rolekey/masterd/internal/health"
+)
+
+const codeMixedReleases finding.Code = "mixed-releases"
+
+// compareReleases returns a notice for each node that answers, and runs another release than the master.
+func compareReleases(h *health.Assessment) (list finding.List) {
+	own := h.Contacts[h.State.Master].Release
+	for _, n := range h.Nodes {
+		c := h.Contacts[n.ID]
+		areBothKnown := own != "" && c.Release != "" && !c.Failed && !n.Has(health.Offline)
+		if areBothKnown && c.Release != own {
+			list = append(list, finding.Finding{
+				Code: codeMixedReleases, Severity: finding.OK, Subjects: finding.AboutNode(n.Name, c.Release),
+				Text:     "runs another release than the master, which has " + own,
+				Remedies: []finding.Remedy{finding.GiveAdvice("finish the upgrade by installing the same release on all nodes")},
+			})
+		}
+	}
+	return list
+}
