@@ -33,6 +33,7 @@ type Config struct {
 	LogLevel  zapcore.Level
 	// MetricsAddress is where /metrics, /healthz and /readyz are; zero: nowhere.
 	MetricsAddress netip.AddrPort
+	metricsClients []netip.Prefix // other machines that get all metrics
 
 	Timing consensus.Timing // zero: consensus.DefaultTiming
 	Log    *zap.Logger      // nil: none
@@ -97,6 +98,10 @@ type file struct {
 	// The address and port at which the daemon serves /metrics, /healthz and /readyz. An empty string turns
 	// these pages off. By default they are served on the loopback address; see docs/reference.rst#ports.
 	Metrics *string `toml:"metrics_address"`
+	// The IP addresses or networks of other machines that may read all metrics, such as a central Prometheus.
+	// By default there are none. If you list any, metrics_address defaults to the first of "addresses", or
+	// else to all addresses.
+	MetricsClients strictoml.Networks `toml:"metrics_clients"`
 }
 
 // LoadConfig reads masterd.toml below the root. A missing file means the
@@ -117,7 +122,8 @@ func LoadConfig(at paths.Layout) (Config, error) {
 		}
 	}
 	cfg.Addresses = f.Addresses
-	if cfg.MetricsAddress, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.MasterdPort); err != nil {
+	cfg.metricsClients = f.MetricsClients
+	if cfg.MetricsAddress, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.MasterdPort, f.MetricsClients...); err != nil {
 		return Config{}, fmt.Errorf("%s: %w", at.MasterdConfig(), err)
 	}
 	if f.LogLevel != "" {

@@ -40,20 +40,29 @@ func TestLoadConfig(t *testing.T) {
 	if got := cfg.MetricsAddress.String(); got != "127.0.0.1:1815" {
 		t.Errorf("monitoring at %s", got)
 	}
+	for rest, want := range map[string]string{"": "0.0.0.0:1815", `addresses = ["192.0.2.1"]`: "192.0.2.1:1815", `metrics_address = "[::1]:9"`: "[::1]:9"} {
+		write("metrics_clients = [\"192.0.2.50\", \"2001:db8::/64\"]\n" + rest)
+		if cfg, err = LoadConfig(at); err != nil || cfg.MetricsAddress.String() != want || len(cfg.metricsClients) != 2 {
+			t.Errorf("%s: monitoring at %s for %s, %v", rest, cfg.MetricsAddress, cfg.metricsClients, err)
+		}
+	}
 	write("addresses = [\"127.77.0.2\"]\nmetrics_address = \"\"\n")
 	if cfg, err = LoadConfig(at); err != nil || cfg.MetricsAddress.IsValid() {
 		t.Errorf("monitoring at %s, %v; it is switched off", cfg.MetricsAddress, err)
 	}
 	for text, word := range map[string]string{
-		"metrics_address = \"1815\"":  "metrics_address",
-		"adresses = []":               "adresses",
-		"[rpc]\nport = 1":             "rpc",
-		"addresses = [\"node1\"]":     "node1",
-		"addresses = [\"0.0.0.0\"]":   "addresses",
-		"addresses = [\"224.0.0.1\"]": "addresses",
-		"log_level = \"loud\"":        "log_level",
-		"log_level = 7":               "log_level",
-		"log_level":                   at.MasterdConfig(),
+		`metrics_clients = ["prometheus"]`:   "no IP address or network",
+		`metrics_clients = ["192.0.2.5/24"]`: "ambiguous",
+		`metrics_clients = true`:             "want a list",
+		"metrics_address = \"1815\"":         "metrics_address",
+		"adresses = []":                      "adresses",
+		"[rpc]\nport = 1":                    "rpc",
+		"addresses = [\"node1\"]":            "node1",
+		"addresses = [\"0.0.0.0\"]":          "addresses",
+		"addresses = [\"224.0.0.1\"]":        "addresses",
+		"log_level = \"loud\"":               "log_level",
+		"log_level = 7":                      "log_level",
+		"log_level":                          at.MasterdConfig(),
 	} {
 		write(text)
 		if _, err := LoadConfig(at); err == nil || !strings.Contains(err.Error(), word) || !strings.Contains(err.Error(), at.MasterdConfig()) {

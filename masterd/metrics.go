@@ -39,7 +39,7 @@ var (
 // Metrics of masterd on the master.
 var (
 	metricUnacked    = monitor.Gauge("rolekey_nodes_unacknowledged", "Number of nodes that have not confirmed the newest candidate map, not counting offline nodes.")
-	metricHealth     = monitor.Gauge("rolekey_health", "Overall health of the cluster, as in gnt-cluster status: the series whose label is the current level has the value 1.", "level")
+	metricHealth     = monitor.Gauge("rolekey_health", "The level that gnt-cluster status reports, including the findings of the last verify: the series whose label is the current level has the value 1.", "level")
 	metricConditions = monitor.Gauge("rolekey_nodes_in_condition", "Number of nodes in each health condition, such as unreachable.", "condition")
 	metricUnhealthy  = monitor.Gauge("rolekey_node_unhealthy", "1 for each problem (condition) that a node has; a healthy node has no series.", "node", "condition", "level")
 	metricVoterDown  = monitor.Gauge("rolekey_voter_down", "1 if the masterd of a voter does not answer. A voter that is known to be waiting for gnt-cluster unlock does not count as down.", "node")
@@ -57,7 +57,8 @@ var metricDescs = []monitor.Desc{
 // newMonitor makes the server of metrics and health pages.
 func (d *Daemon) newMonitor() (*monitor.Server, error) {
 	return monitor.New(monitor.Config{
-		Addr: d.cfg.MetricsAddress, Common: d.common, Descs: metricDescs, Collect: d.collect, Ready: d.ready, Log: d.log.Named("monitor"),
+		Addr: d.cfg.MetricsAddress, Clients: d.cfg.metricsClients,
+		Common: d.common, Descs: metricDescs, Collect: d.collect, Ready: d.ready, Log: d.log.Named("monitor"),
 	})
 }
 

@@ -6,12 +6,14 @@ import (
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/rotation"
+	"rolekey/masterd/internal/verdict"
 )
 
 // collectHealth adds the metrics of the master's assessment. None of them names a person.
 func collectHealth(add monitor.Add, h *health.Assessment) {
+	v, _ := verdict.Judge(h)
 	for _, level := range finding.ListSeverities() {
-		add(metricHealth, monitor.Bool(level == h.Level), string(level))
+		add(metricHealth, monitor.Bool(level == v.Level), string(level))
 	}
 	for _, d := range health.Descriptions() {
 		add(metricConditions, float64(len(h.ListNodes(d.Condition))), string(d.Condition))

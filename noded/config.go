@@ -38,6 +38,7 @@ type Config struct {
 	SSH       SSHConfig
 	// MetricsAddress is where /metrics, /healthz and /readyz are; zero: nowhere.
 	MetricsAddress netip.AddrPort
+	metricsClients []netip.Prefix        // other machines that get all metrics
 	Log            *zap.Logger           // nil: none
 	Now            func() time.Time      // nil: time.Now
 	Clocks         func() candmap.Clocks // nil: candmap.SystemClocks
@@ -97,9 +98,13 @@ type file struct {
 	LogLevel string `toml:"log_level"`
 	// The address and port at which the daemon serves /metrics, /healthz and /readyz. An empty string turns
 	// these pages off. By default they are served on the loopback address; see docs/reference.rst#ports.
-	Metrics *string   `toml:"metrics_address"`
-	Ports   filePorts `toml:"ports"`
-	SSH     SSHConfig `toml:"ssh"`
+	Metrics *string `toml:"metrics_address"`
+	// The IP addresses or networks of other machines that may read all metrics, such as a central Prometheus.
+	// By default there are none. If you list any, metrics_address defaults to the first of "addresses", or
+	// else to all addresses.
+	MetricsClients strictoml.Networks `toml:"metrics_clients"`
+	Ports          filePorts          `toml:"ports"`
+	SSH            SSHConfig          `toml:"ssh"`
 }
 
 type filePorts struct {
@@ -130,7 +135,8 @@ func LoadConfig(at paths.Layout) (Config, error) {
 		return Config{}, err
 	}
 	cfg.Addresses, cfg.Ports, cfg.SSH = f.Addresses, cluster.Ports(f.Ports), f.SSH
-	if cfg.MetricsAddress, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.NodedPort); err != nil {
+	cfg.metricsClients = f.MetricsClients
+	if cfg.MetricsAddress, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.NodedPort, f.MetricsClients...); err != nil {
 		return Config{}, fmt.Errorf("%s: %w", path, err)
 	}
 	if f.LogLevel != "" {

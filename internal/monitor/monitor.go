@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -37,6 +38,7 @@ const (
 // and may be called concurrently.
 type Config struct {
 	Addr    netip.AddrPort // zero: nothing is served
+	Clients []netip.Prefix // other machines that get all metrics
 	Common  func() Common
 	Descs   []Desc // the metrics that Collect may add
 	Collect func(Add)
@@ -95,9 +97,14 @@ func DefaultAddr(addrs []netip.Addr, port uint16) netip.AddrPort {
 }
 
 // ParseAddr parses metrics_address from a configuration. nil means the default, and the
-// empty string disables monitoring.
-func ParseAddr(text *string, addrs []netip.Addr, port uint16) (netip.AddrPort, error) {
+// empty string disables monitoring. With clients, the default is an address that they can reach.
+func ParseAddr(text *string, addrs []netip.Addr, port uint16, clients ...netip.Prefix) (netip.AddrPort, error) {
 	switch {
+	case text == nil && len(clients) > 0:
+		if len(addrs) > 0 {
+			return netip.AddrPortFrom(addrs[0], port), nil
+		}
+		return netip.AddrPortFrom(netip.IPv4Unspecified(), port), nil // Go listens on IPv6, too
 	case text == nil:
 		return DefaultAddr(addrs, port), nil
 	case *text == "":
@@ -158,7 +165,7 @@ func (s *Server) serve(ctx context.Context) error {
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
-		if fromHere(r) {
+		if fromHere(r) || s.isListedClient(r) {
 			s.local.ServeHTTP(w, r)
 			return
 		}
@@ -204,6 +211,12 @@ func say(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = w.Write([]byte(text + "\n")) // an error means that the client has gone
+}
+
+// isListedClient reports whether a request comes from one of Config.Clients.
+func (s *Server) isListedClient(r *http.Request) bool {
+	from, err := netip.ParseAddrPort(r.RemoteAddr)
+	return err == nil && slices.ContainsFunc(s.cfg.Clients, func(p netip.Prefix) bool { return p.Contains(from.Addr().Unmap().WithZone("")) })
 }
 
 // fromHere reports whether a request comes from this machine.

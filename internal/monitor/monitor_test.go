@@ -90,6 +90,18 @@ func TestStrangersSeeLittle(t *testing.T) {
 	}
 }
 
+func TestListedClientsGetAllMetrics(t *testing.T) {
+	s := server(t, Config{Clients: []netip.Prefix{netip.MustParsePrefix("192.0.2.50/32"), netip.MustParsePrefix("2001:db8::/64")}})
+	for from, want := range map[string]bool{
+		"192.0.2.50:5": true, "[::ffff:192.0.2.50]:5": true, "[2001:db8::7]:5": true, "127.0.0.1:5": true,
+		"192.0.2.51:5": false, "[2001:db8:1::7]:5": false, "not an address": false,
+	} {
+		if text := ask(s, "/metrics", from, "192.0.2.1:1814").Body.String(); strings.Contains(text, "rolekey_test") != want {
+			t.Errorf("from %s:\n%s", from, text)
+		}
+	}
+}
+
 func TestHealth(t *testing.T) {
 	var trouble error
 	s := server(t, Config{Ready: func() error { return trouble }})

@@ -175,6 +175,7 @@ func TestHealthOnEverySurface(t *testing.T) {
 		for _, f := range healthFaults {
 			w.checkFault(f)
 		}
+		w.checkLastVerify()
 		alerts = w.alerts
 	})
 	checkAlerts(t, alerts)
@@ -192,6 +193,9 @@ func (w *ward) checkFault(f healthFault) {
 	w.t.Logf("known after %s", time.Since(began))
 	w.Await(time.Second, func() error { return master.checkPage(f.level, string(n.Name)+": "+f.page) })
 	w.checkVerify(n, f.verify)
+	if f.level == ui.LevelError {
+		f.alerts = append(slices.Clone(f.alerts), "StatusError")
+	}
 	samples := w.recordAlerts(f.name, f.alerts...)
 	if strings.Contains(fmt.Sprint(samples), "bob") {
 		w.t.Errorf("%s: a metric names a person", f.name)
@@ -249,6 +253,13 @@ func (w *ward) recordAlerts(name string, want ...string) []string {
 	return samples
 }
 
+// checkLastVerify: an error that only verify finds raises an alert. These nodes have no sshd.
+func (w *ward) checkLastVerify() {
+	w.Do(Change{ID: opcode.ClusterVerify})
+	w.Await(Limit, func() error { return w.Master().checkPage(ui.LevelError, "(last verify)") })
+	w.recordAlerts("an error of verify", "StatusError")
+}
+
 // checkNonMaster: a candidate that is not the master does not know, and so is not green.
 func (w *ward) checkNonMaster() {
 	n := w.other()
@@ -282,7 +293,7 @@ func (w *ward) checkRemainingAccess() {
 	w.Await(Limit, func() error {
 		return master.checkRemainingShown(ui.LevelError, n)
 	})
-	w.recordAlerts("open access", "Behind", "NodeDown", "RemainingAccess")
+	w.recordAlerts("open access", "Behind", "NodeDown", "RemainingAccess", "StatusError")
 	w.Must(Change{ID: opcode.NodeSetParams, Node: string(n.Name), Offline: new(true)})
 	w.Await(Limit, func() error {
 		return master.checkRemainingShown(ui.LevelWarning, n)

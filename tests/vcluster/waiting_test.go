@@ -202,7 +202,7 @@ func TestDayOfWaiting(t *testing.T) {
 		c.Pass(time.Minute)
 		w.checkSurfaces("WARNING", ui.LevelWarning)
 		c.Pass(due - c.Now())
-		w.checkSurfaces("ERROR", ui.LevelError, "RotationOverdue")
+		w.checkSurfaces("ERROR", ui.LevelError, "RotationOverdue", "StatusError")
 
 		step := wire.Renew{Authorities: true, Step: true}
 		w.runJob(http.MethodPut, "/2/renew-crypto", step)

@@ -10,6 +10,7 @@ tests:
   - {series: 'rolekey_voter_down{instance="n",node="m"}', values: "_x32 1 1 0x88"}
   - {series: 'rolekey_node_unhealthy{instance="n",node="m",condition="unreachable",level="error"}', values: "_x32 1 1 stale"}
   - {series: 'rolekey_remaining_access{instance="n",severity="open",reason="unknown"}', values: "_x32 4 stale"}
+  - {series: 'rolekey_build_info{instance="n"}', values: "1x120"}
   - {series: 'rolekey_map_fresh{instance="n"}', values: "1x120"}
   - {series: 'rolekey_candidate{instance="n"}', values: "1x120"}
   - {series: 'rolekey_raft_leader_known{instance="n"}', values: "1x30 0 1x90"}
@@ -77,3 +78,24 @@ tests:
   - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1d])', eval_time: 23h59m}
   - {expr: 'ALERTS{alertstate="firing"}', eval_time: 24h, exp_samples: [{labels: 'ALERTS{alertname="RolekeyRotationOverdue",alertstate="firing",authority="etcd",severity="critical"}', value: 1}]}
   - {expr: 'ALERTS{alertstate="firing"}', eval_time: 24h40m}
+- name: the level of the status raises an alert, also across a change of the master
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_health{instance="m",level="error"}', values: "1x9 stale"}
+  - {series: 'rolekey_health{instance="n",level="error"}', values: "_x10 1x9 0x180"}
+  - {series: 'rolekey_health{instance="n",level="warning"}', values: "_x10 0x9 1x69 0x110"}
+  - {series: 'rolekey_health{instance="n",level="busy"}', values: "_x10 0x79 1x110"}
+  promql_expr_test:
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 14m}
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 15m, exp_samples: [{labels: '{alertname="RolekeyStatusError"}', value: 1}]}
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 79m}
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 80m, exp_samples: [{labels: '{alertname="RolekeyStatusWarning"}', value: 1}]}
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 3h}
+- name: a Prometheus that is not in metrics_clients is told so, and misses the master only when maps are stale
+  interval: 1m
+  input_series:
+  - {series: 'rolekey_map_version{instance="n"}', values: "7x20"}
+  - {series: 'rolekey_map_fresh{instance="n"}', values: "1x10 0x9"}
+  promql_expr_test:
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 10m, exp_samples: [{labels: '{alertname="RolekeyMetricsWithheld"}', value: 1}]}
+  - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 12m, exp_samples: [{labels: '{alertname="RolekeyMetricsWithheld"}', value: 1}, {labels: '{alertname="RolekeyNoMaster"}', value: 1}, {labels: '{alertname="RolekeyStale"}', value: 1}]}

@@ -19,14 +19,37 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} knows no master"
       action: "Start the other master candidates. If most of the voters are lost: gnt-cluster recover."
-  # The alerts about nodes and remaining access need the master's metrics. This one fires without them.
+  # The alerts about nodes and remaining access need the master's metrics. This one fires without them,
+  # unless a daemon that withholds its metrics has a fresh map, which only a master can give it.
   - alert: RolekeyNoMaster
-    expr: absent(rolekey_health)
+    expr: absent(rolekey_health) unless count(rolekey_map_fresh == 1 unless on (job, instance) rolekey_build_info)
     for: 1m
     labels: {severity: critical}
     annotations:
       summary: "No master reports the health of the cluster"
-      action: "Is there a master (gnt-cluster getmaster)? If not, start or unlock the voters. If there is, see that its masterd is scraped, from its own machine or through a proxy there."
+      action: "Is there a master (gnt-cluster getmaster)? If not, start or unlock the voters. If there is, see that its masterd is scraped."
+  - alert: RolekeyMetricsWithheld
+    expr: count(rolekey_map_version unless on (job, instance) rolekey_build_info)
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $value }} daemon(s) withhold most metrics from this Prometheus, so most alerts cannot fire"
+      action: "Add the address of this Prometheus to metrics_clients in noded.toml and masterd.toml, and restart the daemons."
+  # These two cover all that gnt-cluster status reports, including the findings of the last verify.
+  - alert: RolekeyStatusError
+    expr: max(rolekey_health{level="error"}) == 1
+    for: 15m
+    labels: {severity: critical}
+    annotations:
+      summary: "gnt-cluster status reports an error"
+      action: "On the master: gnt-cluster status says what to do. After you fix a finding of the last verify, run gnt-cluster verify."
+  - alert: RolekeyStatusWarning
+    expr: max(rolekey_health{level=~"warning|unknown"}) == 1
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: "gnt-cluster status reports a warning, or does not know the state of a node"
+      action: "On the master: gnt-cluster status says what to do. After you fix a finding of the last verify, run gnt-cluster verify."
   - alert: RolekeyRemainingAccess
     expr: max by (reason) (rolekey_remaining_access{severity="open"}) > 0
     for: 2m

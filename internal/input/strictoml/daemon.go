@@ -56,3 +56,30 @@ func (a *Addresses) UnmarshalTOML(value any) error {
 	}
 	return nil
 }
+
+// Networks is a list of IP addresses and networks whose errors are in plain words.
+type Networks []netip.Prefix
+
+// UnmarshalTOML implements toml.Unmarshaler.
+func (n *Networks) UnmarshalTOML(value any) error {
+	items, ok := value.([]any)
+	if !ok {
+		return errors.New(`want a list: ["192.0.2.50"]`)
+	}
+	*n = Networks{}
+	for _, item := range items {
+		text := fmt.Sprint(item)
+		network, _ := netip.ParsePrefix(text)
+		if address, err := netip.ParseAddr(text); err == nil && address.Zone() == "" {
+			network = netip.PrefixFrom(address, address.BitLen())
+		}
+		switch {
+		case !network.IsValid() || network.Addr().Is4In6():
+			return fmt.Errorf("%.80q is no IP address or network; want one such as 192.0.2.50 or 192.0.2.0/24", text)
+		case network != network.Masked():
+			return fmt.Errorf("%q is ambiguous; write %q for the machine, or %q for its network", text, network.Addr(), network.Masked())
+		}
+		*n = append(*n, network)
+	}
+	return nil
+}

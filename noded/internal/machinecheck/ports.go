@@ -175,8 +175,9 @@ func (m *Machine) listEndpoints() ([]endpoint, error) {
 // readMasterdConfig reads from masterd.toml where masterd listens. masterd judges the rest.
 func (m *Machine) readMasterdConfig() (addresses []netip.Addr, metrics netip.AddrPort, err error) {
 	var f struct {
-		Addresses []netip.Addr `toml:"addresses"`
-		Metrics   *string      `toml:"metrics_address"`
+		Addresses []netip.Addr       `toml:"addresses"`
+		Metrics   *string            `toml:"metrics_address"`
+		Clients   strictoml.Networks `toml:"metrics_clients"`
 	}
 	err = strictoml.DecodeKnownKeys(m.Paths.MasterdConfig(), &f)
 	switch {
@@ -185,6 +186,6 @@ func (m *Machine) readMasterdConfig() (addresses []netip.Addr, metrics netip.Add
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return m.Addresses, metrics, err
 	}
-	metrics, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.MasterdPort)
+	metrics, err = monitor.ParseAddr(f.Metrics, f.Addresses, monitor.MasterdPort, f.Clients...)
 	return f.Addresses, metrics, err
 }
