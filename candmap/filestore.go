@@ -31,6 +31,8 @@ import (
 // nodes send them again if a power failure destroyed them. The master makes the roster from
 // its replicated state.
 type FileStore struct {
+	mayBeCopy bool // a copy may lack the empty folders
+
 	dir string
 
 	mu   sync.Mutex
@@ -55,6 +57,19 @@ func NewFileStore(dir string) (*FileStore, error) {
 	return &FileStore{dir: dir, docs: map[cluster.Digest]bool{}}, nil
 }
 
+// OpenFileStore returns the store in an existing folder without changing it. A daemon may be using the folder.
+func OpenFileStore(dir string) *FileStore {
+	return &FileStore{dir: dir, docs: map[cluster.Digest]bool{}, mayBeCopy: true}
+}
+
+func (s *FileStore) readDir(name string) ([]os.DirEntry, error) {
+	entries, err := os.ReadDir(s.in(name))
+	if s.mayBeCopy && os.IsNotExist(err) {
+		return nil, nil
+	}
+	return entries, err
+}
+
 func (s *FileStore) in(parts ...string) string {
 	return filepath.Join(append([]string{s.dir}, parts...)...)
 }
@@ -74,7 +89,7 @@ func (s *FileStore) Load() (saved Saved, err error) {
 	if b, err := readMax(s.in("roster", "index"), 128); err == nil {
 		saved.Roster, _ = cluster.ParseDigest(strings.TrimSpace(string(b)))
 	}
-	names, err := os.ReadDir(s.in("evidence"))
+	names, err := s.readDir("evidence")
 	if err != nil {
 		return Saved{}, fmt.Errorf("count evidence: %w", err)
 	}
@@ -83,7 +98,7 @@ func (s *FileStore) Load() (saved Saved, err error) {
 }
 
 func (s *FileStore) links() ([]Link, error) {
-	entries, err := os.ReadDir(s.in("chain"))
+	entries, err := s.readDir("chain")
 	if err != nil {
 		return nil, fmt.Errorf("list chain: %w", err)
 	}

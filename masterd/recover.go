@@ -30,6 +30,9 @@ func (d *Daemon) bootstrap(_ context.Context, r *rpc.BootstrapRequest) (any, err
 
 // refound restores a cluster from a backup on this machine.
 func (d *Daemon) refound(ctx context.Context, r *rpc.RefoundRequest) (any, error) {
+	if r.DryRun {
+		return d.recovery.Refound(ctx, r)
+	}
 	if d.noded.Node() != nil {
 		return nil, errInCluster
 	}

@@ -19,7 +19,7 @@ func (d *Daemon) newInstaller() *entry.Installer {
 		World: entry.World{
 			Listen: d.cfg.Listen, Dial: d.cfg.Dial, Addresses: d.cfg.machine, Source: entry.Source, SSHD: d.sshd.Shown, RootKey: d.firstKey,
 		},
-		Start: d.startUp, Member: d.insteadOfAnew, Check: d.checkEntry, Step: d.step,
+		Start: d.startUp, Member: d.insteadOfAnew, Check: d.checkEntry, Step: d.step, DestroyKeys: d.destroyRoleKeys,
 	})
 }
 
@@ -34,6 +34,14 @@ func inTurn[T, R any](d *Daemon, phase string, h func(context.Context, *T) (R, e
 		defer end()
 		return h(ctx, req)
 	}
+}
+
+// serveRestore takes no turn for a dry run, which changes nothing.
+func (d *Daemon) serveRestore(ctx context.Context, r *rpc.RestoreRequest) (any, error) {
+	if r.DryRun {
+		return d.entry.Restore(ctx, r)
+	}
+	return inTurn(d, "initializing", d.entry.Restore)(ctx, r)
 }
 
 // contactLimit bounds how long a join waits for the keyserver to hear of it.

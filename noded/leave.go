@@ -95,14 +95,18 @@ func (d *Daemon) destroyKeys(ctx context.Context) error {
 	if err := d.masterd.Forget(ctx); err != nil {
 		return err
 	}
+	if err := d.destroyRoleKeys(ctx); err != nil {
+		return err
+	}
+	return d.dropGrants()
+}
+
+func (d *Daemon) destroyRoleKeys(ctx context.Context) error {
 	reply, err := rolekeys.DestroyAll(ctx, d.keys, d.masterd)
 	if err == nil && len(reply.Problems) > 0 {
 		err = fmt.Errorf("destroy keys: %q", reply.Problems)
 	}
-	if err != nil {
-		return err
-	}
-	return d.dropGrants()
+	return err
 }
 
 // readStatus returns the membership of this node, and its problems.

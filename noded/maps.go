@@ -17,7 +17,7 @@ func (m *member) serveHealth(_ context.Context, q *rpc.Request) (any, error) {
 	v := m.keeper.View()
 	h := rpc.HealthReply{OK: v.Map != nil, Version: v.At(), Fresh: m.keeper.Fresh(), Time: m.cfg.now().UTC()}
 	if v.Map != nil {
-		h.Hash = v.Map.Hash
+		h.Hash, h.Master = v.Map.Hash, v.Map.Master == m.id.Node
 	}
 	h.MasterdLocked = q.Grant.Tier >= rpc.TierCandidate && m.masterdLocked()
 	return h, nil

@@ -49,7 +49,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalDeny, audited(d, audit.Deny, d.serveDeny))
 	rpc.HandleLocal(mux, http.MethodGet, rpc.LocalDeny, d.serveDenied)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalRecover, d.serveRecover)
-	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalRestore, inTurn(d, "initializing", d.entry.Restore))
+	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalRestore, d.serveRestore)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalPeers, d.servePeers)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalSSH, d.serveSSHWay)
 	rpc.HandleLocal(mux, http.MethodPost, rpc.LocalAuthorizedKeys, d.serveAuthorizedKeys)

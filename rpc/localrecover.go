@@ -6,6 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/restoreplan"
 )
 
 // Paths of the calls that recover and back up a cluster, on the unix sockets of the
@@ -39,6 +40,8 @@ type RestoreRequest struct {
 	IgnoreNewer bool               `json:"ignore_newer,omitempty"`
 	NoRecovery  bool               `json:"no_recovery_key,omitempty"` // the cluster has no recovery key, and all nodes will be added again
 	RecoverRequest
+
+	IgnoreRunningMaster bool `json:"ignore_running_master,omitempty"`
 }
 
 // RefoundRequest is RestoreRequest and what noded prepared for it.
@@ -64,6 +67,8 @@ type RefoundReply struct {
 	Identity []byte             `json:"identity_certificate"`
 	Gossip   []byte             `json:"gossip"`
 	Chain    []candmap.Envelope `json:"chain"` // maps before the restored one
+
+	Restore *restoreplan.Report `json:"restore,omitempty"`
 }
 
 // BackupRequest asks for a backup that is encrypted to age or ssh public keys. Without any, it
@@ -112,6 +117,8 @@ type RecoverReply struct {
 	Revived
 	Durable  bool     `json:"durable"`  // it is in force here, and on disk
 	Problems []string `json:"problems"` // in force, but something else went wrong
+
+	Restore *restoreplan.Report `json:"restore,omitempty"` // nil for a recovery
 }
 
 // RecoverNode is what one node answered.
@@ -122,6 +129,8 @@ type RecoverNode struct {
 	Voter   bool            `json:"voter"`
 	Version cluster.Version `json:"version"` // zero: it did not answer
 	Problem string          `json:"problem"` // why it did not, or why its map was not taken
+
+	Hash cluster.Digest `json:"hash,omitzero"` // of its map, if it told that to a restore
 }
 
 // Revived lists how the recovered state differs from the former one.

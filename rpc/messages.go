@@ -35,6 +35,8 @@ type HealthReply struct {
 	Fresh   bool            `json:"fresh"`
 	// Hash is that of the map. Releases before 0.5.0 do not report it.
 	Hash cluster.Digest `json:"hash,omitzero"`
+	// Master is set if that map names this node as the master. It is reported with Hash.
+	Master bool `json:"master,omitempty"`
 	// Time is the node's clock, by which it decides whether its map is fresh. Zero:
 	// its release does not report it.
 	Time time.Time `json:"time,omitzero"`

@@ -33,6 +33,7 @@ var (
 	UnlockKey    = Holder{Cluster, "unlock-key"}     // the recipient key for a safe
 	Forgotten    = Holder{Cluster, "history"}        // records that the state had no room for
 	Recovery     = Holder{Cluster, "recovery"}       // revocations that a recovery may have undone
+	Restore      = Holder{Cluster, "restore"}        // the same for a restore whose map no node confirmed
 )
 
 // Holder is whose credential was revoked.
@@ -147,7 +148,8 @@ const (
 	OnlyExpires Reason = "can-only-expire"
 	// The cluster was recovered from a state that predates the revocation. This reason also appears if, after
 	// a recovery, a node keeps the files of a grant that does not apply to it any more. The node keeps them
-	// because they may be the only copy of a secret. See docs/backup.rst#access-that-a-recovery-gives-back.
+	// because they may be the only copy of a secret. After a restore whose map no node confirmed, review the
+	// people and nodes, and dismiss the entry. See docs/backup.rst#access-that-a-recovery-gives-back.
 	Recovered Reason = "recovery"
 )
 

@@ -49,6 +49,9 @@ func (e Entry) AsFinding() finding.Finding {
 	if e.isAboutMachine() {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
 	}
+	if e.Holder == Restore {
+		f.Text = "removed people and nodes may have access again"
+	}
 	if e.Reason == KnownSharedKey {
 		f.Text = "a former master candidate knows the SSH key that the candidates share"
 	}

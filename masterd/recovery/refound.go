@@ -26,14 +26,20 @@ import (
 // Refound lets the cluster of a backup go on with this machine alone, which must be
 // in no cluster. The machine makes its own keys, and takes the place of the node
 // that the request names. Without signatures in the request, the answer has the map
-// that the recovery keys must sign.
+// that the recovery keys must sign. A dry run changes nothing, and works on any machine.
 func (r *Recovery) Refound(ctx context.Context, req *rpc.RefoundRequest) (rpc.RefoundReply, error) {
-	self := seal.Context{Cluster: req.Cluster, Node: req.Node, Incarnation: req.Incarnation}
-	if err := bootstrap.Open(r.Paths, r.Vault, self); err != nil {
+	a, err := openArchive(req)
+	if err != nil {
 		return rpc.RefoundReply{}, err
 	}
-	a, err := openArchive(req, r.Vault)
-	if err != nil {
+	if a.answers, err = r.askVersions(ctx, a); err != nil {
+		return rpc.RefoundReply{}, err
+	}
+	if req.DryRun {
+		return r.rehearse(a, *req)
+	}
+	self := seal.Context{Cluster: req.Cluster, Node: req.Node, Incarnation: req.Incarnation}
+	if err := bootstrap.Open(r.Paths, r.Vault, self); err != nil {
 		return rpc.RefoundReply{}, err
 	}
 	if p := r.pending.Load(); p != nil { // committed, and interrupted before noded held the map
@@ -43,14 +49,13 @@ func (r *Recovery) Refound(ctx context.Context, req *rpc.RefoundRequest) (rpc.Re
 		}
 		return a.reply(next, &p.delivery), nil
 	}
+	if refusals := a.listRefusals(&req.RestoreRequest); len(refusals) > 0 {
+		return rpc.RefoundReply{}, refusals[0].Error
+	}
 	if a.newCA, err = r.offerCA(a.State, a.newest, a.roster, a.chooseIssueTime(req.Now)); err != nil {
 		return rpc.RefoundReply{}, err
 	}
-	if err := a.makeNode(req); err != nil {
-		return rpc.RefoundReply{}, err
-	}
-	a.nodes = r.askVersions(ctx, a)
-	if err := a.newerElsewhere(req.IgnoreNewer); err != nil {
+	if err := a.makeNode(req, r.Vault); err != nil {
 		return rpc.RefoundReply{}, err
 	}
 	if len(req.Payload) > 0 {
@@ -72,11 +77,13 @@ type archive struct {
 	roster *candmap.Roster // of newest; nil: the state has it
 	newCA  *state.NextCA   // nil: the backup's stays
 	node   state.Node
-	nodes  []rpc.RecoverNode
-	vault  *vault.Vault
+	gossip cluster.Secret
+
+	answers    []answer
+	unusedMaps error // why the last of the given maps do not follow from newest
 }
 
-func openArchive(r *rpc.RefoundRequest, v *vault.Vault) (*archive, error) {
+func openArchive(r *rpc.RefoundRequest) (*archive, error) {
 	got, err := backup.Read(bytes.NewReader(r.Backup))
 	if err != nil {
 		return nil, err
@@ -84,7 +91,7 @@ func openArchive(r *rpc.RefoundRequest, v *vault.Vault) (*archive, error) {
 	if got.Header.Cluster != r.Cluster {
 		return nil, cluster.Errorf(cluster.CodeConflict, "the backup is of cluster %s", got.Header.Cluster)
 	}
-	a := &archive{Backup: got, maps: got.Maps, vault: v}
+	a := &archive{Backup: got, maps: got.Maps}
 	if a.newest, err = got.Newest(); err != nil {
 		return nil, err
 	}
@@ -96,38 +103,49 @@ func openArchive(r *rpc.RefoundRequest, v *vault.Vault) (*archive, error) {
 		return a, nil
 	}
 	a.newest, a.maps = newest, append(slices.Clone(a.maps), taken...)
-	a.roster, err = assemble(newest, r.Docs)
+	broken := err
+	if a.roster, err = assemble(newest, r.Docs); err != nil && broken != nil {
+		return nil, fmt.Errorf("the maps that were given follow from the backup's only up to %s: %w", newest.At(), broken)
+	}
+	a.unusedMaps = broken
 	return a, err
 }
 
 // makeNode makes this machine's candidate keys, and its entry in the state.
-func (a *archive) makeNode(r *rpc.RefoundRequest) error {
-	issuer := cmp.Or(a.newCA, &state.NextCA{Cert: a.State.CA.Cert, Key: a.State.CA.Key})
-	ca, err := pki.ParseCA(issuer.Cert, issuer.Key)
-	if err != nil {
-		return err
-	}
+func (a *archive) makeNode(r *rpc.RefoundRequest, v *vault.Vault) error {
 	local := rpc.LocalKeysRequest{Cluster: r.Cluster, Node: r.Node, Incarnation: r.Incarnation, Name: r.Name}
-	keys, err := a.vault.Ensure(local, nil)
+	keys, err := v.Ensure(local, nil)
 	if err != nil {
 		return err
 	}
-	a.node, err = bootstrap.FirstNode(ca, &rpc.BootstrapRequest{
-		Node: r.Node, Init: rpc.InitRequest{Node: r.Name, Addresses: r.Addresses}, Ports: r.Ports,
-		Server: r.ServerCSR, Identity: r.NodeCSR, HostKeys: r.HostKeys, SSH: r.SSH, Now: a.chooseIssueTime(r.Now),
-	}, keys)
+	ca, err := a.issueCertificates(r, keys)
 	if err != nil {
 		return err
 	}
-	a.node.Incarnation = r.Incarnation
-	if installed := a.vault.Certificate(); installed != nil && isIssuedBy(ca, installed.Certificate[0]) { // by the first call: the map that it offered names it
+	a.gossip = v.GossipAfter([][]byte{a.newest.Envelope.Payload})
+	if installed := v.Certificate(); installed != nil && isIssuedBy(ca, installed.Certificate[0]) { // by the first call: the map that it offered names it
 		a.node.Certs.Candidate = installed.Certificate[0]
 		a.node.Keys.Client = []cluster.Digest{cluster.DigestOf(a.node.Certs.Candidate)}
 		return nil
 	}
 	local.Certificate = a.node.Certs.Candidate
-	_, err = a.vault.Ensure(local, nil)
+	_, err = v.Ensure(local, nil)
 	return err
+}
+
+// issueCertificates makes this machine's entry in the state, and returns the CA that it has used.
+func (a *archive) issueCertificates(r *rpc.RefoundRequest, keys rpc.CandidateKeys) (*pki.CA, error) {
+	issuer := cmp.Or(a.newCA, &state.NextCA{Cert: a.State.CA.Cert, Key: a.State.CA.Key})
+	ca, err := pki.ParseCA(issuer.Cert, issuer.Key)
+	if err != nil {
+		return nil, err
+	}
+	a.node, err = bootstrap.FirstNode(ca, &rpc.BootstrapRequest{
+		Node: r.Node, Init: rpc.InitRequest{Node: r.Name, Addresses: r.Addresses}, Ports: r.Ports,
+		Server: r.ServerCSR, Identity: r.NodeCSR, HostKeys: r.HostKeys, SSH: r.SSH, Now: a.chooseIssueTime(r.Now),
+	}, keys)
+	a.node.Incarnation = r.Incarnation
+	return ca, err
 }
 
 func isIssuedBy(ca *pki.CA, der []byte) bool {
@@ -151,12 +169,14 @@ func (a *archive) compute(issued time.Time, version uint64) (*state.State, error
 	node := a.node
 	r := state.Revival{
 		Self: node.UUID, Roster: a.roster, CA: a.newCA, Issued: issued, Version: version,
-		Term: consensus.AfterTerm(a.Header.Term), Replace: &node, Old: true,
+		Term: consensus.AfterTerm(a.Header.Term), Replace: &node, Old: true, Gossip: a.gossip,
 	}
 	for _, env := range a.maps {
 		r.Maps = append(r.Maps, env.Payload)
 	}
-	r.Gossip = a.vault.GossipAfter(r.Maps)
+	if len(a.selectNames(answer.confirms)) == 0 {
+		r.UnconfirmedSince = a.Header.Created
+	}
 	return state.Recover(a.State, r)
 }
 
@@ -194,7 +214,7 @@ func (a *archive) authorized(env candmap.Envelope, without bool) error {
 func (a *archive) reply(next *state.State, done *rpc.MapDelivery) rpc.RefoundReply {
 	r := rpc.RefoundReply{
 		ReviveReply: rpc.ReviveReply{Payload: next.Head().Payload, Revived: changes(a.State, a.newest, a.roster, next), Committed: done},
-		From:        a.newest.At(), FromHash: a.newest.Hash, Recovery: a.newest.Recovery, Nodes: a.nodes,
+		From:        a.newest.At(), FromHash: a.newest.Hash, Recovery: a.newest.Recovery, Nodes: a.listAnswers(), Restore: a.makeReport(next),
 	}
 	if done == nil {
 		return r

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/restoreplan"
 	"rolekey/internal/task"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -21,48 +22,40 @@ import (
 // versionLimit bounds the question to one node.
 const versionLimit = 5 * time.Second
 
-// askVersions asks the nodes of the backup, and those of newer maps, which map they
-// hold. Nobody knows this machine yet, so they tell it no more than that.
-func (r *Recovery) askVersions(ctx context.Context, a *archive) []rpc.RecoverNode {
-	nodes := a.known()
+var errOtherMachine = errors.New("another machine answers at its address")
+
+// answer is what a node says about its map.
+type answer struct {
+	rpc.HealthReply
+	node   candmap.RosterNode
+	pinned bool  // the newest roster at hand has the key with which it answered
+	err    error // why there is no answer
+}
+
+// askVersions asks the nodes of the newest roster at hand which map they hold. Nobody knows this
+// machine yet, so they tell it no more than that.
+func (r *Recovery) askVersions(ctx context.Context, a *archive) ([]answer, error) {
 	client, err := rpc.NewClient(rpc.ClientConfig{LocalAddr: r.LocalAddr, Dial: r.Dial, Log: r.Log})
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer client.Close()
-	return task.Map(nodes, task.Unlimited, func(n candmap.RosterNode) rpc.RecoverNode {
-		node := rpc.RecoverNode{Name: n.Name, UUID: n.UUID, Role: n.Flags.Role(a.newest.Master == n.UUID).String()}
-		if c := a.newest.Candidate(n.UUID); c != nil {
-			node.Voter = c.Voter
-		}
-		var err error
-		if node.Version, err = a.askVersion(ctx, client, n); err != nil {
-			node.Problem = err.Error()
-		}
-		return node
-	})
+	answers := task.Map(a.findRoster().Nodes(), task.Unlimited, func(n candmap.RosterNode) answer { return askVersion(ctx, client, n, a.newest) })
+	return answers, context.Cause(ctx)
 }
 
-// known lists the nodes of the newest roster at hand.
-func (a *archive) known() []candmap.RosterNode {
-	r := a.roster
-	if r == nil {
-		r = a.State.Roster()
+// findRoster returns the newest roster at hand.
+func (a *archive) findRoster() *candmap.Roster {
+	if a.roster != nil {
+		return a.roster
 	}
-	return r.Nodes()
+	return a.State.Roster()
 }
 
-var (
-	errOtherMachine = errors.New("another machine answers at its address")
-	errUnknownKey   = errors.New("the backup does not know its key, so it follows only with --maps")
-)
-
-// askVersion returns the version of a node's map. With a version, the error says why the node will not
-// follow the restored cluster.
-//
-// A node that has renewed its certificate since the backup cannot be authenticated. Its answer counts only
-// if it names a newer map, because that can only make the restore refuse.
-func (a *archive) askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode) (cluster.Version, error) {
+// askVersion asks one node. A node that has renewed its certificate since the map cannot be
+// authenticated. Its answer counts only if it names a newer map, because that can only make the
+// restore refuse.
+func askVersion(ctx context.Context, client *rpc.Client, n candmap.RosterNode, m *candmap.Verified) answer {
 	ctx, cancel := context.WithTimeout(ctx, versionLimit)
 	defer cancel()
 	var presented atomic.Pointer[x509.Certificate]
@@ -76,37 +69,106 @@ func (a *archive) askVersion(ctx context.Context, client *rpc.Client, n candmap.
 		presented.Store(cs.PeerCertificates[0])
 		return nil
 	}}
-	var h rpc.HealthReply
-	err := client.Call(ctx, to, rpc.MethodHealth, "", nil, &h)
-	if err != nil {
-		return cluster.Version{}, err
+	got := answer{node: n}
+	if err := client.Call(ctx, to, rpc.MethodHealth, "", nil, &got.HealthReply); err != nil {
+		return answer{node: n, err: err}
 	}
 	cert := presented.Load()
-	pinned := cert != nil && slices.Contains(n.Server, pki.PinOf(cert))
-	switch {
-	case cert == nil, !pinned && !h.Version.Newer(a.newest.At()):
-		return cluster.Version{}, errOtherMachine
-	case !pinned:
-		err = errUnknownKey
+	got.pinned = cert != nil && slices.Contains(n.Server, pki.PinOf(cert))
+	if cert == nil || !got.pinned && !got.isNewer(m) {
+		return answer{node: n, err: errOtherMachine}
 	}
-	if !pinned {
-		err = fmt.Errorf("this answer is unauthenticated; %w", err)
-	}
-	return h.Version, err
+	return got
 }
 
-// newerElsewhere refuses if a node holds a newer map than the newest at hand: nodes
-// that were removed since would come back.
-func (a *archive) newerElsewhere(ignore bool) error {
-	for _, n := range a.nodes {
-		if !ignore && n.Version.Newer(a.newest.At()) {
-			text := fmt.Sprintf("%s holds map %s, and the newest at hand is %s: nodes that were removed since would come back", n.Name, n.Version, a.newest.At())
-			if n.Problem != "" {
-				text += " (" + n.Problem + ")"
-			}
-			return cluster.Errorf(cluster.CodeMapOlder, "%s", text).
-				WithHint("copy /var/lib/rolekey/map from that node and give it with --maps; or, if that node lies, --ignore-newer")
+// confirms reports whether the node vouches for the map. A version alone does not, because the
+// keys of former voters can sign another map of that version.
+func (n answer) confirms(m *candmap.Verified) bool {
+	return n.pinned && n.Version == m.At() && n.Hash == m.Hash
+}
+
+// contradicts reports whether the node holds another map of the same version.
+func (n answer) contradicts(m *candmap.Verified) bool {
+	return n.Version == m.At() && !n.Hash.IsZero() && n.Hash != m.Hash
+}
+
+// isNewer reports whether the node may know of changes that the map lacks.
+func (n answer) isNewer(m *candmap.Verified) bool { return n.Version.Newer(m.At()) || n.contradicts(m) }
+
+// isMaster reports whether the node is a running master: that of the map, or of a newer one.
+func (n answer) isMaster(m *candmap.Verified) bool {
+	leads := n.node.UUID == m.Master
+	if reportsRole := !n.Hash.IsZero(); reportsRole && n.isNewer(m) {
+		leads = n.Master
+	}
+	return leads && n.pinned && n.Fresh
+}
+
+// suggestsMaster reports whether a master that the map cannot identify seems to run. That a regular
+// node is fresh does not suggest it: survivors stay so until their leases end.
+func (n answer) suggestsMaster(m *candmap.Verified) bool {
+	wasCandidate := n.pinned && m.Candidate(n.node.UUID) != nil
+	return n.Fresh && n.isNewer(m) && (n.Master || wasCandidate)
+}
+
+// describeProblem says why the answer does not confirm the map, unless its version shows that.
+func (n answer) describeProblem(m *candmap.Verified) string {
+	switch {
+	case n.err != nil:
+		return n.err.Error()
+	case !n.pinned:
+		return "this answer is unauthenticated, because no map at hand has the node's key"
+	case n.Version.IsZero():
+		return "it holds no map"
+	case n.contradicts(m):
+		return fmt.Sprintf("its map has another hash, %s, so one of the two may be forged", n.Hash)
+	case n.Version == m.At() && n.Hash.IsZero():
+		return "its release reports no hash, so it confirms nothing; noded status on the node shows the hash"
+	}
+	return ""
+}
+
+// selectNames returns the nodes whose answers pass a test. The result is never nil.
+func (a *archive) selectNames(test func(answer, *candmap.Verified) bool) []cluster.Name {
+	names := []cluster.Name{}
+	for _, n := range a.answers {
+		if test(n, a.newest) {
+			names = append(names, n.node.Name)
 		}
 	}
-	return nil
+	slices.Sort(names)
+	return names
+}
+
+// listRefusals returns what the answers say against the restore, the most certain first.
+func (a *archive) listRefusals(req *rpc.RestoreRequest) []restoreplan.Refusal {
+	list := []restoreplan.Refusal{}
+	if i := slices.IndexFunc(a.answers, func(n answer) bool { return n.isNewer(a.newest) }); i >= 0 && !req.IgnoreNewer {
+		list = append(list, refuseNewer(a.answers[i], a.newest))
+	}
+	if req.IgnoreRunningMaster {
+		return list
+	}
+	if names := a.selectNames(answer.isMaster); len(names) > 0 {
+		return slices.Insert(list, 0, refuseTakeover(fmt.Sprintf("the master, %s, is running", names[0])))
+	}
+	if names := a.selectNames(answer.suggestsMaster); len(names) > 0 {
+		return append(list, refuseTakeover(fmt.Sprintf("%s says that a master is running", names[0])))
+	}
+	return list
+}
+
+func refuseNewer(n answer, m *candmap.Verified) restoreplan.Refusal {
+	text := fmt.Sprintf("%s holds map %s, and the newest at hand is %s: people and nodes that were removed since would come back", n.node.Name, n.Version, m.At())
+	if problem := n.describeProblem(m); problem != "" {
+		text += " (" + problem + ")"
+	}
+	return restoreplan.Refusal{Reason: restoreplan.NewerMap, Error: cluster.Errorf(cluster.CodeMapOlder, "%s", text).
+		WithHint("copy /var/lib/rolekey/map from that node and give it with --maps; or, if that node lies, --ignore-newer")}
+}
+
+func refuseTakeover(evidence string) restoreplan.Refusal {
+	return restoreplan.Refusal{Reason: restoreplan.RunningMaster, Error: cluster.Errorf(cluster.CodeConflict, "%s: a restore would take over its cluster", evidence).
+		WithHint("to rehearse, give --dry-run. If most voters are lost, follow docs/runbooks.rst#runbook-lost-majority; if the master is hostile, " +
+			"docs/runbooks.rst#runbook-hostile-master. To take the cluster over and discard its state, give --ignore-running-master")}
 }

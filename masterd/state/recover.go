@@ -37,6 +37,8 @@ type Revival struct {
 	// Old revokes the open join tokens even if the state contains the newest map,
 	// because the state is an old copy.
 	Old bool
+	// UnconfirmedSince is the date of that copy if no node has confirmed the newest map.
+	UnconfirmedSince time.Time
 }
 
 // Recover returns a state that continues from s in the next epoch, with Self as the only

@@ -31,6 +31,17 @@ type Recovered struct {
 	Issuers map[string]cluster.Digest `json:"issuers,omitempty"`
 	// Nodes has the nodes of that time, for the bitmaps of scopes.
 	Nodes NodeTable `json:"nodes,omitempty"`
+	// Unconfirmed outlasts later recoveries. It exists from levelUnconfirmed on.
+	Unconfirmed unconfirmedRestore `json:"unconfirmed,omitzero"`
+}
+
+// levelUnconfirmed is the feature level from which the state records an unconfirmed restore.
+const levelUnconfirmed = 9
+
+// unconfirmedRestore is the last restore whose map no node confirmed.
+type unconfirmedRestore struct {
+	Epoch  uint64    `json:"epoch"` // that it began; 0: there was none
+	Backup time.Time `json:"backup"`
 }
 
 // ReturnedKind says what a recovery may have given back.

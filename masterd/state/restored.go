@@ -22,6 +22,10 @@ func (d *draft) recordRecovery(r Revival, newest *candmap.Map) {
 	next := &Recovered{Epoch: newest.Epoch + 1, Time: d.now, Unheard: map[cluster.NodeID]uint64{}, Issuers: d.listIssuers(), Nodes: d.listNodeTable()}
 	if d.Recovered != nil {
 		next.Returned, next.Examined = d.Recovered.Returned, d.Recovered.Examined
+		next.Unconfirmed = d.Recovered.Unconfirmed
+	}
+	if !r.UnconfirmedSince.IsZero() && d.FeatureLevel >= levelUnconfirmed {
+		next.Unconfirmed = unconfirmedRestore{next.Epoch, candmap.Stamp(r.UnconfirmedSince)}
 	}
 	for id, n := range d.Nodes {
 		if id != r.Self {

@@ -39,6 +39,8 @@ type Config struct {
 	// Check fails if this machine cannot work as a node. It is called before anything is
 	// changed. nil: the machine is not checked.
 	Check func(context.Context) error
+	// DestroyKeys destroys the candidate's keys that a refused restore has made. nil: its files stay.
+	DestroyKeys func(context.Context) error
 	// Step fails where a test makes a crash.
 	Step func(name string) error
 }
@@ -76,10 +78,14 @@ type News struct {
 }
 
 // Installer makes this machine a node. One call may run at a time.
-type Installer struct{ cfg Config }
+type Installer struct {
+	cfg Config
+	// ownsRestore is set if the latest run of a restore began without the files of an earlier one.
+	ownsRestore bool
+}
 
 // New makes an Installer.
-func New(cfg Config) *Installer { return &Installer{cfg} }
+func New(cfg Config) *Installer { return &Installer{cfg: cfg} }
 
 // requestFile is in the folder of an entry that is under way, and says what was
 // asked for.

@@ -2,6 +2,7 @@ package entry
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/audit"
+	"rolekey/internal/restoreplan"
 	"rolekey/noded/identity"
 	"rolekey/rpc"
 )
@@ -24,63 +26,138 @@ type restoring struct {
 
 // Restore makes this machine the first node of the cluster in a backup. As with
 // Init, two steps decide: masterd's commit, and here the node folder that gets its
-// name.
+// name. A dry run changes nothing, and may run beside other calls.
 func (i *Installer) Restore(ctx context.Context, r *rpc.RestoreRequest) (reply rpc.RecoverReply, err error) {
+	if r.DryRun {
+		return i.rehearseRestore(ctx, r)
+	}
 	if err := i.mayEnter(); err != nil {
 		return reply, err
 	}
-	if r.Addresses, err = i.ownAddresses(r.Addresses); err != nil {
-		return reply, err
-	}
-	if err := i.mustHave(ctx, r.Addresses); err != nil {
-		return reply, err
-	}
-	if err := i.cfg.Masterd.Running(ctx); err != nil {
-		return reply, err
-	}
-	if err := i.checkMachine(ctx); err != nil {
-		return reply, err
-	}
-	as, err := i.beginRestore(r)
+	as, resumes, err := i.checkRestore(ctx, r)
 	if err != nil {
 		return reply, err
 	}
-	reply, err = i.restore(ctx, as, r)
-	if len(r.Payload) > 0 {
+	commits := len(r.Payload) > 0
+	i.ownsRestore = !resumes || commits && i.ownsRestore
+	if !resumes {
+		err = i.beginRestore(as)
+	}
+	if err == nil {
+		reply, err = i.restore(ctx, as, r)
+	}
+	if commits {
 		i.cfg.Audit.Write(audit.Event{Act: audit.Restore, Caller: audit.CallerOf(ctx), Target: string(as.Name)}.Of(err))
 	}
-	if err != nil {
-		return reply, fmt.Errorf("restore cluster %s: %w", as.Cluster, err)
+	if err == nil {
+		return reply, nil
 	}
-	return reply, nil
+	if i.ownsRestore && (!commits || isRefusal(err)) {
+		err = errors.Join(err, i.discardRestore(context.WithoutCancel(ctx)))
+	}
+	return reply, fmt.Errorf("restore cluster %s: %w", as.Cluster, err)
 }
 
-// beginRestore makes the temporary folder, or takes up the one of an interrupted
-// run: its keys were made for that node.
-func (i *Installer) beginRestore(r *rpc.RestoreRequest) (restoring, error) {
-	if err := i.goesOn(i.restoreDir()); err != nil {
-		return restoring{}, err
+// isRefusal reports whether masterd has decided against a commit. After other errors it may still commit.
+func isRefusal(err error) bool {
+	code := cluster.CodeOf(err)
+	return code == cluster.CodeConflict || code == cluster.CodeMapOlder || code == cluster.CodeBadSignature
+}
+
+// discardRestore deletes what a restore has prepared, unless it is committed.
+func (i *Installer) discardRestore(ctx context.Context) error {
+	onlyPrepared := atomicfile.Missing(i.cfg.Paths.RecoveryDir()) && i.mayEnter() == nil
+	if !onlyPrepared || i.cfg.DestroyKeys == nil {
+		return nil
 	}
-	want := restoring{r.Cluster, r.Node, r.Incarnation, r.Name}
-	path := filepath.Join(i.restoreDir(), requestFile)
-	var have restoring
-	ok, err := atomicfile.ReadJSON(path, &have)
+	if err := i.cfg.DestroyKeys(ctx); err != nil {
+		return fmt.Errorf("the prepared files stay until noded leave --yes: %w", err)
+	}
+	return os.RemoveAll(i.restoreDir())
+}
+
+// checkRestore checks that this machine can become the node, and completes the request's addresses.
+// If it resumes an interrupted run, it returns that run's node, for which the keys were made.
+func (i *Installer) checkRestore(ctx context.Context, r *rpc.RestoreRequest) (as restoring, resumes bool, err error) {
+	if r.Addresses, err = i.ownAddresses(r.Addresses); err != nil {
+		return as, false, err
+	}
+	if err := i.mustHave(ctx, r.Addresses); err != nil {
+		return as, false, err
+	}
+	if err := i.cfg.Masterd.Running(ctx); err != nil {
+		return as, false, err
+	}
+	if err := i.checkMachine(ctx); err != nil {
+		return as, false, err
+	}
+	if err := i.goesOn(i.restoreDir()); err != nil {
+		return as, false, err
+	}
+	resumes, err = atomicfile.ReadJSON(filepath.Join(i.restoreDir(), requestFile), &as)
+	needsOtherKeys := as.Incarnation != r.Incarnation && atomicfile.Missing(i.cfg.Paths.RecoveryDir())
 	switch {
 	case err != nil:
-		return have, err
-	case ok && (have.Cluster != want.Cluster || have.Name != want.Name):
-		return have, cluster.Errorf(cluster.CodeConflict, "an interrupted restore of cluster %s, as node %s, is under way on this machine", have.Cluster, have.Name).
-			WithHint("run it again to complete it, or give it up with noded leave --yes")
-	case ok:
-		return have, nil
+		return as, false, err
+	case !resumes:
+		return restoring{r.Cluster, r.Node, r.Incarnation, r.Name}, false, i.noCandidateFiles()
+	case as.Cluster != r.Cluster || as.Name != r.Name || needsOtherKeys:
+		err = cluster.Errorf(cluster.CodeConflict, "an interrupted restore of cluster %s, as node %s, is under way on this machine", as.Cluster, as.Name).
+			WithHint("run it again with the same backup and maps to complete it, or give it up with noded leave --yes")
 	}
-	if err := i.noCandidateFiles(); err != nil {
-		return want, err
-	}
+	return as, true, err
+}
+
+// beginRestore makes the temporary folder.
+func (i *Installer) beginRestore(as restoring) error {
 	if err := os.MkdirAll(i.restoreDir(), 0o700); err != nil {
-		return want, fmt.Errorf("make directory: %w", err)
+		return fmt.Errorf("make directory: %w", err)
 	}
-	return want, atomicfile.WriteJSON(path, want)
+	return atomicfile.WriteJSON(filepath.Join(i.restoreDir(), requestFile), as)
+}
+
+// rehearseRestore returns what a restore would do. On a member it leaves out the checks of the machine.
+func (i *Installer) rehearseRestore(ctx context.Context, r *rpc.RestoreRequest) (reply rpc.RecoverReply, err error) {
+	var member *cluster.Error
+	var resumes bool
+	if err = i.mayEnter(); err == nil {
+		_, resumes, err = i.checkRestore(ctx, r)
+	} else if errors.As(err, &member) && member.Code == cluster.CodeConflict {
+		err = nil
+	}
+	if err != nil {
+		return reply, err
+	}
+	if resumes && atomicfile.Exists(i.cfg.Paths.RecoveryDir()) {
+		return rpc.RecoverReply{Cluster: r.Cluster, Node: r.Name, Restore: &restoreplan.Report{Interrupted: true}}, nil
+	}
+	req := rpc.RefoundRequest{RestoreRequest: *r, Now: i.cfg.Now().UTC()}
+	if req.HostKeys, req.Ports, err = i.hostKeys(ctx, req.SSHSetup, req.NoSSHReach, sshdHint); err != nil {
+		return reply, err
+	}
+	made, err := i.cfg.Masterd.Refound(ctx, req)
+	if err != nil {
+		return reply, err
+	}
+	if member != nil && made.Restore != nil {
+		made.Restore.Refusals = append([]restoreplan.Refusal{{Reason: restoreplan.Member, Error: member}}, made.Restore.Refusals...)
+	}
+	reply, err = describeRestore(r, made)
+	reply.Payload, reply.Hash = nil, cluster.Digest{} // nobody must sign or trust this map
+	return reply, err
+}
+
+const sshdHint = "install and configure sshd, or write [ssh] into noded.toml"
+
+func describeRestore(r *rpc.RestoreRequest, made rpc.RefoundReply) (rpc.RecoverReply, error) {
+	next, err := candmap.DecodeMap(made.Payload)
+	if err != nil {
+		return rpc.RecoverReply{}, err
+	}
+	return rpc.RecoverReply{
+		Cluster: r.Cluster, Node: r.Name, From: made.From, FromHash: made.FromHash, Version: next.At(), Hash: cluster.DigestOf(made.Payload),
+		Payload: made.Payload, Recovery: made.Recovery, Nodes: made.Nodes, Revived: made.Revived, Problems: []string{}, Restore: made.Restore,
+	}, nil
 }
 
 func (i *Installer) restore(ctx context.Context, as restoring, r *rpc.RestoreRequest) (reply rpc.RecoverReply, err error) {
@@ -93,16 +170,8 @@ func (i *Installer) restore(ctx context.Context, as restoring, r *rpc.RestoreReq
 	if err != nil {
 		return reply, err
 	}
-	next, err := candmap.DecodeMap(made.Payload)
-	if err != nil {
+	if reply, err = describeRestore(r, made); err != nil || made.Committed == nil {
 		return reply, err
-	}
-	reply = rpc.RecoverReply{
-		Cluster: as.Cluster, Node: as.Name, From: made.From, FromHash: made.FromHash, Version: next.At(), Hash: cluster.DigestOf(made.Payload),
-		Payload: made.Payload, Recovery: made.Recovery, Nodes: made.Nodes, Revived: made.Revived, Problems: []string{},
-	}
-	if made.Committed == nil {
-		return reply, nil
 	}
 	first := made.Committed.Maps[0]
 	err = i.install(context.WithoutCancel(ctx), i.restoreDir(), installation{
@@ -127,7 +196,7 @@ func (i *Installer) prepareRestore(ctx context.Context, req *rpc.RefoundRequest)
 		return err
 	}
 	req.ServerCSR, req.NodeCSR = server.DER, caller.DER
-	req.HostKeys, req.Ports, err = i.hostKeys(ctx, req.SSHSetup, req.NoSSHReach, "install and configure sshd, or write [ssh] into noded.toml")
+	req.HostKeys, req.Ports, err = i.hostKeys(ctx, req.SSHSetup, req.NoSSHReach, sshdHint)
 	if err != nil || !req.SSHSetup {
 		return err
 	}

@@ -10,8 +10,10 @@ import (
 	"filippo.io/age"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/internal/testing/suite"
 	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 )
 
@@ -97,7 +99,7 @@ func crashInRestore(t *testing.T, c *Cluster, fresh *Node, req rpc.RestoreReques
 	fresh.Start()
 }
 
-// TestRestoreIsRefused where a node knows more, and without the recovery keys.
+// TestRestoreIsRefused where the master runs, where a node knows more, and without the recovery keys.
 func TestRestoreIsRefused(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	id, err := NewIdentity()
@@ -119,7 +121,12 @@ func TestRestoreIsRefused(t *testing.T) {
 			}
 			return nil
 		})
-		if cluster.CodeOf(err) != cluster.CodeMapOlder {
+		if cluster.CodeOf(err) != cluster.CodeConflict {
+			t.Errorf("the master runs: %v", err)
+		}
+		fresh.wantMembership("none")
+		req.IgnoreRunningMaster = true
+		if _, err = fresh.Restore(req, id); cluster.CodeOf(err) != cluster.CodeMapOlder {
 			t.Errorf("nodes hold a newer map: %v", err)
 		}
 		req.IgnoreNewer = true
@@ -129,11 +136,43 @@ func TestRestoreIsRefused(t *testing.T) {
 		if err := fresh.local.Do(t.Context(), "POST", rpc.LocalRestore, req, nil); cluster.CodeOf(err) != cluster.CodeBadSignature {
 			t.Errorf("without the recovery keys: %v", err)
 		}
-		c.must(fresh.local.Do(t.Context(), "POST", rpc.LocalLeave, nil, nil))
-		if s, err := fresh.Status(); err != nil || s.State != "none" {
-			t.Errorf("given up, and it is %s: %v", s.State, err)
+		fresh.wantMembership("none")
+
+		req.Payload = nil
+		c.must(fresh.local.Do(t.Context(), "POST", rpc.LocalRestore, req, &plan)) // an interrupted run
+		req.IgnoreRunningMaster = false
+		if _, err = fresh.Restore(req, id); cluster.CodeOf(err) != cluster.CodeConflict {
+			t.Errorf("the master runs, and newer maps are ignored: %v", err)
 		}
+		fresh.wantMembership("initializing")
+		c.must(fresh.local.Do(t.Context(), "POST", rpc.LocalLeave, nil, nil))
+		fresh.wantMembership("none")
 		c.Must(Candidate(c.Node(2), true))
+	})
+}
+
+func (n *Node) wantMembership(want string) {
+	n.c.t.Helper()
+	if s, err := n.Status(); err != nil || s.State != want {
+		n.c.t.Errorf("%s is %s, want %s: %v", n.Name, s.State, want, err)
+	}
+}
+
+// TestG5UnconfirmedRestoreWarns: the warning outlasts the return of the nodes and a failover, and so
+// does its dismissal.
+func TestG5UnconfirmedRestoreWarns(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	recoverable(t, 3, Options{Pool: 4}, func(t *testing.T, c *Cluster, id age.Identity) {
+		restoreAt(t, c, id.(*age.X25519Identity), "")
+		c.changeMaster()
+		c.wantVerifySays("no node confirmed")
+		entries := c.readRemaining().SelectHolder(remaining.Restore)
+		if len(entries) != 1 {
+			t.Fatalf("entries: %v", entries)
+		}
+		c.post("/2/remaining/dismiss", fmt.Sprintf(`{"ids":[%q]}`, entries[0].ID), new(wire.RemainingDismissed))
+		c.changeMaster()
+		c.wantVerifySays("!no node confirmed")
 	})
 }
 

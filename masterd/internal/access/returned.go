@@ -2,6 +2,7 @@ package access
 
 import (
 	"slices"
+	"time"
 
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
@@ -60,6 +61,7 @@ func (a *assessment) addReturned(out entries) {
 		}
 	}
 	a.addUnheard(out)
+	a.addUnconfirmed(out)
 	for _, n := range a.State.Nodes {
 		if a.State.KeepsRevokedFiles(n) {
 			out.add(a.describeKeptFiles(n))
@@ -116,6 +118,19 @@ func (a *assessment) addUnheard(out entries) {
 			credential: remaining.SSHKey, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
 			detail:   "revocations may have been lost in the recovery, and these nodes have not been heard since: " + joinSome(unheard, maxNames, ", "),
 			remedies: []finding.Remedy{finding.GiveAdvice("bring them back, or review gnt-cluster admin list, rapi-user list and grants show"), a.adviseOnUnheard()},
+		})
+	}
+}
+
+// addUnconfirmed asks for a review after a restore whose map no node confirmed. Only root ends that:
+// the nodes that knew of later removals may be missing from the restored state.
+func (a *assessment) addUnconfirmed(out entries) {
+	if r := a.State.Recovered; r != nil && r.Unconfirmed.Epoch != 0 {
+		out.add(exposure{
+			entryKey: entryKey{holder: remaining.Restore, reason: remaining.Recovered, class: remaining.SSHKey}, severity: remaining.Listed,
+			credential: remaining.SSHKey, revocation: revocation{number: int64(r.Unconfirmed.Epoch)},
+			detail:   "no node confirmed the restored map, so removals since the backup of " + r.Unconfirmed.Backup.UTC().Format(time.RFC3339) + " may be undone",
+			remedies: []finding.Remedy{finding.GiveAdvice("review gnt-cluster admin list, rapi-user list, grants show and gnt-node list"), adviseDismissal("after the review")},
 		})
 	}
 }

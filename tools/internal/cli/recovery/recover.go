@@ -110,10 +110,15 @@ func awaitMasterRole(ctx context.Context, a *core.App, r rpc.RecoverReply) error
 	if err := clusterwide.AwaitReady(ctx, a); err != nil {
 		return err
 	}
+	return printRecovered(a, "The cluster works again", r)
+}
+
+// printRecovered prints the result of a recovery or a restore.
+func printRecovered(a *core.App, outcome string, r rpc.RecoverReply) error {
 	if a.AsJSON {
 		return a.PrintJSON(r)
 	}
-	a.PrintResult("The cluster works again: %s is its master, in map %s with hash\n%s", r.Node, r.Version, r.Hash)
+	a.PrintResult("%s: %s is its master, in map %s with hash\n%s", outcome, r.Node, r.Version, r.Hash)
 	return nil
 }
 
@@ -140,7 +145,7 @@ func signRecovery(payload []byte, want candmap.Recovery, keys []ed25519.PrivateK
 	for _, k := range keys {
 		public, _ := k.Public().(ed25519.PublicKey)
 		if !slices.ContainsFunc(want.Keys, func(w candmap.SigningKey) bool { return public.Equal(w.Public()) }) {
-			return nil, cluster.Errorf(cluster.CodeBadFormat, "a given recovery key does not belong to this cluster")
+			return nil, cluster.Errorf(cluster.CodeBadFormat, "a given recovery key does not belong to this cluster, or it was replaced")
 		}
 		sig, err := candmap.SignMap(k, payload)
 		if err != nil {

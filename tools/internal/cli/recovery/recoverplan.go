@@ -11,9 +11,25 @@ import (
 
 // printRecovery prints what the recovery will do: the plan with printf, and then the warnings.
 func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.RecoverReply) {
+	reached := printAnswers(printf, r)
+	printf("%d of %d other nodes were reached. The others follow when they hear of the new map.", reached, len(r.Nodes))
+	printf("Until their leases expire, they obey the master that they know.")
+	printf("A node cannot follow if its certificates or its CA are newer than the recovered state; add it again.")
+	if r.Behind {
+		a.PrintWarning("This node's state is older than that map. Facts that are not in the map and its roster, such as tags, come from the old state.")
+		a.PrintWarning("Certificates, passwords and recipient keys that people got since then are lost.")
+	}
+	warnOfLocked(a, r)
+	warnOfUnheard(a, r)
+	printLost(a, r.Lost)
+	a.ListNames("Removed, because the newest roster does not have them:", r.Removed)
+	printConsequences(a, printf, r)
+}
+
+// printAnswers prints the maps and what each node has answered. It returns how many had no problem.
+func printAnswers(printf func(format string, args ...any), r rpc.RecoverReply) (reached int) {
 	printf("Newest map found:  version %s, hash %s", r.From, r.FromHash)
 	printf("Next map:          version %s, with %s as its only candidate, voter and master", r.Version, r.Node)
-	reached := 0
 	for _, n := range r.Nodes {
 		vote := ""
 		if n.Voter {
@@ -32,16 +48,11 @@ func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.R
 			printf("  %s (%s%s): holds map %s", n.Name, n.Role, vote, n.Version)
 		}
 	}
-	printf("%d of %d other nodes were reached. The others follow when they hear of the new map.", reached, len(r.Nodes))
-	printf("Until their leases expire, they obey the master that they know.")
-	printf("A node cannot follow if its certificates or its CA are newer than the recovered state; add it again.")
-	if r.Behind {
-		a.PrintWarning("This node's state is older than that map. Facts that are not in the map and its roster, such as tags, come from the old state.")
-		a.PrintWarning("Certificates, passwords and recipient keys that people got since then are lost.")
-	}
-	warnOfLocked(a, r)
-	warnOfUnheard(a, r)
-	printLost(a, r.Lost)
+	return reached
+}
+
+// printConsequences prints what happens to settings, roles, jobs and join tokens.
+func printConsequences(a *core.App, printf func(format string, args ...any), r rpc.RecoverReply) {
 	for _, line := range r.Weakened {
 		a.PrintWarning("WARNING: a security setting may allow more than before: %s", line)
 	}
@@ -51,7 +62,6 @@ func printRecovery(a *core.App, printf func(format string, args ...any), r rpc.R
 	if r.Unlocks {
 		a.PrintWarning("The disks of master candidates are not locked any more, because nobody is left who could unlock them. To lock them again: gnt-cluster admin modify NAME --recipient KEY, then gnt-cluster modify --autolock=yes")
 	}
-	a.ListNames("Removed, because the newest roster does not have them:", r.Removed)
 	if r.Locks { // a stolen disk must not become a candidate again
 		a.ListNames("Regular, because the cluster locks its disks. To promote one: gnt-node modify --master-candidate=yes NODE", r.Again)
 	} else {

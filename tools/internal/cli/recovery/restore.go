@@ -3,35 +3,37 @@ package recovery
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"io"
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/restoreplan"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/clusterwide"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/keyinput"
-	"rolekey/tools/internal/output"
 )
 
 // restoreFlags are the flags of gnt-cluster restore.
 type restoreFlags struct {
 	keyinput.KeyFlags
-	node        string
-	addresses   []string
-	maps        string
-	ignoreNewer bool
-	noRecovery  bool
-	yes         bool
+	node         string
+	addresses    []string
+	maps         string
+	ignoreNewer  bool
+	ignoreMaster bool
+	dryRun       bool
+	noRecovery   bool
+	yes          bool
 }
 
 // NewRestoreCommand returns the command restore.
@@ -40,7 +42,8 @@ func NewRestoreCommand(a *core.App) *cobra.Command {
 	cmd := a.AddJSONFlag(&cobra.Command{
 		Use:   "restore {FILE|-} --recovery-key FILE [--identity FILE]",
 		Short: "Restore the cluster from a backup onto this machine",
-		Example: `  gnt-cluster restore /mnt/cluster.backup --identity /mnt/age.key --recovery-key /mnt/recovery.age --node-name node1.example.com
+		Example: `  gnt-cluster restore /mnt/cluster.backup --identity /mnt/age.key --recovery-key /mnt/recovery.age --dry-run
+  gnt-cluster restore /mnt/cluster.backup --identity /mnt/age.key --recovery-key /mnt/recovery.age --node-name node1.example.com
   gnt-cluster restore /mnt/cluster.backup --identity /mnt/age.key --recovery-key /mnt/recovery.age --maps /mnt/map-of-node7`,
 		Args: core.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -53,6 +56,8 @@ func NewRestoreCommand(a *core.App) *cobra.Command {
 	s.StringArrayVar(&f.addresses, "address", nil, "this node's address (repeatable; default: from noded.toml, or the machine's only address)")
 	s.StringVar(&f.maps, "maps", "", "copy of /var/lib/rolekey/map from a node with a newer map than the backup")
 	s.BoolVar(&f.ignoreNewer, "ignore-newer", false, "restore although a node says that it has a newer map")
+	s.BoolVar(&f.ignoreMaster, "ignore-running-master", false, "restore although the cluster's master is running, and take its nodes over")
+	s.BoolVar(&f.dryRun, "dry-run", false, "check that backup, recovery key and nodes fit together, but change nothing")
 	s.BoolVar(&f.noRecovery, "no-recovery-key", false, "restore a cluster that has no recovery key; the other nodes must then be added again")
 	s.BoolVar(&f.yes, "yes-do-it", false, "confirm that all master candidates are lost, and accept losing the changes made after the backup")
 	return cmd
@@ -62,7 +67,7 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 	switch {
 	case f.noRecovery == (len(f.Keys) > 0):
 		return core.UsageErrorf("Give either --recovery-key, or --no-recovery-key if the cluster has none")
-	case !f.yes && (path == "-" || f.UsesStdin()):
+	case !f.yes && !f.dryRun && (path == "-" || f.UsesStdin()):
 		return core.UsageErrorf("The command reads a file from standard input, so it cannot ask a question: give --yes-do-it")
 	}
 	d, err := keyinput.NewDecrypter(ctx, a, f.KeyFlags, in, path)
@@ -84,40 +89,91 @@ func restoreBackup(ctx context.Context, a *core.App, path string, f restoreFlags
 		return err
 	}
 	defer clear(req.Backup)
-	var plan rpc.RecoverReply
-	a.PrintNote("Asking the nodes in the backup which map they have...")
-	if err := askNoded(ctx, a, rpc.LocalRestore, req, &plan); err != nil {
+	plan, err := planRestore(ctx, a, req, keys)
+	switch {
+	case err != nil:
+		return err
+	case f.dryRun:
+		return finishDryRestore(a, b.Header, plan)
+	case len(plan.Restore.Refusals) > 0:
+		return plan.Restore.Refusals[0].Error
+	case !plan.Restore.Interrupted:
+		printRestore(a, a.PrintResult, b.Header, plan)
+		if !f.yes && !a.AskQuestion(in, "Are all candidates of the cluster lost, and may all changes after the backup be lost, too?") {
+			return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: the cluster is not restored."}
+		}
+	}
+	done, err := commitRestore(ctx, a, req, keys)
+	if err != nil {
 		return err
 	}
-	if plan.Durable {
+	if plan.Restore.Interrupted {
+		printRestore(a, a.PrintResult, b.Header, done)
 		a.PrintResult("An interrupted restore is completed.")
-		clusterwide.WarnOfMachine(ctx, a)
-		return awaitMasterRole(ctx, a, plan)
+	} else if len(plan.Restore.Confirmed) > 0 { // the nodes were asked again
+		warnOfSilence(a, b.Header, done)
 	}
-	printRestore(a, b, req, plan)
-	if req.Signatures, err = signRecovery(plan.Payload, plan.Recovery, keys); err != nil {
-		clearPrepared(ctx, a)
-		return err
-	}
-	if !f.yes && !a.AskQuestion(in, "Are all candidates of the cluster lost, and may all changes after the backup be lost, too?") {
-		clearPrepared(ctx, a)
-		return &core.ExitError{Code: core.ExitDeclined, Text: "Aborted: the cluster is not restored."}
-	}
-	req.Payload = plan.Payload
-	var done rpc.RecoverReply
-	if err := askNoded(ctx, a, rpc.LocalRestore, req, &done); err != nil {
-		return err
-	}
-	clusterwide.WarnOfMachine(ctx, a)
-	return awaitMasterRole(ctx, a, done)
+	return finishRestore(ctx, a, done)
 }
 
-// clearPrepared removes the files that a restore has prepared but not committed. This
-// machine is in no cluster.
-func clearPrepared(ctx context.Context, a *core.App) {
-	if err := askNoded(ctx, a, rpc.LocalLeave, rpc.LeaveRequest{}, nil); err != nil {
-		a.PrintWarning("The prepared files are left, and the next restore uses them: %v", err)
+// planRestore makes a dry run, and checks the recovery keys. Every restore begins so, and therefore
+// creates no file before root has agreed.
+func planRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest, keys []ed25519.PrivateKey) (plan rpc.RecoverReply, err error) {
+	req.DryRun = true
+	if plan, err = callRestore(ctx, a, req); err != nil || plan.Restore.Interrupted {
+		return plan, err
 	}
+	if misfit := checkRecoveryKeys(plan, keys); misfit != nil {
+		plan.Restore.Refusals = append(plan.Restore.Refusals, restoreplan.Refusal{Reason: restoreplan.RecoveryKey, Error: misfit})
+	}
+	return plan, nil
+}
+
+// commitRestore signs the next map and puts it in force, or completes an interrupted restore.
+func commitRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest, keys []ed25519.PrivateKey) (rpc.RecoverReply, error) {
+	offer, err := callRestore(ctx, a, req)
+	if err != nil || offer.Durable {
+		return offer, err
+	}
+	if req.Signatures, err = signRecovery(offer.Payload, offer.Recovery, keys); err != nil {
+		return offer, err
+	}
+	req.Payload = offer.Payload
+	return callRestore(ctx, a, req)
+}
+
+func callRestore(ctx context.Context, a *core.App, req rpc.RestoreRequest) (reply rpc.RecoverReply, err error) {
+	if err = askNoded(ctx, a, rpc.LocalRestore, req, &reply); err == nil && reply.Restore == nil {
+		err = cluster.Errorf(cluster.CodeConflict, "the daemons of this machine run an older release than this command, and may have prepared a restore").
+			WithHint("systemctl restart rolekey-noded rolekey-masterd; then noded status says where this machine stands")
+	}
+	return reply, err
+}
+
+// checkRecoveryKeys says why the keys cannot sign the map after the newest one, or returns nil.
+func checkRecoveryKeys(plan rpc.RecoverReply, keys []ed25519.PrivateKey) *cluster.Error {
+	given := map[cluster.Digest]bool{}
+	for _, k := range keys {
+		public := candmap.PublicHalf(k)
+		digest := cluster.DigestOf(public)
+		given[digest] = true
+		switch {
+		case slices.Contains(plan.Restore.ReplacedKeys, digest):
+			return cluster.Errorf(cluster.CodeBadFormat, "a given recovery key was replaced, and map %s does not accept it", plan.From).
+				WithHint("give the present recovery key, even if the backup is older than that key")
+		case plan.Recovery.Threshold == 0:
+			return cluster.Errorf(cluster.CodeBadFormat, "a given recovery key does not belong to this cluster, which has none in map %s", plan.From).
+				WithHint("if the key is newer than that map, give a surviving node's maps with --maps; otherwise give --no-recovery-key")
+		case !slices.ContainsFunc(plan.Recovery.Keys, func(w candmap.SigningKey) bool { return bytes.Equal(w, public) }):
+			return cluster.Errorf(cluster.CodeBadFormat, "a given recovery key does not belong to this cluster, according to map %s", plan.From).
+				WithHint("if the key was replaced after that map, give a surviving node's maps with --maps; if no node has survived, give the former key")
+		}
+	}
+	if len(given) < int(plan.Recovery.Threshold) {
+		return cluster.Errorf(cluster.CodeBadFormat, "only %d recovery keys are given, but %d must sign", len(given), plan.Recovery.Threshold).
+			WithHint("give each one with --recovery-key")
+	}
+	return nil
 }
 
 // buildRequest returns the request, with the node that this machine will be.
@@ -135,7 +191,7 @@ func (f *restoreFlags) buildRequest(b *backup.Backup) (req rpc.RestoreRequest, e
 	}
 	req.Cluster, req.SSHSetup = b.Header.Cluster, b.State.Params.SSHSetup
 	req.NoSSHReach = b.State.Params.SSHReach == cluster.ReachNone
-	req.IgnoreNewer, req.NoRecovery = f.ignoreNewer, f.noRecovery
+	req.IgnoreNewer, req.IgnoreRunningMaster, req.NoRecovery = f.ignoreNewer, f.ignoreMaster, f.noRecovery
 	var roster *candmap.Roster
 	if f.maps != "" {
 		if req.Maps, roster, err = readMaps(f.maps); err != nil {
@@ -180,16 +236,16 @@ func identityOf(b *backup.Backup, roster *candmap.Roster, name cluster.Name) (cl
 
 // readMaps reads the map folder of a node, or a copy of it.
 func readMaps(dir string) ([]candmap.Envelope, *candmap.Roster, error) {
-	if _, err := os.Stat(dir); err != nil { // otherwise the store would create it
+	if _, err := os.Stat(dir); err != nil {
 		return nil, nil, err
 	}
-	store, err := candmap.NewFileStore(dir)
-	if err != nil {
-		return nil, nil, err
-	}
+	store := candmap.OpenFileStore(dir)
 	saved, err := store.Load()
 	if err != nil {
 		return nil, nil, err
+	}
+	if len(saved.Current) == 0 {
+		return nil, nil, cluster.Errorf(cluster.CodeNotFound, "the directory has no map").WithHint("give a copy of /var/lib/rolekey/map, which contains current.json")
 	}
 	current, err := candmap.ParseEnvelope(saved.Current)
 	if err != nil {
@@ -240,29 +296,4 @@ func explainMissingDocuments(err error) error {
 	}
 	return cluster.Errorf(cluster.CodeNotFound, "%v", err).
 		WithHint("the directory was copied before the node had written its newest roster: copy it again. If the error stays, copy the directory of another node")
-}
-
-// printRestore prints what the restore will do.
-func printRestore(a *core.App, b *backup.Backup, req rpc.RestoreRequest, plan rpc.RecoverReply) {
-	h := b.Header
-	a.PrintResult("Backup of cluster %s, made %s ago: %s on %s, map %s",
-		h.Name, a.Now().Sub(h.Created).Round(time.Minute), output.FormatTime(h.Created), h.Node, h.Version)
-	as := "a new node"
-	if req.Incarnation > 1 {
-		as = fmt.Sprintf("with a new identity: the machine that was %s before is refused from now on", req.Name)
-	}
-	a.PrintResult("This machine will be %s, %s", plan.Node, as)
-	printRecovery(a, a.PrintResult, plan)
-	a.PrintWarning("Nodes that were removed and roles that were taken away after map %s return. Check this list:", plan.From)
-	for _, n := range b.State.SortedNodes() {
-		if !slices.Contains(plan.Removed, n.Name) {
-			a.PrintWarning("  %s (%s)", n.Name, n.Flags.Role(b.State.Master == n.UUID))
-		}
-	}
-	if access := b.State.Access().Without(plan.Lost); len(access) > 0 {
-		printAccess(a, "So does access of people and of users of the remote API. Check this list, too:", access)
-	}
-	if plan.Recovery.Threshold == 0 {
-		a.PrintWarning("The cluster has no recovery key, so no node follows automatically. Add each one again, or run noded trust HASH on it.")
-	}
 }

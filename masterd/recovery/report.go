@@ -1,0 +1,141 @@
+package recovery
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/restoreplan"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// makeReport describes the restored state.
+func (a *archive) makeReport(next *state.State) *restoreplan.Report {
+	r := &restoreplan.Report{
+		Backup: a.Header.Created, Confirmed: a.selectNames(answer.confirms), Newer: a.selectNames(answer.isNewer),
+		People: comparePeople(a.State, next), Nodes: compareNodes(a.State, next), ReplacedKeys: a.listReplacedKeys(),
+		NotFollowing: map[cluster.Name]string{}, Warnings: []string{}, Refusals: []restoreplan.Refusal{},
+	}
+	if a.unusedMaps != nil {
+		r.Warnings = append(r.Warnings, "The given maps after "+a.newest.At().String()+" are not used, so their removals are undone: "+a.unusedMaps.Error())
+	}
+	r.Reminds = next.Recovered != nil && next.Recovered.Unconfirmed.Epoch == next.Head().Version.Epoch
+	for _, n := range a.answers {
+		if why := a.findObstacle(n, next); why != "" {
+			r.NotFollowing[n.node.Name] = why
+		}
+	}
+	return r
+}
+
+// findObstacle says why a node that answered cannot follow, or returns "". The machine that this one
+// replaces is not meant to follow.
+func (a *archive) findObstacle(n answer, next *state.State) string {
+	readd := "add it again with gnt-node add --readd " + string(n.node.Name)
+	switch {
+	case n.err != nil, n.node.UUID == next.Master:
+		return ""
+	case !n.pinned:
+		return "its key is in no given map; restore with its --maps, or " + readd
+	case n.Version.Epoch > a.newest.Epoch:
+		return "it follows a later recovery; restore with its --maps, or " + readd
+	case n.Version.IsZero():
+		return "it holds no map; run noded trust HASH on it, or " + readd
+	case a.newest.Recovery.Threshold == 0:
+		return "the cluster has no recovery key; run noded trust HASH on the node, or " + readd
+	}
+	return ""
+}
+
+// listAnswers returns the answers, sorted by name.
+func (a *archive) listAnswers() (list []rpc.RecoverNode) {
+	for _, n := range a.answers {
+		c := a.newest.Candidate(n.node.UUID)
+		list = append(list, rpc.RecoverNode{
+			Name: n.node.Name, UUID: n.node.UUID, Role: n.node.Flags.Role(a.newest.Master == n.node.UUID).String(),
+			Voter: c != nil && c.Voter, Version: n.Version, Hash: n.Hash, Problem: n.describeProblem(a.newest),
+		})
+	}
+	slices.SortFunc(list, func(x, y rpc.RecoverNode) int { return cmp.Compare(x.Name, y.Name) })
+	return list
+}
+
+// listReplacedKeys returns the digests of the recovery keys that only earlier maps list.
+func (a *archive) listReplacedKeys() (replaced []cluster.Digest) {
+	seen := map[cluster.Digest]bool{}
+	for _, k := range a.newest.Recovery.Keys {
+		seen[cluster.DigestOf(k)] = true
+	}
+	for _, env := range a.maps {
+		m, err := candmap.DecodeMap(env.Payload)
+		if err != nil {
+			continue // state.Recover reports it
+		}
+		for _, k := range m.Recovery.Keys {
+			if d := cluster.DigestOf(k); !seen[d] {
+				seen[d], replaced = true, append(replaced, d)
+			}
+		}
+	}
+	return replaced
+}
+
+// comparePeople lists all who have access in one of the states, by name.
+func comparePeople(old, next *state.State) []restoreplan.Person {
+	had, has := old.Access(), next.Access()
+	all, lost := maps.Clone(had), had.Without(has)
+	maps.Copy(all, has)
+	list := []restoreplan.Person{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		was, is := cmp.Or(old.Admin(name), &state.Admin{}), cmp.Or(next.Admin(name), &state.Admin{})
+		p := restoreplan.Person{
+			Name: name, Access: append([]string{}, has[name]...), Lost: lost[name],
+			NewKeys: subtractKeys(is.SSH, was.SSH), RemovedKeys: subtractKeys(was.SSH, is.SSH),
+		}
+		sameLimits := is.Scope.Equal(was.Scope) && is.Until.Equal(was.Until)
+		switch {
+		case had[name] == nil:
+			p.Change = restoreplan.New
+		case has[name] == nil:
+			p.Change = restoreplan.Removed
+		case len(p.Lost)+len(p.NewKeys)+len(p.RemovedKeys) > 0 || !sameLimits:
+			p.Change, p.OtherLimits = restoreplan.Changed, !sameLimits
+		}
+		list = append(list, p)
+	}
+	return list
+}
+
+// subtractKeys returns the fingerprints of the keys that others lacks.
+func subtractKeys(keys, others []cluster.SSHKey) (prints []string) {
+	for _, k := range keys {
+		if !slices.ContainsFunc(others, k.Equal) {
+			prints = append(prints, sshkeys.Fingerprint(k))
+		}
+	}
+	return prints
+}
+
+// compareNodes lists the nodes of both states, by name.
+func compareNodes(old, next *state.State) (list []restoreplan.Node) {
+	for _, n := range old.Nodes {
+		if next.Node(n.UUID) == nil {
+			list = append(list, restoreplan.Node{Name: n.Name, Change: restoreplan.Removed})
+		}
+	}
+	for _, n := range next.Nodes {
+		entry := restoreplan.Node{Name: n.Name, Role: n.Flags.Role(next.Master == n.UUID).String()}
+		if was := old.Node(n.UUID); was == nil {
+			entry.Change = restoreplan.New
+		} else if was.Incarnation != n.Incarnation {
+			entry.Change = restoreplan.Changed
+		}
+		list = append(list, entry)
+	}
+	slices.SortStableFunc(list, func(x, y restoreplan.Node) int { return cmp.Compare(x.Name, y.Name) })
+	return list
+}
