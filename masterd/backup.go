@@ -7,9 +7,12 @@ import (
 	"go.uber.org/zap"
 
 	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
 	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/readiness"
 	"rolekey/masterd/backup"
+	"rolekey/masterd/internal/health"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -29,6 +32,23 @@ func (d *Daemon) backUp(ctx context.Context, r *rpc.BackupRequest) (any, func(io
 		}
 		return err
 	}, nil
+}
+
+// noteBackup records a stored backup on this candidate's disk, which needs no master. noded reports it.
+func (d *Daemon) noteBackup(_ context.Context, note *readiness.BackupNote) (any, error) {
+	if !note.IsValid() {
+		return nil, cluster.Errorf(cluster.CodeBadFormat, "the note describes no backup")
+	}
+	if _, err := d.running(); err != nil {
+		return nil, err
+	}
+	if err := atomicfile.WriteJSON(d.cfg.Paths.BackupNote(), note); err != nil {
+		return nil, err
+	}
+	if l, err := d.findLeader(); err == nil {
+		l.NoteOwnBackup(note)
+	}
+	return struct{}{}, nil
 }
 
 // readers returns how many keys open a backup.
@@ -55,6 +75,7 @@ func (d *Daemon) backupFor(keys []string) (b *backup.Backup, about rpc.BackupRep
 		return nil, about, nil, err
 	}
 	about = rpc.BackupReply{Version: b.Header.Version, Hash: b.Header.Hash, Index: b.Header.Index, Fresh: fresh}
+	about.Note = health.DescribeBackup(b.State, b.Header.Version, b.Header.Index, b.Header.Created)
 	if len(keys) > 0 {
 		return b, about, func(w io.Writer) (io.WriteCloser, error) { return pki.EncryptTo(w, keys) }, nil
 	}

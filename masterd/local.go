@@ -8,6 +8,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/pending"
+	"rolekey/internal/readiness"
 	"rolekey/rpc"
 )
 
@@ -24,6 +25,7 @@ func (d *Daemon) localRoutes() http.Handler {
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalRefound, d.refound)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalRecoveryKeys, d.replaceRecovery)
 	rpc.HandleLocalStream(top, http.MethodPost, rpc.LocalBackup, d.backUp)
+	rpc.HandleLocal(top, http.MethodPost, readiness.NotePath, d.noteBackup)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalBootstrap, d.bootstrap)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalKeysCreate, d.createKeys)
 	rpc.HandleLocal(top, http.MethodPost, rpc.LocalKeysDestroy, d.destroyKeys)

@@ -141,6 +141,7 @@ func (d *Daemon) serveLocalRootKeys(ctx context.Context, r *rpc.LocalRootKeysReq
 		files = m.ssh
 	}
 	reply := rpc.LocalRootKeysReply{RootKeysReply: files.RootKeys(ctx), Files: set.ReadOrder(), Offers: keysearch.OfferOnce(ctx, d.sshd, r.Offer)}
+	reply.Emergency, _ = files.ListEmergencyKeys(ctx, set) // Problems names unreadable files
 	for _, f := range set.Targets {
 		reply.Written = append(reply.Written, f.Path)
 	}

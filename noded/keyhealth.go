@@ -5,10 +5,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/noded/sshd"
 )
 
 // Limits of the question whether root's authorized keys can be written.
@@ -23,10 +25,13 @@ type keyHealth struct {
 	wanted  chan struct{}
 	probed  wake.Bell
 	problem atomic.Pointer[string]
+
+	hasEmergencyKey atomic.Pointer[bool] // nil: not known
 }
 
 // answerKeyProbes probes the key files each time that findKeyProblem asks for it.
 func (m *member) answerKeyProbes(ctx context.Context) error {
+	m.probeEmergencyKey(ctx)
 	for {
 		select {
 		case <-m.keyHealth.wanted:
@@ -38,8 +43,39 @@ func (m *member) answerKeyProbes(ctx context.Context) error {
 			problem = safetext.Shorten(err.Error(), maxKeyProblem)
 		}
 		m.keyHealth.problem.Store(&problem)
+		m.probeEmergencyKey(ctx)
 		m.keyHealth.probed.Ring()
 	}
+}
+
+// probeEmergencyKey notes whether root has an emergency key.
+func (m *member) probeEmergencyKey(ctx context.Context) {
+	if !sshd.Managed(m.view()) {
+		return
+	}
+	ctx, cancel := detachCheck(ctx)
+	defer cancel()
+	var has *bool
+	_ = task.Contain(func() error { // after an error it is not known
+		set, err := m.sshd.Settings(ctx)
+		if err != nil {
+			return err
+		}
+		if keys, isCertain := m.ssh.ListEmergencyKeys(ctx, set); isCertain {
+			has = new(len(keys) > 0)
+		}
+		return nil
+	})
+	m.keyHealth.hasEmergencyKey.Store(has)
+}
+
+// reportReadiness returns the result of the last probe, and a candidate's last backup.
+func (m *member) reportReadiness() readiness.Node {
+	r := readiness.Node{HasEmergencyKey: m.keyHealth.hasEmergencyKey.Load()}
+	if m.candidate(m.view()) {
+		r.Backup = readiness.ReadNote(m.cfg.Paths.BackupNote())
+	}
+	return r
 }
 
 // findKeyProblem returns why noded cannot write root's authorized keys, or "".

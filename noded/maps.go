@@ -111,6 +111,7 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 	if r.KeysProblem = m.keyHealth.recallProblem(); probe {
 		r.KeysProblem = m.findKeyProblem(ctx)
 	}
+	r.Readiness = m.reportReadiness()
 }
 
 // masterdLocked reports whether this node is a candidate whose keys somebody must unlock.

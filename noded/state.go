@@ -43,6 +43,8 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)
 	s.GossipKeys = m.feed.GossipKeys()
 	s.Roots = m.certs.RootDigests()
+	m.probeEmergencyKey(ctx)
+	s.Readiness = m.reportReadiness()
 	return s, nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/readiness"
 	"rolekey/internal/restoreplan"
 )
 
@@ -85,6 +86,8 @@ type BackupReply struct {
 	Fresh   bool            `json:"fresh"` // the candidate has heard of the master within the lease
 
 	Readers *BackupReaders `json:"readers,omitempty"` // if the request named no keys
+	// Note is what the caller sends to readiness.NotePath when it has stored the backup.
+	Note *readiness.BackupNote `json:"note,omitempty"`
 }
 
 // BackupReaders says which administrators can open a backup, and why others cannot.

@@ -19,4 +19,6 @@ type LocalRootKeysReply struct {
 	Files   []string   `json:"files"`   // of AuthorizedKeysFile, in sshd's order
 	Written []string   `json:"written"` // the files that get the cluster's lines
 	Offers  []KeyOffer `json:"offers"`
+	// Emergency has the fingerprints of the emergency keys. It is nil from releases before 0.5.0.
+	Emergency []string `json:"emergency,omitzero"`
 }

@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/legacy"
+	"rolekey/internal/readiness"
 )
 
 // VersionReply answers MethodVersion.
@@ -124,6 +125,8 @@ type MapAck struct {
 	Time time.Time `json:"time,omitzero"`
 	// Software is the release of noded. It is sent like Time.
 	Software string `json:"software,omitempty"`
+	// Readiness is sent only to candidates.
+	Readiness readiness.Node `json:"readiness,omitzero"`
 
 	// Only candidates are told these. Instance has the age of its start, a caller that of its last call.
 	Instance Instance   `json:"instance,omitzero"`
@@ -330,6 +333,8 @@ type NodeState struct {
 
 	// ProbesOwnSSHD says that the node knows ProbeRequest.OwnSSHD and SSHProbeRequest.OwnKeysOnly.
 	ProbesOwnSSHD bool `json:"probes_own_sshd,omitempty"`
+
+	Readiness readiness.Node `json:"readiness,omitzero"`
 }
 
 // SSHVerdict says what a node's sshd does, according to its configuration, when a

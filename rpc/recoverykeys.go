@@ -20,6 +20,8 @@ type RecoveryKeysRequest struct {
 	Payload    []byte              `json:"payload,omitempty"`
 	Issued     time.Time           `json:"issued"` // of that payload, as the first reply tells
 	Signatures []candmap.Signature `json:"signatures,omitempty"`
+	// Recipients has the fingerprints of the keys that open the new key, if the first reply wants them.
+	Recipients []string `json:"recipients,omitempty"`
 }
 
 // RecoveryKeysReply is the payload to sign, or the map that is in force.
@@ -30,4 +32,6 @@ type RecoveryKeysReply struct {
 	Version cluster.Version  `json:"version"`
 	Hash    cluster.Digest   `json:"hash"`
 	Missed  []cluster.Name   `json:"missed"` // nodes that did not answer: they follow
+
+	WantsRecipients bool `json:"wants_recipients,omitempty"` // from feature level 9 on
 }

@@ -113,6 +113,9 @@ func (l Layout) RecoveryDir() string { return l.In("/var/lib/rolekey/masterd/rec
 // RecoveryNote is the map that was last offered to the recovery keys for signing.
 func (l Layout) RecoveryNote() string { return l.In("/var/lib/rolekey/masterd/recovery.json") }
 
+// BackupNote describes the last backup that this candidate has made.
+func (l Layout) BackupNote() string { return l.In("/var/lib/rolekey/masterd/last-backup.json") }
+
 // CandidateFiles lists all files of a candidate in the order in which they must be
 // removed when the node loses that role. A crash may happen after any of them. The keys
 // come first, because somebody may know them. The certificate tells the node that it has
@@ -121,7 +124,7 @@ func (l Layout) RecoveryNote() string { return l.In("/var/lib/rolekey/masterd/re
 func (l Layout) CandidateFiles() []string {
 	return []string{
 		l.SigningKey(), l.NextSigningKey(), l.CandidateKey(), l.NextCandidateKey(),
-		l.RaftDB(), l.SnapshotDir(), l.RecoveryDir() + ".tmp", l.RecoveryDir(), l.RecoveryNote(),
+		l.RaftDB(), l.SnapshotDir(), l.RecoveryDir() + ".tmp", l.RecoveryDir(), l.RecoveryNote(), l.BackupNote(),
 		l.NextUnlockDir(), l.UnlockDir(), l.CandidateCert(), l.Keyring(),
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/input/recipients"
 	"rolekey/internal/settings"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -65,9 +66,9 @@ func firstState(ca *pki.CA, r *rpc.BootstrapRequest, node state.Node) (*state.St
 	gossip := make([]byte, gossipKeySize)
 	_, _ = rand.Read(gossip) // never fails since Go 1.24
 	body := state.Genesis{
-		Cluster: state.Cluster{UUID: r.Cluster, Name: r.Init.Cluster}, Params: makeParams(r.Init),
+		Cluster: state.Cluster{UUID: r.Cluster, Name: r.Init.Cluster, FirstLevel: cluster.FeatureLevel}, Params: makeParams(r.Init),
 		CA: state.CA{Cert: ca.Cert.Raw, Key: caKey}, Gossip: cluster.NewSecret(gossip), Recovery: r.Recovery, Node: node,
-		FeatureLevel: cluster.FeatureLevel,
+		FeatureLevel: cluster.FeatureLevel, Recipients: recipients.ListFingerprints(r.Init.RecoveryRecipient...),
 	}
 	cmd, err := state.Propose(state.New(), state.KindGenesis, body, state.Meta{Time: candmap.Stamp(r.Now), Actor: "gnt-cluster init"})
 	if err != nil {

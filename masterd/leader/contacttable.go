@@ -11,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
 	"rolekey/internal/finding/legacy"
+	"rolekey/internal/readiness"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/callerror"
 	"rolekey/masterd/internal/health"
@@ -199,6 +200,15 @@ func (r *contactTable) noteUnknownVoters(id cluster.NodeID) {
 	defer r.mu.Unlock()
 	c := r.nodes[id]
 	c.Failures, c.slow, c.Err, c.asked, c.Ack.Version = 0, 0, "", time.Time{}, cluster.Version{}
+	r.nodes[id] = c
+}
+
+// updateReadiness changes that part of a node's last acknowledgement.
+func (r *contactTable) updateReadiness(id cluster.NodeID, update func(*readiness.Node)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c := r.nodes[id]
+	update(&c.Ack.Readiness)
 	r.nodes[id] = c
 }
 

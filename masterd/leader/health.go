@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding/fault"
+	"rolekey/internal/readiness"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -71,13 +72,14 @@ func (v verifier) IsUnlocking(node cluster.NodeID) bool {
 // IsEvicted tells verify what health.Contact.Evicted says.
 func (v verifier) IsEvicted(node cluster.NodeID) bool { return v.l.isEvicted(node) }
 
-// State implements verify.Nodes. It records the node's time, so that the status agrees with verify
-// before the next beacon.
+// State implements verify.Nodes. It records the node's time and readiness, so that the status agrees
+// with verify before the next beacon.
 func (v verifier) State(ctx context.Context, node cluster.NodeID) (rpc.NodeState, error) {
 	began := time.Now()
 	s, err := v.Nodes.State(ctx, node)
 	if err == nil {
 		v.l.push.contacts.clocks.noteTime(node, s.Time, time.Since(began))
+		v.l.push.contacts.updateReadiness(node, func(r *readiness.Node) { *r = s.Readiness })
 	}
 	return s, err
 }
@@ -92,12 +94,18 @@ func (v verifier) Clock(ctx context.Context, node cluster.NodeID) (time.Time, er
 	return reported, err
 }
 
+// NoteOwnBackup makes the status show a backup of this node before its noded reports it.
+func (l *Leader) NoteOwnBackup(note *readiness.BackupNote) {
+	l.push.contacts.updateReadiness(l.cfg.Self, func(r *readiness.Node) { r.Backup = note })
+}
+
 func describeAnswer(ack *rpc.MapAck, now time.Time) health.Contact {
 	c := health.Contact{
 		Version: ack.Version, Fresh: ack.Fresh && now.Before(ack.LeaseUntil), Locked: ack.MasterdLocked, NoSSHKey: ack.SSHMissing,
 		Applying: len(ack.Missing) > 0 || ack.Faults.HasCode(fault.Unfinished), Overruled: ack.Overruled != nil,
 		Unwritable: sanitizeText(ack.KeysProblem), Denied: sanitizeText(strings.Join(ack.Denied, ", ")),
 		Refusal: describeFirst(ack.Faults.SelectCode(fault.SSHDRefuses)), Unstored: describeFirst(ack.Faults.SelectUnsaved()),
+		Readiness: ack.Readiness,
 	}
 	if isForCandidate := ack.Resources != nil; isForCandidate {
 		c.Release = cmp.Or(sanitizeText(ack.Software), "0.4.0 or older")

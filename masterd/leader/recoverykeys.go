@@ -17,11 +17,12 @@ func (l *Leader) ReplaceRecovery(ctx context.Context, r *rpc.RecoveryKeysRequest
 	reply := rpc.RecoveryKeysReply{Former: st.Recovery, Issued: meta.Time, Missed: []cluster.Name{}}
 	if len(r.Payload) == 0 {
 		var err error
+		reply.WantsRecipients = st.FeatureLevel >= state.LevelReadiness
 		reply.Payload, err = state.OfferRecovery(st, r.Recovery, meta)
 		return reply, err
 	}
 	meta.Time = r.Issued // the signed map contains this time
-	result, o, err := l.Change(ctx, state.KindRecoveryChange, state.RecoveryChange{Recovery: r.Recovery, Signatures: r.Signatures}, meta)
+	result, o, err := l.Change(ctx, state.KindRecoveryChange, state.RecoveryChange{Recovery: r.Recovery, Signatures: r.Signatures, Recipients: r.Recipients}, meta)
 	if err != nil {
 		return reply, err
 	}

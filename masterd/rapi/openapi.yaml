@@ -1921,6 +1921,52 @@ components:
         healthy: {type: integer, description: "The number of nodes without any condition."}
         remaining: {type: integer, nullable: true, description: "The number of entries of remaining access; null: not known."}
         last_verify: {type: string, format: date-time}
+        readiness: {$ref: "#/components/schemas/Readiness"}
+    Readiness:
+      type: object
+      description: "How well the cluster is prepared for an emergency. It has no part in the level."
+      additionalProperties: false
+      required: [backup, voters, recovery_key, notices]
+      properties:
+        backup:
+          type: object
+          description: "The newest backup of which a master candidate tells."
+          additionalProperties: false
+          required: [state]
+          properties:
+            state: {type: string, enum: [unknown, none, current, outdated]}
+            time: {type: string, format: date-time}
+            node: {type: string}
+            newer: {type: array, description: "What the backup lacks.", items: {type: string, enum: [cluster-ca, service-ca, secret, recovery-key]}}
+            authority_changes: {type: integer, description: "Changes of the voters or their keys since the backup."}
+            unknown_on: {type: array, description: "Candidates that may have made a later backup.", items: {type: string}}
+        emergency_key:
+          type: object
+          description: "Absent if the cluster does not manage SSH."
+          additionalProperties: false
+          required: [missing_on, unknown_on]
+          properties:
+            missing_on: {type: array, items: {type: string}}
+            unknown_on: {type: array, items: {type: string}}
+        voters: {type: integer}
+        recovery_key:
+          type: object
+          additionalProperties: false
+          required: [state]
+          properties:
+            state: {type: string, enum: [unknown, none, current, outdated], description: "outdated: a revoked key can open it."}
+            recipients:
+              type: array
+              items:
+                type: object
+                description: "Only the permission admin shows fingerprint and person."
+                additionalProperties: false
+                required: [revoked]
+                properties:
+                  fingerprint: {type: string}
+                  person: {type: string}
+                  revoked: {type: boolean}
+        notices: {type: array, items: {$ref: "#/components/schemas/Finding"}}
     Finding:
       type: object
       description: "One cause, with all that it affects. Decide by code, severity, subjects and advisory; texts may change."

@@ -16,11 +16,12 @@ func (a *api) getStatus(r *http.Request) (any, error) {
 	}
 	h := a.findAssessor().AssessHealth(s)
 	v, public := verdict.Judge(h)
+	ready := h.AssessReadiness()
 	if !seesPeople(r) {
-		v = public
+		v, ready = public, ready.HidePeople()
 	}
 	out := wire.Status{
-		Level: v.Level, Headline: v.Headline, Findings: v.Findings,
+		Level: v.Level, Headline: v.Headline, Findings: v.Findings, Readiness: &ready,
 		Cluster: s.Cluster.Name, Master: h.Master, Nodes: len(h.Nodes), Healthy: len(h.ListNodes(health.Healthy)),
 	}
 	for id := range s.Nodes {

@@ -102,6 +102,7 @@ func (s *State) AdminChanged(name string) (last time.Time) {
 
 func (c *AdminChange) apply(d *draft) error {
 	old := d.Admin(c.Name)
+	d.recordRecipientOwner(old) // a recovery may have added the person
 	if !c.Was.IsZero() && !d.AdminChanged(c.Name).Equal(c.Was) {
 		return conflict("the access of %s was changed meanwhile", c.Name).WithHint("gnt-cluster admin list shows it; then repeat the command")
 	}
@@ -116,6 +117,7 @@ func (c *AdminChange) apply(d *draft) error {
 		return err
 	}
 	d.Admins, d.mapped = notEmpty(kept), true
+	d.recordRecipientOwner(d.Admin(c.Name))
 	if old != nil && old.Recipient != "" && (c.Set == nil || c.Set.Recipient != old.Recipient) {
 		d.Lock.renew()
 	}

@@ -76,6 +76,11 @@ func (c *AdminsChange) apply(d *draft) (err error) {
 			return err
 		}
 	}
+	for _, a := range slices.Concat(d.Admins, kept) {
+		if slices.Contains(names, a.Name) {
+			d.recordRecipientOwner(&a)
+		}
+	}
 	d.Admins, d.mapped = notEmpty(kept), true
 	has := d.Recipients()
 	if slices.ContainsFunc(had, func(r Recipient) bool { return !slices.Contains(has, r) }) {

@@ -34,7 +34,7 @@ func (g *genesisWire) apply(d *draft) error {
 	d.Master = n.UUID
 	d.putNode(&n)
 	d.res.Node = n.UUID
-	return nil
+	return d.setRecoveryRecipients(g.Recipients)
 }
 
 func (c *SetMaster) apply(d *draft) error {

@@ -137,6 +137,8 @@ type Genesis struct {
 	Node     Node             `json:"node"`
 
 	FeatureLevel int `json:"feature_level,omitempty"` // 0 means 1
+	// Recipients is as in RecoveryChange.
+	Recipients []string `json:"recipients,omitempty"`
 }
 
 type genesisWire struct {

@@ -65,6 +65,9 @@ const LevelInventory = 8
 // The state then also stores the secrets that others know, and the services that a rotation left behind.
 const LevelEvidence = 8
 
+// LevelReadiness is the level from which the state records who can open the recovery key.
+const LevelReadiness = 9
+
 // LevelHookTags is the level from which hooks receive the tags.
 const LevelHookTags = 4
 

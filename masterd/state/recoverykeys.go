@@ -14,13 +14,20 @@ const LevelRecovery = 4
 type RecoveryChange struct {
 	Recovery   candmap.Recovery    `json:"recovery"`
 	Signatures []candmap.Signature `json:"signatures"`
+	// Recipients has the fingerprints of the keys to which the new key is encrypted; none: unknown.
+	Recipients []string `json:"recipients,omitempty"`
 }
 
-func (c *RecoveryChange) level() int { return LevelRecovery }
+func (c *RecoveryChange) level() int {
+	if len(c.Recipients) > 0 {
+		return LevelReadiness
+	}
+	return LevelRecovery
+}
 
 func (c *RecoveryChange) apply(d *draft) error {
 	d.Recovery, d.mapped = c.Recovery, true
-	return nil
+	return d.setRecoveryRecipients(c.Recipients)
 }
 
 // proof returns the signatures if they are sufficient for the map.

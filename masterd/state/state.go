@@ -51,6 +51,9 @@ type State struct {
 
 	Running RunningTime `json:"running,omitzero"`
 
+	// RecoveryRecipients is zero below LevelReadiness; see ListRecoveryRecipients.
+	RecoveryRecipients RecoveryRecipients `json:"recovery_recipients,omitzero"`
+
 	// Recovered is nil unless a recovery took place at feature level 7 or later.
 	Recovered *Recovered `json:"recovered,omitempty"`
 
@@ -70,6 +73,8 @@ type Cluster struct {
 	Name    cluster.Name `json:"name"`
 	Created time.Time    `json:"created"`
 	Tags    []string     `json:"tags,omitempty"`
+	// FirstLevel is the feature level at which it was created; zero: one below LevelReadiness.
+	FirstLevel int `json:"first_level,omitempty"`
 }
 
 // CA is the cluster's certificate authority. Only snapshots contain its key.

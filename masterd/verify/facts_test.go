@@ -203,7 +203,12 @@ func TestVotersDiffer(t *testing.T) {
 func TestOneVoterWithoutRecoveryKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newField(t)
-		f.change(func(s *state.State) { s.Recovery = candmap.Recovery{} })
+		f.change(func(s *state.State) {
+			s.Recovery = candmap.Recovery{}
+			for id, n := range s.Nodes {
+				n.Voter = id == s.Master
+			}
+		})
 		f.voting = oneVotes
 		f.run()
 		if text := strings.Join(f.lines, "\n"); !strings.Contains(text, "because there is no recovery key") {

@@ -16,9 +16,12 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
+	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
 	"rolekey/internal/task"
 	"rolekey/masterd/hooks"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -160,6 +163,7 @@ func Run(ctx context.Context, ask Asker, view View, op json.RawMessage, now func
 		c.checkAddress,
 		c.checkGaneti,
 		c.writeNotes,
+		c.reportReadiness,
 		func() { c.checkHooks(ctx) },
 	)
 	c.reportMissing(missing)
@@ -251,5 +255,19 @@ func (c *check) writeNotes() {
 	}
 	if c.s.Params.Policy == cluster.PolicyBestEffort {
 		c.reportNotice("nodes that get no updates keep working (policy best_effort): there is no time limit for revoking a node that cannot be reached.")
+	}
+}
+
+// reportReadiness records the notices that the status has, too. Readers of the log may not see people.
+func (c *check) reportReadiness() {
+	nodes := make(map[cluster.NodeID]readiness.Node, len(c.answers))
+	for id, a := range c.answers {
+		nodes[id] = a.Readiness
+	}
+	s, _ := c.view() // checkVoters may have waited for new voters
+	report := health.AssessReadiness(s, nodes, c.now)
+	c.notices = append(c.notices, report.Notices...)
+	for _, f := range report.HidePeople().Notices {
+		c.writeRemark(f.Summarize() + "; " + legacy.FormatRemedies(f.Remedies))
 	}
 }

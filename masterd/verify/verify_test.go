@@ -32,6 +32,9 @@ func TestCleanClusterPasses(t *testing.T) {
 		"* Verifying ssh logins", "* Verifying refusals", "NOTICE: probes", "* Other Notes",
 		"  - NOTICE: 1 offline node(s) found.", "  - NOTICE: 1 drained node(s) found.",
 		"  - NOTICE: the SSH key of every master candidate opens every node (ssh_reach=candidates).",
+		"  - NOTICE: it is unknown whether there is a backup; on node1.lab.test: gnt-cluster backup FILE --recipient KEY",
+		"  - NOTICE: it is unknown who can open the recovery key; to replace it when the upgrade is complete, on node1.lab.test: " +
+			"gnt-cluster recovery-key new --recovery-recipient KEY --recovery-key FILE --identity FILE",
 		"* Summary", "  No errors. 5 nodes answered; 5 logins succeeded; 28 unauthorized attempts were rejected.",
 	}
 	for i, line := range f.lines {

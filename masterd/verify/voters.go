@@ -59,15 +59,7 @@ func (c *check) checkVoters(ctx context.Context) {
 			c.reportError(CodeClusterConfig, "node", c.nameNode(id), "It is a member of raft, but not a master candidate")
 		}
 	}
-	switch {
-	case len(v.Candidates) == 1:
-	case len(v.MapVoters) == 1:
-		then := "only the recovery key can make another node master"
-		if c.s.Recovery.Threshold == 0 {
-			then = "no other node can become master, because there is no recovery key"
-		}
-		c.reportNotice("only one node votes: if it is lost, " + then + ".")
-	case v.Spare() < 1:
+	if len(v.MapVoters) > 1 && v.Spare() < 1 {
 		c.reportNotice("no other voter may fail: without a majority of the voters, nothing can be changed.")
 	}
 }

@@ -74,22 +74,6 @@ func (f *Files) DeleteKept(ctx context.Context) (reply rpc.LeaveReply, found boo
 	return rpc.LeaveReply{NoOwnKey: !f.hasOwnKey(ctx, set), Deleted: deleted}, found, err
 }
 
-// hasOwnKey reports whether a line that Rolekey did not write surely opens the account: by sshd's
-// configuration, and in each earlier file, which may be the only one that the running sshd reads.
-func (f *Files) hasOwnKey(ctx context.Context, set *sshd.Settings) bool {
-	opens := func(path string) bool {
-		text, err := readKeys(path)
-		return err == nil && set.File(path).Fit() == nil && slices.ContainsFunc(sshkeys.UnrestrictedKeys(text), f.isAccepted)
-	}
-	earlier := slices.DeleteFunc(f.listEarlier(set), func(path string) bool { return opens(path) || !f.hasBlock(path) })
-	return slices.ContainsFunc(set.Reads(), opens) && len(f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)) == len(earlier)
-}
-
-// isAccepted reports whether sshd accepts a key, whichever of its Match lines apply.
-func (f *Files) isAccepted(k cluster.SSHKey) bool {
-	return !slices.ContainsFunc(f.cfg.SSHD.Questions(), func(q sshd.Question) bool { return !q.Answer.AcceptsKey(k) })
-}
-
 // currentPeople returns the lines of the cluster's administrators that have not expired. A line without
 // an expiry time is left out, because nothing would ever end its access.
 func (f *Files) currentPeople(set *sshd.Settings) (lines []sshkeys.PersonLine, err error) {

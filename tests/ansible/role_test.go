@@ -13,6 +13,9 @@ const grants = "[authority.services]\n[grant.web]\nto = ['tag:web']\ncertificate
 // noInstall saves time in runs that are about something else.
 const noInstall = " -e rolekey_deb= -e rolekey_package="
 
+// withEmergencyKey has the role install that key.
+const withEmergencyKey = " -e @emergency.yml"
+
 var allNodes = []string{"node1", "node2", "node3", "node4"}
 
 // TestRole follows one cluster through its life. Each step needs those before it.
@@ -20,6 +23,7 @@ func TestRole(t *testing.T) {
 	w := startWorld(t)
 	w.write(t, "team.toml", w.formatPerson("alice")+w.formatPerson("bob"))
 	w.write(t, "grants.toml", grants)
+	w.write(t, "emergency.yml", "rolekey_emergency_key: "+w.makeKey(t, "emergency"))
 	const stepsInCI = 5 // up to the failed steps
 	for i, step := range []struct {
 		name string
@@ -47,14 +51,14 @@ func TestRole(t *testing.T) {
 }
 
 func (w *world) checkCleanMachines(t *testing.T) {
-	w.runPlaybook(t, "site.yml --check").wantSuccess().wantChanged(allNodes...).wantOutput("would create cluster.example.com")
+	w.runPlaybook(t, "site.yml --check"+withEmergencyKey).wantSuccess().wantChanged(allNodes...).wantOutput("would create cluster.example.com")
 	for _, m := range w.nodes {
-		m.Must(t, "! ls -d /usr/sbin/rolekey && ! ls -d /var/cache/rolekey.deb")
+		m.Must(t, "! ls -d /usr/sbin/rolekey && ! ls -d /var/cache/rolekey.deb && ! grep emergency .ssh/authorized_keys")
 	}
 }
 
 func (w *world) buildCluster(t *testing.T) {
-	w.runPlaybook(t, "site.yml -vvv").wantSuccess().wantChanged(allNodes...).wantOutput("The encrypted recovery key is in")
+	w.runPlaybook(t, "site.yml -vvv"+withEmergencyKey).wantSuccess().wantChanged(allNodes...).wantOutput("The encrypted recovery key is in")
 	w.wantNodes(t, "node1 true true []", "node2 true true []", "node3 false true [web]", "node4 true true []")
 	w.nodes[1].AwaitIdle(t)
 	w.ask(t, "gnt-cluster verify")
@@ -73,14 +77,15 @@ func (w *world) buildCluster(t *testing.T) {
 func (w *world) deleteOldKeys(t *testing.T) {
 	w.runPlaybook(t, "cleanup.yml").wantSuccess().wantChanged(allNodes...)
 	for _, m := range w.nodes {
-		m.Must(t, "! grep ^ssh- .ssh/authorized_keys")
+		m.Must(t, `test "$(grep ^ssh- .ssh/authorized_keys)" = '`+w.keys["emergency"]+"'")
+		w.wantLogin(t, "emergency", m.Name, true)
 		w.wantLogin(t, "alice", m.Name, true)
 	}
 }
 
 func (w *world) runAgain(t *testing.T) {
 	before := w.readState(t)
-	w.runPlaybook(t, "site.yml").wantSuccess().wantChanged()
+	w.runPlaybook(t, "site.yml"+withEmergencyKey).wantSuccess().wantChanged()
 	w.runPlaybook(t, "site.yml --check").wantSuccess().wantChanged()
 	if after := w.readState(t); after != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, after)

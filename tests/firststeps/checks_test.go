@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strings"
+
+	"rolekey/tests/kit"
 )
 
 // checkChapter looks whether a chapter did what the guide says of it.
@@ -22,9 +24,29 @@ func (n *newcomer) checkChapter(title string) {
 		laptop.Await(n.T, "! systemctl is-active bob")
 		n.refused("admin", asBob+"true")
 	case "Save the recovery key and a backup":
+		n.fetchDailyBackup()
 		n.allowSSHBetweenNodes()
 	case "End the trial":
 		n.nothingIsLeft()
+	}
+}
+
+// fetchDailyBackup runs the manual's line for cron, which ends the notice about an outdated backup.
+// A backup that did not reach its file does not.
+func (n *newcomer) fetchDailyBackup() {
+	n.Helper()
+	line, err := kit.Block(read(n.T, "../../docs/backup.rst"), "Fetch a backup every day", "text")
+	command, isDaily := strings.CutPrefix(strings.TrimSpace(line), "0 3 * * * ")
+	if err != nil || !isDaily || strings.ContainsAny(command, "%\n") {
+		n.Fatalf("%q is no daily line for cron: %v", line, err)
+	}
+	laptop, master := n.at["admin"], n.at["node1"]
+	master.Must(n.T, "echo value | gnt-cluster secret set new && ! gnt-cluster backup - --recipient emergency.pub >/dev/full")
+	n.want(master.Must(n.T, "gnt-cluster status"), "is older than a secret")
+	laptop.Must(n.T, "cp .ssh/emergency.pub . && env -i PATH=/usr/bin:/bin sh -c "+quoted(command))
+	laptop.Must(n.T, "cp .ssh/emergency open && ssh-keygen -p -f open -N '' -P "+quoted(password)+" && gnt-cluster backup --verify cluster-*.backup --identity open")
+	if out := master.Must(n.T, "gnt-cluster status && gnt-cluster secret remove new"); strings.Contains(out, "NOTICE") {
+		n.Errorf("the cluster is not ready:\n%s", out)
 	}
 }
 

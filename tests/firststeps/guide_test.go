@@ -18,7 +18,7 @@ import (
 
 // chapters are the sections of the guide that have commands, in their order.
 var chapters = []string{
-	"Install the package", "Create the cluster", "Add the other machines", "Set up an emergency key",
+	"Install the package", "Set up an emergency key", "Create the cluster", "Add the other machines",
 	"Give the team access", "Check the cluster", "Remove a person", "Save the recovery key and a backup",
 	"End the trial",
 }

@@ -97,6 +97,26 @@ func TestEveryKindOfKeyOpens(t *testing.T) {
 	k.epoch(2)
 }
 
+// TestRevokedKeyOpensRecoveryKey: each change that revokes such a key says so and succeeds, and
+// status and verify remind of it until the recovery key is replaced.
+func TestRevokedKeyOpensRecoveryKey(t *testing.T) {
+	k := newKeyring(t, 1)
+	const renew, warning = "gnt-cluster recovery-key new --yes-do-it ", "can open the recovery key, and no other key can"
+	k.want(0, "", "for p in eve fay; do ssh-keygen -q -t ed25519 -N '' -f $p && gnt-cluster admin add $p --ssh-key $p.pub || exit; done")
+	k.want(0, "", renew+"--recovery-recipient eve.pub --recovery-key first.age --output 2.age")
+	k.want(0, "encrypted to eve\n", "gnt-cluster backup b --recipient eve.pub && gnt-cluster status")
+	k.want(0, "", `printf '[admin.fay]\nssh_keys = ["%s"]\n' "$(cat fay.pub)" >team.toml`)
+	for _, change := range []string{"apply team.toml --dry-run", "remove eve --dry-run", "modify eve --until 90d", "remove eve"} {
+		k.want(0, warning, "gnt-cluster admin "+change)
+	}
+	k.want(0, "eve (revoked)", "gnt-cluster status")
+	k.want(0, warning, "gnt-cluster verify")
+	k.want(0, "", renew+"--recovery-recipient fay.pub --recovery-key 2.age --identity eve --output 3.age")
+	k.want(0, "encrypted to fay\n", "gnt-cluster status")
+	k.want(0, "is older than the recovery key", "gnt-cluster status")
+	k.want(0, "root has no emergency key", "gnt-cluster status")
+}
+
 // TestRecoverWithOpenPGP: gpg opens the file that init wrote.
 func TestRecoverWithOpenPGP(t *testing.T) {
 	k := newKeyring(t, 3)

@@ -49,7 +49,11 @@ func TestClusterStatusOnTheMaster(t *testing.T) {
 	second := first
 	second.Node = statetest.ID(2)
 	m.b.Confirm(first, second)
-	if text := m.wantStatus(ExitOK, finding.OK, "2 of 2"); !strings.HasPrefix(text, "All is well.") || strings.Count(text, "\n") > 10 {
+	text, ready, _ := strings.Cut(m.wantStatus(ExitOK, finding.OK, "2 of 2"), "Last backup:      unknown\n")
+	if lines, _, hasNotices := strings.Cut(ready, "NOTICE: "); !hasNotices || strings.Count(lines, "\n") != 3 {
+		t.Errorf("its readiness:\n%s", ready)
+	}
+	if !strings.HasPrefix(text, "All is well.") || strings.Count(text, "\n") > 10 {
 		t.Errorf("a healthy cluster:\n%s", text)
 	}
 	second.Reachable, second.Problem = false, "dial tcp 192.0.2.2:1811: connect: connection refused"

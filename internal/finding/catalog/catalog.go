@@ -151,6 +151,17 @@ var Topics = []Topic{
 		"verify-repaired":        "Verify repaired a problem.",
 		"verify-summary":         "The result of verify in one line.",
 	}},
+	{"Readiness for an emergency", map[finding.Code]string{
+		"backup-missing":              "No master candidate has a record of a backup.",
+		"backup-unknown":              "No backup is known, but one may have been made before an upgrade or a recovery, or on a candidate that does not answer.",
+		"backup-outdated":             "A CA, a secret or the recovery key is newer than the last known backup.",
+		"backup-far-behind":           "Since the last known backup, the voters or their keys have changed at least half as often as a restore can follow.",
+		"no-emergency-key":            "No SSH key outside Rolekey's control lets root log in to these nodes.",
+		"single-voter":                "Only one node votes, so no other can take over by itself.",
+		"no-recovery-key":             "The cluster has no recovery key.",
+		"recovery-recipient-revoked":  "A key that is revoked, or that the change revokes or lets expire, can open the recovery key.",
+		"recovery-recipients-unknown": "The cluster has no record of the keys to which its recovery key is encrypted.",
+	}},
 	{"Commands of noded", map[finding.Code]string{
 		"check-sshd":      `The sshd check of "noded check" found a problem, for example that sshd accepts a revoked key.`,
 		"copy":            "This machine is probably a clone, because another machine answers with the same keys at the node's address.",

@@ -150,3 +150,15 @@ func parseWord(word string) (Recipient, error) {
 	}
 	return parseAge(word)
 }
+
+// ListFingerprints returns the fingerprints of keys, or nil if one cannot be read.
+func ListFingerprints(texts ...string) (list []string) {
+	for _, text := range texts {
+		r, err := Parse(text)
+		if err != nil {
+			return nil
+		}
+		list = append(list, r.Fingerprint)
+	}
+	return list
+}

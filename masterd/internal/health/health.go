@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
+	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 )
@@ -53,6 +54,7 @@ type Contact struct {
 	Unstored   string // why it cannot store the map
 	Refusal    string // why its sshd refuses keys of the cluster
 	Denied     string // the people whom its local root denies
+	Readiness  readiness.Node
 
 	Clock clocks.Reading // compared with Facts.Now; zero: not known
 

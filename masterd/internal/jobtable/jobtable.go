@@ -22,6 +22,7 @@ var Table = &engine.Table{
 	WarnOfCommand: func(r *engine.Run, command func() (kind string, body any)) {
 		grantops.WarnOfLostFiles(r, command)
 		accessops.WarnOfMapFormat(r, command)
+		accessops.WarnOfRecoveryKey(r, command)
 	},
 	Settle:       grantops.SettleGrants,
 	Survey:       accessops.SurveyNodes,

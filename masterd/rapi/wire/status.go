@@ -5,6 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/readiness"
 )
 
 // Status is the answer to GET /2/status: the verdict of the status page.
@@ -19,4 +20,6 @@ type Status struct {
 	Healthy    int              `json:"healthy"`              // nodes
 	Remaining  *int             `json:"remaining"`            // entries of the list of remaining access; null: not known
 	Verified   time.Time        `json:"last_verify,omitzero"` // zero: no such job is stored
+	// Readiness has no part in Level. It is nil unless a master of release 0.5.0 or later has answered.
+	Readiness *readiness.Report `json:"readiness,omitempty"`
 }

@@ -100,11 +100,18 @@ func (s KeySet) SplitLines(lines []KeyLine) (ganeti, others []KeyLine) {
 // IsMachineKey reports whether root's ssh on a node offers a key by default.
 func (s KeySet) IsMachineKey(fingerprint string) bool { return s.machine[fingerprint] }
 
-// ListEmergencyKeys returns the fingerprints of the keys by which a person opens a node without Rolekey. The
-// keys of Rolekey's administrators end with a lease, and options may force a command, so neither counts.
+// ListEmergencyKeys returns the fingerprints of the emergency keys that noded has found, except for
+// those of Ganeti and of machines, which only the facts of all nodes show.
 func (s KeySet) ListEmergencyKeys(f Facts) []string {
 	_, kept := s.SplitLines(f.ListKeyLines())
-	return ListFingerprints(slices.DeleteFunc(kept, func(l KeyLine) bool { return l.HasOptions || s.IsMachineKey(l.Fingerprint) }))
+	return ListFingerprints(slices.DeleteFunc(kept, func(l KeyLine) bool { return !f.isEmergencyKey(l) || s.IsMachineKey(l.Fingerprint) }))
+}
+
+func (f Facts) isEmergencyKey(l KeyLine) bool {
+	if f.KeyFiles == nil || f.KeyFiles.Emergency == nil { // noded is stopped, or of an older release
+		return !l.HasOptions
+	}
+	return slices.Contains(f.KeyFiles.Emergency, l.Fingerprint)
 }
 
 // ListFingerprints returns the distinct fingerprints of lines, sorted.

@@ -107,6 +107,8 @@ type KeyFiles struct {
 	Problems []string  `json:"problems"` // why lines may be missing
 	// HasOtherSource says that sshd may accept keys that are in no file, as with AuthorizedKeysCommand.
 	HasOtherSource bool `json:"has_other_source"`
+	// Emergency is as in rpc.LocalRootKeysReply.
+	Emergency []string `json:"emergency,omitzero"`
 }
 
 // ListKeyLines returns the lines that sshd reads for root, and that Rolekey does not manage.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/opcode"
@@ -44,7 +45,8 @@ func (e Ending) formatText(list, all finding.List, reader finding.Reader) (lines
 			p.Text = "after this change, " + p.Text
 		}
 		isNotice := p.Severity.Rank() <= finding.Busy.Rank()
-		limitsResult := p.Code == remaining.CodeNotSearched && !e.Quiet && e.Result != ""
+		isAboutUnknown := p.Code == remaining.CodeNotSearched || p.Code == readiness.CodeRecipientsUnknown
+		limitsResult := isAboutUnknown && !e.Quiet && e.Result != ""
 		add(isNotice && !limitsResult, slices.Insert(reader.FormatLines(p.Finding), 1, formatSubjects(p.late)...)...)
 		isCut = isCut || !isNotice && p.late == nil && exceedsDisplay(p.Finding)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"rolekey/internal/finding"
 	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/pki"
@@ -33,6 +34,15 @@ func adviseAfterRemoval(r *engine.Run, op *adminRequest, hadSSH bool) {
 	if names := listSecrets(s); names != "" && hadSSH {
 		r.ReportWarning("secrets-known", []finding.Subject{{Kind: finding.KindPerson, Name: op.Name, Detail: names}},
 			"whoever had the SSH keys could read the secrets of services", replaceSecrets)
+	}
+}
+
+// WarnOfRecoveryKey says if a command revokes a key that opens the recovery key.
+func WarnOfRecoveryKey(r *engine.Run, command func() (kind string, body any)) {
+	if kind, body := command(); kind == state.KindAdmin || kind == state.KindAdmins {
+		for _, f := range health.WarnOfRecoveryKey(r.State(), r.SimulateCommand(kind, body), r.Now()) {
+			r.Report(f)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@
 rolekey_group: rolekey
 rolekey_deb: ""
 rolekey_package: rolekey
+rolekey_emergency_key: ""
 rolekey_recovery_recipients: []
 rolekey_no_recovery_key: false
 rolekey_init_options: []

@@ -23,6 +23,10 @@ argument_specs:
         description: What apt installs from the repositories of the host. If it is empty, nothing is installed.
         type: str
         default: rolekey
+      rolekey_emergency_key:
+        description: A public SSH key that the role adds to /root/.ssh/authorized_keys on each host. The role never removes one.
+        type: str
+        default: ""
       rolekey_recovery_recipients:
         description: The public keys to which the recovery key of a new cluster is encrypted.
         type: list

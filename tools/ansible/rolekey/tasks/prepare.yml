@@ -61,6 +61,10 @@
       {%- endif -%}
   when: refusal | default('', true) | length > 0
 
+- name: Install the emergency key
+  ansible.builtin.include_tasks: emergency.yml
+  when: rolekey_emergency_key | length > 0
+
 - name: Note that the host is prepared
   ansible.builtin.set_fact:
     _rolekey_self: "{{ _rolekey_found }}"

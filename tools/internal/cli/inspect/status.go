@@ -104,4 +104,5 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	a.PrintData("Candidates:       %d, including the master", s.Candidates)
 	a.PrintData("Remaining access: %s", access)
 	a.PrintData("Last verify:      %s", verified)
+	printReadiness(ctx, a, s.Readiness)
 }

@@ -9,11 +9,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/input/usertext"
+	"rolekey/internal/readiness"
+	"rolekey/internal/slack"
 	"rolekey/masterd/backup"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"
@@ -87,6 +90,10 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 	if err != nil {
 		return err
 	}
+	if about.Note != nil {
+		noteBackup(ctx, a, about.Note)
+		about.Note = nil
+	}
 	if about.Readers == nil {
 		about.Readers = &rpc.BackupReaders{Names: to.ListNames(), Left: []string{}}
 	}
@@ -94,6 +101,18 @@ func writeBackup(ctx context.Context, a *core.App, path string, recipients []str
 		a.PrintNote("Wrote %s.", path)
 	}
 	return printBackup(a, about, path == "-")
+}
+
+// notePatience is how long the command waits for masterd's disk after the backup is complete.
+const notePatience = 2 * time.Second
+
+// noteBackup tells masterd that the backup is stored. The backup is good even if that fails.
+func noteBackup(ctx context.Context, a *core.App, note *readiness.BackupNote) {
+	ctx, cancel := slack.WithTimeout(ctx, notePatience)
+	defer cancel()
+	if err := askMasterd(ctx, a, readiness.NotePath, note, &struct{}{}); err != nil {
+		a.PrintWarning("The backup is complete, but gnt-cluster status may not show it: %v", err)
+	}
 }
 
 // printBackup says what is in a backup, and who can open it. A backup to standard output

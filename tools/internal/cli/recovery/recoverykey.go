@@ -17,6 +17,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/finding"
+	"rolekey/internal/input/recipients"
 	"rolekey/pki"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/core"
@@ -88,7 +89,10 @@ func newRecoveryKey(ctx context.Context, a *core.App, f newKeyFlags, in io.Reade
 	if err != nil {
 		return core.UsageErrorf("%v", err)
 	}
-	next := candmap.Recovery{Threshold: 1, Keys: []candmap.SigningKey{candmap.SigningKey(made.Public)}}
+	next := rpc.RecoveryKeysRequest{
+		Recovery:   candmap.Recovery{Threshold: 1, Keys: []candmap.SigningKey{candmap.SigningKey(made.Public)}},
+		Recipients: recipients.ListFingerprints(to.ListTexts()...),
+	}
 	if _, err := signedRecovery(ctx, a, next, old); err != nil { // before anything is written
 		return err
 	}
@@ -130,11 +134,14 @@ func storeKey(path string, text []byte) error {
 
 // signedRecovery gets from the master the map with the new keys, and signs it with the
 // old ones.
-func signedRecovery(ctx context.Context, a *core.App, next candmap.Recovery, old []ed25519.PrivateKey) (rpc.RecoveryKeysRequest, error) {
+func signedRecovery(ctx context.Context, a *core.App, next rpc.RecoveryKeysRequest, old []ed25519.PrivateKey) (rpc.RecoveryKeysRequest, error) {
 	var offer rpc.RecoveryKeysReply
-	req := rpc.RecoveryKeysRequest{Recovery: next}
+	req := rpc.RecoveryKeysRequest{Recovery: next.Recovery}
 	if err := askMasterd(ctx, a, rpc.LocalRecoveryKeys, req, &offer); err != nil {
 		return req, err
+	}
+	if offer.WantsRecipients {
+		req.Recipients = next.Recipients
 	}
 	sigs, err := signRecovery(offer.Payload, offer.Former, old)
 	req.Payload, req.Issued, req.Signatures = offer.Payload, offer.Issued, sigs
@@ -157,7 +164,7 @@ func askMasterd(ctx context.Context, a *core.App, path string, req, reply any) e
 // changes meanwhile, the map must be made and signed again.
 const offers = 10
 
-func putRecoveryKey(ctx context.Context, a *core.App, next candmap.Recovery, old []ed25519.PrivateKey) error {
+func putRecoveryKey(ctx context.Context, a *core.App, next rpc.RecoveryKeysRequest, old []ed25519.PrivateKey) error {
 	var done rpc.RecoveryKeysReply
 	for try := 1; ; try++ {
 		req, err := signedRecovery(ctx, a, next, old)

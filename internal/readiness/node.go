@@ -1,0 +1,58 @@
+package readiness
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
+)
+
+// NotePath is a path on masterd's unix socket: POST BackupNote. The command that has stored a backup
+// returns the note that came with it, so a backup that did not reach its file is not noted.
+const NotePath = "/local/v1/backup-note"
+
+// MaxNote limits a stored BackupNote, in bytes, so that it fits into an acknowledgement. That is enough
+// for 1400 secrets; with more, the last backup may be unknown.
+const MaxNote = 16 << 10
+
+// Node is what a node tells candidates. A member is nil if the node does not know, or runs a release
+// before 0.5.0.
+type Node struct {
+	HasEmergencyKey *bool       `json:"has_emergency_key,omitempty"`
+	Backup          *BackupNote `json:"backup,omitempty"` // zero: the candidate has noted none
+}
+
+// BackupNote describes a backup. It has no secret.
+type BackupNote struct {
+	Time    time.Time       `json:"time,omitzero"`
+	Version cluster.Version `json:"version,omitzero"` // of its newest map
+	Index   uint64          `json:"index,omitempty"`  // in raft's log
+	// Keys has the first KeyIDSize bytes of a digest for each CA, each secret and the recovery key.
+	Keys []byte `json:"keys,omitempty"`
+}
+
+// KeyIDSize is the size of each entry in BackupNote.Keys.
+const KeyIDSize = 8
+
+// ReadNote returns Node.Backup from a candidate's file.
+func ReadNote(path string) *BackupNote {
+	var note BackupNote
+	text, err := atomicfile.ReadPlain(path, MaxNote)
+	if errors.Is(err, fs.ErrNotExist) {
+		return &note
+	}
+	if err != nil || json.Unmarshal(text, &note) != nil || !note.IsValid() {
+		return nil
+	}
+	note.Time = note.Time.UTC()
+	return &note
+}
+
+// IsValid reports whether the note describes a backup, and can be encoded again.
+func (n *BackupNote) IsValid() bool {
+	_, err := n.Time.UTC().MarshalText()
+	return err == nil && !n.Time.IsZero() && !n.Version.IsZero() && len(n.Keys) <= MaxNote
+}

@@ -1,0 +1,128 @@
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/readiness"
+	"rolekey/masterd/state"
+)
+
+// manyAuthorityChanges leaves time for a new backup before candmap.MaxChain is reached.
+const manyAuthorityChanges = candmap.MaxChain / 2
+
+var keyKindNames = map[readiness.KeyKind]string{
+	readiness.KindClusterCA: "the cluster's CA", readiness.KindServiceCA: "a CA for services",
+	readiness.KindSecret: "a secret", readiness.KindRecoveryKey: "the recovery key",
+}
+
+// keyID identifies something that a backup should have. Dates would not do, since clocks may be wrong.
+type keyID struct {
+	kind readiness.KeyKind
+	id   string
+}
+
+func listKeyIDs(s *state.State) (list []keyID) {
+	add := func(kind readiness.KeyKind, public []byte) {
+		digest := cluster.DigestOf(public)
+		list = append(list, keyID{kind, string(digest[:readiness.KeyIDSize])})
+	}
+	add(readiness.KindClusterCA, s.CA.Cert)
+	if s.CA.Next != nil {
+		add(readiness.KindClusterCA, s.CA.Next.Cert)
+	}
+	g := cmp.Or(s.Grants, &state.Grants{})
+	for _, a := range g.Authorities {
+		for _, root := range a.Roots {
+			add(readiness.KindServiceCA, root.Cert)
+		}
+	}
+	for _, v := range g.Values {
+		if v.Kind == state.ValueSecret {
+			add(readiness.KindSecret, v.Digest[:])
+		}
+	}
+	add(readiness.KindRecoveryKey, slices.Concat(s.Recovery.Keys...))
+	return list
+}
+
+// DescribeBackup returns the note for a backup of a state, whose newest signed map has this version.
+func DescribeBackup(s *state.State, version cluster.Version, index uint64, now time.Time) *readiness.BackupNote {
+	note := &readiness.BackupNote{Time: candmap.Stamp(now), Version: version, Index: index}
+	for _, k := range listKeyIDs(s) {
+		note.Keys = append(note.Keys, k.id...)
+	}
+	return note
+}
+
+func assessBackup(s *state.State, nodes map[cluster.NodeID]readiness.Node) (b readiness.Backup) {
+	var last *readiness.BackupNote
+	for _, n := range s.Candidates() {
+		switch note := nodes[n.UUID].Backup; {
+		case note != nil && note.Version.IsZero():
+		case note == nil || !note.IsValid() || note.Version.Newer(s.Head().Version):
+			b.UnknownOn = append(b.UnknownOn, n.Name)
+		case last == nil || cmp.Or(note.Version.Compare(last.Version), cmp.Compare(note.Index, last.Index), note.Time.Compare(last.Time)) > 0:
+			last, b.Time, b.Node = note, note.Time.UTC(), n.Name
+		}
+	}
+	if last != nil {
+		b.Newer = listNewerKinds(s, last)
+		b.AuthorityChanges = len(slices.DeleteFunc(s.After(last.Version), func(e state.ChainEntry) bool { return !e.Authority }))
+	}
+	// Older releases note nothing, and a recovery discards the notes of the lost candidates.
+	hasAllNotes := s.Cluster.FirstLevel >= state.LevelReadiness && s.Head().Version.Epoch == 1
+	switch {
+	case last != nil && len(b.Newer) == 0 && b.AuthorityChanges < manyAuthorityChanges:
+		b.State = readiness.Current
+	case len(b.UnknownOn) > 0, last == nil && !hasAllNotes:
+		b.State = readiness.Unknown
+	case last == nil:
+		b.State = readiness.None
+	default:
+		b.State = readiness.Outdated
+	}
+	return b
+}
+
+func listNewerKinds(s *state.State, note *readiness.BackupNote) (kinds []readiness.KeyKind) {
+	saved := map[string]bool{}
+	for id := range slices.Chunk(note.Keys, readiness.KeyIDSize) {
+		saved[string(id)] = true
+	}
+	for _, k := range listKeyIDs(s) {
+		if !saved[k.id] {
+			kinds = append(kinds, k.kind)
+		}
+	}
+	return slices.Compact(kinds)
+}
+
+func listBackupNotices(s *state.State, b readiness.Backup) (list finding.List) {
+	remedy := finding.RunOnNode(s.NameOf(s.Master), "gnt-cluster backup FILE --recipient KEY")
+	switch {
+	case b.State == readiness.None:
+		return finding.List{makeNotice("backup-missing", nil, "no master candidate has a record of a backup", remedy)}
+	case b.Time.IsZero():
+		return finding.List{makeNotice("backup-unknown", nil, "it is unknown whether there is a backup", remedy)}
+	}
+	last := "the last known backup (" + b.Time.Format(time.RFC3339) + ")"
+	var names []string
+	for _, kind := range b.Newer {
+		names = append(names, keyKindNames[kind])
+	}
+	if len(names) > 0 {
+		list = append(list, makeNotice("backup-outdated", nil, last+" is older than "+strings.Join(names, " and "), remedy))
+	}
+	if b.AuthorityChanges >= manyAuthorityChanges {
+		text := fmt.Sprintf("the voters or their keys have changed %d times since %s, and a restore follows fewer than %d such changes", b.AuthorityChanges, last, candmap.MaxChain)
+		list = append(list, makeNotice("backup-far-behind", nil, text, remedy))
+	}
+	return list
+}

@@ -1,0 +1,78 @@
+package health
+
+import (
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/readiness"
+	"rolekey/masterd/state"
+)
+
+// AssessReadiness says how well the cluster is prepared for an emergency, from the state and the
+// nodes that answer. Status and verify both show it. It has no part in the level of health.
+func AssessReadiness(s *state.State, nodes map[cluster.NodeID]readiness.Node, now time.Time) readiness.Report {
+	r := readiness.Report{
+		Backup: assessBackup(s, nodes), EmergencyKey: assessEmergencyKey(s, nodes), Voters: len(s.Voters()), RecoveryKey: assessRecoveryKey(s, now),
+	}
+	r.Notices = append(finding.List{}, listBackupNotices(s, r.Backup)...)
+	if k := r.EmergencyKey; k != nil && len(k.MissingOn) > 0 {
+		r.Notices = append(r.Notices, makeNotice("no-emergency-key", finding.About(finding.KindNode, k.MissingOn...), "root has no emergency key",
+			finding.RunOnWorkstation("ssh-copy-id -f -i ~/.ssh/emergency.pub root@NODE")))
+	}
+	if r.Voters == 1 {
+		r.Notices = append(r.Notices, describeSingleVoter(s))
+	}
+	r.Notices = append(r.Notices, listRecoveryNotices(s, r.RecoveryKey)...)
+	return r
+}
+
+// AssessReadiness returns the readiness by the nodes' last answers.
+func (f *Facts) AssessReadiness() readiness.Report {
+	nodes := make(map[cluster.NodeID]readiness.Node, len(f.Contacts))
+	for id, c := range f.Contacts {
+		if !c.Failed {
+			nodes[id] = c.Readiness
+		}
+	}
+	return AssessReadiness(f.State, nodes, f.Now)
+}
+
+func makeNotice(code finding.Code, about []finding.Subject, text string, remedies ...finding.Remedy) finding.Finding {
+	return finding.Finding{Code: code, Severity: finding.OK, Advisory: true, Subjects: about, Text: text, Remedies: remedies}
+}
+
+func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node) *readiness.EmergencyKey {
+	if !s.Params.SSHSetup {
+		return nil
+	}
+	k := &readiness.EmergencyKey{MissingOn: []cluster.Name{}, UnknownOn: []cluster.Name{}}
+	for _, n := range s.SortedNodes() {
+		if has := nodes[n.UUID].HasEmergencyKey; has == nil || n.Flags.Offline {
+			k.UnknownOn = append(k.UnknownOn, n.Name)
+		} else if !*has {
+			k.MissingOn = append(k.MissingOn, n.Name)
+		}
+	}
+	return k
+}
+
+func describeSingleVoter(s *state.State) finding.Finding {
+	const enough = 3
+	then := "only the recovery key can make another node master"
+	switch {
+	case len(s.Candidates()) == 1:
+		then = "the cluster must be restored from a backup"
+	case s.Recovery.Threshold == 0:
+		then = "no other node can become master, because there is no recovery key"
+	}
+	const condition = "until there are three master candidates"
+	remedy := finding.RunInCluster("gnt-node promote NODE").WithCondition(condition)
+	switch {
+	case len(s.Nodes) < enough:
+		remedy = finding.RunInCluster("gnt-node add NAME").WithCondition(condition)
+	case len(s.Candidates()) >= enough:
+		remedy = finding.GiveAdvice("make sure that three master candidates run and are unlocked; they then get their votes automatically")
+	}
+	return makeNotice("single-voter", nil, "only one node votes: if it is lost, "+then, remedy)
+}

@@ -1,0 +1,128 @@
+package health
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/readiness"
+	"rolekey/masterd/state"
+)
+
+func assessRecoveryKey(s *state.State, now time.Time) readiness.RecoveryKey {
+	if len(s.Recovery.Keys) == 0 {
+		return readiness.RecoveryKey{State: readiness.None}
+	}
+	recorded := s.ListRecoveryRecipients()
+	if len(recorded) == 0 {
+		return readiness.RecoveryKey{State: readiness.Unknown}
+	}
+	k := readiness.RecoveryKey{State: readiness.Current}
+	owners := map[string]string{}
+	for _, a := range s.Admins {
+		for _, fingerprint := range a.ListFingerprints() {
+			if !a.Expired(now) {
+				owners[fingerprint] = a.Name
+			}
+		}
+	}
+	for _, to := range recorded {
+		r := readiness.Recipient{Fingerprint: to.Fingerprint, Person: owners[to.Fingerprint]}
+		if r.Person == "" && to.Person != "" {
+			r.Person, r.Revoked, k.State = to.Person, true, readiness.Outdated
+		}
+		k.Recipients = append(k.Recipients, r)
+	}
+	return k
+}
+
+const newRecoveryKey = "gnt-cluster recovery-key new --recovery-recipient KEY"
+
+func adviseNewRecoveryKey(s *state.State) finding.Remedy {
+	return finding.RunOnNode(s.NameOf(s.Master), newRecoveryKey+" --recovery-key FILE --identity FILE")
+}
+
+func listRecoveryNotices(s *state.State, k readiness.RecoveryKey) finding.List {
+	switch k.State {
+	case readiness.None:
+		return finding.List{makeNotice("no-recovery-key", nil, "the cluster has no recovery key", finding.RunOnNode(s.NameOf(s.Master), newRecoveryKey))}
+	case readiness.Unknown:
+		return finding.List{makeNotice(readiness.CodeRecipientsUnknown, nil, "it is unknown who can open the recovery key", adviseRecording(s))}
+	case readiness.Outdated:
+		return finding.List{describeRevokedRecipients(s, k, "a revoked key")}
+	}
+	return nil
+}
+
+func adviseRecording(s *state.State) finding.Remedy {
+	if s.FeatureLevel < state.LevelReadiness {
+		return adviseNewRecoveryKey(s).WithCondition("to replace it when the upgrade is complete")
+	}
+	return adviseNewRecoveryKey(s).WithCondition("to replace it")
+}
+
+// describeRevokedRecipients names the owners of the revoked keys, and says whether another key is left.
+func describeRevokedRecipients(s *state.State, k readiness.RecoveryKey, what string) finding.Finding {
+	var about []finding.Subject
+	for _, r := range k.Recipients {
+		if r.Revoked {
+			about = append(about, finding.Subject{Kind: finding.KindPerson, Name: r.Person, Detail: r.Fingerprint})
+		}
+	}
+	others, condition := "so can another key", "to replace the recovery key"
+	if len(about) == len(k.Recipients) {
+		others, condition = "no other key can", condition+", which needs that private key once more"
+	}
+	return makeNotice("recovery-recipient-revoked", about, what+" can open the recovery key, and "+others, adviseNewRecoveryKey(s).WithCondition(condition))
+}
+
+// WarnOfRecoveryKey says whether a change revokes a key that opens the recovery key, at once or by an
+// expiry. The findings are advisory.
+func WarnOfRecoveryKey(before, after *state.State, now time.Time) finding.List {
+	k, ending := assessRecoveryKey(after, now), listEndingKeys(before, after)
+	if k.State == readiness.Unknown && len(ending) > 0 {
+		return finding.List{makeNotice(readiness.CodeRecipientsUnknown, nil, "it is unknown whether a key that loses its access can open the recovery key",
+			adviseNewRecoveryKey(after).WithCondition("if it can"))}
+	}
+	isAffected := false
+	for i, r := range k.Recipients {
+		if person, ok := ending[r.Fingerprint]; ok {
+			k.Recipients[i].Person, k.Recipients[i].Revoked, isAffected = person, true, true
+		}
+	}
+	if !isAffected {
+		return nil
+	}
+	f := describeRevokedRecipients(after, k, "a key that loses its access")
+	f.Severity = finding.Warning
+	return finding.List{f}
+}
+
+// listEndingKeys returns the owners, by fingerprint, of the keys that a change removes or lets expire
+// sooner. A key that only moves to another name does not end.
+func listEndingKeys(before, after *state.State) map[string]string {
+	ending := map[string]string{}
+	for _, was := range before.Admins {
+		lost := state.Admin{SSH: slices.Clone(was.SSH), Recipient: was.Recipient}
+		for _, is := range after.Admins {
+			if endsSooner := !is.Until.IsZero() && (was.Until.IsZero() || is.Until.Before(was.Until)); endsSooner {
+				continue
+			}
+			lost.SSH = slices.DeleteFunc(lost.SSH, func(k cluster.SSHKey) bool { return slices.ContainsFunc(is.SSH, k.Equal) })
+			if is.Recipient == was.Recipient || is.Name == was.Name && haveSameRecipient(was, is) {
+				lost.Recipient = ""
+			}
+		}
+		for _, fingerprint := range lost.ListFingerprints() {
+			ending[fingerprint] = was.Name
+		}
+	}
+	return ending
+}
+
+// haveSameRecipient compares fingerprints, because the text of an OpenPGP key changes with its expiry.
+func haveSameRecipient(a, b state.Admin) bool {
+	a.SSH, b.SSH = nil, nil
+	return slices.Equal(a.ListFingerprints(), b.ListFingerprints())
+}

@@ -1,0 +1,74 @@
+package state
+
+import (
+	"slices"
+
+	"rolekey/internal/input/recipients"
+)
+
+// maxRecipientFingerprint limits the fingerprint of a recipient key, in bytes.
+const maxRecipientFingerprint = 256
+
+// RecoveryRecipients records the keys to which a recovery key was encrypted.
+type RecoveryRecipients struct {
+	Of   string              `json:"of"` // identifies the recovery key, which a recovery may replace
+	Keys []RecoveryRecipient `json:"keys"`
+}
+
+// RecoveryRecipient is a key that opens the recovery key.
+type RecoveryRecipient struct {
+	Fingerprint string `json:"fingerprint"`
+	Person      string `json:"person,omitempty"` // the last administrator who had it
+}
+
+// ListRecoveryRecipients returns the keys that open the present recovery key; none if they are unknown.
+func (s *State) ListRecoveryRecipients() []RecoveryRecipient {
+	if s.RecoveryRecipients.Of != identifyRecovery(s.Recovery) {
+		return nil
+	}
+	return s.RecoveryRecipients.Keys
+}
+
+// ListFingerprints returns the fingerprints of the person's SSH keys and recipient key.
+func (a *Admin) ListFingerprints() (list []string) {
+	for _, k := range a.SSH {
+		list = append(list, k.Fingerprint())
+	}
+	if a.Recipient != "" {
+		list = append(list, recipients.ListFingerprints(a.Recipient)...)
+	}
+	return list
+}
+
+func (d *draft) setRecoveryRecipients(fingerprints []string) error {
+	if d.RecoveryRecipients = (RecoveryRecipients{}); len(fingerprints) == 0 {
+		return nil
+	}
+	isBad := func(text string) bool { return text == "" || len(text) > maxRecipientFingerprint }
+	if len(fingerprints) > recipients.MaxKeys || slices.ContainsFunc(fingerprints, isBad) {
+		return badFormat("a recovery key has at most %d recipients, with fingerprints of 1 to %d bytes", recipients.MaxKeys, maxRecipientFingerprint)
+	}
+	d.RecoveryRecipients.Of = identifyRecovery(d.Recovery)
+	for _, text := range fingerprints {
+		d.RecoveryRecipients.Keys = append(d.RecoveryRecipients.Keys, RecoveryRecipient{Fingerprint: text})
+	}
+	for _, a := range d.Admins {
+		d.recordRecipientOwner(&a)
+	}
+	return nil
+}
+
+// recordRecipientOwner notes which recipients are keys of a person, who may be nil. The note outlasts
+// the person's removal, and the record of revocations.
+func (d *draft) recordRecipientOwner(a *Admin) {
+	if a == nil || len(d.RecoveryRecipients.Keys) == 0 {
+		return
+	}
+	keys, own := slices.Clone(d.RecoveryRecipients.Keys), a.ListFingerprints()
+	for i, k := range keys {
+		if slices.Contains(own, k.Fingerprint) {
+			keys[i].Person = a.Name
+		}
+	}
+	d.RecoveryRecipients.Keys = keys
+}

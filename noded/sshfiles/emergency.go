@@ -1,0 +1,53 @@
+package sshfiles
+
+import (
+	"context"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/noded/sshd"
+	"rolekey/sshkeys"
+)
+
+// ListEmergencyKeys returns the fingerprints of the keys that open the account without Rolekey, by
+// sshd's configuration. isCertain is false if an unreadable file may have the only one, or if the
+// running sshd may read only an earlier file that has none.
+func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fingerprints []string, isCertain bool) {
+	fingerprints, isCertain = []string{}, true
+	for _, path := range set.Reads() {
+		found, err := f.readEmergencyKeys(set, path)
+		fingerprints, isCertain = append(fingerprints, found...), isCertain && err == nil
+	}
+	if len(fingerprints) == 0 {
+		return fingerprints, isCertain
+	}
+	earlier := slices.DeleteFunc(f.listEarlier(set), func(path string) bool {
+		found, _ := f.readEmergencyKeys(set, path) // an unreadable file has none
+		return len(found) > 0 || !f.hasBlock(path)
+	})
+	return fingerprints, len(f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)) == len(earlier)
+}
+
+func (f *Files) readEmergencyKeys(set *sshd.Settings, path string) (fingerprints []string, err error) {
+	text, err := readKeys(path)
+	if err != nil || set.File(path).Fit() != nil {
+		return nil, err
+	}
+	for _, k := range sshkeys.UnrestrictedKeys(text) {
+		if f.isAccepted(k) {
+			fingerprints = append(fingerprints, k.Fingerprint())
+		}
+	}
+	return fingerprints, nil
+}
+
+// hasOwnKey reports whether an emergency key surely opens the account.
+func (f *Files) hasOwnKey(ctx context.Context, set *sshd.Settings) bool {
+	keys, isCertain := f.ListEmergencyKeys(ctx, set)
+	return isCertain && len(keys) > 0
+}
+
+// isAccepted reports whether sshd accepts a key, whichever of its Match lines apply.
+func (f *Files) isAccepted(k cluster.SSHKey) bool {
+	return !slices.ContainsFunc(f.cfg.SSHD.Questions(), func(q sshd.Question) bool { return !q.Answer.AcceptsKey(k) })
+}

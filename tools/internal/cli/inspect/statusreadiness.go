@@ -1,0 +1,73 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/readiness"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// printReadiness prints the last part of the status. r is nil if the master runs an older release.
+func printReadiness(ctx context.Context, a *core.App, r *readiness.Report) {
+	a.PrintData("")
+	if r == nil {
+		a.PrintData("Readiness:        unknown; the master runs an older release")
+		return
+	}
+	a.PrintData("Last backup:      %s", describeBackup(r.Backup))
+	if r.EmergencyKey != nil {
+		a.PrintData("Emergency key:    %s", describeEmergencyKey(r.EmergencyKey))
+	}
+	a.PrintData("Voters:           %d", r.Voters)
+	a.PrintData("Recovery key:     %s", describeRecoveryKey(r.RecoveryKey))
+	a.PrintFindings(ctx, a.Out, r.Notices)
+}
+
+func describeBackup(b readiness.Backup) string {
+	switch {
+	case b.State == readiness.None:
+		return "none recorded"
+	case b.Time.IsZero():
+		return "unknown"
+	}
+	text := output.FormatTime(b.Time)
+	if b.State != readiness.Current {
+		text += ", outdated"
+	}
+	return strings.Join(appendNodes([]string{text}, "unknown", b.UnknownOn), "; ")
+}
+
+func describeEmergencyKey(k *readiness.EmergencyKey) string {
+	parts := appendNodes(appendNodes(nil, "missing", k.MissingOn), "unknown", k.UnknownOn)
+	return cmp.Or(strings.Join(parts, "; "), "on all nodes")
+}
+
+func appendNodes(parts []string, what string, nodes []cluster.Name) []string {
+	switch len(nodes) {
+	case 0:
+		return parts
+	case 1:
+		return append(parts, fmt.Sprintf("%s on %s", what, nodes[0]))
+	}
+	return append(parts, fmt.Sprintf("%s on %d nodes", what, len(nodes)))
+}
+
+func describeRecoveryKey(k readiness.RecoveryKey) string {
+	if k.State == readiness.None {
+		return "none"
+	}
+	var names []string
+	for _, r := range k.Recipients {
+		name := cmp.Or(r.Person, r.Fingerprint, "a hidden key")
+		if r.Revoked {
+			name += " (revoked)"
+		}
+		names = append(names, name)
+	}
+	return "encrypted to " + cmp.Or(strings.Join(names, ", "), "unknown keys")
+}
