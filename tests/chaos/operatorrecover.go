@@ -14,8 +14,8 @@ import (
 	"rolekey/tests/chaos/judge"
 )
 
-// prepareLoss brings the cluster to three voters and no fault, with the person in it.
-func (o *operator) prepareLoss(ctx context.Context, person string) error {
+// prepareLoss brings the cluster to three voters and no fault, with the event's person in it.
+func (o *operator) prepareLoss(ctx context.Context, e Event) error {
 	if err := o.mendAll(ctx); err != nil {
 		return err
 	}
@@ -27,20 +27,24 @@ func (o *operator) prepareLoss(ctx context.Context, person string) error {
 	if o.countNodes(o.isCandidate) < scriptPool {
 		return errLeftOut
 	}
-	if err := o.ensurePresent(ctx, person); err != nil {
+	if err := o.ensurePresent(ctx, e.Person); err != nil {
 		return err
+	}
+	awaited := []pending.Kind{pending.Isolation}
+	if e.Kind != RestoreWithMaps { // only current maps have the keys of a renewal
+		awaited = append(awaited, pending.Job, pending.Lock, pending.Certificates)
 	}
 	return o.within(recovery, func() error {
 		if o.countNodes(o.isVoter) < scriptPool {
 			return errors.New("fewer than three nodes vote")
 		}
-		return errors.Join(o.checkNoRenewalOrIsolation(ctx), o.world.Check())
+		return errors.Join(o.checkNotPending(ctx, awaited), o.world.Check())
 	})
 }
 
-// checkNoRenewalOrIsolation returns an error while the master has such work left. If a recovery interrupts
+// checkNotPending returns an error while the master has such work left. If a recovery interrupts
 // it, root must add or isolate nodes again, which the operator does not do.
-func (o *operator) checkNoRenewalOrIsolation(ctx context.Context) error {
+func (o *operator) checkNotPending(ctx context.Context, kinds []pending.Kind) error {
 	master, err := o.findMaster(ctx)
 	if err != nil {
 		return err
@@ -52,7 +56,7 @@ func (o *operator) checkNoRenewalOrIsolation(ctx context.Context) error {
 		return err
 	}
 	for _, w := range reply.Pending {
-		if slices.Contains([]pending.Kind{pending.Job, pending.Lock, pending.Certificates, pending.Isolation}, w.Kind) {
+		if slices.Contains(kinds, w.Kind) {
 			return fmt.Errorf("the master has pending work: %s", w.Kind)
 		}
 	}
@@ -70,7 +74,7 @@ func (o *operator) cutOff(node int) error {
 // recoverCluster removes a person, and recovers the cluster on a voter that is cut off. On the minority
 // side, that voter has not heard of the removal.
 func (o *operator) recoverCluster(ctx context.Context, e Event) error {
-	if err := o.prepareLoss(ctx, e.Person); err != nil {
+	if err := o.prepareLoss(ctx, e); err != nil {
 		return err
 	}
 	node := o.findNode(e.Node, func(n int) bool { return o.isVoter(n) && o.isStandby(n) })
@@ -96,7 +100,7 @@ func (o *operator) recoverCluster(ctx context.Context, e Event) error {
 
 // restoreCluster makes a backup, removes a person, and restores the backup on a node that is cut off.
 func (o *operator) restoreCluster(ctx context.Context, e Event) error {
-	if err := o.prepareLoss(ctx, e.Person); err != nil {
+	if err := o.prepareLoss(ctx, e); err != nil {
 		return err
 	}
 	if len(o.scopes) > 0 {

@@ -155,7 +155,20 @@ func (c *lab) backUp(name string) string {
 func (c *lab) restore(backup, digest string) {
 	c.t.Helper()
 	c.wants("gnt-cluster", "backup", "--verify", backup, "--identity", c.person.identityFile)
-	for _, node := range c.names() {
+	c.loseNodes(c.names()...)
+	c.await("restore", func() error {
+		_, err := c.on("node1", "gnt-cluster", "restore", backup, "--identity", c.person.identityFile, "--no-recovery-key", "--node-name", "node1.example", "--yes-do-it")
+		return c.failIfRefused(committed(err))
+	})
+	c.shows("gnt-cluster admin list --json", digest)
+	c.shows("gnt-node list", "node2", "node3", "node4")
+	c.checkFurniture("node1")
+}
+
+// loseNodes stops nodes, and starts node1, which is one of them, without its data.
+func (c *lab) loseNodes(nodes ...string) {
+	c.t.Helper()
+	for _, node := range nodes {
 		c.must("stop", node)
 	}
 	for _, lost := range []string{"node", "map", "ssh", "grants", "masterd"} {
@@ -166,11 +179,4 @@ func (c *lab) restore(backup, digest string) {
 	}
 	c.remove("node1", "root/.ssh/authorized_keys")
 	c.must("start", "node1")
-	c.await("restore", func() error {
-		_, err := c.on("node1", "gnt-cluster", "restore", backup, "--identity", c.person.identityFile, "--no-recovery-key", "--node-name", "node1.example", "--yes-do-it")
-		return c.failIfRefused(committed(err))
-	})
-	c.shows("gnt-cluster admin list --json", digest)
-	c.shows("gnt-node list", "node2", "node3", "node4")
-	c.checkFurniture("node1")
 }

@@ -38,6 +38,13 @@ type lab struct {
 // up brings a cluster of a release up; the zero Release stands for this checkout.
 func up(t *testing.T, from Release, nodes int) *lab {
 	t.Helper()
+	c := prepareLab(t, from, nodes)
+	c.bringUp()
+	return c
+}
+
+func prepareLab(t *testing.T, from Release, nodes int) *lab {
+	t.Helper()
 	suite.Require(t, suite.Slow)
 	checkout.RequireSSHD(t)
 	t.Parallel()
@@ -56,7 +63,6 @@ func up(t *testing.T, from Release, nodes int) *lab {
 	c.dir, c.wrap = filepath.Join(base, "c"), filepath.Join(base, "bin")
 	c.person = c.newPerson()
 	c.writeWrappers()
-	c.bringUp()
 	return c
 }
 
@@ -88,9 +94,10 @@ func (c *lab) writeWrappers() {
 	}
 }
 
-func (c *lab) bringUp() {
+func (c *lab) bringUp(more ...string) {
 	c.t.Helper()
-	out, err := c.run("up", "--nodes", fmt.Sprint(c.nodes), "--candidate-pool-size", "3", "--map-lease", "10s", "--bin", c.wrap, "--dir", c.dir)
+	args := []string{"up", "--nodes", fmt.Sprint(c.nodes), "--candidate-pool-size", "3", "--map-lease", "10s", "--bin", c.wrap, "--dir", c.dir}
+	out, err := c.run(append(args, more...)...)
 	if err != nil {
 		c.t.Fatalf("bring the cluster up: %v\n%s", err, out)
 	}
