@@ -105,3 +105,10 @@ func TestRemovalsMachines(t *testing.T) {
 		return Play(t.Context(), p, NewScript(p, 25), startMachineSite(t, ""))
 	})
 }
+
+// TestRestoreAfterAutolockVirtual restores with current maps, without waiting for the renewals of autolock.
+func TestRestoreAfterAutolockVirtual(t *testing.T) {
+	suite.Require(t, suite.Systems)
+	r, err := playVirtual(t, newScriptPlan(1), Script{Events: []Event{{Kind: Autolock}, {Kind: RestoreWithMaps, Person: "bob", Node: standby}}})
+	judgeScript(t, r, err)
+}
