@@ -72,7 +72,7 @@ func (c calls) Outsider(s *state.State) (verify.Outsider, error) {
 	client, err := rpc.NewClient(rpc.ClientConfig{
 		Certificate: func() (*tls.Certificate, error) { return &shown, nil },
 		Roots:       c.self.Roots.Load, View: c.view, Hints: c.d.noded.Hints,
-		LocalAddr: cfg.bindAddress(), Dial: cfg.Dial, Log: c.log, NoSecrets: true,
+		LocalAddr: cfg.bindAddress(), Dial: cfg.Dial, Log: c.log, Now: cfg.Now, NoSecrets: true,
 	})
 	if err != nil {
 		return nil, err

@@ -219,7 +219,7 @@ func (m *member) newReach(hints *news.Hints) *reach.Reach {
 		Stranger: func() (*rpc.Client, error) {
 			return rpc.NewClient(rpc.ClientConfig{
 				Roots: m.certs.Roots, View: m.view, Hints: hints.Of, LocalAddr: m.cfg.bindAddress(), Dial: m.cfg.Dial, Log: m.log,
-				NoSecrets: true,
+				Now: m.cfg.now, NoSecrets: true,
 			})
 		},
 	})
