@@ -142,8 +142,13 @@ func (in *breakIn) isAccepted(options string) bool {
 // the key of a candidate.
 func (w *world) canLogIn(key, node string) bool {
 	w.t.Helper()
+	return w.canLogInFrom("node4", key, node)
+}
+
+func (w *world) canLogInFrom(from, key, node string) bool {
+	w.t.Helper()
 	n := w.findNode(node)
-	r, err := w.Sh(w.ctx, "node4", "ssh", "-F", "/dev/null", "-o", "BatchMode=yes", "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no",
+	r, err := w.Sh(w.ctx, from, "ssh", "-b", w.findNode(from).Address, "-F", "/dev/null", "-o", "BatchMode=yes", "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no",
 		"-o", "UserKnownHostsFile=/dev/null", "-i", key, "-p", fmt.Sprint(n.SSHPort), "-l", n.User, n.Address, "true")
 	if err != nil || r.Code != 0 && !strings.Contains(r.Stderr, "Permission denied") {
 		w.t.Fatalf("login to %s: %v: %s", node, err, r.Stderr)

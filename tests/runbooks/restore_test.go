@@ -1,29 +1,59 @@
 package runbooks
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"filippo.io/age"
 
+	"rolekey/candmap"
 	"rolekey/internal/testing/lab"
+	"rolekey/tests/kit"
 )
 
 // withBackup returns a cluster with a recovery key. root's home on node1 contains a
 // backup, the identity and the recovery key.
 func withBackup(t *testing.T, nodes int) *world {
 	t.Helper()
+	w := withRecoveryKey(t, nodes, 3)
+	w.makeBackup()
+	return w
+}
+
+// withRecoveryKey is withBackup without the backup.
+func withRecoveryKey(t *testing.T, nodes, candidates int) *world {
+	t.Helper()
 	id, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := up(t, lab.Config{Nodes: nodes, CandidatePoolSize: 3, InitArgs: []string{"--recovery-recipient", id.Recipient().String()}})
+	w := up(t, lab.Config{Nodes: nodes, CandidatePoolSize: candidates, InitArgs: []string{"--recovery-recipient", id.Recipient().String()}})
 	w.bringKeys("node1", "node1", id)
-	w.must1(w.Must(w.ctx, 0, "node1", "bash", "-c", "gnt-cluster backup ~/cluster.backup --recipient "+id.Recipient().String()))
 	return w
+}
+
+func (w *world) makeBackup() {
+	w.t.Helper()
+	w.runShell("node1", "gnt-cluster backup ~/cluster.backup --recipient $(age-keygen -y ~/age.key)")
+}
+
+// runShell runs a script that must succeed, and returns its output.
+func (w *world) runShell(node, script string) string {
+	w.t.Helper()
+	return w.must1(w.Must(w.ctx, 0, node, "bash", "-ec", script)).Stdout
+}
+
+// makeSpare turns a node into a machine that is in no cluster.
+func (w *world) makeSpare(node string) {
+	w.t.Helper()
+	w.runShell("node1", "gnt-node remove "+node)
+	w.runShell(node, "noded leave --yes")
 }
 
 // loseCandidates replaces the machines of nodes 1 to 3 with new ones.
@@ -38,6 +68,23 @@ func (w *world) loseCandidates() {
 	}
 }
 
+// awaitStoredRoster waits until a node has written the roster of its map, which it does a moment later.
+func (w *world) awaitStoredRoster(node string) {
+	w.t.Helper()
+	n := w.findNode(node)
+	w.await("the roster on the disk of "+node, true, func() error {
+		env, err := kit.CurrentMap(n)
+		w.must(err)
+		m, err := candmap.DecodeMap(env.Payload)
+		w.must(err)
+		saved, err := candmap.OpenFileStore(filepath.Join(n.Root, "var/lib/rolekey/map")).Load()
+		if err == nil && saved.Roster != m.Roster {
+			err = errors.New("it is that of an earlier map")
+		}
+		return err
+	})
+}
+
 func (w *world) epoch(want uint64) {
 	w.t.Helper()
 	m, err := w.ReadMap(w.ctx, "node1")
@@ -48,13 +95,80 @@ func (w *world) epoch(want uint64) {
 }
 
 // TestAllCandidatesLost: the regular node4 still runs, and follows the restored cluster
-// by itself.
+// by itself. The recovery key was replaced after the backup, and the new one restores it.
 func TestAllCandidatesLost(t *testing.T) {
 	w := withBackup(t, 4)
+	w.runShell("node1", "age-keygen -y ~/age.key >~/new.pub")
+	w.follow("new recovery key")
+	w.runShell("node1", "mv ~/new-recovery.age ~/recovery.age")
 	w.loseCandidates()
+	w.awaitStoredRoster("node4")
 	w.follow("all candidates lost")
 	w.healthy(4)
 	w.epoch(2)
+	w.checkUnconfirmed(false)
+}
+
+// TestG4SurvivorFoundLater: node4 joined after the backup, and is off during the restore. Only it knows
+// that bob and carol were removed. The review catches bob, and node4's maps catch both.
+func TestG4SurvivorFoundLater(t *testing.T) {
+	w := withRecoveryKey(t, 4, 3)
+	w.makeSpare("node4")
+	alice, bob, carol := w.hire("alice"), w.hire("bob"), w.hire("carol")
+	w.makeBackup()
+	w.must(w.do(kit.Step{Where: "admin", Command: "ssh master 'gnt-node add node4.example' | ssh node4 'noded join -'"}))
+	w.runShell("node1", "gnt-cluster admin remove bob; gnt-cluster admin remove carol")
+	w.must(w.Stop(w.ctx, "node4"))
+	w.loseCandidates()
+
+	w.restoreWithoutSurvivor()
+	w.checkUnconfirmed(true)
+	w.runSteps(readSteps(t, "If no node confirmed the map"), pause{"dismiss ID", w.findDismissal})
+	w.checkUnconfirmed(false)
+	w.must(w.Start(w.ctx, "node4"))
+	if w.canLogIn(bob, "node1") || !w.canLogIn(carol, "node1") {
+		t.Error("after the review, carol must have access, and bob none")
+	}
+
+	w.runSteps(readSteps(t, "If you find a survivor later"))
+	w.follow("all candidates lost")
+	w.healthy(4)
+	w.checkUnconfirmed(false)
+	w.opens(alice, true)
+	w.opens(bob, false)
+	w.opens(carol, false)
+}
+
+// restoreWithoutSurvivor follows the runbook without the parts that need node4.
+func (w *world) restoreWithoutSurvivor() {
+	w.t.Helper()
+	w.runbook, w.moved = "all candidates lost", []string{"--maps /run/recovery/map", ""}
+	w.runSteps(slices.DeleteFunc(readSteps(w.t, "Runbook: "+w.runbook), func(s kit.Step) bool {
+		return s.Where == "node4" || strings.HasPrefix(s.Command, "ssh node4")
+	}))
+	w.moved = nil
+}
+
+// findDismissal takes the ID for the page's command from the list of remaining access.
+func (w *world) findDismissal() {
+	w.t.Helper()
+	list := w.runShell(w.findMaster(), "gnt-cluster remaining")
+	found := regexp.MustCompile(`dismiss [0-9a-f]{12}`).FindAllString(list, -1)
+	if len(found) != 1 {
+		w.t.Fatalf("want one entry to dismiss:\n%s", list)
+	}
+	w.moved = append(w.moved, "dismiss ID", found[0])
+}
+
+// checkUnconfirmed checks whether status and verify warn of a restore that no node confirmed.
+func (w *world) checkUnconfirmed(want bool) {
+	w.t.Helper()
+	for _, command := range []string{"verify", "status"} {
+		r := w.must1(w.Sh(w.ctx, w.findMaster(), "gnt-cluster", command))
+		if said := r.Stdout + r.Stderr; strings.Contains(said, "may have access again") != want {
+			w.t.Errorf("%s: want a warning about the restore: %t\n%s", command, want, said)
+		}
+	}
 }
 
 // TestG3RestoreKeepsWhoWasRemovedOut: node4 was removed after the backup, and only node5

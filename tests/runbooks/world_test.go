@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -140,11 +141,36 @@ type pause struct {
 // that incomplete lists.
 func (w *world) follow(title string, pauses ...pause) {
 	w.t.Helper()
-	steps, err := parse(page(w.t), title)
-	w.must(err)
 	if title != "after a break-in" { // it continues the runbook that leads to it
 		w.runbook = title
 	}
+	w.runSteps(readSteps(w.t, "Runbook: "+title), pauses...)
+}
+
+// readSteps returns the commands below a heading of the page.
+func readSteps(t *testing.T, heading string) []kit.Step {
+	t.Helper()
+	steps, err := kit.Commands(page(t), heading)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return steps
+}
+
+// splitSteps divides the steps of a runbook before the first command that contains a text.
+func splitSteps(t *testing.T, title, text string) (before, rest []kit.Step) {
+	t.Helper()
+	steps := readSteps(t, "Runbook: "+title)
+	at := slices.IndexFunc(steps, func(s kit.Step) bool { return strings.Contains(s.Command, text) })
+	if at < 0 {
+		t.Fatalf("the runbook %q has no command with %q", title, text)
+	}
+	return steps[:at], steps[at:]
+}
+
+// runSteps is follow for a part of a runbook.
+func (w *world) runSteps(steps []kit.Step, pauses ...pause) {
+	w.t.Helper()
 	for _, s := range steps {
 		for len(pauses) > 0 && strings.Contains(s.Command, pauses[0].before) {
 			pauses[0].do()
@@ -158,7 +184,7 @@ func (w *world) follow(title string, pauses ...pause) {
 		w.await(s.Command, s.Repeat, func() error { return w.do(s) })
 	}
 	if len(pauses) > 0 {
-		w.t.Fatalf("the runbook %q has no command with %q", title, pauses[0].before)
+		w.t.Fatalf("the runbook %q has no command with %q", w.runbook, pauses[0].before)
 	}
 }
 
@@ -182,7 +208,8 @@ var decrypting = regexp.MustCompile(`^(age -d .+) \| ssh (\S+) (.+)$`)
 // do carries out one step. The page's nodes are in example.com, these in example. These
 // nodes may share /run with the host.
 func (w *world) do(s kit.Step) error {
-	command := strings.NewReplacer(append(w.moved, ".example.com", ".example", "/run/recovery", "$HOME/recovery")...).Replace(s.Command)
+	command := strings.NewReplacer(append(w.moved, ".example.com", ".example", "/run/recovery", "$HOME/recovery",
+		"-C /var/lib", "-C $ROLEKEY_ROOT/var/lib")...).Replace(s.Command)
 	if s.Where != "admin" {
 		return w.run(s, s.Where, command, "", nil)
 	}
@@ -227,6 +254,9 @@ func (w *world) run(s kit.Step, where, command, input string, out *string) error
 	if said := r.Stdout + r.Stderr; !w.expectsCode(command, r.Code) || s.Says != "" && !strings.Contains(said, s.Says) {
 		return fmt.Errorf("on %s: %s: exit code %d: %s", node, command, r.Code, strings.TrimSpace(said))
 	}
+	if out == nil { // otherwise it is a secret for the next command
+		w.t.Log(r.Stdout + r.Stderr)
+	}
 	return nil
 }
 
@@ -237,6 +267,9 @@ func (w *world) askMaster() (string, error) {
 		return "", err
 	}
 	for _, n := range nodes {
+		if n.PIDs.Masterd == 0 { // the command would wait for the daemon to start
+			continue
+		}
 		r, err := w.Sh(w.ctx, n.Name, "gnt-cluster", "info", "--json")
 		if err != nil || r.Code != 0 {
 			continue
