@@ -36,6 +36,9 @@ var (
 	Restore      = Holder{Cluster, "restore"}        // the same for a restore whose map no node confirmed
 )
 
+// restoreText says what the entry of Restore means. It is about no single credential.
+const restoreText = "removed people and nodes may have access again"
+
 // Holder is whose credential was revoked.
 type Holder struct {
 	Kind HolderKind `json:"kind"`
@@ -219,7 +222,11 @@ func (e Entry) Describe(formatTime func(time.Time) string) string {
 	if e.isAboutMachine() {
 		what = "the cluster's SSH keys" // that the machine accepts, not its own
 	}
-	return what + " may still work" + where + ": " + e.Detail + "." + until + " To close it: " + e.Remedy
+	claim := what + " may still work" + where
+	if e.Holder == Restore {
+		claim = restoreText
+	}
+	return claim + ": " + e.Detail + "." + until + " To close it: " + e.Remedy
 }
 
 // AppendDoubt adds to a detail why the entry's end is not known, if it is not.

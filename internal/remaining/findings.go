@@ -50,7 +50,7 @@ func (e Entry) AsFinding() finding.Finding {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
 	}
 	if e.Holder == Restore {
-		f.Text = "removed people and nodes may have access again"
+		f.Text = restoreText
 	}
 	if e.Reason == KnownSharedKey {
 		f.Text = "a former master candidate knows the SSH key that the candidates share"
