@@ -29,6 +29,9 @@ func (l *Leader) commitCommand(ctx context.Context, kind string, body any, meta 
 	}
 	meta.Person = audit.CallerOf(ctx).Person
 	before := l.cfg.Raft.State()
+	if err := l.checkOldDate(ctx, before, meta.Time); err != nil {
+		return state.Result{}, err
+	}
 	meta.Running = l.running.readTotal(before)
 	result, err := l.proposeCommand(ctx, kind, body, meta)
 	l.noteRequest(result.Version, meta.RequestID)

@@ -74,9 +74,9 @@ func (r Reader) readVoter(ctx context.Context, id cluster.NodeID, allowance time
 	var calls task.Fanout
 	var dead error
 	calls.Go(func() { dead = r.Nodes.Alive(ctx, id) })
-	reading, err := r.readClock(ctx, id)
+	reading, err := r.ReadClock(ctx, id)
 	if isUndecided := (reading.Offset.Abs() - allowance).Abs() <= reading.Error; err == nil && isUndecided {
-		if again, err := r.readClock(ctx, id); err == nil { // more exact, since the connection is open
+		if again, err := r.ReadClock(ctx, id); err == nil { // more exact, since the connection is open
 			reading = again
 		}
 	}
@@ -84,7 +84,8 @@ func (r Reader) readVoter(ctx context.Context, id cluster.NodeID, allowance time
 	return reading, errors.Join(err, dead)
 }
 
-func (r Reader) readClock(ctx context.Context, id cluster.NodeID) (clocks.Reading, error) {
+// ReadClock asks one node for its time.
+func (r Reader) ReadClock(ctx context.Context, id cluster.NodeID) (clocks.Reading, error) {
 	began := time.Now()
 	reported, err := r.Nodes.Clock(ctx, id)
 	if err == nil && reported.IsZero() {
