@@ -33,6 +33,9 @@ func (m *member) compareClocks(ctx context.Context) finding.List {
 		return nil
 	}
 	readings := m.readClocks(ctx, chooseClockPeers(v, m.id.Node))
+	if id, err := m.certs.Server.Identify(); err == nil && len(readings) == 1 && id.Lapsed(m.cfg.now()) {
+		return finding.List{clocks.ReportLapse(m.name(), m.cfg.now(), id.NotAfter)}
+	}
 	return clocks.ListFindings(readings, clocks.FindAllowance(clocks.Level, v.Map.Lease()), m.cfg.now())
 }
 

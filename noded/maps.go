@@ -96,11 +96,12 @@ func addFaults(r *rpc.MapAck, faults fault.List) {
 // inform adds what only candidates are told, because strangers need not know it. Without probe it
 // does not look at the key files again, so that a new map is acknowledged at once.
 func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, probe bool) {
+	r.Time = m.cfg.now().UTC() // public, as in serveHealth: a node that is years ahead recognizes no candidate
 	if q.Grant.Tier < rpc.TierCandidate {
 		return
 	}
 	r.Resources, r.MasterdLocked = report.Resources(m.cfg.Paths.StateDir()), m.masterdLocked()
-	r.Time, r.Software = m.cfg.now().UTC(), buildinfo.Version()
+	r.Software = buildinfo.Version()
 	r.Instance = rpc.Instance{Node: m.id.Node, ID: m.instance.id, AgeMS: time.Since(m.instance.began).Milliseconds()}
 	if m.candidate(m.view()) { // a copy calls once in a lease
 		r.Callers = m.callers.listRecent(3 * m.readLease())

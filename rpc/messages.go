@@ -121,9 +121,9 @@ type MapAck struct {
 	OnlyMasterdLags bool `json:"only_masterd_lags,omitempty"`
 	// Denied names the people whom local root denies. It is sent only to candidates.
 	Denied []string `json:"denied,omitempty"`
-	// Time is the node's wall clock. It is sent only to candidates, and not by releases before 0.5.0.
+	// Time is the node's wall clock. Releases before 0.5.0 do not send it.
 	Time time.Time `json:"time,omitzero"`
-	// Software is the release of noded. It is sent like Time.
+	// Software is the release of noded. It is sent only to candidates, and not by releases before 0.5.0.
 	Software string `json:"software,omitempty"`
 	// Readiness is sent only to candidates.
 	Readiness readiness.Node `json:"readiness,omitzero"`

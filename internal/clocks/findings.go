@@ -40,6 +40,17 @@ func ListFindings(readings []Reading, allowance time.Duration, now time.Time) (l
 	return list
 }
 
+// ReportLapse is for a node that can read no other clock, and by whose clock its own certificate has
+// expired too long ago for a renewal. If that clock is wrong, the node refuses all others for the same reason.
+func ReportLapse(node cluster.Name, now, expiry time.Time) finding.Finding {
+	return finding.Finding{
+		Code: CodeDiffer, Severity: finding.Error,
+		Text: "the clock of " + string(node) + " shows " + FormatTime(now) + ", long after the end of its certificate at " + FormatTime(expiry) +
+			", and no other clock can be read from there",
+		Remedies: []finding.Remedy{AdviseStep(node).WithCondition("if that date is wrong, before anything else")},
+	}
+}
+
 // SelectFindings returns the findings that ListFindings has made.
 func SelectFindings(list finding.List) finding.List { return list.SelectCode(CodeWrong, CodeDiffer) }
 

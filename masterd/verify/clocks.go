@@ -13,6 +13,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/state"
 )
 
@@ -27,13 +28,18 @@ func (c *check) noteClock(n *state.Node, reported, sent, got time.Time) {
 	}
 }
 
+// mayBeDueToClock reports whether a node whose clock is ahead would refuse with this error.
+func mayBeDueToClock(err error) bool {
+	return isMapStale(err) || cluster.CodeOf(err) == cluster.CodeNoCertificate
+}
+
 // askClocks reads the clocks of the nodes that have refused to report their state, and compares all.
 func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) {
 	ctx, cancel := context.WithTimeout(ctx, c.scaleTimeout())
 	defer cancel()
 	var mu sync.Mutex
-	stale := slices.DeleteFunc(slices.Clone(c.listOnline()), func(n *state.Node) bool { return !isMapStale(failed[n.UUID]) })
-	task.ForEach(stale, task.Unlimited, func(_ int, n *state.Node) {
+	refusing := slices.DeleteFunc(slices.Clone(c.listOnline()), func(n *state.Node) bool { return !mayBeDueToClock(failed[n.UUID]) })
+	task.ForEach(refusing, task.Unlimited, func(_ int, n *state.Node) {
 		sent := c.clock()
 		if reported, err := c.ask.Clock(ctx, n.UUID); err == nil {
 			mu.Lock()
@@ -45,6 +51,9 @@ func (c *check) askClocks(ctx context.Context, failed map[cluster.NodeID]error) 
 		c.readings[c.s.Master] = clocks.Reading{Node: c.s.NameOf(c.s.Master)}
 	}
 	c.clockFindings = clocks.ListFindings(slices.Collect(maps.Values(c.readings)), c.findAllowance(), c.now)
+	if len(c.readings) == 1 {
+		c.clockFindings = health.ReportMasterLapse(c.s, c.now)
+	}
 	c.masterLead = c.measureMasterLead()
 }
 

@@ -102,3 +102,32 @@ func TestClocksAreComparedWithoutAMaster(t *testing.T) {
 		}
 	})
 }
+
+// TestClockBeyondAllCertificatesIsNamed: the only voter, or another node, takes all certificates for expired.
+func TestClockBeyondAllCertificatesIsNamed(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 3, Options{Pool: 1}, func(t *testing.T, c *Cluster) {
+		readStatus := func() finding.List {
+			status, err := readJSON[wire.Status](c.Master(), "/2/status")
+			c.must(err)
+			return status.Findings
+		}
+		for _, wrong := range []*Node{c.Node(3), c.Node(1)} {
+			restartWithDate(6*year, wrong)
+			c.Pass(c.opts.Lease)
+			surfaces := map[string]finding.List{"status": readStatus(), "noded status": wrong.readComparedStatus().Findings}
+			surfaces["verify"], _ = c.Do(Change{ID: opcode.ClusterVerify}).ListFindings()
+			for name, list := range surfaces {
+				about := fmt.Sprint(list.SelectCode(clocks.CodeWrong, clocks.CodeDiffer, "ENODETIME"))
+				if !strings.Contains(about, string(wrong.Name)) || !strings.Contains(about, "shows "+wrong.now().UTC().Format(time.DateOnly)) {
+					t.Errorf("%s lacks the date of %s: %+v", name, wrong.Short(), list)
+				}
+			}
+			wrong.StepClock(-6 * year)
+			c.Pass(2 * c.opts.Lease)
+			if left := readStatus().SelectCode(clocks.CodeWrong, clocks.CodeDiffer, "ENODETIME", "ECLUSTERCERT"); len(left) > 0 {
+				t.Errorf("after the correction of %s: %+v", wrong.Short(), left)
+			}
+		}
+	})
+}

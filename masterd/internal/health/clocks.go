@@ -6,6 +6,7 @@ import (
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/masterd/state"
+	"rolekey/pki"
 )
 
 // awaitClocks replaces the remedies of a fault that a difference of clocks explains.
@@ -32,5 +33,18 @@ func (f *Facts) compareClocks() finding.List {
 			readings = append(readings, r)
 		}
 	}
+	if len(readings) == 0 {
+		return ReportMasterLapse(f.State, f.Now)
+	}
 	return clocks.ListFindings(readings, clocks.FindAllowance(f.State.FeatureLevel, f.readLease()), f.Now)
+}
+
+// ReportMasterLapse returns clocks.ReportLapse if it applies to a master that has no readings.
+func ReportMasterLapse(s *state.State, now time.Time) finding.List {
+	if n := s.Node(s.Master); n != nil {
+		if cert, err := pki.ParseCertDER(n.Certs.Server); err == nil && now.After(cert.NotAfter.Add(pki.Grace)) {
+			return finding.List{clocks.ReportLapse(n.Name, now, cert.NotAfter)}
+		}
+	}
+	return nil
 }

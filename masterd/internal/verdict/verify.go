@@ -19,7 +19,11 @@ import (
 const (
 	codeVerifyFailed finding.Code = "verify-failed"
 	codeNodeTime     finding.Code = "ENODETIME"
+	codeClusterCert  finding.Code = "ECLUSTERCERT"
 )
+
+// maxVerifyLead is how far in the future a verification may be dated for its expiries to count.
+const maxVerifyLead = 24 * time.Hour
 
 // Verify is the last verification that came to an end.
 type Verify struct {
@@ -63,9 +67,10 @@ func readVerify(j *state.Job, h *health.Assessment, removed []string) *Verify {
 	}
 	for _, f := range found {
 		repaired := v.OK && f.Severity == finding.Error
+		misdated := f.Code == codeClusterCert && j.End.Sub(h.Now) > maxVerifyLead
 		if f.Code == legacy.CodeVerifySummary {
 			v.Summary = safetext.Line(f.Text) + "."
-		} else if f.Severity.Rank() > finding.Busy.Rank() && !repaired && !isWatched(f, h) && !isOver(f, h.Now, removed) {
+		} else if f.Severity.Rank() > finding.Busy.Rank() && !repaired && !misdated && !isWatched(f, h) && !isOver(f, h.Now, removed) {
 			f.Text += " (last verify)"
 			v.Open = append(v.Open, f)
 		}
