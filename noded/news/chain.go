@@ -10,6 +10,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/audit"
 	"rolekey/internal/task"
 	"rolekey/rpc"
 )
@@ -37,7 +38,7 @@ func (f *Feed) keepChain(ctx context.Context) error {
 			return err
 		}
 		if isFirst := complete == (cluster.Version{}) && pause == chainPause; !isFirst {
-			if err := task.Pause(ctx, pause); err != nil {
+			if err := f.pauseChain(ctx, pause); err != nil {
 				return err
 			}
 		}
@@ -47,6 +48,15 @@ func (f *Feed) keepChain(ctx context.Context) error {
 			pause = retry.Next(pause)
 		}
 	}
+}
+
+// pauseChain waits before the next attempt. A candidate waits at most pullMost, because others get
+// the chain from it.
+func (f *Feed) pauseChain(ctx context.Context, pause time.Duration) error {
+	if err := task.Pause(ctx, min(pause, pullMost)); err != nil {
+		return err
+	}
+	return f.awaitChange(ctx, time.After(pause-pullMost), f.isCandidate)
 }
 
 // awaitChange waits until the view meets a condition, or until limit, which may be nil.
@@ -111,6 +121,9 @@ func (f *Feed) fetchChain(ctx context.Context, from cluster.NodeID, after, befor
 		}
 		if len(got.Maps) == 0 {
 			break
+		}
+		if lastVersion(got.Maps).Newer(f.cfg.Keeper.View().At()) { // it may be a revocation that this node has missed
+			f.Take(audit.WithCaller(ctx, audit.Caller{PeerNode: from}), from, &got)
 		}
 		for _, env := range got.Maps {
 			m, err := candmap.DecodeMap(env.Payload)
