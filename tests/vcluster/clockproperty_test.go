@@ -40,9 +40,9 @@ const (
 // hold after their correction.
 func TestG3WrongClocks(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	play := func(seed uint64) {
+	play := func(seed uint64, episodes int) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { newClockHistory(t, seed).play() })
+			synctest.Test(t, func(t *testing.T) { newClockHistory(t, seed).play(episodes) })
 		})
 	}
 	seed, hasSeed := readNumber(t, seedVariable)
@@ -52,13 +52,14 @@ func TestG3WrongClocks(t *testing.T) {
 			seed = uint64(time.Now().UnixMilli()) % 1e9
 		}
 		for end := time.Now().Add(time.Duration(seconds) * time.Second); time.Now().Before(end); seed++ {
-			play(seed)
+			play(seed, episodesPerHistory)
 		}
 	case hasSeed:
-		play(seed)
+		play(seed, episodesPerHistory)
 	default:
+		// These begin with: all a year ahead, all past a renewal, the only voter behind.
 		for _, seed := range []uint64{7, 32, 49} {
-			play(seed)
+			play(seed, 1)
 		}
 	}
 }
@@ -126,13 +127,13 @@ func newClockHistory(t *testing.T, seed uint64) *clockHistory {
 	return h
 }
 
-func (h *clockHistory) play() {
+func (h *clockHistory) play(episodes int) {
 	defer func() {
 		if h.t.Failed() {
 			h.t.Logf("history of %s=%d:\n%s", seedVariable, h.seed, strings.Join(h.notes, "\n"))
 		}
 	}()
-	for range episodesPerHistory {
+	for range episodes {
 		h.runStep(h.beginEpisode)
 		h.runStep(h.breakClocks)
 		for range eventsPerEpisode {
