@@ -63,7 +63,7 @@ func printConsequences(a *core.App, printf func(format string, args ...any), r r
 		a.PrintWarning("The disks of master candidates are not locked any more, because nobody is left who could unlock them. To lock them again: gnt-cluster admin modify NAME --recipient KEY, then gnt-cluster modify --autolock=yes")
 	}
 	if r.Locks { // a stolen disk must not become a candidate again
-		a.ListNames("Regular, because the cluster locks its disks. To promote one: gnt-node modify --master-candidate=yes NODE", r.Again)
+		a.ListNames("Regular, because the cluster locks its disks (to promote one: gnt-node modify --master-candidate=yes NODE):", r.Again)
 	} else {
 		a.ListNames("Regular at first, and promoted again when they answer:", r.Again)
 	}
