@@ -78,7 +78,7 @@ func TestG4AllCandidatesLostOnDebian(t *testing.T) {
 		}
 	}
 	scenario.AwaitHealth(t, nodes[0])
-	t.Log(nodes[0].Run(t.Context(), "gnt-cluster status"))
+	nodes[0].Must(t, "gnt-cluster status | grep 'grants confirm node4'") // the backup lacks its secret
 }
 
 // followOnMachines runs each command of a runbook once. The first machine is the master.
