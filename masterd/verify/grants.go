@@ -70,6 +70,7 @@ func (c *check) checkGrants(r *grantReports) {
 	r.background.Wait()
 	c.reportWithheldScopes()
 	if c.s.Grants == nil || c.s.FeatureLevel < state.LevelGrants {
+		c.reportUnconfirmed() // after a recovery, nodes may have grants of which the state knows nothing
 		return
 	}
 	c.writeSection("Verifying grants for services")

@@ -193,6 +193,13 @@ func TestG5UnconfirmedGrants(t *testing.T) {
 	f.check("held", "ERROR:ENODEGRANT:node:node4.lab.test:keeps what its services had before the recovery, and renews nothing, until root confirms what it gets: db, hosts, token", "gnt-cluster grants confirm node4.lab.test", RepairNone)
 }
 
+// TestHeldGrantsInStateWithoutGrants: the cluster's first grant is newer than the restored backup.
+func TestHeldGrantsInStateWithoutGrants(t *testing.T) {
+	f := &granted{field: newField(t)}
+	f.node(4).HeldGrants = cluster.Digest{1}
+	f.check("held", "ERROR:ENODEGRANT:node:node4.lab.test:keeps what its services had", "gnt-cluster grants confirm node4.lab.test", RepairNone)
+}
+
 // TestGrantForRenamedNode: node:NAME does not follow a rename, and verify says so.
 func TestGrantForRenamedNode(t *testing.T) {
 	f := newGranted(t)

@@ -77,8 +77,8 @@ func TestG4AllCandidatesLostOnDebian(t *testing.T) {
 			admin.Must(t, "ssh -o IdentitiesOnly=yes -i "+key+" "+m.Name+" true")
 		}
 	}
+	nodes[0].Must(t, "gnt-cluster status | grep 'grants confirm node4' && gnt-cluster grants confirm node4.example.com")
 	scenario.AwaitHealth(t, nodes[0])
-	nodes[0].Must(t, "gnt-cluster status | grep 'grants confirm node4'") // the backup lacks its secret
 }
 
 // followOnMachines runs each command of a runbook once. The first machine is the master.
@@ -96,6 +96,8 @@ func followOnMachines(t *testing.T, set *machines.Set, title string) {
 		want := 0
 		if strings.Contains(s.Command, incomplete[title]) {
 			want = 3
+		} else if s.Command == "gnt-cluster verify" {
+			want = 1 // root has not confirmed the grants of node4, whose secret the backup lacks
 		}
 		r, err := m.Run(t.Context(), "set -o pipefail; exec 2>&1; "+s.Command)
 		t.Logf("%s# %s\n%s", s.Where, s.Command, r.Stdout)
