@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	bolt "go.etcd.io/bbolt"
 
@@ -132,7 +133,7 @@ func (s *Snapshots) resealNewest(key seal.KeyID) error {
 		if i == 0 && err == nil {
 			err = s.copySnapshot(n.formatID())
 		}
-		if i == 0 && err != nil {
+		if i == 0 && err != nil && !s.isRemoved(n) {
 			return err
 		}
 		// Nothing needs an older snapshot, so it goes even if it is damaged.
@@ -141,6 +142,12 @@ func (s *Snapshots) resealNewest(key seal.KeyID) error {
 		}
 	}
 	return nil
+}
+
+// isRemoved reports whether a snapshot that was listed is gone, because raft has taken newer ones.
+func (s *Snapshots) isRemoved(n snapshotName) bool {
+	names, err := s.listNames()
+	return err == nil && len(names) > 0 && !slices.Contains(names, n)
 }
 
 // sealedWith reports whether a snapshot and its metadata are sealed with the key.

@@ -252,7 +252,10 @@ func (s *Snapshots) removeOld() error {
 	}
 	var errs []error
 	for _, n := range names[min(len(names), retained):] {
-		errs = append(errs, os.Remove(s.buildPath(n.formatID())))
+		// Raft and Reseal write snapshots independently, so the other may have removed it.
+		if err := os.Remove(s.buildPath(n.formatID())); !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, err)
+		}
 	}
 	return errors.Join(errs...)
 }
