@@ -163,6 +163,11 @@ func TestNotYetValid(t *testing.T) {
 	if err := call(t, c, MethodMapGet); err != nil {
 		t.Error(err)
 	}
+	unpinned := w.issue(w.ca, pki.KindIdentity, 5, time.Now().Add(24*time.Hour))
+	other := w.client(pki.KindIdentity, 5, srv, func(cfg *ClientConfig) {
+		cfg.Certificate = func() (*tls.Certificate, error) { return unpinned, nil }
+	})
+	wantCode(t, "another key", call(t, other, MethodMapGet), cluster.CodeNotInRoster)
 	if err := srv.Revoke(w.set(ct.Next(w.m), w.roster(5))); err != nil {
 		t.Fatal(err)
 	}

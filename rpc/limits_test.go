@@ -28,7 +28,6 @@ func TestBadCertificatesEndTheHandshake(t *testing.T) {
 	chain := *w.cert(pki.KindCandidate, 1)
 	chain.Certificate = append(chain.Certificate[:1:1], w.ca.Cert.Raw)
 	for name, cert := range map[string]*tls.Certificate{
-		"of the future":        w.issue(w.ca, pki.KindIdentity, 4, time.Now().Add(24*time.Hour)),
 		"a server's":           w.cert(pki.KindServer, 4),
 		"RAPI's":               w.cert(pki.KindRAPI, 1),
 		"with a chain":         &chain,
