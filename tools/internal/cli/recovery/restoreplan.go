@@ -63,7 +63,7 @@ func warnOfSilence(a *core.App, h backup.Header, plan rpc.RecoverReply) {
 		a.PrintWarning("If any node has survived, even one that joined later, start it and give a copy of its /var/lib/rolekey/map with --maps.")
 	}
 	if plan.Restore.Reminds {
-		a.PrintWarning("After this restore, status and verify warn until you have reviewed the people and run gnt-cluster remaining dismiss.")
+		a.PrintWarning("After this restore, status and verify warn until you have reviewed the people and dismissed the warning.")
 	} else {
 		a.PrintWarning("After this restore, review the people at once: below feature level 9, status and verify cannot remind you of it.")
 	}
