@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -269,7 +270,9 @@ func TestLossOfVoteThatClocksWouldBlock(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 5, Options{Pool: 5, Lease: votersLease}, func(t *testing.T, c *Cluster) {
 		c.requireMaster(c.Node(1))
-		fast, slow := c.Node(2), c.Node(3)
+		others := []*Node{c.Node(2), c.Node(3), c.Node(5)}
+		slices.SortFunc(others, func(a, b *Node) int { return state.CompareID(a.ID, b.ID) })
+		fast, slow := others[0], others[1] // the lowest IDs keep their votes
 		fast.StepClock(2 * votersAllowance)
 		slow.StepClock(-2 * votersAllowance)
 		id, err := c.SubmitTo(c.Node(1), Offline(c.Node(4), true))
