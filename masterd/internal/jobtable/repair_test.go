@@ -126,7 +126,7 @@ func TestRepairQueuesJobs(t *testing.T) {
 	w.findings = []*verify.Finding{makeFault(2, "ERROR", verify.RepairRekey), makeFault(2, "ERROR", verify.RepairRekey), makeFault(3, "ERROR", verify.RepairSSHKeys)}
 	before := w.node(2).Keys.Client
 	id := w.submit(repairOp)
-	wantSuccess(t, w.finish(id), `false`)
+	wantSuccess(t, w.finish(id), `true`)
 	if log := logOf(w.lab.S.Jobs[id]); strings.Contains(log, "REPAIRED") || !strings.Contains(log, "not repaired yet") {
 		t.Errorf("before the jobs have run, the log is %q", log)
 	}

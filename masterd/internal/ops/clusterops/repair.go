@@ -25,8 +25,9 @@ import (
 )
 
 // repairFindings repairs what can be repaired safely, and says for everything else what the
-// administrator has to do. It returns whether no error is left, and findings for what is left and what
-// was repaired. It notes no steps: the next master verifies again, and every repair may be repeated.
+// administrator has to do. It returns whether each error is repaired or has its job queued, and
+// findings for what is left and what was repaired.
+// It notes no steps: the next master verifies again, and every repair may be repeated.
 func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report verify.Report) (bool, finding.List, error) {
 	r.Log(legacy.VerifySectionPrefix + "Repairing")
 	if err := r.FlushLog(ctx); err != nil {
@@ -42,7 +43,7 @@ func repairFindings(ctx context.Context, r *engine.Run, op wire.Verify, report v
 		if m.reportRepair(f) {
 			cured = append(cured, f.AsFinding())
 		} else {
-			left, whole = append(left, f.AsFinding()), whole && !f.Error()
+			left, whole = append(left, f.AsFinding()), whole && (!f.Error() || m.isQueued(f))
 		}
 		if err := r.FlushLog(ctx); err != nil {
 			return false, nil, err
@@ -121,6 +122,11 @@ func identifyRepair(f *verify.Finding) string {
 // needsJob reports whether a later job makes the repair, so that this one cannot see its effect.
 func needsJob(r verify.Repair) bool {
 	return r == verify.RepairRekey || r == verify.RepairSSHKeys || r == verify.RepairLock
+}
+
+// isQueued reports whether the job that repairs a finding is in the queue.
+func (m *repairer) isQueued(f *verify.Finding) bool {
+	return needsJob(f.Repair) && !m.r.DryRun && m.done[identifyRepair(f)] == nil
 }
 
 // makeRepairs makes each repair once, and verifies again if one may have had an effect.
