@@ -77,7 +77,7 @@ func TestG4AllCandidatesLostOnDebian(t *testing.T) {
 			admin.Must(t, "ssh -o IdentitiesOnly=yes -i "+key+" "+m.Name+" true")
 		}
 	}
-	nodes[0].Must(t, "gnt-cluster status | grep 'grants confirm node4' && gnt-cluster grants confirm node4.example.com")
+	nodes[0].Must(t, "gnt-cluster status | grep 'grants confirm node4' && gnt-cluster grants confirm --yes-do-it node4.example.com")
 	scenario.AwaitHealth(t, nodes[0])
 }
 
