@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"rolekey/cluster"
+	"rolekey/internal/unchecked"
 )
 
 // AccessReport answers MethodAccess: what a node knows of ways into root's account that the
@@ -57,6 +58,8 @@ type KeySearch struct {
 	Notes []string `json:"notes,omitempty"`
 	// NodeKeys says that the search covered the keys of nodes. Releases up to 0.4.0 look only for people's.
 	NodeKeys bool `json:"node_keys,omitempty"`
+	// Unchecked has the checks that gave no answer. Releases up to 0.4.0 report only Notes.
+	Unchecked []unchecked.Check `json:"unchecked,omitempty"`
 }
 
 // KeyOffer is the result of offering a public key to all listeners of sshd, for root's account.

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"strconv"
 	"time"
+
+	"rolekey/internal/unchecked"
 )
 
 // LoginsReport lists root's SSH connections on a node, and what ended ones left running.
@@ -23,6 +25,8 @@ type LoginsReport struct {
 	Ended map[string]int `json:"ended,omitempty"`
 	// Boot identifies the start of the machine, after which PIDs and IDs of sessions are used again.
 	Boot string `json:"boot,omitempty"`
+	// Unchecked has the checks that gave no answer. Releases up to 0.4.0 do not report it.
+	Unchecked []unchecked.Check `json:"unchecked,omitempty"`
 }
 
 // SSHConnection is an authenticated connection to root's account, with or without a session.
