@@ -109,6 +109,9 @@ type GrantReport struct {
 	// Unchecked says why there is none. Both are empty while the unit is loading its files.
 	Presented string `json:"presented,omitempty"`
 	Unchecked string `json:"unchecked,omitempty"`
+	// Unanswered is set with Unchecked if the port sent nothing, or did not finish in time. Unlike a
+	// port that does not speak TLS, it may hide an earlier certificate. Releases up to 0.4.0 send none.
+	Unanswered bool `json:"unanswered,omitempty"`
 }
 
 // What GrantReport.Problem is about.
@@ -117,12 +120,16 @@ const (
 	GrantCauseGroup = "group" // the node has no such group
 )
 
-// RootsReport says which roots the files of one grant have. The grant's service uses them if its
-// unit is not in GrantsReport.Units of the same report, and has no ServiceReport.Unopened.
+// RootsReport says which roots the files of one grant have. Only Requested and
+// ServiceReport.Confirmed prove that the grant's service uses them.
 type RootsReport struct {
 	Grant   string           `json:"grant"`
 	Trusted []cluster.Digest `json:"trusted"`         // of the certificates in ca.pem, in DER
 	Issuer  cluster.Digest   `json:"issuer,omitzero"` // of the root that signed cert.pem; zero: there is none, or it is not trusted
+	// Requested has the subjects, as in x509.Certificate.RawSubject, that the server named in its request
+	// for a client certificate, in the handshake of GrantReport.Presented. They may be those of dropped
+	// roots and of other authorities. An empty list proves nothing. Releases up to 0.4.0 send none.
+	Requested [][]byte `json:"requested,omitempty"`
 }
 
 // ServiceState says whether a unit runs.
@@ -154,9 +161,35 @@ type ServiceReport struct {
 	Watched    bool `json:"watched,omitempty"`     // the node reports Unopened
 	// Unopened has the changes for which the unit was reloaded, without evidence that it uses them.
 	Unopened []UnopenedPart `json:"unopened,omitempty"`
+
+	// Releases up to 0.4.0 send none of the following, so they confirm nothing.
+
+	// Confirmed has, for grants with reload or restart, the parts that have not changed since before the
+	// unit's running main process started; that includes parts which the grant lacks. Every other part
+	// is unconfirmed, unless the handshake of the key check confirms it, which the master decides.
+	Confirmed map[string][]grants.Part `json:"confirmed,omitempty"`
+	// NoProcess is set if the unit is active without a process. It is shown as stopped. It blocks no
+	// turn, because it may pass its restart on to other units.
+	NoProcess bool `json:"no_process,omitempty"`
+	// Failure says why the unit has failed although systemd may call it active or starting. With it,
+	// Failed is set and State is ServiceStopped, so the unit blocks the turns of other nodes.
+	Failure ServiceFailure `json:"failure,omitempty"`
 }
 
-// UnopenedPart is a changed part of a grant that its unit has not confirmed by opening a file.
+// ServiceFailure says why a unit that may have a process does not count as running.
+type ServiceFailure string
+
+// The failures.
+const (
+	// FailureStarts says that the unit's starts keep failing. It ends when one has lasted 30 seconds.
+	FailureStarts ServiceFailure = "starts"
+	// FailureTurn says that two minutes after a restart no start had lasted 10 seconds with an answer
+	// from the port in the key check. It ends when one has.
+	FailureTurn ServiceFailure = "turn"
+)
+
+// UnopenedPart is a changed part of a grant for which its unit was reloaded, and has not started since.
+// Release 0.4.0 leaves out a part that anybody has opened.
 type UnopenedPart struct {
 	Grant string        `json:"grant"`
 	Part  grants.Part   `json:"part"`
@@ -170,8 +203,8 @@ type UnopenedState string
 // The states.
 const (
 	UnopenedLoading     UnopenedState = "loading"     // the reload may still be under way
-	UnopenedUnconfirmed UnopenedState = "unconfirmed" // the unit may read the part on demand, or not at all
-	UnopenedStale       UnopenedState = "stale"       // the unit has read the part at its start, so it uses the former one
+	UnopenedUnconfirmed UnopenedState = "unconfirmed" // it was opened in time, or no open is expected; no phase waits
+	UnopenedStale       UnopenedState = "stale"       // it was read at the unit's start, but not within 20 s of the reload
 )
 
 // RestartTurnRequest asks the master whether this node may restart a unit. The turn lasts until
