@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -52,22 +53,40 @@ func TestMapFromTheFutureIsReplaced(t *testing.T) {
 	})
 }
 
+// leadWithNodeAhead starts a master whose node 2 says that it has heard a time in the future, for as
+// long as isAhead is true of the version of its map.
+func leadWithNodeAhead(t *testing.T, isAhead func(version uint64) bool) *reign {
+	t.Helper()
+	lab := labOf(t, 2, 120)
+	lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
+	r := newReign(t, lab)
+	r.world.up(members(1, 3)...)
+	r.world.nodes[statetest.ID(2)].answer = func(d rpc.MapDelivery) (rpc.MapAck, error) {
+		m, err := candmap.DecodeMap(d.Maps[len(d.Maps)-1].Payload)
+		if err != nil {
+			return rpc.MapAck{}, err
+		}
+		ack := rpc.MapAck{Enforced: true, Version: m.At(), Fresh: true}
+		if isAhead(m.Version) {
+			ack.LeaseUntil = r.l.now().Add(time.Hour)
+		}
+		return ack, nil
+	}
+	r.lead()
+	return r
+}
+
 // TestNodeCannotAskForMapsForEver: a node that says it heard a time in the future gets one map
 // that ends this, and no more.
 func TestNodeCannotAskForMapsForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lab := labOf(t, 2, 120)
-		lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
-		r := newReign(t, lab)
-		r.world.up(members(1, 3)...)
-		r.lead()
-		before := r.l.getPublishedMap().Version
-		for range 5 {
-			r.l.push.contacts.noteAnswer(statetest.ID(2), rpc.MapAck{Enforced: true, Version: r.l.getPublishedMap().At(), LeaseUntil: r.l.now().Add(1000 * time.Hour)}, r.l.now(), 0)
-			time.Sleep(3 * reconcilePause)
-		}
-		if now := r.l.getPublishedMap().Version; now != before+1 {
-			t.Errorf("the master made %d maps", now-before)
+		var isAhead atomic.Bool
+		r := leadWithNodeAhead(t, func(uint64) bool { return isAhead.Load() })
+		before := r.l.getPublishedMap()
+		isAhead.Store(true)
+		time.Sleep(3 * before.Lease())
+		if maps := r.l.getPublishedMap().Version - before.Version; maps != 1 {
+			t.Errorf("the master made %d maps", maps)
 		}
 	})
 }
@@ -75,15 +94,12 @@ func TestNodeCannotAskForMapsForEver(t *testing.T) {
 // TestNodeIsBelievedAgain: clocks can be wrong twice in one term.
 func TestNodeIsBelievedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lab := labOf(t, 2, 120)
-		lab.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
-		r := newReign(t, lab)
-		r.world.up(members(1, 3)...)
-		r.lead()
+		var misdated atomic.Uint64
+		r := leadWithNodeAhead(t, func(version uint64) bool { return version == misdated.Load() })
 		before := r.l.getPublishedMap()
 		for range 2 {
-			r.l.push.contacts.noteAnswer(statetest.ID(2), rpc.MapAck{Enforced: true, Version: r.l.getPublishedMap().At(), LeaseUntil: r.l.now().Add(time.Hour)}, r.l.now(), 0)
-			time.Sleep(before.Lease() + 5*reconcilePause)
+			misdated.Store(r.l.getPublishedMap().Version)
+			time.Sleep(2 * before.Lease())
 		}
 		if maps := r.l.getPublishedMap().Version - before.Version; maps != 2 {
 			t.Errorf("the master made %d maps", maps)
