@@ -34,7 +34,7 @@
 //
 // Lines carry no "restrict" and no forced command: root needs whole sessions,
 // with a terminal, forwarding and file transfer, to administer its nodes;
-// tests/guarantees.rst says why that is no loss. A line is limited by its key, its
+// docs/guarantees.rst says why that is no loss. A line is limited by its key, its
 // addresses and its expiry.
 //
 // # Which lines are Rolekey's

@@ -121,7 +121,7 @@ func TestNamedTestsExist(t *testing.T) {
 // names.
 func TestGuaranteesAreTested(t *testing.T) {
 	all := tests(t)
-	for kind, name := range map[string]string{"G": "docs/security.rst", "W": "tests/guarantees.rst"} {
+	for kind, name := range map[string]string{"G": "docs/security.rst", "W": "docs/guarantees.rst"} {
 		text := read(t, filepath.Join(root, name))
 		for n := 1; n <= 10; n++ {
 			number := fmt.Sprint(kind, n)

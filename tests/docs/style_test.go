@@ -10,7 +10,8 @@ import (
 // isForUsers reports whether a page belongs to the users' manual.
 func isForUsers(name string) bool {
 	top, _, _ := strings.Cut(path.Dir(name), "/")
-	return name == "README.rst" || top == "man" || top == "examples" || top == "docs" && name != "docs/architecture.rst"
+	describesCode := name == "docs/architecture.rst" || name == "docs/guarantees.rst"
+	return name == "README.rst" || top == "man" || top == "examples" || top == "docs" && !describesCode
 }
 
 var (
