@@ -14,6 +14,6 @@
 //   - A leader that cannot commit stops leading.
 //   - What one master has begun, another one can complete.
 //
-// This package connects the packages below it; docs/architecture.rst lists them. Run a
+// This package connects the packages below it; docs/architecture.rst groups them. Run a
 // Daemon once. Its methods may be called concurrently.
 package masterd

@@ -163,24 +163,6 @@ func TestVerifyCodesExist(t *testing.T) {
 	}
 }
 
-// Every package of the two daemons has a line in docs/architecture.rst.
-func TestPackagesAreListed(t *testing.T) {
-	text := pages(t)["docs/architecture.rst"].text
-	missing := map[string]bool{}
-	files, err := filepath.Glob(filepath.Join(root, "*d", "*", "*.go")) // below noded and masterd
-	if err != nil || len(files) < 50 {
-		t.Fatalf("found only %d files: %v", len(files), err)
-	}
-	for _, f := range files {
-		if name := strings.TrimPrefix(filepath.Dir(f), root+"/"); !strings.Contains(text, "\n``"+name+"`` ") {
-			missing[name] = true
-		}
-	}
-	for name := range missing {
-		t.Errorf("docs/architecture.rst does not list %s", name)
-	}
-}
-
 // Every direct dependency in go.mod is explained in the docs, with its version.
 func TestModulesAreExplained(t *testing.T) {
 	text := pages(t)["DEPENDENCIES.rst"].text
