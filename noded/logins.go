@@ -53,7 +53,10 @@ func (m *member) watched(ctx context.Context) (logins.SSHD, error) {
 		port = n.Ports.SSH
 	}
 	tells, _ := m.command.Tells()
-	return logins.SSHD{Account: set.Account.Name, UID: set.Account.UID, Port: port, Tells: tells, SeveralMethods: m.sshd.DemandsSeveralMethods()}, nil
+	return logins.SSHD{
+		Account: set.Account.Name, UID: set.Account.UID, Port: port, Tells: tells,
+		SeveralMethods: m.sshd.DemandsSeveralMethods(), Quiet: set.IsQuiet(),
+	}, nil
 }
 
 // settleSSH serves the master's question whether the SSH logins are decided that are

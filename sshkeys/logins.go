@@ -13,6 +13,15 @@ func (c Config) DemandsSeveralMethods() bool {
 	return strings.Contains(c.one("AuthenticationMethods"), ",")
 }
 
+// IsQuiet reports whether sshd's LogLevel is too low for it to log who logs in.
+func (c Config) IsQuiet() bool {
+	switch strings.ToUpper(c.one("LogLevel")) {
+	case "QUIET", "SILENT", "FATAL", "ERROR":
+		return true
+	}
+	return false
+}
+
 // Penalties are the settings by which sshd blocks the addresses of clients that fail. The zero value
 // blocks nobody.
 type Penalties struct {

@@ -35,9 +35,10 @@ type authFile struct {
 	changed time.Time
 	intact  bool // it looks as sshd leaves it
 
-	keys   []cluster.SSHKey
-	method string // the last one
-	plain  bool   // all methods are known, and no key is that of a certificate
+	keys      []cluster.SSHKey
+	method    string   // the last one
+	plain     bool     // all methods are known
+	certified []string // the fingerprints of the keys that came in certificates
 }
 
 // readAuthFile reads the file at a path. It fails only if there is no regular file.
@@ -91,8 +92,8 @@ func (a *authFile) parseKey(text string) bool {
 	if err != nil || len(rest) > 0 {
 		return false
 	}
-	if c, ok := key.(*ssh.Certificate); ok { // sshd accepted it because of its CA, which the file does not name
-		key, a.plain = c.Key, false
+	if c, ok := key.(*ssh.Certificate); ok {
+		key, a.certified = c.Key, append(a.certified, ssh.FingerprintSHA256(c.Key))
 	}
 	a.keys = append(a.keys, sshkeys.KeyOf(key))
 	return true

@@ -22,7 +22,9 @@ type login struct {
 	logged *systemd.Login // sshd's entry in the journal; nil: none
 	id     identity
 
-	several bool // sshd may have demanded several methods
+	several   bool // sshd may have demanded several methods
+	journaled bool // sshd logs to a journal, so a doubt ends nothing
+	guessed   bool // only the times of files give id, and the journal's entry is still to come
 }
 
 // began returns when the first process that serves a login started, counted from

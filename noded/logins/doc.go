@@ -9,7 +9,7 @@
 //   - logins by a revoked key, if sshd tells by which key they were: in the journal
 //     (journal.go), or by a file (authinfo.go);
 //   - logins that began while sshd accepted a revoked key, and one of whose possible files
-//     names it (idle.go);
+//     names it (idle.go), but only if sshd does not log to a journal;
 //   - logins from the addresses of the key's node, unless sshd tells that they were
 //     made with something that it still accepts.
 //

@@ -11,7 +11,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"rolekey/cluster"
 	"rolekey/noded/processes"
 )
 
@@ -20,7 +19,7 @@ type cause string
 
 const (
 	byKey     cause = "key"      // it has a revoked key
-	byDoubt   cause = "doubtful" // one of its possible files names a revoked key
+	byDoubt   cause = "doubtful" // one of its possible files names a revoked key, and no journal can tell
 	byAddress cause = "address"  // it comes from a node that lost its authorization
 )
 
@@ -111,7 +110,7 @@ var (
 func (r revocation) waits(l *login, why cause, now time.Duration) bool {
 	p := withNodes
 	switch {
-	case r.empty(), why == byKey, why == "" && (!r.people || l.id.certainty == exact):
+	case r.empty(), why == byKey, why == "" && (!r.people || l.isIdentified()):
 		return false
 	case why != byAddress && r.people:
 		p = withPeople
@@ -124,8 +123,8 @@ func (r revocation) waits(l *login, why cause, now time.Duration) bool {
 
 // judgeLogin returns what a login is ended for.
 //
-// A login that has a revoked key ends, wherever it comes from. So does one that may have it, if
-// it began while sshd accepted the key. A login from a revoked address stays in two cases: it
+// A login that has a revoked key ends, wherever it comes from. Without a journal, so does one that may
+// have it, if it began while sshd accepted the key. A login from a revoked address stays in two cases: it
 // began after sshd refused all that is revoked, or trusted information says that sshd still
 // accepts what it was made with.
 func (r revocation) judgeLogin(l *login, revoked revokedKeys, now Access) verdict {
@@ -135,7 +134,7 @@ func (r revocation) judgeLogin(l *login, revoked revokedKeys, now Access) verdic
 		}
 	}
 	for _, key := range l.id.keys {
-		if person, ok := revoked.accepted[key]; ok {
+		if person, ok := revoked.accepted[key]; ok && !l.journaled {
 			return verdict{byDoubt, key, person}
 		}
 	}
@@ -147,14 +146,22 @@ func (r revocation) judgeLogin(l *login, revoked revokedKeys, now Access) verdic
 }
 
 // isStillAccepted reports whether trusted information says that sshd would accept the login again.
+// A certificate is accepted because of its authority, which no map revokes, unless it has a node's key.
 func (l *login) isStillAccepted(now Access) bool {
-	refuses := func(k cluster.SSHKey) bool { return !now.Lets(k, l.conn.Remote.Addr()) }
+	trusted, keys, certified := l.isIdentified(), l.id.keys, []string(nil)
 	if l.logged == nil || l.logged.Key == "" {
-		return l.auth.trusted && l.agreesWithJournal(l.auth.own) && !slices.ContainsFunc(l.auth.keys, refuses)
+		if trusted = l.auth.trusted && l.agreesWithJournal(l.auth.own); trusted {
+			keys, certified = listFingerprints(l.auth.keys), l.auth.own.certified
+		}
+	} else if l.logged.Certified {
+		certified = []string{l.logged.Key}
 	}
-	return l.id.certainty == exact && !slices.ContainsFunc(l.id.keys, func(key string) bool {
+	return trusted && !slices.ContainsFunc(keys, func(key string) bool {
+		if _, ofNode := (Access{Ours: now.Ours}).findKey(key); !ofNode && slices.Contains(certified, key) {
+			return false
+		}
 		k, ok := now.findKey(key)
-		return !ok || refuses(k)
+		return !ok || !now.Lets(k, l.conn.Remote.Addr())
 	})
 }
 

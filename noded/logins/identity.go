@@ -90,13 +90,16 @@ func listFingerprints(keys []cluster.SSHKey) (list []string) {
 	return list
 }
 
+// isIdentified reports whether it is known how the login was authenticated.
+func (l *login) isIdentified() bool { return l.id.certainty == exact && !l.guessed }
+
 // listCertainKeys returns the keys that the login has, or that its own session claims.
 func (l *login) listCertainKeys() []string {
 	keys := listFingerprints(l.auth.keys)
 	if l.logged != nil && l.logged.Key != "" {
 		keys = union(keys, []string{l.logged.Key})
 	}
-	if l.id.certainty == exact {
+	if l.isIdentified() {
 		keys = union(keys, l.id.keys)
 	}
 	return keys

@@ -35,9 +35,25 @@ const (
 type loginTable struct {
 	proc processes.Dir
 
-	mu      sync.Mutex
-	entries map[int][]systemd.Login // by PID
-	pruneAt int
+	mu        sync.Mutex
+	entries   map[int][]systemd.Login // by PID
+	pruneAt   int
+	readUntil time.Duration // by CLOCK_MONOTONIC
+}
+
+// noteProgress notes that the entries up to a time have been added.
+func (t *loginTable) noteProgress(until time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.readUntil = max(t.readUntil, until)
+}
+
+// findProgress returns up to when the journal has been read, counted from the start of the machine.
+// An earlier login without an entry gets none: it was vacuumed, or its sshd logs elsewhere.
+func (t *loginTable) findProgress() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.readUntil + systemd.MeasureSuspension()
 }
 
 // addEntry keeps an entry if the process that has its PID can have written it.
@@ -81,8 +97,7 @@ func (t *loginTable) findEntry(l *login) (first *systemd.Login) {
 // isBefore reports whether an entry is older than a process. The start of a process is counted
 // with the time in which the machine was suspended, and the entry's time without.
 func isBefore(e systemd.Login, began time.Duration) bool {
-	suspended := max(processes.SinceBoot()-systemd.ReadMonotonic(), 0)
-	return e.Monotonic+suspended+entrySlack < began
+	return e.Monotonic+systemd.MeasureSuspension()+entrySlack < began
 }
 
 // followJournal reads sshd's records of logins until ctx ends.
@@ -115,6 +130,7 @@ func (s *Sessions) loadBacklog(ctx context.Context) {
 	defer wake.Poke(s.loggedIn)
 	defer s.Wake()
 	defer s.backlogRead()
+	asked := systemd.ReadMonotonic()
 	list, err := s.proc.List("")
 	var pids []int
 	for _, p := range list {
@@ -132,6 +148,9 @@ func (s *Sessions) loadBacklog(ctx context.Context) {
 	for _, e := range entries {
 		s.logged.addEntry(e)
 	}
+	if err == nil {
+		s.logged.noteProgress(asked - loginWindow) // journald itself may be late
+	}
 }
 
 // awaitBacklog gives loadBacklog a moment, so that a removal that this node has missed does not
@@ -145,6 +164,7 @@ func (s *Sessions) awaitBacklog(ctx context.Context) {
 
 func (s *Sessions) noteLogin(ctx context.Context, e systemd.Login) {
 	s.logged.addEntry(e)
+	s.logged.noteProgress(e.Monotonic)
 	if d, err := s.cfg.SSHD(ctx); err == nil && !d.isNamed(e.Account) {
 		return
 	}

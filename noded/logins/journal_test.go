@@ -92,6 +92,48 @@ func TestG4LateEntry(t *testing.T) {
 	expectEnded(t, alice)
 }
 
+// TestG4LateJournalEndsNothingOnDoubt: until the entries come, the connections are listed as unidentified.
+func TestG4LateJournalEndsNothingOnDoubt(t *testing.T) {
+	for name, login := range map[string]func(*office) (alice, carol *sshdtest.Client){
+		"together": func(o *office) (alice, carol *sshdtest.Client) { return o.loginTogether("alice", "carol") },
+		"only another's file": func(o *office) (alice, carol *sshdtest.Client) {
+			carol = o.login("carol")
+			_ = os.Remove(o.findFile("carol"))
+			o.killServer("alice")
+			return o.login("alice"), carol
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			o := newOffice(t, "ExposeAuthInfo yes")
+			j := o.startWithJournal()
+			alice, carol := login(o)
+			ofAlice, ofCarol := o.newEntry(alice, "alice"), o.newEntry(carol, "carol")
+			o.revokeAlice()
+			expectOpen(t, alice, carol)
+			if got := o.find(alice); !isUnidentified(got) {
+				t.Errorf("%+v", got)
+			}
+			j.news <- ofCarol
+			j.news <- ofAlice
+			expectEnded(t, alice)
+			expectOpen(t, carol)
+		})
+	}
+}
+
+// TestG4CertificateFromRevokedAddress: it spares a connection, unless its key is revoked or a node's.
+func TestG4CertificateFromRevokedAddress(t *testing.T) {
+	now, r := Access{Ours: nodes(map[int][]int{1: {1}})}, revocation{From: prefixes("192.0.2.2")}
+	for key, want := range map[string]cause{"colleague": "", "revoked": byKey, listFingerprints(now.Ours[0].Keys)[0]: byAddress} {
+		l := &login{logged: &systemd.Login{Key: key, Certified: true}}
+		l.conn.Remote, l.id = netip.MustParseAddrPort("192.0.2.2:4000"), l.deriveIdentity()
+		if got := r.judgeLogin(l, revokedKeys{all: owners{"revoked": ""}}, now); got.cause != want {
+			t.Errorf("%s: %+v", key, got)
+		}
+	}
+}
+
 func TestEntriesOfOtherConnections(t *testing.T) {
 	o := newOffice(t, "ExposeAuthInfo no")
 	c := o.login("alice")

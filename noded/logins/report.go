@@ -99,6 +99,9 @@ func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.Login
 		return out
 	}
 	for _, l := range v.logins {
+		if s.awaitsEntry(l) {
+			l.id = identity{}
+		}
 		if !l.isUnfinished() {
 			out.Connections = append(out.Connections, l.describeConnection())
 		}

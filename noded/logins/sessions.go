@@ -36,6 +36,7 @@ type SSHD struct {
 	Tells   bool   // sshd tells by which keys sessions were made
 	// SeveralMethods says that a login may need more than one method. The journal has only the last.
 	SeveralMethods bool
+	Quiet          bool // sshd logs no logins
 }
 
 // Config is what Sessions needs.

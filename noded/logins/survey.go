@@ -84,6 +84,7 @@ func isSubsystem(p processes.Process, list []processes.Process) bool {
 
 func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Time) {
 	s.awaitBacklog(ctx)
+	readUntil := s.logged.findProgress()
 	for _, l := range v.logins {
 		l.logged = s.logged.findEntry(l)
 	}
@@ -91,8 +92,11 @@ func (s *Sessions) identifyLogins(ctx context.Context, v survey, listed time.Tim
 	s.readAuthInfo(all, v.list, v.sshd.UID)
 	s.findPossibleFiles(all, v.sshd.UID, listed)
 	for _, l := range v.logins {
-		l.several = v.sshd.SeveralMethods
-		if l.id = s.recallIdentity(l); l.id.certainty == exact {
+		l.several, l.journaled = v.sshd.SeveralMethods, s.cfg.Journal != nil && !v.sshd.Quiet
+		_, recorded := s.record.findLogin(l.name())
+		expectsEntry := l.journaled && l.logged == nil && l.earliestFile()+usualLogin > readUntil
+		l.guessed = expectsEntry && !recorded && l.auth.own == nil
+		if l.id = s.recallIdentity(l); l.isIdentified() {
 			s.recordLogin(l)
 		}
 	}

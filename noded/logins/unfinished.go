@@ -50,13 +50,14 @@ func (s *Sessions) listUnfinished(v survey) (list []rpc.SSHConnection) {
 
 // surveyDecided is surveyOpen, but gives sshd until the deadline to decide the new logins that a report
 // would list as unfinished. Probes, noded's own among them, and the logins of programs look like a login
-// that waits for a second factor, but they end or are identified without anybody's input.
+// that waits for a second factor, but they end or are identified without anybody's input. The journal
+// gets the same time.
 func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (survey, error) {
 	limit, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for {
 		v, err := s.surveyOpen(ctx)
-		if err != nil || !v.sshd.SeveralMethods || !slices.ContainsFunc(v.logins, s.mayBeDecidedSoon) || wake.Pause(limit, personPause, nil) != nil {
+		if err != nil || !slices.ContainsFunc(v.logins, s.mayBeDecidedSoon) || wake.Pause(limit, personPause, nil) != nil {
 			return v, err
 		}
 	}
@@ -65,5 +66,11 @@ func (s *Sessions) surveyDecided(ctx context.Context, deadline time.Time) (surve
 // mayBeDecidedSoon reports whether a login is new, is not identified yet, and may have a revoked key.
 func (s *Sessions) mayBeDecidedSoon(l *login) bool {
 	isNew := processes.SinceBoot()-l.began() < slack.Add(withPeople.age)
-	return isNew && (l.isUnfinished() || l.id.certainty == unidentified) && len(s.record.findDoubts(l.name())) > 0
+	awaitsMethod := l.several && (l.isUnfinished() || l.id.certainty == unidentified) && len(s.record.findDoubts(l.name())) > 0
+	return isNew && (awaitsMethod || s.awaitsEntry(l))
+}
+
+// awaitsEntry reports whether a login has outlived a revocation, and only the journal can clear it.
+func (s *Sessions) awaitsEntry(l *login) bool {
+	return l.guessed && l.passed() && len(s.record.findDoubts(l.name())) > 0
 }

@@ -33,6 +33,9 @@ type Settings struct {
 // PidFile returns the file in which sshd notes its process, or "".
 func (s *Settings) PidFile() string { return s.conf.Source.PidFile }
 
+// IsQuiet reports whether sshd does not log who logs in.
+func (s *Settings) IsQuiet() bool { return s.conf.IsQuiet() }
+
 // AcceptedKeySpec returns a kind of key that sshd accepts from this machine.
 func (s *Settings) AcceptedKeySpec() (spec cluster.SSHKeySpec, ok bool) {
 	return s.conf.AcceptedKeySpec()

@@ -20,6 +20,7 @@ type Login struct {
 	From      netip.AddrPort // zero: the connection did not come by TCP
 	Method    string         // the last one, if sshd requires several
 	Key       string         // SHA256 fingerprint; empty for other methods, and with "FingerprintHash md5"
+	Certified bool           // the client has shown Key in a certificate
 }
 
 // entry is a line of "journalctl --output=json". journald sets the fields that start with an
@@ -61,7 +62,7 @@ var (
 		return regexp.MustCompile(`^Accepted ([a-z/-]{1,40}) for (\S+) from (\S+) port (\d+) ssh2(?:: (.*))?$`)
 	})
 	acceptedKey = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`^[A-Z0-9-]+ (SHA256:[A-Za-z0-9+/]{43})(?:$| ID )`)
+		return regexp.MustCompile(`^[A-Z0-9-]+ (SHA256:[A-Za-z0-9+/]{43})($| ID )`)
 	})
 )
 
@@ -75,7 +76,7 @@ func parseLogin(line []byte, boot string) (Login, bool) {
 	from, ok := parseEndpoint(m[3], m[4])
 	l := Login{PID: e.PID, Monotonic: e.monotonic(), Time: time.UnixMicro(e.Realtime), Account: m[2], From: from, Method: m[1]}
 	if key := acceptedKey().FindStringSubmatch(m[5]); key != nil && l.Method == "publickey" {
-		l.Key = key[1]
+		l.Key, l.Certified = key[1], key[2] != ""
 	}
 	return l, ok
 }

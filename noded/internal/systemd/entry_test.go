@@ -29,7 +29,7 @@ func encodeEntry(changes fields) []byte {
 }
 
 func TestParseLogin(t *testing.T) {
-	usual := Login{70, 5 * time.Second, time.UnixMicro(9e6), "root", netip.MustParseAddrPort("192.0.2.7:4000"), "publickey", ownKey}
+	usual := Login{70, 5 * time.Second, time.UnixMicro(9e6), "root", netip.MustParseAddrPort("192.0.2.7:4000"), "publickey", ownKey, false}
 	replace := func(old, next string) fields { return fields{"MESSAGE": strings.Replace(accepted, old, next, 1)} }
 	for name, c := range map[string]struct {
 		fields fields
@@ -39,7 +39,7 @@ func TestParseLogin(t *testing.T) {
 		"sshd-session":   {fields: fields{"_EXE": "/usr/lib/openssh/sshd-session"}},
 		"upgraded":       {fields: fields{"_EXE": "/usr/sbin/sshd (deleted)"}},
 		"mapped address": {fields: replace("192.0.2.7", "::ffff:192.0.2.7")},
-		"certificate":    {fields: fields{"MESSAGE": strings.Replace(accepted, "ED25519", "ED25519-CERT", 1) + " ID x ssh2: RSA " + otherKey + " (serial 1) CA RSA " + otherKey}},
+		"certificate":    {fields: fields{"MESSAGE": strings.Replace(accepted, "ED25519", "ED25519-CERT", 1) + " ID x ssh2: RSA " + otherKey + " (serial 1) CA RSA " + otherKey}, change: func(l *Login) { l.Certified = true }},
 		"zone":           {replace("192.0.2.7", "fe80::1%eth0"), func(l *Login) { l.From = netip.MustParseAddrPort("[fe80::1]:4000") }},
 		"unix socket":    {replace("192.0.2.7", "UNKNOWN"), func(l *Login) { l.From = netip.AddrPort{} }},
 		"md5":            {replace(ownKey, "MD5:00:11"), func(l *Login) { l.Key = "" }},

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"rolekey/noded/processes"
 )
 
 const (
@@ -23,6 +25,11 @@ func ReadMonotonic() time.Duration {
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // it cannot fail for this clock
 	return time.Duration(now.Nano())
+}
+
+// MeasureSuspension returns for how long the machine has been suspended since its start.
+func MeasureSuspension() time.Duration {
+	return max(processes.SinceBoot()-ReadMonotonic(), 0).Round(10 * time.Millisecond)
 }
 
 // FollowLogins calls found for each login since a time, and for each later one, until ctx ends or
