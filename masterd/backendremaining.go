@@ -63,7 +63,7 @@ func (d *Daemon) Remaining() (remaining.List, error) {
 func (d *Daemon) DescribeSearch() finding.List {
 	l, err := d.findLeader()
 	if err != nil {
-		return finding.List{{Code: remaining.CodeNotSearched, Severity: finding.OK, Advisory: true, Text: "it is not known what the nodes have searched: " + err.Error()}}
+		return finding.List{remaining.DescribeUnchecked("the reports of the nodes, because "+err.Error(), nil)}
 	}
 	return l.DescribeSearch(nil)
 }

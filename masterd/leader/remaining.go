@@ -50,6 +50,7 @@ type accessAnswers struct {
 
 	number int             // of the last request that has begun
 	stored int             // of the request that report answers
+	ended  int             // of the last request for a report that has ended, with or without one
 	asked  time.Time       // when the last request began
 	head   cluster.Version // the newest map at that time
 	pause  time.Duration   // how long the next one waits while something is unsettled
@@ -130,6 +131,7 @@ func (l *Leader) observeNode(n *state.Node, head cluster.Version) access.Node {
 	out := access.Node{
 		Ack: c.Ack, Heard: c.At, FreshAt: c.freshAt, Silence: c.silence, Enforces: !c.At.IsZero() && c.enforcesKeys(c.Ack.Version), Answers: !c.At.IsZero() && c.Failures == 0,
 		Report: a.report, ReportError: a.reportError, Generation: a.generation, Erased: a.erased, Services: a.services, Features: a.features,
+		MissedReport: a.ended > a.stored,
 	}
 	if code, text := c.explainLag(head); code != "" || out.Answers && !out.Enforces {
 		out.Answers, out.Problem = true, text

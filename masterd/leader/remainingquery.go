@@ -58,7 +58,11 @@ func (l *Leader) askNodes(ctx context.Context, st *state.State, questions map[cl
 // askNode asks one node, and notes its answers.
 func (l *Leader) askNode(ctx context.Context, st *state.State, n *state.Node, q access.Questions) {
 	a := l.access.updateAnswers(n, func(a *accessAnswers) { a.noteRequest(st.Head().Version, l.now()) })
-	defer l.access.updateAnswers(n, func(a *accessAnswers) { a.busy-- })
+	defer l.access.updateAnswers(n, func(now *accessAnswers) {
+		if now.busy--; q.Report {
+			now.ended = max(now.ended, a.number)
+		}
+	})
 	if !l.contactNode(ctx, n) {
 		return
 	}

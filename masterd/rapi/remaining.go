@@ -46,12 +46,11 @@ func (a *api) describeSearch(isAdmin bool) finding.List {
 		return nil
 	}
 	list := b.DescribeSearch()
-	for _, f := range list {
-		for i := range f.Subjects {
-			if !isAdmin {
-				f.Subjects[i].Detail = ""
-			}
-		}
+	if isAdmin {
+		return list
+	}
+	for i, f := range list {
+		list[i].Subjects, list[i].People = finding.About(finding.KindNode, f.ListNames(finding.KindNode)...), nil
 	}
 	return list
 }

@@ -3,6 +3,7 @@ package rapi
 import (
 	"net/http"
 
+	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/verdict"
 	"rolekey/masterd/rapi/wire"
@@ -31,6 +32,7 @@ func (a *api) getStatus(r *http.Request) (any, error) {
 	}
 	if h.Leads {
 		out.Remaining = new(len(h.Remaining))
+		out.NotChecked = a.describeSearch(seesPeople(r)).SelectCode(remaining.CodeNotChecked)
 	}
 	if v.Verify != nil {
 		out.Verified = v.Verify.Time.UTC()

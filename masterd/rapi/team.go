@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
@@ -111,6 +112,6 @@ func (a *api) describeOpen(ctx context.Context, plan *wire.TeamPlan) error {
 	}
 	list, err := a.readRemaining(ctx, true)
 	plan.Remaining = list.SelectPeople()
-	plan.Findings = plan.Remaining.ListFindings().GroupByCause()
+	plan.Findings = append(plan.Remaining.ListFindings().GroupByCause(), a.describeSearch(true).SelectCode(remaining.CodeNotChecked)...)
 	return err
 }

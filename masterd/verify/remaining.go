@@ -45,7 +45,7 @@ func (c *check) reportRemaining() {
 		f.setRemedy(RepairNone, "%s", e.Remedy)
 		f.adoptFinding(shared[i])
 	}
-	for _, f := range c.ask.DescribeSearch(nil) { // its details may name people
+	for _, f := range c.ask.DescribeSearch(nil).SelectCode(remaining.CodeNotSearched) { // its details may name people
 		c.reportNotice(f.Summarize() + "; noded check on the node says what.")
 	}
 	c.forEachAnswer(c.reportDenials)

@@ -73,8 +73,9 @@ var Topics = []Topic{
 		"was-scoped":          "The node is or was in a scope, so people with that scope may have been root on it. If the node becomes a master candidate, any back door that they left there gives them root on all nodes.",
 	}},
 	{"Nodes", map[finding.Code]string{
-		"access-summary":       "One line that says what remains of the access of a node that has lost its role, and what was not checked.",
-		"not-checked":          "A check for the remaining access of a node did not run, or cannot see everything, on the listed nodes.",
+		"access-summary":       "One line that says what remains of the access of a person, or of a node that has lost its role, and what was not checked.",
+		"not-checked":          "A check for remaining access gave no answer, or cannot see everything, on the listed nodes. The detail of a node names the directory, account or listener.",
+		"key-comment":          "A key that Rolekey never had opens root's account, and its comment names a person who was removed.",
 		"candidate-keys-lost":  "A master candidate has lost its keys and gets new ones.",
 		"candidate-not-ready":  "A node became a master candidate, but its keys could not be installed yet.",
 		"cleanup-failed":       "A node was demoted or removed, but a cleanup step failed, such as destroying its candidate keys or telling it of its removal.",

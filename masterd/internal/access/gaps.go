@@ -1,9 +1,12 @@
 package access
 
 import (
+	"cmp"
 	"slices"
 
-	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/internal/unchecked"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
@@ -13,58 +16,163 @@ type gap string
 
 const (
 	gapNoSetup      gap = "SSH, which this cluster does not manage"
+	gapRecovery     gap = "removals that a restore or recovery may have undone"
+	gapCopy         gap = "a copy of a machine"
 	gapNoReport     gap = "a node without a complete report"
 	gapOlderNode    gap = "a node of an older release"
 	gapOtherSource  gap = "another source of keys"
+	gapDirectory    gap = "a directory of accounts"
+	gapHome         gap = "the home of an account"
+	gapSSHD         gap = "an sshd"
 	gapNotSearched  gap = "an sshd or account that was not searched"
+	gapProcesses    gap = "processes that sessions have left"
+	gapOtherCheck   gap = "a check of a newer release"
 	gapSharedKey    gap = "leftovers of the shared key"
 	gapUnknownOwner gap = "leftovers of unidentified sessions"
 	gapForgottenKey gap = "its last SSH key, of which there is no record"
 	gapRootKeys     gap = "root's own SSH keys on that machine"
 )
 
-// gaps has the order in which they are named.
-var gaps = []gap{gapNoSetup, gapNoReport, gapOlderNode, gapOtherSource, gapNotSearched, gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys}
+// gapOrder has the order in which they are named.
+var gapOrder = []gap{
+	gapNoSetup, gapRecovery, gapCopy, gapNoReport, gapOlderNode, gapOtherSource, gapDirectory, gapHome, gapSSHD, gapNotSearched,
+	gapProcesses, gapOtherCheck, gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys,
+}
 
-func (g gap) describe(nodes []cluster.Name) string {
-	if len(nodes) == 0 {
-		return string(g)
+var gapOfCheck = map[unchecked.Kind]gap{
+	unchecked.Directory: gapDirectory, unchecked.Home: gapHome, unchecked.SSHD: gapSSHD, unchecked.Processes: gapProcesses,
+}
+
+// gaps has the nodes of each gap. A node's detail is the directory, account or listener.
+type gaps map[gap][]finding.Subject
+
+func (all gaps) noteNode(m *member, g gap, applies bool) {
+	if applies {
+		all[g] = append(all[g], finding.AboutNode(m.node.Name, "")...)
 	}
-	return string(g) + " (" + joinSome(nodes, maxDetails, ", ") + ")"
+}
+
+// noteReport notes a report that is missing or incomplete.
+func (all gaps) noteReport(m *member, r *Report) {
+	all.noteNode(m, gapNoReport, r == nil || len(r.RootKeys.Problems)+len(r.Logins.Problems) > 0)
+}
+
+// noteSearch notes the checks for revoked keys to which a report has no answer. isUnasked says that it
+// lacks sshd's answer about one of the keys.
+func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
+	search := cmp.Or(r.Search, &rpc.KeySearch{})
+	all.noteNode(m, gapOlderNode, !search.NodeKeys)
+	for _, c := range slices.Concat(search.Unchecked, r.Logins.Unchecked) {
+		g := cmp.Or(gapOfCheck[c.Kind], gapOtherCheck)
+		all[g] = append(all[g], finding.AboutNode(m.node.Name, c.Subject)...)
+		isUnasked = isUnasked && g != gapSSHD
+	}
+	hasOnlyNotes := len(search.Notes) > 0 && len(search.Unchecked) == 0
+	all.noteNode(m, gapNotSearched, isUnasked || hasOnlyNotes || r.isSearchCut)
+}
+
+// noteEntries notes the entries that put every removal in doubt.
+func (all gaps) noteEntries(list remaining.List) {
+	for _, e := range list {
+		switch {
+		case e.Holder == remaining.Restore || e.Holder == remaining.Recovery:
+			all[gapRecovery] = nil
+		case e.Reason == remaining.CopiedMachine:
+			all[gapCopy] = append(all[gapCopy], finding.AboutNode(e.Node, "")...)
+		}
+	}
+}
+
+// listFindings returns one finding for each gap. The names of accounts count as those of people.
+func (all gaps) listFindings() (list finding.List) {
+	for _, g := range gapOrder {
+		nodes, ok := all[g]
+		if !ok {
+			continue
+		}
+		f := remaining.DescribeUnchecked(string(g), nodes)
+		for _, n := range nodes {
+			if g == gapHome && n.Detail != "" && len(f.People) < maxNames {
+				f.People = appendNew(f.People, n.Detail)
+			}
+		}
+		list = append(list, f)
+	}
+	return list
+}
+
+// describeSummary returns the line that says what was found of somebody's access, and what was not checked.
+func describeSummary(whose string, about []finding.Subject, found []string, notChecked finding.List) finding.Finding {
+	f := makeNotice(remaining.CodeSummary, about, "Remaining access of "+whose+": "+remaining.FormatSummary(found, notChecked))
+	for _, g := range notChecked {
+		f.People = append(f.People, g.People...)
+	}
+	return f
+}
+
+func makeNotice(code finding.Code, about []finding.Subject, text string) finding.Finding {
+	return finding.Finding{Code: code, Severity: finding.OK, Advisory: true, Subjects: about, Text: text}
+}
+
+// lacksAnswer reports whether sshd has neither accepted nor refused the offer of a key that matters.
+func (r *Report) lacksAnswer(matters func(fingerprint string) bool) bool {
+	return r.Search != nil && slices.ContainsFunc(r.Search.Offers, func(o rpc.KeyOffer) bool { return !o.Refused && o.AcceptedBy == "" && matters(o.Key) })
+}
+
+// omitsOffer reports whether the node has offered keys to sshd, but not this one.
+func (r *Report) omitsOffer(k *state.RevokedKey) bool {
+	return r.Search != nil && len(r.Search.Offers) > 0 && !slices.ContainsFunc(r.Search.Offers, func(o rpc.KeyOffer) bool { return o.Key == k.Fingerprint })
+}
+
+// findGaps returns the checks for these revoked keys that gave no answer. Nodes offer only the latest
+// keys to sshd, so an offer that was left out counts only with needsOffers.
+func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
+	all := gaps{}
+	for _, n := range a.State.SortedNodes() {
+		m := a.describeMember(n)
+		if !slices.ContainsFunc(keys, m.mustRefuse) {
+			continue
+		}
+		r := m.heard.Report
+		isUnreported := func(k *state.RevokedKey) bool { return !m.reported.Covers(k) && m.mustRefuse(k) }
+		if !m.heard.Answers || m.heard.MissedReport || slices.ContainsFunc(keys, isUnreported) {
+			r = nil
+		}
+		if all.noteReport(m, r); r == nil {
+			continue
+		}
+		isSilent := r.lacksAnswer(func(key string) bool { return slices.Contains(keys, m.findSSHKey(key)) })
+		all.noteSearch(m, r, isSilent || needsOffers && slices.ContainsFunc(a.selectKeysOf(n.UUID, keys), r.omitsOffer))
+	}
+	return all
+}
+
+// mustRefuse reports whether a record takes an SSH key from the node. Whoever has a node's own key is
+// root there anyway.
+func (m *member) mustRefuse(k *state.RevokedKey) bool {
+	return k.Credential == remaining.SSHKey && k.Node != m.node.UUID && (m.hadKey(m.node.UUID, k) || m.byPrint[k.Fingerprint] == k)
 }
 
 // noteGaps notes the checks that did not run on another node.
 func (p *prover) noteGaps(m *member) {
-	note := func(g gap, applies bool) {
-		if applies {
-			p.unchecked[g] = append(p.unchecked[g], m.node.Name)
-		}
-	}
-	r := p.findReport(m)
+	note := func(g gap, applies bool) { p.unchecked.noteNode(m, g, applies) }
 	if !p.State.Params.SSHSetup {
 		return
 	}
-	if r == nil {
-		note(gapNoReport, true)
+	r := p.findReport(m)
+	if p.unchecked.noteReport(m, r); r == nil {
 		return
 	}
-	note(gapNoReport, len(r.RootKeys.Problems)+len(r.Logins.Problems) > 0)
 	note(gapOtherSource, r.RootKeys.OtherKeys)
 	if p.former.certificate == nil { // the other checks are about keys that Rolekey gave it
 		return
 	}
-	isOlder := r.Search == nil || !r.Search.NodeKeys
-	note(gapOlderNode, isOlder)
-	note(gapNotSearched, !isOlder && (len(r.Search.Notes) > 0 || slices.ContainsFunc(r.Search.Offers, p.lacksAnswer)))
+	p.unchecked.noteSearch(m, r, r.lacksAnswer(func(key string) bool { return slices.Contains(p.Proof.keys, key) }))
 	note(gapSharedKey, slices.ContainsFunc(r.Logins.Leftovers, p.mayBeOwnLeftover))
 	note(gapUnknownOwner, slices.ContainsFunc(r.Logins.Unknown, func(l rpc.Leftover) bool {
 		mayHaveUsed := func(k *state.RevokedKey) bool { return !r.refusedSessions[l.Session].Covers(k) }
 		return slices.ContainsFunc(p.revoked, mayHaveUsed) && !p.dismissed[m.identifySession(l.Session)]
 	}))
-}
-
-func (p *prover) lacksAnswer(o rpc.KeyOffer) bool {
-	return slices.Contains(p.Proof.keys, o.Key) && !o.Refused && o.AcceptedBy == ""
 }
 
 // mayBeOwnLeftover reports whether a session had a shared key that the node may have had, too. The list

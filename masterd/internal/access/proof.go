@@ -66,7 +66,7 @@ type prover struct {
 	Proof
 	former    former              // zero if the node never was a candidate
 	revoked   []*state.RevokedKey // the records of its last SSH keys
-	unchecked map[gap][]cluster.Name
+	unchecked gaps
 
 	others, refuseCertificate, refuseKey int // numbers of nodes
 	ended                                int // sessions
@@ -75,7 +75,7 @@ type prover struct {
 // ProveLoss judges a node's loss of its role. The summary is a bare "none" only if the list has no
 // entry of the node, the node knows no key that is in use, and every check ran on every other node.
 func ProveLoss(in Input, loss Loss) Proof {
-	p := &prover{assessment: newAssessment(in), Loss: loss, Proof: Proof{name: loss.Name}, unchecked: map[gap][]cluster.Name{}}
+	p := &prover{assessment: newAssessment(in), Loss: loss, Proof: Proof{name: loss.Name}, unchecked: gaps{}}
 	p.findCredentials()
 	if n := in.State.Node(loss.Node); n != nil && p.former.certificate == nil && !isOutOfService(n) {
 		return p.Proof // it has never had a role to lose
@@ -89,19 +89,18 @@ func ProveLoss(in Input, loss Loss) Proof {
 	}
 	p.noteOwnGaps()
 	if p.former.certificate != nil && p.others > 0 {
-		p.addFinding(remaining.CodeReceipt, nil, p.formatReceipt())
+		p.Findings = append(p.Findings, makeNotice(remaining.CodeReceipt, nil, p.formatReceipt()))
 	}
-	for _, g := range gaps {
-		if nodes, ok := p.unchecked[g]; ok {
-			p.addFinding(remaining.CodeNotChecked, finding.About(finding.KindNode, nodes...), "not checked: "+string(g))
-		}
+	list := ListRemaining(in)
+	p.unchecked.noteEntries(list)
+	found := describePlaces(list, func(e remaining.Entry) bool { return p.IsHeld(e) && e.Reason != remaining.KnownSharedKey })
+	if known := p.listKnown(); len(known) > 0 {
+		found = append(found, "it knows "+joinSome(known, maxNames, ", "))
 	}
-	p.addFinding(remaining.CodeSummary, finding.About(remaining.KindHolder, loss.Name), "Remaining access of "+string(loss.Name)+": "+p.formatSummary())
+	notChecked := p.unchecked.listFindings()
+	summary := describeSummary(string(loss.Name), finding.About(remaining.KindHolder, loss.Name), found, notChecked)
+	p.Findings = append(append(p.Findings, notChecked...), summary)
 	return p.Proof
-}
-
-func (p *prover) addFinding(code finding.Code, about []finding.Subject, text string) {
-	p.Findings = append(p.Findings, finding.Finding{Code: code, Severity: finding.OK, Advisory: true, Subjects: about, Text: text})
 }
 
 // findCredentials finds what the node had when it last was a candidate.
@@ -172,51 +171,30 @@ func (p *prover) formatReceipt() string {
 	return text + formatEnded(p.ended)
 }
 
-// formatSummary says where access may remain, what the node knows, and what was not checked.
-func (p *prover) formatSummary() string {
-	var parts, unchecked []string
-	if places := p.listPlaces(); len(places) > 0 {
-		parts = append(parts, "possible "+strings.Join(places, " and "))
-	}
-	if known := p.listKnown(); len(known) > 0 {
-		parts = append(parts, "it knows "+joinSome(known, maxNames, ", "))
-	}
-	for _, g := range gaps {
-		if nodes, ok := p.unchecked[g]; ok {
-			unchecked = append(unchecked, g.describe(nodes))
-		}
-	}
-	switch {
-	case len(parts)+len(unchecked) == 0:
-		return "none"
-	case len(unchecked) == 0:
-		return strings.Join(parts, "; ")
-	case len(parts) == 0:
-		parts = []string{"none found"}
-	}
-	return strings.Join(parts, "; ") + "; not checked: " + strings.Join(unchecked, ", ")
-}
-
-// listPlaces says where the list has entries of the node.
-func (p *prover) listPlaces() (places []string) {
+// describePlaces returns the part of a summary that says where a holder has entries, if there are any.
+func describePlaces(list remaining.List, isHeld func(remaining.Entry) bool) []string {
 	var nodes []cluster.Name
-	isElsewhere := false
-	for _, e := range ListRemaining(p.Input) {
+	var places []string
+	for _, e := range list {
 		switch {
-		case !p.IsHeld(e) || e.Reason == remaining.KnownSharedKey:
+		case !isHeld(e):
 		case e.Node != "":
 			nodes = append(nodes, e.Node)
+		case len(e.Nodes) > 0:
+			nodes = append(nodes, e.Nodes...)
+		case e.Credential == remaining.Certificate:
+			places = appendNew(places, "with revoked certificates")
 		default:
-			isElsewhere = true
+			places = appendNew(places, "in the whole cluster")
 		}
 	}
 	if slices.Sort(nodes); len(nodes) > 0 {
-		places = append(places, "on "+joinSome(slices.Compact(nodes), maxDetails, ", "))
+		places = slices.Insert(places, 0, "on "+joinSome(slices.Compact(nodes), maxDetails, ", "))
 	}
-	if isElsewhere {
-		places = append(places, "with revoked certificates")
+	if len(places) == 0 {
+		return nil
 	}
-	return places
+	return []string{"possible " + strings.Join(places, " and ")}
 }
 
 // listKnown names the keys and secrets in use that the node got as a candidate. A dismissal does not

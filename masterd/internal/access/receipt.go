@@ -1,6 +1,7 @@
 package access
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,34 +14,110 @@ import (
 )
 
 // DescribeSearch says what the list of remaining access rests on: what the nodes have done about the
-// SSH keys that these people have lost last, and what they have not asked or searched. Without people
-// it returns only the latter, for all revoked keys.
+// SSH keys that these people have lost last, what they have not checked, and the summary. Without people
+// it returns only what was not checked, for all revoked keys.
 func DescribeSearch(in Input, people []string) (list finding.List) {
 	a := newAssessment(in)
-	keys := a.selectLatestKeys(people)
-	if len(keys) == 0 && (len(people) > 0 || !in.HasRevokedSSHKeys()) {
-		return nil
-	}
-	var r receipt
-	var notes []finding.Subject
-	for _, n := range in.State.SortedNodes() {
-		m := a.describeMember(n)
-		if own := a.selectKeysOf(n.UUID, keys); len(own) > 0 && len(people) > 0 {
-			r.countNode(m, own)
+	if len(people) == 0 {
+		if !in.HasRevokedSSHKeys() {
+			return nil
 		}
-		if report := m.heard.Report; report != nil && report.Search != nil {
-			for _, note := range report.Search.Notes {
-				notes = append(notes, finding.AboutNode(n.Name, quote(note))...)
-			}
+		return append(a.describeNotes(), a.findGaps(a.keys, false).listFindings()...)
+	}
+	keys := a.selectLatestKeys(people)
+	var r receipt
+	for _, n := range in.State.SortedNodes() {
+		if own := a.selectKeysOf(n.UUID, keys); len(own) > 0 {
+			r.countNode(a.describeMember(n), own)
 		}
 	}
 	if r.nodes > 0 {
-		list = append(list, finding.Finding{Code: remaining.CodeReceipt, Severity: finding.OK, Advisory: true, Text: r.String()})
+		list = append(list, makeNotice(remaining.CodeReceipt, nil, r.String()))
 	}
-	if len(notes) > 0 {
-		list = append(list, finding.Finding{Code: remaining.CodeNotSearched, Severity: finding.OK, Advisory: true, Subjects: notes, Text: "the search for revoked keys has left something out"})
+	if len(keys) > 0 {
+		list = append(list, a.describeNotes()...)
 	}
-	return list
+	return append(list, a.summarizePeople(people, a.findGaps(keys, true))...)
+}
+
+// describeNotes returns the nodes' reasons for what they have not checked.
+func (a *assessment) describeNotes() finding.List {
+	var notes []finding.Subject
+	for _, n := range a.State.SortedNodes() {
+		r := a.Nodes[n.UUID].Report
+		if r == nil || r.Search == nil {
+			continue
+		}
+		for _, note := range r.Search.Notes {
+			notes = append(notes, finding.AboutNode(n.Name, quote(note))...)
+		}
+		for _, c := range r.Logins.Unchecked {
+			notes = append(notes, finding.AboutNode(n.Name, c.Reason)...)
+		}
+	}
+	if len(notes) == 0 {
+		return nil
+	}
+	return finding.List{makeNotice(remaining.CodeNotSearched, notes, "the search for revoked keys has left something out")}
+}
+
+// summarizePeople returns what was not checked, a summary for the people who are removed, and one for
+// those who keep some access.
+func (a *assessment) summarizePeople(people []string, unchecked gaps) finding.List {
+	var removed, kept []string
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(people))) {
+		if a.isRemoved(remaining.Holder{Kind: remaining.Person, Name: name}) {
+			removed = append(removed, name)
+		} else {
+			kept = append(kept, name)
+		}
+	}
+	entries := ListRemaining(a.Input)
+	unchecked.noteEntries(entries)
+	notChecked := unchecked.listFindings()
+	summarize := func(prefix string, names []string) finding.List {
+		if len(names) == 0 {
+			return nil
+		}
+		found := describePlaces(entries.SelectPeople(), func(e remaining.Entry) bool { return slices.Contains(names, e.Holder.Name) })
+		return finding.List{describeSummary(prefix+joinSome(names, maxNames, ", "), finding.About(finding.KindPerson, names...), found, notChecked)}
+	}
+	return slices.Concat(notChecked, summarize("", removed), summarize("the revoked keys of ", kept), a.describeComments(removed))
+}
+
+// describeComments names the lines of root whose comment is NAME or NAME@HOST for one of these people,
+// and whose key the cluster does not know. A comment proves nothing, so they are no entries.
+func (a *assessment) describeComments(people []string) finding.List {
+	f := finding.Finding{
+		Code: remaining.CodeKeyComment, Severity: finding.Warning, Advisory: true,
+		Text: "a key that Rolekey never had opens root's account, and its comment names a removed person",
+		Remedies: []finding.Remedy{
+			finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the lines"),
+			finding.GiveAdvice("delete them on the nodes").WithCondition("if it is that person's key"),
+		},
+	}
+	byName := map[string]string{}
+	for _, name := range people {
+		byName[strings.ToLower(name)] = name
+	}
+	for _, n := range a.State.SortedNodes() {
+		for _, line := range cmp.Or(a.Nodes[n.UUID].Report, &Report{}).RootKeys.Keys {
+			word, _, _ := strings.Cut(strings.ToLower(line.Comment), " ")
+			user, _, _ := strings.Cut(word, "@")
+			person := cmp.Or(byName[word], byName[user])
+			if person == "" || line.Refuses {
+				continue
+			}
+			if key := line.Key.Fingerprint(); a.findKeyOn(n.UUID, key) == nil && !a.State.GivesKey(n.UUID, key) {
+				place := fmt.Sprintf("%s (%.64s) is in line %d of %s", key, line.Comment, line.Line, line.File)
+				f.Subjects, f.People = append(f.Subjects, finding.AboutNode(n.Name, quote(place))...), appendNew(f.People, person)
+			}
+		}
+	}
+	if len(f.Subjects) == 0 {
+		return nil
+	}
+	return finding.List{f}
 }
 
 // selectLatestKeys returns the SSH keys of each person's last revocation. No names stand for all.

@@ -22,6 +22,8 @@ type Node struct {
 
 	Report      *Report // the last one; nil: none
 	ReportError string  // why the last request for a report failed
+	// MissedReport says that Report is older than a request that failed, or did not reach the node.
+	MissedReport bool
 
 	Services Services
 	Features int // the newest feature level that its noded knew when the master last asked; 0: not known
@@ -52,7 +54,8 @@ type Report struct {
 	// enforce its map.
 	Written []cluster.SSHKey
 
-	enforced cluster.Version // the map whose keys sshd had, at the least
+	isSearchCut bool            // the master has not kept all of Search
+	enforced    cluster.Version // the map whose keys sshd had, at the least
 	// refused says for each connection which keys sshd is known to have refused when it began.
 	refused map[connection]state.Clearance
 	// refusedSessions says the same for each unknown session, by its ID.
@@ -77,7 +80,7 @@ const (
 // NewReport returns the report that follows a node's last one. The Node must be from before the
 // request, because only then its acknowledgement applies to the report.
 func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
-	r := &Report{AccessReport: limitReport(reply), Time: asked, refused: map[connection]state.Clearance{}}
+	r := &Report{AccessReport: limitReport(reply), Time: asked, isSearchCut: exceedsLimits(reply.Search), refused: map[connection]state.Clearance{}}
 	last := before.Report
 	if before.Enforces {
 		r.enforced = chooseOlder(before.Ack.Version, reply.Version)
@@ -165,6 +168,7 @@ func limitReport(r rpc.AccessReport) rpc.AccessReport {
 	logins.Leftovers = cutList(logins.Leftovers, maxLeftovers, &logins.Problems)
 	logins.Unknown = cutList(logins.Unknown, maxLeftovers, &logins.Problems)
 	logins.Unfinished = cutList(logins.Unfinished, maxConnections, &logins.Problems)
+	logins.Unchecked = limitChecks(logins.Unchecked)
 	if len(logins.Ended) > maxConnections {
 		logins.Ended = nil
 	}

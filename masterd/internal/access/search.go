@@ -7,14 +7,18 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
+	"rolekey/internal/unchecked"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
 
 // Limits of what the master keeps of a node's search.
 const (
-	maxOffers = 200
-	maxNotes  = 8
+	maxOffers  = 200
+	maxNotes   = 8
+	maxChecks  = 32
+	maxSubject = 80 // bytes
 )
 
 func limitSearch(s *rpc.KeySearch) *rpc.KeySearch {
@@ -23,7 +27,21 @@ func limitSearch(s *rpc.KeySearch) *rpc.KeySearch {
 	}
 	c := *s
 	c.Offers, c.Accounts, c.Notes = cutList(s.Offers, maxOffers, nil), cutList(s.Accounts, rpc.MaxAccountKeys, nil), cutList(s.Notes, maxNotes, nil)
+	c.Unchecked = limitChecks(s.Unchecked)
 	return &c
+}
+
+// exceedsLimits reports whether limitSearch drops results.
+func exceedsLimits(s *rpc.KeySearch) bool {
+	return s != nil && (len(s.Offers) > maxOffers || len(s.Accounts) > rpc.MaxAccountKeys || len(s.Unchecked) > maxChecks)
+}
+
+func limitChecks(list []unchecked.Check) []unchecked.Check {
+	list = cutList(list, maxChecks, nil)
+	for i, c := range list {
+		list[i].Subject, list[i].Reason = safetext.Shorten(safetext.Line(c.Subject), maxSubject), quote(c.Reason)
+	}
+	return list
 }
 
 // checkOffers lists the revoked keys that sshd says it accepts, unless another exposure says why.

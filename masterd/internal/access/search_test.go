@@ -149,7 +149,7 @@ func TestReceipt(t *testing.T) {
 	w := newWorld(t, state.LevelInventory)
 	wantReceipt := func(want string) {
 		t.Helper()
-		if got := DescribeSearch(w.observe(), []string{"bob"}); len(got) != 1 || got[0].Text != want || got.LeavesOpen() {
+		if got := DescribeSearch(w.observe(), []string{"bob"}).SelectCode(remaining.CodeReceipt); len(got) != 1 || got[0].Text != want || got.LeavesOpen() {
 			t.Errorf("the receipt is %+v, want %q", got, want)
 		}
 	}

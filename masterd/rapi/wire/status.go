@@ -20,6 +20,8 @@ type Status struct {
 	Healthy    int              `json:"healthy"`              // nodes
 	Remaining  *int             `json:"remaining"`            // entries of the list of remaining access; null: not known
 	Verified   time.Time        `json:"last_verify,omitzero"` // zero: no such job is stored
+	// NotChecked has the checks that gave no answer, so that Remaining may be too low. It has no part in Level.
+	NotChecked finding.List `json:"not_checked,omitempty"`
 	// Readiness has no part in Level. It is nil unless a master of release 0.5.0 or later has answered.
 	Readiness *readiness.Report `json:"readiness,omitempty"`
 }

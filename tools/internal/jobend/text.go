@@ -24,6 +24,7 @@ func (e Ending) formatText(list, all finding.List, reader finding.Reader) (lines
 		}
 	}
 	add(e.Quiet, e.formatHeadline(open))
+	list = slices.DeleteFunc(list, isSummaryOfPeople)
 	isProved := len(list.SelectCode(remaining.CodeSummary)) > 0
 	for _, f := range list.SelectCode(remaining.CodeReceipt, remaining.CodeSummary) {
 		add(e.Quiet || e.Result == "" && !isProved, f.Text)
@@ -60,6 +61,11 @@ func (e Ending) formatText(list, all finding.List, reader finding.Reader) (lines
 		add(false, "The cluster keeps trying; you need not repeat the command.")
 	}
 	return lines
+}
+
+// isSummaryOfPeople reports whether a finding is one that the commands for people put among the details.
+func isSummaryOfPeople(f finding.Finding) bool {
+	return f.Code == remaining.CodeSummary && len(f.ListNames(finding.KindPerson)) > 0
 }
 
 // isPartOfResult reports whether the first lines say what a finding says. The summary names what was not checked.

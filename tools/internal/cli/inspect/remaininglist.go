@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/complete"
@@ -40,33 +42,43 @@ func listRemaining(ctx context.Context, a *core.App, showEntries bool) error {
 	if r.Findings == nil { // a master of release 0.3.0
 		r.Findings = r.Remaining.ListFindings().GroupByCause()
 	}
+	shown := slices.DeleteFunc(slices.Clone(r.Findings), func(f finding.Finding) bool { return f.Code == remaining.CodeNotChecked })
 	switch {
 	case a.AsJSON:
 		if err := a.PrintJSON(r); err != nil {
 			return err
 		}
 	case len(r.Remaining) == 0:
-		a.PrintData("No remaining access.")
-		a.PrintFindings(ctx, a.Out, r.Findings)
+		a.PrintData("%s", summarizeRemaining(r))
+		a.PrintFindings(ctx, a.Out, shown)
 	case showEntries:
 		printEntries(a, r.Remaining)
 		a.PrintNote("Without --entries, the remedies are printed as commands that you can paste.")
-		a.PrintFindings(ctx, a.Out, r.Findings.SelectCode(remaining.CodeNotSearched))
+		a.PrintFindings(ctx, a.Out, r.Findings.SelectCode(remaining.CodeNotSearched, remaining.CodeNotChecked))
 	default:
-		a.PrintData("%s", summarizeRemaining(r.Remaining))
-		a.PrintFindings(ctx, a.Out, r.Findings)
-		if len(r.Findings) < len(r.Remaining) {
+		a.PrintData("%s", summarizeRemaining(r))
+		a.PrintFindings(ctx, a.Out, shown)
+		if len(shown) < len(r.Remaining) {
 			a.PrintData("The option --entries shows each of the %d entries.", len(r.Remaining))
 		}
 	}
 	return a.End(ctx, jobend.Ending{Printed: r.Remaining.ListFindings()})
 }
 
-func summarizeRemaining(list remaining.List) string {
-	if list.IsPending() {
+func summarizeRemaining(r wire.Remaining) string {
+	text := "No remaining access"
+	switch {
+	case r.Remaining.IsPending():
 		return "Revoked access may still work on nodes of the cluster."
+	case len(r.Remaining) > 0:
+		text = "No removal waits for a node, but revoked access may still work in other ways"
+	case len(r.Findings) > 0:
+		text += " found"
 	}
-	return "No removal waits for a node, but revoked access may still work in other ways."
+	if unchecked := remaining.FormatUnchecked(r.Findings); unchecked != "" {
+		text += "; " + unchecked
+	}
+	return text + "."
 }
 
 func printEntries(a *core.App, list remaining.List) {

@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/output"
@@ -91,7 +92,7 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	access, verified := "not known", "none; gnt-cluster verify checks more"
 	if s.Remaining != nil {
 		if access = fmt.Sprint(*s.Remaining); *s.Remaining == 0 {
-			access = "none"
+			access = remaining.FormatSummary(nil, s.NotChecked)
 		}
 	}
 	if !s.Verified.IsZero() {

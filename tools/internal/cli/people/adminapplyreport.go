@@ -75,12 +75,14 @@ func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Su
 	out.Unreachable, out.Remaining = append(out.Unreachable, job.Unreachable...), append(out.Remaining, job.Remaining...)
 	out.Results = slices.DeleteFunc(done.Changes, func(c [2]string) bool { return c[0] == opcode.ResultPeopleChanged })
 	describeTeam(a, e, out, s)
-	if job.Remaining != nil && len(out.Remaining)+len(out.Unreachable) == 0 {
-		for _, c := range out.People {
-			if c.Action == wire.TeamRemove {
-				confirmNothingRemains(e, c.Name, s)
-			}
+	var removed []string
+	for _, c := range out.People {
+		if c.Action == wire.TeamRemove {
+			removed = append(removed, c.Name)
 		}
+	}
+	if job.Remaining != nil && len(out.Unreachable) == 0 {
+		summarizeAccess(e, removed, s)
 	}
 	return nil
 }

@@ -48,9 +48,11 @@ func changeAccess(ctx context.Context, a *core.App, f *accessFlags, name, action
 		}
 		e.JSON, e.Findings = out, f.listIgnoredOptions(e.Job)
 		describeAccessChange(a, e, out, action, f.s)
+		var removed []string
 		if action == wire.TeamRemove {
-			confirmNothingRemains(e, name, f.s)
+			removed = []string{name}
 		}
+		summarizeAccess(e, removed, f.s)
 		return nil
 	})
 }
@@ -164,15 +166,31 @@ func summarizeRemoval(changes [][2]string) (credentials string, others [][2]stri
 	return " (" + strings.Join(names, ", ") + ")", others
 }
 
-// confirmNothingRemains says so if a removal leaves no access, or if that is not known.
-func confirmNothingRemains(e *jobend.Ending, name string, s jobrun.Submission) {
-	switch {
+// summarizeAccess says what remains after a change that leaves nothing open. If nobody is removed, it
+// does so only if a check gave no answer.
+func summarizeAccess(e *jobend.Ending, removed []string, s jobrun.Submission) {
+	list := e.Job.ListFindings()
+	addLine := func(text string) { e.Details, e.Quiet = append(e.Details, text), false }
+	switch summaries := list.SelectCode(remaining.CodeSummary); {
+	case len(removed)+len(list.SelectCode(remaining.CodeNotChecked)) == 0:
 	case e.Job.Remaining == nil:
 		e.Findings = append(e.Findings, finding.Finding{
 			Code: "access-unlisted", Severity: finding.Warning, Advisory: true, Text: "the master runs a release that does not list remaining access",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster verify")},
 		})
-	case len(e.Job.Remaining) == 0 && !e.Findings.LeavesOpen() && !e.Job.ListFindings().LeavesOpen():
-		e.Details, e.Quiet = append(e.Details, "Remaining access of "+name+": "+s.ChooseWording("none", "none is expected")), false
+	case e.Findings.LeavesOpen() || list.LeavesOpen():
+	case len(summaries) > 0:
+		for _, f := range summaries {
+			addLine(f.Text)
+		}
+	case len(e.Job.Remaining) == 0:
+		result := "none is expected"
+		if !s.DryRun {
+			e.Findings = append(e.Findings, remaining.DescribeUnchecked("whether every check ran, which this job does not record", nil))
+			result = remaining.FormatSummary(nil, e.Findings)
+		}
+		for _, name := range removed {
+			addLine("Remaining access of " + name + ": " + result)
+		}
 	}
 }
