@@ -87,10 +87,11 @@ func describeOutages(list []outage) string {
 }
 
 // listRefusals returns a member's messages about certificates that it or the other side has refused.
+// It leaves out the handshakes of the key check, which alone come from the loopback address.
 func (w *world) listRefusals(t *testing.T, node string, since time.Time) string {
 	t.Helper()
 	return w.must(t, node, "journalctl --sync && journalctl -o cat -u etcd "+formatSince(since)+
-		` | grep -E 'x509: |tls: (bad|unknown) certificate|certificate serial .* revoked' | cut -c -400`)
+		` | grep -E 'x509: |tls: (bad|unknown) certificate|certificate serial .* revoked' | grep -vF '"remote-addr":"127.0.0.1:' | cut -c -400`)
 }
 
 // TestOverlapIsFound: the judge of the quorum can fail.

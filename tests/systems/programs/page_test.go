@@ -22,8 +22,8 @@ const (
 
 // row is a line of the table.
 type row struct {
-	summary                       string // of the recipe
-	renewal, revocation, rotation answer
+	summary                              string // of the recipe
+	check, renewal, revocation, rotation answer
 }
 
 // recipe is what an example says to do for a program.
@@ -47,7 +47,7 @@ use = ["client"]
 `
 
 var (
-	rowPattern   = regexp.MustCompile("(?m)^`(\\w+)`_ +(``.*?) +(yes|no) +(yes|no|after a restart) +(yes|no|no CA)$")
+	rowPattern   = regexp.MustCompile("(?m)^`(\\w+)`_ +(``.*?) +(yes|no) +(yes|no) +(yes|no|after a restart) +(yes|no|no CA)$")
 	serverGrant  = regexp.MustCompile(`(?m)^\[grant\..*\n(?:.+\n)+`)
 	ownAuthority = regexp.MustCompile(`(?m)^certificate = .*`)
 	ownClient    = regexp.MustCompile(grantsFolder + `\w+-client`)
@@ -68,7 +68,7 @@ func (p page) readTable(t *testing.T) map[string]row {
 	check(t, err)
 	rows := map[string]row{}
 	for _, m := range rowPattern.FindAllStringSubmatch(section, -1) {
-		rows[m[1]] = row{m[2], answer(m[3]), answer(m[4]), answer(m[5])}
+		rows[m[1]] = row{m[2], answer(m[3]), answer(m[4]), answer(m[5]), answer(m[6])}
 	}
 	if lines := strings.Count(section, "`_ "); lines != len(rows) {
 		t.Fatalf("only %d of the table's %d rows can be read", len(rows), lines)
@@ -111,6 +111,13 @@ func TestTableDescribesTheExamples(t *testing.T) {
 	for _, p := range readPrograms(t, slices.Concat(clients, silentClients)) {
 		if p.findUnit() == "" {
 			t.Errorf("the first grant of %s has no unit:\n%s", p.name, p.grant)
+		}
+		want := ""
+		if beginsWithTLS := !p.isSecret() && !strings.Contains(p.hello, "-starttls"); beginsWithTLS {
+			want = "localhost:" + p.hello
+		}
+		if _, got := p.readSetting("check"); got != want || (p.check == yes) != (want != "") {
+			t.Errorf("%s has check = %q, want %q; the table says %q", p.name, got, want, p.check)
 		}
 	}
 }
