@@ -51,6 +51,10 @@ type Status struct {
 	Stopping     bool // its processes are ending
 	Failed       bool // it is stopped because it has failed
 	StartLimit   bool // it has failed because it was started too often
+
+	HasMainProcess bool
+	NoProcess      bool // it is active, and all its processes have ended
+	Restarts       int  // by systemd itself, since the last other start or reset
 }
 
 // IsIdle reports whether the unit reads its files before it serves again.

@@ -56,7 +56,8 @@ func (f *Follower) trackGrants(k *known, disk map[string]held, lost []string) {
 	for _, i := range k.List.Items {
 		have := disk[i.Name]
 		hasFiles := (len(have.files) > 0 || have.barred != nil) && !slices.Contains(lost, i.Name)
-		list = append(list, units.Grant{Name: i.Name, Unit: i.Unit(), Restart: i.Restart != "", HasFiles: hasFiles})
+		port, _ := locateCheck(&k.List, i) // the report tells the error
+		list = append(list, units.Grant{Name: i.Name, Unit: i.Unit(), Restart: i.Restart != "", HasFiles: hasFiles, Check: port})
 	}
 	f.cfg.Tracker.TrackGrants(list...)
 }
@@ -116,11 +117,11 @@ func (c *change) classifyEffect(before map[string][]byte) units.Change {
 		switch {
 		case had && bytes.Equal(old, data):
 		case c.item.Authority() == "":
-			noteContent(&e, name, had)
+			noteContent(&e, name)
 		case name == grants.CRLFile:
 			e.CRL = had
 		case name != grants.P12File && !slices.Contains(laterFormats, name): // these follow from the others
-			noteContent(&e, name, had)
+			noteContent(&e, name)
 		}
 	}
 	if old := readPair(before); old != nil && !bytes.Equal(before[grants.CertFile], c.files[grants.CertFile]) {
@@ -129,13 +130,13 @@ func (c *change) classifyEffect(before map[string][]byte) units.Change {
 	return e
 }
 
-// noteContent adds a file to a change. Only one that replaces another can leave a service with former content.
-func noteContent(e *units.Change, file string, replaces bool) {
+// noteContent adds a file to a change.
+func noteContent(e *units.Change, file string) {
 	part := grants.FindPart(file)
 	e.Content = true
-	e.Roots = e.Roots || replaces && part == grants.PartRoots
-	e.Certificate = e.Certificate || replaces && part == grants.PartCertificate
-	e.Value = e.Value || replaces && part == grants.PartValue
+	e.Roots = e.Roots || part == grants.PartRoots
+	e.Certificate = e.Certificate || part == grants.PartCertificate
+	e.Value = e.Value || part == grants.PartValue
 }
 
 // addsFormatsOnly reports whether a change adds laterFormats and leaves all other files as they are.

@@ -2,8 +2,8 @@
 //
 // A Reloader remembers on disk which changes each unit has not loaded. A unit has loaded a change
 // if a reload or a start began after it, or if the unit is stopped. The order is that of
-// CLOCK_MONOTONIC within one boot, so the wall clock does not matter. After a reload it also
-// reports whether the new files were opened.
+// CLOCK_MONOTONIC within one boot, so the wall clock does not matter. Only a main process that
+// started after a change confirms it. After a reload it reports whether the new files were opened.
 //
 // It runs "systemctl show", "reload", "reset-failed" and "try-restart", and no other command. So it
 // never starts or stops a unit. It restarts a unit with a turn from the master, or if no master answers and the

@@ -1,7 +1,6 @@
 package units
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -12,8 +11,9 @@ import (
 )
 
 // systemctl reload succeeds even if the program keeps its former files, or reads the new ones later. So
-// a unit confirms a change by opening a file. All durations in this file's types are times by the
-// monotonic clock.
+// a unit that has read a file at its start holds a rotation until the file is opened around a reload.
+// That confirms nothing: anybody may open a file, and a program may reject what it has read. All durations
+// in this file's types are times by the monotonic clock.
 
 const (
 	// startTime is how long after a unit has become active an open belongs to its start. It includes pollPause.
@@ -39,12 +39,14 @@ type evidence struct {
 // reading is what is known of one part.
 type reading struct {
 	AtStart bool          `json:"at_start,omitempty"` // the unit was seen to read it at its start
-	Changed time.Duration `json:"changed,omitempty"`  // 0: the unit has confirmed the last change
-	Since   time.Time     `json:"since,omitzero"`     // of the first change that it has not confirmed
+	Changed time.Duration `json:"changed,omitempty"`  // 0: the unit has started or stopped since the last change
+	Since   time.Time     `json:"since,omitzero"`     // of the first change that was not opened
+	Opened  bool          `json:"opened,omitempty"`   // the last change was opened within staleTime of a reload
 
-	reloaded  time.Duration // when the first reload after the change ended
-	confirmed time.Duration // when an open last confirmed a change
-	opens     []time.Duration
+	reloaded    time.Duration // when the first reload after the change ended
+	from, until time.Duration // between which an open belongs to the last reload
+	opened      time.Duration // the open that has set Opened
+	opens       []time.Duration
 }
 
 func (e *evidence) updatePart(part grants.Part, update func(*reading)) {
@@ -67,15 +69,15 @@ func (e *evidence) hasPart(match func(reading) bool) bool {
 }
 
 func (e *evidence) noteChange(c Change, at time.Duration, now time.Time) {
-	for part, changes := range map[grants.Part]bool{grants.PartRoots: c.Roots, grants.PartCertificate: c.Certificate, grants.PartCRL: c.CRL, grants.PartValue: c.Value} {
-		if !changes {
+	for _, part := range allParts {
+		if !c.hasPart(part) {
 			continue
 		}
 		e.updatePart(part, func(r *reading) {
-			if r.Changed == 0 {
+			if r.Changed == 0 || r.Opened {
 				r.Since = now
 			}
-			r.Changed, r.reloaded = at, 0
+			r.Changed, r.Opened, r.reloaded, r.until = at, false, 0, 0
 		})
 	}
 }
@@ -90,31 +92,48 @@ func (e *evidence) moveChanges(to time.Duration) {
 
 func (e *evidence) noteReload(began, ended time.Duration) {
 	e.updateParts(func(r *reading) {
-		if r.Changed < began {
-			r.reloaded = cmp.Or(r.reloaded, ended)
+		if r.Changed >= began {
+			return
+		}
+		r.from, r.until = began, ended+staleTime
+		if r.reloaded == 0 { // a program that watches its files opens them before the reload
+			r.reloaded, r.from = ended, max(r.Changed, began-staleTime)
 		}
 	})
+	e.matchOpens()
 }
 
-// noteOpen reports whether the open confirms a change. A unit that repeats what it did at its start
-// also confirms the parts that it has never opened, such as the roots for a server without client
+// noteOpen reports whether the open belongs to a reload that had none.
+func (e *evidence) noteOpen(part grants.Part, at time.Duration) bool {
+	e.updatePart(part, func(r *reading) { r.opens = append(r.opens[max(0, len(r.opens)+1-maxOpens):], at) })
+	return e.matchOpens()
+}
+
+// matchOpens sets Opened, and reports whether it did. If a unit repeats what it did at its start, no open
+// is awaited of the parts that it has never opened, such as the roots of a server without client
 // certificates.
-func (e *evidence) noteOpen(part grants.Part, at time.Duration) (confirms bool) {
-	confirm := func(r *reading) {
-		if r.Changed != 0 {
-			r.Changed, r.confirmed, confirms = 0, at, true
+func (e *evidence) matchOpens() (found bool) {
+	var repeated []time.Duration
+	for _, r := range e.Parts {
+		if r.AtStart {
+			repeated = append(repeated, r.opens...)
 		}
 	}
-	e.updatePart(part, func(r *reading) {
-		confirm(r)
-		r.opens = append(r.opens[max(0, len(r.opens)+1-maxOpens):], at)
-	})
 	e.updateParts(func(r *reading) {
-		if e.Parts[part].AtStart && !r.AtStart && len(r.opens) == 0 {
-			confirm(r)
+		if r.Changed == 0 || r.Opened {
+			return
+		}
+		opens := r.opens
+		if !r.AtStart && len(opens) == 0 {
+			opens = repeated
+		}
+		for _, at := range opens {
+			if r.from < at && at <= r.until {
+				r.Opened, r.opened, found = true, max(r.opened, at), true
+			}
 		}
 	})
-	return confirms
+	return found
 }
 
 // noteStatus takes what systemd has said of the unit between asked and now. Of a start that was not
@@ -139,16 +158,22 @@ func (e *evidence) noteStatus(s unitctl.Status, asked, now time.Duration) {
 }
 
 // judgePart returns "" if there is nothing to report. Many programs read no list of revoked certificates.
-func (e *evidence) judgePart(part grants.Part, now time.Duration) rpc.UnopenedState {
+// While systemd is silent, it is not known whether earlier opens belong to a start.
+func (e *evidence) judgePart(part grants.Part, now time.Duration, silent bool) rpc.UnopenedState {
 	r := e.Parts[part]
 	waited, isExpected := now-max(r.Changed, r.reloaded), r.AtStart && e.watched != 0
+	isLoaded := r.Opened && (r.opened == 0 || now-r.opened >= loadTime)
 	switch {
-	case part == grants.PartCRL && !isExpected, r.Changed == 0 && (r.confirmed == 0 || now-r.confirmed >= loadTime):
+	case r.Changed == 0, part == grants.PartCRL && (!isExpected || isLoaded):
 		return ""
-	case r.Changed == 0, waited < openTime, isExpected && waited < staleTime:
+	case isLoaded:
+		return rpc.UnopenedUnconfirmed
+	case r.Opened, waited < openTime, isExpected && waited < staleTime:
 		return rpc.UnopenedLoading
 	case isExpected:
 		return rpc.UnopenedStale
+	case silent:
+		return rpc.UnopenedLoading
 	}
 	return rpc.UnopenedUnconfirmed
 }

@@ -43,6 +43,9 @@ type node struct {
 	step    atomic.Int64 // of the wall clock
 	stop    func()
 
+	watched   string // the folder of all grants; "": none
+	portDelay atomic.Int64
+
 	asking sync.Mutex
 	answer answer
 	asked  []rpc.RestartTurnRequest
@@ -62,7 +65,12 @@ func runNode(t *testing.T, u unitctltest.Unit, grants []Grant, test func(*node))
 }
 
 func (n *node) startDaemon() {
+	var locate func(string) string
+	if n.watched != "" {
+		locate = func(string) string { return n.watched }
+	}
 	r, err := Open(Config{
+		Locate: locate, probe: n.probePort,
 		File: filepath.Join(n.dir, "units.json"), Manager: &n.systemd, AskTurn: n.askTurn, Place: func() float64 { return n.place },
 		Now: func() time.Time { return time.Now().Add(time.Duration(n.step.Load())) },
 	})

@@ -2,6 +2,7 @@ package units
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"go.uber.org/zap"
@@ -29,7 +30,8 @@ func (r *Reloader) inspectUnits(ctx context.Context, names ...string) ([]unitctl
 		r.collectOpens()
 		for n, name := range names {
 			if u := r.units[name]; u != nil && asked > u.seen {
-				u.status, u.seen = list[n], asked
+				u.status, u.seen, u.silent = list[n], asked, err != nil && !errors.Is(err, ErrNoSystemd)
+				r.noteStarts(u)
 				r.noteLoading(u)
 				r.noteDeath(u)
 				for _, g := range r.selectWatched(name) {
@@ -122,13 +124,23 @@ func (r *Reloader) touchUnit(u *unit, k kind, command func() error) error {
 	return command()
 }
 
-func (u *unit) needsWatch() bool { return (u.Touched != 0 || u.Died != 0) && u.acting == 0 }
+func (u *unit) needsWatch() bool {
+	return (u.Touched != 0 || u.Died != 0 || u.Failing || u.Turn != nil) && u.acting == 0
+}
 
 // watchUnit looks whether a unit has survived: one second after it was touched, after
-// cleanExitTime, and after failureTime. If it has died, it looks whether it runs again.
+// cleanExitTime, and after failureTime. During a turn it looks each second. If the unit has died or
+// failed, it looks whether it runs again.
 func (r *Reloader) watchUnit(ctx context.Context, u *unit) {
 	_, _ = r.inspectUnit(ctx, u) // without an answer, it is asked again
-	r.update(func() { u.watch.next = time.Now().Add(computeWatchPause(u.seen - u.Touched)) })
+	r.endTurnIfServing(ctx, u)
+	r.update(func() {
+		pause := computeWatchPause(u.seen - u.Touched)
+		if r.isInTurn(u) {
+			pause = firstPause
+		}
+		u.watch.next = time.Now().Add(pause)
+	})
 }
 
 func computeWatchPause(age time.Duration) time.Duration {

@@ -44,7 +44,7 @@ func (r *Reloader) watchGrants() {
 		folders[name] = r.cfg.Locate(name)
 	}
 	if err := r.opens.SetFolders(folders); err != nil {
-		r.cfg.Log.Warn("The files of grants cannot be watched, so their reloads stay unconfirmed", zap.Error(err))
+		r.cfg.Log.Warn("The files of grants cannot be watched, so an ignored reload holds no rotation", zap.Error(err))
 	}
 	for name, g := range all {
 		if g.watched = cmp.Or(g.watched, r.readClock()); !r.opens.IsWatching(name) {
@@ -53,11 +53,11 @@ func (r *Reloader) watchGrants() {
 	}
 }
 
-// resumeWatching repeats the reloads that a unit may have confirmed while noded did not run.
+// resumeWatching repeats the reloads that a unit may have followed while noded did not run.
 func (r *Reloader) resumeWatching() {
 	r.watchGrants()
 	for _, g := range r.selectWatched("") {
-		if u := r.ensureUnit(g.Unit); g.hasPart(func(p reading) bool { return p.AtStart && p.Changed != 0 }) {
+		if u := r.ensureUnit(g.Unit); g.hasPart(func(p reading) bool { return p.AtStart && p.Changed != 0 && !p.Opened }) {
 			r.markDue(u)
 			u.addReload(max(g.Changed, g.Revised))
 		}
@@ -115,7 +115,7 @@ func (r *Reloader) listUnopened(u *unit) (list []rpc.UnopenedPart) {
 	all, now := r.selectWatched(u.name), r.readClock()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		for _, part := range slices.Sorted(maps.Keys(all[name].Parts)) {
-			if state := all[name].judgePart(part, now); state != "" && !u.needsReload() {
+			if state := all[name].judgePart(part, now, u.silent); state != "" && !u.needsReload() {
 				list = append(list, rpc.UnopenedPart{Grant: name, Part: part, State: state, Since: all[name].Parts[part].Since})
 			}
 		}

@@ -36,7 +36,7 @@ func (r *Reloader) CountBehind() int {
 		}
 	}
 	for name, u := range r.units {
-		if u.Died != 0 {
+		if u.Died != 0 || r.findFailure(u) != "" {
 			behind[name] = true
 		}
 	}
@@ -50,7 +50,7 @@ func (r *Reloader) listUnloaded() []rpc.UnitReport {
 		case u.needsReload():
 			list = append(list, u.describeActivity(&u.reload, legacy.UnitDue))
 		case r.needsRestart(u):
-			list = append(list, u.describeRestart())
+			list = append(list, r.describeRestart(u))
 		}
 	}
 	return list
@@ -63,8 +63,8 @@ func (u *unit) describeActivity(a *activity, pending string) rpc.UnitReport {
 	return rpc.UnitReport{Unit: u.name, Since: u.Since, Problem: a.problem, Manual: a.manual}
 }
 
-func (u *unit) describeRestart() rpc.UnitReport {
-	if u.restarting {
+func (r *Reloader) describeRestart(u *unit) rpc.UnitReport {
+	if r.isInTurn(u) {
 		return rpc.UnitReport{Unit: u.name, Since: u.Since, Problem: "it is being restarted", Pending: true, Restart: true}
 	}
 	report := u.describeActivity(&u.restart, cmp.Or(u.turn.reason, legacy.UnitDue))
@@ -109,8 +109,12 @@ func (r *Reloader) describeService(name string, s unitctl.Status) rpc.ServiceRep
 			s = u.status // it may be newer
 		}
 		report.Died, report.StaleCRL = u.Died != 0, u.Backlog.listGrants(kindCRL)
-		report.Unopened = r.listUnopened(u)
+		report.Unopened, report.Confirmed = r.listUnopened(u), r.listConfirmed(u)
+		if report.Failure = r.findFailure(u); report.Failure != "" {
+			s.State, s.Failed = unitctl.Stopped, true
+		}
 	}
+	report.NoProcess = s.State == unitctl.Active && s.NoProcess
 	report.State, report.CannotReload = rpc.ServiceState(s.State), s.CannotReload
 	report.Failed, report.StartLimit, report.Watched = s.Failed, s.StartLimit, r.cfg.Locate != nil
 	return report

@@ -10,16 +10,11 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/unitctl"
-	"rolekey/internal/wake"
 )
-
-// steadyTime is how long a restarted unit must be active before the turn passes on. Files that end
-// a service right after its start then end it on one node only.
-const steadyTime = time.Second
 
 // mayRestart reports whether a restart is due, and no further change of the files is under way.
 func (r *Reloader) mayRestart(u *unit) bool {
-	return u.Backlog.hasKind(kindRestart) && !r.isWriting(u) && (r.paused == 0 || u.Backlog.isUrgent(r.cfg.Now()))
+	return u.Backlog.hasKind(kindRestart) && !r.isInTurn(u) && !r.isWriting(u) && (r.paused == 0 || u.Backlog.isUrgent(r.cfg.Now()))
 }
 
 // attemptRestart asks for a turn, and restarts a unit if it gets one.
@@ -35,7 +30,9 @@ func (r *Reloader) attemptRestart(ctx context.Context, u *unit) {
 	r.update(func() {
 		// If a report has not listed the unit meanwhile, the master has passed the turn on.
 		u.restarting = ok && u.loads == loads && r.mayRestart(u) && !u.Backlog.hasKind(kindLoss) && time.Since(granted) < turnLife
-		ok, began = u.restarting, u.seen
+		if ok, began = u.restarting, u.seen; ok {
+			u.Turn = &openTurn{Began: r.readClock()}
+		}
 	})
 	if !ok {
 		return
@@ -106,8 +103,7 @@ func (r *Reloader) failRestart(u *unit, err error) {
 	}
 }
 
-// restartUnit restarts a unit that had the status before at the time began. It returns when the
-// unit runs steadily, or has ended.
+// restartUnit restarts a unit that had the status before at the time began. watchUnit ends the turn.
 func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Status, began time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -119,7 +115,7 @@ func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Stat
 		_, _ = r.inspectUnit(ctx, u) // if it has died, that is the problem
 		return err
 	}
-	after, err := r.awaitSteady(ctx, u)
+	after, err := r.inspectUnit(ctx, u)
 	if err != nil {
 		return err
 	}
@@ -128,18 +124,4 @@ func (r *Reloader) restartUnit(ctx context.Context, u *unit, before unitctl.Stat
 	}
 	r.update(func() { r.dropChanges(u, func(c change) bool { return c.At < began }) })
 	return nil
-}
-
-// awaitSteady waits until one start of a unit has been active for steadyTime, or the unit has ended.
-func (r *Reloader) awaitSteady(ctx context.Context, u *unit) (unitctl.Status, error) {
-	for last := (unitctl.Status{}); ; {
-		s, _ := r.inspectUnit(ctx, u) // without an answer, it is asked again
-		if s.State == unitctl.Stopped || s.State == unitctl.Absent ||
-			s.State == unitctl.Active && last.State == s.State && last.Started == s.Started {
-			return s, nil
-		}
-		if last = s; wake.Pause(ctx, steadyTime, nil) != nil {
-			return s, fmt.Errorf("%s does not run steadily after its restart", u.name)
-		}
-	}
 }

@@ -212,7 +212,7 @@ func TestRestartWithoutMaster(t *testing.T) {
 			n.renewCertificate(c.left)
 			passTime(c.wait - time.Second)
 			n.checkOutcome("before its time", outcome{listed: true, pending: true, restart: true, state: active})
-			passTime(10 * time.Second)
+			passTime(10*time.Second + steadyTime)
 			n.checkOutcome("at its time", outcome{state: active, restarts: 1})
 		})
 	}

@@ -98,7 +98,7 @@ func (r *Reloader) startAttempts(ctx context.Context, running *sync.WaitGroup) t
 
 // pruneUnit forgets a unit that no grant names, once nothing is left to do for it.
 func (r *Reloader) pruneUnit(u *unit) {
-	busy := u.reload.running || u.restart.running || u.watch.running || u.needsReload() || u.Touched != 0
+	busy := u.reload.running || u.restart.running || u.watch.running || u.needsReload() || u.Touched != 0 || r.isInTurn(u)
 	if !busy && !r.hasGrant(u, func(*grant) bool { return true }) {
 		delete(r.units, u.name)
 	}

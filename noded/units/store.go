@@ -39,6 +39,7 @@ type note struct {
 type records struct {
 	Boot   string            `json:"boot"` // in which the monotonic times count
 	Grants map[string]*grant `json:"grants"`
+	Former map[string]*grant `json:"former,omitempty"`
 	Units  map[string]record `json:"units"`
 }
 
@@ -49,6 +50,8 @@ type record struct {
 	Held    bool          `json:"held,omitempty"`    // in the file only: unit.held is not 0
 	Touched time.Duration `json:"touched,omitempty"` // its last reload or restart, as long as it may die of that
 	Died    time.Duration `json:"died,omitempty"`    // when it was found dead; 0: it has run since
+	Failing bool          `json:"failing,omitempty"` // its starts keep failing
+	Turn    *openTurn     `json:"turn,omitempty"`
 }
 
 const maxRecords = 16 << 20
@@ -87,6 +90,7 @@ func (r *Reloader) loadRecords() {
 			r.grants[name] = g
 		}
 	}
+	maps.Copy(r.former, all.Former)
 	r.completeInterrupted()
 	switch {
 	case all.Boot == "" || r.files.boot == "":
@@ -101,6 +105,9 @@ func (r *Reloader) loadRecords() {
 func (r *Reloader) findLatestTime() (latest time.Duration) {
 	for _, u := range r.units {
 		latest = max(latest, u.Touched, u.Died)
+		if u.Turn != nil {
+			latest = max(latest, u.Turn.Began)
+		}
 		for _, c := range u.Backlog {
 			latest = max(latest, c.At)
 		}
@@ -133,13 +140,16 @@ func (r *Reloader) moveTimes(to time.Duration) {
 		for n := range u.Backlog {
 			u.Backlog[n].At = to
 		}
+		if u.Turn != nil {
+			u.Turn.Began = r.readClock()
+		}
 		if u.Touched = 0; u.Died != 0 {
 			u.Died = max(to, 1)
 		}
 	}
 	for _, g := range r.grants {
 		if g.Revised = min(g.Revised, to); g.Changed != noFiles {
-			g.Changed = to
+			g.Changed, g.Older = to, nil
 		}
 		g.moveChanges(to)
 	}
@@ -213,7 +223,7 @@ func (r *Reloader) saveNewReloads() error {
 
 // saveRecords writes the records if they have changed. Only a death is synced.
 func (r *Reloader) saveRecords() error {
-	all, deaths := records{Boot: r.files.boot, Grants: r.grants, Units: map[string]record{}}, 0
+	all, deaths := records{Boot: r.files.boot, Grants: r.grants, Former: r.former, Units: map[string]record{}}, 0
 	for name, u := range r.units {
 		rec := u.record
 		if rec.Held = u.held > 0; rec.Died != 0 {

@@ -55,7 +55,7 @@ func showUnits(ctx context.Context, m unitctl.Manager, units ...string) ([]unitc
 // systemctl is a unitctl.Manager that runs the program of that name.
 type systemctl struct{ at paths.Layout }
 
-const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,Result,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic"
+const properties = "--property=LoadState,ActiveState,SubState,CanReload,Job,Result,MainPID,NRestarts,InactiveExitTimestampMonotonic,ActiveEnterTimestampMonotonic"
 
 func (systemctl) ReadBootID() string           { return systemd.ReadBootID() }
 func (systemctl) ReadMonotonic() time.Duration { return systemd.ReadMonotonic() }
@@ -98,6 +98,8 @@ func parseStatus(block string) unitctl.Status {
 	}
 	s := unitctl.Status{CannotReload: p["CanReload"] == "no", Busy: p["Job"] != "" && p["Job"] != "0"}
 	s.Started, s.Activated = parseMicroseconds(p["InactiveExitTimestampMonotonic"]), parseMicroseconds(p["ActiveEnterTimestampMonotonic"])
+	s.HasMainProcess, s.NoProcess = p["MainPID"] != "" && p["MainPID"] != "0", p["SubState"] == "exited"
+	s.Restarts, _ = strconv.Atoi(p["NRestarts"]) // systemd before 235 does not count them
 	switch active := p["ActiveState"]; {
 	case active == "active":
 		s.State = unitctl.Active

@@ -168,6 +168,8 @@ func TestParseStatus(t *testing.T) {
 	for text, want := range map[string]unitctl.Status{
 		"ActiveState=active Job= InactiveExitTimestampMonotonic=1500": {State: unitctl.Active, Started: 1500 * time.Microsecond},
 		"ActiveState=active Job=7 CanReload=no":                       {State: unitctl.Active, Busy: true, CannotReload: true},
+		"ActiveState=active MainPID=7 NRestarts=33":                   {State: unitctl.Active, HasMainProcess: true, Restarts: 33},
+		"ActiveState=active SubState=exited MainPID=0":                {State: unitctl.Active, NoProcess: true},
 		"ActiveState=reloading":                                       {State: unitctl.Active, Busy: true},
 		"ActiveState=activating SubState=start":                       {State: unitctl.Starting, Busy: true},
 		"ActiveState=deactivating":                                    {State: unitctl.Starting, Busy: true, Stopping: true},

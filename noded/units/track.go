@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"rolekey/internal/grants"
+	"rolekey/noded/internal/handshake"
 )
 
 // Grant is a grant of this node.
@@ -14,6 +17,7 @@ type Grant struct {
 	Unit     string // "": none
 	Restart  bool   // the unit is restarted, not reloaded
 	HasFiles bool
+	Check    handshake.Target // zero: none
 }
 
 // Change says how the files of a grant are going to change.
@@ -22,7 +26,7 @@ type Change struct {
 	Content  bool     `json:"content,omitempty"` // something changes that needs a restart
 	CRL      bool     `json:"crl,omitempty"`     // the lists of revoked certificates change
 	Replaced Validity `json:"replaced,omitzero"` // of the certificate that goes; zero: none does
-	// These say which parts of earlier files are replaced; see grants.Part.
+	// These say which parts are written; see grants.Part.
 	Roots       bool `json:"roots,omitempty"`
 	Certificate bool `json:"certificate,omitempty"`
 	Value       bool `json:"value,omitempty"`
@@ -35,6 +39,10 @@ type grant struct {
 	Changed time.Duration `json:"changed"`           // the last Change with Content
 	Revised time.Duration `json:"revised"`           // the last Change with CRL
 	Writing *Change       `json:"writing,omitempty"` // announced, and not complete
+	// Older has the last changes of the parts that the one at Changed has left alone.
+	Older map[grants.Part]time.Duration `json:"older,omitempty"`
+	Check handshake.Target              `json:"check,omitzero"`
+	Lost  bool                          `json:"lost,omitempty"` // it has been without its files after it had some
 	evidence
 }
 
@@ -50,6 +58,9 @@ func (r *Reloader) TrackGrants(list ...Grant) {
 			r.releaseGrant(name, g)
 			r.noteLoss(name, g)
 			delete(r.grants, name)
+			if g.Lost && r.needsEvidence(g) {
+				r.former[name] = g
+			}
 		}
 	}
 	for _, g := range list {
@@ -59,6 +70,9 @@ func (r *Reloader) TrackGrants(list ...Grant) {
 	for _, u := range r.units {
 		if !r.hasGrant(u, func(g *grant) bool { return g.Restart }) {
 			r.dropChanges(u, func(c change) bool { return c.Kind != kindReload })
+			if !r.isInTurn(u) {
+				u.Turn = nil
+			}
 		}
 	}
 	if err := r.saveNewReloads(); err != nil {
@@ -70,10 +84,18 @@ func (r *Reloader) trackGrant(next Grant) {
 	g, known := r.grants[next.Name]
 	if !known {
 		g = &grant{Changed: noFiles}
+		if old := r.former[next.Name]; old != nil && old.Unit == next.Unit {
+			g.Unit, g.Lost, g.Parts = old.Unit, true, old.Parts
+			g.updateParts(func(p *reading) { *p = reading{AtStart: p.AtStart} })
+		}
+		delete(r.former, next.Name)
 		r.grants[next.Name] = g
 	}
+	if g.Check = next.Check; next.Unit != "" {
+		r.ensureUnit(next.Unit)
+	}
 	if next.HasFiles && g.Changed == noFiles {
-		g.Changed = r.readClock()
+		g.Changed, g.Older = r.readClock(), nil
 	}
 	if g.Unit == next.Unit && g.Restart == next.Restart {
 		if !next.HasFiles {
@@ -111,7 +133,7 @@ func (r *Reloader) noteLoss(name string, g *grant) {
 	if g.Restart && g.Changed != noFiles {
 		r.ensureUnit(g.Unit).Backlog.addChange(change{Kind: kindLoss, Grant: name, At: r.readClock()})
 	}
-	g.Changed = noFiles
+	g.Changed, g.Lost = noFiles, g.Lost || g.Changed != noFiles
 }
 
 // hasGrant reports whether a matching grant names a unit.
@@ -130,7 +152,7 @@ func (r *Reloader) isWriting(u *unit) bool {
 }
 
 func (r *Reloader) needsRestart(u *unit) bool {
-	return u.restarting || u.Backlog.hasKind(kindRestart) || r.isWriting(u)
+	return r.isInTurn(u) || u.Backlog.hasKind(kindRestart) || r.isWriting(u)
 }
 
 // AnnounceChanges announces changes of tracked grants, one of each at a time. It returns when they
@@ -175,16 +197,13 @@ func (r *Reloader) finishChanges(changes []Change, changed []string) {
 }
 
 func (r *Reloader) completeChange(g *grant, c Change, at time.Duration) {
-	if c.Content {
-		g.Changed = at
-	}
-	if c.CRL {
-		g.Revised = at
-	}
+	hadFiles := g.Changed != noFiles
+	g.dateChange(c, at)
 	if g.Restart {
 		r.addChanges(g, c)
 	}
-	if r.needsEvidence(g) {
+	if r.needsEvidence(g) && (hadFiles || g.Lost) { // of its first files, the unit has no former content
+		c.CRL = c.CRL || !hadFiles && c.Roots
 		g.noteChange(c, at, r.cfg.Now().UTC())
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"rolekey/internal/unitctl"
 	"rolekey/internal/wake"
 	"rolekey/noded/internal/filewatch"
+	"rolekey/noded/internal/handshake"
 	"rolekey/rpc"
 )
 
@@ -31,8 +32,10 @@ type Config struct {
 	// Place is from 0 to 1 and differs between nodes. It orders restarts without a master. nil: 0.
 	Place func() float64
 	// Locate returns the folder in which services open the files of a grant, and this program does
-	// not. nil: reloads are not confirmed.
+	// not. nil: opens are not watched.
 	Locate func(grant string) string
+
+	probe func(context.Context, handshake.Target) (handshake.Result, error)
 }
 
 func (c *Config) setDefaults() {
@@ -56,6 +59,9 @@ func (c *Config) setDefaults() {
 		c.AskTurn = func(context.Context, rpc.RestartTurnRequest) (rpc.RestartTurnReply, error) {
 			return rpc.RestartTurnReply{}, cluster.Errorf(cluster.CodeNotMaster, "no master is known")
 		}
+	}
+	if c.probe == nil {
+		c.probe = handshake.ProbeServer
 	}
 	if c.Place == nil {
 		c.Place = func() float64 { return 0 }
@@ -81,9 +87,10 @@ type Reloader struct {
 	mu     sync.Mutex
 	units  map[string]*unit
 	grants map[string]*grant
-	named  map[string]bool // the units that the present grants reload; nil: not known
-	paused int             // how many callers of PauseRestarts have not resumed
-	clock  time.Duration   // the last result of readClock
+	former map[string]*grant // lost grants that reloaded a unit, which may still have their files loaded
+	named  map[string]bool   // the units that the present grants reload; nil: not known
+	paused int               // how many callers of PauseRestarts have not resumed
+	clock  time.Duration     // the last result of readClock
 	files  files
 	opens  filewatch.Opens
 }
@@ -95,11 +102,13 @@ type unit struct {
 	held   int // how many changes that need a reload are not complete
 	status unitctl.Status
 	seen   time.Duration // when status was asked for
+	silent bool          // systemd runs, and has not answered
+	starts starts
 
 	reload, restart, watch activity
 
 	acting     int           // how many reloads and restarts run
-	restarting bool          // it uses a turn
+	restarting bool          // the commands of its restart run
 	loads      int           // how often it ceased to need a restart
 	survived   bool          // it has run for cleanExitTime after Touched
 	process    time.Duration // when the process started that was reloaded; 0: not known
@@ -111,7 +120,7 @@ type unit struct {
 // replaced, because it must not keep noded from its other work.
 func Open(cfg Config) (*Reloader, error) {
 	cfg.setDefaults()
-	r := &Reloader{cfg: cfg, units: map[string]*unit{}, grants: map[string]*grant{}}
+	r := &Reloader{cfg: cfg, units: map[string]*unit{}, grants: map[string]*grant{}, former: map[string]*grant{}}
 	r.loadRecords()
 	return r, r.loadDueList()
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // Script is a systemctl in sh for a node whose files are below Root, such as one of a development
-// cluster. It ignores Unit.Load, Reload and StartLimit, and a service that dies does so at once.
+// cluster. It ignores Unit.Load, Reload, StartLimit, CrashesAfter and NoProcess,
+// and a service that dies does so at once.
 type Script struct{ Root string }
 
 // program keeps the files UNIT.conf, .state, .started and .calls in its folder. /proc/uptime counts
@@ -37,7 +38,7 @@ if [ "$verb" = show ]; then
 	for unit; do
 		if [ -e "$unit.conf" ]; then
 			load "$unit"
-			printf '%%s\n' LoadState=loaded "ActiveState=$state" "CanReload=$can_reload" "InactiveExitTimestampMonotonic=$started" ''
+			printf '%%s\n' LoadState=loaded MainPID=2 "ActiveState=$state" "CanReload=$can_reload" "InactiveExitTimestampMonotonic=$started" ''
 		else
 			printf '%%s\n' LoadState=not-found ActiveState=inactive ''
 		fi

@@ -20,6 +20,8 @@ type Unit struct {
 	DiesOnReload bool          // it ends DeathDelay after a reload that has succeeded
 	DiesOnStart  bool          // it fails DeathDelay after it has become active
 	StartTime    time.Duration // until it is active
+	CrashesAfter time.Duration // each start fails after this time, and systemd repeats it at once; 0: none does
+	NoProcess    bool          // it is active without a process
 	ReloadTime   time.Duration
 	StartLimit   int    // of starts without a reset, beyond which it fails; 0: none
 	Reload       func() // takes the place of Load for a reload
@@ -49,7 +51,8 @@ type service struct {
 	ends              time.Time // zero: never
 	fails             bool      // when it ends
 	reloads, restarts int
-	starts            int // since the last reset
+	starts            int           // since the last reset
+	crashesAfter      time.Duration // as at its last start
 }
 
 func (v *service) readStatus() unitctl.Status {
@@ -64,6 +67,12 @@ func (v *service) readStatus() unitctl.Status {
 		s.State, s.Busy = unitctl.Starting, true
 	default:
 		s.Busy = now.Before(v.reloaded)
+		s.HasMainProcess, s.NoProcess = !v.NoProcess, v.NoProcess
+		if v.crashesAfter > 0 {
+			s.Restarts = int(now.Sub(v.ready) / v.crashesAfter)
+			shift := time.Duration(s.Restarts) * v.crashesAfter
+			s.Started, s.Activated = s.Started+shift, s.Activated+shift
+		}
 	}
 	return s
 }
@@ -96,6 +105,7 @@ func (s *Systemd) startService(v *service) {
 		return
 	}
 	v.started, v.ready, v.reloaded, v.ends = s.advanceClock(), time.Now().Add(v.StartTime), time.Time{}, time.Time{}
+	v.crashesAfter = v.CrashesAfter
 	if v.DiesOnStart {
 		v.ends, v.fails = v.ready.Add(DeathDelay), true
 	}
