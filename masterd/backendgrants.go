@@ -22,7 +22,11 @@ func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.Gra
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	return calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Check: m.node.State().GrantsOf(node).HasCheck()})
+	report, err := calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Check: m.node.State().GrantsOf(node).HasCheck()})
+	if l, notMaster := d.findLeader(); err == nil && notMaster == nil {
+		l.NoteServices(node, &report)
+	}
+	return report, err
 }
 
 // RefreshRotations implements rapi.RotationLister.

@@ -49,3 +49,22 @@ func (p Part) NameFile() string {
 	}
 	return "file"
 }
+
+// Evidence says whether a service uses the files of its grant.
+type Evidence string
+
+// The kinds of evidence.
+const (
+	EvidenceConfirmed   Evidence = "confirmed"   // by the start of its main process, or by a handshake
+	EvidenceUnconfirmed Evidence = "unconfirmed" // it is not known
+	EvidenceStopped     Evidence = "stopped"     // the unit has no process
+	EvidenceFailed      Evidence = "failed"      // the unit has failed, or uses former files
+)
+
+// ServiceCounts counts the units of all grants by their Evidence, once for each node.
+type ServiceCounts struct {
+	Confirmed   int `json:"confirmed"`
+	Unconfirmed int `json:"unconfirmed"`
+	Stopped     int `json:"stopped"`
+	Failed      int `json:"failed"`
+}

@@ -34,7 +34,12 @@ type Rotation struct {
 	Recovered bool `json:"recovered,omitempty"`
 	// Restart is set on the master if Command is the restart of a service on a node.
 	Restart finding.Remedy `json:"-"`
+	// Repairs has the remedies of failed services and silent nodes, without which the phase does not end.
+	Repairs []finding.Remedy `json:"repairs,omitempty"`
 }
+
+// IsStuck reports whether root must repair a service or a node before the rotation continues.
+func (r Rotation) IsStuck() bool { return len(r.Repairs) > 0 }
 
 // String returns one line with the authority, what is awaited, and the command.
 func (r Rotation) String() string {
@@ -43,6 +48,8 @@ func (r Rotation) String() string {
 		text += ": " + JoinAwaited(r.Awaited)
 	}
 	switch {
+	case r.IsStuck():
+		return text + ". It cannot continue by itself. What to do: " + r.DescribeRemedy()
 	case r.NeedsStep:
 		return text + ". Root continues it with: " + r.Command
 	case r.Phase == PhaseDrop:

@@ -2,10 +2,12 @@ package grants
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
 )
 
 // IsOverdue reports whether the rotation has waited for RotationOverdue.
@@ -22,16 +24,24 @@ func (r Rotation) describeWith(awaited string) string {
 	return strings.TrimSuffix("authority "+r.Authority+" "+r.describePhase()+": "+awaited, ": ")
 }
 
-// DescribeRemedy says what lets the rotation continue. The text ends with the command.
-func (r Rotation) DescribeRemedy() string { return r.describeCondition() + ": " + r.Command }
+// DescribeRemedy says what lets the rotation continue.
+func (r Rotation) DescribeRemedy() string {
+	if r.IsStuck() {
+		return legacy.FormatRemedies(r.ListRemedies())
+	}
+	return r.describeCondition() + ": " + r.Command
+}
 
 // ListRemedies returns what lets the rotation continue. Only the master knows where to run it.
 func (r Rotation) ListRemedies() []finding.Remedy {
+	if r.IsStuck() && r.Phase == PhaseDrop && !r.NeedsStep { // no command ends that phase
+		return slices.Clone(r.Repairs)
+	}
 	remedy := finding.RunInCluster(r.Command)
 	if r.Restart.Command != "" && !r.NeedsStep {
 		remedy = r.Restart
 	}
-	return []finding.Remedy{remedy.WithCondition(r.describeCondition())}
+	return append(slices.Clone(r.Repairs), remedy.WithCondition(r.describeCondition()))
 }
 
 func (r Rotation) describeCondition() string {
@@ -40,6 +50,8 @@ func (r Rotation) describeCondition() string {
 		return "replace the roots, and restart the services"
 	case r.NeedsStep:
 		return "when all services and clients have loaded their new files"
+	case r.IsStuck():
+		return "as a last resort, which cuts these services off"
 	case r.Phase == PhaseDrop:
 		return "wait for these services; if they will not follow"
 	}

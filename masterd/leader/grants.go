@@ -6,7 +6,10 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/masterd/internal/callerror"
+	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/state"
@@ -42,6 +45,26 @@ func (l *Leader) commitRotation(ctx context.Context, planned rotation.Change, co
 		log.Info("a rotation has continued")
 	}
 	return nil
+}
+
+// isReachable reports whether a node answers other calls, although one has failed with err.
+func (l *Leader) isReachable(node cluster.NodeID, err error) bool {
+	c := l.push.contacts.getContact(node)
+	return c.Failures == 0 && !c.At.IsZero() && callerror.ClassifyError(err) != health.NothingListens
+}
+
+// NoteServices makes the status agree with a report that a command has fetched, with the checks.
+func (l *Leader) NoteServices(node cluster.NodeID, r *rpc.GrantsReport) {
+	l.rotator.NoteServices(node, r)
+}
+
+// GrantsSettle implements verify.GrantAsker, and makes the status agree with verify.
+func (v verifier) GrantsSettle(ctx context.Context, node cluster.NodeID, r rpc.GrantsSettleRequest) (rpc.GrantsReport, error) {
+	report, err := v.Nodes.GrantsSettle(ctx, node, r)
+	if err == nil {
+		v.l.NoteServices(node, &report)
+	}
+	return report, err
 }
 
 // Rotations implements rotation.Lister.

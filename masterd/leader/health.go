@@ -18,12 +18,12 @@ import (
 // AssessHealth returns the health of the cluster as this master knows it. It calls no node.
 func (l *Leader) AssessHealth(st *state.State) *health.Assessment {
 	f := l.collectHealthFacts(st)
-	f.Remaining, f.Rotations = l.Remaining(), l.Rotations()
+	f.Remaining, f.Rotations, f.Services = l.Remaining(), l.Rotations(), l.rotator.ListServices(st)
 	return health.Assess(f)
 }
 
-// AssessNodes is AssessHealth without the remaining access and the rotations, which cost more, and
-// on which the health of no node depends.
+// AssessNodes is AssessHealth without the remaining access, the rotations and the services, which
+// cost more, and on which the health of no node depends.
 func (l *Leader) AssessNodes(st *state.State) *health.Assessment {
 	return health.Assess(l.collectHealthFacts(st))
 }

@@ -118,6 +118,7 @@ func New(cfg Config) *Leader {
 	l.calls = requireCalls(cfg.Nodes, cfg.Log)
 	l.push, l.access, l.rootKeys = newPusher(&l.cfg), newAccessWatch(), newRootKeyWatch()
 	l.rotator = rotator.New(worker{cfg.Nodes, l})
+	l.rotator.IsReachable = l.isReachable
 	l.work = engine.New(worker{cfg.Nodes, l}, jobtable.Table, cfg.Log.Named("jobs")).Run
 	return l
 }
@@ -164,6 +165,7 @@ func (l *Leader) runTerm(ctx context.Context) error {
 	g.Go("access", l.followAccess)
 	g.Go("root keys", l.followRootKeys)
 	g.Go("authorities", l.rotateAuthorities)
+	g.Go("services", func(ctx context.Context) error { return l.rotator.FollowServices(ctx, l.cfg.Raft.Watch) })
 	if !l.former.IsZero() {
 		g.Go("hooks", func(ctx context.Context) error { l.runFailoverHooks(ctx, l.former); return nil })
 	}

@@ -9,6 +9,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
+	"rolekey/internal/task"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/directops"
 	"rolekey/masterd/opcode"
@@ -104,6 +105,7 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 	if err != nil {
 		return nil, err
 	}
+	observed := a.findAssessor().AssessHealth(s).Services
 	e.WarnOfMove(r.Context(), a.findUnitsAsker(), s)
 	if !c.DryRun && !c.Made {
 		if err := a.commitCommand(r, c.Command); err != nil {
@@ -116,9 +118,12 @@ func (a *api) changeGrants(r *http.Request, s *state.State, c directops.GrantsCh
 		a.followGrants(r, &e.GrantsPlan, e.Revokes)
 	}
 	// After the commit, so that a silent node delays no revocation. The job names such nodes; a dry run has none.
+	var background task.Fanout
+	background.Go(func() { e.Unconfirmed = c.DescribeUnconfirmed(r.Context(), a.findUnitsAsker(), s, e.Next, observed) })
 	if c.Kind() == state.KindGrants {
 		e.Warnings = append(e.Warnings, directops.WarnOfReloads(r.Context(), a.findUnitsAsker(), e.Next, c.DryRun)...)
 	}
+	background.Wait()
 	return e.GrantsPlan, nil
 }
 

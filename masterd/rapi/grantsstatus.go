@@ -145,7 +145,11 @@ func addUnit(g wire.GrantState, s *state.State, service restarts.Service) wire.G
 	if restarts.HasDied(service.Report, g.Unit) {
 		list = append(list, finding.Finding{Severity: finding.Error, Text: restarts.DescribeDeath(service.Report, g.Unit)})
 	}
-	if service.NameUnopened(rpc.UnopenedLoading) != "" {
+	g.Evidence = service.JudgeEvidence(s.Grants)
+	if g.Evidence == grants.EvidenceConfirmed && g.Status != wire.GrantOK {
+		g.Evidence = grants.EvidenceUnconfirmed
+	}
+	if service.NameUnopened(s.Grants, rpc.UnopenedLoading) != "" {
 		g.Unconfirmed = "unit " + g.Unit + " may still be loading its files"
 	}
 	for _, f := range list {

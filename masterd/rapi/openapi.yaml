@@ -1921,6 +1921,16 @@ components:
         healthy: {type: integer, description: "The number of nodes without any condition."}
         remaining: {type: integer, nullable: true, description: "The number of entries of remaining access; null: not known."}
         last_verify: {type: string, format: date-time}
+        services:
+          type: object
+          description: "The units of all grants by their evidence, once for each node. Absent if no grant names a unit."
+          additionalProperties: false
+          required: [confirmed, unconfirmed, stopped, failed]
+          properties:
+            confirmed: {type: integer}
+            unconfirmed: {type: integer}
+            stopped: {type: integer}
+            failed: {type: integer}
         readiness: {$ref: "#/components/schemas/Readiness"}
     Readiness:
       type: object
@@ -1990,17 +2000,17 @@ components:
         text: {type: string}
         until: {type: string, format: date-time, description: "When it ends without any action."}
         advisory: {type: boolean, description: "True if it leaves nothing open."}
-        remedies:
-          type: array
-          items:
-            type: object
-            additionalProperties: false
-            properties:
-              condition: {type: string}
-              where: {type: string, enum: [cluster, node, workstation]}
-              node: {type: string}
-              command: {type: string}
-              advice: {type: string}
+        remedies: {type: array, items: {$ref: "#/components/schemas/Remedy"}}
+    Remedy:
+      description: "Remedy is a command, or advice, and when to choose it."
+      type: object
+      additionalProperties: false
+      properties:
+        condition: {type: string}
+        where: {type: string, enum: [cluster, node, workstation]}
+        node: {type: string}
+        command: {type: string}
+        advice: {type: string}
     Remaining:
       type: object
       additionalProperties: false
@@ -2439,6 +2449,7 @@ components:
         losses: {type: array, items: {type: string}, description: "those of the warnings that name files which only a node has, and which it overwrites or deletes"}
         units: {type: array, items: {$ref: "#/components/schemas/GrantsUnitPlan"}, description: "that the change reloads or restarts where they run"}
         cut_off: {type: array, items: {type: string}, description: "grants whose services refuse others after the change, for a time or for good"}
+        unconfirmed: {type: array, items: {type: string}, description: "for people: which units cannot confirm that they use new files, and how to change that"}
     GrantsUnitPlan:
       description: "GrantsUnitPlan says where a change reloads or restarts a unit."
       type: object
@@ -2570,6 +2581,7 @@ components:
         awaited: {type: array, items: {$ref: "#/components/schemas/Awaited"}}
         command: {type: string, description: "that lets it continue"}
         recovered: {type: boolean, description: "the nodes keep roots or revocations that a recovered state lacks; nothing is issued or revoked"}
+        repairs: {type: array, items: {$ref: "#/components/schemas/Remedy"}, description: "the remedies of failed services and silent nodes, without which the phase does not end"}
     Awaited:
       description: "Awaited is a service that has not confirmed a phase."
       type: object
@@ -2609,6 +2621,7 @@ components:
         unit: {type: string, description: "that is reloaded or restarted after a change"}
         loaded_unknown: {type: boolean, description: "the grant names no unit, so the status says nothing of what the service has loaded"}
         unconfirmed: {type: string, description: "why it is not known whether the service uses its newest files"}
+        evidence: {type: string, enum: [confirmed, unconfirmed, stopped, failed], description: "whether the unit uses the files; the status can be ok for the first three"}
     AllowRestart:
       description: "AllowRestart asks that the due restarts of a unit go on although it is down or unknown on other nodes."
       type: object

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
 	"rolekey/internal/testing/suite"
@@ -70,6 +71,49 @@ func TestRotationNamesIdleUnit(t *testing.T) {
 		c.Pass(10 * time.Second) // or it would have died of its reload
 		idle.Systemd.Crash(meshUnit)
 		m.wantText(m.describeWeb(idle), "Status:problem", "has failed")
+	})
+}
+
+// awaitServiceCounts waits until the status has these counts, and returns it.
+func (c *Cluster) awaitServiceCounts(want grants.ServiceCounts) (status wire.Status) {
+	c.t.Helper()
+	c.Await(2*time.Minute, func() (err error) {
+		if status, err = readJSON[wire.Status](c.Master(), "/2/status"); err == nil && status.Services != want {
+			return fmt.Errorf("the status counts %+v, want %+v", status.Services, want)
+		}
+		return err
+	})
+	return status
+}
+
+// TestUnconfirmedUnitsAreNamedEverywhere: the reloaded units open their files, which confirms nothing.
+func TestUnconfirmedUnitsAreNamedEverywhere(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+		m, stopped := newMesh(c, meshReloaded, unitctltest.Unit{}), c.Node(3)
+		c.Pass(10 * time.Second) // or it would have died of its reload
+		m.giveUp(stopped)
+		stopped.Systemd.Stop(meshUnit)
+		var applied, renewed wire.GrantsPlan
+		c.must(c.callMaster(http.MethodPut, "/2/grants", wire.GrantsPut{Text: meshReloaded, DryRun: true}, &applied))
+		c.must(c.callMaster(http.MethodPost, "/2/grants/renew", wire.GrantRenew{Grant: "web"}, &renewed))
+		for _, plan := range []wire.GrantsPlan{applied, renewed} {
+			m.wantText(fmt.Sprint(plan.Unconfirmed), "node2.vc.test, unit mesh.service is unconfirmed", "add check", "node3.vc.test, unit mesh.service is stopped")
+		}
+		c.Job(renewed.Job)
+		status := c.awaitServiceCounts(grants.ServiceCounts{Unconfirmed: 2, Stopped: 1})
+		if m.wantText(status.Headline, "2 services are unconfirmed and 1 service is stopped"); status.Level != finding.OK {
+			t.Errorf("the status is %+v", status)
+		}
+		m.wantText(m.describeWeb(stopped), "Status:ok", "Evidence:stopped")
+		list, _ := c.Must(Candidate(c.other(), false)).ListFindings()
+		m.wantText(fmt.Sprint(list.SelectCode("reload-unconfirmed")), "mesh.service on node1", "mesh.service on node2")
+		m.wantText(fmt.Sprint(list.SelectCode("service-stopped")), "mesh.service on node3")
+		m.awaitFinished()
+		stopped.Systemd.Start(meshUnit)
+		c.awaitServiceCounts(grants.ServiceCounts{Unconfirmed: 2, Confirmed: 1})
+		stopped.Systemd.Crash(meshUnit)
+		m.wantText(c.awaitServiceCounts(grants.ServiceCounts{Unconfirmed: 2, Failed: 1}).Headline, "attention")
 	})
 }
 

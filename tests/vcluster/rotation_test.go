@@ -212,7 +212,7 @@ func TestRotationTakesCommandAsConfirmation(t *testing.T) {
 		c.Node(4).Stop()
 		log, waiting := m.renewAuthorities()
 		m.wantText(log, "takes this command as your confirmation", "grant web on node1.vc.test, node2")
-		m.wantText(waiting, "node4", "continues automatically")
+		m.wantText(waiting, "node4", "cannot continue by itself", "systemctl restart rolekey-noded")
 		m.moveMaster()
 		c.Node(4).Start()
 		m.awaitFinished()

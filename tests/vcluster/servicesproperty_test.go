@@ -175,7 +175,7 @@ func (d *deployment) watchFor(span time.Duration) {
 	}
 }
 
-// awaitRest waits until all rotations have ended, and all services have confirmed their files.
+// awaitRest waits until all rotations have ended, and all services have loaded their files.
 func (d *deployment) awaitRest() {
 	d.t.Helper()
 	for end := d.Now() + 5*time.Minute; ; {
@@ -185,7 +185,7 @@ func (d *deployment) awaitRest() {
 		for i, n := range status.Nodes {
 			for _, g := range n.Grants {
 				d.answerWarning(d.Node(i+1), g)
-				busy = busy || g.Status != wire.GrantOK || g.Unconfirmed != "" || len(n.Reloads) > 0
+				busy = busy || g.Status != wire.GrantOK || d.awaitsEvidence(g) || len(n.Reloads) > 0
 			}
 		}
 		if !busy {
@@ -199,9 +199,15 @@ func (d *deployment) awaitRest() {
 	}
 }
 
+// awaitsEvidence reports whether a unit may still confirm its files, or be found to ignore them.
+func (d *deployment) awaitsEvidence(g wire.GrantState) bool {
+	return strings.Contains(g.Unconfirmed, "may still be loading") || d.needsRestart() && g.Unconfirmed != ""
+}
+
 // answerWarning restarts a unit that the status complains of. A well-behaved one gives no cause.
 func (d *deployment) answerWarning(n *Node, g wire.GrantState) {
-	if !strings.Contains(g.Problem, meshUnit) && !strings.Contains(g.Unconfirmed, "unconfirmed") {
+	isDoubted := d.behaviour == ignoresReload && g.Unconfirmed != "" && !d.awaitsEvidence(g)
+	if !strings.Contains(g.Problem, meshUnit) && !isDoubted {
 		return
 	}
 	if d.behaviour != ignoresReload {

@@ -15,6 +15,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/internal/readiness"
 	"rolekey/internal/remaining"
+	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 )
 
@@ -30,6 +31,7 @@ type Facts struct {
 	Contacts  map[cluster.NodeID]Contact
 	Remaining remaining.List
 	Rotations []grants.Rotation
+	Services  []restarts.Observed
 }
 
 // Contact is what the master knows of a node. The zero value means that it knows nothing.

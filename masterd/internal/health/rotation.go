@@ -22,6 +22,8 @@ func DescribeRotation(r grants.Rotation, now time.Time) finding.Finding {
 		f.Text = "the rotation has waited for more than a day"
 	case r.Exposed:
 		f.Text = "the rotation is not finished, and somebody who is no master candidate may know the old key"
+	case r.IsStuck():
+		f.Text = "the rotation cannot continue by itself"
 	default:
 		f.Text = "the rotation is not finished"
 	}
@@ -34,7 +36,7 @@ func RateRotation(r grants.Rotation, now time.Time) finding.Severity {
 	switch {
 	case r.Recovered || r.IsOverdue(now):
 		return finding.Error
-	case r.Exposed || r.NeedsStep:
+	case r.Exposed || r.NeedsStep || r.IsStuck():
 		return finding.Warning
 	}
 	return finding.Busy

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/internal/finding"
@@ -21,7 +20,7 @@ type Service struct {
 	Report *rpc.GrantsReport
 }
 
-// Presented says which certificate a service with the key check presents.
+// Presented says which certificate, or which roots, a service with the key check presents.
 type Presented int
 
 // The results of a check.
@@ -36,6 +35,12 @@ func (s Service) findFiles() rpc.GrantReport {
 		return s.Report.Grants[i]
 	}
 	return rpc.GrantReport{}
+}
+
+// HasFiles reports whether the node has the grant's files as its own list describes them.
+func (s Service) HasFiles() bool {
+	files := s.findFiles()
+	return files.Name != "" && !files.Missing && !files.Outdated
 }
 
 // JudgePresented compares the certificate that the service presents with that on the disk.
@@ -54,7 +59,7 @@ func (s Service) JudgePresented() Presented {
 	return PresentsCurrent
 }
 
-// FindUnopened returns what the node says about a part. Its state is empty if the unit has confirmed it.
+// FindUnopened returns what the node says about a part. An empty state is no confirmation.
 func (s Service) FindUnopened(part grants.Part) rpc.UnopenedPart {
 	for _, p := range FindService(s.Report, s.Item.Reload).Unopened {
 		if p.Grant == s.Item.Name && p.Part == part && (part != grants.PartCertificate || s.JudgePresented() != PresentsCurrent) {
@@ -64,25 +69,25 @@ func (s Service) FindUnopened(part grants.Part) rpc.UnopenedPart {
 	return rpc.UnopenedPart{}
 }
 
-// NameUnopened names the files whose parts are in a state, or returns "".
-func (s Service) NameUnopened(state rpc.UnopenedState) string {
-	var files []string
-	for _, part := range []grants.Part{grants.PartRoots, grants.PartCertificate, grants.PartCRL, grants.PartValue} {
-		if s.FindUnopened(part).State == state {
-			files = append(files, part.NameFile())
-		}
-	}
-	return strings.Join(files, " and ")
+// NameUnopened names the unconfirmed files whose parts are in a state, or returns "".
+func (s Service) NameUnopened(g *state.Grants, want rpc.UnopenedState) string {
+	all := []grants.Part{grants.PartRoots, grants.PartCertificate, grants.PartCRL, grants.PartValue}
+	return NameParts(slices.DeleteFunc(all, func(part grants.Part) bool { return s.FindUnopened(part).State != want || s.IsConfirmed(g, part) }))
 }
+
+// KindService is the subject for a unit or a grant, with its node.
+const KindService finding.Kind = "service"
 
 // The codes of what ListFindings returns.
 const (
-	CodeFailed      finding.Code = "service-failed"
-	CodeCutOff      finding.Code = "service-cut-off"
-	CodeEarlier     finding.Code = "earlier-certificate"
-	CodeStale       finding.Code = "reload-ignored"
-	CodeUnconfirmed finding.Code = "reload-unconfirmed"
-	CodeUnchecked   finding.Code = "cannot-check"
+	CodeFailed       finding.Code = "service-failed"
+	CodeCutOff       finding.Code = "service-cut-off"
+	CodeEarlier      finding.Code = "earlier-certificate"
+	CodeEarlierRoots finding.Code = "earlier-roots"
+	CodeStopped      finding.Code = "service-stopped"
+	CodeStale        finding.Code = "reload-ignored"
+	CodeUnconfirmed  finding.Code = "reload-unconfirmed"
+	CodeUnchecked    finding.Code = "cannot-check"
 )
 
 // ListFindings says what speaks against the service using its files. Findings with the severity OK say
@@ -95,26 +100,64 @@ func (s Service) ListFindings(g *state.Grants) (list finding.List) {
 	if service := FindService(s.Report, unit); service.Failed && !service.Died {
 		add(CodeFailed, finding.Error, DescribeDeath(s.Report, unit), finding.RunOnNode(s.Node.Name, FormatStart(s.Report, unit)))
 	}
-	if authority, at := FindLeftBehind(g, s.Node, s.Item); authority != "" && s.isBehindSince(at) {
-		add(CodeCutOff, finding.Error, fmt.Sprintf("unit %s is cut off: the rotation of authority %s has gone on without it", unit, authority), s.adviseRestart()...)
+	if authority, at := FindLeftBehind(g, s.Node, s.Item); authority != "" && s.isBehindSince(g, at) {
+		add(CodeCutOff, finding.Error, fmt.Sprintf("unit %s is cut off: the rotation of authority %s has gone on without it", unit, authority), s.AdviseRestart()...)
 	}
 	switch files, presented := s.findFiles(), s.JudgePresented(); {
 	case presented == PresentsEarlier:
-		add(CodeEarlier, finding.Error, "the service at "+s.Item.Check+" presents an earlier certificate", s.adviseRestart()...)
+		add(CodeEarlier, finding.Error, "the service at "+s.Item.Check+" presents an earlier certificate", s.AdviseRestart()...)
 	case presented == PresentsUnknown && files.Presented+files.Unchecked != "":
 		add(CodeUnchecked, finding.OK, "cannot check "+s.Item.Check+": "+cmp.Or(safetext.Shorten(safetext.Line(files.Unchecked), 200), "it presents no certificate of this grant"))
 	}
-	if files := s.NameUnopened(rpc.UnopenedStale); files != "" {
-		add(CodeStale, finding.Warning, "unit "+unit+" reads its "+files+" when it starts, but has not done so for its reload", s.adviseRestart()...)
+	if s.JudgeRequested(g, s.Item.ListAuthorities()...) == PresentsEarlier {
+		add(CodeEarlierRoots, finding.Error, "the service at "+s.Item.Check+" checks its clients against an earlier ca.pem", s.AdviseRestart()...)
 	}
-	if files := s.NameUnopened(rpc.UnopenedUnconfirmed); files != "" {
-		add(CodeUnconfirmed, finding.OK, "unit "+unit+" is unconfirmed: it has not opened its new "+files+" since its reload")
+	if files := s.NameUnopened(g, rpc.UnopenedStale); files != "" {
+		add(CodeStale, finding.Warning, "unit "+unit+" reads its "+files+" when it starts, but has not done so for its reload", s.AdviseRestart()...)
+	}
+	switch service, parts := FindService(s.Report, unit), s.listUnconfirmed(g); {
+	case service.Failed || service.Died:
+	case IsStopped(service):
+		add(CodeStopped, finding.OK, DescribeStop(service))
+	case !s.HasFiles() || s.IsLoading(): // the callers report that
+	case len(parts) > 0:
+		add(CodeUnconfirmed, finding.OK, "unit "+unit+" is unconfirmed: nothing shows that it uses its newest "+NameParts(parts))
+	case s.FindUnopened(grants.PartCRL).State == rpc.UnopenedUnconfirmed:
+		add(CodeUnconfirmed, finding.OK, "only a restart of unit "+unit+" would confirm its newest "+grants.CRLFile)
 	}
 	return list
 }
 
-func (s Service) adviseRestart() []finding.Remedy {
-	if s.Item.Unit() == "" {
+// DescribeStop describes a unit for which IsStopped holds.
+func DescribeStop(u rpc.ServiceReport) string {
+	how := "is stopped"
+	if u.State == rpc.ServiceAbsent {
+		how = "is not installed"
+	} else if u.NoProcess {
+		how = "has no process, so it counts as stopped"
+	}
+	return "unit " + u.Unit + " " + how + "; if another unit runs the service, name that one in the grant"
+}
+
+// AdviseEvidence says what lets the running service of a grant confirm changes of some parts.
+func AdviseEvidence(i *grants.Item, parts []grants.Part) string {
+	const restart = "write restart instead of reload in the grant"
+	switch {
+	case i.Restart != "":
+		return "that needs a unit with a main process, and a noded newer than 0.4.0"
+	case i.Certificate == nil || !slices.Contains(i.Certificate.Use, grants.UseServer):
+		return "to change that, " + restart
+	case i.Check == "":
+		return `to change that, add check = "localhost:PORT", or ` + restart
+	case slices.Contains(parts, grants.PartCertificate):
+		return "to change that, let check name a port that presents the certificate, or " + restart
+	}
+	return "check confirms ca.pem only if the server asks for client certificates. If it needs the file otherwise, " + restart
+}
+
+// AdviseRestart returns the remedies for a service that uses former files.
+func (s Service) AdviseRestart() []finding.Remedy {
+	if s.Item.Unit() == "" || IsStopped(FindService(s.Report, s.Item.Unit())) {
 		return []finding.Remedy{finding.GiveAdvice("restart the service, and name its unit in the grant")}
 	}
 	list := []finding.Remedy{finding.RunOnNode(s.Node.Name, "systemctl try-restart "+finding.QuoteWord(s.Item.Unit()))}
@@ -140,10 +183,10 @@ func FindLeftBehind(g *state.Grants, n *state.Node, i *grants.Item) (authority s
 const clockSlack = 10 * time.Second
 
 // isBehindSince reports whether the unit still lacks a change from before that time.
-func (s Service) isBehindSince(at time.Time) bool {
+func (s Service) isBehindSince(g *state.Grants, at time.Time) bool {
 	at = at.Add(clockSlack)
 	for _, part := range []grants.Part{grants.PartRoots, grants.PartCertificate} {
-		if p := s.FindUnopened(part); p.State == rpc.UnopenedStale && p.Since.Before(at) {
+		if p := s.FindUnopened(part); p.State == rpc.UnopenedStale && p.Since.Before(at) && !s.IsConfirmed(g, part) {
 			return true
 		}
 	}

@@ -25,10 +25,10 @@ func TestCheckSpeaksOnlyForTheCertificate(t *testing.T) {
 		serial("web", 3):  "reload-unconfirmed, ca.pem",
 		serial("mail", 1): "cannot-check, ca.pem and cert.pem",
 	} {
-		s := Service{n, &grants.Item{Name: "web", Reload: unit.Unit, Check: "localhost:443"}, &rpc.GrantsReport{
+		s := Service{n, &grants.Item{Name: "web", Reload: unit.Unit, Check: "localhost:443", Certificate: &grants.Certificate{Authority: "tls"}}, &rpc.GrantsReport{
 			Grants: []rpc.GrantReport{{Name: "web", Serial: serial("web", 2), Presented: presented}}, Services: []rpc.ServiceReport{unit},
 		}}
-		if got := fmt.Sprintf("%s, %s", s.ListFindings(new(state.Grants))[0].Code, s.NameUnopened(rpc.UnopenedUnconfirmed)); got != want {
+		if got := fmt.Sprintf("%s, %s", s.ListFindings(new(state.Grants))[0].Code, s.NameUnopened(new(state.Grants), rpc.UnopenedUnconfirmed)); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

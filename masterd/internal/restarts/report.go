@@ -88,17 +88,27 @@ func DescribeDeath(r *rpc.GrantsReport, unit string) string {
 	if FindService(r, unit).StartLimit {
 		return "unit " + unit + " has reached its start limit (StartLimitBurst), and stays down until: " + FormatStart(r, unit)
 	}
+	switch FindService(r, unit).Failure {
+	case rpc.FailureStarts:
+		return "unit " + unit + " has failed: its starts keep failing, and none has lasted 30 seconds"
+	case rpc.FailureTurn:
+		return "unit " + unit + " has failed: two minutes after its restart, it did not run steadily, or the port of its check did not answer"
+	}
 	if !HasDied(r, unit) {
 		return "unit " + unit + " has failed, and Rolekey starts no unit"
 	}
 	return "unit " + unit + " ended at its last reload or restart, and does not run"
 }
 
-// FormatStart returns the command that starts a unit on its node.
+// FormatStart returns the command that starts a unit on its node or, if systemd has started it, shows
+// why it fails.
 func FormatStart(r *rpc.GrantsReport, unit string) string {
 	start := "systemctl start " + finding.QuoteWord(unit)
 	if FindService(r, unit).StartLimit {
 		return "systemctl reset-failed " + finding.QuoteWord(unit) + " && " + start
+	}
+	if FindService(r, unit).Failure != "" {
+		return "systemctl status " + finding.QuoteWord(unit)
 	}
 	return start
 }

@@ -177,8 +177,30 @@ func (c *course) describe(alone bool) grants.Rotation {
 	command, restart := c.chooseCommand(alone)
 	return grants.Rotation{
 		Authority: c.Name, Phase: c.phase, Since: c.record.Since, Exposed: c.record.Exposed,
-		NeedsStep: c.needsStep(), Awaited: c.listAwaited(), Command: command, Restart: restart,
+		NeedsStep: c.needsStep(), Awaited: c.listAwaited(), Command: command, Restart: restart, Repairs: c.listRepairs(),
 	}
+}
+
+// maxRepairs is the number of remedies after which no further service adds its own.
+const maxRepairs = 4
+
+// listRepairs returns the remedies of the first services that hold the phase until root acts. A node
+// that has lost the role holds it only for a time. Blocked restarts follow from other failures, so they
+// come last.
+func (c *course) listRepairs() (list []finding.Remedy) {
+	for _, blocked := range []bool{false, true} {
+		for _, s := range c.open {
+			holdsPhase := s.progress == failed && !c.hasLostRole(s.node)
+			if holdsPhase && s.blocked == blocked && len(list) < maxRepairs {
+				list = appendNew(list, s.repairs)
+			}
+		}
+	}
+	return list
+}
+
+func appendNew(list, more []finding.Remedy) []finding.Remedy {
+	return append(list, slices.DeleteFunc(slices.Clone(more), func(r finding.Remedy) bool { return slices.Contains(list, r) })...)
 }
 
 func (c *course) chooseCommand(alone bool) (command string, restart finding.Remedy) {

@@ -33,6 +33,8 @@ type Lister interface {
 type Input struct {
 	State   *state.State
 	Answers map[cluster.NodeID]Answer
+	// Refuted has the grants whose last handshake showed former files. See restarts.Service.IsRefuted.
+	Refuted map[cluster.NodeID][]string
 	// Notes has the rotations that the state does not record, by authority. See FollowNotes.
 	Notes map[string]state.GrantRotation
 	// Waited says how long each node that has lost the candidate role was awaited.
@@ -51,6 +53,7 @@ type Input struct {
 type Answer struct {
 	Report *rpc.GrantsReport
 	Silent bool // it did not answer; Report is nil
+	Missed int  // how often in a row it was silent although it answered other calls
 }
 
 // Order is what root or the master asks for. Steps has the stages for which it is meant, by authority:
@@ -80,7 +83,7 @@ type Change struct {
 	Shared      bool     // the step concerns all authorities at once
 	// Skipped has the services that have not confirmed the phase that the step ends.
 	Skipped []grants.Awaited
-	// Unconfirmed has those that were reloaded for it, and of which nothing more is known.
+	// Unconfirmed has those that are stopped, or of which nothing shows what they have loaded.
 	Unconfirmed []grants.Awaited
 }
 

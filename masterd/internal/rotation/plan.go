@@ -105,7 +105,7 @@ func shareWaits(rotations []grants.Rotation, courses []*course) {
 		}
 		for _, b := range blockers {
 			r, other := &rotations[i], b.describe(true)
-			r.Awaited = append(r.Awaited, other.Awaited...)
+			r.Awaited, r.Repairs = append(r.Awaited, other.Awaited...), appendNew(r.Repairs, other.Repairs)
 			if other.NeedsStep {
 				r.NeedsStep, r.Command = true, other.Command
 			}

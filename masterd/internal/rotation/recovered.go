@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"rolekey/cluster"
 	"rolekey/internal/grants"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -17,9 +18,14 @@ func planRecovered(in *Input) Plan {
 	g, p := in.State.Grants, Plan{Ask: ListHolders(in.State)}
 	hopeless := in.isShared() || in.Newest != nil && !g.CanAdopt(in.Newest)
 	harmless := true
+	mayAnswer := func(id cluster.NodeID) bool { return !in.Answers[id].Silent || in.Answers[id].Missed > 0 }
+	areAllSilent := len(p.Ask) > 0 && !slices.ContainsFunc(p.Ask, mayAnswer)
 	for i := range g.Authorities {
 		r := describeRecovered(in, &g.Authorities[i])
 		r.NeedsStep, harmless = hopeless, harmless && len(r.Awaited) == 0
+		if areAllSilent && !hopeless {
+			r.Repairs = adviseOnSilence(in.State.Node(p.Ask[0]))
+		}
 		p.Rotations = append(p.Rotations, r)
 	}
 	p.Failed = !hopeless

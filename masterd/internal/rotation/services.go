@@ -20,7 +20,7 @@ type progress int
 
 const (
 	confirmed   progress = iota
-	unconfirmed          // it was reloaded and has not opened the files, which it may not need yet; no phase waits for it
+	unconfirmed          // it is stopped, or nothing shows what it has loaded; no phase waits for it
 	unprovable           // it has the files, and only root can know whether it has loaded them
 	pending              // nothing has failed
 	queued               // its restart waits for its turn, or runs
@@ -33,9 +33,10 @@ type service struct {
 	node     *state.Node
 	item     *grants.Item // nil: the grants of the node are not known
 	progress progress
-	remedy   string         // the command that lets it confirm; empty: there is none
-	restart  finding.Remedy // the same, if it runs on the node
-	blocked  bool           // its restart waits, because the unit is down or unknown on another node
+	remedy   string           // the command that lets it confirm; empty: there is none
+	restart  finding.Remedy   // the same, if it runs on the node
+	repairs  []finding.Remedy // what root must do if it has failed
+	blocked  bool             // its restart waits, because the unit is down or unknown on another node
 }
 
 func (s service) needsTurn() bool { return s.progress == queued || s.blocked }
@@ -64,20 +65,33 @@ func listServices(s *state.State, authority string) (list []service) {
 	return list
 }
 
+// maxMissed is the Answer.Missed from which a node counts as failed.
+const maxMissed = 3
+
 // judgeService says how far a service is in the phase of its authority.
 func (c *course) judgeService(s service) service {
 	answer := c.in.Answers[s.node.UUID]
 	switch {
 	case s.Grant == "":
 		s.remedy = "gnt-cluster grants confirm " + string(s.Node)
+		s.repairs = []finding.Remedy{finding.RunInCluster(s.remedy).WithCondition("if its grants are right")}
 		return s.withProgress(failed, "the node keeps its files from before the recovery until: "+s.remedy)
+	case answer.Missed >= maxMissed:
+		s.repairs = []finding.Remedy{finding.RunOnNode(s.Node, "journalctl -u rolekey-noded").WithCondition("to see why")}
+		return s.withProgress(failed, "the node answers, but does not report its services")
+	case answer.Missed > 0:
+		return s.withProgress(pending, "the node is slow to report its services")
 	case answer.Silent:
-		s.remedy = health.FormatOfflineCommand(s.node)
+		s.remedy, s.repairs = health.FormatOfflineCommand(s.node), adviseOnSilence(s.node)
 		return s.withProgress(failed, "the node does not answer")
 	case answer.Report == nil:
 		return s.withProgress(pending, "the node has not answered yet")
 	}
 	return c.judgeReport(s, answer.Report)
+}
+
+func adviseOnSilence(n *state.Node) []finding.Remedy {
+	return append(health.Unexplained.ListRemedies(n), health.AdviseOffline(n, "if the machine is gone"))
 }
 
 func (c *course) judgeReport(s service, r *rpc.GrantsReport) service {
@@ -92,6 +106,7 @@ func (c *course) judgeReport(s service, r *rpc.GrantsReport) service {
 	case c.hasFiles(s, r):
 		return c.judgeEvidence(judgeUnit(s, r), r)
 	case barred != nil && c.phase != grants.PhaseTrust:
+		s.repairs = []finding.Remedy{finding.RunInCluster("gnt-cluster grants edit").WithCondition("to correct grant " + s.Grant)}
 		return s.withProgress(failed, "it cannot get a certificate: "+quoteNode(barred.Error()))
 	}
 	if s = judgeUnit(s, r); s.progress == failed {
@@ -147,21 +162,31 @@ func (c *course) isPublished(s service, root cluster.Digest) bool {
 // judgeEvidence says whether a service uses the files of the phase, once its reload or restart has ended.
 // The certificate that it presents says nothing about the roots that it trusts.
 func (c *course) judgeEvidence(s service, r *rpc.GrantsReport) service {
-	seen, part := restarts.Service{Node: s.node, Item: s.item, Report: r}, grants.PartRoots
+	seen := restarts.Service{Node: s.node, Item: s.item, Report: r}
+	part, shown, earlier := grants.PartRoots, seen.JudgeRequested(c.in.State.Grants, c.Name), "it checks its clients against an earlier ca.pem"
 	if c.phase == grants.PhaseIssue {
-		part = grants.PartCertificate
+		part, shown, earlier = grants.PartCertificate, seen.JudgePresented(), "it presents an earlier certificate"
 	}
-	const ways = "; restart it, or give the grant the key restart"
+	if s.progress != confirmed && s.progress != unprovable {
+		return s
+	}
+	s.repairs = seen.AdviseRestart()
+	ways := "; restart it"
+	if s.item.Restart == "" {
+		ways += ", or give the grant the key restart"
+	}
 	switch state := seen.FindUnopened(part).State; {
-	case s.progress != confirmed && s.progress != unprovable:
-	case c.phase == grants.PhaseIssue && seen.JudgePresented() == restarts.PresentsEarlier:
-		return s.withProgress(failed, "it presents an earlier certificate"+ways)
-	case state == rpc.UnopenedLoading:
+	case shown == restarts.PresentsEarlier:
+		return s.withProgress(failed, earlier+ways)
+	case shown == restarts.PresentsCurrent:
+	case state == rpc.UnopenedLoading, s.item.Check != "" && seen.IsLoading():
 		return s.withProgress(pending, "it has not confirmed its reload yet")
+	case seen.JudgePresented() == restarts.PresentsUnknown && slices.Contains(c.in.Refuted[s.node.UUID], s.Grant):
+		return s.withProgress(failed, "it used former files when its port last answered"+ways)
 	case state == rpc.UnopenedStale:
 		return s.withProgress(failed, "it reads "+part.NameFile()+" when it starts, but has not done so for its reload"+ways)
-	case state == rpc.UnopenedUnconfirmed:
-		return s.withProgress(unconfirmed, "it has not opened "+part.NameFile()+" since its reload")
+	case s.progress == confirmed && !seen.HasStartedWith(part):
+		return s.withProgress(unconfirmed, "nothing shows that it uses its newest "+part.NameFile())
 	}
 	return s
 }
@@ -169,6 +194,7 @@ func (c *course) judgeEvidence(s service, r *rpc.GrantsReport) service {
 // judgeFiles says why a service does not have the files of the phase.
 func judgeFiles(s service, r *rpc.GrantsReport, unpublished bool) service {
 	files := findGrant(r, s.Grant)
+	s.repairs = []finding.Remedy{finding.RunInCluster("gnt-cluster verify --repair")}
 	switch {
 	case unpublished:
 		return s.withProgress(pending, "the next root is not published yet")
@@ -192,11 +218,15 @@ func judgeUnit(s service, r *rpc.GrantsReport) service {
 		return s
 	}
 	u := r.Units[at]
+	s.repairs = []finding.Remedy{s.restart}
 	switch {
 	case u.Manual:
 		return s.withProgress(unprovable, "the node does not run systemd, so reload the service yourself")
 	case u.Blocked:
-		s.blocked = true
+		s.blocked, s.repairs = true, []finding.Remedy{
+			finding.GiveAdvice("get " + s.Unit + " running on all nodes of its grant"),
+			finding.RunInCluster(restarts.FormatOverride(s.Unit)).WithCondition("or, to restart it all the same"),
+		}
 		return s.withProgress(failed, "its restart waits: "+quoteNode(u.Problem))
 	case u.Pending && u.Restart:
 		return s.withProgress(queued, "its restart is under way")

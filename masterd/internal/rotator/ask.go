@@ -2,7 +2,6 @@ package rotator
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -16,9 +15,10 @@ import (
 
 // Limits of asking nodes.
 const (
-	askedAtOnce  = 64
-	answerLimit  = 2500 * time.Millisecond
-	refreshLimit = 3 * time.Second // for all answers, while a command waits
+	askedAtOnce     = 64
+	answerLimit     = 2500 * time.Millisecond
+	slowAnswerLimit = 5 * time.Second // covers the limits of a node for systemd and for the checks
+	refreshLimit    = 3 * time.Second // for all answers, while a command waits
 )
 
 // askNodes asks nodes what their services have, and stores and returns the answers. A node that has
@@ -38,20 +38,29 @@ func (d *Driver) askNodes(ctx context.Context, nodes []cluster.NodeID) map[clust
 }
 
 func (d *Driver) askNode(ctx context.Context, id cluster.NodeID) rotation.Answer {
-	ctx, cancel := slack.WithTimeout(ctx, answerLimit)
+	d.mu.Lock()
+	last, limit := d.answers[id], answerLimit
+	d.mu.Unlock()
+	if last.Missed > 0 {
+		limit = slowAnswerLimit
+	}
+	ctx, cancel := slack.WithTimeout(ctx, limit)
 	defer cancel()
 	report, err := d.c.GrantsSettle(ctx, id, d.makeRequest(id))
-	if err != nil {
+	switch {
+	case err != nil && d.IsReachable(id, err):
+		return rotation.Answer{Silent: true, Missed: last.Missed + 1}
+	case err != nil:
 		return rotation.Answer{Silent: true}
 	}
+	d.NoteServices(id, &report)
 	return rotation.Answer{Report: &report}
 }
 
 // makeRequest also asks for what the nodes trust, if a recovered state lacks that.
 func (d *Driver) makeRequest(id cluster.NodeID) (r rpc.GrantsSettleRequest) {
 	s := d.c.State()
-	isIssuing := func(a state.GrantAuthority) bool { return !a.Next && len(a.Roots) > 1 }
-	r.Check = s.GrantsOf(id).HasCheck() && slices.ContainsFunc(s.Grants.Authorities, isIssuing)
+	r.Check = s.GrantsOf(id).HasCheck()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if s.Grants != nil && !s.Grants.Held.IsZero() && s.FeatureLevel >= state.LevelServices && d.newest == nil {

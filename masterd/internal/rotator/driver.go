@@ -33,22 +33,30 @@ type Owner interface {
 
 // Driver remembers what the state does not record about rotations. It is safe for concurrent use.
 type Driver struct {
+	// IsReachable reports whether a node answers other calls, although one has failed with err. It may
+	// be replaced before the first use.
+	IsReachable func(node cluster.NodeID, err error) bool
+
 	c    Cluster
 	turn chan struct{} // held from planning a step until it is committed
 
-	mu      sync.Mutex
-	answers map[cluster.NodeID]rotation.Answer
-	newest  *grants.Trust
-	notes   map[string]state.GrantRotation
-	delays  delays
-	phases  map[string]phaseRecord // by authority
+	mu       sync.Mutex
+	answers  map[cluster.NodeID]rotation.Answer
+	newest   *grants.Trust
+	notes    map[string]state.GrantRotation
+	delays   delays
+	phases   map[string]phaseRecord // by authority
+	observed map[cluster.NodeID]observation
 }
 
 var _ rotation.Lister = (*Driver)(nil)
 
 // New makes a driver.
 func New(c Cluster) *Driver {
-	return &Driver{c: c, turn: make(chan struct{}, 1), answers: map[cluster.NodeID]rotation.Answer{}}
+	return &Driver{
+		IsReachable: func(cluster.NodeID, error) bool { return false },
+		c:           c, turn: make(chan struct{}, 1), answers: map[cluster.NodeID]rotation.Answer{}, observed: map[cluster.NodeID]observation{},
+	}
 }
 
 // observe returns all that the master knows about the rotations of the present state.
@@ -65,7 +73,7 @@ func (d *Driver) observe() rotation.Input {
 
 func (d *Driver) makeInput(s *state.State) rotation.Input {
 	now := d.c.Now()
-	return rotation.Input{State: s, Answers: maps.Clone(d.answers), Notes: rotation.FollowNotes(d.notes, s, now), Newest: d.newest, Now: now}
+	return rotation.Input{State: s, Answers: maps.Clone(d.answers), Refuted: d.listRefuted(), Notes: rotation.FollowNotes(d.notes, s, now), Newest: d.newest, Now: now}
 }
 
 // makePlan plans, and counts the time of the nodes that have lost the role.

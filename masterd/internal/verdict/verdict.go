@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/internal/redact"
@@ -24,6 +25,7 @@ type Verdict struct {
 	Findings finding.List // one for each cause, the most urgent first
 	Verify   *Verify      // nil: nobody has verified the cluster
 	Expiry   *Expiry      // nil: no node has a certificate for a service
+	Services grants.ServiceCounts
 }
 
 // Expiry says whose certificates for services expire next.
@@ -38,6 +40,8 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 	whole = Verdict{Verify: findLastVerify(h), Expiry: findNextExpiry(h.State)}
 	access, nodes, others := groupFindings(listRemaining(h)), groupFindings(append(listConditions(h), compareReleases(h)...)), groupFindings(listClusterFindings(h, whole.Expiry))
 	times := groupFindings(slices.Clone(h.Clocks)) // first, because a wrong clock causes other findings
+	services := groupServices(h.Services)
+	whole.Services, others = services.countServices(), append(others, groupFindings(services.listFindings())...)
 	public = whole
 	whole.Findings = slices.Concat(times, access, nodes, others)
 	public.Findings = slices.Concat(times, hideHolders(access), hideDetails(nodes), others)
@@ -47,7 +51,7 @@ func Judge(h *health.Assessment) (whole, public Verdict) {
 		whole.Findings, public.Findings = append(whole.Findings, v.Open...), append(public.Findings, public.Verify.Open...)
 	}
 	whole.Findings, public.Findings = sortFindings(whole.Findings), sortFindings(public.Findings)
-	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings)
+	whole.Level, whole.Headline = summarizeFindings(h, whole.Findings, describeDoubts(whole.Services))
 	public.Level, public.Headline = whole.Level, whole.Headline
 	return whole, public
 }
@@ -112,7 +116,7 @@ func listClusterFindings(h *health.Assessment, next *Expiry) (list finding.List)
 	return list
 }
 
-func summarizeFindings(h *health.Assessment, list finding.List) (level finding.Severity, headline string) {
+func summarizeFindings(h *health.Assessment, list finding.List, doubts string) (level finding.Severity, headline string) {
 	level = health.PickWorse(h.Level, list.FindWorst())
 	problems, jobs := 0, 0
 	for _, f := range list {
@@ -140,6 +144,10 @@ func summarizeFindings(h *health.Assessment, list finding.List) (level finding.S
 		return level, "A change is on its way. It needs no action."
 	case level != finding.OK: // a known root, whose rotation has not begun
 		return level, "Revoked access may still work; gnt-cluster remaining lists it."
+	case doubts != "" && jobs > 0:
+		return finding.Busy, fmt.Sprintf("No problem is known, but %s. Running jobs: %d.", doubts, jobs)
+	case doubts != "":
+		return level, "No problem is known, but " + doubts + "."
 	case jobs > 0:
 		return finding.Busy, fmt.Sprintf("All is well. Running jobs: %d.", jobs)
 	}

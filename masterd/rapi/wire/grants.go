@@ -1,6 +1,10 @@
 package wire
 
-import "time"
+import (
+	"time"
+
+	"rolekey/internal/grants"
+)
 
 // Grants describes what nodes get for their services.
 type Grants struct {
@@ -48,6 +52,8 @@ type GrantsPlan struct {
 	Units []GrantsUnitPlan `json:"units,omitempty"`
 	// CutOff names the grants whose services refuse others after the change, for a time or for good.
 	CutOff []string `json:"cut_off,omitempty"`
+	// Unconfirmed says, for people, which units cannot confirm that they use new files, and how to change that.
+	Unconfirmed []string `json:"unconfirmed,omitempty"`
 }
 
 // GrantsUnitPlan says where a change reloads or restarts a unit.
@@ -129,6 +135,9 @@ type GrantState struct {
 	LoadedUnknown bool `json:"loaded_unknown,omitempty"`
 	// Unconfirmed says, for people, why it is not known whether the service uses its newest files.
 	Unconfirmed string `json:"unconfirmed,omitempty"`
+	// Evidence says whether the unit uses the files: confirmed, unconfirmed, stopped or failed. Status is
+	// ok for the first three. A grant without a unit has none, unless its check fails.
+	Evidence grants.Evidence `json:"evidence,omitempty"`
 }
 
 // GrantReload is a unit that was not reloaded or restarted yet.

@@ -5,6 +5,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/grants"
 	"rolekey/internal/readiness"
 )
 
@@ -22,6 +23,8 @@ type Status struct {
 	Verified   time.Time        `json:"last_verify,omitzero"` // zero: no such job is stored
 	// NotChecked has the checks that gave no answer, so that Remaining may be too low. It has no part in Level.
 	NotChecked finding.List `json:"not_checked,omitempty"`
+	// Services is zero if no grant names a unit. Unconfirmed and stopped services have no part in Level.
+	Services grants.ServiceCounts `json:"services,omitzero"`
 	// Readiness has no part in Level. It is nil unless a master of release 0.5.0 or later has answered.
 	Readiness *readiness.Report `json:"readiness,omitempty"`
 }

@@ -71,7 +71,7 @@ func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State,
 		}
 		report, err := ask(ctx, n.UUID, "")
 		for _, i := range items {
-			if err != nil || report.List != list.Digest() || isUnloaded(restarts.Service{Node: n, Item: i, Report: &report}) {
+			if err != nil || report.List != list.Digest() || isUnloaded(s.Grants, restarts.Service{Node: n, Item: i, Report: &report}) {
 				unloaded = append(unloaded, i.Name)
 			}
 		}
@@ -80,8 +80,8 @@ func (e *Effect) listUnloaded(ctx context.Context, ask AskUnits, s *state.State,
 	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(found...))))
 }
 
-func isUnloaded(s restarts.Service) bool {
-	return s.NameUnopened(rpc.UnopenedLoading)+s.NameUnopened(rpc.UnopenedStale) != "" ||
+func isUnloaded(g *state.Grants, s restarts.Service) bool {
+	return s.NameUnopened(g, rpc.UnopenedLoading)+s.NameUnopened(g, rpc.UnopenedStale) != "" ||
 		slices.ContainsFunc(s.Report.Units, func(u rpc.UnitReport) bool { return u.Unit == s.Item.Unit() && !u.Manual }) ||
 		slices.ContainsFunc(s.Report.Grants, func(g rpc.GrantReport) bool { return g.Name == s.Item.Name && g.Outdated })
 }

@@ -71,19 +71,28 @@ func causesRotation(s *state.State, n *state.Node) bool {
 }
 
 func warnOfKnownRoots(r *engine.Run, s *state.State, rotations []grants.Rotation, opening string) remaining.List {
+	var names []string
+	for _, w := range rotations {
+		names = append(names, w.Authority)
+	}
+	defer WarnOfUnconfirmed(r, s, names)
 	list := access.ListKnownRoots(access.Input{State: s, Revocations: s.ListRevocations(), Rotations: rotations})
 	if len(list) == 0 {
 		return nil
 	}
 	var automatic []string
 	for _, e := range list {
-		if slices.ContainsFunc(rotations, func(w grants.Rotation) bool { return w.Authority == e.Holder.Name && !w.NeedsStep }) {
-			automatic = append(automatic, e.Holder.Name)
-			continue
+		switch w := rotations[slices.Index(names, e.Holder.Name)]; {
+		case w.NeedsStep:
+			f := e.AsFinding()
+			f.Code, f.Text = "root-needs-step", opening+f.Text
+			r.Report(f)
+		case w.IsStuck():
+			r.ReportWarning("roots-rotating", []finding.Subject{{Kind: finding.KindAuthority, Name: w.Authority, Detail: w.SummarizeWait()}},
+				opening+"an old root key may still work, and its rotation cannot continue by itself", w.Repairs...)
+		default:
+			automatic = append(automatic, w.Authority)
 		}
-		f := e.AsFinding()
-		f.Code, f.Text = "root-needs-step", opening+f.Text
-		r.Report(f)
 	}
 	if len(automatic) > 0 {
 		r.ReportWarning("roots-rotating", finding.About(finding.KindAuthority, automatic...),

@@ -107,7 +107,7 @@ func (g *servicesWait) reportManual(revoked bool) {
 	if revoked {
 		f.Severity, f.Text = finding.Warning, f.Text+"; until then they accept the revoked certificates"
 	}
-	g.reportServices(manual, f)
+	reportServices(g.Run, manual, f)
 }
 
 // reportMissed adds the nodes whose services do not follow to those that are unreachable.

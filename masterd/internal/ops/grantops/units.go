@@ -8,6 +8,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/grants"
 	"rolekey/internal/task"
+	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
@@ -42,10 +43,10 @@ func (g *servicesWait) reportUnits(revoked bool) {
 		}
 	}
 	status := []finding.Remedy{finding.RunInCluster("gnt-cluster grants status").WithCondition("for details")}
-	g.reportServices(dead, finding.Finding{Code: "service-dead", Severity: finding.Error, Text: "ended at the last reload or restart, and not running", Remedies: status})
-	g.reportServices(waiting, finding.Finding{Code: "restart-waits", Severity: finding.Busy, Text: "will restart in turn, and use the former files until then", Remedies: status})
+	reportServices(g.Run, dead, finding.Finding{Code: "service-dead", Severity: finding.Error, Text: "ended at the last reload or restart, and not running", Remedies: status})
+	reportServices(g.Run, waiting, finding.Finding{Code: "restart-waits", Severity: finding.Busy, Text: "will restart in turn, and use the former files until then", Remedies: status})
 	if revoked {
-		g.reportServices(stale, finding.Finding{
+		reportServices(g.Run, stale, finding.Finding{
 			Code: "restart-needed", Text: "a revocation restarts nothing, so these services may accept revoked certificates until you restart them",
 			Remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details")},
 		})
@@ -68,14 +69,35 @@ func (g *servicesWait) reportFailed(s *state.State, n *state.Node, report *rpc.G
 
 func nameService(unit string, n *state.Node) string { return unit + " on " + string(n.Name) }
 
-// KindService is the subject for a unit or a grant, with its node.
-const KindService finding.Kind = "service"
+// WarnOfUnconfirmed names the units for whose evidence the rotations of some authorities do not wait.
+// It asks no node.
+func WarnOfUnconfirmed(r *engine.Run, s *state.State, authorities []string) {
+	var stopped, unconfirmed []string
+	for _, o := range r.Master.Rotator().ListServices(s) {
+		switch name := o.Item.Unit() + " on " + string(o.Node); {
+		case !slices.ContainsFunc(o.Item.ListAuthorities(), func(a string) bool { return slices.Contains(authorities, a) }):
+		case o.Evidence == grants.EvidenceStopped:
+			stopped = append(stopped, name)
+		case !slices.Contains(o.Provable, grants.PartRoots):
+			unconfirmed = append(unconfirmed, name)
+		}
+	}
+	edit := finding.RunInCluster("gnt-cluster grants edit")
+	reportServices(r, stopped, finding.Finding{
+		Code: restarts.CodeStopped, Text: "stopped, so the rotation reloads and restarts nothing there",
+		Remedies: []finding.Remedy{edit.WithCondition("if another unit runs the service, to name that one")},
+	})
+	reportServices(r, unconfirmed, finding.Finding{
+		Code: restarts.CodeUnconfirmed, Text: "unconfirmed: the rotation goes on without evidence that all new files are loaded. A service that keeps its former files is cut off, and trusts the former root",
+		Remedies: []finding.Remedy{finding.GiveAdvice("test or restart these services after the rotation"), edit.WithCondition("to get evidence with check or restart")},
+	})
+}
 
 // reportServices reports a finding about services, if there are any. No job waits for them.
-func (g *servicesWait) reportServices(services []string, f finding.Finding) {
+func reportServices(r *engine.Run, services []string, f finding.Finding) {
 	if slices.Sort(services); len(services) > 0 {
-		f.Subjects, f.Advisory = finding.About(KindService, slices.Compact(services)...), true
-		g.Report(f)
+		f.Subjects, f.Advisory = finding.About(restarts.KindService, slices.Compact(services)...), true
+		r.Report(f)
 	}
 }
 

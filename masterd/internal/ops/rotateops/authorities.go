@@ -14,7 +14,6 @@ import (
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/ops/grantops"
-	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/internal/rotator"
 	"rolekey/masterd/opcode"
@@ -129,6 +128,7 @@ func renewAuthorities(ctx context.Context, r *engine.Run, left *checkpoint) erro
 	waiting, err := accompanyRotations(ctx, r, d, order)
 	if err == nil {
 		left.Renew.logRenewedAuthorities(r, found, waiting)
+		warnOfUnconfirmed(r, old, found)
 		reportRotations(r, left, waiting)
 	}
 	return err
@@ -197,9 +197,6 @@ func commitRotation(ctx context.Context, r *engine.Run, planned rotation.Change,
 		if err := r.FlushLog(ctx); err != nil {
 			return err
 		}
-	}
-	if len(planned.Unconfirmed) > 0 {
-		warnOfServices(r, restarts.CodeUnconfirmed, "these services are unconfirmed: they have not opened their new files since the reload, which is right only if they read them on demand or do not need them", planned.Unconfirmed)
 	}
 	r.AddProgress("services: %s: %s", strings.Join(planned.Authorities, ", "), stepTexts[planned.Step])
 	_, err := r.CommitPhase(ctx, state.KindAuthorities, func(u *state.JobUpdate) any { command.Job = u; return command })

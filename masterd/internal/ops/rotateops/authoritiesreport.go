@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/grants"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/grantops"
+	"rolekey/masterd/internal/restarts"
 	"rolekey/masterd/internal/rotation"
 	"rolekey/masterd/state"
 )
@@ -39,7 +40,16 @@ func warnOfServices(r *engine.Run, code finding.Code, text string, list []grants
 	for _, key := range order {
 		services = append(services, key.NameService()+" on "+engine.JoinNodes(nodes[key]))
 	}
-	r.ReportWarning(code, finding.About(grantops.KindService, services...), text)
+	r.ReportWarning(code, finding.About(restarts.KindService, services...), text)
+}
+
+// warnOfUnconfirmed names the unconfirmed units of the rotations that a job begins or continues.
+func warnOfUnconfirmed(r *engine.Run, begun []string, continued []grants.Rotation) {
+	names := slices.Clone(begun)
+	for _, w := range continued {
+		names = append(names, w.Authority)
+	}
+	grantops.WarnOfUnconfirmed(r, r.State(), names)
 }
 
 // warnOfCutOff names the services that lose their connections if the roots are replaced at once.
@@ -101,6 +111,7 @@ func warnOfUnprovable(r *engine.Run, n *renewal, waiting []grants.Rotation) {
 func dryRunRotation(ctx context.Context, r *engine.Run, n *renewal) error {
 	d := r.Master.Rotator()
 	in, old := d.Survey(ctx), n.listOldAuthorities(r.State())
+	defer warnOfUnconfirmed(r, old, n.Rotation.selectRotations(d.Rotations()))
 	if n.Rotation.Steps != nil {
 		dryRunStep(r, in, &n.Rotation)
 		return nil
@@ -146,6 +157,8 @@ func dryRunStep(r *engine.Run, in rotation.Input, order *rotationOrder) {
 func describeWaiting(w grants.Rotation) finding.Finding {
 	text, remedy := "the renewal is not finished, and needs a step by root", finding.RunInCluster(w.Command)
 	switch {
+	case w.IsStuck() && !w.NeedsStep:
+		text, remedy = "the renewal is not finished, and cannot continue by itself", finding.RunInCluster("gnt-cluster grants status").WithCondition("then")
 	case !w.NeedsStep:
 		text, remedy = "the renewal is not finished, and continues automatically", finding.RunInCluster("gnt-cluster grants status").WithCondition("to follow it")
 	case w.Recovered:
@@ -155,6 +168,6 @@ func describeWaiting(w grants.Rotation) finding.Finding {
 	}
 	return finding.Finding{
 		Code: "rotation-waits", Subjects: []finding.Subject{{Kind: finding.KindAuthority, Name: w.Authority, Detail: w.DescribeWait()}},
-		Text: text, Remedies: []finding.Remedy{remedy},
+		Text: text, Remedies: append(slices.Clone(w.Repairs), remedy),
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
+	"rolekey/internal/grants"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
@@ -103,6 +104,9 @@ func printStatus(ctx context.Context, a *core.App, s wire.Status) {
 	a.PrintData("Master:           %s", s.Master)
 	a.PrintData("Healthy nodes:    %d of %d", s.Healthy, s.Nodes)
 	a.PrintData("Candidates:       %d, including the master", s.Candidates)
+	if c := s.Services; c != (grants.ServiceCounts{}) {
+		a.PrintData("Services:         %d confirmed, %d unconfirmed, %d stopped, %d failed", c.Confirmed, c.Unconfirmed, c.Stopped, c.Failed)
+	}
 	a.PrintData("Remaining access: %s", access)
 	a.PrintData("Last verify:      %s", verified)
 	printReadiness(ctx, a, s.Readiness)

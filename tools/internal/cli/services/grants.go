@@ -170,6 +170,9 @@ func printPlan(a *core.App, t *output.Table[wire.GrantsNodePlan], p wire.GrantsP
 			a.PrintWarning("This reloads %s: %s", u.Unit, strings.Join(u.Nodes, ", "))
 		}
 	}
+	for _, line := range p.Unconfirmed {
+		a.PrintWarning("Note: %s", line)
+	}
 	for _, w := range p.Warnings {
 		a.PrintWarning("WARNING: %s", w)
 	}

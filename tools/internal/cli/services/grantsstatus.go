@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/internal/grants"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/output"
@@ -123,7 +124,7 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 		add("-", "withheld", nil, "after a recovery, the node keeps what it has; gnt-cluster grants confirm "+n.Node)
 	}
 	for _, g := range n.Grants {
-		add(g.Name, g.Status, g.Ends, cmp.Or(g.Problem, g.Unconfirmed))
+		add(g.Name, chooseStatus(g), g.Ends, cmp.Or(g.Problem, g.Unconfirmed))
 	}
 	for _, name := range n.Withheld {
 		add(name, "withheld", nil, "if its change over the remote API was right: gnt-cluster grants confirm "+n.Node)
@@ -133,6 +134,15 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 		add(r.Unit, status, nil, strings.TrimSuffix(problem, ": "))
 	}
 	return rows
+}
+
+// chooseStatus returns ok for a unit only with evidence. Masters up to release 0.4.0 send none.
+func chooseStatus(g wire.GrantState) string {
+	isUnitless := g.Unit == "" && g.Evidence == ""
+	if g.Status != wire.GrantOK || g.Evidence == grants.EvidenceConfirmed || isUnitless {
+		return g.Status
+	}
+	return string(cmp.Or(g.Evidence, grants.EvidenceUnconfirmed))
 }
 
 // describeUnit returns the status of a unit that has not loaded its files, and the reason.

@@ -1,0 +1,104 @@
+package directops
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/grants"
+	"rolekey/internal/slack"
+	"rolekey/internal/task"
+	"rolekey/masterd/internal/restarts"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// DescribeUnconfirmed names the units of which Rolekey will not know whether they use their new files,
+// and says how to change that. A description of the grants concerns all units.
+func (c GrantsChange) DescribeUnconfirmed(ctx context.Context, ask AskUnits, s, next *state.State, observed []restarts.Observed) (lines []string) {
+	ctx, cancel := slack.WithTimeout(ctx, reloadCheckLimit)
+	defer cancel()
+	byNode := map[cluster.Name][]restarts.Observed{}
+	for _, o := range observed {
+		byNode[o.Node] = append(byNode[o.Node], o)
+	}
+	nodes := next.SortedNodes()
+	found := task.Map(nodes, MaxAsked, func(n *state.Node) (doubts []string) {
+		items := c.listItemsWithUnits(s, next, n)
+		report := fetchUnits(ctx, ask, n.UUID, items)
+		for _, i := range items {
+			if doubt := describeDoubt(i, restarts.FindService(report, i.Unit()), c.listUnprovable(i, byNode[n.Name])); doubt != "" {
+				doubts = append(doubts, doubt)
+			}
+		}
+		return doubts
+	})
+	where := map[string][]string{}
+	for at, doubts := range found {
+		for _, doubt := range doubts {
+			where[doubt] = append(where[doubt], string(nodes[at].Name))
+		}
+	}
+	for _, doubt := range slices.Sorted(maps.Keys(where)) {
+		lines = append(lines, "on "+joinFirstNodes(slices.Compact(where[doubt]))+", "+doubt)
+	}
+	return lines
+}
+
+func (c GrantsChange) listItemsWithUnits(s, next *state.State, n *state.Node) []*grants.Item {
+	all := next.GrantsOf(n.UUID).Items
+	concerned := all
+	if c.Kind() != state.KindGrants {
+		concerned = listTouchedItems(s, next, n)
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(i *grants.Item) bool { return i.Unit() == "" || !slices.Contains(concerned, i) })
+}
+
+// fetchUnits returns what a node says about the units of some grants, if it answers.
+func fetchUnits(ctx context.Context, ask AskUnits, node cluster.NodeID, items []*grants.Item) *rpc.GrantsReport {
+	all := new(rpc.GrantsReport)
+	if ask == nil {
+		return all
+	}
+	for part := range slices.Chunk(items, rpc.MaxAskedUnits) {
+		var units []string
+		for _, i := range part {
+			units = append(units, i.Unit())
+		}
+		if report, err := ask(ctx, node, strings.Join(units, " ")); err == nil {
+			all.Services = append(all.Services, report.Services...)
+		}
+	}
+	return all
+}
+
+// listUnprovable returns the parts that the change concerns, and that a running unit cannot confirm.
+func (c GrantsChange) listUnprovable(i *grants.Item, observed []restarts.Observed) []grants.Part {
+	parts, provable := restarts.ListParts(i), restarts.ExpectProvable(i)
+	if c.Kind() == state.KindGrantRenewal {
+		parts = []grants.Part{grants.PartCertificate}
+	}
+	for _, o := range observed {
+		wasRunning := o.Evidence == grants.EvidenceConfirmed || o.Evidence == grants.EvidenceUnconfirmed
+		if o.AppliesTo(i) && wasRunning {
+			provable = o.Provable
+		}
+	}
+	return slices.DeleteFunc(parts, func(part grants.Part) bool { return slices.Contains(provable, part) })
+}
+
+// describeDoubt says why a unit will not confirm a change, or returns "".
+func describeDoubt(i *grants.Item, unit rpc.ServiceReport, unprovable []grants.Part) string {
+	var clauses []string
+	if restarts.IsStopped(unit) && !unit.Failed && !unit.Died { // the job names those
+		clauses = append(clauses, restarts.DescribeStop(unit))
+	}
+	if len(unprovable) > 0 {
+		clauses = append(clauses, fmt.Sprintf("unit %s is unconfirmed after a change of the %s of grant %s, because Rolekey cannot see what it loads; %s",
+			i.Unit(), restarts.NameParts(unprovable), i.Name, restarts.AdviseEvidence(i, unprovable)))
+	}
+	return strings.Join(clauses, ". Also, ")
+}
