@@ -290,7 +290,7 @@ func TestSweepsFollowEarlierConnections(t *testing.T) {
 	check("without connections", none, processes.SinceBoot()-time.Second, sweepPause)
 	sshdtest.Pretend(t, l, "sshd: [accepted]", netip.MustParseAddr("127.66.0.1"))
 	waittest.Wait{Limit: patience}.UntilTrue(t, "the process has its title", func() bool {
-		list, _ := processes.System.List("sleep")
+		list, _ := processes.System.List("")
 		return slices.ContainsFunc(list, func(p processes.Process) bool { return p.Title == "sshd: [accepted] 600" })
 	})
 	check("with an earlier connection", processes.System, processes.SinceBoot(), personPause)

@@ -139,8 +139,9 @@ func TestUndecidedElsewhere(t *testing.T) {
 		i := slices.IndexFunc(list, func(p processes.Process) bool { return p.PID == cmd.Process.Pid })
 		return all[list[i].Name()]
 	}
-	titled := func(title string) *exec.Cmd {
-		cmd := &exec.Cmd{Path: "/bin/cat", Args: []string{title}}
+	mock := sshdtest.CopyAsSSHD(t, "/bin/cat")
+	titled := func(program, title string) *exec.Cmd {
+		cmd := &exec.Cmd{Path: program, Args: []string{title}}
 		in, err := cmd.StdinPipe()
 		if err == nil {
 			err = cmd.Start()
@@ -151,7 +152,10 @@ func TestUndecidedElsewhere(t *testing.T) {
 		t.Cleanup(func() { in.Close(); _ = cmd.Wait() })
 		return cmd
 	}
-	before, after := titled("sshd: alice [net]"), titled("sshd: alice@pts/0")
+	before, after := titled(mock, "sshd: alice [net]"), titled(mock, "sshd: alice@pts/0")
+	if found(titled("/bin/cat", "sshd: alice [net]")) {
+		t.Error("a title alone makes a login")
+	}
 	if !found(before) || found(after) {
 		t.Errorf("before the login %v, after it %v", found(before), found(after))
 	}

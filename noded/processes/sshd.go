@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -97,10 +96,10 @@ func (p Process) TitledAccount() string {
 	return name
 }
 
-// SSHDListeners returns the processes of sshd that accept connections, except those of
-// containers.
+// SSHDListeners returns those of ListOwnSSHDs that may be told to reload: they listen, run the
+// program sshd itself, and are in no container.
 func (d Dir) SSHDListeners() (pids []int) {
-	list, err := d.List("")
+	list, err := d.ListOwnSSHDs()
 	if err != nil {
 		return nil
 	}
@@ -108,11 +107,9 @@ func (d Dir) SSHDListeners() (pids []int) {
 	if err != nil {
 		return nil
 	}
-	list = slices.DeleteFunc(list, func(p Process) bool { return !p.acceptsConnections() })
 	for _, p := range list {
-		copied := slices.ContainsFunc(list, func(parent Process) bool { return parent.PID == p.Parent })
 		theirs, err := os.Readlink(d.File(p.PID, "ns/pid"))
-		if err == nil && theirs == own && !copied && d.IsTrusted(p.PID) && d.RunsSSHD(p.PID) && len(d.ListeningSockets(p.PID)) > 0 {
+		if err == nil && theirs == own && d.RunsSSHD(p.PID) && len(d.ListeningSockets(p.PID)) > 0 {
 			pids = append(pids, p.PID)
 		}
 	}

@@ -114,3 +114,11 @@ func TestScriptIsNotSSHD(t *testing.T) {
 		}
 	}
 }
+
+func TestTitleAloneIsNotOwnSSHD(t *testing.T) {
+	p := System.Describe(ID{PID: os.Getpid()})
+	p.Title = "sshd: /usr/sbin/sshd -f /home/plain/conf [listener] 0 of 10-100 startups"
+	if !p.acceptsConnections() || System.IsOwnSSHD(p) {
+		t.Errorf("%+v is taken for this machine's sshd", p)
+	}
+}

@@ -1,7 +1,9 @@
 package processes
 
 import (
+	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -15,11 +17,24 @@ func (d Dir) IsTrusted(pid int) bool {
 	return ok && (uid == 0 || uid == os.Geteuid())
 }
 
-// ListOwnSSHDs returns the trusted processes of sshd that accept connections for this machine's files.
-// An sshd may run under another name.
+// IsOwnSSHD reports whether a process is a trusted one of sshd that works with this machine's files. A
+// process can choose its title, so the file that it executes must have sshd in its name, too. A trusted
+// process that hides that file counts.
+func (d Dir) IsOwnSSHD(p Process) bool {
+	if !p.BelongsToSSHD() || !d.IsTrusted(p.PID) || d.HasOtherRoot(p.PID) {
+		return false
+	}
+	exe, err := os.Readlink(d.File(p.PID, "exe"))
+	if err != nil {
+		return !errors.Is(err, os.ErrNotExist)
+	}
+	return strings.Contains(filepath.Base(exe), "sshd")
+}
+
+// ListOwnSSHDs returns the processes of this machine's sshd that accept connections.
 func (d Dir) ListOwnSSHDs() ([]Process, error) {
 	all, err := d.List("")
-	all = slices.DeleteFunc(all, func(p Process) bool { return !p.acceptsConnections() || !d.IsTrusted(p.PID) || d.HasOtherRoot(p.PID) })
+	all = slices.DeleteFunc(all, func(p Process) bool { return !p.acceptsConnections() || !d.IsOwnSSHD(p) })
 	return slices.DeleteFunc(slices.Clone(all), func(p Process) bool { // a copy for one connection
 		return slices.ContainsFunc(all, func(parent Process) bool { return parent.PID == p.Parent })
 	}), err

@@ -65,7 +65,14 @@ func (d Dir) surveySSHD(list []Process, open []Connection) sshdSurvey {
 	for _, c := range open {
 		sockets[c.Link()] = c
 	}
-	list = slices.DeleteFunc(list, func(p Process) bool { return !p.BelongsToSSHD() })
+	own := map[int]bool{}
+	for _, p := range list {
+		own[p.PID] = d.IsOwnSSHD(p)
+	}
+	list = slices.DeleteFunc(list, func(p Process) bool {
+		isChild := p.BelongsToSSHD() && own[p.Parent] // it may have another user and root folder
+		return !own[p.PID] && !isChild
+	})
 	for _, p := range list {
 		serves := p.ServesConnection()
 		// The sockets of a child may be hidden, so its monitor stands for it.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"rolekey/internal/testing/waittest"
+	"rolekey/noded/sshdtest"
 )
 
 // TestShareEndpoints: the parts of a report share one listing, and the next report sees a new sshd.
@@ -33,7 +34,7 @@ func TestShareEndpoints(t *testing.T) {
 	if isListed(first) {
 		t.Fatal("the socket is listed without an sshd")
 	}
-	cmd := &exec.Cmd{Path: "/bin/sleep", Args: []string{"sshd: test [listener]", "600"}, ExtraFiles: []*os.File{socket}}
+	cmd := &exec.Cmd{Path: sshdtest.CopyAsSSHD(t, "/bin/sleep"), Args: []string{"sshd: test [listener]", "600"}, ExtraFiles: []*os.File{socket}}
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

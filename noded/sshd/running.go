@@ -58,7 +58,7 @@ func (s *Server) listLoadTimes(pidFile string) (times []time.Time, known bool) {
 	named, _ := listener(pidFile)
 	boot, ownMachine := time.Now().Add(-processes.SinceBoot()), s.cfg.Paths.Root == ""
 	for _, p := range all {
-		listens := p.BelongsToSSHD() && !p.ServesConnection() && processes.System.IsTrusted(p.PID)
+		listens := !p.ServesConnection() && processes.System.IsOwnSSHD(p)
 		if p.PID == named {
 			if info, err := os.Stat(pidFile); err == nil {
 				times = append(times, info.ModTime())

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"testing"
 )
@@ -37,7 +38,7 @@ func Pretend(t *testing.T, l net.Listener, title string, from netip.Addr) *Prete
 		t.Fatal(err)
 	}
 	p := &Pretender{Title: title, From: netip.PrefixFrom(from, 32), Exited: make(chan error, 1)}
-	p.cmd = &exec.Cmd{Path: "/bin/sleep", Args: []string{title, "600"}, ExtraFiles: []*os.File{f}}
+	p.cmd = &exec.Cmd{Path: CopyAsSSHD(t, "/bin/sleep"), Args: []string{title, "600"}, ExtraFiles: []*os.File{f}}
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -52,3 +53,15 @@ func Pretend(t *testing.T, l net.Listener, title string, from netip.Addr) *Prete
 
 // Alive reports whether the process runs.
 func (p *Pretender) Alive() bool { return p.cmd.Process.Signal(syscall.Signal(0)) == nil }
+
+// CopyAsSSHD returns a copy of a program whose file name lets it pass for sshd, if its title does.
+func CopyAsSSHD(t *testing.T, program string) string {
+	t.Helper()
+	text, err := os.ReadFile(program)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "mock-sshd")
+	WriteScript(t, path, string(text))
+	return path
+}
