@@ -95,7 +95,10 @@ func (m *member) denyPerson(ctx context.Context, r *rpc.DenyRequest) (rpc.DenyRe
 		problems = append(problems, describeError("denial-unsaved", "the denial is not on the disk, so it ends when noded restarts: "+err.Error()))
 	}
 	denial, _ := m.denied.Find(r.Name)
-	return m.describeDenials(changed, append(problems, m.findAccessDespite(ctx, denial)...)), nil
+	remaining, warnings := m.findAccessDespite(ctx, denial)
+	reply := m.describeDenials(changed, append(problems, remaining...))
+	reply.Findings = append(reply.Findings, warnings...)
+	return reply, nil
 }
 
 func (m *member) undoDenial(ctx context.Context, name string) (rpc.DenyReply, error) {

@@ -16,10 +16,15 @@ import (
 // noded deny, noded check and noded leave work without a master, so they read the node's report
 // themselves.
 
-// findAccessDespite lists the ways in which denied keys may still work on this node.
-func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) finding.List {
+// findAccessDespite lists the ways in which denied keys may still work on this node, and warns of the
+// checks that gave no answer.
+func (m *member) findAccessDespite(ctx context.Context, d rpc.Denial) (problems, warnings finding.List) {
 	r := m.reportAccess(ctx, true)
-	return slices.Concat(findDeniedKeys(r, d), findDeniedSessions(r.Logins, d), describeErrors("not-listed", slices.Concat(r.RootKeys.Problems, r.Logins.Problems)...))
+	for _, f := range describeErrors("not-listed", keysearch.FormatNotes(slices.Concat(r.Search.Unchecked, r.Logins.Unchecked))...) {
+		f.Severity = finding.Warning
+		warnings = append(warnings, f)
+	}
+	return slices.Concat(findDeniedKeys(r, d), findDeniedSessions(r.Logins, d), describeErrors("not-listed", slices.Concat(r.RootKeys.Problems, r.Logins.Problems)...)), warnings
 }
 
 func findDeniedKeys(r rpc.AccessReport, d rpc.Denial) (problems finding.List) {

@@ -67,8 +67,8 @@ type KeyOffer struct {
 	Key string `json:"key"` // SHA256 fingerprint
 	// AcceptedBy names a listener that would accept the key.
 	AcceptedBy string `json:"accepted_by,omitempty"`
-	// Refused says that all listeners that the node can reach have refused it. That proves nothing about
-	// logins from other addresses, or with a certificate.
+	// Refused says that all listeners that the node can reach have refused it, and none a valid key.
+	// That proves nothing about logins from other addresses, or with a certificate.
 	Refused bool `json:"refused,omitempty"`
 }
 
@@ -79,7 +79,8 @@ type AccountKey struct {
 	File    string `json:"file,omitempty"`
 	Line    int    `json:"line,omitempty"`
 	PID     int    `json:"pid,omitempty"` // of the sshd process that serves the connection
-	// Privilege says, for people, why the account can become root. Empty: nothing shows that it can.
+	// Privilege says, for people, why the account can become root, or is assumed to.
+	// Empty: its rights were read in full, and nothing shows that it can.
 	Privilege string `json:"privilege,omitempty"`
 }
 

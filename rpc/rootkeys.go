@@ -33,8 +33,8 @@ type RootKeysReply struct {
 	// Sources names, for people, the settings by which sshd accepts keys that no file lists,
 	// such as an AuthorizedKeysCommand of the site. They are no evidence that a key works.
 	Sources []string `json:"sources,omitempty"`
-	// OtherKeys says that an AuthorizedKeysCommand, TrustedUserCAKeys or an sshd with an unknown
-	// configuration is among them.
+	// OtherKeys says that an AuthorizedKeysCommand, TrustedUserCAKeys, a line with cert-authority or an
+	// sshd with an unknown configuration is among them.
 	OtherKeys bool `json:"other_keys,omitempty"`
 	// SourcesDigest changes with these settings, also with the arguments that Sources leaves out.
 	SourcesDigest cluster.Digest `json:"sources_digest,omitzero"`

@@ -89,7 +89,8 @@ const (
 	// node its own file; see docs/ssh.rst#shared-key-files.
 	SharedFile Reason = "shared-file"
 	// Rolekey cannot tell whether the key still works, because sshd has another source of keys (your own
-	// AuthorizedKeysCommand or TrustedUserCAKeys), or because noded cannot read sshd's configuration. Revoke
+	// AuthorizedKeysCommand, TrustedUserCAKeys or a line with cert-authority),
+	// or because noded cannot read sshd's configuration. Revoke
 	// the key in that source and dismiss the entry. If the source never holds keys of people, you can dismiss
 	// the source itself, so that later revocations do not list it. Use the ID that begins with "source-" in
 	// the output of "gnt-cluster remaining".
@@ -100,7 +101,8 @@ const (
 	// An account other than root has the revoked key in its authorized keys, or has an open connection that
 	// was made with that key. Rolekey does not change other accounts, so remove the key and close the
 	// connection yourself, or dismiss the entry. Rolekey assumes that the account can become root if it has
-	// UID 0, appears in sudoers, or is in the group sudo, wheel, admin, docker, lxd or incus-admin.
+	// UID 0, appears in sudoers, or is in the group sudo, wheel, admin, docker, lxd, incus-admin, libvirt or
+	// disk, and if its rights cannot be read in full, as with a directory service or doas.
 	OtherAccount Reason = "other-account"
 	// A connection or leftover session began before the revocation, and noded does not know which key it used.
 	// The session may therefore be a colleague's or your own. Find it with "gnt-cluster sessions", and either

@@ -61,7 +61,11 @@ func (s *Server) findEndpoints(ctx context.Context, set *Settings) ([]Endpoint, 
 	running, err := processes.System.ListOwnSSHDs()
 	var list []Endpoint
 	for _, p := range running {
-		list = append(list, describeProcess(p.PID, p.Title)...)
+		found := describeProcess(p.PID, p.Title)
+		if hidesSockets := len(found) == 0 && strings.Contains(processes.System.Title(p.PID), "[listener]"); hidesSockets {
+			found = []Endpoint{{Name: fmt.Sprintf("an unknown address (process %d)", p.PID), Persistent: true, command: p.Title}}
+		}
+		list = append(list, found...)
 	}
 	if s.host == nil {
 		return list, err
@@ -98,7 +102,10 @@ func describeSocket(unit systemd.SSHSocket, address string) Endpoint {
 	return e
 }
 
-// IsTwinOf reports whether an endpoint for IPv6 has the same sshd and port as one for IPv4.
+// IsTwinOf reports whether o answers for e: they have the same sshd, and e is for IPv6 and o for IPv4
+// at the same port, or e is for vsock and o a unix socket. sshd knows no client's address at these two.
 func (e Endpoint) IsTwinOf(o Endpoint) bool {
-	return e.Address.Addr().Is6() && o.Address.Addr().Is4() && e.Address.Port() == o.Address.Port() && e.command == o.command
+	samePort := e.Address.Addr().Is6() && o.Address.Addr().Is4() && e.Address.Port() == o.Address.Port()
+	bothLocal := strings.HasPrefix(e.Name, "vsock:") && o.Path != ""
+	return e.command == o.command && (samePort || bothLocal)
 }

@@ -1,6 +1,7 @@
 package sshd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,22 +51,34 @@ func (s *Server) addOwnSources(ctx context.Context, set *Settings, out *KeySourc
 
 // ListKeyFilesOf returns the key files that any sshd reads for another account. It may look into the
 // account's home, and so may block. sshd is asked once for accounts that it treats alike.
+// With an error some may be missing, and sshd's default files stand in for them.
 func (s *Server) ListKeyFilesOf(ctx context.Context, a sshkeys.Account, groups []string) (files []string, err error) {
 	for _, server := range append(s.others.list(), s) {
-		set, _ := server.Settings(ctx) // ListKeySources reports the error
-		if set == nil || !set.Told() {
-			continue
-		}
-		ends := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port)}
-		for _, l := range set.conf.SampleLogins(a.Name, append(ends, set.conf.Listen...)) {
-			c, err := server.askAboutAccount(ctx, l, groups)
-			if err != nil {
-				return nil, err
-			}
-			files = appendNew(files, c.FindKeyFiles(a, set.version)...)
-		}
+		found, askErr := server.askForKeyFiles(ctx, a, groups)
+		files, err = appendNew(files, found...), cmp.Or(err, askErr)
 	}
-	return slices.DeleteFunc(files, func(path string) bool { return !mayRead(a, path) }), nil
+	if err != nil {
+		files = appendNew(files, filepath.Join(a.Home, ".ssh/authorized_keys"), filepath.Join(a.Home, ".ssh/authorized_keys2"))
+	}
+	return files, err
+}
+
+var errNotTold = errors.New("an sshd does not tell its configuration")
+
+func (s *Server) askForKeyFiles(ctx context.Context, a sshkeys.Account, groups []string) (files []string, err error) {
+	set, err := s.Settings(ctx)
+	if err != nil || !set.Told() {
+		return nil, errNotTold
+	}
+	ends := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port)}
+	for _, l := range set.conf.SampleLogins(a.Name, append(ends, set.conf.Listen...)) {
+		c, err := s.askAboutAccount(ctx, l, groups)
+		if err != nil {
+			return appendNew(files, set.conf.FindKeyFiles(a, set.version)...), err
+		}
+		files = appendNew(files, c.FindKeyFiles(a, set.version)...)
+	}
+	return files, nil
 }
 
 // askAboutAnybody returns the configuration for each kind of login to the account. With an error

@@ -83,6 +83,12 @@ func (s *Server) FindPenalties(ctx context.Context, e Endpoint) (p sshkeys.Penal
 	return set.conf.ReadPenalties(), set.Told()
 }
 
+// ReadsTargets reports whether the sshd at an endpoint reads a file with the cluster's lines, or may.
+func (s *Server) ReadsTargets(ctx context.Context, set *Settings, e Endpoint) bool {
+	theirs, err := s.findServer(e).Settings(ctx)
+	return err != nil || slices.ContainsFunc(theirs.Reads(), func(path string) bool { return HasPath(set.Targets, path) })
+}
+
 // DemandsSeveralMethods reports whether any sshd has said that of a login to the account.
 func (s *Server) DemandsSeveralMethods() bool {
 	return s.several.Load() || slices.ContainsFunc(s.others.list(), (*Server).DemandsSeveralMethods)

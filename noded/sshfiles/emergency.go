@@ -3,6 +3,7 @@ package sshfiles
 import (
 	"context"
 	"slices"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/noded/sshd"
@@ -39,6 +40,26 @@ func (f *Files) readEmergencyKeys(set *sshd.Settings, path string) (fingerprints
 		}
 	}
 	return fingerprints, nil
+}
+
+// ListUnrestrictedKeys returns the keys that the files with the cluster's lines admit from any address, and
+// will for another minute: those of people, and then emergency keys.
+func (f *Files) ListUnrestrictedKeys(set *sshd.Settings) []cluster.SSHKey {
+	var ofPeople, others []cluster.SSHKey
+	for _, file := range set.Targets {
+		text, _ := readKeys(file.Path) // RootKeys reports the error
+		own := f.owner().ListOwnKeys(text)
+		for _, p := range f.owner().ListPersonLines(text, f.cfg.SSHD.Zone()) {
+			isOpen := func(k sshkeys.OwnKey) bool {
+				return k.Key.Equal(p.Key) && len(k.From) == 0 && f.cfg.SSHD.KnowsOptions(k.Options)
+			}
+			if lasts := p.Until.IsZero() || p.Until.Sub(f.cfg.Now()) > time.Minute; lasts && slices.ContainsFunc(own, isOpen) {
+				ofPeople = append(ofPeople, p.Key)
+			}
+		}
+		others = append(others, sshkeys.UnrestrictedKeys(text)...)
+	}
+	return slices.DeleteFunc(append(ofPeople, others...), func(k cluster.SSHKey) bool { return !f.isAccepted(k) })
 }
 
 // hasOwnKey reports whether an emergency key surely opens the account.

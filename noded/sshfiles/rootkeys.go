@@ -47,15 +47,20 @@ func (f *Files) RootKeys(ctx context.Context) rpc.RootKeysReply {
 	found, err := f.cfg.SSHD.ListKeySources(ctx, set)
 	out := rpc.RootKeysReply{Sources: describeUnlisted(set, found), Problems: appendProblem(nil, err)}
 	out.NoLogin = found.NoLogin
-	if unlisted := slices.Concat(found.Commands, found.Authorities, found.Unknown); len(unlisted) > 0 {
-		out.OtherKeys, out.SourcesDigest = true, cluster.DigestOf(fmt.Appendf(nil, "%q", slices.Sorted(slices.Values(unlisted))))
-	}
+	unlisted := slices.Concat(found.Commands, found.Authorities, found.Unknown)
 	for _, s := range f.describeSources(set, found) {
 		text, err := readKeys(s.file.Path)
 		out.Problems = appendProblem(out.Problems, err)
 		for _, l := range f.listUnmanaged(s, text) {
 			out.Keys = append(out.Keys, l.RootKey)
+			if isAuthorityLine := !s.authority && !l.Refuses && slices.Contains(l.Options, "cert-authority"); isAuthorityLine {
+				unlisted = appendMissing(unlisted, "cert-authority "+l.Key.Fingerprint())
+				out.Sources = appendMissing(out.Sources, "sshd also accepts the certificates that a key in "+l.File+" has signed (cert-authority)")
+			}
 		}
+	}
+	if len(unlisted) > 0 {
+		out.OtherKeys, out.SourcesDigest = true, cluster.DigestOf(fmt.Appendf(nil, "%q", slices.Sorted(slices.Values(unlisted))))
 	}
 	out.Shared, err = selectShared(f.listFiles(set), f.cfg.Cluster, f.cfg.Node)
 	out.Problems = appendProblem(out.Problems, err)

@@ -124,3 +124,20 @@ func (m *machine) askRealSSHD(config string) {
 	m.cfg.SSHD = sshd.New(sshd.Config{Paths: m.cfg.Paths, Overrides: sshd.Overrides{SSHD: program}, Log: m.cfg.Log})
 	m.Files = New(m.cfg)
 }
+
+func TestAuthorityLineIsAnotherSource(t *testing.T) {
+	m := newMachine(t)
+	read := func(text string) rpc.RootKeysReply {
+		m.write(m.keys, text+"\n")
+		return m.RootKeys(t.Context())
+	}
+	m.follow(bob)
+	line := "cert-authority " + keyLine(alice.SSH[0])
+	first := read(line)
+	if !first.OtherKeys || read(keyLine(alice.SSH[0])).OtherKeys || read(`expiry-time="19990101",`+line).OtherKeys {
+		t.Errorf("only the unexpired line with cert-authority is a source: %+v", first)
+	}
+	if read("\n"+line).SourcesDigest != first.SourcesDigest || read("cert-authority "+keyLine(bob.SSH[0])).SourcesDigest == first.SourcesDigest {
+		t.Error("a dismissal must last until the authority changes")
+	}
+}

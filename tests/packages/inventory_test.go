@@ -33,6 +33,7 @@ func TestG4NoneIsProved(t *testing.T) {
 		{"lost journal", site.loseJournal},
 		{"tmux", site.useTmux},
 		{"other accounts", site.useOtherAccounts},
+		{"checks without an answer", site.hideFromSearch},
 		{"join token", site.makeAdmission},
 		{"strict penalties", site.setStrictPenalties},
 		{"sshd that cannot be asked", site.demandPasswordFirst},
@@ -195,12 +196,23 @@ func (s site) useTmux() {
 func (s site) useOtherAccounts() {
 	s.want(0, `set -e; for a in own plain odd; do useradd -m $a; install -d -o $a /home/$a/.ssh; done
 install -o plain $p.pub /home/plain/.ssh/authorized_keys
-mkfifo /home/odd/.ssh/authorized_keys; ln -s /root/$p.pub /home/odd/.ssh/authorized_keys2; usermod -G sudo odd`)
+mkfifo /home/odd/.ssh/authorized_keys; ln -s /dev/zero /home/odd/.ssh/authorized_keys2; usermod -G sudo odd`)
 	s.want(0, "gnt-cluster admin remove $p", "account plain has the key in line 1 of /home/plain/.ssh/authorized_keys")
 	s.want(0, `dismiss && install -o own $p.pub /home/own/.ssh/authorized_keys && echo 'own ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/own`)
 	s.want(0, "$ssh -M -S $p.sock -N -f own@127.0.0.1 >/dev/null 2>&1 && ssh -S $p.sock x sudo id", "uid=0")
 	s.want(3, "gnt-cluster admin remove $p --unmanaged-too --kill-processes", "/home/own/.ssh/authorized_keys, and can become root", "own has a connection")
 	s.want(0, "cmp $p.pub /home/own/.ssh/authorized_keys && ssh -S $p.sock x true && dismiss")
+}
+
+// hideFromSearch: sshd refuses the probe's address, certificates are accepted, and only an ACL might let
+// an account with unknown rights read its key file.
+func (s site) hideFromSearch() {
+	s.want(0, "configure 'AllowUsers root@192.0.2.*' && gnt-cluster admin remove $p", "sshd not asked", "refuses a valid key")
+	s.want(0, "configure && gnt-cluster admin remove $p", "sshd refuses it")
+	s.want(3, `echo "cert-authority $(cat /etc/ssh/ssh_host_ed25519_key.pub)" >.ssh/authorized_keys2 && gnt-cluster admin remove $p`, "another source of keys")
+	s.want(3, `rm .ssh/authorized_keys2 && useradd -m hidden && install -D -m 600 $p.pub /home/hidden/.ssh/authorized_keys &&
+echo '+ops ALL=ALL' >/etc/sudoers.d/ops && gnt-cluster admin remove $p`, "sudoers has a rule for +ops")
+	s.want(0, "rm -r /etc/sudoers.d/ops /home/hidden/.ssh")
 }
 
 func (s site) makeAdmission() {

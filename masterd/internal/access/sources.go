@@ -48,7 +48,7 @@ func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) 
 func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string) exposure {
 	f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
 	f.severity, f.nodes, f.cause = remaining.Waiting, nodes, cause
-	f.brief = new("sshd has an AuthorizedKeysCommand, TrustedUserCAKeys or an unknown configuration, whose keys Rolekey cannot see")
+	f.brief = new("sshd has an AuthorizedKeysCommand, TrustedUserCAKeys, a cert-authority line or an unknown configuration, whose keys Rolekey cannot see")
 	f.detail = "on " + joinSome(nodes, maxNames, ", ") + ", " + *f.brief
 	f.remedies = []finding.Remedy{
 		finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the sources"),

@@ -5,27 +5,30 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/internal/unchecked"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
 // The budget of a search in other accounts.
 const (
-	accountTime    = 500 * time.Millisecond
-	accountsTime   = 2 * time.Second
+	accountTime    = 500 * time.Millisecond // after which the next account is begun
+	accountsTime   = 3 * time.Second
 	accountsAtOnce = 8
 	maxBlocked     = 64 // reads that have not returned; each holds a thread. Privileged accounts get as many more
 	keysOfAccount  = 16
-	maxNamed       = 5 // accounts in a note
 	// maxAge is how long a result is used unless the master asks for a new one. Reading homes may mount them.
 	maxAge = time.Hour
 )
@@ -46,48 +49,96 @@ type Query struct {
 type Accounts struct {
 	mu       sync.Mutex
 	searched time.Time
-	latest   [2]string // the lost keys of a person and of a node that were the latest then
-	found    []rpc.AccountKey
-	notes    []string
+	lost     map[string]bool    // the keys that the last search looked for
+	contents map[string]content // by account
 
-	readingMu sync.Mutex
-	reading   map[string]bool // accounts whose files are being read
+	authorities atomic.Pointer[map[string]cluster.Digest] // by privileged account
+	files       readers[content]
+	homes       readers[[]os.DirEntry]
 }
 
-// Search returns the lost keys that other accounts have, and what was not searched. It also
-// returns some other keys of privileged accounts, which may have been revoked before this node joined.
-func (s *Accounts) Search(ctx context.Context, q Query) (found []rpc.AccountKey, notes []string) {
+// content is what the key files of one account have.
+type content struct {
+	keys        []rpc.AccountKey // without their privileges
+	authorities cluster.Digest   // of the keys in lines with cert-authority; zero without such a line
+	err         error            // why there may be more
+}
+
+// Found is the result of a search in other accounts.
+type Found struct {
+	// Keys has the lost keys, and then some other keys of privileged accounts, which may have been
+	// revoked before this node joined.
+	Keys      []rpc.AccountKey
+	Unchecked []unchecked.Check
+}
+
+// AddSources adds the cert-authority lines that the last search found in privileged accounts to root's
+// other sources of keys. It waits for no search.
+func (s *Accounts) AddSources(r *rpc.RootKeysReply) {
+	found := s.authorities.Load()
+	if found == nil {
+		return
+	}
+	for i, name := range slices.Sorted(maps.Keys(*found)) {
+		r.OtherKeys, r.SourcesDigest = true, cluster.DigestOf(fmt.Appendln(nil, r.SourcesDigest, name, (*found)[name]))
+		if i < maxNamed {
+			r.Sources = append(r.Sources, "sshd also accepts certificates for the account "+name+", which can become root (cert-authority)")
+		}
+	}
+}
+
+var errAuthority = errors.New("a line with cert-authority admits keys that no file lists")
+
+// Search looks for lost keys in other accounts. It always reads those that it could not read last time.
+func (s *Accounts) Search(ctx context.Context, q Query) Found {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	ctx, cancel := slack.WithTimeout(ctx, accountsTime)
+	defer cancel()
 	rights := readPrivileges(q.Paths)
-	accounts, lost, ofPerson := rights.listAccounts(q.Paths, q.Root), map[string]bool{}, map[string]bool{}
-	var latest [2]string
-	for i, keys := range [][]cluster.SSHKey{q.Lost.People, q.Lost.Nodes} {
-		for _, k := range keys {
-			print := k.Fingerprint()
-			lost[print], ofPerson[print], latest[i] = true, i == 0, cmp.Or(latest[i], print)
+	accounts := rights.listAccounts(q.Root)
+	if rights.hasDirectory {
+		accounts = append(accounts, s.guessDirectoryAccounts(ctx, rights)...)
+	}
+	s.updateContents(ctx, q, accounts)
+	var out Found
+	authorities, privilegeOf := map[string]cluster.Digest{}, map[string]string{}
+	var unread []unchecked.Check
+	for _, a := range accounts {
+		c := s.contents[a.Name]
+		out.Keys, privilegeOf[a.Name] = append(out.Keys, c.keys...), a.privilege
+		if hasAuthority := c.authorities != (cluster.Digest{}); hasAuthority && a.privilege != "" {
+			authorities[a.Name] = c.authorities
+		} else if hasAuthority {
+			c.err = cmp.Or(c.err, errAuthority)
+		}
+		if c.err != nil {
+			unread = append(unread, describeUnread(a.Name, c.err))
 		}
 	}
-	if q.Again || latest != s.latest || time.Since(s.searched) > maxAge {
-		s.found, s.notes = s.searchFiles(ctx, q, accounts, lost)
-		s.searched, s.latest = time.Now(), latest
-	}
-	found, notes = slices.Clone(s.found), s.notes
-	for _, c := range q.Connections {
-		c.Privilege = rights.describeAccount(sshkeys.Account{Name: c.Account, UID: -1, GID: -1}).privilege
-		if i := slices.IndexFunc(accounts, func(a account) bool { return a.Name == c.Account }); i >= 0 {
-			c.Privilege = accounts[i].privilege
+	s.authorities.Store(&authorities)
+	out.Keys, out.Unchecked = append(out.Keys, q.Connections...), slices.Concat(rights.gaps, summarizeUnread(unread))
+	for i, k := range out.Keys {
+		privilege, isListed := privilegeOf[k.Account]
+		if !isListed {
+			privilege = notLocal
 		}
-		found = append(found, c)
+		out.Keys[i].Privilege = privilege
 	}
+	out.truncateKeys(s.lost, indexKeys(q.Lost.People))
+	return out
+}
+
+// truncateKeys keeps the keys that matter most.
+func (f *Found) truncateKeys(lost, ofPerson map[string]bool) {
 	rank := func(k rpc.AccountKey) int {
 		return 4*rankFirst(lost[k.Key]) + 2*rankFirst(k.Privilege != "") + rankFirst(ofPerson[k.Key])
 	}
-	slices.SortStableFunc(found, func(a, b rpc.AccountKey) int { return rank(a) - rank(b) })
-	if len(found) > rpc.MaxAccountKeys && lost[found[rpc.MaxAccountKeys].Key] {
-		notes = append(slices.Clip(notes), fmt.Sprintf("only %d of the keys in other accounts are listed", rpc.MaxAccountKeys))
+	slices.SortStableFunc(f.Keys, func(a, b rpc.AccountKey) int { return rank(a) - rank(b) })
+	if len(f.Keys) > rpc.MaxAccountKeys && lost[f.Keys[rpc.MaxAccountKeys].Key] {
+		f.Unchecked = append(f.Unchecked, describeUnread("", fmt.Errorf("only %d of the keys in other accounts are listed", rpc.MaxAccountKeys)))
 	}
-	return found[:min(len(found), rpc.MaxAccountKeys)], notes
+	f.Keys = f.Keys[:min(len(f.Keys), rpc.MaxAccountKeys)]
 }
 
 func rankFirst(first bool) int {
@@ -97,103 +148,116 @@ func rankFirst(first bool) int {
 	return 1
 }
 
-// searchFiles keeps what the last search found in the accounts that it cannot read.
-func (s *Accounts) searchFiles(ctx context.Context, q Query, accounts []account, lost map[string]bool) (found []rpc.AccountKey, notes []string) {
-	limit, cancel := slack.WithTimeout(ctx, accountsTime)
-	defer cancel()
-	search := func(a account) ([]rpc.AccountKey, error) {
-		// sshd's answer serves later searches, even if it is too late for this one.
-		return s.readWithinLimit(limit, a, func() ([]rpc.AccountKey, error) { return readAccount(context.WithoutCancel(ctx), q, a, lost) })
+func indexKeys(keys []cluster.SSHKey) map[string]bool {
+	index := map[string]bool{}
+	for _, k := range keys {
+		index[k.Fingerprint()] = true
 	}
-	var missed []string
-	var why error
-	for _, a := range task.Collect(accounts, accountsAtOnce, search) {
-		if found = append(found, a.Value...); a.Err == nil {
-			continue
-		}
-		missed, why = append(missed, a.Item.Name), cmp.Or(why, a.Err)
-		for _, k := range s.found {
-			if k.Account == a.Item.Name && k.Privilege != "" && len(a.Value) == 0 {
-				found = append(found, k)
-			}
-		}
-	}
-	if len(missed) > maxNamed {
-		missed = append(missed[:maxNamed], fmt.Sprintf("and %d more", len(missed)-maxNamed))
-	}
-	if why != nil {
-		notes = []string{fmt.Sprintf("the key files of these accounts were not searched: %s (%v)", strings.Join(missed, ", "), why)}
-	}
-	return found, notes
+	return index
 }
 
-var errNoAnswer = errors.New("reading takes too long")
-
-// readWithinLimit gives up on a read that blocks, as on a dead NFS server. It begins no other one for
-// that account until it has returned.
-func (s *Accounts) readWithinLimit(ctx context.Context, a account, read func() ([]rpc.AccountKey, error)) ([]rpc.AccountKey, error) {
-	if ctx.Err() != nil || !s.beginReading(a) {
-		return nil, errNoAnswer
-	}
+// guessDirectoryAccounts returns an account for each folder in /home that is no local account's. If
+// /home cannot be listed, it returns those of the last search.
+func (s *Accounts) guessDirectoryAccounts(ctx context.Context, rights *privileges) (list []account) {
 	ctx, cancel := slack.WithTimeout(ctx, accountTime)
 	defer cancel()
-	var found []rpc.AccountKey
-	done := make(chan error, 1)
-	go func() {
-		err := task.Contain(func() (err error) { found, err = read(); return err })
-		s.endReading(a.Name)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return found, err
-	case <-ctx.Done():
-		return nil, errNoAnswer
+	dir := rights.at.In("/home")
+	entries, err := s.homes.beginRead(ctx, dir, 1, func() ([]os.DirEntry, error) { return os.ReadDir(dir) })(ctx)
+	var names []string
+	for _, e := range entries {
+		names = append(names, e.Name())
+	}
+	if err != nil { // the directory is reported as not checked in any case
+		names = slices.Sorted(maps.Keys(s.contents))
+	}
+	for _, name := range names {
+		a := sshkeys.Account{Name: name, UID: -1, GID: -1, Home: filepath.Join(dir, name)}
+		if !slices.ContainsFunc(rights.local, func(l sshkeys.Account) bool { return l.Name == name || l.Home == a.Home }) {
+			list = append(list, account{Account: a, privilege: notLocal})
+		}
+	}
+	return list
+}
+
+// updateContents reads the accounts whose content is outdated or not known.
+func (s *Accounts) updateContents(ctx context.Context, q Query, accounts []account) {
+	lost := indexKeys(slices.Concat(q.Lost.People, q.Lost.Nodes))
+	outdated := q.Again || !maps.Equal(lost, s.lost) || time.Since(s.searched) > maxAge
+	if outdated {
+		s.searched, s.lost = time.Now(), lost
+	}
+	next := map[string]content{}
+	var due []account
+	for _, a := range accounts {
+		c, ok := s.contents[a.Name]
+		if next[a.Name] = c; outdated || !ok || c.err != nil {
+			due = append(due, a)
+		}
+	}
+	begin := func(a account) awaitFunc[content] { return s.beginAccount(ctx, q, a, lost) }
+	for i, await := range task.Map(due, accountsAtOnce, begin) {
+		c, err := await(ctx)
+		if c.err = err; err != nil {
+			c.addEarlier(next[due[i].Name])
+		}
+		next[due[i].Name] = c
+	}
+	s.contents = next
+}
+
+// addEarlier keeps what an earlier search found, so that a failure closes no entry.
+func (c *content) addEarlier(earlier content) {
+	c.authorities = cmp.Or(earlier.authorities, c.authorities)
+	for _, k := range earlier.keys {
+		if len(c.keys) < rpc.MaxAccountKeys && !slices.ContainsFunc(c.keys, func(o rpc.AccountKey) bool { return o.Key == k.Key }) {
+			c.keys = append(c.keys, k)
+		}
 	}
 }
 
-func (s *Accounts) beginReading(a account) bool {
-	s.readingMu.Lock()
-	defer s.readingMu.Unlock()
-	if s.reading[a.Name] || len(s.reading) >= 2*maxBlocked || len(s.reading) >= maxBlocked && a.privilege == "" {
-		return false
+// beginAccount starts to read an account, and waits for at most accountTime.
+func (s *Accounts) beginAccount(ctx context.Context, q Query, a account, lost map[string]bool) awaitFunc[content] {
+	limit := maxBlocked
+	if a.isAdmin {
+		limit *= 2
 	}
-	if s.reading == nil {
-		s.reading = map[string]bool{}
-	}
-	s.reading[a.Name] = true
-	return true
-}
-
-func (s *Accounts) endReading(name string) {
-	s.readingMu.Lock()
-	defer s.readingMu.Unlock()
-	delete(s.reading, name)
+	// sshd's answer serves later searches, even if it is too late for this one.
+	await := s.files.beginRead(ctx, a.Name, limit, func() (content, error) { return readAccount(context.WithoutCancel(ctx), q, a, lost) })
+	turn, cancel := context.WithTimeout(ctx, accountTime)
+	defer cancel()
+	_, _ = await(turn) // the caller takes the result
+	return await
 }
 
 // readAccount returns the first line of each key: all lost ones, and some others, people's first.
-func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (found []rpc.AccountKey, err error) {
+func readAccount(ctx context.Context, q Query, a account, lost map[string]bool) (c content, err error) {
 	files, err := q.ListFiles(ctx, a.Account, a.groups)
 	var ofPeople, others []rpc.AccountKey
 	seen := map[string]bool{}
-	for _, file := range files {
-		text, readErr := readRegular(file)
-		err = cmp.Or(err, readErr)
-		for _, line := range (sshkeys.Owner{}).ListForeignKeys(text, time.Local) {
-			k := rpc.AccountKey{Account: a.Name, Key: line.Key.Fingerprint(), File: file, Line: line.Line, Privilege: a.privilege}
-			if seen[k.Key] || line.Refuses || line.HasExpired(time.Now()) {
-				continue
-			}
-			switch seen[k.Key] = true; {
-			case lost[k.Key]:
-				found = append(found, k)
-			case q.IsPersonKey(line.Key):
-				ofPeople = append(ofPeople, k)
-			case a.privilege != "":
-				others = append(others, k)
-			}
+	add := func(line sshkeys.ForeignKey, k rpc.AccountKey) {
+		if slices.Contains(line.Options, "cert-authority") {
+			c.authorities = cluster.DigestOf(fmt.Appendln(nil, c.authorities, k.Key))
+		}
+		switch {
+		case seen[k.Key]:
+		case lost[k.Key]:
+			c.keys, seen[k.Key] = append(c.keys, k), true
+		case q.IsPersonKey(line.Key):
+			ofPeople, seen[k.Key] = append(ofPeople, k), true
+		case a.privilege != "" && len(others) < keysOfAccount:
+			others, seen[k.Key] = append(others, k), true
 		}
 	}
+	for _, file := range files {
+		err = cmp.Or(err, scanLines(file, func(number int, text []byte) {
+			for _, line := range (sshkeys.Owner{}).ListForeignKeys(text, time.Local) {
+				if !line.Refuses && !line.HasExpired(time.Now()) {
+					add(line, rpc.AccountKey{Account: a.Name, Key: line.Key.Fingerprint(), File: file, Line: number})
+				}
+			}
+		}))
+	}
 	others = append(ofPeople, others...)
-	return append(found, others[:min(len(others), keysOfAccount)]...), err
+	c.keys = append(c.keys, others[:min(len(others), keysOfAccount)]...)
+	return c, err
 }

@@ -5,7 +5,7 @@ package keysearch
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
+	"rolekey/internal/unchecked"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshprobe"
 	"rolekey/rpc"
@@ -20,9 +21,10 @@ import (
 
 // The budget of the offers, for people and for nodes each. sshd logs each connection.
 const (
-	repeatedKeys    = 5  // the latest lost keys, which are offered again on request
-	maxOfferedKeys  = 40 // that are offered once, as after the removal of many people
-	offerTime       = 2 * time.Second
+	repeatedKeys    = 5                       // the latest lost keys, which are offered again on request
+	maxOfferedKeys  = 40                      // that are offered once, as after the removal of many people
+	offerTime       = 3500 * time.Millisecond // for both tries, of which the first gets a quarter
+	retryPause      = 30 * time.Second        // until a routine report repeats the offers that got no answer
 	endpointsAtOnce = 4
 )
 
@@ -33,34 +35,46 @@ type Lost struct {
 	// HasOtherSource says that sshd also takes keys that no file lists. Without such a source, the files
 	// show where a node's key works, and an offer that sshd has refused is not repeated.
 	HasOtherSource bool
+	// ListValid returns the keys that sshd must accept from any address at present. It may be nil.
+	ListValid func() []cluster.SSHKey
 }
 
 // Offers asks sshd about lost keys, and keeps its answers. The zero value is ready to use.
 type Offers struct {
 	mu       sync.Mutex
 	answers  map[string]rpc.KeyOffer // by fingerprint
-	notes    []string
+	offered  time.Time               // when the last offer ended
+	gaps     []unchecked.Check       // of that offer, which included all keys without an answer
 	repeated map[string]rpc.KeyOffer // answers after the last request to ask again
 }
 
-// Ask returns sshd's answers about the latest lost keys, and what was not asked. It offers those that
-// are new or were accepted, and with again the latest ones, too. The first such request after a loss is
-// the proof of that revocation, so it repeats no keys of nodes for a person, nor the reverse.
-func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, again bool) (offers []rpc.KeyOffer, notes []string) {
+// Ask returns sshd's answers about the latest lost keys, and the listeners that gave none. It offers the
+// keys that are new, were accepted or got no answer, and with again the latest ones, too. The first such request
+// after a loss is the proof of that revocation, so it repeats no keys of nodes for a person, nor the reverse.
+func (o *Offers) Ask(ctx context.Context, server *sshd.Server, lost Lost, again bool) ([]rpc.KeyOffer, []unchecked.Check) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.updateAnswers(lost, again, func(due []cluster.SSHKey) ([]rpc.KeyOffer, []string) { return o.offerKeys(ctx, server, due) })
+	return o.updateAnswers(lost, again, func(due []cluster.SSHKey) ([]rpc.KeyOffer, []unchecked.Check) {
+		return o.offerKeys(ctx, listTargets(ctx, server, lost.ListValid), due)
+	})
 }
 
-func (o *Offers) updateAnswers(lost Lost, again bool, offer func([]cluster.SSHKey) ([]rpc.KeyOffer, []string)) (offers []rpc.KeyOffer, notes []string) {
+type offerFunc func([]cluster.SSHKey) ([]rpc.KeyOffer, []unchecked.Check)
+
+func (o *Offers) updateAnswers(lost Lost, again bool, offer offerFunc) (offers []rpc.KeyOffer, gaps []unchecked.Check) {
 	forPeople, forNodes := o.hasNewLoss(lost.People), o.hasNewLoss(lost.Nodes)
 	answers := map[string]rpc.KeyOffer{}
+	nodesInDoubt := lost.HasOtherSource || len(o.gaps) > 0 || len(selectUnanswered(lost.Nodes, o.answers)) > 0
 	due := slices.Concat(
 		o.selectDue(lost.People, again && (forPeople || !forNodes), answers),
-		o.selectDue(lost.Nodes, again && (forNodes || !forPeople) && (lost.HasOtherSource || o.lacksAnswer(lost.Nodes)), answers))
+		o.selectDue(lost.Nodes, again && (forNodes || !forPeople) && nodesInDoubt, answers))
+	if retries := again || len(due) > 0 || time.Since(o.offered) >= retryPause; retries {
+		due = append(due, selectUnanswered(slices.Concat(lost.People, lost.Nodes), answers)...)
+	}
 	if len(due) > 0 {
 		var fresh []rpc.KeyOffer
-		fresh, o.notes = offer(due)
+		fresh, o.gaps = offer(due)
+		o.offered = time.Now()
 		for _, a := range fresh {
 			answers[a.Key] = a
 		}
@@ -70,10 +84,10 @@ func (o *Offers) updateAnswers(lost Lost, again bool, offer func([]cluster.SSHKe
 	}
 	for _, k := range slices.Concat(lost.People, lost.Nodes) {
 		if a, ok := answers[k.Fingerprint()]; ok {
-			offers, notes = append(offers, a), o.notes
+			offers, gaps = append(offers, a), o.gaps
 		}
 	}
-	return offers, notes
+	return offers, gaps
 }
 
 // hasNewLoss reports whether the first key was lost after the last request to ask again.
@@ -81,11 +95,11 @@ func (o *Offers) hasNewLoss(lost []cluster.SSHKey) bool {
 	return len(lost) > 0 && o.repeated[lost[0].Fingerprint()].Key == ""
 }
 
-// lacksAnswer reports whether sshd has left the last offer of one of the latest keys unanswered.
-func (o *Offers) lacksAnswer(lost []cluster.SSHKey) bool {
-	return slices.ContainsFunc(lost[:min(len(lost), repeatedKeys)], func(k cluster.SSHKey) bool {
-		known, ok := o.answers[k.Fingerprint()]
-		return ok && !known.Refused && known.AcceptedBy == ""
+// selectUnanswered returns the keys that were offered, and neither refused nor accepted.
+func selectUnanswered(keys []cluster.SSHKey, answers map[string]rpc.KeyOffer) []cluster.SSHKey {
+	return slices.DeleteFunc(slices.Clone(keys), func(k cluster.SSHKey) bool {
+		known, ok := answers[k.Fingerprint()]
+		return !ok || known.Refused || known.AcceptedBy != ""
 	})
 }
 
@@ -106,7 +120,7 @@ func (o *Offers) selectDue(lost []cluster.SSHKey, again bool, kept map[string]rp
 // OfferOnce returns sshd's answer about each key, and keeps none.
 func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) (offers []rpc.KeyOffer) {
 	for some := range slices.Chunk(keys, repeatedKeys) {
-		answers, _ := new(Offers).offerKeys(ctx, server, some) // a key without an answer is neither accepted nor refused
+		answers, _ := new(Offers).offerKeys(ctx, listTargets(ctx, server, nil), some) // a key without an answer is neither accepted nor refused
 		offers = append(offers, answers...)
 	}
 	return offers
@@ -114,31 +128,75 @@ func OfferOnce(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) 
 
 // offerKeys returns one item for each key. An endpoint that has accepted a key and does not answer
 // counts as accepting it.
-func (o *Offers) offerKeys(ctx context.Context, server *sshd.Server, keys []cluster.SSHKey) (offers []rpc.KeyOffer, notes []string) {
-	targets, notes := listTargets(ctx, server)
+func (o *Offers) offerKeys(ctx context.Context, list targetList, keys []cluster.SSHKey) (offers []rpc.KeyOffer, gaps []unchecked.Check) {
 	for _, k := range keys {
-		offers = append(offers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: len(targets) > 0})
+		offer := rpc.KeyOffer{Key: k.Fingerprint(), Refused: len(list.targets) > 0 && !list.partial}
+		if list.partial {
+			offer.AcceptedBy = o.answers[offer.Key].AcceptedBy
+		}
+		offers = append(offers, offer)
 	}
 	ctx, cancel := slack.WithTimeout(ctx, offerTime)
 	defer cancel()
-	ask := func(t target) ([]bool, error) { return sshprobe.OfferPublicKeys(ctx, t.connect, t.user, keys) }
-	for _, a := range task.Collect(targets, endpointsAtOnce, ask) {
+	gaps = list.gaps
+	for _, a := range task.Collect(list.targets, endpointsAtOnce, func(t target) (reply, error) { return t.askTwice(ctx, keys) }) {
 		if a.Err != nil {
-			notes = append(notes, describeUnasked(a.Item.name, a.Err))
+			gaps = append(gaps, describeUnasked(a.Item.name, a.Err))
 		}
 		for i := range offers {
-			answered, accepts := i < len(a.Value), o.answers[offers[i].Key].AcceptedBy == a.Item.name
-			if answered {
-				accepts = a.Value[i]
-			}
-			if offers[i].Refused = offers[i].Refused && answered && !accepts; accepts {
+			answered := i < len(a.Value.accepted)
+			accepts := answered && a.Value.accepted[i]
+			refuses := answered && !accepts && a.Value.credible
+			hasAccepted := o.answers[offers[i].Key].AcceptedBy == a.Item.name
+			if offers[i].Refused = offers[i].Refused && refuses; accepts || hasAccepted && !refuses {
 				offers[i].AcceptedBy = cmp.Or(offers[i].AcceptedBy, a.Item.name)
 			}
 		}
 	}
-	return offers, slices.Clip(notes)
+	return offers, slices.Clip(gaps)
 }
 
-func describeUnasked(endpoint string, err error) string {
-	return fmt.Sprintf("sshd at %s was not asked: %s", endpoint, sshprobe.OneLine(err))
+// reply is what one target has said.
+type reply struct {
+	accepted []bool // for the first keys
+	credible bool   // its refusals count: it has accepted a valid key, or there is none to offer
+}
+
+// askTwice continues after a first failure. That try is short, so that a slow sshd can finish the second.
+func (t target) askTwice(ctx context.Context, keys []cluster.SSHKey) (r reply, err error) {
+	first, cancel := context.WithTimeout(ctx, slack.Add(offerTime)/4)
+	defer cancel()
+	if t.completeReply(first, keys, &r) != nil {
+		err = t.completeReply(ctx, keys, &r)
+	}
+	return r, err
+}
+
+// completeReply makes the offers to which r has no answer.
+func (t target) completeReply(ctx context.Context, keys []cluster.SSHKey, r *reply) error {
+	var control task.Fanout
+	var controlErr error
+	if !r.credible {
+		control.Go(func() { controlErr = t.offerValidKey(ctx) })
+	}
+	accepted, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, keys[len(r.accepted):])
+	control.Wait()
+	r.accepted, r.credible = append(r.accepted, accepted...), controlErr == nil
+	return cmp.Or(err, controlErr)
+}
+
+var errRefusesValid = errors.New("it refuses a valid key, too, from the loopback address of the probe")
+
+// offerValidKey detects an sshd that refuses every key from the probe's address, as with AllowUsers. It
+// signs nothing, so it is no login. The key is chosen for each try, because it may just have been revoked.
+func (t target) offerValidKey(ctx context.Context) error {
+	if t.listValid == nil {
+		return nil
+	}
+	valid := t.listValid()
+	accepted, err := sshprobe.OfferPublicKeys(ctx, t.connect, t.user, valid[:min(len(valid), 1)])
+	if slices.Contains(accepted, false) {
+		return errRefusesValid
+	}
+	return err
 }

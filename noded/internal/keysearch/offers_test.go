@@ -8,12 +8,16 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/slack"
+	"rolekey/internal/unchecked"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
@@ -59,8 +63,8 @@ func startSilentSSHD(t *testing.T) *sshd.Server {
 
 func TestG4SilenceOfSSHDIsNoRefusal(t *testing.T) {
 	server := startSilentSSHD(t)
-	if targets, notes := listTargets(t.Context(), server); len(targets) != 1 || len(notes) > 0 {
-		t.Fatalf("%d endpoints, want 1: %q", len(targets), notes)
+	if list := listTargets(t.Context(), server, nil); len(list.targets) != 1 || len(list.gaps) > 0 {
+		t.Fatalf("%d endpoints, want 1: %q", len(list.targets), list.gaps)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 0) // waiting would change nothing
 	defer cancel()
@@ -84,7 +88,7 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 	want := func(when string, again bool, people, nodes int) []rpc.KeyOffer {
 		t.Helper()
 		got := map[byte]int{}
-		offers, _ := o.updateAnswers(lost, again, func(due []cluster.SSHKey) (answers []rpc.KeyOffer, _ []string) {
+		offers, _ := o.updateAnswers(lost, again, func(due []cluster.SSHKey) (answers []rpc.KeyOffer, _ []unchecked.Check) {
 			for _, k := range due {
 				got[k.Blob[0]]++
 				answers = append(answers, rpc.KeyOffer{Key: k.Fingerprint(), Refused: true})
@@ -112,4 +116,58 @@ func TestPeopleAndNodesHaveSeparateBudgets(t *testing.T) {
 	want("after sshd was silent", true, repeatedKeys, repeatedKeys)
 	lost.HasOtherSource = true
 	want("with another source of keys", true, repeatedKeys, repeatedKeys)
+}
+
+func TestRefusalNeedsAcceptedValidKey(t *testing.T) {
+	slack.Set(time.Minute)
+	defer slack.Set(0)
+	lost, valid := sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey()), sshkeys.KeyOf(sshdtest.NewKey(t).PublicKey())
+	for name, c := range map[string]struct {
+		allows            cluster.SSHKey
+		valid             []cluster.SSHKey
+		failures          int32
+		refused, accepted bool
+		gaps              int
+	}{
+		"ordinary":          {allows: valid, valid: []cluster.SSHKey{valid}, refused: true},
+		"no valid key":      {refused: true},
+		"refuses all":       {valid: []cluster.SSHKey{valid}, gaps: 1},
+		"only the lost key": {allows: lost, valid: []cluster.SSHKey{valid}, accepted: true, gaps: 1},
+		"silent once":       {allows: lost, failures: 1, accepted: true},
+		"silent twice":      {failures: 2, gaps: 1},
+	} {
+		at := sshdtest.Mock(t, sshdtest.NewKey(t), sshdtest.Only(c.allows), nil)
+		var tries atomic.Int32
+		one := target{name: name, user: "root", listValid: func() []cluster.SSHKey { return c.valid }}
+		one.connect = func(ctx context.Context) (net.Conn, error) {
+			if tries.Add(1) <= c.failures {
+				return nil, context.DeadlineExceeded
+			}
+			return new(net.Dialer).DialContext(ctx, "tcp", at.String())
+		}
+		got, gaps := new(Offers).offerKeys(t.Context(), targetList{targets: []target{one}}, []cluster.SSHKey{lost})
+		if got[0].Refused != c.refused || (got[0].AcceptedBy != "") != c.accepted || len(gaps) != c.gaps {
+			t.Errorf("%s: %+v, not checked %+v", name, got, gaps)
+		}
+	}
+}
+
+func TestUnansweredOffersAreRepeated(t *testing.T) {
+	var lost Lost
+	for i := range 2 * repeatedKeys {
+		lost.People = append(lost.People, cluster.SSHKey{Blob: []byte{byte(i)}})
+	}
+	var o Offers
+	count := func(again bool) (n int) {
+		o.updateAnswers(lost, again, func(due []cluster.SSHKey) ([]rpc.KeyOffer, []unchecked.Check) {
+			n = len(due)
+			return o.offerKeys(t.Context(), targetList{}, due)
+		})
+		return n
+	}
+	got := []int{count(false), count(false), count(true)}
+	o.offered = o.offered.Add(-retryPause)
+	if all := len(lost.People); !slices.Equal(append(got, count(false)), []int{all, 0, all, all}) {
+		t.Errorf("offered %v keys, or not all after the pause", got)
+	}
 }

@@ -1,8 +1,9 @@
 package keysearch
 
 import (
+	"cmp"
+	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -10,38 +11,131 @@ import (
 	"sync"
 
 	"rolekey/internal/paths"
+	"rolekey/internal/unchecked"
 	"rolekey/sshkeys"
 )
 
-// account is a local account.
+// account is another account than root's.
 type account struct {
 	sshkeys.Account
 	groups    []string
 	privilege string // why it can become root; empty: nothing shows that
+	isAdmin   bool   // the privilege was read, and not assumed
 }
 
-// adminGroups give root's rights on common systems, by sudo, polkit or a daemon's socket.
-var adminGroups = []string{"sudo", "wheel", "admin", "docker", "lxd", "incus-admin"}
+// notLocal is the privilege of an account of a directory service.
+const notLocal = "assumed: it is not a local account"
+
+// adminGroups give root's rights on common systems, by sudo, polkit, a daemon's socket or a device.
+var adminGroups = []string{"sudo", "wheel", "admin", "docker", "lxd", "incus-admin", "libvirt", "disk"}
 
 // privileges is what the machine's files say about who can become root.
 type privileges struct {
+	at         paths.Layout
+	local      []sshkeys.Account
 	groupNames map[string]string   // by ID
 	memberOf   map[string][]string // IDs of groups, by the name of the account
 	sudoers    map[string]bool     // the words that stand for users in rules
+
+	doubt        string            // why the rights of no account can be read in full; empty: they can
+	hasDirectory bool              // accounts may also come from a directory service
+	gaps         []unchecked.Check // why there may be further accounts
 }
 
 func readPrivileges(at paths.Layout) *privileges {
-	p := &privileges{groupNames: map[string]string{}, memberOf: map[string][]string{}, sudoers: readSudoers(at)}
-	for _, f := range readTable(at.In("/etc/group"), 4) {
+	p := &privileges{at: at, groupNames: map[string]string{}, memberOf: map[string][]string{}}
+	p.readNameServices()
+	p.readAccounts()
+	groups, _ := p.readTable("group", 4)
+	for _, f := range groups {
 		p.groupNames[f[2]] = f[0]
 		for name := range strings.SplitSeq(f[3], ",") {
 			p.memberOf[name] = append(p.memberOf[name], f[2])
 		}
 	}
+	p.sudoers = p.readSudoers()
+	if slices.ContainsFunc([]string{"/etc/doas.conf", "/etc/doas.d", "/usr/local/etc/doas.conf"}, p.mayExist) {
+		p.noteDoubt("doas is configured")
+	}
 	return p
 }
 
-// describeAccount also serves an account of a directory service, whose IDs are -1.
+func (p *privileges) noteDoubt(why string) { p.doubt = cmp.Or(p.doubt, "assumed: "+why) }
+
+func (p *privileges) mayExist(path string) bool {
+	_, err := os.Stat(p.at.In(path))
+	return !isMissing(err)
+}
+
+// readFile takes a missing file for an empty one. It notes any other error as a doubt.
+func (p *privileges) readFile(path string) (string, error) {
+	f, err := openRegular(p.at.In(path))
+	var text []byte
+	if f != nil {
+		defer func() { _ = f.Close() }()
+		text, err = io.ReadAll(f)
+	}
+	if err != nil {
+		p.noteDoubt(path + " cannot be read")
+	}
+	return string(text), err
+}
+
+// readAccounts takes the first line of each name, as the C library does.
+func (p *privileges) readAccounts() {
+	rows, err := p.readTable("passwd", 7)
+	if err != nil {
+		p.gaps = append(p.gaps, describeUnread("", err))
+	}
+	seen := map[string]bool{}
+	for _, f := range rows {
+		uid, errUID := strconv.Atoi(f[2])
+		gid, errGID := strconv.Atoi(f[3])
+		if errUID == nil && errGID == nil && !seen[f[0]] {
+			p.local, seen[f[0]] = append(p.local, sshkeys.Account{Name: f[0], UID: uid, GID: gid, Home: cmp.Or(f[5], "/")}), true
+		}
+	}
+}
+
+// readNameServices notes the directory services in nsswitch.conf(5) that can give accounts or rights.
+func (p *privileges) readNameServices() {
+	text, err := p.readFile("/etc/nsswitch.conf")
+	if err != nil {
+		p.gaps = append(p.gaps, unchecked.Check{Kind: unchecked.Directory, Reason: err.Error()})
+	}
+	for line := range strings.Lines(text) {
+		line, _, _ = strings.Cut(line, "#")
+		words := strings.Fields(nssPunctuation().ReplaceAllString(line, " "))
+		if len(words) == 0 || !slices.Contains([]string{"passwd", "group", "initgroups", "sudoers"}, words[0]) {
+			continue
+		}
+		for _, service := range words[1:] {
+			if p.isDirectory(service) {
+				p.noteDirectory(words[0], service)
+			}
+		}
+	}
+}
+
+// nssPunctuation matches the colon after a database, and actions such as [NOTFOUND=return].
+var nssPunctuation = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`:|\[[^\]]*\]`) })
+
+func (p *privileges) isDirectory(service string) bool {
+	if service == "sss" { // RHEL and Ubuntu name it even if sssd has no configuration
+		snippets, err := os.ReadDir(p.at.In("/etc/sssd/conf.d"))
+		return p.mayExist("/etc/sssd/sssd.conf") || len(snippets) > 0 || err != nil && !isMissing(err)
+	}
+	return !slices.Contains([]string{"files", "systemd", "compat"}, service) // readTable judges compat
+}
+
+func (p *privileges) noteDirectory(database, service string) {
+	p.noteDoubt("a directory service may give rights: " + service)
+	gap := unchecked.Check{Kind: unchecked.Directory, Subject: service, Reason: "the accounts of the directory service " + service + " cannot be listed"}
+	if database == "passwd" && !slices.Contains(p.gaps, gap) {
+		p.hasDirectory, p.gaps = true, append(p.gaps, gap)
+	}
+}
+
 func (p *privileges) describeAccount(a sshkeys.Account) account {
 	out := account{Account: a}
 	words := []string{a.Name, "#" + strconv.Itoa(a.UID)}
@@ -58,18 +152,18 @@ func (p *privileges) describeAccount(a sshkeys.Account) account {
 	case slices.ContainsFunc(words, func(w string) bool { return p.sudoers[w] }):
 		out.privilege = "named in sudoers"
 	}
+	out.isAdmin = out.privilege != ""
+	out.privilege = cmp.Or(out.privilege, p.doubt)
 	return out
 }
 
 // listAccounts returns the local accounts, the privileged ones first. It leaves out root under any name.
-func (p *privileges) listAccounts(at paths.Layout, root sshkeys.Account) []account {
+func (p *privileges) listAccounts(root sshkeys.Account) []account {
 	var first, others []account
-	for _, f := range readTable(at.In("/etc/passwd"), 7) {
-		uid, errUID := strconv.Atoi(f[2])
-		gid, errGID := strconv.Atoi(f[3])
-		switch a := p.describeAccount(sshkeys.Account{Name: f[0], UID: uid, GID: gid, Home: f[5]}); {
-		case errUID != nil || errGID != nil || a.Name == root.Name || uid == root.UID && a.Home == root.Home:
-		case a.privilege != "":
+	for _, local := range p.local {
+		switch a := p.describeAccount(local); {
+		case a.Name == root.Name || a.UID == root.UID && a.Home == root.Home:
+		case a.isAdmin:
 			first = append(first, a)
 		default:
 			others = append(others, a)
@@ -78,75 +172,16 @@ func (p *privileges) listAccounts(at paths.Layout, root sshkeys.Account) []accou
 	return append(first, others...)
 }
 
-// readTable returns the lines of a file like /etc/passwd that have so many fields.
-func readTable(path string, fields int) (rows [][]string) {
-	text, _ := os.ReadFile(path) // then there are none
-	for line := range strings.Lines(string(text)) {
-		if f := strings.Split(strings.TrimSpace(line), ":"); len(f) == fields {
+// readTable returns the lines of /etc/passwd or /etc/group that have so many fields. A line that begins
+// with a plus sign includes entries of NIS.
+func (p *privileges) readTable(database string, fields int) (rows [][]string, err error) {
+	text, err := p.readFile("/etc/" + database)
+	for line := range strings.Lines(text) {
+		if f := strings.Split(strings.TrimSpace(line), ":"); strings.HasPrefix(line, "+") {
+			p.noteDirectory(database, "compat")
+		} else if len(f) == fields {
 			rows = append(rows, f)
 		}
 	}
-	return rows
-}
-
-var (
-	// A number sign before a digit begins an ID, and no comment.
-	sudoComment   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`#(\D.*)?$`) })
-	sudoSeparator = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\s*([,=:])\s*`) })
-)
-
-// readSudoers returns the words that stand for users in the rules of sudoers(5), also through aliases.
-// It does not judge what a rule allows: most programs lead to a shell.
-func readSudoers(at paths.Layout) map[string]bool {
-	var users []string
-	aliases := map[string][]string{}
-	for _, line := range readSudoersLines(at, "/etc/sudoers", map[string]bool{}) {
-		f := strings.Fields(sudoSeparator().ReplaceAllString(strings.ReplaceAll(sudoComment().ReplaceAllString(line, ""), `"`, ""), "$1"))
-		switch {
-		case len(f) < 2 || strings.HasPrefix(f[0], "Defaults"):
-		case f[0] == "User_Alias":
-			for definition := range strings.SplitSeq(f[1], ":") {
-				name, members, _ := strings.Cut(definition, "=")
-				aliases[name] = strings.Split(members, ",")
-			}
-		default:
-			users = append(users, strings.Split(f[0], ",")...)
-		}
-	}
-	named := map[string]bool{}
-	for i := 0; i < len(users); i++ {
-		if !named[users[i]] {
-			named[users[i]], users = true, append(users, aliases[users[i]]...)
-		}
-	}
-	return named
-}
-
-// readSudoersLines returns the lines of a file and of those that it includes.
-func readSudoersLines(at paths.Layout, path string, seen map[string]bool) (lines []string) {
-	if seen[path] {
-		return nil
-	}
-	seen[path] = true
-	text, _ := readRegular(at.In(path)) // sudo may not be installed
-	for line := range strings.SplitSeq(strings.ReplaceAll(string(text), "\\\n", " "), "\n") {
-		directive, name, _ := strings.Cut(strings.Join(strings.Fields(line), " "), " ")
-		if name = strings.Trim(name, `"`); !filepath.IsAbs(name) {
-			name = filepath.Join(filepath.Dir(path), name)
-		}
-		switch directive {
-		case "@include", "#include":
-			lines = append(lines, readSudoersLines(at, name, seen)...)
-		case "@includedir", "#includedir":
-			entries, _ := os.ReadDir(at.In(name)) // sudo accepts a missing folder
-			for _, e := range entries {
-				if !strings.Contains(e.Name(), ".") && !strings.HasSuffix(e.Name(), "~") {
-					lines = append(lines, readSudoersLines(at, filepath.Join(name, e.Name()), seen)...)
-				}
-			}
-		default:
-			lines = append(lines, line)
-		}
-	}
-	return lines
+	return rows, err
 }

@@ -1,24 +1,30 @@
 package keysearch
 
 import (
+	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
+	"sync"
 
 	"golang.org/x/sys/unix"
+
+	"rolekey/internal/task"
+	"rolekey/sshkeys"
 )
 
-// maxFile limits what is read of a file.
-const maxFile = 1 << 20
+// maxLine limits the length of a line.
+const maxLine = 1 << 20
 
-// readRegular reads a file whose path a user may control. It follows links, as sshd does, but opens
-// nothing but a regular file that has a size: opening a device, or reading a file of /proc, may have
-// effects. Other files and missing ones are empty.
-func readRegular(path string) ([]byte, error) {
+// openRegular opens a file whose path a user may control. It follows links, as sshd does, but opens
+// nothing but a regular file that has a size: opening a device, or reading a file of /proc or /sys, may
+// have effects. For other files and missing ones it returns nil.
+func openRegular(path string) (*os.File, error) {
 	place, err := os.OpenFile(path, unix.O_PATH, 0)
-	if errors.Is(err, fs.ErrNotExist) {
+	if isMissing(err) {
 		return nil, nil
 	}
 	if err != nil {
@@ -26,17 +32,95 @@ func readRegular(path string) ([]byte, error) {
 	}
 	defer func() { _ = place.Close() }()
 	info, err := place.Stat()
-	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
+	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 || isKernelFile(place) {
 		return nil, err
 	}
 	f, err := os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", place.Fd()), os.O_RDONLY|unix.O_NONBLOCK, 0)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("open %s: %w", path, errors.Unwrap(err))
+	}
+	return f, nil
+}
+
+func isMissing(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP)
+}
+
+func isKernelFile(f *os.File) bool {
+	var st unix.Statfs_t
+	if unix.Fstatfs(int(f.Fd()), &st) != nil {
+		return false
+	}
+	return st.Type == unix.PROC_SUPER_MAGIC || st.Type == unix.SYSFS_MAGIC || st.Type == unix.DEBUGFS_MAGIC
+}
+
+// scanLines calls visit for each line that is not empty, in a file that openRegular opens. With an error
+// the last lines are missing.
+func scanLines(path string, visit func(number int, line []byte)) error {
+	f, err := openRegular(path)
+	if f == nil {
+		return err
 	}
 	defer func() { _ = f.Close() }()
-	text, err := io.ReadAll(io.LimitReader(f, maxFile))
-	if info.Size() > maxFile {
-		err = fmt.Errorf("%s is larger than %d bytes", path, maxFile)
+	rest := &io.LimitedReader{R: f, N: sshkeys.MaxFile + 1}
+	lines := bufio.NewScanner(rest)
+	lines.Buffer(nil, maxLine)
+	for number := 1; lines.Scan(); number++ {
+		if len(lines.Bytes()) > 0 {
+			visit(number, lines.Bytes())
+		}
 	}
-	return text, err
+	if err := lines.Err(); err != nil {
+		return fmt.Errorf("read %s: %w", path, err)
+	}
+	if rest.N == 0 {
+		return fmt.Errorf("%s has more than %d MiB", path, sshkeys.MaxFile>>20)
+	}
+	return nil
+}
+
+var errNoAnswer = errors.New("reading takes too long")
+
+// readers runs reads that may block, as on a dead NFS server. The zero value is ready to use.
+type readers[T any] struct {
+	mu      sync.Mutex
+	running map[string]bool
+}
+
+// awaitFunc returns the result of a read, or errNoAnswer if ctx ends first. It may be called again.
+type awaitFunc[T any] func(ctx context.Context) (T, error)
+
+// beginRead starts a read, unless ctx has ended, or one of that name or limit others have not returned.
+func (r *readers[T]) beginRead(ctx context.Context, name string, limit int, read func() (T, error)) awaitFunc[T] {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var none, value T
+	if ctx.Err() != nil || r.running[name] || len(r.running) >= limit {
+		return func(context.Context) (T, error) { return none, errNoAnswer }
+	}
+	if r.running == nil {
+		r.running = map[string]bool{}
+	}
+	r.running[name] = true
+	var err error
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		err = task.Contain(func() (err error) { value, err = read(); return err })
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.running, name)
+	}()
+	return func(ctx context.Context) (T, error) {
+		select {
+		case <-done:
+		case <-ctx.Done():
+		}
+		select {
+		case <-done: // also if both have happened
+			return value, err
+		default:
+			return none, errNoAnswer
+		}
+	}
 }

@@ -9,8 +9,10 @@ import (
 	"slices"
 	"syscall"
 
+	"rolekey/cluster"
 	"rolekey/internal/loopback"
 	"rolekey/internal/paths"
+	"rolekey/internal/unchecked"
 	"rolekey/noded/processes"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
@@ -20,17 +22,24 @@ import (
 type target struct {
 	name, user string
 	connect    func(context.Context) (net.Conn, error)
+	listValid  func() []cluster.SSHKey // nil: no valid key is offered
 }
 
-// listTargets also returns a note for each endpoint that is no target.
-func listTargets(ctx context.Context, server *sshd.Server) (targets []target, notes []string) {
+// targetList has a target or a gap for each endpoint.
+type targetList struct {
+	targets []target
+	gaps    []unchecked.Check
+	partial bool // some endpoints may be missing
+}
+
+func listTargets(ctx context.Context, server *sshd.Server, listValid func() []cluster.SSHKey) (list targetList) {
 	set, err := server.Settings(ctx)
 	var endpoints []sshd.Endpoint
 	if err == nil {
 		endpoints, err = server.ListEndpoints(ctx, set)
 	}
 	if err != nil {
-		notes = append(notes, "not every sshd was asked: "+err.Error())
+		list.partial, list.gaps = true, []unchecked.Check{describeUnasked("", err)}
 	}
 	for _, e := range endpoints {
 		t := target{name: e.Name, user: set.Account.Name}
@@ -42,13 +51,16 @@ func listTargets(ctx context.Context, server *sshd.Server) (targets []target, no
 		case e.Address.IsValid():
 			penalties, known := server.FindPenalties(ctx, e)
 			t.connect = func(ctx context.Context) (net.Conn, error) { return connectTCP(ctx, e.Address, penalties, known) }
+			if server.ReadsTargets(ctx, set, e) {
+				t.listValid = listValid
+			}
 		default:
-			notes = append(notes, describeUnasked(e.Name, errors.New("noded cannot connect to such a socket")))
+			list.gaps = append(list.gaps, describeUnasked(e.Name, errors.New("noded cannot connect to such a socket")))
 			continue
 		}
-		targets = append(targets, t)
+		list.targets = append(list.targets, t)
 	}
-	return targets, notes
+	return list
 }
 
 func connectUnix(ctx context.Context, path string) (net.Conn, error) {

@@ -1,0 +1,53 @@
+package keysearch
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"rolekey/internal/unchecked"
+	"rolekey/noded/sshprobe"
+)
+
+// maxNamed is how many of the accounts that were not searched get a check of their own.
+const maxNamed = 5
+
+func describeUnasked(endpoint string, err error) unchecked.Check {
+	return unchecked.Check{Kind: unchecked.SSHD, Subject: endpoint, Reason: sshprobe.OneLine(err)}
+}
+
+func describeUnread(account string, err error) unchecked.Check {
+	return unchecked.Check{Kind: unchecked.Home, Subject: account, Reason: sshprobe.OneLine(err)}
+}
+
+// summarizeUnread replaces all but the first accounts by their number.
+func summarizeUnread(gaps []unchecked.Check) []unchecked.Check {
+	if len(gaps) <= maxNamed+1 {
+		return gaps
+	}
+	rest := gaps[maxNamed]
+	rest.Subject = fmt.Sprintf("%d more accounts", len(gaps)-maxNamed)
+	return append(gaps[:maxNamed:maxNamed], rest)
+}
+
+// FormatNotes returns the checks as text, for noded check and for masters up to release 0.4.0.
+func FormatNotes(gaps []unchecked.Check) (notes []string) {
+	var accounts []string
+	var why string
+	for _, g := range gaps {
+		switch {
+		case g.Kind == unchecked.SSHD && g.Subject == "":
+			notes = append(notes, "not every sshd was asked: "+g.Reason)
+		case g.Kind == unchecked.SSHD:
+			notes = append(notes, fmt.Sprintf("sshd at %s was not asked: %s", g.Subject, g.Reason))
+		case g.Kind == unchecked.Home && g.Subject != "":
+			accounts, why = append(accounts, g.Subject), cmp.Or(why, g.Reason)
+		default:
+			notes = append(notes, "not checked: "+g.Reason)
+		}
+	}
+	if len(accounts) > 0 {
+		notes = append(notes, fmt.Sprintf("the key files of these accounts were not searched: %s (%s)", strings.Join(accounts, ", "), why))
+	}
+	return notes
+}

@@ -1,0 +1,106 @@
+package keysearch
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+var (
+	// A number sign before a digit begins an ID, and no comment.
+	sudoComment   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`#(\D.*)?$`) })
+	sudoSeparator = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\s*([,=:])\s*`) })
+)
+
+// stockSudoers are the users in the sudoers files that distributions ship. The groups need not exist.
+var stockSudoers = []string{"root", "%sudo", "%admin", "%wheel"}
+
+// otherAliases begin the lines that define no users.
+var otherAliases = []string{"Host_Alias", "Runas_Alias", "Cmnd_Alias", "Cmd_Alias"}
+
+// readSudoers returns the words that stand for users in the rules of sudoers(5), also through aliases.
+// It does not judge what a rule allows: most programs lead to a shell. A word that it cannot resolve
+// may stand for any account.
+func (p *privileges) readSudoers() map[string]bool {
+	var users []string
+	aliases := map[string][]string{}
+	seen := map[string]bool{}
+	for _, line := range slices.Concat(p.readSudoersLines("/etc/sudoers", seen), p.readSudoersLines("/etc/sudoers-rs", seen)) {
+		f := strings.Fields(sudoSeparator().ReplaceAllString(strings.ReplaceAll(sudoComment().ReplaceAllString(line, ""), `"`, ""), "$1"))
+		switch {
+		case len(f) == 0 || strings.HasPrefix(f[0], "Defaults") || slices.Contains(otherAliases, f[0]):
+		case f[0] == "User_Alias" && len(f) == 2:
+			for definition := range strings.SplitSeq(f[1], ":") {
+				name, members, _ := strings.Cut(definition, "=")
+				aliases[name] = strings.Split(members, ",")
+			}
+		default:
+			users = append(users, strings.Split(f[0], ",")...)
+		}
+	}
+	named := map[string]bool{}
+	for i := 0; i < len(users); i++ {
+		if !named[users[i]] {
+			named[users[i]], users = true, append(users, aliases[users[i]]...)
+		}
+	}
+	local := p.indexLocalWords()
+	for _, word := range users {
+		if !local[word] && aliases[word] == nil && !slices.Contains(stockSudoers, word) {
+			p.noteDoubt("sudoers has a rule for " + word)
+		}
+	}
+	return named
+}
+
+// indexLocalWords returns the words by which sudoers can name the local accounts and groups.
+func (p *privileges) indexLocalWords() map[string]bool {
+	words := map[string]bool{}
+	for _, a := range p.local {
+		words[a.Name], words["#"+strconv.Itoa(a.UID)] = true, true
+	}
+	for id, name := range p.groupNames {
+		words["%"+name], words["%#"+id] = true, true
+	}
+	return words
+}
+
+// readSudoersLines returns the lines of a file and of those that it includes.
+func (p *privileges) readSudoersLines(path string, seen map[string]bool) (lines []string) {
+	if seen[path] {
+		return nil
+	}
+	seen[path] = true
+	text, _ := p.readFile(path)
+	for line := range strings.SplitSeq(strings.ReplaceAll(text, "\\\n", " "), "\n") {
+		directive, name, _ := strings.Cut(strings.Join(strings.Fields(line), " "), " ")
+		if name = strings.Trim(name, `"`); !filepath.IsAbs(name) {
+			name = filepath.Join(filepath.Dir(path), name)
+		}
+		switch directive {
+		case "@include", "#include":
+			if _, err := os.Stat(p.at.In(name)); err != nil {
+				p.noteDoubt("sudoers includes " + name)
+			}
+			lines = append(lines, p.readSudoersLines(name, seen)...)
+		case "@includedir", "#includedir":
+			entries, err := os.ReadDir(p.at.In(name))
+			// sudo accepts a missing folder, but may read a name with these characters differently.
+			if isAbsent := isMissing(err) && !strings.ContainsAny(name, `%\ "`); err != nil && !isAbsent {
+				p.noteDoubt("sudoers includes " + name)
+			}
+			for _, e := range entries {
+				if !e.IsDir() && !strings.Contains(e.Name(), ".") && !strings.HasSuffix(e.Name(), "~") {
+					lines = append(lines, p.readSudoersLines(filepath.Join(name, e.Name()), seen)...)
+				}
+			}
+		default:
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
