@@ -115,7 +115,7 @@ func (m *member) describeSessions(r rpc.LoginsReport) (lines []string) {
 
 // adviseStop returns the command that ends what a session has left running, and nothing of Ganeti's.
 func adviseStop(l rpc.Leftover) string {
-	if l.HasGaneti || l.HasPanes {
+	if l.HasGaneti || l.HasPanes || l.Unscoped {
 		return l.FormatKill()
 	}
 	return "systemctl stop session-" + l.Session + ".scope"

@@ -34,6 +34,8 @@ func (m *member) newSessions() *logins.Sessions {
 	}
 	if host := systemd.Open(m.cfg.Paths); host != nil {
 		cfg.Journal, cfg.Logind = host, host
+	} else {
+		cfg.NoSystemd = m.cfg.Paths.Root == ""
 	}
 	sessions := logins.New(cfg)
 	if m.cfg.Processes != "" {

@@ -52,10 +52,10 @@ func (c SSHConnection) DescribeOrigin() string {
 	return c.From.String()
 }
 
-// Leftover is a logind session that has processes although its connection has ended.
+// Leftover is an SSH session that has processes although its connection has ended.
 type Leftover struct {
-	Session   string            `json:"session"` // logind's ID
-	Key       string            `json:"key"`     // SHA256 fingerprint; the session is identified exactly
+	Session   string            `json:"session"` // logind's ID, unless the session is Unscoped
+	Key       string            `json:"key"`     // SHA256 fingerprint; the session is identified exactly, unless it is Unscoped
 	Since     time.Time         `json:"since"`
 	Processes []LeftoverProcess `json:"processes"`
 	// HasGaneti says that the scope also has daemons or instances of Ganeti, so that it must not
@@ -64,6 +64,9 @@ type Leftover struct {
 	// HasPanes says that some processes are in the scopes that tmux makes for its panes. Whoever attaches
 	// to that tmux can open one, so they may be a colleague's.
 	HasPanes bool `json:"has_panes,omitempty"`
+	// Unscoped says that the processes are in no scope of an SSH session, so that only their environment
+	// tells whose they are. The node never ends them. Releases up to 0.4.0 do not look for them.
+	Unscoped bool `json:"unscoped,omitempty"`
 }
 
 // maxKilled limits the PIDs in a command. A node lists no more for one session.
@@ -80,11 +83,13 @@ func (l Leftover) FormatKill() string {
 	return command
 }
 
-// LeftoverProcess is a process in the scope of a Leftover. Arguments are never reported,
+// LeftoverProcess is a process of a Leftover. Arguments are never reported,
 // because they may hold secrets.
 type LeftoverProcess struct {
 	PID  int    `json:"pid"`
 	Name string `json:"name"`
+	// Start is the field starttime of /proc/PID/stat. Releases up to 0.4.0 do not report it.
+	Start uint64 `json:"start,omitempty"`
 }
 
 // KillLeftoversRequest asks a node to end what the sessions of revoked keys left running.

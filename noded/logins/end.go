@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
 )
 
@@ -197,7 +198,7 @@ func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 		zap.String("told_by", string(why.cause)), zap.String("key", why.key))
 	s.auditEnd(l, why)
 	s.countEnded(why.key, l.conn)
-	s.lastEnd = time.Now()
+	s.hangups.add(systemd.FindSessionID(s.proc, l.first().PID), l.conn.Remote)
 	for _, p := range l.serves {
 		s.ended[p.Name()] = true
 		for _, child := range s.proc.OmitGaneti(s.root, processes.Descendants(p.PID, list)) {

@@ -3,6 +3,7 @@ package logins
 import (
 	"context"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -26,11 +27,19 @@ type knownLogin struct {
 	Session  string        `json:"session,omitempty"`
 	Earliest time.Duration `json:"earliest_ns,omitempty"`
 	Latest   time.Duration `json:"latest_ns,omitempty"`
+	// From is what the login's processes have in SSH_CONNECTION. None of them began before Earliest.
+	From netip.AddrPort `json:"from,omitzero"`
 }
 
 func (k knownLogin) hasOpened(one systemd.Session) bool {
-	return k.Session == one.ID && k.Earliest <= one.Began && one.Began <= k.Latest
+	if one.Unscoped {
+		return one.From.IsValid() && k.From == one.From && k.Earliest <= one.Began
+	}
+	return k.Session == one.ID && k.Earliest <= one.Began && one.Began <= k.Latest+systemd.ScopeDelay
 }
+
+// mayHaveProcesses reports whether processes can be traced to the login after its connection has ended.
+func (k knownLogin) mayHaveProcesses() bool { return k.Session != "" || k.From.IsValid() }
 
 // recordPauses are the times before the surveys that follow a login. PAM opens the session and sshd
 // writes its file a moment after the journal has the login. They also limit the rate of surveys.
@@ -76,6 +85,7 @@ func (s *Sessions) recordLogin(l *login) {
 	if k.Session == "" && s.cfg.Logind != nil && l.passed() {
 		k.Session, k.Latest = systemd.FindSessionID(s.proc, l.first().PID), systemd.ReadMonotonic()
 		k.Earliest = k.Latest - (processes.SinceBoot() - l.began()) - startSlack
+		k.From = l.conn.Remote
 	}
 	s.record.setLogin(l.name(), k)
 }
@@ -90,17 +100,22 @@ func (r *record) findLogin(name string) (knownLogin, bool) {
 func (r *record) setLogin(name string, k knownLogin) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if old, ok := r.data.Logins[name]; !ok || old.Session != k.Session || !slices.Equal(old.Keys, k.Keys) {
+	if old, ok := r.data.Logins[name]; !ok || old.Session != k.Session || old.From != k.From || !slices.Equal(old.Keys, k.Keys) {
 		r.data.Logins[name], r.unsaved = k, true
 	}
 }
 
-// findOpener returns the login that has opened a session. One that is known exactly goes first.
+// findOpener returns the login that has opened a session. One that is known exactly goes first. Logins from
+// the same address and port share an unscoped session, which gets the keys of all.
 func (r *record) findOpener(one systemd.Session) (opener knownLogin, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, k := range r.data.Logins {
-		if k.hasOpened(one) && (!ok || opener.Partial) {
+		switch {
+		case !k.hasOpened(one):
+		case ok && one.Unscoped:
+			opener.Keys, opener.Partial = union(slices.Clone(opener.Keys), k.Keys), opener.Partial && k.Partial
+		case !ok || opener.Partial:
 			opener, ok = k, true
 		}
 	}

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"rolekey/internal/audit"
 	"rolekey/internal/safetext"
+	"rolekey/internal/unchecked"
 	"rolekey/internal/wake"
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
@@ -28,36 +30,77 @@ const (
 	maxLeftovers = 256
 	maxProcesses = 64 // that are listed for one session
 
-	hangupWait = 500 * time.Millisecond // for the programs of a connection that was just ended
-	stopWait   = 2 * time.Second        // between SIGTERM and SIGKILL
+	clockTick = 10 * time.Millisecond // of proc(5)
+
+	listPause  = 50 * time.Millisecond // between two lists of all processes
+	hangupWait = 2 * time.Second       // for the programs of a connection that was just ended
+	stopWait   = 2 * time.Second       // between SIGTERM and SIGKILL
 	killWait   = 5 * time.Second
 )
 
-// sessionID identifies a session of logind during one boot.
+// sessionID identifies a session during one boot.
 type sessionID struct {
 	id    string
 	began time.Duration
 }
 
+// hangups are the logins that were ended last. Their programs get some time to exit.
+type hangups struct {
+	until    time.Time
+	sessions []string
+	from     []netip.AddrPort
+}
+
+func (h *hangups) add(session string, from netip.AddrPort) {
+	if time.Now().After(h.until) {
+		*h = hangups{}
+	}
+	h.until, h.sessions, h.from = time.Now().Add(hangupWait), append(h.sessions, session), append(h.from, from)
+}
+
+func (h *hangups) includes(one systemd.Session) bool {
+	return slices.Contains(h.sessions, one.ID) || one.Unscoped && slices.Contains(h.from, one.From)
+}
+
+// leftovers are what sessions have left running, and why the list may be incomplete.
+type leftovers struct {
+	list      []rpc.Leftover
+	problems  []string
+	unchecked []unchecked.Check
+}
+
 // listLeftovers returns the sessions that have processes but no connection: once for each of their keys,
 // and with an empty key if they may have an unknown one. With open it also returns the others.
-func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (list []rpc.Leftover, problems []string) {
-	if s.cfg.Logind == nil {
-		return nil, nil
+func (s *Sessions) listLeftovers(ctx context.Context, v survey, open bool) (out leftovers) {
+	if s.cfg.NoSystemd {
+		out.unchecked = []unchecked.Check{{Kind: unchecked.Processes, Reason: "systemd does not run"}}
 	}
-	isLeft := func(one systemd.Session) bool { return !slices.ContainsFunc(one.Processes, v.mayServeOpenLogin) }
-	sessions, err := s.awaitNoSessions(ctx, v.sshd.UID, time.Until(v.lastEnd.Add(hangupWait)), isLeft)
+	if s.cfg.Logind == nil {
+		return out
+	}
+	sessions, err := s.awaitNoSessions(ctx, v.sshd.UID, time.Until(v.hangups.until), v.hangups.includes)
+	if errors.Is(err, systemd.ErrHidden) {
+		out.unchecked, err = []unchecked.Check{{Kind: unchecked.Processes, Reason: safetext.Line(err.Error())}}, nil
+	}
 	if err == nil {
 		s.forgetEndedSessions(v, sessions)
-		list, err = s.identifySessions(ctx, v, slices.DeleteFunc(sessions, func(one systemd.Session) bool { return !open && !isLeft(one) }))
+		out.list, err = s.identifySessions(ctx, v, slices.DeleteFunc(sessions, func(one systemd.Session) bool { return !open && v.isOpen(one) }))
 	}
 	if err != nil {
-		problems = append(problems, "cannot list what SSH sessions left running: "+safetext.Line(err.Error()))
+		out.problems = append(out.problems, "cannot list what SSH sessions left running: "+safetext.Line(err.Error()))
 	}
-	if len(list) > maxLeftovers {
-		problems = append(problems, fmt.Sprintf("only %d of %d sessions with processes are listed", maxLeftovers, len(list)))
+	if n := len(out.list); n > maxLeftovers {
+		out.list = out.list[:maxLeftovers]
+		out.problems = append(out.problems, fmt.Sprintf("only %d of %d sessions with processes are listed", maxLeftovers, n))
 	}
-	return list[:min(len(list), maxLeftovers)], problems
+	return out
+}
+
+// isOpen reports whether a session may still have its connection.
+func (v survey) isOpen(one systemd.Session) bool {
+	return slices.ContainsFunc(one.Processes, v.mayServeOpenLogin) || one.From.IsValid() && slices.ContainsFunc(v.logins, func(l *login) bool {
+		return l.conn.Remote == one.From && l.began() <= one.Began+systemd.MeasureSuspension()
+	})
 }
 
 // mayServeOpenLogin reports whether a process serves one of the survey's logins, or a later one.
@@ -72,7 +115,7 @@ func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Durat
 	defer cancel()
 	for {
 		list, err := s.cfg.Logind.ListSessions(uid)
-		if err != nil || !slices.ContainsFunc(list, selected) || wake.Pause(limit, lookPause, nil) != nil {
+		if !slices.ContainsFunc(list, selected) || wake.Pause(limit, listPause, nil) != nil {
 			return list, err
 		}
 	}
@@ -81,7 +124,7 @@ func (s *Sessions) awaitNoSessions(ctx context.Context, uid int, wait time.Durat
 // forgetEndedSessions drops the logins from the record whose connection and session have ended.
 func (s *Sessions) forgetEndedSessions(v survey, sessions []systemd.Session) {
 	s.record.dropLogins(func(name string, k knownLogin) bool {
-		return k.Session != "" && k.Latest < v.started && !slices.ContainsFunc(sessions, k.hasOpened) &&
+		return k.mayHaveProcesses() && k.Latest < v.started && !slices.ContainsFunc(sessions, k.hasOpened) &&
 			!slices.ContainsFunc(v.logins, func(l *login) bool { return l.name() == name })
 	})
 }
@@ -98,12 +141,13 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 			continue
 		}
 		opener, known := s.record.findOpener(one)
-		if !known && !s.unlogged[id] { // each answer costs two runs of journalctl
-			if opener, known, err = s.lookUpOpener(ctx, v.sshd, one); err != nil {
-				return list, err
-			}
+		if !known && !s.unlogged[id] && err == nil { // each answer costs two runs of journalctl
+			opener, known, err = s.lookUpOpener(ctx, v.sshd, one)
 		}
-		unlogged[id] = !known && systemd.ReadMonotonic()-one.Began > loginWindow // until then the entry may come
+		unlogged[id] = !known && (err == nil || s.unlogged[id]) && systemd.ReadMonotonic()-one.Began > loginWindow // until then the entry may come
+		if !known && one.OfOtherUsers && one.From.IsValid() {                                                      // nothing points to a login of the account
+			continue
+		}
 		// A later session is that of a login which the survey has not seen, and which may be open.
 		if (!known || opener.Partial) && one.Began <= v.started {
 			list = append(list, left)
@@ -113,7 +157,7 @@ func (s *Sessions) identifySessions(ctx context.Context, v survey, sessions []sy
 		}
 	}
 	s.unlogged = unlogged
-	return list, nil
+	return list, err
 }
 
 // lookUpOpener asks the journal for the login of a session, and records it.
@@ -122,9 +166,12 @@ func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session
 	if !ok || err != nil {
 		return k, false, err
 	}
-	k = knownLogin{Method: e.Method, Session: one.ID, Earliest: one.Began, Latest: one.Began}
+	k = knownLogin{Method: e.Method, Session: one.ID, From: e.From, Earliest: one.Began - startSlack, Latest: one.Began}
 	if k.Partial = d.SeveralMethods || e.Method == "publickey" && e.Key == ""; e.Key != "" {
 		k.Keys = []string{e.Key}
+	}
+	if one.OfOtherUsers && !d.isNamed(e.Account) {
+		k.Keys, k.Partial = nil, false
 	}
 	s.record.setLogin(fmt.Sprintf("session %s of %d", one.ID, one.Began.Milliseconds()), k)
 	return k, true, nil
@@ -135,18 +182,18 @@ func describeLeftover(one systemd.Session) rpc.Leftover {
 	if one.Began == 0 && len(one.Processes) > 0 {
 		since = clockTime(one.Processes[0].Began)
 	}
-	left := rpc.Leftover{Session: one.ID, Since: since.UTC().Truncate(time.Second), HasGaneti: one.HasGaneti, HasPanes: one.HasPanes}
+	left := rpc.Leftover{Session: one.ID, Since: since.UTC().Truncate(time.Second), HasGaneti: one.HasGaneti, HasPanes: one.HasPanes, Unscoped: one.Unscoped}
 	for _, p := range one.Processes {
 		if !p.ServesConnection() && len(left.Processes) < maxProcesses {
-			left.Processes = append(left.Processes, rpc.LeftoverProcess{PID: p.PID, Name: safetext.Line(p.ProgramName())})
+			left.Processes = append(left.Processes, rpc.LeftoverProcess{PID: p.PID, Name: safetext.Line(p.ProgramName()), Start: uint64(p.Began / clockTick)})
 		}
 	}
 	return left
 }
 
 // KillLeftovers ends all processes that the sessions of these keys left running, except
-// Ganeti's. The caller checks that the keys are revoked. A dry run also lists the processes of
-// open connections, since it may come before the revocation that ends them.
+// Ganeti's and unscoped ones. The caller checks that the keys are revoked. A dry run also lists the
+// processes of open connections, since it may come before the revocation that ends them.
 func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversRequest) rpc.KillLeftoversReply {
 	out := rpc.KillLeftoversReply{Ended: []rpc.Leftover{}}
 	v, err := s.surveyOpen(ctx)
@@ -154,8 +201,9 @@ func (s *Sessions) KillLeftovers(ctx context.Context, req rpc.KillLeftoversReque
 		out.Problems = []string{"cannot list SSH connections: " + safetext.Line(err.Error())}
 		return out
 	}
-	list, problems := s.listLeftovers(ctx, v, req.DryRun)
-	list = slices.DeleteFunc(list, func(l rpc.Leftover) bool { return l.Key == "" || !slices.Contains(req.Keys, l.Key) })
+	left := s.listLeftovers(ctx, v, req.DryRun)
+	list, problems := left.list, left.problems
+	list = slices.DeleteFunc(list, func(l rpc.Leftover) bool { return l.Unscoped || l.Key == "" || !slices.Contains(req.Keys, l.Key) })
 	list = slices.CompactFunc(list, func(a, b rpc.Leftover) bool { return a.Session == b.Session })
 	if !req.DryRun && len(list) > 0 {
 		if list, err = s.stopLeftovers(ctx, v.sshd.UID, list); err != nil {
@@ -192,7 +240,7 @@ func (s *Sessions) stopLeftovers(ctx context.Context, uid int, list []rpc.Leftov
 func (s *Sessions) signalSessions(ctx context.Context, uid int, ids []string, send func(context.Context, []string) error, wait time.Duration) (left []string, err error) {
 	sendErr := send(ctx, ids) // it also fails if one of the sessions has ended by itself
 	sessions, err := s.awaitNoSessions(ctx, uid, wait, func(one systemd.Session) bool { return slices.Contains(ids, one.ID) })
-	if err != nil {
+	if err != nil && !errors.Is(err, systemd.ErrHidden) {
 		return ids, err
 	}
 	for _, one := range sessions {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"rolekey/noded/internal/systemd"
 	"rolekey/noded/processes"
@@ -17,11 +18,16 @@ import (
 type fakeLogind struct {
 	ids     []string
 	lookups int
+	err     error     // of the list
+	exit    time.Time // of "rsync"
 }
 
 func (f *fakeLogind) ListSessions(int) (list []systemd.Session, err error) {
 	for _, id := range f.ids {
 		one := systemd.Session{ID: id, Processes: []processes.Process{{Title: "tmux"}}}
+		if one.Unscoped = id == "unscoped"; id == "rsync" && time.Now().After(f.exit) {
+			continue
+		}
 		if id == "open" {
 			one.Processes = append(one.Processes, processes.Process{Title: "sshd: root@pts/0", Began: processes.SinceBoot()})
 		}
@@ -30,13 +36,15 @@ func (f *fakeLogind) ListSessions(int) (list []systemd.Session, err error) {
 		}
 		list = append(list, one)
 	}
-	return list, nil
+	return list, f.err
 }
 
 func (f *fakeLogind) FindSessionLogin(_ context.Context, s systemd.Session) (systemd.Login, bool, error) {
 	switch s.ID {
 	case "unknown":
 		return systemd.Login{}, false, nil
+	case "failing":
+		return systemd.Login{}, false, context.DeadlineExceeded
 	case "colleague":
 		return systemd.Login{Key: "bob"}, true, nil
 	}
@@ -75,6 +83,30 @@ func TestLeftovers(t *testing.T) {
 		expect("ended", reply.Ended, "plain", "stubborn")
 		if len(reply.Problems) != 1 || !slices.Equal(logind.ids, []string{"colleague", "open", "stuck", "unknown"}) {
 			t.Errorf("problems: %v; left: %v", reply.Problems, logind.ids)
+		}
+	})
+}
+
+// TestG4LeftoversInDoubt: nothing is killed for its environment, and no failure hides a session.
+func TestG4LeftoversInDoubt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, logind := newSweeper(t, nil), &fakeLogind{ids: []string{"unscoped", "failing"}, err: systemd.ErrHidden}
+		s.proc, s.cfg.Logind = processes.Dir(t.TempDir()), logind
+		s.KillLeftovers(t.Context(), rpc.KillLeftoversRequest{Keys: []string{"alice"}})
+		if r := s.Report(t.Context()); len(r.Leftovers) != 1 || len(r.Unknown) != 1 || len(r.Problems) != 1 || len(r.Unchecked) != 1 {
+			t.Errorf("%+v", r)
+		}
+	})
+}
+
+// TestReportAwaitsEndedSession, and no colleague's.
+func TestReportAwaitsEndedSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := newSweeper(t, nil), time.Now()
+		s.proc, s.cfg.Logind = processes.Dir(t.TempDir()), &fakeLogind{ids: []string{"colleague", "rsync"}, exit: began.Add(1500 * time.Millisecond)}
+		s.hangups.add("rsync", netip.AddrPort{})
+		if left := s.Report(t.Context()).Leftovers; len(left) != 1 || time.Since(began) >= hangupWait {
+			t.Errorf("after %v: %+v", time.Since(began), left)
 		}
 	})
 }

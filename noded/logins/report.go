@@ -22,12 +22,15 @@ const (
 	maxPossible    = 32 // keys of one connection; with more it counts as unidentified
 )
 
+// logoutWait is the time that sshd gets to close a connection.
+const logoutWait = 500 * time.Millisecond
+
 // Report lists the account's authenticated connections, and what ended ones left running. Before
 // that it ends those that turn out to have a revoked key.
 func (s *Sessions) Report(ctx context.Context) rpc.LoginsReport {
 	deadline := time.Now().Add(slack.Add(decisionWait))
 	out := s.makeReport(ctx, deadline)
-	if s.noteUnknown(out) && wake.Pause(ctx, hangupWait, nil) == nil { // a colleague may be logging in or out
+	if s.noteUnknown(out) && wake.Pause(ctx, logoutWait, nil) == nil { // a colleague may be logging in or out
 		out = s.makeReport(ctx, deadline)
 	}
 	s.mu.Lock()
@@ -110,9 +113,9 @@ func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.Login
 	if v.sshd.SeveralMethods {
 		out.Unfinished = s.listUnfinished(v)
 	}
-	var left []rpc.Leftover
-	left, out.Problems = s.listLeftovers(ctx, v, false)
-	for _, l := range left {
+	left := s.listLeftovers(ctx, v, false)
+	out.Problems, out.Unchecked = left.problems, left.unchecked
+	for _, l := range left.list {
 		if l.Key == "" {
 			out.Unknown = append(out.Unknown, l)
 		} else {
@@ -129,7 +132,7 @@ func (s *Sessions) makeReport(ctx context.Context, deadline time.Time) rpc.Login
 // surveyOpen ends the logins that are revoked, waits until their processes are gone, and returns
 // the others.
 func (s *Sessions) surveyOpen(ctx context.Context) (survey, error) {
-	limit, cancel := slack.WithTimeout(ctx, hangupWait)
+	limit, cancel := slack.WithTimeout(ctx, logoutWait)
 	defer cancel()
 	for {
 		v, err := s.endAndSurvey(ctx)
@@ -146,7 +149,7 @@ func (s *Sessions) endAndSurvey(ctx context.Context) (survey, error) {
 	if err == nil {
 		s.endRevoked(ctx, s.revoked(), v)
 		v.logins = slices.DeleteFunc(v.logins, s.isDying)
-		v.dying, v.lastEnd = len(s.ended), s.lastEnd
+		v.dying, v.hangups = len(s.ended), s.hangups
 	}
 	return v, err
 }

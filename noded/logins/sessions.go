@@ -54,6 +54,7 @@ type Config struct {
 	Record    string                         // the file for what is remembered about open connections
 	Journal   Journal
 	Logind    Logind
+	NoSystemd bool // the node has a machine of its own, on which nothing lists what sessions leave running
 
 	settleLimit time.Duration // replaces the constant, for tests on busy machines
 
@@ -75,7 +76,7 @@ type Sessions struct {
 	sweeping sync.Mutex
 	others   map[int]uint64  // inodes of the processes that do not serve the account, by PID; under sweeping
 	ended    map[string]bool // the names of the processes of sshd that were killed; under sweeping
-	lastEnd  time.Time       // under sweeping
+	hangups  hangups         // under sweeping
 
 	record      record
 	logged      loginTable

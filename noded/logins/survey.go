@@ -19,7 +19,7 @@ type survey struct {
 	list    []processes.Process // all processes; empty if there are no logins
 	taken   time.Duration       // shortly before the logins were listed, counted from the start of the machine
 	started time.Duration       // the same moment, by CLOCK_MONOTONIC
-	lastEnd time.Time           // when a login was last ended
+	hangups hangups
 }
 
 // takeSurvey finds and identifies the logins. The caller holds sweeping.
@@ -55,7 +55,7 @@ func (s *Sessions) forgetClosed(logins []*login) {
 			running[p.Name()] = true
 		}
 	}
-	s.record.dropLogins(func(name string, k knownLogin) bool { return !open[name] && k.Session == "" })
+	s.record.dropLogins(func(name string, k knownLogin) bool { return !open[name] && !k.mayHaveProcesses() })
 	maps.DeleteFunc(s.ended, func(name string, _ bool) bool { return !running[name] })
 	s.record.keepDoubts(open)
 }

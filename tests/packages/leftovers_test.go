@@ -2,14 +2,16 @@ package packages
 
 import (
 	"encoding/json"
+	"fmt"
 	"testing"
 
 	"rolekey/internal/remaining"
+	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
 )
 
 // TestWorkSurvivesHarmlessChanges: neither the replacement of one's own key nor a node's maintenance leaves
-// an error, and the entries can be dismissed while the processes go on. Only logind shows such processes.
+// an error, and the entries can be dismissed while the processes go on.
 func TestWorkSurvivesHarmlessChanges(t *testing.T) {
 	t.Parallel()
 	deb := machines.Deb(t)
@@ -57,4 +59,75 @@ func (s site) dismissLeftover(holder string) {
 	}
 	s.want(0, "gnt-cluster verify", "has left processes running", "if the processes may stay")
 	s.want(0, remaining.FormatDismissal(out.Remaining[0].ID)+" && gnt-cluster remaining", "No remaining access")
+}
+
+// TestG4LeftoversAndLateJournal: the person's processes are listed wherever they are, and alice's go on.
+func TestG4LeftoversAndLateJournal(t *testing.T) {
+	suite.Require(t, suite.Systems)
+	t.Parallel()
+	m := startSite(t, machines.Debian13)
+	for i, c := range []struct {
+		name string
+		run  func(site)
+	}{
+		{"paused journal", site.pauseJournal},
+		{"slow exit", site.exitSlowly},
+		{"another scope", site.leaveScope},
+		{"without PAM", site.leaveWithoutPAM},
+		{"restart of logind", site.restartLogind},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := site{m, t, fmt.Sprint("leaver", i)}
+			s.addPerson()
+			c.run(s)
+			s.want(0, "gnt-cluster admin remove $p && pgrep -fx 'sleep 7000'", "Remaining access of "+s.person+": none\n")
+		})
+	}
+}
+
+func (s site) pauseJournal() {
+	const reader = " -x journalctl -P $(systemctl show -P MainPID rolekey-noded)"
+	s.want(0, "pkill -STOP"+reader)
+	openIdle(s.t, s.Machine, "alice")
+	s.want(0, "$ssh -M -S $p.sock -N -f 127.0.0.1 >/dev/null 2>&1")
+	s.want(3, "gnt-cluster admin remove $p")
+	s.want(0, "pkill -CONT"+reader)
+	s.Await(s.t, "! ssh -S "+s.person+".sock -O check x && gnt-cluster remaining")
+	s.want(0, "ssh -S alice.sock -o ProxyCommand=false x true")
+}
+
+// exitSlowly: like rsync, the program needs a moment after its connection has ended.
+func (s site) exitSlowly() {
+	s.want(0, `$ssh -f 127.0.0.1 'trap "exec sleep 0.7" HUP; sleep 7030 & wait' >/dev/null 2>&1`)
+	s.Await(s.t, "pgrep -fx 'sleep 7030'")
+}
+
+func (s site) leaveScope() {
+	s.want(0, `$ssh 127.0.0.1 'systemd-run -q --scope setsid -f sleep 7031 >/dev/null 2>&1'`)
+	s.endByHand("sleep 7031")
+}
+
+func (s site) leaveWithoutPAM() {
+	s.want(0, "configure 'UsePAM no' && useradd -m -p '*' guest && install -D -o guest alice.pub ~guest/.ssh/authorized_keys")
+	defer s.want(0, "configure")
+	s.want(0, `$ssh 127.0.0.1 'tmux new -d sleep 7032; setsid -f setpriv --reuid guest sleep 7032 >/dev/null 2>&1'`)
+	s.want(0, sshAs("alice")+`'setsid -f sleep 7033 >/dev/null 2>&1' && $ssh -i alice guest@127.0.0.1 'setsid -f sleep 7034 >/dev/null 2>&1'`)
+	s.endByHand("sleep 7032")
+	s.want(0, "pgrep -fx 'sleep 7033' && pgrep -fx 'sleep 7034'")
+}
+
+// endByHand checks that a program is listed and not killed, and that the printed command ends it.
+func (s site) endByHand(program string) {
+	s.t.Helper()
+	s.want(3, "gnt-cluster admin remove $p --kill-processes", "sleep (", "only their environment")
+	s.want(0, "pgrep -fx '"+program+"'")
+	s.want(0, `gnt-cluster remaining | grep -o 'for p in .*; done' | sh; true`)
+	s.Await(s.t, "! pgrep -fx '"+program+"'")
+}
+
+func (s site) restartLogind() {
+	s.want(0, sshAs("alice")+`'setsid -f sleep 7035 >/dev/null 2>&1' && $ssh 127.0.0.1 'env -i setsid -f sleep 7036 >/dev/null 2>&1'`)
+	s.want(3, "gnt-cluster admin remove $p", "sleep (")
+	s.want(3, "systemctl restart systemd-logind && loginctl && gnt-cluster admin remove $p", "sleep (")
+	s.want(0, "gnt-cluster admin remove $p --kill-processes && ! pgrep -fx 'sleep 7036' && pgrep -fx 'sleep 7035'")
 }

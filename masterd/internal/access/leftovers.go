@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"rolekey/candmap"
+	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -22,7 +24,10 @@ func (m *member) checkLeftovers() {
 		if k == nil || k.Renewed && (m.mayBeShared(k) || routine()[k]) { // any candidate may have used a shared key
 			continue
 		}
-		cause, stop := m.identifySession(l.Session+" "+l.Key), cmp.Or(m.adviseOption(k, "--kill-processes"), adviseStop(m.node.Name, l))
+		cause, stop := m.identifySession(l.Session+" "+l.Key), adviseStop(m.node.Name, l)
+		if !l.Unscoped {
+			stop = cmp.Or(m.adviseOption(k, "--kill-processes"), stop)
+		}
 		remedies := []finding.Remedy{stop.WithCondition("if nobody needs the processes"), adviseDismissal("or if they may stay")}
 		if !m.dismissed[cause] && m.hasAccess(k) { // a cause of its own, so that a removal lists the session again
 			cause = m.identifySession(l.Session + " " + l.Key + " with access")
@@ -54,7 +59,24 @@ func (m *member) addLeftover(k *state.RevokedKey, l rpc.Leftover, reason remaini
 	if l.MayHavePanes() {
 		f.detail += "; panes of its tmux may be a colleague's"
 	}
+	if l.Unscoped && reason == remaining.LeftRunning {
+		f.detail += "; only their environment names the session, so Rolekey does not end them"
+	}
 	m.add(f)
+}
+
+// adviseStopUnscoped says how to end processes one by one. Their start times protect later ones with the same PIDs.
+func adviseStopUnscoped(node cluster.Name, l rpc.Leftover) finding.Remedy {
+	var list []string
+	for _, p := range l.Processes[:min(len(l.Processes), maxPIDs)] {
+		if p.PID > 1 && p.Start > 0 { // other numbers mean init, or groups of processes
+			list = append(list, fmt.Sprintf("%d:%d", p.PID, p.Start))
+		}
+	}
+	if len(list) == 0 {
+		return adviseOnNode(node, "end the listed processes")
+	}
+	return finding.RunOnNode(node, "for p in "+strings.Join(list, " ")+"; do grep -qsw ${p#*:} /proc/${p%:*}/stat && kill -KILL ${p%:*}; done")
 }
 
 // hasAccess reports whether the holder of a revoked key is a candidate, or a person who may log in to

@@ -79,3 +79,16 @@ func TestLeftoversOfANode(t *testing.T) {
 	w.dismissCause()
 	w.wantList(t, "after the dismissal", "")
 }
+
+func TestUnscopedLeftoverIsEndedByHand(t *testing.T) {
+	w := newWorld(t, state.LevelInventory)
+	w.take("bob")
+	w.hear(1, 2, 3)
+	left := rpc.Leftover{Session: "ssh1", Key: makeFingerprint("bob"), Unscoped: true, Processes: []rpc.LeftoverProcess{{PID: -1, Start: 5}, {PID: 40, Start: 900}}}
+	w.report(4, rpc.AccessReport{Logins: rpc.LoginsReport{Leftovers: []rpc.Leftover{left}}})
+	w.confirm()
+	w.wantList(t, "after the removal", "bob process node4 left-running waiting")
+	if e := w.list()[0]; !strings.HasPrefix(e.Remedies[0].Command, "for p in 40:900;") {
+		t.Error(e.Remedy)
+	}
+}

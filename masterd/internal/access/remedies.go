@@ -105,6 +105,9 @@ func (m *member) adviseKill(c rpc.SSHConnection) finding.Remedy {
 // adviseStop says how to end what a session has left running, and nothing of Ganeti's. The command
 // acts only on reported processes that are still in the session.
 func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
+	if l.Unscoped {
+		return adviseStopUnscoped(node, l)
+	}
 	var pids []string
 	for _, p := range l.Processes[:min(len(l.Processes), maxPIDs)] {
 		if p.PID > 1 { // other numbers mean init, or groups of processes

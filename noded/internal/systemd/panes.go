@@ -1,9 +1,7 @@
 package systemd
 
 import (
-	"bytes"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,9 +17,9 @@ import (
 // pane identifies the scope of a pane.
 type pane struct{ uid, id string }
 
-// paneScope matches a line of /proc/PID/cgroup, like sessionScope.
+// paneScope matches a control group.
 var paneScope = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?m)^\d+:(?:name=systemd)?:/user\.slice/user-(\d+)\.slice/(?:.*/)?tmux-spawn-([0-9a-f-]{36})\.scope(?:/.*)?$`)
+	return regexp.MustCompile(`^/user\.slice/user-(\d+)\.slice/(?:.*/)?tmux-spawn-([0-9a-f-]{36})\.scope(?:/.*)?$`)
 })
 
 // paneOwner is the session that a pane belongs to.
@@ -36,13 +34,12 @@ type paneOwners struct {
 	of map[pane]paneOwner
 }
 
-// assignPanes finds the sessions of a user's panes, and adds those that logind has forgotten to began.
-// A pane whose tmux has ended unseen counts as a session of its own, if it was started over SSH.
+// assignPanes finds the sessions of a user's panes, and adds those whose scope has ended to began.
 func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int) {
 	h.panes.mu.Lock()
 	defer h.panes.mu.Unlock()
 	owners := map[pane]paneOwner{}
-	for at, members := range found.panes {
+	for at := range found.panes {
 		if at.uid != strconv.Itoa(uid) {
 			continue
 		}
@@ -51,12 +48,13 @@ func (h *Host) assignPanes(found scopes, began map[string]time.Duration, uid int
 			owners[at] = known
 		} else if since, isSSH := began[session]; isSSH {
 			owners[at] = paneOwner{session, since}
-		} else if session == "" && slices.ContainsFunc(members, h.hasSSHEnvironment) {
-			owners[at] = paneOwner{session: "tmux" + at.id[:8]}
 		}
 	}
 	// logind may have given the ID to another session.
-	maps.DeleteFunc(owners, func(_ pane, o paneOwner) bool { since, ok := began[o.session]; return ok && since != o.began })
+	maps.DeleteFunc(owners, func(_ pane, o paneOwner) bool {
+		since, ok := began[o.session]
+		return ok && (since-o.began).Abs() > ScopeDelay
+	})
 	for _, o := range owners {
 		began[o.session] = o.began
 	}
@@ -80,11 +78,6 @@ func (s scopes) findParentSession(at pane, visited map[pane]bool) string {
 		}
 	}
 	return ""
-}
-
-func (h *Host) hasSSHEnvironment(p processes.Process) bool {
-	text, _ := os.ReadFile(h.proc.File(p.PID, "environ")) // the process may have ended
-	return bytes.Contains(append([]byte{0}, text...), []byte("\x00SSH_CONNECTION="))
 }
 
 // listPaneProcesses returns the processes in the panes that assignPanes has given to a session.

@@ -2,8 +2,8 @@ package systemd
 
 import (
 	"context"
-	"fmt"
 	"maps"
+	"net/netip"
 	"os"
 	"regexp"
 	"slices"
@@ -15,48 +15,78 @@ import (
 	"rolekey/noded/processes"
 )
 
-// Session is a session of logind that sshd has opened, and that has processes.
+// Session has the processes that one SSH login has started.
 type Session struct {
-	ID        string
+	ID        string              // logind's, unless the session is Unscoped
 	Began     time.Duration       // by CLOCK_MONOTONIC; an ID may be used again
 	Processes []processes.Process // without Ganeti's
 	HasGaneti bool                // its scope also has processes of Ganeti, and must not be stopped
 	HasPanes  bool                // some processes are in the scopes of tmux
+
+	// Unscoped says that the processes are in no scope of an SSH session. Began is the start of the oldest.
+	Unscoped     bool
+	From         netip.AddrPort // what their SSH_CONNECTION says; zero: nothing
+	OfOtherUsers bool           // none of them is root's or the account's
 }
 
-// sessionsDir has a file for each session. sd-login(3) reads the same files.
-const sessionsDir = "/run/systemd/sessions/"
+const (
+	sessionsDir  = "/run/systemd/sessions/"  // logind has a file for each session; sd-login(3) reads them, too
+	transientDir = "/run/systemd/transient/" // systemd writes a file when it makes a scope
+)
 
-// sessionScope matches a line of /proc/PID/cgroup, in systemd's hierarchy of either version.
-var sessionScope = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?m)^\d+:(?:name=systemd)?:/user\.slice/user-\d+\.slice/session-([a-z0-9]+)\.scope(?:/.*)?$`)
-})
+var (
+	// systemdGroup matches a line of /proc/PID/cgroup, in systemd's hierarchy of either version.
+	systemdGroup = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?m)^\d+:(?:name=systemd)?:(/.+)$`) })
+	sessionScope = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^/user\.slice/user-\d+\.slice/session-([a-z0-9]+)\.scope(?:/|$)`)
+	})
+)
 
-// ListSessions returns the SSH sessions of a user, sorted by ID. It leaves out those that have
-// only Ganeti's processes.
+// ListSessions returns the SSH sessions of a user. It leaves out those that have only Ganeti's
+// processes. With [ErrHidden] it returns a list, too.
 func (h *Host) ListSessions(uid int) (list []Session, err error) {
-	began, err := h.readSessionFiles(uid)
-	if err != nil {
-		return nil, err
-	}
 	found, err := h.groupByScope()
 	if err != nil {
 		return nil, err
 	}
+	began, listed := map[string]time.Duration{}, map[int]bool{}
+	for id, members := range found.sessions {
+		since, mayBeSSH := h.findStart(id)
+		hasJustEnded := since == 0 && !slices.ContainsFunc(members, func(p processes.Process) bool { return h.proc.Describe(p.ID).IsRunning() })
+		if mayBeSSH && !hasJustEnded && !isInOtherSlice(found.groups[members[0].PID], uid) {
+			began[id] = since
+		}
+	}
 	h.assignPanes(found, began, uid)
 	for _, id := range slices.Sorted(maps.Keys(began)) {
 		panes := h.listPaneProcesses(found, id)
-		if others, hasGaneti := h.omitGaneti(append(found.sessions[id], panes...)); len(others) > 0 {
-			list = append(list, Session{id, began[id], others, hasGaneti, len(panes) > 0})
+		others, hasGaneti := h.omitGaneti(append(found.sessions[id], panes...))
+		if len(others) > 0 {
+			list = append(list, Session{ID: id, Began: began[id], Processes: others, HasGaneti: hasGaneti, HasPanes: len(panes) > 0})
+		}
+		for _, p := range others {
+			listed[p.PID] = true
 		}
 	}
-	return list, nil
+	if h.shared {
+		return list, nil
+	}
+	unscoped, err := h.listUnscoped(found, listed, uid)
+	return append(list, unscoped...), err
 }
 
 // FindSessionID returns the session in whose scope a process runs, or "".
 func FindSessionID(proc processes.Dir, pid int) string {
+	if m := sessionScope().FindStringSubmatch(readGroup(proc, pid)); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// readGroup returns the control group of a process, or "".
+func readGroup(proc processes.Dir, pid int) string {
 	groups, _ := os.ReadFile(proc.File(pid, "cgroup")) // the process may have ended
-	if m := sessionScope().FindSubmatch(groups); m != nil {
+	if m := systemdGroup().FindSubmatch(groups); m != nil {
 		return string(m[1])
 	}
 	return ""
@@ -68,25 +98,24 @@ func (h *Host) omitGaneti(members []processes.Process) (others []processes.Proce
 	return others, len(others) < len(members)
 }
 
-// readSessionFiles returns when the SSH sessions of a user began, by ID.
-func (h *Host) readSessionFiles(uid int) (map[string]time.Duration, error) {
-	began := map[string]time.Duration{}
-	files, _ := os.ReadDir(h.at.In(sessionsDir)) // without logind there are none
-	for _, f := range files {
-		if !f.Type().IsRegular() || strings.HasPrefix(f.Name(), ".") { // logind keeps FIFOs and unfinished files there, too
-			continue
-		}
-		text, _ := os.ReadFile(h.at.In(sessionsDir + f.Name())) // the session may have ended
-		values := parseValues(string(text))
-		if len(text) > 0 && values["UID"] == "" {
-			return nil, fmt.Errorf("%s%s has an unknown format", sessionsDir, f.Name())
-		}
-		micros, err := strconv.ParseInt(values["MONOTONIC"], 10, 64)
-		if err == nil && values["UID"] == strconv.Itoa(uid) && strings.Contains(values["SERVICE"], "sshd") {
-			began[f.Name()] = time.Duration(micros) * time.Microsecond
-		}
+// ScopeDelay is how much later than a session its scope may have been made.
+const ScopeDelay = 2 * time.Second
+
+// findStart returns when a session began, or 0. A session counts as sshd's unless logind names another
+// service. A restart of logind loses the sessions whose connection has ended; then the scope has the time.
+func (h *Host) findStart(id string) (began time.Duration, mayBeSSH bool) {
+	text, _ := os.ReadFile(h.at.In(sessionsDir + id))
+	values := parseValues(string(text))
+	if micros, err := strconv.ParseInt(values["MONOTONIC"], 10, 64); err == nil && values["SERVICE"] != "" {
+		return time.Duration(micros) * time.Microsecond, strings.Contains(values["SERVICE"], "sshd")
 	}
-	return began, nil
+	info, err := os.Stat(h.at.In(transientDir + "session-" + id + ".scope"))
+	if err != nil {
+		return 0, !h.shared
+	}
+	const tick = 20 * time.Millisecond // the times of files lag behind the clock
+	age := time.Since(info.ModTime())
+	return (ReadMonotonic() - age + tick).Round(tick), true
 }
 
 func parseValues(text string) map[string]string {
@@ -98,27 +127,29 @@ func parseValues(text string) map[string]string {
 	return values
 }
 
-// scopes are the running processes in the scopes of sessions and of tmux.
+// scopes are the running processes, and those in the scopes of sessions and of tmux.
 type scopes struct {
+	all      []processes.Process
+	byPID    map[int]processes.Process
+	groups   map[int]string                 // control groups, by PID
 	sessions map[string][]processes.Process // by ID
 	panes    map[pane][]processes.Process
 }
 
 func (h *Host) groupByScope() (scopes, error) {
-	all, err := h.proc.IDs()
-	found := scopes{map[string][]processes.Process{}, map[pane][]processes.Process{}}
-	for _, id := range all {
-		groups, _ := os.ReadFile(h.proc.File(id.PID, "cgroup")) // the process may have ended
-		inSession, inPane := sessionScope().FindStringSubmatch(string(groups)), paneScope().FindStringSubmatch(string(groups))
-		if inSession == nil && inPane == nil {
-			continue
-		}
-		switch p := h.proc.Describe(id); {
-		case !p.IsRunning():
-		case inSession != nil:
-			found.sessions[inSession[1]] = append(found.sessions[inSession[1]], p)
-		default:
-			at := pane{uid: inPane[1], id: inPane[2]}
+	all, err := h.proc.List("")
+	found := scopes{
+		all:   slices.DeleteFunc(all, func(p processes.Process) bool { return !p.IsRunning() }),
+		byPID: map[int]processes.Process{}, groups: map[int]string{},
+		sessions: map[string][]processes.Process{}, panes: map[pane][]processes.Process{},
+	}
+	for _, p := range found.all {
+		group := readGroup(h.proc, p.PID)
+		found.byPID[p.PID], found.groups[p.PID] = p, group
+		if m := sessionScope().FindStringSubmatch(group); m != nil {
+			found.sessions[m[1]] = append(found.sessions[m[1]], p)
+		} else if m := paneScope().FindStringSubmatch(group); m != nil {
+			at := pane{uid: m[1], id: m[2]}
 			found.panes[at] = append(found.panes[at], p)
 		}
 	}
@@ -134,6 +165,9 @@ const maxSetup = 2 * time.Minute
 // FindSessionLogin returns the login that opened a session; ok is false if the journal lacks it.
 // logind forgets the leader of a session that has ended, but its entry in the journal names it.
 func (h *Host) FindSessionLogin(ctx context.Context, s Session) (l Login, ok bool, err error) {
+	if s.Unscoped {
+		return h.findLoginFrom(ctx, s.From, s.Began)
+	}
 	leader, err := h.findLeader(ctx, s)
 	if leader == 0 || err != nil {
 		return Login{}, false, err

@@ -1,5 +1,5 @@
-// Package systemd reads sshd's logins from the journal, lists and stops the sessions of
-// logind, and lists the sockets for which systemd starts sshd.
+// Package systemd reads sshd's logins from the journal, lists and stops the processes of
+// SSH sessions, and lists the sockets for which systemd starts sshd.
 // It runs journalctl and systemctl, because the program is built without cgo.
 package systemd
 
@@ -20,6 +20,8 @@ type Host struct {
 	at   paths.Layout
 	proc processes.Dir
 	boot string
+	// shared says that the node has only a folder of this machine, so that other processes are not its own.
+	shared bool
 
 	panes   paneOwners
 	sockets socketCache
@@ -28,7 +30,7 @@ type Host struct {
 // Open returns the machine whose files are below a root, or nil if systemd does not run there;
 // see sd_booted(3). The Host runs only programs that are below that root.
 func Open(at paths.Layout) *Host {
-	h := &Host{at: at, proc: processes.System, boot: ReadBootID()}
+	h := &Host{at: at, proc: processes.System, boot: ReadBootID(), shared: at.Root != ""}
 	if h.boot == "" || FindProgram(h.at, "journalctl") == "" {
 		return nil
 	}
