@@ -12,6 +12,7 @@ import (
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
+	"rolekey/rpc"
 	"rolekey/tools/internal/cli/clitest"
 )
 
@@ -125,4 +126,32 @@ func TestOnAllNeedsTheLevel(t *testing.T) {
 	m := master(t, 2)
 	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
 	m.fail(ExitFailed, "--on needs feature level 7", Cluster, "admin", "modify", "alice", "--on", "all")
+}
+
+func TestRevokingOwnKeyIsAnnounced(t *testing.T) {
+	m := peopleMaster(t)
+	ownFile, own := clitest.WriteKeyPair(t)
+	nextFile, next := clitest.WriteKeyPair(t)
+	m.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{own}}})
+	writeTeam := func(name string, key cluster.SSHKey) string {
+		return m.file(name+".toml", teamfile.Format([]teamfile.Person{{Name: name, Keys: []teamfile.Key{{SSHKey: key}}}}))
+	}
+	m.ends(succeeds(`[]`))
+	for command, ends := range map[string]bool{
+		"remove alice":                      true,
+		"remove bob":                        false,
+		"modify alice --remove-ssh-key all": true,
+		"modify alice --remove-ssh-key " + own.Fingerprint(): true,
+		"modify alice --ssh-key " + nextFile + ".pub":        true,
+		"modify alice --ssh-key " + ownFile + ".pub":         false,
+		"modify alice --add-ssh-key " + nextFile + ".pub":    false,
+		"apply " + writeTeam("alice", next):                  true,
+		"apply " + writeTeam("renamed", own):                 false,
+	} {
+		var out strings.Builder
+		Run(rpc.WithSessionKey(t.Context(), own.Fingerprint()), Cluster, append([]string{"--root", m.at.Root, "admin"}, strings.Fields(command)...), &out, &out)
+		if first, _, _ := strings.Cut(out.String(), "\n"); strings.HasSuffix(first, "this connection will end.") != ends {
+			t.Errorf("%s:\n%s", command, &out)
+		}
+	}
 }

@@ -29,9 +29,10 @@ type greeting struct {
 	Name       cluster.Name   `json:"name,omitempty"`
 	Master     cluster.Name   `json:"master,omitempty"` // by the node's verified map
 	Address    netip.Addr     `json:"master_address,omitzero"`
-	Candidates []cluster.Name `json:"candidates,omitempty"` // only candidates name them
-	InOffice   bool           `json:"in_office"`            // the map names it as master, and it is the leader; or see isBlockedByClocks
-	Problem    string         `json:"problem,omitempty"`    // why the node cannot tell any of this
+	Candidates []cluster.Name `json:"candidates,omitempty"`  // only candidates name them
+	InOffice   bool           `json:"in_office"`             // the map names it as master, and it is the leader; or see isBlockedByClocks
+	Problem    string         `json:"problem,omitempty"`     // why the node cannot tell any of this
+	SessionKey string         `json:"session_key,omitempty"` // of this login; releases up to 0.4.0 do not name it
 
 	isCandidate bool // by the node's verified map
 }

@@ -25,6 +25,7 @@ type Link struct {
 	cluster  cluster.UUID
 	from     cluster.NodeID
 	sessions []*session
+	key      string // of the last login to the master
 }
 
 func newLink() *Link {
@@ -50,6 +51,13 @@ func (l *Link) Dial(context.Context) (net.Conn, error) {
 			return nil, l.life.Err()
 		}
 	}
+}
+
+// GetLoginKey returns the fingerprint of the key with which the link has logged in to the master, or "".
+func (l *Link) GetLoginKey() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.key
 }
 
 // Close ends all sessions, and waits for them.
@@ -78,7 +86,7 @@ func (l *Link) visit(ctx context.Context, host string, route []string) (greeting
 		_ = s.Close() // the relay has exited
 		return g, nil, err
 	}
-	l.sessions = append(l.sessions, s)
+	l.sessions, l.key = append(l.sessions, s), g.SessionKey
 	return g, s, nil
 }
 

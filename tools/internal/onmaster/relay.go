@@ -32,6 +32,7 @@ type Relay struct {
 // cluster.CodeNotMaster. A read of in may outlast Serve: standard input cannot be interrupted.
 func (r Relay) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	g, masterd := r.openMasterd(ctx)
+	g.SessionKey = r.SessionKey
 	err := writeGreeting(out, g)
 	if masterd == nil {
 		return errors.Join(err, cluster.Errorf(cluster.CodeNotMaster, "This node is not the master of the expected cluster"))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/onmaster"
 )
@@ -61,6 +63,20 @@ func (a *App) linkVia(at paths.Layout, via string) (_ *apiclient.Client, err err
 		return nil, UsageErrorf("--via: %v", err)
 	}
 	return apiclient.NewTunneled(at, a.link, nil), nil
+}
+
+// ListSessionKeys returns the fingerprints of the keys of the SSH connections on which this command
+// depends: the one in which it runs on a node, and the one that it has opened to the master.
+func (a *App) ListSessionKeys(ctx context.Context) (keys []string) {
+	if server, err := a.Remote.SelectServer(); server == nil && err == nil {
+		local := (&http.Request{Header: http.Header{}}).WithContext(ctx)
+		rpc.AddSessionKey(local)
+		keys = local.Header.Values(rpc.SessionKeyHeader)
+	}
+	if a.link != nil && a.link.GetLoginKey() != "" {
+		keys = append(keys, a.link.GetLoginKey())
+	}
+	return keys
 }
 
 // closeLink ends the SSH sessions of --on-master.

@@ -73,6 +73,7 @@ func explainDetach(a *core.App, id int64, err error) error {
 	}
 	a.PrintNote("Job %d continues without this command; see gnt-job info %d", id, id)
 	if errors.As(err, new(*apiclient.TunnelError)) {
+		a.Deniable = nil // there is a master
 		return cluster.Errorf(cluster.CodeUnavailable, "The master has accepted job %d, but this command cannot follow it to its end: %v", id, err).
 			WithHint("do not repeat the command; run gnt-job watch %d on the master", id)
 	}

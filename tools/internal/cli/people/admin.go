@@ -146,6 +146,12 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
 			if err := confirmPlaces(cmd.Context(), a, &f, args[0], body.From); err != nil {
 				return err
 			}
+			if body.SSH != nil || len(body.RemoveSSH) > 0 {
+				if _, err := a.FetchFeatureLevel(cmd.Context()); err != nil { // --via learns its key by logging in
+					return err
+				}
+				warnOfOwnKey(cmd.Context(), a, f.s, matchRemovedKeys(args[0], body))
+			}
 			return changeAccess(cmd.Context(), a, &f, args[0], wire.TeamModify, body)
 		},
 	})
@@ -189,6 +195,7 @@ func newAdminRemoveCommand(a *core.App) *cobra.Command {
 			if level < state.LevelPeople {
 				return removeCertificate(cmd.Context(), a, args[0], &f)
 			}
+			warnOfOwnKey(cmd.Context(), a, f.s, func(person string, _ wire.PersonKey) bool { return person == args[0] })
 			return changeAccess(cmd.Context(), a, &f, args[0], wire.TeamRemove, nil)
 		},
 	})

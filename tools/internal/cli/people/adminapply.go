@@ -79,6 +79,7 @@ func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) 
 	if err := confirmTeamPlaces(ctx, a, &f.accessFlags, file.People); err != nil {
 		return err
 	}
+	warnOfOwnKey(ctx, a, f.s, matchUnlistedKeys(file))
 	return applyTeam(ctx, a, f, file)
 }
 
@@ -115,6 +116,9 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 		}
 		if isApplied {
 			return err
+		}
+		if mayStillRun := out.Job != 0 && core.MayLackMaster(err); mayStillRun {
+			return reportTeamError(a, TeamRefused{}, err)
 		}
 		if !legacy.IsTeamOutdated(err.Error()) || f.version != "" || plans == maxTeamPlans {
 			return explainRefusedTeam(ctx, a, file, err)

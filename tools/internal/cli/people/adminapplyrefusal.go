@@ -27,10 +27,7 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 	if ctx.Err() != nil {
 		return cause
 	}
-	out := TeamRefused{Error: cause.Error()}
-	if coded, ok := errors.AsType[*cluster.Error](cause); ok {
-		out.Error = core.ExtractMessage(cause, coded)
-	}
+	var out TeamRefused
 	if !core.MayLackMaster(cause) && cluster.CodeOf(cause) != cluster.CodeNotFound { // these leave open what a job has done
 		a.AddAdvice("%s", nothingApplied)
 	}
@@ -50,6 +47,15 @@ func explainRefusedTeam(ctx context.Context, a *core.App, file *teamfile.File, c
 	}
 	if len(out.Unread) > 0 {
 		a.AddAdvice("These tables cannot be read, and may take access away, too: %s", safetext.Line(strings.Join(out.Unread, ", ")))
+	}
+	return reportTeamError(a, out, cause)
+}
+
+// reportTeamError prints the JSON of a failure, and returns its cause.
+func reportTeamError(a *core.App, out TeamRefused, cause error) error {
+	out.Error = cause.Error()
+	if coded, ok := errors.AsType[*cluster.Error](cause); ok {
+		out.Error = core.ExtractMessage(cause, coded)
 	}
 	if a.AsJSON {
 		_ = a.PrintJSON(out) // the cause matters more
