@@ -11,21 +11,22 @@ const MaxNamed = 3
 
 // cause is what the findings of one group have in common.
 type cause struct {
-	code     Code
-	severity Severity
-	text     string
-	advisory bool
+	code      Code
+	severity  Severity
+	text      string
+	advisory  bool
+	dismissal string // its condition
 }
 
 // GroupByCause merges the findings that differ only in subjects, people, expiry and remedies. A
 // group has all subjects and people, and expires when its last member does. It has the remedies of
-// its first MaxNamed members that have any of their own. Open findings come first, and among them
-// the most urgent.
+// its first MaxNamed members that have any of their own, and the dismissals of all. Open findings come
+// first, and among them the most urgent.
 func (l List) GroupByCause() List {
 	members := map[cause]List{}
 	var causes []cause
 	for _, f := range l {
-		c := cause{f.Code, f.Severity, f.Text, f.Advisory}
+		c := cause{f.Code, f.Severity, f.Text, f.Advisory, f.findDismissalCondition()}
 		if members[c] == nil {
 			causes = append(causes, c)
 		}
@@ -55,14 +56,20 @@ func mergeFindings(members List) Finding {
 		group.People = append(group.People, f.People...)
 		group.Omitted += f.Omitted
 		group.Until = findLaterExpiry(group.Until, f.Until)
-		known := slices.ContainsFunc(remedies, func(r []Remedy) bool { return slices.Equal(r, f.Remedies) })
+		known := slices.ContainsFunc(remedies, func(r []Remedy) bool { return slices.EqualFunc(r, f.Remedies, isSameStep) })
 		if len(f.Remedies) > 0 && len(remedies) < MaxNamed && !known {
 			remedies = append(remedies, f.Remedies)
 		}
 	}
 	group.Subjects, group.People = dropDuplicates(group.Subjects), dropDuplicates(group.People)
 	group.Remedies = interleaveRemedies(remedies)
+	group.Remedies = joinDismissals(group, members)
 	return group
+}
+
+// isSameStep reports whether two remedies become one in a group.
+func isSameStep(a, b Remedy) bool {
+	return a == b || a.isDismissal() && b.isDismissal() && a.Condition == b.Condition
 }
 
 // interleaveRemedies returns the first remedy of each list, then the second, and so on. So steps

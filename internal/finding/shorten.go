@@ -43,10 +43,13 @@ func (f Finding) limitSubjects() Finding {
 	if len(f.Subjects) <= keptSubjects {
 		return f
 	}
-	all := f.countSubjects()
+	all, details := f.countSubjects(), f.countDetails()
 	f.People = f.ListPeople() // remedies may name those who are left out
 	f.Subjects = slices.Clone(f.Subjects[:keptSubjects])
 	f.Omitted += all - f.countSubjects()
+	if f.countDetails() < details {
+		f.Remedies = withholdDismissals(f.Remedies)
+	}
 	return f
 }
 

@@ -3,6 +3,7 @@ package finding
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -52,25 +53,43 @@ func nameSubjects(kind Kind, names []string) string {
 // ListDetails returns the first details of the subjects, one line for each. Subjects with the same
 // detail share a line, which names them unless it holds for all subjects of their kind.
 func (f Finding) ListDetails() (lines []string) {
-	names := map[Subject][]string{}
-	var details []Subject
-	for _, s := range f.Subjects {
-		if d := (Subject{Kind: s.Kind, Detail: s.Detail}); d.Detail != "" {
-			details, names[d] = append(details, d), append(names[d], s.Name)
-		}
-	}
-	details = dropDuplicates(details)
-	for _, d := range details[:min(len(details), MaxNamed)] {
+	details, names := f.indexDetails()
+	more := f.CountHiddenDetails()
+	for _, d := range details[:len(details)-more] {
 		line := d.Detail
 		if len(names[d]) < len(f.ListNames(d.Kind)) {
 			line = nameSubjects(d.Kind, names[d]) + ": " + line
 		}
 		lines = append(lines, safetext.Line(line))
 	}
-	if more := len(details) - MaxNamed; more > 0 {
+	if more > 0 {
 		lines = append(lines, fmt.Sprintf("and %d more", more))
 	}
 	return lines
+}
+
+// CountHiddenDetails returns the number of lines that ListDetails leaves out.
+func (f Finding) CountHiddenDetails() int {
+	if slices.ContainsFunc(f.Remedies, Remedy.isDismissal) {
+		return 0
+	}
+	return max(f.countDetails()-MaxNamed, 0)
+}
+
+func (f Finding) countDetails() int {
+	details, _ := f.indexDetails()
+	return len(details)
+}
+
+// indexDetails returns each detail once, as a subject without a name, and the names that have it.
+func (f Finding) indexDetails() (details []Subject, names map[Subject][]string) {
+	names = map[Subject][]string{}
+	for _, s := range f.Subjects {
+		if d := (Subject{Kind: s.Kind, Detail: s.Detail}); d.Detail != "" {
+			details, names[d] = append(details, d), append(names[d], s.Name)
+		}
+	}
+	return dropDuplicates(details), names
 }
 
 // FormatLines returns a finding as lines without control characters. Each command has a line of its

@@ -200,6 +200,8 @@ type Entry struct {
 	// Causes are the IDs of the sessions, sources of keys, accounts or machines behind the entry. Root
 	// can dismiss each of them for all entries, also later ones.
 	Causes []string `json:"-"`
+	// CauseDetails has the detail of each cause if there are several, also of those that Detail only counts.
+	CauseDetails map[string]string `json:"-"`
 }
 
 // String returns the entry as one line for people, with its time in UTC.

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"rolekey/cluster"
 	"rolekey/internal/finding"
 )
 
@@ -48,6 +47,9 @@ func (e Entry) AsFinding() finding.Finding {
 	}
 	if e.isAboutMachine() {
 		f.Text = "the cluster's SSH keys may still work" + reasonPhrases[e.Reason]
+	}
+	if e.Reason == OtherAccount { // the key and the connections of an account are dismissed together, so they form one group
+		f.Text = credentialNames[SSHKey] + " may still work" + reasonPhrases[e.Reason]
 	}
 	if e.Holder == Restore {
 		f.Text = restoreText
@@ -103,40 +105,14 @@ func (e Entry) listSubjects() (subjects []finding.Subject) {
 
 // FormatDismissal returns the command that takes entries off the list.
 func FormatDismissal(ids ...string) string {
-	return strings.Join(append([]string{"gnt-cluster remaining dismiss"}, ids...), " ")
+	return strings.Join(append([]string{finding.DismissCommand}, ids...), " ")
 }
 
-// maxDismissed limits the IDs in one command.
-const maxDismissed = 100
-
-// ListFindings returns one finding for each entry, in their order. Entries that can be dismissed for
-// the same reason, on the same node and under the same condition get one command for all of them.
+// ListFindings returns one finding for each entry, in their order.
 func (l List) ListFindings() finding.List {
-	type cause struct {
-		node       cluster.Name
-		reason     Reason
-		credential Credential
-		condition  string
-	}
-	ids, remedies := map[cause][]string{}, map[cause][]*finding.Remedy{}
 	findings := make(finding.List, len(l))
 	for i, e := range l {
 		findings[i] = e.AsFinding()
-		for j, r := range findings[i].Remedies {
-			if r.Command == FormatDismissal(e.ID) {
-				c := cause{e.Node, e.Reason, e.Credential, r.Condition}
-				ids[c], remedies[c] = append(ids[c], e.ID), append(remedies[c], &findings[i].Remedies[j])
-			}
-		}
-	}
-	for c, left := range remedies {
-		for part := range slices.Chunk(ids[c], maxDismissed) {
-			command := FormatDismissal(part...)
-			for _, r := range left[:len(part)] {
-				r.Command = command
-			}
-			left = left[len(part):]
-		}
 	}
 	return findings
 }

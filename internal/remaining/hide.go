@@ -21,7 +21,7 @@ func (l List) HidePeople() List {
 			continue
 		}
 		e.Keys, e.Brief, e.Detail, e.Remedy = nil, nil, string(e.Reason), "on the master: gnt-cluster remaining"
-		e.Nodes, e.People, e.Causes = nil, nil, nil
+		e.Nodes, e.People, e.Causes, e.CauseDetails = nil, nil, nil, nil
 		e.Remedies = []finding.Remedy{finding.RunInCluster("gnt-cluster remaining").WithCondition("for details, with the permission admin")}
 		out[i] = e
 	}

@@ -135,6 +135,12 @@ func mergeExposures(all []exposure) remaining.Entry {
 			e.Causes = appendNew(e.Causes, f.cause)
 		}
 	}
+	if len(e.Causes) > 1 {
+		e.CauseDetails = map[string]string{}
+		for _, f := range all {
+			e.CauseDetails[f.cause] = f.detail
+		}
+	}
 	slices.Sort(e.Keys)
 	slices.Sort(e.Nodes)
 	e.Keys, e.Nodes = slices.Compact(e.Keys), slices.Compact(e.Nodes)
@@ -142,14 +148,28 @@ func mergeExposures(all []exposure) remaining.Entry {
 	if f.brief != nil && len(details) == 1 {
 		e.Brief = new(safetext.Line(*f.brief))
 	}
-	e.Remedies = mergeRemedies(lead, e.ID)
+	e.Remedies = mergeRemedies(lead, selectDismissed(e, lead, details))
 	e.Remedy = safetext.Line(legacy.FormatRemedies(e.Remedies))
 	return e
 }
 
+// selectDismissed returns the IDs for an entry's dismissal. If the entry has no room for all its
+// sessions, these are the IDs of the sessions that it shows.
+func selectDismissed(e remaining.Entry, all []exposure, details []string) (ids []string) {
+	if len(details) <= maxDetails || e.Credential != remaining.Process {
+		return []string{e.ID}
+	}
+	for _, f := range all {
+		if slices.Contains(details[:maxDetails], f.detail) {
+			ids = appendNew(ids, f.cause)
+		}
+	}
+	return ids
+}
+
 // mergeRemedies returns the remedies of the first exposures that differ in them, and completes the
-// dismissal with the entry's ID. A step that several have in common comes once, after the others.
-func mergeRemedies(all []exposure, id string) (merged []finding.Remedy) {
+// dismissal with the IDs. A step that several have in common comes once, after the others.
+func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 	isNew := func(r finding.Remedy) bool { return !slices.Contains(merged, r) }
 	for i, taken := 0, 0; i < len(all) && taken < maxDetails; i++ {
 		if own := all[i].remedies; slices.ContainsFunc(own, isNew) {
@@ -159,7 +179,7 @@ func mergeRemedies(all []exposure, id string) (merged []finding.Remedy) {
 	}
 	for i, r := range merged {
 		if r == adviseDismissal(r.Condition) {
-			merged[i].Command = remaining.FormatDismissal(id)
+			merged[i].Command = remaining.FormatDismissal(ids...)
 		}
 	}
 	return merged

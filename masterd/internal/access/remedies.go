@@ -23,6 +23,7 @@ import (
 
 // Other text from a node goes into no command.
 var (
+	userName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9._@-]{0,63}$`) })
 	plainPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+@-]+$`) })
 	sessionID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9]{1,32}$`) }) // of logind
 )
@@ -128,6 +129,16 @@ func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
 	}
 	command := fmt.Sprintf("for p in %s; do grep -qsF %s /proc/$p/cgroup && %s; done", strings.Join(pids, " "), patterns, end)
 	return finding.RunOnNode(node, command).WithCondition("to end the processes")
+}
+
+// adviseLogout says how to end the sessions of another account, with what sudo has started in them.
+// For a second name of root, loginctl would end the sessions of all colleagues.
+func adviseLogout(node cluster.Name, account string) finding.Remedy {
+	const condition = "then, if only that person uses the account"
+	if !userName().MatchString(account) {
+		return adviseOnNode(node, "end its sessions and their processes with loginctl terminate-user").WithCondition(condition)
+	}
+	return finding.RunOnNode(node, fmt.Sprintf(`test "$(id -u %s)" != 0 && loginctl terminate-user %[1]s`, account)).WithCondition(condition)
 }
 
 // adviseLeave returns the remedy for a removed machine. If its name or address leads to a member,

@@ -89,11 +89,12 @@ func (m *member) checkAccounts() {
 			f, advice = describeKey(k, remaining.OtherAccount, remaining.Connection), "end that account's connection"
 		}
 		f.detail, f.account = quote(a.Describe()), " "+a.Account
-		condition := "or if the person keeps the account"
-		if k.Holder.Kind != remaining.Person {
-			condition = "or if whoever has a copy of the key may use the account"
+		f.remedies = []finding.Remedy{adviseOnNode(m.node.Name, advice)}
+		if k.Holder.Kind == remaining.Person {
+			f.remedies = append(f.remedies, adviseLogout(m.node.Name, a.Account), adviseDismissal("or if the person keeps the account"))
+		} else {
+			f.remedies = append(f.remedies, adviseDismissal("or if whoever has a copy of the key may use the account"))
 		}
-		f.remedies = []finding.Remedy{adviseOnNode(m.node.Name, advice), adviseDismissal(condition)}
 		if a.Privilege == "" || isRoutine {
 			m.addListed(f)
 			continue

@@ -159,7 +159,7 @@ func omitDetails(f finding.Finding) finding.Finding {
 
 // exceedsDisplay reports whether finding.Reader only counts some of the subjects or details.
 func exceedsDisplay(f finding.Finding) bool {
-	return len(f.ListDetails()) > finding.MaxNamed ||
+	return f.CountHiddenDetails() > 0 ||
 		slices.ContainsFunc(f.Subjects, func(s finding.Subject) bool { return len(f.ListNames(s.Kind)) > finding.MaxNamed })
 }
 

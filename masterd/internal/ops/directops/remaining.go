@@ -1,11 +1,13 @@
 package directops
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/state"
 )
@@ -46,10 +48,24 @@ func PlanDismissal(s *state.State, list remaining.List, ids []string) (ops.Comma
 	chosen := remaining.List{}
 	for _, e := range list {
 		if isDismissed(e.ID) || slices.ContainsFunc(e.Causes, isDismissed) {
+			if !isDismissed(e.ID) {
+				e.Detail = describeCauses(e, isDismissed)
+			}
 			chosen, change.Entries = append(chosen, e), append(change.Entries, e.String())
 		}
 	}
 	return ops.RemainingDismiss.MakeCommand(change), chosen, nil
+}
+
+// describeCauses returns the detail of an entry without the causes that stay on the list.
+func describeCauses(e remaining.Entry, isDismissed func(string) bool) string {
+	var details []string
+	for _, cause := range e.Causes {
+		if isDismissed(cause) {
+			details = append(details, cmp.Or(e.CauseDetails[cause], e.Detail))
+		}
+	}
+	return safetext.Line(strings.Join(slices.Compact(details), "; "))
 }
 
 // resolveDismissal returns the IDs that the state stores for one. Whoever dismisses the entry of a

@@ -134,6 +134,7 @@ func dismissEntries(ctx context.Context, a *core.App, ids []string, dryRun bool)
 	}
 	for _, e := range r.Dismissed {
 		a.PrintData("%s %s: %s of %s %s, %s", verb, e.ID, e.Credential, e.Holder.Kind, e.Holder.Name, strings.TrimSpace(string(e.Reason)+" "+string(e.Node)))
+		a.PrintData("  - %s", e.Detail)
 	}
 	return nil
 }
