@@ -164,7 +164,7 @@ func (e *evidence) judgePart(part grants.Part, now time.Duration, silent bool) r
 	waited, isExpected := now-max(r.Changed, r.reloaded), r.AtStart && e.watched != 0
 	isLoaded := r.Opened && (r.opened == 0 || now-r.opened >= loadTime)
 	switch {
-	case r.Changed == 0, part == grants.PartCRL && (!isExpected || isLoaded):
+	case r.Changed == 0, part == grants.PartCRL && !isExpected:
 		return ""
 	case isLoaded:
 		return rpc.UnopenedUnconfirmed

@@ -19,8 +19,8 @@ func (n *node) reportService() rpc.ServiceReport {
 	return services[0]
 }
 
-func (n *node) openCertificate() {
-	if err := os.WriteFile(filepath.Join(n.watched, grants.CertFile), nil, 0o600); err != nil {
+func (n *node) openFile(name string) {
+	if err := os.WriteFile(filepath.Join(n.watched, name), nil, 0o600); err != nil {
 		n.t.Fatal(err)
 	}
 }
@@ -48,7 +48,8 @@ func runWatched(t *testing.T, test func(*node)) {
 		n.reloadCertificate()
 		n.checkCertificate("with its first files", false, "")
 		n.systemd.Start(app)
-		n.openCertificate()
+		n.openFile(grants.CertFile)
+		n.openFile(grants.CRLFile)
 		passTime(time.Minute)
 		n.checkCertificate("after its start", true, "")
 		test(n)
@@ -60,7 +61,7 @@ func TestOpenConfirmsNothing(t *testing.T) {
 		runWatched(t, func(n *node) {
 			n.reloadCertificate()
 			passTime(after)
-			n.openCertificate()
+			n.openFile(grants.CertFile)
 			passTime(3 * time.Second)
 			n.checkCertificate(after.String(), false, want)
 			n.killDaemon()
@@ -76,6 +77,17 @@ func TestOpenConfirmsNothing(t *testing.T) {
 			n.checkCertificate("after a reboot", true, "")
 		})
 	}
+}
+
+func TestOpenedCRLIsUnconfirmed(t *testing.T) {
+	runWatched(t, func(n *node) {
+		n.makeChange(Change{Grant: reloading.Name, CRL: true})
+		need(t, n.Reloader, app)
+		synctest.Wait()
+		n.openFile(grants.CRLFile)
+		passTime(time.Minute)
+		n.checkCertificate("only the list has changed", true, rpc.UnopenedUnconfirmed)
+	})
 }
 
 func TestReturningGrantNeedsEvidence(t *testing.T) {

@@ -115,9 +115,19 @@ func (r *Reloader) endTurnIfServing(ctx context.Context, u *unit) {
 	}
 	r.update(func() {
 		if u.Turn == turn && isSteady() {
-			u.Turn = nil
+			r.endTurn(u)
 		}
 	})
+}
+
+// endTurn dates a restart anew that became due during the turn. The master tells restarts apart by that
+// time, so neither the turn nor root's override covers the next one.
+func (r *Reloader) endTurn(u *unit) {
+	first := slices.IndexFunc(u.Backlog, func(c change) bool { return c.Kind == kindRestart || c.Kind == kindReload })
+	if first >= 0 && u.Backlog[first].At > u.Turn.Began {
+		u.Since = r.cfg.Now().UTC().Add(u.Backlog[first].At - r.readClock())
+	}
+	u.Turn = nil
 }
 
 func (r *Reloader) listPorts(u *unit) (ports []handshake.Target) {

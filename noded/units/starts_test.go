@@ -81,6 +81,22 @@ func TestTurnNeedsLastingStart(t *testing.T) {
 	})
 }
 
+func TestChangeDuringTurnIsAnotherRestart(t *testing.T) {
+	runNode(t, unitctltest.Unit{}, []Grant{restarting}, func(n *node) {
+		n.setAnswer(granted)
+		n.changeContent()
+		since := n.State()[0].Since
+		n.setAnswer(blocked)
+		passTime(5 * time.Second)
+		n.changeContent()
+		during := n.State()[0].Since
+		passTime(time.Minute)
+		if after := n.State()[0].Since; !during.Equal(since) || after.Sub(since).Round(time.Second) != 5*time.Second {
+			t.Errorf("due since %v, then %v, then %v", since, during, after)
+		}
+	})
+}
+
 // probePort answers after portDelay, and refuses if that is negative.
 func (n *node) probePort(ctx context.Context, _ handshake.Target) (handshake.Result, error) {
 	delay := time.Duration(n.portDelay.Load())
