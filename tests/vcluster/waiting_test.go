@@ -209,7 +209,7 @@ func TestDayOfWaiting(t *testing.T) {
 		w.awaitKnownRoots("outside")
 		w.runJob(http.MethodPut, "/2/renew-crypto", step)
 		w.awaitKnownRoots()
-		c.Await(Limit, func() error { return c.Master().checkPage(ui.LevelOK, "All is well") })
+		c.Await(Limit, func() error { return c.Master().checkPage(ui.LevelOK, "1 service is unconfirmed") })
 		w.recordAlerts("finished")
 		cases = w.alerts
 	})
