@@ -99,7 +99,7 @@ func TestRotationAwaitsSlowReloads(t *testing.T) {
 func TestRotationWithRestarts(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
-		m := newMesh(c, meshRestarted, unitctltest.Unit{CannotReload: true, StartTime: 8 * time.Second})
+		m := newMesh(c, meshRestarted, unitctltest.Unit{CannotReload: true, StartTime: time.Second})
 		m.demoteOne()
 		m.awaitFinished()
 	})
