@@ -101,7 +101,7 @@ func TestRotationWithRestarts(t *testing.T) {
 	Run(t, 4, Options{}, func(t *testing.T, c *Cluster) {
 		m := newMesh(c, meshRestarted, unitctltest.Unit{CannotReload: true, StartTime: time.Second})
 		m.demoteOne()
-		m.watch(5*Limit, m.checkFinished) // twelve turns of 18 seconds
+		m.watch(5*Limit, m.checkFinished) // twelve turns of 11 seconds
 	})
 }
 
