@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -152,6 +153,33 @@ func TestRevokingOwnKeyIsAnnounced(t *testing.T) {
 		Run(rpc.WithSessionKey(t.Context(), own.Fingerprint()), Cluster, append([]string{"--root", m.at.Root, "admin"}, strings.Fields(command)...), &out, &out)
 		if first, _, _ := strings.Cut(out.String(), "\n"); strings.HasSuffix(first, "this connection will end.") != ends {
 			t.Errorf("%s:\n%s", command, &out)
+		}
+	}
+}
+
+// TestReplacingOwnKeyIsNoRefusal: the connection of --via ends before or after the master's answer.
+func TestReplacingOwnKeyIsNoRefusal(t *testing.T) {
+	for _, answers := range []bool{true, false} {
+		s := newSite(t)
+		_, own := clitest.WriteKeyPair(t)
+		_, next := clitest.WriteKeyPair(t)
+		s.level.Store(cluster.FeatureLevel)
+		s.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: cluster.FeatureLevel})
+		s.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{own}}})
+		s.writeProgram("sshd", `sh -c "$1"; exit`) // the search for the key ends there, also if the test runs in tmux
+		s.replaceLogin(1, "export SSH_USER_AUTH="+s.file("sshauth.1", "publickey "+teamfile.Key{SSHKey: own}.String())+
+			`; ROLEKEY_ROOT=$(readlink "$2") exec ./sshd "$3"`)
+		s.override = func(_ int32, w http.ResponseWriter, _ *http.Request) bool {
+			s.replaceLogin(1, "echo 'Permission denied (publickey).' >&2; exit 255")
+			if w.Header().Set("Connection", "close"); !answers {
+				panic(http.ErrAbortHandler)
+			}
+			return false
+		}
+		file := s.file("team.toml", teamfile.Format([]teamfile.Person{{Name: "alice", Keys: []teamfile.Key{{SSHKey: next}}}}))
+		r := s.script(Cluster, "admin", "apply", file, "--via", "node1.lab.test")
+		if !strings.Contains(r.err, "this connection will end") || strings.Contains(r.err, "noded deny") || strings.Contains(r.err, "whose access") {
+			t.Errorf("%+v", r)
 		}
 	}
 }

@@ -45,6 +45,7 @@ type site struct {
 	writes   atomic.Int32                                                        // that have arrived
 	override func(n int32, w http.ResponseWriter, r *http.Request) (served bool) // of the nth write
 	searches atomic.Int32                                                        // how often node1 was asked whether it is the master
+	level    atomic.Int32                                                        // the feature level that the nodes report
 	electAt  atomic.Int32                                                        // the search at which node2 becomes the master; 0: none
 }
 
@@ -116,7 +117,7 @@ func (s *site) serveNode(i int) {
 		}
 		switch inOffice := int(s.master.Load()) == i; {
 		case r.URL.Path == "/2/info":
-			fmt.Fprintf(w, `{"master":%q,"rolekey":{"ready":%t,"candidates":["node1.lab.test","node2.lab.test"]}}`, statetest.Name(i), inOffice)
+			fmt.Fprintf(w, `{"master":%q,"rolekey":{"ready":%t,"feature_level":%d,"candidates":["node1.lab.test","node2.lab.test"]}}`, statetest.Name(i), inOffice, s.level.Load())
 		case r.Method == http.MethodGet:
 			api.ServeHTTP(w, r)
 		case !inOffice:

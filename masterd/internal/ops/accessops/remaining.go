@@ -103,6 +103,9 @@ func reportReceipt(r *engine.Run, request opcode.Request) {
 		}
 	}
 	for _, f := range r.Master.DescribeSearch(people) {
+		if f.Code == remaining.CodeSummary && r.State().FeatureLevel < state.LevelFindings {
+			continue // commands would not recognize it in the log, and would print a second verdict
+		}
 		if f.Code == remaining.CodeNotSearched { // the names of accounts are those of people
 			f.People = people
 		}

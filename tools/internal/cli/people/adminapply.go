@@ -79,8 +79,8 @@ func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) 
 	if err := confirmTeamPlaces(ctx, a, &f.accessFlags, file.People); err != nil {
 		return err
 	}
-	warnOfOwnKey(ctx, a, f.s, matchUnlistedKeys(file))
-	return applyTeam(ctx, a, f, file)
+	endsConnection := warnOfOwnKey(ctx, a, f.s, matchUnlistedKeys(file))
+	return applyTeam(ctx, a, f, file, endsConnection)
 }
 
 func readTeamFile(a *core.App, path string) (*teamfile.File, error) {
@@ -94,7 +94,7 @@ func readTeamFile(a *core.App, path string) (*teamfile.File, error) {
 
 // applyTeam has the master plan a file and carry that out. If an earlier job changes the list in
 // between, it begins again.
-func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) error {
+func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File, endsConnection bool) error {
 	submit := submitTeam
 	if f.revokeOnly {
 		submit = submitLosses
@@ -117,7 +117,11 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 		if isApplied {
 			return err
 		}
-		if mayStillRun := out.Job != 0 && core.MayLackMaster(err); mayStillRun {
+		isCutOff := endsConnection && cluster.CodeOf(err) == cluster.CodeUnavailable // perhaps before the answer
+		if isCutOff {
+			a.Deniable = nil
+		}
+		if mayStillRun := isCutOff || out.Job != 0 && core.MayLackMaster(err); mayStillRun {
 			return reportTeamError(a, TeamRefused{}, err)
 		}
 		if !legacy.IsTeamOutdated(err.Error()) || f.version != "" || plans == maxTeamPlans {

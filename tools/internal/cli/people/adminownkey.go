@@ -23,10 +23,10 @@ type keyFilter func(person string, key wire.PersonKey) bool
 // warnOfOwnKey says that a change will end the command's own SSH connection. It must precede the
 // request, because the node may end the connection before the answer arrives. With --via, an earlier
 // request must have logged in.
-func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes keyFilter) {
+func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes keyFilter) (willEnd bool) {
 	own := a.ListSessionKeys(ctx)
 	if len(own) == 0 {
-		return
+		return false
 	}
 	ctx, cancel := slack.WithTimeout(ctx, ownKeyLimit)
 	defer cancel()
@@ -37,9 +37,10 @@ func warnOfOwnKey(ctx context.Context, a *core.App, s jobrun.Submission, revokes
 			a.PrintWarning("This change revokes the SSH key with which you are logged in, so this connection %s end.", s.ChooseWording("will", "would"))
 			a.PrintWarning("The job continues without it. For the result, log in with another key or ask a colleague:")
 			a.PrintWarning("gnt-job list names the job, gnt-job info ID has its result, and gnt-cluster remaining lists what is still open.")
-			return
+			return !s.DryRun
 		}
 	}
+	return false
 }
 
 // matchRemovedKeys selects the keys that admin modify removes or replaces.
