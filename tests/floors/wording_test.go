@@ -18,6 +18,7 @@ const legacyFile = "internal/finding/legacy/legacy.go"
 // readsOtherText lists the files that match words which are not Rolekey's messages, and whose they are.
 var readsOtherText = map[string]string{
 	"candmap/gossip/logs.go":                       "memberlist's log",
+	"internal/finding/dismissal.go":                "the syntax of a released command, as jobs store it",
 	"internal/input/recipients/identity.go":        "errors of age and x/crypto/ssh",
 	"internal/selinux/problems.go":                 "restorecon",
 	"masterd/roles/adminon.go":                     "selectors that people type",
