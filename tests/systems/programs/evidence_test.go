@@ -79,9 +79,7 @@ func (w *world) rotateWhileIdle(t *testing.T) {
 func (w *world) rotateWhileBusy(t *testing.T) {
 	former, root := w.copyClient(t, "busy"), w.readRoots(t)
 	defer w.startVisitors(t)()
-	if text := w.wantExit(t, 0, renew); strings.Contains(text, "postfix.service") {
-		t.Errorf("the command complains of Postfix:\n%s", text)
-	}
+	wantWords(t, w.wantExit(t, 0, renew), "unconfirmed", "postfix.service") // its opens confirm nothing
 	w.checkRotated(t, root[0], former)
 }
 
