@@ -59,8 +59,9 @@ func (w *world) prepare() {
 	nodes, err := w.Nodes(w.ctx)
 	w.must(err)
 	for _, n := range nodes {
-		w.write(n.Name, "/usr/sbin/systemctl", systemctl)
-		w.sh(n.Name, "chmod 755 /usr/sbin/systemctl; install -d -o postgres -g postgres -m 2775 /run/postgresql; mkdir -p /run/systemd/system")
+		w.write(n.Name, "/usr/sbin/systemctl.new", systemctl) // noded may be running that of an earlier test
+		w.sh(n.Name, "chmod 755 /usr/sbin/systemctl.new && mv /usr/sbin/systemctl.new /usr/sbin/systemctl")
+		w.sh(n.Name, "install -d -o postgres -g postgres -m 2775 /run/postgresql; mkdir -p /run/systemd/system")
 	}
 }
 
