@@ -178,13 +178,12 @@ func (s Service) JudgeEvidence(g *state.Grants) grants.Evidence {
 	return grants.EvidenceConfirmed
 }
 
-// ListProvable returns the parts whose next change the service can be expected to confirm.
+// ListProvable returns the parts whose next change the service can be expected to confirm. A port
+// that answers counts even if the unit is stopped, because its handshake holds a rotation.
 func (s Service) ListProvable(g *state.Grants) []grants.Part {
 	unit := FindService(s.Report, s.Item.Unit())
 	namesNoRoot := func(authority string) bool { return s.compareRequested(g, authority) == PresentsUnknown }
 	switch {
-	case IsStopped(unit):
-		return nil
 	case s.Item.Restart != "" && len(unit.Confirmed) > 0:
 		return ListParts(s.Item)
 	case s.JudgePresented() == PresentsUnknown:

@@ -148,7 +148,7 @@ func AdviseEvidence(i *grants.Item, parts []grants.Part) string {
 	case i.Certificate == nil || !slices.Contains(i.Certificate.Use, grants.UseServer):
 		return "to change that, " + restart
 	case i.Check == "":
-		return `to change that, add check = "localhost:PORT", or ` + restart
+		return `to change that, add check = "localhost:PORT" if a port begins with TLS, or ` + restart
 	case slices.Contains(parts, grants.PartCertificate):
 		return "to change that, let check name a port that presents the certificate, or " + restart
 	}

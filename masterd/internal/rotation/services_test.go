@@ -69,6 +69,14 @@ func TestCertificateRequestDecidesTrustAndDrop(t *testing.T) {
 	}
 }
 
+func TestPortOfAnotherUnitGivesEvidence(t *testing.T) {
+	in, s := newHandshake(t, 1, "old")
+	s.Report.Services[0].State = rpc.ServiceStopped
+	if plan, parts := summarizePlan(MakePlan(in)), s.ListProvable(in.State.Grants); plan != "failed" || len(parts) != 2 {
+		t.Errorf("the plan is %s, and the service can confirm %v", plan, parts)
+	}
+}
+
 func TestSilentPortLiftsNoHold(t *testing.T) {
 	in, s := newHandshake(t, 1, "old")
 	was := s.IsRefuted(in.State.Grants, false)

@@ -179,8 +179,8 @@ func (w *world) awaitConfirmed(t *testing.T, grant string) {
 }
 
 // wantHeld checks that a rotation stays in a phase without cutting the client off, and that the
-// advice begins with the service.
-func (w *world) wantHeld(t *testing.T, d daemon, phase grants.Phase) {
+// advice begins with the service's remedy.
+func (w *world) wantHeld(t *testing.T, d daemon, phase grants.Phase, remedy string) {
 	t.Helper()
 	w.master.Await(t, formatRowQuery(d.grant)+" | grep ^problem")
 	if got := w.readPhase(t, d.grant); got != phase {
@@ -189,7 +189,7 @@ func (w *world) wantHeld(t *testing.T, d daemon, phase grants.Phase) {
 	w.master.Must(t, "cd "+d.locateClient()+" && "+d.connect)
 	_, advice, _ := strings.Cut(w.wantExit(t, 1, "gnt-cluster grants status"), "uthority "+d.grant)
 	_, advice, _ = strings.Cut(advice, "What to do: ")
-	if first, _, _ := strings.Cut(advice, "--now"); strings.HasPrefix(first, "wait") || !strings.Contains(first, d.named) {
+	if first, _, _ := strings.Cut(advice, "--now"); strings.HasPrefix(first, "wait") || !strings.Contains(first, remedy) {
 		t.Errorf("the advice for %s is: %s", d.named, advice)
 	}
 }
@@ -224,11 +224,13 @@ func (w *world) rotateWithCheck(t *testing.T) {
 	repair := w.breakNginxReload(t)
 	w.master.Must(t, "cp -rL "+nginx.locateClient()+" "+stunnel.locateClient()+" .")
 	wantWords(t, w.wantExit(t, 3, renew), nginx.named, stunnel.named)
-	w.wantHeld(t, nginx, grants.PhaseTrust)
-	w.wantHeld(t, stunnel, grants.PhaseTrust)
+	w.wantHeld(t, nginx, grants.PhaseTrust, "restart nginx.service")
+	w.wantHeld(t, stunnel, grants.PhaseTrust, "name its unit")
 
 	w.server.Must(t, repair+" && systemctl reload nginx")
-	w.applyGrants(t, 0, replaceOnce(t, w.grants, stunnel.named, stunnel.unit))
+	if plan := w.applyGrants(t, 0, replaceOnce(t, w.grants, stunnel.named, stunnel.unit)); strings.Contains(plan, "cannot see") {
+		t.Error("the plan doubts a server that names its roots")
+	}
 	w.awaitRotations(t)
 	for _, d := range []daemon{nginx, stunnel} {
 		w.awaitConfirmed(t, d.grant)
@@ -241,10 +243,9 @@ func (w *world) rotateWithCheck(t *testing.T) {
 func (w *world) readHeldFiles(t *testing.T) {
 	w.startDaemons(t, vsftpd.formatGrants(), vsftpd)
 	wantWords(t, w.wantExit(t, 3, renew), vsftpd.named)
-	w.wantHeld(t, vsftpd, grants.PhaseIssue)
+	w.wantHeld(t, vsftpd, grants.PhaseIssue, "restart vsftpd.service")
 	w.server.Must(t, "cd "+grantsFolder+" && openssl x509 -noout -enddate -in ftp/cert.pem && tar -chf /root/backup.tar ftp")
-	w.master.AwaitIdle(t)
-	w.wantHeld(t, vsftpd, grants.PhaseIssue)
+	w.wantHeld(t, vsftpd, grants.PhaseIssue, "restart vsftpd.service")
 	w.restartDaemon(t, vsftpd)
 	w.awaitRotations(t)
 	w.master.Must(t, "cd "+vsftpd.locateClient()+" && "+vsftpd.connect)

@@ -82,7 +82,7 @@ func (c GrantsChange) listUnprovable(i *grants.Item, observed []restarts.Observe
 		parts = []grants.Part{grants.PartCertificate}
 	}
 	for _, o := range observed {
-		wasRunning := o.Evidence == grants.EvidenceConfirmed || o.Evidence == grants.EvidenceUnconfirmed
+		wasRunning := len(o.Provable) > 0 || o.Evidence == grants.EvidenceConfirmed || o.Evidence == grants.EvidenceUnconfirmed
 		if o.AppliesTo(i) && wasRunning {
 			provable = o.Provable
 		}

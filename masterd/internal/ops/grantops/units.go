@@ -88,7 +88,7 @@ func WarnOfUnconfirmed(r *engine.Run, s *state.State, authorities []string) {
 		Remedies: []finding.Remedy{edit.WithCondition("if another unit runs the service, to name that one")},
 	})
 	reportServices(r, unconfirmed, finding.Finding{
-		Code: restarts.CodeUnconfirmed, Text: "unconfirmed: the rotation goes on without evidence that all new files are loaded. A service that keeps its former files is cut off, and trusts the former root",
+		Code: restarts.CodeUnconfirmed, Text: "unconfirmed: the rotation may go on without evidence that all new files are loaded. A service that keeps its former files is cut off, and trusts the former root",
 		Remedies: []finding.Remedy{finding.GiveAdvice("test or restart these services after the rotation"), edit.WithCondition("to get evidence with check or restart")},
 	})
 }
