@@ -110,6 +110,9 @@ func (m *member) describeSessions(r rpc.LoginsReport) (lines []string) {
 	for _, l := range slices.Concat(r.Leftovers, r.Unknown) {
 		lines = append(lines, fmt.Sprintf("processes of session %s since %s: %s", l.Session, l.Since.Format(time.RFC3339), describeOwner(l.Key, "")))
 	}
+	for _, c := range r.Unchecked {
+		lines = append(lines, "processes of sessions were not checked: "+c.Reason)
+	}
 	return append(lines, r.Problems...)
 }
 

@@ -21,6 +21,7 @@ type login struct {
 	auth   authInfo
 	logged *systemd.Login // sshd's entry in the journal; nil: none
 	id     identity
+	known  knownLogin // zero unless it is identified
 
 	several   bool // sshd may have demanded several methods
 	journaled bool // sshd logs to a journal, so a doubt ends nothing

@@ -149,13 +149,9 @@ func (r revocation) judgeLogin(l *login, revoked revokedKeys, now Access) verdic
 // isStillAccepted reports whether trusted information says that sshd would accept the login again.
 // A certificate is accepted because of its authority, which no map revokes, unless it has a node's key.
 func (l *login) isStillAccepted(now Access) bool {
-	trusted, keys, certified := l.isIdentified(), l.id.keys, []string(nil)
-	if l.logged == nil || l.logged.Key == "" {
-		if trusted = l.auth.trusted && l.agreesWithJournal(l.auth.own); trusted {
-			keys, certified = listFingerprints(l.auth.keys), l.auth.own.certified
-		}
-	} else if l.logged.Certified {
-		certified = []string{l.logged.Key}
+	trusted, keys, certified := l.known.Logged, l.known.Keys, []string{l.known.Certified}
+	if !trusted && l.auth.trusted && l.agreesWithJournal(l.auth.own) {
+		trusted, keys, certified = true, listFingerprints(l.auth.keys), l.auth.own.certified
 	}
 	return trusted && !slices.ContainsFunc(keys, func(key string) bool {
 		if _, ofNode := (Access{Ours: now.Ours}).findKey(key); !ofNode && slices.Contains(certified, key) {

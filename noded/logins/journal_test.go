@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"rolekey/noded/internal/systemd"
+	"rolekey/noded/processes"
 	"rolekey/noded/sshdtest"
 )
 
@@ -128,6 +129,8 @@ func TestG4CertificateFromRevokedAddress(t *testing.T) {
 	for key, want := range map[string]cause{"colleague": "", "revoked": byKey, listFingerprints(now.Ours[0].Keys)[0]: byAddress} {
 		l := &login{logged: &systemd.Login{Key: key, Certified: true}}
 		l.conn.Remote, l.id = netip.MustParseAddrPort("192.0.2.2:4000"), l.deriveIdentity()
+		l.serves = []processes.Process{{}}
+		newSweeper(t, nil).recordLogin(l)
 		if got := r.judgeLogin(l, revokedKeys{all: owners{"revoked": ""}}, now); got.cause != want {
 			t.Errorf("%s: %+v", key, got)
 		}
@@ -170,6 +173,13 @@ func TestG4JournalSparesTunnel(t *testing.T) {
 		t.Fatal(err)
 	}
 	expectEnded(t, other)
+	expectOpen(t, bob)
+
+	o.startWithJournal() // it has been vacuumed
+	o.s.add(revocation{From: prefixes(officeAddr)})
+	if err := o.s.Settle(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	expectOpen(t, bob)
 }
 

@@ -21,6 +21,9 @@ type knownLogin struct {
 	Method string   `json:"method"`         // the last one
 	// Partial says that it may have had other keys, too.
 	Partial bool `json:"partial,omitempty"`
+	// Logged says that the journal has confirmed the last key. Certified is that key, if it came in a certificate.
+	Logged    bool   `json:"logged,omitempty"`
+	Certified string `json:"certified,omitempty"`
 
 	// Session is the login's own only if it began between these times, by CLOCK_MONOTONIC. IDs are used
 	// again, and the logins of an sshd that somebody has started by hand stay in that person's session.
@@ -35,7 +38,7 @@ func (k knownLogin) hasOpened(one systemd.Session) bool {
 	if one.Unscoped {
 		return one.From.IsValid() && k.From == one.From && k.Earliest <= one.Began
 	}
-	return k.Session == one.ID && k.Earliest <= one.Began && one.Began <= k.Latest+systemd.ScopeDelay
+	return k.Session == one.ID && k.Earliest <= one.Began && one.Began <= k.Latest
 }
 
 // mayHaveProcesses reports whether processes can be traced to the login after its connection has ended.
@@ -82,11 +85,17 @@ func (s *Sessions) recordOpenLogins(ctx context.Context) bool {
 func (s *Sessions) recordLogin(l *login) {
 	k, _ := s.record.findLogin(l.name())
 	k.Keys, k.Method = l.id.keys, l.id.method
+	if l.logged != nil && l.logged.Key != "" {
+		if k.Logged = true; l.logged.Certified {
+			k.Certified = l.logged.Key
+		}
+	}
 	if k.Session == "" && s.cfg.Logind != nil && l.passed() {
 		k.Session, k.Latest = systemd.FindSessionID(s.proc, l.first().PID), systemd.ReadMonotonic()
 		k.Earliest = k.Latest - (processes.SinceBoot() - l.began()) - startSlack
 		k.From = l.conn.Remote
 	}
+	l.known = k
 	s.record.setLogin(l.name(), k)
 }
 
@@ -100,7 +109,9 @@ func (r *record) findLogin(name string) (knownLogin, bool) {
 func (r *record) setLogin(name string, k knownLogin) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if old, ok := r.data.Logins[name]; !ok || old.Session != k.Session || old.From != k.From || !slices.Equal(old.Keys, k.Keys) {
+	old, ok := r.data.Logins[name]
+	isSame := ok && old.Session == k.Session && old.From == k.From && old.Logged == k.Logged && slices.Equal(old.Keys, k.Keys)
+	if !isSame {
 		r.data.Logins[name], r.unsaved = k, true
 	}
 }

@@ -166,7 +166,7 @@ func (s *Sessions) lookUpOpener(ctx context.Context, d SSHD, one systemd.Session
 	if !ok || err != nil {
 		return k, false, err
 	}
-	k = knownLogin{Method: e.Method, Session: one.ID, From: e.From, Earliest: one.Began - startSlack, Latest: one.Began}
+	k = knownLogin{Method: e.Method, Session: one.ID, From: e.From, Earliest: one.Began - startSlack, Latest: one.Began + systemd.ScopeDelay}
 	if k.Partial = d.SeveralMethods || e.Method == "publickey" && e.Key == ""; e.Key != "" {
 		k.Keys = []string{e.Key}
 	}
