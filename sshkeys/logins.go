@@ -15,8 +15,8 @@ func (c Config) DemandsSeveralMethods() bool {
 
 // IsQuiet reports whether sshd's LogLevel is too low for it to log who logs in.
 func (c Config) IsQuiet() bool {
-	switch strings.ToUpper(c.one("LogLevel")) {
-	case "QUIET", "SILENT", "FATAL", "ERROR":
+	switch strings.ToLower(c.one("LogLevel")) {
+	case "quiet", "silent", "fatal", "error":
 		return true
 	}
 	return false
