@@ -65,9 +65,12 @@ func (s *Server) ListKeyFilesOf(ctx context.Context, a sshkeys.Account, groups [
 
 var errNotTold = errors.New("an sshd does not tell its configuration")
 
+// askForKeyFiles uses the settings that were read last, so that a failing sshd is not run for each account.
 func (s *Server) askForKeyFiles(ctx context.Context, a sshkeys.Account, groups []string) (files []string, err error) {
-	set, err := s.Settings(ctx)
-	if err != nil || !set.Told() {
+	s.mu.Lock()
+	set := s.found
+	s.mu.Unlock()
+	if set == nil || !set.Told() {
 		return nil, errNotTold
 	}
 	ends := []netip.AddrPort{netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), set.Port)}

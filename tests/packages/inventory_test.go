@@ -44,7 +44,7 @@ func TestG4NoneIsProved(t *testing.T) {
 			s := site{m, t, fmt.Sprint("leaver", i)}
 			s.addPerson()
 			c.run(s)
-			s.want(0, "gnt-cluster admin remove $p && pgrep -fx 'sleep 7000'", "Remaining access of "+s.person+": none")
+			s.want(0, "gnt-cluster admin remove $p && pgrep -fx 'sleep 7000'", "Remaining access of "+s.person+": none\n")
 		})
 	}
 	site{m, t, ""}.want(0, "noded leave --yes-do-it", "sessions of root go on", ": alice")
