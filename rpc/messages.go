@@ -334,6 +334,8 @@ type NodeState struct {
 	// ProbesOwnSSHD says that the node knows ProbeRequest.OwnSSHD and SSHProbeRequest.OwnKeysOnly.
 	ProbesOwnSSHD bool `json:"probes_own_sshd,omitempty"`
 
+	SSHAccount string `json:"ssh_account,omitempty"` // the account that the cluster's keys open; absent: not known
+
 	Readiness readiness.Node `json:"readiness,omitzero"`
 }
 

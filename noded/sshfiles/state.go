@@ -23,6 +23,9 @@ var farFuture = time.Date(9989, 1, 1, 0, 0, 0, 0, time.UTC)
 func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if account, err := f.cfg.SSHD.Account(); err == nil && sshd.Managed(v) {
+		out.SSHAccount = account.Name
+	}
 	if f.keys.problem != nil {
 		out.AddBlockFaults(fault.Fault{Code: fault.KeyFile, Text: f.keys.problem.Error()})
 	}
