@@ -90,7 +90,7 @@ func (w *world) reloadDocker(t *testing.T) {
 	w.server.Must(t, "systemctl restart docker")
 	defer w.startVisitors(t)()
 	w.wantExit(t, 0, "gnt-cluster grants renew docker")
-	wantWords(t, w.wantExit(t, 3, renew), "docker.service", "reads ca.pem when it starts")
+	wantWords(t, w.wantExit(t, 3, renew), "docker.service", "checks its clients against an earlier ca.pem")
 	for _, command := range []string{"gnt-cluster grants status", "gnt-cluster verify"} {
 		wantWords(t, w.wantExit(t, 1, command), "presents an earlier certificate", "not done so for its reload")
 	}

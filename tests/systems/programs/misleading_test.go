@@ -261,6 +261,7 @@ func (w *world) returnGrant(t *testing.T) {
 	} {
 		w.awaitConfirmed(t, vsftpd.grant)
 		w.wantExit(t, 0, command)
+		w.master.Await(t, formatRowQuery(vsftpd.grant)+" | grep ^problem")
 		w.wantDoubted(t, vsftpd.grant, vsftpd.named)
 		w.restartDaemon(t, vsftpd)
 	}
