@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
 	"rolekey/tests/machines"
 )
 
@@ -25,7 +24,7 @@ func TestG4NoneIsProved(t *testing.T) {
 		name string
 		run  func(site)
 	}{
-		{"ordinary machine", site.removeAmongColleagues},
+		{"ordinary machine", func(s site) { s.removeAmongColleagues(rounds{removals: 3, paused: 1}) }},
 		{"unix socket", site.useUnixSocket},
 		{"second sshd", site.useSecondSSHD},
 		{"configuration not reloaded", site.useEarlierConfiguration},
@@ -50,23 +49,25 @@ func TestG4NoneIsProved(t *testing.T) {
 	site{m, t, ""}.want(0, "noded leave --yes-do-it", "sessions of root go on", ": alice")
 }
 
-// TestG4NoneIsProvedOnDebian12, whose sshd has other processes and no unix socket.
-func TestG4NoneIsProvedOnDebian12(t *testing.T) {
-	suite.Require(t, suite.Systems)
-	t.Parallel()
-	s := site{startSite(t, machines.Debian12), t, "leaver"}
-	s.addPerson()
-	s.removeAmongColleagues()
+func startSite(t *testing.T, system machines.System) *machines.Machine {
+	m, _ := startSiteWith(t, system)
+	return m
 }
 
-func startSite(t *testing.T, system machines.System) *machines.Machine {
+// startSiteWith returns the master, and the other candidates.
+func startSiteWith(t *testing.T, system machines.System, others ...string) (*machines.Machine, []*machines.Machine) {
 	deb := machines.Deb(t)
-	m := system.With("cron", "dbus-user-session", "sudo", "tmux").Start(t, "node1").Machines[0]
+	all := system.With("cron", "dbus-user-session", "sudo", "tmux").Start(t, append([]string{"node1"}, others...)...).Machines
+	m := all[0]
 	m.Install(t, deb)
 	m.Must(t, "rolekey cluster init cluster.example.com --no-recovery-key")
+	for _, other := range all[1:] {
+		other.Install(t, deb)
+		other.Must(t, "noded join -", m.Must(t, "rolekey node add "+other.Name+".example.com"))
+	}
 	site{m, t, "alice"}.addPerson()
 	m.Must(t, sshAs("alice")+"-f sleep 7000 >/dev/null 2>&1")
-	return m
+	return m, all[1:]
 }
 
 func (s site) addPerson() {
@@ -75,17 +76,28 @@ func (s site) addPerson() {
 
 // shell defines what the commands use. configure replaces sshd's own drop-in, and restarts it.
 // accepts needs no session, which noded ends if it begins just after the removal.
+// follower prints the PID of the journalctl from which noded reads logins.
 const shell = `exec 2>&1
 ssh="ssh -o BatchMode=yes -o IdentitiesOnly=yes -o StrictHostKeyChecking=no -o LogLevel=ERROR -i $p"
 configure() { printf '%s\n' "$@" >/etc/ssh/sshd_config.d/10-site.conf && systemctl reset-failed ssh && systemctl restart ssh; }
 accepts() { $ssh -v "$@" true 2>&1 | grep '^Authenticated to'; }
+mainpid() { systemctl show -P MainPID $1; }
+follower() { pgrep -P $(mainpid rolekey-noded) -f 'journalctl.*--follow'; }
 dismiss() { $(gnt-cluster remaining | grep -o "gnt-cluster remaining dismiss $1.*" | tail -n 1); }
 `
+
+func (s site) formatScript(command string) string { return "p=" + s.person + "\n" + shell + command }
+
+// await repeats a command until it succeeds.
+func (s site) await(command string) {
+	s.t.Helper()
+	s.Await(s.t, s.formatScript(command))
+}
 
 // want runs a command, which must end with the code and say all of the texts.
 func (s site) want(code int, command string, texts ...string) {
 	s.t.Helper()
-	r, err := s.Run(s.t.Context(), "p="+s.person+"\n"+shell+command)
+	r, err := s.Run(s.t.Context(), s.formatScript(command))
 	if err != nil || r.Code != code {
 		s.t.Fatalf("%s\nexit code %d, want %d (%v)\n%s", command, r.Code, code, err, r.Stdout)
 	}
@@ -94,41 +106,6 @@ func (s site) want(code int, command string, texts ...string) {
 			s.t.Errorf("%s\ndoes not say %q:\n%s", command, text, r.Stdout)
 		}
 	}
-}
-
-// container runs an sshd with files of its own, in the machine's network. It accepts the key in $1.
-const container = `set -e; mkdir -p /srv/box; mount -t tmpfs -o mode=755 tmpfs /srv/box; cd /srv/box
-mkdir -p usr dev proc tmp run/sshd; cp -a /etc /bin /lib* .; mount --rbind /usr usr; mount --rbind /dev dev
-install -D -m 600 "$1" root/.ssh/authorized_keys
-exec chroot . /usr/sbin/sshd -D -f /dev/null -p 2200
-`
-
-// removeAmongColleagues: alice logs in and out all the time and has left a job, a scanner is connected,
-// and a user imitates sshd. root has a console login and a job of cron, and the person is logged in to a
-// container. sshd blocks the address of the idle connections after two minutes.
-// make test-systems removes a hundred times.
-func (s site) removeAmongColleagues() {
-	s.want(0, sshAs("alice")+`'nohup sleep 7001 >/dev/null 2>&1 &'
-systemd-run -qu colleague -d sh -c 'while :; do `+sshAs("alice")+`sleep 0.1; done'
-systemd-run -qu scanner bash -c 'exec sleep 7002 3<>/dev/tcp/192.0.2.11/22'
-systemd-run -qu imitator --uid nobody bash -c 'exec -a "sshd-session: root@pts/9" cat </dev/tcp/192.0.2.11/22'`)
-	defer s.want(0, "systemctl stop 'colleague*' 'scanner*' 'imitator*' 'box*'")
-	s.Write(s.t, "box", container, 0o600)
-	s.want(0, `systemd-run -qu box unshare -mpf bash /root/box /root/$p.pub &&
-systemd-run -qu console -p PAMName=login -p User=root sleep 7010 &&
-echo '@reboot root sleep 7011' >/etc/cron.d/job && rm -f /run/crond.reboot && systemctl restart cron`)
-	s.Await(s.t, `grep session- /proc/$(systemctl show -P MainPID console)/cgroup && pgrep -fx 'sleep 7011' && ss -Hltn sport 2200 | grep .`)
-	s.want(0, "$ssh -p 2200 -M -S box.sock -N -f 127.0.0.1 >/dev/null 2>&1")
-	removals := 3
-	if suite.Includes(suite.Systems) {
-		removals = 100
-	}
-	for range removals {
-		s.want(0, "gnt-cluster admin add $p --ssh-key $p.pub && $ssh -N -f 127.0.0.1 >/dev/null 2>&1")
-		s.want(0, "gnt-cluster admin remove $p", "1 of 1 nodes: key removed, sshd refuses it, 1 session ended", ": none")
-	}
-	s.want(1, `journalctl -u rolekey-noded | grep '"told_by":"doubtful"'`)
-	s.want(0, "ssh -S box.sock -o ProxyCommand=false x true && noded check", "sshd listens at 0.0.0.0:22", ": alice")
 }
 
 func (s site) useUnixSocket() {
