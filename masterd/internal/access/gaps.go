@@ -167,7 +167,7 @@ func (p *prover) noteGaps(m *member) {
 	if p.former.certificate == nil { // the other checks are about keys that Rolekey gave it
 		return
 	}
-	p.unchecked.noteSearch(m, r, r.lacksAnswer(func(key string) bool { return slices.Contains(p.Proof.keys, key) }))
+	p.unchecked.noteSearch(m, r, r.lacksAnswer(p.hasKey))
 	note(gapSharedKey, slices.ContainsFunc(r.Logins.Leftovers, p.mayBeOwnLeftover))
 	note(gapUnknownOwner, slices.ContainsFunc(r.Logins.Unknown, func(l rpc.Leftover) bool {
 		mayHaveUsed := func(k *state.RevokedKey) bool { return !r.refusedSessions[l.Session].Covers(k) }

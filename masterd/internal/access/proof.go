@@ -48,9 +48,9 @@ func (p Proof) IsHeld(e remaining.Entry) bool {
 	return isOwn || e.Holder == remaining.SharedSSHKey && p.hadSharing || e.Reason != remaining.KnownSharedKey && p.hasAnyKey(e.Keys)
 }
 
-func (p Proof) hasAnyKey(keys []string) bool {
-	return slices.ContainsFunc(keys, func(key string) bool { return slices.Contains(p.keys, key) })
-}
+func (p Proof) hasKey(key string) bool { return slices.Contains(p.keys, key) }
+
+func (p Proof) hasAnyKey(keys []string) bool { return slices.ContainsFunc(keys, p.hasKey) }
 
 // OpensRoot reports whether an entry says that a revoked SSH key of the node is known to open root's
 // account on a node that is online.
@@ -136,7 +136,7 @@ func (p *prover) findReport(m *member) *Report {
 }
 
 // countNode adds a node to the receipt. Nodes' lines have from=, so sshd refuses every probe. That a
-// node refuses a key therefore rests on the files that sshd reads, and only an acceptance counts.
+// node refuses a key therefore rests on the files that sshd reads, and on an answer that is no acceptance.
 func (p *prover) countNode(m *member) {
 	p.others++
 	if p.former.certificate == nil || !m.hasEnforced(p.former.certificate) {
@@ -153,7 +153,7 @@ func (p *prover) countNode(m *member) {
 	mayLogIn := func(f exposure) bool {
 		return f.credential == remaining.SSHKey && f.reason != remaining.OtherAccount && slices.Contains(p.revoked, f.record)
 	}
-	if len(r.RootKeys.Problems) == 0 && !slices.ContainsFunc(m.exposures, mayLogIn) {
+	if len(r.RootKeys.Problems) == 0 && !r.lacksAnswer(p.hasKey) && !slices.ContainsFunc(m.exposures, mayLogIn) {
 		p.refuseKey++
 	}
 }

@@ -116,7 +116,7 @@ func TestG4ProofOfDemotion(t *testing.T) {
 		},
 		"a silent sshd": {
 			onNode4(func(r *rpc.AccessReport, _ cluster.SSHKey) { r.Search.Offers[0].Refused = false }),
-			all, unchecked + "an sshd or account that was not searched (node4)", false,
+			allButOne, unchecked + "an sshd or account that was not searched (node4)", false,
 		},
 		"an unreadable file": {
 			onNode4(func(r *rpc.AccessReport, _ cluster.SSHKey) { r.RootKeys.Problems = []string{"I/O error"} }),
