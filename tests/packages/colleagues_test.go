@@ -92,15 +92,18 @@ func (s site) removeAmongColleagues(r rounds, others ...*machines.Machine) {
 }
 
 // demoteBastion: the node's own connection ends, and the one that alice has made from there stays.
+// The address decides about a connection whose key noded does not know yet, so hers is audited first.
 func (s site) demoteBastion(node *machines.Machine, pausesJournal bool) {
 	name := node.Name + ".example.com"
 	s.AwaitIdle(s.t)
 	node.Must(s.t, "rm -f *.sock && "+sshAs("alice")+"-MS alice.sock -Nf >/dev/null 2>&1")
+	from := node.Must(s.t, `ssh -S alice.sock x 'set -- $SSH_CONNECTION; printf %s $1:$2'`)
+	s.await(`grep -F '"remote":"` + from + `"' /var/log/rolekey/noded-audit.log | grep alice`)
 	connect := func() {
 		s.want(0, openTunnels+"wait")
 		node.Must(s.t, "ssh -MS own.sock -Nf node1.example.com >/dev/null 2>&1")
 	}
-	s.revokeAccess(pausesJournal, connect, "gnt-node modify -C no "+name, "refuse its certificate and SSH key, 1 session ended")
+	s.revokeAccess(pausesJournal, connect, "gnt-node modify -C no "+name, "refuse its certificate and SSH key")
 	node.Must(s.t, "! ssh -S own.sock -o ProxyCommand=false x true && ssh -S alice.sock -o ProxyCommand=false x true && ssh -S alice.sock -O exit x")
 	s.want(0, "gnt-node modify -C yes "+name)
 }

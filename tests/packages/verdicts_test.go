@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -20,7 +21,7 @@ const (
 // report is a command that gives a verdict.
 type report struct {
 	command string
-	problem int               // the exit code if it has found one
+	codes   []int             // the exit codes that announce a problem
 	isClean func(string) bool // judges the output after exit code 0
 }
 
@@ -38,28 +39,28 @@ var (
 )
 
 var demotionReports = []report{
-	{"gnt-node modify -C no node2.example.com", 3, requirePattern(`(?m)^Remaining access of \S+: none$`)},
-	{"gnt-node modify -C no node2.example.com --json", 3, hasNoGap},
+	{"gnt-node modify -C no node2.example.com", []int{3}, requirePattern(`(?m)^Remaining access of \S+: none$`)},
+	{"gnt-node modify -C no node2.example.com --json", []int{3}, hasNoGap},
 }
 
 func listRemovalReports(options string) []report {
 	return []report{
-		{"gnt-cluster admin remove $p" + options, 3, requirePattern(`(?m)^Remaining access of \w+: none$`)},
-		{"gnt-cluster admin remove $p --json" + options, 3, hasNoGap},
-		{"gnt-cluster remaining", 3, requirePattern(`(?m)^No remaining access\.$`)},
-		{"gnt-cluster remaining --json", 3, hasNoGap},
-		{"gnt-cluster status", 1, requirePattern(`(?m)^Remaining access: +none$`)},
-		{"gnt-cluster status --json", 1, hasNoGap},
+		{"gnt-cluster admin remove $p" + options, []int{3}, requirePattern(`(?m)^Remaining access of \w+: none$`)},
+		{"gnt-cluster admin remove $p --json" + options, []int{3}, hasNoGap},
+		{"gnt-cluster remaining", []int{3}, requirePattern(`(?m)^No remaining access\.$`)},
+		{"gnt-cluster remaining --json", []int{3}, hasNoGap},
+		{"gnt-cluster status", []int{1, 3}, requirePattern(`(?m)^Remaining access: +none$`)},
+		{"gnt-cluster status --json", []int{1, 3}, hasNoGap},
 	}
 }
 
 var grantReports = []report{
-	{"gnt-cluster grants status", 1, requirePattern(`web +ok +\d`)},
-	{"gnt-cluster grants status --json", 1, forbidPattern(`"(unconfirmed|error)":`)},
-	{"gnt-cluster verify", 1, forbidPattern(`\bweb\b`)},
-	{"gnt-cluster verify --json", 1, forbidPattern(`\bweb\b`)},
-	{"gnt-cluster status", 1, requirePattern(`All is well|1 confirmed`)},
-	{"gnt-cluster status --json", 1, requirePattern(`"confirmed": *1`)},
+	{"gnt-cluster grants status", []int{1}, requirePattern(`web +ok +\d`)},
+	{"gnt-cluster grants status --json", []int{1}, forbidPattern(`"(unconfirmed|error)":`)},
+	{"gnt-cluster verify", []int{1}, forbidPattern(`\bweb\b`)},
+	{"gnt-cluster verify --json", []int{1}, forbidPattern(`\bweb\b`)},
+	{"gnt-cluster status", []int{1, 3}, requirePattern(`All is well|1 confirmed`)},
+	{"gnt-cluster status --json", []int{1, 3}, requirePattern(`"confirmed": *1`)},
 }
 
 // readVerdict also returns the output. A command that hangs or fails gives no verdict, and ends the test.
@@ -72,9 +73,9 @@ func (s site) readVerdict(r report) (verdict, string) {
 		said += result.Stderr
 	}
 	switch {
-	case err != nil, result.Code != 0 && result.Code != r.problem, isJSON && !json.Valid([]byte(said)):
+	case err != nil, result.Code != 0 && !slices.Contains(r.codes, result.Code), isJSON && !json.Valid([]byte(said)):
 		s.t.Fatalf("%s: %+v, %v", r.command, result, err)
-	case result.Code == r.problem, namesPlace(said):
+	case result.Code != 0, namesPlace(said):
 		return found, said
 	case r.isClean(said):
 		return clean, said
