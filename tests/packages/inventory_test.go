@@ -24,7 +24,7 @@ func TestG4NoneIsProved(t *testing.T) {
 		name string
 		run  func(site)
 	}{
-		{"ordinary machine", func(s site) { s.removeAmongColleagues(rounds{removals: 3, paused: 1}) }},
+		{"ordinary machine", func(s site) { s.removeAmongColleagues(rounds{removals: 3}) }},
 		{"unix socket", site.useUnixSocket},
 		{"second sshd", site.useSecondSSHD},
 		{"configuration not reloaded", site.useEarlierConfiguration},
