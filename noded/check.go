@@ -86,6 +86,7 @@ func (m *member) describeNode(ctx context.Context, v *candmap.View) *machinechec
 		_, _ = m.sshd.CurrentFor(ctx, v, m.id.Node) // the checks report an error
 		subject.SSH = m.describeSSH(m.id.Addresses[0])
 		subject.SSH.People = sshd.ListPeopleOn(v.Map.Map, m.id.Node, m.cfg.now())
+		subject.SSH.ListLinkedBlocks = m.ssh.ListLinkedBlocks
 		subject.SSH.NoReach = sshd.ForbidsReach(v)
 		subject.SSH.AsksNoded, _ = m.command.State()
 	}
@@ -130,6 +131,9 @@ func (d *Daemon) readCheckedStatus(ctx context.Context) (s rpc.LocalStatusReply,
 	}
 	if err := m.checkKeyFiles(ctx); err != nil {
 		found = append(found, describeError("cannot-write", err.Error(), finding.RunOnNode("", "noded check").WithCondition("for the remedy")))
+		s.Problem = strings.Join(formatProblems(found), "; also, ")
+	} else if faults := m.sshd.ListAccountFaults(); len(faults) > 0 && sshd.Managed(m.view()) {
+		found = append(found, describeErrors("node-problem", faults.JoinTexts())...)
 		s.Problem = strings.Join(formatProblems(found), "; also, ")
 	}
 	return s, found, nil

@@ -75,7 +75,8 @@ type SSHConfig struct {
 	// home directory of "ssh.user".
 	KnownHosts string `toml:"known_hosts"`
 	// The account whose SSH files noded maintains. The default is root, or the daemon's own user if it does
-	// not run as root, as in a test cluster.
+	// not run as root, as in a test cluster. If the setting is deleted or names no existing account, a node
+	// keeps the account that last worked; to return to root, set "root".
 	User string `toml:"user"`
 	// The home directory of the account in "ssh.user", if it differs from the one in the user database.
 	Home string `toml:"home"`

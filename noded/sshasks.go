@@ -97,7 +97,7 @@ func (m *member) asked() (asks bool, problems fault.List) {
 		problems = append(problems, f)
 	}
 	if v := m.keeper.View(); v.Map != nil && len(v.Map.ListPeopleOn(m.id.Node)) > 0 {
-		if _, err := m.command.Tells(); err != nil {
+		if _, err := m.command.Tells(); err != nil && !fault.HasCode(err, fault.JournalOnly) {
 			problems = append(problems, fault.Fault{Code: fault.SSHDSetup, Text: "the sessions of people who lose their access cannot be recognised: " + err.Error()})
 		}
 	}
@@ -141,6 +141,9 @@ func (m *member) stateOfAsking(v *candmap.View, s *rpc.NodeState) {
 	var problems fault.List
 	s.SSHCommand, problems = m.asked()
 	s.AddBlockFaults(problems...)
+	if _, err := m.command.Tells(); fault.HasCode(err, fault.JournalOnly) {
+		s.SSHNotes = append(s.SSHNotes, err.Error())
+	}
 	if !s.SSHCommand || v.Map == nil || !m.trusts(v) {
 		return
 	}

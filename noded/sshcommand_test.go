@@ -186,6 +186,19 @@ func TestAnswersAreForOneAccountAndKey(t *testing.T) {
 	}
 }
 
+// TestForeignCommandAppears: the drop-in gives way to a command that sshd gets later, as by its options.
+func TestForeignCommandAppears(t *testing.T) {
+	t.Parallel()
+	w, h, f := foundedWithSSHD(t)
+	f.switchTo(w, cluster.AuthorizeCommand)
+	f.set("foreign", "authorizedkeyscommand /opt/keys %u\n")
+	h.d.sshd.Forget()
+	h.member().upkeep.Recheck()
+	w.authorizeBy(cluster.AuthorizeCommand)
+	w.mustPush(h.member().id.Node)
+	eventually(t, "the keys are in the file", func() bool { return f.follows(cluster.AuthorizeFile) == nil })
+}
+
 // TestForeignSettingsStay: authorized_keys stays in use, and it is told why.
 func TestForeignSettingsStay(t *testing.T) {
 	t.Parallel()

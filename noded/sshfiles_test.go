@@ -65,8 +65,12 @@ func TestG4SeveralFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.d.Reload()
+	if p := h.push(w); len(p) != 0 || exists(a) || !h.hasBlock(b) {
+		t.Errorf("the link is gone: %q, b is\n%s", p, h.read(b))
+	}
+	h.answers("authorizedkeysfile .ssh/a\n" + noListener)
 	if p := h.push(w); len(p) != 0 || !h.hasBlock(a) || h.read(b) != "# mine" {
-		t.Errorf("a is fit: %q, a is\n%s\nb is\n%s", p, h.read(a), h.read(b))
+		t.Errorf("sshd reads only a: %q, a is\n%s\nb is\n%s", p, h.read(a), h.read(b))
 	}
 
 	// sshd may not have read its new configuration: both files follow.

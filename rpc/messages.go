@@ -334,7 +334,9 @@ type NodeState struct {
 	// ProbesOwnSSHD says that the node knows ProbeRequest.OwnSSHD and SSHProbeRequest.OwnKeysOnly.
 	ProbesOwnSSHD bool `json:"probes_own_sshd,omitempty"`
 
-	SSHAccount string `json:"ssh_account,omitempty"` // the account that the cluster's keys open; absent: not known
+	SSHAccount      string   `json:"ssh_account,omitempty"`       // the account that the cluster's keys open; absent: not known
+	SSHOtherAccount bool     `json:"ssh_other_account,omitempty"` // it is not the account as which noded runs
+	SSHNotes        []string `json:"ssh_notes,omitempty"`         // what is unusual about sshd, and no fault
 
 	Readiness readiness.Node `json:"readiness,omitzero"`
 }

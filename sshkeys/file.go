@@ -226,12 +226,16 @@ func (f File) checkFolders() error {
 
 // write replaces the file, unless it changed since it was read.
 func (f File) write(old state, data []byte, kind fileKind) error {
+	o := f.options(old)
 	if old.info == nil {
-		if err := f.makeFolders(); err != nil {
+		makeFolders := f.makeFolders
+		if kind == authorizedKeys && f.isKeptByRoot() {
+			o.Mode, o.UID, o.GID, makeFolders = 0o644, 0, 0, f.makePublicFolder
+		}
+		if err := makeFolders(); err != nil {
 			return err
 		}
 	}
-	o := f.options(old)
 	o.Sync = kind == authorizedKeys
 	watch := f.watchWriters(old)
 	defer watch.end()
@@ -259,6 +263,27 @@ func (f File) options(old state) atomicfile.Options {
 		o.UID, o.GID = f.Account.UID, f.Account.GID
 	}
 	return o
+}
+
+// isKeptByRoot reports whether root writes the file for another account, outside its home. Root's
+// own file is not made readable: sshd would accept its keys for every account for which it is listed.
+func (f File) isKeptByRoot() bool {
+	_, below := f.folders()
+	return !below && os.Geteuid() == 0 && f.Account.UID != 0
+}
+
+// makePublicFolder makes the folder of a file outside the home, so that every account can enter it.
+func (f File) makePublicFolder() error {
+	dir := filepath.Dir(f.Path)
+	err := f.on().Mkdir(dir, 0o755)
+	if err == nil {
+		selinux.LabelNew(dir)
+		err = errors.Join(os.Chmod(dir, 0o755), atomicfile.SyncDirOn(f.on(), filepath.Dir(dir))) // whatever the umask says
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("make directory for %s: %w", f.Path, err)
+	}
+	return nil
 }
 
 func (f File) makeFolders() error {

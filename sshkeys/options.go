@@ -23,10 +23,10 @@ type Options struct {
 	MinRSABits int
 }
 
-// OptionsFor returns the options that an sshd of version v understands. For an
-// unknown version they are the ones that every version understands.
+// OptionsFor returns the options that an sshd of version v understands. An unknown
+// version gets the expiry in the form that every version since 7.7 understands.
 func OptionsFor(v Version) Options {
-	return Options{ExpiryZ: v.AtLeast(9, 1), NoExpiry: !v.AtLeast(7, 7)}
+	return Options{ExpiryZ: v.AtLeast(9, 1), NoExpiry: v != Version{} && !v.AtLeast(7, 7)}
 }
 
 // ExplainUnknown returns why an sshd of this version refuses a line with these options, or "".

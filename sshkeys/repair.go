@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -14,10 +15,11 @@ import (
 // repair changes what StrictModes refuses: a file or folder that belongs to neither
 // root nor the account, or that others may write. It changes only the file and the
 // folders below home, and only reports home and folders elsewhere. It also reports
-// what it could not repair, and goes on.
+// what it could not repair, and goes on. It changes nothing in another account's folder.
 func (f File) repair(r *Report, old *state) {
 	dirs, below := f.folders()
-	if below {
+	isForeign := slices.ContainsFunc(f.others(), f.belongsToOther)
+	if below && !isForeign {
 		for _, dir := range dirs {
 			f.repairOne(r, dir, 0o700, unix.O_DIRECTORY)
 		}
@@ -25,7 +27,7 @@ func (f File) repair(r *Report, old *state) {
 	for _, dir := range f.others() {
 		f.inspect(r, dir)
 	}
-	if old.info == nil {
+	if old.info == nil || isForeign {
 		return
 	}
 	f.repairOne(r, f.Path, 0o600, unix.O_NONBLOCK)
@@ -33,6 +35,16 @@ func (f File) repair(r *Report, old *state) {
 	if info, err := f.on().Lstat(f.Path); err == nil {
 		old.info = info
 	}
+}
+
+// belongsToOther reports whether a path belongs to neither root nor the account.
+func (f File) belongsToOther(path string) bool {
+	info, err := os.Stat(path)
+	if err != nil {
+		return false
+	}
+	uid, _ := owner(info)
+	return uid != 0 && uid != f.Account.UID
 }
 
 // others returns the folders that StrictModes checks and that repair must not
@@ -126,6 +138,8 @@ func (f File) repairOne(r *Report, path string, mode os.FileMode, flag int) {
 	}
 	if uid, _ := owner(info); uid != 0 && uid != f.Account.UID {
 		err = h.Chown(f.Account.UID, f.Account.GID)
+	} else if uid != f.Account.UID { // the account must still read what is root's
+		mode = info.Mode().Perm() &^ 0o022
 	}
 	if err = errors.Join(err, h.Chmod(mode)); err != nil {
 		r.Unsafe = append(r.Unsafe, fmt.Sprintf("%s: %s: %v", path, c, err))

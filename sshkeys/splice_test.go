@@ -113,7 +113,7 @@ func TestBlockOptions(t *testing.T) {
 		{Version{9, 0}, `from="192.0.2.1",expiry-time="20300102010405" ssh`},
 		{Version{7, 7}, `from="192.0.2.1",expiry-time="20300102010405" ssh`},
 		{Version{7, 6}, `from="192.0.2.1" ssh`},
-		{Version{}, `from="192.0.2.1" ssh`},
+		{Version{}, `from="192.0.2.1",expiry-time="20300102010405" ssh`},
 	} {
 		o := OptionsFor(c.v)
 		o.Location = local

@@ -17,6 +17,12 @@ import (
 // reportBlockProblems reports why a node's sshd does not honour the cluster's keys. It returns the
 // findings by their reason.
 func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*Finding {
+	for _, note := range a.SSHNotes {
+		c.reportNodeNotice(n, "has a note about sshd", note)
+	}
+	if a.SSHOtherAccount {
+		c.reportNodeNotice(n, "admits the cluster's keys to another account than root", a.SSHAccount)
+	}
 	known := map[string]*Finding{}
 	for _, p := range a.ListBlockFaults() {
 		f := c.reportNode(n, CodeNodeSSH, "%s", p.Text).groupUnder(describeBlockFault(p)).setCondition(health.SSHDRefuses)
@@ -25,6 +31,10 @@ func (c *check) reportBlockProblems(n *state.Node, a rpc.NodeState) map[string]*
 		}
 		if command := p.FormatKeyChange(); command != "" {
 			f.groupUnder("sshd refuses the type of the cluster's keys").setRemedies(RepairNone, finding.RunInCluster(command))
+		}
+		if p.Code == fault.UnusedAccount { // it explains no failed login
+			f.setRemedies(RepairNone, runOnNode(n.Name, "noded check").WithCondition("to see the remedy"))
+			continue
 		}
 		obstacle := fault.LoginRefused
 		if p.Code == fault.NoCommand {
@@ -40,6 +50,8 @@ func describeBlockFault(p fault.Fault) string {
 	switch {
 	case p.Code == fault.KeyFile:
 		return "noded cannot maintain root's authorized keys"
+	case p.Code == fault.UnusedAccount:
+		return "noded does not follow ssh.user in noded.toml"
 	case p.Setting != "":
 		return "sshd's setting " + p.Setting + " prevents logins of root"
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"rolekey/internal/finding/fault"
+	"rolekey/noded/internal/systemd"
 	"rolekey/sshkeys"
 )
 
@@ -54,8 +55,18 @@ func (c *Command) explainHiding(ctx context.Context, conf sshkeys.Config) error 
 		return errNoAuthInfo
 	case conf.At("ExposeAuthInfo") != "":
 		return fmt.Errorf("%w: change that to yes", cause)
+	case c.lacksInclude(ctx) && c.logsKeys(ctx, conf):
+		cause.Code = fault.JournalOnly
+		cause.Text = "noded identifies sessions by the journal alone, because this sshd has no Include; for a second source, put this line at the beginning of sshd_config: ExposeAuthInfo yes"
+		return cause
 	case c.lacksInclude(ctx) || c.includes(path):
 		return fmt.Errorf("%w: put this line at the beginning of sshd_config: ExposeAuthInfo yes", cause)
 	}
 	return fmt.Errorf("%w, and %w", cause, c.explainUnread(ctx, path))
+}
+
+// logsKeys reports whether the journal has the key of each login. Of several methods it has only the last.
+func (c *Command) logsKeys(ctx context.Context, conf sshkeys.Config) bool {
+	host := systemd.Open(c.cfg.Paths)
+	return host != nil && !conf.IsQuiet() && !conf.DemandsSeveralMethods() && !c.cfg.SSHD.DemandsSeveralMethods() && host.HasJournal(ctx)
 }

@@ -95,6 +95,14 @@ func (c *Command) beginAttempt(ctx context.Context, v *candmap.View, node cluste
 	c.mu.Lock()
 	asks, installed := c.asks, c.installed
 	c.mu.Unlock()
+	if asks || installed { // sshd may have got a command by its options meanwhile
+		if err := c.checkForeign(ctx, set); errors.Is(err, errForeignCommand) {
+			if installed = false; asks {
+				c.returnToFile(err)
+				return nil
+			}
+		}
+	}
 	if !asks && !installed {
 		if c.postponeReload() {
 			c.noteUnderWay()
@@ -126,14 +134,19 @@ func (c *Command) conclude(ctx context.Context, t *trial) {
 		c.settle(err == nil, err == nil, err)
 	case !t.conclusive:
 		c.settle(t.asked, false, fmt.Errorf("cannot find out whether sshd asks noded: %w", t.err))
-	case t.asked: // first the keys return to authorized_keys; then the next attempt starts anew
-		c.settle(false, false, fmt.Errorf("the keys return to authorized_keys: %w", t.err))
-		c.Recheck()
+	case t.asked:
+		c.returnToFile(t.err)
 	default:
 		err := fmt.Errorf("authorized_keys stays in use: %w; systemctl reload rolekey-noded tries again", t.err)
 		c.settle(false, false, errors.Join(err, c.Withdraw(ctx)))
 		c.backOff()
 	}
+}
+
+// returnToFile has the keys written to authorized_keys first; then the next attempt starts anew.
+func (c *Command) returnToFile(why error) {
+	c.settle(false, false, fmt.Errorf("the keys return to authorized_keys: %w", why))
+	c.Recheck()
 }
 
 // backOff delays the next attempt, because each one reloads sshd twice.

@@ -1,6 +1,7 @@
 package sshcommand
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/internal/finding/fault"
 	"rolekey/internal/paths"
 	"rolekey/noded/sshd"
 	"rolekey/noded/sshdtest"
@@ -30,6 +32,26 @@ func TestHintsFitTheRelease(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), want[i]) {
 				t.Errorf("%s: %v, want %q", version, err, want[i])
 			}
+		}
+	}
+}
+
+// TestJournalSufficesWithoutInclude: only a journal that has the logins makes the error a note.
+func TestJournalSufficesWithoutInclude(t *testing.T) {
+	for _, c := range []struct {
+		journal, level string
+		isNote         bool
+	}{{"echo {}", "INFO", true}, {"echo {}", "QUIET", false}, {"true", "INFO", false}, {"false", "INFO", false}} {
+		at := paths.Layout{Root: t.TempDir()}
+		answer := []byte("exposeauthinfo no\nauthorizedkeysfile .ssh/a\nloglevel " + c.level + "\n")
+		if err := errors.Join(os.MkdirAll(at.In("/run/systemd/system"), 0o700), os.Mkdir(at.In("/bin"), 0o700), os.WriteFile(at.In("/answer"), answer, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		sshdtest.WriteScript(t, at.In("/bin/journalctl"), "#!/bin/sh\n"+c.journal)
+		sshdtest.Program(t, at.In("/sshd"), "OpenSSH_8.0p1", at.In("/answer"))
+		server := sshd.New(sshd.Config{Paths: at, Overrides: sshd.Overrides{SSHD: at.In("/sshd")}, Log: zap.NewNop()})
+		if err := New(Config{Paths: at, SSHD: server}).CheckAuthInfo(t.Context()); err == nil || fault.HasCode(err, fault.JournalOnly) != c.isNote {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

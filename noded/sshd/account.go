@@ -1,23 +1,65 @@
 package sshd
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
 	"os/user"
+	"path/filepath"
 	"strconv"
 	"strings"
 
+	"rolekey/internal/finding/fault"
 	"rolekey/sshkeys"
 )
 
-// Account returns the account whose SSH files the cluster manages: root, or the daemon's
-// own user if the daemon does not run as root.
+// Account returns the account whose SSH files the cluster manages: the one that noded.toml names if it
+// exists, or else the recorded one. The default is root, or the daemon's own user.
 func (s *Server) Account() (sshkeys.Account, error) {
-	u, err := s.user()
-	if err != nil {
-		return sshkeys.Account{}, err
+	a, _, err := s.chooseAccount()
+	return a, err
+}
+
+// ListAccountFaults says why the account is not the one that noded.toml means.
+func (s *Server) ListAccountFaults() fault.List {
+	if _, why, _ := s.chooseAccount(); why != "" {
+		return fault.MakeList(fault.UnusedAccount, why)
 	}
+	return nil
+}
+
+// chooseAccount also says why it does not follow noded.toml.
+func (s *Server) chooseAccount() (a sshkeys.Account, why string, err error) {
+	name, kept := s.cfg.Overrides.User, sshkeys.Account(s.recallRecord().Account)
+	u, err := lookUpUser(name)
+	_, isUnknown := errors.AsType[user.UnknownUserError](err)
+	if onlySSHDKnows := isUnknown && s.cfg.Paths.Root != "" && cmp.Or(kept.Name, name) == name; onlySSHDKnows { // a development cluster
+		u, err = &user.User{Username: name, Uid: strconv.Itoa(os.Geteuid()), Gid: strconv.Itoa(os.Getegid())}, nil
+	}
+	switch {
+	case err != nil && (kept.Name == "" || kept.Name == name):
+		why = fmt.Sprintf("noded cannot find the account for the cluster's keys (%v): create it, or correct user in [ssh] of noded.toml and restart noded", err)
+		if kept.Name == "" {
+			return a, why, errors.New(why)
+		}
+	case err != nil:
+		why = fmt.Sprintf("noded keeps the account %s, because it cannot find the one in noded.toml (%v): correct user in [ssh], and restart noded", kept.Name, err)
+	case name == "" && kept.Name != "" && kept.Name != u.Username:
+		why = fmt.Sprintf("noded keeps the account %s, although noded.toml names none: in [ssh], set user = %[1]q, or user = %q to return to %[2]s, and restart noded", kept.Name, u.Username)
+	default:
+		a, err = s.describeUser(u)
+		return a, "", err
+	}
+	if u, err := user.Lookup(kept.Name); err == nil {
+		if now, err := s.describeUser(u); err == nil {
+			kept.UID, kept.GID = now.UID, now.GID
+		}
+	}
+	return kept, why, nil
+}
+
+func (s *Server) describeUser(u *user.User) (sshkeys.Account, error) {
 	uid, err1 := strconv.Atoi(u.Uid)
 	gid, err2 := strconv.Atoi(u.Gid)
 	if err := errors.Join(err1, err2); err != nil {
@@ -34,22 +76,22 @@ func (s *Server) Account() (sshkeys.Account, error) {
 	return sshkeys.Account{Name: u.Username, UID: uid, GID: gid, Home: home}, nil
 }
 
-func (s *Server) user() (*user.User, error) {
-	name := s.cfg.Overrides.User
-	uid := strconv.Itoa(os.Geteuid())
-	u, err := user.LookupId(uid)
+// lookUpUser returns the daemon's own user for an empty name.
+func lookUpUser(name string) (*user.User, error) {
+	u, err := user.LookupId(strconv.Itoa(os.Geteuid()))
 	if name != "" && (err != nil || u.Username != name) {
-		u, err = user.Lookup(name)
+		return user.Lookup(name)
 	}
-	var unknown user.UnknownUserError
-	if errors.As(err, &unknown) {
-		// Only sshd knows the name, as in development clusters.
-		return &user.User{Username: name, Uid: uid, Gid: strconv.Itoa(os.Getegid())}, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("look up user: %w", err)
-	}
-	return u, nil
+	return u, err
+}
+
+// listDefaultFiles returns the key files that sshd reads by default.
+func listDefaultFiles(a sshkeys.Account) []string {
+	return []string{filepath.Join(a.Home, ".ssh/authorized_keys"), filepath.Join(a.Home, ".ssh/authorized_keys2")}
+}
+
+func isInHome(a sshkeys.Account, path string) bool {
+	return a.Home != "" && strings.HasPrefix(path, filepath.Clean(a.Home)+"/")
 }
 
 // groupsOf returns the names of an account's groups.

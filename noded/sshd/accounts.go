@@ -61,8 +61,27 @@ func (s *Server) askAboutAccount(ctx context.Context, l sshkeys.Login, groups []
 // sampleAccounts returns some of the local accounts that fit, except root and own. The last is one
 // without a shell, which can still forward ports, and stands for the accounts of a directory service.
 func sampleAccounts(own sshkeys.Account, fits func(sshkeys.Account) bool) []sshkeys.Account {
-	text, _ := os.ReadFile("/etc/passwd") // then no account is known
 	var shells, others []sshkeys.Account
+	for _, a := range listLocalAccounts() {
+		switch {
+		case a.UID == 0 || a.UID == own.UID || !fits(a.Account):
+		case !slices.Contains([]string{"nologin", "false", "sync", "halt", "shutdown"}, filepath.Base(a.shell)):
+			shells = append(shells, a.Account)
+		case len(others) == 0 || a.Name == "nobody":
+			others = []sshkeys.Account{a.Account}
+		}
+	}
+	return append(shells[:min(len(shells), maxAccounts)], others...)
+}
+
+// localAccount is a line of /etc/passwd.
+type localAccount struct {
+	sshkeys.Account
+	shell string
+}
+
+func listLocalAccounts() (list []localAccount) {
+	text, _ := os.ReadFile("/etc/passwd") // then no account is known
 	for l := range strings.Lines(string(text)) {
 		field := strings.Split(strings.TrimSpace(l), ":")
 		if len(field) != 7 {
@@ -70,32 +89,41 @@ func sampleAccounts(own sshkeys.Account, fits func(sshkeys.Account) bool) []sshk
 		}
 		uid, errUID := strconv.Atoi(field[2])
 		gid, errGID := strconv.Atoi(field[3])
-		a := sshkeys.Account{Name: field[0], UID: uid, GID: gid, Home: field[5]}
-		switch {
-		case errUID != nil || errGID != nil || uid == 0 || uid == own.UID || !fits(a):
-		case !slices.Contains([]string{"nologin", "false", "sync", "halt", "shutdown"}, filepath.Base(field[6])):
-			shells = append(shells, a)
-		case len(others) == 0 || a.Name == "nobody":
-			others = []sshkeys.Account{a}
+		if errUID == nil && errGID == nil {
+			list = append(list, localAccount{sshkeys.Account{Name: field[0], UID: uid, GID: gid, Home: field[5]}, field[6]})
 		}
 	}
-	return append(shells[:min(len(shells), maxAccounts)], others...)
+	return list
 }
 
 // mayRead reports whether the modes let an account read a file. sshd opens key files with the rights
 // of the account that logs in.
 func mayRead(a sshkeys.Account, path string) bool {
-	const read, search = 4, 1
-	if !hasRight(a, path, read) { // first, because most accounts have no key file
-		return false
-	}
 	path, err := filepath.EvalSymlinks(path)
-	ok := err == nil
-	for ok && path != filepath.Dir(path) {
-		path = filepath.Dir(path)
-		ok = hasRight(a, path, search)
+	return err == nil && len(listDenying(a, path)) == 0
+}
+
+// ListUnreadable returns the paths that keep a key file's account from reading it: the file, and folders
+// above it. A missing file has none, and a path with an access control list is not judged.
+func ListUnreadable(f sshkeys.File) []string {
+	path, err := filepath.EvalSymlinks(f.Path)
+	if err != nil || f.Account.UID == 0 {
+		return nil
 	}
-	return ok
+	return slices.DeleteFunc(listDenying(f.Account, path), func(path string) bool {
+		size, err := syscall.Getxattr(path, "system.posix_acl_access", nil)
+		return err == nil && size > 0
+	})
+}
+
+func listDenying(a sshkeys.Account, path string) (list []string) {
+	const read, search = 4, 1
+	for right := uint32(read); path != filepath.Dir(path); path, right = filepath.Dir(path), search {
+		if !hasRight(a, path, right) {
+			list = append(list, path)
+		}
+	}
+	return list
 }
 
 func hasRight(a sshkeys.Account, path string, right uint32) bool {

@@ -6,10 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-
-	"rolekey/sshkeys"
 )
 
 // ConfigFile returns sshd_config.
@@ -38,7 +35,7 @@ func (s *Server) Files(set *Settings) []string {
 	return files
 }
 
-// optionsSeparator separates the files in a stamp from the options of the sshd that runs.
+// optionsSeparator separates the files in a stamp from sshd's options and the account.
 const optionsSeparator = "\x00"
 
 // newStamp returns a text that changes with sshd, its configuration and its host keys. The
@@ -63,19 +60,6 @@ func (s *Server) newStamp() string {
 			fmt.Fprintf(&b, "%s %d %d\n", path, info.Size(), info.ModTime().UnixNano())
 		}
 	}
-	return fmt.Sprint(b.String(), optionsSeparator, s.runningOptions())
-}
-
-// runningOptions returns the options on the command line of the sshd that runs. They are
-// known only if it has a pid file.
-func (s *Server) runningOptions() []string {
-	if s.options != nil || s.found == nil {
-		return s.options
-	}
-	if pid, ok := listener(s.found.PidFile()); ok {
-		if text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "cmdline")); err == nil {
-			return sshkeys.RunningOptions(string(text))
-		}
-	}
-	return nil
+	account, _ := s.Account() // ask returns the error
+	return fmt.Sprint(b.String(), optionsSeparator, s.runningOptions(), account)
 }

@@ -22,7 +22,9 @@ type Endpoint struct {
 	// Persistent says that one sshd sees all connections, so that it can block a client.
 	Persistent bool
 
-	command string // sshd's command line
+	command      string // sshd's command line
+	isIdle       bool   // it is the socket of the machine's standard listener, which does not run
+	isIncomplete bool   // command lacks a value
 }
 
 // listing is the result of the first ListEndpoints with a context of ShareEndpoints.
@@ -96,6 +98,7 @@ func describeProcess(pid int, command string) (list []Endpoint) {
 
 func describeSocket(unit systemd.SSHSocket, address string) Endpoint {
 	e := Endpoint{Name: address, Persistent: !unit.Accepts, command: unit.Command}
+	e.isIdle, e.isIncomplete = unit.IsStandard() && !unit.Accepts, unit.LacksValue
 	if e.Address, _ = netip.ParseAddrPort(address); strings.HasPrefix(address, "/") {
 		e.Path = address
 	}

@@ -44,7 +44,7 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 		return nil, err
 	}
 	if !set.conf.Answered() {
-		l.place(set.Account)
+		l.place(set.Account, s.recallRecord())
 		return l, nil
 	}
 	ends := s.peers.ends(set.conf, s.cfg.Addresses)
@@ -56,7 +56,7 @@ func (s *Server) judge(ctx context.Context, set *Settings) (*Logins, error) {
 		}
 		l.verdicts = append(l.verdicts, v)
 	}
-	l.place(set.Account)
+	l.place(set.Account, s.recallRecord())
 	return l, nil
 }
 

@@ -58,7 +58,7 @@ func (s *Server) ListKeyFilesOf(ctx context.Context, a sshkeys.Account, groups [
 		files, err = appendNew(files, found...), cmp.Or(err, askErr)
 	}
 	if err != nil {
-		files = appendNew(files, filepath.Join(a.Home, ".ssh/authorized_keys"), filepath.Join(a.Home, ".ssh/authorized_keys2"))
+		files = appendNew(files, listDefaultFiles(a)...)
 	}
 	return files, err
 }

@@ -25,6 +25,8 @@ type Logins struct {
 	unplaced []string   // the settings that have only patterns
 	lists    [][]string // the plain files that sshd reads for a login, in their order
 	unusable []string   // patterns, and paths of noded.toml with tokens: they are never targets
+	skipped  []string   // sshd reads them before a target
+	unread   string     // the file that noded.toml names, if sshd does not read it for the account
 	chosen   bool       // noded.toml names the first file of each list
 	lax      bool       // sshd runs with StrictModes no
 }
@@ -64,6 +66,7 @@ func (l *Logins) read(c sshkeys.Config, a sshkeys.Account, v sshkeys.Version, na
 	case chosen != "":
 		// sshd does not quote in its output, so a path with a space comes in pieces.
 		if err == nil && !c.ReadsFile(a, v, chosen) && !strings.Contains(chosen, " ") {
+			l.unread = chosen
 			l.ignore(fmt.Sprintf("sshd does not read %s, which noded.toml names, but %s", chosen, strings.Join(all, ", ")))
 		}
 		l.chosen = true
@@ -113,14 +116,22 @@ func (l *Logins) ignore(why string) {
 	}
 }
 
-// place chooses the targets: from each list the first file that sshd would accept. If there
-// is none it takes the first file, because the error of writing it then says why.
-func (l *Logins) place(a sshkeys.Account) {
-	file := func(path string) sshkeys.File { return sshkeys.File{Path: path, Account: a, Lax: l.lax} }
+// place chooses a target from each list.
+func (l *Logins) place(a sshkeys.Account, r record) {
+	file := func(path string) sshkeys.File {
+		mayBeForeign := path == l.unread && !isInHome(a, path) // then its owner must stay
+		return sshkeys.File{Path: path, Account: a, Lax: l.lax || mayBeForeign}
+	}
+	isFit := func(path string) bool { return file(path).Fit() == nil }
 	for _, list := range l.lists {
 		best := list[0]
-		if i := slices.IndexFunc(list, func(p string) bool { return file(p).Fit() == nil }); i >= 0 && !l.chosen {
-			best = list[i]
+		if !l.chosen {
+			best = r.chooseFile(list, isFit)
+		}
+		for _, path := range list[:slices.Index(list, best)] {
+			if awaitsFolder := !isPresent(path) && !isFit(path); !awaitsFolder {
+				l.skipped = appendNew(l.skipped, path)
+			}
 		}
 		if !HasPath(l.Targets, best) {
 			l.Targets = append(l.Targets, file(best))
@@ -131,6 +142,17 @@ func (l *Logins) place(a sshkeys.Account) {
 			l.Others = append(l.Others, file(path))
 		}
 	}
+}
+
+// ListNotes names the usable files that sshd reads before the one in which the cluster's keys stay.
+func (l *Logins) ListNotes() (notes []string) {
+	for _, f := range l.Others {
+		if slices.Contains(l.skipped, f.Path) && f.Fit() == nil {
+			notes = append(notes, fmt.Sprintf("the cluster's keys stay in %s, although sshd reads %s first; unless that file is shared at times, as on Proxmox, "+
+				"you can move them: set authorized_keys = %[2]q in [ssh] of noded.toml, and restart noded", l.Targets[0].Path, f.Path))
+		}
+	}
+	return notes
 }
 
 // HasPath reports whether a file with this path is in the list.

@@ -39,7 +39,9 @@ func (s *Server) findServer(e Endpoint) *Server {
 	s.mu.Lock()
 	own := s.runningOptions()
 	s.mu.Unlock()
-	if e.command == "" || file == s.ConfigFile() && slices.Equal(options, own) {
+	addsOption := slices.ContainsFunc(options, func(word string) bool { return !slices.Contains(own, word) })
+	hasOwnOptions := slices.Equal(options, own) || e.isIdle && !addsOption // a unit does not show what its variables add
+	if e.command == "" || file == s.ConfigFile() && hasOwnOptions {
 		return s
 	}
 	s.others.mu.Lock()
@@ -48,7 +50,7 @@ func (s *Server) findServer(e Endpoint) *Server {
 	if s.others.byArgs[args] == nil {
 		cfg := s.cfg
 		cfg.Log, cfg.Overrides.SSHDConfig, cfg.Overrides.AuthorizedKeys = zap.NewNop(), sshkeys.FindConfigFile(e.command), ""
-		s.others.byArgs[args] = &Server{cfg: cfg, options: append([]string{}, options...)}
+		s.others.byArgs[args] = &Server{cfg: cfg, store: s.store, options: append([]string{}, options...)}
 	}
 	return s.others.byArgs[args]
 }
@@ -58,6 +60,10 @@ func (s *Server) addOtherSources(ctx context.Context, set *Settings, out *KeySou
 	endpoints, err := s.ListEndpoints(ctx, set)
 	asked := []*Server{s}
 	for _, e := range endpoints {
+		if e.isIncomplete && !e.isIdle {
+			out.Unknown = append(out.Unknown, e.Name)
+			continue
+		}
 		other := s.findServer(e)
 		if slices.Contains(asked, other) {
 			continue

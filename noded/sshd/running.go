@@ -46,6 +46,9 @@ func (s *Server) SelectSuperseded(ctx context.Context, set *Settings, paths []st
 // set describes it. An sshd that starts later, as for each connection, reads it anyway.
 func (s *Server) isInForce(set *Settings) bool {
 	loads, known := s.listLoadTimes(set.PidFile())
+	if len(loads) == 0 && s.mayHaveUnknownOptions() {
+		return false
+	}
 	changed, now := s.findLastChange(set), time.Now()
 	stale := slices.ContainsFunc(loads, func(at time.Time) bool { return !at.After(changed) || at.After(now) })
 	return known && !stale && set.Answer == s.answers && s.stamp == s.newStamp()

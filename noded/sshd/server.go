@@ -19,6 +19,7 @@ import (
 type Server struct {
 	cfg     Config
 	host    *systemd.Host // nil: systemd does not run
+	store   *recordStore  // the other sshd share it
 	others  otherServers
 	options []string    // of the command line; nil: those of the process in the pid file
 	several atomic.Bool // during this run, a login to the account has needed several methods
@@ -34,6 +35,8 @@ type Server struct {
 	asked   map[string]Question
 	version *sshkeys.Version
 	answers int
+	seen    *recordedProcess  // the last listener of this run
+	socket  systemd.SSHSocket // see findOwnSocket
 
 	askedForPeople map[string]sshkeys.Config
 
@@ -42,7 +45,7 @@ type Server struct {
 
 // New returns the sshd that cfg describes. It asks sshd nothing yet.
 func New(cfg Config) *Server {
-	return &Server{cfg: cfg, host: systemd.Open(cfg.Paths), others: otherServers{byArgs: map[string]*Server{}}}
+	return &Server{cfg: cfg, store: new(recordStore), host: systemd.Open(cfg.Paths), others: otherServers{byArgs: map[string]*Server{}}}
 }
 
 // Settings returns the settings as they were read last. It reads them first if that has
@@ -147,6 +150,7 @@ func (s *Server) read(ctx context.Context) error {
 		next.Answer = s.answers
 		next.Stamp, _, _ = strings.Cut(stamp, optionsSeparator)
 		s.found, s.stamp, s.judged = next, stamp, false
+		s.socket = s.findOwnSocket(ctx)
 		if s.newStamp() == stamp { // the answer named no further files to watch
 			break
 		}

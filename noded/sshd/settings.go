@@ -66,6 +66,15 @@ func (s *Settings) File(path string) sshkeys.File {
 	return sshkeys.File{Path: path, Account: s.Account, Lax: s.lax}
 }
 
+// EarlierFile returns a file that has had the cluster's keys. It may be another account's, so a write
+// repairs it only if it is in this account's home, or if sshd reads it for this account.
+func (s *Settings) EarlierFile(path string) sshkeys.File {
+	f := s.File(path)
+	isOwn := isInHome(s.Account, path) || s.conf.ReadsFile(s.Account, s.version, path)
+	f.Lax = f.Lax || !isOwn
+	return f
+}
+
 // ask asks sshd for everything but Logins.
 func (s *Server) ask(ctx context.Context) (*Settings, error) {
 	account, err := s.Account()
@@ -109,15 +118,16 @@ func (s *Server) askConfig(ctx context.Context, account string) (sshkeys.Config,
 func (s *Server) Fallback(ctx context.Context, files []string) *Settings {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	account, err := s.Account()
-	if err != nil || len(files) == 0 {
+	account, _ := s.Account() // keys are revoked without one, too
+	if len(files) == 0 {
 		return nil
 	}
 	set := s.newSettings(ctx, account)
 	set.Logins = &Logins{}
 	for _, path := range files {
-		if !sshkeys.IsPattern(path) && !strings.Contains(path, "%") {
-			set.Targets = append(set.Targets, set.File(path))
+		hasOwner := account.Name != "" || isPresent(path)
+		if hasOwner && !sshkeys.IsPattern(path) && !strings.Contains(path, "%") {
+			set.Targets = append(set.Targets, set.EarlierFile(path))
 		}
 	}
 	return set
@@ -148,7 +158,8 @@ func (s *Server) program(ctx context.Context) sshkeys.SSHD {
 	if s.version == nil {
 		v, err := sshkeys.ProbeSSHD(ctx, p.Path)
 		if err != nil {
-			s.cfg.Log.Warn("sshd does not tell its version; writing what every version understands", zap.Error(err))
+			v = sshkeys.Version(s.recallRecord().Version)
+			s.cfg.Log.Warn("sshd does not tell its version", zap.Stringer("recorded", v), zap.Error(err))
 		}
 		s.version = &v
 	}

@@ -45,6 +45,7 @@ type keyFiles struct {
 
 	withheld limitsByKey // the denied keys that the newest enforced map allows; nil until it is read
 
+	accepted bool // the last attempt wrote all targets, and StrictModes accepts them
 	checked  bool // Expose has just looked for changes of sshd
 	recorded bool // the history has the keys that an earlier run has written
 	unsaved  bool // the last attempt to save the history failed
@@ -113,6 +114,9 @@ func (f *Files) authorize(ctx context.Context, v *candmap.View, t Trust) error {
 	block, peopleErr := block.WithPeople(people, options)
 	err = f.write(ctx, set, block, until, keys)
 	noteErr := f.recordWithheld(holders, allowed, people, err == nil)
+	if f.keys.accepted && sshd.Managed(v) {
+		f.cfg.SSHD.RecordSettings(set)
+	}
 	if err == nil || lease.After(f.keys.lease) {
 		f.keys.lease = lease
 	}
@@ -159,6 +163,7 @@ func (f *Files) hear(set *sshd.Settings) {
 	if p := f.cfg.SSHD.Problem(); p != "" { // this has to be mended first
 		f.said.refusals = fault.MakeList(fault.SSHDSetup, p)
 	}
+	f.said.refusals = append(f.cfg.SSHD.ListAccountFaults(), f.said.refusals...)
 	f.said.client = []string{set.KnownHosts.Path, f.cfg.Paths.SSHDropIn()}
 	f.said.files = slices.Concat(f.said.client, f.cfg.SSHD.Files(set))
 	if earlier := f.listEarlier(set); len(earlier) > 0 {

@@ -159,7 +159,7 @@ func (d *disabling) hasOtherKey(set *sshd.Settings, sources []keySource) bool {
 	var usable, hidden []cluster.SSHKey
 	files := d.listFiles(set)
 	for _, s := range sources {
-		if slices.Contains(files, s.file.Path) && s.file.Fit() == nil {
+		if slices.Contains(files, s.file.Path) && s.file.Fit() == nil && len(sshd.ListUnreadable(s.file)) == 0 {
 			text, _ := readKeys(s.file.Path) // disableIn reports the error
 			u, h := d.listUsable(s, text)
 			usable, hidden = append(usable, u...), append(hidden, h...)

@@ -31,7 +31,7 @@ func (f *Files) ListEmergencyKeys(ctx context.Context, set *sshd.Settings) (fing
 
 func (f *Files) readEmergencyKeys(set *sshd.Settings, path string) (fingerprints []string, err error) {
 	text, err := readKeys(path)
-	if err != nil || set.File(path).Fit() != nil {
+	if err != nil || set.File(path).Fit() != nil || len(sshd.ListUnreadable(set.File(path))) > 0 {
 		return nil, err
 	}
 	for _, k := range sshkeys.UnrestrictedKeys(text) {

@@ -121,7 +121,7 @@ func (f *Files) dropKept(set *sshd.Settings, drop func(sshkeys.PersonLine) bool)
 		for _, id := range sshkeys.KeptClusters(text) {
 			lines := sshkeys.PersonLines(text, id, f.cfg.SSHD.Zone())
 			if rest := slices.DeleteFunc(slices.Clone(lines), drop); id != f.cfg.Cluster && len(rest) < len(lines) {
-				_, err := f.asWriter(set.File(path)).Apply(sshkeys.KeptBlock(id, rest))
+				_, err := f.asWriter(set.EarlierFile(path)).Apply(sshkeys.KeptBlock(id, rest))
 				errs = append(errs, err)
 			}
 		}

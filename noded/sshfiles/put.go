@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 
 	"go.uber.org/zap"
@@ -38,12 +39,12 @@ func (f *Files) put(ctx context.Context, set *sshd.Settings, b sshkeys.Block) (m
 
 	var superseded, done []string
 	accepted, err := p.writeTargets()
-	if accepted {
+	if f.keys.accepted = accepted; accepted {
 		superseded = f.cfg.SSHD.SelectSuperseded(ctx, set, earlier)
 	}
 	for _, path := range earlier {
 		unused := slices.Contains(superseded, path)
-		if writeErr := p.writeEarlier(set.File(path), unused); writeErr != nil {
+		if writeErr := p.writeEarlier(set.EarlierFile(path), unused); writeErr != nil {
 			err = errors.Join(err, fmt.Errorf("old keys of the cluster may be left in %s: %w", path, writeErr))
 		} else if unused {
 			f.cfg.Log.Info("sshd reads the cluster's keys from another file", zap.String("earlier file", path))
@@ -76,8 +77,7 @@ func (p *putting) writeTargets() (accepted bool, err error) {
 // writeEarlier writes the block to an earlier file, or takes it out. It never creates the file, and
 // fails only if old keys may be left.
 func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
-	isTarget := slices.ContainsFunc(p.set.Targets, func(t sshkeys.File) bool { return isSameFile(t.Path, file.Path) })
-	if isTarget || atomicfile.Missing(file.Path) {
+	if isTarget(p.set, file.Path) || atomicfile.Missing(file.Path) {
 		return nil
 	}
 	b, had := p.block, p.hasBlock(file.Path)
@@ -95,5 +95,33 @@ func (p *putting) writeEarlier(file sshkeys.File, unused bool) error {
 	if !had {
 		return nil
 	}
+	if target := resolveLink(file); err != nil && target != "" {
+		return fmt.Errorf("%w; it leads to %s: delete the ROLEKEY markers and the lines with a comment rolekey:... there (noded check prints the command)", err, target)
+	}
 	return err
+}
+
+// resolveLink returns the real path of a file that noded does not write because of a symbolic link, or "".
+func resolveLink(file sshkeys.File) string {
+	file.Lax = true
+	target, err := filepath.EvalSymlinks(file.Path)
+	if err != nil || target == file.Path || !errors.Is(file.Fit(), sshkeys.ErrUnsafe) {
+		return ""
+	}
+	return target
+}
+
+// ListLinkedBlocks returns the real paths of the files in which noded cannot revoke the cluster's keys,
+// because they are behind a link.
+func (f *Files) ListLinkedBlocks(set *sshd.Settings) (paths []string) {
+	for _, path := range f.listEarlier(set) {
+		if target := resolveLink(set.File(path)); target != "" && !isTarget(set, path) && f.hasBlock(path) {
+			paths = appendMissing(paths, target)
+		}
+	}
+	return paths
+}
+
+func isTarget(set *sshd.Settings, path string) bool {
+	return slices.ContainsFunc(set.Targets, func(t sshkeys.File) bool { return isSameFile(t.Path, path) })
 }

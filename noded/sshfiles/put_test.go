@@ -23,8 +23,10 @@ import (
 )
 
 // restart starts noded again, with this authorized_keys in noded.toml.
-func (m *machine) restart(named string) {
-	o := sshd.Overrides{SSHD: filepath.Join(m.cfg.Paths.Root, "sshd"), SSHDConfig: m.conf, AuthorizedKeys: named}
+func (m *machine) restart(named string) { m.restartWith(sshd.Overrides{AuthorizedKeys: named}) }
+
+func (m *machine) restartWith(o sshd.Overrides) {
+	o.SSHD, o.SSHDConfig = filepath.Join(m.cfg.Paths.Root, "sshd"), m.conf
 	m.cfg.SSHD = sshd.New(sshd.Config{Paths: m.cfg.Paths, Overrides: o, Log: m.cfg.Log})
 	m.cfg.Command = sshcommand.New(sshcommand.Config{SSHD: m.cfg.SSHD, Paths: m.cfg.Paths, Now: time.Now, Log: m.cfg.Log})
 	m.Files = New(m.cfg)

@@ -24,7 +24,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if account, err := f.cfg.SSHD.Account(); err == nil && sshd.Managed(v) {
-		out.SSHAccount = account.Name
+		out.SSHAccount, out.SSHOtherAccount = account.Name, account.UID != os.Geteuid()
 	}
 	if f.keys.problem != nil {
 		out.AddBlockFaults(fault.Fault{Code: fault.KeyFile, Text: f.keys.problem.Error()})
@@ -46,7 +46,7 @@ func (f *Files) State(ctx context.Context, v *candmap.View, out *rpc.NodeState) 
 		block.Former = append(block.Former, c.SSH...)
 	}
 	out.PeopleUntil, out.StrictPenalties = f.keys.lease, set.HasStrictPenalties()
-	out.SSHVerdicts = set.Verdicts(f.said.asks)
+	out.SSHVerdicts, out.SSHNotes = set.Verdicts(f.said.asks), set.ListNotes()
 	if out.RefusedKeys, err = f.cfg.SSHD.JudgePeople(ctx, sshd.ListPeopleOn(v.Map.Map, f.cfg.Node, f.cfg.Now())); err != nil {
 		out.AddBlockFaults(fault.Fault{Code: fault.SSHDSetup, Text: err.Error()})
 	}

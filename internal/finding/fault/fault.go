@@ -4,6 +4,7 @@
 package fault
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,6 +26,12 @@ const (
 	SSHDRefuses   Code = "sshd-refuses" // sshd accepts fewer keys than it should
 	SSHDSetup     Code = "sshd-setup"   // noded cannot configure sshd as the cluster wants
 	SSHDTrial     Code = "sshd-trial"   // noded is still testing whether sshd asks it for keys
+)
+
+// The codes about the settings of a machine.
+const (
+	UnusedAccount Code = "unused-account" // noded keeps another account than noded.toml means
+	JournalOnly   Code = "journal-only"   // only the journal tells the keys of sessions; it is sent as a note
 )
 
 // The codes of a login that fails.
@@ -59,6 +66,12 @@ type Fault struct {
 
 // Error lets a function return a fault as an error.
 func (f Fault) Error() string { return f.Text }
+
+// HasCode reports whether an error is a fault with this code.
+func HasCode(err error, code Code) bool {
+	f, ok := errors.AsType[Fault](err)
+	return ok && f.Code == code
+}
 
 // FormatKeyChange returns the command that gives the cluster the keys that the fault proposes. It
 // returns "" if the fault proposes none, or an unknown kind.

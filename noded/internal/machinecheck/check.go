@@ -125,6 +125,9 @@ func (r *result) addUnchecked(format string, args ...any) {
 	r.reply.Unchecked = append(r.reply.Unchecked, rpc.CheckOmission{Check: r.name, Reason: fmt.Sprintf(format, args...)})
 }
 
+// addNotes says what is unusual, and no fault.
+func (r *result) addNotes(notes ...string) { r.reply.Inventory = append(r.reply.Inventory, notes...) }
+
 // skip says why the check does not apply.
 func (r *result) skip(reason string) {
 	r.noted = true

@@ -10,12 +10,17 @@ import (
 	"strings"
 	"syscall"
 
+	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
 
 // adviseOnKeyFile returns the remedy for an error of ProbeKeyFile.
 func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
+	if errors.Is(err, errUnreadable) {
+		return adviseOnReading(f)
+	}
 	dir := filepath.Dir(f.Path)
 	if !errors.Is(err, sshkeys.ErrUnsafe) {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -34,6 +39,33 @@ func (m *Machine) adviseOnKeyFile(f sshkeys.File, err error) remedies {
 		return runHere("chown "+finding.QuoteWord(f.Account.Name)+" "+words, "chmod go-w "+words)
 	}
 	return giveAdvice("make " + f.Path + " a regular file")
+}
+
+// adviseOnReading gives the account what is in its home, and lets it read what is elsewhere.
+func adviseOnReading(f sshkeys.File) remedies {
+	var commands []string
+	for _, path := range sshd.ListUnreadable(f) {
+		switch word := finding.QuoteWord(path); {
+		case isWithin(path, resolvePath(f.Account.Home)):
+			commands = append(commands, "chown -h "+finding.QuoteWord(f.Account.Name+":")+" "+word, "chmod u+rX "+word)
+		case path == resolvePath(f.Path):
+			commands = append(commands, "chmod a+r "+word)
+		default:
+			commands = append(commands, "chmod a+x "+word)
+		}
+	}
+	return runHere(commands...)
+}
+
+// adviseOnLinkedBlock deletes the cluster's lines. A merge of key files may have moved them out of
+// the markers, so these count only if the file has lines of another cluster, too.
+func (m *Machine) adviseOnLinkedBlock(path string) remedies {
+	script := fmt.Sprintf(`/ ROLEKEY %s/d;/ rolekey:[^ ]*$/d`, m.Cluster)
+	text, _ := os.ReadFile(path) // then sed reports the error
+	if slices.ContainsFunc(listBlocks(text), func(id cluster.UUID) bool { return id != m.Cluster }) {
+		script = fmt.Sprintf(`/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{%s}`, m.Cluster, script)
+	}
+	return runHere("sed -i --follow-symlinks '"+script+"' "+finding.QuoteWord(path), "systemctl reload rolekey-noded").addCondition("to delete the cluster's lines there")
 }
 
 // listUnsafeFolders returns, quoted, the folders above a key file that sshd refuses.

@@ -13,6 +13,7 @@ import (
 
 	"rolekey/internal/atomicfile"
 	"rolekey/noded/report"
+	"rolekey/noded/sshd"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
@@ -28,11 +29,7 @@ func checkFiles(ctx context.Context, m *Machine, r *result) {
 		r.addUnchecked(UnknownKeyFiles)
 		return
 	}
-	for _, f := range set.Targets {
-		if err := ProbeKeyFile(f); err != nil {
-			r.addFinding(rpc.CheckError, err.Error(), m.adviseOnKeyFile(f, err))
-		}
-	}
+	checkKeyFiles(m, set, r)
 	var files []string
 	if !m.SSH.NoReach {
 		files = []string{set.KnownHosts.Path, m.Paths.SSHDropIn()}
@@ -45,6 +42,37 @@ func checkFiles(ctx context.Context, m *Machine, r *result) {
 			r.addFinding(rpc.CheckError, fmt.Sprintf("noded cannot write %s: %v", path, err), m.adviseOnWrite(filepath.Dir(path), err))
 		}
 	}
+}
+
+func checkKeyFiles(m *Machine, set *sshd.Settings, r *result) {
+	works := len(set.Targets) > 0
+	for _, f := range set.Targets {
+		if err := ProbeKeyFile(f); err != nil {
+			works = false
+			r.addFinding(rpc.CheckError, err.Error(), m.adviseOnKeyFile(f, err))
+		}
+	}
+	for _, f := range set.Others {
+		if err := probeReading(f); err != nil && isWithin(f.Path, f.Account.Home) { // one elsewhere may be meant for root alone
+			r.addFinding(rpc.CheckError, err.Error(), adviseOnReading(f))
+		}
+	}
+	if !works || m.SSH.ListLinkedBlocks == nil { // the lines behind a link may be the only ones that work
+		return
+	}
+	for _, path := range m.SSH.ListLinkedBlocks(set) {
+		r.addFinding(rpc.CheckError, path+" has keys of the cluster that noded cannot revoke, because sshd reads the file through a link", m.adviseOnLinkedBlock(path))
+	}
+}
+
+var errUnreadable = errors.New("sshd ignores its keys")
+
+// probeReading returns an error if sshd cannot read a key file with the rights of the account.
+func probeReading(f sshkeys.File) error {
+	if len(sshd.ListUnreadable(f)) > 0 {
+		return fmt.Errorf("the account %s cannot read %s, so %w", f.Account.Name, f.Path, errUnreadable)
+	}
+	return nil
 }
 
 func checkOwnFolders(m *Machine, r *result) {
@@ -84,7 +112,7 @@ func ProbeKeyFile(f sshkeys.File) error {
 	if err := f.Fit(); err != nil {
 		return fmt.Errorf("the cluster's SSH keys do not work in %s: %w", f.Path, err)
 	}
-	return nil
+	return probeReading(f)
 }
 
 // attributeError means that an attribute of chattr(1) forbids changes.

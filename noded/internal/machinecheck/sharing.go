@@ -3,6 +3,7 @@ package machinecheck
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -151,12 +152,16 @@ func (m *Machine) adviseOnSharing(set *sshd.Settings, shared string) remedies {
 	if slices.Contains(set.Reads(), own) || m.SSH.NamedKeyFile {
 		return giveAdvice("put " + shared + " on a file system of this machine alone")
 	}
+	mode := "600"
+	if set.Account.UID != os.Geteuid() { // sshd reads the copy as that account
+		mode = "644"
+	}
 	read := "grep -hs ''"
 	for _, path := range set.Reads() {
 		read += " " + finding.QuoteWord(path)
 	}
 	return runHere(
-		"{ "+read+" || true; } >"+finding.QuoteWord(own), "chmod 600 "+finding.QuoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
+		"{ "+read+" || true; } >"+finding.QuoteWord(own), "chmod "+mode+" "+finding.QuoteWord(own), m.setForAccount(set.Account.Name, "AuthorizedKeysFile", own), m.restartSSHD(), restartNoded,
 	).addCondition("to have sshd read only a copy")
 }
 

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
+	"os/user"
 	"slices"
+	"strings"
 
 	"golang.org/x/crypto/ssh"
 
@@ -29,6 +32,8 @@ type SSH struct {
 	NoReach      bool // nodes do not log in to each other, and noded does not configure ssh
 	// CheckSessions returns why sshd will not report the keys of sessions.
 	CheckSessions func(context.Context) error
+	// ListLinkedBlocks returns the files behind links that have keys of the cluster. It is nil without a cluster.
+	ListLinkedBlocks func(*sshd.Settings) []string
 }
 
 // DescribeKey returns a key of a kind that has only its type.
@@ -44,6 +49,9 @@ func DescribeKey(spec cluster.SSHKeySpec) cluster.SSHKey {
 
 // checkSSHD checks that sshd reads the key file, and accepts the keys of nodes and people.
 func checkSSHD(ctx context.Context, m *Machine, r *result) {
+	if !checkAccount(m, r) {
+		return
+	}
 	set, err := m.SSH.Server.Current(ctx)
 	if err != nil {
 		r.addFinding(rpc.CheckError, err.Error(), silenceRemedies)
@@ -71,7 +79,34 @@ func checkSSHD(ctx context.Context, m *Machine, r *result) {
 	for _, why := range refusals {
 		r.addFinding(rpc.CheckError, why.Text, m.adviseOnRefusal(ctx, set.Account, why))
 	}
+	r.addNotes(set.ListNotes()...)
 	checkPeople(ctx, m, r)
+}
+
+// checkAccount checks that noded uses the account that noded.toml means, and reports whether it has any.
+func checkAccount(m *Machine, r *result) bool {
+	a, err := m.SSH.Server.Account()
+	for _, f := range m.SSH.Server.ListAccountFaults() {
+		r.addFinding(rpc.CheckError, f.Text, m.adviseOnAccount(a.Name))
+	}
+	return err == nil
+}
+
+// adviseOnAccount returns the remedy that makes noded.toml name the account in use.
+func (m *Machine) adviseOnAccount(name string) remedies {
+	path := m.Paths.NodedConfig()
+	text, _ := os.ReadFile(path) // a missing file is created
+	setting, lines := fmt.Sprintf("user = %q", name), strings.Split(string(text), "\n")
+	_, err := user.Lookup(name)
+	switch {
+	case err != nil:
+	case slices.Contains(lines, "[ssh]"):
+		script := finding.QuoteWord(`/^\s*user\s*=/d;/^\[ssh\]$/a ` + setting)
+		return runHere("sed -i --follow-symlinks "+script+" "+finding.QuoteWord(path), restartNoded).addCondition("to keep " + name)
+	case !slices.ContainsFunc(lines, func(l string) bool { return strings.HasPrefix(strings.TrimLeft(l, "[ \t\"'"), "ssh") }):
+		return runHere(appendLines(path, "", "[ssh]", setting), restartNoded).addCondition("to keep " + name)
+	}
+	return giveAdvice("set user in [ssh] of " + path + " to an account in /etc/passwd").addStep(restartNoded)
 }
 
 var silenceRemedies = giveAdvice("install openssh-server, and correct what sshd -t reports. If sshd is not /usr/sbin/sshd, set sshd in [ssh] of noded.toml")
@@ -110,7 +145,9 @@ func checkSessions(ctx context.Context, m *Machine, r *result) {
 		r.addUnchecked("sshd does not tell its configuration")
 		return
 	}
-	if err := m.SSH.CheckSessions(ctx); err != nil {
+	if err := m.SSH.CheckSessions(ctx); fault.HasCode(err, fault.JournalOnly) {
+		r.addNotes(err.Error())
+	} else if err != nil {
 		cause, _ := errors.AsType[fault.Fault](err)
 		r.addFinding(rpc.CheckError, "noded cannot end the sessions of people who lose their access: "+err.Error(), m.adviseOnRefusal(ctx, set.Account, cause))
 	}

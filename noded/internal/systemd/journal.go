@@ -59,6 +59,14 @@ func (h *Host) FindLogins(ctx context.Context, pids []int) (list []Login, err er
 	return list, nil
 }
 
+// HasJournal reports whether the journal can be read, and keeps entries.
+func (h *Host) HasJournal(ctx context.Context) (found bool) {
+	ctx, cancel := context.WithTimeout(ctx, queryLimit)
+	defer cancel()
+	err := h.readJournal(ctx, []string{"--lines=1"}, func([]byte) { found = true })
+	return err == nil && found
+}
+
 func (h *Host) readLogins(ctx context.Context, found func(Login), args ...string) error {
 	args = append(args, "_TRANSPORT=syslog")
 	for _, program := range sshdPrograms {

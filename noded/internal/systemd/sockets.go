@@ -13,13 +13,17 @@ import (
 
 // SSHSocket is a socket unit for which systemd starts sshd.
 type SSHSocket struct {
-	Unit      string
-	Addresses []string // as in ListenStream: a path, vsock:CID:PORT, or HOST:PORT
-	Command   string   // sshd's command line, without quotes
-	Accepts   bool     // each connection gets an sshd of its own
+	Unit       string
+	Addresses  []string // as in ListenStream: a path, vsock:CID:PORT, or HOST:PORT
+	Command    string   // sshd's command line, without quotes and variables
+	LacksValue bool     // a variable gives the value of an option
+	Accepts    bool     // each connection gets an sshd of its own
 
 	service string
 }
+
+// IsStandard reports whether it is the socket of the distribution's own sshd.
+func (s SSHSocket) IsStandard() bool { return s.Unit == "ssh.socket" || s.Unit == "sshd.socket" }
 
 // socketCache keeps systemd's answer while its sockets and units stay the same.
 type socketCache struct {
@@ -75,7 +79,7 @@ func (h *Host) querySSHSockets(ctx context.Context) ([]SSHSocket, error) {
 	text, err = h.newCommand(ctx, "systemctl", args...).Output()
 	commands := parseSSHCommands(string(text))
 	for i, s := range list {
-		list[i].Command = commands[s.service]
+		list[i].Command, list[i].LacksValue = omitVariables(commands[s.service])
 	}
 	return slices.DeleteFunc(list, func(s SSHSocket) bool { return s.Command == "" }), err
 }
@@ -117,4 +121,20 @@ func parseSSHCommands(text string) map[string]string {
 		}
 	}
 	return commands
+}
+
+// omitVariables deletes the words with variables from a command line, because systemctl does not
+// expand them. lacksValue says that one of them belongs to an option.
+func omitVariables(command string) (rest string, lacksValue bool) {
+	var words []string
+	previous := ""
+	for word := range strings.FieldsSeq(command) {
+		if !strings.Contains(word, "$") {
+			words = append(words, word)
+		} else if word[0] != '$' || previous == "-o" || previous == "-f" {
+			lacksValue = true
+		}
+		previous = word
+	}
+	return strings.Join(words, " "), lacksValue
 }

@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -89,6 +90,7 @@ type nodeState struct {
 	Authorized []struct{}      `json:"authorized"`
 	Problems   []string        `json:"block_problems"`
 	Foreign    []string        `json:"foreign"`
+	SSHAccount string          `json:"ssh_account"`
 
 	MasterAddress *rpc.AddressState `json:"master_address"`
 }
@@ -183,6 +185,7 @@ func (r nodeReport) describeAnswer() any {
 		{Key: "map", Value: fmt.Sprintf("%s %s", s.Version, s.Hash.Short())},
 		{Key: "fresh", Value: output.Switch(s.Fresh)},
 		{Key: "root key on the node", Value: output.Switch(s.PrivateKey)},
+		{Key: "ssh account", Value: cmp.Or(s.SSHAccount, "not known")},
 		{Key: "authorized keys", Value: len(s.Authorized)},
 		{Key: "problems", Value: append([]string{}, s.Problems...)},
 		{Key: "foreign keys of former candidates", Value: append([]string{}, s.Foreign...)},

@@ -32,6 +32,9 @@ func (r nodeReport) listOverview() []output.Item {
 	if d.PendingHostKeys != nil {
 		out = append(out, output.Item{Key: "pending ssh host keys", Value: pendingHostKeys(d.PendingHostKeys)})
 	}
+	if s.SSHAccount != "" {
+		out = append(out, output.Item{Key: "ssh account", Value: s.SSHAccount})
+	}
 	return append(out, []output.Item{
 		{Key: "role", Value: r.describeRole()},
 		{Key: "addresses", Value: strings.Join(formatAddressList(n.Addresses), ", ")},
