@@ -3,6 +3,7 @@ package rotateops
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -28,8 +29,8 @@ import (
 // StepRenewAuthorities renews the authorities for services.
 const StepRenewAuthorities roles.StepKind = "renew-authorities"
 
-// phaseLimit is how long a job accompanies one phase. It gives up after grantops.ServicesFailed if
-// nothing is under way, or if another job waits.
+// phaseLimit is how long a job accompanies a phase in which no further service follows. It gives up
+// after grantops.ServicesFailed if nothing is under way, or if another job waits.
 const phaseLimit = 30 * time.Second
 
 // maxWaiting is the number of rotations that a result describes.
@@ -206,20 +207,24 @@ func commitRotation(ctx context.Context, r *engine.Run, planned rotation.Change,
 // accompanyRotations takes the steps that become possible, and returns the rotations that wait.
 func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, order *rotationOrder) ([]grants.Rotation, error) {
 	began := time.Now()
-	moved, busy := began, began // when the last step was taken, and when something was last under way
+	moved, busy := began, began // when there was last progress, and when something was last under way
+	fewest := math.MaxInt       // services that were awaited since the last step
 	for pause := engine.FollowBackoff.First; ; pause = engine.FollowBackoff.Next(pause) {
 		p, err := d.Advance(ctx, rotation.Order{Steps: order.Steps, Now: order.Now}, makeRotationCommit(r))
 		if err != nil && (cluster.CodeOf(err) != cluster.CodeConflict || time.Since(moved) >= phaseLimit) {
 			return nil, err
 		}
 		if p.Change != nil && err == nil {
-			moved, busy, pause = time.Now(), time.Now(), engine.FollowBackoff.First
+			moved, busy, pause, fewest = time.Now(), time.Now(), engine.FollowBackoff.First, math.MaxInt
 			continue
 		}
 		if p.Pending || err != nil {
 			busy = time.Now()
 		}
 		waiting := order.selectRotations(p.Rotations)
+		if n := countAwaited(waiting); err == nil && n < fewest { // three restarts in turn take longer than phaseLimit
+			moved, fewest = time.Now(), n
+		}
 		stalled := !p.Pending && err == nil && (!p.Failed || time.Since(busy) >= grantops.ServicesFailed)
 		if len(waiting) == 0 || stalled || time.Since(moved) >= phaseLimit || r.AreOthersWaiting() && time.Since(began) >= grantops.ServicesFailed {
 			return waiting, context.Cause(ctx)
@@ -228,6 +233,13 @@ func accompanyRotations(ctx context.Context, r *engine.Run, d *rotator.Driver, o
 			return nil, err
 		}
 	}
+}
+
+func countAwaited(list []grants.Rotation) (n int) {
+	for _, r := range list {
+		n += len(r.Awaited)
+	}
+	return n
 }
 
 // reportRotations records the rotations that the job leaves waiting.
