@@ -94,6 +94,18 @@ func TestRotationAwaitsSlowReloads(t *testing.T) {
 	})
 }
 
+// TestRotationAwaitsTurns: the command succeeds, although the turns of each phase take over half a minute.
+func TestRotationAwaitsTurns(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	Run(t, 3, Options{}, func(t *testing.T, c *Cluster) {
+		m := newMesh(c, meshRestarted, unitctltest.Unit{StartTime: time.Second})
+		if _, waiting := m.renewAuthorities(); waiting != "" {
+			t.Error(waiting)
+		}
+		c.must(m.checkFinished())
+	})
+}
+
 // TestRotationWithRestarts: the turns take longer than the demoted node is awaited, and it is not
 // cut off, because that time is not its own.
 func TestRotationWithRestarts(t *testing.T) {

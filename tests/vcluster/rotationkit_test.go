@@ -214,6 +214,13 @@ func (m *mesh) runRenewal(flags ...string) (log, waiting string) {
 	m.must(err)
 	id, err := m.Master().Masterd().Submit(m.t.Context(), []json.RawMessage{op.Body}, []string{op.Summary}, "test", rpc.NewRequestID())
 	m.must(err)
+	m.Await(3*Limit, func() error { // restarts in turn take longer than other jobs
+		st, err := m.State()
+		if err == nil && (st.Jobs[id] == nil || !st.Jobs[id].Status.Ended()) {
+			err = fmt.Errorf("job %d has not ended", id)
+		}
+		return err
+	})
 	j := m.Job(id)
 	var results [][2]string
 	if err := json.Unmarshal(j.OpResult[0], &results); err != nil || j.Status != state.JobSuccess {
