@@ -80,8 +80,11 @@ func (s site) removeAmongColleagues(r rounds, others ...*machines.Machine) {
 		s.revokeAccess(n >= r.removals, connect, "gnt-cluster admin remove $p", receipt)
 		s.want(255, "ssh -S $p.sock -o ProxyCommand=false x true")
 	}
+	if len(others) > 0 {
+		site{s.Machine, s.t, "carol"}.addPerson() // alice logs in too often for each login to be audited
+	}
 	for _, node := range others {
-		node.Write(s.t, "alice", s.Must(s.t, "cat alice"), 0o600)
+		node.Write(s.t, "carol", s.Must(s.t, "cat carol"), 0o600)
 		for n := range r.demotions + r.paused {
 			s.demoteBastion(node, n >= r.demotions)
 		}
@@ -91,20 +94,20 @@ func (s site) removeAmongColleagues(r rounds, others ...*machines.Machine) {
 	s.want(0, "ssh -S box.sock -o ProxyCommand=false x true && noded check", "sshd listens at 0.0.0.0:22", ": alice")
 }
 
-// demoteBastion: the node's own connection ends, and the one that alice has made from there stays.
+// demoteBastion: the node's own connection ends, and the one that carol has made from there stays.
 // The address decides about a connection whose key noded does not know yet, so hers is audited first.
 func (s site) demoteBastion(node *machines.Machine, pausesJournal bool) {
 	name := node.Name + ".example.com"
 	s.AwaitIdle(s.t)
-	node.Must(s.t, "rm -f *.sock && "+sshAs("alice")+"-MS alice.sock -Nf >/dev/null 2>&1")
-	from := node.Must(s.t, `ssh -S alice.sock x 'set -- $SSH_CONNECTION; printf %s $1:$2'`)
-	s.await(`grep -F '"remote":"` + from + `"' /var/log/rolekey/noded-audit.log | grep alice`)
+	node.Must(s.t, "rm -f *.sock && "+sshAs("carol")+"-MS carol.sock -Nf >/dev/null 2>&1")
+	from := node.Must(s.t, `ssh -S carol.sock x 'set -- $SSH_CONNECTION; printf %s $1:$2'`)
+	s.await(`grep -F '"remote":"` + from + `"' /var/log/rolekey/noded-audit.log | grep carol`)
 	connect := func() {
 		s.want(0, openTunnels+"wait")
 		node.Must(s.t, "ssh -MS own.sock -Nf node1.example.com >/dev/null 2>&1")
 	}
 	s.revokeAccess(pausesJournal, connect, "gnt-node modify -C no "+name, "refuse its certificate and SSH key")
-	node.Must(s.t, "! ssh -S own.sock -o ProxyCommand=false x true && ssh -S alice.sock -o ProxyCommand=false x true && ssh -S alice.sock -O exit x")
+	node.Must(s.t, "! ssh -S own.sock -o ProxyCommand=false x true && ssh -S carol.sock -o ProxyCommand=false x true && ssh -S carol.sock -O exit x")
 	s.want(0, "gnt-node modify -C yes "+name)
 }
 
