@@ -81,7 +81,7 @@ func TestParseMistakes(t *testing.T) {
 		"authority":             {"[authority.a]\nlifetime = \"1d\"", "f:2: authority.a.lifetime: unknown key; an authority has only the key renew"},
 		"unknown key":           {head + "secrte = \"a\"", "f:4: grant.x.secrte: unknown key; did you mean secret?"},
 		"upper case":            {head + "Secret = \"a\"", "f:4: grant.x.Secret: unknown key; did you mean secret?"},
-		"same key twice":        {head + "to = [\"all\"]", "f:4: grant.x.to: Key 'grant.x.to' has already been defined."},
+		"same key twice":        {head + "to = [\"all\"]", `f:4: "to" is set twice in one table: keep one, or add the table header that is missing above this line`},
 		"below a key":           {head + "secret = {a = 1}", "f:4: grant.x.secret: want a text in quotes: \"…\""},
 		"text for list":         {"[grant.x]\nto = \"all\"", "f:2: grant.x.to: want a list of quoted strings: [\"…\"]"},
 		"list with a number":    {"[grant.x]\nto = [\"all\", 1]", "f:2: grant.x.to: want a list of quoted strings: [\"…\"]"},
@@ -107,8 +107,8 @@ func TestParseMistakes(t *testing.T) {
 		"newline":               {"[grant.\"a\\nb\"]\nto = [\"all\"]", "f:1: grant.\"a\\nb\": name \"a\\nb\": character \"\\n\" is not allowed: use letters from a to z, digits, and - _ . inside"},
 		"group":                 {head + "secret = \"a\"\ngroup = \"-x\"", "f:5: grant.x.group: group \"-x\": want the name of a group, which begins with a letter or _"},
 		"unit":                  {head + "secret = \"a\"\nreload = \"nginx\"", "f:5: grant.x.reload: unit \"nginx\": only services can be reloaded or restarted; did you mean nginx.service?"},
-		"syntax":                {"[grant.x\n", "f:2: expected '.' or ']' to end table name, but got '\\n' instead"},
-		"not UTF-8":             {"# \xff\xff", "f:1: invalid UTF-8 byte: 0xff"},
+		"syntax":                {"[grant.x\n", "f:1: the line is neither a table header nor KEY = VALUE"},
+		"not UTF-8":             {"# \xff\xff", "f:1: the line is not UTF-8 text: save the file as UTF-8"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := grants.Parse("f", c.text); err == nil || err.Error() != c.want {

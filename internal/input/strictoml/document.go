@@ -45,7 +45,10 @@ func (d *Document) Value(key ...string) any {
 }
 
 // Line returns the line of a key, or of the first key below it; 0 if there is none.
-func (d *Document) Line(key ...string) int {
+func (d *Document) Line(key ...string) int { return d.FindItemLine(0, key...) }
+
+// FindItemLine returns the line of item n, from 1, of a key's list. Without such an item it is Line.
+func (d *Document) FindItemLine(n int, key ...string) int {
 	i := slices.IndexFunc(d.Keys, func(k []string) bool { return len(k) >= len(key) && slices.Equal(k[:len(key)], key) })
 	if i < 0 {
 		return 0
@@ -54,7 +57,12 @@ func (d *Document) Line(key ...string) int {
 	if !errors.As(refuse(d.text, d.Keys[i]), &at) {
 		return 0
 	}
-	return strings.Count(d.text[:min(at.Position.Start, len(d.text))], "\n") + 1 // Line is where a string ends
+	start := min(at.Position.Start, len(d.text)) // Position.Line is where a string ends
+	if list, _ := d.Value(key...).([]any); 0 < n && n <= len(list) {
+		start = len(strings.TrimSuffix(d.text[:start], "["))
+		start += findItem(d.text[start:], n)
+	}
+	return findLine(d.text, start)
 }
 
 // refuser accepts no value.

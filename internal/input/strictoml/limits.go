@@ -55,7 +55,7 @@ func prepareText(path, text string) (string, error) {
 	}
 	text = strings.ReplaceAll(string(decoded), "\n\ufeff", "\n") // cat joins files with their byte order marks
 	if at := findExcessDepth(text); at >= 0 {
-		return "", fmt.Errorf("%s:%d: more than %d nested tables, lists or parts of a key", path, strings.Count(text[:at], "\n")+1, maxDepth)
+		return "", fmt.Errorf("%s:%d: more than %d nested tables, lists or parts of a key", path, findLine(text, at), maxDepth)
 	}
 	return text, nil
 }
@@ -63,10 +63,8 @@ func prepareText(path, text string) (string, error) {
 // findExcessDepth returns the offset at which text exceeds maxDepth, or -1.
 func findExcessDepth(text string) int {
 	depth, dots := 0, 0
-	for at := 0; at < len(text); at++ {
-		switch text[at] {
-		case '#', '"', '\'':
-			at += len(commentOrString().FindString(text[at:])) - 1
+	for at, token := range scanTokens(text) {
+		switch token[0] {
 		case '[', '{':
 			depth++
 		case ']', '}':

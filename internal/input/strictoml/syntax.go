@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/BurntSushi/toml"
 
@@ -17,32 +18,119 @@ var ErrOtherFormat = errors.New("the file must be TOML")
 // AdviceOnBackslash is for a text in which an escape was probably not meant.
 const AdviceOnBackslash = `in double quotes a backslash begins an escape; use single quotes, as in 'corp\bob'`
 
-// explainSyntax returns the parser's error with the path and, if known, the line and the key. The parser
-// names the key before the line if the line has none, so that one is left out.
+// ErrNoStatement is the error for a line that cannot begin anything.
+var ErrNoStatement = errors.New("the line is neither a table header nor KEY = VALUE")
+
+// CheckConflictMarkers refuses a text with a line that version control writes for a failed merge.
+func CheckConflictMarkers(path, text string) error {
+	at := regexp.MustCompile(`(?m)^[ \t]*(<{4,}|>{4,}|\|{4,}|%{7,}|(={4,}|\+{7,})( |$))`).FindStringIndex(text)
+	if at == nil {
+		return nil
+	}
+	return fmt.Errorf("%s:%d: this line marks a merge conflict: keep the lines that are right, and delete the others and all markers", path, findLine(text, at[0]))
+}
+
+// explainSyntax returns the parser's error with the path and, if known, the line and the key.
 func explainSyntax(path, text string, err error) error {
 	perr, ok := errors.AsType[toml.ParseError](err)
 	if !ok {
 		return fmt.Errorf("%s: %s", path, plainKinds.Replace(err.Error()))
 	}
-	lines, where, line := strings.Split(text, "\n"), path+": ", ""
-	if n := perr.Position.Line; n > 0 {
-		where, line = fmt.Sprintf("%s:%d: ", path, n), strings.TrimSpace(lines[min(n, len(lines))-1])
+	// Position.Line is the next line if the parser has stopped at a line break.
+	n := max(1, min(perr.Position.Line, findLine(text, perr.Position.Start+perr.Position.Len-1)))
+	if isValid(text) { // the type of a field has refused its value
+		return fmt.Errorf("%s:%d: %w", path, n, nameKey(perr.LastKey, perr.Message))
 	}
+	if err := CheckConflictMarkers(path, text); err != nil {
+		return err
+	}
+	s := findStatement(text, n)
+	if above := findStatement(text, s.line-1); s.line > 1 && regexp.MustCompile(closedByNextValue).MatchString(above.text) {
+		return fmt.Errorf("%s:%d: %s", path, above.line, unclosed)
+	}
+	switch key := regexp.MustCompile(`^((?:[\w. \t-]|"[^"\n]*"|'[^'\n]*')+)=`).FindStringSubmatch(s.text); {
+	case key == nil:
+		n, err = s.line, explainHeader(s, perr)
+	case isValid(s.text): // the table above is not named, because the key may be meant for another
+		n, err = s.line, fmt.Errorf("%.80q is set twice in one table: keep one, or add the table header that is missing above this line", strings.TrimSpace(key[1]))
+	default:
+		n, perr.Message = explainValue(s, n, perr.Message)
+		err = nameKey(perr.LastKey, perr.Message)
+	}
+	return fmt.Errorf("%s:%d: %w", path, n, err)
+}
+
+func isValid(text string) bool {
+	_, err := toml.Decode(text, new(map[string]toml.Primitive))
+	return err == nil
+}
+
+func nameKey(key, message string) error {
+	if key != "" {
+		message = key + ": " + message
+	}
+	return errors.New(safetext.Line(message))
+}
+
+const (
+	// closedByNextValue matches a text of several lines that ends with the opening quotes of another.
+	closedByNextValue = `\n\s*\w+ += *("{3}|'{3})$`
+	notUTF8           = "the line is not UTF-8 text: save the file as UTF-8"
+	unclosed          = "the value that begins here has no end: a closing bracket or quote is missing"
+	typographicQuote  = `^[^#]*[“”„‘’]`
+	adviceOnQuotes    = `the line has a typographic quote, but only " and ' begin and end a text`
+)
+
+// explainHeader says what is wrong with a line that sets no key. The parser's key is that of the
+// table above, so it is left out.
+func explainHeader(s statement, perr toml.ParseError) error {
+	line, _, _ := strings.Cut(strings.Trim(s.text, " \t"), "\n")
 	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(line) }
-	if perr.LastKey != "" && !strings.HasPrefix(line, "[") {
-		where += perr.LastKey + ": "
-	}
 	switch name := regexp.MustCompile(`^\[(\w+)\.([^]"']*[^]"'\w.\s-][^]"']*)\]`).FindStringSubmatch(line); {
-	case matches(`^[^#]*[“”„‘’]`):
-		perr.Message += `; the line has a typographic quote, but only " and ' begin and end a text`
+	case !utf8.ValidString(line):
+		return errors.New(notUTF8)
+	case matches(`^(#|$)`):
+		return nameKey("", perr.Message)
+	case isValid(line):
+		return nameKey("", fmt.Sprintf("the table %.80s is defined twice: merge the two, or rename one", line[:strings.LastIndex(line, "]")+1]))
+	case matches(typographicQuote):
+		return errors.New(adviceOnQuotes)
+	case matches(`^[^#]*([^\PZ ]|\p{Cf})`):
+		return errors.New("the line has an invisible character, such as a no-break space: type the line again")
 	case name != nil:
-		perr.Message = fmt.Sprintf("this name needs quotes, as in [%s.%.80q]", name[1], name[2])
-	case matches(`^[^#']*"[^"]*\\[^"\\]`):
-		perr.Message += "; " + AdviceOnBackslash
+		return fmt.Errorf("this name needs quotes, as in [%s.%.80q]", name[1], name[2])
 	case perr.LastKey == "" && matches("^(```|---|- |\\{|[\\w-]+:|(ssh|ecdsa|sk)-\\S+ AAAA)"):
-		return fmt.Errorf("%s%w", safetext.Line(where), ErrOtherFormat)
+		return ErrOtherFormat
 	}
-	return errors.New(safetext.Line(where + perr.Message))
+	return ErrNoStatement
+}
+
+// explainValue returns the line and the text for a value in whose line n the parser has stopped.
+func explainValue(s statement, n int, message string) (int, string) {
+	lines := strings.Split(strings.TrimSpace(s.text), "\n")
+	i := min(n-s.line, len(lines)-1)
+	matches := func(pattern string) bool { return regexp.MustCompile(pattern).MatchString(lines[i]) }
+	isInlineTable := regexp.MustCompile(`^[^=]*=\s*\{`).MatchString(lines[0])
+	beginsNext := i > 0 && (matches(`^\s*\[+\s*[A-Za-z]`) || !isInlineTable && matches(`^\s*[\w.-]+\s*=`))
+	switch comma := s.findMissingComma(n); {
+	case beginsNext:
+		return s.line, unclosed
+	case comma > 0:
+		return comma, "a comma is missing after this entry"
+	case !utf8.ValidString(lines[i]):
+		message = notUTF8
+	case matches(typographicQuote):
+		message += "; " + adviceOnQuotes
+	case matches(`^[^#']*"[^"]*\\[^"\\]`):
+		message += "; " + AdviceOnBackslash
+	case s.isOpen && i == len(lines)-1:
+		return s.line, unclosed
+	case matches(`^[^=]*=\s*\d+[-./]\d+[-./]\d+(\s|T|$)`):
+		message += "; want a date that exists, in the form 2027-03-01"
+	case matches(`^([^="']*=)?[\s\[]*[A-Za-z][^"']*$`):
+		message += "; a text needs quotes"
+	}
+	return n, message
 }
 
 // plainKinds rephrases the parser's error about a value of the wrong type.

@@ -1,12 +1,12 @@
 package teamfile
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/BurntSushi/toml"
 
@@ -26,9 +26,8 @@ type File struct {
 	// Warnings are about text that gives the intended access, but is probably not meant.
 	Warnings []string
 
-	path  string
-	lines []string
-	doc   *strictoml.Document
+	path string
+	doc  *strictoml.Document
 }
 
 // PartialError is the error of a file of which it is known whom it lists.
@@ -45,23 +44,29 @@ func (e *PartialError) Unwrap() error { return e.error }
 func Parse(path string, text []byte) (*File, error) {
 	decoded, err := usertext.Decode(text)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		before, _, _ := bytes.Cut(text, []byte{0})
+		return nil, fmt.Errorf("%s:%d: %w", path, bytes.Count(before, []byte("\n"))+1, err)
 	}
-	f := &File{path: path, lines: strings.Split(string(decoded), "\n")}
+	f := &File{path: path}
 	var private error
-	if i := slices.IndexFunc(f.lines, func(l string) bool { return pubkeys.IsPrivate([]byte(l)) }); i >= 0 {
+	if i := slices.IndexFunc(strings.Split(string(decoded), "\n"), func(l string) bool { return pubkeys.IsPrivate([]byte(l)) }); i >= 0 {
 		private = fmt.Errorf("%s:%d: %w. Give the public key, and make a new pair if others may have seen this file", path, i+1, pubkeys.ErrPrivate)
 	}
 	if f.doc, err = strictoml.Parse(path, string(decoded)); errors.Is(err, strictoml.ErrOtherFormat) {
-		err = fmt.Errorf("%w, with a table for each person:\n[admin.alice]\nssh_keys = [\"ssh-ed25519 AAAA...\"]", err)
+		err = fmt.Errorf("%w, with a table for each person:\n[admin.NAME]\nssh_keys = [\"ssh-ed25519 AAAA...\"]", err)
+	} else if errors.Is(err, strictoml.ErrNoStatement) {
+		err = fmt.Errorf(`%w: want [admin.NAME] with no blank in NAME, or a line such as ssh_keys = ["…"]`, err)
 	}
 	if err != nil {
 		return nil, cmp.Or(private, err)
 	}
 	err = cmp.Or(private, f.readPeople())
-	switch {
-	case err == nil:
+	if err == nil {
 		return f, nil
+	}
+	switch conflict := strictoml.CheckConflictMarkers(path, string(decoded)); {
+	case conflict != nil: // within a text of several lines
+		return nil, cmp.Or(private, conflict)
 	case len(f.People) == 0 || slices.ContainsFunc(f.doc.Keys, f.mayHidePerson):
 		return nil, err
 	}
@@ -74,7 +79,8 @@ func (f *File) readPeople() error {
 	seen, unread, told := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for _, key := range f.doc.Keys {
 		err := f.checkKey(key)
-		if owner := toml.Key(key[:min(len(key), 2)]).String(); err != nil && !told[owner] && len(errs) < maxUnread {
+		owner := toml.Key(key[:min(len(key), 2)]).String()
+		if isTold := told[owner] || told[toml.Key(key[:1]).String()]; err != nil && !isTold && len(errs) < maxUnread {
 			told[owner], errs = true, append(errs, errors.New(safetext.Line(fmt.Sprintf("%s: %v", f.nameLine(f.doc.Line(key...)), err))))
 		}
 		if len(key) < 2 || key[0] != table {
@@ -120,6 +126,8 @@ func (f *File) checkKey(key toml.Key) error {
 		return ok
 	}
 	switch {
+	case len(key) < 3 && slices.Contains(Fields, key[len(key)-1]) && !isTable(2):
+		return fmt.Errorf("%s belongs to nobody: want a line [admin.NAME] above it", key[len(key)-1])
 	case key[0] != table:
 		return fmt.Errorf("unknown key %.80q: want a table [admin.NAME] for each person", key.String())
 	case !isTable(1) || !isTable(2):
@@ -164,8 +172,10 @@ func listPlaces(p Person) []Place {
 	for _, field := range Fields {
 		places = append(places, Place{Name: p.Name, Field: field})
 	}
-	for i := range p.Keys {
-		places = append(places, Place{p.Name, FieldKeys, i + 1})
+	for field, items := range map[string]int{FieldKeys: len(p.Keys), FieldOn: len(p.On), FieldFrom: len(p.From)} {
+		for i := range items {
+			places = append(places, Place{p.Name, field, i + 1})
+		}
 	}
 	return places
 }
@@ -177,38 +187,10 @@ func (f *File) nameLine(line int) string {
 	return fmt.Sprintf("%s:%d", f.path, line)
 }
 
-// findLine returns the line of a place. The parser knows only the lines of keys, so an item of a
-// list is looked up in the text from there on.
+// findLine returns the line of a place, or that of the person if the table lacks the key.
 func (f *File) findLine(at Place) int {
-	line := f.doc.Line(at.listKey()...)
-	if line == 0 {
-		return f.doc.Line(table, at.Name)
+	if line := f.doc.FindItemLine(at.Item, at.listKey()...); line > 0 {
+		return line
 	}
-	list, _ := f.doc.Value(at.listKey()...).([]any)
-	found := line
-	for n, item := range list[:min(at.Item, len(list))] {
-		text, _ := item.(string)
-		has := func(l string) bool { return !strings.HasPrefix(strings.TrimSpace(l), "#") && isQuoted(l, text) }
-		from := found - 1
-		if n > 0 && list[n-1] == any(text) && found < len(f.lines) && has(f.lines[found]) { // the same item in two lines
-			from++
-		}
-		i := slices.IndexFunc(f.lines[min(from, len(f.lines)):], has)
-		if i < 0 {
-			return line
-		}
-		found = from + i + 1
-	}
-	return found
-}
-
-// isQuoted reports whether a line has a text as a whole string.
-func isQuoted(line, text string) bool {
-	return strings.Contains(line, quoteText(text)) || strings.Contains(line, "'"+text+"'") || isEscaped(line, text)
-}
-
-// isEscaped reports whether a line has a text up to its first control character, and then an escape.
-func isEscaped(line, text string) bool {
-	i := strings.IndexFunc(text, unicode.IsControl)
-	return i > 0 && strings.Contains(line, `"`+text[:i]+`\`)
+	return f.doc.Line(table, at.Name)
 }

@@ -26,8 +26,11 @@ var earliestEnd = time.Date(2000, 1, 2, 0, 0, 0, 0, time.UTC)
 var (
 	errLineBreak = errors.New("the text has a line break, and must be one key; " + strictoml.AdviceOnBackslash)
 	errControl   = errors.New("the comment has a control character, which is not kept; " + strictoml.AdviceOnBackslash)
-	errList      = errors.New(`want a list of quoted strings: ["…"]`)
-	errTime      = errors.New("want a date such as 2027-03-01, or a time such as 2027-03-01T18:00:00+01:00")
+	errSeveral   = errors.New("the text has several keys: put each in quotes of its own, with commas between them")
+	errEmergency = errors.New("by its comment this is an emergency key, which belongs in authorized_keys and not in this file: " +
+		"the keys in this file expire on a node that loses contact with the cluster")
+	errList = errors.New(`want a list of quoted strings: ["…"]`)
+	errTime = errors.New("want a date such as 2027-03-01, or a time such as 2027-03-01T18:00:00+01:00")
 )
 
 func (f *File) readPerson(p *Person) (err error) {
@@ -57,21 +60,28 @@ func readValue[T any](f *File, at Place, parse func(any) (T, error)) (v T, err e
 	return v, nil
 }
 
-func parseList(raw any) ([]string, error) {
+// readList returns the strings at a place; nil if the table lacks the key.
+func (f *File) readList(at Place) ([]string, error) {
+	raw := f.doc.Value(at.listKey()...)
+	if raw == nil {
+		return nil, nil
+	}
 	items, ok := raw.([]any)
 	list := make([]string, len(items))
 	for i := 0; ok && i < len(items); i++ {
-		list[i], ok = items[i].(string)
+		if list[i], ok = items[i].(string); len(items) > 1 {
+			at.Item = i + 1
+		}
 	}
 	if !ok {
-		return nil, errList
+		return nil, f.refuse(at, errList)
 	}
 	return list, nil
 }
 
 // readLimit refuses an empty list, which could mean no limit as well as no access.
 func (f *File) readLimit(at Place, unlimited string) ([]string, error) {
-	list, err := readValue(f, at, parseList)
+	list, err := f.readList(at)
 	if list != nil && len(list) == 0 {
 		return nil, f.refuse(at, fmt.Errorf("the list is empty: name at least one entry, or leave %s out for %s", at.Field, unlimited))
 	}
@@ -82,21 +92,30 @@ func (f *File) readLimit(at Place, unlimited string) ([]string, error) {
 }
 
 func (f *File) readKeys(name string) (keys []Key, err error) {
-	lines, err := readValue(f, Place{Name: name, Field: FieldKeys}, parseList)
+	lines, err := f.readList(Place{Name: name, Field: FieldKeys})
 	for i, line := range lines {
 		key, err := parseKey(line)
 		at := Place{name, FieldKeys, i + 1}
 		switch {
+		case errors.Is(err, pubkeys.ErrSeveral):
+			return nil, f.refuse(at, errSeveral)
 		case err != nil && strings.ContainsAny(strings.TrimSpace(line), "\n\r"):
 			return nil, f.refuse(at, errLineBreak)
 		case err != nil:
 			return nil, f.refuse(at, err)
 		case strings.ContainsFunc(key.Comment, unicode.IsControl) && len(f.Warnings) < maxUnread:
 			f.Warnings = append(f.Warnings, f.refuse(at, errControl).Error())
+		case IsEmergencyComment(key.Comment) && len(f.Warnings) < maxUnread:
+			f.Warnings = append(f.Warnings, f.refuse(at, errEmergency).Error())
 		}
 		keys = append(keys, key)
 	}
 	return keys, err
+}
+
+// IsEmergencyComment reports whether a comment calls its key an emergency key, as the manual advises.
+func IsEmergencyComment(comment string) bool {
+	return strings.Contains(strings.ToLower(comment), "emergency")
 }
 
 func parseKey(text string) (Key, error) {

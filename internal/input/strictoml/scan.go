@@ -1,0 +1,101 @@
+package strictoml
+
+import (
+	"iter"
+	"strings"
+)
+
+// The parser tells where it has stopped, which may be far below the mistake. The functions in this file
+// find the places for error messages. They never decide what a text means.
+
+// scanTokens yields the strings and the other characters of a text with their offsets, without
+// comments and blanks.
+func scanTokens(text string) iter.Seq2[int, string] {
+	return func(yield func(int, string) bool) {
+		for at := 0; at < len(text); {
+			token := text[at : at+1]
+			if strings.Contains(`#"'`, token) {
+				token = commentOrString().FindString(text[at:])
+			}
+			if !strings.Contains("# \t", token[:1]) && !yield(at, token) {
+				return
+			}
+			at += len(token)
+		}
+	}
+}
+
+// countDepth returns 1 for an opening bracket, -1 for a closing one, and otherwise 0.
+func countDepth(token string) int {
+	switch token {
+	case "[", "{":
+		return 1
+	case "]", "}":
+		return -1
+	}
+	return 0
+}
+
+// findLine returns the line of an offset. A line break belongs to the line that it ends.
+func findLine(text string, at int) int {
+	return strings.Count(text[:max(0, min(at, len(text)))], "\n") + 1
+}
+
+// statement is a table header, or a key with its value.
+type statement struct {
+	text   string
+	line   int  // the first
+	isOpen bool // the text ends inside it
+}
+
+// findStatement returns the statement that includes line n. The text before that line must be valid.
+func findStatement(text string, n int) statement {
+	start, depth, line := 0, 0, 1
+	for at, token := range scanTokens(text + "\n") {
+		if depth += countDepth(token); token == "\n" && depth <= 0 {
+			if line >= n {
+				return statement{text[start:at], findLine(text, start), false}
+			}
+			start = min(at+1, len(text))
+		}
+		line += strings.Count(token, "\n")
+	}
+	return statement{text[start:], findLine(text, start), true}
+}
+
+// findMissingComma returns the line of a string that another one follows in line n, or 0.
+func (s statement) findMissingComma(n int) int {
+	line, previous := s.line, 0
+	for _, token := range scanTokens(s.text) {
+		isString := token[0] == '"' || token[0] == '\''
+		if line == n && isString {
+			return previous
+		}
+		if line += strings.Count(token, "\n"); isString {
+			previous = line
+		} else if token != "\n" {
+			previous = 0
+		}
+	}
+	return 0
+}
+
+// findItem returns the offset of item n, from 1, of the first list in a text; 0 if there is none.
+func findItem(text string, n int) int {
+	depth, isNext := 0, false
+	for at, token := range scanTokens(text) {
+		if token == "\n" {
+			continue
+		}
+		if isNext {
+			if n--; n == 0 {
+				return at
+			}
+		}
+		if depth += countDepth(token); depth == 0 && token == "]" {
+			break
+		}
+		isNext = depth == 1 && (token == "[" || token == ",")
+	}
+	return 0
+}
