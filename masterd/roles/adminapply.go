@@ -65,7 +65,7 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 	if err := t.checkList(); err != nil {
 		return TeamPlan{}, err
 	}
-	if err := t.planMembers(); err != nil {
+	if err := t.collectRefusals(t.planMember); err != nil {
 		return TeamPlan{}, err
 	}
 	t.planRemovals()
@@ -85,13 +85,14 @@ func PlanTeam(s *state.State, r TeamRequest, now time.Time) (TeamPlan, error) {
 // maxRefusals limits the lines of one error.
 const maxRefusals = 100
 
-// planMembers returns one error with all refusals that have the class and the hint of the first.
-func (t *teamPlanner) planMembers() error {
+// collectRefusals calls judge for each person. It returns one error with all refusals that have the
+// class and the hint of the first.
+func (t *teamPlanner) collectRefusals(judge func(teamfile.Person) error) error {
 	var first *PrereqError
 	var lines []string
 	refused := 0
 	for _, p := range t.People {
-		err := t.planMember(p)
+		err := judge(p)
 		if err == nil {
 			continue
 		}
@@ -196,5 +197,5 @@ func placeError(at teamfile.Place, err error) error {
 	if !ok {
 		return err
 	}
-	return &PrereqError{Class: p.Class, Msg: at.String() + ": " + p.Msg, Hint: p.Hint}
+	return &PrereqError{Class: p.Class, Msg: at.String() + ": " + cmp.Or(p.fileMsg, p.Msg), Hint: cmp.Or(p.fileHint, p.Hint)}
 }

@@ -54,7 +54,11 @@ func (m team) plan(text string, r roles.TeamRequest) (roles.TeamPlan, error) {
 		m.t.Fatal(err)
 	}
 	r.People = f.People
-	return roles.PlanTeam(m.S, r, m.Now)
+	p, err := roles.PlanTeam(m.S, r, m.Now)
+	if alone := roles.CheckTeam(f.People, m.Now); err == nil && alone != nil {
+		m.t.Errorf("refused only without a cluster: %v\n%s", alone, text)
+	}
+	return p, err
 }
 
 // apply applies a file, and checks that neither it nor an export changes anything afterwards.
@@ -116,6 +120,47 @@ func TestTeamRefusals(t *testing.T) {
 	m.Do(state.KindLock, state.LockChange{On: new(true)})
 	if _, err := m.plan("[admin.bob]", roles.TeamRequest{Force: true}); err == nil || !strings.Contains(err.Error(), "nobody could unlock") {
 		t.Errorf("forced, with autolock: %v", err)
+	}
+}
+
+// TestTeamRefusalNamesItsLine: the wrong line is the one with a comment, which says whether it takes a
+// cluster to know.
+func TestTeamRefusalNamesItsLine(t *testing.T) {
+	m := newTeam(t)
+	const dana = present + "[admin.dana]\nssh_keys = [K2]\n"
+	for _, text := range []string{
+		dana + "on = [\n'tag:db',\n'tag:a,tag:b', # form\n'tag:web']",
+		dana + "on = [\n'removed-node:x',\n'db'] # form",
+		dana + "on = ['node:a b'] # form",
+		dana + "from = [\n'node:node2',\n'192.0.2.1/24'] # form",
+		dana + "from = ['0.0.0.0'] # form",
+		dana + "from = ['::ffff:192.0.2.0/120'] # form",
+		dana + "from = ['node:x'] # cluster\non = ['node:x']",
+		dana + "[admin.'a b'] # form\nssh_keys = [K3]",
+		dana + "[admin.eve]\nssh_keys = [K3,\nK2] # form",
+		present + "on = ['tag:db'] # form",
+		present + "until = 2001-01-01 # cluster",
+		present + "[admin.dana]\nrecipient = AGE\nfrom = ['192.0.2.1'] # form",
+		"[admin.alice]\nrecipient = AGE\non = ['tag:db'] # form",
+		"[admin.dana]\nssh_keys = [K1] # cluster\n" + present,
+		"[admin.Alice] # cluster\nssh_keys = [K2]\n" + present,
+	} {
+		f, err := teamfile.Parse("f", []byte(expand(text)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = m.plan(text, roles.TeamRequest{})
+		errs := []error{err}
+		before, comment, _ := strings.Cut(text, "# ")
+		if strings.HasPrefix(comment, "form") {
+			errs = append(errs, roles.CheckTeam(f.People, m.Now))
+		}
+		for _, err := range errs {
+			p, ok := errors.AsType[*roles.PrereqError](err)
+			if !ok || f.Locate(p.Msg) != fmt.Sprint("f:", strings.Count(before, "\n")+1) || strings.Contains(p.Msg+strings.TrimSuffix(p.Hint, "--yes-do-it"), "--") {
+				t.Errorf("%#v\n%s", err, text)
+			}
+		}
 	}
 }
 

@@ -31,6 +31,9 @@ func (t *teamPlanner) checkNames() error {
 	for _, p := range t.People {
 		other, ok := seen[strings.ToLower(p.Name)]
 		if ok && (other == p.Name || !slices.Contains(known, other) || !slices.Contains(known, p.Name)) {
+			if slices.Contains(known, p.Name) { // the new name is the wrong one
+				p.Name, other = other, p.Name
+			}
 			return placeError(teamfile.Place{Name: p.Name}, refuse(WrongInput, "The list also has %.80q; names must differ in more than case", other))
 		}
 		seen[strings.ToLower(p.Name)] = p.Name
@@ -40,19 +43,25 @@ func (t *teamPlanner) checkNames() error {
 
 // checkKeyOwners refuses an SSH key that is there twice, or that a candidate has.
 func (t *teamPlanner) checkKeyOwners() error {
-	owners := map[string]string{}
+	nodes, places := map[string]string{}, map[string]teamfile.Place{}
 	for _, n := range t.s.Candidates() {
 		for _, k := range n.Keys.SSH {
-			owners[k.Fingerprint()] = "belongs to node " + string(n.Name)
+			nodes[k.Fingerprint()] = string(n.Name)
 		}
 	}
 	for _, p := range t.People {
 		for i, k := range p.Keys {
 			at := teamfile.Place{Name: p.Name, Field: teamfile.FieldKeys, Item: i + 1}
-			if owner, ok := owners[k.Fingerprint()]; ok {
-				return placeError(at, refuse(WrongInput, "The SSH key %s %s", k.Fingerprint(), owner))
+			if node, ok := nodes[k.Fingerprint()]; ok {
+				return placeError(at, refuse(WrongInput, "The SSH key %s belongs to node %s", k.Fingerprint(), node))
 			}
-			owners[k.Fingerprint()] = "is also " + at.String()
+			if other, ok := places[k.Fingerprint()]; ok {
+				if a := t.s.Admin(p.Name); a != nil && other.Name != p.Name && HasSSHKey(a.SSH, k.SSHKey) { // the copy is the wrong one
+					at, other = other, at
+				}
+				return placeError(at, refuse(WrongInput, "The SSH key %s is also %s", k.Fingerprint(), other).withHint("A key can be in the file only once"))
+			}
+			places[k.Fingerprint()] = at
 		}
 	}
 	return nil
@@ -71,13 +80,42 @@ func (t *teamPlanner) checkResult() error {
 		}
 	}
 	if after.Lock.On && len(after.Recipients()) == 0 {
-		return refuse(WrongState, "Nobody would have a recipient key, and without one nobody could unlock the master candidates").
-			withHint("Give one to a person in the file, or first make one for a safe: gnt-cluster unlock-key new")
+		return t.placeLoss(false, refuse(WrongState, "Nobody would have a recipient key, and without one nobody could unlock the master candidates").
+			withHint("Give one to a person in the file, or first make one for a safe: gnt-cluster unlock-key new"))
 	}
 	t.plan.lost = losses.Compare(t.s, after, t.now)
 	if last := t.plan.lost.ListLastKeys(); len(last) > 0 && !t.Force {
-		return refuse(WrongState, "The file takes away the last %s of the administrators without a scope", strings.Join(last, " and the last ")).
-			withHint("Give one to a person whose access has not expired. Or repeat the command with --yes-do-it")
+		hasLogin := slices.ContainsFunc(after.Admins, func(a state.Admin) bool { return losses.CanLogIn(after, &a, t.now) })
+		return t.placeLoss(!hasLogin, refuse(WrongState, "The file takes away the last %s of the administrators without a scope", strings.Join(last, " and the last ")).
+			withHint("Give one to a person whose access has not expired. Or repeat the command with --yes-do-it"))
 	}
 	return nil
+}
+
+// placeLoss adds to an error the place that takes away the last login, or else the last recipient
+// key. A deleted table has no place.
+func (t *teamPlanner) placeLoss(isLogin bool, err error) error {
+	for _, m := range t.plan.People {
+		hadIt := m.Old.Recipient != "" && !m.Old.Expired(t.now)
+		if isLogin {
+			hadIt = losses.CanLogIn(t.s, &m.Old, t.now)
+		}
+		at := teamfile.Place{Name: m.Name}
+		switch {
+		case !hadIt || m.Next == nil:
+			continue
+		case m.Next.Expired(t.now):
+			at.Field = teamfile.FieldUntil
+		case !isLogin:
+			at.Field = teamfile.FieldRecipient
+		case m.Next.Scope != nil:
+			at.Field = teamfile.FieldOn
+		case len(m.Next.SSH) == 0:
+			at.Field = teamfile.FieldKeys
+		default:
+			at.Field = teamfile.FieldFrom
+		}
+		return placeError(at, err)
+	}
+	return err
 }

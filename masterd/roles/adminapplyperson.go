@@ -79,8 +79,10 @@ func (t *teamPlanner) normalizeTable(p, present teamfile.Person) (teamfile.Perso
 	return p, nil
 }
 
+const otherPlaceHint = "Name another place, or delete the person's table"
+
 func refuseRemovedOrigins(name string) error {
-	return refuse(WrongState, "%s may log in only from nodes that are no longer in the cluster", name).withHint("Name another place, or delete the person's table")
+	return refuse(WrongState, "%s may log in only from nodes that are no longer in the cluster", name).withHint(otherPlaceHint)
 }
 
 // chooseRecipient returns the recipient key that a person is to have. The master drops that of a
@@ -164,29 +166,52 @@ func (r *AdminRequest) setKeys(keys []teamfile.Key) {
 	}
 }
 
-// placeCause adds to an error the part of a table without which it does not occur.
+// maxSearchedItems limits the search for the wrong item of a list, whose time grows with the square.
+const maxSearchedItems = 256
+
+// placeCause adds to an error its place. It fills an empty table item by item, until the error occurs.
 func (t *teamPlanner) placeCause(p, present teamfile.Person, err error) error {
-	isCause := func(change func(*teamfile.Person)) bool {
-		without := p
-		change(&without)
-		_, other := t.buildRecord(without, present)
-		return other == nil || other.Error() != err.Error()
+	part := teamfile.Person{Name: p.Name}
+	if p.Recipient == present.Recipient { // so a conflict with it is reported at the new line
+		part.Recipient = p.Recipient
 	}
-	at := teamfile.Place{Name: p.Name}
-	switch {
-	case isCause(func(p *teamfile.Person) { p.Recipient = "" }):
-		at.Field = teamfile.FieldRecipient
-	case isCause(func(p *teamfile.Person) { p.On = nil }):
-		at.Field = teamfile.FieldOn
-	case isCause(func(p *teamfile.Person) { p.From = nil }):
-		at.Field = teamfile.FieldFrom
-	case isCause(func(p *teamfile.Person) { p.Keys = nil }):
-		at.Field = teamfile.FieldKeys
-		for i := 1; at.Item == 0 && i <= min(len(p.Keys), candmap.MaxPersonKeys); i++ {
-			if !isCause(func(p *teamfile.Person) { p.Keys = p.Keys[:i] }) {
-				at.Item = i
+	hasError := func() bool {
+		_, other := t.buildRecord(part, present)
+		return other != nil && other.Error() == err.Error()
+	}
+	for _, field := range []struct {
+		name  string
+		items int
+		fill  func(n int)
+	}{
+		{"", 1, func(int) {}},
+		{teamfile.FieldKeys, len(p.Keys), func(n int) { part.Keys = p.Keys[:n] }},
+		{teamfile.FieldFrom, len(p.From), func(n int) { part.From = p.From[:n] }},
+		{teamfile.FieldOn, len(p.On), func(n int) { part.On = p.On[:n] }},
+	} {
+		if field.fill(field.items); !hasError() {
+			continue
+		}
+		at := teamfile.Place{Name: p.Name, Field: field.name}
+		isNumbered := field.items > 1 || field.name == teamfile.FieldKeys
+		for n := 1; isNumbered && at.Item == 0 && n <= min(field.items, maxSearchedItems); n++ {
+			if field.fill(n); hasError() {
+				at.Item = n
 			}
 		}
+		return placeError(t.renumberItem(at, p), err)
 	}
-	return placeError(at, err)
+	return placeError(teamfile.Place{Name: p.Name, Field: teamfile.FieldRecipient}, err)
+}
+
+// renumberItem turns a place in a normalized table, which may lack removed nodes, into that in the file.
+func (t *teamPlanner) renumberItem(at teamfile.Place, p teamfile.Person) teamfile.Place {
+	written := t.People[slices.IndexFunc(t.People, func(o teamfile.Person) bool { return o.Name == p.Name })]
+	switch i := max(at.Item-1, 0); {
+	case at.Field == teamfile.FieldOn && len(written.On) > len(p.On):
+		at.Item = slices.Index(written.On, p.On[i]) + 1
+	case at.Field == teamfile.FieldFrom && len(written.From) > len(p.From):
+		at.Item = slices.Index(written.From, p.From[i]) + 1
+	}
+	return at
 }

@@ -15,7 +15,7 @@ import (
 func (r AdminRequest) from(s *state.State, a *state.Admin) error {
 	switch {
 	case len(a.SSH) == 0 && r.From != nil && len(*r.From) > 0:
-		return refuse(WrongInput, "%s has no SSH key, so there is nothing that --from could limit", r.Name)
+		return refuseLimitWithoutKey(r.Name, "from")
 	case len(a.SSH) == 0:
 		a.From, a.FromNodes = nil, nil
 		return nil
@@ -44,6 +44,12 @@ func (r AdminRequest) from(s *state.State, a *state.Admin) error {
 	return nil
 }
 
+// refuseLimitWithoutKey takes the name that a limit has as an option and in a team file.
+func refuseLimitWithoutKey(name, limit string) error {
+	return refuse(WrongInput, "%s has no SSH key, so there is nothing that --%s could limit", name, limit).
+		withFileMessage("%s has no SSH key that %q could limit: add ssh_keys, or delete %[2]q", name, limit)
+}
+
 // keepFrom forgets nodes that are no longer in the cluster. It refuses to forget the last
 // place, because that would mean "from anywhere".
 func (r AdminRequest) keepFrom(s *state.State, a *state.Admin) error {
@@ -51,7 +57,7 @@ func (r AdminRequest) keepFrom(s *state.State, a *state.Admin) error {
 	kept := slices.DeleteFunc(slices.Clone(a.FromNodes), gone)
 	if len(a.FromNodes) > 0 && len(a.From)+len(kept) == 0 {
 		return refuse(WrongState, "%s may log in only from nodes that are no longer in the cluster", r.Name).
-			withHint("Say where from: gnt-cluster admin modify %s --from PLACE", r.Name)
+			withHint("Say where from: gnt-cluster admin modify %s --from PLACE", r.Name).withFileHint(otherPlaceHint)
 	}
 	if a.FromNodes = kept; len(kept) == 0 {
 		a.FromNodes = nil
@@ -75,13 +81,15 @@ func parseFrom(text string) (netip.Prefix, error) {
 	switch {
 	case err != nil:
 		return p, refuse(WrongInput, "'%.80s' is no network: want one such as 192.0.2.0/24, an address, or node:NAME for a node of the cluster", text)
+	case p.Addr().Is4In6():
+		return p, refuse(WrongInput, "%s is an IPv4 network written as IPv6: want one such as 192.0.2.0/24", p)
 	case p != p.Masked():
 		return p, refuse(WrongInput, "%s is no network: want %s, or %s for one machine", p, p.Masked(), p.Addr())
 	case p.Bits() == 0:
 		return p, refuse(WrongInput, "%s is every address; leave it out", p)
 	case !losses.CanBeSource(p):
 		return p, refuse(WrongInput, "No connection comes from %s, so the keys would open nothing", p).
-			withHint("To allow every address, write anywhere instead")
+			withHint("To allow every address, write anywhere instead").withFileHint(`To allow every address, write from = ["anywhere"]`)
 	}
 	return p, nil
 }

@@ -112,6 +112,7 @@ func checkPersonKeys(a *state.Admin, leastRSABits int) error {
 	for _, k := range a.SSH {
 		if bits := sshkeys.CountRSABits(k); bits >= cluster.LeastRSABits && bits < leastRSABits {
 			return refuse(WrongInput, "An SSH key of %s cannot be used: it is an RSA key of %d bits, and the cluster has --min-rsa-bits=%d", a.Name, bits, leastRSABits).
+				withFileMessage("This RSA key has %d bits, and the cluster requires %d", bits, leastRSABits).
 				withHint("ssh-keygen -t ed25519 makes a good key. To accept this one: gnt-cluster modify --min-rsa-bits=%d", bits)
 		}
 		if err := sshkeys.CheckPersonKey(k, leastRSABits); err != nil {

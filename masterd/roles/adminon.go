@@ -24,7 +24,7 @@ func (r AdminRequest) changeScope(s *state.State, a *state.Admin) error {
 	case s.FeatureLevel < state.LevelScopes:
 		return refuse(WrongState, "A scope needs feature level %d, and the cluster is at level %d", state.LevelScopes, s.FeatureLevel).withHint("%s", s.LevelHint())
 	case len(a.SSH) == 0:
-		return refuse(WrongInput, "%s has no SSH key, so there is nothing that --on could limit", r.Name)
+		return refuseLimitWithoutKey(r.Name, "on")
 	}
 	a.Scope = scope
 	return nil
@@ -81,7 +81,8 @@ func refuseSelector(text string) error {
 		return refuse(WrongInput, "%.80q: a selector cannot be negated, because the removal of a tag would then give access", text).
 			withHint("Give the wanted nodes a tag: gnt-node add-tags NODE TAG")
 	case strings.Contains(text, ","):
-		return refuse(WrongInput, "%.80q is no selector: give each one by itself, as in --on tag:db --on tag:web", text)
+		return refuse(WrongInput, "%.80q is no selector: give each one by itself, as in --on tag:db --on tag:web", text).
+			withFileMessage(`%.80q is no selector: give each one by itself, as in on = ["tag:db", "tag:web"]`, text)
 	case isTag:
 		return refuse(WrongInput, "%.80q is no selector: %v", text, cluster.CheckTag(tag))
 	}
@@ -91,7 +92,11 @@ func refuseSelector(text string) error {
 // checkScopedPowers refuses a scope beside a power over the whole cluster.
 func (r AdminRequest) checkScopedPowers(s *state.State, a *state.Admin) error {
 	if err := a.CheckScopedPowers(cmp.Or(r.Permission, s.FindPermission(r.Name))); err != nil {
-		return refuse(WrongState, "%v", err).withHint("%s", cluster.HintOf(err))
+		refusal := refuse(WrongState, "%v", err).withHint("%s", cluster.HintOf(err))
+		if a.Recipient != "" {
+			return refusal.withFileHint(`Delete either "on" or "recipient" from the person's table`)
+		}
+		return refusal.withFileHint(`Delete "on" from the table. Or first replace the certificate, which is not part of the file: gnt-cluster admin modify %s --csr FILE --permission read`, r.Name)
 	}
 	return nil
 }

@@ -19,6 +19,9 @@ type PrereqError struct {
 	Class Class
 	Msg   string
 	Hint  string // what to do instead; may be empty
+
+	// These replace a Msg and a Hint that name options, if the request comes from a team file.
+	fileMsg, fileHint string
 }
 
 // Error implements error.
@@ -26,6 +29,16 @@ func (e *PrereqError) Error() string { return e.Msg }
 
 func refuse(class Class, format string, args ...any) *PrereqError {
 	return &PrereqError{Class: class, Msg: fmt.Sprintf(format, args...)}
+}
+
+func (e *PrereqError) withFileMessage(format string, args ...any) *PrereqError {
+	e.fileMsg = fmt.Sprintf(format, args...)
+	return e
+}
+
+func (e *PrereqError) withFileHint(format string, args ...any) *PrereqError {
+	e.fileHint = fmt.Sprintf(format, args...)
+	return e
 }
 
 func (e *PrereqError) withHint(format string, args ...any) *PrereqError {

@@ -31,7 +31,7 @@ func Find(s *state.State, ref string) (*state.Node, error) {
 	if len(ref) > 64 {
 		ref = ref[:64] + "…"
 	}
-	return nil, refuse(UnknownEntity, "Node '%s' not known", ref)
+	return nil, refuse(UnknownEntity, "Node '%s' not known", ref).withFileHint("After node:, write a name that gnt-node list shows")
 }
 
 // PlanModify plans a change of flags, with the semantics of Ganeti's
