@@ -65,6 +65,9 @@ func errorBody(err error) wire.Error {
 	switch {
 	case errors.As(err, &plain):
 		body.Code, body.Message, body.Reason = plain.status, plain.message, reasons[plain.status]
+		if plain.status == http.StatusUnsupportedMediaType {
+			body.Hint = "send the body as JSON, with the header Content-Type: application/json"
+		}
 	case errors.As(err, &coded):
 		body.Code, body.Message, body.Reason = coded.Code.HTTPStatus(), coded.Message, coded.Code
 		body.Hint, body.Node = coded.Hint, coded.Node

@@ -155,3 +155,14 @@ func TestRemovalWithoutMasterNamesDeny(t *testing.T) {
 		}
 	}
 }
+
+func TestTeamCheckNeedsNoCluster(t *testing.T) {
+	m := newMachine(t)
+	text := strings.Replace(formatTable("alice", 1), `",`, ` emergency",`, 1) + "from = ['node:bastion']\n"
+	r := m.script(Cluster, "admin", "check", m.file("team.toml", text))
+	if r.code != ExitOK || !strings.Contains(r.err, "team.toml:3: admin.alice.ssh_keys[1]: by its comment this is an emergency key") {
+		t.Errorf("%+v", r)
+	}
+	m.fail(ExitFailed, "team.toml:6: admin.alice.on: ", Cluster, "admin", "check", m.file("team.toml", text+"on = ['db']"))
+	m.fail(ExitFailed, "team.toml:6: this line marks a merge conflict", Cluster, "admin", "check", m.file("team.toml", text+"======="))
+}

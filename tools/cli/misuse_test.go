@@ -2,11 +2,13 @@ package cli
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
 
 	"rolekey/internal/testing/suite"
+	"rolekey/masterd/state"
 )
 
 // An error in a command line names what is wrong, but no secret.
@@ -21,6 +23,13 @@ func TestMisuse(t *testing.T) {
 		{Cluster, "evict node1 node2", `"node2" is one argument too many`},
 		{Cluster, "evict --list node1", "Want either the name of a candidate, or --list"},
 		{Cluster, "unlock", "Want either the names of nodes"},
+		{Cluster, "admin add frank frank.pub", "as in --ssh-key FILE"},
+		{Cluster, "admin modify frank --add-ssh-key ssh-ed25519 hunter22", "needs quotes, as in --add-ssh-key"},
+		{Cluster, "admin add fränk --ssh-key x", "letters, digits and"},
+		{Cluster, "admin apply -f team.toml", "without an option: gnt-cluster admin apply FILE"},
+		{Cluster, "user add frank", "did you mean admin or rapi-user?"},
+		{Cluster, "check", "did you mean verify or admin check?"},
+		{Cluster, "audit", "/var/log/rolekey"},
 		{Cluster, "stauts", "did you mean status?"},
 		{Node, "join", "did you mean noded join -?"},
 		{Cluster, "cert", "did you mean grants?"},
@@ -52,6 +61,14 @@ func TestMisuse(t *testing.T) {
 		}
 	}
 	m.fail(ExitFailed, "The name of the file is empty", Cluster, "backup", "")
+}
+
+func TestMistypedValuesGetAdvice(t *testing.T) {
+	m := startTeam(t)
+	m.ends(state.JobUpdate{Status: state.JobError, Error: new("no"), OpResult: []json.RawMessage{[]byte(`["OpPrereqError",["not known","unknown_entity"]]`)}})
+	m.fail(ExitFailed, "did you mean node2?", Node, "demote", "nod2")
+	m.fail(ExitFailed, "did you mean node2?", Node, "remove", "nod2")
+	m.fail(ExitFailed, "3m means minutes", Cluster, "admin", "modify", "bob", "--until", "3m")
 }
 
 // The days and weeks that the manual names work with each option.

@@ -30,7 +30,7 @@ var groups = []struct{ parent, title, commands string }{
 	{"gnt-cluster", "Rarely needed", "queue redist-conf master-ping"},
 	{"gnt-cluster admin", "Changing access", "add modify remove"},
 	{"gnt-cluster admin", "Reviewing access", "list show found"},
-	{"gnt-cluster admin", "Team file", "apply export"},
+	{"gnt-cluster admin", "Team file", "apply check export"},
 	{"gnt-cluster grants", "Defining grants", "edit apply show confirm"},
 	{"gnt-cluster grants", "Operating grants", "status renew allow-restart fetch"},
 

@@ -47,6 +47,9 @@ func SuggestCommands(parent *cobra.Command, typed string) []string {
 	if !parent.HasParent() && typed == "join" {
 		return []string{"noded join -"}
 	}
+	if len(synonyms) > 0 && slices.Contains([]string{"admin", "verify"}, synonyms[0]) { // more likely than rapi-user and admin check
+		return slices.Concat(synonyms, longer, deeper)
+	}
 	return pickFirst(slices.Concat(longer, deeper), synonyms, suggest.FindNearest(typed, names))
 }
 
@@ -68,7 +71,11 @@ func pickFirst(lists ...[]string) []string {
 
 // RefuseCommand returns the error for words that are no command below parent.
 func RefuseCommand(parent *cobra.Command, words []string) error {
-	return fmt.Errorf("unknown command %q%s\nSee '%s --help'", words[0], suggest.FormatQuestion(SuggestCommands(parent, words[0])), parent.CommandPath())
+	advice := suggest.FormatQuestion(SuggestCommands(parent, words[0]))
+	if slices.Contains([]string{"audit", "log", "logs", "history"}, words[0]) {
+		advice = "; gnt-job list shows recent changes, and each node has its audit logs in /var/log/rolekey"
+	}
+	return fmt.Errorf("unknown command %q%s\nSee '%s --help'", words[0], advice, parent.CommandPath())
 }
 
 // ExplainFlagError adds to an error in an option what may have been meant, and where to read more.
@@ -78,6 +85,9 @@ func ExplainFlagError(cmd *cobra.Command, err error) error {
 		typed := unknown.GetSpecifiedName()
 		if word := unknown.GetSpecifiedShortnames(); len(word) > 1 { // a long option with one hyphen
 			typed = word
+		}
+		if slices.Contains([]string{"f", "file", "filename"}, typed) && strings.HasPrefix(cmd.Use, cmd.Name()+" FILE") {
+			return fmt.Errorf("%w; give the file without an option: %s FILE\nSee '%[2]s --help'", err, cmd.CommandPath())
 		}
 		for _, name := range suggestOptions(cmd, typed) {
 			like = append(like, "--"+name)

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"strings"
 
 	"rolekey/cluster"
 	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/suggest"
 )
 
 // NormalizeName returns the canonical form of a node's name, because daemons compare names
@@ -37,8 +39,29 @@ func (a *App) FetchNodes(ctx context.Context, refs []string) ([]wire.Node, error
 // UnknownNode returns the error text for a node that does not exist.
 func UnknownNode(err error, ref string) error {
 	if errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}) {
-		return cluster.Errorf(cluster.CodeNotFound, "Node '%s' not known", ref)
+		return cluster.Errorf(cluster.CodeNotFound, "Node '%s' not known", ref).WithHint("gnt-node list shows all")
 	}
+	return err
+}
+
+// SuggestNodes adds advice if err is the refusal of an unknown node. It returns err.
+func (a *App) SuggestNodes(ctx context.Context, err error, ref string) error {
+	refusal, ok := errors.AsType[*PrereqError](err)
+	if !ok || refusal.Hint != "" || refusal.Class != ganetiClass[cluster.CodeNotFound] {
+		return err
+	}
+	nodes, _ := a.FetchNodes(ctx, nil) // the refusal matters more
+	var names []string
+	for _, n := range nodes {
+		if names = append(names, string(n.Name)); strings.Contains(string(n.Name), ".") {
+			names = append(names, strings.Split(string(n.Name), ".")[0])
+		}
+	}
+	like := suggest.FindNearest(ref, names)
+	if len(like) > 1 {
+		like = nil
+	}
+	refusal.Hint = "gnt-node list shows all" + suggest.FormatQuestion(like)
 	return err
 }
 

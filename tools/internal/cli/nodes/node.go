@@ -102,7 +102,7 @@ func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node stri
 	if refusal, ok := errors.AsType[*core.PrereqError](err); ok && refusal.Hint == "" && demotesMaster(ctx, a, node, m) {
 		refusal.Hint = "move the master role to another candidate first: gnt-cluster master-failover --to NODE"
 	}
-	return err
+	return a.SuggestNodes(ctx, err, node)
 }
 
 func demotesMaster(ctx context.Context, a *core.App, node string, m wire.NodeModify) bool {
@@ -125,7 +125,7 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 			if force {
 				path = jobrun.AppendQuery(path, "force=1")
 			}
-			return jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
+			err := jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
 				job := e.Job
 				e.JSON = roleChanged{ModifyReport{job.ID, args[0], [][2]string{}, job.Unreachable}, job.Remaining, job.ListIncomplete(), jobrun.DecodeLastKeys(job)}
 				if !s.DryRun {
@@ -133,6 +133,7 @@ func NewRemoveCommand(a *core.App) *cobra.Command {
 				}
 				return nil
 			})
+			return a.SuggestNodes(cmd.Context(), err, args[0])
 		},
 	})
 	cmd.Flags().BoolVar(&force, "yes-do-it", false, "proceed even if no administrator can log in to the master afterwards")

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/rapi/wire"
@@ -35,7 +36,7 @@ func NewAdminCommand(a *core.App) *cobra.Command {
 		c.ValidArgsFunction = complete.FromCluster(a, complete.FetchAdminNames)
 		cmd.AddCommand(c)
 	}
-	cmd.AddCommand(newAdminAddCommand(a), newAdminListCommand(a), newAdminFoundCommand(a), newAdminApplyCommand(a), newAdminExportCommand(a))
+	cmd.AddCommand(newAdminAddCommand(a), newAdminListCommand(a), newAdminFoundCommand(a), newAdminApplyCommand(a), newAdminCheckCommand(a), newAdminExportCommand(a))
 	return cmd
 }
 
@@ -50,11 +51,14 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
   openssl ecparam -name prime256v1 -genkey -noout -out carol.key
   openssl req -new -key carol.key -subj /CN=carol -out carol.csr
   gnt-cluster admin add carol --csr carol.csr --permission write >carol.pem`,
-		Args: core.ExactArgs(1),
+		Args: checkOneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			given := cmd.Flags().Changed
 			if !given("csr") && !given("ssh-key") && !given("recipient") {
 				return core.UsageErrorf("Give what the person gets: --ssh-key FILE, --csr FILE or --recipient KEY")
+			}
+			if state.CheckRAPIName(args[0]) != nil { // the master would answer with the wider rule for users of the API
+				return core.UsageErrorf("%v", candmap.CheckPersonName(args[0]))
 			}
 			onlyCSR := !given("ssh-key") && !given("recipient") && !given("from") && !given("until") && !given("on")
 			if f.isScope() && !given("permission") {
@@ -82,6 +86,20 @@ func newAdminAddCommand(a *core.App) *cobra.Command {
 	f.addForceFlag(cmd)
 	cmd.Flags().StringArrayVar(&f.keys, "ssh-key", nil, "public SSH key, or a file of keys, to authorize for root on the nodes (repeatable; - for standard input)")
 	return cmd
+}
+
+// checkOneName is ExactArgs(1) for the commands that take keys. It repeats no argument, which may be
+// a part of a private key.
+func checkOneName(cmd *cobra.Command, args []string) error {
+	if len(args) <= 1 {
+		return core.ExactArgs(1)(cmd, args)
+	}
+	option := "--ssh-key"
+	if cmd.Flags().Lookup("add-ssh-key") != nil {
+		option = "--add-ssh-key"
+	}
+	return core.ExplainMisuse(cmd, args, fmt.Sprintf("Too many arguments: want one name. A key follows an option, and a value with blanks needs quotes, "+
+		`as in %s FILE or %[1]s "ssh-ed25519 AAAA..."`, option))
 }
 
 // issueCertificate only issues a certificate. It needs no job, and works at every feature level.
@@ -126,7 +144,7 @@ func newAdminModifyCommand(a *core.App) *cobra.Command {
   gnt-cluster admin modify bob --until never --from anywhere
   gnt-cluster admin modify dana --on tag:db --on tag:web
   gnt-cluster admin modify dana --on all`,
-		Args: core.ExactArgs(1),
+		Args: checkOneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.mayNarrowSSH() {
 				a.Deniable = args

@@ -87,6 +87,7 @@ func (f *accessFlags) buildRequest(ctx context.Context, a *core.App, given func(
 		if body.Until, err = parseUntil(f.until, a.Now()); err != nil {
 			return body, err
 		}
+		warnOfMinutes(a, f.until)
 	}
 	if given("recipient") {
 		if body.Recipient, err = readRecipient(a, f.recipient); err != nil {

@@ -134,12 +134,17 @@ func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.Fi
 // submitTeam sends a file. An error about a part of it gets the line.
 func submitTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
 	out.TeamPlan, err = sendTeam(ctx, a, f, wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed})
+	return out, addLines(file, err)
+}
+
+// addLines adds the path and the lines to the refusal of a file.
+func addLines(file *teamfile.File, err error) error {
 	if refusal, ok := errors.AsType[*cluster.Error](err); ok && refusal.Code == cluster.CodeConflict {
 		located := *refusal
 		located.Message = file.AddLines(refusal.Message)
-		return out, &located
+		return &located
 	}
-	return out, err
+	return err
 }
 
 func sendTeam(ctx context.Context, a *core.App, f *teamFlags, body wire.TeamApply) (plan wire.TeamPlan, err error) {

@@ -54,7 +54,7 @@ func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile
 		}
 		refusal = cmp.Or(refusal, refused)
 	}
-	return out, refusal
+	return out, addLines(file, refusal)
 }
 
 // convertKeptAccess returns what --revoke-only has left. Each person is a cause of its own, so that

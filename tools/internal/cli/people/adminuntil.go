@@ -2,6 +2,8 @@ package people
 
 import (
 	"errors"
+	"strconv"
+	"strings"
 	"time"
 
 	"rolekey/internal/input/usertext"
@@ -27,6 +29,14 @@ func parseUntil(text string, now time.Time) (*time.Time, error) {
 	}
 	t = t.UTC().Truncate(time.Second)
 	return &t, nil
+}
+
+// warnOfMinutes warns of a duration that may be meant as months.
+func warnOfMinutes(a *core.App, text string) {
+	const mostMonths = 24
+	if n, err := strconv.Atoi(strings.TrimSuffix(text, "m")); err == nil && n <= mostMonths {
+		a.PrintWarning("Warning: --until %s means minutes. For months, give days: --until %dd", text, 30*n)
+	}
 }
 
 // LastYear is the last year that the cluster's state can hold.

@@ -12,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/finding"
+	"rolekey/internal/input/teamfile"
 	"rolekey/internal/safetext"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
@@ -146,7 +147,7 @@ func isWrittenByRolekey(k wire.FoundKey) bool {
 
 // isEmergencyKey reports whether a comment calls the key an emergency key, as the documentation advises.
 func isEmergencyKey(k wire.FoundKey) bool {
-	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return strings.Contains(strings.ToLower(l.Comment), "emergency") })
+	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return teamfile.IsEmergencyComment(l.Comment) })
 }
 
 // refusesAll reports whether all lines with a key only refuse the login.

@@ -1,0 +1,39 @@
+package people
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/masterd/roles"
+	"rolekey/tools/internal/cli/core"
+)
+
+func newAdminCheckCommand(a *core.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "check FILE",
+		Short:   "Check the form of a team file, without a cluster",
+		Example: "  gnt-cluster admin check team.toml\n  git show :team.toml | gnt-cluster admin check -",
+		Args:    core.ExactArgs(1),
+		RunE:    func(_ *cobra.Command, args []string) error { return checkTeamFile(a, args[0]) },
+	}
+}
+
+func checkTeamFile(a *core.App, path string) error {
+	file, err := readTeamFile(a, path)
+	if err != nil {
+		return err
+	}
+	for _, warning := range file.Warnings {
+		a.PrintWarning("Warning: %s", warning)
+	}
+	err = roles.CheckTeam(file.People, a.Now())
+	if refusal, ok := errors.AsType[*roles.PrereqError](err); ok {
+		return addLines(file, cluster.Errorf(cluster.CodeConflict, "%s", refusal.Msg).WithHint("%s", refusal.Hint))
+	}
+	if err == nil {
+		a.PrintResult("The file is well-formed. It was not compared with a cluster.")
+	}
+	return err
+}
