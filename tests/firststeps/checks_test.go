@@ -25,6 +25,7 @@ func (n *newcomer) checkChapter(title string) {
 		n.refused("admin", asBob+"true")
 	case "Save the recovery key and a backup":
 		n.fetchDailyBackup()
+		n.applyTeamFromCI()
 		n.allowSSHBetweenNodes()
 	case "End the trial":
 		n.nothingIsLeft()
