@@ -33,7 +33,7 @@ func checkTeamFile(a *core.App, path string) error {
 		return addLines(file, cluster.Errorf(cluster.CodeConflict, "%s", refusal.Msg).WithHint("%s", refusal.Hint))
 	}
 	if err == nil {
-		a.PrintResult("The file is well-formed. It was not compared with a cluster.")
+		a.PrintNote("The file is well-formed. It was not compared with a cluster.")
 	}
 	return err
 }
