@@ -74,11 +74,13 @@ func nameKey(key, message string) error {
 
 const (
 	// closedByNextValue matches a text of several lines that ends with the opening quotes of another.
-	closedByNextValue = `\n\s*\w+ += *("{3}|'{3})$`
-	notUTF8           = "the line is not UTF-8 text: save the file as UTF-8"
-	unclosed          = "the value that begins here has no end: a closing bracket or quote is missing"
-	typographicQuote  = `^[^#]*[“”„‘’]`
-	adviceOnQuotes    = `the line has a typographic quote, but only " and ' begin and end a text`
+	closedByNextValue  = `\n\s*\w+ += *("{3}|'{3})$`
+	notUTF8            = "the line is not UTF-8 text: save the file as UTF-8"
+	invisibleCharacter = `^([^#"']|"[^"]*"|'[^']*')*([^\PZ ]|\p{Cf})`
+	adviceOnInvisible  = "the line has an invisible character, such as a no-break space: type the line again"
+	unclosed           = "the value that begins here has no end: a closing bracket or quote is missing"
+	typographicQuote   = `^[^#]*[“”„‘’]`
+	adviceOnQuotes     = `the line has a typographic quote, but only " and ' begin and end a text`
 )
 
 // explainHeader says what is wrong with a line that sets no key. The parser's key is that of the
@@ -95,8 +97,8 @@ func explainHeader(s statement, perr toml.ParseError) error {
 		return nameKey("", fmt.Sprintf("the table %.80s is defined twice: merge the two, or rename one", line[:strings.LastIndex(line, "]")+1]))
 	case matches(typographicQuote):
 		return errors.New(adviceOnQuotes)
-	case matches(`^[^#]*([^\PZ ]|\p{Cf})`):
-		return errors.New("the line has an invisible character, such as a no-break space: type the line again")
+	case matches(invisibleCharacter):
+		return errors.New(adviceOnInvisible)
 	case name != nil:
 		return fmt.Errorf("this name needs quotes, as in [%s.%.80q]", name[1], name[2])
 	case perr.LastKey == "" && matches("^(```|---|- |\\{|[\\w-]+:|(ssh|ecdsa|sk)-\\S+ AAAA)"):
@@ -119,6 +121,8 @@ func explainValue(s statement, n int, message string) (int, string) {
 		return comma, "a comma is missing after this entry"
 	case !utf8.ValidString(lines[i]):
 		message = notUTF8
+	case matches(invisibleCharacter):
+		message = adviceOnInvisible
 	case matches(typographicQuote):
 		message += "; " + adviceOnQuotes
 	case matches(`^[^#']*"[^"]*\\[^"\\]`):

@@ -78,6 +78,7 @@ func TestMistakeAcrossLinesIsNamed(t *testing.T) {
 		{"[admin]\ncarol = {on = ['a'], from = [\n'a',\n1]}", 5, "carol", "want a list"},
 		{"until = 2027-02-30", 2, "alice", "2027-03-01"},
 		{"until = 01.03.2027", 2, "alice", "2027-03-01"},
+		{"until =\u00a02027-03-01", 2, "alice", "invisible character"},
 		{"until = never", 2, "alice", "needs quotes"},
 		{"ssh_keys = [\n\"\\u0078\"]\n[admin.carol]\non = ['x']", 3, "alice", "no public SSH key"},
 		{"ssh_keys = ['" + plainKey + " " + tokenKey + "']", 2, "alice", "quotes of its own"},

@@ -30,7 +30,7 @@ func checkTeamFile(a *core.App, path string) error {
 	}
 	err = roles.CheckTeam(file.People, a.Now())
 	if refusal, ok := errors.AsType[*roles.PrereqError](err); ok {
-		return addLines(file, cluster.Errorf(cluster.CodeConflict, "%s", refusal.Msg).WithHint("%s", refusal.Hint))
+		return cluster.Errorf(cluster.CodeBadFormat, "%s", file.AddLines(refusal.Msg)).WithHint("%s", refusal.Hint)
 	}
 	if err == nil {
 		a.PrintNote("The file is well-formed. It was not compared with a cluster.")
