@@ -10,7 +10,7 @@ import (
 // boot clock, which nobody can set and which also counts while the machine sleeps.
 func SystemClocks() Clocks {
 	var boot unix.Timespec
-	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &boot); err != nil {
+	if err := unix.ClockGettime(bootClock, &boot); err != nil {
 		return Clocks{Wall: time.Now()} // Linux has had it since 2.6.39
 	}
 	return Clocks{Wall: time.Now(), Boot: time.Duration(boot.Nano())}

@@ -4,10 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"path/filepath"
-	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // DisabledPrefix begins a foreign line that was commented out on request. The line follows
@@ -60,25 +56,4 @@ func prefixLines(content []byte, numbers []int) (out []byte) {
 		out = append(out, l...)
 	}
 	return out
-}
-
-// ExplainLinks says by which link or mount the content of the file has a second name, or
-// returns "". Replacing such a file would change more than this account's keys, or nothing.
-func (f File) ExplainLinks() string {
-	if f.checkFolders() != nil {
-		return "its directory " + filepath.Dir(f.Path) + " is reached by a symbolic link"
-	}
-	var st unix.Statx_t
-	switch err := unix.Statx(unix.AT_FDCWD, f.Path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_TYPE|unix.STATX_NLINK, &st); {
-	case errors.Is(err, unix.ENOENT):
-	case err != nil:
-		return "its links cannot be counted: " + err.Error()
-	case st.Mode&syscall.S_IFMT == syscall.S_IFLNK:
-		return "it is a symbolic link"
-	case st.Nlink > 1:
-		return fmt.Sprintf("it is one of %d hard links to a file", st.Nlink)
-	case st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0:
-		return "it is mounted from another place"
-	}
-	return ""
 }

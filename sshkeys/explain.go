@@ -47,19 +47,3 @@ func (f File) why(err error) string {
 }
 
 var attributeNames = map[string]string{"i": "immutable", "a": "append only"}
-
-// BlockingAttribute returns the letter of the chattr(1) attribute that keeps root from
-// changing a file or folder, or "" if it has none.
-func BlockingAttribute(path string) string {
-	var st unix.Statx_t
-	if err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &st); err != nil {
-		return ""
-	}
-	switch {
-	case st.Attributes&unix.STATX_ATTR_IMMUTABLE != 0:
-		return "i"
-	case st.Attributes&unix.STATX_ATTR_APPEND != 0:
-		return "a"
-	}
-	return ""
-}

@@ -18,14 +18,6 @@ import (
 // dirRef is an open folder. Its path through /proc is short.
 type dirRef struct{ fd int }
 
-func openDir(path string) (dirRef, error) {
-	fd, err := unix.Open(path, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return dirRef{}, &os.PathError{Op: "open", Path: path, Err: err}
-	}
-	return dirRef{fd}, nil
-}
-
 // sub returns a path of a file in the folder that is short enough for sockaddr_un.
 func (d dirRef) sub(name string) string {
 	return "/proc/self/fd/" + strconv.Itoa(d.fd) + "/" + name
@@ -226,34 +218,4 @@ func Reach(l net.Listener) string {
 		return fmt.Sprintf("/proc/%d/fd/%d/%s", os.Getpid(), u.dir.fd, filepath.Base(path))
 	}
 	return path
-}
-
-// PeerUID returns the uid of the process at the other end of a Unix connection, which the
-// kernel recorded when that process connected or listened.
-func PeerUID(conn net.Conn) (uint32, error) {
-	sc, ok := conn.(syscall.Conn)
-	if !ok {
-		return 0, fmt.Errorf("read peer credentials: %T has no socket", conn)
-	}
-	raw, err := sc.SyscallConn()
-	if err != nil {
-		return 0, fmt.Errorf("read peer credentials: %w", err)
-	}
-	var cred *unix.Ucred
-	var family int
-	var familyErr, credErr error
-	err = raw.Control(func(fd uintptr) {
-		family, familyErr = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_DOMAIN)
-		cred, credErr = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
-	})
-	if err := errors.Join(err, familyErr, credErr); err != nil {
-		return 0, fmt.Errorf("read peer credentials: %w", err)
-	}
-	// For other sockets the kernel returns the uid of nobody. The process id is no help:
-	// it is 0 for a process outside of this pid namespace, such as one of the host if this
-	// daemon runs in a container.
-	if family != unix.AF_UNIX {
-		return 0, errors.New("read peer credentials: not a Unix socket")
-	}
-	return cred.Uid, nil
 }

@@ -65,13 +65,22 @@ lintian: deb deb-client ## Build the Debian packages, and fail if lintian warns 
 
 ARCHES := amd64 arm64
 
+# Function of the architecture and the directory for the result.
+build_macos = GOOS=darwin GOARCH=$(1) CGO_ENABLED=0 $(GOBUILD) '$(LINK)' -o $(PACKAGING)/macos-$(1)/rolekey ./tools/rolekey; \
+	tools/install/package/macos.sh $(PACKAGING)/macos-$(1) $(1) '$(VERSION)' $(2) $(COMMANDS)
+
+.PHONY: macos-client
+macos-client: ## Build the archives of the client for macOS in bin/packages, for ARCHES.
+	@for arch in $(ARCHES); do $(call build_macos,$$arch,$(BIN)/packages); done
+
 .PHONY: release
-release: committed docs $(NFPM) ## Build all packages for ARCHES, the source archive and checksums in bin/release.
+release: committed docs $(NFPM) ## Build all packages and macOS clients for ARCHES, the source archive and checksums in bin/release.
 	@rm -rf bin/release
 	@$(call stage_package,$(SPHINX))
 	@for arch in $(ARCHES); do for name in rolekey rolekey-client; do for format in deb rpm; do \
 	$(call build_package,$$name,$$format,$$arch,bin/release); done; done; done
-	@tools/install/package/release.sh bin/release '$(VERSION)' $(ARCHES:%=$(PACKAGING)/%/rolekey)
+	@for arch in $(ARCHES); do $(call build_macos,$$arch,bin/release); done
+	@tools/install/package/release.sh bin/release '$(VERSION)' $(ARCHES:%=$(PACKAGING)/%/rolekey) $(ARCHES:%=$(PACKAGING)/macos-%/rolekey)
 
 .PHONY: committed
 committed:

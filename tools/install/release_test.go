@@ -42,7 +42,7 @@ func TestReleaseIsReproducible(t *testing.T) {
 // architecture.
 func checkRelease(t *testing.T, dir, version string, arches []string) {
 	t.Helper()
-	if got, want := in(t, dir, "sha256sum", "-c", "SHA256SUMS"), 4*len(arches)+2; strings.Count(got, "\n")+1 != want {
+	if got, want := in(t, dir, "sha256sum", "-c", "SHA256SUMS"), 5*len(arches)+2; strings.Count(got, "\n")+1 != want {
 		t.Errorf("want checksums of %d files:\n%s", want, got)
 	}
 	in(t, dir, "tar", "-tf", "rolekey-"+version+".tar.gz", "rolekey-"+version+"/go.mod")
@@ -54,6 +54,10 @@ func checkRelease(t *testing.T, dir, version string, arches []string) {
 		in(t, dir, "dpkg-deb", "-x", "rolekey_"+version+"_"+arch+".deb", unpacked)
 		if got := in(t, ".", "go", "version", "-m", filepath.Join(unpacked, "usr/sbin/rolekey")); !strings.Contains(got, "GOARCH="+arch+"\n") {
 			t.Errorf("the package for %s has this program:\n%s", arch, got)
+		}
+		in(t, dir, "tar", "-C", unpacked, "-xf", "rolekey-client-"+version+"-macos-"+arch+".tar.gz")
+		if got := in(t, unpacked, "go", "version", "-m", "rolekey-client/bin/gnt-cluster"); !strings.Contains(got, "GOARCH="+arch+"\n") || !strings.Contains(got, "GOOS=darwin") {
+			t.Errorf("the client for macOS on %s is this program:\n%s", arch, got)
 		}
 	}
 }

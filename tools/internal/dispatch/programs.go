@@ -6,8 +6,6 @@ import (
 	"slices"
 
 	"rolekey/tools/cli"
-	"rolekey/tools/masterd"
-	"rolekey/tools/noded"
 )
 
 // program is one of the programs. run returns its exit code.
@@ -22,8 +20,8 @@ var programs = []program{
 	{"cluster", "gnt-cluster", "Manage people, services, keys and cluster settings", commands(cli.Cluster)},
 	{"node", "gnt-node", "Manage nodes and their roles", commands(cli.Node)},
 	{"job", "gnt-job", "Show, follow and cancel jobs", commands(cli.Job)},
-	{"noded", "noded", "Run the node daemon, or talk to the one on this machine", noded.Main},
-	{"masterd", "masterd", "Run the master daemon", func(args []string, _ func(string) string) int { return masterd.Main(args) }},
+	{"noded", "noded", "Run the node daemon, or talk to the one on this machine", runNoded},
+	{"masterd", "masterd", "Run the master daemon", runMasterd},
 }
 
 func commands(p cli.Program) func([]string, func(string) string) int {

@@ -14,7 +14,6 @@ import (
 	"rolekey/tools/internal/ganeti/command"
 	"rolekey/tools/internal/help"
 	"rolekey/tools/internal/suggest"
-	"rolekey/tools/noded"
 )
 
 // runWord runs the program that the first word names.
@@ -126,7 +125,7 @@ func wordFirst(root *cobra.Command, args []string) []string {
 // such a command.
 func refuseWords(root *cobra.Command, words []string) error {
 	var like []string
-	for _, tree := range []*cobra.Command{cli.BuildTree(cli.Cluster), cli.BuildTree(cli.Node), cli.BuildTree(cli.Job), noded.BuildTree()} {
+	for _, tree := range []*cobra.Command{cli.BuildTree(cli.Cluster), cli.BuildTree(cli.Node), cli.BuildTree(cli.Job), buildNodedTree()} {
 		if c, _, _ := tree.Find(words[:1]); c != tree && !c.Hidden {
 			like = append(like, "rolekey "+strings.TrimPrefix(c.CommandPath(), "gnt-"))
 		}

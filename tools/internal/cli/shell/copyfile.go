@@ -177,7 +177,7 @@ func statCopyFile(f *os.File, path string) (*copyFile, error) {
 	if !ok || !info.Mode().IsRegular() {
 		return nil, &core.PrereqError{Class: "wrong_input", Text: fmt.Sprintf("%s is not a regular file", path)}
 	}
-	c := &copyFile{File: f, path: path, mode: st.Mode & 0o7777, owner: fmt.Sprintf("%d:%d", st.Uid, st.Gid), size: info.Size()}
+	c := &copyFile{File: f, path: path, mode: uint32(st.Mode) & 0o7777, owner: fmt.Sprintf("%d:%d", st.Uid, st.Gid), size: info.Size()}
 	sum := sha256.New()
 	if _, err := io.Copy(sum, c.newReader()); err != nil {
 		return nil, fmt.Errorf("read file: %w", err)

@@ -2,7 +2,10 @@ package sshkeys
 
 import (
 	"errors"
+	"fmt"
 	"os"
+	"path/filepath"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -63,4 +66,41 @@ func (w *writers) end() {
 	if w.h != nil {
 		_ = w.h.Close()
 	}
+}
+
+// ExplainLinks says by which link or mount the content of the file has a second name, or
+// returns "". Replacing such a file would change more than this account's keys, or nothing.
+func (f File) ExplainLinks() string {
+	if f.checkFolders() != nil {
+		return "its directory " + filepath.Dir(f.Path) + " is reached by a symbolic link"
+	}
+	var st unix.Statx_t
+	switch err := unix.Statx(unix.AT_FDCWD, f.Path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_TYPE|unix.STATX_NLINK, &st); {
+	case errors.Is(err, unix.ENOENT):
+	case err != nil:
+		return "its links cannot be counted: " + err.Error()
+	case st.Mode&syscall.S_IFMT == syscall.S_IFLNK:
+		return "it is a symbolic link"
+	case st.Nlink > 1:
+		return fmt.Sprintf("it is one of %d hard links to a file", st.Nlink)
+	case st.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0:
+		return "it is mounted from another place"
+	}
+	return ""
+}
+
+// BlockingAttribute returns the letter of the chattr(1) attribute that keeps root from
+// changing a file or folder, or "" if it has none.
+func BlockingAttribute(path string) string {
+	var st unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, 0, &st); err != nil {
+		return ""
+	}
+	switch {
+	case st.Attributes&unix.STATX_ATTR_IMMUTABLE != 0:
+		return "i"
+	case st.Attributes&unix.STATX_ATTR_APPEND != 0:
+		return "a"
+	}
+	return ""
 }
