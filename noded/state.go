@@ -41,6 +41,7 @@ func (m *member) serveState(ctx context.Context, _ *rpc.Request) (any, error) {
 	m.stateOfAsking(v, &s)
 	s.HostKeys, s.SSHPorts = m.hosts.Seen(), m.listOtherSSHPorts(ctx)
 	s.NoGaneti = !machinecheck.HasGaneti(m.cfg.Paths)
+	s.SSHDUnit = machinecheck.FindSSHDUnit(m.cfg.Paths)
 	s.GossipKeys = m.feed.GossipKeys()
 	s.Roots = m.certs.RootDigests()
 	m.probeEmergencyKey(ctx)

@@ -102,6 +102,8 @@ type JoinReply struct {
 	Lacks   string          `json:"lacks,omitempty"` // what the services of the node should have and have not, and why; one per line
 	// Unreached is where the master has not reached the node in time; zero: it has.
 	Unreached netip.AddrPort `json:"unreached,omitzero"`
+	// Ports are the node's ports, if Unreached is set. Releases up to 0.4.0 do not send them.
+	Ports cluster.Ports `json:"ports,omitzero"`
 }
 
 // TrustRequest names a map that local root trusts, by the hash of its payload. The

@@ -328,6 +328,7 @@ type NodeState struct {
 	Roots      []cluster.Digest `json:"roots,omitempty"`       // SHA-256 of the certificates of the authorities that it trusts
 
 	NoGaneti      bool     `json:"no_ganeti,omitempty"`      // Ganeti is not installed; absent: it is, or that is not known
+	SSHDUnit      string   `json:"sshd_unit,omitempty"`      // systemd's name for sshd, ssh or sshd; absent: not known
 	MasterdDamage string   `json:"masterd_damage,omitempty"` // LocalKeysReply.Damage
 	SSHPorts      []uint16 `json:"ssh_ports,omitempty"`      // where sshd listens, if that is not the port in the roster
 

@@ -1,6 +1,11 @@
 package finding
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+
+	"rolekey/cluster"
+)
 
 // Place says where a remedy is carried out.
 type Place string
@@ -75,4 +80,9 @@ func QuoteWord(text string) string {
 func needsQuotes(r rune) bool {
 	plain := 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' || '0' <= r && r <= '9' || strings.ContainsRune("/._+:,@%=-", r)
 	return !plain
+}
+
+// DescribePorts names all ports at which other nodes connect to a node, for advice about firewalls.
+func DescribePorts(p cluster.Ports) string {
+	return fmt.Sprintf("port %d (noded), %d (masterd), %d (gossip, also UDP) and %d (sshd)", p.Noded, p.Masterd, p.Gossip, p.SSH)
 }

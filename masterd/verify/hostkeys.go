@@ -48,7 +48,7 @@ func (c *check) checkHostKeys() {
 			joinFingerprints(a.HostKeys), joinFingerprints(n.HostKeys), n.Name).
 			setCause("sshd has other host keys than the roster; noded reports them within a minute", joinFingerprints(a.HostKeys))
 		f.setRemedies(RepairNone,
-			runOnNode(n.Name, "systemctl restart ssh"),
+			c.runWithSSHDUnit(n, restartSSHD),
 			runInCluster("gnt-node add --readd %s", n.Name).WithCondition("if the machine was installed again"))
 		c.noteCause(f, fault.UnknownHostKey, n.UUID, cluster.NodeID{})
 	})
@@ -81,8 +81,17 @@ const (
 	replaceEd25519 = "rm -f /etc/ssh/ssh_host_ed25519_key /etc/ssh/ssh_host_ed25519_key.pub && " + makeEd25519
 	makeEd25519    = "ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key && " + restartSSHD
 	useEd25519     = `f=/etc/rolekey/noded.toml && { grep -qs '^\[ssh]' "$f" || printf '\n[ssh]\n' >>"$f"; } && ` +
-		`sed -i -e '/^host_keys *=/d' -e '/^\[ssh]/a host_keys = ["/etc/ssh/ssh_host_ed25519_key.pub"]' "$f" && systemctl restart rolekey-noded`
+		`sed -i --follow-symlinks -e '/^host_keys *=/d' -e '/^\[ssh]/a host_keys = ["/etc/ssh/ssh_host_ed25519_key.pub"]' "$f" && systemctl restart rolekey-noded`
 )
+
+// runWithSSHDUnit returns a remedy in which restartSSHD names only the node's own unit, if the node
+// has reported one of the two names.
+func (c *check) runWithSSHDUnit(n *state.Node, command string) finding.Remedy {
+	if unit := c.answers[n.UUID].SSHDUnit; unit == "ssh" || unit == "sshd" {
+		command = strings.ReplaceAll(command, restartSSHD, "systemctl restart "+unit)
+	}
+	return finding.RunOnNode(n.Name, command)
+}
 
 // setSharedKeysRemedy sets the remedy for a node whose host keys other nodes have, too. A node that
 // does not say that it has no Ganeti may have it.
@@ -97,7 +106,7 @@ func (c *check) setSharedKeysRemedy(f *Finding, n *state.Node, keys []cluster.SS
 	case len(ed25519) == 0:
 		command = makeEd25519 + " && " + useEd25519
 	}
-	f.setRemedies(RepairNone, finding.RunOnNode(n.Name, command).WithCondition("to replace the shared keys"))
+	f.setRemedies(RepairNone, c.runWithSSHDUnit(n, command).WithCondition("to replace the shared keys"))
 }
 
 // findClonedKey returns a key that the roster lists for another node, and that node.

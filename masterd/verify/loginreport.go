@@ -116,7 +116,7 @@ func (c *check) reportFailedLogins(to *state.Node, failed []*login) {
 			who = append(who, string(l.from.Name))
 		}
 	}
-	remedies := adviseOnLogin(to, failed[0].obstacle)
+	remedies := c.adviseOnLogin(to, failed[0].obstacle)
 	if c.isClockAhead(to) { // its sshd may take the keys for expired
 		remedies = []finding.Remedy{giveAdvice("correct the clock that is reported as wrong, and verify again")}
 	}
@@ -160,7 +160,7 @@ func (c *check) reportOtherAddresses(to *state.Node, all []*login) {
 		if l.to == to && l.address > 0 && l.err == nil && l.problem != "" && !c.noLogin[to.UUID] {
 			c.addFinding("WARNING", CodeNodeSSH, "node", string(to.Name), fmt.Sprintf("at its further address %s: ssh communication with node '%s': %s (%s tried)", to.Addresses[l.address], to.Name, l.problem, l.from.Name)).
 				setCause("logins fail at a further address", to.Addresses[l.address].String()+": "+cutToReason(l.problem)).
-				setRemedies(RepairNone, adviseOnLogin(to, l.obstacle)...)
+				setRemedies(RepairNone, c.adviseOnLogin(to, l.obstacle)...)
 			return
 		}
 	}
@@ -225,7 +225,7 @@ func adviseOnSource(l *login) []finding.Remedy {
 
 // adviseOnLogin returns the remedies for a failed login to a node. A wrong host key is also
 // reported for the node itself.
-func adviseOnLogin(n *state.Node, o fault.Code) []finding.Remedy {
+func (c *check) adviseOnLogin(n *state.Node, o fault.Code) []finding.Remedy {
 	journal := runOnNode(n.Name, "journalctl --unit=ssh --unit=sshd --lines=50")
 	switch o {
 	case fault.UnknownHostKey:
@@ -253,6 +253,6 @@ func adviseOnLogin(n *state.Node, o fault.Code) []finding.Remedy {
 			giveAdvice("look for an expired password, a wrong shell or a ForceCommand in the output"),
 		}
 	default:
-		return []finding.Remedy{runOnNode(n.Name, "systemctl restart ssh"), journal.WithCondition("to see why")}
+		return []finding.Remedy{c.runWithSSHDUnit(n, restartSSHD), journal.WithCondition("to see why")}
 	}
 }

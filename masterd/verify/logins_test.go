@@ -67,7 +67,7 @@ func TestFaultIsToldOnce(t *testing.T) {
 	}{
 		{
 			"sshd is dead", fails("connect: connection refused", to4),
-			"node4", "ssh communication with node 'node4.lab.test': connect: connection refused", "on node4.lab.test: systemctl restart ssh",
+			"node4", "ssh communication with node 'node4.lab.test': connect: connection refused", "on node4.lab.test: " + restartSSHD,
 		},
 		{
 			"the master's sshd is dead", fails("connect: connection refused", func(_, to cluster.NodeID) bool { return to == n(1) }),

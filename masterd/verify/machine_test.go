@@ -47,3 +47,14 @@ func TestMachineFindingsHaveNoForeignRemedy(t *testing.T) {
 		t.Errorf("%+v", c.findings)
 	}
 }
+
+// TestAdviceNamesOwnSSHDUnit: a node that reports no unit, or another one, gets both names.
+func TestAdviceNamesOwnSSHDUnit(t *testing.T) {
+	n := newField(t).lab.S.Node(statetest.ID(4))
+	for unit, want := range map[string]string{"ssh": "systemctl restart ssh", "sshd": "systemctl restart sshd", "": restartSSHD, "etcd": restartSSHD} {
+		c := &check{answers: map[cluster.NodeID]rpc.NodeState{n.UUID: {SSHDUnit: unit}}}
+		if got := c.adviseOnLogin(n, "")[0].Command; got != want {
+			t.Errorf("unit %q: %s", unit, got)
+		}
+	}
+}

@@ -243,7 +243,7 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 	default:
 		if !c.noLogin[p.to.UUID] { // it refuses candidates, too, which is already reported
 			c.addFinding("WARNING", CodeNodeSSH, "node", string(p.from.Name), about+joinLines(r.Error)).
-				setCause(untestedCause, "a login to "+string(p.to.Name)+": "+cutToReason(r.Error)).setRemedies(RepairNone, adviseOnLogin(p.to, r.ClassifyError())...)
+				setCause(untestedCause, "a login to "+string(p.to.Name)+": "+cutToReason(r.Error)).setRemedies(RepairNone, c.adviseOnLogin(p.to, r.ClassifyError())...)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/health"
 	"rolekey/masterd/roles"
@@ -44,7 +45,11 @@ func (c *check) checkVoters(ctx context.Context) {
 				setRemedy(RepairNone, diskRemedy, c.nameNode(id))
 		case !v.Reachable(id):
 			f := c.addFinding("WARNING", CodeClusterConfig, "node", c.nameNode(id), "its master daemon has not answered recently").setCondition(health.MasterdDown)
-			f.setRemedies(RepairNone, runOnNode(c.nameNode(id), "systemctl restart rolekey-masterd"))
+			remedies := []finding.Remedy{runOnNode(c.nameNode(id), "systemctl restart rolekey-masterd")}
+			if n := c.s.Node(id); n != nil && c.silent[id] == nil {
+				remedies = append(remedies, health.AdviseMasterdPort(n))
+			}
+			f.setRemedies(RepairNone, remedies...)
 			if cause := c.silent[id]; cause != nil {
 				own := f.typed.Remedies
 				f.joinCause(cause)

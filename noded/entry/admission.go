@@ -110,7 +110,7 @@ func (a *admission) round(ctx context.Context) (*welcome, error) {
 			return nil, err
 		}
 	}
-	err := unreachable(tried, reasons)
+	err := unreachable(tried, reasons, a.body.Ports)
 	if met {
 		return nil, fmt.Errorf("%w: %w", errNotYet, err)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/atomicfile"
+	"rolekey/internal/finding"
 	"rolekey/noded/identity"
 	"rolekey/pki"
 	"rolekey/rpc"
@@ -124,11 +125,12 @@ func (w *welcome) installation(t pki.TokenFields, addrs []netip.Addr, ports clus
 }
 
 // unreachable explains a join for which nobody was found.
-func unreachable(tried []netip.AddrPort, reasons []string) error {
+func unreachable(tried []netip.AddrPort, reasons []string, own cluster.Ports) error {
 	var at []string
 	for _, a := range tried {
 		at = append(at, a.String())
 	}
 	return cluster.Errorf(cluster.CodeUnavailable, "no master of the cluster could be reached at %s: %s", strings.Join(at, ", "), strings.Join(reasons, "; ")).
-		WithHint("check the network and the firewall between this node and these addresses; the join token is still good")
+		WithHint("check the network and the firewall between this node and these addresses; the join token is still good. "+
+			"Every node must open its ports for the other nodes; on this one, they are TCP %s", finding.DescribePorts(own))
 }

@@ -70,12 +70,12 @@ func (c *lab) printed() []string {
 }
 
 // parts lists a value's members, with the kind of each but null. What opcodes hold,
-// and which refusals there were, depends on what happened, and no_ganeti on the machine.
+// and which refusals there were, depends on what happened, and no_ganeti and sshd_unit on the machine.
 func parts(name string, v any) (out []string) {
 	switch v := v.(type) {
 	case map[string]any:
 		for member, of := range v {
-			if member == "ops" || member == "refusals" || member == "no_ganeti" {
+			if member == "ops" || member == "refusals" || member == "no_ganeti" || member == "sshd_unit" {
 				of = nil
 			}
 			out = append(out, parts(name+"."+member, of)...)

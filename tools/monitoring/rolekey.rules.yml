@@ -83,7 +83,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: "The masterd of the voter {{ $labels.node }} does not answer; the next failure may leave no master"
-      action: "On that node: systemctl restart rolekey-masterd. If the machine is gone: gnt-node modify -O yes --auto-promote NODE"
+      action: "On that node: systemctl restart rolekey-masterd, and check that its port (1812 by default) is open. If the machine is gone: gnt-node modify -O yes --auto-promote NODE"
   - alert: RolekeyNodeDown
     expr: max by (node) (rolekey_node_unhealthy{condition="unreachable"})
     for: 5m

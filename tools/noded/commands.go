@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/input/usertext"
 	"rolekey/internal/pending"
 	"rolekey/internal/safetext"
@@ -283,7 +284,11 @@ func explainUnreached(r rpc.JoinReply) error {
 	if !r.Unreached.IsValid() {
 		return nil
 	}
+	ports := cmp.Or(r.Ports, cluster.DefaultPorts)
+	ports.Noded = r.Unreached.Port()
 	return fmt.Errorf("join: %w, but %w", errUnreached, cluster.Errorf(cluster.CodeUnavailable, "the master has not reached it at %s", r.Unreached).
-		WithHint("open TCP port %d for the master candidates. Behind 1:1 NAT, unless this machine is a copy of the node, run on the master: gnt-node modify --address PUBLIC %s. "+
-			"Then repeat this command. A node that they cannot reach is not supported", r.Unreached.Port(), r.Name))
+		WithHint("open TCP %s for the other nodes, and %d for clients of the remote API. "+
+			"Behind 1:1 NAT, unless this machine is a copy of the node, run on the master: gnt-node modify --address PUBLIC %s. "+
+			"Then repeat this command. A node that the master candidates cannot reach is not supported. "+
+			"Finally, in case the node has missed its promotion, run on the master: gnt-cluster verify --repair", finding.DescribePorts(ports), ports.RAPI, r.Name))
 }

@@ -28,11 +28,16 @@ func (s Silence) ListRemedies(n *state.Node) []finding.Remedy {
 	case NothingListens:
 		return []finding.Remedy{restart, readd}
 	case PacketsLost:
-		reconnect := fmt.Sprintf("start or reconnect the machine; it then catches up automatically. If it is running, let the candidates "+
-			"reach port %d through firewalls and NAT; a node that they can never reach is not supported", n.Ports.Noded)
+		reconnect := fmt.Sprintf("start or reconnect the machine; it then catches up automatically. If it is running, let the other nodes "+
+			"reach %s through firewalls and NAT; a node that the candidates can never reach is not supported", finding.DescribePorts(n.Ports))
 		return []finding.Remedy{finding.GiveAdvice(reconnect), moved, restart.WithCondition("if noded hangs")}
 	case OtherMachine:
 		return []finding.Remedy{readd, moved, finding.GiveAdvice("find out which machine answers at its address").WithCondition("if neither")}
 	}
 	return []finding.Remedy{restart}
+}
+
+// AdviseMasterdPort returns the remedy for a candidate whose noded answers, and whose masterd does not.
+func AdviseMasterdPort(n *state.Node) finding.Remedy {
+	return finding.GiveAdvice(fmt.Sprintf("open TCP port %d in its firewall for the other nodes", n.Ports.Masterd)).WithCondition("if masterd is running")
 }

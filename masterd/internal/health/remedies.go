@@ -46,7 +46,7 @@ func (c Condition) ListRemedies(n *state.Node) []finding.Remedy {
 	case CannotWrite, NotEnforcing, SSHDRefuses:
 		return list{onNode("to find the cause", "noded check")}
 	case MasterdDown:
-		return list{onNode("to find the cause", "journalctl --unit=rolekey-masterd --lines=20"), onNode("then", "systemctl restart rolekey-masterd")}
+		return list{onNode("to find the cause", "journalctl --unit=rolekey-masterd --lines=20"), onNode("then", "systemctl restart rolekey-masterd"), AdviseMasterdPort(n)}
 	case Behind:
 		return list{inCluster("", "gnt-cluster redist-conf")}
 	case Stale:

@@ -146,7 +146,7 @@ func (m *Machine) disableRestrictions(dir string) (commands []string) {
 			text, _ := os.ReadFile(file)
 			for i, line := range strings.Split(string(text), "\n") {
 				if restrictsFolder(line, dir) {
-					commands = append(commands, fmt.Sprintf("sed -i '%ds/^/#/' %s", i+1, finding.QuoteWord(file)))
+					commands = append(commands, fmt.Sprintf("sed -i --follow-symlinks '%ds/^/#/' %s", i+1, finding.QuoteWord(file)))
 				}
 			}
 		}

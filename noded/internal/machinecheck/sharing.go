@@ -179,6 +179,6 @@ func listBlocks(text []byte) (list []cluster.UUID) {
 
 // removeBlock keeps the lines of people, because one of them may be root's last key.
 func removeBlock(path string, id cluster.UUID) remedies {
-	return runHere(fmt.Sprintf(`sed -i '/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{/ROLEKEY %[1]s/d;/ rolekey:[^:]*$/d}' %s`, id, finding.QuoteWord(path))).
+	return runHere(fmt.Sprintf(`sed -i --follow-symlinks '/# BEGIN ROLEKEY %s/,/# END ROLEKEY %[1]s/{/ROLEKEY %[1]s/d;/ rolekey:[^:]*$/d}' %s`, id, finding.QuoteWord(path))).
 		addCondition("to remove all but the keys of people; if the lines come back, the file is shared")
 }

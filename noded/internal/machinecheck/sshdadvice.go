@@ -1,6 +1,7 @@
 package machinecheck
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -11,9 +12,9 @@ import (
 	"sync"
 
 	"rolekey/cluster"
-	"rolekey/internal/atomicfile"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/fault"
+	"rolekey/internal/paths"
 	"rolekey/sshkeys"
 )
 
@@ -65,11 +66,11 @@ func (m *Machine) adviseOnRefusal(ctx context.Context, a sshkeys.Account, refusa
 	case refusal.Code == fault.NoPlainFile: // other keys may depend on the patterns
 		return giveAdvice("add a plain file, such as .ssh/authorized_keys, to the end of that setting").addStep(m.restartSSHD())
 	case refusal.Code == fault.UnusedFile:
-		return runHere(`sed -i '/^\s*authorized_keys\s*=/d' `+finding.QuoteWord(m.Paths.NodedConfig()), restartNoded)
+		return runHere(`sed -i --follow-symlinks '/^\s*authorized_keys\s*=/d' `+finding.QuoteWord(m.Paths.NodedConfig()), restartNoded)
 	case s.file != "" && (s.name == "AllowUsers" || s.name == "AllowGroups" && a.GID == 0):
-		return runHere(fmt.Sprintf("sed -i '%da %s %s' %s", s.line, s.name, a.Name, finding.QuoteWord(s.file)), m.restartSSHD())
+		return runHere(fmt.Sprintf("sed -i --follow-symlinks '%da %s %s' %s", s.line, s.name, a.Name, finding.QuoteWord(s.file)), m.restartSSHD())
 	case known && s.file != "" && s.followsMatch():
-		return runHere(fmt.Sprintf("sed -i '%dc %s %s' %s", s.line, s.name, value, finding.QuoteWord(s.file)), m.restartSSHD())
+		return runHere(fmt.Sprintf("sed -i --follow-symlinks '%dc %s %s' %s", s.line, s.name, value, finding.QuoteWord(s.file)), m.restartSSHD())
 	case known:
 		return runHere(m.setForAccount(a.Name, s.name, value), m.restartSSHD())
 	}
@@ -108,9 +109,21 @@ func (m *Machine) setForAccount(account, name, value string) string {
 // restartSSHD returns a command that has sshd read its configuration, if that is valid. Sessions
 // go on. A reload would end an sshd that ssh.socket has started.
 func (m *Machine) restartSSHD() string {
-	unit := "sshd"
-	if atomicfile.Exists(m.Paths.In("/lib/systemd/system/ssh.service")) {
-		unit = "ssh"
+	return "sshd -t && systemctl try-restart " + cmp.Or(FindSSHDUnit(m.Paths), "sshd")
+}
+
+// FindSSHDUnit returns the name of sshd's service on this machine, or "". On Debian, sshd is an alias
+// that exists only while ssh is enabled.
+func FindSSHDUnit(at paths.Layout) string {
+	for _, unit := range []string{"ssh", "sshd"} {
+		for _, top := range []string{"/etc", "/lib", "/usr/lib"} {
+			if info, err := os.Stat(at.In(top + "/systemd/system/" + unit + ".service")); err == nil {
+				if info.Mode().IsRegular() {
+					return unit
+				}
+				break // it is masked
+			}
+		}
 	}
-	return "sshd -t && systemctl try-restart " + unit
+	return ""
 }
