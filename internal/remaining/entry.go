@@ -156,6 +156,10 @@ const (
 	// because they may be the only copy of a secret. After a restore whose map no node confirmed, review the
 	// people and nodes, and dismiss the entry. See docs/backup.rst#access-that-a-recovery-gives-back.
 	Recovered Reason = "recovery"
+	// A node is no master candidate in Ganeti, but keeps that role in Rolekey, because Ganeti's master has an
+	// older configuration than Rolekey has seen. Run "rolekey ganeti sync --accept-older"; see
+	// docs/ganeti.rst#an-older-configuration.
+	DemotionIgnored Reason = "demotion-ignored"
 )
 
 // Severity says what an entry means for exit codes and for verify.

@@ -63,6 +63,9 @@ func (e Entry) AsFinding() finding.Finding {
 			f.Text = "a machine that has lost its role is still logged in with a key of its own"
 		}
 	}
+	if e.Reason == DemotionIgnored {
+		f.Text = "a node keeps its access, because its demotion in Ganeti is ignored"
+	}
 	if e.Reason == LeftRunning {
 		f.Text = "processes that were started with a revoked key are still running"
 	}

@@ -2774,7 +2774,8 @@ components:
       required: [uuid, serial_no, candidates]
       properties:
         uuid: {type: string}
-        serial_no: {type: integer, description: "not lower than the stored one"}
+        serial_no: {type: integer, description: "not lower than the stored one, except with replaces"}
+        replaces: {type: integer, description: "the stored serial number, if root accepts a lower one; new candidates are then held"}
         candidates: {type: array, items: {$ref: "#/components/schemas/Name"}}
         regular: {type: array, nullable: true, items: {$ref: "#/components/schemas/Name"}}
     GanetiRolesStored:
@@ -2798,7 +2799,7 @@ components:
       additionalProperties: false
       required: [code, text]
       properties:
-        code: {type: string, enum: [EGANETIROLE, EGANETIREMOVED, EGANETIKEY, EGANETICERTS, EGANETISETUP, EGANETIUNKNOWN]}
+        code: {type: string, enum: [EGANETIROLE, EGANETIDEMOTED, EGANETIREMOVED, EGANETIKEY, EGANETICERTS, EGANETISETUP, EGANETIUNKNOWN]}
         warning: {type: boolean, description: "otherwise it is an error"}
         node: {allOf: [{$ref: "#/components/schemas/Name"}], description: "absent: the cluster"}
         text: {type: string}

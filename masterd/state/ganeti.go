@@ -11,6 +11,9 @@ import (
 // LevelGaneti is the level from which a cluster can run beside a Ganeti.
 const LevelGaneti = 7
 
+// LevelOlderGaneti is the level from which root can accept an older configuration of Ganeti.
+const LevelOlderGaneti = 9
+
 // Ganeti is the record of the Ganeti on the same machines. It is immutable. What concerns one node
 // is in Node.Ganeti, so it follows the node through a rename, a readd and a removal.
 type Ganeti struct {

@@ -205,3 +205,25 @@ func TestGanetiRecordOfSnapshotsIsChecked(t *testing.T) {
 		}
 	}
 }
+
+func TestOlderRolesNeedTheirLevelAndRoot(t *testing.T) {
+	l := statetest.New(t)
+	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelOlderGaneti - 1})
+	l.Do(state.KindParamsChange, statetest.GanetiParams(cluster.GanetiFull))
+	l.Do(state.KindGaneti, makeAdoption(cluster.GanetiFull))
+	l.Do(state.KindGanetiRoles, statetest.GanetiRoles(9, []int{1}))
+	older := statetest.GanetiRoles(5, []int{1})
+	older.Replaces = 9
+	if _, err := l.Try(state.KindGanetiRoles, older); err == nil {
+		t.Error("accepted below the level")
+	}
+	l.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelOlderGaneti})
+	if err := tryAs(l, state.GanetiSyncActor, state.KindGanetiRoles, older); cluster.CodeOf(err) != cluster.CodeForbidden {
+		t.Errorf("by sync: %v", err)
+	}
+	l.Do(state.KindGanetiRoles, older)
+	l.Do(state.KindGanetiRoles, statetest.GanetiRoles(6, []int{1}))
+	if _, err := l.Try(state.KindGanetiRoles, older); err == nil {
+		t.Error("replaces roles that root has not seen")
+	}
+}

@@ -16,11 +16,20 @@ type GanetiRoles struct {
 	Serial     int64          `json:"serial"`
 	Candidates []cluster.Name `json:"candidates"`
 	Regular    []cluster.Name `json:"regular,omitempty"`
+	Replaces   int64          `json:"replaces,omitempty"` // the stored serial number, if root accepts a lower one
 }
 
-func (c *GanetiRoles) level() int { return LevelGaneti }
+func (c *GanetiRoles) level() int {
+	if c.Replaces != 0 {
+		return LevelOlderGaneti
+	}
+	return LevelGaneti
+}
 
 func (c *GanetiRoles) apply(d *draft) error {
+	if c.Replaces != 0 && !isRootActor(d.actor) {
+		return cluster.Errorf(cluster.CodeForbidden, "only root accepts an older configuration of Ganeti")
+	}
 	if err := c.checkSource(d.State); err != nil {
 		return err
 	}
@@ -29,7 +38,7 @@ func (c *GanetiRoles) apply(d *draft) error {
 		return err
 	}
 	for _, n := range d.SortedNodes() {
-		d.storeGanetiRole(n, roles[n.Name])
+		d.storeGanetiRole(n, roles[n.Name], d.Ganeti.Recovered || c.Replaces != 0)
 	}
 	next := *d.Ganeti
 	next.Serial, next.Recovered = c.Serial, false
@@ -42,11 +51,12 @@ func (c *GanetiRoles) checkSource(s *State) error {
 	if err := s.CheckAdopted(); err != nil {
 		return err
 	}
-	if err := s.Ganeti.checkUUID(c.UUID); err != nil || c.Serial >= s.Ganeti.Serial {
+	isAccepted := c.Replaces == s.Ganeti.Serial && c.Serial >= 0
+	if err := s.Ganeti.checkUUID(c.UUID); err != nil || c.Serial >= s.Ganeti.Serial || isAccepted {
 		return err
 	}
 	return conflict("Ganeti's configuration %d is older than the stored one, %d", c.Serial, s.Ganeti.Serial).
-		WithHint("use Ganeti's present master; if its configuration was restored from a backup: rolekey ganeti release, then rolekey ganeti adopt")
+		WithHint("on Ganeti's present master: rolekey ganeti status")
 }
 
 func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) {
@@ -65,16 +75,16 @@ func (c *GanetiRoles) indexRoles() (map[cluster.Name]cluster.GanetiRole, error) 
 	return roles, nil
 }
 
-// storeGanetiRole stores the role of a member; empty: Ganeti's configuration lacks it. After a
-// recovery it holds a candidate of Ganeti's that was none here, because root may have demoted it.
-func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole) {
+// storeGanetiRole stores the role of a member; empty: Ganeti's configuration lacks it. If the
+// state or the configuration may lack a demotion, it holds a candidate of Ganeti's that was none here.
+func (d *draft) storeGanetiRole(n *Node, role cluster.GanetiRole, mayLackDemotion bool) {
 	if role == "" && n.Ganeti.Role != "" {
 		role = cluster.GanetiRemoved
 	}
 	next := *n
 	next.Ganeti.Role = role
 	next.WasCandidate = n.WasCandidate && role == cluster.GanetiCandidate
-	if d.Ganeti.Recovered && role == cluster.GanetiCandidate && !n.Flags.MasterCandidate && !n.WasCandidate {
+	if mayLackDemotion && role == cluster.GanetiCandidate && !n.Flags.MasterCandidate && !n.WasCandidate {
 		next.Ganeti.Held = true
 	}
 	if next.Ganeti != n.Ganeti || next.WasCandidate != n.WasCandidate {

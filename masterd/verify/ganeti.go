@@ -75,13 +75,15 @@ func advisePromotion(n *state.Node) (steps []finding.Remedy) {
 }
 
 // reportStoredFindings leaves out what the record has shown already. The record also knows which
-// members are removed.
+// members are removed or demoted.
 func (c *check) reportStoredFindings() {
 	shown := slices.Clone(c.findings)
 	for _, f := range c.s.Ganeti.Report.Findings {
 		isShown := f.Node != "" && slices.ContainsFunc(shown, func(o *Finding) bool { return o.Code == f.Code && o.Name == string(f.Node) })
-		isGone := f.Code == string(wire.GanetiNodeRemoved) && c.s.NodeByName(f.Node) == nil
-		if !isShown && !isGone {
+		n := c.s.NodeByName(f.Node)
+		isGone := f.Code == string(wire.GanetiNodeRemoved) && n == nil
+		isDemoted := f.Code == string(wire.GanetiDemotionIgnored) && (n == nil || !n.Flags.MasterCandidate)
+		if !isShown && !isGone && !isDemoted {
 			c.reportGaneti(f)
 		}
 	}

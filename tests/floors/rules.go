@@ -82,7 +82,7 @@ var inside = map[string]map[string][]string{
 		"masterd/consensus":               {"masterd/state"},
 		"masterd/hooks":                   {"masterd/opcode", "masterd/state"},
 		"masterd/internal/redact":         {"masterd/opcode", "masterd/state"},
-		"masterd/internal/access":         {"masterd/internal/health", "masterd/internal/restarts", "masterd/state"},
+		"masterd/internal/access":         {"masterd/internal/health", "masterd/internal/restarts", "masterd/rapi/wire", "masterd/state"},
 		"masterd/internal/callerror":      {"masterd/internal/health"},
 		"masterd/internal/health":         {"masterd/internal/restarts", "masterd/state"},
 		"masterd/internal/verdict":        {"masterd/internal/health", "masterd/internal/redact", "masterd/internal/restarts", "masterd/opcode", "masterd/state"},

@@ -121,7 +121,7 @@ func (w *world) wantCandidates(t *testing.T, want string) {
 	}
 }
 
-// modifyNode runs Ganeti's command, which must not report a failed hook.
+// modifyNode runs Ganeti's command, whose hook must leave nothing open.
 func (w *world) modifyNode(t *testing.T, arguments string) {
 	t.Helper()
 	if out := Must(t, w.master, "gnt-node modify "+arguments+" 2>&1"); hasFailedHook(out) {
@@ -129,7 +129,11 @@ func (w *world) modifyNode(t *testing.T, arguments string) {
 	}
 }
 
-func hasFailedHook(out string) bool { return strings.Contains(out, "failed, output: Rolekey: ") }
+// hasFailedHook reports whether a hook has left something open. Tasks for root come last in its line.
+func hasFailedHook(out string) bool {
+	const failed = "failed, output: Rolekey: "
+	return strings.Count(out, failed) > strings.Count(out, failed+"to do: ")
+}
 
 // promoteFourth makes node4 a candidate beside the first three, so that one can be demoted.
 func (w *world) promoteFourth(t *testing.T) {

@@ -62,6 +62,7 @@ func ListRemaining(in Input) remaining.List {
 	a.addKnownSharedKeys(out)
 	a.addForgotten(out)
 	a.addReturned(out)
+	a.addIgnoredDemotions(out)
 	return out.list(a.dismissed)
 }
 

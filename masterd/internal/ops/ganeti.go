@@ -70,6 +70,9 @@ var (
 		kind: state.KindGanetiRoles,
 		describe: func(e *audit.Event, c Commit, b state.GanetiRoles) {
 			e.Target = "serial " + strconv.FormatInt(b.Serial, 10)
+			if b.Replaces != 0 {
+				e.Target += " in place of " + strconv.FormatInt(b.Replaces, 10)
+			}
 			e.Before, e.After = DiffFields(indexGanetiRoles(c.Before), indexGanetiRoles(c.After))
 		},
 	}

@@ -45,6 +45,9 @@ type GanetiRoles struct {
 	Serial     int64          `json:"serial_no"`
 	Candidates []cluster.Name `json:"candidates"`
 	Regular    []cluster.Name `json:"regular"`
+	// Replaces is the stored serial number, if root accepts a lower one. Each of the candidates that is
+	// none in this cluster is then held. It needs feature level 9.
+	Replaces int64 `json:"replaces,omitempty"`
 }
 
 // GanetiRolesStored is the answer to PUT /2/ganeti/roles.
@@ -78,6 +81,9 @@ const (
 	// A node has different roles in Ganeti and Rolekey, or is in only one of the two clusters. This is a
 	// warning instead of an error if you demoted the node in Rolekey, or if Ganeti has not added it yet.
 	GanetiRoleDiffers GanetiCode = "EGANETIROLE"
+	// A node is no master candidate in Ganeti, but keeps that role in Rolekey, because Ganeti's master has an
+	// older configuration than Rolekey has seen. Run "rolekey ganeti sync --accept-older".
+	GanetiDemotionIgnored GanetiCode = "EGANETIDEMOTED"
 	// Ganeti has removed a node that is still in the Rolekey cluster.
 	GanetiNodeRemoved GanetiCode = "EGANETIREMOVED"
 	// Rolekey has taken over SSH between Ganeti's nodes, but a node can still log in as root with a key that
@@ -94,4 +100,4 @@ const (
 )
 
 // GanetiCodes lists the codes of findings, the worst first.
-var GanetiCodes = []GanetiCode{GanetiKeyAuthorized, GanetiRoleDiffers, GanetiNodeRemoved, GanetiCertsStale, GanetiSetupDeficient, GanetiUnchecked}
+var GanetiCodes = []GanetiCode{GanetiKeyAuthorized, GanetiDemotionIgnored, GanetiRoleDiffers, GanetiNodeRemoved, GanetiCertsStale, GanetiSetupDeficient, GanetiUnchecked}

@@ -127,7 +127,7 @@ func listGrantRows(n wire.NodeGrants) (rows []grantRow) {
 		add(g.Name, chooseStatus(g), g.Ends, cmp.Or(g.Problem, g.Unconfirmed))
 	}
 	for _, name := range n.Withheld {
-		add(name, "withheld", nil, "if its change over the remote API was right: gnt-cluster grants confirm "+n.Node)
+		add(name, "withheld", nil, "if its change over the remote API or in Ganeti was right: gnt-cluster grants confirm "+n.Node)
 	}
 	for _, r := range n.Reloads {
 		status, problem := describeUnit(r)

@@ -47,7 +47,9 @@ func (a *app) newStatusCommand() *cobra.Command {
 
 func (a *app) runStatus(ctx context.Context) error {
 	r, err := a.checkStatus(ctx)
-	if err != nil {
+	if rolesync.IsLoginFailure(err) {
+		return cluster.Errorf(cluster.CodeOf(err), "%s", rolesync.Describe(err)).WithHint(rolesync.LoginAdvice)
+	} else if err != nil {
 		return err
 	}
 	if r.View.Record.Mode == "" {

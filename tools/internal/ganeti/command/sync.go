@@ -21,12 +21,15 @@ import (
 
 func init() { subcommands = append(subcommands, (*app).newSyncCommand) }
 
-const pinsFailed = "the pinned host keys are not refreshed"
+const (
+	pinsFailed   = "the pinned host keys are not refreshed"
+	reportFailed = "the report for verify is not refreshed"
+)
 
 // syncRun is one run of "rolekey ganeti sync".
 type syncRun struct {
 	*app
-	dryRun, hook, timer bool
+	dryRun, hook, timer, acceptOlder bool
 
 	node rolesync.Node
 	open []string
@@ -35,7 +38,7 @@ type syncRun struct {
 func (a *app) newSyncCommand() *cobra.Command {
 	s := &syncRun{app: a}
 	cmd := &cobra.Command{
-		Use:     "sync [--dry-run]",
+		Use:     "sync [--accept-older] [--dry-run]",
 		Short:   "Copy the roles of the nodes from Ganeti",
 		Example: "  rolekey ganeti sync --dry-run",
 		Args:    refuseArgs,
@@ -45,6 +48,8 @@ func (a *app) newSyncCommand() *cobra.Command {
 	f.BoolVar(&s.dryRun, "dry-run", false, "show which roles would change, but change nothing")
 	f.BoolVar(&s.hook, "hook", false, "for Ganeti's hooks: do only what a change of roles needs")
 	f.BoolVar(&s.timer, "timer", false, "for the timer: print only changes, and inspect the nodes only when the report is due")
+	f.BoolVar(&s.acceptOlder, "accept-older", false, "accept an older configuration of Ganeti's master: copy its demotions, and hold its promotions for root")
+	cmd.MarkFlagsMutuallyExclusive("accept-older", "hook", "timer")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "hook", "timer")
 	return cmd
 }
@@ -63,7 +68,7 @@ func (s *syncRun) runSync(ctx context.Context) (err error) {
 		return err
 	case s.hook && s.node.Self != s.node.Master:
 		return nil
-	case !s.node.CopiesRoles(ctx):
+	case !s.acceptOlder && !s.node.CopiesRoles(ctx):
 		s.printUnlessAutomatic("No role is copied on this node. That is done on Ganeti's master, %s.", s.node.Master)
 		return s.reportOpen(cli.ExitPending)
 	case s.dryRun:
@@ -75,34 +80,41 @@ func (s *syncRun) runSync(ctx context.Context) (err error) {
 // maintainNode does what every adopted node needs. A failure does not keep the roles from being copied.
 func (s *syncRun) maintainNode(ctx context.Context) {
 	s.addFailure(pinsFailed, s.node.RefreshPins(ctx))
+	s.addFailure("a hook is not installed", s.node.CompleteHooks(ctx))
 	s.addFailure("Ganeti's job queue may still be drained", s.node.UndoDrain(ctx))
 }
 
 func (s *syncRun) makePass() rolesync.Pass {
-	mayDemote := strings.HasPrefix(os.Getenv("GANETI_HOOKS_PATH"), "node-") // node-modify and node-remove
-	return rolesync.Pass{Machine: s.node, Self: s.node.Self, Hook: s.hook, MayDemote: mayDemote, Timer: s.timer}
+	return rolesync.Pass{Machine: s.node, Self: s.node.Self, Hook: s.hook, MayDemote: s.isNodeHook(), Timer: s.timer, AcceptOlder: s.acceptOlder}
 }
 
 func (s *syncRun) runPass(ctx context.Context) error {
 	cfg, r, err := s.makePass().Run(ctx)
 	s.printChanges(r)
 	s.addIssues(r.Open)
+	if s.isNodeHook() && err == nil && r.Ignored == "" {
+		r.Tasks = append(r.Tasks, s.listTargetTasks(ctx, cfg)...)
+	}
+	s.reportTasks(r.Tasks)
 	switch {
 	case err != nil:
 		return s.explainFailure(ctx, cfg, err)
 	case r.Ignored != "":
-		s.addIgnored(r.Ignored)
+		s.addIgnored(ctx, r.Ignored)
 	case !s.hook:
 		if !r.HasChanges() && len(r.Open) == 0 {
 			s.printUnlessAutomatic("No role differs.")
 		}
-		s.addFailure("the report for verify is not refreshed", s.runUpkeep(ctx, cfg))
+		s.addFailure(reportFailed, s.runUpkeep(ctx, cfg))
 		s.addFailure(pinsFailed, s.node.RefreshPins(ctx)) // systemd drops a change of the map that comes while the service runs
 	}
 	return s.reportOpen(cli.ExitPending)
 }
 
 func (s *syncRun) printChanges(r rolesync.Result) {
+	if r.AcceptedOlder {
+		s.printData("Accepted Ganeti's older configuration.")
+	}
 	s.printNodes("Ganeti has removed %s; to remove it here, too: rolekey node remove %[1]s", r.Removed)
 	s.printNodes("Promoted %s.", r.Promoted)
 	if r.MovedTo != "" && !s.hook {
@@ -146,7 +158,7 @@ func (s *syncRun) previewPass(ctx context.Context) error {
 	s.printNodes("Would promote %s, which does not answer at present.", p.PromoteLast)
 	s.addIssues(p.Blocked)
 	if p.Ignored != "" {
-		s.addIgnored(p.Ignored)
+		s.addIgnored(ctx, p.Ignored)
 	} else if !p.TakesRoles() && len(p.Removed)+len(p.Promote)+len(p.PromoteLast)+len(p.Blocked) == 0 {
 		s.printData("No role differs.")
 	}
@@ -168,18 +180,46 @@ func (s *syncRun) explainFailure(ctx context.Context, cfg ganeti.Config, err err
 		return err
 	}
 	s.open = append([]string{"Ganeti's roles may not be in force, and a demoted node may keep its access until the timer has copied them: " + rolesync.Describe(err)}, s.open...)
+	if rolesync.IsLoginFailure(err) {
+		s.open = append(s.open, rolesync.LoginAdvice)
+	}
 	if code == cluster.CodeNoQuorum {
 		return s.reportOpen(cli.ExitNoQuorum)
 	}
 	return s.reportOpen(cli.ExitPending)
 }
 
-func (s *syncRun) addIgnored(why string) {
+func (s *syncRun) addIgnored(ctx context.Context, why string) {
 	if why == rolesync.NotAdopted {
 		s.printUnlessAutomatic("There is nothing to do: %s.", why)
 		return
 	}
-	s.open = append(s.open, "Ganeti's configuration is ignored: "+why)
+	isOutputDropped := s.hook && os.Getenv("GANETI_HOOKS_PATH") == "config-update"
+	if isOutputDropped || !s.addOlder(ctx) {
+		s.open = append(s.open, "Ganeti's configuration is ignored: "+why)
+	}
+}
+
+// addOlder reports whether the configuration is older. It then says who keeps access, and stores that
+// for verify and the list of remaining access, unless this node may be a former master.
+func (s *syncRun) addOlder(ctx context.Context) bool {
+	src, err := status.NewSource(s.node.Options, s.node.Observe)
+	if err != nil {
+		return false
+	}
+	r, ok := src.CheckOlder(ctx)
+	if !ok {
+		return false
+	}
+	for _, f := range r.Findings.GroupByCause() {
+		s.open = append(s.open, rolesync.FormatFinding(f))
+	}
+	if !s.dryRun && r.Poll.IsConfirmed() {
+		c := rolesync.Dial(r.Config, s.node.Options, rolesync.AsSync)
+		defer c.Close()
+		s.addFailure(reportFailed, c.StoreReport(ctx, r.ListRecords()))
+	}
+	return true
 }
 
 func (s *syncRun) addIssues(issues []rolesync.Issue) {

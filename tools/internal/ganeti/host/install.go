@@ -24,6 +24,21 @@ var hookFiles = []string{
 	"/etc/ganeti/hooks/node-modify-post.d/50-rolekey",
 	"/etc/ganeti/hooks/node-remove-post.d/50-rolekey",
 	"/etc/ganeti/hooks/master-ip-turnup-post.d/50-rolekey",
+	addHook,
+}
+
+// addHook is missing after an adoption by release 0.4.0 or earlier. That is no defect: no revocation
+// depends on it, and the timer of each node installs it.
+const addHook = "/etc/ganeti/hooks/node-add-post.d/50-rolekey"
+
+// CompleteHooks installs addHook on a node of a full adoption.
+func (l *Local) CompleteHooks(ctx context.Context) error {
+	return l.changeFiles(ctx, func() error {
+		if l.ReadInstalled() != cluster.GanetiFull {
+			return nil
+		}
+		return writeOwnFile(l.layout.In(addHook), l.renderHook(), 0o755, nil)
+	})
 }
 
 // ReadInstalled returns the mode of the last Install, or "".
@@ -119,7 +134,7 @@ func (l *Local) listDefects(ctx context.Context, mode cluster.GanetiMode) (defec
 		return defects
 	}
 	for _, file := range hookFiles {
-		if !isInPlace(l.layout.In(file), l.renderHook(), 0o755) {
+		if file != addHook && !isInPlace(l.layout.In(file), l.renderHook(), 0o755) {
 			defects = append(defects, "the hook "+file+" is missing or changed")
 		}
 	}

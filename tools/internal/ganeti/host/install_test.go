@@ -159,3 +159,16 @@ func TestLockExcludes(t *testing.T) {
 	must(t, err)
 	unlock()
 }
+
+func TestUpgradeAddsHookWithoutDefect(t *testing.T) {
+	m := newMachine(t)
+	m.saveRoster(candmaptest.RosterNode(1))
+	must(t, errors.Join(m.Install(t.Context(), cluster.GanetiFull), m.RefreshPins(t.Context()), os.Remove(m.layout.In(addHook))))
+	m.expectDefects()
+	must(t, m.CompleteHooks(t.Context()))
+	m.expectFile(addHook, m.read(hookFiles[0]))
+	must(t, errors.Join(m.Uninstall(t.Context()), m.CompleteHooks(t.Context())))
+	if m.exists(addHook) {
+		t.Error("the hook outlasts a release")
+	}
+}

@@ -218,6 +218,18 @@ func TestRestoredConfiguration(t *testing.T) {
 	w.requireReleased(Options{})
 }
 
+func TestOlderConfigurationHidesNoDemotion(t *testing.T) {
+	w := newAdoptedWorld(t)
+	s := survey{cfg: w.Config, record: w.record}
+	s.record.Serial = s.cfg.Serial + 1
+	for held, want := range map[bool]int{false: 1, true: 0} {
+		s.record.Nodes = []wire.GanetiNode{{Name: node3, Role: cluster.GanetiCandidate, Held: held}}
+		if got := s.listUncopied(); len(got) != want {
+			t.Errorf("held %t: %v", held, got)
+		}
+	}
+}
+
 func TestClonedKeyIsRefused(t *testing.T) {
 	w := newAdoptedWorld(t)
 	w.Machine(node4).RootKey = w.Machine(node2).RootKey

@@ -70,17 +70,26 @@ func (r *run) checkDemotionsCopied(ctx context.Context) bool {
 	}
 	uncopied := r.listUncopied()
 	for _, name := range uncopied {
-		r.addOpen(name, "rolekey ganeti sync", "Rolekey has not copied its demotion in Ganeti, so the adoption is not ended")
+		remedy := "rolekey ganeti sync"
+		if rolesync.IsOlder(r.cfg, r.record) { // this works at every feature level
+			remedy = "on Rolekey's master: rolekey node demote " + string(name)
+		}
+		r.addOpen(name, remedy, "Rolekey has not copied its demotion in Ganeti, so the adoption is not ended")
 	}
 	return len(uncopied) == 0
 }
 
-// listUncopied returns the candidates of the record that Ganeti has demoted, unless sync ignores the configuration.
+// listUncopied returns the candidates of the record that Ganeti has demoted. An older configuration
+// does not reach the record, so root's own demotion counts instead.
 func (s *survey) listUncopied() (names []cluster.Name) {
-	if rolesync.CheckConfig(s.cfg, s.record) != "" {
+	isOlder := rolesync.IsOlder(s.cfg, s.record)
+	if !isOlder && rolesync.CheckConfig(s.cfg, s.record) != "" {
 		return nil
 	}
 	for _, n := range s.record.Nodes {
+		if isOlder && n.Held {
+			continue
+		}
 		if n.Role == cluster.GanetiCandidate && rolesync.FindRole(s.cfg, n) != cluster.GanetiCandidate {
 			names = append(names, n.Name)
 		}

@@ -10,6 +10,7 @@ import (
 	"net/url"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/rapi/wire"
@@ -57,11 +58,11 @@ func readView(get func(path string, out any) error) (v View, err error) {
 	if err == nil {
 		err = get("/2/nodes?bulk=1", &nodes)
 	}
-	v.Master, v.MayPromote = info.Master, info.Rolekey.RAPIMayPromote
+	v.Master, v.MayPromote, v.FeatureLevel = info.Master, info.Rolekey.RAPIMayPromote, info.Rolekey.FeatureLevel
 	for _, n := range nodes {
 		v.Members = append(v.Members, Member{
 			Name: n.Name, Joined: n.Joined, Candidate: n.MasterCandidate, Voter: n.Voter, MasterCapable: n.MasterCapable,
-			Reachable: n.Reachable, Locked: n.Locked,
+			Reachable: n.Reachable, Locked: n.Locked, Offline: n.Offline,
 		})
 	}
 	return v, err
@@ -132,14 +133,26 @@ func (c *Conn) AwaitJob(ctx context.Context, job int64) (JobEnd, error) {
 		if reply == nil {
 			continue
 		}
-		if end, ended, err := decodeJob(job, reply.JobInfo); ended || err != nil {
+		if end, ended, err := decodeJob(job, reply.JobInfo); err != nil {
 			return end, err
+		} else if ended {
+			end.Findings, end.Unread = c.readFindings(ctx, job)
+			return end, nil
 		}
 		request.PreviousJobInfo = reply.JobInfo
 		for _, entry := range reply.LogEntries {
 			request.PreviousLogSerial = &entry.Serial
 		}
 	}
+}
+
+// readFindings asks for the whole job, because a wait has no field for its findings.
+func (c *Conn) readFindings(ctx context.Context, job int64) (finding.List, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lostLimit) // the head start of a promotion may be over
+	defer cancel()
+	var j wire.Job
+	err := c.GetOnce(ctx, fmt.Sprintf("/2/jobs/%d", job), &j)
+	return j.Findings, err
 }
 
 // decodeJob decodes the fields that AwaitJob asks for.

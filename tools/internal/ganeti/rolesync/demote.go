@@ -115,6 +115,7 @@ func (r *run) awaitRevocation(ctx context.Context, job int64, what string) (JobE
 		r.Open = append(r.Open, Issue{Revocation: true, Text: fmt.Sprintf("%s has not ended, and continues: rolekey job watch %d", what, job)})
 		return end, errStillRunning
 	}
+	r.addTasks(job, end)
 	if late := r.selectOnline(end.Late); len(late) > 0 {
 		r.Open = append(r.Open, Issue{Revocation: true, Text: fmt.Sprintf("%s is not yet in force on %s: rolekey job info %d", what, strings.Join(late, ", "), job)})
 	}

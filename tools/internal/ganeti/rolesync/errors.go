@@ -31,6 +31,14 @@ func isUnreached(err error) bool {
 		err != nil && (code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeNotMaster)
 }
 
+// LoginAdvice is the advice for a node whose ssh does not reach Rolekey's master.
+const LoginAdvice = "if this node is demoted or offline in Rolekey, it cannot log in to others; on Rolekey's master: rolekey ganeti status"
+
+// IsLoginFailure reports whether the login to Rolekey's master was refused.
+func IsLoginFailure(err error) bool {
+	return errors.As(err, new(*apiclient.TunnelError)) && cluster.CodeOf(err) == cluster.CodeForbidden
+}
+
 // Describe returns an error as one line, without its code and its hint.
 func Describe(err error) string {
 	if errors.Is(err, context.DeadlineExceeded) {

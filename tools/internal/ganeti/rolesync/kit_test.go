@@ -32,6 +32,7 @@ type world struct {
 	noSSH  bool                  // only a master on Ganeti's master is reached
 	wrap   func(Cluster) Cluster // nil: none
 	onLock func()
+	others []cluster.Name // see Poll
 }
 
 // runWorld adopts a Ganeti whose first three nodes are candidates. The first is the master of both.
@@ -124,9 +125,13 @@ func (w *world) ObserveHere(ctx context.Context) (View, bool, error) {
 	return ObserveHere(ctx, here)
 }
 
-func (w *world) Dial(ganeti.Config) (Cluster, func()) {
+func (w *world) PollNodes(context.Context, ganeti.Config) Poll {
+	return Poll{Asked: len(w.Nodes), Agreed: len(w.Nodes) - len(w.others), Others: w.others}
+}
+
+func (w *world) Dial(_ ganeti.Config, as Caller) (Cluster, func()) {
 	w.dials++
-	c, hangUp := w.connect(AsSync)
+	c, hangUp := w.connect(as)
 	if w.wrap != nil {
 		return w.wrap(c), hangUp
 	}

@@ -39,9 +39,14 @@ func (n Node) ObserveHere(ctx context.Context) (View, bool, error) {
 }
 
 // Dial implements Machine.
-func (n Node) Dial(cfg ganeti.Config) (Cluster, func()) {
-	c := Dial(cfg, n.Options, AsSync)
+func (n Node) Dial(cfg ganeti.Config, as Caller) (Cluster, func()) {
+	c := Dial(cfg, n.Options, as)
 	return c, c.Close
+}
+
+// PollNodes implements Machine.
+func (n Node) PollNodes(ctx context.Context, cfg ganeti.Config) Poll {
+	return PollNodes(ctx, cfg, host.Connect(cfg, n.Local, n.Self, n.Options))
 }
 
 // TakeOver implements Machine.

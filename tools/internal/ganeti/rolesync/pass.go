@@ -28,7 +28,9 @@ type Machine interface {
 	// ObserveHere is the function of that name.
 	ObserveHere(ctx context.Context) (v View, confirmed bool, err error)
 	// Dial returns Rolekey's master, and the function that ends the connection.
-	Dial(cfg ganeti.Config) (Cluster, func())
+	Dial(cfg ganeti.Config, as Caller) (Cluster, func())
+	// PollNodes is the function of that name.
+	PollNodes(ctx context.Context, cfg ganeti.Config) Poll
 	// TakeOver makes this node Rolekey's master.
 	TakeOver(ctx context.Context) error
 }
@@ -44,6 +46,8 @@ type Pass struct {
 	MayDemote bool
 	// Timer is set if the pass is repeated anyway. It then leaves no failed job for a node that is down.
 	Timer bool
+	// AcceptOlder is set if root accepts a configuration with a lower serial number.
+	AcceptOlder bool
 }
 
 // Run takes the lock, reads the configuration, and calls the master unless this node's masterd
@@ -62,6 +66,12 @@ func (p Pass) Run(ctx context.Context) (ganeti.Config, Result, error) {
 	cfg, err := p.Machine.ReadConfig(ctx)
 	if err != nil {
 		return cfg, Result{}, err
+	}
+	if !p.Hook { // only a working master of Ganeti runs hooks
+		opts.PollNodes = p.Machine.PollNodes
+	}
+	if p.AcceptOlder {
+		return p.acceptOlder(ctx, cfg, opts)
 	}
 	r, err := p.copyRoles(ctx, cfg, opts)
 	return cfg, r, err
@@ -130,7 +140,7 @@ func (p Pass) isSettled(plan Plan, v View) bool {
 }
 
 func (p Pass) callMaster(ctx context.Context, cfg ganeti.Config, opts Options) (Result, error) {
-	c, hangUp := p.Machine.Dial(cfg)
+	c, hangUp := p.Machine.Dial(cfg, AsSync)
 	defer hangUp()
 	return Run(ctx, c, cfg, opts)
 }
@@ -152,8 +162,15 @@ func (p Pass) Preview(ctx context.Context) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	c, hangUp := p.Machine.Dial(cfg)
+	c, hangUp := p.Machine.Dial(cfg, AsSync)
 	defer hangUp()
+	if p.AcceptOlder {
+		if r, err := p.planAcceptance(ctx, c); err != nil {
+			return Plan{}, err
+		} else if r != nil {
+			return r.plan, nil
+		}
+	}
 	r := run{cluster: c, cfg: cfg}
 	err = r.replan(ctx)
 	return r.plan, err

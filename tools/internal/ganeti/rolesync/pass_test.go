@@ -70,7 +70,7 @@ func TestHookGoesOnWithoutTheLock(t *testing.T) {
 		old, _ := w.ReadConfig(t.Context()) // the holder of the lock has read this
 		w.setCandidates(1, 2, 3)
 		w.runHook()
-		c, hangUp := w.Dial(old)
+		c, hangUp := w.Dial(old, AsSync)
 		defer hangUp()
 		if r, err := Run(t.Context(), c, old, Options{}); err != nil || !strings.Contains(r.Ignored, "serial number") {
 			t.Errorf("the holder of the lock: %+v, %v", r, err)
@@ -97,7 +97,7 @@ func TestOldAndForeignConfigurationsAreIgnored(t *testing.T) {
 			}
 		}
 		w.callAsRoot(http.MethodDelete, "/2/ganeti", nil, nil)
-		c, hangUp := w.Dial(w.cfg)
+		c, hangUp := w.Dial(w.cfg, AsSync)
 		defer hangUp()
 		if r, err := Run(t.Context(), c, w.cfg, Options{}); err != nil || r.Ignored != NotAdopted {
 			t.Errorf("after a release: %+v, %v", r, err)

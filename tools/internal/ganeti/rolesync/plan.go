@@ -12,11 +12,12 @@ import (
 
 // View is the state of Rolekey that a plan depends on.
 type View struct {
-	Record     wire.Ganeti
-	Master     cluster.Name
-	Members    []Member // sorted by name
-	MayPromote bool     // the setting rapi-may-promote
-	ActiveJobs []int64  // of earlier runs
+	Record       wire.Ganeti
+	Master       cluster.Name
+	Members      []Member // sorted by name
+	MayPromote   bool     // the setting rapi-may-promote
+	FeatureLevel int
+	ActiveJobs   []int64 // of earlier runs
 }
 
 // Member is a node of Rolekey. Only the master knows Reachable and Locked.
@@ -24,6 +25,7 @@ type Member struct {
 	Name          cluster.Name
 	Joined        bool
 	Candidate     bool
+	Offline       bool
 	Voter         bool
 	MasterCapable bool
 	Reachable     bool
@@ -147,9 +149,9 @@ func (p *Plan) compareRole(v View, m Member, role cluster.GanetiRole) {
 }
 
 func (p *Plan) addPromotion(v View, m Member) {
-	switch why := ExplainBlock(v, m); {
-	case why != "":
-		p.Blocked = append(p.Blocked, newPromotionIssue(m.Name, why+"; as root: rolekey node promote "+string(m.Name)))
+	switch {
+	case ExplainBlock(v, m) != "":
+		p.Blocked = append(p.Blocked, newBlockedIssue(v, m))
 	case m.Reachable:
 		p.Promote = append(p.Promote, m.Name)
 	default:
@@ -160,8 +162,10 @@ func (p *Plan) addPromotion(v View, m Member) {
 // ExplainBlock says why sync may not promote a member. It returns "" if sync may.
 func ExplainBlock(v View, m Member) string {
 	switch {
+	case m.Offline:
+		return "it is still offline in Rolekey, and gets no grants"
 	case v.FindRecord(m.Name).Held:
-		return "it was demoted, drained or set offline in Rolekey"
+		return "it was demoted, drained or set offline in Rolekey, or has its role from an older configuration of Ganeti"
 	case !m.Joined:
 		return "it has not joined Rolekey"
 	case !m.MasterCapable:
@@ -170,6 +174,10 @@ func ExplainBlock(v View, m Member) string {
 		return "Rolekey has --rapi-may-promote=no"
 	}
 	return ""
+}
+
+func newBlockedIssue(v View, m Member) Issue {
+	return newPromotionIssue(m.Name, ExplainBlock(v, m)+"; as root: rolekey node promote "+string(m.Name))
 }
 
 func newPromotionIssue(node cluster.Name, why string) Issue {

@@ -39,6 +39,7 @@ func (r *run) awaitPromotions(ctx context.Context, limit time.Duration) {
 			r.Open = append(r.Open, newPromotionIssue(p.node, end.Failure))
 		default:
 			r.Promoted = append(r.Promoted, p.node)
+			r.addTasks(p.job, end)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"rolekey/cluster"
+	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/ganeti"
 )
@@ -24,8 +25,10 @@ type Cluster interface {
 
 // JobEnd is the result of a job.
 type JobEnd struct {
-	Failure string         // empty: the job has succeeded
-	Late    []cluster.Name // nodes on which its change is not in force
+	Failure  string         // empty: the job has succeeded
+	Late     []cluster.Name // nodes on which its change is not in force
+	Findings finding.List
+	Unread   error // why the findings are not known
 }
 
 // Limits of the waits for the master. Ganeti's command waits as long as its hook does.
@@ -49,6 +52,9 @@ type Options struct {
 	AlwaysStore bool
 	// ReachLimit is how long Run waits for a master; zero: as long as for any call.
 	ReachLimit time.Duration
+	// PollNodes, if it is set, is called before new roles are stored. A former master that comes back
+	// can have a higher serial number than the present one.
+	PollNodes func(context.Context, ganeti.Config) Poll
 }
 
 // Result says what a run has done.
@@ -60,6 +66,9 @@ type Result struct {
 	MovedTo  cluster.Name // the new master
 	Demoted  []cluster.Name
 	Open     []Issue
+	Tasks    []string // what root has to do, although the roles are copied
+
+	AcceptedOlder bool
 }
 
 // HasChanges reports whether a node has got or lost a role, or was removed.
@@ -80,6 +89,10 @@ type run struct {
 // If the error is nil and nothing is open, all demotions are in force on the nodes that Ganeti has online.
 func Run(ctx context.Context, c Cluster, cfg ganeti.Config, opts Options) (Result, error) {
 	r := &run{cluster: c, cfg: cfg}
+	return r.finishRun(ctx, opts)
+}
+
+func (r *run) finishRun(ctx context.Context, opts Options) (Result, error) {
 	err := r.copyRoles(ctx, opts)
 	slices.SortStableFunc(r.Open, func(a, b Issue) int { return preferTrue(a.Revocation, b.Revocation) })
 	return r.Result, err
@@ -89,10 +102,19 @@ func (r *run) copyRoles(ctx context.Context, opts Options) error {
 	if err := callWithin(ctx, cmp.Or(opts.ReachLimit, callLimit), r.replan); err != nil || r.Ignored != "" {
 		return err
 	}
-	r.awaited = r.view.ActiveJobs
+	if r.plan.Store && opts.PollNodes != nil {
+		if poll := opts.PollNodes(ctx, r.cfg); poll.IsOutvoted() {
+			r.Ignored = poll.DescribeOutvoted(r.cfg)
+			return nil
+		}
+		if err := r.replan(ctx); err != nil || r.Ignored != "" { // a hook does not wait as long for the lock
+			return err
+		}
+	}
+	r.awaited = append(r.awaited, r.view.ActiveJobs...)
 	promotes := !opts.OnlyNew || r.plan.Store || r.plan.TakesRoles()
 	if r.plan.Store || opts.AlwaysStore {
-		if err := r.storeRoles(ctx); err != nil || r.Ignored != "" {
+		if err := r.storeRoles(ctx, ListRoles(r.cfg)); err != nil || r.Ignored != "" {
 			return err
 		}
 	}
@@ -127,11 +149,15 @@ func (r *run) changeRoles(ctx context.Context, opts Options) error {
 	return ctx.Err()
 }
 
-func (r *run) replan(ctx context.Context) (err error) {
-	err = callWithin(ctx, callLimit, func(ctx context.Context) (err error) {
+func (r *run) observeCluster(ctx context.Context) error {
+	return callWithin(ctx, callLimit, func(ctx context.Context) (err error) {
 		r.view, err = r.cluster.Observe(ctx)
 		return err
 	})
+}
+
+func (r *run) replan(ctx context.Context) error {
+	err := r.observeCluster(ctx)
 	if err == nil {
 		r.plan = MakePlan(r.cfg, r.view)
 		r.Ignored = r.plan.Ignored
@@ -139,10 +165,10 @@ func (r *run) replan(ctx context.Context) (err error) {
 	return err
 }
 
-func (r *run) storeRoles(ctx context.Context) error {
+func (r *run) storeRoles(ctx context.Context, roles wire.GanetiRoles) error {
 	var stored wire.GanetiRolesStored
 	err := callWithin(ctx, callLimit, func(ctx context.Context) (err error) {
-		stored, err = r.cluster.StoreRoles(ctx, ListRoles(r.cfg))
+		stored, err = r.cluster.StoreRoles(ctx, roles)
 		return err
 	})
 	if cluster.CodeOf(err) == cluster.CodeConflict && r.replan(ctx) == nil && r.Ignored != "" {

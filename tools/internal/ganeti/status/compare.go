@@ -32,6 +32,7 @@ type Survey struct {
 	Facts       map[cluster.Name]ganeti.Facts
 	Failures    map[cluster.Name]string // why a node of Ganeti has no facts
 	MachineKeys machinekeys.Result      // of a full adoption
+	Poll        rolesync.Poll           // in place of Facts, if the configuration is older
 	// Changing is set if Ganeti's candidates have changed during every attempt to read all nodes.
 	Changing bool
 }
@@ -45,6 +46,10 @@ type comparison struct {
 // Compare returns the findings of a survey: errors first, and then in the order of wire.GanetiCodes.
 func Compare(s Survey) finding.List {
 	c := &comparison{Survey: s}
+	if s.IsOlder() {
+		c.addOlder()
+		return c.findings
+	}
 	if why := rolesync.CheckConfig(s.Config, s.View.Record); why != "" {
 		return listUnchecked(fmt.Sprintf("the configuration on %s is ignored: %s", s.Config.Master, why))
 	}
@@ -104,6 +109,10 @@ func (c *comparison) checkMember(m rolesync.Member) {
 		c.addError(wire.GanetiRoleDiffers, node, "it is a master candidate in Rolekey, but not in Ganeti", c.runOnMaster(syncCommand))
 	case role != cluster.GanetiCandidate && m.Candidate:
 		c.addError(wire.GanetiRoleDiffers, node, "it is a master candidate in Rolekey, but no node of Ganeti", c.runOnMaster(syncCommand))
+	case m.Offline && role == cluster.GanetiRegular && c.isOnline(m.Name):
+		c.addWarning(wire.GanetiRoleDiffers, node, "it is offline in Rolekey, but not in Ganeti, and gets no grants",
+			finding.RunInCluster("rolekey node modify --offline=no "+name).WithCondition("if it is repaired"),
+			c.runOnMaster(gntNode+" modify --offline=yes "+name).WithCondition("otherwise"))
 	case role == "":
 		c.addWarning(wire.GanetiRoleDiffers, node, "it is a node of Rolekey, but not of Ganeti",
 			c.runOnMaster(gntNode+" add "+name).WithCondition("if it belongs in Ganeti"), remove)
@@ -146,6 +155,10 @@ func (c *comparison) checkVoters() {
 			fmt.Sprintf("Ganeti has fewer than %d master candidates, as after a drain, so Rolekey has one voter. While %s is down, no change of roles or people takes effect", enough, c.View.Master),
 			finding.GiveAdvice("end the drain, or promote another node with "+gntNode+" modify --master-candidate=yes; until then, keep that node running"))
 	}
+}
+
+func (s Survey) isOnline(name cluster.Name) bool {
+	return slices.ContainsFunc(s.Config.Nodes, func(n ganeti.Node) bool { return n.Name == name && !n.Offline })
 }
 
 func (s Survey) isFull() bool { return s.View.Record.Mode == cluster.GanetiFull }

@@ -151,5 +151,5 @@ func (s Survey) IsOutvoted() bool {
 			others++
 		}
 	}
-	return 2*others > len(s.Facts)
+	return 2*others > len(s.Facts) || s.Poll.IsOutvoted()
 }

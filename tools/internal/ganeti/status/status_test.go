@@ -141,6 +141,29 @@ func TestFindings(t *testing.T) {
 		"other master": {func(w *world) { w.findMachine(4).Facts.Master = "other" }, []string{"error EGANETIUNKNOWN node4: takes other"}},
 		"master down":  {func(w *world) { w.onRead = func() error { return errors.New("no route") } }, []string{"error EGANETIUNKNOWN : no route"}},
 		"old serial":   {func(w *world) { w.view.Record.Serial = 999 }, []string{"error EGANETIUNKNOWN : serial number"}},
+		"older, with a demotion": {
+			func(w *world) { w.view.Record.Serial, w.view.FeatureLevel, w.view.Members[3].Candidate = 999, 9, true },
+			[]string{"error EGANETIDEMOTED node4: on node1.example.com: rolekey ganeti sync --accept-older", "error EGANETIUNKNOWN : --accept-older"},
+		},
+		"older, below the level": {
+			func(w *world) {
+				w.view.Record.Serial, w.view.Master, w.view.Members[3].Candidate = 999, ganetitest.NameNode(4), true
+			},
+			[]string{"error EGANETIROLE node4: --to node1.example.com; on Rolekey's master: rolekey node demote node4", "error EGANETIUNKNOWN : is upgraded"},
+		},
+		"older, on a demoted master": {
+			func(w *world) {
+				w.view.Record.Serial, w.view.Master, w.view.Members[0].Candidate = 999, ganetitest.NameNode(2), false
+			},
+			[]string{"error EGANETIUNKNOWN : on node2.example.com: rolekey ganeti sync --accept-older"},
+		},
+		"older, on a former master": {func(w *world) {
+			w.view.Record.Serial, w.view.Members[3].Candidate = 999, true
+			for i := 2; i <= 4; i++ {
+				w.findMachine(i).Facts.Master = ganetitest.NameNode(2)
+			}
+		}, []string{"error EGANETIUNKNOWN : but node2.example.com"}},
+		"offline only in Rolekey": {func(w *world) { w.view.Members[3].Offline = true }, []string{"warning EGANETIROLE node4: --offline=no node4"}},
 		"errors first": {
 			func(w *world) {
 				w.view.Members[1].Candidate, w.view.Record.Nodes[1].Held = false, true

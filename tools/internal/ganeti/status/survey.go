@@ -56,7 +56,7 @@ type Report struct {
 func (src Source) Check(ctx context.Context) (r Report, err error) {
 	for attempt := 1; ; attempt++ {
 		last := r.Survey
-		if r, err = src.checkOnce(ctx, last.Failures); err != nil || !slices.ContainsFunc(r.Findings, mayPass) {
+		if r, err = src.checkOnce(ctx, last.Failures); err != nil || r.IsOlder() || !slices.ContainsFunc(r.Findings, mayPass) {
 			return r, err
 		}
 		if attempt > 1 && haveSameCandidates(last.Config, r.Config) {
@@ -93,6 +93,8 @@ func (src Source) checkOnce(ctx context.Context, failed map[cluster.Name]string)
 	}
 	if rolesync.CheckConfig(r.Config, r.View.Record) == "" {
 		r.inspectNodes(ctx, src.Connect(r.Config), failed)
+	} else if r.IsOlder() {
+		r.Poll = rolesync.PollNodes(ctx, r.Config, src.Connect(r.Config))
 	}
 	r.Findings = Compare(r.Survey)
 	return r, ctx.Err()

@@ -1,0 +1,99 @@
+package ganeti
+
+import (
+	"testing"
+
+	"rolekey/internal/testing/suite"
+	"rolekey/tests/internal/scenario"
+	"rolekey/tests/machines"
+)
+
+const (
+	addHookDir  = "/etc/ganeti/hooks/node-add-post.d"
+	daemonUtil  = "/usr/lib/ganeti/daemon-util "
+	acceptOlder = "rolekey ganeti sync --accept-older"
+)
+
+// TestFailures: Ganeti's commands say what root must do in Rolekey, and that advice works.
+func TestFailures(t *testing.T) {
+	suite.Require(t, suite.Systems)
+	c := Start(t, Spec{System: machines.Debian12, Nodes: 4})
+	w := &world{Cluster: c, master: c.Node(1), nodes: c.Machines[:4]}
+	Must(t, w.master, w.Adopt())
+	w.grantSecret(t)
+	t.Run("new hook", w.completeHooks)
+	t.Run("older configuration", w.failOverToOlder)
+	t.Run("drain", w.drainCandidate)
+	t.Run("dead node", w.repairDeadNode)
+	t.Run("release", func(t *testing.T) {
+		w.wantOutput(t, 0, release)
+		for _, m := range w.nodes {
+			Must(t, m, "test ! -e "+addHookDir+"/50-rolekey")
+		}
+	})
+}
+
+// completeHooks begins with the hooks that release 0.4.0 installs.
+func (w *world) completeHooks(t *testing.T) {
+	Must(t, w.Node(3), "rm -r "+addHookDir)
+	w.wantOutput(t, 0, status)
+	w.Node(3).Await(t, runTimer+" && cmp "+addHookDir+"/50-rolekey /etc/ganeti/hooks/node-modify-post.d/50-rolekey")
+}
+
+// failOverToOlder: node3 misses that node4 has replaced node2, and becomes Ganeti's master.
+func (w *world) failOverToOlder(t *testing.T) {
+	Must(t, w.Node(3), "rm -f /etc/cron.d/ganeti; "+daemonUtil+"stop-all")
+	Must(t, w.master, "for tag in a b c d; do gnt-cluster add-tags $tag; done")
+	w.modifyNode(t, "-C no --auto-promote node2")
+	Must(t, w.Node(3), daemonUtil+"start-all")
+	w.Node(3).Await(t, "ss -Hltn sport 1811 | grep .")
+	Must(t, w.Node(3), "gnt-cluster master-failover")
+	w.master = w.Node(3)
+	Must(t, w.Node(1), "install -m 600 /var/lib/rolekey/ssh/id copy")
+
+	const kept = "node1.example.com: it keeps its access"
+	w.wantOutput(t, 0, "gnt-node modify -C no --auto-promote node1", kept, acceptOlder)
+	wantTexts(t, Run(t, w.master, "rolekey cluster remaining --on-master").Stdout, "demotion in Ganeti is ignored", "node1.example.com", acceptOlder)
+	w.wantOutput(t, 1, status, kept, acceptOlder)
+	wantFailure(t, w.findRolekeyMaster(t), 1, "rolekey cluster verify", kept, acceptOlder)
+	wantLogin(t, w.Node(1), "copy", w.master)
+
+	w.wantOutput(t, 3, acceptOlder, "Demoted node1.example.com", "rolekey node promote node2.example.com")
+	scenario.WantRefusal(t, w.Node(1), onlyKey+"copy node3")
+	w.wantCandidates(t, "node3 node4")
+	w.wantOutput(t, 0, "rolekey node promote node2.example.com --on-master")
+	w.wantOutput(t, 0, status)
+}
+
+func (w *world) drainCandidate(t *testing.T) {
+	Must(t, w.master, "rolekey cluster --on-master grants apply /dev/stdin", `
+[authority.web]
+renew = "manual"
+[grant.web]
+to = ["all"]
+certificate = "web"
+[grant.token]
+to = ["role:candidate"]
+secret = "token"
+`)
+	w.wantOutput(t, 0, "gnt-node modify --master-capable=no node1") // so that node2 gets its role back
+	w.wantOutput(t, 0, "gnt-node modify --drained=yes --auto-promote node2", "rolekey cluster renew-crypto", "--step", "rolekey cluster secret set")
+	w.wantOutput(t, 0, "gnt-node modify --drained=no node2", "rolekey cluster grants confirm node2.example.com")
+	w.confirmGrants(t)
+	w.Node(2).Await(t, "test -e "+grantDir)
+}
+
+// repairDeadNode follows "A node fails" of the guide.
+func (w *world) repairDeadNode(t *testing.T) {
+	const offline, promote = "rolekey node modify --offline=yes node2.example.com", "rolekey node promote node2.example.com"
+	dead := w.Node(2)
+	Must(t, dead, daemonUtil+"stop-all; systemctl stop rolekey-masterd rolekey-noded")
+	w.wantOutput(t, 0, "gnt-node modify --offline=yes --auto-promote node2", offline)
+	w.wantOutput(t, 0, offline+" --on-master")
+	Must(t, dead, "systemctl start rolekey-noded rolekey-masterd; "+daemonUtil+"start-all")
+	w.wantOutput(t, 0, "gnt-node add --readd node2.example.com", "still offline in Rolekey", promote)
+	dead.Await(t, "{ "+status+" 2>&1 || true; } | tee /dev/stderr | grep 'demoted or offline in Rolekey'")
+	w.wantOutput(t, 0, promote+" --on-master")
+	dead.Await(t, "test -e "+grantDir)
+	w.wantOutput(t, 0, status)
+}

@@ -1,0 +1,66 @@
+package rolesync
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/finding/legacy"
+	"rolekey/tools/internal/ganeti"
+)
+
+// A task is one line that says what root has to do in Rolekey after a change in Ganeti.
+
+// needsRoot reports whether a finding of a job lasts until root acts.
+func needsRoot(f finding.Finding) bool {
+	switch f.Code {
+	case "grants-withheld", "root-needs-step", "secrets-known", "shared-key-known", "revocations-held", "restart-needed", "reload-by-hand", "service-dead":
+		return true
+	case "roots-rotating": // only a rotation that is stuck has a detail
+		return slices.ContainsFunc(f.Subjects, func(s finding.Subject) bool { return s.Detail != "" })
+	}
+	return false
+}
+
+// addTasks records the findings of a job that need root. In Ganeti's output, gnt-cluster would mean Ganeti's program.
+func (r *run) addTasks(job int64, end JobEnd) {
+	if end.Unread != nil {
+		r.Tasks = append(r.Tasks, fmt.Sprintf("the warnings of a job are not known; to see them: rolekey job info %d", job))
+	}
+	rename := strings.NewReplacer("gnt-cluster ", "rolekey cluster ", "gnt-node ", "rolekey node ", "gnt-job ", "rolekey job ")
+	for _, f := range end.Findings {
+		if text := rename.Replace(FormatFinding(f)); needsRoot(f) && !slices.Contains(r.Tasks, text) {
+			r.Tasks = append(r.Tasks, text)
+		}
+	}
+}
+
+// FormatFinding returns a finding with its details and remedies as one line.
+func FormatFinding(f finding.Finding) string {
+	text := f.Summarize()
+	if details := f.ListDetails(); len(details) > 0 {
+		text += " (" + strings.Join(details, "; ") + ")"
+	}
+	if len(f.Remedies) > 0 {
+		text += "; " + legacy.FormatRemedies(f.Remedies)
+	}
+	return text
+}
+
+// ListNodeTasks returns the tasks for a node that Ganeti has just modified or added. Sync does not copy
+// the offline flag, and ends no hold.
+func ListNodeTasks(cfg ganeti.Config, v View, name cluster.Name) []string {
+	n, listed := findNode(cfg, name)
+	switch m := v.FindMember(name); {
+	case !listed || !m.Joined:
+	case isActiveCandidate(n) && !m.Candidate && ExplainBlock(v, m) != "":
+		return []string{newBlockedIssue(v, m).Text}
+	case m.Offline && !n.Offline:
+		return []string{fmt.Sprintf("%s is still offline in Rolekey, and gets no grants; if it is repaired: rolekey node modify --offline=no %[1]s", name)}
+	case n.Offline && !m.Offline:
+		return []string{fmt.Sprintf("%s is not offline in Rolekey, so it keeps its certificates, and rotations wait for it; if it stays down: rolekey node modify --offline=yes %[1]s", name)}
+	}
+	return nil
+}

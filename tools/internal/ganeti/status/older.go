@@ -1,0 +1,74 @@
+package status
+
+import (
+	"context"
+	"fmt"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/ganeti/rolesync"
+)
+
+// IsOlder reports whether the configuration is ignored for its serial number alone.
+func (s Survey) IsOlder() bool { return rolesync.IsOlder(s.Config, s.View.Record) }
+
+// CheckOlder is Check if the configuration is older. Otherwise it inspects no node, and returns false.
+func (src Source) CheckOlder(ctx context.Context) (Report, bool) {
+	v, viewErr := src.Observe(ctx)
+	cfg, err := src.readConfigWithin(ctx)
+	if viewErr != nil || err != nil || !rolesync.IsOlder(cfg, v.Record) {
+		return Report{}, false
+	}
+	s := Survey{Config: cfg, View: v, Poll: rolesync.PollNodes(ctx, cfg, src.Connect(cfg))}
+	return Report{s, Compare(s)}, true
+}
+
+// addOlder names the nodes that keep their access because the configuration is ignored.
+func (c *comparison) addOlder() {
+	if c.Poll.IsOutvoted() {
+		c.addError(wire.GanetiUnchecked, nil, "nothing was compared with Ganeti: "+c.Poll.DescribeOutvoted(c.Config),
+			runHere("on the node that most nodes take for Ganeti's master", statusCommand))
+		return
+	}
+	plan := rolesync.PlanOlder(c.Config, c.View)
+	for _, name := range plan.Demote {
+		c.addKeptAccess(name)
+	}
+	if plan.KeepsMaster {
+		successor := "NODE"
+		if len(plan.Successors) > 0 {
+			successor = finding.QuoteWord(string(plan.Successors[0]))
+		}
+		c.addKeptAccess(c.View.Master, finding.RunOnNode(c.View.Master, "rolekey cluster master-failover --to "+successor).WithCondition("first"))
+	}
+	for _, name := range plan.Removed {
+		c.addError(wire.GanetiNodeRemoved, finding.AboutNode(name, ""), "it keeps its grants, although Ganeti's configuration lacks it",
+			finding.RunInCluster("rolekey node remove "+finding.QuoteWord(string(name))).WithCondition("if it is not in use"))
+	}
+	c.addError(wire.GanetiUnchecked, nil,
+		fmt.Sprintf("Ganeti's configuration is ignored, and so is every demotion: its serial number is %d, but Rolekey has the roles of %d, as after a failover to a candidate that missed changes",
+			c.Config.Serial, c.View.Record.Serial), c.adviseAcceptance())
+}
+
+// addKeptAccess reports an ignored demotion. Below the feature level, root demotes the node by hand
+// after the steps in first, and the master may not know the newer code.
+func (c *comparison) addKeptAccess(name cluster.Name, first ...finding.Remedy) {
+	code, remedies := wire.GanetiDemotionIgnored, []finding.Remedy{c.adviseAcceptance()}
+	if !c.View.CanAcceptOlder() {
+		code, remedies = wire.GanetiRoleDiffers, append(first, runHere("on Rolekey's master", "rolekey node demote "+finding.QuoteWord(string(name))))
+	}
+	c.addError(code, finding.AboutNode(name, ""), "it keeps its access as a master candidate of Rolekey, although it is none in Ganeti", remedies...)
+}
+
+// adviseAcceptance names a node that can log in to the others. Ganeti's master may have missed its own demotion.
+func (c *comparison) adviseAcceptance() finding.Remedy {
+	where, condition := c.Config.Master, "to accept Ganeti's older configuration"
+	if c.isFull() && !c.View.FindMember(where).Candidate {
+		where = c.View.Master
+	}
+	if !c.View.CanAcceptOlder() {
+		condition = "when Rolekey is upgraded on all nodes"
+	}
+	return finding.RunOnNode(where, rolesync.AcceptCommand).WithCondition(condition)
+}
