@@ -1,7 +1,9 @@
 package noded
 
 import (
+	"cmp"
 	"context"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +13,7 @@ import (
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/sshd"
+	"rolekey/sshkeys"
 )
 
 // Limits of the question whether root's authorized keys can be written.
@@ -26,7 +29,8 @@ type keyHealth struct {
 	probed  wake.Bell
 	problem atomic.Pointer[string]
 
-	hasEmergencyKey atomic.Pointer[bool] // nil: not known
+	hasEmergencyKey atomic.Pointer[bool]   // nil: not known
+	account         atomic.Pointer[string] // as in readiness.Node; nil: not known
 }
 
 // answerKeyProbes probes the key files each time that findKeyProblem asks for it.
@@ -48,7 +52,7 @@ func (m *member) answerKeyProbes(ctx context.Context) error {
 	}
 }
 
-// probeEmergencyKey notes whether root has an emergency key.
+// probeEmergencyKey notes the account, and whether it has an emergency key.
 func (m *member) probeEmergencyKey(ctx context.Context) {
 	if !sshd.Managed(m.view()) {
 		return
@@ -61,6 +65,7 @@ func (m *member) probeEmergencyKey(ctx context.Context) {
 		if err != nil {
 			return err
 		}
+		m.keyHealth.account.Store(new(cmp.Or(nameSharedAccount(set.Account), "root")))
 		if keys, isCertain := m.ssh.ListEmergencyKeys(ctx, set); isCertain {
 			has = new(len(keys) > 0)
 		}
@@ -69,9 +74,19 @@ func (m *member) probeEmergencyKey(ctx context.Context) {
 	m.keyHealth.hasEmergencyKey.Store(has)
 }
 
+// nameSharedAccount returns the name of an account that needs sudo, and "" for the daemon's own.
+func nameSharedAccount(a sshkeys.Account) string {
+	if a.UID == os.Geteuid() {
+		return ""
+	}
+	return a.Name
+}
+
+func (h *keyHealth) getAccount() string { return *cmp.Or(h.account.Load(), new("")) }
+
 // reportReadiness returns the result of the last probe, and a candidate's last backup.
 func (m *member) reportReadiness() readiness.Node {
-	r := readiness.Node{HasEmergencyKey: m.keyHealth.hasEmergencyKey.Load()}
+	r := readiness.Node{HasEmergencyKey: m.keyHealth.hasEmergencyKey.Load(), Account: m.keyHealth.getAccount()}
 	if m.candidate(m.view()) {
 		r.Backup = readiness.ReadNote(m.cfg.Paths.BackupNote())
 	}

@@ -36,11 +36,12 @@ func (d *Daemon) leaveCluster(ctx context.Context, r *rpc.LeaveRequest) (any, er
 	if m := d.runningMember(); m != nil {
 		sessions = m.describeSessions(m.reportLogins(ctx))
 	}
+	account := d.findSharedAccount()
 	reply, err := d.leave(context.WithoutCancel(ctx), id, r.DeleteAdminKeys)
 	if err != nil {
 		return nil, fmt.Errorf("leave cluster: %w", err)
 	}
-	reply.Sessions = sessions
+	reply.Account, reply.Sessions = account, sessions
 	d.log.Warn("this node has left its cluster by order of local root")
 	for _, k := range reply.Kept {
 		d.log.Warn("an administrator's SSH key stays, because root has no other one",
@@ -55,13 +56,21 @@ func (d *Daemon) previewLeave(ctx context.Context, _ *struct{}) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.sshFiles(*cmp.Or(id, &identity.Identity{}), d.audit).PreviewLeave(ctx)
+	reply, err := d.sshFiles(*cmp.Or(id, &identity.Identity{}), d.audit).PreviewLeave(ctx)
+	reply.Account = d.findSharedAccount()
+	return reply, err
+}
+
+func (d *Daemon) findSharedAccount() string {
+	account, _ := d.sshd.Account() // leaving reports the error
+	return nameSharedAccount(account)
 }
 
 // leaveAgain serves a machine that is in no cluster. It may still have keys of administrators.
 func (d *Daemon) leaveAgain(ctx context.Context, r *rpc.LeaveRequest) (rpc.LeaveReply, error) {
 	if r.DeleteAdminKeys {
 		if reply, found, err := d.sshFiles(identity.Identity{}, d.audit).DeleteKept(ctx); found || err != nil {
+			reply.Account = d.findSharedAccount()
 			return reply, err
 		}
 	}

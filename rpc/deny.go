@@ -45,6 +45,7 @@ type DenyReply struct {
 type StatusReply struct {
 	LocalStatusReply
 	ClusterName cluster.Name `json:"cluster_name,omitempty"` // absent while the node has no roster
+	SSHAccount  string       `json:"ssh_account,omitempty"`  // where people log in; absent: not known
 	Denied      []Denial     `json:"denied,omitempty"`
 	// Pending is the work that this machine's daemons have yet to do. It is absent unless the request
 	// has the parameter pending=1.

@@ -4,6 +4,8 @@ import "time"
 
 // LeaveReply tells how root can log in to a machine that has left its cluster.
 type LeaveReply struct {
+	// Account is the shared account that has the keys; "": root.
+	Account string `json:"account,omitempty"`
 	// NoOwnKey is set if no line that others wrote in authorized_keys surely opens the account.
 	NoOwnKey bool `json:"no_own_key,omitempty"`
 	// Kept are the keys of administrators that stay in File for this reason.

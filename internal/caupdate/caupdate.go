@@ -20,7 +20,16 @@ import (
 func Source() string { return filepath.Join(paths.Layout{}.NodeDir(), "ca.pem") }
 
 // FormatFetch returns a command that prints the CA certificate of a node.
-func FormatFetch(node string) string { return "ssh " + quoteWord("root@"+node) + " cat " + Source() }
+func FormatFetch(account, node string) string {
+	read := " cat "
+	if account != "root" {
+		read = " sudo -n cat "
+	}
+	return "ssh " + quoteWord(account+"@"+node) + read + Source()
+}
+
+// SharedAccountNote accompanies the command for root where the node's account is not known.
+const SharedAccountNote = "with a shared account, use ssh ACCOUNT@NODE sudo cat"
 
 // FormatCertUpdate returns the commands for a file with a person's certificate and the CA certificate.
 // fetch is a command that prints the latter. If it fails, the file stays as it is.

@@ -1,9 +1,12 @@
 package readiness
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"regexp"
+	"sync"
 	"time"
 
 	"rolekey/cluster"
@@ -18,12 +21,30 @@ const NotePath = "/local/v1/backup-note"
 // for 1400 secrets; with more, the last backup may be unknown.
 const MaxNote = 16 << 10
 
-// Node is what a node tells candidates. A member is nil if the node does not know, or runs a release
+// Node is what a node tells candidates. A member is zero if the node does not know, or runs a release
 // before 0.5.0.
 type Node struct {
 	HasEmergencyKey *bool       `json:"has_emergency_key,omitempty"`
 	Backup          *BackupNote `json:"backup,omitempty"` // zero: the candidate has noted none
+	// Account is where people log in: "root", or the name of a shared account. Read it with GetAccount.
+	Account string `json:"account,omitempty"`
 }
+
+var accountName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,63}$`) })
+
+// IsAccountName reports whether a name is safe in a command line and in ssh's configuration.
+func IsAccountName(name string) bool { return accountName().MatchString(name) }
+
+// GetAccount returns the account that the node has named, or "" if that is no valid name.
+func (n Node) GetAccount() string {
+	if !IsAccountName(n.Account) {
+		return ""
+	}
+	return n.Account
+}
+
+// GetAccountOrRoot returns the account for advice, which assumes root if the node names none.
+func (n Node) GetAccountOrRoot() string { return cmp.Or(n.GetAccount(), "root") }
 
 // BackupNote describes a backup. It has no secret.
 type BackupNote struct {

@@ -1852,6 +1852,7 @@ components:
         addresses: {type: array, items: {type: string}}
         port: {type: integer, minimum: 0, maximum: 65535}
         host_keys: {type: array, items: {type: string}, description: "as in a .pub file; none: the node has not joined yet"}
+        user: {type: string, description: "the account in which people log in; absent: not known"}
     Sessions:
       description: "Sessions lists root's SSH connections on all nodes."
       type: object

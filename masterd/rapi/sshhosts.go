@@ -16,8 +16,9 @@ func (a *api) listSSHHosts(*http.Request) (any, error) {
 		return nil, err
 	}
 	out := wire.SSHHosts{Cluster: s.Cluster.Name, Hosts: []wire.SSHHost{}}
+	contacts := a.findAssessor().AssessNodes(s).Contacts
 	for _, n := range s.SortedNodes() {
-		h := wire.SSHHost{Name: n.Name, Addresses: n.Addresses, Port: n.Ports.SSH, HostKeys: []string{}}
+		h := wire.SSHHost{Name: n.Name, Addresses: n.Addresses, Port: n.Ports.SSH, HostKeys: []string{}, User: contacts[n.UUID].Readiness.GetAccount()}
 		for _, k := range n.HostKeys {
 			h.HostKeys = append(h.HostKeys, publicLine(k))
 		}

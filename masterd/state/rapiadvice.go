@@ -27,7 +27,8 @@ func (s *State) AdviseCAUpdate(node cluster.Name, now time.Time) (lines []string
 	const file = "NAME.pem"
 	const where = "on the workstation, with the file of --cert as " + file + ": "
 	withLogin, without := s.splitCertHolders(now)
-	advise(withLogin, where+caupdate.FormatCertUpdate(file, caupdate.FormatFetch(string(node))))
+	advise(withLogin, where+caupdate.FormatCertUpdate(file, caupdate.FormatFetch("root", string(node))))
+	advise(withLogin, caupdate.SharedAccountNote)
 	advise(without, "get "+caupdate.Source()+" of "+string(node)+" from an administrator; then "+where+caupdate.FormatCertUpdate(file, "cat ca.pem"))
 	var users []string
 	for _, u := range s.RAPI.Users {

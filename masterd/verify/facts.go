@@ -23,6 +23,7 @@ import (
 func (c *check) checkFacts(ctx context.Context) {
 	found := c.awaitFacts(ctx)
 	c.forEachAnswer(func(n *state.Node, a rpc.NodeState) {
+		c.checkReachOfAccount(n, a.Readiness.GetAccountOrRoot())
 		f, ok := found[n.UUID]
 		if !ok {
 			return
@@ -272,5 +273,18 @@ func (c *check) compareFileOn(name string, found map[cluster.NodeID]rpc.NodeFact
 func (c *check) reportJoinTokens() {
 	for _, r := range c.s.LiveAdmissions(c.now) {
 		c.reportNotice(fmt.Sprintf("a join token for %s is valid until %s ('gnt-node tokens list').", r.Name, r.Expires.UTC().Format(time.RFC3339)))
+	}
+}
+
+// checkReachOfAccount warns if the keys of nodes open a shared account, because the commands that
+// log in from node to node expect root.
+func (c *check) checkReachOfAccount(n *state.Node, account string) {
+	nodesLogIn := c.s.Params.SSHSetup && c.s.Params.SSHReach != cluster.ReachNone
+	if nodesLogIn && account != "root" {
+		c.addFinding("WARNING", CodeNodeSSH, "node", string(n.Name),
+			"the cluster's keys open the account "+account+", so command, copyfile and --on-master do not act as root there; "+
+				"a shared account needs gnt-cluster modify --ssh-reach=none").
+			groupUnder("a shared account is supported only with --ssh-reach=none").
+			setRemedies(RepairNone, runInCluster("gnt-cluster modify --ssh-reach=none").WithCondition("to end SSH between the nodes"))
 	}
 }

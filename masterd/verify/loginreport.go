@@ -177,14 +177,14 @@ func (c *check) checkUnknownKey(to *state.Node, all []*login) {
 			c.acceptsAnyKey[to.UUID] = true
 			c.reportNode(to, CodeNodeSSH, "node '%s' says that it could log in here as root with a key that nobody authorized", l.from.Name).
 				setCause(anyKeyCause, "according to "+string(l.from.Name)).
-				setRemedies(RepairNone, adviseOnAnyKey(to)...)
+				setRemedies(RepairNone, c.adviseOnAnyKey(to)...)
 		}
 	}
 }
 
 const (
 	anyKeyCause    = "sshd lets root log in with a key that nobody authorized"
-	showSSHDConfig = "sshd -T -C user=root,host=localhost,addr=127.0.0.1"
+	showSSHDConfig = "sshd -T -C user=%s,host=localhost,addr=127.0.0.1"
 )
 
 // describeFailure returns the cause of a failed login, and its detail.
@@ -211,9 +211,9 @@ func cutToReason(problem string) string {
 	return parts[len(parts)-1]
 }
 
-func adviseOnAnyKey(n *state.Node) []finding.Remedy {
+func (c *check) adviseOnAnyKey(n *state.Node) []finding.Remedy {
 	return []finding.Remedy{
-		runOnNode(n.Name, showSSHDConfig),
+		runOnNode(n.Name, showSSHDConfig, c.getAccount(n)),
 		giveAdvice("check AuthorizedKeysCommand, TrustedUserCAKeys and PermitEmptyPasswords in the output"),
 		giveAdvice("check which programs run on the node that reported it").WithCondition("if none of these allows the login"),
 	}
@@ -249,10 +249,15 @@ func (c *check) adviseOnLogin(n *state.Node, o fault.Code) []finding.Remedy {
 		}
 	case fault.NoCommand:
 		return []finding.Remedy{
-			runOnNode(n.Name, "chage -l root"), runOnNode(n.Name, "getent passwd root"), runOnNode(n.Name, showSSHDConfig),
+			runOnNode(n.Name, "chage -l %s", c.getAccount(n)), runOnNode(n.Name, "getent passwd %s", c.getAccount(n)),
+			runOnNode(n.Name, showSSHDConfig, c.getAccount(n)),
 			giveAdvice("look for an expired password, a wrong shell or a ForceCommand in the output"),
 		}
 	default:
 		return []finding.Remedy{c.runWithSSHDUnit(n, restartSSHD), journal.WithCondition("to see why")}
 	}
+}
+
+func (c *check) getAccount(n *state.Node) string {
+	return c.answers[n.UUID].Readiness.GetAccountOrRoot()
 }

@@ -72,7 +72,7 @@ func (c *check) reportOwnOffers(all []*ownOffer) {
 			if !c.acceptsAnyKey[n.UUID] {
 				c.acceptsAnyKey[n.UUID] = true
 				c.reportNode(n, CodeNodeSSH, "its sshd lets a client log in here as root with a key that nobody authorized").
-					setCause(anyKeyCause, "").setRemedies(RepairNone, adviseOnAnyKey(n)[:2]...)
+					setCause(anyKeyCause, "").setRemedies(RepairNone, c.adviseOnAnyKey(n)[:2]...)
 			}
 			continue
 		case o.result.Stranger == rpc.LoginRefused:

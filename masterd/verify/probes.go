@@ -238,7 +238,7 @@ func (c *check) reportProbeLogins(p *peerProbe, about string, warn func(code, te
 		if !c.acceptsAnyKey[p.to.UUID] {
 			c.acceptsAnyKey[p.to.UUID] = true
 			c.reportPeerClaim(p, CodeNodeSSH, "could log in here as root with a key that nobody authorized", refuses).
-				setCause(anyKeyCause, "according to "+string(p.from.Name)).setRemedies(RepairNone, adviseOnAnyKey(p.to)...)
+				setCause(anyKeyCause, "according to "+string(p.from.Name)).setRemedies(RepairNone, c.adviseOnAnyKey(p.to)...)
 		}
 	default:
 		if !c.noLogin[p.to.UUID] { // it refuses candidates, too, which is already reported

@@ -3,6 +3,7 @@ package reach
 import (
 	"context"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -87,7 +88,7 @@ func (r *Reach) Problems(ctx context.Context) []string {
 		return nil
 	}
 	account, err := r.cfg.SSHD.Account()
-	if err != nil {
+	if err != nil || account.UID != os.Geteuid() { // no setting of ssh helps a shared account, of which verify warns
 		return nil
 	}
 	for _, n := range v.Roster.Nodes() {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -38,9 +39,13 @@ type world struct {
 
 // startWorld provides machines on which Ansible's authorized_key has put Alice's key.
 func startWorld(t *testing.T) *world {
+	return startWorldOn(t, machines.Debian13.With("ansible-core", "python3-apt"), allNodes...)
+}
+
+func startWorldOn(t *testing.T, system machines.System, nodes ...string) *world {
 	deb, client := machines.Deb(t), machines.ClientDeb(t)
-	set := machines.Debian13.With("ansible-core", "python3-apt").Start(t, "node1", "node2", "node3", "node4", "admin")
-	w := &world{admin: set.Machines[4], nodes: set.Machines[:4], keys: map[string]string{}}
+	set := system.Start(t, slices.Concat(nodes, []string{"admin"})...)
+	w := &world{admin: set.Machines[len(nodes)], nodes: set.Machines[:len(nodes)], keys: map[string]string{}}
 	w.admin.Install(t, client)
 	w.write(t, "rolekey.deb", readFile(t, deb))
 	w.admin.Must(t, "dpkg-deb -x rolekey.deb node && diff -r node/usr/share/rolekey/ansible/roles /usr/share/ansible/roles")

@@ -99,7 +99,7 @@ func (n *newcomer) follow(steps []kit.Step) []kit.Step {
 
 // TestNoChapterIsLeftOut: what the tutorials tell people to type is tested.
 func TestNoChapterIsLeftOut(t *testing.T) {
-	for name, titles := range map[string][]string{"getting-started.rst": chapters, "try.rst": tryChapters} {
+	for name, titles := range map[string][]string{"getting-started.rst": chapters, "try.rst": tryChapters, "shared-account.rst": accountChapters} {
 		page := read(t, "../../docs/"+name)
 		tested := 0
 		for _, title := range titles {

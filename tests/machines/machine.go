@@ -91,6 +91,18 @@ func (m *Machine) Write(t testing.TB, path, text string, mode uint32) {
 	m.Must(t, fmt.Sprintf("install -D -m %o /dev/stdin %q", mode, path), text)
 }
 
+// ReplaceRootLogin moves root's SSH keys to a new account with sudo, and forbids root's login.
+func (m *Machine) ReplaceRootLogin(t testing.TB, account string) {
+	t.Helper()
+	m.Must(t, "set -e; a="+account+`
+		useradd -m -s /bin/bash $a
+		mv /root/.ssh /home/$a
+		chown -R $a: /home/$a
+		echo "$a ALL=(ALL) NOPASSWD: ALL" >/etc/sudoers.d/$a
+		echo PermitRootLogin no >/etc/ssh/sshd_config.d/00-no-root.conf
+		systemctl restart ssh`)
+}
+
 // Reboot restarts the machine, and waits until it has started all its services.
 func (m *Machine) Reboot(t testing.TB) {
 	t.Helper()

@@ -60,8 +60,10 @@ func newSite(t *testing.T) *site {
 	self, err := os.Executable()
 	s.check(err)
 	s.writeProgram("rolekey", `exec `+core.QuoteWord(self)+` "$@"`)
-	s.writeProgram("ssh", `cd `+s.dir+`; echo "$*" >>seen
-while [ "$1" != -- ]; do shift; done
+	s.writeProgram("ssh", `cd `+s.dir+`
+if [ "$1" = -G ]; then for host; do :; done; cat "$host.config" || cat config; exit; fi
+echo "$*" >>seen
+while [ "$1" != -- ]; do export ACCOUNT="$1"; shift; done
 test -e "$2" || { echo "ssh: connect to host $2 port 22: No route to host" >&2; exit 255; }
 test -e "$2/login" && . "./$2/login"
 printf 'Welcome\nno newline'; ROLEKEY_ROOT=$(readlink "$2") exec sh -c "$3"`)
@@ -106,6 +108,7 @@ func (s *site) serveNode(i int) {
 			State: "member", Cluster: s.cluster, Node: statetest.ID(i), Name: statetest.Name(i), Role: role, Master: statetest.Name(max(1, int(s.master.Load()))),
 		})
 	})
+	noded.HandleFunc(rpc.LocalView, s.serveView)
 	noded.HandleFunc(rpc.LocalSSH, func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(rpc.SSHWay{Name: statetest.Name(max(1, int(s.master.Load())))})
 	})

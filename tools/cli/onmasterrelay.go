@@ -31,8 +31,9 @@ func runRelay(args []string) error {
 	flags.SetOutput(io.Discard)
 	flags.TextVar(&r.Cluster, "cluster", r.Cluster, "")
 	flags.TextVar(&r.From, "from", r.From, "")
+	flags.BoolVar(&r.ListsHosts, "hosts", false, "")
 	if err := flags.Parse(args); err != nil || flags.NArg() > 0 {
-		return core.UsageErrorf("usage: rolekey %s [--cluster UUID] [--from UUID]\nThe option --on-master runs it over SSH", RelayCommand)
+		return core.UsageErrorf("usage: rolekey %s [--cluster UUID] [--from UUID] [--hosts]\nThe option --on-master runs it over SSH", RelayCommand)
 	}
 	return r.Serve(context.Background(), os.Stdin, os.Stdout)
 }

@@ -1,6 +1,8 @@
 package health
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"rolekey/cluster"
@@ -16,9 +18,8 @@ func AssessReadiness(s *state.State, nodes map[cluster.NodeID]readiness.Node, no
 		Backup: assessBackup(s, nodes), EmergencyKey: assessEmergencyKey(s, nodes), Voters: len(s.Voters()), RecoveryKey: assessRecoveryKey(s, now),
 	}
 	r.Notices = append(finding.List{}, listBackupNotices(s, r.Backup)...)
-	if k := r.EmergencyKey; k != nil && len(k.MissingOn) > 0 {
-		r.Notices = append(r.Notices, makeNotice("no-emergency-key", finding.About(finding.KindNode, k.MissingOn...), "root has no emergency key",
-			finding.RunOnWorkstation("ssh-copy-id -f -i ~/.ssh/emergency.pub root@NODE")))
+	if k := r.EmergencyKey; k != nil {
+		r.Notices = append(r.Notices, listEmergencyNotices(s, nodes, k.MissingOn)...)
 	}
 	if r.Voters == 1 {
 		r.Notices = append(r.Notices, describeSingleVoter(s))
@@ -55,6 +56,23 @@ func assessEmergencyKey(s *state.State, nodes map[cluster.NodeID]readiness.Node)
 		}
 	}
 	return k
+}
+
+// listEmergencyNotices returns one notice for each account that lacks the key on some nodes.
+func listEmergencyNotices(s *state.State, nodes map[cluster.NodeID]readiness.Node, missingOn []cluster.Name) (list finding.List) {
+	accounts := make(map[cluster.Name]string, len(nodes))
+	for id, n := range nodes {
+		accounts[s.NameOf(id)] = n.GetAccountOrRoot()
+	}
+	missing := map[string][]cluster.Name{}
+	for _, name := range missingOn {
+		missing[accounts[name]] = append(missing[accounts[name]], name)
+	}
+	for _, account := range slices.Sorted(maps.Keys(missing)) {
+		list = append(list, makeNotice("no-emergency-key", finding.About(finding.KindNode, missing[account]...), account+" has no emergency key",
+			finding.RunOnWorkstation("ssh-copy-id -f -i ~/.ssh/emergency.pub "+account+"@NODE")))
+	}
+	return list
 }
 
 func describeSingleVoter(s *state.State) finding.Finding {

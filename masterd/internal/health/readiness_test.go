@@ -135,3 +135,13 @@ func TestRecipientsOfAnotherKey(t *testing.T) {
 		}
 	}
 }
+
+func TestEmergencyAdviceNamesOnlyValidAccounts(t *testing.T) {
+	for named, want := range map[string]string{"deploy": "deploy", "": "root", "a;reboot": "root", "-oProxyCommand": "root"} {
+		f := newFacts(t)
+		f.Contacts[statetest.ID(2)] = Contact{Readiness: readiness.Node{HasEmergencyKey: new(false), Account: named}}
+		if got := fmt.Sprint(f.AssessReadiness().Notices); !strings.Contains(got, "emergency.pub "+want+"@NODE") {
+			t.Errorf("%q: %s", named, got)
+		}
+	}
+}

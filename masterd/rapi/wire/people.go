@@ -19,7 +19,8 @@ type SSHHost struct {
 	Name      cluster.Name `json:"name"`
 	Addresses []netip.Addr `json:"addresses"`
 	Port      uint16       `json:"port"`
-	HostKeys  []string     `json:"host_keys"` // as in a .pub file; none: the node has not joined yet
+	HostKeys  []string     `json:"host_keys"`      // as in a .pub file; none: the node has not joined yet
+	User      string       `json:"user,omitempty"` // the account in which people log in; absent: not known
 }
 
 // FoundKeys lists the SSH keys that open root's account although Rolekey did not write their

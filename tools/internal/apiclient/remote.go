@@ -103,9 +103,9 @@ func (c *Client) explainUnknownCA() error {
 	}
 	return cluster.Errorf(cluster.CodeUnavailable, "no CA certificate in %s verifies the certificate of %s", file, c.base).
 		WithHint("renew-crypto, --autolock=yes and restore can give the cluster another CA. Your own certificate stays valid. To get that CA:\n  %s\n"+
-			"Without an SSH login, get %s from an administrator, and put cat ca.pem in the place of ssh. "+
+			"Without an SSH login, get %s from an administrator, and put cat ca.pem in the place of ssh; %s. "+
 			"If the CA has not changed, this may be another cluster",
-			format(file, caupdate.FormatFetch(host)), caupdate.Source())
+			format(file, caupdate.FormatFetch("root", host)), caupdate.Source(), caupdate.SharedAccountNote)
 }
 
 // loadKeyPair reads the caller's certificate and its key.

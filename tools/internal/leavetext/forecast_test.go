@@ -23,3 +23,13 @@ func TestWhoseKeysGo(t *testing.T) {
 		t.Errorf("no administrators, and the forecast is %q", got)
 	}
 }
+
+func TestSharedAccountIsNamed(t *testing.T) {
+	keys := []rpc.KeptKey{{Name: "bob"}}
+	r := rpc.LeaveReply{Account: "deploy", NoOwnKey: true, Kept: keys, Sessions: []string{"bob"}}
+	for _, got := range []string{Forecast(r, false), Forecast(r, true), Warning(r), Warning(rpc.LeaveReply{Account: "deploy", NoOwnKey: true})} {
+		if strings.Contains(strings.ToLower(got), "root") || !strings.Contains(got, "deploy") {
+			t.Error(got)
+		}
+	}
+}

@@ -1,5 +1,5 @@
 // Package leavetext has the words that `noded leave` and `gnt-cluster destroy` share: what becomes
-// of root's SSH keys.
+// of the SSH keys of root, or of the shared account.
 package leavetext
 
 import (
@@ -32,10 +32,10 @@ func Forecast(r rpc.LeaveReply, deleteAdminKeys bool) string {
 	if len(r.Kept) > 0 {
 		fmt.Fprintf(&b, "The SSH keys of these administrators would stay only until they expire: %s\n", joinNames(r.Kept))
 	} else if r.NoOwnKey && len(r.Deleted) > 0 {
-		b.WriteString("Root has no other unrestricted SSH key here.\n")
+		fmt.Fprintf(&b, "%s has no other unrestricted SSH key here.\n", safetext.Line(cmp.Or(r.Account, "Root")))
 	}
 	if b.Len() > 0 {
-		b.WriteString("To keep them, first add to root's authorized_keys what the master prints for: gnt-cluster admin export --authorized-keys\n")
+		b.WriteString("To keep them, first add to " + nameAccount(r) + "'s authorized_keys what the master prints for: gnt-cluster admin export --authorized-keys\n")
 	}
 	return b.String()
 }
@@ -48,13 +48,15 @@ func Warning(r rpc.LeaveReply) string {
 		fmt.Fprintf(&b, "The cluster's lines with the SSH keys of these administrators are deleted from this machine: %s\n", joinNames(r.Deleted))
 	}
 	if len(r.Sessions) > 0 {
-		b.WriteString("These SSH sessions of root go on, and the cluster cannot end them:\n")
+		b.WriteString("These SSH sessions of " + nameAccount(r) + " go on, and the cluster cannot end them:\n")
 	}
 	for _, line := range r.Sessions {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(line))
 	}
 	return b.String() + describeLastKeys(r)
 }
+
+func nameAccount(r rpc.LeaveReply) string { return safetext.Line(cmp.Or(r.Account, "root")) }
 
 func joinNames(keys []rpc.KeptKey) string {
 	var names []string
@@ -69,12 +71,12 @@ func describeLastKeys(r rpc.LeaveReply) string {
 	if !r.NoOwnKey {
 		return ""
 	}
-	file := safetext.Line(cmp.Or(r.File, "root's authorized_keys"))
+	file := safetext.Line(cmp.Or(r.File, nameAccount(r)+"'s authorized_keys"))
 	if len(r.Kept) == 0 {
-		return "Warning: root has no unrestricted SSH key on this machine. Add one to " + file + " before you log out.\n"
+		return "Warning: " + nameAccount(r) + " has no unrestricted SSH key on this machine. Add one to " + file + " before you log out.\n"
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "Warning: root has no other unrestricted SSH key, so those of the administrators stay in %s:\n", file)
+	fmt.Fprintf(&b, "Warning: %s has no other unrestricted SSH key, so those of the administrators stay in %s:\n", nameAccount(r), file)
 	for _, k := range r.Kept {
 		fmt.Fprintf(&b, "  %s\n", safetext.Line(describeKey(k)))
 	}

@@ -12,19 +12,50 @@ const (
 	sshFailed = 255 // ssh's exit code for its own errors
 	sshKilled = -1
 
-	configHint = "gnt-cluster ssh-config prints the names, addresses and host keys of the nodes for your ssh"
+	configHint  = "gnt-cluster ssh-config prints the names, addresses and host keys of the nodes for your ssh; give it --via with any node that ssh reaches"
+	accountHint = "For an account with sudo, use --via ACCOUNT@HOST"
 )
+
+// accountError is a failure that another account of the host may not have.
+type accountError struct{ cause *cluster.Error }
+
+// Error implements error.
+func (e accountError) Error() string { return e.cause.Error() }
+
+// Unwrap returns the cause for errors.As.
+func (e accountError) Unwrap() error { return e.cause }
+
+// DependsOnAccount reports whether ssh may succeed with another account: the login was refused, or a
+// command has failed that needs sudo.
+func DependsOnAccount(account string, exit int, said string) bool {
+	if exit == sshFailed {
+		return isLoginRefused(said)
+	}
+	return exit != sshKilled && account != root
+}
+
+func isLoginRefused(said string) bool {
+	return strings.Contains(said, "Permission denied") || strings.Contains(said, "Too many authentication failures")
+}
 
 // explainFailure says why a host has printed no greeting. Only if the code is
 // cluster.CodeUnavailable, another attempt may succeed.
-func explainFailure(host string, exit int, said string) error {
-	failed := cluster.Errorf(cluster.CodeForbidden, "ssh to %s has failed: %s", host, cmp.Or(said, "it gives no reason"))
+func explainFailure(to login, exit int, said string) error {
+	failed := describeFailure(to, exit, said)
+	if DependsOnAccount(to.account, exit, said) {
+		return accountError{failed}
+	}
+	return failed
+}
+
+func describeFailure(to login, exit int, said string) *cluster.Error {
+	failed := cluster.Errorf(cluster.CodeForbidden, "ssh to %s has failed: %s", to.host, cmp.Or(said, "it gives no reason"))
 	switch {
 	case exit != sshFailed && exit != sshKilled:
-		return explainLogin(host, said)
-	case strings.Contains(said, "Permission denied"), strings.Contains(said, "Too many authentication failures"):
+		return explainLogin(to, said)
+	case isLoginRefused(said):
 		return failed.WithHint("the key must give root access to that node: a removed or replaced key does not, " +
-			"nor that of a person with a scope (--on) or from another place (--from); see gnt-cluster admin list")
+			"nor that of a person with a scope (--on) or from another place (--from); see gnt-cluster admin list. " + accountHint)
 	case strings.Contains(said, "Host key verification failed"), strings.Contains(said, "Could not resolve hostname"):
 		return failed.WithHint(configHint)
 	case strings.Contains(said, "KnownHostsCommand failed"):
@@ -35,11 +66,17 @@ func explainFailure(host string, exit int, said string) error {
 }
 
 // explainLogin says why the relay has not run after a login.
-func explainLogin(host, said string) error {
+func explainLogin(to login, said string) *cluster.Error {
 	if legacy.IsUnknownCommand(said, RelayCommand) {
-		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s runs a release of Rolekey before 0.3.0, which does not serve --on-master", host).
+		return cluster.Errorf(cluster.CodeUnsupportedFormat, "%s runs a release of Rolekey before 0.3.0, which does not serve --on-master", to.host).
 			WithHint("upgrade it, or log in to the master and run the command there")
 	}
-	return cluster.Errorf(cluster.CodeConflict, "The login to %s worked, but rolekey %s did not run: %s", host, RelayCommand, cmp.Or(said, "it gives no reason")).
-		WithHint("the login must be root's; check that rolekey is in root's PATH there, sshd's ForceCommand, and root's shell")
+	said = cmp.Or(said, "it gives no reason")
+	if to.account != root {
+		return cluster.Errorf(cluster.CodeConflict, "The login to %s@%s worked, but sudo -n rolekey %s did not run: %s", to.account, to.host, RelayCommand, said).
+			WithHint("--via cannot give sudo a password or a terminal: %s needs NOPASSWD in sudoers, no requiretty, and rolekey in sudo's PATH. "+
+				"Or log in to the master, and run the command there with sudo", to.account)
+	}
+	return cluster.Errorf(cluster.CodeConflict, "The login to %s worked, but rolekey %s did not run: %s", to.host, RelayCommand, said).
+		WithHint("check that rolekey is in root's PATH there, sshd's ForceCommand, and root's shell. " + accountHint)
 }

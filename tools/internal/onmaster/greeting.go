@@ -19,7 +19,7 @@ import (
 const (
 	// greetingPrefix begins the line of the greeting. What precedes that line is the output of a login.
 	greetingPrefix = "rolekey-dial-stdio/1 "
-	maxGreeting    = 1 << 20 // bytes, with that output
+	maxGreeting    = 16 << 20 // bytes, with that output and the host keys of all nodes
 )
 
 // greeting is what a node says about itself. Its names are checked when they are decoded.
@@ -33,6 +33,7 @@ type greeting struct {
 	InOffice   bool           `json:"in_office"`             // the map names it as master, and it is the leader; or see isBlockedByClocks
 	Problem    string         `json:"problem,omitempty"`     // why the node cannot tell any of this
 	SessionKey string         `json:"session_key,omitempty"` // of this login; releases up to 0.4.0 do not name it
+	Hosts      *wire.SSHHosts `json:"hosts,omitempty"`       // see Relay.ListsHosts
 
 	isCandidate bool // by the node's verified map
 }

@@ -26,6 +26,14 @@ type Link struct {
 	from     cluster.NodeID
 	sessions []*session
 	key      string // of the last login to the master
+	first    login  // the first of --via that has worked
+}
+
+// login says how ssh reaches a host.
+type login struct {
+	host    string
+	account string   // any but root needs sudo
+	route   []string // ssh's options and destination
 }
 
 func newLink() *Link {
@@ -60,6 +68,13 @@ func (l *Link) GetLoginKey() string {
 	return l.key
 }
 
+// GetAccount returns the account of the first login of --via that has worked, or "".
+func (l *Link) GetAccount() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.first.account
+}
+
 // Close ends all sessions, and waits for them.
 func (l *Link) Close() {
 	l.cancel()
@@ -73,16 +88,16 @@ func (l *Link) Close() {
 
 // visit logs in to a host and returns its greeting. If it is the master, there is a connection, too.
 // The first host that answers decides which cluster is meant, if that is not known.
-func (l *Link) visit(ctx context.Context, host string, route []string) (greeting, net.Conn, error) {
-	s, err := startSession(ctx, route, l.buildCommand())
+func (l *Link) visit(ctx context.Context, to login) (greeting, net.Conn, error) {
+	s, err := startSession(ctx, to.route, l.buildCommand(to.account))
 	if err != nil {
 		return greeting{}, nil, err
 	}
-	g, err := s.awaitGreeting(host)
+	g, err := s.awaitGreeting(to)
 	if err != nil {
 		return g, nil, err
 	}
-	if err = l.checkGreeting(host, g); err != nil || !g.InOffice {
+	if err = l.checkGreeting(to.host, g); err != nil || !g.InOffice {
 		_ = s.Close() // the relay has exited
 		return g, nil, err
 	}
@@ -101,8 +116,8 @@ func (l *Link) checkGreeting(host string, g greeting) error {
 }
 
 // buildCommand returns the command for the remote shell. Only UUIDs vary in it.
-func (l *Link) buildCommand() string {
-	command := "exec rolekey " + RelayCommand
+func (l *Link) buildCommand(account string) string {
+	command := "exec " + FormatAsRoot(account, "rolekey "+RelayCommand)
 	if !l.cluster.IsZero() {
 		command += " --cluster " + l.cluster.String()
 	}

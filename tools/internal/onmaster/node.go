@@ -51,7 +51,7 @@ func (n nodeSearch) dialMaster(ctx context.Context, own greeting) (net.Conn, err
 	if err != nil {
 		return nil, explainNoRoute(own, err)
 	}
-	_, conn, err := n.visit(ctx, string(own.Master), route)
+	_, conn, err := n.visit(ctx, login{string(own.Master), root, route})
 	switch {
 	case isPassing(err):
 		return nil, &waitError{[]error{err}}

@@ -25,12 +25,16 @@ type Relay struct {
 	Cluster    cluster.UUID   // which the caller expects; zero: any
 	From       cluster.NodeID // the calling node; zero: a workstation
 	SessionKey string         // of the SSH session in which the relay runs
+	ListsHosts bool           // the caller only wants to know how ssh reaches the nodes
 }
 
 // Serve prints the greeting. If this node is the master of the expected cluster, Serve then passes
 // requests to masterd and answers back, until either side closes. Otherwise the error has the code
 // cluster.CodeNotMaster. A read of in may outlast Serve: standard input cannot be interrupted.
 func (r Relay) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
+	if r.ListsHosts {
+		return writeGreeting(out, describeHosts(ctx, apiclient.New(r.Layout)))
+	}
 	g, masterd := r.openMasterd(ctx)
 	g.SessionKey = r.SessionKey
 	err := writeGreeting(out, g)

@@ -88,7 +88,7 @@ func (s *session) Close() error {
 }
 
 // awaitGreeting reads the greeting of a host. If there is none, it ends the session and says why.
-func (s *session) awaitGreeting(host string) (greeting, error) {
+func (s *session) awaitGreeting(to login) (greeting, error) {
 	limit := time.AfterFunc(greetingLimit, s.stop)
 	g, err := readGreeting(s)
 	limit.Stop()
@@ -97,10 +97,10 @@ func (s *session) awaitGreeting(host string) (greeting, error) {
 		defer s.Close()
 		defer time.AfterFunc(exitLimit, s.stop).Stop()
 		_ = s.wait() // ProcessState has the result
-		return g, explainFailure(host, s.ssh.ProcessState.ExitCode(), s.complaint.format())
+		return g, explainFailure(to, s.ssh.ProcessState.ExitCode(), s.complaint.format())
 	case err != nil:
 		_ = s.Close()
-		return g, fmt.Errorf("read what %s says about itself: %w", host, err)
+		return g, fmt.Errorf("read what %s says about itself: %w", to.host, err)
 	}
 	return g, nil
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ const maxVisits = 80
 // login starts here: no node logs in to another.
 type viaSearch struct {
 	*Link
-	user       string
+	user       string                  // "": see ListAccounts
 	given      []string                // the hosts that the person has named
 	aliases    map[cluster.Name]string // the given hosts that have answered, by their names as nodes
 	last       string                  // the latest master
@@ -42,11 +41,10 @@ func NewVia(via string) (*Link, error) {
 		if m == nil {
 			return nil, fmt.Errorf("%.80q: want [USER@]HOST; a port or a jump host belongs into ~/.ssh/config", word)
 		}
-		user := cmp.Or(m[1], "root")
-		if v.user = cmp.Or(v.user, user); user != v.user {
+		if len(v.given) > 0 && cmp.Or(m[1], root) != cmp.Or(v.user, root) {
 			return nil, errors.New("all hosts must have the same user")
 		}
-		v.given = append(v.given, m[2])
+		v.user, v.given = cmp.Or(v.user, m[1]), append(v.given, m[2])
 	}
 	v.search = v.findMaster
 	return v.Link, nil
@@ -81,7 +79,7 @@ func (v *viaSearch) findMaster(ctx context.Context) (net.Conn, error) {
 func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net.Conn, error) {
 	for named := false; host != "" && len(r.visited) < maxVisits && !slices.Contains(r.visited, host); named = true {
 		r.visited = append(r.visited, host)
-		g, conn, err := v.visit(ctx, host, []string{"-l", v.user, "--", host})
+		g, conn, err := v.visitAccounts(ctx, host)
 		switch {
 		case isPassing(err):
 			r.passing = append(r.passing, err)
@@ -101,6 +99,35 @@ func (v *viaSearch) followNames(ctx context.Context, r *round, host string) (net
 		host = v.findHost(g.Master)
 	}
 	return nil, nil
+}
+
+// visitAccounts visits a host with the first account that gives root there.
+func (v *viaSearch) visitAccounts(ctx context.Context, host string) (greeting, net.Conn, error) {
+	accounts := []string{v.user}
+	if v.user == "" {
+		accounts = ListAccounts(ctx, host, v.first.account)
+	}
+	var refusal *cluster.Error
+	for _, account := range accounts {
+		to := login{host, account, []string{"-l", account, "--", host}}
+		g, conn, err := v.visit(ctx, to)
+		if err == nil && v.first.host == "" {
+			v.first = to
+		}
+		failed, mayTryNext := errors.AsType[accountError](err)
+		switch {
+		case err == nil, refusal == nil && !mayTryNext:
+			return g, conn, err
+		case refusal == nil:
+			refusal = failed.cause
+		default:
+			refusal.Message += "\n" + err.Error()
+		}
+		if !mayTryNext {
+			break
+		}
+	}
+	return greeting{}, nil, refusal
 }
 
 func (v *viaSearch) recordGreeting(host string, g greeting) {
@@ -129,12 +156,7 @@ func (v *viaSearch) findHost(node cluster.Name) string { return cmp.Or(v.aliases
 
 // canResolve reports whether ssh finds a node by its name: through its configuration, or through the resolver.
 func canResolve(ctx context.Context, node cluster.Name) bool {
-	out, _ := exec.CommandContext(ctx, "ssh", "-G", "--", string(node)).Output() // the login reports an error
-	config := map[string]string{}
-	for line := range strings.Lines(string(out)) {
-		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		config[key] = value
-	}
+	config := readSSHConfig(ctx, "--", string(node))
 	if config["hostname"] != string(node) || config["proxyjump"] != "" || config["proxycommand"] != "" {
 		return true
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"rolekey/cluster"
@@ -30,7 +31,7 @@ func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 			return err
 		}
 	}
-	warnOfWorkstations(r) // also if the rest fails or is canceled
+	warnOfWorkstations(ctx, r) // also if the rest fails or is canceled
 	g := &certRotation{Run: r, since: since, onward: true}
 	if err := g.runPasses(ctx); err != nil {
 		return err
@@ -40,7 +41,7 @@ func renewCA(ctx context.Context, r *engine.Run, left *checkpoint) error {
 }
 
 // warnOfWorkstations names the clients of the remote API that need the new authority, and their commands.
-func warnOfWorkstations(r *engine.Run) {
+func warnOfWorkstations(ctx context.Context, r *engine.Run) {
 	s, now := r.State(), r.Now()
 	if len(s.RAPI.Cert) > 0 {
 		return
@@ -52,12 +53,16 @@ func warnOfWorkstations(r *engine.Run) {
 	)
 	master := string(s.NameOf(s.Master))
 	source := caupdate.Source() + " of " + master
+	formatFetch := sync.OnceValue(func() string {
+		own, _ := r.Master.Inspect(ctx, s.Master) // without an answer the advice is for root
+		return caupdate.FormatFetch(own.Readiness.GetAccountOrRoot(), master)
+	})
 	for _, c := range s.RAPI.Admins {
 		switch a, about := s.Admin(c.Name), finding.About(finding.KindPerson, c.Name); {
 		case !now.Before(c.NotAfter), a != nil && a.Expired(now):
 		case a != nil && s.LogsIn(a, now):
 			r.ReportWarning("client-needs-ca", about, text+"workstations must fetch",
-				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, caupdate.FormatFetch(master))).WithCondition(withFile))
+				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, formatFetch())).WithCondition(withFile))
 		default:
 			r.ReportWarning("client-needs-ca", about, text+"people without a login must be given", finding.GiveAdvice("get "+source+" from an administrator"),
 				finding.RunOnWorkstation(caupdate.FormatCertUpdate(file, "cat ca.pem")).WithCondition("then, "+withFile))

@@ -12,5 +12,6 @@ rolekey_grants_file: ""
 rolekey_fail_on_pending: true
 
 rolekey_node_name: "{{ inventory_hostname }}"
+rolekey_ssh_user: ""
 rolekey_address: ""
 rolekey_master_capable: true

@@ -24,7 +24,7 @@ argument_specs:
         type: str
         default: rolekey
       rolekey_emergency_key:
-        description: A public SSH key that the role adds to /root/.ssh/authorized_keys on each host. The role never removes one.
+        description: A public SSH key that the role adds to ~/.ssh/authorized_keys of the managed account on each host. The role never removes one.
         type: str
         default: ""
       rolekey_recovery_recipients:
@@ -56,6 +56,10 @@ argument_specs:
       rolekey_node_name:
         description: The name of the node. The default is the name of the host in the inventory.
         type: str
+      rolekey_ssh_user:
+        description: The existing account in which people log in, for ssh.user in noded.toml. If it is empty, that file stays as it is.
+        type: str
+        default: ""
       rolekey_address:
         description: The address with which the node joins, if its machine has several.
         type: str

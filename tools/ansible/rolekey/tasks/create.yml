@@ -16,6 +16,9 @@
   vars:
     first: "{{ rolekey_candidates[0] }}"
     host: "{{ hostvars[first]._rolekey_self }}"
+    needs_no_reach: >-
+      {{ _rolekey_prepared | rejectattr('account', 'eq', 'root') | list | length > 0
+      and rolekey_init_options | select('match', '--ssh-reach') | list | length == 0 }}
   block:
     # With a pool of one, no node becomes a candidate by joining.
     - ansible.builtin.import_tasks: run.yml
@@ -25,6 +28,7 @@
           {{ _rolekey_cluster + ['init', rolekey_cluster_name, '--node-name', host.name] + host.address_option
           + (['--no-recovery-key'] if rolekey_no_recovery_key | bool else [])
           + ['--recovery-recipient='] | product(rolekey_recovery_recipients) | map('join') | list
+          + (['--ssh-reach=none'] if needs_no_reach | bool else [])
           + rolekey_init_options + ['--candidate-pool-size=1', '--json'] }}
         _rolekey_on: "{{ first }}"
         _rolekey_changed: "{{ _rolekey_succeeded }}"

@@ -1,4 +1,4 @@
-# Adds rolekey_emergency_key to root's keys, outside Rolekey's block.
+# Adds rolekey_emergency_key to the keys of the managed account, outside Rolekey's block.
 
 - name: Require one public key without options
   ansible.builtin.assert:
@@ -13,17 +13,22 @@
     _rolekey_on: "{{ inventory_hostname }}"
     _rolekey_changed: "{{ _rolekey_result.stdout | default('') == 'missing' }}"
     _rolekey_argv:
+      - runuser
+      - "--user={{ _rolekey_found.account }}"
+      - --
       - sh
       - -ec
       - |
-        file=/root/.ssh/authorized_keys
+        cd "$(getent passwd "$3" | cut -d: -f6)"
+        file=.ssh/authorized_keys
         if grep -qsxF -e "$1" $file; then exit 0; fi
         echo missing
         if [ "$2" = check ]; then exit 0; fi
         umask 077
-        mkdir -p /root/.ssh
+        mkdir -p .ssh
         if [ -s $file ] && [ -n "$(tail -c 1 $file)" ]; then echo >>$file; fi
         printf '%s\n' "$1" >>$file
       - sh
       - "{{ rolekey_emergency_key | trim }}"
       - "{{ 'check' if ansible_check_mode else 'write' }}"
+      - "{{ _rolekey_found.account }}"

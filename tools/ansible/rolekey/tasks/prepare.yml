@@ -38,6 +38,7 @@
     _rolekey_found:
       name: "{{ rolekey_node_name | lower }}"
       address_option: "{{ ['--address', rolekey_address] if rolekey_address else [] }}"
+      account: "{{ rolekey_ssh_user or (_rolekey_result.stdout | from_json if _rolekey_result.rc == 0 else {}).ssh_account | default('root') }}"
       master_capable: "{{ rolekey_master_capable | bool }}"
       manages_tags: "{{ rolekey_tags is defined }}"
       tags: "{{ rolekey_tags | default([]) }}"
@@ -60,6 +61,10 @@
       This machine is the node {{ status.name }}, not {{ _rolekey_found.name }}. Set rolekey_node_name, or use gnt-node rename.
       {%- endif -%}
   when: refusal | default('', true) | length > 0
+
+- name: Set the account
+  ansible.builtin.include_tasks: account.yml
+  when: rolekey_ssh_user | length > 0
 
 - name: Install the emergency key
   ansible.builtin.include_tasks: emergency.yml

@@ -12,6 +12,7 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
+	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 	"rolekey/tools/internal/onmaster"
@@ -77,6 +78,31 @@ func (a *App) ListSessionKeys(ctx context.Context) (keys []string) {
 		keys = append(keys, a.link.GetLoginKey())
 	}
 	return keys
+}
+
+// FetchSSHHosts asks how ssh reaches the nodes. If --via does not reach the master, the node that was
+// asked answers, because the answer may be what ssh lacks.
+func (a *App) FetchSSHHosts(ctx context.Context) (hosts *wire.SSHHosts, isFromRoster bool, err error) {
+	hosts = &wire.SSHHosts{}
+	if err = a.Client.Get(ctx, "/2/ssh-hosts", hosts); err == nil {
+		onmaster.AddOwnAccount(ctx, a.Client, hosts)
+		return hosts, false, nil
+	}
+	if failed, ok := errors.AsType[*apiclient.TunnelError](err); ok && a.link != nil {
+		if known, from := a.link.FetchHosts(ctx); known != nil {
+			a.PrintWarning("The master was not reached, so this is what %s knows, which may be outdated. %s", from, strings.Join(strings.Fields(failed.Error()), " "))
+			return known, true, nil
+		}
+	}
+	return nil, false, err
+}
+
+// GetLoginAccount returns the account in which --via has logged in, or "".
+func (a *App) GetLoginAccount() string {
+	if a.link == nil {
+		return ""
+	}
+	return a.link.GetAccount()
 }
 
 // closeLink ends the SSH sessions of --on-master.

@@ -29,6 +29,7 @@ func NewUnlockCommand(a *core.App) *cobra.Command {
 		Use:   "unlock {NODE... [--identity FILE] [--as NAME] | --sealed NAME | - | --enroll-tpm [NODE...]}",
 		Short: "Unlock master candidates after a reboot",
 		Example: `  gnt-cluster unlock node1.example.com node2.example.com --identity ~/.ssh/id_ed25519
+  gnt-cluster unlock deploy@node1.example.com --identity ~/.ssh/id_ed25519
   ssh root@node1 gnt-cluster unlock --sealed alice | gpg -d | ssh root@node1 gnt-cluster unlock -
   gnt-cluster unlock --enroll-tpm node1.example.com node2.example.com`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -2,6 +2,7 @@ package keys
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"rolekey/seal"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/keyinput"
+	"rolekey/tools/internal/onmaster"
 	"rolekey/tools/internal/output"
 )
 
@@ -97,19 +99,30 @@ func isLockKey(text cluster.Secret) bool {
 	return err == nil || errors.Is(err, seal.ErrLockForeign)
 }
 
-// rootShell runs a command on a node, and returns what it prints. ssh may ask at the
-// terminal.
-func rootShell(ctx context.Context, node, command string, stdin []byte) (string, error) {
-	var out, problem core.LimitedBuffer
-	cmd := exec.CommandContext(ctx, "ssh", "-T", "--", "root@"+node, command)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(stdin), &out, &problem, core.ProcessWait
-	if err := cmd.Run(); err != nil {
-		if said := strings.TrimSpace(strings.ReplaceAll(problem.Kept.String(), "\r\n", "\n")); said != "" {
-			return "", errors.New(said)
-		}
-		return "", fmt.Errorf("ssh: %w", err)
+// rootShell runs a command as root on [USER@]NODE, and returns what it prints. It chooses the account
+// as --via does. ssh may ask at the terminal.
+func rootShell(ctx context.Context, target, command string, stdin []byte) (string, error) {
+	user, node, hasUser := strings.Cut(target, "@")
+	accounts := []string{user}
+	if !hasUser {
+		node, accounts = target, onmaster.ListAccounts(ctx, target, "")
 	}
-	return out.Kept.String(), nil
+	var failures []error
+	for _, account := range accounts {
+		var out, problem core.LimitedBuffer
+		cmd := exec.CommandContext(ctx, "ssh", "-T", "--", account+"@"+node, onmaster.FormatAsRoot(account, command))
+		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(stdin), &out, &problem, core.ProcessWait
+		err := cmd.Run()
+		if err == nil {
+			return out.Kept.String(), nil
+		}
+		said := strings.TrimSpace(strings.ReplaceAll(problem.Kept.String(), "\r\n", "\n"))
+		failures = append(failures, errors.New(cmp.Or(said, "ssh: "+err.Error())))
+		if !onmaster.DependsOnAccount(account, cmd.ProcessState.ExitCode(), said) {
+			break
+		}
+	}
+	return "", errors.Join(failures...)
 }
 
 // splitArmoredFiles returns the encrypted files in a text.

@@ -1,18 +1,20 @@
 package shell
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
-	"regexp"
+	"slices"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/readiness"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/sshkeys"
 	"rolekey/tools/internal/cli/core"
@@ -20,10 +22,11 @@ import (
 
 // sshConfig is the ssh configuration of a workstation.
 type sshConfig struct {
-	cluster cluster.Name
-	hosts   []sshkeys.Host
-	jump    cluster.Name // of the node through which ssh reaches the others; "": directly
-	user    string
+	cluster  cluster.Name
+	hosts    []sshkeys.Host
+	jump     cluster.Name // of the node through which ssh reaches the others; "": directly
+	user     string       // of --user
+	accounts map[cluster.Name]string
 }
 
 // NewSSHConfigCommand returns the command ssh-config.
@@ -39,22 +42,23 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
   gnt-cluster ssh-config --jump node1`,
 		Args: core.ExactArgs(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !loginName().MatchString(c.user) {
+			if cmd.Flags().Changed("user") && !readiness.IsAccountName(c.user) {
 				return core.UsageErrorf("--user %.64q: want letters, digits, dots, hyphens and underscores", c.user)
 			}
-			if jump != "" {
-				through, err := a.FetchNodes(cmd.Context(), []string{jump})
-				if err != nil {
-					return err
-				}
-				c.jump = through[0].Name
+			got, isFromRoster, err := a.FetchSSHHosts(cmd.Context())
+			if err != nil {
+				return err
 			}
-			if err := fetchHosts(cmd.Context(), a, &c); err != nil {
+			if c.jump, err = findJumpHost(cmd.Context(), a, got.Hosts, isFromRoster, jump); err != nil {
+				return err
+			}
+			if err := c.setHosts(a, got); err != nil {
 				return err
 			}
 			if known {
 				c.writeKnownHosts(a.Out)
 			} else {
+				c.chooseAccounts(a, got.Hosts)
 				c.writeConfig(a.Out)
 			}
 			return nil
@@ -63,19 +67,63 @@ func NewSSHConfigCommand(a *core.App) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&known, "known-hosts", false, "print the host keys of the nodes instead")
 	f.StringVar(&jump, "jump", "", "use NODE as the jump host for the other nodes")
-	f.StringVar(&c.user, "user", "root", "log in as this user")
+	f.StringVar(&c.user, "user", "", "log in as this user (default: the account that Rolekey manages on each node)")
 	return cmd
 }
 
-var loginName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,63}$`) })
-
-// fetchHosts asks for the nodes, and checks what ssh will read. It leaves out nodes that
-// have not joined yet.
-func fetchHosts(ctx context.Context, a *core.App, c *sshConfig) error {
-	var got wire.SSHHosts
-	if err := a.Client.Get(ctx, "/2/ssh-hosts", &got); err != nil {
-		return err
+// findJumpHost returns the name of the node that --jump means, or "" without that option.
+func findJumpHost(ctx context.Context, a *core.App, hosts []wire.SSHHost, isFromRoster bool, ref string) (cluster.Name, error) {
+	if ref == "" {
+		return "", nil
 	}
+	if !isFromRoster {
+		nodes, err := a.FetchNodes(ctx, []string{ref})
+		if err != nil {
+			return "", err
+		}
+		return nodes[0].Name, nil
+	}
+	var found []cluster.Name
+	for _, h := range hosts {
+		if name := core.NormalizeName(ref); string(h.Name) == name {
+			return h.Name, nil
+		} else if strings.HasPrefix(string(h.Name), name+".") {
+			found = append(found, h.Name)
+		}
+	}
+	if len(found) != 1 {
+		return "", cluster.Errorf(cluster.CodeNotFound, "Node '%s' not known", ref)
+	}
+	return found[0], nil
+}
+
+// chooseAccounts sets the account of each node. Where it is not known, it assumes the one on which
+// the other nodes agree, or else that of this login.
+func (c *sshConfig) chooseAccounts(a *core.App, hosts []wire.SSHHost) {
+	c.accounts = map[cluster.Name]string{}
+	for _, h := range hosts {
+		if account := cmp.Or(c.user, h.User); readiness.IsAccountName(account) {
+			c.accounts[h.Name] = account
+		}
+	}
+	known := slices.Compact(slices.Sorted(maps.Values(c.accounts)))
+	assumed := cmp.Or(a.GetLoginAccount(), "root")
+	if len(known) == 1 {
+		assumed = known[0]
+	}
+	var unknown []string
+	for _, h := range c.hosts {
+		if c.accounts[h.Name] == "" {
+			c.accounts[h.Name], unknown = assumed, append(unknown, string(h.Name))
+		}
+	}
+	if hasSharedAccount := assumed != "root" || len(known) > 1; hasSharedAccount && len(unknown) > 0 {
+		a.PrintWarning("Assuming the account %s where it is not known: %s", assumed, strings.Join(unknown, ", "))
+	}
+}
+
+// setHosts checks what ssh will read. It leaves out nodes that have not joined yet.
+func (c *sshConfig) setHosts(a *core.App, got *wire.SSHHosts) error {
 	c.cluster = got.Cluster
 	var absent []string
 	for _, h := range got.Hosts {
@@ -127,7 +175,7 @@ func (c sshConfig) writeConfig(w io.Writer) {
 		if label, ok := short[h.Name]; ok {
 			names += " " + label
 		}
-		fmt.Fprintf(w, "\nHost %s\n    HostName %s\n    Port %d\n    User %s\n", names, h.Addresses[0], h.Port, c.user)
+		fmt.Fprintf(w, "\nHost %s\n    HostName %s\n    Port %d\n    User %s\n", names, h.Addresses[0], h.Port, c.accounts[h.Name])
 		fmt.Fprintf(w, "    HostKeyAlias %s\n    UserKnownHostsFile %s\n    GlobalKnownHostsFile /dev/null\n", h.Name, c.knownHosts())
 		fmt.Fprint(w, "    StrictHostKeyChecking yes\n    UpdateHostKeys no\n")
 		switch c.jump {
@@ -145,7 +193,7 @@ func (c sshConfig) formatOptions() (text string) {
 	if c.jump != "" {
 		text += " --jump " + string(c.jump)
 	}
-	if c.user != "root" {
+	if c.user != "" {
 		text += " --user " + c.user
 	}
 	return text

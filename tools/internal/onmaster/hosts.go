@@ -1,0 +1,93 @@
+package onmaster
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"net/http"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+	"rolekey/tools/internal/apiclient"
+)
+
+// FetchHosts asks the first host of --via that has answered how ssh reaches the nodes, which needs no
+// master. It returns nil if there is no such host, or if that cannot tell, as in releases up to 0.4.0.
+func (l *Link) FetchHosts(ctx context.Context) (hosts *wire.SSHHosts, from string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.first.host == "" {
+		return nil, ""
+	}
+	s, err := startSession(ctx, l.first.route, l.buildCommand(l.first.account)+" --hosts")
+	if err != nil {
+		return nil, ""
+	}
+	defer s.Close()
+	g, err := s.awaitGreeting(l.first)
+	if err != nil || l.checkGreeting(l.first.host, g) != nil {
+		return nil, ""
+	}
+	return g.Hosts, l.first.host
+}
+
+// describeHosts returns a greeting with the nodes of this node's roster.
+func describeHosts(ctx context.Context, here *apiclient.Client) greeting {
+	noded := here.NewNodedClient()
+	defer noded.Close()
+	var view rpc.LocalViewReply
+	if err := noded.Do(ctx, http.MethodGet, rpc.LocalView, nil, &view); err != nil {
+		return greeting{Problem: err.Error()}
+	}
+	hosts, err := listRosterHosts(&view)
+	if err != nil {
+		return greeting{Problem: err.Error()}
+	}
+	AddOwnAccount(ctx, here, hosts)
+	return greeting{Cluster: view.Cluster, Node: view.Node, Hosts: hosts}
+}
+
+func listRosterHosts(view *rpc.LocalViewReply) (*wire.SSHHosts, error) {
+	m, err := candmap.DecodeMap(view.Map.Payload) // noded has verified it
+	if err != nil {
+		return nil, err
+	}
+	docs := map[cluster.Digest][]byte{}
+	for _, doc := range view.Docs {
+		docs[cluster.DigestOf(doc)] = doc
+	}
+	roster, err := candmap.AssembleRoster(m.Roster, func(d cluster.Digest) []byte { return docs[d] })
+	if err != nil {
+		return nil, err
+	}
+	if roster.Settings() == nil {
+		return nil, errors.New("the roster does not name the cluster")
+	}
+	hosts := &wire.SSHHosts{Cluster: roster.Settings().Name}
+	for _, n := range roster.Nodes() {
+		h := wire.SSHHost{Name: n.Name, Addresses: n.Addresses, Port: n.Ports.SSH}
+		for _, k := range n.HostKeys {
+			h.HostKeys = append(h.HostKeys, k.Type+" "+base64.StdEncoding.EncodeToString(k.Blob))
+		}
+		hosts.Hosts = append(hosts.Hosts, h)
+	}
+	slices.SortFunc(hosts.Hosts, func(a, b wire.SSHHost) int { return cmp.Compare(a.Name, b.Name) })
+	return hosts, nil
+}
+
+// AddOwnAccount fills in the account of this machine, if it is a node. Only the master knows all accounts.
+func AddOwnAccount(ctx context.Context, here *apiclient.Client, hosts *wire.SSHHosts) {
+	noded := here.NewNodedClient()
+	defer noded.Close()
+	var own rpc.StatusReply
+	_ = noded.Do(ctx, http.MethodGet, rpc.LocalStatus, nil, &own) // then the account stays unknown
+	for i, h := range hosts.Hosts {
+		if h.Name == own.Name && h.User == "" {
+			hosts.Hosts[i].User = own.SSHAccount
+		}
+	}
+}
