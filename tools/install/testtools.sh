@@ -14,6 +14,6 @@ if [ "$(id -u)" = 0 ]; then
 fi
 if [ "${1-}" = systems ]; then
 	[ "$(id -u)" = 0 ] || { echo "only root can start the systems" >&2; exit 1; }
-	tools+=(qemu-system-x86_64:qemu-system-x86 swtpm:swtpm)
+	tools+=(qemu-system-x86_64:qemu-system-x86 qemu-aarch64-static:qemu-user-static swtpm:swtpm)
 fi
 exec "$(dirname "${BASH_SOURCE[0]}")/need.sh" "${tools[@]}"

@@ -41,6 +41,10 @@ var (
 	}}
 	// Packages are the two Debian packages, in the subdirectory packages.
 	Packages = &Artifact{name: "debian", makeArgs: []string{"deb", "deb-client", "PROGRAMS=rolekey"}}
+	// RPM is the RPM package for nodes, without the HTML manual, in the subdirectory packages.
+	RPM = &Artifact{name: "rpm", makeArgs: []string{"rpm", "PROGRAMS=rolekey", "SPHINX="}}
+	// ARM64Program is the program rolekey for arm64.
+	ARM64Program = &Artifact{name: "arm64", makeArgs: []string{"programs", "PROGRAMS=rolekey", "GOARCH=arm64"}}
 )
 
 // ListRaceFlags returns the options of the go command that turn on the race detector. To save time,
