@@ -9,7 +9,7 @@ import (
 // A finding has only its own IDs, and a group those of all its members. A finding with a dismissal is
 // displayed with all its details. One that has too many for that, or loses some, has no dismissal.
 
-// DismissCommand, followed by IDs, takes entries off the list of remaining access.
+// DismissCommand takes entries off the list of remaining access. Their IDs follow it.
 const DismissCommand = "gnt-cluster remaining dismiss"
 
 // Limits of a group that has a dismissal.
