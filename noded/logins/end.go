@@ -53,10 +53,30 @@ func (s *Sessions) endRevoked(ctx context.Context, revoked revocation, v survey)
 		}
 	}
 	removeFiles(v, verdicts)
+	list := s.suspendLogins(v, verdicts)
 	for l, why := range verdicts {
-		s.end(l, v.list, why)
+		s.end(l, list, why)
 	}
 	return found + v.dying
+}
+
+// suspendLogins stops the processes of the logins that are about to be ended, and then lists all
+// processes. One that sshd has started since the survey would otherwise keep the connection, and no entry
+// of the journal names it.
+func (s *Sessions) suspendLogins(v survey, ending map[*login]verdict) []processes.Process {
+	if len(ending) == 0 {
+		return v.list
+	}
+	for l := range ending {
+		for _, p := range l.serves {
+			s.proc.SendSignal(p, syscall.SIGSTOP)
+		}
+	}
+	list, err := s.proc.List("")
+	if err != nil {
+		return v.list // the next sweep reports it
+	}
+	return list
 }
 
 // revokedKeys are the keys that a login must not have.
@@ -200,7 +220,7 @@ func (s *Sessions) end(l *login, list []processes.Process, why verdict) {
 		for _, child := range s.proc.OmitGaneti(s.root, processes.Descendants(p.PID, list)) {
 			sig := syscall.SIGHUP
 			if processes.IsSSHD(child.Title) {
-				sig = syscall.SIGKILL
+				sig, s.ended[child.Name()] = syscall.SIGKILL, true
 			}
 			s.proc.SendSignal(child, sig)
 		}
