@@ -83,6 +83,10 @@ func TestG4SortedKeyFile(t *testing.T) {
 	w := rested(t)
 	alice, n := w.hire("alice"), w.node("node5")
 	for _, program := range []string{"sort -u", "tac", "grep -v '^#'"} {
+		// A restart resets noded's count of repairs. Three of them are an error in verify.
+		w.must(w.Stop(w.ctx, n.Name))
+		w.must(w.Start(w.ctx, n.Name))
+		w.settle()
 		w.must(w.shell(n.Name, fmt.Sprintf("%s <'%[2]s' >'%[2]s.new' && mv '%[2]s.new' '%[2]s'", program, n.AuthorizedKeys())))
 		w.admin(0, "gnt-cluster", "verify", "--repair")
 		if r := w.admin(0, "gnt-cluster", "admin", "found"); strings.Contains(r.Stdout, "rolekey:") || strings.Count(w.readKeys(n), "person:alice") != 1 {
