@@ -45,7 +45,8 @@ func initCommand(cfg Config, first Node) []string {
 	for _, a := range first.Addresses {
 		argv = append(argv, "--address", a)
 	}
-	if !slices.Contains(cfg.InitArgs, "--recovery-recipient") {
+	namesRecipient := func(arg string) bool { return strings.HasPrefix(arg, "--recovery-recipient") }
+	if !slices.ContainsFunc(cfg.InitArgs, namesRecipient) {
 		argv = append(argv, "--no-recovery-key")
 	}
 	if cfg.CandidatePoolSize != 0 {

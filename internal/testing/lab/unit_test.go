@@ -68,6 +68,11 @@ func TestInitCommandPassesParameters(t *testing.T) {
 	if !strings.HasSuffix(got, " --candidate-pool-size 3 --map-lease 3s --ssh-reach master") {
 		t.Errorf("with parameters: %s", got)
 	}
+	for _, args := range [][]string{{"--recovery-recipient", "KEY"}, {"--recovery-recipient=KEY"}} {
+		if got := strings.Join(initCommand(Config{InitArgs: args}, n), " "); strings.Contains(got, "--no-recovery-key") {
+			t.Errorf("with a recipient: %s", got)
+		}
+	}
 }
 
 func TestChooseNetOnSharedLoopback(t *testing.T) {
