@@ -19,9 +19,6 @@ const (
 	addedHandshakes = 1   // of verify, for each node
 )
 
-// ganetiDemotion is what the part "ganeti" has measured for Ganeti 3.0.2 on comparedNodes, in milliseconds.
-const ganetiDemotion = 5773
-
 // compareWithRelease returns a part that runs each operation on two clusters in turns. One runs the last release.
 func compareWithRelease(nodes int) func(ctx context.Context, rounds int) error {
 	return func(ctx context.Context, rounds int) error {
@@ -113,8 +110,5 @@ func showComparison(old, present *fleet) {
 	if present.nodes == comparedNodes {
 		show("removal against its limit", "ms", present.listValues(removal, wall), atMost(500))
 		show("verify against its limit", "ms", present.listValues(verification, wall), atMost(450))
-		show("demotion: Ganeti 3.0.2, as recorded from the part ganeti", "ms", []float64{ganetiDemotion}, target{})
-		show("that / demotion until refused", "times", present.listValues(demotion, func(s sample) float64 { return ganetiDemotion / s.refused }), target{})
-		show("that / demotion until proved", "times", present.listValues(demotion, func(s sample) float64 { return ganetiDemotion / s.wall }), target{})
 	}
 }
