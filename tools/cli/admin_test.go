@@ -1,15 +1,21 @@
 package cli
 
 import (
+	"encoding/base64"
+	"encoding/json"
+	"fmt"
 	"net/netip"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
+	"golang.org/x/crypto/ssh"
+
 	"rolekey/cluster"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
+	"rolekey/sshkeys"
 	"rolekey/tools/internal/cli/clitest"
 )
 
@@ -190,4 +196,100 @@ func TestReleasedAdmin(t *testing.T) {
 		t.Errorf("left: %+v, %d jobs, %v", s.RAPI.Admins, len(s.Jobs), err)
 	}
 	m.fail(ExitFailed, "there is no administrator bob", Cluster, "admin", "remove", "bob")
+}
+
+func TestAdminCarriesKeyOptions(t *testing.T) {
+	token := cluster.SSHKey{Type: ssh.KeyAlgoSKED25519, Blob: ssh.Marshal(struct{ Type, Key, App string }{ssh.KeyAlgoSKED25519, strings.Repeat("k", 32), "ssh:"})}
+	plain := token.Type + " " + base64.StdEncoding.EncodeToString(token.Blob)
+	add := []string{"admin", "add", "alice", "--ssh-key", "verify-required " + plain}
+
+	m := master(t, 2)
+	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelPeople})
+	if r := m.run(Cluster, add...); r.code != ExitFailed || !strings.Contains(r.err, "verify-required and no-touch-required need feature level 7") {
+		t.Errorf("at level 4: %+v", r)
+	}
+	m.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelScopes})
+	if r := m.run(Cluster, append(add, "--ssh-key", plain)...); r.code != ExitFailed || !strings.Contains(r.err, "with different options") {
+		t.Errorf("twice: %+v", r)
+	}
+	var sent string
+	m.b.OnSubmit = func(id int64, op map[string]any) {
+		u := succeeds(`[]`)
+		u.ID, sent = id, fmt.Sprint(op["options"])
+		m.b.Do(state.KindJobUpdate, u)
+	}
+	if m.want(Cluster, add...); sent != "map["+token.Fingerprint()+":map[verify_required:true]]" {
+		t.Errorf("sent: %s", sent)
+	}
+	alice := state.Admin{Name: "alice", SSH: []cluster.SSHKey{token}, Options: cluster.OptionsByKey{}.With(token, cluster.KeyOptions{VerifyRequired: true})}
+	m.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &alice})
+	if out := m.want(Cluster, "admin", "show", "alice"); !strings.Contains(out, "openssh.com, verify-required)") {
+		t.Error(out)
+	}
+}
+
+// submitAdmin runs gnt-cluster admin, and returns the operation that it submits.
+func (m *machine) submitAdmin(args ...string) string {
+	m.t.Helper()
+	var op []byte
+	m.b.OnSubmit = func(id int64, got map[string]any) {
+		op, _ = json.Marshal(got)
+		u := succeeds(`[]`)
+		u.ID = id
+		m.b.Do(state.KindJobUpdate, u)
+	}
+	m.want(Cluster, append([]string{"admin"}, args...)...)
+	return string(op)
+}
+
+func (m *machine) addCertificate(name string) {
+	m.b.Do(state.KindRAPIAdmin, state.RAPIAdminChange{Name: name, Permission: cluster.PermissionRead, Digest: cluster.DigestOf([]byte(name)), NotAfter: statetest.Epoch.Add(time.Hour)})
+}
+
+func TestNamesOfAKey(t *testing.T) {
+	m := peopleMaster(t)
+	file, key := clitest.WriteKeyPair(t)
+	line, public := clitest.FormatPublicKey(t, key)
+	sha, md5 := sshkeys.Fingerprint(key), ssh.FingerprintLegacyMD5(public)
+	for arg, want := range map[string]string{
+		file + ".pub": sha, "@" + file + ".pub": sha, line: sha, "no-pty " + line: sha, sha: sha, sha[len("SHA256:"):]: sha,
+		sha + " (ssh-ed25519) alice@laptop": sha, md5: "MD5:" + md5, "all": "all",
+	} {
+		if op := m.submitAdmin("modify", "alice", "--remove-ssh-key", arg); !strings.Contains(op, `"remove_ssh":["`+want+`"]`) {
+			t.Errorf("%s: %s", arg, op)
+		}
+	}
+	m.fail(ExitFailed, "takes a fingerprint, a public key, its file, or all", Cluster, "admin", "modify", "alice", "--remove-ssh-key", "laptop")
+}
+
+func TestKeyComments(t *testing.T) {
+	_, key := clitest.WriteKeyPair(t)
+	line, _ := clitest.FormatPublicKey(t, key)
+	m, fingerprint := peopleMaster(t), sshkeys.Fingerprint(key)
+	if op := m.submitAdmin("add", "alice", "--ssh-key", line+" alice@\x1blaptop"); !strings.Contains(op, `"comments":{"`+fingerprint+`":"alice@ laptop"}`) {
+		t.Errorf("operation: %s", op)
+	}
+	m.b.Do(state.KindAdmin, state.AdminChange{Name: "alice", Set: &state.Admin{Name: "alice", SSH: []cluster.SSHKey{key}, Comments: map[string]string{fingerprint: "alice@laptop"}}})
+	if out := m.want(Cluster, "admin", "show", "alice"); !strings.Contains(out, fingerprint+" (ssh-ed25519) alice@laptop\n") {
+		t.Errorf("admin show:\n%s", out)
+	}
+	mixed := master(t, 2)
+	mixed.b.Do(state.KindFeatureLevel, state.FeatureLevel{Level: state.LevelLeaders})
+	if op := mixed.submitAdmin("add", "alice", "--ssh-key", line+" alice@laptop"); strings.Contains(op, "comments") {
+		t.Errorf("a master of 0.2.0 would refuse %s", op)
+	}
+}
+
+// TestNewCertificateKeepsPermission: admin modify changes only what is given.
+func TestNewCertificateKeepsPermission(t *testing.T) {
+	m := peopleMaster(t)
+	m.addCertificate("bob")
+	csr, _ := clitest.MakeCSR(t)
+	file := m.file("csr", string(csr))
+	if op := m.submitAdmin("modify", "bob", "--csr", file); !strings.Contains(op, `"permission":"read"`) {
+		t.Errorf("operation: %s", op)
+	}
+	if op := m.submitAdmin("modify", "bob", "--csr", file, "--permission", "admin"); !strings.Contains(op, `"permission":"admin"`) {
+		t.Errorf("operation: %s", op)
+	}
 }

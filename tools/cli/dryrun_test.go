@@ -1,8 +1,12 @@
 package cli
 
 import (
+	"os"
 	"strings"
 	"testing"
+	"time"
+
+	"rolekey/tools/internal/cli/clitest"
 )
 
 func TestDryRunsWithoutAJobChangeNothing(t *testing.T) {
@@ -30,4 +34,25 @@ func TestDryRunsWithoutAJobChangeNothing(t *testing.T) {
 		}
 	}
 	users.fail(ExitFailed, "there is no user bob", Cluster, "rapi-user", "remove", "bob", "--dry-run")
+}
+
+// TestDryRunWithoutAJob: changes that need no job are not made in a dry run either.
+func TestDryRunWithoutAJob(t *testing.T) {
+	old := rapiMaster(t, 2)
+	old.addCertificate("bob")
+	old.want(Cluster, "admin", "remove", "bob", "--dry-run")
+	old.want(Cluster, "admin", "show", "bob")
+	old.fail(ExitFailed, "no administrator eve", Cluster, "admin", "remove", "eve", "--dry-run")
+
+	m := peopleMaster(t)
+	cert, key := clitest.MakeWebPEM(t, time.Now().Add(time.Hour))
+	file := m.file("rapi.pem", string(cert)+string(key))
+	m.want(Cluster, "renew-crypto", "--rapi-certificate", file, "--dry-run")
+	if s, err := m.b.State(); err != nil || len(s.RAPI.Cert) > 0 {
+		t.Errorf("the certificate is installed: %v", err)
+	}
+	m.b.Fail(nil, os.ErrInvalid)
+	if r := m.run(Cluster, "renew-crypto", "--rapi-certificate", file, "--dry-run"); r.code == ExitOK {
+		t.Errorf("the master would refuse: %+v", r)
+	}
 }

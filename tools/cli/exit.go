@@ -1,6 +1,10 @@
 package cli
 
-import "rolekey/tools/internal/cli/core"
+import (
+	"io"
+
+	"rolekey/tools/internal/cli/core"
+)
 
 // Exit codes.
 const (
@@ -14,3 +18,12 @@ const (
 	ExitDeclined     = core.ExitDeclined  // the confirmation was declined
 	ExitUnknownField = core.ExitUnknownField
 )
+
+// Report prints why a command failed, as the programs of this package do, and returns the exit
+// code for it. For nil it prints nothing.
+func Report(w io.Writer, err error) int {
+	if err != nil {
+		core.PrintError(w, err)
+	}
+	return core.FindExitCode(err)
+}

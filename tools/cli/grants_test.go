@@ -4,17 +4,13 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
-	"time"
 
 	"rolekey/cluster"
 	"rolekey/internal/grants"
-	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tools/internal/cli/services"
 )
@@ -216,55 +212,6 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
-func TestSecretSet(t *testing.T) {
-	m := granting(t)
-	for in, want := range map[string]string{"abc\n": "abc", "abc\r\n": "abc", " a\n\n": " a\n", "\x00\x01": "\x00\x01"} {
-		if r := m.given(in, Cluster, "secret", "set", "token"); r.code != 0 || m.value(state.ValueSecret, "token") != want || r.out != "" {
-			t.Errorf("%q: %+v, stored %q", in, r, m.value(state.ValueSecret, "token"))
-		}
-	}
-	if r := m.given("abc\n", Cluster, "secret", "set", "--exact", "token"); r.code != 0 || m.value(state.ValueSecret, "token") != "abc\n" {
-		t.Errorf("%+v", r)
-	}
-	for in, says := range map[string]string{"": "empty", "\n": "empty", "\ufeffabc": "byte order mark", strings.Repeat("hunter7", 10000): "more than 65536 bytes"} {
-		if r := m.given(in, Cluster, "secret", "set", "token"); r.code != ExitFailed || !strings.Contains(r.err, says) || strings.Contains(r.err, "hunter7") {
-			t.Errorf("%.20q: %+v", in, r)
-		}
-	}
-	for _, args := range [][]string{{"token", "hunter7"}, {"token", "\u2014hunter7"}} {
-		if r := m.run(Cluster, append([]string{"secret", "set"}, args...)...); r.code != ExitFailed || strings.Contains(r.err, "hunter7") || !strings.Contains(r.err, "no argument") {
-			t.Errorf("%q: %+v", args, r)
-		}
-	}
-	if m.value(state.ValueSecret, "token") != "abc\n" {
-		t.Error("a refused secret was stored")
-	}
-	if out := m.want(Cluster, "secret", "list", "--no-headers", "-o", "name,size,used_by"); out != "token 4 -\n" {
-		t.Errorf("list: %q", out)
-	}
-	m.want(Cluster, "grants", "apply", file(t, twoGrants))
-	m.fail(ExitFailed, "in use by these grants: token", Cluster, "secret", "remove", "token")
-	m.fail(ExitFailed, "there is no secret", Cluster, "secret", "remove", "nosuch")
-}
-
-func TestFileSet(t *testing.T) {
-	m := granting(t)
-	m.want(Cluster, "file", "set", "hosts", file(t, "\ufeff{name}\r\nb\r\n"))
-	if got := m.want(Cluster, "file", "show", "hosts"); got != "{name}\nb\n" {
-		t.Errorf("%q", got)
-	}
-	if r := m.given("x\r\n", Cluster, "file", "set", "--exact", "hosts"); r.code != 0 || m.value(state.ValueFile, "hosts") != "x\r\n" {
-		t.Errorf("%+v", r)
-	}
-	var list []wire.GrantValue
-	m.wantJSON(&list, Cluster, "file", "list", "--json")
-	if len(list) != 1 || list[0].Name != "hosts" || list[0].Size != 3 {
-		t.Errorf("%+v", list)
-	}
-	m.want(Cluster, "file", "remove", "hosts")
-	m.fail(ExitFailed, "there is no file", Cluster, "file", "show", "hosts")
-}
-
 // TestEmptyDescription: a pipe whose first command failed takes nothing away.
 func TestEmptyDescription(t *testing.T) {
 	m := granting(t)
@@ -276,70 +223,25 @@ func TestEmptyDescription(t *testing.T) {
 	m.want(Cluster, "grants", "apply", file(t, "# none\n"))
 }
 
-// TestGrantsStatusNamesMissingNode, as after a rename.
-func TestGrantsStatusNamesMissingNode(t *testing.T) {
-	m := granting(t)
-	m.want(Cluster, "grants", "apply", file(t, "[grant.token]\nto = [\"node:former.lab.test\"]\nsecret = \"token\"\n"))
-	const want = "grant token is for node:former.lab.test, and no node has that name"
-	if r := m.run(Cluster, "grants", "status"); !strings.Contains(r.err, want) {
+func TestGrantsAllowRestart(t *testing.T) {
+	m, report := newUnitsMachine(t)
+	if r := m.given("", Cluster, "grants", "allow-restart", "etcd"); r.code != 0 || !strings.Contains(r.err, "Nothing is changed") {
 		t.Errorf("%+v", r)
 	}
-	if r := m.run(Cluster, "grants", "status", "--json"); !strings.Contains(r.out, want) {
-		t.Errorf("%+v", r)
-	}
-}
-
-func TestGrantsStatus(t *testing.T) {
-	m := granting(t)
-	m.want(Cluster, "grants", "apply", file(t, twoGrants))
-	s, err := m.b.State()
-	if err != nil {
-		t.Fatal(err)
-	}
-	m.b.Services = map[cluster.NodeID]rpc.GrantsReport{}
 	for i := 1; i <= 2; i++ {
-		m.b.Services[statetest.ID(i)] = rpc.GrantsReport{
-			List: s.Roster().Node(statetest.ID(i)).Grants, Grants: []rpc.GrantReport{{Name: "hosts"}, {Name: "token", Ends: m.b.Now().Add(time.Hour)}},
-			Units: []rpc.UnitReport{{Unit: "app.service", Since: m.b.Now(), Problem: "it is masked"}}[:i-1],
+		report(i, rpc.ServiceReport{State: rpc.ServiceActive}, rpc.UnitReport{Unit: "etcd.service", Pending: true, Restart: true})
+	}
+	report(3, rpc.ServiceReport{State: rpc.ServiceStopped})
+	for _, c := range [][2]string{
+		{"--dry-run", "etcd.service would restart on node1.lab.test, node2.lab.test, one at a time, although:\n  the unit is down on node3.lab.test\n"},
+		{"--dry-run=false", "etcd.service restarts on node1"},
+		{"--json", `"ignored"`},
+	} {
+		r := m.given("", Cluster, "grants", "allow-restart", "etcd", c[0])
+		st, err := m.b.State()
+		if err != nil || r.code != 0 || !strings.Contains(r.out, c[1]) || (len(st.Restarts) == 0) != (c[0] == "--dry-run") {
+			t.Errorf("%s: %+v, %v", c[0], r, err)
 		}
 	}
-	r := m.run(Cluster, "grants", "status")
-	var cells [][]string
-	for line := range strings.Lines(r.out) {
-		cells = append(cells, strings.Fields(line)[:3])
-	}
-	want := []string{"node1.lab.test token ok", "node1.lab.test hosts outdated", "node2.lab.test hosts ok", "node2.lab.test token ok", "node2.lab.test app.service reload", "node3.lab.test - unknown"}
-	for i, w := range want {
-		if len(cells) != len(want)+1 || !slices.Equal(cells[i+1], strings.Fields(w)) {
-			t.Fatalf("want %q:\n%s", w, r.out)
-		}
-	}
-	if r := m.run(Cluster, "grants", "status", "--no-headers", "--separator=|", "-o", "grant,status,not_after"); !strings.HasPrefix(r.out, "token|ok|20") || !strings.Contains(r.out, "\nhosts|outdated|-\n") {
-		t.Errorf("%+v", r)
-	}
-	if r.code != ExitFailed || !strings.Contains(r.err, "3 node(s)") {
-		t.Errorf("%+v", r)
-	}
-	m.b.Services[statetest.ID(1)] = rpc.GrantsReport{List: s.Roster().Node(statetest.ID(1)).Grants, Grants: []rpc.GrantReport{{Name: "token"}}}
-	m.want(Cluster, "grants", "status", "node1")
-	m.b.Services[statetest.ID(1)] = rpc.GrantsReport{
-		List: s.Roster().Node(statetest.ID(1)).Grants, Grants: []rpc.GrantReport{{Name: "token"}},
-		Units: []rpc.UnitReport{{Unit: "app.service", Problem: "this machine does not run systemd", Manual: true}},
-	}
-	m.want(Cluster, "grants", "status", "node1")
-	m.fail(ExitFailed, "not known", Cluster, "grants", "confirm", "nosuch")
-	m.want(Cluster, "grants", "confirm")
-	for dry, option := range map[bool]string{true: "--dry-run", false: "--yes-do-it"} {
-		if r := m.run(Cluster, "grants", "confirm", option); strings.Contains(r.err, "dry run: nothing was changed") != dry {
-			t.Errorf("%s: %+v", option, r)
-		}
-	}
-}
-
-// TestStrangeValueNames: a name that cannot be is refused as such, before anything is read.
-func TestStrangeValueNames(t *testing.T) {
-	m := master(t, 1)
-	for _, args := range [][]string{{"secret", "set", "../x"}, {"secret", "remove", "a/b"}, {"file", "set", ".."}, {"file", "show", "A"}} {
-		m.fail(ExitFailed, "name \""+args[2]+"\"", Cluster, args...)
-	}
+	m.fail(ExitFailed, "no grant restarts", Cluster, "grants", "allow-restart", "sshd")
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
 	"rolekey/cluster"
 	"rolekey/internal/paths"
@@ -19,6 +21,7 @@ import (
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/rapitest"
 	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
 )
@@ -149,4 +152,52 @@ func (m *machine) ends(u state.JobUpdate) {
 
 func succeeds(result string) state.JobUpdate {
 	return state.JobUpdate{Status: state.JobSuccess, OpResult: []json.RawMessage{json.RawMessage(result)}}
+}
+
+func threeNodes(t *testing.T) *machine {
+	m := master(t, 3)
+	m.b.Promote(2)
+	m.b.Do(state.KindNodeChange, state.NodeChange{Node: statetest.ID(3), Flags: &state.FlagPatch{Offline: new(true)}})
+	s, _ := m.b.State()
+	m.b.Confirm(
+		rapi.NodeStatus{Node: statetest.ID(1), Version: s.Head().Version, Hash: s.Head().Hash, Age: 1200 * time.Millisecond, Fresh: true, Reachable: true},
+		rapi.NodeStatus{Node: statetest.ID(2), Problem: "dial 10.77.0.2:1811: connection refused\x1b[2J"},
+	)
+	return m
+}
+
+// runOnTerminal runs a command with a pseudo terminal as its standard output, and returns that
+// output. It must fit into the terminal's buffer.
+func (m *machine) runOnTerminal(p Program, args ...string) string {
+	m.t.Helper()
+	m.t.Setenv("TERM", "vt100")
+	screen, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	defer screen.Close()
+	if err := unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0); err != nil {
+		m.t.Fatal(err)
+	}
+	number, err := unix.IoctlGetInt(int(screen.Fd()), unix.TIOCGPTN)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	tty, err := os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	var stderr strings.Builder
+	code := m.runAs(func(*app) {}, tty, &stderr, p, args...)
+	tty.Close()
+	if code != ExitOK {
+		m.t.Fatalf("%v: exit code %d\n%s", args, code, &stderr)
+	}
+	out, _ := io.ReadAll(screen) // after the last byte, Linux reports EIO instead of EOF
+	return strings.ReplaceAll(string(out), "\r\n", "\n")
+}
+
+func compact(t *testing.T, raw json.RawMessage) string {
+	t.Helper()
+	return strings.NewReplacer("\n", "", "  ", "", `": `, `":`).Replace(string(raw))
 }

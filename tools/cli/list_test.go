@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -217,4 +218,86 @@ func TestJobListGroups(t *testing.T) {
 	m.fail(ExitFailed, "Job 9 not found", Job, "list", "9")
 	m.fail(ExitFailed, "Invalid job ID 'x'", Job, "list", "x")
 	m.fail(ExitUnknownField, "Unknown filter field 'name'", Job, "list", "-F", "name")
+}
+
+// TestNodeListMapVersionOnATerminal: people see EPOCH.VERSION, as in all other commands. Pipes
+// and JSON get the number alone.
+func TestNodeListMapVersionOnATerminal(t *testing.T) {
+	m := threeNodes(t)
+	s, _ := m.b.State()
+	v := s.Head().Version
+	args := []string{"list", "--no-headers", "-o", "map_version"}
+	if got, want := strings.Fields(m.runOnTerminal(Node, args...)), fmt.Sprintf("%d.%d ? *", v.Epoch, v.Version); strings.Join(got, " ") != want {
+		t.Errorf("on a terminal: %q, want %q", got, want)
+	}
+	if got, want := strings.Fields(m.want(Node, args...)), fmt.Sprintf("%d ? *", v.Version); strings.Join(got, " ") != want {
+		t.Errorf("in a pipe: %q, want %q", got, want)
+	}
+	var nodes []struct {
+		MapVersion uint64 `json:"map_version"`
+	}
+	out := m.runOnTerminal(Node, "list", "--json", "-o", "map_version", "node1")
+	if err := json.Unmarshal([]byte(out), &nodes); err != nil || len(nodes) != 1 || nodes[0].MapVersion != v.Version {
+		t.Errorf("JSON on a terminal: %s (%v)", out, err)
+	}
+}
+
+func TestNodeList(t *testing.T) {
+	m := threeNodes(t)
+	s, _ := m.b.State()
+	v := s.Head().Version.Version
+	want := "Node           Role             Address   Voter MapVersion\n" +
+		fmt.Sprintf("node1.lab.test master           10.77.0.1 Y     %d\n", v) +
+		"node2.lab.test master-candidate 10.77.0.2 N     ?\n" +
+		"node3.lab.test offline          10.77.0.3 N     *\n"
+	if got := m.want(Node, "list"); got != want {
+		t.Errorf("table:\n%swant:\n%s", got, want)
+	}
+	if got := m.want(Node, "list", "--no-headers", "--separator", "|", "-o", "name,role,drained"); got != "node1.lab.test|master|N\nnode2.lab.test|master-candidate|N\nnode3.lab.test|offline|N\n" {
+		t.Errorf("fields: %q", got)
+	}
+	if got := m.want(Node, "list", "--no-headers", "-o", "+vm_capable", "node2"); !strings.HasSuffix(got, "Y\n") || strings.Count(got, "\n") != 1 {
+		t.Errorf("one more field of one node: %q", got)
+	}
+	m.fail(ExitUnknownField, "Warning: Queried for unknown fields colour", Node, "list", "--json", "-o", "colour")
+	m.fail(ExitFailed, "error type: unknown_entity, error details:\nNode 'nosuch' not known", Node, "list", "nosuch")
+}
+
+// The order and names of the fields are fixed.
+func TestNodeListJSON(t *testing.T) {
+	m := threeNodes(t)
+	var list []json.RawMessage
+	m.wantJSON(&list, Node, "list", "--json")
+	const want = `{"uuid":"%s","name":"node2.lab.test","role":"master-candidate","address":"10.77.0.2","master_candidate":true,` +
+		`"drained":false,"offline":false,"master_capable":true,"vm_capable":true,"voter":false,"map_version":0,"health":"unreachable"}`
+	if got := compact(t, list[1]); got != fmt.Sprintf(want, statetest.ID(2)) {
+		t.Errorf("got  %s\nwant %s", got, fmt.Sprintf(want, statetest.ID(2)))
+	}
+}
+
+// TestOverviewsAreForTerminalsOnly: pipes, and tables that an option asks for, keep the released form.
+func TestOverviewsAreForTerminalsOnly(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	m := rapiMaster(t, 2)
+	m.submitted()
+	m.b.Do(state.KindJobSubmit, state.JobSubmit{
+		Ops: []json.RawMessage{json.RawMessage(`{"OP_ID":"OP_CLUSTER_ADMIN","name":"bob","remove":true}`)}, Summary: []string{"CLUSTER_ADMIN(bob)"},
+	})
+	for _, c := range []struct {
+		p                    Program
+		args, terminal, pipe string
+	}{
+		{Job, "list", `^ID Submitted By Status Action 1 20.* node remove node2 2 .* admin remove bob$`, `^ID Status Summary 1 queued NODE_REMOVE`},
+		{Job, "list --no-headers", `^1 queued NODE_REMOVE`, `^1 queued NODE_REMOVE`},
+		{Cluster, "admin ls", `^Name On Nodes From Until SSHKeys`, `^Name Permission CertEnds Digest SSHKeys From Until`},
+		{Node, "info node1", `^- Node name: \S+ health: .* role: master, voter`, `^- Node name: \S+ primary ip: `},
+		{Node, "info -v node1", `offline: no .* ssh host keys`, `offline: False .* ssh host keys`},
+	} {
+		args := strings.Fields(c.args)
+		for _, pair := range [][2]string{{c.terminal, m.runOnTerminal(c.p, args...)}, {c.pipe, m.want(c.p, args...)}} {
+			if !regexp.MustCompile(pair[0]).MatchString(strings.Join(strings.Fields(pair[1]), " ")) {
+				t.Errorf("%s: want %s in\n%s", c.args, pair[0], pair[1])
+			}
+		}
+	}
 }

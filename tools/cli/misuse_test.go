@@ -1,14 +1,14 @@
 package cli
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"strings"
 	"testing"
 
-	"rolekey/internal/testing/suite"
+	"rolekey/cluster"
 	"rolekey/masterd/state"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/clitest"
 )
 
 // An error in a command line names what is wrong, but no secret.
@@ -79,42 +79,160 @@ func TestDurations(t *testing.T) {
 	m.fail(ExitFailed, `--ttl "soon": want a number with a unit`, Node, "add", "node9.lab.test", "--ttl", "soon")
 }
 
-// Whoever asks for certain columns gets nothing else.
-func TestMapForScripts(t *testing.T) {
-	m := master(t, 2)
-	if out := m.want(Cluster, "map", "--no-headers", "-o", "name,vote"); out != "node1.lab.test voter\nnode2.lab.test -\n" {
-		t.Errorf("%q", out)
-	}
-	m.fail(ExitUnknownField, "Unknown field 'size'", Cluster, "map", "-o", "size")
-}
-
-// fullDisk is an output that takes nothing.
-type fullDisk struct{}
-
-func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
-
-// TestLostOutputIsAnError: a join token or a configuration that did not reach its file
-// is no success.
-func TestLostOutputIsAnError(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	m := rapiMaster(t, 2)
-	m.submitted()
-	for _, c := range []struct {
-		p    Program
-		args string
-	}{
-		{Node, "add node9.lab.test"},
-		{Node, "list --separator ,"},
-		{Node, "info"},
-		{Node, "list --help"},
-		{Cluster, "info"},
-		{Cluster, "map"},
-		{Cluster, "version"},
+// TestIgnoredOptionsAreRefused: no daemon runs, so each command is refused before it acts.
+func TestIgnoredOptionsAreRefused(t *testing.T) {
+	const twice, empty, stdin = "more than once", "empty value", "both read standard input"
+	m := newMachine(t)
+	for line, says := range map[string]string{
+		"admin add a --ssh-key k --days 7":                         "use --until",
+		"admin add a --ssh-key k --da=7":                           "use --until",
+		"admin modify a --permission read --days 7":                "use --until",
+		"admin add a --recipient k --recipient SECRET":             "one recipient key",
+		"admin add a --rec k --recipient=SECRET":                   twice,
+		"admin add a --csr c --csr d":                              twice,
+		"admin add a --csr c --days 1 --days 900":                  twice,
+		"admin add a --csr c --permission read --permission admin": twice,
+		"admin modify a --until 1d --until never":                  twice,
+		"admin modify a --csr=":                                    empty,
+		"admin add a --ssh-key k --until=":                         empty,
+		"admin add a --ssh-key k --from 192.0.2.1 --from=":         empty,
+		"admin modify a --recipient=":                              empty,
+		"admin modify a --remove-ssh-key=":                         empty,
+		"admin add a --ssh-key - --csr -":                          stdin,
+		"admin add a --ssh-key /dev/stdin --recipient @-":          stdin,
+		"admin modify a --add-ssh-key - --add-ssh-key -":           stdin,
+		"recover --recovery-key - --identity -":                    stdin,
+		"unlock node1 --identity a --identity b":                   twice,
+		"modify --autolock=yes --proof SECRET --proof b":           twice,
+		"rapi-user passwd u --permission read --password-file=":    empty,
+		"rapi-user add u --permission read --permission write":     twice,
+		"renew-crypto --new-ssh-keys --node a --node b":            "for each node",
+		"renew-crypto --all --rapi-certificate=":                   empty,
+		"renew-crypto --abort --dry-run":                           "does not work with --abort",
+		"restore f --maps a --maps b":                              twice,
+		"remove-tags --from a --from b":                            twice,
 	} {
-		var stderr bytes.Buffer
-		code := m.runAs(func(*app) {}, fullDisk{}, &stderr, c.p, strings.Fields(c.args)...)
-		if code != ExitFailed || !strings.Contains(stderr.String(), "no space left on device") {
-			t.Errorf("%s: exit code %d, %s", c.args, code, stderr.String())
+		r := m.run(Cluster, strings.Fields(line)...)
+		if r.code != ExitFailed || !strings.Contains(r.err, says) || strings.Contains(r.err, "SECRET") {
+			t.Errorf("%s: %+v", line, r)
 		}
 	}
+	m.fail(ExitFailed, twice, Node, "add", "node9", "--ttl", "1h", "--ttl", "7d")
+}
+
+// TestHarmlessRepetitionsWork: scripts put defaults before the options of their callers.
+func TestHarmlessRepetitionsWork(t *testing.T) {
+	m := peopleMaster(t)
+	m.ends(succeeds(`[]`))
+	file, _ := clitest.WriteKeyPair(t)
+	m.want(Cluster, "admin", "add", "a", "--ssh-key", file+".pub", "--until", "7d", "--until=7d", "--from", "192.0.2.1", "--from", "192.0.2.2")
+	m.want(Cluster, "modify", "--map-lease", "1m", "--map-lease", "2m")
+	m.want(Node, "list", "-o", "name", "-o", "role", "--separator", "")
+}
+
+func TestNamesInPaths(t *testing.T) {
+	m := peopleMaster(t)
+	m.addCertificate("alice")
+	file, _ := clitest.WriteKeyPair(t)
+	csr, _ := clitest.MakeCSR(t)
+	const rule = "letters, digits and . _ @ + -"
+	for _, name := range []string{"", ".", "..", "a/b", "alice/access"} {
+		m.fail(ExitFailed, rule, Cluster, "admin", "add", name, "--ssh-key", file+".pub")
+		m.fail(ExitFailed, rule, Cluster, "admin", "add", name, "--csr", m.file("csr", string(csr)))
+		m.fail(ExitFailed, rule, Cluster, "admin", "remove", name)
+		m.fail(ExitFailed, "without /", Cluster, "rapi-user", "remove", name)
+	}
+	for _, name := range []string{"", "..", "node2/tags"} {
+		m.fail(ExitFailed, "name", Node, "remove", name)
+		m.fail(ExitFailed, "name", Node, "list-tags", name)
+	}
+	m.fail(ExitFailed, "differs only in case", Cluster, "admin", "add", "Alice", "--csr", m.file("csr", string(csr)))
+	if s, err := m.b.State(); err != nil || len(s.Jobs) > 0 {
+		t.Errorf("a job was submitted: %v", err)
+	}
+}
+
+func TestWrongFieldGetsASuggestion(t *testing.T) {
+	m := rapiMaster(t, 1)
+	m.fail(ExitUnknownField, "did you mean --json?", Cluster, "admin", "list", "-o", "json")
+	for field, want := range map[string]string{"json": "--json", "csv": "--separator", "nmae": "name"} {
+		if r := m.run(Node, "list", "-o", field); r.code != ExitUnknownField || !strings.Contains(r.err, "did you mean "+want+"?") {
+			t.Errorf("-o %s: %+v", field, r)
+		}
+	}
+}
+
+func TestWhereCommandsDoNotWork(t *testing.T) {
+	elsewhere := cluster.Errorf(cluster.CodeNotMaster, "this node is not the master")
+	const notMaster = "This is not the master node, please connect to node 'node7.lab.test' and rerun the command"
+	t.Run("no cluster, no daemons", func(t *testing.T) {
+		newMachine(t).fail(ExitNoCluster, "Cluster not initialized", Node, "list")
+	})
+	t.Run("workstation", func(t *testing.T) {
+		newMachine(t).fail(ExitNoCluster, "on a workstation, add --via HOST", Cluster, "info")
+	})
+	t.Run("no cluster", func(t *testing.T) {
+		m := newMachine(t)
+		m.serveNoded(rpc.LocalStatusReply{State: "none"})
+		m.fail(ExitNoCluster, "on a server, gnt-cluster init", Node, "list")
+	})
+	t.Run("removed", func(t *testing.T) {
+		m := newMachine(t)
+		m.serveNoded(rpc.LocalStatusReply{State: "removed", Role: "master-candidate"})
+		m.fail(ExitNoCluster, "Cluster not initialized", Node, "list")
+	})
+	t.Run("no cluster, and masterd says so", func(t *testing.T) {
+		m := master(t, 1)
+		m.b.Fail(cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster"), nil)
+		m.fail(ExitNoCluster, "Cluster not initialized", Cluster, "info")
+	})
+	t.Run("normal node without masterd", func(t *testing.T) {
+		m := newMachine(t)
+		m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "regular", Master: "node7.lab.test"})
+		m.fail(ExitNotMaster, notMaster, Node, "list")
+	})
+	t.Run("normal node with masterd", func(t *testing.T) {
+		m := master(t, 1)
+		m.b.Fail(elsewhere, elsewhere)
+		m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "regular", Master: "node7.lab.test"})
+		m.fail(ExitNotMaster, notMaster, Node, "list")
+	})
+	t.Run("master that is out of office", func(t *testing.T) {
+		m := master(t, 1)
+		m.b.Fail(elsewhere, elsewhere)
+		m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "master", Name: "node1.lab.test", Master: "node1.lab.test"})
+		m.fail(ExitNoQuorum, "but does not hold that role now", Node, "list")
+	})
+	t.Run("nobody knows a master", func(t *testing.T) {
+		m := master(t, 1)
+		m.b.Fail(elsewhere, elsewhere)
+		m.fail(ExitNotMaster, "noded knows which node is, but does not answer", Node, "list")
+		m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "regular"})
+		m.fail(ExitNotMaster, "it does not know the current master", Node, "list")
+	})
+	t.Run("another candidate", func(t *testing.T) {
+		m := master(t, 2)
+		e := *elsewhere
+		e.Node = "node7.lab.test"
+		m.b.Fail(nil, &e)
+		m.fail(ExitNotMaster, notMaster, Node, "modify", "-C", "yes", "node2")
+		m.fail(ExitNotMaster, notMaster, Node, "add", "node9.lab.test")
+		m.fail(ExitNotMaster, notMaster, Cluster, "verify")
+		m.want(Node, "list")
+		m.want(Cluster, "map")
+	})
+	t.Run("no quorum", func(t *testing.T) {
+		m := master(t, 2)
+		m.b.Fail(nil, cluster.Errorf(cluster.CodeNoQuorum, "there is no master").WithHint("wait"))
+		m.fail(ExitNoQuorum, "Failure: command execution error:\nthere is no master\nhint: wait\n", Node, "remove", "node2")
+	})
+	t.Run("masterd of a candidate is down", func(t *testing.T) {
+		m := newMachine(t)
+		m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "master-candidate", Master: "node7.lab.test"})
+		m.fail(ExitFailed, "Cannot communicate with the master daemon.\nIs the process running", Node, "list")
+	})
+	t.Run("noded is down", func(t *testing.T) {
+		m := newMachine(t)
+		m.fail(ExitFailed, "Cannot communicate with the node daemon.\nIs the process running", Cluster, "init", "lab.test", "--node-name", "node1.lab.test", "--no-recovery-key")
+	})
 }

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"maps"
 	"regexp"
 	"strings"
@@ -11,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"rolekey/cluster"
+	"rolekey/internal/testing/suite"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
@@ -160,5 +163,81 @@ func TestSilentNodeIsNamed(t *testing.T) {
 	m.b.Confirm(rapi.NodeStatus{Node: statetest.ID(1), Version: v}, rapi.NodeStatus{Node: statetest.ID(3), Version: v})
 	if r := m.run(Node, "list"); strings.Count(r.err, "\n") != 1 || !strings.Contains(r.err, "node2.lab.test (unknown)") {
 		t.Errorf("%+v", r)
+	}
+}
+
+// TestScriptsSeeResultsAndWarnings: only progress depends on a terminal.
+func TestScriptsSeeResultsAndWarnings(t *testing.T) {
+	m := master(t, 4)
+	lasting := []string{"RESULT: replace the secrets", "INFO: Dry run: would remove", "WARNING: a key still works"}
+	log := []state.LogLine{{Text: " - INFO: progress"}}
+	for _, text := range lasting {
+		log = append(log, state.LogLine{Text: " - " + text})
+	}
+	m.ends(state.JobUpdate{Status: state.JobSuccess, Log: log})
+	r := m.script(Node, "remove", "node4")
+	if r.err != strings.Join(lasting, "\n")+"\n" {
+		t.Errorf("standard output %q, standard error %q", r.out, r.err)
+	}
+	if r := m.script(Node, "remove", "node3", "--json"); !json.Valid([]byte(r.out)) || !strings.Contains(r.err, lasting[2]) {
+		t.Errorf("--json: standard output %q, standard error %q", r.out, r.err)
+	}
+}
+
+// TestScriptsSeeNoNotes: cron, monitoring and many scripts treat any text on standard error
+// as a failure.
+func TestScriptsSeeNoNotes(t *testing.T) {
+	m := master(t, 4)
+	log := []state.LogLine{{Text: "Auto-promoting node to master candidate"}}
+	m.ends(state.JobUpdate{Status: state.JobSuccess, OpResult: []json.RawMessage{json.RawMessage(`[["drained","True"]]`)}, Log: log})
+	for _, tc := range []struct {
+		p    Program
+		args []string
+	}{
+		{Node, []string{"modify", "-D", "yes", "node3"}},
+		{Node, []string{"add", "node9.lab.test"}},
+		{Node, []string{"remove", "node4"}},
+		{Cluster, []string{"map"}},
+		{Cluster, []string{"verify"}},
+	} {
+		if r := m.script(tc.p, tc.args...); r.code != ExitOK || r.err != "" {
+			t.Errorf("%v: exit code %d, standard error %q", tc.args, r.code, r.err)
+		}
+		if tc.args[0] == "modify" {
+			if r := m.run(tc.p, tc.args...); r.err == "" {
+				t.Error("people are told nothing")
+			}
+		}
+	}
+}
+
+// fullDisk is an output that takes nothing.
+type fullDisk struct{}
+
+func (fullDisk) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
+
+// TestLostOutputIsAnError: a join token or a configuration that did not reach its file
+// is no success.
+func TestLostOutputIsAnError(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	m := rapiMaster(t, 2)
+	m.submitted()
+	for _, c := range []struct {
+		p    Program
+		args string
+	}{
+		{Node, "add node9.lab.test"},
+		{Node, "list --separator ,"},
+		{Node, "info"},
+		{Node, "list --help"},
+		{Cluster, "info"},
+		{Cluster, "map"},
+		{Cluster, "version"},
+	} {
+		var stderr bytes.Buffer
+		code := m.runAs(func(*app) {}, fullDisk{}, &stderr, c.p, strings.Fields(c.args)...)
+		if code != ExitFailed || !strings.Contains(stderr.String(), "no space left on device") {
+			t.Errorf("%s: exit code %d, %s", c.args, code, stderr.String())
+		}
 	}
 }

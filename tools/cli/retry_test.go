@@ -123,17 +123,22 @@ func TestUnconfirmed(t *testing.T) {
 	}
 }
 
-// A node that is cut off prints the last master that it knew, and says so.
-func TestGetMasterOfStaleNode(t *testing.T) {
-	m := newMachine(t)
-	m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "regular", Master: "node7.lab.test"})
-	r := m.run(Cluster, "getmaster")
-	if r.code != ExitNoQuorum || r.out != "node7.lab.test\n" || !strings.HasPrefix(r.err, "Not confirmed: ") {
-		t.Errorf("%+v", r)
+// A command keeps waiting while the cluster has no master for a moment.
+func TestWaitSurvivesAnElection(t *testing.T) {
+	m := master(t, 2)
+	submitted := make(chan struct{})
+	m.b.OnSubmit = func(int64, map[string]any) {
+		m.b.Fail(cluster.Errorf(cluster.CodeUnavailable, "not running"), nil)
+		close(submitted)
 	}
-	m = newMachine(t)
-	m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "master-candidate", Name: "node2.lab.test", Master: "node7.lab.test", MasterdLocked: true})
-	if r := m.run(Cluster, "getmaster"); r.code != ExitNoQuorum || !strings.Contains(r.err, "gnt-cluster unlock node2.lab.test") {
-		t.Errorf("locked: %+v", r)
+	done := make(chan result, 1)
+	go func() { done <- m.run(Node, "modify", "-D", "yes", "node2") }()
+	<-submitted
+	u := succeeds(`[["drained","True"]]`)
+	u.ID = 1
+	m.b.Do(state.KindJobUpdate, u)
+	m.b.Fail(nil, nil)
+	if r := <-done; r.code != ExitOK || !strings.Contains(r.out, "drained -> True") {
+		t.Errorf("%+v", r)
 	}
 }

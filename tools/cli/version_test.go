@@ -17,3 +17,12 @@ func TestVersionNamesNewestMapFormat(t *testing.T) {
 		t.Errorf("want format v%d in:\n%s", newest, got)
 	}
 }
+
+func TestVersion(t *testing.T) {
+	m := newMachine(t)
+	var v map[string]any
+	m.wantJSON(&v, Cluster, "version", "--json")
+	if out := m.want(Cluster, "version"); v["software"] == "" || !strings.Contains(out, "Software version: ") {
+		t.Errorf("%v %s", v, out)
+	}
+}

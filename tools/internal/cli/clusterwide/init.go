@@ -17,6 +17,7 @@ import (
 	"rolekey/masterd/rapi/wire"
 	"rolekey/rpc"
 	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/checkreport"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/cli/flagvalue"
 	"rolekey/tools/internal/cli/keyinput"
@@ -162,4 +163,16 @@ func AwaitReady(ctx context.Context, a *core.App) error {
 		last = &core.ExitError{Code: core.ExitFailed, Text: "See the log of masterd."}
 	}
 	return last
+}
+
+// WarnOfMachine prints what noded check finds on a machine that has just become a node. Only
+// then does noded know the cluster's settings. It has refused earlier if a fault was fatal.
+func WarnOfMachine(ctx context.Context, a *core.App) {
+	node := a.Client.NewNodedClient()
+	defer node.Close()
+	reply, err := checkreport.Fetch(rpc.CheckRequest{}, func(verb, path string, req, resp any) error { return node.Do(ctx, verb, path, req, resp) })
+	if err != nil {
+		reply = checkreport.DescribeFailure(err)
+	}
+	checkreport.Warn(a.Err, reply)
 }

@@ -2,8 +2,6 @@ package complete
 
 import (
 	"context"
-	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -11,7 +9,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"rolekey/internal/slack"
-	"rolekey/masterd/rapi/wire"
 	"rolekey/tools/internal/cli/core"
 	"rolekey/tools/internal/help"
 )
@@ -62,62 +59,3 @@ func FromCluster(a *core.App, list func(context.Context, *core.App) []string) co
 		return list(ctx, a), cobra.ShellCompDirectiveNoFileComp
 	}
 }
-
-// FetchNodeNames returns the nodes with their roles.
-func FetchNodeNames(ctx context.Context, a *core.App) (names []string) {
-	nodes, _ := a.FetchNodes(ctx, nil)
-	for _, n := range nodes {
-		names = append(names, string(n.Name)+"\t"+n.RoleName.String())
-	}
-	return names
-}
-
-// FetchAdminNames returns the administrators.
-func FetchAdminNames(ctx context.Context, a *core.App) (names []string) {
-	var list []wire.Person
-	_ = a.Client.Get(ctx, "/2/administrators", &list) // no answer, no names
-	for _, d := range list {
-		names = append(names, d.Name)
-	}
-	return names
-}
-
-// FetchUserNames returns the users of the remote API.
-func FetchUserNames(ctx context.Context, a *core.App) (names []string) {
-	var list []wire.User
-	_ = a.Client.Get(ctx, "/2/users", &list) // no answer, no names
-	for _, u := range list {
-		names = append(names, u.Name+"\t"+string(u.Permission))
-	}
-	return names
-}
-
-func fetchJobNumbers(ctx context.Context, a *core.App) (ids []string) {
-	var jobs []wire.JobHead
-	_ = a.Client.Get(ctx, "/2/jobs?bulk=1", &jobs) // no answer, no jobs
-	for _, j := range jobs {
-		ids = append(ids, strconv.FormatInt(j.ID, 10)+"\t"+j.Status+" "+strings.Join(j.Summary, ", "))
-	}
-	return ids
-}
-
-// FetchAdmissionIDs returns the ids of open join tokens with their nodes.
-func FetchAdmissionIDs(ctx context.Context, a *core.App) (ids []string) {
-	var list []wire.Admission
-	_ = a.Client.Get(ctx, "/2/admissions", &list) // no answer, no strings
-	for _, s := range list {
-		ids = append(ids, s.ID.String()+"\t"+string(s.Name))
-	}
-	return ids
-}
-
-func fetchTags(ctx context.Context, a *core.App) (tags []string) {
-	_ = a.Client.Get(ctx, "/2/tags", &tags) // no answer, no tags
-	nodes, _ := a.FetchNodes(ctx, nil)
-	for _, n := range nodes {
-		tags = append(tags, n.Tags...)
-	}
-	return sortUnique(tags)
-}
-
-func sortUnique(words []string) []string { return slices.Compact(slices.Sorted(slices.Values(words))) }

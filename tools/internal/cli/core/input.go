@@ -1,10 +1,13 @@
 package core
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
+	"rolekey/internal/safetext"
 	"rolekey/tools/internal/keyboard"
 )
 
@@ -25,4 +28,27 @@ func (a *App) ReadHidden(in *keyboard.Reader, text string) ([]byte, error) {
 		return nil, fmt.Errorf("read password: %w", err)
 	}
 	return password, nil
+}
+
+// RequireConfirmation asks a question, and reads the answer from standard input.
+func (a *App) RequireConfirmation(question string) error {
+	if a.AskQuestion(a.OpenInput(), question) {
+		return nil
+	}
+	return &ExitError{ExitDeclined, "Declined; nothing was changed."}
+}
+
+// AskQuestion asks a question on standard error. Everything except y or yes means no.
+func (a *App) AskQuestion(in io.Reader, question string) bool {
+	_, _ = a.held.WriteTo(safetext.Raw(a.Err)) // the question may be about these notes
+	if a.IgnoresYes {
+		fmt.Fprintln(a.Err, "The next question is a safety check, so -y does not answer it.")
+	}
+	fmt.Fprintf(a.Err, "%s\ny/[n]: ", question)
+	line, err := bufio.NewReader(io.LimitReader(in, 1<<10)).ReadString('\n')
+	if err != nil {
+		fmt.Fprintln(a.Err)
+	}
+	line = strings.ToLower(strings.TrimSpace(line))
+	return line == "y" || line == "yes"
 }

@@ -3,6 +3,7 @@ package jobrun
 import (
 	"context"
 	"io"
+	"net/http"
 
 	"rolekey/internal/finding"
 	"rolekey/masterd/rapi/wire"
@@ -45,4 +46,18 @@ func findLostFiles(ctx context.Context, a *core.App, verb, path string, body any
 	}
 	state, _ := AwaitJob(ctx, a, id, NewFollower(output.NewScreen(io.Discard), id))
 	return state.ListFindings().SelectCode(jobend.CodeLostFiles)
+}
+
+// ConfirmLosses asks before a confirmation of grants overwrites or deletes what only nodes have.
+func ConfirmLosses(ctx context.Context, a *core.App, body wire.GrantsConfirm) error {
+	var plan wire.GrantsPlan
+	body.DryRun = true
+	if err := a.Client.Call(ctx, http.MethodPost, "/2/grants/confirm", body, &plan); err != nil || len(plan.Losses) == 0 {
+		return err
+	}
+	for _, loss := range plan.Losses {
+		a.PrintWarning("WARNING: %s", loss)
+	}
+	a.PrintWarning("To keep one, copy it from /var/lib/rolekey/grants on the node, and give it to gnt-cluster secret set or file set.")
+	return a.RequireConfirmation("Overwrite or delete these files? (--yes-do-it does not ask.)")
 }

@@ -2,10 +2,14 @@ package recovery
 
 import (
 	"crypto/ed25519"
+	"io"
+	"strings"
 	"testing"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/core"
 )
 
 func recoveryKeys(t *testing.T, n int) ([]ed25519.PrivateKey, candmap.Recovery) {
@@ -35,6 +39,21 @@ func TestSignRecovery(t *testing.T) {
 	} {
 		if _, err := signRecovery(payload, want, k); cluster.CodeOf(err) != cluster.CodeBadFormat {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestRecoveryWarnsScriptsToo(t *testing.T) {
+	var stderr strings.Builder
+	a, at := &core.App{Out: io.Discard, Err: &stderr, Notes: io.Discard, AsJSON: true}, cluster.Version{Epoch: 1, Version: 5}
+	printRecovery(a, a.PrintResult, rpc.RecoverReply{
+		From:    at,
+		Nodes:   []rpc.RecoverNode{{Name: "node1", Voter: true, Version: at}, {Name: "node2"}},
+		Revived: rpc.Revived{Locked: []string{"node1"}, Weakened: []string{"--rapi-may-promote=yes"}},
+	})
+	for _, want := range []string{"locked, not lost: node1.", "newer map than 1.5: node2\n", "--rapi-may-promote=yes"} {
+		if !strings.Contains(stderr.String(), want) {
+			t.Errorf("it does not say %q:\n%s", want, &stderr)
 		}
 	}
 }

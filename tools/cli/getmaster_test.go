@@ -1,0 +1,68 @@
+package cli
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"rolekey/rpc"
+)
+
+func TestGetMaster(t *testing.T) {
+	m := newMachine(t)
+	m.fail(ExitNoCluster, "not part of a cluster", Cluster, "getmaster")
+	m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "regular", Master: "node7.lab.test", Fresh: true})
+	if got := m.want(Cluster, "getmaster"); got != "node7.lab.test\n" {
+		t.Errorf("%q", got)
+	}
+	if got := m.want(Cluster, "getmaster", "--json"); compact(t, json.RawMessage(got)) != `{"master":"node7.lab.test"}` {
+		t.Errorf("%q", got)
+	}
+}
+
+// When noded is down, the command reads the files that noded wrote.
+func TestGetMasterFromDisk(t *testing.T) {
+	m := newMachine(t)
+	path := m.at.SSConf("master_node")
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte("node7.lab.test\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := m.want(Cluster, "getmaster"); got != "node7.lab.test\n" {
+		t.Errorf("%q", got)
+	}
+}
+
+// An empty file means that there is no master; the cluster still exists.
+func TestGetMasterFromEmptyFile(t *testing.T) {
+	m := newMachine(t)
+	path := m.at.SSConf("master_node")
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if r := m.run(Cluster, "getmaster"); r.code != ExitFailed || !strings.Contains(r.err, "does not know the current master") {
+		t.Errorf("%+v", r)
+	}
+}
+
+// A node that is cut off prints the last master that it knew, and says so.
+func TestGetMasterOfStaleNode(t *testing.T) {
+	m := newMachine(t)
+	m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "regular", Master: "node7.lab.test"})
+	r := m.run(Cluster, "getmaster")
+	if r.code != ExitNoQuorum || r.out != "node7.lab.test\n" || !strings.HasPrefix(r.err, "Not confirmed: ") {
+		t.Errorf("%+v", r)
+	}
+	m = newMachine(t)
+	m.serveNoded(rpc.LocalStatusReply{State: "member", Role: "master-candidate", Name: "node2.lab.test", Master: "node7.lab.test", MasterdLocked: true})
+	if r := m.run(Cluster, "getmaster"); r.code != ExitNoQuorum || !strings.Contains(r.err, "gnt-cluster unlock node2.lab.test") {
+		t.Errorf("locked: %+v", r)
+	}
+}

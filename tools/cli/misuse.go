@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"rolekey/tools/internal/cli/complete"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/help"
+)
+
+// explainFlagError explains an error in an option.
+func explainFlagError(c *cobra.Command, err error) error {
+	var foreign foreignError
+	var value *pflag.InvalidValueError
+	var unknown *pflag.NotExistError
+	given := c.Flags().Args()
+	switch {
+	case c.HasSubCommands() && len(given) > 0: // its options are unknown too
+		return unknownCommand(c, given)
+	case errors.As(err, &foreign) && errors.As(err, &value):
+		return core.UsageErrorf("--%s: %s", value.GetFlag().Name, foreign)
+	case errors.As(err, &value):
+		return core.BadValue(c, value.GetFlag().Name, value.GetValue(), explainValue(value))
+	case errors.As(err, &unknown) && unknown.GetSpecifiedShortnames() == "":
+		if all := matchPrefix(listOptionNames(c.Flags()), unknown.GetSpecifiedName()); len(all) > 1 {
+			return core.UsageErrorf("ambiguous option --%s: it could be --%s", unknown.GetSpecifiedName(), strings.Join(all, ", --"))
+		}
+	}
+	return core.UsageErrorf("%v", help.ExplainFlagError(c, err))
+}
+
+// explainValue says what the value of an option must be.
+func explainValue(e *pflag.InvalidValueError) error {
+	number := (*strconv.NumError)(nil)
+	switch {
+	case !errors.As(e, &number):
+		return e.Unwrap()
+	case number.Func == "ParseBool":
+		return errors.New("want true or false")
+	case errors.Is(e, strconv.ErrRange):
+		return errors.New("the number is too large")
+	}
+	return errors.New("want a whole number")
+}
+
+// unknownCommand returns the error for an unknown command, with the existing ones.
+func unknownCommand(c *cobra.Command, args []string) error {
+	path := c.CommandPath() + " " + args[0]
+	instead, known := ganetiCommands[path]
+	switch {
+	case known && instead == "":
+		return nil
+	case known:
+		return core.UsageErrorf("unknown command %q: Ganeti has it, Rolekey does not; %s", args[0], instead)
+	}
+	return core.UsageErrorf("%v", help.RefuseCommand(c, args))
+}
+
+// aliases has the names that other programs have for the same commands.
+var aliases = map[string]string{"list": "ls", "remove": "rm delete", "show": "info"}
+
+// prepareCommands adds to all commands of a program what they have in common.
+func (a *app) prepareCommands(cmd *cobra.Command) {
+	for _, c := range cmd.Commands() {
+		a.prepareCommands(c)
+	}
+	if !cmd.HasSubCommands() {
+		cmd.Aliases = append(cmd.Aliases, strings.Fields(aliases[cmd.Name()])...)
+		addGanetis(cmd)
+		complete.AddCompletion(&a.run, cmd)
+		return
+	}
+	args, run := cmd.Args, cmd.RunE
+	cmd.Args = func(c *cobra.Command, given []string) error {
+		if len(given) > 0 || args == nil {
+			return nil
+		}
+		return args(c, given)
+	}
+	cmd.RunE = func(c *cobra.Command, given []string) error {
+		switch {
+		case len(given) > 0:
+			return unknownCommand(c, given)
+		case run == nil:
+			return c.Help()
+		}
+		return run(c, given)
+	}
+}
+
+// suggestKeyOption helps a user who has taken --key, which is for the remote API, for the command's own key.
+func (a *app) suggestKeyOption(c *cobra.Command) {
+	if a.run.Remote.Key == "" || a.run.Remote.URL+a.run.Remote.Cert != "" {
+		return
+	}
+	for _, name := range []string{"add-ssh-key", "ssh-key", "recovery-key", "identity", "recovery-recipient"} {
+		if c.Flags().Lookup(name) != nil {
+			a.run.AddAdvice("hint: did you mean --%s?", name)
+			return
+		}
+	}
+}

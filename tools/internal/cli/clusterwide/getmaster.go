@@ -1,0 +1,92 @@
+package clusterwide
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+)
+
+// NewGetMasterCommand returns the command getmaster.
+func NewGetMasterCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:     "getmaster",
+		Short:   "Print the master's name, on any node",
+		Example: "  ssh \"$(gnt-cluster getmaster)\"",
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if a.Client.FollowsMaster() {
+				return printMasterInOffice(cmd.Context(), a)
+			}
+			if err := a.Client.CheckRelease(cmd.Context()); err != nil {
+				return err
+			}
+			s, err := a.Client.FetchNodeStatus(cmd.Context())
+			name := string(s.Master)
+			if err != nil {
+				name, err = readMasterFromDisk(a, err)
+			}
+			switch {
+			case err != nil:
+				return err
+			case name == "" && s.State == "member":
+				return errNoMaster
+			case name == "":
+				return apiclient.NoClusterError()
+			}
+			switch err = printMaster(a, name); {
+			case err != nil || s.State != "member" || s.Fresh:
+			case s.MasterdLocked:
+				err = &core.ExitError{Code: core.ExitNoQuorum, Text: fmt.Sprintf(oldMaster, fmt.Sprintf("this master candidate is locked; on your workstation: gnt-cluster unlock %s --identity FILE", s.Name))}
+			default:
+				err = &core.ExitError{Code: core.ExitNoQuorum, Text: fmt.Sprintf(oldMaster, "ask another node")}
+			}
+			return err
+		},
+	})
+}
+
+// printMasterInOffice prints the name of the master that the client has reached.
+func printMasterInOffice(ctx context.Context, a *core.App) error {
+	var i wire.Info
+	if err := a.Client.Get(ctx, "/2/info", &i); err != nil {
+		return err
+	}
+	return printMaster(a, string(i.Master))
+}
+
+func printMaster(a *core.App, name string) error {
+	if a.AsJSON {
+		return a.PrintJSON(struct {
+			Master string `json:"master"`
+		}{name})
+	}
+	a.PrintData("%s", name)
+	return nil
+}
+
+// oldMaster tells scripts, too, that the printed name may be wrong by now.
+const oldMaster = "Not confirmed: this node has not heard from the cluster lately; another node may be the master by now\nhint: %s"
+
+var errNoMaster = &core.ExitError{Code: core.ExitFailed, Text: "This node does not know the current master"}
+
+// readMasterFromDisk reads the master from the file that noded wrote for other programs,
+// because noded does not answer.
+func readMasterFromDisk(a *core.App, cause error) (string, error) {
+	text, err := os.ReadFile(a.Client.Layout.SSConf("master_node"))
+	switch {
+	case err == nil && len(text) == 0:
+		return "", errNoMaster
+	case err == nil:
+		return strings.TrimSpace(string(text)), nil
+	case a.Client.HasNoMap():
+		return "", apiclient.NoClusterError()
+	}
+	return "", cause
+}

@@ -1,0 +1,44 @@
+package clusterwide
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/candmap"
+	"rolekey/internal/buildinfo"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// NewVersionCommand returns the command version.
+func NewVersionCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:   "version",
+		Short: "Print the versions of software and formats",
+		Args:  core.ExactArgs(0),
+		RunE: func(*cobra.Command, []string) error {
+			v := struct {
+				Software string `json:"software"`
+				Map      string `json:"map_format"`
+				RPC      string `json:"rpc"`
+				RAPI     int    `json:"rapi"`
+			}{buildinfo.Version(), formatMapType(candmap.MapType4), "v1", 2}
+			if a.AsJSON {
+				return a.PrintJSON(v)
+			}
+			output.WriteItems(a.Out, []output.Item{
+				{Key: "Software version", Value: v.Software},
+				{Key: "Internode protocol", Value: v.RPC},
+				{Key: "Candidate map format", Value: v.Map},
+				{Key: "RAPI version", Value: v.RAPI},
+			})
+			return nil
+		},
+	})
+}
+
+// formatMapType returns the version in the payloadType of a map, such as v1.
+func formatMapType(payloadType string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(payloadType, "application/vnd.rolekey.map."), "+json")
+}

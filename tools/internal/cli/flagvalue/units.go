@@ -1,0 +1,49 @@
+package flagvalue
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"rolekey/masterd/query"
+)
+
+// Unit is a flag for the unit of printed sizes, as in Ganeti.
+type Unit string
+
+// String implements pflag.Value.
+func (v *Unit) String() string { return string(*v) }
+
+// Set implements pflag.Value.
+func (v *Unit) Set(s string) error {
+	if len(s) != 1 || !strings.Contains("hmgt", s) {
+		return errors.New("want h, m, g or t")
+	}
+	*v = Unit(s)
+	return nil
+}
+
+// Type implements pflag.Value.
+func (*Unit) Type() string { return "h|m|g|t" }
+
+// FormatSize formats a size in MiB.
+func (v Unit) FormatSize(c query.Cell, inMiB bool) query.Cell {
+	n, ok := c.Value.(int)
+	if !ok || !inMiB || v == "" || v == "m" {
+		return c
+	}
+	g, t := float64(n)/(1<<10), float64(n)/(1<<20)
+	switch {
+	case v == "g":
+		c.Text = fmt.Sprintf("%.1f", g)
+	case v == "t":
+		c.Text = fmt.Sprintf("%.1f", t)
+	case g < 1:
+		c.Text = fmt.Sprintf("%dM", n)
+	case t < 1:
+		c.Text = fmt.Sprintf("%.1fG", g)
+	default:
+		c.Text = fmt.Sprintf("%.1fT", t)
+	}
+	return c
+}

@@ -1,0 +1,25 @@
+package jobrun
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+)
+
+// ChangeLogin changes or removes a user or a certificate of the remote API, and names the waiting
+// jobs that the master has canceled because of that.
+func ChangeLogin(ctx context.Context, a *core.App, verb, path string, body any) error {
+	var canceled wire.CanceledJobs
+	if err := a.Client.Call(ctx, verb, path, body, &canceled); err != nil || len(canceled.IDs) == 0 {
+		return err
+	}
+	ids := make([]string, len(canceled.IDs))
+	for i, id := range canceled.IDs {
+		ids[i] = strconv.FormatInt(id, 10)
+	}
+	a.PrintWarning("Canceled the waiting jobs that were submitted with this login: %s", strings.Join(ids, ", "))
+	return nil
+}

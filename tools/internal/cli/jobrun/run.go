@@ -1,0 +1,137 @@
+package jobrun
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/slack"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/jobend"
+)
+
+// State is a job that a command follows.
+type State struct{ jobend.Job }
+
+// Describer adds a command's JSON and result to the ending of a job that has succeeded, and prints
+// what belongs on standard output. The ending has the job, and so all that it leaves open.
+type Describer func(*jobend.Ending) error
+
+// RunJob submits a job, waits for it, and ends the command.
+func RunJob(ctx context.Context, a *core.App, s Submission, verb, path string, body any, describe Describer) error {
+	var id int64
+	if err := a.Client.Call(ctx, verb, s.AddQuery(path), body, &id); err != nil {
+		return err
+	}
+	return FollowJob(ctx, a, s, id, describe)
+}
+
+// FollowJob is the part of RunJob that follows the submission.
+func FollowJob(ctx context.Context, a *core.App, s Submission, id int64, describe Describer) error {
+	switch {
+	case s.Submit && a.AsJSON:
+		return a.PrintJSON(struct {
+			Job int64 `json:"job"`
+		}{id})
+	case s.Submit:
+		fmt.Fprintf(a.Out, "JobID: %d\n", id)
+		return nil
+	case s.PrintID:
+		fmt.Fprintln(a.Out, id)
+	}
+	newFollower := NewOwnFollower
+	if s.Plain {
+		newFollower = NewPlainFollower
+	}
+	state, err := AwaitJob(ctx, a, id, newFollower(a, id))
+	e := jobend.Ending{Job: state.Job, DryRun: s.DryRun}
+	if err = cmp.Or(err, state.DecodeError(id)); err == nil {
+		err = describe(&e)
+	}
+	if err != nil {
+		return a.EndWithError(ctx, e, err)
+	}
+	if list := e.Job.ListFindings(); list.LeavesOpen() && len(list.ListNames(finding.KindNode)) > 1 {
+		e.Nodes = countNodes(ctx, a)
+	}
+	return a.End(ctx, e)
+}
+
+// countNodes returns the size of the cluster, or 0. The job may have taken the caller's own access away.
+func countNodes(ctx context.Context, a *core.App) int {
+	ctx, cancel := slack.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var nodes []struct{}
+	if a.Client.Get(ctx, "/2/nodes", &nodes) != nil {
+		return 0
+	}
+	return len(nodes)
+}
+
+// AwaitJob waits until a job has finished. A command that changes something uses RunJob or
+// FollowJob, which also report what the job leaves open.
+func AwaitJob(ctx context.Context, a *core.App, id int64, f Follower) (State, error) {
+	fields := jobend.ListFields()
+	req := wire.WaitRequest{Fields: fields[0]}
+	state := State{jobend.Job{ID: id}}
+	shown := 0
+	for {
+		var reply *wire.WaitReply // nil: there are none yet
+		err := a.Client.PollJob(ctx, fmt.Sprintf("/2/jobs/%d/wait", id), req, &reply, f.own)
+		if cluster.CodeOf(err) == cluster.CodeBadFormat && len(fields) > 1 {
+			fields = fields[1:]
+			req.Fields, req.PreviousJobInfo = fields[0], nil
+			continue
+		}
+		if err != nil {
+			if f.screen != nil {
+				f.screen.ClearStatus()
+			}
+			return state, explainDetach(a, id, err)
+		}
+		if reply == nil {
+			continue
+		}
+		if err := state.DecodeFields(reply.JobInfo); err != nil {
+			return state, err
+		}
+		req.PreviousJobInfo = reply.JobInfo
+		for _, l := range reply.LogEntries {
+			req.PreviousLogSerial, state.Log = &l.Serial, append(state.Log, l.Text)
+			f.Line(l)
+		}
+		for ; shown < len(state.Progress); shown++ {
+			f.Progress(state.Progress[shown])
+		}
+		if f.Update != nil {
+			f.Update(&state)
+		}
+		if state.IsFinished() {
+			return state, nil
+		}
+	}
+}
+
+// explainDetach says that a job continues, and why this command cannot follow it.
+func explainDetach(a *core.App, id int64, err error) error {
+	if cluster.CodeOf(err) == cluster.CodeNotFound {
+		return fmt.Errorf("wait for job %d: %w", id, err)
+	}
+	a.PrintNote("Job %d continues without this command; see gnt-job info %d", id, id)
+	if errors.As(err, new(*apiclient.TunnelError)) {
+		a.Deniable = nil // there is a master
+		return cluster.Errorf(cluster.CodeUnavailable, "The master has accepted job %d, but this command cannot follow it to its end: %v", id, err).
+			WithHint("do not repeat the command; run gnt-job watch %d on the master", id)
+	}
+	if cluster.CodeOf(err) == cluster.CodeNotMaster { // its text says to run the command again, which is wrong here
+		return cluster.Errorf(cluster.CodeNotMaster, "This node is no longer a master candidate, so it cannot follow job %d to its end", id).
+			WithHint("run gnt-job watch %d on the master; gnt-cluster getmaster prints its name", id)
+	}
+	return fmt.Errorf("wait for job %d: %w", id, err)
+}

@@ -1,0 +1,66 @@
+package jobrun
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// Submission holds the flags of commands that submit a job.
+type Submission struct {
+	Submit  bool // submit the job and do not wait
+	PrintID bool
+	DryRun  bool // only check and print what would change
+	Plain   bool // the job's log is the command's result: see NewPlainFollower
+
+	NoRotate    bool // keep the shared SSH key although a node loses its role
+	IgnoreHooks bool
+}
+
+// AddFlags adds the flags to a command.
+func (s *Submission) AddFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&s.Submit, "submit", false, "print the job ID and return without waiting")
+	cmd.Flags().BoolVar(&s.PrintID, "print-jobid", false, "print the job ID before waiting for the job")
+	cmd.Flags().BoolVar(&s.DryRun, "dry-run", false, "run the checks and show what would be done, but change nothing")
+}
+
+// AddRotateFlag adds --no-rotate and --ignore-hooks to a command that can take a role away.
+func (s *Submission) AddRotateFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&s.NoRotate, "no-rotate", false, "do not replace the candidates' shared SSH key, although the node that loses its role knows it")
+	s.AddHooksFlag(cmd)
+}
+
+// AddHooksFlag adds --ignore-hooks to a command that can take access away.
+func (s *Submission) AddHooksFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&s.IgnoreHooks, "ignore-hooks", false, "skip hooks, so that none can veto or delay a revocation (only for root on the master; recorded in the audit log)")
+}
+
+// ChooseWording returns was, or would for a dry run.
+func (s Submission) ChooseWording(was, would string) string {
+	if s.DryRun {
+		return would
+	}
+	return was
+}
+
+// AddQuery adds the flags that are parameters of the request to its path.
+func (s Submission) AddQuery(path string) string {
+	if s.DryRun {
+		path = AppendQuery(path, "dry-run=1")
+	}
+	if s.NoRotate {
+		path = AppendQuery(path, "no-rotate=1")
+	}
+	if s.IgnoreHooks {
+		path = AppendQuery(path, "ignore-hooks=1")
+	}
+	return path
+}
+
+// AppendQuery adds a query parameter to a path that may already have some.
+func AppendQuery(path, param string) string {
+	if strings.Contains(path, "?") {
+		return path + "&" + param
+	}
+	return path + "?" + param
+}

@@ -1,0 +1,183 @@
+package jobs
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
+	"rolekey/tools/internal/output"
+)
+
+// NewWatchCommand returns the command watch.
+func NewWatchCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:     "watch ID...",
+		Short:   "Follow the progress of jobs until they finish",
+		Example: "  gnt-job watch 17\n  gnt-job watch 17 --json | jq -r .text",
+		Args:    core.AtLeastOne,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ids, err := parseJobIDs(args)
+			if err != nil {
+				return err
+			}
+			return forEachJob(a, ids, func(id int64) error {
+				if a.AsJSON {
+					return watchJob(cmd.Context(), a, id, followJSON(a, id))
+				}
+				s := output.NewScreen(a.Out)
+				if len(ids) > 1 {
+					s.PrintLine(fmt.Sprintf("Job %d:", id))
+				}
+				defer s.ClearStatus()
+				return watchJob(cmd.Context(), a, id, jobrun.NewFollower(s, id))
+			})
+		},
+	})
+}
+
+// watchJob follows a job to its end, and returns its result.
+func watchJob(ctx context.Context, a *core.App, id int64, f jobrun.Follower) error {
+	state, err := awaitKnown(ctx, a, id, f)
+	if err != nil {
+		return err
+	}
+	e := jobend.Ending{Job: state.Job, View: jobend.ShowAfterLog}
+	if err := state.DecodeError(id); err != nil {
+		return a.EndWithError(ctx, e, err)
+	}
+	return a.End(ctx, e)
+}
+
+// awaitKnown is await for a job that may not exist.
+func awaitKnown(ctx context.Context, a *core.App, id int64, f jobrun.Follower) (jobrun.State, error) {
+	state, err := jobrun.AwaitJob(ctx, a, id, f)
+	if errors.Is(err, &cluster.Error{Code: cluster.CodeNotFound}) {
+		return state, noJob(id)
+	}
+	return state, err
+}
+
+// forEachJob calls do for several jobs. It prints errors and continues. At the end it returns
+// the exit code of the first error other than "pending".
+func forEachJob(a *core.App, ids []int64, do func(id int64) error) error {
+	if len(ids) == 1 {
+		return do(ids[0])
+	}
+	code := core.ExitOK
+	for _, id := range ids {
+		err := do(id)
+		if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+			return err
+		}
+		if err == nil {
+			continue
+		}
+		core.PrintError(a.Err, err)
+		if code == core.ExitOK || code == core.ExitPending {
+			code = core.FindExitCode(err)
+		}
+	}
+	if code == core.ExitOK {
+		return nil
+	}
+	return &core.ExitError{Code: code, Text: ""}
+}
+
+// NewWaitCommand returns the command wait.
+func NewWaitCommand(a *core.App) *cobra.Command {
+	var timeout time.Duration
+	cmd := &cobra.Command{
+		Use:     "wait ID...",
+		Short:   "Wait for jobs to finish without printing progress",
+		Example: "  gnt-job wait 17\n  gnt-job wait --timeout 5m 17 18",
+		Args:    core.AtLeastOne,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ids, err := parseJobIDs(args)
+			if err != nil {
+				return err
+			}
+			ctx := cmd.Context()
+			if timeout < 0 {
+				return core.UsageErrorf("--timeout %s: want a time of 0 or more, such as 30s or 5m", timeout)
+			}
+			if timeout > 0 {
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, timeout)
+				defer cancel()
+			}
+			err = forEachJob(a, ids, func(id int64) error { return waitSilently(ctx, a, id) })
+			if errors.Is(err, context.DeadlineExceeded) {
+				return &core.ExitError{Code: core.ExitFailed, Text: fmt.Sprintf("Not all jobs have finished within %s", timeout)}
+			}
+			return err
+		},
+	}
+	cmd.Flags().Var(flagvalue.Duration{To: &timeout}, "timeout", "give up after this time, such as 30s or 5m (default: no limit)")
+	return cmd
+}
+
+// waitSilently waits until a job has finished. It does not report whether the job failed.
+func waitSilently(ctx context.Context, a *core.App, id int64) error {
+	silent := jobrun.Follower{Line: func(wire.LogEntry) {}, Progress: func(wire.Progress) {}}
+	state, err := awaitKnown(ctx, a, id, silent)
+	switch {
+	case err != nil:
+		return err
+	case state.Status != "success":
+		return &core.ExitError{Code: core.ExitFailed, Text: ""}
+	}
+	return a.End(ctx, jobend.Ending{Job: state.Job, View: jobend.ShowOpen})
+}
+
+// watchedLine is a line of gnt-job watch --json: a message, or a step of the progress.
+type watchedLine struct {
+	Job  int64     `json:"job"`
+	Time time.Time `json:"time"`
+	Text string    `json:"text"`
+}
+
+// watchedEnd is the last line about a job.
+type watchedEnd struct {
+	Job         int64              `json:"job"`
+	Status      string             `json:"status"`
+	Unreachable []wire.Unreachable `json:"unreachable"` // nodes that have not confirmed the change
+	Error       *string            `json:"error"`
+	Remaining   remaining.List     `json:"remaining"`
+	Findings    finding.List       `json:"findings"`
+}
+
+// followJSON returns a follower that prints each message of a job as an object in a line
+// of its own.
+func followJSON(a *core.App, id int64) jobrun.Follower {
+	return jobrun.Follower{
+		Line:     func(l wire.LogEntry) { printLine(a, watchedLine{id, l.Time.Time().UTC(), l.Text}) },
+		Progress: func(p wire.Progress) { printLine(a, watchedLine{id, p.Time.UTC(), p.Text}) },
+		Update: func(j *jobrun.State) {
+			if j.IsFinished() {
+				printLine(a, watchedEnd{id, j.Status, append([]wire.Unreachable{}, j.Unreachable...), j.Err, j.Remaining, j.ListFindings()})
+			}
+		},
+	}
+}
+
+// printLine prints a value as JSON in one line.
+func printLine(a *core.App, v any) {
+	line, err := json.Marshal(v)
+	if err != nil {
+		a.PrintWarning("print JSON: %v", err)
+		return
+	}
+	fmt.Fprintf(a.Out, "%s\n", line)
+}

@@ -1,0 +1,220 @@
+package nodes
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/task"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/output"
+)
+
+// maxAsked limits the nodes that are asked at the same time.
+const maxAsked = 16
+
+// nodeReport is the JSON of gnt-node info for one node.
+type nodeReport struct {
+	wire.Node
+	State json.RawMessage `json:"state"` // the node's own answer; null: it did not answer
+	Error string          `json:"error"` // why it did not answer
+
+	Details wire.NodeDetails `json:"details"` // what the cluster knows about it
+}
+
+// NewNodeInfoCommand returns the command info.
+func NewNodeInfoCommand(a *core.App) *cobra.Command {
+	var verbose bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:     "info [NODE...]",
+		Aliases: []string{"show"},
+		Short:   "Show the health and details of nodes",
+		Example: "  gnt-node info node2\n  gnt-node info --json | jq '.[].state.fresh'",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			nodes, err := a.FetchNodes(cmd.Context(), args)
+			if err != nil {
+				return err
+			}
+			reports := inspectNodes(cmd.Context(), a, nodes)
+			if a.AsJSON {
+				return a.PrintJSON(reports)
+			}
+			describe := nodeReport.listItems
+			if !verbose && output.IsTerminal(a.Out) {
+				describe = nodeReport.listOverview
+				defer a.PrintNote("Add --verbose for keys, leases and all other details.")
+			}
+			list := make([][]output.Item, len(reports))
+			for i, r := range reports {
+				list[i] = describe(r)
+			}
+			output.WriteList(a.Out, list)
+			return nil
+		},
+	})
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "show all details on a terminal, as in a pipe")
+	return cmd
+}
+
+// inspectNodes asks several nodes at the same time.
+func inspectNodes(ctx context.Context, a *core.App, nodes []wire.Node) []nodeReport {
+	reports := make([]nodeReport, len(nodes))
+	task.ForEach(nodes, maxAsked, func(i int, n wire.Node) {
+		r := &reports[i]
+		*r = nodeReport{Node: n, State: json.RawMessage("null")}
+		if err := a.Client.Get(ctx, core.BuildNodePath(n.UUID.String(), "/details"), &r.Details); err != nil {
+			r.Error = err.Error()
+		} else if n.Offline {
+			r.Error = "the node is set offline"
+		} else if err := a.Client.Get(ctx, core.BuildNodePath(n.UUID.String(), "/state"), &r.State); err != nil {
+			r.State, r.Error = json.RawMessage("null"), err.Error()
+		}
+	})
+	return reports
+}
+
+// nodeState is the part of a node's answer that the text output shows.
+type nodeState struct {
+	Software   string          `json:"software"`
+	Version    cluster.Version `json:"version"`
+	Hash       cluster.Digest  `json:"hash"`
+	Fresh      bool            `json:"fresh"`
+	PrivateKey bool            `json:"private_key"`
+	Authorized []struct{}      `json:"authorized"`
+	Problems   []string        `json:"block_problems"`
+	Foreign    []string        `json:"foreign"`
+	SSHAccount string          `json:"ssh_account"`
+
+	MasterAddress *rpc.AddressState `json:"master_address"`
+}
+
+// ListItems describes a node. The first items are Ganeti's, in its order and with its names.
+func (r nodeReport) listItems() []output.Item {
+	n, d := r.Node, r.Details
+	out := []output.Item{
+		{Key: "Node name", Value: string(n.Name)},
+		{Key: "primary ip", Value: n.PIP.String()},
+		{Key: "secondary ip", Value: n.SIP.String()},
+		{Key: "master candidate", Value: output.Switch(n.MasterCandidate)},
+		{Key: "drained", Value: output.Switch(n.Drained)},
+		{Key: "offline", Value: output.Switch(n.Offline)},
+		{Key: "master_capable", Value: output.Switch(n.MasterCapable)},
+		{Key: "vm_capable", Value: output.Switch(n.VMCapable)},
+		{Key: "node parameters", Value: []output.Item{{Key: "ssh_port", Value: n.Ports.SSH}}},
+		{Key: "UUID", Value: n.UUID.String()},
+		{Key: "incarnation", Value: n.Incarnation},
+		{Key: "addresses", Value: formatAddressList(n.Addresses)},
+		{Key: "role", Value: n.RoleName.String()},
+		{Key: "voter", Value: output.Switch(n.Voter)},
+		{Key: "locked", Value: output.Switch(n.Locked)},
+		{Key: "tags", Value: append([]string{}, n.Tags...)},
+		{Key: "isolation", Value: describeIsolation(d)},
+		{Key: "was in a scope", Value: output.Switch(d.WasScoped)},
+		{Key: "ssh host keys", Value: append([]string{}, d.HostKeys...)},
+		{Key: "pending ssh host keys", Value: pendingHostKeys(d.PendingHostKeys)},
+		{Key: "root ssh keys", Value: append([]string{}, d.SSHKeys...)},
+		{Key: "certificates", Value: listCertificateItems(d.Certificates)},
+		{Key: "map confirmed", Value: formatMapVersion(n)},
+		{Key: "newest map", Value: fmt.Sprintf("%d.%d", d.HeadEpoch, d.HeadVersion)},
+		{Key: "last contact", Value: output.FormatTimeOr(d.LastContact, "none")},
+		{Key: "rpc trust expires", Value: output.FormatTimeOr(d.RPCUntil, explainUnknown(d.EndUnknown))},
+		{Key: "ssh trust expires", Value: output.FormatTimeOr(d.SSHUntil, explainUnknown(d.EndUnknown))},
+		{Key: "pending", Value: append([]string{}, d.Pending...)},
+	}
+	return append(out, output.Item{Key: "answer", Value: r.describeAnswer()})
+}
+
+func explainUnknown(why string) string {
+	if why == "" {
+		return "not known"
+	}
+	return "not known, because " + why
+}
+
+func formatMapVersion(n wire.Node) string {
+	if n.MapVersion == 0 {
+		return "not known"
+	}
+	return fmt.Sprintf("%d.%d", n.MapEpoch, n.MapVersion)
+}
+
+func formatAddressList(addrs []netip.Addr) []string {
+	out := make([]string, len(addrs))
+	for i, a := range addrs {
+		out[i] = a.String()
+	}
+	return out
+}
+
+func listCertificateItems(certs []wire.NodeCertificate) []output.Item {
+	out := []output.Item{}
+	for _, c := range certs {
+		pins := []string{}
+		for _, p := range c.Pins {
+			pins = append(pins, p.String())
+		}
+		out = append(out, output.Item{Key: c.Kind, Value: []output.Item{
+			{Key: "digest", Value: c.Digest.String()},
+			{Key: "key pins", Value: pins},
+			{Key: "name", Value: string(c.Name)},
+			{Key: "expires", Value: output.FormatTime(c.NotAfter)},
+			{Key: "renewed at", Value: output.FormatTime(c.RenewAt)},
+		}})
+	}
+	return out
+}
+
+// DescribeAnswer returns the node's own answer, or why there is none.
+func (r nodeReport) describeAnswer() any {
+	var s nodeState
+	if r.Error == "" && json.Unmarshal(r.State, &s) != nil {
+		r.Error = "its answer is not understood"
+	}
+	if r.Error != "" {
+		return r.Error
+	}
+	return []output.Item{
+		{Key: "software", Value: s.Software},
+		{Key: "map", Value: fmt.Sprintf("%s %s", s.Version, s.Hash.Short())},
+		{Key: "fresh", Value: output.Switch(s.Fresh)},
+		{Key: "root key on the node", Value: output.Switch(s.PrivateKey)},
+		{Key: "ssh account", Value: cmp.Or(s.SSHAccount, "not known")},
+		{Key: "authorized keys", Value: len(s.Authorized)},
+		{Key: "problems", Value: append([]string{}, s.Problems...)},
+		{Key: "foreign keys of former candidates", Value: append([]string{}, s.Foreign...)},
+		{Key: "cluster address", Value: clusterAddress(s.MasterAddress)},
+	}
+}
+
+// clusterAddress describes what a node does with the cluster address.
+func clusterAddress(a *rpc.AddressState) string {
+	switch {
+	case a == nil:
+		return "none"
+	case a.Problem != "":
+		return a.Problem
+	case a.Held:
+		return fmt.Sprintf("holds %s on %s", a.Address, a.Netdev)
+	}
+	return "not held"
+}
+
+// describeIsolation says whether a node can be in a scope.
+func describeIsolation(d wire.NodeDetails) string {
+	switch d.Isolation {
+	case "":
+		return "none"
+	case "confirmed":
+		return "confirmed (the node has yet to report that it has no candidate's state)"
+	case "ending":
+		return "ending (the node has yet to confirm that the sessions of scoped people have ended)"
+	}
+	return d.Isolation
+}

@@ -1,0 +1,191 @@
+package nodes
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/masterd/query"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/listing"
+	"rolekey/tools/internal/output"
+)
+
+// nodeObject is the JSON of gnt-node list without -o. Later releases may add members.
+var nodeObject = []string{
+	"uuid", "name", "role", "address", "master_candidate", "drained", "offline", "master_capable", "vm_capable", "voter", "map_version", "health",
+}
+
+// NewListNodesCommand returns the command list.
+func NewListNodesCommand(a *core.App) *cobra.Command {
+	l := &listing.Options[wire.Node]{
+		Table: query.Nodes, Object: nodeObject, Defaults: []string{"name", "role", "address", "voter", "map_version"},
+	}
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "list [NODE...]",
+		Short: "List nodes",
+		Example: "  gnt-node list\n  gnt-node list -o +health\n  gnt-node list --no-headers -o name,role\n" +
+			"  gnt-node list -F 'role == \"C\" and not fresh' -o +fresh,reachable\n" +
+			"  gnt-node list --json | jq -r '.[] | select(.voter) | .name'",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if l.Filter == "" && len(args) == 1 && listing.IsFilter(args[0]) {
+				l.Filter, args = args[0], nil
+			}
+			filter, err := l.ParseFilter()
+			if err != nil {
+				return err
+			}
+			nodes, err := fetchMatchingNodes(cmd.Context(), a, args)
+			if err != nil {
+				return err
+			}
+			nodes = query.Nodes.Select(nodes, filter)
+			if output.IsTerminal(a.Out) {
+				l.Readable = map[string]func(wire.Node) string{"map_version": formatMapVersion}
+			}
+			defer noteUnhealthy(a, nodes)
+			return l.PrintRows(a, nodes)
+		},
+	})
+	l.AddFlags(cmd)
+	cmd.Flags().Var(&l.Units, "units", "print sizes in MiB, GiB or TiB (m, g, t), or each with the unit that fits (h)")
+	return cmd
+}
+
+// mostUnhealthy limits the names in the note below the list.
+const mostUnhealthy = 10
+
+// noteUnhealthy names the nodes that are not healthy.
+func noteUnhealthy(a *core.App, nodes []wire.Node) {
+	var names []string
+	for _, n := range nodes {
+		if n.Health != "" && n.Health != "ok" {
+			names = append(names, fmt.Sprintf("%s (%s)", n.Name, n.Health))
+		}
+	}
+	if more := len(names) - mostUnhealthy; more > 0 {
+		names = append(names[:mostUnhealthy], fmt.Sprintf("and %d more", more))
+	}
+	switch {
+	case a.AsJSON: // it has the member health
+	case len(nodes) > 1 && !slices.ContainsFunc(nodes, func(n wire.Node) bool { return n.MapVersion > 0 }):
+		a.PrintNote("The health of these nodes is not known here. On the master: gnt-node list -o +health")
+	case len(names) > 0:
+		a.PrintNote("Not healthy: %s. On the master, gnt-cluster verify says what to do.", strings.Join(names, ", "))
+	}
+	noteLocked(a, nodes)
+}
+
+func isPattern(arg string) bool { return strings.ContainsAny(arg, "*?") }
+
+// fetchMatchingNodes returns the named nodes in the given order, or all nodes. If the names
+// contain patterns, it returns the matching nodes sorted by name. An unknown name is an
+// error; a pattern without a match is not.
+func fetchMatchingNodes(ctx context.Context, a *core.App, refs []string) ([]wire.Node, error) {
+	var names []string
+	var any []*query.Filter
+	for _, ref := range refs {
+		if !isPattern(ref) {
+			names = append(names, ref)
+			continue
+		}
+		f, err := query.Glob("name", strings.ToLower(ref))
+		if err != nil {
+			return nil, core.UsageErrorf("%.40q: %v", ref, err)
+		}
+		any = append(any, f)
+	}
+	if any == nil {
+		return a.FetchNodes(ctx, names)
+	}
+	if names != nil {
+		named, err := a.FetchNodes(ctx, names)
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range named {
+			any = append(any, query.Equal("uuid", n.UUID.String()))
+		}
+	}
+	all, err := a.FetchNodes(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	return query.Nodes.Select(all, query.Any(any...)), nil
+}
+
+// noteLocked names the nodes of a list that wait to be unlocked.
+func noteLocked(a *core.App, nodes []wire.Node) {
+	for _, n := range nodes {
+		if n.Locked {
+			a.PrintWarning("%s is locked, so it is no master candidate until somebody runs, on a workstation: gnt-cluster unlock %s --identity FILE", n.Name, n.Name)
+		}
+	}
+}
+
+// listOverview describes a node for a terminal: its health first, and no keys or digests.
+func (r nodeReport) listOverview() []output.Item {
+	n, d := r.Node, r.Details
+	var s nodeState
+	problems := slices.Clone(d.Pending)
+	if r.Error != "" || json.Unmarshal(r.State, &s) != nil {
+		problems = append(problems, cmp.Or(r.Error, "its answer is not understood"))
+	}
+	problems = append(problems, s.Problems...)
+	for _, key := range s.Foreign {
+		problems = append(problems, "key of a former candidate: "+key)
+	}
+	if s.MasterAddress != nil && s.MasterAddress.Problem != "" {
+		problems = append(problems, s.MasterAddress.Problem)
+	}
+	out := []output.Item{{Key: "Node name", Value: string(n.Name)}, {Key: "health", Value: cmp.Or(string(n.Health), "not known")}}
+	if len(problems) > 0 {
+		out = append(out, output.Item{Key: "needs attention", Value: problems})
+	}
+	if d.PendingHostKeys != nil {
+		out = append(out, output.Item{Key: "pending ssh host keys", Value: pendingHostKeys(d.PendingHostKeys)})
+	}
+	if s.SSHAccount != "" {
+		out = append(out, output.Item{Key: "ssh account", Value: s.SSHAccount})
+	}
+	return append(out, []output.Item{
+		{Key: "role", Value: r.describeRole()},
+		{Key: "addresses", Value: strings.Join(formatAddressList(n.Addresses), ", ")},
+		{Key: "tags", Value: cmp.Or(strings.Join(n.Tags, ", "), "none")},
+		{Key: "isolation", Value: describeIsolation(d)},
+		{Key: "last contact", Value: output.FormatTimeOr(d.LastContact, "none")},
+		{Key: "map confirmed", Value: fmt.Sprintf("%s (newest: %d.%d)", formatMapVersion(n), d.HeadEpoch, d.HeadVersion)},
+		{Key: "software", Value: cmp.Or(s.Software, "not known")},
+		{Key: "certificates", Value: r.listRenewals()},
+	}...)
+}
+
+func (r nodeReport) describeRole() string {
+	text := r.RoleName.String()
+	if r.Voter {
+		text += ", voter"
+	}
+	if r.Locked {
+		text += ", locked"
+	}
+	if !r.MasterCapable {
+		text += ", not master capable"
+	}
+	if r.Details.WasScoped {
+		text += ", is or was in a scope"
+	}
+	return text
+}
+
+func (r nodeReport) listRenewals() (items []output.Item) {
+	for _, c := range r.Details.Certificates {
+		items = append(items, output.Item{Key: c.Kind, Value: "renewal due " + output.FormatTime(c.RenewAt)})
+	}
+	return items
+}

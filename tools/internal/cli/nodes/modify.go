@@ -1,0 +1,105 @@
+package nodes
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/flagvalue"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
+)
+
+// NewModifyCommand returns the command modify.
+func NewModifyCommand(a *core.App) *cobra.Command {
+	var m wire.NodeModify
+	var at addressOptions
+	var s jobrun.Submission
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "modify NODE",
+		Short: "Change a node's role, capabilities or addresses",
+		Example: `  gnt-node modify --master-candidate=yes node2
+  gnt-node modify --offline=yes --auto-promote node2
+  gnt-node modify --address 192.0.2.12 --address 198.51.100.2 node2`,
+		Args: core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := at.fillRequest(&m); err != nil {
+				return err
+			}
+			if m.MasterCandidate == nil && m.Drained == nil && m.Offline == nil && m.MasterCapable == nil && m.VMCapable == nil && !m.Moves() {
+				return core.UsageErrorf("Please give at least one of the parameters.")
+			}
+			if err := confirmUnmarking(cmd.Context(), a, s, args[0], &m); err != nil {
+				return err
+			}
+			return modifyNode(cmd.Context(), a, s, args[0], m)
+		},
+	})
+	f := cmd.Flags()
+	f.VarP(flagvalue.Switch{To: &m.MasterCandidate}, "master-candidate", "C", "make the node a master candidate, or a regular node")
+	f.VarP(flagvalue.Switch{To: &m.Drained}, "drained", "D", "set or unset the drained flag")
+	f.VarP(flagvalue.Switch{To: &m.Offline}, "offline", "O", "set or unset the offline flag")
+	f.Var(flagvalue.Switch{To: &m.MasterCapable}, "master-capable", "whether the node may become a master candidate")
+	f.Var(flagvalue.Switch{To: &m.VMCapable}, "vm-capable", "whether the node may host virtual machines (a flag for Ganeti's tools)")
+	f.BoolVar(&m.AutoPromote, "auto-promote", false, "promote other nodes to keep the candidate pool full")
+	at.addFlags(f, "replace the node's addresses; the first is the primary one (repeatable)")
+	f.BoolVarP(&m.Force, "force", "f", false, "accept new addresses although the node does not answer there; do not ask before a node that was in a scope becomes master capable")
+	s.AddFlags(cmd)
+	s.AddRotateFlag(cmd)
+	return cmd
+}
+
+func modifyNode(ctx context.Context, a *core.App, s jobrun.Submission, node string, m wire.NodeModify) error {
+	err := jobrun.ChangeNode(ctx, a, s, http.MethodPost, core.BuildNodePath(node, "/modify"), m, func(e *jobend.Ending) error {
+		out, err := decodeNodeChange(e.Job, node)
+		e.JSON = roleChanged{ModifyReport: out, Remaining: e.Job.Remaining, Incomplete: e.Job.ListIncomplete()}
+		shortenSummary(a, e, node)
+		switch {
+		case a.AsJSON || err != nil:
+			return err
+		case len(out.Changes) == 0:
+			a.PrintNote("%s", describeUnchanged(e.Job, node, m))
+			return nil
+		case wantsSentence(a) && !s.DryRun && describeRoleChange(ctx, a, e, node, out.Changes):
+			return nil
+		}
+		a.PrintData("%s node %s", s.ChooseWording("Modified", "Would modify"), node)
+		for _, c := range out.Changes {
+			a.PrintData(" - %-5s -> %s", c[0], c[1])
+		}
+		return nil
+	})
+	if refusal, ok := errors.AsType[*core.PrereqError](err); ok && refusal.Hint == "" && demotesMaster(ctx, a, node, m) {
+		refusal.Hint = "move the master role to another candidate first: gnt-cluster master-failover --to NODE"
+	}
+	return a.SuggestNodes(ctx, err, node)
+}
+
+func demotesMaster(ctx context.Context, a *core.App, node string, m wire.NodeModify) bool {
+	var n wire.Node
+	demotes := m.MasterCandidate != nil && !*m.MasterCandidate || m.Offline != nil && *m.Offline || m.Drained != nil && *m.Drained
+	return demotes && a.Client.Get(ctx, core.BuildNodePath(node, ""), &n) == nil && n.RoleName == cluster.RoleMaster
+}
+
+// confirmUnmarking asks before a node that is or was in a scope becomes master capable, and notes
+// the consent in the request. If the node cannot be read, the job says why, or refuses.
+func confirmUnmarking(ctx context.Context, a *core.App, s jobrun.Submission, node string, m *wire.NodeModify) error {
+	if m.MasterCapable == nil || !*m.MasterCapable || m.Force || a.Client.IsRemote() {
+		return nil
+	}
+	var d wire.NodeDetails
+	if err := a.Client.Get(ctx, core.BuildNodePath(node, "/details"), &d); err == nil && d.WasScoped {
+		m.Force = true
+	}
+	if !m.Force || s.DryRun {
+		return nil
+	}
+	a.PrintWarning("WARNING: Node %s is or was in a scope. Scoped people were root there, and what they left behind is root on all nodes once it is a master candidate.", node)
+	a.PrintWarning("Unless you trust them with that, install the machine again first. They lose their access to it.")
+	return a.RequireConfirmation("Make " + node + " master capable? (--force does not ask.)")
+}

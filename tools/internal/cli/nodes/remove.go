@@ -1,0 +1,55 @@
+package nodes
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/internal/remaining"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
+)
+
+// NewRemoveCommand returns the command remove.
+func NewRemoveCommand(a *core.App) *cobra.Command {
+	var s jobrun.Submission
+	var force bool
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:     "remove NODE",
+		Short:   "Remove a node from the cluster",
+		Example: "  gnt-node remove node4 && ssh node4 noded leave --yes",
+		Args:    core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path := core.BuildNodePath(args[0], "")
+			if force {
+				path = jobrun.AppendQuery(path, "force=1")
+			}
+			err := jobrun.ChangeNode(cmd.Context(), a, s, http.MethodDelete, path, nil, func(e *jobend.Ending) error {
+				job := e.Job
+				e.JSON = roleChanged{ModifyReport{job.ID, args[0], [][2]string{}, job.Unreachable}, job.Remaining, job.ListIncomplete(), jobrun.DecodeLastKeys(job)}
+				if !s.DryRun {
+					describeRemoval(cmd.Context(), a, e, args[0])
+				}
+				return nil
+			})
+			return a.SuggestNodes(cmd.Context(), err, args[0])
+		},
+	})
+	cmd.Flags().BoolVar(&force, "yes-do-it", false, "proceed even if no administrator can log in to the master afterwards")
+	s.AddFlags(cmd)
+	s.AddRotateFlag(cmd)
+	return cmd
+}
+
+// describeRemoval sets the result of a removal. Scripts get it only together with the proof.
+func describeRemoval(ctx context.Context, a *core.App, e *jobend.Ending, node string) {
+	e.Result, e.Quiet = "Node "+node+" is removed.", len(e.Job.Findings.SelectCode(remaining.CodeSummary)) == 0
+	e.Details = []string{"If its machine still runs, run there:  noded leave --yes"}
+	shortenSummary(a, e, node)
+	if wantsSentence(a) && len(e.Job.Findings.SelectCode(remaining.CodeReceipt)) > 0 { // it was a candidate
+		describeLoss(e, "Removed "+node)
+		noteSingleVoter(e, fetchMap(ctx, a))
+	}
+}

@@ -1,0 +1,297 @@
+package people
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding/legacy"
+	"rolekey/internal/input/teamfile"
+	"rolekey/internal/input/usertext"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/jobend"
+	"rolekey/tools/internal/output"
+)
+
+// maxTeamPlans is how often a file is planned while other jobs change the list first.
+const maxTeamPlans = 3
+
+// teamFlags are the flags of admin apply.
+type teamFlags struct {
+	accessFlags
+	readmit []string
+	assumed []string
+	version string
+
+	revokeOnly bool
+}
+
+func newAdminApplyCommand(a *core.App) *cobra.Command {
+	var f teamFlags
+	cmd := a.AddJSONFlag(&cobra.Command{
+		Use:   "apply FILE",
+		Short: "Add, change and remove administrators to match a team file",
+		Example: `  gnt-cluster admin apply team.toml --dry-run
+  gnt-cluster admin apply team.toml --json | jq .changed
+  gnt-cluster admin apply team.toml --readmit bob
+  gnt-cluster admin apply team.toml --revoke-only`,
+		Args: core.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return applyTeamFile(cmd.Context(), a, &f, args[0]) },
+	})
+	f.s.AddFlags(cmd)
+	f.addForceFlag(cmd)
+	f.addClosingFlags(cmd)
+	cmd.Flags().StringArrayVar(&f.readmit, "readmit", nil, "let PERSON get back a removed key or expired access (repeatable)")
+	cmd.Flags().StringArrayVar(&f.assumed, "assume-node", nil, "with --dry-run: assume that the node with this full name has already joined (repeatable)")
+	cmd.Flags().BoolVar(&f.revokeOnly, "revoke-only", false, "apply only the changes that take access away")
+	cmd.Flags().StringVar(&f.version, "if-version", "", "fail unless the list of administrators is still at `VERSION`, which a dry run prints")
+	return cmd
+}
+
+// applyTeamFile checks the options, reads the file and applies it.
+func applyTeamFile(ctx context.Context, a *core.App, f *teamFlags, path string) error {
+	if len(f.assumed) > 0 && (!f.s.DryRun || f.s.Submit || f.s.PrintID) {
+		return core.UsageErrorf("--assume-node works only with --dry-run, and without --submit and --print-jobid")
+	}
+	if f.revokeOnly && len(f.readmit)+len(f.assumed) > 0 {
+		return core.UsageErrorf("--revoke-only gives no access, so it does not work with --readmit or --assume-node")
+	}
+	a.Deniable = []string{core.AnyPerson}
+	file, err := readTeamFile(a, path)
+	if partial, ok := errors.AsType[*teamfile.PartialError](err); ok {
+		file = partial.File
+	}
+	if err == nil {
+		err = a.RequireLevel(ctx, "admin apply needs", state.LevelScopes)
+	}
+	if err != nil {
+		return explainRefusedTeam(ctx, a, file, err)
+	}
+	for _, warning := range file.Warnings {
+		a.PrintWarning("Warning: %s", warning)
+	}
+	if err := confirmTeamPlaces(ctx, a, &f.accessFlags, file.People); err != nil {
+		return err
+	}
+	endsConnection := warnOfOwnKey(ctx, a, f.s, matchUnlistedKeys(file))
+	return applyTeam(ctx, a, f, file, endsConnection)
+}
+
+func readTeamFile(a *core.App, path string) (*teamfile.File, error) {
+	text, err := usertext.ReadBytes(path, a.OpenInput(), teamfile.MaxFile)
+	if err != nil {
+		return nil, fmt.Errorf("read the list of administrators: %w", err)
+	}
+	defer clear(text) // it may be a private key
+	return teamfile.Parse(usertext.NameFile(path), text)
+}
+
+// applyTeam has the master plan a file and carry that out. If an earlier job changes the list in
+// between, it begins again.
+func applyTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File, endsConnection bool) error {
+	submit := submitTeam
+	if f.revokeOnly {
+		submit = submitLosses
+	}
+	for plans := 1; ; plans++ {
+		out, err := submit(ctx, a, f, file)
+		isApplied := false
+		switch {
+		case err != nil:
+		case out.Job == 0:
+			return reportUnchangedTeam(ctx, a, out, f.s)
+		case f.s.Submit:
+			return reportSubmittedTeam(ctx, a, out, f.s)
+		default:
+			err = jobrun.FollowJob(ctx, a, f.s, out.Job, func(e *jobend.Ending) error {
+				isApplied = true
+				return describeTeamJob(a, e, out, f.s)
+			})
+		}
+		if isApplied {
+			return err
+		}
+		isCutOff := endsConnection && cluster.CodeOf(err) == cluster.CodeUnavailable // perhaps before the answer
+		if isCutOff {
+			a.Deniable = nil
+		}
+		if mayStillRun := isCutOff || out.Job != 0 && core.MayLackMaster(err); mayStillRun {
+			return reportTeamError(a, TeamRefused{}, err)
+		}
+		if !legacy.IsTeamOutdated(err.Error()) || f.version != "" || plans == maxTeamPlans {
+			return explainRefusedTeam(ctx, a, file, err)
+		}
+		a.PrintNote("Another job has changed the list first. The file is compared with it again.")
+	}
+}
+
+// submitTeam sends a file. An error about a part of it gets the line.
+func submitTeam(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
+	out.TeamPlan, err = sendTeam(ctx, a, f, wire.TeamApply{Team: wire.Team{People: file.People, Version: f.version}, Readmit: f.readmit, AssumeNodes: f.assumed})
+	return out, addLines(file, err)
+}
+
+// addLines adds the path and the lines to the refusal of a file.
+func addLines(file *teamfile.File, err error) error {
+	if refusal, ok := errors.AsType[*cluster.Error](err); ok && refusal.Code == cluster.CodeConflict {
+		located := *refusal
+		located.Message = file.AddLines(refusal.Message)
+		return &located
+	}
+	return err
+}
+
+func sendTeam(ctx context.Context, a *core.App, f *teamFlags, body wire.TeamApply) (plan wire.TeamPlan, err error) {
+	err = a.Client.Call(ctx, http.MethodPut, f.s.AddQuery(f.addQuery(teamPath)), body, &plan)
+	return plan, err
+}
+
+// teamApplied is the JSON of admin apply.
+type teamApplied struct {
+	wire.TeamPlan
+	Results    [][2]string   `json:"results,omitempty"`    // of the closing options, and disks that do not follow
+	Incomplete []string      `json:"incomplete,omitempty"` // other nodes on which the change is not complete
+	Canceled   []json.Number `json:"canceled_jobs,omitempty"`
+	NotRevoked []keptAccess  `json:"not_revoked,omitempty"` // by --revoke-only
+	jobrun.LastKeys
+}
+
+// reportUnchangedTeam reports a plan without a job.
+func reportUnchangedTeam(ctx context.Context, a *core.App, out teamApplied, s jobrun.Submission) error {
+	plan := out.TeamPlan
+	for _, e := range plan.Remaining {
+		isLate := slices.ContainsFunc(plan.Unreachable, func(u wire.Unreachable) bool { return u.Node == string(e.Node) })
+		if (remaining.List{e}).IsPending() && !isLate {
+			out.Incomplete = append(out.Incomplete, cmp.Or(string(e.Node), legacy.WholeCluster))
+		}
+	}
+	out.Incomplete = slices.Compact(slices.Sorted(slices.Values(out.Incomplete)))
+	e := jobend.Ending{Job: jobend.Job{Findings: plan.Findings}, DryRun: s.DryRun}
+	if plan.Findings == nil { // a master of an earlier release
+		e.Job.Findings = plan.Remaining.ListFindings()
+	}
+	out.Findings = nil // the ending writes this member
+	if s.DryRun {      // it leaves nothing open
+		for i := range e.Job.Findings {
+			e.Job.Findings[i].Advisory = true
+		}
+	} else {
+		e.Job.Unreachable = plan.Unreachable
+	}
+	describeTeam(a, &e, out, s)
+	return a.End(ctx, e)
+}
+
+// reportSubmittedTeam reports a plan whose job the command does not wait for.
+func reportSubmittedTeam(ctx context.Context, a *core.App, out teamApplied, s jobrun.Submission) error {
+	if !a.AsJSON {
+		a.PrintData("JobID: %d", out.Job)
+	}
+	return a.End(ctx, jobend.Ending{
+		JSON: out, Findings: convertKeptAccess(out.NotRevoked, s), Printed: jobend.ConvertWarnings(out.Warnings...),
+		Verdict: "The job does not take all access that the file takes away.",
+	})
+}
+
+// describeTeamJob describes a plan whose job has succeeded.
+func describeTeamJob(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) error {
+	job := e.Job
+	done, err := decodeAccessChange(job, "")
+	if err != nil {
+		return err
+	}
+	out.Incomplete, out.Canceled, out.LastKeys = done.Incomplete, done.Canceled, done.LastKeys
+	out.Unreachable, out.Remaining = append(out.Unreachable, job.Unreachable...), append(out.Remaining, job.Remaining...)
+	out.Results = slices.DeleteFunc(done.Changes, func(c [2]string) bool { return c[0] == opcode.ResultPeopleChanged })
+	describeTeam(a, e, out, s)
+	var removed []string
+	for _, c := range out.People {
+		if c.Action == wire.TeamRemove {
+			removed = append(removed, c.Name)
+		}
+	}
+	if job.Remaining != nil && len(out.Unreachable) == 0 {
+		summarizeAccess(e, removed, s)
+	}
+	return nil
+}
+
+// describeTeam adds the plan to the ending, and prints it unless the JSON has it.
+func describeTeam(a *core.App, e *jobend.Ending, out teamApplied, s jobrun.Submission) {
+	e.JSON, e.Findings = out, append(convertKeptAccess(out.NotRevoked, s), jobend.ConvertWarnings(out.Warnings...)...)
+	if len(out.NotRevoked) > 0 {
+		e.Verdict = "Not all access that the file takes away was taken."
+	}
+	if a.AsJSON {
+		return
+	}
+	for _, c := range out.People {
+		printTeamChange(a, c, s)
+	}
+	for _, c := range out.Results {
+		a.PrintData("%s: %s", cmp.Or(accessWords[c[0]], c[0]), c[1])
+	}
+	for _, text := range out.Notes {
+		a.PrintData("%s", text)
+	}
+	if out.Rekeys {
+		a.PrintData("A recipient key is taken from its owner, so the master candidates %s their data with new keys.", s.ChooseWording("encrypt", "would encrypt"))
+	}
+	switch {
+	case !out.Changed:
+		a.PrintData("Nothing had to be changed.")
+	case s.DryRun:
+		a.PrintData("To apply this plan only while the list is unchanged: --if-version %s", out.Version)
+	}
+}
+
+// teamVerbs has the words for an action: done, and in a dry run.
+var teamVerbs = map[string][2]string{
+	wire.TeamAdd: {"Added", "Would add"}, wire.TeamModify: {"Modified", "Would modify"},
+	wire.TeamRename: {"Renamed", "Would rename"}, wire.TeamRemove: {"Removed", "Would remove"},
+}
+
+func printTeamChange(a *core.App, c wire.TeamChange, s jobrun.Submission) {
+	verb, name := teamVerbs[c.Action], c.Name
+	if c.RenamedFrom != "" {
+		name = c.RenamedFrom + " to " + c.Name
+	}
+	a.PrintData("%s administrator %s: %s", s.ChooseWording(verb[0], verb[1]), name, describeNodeCounts(a, c))
+	for _, change := range c.Changes {
+		a.PrintData(" - %s: %s", cmp.Or(accessWords[change[0]], change[0]), core.LocalizeTime(change[1]))
+	}
+}
+
+func describeNodeCounts(a *core.App, c wire.TeamChange) string {
+	n := c.Nodes
+	if c.Action == wire.TeamAdd && output.IsTerminal(a.Out) { // a new person gains all
+		n.Gained = 0
+	}
+	return output.AdaptProse(a.Out, formatNodeCounts(n))
+}
+
+func formatNodeCounts(n wire.NodeCounts) string {
+	if n.After == 0 && n.Lost > 0 { // a node that is down may still accept the person
+		return fmt.Sprintf("loses root on %d node(s)", n.Lost)
+	}
+	text := fmt.Sprintf("root on %d node(s)", n.After)
+	if n.Gained > 0 {
+		text += fmt.Sprintf(", %d gained", n.Gained)
+	}
+	if n.Lost > 0 {
+		text += fmt.Sprintf(", %d lost", n.Lost)
+	}
+	return text
+}

@@ -1,0 +1,317 @@
+package people
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/input/teamfile"
+	"rolekey/internal/remaining"
+	"rolekey/internal/safetext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/rpc"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/jobend"
+	"rolekey/tools/internal/output"
+)
+
+// foundReport is the JSON of gnt-cluster admin found.
+type foundReport struct {
+	wire.FoundKeys
+	Commands []string `json:"commands"` // for a shell: they add the keys to the list of administrators
+}
+
+func newAdminFoundCommand(a *core.App) *cobra.Command {
+	return a.AddJSONFlag(&cobra.Command{
+		Use:     "found",
+		Short:   "List root's authorized keys that Rolekey does not manage",
+		Example: "  gnt-cluster admin found\n  gnt-cluster admin found --json | jq '.keys[] | select(.administrator == \"\")'",
+		Args:    core.ExactArgs(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			r, err := findKeys(cmd.Context(), a)
+			if err != nil {
+				return err
+			}
+			if !a.AsJSON {
+				printSources(a, r.Sources)
+				printFound(a, r)
+			}
+			return a.End(cmd.Context(), jobend.Ending{JSON: r, Findings: listUnaskedNodes(r.FoundKeys), Verdict: "The list may be incomplete."})
+		},
+	})
+}
+
+func findKeys(ctx context.Context, a *core.App) (r foundReport, err error) {
+	if err := a.Client.Get(ctx, "/2/root-keys", &r.FoundKeys); err != nil {
+		return r, err
+	}
+	r.Commands = addCommands(r.FoundKeys)
+	return r, nil
+}
+
+// printSources names each source of further keys once, with its nodes.
+func printSources(a *core.App, sources []wire.KeysProblem) {
+	nodes := map[string][]string{}
+	for _, s := range sources {
+		nodes[s.Problem] = append(nodes[s.Problem], string(s.Node))
+	}
+	for _, text := range slices.Sorted(maps.Keys(nodes)) {
+		a.PrintData("On %s, %s. Rolekey cannot list or revoke these.\n", strings.Join(nodes[text], ", "), safetext.Line(text))
+	}
+}
+
+func printFound(a *core.App, r foundReport) {
+	if len(r.Keys) == 0 {
+		a.PrintNote("No such key was found.")
+		return
+	}
+	var list [][]output.Item
+	for _, k := range r.Keys {
+		kind, _, _ := strings.Cut(k.Key, " ")
+		whose, disable := describeRevoked(k, r.FoundKeys)
+		items := []output.Item{
+			{Key: "Key", Value: k.Fingerprint + " (" + kind + ")"},
+			{Key: "Comment", Value: core.OrNone(commentOf(k))},
+			{Key: "Whose", Value: cmp.Or(whose, describeOwner(k))},
+			{Key: "Lines", Value: linesOf(k)},
+		}
+		if disable != "" && isEmergencyKey(k) {
+			disable = "by its comment it is an emergency key, so first replace it; then: " + disable
+		}
+		if disable != "" {
+			items = append(items, output.Item{Key: "Disable", Value: disable})
+		}
+		list = append(list, items)
+	}
+	output.WriteList(a.Out, list)
+	if r.Removed == nil {
+		a.PrintWarning("WARNING: The master runs a release that does not say which of these keys were revoked, so no command adds them.")
+	}
+	if len(r.Commands) == 0 {
+		return
+	}
+	a.PrintData("\nTo add them to the list of administrators, if you know whose they are. The limits of their lines are not taken over:")
+	for _, c := range r.Commands {
+		a.PrintData("%s", c)
+	}
+}
+
+// describeOwner says who in the cluster has a key, and why a key cannot be an administrator's.
+func describeOwner(k wire.FoundKey) string {
+	switch why := explainUnsuitable(k); {
+	case k.Administrator != "" && slices.ContainsFunc(k.Lines, hidesShell):
+		return k.Administrator + ", an administrator, who gets no shell where sshd reads a line with a command before Rolekey's"
+	case k.Administrator != "" && refusesAll(k):
+		return k.Administrator + ", an administrator; the lines give no access"
+	case k.Administrator != "":
+		return k.Administrator + ", an administrator; these lines would still work after a removal"
+	case k.Node != "":
+		return "master candidate " + k.Node
+	case len(k.Machines) > 0:
+		return "a machine's: root on " + joinMachines(k.Machines) + " has the private key, and no change of role revokes it"
+	case why != "":
+		return "nobody's in the list of administrators, and cannot be: " + why
+	case isWrittenByRolekey(k):
+		return "nobody's in the list of administrators; Rolekey wrote the line for another cluster, or somebody copied it"
+	case isEmergencyKey(k):
+		return "nobody's; by its comment it is an emergency key, which must stay out of the list of administrators"
+	case refusesAll(k):
+		return "nobody's in the list of administrators; the lines give no access"
+	}
+	return "nobody's in the list of administrators"
+}
+
+// joinMachines names the first machines, and counts the others.
+func joinMachines(machines []cluster.Name) string {
+	const most = 3
+	var names []string
+	for _, name := range machines[:min(len(machines), most)] {
+		names = append(names, string(name))
+	}
+	if len(machines) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names, ", "), len(machines)-most)
+	}
+	return strings.Join(names, ", ")
+}
+
+// isWrittenByRolekey reports whether a line with the key has the comment of Rolekey's lines.
+func isWrittenByRolekey(k wire.FoundKey) bool {
+	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return strings.HasPrefix(l.Comment, "rolekey:") })
+}
+
+// isEmergencyKey reports whether a comment calls the key an emergency key, as the documentation advises.
+func isEmergencyKey(k wire.FoundKey) bool {
+	return slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return teamfile.IsEmergencyComment(l.Comment) })
+}
+
+// refusesAll reports whether all lines with a key only refuse the login.
+func refusesAll(k wire.FoundKey) bool {
+	return !slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return !l.Refuses })
+}
+
+// hidesShell reports whether sshd runs the command of this line instead of a person's shell.
+func hidesShell(l wire.FoundLine) bool {
+	return rpc.RootKey{Options: l.Options, First: l.First}.HidesShell()
+}
+
+func explainUnsuitable(k wire.FoundKey) string {
+	has := func(option string) func(wire.FoundLine) bool {
+		return func(l wire.FoundLine) bool { return slices.Contains(l.Options, option) }
+	}
+	switch {
+	case slices.ContainsFunc(k.Lines, has("cert-authority")):
+		return "it signs the certificates of others"
+	case !refusesAll(k) && !slices.ContainsFunc(k.Lines, func(l wire.FoundLine) bool { return !has("command")(l) }):
+		return "it may only run one command, and an administrator's key opens a shell"
+	}
+	return k.Unfit
+}
+
+// linesOf names each file and line once, with all nodes where the key stands there.
+func linesOf(k wire.FoundKey) []string {
+	var places []string
+	nodes := map[string][]string{}
+	for _, l := range k.Lines {
+		at := fmt.Sprintf("%s:%d", safetext.Line(l.File), l.Line)
+		if len(l.Options) > 0 {
+			at += " (" + strings.Join(l.Options, ", ") + ")"
+		}
+		if l.Refuses {
+			at += ", refuses the login,"
+		}
+		if hidesShell(l) {
+			at = strings.TrimSuffix(at, ",") + ", read before Rolekey's lines,"
+		}
+		if nodes[at] == nil {
+			places = append(places, at)
+		}
+		nodes[at] = append(nodes[at], string(l.Node))
+	}
+	for i, at := range places {
+		places[i] = at + " on " + strings.Join(nodes[at], ", ")
+	}
+	return places
+}
+
+func commentOf(k wire.FoundKey) (comment string) {
+	for _, l := range k.Lines {
+		comment = cmp.Or(comment, l.Comment)
+	}
+	return comment
+}
+
+// listUnaskedNodes returns the nodes whose keys are not known.
+func listUnaskedNodes(r wire.FoundKeys) (list finding.List) {
+	for _, p := range r.Problems {
+		list = append(list, finding.Finding{Code: "keys-unknown", Severity: finding.Unknown, Subjects: finding.AboutNode(p.Node, p.Problem), Text: "keys may be missing"})
+	}
+	for _, node := range r.Offline {
+		list = append(list, finding.Finding{Code: "node-offline", Severity: finding.Unknown, Subjects: finding.AboutNode(node, ""), Text: "left out, because offline", Advisory: true})
+	}
+	return list
+}
+
+// findRemovedPerson returns the former administrator whom a comment of the key seems to name, or nil.
+func findRemovedPerson(k wire.FoundKey, removed []wire.Revocation) *wire.Revocation {
+	for _, l := range k.Lines {
+		word, _, _ := strings.Cut(l.Comment, " ")
+		guess := guessName(l.Comment, k.Fingerprint)
+		isNamed := func(p wire.Revocation) bool {
+			return strings.EqualFold(p.Holder.Name, guess) || strings.EqualFold(p.Holder.Name, word)
+		}
+		if i := slices.IndexFunc(removed, isNamed); i >= 0 {
+			return &removed[i]
+		}
+	}
+	return nil
+}
+
+// describeRevoked says whose key it was, and how to disable its lines. Both are empty unless the
+// key is revoked, or seems to belong to a person who was removed.
+func describeRevoked(k wire.FoundKey, r wire.FoundKeys) (whose, disable string) {
+	const byHand = "delete the lines on the nodes"
+	if k.Revoked == nil {
+		p := findRemovedPerson(k, r.Removed)
+		if p == nil || k.Administrator != "" || k.Node != "" || isEmergencyKey(k) {
+			return "", ""
+		}
+		whose = fmt.Sprintf("by its comment %s, who was REMOVED at %s; the cluster has no record of this key", p.Holder.Name, output.FormatTime(p.Time))
+		return whose, "if it is that person's key, " + byHand
+	}
+	holder, at := k.Revoked.Holder, output.FormatTime(k.Revoked.Time)
+	switch name := sanitizeName(holder.Name); {
+	case holder.Kind != remaining.Person:
+		return fmt.Sprintf("%s %s; the key was REVOKED at %s", holder.Kind, holder.Name, at), byHand
+	case slices.Contains(r.Administrators, holder.Name): // admin remove would take the person's other keys
+		return fmt.Sprintf("%s, an administrator; the key was REVOKED at %s", holder.Name, at), "gnt-cluster admin modify " + name + " --unmanaged-too"
+	default:
+		return fmt.Sprintf("%s, who is REMOVED; the key was revoked at %s", holder.Name, at), "gnt-cluster admin remove " + name + " --unmanaged-too"
+	}
+}
+
+// addCommands returns a command for each person whom the comments of the keys seem to name.
+// It works in a shell as it is, whatever a node reports. None gives back access that was revoked.
+func addCommands(r wire.FoundKeys) []string {
+	var names []string
+	administrators, of := r.Administrators, map[string][]string{}
+	for _, k := range r.Keys {
+		mayBeRevoked := r.Removed == nil || k.Revoked != nil || findRemovedPerson(k, r.Removed) != nil
+		if mayBeRevoked || k.Administrator != "" || k.Node != "" || len(k.Machines) > 0 || explainUnsuitable(k) != "" || isWrittenByRolekey(k) || isEmergencyKey(k) {
+			continue
+		}
+		name := matchCase(guessName(commentOf(k), k.Fingerprint), slices.Concat(administrators, names))
+		if of[name] == nil {
+			names = append(names, name)
+		}
+		of[name] = append(of[name], core.QuoteWord(k.Key))
+	}
+	commands := []string{}
+	for _, name := range names {
+		do := "add " + name + " --ssh-key -"
+		if slices.Contains(administrators, name) {
+			do = "modify " + name + " --add-ssh-key -"
+		}
+		commands = append(commands, `printf '%s\n' `+strings.Join(of[name], " ")+" | gnt-cluster admin "+do)
+	}
+	return commands
+}
+
+// matchCase returns the known name that differs from name at most in case, or else name.
+func matchCase(name string, known []string) string {
+	if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) }); i >= 0 && !slices.Contains(known, name) {
+		return known[i]
+	}
+	return name
+}
+
+// guessName makes a valid name from a comment such as alice@laptop, or from the fingerprint
+// if the comment names nobody.
+func guessName(comment, fingerprint string) string {
+	word, _, _ := strings.Cut(comment, " ")
+	if user, _, _ := strings.Cut(word, "@"); user != "root" {
+		word = user
+	}
+	if name := sanitizeName(word); name != "" {
+		return name
+	}
+	return sanitizeName("key-" + strings.TrimPrefix(fingerprint, "SHA256:")[:8])
+}
+
+// sanitizeName replaces the characters that names of administrators cannot have.
+func sanitizeName(text string) string {
+	name := strings.TrimLeft(strings.Map(func(r rune) rune {
+		if candmap.CheckPersonName("a"+string(r)) != nil {
+			return '-'
+		}
+		return r
+	}, text), "._@+-")
+	return name[:min(len(name), candmap.MaxPersonName)]
+}

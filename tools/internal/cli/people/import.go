@@ -1,0 +1,204 @@
+package people
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"rolekey/cluster"
+	"rolekey/internal/input/pubkeys"
+	"rolekey/internal/input/rapiusers"
+	"rolekey/internal/input/usertext"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/masterd/state"
+	"rolekey/tools/internal/apiclient"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+	"rolekey/tools/internal/output"
+)
+
+// MaxUsersFile limits the size of Ganeti's users file.
+const MaxUsersFile = 4 << 20
+
+func newRAPIUserImportCommand(a *core.App) *cobra.Command {
+	return &cobra.Command{
+		Use:     "import FILE",
+		Short:   "Import users from a Ganeti users file",
+		Example: "  gnt-cluster rapi-user import /var/lib/ganeti/rapi/users",
+		Args:    core.ExactArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return importUsers(cmd.Context(), a, args[0]) },
+	}
+}
+
+// importUsers hashes all passwords before it stores the first, so that an interruption during
+// that slow part changes nothing.
+func importUsers(ctx context.Context, a *core.App, path string) error {
+	users, warnings, err := readUsers(a, path)
+	if err != nil {
+		return err
+	}
+	var existing []wire.User
+	if err := a.Client.Get(ctx, "/2/users", &existing); err != nil {
+		return err
+	}
+	all, err := checkRoomForUsers(existing, users)
+	if err != nil {
+		return err
+	}
+	hashes, err := hashPasswords(ctx, a, users)
+	if err != nil {
+		return err
+	}
+	if err := storeUsers(ctx, a, planImport(existing, users, hashes)); err != nil {
+		return err
+	}
+	warnOfSimilarUsers(a, all)
+	for _, w := range warnings {
+		a.PrintWarning("%s: it is easy to guess; gnt-cluster rapi-user passwd sets a new one", w)
+	}
+	if len(users) == 0 {
+		a.PrintWarning("%s lists no users.", path)
+	}
+	a.PrintNote("Imported %d users.", len(users))
+	return nil
+}
+
+func readUsers(a *core.App, path string) (users []rapiusers.Line, warnings []string, err error) {
+	text, err := usertext.Read(path, a.OpenInput(), MaxUsersFile)
+	if err != nil {
+		return nil, nil, fmt.Errorf("read users: %w", err)
+	}
+	defer clear(text)
+	if pubkeys.IsPrivate(text) {
+		return nil, nil, core.UsageErrorf("%s is a private key: want a file with a user on each line", path)
+	}
+	users, warnings, problems := rapiusers.ReadLines(text)
+	if len(problems) > 0 {
+		return nil, nil, &core.ExitError{Code: core.ExitFailed, Text: "Nothing was changed:\n  " + strings.Join(problems, "\n  ")}
+	}
+	return users, warnings, nil
+}
+
+// checkRoomForUsers returns the names of these users and of those who exist. It refuses more than
+// the cluster can hold.
+func checkRoomForUsers(existing []wire.User, users []rapiusers.Line) ([]string, error) {
+	names := listUserNames(existing)
+	for _, u := range users {
+		names = append(names, u.Name)
+	}
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) > rapiusers.MaxUsers {
+		return nil, core.UsageErrorf("The cluster would have %d users, and the limit is %d; nothing was changed.", len(names), rapiusers.MaxUsers)
+	}
+	return names, nil
+}
+
+func hashPasswords(ctx context.Context, a *core.App, users []rapiusers.Line) ([]cluster.Secret, error) {
+	progress := output.NewScreen(a.Notes)
+	defer progress.ClearStatus()
+	hashes := make([]cluster.Secret, len(users))
+	for i, u := range users {
+		if ctx.Err() != nil {
+			return nil, &core.ExitError{Code: core.ExitFailed, Text: "Interrupted; nothing was changed."}
+		}
+		progress.SetStatus(fmt.Sprintf("Hashing passwords: %d of %d", i, len(users)))
+		var err error
+		if hashes[i], err = u.HashPassword(); err != nil {
+			return nil, fmt.Errorf("line %d: %w", u.Number, err)
+		}
+	}
+	return hashes, nil
+}
+
+// importedUser is the request for one line of a users file.
+type importedUser struct {
+	line  int
+	path  string
+	body  wire.UserSet
+	isNew bool
+}
+
+// planImport puts new users first. Only they can exceed a limit, and only they can be taken back.
+func planImport(existing []wire.User, users []rapiusers.Line, hashes []cluster.Secret) []importedUser {
+	var added, replaced []importedUser
+	names := listUserNames(existing)
+	for i, u := range users {
+		r := importedUser{u.Number, buildUserPath(u.Name), wire.UserSet{Permission: u.Permission, Hash: hashes[i].Reveal()}, !slices.Contains(names, u.Name)}
+		if r.isNew {
+			added = append(added, r)
+		} else {
+			replaced = append(replaced, r)
+		}
+	}
+	return append(added, replaced...)
+}
+
+// storeUsers stores all users or none, as long as the cluster has a master. Each user is an entry of the log.
+func storeUsers(ctx context.Context, a *core.App, users []importedUser) error {
+	if err := checkUsers(ctx, a, users); err != nil {
+		a.AddAdvice("Nothing was changed.")
+		return err
+	}
+	ctx = context.WithoutCancel(ctx)
+	progress := output.NewScreen(a.Notes)
+	for i, u := range users {
+		progress.SetStatus(fmt.Sprintf("Storing users: %d of %d", i, len(users)))
+		err := apiclient.Retry(ctx, func(bool) error {
+			err := jobrun.ChangeLogin(ctx, a, http.MethodPut, u.path, u.body)
+			if code := cluster.CodeOf(err); code == cluster.CodeNoQuorum || code == cluster.CodeUnavailable || code == cluster.CodeBusy {
+				return apiclient.MarkRetryable(err, apiclient.JobLimit)
+			}
+			return err
+		})
+		if progress.ClearStatus(); err != nil {
+			undoImport(ctx, a, users[:i], u, err)
+			return fmt.Errorf("line %d: %w", u.line, err)
+		}
+	}
+	return nil
+}
+
+// checkUsers makes the checks of the client and the master for each user, and stores none.
+func checkUsers(ctx context.Context, a *core.App, users []importedUser) error {
+	level, err := a.FetchFeatureLevel(ctx)
+	if err != nil {
+		return err
+	}
+	for _, u := range users {
+		err := a.Client.CheckSendable([]byte(u.path))
+		if err == nil && level >= state.LevelScopes { // an earlier master may ignore that it is a dry run
+			err = a.Client.Call(ctx, http.MethodPut, jobrun.Submission{DryRun: true}.AddQuery(u.path), u.body, nil)
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", u.line, err)
+		}
+	}
+	return ctx.Err()
+}
+
+// undoImport removes the new ones of the stored users, and says what is left.
+func undoImport(ctx context.Context, a *core.App, stored []importedUser, failed importedUser, cause error) {
+	var left []string
+	hasMaster := !core.MayLackMaster(cause)
+	for _, u := range stored {
+		if u.isNew && hasMaster {
+			if hasMaster = jobrun.ChangeLogin(ctx, a, http.MethodDelete, u.path, nil) == nil; hasMaster {
+				continue
+			}
+		}
+		left = append(left, strconv.Itoa(u.line))
+	}
+	if core.MayLackMaster(cause) {
+		left = append(left, fmt.Sprintf("perhaps %d", failed.line))
+	}
+	if len(left) == 0 {
+		a.AddAdvice("Nothing was changed.")
+		return
+	}
+	a.AddAdvice("Only the users in these lines were imported: %s. Repeat the command on the master to import all.", strings.Join(left, ", "))
+}

@@ -1,0 +1,226 @@
+package people
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/input/teamfile"
+	"rolekey/masterd/rapi/wire"
+	"rolekey/tools/internal/cli/core"
+	"rolekey/tools/internal/cli/jobrun"
+)
+
+// teamLosses is what a file takes from the cluster's list.
+type teamLosses struct {
+	version string // of that list
+	members []teamfile.Member
+	losses  []teamfile.Loss
+}
+
+// keptAccess is access that a person has, although the file takes it away.
+type keptAccess struct {
+	Name    string `json:"name"`
+	Access  string `json:"access"`
+	Command string `json:"command"` // takes it away
+}
+
+// fetchLosses compares a file with the cluster's list. It needs only what release 0.3.0 answers.
+func fetchLosses(ctx context.Context, a *core.App, file *teamfile.File) (t teamLosses, err error) {
+	var team wire.Team
+	var people []wire.Person
+	if err := a.Client.Get(ctx, teamPath, &team); err != nil {
+		return t, core.ExplainUnknownPath(err, "admin apply")
+	}
+	if err := a.Client.Get(ctx, "/2/administrators", &people); err != nil {
+		return t, err
+	}
+	for _, p := range team.People {
+		m := teamfile.Member{Person: p}
+		m.HasCertificate = slices.ContainsFunc(people, func(o wire.Person) bool { return o.Name == p.Name && o.Permission != nil })
+		if len(p.On) > 0 {
+			var scope wire.Scope
+			if err := a.Client.Get(ctx, buildAdminPath(p.Name)+"/scope", &scope); err != nil && cluster.CodeOf(err) != cluster.CodeNotFound {
+				return t, err
+			}
+			m.OpenNodes = scope.Nodes
+		}
+		t.members = append(t.members, m)
+	}
+	list, err := a.FetchNodes(ctx, nil)
+	if err != nil {
+		return t, err
+	}
+	nodes := make([]teamfile.Node, len(list))
+	for i, n := range list {
+		nodes[i] = teamfile.Node{Name: n.Name, UUID: n.UUID, Tags: n.Tags, Addresses: n.Addresses}
+	}
+	t.version, t.losses = team.Version, file.ListLosses(t.members, nodes)
+	return t, nil
+}
+
+// selectMembers returns the names that the cluster has.
+func (t teamLosses) selectMembers(names []string) (known []string) {
+	for _, m := range t.members {
+		if slices.Contains(names, m.Name) {
+			known = append(known, m.Name)
+		}
+	}
+	return known
+}
+
+// listKeptAccess describes the losses, except for what the applied ones take. A person whose access
+// has expired keeps nothing.
+func listKeptAccess(a *core.App, losses, applied []teamfile.Loss) []keptAccess {
+	list := []keptAccess{}
+	for _, l := range losses {
+		name := l.Before.Name
+		if hasEnded(l.Before.Until, a.Now()) {
+			continue
+		}
+		if !slices.ContainsFunc(applied, func(o teamfile.Loss) bool { return o.Before.Name == name }) {
+			if access, words := describeLoss(l, a.Now()); access != "" {
+				list = append(list, keptAccess{name, access, formatAdminCommand(a, words)})
+			}
+		}
+		if l.MovesTo != nil {
+			words := append([]string{"modify", name}, repeatOption("--from", l.MovesTo)...)
+			list = append(list, keptAccess{name, "logins from " + cmp.Or(strings.Join(l.Before.From, ", "), "anywhere"), formatAdminCommand(a, words)})
+		}
+	}
+	return list
+}
+
+func hasEnded(until, now time.Time) bool { return !until.IsZero() && !until.After(now) }
+
+// describeLoss returns the access that a person loses, and the arguments of gnt-cluster admin that take only that.
+func describeLoss(l teamfile.Loss, now time.Time) (access string, words []string) {
+	was, is, remove := l.Before, l.After, []string{"remove", l.Before.Name}
+	switch {
+	case !l.IsListed:
+		return "all access", remove
+	case is == nil:
+		return "all access (the file has none of the present keys)", remove
+	case hasEnded(is.Until, now):
+		return "all access (by the file it has expired)", remove
+	}
+	var parts []string
+	add := func(part, option string, values ...string) {
+		parts, words = append(parts, part), append(words, repeatOption(option, values)...)
+	}
+	for _, k := range was.Keys {
+		if i := slices.IndexFunc(is.Keys, func(o teamfile.Key) bool { return o.Equal(k.SSHKey) }); i < 0 {
+			add("SSH key "+k.Fingerprint(), "--remove-ssh-key", k.Fingerprint())
+		} else if stricter := is.Keys[i]; stricter.KeyOptions != k.KeyOptions {
+			stricter.Comment = "" // the cluster keeps it
+			add("SSH key "+k.Fingerprint()+" without a PIN or touch", "--add-ssh-key", stricter.String())
+		}
+	}
+	if is.Recipient != was.Recipient {
+		add("the recipient key", "--recipient", "none")
+	}
+	if !slices.Equal(is.On, was.On) {
+		add("root on "+cmp.Or(strings.Join(was.On, ", "), "all nodes")+" instead of "+strings.Join(is.On, ", "), "--on", is.On...)
+	}
+	if len(is.Keys) > 0 && !slices.Equal(is.From, was.From) {
+		from := slices.DeleteFunc(slices.Clone(is.From), func(place string) bool { return strings.HasPrefix(place, "removed-node:") })
+		add("logins from "+cmp.Or(strings.Join(was.From, ", "), "anywhere")+" instead of "+strings.Join(from, ", "), "--from", from...)
+	}
+	if !is.Until.Equal(was.Until) {
+		end := is.Until.UTC().Format(time.RFC3339)
+		add("access after "+end, "--until", end)
+	}
+	return strings.Join(parts, "; "), append([]string{"modify", was.Name}, words...)
+}
+
+func repeatOption(option string, values []string) (words []string) {
+	for _, v := range values {
+		words = append(words, option, v)
+	}
+	return words
+}
+
+var plainWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9_@%+=:,./-]+$`) })
+
+// formatAdminCommand returns a command of gnt-cluster admin for a shell. It reaches the same cluster as this one.
+func formatAdminCommand(a *core.App, words []string) string {
+	for _, o := range [][2]string{{"--root", a.Root}, {"--profile", a.Remote.Profile}, {"--via", a.Remote.Via}} {
+		if o[1] != "" {
+			words = append(words, o[:]...)
+		}
+	}
+	if a.Remote.OnMaster {
+		words = append(words, "--on-master")
+	}
+	command := "gnt-cluster admin"
+	for _, w := range words {
+		if !plainWord().MatchString(w) {
+			w = core.QuoteWord(w)
+		}
+		command += " " + w
+	}
+	return command
+}
+
+// lossFilters select the losses that --revoke-only asks for, until the master accepts them. So a
+// refused change of somebody who stays, such as that of the last key, holds up no removal.
+var lossFilters = []func(teamfile.Loss) bool{
+	func(teamfile.Loss) bool { return true },
+	func(l teamfile.Loss) bool {
+		return !l.IsListed || l.After != nil && len(l.After.Keys) > 0 && l.After.Recipient == l.Before.Recipient && slices.Equal(l.After.On, l.Before.On)
+	},
+	func(l teamfile.Loss) bool { return !l.IsListed },
+}
+
+// submitLosses sends the cluster's own list without what the file takes away. The error is that for all losses.
+func submitLosses(ctx context.Context, a *core.App, f *teamFlags, file *teamfile.File) (out teamApplied, err error) {
+	t, err := fetchLosses(ctx, a, file)
+	if err != nil {
+		return out, err
+	}
+	team := wire.Team{Version: cmp.Or(f.version, t.version)}
+	var refusal *cluster.Error
+	for _, isSelected := range lossFilters {
+		losses := slices.DeleteFunc(slices.Clone(t.losses), func(l teamfile.Loss) bool { return !isSelected(l) })
+		if refusal != nil && len(losses) == 0 {
+			break
+		}
+		team.People = teamfile.ApplyLosses(t.members, losses)
+		if len(t.members) == 0 { // the master refuses an empty list, and adds nobody for an empty table
+			team.People = []teamfile.Person{{Name: file.People[0].Name}}
+		}
+		if out.TeamPlan, err = sendTeam(ctx, a, f, wire.TeamApply{Team: team}); err == nil {
+			out.NotRevoked = listKeptAccess(a, t.losses, losses)
+			if refusal != nil {
+				out.Warnings = append(out.Warnings, "Only a part of the access is taken away, because the whole was refused: "+refusal.Message)
+			}
+			return out, nil
+		}
+		refused, ok := errors.AsType[*cluster.Error](err)
+		if !ok || refused.Code != cluster.CodeConflict && refused.Code != cluster.CodeBadFormat {
+			return out, err
+		}
+		refusal = cmp.Or(refusal, refused)
+	}
+	return out, addLines(file, refusal)
+}
+
+// convertKeptAccess returns what --revoke-only has left. Each person is a cause of its own, so that
+// all commands are displayed. These have the options that reach the cluster already.
+func convertKeptAccess(kept []keptAccess, s jobrun.Submission) (list finding.List) {
+	for _, k := range kept {
+		list = append(list, finding.Finding{
+			Code: "access-kept", Severity: finding.Warning, People: []string{k.Name}, Advisory: s.DryRun,
+			Text:     k.Name + " still has what the file takes away: " + k.Access,
+			Remedies: []finding.Remedy{{Condition: "if the file is right", Command: k.Command}},
+		})
+	}
+	return list
+}
