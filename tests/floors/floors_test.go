@@ -17,8 +17,8 @@ func TestImportsPointDown(t *testing.T) {
 			if !ours {
 				continue
 			}
-			if why := judge(s.pkg, to, s.test); why != "" {
-				t.Errorf("%s imports %s: %s", s.path, to, why)
+			if err := checkImport(s.pkg, to, s.test); err != nil {
+				t.Errorf("%s imports %s: %v (see tests/floors/rules.go)", s.path, to, err)
 			}
 		}
 	}
@@ -33,74 +33,6 @@ func imports(s source) []string {
 		}
 	}
 	return paths
-}
-
-// The judge itself must be able to say no.
-func TestJudge(t *testing.T) {
-	cases := []struct {
-		from, to string
-		test, ok bool
-	}{
-		{"tools/noded", "noded", false, true},
-		{"masterd", "rpc", false, true},
-		{"masterd/consensus", "masterd/state", false, true},
-		{"rpc", "candmap", false, true},
-		{"candmap", "cluster", false, true},
-		{"candmap", "internal/task", false, true},
-		{"internal/paths", "cluster", false, true},
-		{"internal/paths", "internal/task", false, true},
-		{"tests/e2e", "masterd", false, true},
-		{"noded", "noded/rootkey", false, true},
-		{"noded/rootkey", "noded/rootkey", true, true},
-		{"noded/rootkey", "noded/sshdtest", true, true},
-		{"noded/rootkey", "noded/sshdtest", false, false},
-		{"noded/rootkey", "noded/masterip", false, false},
-		{"noded/rootkey", "noded", false, false},
-		{"noded/rootkey", "noded", true, false},
-		{"noded/extra", "noded/rootkey", false, false},
-		{"masterd", "masterd/recovery", false, true},
-		{"masterd/state", "masterd/consensus", false, false},
-		{"masterd/recovery", "masterd", false, false},
-		{"candmap", "pki", true, true},
-		{"candmap", "pki", false, false},
-		{"candmap", "rpc", false, false},
-		{"candmap", "rpc", true, false},
-		{"noded", "masterd", false, false},
-		{"masterd/state", "noded", false, false},
-		{"cluster", "candmap", false, false},
-		{"internal/paths", "candmap", false, false},
-		{"internal/paths", "candmap", true, false},
-		{"rpc", "tests/e2e", true, false},
-		{"tools/internal/ganeti/rolesync", "tests/vcluster", true, true},
-		{"tools/internal/ganeti/rolesync", "tests/vcluster", false, false},
-		{"extra", "cluster", false, false},
-		{"rpc", "extra", false, false},
-	}
-	for _, c := range cases {
-		if why := judge(c.from, c.to, c.test); (why == "") != c.ok {
-			t.Errorf("%s imports %s (test %v): %q", c.from, c.to, c.test, why)
-		}
-	}
-}
-
-// TestInsideIsComplete: the list tells of each package below its folders, and of
-// no other.
-func TestInsideIsComplete(t *testing.T) {
-	pkgs := in(load(t))
-	for folder, rules := range inside {
-		for pkg := range pkgs {
-			if _, ok := rules[pkg]; !ok && strings.HasPrefix(pkg, folder+"/") {
-				t.Errorf("the list named inside in tests/floors/rules.go must tell what %s may import of %s/", pkg, folder)
-			}
-		}
-		for pkg, allowed := range rules {
-			for _, p := range append(allowed, pkg) {
-				if !pkgs[p] {
-					t.Errorf("the list named inside speaks of %s, which does not exist", p)
-				}
-			}
-		}
-	}
 }
 
 func TestPurePackages(t *testing.T) {

@@ -1,202 +1,203 @@
 package floors
 
-import (
-	"slices"
-	"strings"
-)
+// The rules name packages by their path in the module. As for the go command, the pattern "a/..."
+// matches a and all packages below it.
 
-// floor is one level of the architecture. Packages may import only lower levels.
-type floor struct {
-	level   int
-	folders []string
+// floors gives each top folder its level. A package imports from its own folder and from lower
+// floors, so that each floor can be read without those above it, and neither daemon contains the
+// other. Tests may also import from other folders of their floor.
+//
+// Every package may import from internal, which in turn may import only cluster.
+var floors = map[string]int{
+	"tests": 6,
+	"tools": 5,
+	"noded": 4, "masterd": 4,
+	"rpc":     3,
+	"candmap": 2, "sshkeys": 2, "pki": 2, "seal": 2,
+	"cluster":  1,
+	"internal": 0,
 }
 
-// floors lists the levels. The first folder in a package's path determines its level.
-var floors = []floor{
-	{6, []string{"tests"}},
-	{5, []string{"tools"}},
-	{4, []string{"noded", "masterd"}},
-	{3, []string{"rpc"}},
-	{2, []string{"candmap", "sshkeys", "pki", "seal"}},
-	{1, []string{"cluster"}},
+// A layer is a group of packages within one top folder.
+type layer struct {
+	name     string
+	packages []string
+	why      string // why it must not import the layers above it
 }
 
-// internalLevel is the level of internal/. Every package may import internal packages.
-// These may import only cluster and other internal packages.
-const internalLevel = 0
-
-// sideways lists the allowed imports between packages of the same level, each with its
-// reason.
-var sideways = map[[2]string]string{}
-
-// upwards lists the imports of a higher level that the tests of a package may have, each with its reason.
-var upwards = map[[2]string]string{
-	{"tools/internal/ganeti/rolesync", "tests/vcluster"}: "it needs real daemons in virtual time, and Go lets no package below tests import it",
-	{"tools/internal/ganeti/release", "tests/vcluster"}:  "it needs real daemons in virtual time, and Go lets no package below tests import it",
-}
-
-// inside lists, for each package below the folders named here, the other packages of that
-// folder that it may import. The package of the folder itself connects them: it may
-// import all of them, and none of them may import it.
-var inside = map[string]map[string][]string{
+// layers divides the large folders, from the top down. A package imports from its own layer and
+// from lower ones. It belongs to the layer with the most specific pattern that matches it, so a
+// new package has a layer without being listed.
+var layers = map[string][]layer{
 	"noded": {
-		"noded/entry":                 {"noded/identity"},
-		"noded/evict":                 {"noded/identity"},
-		"noded/grantfiles":            {},
-		"noded/hooks":                 {},
-		"noded/hookstest":             {},
-		"noded/hostkeys":              {"noded/identity", "noded/sshd", "noded/sshprobe"},
-		"noded/identity":              {},
-		"noded/internal/burst":        {},
-		"noded/internal/deny":         {},
-		"noded/internal/filewatch":    {},
-		"noded/internal/handshake":    {},
-		"noded/internal/keyhistory":   {},
-		"noded/internal/keysearch":    {"noded/processes", "noded/sshd", "noded/sshprobe"},
-		"noded/internal/machinecheck": {"noded/processes", "noded/report", "noded/sshd", "noded/sshfiles"},
-		"noded/internal/systemd":      {"noded/processes"},
-		"noded/localmasterd":          {},
-		"noded/logins":                {"noded/internal/systemd", "noded/processes"},
-		"noded/masterip":              {},
-		"noded/news":                  {},
-		"noded/overruled":             {},
-		"noded/processes":             {},
-		"noded/reach":                 {"noded/identity", "noded/internal/keysearch", "noded/rootkey", "noded/sshd", "noded/sshfiles", "noded/sshprobe"},
-		"noded/report":                {},
-		"noded/rolekeys":              {"noded/identity", "noded/rootkey"},
-		"noded/rootkey":               {},
-		"noded/services":              {"noded/internal/handshake", "noded/units"},
-		"noded/ssconf":                {"noded/internal/burst"},
-		"noded/sshcommand":            {"noded/internal/systemd", "noded/processes", "noded/sshd", "noded/sshprobe"},
-		"noded/sshd":                  {"noded/internal/systemd", "noded/processes"},
-		"noded/sshdtest":              {},
-		"noded/sshfiles":              {"noded/internal/burst", "noded/internal/keyhistory", "noded/processes", "noded/sshcommand", "noded/sshd"},
-		"noded/sshprobe":              {},
-		"noded/units":                 {"noded/internal/filewatch", "noded/internal/handshake", "noded/internal/systemd"},
-		"noded/upkeep":                {"noded/internal/filewatch", "noded/logins", "noded/sshd", "noded/sshfiles"},
+		{name: "daemon", packages: []string{"noded"}},
+		{
+			name: "tasks",
+			packages: []string{
+				"noded/entry", "noded/evict", "noded/hostkeys", "noded/reach", "noded/rolekeys", "noded/services",
+				"noded/upkeep", "noded/internal/machinecheck",
+			},
+			why: "a task can be tested without a daemon",
+		},
+		{
+			name:     "mechanisms",
+			packages: []string{"noded/..."},
+			why:      "the caller decides when a file, a unit or a session changes",
+		},
+		{
+			name: "machine",
+			packages: []string{
+				"noded/identity", "noded/rootkey", "noded/processes", "noded/sshd", "noded/sshprobe",
+				"noded/internal/systemd",
+			},
+			why: "access to keys, processes and sshd does not depend on what it is used for",
+		},
 	},
 	"masterd": {
-		"masterd/backup":                  {"masterd/state"},
-		"masterd/bootstrap":               {"masterd/consensus", "masterd/signer", "masterd/state", "masterd/vault"},
-		"masterd/bootstrap/bootstraptest": {"masterd/bootstrap", "masterd/state", "masterd/state/statetest", "masterd/vault"},
-		"masterd/consensus":               {"masterd/state"},
-		"masterd/hooks":                   {"masterd/opcode", "masterd/state"},
-		"masterd/internal/redact":         {"masterd/opcode", "masterd/state"},
-		"masterd/internal/access":         {"masterd/internal/health", "masterd/internal/restarts", "masterd/rapi/wire", "masterd/state"},
-		"masterd/internal/callerror":      {"masterd/internal/health"},
-		"masterd/internal/health":         {"masterd/internal/restarts", "masterd/state"},
-		"masterd/internal/verdict":        {"masterd/internal/health", "masterd/internal/redact", "masterd/internal/restarts", "masterd/opcode", "masterd/state"},
-		"masterd/internal/voterclocks":    {"masterd/state"},
-		"masterd/internal/losses":         {"masterd/state"},
-		"masterd/internal/ops":            {"masterd/hooks", "masterd/internal/losses", "masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state"},
-		"masterd/internal/required":       {"masterd/hooks", "masterd/internal/access", "masterd/internal/rotation", "masterd/state"},
-		"masterd/internal/restarts":       {"masterd/state"},
-		"masterd/internal/rotation":       {"masterd/internal/health", "masterd/internal/restarts", "masterd/state"},
-		"masterd/internal/rotator":        {"masterd/internal/restarts", "masterd/internal/rotation", "masterd/opcode", "masterd/roles", "masterd/state"},
-		"masterd/internal/sessions":       {"masterd/rapi/wire", "masterd/state"},
-		"masterd/internal/engine": {
-			"masterd/hooks", "masterd/internal/access", "masterd/internal/health", "masterd/internal/ops", "masterd/internal/rotation",
-			"masterd/internal/rotator", "masterd/opcode", "masterd/roles", "masterd/state",
-			"masterd/verify",
+		{name: "daemon", packages: []string{"masterd"}},
+		{
+			name:     "leader",
+			packages: []string{"masterd/leader", "masterd/jobs"},
+			why:      "the master's work can be tested without a daemon",
 		},
-		"masterd/internal/ops/accessops": {
-			"masterd/internal/access", "masterd/internal/engine", "masterd/internal/health", "masterd/internal/losses", "masterd/internal/ops", "masterd/internal/ops/directops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
-			"masterd/internal/ops/nodeops", "masterd/internal/ops/rotateops", "masterd/opcode", "masterd/rapi/wire",
-			"masterd/roles", "masterd/state",
+		{
+			name:     "operations",
+			packages: []string{"masterd/internal/jobtable", "masterd/internal/ops/..."},
+			why:      "an operation reaches the cluster through the engine",
 		},
-		"masterd/internal/ops/clusterops": {
-			"masterd/internal/engine", "masterd/internal/ops", "masterd/internal/ops/nodekeys", "masterd/internal/ops/nodeops",
-			"masterd/internal/ops/rotateops", "masterd/opcode", "masterd/rapi/wire", "masterd/roles",
-			"masterd/state", "masterd/verify",
+		{
+			name:     "engine",
+			packages: []string{"masterd/internal/engine", "masterd/internal/rotator", "masterd/verify"},
+			why:      "the engine runs any table of operations, on any implementation of its interfaces",
 		},
-		"masterd/internal/ops/directops": {"masterd/internal/losses", "masterd/internal/ops", "masterd/internal/restarts", "masterd/internal/rotation", "masterd/rapi/wire", "masterd/state"},
-		"masterd/internal/ops/grantops": {
-			"masterd/internal/access", "masterd/internal/engine", "masterd/internal/ops", "masterd/internal/restarts",
-			"masterd/internal/rotation", "masterd/opcode", "masterd/state",
+		{
+			name: "API",
+			packages: []string{
+				"masterd/rapi/...", "masterd/rapiserver", "masterd/ui", "masterd/internal/ops",
+				"masterd/internal/ops/directops",
+			},
+			why: "the API checks requests and stores jobs, and does not run them",
 		},
-		"masterd/internal/ops/nodekeys": {
-			"masterd/internal/engine", "masterd/roles", "masterd/state",
+		{
+			name:     "logic",
+			packages: []string{"masterd/..."},
+			why:      "the API, the jobs and the leader share the same plans and assessments",
 		},
-		"masterd/internal/ops/nodeops": {
-			"masterd/internal/engine", "masterd/internal/losses", "masterd/internal/ops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
-			"masterd/internal/ops/rotateops", "masterd/opcode", "masterd/rapi/wire", "masterd/roles",
-			"masterd/state",
+		{
+			name: "storage",
+			packages: []string{
+				"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/keyserver", "masterd/lock",
+				"masterd/peers", "masterd/recovery", "masterd/signer", "masterd/vault",
+			},
+			why: "a candidate stores, signs and recovers without the master's logic",
 		},
-		"masterd/internal/ops/rotateops": {
-			"masterd/internal/engine", "masterd/internal/ops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
-			"masterd/internal/restarts", "masterd/internal/rotation", "masterd/internal/rotator", "masterd/opcode", "masterd/rapi/wire",
-			"masterd/roles", "masterd/state",
+		{
+			name:     "state",
+			packages: []string{"masterd/state"},
+			why:      "every replica computes the state from the log alone",
 		},
-		"masterd/internal/jobtable": {
-			"masterd/internal/engine", "masterd/internal/ops/accessops", "masterd/internal/ops/clusterops", "masterd/internal/ops/grantops",
-			"masterd/internal/ops/nodeops", "masterd/internal/ops/rotateops",
-			// For its tests:
-			"masterd/hooks", "masterd/internal/access", "masterd/internal/ops", "masterd/internal/ops/nodekeys", "masterd/internal/rotation",
-			"masterd/internal/rotator", "masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state", "masterd/verify",
+		{
+			name:     "formats",
+			packages: []string{"masterd/opcode", "masterd/query", "masterd/rapi/wire"},
+			why:      "clients use the formats without the server",
 		},
-		"masterd/jobs": {
-			"masterd/internal/jobtable", "masterd/internal/required",
-			"masterd/hooks", "masterd/internal/access", "masterd/internal/engine", "masterd/internal/ops",
-			"masterd/internal/ops/accessops", "masterd/internal/ops/clusterops", "masterd/internal/ops/grantops", "masterd/internal/ops/nodekeys",
-			"masterd/internal/ops/nodeops", "masterd/internal/ops/rotateops", "masterd/internal/rotation", "masterd/internal/rotator",
-			"masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state", "masterd/verify",
+	},
+	"tools": {
+		{
+			name: "programs",
+			packages: []string{
+				"tools/...", "tools/internal/dispatch", "tools/internal/trees", "tools/internal/ganeti/command",
+			},
 		},
-		"masterd/keyserver": {"masterd/state"},
-		"masterd/leader": {
-			"masterd/internal/callerror", "masterd/consensus", "masterd/hooks", "masterd/internal/access", "masterd/internal/engine",
-			"masterd/internal/health", "masterd/internal/ops", "masterd/internal/required", "masterd/internal/restarts",
-			"masterd/internal/rotation", "masterd/internal/rotator", "masterd/internal/jobtable", "masterd/opcode",
-			"masterd/internal/ops/nodekeys", "masterd/internal/ops/rotateops",
-			"masterd/internal/voterclocks", "masterd/rapi/wire", "masterd/roles", "masterd/signer", "masterd/state",
-			"masterd/verify",
+		{
+			name:     "commands",
+			packages: []string{"tools/internal/cli/..."},
+			why:      "a command does not depend on the program that offers it",
 		},
-		"masterd/lock":             {},
-		"masterd/opcode":           {},
-		"masterd/peers":            {"masterd/consensus", "masterd/signer", "masterd/state"},
-		"masterd/query":            {"masterd/opcode", "masterd/rapi/wire"},
-		"masterd/rapi":             {"masterd/internal/health", "masterd/internal/ops", "masterd/internal/ops/directops", "masterd/internal/redact", "masterd/internal/restarts", "masterd/internal/sessions", "masterd/internal/verdict", "masterd/internal/voterclocks", "masterd/opcode", "masterd/query", "masterd/rapi/wire", "masterd/state", "masterd/ui"},
-		"masterd/rapi/openapitest": {"masterd/rapi"},
-		"masterd/rapi/rapitest":    {"masterd/internal/engine", "masterd/internal/health", "masterd/opcode", "masterd/rapi", "masterd/rapi/wire", "masterd/state", "masterd/state/statetest"},
-		"masterd/rapi/wire":        {},
-		"masterd/rapiserver":       {"masterd/standing", "masterd/state"},
-		"masterd/recovery": {
-			"masterd/backup", "masterd/bootstrap", "masterd/consensus", "masterd/signer", "masterd/state", "masterd/vault",
+		{
+			name:     "Ganeti",
+			packages: []string{"tools/internal/ganeti/..."},
+			why:      "the work beside Ganeti can be tested without a command line",
 		},
-		"masterd/roles":           {"masterd/internal/losses", "masterd/opcode", "masterd/state"},
-		"masterd/signer":          {"masterd/consensus", "masterd/state"},
-		"masterd/standing":        {},
-		"masterd/state":           {"masterd/opcode"},
-		"masterd/state/statetest": {"masterd/state"},
-		"masterd/ui":              {"masterd/internal/health", "masterd/internal/verdict", "masterd/opcode", "masterd/state"},
-		"masterd/vault":           {"masterd/lock"},
-		"masterd/verify": {
-			"masterd/internal/callerror", "masterd/hooks", "masterd/internal/access", "masterd/internal/health", "masterd/internal/losses", "masterd/internal/required", "masterd/internal/restarts", "masterd/internal/rotation",
-			"masterd/opcode", "masterd/rapi/wire", "masterd/roles", "masterd/state",
+		{
+			name:     "libraries",
+			packages: []string{"tools/internal/..."},
+			why:      "all programs share them",
+		},
+	},
+	"internal": {
+		{name: "libraries", packages: []string{"internal/..."}},
+		{
+			name:     "findings",
+			packages: []string{"internal/finding/..."},
+			why:      "any library may report a finding",
+		},
+		{
+			name: "basics",
+			packages: []string{
+				"internal/input/usertext", "internal/paths", "internal/safetext", "internal/slack", "internal/task",
+				"internal/wake",
+			},
+			why: "any library may use them without an import cycle",
 		},
 	},
 }
 
-// judgeInside returns why a package must not import another one of its folder, or "".
-// Tests may also use the test packages.
-func judgeInside(from, to string, test bool) string {
-	folder, _, _ := strings.Cut(from, "/")
-	rules, ok := inside[folder]
-	if !ok || from == folder {
-		return ""
-	}
-	allowed, known := rules[from]
-	switch {
-	case from == to: // a test outside the package
-		return ""
-	case !known:
-		return "the list named inside in tests/floors/rules.go must tell what " + from + " may import"
-	case test && strings.HasSuffix(to, "test"), slices.Contains(allowed, to):
-		return ""
-	case to == folder:
-		return "the packages of a directory do not know the one that connects them"
-	}
-	return "the list named inside in tests/floors/rules.go does not allow it"
+// A restriction limits who may import packages that matter for security. It does not apply to tests.
+type restriction struct {
+	packages  []string // they may import each other, as far as floors and layers allow
+	importers []string
+	why       string
 }
+
+var restrictions = []restriction{
+	{
+		packages:  []string{"masterd/vault", "masterd/lock"},
+		importers: []string{"masterd", "masterd/bootstrap", "masterd/recovery"},
+		why:       "it gives access to the keys that decrypt a candidate's disk",
+	},
+	{
+		packages:  []string{"masterd/consensus", "masterd/signer"},
+		importers: []string{"masterd", "masterd/bootstrap", "masterd/recovery", "masterd/leader", "masterd/peers"},
+		why:       "it writes the log or signs maps, past the permission checks of the API",
+	},
+	{
+		packages:  []string{"masterd/bootstrap", "masterd/recovery"},
+		importers: []string{"masterd"},
+		why:       "it creates or replaces the state without a majority",
+	},
+	{
+		packages:  []string{"masterd/keyserver", "masterd/peers", "masterd/rapi", "masterd/rapiserver", "masterd/ui"},
+		importers: []string{"masterd"},
+		why:       "only the daemon decides what it serves to the network",
+	},
+	{
+		packages: []string{"noded/identity", "noded/rootkey"},
+		importers: []string{
+			"noded", "noded/entry", "noded/evict", "noded/hostkeys", "noded/reach", "noded/rolekeys",
+			"tools/internal/ganeti/host",
+		},
+		why: "it gives access to the node's private keys",
+	},
+	{
+		packages:  []string{"noded/sshfiles", "noded/logins"},
+		importers: []string{"noded", "noded/upkeep", "noded/reach", "noded/internal/machinecheck"},
+		why:       "it changes who can log in, or ends sessions",
+	},
+	{
+		packages:  []string{"noded/entry", "noded/evict", "noded/grantfiles", "noded/hooks", "noded/rolekeys"},
+		importers: []string{"noded"},
+		why:       "it installs or destroys credentials, or runs scripts as root, so the daemon must check the order",
+	},
+	{
+		packages:  []string{"noded", "masterd"},
+		importers: []string{"tools/noded", "tools/masterd"},
+		why:       "commands reach a daemon through its sockets, where it checks the caller",
+	},
+}
+
+// developerTools are not shipped, so they may import support for tests.
+var developerTools = []string{"tools/devcluster", "tools/internal/devcluster", "tools/testsum"}
 
 // pure lists the packages that must not do I/O or read a clock, and the reason.
 var pure = map[string]string{
@@ -239,48 +240,3 @@ const (
 	maxFileLines = 500
 	maxFuncLines = 60
 )
-
-// levelOf returns the level of a package, given its path in the module; ok is false for
-// an unknown folder.
-func levelOf(pkg string) (level int, ok bool) {
-	top, _, _ := strings.Cut(pkg, "/")
-	if top == "internal" {
-		return internalLevel, true
-	}
-	for _, f := range floors {
-		for _, folder := range f.folders {
-			if folder == top {
-				return f.level, true
-			}
-		}
-	}
-	return 0, false
-}
-
-// judge returns why one package must not import another, or "". Tests may import packages
-// of their own level.
-func judge(from, to string, test bool) string {
-	fromTop, _, _ := strings.Cut(from, "/")
-	toTop, _, _ := strings.Cut(to, "/")
-	fromLevel, fromOK := levelOf(from)
-	toLevel, toOK := levelOf(to)
-	switch {
-	case !fromOK:
-		return "its directory belongs to no floor; see tests/floors/rules.go"
-	case !toOK:
-		return "the imported directory belongs to no floor; see tests/floors/rules.go"
-	case toTop == "internal":
-		return ""
-	case fromTop == toTop:
-		return judgeInside(from, to, test)
-	case fromTop == "internal" && toTop != "cluster":
-		return "internal packages are importable by all, so they import at most cluster and internal"
-	case fromTop == "internal":
-		return ""
-	case toLevel > fromLevel && (!test || upwards[[2]string{from, to}] == ""):
-		return "imports point down only, and this one points up"
-	case toLevel == fromLevel && !test && sideways[[2]string{from, to}] == "":
-		return "packages of one floor do not know each other"
-	}
-	return ""
-}
