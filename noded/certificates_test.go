@@ -13,6 +13,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/noded/identity"
 	"rolekey/pki"
 	"rolekey/rpc"
 )
@@ -243,5 +244,47 @@ func searchNot(t *testing.T, dir string, text []byte) {
 	})
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+// Certificates that are due are renewed and used at once.
+func TestRenewal(t *testing.T) {
+	t.Parallel()
+	w, _ := founded(t)
+	h := newHost(t)
+	h.masterd.start()
+	h.up()
+	w.issueAt = time.Now().AddDate(-3, 0, 0)
+	token := w.token(h.name)
+	w.tamper = func(r *rpc.AdmitReply) {
+		if len(r.Docs) > 0 { // admitted: the renewals get certificates of today
+			w.issueAt = time.Time{}
+		}
+	}
+	if _, err := h.join(token); err != nil {
+		t.Fatal(err)
+	}
+	m := h.member()
+	kinds := map[string]bool{}
+	for !kinds["server"] || !kinds["identity"] {
+		select {
+		case req := <-w.asked:
+			kinds[req.Kind] = true
+		case <-time.After(patience):
+			t.Fatalf("asked for %v only", kinds)
+		}
+	}
+	await(t, m, "both are in use", func() bool {
+		for _, pair := range []*identity.Pair{m.certs.Server, m.certs.Caller} {
+			id, err := pair.Identify()
+			if err != nil || time.Until(id.NotAfter) < 3*365*24*time.Hour {
+				return false
+			}
+		}
+		return true
+	})
+	w.mustPush(m.id.Node)
+	if err := w.call(m.id.Node, rpc.MethodHealth, "", nil, new(rpc.HealthReply)); err != nil {
+		t.Errorf("the renewed certificate is not believed: %v", err)
 	}
 }

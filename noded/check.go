@@ -5,12 +5,10 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding"
 	"rolekey/noded/identity"
 	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
@@ -118,43 +116,4 @@ func (m *member) checkForVerify(ctx context.Context) []rpc.CheckFinding {
 		}
 	}
 	return reply.Findings
-}
-
-// readCheckedStatus is readStatus with a key file that noded cannot write among the problems.
-func (d *Daemon) readCheckedStatus(ctx context.Context) (s rpc.LocalStatusReply, found finding.List, err error) {
-	if s, err = d.readStatus(ctx); s.Problem != "" {
-		found = describeErrors("node-problem", s.Problem)
-	}
-	m := d.runningMember()
-	if err != nil || m == nil || s.State != "member" {
-		return s, found, err
-	}
-	if err := m.checkKeyFiles(ctx); err != nil {
-		found = append(found, describeError("cannot-write", err.Error(), finding.RunOnNode("", "noded check").WithCondition("for the remedy")))
-		s.Problem = strings.Join(formatProblems(found), "; also, ")
-	} else if faults := m.sshd.ListAccountFaults(); len(faults) > 0 && sshd.Managed(m.view()) {
-		found = append(found, describeErrors("node-problem", faults.JoinTexts())...)
-		s.Problem = strings.Join(formatProblems(found), "; also, ")
-	}
-	return s, found, nil
-}
-
-// checkKeyFiles returns an error if noded cannot write root's authorized keys, or if its last
-// attempt failed.
-func (m *member) checkKeyFiles(ctx context.Context) error {
-	if !sshd.Managed(m.view()) {
-		return nil
-	}
-	ctx, cancel := detachCheck(ctx)
-	defer cancel()
-	set, err := m.sshd.Settings(ctx)
-	if err != nil {
-		return err
-	}
-	for _, f := range set.Targets {
-		if err := machinecheck.ProbeKeyFile(f); err != nil {
-			return err
-		}
-	}
-	return m.ssh.LastError()
 }

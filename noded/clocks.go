@@ -2,7 +2,6 @@ package noded
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -101,26 +100,4 @@ func (m *member) addClockFindings(ctx context.Context, reply *rpc.CheckReply) {
 		}
 		reply.Report = append(reply.Report, f)
 	}
-}
-
-// describeStaleMap gives the times from which this node concludes that its map is stale.
-func (m *member) describeStaleMap() string {
-	lease, now := m.keeper.Lease(), m.cfg.clocks()()
-	since, heard := lease.SinceHeard(now)
-	text := "the map is stale: no beacon has been accepted since noded started"
-	switch date := clocks.FormatTime(lease.Last()); {
-	case heard:
-		text = fmt.Sprintf("the map is stale: the newest beacon arrived %s ago and is dated %s", since.Round(time.Second), date)
-	case !lease.Last().IsZero():
-		text += ", and the last stored one is dated " + date
-	}
-	return text + "; this clock shows " + clocks.FormatTime(now.Wall)
-}
-
-// mayNeedTrust reports whether the trust period has ended, and beacons do not arrive either. While
-// they do, the node knows the voters, and noded trust would change nothing.
-func (m *member) mayNeedTrust() bool {
-	lease, now := m.keeper.Lease(), m.cfg.clocks()()
-	since, heard := lease.SinceHeard(now)
-	return lease.TrustExpired(now) && (!heard || since > m.readLease())
 }

@@ -12,8 +12,6 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding"
-	"rolekey/internal/pending"
-	"rolekey/internal/task"
 	"rolekey/noded/internal/deny"
 	"rolekey/noded/sshd"
 	"rolekey/rpc"
@@ -32,31 +30,6 @@ func (d *Daemon) serveDenied(context.Context, *struct{}) (any, error) {
 		return nil, err
 	}
 	return m.describeDenials(false, nil), nil
-}
-
-// serveStatus adds the denials and the name of the cluster to the status, and on request the
-// pending work.
-func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
-	var r rpc.StatusReply
-	var wg task.Fanout
-	if rpc.LocalQuery(ctx, pending.Query) != "" { // beside the status, which also asks masterd
-		wg.Go(func() { r.Pending = d.listPending(ctx) })
-	}
-	var err error
-	r.LocalStatusReply, r.Findings, err = d.readCheckedStatus(ctx)
-	wg.Wait()
-	if m := d.runningMember(); m != nil {
-		r.ClusterName, r.Denied = readClusterName(m.view()), m.denied.List()
-		r.SSHAccount = m.keyHealth.getAccount()
-		compares := rpc.LocalQuery(ctx, "compare") != "" // it may take a second, and all commands read the status
-		if rpc.LocalQuery(ctx, "clocks") != "" || compares && !m.isClockConfirmed() {
-			r.Findings = append(r.Findings, m.compareClocks(ctx)...)
-		}
-		if compares {
-			r.Findings = append(r.Findings, m.guessMove(ctx)...)
-		}
-	}
-	return r, err
 }
 
 // serveDeny makes this node refuse a person, or ends that. It continues if the caller leaves,

@@ -3,16 +3,12 @@ package noded
 import (
 	"context"
 	"errors"
-	"time"
 
 	"go.uber.org/zap"
 
 	"rolekey/candmap"
 	"rolekey/internal/task"
-	"rolekey/internal/wake"
-	"rolekey/noded/internal/burst"
 	"rolekey/noded/sshd"
-	"rolekey/rpc"
 )
 
 // Revoke implements candmap.Effects: it closes the sockets of all whose tier
@@ -87,58 +83,4 @@ func (m *member) isDeparting(v *candmap.View) bool {
 	}
 	n := m.id.Entry(v)
 	return n == nil || n.Incarnation != m.id.Incarnation || n.Flags.Offline
-}
-
-// enforceEvictions closes the connections of who is evicted, here and in
-// masterd. What is told of masterd is told again when it starts.
-func (m *member) enforceEvictions(ctx context.Context) error {
-	v := m.keeper.View()
-	if err := m.server.Revoke(v, v); err != nil {
-		return err
-	}
-	err := m.tellMasterd(ctx, v)
-	m.changed()
-	return err
-}
-
-const (
-	// masterdRound is how often noded looks whether masterd was started anew.
-	masterdRound = time.Second
-	// masterdRest is how long news wait for more of them while masterd has
-	// nothing to do but to know.
-	masterdRest = 500 * time.Millisecond
-)
-
-// followMasterd tells masterd of everything that changes between deliveries:
-// beacons, freshness, and all of it to a masterd that was just started.
-func (m *member) followMasterd(ctx context.Context) error {
-	var told uint64
-	var pacer burst.Pacer
-	for {
-		news := m.news.Wait()
-		serial, v := m.serial.Load(), m.keeper.View()
-		m.evicted.Follow(v)
-		if v.Map != nil && (serial != told || m.masterd.Untold(v)) {
-			if err := m.tellMasterd(ctx, v); err == nil {
-				told = serial
-			} else if ctx.Err() == nil {
-				m.log.Warn("masterd does not follow the map", zap.Error(err))
-			}
-		}
-		m.takeOffered(ctx)
-		m.masterd.LookLocked(ctx)
-		if err := pause(ctx, wake.Align(masterdRound), news); err != nil {
-			return err
-		}
-		if m.serial.Load() != serial && m.masterd.Idle() && !m.candidate(m.keeper.View()) {
-			if err := pause(ctx, pacer.ChoosePause(v, masterdRest), nil); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-func (m *member) tellMasterd(ctx context.Context, v *candmap.View) error {
-	return m.masterd.Tell(ctx, v, m.candidate(v), func() bool { return m.view() == v },
-		func(since *candmap.View) rpc.LocalViewReply { return m.localView(v, since) })
 }

@@ -3,6 +3,7 @@ package noded
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
 	"strings"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/internal/slack"
 	"rolekey/noded/entry"
+	"rolekey/noded/identity"
 	"rolekey/rpc"
 )
 
@@ -94,4 +96,24 @@ func (d *Daemon) firstKey(ctx context.Context, node cluster.NodeID, init *rpc.In
 		return cluster.SSHKey{}, err
 	}
 	return d.keys.Create(ctx, rpc.SSHKeyOrder{SSHKeySpec: spec, Storage: cmp.Or(init.SSHKeyStorage, cluster.StorageFile)}, node)
+}
+
+// insteadOfAnew says what to do on a machine that is to become a node, and is one
+// already. It never leads to the loss of one that is well. The machine may be a copy of
+// the node, so no command for the master has the node's name.
+func (d *Daemon) insteadOfAnew(id *identity.Identity) string {
+	m := d.runningMember()
+	switch {
+	case m == nil:
+		return "noded status says where this machine stands"
+	case m.feed.Removed():
+		return "that cluster no longer lists this node: noded leave --yes clears this machine"
+	case m.candidate(m.keeper.View()) && (m.keeper.Fresh() || len(m.feed.Sources()) == 0):
+		return "gnt-node list shows it"
+	case m.candidate(m.keeper.View()):
+		return "gnt-node list shows it; " + m.howToGoOn()
+	default:
+		return fmt.Sprintf("noded status shows it. If this machine is a copy of %s, noded leave --yes clears it, and changes no other machine. "+
+			"If it is the original, and is to leave its cluster, first run gnt-node remove on the master", id.Name)
+	}
 }

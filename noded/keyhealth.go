@@ -12,6 +12,7 @@ import (
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
+	"rolekey/noded/internal/machinecheck"
 	"rolekey/noded/sshd"
 	"rolekey/sshkeys"
 )
@@ -114,4 +115,24 @@ func (d *Daemon) findKeyProblem() string {
 		return m.findKeyProblem(context.Background())
 	}
 	return ""
+}
+
+// checkKeyFiles returns an error if noded cannot write root's authorized keys, or if its last
+// attempt failed.
+func (m *member) checkKeyFiles(ctx context.Context) error {
+	if !sshd.Managed(m.view()) {
+		return nil
+	}
+	ctx, cancel := detachCheck(ctx)
+	defer cancel()
+	set, err := m.sshd.Settings(ctx)
+	if err != nil {
+		return err
+	}
+	for _, f := range set.Targets {
+		if err := machinecheck.ProbeKeyFile(f); err != nil {
+			return err
+		}
+	}
+	return m.ssh.LastError()
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -24,6 +25,7 @@ import (
 	"rolekey/internal/atomicfile"
 	"rolekey/internal/paths"
 	"rolekey/internal/slack"
+	"rolekey/internal/testing/memnet"
 	"rolekey/internal/testing/waittest"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
@@ -264,3 +266,39 @@ func mustVerify(t *testing.T, env candmap.Envelope) *candmap.Verified {
 }
 
 func exists(path string) bool { return atomicfile.Exists(path) }
+
+// isolate makes a host hold just the maps and beacons that the test delivers to it. Its
+// gossip has a network of its own, and it reaches no other noded before allowCalls. Otherwise
+// a node that is stale, or has become a candidate, pulls newer maps at any moment.
+func (h *host) isolate() {
+	alone := memnet.New()
+	h.t.Cleanup(alone.Close)
+	h.cfg.Gossip, h.cfg.Dial = alone.Host(h.addr()), h.dialNode
+}
+
+// allowCalls lets the host call the noded of others.
+func (h *host) allowCalls() { h.mayCall.Store(true) }
+
+func (h *host) dialNode(ctx context.Context, from netip.Addr, to netip.AddrPort) (net.Conn, error) {
+	if to.Port() == cluster.DefaultPorts.Noded && !h.mayCall.Load() {
+		return nil, syscall.EHOSTUNREACH
+	}
+	var d net.Dialer
+	if from.IsValid() {
+		d.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(from, 0))
+	}
+	return d.DialContext(ctx, "tcp", to.String())
+}
+
+// editFiles changes SSH's files while noded neither reads nor writes them.
+func (h *host) editFiles(edit func()) {
+	release := h.member().ssh.Hold()
+	defer release()
+	edit()
+}
+
+// appendKeys adds text to authorized_keys.
+func (h *host) appendKeys(text string) {
+	h.t.Helper()
+	h.editFiles(func() { write(h.t, h.cfg.SSH.AuthorizedKeys, []byte(h.authorizedKeys()+text)) })
+}

@@ -3,14 +3,20 @@ package noded
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"strings"
+	"time"
 
 	"go.uber.org/zap"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/atomicfile"
+	"rolekey/internal/slack"
+	"rolekey/internal/task"
 	"rolekey/noded/identity"
 	"rolekey/noded/masterip"
+	"rolekey/noded/news"
 	"rolekey/noded/rolekeys"
 	"rolekey/noded/ssconf"
 	"rolekey/rpc"
@@ -118,89 +124,79 @@ func (d *Daemon) destroyRoleKeys(ctx context.Context) error {
 	return err
 }
 
-// readStatus returns the membership of this node, and its problems.
-func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
-	d.mu.Lock()
-	m, problem, phase := d.member, d.problem, d.phase
-	d.mu.Unlock()
-	var s rpc.LocalStatusReply
-	if problem != nil {
-		s.Problem = problem.Error()
+// leaveAsk bounds the question to the other candidates whether this one is still
+// needed.
+const leaveAsk = 3 * time.Second
+
+// mayLeave refuses where the cluster counts on this node: a master candidate
+// holds the cluster's state, and may hold the last copy of it. A node that was
+// removed or demoted a moment ago hears it here.
+func (d *Daemon) mayLeave(ctx context.Context, id *identity.Identity) error {
+	if err := d.needsUpgrade(ctx); err != nil { // this release cannot tell what would be lost
+		return err
 	}
-	id, err := identity.Read(d.cfg.Paths.NodeDir())
+	m := d.runningMember()
+	if m == nil {
+		if !atomicfile.Exists(d.cfg.Paths.CandidateCert()) {
+			return nil
+		}
+		return notLeaving("this node has the keys of a master candidate of cluster %s, and does not run: the last copy of that cluster's state may lie here", id.Cluster).
+			WithHint("noded status says why it does not run; to destroy all of it: noded leave --yes-do-it")
+	}
+	if !m.candidate(m.keeper.View()) {
+		return nil
+	}
+	answered, dropped := m.askCandidates(ctx)
+	if dropped || !m.candidate(m.keeper.View()) {
+		return nil
+	}
+	return m.explainNeed(answered)
+}
+
+func notLeaving(format string, args ...any) *cluster.Error {
+	return cluster.Errorf(cluster.CodeConflict, format, args...)
+}
+
+// askCandidates pulls from all other candidates at once. It tells how many
+// answered, and whether one of them says that this node was removed.
+func (m *member) askCandidates(ctx context.Context) (answered int, dropped bool) {
+	ctx, cancel := slack.WithTimeout(ctx, leaveAsk)
+	defer cancel()
+	for _, err := range task.Map(m.feed.Sources(), task.Unlimited, func(c cluster.NodeID) error { return m.feed.Ask(ctx, c) }) {
+		if err == nil {
+			answered++
+		}
+		dropped = dropped || errors.Is(err, news.ErrRemoved)
+	}
+	return answered, dropped
+}
+
+// explainNeed says what would be lost, and what to do instead.
+func (m *member) explainNeed(answered int) error {
+	held, others := m.keeper.View().Map, []string{}
+	for _, c := range held.Candidates {
+		if c.UUID != m.id.Node {
+			others = append(others, string(c.Name))
+		}
+	}
+	is := fmt.Sprintf("%s is a master candidate by map %s", m.name(), held.At())
 	switch {
-	case err != nil:
-		return s, err
-	case id != nil:
-		s.State, s.Cluster, s.Node, s.Name = "member", id.Cluster, id.Node, id.Name
-	case phase != "":
-		s.State = phase
+	case len(others) == 0:
+		return notLeaving("%s, and the only one: the cluster's state, its authority and its jobs would be lost for good", is).
+			WithHint("to keep a copy: gnt-cluster backup FILE --recipient KEY; to end the cluster: noded leave --yes-do-it")
+	case answered == 0:
+		return notLeaving("%s, and no other one answers (%s): this may be the last copy of the cluster's state", is, strings.Join(others, ", ")).
+			WithHint("%s; to destroy this copy: noded leave --yes-do-it", m.howToGoOn())
 	default:
-		state, interrupted := d.entry.Interrupted()
-		s.State, s.Problem = cmp.Or(state, "none"), cmp.Or(interrupted, s.Problem)
-	}
-	if m != nil && id != nil {
-		m.status(&s)
-	}
-	if err := d.needsUpgrade(ctx); err != nil && id != nil {
-		s.State, s.NeedsUpgrade, s.Problem = "member", true, err.Error()
-	}
-	return s, nil
-}
-
-func (m *member) status(s *rpc.LocalStatusReply) {
-	v := m.keeper.View()
-	s.Name, s.Version, s.Fresh, s.Role = m.name(), v.At(), m.keeper.Fresh(), cluster.RoleRegular.String()
-	if err := m.keeper.Damage(); err != nil {
-		s.Problem = err.Error() + "; " + howToTrust
-	}
-	if v.Map == nil {
-		return
-	}
-	s.Hash, s.MasterdLocked = v.Map.Hash, m.masterdLocked()
-	if c := v.Map.Candidate(v.Map.Master); c != nil {
-		s.Master, s.MasterAddress = c.Name, c.Addresses[0]
-	}
-	if n := m.self(); n != nil {
-		s.Role = n.Flags.Role(v.Map.Master == n.UUID).String()
-	}
-	switch {
-	case m.feed.Removed():
-		s.State, s.Problem = "removed", "the cluster no longer lists this node: run noded leave --yes, and noded join - with a new join token to come back"
-	case m.masterdLocked(): // if all candidates are, nothing else helps
-		s.Problem = fmt.Sprintf("this master candidate is locked: on your workstation, run gnt-cluster unlock %s --identity FILE", s.Name)
-	case !s.Fresh && m.certs.Lapsed() != "":
-		s.Problem = m.certs.Lapsed()
-	case !s.Fresh && m.mayNeedTrust():
-		s.Problem = m.describeStaleMap() + "; if more than 30 days have passed and the voters changed meanwhile, " + howToTrust
-	case m.feed.Undecided() != nil:
-		e := m.feed.Undecided()
-		s.Problem = e.Message + "; " + e.Hint
-	case m.unheard() != "":
-		s.Problem = m.unheard()
-	case !s.Fresh:
-		s.Problem = m.describeStaleMap()
-	}
-	if s.State == "member" && !s.Fresh && !s.MasterdLocked && locks(v) {
-		s.Problem += "; if the master candidates were rebooted, somebody must unlock them first: gnt-cluster unlock"
+		return notLeaving("%s: the cluster would lose a copy of its state, and its vote if it has one", is).
+			WithHint("if this machine is a copy of %s, and the original runs: noded leave --yes-do-it, which changes no other machine. If it is the original, first run gnt-node remove on the master", m.name())
 	}
 }
 
-// readClusterName returns the name in the roster, or "" if there is none.
-func readClusterName(v *candmap.View) cluster.Name {
-	if v.Roster == nil || v.Roster.Settings() == nil {
-		return ""
+// howToGoOn is for a candidate whose cluster has no majority.
+func (m *member) howToGoOn() string {
+	if v := m.keeper.View(); v.Map != nil && v.Map.Recovery.Threshold == 0 {
+		return "bring the other candidates back: without a recovery key, this cluster cannot continue without them"
 	}
-	return v.Roster.Settings().Name
+	return "if the other candidates are lost for good, gnt-cluster recover continues the cluster with this node"
 }
-
-// locks reports whether the master candidates lock their data.
-func locks(v *candmap.View) bool {
-	if v.Roster == nil || v.Roster.Settings() == nil {
-		return false
-	}
-	l := v.Roster.Settings().Lock
-	return l != nil && l.On
-}
-
-const howToTrust = "compare the hash that gnt-cluster map shows on the master, and run noded trust HASH"

@@ -1,7 +1,10 @@
 package noded
 
 import (
+	"context"
 	"errors"
+	"net"
+	"net/netip"
 	"sync/atomic"
 
 	"go.uber.org/zap"
@@ -10,6 +13,7 @@ import (
 	"rolekey/cluster"
 	"rolekey/noded/evict"
 	"rolekey/noded/identity"
+	"rolekey/noded/news"
 	"rolekey/rpc"
 )
 
@@ -71,3 +75,41 @@ func nodedOf(id cluster.NodeID) rpc.Target { return rpc.Target{Node: id, Daemon:
 
 // masterdOf is the masterd of a candidate.
 func masterdOf(id cluster.NodeID) rpc.Target { return rpc.Target{Node: id, Daemon: rpc.Masterd} }
+
+// serve listens to other nodes. Their calls are served when run runs.
+func (m *member) serve(ctx context.Context) error {
+	listeners, err := m.cfg.listen(ctx, m.id.Ports.Noded)
+	if err != nil {
+		return err
+	}
+	m.server, err = rpc.NewServer(rpc.ServerConfig{
+		Listeners: listeners, Certificate: m.certs.Server.TLS, Roots: m.certs.Roots, View: m.view, Fresh: m.keeper.Fresh, Evicted: m.evicted.Has,
+		Terms: m.terms, Log: m.log, Node: m.name, Refused: rpc.AuditTo(m.audit), Served: m.auditServed, Called: m.callers.noteCall, Now: m.cfg.now,
+	})
+	return err
+}
+
+// connect makes a client that knows other nodes by the view given.
+func (m *member) connect(view func() *candmap.View, hints *news.Hints) (*rpc.Client, error) {
+	return rpc.NewClient(rpc.ClientConfig{
+		Certificate: m.certs.Caller.TLS, Roots: m.certs.Roots, View: view, Hints: hints.Of, Instance: m.instance.id,
+		LocalAddr: m.cfg.bindAddress(), Dial: m.cfg.Dial, Log: m.log, Now: m.cfg.now,
+	})
+}
+
+// listen opens the RPC port on the given addresses, or on all.
+func (c *Config) listen(ctx context.Context, port uint16) ([]net.Listener, error) {
+	addrs := c.Addresses
+	if len(addrs) == 0 {
+		list, err := c.Listen(ctx, []netip.AddrPort{netip.AddrPortFrom(netip.IPv6Unspecified(), port)})
+		if err == nil {
+			return list, nil
+		}
+		addrs = []netip.Addr{netip.IPv4Unspecified()} // a machine without IPv6
+	}
+	var at []netip.AddrPort
+	for _, a := range addrs {
+		at = append(at, netip.AddrPortFrom(a, port))
+	}
+	return c.Listen(ctx, at)
+}

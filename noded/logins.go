@@ -2,7 +2,6 @@ package noded
 
 import (
 	"context"
-	"errors"
 	"net/netip"
 	"slices"
 	"time"
@@ -114,36 +113,12 @@ func portsOfSSH(r *candmap.Roster) []uint16 {
 // reportLogins lists root's SSH connections.
 func (m *member) reportLogins(ctx context.Context) rpc.LoginsReport { return m.logins.Report(ctx) }
 
-// endConnectionsOfLines ends the connections that disabled lines have let in since the removal.
-// It spares the keys of which a line was skipped, because sshd still accepts them.
-func (m *member) endConnectionsOfLines(ctx context.Context, lines []rpc.DisabledLine) (problems []string) {
-	var refused sshkeys.Person
-	for _, l := range lines {
-		if !slices.ContainsFunc(lines, func(o rpc.DisabledLine) bool { return o.Skipped != "" && o.Key.Equal(l.Key) }) {
-			refused.Keys = append(refused.Keys, l.Key)
-		}
-	}
-	if len(refused.Keys) == 0 {
-		return nil
-	}
-	m.logins.RevokePeople([]sshkeys.Person{refused}, nil)
-	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.Settle(ctx)); err != nil {
-		return []string{"connections with these keys may remain: " + err.Error()}
-	}
-	return nil
-}
-
 // findKeyOwner returns to whom the map gives the key with a fingerprint, on whichever nodes.
 func findKeyOwner(v *candmap.View, fingerprint string) logins.Owner {
 	if v.Map == nil {
 		return logins.Owner{}
 	}
 	return findOwnerAmong(v.Map.ListAllPeople(), v.Map.Candidates, fingerprint)
-}
-
-// isListedFor reports whether the map lists the key for a candidate, or for a person on this node.
-func isListedFor(v *candmap.View, node cluster.NodeID, fingerprint string) bool {
-	return v.Map != nil && findOwnerAmong(v.Map.ListPeopleOn(node), v.Map.Candidates, fingerprint) != logins.Owner{}
 }
 
 // findOwnerAmong names the first of the candidates if they share the key.
@@ -160,29 +135,4 @@ func findOwnerAmong(people []candmap.Person, candidates []candmap.Candidate, fin
 		}
 	}
 	return logins.Owner{}
-}
-
-// serveKillLeftovers ends what the sessions of revoked keys left running. It leaves out the keys
-// that the map lists for this node, except in a dry run, which may come before the removal.
-func (m *member) serveKillLeftovers(ctx context.Context, q *rpc.Request) (any, error) {
-	var req rpc.KillLeftoversRequest
-	if err := q.Decode(&req); err != nil {
-		return nil, err
-	}
-	v := m.view()
-	var refused []string
-	req.Keys = slices.DeleteFunc(req.Keys, func(key string) bool {
-		listed := !req.DryRun && isListedFor(v, m.id.Node, key)
-		if listed {
-			refused = append(refused, "map "+v.At().String()+" lists the key "+key+", so its processes stay")
-		}
-		return listed
-	})
-	var reply rpc.KillLeftoversReply
-	err := rpc.Effect(ctx, func() error {
-		reply = m.logins.KillLeftovers(ctx, req)
-		return nil
-	})
-	reply.Problems = append(refused, reply.Problems...)
-	return reply, err
 }

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/internal/testing/suite"
 	"rolekey/noded/logins"
 	"rolekey/noded/sshdtest"
 	"rolekey/rpc"
@@ -199,5 +202,38 @@ func TestRootKeys(t *testing.T) {
 	err := w.caller(h.masterd.certificate).Call(t.Context(), nodedOf(h.member().id.Node), rpc.MethodRootKeys, "", nil, &reply)
 	if err != nil || len(reply.Keys) != 1 || !reply.Keys[0].Key.Equal(sshkeys.KeyOf(person)) || reply.Keys[0].File != h.cfg.SSH.AuthorizedKeys {
 		t.Errorf("%+v, %v", reply, err)
+	}
+}
+
+// TestG4RemovalWhileDown: a node that missed a removal ends the person's idle connection,
+// although the file of a colleague's killed sshd makes it doubtful, and audits that.
+func TestG4RemovalWhileDown(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	t.Parallel()
+	w, h, d := administered(t, included, "alice", "bob")
+	id := h.member().id.Node
+	w.admins(admin(d, "alice"), admin(d, "bob"))
+	w.mustPush(id)
+	h.stop()
+	alice := d.Login(office, "alice")
+	alice.Alive()
+	if session, err := d.Login(office, "bob").NewSession(); err == nil {
+		_ = session.Run("kill -9 $PPID")
+	}
+	w.admins(admin(d, "bob"))
+	h.up()
+	w.mustPush(id)
+	if !alice.Dies() {
+		t.Fatal("the connection goes on")
+	}
+	h.stop()
+	log, key := readAudit(t, h.cfg.Paths.NodedAudit()), sshkeys.Fingerprint(d.Public("alice"))
+	if ended := linesOf(log, audit.SessionsEnded); !slices.ContainsFunc(ended, func(l auditLine) bool {
+		return l.Before["possible_person"] == "alice" && l.Before["possible_key"] == key
+	}) {
+		t.Errorf("ended: %+v", ended)
+	}
+	if changed := linesOf(log, audit.PersonChanged); len(changed) != 3 || changed[2].Target != "alice" || changed[2].Before["key1"] != key {
+		t.Errorf("changes of people: %+v", changed)
 	}
 }

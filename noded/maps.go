@@ -114,6 +114,3 @@ func (m *member) inform(ctx context.Context, q *rpc.Request, r *rpc.MapAck, prob
 	}
 	r.Readiness = m.reportReadiness()
 }
-
-// masterdLocked reports whether this node is a candidate whose keys somebody must unlock.
-func (m *member) masterdLocked() bool { return m.candidate(m.keeper.View()) && m.masterd.Locked() }

@@ -3,8 +3,6 @@ package noded
 import (
 	"context"
 	"errors"
-	"net"
-	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +16,6 @@ import (
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/entry"
-	"rolekey/noded/evict"
 	"rolekey/noded/hooks"
 	"rolekey/noded/hostkeys"
 	"rolekey/noded/identity"
@@ -122,13 +119,6 @@ func (m *member) prepare() {
 	})
 }
 
-func (m *member) openEvictions() (err error) {
-	m.evicted, err = evict.Open(evict.Config{
-		Dir: m.cfg.Paths.NodeDir(), Self: m.id, View: m.view, Enforce: m.enforceEvictions, Step: m.step, Now: m.cfg.now, Log: m.log,
-	})
-	return err
-}
-
 func (m *member) openKeeper() error {
 	store, err := candmap.NewFileStore(m.cfg.Paths.MapDir())
 	if err != nil {
@@ -175,27 +165,6 @@ func (m *member) open(ctx context.Context) (err error) {
 	return nil
 }
 
-// serve listens to other nodes. Their calls are served when run runs.
-func (m *member) serve(ctx context.Context) error {
-	listeners, err := m.cfg.listen(ctx, m.id.Ports.Noded)
-	if err != nil {
-		return err
-	}
-	m.server, err = rpc.NewServer(rpc.ServerConfig{
-		Listeners: listeners, Certificate: m.certs.Server.TLS, Roots: m.certs.Roots, View: m.view, Fresh: m.keeper.Fresh, Evicted: m.evicted.Has,
-		Terms: m.terms, Log: m.log, Node: m.name, Refused: rpc.AuditTo(m.audit), Served: m.auditServed, Called: m.callers.noteCall, Now: m.cfg.now,
-	})
-	return err
-}
-
-// connect makes a client that knows other nodes by the view given.
-func (m *member) connect(view func() *candmap.View, hints *news.Hints) (*rpc.Client, error) {
-	return rpc.NewClient(rpc.ClientConfig{
-		Certificate: m.certs.Caller.TLS, Roots: m.certs.Roots, View: view, Hints: hints.Of, Instance: m.instance.id,
-		LocalAddr: m.cfg.bindAddress(), Dial: m.cfg.Dial, Log: m.log, Now: m.cfg.now,
-	})
-}
-
 func (m *member) newFeed(hints *news.Hints) (*news.Feed, error) {
 	own := m.id.Addresses[0]
 	if n := m.self(); n != nil {
@@ -210,36 +179,6 @@ func (m *member) newFeed(hints *news.Hints) (*news.Feed, error) {
 		Gossip:  gossip.Config{BindAddr: m.cfg.bindAddress(), AdvertiseAddr: own, Port: m.id.Ports.Gossip, Network: m.cfg.Gossip},
 		Changes: &m.news, Changed: m.changed, Log: m.log,
 	})
-}
-
-func (m *member) newReach(hints *news.Hints) *reach.Reach {
-	return reach.New(reach.Config{
-		Paths: m.cfg.Paths, Self: m.id, Addresses: m.cfg.Addresses, From: m.cfg.bindAddress(), View: m.view, SSHD: m.sshd, Keys: m.keys,
-		Listed: m.role.Listed, Client: m.client, DialSSH: m.cfg.DialSSH, Now: m.cfg.now,
-		Stranger: func() (*rpc.Client, error) {
-			return rpc.NewClient(rpc.ClientConfig{
-				Roots: m.certs.Roots, View: m.view, Hints: hints.Of, LocalAddr: m.cfg.bindAddress(), Dial: m.cfg.Dial, Log: m.log,
-				Now: m.cfg.now, NoSecrets: true,
-			})
-		},
-	})
-}
-
-// listen opens the RPC port on the given addresses, or on all.
-func (c *Config) listen(ctx context.Context, port uint16) ([]net.Listener, error) {
-	addrs := c.Addresses
-	if len(addrs) == 0 {
-		list, err := c.Listen(ctx, []netip.AddrPort{netip.AddrPortFrom(netip.IPv6Unspecified(), port)})
-		if err == nil {
-			return list, nil
-		}
-		addrs = []netip.Addr{netip.IPv4Unspecified()} // a machine without IPv6
-	}
-	var at []netip.AddrPort
-	for _, a := range addrs {
-		at = append(at, netip.AddrPortFrom(a, port))
-	}
-	return c.Listen(ctx, at)
 }
 
 // run serves until ctx ends.

@@ -11,9 +11,12 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/audit"
 	"rolekey/internal/buildinfo"
+	"rolekey/internal/newer"
+	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/internal/wake"
 	"rolekey/noded/entry"
@@ -259,4 +262,47 @@ func (d *Daemon) setPhase(phase string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.phase = phase
+}
+
+// serving is the member that runs; the error tells why there is none.
+func (d *Daemon) serving() (*member, error) {
+	id, err := identity.Read(d.cfg.Paths.NodeDir())
+	if err != nil {
+		return nil, err
+	}
+	if id == nil {
+		return nil, cluster.Errorf(cluster.CodeNoMap, "this node is in no cluster")
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.member == nil && newer.Is(d.problem) {
+		return nil, d.problem
+	}
+	if d.member == nil {
+		return nil, cluster.Errorf(cluster.CodeUnavailable, "this node does not take part in its cluster: %v", d.problem)
+	}
+	if err := d.member.keeper.NeedsUpgrade(); err != nil && d.member.view().Map == nil {
+		return nil, err
+	}
+	return d.member.member, nil
+}
+
+func (d *Daemon) awaitMember(ctx context.Context) (*running, error) {
+	for {
+		changed := d.changed.Wait()
+		if m := d.runningMember(); m != nil {
+			return m, nil
+		}
+		if pause(ctx, slack.Add(askWait), changed) != nil {
+			return nil, cluster.Errorf(cluster.CodeUnavailable, "this node serves no cluster")
+		}
+	}
+}
+
+// heldMap returns the map in force, or nil. It tells whose key an SSH session has.
+func (d *Daemon) heldMap() *candmap.Verified {
+	if m := d.runningMember(); m != nil {
+		return m.keeper.View().Map
+	}
+	return nil
 }

@@ -96,18 +96,3 @@ func (m *member) enforceRecovered(ctx context.Context, d rpc.MapDelivery, reply 
 	reply.Problems = append(reply.Problems, ack.Problems...)
 	return nil
 }
-
-// takeOffered takes what masterd knows and this node does not: the newest news, if
-// this node was restarted, and the map of a recovery that was interrupted after
-// its commit.
-func (m *member) takeOffered(ctx context.Context) {
-	m.overruled.Save()
-	if news := m.masterd.TakeNews(); news != nil && !m.keeper.Fresh() {
-		m.feed.Take(ctx, m.id.Node, news)
-	}
-	d := m.masterd.TakeRecovery()
-	if d == nil {
-		return
-	}
-	m.feed.TakeOffered(ctx, d)
-}

@@ -33,18 +33,6 @@ func (d *Daemon) serveAuthorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysR
 	return m.authorizedKeys(ctx, q)
 }
 
-func (d *Daemon) awaitMember(ctx context.Context) (*running, error) {
-	for {
-		changed := d.changed.Wait()
-		if m := d.runningMember(); m != nil {
-			return m, nil
-		}
-		if pause(ctx, slack.Add(askWait), changed) != nil {
-			return nil, cluster.Errorf(cluster.CodeUnavailable, "this node serves no cluster")
-		}
-	}
-}
-
 // authorizedKeys returns the line of authorized_keys for a key, or none if the map does not
 // let anybody in with it.
 func (m *member) authorizedKeys(ctx context.Context, q *rpc.AuthorizedKeysRequest) (any, error) {

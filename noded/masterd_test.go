@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"rolekey/cluster"
 	"rolekey/rpc"
@@ -79,4 +80,24 @@ func TestG4MasterdIsToldInTime(t *testing.T) {
 	silent()
 	w.demote(id)
 	problems("demoted, masterd fails", 1)
+}
+
+// masterd is told of everything, and again in full when it was started anew.
+func TestMasterdIsTold(t *testing.T) {
+	t.Parallel()
+	w, first := founded(t)
+	id := first.member().id.Node
+	b := w.beaconAt(time.Now().Add(time.Second))
+	if err := w.call(id, rpc.MethodBeaconPut, "", b, nil); err != nil {
+		t.Fatal(err)
+	}
+	first.masterd.awaitView("the beacon", func(v rpc.LocalViewReply) bool { return v.Beacon != nil && v.Beacon.Hash() == b.Hash() && v.Fresh })
+	first.masterd.stop()
+	for len(first.masterd.views) > 0 {
+		<-first.masterd.views
+	}
+	first.masterd.start()
+	first.masterd.awaitView("all of it", func(v rpc.LocalViewReply) bool {
+		return len(v.Docs) > 0 && v.Map.Hash() == w.cur.Hash && v.Node == id && v.Incarnation == 1 && len(v.CA) > 0
+	})
 }

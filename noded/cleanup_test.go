@@ -1,51 +1,15 @@
 package noded
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
 	"golang.org/x/crypto/ssh"
 
 	"rolekey/candmap"
-	"rolekey/internal/audit"
-	"rolekey/internal/testing/suite"
 	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
-
-// TestG4RemovalWhileDown: a node that missed a removal ends the person's idle connection,
-// although the file of a colleague's killed sshd makes it doubtful, and audits that.
-func TestG4RemovalWhileDown(t *testing.T) {
-	suite.Require(t, suite.Slow)
-	t.Parallel()
-	w, h, d := administered(t, included, "alice", "bob")
-	id := h.member().id.Node
-	w.admins(admin(d, "alice"), admin(d, "bob"))
-	w.mustPush(id)
-	h.stop()
-	alice := d.Login(office, "alice")
-	alice.Alive()
-	if session, err := d.Login(office, "bob").NewSession(); err == nil {
-		_ = session.Run("kill -9 $PPID")
-	}
-	w.admins(admin(d, "bob"))
-	h.up()
-	w.mustPush(id)
-	if !alice.Dies() {
-		t.Fatal("the connection goes on")
-	}
-	h.stop()
-	log, key := readAudit(t, h.cfg.Paths.NodedAudit()), sshkeys.Fingerprint(d.Public("alice"))
-	if ended := linesOf(log, audit.SessionsEnded); !slices.ContainsFunc(ended, func(l auditLine) bool {
-		return l.Before["possible_person"] == "alice" && l.Before["possible_key"] == key
-	}) {
-		t.Errorf("ended: %+v", ended)
-	}
-	if changed := linesOf(log, audit.PersonChanged); len(changed) != 3 || changed[2].Target != "alice" || changed[2].Before["key1"] != key {
-		t.Errorf("changes of people: %+v", changed)
-	}
-}
 
 // TestG4DisabledLineEndsConnections: a connection that a line of somebody else let in after
 // the removal is reported, and ends when that line is disabled.
@@ -86,16 +50,5 @@ func TestKillLeftoversSparesListedKeys(t *testing.T) {
 		if len(reply.Problems) != problems || problems > 0 && !strings.Contains(reply.Problems[0], keys[1]) {
 			t.Errorf("dry run %v: %+v", dryRun, reply)
 		}
-	}
-}
-
-func TestComparePeople(t *testing.T) {
-	one, two := audit.Values{"key1": "a"}, audit.Values{"key1": "a", "key2": "b"}
-	var got []string
-	for _, e := range compareAccess(audit.PersonChanged, map[string]audit.Values{"a": one, "b": one, "c": one}, map[string]audit.Values{"b": one, "c": two, "d": one}) {
-		got = append(got, e.Op+" "+e.Target)
-	}
-	if want := []string{"removed a", "changed c", "added d"}; !slices.Equal(got, want) {
-		t.Errorf("%v, want %v", got, want)
 	}
 }

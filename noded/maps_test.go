@@ -2,10 +2,9 @@ package noded
 
 import (
 	"testing"
-	"time"
 
 	"rolekey/candmap"
-	"rolekey/noded/identity"
+	"rolekey/cluster"
 	"rolekey/rpc"
 )
 
@@ -65,68 +64,6 @@ func TestCandidateFillsChain(t *testing.T) {
 	await(t, m, "the chain is complete", func() bool { return len(m.keeper.Chain()) == len(first.member().keeper.Chain()) })
 }
 
-// masterd is told of everything, and again in full when it was started anew.
-func TestMasterdIsTold(t *testing.T) {
-	t.Parallel()
-	w, first := founded(t)
-	id := first.member().id.Node
-	b := w.beaconAt(time.Now().Add(time.Second))
-	if err := w.call(id, rpc.MethodBeaconPut, "", b, nil); err != nil {
-		t.Fatal(err)
-	}
-	first.masterd.awaitView("the beacon", func(v rpc.LocalViewReply) bool { return v.Beacon != nil && v.Beacon.Hash() == b.Hash() && v.Fresh })
-	first.masterd.stop()
-	for len(first.masterd.views) > 0 {
-		<-first.masterd.views
-	}
-	first.masterd.start()
-	first.masterd.awaitView("all of it", func(v rpc.LocalViewReply) bool {
-		return len(v.Docs) > 0 && v.Map.Hash() == w.cur.Hash && v.Node == id && v.Incarnation == 1 && len(v.CA) > 0
-	})
-}
-
-// Certificates that are due are renewed and used at once.
-func TestRenewal(t *testing.T) {
-	t.Parallel()
-	w, _ := founded(t)
-	h := newHost(t)
-	h.masterd.start()
-	h.up()
-	w.issueAt = time.Now().AddDate(-3, 0, 0)
-	token := w.token(h.name)
-	w.tamper = func(r *rpc.AdmitReply) {
-		if len(r.Docs) > 0 { // admitted: the renewals get certificates of today
-			w.issueAt = time.Time{}
-		}
-	}
-	if _, err := h.join(token); err != nil {
-		t.Fatal(err)
-	}
-	m := h.member()
-	kinds := map[string]bool{}
-	for !kinds["server"] || !kinds["identity"] {
-		select {
-		case req := <-w.asked:
-			kinds[req.Kind] = true
-		case <-time.After(patience):
-			t.Fatalf("asked for %v only", kinds)
-		}
-	}
-	await(t, m, "both are in use", func() bool {
-		for _, pair := range []*identity.Pair{m.certs.Server, m.certs.Caller} {
-			id, err := pair.Identify()
-			if err != nil || time.Until(id.NotAfter) < 3*365*24*time.Hour {
-				return false
-			}
-		}
-		return true
-	})
-	w.mustPush(m.id.Node)
-	if err := w.call(m.id.Node, rpc.MethodHealth, "", nil, new(rpc.HealthReply)); err != nil {
-		t.Errorf("the renewed certificate is not believed: %v", err)
-	}
-}
-
 // TestFreshAfterARestart: a node that starts anew is fresh at once, although no
 // beacon follows the newest map for a third of a lease.
 func TestFreshAfterARestart(t *testing.T) {
@@ -141,4 +78,41 @@ func TestFreshAfterARestart(t *testing.T) {
 	h.allowCalls()
 	h.up()
 	await(t, h.member(), "the node is fresh", h.member().keeper.Fresh)
+}
+
+// TestCandidatePullsItsDemotion: a candidate that could not fill its chain asks again, and so
+// learns of its demotion from another node.
+func TestCandidatePullsItsDemotion(t *testing.T) {
+	t.Parallel()
+	w, first := founded(t)
+	second := joined(t, w)
+	w.promote(second, false)
+	id := second.member().id.Node
+	w.mustPush(id)
+	w.demote(id)
+	w.mustPush(first.member().id.Node)
+	if second.at() == w.at() {
+		t.Fatal("an isolated node has learned of a map")
+	}
+	second.allowCalls()
+	second.poll("masterd loses its certificate", func() bool { _, err := second.masterd.certificate(); return err != nil })
+}
+
+func TestOldMapsAreRefused(t *testing.T) {
+	t.Parallel()
+	w, first := founded(t)
+	old := w.boot.Map
+	w.next(func(*candmap.Map) {})
+	id := first.member().id.Node
+	w.mustPush(id)
+	w.mustPush(id) // what is known is no error
+	err := w.call(id, rpc.MethodMapPut, "", rpc.MapDelivery{Maps: []candmap.Envelope{old}}, nil)
+	wantCode(t, "an older map", err, cluster.CodeMapOlder)
+	b := w.beacon()
+	for range 2 {
+		var ack rpc.MapAck
+		if err := w.call(id, rpc.MethodBeaconPut, "", b, &ack); err != nil || ack.Version != w.at() || !ack.Fresh {
+			t.Errorf("beacon: %+v, %v", ack, err)
+		}
+	}
 }

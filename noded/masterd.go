@@ -7,9 +7,13 @@ import (
 	"strconv"
 	"time"
 
+	"go.uber.org/zap"
+
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/wake"
 	"rolekey/noded/identity"
+	"rolekey/noded/internal/burst"
 	"rolekey/rpc"
 )
 
@@ -100,3 +104,63 @@ func (d *Daemon) serveView(ctx context.Context, _ *struct{}) (any, error) {
 	}
 	return m.localView(v, nil), nil
 }
+
+const (
+	// masterdRound is how often noded looks whether masterd was started anew.
+	masterdRound = time.Second
+	// masterdRest is how long news wait for more of them while masterd has
+	// nothing to do but to know.
+	masterdRest = 500 * time.Millisecond
+)
+
+// followMasterd tells masterd of everything that changes between deliveries:
+// beacons, freshness, and all of it to a masterd that was just started.
+func (m *member) followMasterd(ctx context.Context) error {
+	var told uint64
+	var pacer burst.Pacer
+	for {
+		news := m.news.Wait()
+		serial, v := m.serial.Load(), m.keeper.View()
+		m.evicted.Follow(v)
+		if v.Map != nil && (serial != told || m.masterd.Untold(v)) {
+			if err := m.tellMasterd(ctx, v); err == nil {
+				told = serial
+			} else if ctx.Err() == nil {
+				m.log.Warn("masterd does not follow the map", zap.Error(err))
+			}
+		}
+		m.takeOffered(ctx)
+		m.masterd.LookLocked(ctx)
+		if err := pause(ctx, wake.Align(masterdRound), news); err != nil {
+			return err
+		}
+		if m.serial.Load() != serial && m.masterd.Idle() && !m.candidate(m.keeper.View()) {
+			if err := pause(ctx, pacer.ChoosePause(v, masterdRest), nil); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (m *member) tellMasterd(ctx context.Context, v *candmap.View) error {
+	return m.masterd.Tell(ctx, v, m.candidate(v), func() bool { return m.view() == v },
+		func(since *candmap.View) rpc.LocalViewReply { return m.localView(v, since) })
+}
+
+// takeOffered takes what masterd knows and this node does not: the newest news, if
+// this node was restarted, and the map of a recovery that was interrupted after
+// its commit.
+func (m *member) takeOffered(ctx context.Context) {
+	m.overruled.Save()
+	if news := m.masterd.TakeNews(); news != nil && !m.keeper.Fresh() {
+		m.feed.Take(ctx, m.id.Node, news)
+	}
+	d := m.masterd.TakeRecovery()
+	if d == nil {
+		return
+	}
+	m.feed.TakeOffered(ctx, d)
+}
+
+// masterdLocked reports whether this node is a candidate whose keys somebody must unlock.
+func (m *member) masterdLocked() bool { return m.candidate(m.keeper.View()) && m.masterd.Locked() }

@@ -1,0 +1,79 @@
+package noded
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/noded/logins"
+	"rolekey/rpc"
+	"rolekey/sshkeys"
+)
+
+// serveDisableLines comments out the lines of others that hold revoked keys of people.
+func (m *member) serveDisableLines(ctx context.Context, q *rpc.Request) (any, error) {
+	var req rpc.DisableLinesRequest
+	if err := q.Decode(&req); err != nil {
+		return nil, err
+	}
+	var reply rpc.DisableLinesReply
+	err := rpc.Effect(ctx, func() (err error) {
+		reply, err = m.ssh.DisableLines(ctx, m.view(), &req)
+		return err
+	})
+	if err == nil && !req.DryRun {
+		reply.Problems = append(reply.Problems, m.endConnectionsOfLines(ctx, reply.Lines)...)
+	}
+	return reply, err
+}
+
+// endConnectionsOfLines ends the connections that disabled lines have let in since the removal.
+// It spares the keys of which a line was skipped, because sshd still accepts them.
+func (m *member) endConnectionsOfLines(ctx context.Context, lines []rpc.DisabledLine) (problems []string) {
+	var refused sshkeys.Person
+	for _, l := range lines {
+		if !slices.ContainsFunc(lines, func(o rpc.DisabledLine) bool { return o.Skipped != "" && o.Key.Equal(l.Key) }) {
+			refused.Keys = append(refused.Keys, l.Key)
+		}
+	}
+	if len(refused.Keys) == 0 {
+		return nil
+	}
+	m.logins.RevokePeople([]sshkeys.Person{refused}, nil)
+	if err := errors.Join(m.upkeep.Authorize(ctx), m.logins.Settle(ctx)); err != nil {
+		return []string{"connections with these keys may remain: " + err.Error()}
+	}
+	return nil
+}
+
+// serveKillLeftovers ends what the sessions of revoked keys left running. It leaves out the keys
+// that the map lists for this node, except in a dry run, which may come before the removal.
+func (m *member) serveKillLeftovers(ctx context.Context, q *rpc.Request) (any, error) {
+	var req rpc.KillLeftoversRequest
+	if err := q.Decode(&req); err != nil {
+		return nil, err
+	}
+	v := m.view()
+	var refused []string
+	req.Keys = slices.DeleteFunc(req.Keys, func(key string) bool {
+		listed := !req.DryRun && isListedFor(v, m.id.Node, key)
+		if listed {
+			refused = append(refused, "map "+v.At().String()+" lists the key "+key+", so its processes stay")
+		}
+		return listed
+	})
+	var reply rpc.KillLeftoversReply
+	err := rpc.Effect(ctx, func() error {
+		reply = m.logins.KillLeftovers(ctx, req)
+		return nil
+	})
+	reply.Problems = append(refused, reply.Problems...)
+	return reply, err
+}
+
+// isListedFor reports whether the map lists the key for a candidate, or for a person on this node.
+func isListedFor(v *candmap.View, node cluster.NodeID, fingerprint string) bool {
+	return v.Map != nil && findOwnerAmong(v.Map.ListPeopleOn(node), v.Map.Candidates, fingerprint) != logins.Owner{}
+}

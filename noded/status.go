@@ -1,0 +1,230 @@
+package noded
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/clocks"
+	"rolekey/internal/finding"
+	"rolekey/internal/pending"
+	"rolekey/internal/sdnotify"
+	"rolekey/internal/task"
+	"rolekey/internal/wake"
+	"rolekey/noded/identity"
+	"rolekey/noded/internal/burst"
+	"rolekey/noded/sshd"
+	"rolekey/rpc"
+)
+
+// serveStatus adds the denials and the name of the cluster to the status, and on request the
+// pending work.
+func (d *Daemon) serveStatus(ctx context.Context, _ *struct{}) (any, error) {
+	var r rpc.StatusReply
+	var wg task.Fanout
+	if rpc.LocalQuery(ctx, pending.Query) != "" { // beside the status, which also asks masterd
+		wg.Go(func() { r.Pending = d.listPending(ctx) })
+	}
+	var err error
+	r.LocalStatusReply, r.Findings, err = d.readCheckedStatus(ctx)
+	wg.Wait()
+	if m := d.runningMember(); m != nil {
+		r.ClusterName, r.Denied = readClusterName(m.view()), m.denied.List()
+		r.SSHAccount = m.keyHealth.getAccount()
+		compares := rpc.LocalQuery(ctx, "compare") != "" // it may take a second, and all commands read the status
+		if rpc.LocalQuery(ctx, "clocks") != "" || compares && !m.isClockConfirmed() {
+			r.Findings = append(r.Findings, m.compareClocks(ctx)...)
+		}
+		if compares {
+			r.Findings = append(r.Findings, m.guessMove(ctx)...)
+		}
+	}
+	return r, err
+}
+
+// readCheckedStatus is readStatus with a key file that noded cannot write among the problems.
+func (d *Daemon) readCheckedStatus(ctx context.Context) (s rpc.LocalStatusReply, found finding.List, err error) {
+	if s, err = d.readStatus(ctx); s.Problem != "" {
+		found = describeErrors("node-problem", s.Problem)
+	}
+	m := d.runningMember()
+	if err != nil || m == nil || s.State != "member" {
+		return s, found, err
+	}
+	if err := m.checkKeyFiles(ctx); err != nil {
+		found = append(found, describeError("cannot-write", err.Error(), finding.RunOnNode("", "noded check").WithCondition("for the remedy")))
+		s.Problem = strings.Join(formatProblems(found), "; also, ")
+	} else if faults := m.sshd.ListAccountFaults(); len(faults) > 0 && sshd.Managed(m.view()) {
+		found = append(found, describeErrors("node-problem", faults.JoinTexts())...)
+		s.Problem = strings.Join(formatProblems(found), "; also, ")
+	}
+	return s, found, nil
+}
+
+// readStatus returns the membership of this node, and its problems.
+func (d *Daemon) readStatus(ctx context.Context) (rpc.LocalStatusReply, error) {
+	d.mu.Lock()
+	m, problem, phase := d.member, d.problem, d.phase
+	d.mu.Unlock()
+	var s rpc.LocalStatusReply
+	if problem != nil {
+		s.Problem = problem.Error()
+	}
+	id, err := identity.Read(d.cfg.Paths.NodeDir())
+	switch {
+	case err != nil:
+		return s, err
+	case id != nil:
+		s.State, s.Cluster, s.Node, s.Name = "member", id.Cluster, id.Node, id.Name
+	case phase != "":
+		s.State = phase
+	default:
+		state, interrupted := d.entry.Interrupted()
+		s.State, s.Problem = cmp.Or(state, "none"), cmp.Or(interrupted, s.Problem)
+	}
+	if m != nil && id != nil {
+		m.status(&s)
+	}
+	if err := d.needsUpgrade(ctx); err != nil && id != nil {
+		s.State, s.NeedsUpgrade, s.Problem = "member", true, err.Error()
+	}
+	return s, nil
+}
+
+func (m *member) status(s *rpc.LocalStatusReply) {
+	v := m.keeper.View()
+	s.Name, s.Version, s.Fresh, s.Role = m.name(), v.At(), m.keeper.Fresh(), cluster.RoleRegular.String()
+	if err := m.keeper.Damage(); err != nil {
+		s.Problem = err.Error() + "; " + howToTrust
+	}
+	if v.Map == nil {
+		return
+	}
+	s.Hash, s.MasterdLocked = v.Map.Hash, m.masterdLocked()
+	if c := v.Map.Candidate(v.Map.Master); c != nil {
+		s.Master, s.MasterAddress = c.Name, c.Addresses[0]
+	}
+	if n := m.self(); n != nil {
+		s.Role = n.Flags.Role(v.Map.Master == n.UUID).String()
+	}
+	switch {
+	case m.feed.Removed():
+		s.State, s.Problem = "removed", "the cluster no longer lists this node: run noded leave --yes, and noded join - with a new join token to come back"
+	case m.masterdLocked(): // if all candidates are, nothing else helps
+		s.Problem = fmt.Sprintf("this master candidate is locked: on your workstation, run gnt-cluster unlock %s --identity FILE", s.Name)
+	case !s.Fresh && m.certs.Lapsed() != "":
+		s.Problem = m.certs.Lapsed()
+	case !s.Fresh && m.mayNeedTrust():
+		s.Problem = m.describeStaleMap() + "; if more than 30 days have passed and the voters changed meanwhile, " + howToTrust
+	case m.feed.Undecided() != nil:
+		e := m.feed.Undecided()
+		s.Problem = e.Message + "; " + e.Hint
+	case m.unheard() != "":
+		s.Problem = m.unheard()
+	case !s.Fresh:
+		s.Problem = m.describeStaleMap()
+	}
+	if s.State == "member" && !s.Fresh && !s.MasterdLocked && locks(v) {
+		s.Problem += "; if the master candidates were rebooted, somebody must unlock them first: gnt-cluster unlock"
+	}
+}
+
+// readClusterName returns the name in the roster, or "" if there is none.
+func readClusterName(v *candmap.View) cluster.Name {
+	if v.Roster == nil || v.Roster.Settings() == nil {
+		return ""
+	}
+	return v.Roster.Settings().Name
+}
+
+// locks reports whether the master candidates lock their data.
+func locks(v *candmap.View) bool {
+	if v.Roster == nil || v.Roster.Settings() == nil {
+		return false
+	}
+	l := v.Roster.Settings().Lock
+	return l != nil && l.On
+}
+
+// describeStaleMap gives the times from which this node concludes that its map is stale.
+func (m *member) describeStaleMap() string {
+	lease, now := m.keeper.Lease(), m.cfg.clocks()()
+	since, heard := lease.SinceHeard(now)
+	text := "the map is stale: no beacon has been accepted since noded started"
+	switch date := clocks.FormatTime(lease.Last()); {
+	case heard:
+		text = fmt.Sprintf("the map is stale: the newest beacon arrived %s ago and is dated %s", since.Round(time.Second), date)
+	case !lease.Last().IsZero():
+		text += ", and the last stored one is dated " + date
+	}
+	return text + "; this clock shows " + clocks.FormatTime(now.Wall)
+}
+
+// statusRest is how long the line lags behind a new map. Making it probes the key files and asks
+// masterd, which must not delay the acknowledgement of that map.
+const statusRest = 250 * time.Millisecond
+
+// showStatus keeps the line that systemctl status shows.
+func (d *Daemon) showStatus(ctx context.Context) error {
+	if os.Getenv("NOTIFY_SOCKET") == "" {
+		return nil
+	}
+	var pacer burst.Pacer
+	for shown := ""; ; {
+		changed := d.changed.Wait()
+		var news <-chan struct{}
+		m := d.runningMember()
+		if m != nil {
+			news = m.news.Wait()
+		}
+		if reply, _, err := d.readCheckedStatus(ctx); err != nil {
+			d.log.Warn("cannot find out where this node stands", zap.Error(err))
+		} else if line := statusLine(reply); line != shown {
+			shown = line
+			_ = sdnotify.Status("%s", line) // it only informs people
+		}
+		rest := func() time.Duration { return pacer.ChoosePause(m.view(), statusRest) }
+		if err := awaitStatusChange(ctx, changed, news, rest); err != nil {
+			return err
+		}
+	}
+}
+
+// awaitStatusChange returns when the daemon's state has changed, or after news and a rest.
+func awaitStatusChange(ctx context.Context, changed, news <-chan struct{}, rest func() time.Duration) error {
+	select {
+	case <-changed:
+		return nil
+	case <-news:
+		return wake.Pause(ctx, rest(), changed)
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// statusLine says where a node stands, and what to do if it is in no cluster.
+func statusLine(s rpc.LocalStatusReply) string {
+	var line string
+	switch s.State {
+	case "none":
+		line = "in no cluster: gnt-cluster init NAME creates one, noded join - joins one"
+	case "member":
+		line = fmt.Sprintf("%s of cluster %s: %s", s.Name, s.Cluster, cmp.Or(s.Role, "starting"))
+	default:
+		line = s.State
+	}
+	if s.Problem != "" {
+		line += "; problem: " + s.Problem
+	}
+	if s.Problem != "" && !s.Fresh && !s.Version.IsZero() { // only news updates this line
+		line += " (noded status shows the current times)"
+	}
+	return line
+}
