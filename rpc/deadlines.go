@@ -9,26 +9,23 @@ import (
 	"rolekey/internal/wake"
 )
 
-// The warden enforces all time limits of a server: for calls, slow bodies, slow
-// readers and idle connections. It sleeps until the first of them can end, but at
-// least for one round, by which it may be late. A timer for each call would cost more
-// than all other checks of the call, because each timer wakes the poller of the
-// runtime.
-
 const (
-	slowestPatrol = time.Second
-	fastestPatrol = 10 * time.Millisecond
+	longestRound  = time.Second
+	shortestRound = 10 * time.Millisecond
 	// writeSlack is how much longer than the limit of its method a call may take to
 	// send its answer.
 	writeSlack = 30 * time.Second
 )
 
-// patrol runs until ctx ends.
-func (s *Server) patrol(ctx context.Context) {
-	round := min(max(min(s.limits.Idle, s.limits.Body)/4, fastestPatrol), slowestPatrol)
+// enforceDeadlines enforces the time limits for calls, slow bodies, slow readers and idle
+// connections until ctx ends. It sleeps until the first limit can end, but at least for one
+// round, by which it may be late. A timer for each call would cost more than all other checks
+// of the call, because each timer wakes the poller of the runtime.
+func (s *Server) enforceDeadlines(ctx context.Context) {
+	round := min(max(min(s.limits.Idle, s.limits.Body)/4, shortestRound), longestRound)
 	for {
 		pause := max(round, s.inspectAll(time.Now()))
-		if wake.Pause(ctx, wake.Align(pause), s.hurried) != nil {
+		if wake.Pause(ctx, wake.Align(pause), s.shortened) != nil {
 			return
 		}
 	}
@@ -105,7 +102,7 @@ func (c *conn) unlink(q *Request) {
 	c.idleSince = time.Now()
 }
 
-// supervise makes the warden end the call's context at its deadline, and its
+// supervise makes enforceDeadlines end the call's context at its deadline, and its
 // connection if the body is late.
 func (c *conn) supervise(q *Request, cancel context.CancelCauseFunc) {
 	c.mu.Lock()
@@ -114,7 +111,7 @@ func (c *conn) supervise(q *Request, cancel context.CancelCauseFunc) {
 }
 
 // callContext is the context of a call. It ends at the deadline, or up to one round
-// of the warden later. Effect finds the call by it.
+// of enforceDeadlines later. Effect finds the call by it.
 type callContext struct {
 	context.Context
 	q *Request

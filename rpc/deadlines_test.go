@@ -17,7 +17,7 @@ import (
 )
 
 // runWithRestedServer runs a test several times in virtual time, each at another moment of the
-// warden's sleep. The client shows no certificate.
+// pause of enforceDeadlines. The client shows no certificate.
 func runWithRestedServer(t *testing.T, handlers map[string]Handler, test func(t *testing.T, srv *node, c *Client)) {
 	for _, rest := range []time.Duration{time.Millisecond, 4300 * time.Millisecond, 9900 * time.Millisecond, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
@@ -39,10 +39,10 @@ func runWithRestedServer(t *testing.T, handlers map[string]Handler, test func(t 
 	}
 }
 
-// wantEndAt fails unless a limit that began at a time has ended within the last round of the warden.
+// wantEndAt fails unless a limit that began at a time has ended within the last round of enforceDeadlines.
 func wantEndAt(t *testing.T, began time.Time, limit time.Duration) {
 	t.Helper()
-	if took := time.Since(began); took < limit || took > limit+slowestPatrol+10*time.Millisecond {
+	if took := time.Since(began); took < limit || took > limit+longestRound+10*time.Millisecond {
 		t.Errorf("a limit of %s ended after %s", limit, took)
 	}
 }
@@ -53,19 +53,19 @@ func withoutTimeout(m Method) Method {
 	return m
 }
 
-func TestWardenSleepsAtRest(t *testing.T) {
+func TestDeadlineLoopSleepsAtRest(t *testing.T) {
 	runWithRestedServer(t, nil, func(t *testing.T, srv *node, c *Client) {
 		if err := call(t, c, MethodVersion); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
 		if pause := srv.inspectAll(time.Now()); pause != quickCall {
-			t.Errorf("the warden sleeps for %s, want %s", pause, quickCall)
+			t.Errorf("enforceDeadlines sleeps for %s, want %s", pause, quickCall)
 		}
 	})
 }
 
-func TestWardenEndsCallOnTime(t *testing.T) {
+func TestDeadlineEndsCallOnTime(t *testing.T) {
 	hang := func(ctx context.Context, _ *Request) (any, error) { <-ctx.Done(); return nil, nil }
 	runWithRestedServer(t, map[string]Handler{MethodVersion.Name: hang}, func(t *testing.T, _ *node, c *Client) {
 		began := time.Now()
@@ -76,7 +76,7 @@ func TestWardenEndsCallOnTime(t *testing.T) {
 	})
 }
 
-func TestWardenEndsBodyOnTime(t *testing.T) {
+func TestDeadlineEndsBodyOnTime(t *testing.T) {
 	read := func(_ context.Context, q *Request) (any, error) { return io.ReadAll(q.HTTP.Body) }
 	for sent, limit := range map[int]time.Duration{1: DefaultLimits.Body, freeBody + 1: largeTime} {
 		runWithRestedServer(t, map[string]Handler{MethodMapPut.Name: read}, func(t *testing.T, _ *node, c *Client) {
@@ -91,7 +91,7 @@ func TestWardenEndsBodyOnTime(t *testing.T) {
 	}
 }
 
-func TestWardenClosesIdleConnectionOnTime(t *testing.T) {
+func TestDeadlineClosesIdleConnectionOnTime(t *testing.T) {
 	runWithRestedServer(t, nil, func(t *testing.T, srv *node, c *Client) {
 		c.transport.IdleConnTimeout = 0 // or the client closes it first
 		if err := call(t, c, MethodVersion); err != nil {

@@ -105,6 +105,6 @@ func (c *conn) hurry(q *Request, within time.Duration) {
 	defer c.mu.Unlock()
 	if by := time.Now().Add(within); q.body != nil && by.Before(q.body.by) {
 		q.body.by = by
-		wake.Poke(c.srv.hurried)
+		wake.Poke(c.srv.shortened)
 	}
 }

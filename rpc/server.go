@@ -71,7 +71,7 @@ type Server struct {
 	auditor *auditor
 	terms   sync.RWMutex // shared: an effect runs; exclusive: the stamp is raised
 
-	hurried      chan struct{} // wakes the warden: a limit was shortened
+	shortened    chan struct{} // wakes enforceDeadlines: a limit was shortened
 	shortestCall time.Duration // the least time limit of a method; fixed once it serves
 	served       atomic.Bool
 }
@@ -93,7 +93,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	}
 	s := &Server{cfg: cfg, limits: cfg.Limits.withDefaults(), log: cfg.Log, router: mux.NewRouter()}
 	s.conns, s.slots, s.auditor = newRegistry(&s.limits), newSlots(&s.limits), newAuditor()
-	s.turns, s.hurried = newTurns(), make(chan struct{}, 1)
+	s.turns, s.shortened = newTurns(), make(chan struct{}, 1)
 	s.router.NotFoundHandler = http.HandlerFunc(s.notFound)
 	s.router.MethodNotAllowedHandler = http.HandlerFunc(s.wrongVerb)
 	return s, nil
@@ -136,7 +136,7 @@ func (s *Server) Run(ctx context.Context) error {
 		tasks.Go(gate.acceptAll)
 		tasks.Go(func() { errs <- server.Serve(gate) })
 	}
-	tasks.Go(func() { s.patrol(running) })
+	tasks.Go(func() { s.enforceDeadlines(running) })
 	var err error
 	select {
 	case <-ctx.Done():
@@ -156,7 +156,7 @@ func ignoreClosed(err error) error {
 	return err
 }
 
-// httpServer sets only the time limit before the first call. The warden enforces
+// httpServer sets only the time limit before the first call. enforceDeadlines enforces
 // the others.
 func (s *Server) httpServer(ctx context.Context) *http.Server {
 	quiet, _ := zap.NewStdLogAt(s.log, zap.DebugLevel) // fails only for unknown levels

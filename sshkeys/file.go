@@ -69,7 +69,7 @@ const tries = 10
 // line. If the file cannot be replaced, for example because the disk is full, Apply
 // changes it in place as far as possible. It then returns the error and a Report of
 // what it did: no revoked key opens the node, but new keys may be missing; see
-// makeshift.
+// patchInPlace.
 //
 // known_hosts can be derived again, so it is replaced without syncing.
 func (f File) Apply(b Block) (Report, error) {
@@ -113,7 +113,7 @@ func (f File) apply(b Block) (Report, error) {
 	if b.file != authorizedKeys {
 		return report, err
 	}
-	return report, errors.Join(err, f.makeshift(old.content, b, &report))
+	return report, errors.Join(err, f.patchInPlace(old.content, b, &report))
 }
 
 // tempName returns the name of the temporary file.

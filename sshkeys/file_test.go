@@ -259,12 +259,12 @@ func TestG4FullDiskDisablesRevokedKeys(t *testing.T) {
 	}
 }
 
-func TestMakeshiftSeesChanges(t *testing.T) {
+func TestPatchInPlaceSeesChanges(t *testing.T) {
 	f := testFile(t)
 	mkdir(t, filepath.Dir(f.Path), 0o700)
 	writeFile(t, f.Path, "# new first line\n"+blockA)
 	var r Report
-	if err := f.makeshift([]byte(blockA), block(t), &r); !errors.Is(err, errChanged) || r.Disabled != 0 {
+	if err := f.patchInPlace([]byte(blockA), block(t), &r); !errors.Is(err, errChanged) || r.Disabled != 0 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if got := readFile(t, f.Path); got != "# new first line\n"+blockA {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// makeshift changes a file in place that cannot be replaced. It needs no space on
+// patchInPlace changes a file in place that cannot be replaced. It needs no space on
 // the disk and moves no byte:
 //
 //   - If the block does not have the key of a line of ours, a mark overwrites the
@@ -25,7 +25,7 @@ import (
 // The next Splice recognises all of this, and writes a regular block.
 // Report.Disabled counts the revoked lines that are comments, including those of
 // earlier calls. Report.InPlace counts the lines that were written.
-func (f File) makeshift(old []byte, b Block, r *Report) error {
+func (f File) patchInPlace(old []byte, b Block, r *Report) error {
 	patches, off := planPatches(old, b)
 	r.Disabled = off
 	if len(patches) == 0 {

@@ -83,7 +83,7 @@ var exactForm = sync.OnceValue(func() *regexp.Regexp {
 })
 
 // hasExactForm reports whether Rolekey writes a key line in exactly this way. Blanks may follow
-// it, because makeshift adds them.
+// it, because patchInPlace adds them.
 func hasExactForm(l line) bool {
 	m := exactForm().FindStringSubmatch(string(bytes.TrimRight(l.bytes, blanks)))
 	if m == nil || m[2] != blobType([]byte(l.key))+" "+base64.StdEncoding.EncodeToString([]byte(l.key)) {

@@ -332,8 +332,8 @@ func TestG4RealSSHD(t *testing.T) {
 
 	n.set(later, master.authorized("127.77.0.9/32"))
 	var r Report
-	if err := n.authKey.makeshift([]byte(readFile(t, n.authKey.Path)), block(t), &r); err != nil || r.Disabled != 1 {
-		t.Fatalf("makeshift: %+v, %v", r, err)
+	if err := n.authKey.patchInPlace([]byte(readFile(t, n.authKey.Path)), block(t), &r); err != nil || r.Disabled != 1 {
+		t.Fatalf("patchInPlace: %+v, %v", r, err)
 	}
 	master.refused("disabled in place", denied)
 	admin.opens("a foreign line after the disabling")
