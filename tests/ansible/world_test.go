@@ -1,7 +1,6 @@
 package ansible
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -32,6 +31,7 @@ pipelining = true
 
 // world is four nodes, and the controller on which Alice works.
 type world struct {
+	machines.Runner
 	admin *machines.Machine
 	nodes []*machines.Machine // node1 is the first
 	keys  map[string]string   // public keys, by person
@@ -45,7 +45,10 @@ func startWorld(t *testing.T) *world {
 func startWorldOn(t *testing.T, system machines.System, nodes ...string) *world {
 	deb, client := machines.Deb(t), machines.ClientDeb(t)
 	set := system.Start(t, slices.Concat(nodes, []string{"admin"})...)
-	w := &world{admin: set.Machines[len(nodes)], nodes: set.Machines[:len(nodes)], keys: map[string]string{}}
+	w := &world{
+		Runner: machines.Runner{Limit: limit},
+		admin:  set.Machines[len(nodes)], nodes: set.Machines[:len(nodes)], keys: map[string]string{},
+	}
 	w.admin.Install(t, client)
 	w.write(t, "rolekey.deb", readFile(t, deb))
 	w.admin.Must(t, "dpkg-deb -x rolekey.deb node && diff -r node/usr/share/rolekey/ansible/roles /usr/share/ansible/roles")
@@ -93,12 +96,7 @@ func (w *world) formatPerson(name string) string {
 // runPlaybook runs ansible-playbook. No run may print a join token, however verbose it is.
 func (w *world) runPlaybook(t *testing.T, args string) run {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	r, err := w.admin.Run(ctx, "ansible-playbook "+args+" 2>&1")
-	if err != nil {
-		t.Fatalf("ansible-playbook %s: %v\n%s", args, err, r.Stdout)
-	}
+	r := w.RunCommand(t, w.admin, "ansible-playbook "+args+" 2>&1")
 	if admissionString.MatchString(r.Stdout) {
 		t.Errorf("ansible-playbook %s has printed a join token", args)
 	}

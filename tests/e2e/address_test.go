@@ -17,7 +17,7 @@ import (
 func TestClusterAddress(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	if st, err := w.State(w.ctx); err != nil || !st.Namespaces {
+	if st, err := w.State(w.Ctx); err != nil || !st.Namespaces {
 		t.Skipf("no network namespaces here, and the machine's own devices are left alone: %v", err)
 	}
 	if os.Geteuid() != 0 {
@@ -28,8 +28,8 @@ func TestClusterAddress(t *testing.T) {
 	w.admin(0, "gnt-cluster", "modify", "--master-netdev", "lo", "--master-ip", address)
 	holder := func(want string) func(context.Context) error {
 		return func(ctx context.Context) error {
-			for _, n := range w.nodes() {
-				r, err := w.Sh(ctx, w.master(), "gnt-node", "info", n.Name)
+			for _, n := range w.ListNodes() {
+				r, err := w.Sh(ctx, w.FindMaster(), "gnt-node", "info", n.Name)
 				if err != nil {
 					return err
 				}
@@ -45,24 +45,24 @@ func TestClusterAddress(t *testing.T) {
 			return err
 		}
 	}
-	first := w.master()
-	w.until("the master holds the address", holder(first))
-	w.must(w.Kill(w.ctx, first, lab.Noded))
-	w.must(w.Start(w.ctx, first))
-	w.until("it holds it after a restart", holder(first))
-	w.must(w.Kill(w.ctx, first, lab.Masterd))
-	next, _, err := w.AwaitMaster(w.ctx, limit, first)
-	w.must(err)
-	w.must(w.Start(w.ctx, first))
-	w.until("the next master holds it", holder(next))
-	w.clean()
+	first := w.FindMaster()
+	w.WaitUntil("the master holds the address", holder(first))
+	w.Check(w.Kill(w.Ctx, first, lab.Noded))
+	w.Check(w.Start(w.Ctx, first))
+	w.WaitUntil("it holds it after a restart", holder(first))
+	w.Check(w.Kill(w.Ctx, first, lab.Masterd))
+	next, _, err := w.AwaitMaster(w.Ctx, limit, first)
+	w.Check(err)
+	w.Check(w.Start(w.Ctx, first))
+	w.WaitUntil("the next master holds it", holder(next))
+	w.VerifyCluster()
 	w.admin(0, "gnt-cluster", "modify", "--no-master-ip")
-	w.until("nobody holds it", func(ctx context.Context) error {
+	w.WaitUntil("nobody holds it", func(ctx context.Context) error {
 		r, err := w.Sh(ctx, next, "ip", "address", "show", "dev", "lo")
 		if err == nil && strings.Contains(r.Stdout, address) {
 			err = fmt.Errorf("the device: %s", r.Stdout)
 		}
 		return err
 	})
-	w.clean()
+	w.VerifyCluster()
 }

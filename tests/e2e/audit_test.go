@@ -27,13 +27,13 @@ func auditLog(n lab.Node, daemon string) string {
 
 // noteEarlierAudit notes the complete lines of all audit logs, so that readAudit can leave them out.
 func (w *world) noteEarlierAudit() {
-	w.t.Helper()
+	w.T.Helper()
 	w.earlierAudit = map[string][]byte{}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		for _, path := range []string{auditLog(n, lab.Noded), auditLog(n, lab.Masterd)} {
 			text, err := os.ReadFile(path)
 			if !errors.Is(err, os.ErrNotExist) {
-				w.must(err)
+				w.Check(err)
 			}
 			w.earlierAudit[path] = text[:bytes.LastIndexByte(text, '\n')+1]
 		}
@@ -60,8 +60,8 @@ type auditLine struct {
 
 // audited waits for a line of a daemon that fits.
 func (w *world) audited(n lab.Node, daemon, what string, fits func(auditLine) bool) (found auditLine) {
-	w.t.Helper()
-	w.until(what+" is in the audit log of "+daemon+" on "+n.Name, func(context.Context) error {
+	w.T.Helper()
+	w.WaitUntil(what+" is in the audit log of "+daemon+" on "+n.Name, func(context.Context) error {
 		text, err := w.readAudit(n, daemon)
 		if err != nil {
 			return err
@@ -87,11 +87,11 @@ func TestAuditTellsADemotion(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
-	w.settle()
+	w.WaitUntilIdle()
 	thief, promoted := w.rob("node4"), w.readMap()
 	w.admin(0, "gnt-node", "modify", "-C", "no", "node4")
-	w.settle()
-	master, node4 := w.node(w.master()), w.node("node4")
+	w.WaitUntilIdle()
+	master, node4 := w.FindNode(w.FindMaster()), w.FindNode("node4")
 	change := w.audited(master, lab.Masterd, "the change", func(a auditLine) bool {
 		var epoch, version uint64 // the newest map may be a later one, of a node that renews a certificate
 		_, err := fmt.Sscanf(a.MapVersion, "%d.%d", &epoch, &version)
@@ -110,7 +110,7 @@ func TestAuditTellsADemotion(t *testing.T) {
 	}
 	w.audited(master, lab.Masterd, "the end of the job", same("job_ended"))
 	order := w.audited(node4, lab.Noded, "the order to end its keys", same("rpc_served")) // the master's
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		a := w.audited(n, lab.Noded, "the map", func(a auditLine) bool { return a.Act == "map_accepted" && a.MapVersion == change.MapVersion })
 		if a.Before["candidates_removed"] != node4.Name || a.After["master"] != master.Name || a.Node != n.Name {
 			t.Errorf("the map on %s: %+v", n.Name, a)
@@ -125,9 +125,9 @@ func TestAuditTellsADemotion(t *testing.T) {
 
 	// It tries all the same.
 	const id = "0123456789abcdef"
-	other := w.node("node5")
-	answer, err := thief.Caller(thief.Candidate).Call(w.ctx, w.Noded(other), http.MethodGet, "/v1/state", http.Header{"Rolekey-Request-Id": {id}}, nil)
-	w.must(kit.Refused(answer, err, "not_in_map"))
+	other := w.FindNode("node5")
+	answer, err := thief.Caller(thief.Candidate).Call(w.Ctx, w.Noded(other), http.MethodGet, "/v1/state", http.Header{"Rolekey-Request-Id": {id}}, nil)
+	w.Check(kit.Refused(answer, err, "not_in_map"))
 	refused := w.audited(other, lab.Noded, "the refusal", func(a auditLine) bool { return a.RequestID == id })
 	if refused.Act != "rpc_refused" || refused.Outcome != "refused" || refused.Code != "not_in_map" || refused.PeerNode != thief.ID.String() || refused.Op != "state" {
 		t.Errorf("the refusal: %+v", refused)
@@ -163,11 +163,11 @@ func page(ctx context.Context, n lab.Node, port uint16, path string) (status int
 
 // monitor returns a page that must be there.
 func (w *world) monitor(n lab.Node, port uint16, path string) string {
-	w.t.Helper()
-	status, text, err := page(w.ctx, n, port, path)
-	w.must(err)
+	w.T.Helper()
+	status, text, err := page(w.Ctx, n, port, path)
+	w.Check(err)
 	if status != http.StatusOK {
-		w.t.Errorf("%s of %s: status %d: %s", path, n.Name, status, text)
+		w.T.Errorf("%s of %s: status %d: %s", path, n.Name, status, text)
 	}
 	return text
 }
@@ -177,10 +177,10 @@ func (w *world) monitor(n lab.Node, port uint16, path string) string {
 func TestMonitoring(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		for _, port := range []uint16{nodedMonitor, masterdMonitor} {
 			// A masterd that idles hears of the map later, and one that has just started must hear from the master.
-			w.until(fmt.Sprintf("%s, port %d, is ready and tells the map", n.Name, port), func(ctx context.Context) error {
+			w.WaitUntil(fmt.Sprintf("%s, port %d, is ready and tells the map", n.Name, port), func(ctx context.Context) error {
 				version := fmt.Sprintf("\nrolekey_map_version %d\n", w.readMap().Version)
 				return errors.Join(pageSays(ctx, n, port, "/readyz"),
 					pageSays(ctx, n, port, "/metrics", version, "\nrolekey_map_fresh 1\n", "\nrolekey_audit_lines_lost_total 0\n"))
@@ -190,13 +190,13 @@ func TestMonitoring(t *testing.T) {
 			}
 		}
 	}
-	w.until("the master tells of a cluster at rest", func(ctx context.Context) error { // it also starts jobs and maps by itself
-		return pageSays(ctx, w.node(w.master()), masterdMonitor, "/metrics",
+	w.WaitUntil("the master tells of a cluster at rest", func(ctx context.Context) error { // it also starts jobs and maps by itself
+		return pageSays(ctx, w.FindNode(w.FindMaster()), masterdMonitor, "/metrics",
 			"\nrolekey_master 1\n", "\nrolekey_raft_leader_known 1\n", "\nrolekey_raft_state{state=\"leader\"} 1\n", "\nrolekey_nodes_unacknowledged 0\n",
 			"\nrolekey_nodes{role=\"regular\"} 2\n", "\nrolekey_nodes{role=\"master-candidate\"} 2\n", "\nrolekey_jobs{status=\"running\"} 0\n",
 			"\nrolekey_certificate_expiry_timestamp_seconds{kind=\"candidate\"} ")
 	})
-	w.cutOff(w.node("node5"))
+	w.cutOff(w.FindNode("node5"))
 }
 
 // pageSays returns nil if a page is there and has all the texts.
@@ -229,16 +229,16 @@ func readiness(n lab.Node, want int, word string) func(context.Context) error {
 
 // cutOff takes a node away from the others until it says so, and back.
 func (w *world) cutOff(n lab.Node) {
-	w.t.Helper()
-	if st, err := w.State(w.ctx); err != nil || !st.Namespaces {
-		w.t.Skipf("no network namespaces here: %v", err)
+	w.T.Helper()
+	if st, err := w.State(w.Ctx); err != nil || !st.Namespaces {
+		w.T.Skipf("no network namespaces here: %v", err)
 	}
-	w.must(w.Partition(w.ctx, n.Name))
-	w.until(n.Name+" is not ready", readiness(n, http.StatusServiceUnavailable, "stale"))
+	w.Check(w.Partition(w.Ctx, n.Name))
+	w.WaitUntil(n.Name+" is not ready", readiness(n, http.StatusServiceUnavailable, "stale"))
 	w.audited(n, lab.Noded, "that the map is stale", func(a auditLine) bool { return a.Act == "map_stale" })
 	if text := w.monitor(n, nodedMonitor, "/healthz"); text != "ok\n" {
-		w.t.Errorf("%s: healthz says %q", n.Name, text)
+		w.T.Errorf("%s: healthz says %q", n.Name, text)
 	}
-	w.must(w.Heal(w.ctx))
-	w.until(n.Name+" is ready", readiness(n, http.StatusOK, "ok"))
+	w.Check(w.Heal(w.Ctx))
+	w.WaitUntil(n.Name+" is ready", readiness(n, http.StatusOK, "ok"))
 }

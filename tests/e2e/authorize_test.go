@@ -38,26 +38,26 @@ func asks(t *testing.T, unable ...string) *asking {
 	if err := sshkeys.CheckProgram(program(w)); err != nil {
 		t.Skip("SKIP: sshd would run noded only where it is root's, as on a real node:", err)
 	}
-	a := &asking{world: w, master: w.master(), own: filepath.Join(t.TempDir(), "own")}
-	w.must(kit.NewSSHKey(a.own))
+	a := &asking{world: w, master: w.FindMaster(), own: filepath.Join(t.TempDir(), "own")}
+	w.Check(kit.NewSSHKey(a.own))
 	text, err := os.ReadFile(a.own)
-	w.must(err)
+	w.Check(err)
 	key, err := ssh.ParsePrivateKey(text)
-	w.must(err)
-	node5 := w.node("node5")
+	w.Check(err)
+	node5 := w.FindNode("node5")
 	before, err := os.ReadFile(node5.AuthorizedKeys())
-	w.must(err)
-	w.must(os.WriteFile(node5.AuthorizedKeys(), append(before, ssh.MarshalAuthorizedKey(key.PublicKey())...), 0o600))
+	w.Check(err)
+	w.Check(os.WriteFile(node5.AuthorizedKeys(), append(before, ssh.MarshalAuthorizedKey(key.PublicKey())...), 0o600))
 	t.Cleanup(func() {
 		w.startAll()
-		w.settle()
+		w.WaitUntilIdle()
 		a.switchTo("file")
-		for _, n := range w.nodes() {
+		for _, n := range w.ListNodes() {
 			if a.blocks(n) == 0 || a.dropIn(n) {
 				t.Errorf("%s does not follow authorized_keys again", n.Name)
 			}
 		}
-		w.clean()
+		w.VerifyCluster()
 	})
 	a.switchTo("command", unable...)
 	return a
@@ -66,15 +66,15 @@ func asks(t *testing.T, unable ...string) *asking {
 // switchTo sets ssh_authorize. The exit code must be 3 if some nodes are unable to follow, and all
 // others must have followed when the command returns.
 func (a *asking) switchTo(way string, unable ...string) {
-	a.t.Helper()
+	a.T.Helper()
 	code := 0
 	if len(unable) > 0 {
 		code = 3
 	}
 	a.admin(code, "gnt-cluster", "modify", "--ssh-authorize="+way)
-	for _, n := range a.others(unable...) {
+	for _, n := range a.ListOthers(unable...) {
 		if err := a.follows(n, way); err != nil {
-			a.t.Errorf("%s does not follow %s: %v", n.Name, way, err)
+			a.T.Errorf("%s does not follow %s: %v", n.Name, way, err)
 		}
 	}
 }
@@ -95,15 +95,15 @@ func isReloading(err error) bool {
 }
 
 func program(w *world) string {
-	st, err := w.State(w.ctx)
-	w.must(err)
+	st, err := w.State(w.Ctx)
+	w.Check(err)
 	return filepath.Join(st.Bin, "noded")
 }
 
 func (a *asking) blocks(n lab.Node) int {
-	a.t.Helper()
+	a.T.Helper()
 	text, err := os.ReadFile(n.AuthorizedKeys())
-	a.must(err)
+	a.Check(err)
 	return strings.Count(string(text), "rolekey:")
 }
 
@@ -114,30 +114,30 @@ func (a *asking) dropIn(n lab.Node) bool {
 
 // opens checks that one node can log in to another with its key.
 func (a *asking) opens(from, to string) {
-	a.t.Helper()
-	if err := a.Login(a.ctx, a.node(from), a.node(to)); err != nil {
-		a.t.Errorf("ssh from %s to %s: %v", from, to, err)
+	a.T.Helper()
+	if err := a.Login(a.Ctx, a.FindNode(from), a.FindNode(to)); err != nil {
+		a.T.Errorf("ssh from %s to %s: %v", from, to, err)
 	}
 }
 
 // shut checks that this login fails, while the administrator's own key works.
 func (a *asking) shut(what, from string) {
-	a.t.Helper()
-	if err := kit.ShutOut(a.Login(a.ctx, a.node(from), a.node("node5"))); err != nil {
-		a.t.Errorf("%s: %v", what, err)
+	a.T.Helper()
+	if err := kit.ShutOut(a.Login(a.Ctx, a.FindNode(from), a.FindNode("node5"))); err != nil {
+		a.T.Errorf("%s: %v", what, err)
 	}
 	began := time.Now()
-	if err := a.LoginWith(a.ctx, a.own, a.node(from), a.node("node5")); err != nil {
-		a.t.Errorf("%s: the administrator is locked out: %v", what, err)
+	if err := a.LoginWith(a.Ctx, a.own, a.FindNode(from), a.FindNode("node5")); err != nil {
+		a.T.Errorf("%s: the administrator is locked out: %v", what, err)
 	}
-	a.t.Logf("%s: the administrator's own key opens within %v", what, time.Since(began).Round(time.Millisecond))
+	a.T.Logf("%s: the administrator's own key opens within %v", what, time.Since(began).Round(time.Millisecond))
 }
 
 // TestG4CommandFollowsRoles: logins follow the map although no file changes.
 func TestG4CommandFollowsRoles(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	a := asks(t)
-	for _, n := range a.nodes() {
+	for _, n := range a.ListNodes() {
 		if a.blocks(n) != 0 || !a.dropIn(n) {
 			t.Errorf("%s: %d keys in authorized_keys, drop-in %v", n.Name, a.blocks(n), a.dropIn(n))
 		}
@@ -145,17 +145,17 @@ func TestG4CommandFollowsRoles(t *testing.T) {
 			a.opens(a.master, n.Name)
 		}
 	}
-	a.clean()
+	a.VerifyCluster()
 	a.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	a.opens("node4", "node5")
 	stolen := filepath.Join(t.TempDir(), "id")
-	text, err := os.ReadFile(paths.Layout{Root: a.node("node4").Root}.SSHKey())
-	a.must(err)
-	a.must(os.WriteFile(stolen, text, 0o600))
-	a.must(a.LoginWith(a.ctx, stolen, a.node("node4"), a.node("node5")))
+	text, err := os.ReadFile(paths.Layout{Root: a.FindNode("node4").Root}.SSHKey())
+	a.Check(err)
+	a.Check(os.WriteFile(stolen, text, 0o600))
+	a.Check(a.LoginWith(a.Ctx, stolen, a.FindNode("node4"), a.FindNode("node5")))
 	a.admin(0, "gnt-node", "modify", "-C", "no", "node4")
-	for _, n := range a.others("node4") {
-		if err := kit.ShutOut(a.LoginWith(a.ctx, stolen, a.node("node4"), n)); err != nil {
+	for _, n := range a.ListOthers("node4") {
+		if err := kit.ShutOut(a.LoginWith(a.Ctx, stolen, a.FindNode("node4"), n)); err != nil {
 			t.Errorf("the key of a demoted node and %s: %v", n.Name, err)
 		}
 	}
@@ -167,30 +167,30 @@ func TestG4CommandFailsClosed(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	a := asks(t)
 	a.opens(a.master, "node5")
-	a.must(a.Signal(a.ctx, "node5", lab.Noded, syscall.SIGSTOP))
+	a.Check(a.Signal(a.Ctx, "node5", lab.Noded, syscall.SIGSTOP))
 	a.shut("noded hangs", a.master)
-	a.must(a.Signal(a.ctx, "node5", lab.Noded, syscall.SIGCONT))
-	a.until("noded answers again", func(ctx context.Context) error { return a.Login(ctx, a.node(a.master), a.node("node5")) })
+	a.Check(a.Signal(a.Ctx, "node5", lab.Noded, syscall.SIGCONT))
+	a.WaitUntil("noded answers again", func(ctx context.Context) error { return a.Login(ctx, a.FindNode(a.master), a.FindNode("node5")) })
 
-	a.must(a.Kill(a.ctx, "node5", lab.Noded))
+	a.Check(a.Kill(a.Ctx, "node5", lab.Noded))
 	a.shut("noded is dead", a.master)
 	began := time.Now()
 	login := make(chan error, 1)
-	go func() { login <- a.Login(a.ctx, a.node(a.master), a.node("node5")) }()
-	a.must(a.Start(a.ctx, "node5"))
+	go func() { login <- a.Login(a.Ctx, a.FindNode(a.master), a.FindNode("node5")) }()
+	a.Check(a.Start(a.Ctx, "node5"))
 	started := time.Since(began)
 	err := <-login
 	t.Logf("noded was back after %v, and the login that began before ended after %v: %v", started.Round(time.Millisecond), time.Since(began).Round(time.Millisecond), err)
-	took := a.until("noded is back", func(ctx context.Context) error { return a.Login(ctx, a.node(a.master), a.node("node5")) })
+	took := a.WaitUntil("noded is back", func(ctx context.Context) error { return a.Login(ctx, a.FindNode(a.master), a.FindNode("node5")) })
 	t.Logf("a login worked %v after that", took.Round(time.Millisecond))
 
-	for _, n := range a.nodes() {
-		a.must(a.Kill(a.ctx, n.Name, lab.Masterd))
+	for _, n := range a.ListNodes() {
+		a.Check(a.Kill(a.Ctx, n.Name, lab.Masterd))
 	}
-	a.until("node5 is stale", readiness(a.node("node5"), http.StatusServiceUnavailable, "stale"))
+	a.WaitUntil("node5 is stale", readiness(a.FindNode("node5"), http.StatusServiceUnavailable, "stale"))
 	a.shut("the map is stale", a.master)
 	a.startAll()
-	a.settle()
+	a.WaitUntilIdle()
 	a.opens(a.master, "node5")
 }
 
@@ -202,20 +202,20 @@ func TestCommandLeavesForeignSettings(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("SKIP: sshd runs no command for another user than root")
 	}
-	foreign := filepath.Join(w.node("node5").Root, "etc/ssh/sshd_config.d/90-foreign.conf")
+	foreign := filepath.Join(w.FindNode("node5").Root, "etc/ssh/sshd_config.d/90-foreign.conf")
 	const text = "AuthorizedKeysCommand /bin/false\nAuthorizedKeysCommandUser root\n"
-	w.must(os.WriteFile(foreign, []byte(text), 0o644))
+	w.Check(os.WriteFile(foreign, []byte(text), 0o644))
 	t.Cleanup(func() { _ = os.Remove(foreign) })
-	config := filepath.Join(w.node("node4").Root, "etc/ssh/sshd_config")
+	config := filepath.Join(w.FindNode("node4").Root, "etc/ssh/sshd_config")
 	whole, err := os.ReadFile(config)
-	w.must(err)
+	w.Check(err)
 	_, rest, _ := strings.Cut(string(whole), "\n")
-	w.must(os.WriteFile(config, []byte(rest), 0o644))
+	w.Check(os.WriteFile(config, []byte(rest), 0o644))
 	t.Cleanup(func() { _ = os.WriteFile(config, whole, 0o644) })
 
 	a := asks(t, "node4", "node5")
 	for _, name := range []string{"node4", "node5"} {
-		if n := a.node(name); a.blocks(n) == 0 || a.dropIn(n) {
+		if n := a.FindNode(name); a.blocks(n) == 0 || a.dropIn(n) {
 			t.Errorf("%s: %d keys in authorized_keys, drop-in %v", name, a.blocks(n), a.dropIn(n))
 		}
 		a.opens(a.master, name)
@@ -228,19 +228,19 @@ func TestCommandLeavesForeignSettings(t *testing.T) {
 		t.Errorf("the administrator's file: %q, %v", b, err)
 	}
 
-	a.must(os.Remove(foreign))
-	a.must(os.WriteFile(config, whole, 0o644))
+	a.Check(os.Remove(foreign))
+	a.Check(os.WriteFile(config, whole, 0o644))
 	for _, name := range []string{"node4", "node5"} {
-		a.must(a.Signal(a.ctx, name, lab.Noded, syscall.SIGHUP))
-		a.until(name+" asks", func(context.Context) error {
-			if n := a.node(name); a.blocks(n) != 0 || !a.dropIn(n) {
+		a.Check(a.Signal(a.Ctx, name, lab.Noded, syscall.SIGHUP))
+		a.WaitUntil(name+" asks", func(context.Context) error {
+			if n := a.FindNode(name); a.blocks(n) != 0 || !a.dropIn(n) {
 				return errors.New("it does not")
 			}
 			return nil
 		})
 		a.opens(a.master, name)
 	}
-	a.clean()
+	a.VerifyCluster()
 }
 
 // TestSwitchUnderLogins: the master's key works at every moment. While sshd reloads its
@@ -248,13 +248,13 @@ func TestCommandLeavesForeignSettings(t *testing.T) {
 func TestSwitchUnderLogins(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	a := asks(t)
-	ctx, stop := context.WithCancel(a.ctx)
+	ctx, stop := context.WithCancel(a.Ctx)
 	var logins, away atomic.Int32
 	var users errgroup.Group
 	for range 4 {
 		users.Go(func() error {
 			for ctx.Err() == nil {
-				err := a.Login(a.ctx, a.node(a.master), a.node("node5"))
+				err := a.Login(a.Ctx, a.FindNode(a.master), a.FindNode("node5"))
 				switch {
 				case err == nil:
 					logins.Add(1)
@@ -278,7 +278,7 @@ func TestSwitchUnderLogins(t *testing.T) {
 	if logins.Load() == 0 {
 		t.Error("no login was made")
 	}
-	a.clean()
+	a.VerifyCluster()
 }
 
 // TestG7SwitchIsResumed kills noded at any moment of a switch.
@@ -287,42 +287,42 @@ func TestG7SwitchIsResumed(t *testing.T) {
 	a := asks(t)
 	for round := range 8 {
 		way := []string{"file", "command"}[round%2]
-		master, done := a.world.master(), make(chan struct{})
+		master, done := a.FindMaster(), make(chan struct{})
 		go func() {
 			defer close(done)
-			_, _ = a.Sh(a.ctx, master, "gnt-cluster", "modify", "--ssh-authorize="+way) // it may say that node5 is missing
+			_, _ = a.Sh(a.Ctx, master, "gnt-cluster", "modify", "--ssh-authorize="+way) // it may say that node5 is missing
 		}()
 		// why-sleep: any moment will do.
 		time.Sleep(time.Duration(25*round) * time.Millisecond)
-		a.must(a.Kill(a.ctx, "node5", lab.Noded))
+		a.Check(a.Kill(a.Ctx, "node5", lab.Noded))
 		<-done
-		if way == "file" || a.blocks(a.node("node5")) > 0 {
+		if way == "file" || a.blocks(a.FindNode("node5")) > 0 {
 			a.opensOrAsks(round)
 		}
-		a.must(a.Start(a.ctx, "node5"))
-		a.until(fmt.Sprintf("node5 follows %s, round %d", way, round), func(ctx context.Context) error {
-			n := a.node("node5")
+		a.Check(a.Start(a.Ctx, "node5"))
+		a.WaitUntil(fmt.Sprintf("node5 follows %s, round %d", way, round), func(ctx context.Context) error {
+			n := a.FindNode("node5")
 			if err := a.follows(n, way); err != nil {
 				return err
 			}
-			return a.Login(ctx, a.node(a.master), n)
+			return a.Login(ctx, a.FindNode(a.master), n)
 		})
 	}
-	a.clean()
+	a.VerifyCluster()
 }
 
 // opensOrAsks checks a node whose noded is dead: its file still contains the keys, unless
 // its sshd was told to ask noded.
 func (a *asking) opensOrAsks(round int) {
-	a.t.Helper()
+	a.T.Helper()
 	var err error
-	a.until("sshd listens", func(ctx context.Context) error { // noded's last act may have been to reload it
-		if err = a.Login(ctx, a.node(a.master), a.node("node5")); isReloading(err) {
+	a.WaitUntil("sshd listens", func(ctx context.Context) error { // noded's last act may have been to reload it
+		if err = a.Login(ctx, a.FindNode(a.master), a.FindNode("node5")); isReloading(err) {
 			return err
 		}
 		return nil
 	})
-	if err != nil && a.blocks(a.node("node5")) > 0 {
-		a.t.Errorf("round %d: authorized_keys holds the keys, and: %v", round, err)
+	if err != nil && a.blocks(a.FindNode("node5")) > 0 {
+		a.T.Errorf("round %d: authorized_keys holds the keys, and: %v", round, err)
 	}
 }

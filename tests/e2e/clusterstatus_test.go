@@ -16,34 +16,34 @@ func TestClusterStatus(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.dismissLeftovers()
-	w.clean()
-	master, other := w.master(), w.pickOtherCandidate().Name
+	w.VerifyCluster()
+	master, other := w.FindMaster(), w.pickOtherCandidate().Name
 	w.expect(0, "All is well", master, "", "gnt-cluster", "status")
 	w.expect(11, "gnt-cluster status --on-master", other, "", "gnt-cluster", "status")
 	w.expect(0, "All is well", other, "", "gnt-cluster", "status", "--on-master")
 	w.expect(11, "gnt-cluster status --via "+master, "node5", "", "gnt-cluster", "status")
 
 	awaitExit := func(code int) {
-		w.until("the master has noticed it", func(ctx context.Context) error {
+		w.WaitUntil("the master has noticed it", func(ctx context.Context) error {
 			_, err := w.Must(ctx, code, master, "gnt-cluster", "status")
 			return err
 		})
 	}
-	w.must(w.Kill(w.ctx, "node5", lab.Noded))
+	w.Check(w.Kill(w.Ctx, "node5", lab.Noded))
 	awaitExit(1)
 	w.admin(1, "gnt-cluster", "verify")
 	r := w.expect(1, "node5.example: does not answer", master, "", "gnt-cluster", "status")
 	if !strings.HasPrefix(r.Stdout, "1 problem needs attention.\n") {
 		t.Errorf("one dead node is not one problem:\n%s", r.Stdout)
 	}
-	w.must(w.Start(w.ctx, "node5"))
+	w.Check(w.Start(w.Ctx, "node5"))
 	awaitExit(0)
 }
 
 // dismissLeftovers dismisses what earlier tests have left of removed machines and old certificates.
 func (w *world) dismissLeftovers() {
 	var list struct{ Remaining []struct{ ID string } }
-	w.must(json.Unmarshal([]byte(w.admin(0, "gnt-cluster", "remaining", "--json").Stdout), &list))
+	w.Check(json.Unmarshal([]byte(w.admin(0, "gnt-cluster", "remaining", "--json").Stdout), &list))
 	for _, e := range list.Remaining {
 		w.admin(0, "gnt-cluster", "remaining", "dismiss", e.ID)
 	}

@@ -65,7 +65,7 @@ func TestDryRunRefusesTheSame(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	folder := w.writeBadFiles(w.hire("alice"))
-	fill := strings.NewReplacer("$F", folder, "$MASTER", w.master(), "$ADDRESS4", w.node("node4").Addresses[0])
+	fill := strings.NewReplacer("$F", folder, "$MASTER", w.FindMaster(), "$ADDRESS4", w.FindNode("node4").Addresses[0])
 	for _, line := range refusedCommands {
 		args := strings.Fields(fill.Replace(line))
 		dry := w.admin(1, append(args, "--dry-run")...)
@@ -86,21 +86,21 @@ func findCause(stderr string) string {
 
 // writeBadFiles returns the folder with the files of refusedCommands.
 func (w *world) writeBadFiles(alice keypair) string {
-	w.t.Helper()
+	w.T.Helper()
 	request := func(key any) []byte {
 		der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
-		w.must(err)
+		w.Check(err)
 		return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der})
 	}
 	old, err := rsa.GenerateKey(rand.Reader, 2048)
-	w.must(err)
+	w.Check(err)
 	_, good, err := ed25519.GenerateKey(rand.Reader)
-	w.must(err)
+	w.Check(err)
 	public, err := os.ReadFile(alice.public)
-	w.must(err)
-	folder := w.t.TempDir()
+	w.Check(err)
+	folder := w.T.TempDir()
 	for name, data := range map[string][]byte{"rsa.csr": request(old), "good.csr": request(good), "alice.pub": public, "text": []byte("some text\n")} {
-		w.must(os.WriteFile(filepath.Join(folder, name), data, 0o600))
+		w.Check(os.WriteFile(filepath.Join(folder, name), data, 0o600))
 	}
 	return folder
 }

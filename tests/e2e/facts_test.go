@@ -29,11 +29,11 @@ func fact(n lab.Node, name string) (string, error) {
 func TestSSConf(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	master := w.master()
+	master := w.FindMaster()
 	same := []string{"cluster_name", "master_node", "master_candidates", "master_candidates_ips", "master_candidates_certs", "node_list", "node_primary_ips", "online_nodes", "offline_nodes", "ssh_ports"}
-	w.until("all nodes tell the same", func(context.Context) error {
+	w.WaitUntil("all nodes tell the same", func(context.Context) error {
 		want := map[string]string{}
-		for _, n := range w.nodes() {
+		for _, n := range w.ListNodes() {
 			for _, name := range same {
 				text, err := fact(n, name)
 				if err != nil {
@@ -50,23 +50,23 @@ func TestSSConf(t *testing.T) {
 		}
 		return nil
 	})
-	path := filepath.Join(w.node("node5").Root, "var/lib/rolekey/ssconf_node_list")
+	path := filepath.Join(w.FindNode("node5").Root, "var/lib/rolekey/ssconf_node_list")
 	good, err := os.ReadFile(path)
-	w.must(err)
-	w.must(os.Remove(path))
+	w.Check(err)
+	w.Check(os.Remove(path))
 	w.admin(0, "gnt-cluster", "redist-conf")
 	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, good) {
 		t.Errorf("after redist-conf: %q, %v", got, err)
 	}
-	w.must(w.Kill(w.ctx, "node5", lab.Noded))
+	w.Check(w.Kill(w.Ctx, "node5", lab.Noded))
 	if r := w.admin(3, "gnt-cluster", "redist-conf"); !strings.Contains(r.Stderr, "node5") {
 		t.Errorf("the node that is down is not named: %s", r.Stderr)
 	}
 	// With noded down, the file still names the master.
-	if r, err := w.Sh(w.ctx, "node5", "gnt-cluster", "getmaster"); err != nil || r.Stdout != master+"\n" {
+	if r, err := w.Sh(w.Ctx, "node5", "gnt-cluster", "getmaster"); err != nil || r.Stdout != master+"\n" {
 		t.Errorf("getmaster: %+v, %v", r, err)
 	}
 	w.startAll()
-	w.settle()
-	w.clean()
+	w.WaitUntilIdle()
+	w.VerifyCluster()
 }

@@ -19,9 +19,9 @@ var failedLogin = regexp.MustCompile(`(?m)^.*Failed \S+ for .*$|^.*\[preauth\].*
 func TestVerifyFailsNoLoginFromANode(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	w.clean()
+	w.VerifyCluster()
 	local, fromNodes := w.listFailedLogins(func() { w.verify(0, "--all-pairs") })
-	if len(fromNodes) > 0 || len(local) < len(w.nodes()) {
+	if len(fromNodes) > 0 || len(local) < len(w.ListNodes()) {
 		t.Errorf("failed logins from nodes: %q; from loopback: %q", fromNodes, local)
 	}
 	if _, fromNodes = w.listFailedLogins(func() { w.verify(0, "--failing-logins") }); len(fromNodes) == 0 {
@@ -31,13 +31,13 @@ func TestVerifyFailsNoLoginFromANode(t *testing.T) {
 
 // listFailedLogins returns the lines that all sshd log about failures during an action.
 func (w *world) listFailedLogins(action func()) (local, others []string) {
-	w.t.Helper()
+	w.T.Helper()
 	readLog := func(n lab.Node) string {
 		text, err := os.ReadFile(n.Log(lab.SSHD))
-		w.must(err)
+		w.Check(err)
 		return string(text)
 	}
-	nodes, before := w.nodes(), map[string]int{}
+	nodes, before := w.ListNodes(), map[string]int{}
 	for _, n := range nodes {
 		before[n.Name] = len(readLog(n))
 	}

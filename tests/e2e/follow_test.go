@@ -30,11 +30,11 @@ func TestCommandOutlivesMasterd(t *testing.T) {
 	const rounds = 15
 	followed := 0
 	for round := 0; round < rounds || followed == 0 && round < 2*rounds; round++ {
-		master, args := w.master(), commands[round%len(commands)]
+		master, args := w.FindMaster(), commands[round%len(commands)]
 		before := w.jobs(master)
 		done := make(chan kit.Run, 1)
 		go func() {
-			run, err := w.Sh(w.ctx, master, args...)
+			run, err := w.Sh(w.Ctx, master, args...)
 			if err != nil {
 				run.Stderr += err.Error()
 			}
@@ -45,11 +45,11 @@ func TestCommandOutlivesMasterd(t *testing.T) {
 			delay += time.Duration(round-rounds+1) * 250 * time.Millisecond
 		}
 		time.Sleep(delay) // why-sleep: any moment will do, and that one is random
-		w.must(w.Kill(w.ctx, master, lab.Masterd))
-		w.must(w.Start(w.ctx, master))
+		w.Check(w.Kill(w.Ctx, master, lab.Masterd))
+		w.Check(w.Start(w.Ctx, master))
 		run := <-done
-		w.master()
-		made := slices.DeleteFunc(w.jobs(w.master()), func(id int64) bool { return slices.Contains(before, id) })
+		w.FindMaster()
+		made := slices.DeleteFunc(w.jobs(w.FindMaster()), func(id int64) bool { return slices.Contains(before, id) })
 		t.Logf("round %d: %v, masterd of %s killed after %v: exit code %d, jobs %v", round, args, master, delay, run.Code, made)
 		switch {
 		case run.Code == 0 && len(made) == 1:
@@ -64,21 +64,20 @@ func TestCommandOutlivesMasterd(t *testing.T) {
 	if followed == 0 {
 		t.Error("no command was carried out")
 	}
-	w.settle()
-	w.clean()
+	w.WaitUntilIdle()
+	w.VerifyCluster()
 	w.admin(0, "gnt-node", "modify", "-D", "no", "node5") // the last such command may have found no master
 }
 
 // jobs lists the jobs of people.
 func (w *world) jobs(node string) (ids []int64) {
-	w.t.Helper()
-	r, err := w.Must(w.ctx, 0, node, "gnt-job", "list", "--json")
-	w.must(err)
+	w.T.Helper()
+	r := w.WantExit(0, node, "gnt-job", "list", "--json")
 	var list []struct {
 		ID    int64
 		Actor string
 	}
-	w.must(json.Unmarshal([]byte(r.Stdout), &list))
+	w.Check(json.Unmarshal([]byte(r.Stdout), &list))
 	for _, j := range list {
 		if j.Actor != "masterd" {
 			ids = append(ids, j.ID)

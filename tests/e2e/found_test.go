@@ -18,11 +18,11 @@ func TestAdminFound(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	key := filepath.Join(t.TempDir(), "own") // of a person whom no other test of this cluster removes
-	w.must(kit.NewSSHKey(key))
+	w.Check(kit.NewSSHKey(key))
 	public, err := exec.Command("ssh-keygen", "-y", "-f", key).Output()
-	w.must(err)
+	w.Check(err)
 	line := strings.Join(strings.Fields(string(public))[:2], " ") + " frida@laptop\n"
-	for _, n := range []lab.Node{w.node("node3"), w.node("node5")} {
+	for _, n := range []lab.Node{w.FindNode("node3"), w.FindNode("node5")} {
 		w.allow(n, line)
 	}
 	out := w.admin(0, "gnt-cluster", "admin", "found").Stdout
@@ -32,11 +32,11 @@ func TestAdminFound(t *testing.T) {
 		t.Fatal(out)
 	}
 	w.undo("gnt-cluster admin remove --yes-do-it frida")
-	if out := w.script(w.master(), lines[command]); !strings.Contains(out, "Added administrator frida") {
+	if out := w.script(w.FindMaster(), lines[command]); !strings.Contains(out, "Added administrator frida") {
 		t.Error(out)
 	}
 	// ssh on a candidate would also offer the candidate's key.
-	w.must(w.LoginWith(w.ctx, key, w.node("node4"), w.node("node1")))
+	w.Check(w.LoginWith(w.Ctx, key, w.FindNode("node4"), w.FindNode("node1")))
 	says := func(want string) {
 		t.Helper()
 		if r, err := w.tryAdmin("gnt-cluster", "verify", "--error-codes"); err != nil || !strings.Contains(r.Stdout, want) {
@@ -45,6 +45,6 @@ func TestAdminFound(t *testing.T) {
 	}
 	says("WARNING:ECLUSTERCFG:administrator:frida:an SSH key would outlast")
 	w.admin(3, "gnt-cluster", "admin", "remove", "frida", "--yes-do-it")
-	w.must(kit.ShutOut(w.LoginWith(w.ctx, key, w.node("node4"), w.node("node1"))))
+	w.Check(kit.ShutOut(w.LoginWith(w.Ctx, key, w.FindNode("node4"), w.FindNode("node1"))))
 	says("ERROR:ECLUSTERCFG:administrator:frida:ssh-key of person frida may still work")
 }

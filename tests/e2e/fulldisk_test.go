@@ -15,7 +15,7 @@ func TestG7MachinesFullDiskOfVoter(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
 	w.rest("node1", "node2", "node3")
-	others := w.others(w.master())
+	others := w.ListOthers(w.FindMaster())
 	full, leaving := others[0], others[1]
 	const data = "/var/lib/rolekey"
 	w.offline(full.Name, "cp -a "+data+" /run/rolekey-disk && mount -t tmpfs -o size=8m,mode=755 tmpfs "+data+" && cp -a --sparse=always /run/rolekey-disk/. "+data+"/")
@@ -23,8 +23,8 @@ func TestG7MachinesFullDiskOfVoter(t *testing.T) {
 		" && find "+data+" -mindepth 1 -delete && cp -a /run/rolekey-disk/. "+data+"/ && rm -rf /run/rolekey-disk")
 	w.rest("node1", "node2", "node3")
 
-	_, err := w.Sh(w.ctx, full.Name, "sh", "-c", "cat /dev/zero >"+data+"/fill; rm -rf /run/rolekey-disk")
-	w.must(err)
+	_, err := w.Sh(w.Ctx, full.Name, "sh", "-c", "cat /dev/zero >"+data+"/fill; rm -rf /run/rolekey-disk")
+	w.Check(err)
 	r := w.admin(1, "gnt-node", "modify", "-C", "no", leaving.Name)
 	for _, want := range []string{full.Name, data, "no space left on device"} {
 		if !strings.Contains(r.Stderr, want) {
@@ -33,30 +33,30 @@ func TestG7MachinesFullDiskOfVoter(t *testing.T) {
 	}
 	w.undo("gnt-cluster remove-tags full")
 	w.admin(0, "gnt-cluster", "add-tags", "full")
-	w.must(w.Kill(w.ctx, full.Name, "masterd"))
-	w.must(w.Start(w.ctx, full.Name))
+	w.Check(w.Kill(w.Ctx, full.Name, "masterd"))
+	w.Check(w.Start(w.Ctx, full.Name))
 	w.admin(0, "gnt-cluster", "remove-tags", "full")
 
-	_, err = w.Sh(w.ctx, full.Name, "rm", data+"/fill")
-	w.must(err)
-	w.until("the voter counts again", func(ctx context.Context) error {
+	_, err = w.Sh(w.Ctx, full.Name, "rm", data+"/fill")
+	w.Check(err)
+	w.WaitUntil("the voter counts again", func(ctx context.Context) error {
 		r, err := w.tryAdmin("gnt-node", "modify", "-C", "no", leaving.Name)
 		if err != nil {
 			return err
 		}
 		return r.Want(0)
 	})
-	w.settle()
+	w.WaitUntilIdle()
 }
 
 // offline runs a script on a machine while its daemons are stopped.
 func (w *world) offline(node, script string) {
-	w.t.Helper()
+	w.T.Helper()
 	for _, daemon := range []string{"masterd", "noded"} {
-		w.must(w.Kill(w.ctx, node, daemon))
+		w.Check(w.Kill(w.Ctx, node, daemon))
 	}
-	r, err := w.Sh(w.ctx, node, "sh", "-c", script)
-	w.must(err)
-	w.must(r.Want(0))
-	w.must(w.Start(w.ctx, node))
+	r, err := w.Sh(w.Ctx, node, "sh", "-c", script)
+	w.Check(err)
+	w.Check(r.Want(0))
+	w.Check(w.Start(w.Ctx, node))
 }

@@ -23,21 +23,21 @@ func TestGanetiClient(t *testing.T) {
 		t.Skipf("Ganeti's client cannot be had here: %v", err)
 	}
 	w := rested(t)
-	master := w.master()
+	master := w.FindMaster()
 	w.undo("gnt-cluster rapi-user remove ganeti")
 	w.script(master, `umask 077; cd `+t.TempDir()+`; printf 'ganeti password\n' >pw
 gnt-cluster rapi-user add ganeti --permission write --password-file pw`)
 	candidate := ""
-	for _, n := range w.nodes()[:3] {
+	for _, n := range w.ListNodes()[:3] {
 		if n.Name != master {
 			candidate = n.Name
 		}
 	}
 	text := w.script(master, fmt.Sprintf(`PYTHONPATH='%s' /usr/bin/python3 '%s' %s 5080 ganeti 'ganeti password' "$ROLEKEY_ROOT"/var/lib/rolekey/node/ca.pem node5.example %s 2>&1`,
-		strings.TrimSpace(string(out)), script, w.node(master).Address, candidate))
+		strings.TrimSpace(string(out)), script, w.FindNode(master).Address, candidate))
 	if !strings.Contains(text, "calls as in Ganeti") {
 		t.Errorf("the client says:\n%s", text)
 	}
 	t.Log(text)
-	w.clean()
+	w.VerifyCluster()
 }

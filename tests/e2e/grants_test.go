@@ -18,7 +18,7 @@ import (
 func TestG10GrantsNeedRoot(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	master := w.master()
+	master := w.FindMaster()
 	home := t.TempDir()
 	w.undo("gnt-node remove-tags node5 web; echo '# none' | gnt-cluster grants apply -; gnt-cluster secret remove token; gnt-cluster admin remove --yes-do-it dora")
 	w.script(master, `umask 077; cd `+home+`
@@ -27,17 +27,17 @@ openssl req -new -key dora.key -subj /CN=dora -out dora.csr
 gnt-cluster admin add dora --csr dora.csr >dora.pem
 printf '[grant.token]\nto = ["tag:web"]\nsecret = "token"\n' | gnt-cluster grants apply -
 echo hunter2 | gnt-cluster secret set token`)
-	far := fmt.Sprintf(`cd %s; far="--rapi https://%s --cert dora.pem --key dora.key"; `, home, w.node(master).Address)
+	far := fmt.Sprintf(`cd %s; far="--rapi https://%s --cert dora.pem --key dora.key"; `, home, w.FindNode(master).Address)
 	for _, command := range []string{
 		"echo '# none' | gnt-cluster grants apply $far --dry-run -", "echo x | gnt-cluster secret set token $far",
 		"gnt-cluster secret remove token $far", "gnt-cluster grants confirm $far",
 	} {
-		if r, err := w.Sh(w.ctx, master, "sh", "-c", far+command); err != nil || r.Code != 1 || !strings.Contains(r.Stderr, "not changed over the remote API") {
+		if r, err := w.Sh(w.Ctx, master, "sh", "-c", far+command); err != nil || r.Code != 1 || !strings.Contains(r.Stderr, "not changed over the remote API") {
 			t.Errorf("%s: %v: exit code %d\n%s", command, err, r.Code, r.Stderr)
 		}
 	}
 	w.script(master, far+"gnt-node add-tags $far node5 web")
-	file := filepath.Join(paths.Layout{Root: w.node("node5").Root}.GrantsDir(), "token", "secret")
+	file := filepath.Join(paths.Layout{Root: w.FindNode("node5").Root}.GrantsDir(), "token", "secret")
 	if r := w.admin(1, "gnt-cluster", "grants", "status", "node5"); !strings.Contains(r.Stdout, "withheld") {
 		t.Errorf("status: %s", r.Stdout)
 	}
@@ -45,7 +45,7 @@ echo hunter2 | gnt-cluster secret set token`)
 		t.Errorf("a tag gave node5 the secret: %v", err)
 	}
 	w.admin(0, "gnt-cluster", "grants", "confirm", "node5")
-	w.until("node5 has the secret", func(context.Context) error {
+	w.WaitUntil("node5 has the secret", func(context.Context) error {
 		if text, err := os.ReadFile(file); err != nil || string(text) != "hunter2" {
 			return fmt.Errorf("%v: %q", err, text)
 		}
@@ -57,5 +57,5 @@ echo hunter2 | gnt-cluster secret set token`)
 		t.Errorf("node5 keeps the secret without the tag: %v", err)
 	}
 	w.script(master, "echo '# none' | gnt-cluster grants apply -; gnt-cluster secret remove token; gnt-cluster admin remove dora")
-	w.clean()
+	w.VerifyCluster()
 }

@@ -13,7 +13,7 @@ import (
 func TestPersonFetchesGrant(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	first := w.master()
+	first := w.FindMaster()
 	home := t.TempDir()
 	w.undo("echo '# none' | gnt-cluster grants apply -; gnt-cluster admin remove --yes-do-it erin")
 	w.script(first, `umask 077; cd `+home+`
@@ -21,7 +21,7 @@ openssl ecparam -name prime256v1 -genkey -noout -out erin.key
 openssl req -new -key erin.key -subj /CN=erin -out erin.csr
 gnt-cluster admin add erin --csr erin.csr --permission read >erin.pem
 printf '[authority.kube]\n[grant.kubectl]\nto = ["admin:erin"]\ncertificate = "kube"\n[grant.server]\nto = ["all"]\ntrust = "kube"\n' | gnt-cluster grants apply -`)
-	fetch := fmt.Sprintf("cd %s; gnt-cluster grants fetch kubectl --rapi https://%s --cert erin.pem --key erin.key --dir out", home, w.node(first).Address)
+	fetch := fmt.Sprintf("cd %s; gnt-cluster grants fetch kubectl --rapi https://%s --cert erin.pem --key erin.key --dir out", home, w.FindNode(first).Address)
 	verify := fmt.Sprintf(`g="$ROLEKEY_ROOT"/var/lib/rolekey/grants/server; openssl verify -purpose sslclient -crl_check -CAfile "$g"/ca.pem -CRLfile "$g"/crl.pem %s/out/cert.pem 2>&1 || true`, home)
 	wantVerdict := func(says string) {
 		t.Helper()
@@ -37,8 +37,8 @@ printf '[authority.kube]\n[grant.kubectl]\nto = ["admin:erin"]\ncertificate = "k
 	}
 	wantVerdict("certificate revoked")
 
-	w.admin(0, "gnt-cluster", "master-failover", "--to", w.others(first)[0].Name)
-	w.settle()
+	w.admin(0, "gnt-cluster", "master-failover", "--to", w.ListOthers(first)[0].Name)
+	w.WaitUntilIdle()
 	if out := w.script(first, fetch+" --kubectl"); !strings.Contains(out, `"expirationTimestamp"`) {
 		t.Error("there is no ExecCredential")
 	}
@@ -51,10 +51,10 @@ printf '[authority.kube]\n[grant.kubectl]\nto = ["admin:erin"]\ncertificate = "k
 		}
 	}
 	wantVerdict("certificate revoked")
-	if r, err := w.Sh(w.ctx, first, "sh", "-c", fetch+" --kubectl"); err != nil || r.Code == 0 || r.Stdout != "" {
+	if r, err := w.Sh(w.Ctx, first, "sh", "-c", fetch+" --kubectl"); err != nil || r.Code == 0 || r.Stdout != "" {
 		t.Errorf("after her removal: %v: exit code %d", err, r.Code)
 	}
-	w.script(w.master(), `echo '# none' | gnt-cluster grants apply -
+	w.script(w.FindMaster(), `echo '# none' | gnt-cluster grants apply -
 gnt-cluster remaining --entries | sed -n 's/^.*Remedy.*replace the root.*remaining dismiss //p' | xargs gnt-cluster remaining dismiss`)
-	w.clean()
+	w.VerifyCluster()
 }

@@ -23,11 +23,11 @@ func TestG4RunningSessionsEnd(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
-	w.settle()
+	w.WaitUntilIdle()
 	ended := map[string]<-chan int{}
-	for _, n := range w.others("node4") {
-		p, err := w.Spawn(w.ctx, lab.Cmd{Node: "node4", Args: []string{"ssh", "-o", "BatchMode=yes", n.Name, "echo in; exec sleep 300"}})
-		w.must(err)
+	for _, n := range w.ListOthers("node4") {
+		p, err := w.Spawn(w.Ctx, lab.Cmd{Node: "node4", Args: []string{"ssh", "-o", "BatchMode=yes", n.Name, "echo in; exec sleep 300"}})
+		w.Check(err)
 		greeting := make([]byte, 3)
 		if _, err := p.Stdout.Read(greeting); err != nil || string(greeting) != "in\n" {
 			t.Fatalf("session to %s: %q, %v", n.Name, greeting, err)
@@ -46,7 +46,7 @@ func TestG4RunningSessionsEnd(t *testing.T) {
 			if c == 0 {
 				t.Errorf("the session on %s ended by itself", name)
 			}
-		case <-w.ctx.Done():
+		case <-w.Ctx.Done():
 			t.Errorf("the session on %s goes on", name)
 		}
 	}
@@ -58,11 +58,11 @@ func TestG6NothingSecretLeaks(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
-	w.settle()
+	w.WaitUntilIdle()
 	token := w.token("node9.example")
 	t.Cleanup(func() { w.revokeTokens("node9.example") })
 	secrets := map[string][]byte{"a join token": []byte(token), "a private key": []byte("PRIVATE KEY")}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		l := w.rob(n.Name)
 		secrets["the gossip key"] = l.Gossip
 		if l.Signing != nil {
@@ -83,10 +83,10 @@ func TestG6NothingSecretLeaks(t *testing.T) {
 		said.WriteString(r.Stdout + r.Stderr)
 	}
 	places := map[string][]byte{"what the commands print": said.Bytes()}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		for _, d := range []string{lab.Noded, lab.Masterd} {
 			b, err := os.ReadFile(n.Log(d))
-			w.must(err)
+			w.Check(err)
 			places[n.Log(d)] = b
 			if places[auditLog(n, d)], err = os.ReadFile(auditLog(n, d)); err != nil {
 				t.Error(err)
@@ -108,19 +108,19 @@ func TestG6NothingSecretLeaks(t *testing.T) {
 // checkProcess adds the data of a daemon that every user can read, and checks that the
 // daemon writes no core dumps.
 func (w *world) checkProcess(pid int, name string, places map[string][]byte) {
-	w.t.Helper()
+	w.T.Helper()
 	limits, err := os.ReadFile(fmt.Sprintf("/proc/%d/limits", pid))
-	w.must(err)
+	w.Check(err)
 	for line := range strings.SplitSeq(string(limits), "\n") {
 		if f := strings.Fields(line); strings.HasPrefix(line, "Max core file size") && f[4] != "0" {
-			w.t.Errorf("%s may leave a core: %s", name, line)
+			w.T.Errorf("%s may leave a core: %s", name, line)
 		}
 	}
 	for _, file := range []string{"cmdline", "environ"} {
 		path := fmt.Sprintf("/proc/%d/%s", pid, file)
 		b, err := os.ReadFile(path)
 		if err != nil && !errors.Is(err, os.ErrPermission) { // not even its own user may read it
-			w.t.Error(err)
+			w.T.Error(err)
 		}
 		places[path] = b
 	}
@@ -142,27 +142,27 @@ func forms(secret []byte) [][]byte {
 func TestG8ForeignLinesStay(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	node5 := w.node("node5")
+	node5 := w.FindNode("node5")
 	before := "# the administrator's\nssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDummyDummyDummyDummyDummyDummyDummyDummyDumm admin@desk\n\n"
 	after := "\n  # indented, and without a newline at the end: \xff\xfe"
 	files := []string{node5.AuthorizedKeys(), node5.KnownHosts()}
 	for _, path := range files {
 		b, err := os.ReadFile(path)
-		w.must(err)
-		w.must(os.WriteFile(path, []byte(before+string(b)+after), 0o600))
+		w.Check(err)
+		w.Check(os.WriteFile(path, []byte(before+string(b)+after), 0o600))
 		t.Cleanup(func() { strip(t, path, before, after) })
 	}
 	own := filepath.Join(node5.Root, "root/.ssh/id_ed25519")
-	w.must(kit.NewSSHKey(own))
+	w.Check(kit.NewSSHKey(own))
 	key, err := os.ReadFile(own)
-	w.must(err)
+	w.Check(err)
 	for _, want := range []string{"yes", "no"} {
 		w.admin(0, "gnt-node", "modify", "-C", want, "node5")
 		w.admin(0, "gnt-node", "modify", "-C", want, "node4")
 	}
 	for _, path := range files {
 		b, err := os.ReadFile(path)
-		w.must(err)
+		w.Check(err)
 		if !strings.HasPrefix(string(b), before) || !strings.HasSuffix(string(b), after) {
 			t.Errorf("%s has changed around the managed block:\n%s", path, b)
 		}
@@ -170,7 +170,7 @@ func TestG8ForeignLinesStay(t *testing.T) {
 	if now, err := os.ReadFile(own); err != nil || !bytes.Equal(now, key) {
 		t.Errorf("the administrator's own key has changed: %v", err)
 	}
-	w.must(os.Remove(own))
+	w.Check(os.Remove(own))
 }
 
 // strip removes what the test has added.
@@ -190,27 +190,27 @@ func strip(t *testing.T, path, before, after string) {
 // --ssh-reach master: only the master's key opens any node, and at a change of
 // master the new map brings the new key.
 func reachOfMaster(w *world) {
-	w.settle()
-	old := w.master()
+	w.WaitUntilIdle()
+	old := w.FindMaster()
 	w.onlyLogin(old)
-	w.must(w.Kill(w.ctx, old, lab.Masterd))
-	name, _, err := w.AwaitMaster(w.ctx, limit, old)
-	w.must(err)
+	w.Check(w.Kill(w.Ctx, old, lab.Masterd))
+	name, _, err := w.AwaitMaster(w.Ctx, limit, old)
+	w.Check(err)
 	w.onlyLogin(name)
-	w.must(w.Start(w.ctx, old))
-	w.settle()
+	w.Check(w.Start(w.Ctx, old))
+	w.WaitUntilIdle()
 }
 
 // onlyLogin checks that one node logs in everywhere and the others nowhere.
 func (w *world) onlyLogin(master string) {
-	w.t.Helper()
-	for _, from := range w.nodes() {
-		for _, to := range w.others(from.Name) {
-			want := func(context.Context) error { return kit.Denied(w.Login(w.ctx, from, to)) }
+	w.T.Helper()
+	for _, from := range w.ListNodes() {
+		for _, to := range w.ListOthers(from.Name) {
+			want := func(context.Context) error { return kit.Denied(w.Login(w.Ctx, from, to)) }
 			if from.Name == master {
-				want = func(context.Context) error { return w.Login(w.ctx, from, to) }
+				want = func(context.Context) error { return w.Login(w.Ctx, from, to) }
 			}
-			w.until(fmt.Sprintf("only %s logs in: %s to %s", master, from.Name, to.Name), want)
+			w.WaitUntil(fmt.Sprintf("only %s logs in: %s to %s", master, from.Name, to.Name), want)
 		}
 	}
 }

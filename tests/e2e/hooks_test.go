@@ -14,13 +14,13 @@ import (
 
 // hook puts a script on a node for the time of the test.
 func (w *world) hook(node, folder, name, text string) string {
-	w.t.Helper()
-	dir := filepath.Join(paths.Layout{Root: w.node(node).Root}.HooksDir(), folder)
-	w.must(os.MkdirAll(dir, 0o755))
+	w.T.Helper()
+	dir := filepath.Join(paths.Layout{Root: w.FindNode(node).Root}.HooksDir(), folder)
+	w.Check(os.MkdirAll(dir, 0o755))
 	path := filepath.Join(dir, name)
-	w.must(os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o755))
-	w.must(os.Chmod(path, 0o755)) // past the umask
-	w.t.Cleanup(func() { _ = os.Remove(path) })
+	w.Check(os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o755))
+	w.Check(os.Chmod(path, 0o755)) // past the umask
+	w.T.Cleanup(func() { _ = os.Remove(path) })
 	return path
 }
 
@@ -50,18 +50,18 @@ func TestHooksVeto(t *testing.T) {
 	}
 	for _, args := range [][]string{{"-O", "yes"}, {"-D", "yes"}} {
 		r := w.admin(1, append(append([]string{"gnt-node", "modify"}, args...), "node4")...)
-		master := w.master()
+		master := w.FindMaster()
 		says(t, r.Stderr, "node: "+master+", script: own, output: "+master+" says no\n")
 	}
 	wantSameMap()
-	if err := left(w.node("node4")); err != nil {
+	if err := left(w.FindNode("node4")); err != nil {
 		t.Error(err)
 	}
 	for _, p := range own {
-		w.must(os.Remove(p))
+		w.Check(os.Remove(p))
 	}
 	w.admin(0, "gnt-node", "modify", "-D", "yes", "node4")
-	w.must(os.Chmod(path, 0o777))
+	w.Check(os.Chmod(path, 0o777))
 	r = w.admin(0, "gnt-node", "modify", "-D", "no", "node4")
 	says(t, r.Stderr, "node4.example: hook script check was not run", "is writable by others than its owner")
 }
@@ -74,7 +74,7 @@ func TestG4HooksThatHang(t *testing.T) {
 	w.hook("node4", "node-modify-pre.d", "hangs", "echo >"+began+"; sleep 1000")
 	r := w.admin(1, "gnt-node", "modify", "-C", "yes", "node4")
 	says(t, r.Stderr, "node: node4.example, script: hangs, output: killed after 20s")
-	w.must(os.Remove(began))
+	w.Check(os.Remove(began))
 	w.admin(0, "gnt-node", "modify", "-O", "yes", "node4")
 	if exists(began) {
 		t.Error("setting the node offline waited for its script")
@@ -88,13 +88,13 @@ func TestHooksEnvironment(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-D", "yes", "node5")
-	address := w.node("node5").Address
+	address := w.FindNode("node5").Address
 	out := filepath.Join(t.TempDir(), "env")
 	for _, phase := range []string{"pre", "post"} {
 		w.hook("node5", "node-modify-"+phase+".d", "show", "{ env | sort; readlink /proc/self/fd/0; pwd; } >"+out+"."+phase)
 	}
 	w.admin(0, "gnt-node", "modify", "-D", "no", "node5")
-	master := w.master()
+	master := w.FindMaster()
 	same := []string{
 		"GANETI_CLUSTER=dev.example", "GANETI_DATA_DIR=/var/lib/rolekey", "GANETI_DRAINED=False", "GANETI_HOOKS_PATH=node-modify",
 		"GANETI_HOOKS_VERSION=2", "GANETI_MASTER=" + master, "GANETI_MASTER_CANDIDATE=None", "GANETI_MASTER_CAPABLE=None",
@@ -111,7 +111,7 @@ func TestHooksEnvironment(t *testing.T) {
 	}
 	for phase, lines := range want {
 		text, err := os.ReadFile(out + "." + phase)
-		w.must(err)
+		w.Check(err)
 		got := slices.DeleteFunc(strings.Split(strings.TrimSpace(string(text)), "\n"), func(l string) bool {
 			name, _, _ := strings.Cut(l, "=")
 			return slices.Contains([]string{"PWD", "OLDPWD", "SHLVL", "_"}, name) // the shell's own
@@ -134,11 +134,11 @@ func TestHooksReportOnly(t *testing.T) {
 		w.hook(n, "node-modify-post.d", "tell", "echo the pager is broken; exit 1")
 	}
 	w.hook("node5", "node-modify-pre.d", "check", "exit 1")
-	w.must(w.Kill(w.ctx, "node5.example", lab.Noded))
+	w.Check(w.Kill(w.Ctx, "node5.example", lab.Noded))
 	r := w.admin(3, "gnt-node", "modify", "-D", "no", "node5") // committed, and node5 does not know yet
 	says(t, r.Stderr, "hook script tell failed", "exit code 1, output: the pager is broken", "node5.example: hooks were not run")
-	w.must(w.Start(w.ctx, "node5.example"))
-	w.settle()
+	w.Check(w.Start(w.Ctx, "node5.example"))
+	w.WaitUntilIdle()
 	w.hook("node2", "cluster-verify-post.d", "disk", "echo the disk is full; exit 1")
 	r = w.admin(1, "gnt-cluster", "verify", "--error-codes")
 	says(t, r.Stdout, "* Hooks Results", "ERROR:ENODEHOOKS:node:node2.example:Hook script disk failed (exit code 1), output: the disk is full")

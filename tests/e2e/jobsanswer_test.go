@@ -21,7 +21,7 @@ func TestFullDiskIsNotUnreachable(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root: only root mounts a small disk")
 	}
-	w.fillSSH(filepath.Join(w.node("node5").Root, "root", ".ssh"))
+	w.fillSSH(filepath.Join(w.FindNode("node5").Root, "root", ".ssh"))
 	r := w.admin(3, "gnt-node", "modify", "-C", "yes", "node4")
 	for _, want := range []string{"not yet in force on node5", "it answers: ", "no space left on device"} {
 		if !strings.Contains(r.Stderr, want) {
@@ -39,26 +39,26 @@ func TestFullDiskIsNotUnreachable(t *testing.T) {
 
 // fillSSH moves root's .ssh folder to a full disk until the test ends.
 func (w *world) fillSSH(dir string) {
-	w.t.Helper()
+	w.T.Helper()
 	const page = 4096
 	files, pages := map[string][]byte{}, 0
 	for _, name := range []string{"authorized_keys", "known_hosts"} {
 		b, err := os.ReadFile(filepath.Join(dir, name))
-		w.must(err)
+		w.Check(err)
 		pad := (2*page - len(b)%page - 2) % page
 		files[name] = append(append([]byte("#"), bytes.Repeat([]byte("x"), pad)...), append([]byte("\n"), b...)...)
 		pages += len(files[name]) / page
 	}
-	aside := w.t.TempDir() // in an empty .ssh noded would write files of its own
-	w.must(unix.Mount("small", aside, "tmpfs", 0, fmt.Sprintf("mode=700,size=%d", pages*page)))
-	defer func() { w.must(unix.Unmount(aside, unix.MNT_DETACH)) }()
+	aside := w.T.TempDir() // in an empty .ssh noded would write files of its own
+	w.Check(unix.Mount("small", aside, "tmpfs", 0, fmt.Sprintf("mode=700,size=%d", pages*page)))
+	defer func() { w.Check(unix.Unmount(aside, unix.MNT_DETACH)) }()
 	for name, b := range files {
-		w.must(os.WriteFile(filepath.Join(aside, name), b, 0o600))
+		w.Check(os.WriteFile(filepath.Join(aside, name), b, 0o600))
 	}
-	w.must(unix.Mount(aside, dir, "", unix.MS_BIND, ""))
-	w.t.Cleanup(func() {
+	w.Check(unix.Mount(aside, dir, "", unix.MS_BIND, ""))
+	w.T.Cleanup(func() {
 		if err := unix.Unmount(dir, unix.MNT_DETACH); err != nil {
-			w.t.Error(err)
+			w.T.Error(err)
 		}
 	})
 }

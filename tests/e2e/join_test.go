@@ -42,7 +42,7 @@ func TestFoundAndJoin(t *testing.T) {
 		{"ExitCodes", exitCodes},
 		{"SSHReachOfMaster", reachOfMaster},
 		{"RemoveAndReturn", removeAndReturn},
-		{"InTheEnd", (*world).clean},
+		{"InTheEnd", (*world).VerifyCluster},
 		{"ExpiredString", short.joinTooLate},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.do(small(t)) }) {
@@ -63,8 +63,8 @@ func (s *shortString) issue(w *world) {
 }
 
 func (s *shortString) joinTooLate(w *world) {
-	time.Sleep(time.Until(s.expired))              // why-sleep: the string must be past its end
-	other := w.others("node1", w.master())[0].Name // the string knows node1 alone
+	time.Sleep(time.Until(s.expired))                      // why-sleep: the string must be past its end
+	other := w.ListOthers("node1", w.FindMaster())[0].Name // the string knows node1 alone
 	w.admin(0, "gnt-node", "remove", other)
 	w.expect(0, "", other, "", "noded", "leave", "--yes")
 	w.expect(1, "expired", other, s.token, "noded", "join", "-")
@@ -72,14 +72,14 @@ func (s *shortString) joinTooLate(w *world) {
 
 // expect runs a command, and checks its exit code and that its output contains the words.
 func (w *world) expect(code int, words, node, input string, args ...string) kit.Run {
-	w.t.Helper()
-	r, err := w.Feed(w.ctx, node, input, args...)
-	w.must(err)
+	w.T.Helper()
+	r, err := w.Feed(w.Ctx, node, input, args...)
+	w.Check(err)
 	if err := r.Want(code); err != nil {
-		w.t.Error(err)
+		w.T.Error(err)
 	}
 	if said := r.Stdout + r.Stderr; !strings.Contains(said, words) {
-		w.t.Errorf("%s: said %q, want something with %q", strings.Join(args, " "), said, words)
+		w.T.Errorf("%s: said %q, want something with %q", strings.Join(args, " "), said, words)
 	}
 	return r
 }
@@ -93,7 +93,7 @@ func beforeInit(w *world) {
 }
 
 func initOnce(w *world) {
-	first := w.node("node1")
+	first := w.FindNode("node1")
 	args := []string{"gnt-cluster", "init", lab.ClusterName, "--node-name", first.Name, "--address", first.Address, "--map-lease", "6s", "--candidate-pool-size", "3", "--ssh-reach", "master"}
 	w.expect(1, "--no-recovery-key", "node1", "", args...)
 	args = append(args, "--no-recovery-key")
@@ -101,33 +101,33 @@ func initOnce(w *world) {
 	before := w.readMap()
 	w.expect(1, "already", "node1", "", args...)
 	if after := w.readMap(); after.Hash != before.Hash {
-		w.t.Error("a second init changed the map")
+		w.T.Error("a second init changed the map")
 	}
 	r := w.expect(0, first.Name, "node1", "", "gnt-cluster", "getmaster")
 	if strings.TrimSpace(r.Stdout) != first.Name {
-		w.t.Errorf("master: %q", r.Stdout)
+		w.T.Errorf("master: %q", r.Stdout)
 	}
 }
 
 // token makes a join token.
 func (w *world) token(args ...string) string {
-	w.t.Helper()
+	w.T.Helper()
 	r := w.admin(0, append([]string{"gnt-node", "add"}, args...)...)
 	token := strings.TrimSuffix(r.Stdout, "\n")
 	if !strings.HasPrefix(token, "rk1.") || strings.ContainsAny(token, " \n") {
-		w.t.Fatalf("gnt-node add prints more than the string: %q", r.Stdout)
+		w.T.Fatalf("gnt-node add prints more than the string: %q", r.Stdout)
 	}
 	return token
 }
 
 // revokeTokens revokes the join tokens of a node.
 func (w *world) revokeTokens(name string) {
-	w.t.Helper()
+	w.T.Helper()
 	var list []struct {
 		ID   cluster.UUID `json:"id"`
 		Name string       `json:"name"`
 	}
-	w.must(json.Unmarshal([]byte(w.admin(0, "gnt-node", "tokens", "list", "--json").Stdout), &list))
+	w.Check(json.Unmarshal([]byte(w.admin(0, "gnt-node", "tokens", "list", "--json").Stdout), &list))
 	for _, r := range list {
 		if r.Name == name {
 			w.admin(0, "gnt-node", "tokens", "revoke", r.ID.String())
@@ -137,13 +137,13 @@ func (w *world) revokeTokens(name string) {
 
 // altered returns the join token with changed fields.
 func (w *world) altered(token string, alter func(*pki.TokenFields)) string {
-	w.t.Helper()
+	w.T.Helper()
 	parsed, err := pki.ParseToken(token)
-	w.must(err)
+	w.Check(err)
 	f := parsed.Fields()
 	alter(&f)
 	other, err := pki.NewToken(f)
-	w.must(err)
+	w.Check(err)
 	return other.Encode()
 }
 
@@ -168,17 +168,17 @@ func joinErrors(w *world) {
 		{"another cluster's map", w.altered(good, func(f *pki.TokenFields) { f.MapPin[0] ^= 1 }), ""},
 		{"another place", w.token("node2.example", "--address", "127.77.0.99"), "127.77.0.99"},
 	} {
-		r, err := w.Feed(w.ctx, "node2", tc.token, "noded", "join", "-")
-		w.must(err)
+		r, err := w.Feed(w.Ctx, "node2", tc.token, "noded", "join", "-")
+		w.Check(err)
 		if r.Code == 0 || !strings.Contains(r.Stderr, tc.words) {
-			w.t.Errorf("join with %s: exit code %d, said %q, want something with %q", tc.name, r.Code, r.Stderr, tc.words)
+			w.T.Errorf("join with %s: exit code %d, said %q, want something with %q", tc.name, r.Code, r.Stderr, tc.words)
 		}
 		if tc.token != "" && strings.Contains(r.Stderr+r.Stdout, tc.token) {
-			w.t.Errorf("join with %s: the answer repeats the string", tc.name)
+			w.T.Errorf("join with %s: the answer repeats the string", tc.name)
 		}
 	}
 	if m := w.readMap(); len(m.Nodes) != 1 {
-		w.t.Errorf("%d nodes after failed joins", len(m.Nodes))
+		w.T.Errorf("%d nodes after failed joins", len(m.Nodes))
 	}
 	w.expect(1, "other users can see a join token on the command line", "node2", "", "noded", "join", good)
 	w.expect(1, "already", "node1", "", "gnt-node", "add", "node1.example")
@@ -194,38 +194,38 @@ func joinBinds(w *world) {
 	token = w.expect(0, "rk1.", "node1", "", again...).Stdout
 	w.expect(0, "", "node2", "", "noded", "leave", "--yes")
 	w.expect(0, "is now a node", "node2", token, "noded", "join", "-")
-	w.settle()
+	w.WaitUntilIdle()
 }
 
 func nobodyToAsk(w *world) {
 	token := w.token("node3.example")
-	w.must(w.Stop(w.ctx, "node1"))
-	w.must(w.Stop(w.ctx, "node2"))
+	w.Check(w.Stop(w.Ctx, "node1"))
+	w.Check(w.Stop(w.Ctx, "node2"))
 	w.expect(1, "reach", "node3", token, "noded", "join", "-")
 	w.startAll()
-	w.master()
-	w.until("the same string works", func(ctx context.Context) error {
+	w.FindMaster()
+	w.WaitUntil("the same string works", func(ctx context.Context) error {
 		r, err := w.Feed(ctx, "node3", token, "noded", "join", "-")
 		if err == nil {
 			err = r.Want(0)
 		}
 		return err
 	})
-	w.until("all three nodes vote", func(context.Context) error { // jobs promote them after their joins
+	w.WaitUntil("all three nodes vote", func(context.Context) error { // jobs promote them after their joins
 		if n := w.readMap().Voters(); n != 3 {
 			return fmt.Errorf("%d vote", n)
 		}
 		return nil
 	})
-	w.settle()
+	w.WaitUntilIdle()
 }
 
 func exitCodes(w *world) {
-	master := w.master()
+	master := w.FindMaster()
 	r := w.expect(14, "nosuchfield", "node1", "", "gnt-node", "list", "-o", "nosuchfield")
 	_ = r
-	for _, n := range w.others(master) {
-		w.until(n.Name+" knows the master", func(ctx context.Context) error {
+	for _, n := range w.ListOthers(master) {
+		w.WaitUntil(n.Name+" knows the master", func(ctx context.Context) error {
 			r, err := w.Sh(ctx, n.Name, "gnt-node", "modify", "-D", "yes", "node3")
 			if err == nil {
 				err = r.Want(11)
@@ -239,9 +239,9 @@ func exitCodes(w *world) {
 }
 
 func removeAndReturn(w *world) {
-	n := w.others("node1", w.master())[0]
+	n := w.ListOthers("node1", w.FindMaster())[0]
 	// After the restart of a voter, raft pauses for seconds before it sends it the log again.
-	w.until("the other voters are a majority", func(context.Context) error {
+	w.WaitUntil("the other voters are a majority", func(context.Context) error {
 		r, err := w.tryAdmin("gnt-node", "remove", "--dry-run", n.Name)
 		if err == nil {
 			err = r.Want(0)
@@ -249,17 +249,17 @@ func removeAndReturn(w *world) {
 		return err
 	})
 	w.admin(0, "gnt-node", "remove", n.Name)
-	w.until(n.Name+" has destroyed its keys", func(context.Context) error { return left(n) })
+	w.WaitUntil(n.Name+" has destroyed its keys", func(context.Context) error { return left(n) })
 	w.expect(1, "already", n.Name, w.token(n.Name), "noded", "join", "-")
 	w.expect(0, "removed", n.Name, "", "noded", "status")
 	w.expect(0, "", n.Name, "", "noded", "leave", "--yes")
 	if l, err := kit.Steal(n); err == nil {
-		w.t.Errorf("after leaving there is still node %s", l.ID)
+		w.T.Errorf("after leaving there is still node %s", l.ID)
 	}
 	w.expect(0, "is now a node", n.Name, w.token(n.Name), "noded", "join", "-")
-	w.settle()
+	w.WaitUntilIdle()
 	if m := w.readMap(); len(m.Nodes) != 3 {
-		w.t.Errorf("%d nodes after the return", len(m.Nodes))
+		w.T.Errorf("%d nodes after the return", len(m.Nodes))
 	}
 }
 
@@ -269,25 +269,25 @@ func TestG4RemovedNodeIsRefused(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node5")
-	w.settle()
+	w.WaitUntilIdle()
 	before := w.rob("node5")
 	key := filepath.Join(t.TempDir(), "stolen")
-	w.must(os.WriteFile(key, before.SSHKey, 0o600))
+	w.Check(os.WriteFile(key, before.SSHKey, 0o600))
 	w.admin(0, "gnt-node", "remove", "node5")
 	gone := func() {
 		t.Helper()
-		for _, n := range w.others("node5") {
+		for _, n := range w.ListOthers("node5") {
 			w.refused(before.Caller(before.Member), w.Noded(n), "/v1/map?from=0.0", "not_in_roster", "not_in_map")
 			w.refused(before.Caller(before.Candidate), w.Noded(n), "/v1/state", "not_in_roster", "not_in_map")
 		}
-		if err := kit.ShutOut(w.LoginWith(w.ctx, key, w.node("node5"), w.node("node1"))); err != nil {
+		if err := kit.ShutOut(w.LoginWith(w.Ctx, key, w.FindNode("node5"), w.FindNode("node1"))); err != nil {
 			t.Errorf("the removed node's SSH key: %v", err)
 		}
 	}
 	gone()
 	w.expect(0, "", "node5", "", "noded", "leave", "--yes")
 	w.expect(0, "is now a node", "node5", w.token("node5.example"), "noded", "join", "-")
-	w.settle()
+	w.WaitUntilIdle()
 	gone()
-	w.clean()
+	w.VerifyCluster()
 }

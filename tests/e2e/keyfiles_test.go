@@ -18,20 +18,20 @@ import (
 )
 
 func (w *world) readKeys(n lab.Node) string {
-	w.t.Helper()
+	w.T.Helper()
 	text, err := os.ReadFile(n.AuthorizedKeys())
-	w.must(err)
+	w.Check(err)
 	return string(text)
 }
 
 // hireOnMachines adds an administrator whose key is also the file /tmp/NAME of every machine.
 func (w *world) hireOnMachines(name string) keypair {
-	w.t.Helper()
+	w.T.Helper()
 	k := w.keypair()
-	for _, n := range w.nodes() {
-		w.must(errors.Join(copyKey(k.private, n.File("/tmp/"+name)), copyKey(k.public, n.File("/tmp/"+name+".pub"))))
+	for _, n := range w.ListNodes() {
+		w.Check(errors.Join(copyKey(k.private, n.File("/tmp/"+name)), copyKey(k.public, n.File("/tmp/"+name+".pub"))))
 	}
-	w.t.Cleanup(func() { _, _ = w.tryAdmin("gnt-cluster", "admin", "remove", "--yes-do-it", name) }) // the test may have done that
+	w.T.Cleanup(func() { _, _ = w.tryAdmin("gnt-cluster", "admin", "remove", "--yes-do-it", name) }) // the test may have done that
 	w.admin(0, "gnt-cluster", "admin", "add", name, "--ssh-key", "/tmp/"+name+".pub")
 	return k
 }
@@ -49,24 +49,24 @@ func TestG4MachinesSortedKeyFile(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			suite.KeepInCI(t, way == "file")
 			w := machines(t)
-			former, n := w.node("node2"), w.node("node3")
+			former, n := w.FindNode("node2"), w.FindNode("node3")
 			t.Cleanup(func() { w.admin(0, "gnt-cluster", "modify", "--ssh-authorize=file") })
 			w.awaitAuthorize(n, way)
 			w.modify(former.Name, "-C", "yes")
 			stolen, err := os.ReadFile(former.File("/var/lib/rolekey/ssh/id"))
-			w.must(err)
+			w.Check(err)
 			alice, bob := w.hireOnMachines("alice"), w.hireOnMachines("bob")
 			w.allow(n, "# a line of the site\n")
 			session := w.visit(keypair{private: "/tmp/bob"}, "node2", "node3")
 
-			w.must(w.Kill(w.ctx, n.Name, lab.Noded))
-			w.must(w.shell(n.Name, "sort -u -o /root/.ssh/authorized_keys /root/.ssh/authorized_keys"))
+			w.Check(w.Kill(w.Ctx, n.Name, lab.Noded))
+			w.Check(w.shell(n.Name, "sort -u -o /root/.ssh/authorized_keys /root/.ssh/authorized_keys"))
 			w.admin(3, "gnt-cluster", "admin", "remove", "bob")
 			w.admin(3, "gnt-node", "modify", "-C", "no", former.Name)
 			w.startAll()
-			w.settle()
+			w.WaitUntilIdle()
 
-			w.clean()
+			w.VerifyCluster()
 			w.staysOut(bob, "node2", "node3")
 			w.comesIn(alice, "node2", "node3")
 			w.dead(stolen, former)
@@ -81,13 +81,13 @@ func TestG4MachinesSortedKeyFile(t *testing.T) {
 func TestG4SortedKeyFile(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	alice, n := w.hire("alice"), w.node("node5")
+	alice, n := w.hire("alice"), w.FindNode("node5")
 	for _, program := range []string{"sort -u", "tac", "grep -v '^#'"} {
 		// A restart resets noded's count of repairs. Three of them are an error in verify.
-		w.must(w.Stop(w.ctx, n.Name))
-		w.must(w.Start(w.ctx, n.Name))
-		w.settle()
-		w.must(w.shell(n.Name, fmt.Sprintf("%s <'%[2]s' >'%[2]s.new' && mv '%[2]s.new' '%[2]s'", program, n.AuthorizedKeys())))
+		w.Check(w.Stop(w.Ctx, n.Name))
+		w.Check(w.Start(w.Ctx, n.Name))
+		w.WaitUntilIdle()
+		w.Check(w.shell(n.Name, fmt.Sprintf("%s <'%[2]s' >'%[2]s.new' && mv '%[2]s.new' '%[2]s'", program, n.AuthorizedKeys())))
 		w.admin(0, "gnt-cluster", "verify", "--repair")
 		if r := w.admin(0, "gnt-cluster", "admin", "found"); strings.Contains(r.Stdout, "rolekey:") || strings.Count(w.readKeys(n), "person:alice") != 1 {
 			t.Errorf("after %s:\n%s\n%s", program, r.Stdout, w.readKeys(n))
@@ -102,11 +102,11 @@ func TestG4SortedKeyFile(t *testing.T) {
 func TestG4OtherSpelling(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	n, bob := w.node("node5"), keypair{private: filepath.Join(t.TempDir(), "id")}
+	n, bob := w.FindNode("node5"), keypair{private: filepath.Join(t.TempDir(), "id")}
 	w.hire("alice")
-	w.must(w.shell(n.Name, "ssh-keygen -q -t rsa -b 3072 -N '' -C otto@desk -f '"+bob.private+"'"))
+	w.Check(w.shell(n.Name, "ssh-keygen -q -t rsa -b 3072 -N '' -C otto@desk -f '"+bob.private+"'"))
 	public, err := os.ReadFile(bob.private + ".pub")
-	w.must(err)
+	w.Check(err)
 	line := strings.Replace(string(public), "ssh-rsa", "rsa-sha2-512", 1)
 	w.allow(n, line)
 	if r := w.admin(0, "gnt-cluster", "admin", "found"); !strings.Contains(r.Stdout, "admin add otto") {
@@ -124,7 +124,7 @@ func TestG4OtherSpelling(t *testing.T) {
 	if !found {
 		t.Errorf("authorized_keys has\n%s", before)
 	}
-	w.must(os.WriteFile(n.AuthorizedKeys(), []byte(before+after), 0o600))
+	w.Check(os.WriteFile(n.AuthorizedKeys(), []byte(before+after), 0o600))
 }
 
 // TestG4SharedKeyFile: two nodes have one /root/.ssh. Verify names it, and a removal stays open on both while
@@ -132,31 +132,31 @@ func TestG4OtherSpelling(t *testing.T) {
 func TestG4SharedKeyFile(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	one, two := w.node("node4"), w.node("node5")
+	one, two := w.FindNode("node4"), w.FindNode("node5")
 	w.hire("alice")
 	dir := filepath.Dir(two.AuthorizedKeys())
-	w.must(unix.Mount(filepath.Dir(one.AuthorizedKeys()), dir, "", unix.MS_BIND, ""))
+	w.Check(unix.Mount(filepath.Dir(one.AuthorizedKeys()), dir, "", unix.MS_BIND, ""))
 	t.Cleanup(func() {
-		w.must(unix.Unmount(dir, unix.MNT_DETACH))
+		w.Check(unix.Unmount(dir, unix.MNT_DETACH))
 		left, _ := filepath.Glob(filepath.Join(filepath.Dir(one.AuthorizedKeys()), ".authorized_keys.rolekey-*"))
 		for _, mark := range left { // or it would take five minutes
-			w.must(os.Remove(mark))
+			w.Check(os.Remove(mark))
 		}
 		w.startAll()
-		w.settle()
+		w.WaitUntilIdle()
 		w.admin(0, "gnt-cluster", "verify", "--repair")
 	})
 	bob := w.hire("bob")
-	w.until("verify names both nodes", func(context.Context) error {
+	w.WaitUntil("verify names both nodes", func(context.Context) error {
 		r, err := w.tryAdmin("gnt-cluster", "verify")
 		if err == nil && strings.Count(r.Stdout, "is shared with node") != 2 {
 			err = fmt.Errorf("verify says\n%s", r.Stdout)
 		}
 		return err
 	})
-	w.must(w.Kill(w.ctx, two.Name, lab.Noded))
+	w.Check(w.Kill(w.Ctx, two.Name, lab.Noded))
 	if r := w.admin(3, "gnt-cluster", "admin", "remove", "bob", "--json"); !strings.Contains(r.Stdout, `"shared-file"`) {
 		t.Errorf("admin remove: %+v", r)
 	}
-	w.must(kit.ShutOut(w.LoginWith(w.ctx, bob.private, two, one)))
+	w.Check(kit.ShutOut(w.LoginWith(w.Ctx, bob.private, two, one)))
 }

@@ -14,11 +14,11 @@ func TestG4LongestName(t *testing.T) {
 	w := rested(t)
 	label := strings.Repeat("n", 63)
 	long := strings.Join([]string{label, label, label, strings.Repeat("p", 61)}, ".")
-	short := w.node("node4").Name
+	short := w.FindNode("node4").Name
 	w.admin(0, "gnt-node", "rename", short, long)
 	defer w.admin(0, "gnt-node", "rename", long, short)
 	for _, change := range [][]string{{"-C", "yes"}, {"-C", "no"}, {"-D", "yes"}, {"-D", "no"}, {"-O", "yes"}, {"-O", "no"}} {
 		w.admin(0, append([]string{"gnt-node", "modify", long}, change...)...)
 	}
-	w.settle()
+	w.WaitUntilIdle()
 }

@@ -14,22 +14,22 @@ import (
 
 // wantMachineKey checks which credentials a command lists of a key of node5 on node4, and returns their IDs.
 func (w *world) wantMachineKey(k keypair, command string, want ...remaining.Credential) (ids []string) {
-	w.t.Helper()
+	w.T.Helper()
 	var out struct{ Remaining remaining.List }
 	r := w.admin(0, strings.Fields(command+" --json")...)
-	w.must(json.Unmarshal([]byte(r.Stdout), &out))
+	w.Check(json.Unmarshal([]byte(r.Stdout), &out))
 	var got []remaining.Credential
 	for _, e := range out.Remaining {
 		if e.Reason != remaining.MachineKey {
 			continue
 		}
 		if e.Holder.Name != "node5.example" || e.Node != "node4.example" || !slices.Equal(e.Keys, []string{k.fingerprint}) {
-			w.t.Errorf("%s: %+v", command, e)
+			w.T.Errorf("%s: %+v", command, e)
 		}
 		got, ids = append(got, e.Credential), append(ids, e.ID)
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
-		w.t.Fatalf("%s lists %q, want %q:\n%s", command, got, want, r.Stdout)
+		w.T.Fatalf("%s lists %q, want %q:\n%s", command, got, want, r.Stdout)
 	}
 	return ids
 }
@@ -39,16 +39,16 @@ func (w *world) wantMachineKey(k keypair, command string, want ...remaining.Cred
 func TestOlderRootKeyIsNamed(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	k, own := w.keypair(), filepath.Join(w.node("node5").Root, "root/.ssh/id_ed25519")
+	k, own := w.keypair(), filepath.Join(w.FindNode("node5").Root, "root/.ssh/id_ed25519")
 	private, err := os.ReadFile(k.private)
-	w.must(err)
-	w.must(os.WriteFile(own, private, 0o600))
-	t.Cleanup(func() { w.must(os.Remove(own)) })
+	w.Check(err)
+	w.Check(os.WriteFile(own, private, 0o600))
+	t.Cleanup(func() { w.Check(os.Remove(own)) })
 	public, err := os.ReadFile(k.public)
-	w.must(err)
+	w.Check(err)
 	line := strings.TrimSpace(string(public)) + " root@node5\n"
-	w.allow(w.node("node4"), line)
-	w.allow(w.node("node5"), line)
+	w.allow(w.FindNode("node4"), line)
+	w.allow(w.FindNode("node5"), line)
 	wantNoPerson := func() {
 		t.Helper()
 		if out := w.admin(0, "gnt-cluster", "admin", "found").Stdout; !strings.Contains(out, "root on node5.example has the private key") || strings.Contains(out, strings.Fields(line)[1]) {
@@ -58,13 +58,13 @@ func TestOlderRootKeyIsNamed(t *testing.T) {
 	wantNoPerson()
 	session := w.visit(k, "node5", "node4")
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node5")
-	w.settle()
+	w.WaitUntilIdle()
 	w.wantMachineKey(k, "gnt-cluster remaining")
 
 	const named = "a machine that has lost its role can still log in"
 	r := w.admin(0, "gnt-node", "modify", "-C", "no", "node5")
 	says(t, r.Stdout+r.Stderr, named)
-	w.settle()
+	w.WaitUntilIdle()
 	w.comesIn(k, "node5", "node4")
 	says(t, w.admin(0, "gnt-cluster", "remaining").Stdout, "delete the line with the key "+k.fingerprint)
 	ids := w.wantMachineKey(k, "gnt-cluster verify", remaining.Connection, remaining.SSHKey)
@@ -79,12 +79,12 @@ func TestOlderRootKeyIsNamed(t *testing.T) {
 	w.wantMachineKey(k, "gnt-cluster remaining", remaining.Connection, remaining.SSHKey)
 	wantNoPerson()
 
-	w.must(session.Stdin.Close())
+	w.Check(session.Stdin.Close())
 	_, err = session.Wait()
-	w.must(err)
-	strip(t, w.node("node4").AuthorizedKeys(), line, "")
+	w.Check(err)
+	strip(t, w.FindNode("node4").AuthorizedKeys(), line, "")
 	w.staysOut(k, "node5", "node4")
 	w.expect(0, "", "node5", "", "noded", "leave", "--yes")
 	w.expect(0, "is now a node", "node5", w.token("node5.example"), "noded", "join", "-")
-	w.settle()
+	w.WaitUntilIdle()
 }

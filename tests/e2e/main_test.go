@@ -59,9 +59,7 @@ func TestMain(m *testing.M) {
 
 // world is a cluster in one test.
 type world struct {
-	*kit.Cluster
-	t   *testing.T
-	ctx context.Context
+	*kit.World
 
 	earlierAudit map[string][]byte // what earlier tests left in each audit log
 }
@@ -83,12 +81,7 @@ func open(t *testing.T, dir string) *world {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*limit)
 	t.Cleanup(cancel)
-	c, err := kit.Open(ctx, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.TellOnFailure(t)
-	w := &world{Cluster: c, t: t, ctx: ctx}
+	w := &world{World: kit.OpenWorld(ctx, t, dir, limit)}
 	w.noteEarlierAudit()
 	return w
 }
@@ -96,66 +89,21 @@ func open(t *testing.T, dir string) *world {
 // small returns the small cluster, in which at first only the daemons run.
 func small(t *testing.T) *world { return open(t, smallDir) }
 
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-func (w *world) node(name string) lab.Node {
-	w.t.Helper()
-	n, err := w.Node(w.ctx, name)
-	w.must(err)
-	return n
-}
-
-func (w *world) nodes() []lab.Node {
-	w.t.Helper()
-	all, err := w.Nodes(w.ctx)
-	w.must(err)
-	return all
-}
-
-func (w *world) others(names ...string) []lab.Node {
-	w.t.Helper()
-	list, err := w.Others(w.ctx, names...)
-	w.must(err)
-	return list
-}
-
 func (w *world) startAll() {
-	w.t.Helper()
+	w.T.Helper()
 	var g errgroup.Group
-	for _, n := range w.nodes() {
-		g.Go(func() error { return w.Start(w.ctx, n.Name) })
+	for _, n := range w.ListNodes() {
+		g.Go(func() error { return w.Start(w.Ctx, n.Name) })
 	}
-	w.must(g.Wait())
-}
-
-func (w *world) master() string {
-	w.t.Helper()
-	name, _, err := w.AwaitMaster(w.ctx, limit, "")
-	w.must(err)
-	return name
-}
-
-// until waits until a check succeeds.
-func (w *world) until(what string, question func(context.Context) error) time.Duration {
-	w.t.Helper()
-	took, err := kit.Until(w.ctx, limit, question)
-	if err != nil {
-		w.t.Fatalf("wait until %s: %v", what, err)
-	}
-	return took
+	w.Check(g.Wait())
 }
 
 // admin runs a command on the master, and checks its exit code. During an election it
 // waits.
 func (w *world) admin(code int, args ...string) kit.Run {
-	w.t.Helper()
+	w.T.Helper()
 	var r kit.Run
-	w.until(strings.Join(args, " ")+" is done", func(ctx context.Context) (err error) {
+	w.WaitUntil(strings.Join(args, " ")+" is done", func(ctx context.Context) (err error) {
 		if r, err = w.tryAdmin(args...); err != nil {
 			return err
 		}
@@ -164,7 +112,7 @@ func (w *world) admin(code int, args ...string) kit.Run {
 		}
 		return nil
 	})
-	w.must(r.Want(code))
+	w.Check(r.Want(code))
 	return r
 }
 
@@ -175,17 +123,17 @@ func between(r kit.Run) bool {
 
 // tryAdmin waits for a master, and runs a command there once, however it ends.
 func (w *world) tryAdmin(args ...string) (kit.Run, error) {
-	name, _, err := w.AwaitMaster(w.ctx, limit, "")
+	name, _, err := w.AwaitMaster(w.Ctx, limit, "")
 	if err != nil {
 		return kit.Run{}, err
 	}
-	return w.Sh(w.ctx, name, args...)
+	return w.Sh(w.Ctx, name, args...)
 }
 
 func (w *world) readMap() *kit.Map {
-	w.t.Helper()
+	w.T.Helper()
 	var m *kit.Map
-	w.until("the map can be read", func(ctx context.Context) (err error) {
+	w.WaitUntil("the map can be read", func(ctx context.Context) (err error) {
 		name, err := w.Master(ctx)
 		if err == nil {
 			m, err = w.ReadMap(ctx, name)
@@ -195,55 +143,42 @@ func (w *world) readMap() *kit.Map {
 	return m
 }
 
-// settle waits until no daemon has pending work. Then all nodes enforce one fresh map, and all the
-// votes are there.
-func (w *world) settle() {
-	w.t.Helper()
-	w.must(w.AwaitIdle(w.ctx, limit))
-}
-
 // voted waits for the votes alone, while a node is down. A test that kills a voter after a
 // change of roles needs them.
 func (w *world) voted() {
-	w.t.Helper()
-	w.until("as many candidates vote as can", func(context.Context) error { return w.readMap().Voting() })
-}
-
-// clean waits until no work is pending, and runs verify once. It must find no error.
-func (w *world) clean() {
-	w.t.Helper()
-	w.wantVerify(0)
+	w.T.Helper()
+	w.WaitUntil("as many candidates vote as can", func(context.Context) error { return w.readMap().Voting() })
 }
 
 // wantVerify waits until no work is pending, and runs verify once. It must end with the code and
 // say all of the texts. wantVerify returns its report.
 func (w *world) wantVerify(code int, texts ...string) string {
-	w.t.Helper()
-	w.settle()
+	w.T.Helper()
+	w.WaitUntilIdle()
 	r, err := w.tryAdmin("gnt-cluster", "verify")
-	w.must(err)
+	w.Check(err)
 	if r.Code != code || slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(r.Stdout, s) }) {
-		w.t.Fatalf("verify ends with %d, want %d and %q:\n%s%s", r.Code, code, texts, r.Stdout, r.Stderr)
+		w.T.Fatalf("verify ends with %d, want %d and %q:\n%s%s", r.Code, code, texts, r.Stdout, r.Stderr)
 	}
 	return r.Stdout
 }
 
 func (w *world) rob(name string) *kit.Loot {
-	w.t.Helper()
-	l, err := kit.Steal(w.node(name))
-	w.must(err)
+	w.T.Helper()
+	l, err := kit.Steal(w.FindNode(name))
+	w.Check(err)
 	return l
 }
 
 // voterThatIsNotMaster copies all keys of a voter that is not the master.
 func (w *world) voterThatIsNotMaster() *kit.Loot {
-	w.t.Helper()
+	w.T.Helper()
 	m := w.readMap()
 	for _, c := range m.Candidates {
 		if c.Voter && c.UUID != m.Master {
 			return w.rob(c.Name)
 		}
 	}
-	w.t.Fatal("no voter but the master")
+	w.T.Fatal("no voter but the master")
 	return nil
 }

@@ -68,20 +68,20 @@ func endMachines() error {
 func TestMachinesFollowRoles(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	master, other, n := w.node("node1"), w.node("node2"), w.node("node3")
-	w.must(w.logins(master, n, nil))
-	w.must(w.logins(n, other, kit.ShutOut))
+	master, other, n := w.FindNode("node1"), w.FindNode("node2"), w.FindNode("node3")
+	w.Check(w.logins(master, n, nil))
+	w.Check(w.logins(n, other, kit.ShutOut))
 
 	w.admin(0, "gnt-node", "modify", "-C", "yes", n.Name)
-	w.settle()
-	w.must(w.logins(n, other, nil))
-	w.must(w.logins(n, master, nil))
+	w.WaitUntilIdle()
+	w.Check(w.logins(n, other, nil))
+	w.Check(w.logins(n, master, nil))
 	loot := w.rob(n.Name)
 	key := filepath.Join(t.TempDir(), "stolen")
-	w.must(os.WriteFile(key, loot.SSHKey, 0o600))
-	w.must(w.LoginWith(w.ctx, key, n, other))
-	session, err := w.Spawn(w.ctx, lab.Cmd{Node: n.Name, Args: []string{"ssh", other.Addresses[1], "hostname; cat"}, Stderr: t.Output()})
-	w.must(err)
+	w.Check(os.WriteFile(key, loot.SSHKey, 0o600))
+	w.Check(w.LoginWith(w.Ctx, key, n, other))
+	session, err := w.Spawn(w.Ctx, lab.Cmd{Node: n.Name, Args: []string{"ssh", other.Addresses[1], "hostname; cat"}, Stderr: t.Output()})
+	w.Check(err)
 	if line, err := bufio.NewReader(session.Stdout).ReadString('\n'); line != other.Name+"\n" {
 		t.Errorf("a session over IPv6: %q, %v", line, err)
 	}
@@ -90,14 +90,14 @@ func TestMachinesFollowRoles(t *testing.T) {
 	if code, err := session.Wait(); code != 255 || err != nil {
 		t.Errorf("the session of the node that was demoted: code %d, %v", code, err)
 	}
-	w.must(w.logins(n, other, kit.ShutOut))
-	w.must(w.logins(n, master, kit.ShutOut))
-	w.must(kit.ShutOut(w.LoginWith(w.ctx, key, n, other)))
+	w.Check(w.logins(n, other, kit.ShutOut))
+	w.Check(w.logins(n, master, kit.ShutOut))
+	w.Check(kit.ShutOut(w.LoginWith(w.Ctx, key, n, other)))
 	w.refused(loot.Caller(loot.Candidate), w.Noded(other), "/v1/state", "not_in_map")
 	if _, err := os.Lstat(n.File("/var/lib/rolekey/ssh/id")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the former candidate's key: %v", err)
 	}
-	w.clean()
+	w.VerifyCluster()
 }
 
 // logins logs in with the name and with every address. judge, if set, checks the result.
@@ -105,7 +105,7 @@ func (w *world) logins(from, to lab.Node, judge func(error) error) error {
 	var g errgroup.Group
 	for _, dest := range append([]string{to.Name, to.Short()}, to.Addresses...) {
 		g.Go(func() error {
-			err := w.LoginAt(w.ctx, from, to, dest)
+			err := w.LoginAt(w.Ctx, from, to, dest)
 			if judge != nil {
 				err = judge(err)
 			}
@@ -123,28 +123,28 @@ func (w *world) logins(from, to lab.Node, judge func(error) error) error {
 func TestMachinesCutOff(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	master, n := w.node("node1"), w.node("node3")
-	w.must(w.Partition(w.ctx, n.Name))
+	master, n := w.FindNode("node1"), w.FindNode("node3")
+	w.Check(w.Partition(w.Ctx, n.Name))
 	for _, address := range n.Addresses {
-		r, err := w.Sh(w.ctx, master.Name, "ssh", "-o", "BatchMode=yes", "-o", "ConnectTimeout=1", address, "true")
+		r, err := w.Sh(w.Ctx, master.Name, "ssh", "-o", "BatchMode=yes", "-o", "ConnectTimeout=1", address, "true")
 		if err != nil || r.Code != 255 || !strings.Contains(r.Stderr, "timed out") {
 			t.Errorf("ssh %s over a cut: %+v, %v", address, r.Result, err)
 		}
 	}
-	if err := w.LoginAt(w.ctx, master, w.node("node2"), "node2"); err != nil {
+	if err := w.LoginAt(w.Ctx, master, w.FindNode("node2"), "node2"); err != nil {
 		t.Errorf("between nodes on one side: %v", err)
 	}
-	w.until("the node that is cut off is stale", func(ctx context.Context) error {
+	w.WaitUntil("the node that is cut off is stale", func(ctx context.Context) error {
 		r, err := w.Sh(ctx, n.Name, "noded", "status")
 		if err == nil && !strings.Contains(strings.ToLower(r.Stdout), "stale") {
 			err = errors.New(r.Stdout)
 		}
 		return err
 	})
-	w.must(w.Heal(w.ctx))
-	w.settle()
-	w.must(w.logins(master, n, nil))
-	w.clean()
+	w.Check(w.Heal(w.Ctx))
+	w.WaitUntilIdle()
+	w.Check(w.logins(master, n, nil))
+	w.VerifyCluster()
 }
 
 // TestMachinesLeaveNothing: when the holder ends, in whatever way, everything that it

@@ -31,22 +31,22 @@ func TestNodeCommands(t *testing.T) {
 		t.Run(step.name, func(t *testing.T) {
 			w := rested(t)
 			step.do(w)
-			w.settle()
-			w.clean()
+			w.WaitUntilIdle()
+			w.VerifyCluster()
 		})
 	}
 }
 
 // prints runs a command on the master that must print exactly this.
 func (w *world) prints(want string, args ...string) {
-	w.t.Helper()
+	w.T.Helper()
 	if r := w.admin(0, args...); r.Stdout != want {
-		w.t.Errorf("%s prints %q, want %q", strings.Join(args, " "), r.Stdout, want)
+		w.T.Errorf("%s prints %q, want %q", strings.Join(args, " "), r.Stdout, want)
 	}
 }
 
 func tagNode(w *world) {
-	n := w.node("node5")
+	n := w.FindNode("node5")
 	w.undo("gnt-node remove-tags node5 rack:b7 dmz; gnt-cluster remove-tags rack:all")
 	w.prints("", "gnt-node", "add-tags", n.Name, "rack:b7", "dmz")
 	w.prints("", "gnt-node", "remove-tags", "--dry-run", n.Name, "dmz")
@@ -60,14 +60,14 @@ func tagNode(w *world) {
 
 // secondAddress: the node listens only on one address, so adding another needs --force.
 func secondAddress(w *world) {
-	n := w.node("node5")
+	n := w.FindNode("node5")
 	second := n.Address[:strings.LastIndex(n.Address, ".")+1] + "250"
 	if r := w.admin(1, "gnt-node", "modify", "-s", second, n.Name); !strings.Contains(r.Stderr, "does not answer at "+second) {
-		w.t.Errorf("said %q", r.Stderr)
+		w.T.Errorf("said %q", r.Stderr)
 	}
 	w.undo("gnt-node modify --address " + n.Address + " " + n.Name)
 	w.prints("Modified node "+n.Name+"\n - secondary_ip -> "+second+"\n", "gnt-node", "modify", "-f", "-s", second, n.Name)
-	w.until("its certificates are for both addresses", func(context.Context) error {
+	w.WaitUntil("its certificates are for both addresses", func(context.Context) error {
 		r, err := w.tryAdmin("gnt-node", "info", n.Name)
 		switch {
 		case err != nil:
@@ -82,16 +82,16 @@ func secondAddress(w *world) {
 
 // renameNode: the node and the SSH files on all nodes get the new name.
 func renameNode(w *world) {
-	n := w.node("node5")
+	n := w.FindNode("node5")
 	const name = "web.example"
 	w.undo("gnt-node rename " + name + " " + n.Name)
 	w.prints("Renamed node "+n.Name+" to "+name+"\n", "gnt-node", "rename", n.Name, name)
-	w.until("everybody calls it so", func(ctx context.Context) error {
+	w.WaitUntil("everybody calls it so", func(ctx context.Context) error {
 		r, err := w.Sh(ctx, n.Name, "noded", "status")
 		if err == nil && !strings.Contains(r.Stdout, name) {
 			err = fmt.Errorf("it says %q", r.Stdout)
 		}
-		for _, other := range w.nodes() {
+		for _, other := range w.ListNodes() {
 			hosts, readErr := os.ReadFile(filepath.Join(other.Root, "root/.ssh/known_hosts"))
 			if readErr == nil && (!strings.Contains(string(hosts), name) || strings.Contains(string(hosts), n.Name)) {
 				readErr = fmt.Errorf("known_hosts of %s does not follow", other.Name)
@@ -100,60 +100,60 @@ func renameNode(w *world) {
 		}
 		return err
 	})
-	w.clean() // which logs in by the new name
+	w.VerifyCluster() // which logs in by the new name
 	w.admin(0, "gnt-node", "rename", name, n.Name)
 }
 
 // readdAfterDiskLoss: a candidate loses its disk and is added again under its name. The
 // keys from the lost disk are refused.
 func readdAfterDiskLoss(w *world) {
-	master := w.master()
-	n := w.others(master, "node4", "node5")[0]
+	master := w.FindMaster()
+	n := w.ListOthers(master, "node4", "node5")[0]
 	w.undo("gnt-node remove-tags " + n.Name + " kept")
 	w.admin(0, "gnt-node", "add-tags", n.Name, "kept")
 	before := w.rob(n.Name)
-	key := filepath.Join(w.t.TempDir(), "stolen")
-	w.must(os.WriteFile(key, before.SSHKey, 0o600))
-	w.must(w.Stop(w.ctx, n.Name))
+	key := filepath.Join(w.T.TempDir(), "stolen")
+	w.Check(os.WriteFile(key, before.SSHKey, 0o600))
+	w.Check(w.Stop(w.Ctx, n.Name))
 	for _, dir := range []string{"var/lib/rolekey/node", "var/lib/rolekey/map", "var/lib/rolekey/ssh", "var/lib/rolekey/masterd", "root/.ssh"} {
-		w.must(clearFolder(filepath.Join(n.Root, dir)))
+		w.Check(clearFolder(filepath.Join(n.Root, dir)))
 	}
-	w.must(w.Start(w.ctx, n.Name))
+	w.Check(w.Start(w.Ctx, n.Name))
 	w.admin(1, "gnt-node", "add", n.Name)
 	token := w.token("--readd", n.Name)
 	lost, err := ssh.ParsePrivateKey(before.SSHKey)
-	w.must(err)
+	w.Check(err)
 	public := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(lost.PublicKey())))
 	gone := func() {
-		w.t.Helper()
-		for _, other := range w.others(n.Name) {
+		w.T.Helper()
+		for _, other := range w.ListOthers(n.Name) {
 			w.refused(before.Caller(before.Candidate), w.Noded(other), "/v1/state", "not_in_roster", "not_in_map")
 			keys, err := os.ReadFile(filepath.Join(other.Root, "root/.ssh/authorized_keys"))
 			if err != nil || strings.Contains(string(keys), public) {
-				w.t.Errorf("the lost SSH key is authorized on %s: %v", other.Name, err)
+				w.T.Errorf("the lost SSH key is authorized on %s: %v", other.Name, err)
 			}
 		}
 	}
 	gone() // before there is a new life
 	// Now, since with the new life ssh(1) offers the new key as well.
-	if err := kit.ShutOut(w.LoginWith(w.ctx, key, n, w.node(master))); err != nil {
-		w.t.Errorf("the lost SSH key: %v", err)
+	if err := kit.ShutOut(w.LoginWith(w.Ctx, key, n, w.FindNode(master))); err != nil {
+		w.T.Errorf("the lost SSH key: %v", err)
 	}
 	w.expect(0, "is now a node", n.Name, token, "noded", "join", "-")
-	w.until(n.Name+" is a candidate again", func(context.Context) error {
+	w.WaitUntil(n.Name+" is a candidate again", func(context.Context) error {
 		if !w.readMap().Has(n.Name) {
 			return errors.New("it is not in the map")
 		}
 		return nil
 	})
 	gone()
-	for _, other := range w.others(n.Name) {
+	for _, other := range w.ListOthers(n.Name) {
 		w.refused(before.Caller(before.Member), w.Noded(other), "/v1/map?from=0.0", "not_in_roster", "not_in_map")
 	}
 	r := w.admin(0, "gnt-node", "info", n.Name)
 	for _, want := range []string{"UUID: " + before.ID.String(), "incarnation: 2", "- kept", "offline: False"} {
 		if !strings.Contains(r.Stdout, want) {
-			w.t.Errorf("%q is missing in\n%s", want, r.Stdout)
+			w.T.Errorf("%q is missing in\n%s", want, r.Stdout)
 		}
 	}
 	w.admin(0, "gnt-node", "remove-tags", n.Name, "kept")

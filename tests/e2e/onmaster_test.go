@@ -22,21 +22,21 @@ import (
 func TestOnMasterFromCandidate(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	master := w.node(w.master())
+	master := w.FindNode(w.FindMaster())
 	own := w.pickOtherCandidate()
 	alice, bob := w.hire("alice"), w.keypair()
 	w.undo("gnt-cluster admin remove --yes-do-it bob || true")
 	w.expect(11, "--on-master", own.Name, "", "gnt-cluster", "admin", "add", "bob", "--ssh-key", bob.public)
 	w.expect(11, "only master candidates may log in", "node5", "", "gnt-node", "list", "--on-master")
 	w.runInSession(alice, own, "gnt-cluster admin add bob --on-master --ssh-key - <"+bob.public+" || test $? = 3")
-	w.settle()
+	w.WaitUntilIdle()
 	w.comesIn(bob, "node5", "node4")
 	w.audited(master, lab.Masterd, "who added bob, and from where", func(a auditLine) bool {
 		return a.Person == "alice" && a.Remote == own.Name
 	})
-	w.crossFailover(func(args ...string) (kit.Run, error) { return w.Sh(w.ctx, own.Name, append(args, "--on-master")...) })
+	w.crossFailover(func(args ...string) (kit.Run, error) { return w.Sh(w.Ctx, own.Name, append(args, "--on-master")...) })
 
-	w.t.Cleanup(func() { w.admin(0, "gnt-cluster", "modify", "--ssh-reach=candidates") })
+	w.T.Cleanup(func() { w.admin(0, "gnt-cluster", "modify", "--ssh-reach=candidates") })
 	for _, reach := range []string{"--ssh-reach=master", "--ssh-reach=none"} {
 		w.admin(0, "gnt-cluster", "modify", reach)
 		w.expect(11, reach, w.pickOtherCandidate().Name, "", "gnt-cluster", "redist-conf", "--on-master")
@@ -52,14 +52,14 @@ func TestOnMasterFromWorkstation(t *testing.T) {
 	alice := w.hire("alice")
 	w.hire("bob")
 	run := w.makeWorkstation(alice, "ForwardAgent yes\nRequestTTY force\nRemoteCommand false\nRemoteForward 1 localhost:1\nExitOnForwardFailure yes\n")
-	via := "--via=" + w.node("node5").User + "@node5"
+	via := "--via=" + w.FindNode("node5").User + "@node5"
 	r, err := run("gnt-cluster", "getmaster", via)
-	if w.must(errors.Join(err, r.Want(0))); r.Stdout != w.master()+"\n" {
+	if w.Check(errors.Join(err, r.Want(0))); r.Stdout != w.FindMaster()+"\n" {
 		t.Errorf("getmaster: %q", r.Stdout)
 	}
 	backup := filepath.Join(t.TempDir(), "backup")
 	r, err = run("gnt-cluster", "backup", backup, "--recipient", alice.public, via)
-	if w.must(errors.Join(err, r.Want(0))); !exists(backup) {
+	if w.Check(errors.Join(err, r.Want(0))); !exists(backup) {
 		t.Error("there is no backup on the workstation")
 	}
 	w.crossFailover(func(args ...string) (kit.Run, error) { return run(append(args, via)...) })
@@ -68,11 +68,11 @@ func TestOnMasterFromWorkstation(t *testing.T) {
 	}
 
 	r, err = run("gnt-cluster", "admin", "remove", "alice", via)
-	w.must(err)
+	w.Check(err)
 	if r.Code != 0 && !strings.Contains(r.Stderr, "has accepted job") && !strings.Contains(r.Stderr, "answer was lost") {
 		t.Errorf("a person who removes herself is not told what became of it: %v", r.Want(0))
 	}
-	w.until("alice is refused", func(context.Context) error {
+	w.WaitUntil("alice is refused", func(context.Context) error {
 		r, err := run("gnt-node", "list", via)
 		if err == nil && !strings.Contains(r.Stderr, "Permission denied") {
 			err = fmt.Errorf("exit code %d: %s", r.Code, r.Stderr)
@@ -87,33 +87,33 @@ func TestOnMasterOverRAPI(t *testing.T) {
 	w := rested(t)
 	home := t.TempDir()
 	w.undo("gnt-cluster admin remove --yes-do-it erin")
-	w.script(w.master(), "cd "+home+`
+	w.script(w.FindMaster(), "cd "+home+`
 openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout erin.key -subj /CN=erin -out erin.csr 2>/dev/null
 gnt-cluster admin add erin --csr erin.csr >erin.pem`)
 	far := []string{"--rapi", "https://" + w.pickOtherCandidate().Address, "--cert", home + "/erin.pem", "--key", home + "/erin.key"}
-	w.until("the other candidate refuses a change", func(ctx context.Context) error {
+	w.WaitUntil("the other candidate refuses a change", func(ctx context.Context) error {
 		_, err := w.Must(ctx, 11, "node5", append([]string{"gnt-cluster", "redist-conf"}, far...)...)
 		return err
 	})
 	w.crossFailover(func(args ...string) (kit.Run, error) {
-		return w.Sh(w.ctx, "node5", append(append(args, "--on-master"), far...)...)
+		return w.Sh(w.Ctx, "node5", append(append(args, "--on-master"), far...)...)
 	})
 }
 
 func (w *world) pickOtherCandidate() lab.Node {
-	w.t.Helper()
-	if n := w.node("node2"); n.Name != w.master() {
+	w.T.Helper()
+	if n := w.FindNode("node2"); n.Name != w.FindMaster() {
 		return n
 	}
-	return w.node("node3")
+	return w.FindNode("node3")
 }
 
 // crossFailover kills the master's daemon while a command waits for its job, which a hook holds up.
 // The command must follow that one job to its end.
 func (w *world) crossFailover(run func(args ...string) (kit.Run, error)) {
-	w.t.Helper()
+	w.T.Helper()
 	w.admin(0, "gnt-node", "modify", "-D", "yes", "node5")
-	master, dir := w.master(), w.t.TempDir()
+	master, dir := w.FindMaster(), w.T.TempDir()
 	before := len(w.jobs(master))
 	w.hook("node5", "node-modify-pre.d", "hold", fmt.Sprintf("touch %[1]s/began; while test -e %[1]s/began -a ! -e %[1]s/go; do sleep 0.1; done", dir))
 	done := make(chan error, 1)
@@ -124,41 +124,41 @@ func (w *world) crossFailover(run func(args ...string) (kit.Run, error)) {
 		}
 		done <- err
 	}()
-	w.until("the hook runs", func(context.Context) error {
+	w.WaitUntil("the hook runs", func(context.Context) error {
 		if len(done) > 0 {
-			w.t.Fatalf("the command has ended before its job: %v", <-done)
+			w.T.Fatalf("the command has ended before its job: %v", <-done)
 		}
 		_, err := os.Stat(filepath.Join(dir, "began"))
 		return err
 	})
-	w.must(w.Kill(w.ctx, master, lab.Masterd))
-	w.must(os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
-	w.must(<-done)
-	if made := len(w.jobs(w.master())) - before; made != 1 {
-		w.t.Errorf("the command has made %d jobs", made)
+	w.Check(w.Kill(w.Ctx, master, lab.Masterd))
+	w.Check(os.WriteFile(filepath.Join(dir, "go"), nil, 0o600))
+	w.Check(<-done)
+	if made := len(w.jobs(w.FindMaster())) - before; made != 1 {
+		w.T.Errorf("the command has made %d jobs", made)
 	}
 	w.startAll()
-	w.settle()
+	w.WaitUntilIdle()
 }
 
 // makeWorkstation returns a function that runs a command outside the nodes. Its ssh has the person's
 // key, the configuration that gnt-cluster prints, and more options.
 func (w *world) makeWorkstation(k keypair, options string) func(args ...string) (kit.Run, error) {
-	w.t.Helper()
-	dir := w.t.TempDir()
+	w.T.Helper()
+	dir := w.T.TempDir()
 	ssh, err := exec.LookPath("ssh")
-	w.must(err)
+	w.Check(err)
 	config := strings.ReplaceAll(w.admin(0, "gnt-cluster", "ssh-config").Stdout, "~/.ssh/", dir+"/")
 	for name, text := range map[string]string{
 		"config":                  config + "\nHost *\nBatchMode yes\nIdentityFile " + k.private + "\n" + options,
 		"dev.example.known_hosts": w.admin(0, "gnt-cluster", "ssh-config", "--known-hosts").Stdout,
 		"ssh":                     fmt.Sprintf("#!/bin/sh\nexec %s -F %s/config \"$@\"\n", ssh, dir),
 	} {
-		w.must(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700))
+		w.Check(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o700))
 	}
 	return func(args ...string) (kit.Run, error) {
 		var stdout, stderr bytes.Buffer
-		cmd := exec.CommandContext(w.ctx, filepath.Join(checkout.LabPrograms.MustBuild(w.t), args[0]), args[1:]...)
+		cmd := exec.CommandContext(w.Ctx, filepath.Join(checkout.LabPrograms.MustBuild(w.T), args[0]), args[1:]...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = []string{"PATH=" + dir, "ROLEKEY_ROOT=" + dir}, &stdout, &stderr
 		if err := cmd.Run(); cmd.ProcessState == nil {
 			return kit.Run{}, err

@@ -20,22 +20,22 @@ func TestOpenAPIOfACluster(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	check, err := openapitest.New()
-	w.must(err)
-	at := paths.Layout{Root: w.node(w.master()).Root}
+	w.Check(err)
+	at := paths.Layout{Root: w.FindNode(w.FindMaster()).Root}
 	dial := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return paths.DialUnix(ctx, at.MasterdSock()) }}
 	defer dial.CloseIdleConnections()
 	ask := func(verb, path, body string, status int) string {
-		r, err := http.NewRequestWithContext(w.ctx, verb, "http://masterd"+path, strings.NewReader(body))
-		w.must(err)
+		r, err := http.NewRequestWithContext(w.Ctx, verb, "http://masterd"+path, strings.NewReader(body))
+		w.Check(err)
 		if body != "" {
 			r.Header.Set("Content-Type", "application/json")
 		}
 		resp, err := dial.RoundTrip(r)
-		w.must(err)
+		w.Check(err)
 		defer resp.Body.Close()
 		var text bytes.Buffer
 		_, err = io.Copy(&text, resp.Body)
-		w.must(err)
+		w.Check(err)
 		if resp.StatusCode != status {
 			t.Errorf("%s %s: status %d: %s", verb, path, resp.StatusCode, text.String())
 		}
@@ -51,7 +51,7 @@ func TestOpenAPIOfACluster(t *testing.T) {
 	} {
 		ask("GET", path, "", 200)
 	}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		for _, what := range []string{"", "/role", "/tags", "/state", "/details"} {
 			ask("GET", "/2/nodes/"+n.Name+what, "", 200)
 		}
@@ -69,7 +69,7 @@ func TestOpenAPIOfACluster(t *testing.T) {
 		job := ask(c[0], c[1], c[2], 200)
 		wait := `{"fields":["status","opresult"],"previous_job_info":null,"previous_log_serial":null}`
 		ask("GET", "/2/jobs/"+job+"/wait", wait, 200)
-		w.until("the job has ended", func(context.Context) error {
+		w.WaitUntil("the job has ended", func(context.Context) error {
 			if text := ask("GET", "/2/jobs/"+job, "", 200); !strings.Contains(text, `"status":"success"`) {
 				return fmt.Errorf("job %s: %s", job, text)
 			}
@@ -83,5 +83,5 @@ func TestOpenAPIOfACluster(t *testing.T) {
 	ask("DELETE", "/2/admissions/"+id[:36], "", 200)
 	ask("GET", "/2/nodes/nosuch", "", 404)
 	ask("GET", "/2/instances", "", 501)
-	w.clean()
+	w.VerifyCluster()
 }

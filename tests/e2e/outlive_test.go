@@ -29,10 +29,10 @@ func TestMachinesGanetiClientOutlivesMaster(t *testing.T) {
 	}
 	w := machines(t)
 	w.rest("node1", "node2", "node3")
-	first := w.master()
+	first := w.FindMaster()
 	defer func() {
-		w.until("the first master is master again", func(context.Context) error {
-			if w.master() == first {
+		w.WaitUntil("the first master is master again", func(context.Context) error {
+			if w.FindMaster() == first {
 				return nil
 			}
 			r, err := w.tryAdmin("gnt-cluster", "master-failover", "--to", first)
@@ -41,16 +41,16 @@ func TestMachinesGanetiClientOutlivesMaster(t *testing.T) {
 			}
 			return err
 		})
-		w.rest(w.node(first).Short())
+		w.rest(w.FindNode(first).Short())
 	}()
 	address := w.freeAddress(first)
 	w.admin(0, "gnt-cluster", "modify", "--master-netdev", "eth0", "--master-ip", address)
 	defer w.admin(0, "gnt-cluster", "modify", "--no-master-ip")
 	w.script(first, `umask 077; printf 'ganeti password\n' >/tmp/pw; gnt-cluster rapi-user add ganeti --permission write --password-file /tmp/pw; rm /tmp/pw`)
 	defer w.admin(0, "gnt-cluster", "rapi-user", "remove", "ganeti")
-	watcher := w.others(first)[0]
+	watcher := w.ListOthers(first)[0]
 	bring := func(from, to string) string { // ours may be where the node has its own
-		w.must(exec.Command("cp", "-r", from, w.node(watcher.Name).File(to)).Run())
+		w.Check(exec.Command("cp", "-r", from, w.FindNode(watcher.Name).File(to)).Run())
 		return to
 	}
 	var modules []string
@@ -59,37 +59,37 @@ func TestMachinesGanetiClientOutlivesMaster(t *testing.T) {
 	}
 	const changes = 20
 	w.undo("gnt-node remove-tags " + watcher.Name + " $(gnt-node list-tags " + watcher.Name + ")")
-	p, err := w.Spawn(w.ctx, lab.Cmd{
+	p, err := w.Spawn(w.Ctx, lab.Cmd{
 		Node: watcher.Name, Stderr: t.Output(), Env: []string{"PYTHONPATH=" + strings.Join(modules, ":")},
 		Args: []string{
 			"/usr/bin/python3", bring(script, "/root/outlive.py"), strings.Split(address, "/")[0], "5080", "ganeti", "ganeti password",
 			"/var/lib/rolekey/node/ca.pem", watcher.Name, strconv.Itoa(changes),
 		},
 	})
-	w.must(err)
+	w.Check(err)
 	done := 0
 	for lines := bufio.NewScanner(p.Stdout); lines.Scan(); {
 		t.Log(lines.Text())
 		if strings.HasPrefix(lines.Text(), "done ") {
 			if done++; done == 4 {
-				w.must(w.Kill(w.ctx, first, lab.All))
+				w.Check(w.Kill(w.Ctx, first, lab.All))
 			}
 		}
 	}
 	code, err := p.Wait()
-	w.must(err)
+	w.Check(err)
 	if code != 0 || done != changes {
 		t.Errorf("the script ends with %d after %d changes", code, done)
 	}
-	next, _, err := w.AwaitMaster(w.ctx, limit, first)
-	w.must(err)
+	next, _, err := w.AwaitMaster(w.Ctx, limit, first)
+	w.Check(err)
 	t.Logf("%s was the master, %s is", first, next)
-	w.must(w.Start(w.ctx, first))
-	w.settle()
+	w.Check(w.Start(w.Ctx, first))
+	w.WaitUntilIdle()
 }
 
 // freeAddress is one of a node's network that nobody has.
 func (w *world) freeAddress(node string) string {
-	own := w.node(node).Addresses[0]
+	own := w.FindNode(node).Addresses[0]
 	return own[:strings.LastIndexByte(own, '.')+1] + "199/24"
 }

@@ -21,28 +21,28 @@ import (
 type keypair struct{ private, public, fingerprint string }
 
 func (w *world) keypair() keypair {
-	w.t.Helper()
-	k := keypair{private: filepath.Join(w.t.TempDir(), "id")}
+	w.T.Helper()
+	k := keypair{private: filepath.Join(w.T.TempDir(), "id")}
 	k.public = k.private + ".pub"
-	w.must(kit.NewSSHKey(k.private))
+	w.Check(kit.NewSSHKey(k.private))
 	text, err := os.ReadFile(k.private)
-	w.must(err)
+	w.Check(err)
 	key, err := ssh.ParsePrivateKey(text)
-	w.must(err)
-	w.must(os.WriteFile(k.public, ssh.MarshalAuthorizedKey(key.PublicKey()), 0o600))
+	w.Check(err)
+	w.Check(os.WriteFile(k.public, ssh.MarshalAuthorizedKey(key.PublicKey()), 0o600))
 	k.fingerprint = ssh.FingerprintSHA256(key.PublicKey())
 	return k
 }
 
 // hire adds an administrator with a new SSH key. The access ends with the test.
 func (w *world) hire(name string, flags ...string) keypair {
-	w.t.Helper()
+	w.T.Helper()
 	k := w.keypair()
-	w.t.Cleanup(func() {
+	w.T.Cleanup(func() {
 		if r, err := w.tryAdmin("gnt-cluster", "admin", "remove", "--yes-do-it", name); err != nil {
-			w.t.Errorf("remove %s: %v", name, err)
+			w.T.Errorf("remove %s: %v", name, err)
 		} else if r.Code != 0 {
-			w.t.Logf("remove %s: %s", name, r.Stderr) // the test has done that
+			w.T.Logf("remove %s: %s", name, r.Stderr) // the test has done that
 		}
 	})
 	w.admin(0, append([]string{"gnt-cluster", "admin", "add", name, "--ssh-key", k.public}, flags...)...)
@@ -52,28 +52,28 @@ func (w *world) hire(name string, flags ...string) keypair {
 // comesIn checks that a person can log in from one node to others. It must be a node that
 // has no key of its own for them.
 func (w *world) comesIn(k keypair, from string, to ...string) {
-	w.t.Helper()
+	w.T.Helper()
 	for _, n := range to {
-		if err := w.LoginWith(w.ctx, k.private, w.node(from), w.node(n)); err != nil {
-			w.t.Errorf("from %s to %s: %v", from, n, err)
+		if err := w.LoginWith(w.Ctx, k.private, w.FindNode(from), w.FindNode(n)); err != nil {
+			w.T.Errorf("from %s to %s: %v", from, n, err)
 		}
 	}
 }
 
 // wantAccepted checks that sshd accepts a revoked key. noded may end the session at once.
 func (w *world) wantAccepted(k keypair, from, to string) {
-	w.t.Helper()
-	if err := kit.Accepted(w.LoginWith(w.ctx, k.private, w.node(from), w.node(to))); err != nil {
-		w.t.Errorf("from %s to %s: %v", from, to, err)
+	w.T.Helper()
+	if err := kit.Accepted(w.LoginWith(w.Ctx, k.private, w.FindNode(from), w.FindNode(to))); err != nil {
+		w.T.Errorf("from %s to %s: %v", from, to, err)
 	}
 }
 
 // staysOut checks that sshd refuses a person's key.
 func (w *world) staysOut(k keypair, from string, to ...string) {
-	w.t.Helper()
+	w.T.Helper()
 	for _, n := range to {
-		if err := kit.ShutOut(w.LoginWith(w.ctx, k.private, w.node(from), w.node(n))); err != nil {
-			w.t.Errorf("from %s to %s: %v", from, n, err)
+		if err := kit.ShutOut(w.LoginWith(w.Ctx, k.private, w.FindNode(from), w.FindNode(n))); err != nil {
+			w.T.Errorf("from %s to %s: %v", from, n, err)
 		}
 	}
 }
@@ -85,16 +85,16 @@ type visit struct {
 }
 
 func (w *world) visit(k keypair, from, to string) visit {
-	w.t.Helper()
-	n := w.node(to)
-	p, err := w.Spawn(w.ctx, lab.Cmd{Node: from, Stderr: w.t.Output(), Args: []string{
+	w.T.Helper()
+	n := w.FindNode(to)
+	p, err := w.Spawn(w.Ctx, lab.Cmd{Node: from, Stderr: w.T.Output(), Args: []string{
 		"ssh", "-o", "BatchMode=yes", "-i", k.private, "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null",
 		"-p", fmt.Sprint(n.SSHPort), "-l", n.User, n.Name, "cat",
 	}})
-	w.must(err)
+	w.Check(err)
 	v := visit{p, bufio.NewReader(p.Stdout)}
 	if !v.alive() {
-		w.t.Fatalf("no session from %s to %s", from, to)
+		w.T.Fatalf("no session from %s to %s", from, to)
 	}
 	return v
 }
@@ -141,8 +141,8 @@ func TestG4PeopleLogIn(t *testing.T) {
 	if !colleague.alive() {
 		t.Error("bob's session ended")
 	}
-	w.must(colleague.Stdin.Close())
-	w.clean()
+	w.Check(colleague.Stdin.Close())
+	w.VerifyCluster()
 }
 
 // TestG4PeopleFromBastion: keys that are good from one node only.
@@ -164,12 +164,12 @@ func TestG4PeopleUntil(t *testing.T) {
 	began := time.Now()
 	w.admin(0, "gnt-cluster", "admin", "modify", "alice", "--until", lasts.String())
 	_, err := io.Copy(io.Discard, v.lines) // until its end
-	w.must(err)
+	w.Check(err)
 	if took := time.Since(began); took < lasts-2*time.Second {
 		t.Errorf("the session ended after %v", took)
 	}
-	w.until("the key is refused", func(context.Context) error {
-		return kit.ShutOut(w.LoginWith(w.ctx, k.private, w.node("node5"), w.node("node1")))
+	w.WaitUntil("the key is refused", func(context.Context) error {
+		return kit.ShutOut(w.LoginWith(w.Ctx, k.private, w.FindNode("node5"), w.FindNode("node1")))
 	})
 }
 
@@ -180,9 +180,9 @@ func TestG4PeopleInCommandMode(t *testing.T) {
 	a := asks(t)
 	k := a.hire("alice")
 	a.comesIn(k, "node5", everyNode[:4]...)
-	a.must(a.Kill(a.ctx, "node4", lab.Noded))
+	a.Check(a.Kill(a.Ctx, "node4", lab.Noded))
 	a.comesIn(k, "node5", "node4")
-	a.must(a.Start(a.ctx, "node4"))
+	a.Check(a.Start(a.Ctx, "node4"))
 	a.admin(0, "gnt-cluster", "admin", "remove", "--yes-do-it", "alice")
 	a.staysOut(k, "node5", everyNode[:4]...)
 }

@@ -17,7 +17,7 @@ import (
 func TestJobsNameThePerson(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	alice, bob, master := w.hire("alice"), w.hire("bob"), w.node(w.master())
+	alice, bob, master := w.hire("alice"), w.hire("bob"), w.FindNode(w.FindMaster())
 	program := filepath.Join(checkout.LabPrograms.MustBuild(t), "gnt-cluster")
 	job := program + " redist-conf --root " + master.Root
 	wantPerson := func(how, want string) {
@@ -50,16 +50,16 @@ func TestJobsNameThePerson(t *testing.T) {
 
 // runInSession runs a shell command in a new SSH session of a person.
 func (w *world) runInSession(k keypair, on lab.Node, command string, options ...string) {
-	w.t.Helper()
+	w.T.Helper()
 	args := append([]string{
 		"ssh", "-o", "BatchMode=yes", "-i", k.private, "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null",
 		"-p", fmt.Sprint(on.SSHPort), "-l", on.User,
 	}, options...)
-	p, err := w.Spawn(w.ctx, lab.Cmd{Node: "node5", Stderr: w.t.Output(), Args: append(args, on.Name, command)})
-	w.must(err)
+	p, err := w.Spawn(w.Ctx, lab.Cmd{Node: "node5", Stderr: w.T.Output(), Args: append(args, on.Name, command)})
+	w.Check(err)
 	out, err := io.ReadAll(p.Stdout)
-	w.must(err)
+	w.Check(err)
 	if code, err := p.Wait(); code != 0 || err != nil {
-		w.t.Fatalf("%s: code %d, %v: %q", command, code, err, out)
+		w.T.Fatalf("%s: code %d, %v: %q", command, code, err, out)
 	}
 }

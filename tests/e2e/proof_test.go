@@ -13,9 +13,9 @@ import (
 func TestG4DemotionIsProved(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	n, other := w.node("node4"), w.node("node5")
+	n, other := w.FindNode("node4"), w.FindNode("node5")
 	w.admin(0, "gnt-node", "promote", n.Name)
-	w.settle()
+	w.WaitUntilIdle()
 	line := strings.Join(strings.Fields(w.script(n.Name, `ssh-keygen -y -f "$ROLEKEY_ROOT/var/lib/rolekey/ssh/id"`))[:2], " ") + " copy\n"
 	w.allow(other, line)
 
@@ -27,8 +27,8 @@ func TestG4DemotionIsProved(t *testing.T) {
 	}
 
 	text, err := os.ReadFile(other.AuthorizedKeys())
-	w.must(err)
-	w.must(os.WriteFile(other.AuthorizedKeys(), []byte(strings.Replace(string(text), line, "", 1)), 0o600))
+	w.Check(err)
+	w.Check(os.WriteFile(other.AuthorizedKeys(), []byte(strings.Replace(string(text), line, "", 1)), 0o600))
 	if r = w.admin(0, "gnt-node", "demote", "node4"); !strings.HasSuffix(r.Stderr, " nodes refuse its certificate and SSH key\nRemaining access of node4: none\n") {
 		t.Errorf("without the line:\n%s", r.Stderr)
 	}

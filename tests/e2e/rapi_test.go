@@ -15,8 +15,8 @@ import (
 func TestRAPI(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	master, other := w.master(), ""
-	for _, n := range w.nodes()[:3] {
+	master, other := w.FindMaster(), ""
+	for _, n := range w.ListNodes()[:3] {
 		if n.Name != master {
 			other = n.Name
 		}
@@ -31,12 +31,12 @@ openssl req -new -key alice.key -subj /CN=alice -out alice.csr
 gnt-cluster admin add alice --csr alice.csr >alice.pem`)
 	curl := `curl -s --cacert "$ROLEKEY_ROOT"/var/lib/rolekey/node/ca.pem -u amy:%s https://%s:5080%s`
 	get := func(password, node, path string) string {
-		return w.script(master, fmt.Sprintf(curl, password, w.node(node).Address, path))
+		return w.script(master, fmt.Sprintf(curl, password, w.FindNode(node).Address, path))
 	}
 	if out := get("'a good password'", master, "/version"); strings.TrimSpace(out) != "2" {
 		t.Errorf("version: %q", out)
 	}
-	w.until("the other candidate knows the user", func(context.Context) error {
+	w.WaitUntil("the other candidate knows the user", func(context.Context) error {
 		if out := get("'a good password'", other, "/2/nodes"); !strings.Contains(out, "node5.example") {
 			return fmt.Errorf("nodes: %q", out)
 		}
@@ -49,11 +49,11 @@ gnt-cluster admin add alice --csr alice.csr >alice.pem`)
 		t.Errorf("a change on %s does not name the master: %q", other, out)
 	}
 	w.refusesWhenCutOff(other, func() string {
-		return w.script(other, fmt.Sprintf(curl, "'a good password'", w.node(other).Address, "/2/nodes"))
+		return w.script(other, fmt.Sprintf(curl, "'a good password'", w.FindNode(other).Address, "/2/nodes"))
 	})
-	w.settle()
-	master = w.master() // the cut lasts a lease, in which a busy machine may cause an election
-	far := fmt.Sprintf(`cd %s && %%s --rapi https://%s --cert alice.pem --key alice.key `, home, w.node(master).Address)
+	w.WaitUntilIdle()
+	master = w.FindMaster() // the cut lasts a lease, in which a busy machine may cause an election
+	far := fmt.Sprintf(`cd %s && %%s --rapi https://%s --cert alice.pem --key alice.key `, home, w.FindNode(master).Address)
 	if out := w.script(master, fmt.Sprintf(far, "gnt-node")+"list --no-headers -o name"); !strings.Contains(out, "node4.example") {
 		t.Errorf("from afar: %q", out)
 	}
@@ -66,20 +66,20 @@ gnt-cluster admin add alice --csr alice.csr >alice.pem`)
 		t.Errorf("no job names the owner of the certificate:\n%s", jobs)
 	}
 	w.script(master, "gnt-cluster admin remove alice; gnt-cluster rapi-user remove amy")
-	if r, err := w.Sh(w.ctx, master, "sh", "-c", fmt.Sprintf(far, "gnt-node")+"list"); err == nil && r.Code == 0 {
+	if r, err := w.Sh(w.Ctx, master, "sh", "-c", fmt.Sprintf(far, "gnt-node")+"list"); err == nil && r.Code == 0 {
 		t.Error("a removed administrator is served")
 	}
 	if out := get("'a good password'", master, "/2/info"); !strings.Contains(out, `"code":401`) {
 		t.Errorf("a removed user: %q", out)
 	}
-	w.clean()
+	w.VerifyCluster()
 }
 
 // refusesWhenCutOff: a candidate that is cut off cannot learn of removed users. It
 // refuses all remote calls once its lease has ended, until it has contact again.
 func (w *world) refusesWhenCutOff(node string, ask func() string) {
-	w.t.Helper()
-	if st, err := w.State(w.ctx); err != nil || !st.Namespaces {
+	w.T.Helper()
+	if st, err := w.State(w.Ctx); err != nil || !st.Namespaces {
 		return // nothing can be cut here
 	}
 	says := func(what string) func(context.Context) error {
@@ -90,16 +90,15 @@ func (w *world) refusesWhenCutOff(node string, ask func() string) {
 			return nil
 		}
 	}
-	w.must(w.Partition(w.ctx, node))
-	w.until("the candidate that is cut off refuses", says(`"reason":"map_stale"`))
-	w.must(w.Heal(w.ctx))
-	w.until("it serves again", says("node5.example"))
+	w.Check(w.Partition(w.Ctx, node))
+	w.WaitUntil("the candidate that is cut off refuses", says(`"reason":"map_stale"`))
+	w.Check(w.Heal(w.Ctx))
+	w.WaitUntil("it serves again", says("node5.example"))
 }
 
 // script runs a shell script on a node, which must succeed, and returns its output.
 func (w *world) script(node, text string) string {
-	w.t.Helper()
-	r, err := w.Must(w.ctx, 0, node, "sh", "-e", "-c", text)
-	w.must(err)
+	w.T.Helper()
+	r := w.WantExit(0, node, "sh", "-e", "-c", text)
 	return r.Stdout
 }

@@ -33,7 +33,7 @@ func TestMachinesRemainingAccess(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := open(t, dir)
-			w.settle()
+			w.WaitUntilIdle()
 			c.run(w)
 		})
 	}
@@ -50,12 +50,11 @@ type removal struct {
 
 // takeAccess runs a command with --json on the master, and checks its exit code exactly.
 func (w *world) takeAccess(code int, command string) (out removal) {
-	w.t.Helper()
-	r, err := w.Must(w.ctx, code, w.master(), strings.Fields(command+" --json")...)
-	w.must(err)
-	w.must(json.Unmarshal([]byte(r.Stdout), &out))
+	w.T.Helper()
+	r := w.WantExit(code, w.FindMaster(), strings.Fields(command+" --json")...)
+	w.Check(json.Unmarshal([]byte(r.Stdout), &out))
 	if out.stderr = r.Stderr; out.Remaining == nil {
-		w.t.Fatalf("%s has no list of remaining access:\n%s", command, r.Stdout)
+		w.T.Fatalf("%s has no list of remaining access:\n%s", command, r.Stdout)
 	}
 	return out
 }
@@ -70,12 +69,12 @@ func convertToUTC(text string) string {
 
 // wantEntry checks that a command lists an entry on node3, in its JSON and as a warning.
 func (w *world) wantEntry(r removal, holder string, reason remaining.Reason) remaining.Entry {
-	w.t.Helper()
+	w.T.Helper()
 	i := slices.IndexFunc(r.Remaining, func(e remaining.Entry) bool {
-		return e.Holder.Name == holder && e.Reason == reason && string(e.Node) == w.node("node3").Name
+		return e.Holder.Name == holder && e.Reason == reason && string(e.Node) == w.FindNode("node3").Name
 	})
 	if i < 0 {
-		w.t.Fatalf("no entry of %s with the reason %s in %+v", holder, reason, r)
+		w.T.Fatalf("no entry of %s with the reason %s in %+v", holder, reason, r)
 	}
 	w.wantWarning(r.stderr, r.Remaining[i])
 	return r.Remaining[i]
@@ -83,78 +82,78 @@ func (w *world) wantEntry(r removal, holder string, reason remaining.Reason) rem
 
 // wantWarning checks that a command has printed an entry.
 func (w *world) wantWarning(stderr string, e remaining.Entry) {
-	w.t.Helper()
+	w.T.Helper()
 	if e.Reason == remaining.UnmanagedLine { // the finding leaves out what its first line says
 		e.Detail = e.Keys[0] + " is in line "
 	}
-	says(w.t, stderr, e.Holder.Name, string(e.Node), e.AsFinding().Text, e.Detail)
+	says(w.T, stderr, e.Holder.Name, string(e.Node), e.AsFinding().Text, e.Detail)
 	if e.Until != nil {
-		says(w.t, convertToUTC(stderr), e.Until.UTC().Format(time.RFC3339))
+		says(w.T, convertToUTC(stderr), e.Until.UTC().Format(time.RFC3339))
 	}
 }
 
 // wantNothingLeft repeats a removal until it is complete, and tries a login.
 func (w *world) wantNothingLeft(name string, k keypair) {
-	w.t.Helper()
-	w.until("the removal is complete", func(ctx context.Context) error {
+	w.T.Helper()
+	w.WaitUntil("the removal is complete", func(ctx context.Context) error {
 		_, err := w.Must(ctx, 0, "node1", "gnt-cluster", "admin", "remove", name)
 		return err
 	})
 	if r := w.takeAccess(0, "gnt-cluster admin remove "+name); len(r.Remaining) > 0 {
-		w.t.Errorf("remaining: %v", r.Remaining)
+		w.T.Errorf("remaining: %v", r.Remaining)
 	}
 	w.staysOut(k, "node2", "node3")
 }
 
 // addPerson adds an administrator whom the test removes.
 func (w *world) addPerson(name string) keypair {
-	w.t.Helper()
+	w.T.Helper()
 	k := w.keypair()
 	public, err := os.ReadFile(k.public)
-	w.must(err)
+	w.Check(err)
 	w.admin(0, "gnt-cluster", "admin", "add", name, "--ssh-key", strings.TrimSpace(string(public)))
 	return k
 }
 
 // openSession logs in from node2, which does not see the test's files, to node3.
 func (w *world) openSession(k keypair) visit {
-	w.t.Helper()
+	w.T.Helper()
 	private, err := os.ReadFile(k.private)
-	w.must(err)
-	w.must(os.WriteFile(w.node("node2").File("/root/person"), private, 0o600))
+	w.Check(err)
+	w.Check(os.WriteFile(w.FindNode("node2").File("/root/person"), private, 0o600))
 	return w.visit(keypair{private: "/root/person"}, "node2", "node3")
 }
 
 func removeBesideOfflineNode(w *world) {
 	bob := w.addPerson("bob")
-	w.must(w.Kill(w.ctx, "node3", lab.Noded))
+	w.Check(w.Kill(w.Ctx, "node3", lab.Noded))
 	w.takeAccess(0, "gnt-node modify -O yes node3")
 	w.wantEntry(w.takeAccess(0, "gnt-cluster admin remove bob --yes-do-it --dry-run"), "bob", remaining.Offline)
 	first := w.takeAccess(3, "gnt-cluster admin remove bob --yes-do-it")
 	if e := w.wantEntry(first, "bob", remaining.Offline); e.Until == nil || !strings.Contains(first.stderr, "offline and not counted: node3") {
-		w.t.Errorf("no expiry, or a count without the offline node: %+v", first)
+		w.T.Errorf("no expiry, or a count without the offline node: %+v", first)
 	}
 	w.comesIn(bob, "node2", "node3")
 	w.admin(3, "gnt-job", "wait", first.Job.String())
 	w.wantWarning(w.admin(3, "gnt-job", "watch", first.Job.String()).Stderr, first.Remaining[0])
 
 	w.admin(0, "gnt-job", "autoarchive", "all")
-	w.must(errors.Join(w.Stop(w.ctx, "node1"), w.Start(w.ctx, "node1")))
-	w.master()
+	w.Check(errors.Join(w.Stop(w.Ctx, "node1"), w.Start(w.Ctx, "node1")))
+	w.FindMaster()
 	again := w.takeAccess(3, "gnt-cluster admin remove bob --unmanaged-too")
 	w.wantEntry(again, "bob", remaining.Offline)
-	says(w.t, again.stderr, "node3.example: --unmanaged-too is not complete", "it is offline")
+	says(w.T, again.stderr, "node3.example: --unmanaged-too is not complete", "it is offline")
 
-	w.must(w.Start(w.ctx, "node3"))
+	w.Check(w.Start(w.Ctx, "node3"))
 	w.admin(0, "gnt-node", "modify", "-O", "no", "node3")
 	w.wantNothingLeft("bob", bob)
 }
 
 func removeWithUnmanagedLine(w *world) {
 	w.addPerson("alice") // her key stays, so that no line has the node's last one
-	carol, n := w.addPerson("carol"), w.node("node3")
+	carol, n := w.addPerson("carol"), w.FindNode("node3")
 	public, err := os.ReadFile(carol.public)
-	w.must(err)
+	w.Check(err)
 	w.allow(n, string(public))
 	session := w.openSession(carol)
 	const remove = "gnt-cluster admin remove carol"
@@ -166,17 +165,17 @@ func removeWithUnmanagedLine(w *world) {
 
 	namesLine := func(c [2]string) bool { return c[0] == "line_disabled" && strings.HasPrefix(c[1], n.Name+": line ") }
 	if r := w.takeAccess(0, remove+" --unmanaged-too --kill-processes --dry-run"); !slices.ContainsFunc(r.Changes, namesLine) {
-		w.t.Errorf("the dry run does not list the line: %+v", r)
+		w.T.Errorf("the dry run does not list the line: %+v", r)
 	}
 	w.wantAccepted(carol, "node2", "node3")
 	if r := w.takeAccess(0, remove+" --unmanaged-too --kill-processes"); !slices.ContainsFunc(r.Changes, namesLine) || len(r.Remaining) > 0 {
-		w.t.Errorf("the line is not closed: %+v", r)
+		w.T.Errorf("the line is not closed: %+v", r)
 	}
 	if w.staysOut(carol, "node2", "node3"); session.alive() {
-		w.t.Error("carol's session goes on")
+		w.T.Error("carol's session goes on")
 	}
-	w.until("the audit log has both options", func(context.Context) error {
-		text, err := os.ReadFile(w.node("node1").File("/var/log/rolekey/masterd-audit.log"))
+	w.WaitUntil("the audit log has both options", func(context.Context) error {
+		text, err := os.ReadFile(w.FindNode("node1").File("/var/log/rolekey/masterd-audit.log"))
 		if err == nil && !(strings.Contains(string(text), `"op":"unmanaged-too","target":"carol"`) && strings.Contains(string(text), `"op":"kill-processes","target":"carol"`)) {
 			err = errors.New(string(text))
 		}
@@ -186,17 +185,17 @@ func removeWithUnmanagedLine(w *world) {
 	w.allow(n, `command="true" `+string(public))
 	skipped := w.takeAccess(3, remove+" --unmanaged-too")
 	if w.wantEntry(skipped, "carol", remaining.UnmanagedLine); len(skipped.Changes) != 1 || skipped.Changes[0][0] != "line_skipped" {
-		w.t.Errorf("the line with a command is not reported: %+v", skipped)
+		w.T.Errorf("the line with a command is not reported: %+v", skipped)
 	}
 }
 
 func removeWithSilentSSHD(w *world) {
-	dora, config := w.addPerson("dora"), w.node("node3").File("/etc/ssh/sshd_config")
+	dora, config := w.addPerson("dora"), w.FindNode("node3").File("/etc/ssh/sshd_config")
 	whole, err := os.ReadFile(config)
-	w.must(err)
+	w.Check(err)
 	configure := func(text string) {
-		w.must(os.WriteFile(config, []byte(text), 0o644))
-		w.reloadSSHD(w.node("node3"))
+		w.Check(os.WriteFile(config, []byte(text), 0o644))
+		w.reloadSSHD(w.FindNode("node3"))
 	}
 	defer configure(string(whole))
 	include, rest, _ := strings.Cut(string(whole), "\n")
@@ -207,9 +206,9 @@ func removeWithSilentSSHD(w *world) {
 		w.wantEntry(w.takeAccess(3, "gnt-cluster admin remove dora --yes-do-it"), "dora", remaining.Unidentified)
 	}
 	if !session.alive() {
-		w.t.Error("a session about which sshd says nothing has ended")
+		w.T.Error("a session about which sshd says nothing has ended")
 	}
-	w.must(session.Stdin.Close())
+	w.Check(session.Stdin.Close())
 	w.wantNothingLeft("dora", dora)
 }
 
@@ -220,11 +219,11 @@ func removeBesideLockedCandidate(w *world) {
   gnt-cluster admin add $name --recipient @/root/$name.pub
 done
 gnt-cluster modify --autolock=yes --identity /root/fay`)
-	w.settle()
-	w.must(w.Stop(w.ctx, "node3"))
-	w.must(os.Remove(w.node("node3").File("/run/rolekey/lock.key"))) // as a reboot does
-	w.must(w.Start(w.ctx, "node3"))
-	w.until("node3 is locked", func(ctx context.Context) error {
+	w.WaitUntilIdle()
+	w.Check(w.Stop(w.Ctx, "node3"))
+	w.Check(os.Remove(w.FindNode("node3").File("/run/rolekey/lock.key"))) // as a reboot does
+	w.Check(w.Start(w.Ctx, "node3"))
+	w.WaitUntil("node3 is locked", func(ctx context.Context) error {
 		r, err := w.Sh(ctx, "node3", "noded", "status")
 		if err == nil && !(strings.Contains(r.Stdout, "is locked") && strings.Contains(r.Stdout, "fresh")) {
 			err = errors.New(r.Stdout + r.Stderr)
@@ -235,13 +234,13 @@ gnt-cluster modify --autolock=yes --identity /root/fay`)
 		w.wantEntry(w.takeAccess(3, "gnt-cluster "+command), "emil", remaining.OldLock)
 	}
 	w.script("node1", "gnt-cluster unlock node3 --identity /root/emil")
-	w.until("the removal is complete", func(ctx context.Context) error {
+	w.WaitUntil("the removal is complete", func(ctx context.Context) error {
 		_, err := w.Must(ctx, 0, "node1", "gnt-cluster", "admin", "remove", "emil")
 		return err
 	})
 
 	refused := w.admin(1, "gnt-cluster", "admin", "remove", "fay")
-	if says(w.t, refused.Stderr, "gnt-cluster unlock-key new"); strings.Contains(refused.Stderr, "--yes-do-it") {
-		w.t.Errorf("the hint offers what fails: %s", refused.Stderr)
+	if says(w.T, refused.Stderr, "gnt-cluster unlock-key new"); strings.Contains(refused.Stderr, "--yes-do-it") {
+		w.T.Errorf("the hint offers what fails: %s", refused.Stderr)
 	}
 }

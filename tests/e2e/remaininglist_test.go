@@ -13,13 +13,12 @@ import (
 
 // readRemaining runs a command with --json, and returns its list of remaining access.
 func (w *world) readRemaining(code int, command string) remaining.List {
-	w.t.Helper()
+	w.T.Helper()
 	var out struct{ Remaining remaining.List }
-	r, err := w.Must(w.ctx, code, w.master(), strings.Fields(command+" --json")...)
-	w.must(err)
-	w.must(json.Unmarshal([]byte(r.Stdout), &out))
+	r := w.WantExit(code, w.FindMaster(), strings.Fields(command+" --json")...)
+	w.Check(json.Unmarshal([]byte(r.Stdout), &out))
 	if out.Remaining == nil {
-		w.t.Fatalf("%s has no list:\n%s", command, r.Stdout)
+		w.T.Fatalf("%s has no list:\n%s", command, r.Stdout)
 	}
 	return out.Remaining.SelectHolder(remaining.Holder{Kind: remaining.Person, Name: "dora"})
 }
@@ -30,7 +29,7 @@ func TestRemainingIsDismissed(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.hire("dora")
-	w.must(w.Kill(w.ctx, "node5", lab.Noded))
+	w.Check(w.Kill(w.Ctx, "node5", lab.Noded))
 	w.admin(3, "gnt-cluster", "admin", "remove", "dora", "--yes-do-it")
 	open := w.readRemaining(3, "gnt-cluster remaining")
 	if len(open) != 1 || open[0].Until == nil {
@@ -40,8 +39,8 @@ func TestRemainingIsDismissed(t *testing.T) {
 
 	w.admin(0, "gnt-node", "modify", "-O", "yes", "node5")
 	t.Cleanup(func() {
-		w.must(w.Start(w.ctx, "node5"))
-		w.settle()
+		w.Check(w.Start(w.Ctx, "node5"))
+		w.WaitUntilIdle()
 		w.admin(0, "gnt-node", "modify", "-O", "no", "node5")
 	})
 	list := w.readRemaining(3, "gnt-cluster remaining")
@@ -50,7 +49,7 @@ func TestRemainingIsDismissed(t *testing.T) {
 	}
 	says(t, w.admin(3, "gnt-cluster", "remaining").Stdout, "gnt-cluster remaining dismiss "+list[0].ID)
 	w.admin(0, "gnt-cluster", "remaining", "dismiss", list[0].ID)
-	w.audited(w.node(w.master()), "masterd", "the dismissal", func(a auditLine) bool {
+	w.audited(w.FindNode(w.FindMaster()), "masterd", "the dismissal", func(a auditLine) bool {
 		return a.Op == "remaining-dismiss" && strings.Contains(a.Before[list[0].ID], "person dora may still work on node5")
 	})
 	w.admin(0, "gnt-cluster", "admin", "remove", "dora")

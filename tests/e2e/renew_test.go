@@ -44,15 +44,15 @@ type traffic struct {
 // connections and on new ones, and logs in from every candidate to every node.
 func (w *world) begin() *traffic {
 	t := &traffic{world: w, over: make(chan struct{})}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		t.group.Go(func() { t.every(callEvery, "call to "+n.Short(), &t.calls, t.caller("node2", n)) })
 		for _, from := range []string{"node1", "node2", "node3"} {
-			f := w.node(from)
+			f := w.FindNode(from)
 			if f.Name == n.Name {
 				continue
 			}
 			t.group.Go(func() {
-				t.every(loginEvery, "login from "+from+" to "+n.Short(), &t.logins, func() error { return t.Login(t.ctx, f, n) })
+				t.every(loginEvery, "login from "+from+" to "+n.Short(), &t.logins, func() error { return t.Login(t.Ctx, f, n) })
 			})
 		}
 	}
@@ -87,7 +87,7 @@ func (t *traffic) caller(from string, to lab.Node) func() error {
 	var kept *kit.Conn
 	var l *kit.Loot
 	var with []byte
-	n, used := t.node(from), 0
+	n, used := t.FindNode(from), 0
 	path := paths.Layout{Root: n.Root}.CandidateCert()
 	call := func() error {
 		now, err := os.ReadFile(path) // inodes are used again
@@ -99,14 +99,14 @@ func (t *traffic) caller(from string, to lab.Node) func() error {
 			kept = nil
 		}
 		if l == nil || !bytes.Equal(now, with) {
-			if l, err = kit.StealWhole(t.ctx, n); err != nil {
+			if l, err = kit.StealWhole(t.Ctx, n); err != nil {
 				return fmt.Errorf("read the certificate: %w", err)
 			}
 			with = now
 		}
 		if kept == nil {
 			used = 0
-			if kept, err = l.Caller(l.Candidate).Open(t.ctx, t.Noded(to)); err != nil {
+			if kept, err = l.Caller(l.Candidate).Open(t.Ctx, t.Noded(to)); err != nil {
 				return err
 			}
 		}
@@ -115,7 +115,7 @@ func (t *traffic) caller(from string, to lab.Node) func() error {
 		if used == keptCalls {
 			what = "/v1/state" // of the candidates' tier
 		}
-		a, err := kept.Do(t.ctx, "GET", what, nil, nil)
+		a, err := kept.Do(t.Ctx, "GET", what, nil, nil)
 		if err == nil && !a.OK() {
 			err = fmt.Errorf("%s: %s", a, a.Message)
 		}
@@ -151,12 +151,12 @@ func (t *traffic) more(calls, logins int) func(context.Context) error {
 
 // end stops the traffic, none of which may have failed.
 func (t *traffic) end(what string) {
-	t.t.Helper()
+	t.T.Helper()
 	close(t.over)
 	t.group.Wait()
-	t.t.Logf("%s: %d calls, %d logins, %d failed", what, t.calls, t.logins, len(t.failed))
+	t.T.Logf("%s: %d calls, %d logins, %d failed", what, t.calls, t.logins, len(t.failed))
 	for _, f := range t.failed[:min(len(t.failed), 10)] {
-		t.t.Errorf("%s: %s", what, f)
+		t.T.Errorf("%s: %s", what, f)
 	}
 }
 
@@ -169,32 +169,32 @@ func TestRenewalInterruptsNothing(t *testing.T) {
 	for _, part := range []string{"--new-ssh-keys", "--new-gossip-key", "--new-signing-keys", "--new-rapi-certificate", "--new-node-certificates", "--new-cluster-certificate"} {
 		old := w.material()
 		load := w.begin()
-		w.until("there is traffic", load.more(100, 12))
+		w.WaitUntil("there is traffic", load.more(100, 12))
 		began := time.Now()
 		r := w.admin(0, "gnt-cluster", "renew-crypto", part, "-f")
 		took := time.Since(began)
-		w.until("there is traffic afterwards", load.more(100, 24)) // two by each pair, since one was under way
+		w.WaitUntil("there is traffic afterwards", load.more(100, 24)) // two by each pair, since one was under way
 		load.end(part)
 		t.Logf("%s took %s\n%s", part, took.Round(time.Millisecond), r.Stderr)
-		w.settle()
-		w.until("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
-		w.clean()
+		w.WaitUntilIdle()
+		w.WaitUntil("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
+		w.VerifyCluster()
 	}
 }
 
 // lengthenLease is for tests in which no call may fail. With the short lease, a stall of the machine
 // or an election makes nodes stale, and they refuse calls.
 func (w *world) lengthenLease() {
-	w.t.Helper()
+	w.T.Helper()
 	w.undo("gnt-cluster modify --map-lease " + lease.String())
 	w.admin(0, "gnt-cluster", "modify", "--map-lease", "120s")
 }
 
 // admin2 runs a command on the master, however it ends.
 func (w *world) admin2(args ...string) kit.Run {
-	w.t.Helper()
-	r, err := w.Sh(w.ctx, w.master(), args...)
-	w.must(err)
+	w.T.Helper()
+	r, err := w.Sh(w.Ctx, w.FindMaster(), args...)
+	w.Check(err)
 	return r
 }
 
@@ -203,19 +203,19 @@ func TestG7RenewalGoesOnUnderTheNextMaster(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	old := w.material()
-	before := w.master()
+	before := w.FindMaster()
 	r := w.admin(0, "gnt-cluster", "renew-crypto", "--new-ssh-keys", "--new-gossip-key", "--new-signing-keys", "--submit", "--json")
 	var made struct{ Job int64 }
-	w.must(json.Unmarshal([]byte(r.Stdout), &made))
-	w.must(w.Kill(w.ctx, before, lab.Masterd))
-	w.until("another master is there", func(ctx context.Context) error {
+	w.Check(json.Unmarshal([]byte(r.Stdout), &made))
+	w.Check(w.Kill(w.Ctx, before, lab.Masterd))
+	w.WaitUntil("another master is there", func(ctx context.Context) error {
 		if name, err := w.Master(ctx); err != nil || name == before {
 			return fmt.Errorf("the master is %s: %w", name, err)
 		}
 		return nil
 	})
-	w.must(w.Start(w.ctx, before))
-	w.until("the renewal is over", func(context.Context) error {
+	w.Check(w.Start(w.Ctx, before))
+	w.WaitUntil("the renewal is over", func(context.Context) error {
 		r, err := w.tryAdmin("gnt-cluster", "renew-crypto", "--status", "--json")
 		var j struct {
 			ID     int64
@@ -229,16 +229,16 @@ func TestG7RenewalGoesOnUnderTheNextMaster(t *testing.T) {
 		}
 		return err
 	})
-	w.settle()
+	w.WaitUntilIdle()
 	for _, part := range []string{"--new-ssh-keys", "--new-gossip-key"} {
-		w.until("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
+		w.WaitUntil("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
 	}
-	w.clean()
+	w.VerifyCluster()
 }
 
 // material is what renewals replace: what to look for, by part and by what it is.
 func (w *world) material() map[string]map[string][]byte {
-	w.t.Helper()
+	w.T.Helper()
 	found := map[string]map[string][]byte{}
 	note := func(part, what string, text []byte) {
 		if found[part] == nil {
@@ -248,7 +248,7 @@ func (w *world) material() map[string]map[string][]byte {
 			found[part][what] = text
 		}
 	}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		at := paths.Layout{Root: n.Root}
 		l := w.rob(n.Name)
 		note("--new-gossip-key", "the gossip key", l.Gossip)
@@ -258,12 +258,12 @@ func (w *world) material() map[string]map[string][]byte {
 		}
 		for _, f := range []string{at.ServerKey(), at.IdentityKey()} {
 			text, err := os.ReadFile(f)
-			w.must(err)
+			w.Check(err)
 			note("--new-node-certificates", f, body(text))
 		}
 	}
 	found["--new-cluster-certificate"] = found["--new-node-certificates"]
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		if pub, err := os.ReadFile(paths.Layout{Root: n.Root}.SSHKey() + ".pub"); err == nil {
 			note("--new-ssh-keys", "the line of "+n.Name, []byte(strings.Fields(string(pub))[1]))
 		}
@@ -282,7 +282,7 @@ func body(text []byte) []byte {
 
 // leftOf looks for what was before a renewal, in all files of all nodes.
 func (w *world) leftOf(part string, old map[string]map[string][]byte) error {
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		l, err := kit.Steal(n)
 		if err != nil {
 			return err

@@ -23,10 +23,10 @@ var certParts = []string{"--new-node-certificates", "--new-cluster-certificate"}
 
 // renewing begins a renewal and returns the number of its job.
 func (w *world) renewing(part string) int64 {
-	w.t.Helper()
+	w.T.Helper()
 	r := w.admin(0, "gnt-cluster", "renew-crypto", part, "-f", "--submit", "--json")
 	var made struct{ Job int64 }
-	w.must(json.Unmarshal([]byte(r.Stdout), &made))
+	w.Check(json.Unmarshal([]byte(r.Stdout), &made))
 	return made.Job
 }
 
@@ -48,18 +48,18 @@ func (w *world) jobIs(id int64, statuses ...string) error {
 
 // ends waits until a renewal has succeeded everywhere and verify says so.
 func (w *world) ends(id int64, part string, old map[string]map[string][]byte) {
-	w.t.Helper()
-	w.until("the renewal has succeeded", func(context.Context) error { return w.jobIs(id, "success") })
-	w.settle()
-	w.until("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
+	w.T.Helper()
+	w.WaitUntil("the renewal has succeeded", func(context.Context) error { return w.jobIs(id, "success") })
+	w.WaitUntilIdle()
+	w.WaitUntil("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
 	w.wantAllRenewed()
 }
 
 // wantAllRenewed checks that verify is clean, and knows of no node that a renewal has not reached.
 func (w *world) wantAllRenewed() {
-	w.t.Helper()
+	w.T.Helper()
 	if out := w.wantVerify(0, "No errors"); strings.Contains(out, "has not reached it") {
-		w.t.Fatalf("verify says:\n%s", out)
+		w.T.Fatalf("verify says:\n%s", out)
 	}
 }
 
@@ -76,16 +76,16 @@ func TestJoinDuringRenewal(t *testing.T) {
 			w.expect(0, "", "node5", "", "noded", "leave", "--yes")
 			token := w.token("node5.example")
 			// One that does not answer holds the renewal in its first phase for 5 s.
-			w.must(w.Signal(w.ctx, "node4", lab.Noded, syscall.SIGSTOP))
+			w.Check(w.Signal(w.Ctx, "node4", lab.Noded, syscall.SIGSTOP))
 			id := w.renewing(part)
-			w.until("the renewal runs", func(context.Context) error { return w.jobIs(id, "running") })
+			w.WaitUntil("the renewal runs", func(context.Context) error { return w.jobIs(id, "running") })
 			w.expect(0, "is now a node", "node5", token, "noded", "join", "-")
 			if err := w.jobIs(id, "running"); err != nil { // the machine is slow
 				t.Logf("when node5 had joined: %v", err)
 			}
-			w.must(w.Signal(w.ctx, "node4", lab.Noded, syscall.SIGCONT))
+			w.Check(w.Signal(w.Ctx, "node4", lab.Noded, syscall.SIGCONT))
 			w.ends(id, part, old)
-			w.refused(kit.Caller{}, w.Noded(w.node("node5")), "/v1/state", "no_certificate")
+			w.refused(kit.Caller{}, w.Noded(w.FindNode("node5")), "/v1/state", "no_certificate")
 		})
 	}
 }
@@ -95,9 +95,9 @@ func (w *world) beginTo(nodes []lab.Node) *traffic {
 	t := &traffic{world: w, over: make(chan struct{})}
 	for _, n := range nodes {
 		t.group.Go(func() { t.every(10*callEvery, "call to "+n.Short(), &t.calls, onceMore(t.caller("node2", n))) })
-		if f := w.node("node2"); f.Name != n.Name {
+		if f := w.FindNode("node2"); f.Name != n.Name {
 			t.group.Go(func() {
-				t.every(loginEvery, "login to "+n.Short(), &t.logins, func() error { return t.Login(t.ctx, f, n) })
+				t.every(loginEvery, "login to "+n.Short(), &t.logins, func() error { return t.Login(t.Ctx, f, n) })
 			})
 		}
 	}
@@ -135,17 +135,17 @@ func TestG7CertificatesUnderTheNextMaster(t *testing.T) {
 				w := rested(t)
 				w.lengthenLease()
 				old := w.material()
-				killed := w.master()
-				healthy := w.nodes() // the noded of the master serves on
+				killed := w.FindMaster()
+				healthy := w.ListNodes() // the noded of the master serves on
 				if victim == lab.Noded {
-					killed, healthy = "node4", w.others("node4")
+					killed, healthy = "node4", w.ListOthers("node4")
 				}
 				load := w.beginTo(healthy)
-				w.until("there is traffic", load.more(20, 3))
+				w.WaitUntil("there is traffic", load.more(20, 3))
 				id := w.renewing(part)
-				w.must(w.Kill(w.ctx, killed, victim))
-				w.must(w.Start(w.ctx, killed))
-				w.until("the renewal has succeeded", func(context.Context) error { return w.jobIs(id, "success") })
+				w.Check(w.Kill(w.Ctx, killed, victim))
+				w.Check(w.Start(w.Ctx, killed))
+				w.WaitUntil("the renewal has succeeded", func(context.Context) error { return w.jobIs(id, "success") })
 				load.end(part)
 				w.ends(id, part, old)
 			})
@@ -162,7 +162,7 @@ func TestNodeMissesRenewal(t *testing.T) {
 			suite.KeepInCI(t, part == "--new-cluster-certificate")
 			w := rested(t)
 			old := w.material()
-			w.must(w.Stop(w.ctx, "node4"))
+			w.Check(w.Stop(w.Ctx, "node4"))
 			r := w.admin(3, "gnt-cluster", "renew-crypto", part, "-f")
 			if !strings.Contains(r.Stderr, "node4") {
 				t.Errorf("node4 is not named:\n%s", r.Stderr)
@@ -170,9 +170,9 @@ func TestNodeMissesRenewal(t *testing.T) {
 			if r := w.admin2("gnt-cluster", "verify"); !strings.Contains(r.Stdout, "has not reached it") {
 				t.Errorf("verify does not tell of the mark:\n%s", r.Stdout)
 			}
-			w.must(w.Start(w.ctx, "node4"))
-			w.settle()
-			w.until("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
+			w.Check(w.Start(w.Ctx, "node4"))
+			w.WaitUntilIdle()
+			w.WaitUntil("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
 			w.wantAllRenewed()
 		})
 	}
@@ -184,17 +184,17 @@ func TestG7VoterMissedRenewal(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	old := w.material()
-	master, away := w.master(), w.pickOtherCandidate().Short()
-	w.must(w.Stop(w.ctx, away))
+	master, away := w.FindMaster(), w.pickOtherCandidate().Short()
+	w.Check(w.Stop(w.Ctx, away))
 	w.admin(3, "gnt-cluster", "renew-crypto", "--new-cluster-certificate", "-f")
-	w.must(w.Stop(w.ctx, master))
-	w.must(w.Start(w.ctx, away))
-	now, took, err := w.AwaitMaster(w.ctx, limit, master)
-	w.must(err)
+	w.Check(w.Stop(w.Ctx, master))
+	w.Check(w.Start(w.Ctx, away))
+	now, took, err := w.AwaitMaster(w.Ctx, limit, master)
+	w.Check(err)
 	t.Logf("%s is master %s after %s was back", now, took, away)
-	w.must(w.Start(w.ctx, master))
-	w.settle()
-	w.until("nothing is left of what was before", func(context.Context) error { return w.leftOf("--new-cluster-certificate", old) })
+	w.Check(w.Start(w.Ctx, master))
+	w.WaitUntilIdle()
+	w.WaitUntil("nothing is left of what was before", func(context.Context) error { return w.leftOf("--new-cluster-certificate", old) })
 	w.wantAllRenewed()
 }
 
@@ -205,7 +205,7 @@ func TestCandidateMissesRenewal(t *testing.T) {
 	w := rested(t)
 	old := w.material()
 	away := w.pickOtherCandidate().Short()
-	w.must(w.Stop(w.ctx, away))
+	w.Check(w.Stop(w.Ctx, away))
 	w.admin(3, "gnt-cluster", "renew-crypto", "--new-signing-keys", "--new-ssh-keys", "-f")
 	if r := w.admin2("gnt-cluster", "verify"); !strings.Contains(r.Stdout, "renewal of signing keys has not reached it") {
 		t.Errorf("verify does not tell of the signing key:\n%s", r.Stdout)
@@ -213,14 +213,14 @@ func TestCandidateMissesRenewal(t *testing.T) {
 	if r := w.admin(0, "gnt-cluster", "renew-crypto", "--status"); !strings.Contains(r.Stdout, away+".example: signing key") {
 		t.Errorf("--status does not tell of the signing key:\n%s", r.Stdout)
 	}
-	w.must(w.Start(w.ctx, away))
-	w.settle()
+	w.Check(w.Start(w.Ctx, away))
+	w.WaitUntilIdle()
 	for _, part := range []string{"--new-signing-keys", "--new-ssh-keys"} {
-		w.until("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
+		w.WaitUntil("nothing is left of what was before "+part, func(context.Context) error { return w.leftOf(part, old) })
 	}
 	w.wantAllRenewed()
 	if r := w.admin(0, "gnt-cluster", "renew-crypto", "--status"); strings.Contains(r.Stdout, away+".example: signing key") {
 		t.Errorf("--status still tells of the signing key:\n%s", r.Stdout)
 	}
-	w.clean()
+	w.VerifyCluster()
 }

@@ -10,26 +10,26 @@ import (
 // noteMap returns a check that the map is still the present one. A machine that stalls for two
 // seconds causes an election, and that a new map. Only then does the check compare the roles alone.
 func (w *world) noteMap() (wantSame func()) {
-	w.t.Helper()
+	w.T.Helper()
 	elections, before := w.countElections(), w.readMap()
 	return func() {
-		w.t.Helper()
+		w.T.Helper()
 		after := w.readMap()
 		if after.Hash != before.Hash && w.countElections() == elections {
-			w.t.Errorf("map %d became %d", before.Version, after.Version)
+			w.T.Errorf("map %d became %d", before.Version, after.Version)
 		}
 		if was, is := listRoles(before), listRoles(after); !slices.Equal(was, is) {
-			w.t.Errorf("the roles %q became %q", was, is)
+			w.T.Errorf("the roles %q became %q", was, is)
 		}
 	}
 }
 
 // countElections returns how often a masterd has begun to lead.
 func (w *world) countElections() (count int) {
-	w.t.Helper()
-	for _, n := range w.nodes() {
+	w.T.Helper()
+	for _, n := range w.ListNodes() {
 		won, err := kit.LogSays(n, lab.Masterd, 0, `"msg":"leading"`)
-		w.must(err)
+		w.Check(err)
 		count += won
 	}
 	return count

@@ -24,7 +24,7 @@ func TestG4ScopedRoot(t *testing.T) {
 	w.comesIn(dana, "node5", "node4")
 	w.staysOut(dana, "node4", "node1", "node2", "node3", "node5")
 	session, colleague := w.visit(dana, "node5", "node4"), w.visit(alice, "node5", "node4")
-	w.clean()
+	w.VerifyCluster()
 
 	w.admin(0, "gnt-node", "remove-tags", "node4", "scoped")
 	if session.alive() {
@@ -34,6 +34,6 @@ func TestG4ScopedRoot(t *testing.T) {
 	if !colleague.alive() {
 		t.Error("alice's session ended")
 	}
-	w.must(colleague.Stdin.Close())
-	w.clean()
+	w.Check(colleague.Stdin.Close())
+	w.VerifyCluster()
 }

@@ -16,13 +16,13 @@ import (
 func TestMachinesSessionsEndAnywhere(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	master, lost, n := w.node("node1"), w.node("node2"), w.node("node3")
-	second, err := w.Spawn(w.ctx, lab.Cmd{Node: n.Name, Args: []string{"/usr/sbin/sshd", "-D", "-p", "2222", "-o", "PidFile=none"}, Stderr: t.Output()})
-	w.must(err)
-	defer func() { w.must(second.Kill()) }()
+	master, lost, n := w.FindNode("node1"), w.FindNode("node2"), w.FindNode("node3")
+	second, err := w.Spawn(w.Ctx, lab.Cmd{Node: n.Name, Args: []string{"/usr/sbin/sshd", "-D", "-p", "2222", "-o", "PidFile=none"}, Stderr: t.Output()})
+	w.Check(err)
+	defer func() { w.Check(second.Kill()) }()
 	w.awaitGreeting(n, 2222)
 	w.modify(lost.Name, "-C", "yes")
-	w.settle()
+	w.WaitUntilIdle()
 	stays := w.session(master, n, "22")
 	ends := map[string]*lab.Process{"behind a gateway": w.session(lost, n, "22"), "of a second sshd": w.session(lost, n, "2222")}
 
@@ -33,43 +33,43 @@ func TestMachinesSessionsEndAnywhere(t *testing.T) {
 	w.admin(0, "gnt-node", "modify", "--node-parameters", "ssh_port=22", n.Name)
 
 	w.modify(lost.Name, "-C", "yes")
-	w.settle()
+	w.WaitUntilIdle()
 	old := w.session(lost, n, "22")
-	w.must(w.Kill(w.ctx, n.Name, lab.Noded))
+	w.Check(w.Kill(w.Ctx, n.Name, lab.Noded))
 	w.admin(3, "gnt-node", "modify", "-C", "no", lost.Name)
 	w.admin(3, "gnt-node", "modify", "-C", "yes", lost.Name)
-	w.must(w.Start(w.ctx, n.Name))
+	w.Check(w.Start(w.Ctx, n.Name))
 	_, err = io.Copy(io.Discard, old.Stdout) // until its end
-	w.must(err)
+	w.Check(err)
 	w.ended(map[string]*lab.Process{"by the old key": old})
-	w.settle()
-	w.clean() // a node reports a map that it has fetched before authorized_keys follows it
-	w.must(w.LoginAt(w.ctx, lost, n, n.Name))
-	w.must(stays.Stdin.Close())
+	w.WaitUntilIdle()
+	w.VerifyCluster() // a node reports a map that it has fetched before authorized_keys follows it
+	w.Check(w.LoginAt(w.Ctx, lost, n, n.Name))
+	w.Check(stays.Stdin.Close())
 	if code, err := stays.Wait(); code != 0 || err != nil { // it ends with its input
 		t.Errorf("the master's session: code %d, %v", code, err)
 	}
 	w.modify(lost.Name, "-C", "no")
-	w.clean()
+	w.VerifyCluster()
 }
 
 // session opens one that lasts until its input ends.
 func (w *world) session(from, to lab.Node, port string) *lab.Process {
-	w.t.Helper()
-	p, err := w.Spawn(w.ctx, lab.Cmd{Node: from.Name, Args: []string{"ssh", "-p", port, to.Name, "hostname; cat"}, Stderr: w.t.Output()})
-	w.must(err)
+	w.T.Helper()
+	p, err := w.Spawn(w.Ctx, lab.Cmd{Node: from.Name, Args: []string{"ssh", "-p", port, to.Name, "hostname; cat"}, Stderr: w.T.Output()})
+	w.Check(err)
 	if line, err := bufio.NewReader(p.Stdout).ReadString('\n'); line != to.Name+"\n" {
-		w.t.Fatalf("a session from %s to port %s of %s: %q, %v", from.Short(), port, to.Short(), line, err)
+		w.T.Fatalf("a session from %s to port %s of %s: %q, %v", from.Short(), port, to.Short(), line, err)
 	}
 	return p
 }
 
 // ended checks that the other side has hung up.
 func (w *world) ended(sessions map[string]*lab.Process) {
-	w.t.Helper()
+	w.T.Helper()
 	for what, p := range sessions {
 		if code, err := p.Wait(); code != 255 || err != nil {
-			w.t.Errorf("the session %s: code %d, %v", what, code, err)
+			w.T.Errorf("the session %s: code %d, %v", what, code, err)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"rolekey/internal/testing/lab"
+	"rolekey/tests/kit"
 )
 
 // rested returns the large cluster in its normal state: all daemons run, only nodes 1 to 3 are
@@ -25,7 +26,7 @@ func rested(t *testing.T) *world {
 func borrow(t *testing.T, dir string, candidates ...string) *world {
 	t.Helper()
 	w := open(t, dir)
-	w.settle()
+	w.WaitUntilIdle()
 	before := w.takeInventory()
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -33,7 +34,7 @@ func borrow(t *testing.T, dir string, candidates ...string) *world {
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), 3*limit)
 		defer cancel()
-		after := &world{Cluster: w.Cluster, t: t, ctx: ctx}
+		after := &world{World: kit.NewWorld(ctx, t, w.Cluster, limit)}
 		defer func() {
 			if t.Failed() {
 				t.Log("the test has left the shared cluster damaged")
@@ -51,7 +52,7 @@ func borrow(t *testing.T, dir string, candidates ...string) *world {
 
 // takeInventory lists the nodes, people and grants of the cluster.
 func (w *world) takeInventory() string {
-	w.t.Helper()
+	w.T.Helper()
 	return w.admin(0, "sh", "-ec", `gnt-node list --no-headers -o name,offline,drained,tags
 gnt-cluster admin list
 gnt-cluster grants show | sed '/^#/d'`).Stdout
@@ -88,55 +89,55 @@ func (w *world) noteStopped(ctx context.Context, is bool, nodes ...string) error
 
 // wantDaemons fails if a daemon has ended by itself.
 func (w *world) wantDaemons() {
-	w.t.Helper()
-	for _, n := range w.nodes() {
+	w.T.Helper()
+	for _, n := range w.ListNodes() {
 		if is, _ := stopped.Load(n.Root); is != true && slices.Contains([]int{n.PIDs.Noded, n.PIDs.Masterd, n.PIDs.SSHD}, 0) {
-			w.t.Fatalf("a daemon of %s has ended, and the test has not stopped it: %+v", n.Name, n.PIDs)
+			w.T.Fatalf("a daemon of %s has ended, and the test has not stopped it: %+v", n.Name, n.PIDs)
 		}
 	}
 }
 
 // wantNoFindings runs verify once, which must have neither errors nor warnings.
 func (w *world) wantNoFindings() {
-	w.t.Helper()
+	w.T.Helper()
 	r, err := w.tryAdmin("gnt-cluster", "verify", "--json")
-	w.must(err)
+	w.Check(err)
 	var v verified
 	if err := json.Unmarshal([]byte(r.Stdout), &v); err != nil {
-		w.t.Fatal(fmt.Errorf("%w: %w", err, r.Want(0)))
+		w.T.Fatal(fmt.Errorf("%w: %w", err, r.Want(0)))
 	}
 	if r.Code != 0 || len(v.Errors)+len(v.Warnings) > 0 {
-		w.t.Fatalf("verify ends with %d\nerrors: %+v\nwarnings: %+v", r.Code, v.Errors, v.Warnings)
+		w.T.Fatalf("verify ends with %d\nerrors: %+v\nwarnings: %+v", r.Code, v.Errors, v.Warnings)
 	}
 }
 
 // rest ends all cuts, starts all daemons, and makes exactly the named nodes candidates.
 func (w *world) rest(candidates ...string) {
-	w.t.Helper()
-	if err := w.Heal(w.ctx); err != nil && !errors.Is(err, lab.ErrNoNamespaces) {
-		w.t.Fatal(err)
+	w.T.Helper()
+	if err := w.Heal(w.Ctx); err != nil && !errors.Is(err, lab.ErrNoNamespaces) {
+		w.T.Fatal(err)
 	}
 	w.startAll()
-	w.settle()
+	w.WaitUntilIdle()
 	m, changed := w.readMap(), false
 	change := func(args ...string) {
-		w.t.Helper()
+		w.T.Helper()
 		w.admin(0, args...)
 		m, changed = w.readMap(), true
 	}
-	if !slices.Contains(candidates, w.node(w.master()).Short()) {
-		if !m.Has(w.node(candidates[0]).Name) {
+	if !slices.Contains(candidates, w.FindNode(w.FindMaster()).Short()) {
+		if !m.Has(w.FindNode(candidates[0]).Name) {
 			change("gnt-node", "modify", "-C", "yes", candidates[0])
 		}
 		change("gnt-cluster", "master-failover", "--to", candidates[0])
-		w.settle()
+		w.WaitUntilIdle()
 	}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		if want := slices.Contains(candidates, n.Short()); m.Has(n.Name) != want {
 			change("gnt-node", "modify", "-C", map[bool]string{true: "yes", false: "no"}[want], n.Name)
 		}
 	}
 	if changed {
-		w.settle()
+		w.WaitUntilIdle()
 	}
 }

@@ -16,18 +16,18 @@ import (
 // configure gives a node's sshd a configuration: lines that go before what it has,
 // and lines that go behind. It is as it was after the test.
 func (w *world) configure(n lab.Node, before, after string) {
-	w.t.Helper()
+	w.T.Helper()
 	path := n.File("/etc/ssh/sshd_config")
 	old, err := os.ReadFile(path)
-	w.must(err)
+	w.Check(err)
 	put := func(text string) {
-		w.must(os.WriteFile(path, []byte(text), 0o644))
+		w.Check(os.WriteFile(path, []byte(text), 0o644))
 		w.reloadSSHD(n)
 	}
-	w.t.Cleanup(func() {
+	w.T.Cleanup(func() {
 		put(string(old))
 		// If the test has named another key file, noded needs a second to move the keys back.
-		w.until("the master enters "+n.Name, func(ctx context.Context) error { return w.Login(ctx, w.node(w.master()), n) })
+		w.WaitUntil("the master enters "+n.Name, func(ctx context.Context) error { return w.Login(ctx, w.FindNode(w.FindMaster()), n) })
 	})
 	put(before + "\n" + string(old) + "\n" + after + "\n")
 }
@@ -40,24 +40,24 @@ func TestMachinesSSHDThatKnowsTheCandidates(t *testing.T) {
 		t.Run(more, func(t *testing.T) {
 			suite.KeepInCI(t, more != "")
 			w := machines(t)
-			master, other, n := w.node("node1"), w.node("node2"), w.node("node3")
+			master, other, n := w.FindNode("node1"), w.FindNode("node2"), w.FindNode("node3")
 			w.admin(0, "gnt-node", "modify", "-C", "yes", other.Name)
-			w.settle()
+			w.WaitUntilIdle()
 			var from []string
 			for _, c := range []lab.Node{master, other} {
 				from = append(from, c.Addresses...)
 			}
 			w.configure(n, "PermitRootLogin no", "Match Address "+strings.Join(from, ",")+"\nPermitRootLogin yes\n"+more)
 			for _, c := range []lab.Node{master, other} {
-				w.until(c.Name+" gets in", func(ctx context.Context) error { return w.Login(ctx, c, n) })
+				w.WaitUntil(c.Name+" gets in", func(ctx context.Context) error { return w.Login(ctx, c, n) })
 			}
-			w.clean()
+			w.VerifyCluster()
 			loot := w.rob(other.Name)
 			w.admin(0, "gnt-node", "modify", "-C", "no", other.Name)
 			key := t.TempDir() + "/stolen"
-			w.must(os.WriteFile(key, loot.SSHKey, 0o600))
-			w.must(kit.ShutOut(w.LoginWith(w.ctx, key, other, n)))
-			w.must(w.Login(w.ctx, master, n))
+			w.Check(os.WriteFile(key, loot.SSHKey, 0o600))
+			w.Check(kit.ShutOut(w.LoginWith(w.Ctx, key, other, n)))
+			w.Check(w.Login(w.Ctx, master, n))
 		})
 	}
 }
@@ -71,7 +71,7 @@ func TestMachinesVerifyNamesTheLine(t *testing.T) {
 	} {
 		t.Run(c.line, func(t *testing.T) {
 			w := machines(t)
-			w.configure(w.node("node3"), c.line, "")
+			w.configure(w.FindNode("node3"), c.line, "")
 			w.wantVerify(1, c.says)
 		})
 	}
@@ -82,12 +82,12 @@ func TestMachinesVerifyNamesTheLine(t *testing.T) {
 func TestMachinesCommandWithMatchLocalPort(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	n := w.node("node3")
+	n := w.FindNode("node3")
 	w.configure(n, "", "Match LocalPort 22 LocalAddress *\nX11Forwarding no")
 	for _, way := range []string{"command", "file"} {
 		_, err := w.tryAdmin("gnt-cluster", "modify", "--ssh-authorize="+way) // on a busy machine it may not wait for all
-		w.must(err)
-		w.until("the keys are where they belong", func(context.Context) error {
+		w.Check(err)
+		w.WaitUntil("the keys are where they belong", func(context.Context) error {
 			text, err := os.ReadFile(n.File("/root/.ssh/authorized_keys"))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
@@ -97,7 +97,7 @@ func TestMachinesCommandWithMatchLocalPort(t *testing.T) {
 			}
 			return nil
 		})
-		w.clean()
-		w.must(w.Login(w.ctx, w.node("node1"), n))
+		w.VerifyCluster()
+		w.Check(w.Login(w.Ctx, w.FindNode("node1"), n))
 	}
 }

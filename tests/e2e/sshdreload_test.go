@@ -15,10 +15,10 @@ import (
 // reloadSSHD has a node's sshd reload its configuration, and waits for that. While it reloads, it
 // refuses connections, ignores a further SIGHUP, and may read a file that is being written.
 func (w *world) reloadSSHD(n lab.Node) {
-	w.t.Helper()
+	w.T.Helper()
 	from := kit.LogEnd(n, lab.SSHD)
-	w.must(w.Signal(w.ctx, n.Name, lab.SSHD, syscall.SIGHUP))
-	w.until("sshd of "+n.Name+" has reloaded", func(context.Context) error {
+	w.Check(w.Signal(w.Ctx, n.Name, lab.SSHD, syscall.SIGHUP))
+	w.WaitUntil("sshd of "+n.Name+" has reloaded", func(context.Context) error {
 		said, err := kit.LogSays(n, lab.SSHD, from, "Server listening on")
 		if err == nil && said == 0 {
 			err = errors.New("it does not listen again")
@@ -30,9 +30,9 @@ func (w *world) reloadSSHD(n lab.Node) {
 
 // awaitGreeting waits until an sshd answers at a port of a node.
 func (w *world) awaitGreeting(n lab.Node, port int) {
-	w.t.Helper()
+	w.T.Helper()
 	address := net.JoinHostPort(n.Address, fmt.Sprint(port))
-	w.until("sshd answers at "+address, func(ctx context.Context) error {
+	w.WaitUntil("sshd answers at "+address, func(ctx context.Context) error {
 		conn, err := n.Dial(ctx, new(net.Dialer), address)
 		if err != nil {
 			return err

@@ -17,12 +17,12 @@ import (
 func TestG8OthersRewriteFiles(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	master, node5 := w.node(w.master()), w.node("node5")
+	master, node5 := w.FindNode(w.FindMaster()), w.FindNode("node5")
 	t.Cleanup(func() { // verify rightly complains of a fight for the file, of which this run of noded knows
-		w.must(w.Kill(w.ctx, node5.Name, lab.Noded))
-		w.must(w.Start(w.ctx, node5.Name))
-		w.settle()
-		w.clean()
+		w.Check(w.Kill(w.Ctx, node5.Name, lab.Noded))
+		w.Check(w.Start(w.Ctx, node5.Name))
+		w.WaitUntilIdle()
+		w.VerifyCluster()
 	})
 	keys, known := node5.AuthorizedKeys(), node5.KnownHosts()
 	dropIn := filepath.Join(node5.Root, "etc/ssh/ssh_config.d/50-rolekey.conf")
@@ -37,11 +37,11 @@ func TestG8OthersRewriteFiles(t *testing.T) {
 		{"others may write it", func() error { return errors.Join(os.Chmod(keys, 0o666), os.Chmod(filepath.Dir(keys), 0o777)) }, false},
 		{"the directory is removed", func() error { return os.RemoveAll(filepath.Dir(keys)) }, true},
 	} {
-		w.must(c.change())
+		w.Check(c.change())
 		if c.gone && exists(keys) && login(t.Context()) == nil {
 			t.Log("put right before a login could fail: " + c.what)
 		}
-		t.Logf("%s: %s until the next login", c.what, w.until("login after: "+c.what, login))
+		t.Logf("%s: %s until the next login", c.what, w.WaitUntil("login after: "+c.what, login))
 	}
 	back := func(context.Context) error {
 		for _, path := range []string{known, dropIn} {
@@ -51,9 +51,9 @@ func TestG8OthersRewriteFiles(t *testing.T) {
 		}
 		return nil
 	}
-	w.until("known_hosts is back in the new directory", back) // noded writes it after authorized_keys
-	w.must(errors.Join(os.Truncate(known, 0), os.Remove(dropIn)))
-	t.Logf("known_hosts and the drop-in: %s", w.until("known_hosts and the drop-in are back", back))
+	w.WaitUntil("known_hosts is back in the new directory", back) // noded writes it after authorized_keys
+	w.Check(errors.Join(os.Truncate(known, 0), os.Remove(dropIn)))
+	t.Logf("known_hosts and the drop-in: %s", w.WaitUntil("known_hosts and the drop-in are back", back))
 }
 
 func exists(path string) bool {

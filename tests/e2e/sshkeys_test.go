@@ -27,9 +27,9 @@ func keyed(t *testing.T) *world {
 	w := rested(t)
 	t.Cleanup(func() {
 		w.startAll()
-		w.settle()
+		w.WaitUntilIdle()
 		w.admin(0, "gnt-cluster", "modify", "--ssh-setup=yes", "--ssh-key-mode=per-candidate", "--ssh-key-type=ed25519", "--ssh-key-storage=file")
-		w.clean()
+		w.VerifyCluster()
 	})
 	return w
 }
@@ -37,19 +37,19 @@ func keyed(t *testing.T) *world {
 // underLogins makes changes while the master logs in to a normal node, without a
 // pause, and fails if one login does.
 func (w *world) underLogins(changes func()) {
-	w.t.Helper()
-	w.loginsOf(w.node(w.master()), w.node("node5"), changes)
+	w.T.Helper()
+	w.loginsOf(w.FindNode(w.FindMaster()), w.FindNode("node5"), changes)
 }
 
 // loginsOf is underLogins from one node to another.
 func (w *world) loginsOf(from, to lab.Node, changes func()) {
-	w.t.Helper()
-	ctx, stop := context.WithCancel(w.ctx)
+	w.T.Helper()
+	ctx, stop := context.WithCancel(w.Ctx)
 	done := make(chan error, 1)
 	logins := 0
 	go func() {
 		for ctx.Err() == nil {
-			r, err := w.Sh(w.ctx, from.Name, "ssh", "-v", "-o", "BatchMode=yes", to.Name, "true")
+			r, err := w.Sh(w.Ctx, from.Name, "ssh", "-v", "-o", "BatchMode=yes", to.Name, "true")
 			if err == nil {
 				err = r.Want(0) // which tells all that ssh says
 			}
@@ -64,11 +64,11 @@ func (w *world) loginsOf(from, to lab.Node, changes func()) {
 	changes()
 	stop()
 	if err := <-done; err != nil {
-		w.t.Errorf("a login of the master's failed: %v", err)
+		w.T.Errorf("a login of the master's failed: %v", err)
 	}
-	w.t.Logf("%d logins", logins)
+	w.T.Logf("%d logins", logins)
 	if logins == 0 {
-		w.t.Error("no login was made")
+		w.T.Error("no login was made")
 	}
 }
 
@@ -96,9 +96,9 @@ func TestKeysChangeUnderLogins(t *testing.T) {
 			w.admin(0, append([]string{"gnt-cluster", "modify"}, strings.Fields(flags)...)...)
 		}
 	})
-	w.clean()
+	w.VerifyCluster()
 	says(t, w.admin(0, "gnt-cluster", "info").Stdout, "ssh key mode: shared", "ssh_key_type: rsa", "ssh_key_bits: 3072")
-	if a, b := secret(w.node("node1")), secret(w.node("node2")); a == "" || a != b {
+	if a, b := secret(w.FindNode("node1")), secret(w.FindNode("node2")); a == "" || a != b {
 		t.Error("two candidates do not hold the same key")
 	}
 }
@@ -109,10 +109,10 @@ func TestKeysChangeUnderLogins(t *testing.T) {
 func TestRenewalsUnderLogins(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := keyed(t)
-	from, to := w.node("node2"), w.node("node5")
+	from, to := w.FindNode("node2"), w.FindNode("node5")
 	slow := w.halfOpen(from, to)
 	w.admin(0, "gnt-cluster", "renew-crypto", "--new-ssh-keys", "-f") // it does not wait for ever
-	w.until("node5 reports the login", func(ctx context.Context) error {
+	w.WaitUntil("node5 reports the login", func(ctx context.Context) error {
 		settled, err := w.askSettled(ctx, to, rpc.SSHSettleRequest{WaitMS: 100})
 		if settled {
 			t.Fatal("a login that is not decided is not waited for")
@@ -122,22 +122,22 @@ func TestRenewalsUnderLogins(t *testing.T) {
 	stop := w.keepUndecided(slow, from, to)
 	w.awaitSettled(to, false)
 	stop()
-	w.loginsOf(w.node("node1"), w.node("node5"), func() {
-		w.loginsOf(w.node("node2"), w.node("node1"), func() {
-			w.loginsOf(w.node("node3"), w.node("node4"), w.renewKeys)
+	w.loginsOf(w.FindNode("node1"), w.FindNode("node5"), func() {
+		w.loginsOf(w.FindNode("node2"), w.FindNode("node1"), func() {
+			w.loginsOf(w.FindNode("node3"), w.FindNode("node4"), w.renewKeys)
 		})
 	})
-	w.clean()
+	w.VerifyCluster()
 }
 
 // renewKeys renews SSH keys five times in a row. Then the nodes must report that the logins
 // to them are decided.
 func (w *world) renewKeys() {
-	w.t.Helper()
+	w.T.Helper()
 	for range 5 {
 		w.admin(0, "gnt-cluster", "renew-crypto", "--new-ssh-keys", "-f")
 	}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		w.awaitSettled(n, false)
 	}
 }
@@ -147,12 +147,12 @@ func (w *world) renewKeys() {
 func TestMachinesRenewalsUnderLogins(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	master, candidate, n := w.node("node1"), w.node("node2"), w.node("node3")
+	master, candidate, n := w.FindNode("node1"), w.FindNode("node2"), w.FindNode("node3")
 	w.byDefaultAtTheEnd()
 	w.modify(candidate.Name, "-C", "yes")
-	w.settle()
-	session, err := w.Spawn(w.ctx, lab.Cmd{Node: candidate.Name, Args: []string{"ssh", n.Name, "hostname; cat"}, Stderr: t.Output()})
-	w.must(err)
+	w.WaitUntilIdle()
+	session, err := w.Spawn(w.Ctx, lab.Cmd{Node: candidate.Name, Args: []string{"ssh", n.Name, "hostname; cat"}, Stderr: t.Output()})
+	w.Check(err)
 	said := bufio.NewReader(session.Stdout)
 	if line, err := said.ReadString('\n'); line != n.Name+"\n" {
 		t.Fatalf("a session: %q, %v", line, err)
@@ -175,7 +175,7 @@ func TestMachinesRenewalsUnderLogins(t *testing.T) {
 	if code, err := session.Wait(); code != 0 || err != nil { // it ends with its input
 		t.Errorf("the session: code %d, %v", code, err)
 	}
-	w.clean()
+	w.VerifyCluster()
 }
 
 // refused returns nil if sshd refuses the key from one node's address, whatever
@@ -218,16 +218,16 @@ func TestG4SharedKeyOfAFormerCandidate(t *testing.T) {
 		{[]string{"modify", "-O", "yes"}, []string{"modify", "-O", "no"}},
 	} {
 		w.admin(0, append(append([]string{"gnt-node"}, "modify", "-C", "yes"), "node4")...)
-		w.must(os.WriteFile(stolen, []byte(secret(w.node("node4"))), 0o600))
+		w.Check(os.WriteFile(stolen, []byte(secret(w.FindNode("node4"))), 0o600))
 		for _, from := range []string{"node4", "node2"} {
-			if refused(w.ctx, stolen, w.node(from), w.node("node5")) == nil {
+			if refused(w.Ctx, stolen, w.FindNode(from), w.FindNode("node5")) == nil {
 				t.Fatalf("while node4 is a candidate its key does not work from %s", from)
 			}
 		}
 		w.admin(0, append(append([]string{"gnt-node"}, c.how...), "node4")...)
-		for _, to := range w.others("node4.example") {
+		for _, to := range w.ListOthers("node4.example") {
 			for _, from := range []string{"node4", "node2"} { // also where candidates' keys are good
-				if err := refused(w.ctx, stolen, w.node(from), to); err != nil {
+				if err := refused(w.Ctx, stolen, w.FindNode(from), to); err != nil {
 					t.Errorf("%v: from %s to %s: %v", c.how, from, to.Name, err)
 				}
 			}
@@ -235,9 +235,9 @@ func TestG4SharedKeyOfAFormerCandidate(t *testing.T) {
 		w.admin(0, append(append([]string{"gnt-node"}, c.back...), "node4")...)
 	}
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
-	before := secret(w.node("node2"))
+	before := secret(w.FindNode("node2"))
 	says(t, w.admin(0, "gnt-node", "modify", "-C", "no", "--no-rotate", "node4").Stderr, "can still log in to every node")
-	if before == "" || secret(w.node("node2")) != before {
+	if before == "" || secret(w.FindNode("node2")) != before {
 		t.Error("the key was replaced all the same")
 	}
 }
@@ -249,23 +249,23 @@ func TestKeysInMemory(t *testing.T) {
 	for _, mode := range []string{"per-candidate", "shared"} {
 		w := keyed(t)
 		w.admin(0, "gnt-cluster", "modify", "--ssh-key-storage=agent", "--ssh-key-mode="+mode)
-		w.until("no private key lies on any disk, "+mode, func(context.Context) error {
-			for _, n := range w.nodes() {
+		w.WaitUntil("no private key lies on any disk, "+mode, func(context.Context) error {
+			for _, n := range w.ListNodes() {
 				if secret(n) != "" {
 					return fmt.Errorf("one lies on %s", n.Name)
 				}
 			}
 			return nil
 		})
-		master := w.master()
+		master := w.FindMaster()
 		for _, name := range []string{"node2.example", "node3.example", master} {
-			w.must(w.Kill(w.ctx, name, lab.Noded))
-			w.must(w.Start(w.ctx, name))
-			w.until(name+" has a key again, "+mode, func(ctx context.Context) error {
-				return w.Login(ctx, w.node(name), w.node("node5"))
+			w.Check(w.Kill(w.Ctx, name, lab.Noded))
+			w.Check(w.Start(w.Ctx, name))
+			w.WaitUntil(name+" has a key again, "+mode, func(ctx context.Context) error {
+				return w.Login(ctx, w.FindNode(name), w.FindNode("node5"))
 			})
 		}
-		w.clean()
+		w.VerifyCluster()
 	}
 }
 
@@ -274,12 +274,12 @@ func TestKeysInMemory(t *testing.T) {
 func TestSSHSetup(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := keyed(t)
-	w.must(w.Kill(w.ctx, "node3.example", lab.All))
+	w.Check(w.Kill(w.Ctx, "node3.example", lab.All))
 	w.admin(3, "gnt-cluster", "modify", "--ssh-setup=no")
-	w.must(w.Start(w.ctx, "node3.example"))
-	w.settle()
-	w.until("nothing is left", func(context.Context) error {
-		for _, n := range w.nodes() {
+	w.Check(w.Start(w.Ctx, "node3.example"))
+	w.WaitUntilIdle()
+	w.WaitUntil("nothing is left", func(context.Context) error {
+		for _, n := range w.ListNodes() {
 			text, err := os.ReadFile(n.AuthorizedKeys())
 			if err == nil && strings.Contains(string(text), "rolekey:") {
 				return fmt.Errorf("%s still authorizes keys", n.Name)
@@ -293,11 +293,11 @@ func TestSSHSetup(t *testing.T) {
 		}
 		return nil
 	})
-	w.clean()
+	w.VerifyCluster()
 	w.admin(0, "gnt-cluster", "renew-crypto", "--all", "--dry-run")
 	w.admin(0, "gnt-cluster", "modify", "--ssh-setup=yes")
-	for _, n := range w.others(w.master()) {
-		w.must(w.Login(w.ctx, w.node(w.master()), n))
+	for _, n := range w.ListOthers(w.FindMaster()) {
+		w.Check(w.Login(w.Ctx, w.FindNode(w.FindMaster()), n))
 	}
-	w.clean()
+	w.VerifyCluster()
 }

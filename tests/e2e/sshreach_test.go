@@ -18,33 +18,33 @@ import (
 func TestMachinesReachUnderLogins(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	master, candidate, n := w.node("node1"), w.node("node2"), w.node("node3")
+	master, candidate, n := w.FindNode("node1"), w.FindNode("node2"), w.FindNode("node3")
 	w.byDefaultAtTheEnd()
 	w.modify(candidate.Name, "-C", "yes")
-	w.settle()
+	w.WaitUntilIdle()
 	for _, mode := range []string{"per-candidate", "shared"} {
 		w.admin(0, "gnt-cluster", "modify", "--ssh-key-mode="+mode)
 		w.loginsOf(master, n, func() {
 			for range 3 {
 				w.admin(0, "gnt-cluster", "modify", "--ssh-reach=master")
-				w.must(w.logins(candidate, n, kit.ShutOut))
-				w.must(w.logins(candidate, master, kit.ShutOut))
+				w.Check(w.logins(candidate, n, kit.ShutOut))
+				w.Check(w.logins(candidate, master, kit.ShutOut))
 				w.admin(0, "gnt-cluster", "modify", "--ssh-reach=candidates")
-				w.must(w.logins(candidate, n, nil))
+				w.Check(w.logins(candidate, n, nil))
 			}
 		})
 	}
-	w.clean()
+	w.VerifyCluster()
 }
 
 // byDefaultAtTheEnd has the SSH settings of the machines as they were.
 func (w *world) byDefaultAtTheEnd() {
-	w.t.Cleanup(func() {
-		w.must(w.Heal(w.ctx))
+	w.T.Cleanup(func() {
+		w.Check(w.Heal(w.Ctx))
 		w.startAll()
-		w.settle()
+		w.WaitUntilIdle()
 		w.admin(0, "gnt-cluster", "modify", "--ssh-reach=candidates", "--ssh-key-mode=per-candidate", "--ssh-key-type=ed25519", "--ssh-key-storage=file")
-		w.clean()
+		w.VerifyCluster()
 	})
 }
 
@@ -58,33 +58,33 @@ func TestG4MachinesReachOfTheNextMaster(t *testing.T) {
 	for _, name := range []string{"node2", "node3"} {
 		w.modify(name, "-C", "yes")
 	}
-	w.settle()
+	w.WaitUntilIdle()
 	for _, storage := range []string{"file", "agent"} {
 		w.admin(0, "gnt-cluster", "modify", "--ssh-reach=master", "--ssh-key-storage="+storage)
 		for _, to := range []string{"node2", "node1"} {
-			old, next := w.node(w.master()), w.node(to)
+			old, next := w.FindNode(w.FindMaster()), w.FindNode(to)
 			stolen := []byte(secret(old))
-			w.until("the role moves to "+to, func(ctx context.Context) error {
+			w.WaitUntil("the role moves to "+to, func(ctx context.Context) error {
 				_, err := w.Must(ctx, 0, next.Name, "gnt-cluster", "master-failover")
 				return err
 			})
 			began := time.Now()
-			for _, n := range w.nodes() { // the command does not wait for the new master's own noded either
-				w.until(next.Short()+" enters "+n.Short(), func(ctx context.Context) error { return w.Login(ctx, next, n) })
+			for _, n := range w.ListNodes() { // the command does not wait for the new master's own noded either
+				w.WaitUntil(next.Short()+" enters "+n.Short(), func(ctx context.Context) error { return w.Login(ctx, next, n) })
 			}
 			t.Logf("%s, after the handover to %s its logins everywhere took %s", storage, to, time.Since(began).Round(time.Millisecond))
-			for _, n := range w.others(old.Name) {
-				w.must(w.logins(old, n, kit.ShutOut))
+			for _, n := range w.ListOthers(old.Name) {
+				w.Check(w.logins(old, n, kit.ShutOut))
 			}
 			if len(stolen) > 0 {
 				w.dead(stolen, old)
 			}
-			w.settle()
+			w.WaitUntilIdle()
 		}
 	}
 	w.admin(0, "gnt-cluster", "modify", "--ssh-reach=candidates", "--ssh-key-storage=file")
 	w.rest("node1")
-	w.clean()
+	w.VerifyCluster()
 }
 
 // TestMachinesSource: root's ssh leaves from an address that the others know,
@@ -92,25 +92,25 @@ func TestG4MachinesReachOfTheNextMaster(t *testing.T) {
 func TestMachinesSource(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	master := w.node("node1")
+	master := w.FindNode("node1")
 	config := master.File("/etc/rolekey/noded.toml")
 	whole, err := os.ReadFile(config)
-	w.must(err)
+	w.Check(err)
 	sh := func(script string) {
 		t.Helper()
-		_, err := w.Must(w.ctx, 0, master.Name, "sh", "-c", script)
-		w.must(err)
+		_, err := w.Must(w.Ctx, 0, master.Name, "sh", "-c", script)
+		w.Check(err)
 	}
 	restart := func() {
-		w.must(w.Kill(w.ctx, master.Name, lab.Noded))
-		w.must(w.Start(w.ctx, master.Name))
-		w.settle()
+		w.Check(w.Kill(w.Ctx, master.Name, lab.Noded))
+		w.Check(w.Start(w.Ctx, master.Name))
+		w.WaitUntilIdle()
 	}
 	t.Cleanup(func() {
-		w.must(os.WriteFile(config, whole, 0o644))
+		w.Check(os.WriteFile(config, whole, 0o644))
 		sh("ip addr del 10.77.0.201/24 dev eth0; ip -6 addr del fd77::201/64 dev eth0; ip route replace 10.77.0.0/24 dev eth0 src 10.77.0.1; ip -6 route replace fd77::/64 dev eth0 proto kernel metric 256")
 		restart()
-		w.clean()
+		w.VerifyCluster()
 	})
 	sh(`ip addr add 10.77.0.201/24 dev eth0; ip -6 addr add fd77::201/64 dev eth0 nodad
 		ip route replace 10.77.0.0/24 dev eth0 src 10.77.0.201; ip -6 route replace fd77::/64 dev eth0 src fd77::201 metric 1`)
@@ -121,17 +121,17 @@ func TestMachinesSource(t *testing.T) {
 		}
 	}
 	for _, text := range []string{string(whole), strings.Join(rest, "")} {
-		w.must(os.WriteFile(config, []byte(text), 0o644))
+		w.Check(os.WriteFile(config, []byte(text), 0o644))
 		restart()
-		for _, n := range w.others(master.Name) {
-			w.must(w.logins(master, n, nil))
+		for _, n := range w.ListOthers(master.Name) {
+			w.Check(w.logins(master, n, nil))
 			for _, address := range n.Addresses {
 				w.prints(address+"\n", "gnt-cluster", "ssh", address, "--", `set -- $SSH_CONNECTION; echo "$3"`)
 			}
 		}
-		w.clean() // which logs in, too
+		w.VerifyCluster() // which logs in, too
 	}
 	// Without what noded wrote the kernel's choice counts, and nobody knows it:
 	// else this test could not fail.
-	w.must(kit.Denied(w.tryStolen([]byte(secret(master)), master, w.node("node2"))))
+	w.Check(kit.Denied(w.tryStolen([]byte(secret(master)), master, w.FindNode("node2"))))
 }

@@ -21,7 +21,7 @@ import (
 
 // modify changes the flags of a node.
 func (w *world) modify(node string, flags ...string) {
-	w.t.Helper()
+	w.T.Helper()
 	w.admin(0, append(append([]string{"gnt-node", "modify"}, flags...), node)...)
 }
 
@@ -30,17 +30,17 @@ func (w *world) modify(node string, flags ...string) {
 func TestG4MachinesWaysOut(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	n := w.node("node2")
+	n := w.FindNode("node2")
 	add := func(flags ...string) {
 		w.expect(0, "is now a node", n.Name, w.token(append(flags, n.Name)...), "noded", "join", "-")
 	}
 	loseDisk := func() {
-		w.must(w.Stop(w.ctx, n.Name))
+		w.Check(w.Stop(w.Ctx, n.Name))
 		for _, dir := range []string{"node", "map", "ssh", "masterd"} {
-			w.must(clearFolder(n.File("/var/lib/rolekey/" + dir)))
+			w.Check(clearFolder(n.File("/var/lib/rolekey/" + dir)))
 		}
-		w.must(clearFolder(n.File("/root/.ssh")))
-		w.must(w.Start(w.ctx, n.Name))
+		w.Check(clearFolder(n.File("/root/.ssh")))
+		w.Check(w.Start(w.Ctx, n.Name))
 	}
 	for _, c := range []struct {
 		how       string
@@ -50,9 +50,9 @@ func TestG4MachinesWaysOut(t *testing.T) {
 		{"drained", func() { w.modify(n.Name, "-D", "yes") }, func() { w.modify(n.Name, "-D", "no") }},
 		{"set offline", func() { w.modify(n.Name, "-O", "yes") }, func() { w.modify(n.Name, "-O", "no") }},
 		{"set offline while it was dead", func() {
-			w.must(w.Kill(w.ctx, n.Name, lab.All))
+			w.Check(w.Kill(w.Ctx, n.Name, lab.All))
 			w.modify(n.Name, "-O", "yes")
-			w.must(w.Start(w.ctx, n.Name)) // it knows nothing of it
+			w.Check(w.Start(w.Ctx, n.Name)) // it knows nothing of it
 		}, func() { w.modify(n.Name, "-O", "no") }},
 		{"removed", func() { w.admin(0, "gnt-node", "remove", n.Name) }, func() {
 			w.expect(0, "", n.Name, "", "noded", "leave", "--yes")
@@ -65,31 +65,31 @@ func TestG4MachinesWaysOut(t *testing.T) {
 			suite.KeepInCI(t, slices.Contains([]string{"demoted", "set offline while it was dead", "removed"}, c.how))
 			*w = *machines(t)
 			w.modify(n.Name, "-C", "yes")
-			w.settle()
+			w.WaitUntilIdle()
 			loot := w.rob(n.Name).SSHKey
-			w.must(w.tryStolen(loot, n, w.node("node3")))
+			w.Check(w.tryStolen(loot, n, w.FindNode("node3")))
 			c.out()
 			w.dead(loot, n)
 			if c.back != nil {
 				c.back()
 			}
-			w.settle()
+			w.WaitUntilIdle()
 			w.dead(loot, n)
-			w.must(w.logins(w.node("node1"), n, nil))
+			w.Check(w.logins(w.FindNode("node1"), n, nil))
 			w.rest("node1")
-			w.must(w.logins(n, w.node("node3"), kit.ShutOut))
+			w.Check(w.logins(n, w.FindNode("node3"), kit.ShutOut))
 		})
 	}
 	w = machines(t)
-	w.clean()
+	w.VerifyCluster()
 }
 
 // dead checks that a key opens no other node from where it was good.
 func (w *world) dead(key []byte, from lab.Node) {
-	w.t.Helper()
-	for _, to := range w.others(from.Name) {
+	w.T.Helper()
+	for _, to := range w.ListOthers(from.Name) {
 		if err := kit.ShutOut(w.tryStolen(key, from, to)); err != nil {
-			w.t.Errorf("the key that %s had, on %s: %v", from.Short(), to.Short(), err)
+			w.T.Errorf("the key that %s had, on %s: %v", from.Short(), to.Short(), err)
 		}
 	}
 }
@@ -99,10 +99,10 @@ func (w *world) tryStolen(key []byte, from, to lab.Node) error {
 	const path = "/tmp/stolen"
 	var all error
 	for _, address := range to.Addresses {
-		w.must(os.WriteFile(from.File(path), key, 0o600))
-		r, err := w.Sh(w.ctx, from.Name, "ssh", "-F", "/dev/null", "-i", path, "-o", "IdentitiesOnly=yes", "-o", "IdentityAgent=none", "-o", "BatchMode=yes",
+		w.Check(os.WriteFile(from.File(path), key, 0o600))
+		r, err := w.Sh(w.Ctx, from.Name, "ssh", "-F", "/dev/null", "-i", path, "-o", "IdentitiesOnly=yes", "-o", "IdentityAgent=none", "-o", "BatchMode=yes",
 			"-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null", "-o", "ConnectTimeout=5", "-p", fmt.Sprint(to.SSHPort), "root@"+address, "true")
-		w.must(errors.Join(err, os.Remove(from.File(path)))) // verify finds copies
+		w.Check(errors.Join(err, os.Remove(from.File(path)))) // verify finds copies
 		if r.Code != 0 {
 			all = errors.Join(all, errors.New(r.Stderr))
 		} else if all != nil {
@@ -117,7 +117,7 @@ func (w *world) tryStolen(key []byte, from, to lab.Node) error {
 func TestMachinesTwoAtOnce(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	a, b := w.node("node2"), w.node("node3")
+	a, b := w.FindNode("node2"), w.FindNode("node3")
 	for _, c := range []struct {
 		a, b  string
 		judge [2]func(error) error // of logins from a, and from b
@@ -138,15 +138,15 @@ func TestMachinesTwoAtOnce(t *testing.T) {
 				return err
 			})
 		}
-		w.must(g.Wait())
+		w.Check(g.Wait())
 		for i, pair := range [][2]lab.Node{{a, b}, {b, a}} {
-			if err := errors.Join(w.logins(pair[0], pair[1], c.judge[i]), w.logins(pair[0], w.node("node1"), c.judge[i])); err != nil {
+			if err := errors.Join(w.logins(pair[0], pair[1], c.judge[i]), w.logins(pair[0], w.FindNode("node1"), c.judge[i])); err != nil {
 				t.Errorf("%s and %s: %v", c.a, c.b, err)
 			}
 		}
 	}
-	w.settle()
-	w.clean()
+	w.WaitUntilIdle()
+	w.VerifyCluster()
 }
 
 // TestG4MachinesExpire: noded of a node is dead, and sshd itself refuses the
@@ -155,22 +155,22 @@ func TestMachinesTwoAtOnce(t *testing.T) {
 func TestG4MachinesExpire(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
-	master, n := w.node("node1"), w.node("node3")
+	master, n := w.FindNode("node1"), w.FindNode("node3")
 	own := w.authorizeOwn(n)
 	w.admin(0, "gnt-cluster", "modify", "--ssh-lease=1m")
-	w.must(w.Kill(w.ctx, n.Name, lab.Noded))
+	w.Check(w.Kill(w.Ctx, n.Name, lab.Noded))
 	until := w.expiry(n)
 	t.Cleanup(func() {
 		w.startAll()
-		w.settle()
+		w.WaitUntilIdle()
 		w.admin(0, "gnt-cluster", "modify", "--ssh-lease=24h")
-		w.clean()
+		w.VerifyCluster()
 	})
 	if left := time.Until(until); left <= 0 || left > time.Minute+time.Second {
 		t.Fatalf("the expiry is %s from now", left)
 	}
 	logins := 0
-	_, err := kit.Until(w.ctx, 2*limit, func(ctx context.Context) error {
+	_, err := kit.Until(w.Ctx, 2*limit, func(ctx context.Context) error {
 		err := w.Login(ctx, master, n)
 		if err == nil {
 			logins++
@@ -181,20 +181,20 @@ func TestG4MachinesExpire(t *testing.T) {
 		}
 		return kit.ShutOut(err)
 	})
-	w.must(err)
+	w.Check(err)
 	if logins == 0 {
 		t.Error("the master's key opened nothing")
 	}
-	w.must(w.LoginWith(w.ctx, own, master, n))
-	w.must(w.Start(w.ctx, n.Name))
-	w.until("the master enters again", func(ctx context.Context) error { return w.Login(ctx, master, n) })
+	w.Check(w.LoginWith(w.Ctx, own, master, n))
+	w.Check(w.Start(w.Ctx, n.Name))
+	w.WaitUntil("the master enters again", func(ctx context.Context) error { return w.Login(ctx, master, n) })
 }
 
 // expiry reads until when sshd honours the keys of the cluster.
 func (w *world) expiry(n lab.Node) time.Time {
-	w.t.Helper()
+	w.T.Helper()
 	text, err := os.ReadFile(n.AuthorizedKeys())
-	w.must(err)
+	w.Check(err)
 	_, rest, _ := strings.Cut(string(text), `expiry-time="`)
 	value, _, _ := strings.Cut(rest, `"`)
 	zone := time.Local
@@ -202,23 +202,23 @@ func (w *world) expiry(n lab.Node) time.Time {
 		zone = time.UTC
 	}
 	at, err := time.ParseInLocation("20060102150405", strings.TrimSuffix(value, "Z"), zone)
-	w.must(err)
+	w.Check(err)
 	return at
 }
 
 // authorizeOwn gives the administrator a key of his own on a node, and returns
 // the private half.
 func (w *world) authorizeOwn(n lab.Node) string {
-	w.t.Helper()
-	own := filepath.Join(w.t.TempDir(), "own")
-	w.must(kit.NewSSHKey(own))
+	w.T.Helper()
+	own := filepath.Join(w.T.TempDir(), "own")
+	w.Check(kit.NewSSHKey(own))
 	text, err := os.ReadFile(own)
-	w.must(err)
+	w.Check(err)
 	key, err := ssh.ParsePrivateKey(text)
-	w.must(err)
+	w.Check(err)
 	line := "# the administrator's\n" + string(ssh.MarshalAuthorizedKey(key.PublicKey()))
-	r, err := w.Feed(w.ctx, n.Name, line, "sh", "-c", `umask 077; mkdir -p "$ROLEKEY_ROOT/root/.ssh"; cat >>"$ROLEKEY_ROOT/root/.ssh/authorized_keys"`)
-	w.must(err)
-	w.must(r.Want(0))
+	r, err := w.Feed(w.Ctx, n.Name, line, "sh", "-c", `umask 077; mkdir -p "$ROLEKEY_ROOT/root/.ssh"; cat >>"$ROLEKEY_ROOT/root/.ssh/authorized_keys"`)
+	w.Check(err)
+	w.Check(r.Want(0))
 	return own
 }

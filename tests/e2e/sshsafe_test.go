@@ -22,19 +22,19 @@ func TestMachinesNeverLockedOut(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := machines(t)
 	w.byDefaultAtTheEnd()
-	master, n := w.node("node1"), w.node("node3")
+	master, n := w.FindNode("node1"), w.FindNode("node3")
 	own := w.authorizeOwn(n)
 	sh := func(script string) {
 		t.Helper()
-		_, err := w.Must(w.ctx, 0, n.Name, "sh", "-c", script)
-		w.must(err)
+		_, err := w.Must(w.Ctx, 0, n.Name, "sh", "-c", script)
+		w.Check(err)
 	}
 	enter := func(when string, replaced bool) {
 		t.Helper()
-		if err := w.LoginWith(w.ctx, own, master, n); err != nil {
+		if err := w.LoginWith(w.Ctx, own, master, n); err != nil {
 			t.Errorf("%s: the administrator's own key: %v", when, err)
 		}
-		if err := w.Login(w.ctx, master, n); err != nil && !replaced {
+		if err := w.Login(w.Ctx, master, n); err != nil && !replaced {
 			t.Errorf("%s: the master's key: %v", when, err)
 		}
 	}
@@ -76,26 +76,26 @@ func TestMachinesNeverLockedOut(t *testing.T) {
 			if c.kill {
 				// why-sleep: any moment will do.
 				time.Sleep(time.Duration(40*i) * time.Millisecond)
-				w.must(w.Kill(w.ctx, n.Name, lab.Noded))
+				w.Check(w.Kill(w.Ctx, n.Name, lab.Noded))
 			}
 			r := <-done
 			if c.kill && missed { // unless the kill came so late that the node has followed
 				text, err := os.ReadFile(n.AuthorizedKeys())
-				w.must(err)
+				w.Check(err)
 				missed = strings.Contains(string(text), "ecdsa-sha2-")
 			}
 			if c.kill && missed {
 				says(t, r.Stdout+r.Stderr, "node3.example: may accept none but the SSH keys that were replaced")
 			}
 			enter(c.what+", after "+strings.Join(change[1:], " "), missed)
-			w.must(w.Start(w.ctx, n.Name))
+			w.Check(w.Start(w.Ctx, n.Name))
 		}
 		sh(c.after)
-		took := w.until("the master enters again after: "+c.what, func(ctx context.Context) error { return w.Login(ctx, master, n) })
+		took := w.WaitUntil("the master enters again after: "+c.what, func(ctx context.Context) error { return w.Login(ctx, master, n) })
 		t.Logf("%s: when it was over the master entered after %s", c.what, took.Round(time.Millisecond))
 		w.rest("node1")
 	}
-	w.clean()
+	w.VerifyCluster()
 }
 
 // TestMachinesLeftAlone: a cluster that is created with --no-ssh-setup touches
@@ -113,18 +113,18 @@ func TestMachinesLeftAlone(t *testing.T) {
 		}
 	})
 	w := open(t, c.Dir())
-	first, second := w.node("node1"), w.node("node2")
+	first, second := w.FindNode("node1"), w.FindNode("node2")
 	before := map[string]string{}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		w.authorizeOwn(n)
-		_, err := w.Must(w.ctx, 0, n.Name, "sh", "-c", `cd /root/.ssh && printf '# no newline at the end, \377' >>authorized_keys &&
+		_, err := w.Must(w.Ctx, 0, n.Name, "sh", "-c", `cd /root/.ssh && printf '# no newline at the end, \377' >>authorized_keys &&
 			printf 'other.example ssh-ed25519 AAAA\r\n' >known_hosts && printf 'Host x\n  Port 7\n' >config && touch -d 2020-01-01 *`)
-		w.must(err)
+		w.Check(err)
 		before[n.Name] = w.sshFilesOf(n)
 	}
 	same := func(when string, times bool) {
 		t.Helper()
-		for _, n := range w.nodes() {
+		for _, n := range w.ListNodes() {
 			now, want := w.sshFilesOf(n), before[n.Name]
 			if !times {
 				now, want = withoutTimes(now), withoutTimes(want)
@@ -138,18 +138,18 @@ func TestMachinesLeftAlone(t *testing.T) {
 		"--address", first.Addresses[1], "--no-recovery-key", "--no-ssh-setup", "--candidate-pool-size", "2")
 	w.expect(0, first.Name, first.Name, "", "gnt-cluster", "getmaster")
 	w.expect(0, "is now a node", second.Name, w.token(second.Name), "noded", "join", "-")
-	w.settle()
-	w.clean()
+	w.WaitUntilIdle()
+	w.VerifyCluster()
 	same("with --no-ssh-setup", true)
-	if err := w.Login(w.ctx, first, second); err == nil {
+	if err := w.Login(w.Ctx, first, second); err == nil {
 		t.Error("the cluster opens its nodes all the same")
 	}
 
 	w.admin(0, "gnt-cluster", "modify", "--ssh-setup=yes")
-	w.must(w.logins(first, second, nil))
-	w.must(w.logins(second, first, nil))
-	w.clean()
-	for _, n := range w.nodes() {
+	w.Check(w.logins(first, second, nil))
+	w.Check(w.logins(second, first, nil))
+	w.VerifyCluster()
+	for _, n := range w.ListNodes() {
 		text, err := os.ReadFile(n.AuthorizedKeys())
 		if err != nil || !strings.Contains(string(text), "# no newline at the end, \xff") {
 			t.Errorf("lines of the administrator's on %s: %q, %v", n.Short(), text, err)
@@ -157,8 +157,8 @@ func TestMachinesLeftAlone(t *testing.T) {
 	}
 
 	w.admin(0, "gnt-cluster", "modify", "--ssh-setup=no")
-	w.until("all is taken away", func(context.Context) error {
-		for _, n := range w.nodes() {
+	w.WaitUntil("all is taken away", func(context.Context) error {
+		for _, n := range w.ListNodes() {
 			if withoutTimes(w.sshFilesOf(n)) != withoutTimes(before[n.Name]) {
 				return fmt.Errorf("%s:\n%s", n.Short(), w.sshFilesOf(n))
 			}
@@ -166,23 +166,23 @@ func TestMachinesLeftAlone(t *testing.T) {
 		return nil
 	})
 	same("after --ssh-setup=no", false)
-	w.until("the private keys are destroyed", func(context.Context) error { // noded does that after its acknowledgement
-		for _, n := range w.nodes() {
+	w.WaitUntil("the private keys are destroyed", func(context.Context) error { // noded does that after its acknowledgement
+		for _, n := range w.ListNodes() {
 			if _, err := os.Lstat(filepath.Join(n.Root, "var/lib/rolekey/ssh/id")); err == nil {
 				return fmt.Errorf("one is left on %s", n.Short())
 			}
 		}
 		return nil
 	})
-	w.clean()
+	w.VerifyCluster()
 }
 
 // sshFilesOf lists SSH's files of a machine: mode, owner, time, digest, path.
 func (w *world) sshFilesOf(n lab.Node) string {
-	w.t.Helper()
-	r, err := w.Must(w.ctx, 0, n.Name, "sh", "-c", `find /root/.ssh /etc/ssh -type f -print | sort | while read -r f; do
+	w.T.Helper()
+	r, err := w.Must(w.Ctx, 0, n.Name, "sh", "-c", `find /root/.ssh /etc/ssh -type f -print | sort | while read -r f; do
 		printf '%s %s %s\n' "$(stat -c '%a:%u:%g %Y' "$f")" "$(sha256sum <"$f" | cut -c1-16)" "$f"; done`)
-	w.must(err)
+	w.Check(err)
 	return r.Stdout
 }
 

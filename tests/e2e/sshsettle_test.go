@@ -16,7 +16,7 @@ import (
 
 // askSettled asks a node what the master asks before it removes an old SSH key.
 func (w *world) askSettled(ctx context.Context, n lab.Node, req rpc.SSHSettleRequest) (bool, error) {
-	master := w.rob(w.master())
+	master := w.rob(w.FindMaster())
 	a, err := master.Caller(master.Candidate).Call(ctx, w.Noded(n), rpc.MethodSSHSettle.Verb, rpc.MethodSSHSettle.Path, nil, req)
 	if err != nil {
 		return false, err
@@ -32,8 +32,8 @@ func (w *world) askSettled(ctx context.Context, n lab.Node, req rpc.SSHSettleReq
 // awaitSettled waits until a node reports once that the logins to it are decided, or, with
 // clients, that its own have connected.
 func (w *world) awaitSettled(n lab.Node, clients bool) {
-	w.t.Helper()
-	w.until(n.Name+" reports no login under way", func(ctx context.Context) error {
+	w.T.Helper()
+	w.WaitUntil(n.Name+" reports no login under way", func(ctx context.Context) error {
 		settled, err := w.askSettled(ctx, n, rpc.SSHSettleRequest{Clients: clients, WaitMS: rpc.MaxSettleWait.Milliseconds()})
 		if err == nil && !settled {
 			err = errors.New("it still waits")
@@ -49,17 +49,17 @@ func dialSSHD(ctx context.Context, from, to lab.Node) (net.Conn, error) {
 
 // halfOpen connects to a node's sshd from another one, and says nothing.
 func (w *world) halfOpen(from, to lab.Node) net.Conn {
-	w.t.Helper()
-	conn, err := dialSSHD(w.ctx, from, to)
-	w.must(err)
-	w.t.Cleanup(func() { conn.Close() })
+	w.T.Helper()
+	conn, err := dialSSHD(w.Ctx, from, to)
+	w.Check(err)
+	w.T.Cleanup(func() { conn.Close() })
 	return conn
 }
 
 // keepUndecided replaces a half-open connection again and again, so that each login ends but
 // one is always undecided. It does so once a second, because sshd blocks a faster client.
 func (w *world) keepUndecided(conn net.Conn, from, to lab.Node) (stop func()) {
-	ctx, cancel := context.WithCancel(w.ctx)
+	ctx, cancel := context.WithCancel(w.Ctx)
 	var running sync.WaitGroup
 	running.Go(func() {
 		for wake.Pause(ctx, time.Second, nil) == nil {
@@ -71,6 +71,6 @@ func (w *world) keepUndecided(conn net.Conn, from, to lab.Node) (stop func()) {
 		conn.Close()
 	})
 	stop = func() { cancel(); running.Wait() }
-	w.t.Cleanup(stop)
+	w.T.Cleanup(stop)
 	return stop
 }

@@ -23,7 +23,7 @@ func TestStory(t *testing.T) {
 	w := rested(t)
 	w.lengthenLease()
 	former := w.promoteRenewDemote()
-	w.refused(former.Caller(former.Candidate), w.Noded(w.node("node2")), "/v1/state", "not_in_map")
+	w.refused(former.Caller(former.Candidate), w.Noded(w.FindNode("node2")), "/v1/state", "not_in_map")
 }
 
 // TestStoryWithRaceDetector adds a person's removal and a failover, with programs that report data
@@ -49,60 +49,60 @@ func TestStoryWithRaceDetector(t *testing.T) {
 	})
 	w := open(t, c.Dir())
 	defer w.wantNoDataRace()
-	w.settle()
+	w.WaitUntilIdle()
 	w.promoteRenewDemote()
 
 	key := filepath.Join(t.TempDir(), "bob")
-	w.script(w.master(), "ssh-keygen -q -t ed25519 -N '' -f "+key)
+	w.script(w.FindMaster(), "ssh-keygen -q -t ed25519 -N '' -f "+key)
 	w.admin(0, "gnt-cluster", "admin", "add", "bob", "--ssh-key", key+".pub")
-	w.must(w.LoginWith(w.ctx, key, w.node("node4"), w.node("node2")))
+	w.Check(w.LoginWith(w.Ctx, key, w.FindNode("node4"), w.FindNode("node2")))
 	w.admin(0, "gnt-cluster", "admin", "remove", "--yes-do-it", "bob")
-	w.must(kit.ShutOut(w.LoginWith(w.ctx, key, w.node("node4"), w.node("node2"))))
+	w.Check(kit.ShutOut(w.LoginWith(w.Ctx, key, w.FindNode("node4"), w.FindNode("node2"))))
 
 	w.admin(0, "gnt-cluster", "master-failover", "--to", w.pickOtherCandidate().Name)
-	w.clean()
+	w.VerifyCluster()
 }
 
 // promoteRenewDemote makes node4 a candidate for the time of a renewal. It returns the keys that
 // the node had last.
 func (w *world) promoteRenewDemote() *kit.Loot {
-	w.t.Helper()
-	n, other := w.node("node4"), w.node("node2")
-	w.must(kit.ShutOut(w.Login(w.ctx, n, other)))
+	w.T.Helper()
+	n, other := w.FindNode("node4"), w.FindNode("node2")
+	w.Check(kit.ShutOut(w.Login(w.Ctx, n, other)))
 
 	w.admin(0, "gnt-node", "promote", n.Name)
-	w.clean()
-	w.must(w.Login(w.ctx, n, other))
+	w.VerifyCluster()
+	w.Check(w.Login(w.Ctx, n, other))
 	first := w.rob(n.Name)
 
 	w.admin(0, "gnt-cluster", "renew-crypto", "--all", "--force")
-	w.clean()
-	w.must(w.Login(w.ctx, n, other))
+	w.VerifyCluster()
+	w.Check(w.Login(w.Ctx, n, other))
 	renewed := w.rob(n.Name)
 	if bytes.Equal(first.SSHKey, renewed.SSHKey) {
-		w.t.Error("the renewal has left the SSH key as it was")
+		w.T.Error("the renewal has left the SSH key as it was")
 	}
 
 	w.admin(0, "gnt-node", "demote", n.Name)
 	for _, copied := range []*kit.Loot{first, renewed} {
-		key := filepath.Join(w.t.TempDir(), "copy")
-		w.must(os.WriteFile(key, copied.SSHKey, 0o600))
-		w.must(kit.ShutOut(w.LoginWith(w.ctx, key, n, other)))
+		key := filepath.Join(w.T.TempDir(), "copy")
+		w.Check(os.WriteFile(key, copied.SSHKey, 0o600))
+		w.Check(kit.ShutOut(w.LoginWith(w.Ctx, key, n, other)))
 	}
-	w.clean()
+	w.VerifyCluster()
 	return renewed
 }
 
 // wantNoDataRace stops all daemons, so that their shutdown is checked too, and reads their logs.
 func (w *world) wantNoDataRace() {
-	w.t.Helper()
-	for _, n := range w.nodes() {
-		w.must(w.Stop(w.ctx, n.Name))
+	w.T.Helper()
+	for _, n := range w.ListNodes() {
+		w.Check(w.Stop(w.Ctx, n.Name))
 		for _, daemon := range []string{lab.Noded, lab.Masterd} {
 			log, err := os.ReadFile(n.Log(daemon))
-			w.must(err)
+			w.Check(err)
 			if i := bytes.Index(log, []byte("WARNING: DATA RACE")); i >= 0 {
-				w.t.Errorf("%s on %s:\n%.8000s", daemon, n.Name, log[i:])
+				w.T.Errorf("%s on %s:\n%.8000s", daemon, n.Name, log[i:])
 			}
 		}
 	}

@@ -20,13 +20,13 @@ import (
 func TestStrangersFillNothing(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	master := w.master()
-	n := w.node(master)
+	master := w.FindMaster()
+	n := w.FindNode(master)
 	const calls = 3000
 	log := paths.Layout{Root: n.Root}.MasterdAudit()
 	from := fileSize(t, log)
 	w.script(master, fmt.Sprintf(`curl -sk 'https://%s:5080/x[1-%d]' -o /dev/null`, n.Address, calls))
-	w.until("the log tells of all calls", func(context.Context) error {
+	w.WaitUntil("the log tells of all calls", func(context.Context) error {
 		lines, told := refusalsIn(t, log, from)
 		if lines > calls/10 {
 			t.Fatalf("%d lines of %d calls", lines, calls)
@@ -38,16 +38,16 @@ func TestStrangersFillNothing(t *testing.T) {
 	})
 
 	before, err := kit.RSS(n.PIDs.Noded)
-	w.must(err)
+	w.Check(err)
 	w.script(master, fmt.Sprintf(`for i in 1 2 3 4 5 6 7 8; do
 head -c 20000000 /dev/zero | tr '\0' ' ' | curl -sk -T - -H 'Expect:' https://%s:1811/v1/map -o /dev/null &
 done; wait`, n.Address))
 	after, err := kit.RSS(n.PIDs.Noded)
-	w.must(err)
+	w.Check(err)
 	if grown := (after - before) >> 20; grown > 15 { // 10, and what the collector had not collected yet
 		t.Errorf("noded grew by %d MiB", grown)
 	}
-	w.clean()
+	w.VerifyCluster()
 }
 
 func fileSize(t *testing.T, path string) int64 {

@@ -24,25 +24,25 @@ func TestG4OrderGivenTwice(t *testing.T) {
 		}
 	}
 	loser := "node3"
-	if w.node(w.master()).Short() == loser {
+	if w.FindNode(w.FindMaster()).Short() == loser {
 		loser = "node2"
 	}
 	demote := []string{"gnt-node", "modify", "-C", "no", "--auto-promote", loser}
 	longer := []string{"gnt-cluster", "modify", "--map-lease", "7s"}
 	w.undo("gnt-cluster modify --map-lease " + lease.String())
-	w.must(w.Kill(w.ctx, "node5", lab.Noded))
+	w.Check(w.Kill(w.Ctx, "node5", lab.Noded))
 	for range 2 {
 		names(3, demote...)
 		names(3, longer...)
 	}
 	w.voted()
-	first := w.master()
-	w.must(w.Kill(w.ctx, first, lab.Masterd))
-	_, _, err := w.AwaitMaster(w.ctx, limit, first)
-	w.must(errors.Join(err, w.Start(w.ctx, first)))
+	first := w.FindMaster()
+	w.Check(w.Kill(w.Ctx, first, lab.Masterd))
+	_, _, err := w.AwaitMaster(w.Ctx, limit, first)
+	w.Check(errors.Join(err, w.Start(w.Ctx, first)))
 	names(3, demote...)
-	w.must(w.Start(w.ctx, "node5"))
-	w.until("node5 follows", func(context.Context) error {
+	w.Check(w.Start(w.Ctx, "node5"))
+	w.WaitUntil("node5 follows", func(context.Context) error {
 		r, err := w.tryAdmin(demote...)
 		if err == nil {
 			err = r.Want(0)

@@ -16,7 +16,7 @@ import (
 func TestMachinesUnlock(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := startLockable(t, 2, 2)
-	master, n := w.node("node1"), w.node("node2")
+	master, n := w.FindNode("node1"), w.FindNode("node2")
 	w.script(master.Name, `ssh-keygen -q -t ed25519 -N "" -f /root/alice
 gnt-cluster admin add alice --recipient @/root/alice.pub
 gnt-cluster modify --autolock=yes --identity /root/alice`)
@@ -29,19 +29,19 @@ gnt-cluster modify --autolock=yes --identity /root/alice`)
 			return err
 		}
 	}
-	w.must(w.Stop(w.ctx, n.Name))
-	w.must(w.Start(w.ctx, n.Name))
-	w.settle()
-	w.until("a restart needs nobody", status(false))
-	w.must(w.Stop(w.ctx, n.Name))
-	w.must(os.Remove(n.File("/run/rolekey/lock.key"))) // as a reboot does
-	w.must(w.Start(w.ctx, n.Name))
-	w.until("a reboot locks", status(true))
+	w.Check(w.Stop(w.Ctx, n.Name))
+	w.Check(w.Start(w.Ctx, n.Name))
+	w.WaitUntilIdle()
+	w.WaitUntil("a restart needs nobody", status(false))
+	w.Check(w.Stop(w.Ctx, n.Name))
+	w.Check(os.Remove(n.File("/run/rolekey/lock.key"))) // as a reboot does
+	w.Check(w.Start(w.Ctx, n.Name))
+	w.WaitUntil("a reboot locks", status(true))
 	if out := w.script(master.Name, "gnt-cluster unlock node2 --identity /root/alice"); out != "node2: unlocked\n" {
 		t.Errorf("unlock says %q", out)
 	}
-	w.settle()
-	w.until("it is unlocked", status(false))
+	w.WaitUntilIdle()
+	w.WaitUntil("it is unlocked", status(false))
 }
 
 // startLockable starts machines of the test's own, whose candidates may lock their disks.

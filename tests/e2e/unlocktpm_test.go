@@ -28,14 +28,14 @@ func TestMachinesUnlockWithTPM(t *testing.T) {
 		}
 	})
 	w := open(t, c.Dir())
-	master, n := w.node("node1"), w.node("node2")
+	master, n := w.FindNode("node1"), w.FindNode("node2")
 	// The helper runs outside the node, where only some folders of its /etc can be seen.
 	w.script(n.Name, "mkdir -m 700 /etc/rolekey/credstore; rm -rf /etc/credstore.encrypted; ln -s rolekey/credstore /etc/credstore.encrypted")
-	w.must(os.Symlink("rolekey/credstore", n.File("/etc/credstore.encrypted")))
+	w.Check(os.Symlink("rolekey/credstore", n.File("/etc/credstore.encrypted")))
 	chip := tpmtest.Start(t, paths.Layout{Root: n.File("/")})
 	expect := func(node, script, want string) {
 		t.Helper()
-		w.until(script+" says "+want, func(ctx context.Context) error {
+		w.WaitUntil(script+" says "+want, func(ctx context.Context) error {
 			r, err := w.Sh(ctx, node, "sh", "-c", script)
 			if err == nil && !strings.Contains(r.Stdout+r.Stderr, want) {
 				err = errors.New(r.Stdout + r.Stderr)
@@ -45,9 +45,9 @@ func TestMachinesUnlockWithTPM(t *testing.T) {
 	}
 	reboot := func() { // of masterd only: stopping the node would undo the change of its /etc
 		t.Helper()
-		w.must(errors.Join(c.Kill(w.ctx, n.Name, lab.Masterd), os.RemoveAll(n.File("/run/rolekey/lock.key")), c.Start(w.ctx, n.Name)))
+		w.Check(errors.Join(c.Kill(w.Ctx, n.Name, lab.Masterd), os.RemoveAll(n.File("/run/rolekey/lock.key")), c.Start(w.Ctx, n.Name)))
 		expect(master.Name, "gnt-cluster verify", "unlock themselves with their TPM: node2")
-		w.settle()
+		w.WaitUntilIdle()
 	}
 	const enroll = "gnt-cluster unlock --enroll-tpm"
 	expect(n.Name, enroll, "autolock is off")

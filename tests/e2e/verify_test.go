@@ -19,9 +19,9 @@ type verified struct {
 }
 
 func (w *world) verify(code int, args ...string) (v verified) {
-	w.t.Helper()
+	w.T.Helper()
 	r := w.admin(code, append([]string{"gnt-cluster", "verify", "--json"}, args...)...)
-	w.must(json.Unmarshal([]byte(r.Stdout), &v))
+	w.Check(json.Unmarshal([]byte(r.Stdout), &v))
 	return v
 }
 
@@ -44,7 +44,7 @@ func TestVerifyProbes(t *testing.T) {
 	if id == nil {
 		t.Fatalf("no request id: %s", text)
 	}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		for _, code := range []string{"not_in_map", "bad_signature", "no_certificate"} {
 			w.audited(n, "noded", code, func(a auditLine) bool {
 				return a.Act == "rpc_refused" && a.Code == code && a.RequestID == id[1]
@@ -56,18 +56,18 @@ func TestVerifyProbes(t *testing.T) {
 	}
 	wantSameMap()
 
-	w.must(w.Signal(w.ctx, "node5", lab.SSHD, syscall.SIGSTOP))
+	w.Check(w.Signal(w.Ctx, "node5", lab.SSHD, syscall.SIGSTOP))
 	v = w.verify(1)
-	w.must(w.Signal(w.ctx, "node5", lab.SSHD, syscall.SIGCONT))
+	w.Check(w.Signal(w.Ctx, "node5", lab.SSHD, syscall.SIGCONT))
 	var from []string
 	for _, e := range v.Errors {
-		if e.Code != "ENODESSH" || !strings.HasPrefix(e.Text, "ssh communication with node '"+w.node("node5").Name+"'") {
+		if e.Code != "ENODESSH" || !strings.HasPrefix(e.Text, "ssh communication with node '"+w.FindNode("node5").Name+"'") {
 			t.Errorf("%+v", e)
 		}
 		from = append(from, e.Name)
 	}
-	if len(from) != 1 || from[0] != w.node("node5").Name {
+	if len(from) != 1 || from[0] != w.FindNode("node5").Name {
 		t.Errorf("reported for %q", from)
 	}
-	w.clean()
+	w.VerifyCluster()
 }

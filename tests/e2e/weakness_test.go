@@ -32,10 +32,10 @@ import (
 
 // refused makes a call that must be refused with one of the codes.
 func (w *world) refused(c kit.Caller, to netip.AddrPort, path string, codes ...string) {
-	w.t.Helper()
-	a, err := c.Call(w.ctx, to, http.MethodGet, path, nil, nil)
+	w.T.Helper()
+	a, err := c.Call(w.Ctx, to, http.MethodGet, path, nil, nil)
 	if err := kit.Refused(a, err, codes...); err != nil {
-		w.t.Errorf("GET %s at %s: %v", path, to, err)
+		w.T.Errorf("GET %s at %s: %v", path, to, err)
 	}
 }
 
@@ -60,7 +60,7 @@ func TestW1NoSharedSecrets(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	owner := map[string]string{}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		allowed := privateFiles(n)
 		for path, content := range filesBelow(t, n.Root) {
 			if isSecondName(n, path) {
@@ -83,7 +83,7 @@ func TestW1NoSharedSecrets(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"node4", "node5"} {
-		if err := left(w.node(name)); err != nil {
+		if err := left(w.FindNode(name)); err != nil {
 			t.Errorf("a normal node: %v", err)
 		}
 	}
@@ -137,21 +137,21 @@ func filesBelow(t *testing.T, root string) map[string][]byte {
 func TestW2OpenConnectionsEnd(t *testing.T) {
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
-	w.settle()
+	w.WaitUntilIdle()
 	l := w.rob("node4")
 	c := l.Caller(l.Candidate)
 	var idle []*kit.Conn
-	for _, n := range w.others("node4") {
-		conn, err := c.Open(w.ctx, w.Noded(n))
-		w.must(err)
+	for _, n := range w.ListOthers("node4") {
+		conn, err := c.Open(w.Ctx, w.Noded(n))
+		w.Check(err)
 		defer conn.Close()
-		a, err := conn.Do(w.ctx, http.MethodGet, "/v1/state", nil, nil)
+		a, err := conn.Do(w.Ctx, http.MethodGet, "/v1/state", nil, nil)
 		if err != nil || !a.OK() {
 			t.Fatalf("%s before the demotion: %s, %v", n.Name, a, err)
 		}
 		idle = append(idle, conn)
 	}
-	drip := w.drip(c, w.Noded(w.node("node5")))
+	drip := w.drip(c, w.Noded(w.FindNode("node5")))
 	w.admin(0, "gnt-node", "modify", "-C", "no", "node4")
 	for _, conn := range idle {
 		select {
@@ -173,15 +173,15 @@ func TestW2OpenConnectionsEnd(t *testing.T) {
 // drip sends the header of a request byte by byte, without end. The channel
 // gets what came back when the connection has ended.
 func (w *world) drip(c kit.Caller, to netip.AddrPort) <-chan []byte {
-	w.t.Helper()
-	raw, err := c.Dial(w.ctx, to)
-	w.must(err)
+	w.T.Helper()
+	raw, err := c.Dial(w.Ctx, to)
+	w.Check(err)
 	cfg := c.TLS()
 	cfg.NextProtos = []string{"http/1.1"}
 	conn := tls.Client(raw, cfg)
-	w.must(conn.HandshakeContext(w.ctx))
-	ctx, cancel := context.WithCancel(w.ctx)
-	w.t.Cleanup(func() { cancel(); conn.Close() })
+	w.Check(conn.HandshakeContext(w.Ctx))
+	ctx, cancel := context.WithCancel(w.Ctx)
+	w.T.Cleanup(func() { cancel(); conn.Close() })
 	go func() {
 		_, _ = fmt.Fprintf(conn, "GET /v1/state HTTP/1.1\r\nHost: node\r\nX-Slow: ") // its end is what is awaited
 		tick := time.NewTicker(20 * time.Millisecond)
@@ -212,31 +212,31 @@ func TestW3MissedDemotion(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
-	w.settle()
+	w.WaitUntilIdle()
 	l := w.rob("node4")
-	w.must(w.Kill(w.ctx, "node5", lab.Noded))
+	w.Check(w.Kill(w.Ctx, "node5", lab.Noded))
 	r := w.admin(3, "gnt-node", "modify", "-C", "no", "node4")
 	if !strings.Contains(r.Stderr, "node5") || !strings.Contains(r.Stderr, "RPC") || !strings.Contains(r.Stderr, "SSH") {
 		t.Errorf("the command does not name node5 and its two bounds: %q", r.Stderr)
 	}
-	ctx, stop := context.WithCancel(w.ctx)
+	ctx, stop := context.WithCancel(w.Ctx)
 	asked := make(chan [2]int, 1)
-	node5 := w.node("node5")
+	node5 := w.FindNode("node5")
 	go func() { asked <- w.ask(ctx, l, node5) }()
-	w.must(w.Start(w.ctx, "node5"))
-	w.settle()
+	w.Check(w.Start(w.Ctx, "node5"))
+	w.WaitUntilIdle()
 	stop()
 	if n := <-asked; n[0] == 0 || n[1] > 0 {
 		t.Errorf("node5 answered %d calls of the demoted node, and served %d", n[0], n[1])
 	}
-	w.refused(l.Caller(l.Candidate), w.Noded(w.node("node5")), "/v1/state", "not_in_map")
+	w.refused(l.Caller(l.Candidate), w.Noded(w.FindNode("node5")), "/v1/state", "not_in_map")
 }
 
 // ask calls again and again, until enough has ended and a call was answered. It returns how many
 // calls were answered and how many served.
 func (w *world) ask(enough context.Context, l *kit.Loot, to lab.Node) (n [2]int) {
-	for (enough.Err() == nil || n[0] == 0) && wake.Pause(w.ctx, 2*time.Millisecond, nil) == nil {
-		a, err := l.Caller(l.Candidate).Call(w.ctx, w.Noded(to), http.MethodGet, "/v1/state", nil, nil)
+	for (enough.Err() == nil || n[0] == 0) && wake.Pause(w.Ctx, 2*time.Millisecond, nil) == nil {
+		a, err := l.Caller(l.Candidate).Call(w.Ctx, w.Noded(to), http.MethodGet, "/v1/state", nil, nil)
 		if err != nil {
 			continue
 		}
@@ -252,32 +252,32 @@ func (w *world) ask(enough context.Context, l *kit.Loot, to lab.Node) (n [2]int)
 // everybody's shared certificate.
 func TestW4NoMapNoCalls(t *testing.T) {
 	w := rested(t)
-	node5 := w.node("node5")
+	node5 := w.FindNode("node5")
 	candidate, own := w.voterThatIsNotMaster(), w.rob("node5")
 	path := paths.Layout{Root: node5.Root}.CurrentMap()
 	good, err := os.ReadFile(path)
-	w.must(err)
+	w.Check(err)
 	for name, spoil := range map[string]func() error{
 		"empty":   func() error { return os.WriteFile(path, nil, 0o600) },
 		"cut":     func() error { return os.WriteFile(path, good[:len(good)/2], 0o600) },
 		"missing": func() error { return os.Remove(path) },
 	} {
-		w.must(w.Kill(w.ctx, "node5", lab.Noded))
-		w.must(spoil())
-		w.must(w.Start(w.ctx, "node5"))
+		w.Check(w.Kill(w.Ctx, "node5", lab.Noded))
+		w.Check(spoil())
+		w.Check(w.Start(w.Ctx, "node5"))
 		for who, cert := range map[string]*tls.Certificate{
 			"a candidate's": candidate.Candidate, "its own identity": own.Member, "its own server's": own.Server, "no": nil,
 		} {
-			a, err := own.Caller(cert).Call(w.ctx, w.Noded(node5), http.MethodGet, "/v1/state", nil, nil)
+			a, err := own.Caller(cert).Call(w.Ctx, w.Noded(node5), http.MethodGet, "/v1/state", nil, nil)
 			if err == nil && a.OK() {
 				t.Errorf("with its map %s, node5 serves the bearer of %s certificate", name, who)
 			}
 		}
 	}
-	w.must(w.Kill(w.ctx, "node5", lab.Noded))
-	w.must(os.WriteFile(path, good, 0o600))
-	w.must(w.Start(w.ctx, "node5"))
-	w.until("node5 serves again", func(ctx context.Context) error {
+	w.Check(w.Kill(w.Ctx, "node5", lab.Noded))
+	w.Check(os.WriteFile(path, good, 0o600))
+	w.Check(w.Start(w.Ctx, "node5"))
+	w.WaitUntil("node5 serves again", func(ctx context.Context) error {
 		return w.served(ctx, candidate.Caller(candidate.Candidate), node5)
 	})
 }
@@ -288,16 +288,16 @@ func TestW5EveryMethodHasItsTier(t *testing.T) {
 	w := rested(t)
 	voter, normal := w.voterThatIsNotMaster(), w.rob("node5")
 	at, err := voter.At()
-	w.must(err)
+	w.Check(err)
 	stamp := http.Header{rpc.StampHeader: {rpc.Stamp{Version: at, Term: 1 << 40}.String()}}
 	check := func(to netip.AddrPort, m rpc.Method, c kit.Caller, code string) {
 		path := strings.NewReplacer("{hash}", strings.Repeat("0", 64), "{message}", "vote").Replace(m.Path)
-		a, err := c.Call(w.ctx, to, m.Verb, path, stamp.Clone(), nil)
+		a, err := c.Call(w.Ctx, to, m.Verb, path, stamp.Clone(), nil)
 		if err := kit.Refused(a, err, code); err != nil {
 			t.Errorf("%s at %s: %v", m.Name, to, err)
 		}
 	}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		for _, m := range rpc.NodedMethods() {
 			if m.Tier >= rpc.TierMaster {
 				check(w.Noded(n), m, voter.Caller(voter.Candidate), "not_master")
@@ -313,10 +313,10 @@ func TestW5EveryMethodHasItsTier(t *testing.T) {
 	for _, name := range []string{"node1", "node2", "node3"} {
 		for _, m := range rpc.MasterdMethods() {
 			if m.Tier >= rpc.TierCandidate {
-				check(w.Masterd(w.node(name)), m, normal.Caller(normal.Member), "not_in_map")
+				check(w.Masterd(w.FindNode(name)), m, normal.Caller(normal.Member), "not_in_map")
 			}
 			if m.Tier >= rpc.TierMember {
-				check(w.Masterd(w.node(name)), m, normal.Caller(nil), "no_certificate")
+				check(w.Masterd(w.FindNode(name)), m, normal.Caller(nil), "no_certificate")
 			}
 		}
 	}
@@ -328,10 +328,10 @@ func TestW6Certificates(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	keys := map[string]string{}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		l := w.rob(n.Name)
-		conn, err := l.Caller(l.Member).Open(w.ctx, w.Noded(n))
-		w.must(err)
+		conn, err := l.Caller(l.Member).Open(w.Ctx, w.Noded(n))
+		w.Check(err)
 		defer conn.Close()
 		leaf := conn.State.PeerCertificates[0]
 		if pub, ok := leaf.PublicKey.(*ecdsa.PublicKey); !ok || pub.Curve != elliptic.P256() {
@@ -347,11 +347,11 @@ func TestW6Certificates(t *testing.T) {
 			t.Errorf("%s is named %v %v, want %s", n.Name, leaf.URIs, leaf.DNSNames, urn)
 		}
 		old := l.Caller(l.Member)
-		raw, err := old.Dial(w.ctx, w.Noded(n))
-		w.must(err)
+		raw, err := old.Dial(w.Ctx, w.Noded(n))
+		w.Check(err)
 		cfg := old.TLS()
 		cfg.MinVersion, cfg.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
-		if err := tls.Client(raw, cfg).HandshakeContext(w.ctx); err == nil {
+		if err := tls.Client(raw, cfg).HandshakeContext(w.Ctx); err == nil {
 			t.Errorf("%s speaks TLS 1.2", n.Name)
 		}
 		raw.Close()
@@ -371,25 +371,25 @@ func TestW7OldSSHKeysAreDead(t *testing.T) {
 			t.Fatal("a candidate has no SSH key")
 		}
 		stolen = append(stolen, filepath.Join(dir, fmt.Sprint(i)))
-		w.must(os.WriteFile(stolen[i], l.SSHKey, 0o600))
+		w.Check(os.WriteFile(stolen[i], l.SSHKey, 0o600))
 		if i == 2 {
-			w.must(w.LoginWith(w.ctx, stolen[i], w.node("node4"), w.node("node5"))) // such a key is good while it is
+			w.Check(w.LoginWith(w.Ctx, stolen[i], w.FindNode("node4"), w.FindNode("node5"))) // such a key is good while it is
 		}
 		w.admin(0, "gnt-node", "modify", "-C", "no", "node4")
 	}
 	for i, key := range stolen {
-		if err := kit.ShutOut(w.LoginWith(w.ctx, key, w.node("node4"), w.nodes()[i])); err != nil {
-			t.Errorf("key %d on %s: %v", i, w.nodes()[i].Name, err)
+		if err := kit.ShutOut(w.LoginWith(w.Ctx, key, w.FindNode("node4"), w.ListNodes()[i])); err != nil {
+			t.Errorf("key %d on %s: %v", i, w.ListNodes()[i].Name, err)
 		}
 	}
-	for _, n := range w.nodes() {
+	for _, n := range w.ListNodes() {
 		b, err := os.ReadFile(n.AuthorizedKeys())
-		w.must(err)
+		w.Check(err)
 		if got := strings.Count(string(b), " rolekey:") - strings.Count(string(b), " rolekey:person:"); got != 3 {
 			t.Errorf("%s authorizes %d keys of candidates, want 3", n.Name, got)
 		}
 	}
-	if err := left(w.node("node4")); err != nil {
+	if err := left(w.FindNode("node4")); err != nil {
 		t.Error(err)
 	}
 }
@@ -400,18 +400,18 @@ func TestW8OfflineLeavesNothing(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
-	w.settle()
+	w.WaitUntilIdle()
 	l := w.rob("node4")
-	w.must(w.Stop(w.ctx, "node4"))
+	w.Check(w.Stop(w.Ctx, "node4"))
 	w.admin(0, "gnt-node", "modify", "-O", "yes", "node4")
-	for _, n := range w.others("node4") {
+	for _, n := range w.ListOthers("node4") {
 		w.refused(l.Caller(l.Candidate), w.Noded(n), "/v1/state", "not_in_map")
 	}
-	w.must(w.Start(w.ctx, "node4"))
+	w.Check(w.Start(w.Ctx, "node4"))
 	w.admin(0, "gnt-node", "modify", "-O", "no", "-C", "no", "node4") // else it is a candidate again
-	w.until("node4 has destroyed its keys", func(context.Context) error { return left(w.node("node4")) })
-	w.settle()
-	w.clean()
+	w.WaitUntil("node4 has destroyed its keys", func(context.Context) error { return left(w.FindNode("node4")) })
+	w.WaitUntilIdle()
+	w.VerifyCluster()
 }
 
 // TestW8BackWithNewKeys: a candidate that was offline is one again when it is
@@ -420,47 +420,47 @@ func TestW8BackWithNewKeys(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
-	w.settle()
+	w.WaitUntilIdle()
 	l := w.rob("node4")
-	w.must(w.Stop(w.ctx, "node4"))
+	w.Check(w.Stop(w.Ctx, "node4"))
 	w.admin(0, "gnt-node", "modify", "-O", "yes", "node4")
-	w.must(w.Start(w.ctx, "node4"))
+	w.Check(w.Start(w.Ctx, "node4"))
 	w.admin(0, "gnt-node", "modify", "-O", "no", "node4")
-	w.until("node4 is a candidate again", func(context.Context) error { // for good: if its keys got lost meanwhile it gets others
+	w.WaitUntil("node4 is a candidate again", func(context.Context) error { // for good: if its keys got lost meanwhile it gets others
 		if !w.readMap().Has("node4") {
 			return errors.New(w.admin(0, "gnt-job", "list", "-o", "id,status,summary,error").Stdout)
 		}
 		return nil
 	})
-	w.settle()
-	for _, n := range w.nodes() {
+	w.WaitUntilIdle()
+	for _, n := range w.ListNodes() {
 		w.refused(l.Caller(l.Candidate), w.Noded(n), "/v1/state", "not_in_map")
 	}
 	w.admin(0, "gnt-node", "modify", "-C", "no", "node4")
-	w.settle()
-	w.clean()
+	w.WaitUntilIdle()
+	w.VerifyCluster()
 }
 
 // TestW9NothingHalf: on Ganeti a change that failed leaves part of it behind.
 func TestW9NothingHalf(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	w.must(w.Stop(w.ctx, "node4"))
+	w.Check(w.Stop(w.Ctx, "node4"))
 	before := w.readMap()
 	r, err := w.tryAdmin("gnt-node", "modify", "-C", "yes", "node4")
-	w.must(err)
+	w.Check(err)
 	if r.Code != 1 || !strings.Contains(r.Stderr, "node4") {
 		t.Errorf("promoting a node that is off: exit code %d: %q", r.Code, r.Stderr)
 	}
 	if m := w.readMap(); m.Has("node4") || len(m.Candidates) != len(before.Candidates) {
 		t.Errorf("the map has changed: %+v", m.Candidates)
 	}
-	w.must(w.Start(w.ctx, "node4"))
-	w.settle()
-	w.clean()
+	w.Check(w.Start(w.Ctx, "node4"))
+	w.WaitUntilIdle()
+	w.VerifyCluster()
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4") // again helps
-	w.settle()
-	w.clean()
+	w.WaitUntilIdle()
+	w.VerifyCluster()
 }
 
 // TestW10Strangers: on Ganeti every connection costs a fork of 58 MiB before
@@ -468,12 +468,12 @@ func TestW9NothingHalf(t *testing.T) {
 func TestW10Strangers(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	node5, voter := w.node("node5"), w.voterThatIsNotMaster()
+	node5, voter := w.FindNode("node5"), w.voterThatIsNotMaster()
 	before := rss(t, node5.PIDs.Noded)
-	stranger := kit.Caller{From: netip.MustParseAddr(w.node("node4").Address)}
+	stranger := kit.Caller{From: netip.MustParseAddr(w.FindNode("node4").Address)}
 	open := 0
 	for range 400 {
-		conn, err := stranger.Dial(w.ctx, w.Noded(node5))
+		conn, err := stranger.Dial(w.Ctx, w.Noded(node5))
 		if err != nil {
 			continue
 		}
@@ -484,7 +484,7 @@ func TestW10Strangers(t *testing.T) {
 		t.Fatalf("only %d connections: no siege", open)
 	}
 	for range 20 {
-		w.must(w.served(w.ctx, voter.Caller(voter.Candidate), node5))
+		w.Check(w.served(w.Ctx, voter.Caller(voter.Candidate), node5))
 	}
 	w.admin(0, "gnt-node", "modify", "-C", "yes", "node4")
 	w.admin(0, "gnt-node", "modify", "-C", "no", "node4")

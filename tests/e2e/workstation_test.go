@@ -19,11 +19,11 @@ import (
 func TestWorkstation(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	w := rested(t)
-	jump, far := w.node("node2"), w.node("node5")
+	jump, far := w.FindNode("node2"), w.FindNode("node5")
 	key := filepath.Join(t.TempDir(), "own")
-	w.must(kit.NewSSHKey(key))
+	w.Check(kit.NewSSHKey(key))
 	public, err := exec.Command("ssh-keygen", "-y", "-f", key).Output()
-	w.must(err)
+	w.Check(err)
 	for _, n := range []lab.Node{jump, far} {
 		w.allow(n, string(public))
 	}
@@ -35,17 +35,17 @@ func TestWorkstation(t *testing.T) {
 	dir := t.TempDir() // ssh finds ~ by the user's entry in passwd
 	config, hosts := filepath.Join(dir, "config"), filepath.Join(dir, filepath.Base(known[1]))
 	text = strings.ReplaceAll(text, "~/.ssh/", dir+"/") + "\nHost *\n    IdentityFile " + key + "\n"
-	w.must(os.WriteFile(config, []byte(text), 0o600))
-	w.must(os.WriteFile(hosts, []byte(w.admin(0, "gnt-cluster", "ssh-config", "--known-hosts").Stdout), 0o600))
+	w.Check(os.WriteFile(config, []byte(text), 0o600))
+	w.Check(os.WriteFile(hosts, []byte(w.admin(0, "gnt-cluster", "ssh-config", "--known-hosts").Stdout), 0o600))
 	login := func() (string, error) {
-		out, err := exec.CommandContext(w.ctx, "ssh", "-v", "-F", config, "-o", "BatchMode=yes", "node5", "echo at $ROLEKEY_ROOT").CombinedOutput()
+		out, err := exec.CommandContext(w.Ctx, "ssh", "-v", "-F", config, "-o", "BatchMode=yes", "node5", "echo at $ROLEKEY_ROOT").CombinedOutput()
 		return string(out), err
 	}
 	if out, err := login(); err != nil || !strings.Contains(out, "at "+far.Root+"\n") || !strings.Contains(out, "(via proxy)") {
 		t.Errorf("%v: %s", err, out)
 	}
 	other := w.admin(0, "gnt-cluster", "ssh-config", "--known-hosts").Stdout
-	w.must(os.WriteFile(hosts, []byte(strings.ReplaceAll(other, "node5", "node6")), 0o600))
+	w.Check(os.WriteFile(hosts, []byte(strings.ReplaceAll(other, "node5", "node6")), 0o600))
 	if out, err := login(); err == nil || !strings.Contains(out, "Host key verification failed") {
 		t.Errorf("without the host key: %v: %s", err, out)
 	}
@@ -53,15 +53,15 @@ func TestWorkstation(t *testing.T) {
 
 // allow adds a line to authorized_keys of a node until the test ends.
 func (w *world) allow(n lab.Node, line string) {
-	w.t.Helper()
+	w.T.Helper()
 	old, err := os.ReadFile(n.AuthorizedKeys())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
-	w.must(os.WriteFile(n.AuthorizedKeys(), append(old, line...), 0o600))
-	w.t.Cleanup(func() {
+	w.Check(os.WriteFile(n.AuthorizedKeys(), append(old, line...), 0o600))
+	w.T.Cleanup(func() {
 		text, err := os.ReadFile(n.AuthorizedKeys())
-		w.must(err)
-		w.must(os.WriteFile(n.AuthorizedKeys(), []byte(strings.Replace(string(text), line, "", 1)), 0o600))
+		w.Check(err)
+		w.Check(os.WriteFile(n.AuthorizedKeys(), []byte(strings.Replace(string(text), line, "", 1)), 0o600))
 	})
 }

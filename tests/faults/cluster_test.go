@@ -29,12 +29,12 @@ import (
 // what nobody can tell from a real one.
 func (w *world) fork(alter func(m *candmap.Map)) (candmap.Envelope, error) {
 	var env candmap.Envelope
-	held, err := kit.CurrentMap(w.node("node1"))
+	held, err := kit.CurrentMap(w.FindNode("node1"))
 	if err != nil {
 		return env, err
 	}
 	for i, name := range []string{"node1", "node2", "node3"} {
-		loot, err := kit.Steal(w.node(name))
+		loot, err := kit.Steal(w.FindNode(name))
 		if err != nil {
 			return env, err
 		}
@@ -53,7 +53,7 @@ func (w *world) fork(alter func(m *candmap.Map)) (candmap.Envelope, error) {
 
 // deliver gives a map to a node, as anybody may, and returns the refusal's code.
 func (w *world) deliver(node string, env candmap.Envelope) (string, error) {
-	a, err := kit.Caller{}.Call(w.ctx, w.Noded(w.node(node)), "PUT", "/v1/map", nil, map[string]any{"maps": []candmap.Envelope{env}})
+	a, err := kit.Caller{}.Call(w.Ctx, w.Noded(w.FindNode(node)), "PUT", "/v1/map", nil, map[string]any{"maps": []candmap.Envelope{env}})
 	return a.Code, err
 }
 
@@ -100,54 +100,54 @@ var ofMaps = []fault{
 		name: "the map on a node's disk is damaged", node: "node5", cure: byRemedy, alone: silent,
 		says: []say{{code: "ENODEMAP", node: "node5", text: "holds no candidate map"}},
 		inject: func(w *world) error {
-			return errors.Join(w.Kill(w.ctx, "node5", "noded"), os.WriteFile(w.layout("node5").CurrentMap(), []byte("{"), 0o600), w.Start(w.ctx, "node5"))
+			return errors.Join(w.Kill(w.Ctx, "node5", "noded"), os.WriteFile(w.layout("node5").CurrentMap(), []byte("{"), 0o600), w.Start(w.Ctx, "node5"))
 		},
 		remedy: func(w *world, f finding) error {
 			if len(f.commands) == 0 {
 				return fmt.Errorf("remedy %q", f.Remedy)
 			}
-			_, err := w.Must(w.ctx, 0, f.commands[0].Node, append(strings.Fields(f.commands[0].Command), "--yes")...)
+			_, err := w.Must(w.Ctx, 0, f.commands[0].Node, append(strings.Fields(f.commands[0].Command), "--yes")...)
 			return err
 		},
 	},
 	{
 		name: "noded does not run", node: "node5", cure: byRemedy, alone: silent,
 		says:   []say{{code: "ENODERPC", node: "node5", text: "while contacting node"}},
-		inject: func(w *world) error { return w.Kill(w.ctx, "node5", "noded") },
+		inject: func(w *world) error { return w.Kill(w.Ctx, "node5", "noded") },
 		remedy: func(w *world, f finding) error { return w.started("node5", "rolekey-noded", f) },
 	},
 	{
 		name: "noded hangs", node: "node4", cure: byRemedy, alone: silent,
 		says:   []say{{code: "ENODERPC", node: "node4", text: "while contacting node"}},
-		inject: func(w *world) error { return w.Signal(w.ctx, "node4", "noded", syscall.SIGSTOP) },
+		inject: func(w *world) error { return w.Signal(w.Ctx, "node4", "noded", syscall.SIGSTOP) },
 		remedy: func(w *world, f finding) error {
-			return errors.Join(w.Kill(w.ctx, "node4", "noded"), w.started("node4", "rolekey-noded", f))
+			return errors.Join(w.Kill(w.Ctx, "node4", "noded"), w.started("node4", "rolekey-noded", f))
 		},
 	},
 	{
 		name: "a node is cut off", node: "node5", cure: byItself, alone: silent,
 		says:   []say{{code: "ENODERPC", node: "node5", text: "while contacting node"}},
-		inject: func(w *world) error { return w.Partition(w.ctx, "node5") },
-		remedy: func(w *world, _ finding) error { return w.Heal(w.ctx) },
+		inject: func(w *world) error { return w.Partition(w.Ctx, "node5") },
+		remedy: func(w *world, _ finding) error { return w.Heal(w.Ctx) },
 	},
 	{
 		name: "a node has heard no beacon for longer than the lease", node: "node5", cure: byItself, alone: silent, quick: true, // it is told the newest one at once
 		says: []say{{code: "ENODEMAP", node: "node5", text: "its candidate map is stale"}, {code: "ENODENET", node: anyNode, text: "gossip does not reach " + full("node5"), warn: true}},
 		inject: func(w *world) error {
-			if err := w.Signal(w.ctx, "node5", "noded", syscall.SIGSTOP); err != nil {
+			if err := w.Signal(w.Ctx, "node5", "noded", syscall.SIGSTOP); err != nil {
 				return err
 			}
-			_, err := kit.Until(w.ctx, limit, func(context.Context) error { return w.lost("node5") })
-			return errors.Join(err, w.Signal(w.ctx, "node5", "noded", syscall.SIGCONT))
+			_, err := kit.Until(w.Ctx, limit, func(context.Context) error { return w.lost("node5") })
+			return errors.Join(err, w.Signal(w.Ctx, "node5", "noded", syscall.SIGCONT))
 		},
 	},
 	{
 		name: "a renewal has not reached a node", node: "node4", cure: byRemedy, alone: silent,
 		says: []say{{code: "ECLUSTERCERT", node: "node4", text: "the renewal of", warn: true}, {code: "ENODERPC", node: "node4", text: "while contacting node"}},
 		inject: func(w *world) error {
-			return errors.Join(w.Kill(w.ctx, "node4", "noded"), w.command(3, "gnt-cluster", "renew-crypto", "--new-node-certificates", "--node", full("node4")))
+			return errors.Join(w.Kill(w.Ctx, "node4", "noded"), w.command(3, "gnt-cluster", "renew-crypto", "--new-node-certificates", "--node", full("node4")))
 		},
-		remedy: func(w *world, _ finding) error { return w.Start(w.ctx, "node4") },
+		remedy: func(w *world, _ finding) error { return w.Start(w.Ctx, "node4") },
 	},
 }
 
@@ -163,7 +163,7 @@ func (w *world) lost(node string) error {
 	if err != nil {
 		return err
 	}
-	m, err := w.ReadMap(w.ctx, master)
+	m, err := w.ReadMap(w.Ctx, master)
 	if err != nil {
 		return err
 	}
@@ -198,11 +198,11 @@ func (w *world) forgetEvidence(node string) error {
 
 // readd adds a node again, as an administrator does who trusts nothing on it.
 func (w *world) readd(node string, f finding) error {
-	n := w.node(node)
+	n := w.FindNode(node)
 	if !strings.Contains(f.Remedy, "gnt-node add --readd "+n.Name) {
 		return fmt.Errorf("remedy %q", f.Remedy)
 	}
-	if err := w.Stop(w.ctx, node); err != nil {
+	if err := w.Stop(w.Ctx, node); err != nil {
 		return err
 	}
 	at := w.layout(node)
@@ -221,14 +221,14 @@ func (w *world) readd(node string, f finding) error {
 	if err != nil {
 		return err
 	}
-	r, err := w.Must(w.ctx, 0, master, "gnt-node", "add", "--readd", n.Name)
+	r, err := w.Must(w.Ctx, 0, master, "gnt-node", "add", "--readd", n.Name)
 	if err == nil {
-		err = w.Start(w.ctx, node)
+		err = w.Start(w.Ctx, node)
 	}
 	if err != nil {
 		return err
 	}
-	joined, err := w.Feed(w.ctx, n.Name, r.Stdout, "noded", "join", "-")
+	joined, err := w.Feed(w.Ctx, n.Name, r.Stdout, "noded", "join", "-")
 	return errors.Join(err, joined.Want(0))
 }
 
@@ -251,7 +251,7 @@ func (w *world) ownCert(life time.Duration) (path string, err error) {
 	if err != nil {
 		return "", err
 	}
-	path = filepath.Join(w.t.TempDir(), "rapi.pem")
+	path = filepath.Join(w.T.TempDir(), "rapi.pem")
 	return path, os.WriteFile(path, append(pki.EncodeCert(der), text.Reveal()...), 0o600)
 }
 
@@ -290,12 +290,12 @@ var ofCluster = []fault{
 	{
 		name: "a firewall stops gossip to and from a node", node: "node4", cure: byRemedy,
 		says:   []say{{code: "ENODENET", node: anyNode, text: "gossip does not reach ", warn: true}},
-		inject: func(w *world) error { return w.Block(w.ctx, w.Ports.Gossip, "node4") },
+		inject: func(w *world) error { return w.Block(w.Ctx, w.Ports.Gossip, "node4") },
 		remedy: func(w *world, f finding) error {
 			if want := fmt.Sprintf("open port %d, tcp and udp", w.Ports.Gossip); !strings.Contains(f.Remedy, want) {
 				return fmt.Errorf("remedy %q", f.Remedy)
 			}
-			return w.Heal(w.ctx)
+			return w.Heal(w.Ctx)
 		},
 	},
 	{
@@ -315,15 +315,15 @@ var ofCluster = []fault{
 	{
 		name: "masterd of a candidate does not run", node: "node3", cure: byRemedy, alone: restarted,
 		says:   []say{{code: "ECLUSTERCFG", node: "node3", text: "Its master daemon does not answer noded"}},
-		inject: func(w *world) error { return w.Kill(w.ctx, "node3", "masterd") },
+		inject: func(w *world) error { return w.Kill(w.Ctx, "node3", "masterd") },
 		remedy: func(w *world, f finding) error { return w.started("node3", "rolekey-masterd", f) },
 	},
 	{
 		name: "masterd of a candidate hangs", node: "node2", cure: byRemedy, alone: restarted,
 		says:   []say{{code: "ECLUSTERCFG", node: "node2", text: "Its master daemon does not answer noded"}},
-		inject: func(w *world) error { return w.Signal(w.ctx, "node2", "masterd", syscall.SIGSTOP) },
+		inject: func(w *world) error { return w.Signal(w.Ctx, "node2", "masterd", syscall.SIGSTOP) },
 		remedy: func(w *world, f finding) error {
-			return errors.Join(w.Kill(w.ctx, "node2", "masterd"), w.started("node2", "rolekey-masterd", f))
+			return errors.Join(w.Kill(w.Ctx, "node2", "masterd"), w.started("node2", "rolekey-masterd", f))
 		},
 	},
 	ends("the administrator's certificate of the remote API ends within days", 72*time.Hour, false),

@@ -124,7 +124,7 @@ func judge(r *report, faults []fault) error {
 	return errors.Join(errs...)
 }
 
-func (w *world) layout(name string) paths.Layout { return paths.Layout{Root: w.node(name).Root} }
+func (w *world) layout(name string) paths.Layout { return paths.Layout{Root: w.FindNode(name).Root} }
 
 func appendTo(path, text string) error {
 	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
@@ -148,12 +148,12 @@ func (w *world) started(node, unit string, f finding) error {
 	if !strings.Contains(f.Remedy, "systemctl restart "+unit) {
 		return fmt.Errorf("remedy %q does not name %s", f.Remedy, unit)
 	}
-	return w.Start(w.ctx, node)
+	return w.Start(w.Ctx, node)
 }
 
 // restarted ends a daemon of a node, which may hang, and starts it.
 func (w *world) restarted(node, daemon string) error {
-	return errors.Join(w.Kill(w.ctx, node, daemon), w.Start(w.ctx, node))
+	return errors.Join(w.Kill(w.Ctx, node, daemon), w.Start(w.Ctx, node))
 }
 
 // asSaid runs the first command in the remedy that begins with the given text, on the
@@ -177,7 +177,7 @@ func (w *world) command(code int, args ...string) error {
 	if err != nil {
 		return err
 	}
-	r, err := w.Sh(w.ctx, master, args...)
+	r, err := w.Sh(w.Ctx, master, args...)
 	if err == nil && (code != 0 || r.Code != 3 || !w.combined) {
 		err = r.Want(code)
 	}
@@ -195,7 +195,7 @@ func (w *world) editor(path string, change func(text string) string) error {
 	if err != nil {
 		return err
 	}
-	w.t.Cleanup(func() { _ = f.Close() }) // it may be closed
+	w.T.Cleanup(func() { _ = f.Close() }) // it may be closed
 	w.edited[path] = f
 	if err := f.Truncate(0); err != nil {
 		return err

@@ -19,31 +19,31 @@ import (
 // suffer puts faults into the cluster, and waits until verify reports exactly these.
 // Daemons that have just started, and nodes that were just lost, take a moment.
 func (w *world) suffer(faults []fault) *report {
-	w.t.Helper()
+	w.T.Helper()
 	w.combined = len(faults) > 1
 	for _, f := range faults {
 		if f.asRoot && os.Geteuid() != 0 {
-			w.t.Skip("only root can do this: " + f.name)
+			w.T.Skip("only root can do this: " + f.name)
 		}
-		if st, err := w.State(w.ctx); f.strict && (err != nil || st.Lax != "") {
-			w.t.Skip("sshd here is not strict: " + f.name)
+		if st, err := w.State(w.Ctx); f.strict && (err != nil || st.Lax != "") {
+			w.T.Skip("sshd here is not strict: " + f.name)
 		}
 		err := f.inject(w)
 		if errors.Is(err, lab.ErrNoNamespaces) {
-			w.t.Skip("cuts need namespaces")
+			w.T.Skip("cuts need namespaces")
 		}
 		if err != nil {
-			w.t.Fatalf("%s: %v", f.name, err)
+			w.T.Fatalf("%s: %v", f.name, err)
 		}
 	}
 	var r *report
 	said := ""
-	took := w.until("verify reports "+names(faults), func(context.Context) (err error) {
+	took := w.WaitUntil("verify reports "+names(faults), func(context.Context) (err error) {
 		if r, err = w.verify(); err == nil {
 			err = judge(r, faults)
 		}
 		if now := fmt.Sprint(err); err != nil && now != said {
-			w.t.Logf("not yet: %s", now)
+			w.T.Logf("not yet: %s", now)
 			said = now
 		}
 		for _, f := range faults {
@@ -53,7 +53,7 @@ func (w *world) suffer(faults []fault) *report {
 		}
 		return err
 	})
-	w.t.Logf("%s: reported after %s", names(faults), took.Round(time.Millisecond))
+	w.T.Logf("%s: reported after %s", names(faults), took.Round(time.Millisecond))
 	return r
 }
 
@@ -68,7 +68,7 @@ func names(faults []fault) string {
 // heal repairs the faults with --repair and the printed remedies. --repair must not touch
 // faults that it cannot repair safely, and must do nothing when it is run again.
 func (w *world) heal(faults []fault, r *report) {
-	w.t.Helper()
+	w.T.Helper()
 	var rest []fault // what --repair leaves
 	healed := false  // verify has just found nothing
 	for _, f := range faults {
@@ -78,40 +78,40 @@ func (w *world) heal(faults []fault, r *report) {
 	}
 	if len(rest) < len(faults) {
 		done, err := w.verify("--repair")
-		w.must(err)
+		w.Check(err)
 		hasQueued := strings.Contains(strings.Join(done.Lines, "\n"), "not repaired yet: a job that follows")
 		if len(done.Repaired) == 0 && !hasQueued && slices.ContainsFunc(faults, done.mustRepair) {
-			w.t.Errorf("nothing was repaired: %q", done.Lines)
+			w.T.Errorf("nothing was repaired: %q", done.Lines)
 		}
 		w.wantOnly(rest)
 		again, err := w.verify("--repair")
-		w.must(err)
+		w.Check(err)
 		if len(again.Repaired) > 0 || again.OK != (len(again.Errors) == 0) {
-			w.t.Errorf("--repair once more of %s: %q", names(faults), again.Lines)
+			w.T.Errorf("--repair once more of %s: %q", names(faults), again.Lines)
 		}
 		healed = len(again.all()) == 0
 	}
 	for _, f := range slices.SortedStableFunc(slices.Values(faults), daemonsFirst) {
 		if x, ok := f.first(r); ok && f.remedy != nil {
-			w.must(f.remedy(w, x))
+			w.Check(f.remedy(w, x))
 			healed = false
 		}
 	}
 	if w.combined = false; !healed {
 		w.clean()
 	}
-	rested = !w.t.Failed()
+	rested = !w.T.Failed()
 }
 
 // wantOnly checks that verify reports exactly these faults. Without any, its first run must be clean.
 // With some, the daemons may have pending work for ever, so the report itself is awaited.
 func (w *world) wantOnly(faults []fault) {
-	w.t.Helper()
+	w.T.Helper()
 	if len(faults) == 0 {
 		w.clean()
 		return
 	}
-	w.until("verify reports only "+names(faults), func(context.Context) error {
+	w.WaitUntil("verify reports only "+names(faults), func(context.Context) error {
 		r, err := w.verify()
 		if err == nil {
 			err = judge(r, faults)
@@ -220,11 +220,11 @@ type changed struct {
 // look.
 func TestCuredByItself(t *testing.T) {
 	w := open(t)
-	n4 := w.node("node4")
+	n4 := w.FindNode("node4")
 	old, err := os.ReadFile(w.layout("node5").CurrentMap())
-	w.must(err)
+	w.Check(err)
 	for _, drained := range []string{"yes", "no"} { // makes new maps
-		w.must(w.modify("node4", "-D", drained))
+		w.Check(w.modify("node4", "-D", drained))
 	}
 	var files []changed
 	change := func(what, path, text string) error {
@@ -234,18 +234,18 @@ func TestCuredByItself(t *testing.T) {
 	}
 	text := func(path string) string {
 		b, err := os.ReadFile(path)
-		w.must(err)
+		w.Check(err)
 		return string(b)
 	}
-	w.must(errors.Join(
-		w.Kill(w.ctx, "node5", "noded"), change("an old map was restored", w.layout("node5").CurrentMap(), string(old)), w.Start(w.ctx, "node5"),
+	w.Check(errors.Join(
+		w.Kill(w.Ctx, "node5", "noded"), change("an old map was restored", w.layout("node5").CurrentMap(), string(old)), w.Start(w.Ctx, "node5"),
 		change("a key is not authorized", n4.AuthorizedKeys(), withoutOne(text(n4.AuthorizedKeys()))),
 		change("a host is not known", n4.KnownHosts(), withoutOne(text(n4.KnownHosts()))),
 		change("ssh's configuration is not as the roster says", w.layout("node2").SSHDropIn(), "# mine\n"),
 		os.Chmod(filepath.Dir(n4.AuthorizedKeys()), 0o777), // of which sshd would say nothing but no
 		os.Remove(w.layout("node2").SSHKey()),              // a candidate's own SSH key
 	))
-	took := w.until("all is back", func(context.Context) error {
+	took := w.WaitUntil("all is back", func(context.Context) error {
 		var errs []error
 		for _, f := range files {
 			if got, err := os.ReadFile(f.path); err != nil || strings.Count(string(got), "\n") < strings.Count(string(f.text), "\n") || len(got) < len(f.text)/2 {
@@ -282,16 +282,16 @@ func withoutOne(text string) string {
 func TestRemediesAreSaid(t *testing.T) {
 	w := open(t)
 	path := w.layout("node5").ServerKey()
-	w.must(os.Chmod(path, 0o644))
+	w.Check(os.Chmod(path, 0o644))
 	master, err := w.awaitMaster()
-	w.must(err)
-	run, err := w.Must(w.ctx, 1, master, "gnt-cluster", "verify", "-v")
-	w.must(err)
+	w.Check(err)
+	run, err := w.Must(w.Ctx, 1, master, "gnt-cluster", "verify", "-v")
+	w.Check(err)
 	if _, after, ok := strings.Cut(run.Stdout, "  - ERROR: node "+full("node5")+": "+path); !ok || !strings.Contains(strings.Join(strings.SplitN(after, "\n", 3)[:2], "\n"), "remedy: gnt-cluster verify --repair") {
 		t.Errorf("%s", run.Stdout)
 	}
-	run, err = w.Must(w.ctx, 0, master, "gnt-cluster", "verify", "--repair")
-	w.must(err)
+	run, err = w.Must(w.Ctx, 0, master, "gnt-cluster", "verify", "--repair")
+	w.Check(err)
 	if !strings.Contains(run.Stdout, "  - REPAIRED: node "+full("node5")+": ") {
 		t.Errorf("%s", run.Stdout)
 	}
@@ -302,11 +302,11 @@ func TestRemediesAreSaid(t *testing.T) {
 func TestOpenToken(t *testing.T) {
 	w := open(t)
 	master, err := w.awaitMaster()
-	w.must(err)
-	_, err = w.Must(w.ctx, 0, master, "gnt-node", "add", full("node9"), "--address", "192.0.2.9")
-	w.must(err)
+	w.Check(err)
+	_, err = w.Must(w.Ctx, 0, master, "gnt-node", "add", full("node9"), "--address", "192.0.2.9")
+	w.Check(err)
 	r, err := w.verify()
-	w.must(err)
+	w.Check(err)
 	if !r.OK || len(r.all()) > 0 || !strings.Contains(strings.Join(r.Lines, "\n"), "NOTICE: a join token for "+full("node9")+" is valid until ") {
 		t.Errorf("%+v", r)
 	}

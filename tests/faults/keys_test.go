@@ -41,7 +41,7 @@ func modes(node string, files ...string) (list []say) {
 // candidateCert installs the candidate certificate and key of a loot on a node,
 // sealed by that node's keyring, while its masterd does not run.
 func (w *world) candidateCert(node string, from *kit.Loot) error {
-	own, err := kit.Steal(w.node(node))
+	own, err := kit.Steal(w.FindNode(node))
 	if err != nil {
 		return err
 	}
@@ -55,8 +55,8 @@ func (w *world) candidateCert(node string, from *kit.Loot) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(w.Kill(w.ctx, node, "masterd"), ring.SealFile(at.CandidateKey(), "candidate-key", key),
-		os.WriteFile(at.CandidateCert(), pki.EncodeCert(from.Candidate.Certificate[0]), 0o644), w.Start(w.ctx, node))
+	return errors.Join(w.Kill(w.Ctx, node, "masterd"), ring.SealFile(at.CandidateKey(), "candidate-key", key),
+		os.WriteFile(at.CandidateCert(), pki.EncodeCert(from.Candidate.Certificate[0]), 0o644), w.Start(w.Ctx, node))
 }
 
 // backup copies files of a folder aside, and returns how they are restored.
@@ -84,7 +84,7 @@ func (w *world) oldCerts(node string, names ...string) error {
 		return err
 	}
 	return errors.Join(w.command(0, "gnt-cluster", "renew-crypto", "--new-node-certificates", "--node", full(node)),
-		w.Kill(w.ctx, node, "noded"), restore(), w.Start(w.ctx, node))
+		w.Kill(w.Ctx, node, "noded"), restore(), w.Start(w.Ctx, node))
 }
 
 var ofKeys = []fault{
@@ -142,14 +142,14 @@ var ofKeys = []fault{
 		says: []say{{code: "ENODEKEY", node: "node3", text: "has no candidate keys"}},
 		inject: func(w *world) error {
 			at := w.layout("node3")
-			return errors.Join(w.Kill(w.ctx, "node3", "masterd"), os.RemoveAll(at.MasterdDir()), os.Mkdir(at.MasterdDir(), 0o700), w.Start(w.ctx, "node3"))
+			return errors.Join(w.Kill(w.Ctx, "node3", "masterd"), os.RemoveAll(at.MasterdDir()), os.Mkdir(at.MasterdDir(), 0o700), w.Start(w.Ctx, "node3"))
 		},
 	},
 	{
 		name: "an old candidate certificate was restored from a backup", node: "node2", cure: byRepair, alone: restarted, rekeyed: true,
 		says: []say{{code: "ECLUSTERCLIENTCERT", node: "node2", text: "does not match its entry"}},
 		inject: func(w *world) error {
-			old, err := kit.Steal(w.node("node2"))
+			old, err := kit.Steal(w.FindNode("node2"))
 			if err != nil {
 				return err
 			}
@@ -160,7 +160,7 @@ var ofKeys = []fault{
 		name: "two candidates with one certificate", node: "node3", cure: byBoth, alone: restarted, rekeyed: true,
 		says: []say{{code: "ECLUSTERCLIENTCERT", node: "node3", text: "using a certificate of another node"}},
 		inject: func(w *world) error {
-			other, err := kit.Steal(w.node("node2"))
+			other, err := kit.Steal(w.FindNode("node2"))
 			if err != nil {
 				return err
 			}
@@ -172,7 +172,7 @@ var ofKeys = []fault{
 		name: "a normal node with a candidate's certificate", node: "node4", cure: byBoth, heals: true, quick: true,
 		says: []say{{code: "ECLUSTERCLIENTCERT", node: "node4", text: "incorrectly using a certificate of another node"}, {code: "ENODEKEY", node: "node4", text: "has these key files"}},
 		inject: func(w *world) error {
-			other, err := kit.Steal(w.node("node2"))
+			other, err := kit.Steal(w.FindNode("node2"))
 			if err != nil {
 				return err
 			}

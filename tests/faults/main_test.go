@@ -66,9 +66,7 @@ func runInside() (code int, err error) {
 
 // world is the cluster in one test.
 type world struct {
-	*kit.Cluster
-	t      *testing.T
-	ctx    context.Context
+	*kit.World
 	edited map[string]*os.File // by editors that are open
 
 	granting bool // services get something
@@ -96,12 +94,7 @@ func open(t *testing.T) *world {
 	checkout.RequireSSHD(t)
 	ctx, cancel := context.WithTimeout(context.Background(), 5*limit)
 	t.Cleanup(cancel)
-	c, err := kit.Open(ctx, dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.TellOnFailure(t)
-	w := &world{Cluster: c, t: t, ctx: ctx, edited: map[string]*os.File{}}
+	w := &world{World: kit.OpenWorld(ctx, t, dir, limit), edited: map[string]*os.File{}}
 	if rested {
 		rested = false
 		w.restoreMaster()
@@ -111,9 +104,9 @@ func open(t *testing.T) *world {
 		t.Fatal(err)
 	}
 	for i := range 5 { // whatever a test before has left
-		w.must(w.Start(ctx, fmt.Sprintf("node%d", i+1)))
+		w.Check(w.Start(ctx, fmt.Sprintf("node%d", i+1)))
 	}
-	w.must(w.arrange())
+	w.Check(w.arrange())
 	w.clean()
 	w.restoreMaster()
 	return w
@@ -123,43 +116,20 @@ func open(t *testing.T) *world {
 // that kills the masterd of another node could otherwise cause an election, and the new master
 // would repair the fault before verify has seen it.
 func (w *world) restoreMaster() {
-	w.t.Helper()
+	w.T.Helper()
 	master, err := w.awaitMaster()
-	w.must(err)
+	w.Check(err)
 	if master != full("node1") {
-		w.t.Logf("%s has become the master", master)
-		w.must(w.command(0, "gnt-cluster", "master-failover", "--to", "node1"))
+		w.T.Logf("%s has become the master", master)
+		w.Check(w.command(0, "gnt-cluster", "master-failover", "--to", "node1"))
 		w.clean()
 	}
 }
 
 // awaitMaster returns the master in office. A single question overlooks one that stalls for a second.
 func (w *world) awaitMaster() (string, error) {
-	name, _, err := w.AwaitMaster(w.ctx, limit, "")
+	name, _, err := w.AwaitMaster(w.Ctx, limit, "")
 	return name, err
-}
-
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-func (w *world) node(name string) lab.Node {
-	w.t.Helper()
-	n, err := w.Node(w.ctx, name)
-	w.must(err)
-	return n
-}
-
-func (w *world) until(what string, question func(context.Context) error) time.Duration {
-	w.t.Helper()
-	took, err := kit.Until(w.ctx, limit, question)
-	if err != nil {
-		w.t.Fatalf("wait until %s: %v", what, err)
-	}
-	return took
 }
 
 // finding is what verify --json says of an error or a warning.
@@ -185,7 +155,7 @@ func (w *world) verify(args ...string) (*report, error) {
 	if err != nil {
 		return nil, err
 	}
-	run, err := w.Sh(w.ctx, name, append([]string{"gnt-cluster", "verify", "--json"}, args...)...)
+	run, err := w.Sh(w.Ctx, name, append([]string{"gnt-cluster", "verify", "--json"}, args...)...)
 	if err != nil {
 		return nil, err
 	}
@@ -206,11 +176,11 @@ func (w *world) verify(args ...string) (*report, error) {
 
 // clean waits until no work is pending, and runs verify once. It must find nothing at all.
 func (w *world) clean() {
-	w.t.Helper()
-	w.must(w.AwaitIdle(w.ctx, limit))
+	w.T.Helper()
+	w.WaitUntilIdle()
 	r, err := w.verify()
-	w.must(err)
+	w.Check(err)
 	if len(r.all()) > 0 {
-		w.t.Fatalf("verify finds %+v", r.all())
+		w.T.Fatalf("verify finds %+v", r.all())
 	}
 }

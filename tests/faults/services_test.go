@@ -28,7 +28,7 @@ secret = "token"
 func (w *world) grant(code int, more string) error {
 	if !w.granting {
 		w.granting = true
-		w.t.Cleanup(func() { w.must(errors.Join(w.describe(0, "# none\n"), w.dismissCertificates())) })
+		w.T.Cleanup(func() { w.Check(errors.Join(w.describe(0, "# none\n"), w.dismissCertificates())) })
 		if err := errors.Join(w.describe(0, served), w.secret("token")); err != nil {
 			return err
 		}
@@ -55,7 +55,7 @@ func (w *world) dismissCertificates() error {
 }
 
 func (w *world) describe(code int, text string) error {
-	path := filepath.Join(w.t.TempDir(), "grants.toml")
+	path := filepath.Join(w.T.TempDir(), "grants.toml")
 	return errors.Join(os.WriteFile(path, []byte(text), 0o644), w.command(code, "gnt-cluster", "grants", "apply", path))
 }
 
@@ -65,7 +65,7 @@ func (w *world) secret(name string) error {
 	if err != nil {
 		return err
 	}
-	r, err := w.Feed(w.ctx, master, "s3cret", "gnt-cluster", "secret", "set", name)
+	r, err := w.Feed(w.Ctx, master, "s3cret", "gnt-cluster", "secret", "set", name)
 	return errors.Join(err, r.Want(0))
 }
 
@@ -78,7 +78,7 @@ func meddled(name, node, command, text string) fault {
 			if err := w.grant(0, ""); err != nil {
 				return err
 			}
-			cmd := exec.CommandContext(w.ctx, "sh", "-euc", command)
+			cmd := exec.CommandContext(w.Ctx, "sh", "-euc", command)
 			cmd.Dir = w.layout(node).GrantsDir()
 			return cmd.Run()
 		},
@@ -130,9 +130,9 @@ func (w *world) systemctl(node, does string) error {
 // TestGrantsLeaveNothing: after the last grant is removed, no node has files for services.
 func TestGrantsLeaveNothing(t *testing.T) {
 	w := open(t)
-	w.must(w.grant(0, ""))
+	w.Check(w.grant(0, ""))
 	w.clean()
-	w.must(errors.Join(w.describe(0, "# none\n"), w.dismissCertificates()))
+	w.Check(errors.Join(w.describe(0, "# none\n"), w.dismissCertificates()))
 	w.clean()
 	for _, node := range []string{"node1", "node4"} {
 		if list, err := os.ReadDir(w.layout(node).GrantsDir()); err != nil || len(list) > 0 {

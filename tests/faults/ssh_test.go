@@ -17,7 +17,7 @@ import (
 // configure puts a line before all others of a node's sshd_config, or takes it
 // away, and has sshd read it.
 func (w *world) configure(node, line string) error {
-	path := filepath.Join(w.node(node).Root, "etc/ssh/sshd_config")
+	path := filepath.Join(w.FindNode(node).Root, "etc/ssh/sshd_config")
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func (w *world) configure(node, line string) error {
 	if line != "" {
 		text = []byte(line + "\n" + mark + string(text))
 	}
-	return errors.Join(os.WriteFile(path, text, 0o644), w.Signal(w.ctx, node, "sshd", syscall.SIGHUP))
+	return errors.Join(os.WriteFile(path, text, 0o644), w.Signal(w.Ctx, node, "sshd", syscall.SIGHUP))
 }
 
 // misconfigured is a fault in sshd_config.
@@ -68,9 +68,9 @@ func (w *world) newHostKey(node string) error {
 	if err != nil {
 		return err
 	}
-	path := w.node(node).HostKey()
+	path := w.FindNode(node).HostKey()
 	return errors.Join(os.WriteFile(path, pem.EncodeToMemory(block), 0o600), os.WriteFile(path+".pub", ssh.MarshalAuthorizedKey(key), 0o644),
-		w.Signal(w.ctx, node, "sshd", syscall.SIGHUP))
+		w.Signal(w.Ctx, node, "sshd", syscall.SIGHUP))
 }
 
 var ofSSH = []fault{
@@ -82,10 +82,10 @@ var ofSSH = []fault{
 			if err != nil {
 				return err
 			}
-			return appendTo(w.node("node4").AuthorizedKeys(), "\n"+strings.Join(strings.Fields(string(key))[:2], " ")+" mine\n")
+			return appendTo(w.FindNode("node4").AuthorizedKeys(), "\n"+strings.Join(strings.Fields(string(key))[:2], " ")+" mine\n")
 		},
 		remedy: func(w *world, _ finding) error {
-			path := w.node("node4").AuthorizedKeys()
+			path := w.FindNode("node4").AuthorizedKeys()
 			b, err := os.ReadFile(path)
 			if err != nil {
 				return err
@@ -105,8 +105,8 @@ var ofSSH = []fault{
 			{code: "ENODESSH", node: "node4", text: "is not in the 'authorized_keys' file"},
 			{code: "ENODESSH", node: "node4", text: "another process is writing", may: true},
 		},
-		inject: func(w *world) error { return w.editor(w.node("node4").AuthorizedKeys(), withoutOne) },
-		remedy: func(w *world, _ finding) error { return w.quit(w.node("node4").AuthorizedKeys()) },
+		inject: func(w *world) error { return w.editor(w.FindNode("node4").AuthorizedKeys(), withoutOne) },
+		remedy: func(w *world, _ finding) error { return w.quit(w.FindNode("node4").AuthorizedKeys()) },
 	},
 	{
 		name: "a line of a stranger in the cluster's block, by an editor that still has it open", node: "node5", cure: byItself,
@@ -115,21 +115,21 @@ var ofSSH = []fault{
 			{code: "ENODESSH", node: "node5", text: "another process is writing", may: true},
 		},
 		inject: func(w *world) error {
-			key, err := os.ReadFile(w.node("node5").HostKey() + ".pub") // any key will do
+			key, err := os.ReadFile(w.FindNode("node5").HostKey() + ".pub") // any key will do
 			if err != nil {
 				return err
 			}
-			return w.editor(w.node("node5").AuthorizedKeys(), func(text string) string {
+			return w.editor(w.FindNode("node5").AuthorizedKeys(), func(text string) string {
 				return strings.Replace(text, "# END ROLEKEY", strings.Join(strings.Fields(string(key))[:2], " ")+"\n# END ROLEKEY", 1)
 			})
 		},
-		remedy: func(w *world, _ finding) error { return w.quit(w.node("node5").AuthorizedKeys()) },
+		remedy: func(w *world, _ finding) error { return w.quit(w.FindNode("node5").AuthorizedKeys()) },
 	},
 	{
 		name: "a line of the cluster was removed from ``known_hosts``, by an editor that still has it open", node: "node3", cure: byItself,
 		says:   []say{{code: "ENODESSH", node: "node3", text: "The lines of the cluster in"}},
-		inject: func(w *world) error { return w.editor(w.node("node3").KnownHosts(), withoutOne) },
-		remedy: func(w *world, _ finding) error { return w.quit(w.node("node3").KnownHosts()) },
+		inject: func(w *world) error { return w.editor(w.FindNode("node3").KnownHosts(), withoutOne) },
+		remedy: func(w *world, _ finding) error { return w.quit(w.FindNode("node3").KnownHosts()) },
 	},
 	{
 		name: "root's home may be written to by others: sshd would ignore the keys", node: "node5", cure: byRemedy, strict: true,
@@ -140,15 +140,15 @@ var ofSSH = []fault{
 	{
 		name: "sshd does not run", node: "node4", cure: byRemedy,
 		says:   []say{noLogin("node4", "")},
-		inject: func(w *world) error { return w.Kill(w.ctx, "node4", "sshd") },
+		inject: func(w *world) error { return w.Kill(w.Ctx, "node4", "sshd") },
 		remedy: func(w *world, f finding) error { return w.started("node4", "ssh", f) },
 	},
 	{
 		name: "sshd hangs", node: "node5", cure: byRemedy,
 		says:   []say{noLogin("node5", "")},
-		inject: func(w *world) error { return w.Signal(w.ctx, "node5", "sshd", syscall.SIGSTOP) },
+		inject: func(w *world) error { return w.Signal(w.Ctx, "node5", "sshd", syscall.SIGSTOP) },
 		remedy: func(w *world, f finding) error {
-			return errors.Join(w.Kill(w.ctx, "node5", "sshd"), w.started("node5", "ssh", f))
+			return errors.Join(w.Kill(w.Ctx, "node5", "sshd"), w.started("node5", "ssh", f))
 		},
 	},
 	misconfigured("sshd takes no keys", "node5", "PubkeyAuthentication no", "sshd accepts no keys"),
@@ -159,11 +159,11 @@ var ofSSH = []fault{
 		name: "ssh's configuration does not include what the cluster writes for it", node: "node2", cure: byRemedy,
 		says: []say{{code: "ENODESSH", node: "node2", text: "put 'Include ", warn: true}},
 		inject: func(w *world) error {
-			path := filepath.Join(w.node("node2").Root, "etc/ssh/ssh_config")
+			path := filepath.Join(w.FindNode("node2").Root, "etc/ssh/ssh_config")
 			return errors.Join(copyFile(path, path+".kept"), os.WriteFile(path, []byte("Host *\n"), 0o644))
 		},
 		remedy: func(w *world, _ finding) error {
-			path := filepath.Join(w.node("node2").Root, "etc/ssh/ssh_config")
+			path := filepath.Join(w.FindNode("node2").Root, "etc/ssh/ssh_config")
 			return errors.Join(os.Rename(path+".kept", path), os.Chmod(path, 0o644))
 		},
 	},
@@ -177,8 +177,8 @@ var ofSSH = []fault{
 		name: "two nodes have one host key", node: "node5", cure: byRemedy,
 		says: []say{{code: "ENODESSH", node: "node5", text: "of node " + full("node4") + ": each could impersonate the other"}},
 		inject: func(w *world) error {
-			from, to := w.node("node4").HostKey(), w.node("node5").HostKey()
-			return errors.Join(copyFile(from, to), copyFile(from+".pub", to+".pub"), w.Signal(w.ctx, "node5", "sshd", syscall.SIGHUP))
+			from, to := w.FindNode("node4").HostKey(), w.FindNode("node5").HostKey()
+			return errors.Join(copyFile(from, to), copyFile(from+".pub", to+".pub"), w.Signal(w.Ctx, "node5", "sshd", syscall.SIGHUP))
 		},
 		remedy: func(w *world, f finding) error {
 			if !strings.Contains(f.Remedy, "ssh-keygen -A") {

@@ -1,7 +1,6 @@
 package ganeti
 
 import (
-	"context"
 	_ "embed"
 	"fmt"
 	"testing"
@@ -131,21 +130,11 @@ func WithAdminKey(program string) string {
 // Run runs a command that may fail.
 func Run(t testing.TB, m *machines.Machine, command string, input ...string) lab.Result {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	r, err := m.Run(ctx, command, input...)
-	if err != nil {
-		t.Fatalf("%s# %s\n%v\n%s%s", m.Name, command, err, r.Stdout, r.Stderr)
-	}
-	return r
+	return machines.Runner{Limit: limit}.RunCommand(t, m, command, input...)
 }
 
 // Must is Machine.Must with enough time for Ganeti's commands.
 func Must(t testing.TB, m *machines.Machine, command string, input ...string) string {
 	t.Helper()
-	r := Run(t, m, command, input...)
-	if r.Code != 0 {
-		t.Fatalf("%s# %s\nexit code %d\n%s%s", m.Name, command, r.Code, r.Stdout, r.Stderr)
-	}
-	return r.Stdout
+	return machines.Runner{Limit: limit}.WantExit(t, 0, m, command, input...)
 }

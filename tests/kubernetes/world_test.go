@@ -30,6 +30,7 @@ var members = []string{"node1", "node2", "node3"}
 
 // world is the machines of the guide.
 type world struct {
+	machines.Runner
 	at            map[string]*machines.Machine // by prompt
 	hasKubernetes bool
 }
@@ -38,7 +39,10 @@ type world struct {
 func startWorld(t *testing.T) *world {
 	deb := machines.Deb(t)
 	set := machines.Debian13.With("etcd-server", "etcd-client").Start(t, "node1", "node2", "node3", workstation)
-	w := &world{at: map[string]*machines.Machine{}}
+	w := &world{
+		Runner: machines.Runner{Limit: limit},
+		at:     map[string]*machines.Machine{},
+	}
 	for _, m := range set.Machines {
 		w.at[m.Name] = m
 		m.Install(t, deb)
@@ -72,13 +76,7 @@ func (w *world) run(t *testing.T, where, command string, input ...string) lab.Re
 	if where == workstation {
 		command = "runuser -l alice -c '" + strings.ReplaceAll(command, "'", `'\''`) + "'"
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	r, err := w.at[where].Run(ctx, command, input...)
-	if err != nil {
-		t.Fatalf("%s# %s: %v\n%s", where, command, err, formatResult(r))
-	}
-	return r
+	return w.RunCommand(t, w.at[where], command, input...)
 }
 
 // must runs a command that has to succeed, and returns its standard output.

@@ -57,13 +57,7 @@ func (m *Machine) Run(ctx context.Context, command string, input ...string) (lab
 // Must runs a command that has to succeed, and returns what it printed on standard output.
 func (m *Machine) Must(t testing.TB, command string, input ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	r, err := m.Run(ctx, command, input...)
-	if err != nil || r.Code != 0 {
-		t.Fatalf("%s# %s\nexit code %d, %v\n%s%s", m.Name, command, r.Code, err, r.Stdout, r.Stderr)
-	}
-	return r.Stdout
+	return Runner{Limit: limit}.WantExit(t, 0, m, command, input...)
 }
 
 // Await repeats a command until it succeeds, and returns what it printed then.

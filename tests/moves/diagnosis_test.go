@@ -32,8 +32,8 @@ func TestDiagnosis(t *testing.T) {
 	} {
 		w.runPart(c.name, func(w *world) {
 			c.inject(w)
-			c.repair(w, w.wantFinding(w.readFindings(w.findMaster(), 1, "gnt-cluster verify"), c.text))
-			w.wantClean()
+			c.repair(w, w.wantFinding(w.readFindings(w.FindMaster(), 1, "gnt-cluster verify"), c.text))
+			w.VerifyCluster()
 		})
 	}
 }
@@ -42,14 +42,14 @@ func followRemedy(condition string) func(*world, finding.Finding) {
 	return func(w *world, f finding.Finding) { w.runRemedy(f, condition, "") }
 }
 
-func (w *world) killNoded() { w.check(w.Kill(w.ctx, "node4", lab.Noded)) }
+func (w *world) killNoded() { w.Check(w.Kill(w.Ctx, "node4", lab.Noded)) }
 
 func (w *world) openFirewall(f finding.Finding) {
 	if !strings.Contains(f.Remedies[0].Advice, "port 1811") {
-		w.t.Errorf("%+v", f.Remedies)
+		w.T.Errorf("%+v", f.Remedies)
 	}
 	w.awaitSuccess(func() error { // status asks no node
-		_, err := w.Must(w.ctx, 0, w.findMaster(), "sh", "-c", "gnt-cluster status | grep 'reach port 1811'")
+		_, err := w.Must(w.Ctx, 0, w.FindMaster(), "sh", "-c", "gnt-cluster status | grep 'reach port 1811'")
 		return err
 	})
 	w.runShell("node4", 0, "noded check; nft delete table inet wall", "No problems found")
@@ -58,7 +58,7 @@ func (w *world) openFirewall(f finding.Finding) {
 func (w *world) damageRaft() {
 	w.changeStopped("node3", "truncate -s 16384 /var/lib/rolekey/masterd/raft.db")
 	w.awaitSuccess(func() error {
-		_, err := w.Must(w.ctx, 0, "node3", "sh", "-c", "gnt-node list 2>&1 | grep 'is damaged'")
+		_, err := w.Must(w.Ctx, 0, "node3", "sh", "-c", "gnt-node list 2>&1 | grep 'is damaged'")
 		return err
 	})
 }
@@ -70,12 +70,12 @@ func (w *world) setAddress(address string) {
 func (w *world) passAddressOn() {
 	w.setAddress("10.77.0.4")
 	w.runShell("node5", 0, "ip addr add 10.77.0.44/24 dev eth0")
-	w.runShell(w.findMaster(), 0, "ip neigh flush dev eth0")
+	w.runShell(w.FindMaster(), 0, "ip neigh flush dev eth0")
 }
 
 func (w *world) followMove(f finding.Finding) {
 	if said := w.runRemedy(f, "if its address has changed", ""); !strings.Contains(said, "gnt-node modify --address") {
-		w.t.Error(said)
+		w.T.Error(said)
 	}
 	w.runShell("node4", 0, "noded check", "has probably moved")
 	w.runRemedy(w.wantFinding(w.readFindings("node4", 0, "noded status"), "has probably moved"), "if it has moved", "")
@@ -95,9 +95,9 @@ func (w *world) joinAgain(f finding.Finding) {
 // skewClock also installs a chronyc that sets this clock.
 func (w *world) skewClock() {
 	cmd, err := lab.HelperCmd("node4", "noded")
-	w.check(err)
+	w.Check(err)
 	program, err := os.ReadFile(cmd.Args[0])
-	w.check(err)
+	w.Check(err)
 	cmd.Args[0] = "/root/skewed"
 	w.writeFile("node4", cmd.Args[0], string(program))
 	w.writeFile("node4", "/root/chronyc", "#!/bin/sh\n[ $1 = makestep ] && rm "+skewFile)
@@ -108,18 +108,18 @@ func (w *world) skewClock() {
 
 // moveSSHD does what ssh.socket does: sshd -T does not show the port.
 func (w *world) moveSSHD() {
-	w.check(w.Kill(w.ctx, "node5", lab.SSHD))
+	w.Check(w.Kill(w.Ctx, "node5", lab.SSHD))
 	w.startUntilReady(lab.Cmd{Node: "node5", Args: []string{"sh", "-c", "exec /usr/sbin/sshd -De -p 2222 -o PidFile=none 2>&1"}})
 	w.runShell("node5", 0, "noded check", "ssh_port=2222")
 }
 
 // startUntilReady returns after the program's first line. It ends with the cluster.
 func (w *world) startUntilReady(cmd lab.Cmd) {
-	p, err := w.Spawn(w.ctx, cmd)
-	w.check(err)
+	p, err := w.Spawn(w.Ctx, cmd)
+	w.Check(err)
 	lines := bufio.NewScanner(p.Stdout)
 	if !lines.Scan() {
-		w.t.Fatalf("%q has ended", cmd.Args)
+		w.T.Fatalf("%q has ended", cmd.Args)
 	}
 	go func() {
 		for lines.Scan() {

@@ -22,7 +22,7 @@ func TestJoinBehindFirewall(t *testing.T) {
 	w.runShell("node1", 0, "gnt-node remove node3; gnt-cluster modify --candidate-pool-size 3")
 	w.runShell("node3", 0, "noded leave --yes; ip -6 addr flush dev eth0 scope global")
 	w.changeStopped("node3", `printf '[ports]\ngossip = 1913\n' >/etc/rolekey/noded.toml`)
-	w.wantClean()
+	w.VerifyCluster()
 	w.writeFile("node3", "/root/token", w.runShell("node1", 0, "gnt-node add node3.example"))
 	const join, repair = "noded join - </root/token 2>&1", "gnt-cluster verify --repair"
 
@@ -43,14 +43,14 @@ func TestJoinBehindFirewall(t *testing.T) {
 		}
 	}
 	w.runShell("node3", 0, join)
-	w.check(w.AwaitIdle(w.ctx, limit))
+	w.WaitUntilIdle()
 	w.runShell("node1", 0, repair)
-	w.check(w.AwaitMap(w.ctx, "node1", 3, 3))
-	w.wantClean()
-	w.check(w.Stop(w.ctx, "node2"))
-	w.runShell(w.findMaster(), 0, "gnt-cluster add-tags stored-with-node3")
-	w.check(w.Start(w.ctx, "node2"))
-	w.wantClean()
+	w.Check(w.AwaitMap(w.Ctx, "node1", 3, 3))
+	w.VerifyCluster()
+	w.Check(w.Stop(w.Ctx, "node2"))
+	w.runShell(w.FindMaster(), 0, "gnt-cluster add-tags stored-with-node3")
+	w.Check(w.Start(w.Ctx, "node2"))
+	w.VerifyCluster()
 	w.runPart("only masterd's port is closed", (*world).closeMasterdPort)
 }
 
@@ -58,7 +58,7 @@ func (w *world) closeMasterdPort() {
 	w.changeStopped("node3", "nft delete element inet wall tcps { 1812 }")
 	for _, command := range []string{"status", "verify"} {
 		w.awaitSuccess(func() error {
-			_, err := w.Must(w.ctx, 0, w.findMaster(), "sh", "-c", "gnt-cluster "+command+" --json | grep 'node3.*open TCP port 1812' -z")
+			_, err := w.Must(w.Ctx, 0, w.FindMaster(), "sh", "-c", "gnt-cluster "+command+" --json | grep 'node3.*open TCP port 1812' -z")
 			return err
 		})
 	}

@@ -34,27 +34,27 @@ func (w *world) connectWithoutNames() {
 
 func (w *world) startCopy() {
 	w.changeStopped("node3", "true")
-	w.wantClean()
+	w.VerifyCluster()
 	isCopy := func(f finding.Finding) bool { return strings.Contains(f.Text, "copy of the machine") }
 	hasCopy := func() bool { return slices.ContainsFunc(w.readFindings("node1", 0, "gnt-cluster remaining"), isCopy) }
 	if hasCopy() {
-		w.t.Error("a restart counts as a copy")
+		w.T.Error("a restart counts as a copy")
 	}
-	w.check(w.Stop(w.ctx, "node3", "node4"))
+	w.Check(w.Stop(w.Ctx, "node3", "node4"))
 	for _, dir := range []string{"/var/lib/rolekey/node", "/var/lib/rolekey/map", "/root/.ssh"} {
-		w.check(exec.Command("cp", "-aT", w.findFile("node3", dir), w.findFile("node4", dir)).Run())
+		w.Check(exec.Command("cp", "-aT", w.FindFile("node3", dir), w.FindFile("node4", dir)).Run())
 	}
-	w.check(w.Start(w.ctx, "node3", "node4"))
+	w.Check(w.Start(w.Ctx, "node3", "node4"))
 	w.runShell("node4", 0, "noded check", "probably a copy of node3.example")
 	w.runShell("node3", 0, "noded check", "No problems found")
 	w.awaitSuccess(func() error { return map[bool]error{false: errors.New("the master knows no copy")}[hasCopy()] })
 	w.runShell("node1", 0, "gnt-cluster admin remove alice --yes-do-it", "copy of the machine")
 	w.runRemedy(w.wantFinding(w.readFindings("node1", 0, "gnt-cluster verify"), "copy of the machine"), "if the copy is off", "")
 	if hasCopy() {
-		w.t.Error("the dismissed copy is listed")
+		w.T.Error("the dismissed copy is listed")
 	}
 	w.runRemedy(w.wantFinding(w.readFindings("node4", 0, "noded status"), "probably a copy"), "if it is a copy", "node4")
-	w.wantClean()
+	w.VerifyCluster()
 }
 
 // joinBehindNAT gives node4 a public address that it neither has nor reaches.
@@ -72,9 +72,9 @@ func (w *world) joinBehindNAT() {
 	w.runShell("node4", 0, "nft add rule nat in ip daddr "+public+" dnat to 10.77.0.4; "+join+"; noded check", "No problems found")
 
 	w.runShell("node1", 0, "gnt-cluster modify --candidate-pool-size 3; gnt-node promote node4")
-	w.wantClean()
+	w.VerifyCluster()
 	w.runShell("node1", 0, "gnt-cluster master-failover --to node4")
-	w.wantClean()
+	w.VerifyCluster()
 	w.runShell("node4", 0, "ssh node3.example true; gnt-node demote --auto-promote node2; noded check", "No problems found")
 }
 
@@ -87,9 +87,9 @@ type failover struct {
 func (f failover) Write(line []byte) (int, error) {
 	if string(line) == "node4.example: join\n" {
 		c, err := kit.Open(f.t.Context(), f.dir)
-		w := &world{c, f.t, f.t.Context()}
-		w.check(err)
-		w.check(c.AwaitMap(w.ctx, "node1", 3, 3))
+		w := &world{kit.NewWorld(f.t.Context(), f.t, c, limit)}
+		w.Check(err)
+		w.Check(c.AwaitMap(w.Ctx, "node1", 3, 3))
 		w.runShell("node1", 0, "gnt-cluster master-failover --to node2")
 	}
 	return len(line), nil
@@ -98,7 +98,7 @@ func (f failover) Write(line []byte) (int, error) {
 func TestLaboratoryFollowsTheMaster(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "c")
 	w := startWorld(t, lab.Config{Nodes: 4, CandidatePoolSize: 3, Dir: dir, Progress: failover{t, dir}})
-	if master := w.findMaster(); master != "node2.example" {
+	if master := w.FindMaster(); master != "node2.example" {
 		t.Errorf("the master is %s", master)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -52,9 +51,7 @@ func runSkewedNoded([]string) int {
 }
 
 type world struct {
-	*kit.Cluster
-	t   *testing.T
-	ctx context.Context
+	*kit.World
 }
 
 // startWorld starts a cluster. The last two machines listen on all addresses, as after an installation.
@@ -67,109 +64,85 @@ func startWorld(t *testing.T, cfg lab.Config) *world {
 	if errors.Is(err, lab.ErrNeedsRoot) || errors.Is(err, lab.ErrNoNamespaces) {
 		t.Skip(err)
 	}
-	w := &world{t: t, ctx: context.Background()}
-	w.check(err)
-	t.Cleanup(func() { w.check(up.Down(w.ctx)) })
-	w.Cluster, err = kit.Open(w.ctx, up.Dir())
-	w.check(err)
-	w.TellOnFailure(t)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx := context.Background()
+	t.Cleanup(func() {
+		if err := up.Down(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+	w := &world{kit.OpenWorld(ctx, t, up.Dir(), limit)}
 	for _, n := range []int{cfg.Nodes - 1, cfg.Nodes} {
 		w.changeStopped(fmt.Sprint("node", n), "rm /etc/rolekey/*d.toml")
 	}
-	w.wantClean()
+	w.VerifyCluster()
 	return w
 }
 
 // runPart ends the whole test if the part fails.
 func (w *world) runPart(name string, part func(*world)) {
-	if !w.t.Run(name, func(t *testing.T) { part(&world{w.Cluster, t, w.ctx}) }) {
-		w.t.FailNow()
-	}
-}
-
-func (w *world) check(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
+	if !w.T.Run(name, func(t *testing.T) { part(&world{kit.NewWorld(w.Ctx, t, w.Cluster, limit)}) }) {
+		w.T.FailNow()
 	}
 }
 
 func (w *world) awaitSuccess(try func() error) {
-	w.t.Helper()
-	_, err := kit.Until(w.ctx, limit, func(context.Context) error { return try() })
-	w.check(err)
-}
-
-func (w *world) findMaster() string {
-	w.t.Helper()
-	name, _, err := w.AwaitMaster(w.ctx, limit, "")
-	w.check(err)
-	return name
-}
-
-func (w *world) findFile(node, path string) string {
-	n, err := w.Node(w.ctx, node)
-	w.check(err)
-	return filepath.Join(n.Root, path)
+	w.T.Helper()
+	w.WaitUntil("a check succeeds", func(context.Context) error { return try() })
 }
 
 // runShell returns the standard output of a script, which must exit with the code, and print the texts.
 func (w *world) runShell(node string, code int, script string, texts ...string) string {
-	w.t.Helper()
-	r, err := w.Must(w.ctx, code, node, "sh", "-ec", script)
-	w.check(err)
+	w.T.Helper()
+	r := w.WantExit(code, node, "sh", "-ec", script)
 	for _, text := range texts {
 		if !strings.Contains(r.Stdout+r.Stderr, text) {
-			w.t.Fatalf("%s: want %q in:\n%s%s", script, text, r.Stdout, r.Stderr)
+			w.T.Fatalf("%s: want %q in:\n%s%s", script, text, r.Stdout, r.Stderr)
 		}
 	}
 	return r.Stdout
 }
 
 func (w *world) changeStopped(node, script string) {
-	w.t.Helper()
-	w.check(w.Stop(w.ctx, node))
+	w.T.Helper()
+	w.Check(w.Stop(w.Ctx, node))
 	w.runShell(node, 0, script)
-	w.check(w.Start(w.ctx, node))
+	w.Check(w.Start(w.Ctx, node))
 }
 
 func (w *world) readFindings(node string, code int, command string) finding.List {
-	w.t.Helper()
+	w.T.Helper()
 	var reply struct{ Findings finding.List }
-	w.check(json.Unmarshal([]byte(w.runShell(node, code, command+" --json")), &reply))
+	w.Check(json.Unmarshal([]byte(w.runShell(node, code, command+" --json")), &reply))
 	return reply.Findings
 }
 
 // wantFinding returns the finding that has a text.
 func (w *world) wantFinding(list finding.List, text string) finding.Finding {
-	w.t.Helper()
+	w.T.Helper()
 	i := slices.IndexFunc(list, func(f finding.Finding) bool { return strings.Contains(f.Text, text) })
 	if i < 0 {
-		w.t.Fatalf("want %q in %+v", text, list)
+		w.T.Fatalf("want %q in %+v", text, list)
 	}
 	return list[i]
-}
-
-func (w *world) wantClean() {
-	w.t.Helper()
-	w.check(w.AwaitIdle(w.ctx, limit))
-	w.runShell(w.findMaster(), 0, "gnt-cluster verify")
 }
 
 // runRemedy runs the command that has a condition, where the finding says; here is the machine that has
 // printed it. These machines have no systemd, so the laboratory starts units.
 func (w *world) runRemedy(f finding.Finding, condition, here string) string {
-	w.t.Helper()
+	w.T.Helper()
 	i := slices.IndexFunc(f.Remedies, func(r finding.Remedy) bool { return strings.Contains(r.Condition, condition) && r.Command != "" })
 	if i < 0 {
-		w.t.Fatalf("no remedy %q in %+v", condition, f)
+		w.T.Fatalf("no remedy %q in %+v", condition, f)
 	}
 	switch r := f.Remedies[i]; {
 	case r.Command == "systemctl restart rolekey-noded":
-		w.check(w.Start(w.ctx, r.Node))
+		w.Check(w.Start(w.Ctx, r.Node))
 		return ""
 	case r.Where == finding.Cluster:
-		here = w.findMaster()
+		here = w.FindMaster()
 	case r.Node != "":
 		here = r.Node
 	}
@@ -177,6 +150,6 @@ func (w *world) runRemedy(f finding.Finding, condition, here string) string {
 }
 
 func (w *world) writeFile(node, path, text string) {
-	w.t.Helper()
-	w.check(os.WriteFile(w.findFile(node, path), []byte(text), 0o700))
+	w.T.Helper()
+	w.Check(os.WriteFile(w.FindFile(node, path), []byte(text), 0o700))
 }

@@ -22,39 +22,39 @@ func TestBackup(t *testing.T) {
 	}
 	w := up(t, lab.Config{Nodes: 3, CandidatePoolSize: 3})
 	key := filepath.Join(t.TempDir(), "age.key")
-	w.must(os.WriteFile(key, []byte(id.String()+"\n"), 0o600))
+	w.Check(os.WriteFile(key, []byte(id.String()+"\n"), 0o600))
 	file := filepath.Join(t.TempDir(), "cluster.backup")
 	to := id.Recipient().String()
-	w.must1(w.Must(w.ctx, 1, "node1", "gnt-cluster", "backup", file))
-	w.must1(w.Must(w.ctx, 0, "node1", "gnt-cluster", "backup", file, "--recipient", to))
+	w.WantExit(1, "node1", "gnt-cluster", "backup", file)
+	w.WantExit(0, "node1", "gnt-cluster", "backup", file, "--recipient", to)
 	info, err := os.Stat(file)
-	w.must(err)
+	w.Check(err)
 	text, err := os.ReadFile(file)
-	w.must(err)
+	w.Check(err)
 	if info.Mode().Perm() != 0o600 || bytes.Contains(text, []byte("RKBACKUP")) {
 		t.Errorf("mode %v, or in clear", info.Mode())
 	}
-	r := w.must1(w.Must(w.ctx, 0, "node2", "gnt-cluster", "backup", "--verify", file, "--identity", key))
+	r := w.WantExit(0, "node2", "gnt-cluster", "backup", "--verify", file, "--identity", key)
 	if !strings.Contains(r.Stdout, lab.ClusterName) {
 		t.Errorf("verify says: %s", r.Stdout)
 	}
-	w.must(os.WriteFile(file, text[:len(text)-1], 0o600))
-	w.must1(w.Must(w.ctx, 1, "node2", "gnt-cluster", "backup", "--verify", file, "--identity", key))
-	w.must1(w.Must(w.ctx, 0, "node1", "gnt-cluster", "admin", "add", "alice", "--recipient", to))
-	if r = w.must1(w.Must(w.ctx, 0, "node1", "gnt-cluster", "backup", file)); !strings.Contains(r.Stdout, "Encrypted to alice: "+to) {
+	w.Check(os.WriteFile(file, text[:len(text)-1], 0o600))
+	w.WantExit(1, "node2", "gnt-cluster", "backup", "--verify", file, "--identity", key)
+	w.WantExit(0, "node1", "gnt-cluster", "admin", "add", "alice", "--recipient", to)
+	if r = w.WantExit(0, "node1", "gnt-cluster", "backup", file); !strings.Contains(r.Stdout, "Encrypted to alice: "+to) {
 		t.Errorf("backup says: %s", r.Stdout)
 	}
-	w.must1(w.Must(w.ctx, 0, "node2", "gnt-cluster", "backup", "--verify", file, "--identity", key))
+	w.WantExit(0, "node2", "gnt-cluster", "backup", "--verify", file, "--identity", key)
 	for _, n := range []string{"node1", "node2"} {
-		w.must(w.Kill(w.ctx, n, lab.All))
+		w.Check(w.Kill(w.Ctx, n, lab.All))
 	}
-	piped := w.must1(w.Must(w.ctx, 0, "node3", "gnt-cluster", "backup", "-", "--recipient", to))
-	read := w.must1(w.Feed(w.ctx, "node3", piped.Stdout, "gnt-cluster", "backup", "--verify", "-", "--identity", key))
-	w.must(read.Want(0))
+	piped := w.WantExit(0, "node3", "gnt-cluster", "backup", "-", "--recipient", to)
+	read := w.must1(w.Feed(w.Ctx, "node3", piped.Stdout, "gnt-cluster", "backup", "--verify", "-", "--identity", key))
+	w.Check(read.Want(0))
 }
 
 func (w *world) must1(r kit.Run, err error) kit.Run {
-	w.t.Helper()
-	w.must(err)
+	w.T.Helper()
+	w.Check(err)
 	return r
 }

@@ -50,17 +50,17 @@ type breakIn struct {
 
 // breakIn plants access of every kind on a healthy cluster, and checks that each works.
 func (w *world) breakIn() *breakIn {
-	w.t.Helper()
-	in := &breakIn{world: w, home: filepath.Join(w.findNode("node1").Root, "root"), keys: map[string]string{}, authorities: map[string]string{}}
+	w.T.Helper()
+	in := &breakIn{world: w, home: filepath.Join(w.FindNode("node1").Root, "root"), keys: map[string]string{}, authorities: map[string]string{}}
 	in.alice, _ = w.keypair("alice")
 	for _, name := range []string{"mallory", "forged", "backup"} {
 		in.keys[name], _ = w.keypair(name)
 	}
 	in.runScript("node1", ownFiles+plantedAccess)
-	w.appendKey(w.findNode("node2"), "backup")
-	w.appendKey(w.findNode("node2"), "mallory")
+	w.appendKey(w.FindNode("node2"), "backup")
+	w.appendKey(w.FindNode("node2"), "mallory")
 	in.session = w.openSession(in.keys["mallory"], "node2")
-	for _, file := range []string{filepath.Join(w.findNode("node4").Root, "var/lib/rolekey/node/ca.pem"), in.locateGrant("node4", "tls/ca.pem")} {
+	for _, file := range []string{filepath.Join(w.FindNode("node4").Root, "var/lib/rolekey/node/ca.pem"), in.locateGrant("node4", "tls/ca.pem")} {
 		in.authorities[file] = readOrEmpty(file)
 	}
 	in.check(true)
@@ -68,12 +68,12 @@ func (w *world) breakIn() *breakIn {
 }
 
 func (in *breakIn) runScript(node, script string) string {
-	in.t.Helper()
-	return in.must1(in.Must(in.ctx, 0, node, "bash", "-euo", "pipefail", "-c", "cd '"+in.home+"'\n"+script)).Stdout
+	in.T.Helper()
+	return in.WantExit(0, node, "bash", "-euo", "pipefail", "-c", "cd '"+in.home+"'\n"+script).Stdout
 }
 
 func (in *breakIn) locateGrant(node, file string) string {
-	return filepath.Join(paths.Layout{Root: in.findNode(node).Root}.GrantsDir(), file)
+	return filepath.Join(paths.Layout{Root: in.FindNode(node).Root}.GrantsDir(), file)
 }
 
 func readOrEmpty(file string) string {
@@ -83,19 +83,19 @@ func readOrEmpty(file string) string {
 
 // shutOut follows the runbook to which another one must lead.
 func (in *breakIn) shutOut(from string) {
-	in.t.Helper()
-	section, err := kit.Section(page(in.t), "Runbook: "+from)
-	in.must(err)
+	in.T.Helper()
+	section, err := kit.Section(page(in.T), "Runbook: "+from)
+	in.Check(err)
 	if !strings.Contains(strings.Join(strings.Fields(section), " "), "**Go on with** `Runbook: after a break-in`_") {
-		in.t.Fatalf("the runbook %q does not lead to the one after a break-in", from)
+		in.T.Fatalf("the runbook %q does not lead to the one after a break-in", from)
 	}
 	in.moved = append(in.moved, "revoke ID", "revoke "+in.listTokens()[0], "~/.ssh", "~/.ssh", "~/", in.home+"/", "$HOME/", in.home+"/")
-	systemd := unitctltest.Script{Root: in.findNode("node4").Root}
-	in.must(systemd.Install(database, unitctltest.Unit{CannotReload: true}))
+	systemd := unitctltest.Script{Root: in.FindNode("node4").Root}
+	in.Check(systemd.Install(database, unitctltest.Unit{CannotReload: true}))
 	in.moved = append(in.moved, "systemctl ", "$ROLEKEY_ROOT/usr/bin/systemctl ")
 	in.follow("after a break-in", pause{"systemctl try-restart", in.checkServiceRoot})
 	if n := systemd.CountRestarts(database); n != 1 {
-		in.t.Errorf("%s was restarted %d times", database, n)
+		in.T.Errorf("%s was restarted %d times", database, n)
 	}
 }
 
@@ -106,15 +106,15 @@ const database = "postgresql.service"
 func (in *breakIn) checkServiceRoot() {
 	file := in.locateGrant("node4", "tls/ca.pem")
 	if roots := readOrEmpty(file); roots == "" || strings.Contains(roots, in.authorities[file]) {
-		in.t.Errorf("%s does not have the new root alone", file)
+		in.T.Errorf("%s does not have the new root alone", file)
 	}
 }
 
 // listTokens returns the IDs of the intruder's join tokens that are good.
 func (in *breakIn) listTokens() (ids []string) {
-	in.t.Helper()
+	in.T.Helper()
 	var list []struct{ ID, Name string }
-	in.must(json.Unmarshal([]byte(in.runScript(in.findMaster(), "gnt-node tokens list --json")), &list))
+	in.Check(json.Unmarshal([]byte(in.runScript(in.findMasterByCommand(), "gnt-node tokens list --json")), &list))
 	for _, a := range list {
 		if a.Name == "evil.example" {
 			ids = append(ids, a.ID)
@@ -123,8 +123,8 @@ func (in *breakIn) listTokens() (ids []string) {
 	return ids
 }
 
-func (w *world) findMaster() (name string) {
-	w.t.Helper()
+func (w *world) findMasterByCommand() (name string) {
+	w.T.Helper()
 	w.await("a master", true, func() (err error) {
 		name, err = w.askMaster()
 		return err
@@ -134,24 +134,24 @@ func (w *world) findMaster() (name string) {
 
 // isAccepted reports whether the remote API accepts the credentials in these options of curl.
 func (in *breakIn) isAccepted(options string) bool {
-	master := in.findNode(in.findMaster())
+	master := in.FindNode(in.findMasterByCommand())
 	return in.runScript(master.Name, fmt.Sprintf("curl -sk -o /dev/null -w '%%{http_code}' %s https://%s:5080/2/nodes || true", options, master.Address)) == "200"
 }
 
 // canLogIn reports whether a key opens a node. It reads no configuration of ssh, which would add
 // the key of a candidate.
 func (w *world) canLogIn(key, node string) bool {
-	w.t.Helper()
+	w.T.Helper()
 	return w.canLogInFrom("node4", key, node)
 }
 
 func (w *world) canLogInFrom(from, key, node string) bool {
-	w.t.Helper()
-	n := w.findNode(node)
-	r, err := w.Sh(w.ctx, from, "ssh", "-b", w.findNode(from).Address, "-F", "/dev/null", "-o", "BatchMode=yes", "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no",
+	w.T.Helper()
+	n := w.FindNode(node)
+	r, err := w.Sh(w.Ctx, from, "ssh", "-b", w.FindNode(from).Address, "-F", "/dev/null", "-o", "BatchMode=yes", "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no",
 		"-o", "UserKnownHostsFile=/dev/null", "-i", key, "-p", fmt.Sprint(n.SSHPort), "-l", n.User, n.Address, "true")
 	if err != nil || r.Code != 0 && !strings.Contains(r.Stderr, "Permission denied") {
-		w.t.Fatalf("login to %s: %v: %s", node, err, r.Stderr)
+		w.T.Fatalf("login to %s: %v: %s", node, err, r.Stderr)
 	}
 	return r.Code == 0
 }
@@ -178,7 +178,7 @@ func (in *breakIn) tryAll() map[string]bool {
 		"added grant":                 readOrEmpty(in.locateGrant("node2", "copy/secret")) != "",
 		"added tag":                   readOrEmpty(in.locateGrant("node2", "db/secret")) != "",
 		"copied secret":               readOrEmpty(in.locateGrant("node4", "db/secret")) != "new secret",
-		"weaker setting":              strings.Contains(in.runScript(in.findMaster(), "gnt-cluster info"), "rapi may promote: True"),
+		"weaker setting":              strings.Contains(in.runScript(in.findMasterByCommand(), "gnt-cluster info"), "rapi may promote: True"),
 	}
 	for name, key := range in.keys {
 		works["SSH key "+name] = in.canLogIn(key, "node2")
@@ -188,25 +188,25 @@ func (in *breakIn) tryAll() map[string]bool {
 
 // check checks that the intruder has every kind of access, or none. The owners keep theirs.
 func (in *breakIn) check(open bool) {
-	in.t.Helper()
+	in.T.Helper()
 	for kind, works := range in.tryAll() {
 		if works != open {
-			in.t.Errorf("%s: works is %t", kind, works)
+			in.T.Errorf("%s: works is %t", kind, works)
 		}
 	}
 	if !in.canLogIn(in.alice, "node2") {
-		in.t.Error("alice cannot log in")
+		in.T.Error("alice cannot log in")
 	}
 	if open {
 		return
 	}
 	in.await("the end of the old authorities", true, in.checkAuthorities)
 	if !in.isAccepted("--cert alice.pem --key alice.key") || !in.isAccepted("-u 'deploy:new password'") {
-		in.t.Error("the owners cannot use the remote API")
+		in.T.Error("the owners cannot use the remote API")
 	}
 	for name, opens := range map[string]bool{in.alice: true, in.keys["mallory"]: false, in.keys["forged"]: false} {
-		if r, err := in.Sh(in.ctx, in.findMaster(), "gnt-cluster", "backup", "--verify", filepath.Join(in.home, "cluster.backup"), "--identity", name); err != nil || (r.Code == 0) != opens {
-			in.t.Errorf("the new backup with the key %s: %v: exit code %d: %s", name, err, r.Code, r.Stderr)
+		if r, err := in.Sh(in.Ctx, in.findMasterByCommand(), "gnt-cluster", "backup", "--verify", filepath.Join(in.home, "cluster.backup"), "--identity", name); err != nil || (r.Code == 0) != opens {
+			in.T.Errorf("the new backup with the key %s: %v: exit code %d: %s", name, err, r.Code, r.Stderr)
 		}
 	}
 }

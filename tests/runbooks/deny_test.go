@@ -20,25 +20,18 @@ type session struct {
 	lines *bufio.Reader
 }
 
-func (w *world) findNode(name string) lab.Node {
-	w.t.Helper()
-	n, err := w.Node(w.ctx, name)
-	w.must(err)
-	return n
-}
-
 // openSession logs in from node4, which has no key of its own.
 func (w *world) openSession(key, to string) session {
-	w.t.Helper()
-	n := w.findNode(to)
-	p, err := w.Spawn(w.ctx, lab.Cmd{Node: "node4", Stderr: w.t.Output(), Args: []string{
+	w.T.Helper()
+	n := w.FindNode(to)
+	p, err := w.Spawn(w.Ctx, lab.Cmd{Node: "node4", Stderr: w.T.Output(), Args: []string{
 		"ssh", "-o", "BatchMode=yes", "-i", key, "-o", "IdentitiesOnly=yes", "-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null",
 		"-p", fmt.Sprint(n.SSHPort), "-l", n.User, n.Name, "cat",
 	}})
-	w.must(err)
+	w.Check(err)
 	s := session{p, bufio.NewReader(p.Stdout)}
 	if !s.isAlive() {
-		w.t.Fatalf("no session on %s", to)
+		w.T.Fatalf("no session on %s", to)
 	}
 	return s
 }
@@ -53,11 +46,10 @@ func (s session) isAlive() bool {
 
 // expect runs a command, and checks its exit code and a part of its output.
 func (w *world) expect(code int, says, node string, args ...string) kit.Run {
-	w.t.Helper()
-	r, err := w.Must(w.ctx, code, node, args...)
-	w.must(err)
+	w.T.Helper()
+	r := w.WantExit(code, node, args...)
 	if !strings.Contains(r.Stdout+r.Stderr, says) {
-		w.t.Errorf("%s does not say %q:\n%s%s", args, says, r.Stdout, r.Stderr)
+		w.T.Errorf("%s does not say %q:\n%s%s", args, says, r.Stdout, r.Stderr)
 	}
 	return r
 }
@@ -69,7 +61,7 @@ func TestG4DenyWithoutMajority(t *testing.T) {
 	alice, bob := w.hire("alice"), w.hire("bob")
 	ofAlice, ofBob := w.openSession(alice, "node1"), w.openSession(bob, "node1")
 	for _, n := range []string{"node2", "node3"} {
-		w.must(w.Kill(w.ctx, n, lab.Masterd))
+		w.Check(w.Kill(w.Ctx, n, lab.Masterd))
 	}
 	w.follow("lock somebody out without a majority", pause{"admin remove bob", func() {
 		if ofBob.isAlive() || !ofAlice.isAlive() {
@@ -90,46 +82,46 @@ func TestG4DenyWithoutMajority(t *testing.T) {
 
 // checkDenialLasts restarts a node, brings the majority back, and makes a map that lists bob.
 func (w *world) checkDenialLasts(bob string) {
-	w.t.Helper()
-	w.must(w.Kill(w.ctx, "node2", lab.All))
+	w.T.Helper()
+	w.Check(w.Kill(w.Ctx, "node2", lab.All))
 	for _, n := range []string{"node2", "node3"} {
-		w.must(w.Start(w.ctx, n))
+		w.Check(w.Start(w.Ctx, n))
 	}
 	w.healthy(4)
 	w.hire("carol")
 	w.opens(bob, false)
 	w.expect(0, "denied:   bob", "node2", "noded", "status")
-	w.expect(0, "refused the SSH keys of bob", w.findMaster(), "gnt-cluster", "verify")
+	w.expect(0, "refused the SSH keys of bob", w.findMasterByCommand(), "gnt-cluster", "verify")
 }
 
 // checkDenyAlone tries what the runbook does not: the undo gives access back, and a key that
 // still works is named.
 func (w *world) checkDenyAlone(alice string) {
-	w.t.Helper()
-	from, to := w.findNode("node4"), w.findNode("node2")
+	w.T.Helper()
+	from, to := w.FindNode("node4"), w.FindNode("node2")
 	w.expect(1, "it lists keys of alice, carol", to.Name, "noded", "deny", "alcie")
 	w.expect(1, "is not denied", to.Name, "noded", "deny", "--undo", "alice")
 	w.expect(0, "the remote API, or the unlocking", to.Name, "noded", "deny", "alice")
-	w.must(kit.ShutOut(w.LoginWith(w.ctx, alice, from, to)))
+	w.Check(kit.ShutOut(w.LoginWith(w.Ctx, alice, from, to)))
 	w.expect(0, "", to.Name, "noded", "deny", "--undo", "alice")
-	w.must(w.LoginWith(w.ctx, alice, from, to))
+	w.Check(w.LoginWith(w.Ctx, alice, from, to))
 
 	w.appendKey(to, "alice")
 	r := w.expect(3, "which Rolekey did not write", to.Name, "noded", "deny", "alice", "--json")
 	var reply rpc.DenyReply
 	if err := json.Unmarshal([]byte(r.Stdout), &reply); err != nil || len(reply.Denied) != 1 || len(reply.Problems) != 1 {
-		w.t.Errorf("%v: %s", err, r.Stdout)
+		w.T.Errorf("%v: %s", err, r.Stdout)
 	}
 }
 
 // appendKey adds a line to root's authorized_keys, with a key that keypair has made.
 func (w *world) appendKey(n lab.Node, name string) {
-	w.t.Helper()
-	key, err := os.ReadFile(filepath.Join(w.findNode("node1").Root, "root", name+".pub"))
-	w.must(err)
+	w.T.Helper()
+	key, err := os.ReadFile(filepath.Join(w.FindNode("node1").Root, "root", name+".pub"))
+	w.Check(err)
 	f, err := os.OpenFile(filepath.Join(n.Root, "root/.ssh/authorized_keys"), os.O_WRONLY|os.O_APPEND, 0)
-	w.must(err)
+	w.Check(err)
 	_, err = fmt.Fprintf(f, "%s %s@laptop\n", strings.TrimSpace(string(key)), name)
-	w.must(err)
-	w.must(f.Close())
+	w.Check(err)
+	w.Check(f.Close())
 }

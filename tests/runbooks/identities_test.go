@@ -35,10 +35,10 @@ func newKeyring(t *testing.T, nodes int) keyring {
 	w := up(t, lab.Config{Nodes: nodes, CandidatePoolSize: 3, InitArgs: []string{"--recovery-recipient", carol.Public()}})
 	k := keyring{w, keytest.NewGPG(t)}
 	k.gpg.Run([]byte(carol.Private()), "--import")
-	n, err := w.Node(w.ctx, "node1")
-	w.must(err)
-	w.must(os.WriteFile(filepath.Join(n.Root, "root/carol.asc"), []byte(carol.Public()), 0o600))
-	w.must(os.WriteFile(filepath.Join(n.Root, "root/dave.asc"), []byte(dave.Public()), 0o600))
+	n, err := w.Node(w.Ctx, "node1")
+	w.Check(err)
+	w.Check(os.WriteFile(filepath.Join(n.Root, "root/carol.asc"), []byte(carol.Public()), 0o600))
+	w.Check(os.WriteFile(filepath.Join(n.Root, "root/dave.asc"), []byte(dave.Public()), 0o600))
 	k.want(0, "", "cp '"+n.Root+"'/var/lib/rolekey/recovery-*.age first.age; ssh-keygen -q -t ed25519 -N sesame -C alice@desk -f alice; age-keygen -o bob.key; age-keygen -y bob.key >bob.pub")
 	k.wantAtTerminal(0, "sesame\nsesame\n", "", "age -p -a -o bob bob.key")
 	return k
@@ -46,21 +46,21 @@ func newKeyring(t *testing.T, nodes int) keyring {
 
 // want runs a command in root's home on node1, without a terminal.
 func (k keyring) want(code int, says, command string) {
-	k.t.Helper()
+	k.T.Helper()
 	k.feed(code, "", says, command, "setsid", "--wait", "bash", "-eo", "pipefail", "-c", command)
 }
 
 // wantAtTerminal runs a command at a terminal, at which somebody types.
 func (k keyring) wantAtTerminal(code int, typed, says, command string) {
-	k.t.Helper()
+	k.T.Helper()
 	k.feed(code, typed, says, command, "script", "--quiet", "--return", "--command", command, "/dev/null")
 }
 
 func (k keyring) feed(code int, input, says, command string, args ...string) {
-	k.t.Helper()
-	r := k.must1(k.Feed(k.ctx, "node1", input, append([]string{"env", "GNUPGHOME=" + k.gpg.Home, "sh", "-c", `cd && exec "$@"`, "sh"}, args...)...))
+	k.T.Helper()
+	r := k.must1(k.Feed(k.Ctx, "node1", input, append([]string{"env", "GNUPGHOME=" + k.gpg.Home, "sh", "-c", `cd && exec "$@"`, "sh"}, args...)...))
 	if said := r.Stdout + r.Stderr; r.Code != code || !strings.Contains(said, says) {
-		k.t.Fatalf("%s: exit code %d, want %d and %q:\n%s", command, r.Code, code, says, said)
+		k.T.Fatalf("%s: exit code %d, want %d and %q:\n%s", command, r.Code, code, says, said)
 	}
 }
 
@@ -90,9 +90,9 @@ func TestEveryKindOfKeyOpens(t *testing.T) {
 	k.want(1, "does not belong to this cluster", "age -d -i bob.key 3.age | "+renew+"--recovery-key - --output 5.age")
 
 	k.want(0, "", "gnt-cluster backup b --recipient alice.pub")
-	k.must(k.Kill(k.ctx, "node1", lab.All))
+	k.Check(k.Kill(k.Ctx, "node1", lab.All))
 	k.wipe("node1")
-	k.must(k.Start(k.ctx, "node1"))
+	k.Check(k.Start(k.Ctx, "node1"))
 	k.wantAtTerminal(0, "sesame\n", "", "gnt-cluster restore b --identity alice --recovery-key 4.age --node-name node1.example --yes-do-it")
 	k.epoch(2)
 }
@@ -120,10 +120,10 @@ func TestRevokedKeyOpensRecoveryKey(t *testing.T) {
 // TestRecoverWithOpenPGP: gpg opens the file that init wrote.
 func TestRecoverWithOpenPGP(t *testing.T) {
 	k := newKeyring(t, 3)
-	k.must(k.Kill(k.ctx, "node2", lab.All))
-	k.must(k.Kill(k.ctx, "node3", lab.All))
+	k.Check(k.Kill(k.Ctx, "node2", lab.All))
+	k.Check(k.Kill(k.Ctx, "node3", lab.All))
 	k.await("the loss of the majority", true, func() error {
-		_, err := k.Must(k.ctx, 0, "node1", "gnt-cluster", "recover", "--dry-run")
+		_, err := k.Must(k.Ctx, 0, "node1", "gnt-cluster", "recover", "--dry-run")
 		return err
 	})
 	k.want(1, "does not belong", "openssl genpkey -algorithm ed25519 | gnt-cluster recover --dry-run --recovery-key -")

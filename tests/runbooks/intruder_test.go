@@ -20,27 +20,27 @@ func TestBrokenCandidate(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	w.moved = []string{"/var/lib/rolekey", "$ROLEKEY_ROOT/var/lib/rolekey"}
 	in := w.breakIn()
-	broken, err := w.Node(w.ctx, "node3")
-	w.must(err)
+	broken, err := w.Node(w.Ctx, "node3")
+	w.Check(err)
 	disk := filepath.Join(t.TempDir(), "disk")
-	w.must(os.MkdirAll(filepath.Join(disk, "var/lib/rolekey"), 0o700))
+	w.Check(os.MkdirAll(filepath.Join(disk, "var/lib/rolekey"), 0o700))
 	w.copyState(filepath.Join(broken.Root, "var/lib/rolekey"), filepath.Join(disk, "var/lib/rolekey"))
 	key := filepath.Join(disk, "var/lib/rolekey/ssh/id")
-	others, err := w.Others(w.ctx, broken.Name)
-	w.must(err)
-	if err := w.LoginWith(w.ctx, key, broken, others[0]); err != nil {
+	others, err := w.Others(w.Ctx, broken.Name)
+	w.Check(err)
+	if err := w.LoginWith(w.Ctx, key, broken, others[0]); err != nil {
 		t.Fatalf("the stolen key never opened anything: %v", err)
 	}
 	w.follow("candidate that was broken into", pause{"noded leave", func() { in.shutOut("candidate that was broken into") }})
 	w.healthy(4)
 	in.check(false)
 	for _, n := range others {
-		if err := kit.ShutOut(w.LoginWith(w.ctx, key, broken, n)); err != nil {
+		if err := kit.ShutOut(w.LoginWith(w.Ctx, key, broken, n)); err != nil {
 			t.Errorf("SSH to %s: %v", n.Name, err)
 		}
 		cmd, err := lab.HelperCmd(broken.Name, "intrude", disk, broken.Address, w.Noded(n).String())
-		w.must(err)
-		if r, err := w.Run(w.ctx, cmd); err != nil || r.Code != 0 {
+		w.Check(err)
+		if r, err := w.Run(w.Ctx, cmd); err != nil || r.Code != 0 {
 			t.Errorf("RPC to %s: %v: %s", n.Name, err, r.Stderr)
 		}
 	}

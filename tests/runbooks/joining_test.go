@@ -2,7 +2,6 @@ package runbooks
 
 import (
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,11 +16,11 @@ import (
 // describes, with the text on that page. tests/ansible has the way with Ansible.
 func TestWaysToJoin(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 5, Bare: true})
-	first, err := w.Node(w.ctx, "node1")
-	w.must(err)
-	_, err = w.Must(w.ctx, 0, "node1", "gnt-cluster", "init", "cluster.example", "--node-name", "node1.example", "--address", first.Address,
+	first, err := w.Node(w.Ctx, "node1")
+	w.Check(err)
+	_, err = w.Must(w.Ctx, 0, "node1", "gnt-cluster", "init", "cluster.example", "--node-name", "node1.example", "--address", first.Address,
 		"--map-lease", "6s", "--no-recovery-key")
-	w.must(err)
+	w.Check(err)
 	p := read(t, "nodes.rst")
 	w.pasted(p)
 	w.byUser(p)
@@ -32,20 +31,20 @@ func TestWaysToJoin(t *testing.T) {
 
 // steps returns the first n commands of a section.
 func (w *world) steps(page, heading string, n int) []kit.Step {
-	w.t.Helper()
+	w.T.Helper()
 	steps, err := kit.Commands(page, heading)
-	w.must(err)
+	w.Check(err)
 	if len(steps) != n {
-		w.t.Fatalf("%s: %d commands, want %d", heading, len(steps), n)
+		w.T.Fatalf("%s: %d commands, want %d", heading, len(steps), n)
 	}
 	return steps
 }
 
 // feed runs a command of the page with an input, and returns what it printed.
 func (w *world) feed(where, command, input string) (out string) {
-	w.t.Helper()
-	w.t.Logf("%s# %s", where, command)
-	w.must(w.run(kit.Step{}, where, strings.ReplaceAll(command, ".example.com", ".example"), input, &out))
+	w.T.Helper()
+	w.T.Logf("%s# %s", where, command)
+	w.Check(w.run(kit.Step{}, where, strings.ReplaceAll(command, ".example.com", ".example"), input, &out))
 	return out
 }
 
@@ -59,22 +58,15 @@ func (w *world) pasted(page string) {
 func (w *world) byUser(page string) {
 	s := w.steps(page, "As a user with sudo", 1)[0]
 	s.Command = strings.ReplaceAll(s.Command, "sudo ", "") // commands are root's here
-	w.must(w.do(s))
+	w.Check(w.do(s))
 }
 
 func (w *world) inFile(page string) {
 	s := w.steps(page, "In a file", 3)
 	w.feed(s[0].Where, s[0].Command, "")
-	w.must(os.Rename(w.file("node1", "root/node4.token"), w.file("node4", "root/node4.token")))
+	w.Check(os.Rename(w.FindFile("node1", "root/node4.token"), w.FindFile("node4", "root/node4.token")))
 	w.feed(s[1].Where, s[1].Command, "")
 	w.feed(s[2].Where, s[2].Command, "")
-}
-
-func (w *world) file(node, path string) string {
-	w.t.Helper()
-	n, err := w.Node(w.ctx, node)
-	w.must(err)
-	return filepath.Join(n.Root, path)
 }
 
 // byCloudInit does what cloud-init does at the first start of a machine.
@@ -86,24 +78,24 @@ func (w *world) byCloudInit(page string) {
 		Run [][]string `yaml:"runcmd"`
 	}
 	w.code(page, "With cloud-init", w.feed("master", "gnt-node add node5.example", ""), &config)
-	w.must(w.Stop(w.ctx, "node5"))
+	w.Check(w.Stop(w.Ctx, "node5"))
 	for _, f := range config.Files {
 		mode, err := strconv.ParseUint(f.Permissions, 8, 32)
-		w.must(err)
-		w.must(os.WriteFile(w.file("node5", f.Path), []byte(f.Content), os.FileMode(mode)))
+		w.Check(err)
+		w.Check(os.WriteFile(w.FindFile("node5", f.Path), []byte(f.Content), os.FileMode(mode)))
 	}
 	for _, args := range config.Run {
 		w.feed("node5", strings.ReplaceAll(strings.Join(args, " "), "/root/", "~/"), "")
 	}
-	if _, err := os.Stat(w.file("node5", "root/join-token")); err == nil {
-		w.t.Error("the token is left on the disk")
+	if _, err := os.Stat(w.FindFile("node5", "root/join-token")); err == nil {
+		w.T.Error("the token is left on the disk")
 	}
 }
 
 // code reads the YAML of a section, with the join token in its place.
 func (w *world) code(page, heading, token string, into any) {
-	w.t.Helper()
+	w.T.Helper()
 	text, err := kit.Block(page, heading, "yaml")
-	w.must(err)
-	w.must(yaml.Unmarshal([]byte(strings.Replace(text, "TOKEN", strings.TrimSpace(token), 1)), into))
+	w.Check(err)
+	w.Check(yaml.Unmarshal([]byte(strings.Replace(text, "TOKEN", strings.TrimSpace(token), 1)), into))
 }

@@ -45,15 +45,15 @@ func TestG3HostileOnlyCandidate(t *testing.T) {
 // bootFormerMaster starts node1 with its old disk, and checks that it gets neither a role, nor the
 // state, nor access to a node.
 func (w *world) bootFormerMaster(master string) {
-	w.t.Helper()
-	w.must(w.Start(w.ctx, "node1"))
+	w.T.Helper()
+	w.Check(w.Start(w.Ctx, "node1"))
 	w.runShell(master, "gnt-cluster redist-conf")
 	if nodes := w.runShell(master, "gnt-node list"); strings.Contains(nodes, "node1.") {
-		w.t.Errorf("node1 is a member, so the master may promote it:\n%s", nodes)
+		w.T.Errorf("node1 is a member, so the master may promote it:\n%s", nodes)
 	}
 	for _, node := range []string{"node2", "node3", "node4"} {
 		if w.admitsFirstMaster(node) {
-			w.t.Errorf("node1 can log in to %s", node)
+			w.T.Errorf("node1 can log in to %s", node)
 		}
 	}
 	// Nobody tells node1 of its removal, so it keeps its own state.
@@ -63,15 +63,15 @@ func (w *world) bootFormerMaster(master string) {
 
 // switchOffMaster cuts the power of node1, whose key opens the other nodes until then.
 func (w *world) switchOffMaster() {
-	w.t.Helper()
+	w.T.Helper()
 	if !w.admitsFirstMaster("node2") {
-		w.t.Fatal("the key of node1 never opened anything")
+		w.T.Fatal("the key of node1 never opened anything")
 	}
-	w.must(w.Kill(w.ctx, "node1", lab.All))
+	w.Check(w.Kill(w.Ctx, "node1", lab.All))
 }
 
 // admitsFirstMaster reports whether node1 can log in to a node with its own key.
 func (w *world) admitsFirstMaster(node string) bool {
-	w.t.Helper()
-	return w.canLogInFrom("node1", filepath.Join(w.findNode("node1").Root, "var/lib/rolekey/ssh/id"), node)
+	w.T.Helper()
+	return w.canLogInFrom("node1", filepath.Join(w.FindNode("node1").Root, "var/lib/rolekey/ssh/id"), node)
 }

@@ -13,42 +13,42 @@ import (
 
 // keypair makes an SSH key, and brings the public half to root's home on the master.
 func (w *world) keypair(name string) (private, public string) {
-	w.t.Helper()
-	private = filepath.Join(w.t.TempDir(), name)
-	w.must(kit.NewSSHKey(private))
+	w.T.Helper()
+	private = filepath.Join(w.T.TempDir(), name)
+	w.Check(kit.NewSSHKey(private))
 	text, err := os.ReadFile(private)
-	w.must(err)
+	w.Check(err)
 	key, err := ssh.ParsePrivateKey(text)
-	w.must(err)
-	master, err := w.Node(w.ctx, "node1")
-	w.must(err)
+	w.Check(err)
+	master, err := w.Node(w.Ctx, "node1")
+	w.Check(err)
 	public = filepath.Join(master.Root, "root", name+".pub")
-	w.must(os.WriteFile(public, ssh.MarshalAuthorizedKey(key.PublicKey()), 0o600))
+	w.Check(os.WriteFile(public, ssh.MarshalAuthorizedKey(key.PublicKey()), 0o600))
 	return private, public
 }
 
 // hire makes somebody an administrator.
 func (w *world) hire(name string) (private string) {
-	w.t.Helper()
+	w.T.Helper()
 	private, public := w.keypair(name)
-	w.must1(w.Must(w.ctx, 0, w.findMaster(), "gnt-cluster", "admin", "add", name, "--ssh-key", public, "--recipient", "@"+public))
+	w.WantExit(0, w.findMasterByCommand(), "gnt-cluster", "admin", "add", name, "--ssh-key", public, "--recipient", "@"+public)
 	return private
 }
 
 // opens checks which nodes a key opens from node4, which is no candidate and has no other.
 func (w *world) opens(private string, want bool) {
-	w.t.Helper()
-	from, err := w.Node(w.ctx, "node4")
-	w.must(err)
-	others, err := w.Others(w.ctx, from.Name)
-	w.must(err)
+	w.T.Helper()
+	from, err := w.Node(w.Ctx, "node4")
+	w.Check(err)
+	others, err := w.Others(w.Ctx, from.Name)
+	w.Check(err)
 	for _, n := range others {
-		err := w.LoginWith(w.ctx, private, from, n)
+		err := w.LoginWith(w.Ctx, private, from, n)
 		if !want {
 			err = kit.ShutOut(err)
 		}
 		if err != nil {
-			w.t.Errorf("login to %s: %v", n.Name, err)
+			w.T.Errorf("login to %s: %v", n.Name, err)
 		}
 	}
 }
@@ -68,7 +68,7 @@ func TestStolenKey(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
 	bob := w.hire("bob")
 	in := w.breakIn()
-	w.appendKey(w.findNode("node3"), "bob")
+	w.appendKey(w.FindNode("node3"), "bob")
 	w.opens(bob, true)
 	w.follow("somebody left with a key")
 	in.shutOut("somebody left with a key")
@@ -81,25 +81,25 @@ func TestStolenKey(t *testing.T) {
 // key by which root's account opens.
 func TestLockedDisks(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
-	desk, err := w.Node(w.ctx, "node4")
-	w.must(err)
+	desk, err := w.Node(w.Ctx, "node4")
+	w.Check(err)
 	if desk.User != "root" {
 		t.Skip("SKIP: gnt-cluster unlock logs in as root")
 	}
 	alice := w.hire("alice")
 	text, err := os.ReadFile(alice)
-	w.must(err)
-	w.must(os.WriteFile(filepath.Join(desk.Root, "root/.ssh/id_ed25519"), text, 0o600))
+	w.Check(err)
+	w.Check(os.WriteFile(filepath.Join(desk.Root, "root/.ssh/id_ed25519"), text, 0o600))
 	w.desk = desk.Name
-	w.must1(w.Must(w.ctx, 0, "node1", "gnt-cluster", "modify", "--autolock=yes", "--identity", alice))
-	nodes, err := w.Nodes(w.ctx)
-	w.must(err)
+	w.WantExit(0, "node1", "gnt-cluster", "modify", "--autolock=yes", "--identity", alice)
+	nodes, err := w.Nodes(w.Ctx)
+	w.Check(err)
 	for _, n := range nodes {
-		w.must(w.Kill(w.ctx, n.Name, lab.All))
-		w.must(os.RemoveAll(filepath.Join(n.Root, "run/rolekey/lock.key"))) // which a reboot forgets
+		w.Check(w.Kill(w.Ctx, n.Name, lab.All))
+		w.Check(os.RemoveAll(filepath.Join(n.Root, "run/rolekey/lock.key"))) // which a reboot forgets
 	}
 	for _, n := range nodes {
-		w.must(w.Start(w.ctx, n.Name))
+		w.Check(w.Start(w.Ctx, n.Name))
 	}
 	w.follow("locked disks after a power loss")
 	w.healthy(4)

@@ -19,14 +19,14 @@ func TestLostMajority(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3, InitArgs: []string{"--recovery-recipient", id.Recipient().String()}})
 	w.bringKeys("node1", "node2", id)
 	for _, n := range []string{"node1", "node3"} {
-		w.must(w.Kill(w.ctx, n, lab.All))
+		w.Check(w.Kill(w.Ctx, n, lab.All))
 		w.wipe(n)
-		w.must(w.Start(w.ctx, n)) // other machines of these names
+		w.Check(w.Start(w.Ctx, n)) // other machines of these names
 	}
 	w.follow("lost majority")
 	w.healthy(4)
-	m, err := w.ReadMap(w.ctx, "node2")
-	w.must(err)
+	m, err := w.ReadMap(w.Ctx, "node2")
+	w.Check(err)
 	if m.Epoch != 2 {
 		t.Errorf("epoch %d", m.Epoch)
 	}
@@ -35,9 +35,9 @@ func TestLostMajority(t *testing.T) {
 // TestLostDiskOfAVoter: the machine comes back empty.
 func TestLostDiskOfAVoter(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
-	w.must(w.Kill(w.ctx, "node3", lab.All))
+	w.Check(w.Kill(w.Ctx, "node3", lab.All))
 	w.wipe("node3")
-	w.must(w.Start(w.ctx, "node3"))
+	w.Check(w.Start(w.Ctx, "node3"))
 	w.follow("lost disk of a voter")
 	w.healthy(4)
 }
@@ -46,20 +46,20 @@ func TestLostDiskOfAVoter(t *testing.T) {
 // init wrote on one node, and the identity that opens it, in root's home on another.
 // That stands for the workstation.
 func (w *world) bringKeys(from, to string, id *age.X25519Identity) {
-	w.t.Helper()
-	needPrograms(w.t, "age")
+	w.T.Helper()
+	needPrograms(w.T, "age")
 	w.desk = to
-	source, err := w.Node(w.ctx, from)
-	w.must(err)
-	target, err := w.Node(w.ctx, to)
-	w.must(err)
+	source, err := w.Node(w.Ctx, from)
+	w.Check(err)
+	target, err := w.Node(w.Ctx, to)
+	w.Check(err)
 	files, err := filepath.Glob(filepath.Join(source.Root, "var/lib/rolekey/recovery-*.age"))
-	w.must(err)
+	w.Check(err)
 	if len(files) != 1 {
-		w.t.Fatalf("recovery files: %v", files)
+		w.T.Fatalf("recovery files: %v", files)
 	}
 	text, err := os.ReadFile(files[0])
-	w.must(err)
-	w.must(os.WriteFile(filepath.Join(target.Root, "root/recovery.age"), text, 0o600))
-	w.must(os.WriteFile(filepath.Join(target.Root, "root/age.key"), []byte(id.String()+"\n"), 0o600))
+	w.Check(err)
+	w.Check(os.WriteFile(filepath.Join(target.Root, "root/recovery.age"), text, 0o600))
+	w.Check(os.WriteFile(filepath.Join(target.Root, "root/age.key"), []byte(id.String()+"\n"), 0o600))
 }

@@ -11,12 +11,12 @@ const restoreCommand = "gnt-cluster restore cluster.backup --identity age.key --
 
 // wantRestore runs a restore once, and returns its output.
 func (w *world) wantRestore(node string, code int, options string, texts ...string) string {
-	w.t.Helper()
-	said := w.must1(w.Must(w.ctx, code, node, "bash", "-c", "cd ~; "+restoreCommand+options+" 2>&1")).Stdout
-	w.t.Log(options + "\n" + said)
+	w.T.Helper()
+	said := w.WantExit(code, node, "bash", "-c", "cd ~; "+restoreCommand+options+" 2>&1").Stdout
+	w.T.Log(options + "\n" + said)
 	for _, text := range texts {
 		if !strings.Contains(said, text) {
-			w.t.Errorf("restore %s does not say %q", options, text)
+			w.T.Errorf("restore %s does not say %q", options, text)
 		}
 	}
 	return said
@@ -28,15 +28,15 @@ func TestG5RestoreSaysWhatItKnows(t *testing.T) {
 	w := withBackup(t, 3)
 	run := func(node, script string) string {
 		t.Helper()
-		return w.must1(w.Must(w.ctx, 0, node, "bash", "-ec", "cd ~; "+script)).Stdout
+		return w.WantExit(0, node, "bash", "-ec", "cd ~; "+script).Stdout
 	}
 	const oldKey, newKey = "--recovery-key recovery.age ", "--recovery-key new.age "
 	const listFiles = `find "$ROLEKEY_ROOT"/var/lib/rolekey "$ROLEKEY_ROOT"/root -type f | sort | xargs sha256sum`
 	w.hire("carol")
 	run("node1", "gnt-node remove node3; gnt-cluster renew-crypto --new-node-certificates --force; "+
 		"gnt-cluster recovery-key new --yes-do-it --identity age.key --output new.age --recovery-recipient $(age-keygen -y age.key) "+oldKey)
-	first, err := w.Node(w.ctx, "node1")
-	w.must(err)
+	first, err := w.Node(w.Ctx, "node1")
+	w.Check(err)
 	run("node3", "noded leave --yes-do-it; cp "+first.Root+"/root/{cluster.backup,age.key,*.age} .")
 	maps, before := "--maps "+first.Root+"/var/lib/rolekey/map ", run("node3", listFiles)
 
@@ -55,7 +55,7 @@ func TestG5RestoreSaysWhatItKnows(t *testing.T) {
 	}
 	w.epoch(1)
 
-	w.must(w.Kill(w.ctx, "node1", lab.All))
+	w.Check(w.Kill(w.Ctx, "node1", lab.All))
 	said := w.wantRestore("node3", 3, oldKey+"--yes-do-it --ignore-newer", "node2.example answered, but does not follow")
 	if !strings.HasPrefix(said, "WARNING: No node has confirmed") || strings.Contains(said, "works again") {
 		t.Error("the restore must begin with its doubt, and promise nothing")

@@ -39,44 +39,44 @@ func withRecoveryKey(t *testing.T, nodes, candidates int) *world {
 }
 
 func (w *world) makeBackup() {
-	w.t.Helper()
+	w.T.Helper()
 	w.runShell("node1", "gnt-cluster backup ~/cluster.backup --recipient $(age-keygen -y ~/age.key)")
 }
 
 // runShell runs a script that must succeed, and returns its output.
 func (w *world) runShell(node, script string) string {
-	w.t.Helper()
-	return w.must1(w.Must(w.ctx, 0, node, "bash", "-ec", script)).Stdout
+	w.T.Helper()
+	return w.WantExit(0, node, "bash", "-ec", script).Stdout
 }
 
 // makeSpare turns a node into a machine that is in no cluster.
 func (w *world) makeSpare(node string) {
-	w.t.Helper()
+	w.T.Helper()
 	w.runShell("node1", "gnt-node remove "+node)
 	w.runShell(node, "noded leave --yes")
 }
 
 // loseCandidates replaces the machines of nodes 1 to 3 with new ones.
 func (w *world) loseCandidates() {
-	w.t.Helper()
+	w.T.Helper()
 	for _, n := range []string{"node3", "node2", "node1"} { // the master last: the others would elect another
-		w.must(w.Kill(w.ctx, n, lab.All))
+		w.Check(w.Kill(w.Ctx, n, lab.All))
 	}
 	for _, n := range []string{"node1", "node2", "node3"} {
 		w.wipe(n)
-		w.must(w.Start(w.ctx, n))
+		w.Check(w.Start(w.Ctx, n))
 	}
 }
 
 // awaitStoredRoster waits until a node has written the roster of its map, which it does a moment later.
 func (w *world) awaitStoredRoster(node string) {
-	w.t.Helper()
-	n := w.findNode(node)
+	w.T.Helper()
+	n := w.FindNode(node)
 	w.await("the roster on the disk of "+node, true, func() error {
 		env, err := kit.CurrentMap(n)
-		w.must(err)
+		w.Check(err)
 		m, err := candmap.DecodeMap(env.Payload)
-		w.must(err)
+		w.Check(err)
 		saved, err := candmap.OpenFileStore(filepath.Join(n.Root, "var/lib/rolekey/map")).Load()
 		if err == nil && saved.Roster != m.Roster {
 			err = errors.New("it is that of an earlier map")
@@ -86,11 +86,11 @@ func (w *world) awaitStoredRoster(node string) {
 }
 
 func (w *world) epoch(want uint64) {
-	w.t.Helper()
-	m, err := w.ReadMap(w.ctx, "node1")
-	w.must(err)
+	w.T.Helper()
+	m, err := w.ReadMap(w.Ctx, "node1")
+	w.Check(err)
 	if m.Epoch != want {
-		w.t.Errorf("epoch %d, want %d", m.Epoch, want)
+		w.T.Errorf("epoch %d, want %d", m.Epoch, want)
 	}
 }
 
@@ -116,16 +116,16 @@ func TestG4SurvivorFoundLater(t *testing.T) {
 	w.makeSpare("node4")
 	alice, bob, carol := w.hire("alice"), w.hire("bob"), w.hire("carol")
 	w.makeBackup()
-	w.must(w.do(kit.Step{Where: "admin", Command: "ssh master 'gnt-node add node4.example' | ssh node4 'noded join -'"}))
+	w.Check(w.do(kit.Step{Where: "admin", Command: "ssh master 'gnt-node add node4.example' | ssh node4 'noded join -'"}))
 	w.runShell("node1", "gnt-cluster admin remove bob; gnt-cluster admin remove carol")
-	w.must(w.Stop(w.ctx, "node4"))
+	w.Check(w.Stop(w.Ctx, "node4"))
 	w.loseCandidates()
 
 	w.restoreWithoutSurvivor()
 	w.checkUnconfirmed(true)
 	w.runSteps(readSteps(t, "If no node confirmed the map"), pause{"dismiss ID", w.findDismissal})
 	w.checkUnconfirmed(false)
-	w.must(w.Start(w.ctx, "node4"))
+	w.Check(w.Start(w.Ctx, "node4"))
 	if w.canLogIn(bob, "node1") || !w.canLogIn(carol, "node1") {
 		t.Error("after the review, carol must have access, and bob none")
 	}
@@ -141,9 +141,9 @@ func TestG4SurvivorFoundLater(t *testing.T) {
 
 // restoreWithoutSurvivor follows the runbook without the parts that need node4.
 func (w *world) restoreWithoutSurvivor() {
-	w.t.Helper()
+	w.T.Helper()
 	w.runbook, w.moved = "all candidates lost", []string{"--maps /run/recovery/map", ""}
-	w.runSteps(slices.DeleteFunc(readSteps(w.t, "Runbook: "+w.runbook), func(s kit.Step) bool {
+	w.runSteps(slices.DeleteFunc(readSteps(w.T, "Runbook: "+w.runbook), func(s kit.Step) bool {
 		return s.Where == "node4" || strings.HasPrefix(s.Command, "ssh node4")
 	}))
 	w.moved = nil
@@ -151,22 +151,22 @@ func (w *world) restoreWithoutSurvivor() {
 
 // findDismissal takes the ID for the page's command from the list of remaining access.
 func (w *world) findDismissal() {
-	w.t.Helper()
-	list := w.runShell(w.findMaster(), "gnt-cluster remaining")
+	w.T.Helper()
+	list := w.runShell(w.findMasterByCommand(), "gnt-cluster remaining")
 	found := regexp.MustCompile(`dismiss [0-9a-f]{12}`).FindAllString(list, -1)
 	if len(found) != 1 {
-		w.t.Fatalf("want one entry to dismiss:\n%s", list)
+		w.T.Fatalf("want one entry to dismiss:\n%s", list)
 	}
 	w.moved = append(w.moved, "dismiss ID", found[0])
 }
 
 // checkUnconfirmed checks whether status and verify warn of a restore that no node confirmed.
 func (w *world) checkUnconfirmed(want bool) {
-	w.t.Helper()
+	w.T.Helper()
 	for _, command := range []string{"verify", "status"} {
-		r := w.must1(w.Sh(w.ctx, w.findMaster(), "gnt-cluster", command))
+		r := w.must1(w.Sh(w.Ctx, w.findMasterByCommand(), "gnt-cluster", command))
 		if said := r.Stdout + r.Stderr; strings.Contains(said, "may have access again") != want {
-			w.t.Errorf("%s: want a warning about the restore: %t\n%s", command, want, said)
+			w.T.Errorf("%s: want a warning about the restore: %t\n%s", command, want, said)
 		}
 	}
 }
@@ -175,45 +175,45 @@ func (w *world) checkUnconfirmed(want bool) {
 // knows that. So was a person whom the backup does not have.
 func TestG3RestoreKeepsWhoWasRemovedOut(t *testing.T) {
 	w := withBackup(t, 5)
-	w.must1(w.Must(w.ctx, 0, "node1", "bash", "-ec",
+	w.must1(w.Must(w.Ctx, 0, "node1", "bash", "-ec",
 		"ssh-keygen -q -t ed25519 -N '' -f ~/guest; gnt-cluster admin add guest --ssh-key ~/guest.pub; gnt-cluster admin remove guest --yes-do-it"))
 	w.await("the removal", true, func() error {
-		_, err := w.Must(w.ctx, 0, "node1", "gnt-node", "remove", "node4.example")
+		_, err := w.Must(w.Ctx, 0, "node1", "gnt-node", "remove", "node4.example")
 		return err
 	})
 	w.loseCandidates()
 	restore := "gnt-cluster restore ~/cluster.backup --identity ~/age.key --recovery-key ~/recovery.age --node-name node1.example --yes-do-it"
-	r := w.must1(w.Must(w.ctx, 1, "node1", "bash", "-c", restore))
+	r := w.WantExit(1, "node1", "bash", "-c", restore)
 	if !strings.Contains(r.Stderr, "--maps") {
 		t.Errorf("refused with: %s", r.Stderr)
 	}
-	from, err := w.Node(w.ctx, "node5")
-	w.must(err)
+	from, err := w.Node(w.Ctx, "node5")
+	w.Check(err)
 	w.await("the restore with a whole copy", true, func() error {
 		maps := filepath.Join(t.TempDir(), "map")
 		if out, err := exec.Command("cp", "-r", filepath.Join(from.Root, "var/lib/rolekey/map"), maps).CombinedOutput(); err != nil {
 			t.Fatalf("copy maps: %v: %s", err, out)
 		}
-		w.must(os.Chmod(maps, 0o700))
-		_, err := w.Must(w.ctx, 0, "node1", "bash", "-c", restore+" --maps "+maps)
+		w.Check(os.Chmod(maps, 0o700))
+		_, err := w.Must(w.Ctx, 0, "node1", "bash", "-c", restore+" --maps "+maps)
 		if err != nil && !strings.Contains(err.Error(), "copy it again") {
 			t.Fatal(err)
 		}
 		return err
 	})
 	w.epoch(2)
-	m, err := w.ReadMap(w.ctx, "node1")
-	w.must(err)
+	m, err := w.ReadMap(w.Ctx, "node1")
+	w.Check(err)
 	for _, n := range m.Nodes {
 		if strings.HasPrefix(n.Name, "node4.") {
 			t.Error("node4 was removed, and is back")
 		}
 	}
 	w.await("node5 to follow", true, func() error {
-		_, err := w.Must(w.ctx, 0, "node5", "bash", "-c", "noded status | grep -q 'map: *2[.].*fresh'")
+		_, err := w.Must(w.Ctx, 0, "node5", "bash", "-c", "noded status | grep -q 'map: *2[.].*fresh'")
 		return err
 	})
-	if r, err := w.Sh(w.ctx, "node1", "gnt-cluster", "remaining", "--entries"); err != nil || !strings.Contains(r.Stdout, "person guest") {
+	if r, err := w.Sh(w.Ctx, "node1", "gnt-cluster", "remaining", "--entries"); err != nil || !strings.Contains(r.Stdout, "person guest") {
 		t.Errorf("the lost candidates may have the key of guest, but the list is:\n%s%s (%v)", r.Stdout, r.Stderr, err)
 	}
 }

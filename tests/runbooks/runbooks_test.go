@@ -15,9 +15,9 @@ import (
 // TestLostMaster: the machine of the master dies, and returns with an empty disk.
 func TestLostMaster(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
-	w.must(w.Kill(w.ctx, "node1", lab.All))
+	w.Check(w.Kill(w.Ctx, "node1", lab.All))
 	w.wipe("node1")
-	w.must(w.Start(w.ctx, "node1")) // another machine of that name
+	w.Check(w.Start(w.Ctx, "node1")) // another machine of that name
 	w.follow("lost master")
 	w.healthy(4)
 }
@@ -26,11 +26,11 @@ func TestLostMaster(t *testing.T) {
 func TestPowerLoss(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3, MapLease: 2 * time.Second})
 	for _, n := range []string{"node1", "node2", "node3", "node4"} {
-		w.must(w.Kill(w.ctx, n, lab.All))
+		w.Check(w.Kill(w.Ctx, n, lab.All))
 	}
 	<-time.After(3 * time.Second) // nothing else tells that a lease is over where nobody lives
 	for _, n := range []string{"node4", "node2", "node1", "node3"} {
-		w.must(w.Start(w.ctx, n))
+		w.Check(w.Start(w.Ctx, n))
 	}
 	w.follow("whole-cluster power loss")
 	w.healthy(4)
@@ -39,21 +39,21 @@ func TestPowerLoss(t *testing.T) {
 // TestRestoredSnapshot restores an old copy of a voter's disk.
 func TestRestoredSnapshot(t *testing.T) {
 	w := up(t, lab.Config{Nodes: 4, CandidatePoolSize: 3})
-	w.must(w.Stop(w.ctx, "node3"))
+	w.Check(w.Stop(w.Ctx, "node3"))
 	restore := w.snapshot("node3")
-	w.must(w.Start(w.ctx, "node3"))
+	w.Check(w.Start(w.Ctx, "node3"))
 	// Without node2, nothing comes into force without a vote and a signature of node3.
-	w.must(w.Stop(w.ctx, "node2"))
+	w.Check(w.Stop(w.Ctx, "node2"))
 	for _, on := range []string{"yes", "no"} {
 		w.await("a change", true, func() error {
-			_, err := w.Must(w.ctx, 3, "node1", "gnt-node", "modify", "-D", on, "node4")
+			_, err := w.Must(w.Ctx, 3, "node1", "gnt-node", "modify", "-D", on, "node4")
 			return err
 		})
 	}
-	w.must(w.Start(w.ctx, "node2"))
-	w.must(w.Stop(w.ctx, "node3"))
+	w.Check(w.Start(w.Ctx, "node2"))
+	w.Check(w.Stop(w.Ctx, "node3"))
 	restore()
-	if err := w.Start(w.ctx, "node3"); err != nil { // masterd ends when it finds out
+	if err := w.Start(w.Ctx, "node3"); err != nil { // masterd ends when it finds out
 		t.Logf("start: %v", err)
 	}
 	w.await("the refusal of the copy", true, func() error { return w.logs("node3", lab.Masterd, "restored or cloned copy") })
@@ -72,13 +72,13 @@ func TestHostileMaster(t *testing.T) {
 
 // wipe removes all state of Rolekey from a node, as a new disk would.
 func (w *world) wipe(node string) {
-	w.t.Helper()
-	n, err := w.Node(w.ctx, node)
-	w.must(err)
+	w.T.Helper()
+	n, err := w.Node(w.Ctx, node)
+	w.Check(err)
 	for _, dir := range []string{"node", "map", "ssh", "masterd"} {
-		w.must(emptied(filepath.Join(n.Root, "var/lib/rolekey", dir)))
+		w.Check(emptied(filepath.Join(n.Root, "var/lib/rolekey", dir)))
 	}
-	w.must(emptied(filepath.Join(n.Root, "root/.ssh")))
+	w.Check(emptied(filepath.Join(n.Root, "root/.ssh")))
 }
 
 // emptied removes the content of a folder, but keeps the folder and its owner.
@@ -96,28 +96,28 @@ func emptied(dir string) error {
 // snapshot copies the state of a node that does not run, and returns what puts
 // it back.
 func (w *world) snapshot(node string) (restore func()) {
-	w.t.Helper()
-	n, err := w.Node(w.ctx, node)
-	w.must(err)
-	state, copied := filepath.Join(n.Root, "var/lib/rolekey"), w.t.TempDir()
+	w.T.Helper()
+	n, err := w.Node(w.Ctx, node)
+	w.Check(err)
+	state, copied := filepath.Join(n.Root, "var/lib/rolekey"), w.T.TempDir()
 	w.copyState(state, copied)
 	return func() {
-		w.must(emptied(state))
+		w.Check(emptied(state))
 		w.copyState(copied, state)
 	}
 }
 
 // copyState copies what is in a folder, with owners and modes.
 func (w *world) copyState(from, to string) {
-	w.t.Helper()
+	w.T.Helper()
 	if out, err := exec.Command("cp", "-a", from+"/.", to).CombinedOutput(); err != nil {
-		w.t.Fatalf("copy state: %v: %s", err, out)
+		w.T.Fatalf("copy state: %v: %s", err, out)
 	}
 }
 
 // logs reports whether a daemon's log says something.
 func (w *world) logs(node, daemon, says string) error {
-	n, err := w.Node(w.ctx, node)
+	n, err := w.Node(w.Ctx, node)
 	if err != nil {
 		return err
 	}

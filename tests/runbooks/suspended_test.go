@@ -13,9 +13,9 @@ import (
 
 // wantOutput waits until a command, run without a terminal, has this exit code and says all of the texts.
 func (w *world) wantOutput(node string, code int, command string, texts ...string) {
-	w.t.Helper()
+	w.T.Helper()
 	w.await(command, true, func() error {
-		r, err := w.Exec(w.ctx, node, "sh", "-c", `cd "$ROLEKEY_ROOT/root" && `+command+" 2>&1")
+		r, err := w.Exec(w.Ctx, node, "sh", "-c", `cd "$ROLEKEY_ROOT/root" && `+command+" 2>&1")
 		for _, text := range texts {
 			if !strings.Contains(r.Stdout, text) {
 				err = errors.Join(err, fmt.Errorf("it does not say %q", text))
@@ -41,19 +41,19 @@ func TestG4RecoveryOnTheMinoritySide(t *testing.T) {
 	w.wantOutput("node1", 0, `echo secret-password | gnt-cluster rapi-user add old --permission admin --password-file -`)
 	w.wantOutput("node1", 0, `echo first | gnt-cluster secret set pw && gnt-node add-tags node4 db &&
 		printf '[grant.pw]\nto = ["tag:db"]\nsecret = "pw"\n' | gnt-cluster grants apply -`)
-	w.must(w.Stop(w.ctx, "node3"))
+	w.Check(w.Stop(w.Ctx, "node3"))
 	w.wantOutput("node1", 3, "gnt-cluster admin remove bob")
 	w.wantOutput("node1", 0, "gnt-cluster rapi-user remove old")
 	w.wantOutput("node1", 0, "{ echo second | gnt-cluster secret set pw || test $? = 3; }")
 	others := []string{"node1", "node2", "node4"}
-	w.must(w.Stop(w.ctx, others...))
-	w.must(w.Start(w.ctx, "node3"))
+	w.Check(w.Stop(w.Ctx, others...))
+	w.Check(w.Start(w.Ctx, "node3"))
 
 	w.wantOutput("node3", 0, "gnt-cluster recover --dry-run", "Newest map found", "Revocations may have been lost", "node4")
 	w.wantOutput("node3", 0, "gnt-cluster recover --recovery-key recovery.age --identity age.key --yes-do-it", "Revocations may have been lost", "works again")
 	w.wantOutput("node3", 1, "gnt-cluster verify", "revocations may have been lost")
 	ofAlice, ofBob := w.openSession(alice, "node3"), w.openSession(bob, "node3")
-	w.must(w.Start(w.ctx, others...))
+	w.Check(w.Start(w.Ctx, others...))
 	w.wantOutput("node3", 3, "gnt-cluster suspended", "person bob: ssh-key suspended", "person bob: recipient-key IN FORCE", "rapi-user old: password suspended", "grants suspended")
 	w.wantOutput("node3", 0, "gnt-cluster redist-conf")
 	if ofBob.isAlive() || !ofAlice.isAlive() {

@@ -39,9 +39,7 @@ func TestMain(m *testing.M) {
 
 // world is a cluster in trouble.
 type world struct {
-	*kit.Cluster
-	t     *testing.T
-	ctx   context.Context
+	*kit.World
 	moved []string // the page's addresses, each with the one here
 	desk  string   // the node that stands for the administrator's workstation
 
@@ -89,12 +87,7 @@ func up(t *testing.T, cfg lab.Config) *world {
 			t.Error(err)
 		}
 	})
-	k, err := kit.Open(ctx, c.Dir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	k.TellOnFailure(t)
-	w := &world{Cluster: k, t: t, ctx: ctx}
+	w := &world{World: kit.OpenWorld(ctx, t, c.Dir(), limit)}
 	w.systemctl()
 	return w
 }
@@ -102,7 +95,7 @@ func up(t *testing.T, cfg lab.Config) *world {
 // systemctl installs a program on every node that starts and stops the daemons of this
 // cluster.
 func (w *world) systemctl() {
-	w.t.Helper()
+	w.T.Helper()
 	script := `#!/bin/sh
 # systemctl start|stop|restart|enable --now rolekey-noded rolekey-masterd
 verb=$1; shift
@@ -113,21 +106,14 @@ if [ "$verb" = stop ] || [ "$verb" = restart ]; then
 fi
 if [ "$verb" = start ] || [ "$verb" = restart ]; then devcluster start --dir DIR "$here" || exit; fi
 `
-	nodes, err := w.Nodes(w.ctx)
-	w.must(err)
+	nodes, err := w.Nodes(w.Ctx)
+	w.Check(err)
 	// A child of another test would inherit the open file, and running it would fail with ETXTBSY.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	for _, n := range nodes {
 		text := strings.ReplaceAll(script, "DIR", "'"+w.Dir()+"'")
-		w.must(os.WriteFile(filepath.Join(n.Root, "bin/systemctl"), []byte(text), 0o755))
-	}
-}
-
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
+		w.Check(os.WriteFile(filepath.Join(n.Root, "bin/systemctl"), []byte(text), 0o755))
 	}
 }
 
@@ -140,11 +126,11 @@ type pause struct {
 // follow runs the commands of a runbook one after another. Each must end with 0, except those
 // that incomplete lists.
 func (w *world) follow(title string, pauses ...pause) {
-	w.t.Helper()
+	w.T.Helper()
 	if title != "after a break-in" { // it continues the runbook that leads to it
 		w.runbook = title
 	}
-	w.runSteps(readSteps(w.t, "Runbook: "+title), pauses...)
+	w.runSteps(readSteps(w.T, "Runbook: "+title), pauses...)
 }
 
 // readSteps returns the commands below a heading of the page.
@@ -170,21 +156,21 @@ func splitSteps(t *testing.T, title, text string) (before, rest []kit.Step) {
 
 // runSteps is follow for a part of a runbook.
 func (w *world) runSteps(steps []kit.Step, pauses ...pause) {
-	w.t.Helper()
+	w.T.Helper()
 	for _, s := range steps {
 		for len(pauses) > 0 && strings.Contains(s.Command, pauses[0].before) {
 			pauses[0].do()
 			pauses = pauses[1:]
 		}
-		w.t.Logf("%s# %s", s.Where, s.Command)
+		w.T.Logf("%s# %s", s.Where, s.Command)
 		if s.Command == "gnt-cluster verify" && s.Repeat { // repeating it could hide a false error
-			w.must(w.AwaitIdle(w.ctx, limit))
+			w.WaitUntilIdle()
 			s.Repeat = false
 		}
 		w.await(s.Command, s.Repeat, func() error { return w.do(s) })
 	}
 	if len(pauses) > 0 {
-		w.t.Fatalf("the runbook %q has no command with %q", w.runbook, pauses[0].before)
+		w.T.Fatalf("the runbook %q has no command with %q", w.runbook, pauses[0].before)
 	}
 }
 
@@ -242,9 +228,9 @@ func unquote(s string) string { return strings.Trim(s, "'") }
 func (w *world) run(s kit.Step, where, command, input string, out *string) error {
 	node, _, _ := strings.Cut(where, ".")
 	if node == "master" { // the voters may be electing one
-		node = w.findMaster()
+		node = w.findMasterByCommand()
 	}
-	r, err := w.Feed(w.ctx, node, input, "bash", "-euo", "pipefail", "-c", command)
+	r, err := w.Feed(w.Ctx, node, input, "bash", "-euo", "pipefail", "-c", command)
 	if err != nil {
 		return err
 	}
@@ -255,14 +241,14 @@ func (w *world) run(s kit.Step, where, command, input string, out *string) error
 		return fmt.Errorf("on %s: %s: exit code %d: %s", node, command, r.Code, strings.TrimSpace(said))
 	}
 	if out == nil { // otherwise it is a secret for the next command
-		w.t.Log(r.Stdout + r.Stderr)
+		w.T.Log(r.Stdout + r.Stderr)
 	}
 	return nil
 }
 
 // askMaster returns the master in office, if there is one at this moment.
 func (w *world) askMaster() (string, error) {
-	nodes, err := w.Nodes(w.ctx)
+	nodes, err := w.Nodes(w.Ctx)
 	if err != nil {
 		return "", err
 	}
@@ -270,7 +256,7 @@ func (w *world) askMaster() (string, error) {
 		if n.PIDs.Masterd == 0 { // the command would wait for the daemon to start
 			continue
 		}
-		r, err := w.Sh(w.ctx, n.Name, "gnt-cluster", "info", "--json")
+		r, err := w.Sh(w.Ctx, n.Name, "gnt-cluster", "info", "--json")
 		if err != nil || r.Code != 0 {
 			continue
 		}
@@ -288,24 +274,24 @@ func (w *world) askMaster() (string, error) {
 
 // await calls do once, or until it succeeds.
 func (w *world) await(what string, again bool, do func() error) {
-	w.t.Helper()
+	w.T.Helper()
 	if again {
-		waittest.Wait{Limit: limit}.Until(w.t, what, do)
+		waittest.Wait{Limit: limit}.Until(w.T, what, do)
 	} else if err := do(); err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 }
 
 // healthy waits until the given number of nodes have the same fresh map, without those
 // that are offline, and no work is pending. Then verify must find no problems.
 func (w *world) healthy(nodes int) {
-	w.t.Helper()
+	w.T.Helper()
 	w.await("one map on all nodes", true, func() error {
 		m, err := w.askMaster()
 		if err != nil {
 			return err
 		}
-		now, err := w.ReadMap(w.ctx, m)
+		now, err := w.ReadMap(w.Ctx, m)
 		if err != nil {
 			return err
 		}
@@ -321,14 +307,14 @@ func (w *world) healthy(nodes int) {
 		return now.Voting()
 	})
 	w.await("verify", false, func() error {
-		if err := w.AwaitIdle(w.ctx, limit); err != nil {
+		if err := w.AwaitIdle(w.Ctx, limit); err != nil {
 			return err
 		}
 		m, err := w.askMaster()
 		if err != nil {
 			return err
 		}
-		_, err = w.Must(w.ctx, 0, m, "gnt-cluster", "verify")
+		_, err = w.Must(w.Ctx, 0, m, "gnt-cluster", "verify")
 		return err
 	})
 }

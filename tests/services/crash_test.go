@@ -39,7 +39,7 @@ func (w *world) pair(node, grant string) error {
 // a certificate with its key.
 func (w *world) guard(node, grant string) (callOff func()) {
 	path := w.file(node, grant, "both.pem")
-	ctx, end := context.WithCancel(w.ctx)
+	ctx, end := context.WithCancel(w.Ctx)
 	var g sync.WaitGroup
 	g.Go(func() {
 		for ctx.Err() == nil {
@@ -48,7 +48,7 @@ func (w *world) guard(node, grant string) (callOff func()) {
 				_, err = tls.X509KeyPair(text, text)
 			}
 			if err != nil {
-				w.t.Errorf("%s: %v", path, err)
+				w.T.Errorf("%s: %v", path, err)
 				return
 			}
 		}
@@ -64,12 +64,12 @@ func TestKilledWhileRenewing(t *testing.T) {
 	for i := range 10 {
 		w.submit(lasting(50 + i))
 		<-time.After(time.Duration(rand.IntN(100)) * time.Millisecond) // the moment is random, so nothing tells it
-		w.must(w.Kill(w.ctx, client, lab.Noded))
-		w.must(w.pair(client, "app"))
-		w.must(w.Start(w.ctx, client))
+		w.Check(w.Kill(w.Ctx, client, lab.Noded))
+		w.Check(w.pair(client, "app"))
+		w.Check(w.Start(w.Ctx, client))
 	}
 	w.complete()
-	w.must(w.pair(client, "app"))
+	w.Check(w.pair(client, "app"))
 	w.welcome(client, grantDir("app"))
 }
 
@@ -83,19 +83,19 @@ func TestKilledAtFileOperations(t *testing.T) {
 	w := up(t)
 	defer w.guard(client, "app")()
 	for n := 1; ; n++ {
-		i := kit.Inject(t, w.node(client).PIDs.Noded, fmt.Sprintf("%s:signal=KILL:when=%d", fileOperations, n))
+		i := kit.Inject(t, w.FindNode(client).PIDs.Noded, fmt.Sprintf("%s:signal=KILL:when=%d", fileOperations, n))
 		done := w.certificates(client, "app", "cert.pem")[0].SerialNumber
 		w.submit(lasting(60 + n))
-		w.until("noded is killed, or has replaced the certificate", func(context.Context) error {
-			if w.node(client).PIDs.Noded != 0 && w.certificates(client, "app", "cert.pem")[0].SerialNumber.Cmp(done) == 0 {
+		w.WaitUntil("noded is killed, or has replaced the certificate", func(context.Context) error {
+			if w.FindNode(client).PIDs.Noded != 0 && w.certificates(client, "app", "cert.pem")[0].SerialNumber.Cmp(done) == 0 {
 				return errors.New("neither")
 			}
 			return nil
 		})
 		i.End()
 		killed := w.isKilled(client)
-		w.must(w.pair(client, "app"))
-		w.must(w.Start(w.ctx, client))
+		w.Check(w.pair(client, "app"))
+		w.Check(w.Start(w.Ctx, client))
 		w.complete()
 		if !killed {
 			t.Logf("no thread makes more than %d changes", n-1)
@@ -108,9 +108,9 @@ func TestKilledAtFileOperations(t *testing.T) {
 // isKilled waits until a node's noded answers or has ended. The cluster lists the process for a
 // moment after a fatal signal, and would not start another one.
 func (w *world) isKilled(node string) (killed bool) {
-	w.t.Helper()
-	w.until("noded answers or has ended", func(ctx context.Context) (err error) {
-		if killed = w.node(node).PIDs.Noded == 0; !killed {
+	w.T.Helper()
+	w.WaitUntil("noded answers or has ended", func(ctx context.Context) (err error) {
+		if killed = w.FindNode(node).PIDs.Noded == 0; !killed {
 			_, err = w.Must(ctx, 0, node, "noded", "status")
 		}
 		return err
@@ -122,10 +122,10 @@ func (w *world) isKilled(node string) (killed bool) {
 func TestFullDiskKeepsNoKey(t *testing.T) {
 	w := up(t)
 	loot := w.steal(client, "app")
-	i := kit.Inject(t, w.node(client).PIDs.Noded, "fsync,fdatasync,rename,renameat,renameat2,mkdirat,linkat,symlinkat:error=ENOSPC")
-	r, err := w.Sh(w.ctx, master, "gnt-node", "remove-tags", client, "app")
-	w.must(err)
-	w.must(r.Want(3))
+	i := kit.Inject(t, w.FindNode(client).PIDs.Noded, "fsync,fdatasync,rename,renameat,renameat2,mkdirat,linkat,symlinkat:error=ENOSPC")
+	r, err := w.Sh(w.Ctx, master, "gnt-node", "remove-tags", client, "app")
+	w.Check(err)
+	w.Check(r.Want(3))
 	w.gone(client, "app")
 	i.End()
 	if i.Hits(t) == 0 {

@@ -49,7 +49,7 @@ func TestPostgreSQLExample(t *testing.T) {
 	w.followSection("Revoke the client")
 	w.gone("node3", "postgres-client")
 	w.sh("node3", "sed -i s,"+grantDir("postgres-client")+",/root/copy, /root/.pg_service.conf")
-	w.until("a copy of the certificate is refused", func(ctx context.Context) error {
+	w.WaitUntil("a copy of the certificate is refused", func(ctx context.Context) error {
 		r, err := w.Sh(ctx, "node3", "psql", "service=app", "-c", "select 1")
 		if err == nil && (r.Code == 0 || !strings.Contains(r.Stderr, "certificate revoked")) {
 			err = fmt.Errorf("%+v", r.Result)
@@ -60,13 +60,13 @@ func TestPostgreSQLExample(t *testing.T) {
 
 // followSection installs the files and runs the commands in a section of the example.
 func (w *world) followSection(title string) {
-	w.t.Helper()
+	w.T.Helper()
 	names := strings.NewReplacer(".example.com", ".example")
-	for _, a := range example.ListActions(w.t, "../../examples/postgresql/README.rst", title) {
+	for _, a := range example.ListActions(w.T, "../../examples/postgresql/README.rst", title) {
 		if a.Path != "" {
 			w.write(a.Where, a.Path, names.Replace(a.Text))
 		} else {
-			w.t.Logf("%s# %s\n%s", a.Where, a.Command, w.sh(a.Where, "cd /root; "+names.Replace(a.Command)))
+			w.T.Logf("%s# %s\n%s", a.Where, a.Command, w.sh(a.Where, "cd /root; "+names.Replace(a.Command)))
 		}
 	}
 }

@@ -58,9 +58,7 @@ func (m *machines) end() error {
 
 // world is the cluster in one test.
 type world struct {
-	*kit.Cluster
-	t   *testing.T
-	ctx context.Context
+	*kit.World
 }
 
 // up returns the shared cluster in its usual state: both servers run, and have their
@@ -108,12 +106,7 @@ func start(t *testing.T, m *machines) *world {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*limit)
 	t.Cleanup(cancel)
-	c, err := kit.Open(ctx, m.lab.Dir())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.TellOnFailure(t)
-	w := &world{c, t, ctx}
+	w := &world{kit.OpenWorld(ctx, t, m.lab.Dir(), limit)}
 	w.prepare()
 	return w
 }
@@ -126,85 +119,50 @@ func needPrograms(t *testing.T) {
 	}
 }
 
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-func (w *world) node(name string) lab.Node {
-	w.t.Helper()
-	n, err := w.Node(w.ctx, name)
-	w.must(err)
-	return n
-}
-
 // sh runs a shell command on a node. It must succeed.
 func (w *world) sh(node, command string) string {
-	w.t.Helper()
-	r, err := w.Must(w.ctx, 0, node, "sh", "-c", command)
-	w.must(err)
+	w.T.Helper()
+	r := w.WantExit(0, node, "sh", "-c", command)
 	return r.Stdout
 }
 
 // write writes a file on a node.
 func (w *world) write(node, path, text string) {
-	w.t.Helper()
-	r, err := w.Feed(w.ctx, node, text, "sh", "-c", `mkdir -p "$(dirname "$0")" && cat >"$0"`, path)
-	w.must(err)
-	w.must(r.Want(0))
-}
-
-// admin runs a command on the master, which must succeed. It returns all that the command printed.
-func (w *world) admin(args ...string) string {
-	w.t.Helper()
-	name, _, err := w.AwaitMaster(w.ctx, limit, "")
-	w.must(err)
-	r, err := w.Must(w.ctx, 0, name, args...)
-	w.must(err)
-	return r.Stdout + r.Stderr
+	w.T.Helper()
+	r, err := w.Feed(w.Ctx, node, text, "sh", "-c", `mkdir -p "$(dirname "$0")" && cat >"$0"`, path)
+	w.Check(err)
+	w.Check(r.Want(0))
 }
 
 // join adds a node that is in no cluster. Exit code 3 says that the former node of that name
 // did not confirm that it has lost its certificates.
 func (w *world) join(node string, options ...string) {
-	w.t.Helper()
-	name, _, err := w.AwaitMaster(w.ctx, limit, "")
-	w.must(err)
-	r, err := w.Sh(w.ctx, name, append([]string{"gnt-node", "add", w.node(node).Name}, options...)...)
-	w.must(err)
-	w.must(r.Want(0))
-	r, err = w.Feed(w.ctx, node, r.Stdout, "noded", "join", "-")
-	w.must(err)
-	w.must(r.Want(0))
-}
-
-// until waits until a check succeeds.
-func (w *world) until(what string, question func(context.Context) error) {
-	w.t.Helper()
-	if _, err := kit.Until(w.ctx, limit, question); err != nil {
-		w.t.Fatalf("wait until %s: %v", what, err)
-	}
+	w.T.Helper()
+	name := w.FindMaster()
+	r, err := w.Sh(w.Ctx, name, append([]string{"gnt-node", "add", w.FindNode(node).Name}, options...)...)
+	w.Check(err)
+	w.Check(r.Want(0))
+	r, err = w.Feed(w.Ctx, node, r.Stdout, "noded", "join", "-")
+	w.Check(err)
+	w.Check(r.Want(0))
 }
 
 // grants applies a text about grants.
-func (w *world) grants(text string) { w.t.Helper(); w.apply(text) }
+func (w *world) grants(text string) { w.T.Helper(); w.apply(text) }
 
 // submit does the same, but does not wait until the nodes follow.
-func (w *world) submit(text string) { w.t.Helper(); w.apply(text, "--submit") }
+func (w *world) submit(text string) { w.T.Helper(); w.apply(text, "--submit") }
 
 func (w *world) apply(text string, options ...string) {
-	w.t.Helper()
-	name, _, err := w.AwaitMaster(w.ctx, limit, "")
-	w.must(err)
-	r, err := w.Feed(w.ctx, name, text, append([]string{"gnt-cluster", "grants", "apply", "-"}, options...)...)
-	w.must(err)
-	w.must(r.Want(0))
+	w.T.Helper()
+	name := w.FindMaster()
+	r, err := w.Feed(w.Ctx, name, text, append([]string{"gnt-cluster", "grants", "apply", "-"}, options...)...)
+	w.Check(err)
+	w.Check(r.Want(0))
 }
 
 // file returns the path of a grant's file, from outside the node.
 func (w *world) file(node, grant, name string) string {
-	w.t.Helper()
-	return filepath.Join(w.node(node).File("/var/lib/rolekey/grants"), grant, name)
+	w.T.Helper()
+	return filepath.Join(w.FindNode(node).File("/var/lib/rolekey/grants"), grant, name)
 }

@@ -16,10 +16,10 @@ var held = [][2]string{{server, "web"}, {server, "db"}, {client, "app"}, {master
 
 // certificates reads all certificates of a file of a grant.
 func (w *world) certificates(node, grant, file string) []*x509.Certificate {
-	w.t.Helper()
+	w.T.Helper()
 	text, err := os.ReadFile(w.file(node, grant, file))
-	w.must(err)
-	return parse(w.t, text)
+	w.Check(err)
+	return parse(w.T, text)
 }
 
 func parse(t *testing.T, text []byte) (list []*x509.Certificate) {
@@ -42,7 +42,7 @@ func parse(t *testing.T, text []byte) (list []*x509.Certificate) {
 
 // serials returns the serial numbers of all certificates that services use.
 func (w *world) serials() (list []string) {
-	w.t.Helper()
+	w.T.Helper()
 	for _, h := range held {
 		list = append(list, h[0]+" "+h[1]+" "+w.certificates(h[0], h[1], "cert.pem")[0].SerialNumber.Text(16))
 	}
@@ -87,8 +87,8 @@ func TestNewAuthorityUnderLoad(t *testing.T) {
 	w := up(t)
 	former := w.certificates(server, "web", "ca.pem")[0]
 	apps := w.crowd(client, grantDir("app"))
-	w.admin("gnt-node", "modify", "-C", "no", another)
-	w.until("all certificates have another issuer", func(context.Context) error {
+	w.RunOnMaster("gnt-node", "modify", "-C", "no", another)
+	w.WaitUntil("all certificates have another issuer", func(context.Context) error {
 		for _, h := range held[:4] {
 			if c := w.certificates(h[0], h[1], "cert.pem")[0]; c.CheckSignatureFrom(former) == nil {
 				return fmt.Errorf("%s of %s has the former one", h[1], h[0])
@@ -96,14 +96,14 @@ func TestNewAuthorityUnderLoad(t *testing.T) {
 		}
 		return nil
 	})
-	w.until("the former authority has left ca.pem", func(context.Context) error {
+	w.WaitUntil("the former authority has left ca.pem", func(context.Context) error {
 		if n := len(w.certificates(server, "web", "ca.pem")); n != 1 {
 			return fmt.Errorf("%d authorities", n)
 		}
 		return nil
 	})
 	apps.leave()
-	w.admin("gnt-node", "modify", "-C", "yes", another)
+	w.RunOnMaster("gnt-node", "modify", "-C", "yes", another)
 }
 
 // TestOpenSSLAgrees: OpenSSL accepts the files of a grant as they are, with the lists of

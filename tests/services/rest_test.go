@@ -51,27 +51,27 @@ func lasting(days int) string { return strings.ReplaceAll(usual, "LIFE", fmt.Spr
 
 // rest brings the cluster into its usual state, and verifies it.
 func (w *world) rest() {
-	w.t.Helper()
-	w.must(w.Heal(w.ctx))
+	w.T.Helper()
+	w.Check(w.Heal(w.Ctx))
 	var g errgroup.Group
 	for _, n := range []string{master, server, another, client} {
-		g.Go(func() error { return w.Start(w.ctx, n) })
+		g.Go(func() error { return w.Start(w.Ctx, n) })
 	}
-	w.must(g.Wait())
-	w.until("the master is back in its place", func(ctx context.Context) error {
+	w.Check(g.Wait())
+	w.WaitUntil("the master is back in its place", func(ctx context.Context) error {
 		name, err := w.Master(ctx)
-		if err == nil && name != w.node(master).Name {
+		if err == nil && name != w.FindNode(master).Name {
 			_, err = w.Must(ctx, 0, name, "gnt-cluster", "master-failover", "--to", master)
 		}
 		return err
 	})
 	first := !w.serves()
 	if first {
-		w.admin("gnt-node", "add-tags", server, "server")
+		w.RunOnMaster("gnt-node", "add-tags", server, "server")
 	}
-	w.admin("gnt-node", "add-tags", client, "app")
+	w.RunOnMaster("gnt-node", "add-tags", client, "app")
 	for _, n := range []string{server, another} {
-		w.admin("gnt-node", "modify", "-C", "yes", n)
+		w.RunOnMaster("gnt-node", "modify", "-C", "yes", n)
 	}
 	w.grants(lasting(30))
 	if first {
@@ -83,9 +83,9 @@ func (w *world) rest() {
 
 // serves reports whether the servers have been started.
 func (w *world) serves() bool {
-	w.t.Helper()
-	r, err := w.Sh(w.ctx, server, "test", "-e", "/run/nginx.pid")
-	w.must(err)
+	w.T.Helper()
+	r, err := w.Sh(w.Ctx, server, "test", "-e", "/run/nginx.pid")
+	w.Check(err)
 	return r.Code == 0
 }
 
@@ -109,8 +109,8 @@ func (w *world) status(ctx context.Context) (wire.GrantsStatus, error) {
 // complete waits until all nodes have their grants, all units are reloaded, and no rotation is going
 // to replace the files.
 func (w *world) complete() {
-	w.t.Helper()
-	w.until("all nodes have their grants", func(ctx context.Context) error {
+	w.T.Helper()
+	w.WaitUntil("all nodes have their grants", func(ctx context.Context) error {
 		s, err := w.status(ctx)
 		for _, a := range s.Authorities {
 			if a.Rotation != nil {

@@ -15,7 +15,7 @@ import (
 
 // steal copies the files of a grant, as root of the node can, and proves that they work.
 func (w *world) steal(node, grant string) (copied string) {
-	w.t.Helper()
+	w.T.Helper()
 	copied = "/root/stolen-" + grant
 	w.sh(node, "rm -rf "+copied+" && cp -rL "+grantDir(grant)+" "+copied)
 	w.welcome(node, copied)
@@ -25,20 +25,20 @@ func (w *world) steal(node, grant string) (copied string) {
 // revoked checks that the server's node knows that a stolen certificate is revoked, and that
 // both servers refuse it. They reload their files some moments after systemctl has returned.
 func (w *world) revoked(from, dir string) {
-	w.t.Helper()
-	text, err := os.ReadFile(filepath.Join(w.node(from).File(dir), "cert.pem"))
-	w.must(err)
-	cert := parse(w.t, text)[0]
+	w.T.Helper()
+	text, err := os.ReadFile(filepath.Join(w.FindNode(from).File(dir), "cert.pem"))
+	w.Check(err)
+	cert := parse(w.T, text)[0]
 	for _, grant := range []string{"web", "db"} {
 		if w.accepts(grant, cert) {
-			w.t.Errorf("the files of grant %s do not say that %s is revoked", grant, dir)
+			w.T.Errorf("the files of grant %s do not say that %s is revoked", grant, dir)
 		}
 	}
-	w.until("both servers refuse "+dir, func(context.Context) error {
+	w.WaitUntil("both servers refuse "+dir, func(context.Context) error {
 		for _, name := range []string{"ca.pem", "crl.pem"} { // the thief trusts the servers, whose root may be changing
 			text, err := os.ReadFile(w.file(server, "web", name))
-			w.must(err)
-			w.must(os.WriteFile(filepath.Join(w.node(from).File(dir), name), text, 0o600))
+			w.Check(err)
+			w.Check(os.WriteFile(filepath.Join(w.FindNode(from).File(dir), name), text, 0o600))
 		}
 		r := w.visit(from, dir)
 		if !refused(r.Web, "The SSL certificate error") || !refused(r.DB, "certificate revoked", "unknown ca") {
@@ -54,9 +54,9 @@ func refused(t tally, because ...string) bool {
 
 // accepts reports whether a server that reads the files of a grant accepts a certificate.
 func (w *world) accepts(grant string, c *x509.Certificate) bool {
-	w.t.Helper()
+	w.T.Helper()
 	crl, err := os.ReadFile(w.file(server, grant, "crl.pem")) // first, because a rotation may drop a root with its list
-	w.must(err)
+	w.Check(err)
 	for _, root := range w.certificates(server, grant, "ca.pem") {
 		if c.CheckSignatureFrom(root) == nil {
 			return !w.lists(crl, root, c)
@@ -67,10 +67,10 @@ func (w *world) accepts(grant string, c *x509.Certificate) bool {
 
 // lists reports whether the list that a root has signed names a certificate.
 func (w *world) lists(crl []byte, root, c *x509.Certificate) bool {
-	w.t.Helper()
+	w.T.Helper()
 	for block, rest := pem.Decode(crl); block != nil; block, rest = pem.Decode(rest) {
 		list, err := x509.ParseRevocationList(block.Bytes)
-		w.must(err)
+		w.Check(err)
 		if list.CheckSignatureFrom(root) == nil {
 			return slices.ContainsFunc(list.RevokedCertificateEntries, func(e x509.RevocationListEntry) bool {
 				return e.SerialNumber.Cmp(c.SerialNumber) == 0
@@ -82,9 +82,9 @@ func (w *world) lists(crl []byte, root, c *x509.Certificate) bool {
 
 // gone checks that a node has nothing left of a grant.
 func (w *world) gone(node, grant string) {
-	w.t.Helper()
+	w.T.Helper()
 	if err := w.checkGone(node, grant); err != nil {
-		w.t.Error(err)
+		w.T.Error(err)
 	}
 }
 
@@ -109,13 +109,13 @@ func TestRevoked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := up(t)
 			loot := w.steal(c.node, c.grant)
-			said := w.admin(c.lose...)
+			said := w.RunOnMaster(c.lose...)
 			w.revoked(c.node, loot)
 			if strings.Contains(said, "is offline and has not confirmed") { // it was awaited for a second only
-				w.until("the offline node follows", func(context.Context) error { return w.checkGone(c.node, c.grant) })
+				w.WaitUntil("the offline node follows", func(context.Context) error { return w.checkGone(c.node, c.grant) })
 			}
 			w.gone(c.node, c.grant)
-			w.admin(c.back...)
+			w.RunOnMaster(c.back...)
 			w.complete()
 			w.welcome(c.node, grantDir(c.grant))
 			w.revoked(c.node, loot)
@@ -127,13 +127,13 @@ func TestRevoked(t *testing.T) {
 func TestRemovedNodeIsRefused(t *testing.T) {
 	w := up(t)
 	loot := w.steal(client, "app")
-	w.admin("gnt-node", "remove", client)
+	w.RunOnMaster("gnt-node", "remove", client)
 	w.revoked(client, loot)
 	w.gone(client, "app")
 	w.sh(client, "noded leave --yes")
 	w.join(client)
 	w.revoked(client, loot)
-	w.admin("gnt-node", "add-tags", client, "app")
+	w.RunOnMaster("gnt-node", "add-tags", client, "app")
 	w.complete()
 	w.welcome(client, grantDir("app"))
 }

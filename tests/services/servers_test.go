@@ -55,9 +55,9 @@ ssl_crl_file = '/var/lib/rolekey/grants/db/crl.pem'
 
 // prepare gives every node the tests' systemctl, which the servers of a test also need.
 func (w *world) prepare() {
-	w.t.Helper()
-	nodes, err := w.Nodes(w.ctx)
-	w.must(err)
+	w.T.Helper()
+	nodes, err := w.Nodes(w.Ctx)
+	w.Check(err)
 	for _, n := range nodes {
 		w.write(n.Name, "/usr/sbin/systemctl.new", systemctl) // noded may be running that of an earlier test
 		w.sh(n.Name, "chmod 755 /usr/sbin/systemctl.new && mv /usr/sbin/systemctl.new /usr/sbin/systemctl")
@@ -67,7 +67,7 @@ func (w *world) prepare() {
 
 // serve starts nginx and PostgreSQL, whose configuration names the files of two grants.
 func (w *world) serve(node string) {
-	w.t.Helper()
+	w.T.Helper()
 	w.write(node, "/etc/nginx/sites-enabled/default", site)
 	w.sh(node, "nginx -t && systemctl start nginx")
 	w.write(node, "/etc/postgresql/15/main/conf.d/tls.conf", database)
@@ -78,13 +78,13 @@ func (w *world) serve(node string) {
 
 // reloads returns how often units were reloaded on a node.
 func (w *world) reloads(node string) int {
-	w.t.Helper()
+	w.T.Helper()
 	return strings.Count(w.sh(node, "cat /run/systemctl.log"), "reload ")
 }
 
 // settled waits until no work is pending, and runs gnt-cluster verify once. It must find no error.
 func (w *world) settled() {
-	w.t.Helper()
-	w.must(w.AwaitIdle(w.ctx, limit))
-	w.admin("gnt-cluster", "verify")
+	w.T.Helper()
+	w.WaitUntilIdle()
+	w.RunOnMaster("gnt-cluster", "verify")
 }

@@ -26,7 +26,7 @@ func TestSubjectAndTrust(t *testing.T) {
 	w := up(t)
 	w.grants(lasting(30) + identities)
 	cert := w.certificates(client, "kubelet", "cert.pem")[0]
-	if !slices.Equal(cert.DNSNames, []string{"etcd." + w.node(client).Name, client}) {
+	if !slices.Equal(cert.DNSNames, []string{"etcd." + w.FindNode(client).Name, client}) {
 		t.Errorf("names %q", cert.DNSNames)
 	}
 	if got := w.sh(client, "openssl x509 -noout -subject -nameopt RFC2253 -in "+grantDir("kubelet")+"/cert.pem"); got != "subject=CN=system:node:"+client+",O=system:nodes\n" {
@@ -40,7 +40,7 @@ func TestSubjectAndTrust(t *testing.T) {
 	const verify = "openssl verify -x509_strict -crl_check -CAfile ca.pem -CRLfile crl.pem /root/kubelet.pem 2>&1"
 	w.sh(server, inRoots+verify)
 
-	w.admin("gnt-node", "remove-tags", client, "app")
+	w.RunOnMaster("gnt-node", "remove-tags", client, "app")
 	if got := w.sh(server, inRoots+"! "+verify); !strings.Contains(got, "certificate revoked") {
 		t.Error(got)
 	}
@@ -53,9 +53,9 @@ func TestSubjectAndTrust(t *testing.T) {
 func TestLongSubjectIsRefused(t *testing.T) {
 	w := up(t)
 	text := "[authority.services]\n[grant.x]\nto = ['all']\ncertificate = 'services'\ncommon_name = '" + strings.Repeat("x", 60) + "{name}'\n"
-	r, err := w.Feed(w.ctx, master, text, "gnt-cluster", "grants", "apply", "--dry-run", "-")
-	w.must(err)
-	if r.Code != 1 || !strings.Contains(r.Stderr, ":5: grant.x.common_name: for node "+w.node(master).Name+`, "xxx`) {
+	r, err := w.Feed(w.Ctx, master, text, "gnt-cluster", "grants", "apply", "--dry-run", "-")
+	w.Check(err)
+	if r.Code != 1 || !strings.Contains(r.Stderr, ":5: grant.x.common_name: for node "+w.FindNode(master).Name+`, "xxx`) {
 		t.Errorf("exit code %d: %s", r.Code, r.Stderr)
 	}
 }

@@ -155,12 +155,12 @@ func grantDir(grant string) string { return "/var/lib/rolekey/grants/" + grant }
 
 // visit connects once from a node to both servers, with the certificate in a folder there.
 func (w *world) visit(from, dir string) report {
-	w.t.Helper()
-	cmd, err := lab.HelperCmd(from, "visit", w.node(server).Name, dir)
-	w.must(err)
-	r, err := w.Cluster.Run(w.ctx, cmd)
-	w.must(err)
-	return read(w.t, r.Stdout, r.Stderr)
+	w.T.Helper()
+	cmd, err := lab.HelperCmd(from, "visit", w.FindNode(server).Name, dir)
+	w.Check(err)
+	r, err := w.Cluster.Run(w.Ctx, cmd)
+	w.Check(err)
+	return read(w.T, r.Stdout, r.Stderr)
 }
 
 func read(t *testing.T, out, errOut string) report {
@@ -174,9 +174,9 @@ func read(t *testing.T, out, errOut string) report {
 
 // welcome checks that both servers serve a client.
 func (w *world) welcome(from, dir string) {
-	w.t.Helper()
+	w.T.Helper()
 	if r := w.visit(from, dir); r.Web.Served != 1 || r.DB.Served+r.DB.Split != 1 {
-		w.t.Errorf("visit from %s with %s: %+v", from, dir, r)
+		w.T.Errorf("visit from %s with %s: %+v", from, dir, r)
 	}
 }
 
@@ -189,26 +189,26 @@ type crowd struct {
 
 // crowd starts to visit both servers from a node.
 func (w *world) crowd(from, dir string) *crowd {
-	w.t.Helper()
-	cmd, err := lab.HelperCmd(from, "visitors", w.node(server).Name, dir)
-	w.must(err)
-	p, err := w.Spawn(w.ctx, cmd)
-	w.must(err)
+	w.T.Helper()
+	cmd, err := lab.HelperCmd(from, "visitors", w.FindNode(server).Name, dir)
+	w.Check(err)
+	p, err := w.Spawn(w.Ctx, cmd)
+	w.Check(err)
 	return &crowd{w, p, from}
 }
 
 // leave ends the visits. Not one of them may have failed.
 func (c *crowd) leave() {
-	c.w.t.Helper()
-	c.w.must(c.p.Stdin.Close())
+	c.w.T.Helper()
+	c.w.Check(c.p.Stdin.Close())
 	out, err := io.ReadAll(c.p.Stdout)
-	c.w.must(err)
+	c.w.Check(err)
 	if _, err := c.p.Wait(); err != nil {
-		c.w.t.Fatal(err)
+		c.w.T.Fatal(err)
 	}
-	r := read(c.w.t, string(out), "")
-	c.w.t.Logf("from %s: nginx served %d visits, PostgreSQL %d; %d met a renewal between two reads", c.from, r.Web.Served, r.DB.Served, r.DB.Split)
+	r := read(c.w.T, string(out), "")
+	c.w.T.Logf("from %s: nginx served %d visits, PostgreSQL %d; %d met a renewal between two reads", c.from, r.Web.Served, r.DB.Served, r.DB.Split)
 	if r.Web.Served == 0 || r.DB.Served == 0 || len(r.Web.Errors)+len(r.DB.Errors)+r.Web.Split > 0 {
-		c.w.t.Errorf("visits from %s failed: %q", c.from, append(r.Web.Errors, r.DB.Errors...))
+		c.w.T.Errorf("visits from %s failed: %q", c.from, append(r.Web.Errors, r.DB.Errors...))
 	}
 }

@@ -18,7 +18,7 @@ import (
 // world is a cluster and a browser.
 type world struct {
 	*browser
-	c *kit.Cluster
+	*kit.World
 }
 
 // enter opens a browser that knows the nodes by name, and logs in as a user who may do this.
@@ -40,10 +40,11 @@ func enter(t *testing.T, permission string) *world {
 	for _, n := range nodes {
 		hosts = append(hosts, "MAP "+n.Name+" "+n.Address)
 	}
-	w := &world{open(t, chromedp.IgnoreCertErrors, chromedp.Flag("host-resolver-rules", strings.Join(hosts, ", "))), c}
+	b := open(t, chromedp.IgnoreCertErrors, chromedp.Flag("host-resolver-rules", strings.Join(hosts, ", ")))
+	w := &world{b, kit.NewWorld(b.ctx, t, c, limit)}
 	const password = "a good password"
 	add := `umask 077; f=$(mktemp); echo "` + password + `" >"$f"; gnt-cluster rapi-user add "$0" --permission "$0" --password-file "$f"; rm "$f"`
-	w.admin("sh", "-c", add, permission)
+	w.RunOnMaster("sh", "-c", add, permission)
 	login := "Basic " + base64.StdEncoding.EncodeToString([]byte(permission+":"+password))
 	if _, err := chromedp.Call(w.ctx, network.SetExtraHTTPHeaders, network.SetExtraHTTPHeadersParams{Headers: network.Headers{"Authorization": login}}); err != nil {
 		t.Fatal(err)
@@ -51,27 +52,10 @@ func enter(t *testing.T, permission string) *world {
 	return w
 }
 
-// admin runs a command on the master. It must succeed.
-func (w *world) admin(args ...string) {
-	w.t.Helper()
-	if _, err := w.c.Must(w.ctx, 0, w.master(), args...); err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-func (w *world) master() string {
-	w.t.Helper()
-	name, _, err := w.c.AwaitMaster(w.ctx, limit, "")
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return name
-}
-
 // visit opens the page of a node.
 func (w *world) visit(node string) {
 	w.t.Helper()
-	w.do(chromedp.Navigate(fmt.Sprintf("https://%s:%d/ui/", node, w.c.Ports.RAPI)))
+	w.do(chromedp.Navigate(fmt.Sprintf("https://%s:%d/ui/", node, w.Ports.RAPI)))
 }
 
 // says waits until an element contains a text.
@@ -91,14 +75,14 @@ func (w *world) rowSays(node, text string) {
 // back by itself after its node was away.
 func TestPageFollowsTheCluster(t *testing.T) {
 	w := enter(t, "admin")
-	first := w.master()
+	first := w.FindMaster()
 	w.visit(first)
 	w.says("#headline", "All is well")
 	w.rowSays("node4.example", "regular")
-	w.admin("gnt-node", "modify", "-C", "yes", "node4")
+	w.RunOnMaster("gnt-node", "modify", "-C", "yes", "node4")
 	w.rowSays("node4.example", "master-candidate")
 
-	w.admin("gnt-cluster", "master-failover", "--to", "node4")
+	w.RunOnMaster("gnt-cluster", "master-failover", "--to", "node4")
 	w.says("#where", "Open the page of node4.example")
 	w.shot("other")
 	ask[bool](w.browser, `document.querySelector("#where a").click() || true`)
@@ -106,34 +90,34 @@ func TestPageFollowsTheCluster(t *testing.T) {
 	w.says("#headline", "All is well")
 	w.says("#audit", "node4.example became the master")
 
-	if err := w.c.Kill(w.ctx, "node4", lab.Masterd); err != nil {
+	if err := w.Kill(w.ctx, "node4", lab.Masterd); err != nil {
 		t.Fatal(err)
 	}
 	w.says("#contact", "as of ")
 	w.says("#where", first)
 	w.shot("lost")
-	next, _, err := w.c.AwaitMaster(w.ctx, limit, "node4.example")
+	next, _, err := w.AwaitMaster(w.ctx, limit, "node4.example")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.c.Start(w.ctx, "node4"); err != nil {
+	if err := w.Start(w.ctx, "node4"); err != nil {
 		t.Fatal(err)
 	}
 	w.says("#contact", "live")
 	w.says("#master", next)
 	w.visit(next)
 	w.says("#headline", "All is well")
-	w.admin("gnt-node", "modify", "-C", "no", "node4")
+	w.RunOnMaster("gnt-node", "modify", "-C", "no", "node4")
 }
 
 // TestPageShowsItAll: people, grants, the last verify, and a job with a node that does not
 // answer, with what to do.
 func TestPageShowsItAll(t *testing.T) {
 	w := enter(t, "admin")
-	if m := w.master(); m == "node5.example" {
+	if m := w.FindMaster(); m == "node5.example" {
 		t.Fatal("node5 is no candidate")
 	}
-	w.admin("sh", "-c", `set -e; d=$(mktemp -d); ssh-keygen -q -t ed25519 -N "" -f "$d/k"
+	w.RunOnMaster("sh", "-c", `set -e; d=$(mktemp -d); ssh-keygen -q -t ed25519 -N "" -f "$d/k"
 gnt-cluster admin add alice --ssh-key "$d/k.pub" --from 10.0.0.0/8 --until 2400h
 ssh-keygen -q -t ed25519 -N "" -f "$d/b"; gnt-cluster admin add bob --ssh-key "$d/b.pub"; rm -r "$d"
 gnt-cluster grants apply - <<'END'
@@ -145,11 +129,11 @@ to = ["all"]
 certificate = "web"
 use = ["server"]
 END`)
-	if err := w.c.AwaitIdle(t.Context(), limit); err != nil {
+	if err := w.AwaitIdle(t.Context(), limit); err != nil {
 		t.Fatal(err)
 	}
-	w.admin("gnt-cluster", "verify")
-	w.visit(w.master())
+	w.RunOnMaster("gnt-cluster", "verify")
+	w.visit(w.FindMaster())
 	w.says("#people", "alice")
 	w.says("#people", "root on all nodes")
 	w.says("#connections", "As of")
@@ -172,21 +156,21 @@ END`)
 	w.dark(false)
 	w.do(chromedp.EmulateViewport(1440, 900))
 
-	w.admin("gnt-node", "modify", "-C", "yes", "node4")
-	if err := w.c.Kill(w.ctx, "node5", lab.Noded); err != nil {
+	w.RunOnMaster("gnt-node", "modify", "-C", "yes", "node4")
+	if err := w.Kill(w.ctx, "node5", lab.Noded); err != nil {
 		t.Fatal(err)
 	}
 	w.says("#problems", "node5.example: does not answer")
 	w.says("#problems", "systemctl restart rolekey-noded")
-	w.admin("sh", "-c", `gnt-cluster verify; gnt-cluster status | grep -x "1 problem needs attention."`)
-	w.admin("sh", "-c", `gnt-node list --no-headers --separator : -o name,health | grep -x node5.example:unreachable`)
-	w.admin("gnt-node", "modify", "--submit", "-C", "no", "node4")
+	w.RunOnMaster("sh", "-c", `gnt-cluster verify; gnt-cluster status | grep -x "1 problem needs attention."`)
+	w.RunOnMaster("sh", "-c", `gnt-node list --no-headers --separator : -o name,health | grep -x node5.example:unreachable`)
+	w.RunOnMaster("gnt-node", "modify", "--submit", "-C", "no", "node4")
 	w.says("#jobs", "node5.example has not confirmed")
-	w.admin("gnt-cluster", "admin", "remove", "--submit", "bob")
+	w.RunOnMaster("gnt-cluster", "admin", "remove", "--submit", "bob")
 	w.says("#problems", "person bob")
 	w.says("#audit", "root removed bob")
 	w.checkLayout("broken")
-	if err := w.c.Start(w.ctx, "node5"); err != nil {
+	if err := w.Start(w.ctx, "node5"); err != nil {
 		t.Fatal(err)
 	}
 	w.says("#headline", "All is well")
@@ -197,11 +181,11 @@ END`)
 // removed loses the page at once.
 func TestReadersSeeNoPeople(t *testing.T) {
 	w := enter(t, "read")
-	w.visit(w.master())
+	w.visit(w.FindMaster())
 	w.says("#people", "permission admin")
 	w.says("#audit", "permission admin")
 	w.says("#connections", "permission admin")
-	w.admin("gnt-cluster", "rapi-user", "remove", "read")
+	w.RunOnMaster("gnt-cluster", "rapi-user", "remove", "read")
 	w.says("#contact", "as of ")
 	w.says("#headline", "You may not see this page any more")
 }

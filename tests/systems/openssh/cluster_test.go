@@ -27,8 +27,7 @@ func TestMain(m *testing.M) {
 
 // world is a cluster of three machines in one test. node1 is the master.
 type world struct {
-	*kit.Cluster
-	t *testing.T
+	*kit.World
 }
 
 // startCluster returns the folder of a cluster whose nodes run this sshd.
@@ -46,30 +45,19 @@ func startCluster(t *testing.T, sshd string) string {
 
 func openCluster(t *testing.T, dir string) *world {
 	t.Helper()
-	c, err := kit.Open(t.Context(), dir)
-	must(t, err)
-	c.TellOnFailure(t)
-	return &world{c, t}
-}
-
-func (w *world) findNode(name string) lab.Node {
-	w.t.Helper()
-	n, err := w.Node(w.t.Context(), name)
-	must(w.t, err)
-	return n
+	return &world{kit.OpenWorld(t.Context(), t, dir, limit)}
 }
 
 // runShell runs a command that must end with 0, and returns all that it printed.
 func (w *world) runShell(node, command string) string {
-	w.t.Helper()
-	r, err := w.Must(w.t.Context(), 0, node, "sh", "-c", command)
-	must(w.t, err)
+	w.T.Helper()
+	r := w.WantExit(0, node, "sh", "-c", command)
 	return r.Stdout + r.Stderr
 }
 
 // openSession starts ssh on a node, with a session that echoes its input.
 func (w *world) openSession(from string, args ...string) *lab.Process {
-	w.t.Helper()
+	w.T.Helper()
 	p := w.startSSH(from, append(args, "cat")...)
 	w.checkEcho(p)
 	return p
@@ -77,47 +65,47 @@ func (w *world) openSession(from string, args ...string) *lab.Process {
 
 // openIdle starts `ssh -N` on a node, and returns when sshd has let it in.
 func (w *world) openIdle(from string, args ...string) *lab.Process {
-	w.t.Helper()
+	w.T.Helper()
 	p := w.startSSH(from, append([]string{"-N", "-o", "PermitLocalCommand=yes", "-o", "LocalCommand=echo in"}, args...)...)
 	if line, err := bufio.NewReader(p.Stdout).ReadString('\n'); line != "in\n" {
-		w.t.Fatalf("ssh -N %s: %q, %v", args, line, err)
+		w.T.Fatalf("ssh -N %s: %q, %v", args, line, err)
 	}
 	return p
 }
 
 func (w *world) startSSH(from string, args ...string) *lab.Process {
-	w.t.Helper()
-	p, err := w.Spawn(w.t.Context(), lab.Cmd{Node: from, Args: append([]string{"ssh", "-o", "BatchMode=yes"}, args...)})
-	must(w.t, err)
-	w.t.Cleanup(func() { _ = p.Kill() }) // it may have ended
+	w.T.Helper()
+	p, err := w.Spawn(w.Ctx, lab.Cmd{Node: from, Args: append([]string{"ssh", "-o", "BatchMode=yes"}, args...)})
+	w.Check(err)
+	w.T.Cleanup(func() { _ = p.Kill() }) // it may have ended
 	return p
 }
 
 // checkEcho fails unless a session works.
 func (w *world) checkEcho(p *lab.Process) {
-	w.t.Helper()
+	w.T.Helper()
 	_, err := io.WriteString(p.Stdin, "alive\n")
-	must(w.t, err)
+	w.Check(err)
 	if line, err := bufio.NewReader(p.Stdout).ReadString('\n'); line != "alive\n" {
-		w.t.Fatalf("the session answers %q, %v", line, err)
+		w.T.Fatalf("the session answers %q, %v", line, err)
 	}
 }
 
 // checkEnded fails unless the server has ended these connections.
 func (w *world) checkEnded(all ...*lab.Process) {
-	w.t.Helper()
+	w.T.Helper()
 	for i, p := range all {
 		giveUp := time.AfterFunc(limit, func() { _ = p.Kill() })
 		if code, err := p.Wait(); !giveUp.Stop() || code != 255 || err != nil {
-			w.t.Errorf("connection %d: exit code %d, %v", i+1, code, err)
+			w.T.Errorf("connection %d: exit code %d, %v", i+1, code, err)
 		}
 	}
 }
 
 // hasNodeKeys reports whether a node's authorized_keys has the keys of candidates.
 func (w *world) hasNodeKeys(node string) bool {
-	w.t.Helper()
-	text, err := os.ReadFile(w.findNode(node).File("/root/.ssh/authorized_keys"))
-	must(w.t, err)
-	return strings.Contains(string(text), `from="`+w.findNode("node1").Addresses[0])
+	w.T.Helper()
+	text, err := os.ReadFile(w.FindNode(node).File("/root/.ssh/authorized_keys"))
+	w.Check(err)
+	return strings.Contains(string(text), `from="`+w.FindNode("node1").Addresses[0])
 }

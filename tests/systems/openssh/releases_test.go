@@ -41,10 +41,10 @@ func TestReleases(t *testing.T) {
 
 func checkLogins(w *world, release string) {
 	if said := w.runShell("node1", "ssh -v node2 true"); !strings.Contains(said, "remote software version OpenSSH_"+release) {
-		w.t.Errorf("another sshd answers:\n%s", said)
+		w.T.Errorf("another sshd answers:\n%s", said)
 	}
-	must(w.t, w.Login(w.t.Context(), w.findNode("node1"), w.findNode("node3")))
-	must(w.t, kit.Denied(w.Login(w.t.Context(), w.findNode("node2"), w.findNode("node3"))))
+	w.Check(w.Login(w.Ctx, w.FindNode("node1"), w.FindNode("node3")))
+	w.Check(kit.Denied(w.Login(w.Ctx, w.FindNode("node2"), w.FindNode("node3"))))
 }
 
 // revokePerson: alice loses her session, her connection without a session, and her key. Bob, at
@@ -91,7 +91,7 @@ func switchAuthorize(w *world) {
 		said := w.runShell("node1", "ssh node1 gnt-cluster modify --ssh-authorize="+way)
 		for _, node := range []string{"node1", "node2", "node3"} {
 			if w.hasNodeKeys(node) != (way == "file") {
-				w.t.Errorf("%s does not follow %s:\n%s", node, way, said)
+				w.T.Errorf("%s does not follow %s:\n%s", node, way, said)
 			}
 			w.runShell("node1", "ssh "+node+" true")
 		}
@@ -131,7 +131,7 @@ func TestOpenConnectionsAreDecided(t *testing.T) {
 
 // wantCleanVerify runs verify once, when no work is pending.
 func (w *world) wantCleanVerify() {
-	w.t.Helper()
-	must(w.t, w.AwaitIdle(w.t.Context(), limit))
+	w.T.Helper()
+	w.WaitUntilIdle()
 	w.runShell("node1", "gnt-cluster verify")
 }

@@ -22,6 +22,7 @@ var system = machines.Debian12.With("curl", "default-jdk-headless", "etcd-client
 
 // world is the cluster of the page: node2 runs the servers, and node3 their clients.
 type world struct {
+	machines.Runner
 	master, server, client *machines.Machine
 	programs               []program
 	grants                 string // the description that was applied last
@@ -47,7 +48,10 @@ func readPrograms(t *testing.T, chosen []program) []program {
 func startWorld(t *testing.T, system machines.System, chosen []program) *world {
 	programs, deb := readPrograms(t, chosen), machines.Deb(t)
 	s := system.Start(t, "node1", "node2", "node3")
-	w := &world{master: s.Machines[0], server: s.Machines[1], client: s.Machines[2], programs: programs}
+	w := &world{
+		Runner: machines.Runner{Limit: limit},
+		master: s.Machines[0], server: s.Machines[1], client: s.Machines[2], programs: programs,
+	}
 	for _, p := range programs {
 		w.master.Must(t, "systemctl stop "+p.findUnit())
 		if !p.isSecret() {
@@ -111,12 +115,9 @@ func writeFile(t *testing.T, m *machines.Machine, f example.File) {
 // wantExit runs a command on the master, and returns all that it printed.
 func (w *world) wantExit(t *testing.T, code int, command string, input ...string) string {
 	t.Helper()
-	r := run(t.Context(), w.master, command+" 2>&1", input...)
-	if r.Code != code {
-		t.Fatalf("%s: exit code %d, want %d\n%s%s", command, r.Code, code, r.Stdout, r.Stderr)
-	}
-	t.Logf("# %s\n%s", command, r.Stdout)
-	return r.Stdout
+	out := w.WantExit(t, code, w.master, command+" 2>&1", input...)
+	t.Logf("# %s\n%s", command, out)
+	return out
 }
 
 func (w *world) applyGrants(t *testing.T, code int, text string) string {
