@@ -2,19 +2,15 @@ package masterd
 
 import (
 	"context"
-	"net/netip"
-	"slices"
 	"time"
 
-	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/audit"
 	"rolekey/internal/clocks"
-	"rolekey/masterd/internal/engine"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
 	"rolekey/masterd/leader"
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/state"
-	"rolekey/pki"
 	"rolekey/rpc"
 )
 
@@ -71,114 +67,6 @@ func (d *Daemon) Change(ctx context.Context, kind string, body any, actor, reque
 		return err
 	}
 	_, err = m.Change(ctx, kind, body, actor, request)
-	return err
-}
-
-// Cancel implements rapi.Backend.
-func (d *Daemon) Cancel(ctx context.Context, id int64, actor, request string) error {
-	m, err := d.running()
-	if err != nil {
-		return err
-	}
-	if err := engine.Cancelable(m.node.State(), id); err != nil {
-		return err
-	}
-	_, err = m.Change(ctx, state.KindJobUpdate, engine.CancelingUpdate(id), actor, request)
-	return err
-}
-
-// Archive implements rapi.Backend.
-func (d *Daemon) Archive(ctx context.Context, ids []int64, actor, request string) error {
-	m, err := d.running()
-	if err != nil {
-		return err
-	}
-	_, err = m.Change(ctx, state.KindJobArchive, state.JobArchive{IDs: ids}, actor, request)
-	return err
-}
-
-// Admit implements rapi.Backend.
-func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResult, error) {
-	m, err := d.running()
-	if err != nil {
-		return rapi.AdmitResult{}, err
-	}
-	if err := m.Ready(); err != nil {
-		return rapi.AdmitResult{}, err
-	}
-	if l := m.office.holder(); l != nil {
-		if err := mayAdmit(ctx, l, spec); err != nil {
-			return rapi.AdmitResult{}, err
-		}
-	}
-	rec, seed, err := pki.NewRecord(spec.Record(), d.cfg.Now())
-	if err != nil {
-		return rapi.AdmitResult{}, err
-	}
-	rec.Remote = spec.Remote && m.node.State().FeatureLevel >= state.LevelGrants
-	if m.node.State().FeatureLevel >= state.LevelInventory {
-		rec.Person = audit.CallerOf(ctx).Person
-	}
-	if _, err := m.Change(ctx, state.KindAdmissionCreate, state.AdmissionCreate{Record: rec}, spec.Actor, spec.Request); err != nil {
-		return rapi.AdmitResult{}, err
-	}
-	held := m.keeper.View().Map
-	token, err := pki.NewToken(pki.TokenFields{
-		Cluster: held.Cluster, Record: rec.ID, Name: rec.Name, Candidates: doors(held), MapPin: anchor(m.node.State(), held), Seed: seed,
-	})
-	return rapi.AdmitResult{Token: token, Record: rec}, err
-}
-
-// mayAdmit asks the administrator's hooks.
-func mayAdmit(ctx context.Context, l *leader.Leader, spec rapi.AdmitSpec) error {
-	flags := cluster.Flags{
-		MasterCapable: spec.MasterCapable == nil || *spec.MasterCapable, VMCapable: spec.VMCapable == nil || *spec.VMCapable,
-	}
-	addresses, _ := spec.Apply(spec.Addresses, cluster.Ports{})
-	return l.MayAdmit(ctx, spec.Name, addresses, flags)
-}
-
-// anchor returns the hash that a join token pins: that of the newest published
-// map that changed the authority. Candidates keep such maps for ever, and the maps that
-// follow it, up to the day when the node joins, are signed by that authority. Not all
-// candidates have a map that was replaced.
-func anchor(s *state.State, held *candmap.Verified) cluster.Digest {
-	for _, e := range slices.Backward(s.Chain) {
-		if e.Authority && !e.Version.Newer(held.At()) && !s.Replaced(e) {
-			return e.Hash
-		}
-	}
-	return held.Hash
-}
-
-// maxDoors is how many candidates a join token names.
-const maxDoors = 3
-
-// doors returns the addresses at which a new node can ask for admission, the master's
-// first.
-func doors(m *candmap.Verified) []netip.AddrPort {
-	var out []netip.AddrPort
-	add := func(c *candmap.Candidate) {
-		if c != nil && len(out) < maxDoors {
-			out = append(out, netip.AddrPortFrom(c.Addresses[0], c.MasterdPort))
-		}
-	}
-	add(m.Candidate(m.Master))
-	for i := range m.Candidates {
-		if m.Candidates[i].UUID != m.Master {
-			add(&m.Candidates[i])
-		}
-	}
-	return out
-}
-
-// RevokeAdmission implements rapi.Backend.
-func (d *Daemon) RevokeAdmission(ctx context.Context, id cluster.UUID, actor, request string) error {
-	m, err := d.running()
-	if err != nil {
-		return err
-	}
-	_, err = m.Change(ctx, state.KindAdmissionRevoke, state.AdmissionRevoke{ID: id}, actor, request)
 	return err
 }
 
@@ -249,4 +137,64 @@ func (d *Daemon) RootKeys(ctx context.Context, node cluster.NodeID) (rpc.RootKey
 	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	return calls{m}.RootKeys(ctx, node)
+}
+
+var (
+	_ rapi.RemainingLister = (*Daemon)(nil)
+	_ rapi.SearchDescriber = (*Daemon)(nil)
+	_ rapi.MapConfirmer    = (*Daemon)(nil)
+)
+
+// RefreshRemaining implements rapi.RemainingLister.
+func (d *Daemon) RefreshRemaining(ctx context.Context) (remaining.List, error) {
+	l, err := d.findLeader()
+	if err != nil {
+		return nil, err
+	}
+	list := l.RefreshRemaining(ctx)
+	if _, err := d.findLeader(); err != nil { // another master may have revoked more meanwhile
+		return nil, err
+	}
+	return list, nil
+}
+
+// Remaining implements rapi.RemainingLister.
+func (d *Daemon) Remaining() (remaining.List, error) {
+	l, err := d.findLeader()
+	if err != nil {
+		return nil, err
+	}
+	return l.Remaining(), nil
+}
+
+// DescribeSearch implements rapi.SearchDescriber.
+func (d *Daemon) DescribeSearch() finding.List {
+	l, err := d.findLeader()
+	if err != nil {
+		return finding.List{remaining.DescribeUnchecked("the reports of the nodes, because "+err.Error(), nil)}
+	}
+	return l.DescribeSearch(nil)
+}
+
+// ConfirmMap implements rapi.MapConfirmer.
+func (d *Daemon) ConfirmMap(ctx context.Context) ([]state.Unreachable, error) {
+	l, err := d.findLeader()
+	if err != nil {
+		return nil, err
+	}
+	return l.ConfirmMap(ctx)
+}
+
+var _ rapi.LoginsReporter = (*Daemon)(nil)
+
+// FetchLogins implements rapi.LoginsReporter.
+func (d *Daemon) FetchLogins(ctx context.Context, node cluster.NodeID) (rpc.LoginsReport, error) {
+	m, err := d.running()
+	if err != nil {
+		return rpc.LoginsReport{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	report, err := calls{m}.FetchAccess(ctx, node)
+	return report.Logins, err
 }

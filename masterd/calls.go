@@ -6,11 +6,8 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
-	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/internal/required"
-	"rolekey/masterd/opcode"
-	"rolekey/masterd/state"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -210,58 +207,51 @@ func (c calls) Sign(ctx context.Context, voter cluster.NodeID, req rpc.SignReque
 	return c.peers.Sign(ctx, voter, req)
 }
 
-// State implements keyserver.Master.
-func (m *candidate) State() *state.State { return m.node.State() }
-
-// clock returns the time by which the keyserver dates certificates. While this node is the master, it
-// is the time by which the state is dated, too, whatever happens to the clock of this machine.
-func (m *candidate) clock() time.Time {
-	if l := m.office.holder(); l != nil {
-		return l.Now()
-	}
-	return m.d.cfg.Now()
+// DisableLines has a node comment out the lines with revoked keys that Rolekey did not write.
+func (c calls) DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
+	var reply rpc.DisableLinesReply
+	err := c.order(ctx, node, rpc.MethodDisableLines, r, &reply)
+	return reply, err
 }
 
-// IsClockAgreed reports whether this node may conclude that a certificate which begins in the future
-// is misdated. Only the master knows the nodes' clocks. Another candidate requires that its clock is
-// not behind the newest map.
-func (m *candidate) IsClockAgreed() bool {
-	now := m.d.cfg.Now()
-	if l := m.office.holder(); l != nil {
-		return l.IsClockAgreed() && now.Sub(l.Now().Round(0)).Abs() <= clocks.MaxAllowance
-	}
-	v := m.view()
-	return v != nil && v.Map != nil && v.Map.Issued.Sub(now) <= clocks.MaxAllowance
+// KillLeftovers has a node end what the sessions of revoked keys left running.
+func (c calls) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
+	var reply rpc.KillLeftoversReply
+	err := c.order(ctx, node, rpc.MethodKillLeftovers, r, &reply)
+	return reply, err
 }
 
-// Change implements keyserver.Master.
-func (m *candidate) Change(ctx context.Context, kind string, body any, actor, request string) (state.Result, error) {
-	l := m.office.holder()
-	if l == nil {
-		return state.Result{}, m.Ready()
-	}
-	result, _, err := l.Change(ctx, kind, body, state.Meta{Actor: actor, RequestID: request})
-	return result, err
+// SearchAccess is FetchAccess with a new search for keys. Release 0.3.0 ignores the argument.
+func (c calls) SearchAccess(ctx context.Context, node cluster.NodeID) (rpc.AccessReport, error) {
+	var reply rpc.AccessReport
+	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodAccess, rpc.SearchAgain, nil, &reply)
+	return reply, err
 }
 
-// Added implements keyserver.Master.
-func (m *candidate) Added(ctx context.Context, name cluster.Name, request string) error {
-	op, err := ops.NodeAdd.Encode(ops.NodeRequest{Node: string(name)}, opcode.Options{})
-	if err != nil {
-		return err
-	}
-	if _, err = m.Change(ctx, state.KindJobSubmit, state.SubmitOp(op), "node "+string(name), request); err != nil {
-		return err
-	}
-	l, n := m.office.holder(), m.node.State().NodeByName(name)
-	if l != nil && n != nil {
-		l.Expect(n.UUID) // it may have been given up while it was set up
-	}
-	return nil
+// FetchMachineKeys asks a node to prove which default SSH keys root has.
+func (c calls) FetchMachineKeys(ctx context.Context, to rpc.Target) (rpc.MachineKeysReply, error) {
+	var reply rpc.MachineKeysReply
+	err := c.client.Call(ctx, to, rpc.MethodMachineKeys, "", nil, &reply)
+	return reply, err
 }
 
-// Chain implements keyserver.Master.
-func (m *candidate) Chain(from cluster.Version) []candmap.Envelope { return m.keeper.Since(from) }
+var _ verify.OverruledAsker = calls{}
 
-// Beacon implements keyserver.Master.
-func (m *candidate) Beacon() (candmap.Envelope, bool) { return m.keeper.Beacon() }
+// FetchOverruledClaim implements verify.OverruledAsker.
+func (c calls) FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error) {
+	var claim rpc.OverruledClaim
+	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodOverruled, "", nil, &claim)
+	return claim, err
+}
+
+// FetchOverruledProof implements verify.OverruledAsker.
+func (c calls) FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error) {
+	var proof rpc.OverruledProof
+	err := c.client.Call(ctx, rpc.Target{Node: node, Daemon: rpc.Noded}, rpc.MethodOverruledProof, "", nil, &proof)
+	return proof, err
+}
+
+// HasLostConnection tells the leader that the connection to a node's noded has ended.
+func (c calls) HasLostConnection(node cluster.NodeID, idle time.Duration) bool {
+	return c.client.HasLostConnection(node, rpc.Noded, idle)
+}

@@ -2,7 +2,6 @@ package masterd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/netip"
 
@@ -32,35 +31,6 @@ func (m *candidate) routes() {
 
 func (m *candidate) serveVersion(context.Context, *rpc.Request) (any, error) {
 	return rpc.VersionReply{Software: buildinfo.Version(), Features: cluster.FeatureLevel, Daemon: "masterd"}, nil
-}
-
-func (m *candidate) serveAdmit(ctx context.Context, q *rpc.Request) (any, error) {
-	var req rpc.AdmitRequest
-	if err := q.Decode(&req); err != nil {
-		return nil, err
-	}
-	call, err := callOf(q)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := m.keys.Admit(ctx, call, req)
-	if err != nil {
-		m.auditAdmission(q, req.Request, err)
-	}
-	return reply, err
-}
-
-// auditAdmission writes to the audit log that a machine was not admitted. The name is
-// what the machine calls itself, and is not verified.
-func (m *candidate) auditAdmission(q *rpc.Request, request json.RawMessage, err error) {
-	var body struct {
-		Name   string `json:"name"`
-		Record string `json:"record"`
-	}
-	_ = json.Unmarshal(request, &body) // it may have been refused because it is malformed
-	m.d.audit.Write(audit.Event{
-		Act: audit.AdmissionRefused, Caller: q.Caller(), Target: body.Name, Before: audit.Values{"record": body.Record},
-	}.Of(err))
 }
 
 func (m *candidate) serveCertificate(ctx context.Context, q *rpc.Request) (any, error) {

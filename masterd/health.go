@@ -11,7 +11,6 @@ import (
 	"rolekey/masterd/rapi"
 	"rolekey/masterd/rapi/wire"
 	"rolekey/masterd/state"
-	"rolekey/rpc"
 )
 
 var _ rapi.Assessor = (*Daemon)(nil)
@@ -54,9 +53,4 @@ func (d *Daemon) assess(st *state.State, asMaster func(*leader.Leader, *state.St
 		f.Master = cluster.Name(e.Node)
 	}
 	return health.Assess(f)
-}
-
-// HasLostConnection tells the leader that the connection to a node's noded has ended.
-func (c calls) HasLostConnection(node cluster.NodeID, idle time.Duration) bool {
-	return c.client.HasLostConnection(node, rpc.Noded, idle)
 }

@@ -8,6 +8,7 @@ import (
 
 	"go.uber.org/zap"
 
+	"rolekey/cluster"
 	"rolekey/internal/task"
 	"rolekey/masterd/consensus"
 	"rolekey/masterd/internal/voterclocks"
@@ -161,3 +162,45 @@ func (m *candidate) awaitClocks(ctx context.Context) {
 		return !m.node.Leads() || !m.readClocks(ctx, m.self.UUID).IsBlocked(m.self.UUID), nil
 	})
 }
+
+// Ready implements keyserver.Master. If this node is not the master, the error names the
+// one that raft knows.
+func (m *candidate) Ready() error {
+	if m.office.holder() != nil {
+		return nil
+	}
+	if id, _, err := consensus.ParseServerID(m.node.Leader()); err == nil && id != m.self.UUID {
+		name := id.String()
+		if n := m.self.NameOf(id); n != "" {
+			name = string(n)
+		}
+		e := cluster.Errorf(cluster.CodeNotMaster, "this node is not the master; the master is %s", name).WithHint("run the command on %s", name)
+		e.Node = name
+		return e
+	}
+	if m.settling() {
+		return cluster.Errorf(cluster.CodeUnavailable, "a master is being elected").WithHint("try again in a moment")
+	}
+	return m.orLocked(cluster.Errorf(cluster.CodeNoQuorum, "there is no master at present: a majority of the voters must be up to elect one").
+		WithHint("try again in a few seconds; gnt-cluster getmaster tells who was master last"))
+}
+
+// findLeader returns the master's work, or why this node is not the master.
+func (d *Daemon) findLeader() (*leader.Leader, error) {
+	m, err := d.running()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := m.known(); err != nil {
+		return nil, err
+	}
+	if l := m.office.holder(); l != nil {
+		return l, nil
+	}
+	if err := m.Ready(); err != nil {
+		return nil, err
+	}
+	return nil, errJustElected
+}
+
+var errJustElected error = cluster.Errorf(cluster.CodeUnavailable, "this node has just become the master").WithHint("try again")

@@ -5,7 +5,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"rolekey/candmap"
+	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/masterd/signer"
+	"rolekey/rpc"
 )
 
 func TestClockMustBeConfirmed(t *testing.T) {
@@ -50,4 +54,37 @@ func TestG7ClockJumps(t *testing.T) {
 			t.Errorf("a small correction is not followed: %s off", time.Until(got))
 		}
 	})
+}
+
+// A clock is confirmed by a majority of each group, of whom some may give no signature.
+func TestClockNeedsAgreement(t *testing.T) {
+	clockOnly := func(string, []byte) (candmap.Signature, error) { return candmap.Signature{}, signer.ErrClockOnly }
+	group := func(numbers ...int) (ids []cluster.NodeID) {
+		for _, n := range numbers {
+			ids = append(ids, candmaptest.NodeID(n))
+		}
+		return ids
+	}
+	three := [][]cluster.NodeID{group(1, 2, 3)}
+	for name, c := range map[string]struct {
+		groups [][]cluster.NodeID
+		voters voterSet
+		code   cluster.Code
+	}{
+		"two of three without a signature":  {three, voterSet{1: refuses, 2: clockOnly, 3: clockOnly}, ""},
+		"one with, one without":             {three, voterSet{1: refuses, 2: clockOnly, 3: signs(3)}, ""},
+		"one alone":                         {three, voterSet{1: refuses, 2: clockOnly, 3: refuses}, cluster.CodeNoQuorum},
+		"the others are silent":             {three, voterSet{2: clockOnly}, cluster.CodeNoQuorum},
+		"the only voter, not the next ones": {[][]cluster.NodeID{group(1), group(1, 2, 3)}, voterSet{1: signs(1), 2: refuses, 3: refuses}, cluster.CodeNoQuorum},
+		"the only voter, and a next one":    {[][]cluster.NodeID{group(1), group(1, 2, 3)}, voterSet{1: signs(1), 2: signs(2), 3: refuses}, ""},
+		"the next ones alone":               {[][]cluster.NodeID{group(1), group(1, 2, 3)}, voterSet{1: refuses, 2: signs(2), 3: signs(3)}, cluster.CodeNoQuorum},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &Leader{cfg: Config{Nodes: signingNodes{sign: c.voters.sign(nil)}}}
+			err := l.awaitClockQuorum(t.Context(), time.Second, rpc.SignRequest{PayloadType: candmap.BeaconType}, c.groups)
+			if cluster.CodeOf(err) != c.code {
+				t.Errorf("%s: %v, want %q", name, err, c.code)
+			}
+		})
+	}
 }

@@ -3,7 +3,6 @@ package leader
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
@@ -12,14 +11,6 @@ import (
 	"rolekey/masterd/state"
 	"rolekey/rpc"
 )
-
-// auditTerm writes to the audit log that this node became master. The returned function
-// writes that it ceased to be.
-func (l *Leader) auditTerm() (end func()) {
-	term := fmt.Sprintf("term %d", l.cfg.Raft.Term())
-	l.cfg.Audit.Write(audit.Event{Act: audit.MasterBegan, Op: term})
-	return func() { l.cfg.Audit.Write(audit.Event{Act: audit.MasterEnded, Op: term}) }
-}
 
 // commitCommand proposes a command, and writes to the audit log who asked for it and what it
 // changed. The command gets the present time unless meta names one.

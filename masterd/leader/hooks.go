@@ -10,8 +10,6 @@ import (
 
 	"rolekey/cluster"
 	"rolekey/masterd/hooks"
-	"rolekey/masterd/internal/required"
-	"rolekey/masterd/roles"
 	"rolekey/rpc"
 )
 
@@ -25,14 +23,6 @@ func (w worker) Hooks(ctx context.Context, c hooks.Call) hooks.Report {
 	return report
 }
 
-// verifier is what verify asks: nodes, and the hooks on them.
-type verifier struct {
-	Nodes
-	l *Leader
-}
-
-var _ required.ByVerify = verifier{}
-
 // Hooks implements verify.Asker.
 func (v verifier) Hooks(ctx context.Context, away func(cluster.NodeID) bool) hooks.Report {
 	return v.HooksExcept(ctx, nil, away)
@@ -43,9 +33,6 @@ func (v verifier) HooksExcept(ctx context.Context, idle *hooks.Idle, away func(c
 	st := v.l.cfg.Raft.State()
 	return hooks.Run(ctx, v.Nodes, st, hooks.Call{Op: hooks.Verify(st), Phase: rpc.HooksPost, Idle: idle}, away)
 }
-
-// Voting implements verify.Asker.
-func (v verifier) Voting(ctx context.Context) roles.View { return v.l.probeVoters(ctx) }
 
 // runFailoverHooks runs the post phase of a change of master, on the new master. If that dies
 // meanwhile, the phase is not repeated: another change of master follows.

@@ -94,20 +94,6 @@ func newLocks() workLocks {
 	return workLocks{one(), one(), one(), one(), one()}
 }
 
-// reconcilerState is what the reconciler remembers of its rounds.
-type reconcilerState struct {
-	keyConfirmations keyConfirmations                  // what candidates reported of their keys
-	certs            certWatch                         // the jobs that renew certificates
-	locks            lockWatch                         // the locks of the candidates' data
-	rotationQueued   time.Time                         // when a job was last queued to replace SSH keys
-	rotationWait     time.Duration                     // how long the next one waits
-	archived         time.Time                         // when old jobs were last looked for
-	promotionQueued  map[cluster.NodeID]time.Time      // when a job was last queued to promote a node again
-	isolationAsked   map[cluster.NodeID]time.Time      // when a node was last asked for its isolation
-	overruledAudited map[cluster.NodeID]cluster.Digest // overruled maps that are in the audit log
-	believed         map[cluster.NodeID]belief         // nodes that heard a time in the future
-}
-
 // New makes a leader; Run runs it once.
 func New(cfg Config) *Leader {
 	l := &Leader{
@@ -251,6 +237,3 @@ func (l *Leader) now() time.Time { return l.Now() }
 
 // getPublishedMap returns the newest map that this node can prove.
 func (l *Leader) getPublishedMap() *candmap.Verified { return l.cfg.Keeper.View().Map }
-
-// wakeReconciler starts the next round of the reconciler at once.
-func (l *Leader) wakeReconciler() { wake.Poke(l.wake) }

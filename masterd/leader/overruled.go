@@ -1,12 +1,19 @@
 package leader
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"slices"
 	"strings"
+
+	"go.uber.org/zap"
 
 	"rolekey/cluster"
 	"rolekey/internal/audit"
+	"rolekey/internal/task"
 	"rolekey/masterd/state"
+	"rolekey/masterd/verify"
 	"rolekey/rpc"
 )
 
@@ -86,4 +93,131 @@ func describeOverruled(st *state.State, acks map[cluster.NodeID]rpc.MapAck) []st
 		notes = append(notes, fmt.Sprintf("warning: %s %s", strings.Join(names[h], ", "), what[h]))
 	}
 	return notes
+}
+
+// overruledCollector asks each node once after a recovery which map it held, and suspends what a
+// newer map had revoked.
+type overruledCollector struct {
+	*Leader
+	failures map[cluster.NodeID]int // nodes that send no proof are asked last
+}
+
+// collectOverruled runs until all nodes are heard. It does not run in the reconciler, which a slow node
+// must not delay.
+func (l *Leader) collectOverruled(ctx context.Context) error {
+	h := overruledCollector{l, map[cluster.NodeID]int{}}
+	for h.hasUnheard() {
+		l.runEach(ctx, h.queryReturned)
+		if err := task.Pause(ctx, reconcilePause); err != nil {
+			return err
+		}
+	}
+	l.queryAllUnrecorded(ctx)
+	<-ctx.Done() // another recovery ends this term
+	return context.Cause(ctx)
+}
+
+func (h overruledCollector) hasUnheard() bool {
+	st := h.cfg.Raft.State()
+	return st.HasRecoveryRecord() && len(st.Recovered.Unheard) > 0
+}
+
+// queryReturned asks the nodes that have acknowledged a map of the present epoch.
+func (h overruledCollector) queryReturned(ctx context.Context) {
+	st := h.cfg.Raft.State()
+	nodes := h.listReturned(st)
+	claims := verify.FetchClaims(ctx, h.calls, st, nodes)
+	var heard []cluster.NodeID
+	for _, n := range nodes {
+		claim, answered := claims[n.UUID]
+		if !answered {
+			continue
+		}
+		if claim.Version.IsZero() || slices.Contains(h.cfg.Raft.State().Recovered.Examined, claim.Hash) || h.examineClaim(ctx, n, claim) {
+			heard = append(heard, n.UUID)
+		}
+	}
+	if len(heard) > 0 {
+		h.commitReport(ctx, state.OverruledReport{Heard: heard})
+	}
+}
+
+func (h overruledCollector) listReturned(st *state.State) (nodes []*state.Node) {
+	for id := range st.Recovered.Unheard {
+		if h.followsEpoch(st, id) {
+			nodes = append(nodes, st.Node(id))
+		}
+	}
+	slices.SortFunc(nodes, func(a, b *state.Node) int {
+		return cmp.Or(h.failures[a.UUID]-h.failures[b.UUID], cmp.Compare(a.Name, b.Name))
+	})
+	return nodes
+}
+
+// followsEpoch reports whether a node answers, and has acknowledged a map of the present epoch.
+func (l *Leader) followsEpoch(st *state.State, id cluster.NodeID) bool {
+	c := l.push.contacts.getContact(id)
+	return c.Ack.Version.Epoch == st.Head().Version.Epoch && c.Failures == 0
+}
+
+// examineClaim commits what follows from the map of one node, and reports whether it succeeded.
+func (h overruledCollector) examineClaim(ctx context.Context, n *state.Node, claim rpc.OverruledClaim) bool {
+	found, proven, err := verify.ExamineClaim(ctx, h.calls, h.cfg.Raft.State(), n, claim)
+	if err != nil {
+		h.failures[n.UUID]++
+		h.cfg.Log.Warn("a node does not send the map that the recovery overruled", zap.String("node", string(n.Name)), zap.Error(err))
+		return false
+	}
+	for ; len(found) > state.MaxReturnedAtOnce; found = found[state.MaxReturnedAtOnce:] {
+		if !h.commitReport(ctx, state.OverruledReport{Found: found[:state.MaxReturnedAtOnce]}) {
+			return false
+		}
+	}
+	last := state.OverruledReport{Found: found}
+	if proven {
+		last.Examined = claim.Hash
+	}
+	return h.commitReport(ctx, last)
+}
+
+func (h overruledCollector) commitReport(ctx context.Context, r state.OverruledReport) bool {
+	before, meta := h.cfg.Raft.State(), state.Meta{Actor: selfActor, RequestID: rpc.NewRequestID()}
+	r.Epoch = before.Recovered.Epoch
+	_, _, err := h.Change(ctx, state.KindOverruled, r, meta)
+	h.auditReturned(before, h.cfg.Raft.State(), meta)
+	if err != nil && ctx.Err() == nil {
+		h.cfg.Log.Warn("what nodes knew before the recovery is not recorded yet", zap.Error(err))
+	}
+	return err == nil
+}
+
+// auditReturned writes one line for each piece of access that was found to have come back.
+func (l *Leader) auditReturned(before, after *state.State, meta state.Meta) {
+	describe := func(s *state.State, r *state.Returned) [2]string {
+		return [2]string{string(r.Kind.Holder()) + " " + s.NameHolder(r), s.DescribeReturned(r)}
+	}
+	known := map[[2]string]bool{}
+	for _, r := range before.ListReturned() {
+		known[describe(before, &r)] = true
+	}
+	for _, r := range after.ListReturned() {
+		if text := describe(after, &r); !known[text] {
+			e := audit.Event{Act: audit.AccessReturned, Op: string(r.Kind), Target: text[0], After: audit.Values{"finding": text[1]}}
+			if r.IsSuspended() {
+				e.Act = audit.AccessSuspended
+			}
+			e.Caller = audit.Caller{Actor: meta.Actor, RequestID: meta.RequestID}
+			l.cfg.Audit.Write(e)
+		}
+	}
+}
+
+// FetchOverruledClaim implements verify.OverruledAsker.
+func (v verifier) FetchOverruledClaim(ctx context.Context, node cluster.NodeID) (rpc.OverruledClaim, error) {
+	return v.l.calls.FetchOverruledClaim(ctx, node)
+}
+
+// FetchOverruledProof implements verify.OverruledAsker.
+func (v verifier) FetchOverruledProof(ctx context.Context, node cluster.NodeID) (rpc.OverruledProof, error) {
+	return v.l.calls.FetchOverruledProof(ctx, node)
 }

@@ -76,13 +76,6 @@ func (p *pusher) startBackground(f func()) bool {
 	return true
 }
 
-// Outcome is the result of one publication.
-type Outcome struct {
-	effective []cluster.NodeID // nodes that enforce this map or a newer one
-	missed    []cluster.NodeID
-	acks      map[cluster.NodeID]rpc.MapAck
-}
-
 // delivery is one map, and the nodes that get it.
 type delivery struct {
 	nodes   []cluster.NodeID
@@ -198,29 +191,6 @@ func (p *pusher) deliverToUnconfirmed(ctx context.Context, d delivery) Outcome {
 	}
 	o.noteMissed(d.nodes)
 	return o
-}
-
-// addAnswer counts a node that confirmed the map.
-func (o *Outcome) addAnswer(a answer) {
-	if a.ok {
-		o.effective = append(o.effective, a.node)
-		o.acks[a.node] = a.ack
-	}
-}
-
-// noteMissed notes the nodes that did not confirm the map.
-func (o *Outcome) noteMissed(nodes []cluster.NodeID) {
-	for _, n := range nodes {
-		if _, ok := o.acks[n]; !ok {
-			o.missed = append(o.missed, n)
-		}
-	}
-}
-
-type answer struct {
-	node cluster.NodeID
-	ack  rpc.MapAck
-	ok   bool
 }
 
 // startDelivery delivers to one node in the background. After the end of the term it returns false

@@ -2,10 +2,10 @@ package leader
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,8 +13,8 @@ import (
 	"rolekey/candmap"
 	"rolekey/candmap/candmaptest"
 	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
 	"rolekey/masterd/state"
-	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
 
@@ -273,154 +273,97 @@ func TestBeaconGoesToAllAtOnce(t *testing.T) {
 	})
 }
 
-func TestUnreachableBounds(t *testing.T) {
-	now := statetest.Epoch
-	lab := statetest.New(t)
-	n := lab.S.Node(statetest.ID(1))
-	plain := state.DefaultParams // 120 s and 24 h
-	with := func(f func(*state.Params)) state.Params {
-		p := plain
-		f(&p)
-		return p
-	}
-	v := func(n uint64) cluster.Version { return cluster.Version{Epoch: 1, Version: n} }
-	const lease, ssh = 120 * time.Second, 24 * time.Hour
-	ack := func(leaseUntil, sshUntil time.Duration) rpc.MapAck {
-		a := rpc.MapAck{Enforced: true, Version: v(4), LeaseUntil: now.Add(leaseUntil)}
-		if sshUntil > 0 {
-			a.SSHUntil = now.Add(sshUntil)
-		}
-		return a
-	}
-	for _, c := range []struct {
-		name   string
-		ack    *rpc.MapAck
-		beacon time.Duration // when the lease of its newest beacon ends
-		params state.Params
-		rpc    time.Duration // 0: no bound
-		ssh    time.Duration
-	}{
-		{"it never answered this master", nil, 100 * time.Second, plain, lease, lease + ssh},
-		{"it answered, and heard no more", new(ack(50*time.Second, 20*time.Hour)), 50 * time.Second, plain, 50 * time.Second, 50*time.Second + ssh},
-		{"its lease had ended when it answered", new(ack(-time.Hour, 20*time.Hour)), -time.Hour, plain, -time.Minute, ssh - time.Minute},
-		{"gossip may have brought a later beacon", new(ack(50*time.Second, 20*time.Hour)), 90 * time.Second, plain, 90 * time.Second, 90*time.Second + ssh},
-		{"it may renew the expiry before its lease ends", new(ack(50*time.Second, 12*time.Hour)), 90 * time.Second, plain, 90 * time.Second, 90*time.Second + ssh},
-		{"gossip may have brought a map with other keys", new(ack(50*time.Second, 20*time.Hour)), 90 * time.Second, plain, 90 * time.Second, 90*time.Second + ssh},
-		{"the lease was longer", new(ack(50*time.Second, 48*time.Hour)), 50 * time.Second, plain, 50 * time.Second, 48 * time.Hour},
-		{"its sshd knows no expiry", new(ack(50*time.Second, 0)), 50 * time.Second, plain, 50 * time.Second, 0},
-		{"best effort has no bound", new(ack(50*time.Second, 20*time.Hour)), 0, with(func(p *state.Params) { p.Policy = cluster.PolicyBestEffort }), 0, 50*time.Second + ssh},
-		{"best effort, never answered", nil, 0, with(func(p *state.Params) { p.Policy = cluster.PolicyBestEffort }), 0, lease + ssh},
-		{"without ssh", new(ack(50*time.Second, 20*time.Hour)), 0, with(func(p *state.Params) { p.SSHSetup = false }), 50 * time.Second, 0},
-	} {
-		r := newContactTable()
-		if c.ack != nil {
-			r.noteAnswer(n.UUID, *c.ack, now.Add(-time.Minute), 0)
-		}
-		r.notePublished(now.Add(c.beacon))
-		r.noteFailure(n.UUID, errors.New("no route"), now)
-		u := r.describeUnreachable(n, c.params, now)
-		if u.Node != string(n.Name) {
-			t.Errorf("%s: node %s", c.name, u.Node)
-		}
-		for _, b := range []struct {
-			what string
-			got  *time.Time
-			want time.Duration
-		}{{"RPC", u.RPCUntil, c.rpc}, {"SSH", u.SSHUntil, c.ssh}} {
-			switch {
-			case b.want == 0 && b.got != nil:
-				t.Errorf("%s: %s bound %s, want none", c.name, b.what, b.got)
-			case b.want != 0 && b.got == nil:
-				t.Errorf("%s: no %s bound, want %s", c.name, b.what, b.want)
-			case b.want != 0 && !b.got.Equal(now.Add(b.want)):
-				t.Errorf("%s: %s bound in %s, want %s", c.name, b.what, b.got.Sub(now), b.want)
-			}
-		}
-	}
-}
-
-// TestPeopleEnd: a node extends the expiry of people's keys while it trusts its map.
-func TestPeopleEnd(t *testing.T) {
-	id, now, day := statetest.ID(2), statetest.Epoch, 24*time.Hour
-	at := cluster.Version{Epoch: 1, Version: 4}
-	p := state.DefaultParams
-	lease, people := time.Duration(p.LeaseSeconds)*time.Second, p.PeopleLease()
-	for _, c := range []struct {
-		name string
-		ack  *rpc.MapAck
-		want time.Duration
-	}{
-		{"it never answered this master", nil, lease + people},
-		{"a restart makes it count from the last beacon", &rpc.MapAck{Enforced: true, Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(29 * day)}, lease + people},
-		{"it may extend it before its trust ends", &rpc.MapAck{Enforced: true, Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(27 * day)}, lease + people},
-		{"its map had no people, a newer one may", &rpc.MapAck{Enforced: true, Version: at, LeaseUntil: now.Add(lease)}, lease + people},
-		{"the lease was longer", &rpc.MapAck{Enforced: true, Version: at, LeaseUntil: now.Add(lease), PeopleUntil: now.Add(90 * day)}, 90 * day},
-	} {
-		r := newContactTable()
-		if c.ack != nil {
-			r.noteAnswer(id, *c.ack, now, 0)
-		}
-		r.notePublished(now)
-		r.noteFailure(id, errors.New("no route"), now)
-		if got := r.findPeopleExpiry(id, p, now).Sub(now); got != c.want {
-			t.Errorf("%s: %s, want %s", c.name, got, c.want)
-		}
-	}
-}
-
-// TestBoundsFitIntoAJob: a job's record refuses times out of this era.
-func TestBoundsFitIntoAJob(t *testing.T) {
-	lab := statetest.New(t)
-	id := lab.Do(state.KindJobSubmit, state.JobSubmit{Ops: []json.RawMessage{json.RawMessage(`{}`)}, Summary: []string{"x"}}).JobID
-	r := newContactTable()
-	n := lab.S.Node(statetest.ID(1))
-	r.noteAnswer(n.UUID, rpc.MapAck{}, lab.Now, 0)
-	lab.Do(state.KindJobUpdate, state.JobUpdate{ID: id, Unreachable: &[]state.Unreachable{r.describeUnreachable(n, lab.S.Params, lab.Now)}})
-}
-
-// TestPushCompletesTheRoster: a node that says that it lacks documents gets them at
-// once, the index first, which names the others; and no maps with them.
-func TestPushCompletesTheRoster(t *testing.T) {
+// A noded that was stopped for a moment has refused some connections. The first map after its start
+// counts it. If the machine falls silent instead, only one map waits for it.
+func TestPushAwaitsARestartedNoded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ids := nodeIDs(1)
-		index, bucket := []byte("index"), []byte("bucket")
-		known := map[cluster.Digest][]byte{cluster.DigestOf(index): index, cluster.DigestOf(bucket): bucket}
+		ids, world := nodeIDs(1), newNodeds()
 		env, at := theMap()
-		for name, c := range map[string]struct {
-			lacks []cluster.Digest // then nothing
-			calls int
-		}{
-			"nothing":         {nil, 1},
-			"index, a bucket": {[]cluster.Digest{cluster.DigestOf(index), cluster.DigestOf(bucket)}, 3},
-			"of an older one": {[]cluster.Digest{cluster.DigestOf([]byte("other"))}, 1},
-		} {
-			world := newNodeds()
-			world.up(ids...)
-			calls := 0
-			world.nodes[ids[0]].answer = func(d rpc.MapDelivery) (rpc.MapAck, error) {
-				if calls > 0 && (len(d.Maps) > 0 || len(d.Docs) != 1 || cluster.DigestOf(d.Docs[0]) != c.lacks[calls-1]) {
-					t.Errorf("%s: call %d brings %d maps and %d documents", name, calls, len(d.Maps), len(d.Docs))
-				}
-				ack := rpc.MapAck{Enforced: true, Version: at}
-				if calls < len(c.lacks) {
-					ack.Missing = c.lacks[calls : calls+1]
-				}
-				calls++
-				return ack, nil
-			}
-			p := fakePusher(world)
-			p.docs = func(missing []cluster.Digest) (docs [][]byte) {
-				for _, d := range missing {
-					if doc := known[d]; doc != nil {
-						docs = append(docs, doc)
-					}
-				}
-				return docs
-			}
-			o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
-			if calls != c.calls || len(o.effective) != 1 {
-				t.Errorf("%s: %d calls, effective on %v", name, calls, o.effective)
+		p := fakePusher(world)
+		defer p.drainDeliveries()
+		deliver := func() Outcome { return p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil) }
+		refuse := func() {
+			world.nodes[ids[0]] = &nodedTwin{answer: func(rpc.MapDelivery) (rpc.MapAck, error) { return rpc.MapAck{}, syscall.ECONNREFUSED }}
+			for range givenUpAfter {
+				deliver()
 			}
 		}
+		refuse()
+		world.up(ids...)
+		if o := deliver(); len(o.missed) > 0 {
+			t.Error("the restarted noded was not awaited")
+		}
+		synctest.Wait()
+		refuse()
+		delete(world.nodes, ids[0])
+		began := time.Now()
+		deliver()
+		deliver()
+		if took := time.Since(began); took != pushTimeout {
+			t.Errorf("two maps waited %s for a silent machine, want %s", took, pushTimeout)
+		}
+	})
+}
+
+// However many nodes are silent, the one after them gets maps and beacons before any time passes.
+func TestG4SilentNodesDelayNoDelivery(t *testing.T) {
+	ids := nodeIDs(5000)
+	env, at := theMap()
+	d := delivery{nodes: ids, env: env, at: at}
+	for name, deliver := range map[string]func(*testing.T, *pusher){
+		"map":          func(t *testing.T, p *pusher) { p.deliverToAll(t.Context(), d, nil) },
+		"confirmation": func(t *testing.T, p *pusher) { p.deliverToUnconfirmed(t.Context(), d) },
+		"beacon":       func(t *testing.T, p *pusher) { p.deliverBeacon(t.Context(), ids, candmap.Envelope{}) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			world, last := newNodeds(), ids[len(ids)-1]
+			world.up(last)
+			p, done := fakePusher(world), make(chan struct{})
+			go func() { defer close(done); deliver(t, p) }()
+			if synctest.Wait(); p.contacts.getContact(last).At.IsZero() {
+				t.Errorf("%s: the node that answers waits behind silent ones", name)
+			}
+			<-done
+			p.drainDeliveries()
+		})
+	}
+}
+
+// TestOnlyThoseWhoLackTheMapAreAsked: who confirmed it counts, also when it does not
+// answer any more, and where all have, nobody is asked.
+func TestOnlyThoseWhoLackTheMapAreAsked(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ids := nodeIDs(5)
+		world := newNodeds()
+		world.up(ids[:4]...)
+		env, at := theMap()
+		p := fakePusher(world)
+		d := delivery{nodes: ids, env: env, at: at}
+		p.contacts.noteAnswer(ids[0], rpc.MapAck{Enforced: true, Version: at}, time.Now(), 0)
+		p.contacts.noteFailure(ids[0], errors.New("gone since"), time.Now())
+		p.contacts.noteAnswer(ids[1], rpc.MapAck{Version: at, Faults: fault.MakeList(fault.NotApplied, "no space left on device")}, time.Now(), 0)
+		for _, n := range ids[3:] { // given up; the first of them is back
+			p.contacts.noteFailure(n, errors.New("silence"), time.Now())
+			p.contacts.noteFailure(n, errors.New("silence"), time.Now())
+		}
+		began := time.Now()
+		o := p.deliverToUnconfirmed(t.Context(), d)
+		if took := time.Since(began); took != givenUpTimeout {
+			t.Errorf("it took %s, want %s", took, givenUpTimeout)
+		}
+		slices.SortFunc(o.effective, state.CompareID)
+		if !slices.Equal(o.effective, ids[:4]) || !slices.Equal(o.missed, ids[4:]) {
+			t.Errorf("effective on %v, missed %v", o.effective, o.missed)
+		}
+		asked := len(world.nodes[ids[1]].got)
+		d.nodes = ids[:4]
+		if o := p.deliverToUnconfirmed(t.Context(), d); len(o.effective) != 4 || len(world.nodes[ids[1]].got) != asked || len(world.nodes[ids[0]].got) > 0 {
+			t.Errorf("nodes that follow the map were asked again, or not counted: %v", o.effective)
+		}
+		d.at = cluster.Version{Epoch: 1, Version: 99}
+		if o := p.deliverToUnconfirmed(t.Context(), d); len(o.effective) > 0 {
+			t.Errorf("an older map counts: %v", o.effective)
+		}
+		p.drainDeliveries()
 	})
 }

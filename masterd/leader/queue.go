@@ -2,7 +2,11 @@ package leader
 
 import (
 	"context"
+	"time"
 
+	"go.uber.org/zap"
+
+	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops"
 	"rolekey/masterd/opcode"
 	"rolekey/masterd/state"
@@ -16,4 +20,24 @@ func queueJob[R any](ctx context.Context, l *Leader, request string, job *ops.Jo
 	}
 	_, _, err = l.Change(ctx, state.KindJobSubmit, state.SubmitOp(op), state.Meta{Actor: selfActor, RequestID: request})
 	return err
+}
+
+// archiveRound is how often the master looks for jobs to archive.
+const archiveRound = time.Minute
+
+// archiveJobs removes jobs from the state that ended long ago, or that take too much room. In
+// Ganeti, the watcher does that.
+func (l *Leader) archiveJobs(ctx context.Context) {
+	if l.now().Sub(l.archived).Abs() < archiveRound {
+		return
+	}
+	l.archived = l.now()
+	ids := engine.Archivable(l.cfg.Raft.State(), l.now())
+	if len(ids) == 0 {
+		return
+	}
+	_, _, err := l.Change(ctx, state.KindJobArchive, state.JobArchive{IDs: ids}, state.Meta{Actor: selfActor})
+	if err != nil && ctx.Err() == nil {
+		l.cfg.Log.Warn("old jobs are not archived yet", zap.Error(err))
+	}
 }

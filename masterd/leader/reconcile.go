@@ -99,3 +99,30 @@ func (l *Leader) updateNode(ctx context.Context, n *state.Node, at cluster.Versi
 	}
 	l.cfg.Log.Info("node caught up", zap.String("node", string(n.Name)), zap.Stringer("version", at))
 }
+
+// runEach runs duties one after another. One that panics is logged, and the others go on.
+// Otherwise every master would resign because of the same state.
+func (l *Leader) runEach(ctx context.Context, duties ...func(context.Context)) {
+	for _, duty := range duties {
+		if err := task.ContainFunc(func() { duty(ctx) }); err != nil {
+			l.cfg.Log.Error("a duty of the master has failed", zap.Error(err))
+		}
+	}
+}
+
+// reconcilerState is what the reconciler remembers of its rounds.
+type reconcilerState struct {
+	keyConfirmations keyConfirmations                  // what candidates reported of their keys
+	certs            certWatch                         // the jobs that renew certificates
+	locks            lockWatch                         // the locks of the candidates' data
+	rotationQueued   time.Time                         // when a job was last queued to replace SSH keys
+	rotationWait     time.Duration                     // how long the next one waits
+	archived         time.Time                         // when old jobs were last looked for
+	promotionQueued  map[cluster.NodeID]time.Time      // when a job was last queued to promote a node again
+	isolationAsked   map[cluster.NodeID]time.Time      // when a node was last asked for its isolation
+	overruledAudited map[cluster.NodeID]cluster.Digest // overruled maps that are in the audit log
+	believed         map[cluster.NodeID]belief         // nodes that heard a time in the future
+}
+
+// wakeReconciler starts the next round of the reconciler at once.
+func (l *Leader) wakeReconciler() { wake.Poke(l.wake) }

@@ -11,11 +11,13 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
-	"rolekey/internal/finding/fault"
+	"rolekey/internal/audit"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/slack"
+	"rolekey/masterd/internal/access"
 	"rolekey/masterd/internal/engine"
 	"rolekey/masterd/internal/ops/nodekeys"
+	"rolekey/masterd/internal/required"
 	"rolekey/masterd/roles"
 	"rolekey/masterd/state"
 	"rolekey/masterd/verify"
@@ -85,27 +87,6 @@ func (w worker) Redistribute(ctx context.Context) (engine.Spread, error) {
 		}
 	}
 	return s, nil
-}
-
-func (w worker) summarizeOutcome(o Outcome) engine.Spread {
-	s := engine.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
-	if len(o.missed) > 0 {
-		s.Allowance, s.HasConfirmed = w.l.FindMargins().Common.Allowance, w.hasConfirmed
-	}
-	s.NotAskingNodes = listNotAsking(w.State(), o.acks)
-	s.Faults = map[cluster.Name]fault.List{}
-	for id, ack := range o.acks {
-		if len(ack.Faults) > 0 {
-			s.Faults[w.State().NameOf(id)] = ack.Faults
-		}
-	}
-	return s
-}
-
-// hasConfirmed reports whether a node has stored the newest map and enforces it.
-func (w worker) hasConfirmed(node cluster.NodeID) bool {
-	c := w.l.Contact(node)
-	return c.Ack.Durable && !c.isBehind(w.State().Head().Version)
 }
 
 // Dismiss implements engine.Master. The roster does not list the node any more, so its address
@@ -199,3 +180,30 @@ func (w worker) Verify(ctx context.Context, op json.RawMessage, tell func(string
 
 // Voting implements engine.Master.
 func (w worker) Voting(ctx context.Context) roles.View { return w.l.probeVoters(ctx) }
+
+// DisableLines implements engine.Master.
+func (w worker) DisableLines(ctx context.Context, node cluster.NodeID, r rpc.DisableLinesRequest) (rpc.DisableLinesReply, error) {
+	return w.l.calls.DisableLines(ctx, node, r)
+}
+
+// KillLeftovers implements engine.Master.
+func (w worker) KillLeftovers(ctx context.Context, node cluster.NodeID, r rpc.KillLeftoversRequest) (rpc.KillLeftoversReply, error) {
+	return w.l.calls.KillLeftovers(ctx, node, r)
+}
+
+// ListKeySources implements engine.Master. It uses the reports that the master has.
+func (w worker) ListKeySources() []cluster.Name { return access.ListKeySources(w.l.observeAccess()) }
+
+// Audit implements engine.Master.
+func (w worker) Audit(e audit.Event) { w.l.cfg.Audit.Write(e) }
+
+// verifier is what verify asks: nodes, and the hooks on them.
+type verifier struct {
+	Nodes
+	l *Leader
+}
+
+var _ required.ByVerify = verifier{}
+
+// Voting implements verify.Asker.
+func (v verifier) Voting(ctx context.Context) roles.View { return v.l.probeVoters(ctx) }

@@ -1,9 +1,12 @@
 package leader
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
+	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/rpc"
 )
@@ -84,4 +87,86 @@ func TestMissedRosterIsCompletedByItsChange(t *testing.T) {
 			t.Errorf("node %d got %q, want %q", i+1, got, want)
 		}
 	}
+}
+
+// TestG4LargeRosterHoldsUpNoRevocation: if map and roster do not fit into one
+// delivery, the map goes first, and the roster in parts.
+func TestG4LargeRosterHoldsUpNoRevocation(t *testing.T) {
+	docs := map[cluster.Digest][]byte{}
+	var lacks []cluster.Digest
+	for i := range 9 {
+		d := cluster.DigestOf([]byte{byte(i)})
+		docs[d], lacks = make([]byte, 1<<20), append(lacks, d)
+	}
+	env, at := theMap()
+	id, world := nodeIDs(1)[0], newNodeds()
+	world.up(id)
+	mapped, sizes := false, []int{}
+	world.nodes[id].answer = func(d rpc.MapDelivery) (rpc.MapAck, error) {
+		sizes = append(sizes, len(d.Docs))
+		if len(d.Docs) > 5 {
+			return rpc.MapAck{}, cluster.Errorf(cluster.CodeTooLarge, "the body is too large")
+		}
+		mapped = mapped || len(d.Maps) > 0
+		lacks = lacks[len(d.Docs):]
+		return rpc.MapAck{Enforced: true, Version: at, Missing: slices.Clone(lacks)}, nil
+	}
+	p := fakePusher(world)
+	p.docs = func(missing []cluster.Digest) (out [][]byte) {
+		for _, d := range missing {
+			out = append(out, docs[d])
+		}
+		return out
+	}
+	ack, err := p.deliverToNode(t.Context(), id, rpc.MapDelivery{Maps: []candmap.Envelope{env}, Docs: p.docs(lacks)})
+	if err != nil || !mapped || len(ack.Missing) > 0 || !slices.Equal(sizes, []int{9, 0, 4, 4, 1}) {
+		t.Errorf("%v; documents in each delivery: %v", err, sizes)
+	}
+}
+
+// TestPushCompletesTheRoster: a node that says that it lacks documents gets them at
+// once, the index first, which names the others; and no maps with them.
+func TestPushCompletesTheRoster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ids := nodeIDs(1)
+		index, bucket := []byte("index"), []byte("bucket")
+		known := map[cluster.Digest][]byte{cluster.DigestOf(index): index, cluster.DigestOf(bucket): bucket}
+		env, at := theMap()
+		for name, c := range map[string]struct {
+			lacks []cluster.Digest // then nothing
+			calls int
+		}{
+			"nothing":         {nil, 1},
+			"index, a bucket": {[]cluster.Digest{cluster.DigestOf(index), cluster.DigestOf(bucket)}, 3},
+			"of an older one": {[]cluster.Digest{cluster.DigestOf([]byte("other"))}, 1},
+		} {
+			world := newNodeds()
+			world.up(ids...)
+			calls := 0
+			world.nodes[ids[0]].answer = func(d rpc.MapDelivery) (rpc.MapAck, error) {
+				if calls > 0 && (len(d.Maps) > 0 || len(d.Docs) != 1 || cluster.DigestOf(d.Docs[0]) != c.lacks[calls-1]) {
+					t.Errorf("%s: call %d brings %d maps and %d documents", name, calls, len(d.Maps), len(d.Docs))
+				}
+				ack := rpc.MapAck{Enforced: true, Version: at}
+				if calls < len(c.lacks) {
+					ack.Missing = c.lacks[calls : calls+1]
+				}
+				calls++
+				return ack, nil
+			}
+			p := fakePusher(world)
+			p.docs = func(missing []cluster.Digest) (docs [][]byte) {
+				for _, d := range missing {
+					if doc := known[d]; doc != nil {
+						docs = append(docs, doc)
+					}
+				}
+				return docs
+			}
+			o := p.deliverToAll(t.Context(), delivery{nodes: ids, env: env, at: at}, nil)
+			if calls != c.calls || len(o.effective) != 1 {
+				t.Errorf("%s: %d calls, effective on %v", name, calls, o.effective)
+			}
+		}
+	})
 }

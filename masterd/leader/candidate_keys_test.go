@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"errors"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -140,4 +141,37 @@ func recipient(t *testing.T) []byte {
 		t.Fatal(err)
 	}
 	return r.Public()
+}
+
+// TestG7KeysAreEnsuredOnce for every candidate that answers: the master that
+// promoted it may have died before it installed the certificate.
+func TestG7KeysAreEnsuredOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lab := labOf(t, 3, 120)
+		lab.Promote(2)
+		lab.Promote(3)
+		r := newReign(t, lab)
+		r.world.up(statetest.ID(1), statetest.ID(2), statetest.ID(4)) // node 3 is dead
+		r.keys.fail = errors.New("busy")
+		r.lead()
+		time.Sleep(10 * time.Second)
+		if n := r.keys.times(statetest.ID(2)); n < 3 {
+			t.Errorf("a candidate that refuses was asked %d times", n)
+		}
+		r.keys.mu.Lock()
+		r.keys.fail, r.keys.asked = nil, nil
+		r.keys.mu.Unlock()
+		time.Sleep(10 * time.Second)
+		if n := r.keys.times(statetest.ID(2)); n != 1 {
+			t.Errorf("a candidate that has its keys was asked %d times", n)
+		}
+		if n := r.keys.times(statetest.ID(3)) + r.keys.times(statetest.ID(4)); n > 0 {
+			t.Errorf("a dead candidate or a normal node was asked %d times", n)
+		}
+		r.keys.mu.Lock()
+		defer r.keys.mu.Unlock()
+		if !r.keys.ssh {
+			t.Error("a candidate is not told that SSH is set up")
+		}
+	})
 }

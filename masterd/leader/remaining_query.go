@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/internal/remaining"
 	"rolekey/internal/slack"
 	"rolekey/internal/task"
 	"rolekey/masterd/internal/access"
@@ -190,4 +192,56 @@ func (l *Leader) storeConfirmations(ctx context.Context) {
 	if _, err := l.proposeCommand(ctx, state.KindRevocationsConfirm, confirm, meta); err != nil && ctx.Err() == nil {
 		l.cfg.Log.Warn("what the nodes confirmed of revocations is not stored yet", zap.Error(err))
 	}
+}
+
+// SurveyNodes implements access.Prover. The job has just sent its map to all nodes that are online, so
+// one whose last delivery has failed gets no second wait. An offline node holds up no change.
+func (w worker) SurveyNodes(ctx context.Context, except []cluster.NodeID) {
+	l, st := w.l, w.State()
+	online, offline := map[cluster.NodeID]access.Questions{}, map[cluster.NodeID]access.Questions{}
+	for id, n := range st.Nodes {
+		switch {
+		case slices.Contains(except, id) || l.push.contacts.getContact(id).Failures > 0:
+		case n.Flags.Offline:
+			offline[id] = access.Questions{Report: true, Search: true}
+		default:
+			online[id] = access.Questions{Report: true, Search: true}
+		}
+	}
+	var both task.Fanout
+	both.Go(func() {
+		briefly, cancel := slack.WithTimeout(ctx, givenUpTimeout)
+		defer cancel()
+		l.askNodes(briefly, st, offline)
+	})
+	l.askNodes(ctx, st, online)
+	both.Wait()
+	l.storeConfirmations(ctx)
+}
+
+// ProveLoss implements access.Prover.
+func (w worker) ProveLoss(loss access.Loss) access.Proof {
+	return access.ProveLoss(w.l.observeAccess(), loss)
+}
+
+var _ access.ScopeChecker = worker{}
+
+// RefreshScopedAccess implements access.ScopeChecker.
+func (w worker) RefreshScopedAccess(ctx context.Context, n *state.Node) (remaining.List, error) {
+	l := w.l
+	if !access.HasLeftScope(w.State(), n) {
+		return nil, nil
+	}
+	last := l.access.getAnswers(n).number
+	l.askNodes(ctx, l.cfg.Raft.State(), map[cluster.NodeID]access.Questions{n.UUID: {Report: true, Search: true}})
+	a, list := l.access.getAnswers(n), access.ListScopedAccess(l.observeAccess(), n)
+	if a.stored <= last {
+		return list, errors.New(cmp.Or(a.reportError, "it does not answer"))
+	}
+	return list, nil
+}
+
+// hasScopedAccess reports whether the last reports show that a scoped person may be root on a node.
+func (l *Leader) hasScopedAccess(st *state.State, n *state.Node) bool {
+	return access.HasLeftScope(st, n) && len(access.ListScopedAccess(l.observeAccess(), n)) > 0
 }

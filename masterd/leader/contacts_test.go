@@ -11,10 +11,78 @@ import (
 	"rolekey/candmap"
 	"rolekey/cluster"
 	"rolekey/internal/finding/fault"
-	"rolekey/masterd/state"
 	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
+
+// TestAnswerOfANode: a node that does not follow a map is silent, refuses it, or
+// says what is left to do; and one that follows it may be unable to store it.
+func TestAnswerOfANode(t *testing.T) {
+	id, now := statetest.ID(2), time.Now()
+	old, at := cluster.Version{Epoch: 1, Version: 4}, cluster.Version{Epoch: 1, Version: 5}
+	full := "authorized_keys does not follow the map: no space left on device"
+	for name, c := range map[string]struct {
+		heard      func(*contactTable)
+		code, text string
+		unsaved    string
+	}{
+		"never heard of": {heard: func(*contactTable) {}},
+		"silent": {heard: func(r *contactTable) {
+			r.noteFailure(id, cluster.Errorf(cluster.CodeUnavailable, "connection refused"), now)
+		}},
+		"silent since": {heard: func(r *contactTable) {
+			r.noteAnswer(id, rpc.MapAck{Enforced: true, Version: old, Durable: true}, now, 0)
+			r.noteFailure(id, cluster.Errorf(cluster.CodeUnavailable, "connection refused"), now)
+		}},
+		"refuses": {
+			heard: func(r *contactTable) { r.noteFailure(id, cluster.Errorf(cluster.CodeInternal, "cannot\nwrite"), now) },
+			code:  "internal", text: "cannot; write",
+		},
+		"an error without a code": {heard: func(r *contactTable) { r.noteFailure(id, errors.New("odd"), now) }, code: "internal", text: "odd"},
+		"behind": {
+			heard: func(r *contactTable) {
+				r.noteAnswer(id, rpc.MapAck{Enforced: true, Version: old, Durable: true}, now, 0)
+			},
+			text: "it still follows map 1.4",
+		},
+		"cannot apply it": {
+			heard: func(r *contactTable) {
+				r.noteAnswer(id, rpc.MapAck{Version: at, Durable: true, Faults: fault.MakeList(fault.NotApplied, full)}, now, 0)
+			},
+			text: full,
+		},
+		"gives no reason": {
+			heard: func(r *contactTable) { r.noteAnswer(id, rpc.MapAck{Version: at, Durable: true}, now, 0) },
+			text:  "it does not confirm that it enforces the map",
+		},
+		"cannot store it": {
+			heard: func(r *contactTable) {
+				r.noteAnswer(id, rpc.MapAck{Enforced: true, Version: at, Faults: fault.List{{Code: fault.MapUnsaved, Text: "no space left on device"}, {Code: fault.SSHDRefuses, Text: "x"}}}, now, 0)
+			},
+			text: "no space left on device; x", unsaved: "no space left on device",
+		},
+		"has not stored it yet": {heard: func(r *contactTable) { r.noteAnswer(id, rpc.MapAck{Enforced: true, Version: at}, now, 0) }},
+	} {
+		r := newContactTable()
+		c.heard(r)
+		contact := r.getContact(id)
+		if code, text := contact.explainLag(at); code != c.code || text != c.text {
+			t.Errorf("%s: %q %q, want %q %q", name, code, text, c.code, c.text)
+		}
+		if got := explainUnsaved(contact.Ack); got != c.unsaved && name != "cannot apply it" {
+			t.Errorf("%s: unsaved: %q, want %q", name, got, c.unsaved)
+		}
+	}
+}
+
+// TestHintsArriveWhole: the hint at the end of a long problem is not cut.
+func TestHintsArriveWhole(t *testing.T) {
+	problem := strings.Repeat("write /root/.ssh/authorized_keys: read-only file system: ", 8) + "run `systemctl edit rolekey-noded`"
+	contact := Contact{At: time.Now(), Ack: rpc.MapAck{Enforced: true, Faults: fault.MakeList(fault.MapUnsaved, problem)}}
+	if _, text := contact.explainLag(cluster.Version{}); text != problem || explainUnsaved(contact.Ack) != problem {
+		t.Errorf("the answer is %q", text)
+	}
+}
 
 // halfway acknowledges everything, with problems on one node.
 type halfway struct {
@@ -103,36 +171,6 @@ func TestAckTimesAreBounded(t *testing.T) {
 	rpcUntil, sshUntil := r.findLeaseExpiry(id, time.Minute, time.Hour, now)
 	if rpcUntil.After(now.Add(candmap.MaxLease)) || sshUntil.After(now.Add(candmap.MaxLease+candmap.MaxSSHLease)) {
 		t.Errorf("ends %s and %s", rpcUntil, sshUntil)
-	}
-}
-
-// TestG4BoundsWhereSSHDAsks: SSH ends with the lease, unless the node may have
-// heard that authorized_keys is in use again.
-func TestG4BoundsWhereSSHDAsks(t *testing.T) {
-	id, now := statetest.ID(2), time.Now()
-	lease := now.Add(time.Minute)
-	for name, c := range map[string]struct {
-		authorize cluster.SSHAuthorize
-		policy    cluster.Policy
-		asks      bool
-		want      time.Duration // after the lease; negative: no bound
-	}{
-		"it asks":              {cluster.AuthorizeCommand, cluster.PolicyStrict, true, 0},
-		"best effort":          {cluster.AuthorizeCommand, cluster.PolicyBestEffort, true, -1},
-		"it cannot":            {cluster.AuthorizeCommand, cluster.PolicyStrict, false, time.Hour},
-		"it may not have kept": {cluster.AuthorizeFile, cluster.PolicyStrict, true, time.Hour},
-	} {
-		r := newContactTable()
-		r.noteAnswer(id, rpc.MapAck{Enforced: true, LeaseUntil: lease, SSHUntil: lease, SSHCommand: c.asks}, now, 0)
-		p := state.DefaultParams
-		p.SSHAuthorize, p.Policy, p.LeaseSeconds, p.SSHLeaseSeconds = c.authorize, c.policy, 60, 3600
-		got := r.describeUnreachable(&state.Node{UUID: id}, p, now)
-		switch {
-		case c.want < 0 && got.SSHUntil != nil, c.want >= 0 && got.SSHUntil == nil:
-			t.Errorf("%s: %v", name, got.SSHUntil)
-		case c.want >= 0 && !got.SSHUntil.Equal(candmap.Stamp(lease.Add(c.want))):
-			t.Errorf("%s: %s after the lease, want %s", name, got.SSHUntil.Sub(lease), c.want)
-		}
 	}
 }
 

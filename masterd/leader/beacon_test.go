@@ -5,9 +5,12 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"rolekey/candmap"
 	"rolekey/cluster"
+	"rolekey/masterd/state"
+	"rolekey/masterd/state/statetest"
 	"rolekey/rpc"
 )
 
@@ -56,4 +59,58 @@ func TestTermBeginsWithLateVoter(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestBeaconsKeepHealthyNodesFresh although others never answer: the next
+// beacon does not wait for them.
+func TestBeaconsKeepHealthyNodesFresh(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lease = 3 * time.Second
+		r := newReign(t, labOf(t, 4, uint32(lease/time.Second)))
+		r.world.up(members(1, 2)...)
+		r.lead()
+		var worst time.Duration
+		last, seen := time.Now(), 0
+		for range 3000 {
+			time.Sleep(10 * time.Millisecond)
+			r.world.mu.Lock()
+			n := r.world.nodes[statetest.ID(2)].beacons
+			r.world.mu.Unlock()
+			if n > seen {
+				seen, last = n, time.Now()
+			}
+			worst = max(worst, time.Since(last))
+		}
+		if worst > lease/2 {
+			t.Errorf("%s passed between two beacons, the lease is %s", worst, lease)
+		}
+	})
+}
+
+// TestShorterLease: beacons come in time from the first one on, and the master
+// stays in office.
+func TestShorterLease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReign(t, labOf(t, 1, 120))
+		r.world.up(members(1, 2)...)
+		r.lead()
+		time.Sleep(30 * time.Second)
+		for _, seconds := range []uint32{3, 2} {
+			_, _, err := r.l.Change(t.Context(), state.KindParamsChange,
+				state.ParamsChange{Params: state.ParamsPatch{LeaseSeconds: &seconds}}, state.Meta{Actor: "test"})
+			if err != nil {
+				t.Fatalf("a lease of %d s: %v", seconds, err)
+			}
+		}
+		heard := func() int {
+			r.world.mu.Lock()
+			defer r.world.mu.Unlock()
+			return r.world.nodes[statetest.ID(2)].beacons
+		}
+		before := heard()
+		time.Sleep(time.Second)
+		if heard() == before {
+			t.Error("no beacon within half of the new lease")
+		}
+	})
 }

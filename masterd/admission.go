@@ -1,0 +1,131 @@
+package masterd
+
+import (
+	"context"
+	"encoding/json"
+	"net/netip"
+	"slices"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/masterd/leader"
+	"rolekey/masterd/rapi"
+	"rolekey/masterd/state"
+	"rolekey/pki"
+	"rolekey/rpc"
+)
+
+// Admit implements rapi.Backend.
+func (d *Daemon) Admit(ctx context.Context, spec rapi.AdmitSpec) (rapi.AdmitResult, error) {
+	m, err := d.running()
+	if err != nil {
+		return rapi.AdmitResult{}, err
+	}
+	if err := m.Ready(); err != nil {
+		return rapi.AdmitResult{}, err
+	}
+	if l := m.office.holder(); l != nil {
+		if err := mayAdmit(ctx, l, spec); err != nil {
+			return rapi.AdmitResult{}, err
+		}
+	}
+	rec, seed, err := pki.NewRecord(spec.Record(), d.cfg.Now())
+	if err != nil {
+		return rapi.AdmitResult{}, err
+	}
+	rec.Remote = spec.Remote && m.node.State().FeatureLevel >= state.LevelGrants
+	if m.node.State().FeatureLevel >= state.LevelInventory {
+		rec.Person = audit.CallerOf(ctx).Person
+	}
+	if _, err := m.Change(ctx, state.KindAdmissionCreate, state.AdmissionCreate{Record: rec}, spec.Actor, spec.Request); err != nil {
+		return rapi.AdmitResult{}, err
+	}
+	held := m.keeper.View().Map
+	token, err := pki.NewToken(pki.TokenFields{
+		Cluster: held.Cluster, Record: rec.ID, Name: rec.Name, Candidates: doors(held), MapPin: anchor(m.node.State(), held), Seed: seed,
+	})
+	return rapi.AdmitResult{Token: token, Record: rec}, err
+}
+
+// mayAdmit asks the administrator's hooks.
+func mayAdmit(ctx context.Context, l *leader.Leader, spec rapi.AdmitSpec) error {
+	flags := cluster.Flags{
+		MasterCapable: spec.MasterCapable == nil || *spec.MasterCapable, VMCapable: spec.VMCapable == nil || *spec.VMCapable,
+	}
+	addresses, _ := spec.Apply(spec.Addresses, cluster.Ports{})
+	return l.MayAdmit(ctx, spec.Name, addresses, flags)
+}
+
+// anchor returns the hash that a join token pins: that of the newest published
+// map that changed the authority. Candidates keep such maps for ever, and the maps that
+// follow it, up to the day when the node joins, are signed by that authority. Not all
+// candidates have a map that was replaced.
+func anchor(s *state.State, held *candmap.Verified) cluster.Digest {
+	for _, e := range slices.Backward(s.Chain) {
+		if e.Authority && !e.Version.Newer(held.At()) && !s.Replaced(e) {
+			return e.Hash
+		}
+	}
+	return held.Hash
+}
+
+// maxDoors is how many candidates a join token names.
+const maxDoors = 3
+
+// doors returns the addresses at which a new node can ask for admission, the master's
+// first.
+func doors(m *candmap.Verified) []netip.AddrPort {
+	var out []netip.AddrPort
+	add := func(c *candmap.Candidate) {
+		if c != nil && len(out) < maxDoors {
+			out = append(out, netip.AddrPortFrom(c.Addresses[0], c.MasterdPort))
+		}
+	}
+	add(m.Candidate(m.Master))
+	for i := range m.Candidates {
+		if m.Candidates[i].UUID != m.Master {
+			add(&m.Candidates[i])
+		}
+	}
+	return out
+}
+
+// RevokeAdmission implements rapi.Backend.
+func (d *Daemon) RevokeAdmission(ctx context.Context, id cluster.UUID, actor, request string) error {
+	m, err := d.running()
+	if err != nil {
+		return err
+	}
+	_, err = m.Change(ctx, state.KindAdmissionRevoke, state.AdmissionRevoke{ID: id}, actor, request)
+	return err
+}
+
+func (m *candidate) serveAdmit(ctx context.Context, q *rpc.Request) (any, error) {
+	var req rpc.AdmitRequest
+	if err := q.Decode(&req); err != nil {
+		return nil, err
+	}
+	call, err := callOf(q)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := m.keys.Admit(ctx, call, req)
+	if err != nil {
+		m.auditAdmission(q, req.Request, err)
+	}
+	return reply, err
+}
+
+// auditAdmission writes to the audit log that a machine was not admitted. The name is
+// what the machine calls itself, and is not verified.
+func (m *candidate) auditAdmission(q *rpc.Request, request json.RawMessage, err error) {
+	var body struct {
+		Name   string `json:"name"`
+		Record string `json:"record"`
+	}
+	_ = json.Unmarshal(request, &body) // it may have been refused because it is malformed
+	m.d.audit.Write(audit.Event{
+		Act: audit.AdmissionRefused, Caller: q.Caller(), Target: body.Name, Before: audit.Values{"record": body.Record},
+	}.Of(err))
+}

@@ -1,0 +1,69 @@
+package masterd
+
+import (
+	"context"
+	"time"
+
+	"rolekey/candmap"
+	"rolekey/cluster"
+	"rolekey/internal/clocks"
+	"rolekey/masterd/internal/ops"
+	"rolekey/masterd/opcode"
+	"rolekey/masterd/state"
+)
+
+// State implements keyserver.Master.
+func (m *candidate) State() *state.State { return m.node.State() }
+
+// clock returns the time by which the keyserver dates certificates. While this node is the master, it
+// is the time by which the state is dated, too, whatever happens to the clock of this machine.
+func (m *candidate) clock() time.Time {
+	if l := m.office.holder(); l != nil {
+		return l.Now()
+	}
+	return m.d.cfg.Now()
+}
+
+// IsClockAgreed reports whether this node may conclude that a certificate which begins in the future
+// is misdated. Only the master knows the nodes' clocks. Another candidate requires that its clock is
+// not behind the newest map.
+func (m *candidate) IsClockAgreed() bool {
+	now := m.d.cfg.Now()
+	if l := m.office.holder(); l != nil {
+		return l.IsClockAgreed() && now.Sub(l.Now().Round(0)).Abs() <= clocks.MaxAllowance
+	}
+	v := m.view()
+	return v != nil && v.Map != nil && v.Map.Issued.Sub(now) <= clocks.MaxAllowance
+}
+
+// Change implements keyserver.Master.
+func (m *candidate) Change(ctx context.Context, kind string, body any, actor, request string) (state.Result, error) {
+	l := m.office.holder()
+	if l == nil {
+		return state.Result{}, m.Ready()
+	}
+	result, _, err := l.Change(ctx, kind, body, state.Meta{Actor: actor, RequestID: request})
+	return result, err
+}
+
+// Added implements keyserver.Master.
+func (m *candidate) Added(ctx context.Context, name cluster.Name, request string) error {
+	op, err := ops.NodeAdd.Encode(ops.NodeRequest{Node: string(name)}, opcode.Options{})
+	if err != nil {
+		return err
+	}
+	if _, err = m.Change(ctx, state.KindJobSubmit, state.SubmitOp(op), "node "+string(name), request); err != nil {
+		return err
+	}
+	l, n := m.office.holder(), m.node.State().NodeByName(name)
+	if l != nil && n != nil {
+		l.Expect(n.UUID) // it may have been given up while it was set up
+	}
+	return nil
+}
+
+// Chain implements keyserver.Master.
+func (m *candidate) Chain(from cluster.Version) []candmap.Envelope { return m.keeper.Since(from) }
+
+// Beacon implements keyserver.Master.
+func (m *candidate) Beacon() (candmap.Envelope, bool) { return m.keeper.Beacon() }

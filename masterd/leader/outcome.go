@@ -1,0 +1,121 @@
+package leader
+
+import (
+	"fmt"
+	"slices"
+
+	"go.uber.org/zap"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding/fault"
+	"rolekey/masterd/internal/engine"
+	"rolekey/masterd/state"
+	"rolekey/rpc"
+)
+
+// Outcome is the result of one publication.
+type Outcome struct {
+	effective []cluster.NodeID // nodes that enforce this map or a newer one
+	missed    []cluster.NodeID
+	acks      map[cluster.NodeID]rpc.MapAck
+}
+
+type answer struct {
+	node cluster.NodeID
+	ack  rpc.MapAck
+	ok   bool
+}
+
+// addAnswer counts a node that confirmed the map.
+func (o *Outcome) addAnswer(a answer) {
+	if a.ok {
+		o.effective = append(o.effective, a.node)
+		o.acks[a.node] = a.ack
+	}
+}
+
+// noteMissed notes the nodes that did not confirm the map.
+func (o *Outcome) noteMissed(nodes []cluster.NodeID) {
+	for _, n := range nodes {
+		if _, ok := o.acks[n]; !ok {
+			o.missed = append(o.missed, n)
+		}
+	}
+}
+
+func (w worker) summarizeOutcome(o Outcome) engine.Spread {
+	s := engine.Spread{Done: len(o.effective), All: len(o.effective) + len(o.missed), Unreachable: w.l.listUnreachable(o), Unsaved: w.l.listUnsaved(o), Notes: describeOverruled(w.State(), o.acks), PeopleUntil: w.l.listPeopleExpiry(o)}
+	if len(o.missed) > 0 {
+		s.Allowance, s.HasConfirmed = w.l.FindMargins().Common.Allowance, w.hasConfirmed
+	}
+	s.NotAskingNodes = listNotAsking(w.State(), o.acks)
+	s.Faults = map[cluster.Name]fault.List{}
+	for id, ack := range o.acks {
+		if len(ack.Faults) > 0 {
+			s.Faults[w.State().NameOf(id)] = ack.Faults
+		}
+	}
+	return s
+}
+
+// hasConfirmed reports whether a node has stored the newest map and enforces it.
+func (w worker) hasConfirmed(node cluster.NodeID) bool {
+	c := w.l.Contact(node)
+	return c.Ack.Durable && !c.isBehind(w.State().Head().Version)
+}
+
+// listUnreachable lists the nodes that have not confirmed the map, and until when they may
+// trust an older one.
+func (l *Leader) listUnreachable(o Outcome) []state.Unreachable {
+	if len(o.missed) == 0 {
+		return nil
+	}
+	st, margins := l.cfg.Raft.State(), l.FindMargins()
+	var out []state.Unreachable
+	records := readLeaseRecords(st, o)
+	for _, id := range o.missed {
+		if n := st.Node(id); n != nil {
+			c := l.push.contacts.getContact(id)
+			u := l.push.contacts.describeUnreachable(n, st.Params, l.now())
+			extendSSHExpiry(&u, records.ListLongerLeases(c.Ack.Version))
+			stateEnds(&u, margins.FindMargin(id))
+			if c.lagsOnlyInMasterd(l.getPublishedMap().At()) {
+				u.SSHUntil = stampTime(c.At)
+			}
+			u.Code, u.Answer = c.explainLag(l.getPublishedMap().At())
+			out = append(out, u)
+			l.cfg.Log.Warn("a node has not confirmed the map", zap.String("of", string(n.Name)), zap.Stringer("confirmed", c.Ack.Version),
+				zap.String("error", c.Err), zap.Strings("problems", c.Ack.Problems))
+		}
+	}
+	return out
+}
+
+// listUnsaved lists the nodes that follow the map and cannot store it. If such a node
+// restarts, it trusts an older map until it hears of a newer one.
+func (l *Leader) listUnsaved(o Outcome) []string {
+	var out []string
+	for _, id := range o.effective {
+		if why := explainUnsaved(o.acks[id]); why != "" {
+			if n := l.cfg.Raft.State().Node(id); n != nil {
+				out = append(out, fmt.Sprintf("Node %s follows the change, and cannot store it: %s", n.Name, why))
+			}
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// listNotAsking returns the nodes that have confirmed a map, and whose sshd does not ask noded for
+// keys although the cluster wants that.
+func listNotAsking(st *state.State, acks map[cluster.NodeID]rpc.MapAck) (nodes []cluster.Name) {
+	if !st.Params.SSHSetup || st.Params.SSH().Authorize != cluster.AuthorizeCommand {
+		return nil
+	}
+	for _, n := range st.SortedNodes() {
+		if ack, ok := acks[n.UUID]; ok && !ack.SSHCommand && len(ack.Faults) > 0 {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,122 @@
+package masterd
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/audit"
+	"rolekey/internal/grants"
+	"rolekey/masterd/keyserver"
+	"rolekey/masterd/rapi"
+	"rolekey/rpc"
+)
+
+// serveGrants tells a node what it gets for its services.
+func (m *candidate) serveGrants(_ context.Context, q *rpc.Request) (any, error) {
+	var req rpc.GrantsRequest
+	if err := q.Decode(&req); err != nil {
+		return nil, err
+	}
+	call, err := callOf(q)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := m.keys.Grants(call, req)
+	m.auditGrants(q, rpc.MethodGrants, nil, err)
+	return reply, err
+}
+
+// serveGrantCerts issues certificates for the services of a node.
+func (m *candidate) serveGrantCerts(ctx context.Context, q *rpc.Request) (any, error) {
+	var req rpc.GrantCertsRequest
+	if err := q.Decode(&req); err != nil {
+		return nil, err
+	}
+	call, err := callOf(q)
+	if err != nil {
+		return nil, err
+	}
+	reply, issued, err := m.keys.GrantCerts(ctx, call, req)
+	m.auditGrants(q, rpc.MethodGrantCerts, issued, err)
+	return reply, err
+}
+
+// certsInLine is how many certificates one line of the audit log names.
+const certsInLine = 30
+
+// auditGrants writes refusals and new certificates to the audit log.
+func (m *candidate) auditGrants(q *rpc.Request, method rpc.Method, issued keyserver.Issued, err error) {
+	e := audit.Event{Act: audit.GrantsRefused, Caller: q.Caller(), Op: method.Name, Target: string(m.node.State().NameOf(q.Grant.Node))}
+	if c := cluster.CodeOf(err); err != nil && c != cluster.CodeNotMaster && c != cluster.CodeNoQuorum {
+		m.d.audit.Write(e.Of(err))
+	}
+	e.Act, e.Op = audit.GrantsIssued, ""
+	for names := range slices.Chunk(slices.Sorted(maps.Keys(issued)), certsInLine) {
+		e.After = audit.Values{}
+		for _, name := range names {
+			e.After[name] = issued[name].String()
+		}
+		m.d.audit.Write(e)
+	}
+}
+
+var (
+	_ rapi.GrantsReporter = (*Daemon)(nil)
+	_ rapi.RotationLister = (*Daemon)(nil)
+)
+
+// GrantsReport implements rapi.GrantsReporter. The node answers at once.
+func (d *Daemon) GrantsReport(ctx context.Context, node cluster.NodeID) (rpc.GrantsReport, error) {
+	m, err := d.running()
+	if err != nil {
+		return rpc.GrantsReport{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	report, err := calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Check: m.node.State().GrantsOf(node).HasCheck()})
+	if l, notMaster := d.findLeader(); err == nil && notMaster == nil {
+		l.NoteServices(node, &report)
+	}
+	return report, err
+}
+
+// RefreshRotations implements rapi.RotationLister.
+func (d *Daemon) RefreshRotations(ctx context.Context) ([]grants.Rotation, error) {
+	l, err := d.findLeader()
+	if err != nil {
+		return nil, err
+	}
+	return l.RefreshRotations(ctx), nil
+}
+
+// serveRestartTurn tells a node whether it may restart a unit.
+func (m *candidate) serveRestartTurn(ctx context.Context, q *rpc.Request) (any, error) {
+	var req rpc.RestartTurnRequest
+	if err := q.Decode(&req); err != nil {
+		return nil, err
+	}
+	l, err := m.d.findLeader()
+	if err != nil {
+		return nil, err
+	}
+	reply, err := l.GiveRestartTurn(ctx, q.Grant.Node, req)
+	if cluster.CodeOf(err) == cluster.CodeForbidden {
+		m.auditGrants(q, rpc.MethodRestartTurn, nil, err)
+	}
+	return reply, err
+}
+
+var _ rapi.UnitsReporter = (*Daemon)(nil)
+
+// ReportUnits implements rapi.UnitsReporter.
+func (d *Daemon) ReportUnits(ctx context.Context, node cluster.NodeID, units string) (rpc.GrantsReport, error) {
+	m, err := d.running()
+	if err != nil {
+		return rpc.GrantsReport{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
+	defer cancel()
+	return calls{m}.GrantsSettle(ctx, node, rpc.GrantsSettleRequest{Units: units})
+}
