@@ -4,9 +4,8 @@
 package access
 
 import (
-	"cmp"
 	"context"
-	"slices"
+	"fmt"
 	"time"
 
 	"rolekey/cluster"
@@ -66,145 +65,14 @@ func ListRemaining(in Input) remaining.List {
 	return out.list(a.dismissed)
 }
 
-func compareEntries(a, b remaining.Entry) int {
-	return cmp.Or(
-		cmp.Compare(a.Holder.Name, b.Holder.Name), cmp.Compare(a.Holder.Kind, b.Holder.Kind),
-		cmp.Compare(a.Node, b.Node), cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.ID, b.ID))
-}
-
-// assessment is an Input with indexes, so that the work for a node that has completed all
-// revocations does not grow with their number.
-type assessment struct {
-	Input
-	keys     []*state.RevokedKey            // those that are revoked now
-	byPrint  map[string]*state.RevokedKey   // those of them that no node may accept, by fingerprint
-	partial  map[string][]*state.RevokedKey // the others
-	places   state.NodePlaces
-	limits   []*limit          // of the keys that earlier maps allowed more
-	versions []cluster.Version // of the maps of both, sorted
-	ends     []time.Time       // of those that ended by themselves
-	stored   map[cluster.NodeID]state.Clearance
-	fallback state.Clearance // of the nodes that are not in stored
-	beyond   map[position][]*state.RevokedKey
-
-	dismissed  map[string]bool                // IDs of entries and of causes
-	successors map[cluster.NodeID]*state.Node // see findSuccessor
-}
-
-// position is a Clearance without its exceptions.
-type position struct {
-	version cluster.Version
-	time    time.Time
-}
-
-func newAssessment(in Input) *assessment {
-	a := &assessment{
-		Input: in, byPrint: map[string]*state.RevokedKey{}, partial: map[string][]*state.RevokedKey{}, places: in.Revocations.Nodes.IndexPlaces(),
-		stored: map[cluster.NodeID]state.Clearance{}, beyond: map[position][]*state.RevokedKey{}, dismissed: in.indexDismissed(),
+// addForgotten says that the list may be incomplete because the record has reached a limit.
+func (a *assessment) addForgotten(out entries) {
+	if n := a.Revocations.Forgotten; n > 0 {
+		out.add(exposure{
+			entryKey: entryKey{holder: remaining.Forgotten, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
+			credential: remaining.SSHKey, revocation: revocation{number: int64(n)},
+			detail:   fmt.Sprintf("the record of revocations is full, and has dropped its %d oldest items", n),
+			remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster admin found").WithCondition("to check the keys in other lines"), adviseDismissal("then")},
+		})
 	}
-	for i := range in.Revocations.Keys {
-		if k := &in.Revocations.Keys[i]; k.IsRevoked(in.findLaterTime()) {
-			a.byPrint[k.Fingerprint] = k
-			a.addKey(k)
-		}
-	}
-	for i := range in.Revocations.Partial {
-		k := &in.Revocations.Partial[i]
-		a.partial[k.Fingerprint] = append(a.partial[k.Fingerprint], k)
-		a.addKey(k)
-	}
-	a.addUnrecordedKeys()
-	a.addLimits()
-	slices.SortFunc(a.versions, cluster.Version.Compare)
-	for _, g := range in.Revocations.Cleared {
-		if len(g.Nodes) == 0 {
-			a.fallback = g.Clearance
-		}
-		for _, id := range g.Nodes {
-			a.stored[id] = g.Clearance
-		}
-	}
-	return a
-}
-
-func (a *assessment) addKey(k *state.RevokedKey) {
-	a.keys, a.versions = append(a.keys, k), append(a.versions, k.Version)
-	if !k.Ends.IsZero() {
-		a.ends = append(a.ends, k.Ends)
-	}
-}
-
-// findKeyOn returns the record by which a node must refuse a key, or nil. A removed key must not
-// work on any node, so its record also applies to nodes that never had it.
-func (a *assessment) findKeyOn(node cluster.NodeID, fingerprint string) *state.RevokedKey {
-	if k := a.findPartialOn(node, fingerprint); k != nil {
-		return k
-	}
-	return a.byPrint[fingerprint]
-}
-
-// findPartialOn returns the record by which a node has lost a key that others kept, or nil.
-func (a *assessment) findPartialOn(node cluster.NodeID, fingerprint string) *state.RevokedKey {
-	for _, k := range a.partial[fingerprint] {
-		if a.hadKey(node, k) {
-			return k
-		}
-	}
-	return nil
-}
-
-// hadKey reports whether a map gave a node the key that a record takes away.
-func (a *assessment) hadKey(node cluster.NodeID, k *state.RevokedKey) bool {
-	return !k.Scoped || k.Has(a.places.Find(node))
-}
-
-// selectKeysOf returns the records of the keys that a node had. It may return the list itself.
-func (a *assessment) selectKeysOf(node cluster.NodeID, keys []*state.RevokedKey) []*state.RevokedKey {
-	if len(a.places) == 0 {
-		return keys
-	}
-	place := a.places.Find(node)
-	return slices.DeleteFunc(slices.Clone(keys), func(k *state.RevokedKey) bool { return !k.Has(place) })
-}
-
-// listUncovered returns the revoked keys that a node had, or was found to accept, and that its
-// clearance does not cover.
-func (a *assessment) listUncovered(node cluster.NodeID, c state.Clearance) []*state.RevokedKey {
-	at, whole := position{c.Version, c.Time}, state.Clearance{Version: c.Version, Time: c.Time}
-	keys, ok := a.beyond[at]
-	if !ok {
-		keys = slices.Clip(slices.DeleteFunc(slices.Clone(a.keys), whole.Covers))
-		a.beyond[at] = keys
-	}
-	keys = a.selectKeysOf(node, keys)
-	for _, f := range c.Except {
-		if k := a.findKeyOn(node, f); k != nil && whole.Covers(k) {
-			keys = append(keys, k)
-		}
-	}
-	return keys
-}
-
-// findLaterTime returns the time by which a person's until ends: the master's, or that of most nodes.
-func (in Input) findLaterTime() time.Time { return in.Now.Add(in.Clocks.Lead) }
-
-// hasPassed reports whether a date that no single node enforces is over. Zero means never.
-func (a *assessment) hasPassed(end time.Time) bool {
-	return clocks.Margin{Lag: a.Clocks.Common.Lag}.HasPassed(end, a.Now)
-}
-
-// hasPassedOn reports whether an expiry is over on a node. Zero means never.
-func (a *assessment) hasPassedOn(node cluster.NodeID, expiry time.Time) bool {
-	return a.Clocks.FindMargin(node).HasPassed(expiry, a.Now)
-}
-
-// chooseSeverity returns the severity of an entry on a node, which is nil if it is no member.
-func chooseSeverity(n *state.Node) remaining.Severity {
-	switch {
-	case n == nil:
-		return remaining.Listed
-	case n.Flags.Offline:
-		return remaining.Waiting
-	}
-	return remaining.Open
 }

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"rolekey/cluster"
-	"rolekey/internal/finding"
-	"rolekey/internal/remaining"
 	"rolekey/rpc"
 )
 
@@ -43,26 +41,10 @@ func (m *member) identifyConnection(c rpc.SSHConnection) string {
 	return m.identifySession(fmt.Sprint(c.PID, " ", c.From))
 }
 
-func adviseDismissalOf(cause, condition string) finding.Remedy {
-	return finding.RunInCluster(remaining.FormatDismissal(cause)).WithCondition(condition)
-}
-
 func (in Input) indexDismissed() map[string]bool {
 	dismissed := make(map[string]bool, len(in.Revocations.Dismissed))
 	for _, id := range in.Revocations.Dismissed {
 		dismissed[id] = true
 	}
 	return dismissed
-}
-
-// ListKeySources returns the nodes whose sshd may accept keys that no file lists, unless root has
-// dismissed their sources.
-func ListKeySources(in Input) (nodes []cluster.Name) {
-	dismissed := in.indexDismissed()
-	for id, n := range in.State.Nodes {
-		if r := in.Nodes[id].Report; r != nil && len(r.RootKeys.Sources) > 0 && !dismissed[identifySources(&r.RootKeys)] {
-			nodes = append(nodes, n.Name)
-		}
-	}
-	return nodes
 }

@@ -9,12 +9,10 @@ import (
 	"time"
 
 	"rolekey/cluster"
-	"rolekey/internal/clocks"
 	"rolekey/internal/finding"
 	"rolekey/internal/finding/legacy"
 	"rolekey/internal/remaining"
 	"rolekey/internal/safetext"
-	"rolekey/masterd/state"
 )
 
 // Limits of an entry.
@@ -24,74 +22,6 @@ const (
 	maxDetails = 3   // places that one entry names
 	maxNames   = 10
 )
-
-// entryKey is what the exposures of one entry have in common.
-type entryKey struct {
-	holder remaining.Holder
-	node   cluster.NodeID
-	reason remaining.Reason
-	// class keeps certificates, keys and connections apart. It does not change when a key
-	// expires and only its connections remain.
-	class   remaining.Credential
-	account string // another one than root's, with what makes it privileged
-}
-
-// exposure is one way in which one revoked credential may still work.
-type exposure struct {
-	entryKey
-	name       cluster.Name // of the node
-	severity   remaining.Severity
-	credential remaining.Credential
-	keys       []string
-	record     *state.RevokedKey // nil if it is about no single key
-	revocation revocation
-	until      time.Time // zero: it does not end by itself
-	doubt      string    // why until is zero although there is an expiry
-	detail     string
-	brief      *string // see remaining.Entry
-	remedies   []finding.Remedy
-	nodes      []cluster.Name // if it is about several
-	people     []string       // whom it names besides the holder
-	cause      string         // see makeCauseID; empty: it has none that root can dismiss
-}
-
-// setEnd gives the exposure the end that can be promised for an expiry on a node.
-func (f *exposure) setEnd(expiry time.Time, m clocks.Margin) {
-	if !expiry.IsZero() {
-		f.until, f.doubt = m.StateEnd(expiry), m.Doubt
-	}
-}
-
-// revocation tells one revocation from the next for the ID of an entry.
-type revocation struct {
-	version cluster.Version
-	number  int64 // tells apart those of the same version
-	routine bool  // a renewal
-}
-
-// replaces reports whether r decides the ID instead of o. That is the newest revocation, but the
-// oldest renewal, so that renewals bring no dismissed entry back.
-func (r revocation) replaces(o revocation) bool {
-	switch {
-	case r.routine != o.routine:
-		return o.routine
-	case r.routine:
-		return o.version.Newer(r.version)
-	}
-	return r.version.Newer(o.version) || r.version == o.version && r.number > o.number
-}
-
-// describeKey returns an exposure about a revoked key, without the place.
-func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) exposure {
-	f := exposure{
-		entryKey: entryKey{holder: k.Holder, reason: reason, class: credential}, credential: credential, record: k,
-		revocation: revocation{version: k.Version, routine: k.Renewed},
-	}
-	if k.Credential == remaining.SSHKey {
-		f.keys = []string{k.Fingerprint}
-	}
-	return f
-}
 
 // entries collects exposures by their entry.
 type entries map[entryKey][]exposure
@@ -236,4 +166,10 @@ func joinSome[T ~string](texts []T, limit int, separator string) string {
 // quote bounds a text from a node.
 func quote(text string) string {
 	return safetext.Shorten(strings.ReplaceAll(text, "\n", "; "), maxQuoted)
+}
+
+func compareEntries(a, b remaining.Entry) int {
+	return cmp.Or(
+		cmp.Compare(a.Holder.Name, b.Holder.Name), cmp.Compare(a.Holder.Kind, b.Holder.Kind),
+		cmp.Compare(a.Node, b.Node), cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.ID, b.ID))
 }

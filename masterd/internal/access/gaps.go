@@ -101,19 +101,6 @@ func (all gaps) listFindings() (list finding.List) {
 	return list
 }
 
-// describeSummary returns the line that says what was found of somebody's access, and what was not checked.
-func describeSummary(whose string, about []finding.Subject, found []string, notChecked finding.List) finding.Finding {
-	f := makeNotice(remaining.CodeSummary, about, "Remaining access of "+whose+": "+remaining.FormatSummary(found, notChecked))
-	for _, g := range notChecked {
-		f.People = append(f.People, g.People...)
-	}
-	return f
-}
-
-func makeNotice(code finding.Code, about []finding.Subject, text string) finding.Finding {
-	return finding.Finding{Code: code, Severity: finding.OK, Advisory: true, Subjects: about, Text: text}
-}
-
 // lacksAnswer reports whether sshd has neither accepted nor refused the offer of a key that matters.
 func (r *Report) lacksAnswer(matters func(fingerprint string) bool) bool {
 	return r.Search != nil && slices.ContainsFunc(r.Search.Offers, func(o rpc.KeyOffer) bool { return !o.Refused && o.AcceptedBy == "" && matters(o.Key) })

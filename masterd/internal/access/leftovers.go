@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"rolekey/candmap"
-	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
@@ -63,20 +61,6 @@ func (m *member) addLeftover(k *state.RevokedKey, l rpc.Leftover, reason remaini
 		f.detail += "; only their environment names the session, so Rolekey does not end them"
 	}
 	m.add(f)
-}
-
-// adviseStopUnscoped says how to end processes one by one. Their start times protect later ones with the same PIDs.
-func adviseStopUnscoped(node cluster.Name, l rpc.Leftover) finding.Remedy {
-	var list []string
-	for _, p := range l.Processes[:min(len(l.Processes), maxPIDs)] {
-		if p.PID > 1 && p.Start > 0 { // other numbers mean init, or groups of processes
-			list = append(list, fmt.Sprintf("%d:%d", p.PID, p.Start))
-		}
-	}
-	if len(list) == 0 {
-		return adviseOnNode(node, "end the listed processes")
-	}
-	return finding.RunOnNode(node, "for p in "+strings.Join(list, " ")+"; do grep -qsw ${p#*:} /proc/${p%:*}/stat && kill -KILL ${p%:*}; done")
 }
 
 // hasAccess reports whether the holder of a revoked key is a candidate, or a person who may log in to

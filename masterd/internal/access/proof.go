@@ -2,9 +2,7 @@ package access
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"rolekey/cluster"
@@ -133,68 +131,6 @@ func (p *prover) findReport(m *member) *Report {
 		return nil
 	}
 	return r
-}
-
-// countNode adds a node to the receipt. Nodes' lines have from=, so sshd refuses every probe. That a
-// node refuses a key therefore rests on the files that sshd reads, and on an answer that is no acceptance.
-func (p *prover) countNode(m *member) {
-	p.others++
-	if p.former.certificate == nil || !m.hasEnforced(p.former.certificate) {
-		return
-	}
-	p.refuseCertificate++
-	r := p.findReport(m)
-	if r == nil {
-		return
-	}
-	for _, k := range p.revoked {
-		p.ended += min(max(r.Logins.Ended[k.Fingerprint], 0), maxEnded)
-	}
-	mayLogIn := func(f exposure) bool {
-		return f.credential == remaining.SSHKey && f.reason != remaining.OtherAccount && slices.Contains(p.revoked, f.record)
-	}
-	if len(r.RootKeys.Problems) == 0 && !r.lacksAnswer(p.hasKey) && !slices.ContainsFunc(m.exposures, mayLogIn) {
-		p.refuseKey++
-	}
-}
-
-// formatReceipt returns a text such as "3 of 3 nodes refuse its certificate and SSH key".
-func (p *prover) formatReceipt() string {
-	text := fmt.Sprintf("%d of %d nodes refuse its certificate", p.refuseCertificate, p.others)
-	switch {
-	case len(p.revoked) == 0 || len(p.revoked) < len(p.Proof.keys): // it had no key, or one is still in use
-	case p.refuseKey == p.refuseCertificate:
-		text += " and SSH key"
-	default:
-		text += fmt.Sprintf(", and %d its SSH key", p.refuseKey)
-	}
-	return text + formatEnded(p.ended)
-}
-
-// describePlaces returns the part of a summary that says where a holder has entries, if there are any.
-func describePlaces(list remaining.List, isHeld func(remaining.Entry) bool) []string {
-	var nodes []cluster.Name
-	var places []string
-	for _, e := range list {
-		switch {
-		case !isHeld(e):
-		case e.Node != "":
-			nodes = append(nodes, e.Node)
-		case len(e.Nodes) > 0:
-			nodes = append(nodes, e.Nodes...)
-		case e.Credential == remaining.Certificate:
-			places = appendNew(places, "with revoked certificates")
-		default:
-			places = appendNew(places, "in the whole cluster")
-		}
-	}
-	if slices.Sort(nodes); len(nodes) > 0 {
-		places = slices.Insert(places, 0, "on "+joinSome(slices.Compact(nodes), maxDetails, ", "))
-	}
-	if len(places) == 0 {
-		return nil
-	}
-	return []string{"possible " + strings.Join(places, " and ")}
 }
 
 // listKnown names the keys and secrets in use that the node got as a candidate. A dismissal does not

@@ -182,3 +182,21 @@ func (a *assessment) indexSuccessors() {
 		}
 	}
 }
+
+// adviseStopUnscoped says how to end processes one by one. Their start times protect later ones with the same PIDs.
+func adviseStopUnscoped(node cluster.Name, l rpc.Leftover) finding.Remedy {
+	var list []string
+	for _, p := range l.Processes[:min(len(l.Processes), maxPIDs)] {
+		if p.PID > 1 && p.Start > 0 { // other numbers mean init, or groups of processes
+			list = append(list, fmt.Sprintf("%d:%d", p.PID, p.Start))
+		}
+	}
+	if len(list) == 0 {
+		return adviseOnNode(node, "end the listed processes")
+	}
+	return finding.RunOnNode(node, "for p in "+strings.Join(list, " ")+"; do grep -qsw ${p#*:} /proc/${p%:*}/stat && kill -KILL ${p%:*}; done")
+}
+
+func adviseDismissalOf(cause, condition string) finding.Remedy {
+	return finding.RunInCluster(remaining.FormatDismissal(cause)).WithCondition(condition)
+}

@@ -138,3 +138,14 @@ func TestRemovedMachineNamesItsPeople(t *testing.T) {
 		t.Errorf("shown: %+v, hidden: %+v", shown, hidden)
 	}
 }
+
+func TestRemedySparesGaneti(t *testing.T) {
+	l := rpc.Leftover{Session: "7", Processes: []rpc.LeftoverProcess{{PID: 40}, {PID: -1}, {PID: 1}, {PID: 41}}}
+	if got := adviseStop("node4", l).Command; got != "for p in 40 41; do grep -qsF /session-7.scope /proc/$p/cgroup && systemctl stop session-7.scope; done" {
+		t.Errorf("without Ganeti: %q", got)
+	}
+	l.HasGaneti = true
+	if got := adviseStop("node4", l).Command; got != "for p in 40 41; do grep -qsF /session-7.scope /proc/$p/cgroup && kill -KILL $p; done" {
+		t.Errorf("with Ganeti: %q", got)
+	}
+}

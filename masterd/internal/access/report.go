@@ -1,7 +1,6 @@
 package access
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
 	"time"
@@ -67,15 +66,6 @@ type connection struct {
 	pid  int
 	from netip.AddrPort
 }
-
-// Limits of what the master keeps of a report.
-const (
-	maxConnections = 2000
-	maxLeftovers   = 500
-	maxDenials     = 500
-	maxSharedFiles = 16
-	maxProblems    = 8
-)
 
 // NewReport returns the report that follows a node's last one. The Node must be from before the
 // request, because only then its acknowledgement applies to the report.
@@ -148,78 +138,9 @@ func (r *Report) listRefused() state.Clearance {
 	return c
 }
 
-// limitReport cuts the lists of a report. A list that was cut is incomplete.
-func limitReport(r rpc.AccessReport) rpc.AccessReport {
-	keys, logins := &r.RootKeys, &r.Logins
-	keys.Problems, logins.Problems = cutList(keys.Problems, maxProblems, nil), cutList(logins.Problems, maxProblems, nil)
-	keys.Keys = cutList(keys.Keys, rpc.MaxRootKeys, &keys.Problems)
-	for i, line := range keys.Keys {
-		if len(line.From) > rpc.MaxFromAddresses {
-			keys.Keys[i].From = nil
-		}
-	}
-	keys.Shared = cutList(keys.Shared, maxSharedFiles, &keys.Problems)
-	for i := range keys.Shared {
-		nodes := cutList(keys.Shared[i].Nodes, state.MaxNodes, &keys.Problems)
-		slices.SortFunc(nodes, state.CompareID)
-		keys.Shared[i].Nodes = slices.Compact(nodes)
-	}
-	logins.Connections = cutList(logins.Connections, maxConnections, &logins.Problems)
-	logins.Leftovers = cutList(logins.Leftovers, maxLeftovers, &logins.Problems)
-	logins.Unknown = cutList(logins.Unknown, maxLeftovers, &logins.Problems)
-	logins.Unfinished = cutList(logins.Unfinished, maxConnections, &logins.Problems)
-	logins.Unchecked = limitChecks(logins.Unchecked)
-	if len(logins.Ended) > maxConnections {
-		logins.Ended = nil
-	}
-	r.Denied, r.Search = cutList(r.Denied, maxDenials, nil), limitSearch(r.Search)
-	return r
-}
-
-// cutList copies the beginning of a list, and adds a problem if there is more. problems may be nil.
-func cutList[T any](list []T, limit int, problems *[]string) []T {
-	if len(list) > limit && problems != nil {
-		*problems = append(*problems, fmt.Sprintf("the report has a list of %d items, and the limit is %d", len(list), limit))
-	}
-	return slices.Clone(list[:min(len(list), limit)])
-}
-
 func chooseOlder(a, b cluster.Version) cluster.Version {
 	if a.Newer(b) {
 		return b
 	}
 	return a
-}
-
-// AssumeEnforced returns the Input as it would be if all nodes that follow the present map
-// enforced that of another state, locked their disks anew, and ended the connections that they
-// can identify.
-func (in Input) AssumeEnforced(next *state.State) Input {
-	out := Input{State: next, Revocations: next.ListRevocations(), Nodes: map[cluster.NodeID]Node{}, RootKeys: in.RootKeys, Unrecorded: in.Unrecorded, Rotations: in.Rotations, Now: in.Now, Clocks: in.Clocks}
-	version := next.Head().Version
-	for id, n := range in.Nodes {
-		if n.Answers && n.Enforces && n.Ack.Version == in.State.Head().Version {
-			n.Ack.Version, n.Report = version, n.Report.assumeEnforced(version)
-			if !n.Ack.MasterdLocked {
-				n.Generation = next.Lock.Generation
-			}
-		}
-		out.Nodes[id] = n
-	}
-	return out
-}
-
-func (r *Report) assumeEnforced(version cluster.Version) *Report {
-	if r == nil {
-		return nil
-	}
-	c := *r
-	c.enforced = version
-	c.Logins.Connections = slices.DeleteFunc(slices.Clone(r.Logins.Connections), func(c rpc.SSHConnection) bool { return !isUnidentified(c) })
-	return &c
-}
-
-// isUnidentified reports whether sshd says nothing about a connection.
-func isUnidentified(c rpc.SSHConnection) bool {
-	return c.Key == "" && c.Method == "" && len(c.Possible) == 0
 }

@@ -84,9 +84,6 @@ type lostKey struct {
 	revocation        revocation
 }
 
-// NeedsReports reports whether the list depends on the nodes' reports.
-func (in Input) NeedsReports() bool { return in.HasRevokedSSHKeys() || len(in.indexLostKeys()) > 0 }
-
 // indexLostKeys returns the keys of former candidates, and of drained, offline and removed nodes, by fingerprint.
 func (in Input) indexLostKeys() map[string][]lostKey {
 	demoted := map[cluster.NodeID]cluster.Version{}

@@ -67,3 +67,15 @@ func (a *assessment) listNodesWithOtherKeys() (nodes []*state.Node) {
 	slices.SortFunc(nodes, func(x, y *state.Node) int { return cmp.Compare(x.Name, y.Name) })
 	return nodes
 }
+
+// ListKeySources returns the nodes whose sshd may accept keys that no file lists, unless root has
+// dismissed their sources.
+func ListKeySources(in Input) (nodes []cluster.Name) {
+	dismissed := in.indexDismissed()
+	for id, n := range in.State.Nodes {
+		if r := in.Nodes[id].Report; r != nil && len(r.RootKeys.Sources) > 0 && !dismissed[identifySources(&r.RootKeys)] {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	return nodes
+}

@@ -33,3 +33,22 @@ func (a *assessment) describePersonCertificate(c *state.PersonCertificate) expos
 	}
 	return f
 }
+
+// addGrants lists the revoked certificates of services that have not expired.
+func (a *assessment) addGrants(out entries) {
+	for _, g := range a.Revocations.Grants {
+		if a.hasPassed(g.Expires) {
+			continue
+		}
+		what := "revoked certificates"
+		if len(g.Grants) > 0 {
+			what = "the revoked certificates of grant " + joinSome(g.Grants, maxNames, ", ")
+		}
+		out.add(exposure{
+			entryKey: entryKey{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate}, severity: remaining.Listed,
+			credential: remaining.Certificate, revocation: revocation{version: g.Version, number: g.Expires.Unix()}, until: g.Expires,
+			detail:   "programs that do not read the newest crl.pem accept " + what,
+			remedies: []finding.Remedy{adviseDismissal("if all programs read it, or no copy of the key exists")},
+		})
+	}
+}

@@ -1,81 +1,15 @@
 package access
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
-	"rolekey/candmap"
-	"rolekey/cluster"
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
 	"rolekey/rpc"
-	"rolekey/sshkeys"
 )
-
-// findSSHKey returns the record of an SSH key that the node must refuse, or nil.
-func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
-	if k := m.findKeyOn(m.node.UUID, fingerprint); k != nil && k.Credential == remaining.SSHKey {
-		return k
-	}
-	return nil
-}
-
-// checkLines lists the revoked keys in lines that Rolekey did not write.
-func (m *member) checkLines() {
-	for _, line := range m.heard.Report.RootKeys.Keys {
-		k := m.findSSHKey(sshkeys.Fingerprint(line.Key))
-		if k == nil || line.Refuses || m.hasPassedOn(m.node.UUID, line.Expires) {
-			continue
-		}
-		place := fmt.Sprintf("line %d of %s", line.Line, quote(line.File))
-		f := describeKey(k, remaining.UnmanagedLine, remaining.SSHKey)
-		f.setEnd(line.Expires, m.Clocks.FindMargin(m.node.UUID))
-		f.detail = fmt.Sprintf("the key %s is in %s, which Rolekey did not write", k.Fingerprint, place)
-		f.brief = new(k.Fingerprint + " is in " + place)
-		if line.ForcesCommand() {
-			f.detail, f.brief = f.detail+", for a forced command", nil
-		}
-		remedy := m.adviseDeletion(k, line)
-		if line.Skipped == "" && !line.ForcesCommand() {
-			remedy = cmp.Or(m.adviseOption(k, "--unmanaged-too"), remedy)
-		}
-		f.remedies = []finding.Remedy{remedy}
-		m.add(f)
-	}
-}
-
-// checkWritten lists revoked keys that are back in Rolekey's lines of a file that the node
-// cannot correct.
-func (m *member) checkWritten() {
-	for _, key := range m.heard.Report.Written {
-		if k := m.findSSHKey(sshkeys.Fingerprint(key)); k != nil && k.Ends.IsZero() && !m.hasPassedOn(m.node.UUID, k.Expires) && m.isSettled(k) && !m.heard.Enforces {
-			m.addUnconfirmed(k)
-		}
-	}
-}
-
-// checkSharedFiles lists the keys that another node may write back into a key file.
-func (m *member) checkSharedFiles() {
-	for _, file := range m.heard.Report.RootKeys.Shared {
-		for _, k := range m.keys {
-			i := slices.IndexFunc(file.Nodes, func(id cluster.NodeID) bool { return id != m.node.UUID && m.mayWriteKey(id, k) })
-			if i < 0 || m.findSSHKey(k.Fingerprint) != k {
-				continue
-			}
-			f := describeKey(k, remaining.SharedFile, remaining.SSHKey)
-			other := cmp.Or(string(m.State.NameOf(file.Nodes[i])), "a machine outside the cluster")
-			f.detail = fmt.Sprintf("%s also writes %s, and has not confirmed the revocation", other, quote(file.File))
-			if m.State.GivesKey(file.Nodes[i], k.Fingerprint) {
-				f.detail = fmt.Sprintf("%s also writes %s, and is in the person's scope", other, quote(file.File))
-			}
-			f.remedies = []finding.Remedy{finding.RunOnNode(m.node.Name, "noded check").WithCondition("for the steps to a key file of its own")}
-			m.add(f)
-		}
-	}
-}
 
 // checkConnections lists the connections that have, or may have, a revoked key.
 func (m *member) checkConnections() {
@@ -149,16 +83,6 @@ func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason 
 	m.add(f)
 }
 
-// outlivesRenewal reports whether a connection is one that a renewal leaves open on purpose: it comes
-// from a candidate that had the old key and has the new one. A shared key is also renewed at a
-// demotion, and the connections of the demoted node must end.
-func (a *assessment) outlivesRenewal(k *state.RevokedKey, c rpc.SSHConnection) bool {
-	return k.Renewed && slices.ContainsFunc(a.State.HeadMap().Candidates, func(candidate candmap.Candidate) bool {
-		n := a.State.Node(candidate.UUID)
-		return n != nil && (k.Node == n.UUID || k.Holder == remaining.SharedSSHKey) && slices.Contains(n.Addresses, c.From.Addr().Unmap().WithZone(""))
-	})
-}
-
 // addUnlisted lists the people whose connections a node of an earlier release does not report.
 // silence says why its sshd reports no keys. Without that, the node has ended all connections but
 // idle shared ones, and the entry waits for its upgrade without making verify fail.
@@ -175,4 +99,9 @@ func (m *member) addUnlisted(silence string) {
 		}
 		m.add(f)
 	}
+}
+
+// isUnidentified reports whether sshd says nothing about a connection.
+func isUnidentified(c rpc.SSHConnection) bool {
+	return c.Key == "" && c.Method == "" && len(c.Possible) == 0
 }

@@ -1,0 +1,61 @@
+package access
+
+import (
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+)
+
+// addDisks lists the removed recipient keys that still open a disk.
+func (a *assessment) addDisks(out entries) {
+	for _, d := range a.Revocations.Disks {
+		for _, k := range a.Revocations.Recipients {
+			if a.isOpenedBy(d, k) {
+				out.add(a.describeDisk(d, k))
+			}
+		}
+	}
+}
+
+// isOpenedBy reports whether a disk may still be locked to a removed recipient key.
+func (a *assessment) isOpenedBy(d state.Disk, k state.RevokedRecipient) bool {
+	return max(d.Generation, a.Nodes[d.Node].Generation) < k.Generation && !a.isErased(d)
+}
+
+// isErased reports whether a former candidate has told this master that it holds no keys.
+func (a *assessment) isErased(d state.Disk) bool {
+	return !d.Left.IsZero() && !d.Left.Newer(a.Nodes[d.Node].Erased)
+}
+
+func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposure {
+	n := a.State.Node(d.Node)
+	f := exposure{
+		entryKey: entryKey{holder: k.Holder, node: d.Node, reason: remaining.OldLock, class: remaining.RecipientKey}, name: d.Name, severity: chooseSeverity(n),
+		credential: remaining.RecipientKey, revocation: revocation{version: k.Version, number: int64(k.Generation)},
+	}
+	if n != nil {
+		f.name = n.Name
+	} else {
+		f.cause = identifyMachine(d.Node)
+	}
+	f.detail, f.remedies = a.explainDisk(d, n)
+	return f
+}
+
+func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail string, remedies []finding.Remedy) {
+	const former = "the machine was a master candidate, and has not confirmed that it destroyed its keys, so its disk may open with the key"
+	switch {
+	case n == nil:
+		return former, a.adviseLeave(d.Node, d.Name)
+	case !d.Left.IsZero():
+		return former, a.describeMember(n).adviseContact()
+	case a.Nodes[d.Node].Ack.MasterdLocked:
+		return "the candidate is locked, so its disk still opens with the key",
+			[]finding.Remedy{finding.RunOnWorkstation("gnt-cluster unlock " + string(n.Name) + " --identity FILE")}
+	}
+	return "the candidate has not confirmed a new lock, so its disk may open with the key", []finding.Remedy{
+		finding.RunOnNode(n.Name, "systemctl restart rolekey-masterd").WithCondition("while the other candidates run and are unlocked"),
+		finding.GiveAdvice("unlock the node if it asks").WithCondition("then"),
+		adviseOnLoss(n),
+	}
+}

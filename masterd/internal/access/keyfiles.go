@@ -1,0 +1,79 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/finding"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+	"rolekey/sshkeys"
+)
+
+// checkLines lists the revoked keys in lines that Rolekey did not write.
+func (m *member) checkLines() {
+	for _, line := range m.heard.Report.RootKeys.Keys {
+		k := m.findSSHKey(sshkeys.Fingerprint(line.Key))
+		if k == nil || line.Refuses || m.hasPassedOn(m.node.UUID, line.Expires) {
+			continue
+		}
+		place := fmt.Sprintf("line %d of %s", line.Line, quote(line.File))
+		f := describeKey(k, remaining.UnmanagedLine, remaining.SSHKey)
+		f.setEnd(line.Expires, m.Clocks.FindMargin(m.node.UUID))
+		f.detail = fmt.Sprintf("the key %s is in %s, which Rolekey did not write", k.Fingerprint, place)
+		f.brief = new(k.Fingerprint + " is in " + place)
+		if line.ForcesCommand() {
+			f.detail, f.brief = f.detail+", for a forced command", nil
+		}
+		remedy := m.adviseDeletion(k, line)
+		if line.Skipped == "" && !line.ForcesCommand() {
+			remedy = cmp.Or(m.adviseOption(k, "--unmanaged-too"), remedy)
+		}
+		f.remedies = []finding.Remedy{remedy}
+		m.add(f)
+	}
+}
+
+// checkWritten lists revoked keys that are back in Rolekey's lines of a file that the node
+// cannot correct.
+func (m *member) checkWritten() {
+	for _, key := range m.heard.Report.Written {
+		if k := m.findSSHKey(sshkeys.Fingerprint(key)); k != nil && k.Ends.IsZero() && !m.hasPassedOn(m.node.UUID, k.Expires) && m.isSettled(k) && !m.heard.Enforces {
+			m.addUnconfirmed(k)
+		}
+	}
+}
+
+// checkSharedFiles lists the keys that another node may write back into a key file.
+func (m *member) checkSharedFiles() {
+	for _, file := range m.heard.Report.RootKeys.Shared {
+		for _, k := range m.keys {
+			i := slices.IndexFunc(file.Nodes, func(id cluster.NodeID) bool { return id != m.node.UUID && m.mayWriteKey(id, k) })
+			if i < 0 || m.findSSHKey(k.Fingerprint) != k {
+				continue
+			}
+			f := describeKey(k, remaining.SharedFile, remaining.SSHKey)
+			other := cmp.Or(string(m.State.NameOf(file.Nodes[i])), "a machine outside the cluster")
+			f.detail = fmt.Sprintf("%s also writes %s, and has not confirmed the revocation", other, quote(file.File))
+			if m.State.GivesKey(file.Nodes[i], k.Fingerprint) {
+				f.detail = fmt.Sprintf("%s also writes %s, and is in the person's scope", other, quote(file.File))
+			}
+			f.remedies = []finding.Remedy{finding.RunOnNode(m.node.Name, "noded check").WithCondition("for the steps to a key file of its own")}
+			m.add(f)
+		}
+	}
+}
+
+// mayWriteKey reports whether a node that shares a key file may write a revoked key into it.
+func (a *assessment) mayWriteKey(id cluster.NodeID, k *state.RevokedKey) bool {
+	n, own := a.State.Node(id), a.findKeyOn(id, k.Fingerprint)
+	switch {
+	case n == nil:
+		return !a.hasPassedOn(id, k.Expires)
+	case own == nil: // the key is revoked on other nodes only
+		return a.State.GivesKey(id, k.Fingerprint)
+	}
+	return a.hadKey(id, own) && !a.describeMember(n).hasEnforced(own)
+}

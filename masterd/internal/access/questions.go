@@ -1,0 +1,61 @@
+package access
+
+import (
+	"slices"
+
+	"rolekey/cluster"
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+)
+
+// Questions are what the master must ask a node to settle an entry.
+type Questions struct {
+	Report   bool // its access report
+	Search   bool // with a new search for keys, in place of the node's last one
+	Lock     bool // the generation of its lock
+	Keys     bool // whether it still has keys of a candidate
+	Services bool // which revocation lists its services have loaded
+	// Fresh says that the node has not been asked about the newest revocation.
+	Fresh bool
+}
+
+// HasRevokedSSHKeys reports whether the list depends on the nodes' reports at all. A node that has
+// lost its certificate has lost an SSH key, too, even if the state has no record of that.
+func (in Input) HasRevokedSSHKeys() bool {
+	isRevoked := func(k state.RevokedKey) bool {
+		return (k.Credential == remaining.SSHKey || in.State.Params.SSHSetup) && k.IsRevoked(in.findLaterTime())
+	}
+	return len(in.Revocations.Partial)+len(in.Revocations.Narrowed) > 0 || slices.ContainsFunc(in.Revocations.Keys, isRevoked)
+}
+
+// NeedsReports reports whether the list depends on the nodes' reports.
+func (in Input) NeedsReports() bool { return in.HasRevokedSSHKeys() || len(in.indexLostKeys()) > 0 }
+
+// ListQuestions returns the questions for the nodes that have something unsettled.
+func ListQuestions(in Input) map[cluster.NodeID]Questions {
+	a, out := newAssessment(in), map[cluster.NodeID]Questions{}
+	if in.HasRevokedSSHKeys() {
+		newest := a.normalize(state.Clearance{Version: in.State.Head().Version, Time: in.findLaterTime()})
+		for id, n := range in.State.Nodes {
+			m := a.examine(n)
+			fresh := m.heard.Report == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)
+			if fresh || len(m.exposures) > 0 {
+				out[id] = Questions{Report: true, Fresh: fresh}
+			}
+		}
+	}
+	for _, d := range in.Revocations.Disks {
+		q := out[d.Node]
+		q.Keys = !d.Left.IsZero() && !a.isErased(d)
+		q.Lock = d.Left.IsZero() && slices.ContainsFunc(in.Revocations.Recipients, func(k state.RevokedRecipient) bool { return a.isOpenedBy(d, k) })
+		if (q.Keys || q.Lock) && in.State.Node(d.Node) != nil {
+			out[d.Node] = q
+		}
+	}
+	a.visitStaleServices(func(f exposure) {
+		q := out[f.node]
+		q.Services = true
+		out[f.node] = q
+	})
+	return out
+}

@@ -1,0 +1,57 @@
+package access
+
+import (
+	"slices"
+	"time"
+
+	"rolekey/internal/remaining"
+	"rolekey/masterd/state"
+)
+
+// addMachines lists the keys that removed machines still accept.
+func (a *assessment) addMachines(out entries) {
+	for i := range a.Revocations.Machines {
+		m := &a.Revocations.Machines[i]
+		if len(m.People) > 0 && !a.hasPassedOn(m.Node, m.Expiry.People) {
+			out.add(a.placeOnMachine(m, describeMachine(m)))
+		}
+		for _, fingerprint := range m.Keys {
+			if k := a.byPrint[fingerprint]; k != nil && k.Credential == remaining.SSHKey && k.Node != m.Node {
+				a.addMachineKey(out, m, k)
+			}
+			if k := a.findPartialOn(m.Node, fingerprint); k != nil { // merged records must not change the ID
+				a.addMachineKey(out, m, &state.RevokedKey{Holder: k.Holder, Credential: k.Credential, Fingerprint: fingerprint, Version: m.Version, Time: k.Time})
+			}
+		}
+	}
+}
+
+// describeMachine returns the exposure about the machine as a whole.
+func describeMachine(m *state.RemovedMachine) exposure {
+	return exposure{
+		entryKey:   entryKey{holder: remaining.Holder{Kind: remaining.Node, Name: string(m.Name)}, reason: remaining.RemovedMachine, class: remaining.SSHKey},
+		credential: remaining.SSHKey, keys: m.Keys, people: m.People, revocation: revocation{version: m.Version}, until: m.Expiry.People,
+		detail: "the machine was removed from the cluster, and still accepts the SSH keys of its last map, among them those of " + joinSome(m.People, maxNames, ", "),
+	}
+}
+
+// addMachineKey lists a key that was revoked before it expired on a removed machine. The
+// connections of a person remain after that.
+func (a *assessment) addMachineKey(out entries, m *state.RemovedMachine, k *state.RevokedKey) {
+	f := describeKey(k, remaining.RemovedMachine, remaining.SSHKey)
+	f.until, f.detail = m.FindExpiry(k), "the machine was removed from the cluster, so it hears of no revocation"
+	if a.hasPassedOn(m.Node, f.until) {
+		if k.Holder.Kind != remaining.Person || slices.MaxFunc([]time.Time{k.Time, k.Ends}, time.Time.Compare).After(m.Expiry.People) {
+			return
+		}
+		f.credential, f.until, f.detail = remaining.Connection, time.Time{}, f.detail+". The key has expired there, but its connections may be open"
+	}
+	out.add(a.placeOnMachine(m, f))
+}
+
+func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposure {
+	f.node, f.name, f.severity, f.remedies = m.Node, m.Name, remaining.Listed, a.adviseLeave(m.Node, m.Name)
+	f.cause = identifyMachine(m.Node)
+	f.setEnd(f.until, a.Clocks.FindMargin(m.Node))
+	return f
+}
