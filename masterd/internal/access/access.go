@@ -1,6 +1,3 @@
-// Package access computes the list of remaining access from the replicated state and from what
-// the nodes have told the master. What is not known counts as open. The package reads no clock
-// and does no I/O.
 package access
 
 import (
@@ -16,7 +13,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Lister is the master as a source of the list. No result is nil.
+// Lister gives jobs and verify the list of remaining access. The master implements it. A list that
+// it returns is never nil.
 type Lister interface {
 	// RefreshRemaining asks the nodes first. It does not wait long for silent ones.
 	RefreshRemaining(ctx context.Context) remaining.List
@@ -29,16 +27,19 @@ type Lister interface {
 	DescribeSearch(people []string) finding.List
 }
 
-// Input is all that the list depends on.
+// Input is all that the list depends on. State and Revocations are replicated, but a new master
+// must collect Nodes and RootKeys again. A node that these lack has told the master nothing.
 type Input struct {
 	State       *state.State
-	Revocations state.Revocations // State.ListRevocations()
-	Nodes       map[cluster.NodeID]Node
-	RootKeys    map[cluster.NodeID]RootKeys // also of removed nodes
-	Unrecorded  Unrecorded
-	Rotations   []grants.Rotation
-	Now         time.Time
-	Clocks      clocks.Margins
+	Revocations state.Revocations // must be State.ListRevocations(), which the caller may cache
+
+	Nodes      map[cluster.NodeID]Node
+	RootKeys   map[cluster.NodeID]RootKeys // also of removed nodes
+	Unrecorded Unrecorded
+	Rotations  []grants.Rotation // of the roots of the services' certificate authorities
+
+	Now    time.Time      // by the master's clock
+	Clocks clocks.Margins // how the nodes' clocks may differ from it
 }
 
 // ListRemaining returns every revoked credential that may still work, except the entries that
@@ -69,10 +70,15 @@ func ListRemaining(in Input) remaining.List {
 func (a *assessment) addForgotten(out entries) {
 	if n := a.Revocations.Forgotten; n > 0 {
 		out.add(exposure{
-			entryKey: entryKey{holder: remaining.Forgotten, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
-			credential: remaining.SSHKey, revocation: revocation{number: int64(n)},
-			detail:   fmt.Sprintf("the record of revocations is full, and has dropped its %d oldest items", n),
-			remedies: []finding.Remedy{finding.RunInCluster("gnt-cluster admin found").WithCondition("to check the keys in other lines"), adviseDismissal("then")},
+			entryKey:   entryKey{holder: remaining.Forgotten, reason: remaining.Unknown, class: remaining.SSHKey},
+			severity:   remaining.Listed,
+			credential: remaining.SSHKey,
+			revocation: revocation{number: int64(n)},
+			detail:     fmt.Sprintf("the record of revocations is full, and has dropped its %d oldest items", n),
+			remedies: []finding.Remedy{
+				finding.RunInCluster("gnt-cluster admin found").WithCondition("to check the keys in other lines"),
+				adviseDismissal("then"),
+			},
 		})
 	}
 }

@@ -11,22 +11,33 @@ import (
 )
 
 // assessment is an Input with indexes, so that the work for a node that has completed all
-// revocations does not grow with their number.
+// revocations does not grow with their number. It serves one call, and is not safe for concurrent
+// use. The indexes point to the same records, so records are compared by pointer.
 type assessment struct {
 	Input
-	keys     []*state.RevokedKey            // those that are revoked now
-	byPrint  map[string]*state.RevokedKey   // those of them that no node may accept, by fingerprint
-	partial  map[string][]*state.RevokedKey // the others
-	places   state.NodePlaces
-	limits   []*limit          // of the keys that earlier maps allowed more
-	versions []cluster.Version // of the maps of both, sorted
-	ends     []time.Time       // of those that ended by themselves
-	stored   map[cluster.NodeID]state.Clearance
-	fallback state.Clearance // of the nodes that are not in stored
-	beyond   map[position][]*state.RevokedKey
 
-	dismissed  map[string]bool                // IDs of entries and of causes
-	successors map[cluster.NodeID]*state.Node // see findSuccessor
+	// keys has the records of the keys and certificates that are revoked at present. byPrint
+	// indexes those that no node may accept, and partial those that only some nodes have lost.
+	// byPrint also has the records of addUnrecordedKeys, which are not in keys.
+	keys    []*state.RevokedKey
+	byPrint map[string]*state.RevokedKey
+	partial map[string][]*state.RevokedKey
+
+	places state.NodePlaces // each node's index in the node sets of scoped records
+	limits []*narrowedKey   // the keys that are still valid, but for fewer logins
+
+	// versions and ends are the points at which something was revoked or narrowed: the maps,
+	// sorted, and the --until dates that have passed. A clearance advances only to such a point.
+	versions []cluster.Version
+	ends     []time.Time
+
+	stored    map[cluster.NodeID]state.Clearance // from the state
+	fallback  state.Clearance                    // of the nodes that are not in stored
+	dismissed map[string]bool                    // IDs of entries and of causes
+
+	// Caches, which are filled on demand.
+	beyond     map[position][]*state.RevokedKey // see listUncovered
+	successors map[cluster.NodeID]*state.Node   // see findSuccessor
 }
 
 // position is a Clearance without its exceptions.
@@ -37,8 +48,13 @@ type position struct {
 
 func newAssessment(in Input) *assessment {
 	a := &assessment{
-		Input: in, byPrint: map[string]*state.RevokedKey{}, partial: map[string][]*state.RevokedKey{}, places: in.Revocations.Nodes.IndexPlaces(),
-		stored: map[cluster.NodeID]state.Clearance{}, beyond: map[position][]*state.RevokedKey{}, dismissed: in.indexDismissed(),
+		Input:     in,
+		byPrint:   map[string]*state.RevokedKey{},
+		partial:   map[string][]*state.RevokedKey{},
+		places:    in.Revocations.Nodes.IndexPlaces(),
+		stored:    map[cluster.NodeID]state.Clearance{},
+		beyond:    map[position][]*state.RevokedKey{},
+		dismissed: in.indexDismissed(),
 	}
 	for i := range in.Revocations.Keys {
 		if k := &in.Revocations.Keys[i]; k.IsRevoked(in.findLaterTime()) {
@@ -108,22 +124,30 @@ func (a *assessment) selectKeysOf(node cluster.NodeID, keys []*state.RevokedKey)
 // listUncovered returns the revoked keys that a node had, or was found to accept, and that its
 // clearance does not cover.
 func (a *assessment) listUncovered(node cluster.NodeID, c state.Clearance) []*state.RevokedKey {
-	at, whole := position{c.Version, c.Time}, state.Clearance{Version: c.Version, Time: c.Time}
+	at := position{c.Version, c.Time}
+	whole := state.Clearance{Version: c.Version, Time: c.Time} // c without its exceptions
 	keys, ok := a.beyond[at]
 	if !ok {
 		keys = slices.Clip(slices.DeleteFunc(slices.Clone(a.keys), whole.Covers))
 		a.beyond[at] = keys
 	}
 	keys = a.selectKeysOf(node, keys)
-	for _, f := range c.Except {
-		if k := a.findKeyOn(node, f); k != nil && whole.Covers(k) {
+	for _, fingerprint := range c.Except {
+		k := a.findKeyOn(node, fingerprint)
+		isOnlyExcepted := k != nil && whole.Covers(k)
+		if isOnlyExcepted {
 			keys = append(keys, k)
 		}
 	}
 	return keys
 }
 
-// findLaterTime returns the time by which a person's until ends: the master's, or that of most nodes.
+func isPersonalSSHKey(k *state.RevokedKey) bool {
+	return k.Holder.Kind == remaining.Person && k.Credential == remaining.SSHKey
+}
+
+// findLaterTime returns the master's time, or that of most nodes if they are ahead. It decides
+// whether a person's --until has passed, so that a slow clock on the master hides no revocation.
 func (in Input) findLaterTime() time.Time { return in.Now.Add(in.Clocks.Lead) }
 
 // hasPassed reports whether a date that no single node enforces is over. Zero means never.

@@ -19,10 +19,12 @@ const (
 	maxProblems    = 8
 )
 
-// limitReport cuts the lists of a report. A list that was cut is incomplete.
+// limitReport bounds the lists of a report, because the node may be hostile. A list of lines, files,
+// connections or sessions that is cut adds a problem, so that the report counts as incomplete.
 func limitReport(r rpc.AccessReport) rpc.AccessReport {
 	keys, logins := &r.RootKeys, &r.Logins
-	keys.Problems, logins.Problems = cutList(keys.Problems, maxProblems, nil), cutList(logins.Problems, maxProblems, nil)
+	keys.Problems = cutList(keys.Problems, maxProblems, nil)
+	logins.Problems = cutList(logins.Problems, maxProblems, nil)
 	keys.Keys = cutList(keys.Keys, rpc.MaxRootKeys, &keys.Problems)
 	for i, line := range keys.Keys {
 		if len(line.From) > rpc.MaxFromAddresses {
@@ -49,8 +51,10 @@ func limitReport(r rpc.AccessReport) rpc.AccessReport {
 
 // cutList copies the beginning of a list, and adds a problem if there is more. problems may be nil.
 func cutList[T any](list []T, limit int, problems *[]string) []T {
-	if len(list) > limit && problems != nil {
-		*problems = append(*problems, fmt.Sprintf("the report has a list of %d items, and the limit is %d", len(list), limit))
+	needsProblem := len(list) > limit && problems != nil
+	if needsProblem {
+		problem := fmt.Sprintf("the report has a list of %d items, and the limit is %d", len(list), limit)
+		*problems = append(*problems, problem)
 	}
 	return slices.Clone(list[:min(len(list), limit)])
 }
@@ -68,20 +72,26 @@ func limitSearch(s *rpc.KeySearch) *rpc.KeySearch {
 		return nil
 	}
 	c := *s
-	c.Offers, c.Accounts, c.Notes = cutList(s.Offers, maxOffers, nil), cutList(s.Accounts, rpc.MaxAccountKeys, nil), cutList(s.Notes, maxNotes, nil)
+	c.Offers = cutList(s.Offers, maxOffers, nil)
+	c.Accounts = cutList(s.Accounts, rpc.MaxAccountKeys, nil)
+	c.Notes = cutList(s.Notes, maxNotes, nil)
 	c.Unchecked = limitChecks(s.Unchecked)
 	return &c
 }
 
 // exceedsLimits reports whether limitSearch drops results.
 func exceedsLimits(s *rpc.KeySearch) bool {
-	return s != nil && (len(s.Offers) > maxOffers || len(s.Accounts) > rpc.MaxAccountKeys || len(s.Unchecked) > maxChecks)
+	if s == nil {
+		return false
+	}
+	return len(s.Offers) > maxOffers || len(s.Accounts) > rpc.MaxAccountKeys || len(s.Unchecked) > maxChecks
 }
 
 func limitChecks(list []unchecked.Check) []unchecked.Check {
 	list = cutList(list, maxChecks, nil)
 	for i, c := range list {
-		list[i].Subject, list[i].Reason = safetext.Shorten(safetext.Line(c.Subject), maxSubject), quote(c.Reason)
+		list[i].Subject = safetext.Shorten(safetext.Line(c.Subject), maxSubject)
+		list[i].Reason = quote(c.Reason)
 	}
 	return list
 }

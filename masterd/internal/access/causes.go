@@ -8,9 +8,9 @@ import (
 	"rolekey/rpc"
 )
 
-// An entry's ID changes with each revocation. But root can say of some things once that they give nobody
-// access: a session, a source of keys, a removed machine. Such a cause has an ID of its own, which the
-// state stores among the dismissed ones.
+// An entry's ID changes with each revocation, so its dismissal does not cover the next one. A cause is
+// something that root judges once: a session, a source of keys, a removed machine, or a key in an
+// account. It has an ID of its own, which the state stores among the dismissed ones.
 
 // causeKind begins the ID of a cause.
 type causeKind string
@@ -22,6 +22,7 @@ const (
 	causeAccount causeKind = "account" // with one revoked key
 )
 
+// makeCauseID returns the ID of a cause. As with computeID, the hashed text is a stored format.
 func makeCauseID(kind causeKind, parts ...string) string {
 	return string(kind) + "-" + shortenToID(strings.Join(parts, "\x00"))
 }
@@ -33,6 +34,8 @@ func identifySources(r *rpc.RootKeysReply) string {
 	return makeCauseID(causeSource, append([]string{r.SourcesDigest.String()}, r.Sources...)...)
 }
 
+// identifySession returns the ID of a session as a cause. It includes the boot, because the numbers
+// of sessions and processes repeat after a reboot. The node must have a report.
 func (m *member) identifySession(name string) string {
 	return makeCauseID(causeSession, m.node.UUID.String(), m.heard.Report.Logins.Boot, name)
 }

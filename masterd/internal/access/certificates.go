@@ -9,7 +9,8 @@ import (
 // addPersonCertificates lists the revoked certificates of people that have not expired.
 func (a *assessment) addPersonCertificates(out entries) {
 	for _, c := range a.State.ListPersonCertificates() {
-		if !c.Revoked.IsZero() && !a.hasPassed(c.Until) {
+		isRevokedAndUnexpired := !c.Revoked.IsZero() && !a.hasPassed(c.Until)
+		if isRevokedAndUnexpired {
 			out.add(a.describePersonCertificate(&c))
 		}
 	}
@@ -17,19 +18,30 @@ func (a *assessment) addPersonCertificates(out entries) {
 
 func (a *assessment) describePersonCertificate(c *state.PersonCertificate) exposure {
 	f := exposure{
-		entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Person, Name: c.Person}, reason: remaining.OnlyExpires, class: remaining.Certificate},
-		severity: remaining.Listed, credential: remaining.Certificate, revocation: revocation{number: c.Revoked.UnixMilli()}, until: c.Until,
-		detail: "programs that read no revocation list, such as Kubernetes, accept the revoked certificates of grant " + c.Grant,
+		entryKey: entryKey{
+			holder: remaining.Holder{Kind: remaining.Person, Name: c.Person},
+			reason: remaining.OnlyExpires,
+			class:  remaining.Certificate,
+		},
+		severity:   remaining.Listed,
+		credential: remaining.Certificate,
+		revocation: revocation{number: c.Revoked.UnixMilli()},
+		until:      c.Until,
+		detail: "programs that read no revocation list, such as Kubernetes, " +
+			"accept the revoked certificates of grant " + c.Grant,
 		remedies: []finding.Remedy{
-			finding.RunInCluster("gnt-cluster renew-crypto --new-service-authorities").WithCondition("if you cannot wait, replace the root"),
+			finding.RunInCluster("gnt-cluster renew-crypto --new-service-authorities").
+				WithCondition("if you cannot wait, replace the root"),
 			adviseDismissal("if all programs read the list"),
 		},
 	}
 	switch {
 	case a.State.Grants.CheckRevocable() != nil:
-		f.detail = "since a recovery the nodes get no revocation lists, so all programs may accept the certificates of grant " + c.Grant
+		f.detail = "since a recovery the nodes get no revocation lists, " +
+			"so all programs may accept the certificates of grant " + c.Grant
 	case c.IsAssumed():
-		f.detail = "certificates of grant " + c.Grant + " that were issued shortly before the recovery are in no revocation list"
+		f.detail = "certificates of grant " + c.Grant +
+			" that were issued shortly before the recovery are in no revocation list"
 	}
 	return f
 }
@@ -45,10 +57,13 @@ func (a *assessment) addGrants(out entries) {
 			what = "the revoked certificates of grant " + joinSome(g.Grants, maxNames, ", ")
 		}
 		out.add(exposure{
-			entryKey: entryKey{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate}, severity: remaining.Listed,
-			credential: remaining.Certificate, revocation: revocation{version: g.Version, number: g.Expires.Unix()}, until: g.Expires,
-			detail:   "programs that do not read the newest crl.pem accept " + what,
-			remedies: []finding.Remedy{adviseDismissal("if all programs read it, or no copy of the key exists")},
+			entryKey:   entryKey{holder: g.Holder, reason: remaining.OnlyExpires, class: remaining.Certificate},
+			severity:   remaining.Listed,
+			credential: remaining.Certificate,
+			revocation: revocation{version: g.Version, number: g.Expires.Unix()},
+			until:      g.Expires,
+			detail:     "programs that do not read the newest crl.pem accept " + what,
+			remedies:   []finding.Remedy{adviseDismissal("if all programs read it, or no copy of the key exists")},
 		})
 	}
 }

@@ -21,7 +21,8 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 		c.Cleared = groups
 	}
 	for _, d := range in.Revocations.Disks {
-		switch generation := min(in.Nodes[d.Node].Generation, in.State.Lock.Generation); {
+		generation := min(in.Nodes[d.Node].Generation, in.State.Lock.Generation)
+		switch {
 		case a.isErased(d):
 			c.Erased = append(c.Erased, d)
 		case generation > d.Generation:
@@ -32,7 +33,8 @@ func PlanConfirmation(in Input) (c state.RevocationsConfirm, ok bool) {
 	return c, len(c.Cleared)+len(c.Locked)+len(c.Erased) > 0
 }
 
-// groupClearances returns the clearances of all members. The largest group names no nodes.
+// groupClearances groups the members by their clearance, and reports whether any differs from the
+// stored one. The largest group is the default, and names no nodes.
 func (a *assessment) groupClearances() (list []state.ClearedNodes, changed bool) {
 	groups := map[string]*state.ClearedNodes{}
 	for _, id := range slices.SortedFunc(maps.Keys(a.State.Nodes), state.CompareID) {
@@ -59,13 +61,14 @@ func (a *assessment) findStored(id cluster.NodeID) state.Clearance {
 	return a.fallback
 }
 
-// computeClearance returns what the node has completed, earlier or by its report. A revocation of
-// a certificate needs no report.
+// computeClearance returns what the node has completed, earlier or by its report. A clearance outlasts
+// the master, so it advances only if the node has saved its map. Keys that still have an exposure
+// become exceptions; with too many of them, the node has completed nothing.
 func (m *member) computeClearance() state.Clearance {
 	c := state.Clearance{Version: m.cleared.Version, Time: m.cleared.Time}
 	if m.heard.Ack.Durable {
 		reached := m.reported
-		if m.heard.Enforces && len(m.narrowed) == 0 && !slices.ContainsFunc(m.pending, func(k *state.RevokedKey) bool { return k.Credential == remaining.SSHKey }) {
+		if m.isAckSufficient() {
 			reached.Version = m.heard.Ack.Version
 		}
 		reached = m.normalize(reached)
@@ -74,10 +77,18 @@ func (m *member) computeClearance() state.Clearance {
 			c.Time = slices.MaxFunc([]time.Time{c.Time, reached.Time}, time.Time.Compare)
 		}
 	}
-	if c.Except = m.listOpenKeys(c); len(c.Except) > state.MaxExceptions {
+	c.Except = m.listOpenKeys(c)
+	if len(c.Except) > state.MaxExceptions {
 		return state.Clearance{}
 	}
 	return c
+}
+
+// isAckSufficient reports whether the node's acknowledgement completes its revocations without a
+// report. It does unless an SSH key is revoked or has a narrower --from.
+func (m *member) isAckSufficient() bool {
+	isSSHKey := func(k *state.RevokedKey) bool { return k.Credential == remaining.SSHKey }
+	return m.heard.Enforces && len(m.narrowed) == 0 && !slices.ContainsFunc(m.pending, isSSHKey)
 }
 
 // listOpenKeys returns the sorted fingerprints of the keys that c would cover although they have
@@ -92,11 +103,12 @@ func (m *member) listOpenKeys(c state.Clearance) (open []string) {
 	return slices.Compact(open)
 }
 
-// normalize lowers a position to the newest revocation that it covers. So it is the same for all
-// nodes, and changes only with a revocation.
+// normalize lowers a clearance to the newest revocation that it covers. So nodes that have
+// completed the same revocations have equal clearances, and a map that revokes nothing changes none.
 func (a *assessment) normalize(c state.Clearance) (out state.Clearance) {
 	for _, end := range a.ends {
-		if !end.After(c.Time) && end.After(out.Time) {
+		isLatestCovered := !end.After(c.Time) && end.After(out.Time)
+		if isLatestCovered {
 			out.Time = end
 		}
 	}

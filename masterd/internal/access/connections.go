@@ -20,7 +20,9 @@ func (m *member) checkConnections() {
 		switch {
 		case c.Key != "":
 			k := m.findSSHKey(c.Key)
-			if i := slices.IndexFunc(excluded, func(k *state.RevokedKey) bool { return k.Fingerprint == c.Key }); k == nil && i >= 0 {
+			i := slices.IndexFunc(excluded, func(k *state.RevokedKey) bool { return k.Fingerprint == c.Key })
+			isOnlyExcluded := k == nil && i >= 0 // the key is valid, but not from this address
+			if isOnlyExcluded {
 				k = excluded[i]
 			}
 			m.addConnection(k, c, remaining.NotEnforced, "has the key, and the node has not ended it")
@@ -41,7 +43,9 @@ func (m *member) checkConnections() {
 
 // listPossibleKeys returns the revoked keys among those that a connection may have.
 func (m *member) listPossibleKeys(c rpc.SSHConnection) []*state.RevokedKey {
-	return slices.DeleteFunc(slices.Concat(m.pending, m.listExcludedKeys(c)), func(k *state.RevokedKey) bool { return !slices.Contains(c.Possible, k.Fingerprint) })
+	return slices.DeleteFunc(slices.Concat(m.pending, m.listExcludedKeys(c)), func(k *state.RevokedKey) bool {
+		return !slices.Contains(c.Possible, k.Fingerprint)
+	})
 }
 
 // maxDoubts limits the doubtful connections that are counted for one key on one node. Each
@@ -51,15 +55,21 @@ const maxDoubts = 50
 // addDoubtful lists a connection for each person whose key sshd accepted when it began. Nodes'
 // keys are left out: they work only from the node's addresses, by which noded ends connections.
 func (m *member) addDoubtful(keys []*state.RevokedKey, c rpc.SSHConnection, text string) {
-	for _, k := range m.selectDoubtful(keys, m.identifyConnection(c), m.heard.Report.refused[connection{c.PID, c.From}]) {
+	refused := m.heard.Report.refused[connection{c.PID, c.From}]
+	for _, k := range m.selectDoubtful(keys, m.identifyConnection(c), refused) {
 		m.addConnection(k, c, remaining.Unidentified, text)
 	}
 }
 
-// selectDoubtful returns those of the keys for which a connection or session is listed, and counts it.
-func (m *member) selectDoubtful(keys []*state.RevokedKey, cause string, refused state.Clearance) (list []*state.RevokedKey) {
+// selectDoubtful returns the keys of people that may have opened a connection or session, and counts
+// them in m.doubts. refused covers the keys that sshd already refused when it began.
+func (m *member) selectDoubtful(keys []*state.RevokedKey, cause string, refused state.Clearance) []*state.RevokedKey {
+	var list []*state.RevokedKey
 	for _, k := range keys {
-		if k.Holder.Kind == remaining.Person && m.doubts[k] < maxDoubts && m.isSettled(k) && !refused.Covers(k) && !m.dismissed[cause] {
+		isCounted := k.Holder.Kind == remaining.Person && m.doubts[k] < maxDoubts
+		mayHaveOpened := isCounted && m.isSettled(k) && !refused.Covers(k)
+		isDoubtful := mayHaveOpened && !m.dismissed[cause]
+		if isDoubtful {
 			m.doubts[k]++
 			list = append(list, k)
 		}
@@ -67,35 +77,48 @@ func (m *member) selectDoubtful(keys []*state.RevokedKey, cause string, refused 
 	return list
 }
 
-// addConnection lists a connection, unless k is nil or the report is older than the revocation.
+// addConnection lists a connection, unless k is nil, the report is older than the revocation, or a
+// renewal has left the connection open on purpose.
 func (m *member) addConnection(k *state.RevokedKey, c rpc.SSHConnection, reason remaining.Reason, text string) {
-	if k == nil || !m.isSettled(k) || m.outlivesRenewal(k, c) {
+	needsEntry := k != nil && m.isSettled(k) && !m.outlivesRenewal(k, c)
+	if !needsEntry {
 		return
 	}
 	f := describeKey(k, reason, remaining.Connection)
-	f.detail = fmt.Sprintf("the connection from %s since %s %s", quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), text)
-	if f.remedies = m.adviseInquiry(); reason != remaining.Unidentified && !k.Renewed {
-		f.remedies = []finding.Remedy{m.adviseKill(c)}
-	} else if reason == remaining.Unidentified {
+	f.detail = fmt.Sprintf("the connection from %s since %s %s",
+		quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), text)
+	f.remedies = m.adviseInquiry()
+	switch {
+	case reason == remaining.Unidentified:
 		f.cause = m.identifyConnection(c)
-		f.remedies = append(f.remedies, adviseDismissalOf(f.cause, fmt.Sprintf("if the one of process %d may stay", c.PID)))
+		condition := fmt.Sprintf("if the one of process %d may stay", c.PID)
+		f.remedies = append(f.remedies, adviseDismissalOf(f.cause, condition))
+	case !k.Renewed:
+		f.remedies = []finding.Remedy{m.adviseKill(c)}
 	}
 	m.add(f)
 }
 
-// addUnlisted lists the people whose connections a node of an earlier release does not report.
-// silence says why its sshd reports no keys. Without that, the node has ended all connections but
-// idle shared ones, and the entry waits for its upgrade without making verify fail.
-func (m *member) addUnlisted(silence string) {
+// addUnlisted lists the people whose connections a node of an earlier release does
+// not report. problem says why its sshd reports no keys. If it is empty, the node has ended all
+// connections but idle shared ones, and the entry waits for its upgrade without making verify fail.
+func (m *member) addUnlisted(problem string) {
 	for _, k := range slices.Concat(m.pending, m.listNarrowedKeys()) {
-		if k.Holder.Kind != remaining.Person || k.Credential != remaining.SSHKey || !m.reported.Covers(k) {
+		mayHaveConnections := isPersonalSSHKey(k) && m.reported.Covers(k)
+		if !mayHaveConnections {
 			continue
 		}
 		f := describeKey(k, remaining.Unidentified, remaining.Connection)
 		f.detail = "the node's release can miss an idle shared connection, and does not list connections"
-		f.remedies = []finding.Remedy{m.adviseUpgrade(), finding.RunInCluster("gnt-cluster remaining").WithCondition("then")}
-		if f.severity = remaining.Waiting; silence != "" {
-			f.severity, f.detail = "", "sshd does not report the keys of connections, and the node's release does not list them: "+quote(silence)
+		f.remedies = []finding.Remedy{
+			m.adviseUpgrade(),
+			finding.RunInCluster("gnt-cluster remaining").WithCondition("then"),
+		}
+		if problem == "" {
+			f.severity = remaining.Waiting
+		} else {
+			f.detail = "sshd does not report the keys of connections, and the node's release does not list them: " +
+				quote(problem)
 		}
 		m.add(f)
 	}

@@ -18,21 +18,33 @@ func (a *assessment) addCopies(out entries) {
 		witness := a.Nodes[candidate.UUID]
 		for _, caller := range witness.Ack.Callers {
 			n := a.State.Node(caller.Node)
-			if n == nil || !witness.Answers || !a.Nodes[n.UUID].hasRunBeside(caller, witness.dateInstance(caller)) {
+			isCopy := n != nil && witness.Answers && a.Nodes[n.UUID].hasRunBeside(caller, witness.dateInstance(caller))
+			if !isCopy {
 				continue
 			}
 			out.add(exposure{
-				entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)}, node: n.UUID, reason: remaining.CopiedMachine, class: remaining.SSHKey},
-				name:     n.Name, severity: remaining.Listed, credential: remaining.SSHKey, revocation: revocation{number: int64(binary.BigEndian.Uint32(caller.ID[:]))},
-				detail: "a second noded has this node's identity; it learns of revocations late, and confirms none",
+				entryKey: entryKey{
+					holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)},
+					node:   n.UUID,
+					reason: remaining.CopiedMachine,
+					class:  remaining.SSHKey,
+				},
+				name:       n.Name,
+				severity:   remaining.Listed,
+				credential: remaining.SSHKey,
+				revocation: revocation{number: int64(binary.BigEndian.Uint32(caller.ID[:]))},
+				detail:     "a second noded has this node's identity; it learns of revocations late, and confirms none",
 				remedies: []finding.Remedy{
-					finding.GiveAdvice("run noded status on the machines that were made from its disk; on the copy it says what to do"), adviseDismissal("or if the copy is off"),
+					finding.GiveAdvice("run noded status on the machines that were made from its disk; " +
+						"on the copy it says what to do"),
+					adviseDismissal("or if the copy is off"),
 				},
 			})
 		}
 	}
 }
 
+// dateInstance converts an age in the node's acknowledgement to a time on the master's clock.
 func (n Node) dateInstance(i rpc.Instance) time.Time {
 	return n.Heard.Add(-time.Duration(i.AgeMS) * time.Millisecond)
 }
@@ -41,5 +53,7 @@ func (n Node) dateInstance(i rpc.Instance) time.Time {
 // and after a call. So a restart is no copy.
 func (n Node) hasRunBeside(caller rpc.Instance, at time.Time) bool {
 	own := n.Ack.Instance
-	return !own.ID.IsZero() && own.ID != caller.ID && at.Sub(n.dateInstance(own)) > ageError && n.Heard.After(at)
+	isAnother := !own.ID.IsZero() && own.ID != caller.ID
+	ranBefore := isAnother && at.Sub(n.dateInstance(own)) > ageError
+	return ranBefore && n.Heard.After(at)
 }

@@ -30,8 +30,11 @@ func (a *assessment) isErased(d state.Disk) bool {
 func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposure {
 	n := a.State.Node(d.Node)
 	f := exposure{
-		entryKey: entryKey{holder: k.Holder, node: d.Node, reason: remaining.OldLock, class: remaining.RecipientKey}, name: d.Name, severity: chooseSeverity(n),
-		credential: remaining.RecipientKey, revocation: revocation{version: k.Version, number: int64(k.Generation)},
+		entryKey:   entryKey{holder: k.Holder, node: d.Node, reason: remaining.OldLock, class: remaining.RecipientKey},
+		name:       d.Name,
+		severity:   chooseSeverity(n),
+		credential: remaining.RecipientKey,
+		revocation: revocation{version: k.Version, number: int64(k.Generation)},
 	}
 	if n != nil {
 		f.name = n.Name
@@ -43,7 +46,8 @@ func (a *assessment) describeDisk(d state.Disk, k state.RevokedRecipient) exposu
 }
 
 func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail string, remedies []finding.Remedy) {
-	const former = "the machine was a master candidate, and has not confirmed that it destroyed its keys, so its disk may open with the key"
+	const former = "the machine was a master candidate, and has not confirmed that it destroyed its keys, " +
+		"so its disk may open with the key"
 	switch {
 	case n == nil:
 		return former, a.adviseLeave(d.Node, d.Name)
@@ -54,7 +58,8 @@ func (a *assessment) explainDisk(d state.Disk, n *state.Node) (detail string, re
 			[]finding.Remedy{finding.RunOnWorkstation("gnt-cluster unlock " + string(n.Name) + " --identity FILE")}
 	}
 	return "the candidate has not confirmed a new lock, so its disk may open with the key", []finding.Remedy{
-		finding.RunOnNode(n.Name, "systemctl restart rolekey-masterd").WithCondition("while the other candidates run and are unlocked"),
+		finding.RunOnNode(n.Name, "systemctl restart rolekey-masterd").
+			WithCondition("while the other candidates run and are unlocked"),
 		finding.GiveAdvice("unlock the node if it asks").WithCondition("then"),
 		adviseOnLoss(n),
 	}

@@ -32,10 +32,13 @@ func (e entries) add(f exposure) { e[f.entryKey] = append(e[f.entryKey], f) }
 func (e entries) list(dismissed map[string]bool) remaining.List {
 	list := make(remaining.List, 0, len(e))
 	for _, exposures := range e {
-		if exposures = slices.DeleteFunc(exposures, func(f exposure) bool { return dismissed[f.cause] }); len(exposures) == 0 {
+		exposures = slices.DeleteFunc(exposures, func(f exposure) bool { return dismissed[f.cause] })
+		if len(exposures) == 0 {
 			continue
 		}
-		if entry := mergeExposures(exposures); !entry.Severity.IsDismissible() || !dismissed[entry.ID] {
+		entry := mergeExposures(exposures)
+		isDismissed := entry.Severity.IsDismissible() && dismissed[entry.ID]
+		if !isDismissed {
 			list = append(list, entry)
 		}
 	}
@@ -43,8 +46,8 @@ func (e entries) list(dismissed map[string]bool) remaining.List {
 	return list
 }
 
-// mergeExposures makes one entry of the exposures with one key. Keys that still work describe it,
-// if there are any, and not the connections that expired ones may have left.
+// mergeExposures makes one entry of the exposures with the same entryKey. If some are about keys
+// that still work, only those give it its text, end and remedies.
 func mergeExposures(all []exposure) remaining.Entry {
 	lead := slices.DeleteFunc(slices.Clone(all), func(f exposure) bool { return f.credential != f.class })
 	if len(lead) == 0 {
@@ -52,15 +55,22 @@ func mergeExposures(all []exposure) remaining.Entry {
 	}
 	f := lead[0]
 	e := remaining.Entry{
-		ID: computeID(all), Holder: f.holder, Credential: f.credential, Node: f.name,
-		Reason: f.reason, Severity: f.severity, Until: findEnd(lead),
+		ID:         computeID(all),
+		Holder:     f.holder,
+		Credential: f.credential,
+		Node:       f.name,
+		Reason:     f.reason,
+		Severity:   f.severity,
+		Until:      findEnd(lead),
 	}
 	var details []string
 	for _, f := range lead {
 		details, e.EndUnknown = appendNew(details, f.detail), cmp.Or(e.EndUnknown, f.doubt)
 	}
 	for _, f := range all {
-		e.Keys, e.Nodes, e.People = append(e.Keys, f.keys...), append(e.Nodes, f.nodes...), append(e.People, f.people...)
+		e.Keys = append(e.Keys, f.keys...)
+		e.Nodes = append(e.Nodes, f.nodes...)
+		e.People = append(e.People, f.people...)
 		if f.cause != "" {
 			e.Causes = appendNew(e.Causes, f.cause)
 		}
@@ -75,7 +85,8 @@ func mergeExposures(all []exposure) remaining.Entry {
 	slices.Sort(e.Nodes)
 	e.Keys, e.Nodes = slices.Compact(e.Keys), slices.Compact(e.Nodes)
 	e.Detail = safetext.Line(joinSome(details, maxDetails, "; "))
-	if f.brief != nil && len(details) == 1 {
+	hasOneBrief := f.brief != nil && len(details) == 1
+	if hasOneBrief {
 		e.Brief = new(safetext.Line(*f.brief))
 	}
 	e.Remedies = mergeRemedies(lead, selectDismissed(e, lead, details))
@@ -86,7 +97,8 @@ func mergeExposures(all []exposure) remaining.Entry {
 // selectDismissed returns the IDs for an entry's dismissal. If the entry has no room for all its
 // sessions, these are the IDs of the sessions that it shows.
 func selectDismissed(e remaining.Entry, all []exposure, details []string) (ids []string) {
-	if len(details) <= maxDetails || e.Credential != remaining.Process {
+	omitsSessions := len(details) > maxDetails && e.Credential == remaining.Process
+	if !omitsSessions {
 		return []string{e.ID}
 	}
 	for _, f := range all {
@@ -103,7 +115,8 @@ func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 	isNew := func(r finding.Remedy) bool { return !slices.Contains(merged, r) }
 	for i, taken := 0, 0; i < len(all) && taken < maxDetails; i++ {
 		if own := all[i].remedies; slices.ContainsFunc(own, isNew) {
-			merged = append(slices.DeleteFunc(merged, func(r finding.Remedy) bool { return slices.Contains(own, r) }), own...)
+			merged = slices.DeleteFunc(merged, func(r finding.Remedy) bool { return slices.Contains(own, r) })
+			merged = append(merged, own...)
 			taken++
 		}
 	}
@@ -115,6 +128,8 @@ func mergeRemedies(all []exposure, ids []string) (merged []finding.Remedy) {
 	return merged
 }
 
+// computeID returns the ID of an entry. The state stores dismissed IDs, so the hashed text is a
+// stored format: a change would bring dismissed entries back.
 func computeID(all []exposure) string {
 	c, r := all[0].entryKey, all[0].revocation
 	for _, f := range all {
@@ -122,7 +137,8 @@ func computeID(all []exposure) string {
 			r = f.revocation
 		}
 	}
-	text := fmt.Sprintf("%s %s %s %s %s %s %d%s", c.holder.Kind, c.holder.Name, c.node, c.reason, c.class, r.version, r.number, c.account)
+	text := fmt.Sprintf("%s %s %s %s %s %s %d%s",
+		c.holder.Kind, c.holder.Name, c.node, c.reason, c.class, r.version, r.number, c.qualifier)
 	if c.class == remaining.Process { // a dismissal must not hide another session
 		for _, f := range all {
 			text += f.cause

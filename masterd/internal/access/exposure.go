@@ -10,34 +10,42 @@ import (
 	"rolekey/masterd/state"
 )
 
-// exposure is one way in which one revoked credential may still work.
+// exposure is one way in which one revoked credential may still work. The checks produce
+// exposures, and mergeExposures makes one entry of those with the same entryKey.
 type exposure struct {
 	entryKey
-	name       cluster.Name // of the node
-	severity   remaining.Severity
+	name     cluster.Name // of entryKey.node
+	severity remaining.Severity
+
+	// credential is what may work at present. It equals class, except that it is Connection for a
+	// key that has expired on the node.
 	credential remaining.Credential
-	keys       []string
-	record     *state.RevokedKey // nil if it is about no single key
+	keys       []string          // fingerprints, if it is about SSH keys
+	record     *state.RevokedKey // nil if it is about no single record; never nil in member.exposures
 	revocation revocation
-	until      time.Time // zero: it does not end by itself
-	doubt      string    // why until is zero although there is an expiry
-	detail     string
-	brief      *string // see remaining.Entry
-	remedies   []finding.Remedy
-	nodes      []cluster.Name // if it is about several
-	people     []string       // whom it names besides the holder
-	cause      string         // see makeCauseID; empty: it has none that root can dismiss
+	cause      string // see makeCauseID; empty if it has no cause that root can dismiss
+
+	until time.Time // when it ends by itself; zero if it does not, or if doubt is set
+	doubt string    // why no end can be promised although there is an expiry
+
+	// These become the fields of the same names in remaining.Entry.
+	detail   string
+	brief    *string
+	remedies []finding.Remedy
+	nodes    []cluster.Name
+	people   []string
 }
 
-// entryKey is what the exposures of one entry have in common.
+// entryKey is what the exposures of one entry have in common. All fields go into the entry's ID.
 type entryKey struct {
 	holder remaining.Holder
-	node   cluster.NodeID
+	node   cluster.NodeID // zero if the entry is about no single node
 	reason remaining.Reason
 	// class keeps certificates, keys and connections apart. It does not change when a key
 	// expires and only its connections remain.
-	class   remaining.Credential
-	account string // another one than root's, with what makes it privileged
+	class remaining.Credential
+	// qualifier separates entries that agree in all else: by account, or by a machine's key.
+	qualifier string
 }
 
 // setEnd gives the exposure the end that can be promised for an expiry on a node.
@@ -47,7 +55,8 @@ func (f *exposure) setEnd(expiry time.Time, m clocks.Margin) {
 	}
 }
 
-// revocation tells one revocation from the next for the ID of an entry.
+// revocation identifies the event behind an exposure. It goes into the entry's ID, so that a
+// dismissal does not hide the entry of a later revocation.
 type revocation struct {
 	version cluster.Version
 	number  int64 // tells apart those of the same version
@@ -63,13 +72,18 @@ func (r revocation) replaces(o revocation) bool {
 	case r.routine:
 		return o.version.Newer(r.version)
 	}
-	return r.version.Newer(o.version) || r.version == o.version && r.number > o.number
+	if r.version == o.version {
+		return r.number > o.number
+	}
+	return r.version.Newer(o.version)
 }
 
-// describeKey returns an exposure about a revoked key, without the place.
+// describeKey returns an exposure about a revoked key. The caller adds node, severity and texts.
 func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remaining.Credential) exposure {
 	f := exposure{
-		entryKey: entryKey{holder: k.Holder, reason: reason, class: credential}, credential: credential, record: k,
+		entryKey:   entryKey{holder: k.Holder, reason: reason, class: credential},
+		credential: credential,
+		record:     k,
 		revocation: revocation{version: k.Version, routine: k.Renewed},
 	}
 	if k.Credential == remaining.SSHKey {
@@ -78,7 +92,7 @@ func describeKey(k *state.RevokedKey, reason remaining.Reason, credential remain
 	return f
 }
 
-// chooseSeverity returns the severity of an entry on a node, which is nil if it is no member.
+// chooseSeverity returns the default severity of an entry on a node. n is nil for a removed machine.
 func chooseSeverity(n *state.Node) remaining.Severity {
 	switch {
 	case n == nil:

@@ -14,11 +14,11 @@ import (
 // revoked until it is replaced, and then under another holder. Under ssh_reach=none a key opens
 // nothing, so its loss is not recorded. The last map that listed the candidate has these keys.
 
-// former is a node's last loss of the role of a candidate.
-type former struct {
-	certificate *state.RevokedKey
-	keys        []string // the fingerprints of its SSH keys
-	isKnown     bool     // the chain still has the map with these keys
+// formerCandidate has the credentials that a node had when it last was a candidate.
+type formerCandidate struct {
+	certificate *state.RevokedKey // its Version is that of the map that took the role
+	keys        []string          // the fingerprints of its SSH keys
+	isKnown     bool              // the chain still has the map with these keys
 }
 
 // listLostCertificates returns a record of the last loss of each node that was a candidate, the
@@ -26,7 +26,9 @@ type former struct {
 func (in Input) listLostCertificates() (list []*state.RevokedKey) {
 	seen := map[cluster.NodeID]bool{}
 	for i := range slices.Backward(in.Revocations.Keys) {
-		if k := &in.Revocations.Keys[i]; k.Credential == remaining.Certificate && !k.Renewed && !seen[k.Node] {
+		k := &in.Revocations.Keys[i]
+		isLastLoss := k.Credential == remaining.Certificate && !k.Renewed && !seen[k.Node]
+		if isLastLoss {
 			seen[k.Node], list = true, append(list, k)
 		}
 	}
@@ -34,13 +36,17 @@ func (in Input) listLostCertificates() (list []*state.RevokedKey) {
 }
 
 // describeFormer reads the map that precedes the one which took a certificate away.
-func (in Input) describeFormer(certificate *state.RevokedKey) former {
-	f, chain := former{certificate: certificate}, in.State.Chain
-	i, _ := slices.BinarySearchFunc(chain, certificate.Version, func(e state.ChainEntry, v cluster.Version) int { return e.Version.Compare(v) })
+func (in Input) describeFormer(certificate *state.RevokedKey) formerCandidate {
+	f, chain := formerCandidate{certificate: certificate}, in.State.Chain
+	i, _ := slices.BinarySearchFunc(chain, certificate.Version, func(e state.ChainEntry, v cluster.Version) int {
+		return e.Version.Compare(v)
+	})
 	if i == 0 {
 		return f
 	}
-	if last := chain[i-1].Version; last.Epoch == certificate.Version.Epoch && last.Version+1 != certificate.Version.Version {
+	last := chain[i-1].Version
+	isMapMissing := last.Epoch == certificate.Version.Epoch && last.Version+1 != certificate.Version.Version
+	if isMapMissing {
 		return f
 	}
 	m, err := candmap.DecodeMap(chain[i-1].Payload)
@@ -79,7 +85,8 @@ func (a *assessment) addUnrecordedKeys() {
 	}
 	isRecorded, listed := map[cluster.Version]bool{}, a.listCandidateKeys()
 	for _, k := range a.keys {
-		if k.Credential == remaining.SSHKey && k.Holder.Kind == remaining.Node && !k.Renewed {
+		isLostWithRole := k.Credential == remaining.SSHKey && k.Holder.Kind == remaining.Node && !k.Renewed
+		if isLostWithRole {
 			isRecorded[k.Version] = true
 		}
 	}
@@ -88,9 +95,12 @@ func (a *assessment) addUnrecordedKeys() {
 			continue
 		}
 		for _, key := range a.describeFormer(certificate).keys {
-			if a.byPrint[key] == nil && !slices.Contains(listed, key) {
+			needsRecord := a.byPrint[key] == nil && !slices.Contains(listed, key)
+			if needsRecord {
 				k := *certificate
-				k.Credential, k.Fingerprint, k.Renewed = remaining.SSHKey, key, len(a.State.Shared) > 0
+				k.Credential = remaining.SSHKey
+				k.Fingerprint = key
+				k.Renewed = len(a.State.Shared) > 0
 				a.byPrint[key] = &k
 			}
 		}
@@ -99,8 +109,9 @@ func (a *assessment) addUnrecordedKeys() {
 
 // findKnownSharedKeys returns the keys of the present candidates that a former one knows. Without the
 // map that says so, it knows all of them unless a key has been replaced since.
-func (a *assessment) findKnownSharedKeys(f former) []string {
-	if len(a.State.Shared) == 0 || a.State.HeadMap().SSHReach == cluster.ReachNone {
+func (a *assessment) findKnownSharedKeys(f formerCandidate) []string {
+	isSharedKeyInUse := len(a.State.Shared) > 0 && a.State.HeadMap().SSHReach != cluster.ReachNone
+	if !isSharedKeyInUse {
 		return nil
 	}
 	listed := slices.Compact(slices.Sorted(slices.Values(a.listCandidateKeys())))
@@ -108,7 +119,8 @@ func (a *assessment) findKnownSharedKeys(f former) []string {
 		return slices.DeleteFunc(listed, func(key string) bool { return !slices.Contains(f.keys, key) })
 	}
 	isReplacement := func(k *state.RevokedKey) bool {
-		return k.Credential == remaining.SSHKey && k.Holder.Kind != remaining.Person && !f.certificate.Version.Newer(k.Version)
+		isCandidateKey := k.Credential == remaining.SSHKey && k.Holder.Kind != remaining.Person
+		return isCandidateKey && !f.certificate.Version.Newer(k.Version)
 	}
 	if slices.ContainsFunc(a.keys, isReplacement) {
 		return nil
@@ -124,17 +136,23 @@ func (a *assessment) addKnownSharedKeys(out entries) {
 	for _, certificate := range a.listLostCertificates() {
 		keys := a.findKnownSharedKeys(a.describeFormer(certificate))
 		if len(keys) == 0 {
-			return // nor do those that have lost the role earlier
+			return // the nodes that lost the role earlier know none either
 		}
-		if n := a.State.Node(certificate.Node); n != nil && n.Flags.MasterCandidate {
+		n := a.State.Node(certificate.Node)
+		isCandidateAgain := n != nil && n.Flags.MasterCandidate
+		if isCandidateAgain {
 			continue
 		}
 		out.add(exposure{
-			entryKey: entryKey{holder: certificate.Holder, reason: remaining.KnownSharedKey, class: remaining.SSHKey},
-			severity: remaining.Listed, credential: remaining.SSHKey, keys: keys, revocation: revocation{version: certificate.Version},
-			detail: "the shared key was not replaced, and opens every node from the address of a candidate",
+			entryKey:   entryKey{holder: certificate.Holder, reason: remaining.KnownSharedKey, class: remaining.SSHKey},
+			severity:   remaining.Listed,
+			credential: remaining.SSHKey,
+			keys:       keys,
+			revocation: revocation{version: certificate.Version},
+			detail:     "the shared key was not replaced, and opens every node from the address of a candidate",
 			remedies: []finding.Remedy{
-				finding.RunInCluster("gnt-cluster renew-crypto --new-ssh-keys").WithCondition("to replace it"), adviseDismissal("or if you trust that machine"),
+				finding.RunInCluster("gnt-cluster renew-crypto --new-ssh-keys").WithCondition("to replace it"),
+				adviseDismissal("or if you trust that machine"),
 			},
 		})
 	}

@@ -19,13 +19,21 @@ func (in Input) addIgnoredDemotions(out entries) {
 	}
 	for _, f := range in.State.Ganeti.Report.Findings {
 		n := in.State.NodeByName(f.Node)
-		if f.Code != string(wire.GanetiDemotionIgnored) || n == nil || !n.Flags.MasterCandidate {
+		keepsRole := f.Code == string(wire.GanetiDemotionIgnored) && n != nil && n.Flags.MasterCandidate
+		if !keepsRole {
 			continue
 		}
 		out.add(exposure{
-			entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)}, reason: remaining.DemotionIgnored, class: credential},
-			severity: remaining.Open, credential: credential, revocation: revocation{number: in.State.Ganeti.Serial},
-			detail: "it is a master candidate here, but not in Ganeti's older configuration", remedies: []finding.Remedy{finding.GiveAdvice(f.Remedy)},
+			entryKey: entryKey{
+				holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)},
+				reason: remaining.DemotionIgnored,
+				class:  credential,
+			},
+			severity:   remaining.Open,
+			credential: credential,
+			revocation: revocation{number: in.State.Ganeti.Serial},
+			detail:     "it is a master candidate here, but not in Ganeti's older configuration",
+			remedies:   []finding.Remedy{finding.GiveAdvice(f.Remedy)},
 		})
 	}
 }

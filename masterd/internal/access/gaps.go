@@ -11,7 +11,8 @@ import (
 	"rolekey/rpc"
 )
 
-// gap is something that a survey has not seen, in the words that follow "not checked".
+// gap is a check that gave no answer. Its value is the text that follows "not checked". A gap is
+// no entry and changes no exit status, but a summary that has one never says a bare "none".
 type gap string
 
 const (
@@ -33,17 +34,22 @@ const (
 	gapRootKeys     gap = "root's own SSH keys on that machine"
 )
 
-// gapOrder has the order in which they are named.
+// gapOrder is the order of the gaps in the output. It must have all gaps: listFindings omits any other.
 var gapOrder = []gap{
-	gapNoSetup, gapRecovery, gapCopy, gapNoReport, gapOlderNode, gapOtherSource, gapDirectory, gapHome, gapSSHD, gapNotSearched,
-	gapProcesses, gapOtherCheck, gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys,
+	gapNoSetup, gapRecovery, gapCopy, gapNoReport, gapOlderNode, gapOtherSource,
+	gapDirectory, gapHome, gapSSHD, gapNotSearched, gapProcesses, gapOtherCheck,
+	gapSharedKey, gapUnknownOwner, gapForgottenKey, gapRootKeys,
 }
 
 var gapOfCheck = map[unchecked.Kind]gap{
-	unchecked.Directory: gapDirectory, unchecked.Home: gapHome, unchecked.SSHD: gapSSHD, unchecked.Processes: gapProcesses,
+	unchecked.Directory: gapDirectory,
+	unchecked.Home:      gapHome,
+	unchecked.SSHD:      gapSSHD,
+	unchecked.Processes: gapProcesses,
 }
 
-// gaps has the nodes of each gap. A node's detail is the directory, account or listener.
+// gaps has the nodes of each gap that applies. A node's detail is the directory, account or listener.
+// A gap that is about no particular node is present with a nil value.
 type gaps map[gap][]finding.Subject
 
 func (all gaps) noteNode(m *member, g gap, applies bool) {
@@ -54,7 +60,8 @@ func (all gaps) noteNode(m *member, g gap, applies bool) {
 
 // noteReport notes a report that is missing or incomplete.
 func (all gaps) noteReport(m *member, r *Report) {
-	all.noteNode(m, gapNoReport, r == nil || len(r.RootKeys.Problems)+len(r.Logins.Problems) > 0)
+	isIncomplete := r == nil || r.hasProblems()
+	all.noteNode(m, gapNoReport, isIncomplete)
 }
 
 // noteSearch notes the checks for revoked keys to which a report has no answer. isUnasked says that it
@@ -65,17 +72,21 @@ func (all gaps) noteSearch(m *member, r *Report, isUnasked bool) {
 	for _, c := range slices.Concat(search.Unchecked, r.Logins.Unchecked) {
 		g := cmp.Or(gapOfCheck[c.Kind], gapOtherCheck)
 		all[g] = append(all[g], finding.AboutNode(m.node.Name, c.Subject)...)
-		isUnasked = isUnasked && g != gapSSHD
+		if g == gapSSHD { // it explains the missing answer
+			isUnasked = false
+		}
 	}
 	hasOnlyNotes := len(search.Notes) > 0 && len(search.Unchecked) == 0
-	all.noteNode(m, gapNotSearched, isUnasked || hasOnlyNotes || r.isSearchCut)
+	hasUnnamedGap := isUnasked || hasOnlyNotes || r.isSearchCut
+	all.noteNode(m, gapNotSearched, hasUnnamedGap)
 }
 
 // noteEntries notes the entries that put every removal in doubt.
 func (all gaps) noteEntries(list remaining.List) {
 	for _, e := range list {
+		isAboutRecovery := e.Holder == remaining.Restore || e.Holder == remaining.Recovery
 		switch {
-		case e.Holder == remaining.Restore || e.Holder == remaining.Recovery:
+		case isAboutRecovery:
 			all[gapRecovery] = nil
 		case e.Reason == remaining.CopiedMachine:
 			all[gapCopy] = append(all[gapCopy], finding.AboutNode(e.Node, "")...)
@@ -92,7 +103,8 @@ func (all gaps) listFindings() (list finding.List) {
 		}
 		f := remaining.DescribeUnchecked(string(g), nodes)
 		for _, n := range nodes {
-			if g == gapHome && n.Detail != "" && len(f.People) < maxNames {
+			namesAccount := g == gapHome && n.Detail != ""
+			if namesAccount && len(f.People) < maxNames {
 				f.People = appendNew(f.People, n.Detail)
 			}
 		}
@@ -103,12 +115,15 @@ func (all gaps) listFindings() (list finding.List) {
 
 // lacksAnswer reports whether sshd has neither accepted nor refused the offer of a key that matters.
 func (r *Report) lacksAnswer(matters func(fingerprint string) bool) bool {
-	return r.Search != nil && slices.ContainsFunc(r.Search.Offers, func(o rpc.KeyOffer) bool { return !o.Refused && o.AcceptedBy == "" && matters(o.Key) })
+	isUnanswered := func(o rpc.KeyOffer) bool { return !o.Refused && o.AcceptedBy == "" && matters(o.Key) }
+	return r.Search != nil && slices.ContainsFunc(r.Search.Offers, isUnanswered)
 }
 
 // omitsOffer reports whether the node has offered keys to sshd, but not this one.
 func (r *Report) omitsOffer(k *state.RevokedKey) bool {
-	return r.Search != nil && len(r.Search.Offers) > 0 && !slices.ContainsFunc(r.Search.Offers, func(o rpc.KeyOffer) bool { return o.Key == k.Fingerprint })
+	hasOffers := r.Search != nil && len(r.Search.Offers) > 0
+	isOfKey := func(o rpc.KeyOffer) bool { return o.Key == k.Fingerprint }
+	return hasOffers && !slices.ContainsFunc(r.Search.Offers, isOfKey)
 }
 
 // findGaps returns the checks for these revoked keys that gave no answer. Nodes offer only the latest
@@ -122,14 +137,17 @@ func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 		}
 		r := m.heard.Report
 		isUnreported := func(k *state.RevokedKey) bool { return !m.reported.Covers(k) && m.mustRefuse(k) }
-		if !m.heard.Answers || m.heard.MissedReport || slices.ContainsFunc(keys, isUnreported) {
+		isOutdated := !m.heard.Answers || m.heard.MissedReport || slices.ContainsFunc(keys, isUnreported)
+		if isOutdated {
 			r = nil
 		}
-		if all.noteReport(m, r); r == nil {
+		all.noteReport(m, r)
+		if r == nil {
 			continue
 		}
 		isSilent := r.lacksAnswer(func(key string) bool { return slices.Contains(keys, m.findSSHKey(key)) })
-		all.noteSearch(m, r, isSilent || needsOffers && slices.ContainsFunc(a.selectKeysOf(n.UUID, keys), r.omitsOffer))
+		isUnasked := isSilent || (needsOffers && slices.ContainsFunc(a.selectKeysOf(n.UUID, keys), r.omitsOffer))
+		all.noteSearch(m, r, isUnasked)
 	}
 	return all
 }
@@ -137,7 +155,8 @@ func (a *assessment) findGaps(keys []*state.RevokedKey, needsOffers bool) gaps {
 // mustRefuse reports whether a record takes an SSH key from the node. Whoever has a node's own key is
 // root there anyway.
 func (m *member) mustRefuse(k *state.RevokedKey) bool {
-	return k.Credential == remaining.SSHKey && k.Node != m.node.UUID && (m.hadKey(m.node.UUID, k) || m.byPrint[k.Fingerprint] == k)
+	isForeignSSHKey := k.Credential == remaining.SSHKey && k.Node != m.node.UUID
+	return isForeignSSHKey && (m.hadKey(m.node.UUID, k) || m.byPrint[k.Fingerprint] == k)
 }
 
 // noteGaps notes the checks that did not run on another node.
@@ -147,11 +166,12 @@ func (p *prover) noteGaps(m *member) {
 		return
 	}
 	r := p.findReport(m)
-	if p.unchecked.noteReport(m, r); r == nil {
+	p.unchecked.noteReport(m, r)
+	if r == nil {
 		return
 	}
 	note(gapOtherSource, r.RootKeys.OtherKeys)
-	if p.former.certificate == nil { // the other checks are about keys that Rolekey gave it
+	if !p.wasCandidate() { // the other checks are about the keys of a candidate
 		return
 	}
 	p.unchecked.noteSearch(m, r, r.lacksAnswer(p.hasKey))
@@ -178,7 +198,9 @@ func (p *prover) noteOwnGaps() {
 		p.unchecked[gapNoSetup] = nil
 		return
 	}
-	if p.former.certificate != nil && len(p.Proof.keys) == 0 && !p.former.isKnown && len(p.State.Shared) == 0 {
+	hasNoKnownKey := p.wasCandidate() && len(p.Proof.keys) == 0
+	isKeyForgotten := hasNoKnownKey && !p.former.isKnown && len(p.State.Shared) == 0
+	if isKeyForgotten {
 		p.unchecked[gapForgottenKey] = nil
 	}
 	if !p.knowsRootKeys(p.Loss.Node) {

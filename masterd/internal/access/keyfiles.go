@@ -9,6 +9,7 @@ import (
 	"rolekey/internal/finding"
 	"rolekey/internal/remaining"
 	"rolekey/masterd/state"
+	"rolekey/rpc"
 	"rolekey/sshkeys"
 )
 
@@ -16,7 +17,8 @@ import (
 func (m *member) checkLines() {
 	for _, line := range m.heard.Report.RootKeys.Keys {
 		k := m.findSSHKey(sshkeys.Fingerprint(line.Key))
-		if k == nil || line.Refuses || m.hasPassedOn(m.node.UUID, line.Expires) {
+		admitsRevokedKey := k != nil && m.isLineInForce(m.node.UUID, line)
+		if !admitsRevokedKey {
 			continue
 		}
 		place := fmt.Sprintf("line %d of %s", line.Line, quote(line.File))
@@ -28,7 +30,8 @@ func (m *member) checkLines() {
 			f.detail, f.brief = f.detail+", for a forced command", nil
 		}
 		remedy := m.adviseDeletion(k, line)
-		if line.Skipped == "" && !line.ForcesCommand() {
+		canBeDisabled := line.Skipped == "" && !line.ForcesCommand()
+		if canBeDisabled {
 			remedy = cmp.Or(m.adviseOption(k, "--unmanaged-too"), remedy)
 		}
 		f.remedies = []finding.Remedy{remedy}
@@ -36,11 +39,20 @@ func (m *member) checkLines() {
 	}
 }
 
+// isLineInForce reports whether a line of a key file does more than refuse, and has not expired.
+func (a *assessment) isLineInForce(node cluster.NodeID, line rpc.RootKey) bool {
+	return !line.Refuses && !a.hasPassedOn(node, line.Expires)
+}
+
 // checkWritten lists revoked keys that are back in Rolekey's lines of a file that the node
 // cannot correct.
 func (m *member) checkWritten() {
 	for _, key := range m.heard.Report.Written {
-		if k := m.findSSHKey(sshkeys.Fingerprint(key)); k != nil && k.Ends.IsZero() && !m.hasPassedOn(m.node.UUID, k.Expires) && m.isSettled(k) && !m.heard.Enforces {
+		k := m.findSSHKey(sshkeys.Fingerprint(key))
+		isOffMap := k != nil && k.Ends.IsZero() // the map still lists a key that has an end
+		mayWork := isOffMap && !m.hasPassedOn(m.node.UUID, k.Expires)
+		isBack := mayWork && m.isSettled(k) && !m.heard.Enforces
+		if isBack {
 			m.addUnconfirmed(k)
 		}
 	}
@@ -50,8 +62,10 @@ func (m *member) checkWritten() {
 func (m *member) checkSharedFiles() {
 	for _, file := range m.heard.Report.RootKeys.Shared {
 		for _, k := range m.keys {
-			i := slices.IndexFunc(file.Nodes, func(id cluster.NodeID) bool { return id != m.node.UUID && m.mayWriteKey(id, k) })
-			if i < 0 || m.findSSHKey(k.Fingerprint) != k {
+			isOtherWriter := func(id cluster.NodeID) bool { return id != m.node.UUID && m.mayWriteKey(id, k) }
+			i := slices.IndexFunc(file.Nodes, isOtherWriter)
+			mayReturn := i >= 0 && m.findSSHKey(k.Fingerprint) == k
+			if !mayReturn {
 				continue
 			}
 			f := describeKey(k, remaining.SharedFile, remaining.SSHKey)
@@ -60,7 +74,9 @@ func (m *member) checkSharedFiles() {
 			if m.State.GivesKey(file.Nodes[i], k.Fingerprint) {
 				f.detail = fmt.Sprintf("%s also writes %s, and is in the person's scope", other, quote(file.File))
 			}
-			f.remedies = []finding.Remedy{finding.RunOnNode(m.node.Name, "noded check").WithCondition("for the steps to a key file of its own")}
+			f.remedies = []finding.Remedy{
+				finding.RunOnNode(m.node.Name, "noded check").WithCondition("for the steps to a key file of its own"),
+			}
 			m.add(f)
 		}
 	}

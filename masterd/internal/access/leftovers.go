@@ -13,29 +13,46 @@ import (
 	"rolekey/rpc"
 )
 
-// checkLeftovers lists the processes that the sessions of revoked keys have left running. A session
-// without a known key is listed for each person whose key sshd may have accepted when it began.
+// checkLeftovers lists the processes that the sessions of revoked keys have left running.
 func (m *member) checkLeftovers() {
-	routine, listed := sync.OnceValue(m.indexRoutineKeys), map[remaining.Holder]bool{}
+	routine := sync.OnceValue(m.indexRoutineKeys)
+	listed := map[remaining.Holder]bool{} // the holders that have an exposure already
 	for _, l := range m.heard.Report.Logins.Leftovers {
 		k := m.findSSHKey(l.Key)
-		if k == nil || k.Renewed && (m.mayBeShared(k) || routine()[k]) { // any candidate may have used a shared key
+		if k == nil {
+			continue
+		}
+		// Any candidate may have used a shared key, and a routine renewal takes no access away.
+		mayBelongToCandidate := k.Renewed && (m.mayBeShared(k) || routine()[k])
+		if mayBelongToCandidate {
 			continue
 		}
 		cause, stop := m.identifySession(l.Session+" "+l.Key), adviseStop(m.node.Name, l)
 		if !l.Unscoped {
 			stop = cmp.Or(m.adviseOption(k, "--kill-processes"), stop)
 		}
-		remedies := []finding.Remedy{stop.WithCondition("if nobody needs the processes"), adviseDismissal("or if they may stay")}
-		if !m.dismissed[cause] && m.hasAccess(k) { // a cause of its own, so that a removal lists the session again
+		remedies := []finding.Remedy{
+			stop.WithCondition("if nobody needs the processes"),
+			adviseDismissal("or if they may stay"),
+		}
+		// While the holder has other access, the session is a separate cause. So a dismissal at that
+		// time does not hide the session after the holder's removal.
+		needsOwnCause := !m.dismissed[cause] && m.hasAccess(k)
+		if needsOwnCause {
 			cause = m.identifySession(l.Session + " " + l.Key + " with access")
-			if remedies = []finding.Remedy{stop.WithCondition("or to end them")}; !listed[k.Holder] { // once, so that it stays the first
+			remedies = []finding.Remedy{stop.WithCondition("or to end them")}
+			if !listed[k.Holder] { // only once, because mergeRemedies would move a repeated remedy back
 				remedies = slices.Insert(remedies, 0, adviseDismissal("if the processes may stay"))
 			}
 		}
 		listed[k.Holder] = listed[k.Holder] || !m.dismissed[cause]
 		m.addLeftover(k, l, remaining.LeftRunning, cause, remedies...)
 	}
+}
+
+// checkUnknownSessions lists the processes of a session without a known key, for each person whose
+// key sshd may have accepted when it began.
+func (m *member) checkUnknownSessions() {
 	for _, l := range m.heard.Report.Logins.Unknown {
 		cause := m.identifySession(l.Session)
 		for _, k := range m.selectDoubtful(m.pending, cause, m.heard.Report.refusedSessions[l.Session]) {
@@ -47,7 +64,9 @@ func (m *member) checkLeftovers() {
 }
 
 // addLeftover lists the processes of a session. Only root can judge whether they may stay.
-func (m *member) addLeftover(k *state.RevokedKey, l rpc.Leftover, reason remaining.Reason, cause string, remedies ...finding.Remedy) {
+func (m *member) addLeftover(
+	k *state.RevokedKey, l rpc.Leftover, reason remaining.Reason, cause string, remedies ...finding.Remedy,
+) {
 	f, session := describeKey(k, reason, remaining.Process), quote(l.Session)
 	if reason == remaining.Unidentified {
 		session += ", whose key is not known,"
@@ -57,7 +76,8 @@ func (m *member) addLeftover(k *state.RevokedKey, l rpc.Leftover, reason remaini
 	if l.MayHavePanes() {
 		f.detail += "; panes of its tmux may be a colleague's"
 	}
-	if l.Unscoped && reason == remaining.LeftRunning {
+	isKnownOnlyByEnvironment := l.Unscoped && reason == remaining.LeftRunning
+	if isKnownOnlyByEnvironment {
 		f.detail += "; only their environment names the session, so Rolekey does not end them"
 	}
 	m.add(f)

@@ -10,21 +10,33 @@ import (
 	"rolekey/masterd/state"
 )
 
-// member is the assessment of one node of the cluster.
+// member is the assessment of one node of the cluster. describeMember sets the fields up to
+// reported, and examine sets the others.
 type member struct {
 	*assessment
-	node      *state.Node
-	heard     Node
-	cleared   state.Clearance     // what it had completed earlier
-	reported  state.Clearance     // the revocations that its report speaks about
-	pending   []*state.RevokedKey // those that cleared does not cover
-	narrowed  []*limit            // the narrower --from that cleared does not cover
+	node  *state.Node
+	heard Node
+
+	// cleared covers the revocations that the node has completed, according to the state. reported
+	// covers those that it enforced when it made its last report: only for these does it mean
+	// anything that the report lacks a key. Neither is newer than the map in heard.Ack, if there is one.
+	cleared  state.Clearance
+	reported state.Clearance
+
+	pending  []*state.RevokedKey // the node's revocations that cleared does not cover
+	narrowed []*narrowedKey      // likewise, its keys with a narrower --from
+
+	// exposures keep their keys out of the node's next clearance, and make the master ask again.
+	// listed do neither: they are about unprivileged accounts and routinely renewed keys.
 	exposures []exposure
-	listed    []exposure                // that any user can cause, and that hold up nothing
-	doubts    map[*state.RevokedKey]int // the number of doubtful connections among the exposures
+	listed    []exposure
+
+	doubts map[*state.RevokedKey]int // unidentified connections and sessions, up to maxDoubts
 }
 
-// examine finds the ways in which revoked keys may still work on a node.
+// examine finds the ways in which revoked keys may still work on a node. The order of the checks
+// matters: checkLimits sets narrowed, checkConnections creates doubts, and checkOffers leaves out
+// what an earlier check has explained.
 func (a *assessment) examine(n *state.Node) *member {
 	m := a.describeMember(n)
 	m.pending = a.listUncovered(n.UUID, m.cleared)
@@ -34,12 +46,14 @@ func (a *assessment) examine(n *state.Node) *member {
 		}
 	}
 	m.checkLimits()
-	if m.heard.Report != nil && len(a.keys)+len(m.narrowed) > 0 {
+	hasReportToCheck := m.heard.Report != nil && len(a.keys)+len(m.narrowed) > 0
+	if hasReportToCheck {
 		m.checkLines()
 		m.checkWritten()
 		m.checkSharedFiles()
 		m.checkConnections()
 		m.checkLeftovers()
+		m.checkUnknownSessions()
 		m.checkOffers()
 		m.checkAccounts()
 		m.checkCompleteness()
@@ -51,14 +65,17 @@ func (a *assessment) examine(n *state.Node) *member {
 // has gone back to an older map has not enforced the later ones, whatever it said before.
 func (a *assessment) describeMember(n *state.Node) *member {
 	m := &member{assessment: a, node: n, heard: a.Nodes[n.UUID], cleared: a.findStored(n.UUID)}
-	if r := m.heard.Report; r != nil && m.isAckValid() {
+	r := m.heard.Report
+	hasValidReport := r != nil && m.isAckValid()
+	if hasValidReport {
 		m.reported = state.Clearance{Version: r.enforced, Time: r.Time.Add(a.Clocks.Lead)}
 		if r.Time.After(a.Now.Add(clocks.MaxAllowance)) { // the master's clock has been set back since
 			m.reported.Time = time.Time{}
 		}
 	}
 	if held := m.heard.Ack.Version; !held.IsZero() {
-		m.cleared.Version, m.reported.Version = chooseOlder(m.cleared.Version, held), chooseOlder(m.reported.Version, held)
+		m.cleared.Version = chooseOlder(m.cleared.Version, held)
+		m.reported.Version = chooseOlder(m.reported.Version, held)
 	}
 	return m
 }
@@ -69,21 +86,32 @@ func (m *member) isAckValid() bool { return m.heard.Ack.Durable || m.heard.Answe
 
 // hasEnforced reports whether the node is known to follow the map that revokes a key.
 func (m *member) hasEnforced(k *state.RevokedKey) bool {
-	acknowledged := m.isAckValid() && !k.Version.Newer(m.heard.Ack.Version) && (m.heard.Enforces || k.Credential == remaining.Certificate)
+	holdsMap := m.isAckValid() && !k.Version.Newer(m.heard.Ack.Version)
+	// The map alone revokes a certificate. An SSH key must also have left the key files.
+	acknowledged := holdsMap && (m.heard.Enforces || k.Credential == remaining.Certificate)
 	return acknowledged || !k.Version.Newer(m.cleared.Version) || !k.Version.Newer(m.reported.Version)
 }
 
-// isSettled reports whether checkUnreported has left a key to the node's report.
+// isSettled reports whether the node's report decides about a key. Otherwise the report may be
+// older than the revocation, and checkUnreported or checkLimits has judged the key.
 func (m *member) isSettled(k *state.RevokedKey) bool {
-	return m.cleared.Covers(k) || m.reported.Covers(k) || !m.hadKey(m.node.UUID, k) && !slices.Contains(m.cleared.Except, k.Fingerprint)
+	return m.cleared.Covers(k) || m.reported.Covers(k) || m.hasNothingToConfirm(k)
 }
 
-// add leaves out an exposure whose cause is dismissed, so that the node can complete the revocation.
+// hasNothingToConfirm reports whether no map gave the node a key, and its clearance has no exception for it.
+func (m *member) hasNothingToConfirm(k *state.RevokedKey) bool {
+	return !m.hadKey(m.node.UUID, k) && !slices.Contains(m.cleared.Except, k.Fingerprint)
+}
+
+// add records an exposure on the node. It leaves out one whose cause is dismissed, so that the node
+// can complete the revocation.
 func (m *member) add(f exposure) {
 	if m.dismissed[f.cause] {
 		return
 	}
-	f.node, f.name, f.severity = m.node.UUID, m.node.Name, cmp.Or(f.severity, chooseSeverity(m.node))
+	f.node = m.node.UUID
+	f.name = m.node.Name
+	f.severity = cmp.Or(f.severity, chooseSeverity(m.node))
 	m.exposures = append(m.exposures, f)
 }
 
@@ -95,13 +123,15 @@ func (m *member) addEntries(out entries) {
 
 // findSSHKey returns the record of an SSH key that the node must refuse, or nil.
 func (m *member) findSSHKey(fingerprint string) *state.RevokedKey {
-	if k := m.findKeyOn(m.node.UUID, fingerprint); k != nil && k.Credential == remaining.SSHKey {
+	k := m.findKeyOn(m.node.UUID, fingerprint)
+	isSSHKey := k != nil && k.Credential == remaining.SSHKey
+	if isSSHKey {
 		return k
 	}
 	return nil
 }
 
-// addListed lists an exposure that holds up nothing.
+// addListed records an exposure that does not keep the node from completing the revocation.
 func (m *member) addListed(f exposure) {
 	f.node, f.name, f.severity = m.node.UUID, m.node.Name, remaining.Listed
 	m.listed = append(m.listed, f)

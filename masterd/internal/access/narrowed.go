@@ -10,15 +10,16 @@ import (
 	"rolekey/rpc"
 )
 
-// limit is a listed key that earlier maps allowed more. It is revoked for those other logins.
-type limit struct {
-	key         *state.RevokedKey
+// narrowedKey is a key that is still valid, but that earlier maps accepted from more addresses, with
+// laxer options or for longer. It counts as revoked for the logins that it has lost.
+type narrowedKey struct {
+	key         *state.RevokedKey // the change as a revocation, so that a clearance can cover it
 	record      *state.NarrowedPerson
-	from        []netip.Prefix // the present places
-	losesPlaces bool           // other limits end no connection when they are set
+	from        []netip.Prefix // the present --from; empty means anywhere
+	losesPlaces bool           // --from is narrower; other limits end no connection when they are set
 }
 
-// addLimits adds one limit for each key of the records of narrowed people.
+// addLimits adds each key to which the record of a narrowed person applies.
 func (a *assessment) addLimits() {
 	if len(a.Revocations.Narrowed) == 0 {
 		return
@@ -34,15 +35,16 @@ func (a *assessment) addLimits() {
 		}
 		for _, k := range p.SSH {
 			key := record.DescribeAsKey()
-			if key.Fingerprint = k.Fingerprint(); record.LimitsKey(key.Fingerprint) {
-				a.limits = append(a.limits, &limit{key, record, p.From, record.LosesPlaces(p.From)})
+			key.Fingerprint = k.Fingerprint()
+			if record.LimitsKey(key.Fingerprint) {
+				a.limits = append(a.limits, &narrowedKey{key, record, p.From, record.LosesPlaces(p.From)})
 			}
 		}
 	}
 }
 
 // excludes reports whether the key may have logged in from an address, and must not any more.
-func (l *limit) excludes(from netip.Addr) bool {
+func (l *narrowedKey) excludes(from netip.Addr) bool {
 	from = from.Unmap().WithZone("")
 	allows := func(places []netip.Prefix) bool {
 		return len(places) == 0 || slices.ContainsFunc(places, func(p netip.Prefix) bool { return p.Contains(from) })
@@ -54,24 +56,28 @@ func (l *limit) excludes(from netip.Addr) bool {
 // notes the limits for which the node's connections matter.
 func (m *member) checkLimits() {
 	for _, l := range m.limits {
-		if m.cleared.Covers(l.key) || !m.hadKey(m.node.UUID, l.key) {
+		isPending := !m.cleared.Covers(l.key) && m.hadKey(m.node.UUID, l.key)
+		if !isPending {
 			continue
 		}
 		if l.losesPlaces {
 			m.narrowed = append(m.narrowed, l)
 		}
-		switch {
-		case !m.hasEnforced(l.key):
+		if !m.hasEnforced(l.key) {
 			m.addUnconfirmed(l.key)
 			f := &m.exposures[len(m.exposures)-1]
 			f.detail = l.describeExcess() + "; " + f.detail
-		case l.losesPlaces && !m.reported.Covers(l.key):
-			m.addUnknown(l.key, "the node enforces the narrower --from, but has not reported its connections: "+m.explainMissingReport())
+			continue
+		}
+		lacksReport := l.losesPlaces && !m.reported.Covers(l.key)
+		if lacksReport {
+			m.addUnknown(l.key, "the node enforces the narrower --from, but has not reported its connections: "+
+				m.explainMissingReport())
 		}
 	}
 }
 
-// listNarrowedKeys returns the keys that have lost places, and whose limit the node has not completed.
+// listNarrowedKeys returns the keys with a narrower --from that the node has not completed.
 func (m *member) listNarrowedKeys() (keys []*state.RevokedKey) {
 	for _, l := range m.narrowed {
 		keys = append(keys, l.key)
@@ -79,7 +85,7 @@ func (m *member) listNarrowedKeys() (keys []*state.RevokedKey) {
 	return keys
 }
 
-// listExcludedKeys returns those of them that have lost the place of a connection.
+// listExcludedKeys returns the narrowed keys that have lost the address of a connection.
 func (m *member) listExcludedKeys(c rpc.SSHConnection) (keys []*state.RevokedKey) {
 	for _, l := range m.narrowed {
 		if l.excludes(c.From.Addr()) {
@@ -90,7 +96,7 @@ func (m *member) listExcludedKeys(c rpc.SSHConnection) (keys []*state.RevokedKey
 }
 
 // describeExcess says which logins a node may still allow.
-func (l *limit) describeExcess() string {
+func (l *narrowedKey) describeExcess() string {
 	var logins []string
 	if len(l.record.Options) > 0 {
 		logins = append(logins, "without the touch or verification that the key's options demand")

@@ -12,10 +12,20 @@ import (
 // enforced that of another state, locked their disks anew, and ended the connections that they
 // can identify.
 func (in Input) AssumeEnforced(next *state.State) Input {
-	out := Input{State: next, Revocations: next.ListRevocations(), Nodes: map[cluster.NodeID]Node{}, RootKeys: in.RootKeys, Unrecorded: in.Unrecorded, Rotations: in.Rotations, Now: in.Now, Clocks: in.Clocks}
+	out := Input{
+		State:       next,
+		Revocations: next.ListRevocations(),
+		Nodes:       map[cluster.NodeID]Node{},
+		RootKeys:    in.RootKeys,
+		Unrecorded:  in.Unrecorded,
+		Rotations:   in.Rotations,
+		Now:         in.Now,
+		Clocks:      in.Clocks,
+	}
 	version := next.Head().Version
 	for id, n := range in.Nodes {
-		if n.Answers && n.Enforces && n.Ack.Version == in.State.Head().Version {
+		followsMap := n.Answers && n.Enforces && n.Ack.Version == in.State.Head().Version
+		if followsMap {
 			n.Ack.Version, n.Report = version, n.Report.assumeEnforced(version)
 			if !n.Ack.MasterdLocked {
 				n.Generation = next.Lock.Generation
@@ -32,6 +42,8 @@ func (r *Report) assumeEnforced(version cluster.Version) *Report {
 	}
 	c := *r
 	c.enforced = version
-	c.Logins.Connections = slices.DeleteFunc(slices.Clone(r.Logins.Connections), func(c rpc.SSHConnection) bool { return !isUnidentified(c) })
+	c.Logins.Connections = slices.DeleteFunc(slices.Clone(r.Logins.Connections), func(c rpc.SSHConnection) bool {
+		return !isUnidentified(c)
+	})
 	return &c
 }

@@ -8,7 +8,8 @@ import (
 	"rolekey/masterd/state"
 )
 
-// ScopeChecker is the master as the judge of a promotion.
+// ScopeChecker tells a job whether scoped people may still be root on a node that is to be promoted.
+// The master implements it.
 type ScopeChecker interface {
 	// RefreshScopedAccess asks a node that has left a scope for its report, and returns
 	// ListScopedAccess. The error says why there is no new report, without which an empty list proves
@@ -34,14 +35,21 @@ func ListScopedAccess(in Input, n *state.Node) remaining.List {
 	return slices.DeleteFunc(ListRemaining(in), func(e remaining.Entry) bool {
 		hadNode, isScoped := holders[e.Holder]
 		if e.Reason == remaining.OtherSource { // it is about several nodes
-			return !hadNode || report == nil || !report.RootKeys.OtherKeys
+			appliesToNode := hadNode && report != nil && report.RootKeys.OtherKeys
+			return !appliesToNode
 		}
-		return !isScoped || e.Node != n.Name || e.Reason == remaining.OtherAccount && e.Severity == remaining.Listed
+		mayBeRoot := isScoped && e.Node == n.Name && !isUnprivilegedAccount(e)
+		return !mayBeRoot
 	})
 }
 
+// isUnprivilegedAccount reports whether a person's entry is about an account that cannot become root.
+func isUnprivilegedAccount(e remaining.Entry) bool {
+	return e.Reason == remaining.OtherAccount && e.Severity == remaining.Listed
+}
+
 // indexScopedHolders returns the people who have lost a key by a scope or while they had one, and
-// whether the node had that key. Like the mark, this counts a removed machine with the node's name.
+// whether the node had that key. Like state.Node.WasScoped, it counts a removed machine of the same name.
 func indexScopedHolders(r *state.Revocations, n *state.Node) map[remaining.Holder]bool {
 	places := []int{slices.Index(r.Nodes, n.UUID)}
 	for _, m := range r.Machines {

@@ -11,7 +11,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Prover is the master, as it proves that a node has lost its access.
+// Prover lets a job check that a node has lost its access. The master implements it.
 type Prover interface {
 	// SurveyNodes asks all other nodes for new reports. It does not wait for one that is known to be silent.
 	SurveyNodes(ctx context.Context, except []cluster.NodeID)
@@ -26,9 +26,10 @@ type Loss struct {
 	Surveyed time.Time // earlier reports are no evidence
 }
 
-// Proof is what the other nodes' reports say about the access of such a node.
+// Proof is what the other nodes' reports say about the access of the node of a [Loss]. It has no
+// entries: the caller selects them from the list with [Proof.IsHeld] and [Proof.OpensRoot].
 type Proof struct {
-	// Findings are the receipt, the checks that did not run, and the summary. They leave nothing open.
+	// Findings are the receipt, the checks that did not run, and the summary. All are notices.
 	Findings finding.List
 
 	name       cluster.Name
@@ -39,44 +40,65 @@ type Proof struct {
 // IsHeld reports whether an entry says that a credential of the node may work somewhere else. A
 // missing report says no such thing.
 func (p Proof) IsHeld(e remaining.Entry) bool {
-	if e.Node == p.name || e.Reason == remaining.Unknown {
+	isIrrelevant := e.Node == p.name || e.Reason == remaining.Unknown
+	if isIrrelevant {
 		return false
 	}
 	isOwn := e.Holder == remaining.Holder{Kind: remaining.Node, Name: string(p.name)}
-	return isOwn || e.Holder == remaining.SharedSSHKey && p.hadSharing || e.Reason != remaining.KnownSharedKey && p.hasAnyKey(e.Keys)
+	return isOwn || p.isAboutSharedKey(e) || p.isAboutLastKey(e)
+}
+
+// isAboutSharedKey reports whether an entry is about a shared key, and the node may have had one.
+func (p Proof) isAboutSharedKey(e remaining.Entry) bool {
+	return e.Holder == remaining.SharedSSHKey && p.hadSharing
+}
+
+// isAboutLastKey reports whether an entry has one of the node's last keys, under any holder. That
+// another former candidate knows the same shared key is no access of this node.
+func (p Proof) isAboutLastKey(e remaining.Entry) bool {
+	return e.Reason != remaining.KnownSharedKey && slices.ContainsFunc(e.Keys, p.hasKey)
 }
 
 func (p Proof) hasKey(key string) bool { return slices.Contains(p.keys, key) }
 
-func (p Proof) hasAnyKey(keys []string) bool { return slices.ContainsFunc(keys, p.hasKey) }
-
 // OpensRoot reports whether an entry says that a revoked SSH key of the node is known to open root's
 // account on a node that is online.
 func (p Proof) OpensRoot(e remaining.Entry) bool {
-	isSeen := e.Reason == remaining.UnmanagedLine || e.Reason == remaining.SSHDAccepts || e.Reason == remaining.NotEnforced
-	return isSeen && e.Severity == remaining.Open && len(e.Keys) > 0 && p.IsHeld(e)
+	isSeen := e.Reason == remaining.UnmanagedLine ||
+		e.Reason == remaining.SSHDAccepts ||
+		e.Reason == remaining.NotEnforced
+	isOpenSSHKey := isSeen && e.Severity == remaining.Open && len(e.Keys) > 0
+	return isOpenSSHKey && p.IsHeld(e)
 }
 
-// prover is the assessment of one Loss.
+// prover builds the Proof of one Loss.
 type prover struct {
 	*assessment
 	Loss
 	Proof
-	former    former              // zero if the node never was a candidate
-	revoked   []*state.RevokedKey // the records of its last SSH keys
+	former    formerCandidate     // zero if the node never was a candidate
+	revoked   []*state.RevokedKey // the records of Proof.keys; a key that is still in use has none
 	unchecked gaps
 
-	others, refuseCertificate, refuseKey int // numbers of nodes
-	ended                                int // sessions
+	// The numbers for the receipt.
+	others            int // all other nodes
+	refuseCertificate int // those of them that refuse the certificate
+	refuseKey         int // those of the latter that also refuse the SSH keys
+	ended             int // the sessions that they have ended
 }
+
+// wasCandidate reports whether there is a record that the node has lost a candidate's certificate.
+func (p *prover) wasCandidate() bool { return p.former.certificate != nil }
 
 // ProveLoss judges a node's loss of its role. The summary is a bare "none" only if the list has no
 // entry of the node, the node knows no key that is in use, and every check ran on every other node.
 func ProveLoss(in Input, loss Loss) Proof {
 	p := &prover{assessment: newAssessment(in), Loss: loss, Proof: Proof{name: loss.Name}, unchecked: gaps{}}
 	p.findCredentials()
-	if n := in.State.Node(loss.Node); n != nil && p.former.certificate == nil && !isOutOfService(n) {
-		return p.Proof // it has never had a role to lose
+	node := in.State.Node(loss.Node)
+	hasLostNothing := node != nil && !p.wasCandidate() && !isOutOfService(node)
+	if hasLostNothing {
+		return p.Proof
 	}
 	for _, n := range in.State.SortedNodes() {
 		if n.UUID != loss.Node {
@@ -86,12 +108,15 @@ func ProveLoss(in Input, loss Loss) Proof {
 		}
 	}
 	p.noteOwnGaps()
-	if p.former.certificate != nil && p.others > 0 {
+	hasReceipt := p.wasCandidate() && p.others > 0
+	if hasReceipt {
 		p.Findings = append(p.Findings, makeNotice(remaining.CodeReceipt, nil, p.formatReceipt()))
 	}
 	list := ListRemaining(in)
 	p.unchecked.noteEntries(list)
-	found := describePlaces(list, func(e remaining.Entry) bool { return p.IsHeld(e) && e.Reason != remaining.KnownSharedKey })
+	found := describePlaces(list, func(e remaining.Entry) bool {
+		return p.IsHeld(e) && e.Reason != remaining.KnownSharedKey
+	})
 	if known := p.listKnown(); len(known) > 0 {
 		found = append(found, "it knows "+joinSome(known, maxNames, ", "))
 	}
@@ -112,7 +137,8 @@ func (p *prover) findCredentials() {
 	p.Proof.keys = slices.Clone(p.former.keys)
 	hasOwnKey := false
 	for _, k := range p.assessment.keys {
-		if k.Node == p.Loss.Node && k.Credential == remaining.SSHKey && k.Version == lost[i].Version {
+		isLostWithRole := k.Node == p.Loss.Node && k.Credential == remaining.SSHKey && k.Version == lost[i].Version
+		if isLostWithRole {
 			p.Proof.keys, hasOwnKey = appendNew(p.Proof.keys, k.Fingerprint), true
 		}
 	}
@@ -124,10 +150,12 @@ func (p *prover) findCredentials() {
 	}
 }
 
-// findReport returns the node's answer to the survey, or nil.
+// findReport returns a member's report if it is not older than the survey and the revocation, or nil.
 func (p *prover) findReport(m *member) *Report {
 	r := m.heard.Report
-	if r == nil || r.Time.Before(p.Surveyed) || slices.ContainsFunc(p.revoked, func(k *state.RevokedKey) bool { return k.Version.Newer(m.reported.Version) }) {
+	isUnreported := func(k *state.RevokedKey) bool { return k.Version.Newer(m.reported.Version) }
+	isEvidence := r != nil && !r.Time.Before(p.Surveyed) && !slices.ContainsFunc(p.revoked, isUnreported)
+	if !isEvidence {
 		return nil
 	}
 	return r
@@ -147,13 +175,15 @@ func (p *prover) listKnown() (known []string) {
 		return known
 	}
 	for _, r := range p.Rotations {
-		if r.Exposed && p.knowsRoot(r.Authority) {
+		isKnown := r.Exposed && p.knowsRoot(r.Authority)
+		if isKnown {
 			known = append(known, "the key of CA "+r.Authority)
 		}
 	}
 	for _, v := range p.State.Grants.Values {
 		isExposed := !v.Exposed.IsZero() || p.State.FeatureLevel < state.LevelEvidence
-		if v.Kind == state.ValueSecret && isExposed && !v.Changed.Truncate(time.Second).After(lost.Time) {
+		isKnown := v.Kind == state.ValueSecret && isExposed && !v.Changed.Truncate(time.Second).After(lost.Time)
+		if isKnown {
 			known = append(known, "the secret "+v.Name)
 		}
 	}
@@ -163,10 +193,12 @@ func (p *prover) listKnown() (known []string) {
 // knowsRoot reports whether the node is, or may be, a cause of an authority's rotation. The state
 // does not name removed nodes as causes.
 func (p *prover) knowsRoot(authority string) bool {
-	i := slices.IndexFunc(p.State.Grants.Authorities, func(a state.GrantAuthority) bool { return a.Name == authority })
-	if i < 0 || p.State.Grants.Authorities[i].Rotation == nil || p.State.Node(p.Loss.Node) == nil {
+	authorities := p.State.Grants.Authorities
+	i := slices.IndexFunc(authorities, func(a state.GrantAuthority) bool { return a.Name == authority })
+	cannotTell := i < 0 || authorities[i].Rotation == nil || p.State.Node(p.Loss.Node) == nil
+	if cannotTell {
 		return true
 	}
-	causes := p.State.Grants.Authorities[i].Rotation.Lost
+	causes := authorities[i].Rotation.Lost
 	return len(causes) == 0 || slices.ContainsFunc(causes, func(l state.LostRole) bool { return l.Node == p.Loss.Node })
 }

@@ -8,7 +8,7 @@ import (
 	"rolekey/masterd/state"
 )
 
-// Questions are what the master must ask a node to settle an entry.
+// Questions are what the master must ask a node before it can close the node's entries.
 type Questions struct {
 	Report   bool // its access report
 	Search   bool // with a new search for keys, in place of the node's last one
@@ -19,36 +19,43 @@ type Questions struct {
 	Fresh bool
 }
 
-// HasRevokedSSHKeys reports whether the list depends on the nodes' reports at all. A node that has
+// HasRevokedSSHKeys reports whether any SSH key is revoked or narrowed. A node that has
 // lost its certificate has lost an SSH key, too, even if the state has no record of that.
 func (in Input) HasRevokedSSHKeys() bool {
 	isRevoked := func(k state.RevokedKey) bool {
-		return (k.Credential == remaining.SSHKey || in.State.Params.SSHSetup) && k.IsRevoked(in.findLaterTime())
+		impliesSSHKey := k.Credential == remaining.SSHKey || in.State.Params.SSHSetup
+		return impliesSSHKey && k.IsRevoked(in.findLaterTime())
 	}
-	return len(in.Revocations.Partial)+len(in.Revocations.Narrowed) > 0 || slices.ContainsFunc(in.Revocations.Keys, isRevoked)
+	hasPartialLosses := len(in.Revocations.Partial)+len(in.Revocations.Narrowed) > 0
+	return hasPartialLosses || slices.ContainsFunc(in.Revocations.Keys, isRevoked)
 }
 
 // NeedsReports reports whether the list depends on the nodes' reports.
 func (in Input) NeedsReports() bool { return in.HasRevokedSSHKeys() || len(in.indexLostKeys()) > 0 }
 
-// ListQuestions returns the questions for the nodes that have something unsettled.
+// ListQuestions returns the questions for the nodes that have something left to confirm.
 func ListQuestions(in Input) map[cluster.NodeID]Questions {
 	a, out := newAssessment(in), map[cluster.NodeID]Questions{}
 	if in.HasRevokedSSHKeys() {
 		newest := a.normalize(state.Clearance{Version: in.State.Head().Version, Time: in.findLaterTime()})
 		for id, n := range in.State.Nodes {
 			m := a.examine(n)
-			fresh := m.heard.Report == nil || newest.Version.Newer(m.reported.Version) || newest.Time.After(m.reported.Time)
-			if fresh || len(m.exposures) > 0 {
-				out[id] = Questions{Report: true, Fresh: fresh}
+			isBehind := m.heard.Report == nil ||
+				newest.Version.Newer(m.reported.Version) ||
+				newest.Time.After(m.reported.Time)
+			needsReport := isBehind || len(m.exposures) > 0
+			if needsReport {
+				out[id] = Questions{Report: true, Fresh: isBehind}
 			}
 		}
 	}
 	for _, d := range in.Revocations.Disks {
 		q := out[d.Node]
 		q.Keys = !d.Left.IsZero() && !a.isErased(d)
-		q.Lock = d.Left.IsZero() && slices.ContainsFunc(in.Revocations.Recipients, func(k state.RevokedRecipient) bool { return a.isOpenedBy(d, k) })
-		if (q.Keys || q.Lock) && in.State.Node(d.Node) != nil {
+		opensDisk := func(k state.RevokedRecipient) bool { return a.isOpenedBy(d, k) }
+		q.Lock = d.Left.IsZero() && slices.ContainsFunc(in.Revocations.Recipients, opensDisk)
+		isMemberToAsk := (q.Keys || q.Lock) && in.State.Node(d.Node) != nil
+		if isMemberToAsk {
 			out[d.Node] = q
 		}
 	}

@@ -10,10 +10,17 @@ import (
 	"rolekey/rpc"
 )
 
-// receipt counts nodes, except for ended.
-type receipt struct{ nodes, removed, refusing, accepting, ended int }
+// receipt counts what the nodes have done about the revoked keys of people. A node counts as
+// refusing or accepting only if it counts as removed, and never as both.
+type receipt struct {
+	nodes     int // that had one of the keys
+	removed   int // nodes that enforce the revocation
+	refusing  int // nodes whose sshd has refused all the keys
+	accepting int // nodes whose sshd has accepted one
+	ended     int // sessions
+}
 
-// maxEnded limits what one node can add to that number for one key.
+// maxEnded limits the ended sessions that one node can claim for one key.
 const maxEnded = 10000
 
 func (r *receipt) countNode(m *member, keys []*state.RevokedKey) {
@@ -23,16 +30,20 @@ func (r *receipt) countNode(m *member, keys []*state.RevokedKey) {
 	}
 	r.removed++
 	report := m.heard.Report
-	if report == nil || report.Search == nil || slices.ContainsFunc(keys, func(k *state.RevokedKey) bool { return !m.reported.Covers(k) }) {
+	isUnreported := func(k *state.RevokedKey) bool { return !m.reported.Covers(k) }
+	hasSearched := report != nil && report.Search != nil && !slices.ContainsFunc(keys, isUnreported)
+	if !hasSearched {
 		return
 	}
 	refuses, accepts := true, false
 	for _, k := range keys {
 		var answer rpc.KeyOffer
-		if i := slices.IndexFunc(report.Search.Offers, func(o rpc.KeyOffer) bool { return o.Key == k.Fingerprint }); i >= 0 {
+		isOfKey := func(o rpc.KeyOffer) bool { return o.Key == k.Fingerprint }
+		if i := slices.IndexFunc(report.Search.Offers, isOfKey); i >= 0 {
 			answer = report.Search.Offers[i]
 		}
-		refuses, accepts = refuses && answer.Refused, accepts || answer.AcceptedBy != ""
+		refuses = refuses && answer.Refused
+		accepts = accepts || answer.AcceptedBy != ""
 		r.ended += min(max(report.Logins.Ended[k.Fingerprint], 0), maxEnded)
 	}
 	if accepts {
@@ -46,7 +57,8 @@ func (r *receipt) countNode(m *member, keys []*state.RevokedKey) {
 func (r receipt) String() string {
 	parts := []string{fmt.Sprintf("%d of %d nodes: key removed", r.removed, r.nodes)}
 	addPart := func(count int, text string) {
-		if count > 0 && count == r.removed {
+		isUnanimous := count > 0 && count == r.removed
+		if isUnanimous {
 			parts = append(parts, text)
 		} else if count > 0 {
 			parts = append(parts, fmt.Sprintf("%s on %d", text, count))
@@ -62,7 +74,8 @@ func (r receipt) String() string {
 // node refuses a key therefore rests on the files that sshd reads, and on an answer that is no acceptance.
 func (p *prover) countNode(m *member) {
 	p.others++
-	if p.former.certificate == nil || !m.hasEnforced(p.former.certificate) {
+	refusesCertificate := p.wasCandidate() && m.hasEnforced(p.former.certificate)
+	if !refusesCertificate {
 		return
 	}
 	p.refuseCertificate++
@@ -74,9 +87,12 @@ func (p *prover) countNode(m *member) {
 		p.ended += min(max(r.Logins.Ended[k.Fingerprint], 0), maxEnded)
 	}
 	mayLogIn := func(f exposure) bool {
-		return f.credential == remaining.SSHKey && f.reason != remaining.OtherAccount && slices.Contains(p.revoked, f.record)
+		isKeyForRoot := f.credential == remaining.SSHKey && f.reason != remaining.OtherAccount
+		return isKeyForRoot && slices.Contains(p.revoked, f.record)
 	}
-	if len(r.RootKeys.Problems) == 0 && !r.lacksAnswer(p.hasKey) && !slices.ContainsFunc(m.exposures, mayLogIn) {
+	isChecked := len(r.RootKeys.Problems) == 0 && !r.lacksAnswer(p.hasKey)
+	refusesKey := isChecked && !slices.ContainsFunc(m.exposures, mayLogIn)
+	if refusesKey {
 		p.refuseKey++
 	}
 }
@@ -84,8 +100,9 @@ func (p *prover) countNode(m *member) {
 // formatReceipt returns a text such as "3 of 3 nodes refuse its certificate and SSH key".
 func (p *prover) formatReceipt() string {
 	text := fmt.Sprintf("%d of %d nodes refuse its certificate", p.refuseCertificate, p.others)
+	hasLostAllKeys := len(p.revoked) > 0 && len(p.revoked) >= len(p.Proof.keys)
 	switch {
-	case len(p.revoked) == 0 || len(p.revoked) < len(p.Proof.keys): // it had no key, or one is still in use
+	case !hasLostAllKeys: // it had no key, or one is still in use
 	case p.refuseKey == p.refuseCertificate:
 		text += " and SSH key"
 	default:

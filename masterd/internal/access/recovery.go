@@ -56,12 +56,14 @@ func (u Unrecorded) findReturned(s *state.State) (found []state.Returned) {
 // the whole cluster, so the entries name no node.
 func (a *assessment) addReturned(out entries) {
 	for _, r := range slices.Concat(a.State.ListReturned(), a.Unrecorded.findReturned(a.State)) {
-		if credential, ok := returnedCredentials[r.Kind]; ok && a.State.IsInForce(&r) {
+		credential, isCredential := returnedCredentials[r.Kind]
+		givesAccess := isCredential && a.State.IsInForce(&r)
+		if givesAccess {
 			out.add(a.describeReturned(&r, credential))
 		}
 	}
 	a.addUnheard(out)
-	a.addUnconfirmed(out)
+	a.addUnconfirmedRestore(out)
 	for _, n := range a.State.Nodes {
 		if a.State.KeepsRevokedFiles(n) {
 			out.add(a.describeKeptFiles(n))
@@ -72,9 +74,18 @@ func (a *assessment) addReturned(out entries) {
 // describeKeptFiles returns the exposure about a node that keeps the files of grants that it lost.
 func (a *assessment) describeKeptFiles(n *state.Node) exposure {
 	return exposure{
-		entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)}, node: n.UUID, reason: remaining.Recovered, class: remaining.Grant},
-		name:     n.Name, severity: chooseSeverity(n), credential: remaining.Grant, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
-		detail: "the node keeps the files of grants that it has lost, because since the recovery it may have the only copy of a newer secret",
+		entryKey: entryKey{
+			holder: remaining.Holder{Kind: remaining.Node, Name: string(n.Name)},
+			node:   n.UUID,
+			reason: remaining.Recovered,
+			class:  remaining.Grant,
+		},
+		name:       n.Name,
+		severity:   chooseSeverity(n),
+		credential: remaining.Grant,
+		revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
+		detail: "the node keeps the files of grants that it has lost, " +
+			"because since the recovery it may have the only copy of a newer secret",
 		remedies: []finding.Remedy{
 			adviseOnNode(n.Name, "copy what you need from /var/lib/rolekey/grants"),
 			finding.RunInCluster("gnt-cluster grants confirm " + string(n.Name)).WithCondition("then"),
@@ -85,9 +96,12 @@ func (a *assessment) describeKeptFiles(n *state.Node) exposure {
 func (a *assessment) describeReturned(r *state.Returned, credential remaining.Credential) exposure {
 	holder := remaining.Holder{Kind: remaining.HolderKind(r.Kind.Holder()), Name: a.State.NameHolder(r)}
 	f := exposure{
-		entryKey: entryKey{holder: holder, reason: remaining.Recovered, class: credential}, severity: remaining.Open,
-		credential: credential, revocation: revocation{version: r.Map},
-		detail: a.State.DescribeReturned(r), remedies: AdviseOnReturned(a.State, r),
+		entryKey:   entryKey{holder: holder, reason: remaining.Recovered, class: credential},
+		severity:   remaining.Open,
+		credential: credential,
+		revocation: revocation{version: r.Map},
+		detail:     a.State.DescribeReturned(r),
+		remedies:   AdviseOnReturned(a.State, r),
 	}
 	if r.Kind == state.ReturnedSSHKey {
 		f.keys = []string{r.Value}
@@ -100,8 +114,9 @@ func AdviseOnReturned(s *state.State, r *state.Returned) []finding.Remedy {
 	revoke, confirm := s.AdviseOnReturned(r)
 	toRevoke, toKeep := finding.RunInCluster(revoke), finding.RunInCluster(confirm)
 	switch r.Kind {
-	case state.ReturnedGrants, state.ReturnedPersonGrant, state.ReturnedScope, state.ReturnedOptions, state.ReturnedClaim: // no single command does it
-		toRevoke = finding.GiveAdvice(revoke)
+	case state.ReturnedGrants, state.ReturnedPersonGrant, state.ReturnedScope,
+		state.ReturnedOptions, state.ReturnedClaim:
+		toRevoke = finding.GiveAdvice(revoke) // no single command revokes these
 	}
 	if !s.HasRecoveryRecord() {
 		toKeep = finding.GiveAdvice(confirm)
@@ -114,23 +129,37 @@ func AdviseOnReturned(s *state.State, r *state.Returned) []finding.Remedy {
 func (a *assessment) addUnheard(out entries) {
 	if unheard := append(a.State.ListUnheard(), a.Unrecorded.Unheard...); len(unheard) > 0 {
 		out.add(exposure{
-			entryKey: entryKey{holder: remaining.Recovery, reason: remaining.Unknown, class: remaining.SSHKey}, severity: remaining.Listed,
-			credential: remaining.SSHKey, revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
-			detail:   "revocations may have been lost in the recovery, and these nodes have not been heard since: " + joinSome(unheard, maxNames, ", "),
-			remedies: []finding.Remedy{finding.GiveAdvice("bring them back, or review gnt-cluster admin list, rapi-user list and grants show"), a.adviseOnUnheard()},
+			entryKey:   entryKey{holder: remaining.Recovery, reason: remaining.Unknown, class: remaining.SSHKey},
+			severity:   remaining.Listed,
+			credential: remaining.SSHKey,
+			revocation: revocation{number: int64(a.State.Head().Version.Epoch)},
+			detail: "revocations may have been lost in the recovery, and these nodes have not been heard since: " +
+				joinSome(unheard, maxNames, ", "),
+			remedies: []finding.Remedy{
+				finding.GiveAdvice("bring them back, or review gnt-cluster admin list, rapi-user list and grants show"),
+				a.adviseOnUnheard(),
+			},
 		})
 	}
 }
 
-// addUnconfirmed asks for a review after a restore whose map no node confirmed. Only root ends that:
-// the nodes that knew of later removals may be missing from the restored state.
-func (a *assessment) addUnconfirmed(out entries) {
-	if r := a.State.Recovered; r != nil && r.Unconfirmed.Epoch != 0 {
+// addUnconfirmedRestore asks for a review after a restore whose map no node confirmed. Only root can
+// close the entry: the nodes that knew of later removals may be missing from the restored state.
+func (a *assessment) addUnconfirmedRestore(out entries) {
+	r := a.State.Recovered
+	isUnconfirmed := r != nil && r.Unconfirmed.Epoch != 0
+	if isUnconfirmed {
 		out.add(exposure{
-			entryKey: entryKey{holder: remaining.Restore, reason: remaining.Recovered, class: remaining.SSHKey}, severity: remaining.Listed,
-			credential: remaining.SSHKey, revocation: revocation{number: int64(r.Unconfirmed.Epoch)},
-			detail:   "no node confirmed the restored map, so removals since the backup of " + r.Unconfirmed.Backup.UTC().Format(time.RFC3339) + " may be undone",
-			remedies: []finding.Remedy{finding.GiveAdvice("review gnt-cluster admin list, rapi-user list, grants show and gnt-node list"), adviseDismissal("after the review")},
+			entryKey:   entryKey{holder: remaining.Restore, reason: remaining.Recovered, class: remaining.SSHKey},
+			severity:   remaining.Listed,
+			credential: remaining.SSHKey,
+			revocation: revocation{number: int64(r.Unconfirmed.Epoch)},
+			detail: "no node confirmed the restored map, so removals since the backup of " +
+				r.Unconfirmed.Backup.UTC().Format(time.RFC3339) + " may be undone",
+			remedies: []finding.Remedy{
+				finding.GiveAdvice("review gnt-cluster admin list, rapi-user list, grants show and gnt-node list"),
+				adviseDismissal("after the review"),
+			},
 		})
 	}
 }

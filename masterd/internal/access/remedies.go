@@ -21,7 +21,7 @@ import (
 // session or the number of a line may be a colleague's. So a command checks its target, or does not
 // depend on such a number.
 
-// Other text from a node goes into no command.
+// A name, path or session ID from a node goes into a remedy only if it matches its pattern.
 var (
 	userName  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9._@-]{0,63}$`) })
 	plainPath = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9/._+@-]+$`) })
@@ -75,32 +75,37 @@ func (m *member) adviseDeletion(k *state.RevokedKey, line rpc.RootKey) finding.R
 // adviseOption returns the command that applies an option to the revoked keys of a person, and
 // takes nothing else away. It is empty if the node or the key is not one that the option works for.
 func (m *member) adviseOption(k *state.RevokedKey, option string) finding.Remedy {
+	isSupported := k.Holder.Kind == remaining.Person && !m.heard.Report.Partial && !m.node.Flags.Offline
 	switch {
-	case k.Holder.Kind != remaining.Person || m.heard.Report.Partial || m.node.Flags.Offline:
+	case !isSupported:
 		return finding.Remedy{}
 	case m.isRemoved(k.Holder):
-		return finding.RunInCluster(strings.Join([]string{"gnt-cluster admin remove", finding.QuoteWord(k.Holder.Name), option}, " "))
+		return finding.RunInCluster("gnt-cluster admin remove " + finding.QuoteWord(k.Holder.Name) + " " + option)
 	case !k.Ends.IsZero(): // the map still lists an expired key, so the option would need a removal
 		return finding.Remedy{}
 	}
-	return finding.RunInCluster(strings.Join([]string{"gnt-cluster admin modify", finding.QuoteWord(k.Holder.Name), option}, " "))
+	return finding.RunInCluster("gnt-cluster admin modify " + finding.QuoteWord(k.Holder.Name) + " " + option)
 }
 
 // adviseInquiry returns the remedies for connections that may be legitimate. No command ends one.
 func (m *member) adviseInquiry() []finding.Remedy {
 	return []finding.Remedy{
-		finding.RunInCluster("gnt-cluster sessions").WithCondition("to list the connections, which may be a colleague's, your own or a node's"),
-		adviseOnNode(m.node.Name, "let their owners close them, and end only the ones that nobody claims").WithCondition("then"),
+		finding.RunInCluster("gnt-cluster sessions").
+			WithCondition("to list the connections, which may be a colleague's, your own or a node's"),
+		adviseOnNode(m.node.Name, "let their owners close them, and end only the ones that nobody claims").
+			WithCondition("then"),
 	}
 }
 
 // adviseKill says how to end a connection, if its process still serves it.
 func (m *member) adviseKill(c rpc.SSHConnection) finding.Remedy {
-	if c.PID <= 1 || !c.From.IsValid() {
+	canCheckTarget := c.PID > 1 && c.From.IsValid()
+	if !canCheckTarget {
 		return adviseOnNode(m.node.Name, "end the sshd process that gnt-cluster sessions shows for the connection")
 	}
 	from := netip.AddrPortFrom(c.From.Addr().Unmap().WithZone(""), c.From.Port())
-	return finding.RunOnNode(m.node.Name, fmt.Sprintf("ss -Htnp dst '%s' | grep -q pid=%d, && kill %[2]d", from, c.PID)).WithCondition("to end the connection")
+	command := fmt.Sprintf("ss -Htnp dst '%s' | grep -q pid=%d, && kill %[2]d", from, c.PID)
+	return finding.RunOnNode(m.node.Name, command).WithCondition("to end the connection")
 }
 
 // adviseStop says how to end what a session has left running, and nothing of Ganeti's. The command
@@ -115,19 +120,23 @@ func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
 			pids = append(pids, strconv.Itoa(p.PID))
 		}
 	}
-	if len(pids) == 0 || !sessionID().MatchString(l.Session) {
-		return adviseOnNode(node, "end the processes that loginctl session-status shows for the session, except Ganeti's")
+	canCheckTarget := len(pids) > 0 && sessionID().MatchString(l.Session)
+	if !canCheckTarget {
+		return adviseOnNode(node,
+			"end the processes that loginctl session-status shows for the session, except Ganeti's")
 	}
 	scope := "session-" + l.Session + ".scope"
 	end := "systemctl stop " + scope
-	if l.HasGaneti || l.HasPanes {
+	mustKillSingly := l.HasGaneti || l.HasPanes
+	if mustKillSingly {
 		end = "kill -KILL $p"
 	}
 	patterns := "/" + scope
 	if l.HasPanes {
 		patterns = "-e /tmux-spawn- -e " + patterns
 	}
-	command := fmt.Sprintf("for p in %s; do grep -qsF %s /proc/$p/cgroup && %s; done", strings.Join(pids, " "), patterns, end)
+	command := fmt.Sprintf("for p in %s; do grep -qsF %s /proc/$p/cgroup && %s; done",
+		strings.Join(pids, " "), patterns, end)
 	return finding.RunOnNode(node, command).WithCondition("to end the processes")
 }
 
@@ -136,9 +145,11 @@ func adviseStop(node cluster.Name, l rpc.Leftover) finding.Remedy {
 func adviseLogout(node cluster.Name, account string) finding.Remedy {
 	const condition = "then, if only that person uses the account"
 	if !userName().MatchString(account) {
-		return adviseOnNode(node, "end its sessions and their processes with loginctl terminate-user").WithCondition(condition)
+		return adviseOnNode(node, "end its sessions and their processes with loginctl terminate-user").
+			WithCondition(condition)
 	}
-	return finding.RunOnNode(node, fmt.Sprintf(`test "$(id -u %s)" != 0 && loginctl terminate-user %[1]s`, account)).WithCondition(condition)
+	command := fmt.Sprintf(`test "$(id -u %s)" != 0 && loginctl terminate-user %[1]s`, account)
+	return finding.RunOnNode(node, command).WithCondition(condition)
 }
 
 // adviseLeave returns the remedy for a removed machine. If its name or address leads to a member,
@@ -146,13 +157,17 @@ func adviseLogout(node cluster.Name, account string) finding.Remedy {
 func (a *assessment) adviseLeave(id cluster.NodeID, name cluster.Name) []finding.Remedy {
 	if n := a.findSuccessor(id, name); n != nil {
 		return []finding.Remedy{
-			finding.GiveAdvice("the member " + string(n.Name) + " has the machine's name or address, and must not leave"),
-			adviseDismissalOf(identifyMachine(id), "if it is the same machine, or the former one has left the cluster or is erased"),
+			finding.GiveAdvice("the member " +
+				string(n.Name) + " has the machine's name or address, and must not leave"),
+			adviseDismissalOf(identifyMachine(id),
+				"if it is the same machine, or the former one has left the cluster or is erased"),
 		}
 	}
 	return []finding.Remedy{
-		finding.RunOnNode(name, "noded leave --yes --delete-admin-keys").WithCondition("if root has another way to log in there"),
-		adviseDismissalOf(identifyMachine(id), "when that is done and its sessions have ended, or if the machine is erased"),
+		finding.RunOnNode(name, "noded leave --yes --delete-admin-keys").
+			WithCondition("if root has another way to log in there"),
+		adviseDismissalOf(identifyMachine(id),
+			"when that is done and its sessions have ended, or if the machine is erased"),
 	}
 }
 
@@ -176,8 +191,9 @@ func (a *assessment) indexSuccessors() {
 		}
 	}
 	a.successors = map[cluster.NodeID]*state.Node{}
+	isOfMember := func(address netip.Addr) bool { return members[address] != nil }
 	for _, m := range a.Revocations.Machines {
-		if i := slices.IndexFunc(m.Addresses, func(address netip.Addr) bool { return members[address] != nil }); i >= 0 {
+		if i := slices.IndexFunc(m.Addresses, isOfMember); i >= 0 {
 			a.successors[m.Node] = members[m.Addresses[i]]
 		}
 	}
@@ -187,14 +203,16 @@ func (a *assessment) indexSuccessors() {
 func adviseStopUnscoped(node cluster.Name, l rpc.Leftover) finding.Remedy {
 	var list []string
 	for _, p := range l.Processes[:min(len(l.Processes), maxPIDs)] {
-		if p.PID > 1 && p.Start > 0 { // other numbers mean init, or groups of processes
+		canCheckTarget := p.PID > 1 && p.Start > 0 // other PIDs mean init, or groups of processes
+		if canCheckTarget {
 			list = append(list, fmt.Sprintf("%d:%d", p.PID, p.Start))
 		}
 	}
 	if len(list) == 0 {
 		return adviseOnNode(node, "end the listed processes")
 	}
-	return finding.RunOnNode(node, "for p in "+strings.Join(list, " ")+"; do grep -qsw ${p#*:} /proc/${p%:*}/stat && kill -KILL ${p%:*}; done")
+	return finding.RunOnNode(node, "for p in "+strings.Join(list, " ")+
+		"; do grep -qsw ${p#*:} /proc/${p%:*}/stat && kill -KILL ${p%:*}; done")
 }
 
 func adviseDismissalOf(cause, condition string) finding.Remedy {

@@ -12,15 +12,25 @@ import (
 func (a *assessment) addMachines(out entries) {
 	for i := range a.Revocations.Machines {
 		m := &a.Revocations.Machines[i]
-		if len(m.People) > 0 && !a.hasPassedOn(m.Node, m.Expiry.People) {
+		acceptsPeople := len(m.People) > 0 && !a.hasPassedOn(m.Node, m.Expiry.People)
+		if acceptsPeople {
 			out.add(a.placeOnMachine(m, describeMachine(m)))
 		}
 		for _, fingerprint := range m.Keys {
-			if k := a.byPrint[fingerprint]; k != nil && k.Credential == remaining.SSHKey && k.Node != m.Node {
+			k := a.byPrint[fingerprint]
+			isForeignSSHKey := k != nil && k.Credential == remaining.SSHKey && k.Node != m.Node
+			if isForeignSSHKey {
 				a.addMachineKey(out, m, k)
 			}
-			if k := a.findPartialOn(m.Node, fingerprint); k != nil { // merged records must not change the ID
-				a.addMachineKey(out, m, &state.RevokedKey{Holder: k.Holder, Credential: k.Credential, Fingerprint: fingerprint, Version: m.Version, Time: k.Time})
+			if k := a.findPartialOn(m.Node, fingerprint); k != nil {
+				// The state may merge partial records. With the machine's version, the entry keeps its ID.
+				a.addMachineKey(out, m, &state.RevokedKey{
+					Holder:      k.Holder,
+					Credential:  k.Credential,
+					Fingerprint: fingerprint,
+					Version:     m.Version,
+					Time:        k.Time,
+				})
 			}
 		}
 	}
@@ -29,9 +39,18 @@ func (a *assessment) addMachines(out entries) {
 // describeMachine returns the exposure about the machine as a whole.
 func describeMachine(m *state.RemovedMachine) exposure {
 	return exposure{
-		entryKey:   entryKey{holder: remaining.Holder{Kind: remaining.Node, Name: string(m.Name)}, reason: remaining.RemovedMachine, class: remaining.SSHKey},
-		credential: remaining.SSHKey, keys: m.Keys, people: m.People, revocation: revocation{version: m.Version}, until: m.Expiry.People,
-		detail: "the machine was removed from the cluster, and still accepts the SSH keys of its last map, among them those of " + joinSome(m.People, maxNames, ", "),
+		entryKey: entryKey{
+			holder: remaining.Holder{Kind: remaining.Node, Name: string(m.Name)},
+			reason: remaining.RemovedMachine,
+			class:  remaining.SSHKey,
+		},
+		credential: remaining.SSHKey,
+		keys:       m.Keys,
+		people:     m.People,
+		revocation: revocation{version: m.Version},
+		until:      m.Expiry.People,
+		detail: "the machine was removed from the cluster, and still accepts the SSH keys of its last map, " +
+			"among them those of " + joinSome(m.People, maxNames, ", "),
 	}
 }
 
@@ -39,18 +58,31 @@ func describeMachine(m *state.RemovedMachine) exposure {
 // connections of a person remain after that.
 func (a *assessment) addMachineKey(out entries, m *state.RemovedMachine, k *state.RevokedKey) {
 	f := describeKey(k, remaining.RemovedMachine, remaining.SSHKey)
-	f.until, f.detail = m.FindExpiry(k), "the machine was removed from the cluster, so it hears of no revocation"
+	f.until = m.FindExpiry(k)
+	f.detail = "the machine was removed from the cluster, so it hears of no revocation"
 	if a.hasPassedOn(m.Node, f.until) {
-		if k.Holder.Kind != remaining.Person || slices.MaxFunc([]time.Time{k.Time, k.Ends}, time.Time.Compare).After(m.Expiry.People) {
+		mayHaveConnections := k.Holder.Kind == remaining.Person && !findRevocationTime(k).After(m.Expiry.People)
+		if !mayHaveConnections {
 			return
 		}
-		f.credential, f.until, f.detail = remaining.Connection, time.Time{}, f.detail+". The key has expired there, but its connections may be open"
+		f.credential = remaining.Connection
+		f.until = time.Time{}
+		f.detail += ". The key has expired there, but its connections may be open"
 	}
 	out.add(a.placeOnMachine(m, f))
 }
 
+// findRevocationTime returns when a key was revoked: by its map, or later by its --until.
+func findRevocationTime(k *state.RevokedKey) time.Time {
+	return slices.MaxFunc([]time.Time{k.Time, k.Ends}, time.Time.Compare)
+}
+
+// placeOnMachine completes an exposure with the removed machine, its remedies and its clock's margin.
 func (a *assessment) placeOnMachine(m *state.RemovedMachine, f exposure) exposure {
-	f.node, f.name, f.severity, f.remedies = m.Node, m.Name, remaining.Listed, a.adviseLeave(m.Node, m.Name)
+	f.node = m.Node
+	f.name = m.Name
+	f.severity = remaining.Listed
+	f.remedies = a.adviseLeave(m.Node, m.Name)
 	f.cause = identifyMachine(m.Node)
 	f.setEnd(f.until, a.Clocks.FindMargin(m.Node))
 	return f

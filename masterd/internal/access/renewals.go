@@ -13,13 +13,15 @@ import (
 // indexRoutineKeys returns the renewed keys that no former candidate has had. Renewed alone does not
 // say that: a shared key is also renewed at a demotion, and a node may be demoted after a renewal.
 func (a *assessment) indexRoutineKeys() map[*state.RevokedKey]bool {
-	var lastLoss, previous, current cluster.Version // of any node; of the last two renewals
+	var lastLoss cluster.Version // of any node's role
 	lossOf := map[cluster.NodeID]cluster.Version{}
 	for _, k := range a.keys { // the oldest first
-		if k.Holder.Kind != remaining.Person && !k.Renewed {
+		isLossOfRole := k.Holder.Kind != remaining.Person && !k.Renewed
+		if isLossOfRole {
 			lastLoss, lossOf[k.Node] = k.Version, k.Version
 		}
 	}
+	var previous, current cluster.Version // of the renewal before k's, and of k's
 	routine := map[*state.RevokedKey]bool{}
 	for _, k := range a.keys {
 		if !k.Renewed {
@@ -49,6 +51,7 @@ func (a *assessment) mayBeShared(k *state.RevokedKey) bool {
 func (a *assessment) outlivesRenewal(k *state.RevokedKey, c rpc.SSHConnection) bool {
 	return k.Renewed && slices.ContainsFunc(a.State.HeadMap().Candidates, func(candidate candmap.Candidate) bool {
 		n := a.State.Node(candidate.UUID)
-		return n != nil && (k.Node == n.UUID || k.Holder == remaining.SharedSSHKey) && slices.Contains(n.Addresses, c.From.Addr().Unmap().WithZone(""))
+		hadOldKey := n != nil && (k.Node == n.UUID || k.Holder == remaining.SharedSSHKey)
+		return hadOldKey && slices.Contains(n.Addresses, c.From.Addr().Unmap().WithZone(""))
 	})
 }

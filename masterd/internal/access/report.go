@@ -12,28 +12,33 @@ import (
 	"rolekey/sshkeys"
 )
 
-// Node is what the master has heard from a node in its term. The zero value means nothing.
+// Node is what the master has heard from a node in its term. The zero value means that it has heard
+// nothing. The fields come from separate calls, so Ack and Report may be about different maps, and
+// both remain when the node stops answering.
 type Node struct {
-	Ack      rpc.MapAck // the last acknowledgement
-	Enforces bool       // the node enforces all of that map
-	Answers  bool       // the last delivery got an answer, even a refusal
-	Problem  string     // why the node does not follow the newest map, in its own words
+	// From the deliveries of maps.
+	Ack      rpc.MapAck     // the last acknowledgement
+	Heard    time.Time      // when Ack came
+	Enforces bool           // the node enforces the SSH keys of the map in Ack
+	Answers  bool           // the last delivery got an answer, even a refusal
+	Problem  string         // why the node does not follow the newest map, in its own words
+	Silence  health.Silence // how the last delivery failed
+	FreshAt  time.Time      // the node's own clock at its last answer with a fresh map
 
-	Report      *Report // the last one; nil: none
-	ReportError string  // why the last request for a report failed
-	// MissedReport says that Report is older than a request that failed, or did not reach the node.
-	MissedReport bool
+	// From the requests for a report.
+	Report       *Report // the last one, or nil
+	ReportError  string  // why the last request failed
+	MissedReport bool    // Report is older than a request that failed, or did not reach the node
 
-	Services Services
-	Features int // the newest feature level that its noded knew when the master last asked; 0: not known
-
+	// From other calls.
+	Services   Services
+	Features   int             // the newest feature level that its noded knew when last asked; 0 if not known
 	Generation uint64          // of the lock that it has confirmed
 	Erased     cluster.Version // of a map under which it had no keys of a candidate
-
-	Heard   time.Time      // when Ack came
-	FreshAt time.Time      // its own clock at its last answer with a fresh map
-	Silence health.Silence // of the last delivery
 }
+
+// reportsProblem reports whether the node answers, and says why it does not follow the newest map.
+func (n Node) reportsProblem() bool { return n.Answers && n.Problem != "" }
 
 // lacksScopes reports whether the node is known to run a release that cannot read a map with scopes.
 func (n Node) lacksScopes() bool {
@@ -43,7 +48,12 @@ func (n Node) lacksScopes() bool {
 	return n.Features > 0 && n.Features < state.LevelScopes
 }
 
-// Report is a node's report together with the revocations that it speaks about.
+// Report is a node's answer about its key files, connections and processes, with what the master knew
+// when it asked. Make one with [NewReport], and do not change it once it is in a [Node].
+//
+// Each report is compared with the previous one. A connection that the previous report lacks began
+// after it, and so cannot have used a key that sshd refused by then. That does not rely on the start
+// time that the node states.
 type Report struct {
 	rpc.AccessReport
 	Time time.Time // when the master asked for it
@@ -54,7 +64,7 @@ type Report struct {
 	Written []cluster.SSHKey
 
 	isSearchCut bool            // the master has not kept all of Search
-	enforced    cluster.Version // the map whose keys sshd had, at the least
+	enforced    cluster.Version // sshd had the keys of this map, or of a later one
 	// refused says for each connection which keys sshd is known to have refused when it began.
 	refused map[connection]state.Clearance
 	// refusedSessions says the same for each unknown session, by its ID.
@@ -70,7 +80,12 @@ type connection struct {
 // NewReport returns the report that follows a node's last one. The Node must be from before the
 // request, because only then its acknowledgement applies to the report.
 func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
-	r := &Report{AccessReport: limitReport(reply), Time: asked, isSearchCut: exceedsLimits(reply.Search), refused: map[connection]state.Clearance{}}
+	r := &Report{
+		AccessReport: limitReport(reply),
+		Time:         asked,
+		isSearchCut:  exceedsLimits(reply.Search),
+		refused:      map[connection]state.Clearance{},
+	}
 	last := before.Report
 	if before.Enforces {
 		r.enforced = chooseOlder(before.Ack.Version, reply.Version)
@@ -97,7 +112,10 @@ func NewReport(before Node, reply rpc.AccessReport, asked time.Time) *Report {
 // report, unless it is that of a connection whose key was not known.
 func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearance) map[string]state.Clearance {
 	isInexact := func(c rpc.SSHConnection) bool { return c.Key == "" && c.Method == "" }
-	if r.Search == nil || len(r.Logins.Unfinished) > 0 || slices.ContainsFunc(r.Logins.Connections, isInexact) {
+	mayMissKeys := r.Search == nil ||
+		len(r.Logins.Unfinished) > 0 ||
+		slices.ContainsFunc(r.Logins.Connections, isInexact)
+	if mayMissKeys {
 		since = state.Clearance{}
 	}
 	since.Except = slices.Clone(since.Except)
@@ -109,7 +127,11 @@ func (r *Report) followUnknownSessions(next []rpc.Leftover, since state.Clearanc
 	}
 	refused := map[string]state.Clearance{}
 	for _, l := range next {
-		if refused[l.Session] = since; slices.ContainsFunc(r.Logins.Unknown, func(o rpc.Leftover) bool { return o.Session == l.Session }) {
+		refused[l.Session] = since
+		wasReported := slices.ContainsFunc(r.Logins.Unknown, func(o rpc.Leftover) bool {
+			return o.Session == l.Session
+		})
+		if wasReported {
 			refused[l.Session] = r.refusedSessions[l.Session]
 		}
 	}
@@ -121,9 +143,13 @@ func (r *Report) hasConnection(id connection) bool {
 	return slices.ContainsFunc(r.Logins.Connections, isSame) || slices.ContainsFunc(r.Logins.Unfinished, isSame)
 }
 
+// hasProblems reports whether the lists of key files or of logins may be incomplete.
+func (r *Report) hasProblems() bool { return len(r.RootKeys.Problems)+len(r.Logins.Problems) > 0 }
+
 // listRefused returns the keys with which no connection can have begun after the report.
 func (r *Report) listRefused() state.Clearance {
-	if r.Partial || len(r.RootKeys.Problems)+len(r.Logins.Problems)+len(r.RootKeys.Shared) > 0 {
+	isInconclusive := r.Partial || r.hasProblems() || len(r.RootKeys.Shared) > 0
+	if isInconclusive {
 		return state.Clearance{}
 	}
 	c := state.Clearance{Version: r.enforced, Time: r.Time}

@@ -21,8 +21,9 @@ const (
 	maxRootKeys = 32 // in one term
 )
 
-// RootKeys are the default keys of root that a machine has proved to have. The machine cannot take
-// one back: it may have a copy, and may be hostile by the time that it loses its role.
+// RootKeys are the SSH keys in root's default files that a machine has proved to have. Rolekey did not
+// issue them, but lines on other nodes may admit them. A later reply removes no key: the machine may
+// have a copy, and may be hostile by the time that it loses its role.
 type RootKeys struct {
 	Files    map[string]string // of the private halves, by fingerprint; never modified
 	Complete bool              // its last reply had all its keys
@@ -31,7 +32,8 @@ type RootKeys struct {
 // AddReply returns the keys together with those that a node proves in a reply. It ignores a claim
 // without a valid signature, and does not verify that of a known key.
 func (r RootKeys) AddReply(id cluster.UUID, node cluster.NodeID, reply rpc.MachineKeysReply) RootKeys {
-	out := RootKeys{Files: map[string]string{}, Complete: reply.Problem == "" && len(reply.Keys) <= maxClaims}
+	isComplete := reply.Problem == "" && len(reply.Keys) <= maxClaims
+	out := RootKeys{Files: map[string]string{}, Complete: isComplete}
 	maps.Copy(out.Files, r.Files)
 	for _, k := range reply.Keys[:min(len(reply.Keys), maxClaims)] {
 		switch fingerprint := k.Key.Fingerprint(); {
@@ -80,7 +82,7 @@ func (in Input) IndexRootKeys() map[string][]cluster.Name {
 type lostKey struct {
 	fingerprint, file string
 	name              cluster.Name // of the machine
-	member            *state.Node  // that the machine is; nil: none
+	member            *state.Node  // the machine as a node; nil if it is outside the cluster
 	revocation        revocation
 }
 
@@ -88,7 +90,9 @@ type lostKey struct {
 func (in Input) indexLostKeys() map[string][]lostKey {
 	demoted := map[cluster.NodeID]cluster.Version{}
 	for i := range in.Revocations.Keys { // the newest come last
-		if k := &in.Revocations.Keys[i]; k.Holder.Kind == remaining.Node && k.Credential == remaining.Certificate {
+		k := &in.Revocations.Keys[i]
+		isNodeCertificate := k.Holder.Kind == remaining.Node && k.Credential == remaining.Certificate
+		if isNodeCertificate {
 			demoted[k.Node] = k.Version
 		}
 	}
@@ -100,18 +104,27 @@ func (in Input) indexLostKeys() map[string][]lostKey {
 				k.name, k.revocation.version = k.member.Name, demoted[id]
 			} else if t, ok := in.State.WasRemoved(id); ok {
 				k.name, k.revocation.number = t.Name, t.Removed.Unix()
-				if n := in.State.NodeByName(t.Name); n != nil && in.RootKeys[n.UUID].hasKey(fingerprint) {
-					k.member = n // it has joined again
+				n := in.State.NodeByName(t.Name)
+				hasRejoined := n != nil && in.RootKeys[n.UUID].hasKey(fingerprint)
+				if hasRejoined {
+					k.member = n
 				}
 			}
-			hasLostRole := k.revocation != (revocation{}) || k.member != nil && isOutOfService(k.member)
-			if hasLostRole && (k.member == nil || !k.member.Flags.MasterCandidate) {
+			if k.hasLostRole() && !k.isOnCandidate() {
 				lost[fingerprint] = append(lost[fingerprint], k)
 			}
 		}
 	}
 	return lost
 }
+
+// hasLostRole reports whether the key's machine was demoted or removed, or is drained or offline.
+func (k lostKey) hasLostRole() bool {
+	wasRevoked := k.revocation != (revocation{})
+	return wasRevoked || (k.member != nil && isOutOfService(k.member))
+}
+
+func (k lostKey) isOnCandidate() bool { return k.member != nil && k.member.Flags.MasterCandidate }
 
 func isOutOfService(n *state.Node) bool { return n.Flags.Drained || n.Flags.Offline }
 
@@ -140,18 +153,20 @@ func (a *assessment) addRootKeys(out entries) {
 // rootKeySearch looks for the lost keys in the nodes' reports.
 type rootKeySearch struct {
 	*assessment
-	lost    map[string][]lostKey
-	holders map[string][]cluster.Name
-	owners  map[netip.Addr]*state.Node
+	lost    map[string][]lostKey       // by fingerprint
+	holders map[string][]cluster.Name  // all machines that have a key, by fingerprint
+	owners  map[netip.Addr]*state.Node // the member that has an address
 }
 
 func (s rootKeySearch) addLines(out entries, n *state.Node, r rpc.RootKeysReply) {
 	for _, line := range r.Keys {
-		if r.NoLogin != "" || line.Refuses || s.hasPassedOn(n.UUID, line.Expires) {
+		admitsRoot := r.NoLogin == "" && s.isLineInForce(n.UUID, line)
+		if !admitsRoot {
 			continue
 		}
 		for _, k := range s.lost[line.Key.Fingerprint()] {
-			if k.member != n && s.mayComeFrom(k, line.From) {
+			admitsOtherMachine := k.member != n && s.mayComeFrom(k, line.From)
+			if admitsOtherMachine {
 				out.add(s.describeLine(k, n, line))
 			}
 		}
@@ -161,13 +176,15 @@ func (s rootKeySearch) addLines(out entries, n *state.Node, r rpc.RootKeysReply)
 // mayComeFrom reports whether a machine may pass a line's from=. A machine can have addresses that
 // the cluster does not know, so only those of other nodes are certainly not its own.
 func (s rootKeySearch) mayComeFrom(k lostKey, from []netip.Addr) bool {
-	return len(from) == 0 || slices.ContainsFunc(from, func(address netip.Addr) bool { return s.findOtherOwner(k, address) == nil })
+	mayBeOwn := func(address netip.Addr) bool { return s.findOtherOwner(k, address) == nil }
+	return len(from) == 0 || slices.ContainsFunc(from, mayBeOwn)
 }
 
 // findOtherOwner returns the node that has an address, unless that is the machine with the key.
 func (s rootKeySearch) findOtherOwner(k lostKey, address netip.Addr) *state.Node {
 	address = address.Unmap().WithZone("")
-	if k.member != nil && slices.Contains(k.member.Addresses, address) {
+	isOwn := k.member != nil && slices.Contains(k.member.Addresses, address)
+	if isOwn {
 		return nil
 	}
 	return s.owners[address]
@@ -176,7 +193,8 @@ func (s rootKeySearch) findOtherOwner(k lostKey, address netip.Addr) *state.Node
 func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) exposure {
 	f := k.placeOn(n, remaining.SSHKey)
 	f.setEnd(line.Expires, s.Clocks.FindMargin(n.UUID))
-	f.detail = fmt.Sprintf("line %d of %s has the key %s, which %s had in %s", line.Line, quote(line.File), k.fingerprint, k.name, k.file)
+	f.detail = fmt.Sprintf("line %d of %s has the key %s, which %s had in %s",
+		line.Line, quote(line.File), k.fingerprint, k.name, k.file)
 	if line.ForcesCommand() {
 		f.detail += ", for a forced command"
 	}
@@ -184,24 +202,38 @@ func (s rootKeySearch) describeLine(k lostKey, n *state.Node, line rpc.RootKey) 
 	if plainPath().MatchString(line.File) {
 		deletion.Advice += " from " + quote(line.File)
 	}
-	if others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), func(name cluster.Name) bool { return name == k.name }); len(others) > 0 {
+	isSameMachine := func(name cluster.Name) bool { return name == k.name }
+	others := slices.DeleteFunc(slices.Clone(s.holders[k.fingerprint]), isSameMachine)
+	if len(others) > 0 {
 		f.detail += "; the same key is on " + joinSome(others, maxNames, ", ")
 	}
-	f.remedies = []finding.Remedy{deletion.WithCondition("if nobody needs it"), adviseDismissal("or if the machine may keep this access")}
+	f.remedies = []finding.Remedy{
+		deletion.WithCondition("if nobody needs it"),
+		adviseDismissal("or if the machine may keep this access"),
+	}
 	return f
 }
 
-// addConnections leaves out those that come from another node which has the same key.
+// addConnections lists a node's connections that have the lost key of another machine. It leaves out
+// those that come from a node which has the same key.
 func (s rootKeySearch) addConnections(out entries, n *state.Node, connections []rpc.SSHConnection) {
 	for _, c := range connections {
 		for _, k := range s.lost[c.Key] {
-			if other := s.findOtherOwner(k, c.From.Addr()); k.member == n || other != nil && s.RootKeys[other.UUID].hasKey(c.Key) {
+			if k.member == n {
+				continue
+			}
+			other := s.findOtherOwner(k, c.From.Addr())
+			isFromOtherHolder := other != nil && s.RootKeys[other.UUID].hasKey(c.Key)
+			if isFromOtherHolder {
 				continue
 			}
 			f := k.placeOn(n, remaining.Connection)
 			f.detail = fmt.Sprintf("the connection from %s since %s has the key %s, which %s had in %s",
 				quote(c.DescribeOrigin()), c.Since.UTC().Format(time.RFC3339), k.fingerprint, k.name, k.file)
-			f.remedies = []finding.Remedy{s.describeMember(n).adviseKill(c), adviseDismissal("or if the machine may keep this access")}
+			f.remedies = []finding.Remedy{
+				s.describeMember(n).adviseKill(c),
+				adviseDismissal("or if the machine may keep this access"),
+			}
 			out.add(f)
 		}
 	}
@@ -211,7 +243,17 @@ func (s rootKeySearch) addConnections(out entries, n *state.Node, connections []
 func (k lostKey) placeOn(n *state.Node, credential remaining.Credential) exposure {
 	holder := remaining.Holder{Kind: remaining.Node, Name: string(k.name)}
 	return exposure{
-		entryKey: entryKey{holder: holder, node: n.UUID, reason: remaining.MachineKey, class: credential, account: " " + k.fingerprint},
-		name:     n.Name, severity: remaining.Listed, credential: credential, keys: []string{k.fingerprint}, revocation: k.revocation,
+		entryKey: entryKey{
+			holder:    holder,
+			node:      n.UUID,
+			reason:    remaining.MachineKey,
+			class:     credential,
+			qualifier: " " + k.fingerprint,
+		},
+		name:       n.Name,
+		severity:   remaining.Listed,
+		credential: credential,
+		keys:       []string{k.fingerprint},
+		revocation: k.revocation,
 	}
 }

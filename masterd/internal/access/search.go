@@ -14,16 +14,19 @@ func (m *member) checkOffers() {
 	for _, o := range m.heard.Report.ListUnexplainedOffers() {
 		k := m.findSSHKey(o.Key)
 		isExplained := func(f exposure) bool { return f.record == k && f.credential == remaining.SSHKey }
-		if k == nil || !m.reported.Covers(k) || slices.ContainsFunc(m.exposures, isExplained) {
+		needsEntry := k != nil && m.reported.Covers(k) && !slices.ContainsFunc(m.exposures, isExplained)
+		if !needsEntry {
 			continue
 		}
 		f := describeKey(k, remaining.SSHDAccepts, remaining.SSHKey)
 		f.detail = "sshd at " + quote(o.AcceptedBy) + " accepts the key " + k.Fingerprint + ", which no known file has"
 		f.remedies = []finding.Remedy{
-			adviseOnNode(m.node.Name, "reload that sshd if its configuration has changed, or take the key out of its AuthorizedKeysCommand"),
+			adviseOnNode(m.node.Name,
+				"reload that sshd if its configuration has changed, or take the key out of its AuthorizedKeysCommand"),
 			finding.RunInCluster("gnt-cluster remaining").WithCondition("then"),
 		}
-		if k.Renewed && routine()[k] {
+		isRoutine := k.Renewed && routine()[k]
+		if isRoutine {
 			m.addListed(f)
 			continue
 		}
@@ -44,26 +47,31 @@ func (m *member) checkAccounts() {
 			continue
 		}
 		isRoutine := k.Renewed && routine()[k]
-		if isRoutine && a.File == "" { // a renewal ends no connections
+		isConnection := a.File == ""
+		mayStayOpen := isRoutine && isConnection // a renewal ends no connections
+		if mayStayOpen {
 			continue
 		}
 		f := describeKey(k, remaining.OtherAccount, remaining.SSHKey)
 		advice := "take the key out of that account's file"
-		if a.File == "" {
-			f, advice = describeKey(k, remaining.OtherAccount, remaining.Connection), "end that account's connection"
+		if isConnection {
+			f = describeKey(k, remaining.OtherAccount, remaining.Connection)
+			advice = "end that account's connection"
 		}
-		f.detail, f.account = quote(a.Describe()), " "+a.Account
+		f.detail, f.qualifier = quote(a.Describe()), " "+a.Account
 		f.remedies = []finding.Remedy{adviseOnNode(m.node.Name, advice)}
 		if k.Holder.Kind == remaining.Person {
-			f.remedies = append(f.remedies, adviseLogout(m.node.Name, a.Account), adviseDismissal("or if the person keeps the account"))
+			f.remedies = append(f.remedies,
+				adviseLogout(m.node.Name, a.Account), adviseDismissal("or if the person keeps the account"))
 		} else {
 			f.remedies = append(f.remedies, adviseDismissal("or if whoever has a copy of the key may use the account"))
 		}
-		if a.Privilege == "" || isRoutine {
+		isOnlyListed := a.Privilege == "" || isRoutine
+		if isOnlyListed {
 			m.addListed(f)
 			continue
 		}
-		f.severity, f.account = remaining.Waiting, f.account+" privileged"
+		f.severity, f.qualifier = remaining.Waiting, f.qualifier+" privileged"
 		f.cause = makeCauseID(causeAccount, m.node.UUID.String(), a.Account, k.Fingerprint, k.Version.String())
 		m.add(f)
 	}

@@ -22,9 +22,16 @@ func (in Input) addKnownRoots(out entries) {
 			continue
 		}
 		out.add(exposure{
-			entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Authority, Name: r.Authority}, reason: remaining.KnownRoot, class: remaining.RootKey},
-			severity: remaining.Listed, credential: remaining.RootKey, revocation: revocation{version: in.findLastLoss(), number: r.Since.Unix()},
-			detail: "somebody who is no master candidate may know it, and " + r.SummarizeWait(), remedies: r.ListRemedies(),
+			entryKey: entryKey{
+				holder: remaining.Holder{Kind: remaining.Authority, Name: r.Authority},
+				reason: remaining.KnownRoot,
+				class:  remaining.RootKey,
+			},
+			severity:   remaining.Listed,
+			credential: remaining.RootKey,
+			revocation: revocation{version: in.findLastLoss(), number: r.Since.Unix()},
+			detail:     "somebody who is no master candidate may know it, and " + r.SummarizeWait(),
+			remedies:   r.ListRemedies(),
 		})
 	}
 }
@@ -33,7 +40,8 @@ func (in Input) addKnownRoots(out entries) {
 // brings a dismissed entry back.
 func (in Input) findLastLoss() (last cluster.Version) {
 	for _, k := range in.Revocations.Keys {
-		if k.Holder.Kind == remaining.Node && !k.Renewed && k.Version.Newer(last) {
+		isLaterLoss := k.Holder.Kind == remaining.Node && !k.Renewed && k.Version.Newer(last)
+		if isLaterLoss {
 			last = k.Version
 		}
 	}
@@ -50,11 +58,20 @@ func (in Input) addKnownSecrets(out entries) {
 			continue
 		}
 		out.add(exposure{
-			entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Secret, Name: v.Name}, reason: remaining.KnownSecret, class: remaining.SecretValue},
-			severity: remaining.Listed, credential: remaining.SecretValue, revocation: revocation{number: v.Exposed.UnixMilli()},
-			detail: "a former master candidate knows it, and Rolekey replaces no secret", brief: new(""),
+			entryKey: entryKey{
+				holder: remaining.Holder{Kind: remaining.Secret, Name: v.Name},
+				reason: remaining.KnownSecret,
+				class:  remaining.SecretValue,
+			},
+			severity:   remaining.Listed,
+			credential: remaining.SecretValue,
+			revocation: revocation{number: v.Exposed.UnixMilli()},
+			detail:     "a former master candidate knows it, and Rolekey replaces no secret",
+			brief:      new(""),
 			remedies: []finding.Remedy{
-				finding.RunInCluster("gnt-cluster secret set " + v.Name + " <FILE").WithCondition("to set another value"), adviseDismissal("or if you trust that machine"),
+				finding.RunInCluster("gnt-cluster secret set " + v.Name + " <FILE").
+					WithCondition("to set another value"),
+				adviseDismissal("or if you trust that machine"),
 			},
 		})
 	}

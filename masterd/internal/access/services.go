@@ -14,7 +14,7 @@ import (
 )
 
 // Services is what a node has said about the revocation lists that its services have loaded. The
-// zero value means nothing.
+// zero value means that it has said nothing. Stale counts only while both digests match the state.
 type Services struct {
 	Trust cluster.Digest // that its files follow
 	List  cluster.Digest // of the grants about which the master asked
@@ -41,11 +41,13 @@ func (a *assessment) visitStaleServices(visit func(exposure)) {
 		list, heard := a.State.GrantsOf(id), a.Nodes[id].Services
 		for _, i := range list.Items {
 			end, revoked := ends[i.Authority()]
-			if !revoked || i.Restart == "" {
+			needsRestart := revoked && i.Restart != ""
+			if !needsRestart {
 				continue
 			}
 			known := heard.Trust == a.State.Roster().Settings().Grants && heard.List == list.Digest()
-			if !known || slices.Contains(heard.Stale, i.Name) {
+			mayBeStale := !known || slices.Contains(heard.Stale, i.Name)
+			if mayBeStale {
 				visit(a.describeStale(n, i, end, known))
 			}
 		}
@@ -74,17 +76,27 @@ func (a *assessment) findRevokedEnds() map[string]time.Time {
 func (a *assessment) describeStale(n *state.Node, i *grants.Item, end time.Time, known bool) exposure {
 	authority := a.State.Grants.Authority(i.Authority())
 	f := exposure{
-		entryKey: entryKey{holder: remaining.Holder{Kind: remaining.Authority, Name: authority.Name}, node: n.UUID, reason: remaining.StaleCRL, class: remaining.Certificate},
-		name:     n.Name, severity: remaining.Listed, credential: remaining.Certificate, until: end,
+		entryKey: entryKey{
+			holder: remaining.Holder{Kind: remaining.Authority, Name: authority.Name},
+			node:   n.UUID,
+			reason: remaining.StaleCRL,
+			class:  remaining.Certificate,
+		},
+		name:       n.Name,
+		severity:   remaining.Listed,
+		credential: remaining.Certificate,
+		until:      end,
 		revocation: revocation{number: int64(authority.Number)},
 		detail:     i.Restart + " has run since before the last revocation, which restarts nothing",
 		remedies: []finding.Remedy{
-			finding.RunOnNode(n.Name, "systemctl try-restart "+finding.QuoteWord(i.Restart)).WithCondition("while the unit runs on its other nodes"),
+			finding.RunOnNode(n.Name, "systemctl try-restart "+finding.QuoteWord(i.Restart)).
+				WithCondition("while the unit runs on its other nodes"),
 			adviseDismissal("if the program reads the list by itself, or reads none, as Kubernetes does"),
 		},
 	}
 	if !known {
-		f.detail = "the node has not confirmed that " + i.Restart + " has loaded the newest list of revoked certificates"
+		f.detail = "the node has not confirmed that " +
+			i.Restart + " has loaded the newest list of revoked certificates"
 	}
 	return f
 }

@@ -22,13 +22,14 @@ func (a *assessment) addOtherSources(out entries) {
 		bySources[cause] = append(bySources[cause], n)
 	}
 	for _, cause := range slices.Sorted(maps.Keys(bySources)) {
-		names := map[string][]cluster.Name{} // by the nodes of a record
+		names := map[string][]cluster.Name{} // caches selectNodesOfKey for records with the same nodes
 		for _, k := range a.keys {
 			reach := fmt.Sprint(k.Scoped, string(k.Bits))
 			if _, ok := names[reach]; !ok {
 				names[reach] = a.selectNodesOfKey(bySources[cause], k)
 			}
-			if len(names[reach]) > 0 && k.Holder.Kind == remaining.Person && k.Credential == remaining.SSHKey {
+			mayBeInSource := len(names[reach]) > 0 && isPersonalSSHKey(k)
+			if mayBeInSource {
 				out.add(describeOtherSource(k, names[reach], cause))
 			}
 		}
@@ -48,7 +49,8 @@ func (a *assessment) selectNodesOfKey(nodes []*state.Node, k *state.RevokedKey) 
 func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string) exposure {
 	f := describeKey(k, remaining.OtherSource, remaining.SSHKey)
 	f.severity, f.nodes, f.cause = remaining.Waiting, nodes, cause
-	f.brief = new("sshd has an AuthorizedKeysCommand, TrustedUserCAKeys, a cert-authority line or an unknown configuration, whose keys Rolekey cannot see")
+	f.brief = new("sshd has an AuthorizedKeysCommand, TrustedUserCAKeys, a cert-authority line " +
+		"or an unknown configuration, whose keys Rolekey cannot see")
 	f.detail = "on " + joinSome(nodes, maxNames, ", ") + ", " + *f.brief
 	f.remedies = []finding.Remedy{
 		finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the sources"),
@@ -60,7 +62,9 @@ func describeOtherSource(k *state.RevokedKey, nodes []cluster.Name, cause string
 
 func (a *assessment) listNodesWithOtherKeys() (nodes []*state.Node) {
 	for id, n := range a.State.Nodes {
-		if r := a.Nodes[id].Report; r != nil && r.RootKeys.OtherKeys {
+		r := a.Nodes[id].Report
+		hasOtherKeys := r != nil && r.RootKeys.OtherKeys
+		if hasOtherKeys {
 			nodes = append(nodes, n)
 		}
 	}
@@ -73,7 +77,10 @@ func (a *assessment) listNodesWithOtherKeys() (nodes []*state.Node) {
 func ListKeySources(in Input) (nodes []cluster.Name) {
 	dismissed := in.indexDismissed()
 	for id, n := range in.State.Nodes {
-		if r := in.Nodes[id].Report; r != nil && len(r.RootKeys.Sources) > 0 && !dismissed[identifySources(&r.RootKeys)] {
+		r := in.Nodes[id].Report
+		hasSources := r != nil && len(r.RootKeys.Sources) > 0
+		needsReview := hasSources && !dismissed[identifySources(&r.RootKeys)]
+		if needsReview {
 			nodes = append(nodes, n.Name)
 		}
 	}

@@ -44,7 +44,8 @@ func (a *assessment) describeNotes() finding.List {
 	var notes []finding.Subject
 	for _, n := range a.State.SortedNodes() {
 		r := a.Nodes[n.UUID].Report
-		if r == nil || r.Search == nil {
+		hasSearched := r != nil && r.Search != nil
+		if !hasSearched {
 			continue
 		}
 		for _, note := range r.Search.Notes {
@@ -57,7 +58,9 @@ func (a *assessment) describeNotes() finding.List {
 	if len(notes) == 0 {
 		return nil
 	}
-	return finding.List{makeNotice(remaining.CodeNotSearched, notes, "the search for revoked keys has left something out")}
+	return finding.List{
+		makeNotice(remaining.CodeNotSearched, notes, "the search for revoked keys has left something out"),
+	}
 }
 
 // summarizePeople returns what was not checked, a summary for the people who are removed, and one for
@@ -78,18 +81,28 @@ func (a *assessment) summarizePeople(people []string, unchecked gaps) finding.Li
 		if len(names) == 0 {
 			return nil
 		}
-		found := describePlaces(entries.SelectPeople(), func(e remaining.Entry) bool { return slices.Contains(names, e.Holder.Name) })
-		return finding.List{describeSummary(prefix+joinSome(names, maxNames, ", "), finding.About(finding.KindPerson, names...), found, notChecked)}
+		found := describePlaces(entries.SelectPeople(), func(e remaining.Entry) bool {
+			return slices.Contains(names, e.Holder.Name)
+		})
+		whose := prefix + joinSome(names, maxNames, ", ")
+		return finding.List{describeSummary(whose, finding.About(finding.KindPerson, names...), found, notChecked)}
 	}
-	return slices.Concat(notChecked, summarize("", removed), summarize("the revoked keys of ", kept), a.describeComments(removed))
+	return slices.Concat(
+		notChecked,
+		summarize("", removed),
+		summarize("the revoked keys of ", kept),
+		a.describeComments(removed),
+	)
 }
 
 // describeComments names the lines of root whose comment is NAME or NAME@HOST for one of these people,
 // and whose key the cluster does not know. A comment proves nothing, so they are no entries.
 func (a *assessment) describeComments(people []string) finding.List {
 	f := finding.Finding{
-		Code: remaining.CodeKeyComment, Severity: finding.Warning, Advisory: true,
-		Text: "a key that Rolekey never had opens root's account, and its comment names a removed person",
+		Code:     remaining.CodeKeyComment,
+		Severity: finding.Warning,
+		Advisory: true,
+		Text:     "a key that Rolekey never had opens root's account, and its comment names a removed person",
 		Remedies: []finding.Remedy{
 			finding.RunInCluster("gnt-cluster admin found").WithCondition("to list the lines"),
 			finding.GiveAdvice("delete them on the nodes").WithCondition("if it is that person's key"),
@@ -104,12 +117,16 @@ func (a *assessment) describeComments(people []string) finding.List {
 			word, _, _ := strings.Cut(strings.ToLower(line.Comment), " ")
 			user, _, _ := strings.Cut(word, "@")
 			person := cmp.Or(byName[word], byName[user])
-			if person == "" || line.Refuses {
+			mayAdmitPerson := person != "" && !line.Refuses
+			if !mayAdmitPerson {
 				continue
 			}
-			if key := line.Key.Fingerprint(); a.findKeyOn(n.UUID, key) == nil && !a.State.GivesKey(n.UUID, key) {
+			key := line.Key.Fingerprint()
+			isUnknownKey := a.findKeyOn(n.UUID, key) == nil && !a.State.GivesKey(n.UUID, key)
+			if isUnknownKey {
 				place := fmt.Sprintf("%s (%.64s) is in line %d of %s", key, line.Comment, line.Line, line.File)
-				f.Subjects, f.People = append(f.Subjects, finding.AboutNode(n.Name, quote(place))...), appendNew(f.People, person)
+				f.Subjects = append(f.Subjects, finding.AboutNode(n.Name, quote(place))...)
+				f.People = appendNew(f.People, person)
 			}
 		}
 	}
@@ -119,13 +136,16 @@ func (a *assessment) describeComments(people []string) finding.List {
 	return finding.List{f}
 }
 
-// selectLatestKeys returns the SSH keys of each person's last revocation. No names stand for all.
+// selectLatestKeys returns the SSH keys of each person's last revocation. An empty list means all people.
 func (a *assessment) selectLatestKeys(people []string) []*state.RevokedKey {
 	var keys []*state.RevokedKey
 	latest := map[remaining.Holder]cluster.Version{}
 	for _, k := range a.keys {
-		if k.Holder.Kind == remaining.Person && (len(people) == 0 || slices.Contains(people, k.Holder.Name)) {
-			if keys = append(keys, k); k.Version.Newer(latest[k.Holder]) {
+		isPerson := k.Holder.Kind == remaining.Person
+		isSelected := isPerson && (len(people) == 0 || slices.Contains(people, k.Holder.Name))
+		if isSelected {
+			keys = append(keys, k)
+			if k.Version.Newer(latest[k.Holder]) {
 				latest[k.Holder] = k.Version
 			}
 		}
@@ -135,13 +155,15 @@ func (a *assessment) selectLatestKeys(people []string) []*state.RevokedKey {
 
 // describeSummary returns the line that says what was found of somebody's access, and what was not checked.
 func describeSummary(whose string, about []finding.Subject, found []string, notChecked finding.List) finding.Finding {
-	f := makeNotice(remaining.CodeSummary, about, "Remaining access of "+whose+": "+remaining.FormatSummary(found, notChecked))
+	text := "Remaining access of " + whose + ": " + remaining.FormatSummary(found, notChecked)
+	f := makeNotice(remaining.CodeSummary, about, text)
 	for _, g := range notChecked {
 		f.People = append(f.People, g.People...)
 	}
 	return f
 }
 
+// makeNotice returns a finding that informs, and changes no exit status.
 func makeNotice(code finding.Code, about []finding.Subject, text string) finding.Finding {
 	return finding.Finding{Code: code, Severity: finding.OK, Advisory: true, Subjects: about, Text: text}
 }
@@ -163,7 +185,8 @@ func describePlaces(list remaining.List, isHeld func(remaining.Entry) bool) []st
 			places = appendNew(places, "in the whole cluster")
 		}
 	}
-	if slices.Sort(nodes); len(nodes) > 0 {
+	slices.Sort(nodes)
+	if len(nodes) > 0 {
 		places = slices.Insert(places, 0, "on "+joinSome(slices.Compact(nodes), maxDetails, ", "))
 	}
 	if len(places) == 0 {

@@ -18,11 +18,17 @@ func (m *member) checkUnreported(k *state.RevokedKey) {
 	case k.Node == m.node.UUID: // whoever has a node's key is root there
 	case !m.hasEnforced(k):
 		m.addUnconfirmed(k)
-	case !k.Ends.IsZero() && !m.heard.Answers && !m.hasPassedOn(m.node.UUID, k.Ends):
+	case m.mayNotHaveReachedEnd(k):
 		m.addUnknown(k, "the node does not answer, and its clock may not have reached the person's --until")
 	case k.Credential == remaining.SSHKey:
-		m.addUnknown(k, "the node refuses the key in Rolekey's lines, but has not reported its other lines and its connections: "+m.explainMissingReport())
+		m.addUnknown(k, "the node refuses the key in Rolekey's lines, "+
+			"but has not reported its other lines and its connections: "+m.explainMissingReport())
 	}
+}
+
+// mayNotHaveReachedEnd reports whether the node is silent, and its clock may be before a key's --until.
+func (m *member) mayNotHaveReachedEnd(k *state.RevokedKey) bool {
+	return !k.Ends.IsZero() && !m.heard.Answers && !m.hasPassedOn(m.node.UUID, k.Ends)
 }
 
 func (m *member) explainMissingReport() string {
@@ -35,50 +41,71 @@ func (m *member) addUnconfirmed(k *state.RevokedKey) {
 	reason, detail, remedies := m.explainUnconfirmed()
 	f := describeKey(k, reason, k.Credential)
 	f.detail, f.remedies = detail, remedies
-	switch expiry, margin := m.findExpiry(k), m.findMargin(k); {
+	expiry, margin := m.findExpiry(k), m.findMargin(k)
+	switch {
 	case !margin.HasPassed(expiry, m.Now):
 		f.setEnd(expiry, margin)
 	case k.Credential == remaining.Certificate:
 		return
 	default:
-		f.credential, f.detail = remaining.Connection, detail+". The key has expired there, but its connections may be open"
+		f.credential = remaining.Connection
+		f.detail = detail + ". The key has expired there, but its connections may be open"
 	}
 	leftScope := m.findPartialOn(m.node.UUID, k.Fingerprint) != nil
 	if leftScope {
 		f.detail = "the node has left the person's scope; " + f.detail
 	}
-	if r := m.heard.Report; r != nil && rpc.IsDenied(r.Denied, k.Fingerprint) {
+	if m.hasDenied(k) {
 		f.detail += ". At its last report the node refused the key by noded deny, which root there can undo"
-	} else if k.Holder.Kind == remaining.Person && reason != remaining.NotEnforced && (leftScope || m.isRemoved(k.Holder)) {
+	} else if m.isDenialUseful(k, reason, leftScope) {
 		deny := finding.RunOnNode(m.node.Name, "noded deny "+finding.QuoteWord(k.Holder.Name))
 		f.remedies = append(remedies, deny.WithCondition("if noded runs but cannot reach the master"))
 	}
-	if reason == remaining.Unreachable && f.detail == detail { // the reason says it all
+	reasonSaysAll := reason == remaining.Unreachable && f.detail == detail
+	if reasonSaysAll {
 		f.brief = new("")
 	}
 	m.add(f)
 }
 
+// hasDenied reports whether the node refused a key by "noded deny" at its last report.
+func (m *member) hasDenied(k *state.RevokedKey) bool {
+	return m.heard.Report != nil && rpc.IsDenied(m.heard.Report.Denied, k.Fingerprint)
+}
+
+// isDenialUseful reports whether to advise "noded deny". The command names a person, so it fits only
+// one who has no access left on the node.
+func (m *member) isDenialUseful(k *state.RevokedKey, reason remaining.Reason, leftScope bool) bool {
+	isDeniable := k.Holder.Kind == remaining.Person && reason != remaining.NotEnforced
+	return isDeniable && (leftScope || m.isRemoved(k.Holder))
+}
+
+// explainUnconfirmed says why the node has not confirmed a revocation, and what root can do.
 func (m *member) explainUnconfirmed() (reason remaining.Reason, detail string, remedies []finding.Remedy) {
+	needsUpgrade := m.node.Flags.Offline && m.heard.lacksScopes() && m.State.HeadMap().NeedsFormat4()
 	switch {
-	case m.node.Flags.Offline && m.heard.lacksScopes() && m.State.HeadMap().NeedsFormat4():
+	case needsUpgrade:
 		return remaining.Offline, "the node is set offline and runs release 0.2.0 or older, which cannot read the map",
 			append([]finding.Remedy{m.adviseUpgrade()}, m.adviseContact()...)
-	case m.heard.Answers && m.heard.Problem != "":
-		return remaining.NotEnforced, "the node answers, but does not enforce the revocation: " + quote(m.heard.Problem), m.adviseCheck("gnt-cluster redist-conf")
+	case m.heard.reportsProblem():
+		detail = "the node answers, but does not enforce the revocation: " + quote(m.heard.Problem)
+		return remaining.NotEnforced, detail, m.adviseCheck("gnt-cluster redist-conf")
 	case m.node.Flags.Offline:
 		return remaining.Offline, "the node is set offline and has not confirmed the revocation", m.adviseContact()
 	}
 	return remaining.Unreachable, "the node has not confirmed the revocation", m.adviseContact()
 }
 
-// findMargin returns the node's margin for the expiry of a key. The record counts from the date of
-// the revocation, but the node from its own clock at its last news.
+// findMargin returns the node's margin for the expiry of a key. The record counts the lease from the
+// date of the revocation, but the node from when it last had a fresh map, by its own clock. If that
+// is much later, one of the clocks was wrong, and the recorded expiry is too early.
 func (m *member) findMargin(k *state.RevokedKey) clocks.Margin {
 	margin, early := m.Clocks.FindMargin(m.node.UUID), m.heard.FreshAt.Sub(k.Time)
 	lacksMap := k.Version.Newer(m.heard.Ack.Version) && !k.Time.IsZero()
-	if lacksMap && early > m.State.HeadMap().Lease()+margin.Allowance {
-		margin.Lag, margin.Doubt = max(margin.Lag, early), cmp.Or(margin.Doubt, "the revocation is dated before the node's last news")
+	isDatedTooEarly := lacksMap && early > m.State.HeadMap().Lease()+margin.Allowance
+	if isDatedTooEarly {
+		margin.Lag = max(margin.Lag, early)
+		margin.Doubt = cmp.Or(margin.Doubt, "the revocation is dated before the node's last news")
 	}
 	return margin
 }
@@ -86,15 +113,18 @@ func (m *member) findMargin(k *state.RevokedKey) clocks.Margin {
 // findExpiry returns when the node stops accepting a key whose revocation it lacks; zero: never.
 func (m *member) findExpiry(k *state.RevokedKey) time.Time {
 	ack, held := m.heard.Ack, m.cleared.Version
-	if ack.Version.IsZero() || !m.heard.Enforces {
+	isMapUncertain := ack.Version.IsZero() || !m.heard.Enforces
+	if isMapUncertain {
 		return m.Revocations.FindExpiry(k, held)
 	}
-	if k.Credential == remaining.SSHKey && ack.SSHUntil.IsZero() && !ack.SSHCommand {
-		return time.Time{} // its sshd knows no expiry
+	sshdKnowsNoExpiry := k.Credential == remaining.SSHKey && ack.SSHUntil.IsZero() && !ack.SSHCommand
+	if sshdKnowsNoExpiry {
+		return time.Time{}
 	}
 	return m.Revocations.FindExpiry(k, ack.Version)
 }
 
+// addUnknown lists a key because evidence about it is missing.
 func (m *member) addUnknown(k *state.RevokedKey, detail string) {
 	f := describeKey(k, remaining.Unknown, remaining.SSHKey)
 	f.detail, f.remedies = detail, m.adviseCheck("gnt-cluster remaining")
@@ -119,9 +149,21 @@ func (m *member) checkCompleteness() {
 		keys = slices.Concat(keys, m.listNarrowedKeys())
 	}
 	for _, k := range keys {
-		isPerson := k.Holder.Kind == remaining.Person
-		if k.Credential == remaining.SSHKey && (isPerson || len(r.RootKeys.Problems) > 0 && !m.cleared.Covers(k)) && m.isSettled(k) {
+		if m.mayBeOmitted(k) {
 			m.addUnknown(k, "the node's report is incomplete: "+quote(problems[0]))
 		}
 	}
+}
+
+// mayBeOmitted reports whether an incomplete report leaves a key in doubt. A node's key is in doubt
+// only if key files are affected, and only until its revocation is complete on this node.
+func (m *member) mayBeOmitted(k *state.RevokedKey) bool {
+	if k.Credential != remaining.SSHKey {
+		return false
+	}
+	if k.Holder.Kind == remaining.Person {
+		return m.isSettled(k)
+	}
+	mayLackLines := len(m.heard.Report.RootKeys.Problems) > 0
+	return mayLackLines && !m.cleared.Covers(k) && m.isSettled(k)
 }
